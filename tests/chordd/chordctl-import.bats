@@ -44,7 +44,7 @@ has_settled_after_loss() {
 	ring_contains expected
 }
 
-@test "an invalid line stops the import after exactly the earlier records" {
+@test "import stops at an invalid line, and writes only the records before that line" {
 	local line
 	start_ring 1 --replicas 1
 	for line in '{' '{"name":"a\nb","value":""}' \
@@ -65,7 +65,7 @@ has_settled_after_loss() {
 	[ "$(<seen)" = value ]
 }
 
-@test "a single node with three replicas suggests --replicas 1" {
+@test "a lone node configured for three replicas fails an import, and suggests --replicas 1" {
 	start_node 1 --bootstrap-expect 1
 	use_all
 	wait_for 60 grep -q 'has all records' log1
@@ -88,11 +88,11 @@ import_beside_old_nodes() {
 	done
 }
 
-@test "import works with nodes of 0.3.0, and --lost refuses them" {
+@test "import works with nodes of version 0.3.0, but import --lost asks for an upgrade" {
 	with_release 4507114 import_beside_old_nodes
 }
 
-@test "--lost fails if nothing is lost" {
+@test "import --lost exits with status 1 if the ring reports no lost records" {
 	start_ring 3
 	run -1 chordctl import --lost < <(records 5 old)
 	[[ $output == *'reports no lost records'* ]]
@@ -118,7 +118,7 @@ import_beside_old_nodes() {
 	run -1 chordctl get "${names[2]}"
 }
 
-@test "values and deletions of returning holders win over restored records" {
+@test "values and deletions on nodes that return override the records from import --lost" {
 	local i
 	prepare_loss
 	chordctl del "${names[0]}"

@@ -15,7 +15,7 @@ start_alone() {
 }
 
 # bats test_tags=quick
-@test "the examples of both man pages" {
+@test "the examples in chordctl(1) and chordd(8) run successfully" {
 	start_alone
 	run_examples "$BATS_TEST_DIRNAME/../../man/chordctl.1"
 	grep -q builds/17 backup.jsonl
@@ -23,7 +23,7 @@ start_alone() {
 }
 
 # bats test_tags=quick
-@test "put and get: any bytes, from the command line or a pipe" {
+@test "get returns the exact bytes that put read from the command line or from stdin" {
 	start_alone
 	chordctl put x value
 	[ "$(chordctl get x)" = value ]
@@ -53,7 +53,7 @@ start_alone() {
 	exits_with 64 chordctl put x 3 --if-version 7
 }
 
-@test "put accepts --ttl and --w" {
+@test "put --ttl makes a key expire, and put --w rejects an impossible write quorum" {
 	start_alone
 	chordctl put x 1 --ttl 200ms
 	wait_for 30 exits_with 1 chordctl get x
@@ -173,7 +173,7 @@ EOF
 }
 
 # bats test_tags=quick
-@test "export prints all that import writes: keys, values with any bytes, and expiry times" {
+@test "export and import round-trip keys, binary values and expiry times" {
 	local i id url
 	start_ring 3
 	for i in {1..30}; do chordctl put "k/$i" "v$i"; done

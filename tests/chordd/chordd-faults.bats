@@ -142,7 +142,7 @@ restart_node() {
 # lost_arcs N: prints the number of lost arcs that node N reports.
 lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 
-@test "when 30 % of nodes die, only records that lost all three holders are lost, as check says" {
+@test "when 30 % of nodes die, only records without a live copy are lost, and check lists them" {
 	local order i=0 id owner dead=() doomed=0 keys=40 n=7
 	[ -z "${SOAK-}" ] || keys=400 n=20
 	start_ring "$n"
@@ -212,7 +212,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 	for i in $(seq 30); do [ "$(chordctl get "k/$i")" = new ]; done
 }
 
-@test "nodes join, leave, pause and die while clients write" {
+@test "no acknowledged write is lost while nodes join, leave, pause and die" {
 	local writers=() n
 	n=$(nodes)
 	start_ring "$n"
@@ -251,7 +251,7 @@ has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 	[ "$(chordctl check 2>&1)" = "5 nodes, 40 records, 3 copies of each" ]
 }
 
-@test "a dead node is reported until an operator deals with it; a node that left is not" {
+@test "check reports a dead node until check --forget, but does not report a node that left" {
 	local gone
 	start_ring 5
 	put_keys 5

@@ -25,7 +25,7 @@ alone() {
 	kill_nodes 1
 }
 
-@test "a single node reports that its records are gone, whichever other part is missing" {
+@test "a single node without its record files exits 8, also if its peers or lock file is missing" {
 	local part
 	alone
 	cp -a d1 whole

@@ -52,7 +52,7 @@ join_released_ring() {
 	kill_nodes "${!pid[@]}"
 }
 
-@test "a node surveys a ring of released nodes that no single reply covers" {
+@test "a new node joins a ring of 12 nodes of an older release, and reads its records" {
 	each_old join_released_ring
 }
 
@@ -106,7 +106,7 @@ has_correct_fingers() {
 	chordctl ring --fingers "${address[1]}" | tail -n +2 | diff - <(expected_fingers)
 }
 
-@test "ring --fingers prints the first node at each distance" {
+@test "ring --fingers prints the correct finger table of a node" {
 	needs python3
 	start_ring 20
 	use_node 1

@@ -38,7 +38,7 @@ is_incomplete() {
 }
 exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 
-@test "export, ls, check and reads fail after a full stop until each arc has a holder" {
+@test "after all nodes stop, export, ls, check and reads fail until each key range has a node" {
 	local id
 	fill_ring 5
 	# The id of a node is always in its own arc.
@@ -69,7 +69,7 @@ exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 	wait_for 60 is_quiet
 }
 
-@test "a large ring reports missing holders far from its founder, until check --forget" {
+@test "if 9 of 12 nodes restart, the ring reports the missing nodes until check --forget" {
 	fill_ring 12
 	kill_nodes "${order[@]}"
 	start_nodes "${order[@]::9}"

@@ -273,7 +273,7 @@ use_key() { export SHOAL_KEY_FILE=$PWD/$1; }
 }
 has_read_key() { [ "$(grep -c 'cluster key reloaded' "log$1")" -eq "$2" ]; }
 
-@test "a lost copy is recreated, also on a read" {
+@test "a node whose record files were deleted gets its copies back, and reads still succeed" {
 	start_ring 3 --compare-every 1h
 	chordctl put x kept
 	kill_nodes 2

@@ -128,11 +128,11 @@ miss_deletion_after() {
 	[ "$(chordctl ls --timeout 60s)" = kept ]
 }
 
-@test "a node that left before a deletion stops when the ring starts nine days later" {
+@test "a node that left before a deletion exits 78 when the ring restarts nine days later" {
 	miss_deletion_after TERM
 }
 
-@test "a node that died just before a deletion stops when the ring starts nine days later" {
+@test "a node that died just before a deletion exits 78 when the ring restarts nine days later" {
 	miss_deletion_after KILL
 }
 
@@ -202,7 +202,7 @@ has_returned() {
 	run -78 timeout 120 chordd --data d3 --listen "${address[3]}" --join "${address[1]}"
 }
 
-@test "a ring that was off as a whole starts normally, and so does one of its nodes alone" {
+@test "after all nodes were off for weeks, the first node starts alone and the others rejoin" {
 	start_ring_with_names
 	chordctl del deleted
 	crash_nodes 1 2 3
@@ -244,7 +244,7 @@ has_returned() {
 	[ ! -s warnings ]
 }
 
-@test "a node refuses a segment of another node, and has its records after that file's removal" {
+@test "a node exits 78 on a segment file of another node, and starts once that file is removed" {
 	local stray=d1/records/0000000000000002.records
 	start_ring 1 --replicas 1
 	chordctl put a precious

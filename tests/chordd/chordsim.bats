@@ -34,7 +34,7 @@ field() { # NAME JQ-CONDITION
 	cmp a b
 }
 
-@test "lookup paths are as long as in the papers, and end at the owner" {
+@test "simulated lookups reach the key's owner in as many hops as the Chord papers report" {
 	chordsim path --n 1024 --seed 1 --json >out
 	field n '. == 1024'
 	field lookups '. == 102400'
@@ -101,12 +101,12 @@ field() { # NAME JQ-CONDITION
 	field timeouts '. > 0'
 }
 
-@test "as in the papers, some lookups are wrong if the owner is not asked to confirm" {
+@test "with --believe, which skips the owner's confirmation, some lookups fail under churn" {
 	chordsim churn --rate .5 --n 300 --seed 1 --lookups 5000 --believe --json >out
 	field wrong '. > 0 and . < 100'
 }
 
-@test "a ring without joins and leaves has timeouts only from slow messages" {
+@test "without joins and leaves, no lookup is wrong and timeouts are rare" {
 	chordsim churn --rate 0 --n 100 --seed 1 --lookups 500 --json >out
 	field named_wrong '. < 10'
 	field timeouts '. < .05'
@@ -142,7 +142,7 @@ field() { # NAME JQ-CONDITION
 	done
 }
 
-@test "load counts copies, and chosen positions balance a ring of 1,000 nodes" {
+@test "load includes replicas in its figures, and --choose balances a ring of 1,000 nodes" {
 	local ring=(--n 1000 --keys 2000000 --replicas 3 --seed 1 --json)
 	chordsim load "${ring[@]}" | jq -e '.mean == 6000 and .p99 > 2 * .mean'
 	chordsim load "${ring[@]}" --choose | jq -e '.mean == 6000 and .max < 1.4 * .mean'

@@ -34,7 +34,7 @@ second_holder_is_alone() {
 	[ -z "$holder" ]
 }
 
-@test "a restore ends the holder of a lock before a shared one can start" {
+@test "a restore terminates a lock's holder before a waiting dlock --shared can start" {
 	raftctl snapshot save s.snap
 	hold
 	second_holder_is_alone --shared raftctl snapshot restore s.snap
@@ -54,20 +54,20 @@ run_twice() {
 }
 is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 
-@test "a restore waits for the holder that a killed raftctl was ending" {
+@test "a restore that is rerun after kill -9 still waits for the lock holder to exit" {
 	raftctl snapshot save s.snap
 	hold
 	run_twice KILL raftctl snapshot restore s.snap
 	dlock -w 120s job flock -n running true
 }
 
-@test "del waits for the holder that another raftctl is ending" {
+@test "del of a lock's key waits for the holder that another raftctl is already terminating" {
 	hold
 	run_twice 0 raftctl del dlock/job
 	dlock -w 120s job flock -n running true
 }
 
-@test "del --all ends a shared holder before an exclusive one can start" {
+@test "del --all terminates a shared lock's holder before an exclusive holder can start" {
 	hold --holders 2
 	second_holder_is_alone '' raftctl del --all
 	run -1 raftctl get a
@@ -101,7 +101,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	[ "$(raftctl ls)" = a ]
 }
 
-@test "import says how it read an array whose values may be text or base64" {
+@test "import reports whether it read the values of an ambiguous array as text or as base64" {
 	run -0 raftctl import <<<'[{"key":"x","flags":"3","value":"Yg=="}]'
 	[[ $output == *"read as text"* ]]
 	run -0 raftctl import <<<'[{"key":"x","value":"test"},{"key":"y","value":"test"}]'
@@ -120,7 +120,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	[ "$(cat s.kept-1 s.1.kept-1)" = $'notes\nmore' ]
 }
 
-@test "recover and a node without a cluster keep foreign files in a directory named log" {
+@test "recover and a new node refuse a log directory with unrelated files, and keep the files" {
 	start_raftd --data d
 	raftctl put a b --timeout 60s
 	kill "$raftd"

@@ -97,7 +97,7 @@ has_voters() { [ "$(ask '[.members[] | select(.voter)] | length')" = "$1" ]; }
 	run -1 raftctl transfer nobody
 }
 
-@test "transfer has no target in a single-node cluster" {
+@test "transfer exits with status 1 in a single-node cluster" {
 	start_cluster 1
 	use a
 	run -1 --separate-stderr raftctl transfer
@@ -147,7 +147,7 @@ is_refused() { # Arguments: COMMAND...
 	[ ! -e ran ]
 }
 
-@test "two clusters with the same key are told apart as well" {
+@test "a URL with hosts of two clusters is refused even if both use the same cluster key" {
 	raftctl keygen key
 	export SHOAL_KEY_FILE=$PWD/key
 	two_clusters

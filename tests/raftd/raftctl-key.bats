@@ -140,7 +140,7 @@ doctor_names_key() {
 	[[ $output == *"give it the cluster key"* && $output != *"the directory aside"* ]]
 }
 
-@test "a host in the URL that has not joined the cluster does not hide the members" {
+@test "key status lists all members even if a host in the URL has not joined the cluster" {
 	fleet
 	start_node d --bootstrap-expect 3 --key-file own.key
 	RAFTD_STORE=http://${address[d]},${address[a]}
@@ -224,7 +224,7 @@ has_read() { [ "$(grep -c 'cluster key reloaded' log.b)" -gt "$1" ]; }
 # is_told TEXT: succeeds if $output contains TEXT, followed by the advice to send SIGHUP.
 is_told() { [[ $output == *"$1"*SIGHUP* ]]; }
 
-@test "remote clients can use the old key until the last step is requested" {
+@test "key change --keep-old keeps the old key valid until a second key change finishes" {
 	fleet
 	raftctl keygen given.key
 	run -0 raftctl key change given.key --keep-old

@@ -152,7 +152,7 @@ index() { raftctl get "$1" --json | jq -r .index; }
 	[[ $output == "raftctl: no key 'none'"* ]]
 }
 
-@test "success is silent" {
+@test "successful put, cas and del commands and an empty ls print nothing" {
 	start_raftd
 	run -0 bash -c 'for c in "put k v" "cas n 0 v" "del k" "del k" "ls zz"; do raftctl $c; done'
 	[ -z "$output" ]
@@ -344,7 +344,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	jq -s -e 'map(.index | tonumber) | . == sort' told
 }
 
-@test "watch --since misses nothing, --once ends with the first change" {
+@test "watch --since reports all changes after an index, and --once exits after the first" {
 	start_raftd
 	raftctl put p/a 1
 	local at
@@ -367,7 +367,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	run -1 raftctl watch none --once --timeout 50ms
 }
 
-@test "watch gives each change to a command" {
+@test "watch runs the given command for each change, with the change on stdin" {
 	start_raftd
 	raftctl put k v
 	[ "$(raftctl watch k --since 0 --once -- jq -r .value)" = v ]

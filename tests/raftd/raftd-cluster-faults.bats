@@ -24,7 +24,7 @@ teardown() {
 	end_cluster
 }
 
-@test "a paused leader is replaced, and has no authority when it resumes" {
+@test "a paused leader is replaced, and the cluster stays consistent when it resumes" {
 	begin_cluster 3
 	for ((i = $(rounds 1); i > 0; i--)); do
 		old=$(leader)
@@ -117,7 +117,7 @@ teardown() {
 	end_cluster
 }
 
-@test "a rolling restart under load" {
+@test "the cluster keeps serving requests during a rolling restart under load" {
 	begin_cluster 3
 	for name in "${members[@]}" "${members[@]}"; do
 		stop_node "$name"
@@ -147,7 +147,7 @@ has_voters() { # Arguments: NAME N
 	[ "$(status_of "$1" '[.Members[] | select(.Voter)] | length')" = "$2" ]
 }
 
-@test "the leader of five is removed, and then two are killed" {
+@test "a cluster of five keeps serving after its leader is removed and another node is killed" {
 	begin_cluster 5
 	old=$(leader)
 	new=$(other_than "$old")
@@ -272,7 +272,7 @@ watch_key() {
 	done
 }
 
-@test "a watch on a follower never goes back in time, and sees the last value" {
+@test "a watch on a follower sees no older index after a newer index, and sees the last value" {
 	begin_cluster 3
 	answer_of a PUT /v1/kv/watched 200 -d 0
 	name=$(other_than "$(leader)")

@@ -238,7 +238,7 @@ lose_majority() {
 	[[ "$output" == *"'nowhere' is not HOST:PORT"* ]]
 }
 
-@test "a request tells a waiting new node which cluster to join" {
+@test "PUT /v1/operator/raft/join makes a waiting new node join the given cluster" {
 	start_node a
 	start_node b --bootstrap-expect 5
 	answer_of b PUT "/v1/operator/raft/join?address=$(address_of a)" 200

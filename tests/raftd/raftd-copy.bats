@@ -36,7 +36,7 @@ is_whole() { [ "$(status_of "$1" .Applied)" = "$(status_of "$(leader)" .Commit)"
 	    "$(address_of "$n")" ]
 }
 
-@test "a directory moved by copying acts as the node again once it has caught up" {
+@test "a node whose directory was moved by copying votes again once it has caught up" {
 	start_cluster 3
 	answer_of a PUT /v1/kv/k 200 -d v
 	stop_node c
@@ -126,7 +126,7 @@ is_whole() { [ "$(status_of "$1" .Applied)" = "$(status_of "$(leader)" .Commit)"
 	[ "$(status_of a '.Members | length')" = 2 ]
 }
 
-@test "a copy made when the node was alone learns that the cluster has grown" {
+@test "a node started from a copy of its single-node state rejoins the cluster that has grown" {
 	start_node a
 	answer_of a PUT /v1/kv/k 200 -d old
 	stop_node a
@@ -143,7 +143,7 @@ is_whole() { [ "$(status_of "$1" .Applied)" = "$(status_of "$(leader)" .Commit)"
 	[ "$(answer_of a GET '/v1/kv/k?raw' 200)" = new ]
 }
 
-@test "copies with different voters wait for an unknown leader, and say so" {
+@test "a node started from a copy with an outdated voter list waits, and reports the reason" {
 	start_cluster 3
 	wait_for 60 votes b
 	stop_node b

@@ -218,7 +218,7 @@ writes_wait() { [ "$(metric raftd_disk_stall_seconds | cut -d. -f1)" -ge 1 ]; }
 	[ "$logged" -le $(($(date +%s) - 100000)) ]
 }
 
-@test "a directory copied under load is equivalent to a directory left by a crash" {
+@test "a node starts from a directory copied under load, and has the earlier writes" {
 	start_again
 	start_load unix:n
 	works 500

@@ -203,7 +203,7 @@ says() {
 	says 400 'Invalid max_stale value "x"' GET '/v1/kv/k?max_stale=x'
 }
 
-@test "HEAD is GET without its body" {
+@test "HEAD returns the same status, length and index headers as GET" {
 	put k 12345
 	http GET /v1/kv/k >/dev/null
 	length=$(header Content-Length)
@@ -218,7 +218,7 @@ says() {
 
 # --- PUT ---
 
-@test "a write creates, then updates; flags are 64 bits" {
+@test "PUT creates a key, and a later PUT updates it and replaces its 64-bit flags" {
 	answer PUT '/v1/kv/k?flags=18446744073709551615' 200 -d a
 	created=$(modified k)
 	[[ $(answer GET /v1/kv/k 200) == *'"Flags":18446744073709551615,'* ]]
@@ -461,7 +461,7 @@ says() {
 	done
 }
 
-@test "there is one datacenter" {
+@test "?dc accepts dc1 or an empty name, and returns 500 for any other datacenter" {
 	put k v
 	answer GET '/v1/kv/k?dc=dc1' 200
 	answer GET '/v1/kv/k?dc=' 200

@@ -48,7 +48,7 @@ prefix_indexes() {
 }
 indexes_agree() { [ "$(prefix_indexes | wc -l)" -eq 1 ]; }
 
-@test "reads, deletions and a restore of very many keys run alongside small writes" {
+@test "reading, deleting and restoring very many keys fails no write and causes no election" {
 	start_cluster 3 --election-timeout 4s
 	leads=${address[$(leader)]}
 	term=$(status_of a .Term)

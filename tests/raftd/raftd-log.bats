@@ -126,7 +126,7 @@ compacted() {
 	[ "$(wc -l <slow)" -lt 25 ]
 }
 
-@test "HEAD, other methods and other paths do not wait" {
+@test "/v1/log replies to HEAD at once, to PUT with 405, and to a subpath with 404" {
 	start_raftd
 	curl -sS --max-time 60 -I "$url/v1/log?follow" | grep -q '^HTTP/1.1 200'
 	answer PUT /v1/log 405

@@ -144,7 +144,7 @@ link_of_b() { # Arguments: PATTERN
 }
 
 # A proxy at the old address forwards all traffic, and the node cannot announce its new address.
-@test "raftd: a proof for a node that has moved is not accepted through an intermediary" {
+@test "raftd: a node that has moved refuses a link through a proxy at its former address" {
 	start_proxy a=unix:a.sock b=unix:b.sock
 	local there
 	there=127.0.0.1:$(link_port a)

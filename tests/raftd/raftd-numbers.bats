@@ -24,7 +24,7 @@ start_another() {
 
 token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 
-@test "a resource that has seen one store's fencing tokens accepts those of a new store" {
+@test "dlock fence accepts the tokens of a new store after those of an older store" {
 	for i in 1 2 3; do dlock f true; done
 	dlock f dlock fence res true
 	before=$(token f)
@@ -53,7 +53,7 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	[ "$(token f)" -gt "$fence" ]
 }
 
-@test "an old backup, whose index was small, is restored like any other" {
+@test "a backup from an old release, with small indexes, is restored with higher indexes" {
 	raftctl snapshot restore "$BATS_TEST_DIRNAME/../released/cc249fb.snap"
 	[ "$(raftctl get --json a | jq -r .index)" -gt 43 ]
 	[ "$(raftctl get a)" = 40 ]
@@ -92,7 +92,7 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	answer GET "/v1/session/info/$id" 200 | jq -e ".[0].CreateIndex > $now"
 }
 
-@test "a blocking query that waits through a restore reports it once" {
+@test "a watch that is waiting during a restore reports its key exactly once" {
 	raftctl put a 1
 	raftctl snapshot save kv.snap
 	raftctl watch a >changes 3>&- &
@@ -153,7 +153,7 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 
 # With a slow disk, the request for the lock arrives while the node is still writing the entry that
 # raises its tokens.
-@test "the first lock of a new node has the token that the node reports later" {
+@test "the fencing token of a new node's first lock does not change while the lock is held" {
 	set_disk_faults new 'slow 200'
 	with_faulty_disk new start_raftd --data new
 	DLOCK_STORE=$RAFTD_STORE dlock f sh -c 'echo $DLOCK_TOKEN

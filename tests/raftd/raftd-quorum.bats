@@ -40,14 +40,14 @@ has_members() { [ "$(status_of "$1" '[.Members[].Name] | sort | join(" ")')" = "
 	wait_for 60 has_members a b
 }
 
-@test "a member that has just been suspended does not count" {
+@test "removing a member is refused if the majority would depend on a suspended member" {
 	use_members 3
 	kill -STOP "${pid_of[c]}"
 	answer_of a DELETE '/v1/operator/raft/peer?id=b' 409
 	raftctl put colour blue --timeout 1m
 }
 
-@test "a new leader does not count its dead predecessor" {
+@test "a new leader refuses to remove a live member while the old leader is dead" {
 	use_members 3
 	down a KILL
 	removal_is_refused c
@@ -69,14 +69,14 @@ has_members() { [ "$(status_of "$1" '[.Members[].Name] | sort | join(" ")')" = "
 	wait "$first"
 }
 
-@test "a member with a full disk does not count, although it replies" {
+@test "removing a member is refused if the majority would depend on a member with a full disk" {
 	use_members 3
 	set_disk_faults c 'full 0'
 	removal_is_refused b
 	raftctl member rm c
 }
 
-@test "a slow member counts, also right after an election" {
+@test "a member can be removed right after an election, although another member's disk is slow" {
 	use_members 3
 	set_disk_faults c 'slow 2000'
 	raftctl transfer b
@@ -96,7 +96,7 @@ has_members() { [ "$(status_of "$1" '[.Members[].Name] | sort | join(" ")')" = "
 	wait_for 60 has_members a
 }
 
-@test "status prints every log position, whichever host replies first" {
+@test "status always uses the leader's reply, whichever host replies first" {
 	use_members 3
 	for _ in {1..10}; do
 		raftctl status --json | jq -e '.answered_by == .leader'

@@ -66,7 +66,7 @@ find_watched_node() {
 	wait_for 60 link_is c b up
 }
 
-@test "blocking queries and log streams end on an isolated member, unless they are stale" {
+@test "blocking queries and log streams fail on an isolated member, but ?stale queries wait" {
 	start_led_by_a
 	query="http://${address[c]}/v1/kv/k?raw&index=$(ctl c get k --json | jq -r .index)"
 	curl -s "$query" >default 3>&- &
@@ -143,7 +143,7 @@ has_pending_write() {
 	[ "$(writes_of c once)" = 1 ]
 }
 
-@test "waiters and watches leave a replaced cluster while one of its hosts stays down" {
+@test "dlock and watch detect that the cluster was replaced, although one host stays down" {
 	start_node a --session-ttl-min 1s
 	RAFTD_STORE=http://${address[a]},127.0.0.1:$(free_port)
 	export RAFTD_STORE DLOCK_STORE=$RAFTD_STORE

@@ -33,7 +33,7 @@ start_txn() {
 	wait_for 60 curl -sf -m 60 -o /dev/null "http://${address[a]}/v1/kv/$2"
 }
 
-@test "long results do not displace other replies on a slow link" {
+@test "large transaction results do not crowd out a small reply on a slow link to a follower" {
 	for i in 1 2 3 4; do start_txn b "long$i" 30; done
 	# The leader serves all results in turn, so it has now had the time to send the others.
 	start_txn c unhindered 30
@@ -44,7 +44,7 @@ start_txn() {
 	[ "$(jq -r '.Results[].KV.Key' short)" = short ]
 }
 
-@test "a long result continues when its link is free again" {
+@test "a large transaction result arrives complete after a stalled link to a follower resumes" {
 	start_txn b long 30
 	delayed=$client
 	start_txn c unhindered 30
@@ -54,7 +54,7 @@ start_txn() {
 	[ "$(jq '[.Results[].KV.Value | select(length == 666668)] | length' long)" = 30 ]
 }
 
-@test "the outcome is unknown if the link loses a result" {
+@test "a client gets an unknown-outcome error if the link to a follower loses its result" {
 	link drop b up from "X-Raftd-Name: a"
 	start_txn b long 30
 	link pass b

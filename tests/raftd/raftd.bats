@@ -112,7 +112,7 @@ waits_for_one() {
 	done
 }
 
-@test "--check validates only the options" {
+@test "--check validates the options without creating the data directory" {
 	run -0 raftd --check --data d --listen 127.0.0.1:8500
 	[ ! -e d ]
 	run -78 raftd --check --listen 0.0.0.0:8500

@@ -28,7 +28,7 @@ teardown() { chordd_teardown; }
 	take_screenshot chordd-phone "http://${address[1]}" dark 390,1800
 }
 
-@test "the page names an unreachable node even if copies are missing" {
+@test "the page reports an unreachable node even if copies of records are missing too" {
 	start_ring 3
 	wait_for_neighbours
 	kill_nodes 3

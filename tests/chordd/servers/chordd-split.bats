@@ -35,7 +35,7 @@ assert_merged_writes() {
 	[ "$(ctl 1 ls | wc -l)" = $((20 * ($# + 1))) ]
 }
 
-@test "three parts merge with the writes and deletions of each" {
+@test "a ring split into three partitions merges, keeping the writes and deletions of each" {
 	boot_ring 6
 	write_before_split 1 3 5
 	move_hosts 2 3 4
@@ -49,7 +49,7 @@ assert_merged_writes() {
 	assert_merged_writes 1 3 5
 }
 
-@test "a silent node is reported, and has the new records after its return" {
+@test "a partitioned node is reported as absent, and gets the new records when it reconnects" {
 	boot_ring 3
 	wait_for_neighbours
 	write_before_split 1
@@ -64,7 +64,7 @@ assert_merged_writes() {
 	assert_merged_writes 1
 }
 
-@test "parts merge although nodes have restarted, joined and left during the split" {
+@test "a split ring merges although nodes restarted, joined and left during the split" {
 	boot_ring 5
 	write_before_split 1 3
 	move_hosts 2 3 4 5
@@ -92,7 +92,7 @@ assert_merged_writes() {
 	node_has 5 '.successors == [] and .predecessor == null and .records == 0'
 }
 
-@test "the writes of a small part reach distant owners in a large ring" {
+@test "writes in a two-node partition reach their owners after a ring of 24 nodes merges" {
 	[ -n "${SOAK-}" ] || skip 'by design: only in make soak'
 	boot_ring 24
 	write_before_split 1 23
@@ -104,7 +104,7 @@ assert_merged_writes() {
 	assert_merged_writes 1 23
 }
 
-@test "a single current node merges a ring whose other nodes run version 0.2.0" {
+@test "a split ring merges if one node runs the current version and the others run 0.2.0" {
 	local release=59a4223
 	[ -d "$released/$release/bin" ] || skip "by design: this clone cannot build $release"
 	boot 1
@@ -122,7 +122,7 @@ assert_merged_writes() {
 has_synced_after() { [ "$(awk '$1 == "synced" { print $2 }' "d$1/ring-history")" -gt "$2" ]; }
 is_refused() { node_has "$1" '.waiting // "" | test("split for more than a day")'; }
 
-@test "parts stay apart after two days, until the operator chooses one part" {
+@test "a ring that was split for two days merges only after one side's records are deleted" {
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: libfaketime blocks under sanitizers'
 	needs faketime
 	echo +0 >clock

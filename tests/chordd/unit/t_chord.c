@@ -267,7 +267,7 @@ static void node_does_not_join_through_itself(void **state)
 	chord_ring_done(&r);
 }
 
-static void a_leave_needs_no_timeout(void **state)
+static void ring_heals_after_a_leave_without_waiting_for_a_timeout(void **state)
 {
 	struct chord_ring r = {.count = 0};
 
@@ -327,7 +327,7 @@ static void joined_nodes_build_their_fingers(void **state)
 	chord_ring_done(&r);
 }
 
-static void stable_ring_runs_fewer_rounds(void **state)
+static void stable_ring_runs_stabilization_less_often(void **state)
 {
 	struct chord_ring r = {.count = 0};
 	uint64_t before;
@@ -385,10 +385,10 @@ int main(void)
 	    cmocka_unit_test(isolated_node_stops_being_a_member),
 	    cmocka_unit_test(restarted_node_can_rejoin_immediately),
 	    cmocka_unit_test(node_does_not_join_through_itself),
-	    cmocka_unit_test(a_leave_needs_no_timeout),
+	    cmocka_unit_test(ring_heals_after_a_leave_without_waiting_for_a_timeout),
 	    cmocka_unit_test(leave_from_a_minimal_ring_is_refused_unless_forced),
 	    cmocka_unit_test(joined_nodes_build_their_fingers),
-	    cmocka_unit_test(stable_ring_runs_fewer_rounds),
+	    cmocka_unit_test(stable_ring_runs_stabilization_less_often),
 	    cmocka_unit_test(ring_heals_after_random_joins_and_deaths),
 	};
 

@@ -135,7 +135,7 @@ static size_t bytes_for(size_t records, size_t differences)
 	return p.bytes;
 }
 
-static void bytes_grow_with_the_difference(void **state)
+static void sync_traffic_grows_with_the_number_of_differing_records(void **state)
 {
 	size_t one, one_of_few, none;
 
@@ -153,7 +153,7 @@ static void bytes_grow_with_the_difference(void **state)
 }
 
 /* If one side has most records, they are listed page by page and not searched for individually. */
-static void one_sided_records_are_listed_in_pages(void **state)
+static void records_that_only_one_peer_has_are_synced_in_few_requests(void **state)
 {
 	(void)state;
 	fill(10);
@@ -197,7 +197,7 @@ static struct chord_id crowded_id(void)
 	return id;
 }
 
-static void random_indexes_become_equal(void **state)
+static void two_random_indexes_are_equal_after_a_sync(void **state)
 {
 	(void)state;
 	for (unsigned round = 0; round < seeded_rounds(200); round++) {
@@ -307,9 +307,9 @@ static void comparison_with_a_lying_peer_terminates(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(bytes_grow_with_the_difference),
-	    cmocka_unit_test(one_sided_records_are_listed_in_pages),
-	    cmocka_unit_test(random_indexes_become_equal),
+	    cmocka_unit_test(sync_traffic_grows_with_the_number_of_differing_records),
+	    cmocka_unit_test(records_that_only_one_peer_has_are_synced_in_few_requests),
+	    cmocka_unit_test(two_random_indexes_are_equal_after_a_sync),
 	    cmocka_unit_test(checksums_match_the_current_entries),
 	    cmocka_unit_test(comparison_with_a_lying_peer_terminates),
 	};

@@ -50,14 +50,14 @@ static void a_node_is_stale_after_a_day_if_the_ring_kept_running(void **state)
 	assert_false(is_stale((struct chord_history){0}, until(100), 100));
 }
 
-static void nodes_may_start_a_day_apart_after_a_full_stop(void **state)
+static void node_is_not_stale_if_it_starts_within_a_day_of_the_restarted_ring(void **state)
 {
 	(void)state;
 	assert_false(is_stale(until(10), ran(until(10.5), 100, 123), 123));
 	assert_true(is_stale(until(10), ran(until(10.5), 100, 125), 125));
 }
 
-static void a_missed_deletion_counts_however_soon_the_ring_stopped(void **state)
+static void node_that_missed_a_deletion_is_stale_even_if_the_ring_stopped_soon_after(void **state)
 {
 	struct chord_history other = until(10.1);
 
@@ -73,7 +73,7 @@ static void a_missed_deletion_counts_however_soon_the_ring_stopped(void **state)
 	assert_false(is_stale(until(10), other, 100));
 }
 
-static void only_one_of_two_nodes_that_ran_alone_is_stale(void **state)
+static void of_two_nodes_that_ran_alone_only_the_earlier_node_is_stale(void **state)
 {
 	const struct chord_history early = ran(until(10), 20, 30), late = ran(until(10), 40, 50);
 
@@ -137,7 +137,7 @@ static bool returned_stale(const struct chord_peer *from, struct chord_history o
 	return stale;
 }
 
-static void an_absence_counts_for_a_day_after_the_return(void **state)
+static void returning_node_can_be_found_stale_for_a_day_after_its_return(void **state)
 {
 	(void)state;
 	assert_true(returned_stale(&former_peer, until(101), 101));
@@ -152,12 +152,13 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_node_is_stale_after_a_day_if_the_ring_kept_running),
-	    cmocka_unit_test(nodes_may_start_a_day_apart_after_a_full_stop),
-	    cmocka_unit_test(a_missed_deletion_counts_however_soon_the_ring_stopped),
-	    cmocka_unit_test(only_one_of_two_nodes_that_ran_alone_is_stale),
+	    cmocka_unit_test(node_is_not_stale_if_it_starts_within_a_day_of_the_restarted_ring),
+	    cmocka_unit_test(
+		node_that_missed_a_deletion_is_stale_even_if_the_ring_stopped_soon_after),
+	    cmocka_unit_test(of_two_nodes_that_ran_alone_only_the_earlier_node_is_stale),
 	    cmocka_unit_test(a_clock_that_is_ahead_does_not_stop_other_nodes),
 	    cmocka_unit_test(full_history_keeps_its_longest_gap_and_round_trips),
-	    cmocka_unit_test(an_absence_counts_for_a_day_after_the_return),
+	    cmocka_unit_test(returning_node_can_be_found_stale_for_a_day_after_its_return),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -23,7 +23,7 @@ static struct chord_id random_id(uint64_t *random)
 }
 
 /* See Zave, section III.  A 32-bit hash or a string comparison would fail this test or the next. */
-static void between_wraps_around_and_excludes_its_ends(void **state)
+static void id_interval_wraps_around_the_ring_and_excludes_its_ends(void **state)
 {
 	(void)state;
 	assert_true(chord_between(&a, &b, &c));
@@ -142,7 +142,7 @@ static void malformed_ids_are_rejected(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(between_wraps_around_and_excludes_its_ends),
+	    cmocka_unit_test(id_interval_wraps_around_the_ring_and_excludes_its_ends),
 	    cmocka_unit_test(ownership_includes_the_end_of_the_arc),
 	    cmocka_unit_test(ids_sort_like_their_bytes),
 	    cmocka_unit_test(value_ids_match_b2sum),

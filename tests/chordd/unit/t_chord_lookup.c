@@ -194,7 +194,7 @@ static void lookup_requests_more_candidates_when_all_are_dead(void **state)
 }
 
 /* Node 110 is dead.  Node 120 first names it as its predecessor, and later owns the key itself. */
-static void a_dead_owner_is_replaced(void **state)
+static void lookup_finds_the_next_owner_if_the_owner_is_dead(void **state)
 {
 	struct chord_message known;
 	struct lookup_world w;
@@ -321,7 +321,7 @@ int main(void)
 	    cmocka_unit_test(dead_node_times_out_and_is_reported_to_its_referrer),
 	    cmocka_unit_test(lookup_requests_more_candidates_when_all_are_dead),
 	    cmocka_unit_test(requesting_node_may_turn_out_to_own_the_key),
-	    cmocka_unit_test(a_dead_owner_is_replaced),
+	    cmocka_unit_test(lookup_finds_the_next_owner_if_the_owner_is_dead),
 	    cmocka_unit_test(lookup_fails_at_its_time_limit),
 	    cmocka_unit_test(skip_confirmation_accepts_the_first_live_owner),
 	    cmocka_unit_test(unrelated_messages_are_ignored),

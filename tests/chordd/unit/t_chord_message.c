@@ -162,7 +162,7 @@ static void unknown_versions_types_and_flags_are_rejected(void **state)
 	assert_int_equal(change(CHORD_PING, 3 + 16 + 32, 5, &e), -1);
 }
 
-static void the_longest_message_fits(void **state)
+static void longest_message_is_decoded_and_an_oversized_message_is_rejected(void **state)
 {
 	struct chord_peer peers[CHORD_PEERS_MAX];
 	struct chord_message m = {.type = CHORD_STATE_REPLY,
@@ -194,7 +194,7 @@ int main(void)
 	    cmocka_unit_test(messages_round_trip),
 	    cmocka_unit_test(truncated_messages_are_rejected),
 	    cmocka_unit_test(unknown_versions_types_and_flags_are_rejected),
-	    cmocka_unit_test(the_longest_message_fits),
+	    cmocka_unit_test(longest_message_is_decoded_and_an_oversized_message_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -74,7 +74,7 @@ static const struct chord_entry *scan_for_prefix(const struct chord_arc *arc, co
 	return at;
 }
 
-static void search_agrees_with_a_scan(void **state)
+static void prefix_search_finds_the_same_record_as_a_full_scan(void **state)
 {
 	(void)state;
 	for (unsigned round = 0; round < seeded_rounds(10000); round++) {
@@ -94,7 +94,7 @@ static void search_agrees_with_a_scan(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(search_agrees_with_a_scan),
+	    cmocka_unit_test(prefix_search_finds_the_same_record_as_a_full_scan),
 	};
 
 	rand_state = seeded();

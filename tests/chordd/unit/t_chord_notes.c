@@ -26,7 +26,7 @@ static uint64_t cover(const struct chord_notes *n, uint64_t from, uint64_t to)
 	return chord_notes_covered_from(n, &own, &(struct chord_arc){at(from), at(to)}).w[0];
 }
 
-static void adjacent_arcs_extend_the_coverage_backwards(void **state)
+static void adjacent_announced_arcs_combine_into_one_covered_range(void **state)
 {
 	struct chord_notes n = {.count = 0};
 
@@ -48,7 +48,7 @@ static void adjacent_arcs_extend_the_coverage_backwards(void **state)
 /*
  * An owner that keeps no copies here withdraws its note, and those of the arcs it has taken over.
  */
-static void removed_notes_do_not_count(void **state)
+static void removed_arcs_are_no_longer_part_of_the_covered_range(void **state)
 {
 	struct chord_notes n = {.count = 0};
 
@@ -84,8 +84,8 @@ static void oldest_note_is_evicted_when_the_list_is_full(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(adjacent_arcs_extend_the_coverage_backwards),
-	    cmocka_unit_test(removed_notes_do_not_count),
+	    cmocka_unit_test(adjacent_announced_arcs_combine_into_one_covered_range),
+	    cmocka_unit_test(removed_arcs_are_no_longer_part_of_the_covered_range),
 	    cmocka_unit_test(oldest_note_is_evicted_when_the_list_is_full),
 	};
 

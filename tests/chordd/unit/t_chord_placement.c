@@ -77,7 +77,7 @@ static void sequential_joins_balance_the_ring(void **state)
 }
 
 /* Random positions give 1.70 and 2.21. */
-static void overlapping_joins_beat_random_positions(void **state)
+static void concurrent_joins_with_chosen_positions_keep_the_ring_balanced(void **state)
 {
 	(void)state;
 	assert_median_balance(10, GROUP_MAX, 1.6);
@@ -133,7 +133,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(sequential_joins_balance_the_ring),
-	    cmocka_unit_test(overlapping_joins_beat_random_positions),
+	    cmocka_unit_test(concurrent_joins_with_chosen_positions_keep_the_ring_balanced),
 	    cmocka_unit_test(a_survey_finds_each_member_once),
 	    cmocka_unit_test(arbitrary_replies_leave_a_sorted_and_bounded_map),
 	};

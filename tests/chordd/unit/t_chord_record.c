@@ -149,7 +149,7 @@ static struct chord_id random_id(uint64_t *random)
 #define ENTRIES 500
 
 /* A walk over an arc must return exactly the entries of that arc, in order. */
-static void arcs_are_walked_in_order(void **state)
+static void index_iterates_over_the_ids_of_an_arc_in_ring_order(void **state)
 {
 	static struct chord_index ix;
 	struct chord_id id[ENTRIES];
@@ -203,7 +203,7 @@ int main(void)
 	    cmocka_unit_test(version_text_round_trips_and_sorts_in_order),
 	    cmocka_unit_test(the_clock_never_goes_back),
 	    cmocka_unit_test(expired_records_are_forgotten_after_the_grace_period),
-	    cmocka_unit_test(arcs_are_walked_in_order),
+	    cmocka_unit_test(index_iterates_over_the_ids_of_an_arc_in_ring_order),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -193,7 +193,7 @@ static unsigned due(struct hall *h)
 	return n;
 }
 
-static void smallest_id_creates_the_ring_when_all_agree(void **state)
+static void node_with_the_smallest_id_creates_the_ring_once_all_know_each_other(void **state)
 {
 	struct hall h;
 
@@ -226,7 +226,7 @@ static void smallest_id_creates_the_ring_when_all_agree(void **state)
 	assert_int_equal(due(&h), 0);
 }
 
-static void nodes_of_another_ring_stay_out(void **state)
+static void bootstrap_ignores_nodes_of_another_ring(void **state)
 {
 	struct chord_peer names[CHORD_BOOTSTRAP_MAX];
 	struct hall h;
@@ -252,8 +252,8 @@ int main(void)
 	    cmocka_unit_test(replies_round_trip),
 	    cmocka_unit_test(checksum_depends_on_the_entries_but_not_their_order),
 	    cmocka_unit_test(copies_are_on_distinct_machines),
-	    cmocka_unit_test(smallest_id_creates_the_ring_when_all_agree),
-	    cmocka_unit_test(nodes_of_another_ring_stay_out),
+	    cmocka_unit_test(node_with_the_smallest_id_creates_the_ring_once_all_know_each_other),
+	    cmocka_unit_test(bootstrap_ignores_nodes_of_another_ring),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -79,7 +79,7 @@ static void random_partitions_merge_within_30_seconds(void **state)
 	printf("# the slowest merge took %u s\n", slowest);
 }
 
-static void a_merge_needs_only_one_node_with_a_roster(void **state)
+static void split_ring_merges_if_one_node_remembers_the_former_members(void **state)
 {
 	(void)state;
 	for (unsigned round = 0; round < seeded_rounds(20); round++) {
@@ -165,7 +165,7 @@ static bool refuses(struct chord_history own, struct chord_history other, const 
 	return result;
 }
 
-static void parts_stay_apart_only_if_deletions_may_be_forgotten(void **state)
+static void split_ring_refuses_to_merge_only_if_deletions_may_have_been_forgotten(void **state)
 {
 	const struct chord_history ran = history_until(SPLIT + 23 * HOUR);
 	const struct chord_history stopped = history_until(SPLIT + HOUR / 2);
@@ -230,9 +230,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(random_partitions_merge_within_30_seconds),
-	    cmocka_unit_test(a_merge_needs_only_one_node_with_a_roster),
+	    cmocka_unit_test(split_ring_merges_if_one_node_remembers_the_former_members),
 	    cmocka_unit_test(a_majority_starts_again_after_a_full_stop),
-	    cmocka_unit_test(parts_stay_apart_only_if_deletions_may_be_forgotten),
+	    cmocka_unit_test(split_ring_refuses_to_merge_only_if_deletions_may_have_been_forgotten),
 	    cmocka_unit_test(the_file_is_read_back_unless_it_is_damaged_or_outdated),
 	};
 

@@ -123,7 +123,7 @@ static void hear(struct stepped_node *n, enum chord_message_type type, uint64_t 
 	receive(n, (struct chord_message){.type = type, .context = 99, .from = peer(from)});
 }
 
-static void a_round_always_ends_in_notify(void **state)
+static void stabilization_round_ends_by_notifying_the_successor(void **state)
 {
 	struct stepped_node n;
 
@@ -343,7 +343,7 @@ static void request_for_another_id_gets_a_gone_reply(void **state)
 	done(&n);
 }
 
-static void unreachable_event_skips_the_timeout(void **state)
+static void unreachable_successor_is_replaced_without_waiting_for_a_timeout(void **state)
 {
 	struct chord_peer dead = peer(20);
 	struct stepped_node n;
@@ -359,7 +359,7 @@ static void unreachable_event_skips_the_timeout(void **state)
 }
 
 /* A death report from another node only triggers a check.  It does not remove the successor. */
-static void death_report_is_verified(void **state)
+static void successor_that_is_reported_dead_is_queried_before_it_is_dropped(void **state)
 {
 	struct stepped_node n;
 	uint64_t before;
@@ -440,7 +440,7 @@ static void recently_seen_nodes_shorten_lookups(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_round_always_ends_in_notify),
+	    cmocka_unit_test(stabilization_round_ends_by_notifying_the_successor),
 	    cmocka_unit_test(closer_successor_is_queried_before_it_is_adopted),
 	    cmocka_unit_test(dead_node_is_not_adopted_as_successor),
 	    cmocka_unit_test(dead_successor_is_replaced_by_the_next),
@@ -452,8 +452,8 @@ int main(void)
 	    cmocka_unit_test(notify_is_deferred_while_a_request_is_pending),
 	    cmocka_unit_test(foreign_and_old_messages_change_nothing),
 	    cmocka_unit_test(request_for_another_id_gets_a_gone_reply),
-	    cmocka_unit_test(unreachable_event_skips_the_timeout),
-	    cmocka_unit_test(death_report_is_verified),
+	    cmocka_unit_test(unreachable_successor_is_replaced_without_waiting_for_a_timeout),
+	    cmocka_unit_test(successor_that_is_reported_dead_is_queried_before_it_is_dropped),
 	    cmocka_unit_test(find_reply_names_the_owner_or_closer_nodes),
 	    cmocka_unit_test(recently_seen_nodes_shorten_lookups),
 	};

@@ -107,7 +107,7 @@ static const struct lin_step steps[] = {
     {LIN_DROP, LIN_UNKNOWN, 0, A, A, 1, {7, 3, 0, 2}, NOT},
 };
 
-static void each_operation_changes_the_state_as_model_h_specifies(void **state)
+static void each_operation_changes_the_model_state_as_specified(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < COUNT(steps); i++) {
@@ -264,7 +264,7 @@ static void the_cache_distinguishes_sets_with_equal_hashes(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(each_operation_changes_the_state_as_model_h_specifies),
+	    cmocka_unit_test(each_operation_changes_the_model_state_as_specified),
 	    cmocka_unit_test(a_violation_reports_the_longest_order_and_the_stuck_operation),
 	    cmocka_unit_test(a_key_can_have_an_initial_value),
 	    cmocka_unit_test(a_search_over_its_limits_gives_up),

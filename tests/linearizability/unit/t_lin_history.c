@@ -199,7 +199,7 @@ static void an_overlong_line_is_rejected(void **state)
 	buf_done(&text);
 }
 
-static void keys_and_values_are_bytes(void **state)
+static void keys_may_contain_nul_and_values_may_be_empty(void **state)
 {
 	static const char text[] =
 	    "{\"c\":\"a\",\"op\":\"put\",\"k\":\"b\\u0000\",\"in\":\"\",\"out\":true,"
@@ -296,7 +296,7 @@ int main(int argc, char **argv)
 	    cmocka_unit_test(non_linearizable_example_histories_are_rejected),
 	    cmocka_unit_test(a_malformed_history_is_rejected_with_its_line_number),
 	    cmocka_unit_test(an_overlong_line_is_rejected),
-	    cmocka_unit_test(keys_and_values_are_bytes),
+	    cmocka_unit_test(keys_may_contain_nul_and_values_may_be_empty),
 	    cmocka_unit_test(numbers_beyond_2_53_keep_their_digits),
 	    cmocka_unit_test(a_violation_is_explained_in_readable_text),
 	};

@@ -144,7 +144,7 @@ static struct lin_op any_op(bool versions)
 	return op;
 }
 
-static void small_histories_agree_with_the_oracle(void **state)
+static void checker_agrees_with_the_reference_on_small_histories(void **state)
 {
 	struct lin *l = lin_new(NULL);
 	unsigned rounds = seeded_rounds(200000);
@@ -331,7 +331,7 @@ static void histories_of_a_real_register_are_linearizable(void **state)
 	lin_free(l);
 }
 
-static void register_histories_with_one_change_agree_with_the_oracle(void **state)
+static void checker_agrees_with_the_reference_on_mutated_register_histories(void **state)
 {
 	struct lin *l = lin_new(NULL);
 	unsigned rounds = seeded_rounds(100000);
@@ -405,9 +405,9 @@ static void a_long_history_is_decided_within_the_default_limits(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(small_histories_agree_with_the_oracle),
+	    cmocka_unit_test(checker_agrees_with_the_reference_on_small_histories),
 	    cmocka_unit_test(histories_of_a_real_register_are_linearizable),
-	    cmocka_unit_test(register_histories_with_one_change_agree_with_the_oracle),
+	    cmocka_unit_test(checker_agrees_with_the_reference_on_mutated_register_histories),
 	    cmocka_unit_test(one_wrong_read_in_a_larger_history_is_detected),
 	    cmocka_unit_test(a_long_history_is_decided_within_the_default_limits),
 	};

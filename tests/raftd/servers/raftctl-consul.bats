@@ -26,7 +26,7 @@ teardown() { dlock_teardown; }
 	raftctl export | cmp - keys
 }
 
-@test "txn does all or nothing" {
+@test "txn applies either all of its operations or no operation" {
 	raftctl txn <<<'[{"KV":{"Verb":"set","Key":"b","Value":"NQ=="}}]'
 	run -1 raftctl txn <<-'END'
 	[{"KV":{"Verb":"set","Key":"b","Value":"Ng=="}},

@@ -52,7 +52,7 @@ lost() {
 	done
 }
 
-@test "lock: taken, held, released, destroyed" {
+@test "lock: a session can acquire a lock, release it once, and delete its key" {
 	s=$(session)
 	take lock "$s"
 	[ "$(holder lock)" = "$s" ]
@@ -113,7 +113,7 @@ lost() {
 	[ "$(jq '.[0].LockIndex' entry)" = 1 ]
 }
 
-@test "lock: a cas delete spares a lock in use, and a foreign key is recognized by its flags" {
+@test "lock: a cas delete with an outdated index fails, and a plain key has no lock flags" {
 	s=$(session)
 	answer PUT /v1/kv/other 200 -d x
 	[ "$(answer GET /v1/kv/other 200 | jq '.[0].Flags')" = 0 ]

@@ -37,7 +37,7 @@ js() {
 	NODE_PATH=$modules timeout 60 node program.js
 }
 
-@test "npm: kv" {
+@test "npm: the consul client sets, gets, lists and deletes keys" {
 	js <<-'JS'
 	assert.equal(await consul.kv.get("a b/ü"), undefined);
 	assert.equal(await consul.kv.set("a b/ü", "1"), true);
@@ -73,7 +73,7 @@ js() {
 	JS
 }
 
-@test "npm: sessions" {
+@test "npm: the consul client creates, lists, renews and destroys sessions" {
 	js <<-'JS'
 	const {ID} = await consul.session.create({name: "x", ttl: "15s", lockdelay: "1s",
 	    behavior: "delete"});
@@ -97,7 +97,7 @@ js() {
 	JS
 }
 
-@test "npm: locks" {
+@test "npm: only one session at a time can acquire a lock, and only the holder can release it" {
 	js <<-'JS'
 	const a = (await consul.session.create({lockdelay: "0s"})).ID;
 	const b = (await consul.session.create({lockdelay: "0s"})).ID;
@@ -136,7 +136,7 @@ js() {
 	JS
 }
 
-@test "npm: transactions" {
+@test "npm: a valid transaction succeeds, and a failed transaction returns 409 and writes nothing" {
 	js <<-'JS'
 	const value = (text) => Buffer.from(text).toString("base64");
 	const made = await consul.transaction.create([
@@ -155,7 +155,7 @@ js() {
 	JS
 }
 
-@test "npm: status, agent and catalog" {
+@test "npm: the status, agent and catalog calls describe the single node" {
 	js <<-'JS'
 	const leader = await consul.status.leader();
 	assert.equal(leader, url.host);

@@ -54,7 +54,7 @@ teardown() {
 members_up() { [ "$(at "$1" raftctl status | grep -c ' up$')" = "$2" ]; }
 has_no_peer_connections() { [ -z "$(at "$1" ss -Ht state established dst 192.0.2.0/24:8500)" ]; }
 
-@test "links end in a partition, and the cluster recovers after the repair" {
+@test "peer connections close during a partition, and the cluster recovers when it ends" {
 	for host in h1 h2 h3; do wait_for 60 members_up "$host" 3; done
 	cut_hosts h1 h2 h3
 	for host in h1 h2 h3; do
@@ -69,7 +69,7 @@ has_no_peer_connections() { [ -z "$(at "$1" ss -Ht state established dst 192.0.2
 has_last_key() { at "$1" curl -sf "$RAFTD_STORE/v1/kv/last?stale"; }
 bytes_sent_to() { at switch tc -s -j qdisc show dev "$1" | jq '.[0].bytes'; }
 
-@test "a snapshot on a slow link is not displaced by copies of its chunks" {
+@test "a snapshot is sent over a slow link in less than twice its size in bytes" {
 	cut_hosts h3
 	wait_for 60 members_up h1 2
 	wait_for 60 members_up h2 2

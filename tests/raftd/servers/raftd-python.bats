@@ -36,7 +36,7 @@ py() {
 	timeout 60 "$python" program.py
 }
 
-@test "python3-consul: kv" {
+@test "python3-consul: the client puts, gets, lists and deletes keys" {
 	py <<-'PY'
 	import consul
 	c = consul.Consul(host, port)
@@ -76,7 +76,7 @@ py() {
 	PY
 }
 
-@test "python3-consul: sessions and locks" {
+@test "python3-consul: a session holds a lock until it is released or the session is destroyed" {
 	py <<-'PY'
 	import consul
 	c = consul.Consul(host, port)
@@ -97,7 +97,7 @@ py() {
 	PY
 }
 
-@test "python3-consul: status, operator, agent and catalog" {
+@test "python3-consul: the status, operator, agent and catalog calls describe the single node" {
 	py <<-'PY'
 	import consul
 	c = consul.Consul(host, port)
@@ -154,7 +154,7 @@ patroni() {
 	PY
 }
 
-@test "patroni: configuration and failover by compare-and-set" {
+@test "patroni: a configuration update needs the current index, and a failover request is stored" {
 	patroni <<-'PY'
 	import json
 	n = node("n1")
@@ -172,7 +172,7 @@ patroni() {
 	PY
 }
 
-@test "patroni: a replica that watches wakes up when the leader goes" {
+@test "patroni: a replica's watch returns when the leader key is deleted" {
 	patroni <<-'PY'
 	import threading
 	a, b = node("n1"), node("n2")

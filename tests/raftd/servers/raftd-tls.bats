@@ -49,7 +49,7 @@ there() { ip netns exec "$space" "$@"; }
 	[ "$(there curl -s -o body -w '%{http_code}' "http://${secure#*://}/v1/kv/a")" = 403 ]
 }
 
-@test "Consul's command line: keys, and a lock around a command" {
+@test "the consul command puts and gets keys and runs a command under a lock, over TLS" {
 	PATH=$PATH:$(realpath "$BATS_TEST_DIRNAME/../../..")/build/consul/bin
 	command -v consul >/dev/null || skip "by design: no Consul, which is not in Debian"
 	export CONSUL_HTTP_ADDR=$secure CONSUL_CACERT=ca.pem CONSUL_HTTP_TOKEN=secret

@@ -68,7 +68,7 @@ static void field_names_ignore_case_and_the_last_duplicate_wins(void **state)
 }
 
 /* A number below 1000 counts seconds, as in Consul; Go's client sends nanoseconds. */
-static void lock_delay_has_three_formats_and_a_maximum(void **state)
+static void lock_delay_accepts_a_duration_seconds_or_nanoseconds_and_is_capped(void **state)
 {
 	static const struct {
 		const char *value;
@@ -197,7 +197,7 @@ static void session_json_reports_the_requested_settings(void **state)
 }
 
 /* A note may come from another client of the store. */
-static void note_in_an_unknown_format_is_ignored(void **state)
+static void session_with_unparsable_stored_settings_is_shown_with_defaults(void **state)
 {
 	static const char *const notes[] = {"x", "[]",
 	                                    "{\"TTL\":1,\"Checks\":\"\",\"Name\":\"n\"}"};
@@ -229,11 +229,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(empty_body_uses_all_defaults),
 	    cmocka_unit_test(field_names_ignore_case_and_the_last_duplicate_wins),
-	    cmocka_unit_test(lock_delay_has_three_formats_and_a_maximum),
+	    cmocka_unit_test(lock_delay_accepts_a_duration_seconds_or_nanoseconds_and_is_capped),
 	    cmocka_unit_test(invalid_bodies_get_the_messages_that_clients_expect),
 	    cmocka_unit_test(names_and_checks_have_limits),
 	    cmocka_unit_test(session_json_reports_the_requested_settings),
-	    cmocka_unit_test(note_in_an_unknown_format_is_ignored),
+	    cmocka_unit_test(session_with_unparsable_stored_settings_is_shown_with_defaults),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, free_room);

@@ -143,7 +143,7 @@ static void invalid_operations_are_reported(void **state)
 	                   "{\"OpIndex\":3,\"What\":\"invalid session \\\"s\\\"\"}]}");
 }
 
-static void reply_contains_the_results(void **state)
+static void transaction_reply_lists_the_results_or_the_errors(void **state)
 {
 	(void)state;
 	kv_run_begin(&run);
@@ -192,7 +192,7 @@ int main(void)
 	    cmocka_unit_test(invalid_bodies_are_refused),
 	    cmocka_unit_test(oversized_requests_are_refused),
 	    cmocka_unit_test(invalid_operations_are_reported),
-	    cmocka_unit_test(reply_contains_the_results),
+	    cmocka_unit_test(transaction_reply_lists_the_results_or_the_errors),
 	    cmocka_unit_test(malformed_result_returns_500),
 	};
 

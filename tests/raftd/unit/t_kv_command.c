@@ -254,7 +254,7 @@ static void invalid_types_verbs_and_counts_are_refused(void **state)
 	assert_refused(EINVAL);
 }
 
-static void session_needs_an_id_a_behavior_and_short_names(void **state)
+static void session_command_without_id_or_behavior_or_with_long_names_is_refused(void **state)
 {
 	(void)state;
 	memset(&c, 0, sizeof(c));
@@ -276,7 +276,7 @@ static void session_needs_an_id_a_behavior_and_short_names(void **state)
 	assert_refused(EMSGSIZE);
 }
 
-static void once_needs_a_valid_first_outstanding_and_ttl(void **state)
+static void deduplicated_command_with_an_invalid_sequence_range_or_ttl_is_refused(void **state)
 {
 	(void)state;
 	c.has_once = true;
@@ -325,7 +325,7 @@ static void limits_are_enforced_when_decoding(void **state)
 	assert_int_equal(e.code, EBADMSG);
 }
 
-static void verbs_have_names(void **state)
+static void verb_names_round_trip_and_unknown_verbs_are_detected(void **state)
 {
 	(void)state;
 	for (unsigned v = KV_SET; v < KV_VERB_END; v++) {
@@ -352,11 +352,11 @@ int main(void)
 	    TEST(oversized_value_is_refused),
 	    TEST(oversized_command_is_refused),
 	    TEST(invalid_types_verbs_and_counts_are_refused),
-	    TEST(session_needs_an_id_a_behavior_and_short_names),
-	    TEST(once_needs_a_valid_first_outstanding_and_ttl),
+	    TEST(session_command_without_id_or_behavior_or_with_long_names_is_refused),
+	    TEST(deduplicated_command_with_an_invalid_sequence_range_or_ttl_is_refused),
 	    TEST(newer_version_is_distinguished_from_damage),
 	    TEST(limits_are_enforced_when_decoding),
-	    TEST(verbs_have_names),
+	    TEST(verb_names_round_trip_and_unknown_verbs_are_detected),
 	};
 
 	return cmocka_run_group_tests_name("kv_command", tests, NULL, NULL);

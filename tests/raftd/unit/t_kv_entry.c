@@ -36,7 +36,7 @@ static void assert_value(const char *key, const char *value)
 
 /* ---- set */
 
-static void set_creates_and_replaces(void **state)
+static void set_creates_a_key_and_a_second_set_replaces_its_value(void **state)
 {
 	struct kv_entry e;
 
@@ -150,7 +150,7 @@ static void delete_of_an_absent_key_succeeds(void **state)
 	assert_int_equal(kv_table_index(r.kv), 2);
 }
 
-static void delete_cas_compares_unless_the_key_is_absent(void **state)
+static void delete_cas_needs_the_current_index_unless_the_key_is_absent(void **state)
 {
 	struct kv_op op = {.verb = KV_DELETE_CAS, .key = text_span("a"), .index = 5};
 
@@ -166,7 +166,7 @@ static void delete_cas_compares_unless_the_key_is_absent(void **state)
 	assert_false(kv_run_has(&r, "a"));
 }
 
-static void delete_tree_takes_a_prefix_not_a_path(void **state)
+static void delete_tree_removes_every_key_that_starts_with_the_prefix(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "");
@@ -316,7 +316,7 @@ static void result_includes_the_entry_on_request(void **state)
 	assert_int_equal(r.result.entry_count, 0);
 }
 
-static void invalid_command_is_refused_but_counts_as_applied(void **state)
+static void invalid_command_is_refused_but_advances_the_applied_index(void **state)
 {
 	uint64_t before;
 
@@ -356,7 +356,7 @@ static void clock_never_goes_backwards(void **state)
 
 /* ---- Memory. */
 
-static void out_of_memory_in_apply_is_permanent(void **state)
+static void store_keeps_failing_after_an_apply_ran_out_of_memory(void **state)
 {
 	struct kv_restore *restore = kv_restore_begin();
 	struct kv_command c = {
@@ -399,15 +399,15 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(set_creates_and_replaces),
+	    TEST(set_creates_a_key_and_a_second_set_replaces_its_value),
 	    TEST(keys_and_values_may_contain_any_bytes),
 	    TEST(flags_have_64_bits),
 	    TEST(write_that_changes_nothing_keeps_the_index),
 	    TEST(a_plain_set_works_on_a_locked_key_and_keeps_its_holder_and_indexes),
 	    TEST(cas_compares_the_modify_index),
 	    TEST(delete_of_an_absent_key_succeeds),
-	    TEST(delete_cas_compares_unless_the_key_is_absent),
-	    TEST(delete_tree_takes_a_prefix_not_a_path),
+	    TEST(delete_cas_needs_the_current_index_unless_the_key_is_absent),
+	    TEST(delete_tree_removes_every_key_that_starts_with_the_prefix),
 	    TEST(deleting_a_locked_key_keeps_its_session),
 	    TEST(lock_needs_an_existing_session),
 	    TEST(lock_is_exclusive_and_reentrant),
@@ -415,10 +415,10 @@ int main(void)
 	    TEST(only_the_holder_can_unlock_and_the_value_is_written),
 	    TEST(fence_increases_even_after_the_key_was_deleted),
 	    TEST(result_includes_the_entry_on_request),
-	    TEST(invalid_command_is_refused_but_counts_as_applied),
+	    TEST(invalid_command_is_refused_but_advances_the_applied_index),
 	    TEST(a_newer_command_stops_the_node_before_anything_changes),
 	    TEST(clock_never_goes_backwards),
-	    TEST(out_of_memory_in_apply_is_permanent),
+	    TEST(store_keeps_failing_after_an_apply_ran_out_of_memory),
 	};
 
 	return cmocka_run_group_tests_name("kv_entry", tests, NULL, NULL);

@@ -83,7 +83,7 @@ static void assert_same_result_after_deletion(void)
 	buf_done(&bytes);
 }
 
-static void each_read_sees_the_state_at_its_position(void **state)
+static void read_in_a_transaction_sees_only_the_operations_before_it(void **state)
 {
 	(void)state;
 	add_op(KV_GET_TREE, "k/", 0);
@@ -108,7 +108,7 @@ static void failed_transaction_returns_only_errors(void **state)
 	apply_txn(KV_TXN_FAILED);
 }
 
-static void result_stored_for_retries_cannot_be_long(void **state)
+static void deduplicated_transaction_with_a_long_result_is_refused(void **state)
 {
 	(void)state;
 	txn.has_once = true;
@@ -118,7 +118,7 @@ static void result_stored_for_retries_cannot_be_long(void **state)
 	apply_txn(KV_TOO_LARGE);
 }
 
-static void result_size_limit_is_exact(void **state)
+static void result_of_the_maximum_size_is_accepted_and_one_more_byte_is_refused(void **state)
 {
 	size_t copies;
 
@@ -141,10 +141,10 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, open_stores, close_stores)
 	const struct CMUnitTest tests[] = {
-	    TEST(each_read_sees_the_state_at_its_position),
+	    TEST(read_in_a_transaction_sees_only_the_operations_before_it),
 	    TEST(failed_transaction_returns_only_errors),
-	    TEST(result_stored_for_retries_cannot_be_long),
-	    TEST(result_size_limit_is_exact),
+	    TEST(deduplicated_transaction_with_a_long_result_is_refused),
+	    TEST(result_of_the_maximum_size_is_accepted_and_one_more_byte_is_refused),
 	};
 
 	return cmocka_run_group_tests_name("kv_long_result", tests, NULL, NULL);

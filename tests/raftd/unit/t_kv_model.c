@@ -244,7 +244,7 @@ static void nodes_that_apply_the_same_are_the_same(void **state)
  * When any allocation fails, that apply and all later applies fail.  The store can still be read
  * and freed.
  */
-static void any_allocation_may_fail(void **state)
+static void allocation_failure_in_apply_returns_enomem_and_later_applies_fail(void **state)
 {
 	uint64_t rand = seeded();
 	unsigned failed = 0;
@@ -346,7 +346,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(store_matches_the_model),
 	    cmocka_unit_test(nodes_that_apply_the_same_are_the_same),
-	    cmocka_unit_test(any_allocation_may_fail),
+	    cmocka_unit_test(allocation_failure_in_apply_returns_enomem_and_later_applies_fail),
 	    cmocka_unit_test(hash_depends_on_the_state_not_on_its_history),
 	    cmocka_unit_test(hash_covers_every_field),
 	};

@@ -77,7 +77,7 @@ static void offsets_never_decrease(void **state)
 	expect(KV_OFFSET_MAX, KV_OFFSET_MAX);
 }
 
-static void offsets_survive_time_restores_and_snapshots(void **state)
+static void index_and_fence_offsets_survive_ticks_restores_and_snapshots(void **state)
 {
 	struct kv_command c = {.type = KV_STAGE, .op_count = 1, .stage.id = "x"};
 	struct kv_restore *restore = kv_restore_begin();
@@ -120,7 +120,7 @@ static void indexes_convert_to_client_numbers_and_back(void **state)
 		assert_true(kv_offset_from_client(70, n) > KV_OFFSET_MAX);
 }
 
-static void entry_is_translated_with_both_offsets(void **state)
+static void offsets_are_added_to_the_indexes_and_the_fencing_token_of_an_entry(void **state)
 {
 	struct kv_offset o = {.index = 70, .fence = 100};
 	struct kv_entry entry = {.create = 1, .modify = 2};
@@ -140,10 +140,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(offsets_start_at_zero, begin, end),
 	    cmocka_unit_test_setup_teardown(offsets_never_decrease, begin, end),
-	    cmocka_unit_test_setup_teardown(offsets_survive_time_restores_and_snapshots, begin,
-	                                    end),
+	    cmocka_unit_test_setup_teardown(
+		index_and_fence_offsets_survive_ticks_restores_and_snapshots, begin, end),
 	    cmocka_unit_test(indexes_convert_to_client_numbers_and_back),
-	    cmocka_unit_test(entry_is_translated_with_both_offsets),
+	    cmocka_unit_test(offsets_are_added_to_the_indexes_and_the_fencing_token_of_an_entry),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

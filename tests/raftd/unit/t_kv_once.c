@@ -121,7 +121,7 @@ static void acknowledged_results_are_dropped(void **state)
 	assert_int_equal(set('c', 98, 1, "x"), KV_FORGOTTEN);
 }
 
-static void retry_may_have_a_different_first_outstanding(void **state)
+static void retry_is_deduplicated_even_if_it_acknowledges_more_earlier_results(void **state)
 {
 	(void)state;
 	set('c', 1, 1, "1");
@@ -140,7 +140,7 @@ static void reused_sequence_number_is_refused(void **state)
 	assert_int_equal(set('c', 1, 1, "1"), KV_OK);
 }
 
-static void unknown_client_must_start_at_1(void **state)
+static void unknown_client_is_refused_unless_its_sequence_number_is_1(void **state)
 {
 	(void)state;
 	assert_int_equal(set('c', 2, 2, "1"), KV_UNKNOWN_CLIENT);
@@ -363,9 +363,9 @@ int main(void)
 	    TEST(sequence_numbers_are_per_client),
 	    TEST(concurrent_commands_may_arrive_in_any_order),
 	    TEST(acknowledged_results_are_dropped),
-	    TEST(retry_may_have_a_different_first_outstanding),
+	    TEST(retry_is_deduplicated_even_if_it_acknowledges_more_earlier_results),
 	    TEST(reused_sequence_number_is_refused),
-	    TEST(unknown_client_must_start_at_1),
+	    TEST(unknown_client_is_refused_unless_its_sequence_number_is_1),
 	    TEST(a_client_is_forgotten_after_its_ttl),
 	    TEST(oldest_result_is_evicted_when_the_window_is_full),
 	    TEST(client_limit_evicts_the_client_that_expires_first),

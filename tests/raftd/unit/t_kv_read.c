@@ -33,7 +33,7 @@ static int end(void **state)
 
 /* ---- Indexes. */
 
-static void key_index_is_its_modify_index_or_the_table_index(void **state)
+static void key_index_is_the_modify_index_or_for_an_absent_key_the_latest_index(void **state)
 {
 	(void)state;
 	assert_int_equal(kv_key_index(r.kv, text_span("a")), 1);
@@ -239,7 +239,7 @@ static void changes(const char *prefix, uint64_t since, struct buf *ret)
 	kv_changes_end(c);
 }
 
-static void changes_include_deletions(void **state)
+static void list_of_changes_since_an_index_includes_deletions(void **state)
 {
 	struct buf got = {0};
 
@@ -308,7 +308,7 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(key_index_is_its_modify_index_or_the_table_index),
+	    TEST(key_index_is_the_modify_index_or_for_an_absent_key_the_latest_index),
 	    TEST(prefix_index_includes_deletions),
 	    TEST(prefix_index_does_not_decrease_when_tombstones_expire),
 	    TEST(tombstone_limit_evicts_the_oldest_first),
@@ -316,7 +316,8 @@ int main(void)
 	    TEST(scan_is_isolated_from_later_writes),
 	    TEST(keys_are_truncated_after_the_first_separator_past_the_prefix),
 	    TEST(separator_may_be_0xff),
-	    cmocka_unit_test_setup_teardown(changes_include_deletions, begin, end),
+	    cmocka_unit_test_setup_teardown(list_of_changes_since_an_index_includes_deletions,
+	                                    begin, end),
 	    cmocka_unit_test_setup_teardown(random_changes_match_a_full_scan, begin, end),
 	};
 

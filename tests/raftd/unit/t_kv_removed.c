@@ -83,7 +83,7 @@ static const char *tell_changes(const char *prefix, uint64_t since)
 	return got.data;
 }
 
-static void reader_from_before_the_restore_sees_removed_keys(void **state)
+static void keys_removed_by_a_restore_are_reported_as_deleted_to_earlier_readers(void **state)
 {
 	struct kv_changes_since s;
 	uint64_t before;
@@ -223,7 +223,7 @@ static void random_restores_report_exactly_the_removed_keys(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(reader_from_before_the_restore_sees_removed_keys),
+	    TEST(keys_removed_by_a_restore_are_reported_as_deleted_to_earlier_readers),
 	    TEST(recreated_key_is_not_reported_as_deleted),
 	    TEST(changes_of_two_restores_are_merged),
 	    TEST(expired_deletions_are_reported_as_missed),

@@ -210,7 +210,7 @@ static void assert_refused(void)
 	f = sound;
 }
 
-static void valid_forged_snapshot_is_accepted(void **state)
+static void valid_snapshot_built_by_the_test_is_accepted(void **state)
 {
 	(void)state;
 	f = sound;
@@ -355,9 +355,12 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(valid_forged_snapshot_is_accepted), TEST(records_beyond_their_limits_are_refused),
-	    TEST(inconsistent_indexes_are_refused),  TEST(expired_records_are_refused),
-	    TEST(inconsistent_tables_are_refused),   TEST(item_hash_depends_on_the_table),
+	    TEST(valid_snapshot_built_by_the_test_is_accepted),
+	    TEST(records_beyond_their_limits_are_refused),
+	    TEST(inconsistent_indexes_are_refused),
+	    TEST(expired_records_are_refused),
+	    TEST(inconsistent_tables_are_refused),
+	    TEST(item_hash_depends_on_the_table),
 	};
 
 	return cmocka_run_group_tests_name("kv_restore", tests, NULL, NULL);

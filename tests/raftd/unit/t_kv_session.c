@@ -251,7 +251,7 @@ static void renewal_restarts_the_ttl_and_changes_no_index(void **state)
 }
 
 /* Expiry is processed before the command of the same entry. */
-static void a_command_sees_nothing_that_has_expired(void **state)
+static void expired_sessions_are_removed_before_a_command_is_applied(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 10 * S, 0);
@@ -304,7 +304,7 @@ static void maximum_ttl_and_lock_delay_do_not_overflow(void **state)
 }
 
 /* A single entry ends both sessions, and each session releases its own keys. */
-static void sessions_that_expire_together_end_together(void **state)
+static void one_tick_ends_all_expired_sessions_and_releases_their_locks(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 10 * S, 0);
@@ -353,11 +353,11 @@ int main(void)
 	    TEST(sessions_do_not_expire_while_the_clock_is_unchanged),
 	    TEST(session_without_ttl_never_expires),
 	    TEST(renewal_restarts_the_ttl_and_changes_no_index),
-	    TEST(a_command_sees_nothing_that_has_expired),
+	    TEST(expired_sessions_are_removed_before_a_command_is_applied),
 	    TEST(refused_entry_still_advances_the_clock),
 	    TEST(lock_delay_starts_at_the_entry_that_ended_the_session),
 	    TEST(maximum_ttl_and_lock_delay_do_not_overflow),
-	    TEST(sessions_that_expire_together_end_together),
+	    TEST(one_tick_ends_all_expired_sessions_and_releases_their_locks),
 	    TEST(nothing_that_a_late_leader_proposes_ends_a_renewed_session),
 	};
 

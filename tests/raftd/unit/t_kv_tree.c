@@ -246,7 +246,7 @@ static void retained_root_is_unaffected_by_changes(void **state)
 	free(m);
 }
 
-static void ascending_inserts_fill_their_nodes(void **state)
+static void ascending_inserts_use_less_memory_than_descending_inserts(void **state)
 {
 	struct tree rising = {0};
 	struct tree falling = {0};
@@ -360,7 +360,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(tree_behaves_as_an_ordered_map),
 	    cmocka_unit_test(retained_root_is_unaffected_by_changes),
-	    cmocka_unit_test(ascending_inserts_fill_their_nodes),
+	    cmocka_unit_test(ascending_inserts_use_less_memory_than_descending_inserts),
 	    cmocka_unit_test(underfull_nodes_are_merged),
 	    cmocka_unit_test(failed_allocation_leaves_the_tree_unchanged),
 	    cmocka_unit_test(empty_tree_has_no_items),

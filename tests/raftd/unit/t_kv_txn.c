@@ -96,7 +96,7 @@ static void assert_entries(struct kv_result *result, const char *want)
 	buf_done(&b);
 }
 
-static void all_verbs_work_together(void **state)
+static void transaction_that_uses_every_verb_succeeds(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 0, 0);
@@ -241,7 +241,7 @@ static void a_result_that_is_too_large_fails_the_transaction(void **state)
 	free(value);
 }
 
-static void a_query_reads_without_an_entry_in_the_log(void **state)
+static void read_only_query_does_not_advance_the_applied_index(void **state)
 {
 	struct kv_result result;
 	struct kv_output out = {0};
@@ -308,7 +308,7 @@ static void each_code_has_a_message(void **state)
 	assert_text(99, NULL, "code 99");
 }
 
-static void keys_are_quoted(void **state)
+static void keys_in_error_messages_are_quoted_and_escaped(void **state)
 {
 	struct kv_op op = {.verb = KV_GET, .key = {"a\"\\\n\t\r\0\x7f\xff\xc3\xa4\xc2\x9b", 13}};
 	struct kv_op_error error = {.code = KV_ABSENT};
@@ -375,15 +375,15 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(all_verbs_work_together),
+	    TEST(transaction_that_uses_every_verb_succeeds),
 	    TEST(all_errors_are_reported_and_nothing_is_applied),
 	    TEST(failed_transaction_changes_only_the_applied_index),
 	    TEST(operation_sees_the_effects_of_earlier_operations),
 	    TEST(transaction_may_have_the_maximum_of_operations),
 	    TEST(a_result_that_is_too_large_fails_the_transaction),
-	    TEST(a_query_reads_without_an_entry_in_the_log),
+	    TEST(read_only_query_does_not_advance_the_applied_index),
 	    TEST(each_code_has_a_message),
-	    TEST(keys_are_quoted),
+	    TEST(keys_in_error_messages_are_quoted_and_escaped),
 	    TEST(unmet_conditions_are_distinguished_from_errors),
 	    TEST(truncated_result_is_refused),
 	};

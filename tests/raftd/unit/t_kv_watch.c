@@ -55,7 +55,7 @@ static void assert_woke(const char *want)
 	assert_string_equal(text, want);
 }
 
-static void watch_is_due_at_once_if_the_key_has_already_changed(void **state)
+static void watch_fires_at_once_if_the_key_has_already_changed(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -136,7 +136,7 @@ static void deletion_wakes_watches(void **state)
 }
 
 /* The watch is added after the deletion, with an index from before it. */
-static void late_watch_detects_an_earlier_deletion(void **state)
+static void watch_fires_at_once_for_a_deletion_after_its_index(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -151,7 +151,7 @@ static void late_watch_detects_an_earlier_deletion(void **state)
 	                 0);
 }
 
-static void watch_older_than_the_tombstones_is_due_only_once(void **state)
+static void watch_with_an_index_older_than_the_tombstones_fires_only_once(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -293,7 +293,7 @@ static void restore_wakes_all_watches(void **state)
 	buf_done(&b);
 }
 
-static void a_key_above_the_limit_is_refused(void **state)
+static void watch_on_an_oversized_key_is_refused(void **state)
 {
 	char *key = calloc(1, KV_KEY_MAX + 1);
 	struct kv_watch_spec spec = {.key = {key, KV_KEY_MAX + 1}, .since = 1};
@@ -366,20 +366,20 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(watch_is_due_at_once_if_the_key_has_already_changed),
+	    TEST(watch_fires_at_once_if_the_key_has_already_changed),
 	    TEST(a_watch_is_woken_by_its_key_once),
 	    TEST(write_that_changes_nothing_wakes_no_watch),
 	    TEST(prefix_watch_is_woken_by_keys_under_it),
 	    TEST(deletion_wakes_watches),
-	    TEST(late_watch_detects_an_earlier_deletion),
-	    TEST(watch_older_than_the_tombstones_is_due_only_once),
+	    TEST(watch_fires_at_once_for_a_deletion_after_its_index),
+	    TEST(watch_with_an_index_older_than_the_tombstones_fires_only_once),
 	    TEST(watch_waits_for_a_future_index),
 	    TEST(transaction_wakes_each_watch_once_and_only_on_success),
 	    TEST(lock_release_by_expiry_wakes_watches),
 	    TEST(sessions_can_be_watched_singly_or_together),
 	    TEST(a_watch_that_was_removed_is_not_woken),
 	    TEST(restore_wakes_all_watches),
-	    TEST(a_key_above_the_limit_is_refused),
+	    TEST(watch_on_an_oversized_key_is_refused),
 	    TEST(exactly_the_matching_watches_are_woken),
 	};
 

@@ -143,7 +143,7 @@ static void interrupted_bootstrap_starts_over(void **state)
 	end(&p);
 }
 
-static void an_identity_that_is_older_than_the_log_is_damage(void **state)
+static void identity_file_older_than_the_log_is_reported_as_damage(void **state)
 {
 	struct nodedir_place p;
 
@@ -188,7 +188,7 @@ static void a_log_without_its_identity_is_refused(void **state)
 	end(&p);
 }
 
-static void an_identity_without_its_log_is_damage(void **state)
+static void identity_file_without_its_log_is_reported_as_damage(void **state)
 {
 	struct wal_config cfg = {
 	    .io = &io_os, .cluster = CLUSTER, .node = NODE, .mode = 0600, .must_exist = true};
@@ -219,9 +219,9 @@ int main(void)
 	    cmocka_unit_test(new_directory_belongs_to_no_cluster),
 	    cmocka_unit_test(complete_directory_belongs_to_its_cluster),
 	    cmocka_unit_test(interrupted_bootstrap_starts_over),
-	    cmocka_unit_test(an_identity_that_is_older_than_the_log_is_damage),
+	    cmocka_unit_test(identity_file_older_than_the_log_is_reported_as_damage),
 	    cmocka_unit_test(a_log_without_its_identity_is_refused),
-	    cmocka_unit_test(an_identity_without_its_log_is_damage),
+	    cmocka_unit_test(identity_file_without_its_log_is_reported_as_damage),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

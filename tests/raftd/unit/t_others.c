@@ -12,7 +12,7 @@
 #include "raftd/replica/others.h"
 #include "seeded.h"
 
-static void highest_start_and_index_are_kept(void **state)
+static void highest_start_count_and_log_index_of_each_peer_are_kept(void **state)
 {
 	struct others o = {0};
 
@@ -36,7 +36,7 @@ static void highest_start_and_index_are_kept(void **state)
 	assert_int_equal(others_get_seen(&o, 100).start, 1);
 }
 
-static void rollback_of_the_own_state_is_detected(void **state)
+static void node_detects_that_its_own_state_was_rolled_back(void **state)
 {
 	const struct seen own = {5, 50, 100};
 
@@ -104,8 +104,8 @@ static void malformed_files_are_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(highest_start_and_index_are_kept),
-	    cmocka_unit_test(rollback_of_the_own_state_is_detected),
+	    cmocka_unit_test(highest_start_count_and_log_index_of_each_peer_are_kept),
+	    cmocka_unit_test(node_detects_that_its_own_state_was_rolled_back),
 	    cmocka_unit_test(file_round_trips),
 	    cmocka_unit_test(malformed_files_are_refused),
 	};

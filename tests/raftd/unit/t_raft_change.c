@@ -22,7 +22,7 @@ static struct raft_change change(enum raft_change_type type, uint64_t id)
 	return (struct raft_change){.type = type, .id = id};
 }
 
-static void a_learner_gets_the_log_and_does_not_count(void **state)
+static void learner_gets_the_log_but_does_not_count_toward_the_quorum(void **state)
 {
 	struct raft_net *net = net_led(1, NULL);
 	uint64_t n = net_join(net);
@@ -141,7 +141,7 @@ static void a_learner_that_is_behind_is_not_promoted(void **state)
 }
 
 /* Thesis, 4.2.1: a round of replication within an election timeout. */
-static void learner_with_a_slow_round_has_not_caught_up(void **state)
+static void learner_that_acknowledges_slowly_is_not_marked_as_caught_up(void **state)
 {
 	struct raft_net *net = net_led(1, NULL);
 	uint64_t n = net_join(net);
@@ -316,7 +316,7 @@ static void removed_node_campaigns_while_it_may_still_be_needed(void **state)
 	net_free(net);
 }
 
-static void info_changes_without_a_joint_configuration(void **state)
+static void member_address_changes_without_a_joint_configuration(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_change set = change(RAFT_SET_INFO, 2);
@@ -350,13 +350,13 @@ static void removed_voter_does_not_count_for_the_quorum(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_learner_gets_the_log_and_does_not_count),
+	    cmocka_unit_test(learner_gets_the_log_but_does_not_count_toward_the_quorum),
 	    cmocka_unit_test(a_change_of_voters_goes_through_a_joint_configuration),
 	    cmocka_unit_test(change_waits_for_a_commit_in_the_term_and_for_earlier_changes),
 	    cmocka_unit_test(a_new_leader_changes_nothing_before_its_own_entry_is_committed),
 	    cmocka_unit_test(invalid_change_is_refused_with_a_reason),
 	    cmocka_unit_test(a_learner_that_is_behind_is_not_promoted),
-	    cmocka_unit_test(learner_with_a_slow_round_has_not_caught_up),
+	    cmocka_unit_test(learner_that_acknowledges_slowly_is_not_marked_as_caught_up),
 	    cmocka_unit_test(learner_is_promoted_automatically_after_catching_up),
 	    cmocka_unit_test(truncated_configuration_is_rolled_back),
 	    cmocka_unit_test(uncommitted_configuration_survives_a_restart),
@@ -364,7 +364,7 @@ int main(void)
 	    cmocka_unit_test(removed_leader_steps_down_when_its_removal_is_committed),
 	    cmocka_unit_test(removed_node_learns_of_its_removal_and_does_not_campaign),
 	    cmocka_unit_test(removed_node_campaigns_while_it_may_still_be_needed),
-	    cmocka_unit_test(info_changes_without_a_joint_configuration),
+	    cmocka_unit_test(member_address_changes_without_a_joint_configuration),
 	    cmocka_unit_test(removed_voter_does_not_count_for_the_quorum),
 	};
 

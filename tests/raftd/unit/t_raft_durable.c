@@ -32,7 +32,7 @@ static void vote_is_sent_only_after_it_is_durable(void **state)
 	net_free(net);
 }
 
-static void a_vote_that_was_not_durable_is_not_given_in_a_later_term(void **state)
+static void vote_that_is_not_yet_durable_is_not_sent_once_the_term_has_advanced(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_message m = net_message(net, RAFT_VOTE, 2, 1, 2);
@@ -70,7 +70,7 @@ static void a_candidate_counts_its_own_vote_when_it_is_on_disk(void **state)
 }
 
 /* Trap 3, the leader's side: it sends entries at once, but counts itself only after its sync. */
-static void a_leader_sends_before_it_has_written_and_counts_itself_after(void **state)
+static void leader_replicates_at_once_but_counts_toward_the_quorum_only_after_a_sync(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -223,9 +223,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(vote_is_sent_only_after_it_is_durable),
-	    cmocka_unit_test(a_vote_that_was_not_durable_is_not_given_in_a_later_term),
+	    cmocka_unit_test(vote_that_is_not_yet_durable_is_not_sent_once_the_term_has_advanced),
 	    cmocka_unit_test(a_candidate_counts_its_own_vote_when_it_is_on_disk),
-	    cmocka_unit_test(a_leader_sends_before_it_has_written_and_counts_itself_after),
+	    cmocka_unit_test(
+		leader_replicates_at_once_but_counts_toward_the_quorum_only_after_a_sync),
 	    cmocka_unit_test(a_follower_acknowledges_as_its_writes_become_durable),
 	    cmocka_unit_test(late_sync_report_does_not_cover_a_replaced_entry),
 	    cmocka_unit_test(many_pending_writes_are_never_reported_durable_too_early),

@@ -132,7 +132,7 @@ static void a_pre_vote_changes_neither_term_nor_vote(void **state)
 }
 
 /* Trap 2: a late reply to a pre-vote must not count as a vote. */
-static void reply_to_another_request_is_not_a_vote(void **state)
+static void vote_reply_that_matches_no_current_request_is_dropped(void **state)
 {
 	struct raft_net *net = net_new(5, NULL);
 	struct raft_message m;
@@ -299,7 +299,7 @@ static void node_with_a_higher_term_rejoins_the_cluster(void **state)
 }
 
 /* The node with the highest term has the worst log; those with good logs learn its term. */
-static void a_candidate_of_an_old_term_learns_the_new_one(void **state)
+static void node_with_a_higher_term_but_an_older_log_does_not_become_leader(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_message m = net_message(net, RAFT_VOTE_REPLY, 2, 1, 9);
@@ -374,7 +374,7 @@ int main(void)
 	    cmocka_unit_test(election_timeout_is_randomized_each_time),
 	    cmocka_unit_test(a_node_that_was_cut_off_does_not_raise_the_term),
 	    cmocka_unit_test(a_pre_vote_changes_neither_term_nor_vote),
-	    cmocka_unit_test(reply_to_another_request_is_not_a_vote),
+	    cmocka_unit_test(vote_reply_that_matches_no_current_request_is_dropped),
 	    cmocka_unit_test(follower_with_a_live_leader_ignores_vote_requests),
 	    cmocka_unit_test(newly_started_node_ignores_vote_requests),
 	    cmocka_unit_test(vote_requires_an_up_to_date_log),
@@ -382,7 +382,7 @@ int main(void)
 	    cmocka_unit_test(repeated_vote_request_is_checked_against_the_log_again),
 	    cmocka_unit_test(a_leader_that_hears_no_quorum_steps_down),
 	    cmocka_unit_test(node_with_a_higher_term_rejoins_the_cluster),
-	    cmocka_unit_test(a_candidate_of_an_old_term_learns_the_new_one),
+	    cmocka_unit_test(node_with_a_higher_term_but_an_older_log_does_not_become_leader),
 	    cmocka_unit_test(stale_requests_get_a_reply_with_the_new_term),
 	    cmocka_unit_test(candidate_gives_up_a_lost_election),
 	};

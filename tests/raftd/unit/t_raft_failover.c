@@ -65,7 +65,7 @@ static void check_failover(unsigned count, unsigned lagging, unsigned late)
 	net_free(net);
 }
 
-static void one_election_is_enough_with_lagging_and_late_followers(void **state)
+static void failover_takes_one_election_even_with_lagging_and_late_followers(void **state)
 {
 	(void)state;
 	for (unsigned count = 3; count <= 5; count++)
@@ -119,7 +119,7 @@ static void the_timeout_elects_a_leader_if_the_best_candidate_dies(void **state)
 }
 
 /* Node 3 behaves like a released version, which does not react to a closed connection. */
-static void voter_that_misses_the_disconnect_delays_by_one_minimum_timeout(void **state)
+static void failover_waits_one_minimum_timeout_if_a_voter_misses_the_disconnect(void **state)
 {
 	struct raft_net *net = cluster_with_dead_leader(3, 0);
 
@@ -152,11 +152,11 @@ static void flapping_links_of_a_minority_do_not_depose_the_leader(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(one_election_is_enough_with_lagging_and_late_followers),
+	    cmocka_unit_test(failover_takes_one_election_even_with_lagging_and_late_followers),
 	    cmocka_unit_test(simultaneous_campaigns_produce_one_candidate),
 	    cmocka_unit_test(the_next_voter_campaigns_if_the_first_is_down),
 	    cmocka_unit_test(the_timeout_elects_a_leader_if_the_best_candidate_dies),
-	    cmocka_unit_test(voter_that_misses_the_disconnect_delays_by_one_minimum_timeout),
+	    cmocka_unit_test(failover_waits_one_minimum_timeout_if_a_voter_misses_the_disconnect),
 	    cmocka_unit_test(flapping_links_of_a_minority_do_not_depose_the_leader),
 	};
 

@@ -98,7 +98,7 @@ static void installed_snapshot_keeps_the_later_entries(void **state)
 	net_free(net);
 }
 
-static void snapshot_from_before_the_commit_is_not_fetched(void **state)
+static void snapshot_older_than_the_commit_index_is_not_fetched(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_conf conf = three();
@@ -235,7 +235,7 @@ int main(void)
 	    cmocka_unit_test(log_that_conflicts_with_the_snapshot_is_dropped),
 	    cmocka_unit_test(log_that_matches_the_snapshot_is_kept),
 	    cmocka_unit_test(installed_snapshot_keeps_the_later_entries),
-	    cmocka_unit_test(snapshot_from_before_the_commit_is_not_fetched),
+	    cmocka_unit_test(snapshot_older_than_the_commit_index_is_not_fetched),
 	    cmocka_unit_test(nothing_is_appended_while_a_snapshot_is_loaded),
 	    cmocka_unit_test(out_of_order_chunk_gets_a_reply_with_the_current_offset),
 	    cmocka_unit_test(invalid_chunks_are_dropped),

@@ -97,7 +97,7 @@ static void pass_time(struct limited_node *n, unsigned ticks)
 	}
 }
 
-static void a_number_beyond_the_limit_is_refused_in_every_message(void **state)
+static void term_or_index_beyond_the_limit_is_refused_in_every_message(void **state)
 {
 	static const uint64_t beyond[] = {RAFT_NUMBER_MAX, RAFT_NUMBER_MAX + 1, UINT64_MAX};
 	struct limited_node n = begin(3, 5);
@@ -240,7 +240,7 @@ static void stored_number_beyond_the_limit_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_number_beyond_the_limit_is_refused_in_every_message),
+	    cmocka_unit_test(term_or_index_beyond_the_limit_is_refused_in_every_message),
 	    cmocka_unit_test(node_in_the_maximum_term_neither_campaigns_nor_spins),
 	    cmocka_unit_test(election_into_the_maximum_term_is_possible),
 	    cmocka_unit_test(entry_indexes_stop_at_the_limit),

@@ -223,7 +223,7 @@ static void expect_refused(struct raft_start start, const char *why)
 		fail_msg("'%s' instead of '%s'", e.msg, why);
 }
 
-static void a_log_that_contradicts_itself_is_refused(void **state)
+static void log_with_inconsistent_indexes_or_terms_is_refused(void **state)
 {
 	struct raft_entry e[2] = {net_entry(1, 2), net_entry(2, 2)};
 	struct raft_start start = {.term = 2, .entries = e, .count = 2};
@@ -314,7 +314,7 @@ int main(void)
 	    cmocka_unit_test(clock_pauses_without_a_leader_and_never_goes_backwards),
 	    cmocka_unit_test(clock_excludes_the_time_a_leader_was_suspended),
 	    cmocka_unit_test(clock_is_restored_from_a_snapshot),
-	    cmocka_unit_test(a_log_that_contradicts_itself_is_refused),
+	    cmocka_unit_test(log_with_inconsistent_indexes_or_terms_is_refused),
 	    cmocka_unit_test(unsupported_entries_are_refused),
 	    cmocka_unit_test(entry_with_a_later_term_raises_the_stored_term),
 	    cmocka_unit_test(configuration_is_known_for_each_index_since_the_snapshot),

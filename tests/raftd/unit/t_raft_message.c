@@ -176,7 +176,7 @@ static void each_flipped_bit_is_detected(void **state)
 }
 
 /* Each type has a unique name, and a type without a name is refused. */
-static void types_have_names(void **state)
+static void message_types_have_distinct_names_and_unknown_types_are_refused(void **state)
 {
 	struct raft_message_storage room = {.entries = NULL};
 	struct raft_message got;
@@ -230,7 +230,7 @@ static void unsupported_version_is_named_in_the_error(void **state)
 	buf_done(&b);
 }
 
-static void a_message_without_an_address_is_refused(void **state)
+static void message_without_a_cluster_sender_or_receiver_id_is_refused(void **state)
 {
 	struct raft_message_storage room = {.entries = NULL};
 	struct raft_random_room from;
@@ -374,7 +374,7 @@ static void indexes_do_not_wrap(void **state)
 	buf_done(&b);
 }
 
-static void a_chunk_lies_within_its_snapshot(void **state)
+static void chunk_beyond_the_end_of_its_snapshot_is_refused(void **state)
 {
 	struct raft_message_storage room = {.entries = NULL};
 	struct raft_random_room from;
@@ -403,7 +403,7 @@ static void a_chunk_lies_within_its_snapshot(void **state)
 }
 
 /* A new node learns its peers from the first entry. */
-static void the_first_entry_names_the_members(void **state)
+static void bootstrap_entry_contains_the_initial_members(void **state)
 {
 	uint64_t rand = seeded();
 	struct raft_conf conf;
@@ -430,15 +430,15 @@ int main(void)
 	    cmocka_unit_test(every_type_survives_the_round_trip),
 	    cmocka_unit_test(truncated_or_overlong_message_is_refused),
 	    cmocka_unit_test(each_flipped_bit_is_detected),
-	    cmocka_unit_test(types_have_names),
+	    cmocka_unit_test(message_types_have_distinct_names_and_unknown_types_are_refused),
 	    cmocka_unit_test(unsupported_version_is_named_in_the_error),
-	    cmocka_unit_test(a_message_without_an_address_is_refused),
+	    cmocka_unit_test(message_without_a_cluster_sender_or_receiver_id_is_refused),
 	    cmocka_unit_test(entry_count_limit_is_enforced),
 	    cmocka_unit_test(entry_size_limit_is_enforced),
 	    cmocka_unit_test(message_size_limit_is_enforced),
 	    cmocka_unit_test(indexes_do_not_wrap),
-	    cmocka_unit_test(a_chunk_lies_within_its_snapshot),
-	    cmocka_unit_test(the_first_entry_names_the_members),
+	    cmocka_unit_test(chunk_beyond_the_end_of_its_snapshot_is_refused),
+	    cmocka_unit_test(bootstrap_entry_contains_the_initial_members),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -34,7 +34,7 @@ static void sole_voter_grants_a_read_at_once(void **state)
 	net_free(net);
 }
 
-static void reads_that_wait_share_the_next_round(void **state)
+static void pending_reads_share_the_next_heartbeat_round(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	unsigned before = net->sent[RAFT_APPEND];
@@ -181,7 +181,7 @@ static void non_leader_refuses_a_read_request(void **state)
 	net_free(net);
 }
 
-static void reads_that_wait_are_bounded(void **state)
+static void reads_beyond_the_limit_of_pending_reads_are_refused(void **state)
 {
 	const struct raft_config cfg = {.reads = 3};
 	struct raft_net *net = net_led(3, &cfg);
@@ -209,7 +209,7 @@ static struct raft_net *leased(void)
 	return net;
 }
 
-static void under_a_lease_no_round_is_needed(void **state)
+static void leader_with_a_lease_grants_reads_without_a_heartbeat_round(void **state)
 {
 	struct raft_net *net = leased();
 	unsigned before = net->sent[RAFT_APPEND];
@@ -225,7 +225,7 @@ static void under_a_lease_no_round_is_needed(void **state)
 }
 
 /* Trap 12: the lease starts when the round is sent, not when the reply arrives, less the drift. */
-static void a_lease_is_counted_from_when_the_round_was_sent(void **state)
+static void lease_starts_when_the_heartbeat_was_sent_not_when_it_was_acknowledged(void **state)
 {
 	struct raft_net *net = leased();
 	uint64_t sent;
@@ -288,7 +288,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(leader_grants_a_read_after_a_heartbeat_round),
 	    cmocka_unit_test(sole_voter_grants_a_read_at_once),
-	    cmocka_unit_test(reads_that_wait_share_the_next_round),
+	    cmocka_unit_test(pending_reads_share_the_next_heartbeat_round),
 	    cmocka_unit_test(reply_to_an_earlier_round_confirms_no_read),
 	    cmocka_unit_test(read_waits_for_a_commit_in_the_current_term),
 	    cmocka_unit_test(deposed_leader_grants_no_read),
@@ -296,9 +296,9 @@ int main(void)
 	    cmocka_unit_test(lost_read_request_is_retried_and_then_fails),
 	    cmocka_unit_test(unsolicited_read_reply_is_dropped),
 	    cmocka_unit_test(non_leader_refuses_a_read_request),
-	    cmocka_unit_test(reads_that_wait_are_bounded),
-	    cmocka_unit_test(under_a_lease_no_round_is_needed),
-	    cmocka_unit_test(a_lease_is_counted_from_when_the_round_was_sent),
+	    cmocka_unit_test(reads_beyond_the_limit_of_pending_reads_are_refused),
+	    cmocka_unit_test(leader_with_a_lease_grants_reads_without_a_heartbeat_round),
+	    cmocka_unit_test(lease_starts_when_the_heartbeat_was_sent_not_when_it_was_acknowledged),
 	    cmocka_unit_test(a_transfer_ends_the_lease_for_the_term),
 	    cmocka_unit_test(no_election_succeeds_during_a_lease),
 	};

@@ -46,7 +46,7 @@ static void appends_are_pipelined(void **state)
 }
 
 /* Trap 1, figure 8 of the paper. */
-static void an_entry_of_an_old_term_is_not_committed_by_counting(void **state)
+static void old_term_entry_commits_only_with_an_entry_of_the_current_term(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message ack;
@@ -147,7 +147,7 @@ static void append_below_the_commit_gets_a_reply_with_the_commit_index(void **st
 	net_free(net);
 }
 
-static void leader_that_contradicts_a_committed_entry_stops_the_node(void **state)
+static void follower_stops_if_its_leader_contradicts_a_committed_entry(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_entry e = net_entry(2, 3);
@@ -224,12 +224,12 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(proposals_are_committed_on_all_nodes),
 	    cmocka_unit_test(appends_are_pipelined),
-	    cmocka_unit_test(an_entry_of_an_old_term_is_not_committed_by_counting),
+	    cmocka_unit_test(old_term_entry_commits_only_with_an_entry_of_the_current_term),
 	    cmocka_unit_test(late_shorter_append_truncates_nothing),
 	    cmocka_unit_test(conflict_truncates_from_the_first_differing_term),
 	    cmocka_unit_test(follower_commits_only_entries_that_match_the_leader),
 	    cmocka_unit_test(append_below_the_commit_gets_a_reply_with_the_commit_index),
-	    cmocka_unit_test(leader_that_contradicts_a_committed_entry_stops_the_node),
+	    cmocka_unit_test(follower_stops_if_its_leader_contradicts_a_committed_entry),
 	    cmocka_unit_test(conflict_backtracking_skips_whole_terms),
 	    cmocka_unit_test(lost_appends_are_sent_again),
 	};

@@ -290,7 +290,7 @@ static void transfer_restarts_for_a_different_snapshot(void **state)
 }
 
 /* The only node that can complete a majority needs the snapshot, so no newer index is committed. */
-static void a_lost_snapshot_is_replaced_by_one_of_the_same_index(void **state)
+static void follower_catches_up_after_the_leader_recreates_a_lost_snapshot(void **state)
 {
 	struct raft_net *net = behind(500);
 
@@ -370,7 +370,7 @@ int main(void)
 	    cmocka_unit_test(transfer_resumes_after_a_partition),
 	    cmocka_unit_test(transfer_resumes_after_the_receiver_restarts),
 	    cmocka_unit_test(partial_file_found_at_the_first_chunk_is_resumed),
-	    cmocka_unit_test(a_lost_snapshot_is_replaced_by_one_of_the_same_index),
+	    cmocka_unit_test(follower_catches_up_after_the_leader_recreates_a_lost_snapshot),
 	    cmocka_unit_test(transfer_resumes_under_a_new_leader_with_the_same_snapshot),
 	    cmocka_unit_test(transfer_restarts_for_a_different_snapshot),
 	    cmocka_unit_test(corrupt_received_snapshot_is_fetched_again),

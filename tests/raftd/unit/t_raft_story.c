@@ -234,7 +234,7 @@ static bool names(const char *path, const char *test)
 	return found;
 }
 
-static void every_trap_has_a_story_or_a_test(void **state)
+static void every_known_raft_pitfall_has_a_scenario_file_or_a_test(void **state)
 {
 	bool has[TRAPS + 1] = {false};
 
@@ -259,7 +259,7 @@ int main(int argc, char **argv)
 {
 	static struct CMUnitTest tests[STORIES_MAX + 2] = {
 	    cmocka_unit_test(each_story_begins_with_a_comment),
-	    cmocka_unit_test(every_trap_has_a_story_or_a_test),
+	    cmocka_unit_test(every_known_raft_pitfall_has_a_scenario_file_or_a_test),
 	};
 	bool good = true;
 

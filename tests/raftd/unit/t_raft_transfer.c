@@ -100,7 +100,7 @@ static void invalid_transfers_are_refused(void **state)
 	net_free(one);
 }
 
-static void only_the_leader_can_send_timeout_now(void **state)
+static void timeout_now_message_from_a_non_leader_is_dropped(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_TIMEOUT_NOW, 3, 2, 2);
@@ -142,7 +142,7 @@ int main(void)
 	    cmocka_unit_test(requests_are_refused_during_a_transfer),
 	    cmocka_unit_test(transfer_is_aborted_after_an_election_timeout),
 	    cmocka_unit_test(invalid_transfers_are_refused),
-	    cmocka_unit_test(only_the_leader_can_send_timeout_now),
+	    cmocka_unit_test(timeout_now_message_from_a_non_leader_is_dropped),
 	    cmocka_unit_test(transfer_to_a_removed_peer_is_refused),
 	};
 

@@ -132,7 +132,7 @@ static int change_config(struct url url, struct err *ret)
 	return n;
 }
 
-static void the_example_of_the_header_works(void **state)
+static void usage_example_in_the_client_header_reads_and_updates_a_key(void **state)
 {
 	const struct script script = {
 	    .lines = {ANSWER("200 OK", "9", "89", ENTRY), ANSWER("200 OK", "10", "4", "true")},
@@ -177,7 +177,7 @@ static void a_session_locks_a_key(void **state)
 	                                "PUT /v1/session/renew/" SESSION " HTTP", NULL});
 }
 
-static void a_session_needs_no_properties(void **state)
+static void session_can_be_created_with_an_empty_specification(void **state)
 {
 	const char *const created = ANSWER("200 OK", "1", "45", "{\"ID\":\"" SESSION "\"}");
 	const struct script script = {.lines = {created, created}, .end = SCRIPT_LINGER};
@@ -228,7 +228,7 @@ static void blocking_query_waits_for_a_change(void **state)
 }
 
 /* A write whose reply is lost may have been applied.  A refused write was not applied. */
-static void outcome_of_a_write_is_reported(void **state)
+static void lost_reply_reports_an_unknown_outcome_and_an_error_reply_a_refusal(void **state)
 {
 	const struct script lost = {.lines = {NULL}, .end = SCRIPT_READ};
 	const struct script refused = {
@@ -270,7 +270,7 @@ static void server_outside_the_named_cluster_is_refused(void **state)
 }
 
 /* A refused retry does not show whether the first attempt was applied. */
-static void a_repeated_write_stays_unknown_until_it_succeeds(void **state)
+static void retried_write_has_an_unknown_outcome_if_no_attempt_succeeds(void **state)
 {
 	const struct script scripts[] = {
 	    {.lines = {ANSWER("500 Internal Server Error", "1", "4", "lost")},
@@ -287,7 +287,7 @@ static void a_repeated_write_stays_unknown_until_it_succeeds(void **state)
 }
 
 /* The first of two hosts gets two requests, because its connection stays open after the first. */
-static void a_refusal_by_another_host_leaves_a_write_unknown(void **state)
+static void write_outcome_stays_unknown_if_another_host_refuses_the_retry(void **state)
 {
 	const struct script lost[] = {
 	    {.lines = {ANSWER("200 OK", "1", "2", "{}")}, .end = SCRIPT_READ},
@@ -313,7 +313,7 @@ static void a_refusal_by_another_host_leaves_a_write_unknown(void **state)
 	script_server_done(&other);
 }
 
-static void malformed_reply_leaves_a_write_unknown(void **state)
+static void malformed_reply_to_a_write_reports_an_unknown_outcome(void **state)
 {
 	const struct script script = {
 	    .lines = {ANSWER("200 OK", "1", "2", "{\""), ANSWER("200 OK", "1", "2", "{\"")},
@@ -337,15 +337,15 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(key_is_read_and_updated_with_cas),
-	    cmocka_unit_test(the_example_of_the_header_works),
+	    cmocka_unit_test(usage_example_in_the_client_header_reads_and_updates_a_key),
 	    cmocka_unit_test(a_session_locks_a_key),
-	    cmocka_unit_test(a_session_needs_no_properties),
+	    cmocka_unit_test(session_can_be_created_with_an_empty_specification),
 	    cmocka_unit_test(blocking_query_waits_for_a_change),
-	    cmocka_unit_test(outcome_of_a_write_is_reported),
+	    cmocka_unit_test(lost_reply_reports_an_unknown_outcome_and_an_error_reply_a_refusal),
 	    cmocka_unit_test(server_outside_the_named_cluster_is_refused),
-	    cmocka_unit_test(a_repeated_write_stays_unknown_until_it_succeeds),
-	    cmocka_unit_test(a_refusal_by_another_host_leaves_a_write_unknown),
-	    cmocka_unit_test(malformed_reply_leaves_a_write_unknown),
+	    cmocka_unit_test(retried_write_has_an_unknown_outcome_if_no_attempt_succeeds),
+	    cmocka_unit_test(write_outcome_stays_unknown_if_another_host_refuses_the_retry),
+	    cmocka_unit_test(malformed_reply_to_a_write_reports_an_unknown_outcome),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

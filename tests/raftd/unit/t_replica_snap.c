@@ -149,7 +149,7 @@ static uint64_t snapshot_of(const struct box *b)
 }
 
 /* A file system may take as long to free a segment as many writes take. */
-static void old_segments_are_not_removed_between_writes(void **state)
+static void old_segments_are_removed_by_the_snapshot_worker_not_the_log_writer(void **state)
 {
 	static const char data[1000];
 	struct raft_entry entry = {.term = 2,
@@ -195,7 +195,7 @@ static void abandoned_transfer_does_not_block_snapshots(void **state)
 	end(&b);
 }
 
-static void transfer_in_progress_is_not_disturbed(void **state)
+static void node_takes_no_snapshot_while_it_is_receiving_a_snapshot(void **state)
 {
 	struct box b;
 
@@ -341,9 +341,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(abandoned_transfer_does_not_block_snapshots),
-	    cmocka_unit_test(transfer_in_progress_is_not_disturbed),
+	    cmocka_unit_test(node_takes_no_snapshot_while_it_is_receiving_a_snapshot),
 	    cmocka_unit_test(a_transfer_continues_after_a_queued_chunk_of_another_snapshot),
-	    cmocka_unit_test(old_segments_are_not_removed_between_writes),
+	    cmocka_unit_test(old_segments_are_removed_by_the_snapshot_worker_not_the_log_writer),
 	    cmocka_unit_test(large_log_with_a_small_state_gets_an_early_snapshot),
 	    cmocka_unit_test(sole_voter_applies_all_entries_at_startup),
 	};

@@ -140,7 +140,7 @@ static void file_size_may_persist_without_its_data(void **state)
 	assert_true(shorter > 0 && zeros > 0 && whole > 0);
 }
 
-static void names_are_lost_without_a_sync_of_the_directory(void **state)
+static void power_loss_may_undo_a_create_or_rename_without_a_directory_sync(void **state)
 {
 	unsigned old = 0, new = 0, both = 0, made = 0;
 
@@ -191,7 +191,7 @@ static void failed_sync_may_drop_dirty_data(void **state)
 	assert_true(dropped > 0 && through > 0);
 }
 
-static void armed_faults_make_calls_fail(void **state)
+static void injected_faults_cause_write_errors_short_writes_and_read_errors(void **state)
 {
 	struct sim_disk *d = sim_disk_new(7);
 	int fd = durable_file(d);
@@ -252,9 +252,9 @@ int main(void)
 	    cmocka_unit_test(unsynced_data_is_kept_or_lost_per_sector),
 	    cmocka_unit_test(a_kill_loses_nothing_that_was_written),
 	    cmocka_unit_test(file_size_may_persist_without_its_data),
-	    cmocka_unit_test(names_are_lost_without_a_sync_of_the_directory),
+	    cmocka_unit_test(power_loss_may_undo_a_create_or_rename_without_a_directory_sync),
 	    cmocka_unit_test(failed_sync_may_drop_dirty_data),
-	    cmocka_unit_test(armed_faults_make_calls_fail),
+	    cmocka_unit_test(injected_faults_cause_write_errors_short_writes_and_read_errors),
 	    cmocka_unit_test(bit_rot_affects_both_cache_and_disk),
 	    cmocka_unit_test(file_lock_is_exclusive),
 	};

@@ -137,7 +137,7 @@ static void reads_at_any_offset_return_the_right_bytes(void **state)
 	snapfile_close(s);
 }
 
-static void chunks_may_come_twice_but_not_with_a_gap(void **state)
+static void duplicate_chunks_are_accepted_and_a_chunk_after_a_gap_is_refused(void **state)
 {
 	struct snapfile_writer *s;
 
@@ -282,7 +282,7 @@ static void received_data_must_match_the_announced_metadata(void **state)
 	assert_int_equal(snap_count_files(), 0);
 }
 
-static void limits_are_enforced(void **state)
+static void oversized_or_invalid_snapshot_metadata_is_refused(void **state)
 {
 	static char conf[SNAPFILE_CONF_MAX + 1];
 	struct snapfile_meta m;
@@ -332,7 +332,7 @@ static void listing_is_newest_first_and_ignores_other_files(void **state)
 	assert_true(got[1].index == 5);
 }
 
-static void purge_keeps_the_newest_and_those_in_use(void **state)
+static void purge_keeps_the_newest_snapshots_and_snapshots_in_use(void **state)
 {
 	struct snapfile_writer *part;
 	struct snapfile_meta m;
@@ -395,14 +395,14 @@ int main(void)
 	    TEST(commit_returns_the_same_metadata_as_open),
 	    TEST(writing_a_local_snapshot_bounds_the_unsynced_data),
 	    TEST(reads_at_any_offset_return_the_right_bytes),
-	    TEST(chunks_may_come_twice_but_not_with_a_gap),
+	    TEST(duplicate_chunks_are_accepted_and_a_chunk_after_a_gap_is_refused),
 	    TEST(partial_transfer_resumes_after_a_restart),
 	    TEST(partial_file_of_another_snapshot_is_not_resumed),
 	    TEST(corrupt_partial_file_resumes_before_the_damage),
 	    TEST(received_data_must_match_the_announced_metadata),
-	    TEST(limits_are_enforced),
+	    TEST(oversized_or_invalid_snapshot_metadata_is_refused),
 	    TEST(listing_is_newest_first_and_ignores_other_files),
-	    TEST(purge_keeps_the_newest_and_those_in_use),
+	    TEST(purge_keeps_the_newest_snapshots_and_snapshots_in_use),
 	    TEST(cleanup_keeps_resumable_partial_files),
 	};
 

@@ -62,7 +62,7 @@ static void each_flipped_bit_is_detected(void **state)
 	close(fd);
 }
 
-static void foreign_newer_and_missing_snapshots_are_reported(void **state)
+static void snapshot_that_is_missing_too_new_or_of_another_cluster_is_refused(void **state)
 {
 	struct raft_point other = {11, 3};
 	char name[SNAPFILE_NAME_MAX];
@@ -89,7 +89,7 @@ static void foreign_newer_and_missing_snapshots_are_reported(void **state)
 	close(fd);
 }
 
-static void header_with_out_of_range_fields_is_damage(void **state)
+static void header_with_out_of_range_fields_is_reported_as_damage(void **state)
 {
 	static const struct {
 		size_t at;
@@ -287,8 +287,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    TEST(each_flipped_bit_is_detected),
-	    TEST(foreign_newer_and_missing_snapshots_are_reported),
-	    TEST(header_with_out_of_range_fields_is_damage),
+	    TEST(snapshot_that_is_missing_too_new_or_of_another_cluster_is_refused),
+	    TEST(header_with_out_of_range_fields_is_reported_as_damage),
 	    TEST(io_failure_leaves_no_invalid_snapshot),
 	    TEST(allocation_failure_leaves_no_invalid_snapshot),
 	    TEST(newest_snapshot_survives_allocation_failures),

@@ -153,7 +153,7 @@ static void unwritten_records_are_not_recovered(void **state)
 	wal_close(m->w);
 }
 
-static void truncation_is_recovered(void **state)
+static void truncated_entries_stay_removed_after_reopening(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -175,7 +175,7 @@ static void truncation_is_recovered(void **state)
 	wal_close(m->w);
 }
 
-static void a_log_rolls_through_many_segments(void **state)
+static void log_that_spans_many_segments_is_recovered_after_reopening(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -241,7 +241,7 @@ static void oversized_entry_gets_a_larger_segment(void **state)
 	wal_close(m->w);
 }
 
-static void a_large_segment_is_prepared_in_slices(void **state)
+static void large_segment_is_preallocated_in_steps_as_the_log_grows(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -331,7 +331,7 @@ static void compaction_removes_what_a_snapshot_covers(void **state)
 }
 
 /* Truncated entries do not keep a segment from being removed, but entries appended later do. */
-static void compaction_accounts_for_truncations(void **state)
+static void compaction_removes_segments_whose_later_entries_were_truncated(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -392,7 +392,7 @@ static void a_config_out_of_bounds_is_refused(void **state)
 	}
 }
 
-static void durable_mark_is_written_only_once(void **state)
+static void durable_mark_is_not_written_again_without_new_records(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -457,17 +457,17 @@ int main(void)
 	    TEST(a_new_log_begins_with_a_small_segment),
 	    TEST(term_vote_and_entries_are_recovered),
 	    TEST(unwritten_records_are_not_recovered),
-	    TEST(truncation_is_recovered),
-	    TEST(a_log_rolls_through_many_segments),
+	    TEST(truncated_entries_stay_removed_after_reopening),
+	    TEST(log_that_spans_many_segments_is_recovered_after_reopening),
 	    TEST(one_batch_may_fill_several_segments),
 	    TEST(oversized_entry_gets_a_larger_segment),
-	    TEST(a_large_segment_is_prepared_in_slices),
+	    TEST(large_segment_is_preallocated_in_steps_as_the_log_grows),
 	    TEST(reset_starts_the_log_after_the_snapshot),
 	    TEST(compaction_removes_what_a_snapshot_covers),
-	    TEST(compaction_accounts_for_truncations),
+	    TEST(compaction_removes_segments_whose_later_entries_were_truncated),
 	    TEST(second_process_gets_the_pid_of_the_lock_holder),
 	    TEST(a_config_out_of_bounds_is_refused),
-	    TEST(durable_mark_is_written_only_once),
+	    TEST(durable_mark_is_not_written_again_without_new_records),
 	    TEST(a_sync_may_run_while_the_buffer_is_filled),
 	};
 

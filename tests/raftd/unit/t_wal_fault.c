@@ -142,7 +142,7 @@ static bool try_fault(struct fault f, const char *what)
 }
 
 /* Runs with entries of a few hundred bytes, and with entries that each need their own segment. */
-static void each_allocation_fails_in_turn(void **state)
+static void log_stays_recoverable_whichever_allocation_fails(void **state)
 {
 	static const size_t large[] = {0, 1500};
 
@@ -159,7 +159,7 @@ static void each_allocation_fails_in_turn(void **state)
 	}
 }
 
-static void each_call_fails_in_turn(void **state)
+static void log_stays_recoverable_whichever_system_call_fails(void **state)
 {
 	static const int errors[] = {EIO, ENOSPC};
 	unsigned trials = 0;
@@ -226,7 +226,7 @@ static void every_call_fails(void)
 	wal_close(model.w);
 }
 
-static void a_failed_sync_is_final(void **state)
+static void all_calls_fail_after_a_failed_sync(void **state)
 {
 	uint64_t n;
 
@@ -239,7 +239,7 @@ static void a_failed_sync_is_final(void **state)
 	every_call_fails();
 }
 
-static void a_failed_write_is_final(void **state)
+static void all_calls_fail_after_a_failed_write(void **state)
 {
 	uint64_t n;
 
@@ -250,7 +250,7 @@ static void a_failed_write_is_final(void **state)
 	every_call_fails();
 }
 
-static void a_failed_sync_of_the_next_segment_is_final(void **state)
+static void all_calls_fail_after_a_failed_sync_of_the_next_segment(void **state)
 {
 	begin(state);
 	fault_io_add((struct fault){.call = FAULT_FDATASYNC, .error = EIO});
@@ -258,7 +258,7 @@ static void a_failed_sync_of_the_next_segment_is_final(void **state)
 	every_call_fails();
 }
 
-static void failed_directory_sync_is_final(void **state)
+static void all_calls_fail_after_a_failed_directory_sync(void **state)
 {
 	begin(state);
 	fault_io_add((struct fault){.call = FAULT_FSYNC, .error = EIO});
@@ -269,7 +269,7 @@ static void failed_directory_sync_is_final(void **state)
 /*
  * The disk is full when the next segment is created.  Buffered records are kept and written later.
  */
-static void a_full_disk_is_not_final(void **state)
+static void write_can_be_retried_after_a_full_disk(void **state)
 {
 	static const enum fault_call calls[] = {FAULT_OPENAT, FAULT_FALLOCATE, FAULT_PWRITE};
 	struct wal_recovered r;
@@ -300,7 +300,7 @@ static void a_full_disk_is_not_final(void **state)
 }
 
 /* The disk is full when a prepared segment has to grow for a large entry. */
-static void a_full_disk_is_not_final_when_a_segment_grows(void **state)
+static void write_can_be_retried_after_a_full_disk_while_growing_a_segment(void **state)
 {
 	begin(state);
 	assert_int_equal(wal_prepare_next_segment(model.w, &e), 0);
@@ -314,7 +314,7 @@ static void a_full_disk_is_not_final_when_a_segment_grows(void **state)
 }
 
 /* A copy-on-write file system may have room for only part of a write to preallocated space. */
-static void full_disk_is_not_final_in_preallocated_space(void **state)
+static void write_can_be_retried_after_a_full_disk_in_preallocated_space(void **state)
 {
 	struct wal_recovered r;
 	struct wal_stat st;
@@ -337,7 +337,7 @@ static void full_disk_is_not_final_in_preallocated_space(void **state)
 	wal_close(model.w);
 }
 
-static void segments_that_compaction_cannot_remove_go_at_the_next_start(void **state)
+static void segments_that_compaction_cannot_remove_are_removed_at_the_next_start(void **state)
 {
 	struct wal_recovered r;
 	struct wal_stat st;
@@ -367,17 +367,17 @@ static void segments_that_compaction_cannot_remove_go_at_the_next_start(void **s
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(each_call_fails_in_turn),
-	    cmocka_unit_test(each_allocation_fails_in_turn),
+	    cmocka_unit_test(log_stays_recoverable_whichever_system_call_fails),
+	    cmocka_unit_test(log_stays_recoverable_whichever_allocation_fails),
 	    cmocka_unit_test(short_writes_and_reads_are_completed),
-	    TEST(a_failed_sync_is_final),
-	    TEST(a_failed_write_is_final),
-	    TEST(a_failed_sync_of_the_next_segment_is_final),
-	    TEST(failed_directory_sync_is_final),
-	    TEST(a_full_disk_is_not_final),
-	    TEST(full_disk_is_not_final_in_preallocated_space),
-	    TEST(a_full_disk_is_not_final_when_a_segment_grows),
-	    TEST(segments_that_compaction_cannot_remove_go_at_the_next_start),
+	    TEST(all_calls_fail_after_a_failed_sync),
+	    TEST(all_calls_fail_after_a_failed_write),
+	    TEST(all_calls_fail_after_a_failed_sync_of_the_next_segment),
+	    TEST(all_calls_fail_after_a_failed_directory_sync),
+	    TEST(write_can_be_retried_after_a_full_disk),
+	    TEST(write_can_be_retried_after_a_full_disk_in_preallocated_space),
+	    TEST(write_can_be_retried_after_a_full_disk_while_growing_a_segment),
+	    TEST(segments_that_compaction_cannot_remove_are_removed_at_the_next_start),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -211,7 +211,7 @@ static void appends_and_truncations_survive(void **state)
 }
 
 /* Many writes between two syncs: any of their sectors may be lost. */
-static void unsynced_writes_recover_as_a_prefix(void **state)
+static void power_loss_keeps_a_prefix_of_the_unsynced_writes(void **state)
 {
 	struct wal_power *p = begin(NULL);
 
@@ -441,7 +441,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(log_creation_survives_a_power_loss),
 	    cmocka_unit_test(appends_and_truncations_survive),
-	    cmocka_unit_test(unsynced_writes_recover_as_a_prefix),
+	    cmocka_unit_test(power_loss_keeps_a_prefix_of_the_unsynced_writes),
 	    cmocka_unit_test(segment_rollover_survives_a_power_loss),
 	    cmocka_unit_test(compaction_survives_a_power_loss),
 	    cmocka_unit_test(snapshot_installation_survives_a_power_loss),

@@ -85,7 +85,7 @@ static void random_op(struct wal_model *m, uint64_t *rand, int dir)
 	}
 }
 
-static void random_histories_are_recovered(void **state)
+static void log_is_recovered_after_random_sequences_of_operations(void **state)
 {
 	struct wal_model *m = &wl.model;
 	uint64_t rand = seeded();
@@ -126,7 +126,7 @@ static void random_histories_are_recovered(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(random_histories_are_recovered),
+	    TEST(log_is_recovered_after_random_sequences_of_operations),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -59,7 +59,7 @@ static void assert_same(const struct wal_record *a, const struct wal_record *b)
 	assert_true(span_is(a->entry.data, b->entry.data));
 }
 
-static void records_are_read_back_and_chained(void **state)
+static void records_round_trip_and_carry_the_checksum_of_the_previous_record(void **state)
 {
 	struct buf b = put_all();
 	uint32_t prev = 77;
@@ -184,7 +184,7 @@ static void newer_format_is_distinguished_from_damage(void **state)
 	}
 }
 
-static void lag_that_overflows_marks_nothing_as_durable(void **state)
+static void record_too_far_ahead_of_the_last_sync_marks_nothing_as_durable(void **state)
 {
 	struct wal_chain chain = {.salt = SALT, .seq = UINT64_MAX / 2 - 1};
 	struct wal_record r;
@@ -280,12 +280,12 @@ static void header_with_out_of_range_fields_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(records_are_read_back_and_chained),
+	    cmocka_unit_test(records_round_trip_and_carry_the_checksum_of_the_previous_record),
 	    cmocka_unit_test(encoding_matches_the_documented_format),
 	    cmocka_unit_test(truncated_record_is_refused),
 	    cmocka_unit_test(any_flipped_bit_is_detected),
 	    cmocka_unit_test(newer_format_is_distinguished_from_damage),
-	    cmocka_unit_test(lag_that_overflows_marks_nothing_as_durable),
+	    cmocka_unit_test(record_too_far_ahead_of_the_last_sync_marks_nothing_as_durable),
 	    cmocka_unit_test(header_round_trips),
 	    cmocka_unit_test(header_of_another_version_is_reported_as_newer),
 	    cmocka_unit_test(header_with_out_of_range_fields_is_refused),

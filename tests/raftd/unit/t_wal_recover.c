@@ -31,7 +31,7 @@ static void name_of(char name[64], uint64_t index, uint64_t term)
 	         (unsigned long long)term);
 }
 
-static void a_hole_between_snapshot_and_log_is_refused(void **state)
+static void gap_between_the_snapshot_and_the_log_is_refused(void **state)
 {
 	char name[64];
 
@@ -99,7 +99,7 @@ static void corrupt_snapshot_beyond_the_log_is_refused(void **state)
 	log_end();
 }
 
-static void a_snapshot_beyond_the_log_empties_it(void **state)
+static void log_is_emptied_if_the_snapshot_is_newer_than_its_last_entry(void **state)
 {
 	struct wal_recovered r;
 
@@ -203,7 +203,7 @@ static void leftover_snapshot_files_are_removed(void **state)
 
 /* --- terms --- */
 
-static void term_is_raised_to_that_of_the_last_entry_without_a_vote(void **state)
+static void recovery_raises_the_term_to_that_of_the_last_entry_and_clears_the_vote(void **state)
 {
 	struct wal_recovered r;
 
@@ -389,7 +389,7 @@ static void header_that_contradicts_the_previous_segment_is_refused(void **state
 
 /* --- the first segment --- */
 
-static void log_whose_first_header_was_never_synced_is_new(void **state)
+static void log_is_treated_as_new_if_its_first_header_was_never_synced(void **state)
 {
 	struct wal_recovered r;
 
@@ -464,22 +464,22 @@ static void segments_that_a_compaction_left_are_removed(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(a_hole_between_snapshot_and_log_is_refused),
+	    TEST(gap_between_the_snapshot_and_the_log_is_refused),
 	    TEST(corrupt_snapshot_is_skipped_if_the_log_has_its_entries),
 	    TEST(corrupt_snapshot_beyond_the_log_is_refused),
-	    TEST(a_snapshot_beyond_the_log_empties_it),
+	    TEST(log_is_emptied_if_the_snapshot_is_newer_than_its_last_entry),
 	    TEST(entries_below_a_snapshot_of_another_term_are_dropped),
 	    TEST(entries_after_a_snapshot_of_the_same_term_are_kept),
 	    TEST(snapshot_of_another_term_at_the_start_of_the_log_is_refused),
 	    TEST(snapshots_without_a_log_are_refused),
 	    TEST(leftover_snapshot_files_are_removed),
-	    TEST(term_is_raised_to_that_of_the_last_entry_without_a_vote),
+	    TEST(recovery_raises_the_term_to_that_of_the_last_entry_and_clears_the_vote),
 	    TEST(the_log_of_another_cluster_or_node_is_refused),
 	    TEST(a_newer_format_is_refused),
 	    TEST(valid_record_that_contradicts_the_log_is_refused),
 	    TEST(valid_record_of_a_newer_type_is_refused),
 	    TEST(header_that_contradicts_the_previous_segment_is_refused),
-	    TEST(log_whose_first_header_was_never_synced_is_new),
+	    TEST(log_is_treated_as_new_if_its_first_header_was_never_synced),
 	    TEST(invalid_first_header_followed_by_records_is_refused),
 	    TEST(oversized_segment_file_is_refused),
 	    TEST(segments_that_a_compaction_left_are_removed),

@@ -134,7 +134,7 @@ static bool trial(void **state, const struct work *work, const struct fault *f, 
 	return hit;
 }
 
-static void each_call_of_a_recovery_may_fail(void **state)
+static void recovery_can_be_retried_whichever_system_call_fails(void **state)
 {
 	unsigned trials = 0;
 
@@ -209,7 +209,7 @@ static void lock_without_a_pid_is_reported_as_busy(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(each_call_of_a_recovery_may_fail),
+	    TEST(recovery_can_be_retried_whichever_system_call_fails),
 	    TEST(a_recovery_without_memory_can_be_tried_again),
 	    TEST(log_can_be_created_after_a_failed_attempt),
 	    TEST(lock_without_a_pid_is_reported_as_busy),

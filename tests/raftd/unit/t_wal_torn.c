@@ -65,7 +65,7 @@ static void garbage_after_the_last_record_is_truncated(void **state)
 /*
  * The sectors of an unsynced write persist in any order, so a valid record may follow a lost one.
  */
-static void later_record_of_the_same_unsynced_write_does_not_prove_damage(void **state)
+static void corrupt_unsynced_record_is_truncated_even_if_valid_records_follow(void **state)
 {
 	struct wal_recovered r;
 	uint64_t at;
@@ -139,7 +139,7 @@ static void rot_below_what_a_later_record_knows_durable_is_refused(void **state)
 	log_end();
 }
 
-static void corrupt_last_record_is_damage_after_a_durable_mark(void **state)
+static void corrupt_last_record_is_refused_after_a_durable_mark(void **state)
 {
 	uint64_t at;
 
@@ -153,7 +153,7 @@ static void corrupt_last_record_is_damage_after_a_durable_mark(void **state)
 	log_end();
 }
 
-static void corrupt_last_record_is_damage_after_a_clean_close(void **state)
+static void corrupt_last_record_is_refused_after_a_clean_close(void **state)
 {
 	uint64_t at;
 
@@ -245,11 +245,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    TEST(a_torn_tail_is_cut_and_counted),
 	    TEST(garbage_after_the_last_record_is_truncated),
-	    TEST(later_record_of_the_same_unsynced_write_does_not_prove_damage),
+	    TEST(corrupt_unsynced_record_is_truncated_even_if_valid_records_follow),
 	    TEST(log_truncated_at_any_byte_recovers_a_prefix),
 	    TEST(rot_below_what_a_later_record_knows_durable_is_refused),
-	    TEST(corrupt_last_record_is_damage_after_a_durable_mark),
-	    TEST(corrupt_last_record_is_damage_after_a_clean_close),
+	    TEST(corrupt_last_record_is_refused_after_a_durable_mark),
+	    TEST(corrupt_last_record_is_refused_after_a_clean_close),
 	    TEST(each_flipped_bit_of_a_durable_record_is_refused),
 	    TEST(record_with_the_wrong_predecessor_is_truncated),
 	};
