@@ -14,7 +14,7 @@ as_user() {
 
 listed() { readlink state/shoal/fence/*.fence | sort; }
 
-@test "a fence is listed once, and a new fence removes only the links to deleted files" {
+@test "a fence gets one link in the list of fences, and a new fence removes only dead links" {
 	as_user true || skip "by design: user namespaces are not available"
 	as_user dlock fence --token 1 a
 	as_user dlock fence --token 2 ./a
@@ -27,7 +27,7 @@ listed() { readlink state/shoal/fence/*.fence | sort; }
 	[ -L state/shoal/fence/mine ]
 }
 
-@test "a fence works silently if it cannot be listed" {
+@test "a fence admits its command silently if the list of fences cannot be written" {
 	as_user true || skip "by design: user namespaces are not available"
 	touch state
 	run -0 as_user dlock fence --token 1 a echo entered
@@ -40,7 +40,7 @@ listed() { readlink state/shoal/fence/*.fence | sort; }
 	[ -z "$(ls -A service)" ]
 }
 
-@test "tokens of old and new locks are above the floor" {
+@test "tokens of old and new locks exceed the minimum in the store's .floor file" {
 	dlock old true
 	echo 500 >locks/.floor
 	[ "$(dlock old printenv DLOCK_TOKEN)" = 501 ]

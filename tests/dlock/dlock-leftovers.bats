@@ -117,7 +117,7 @@ holder_ends_with() {
 	[ "$output" = ran ]
 }
 
-@test "INT and TERM stop a leftover that has cleared its environment, and end the wait" {
+@test "INT and TERM to a waiting dlock stop a background process with a cleared environment" {
 	for signal in INT TERM; do
 		rm -f left.pid
 		start_waiting_dlock 'env -i setsid ./linger left &'
@@ -129,7 +129,7 @@ holder_ends_with() {
 	done
 }
 
-@test "after TERM, a leftover keeps the lock while it cleans up" {
+@test "after TERM, a background process of the command keeps the lock while it cleans up" {
 	echo 'trap "" TERM; dlock assert job; : >cleaning; read -r _ <>gate; exit' >cleanup
 	start_waiting_dlock './linger left "trap \". ./cleanup\" TERM" &'
 	wait_for 60 test -s left.pid
@@ -140,7 +140,7 @@ holder_ends_with() {
 	holder_ends_with 143
 }
 
-@test "TERM ends the wait for a leftover that ignores it, and dlock names that process" {
+@test "TERM ends dlock's wait for a background process that ignores it, and dlock prints its pid" {
 	start_waiting_dlock 'trap "" TERM; ./linger left &'
 	wait_for 60 test -s left.pid
 	kill "$holder"
@@ -182,7 +182,7 @@ holder_ends_with() {
 	[ "$(dlock jobs --name job --json | jq .status)" = 0 ]
 }
 
-@test "a --once job is recorded once if its leftovers end by themselves" {
+@test "a --once job is recorded as one success if its background processes exit by themselves" {
 	start_waiting_dlock './linger left &' --once=1d
 	echo >gate
 	holder_ends_with 0

@@ -62,7 +62,7 @@ once=--once=365d
 	[[ $output == *"'job': the lock is held"* ]]
 }
 
-@test "export and import are names of locks if a command follows" {
+@test "export and import are treated as lock names, not verbs, if a command follows" {
 	[ "$(dlock export printenv DLOCK_NAME)" = export ]
 	[ "$(dlock import -c 'echo $DLOCK_NAME')" = import ]
 }

@@ -6,7 +6,7 @@ setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
 # bats test_tags=quick
-@test "an exclusive lock inside one of several places is refused" {
+@test "an exclusive lock is refused inside a command that holds the same lock with --holders 2" {
 	run -75 dlock --holders 2 db dlock db touch ran
 	[[ $output == *"cannot be taken exclusively"* ]]
 	run -75 dlock --holders 2 db dlock --holders 1 db touch ran

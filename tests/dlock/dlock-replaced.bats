@@ -49,12 +49,12 @@ is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; 
 	dlock -w 60 job true
 }
 
-@test "a slot is recorded if the directory was replaced during the run" {
+@test "a slot of --once is recorded as done even if the lock directory is replaced in the run" {
 	dlock --once=21000d job sh -c 'cp -a locks copy && rm -r locks && mv copy locks'
 	dlock --once=21000d job false
 }
 
-@test "waiters from before and after a replacement run one at a time" {
+@test "waiters from before and after a replacement of the lock file run one at a time" {
 	local waiters=() i inode
 	hold job
 	inode=$(stat -c %i locks/job.lock)
@@ -71,7 +71,7 @@ is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; 
 	[ "$(wc -l <runs)" -eq 3 ]
 }
 
-@test "shared locks and places keep their limits when their files are replaced" {
+@test "shared locks with --holders keep their limit when their files are replaced" {
 	local first
 	hold job --holders 2
 	first=$holder
@@ -86,7 +86,7 @@ is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; 
 	dlock -w 60 job true
 }
 
-@test "a place of bulkhead stays taken, and a copy of the store in another directory is free" {
+@test "a place in a bulkhead stays taken if its files are replaced, but is free in a copied store" {
 	bulkhead -s locks -j 1 --name job -- sh -c 'echo $$ >pid; exec sleep 1000' 3>&- &
 	local pool=$!
 	started $pool

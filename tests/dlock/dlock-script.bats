@@ -36,7 +36,7 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 }
 
 # bats test_tags=quick
-@test "release ends a hold, and the script continues" {
+@test "release ends the lock that dlock hold took for a script, and the script continues" {
 	run_script <<-'END'
 	eval "$(dlock hold job --pid $$)"
 	dlock release job
@@ -177,7 +177,7 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	done'
 }
 
-@test "with the manual's line that restarts a script under dlock, TERM also stops its work" {
+@test "with the manual's one-liner that locks a whole script, TERM also stops the script's child" {
 	{
 		echo '#!/bin/sh'
 		grep -o 'dlock assert nightly .*' "$BATS_CWD/docs/reference/dlock.1.md"

@@ -41,7 +41,7 @@ bystander() {
 	run ! ended other.pid
 }
 
-@test "release does not stop the dlock of another lock that a record names" {
+@test "release does not signal a dlock of another store whose record was copied into the file" {
 	hold job
 	cat >script <<-'END'
 		eval "$(dlock hold job --pid $$ || echo exit 75)"

@@ -13,7 +13,7 @@ teardown() { dlock_teardown; }
 
 once=--once=365d
 
-@test "a lock that is held on this host is reported with -n, -w, -E and hold" {
+@test "a lock that is held on this host is reported as locked-here with -n, -w, -E and hold" {
 	hold job
 	verdict_is '75 locked-here' dlock -n job touch ran
 	[[ $(jq -r .skip_detail record) == "'job' is held by process $holder on $(uname -n) "* ]]
@@ -24,7 +24,7 @@ once=--once=365d
 	[ ! -e ran ]
 }
 
-@test "a lock that is held on another host is reported as such" {
+@test "a lock that is held on another host is reported as locked-elsewhere" {
 	needs_host_names
 	hold job
 	verdict_is '75 locked-elsewhere' ./on other dlock -n job touch ran
@@ -48,7 +48,7 @@ once=--once=365d
 	[ ! -e ran ]
 }
 
-@test "--once reports the outcome of the slot that it skips" {
+@test "--once reports the earlier run's outcome when it skips a time slot that has already run" {
 	has_notes || return 0
 	verdict_is '0 -' dlock $once good true
 	verdict_is '0 slot-done' dlock $once good touch ran
@@ -63,7 +63,7 @@ once=--once=365d
 	[ ! -e ran ]
 }
 
-@test "a slot whose command was refused is not a success, even without vigil on that host" {
+@test "a slot of --once in which a breaker refused the command is later reported as refused" {
 	has_notes || return 0
 	breaker -N api -- true
 	breaker trip api
@@ -78,7 +78,7 @@ once=--once=365d
 	[ -e ran ]
 }
 
-@test "a guard that has started nothing leaves the slot free" {
+@test "a guard that never starts its command lets the --once job run again in the same slot" {
 	has_notes || return 0
 	breaker -N api -- true
 	breaker trip api
@@ -97,7 +97,7 @@ once=--once=365d
 	[ -e ran ]
 }
 
-@test "a guard that has started any command uses up the slot" {
+@test "a guard that has started any command prevents a second --once run in the same slot" {
 	local name
 	has_notes || return 0
 	run ! dlock $once retried backoff -n 2 --delay 1ms --for 5s -- breaker -N api -- \
@@ -148,7 +148,7 @@ once=--once=365d
 	[ "$(cat runs)" = ran ]
 }
 
-@test "on a terminal, dlock names the option for a failed slot" {
+@test "on a terminal, dlock suggests --rerun-failed when it skips a --once job that has failed" {
 	has_notes || return 0
 	needs_terminal
 	run -1 dlock $once bad false
@@ -159,7 +159,7 @@ once=--once=365d
 	[ -z "$output" ]
 }
 
-@test "on a terminal, --rerun-failed warns if it uses up a slot that has not run yet" {
+@test "on a terminal, --rerun-failed warns if the job has not yet run in the current time slot" {
 	has_notes || return 0
 	needs_terminal
 	run -1 script -qec "dlock $once --rerun-failed job false" /dev/null </dev/null

@@ -33,12 +33,12 @@ passes_suspended_waiters() {
 	[ "$(paste -sd '' order)" = 35124 ]
 }
 
-@test "--fair passes suspended waiters, which get the lock when they are resumed" {
+@test "--fair passes over suspended waiters, which get the lock when they are resumed" {
 	hold job --fair
 	passes_suspended_waiters dlock --fair job
 }
 
-@test "bulkhead passes suspended waiters" {
+@test "bulkhead passes over suspended waiters, which run when they are resumed" {
 	hold job --fair --holders 1
 	passes_suspended_waiters bulkhead -s "$DLOCK_STORE" -N job -j 1 --
 }
@@ -53,7 +53,7 @@ passes_suspended_waiters() {
 	[ ! -e order ]
 }
 
-@test "a suspended waiter with a time limit does not take the lock" {
+@test "a suspended waiter with -w does not block a free lock, and runs when it is resumed" {
 	hold job
 	enqueue 1 dlock -w 10m job
 	wait_for 60 grep -q -- "-> .*:$(stat -c %i "$DLOCK_STORE/job.lock") " /proc/locks

@@ -381,7 +381,7 @@ teardown() { dlock_teardown; }
 
 # A lock file that was replaced has no reserved range, so its token is synced while the command is
 # being prepared.
-@test "the command does not start if the sync of a single token fails" {
+@test "the command does not start if the token for a replaced lock file cannot be synced" {
 	dlock job true
 	cp locks/job.lock copy
 	mv copy locks/job.lock

@@ -30,7 +30,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	[ "${lines[0]}" = one ]
 }
 
-@test "a long here-document of dash is replayed" {
+@test "a long here-document of dash is passed to the retry in full" {
 	{
 		echo 'backoff --delay 0 -- sh -c "cat; [ \$BACKOFF_TRY = 2 ]" <<END'
 		seq 30000
@@ -41,7 +41,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	seq 30000 | cmp - got
 }
 
-@test "a replay consumes as much of the pipe as the command has read" {
+@test "a replay of piped input leaves the lines that no attempt read for the next command" {
 	{
 		third_succeeds :
 		third_succeeds 'for i in $(seq $BACKOFF_TRY); do read -r x; echo "got$x"; done'
@@ -50,14 +50,14 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	[ "$(paste -sd ' ' got)" = 'got1 got2 got3 4 5' ]
 }
 
-@test "a complete pipe in an argument is replayed" {
+@test "a complete pipe that is passed as a /dev/fd argument can be read again by each retry" {
 	exec {fd}< <(seq 3)
 	wait $!
 	run -0 third_succeeds 'cat "$0"' "/dev/fd/$fd"
 	[ "$output" = "$(seq 3)" ]
 }
 
-@test "an attempt that has consumed an unfinished pipe is the last, and its error is shown" {
+@test "an attempt that read from a still open pipe is not retried, and its error is shown" {
 	local script='[ $BACKOFF_TRY != 1 ] || echo >go; cat >got; echo cause >&2; exit 7'
 	run -7 third_succeeds "$script" < <(read -r _ <go; echo data)
 	[[ $output == cause*'on attempt 1, and is not retried'*'use --stdin' && $(<got) == data ]]
@@ -65,7 +65,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	[[ $output == cause*'on attempt 1, and is not retried'*'use a file' ]]
 }
 
-@test "consumed data is noticed even if backoff has never seen it in the pipe" {
+@test "consumed data prevents a retry even if backoff has never seen it in the pipe" {
 	run -1 third_succeeds '[ $BACKOFF_TRY = 1 ] || exit 0
 	    kill -STOP $PPID; echo >go; cat; kill -CONT $PPID' < <(read -r _ <go; echo data)
 	[[ $output == data*'is not retried'* ]]

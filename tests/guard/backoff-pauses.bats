@@ -70,7 +70,7 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	run -1 backoff -n 1 -- printenv BACKOFF_RETRY_AFTER
 }
 
-@test "--retry-after: a nested backoff has its own file, and passes on only a delay it skipped" {
+@test "--retry-after: a nested backoff passes a delay to the outer backoff only if it gives up" {
 	for wrapper in env ''; do
 		[ "$(first_pause --delay 0 --retry-after 1h -- \
 		    $wrapper backoff --retry-after 1m -- sh -c "$(ask 600)")" = 600000 ]
@@ -142,7 +142,7 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	kill "$(<daemon)"
 }
 
-@test "--between: a signal ends it and the retries" {
+@test "--between: a signal to backoff stops the --between command, and no retry follows" {
 	for trap in '' 'trap "exit 0" TERM;'; do
 		rm -f ran tries
 		backoff --delay 0 --between "$trap : >ran; while :; do sleep 0.01; done" -- \

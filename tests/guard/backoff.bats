@@ -332,7 +332,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	[ "$(wc -l <tries)" -eq 6 ]
 }
 
-@test "a ratelimit or breaker gets one warning before a backoff, but no warning after it" {
+@test "a ratelimit or breaker that wraps backoff causes one warning; the reverse order is silent" {
 	export RATELIMIT_STORE=$PWD/limits BREAKER_STORE=$PWD/breakers
 	run -0 ratelimit -N api 1000/s -- breaker -N api -- backoff -- true
 	[[ $output == "backoff: a ratelimit before a backoff does not limit the retries"* ]]

@@ -27,7 +27,7 @@ teardown() { guard_teardown; }
 	breaker -s other -N api -- true
 }
 
-@test "a breaker that is nested in itself closes through its probe" {
+@test "a breaker nested in a breaker of the same name lets the probe call run, and closes" {
 	fail 1 --in-a-row 1 --open 0.1
 	wait_for 60 breaker -N api -- sh -c 'breaker -N api -- touch ran'
 	[ -e ran ]
@@ -90,7 +90,7 @@ teardown() { guard_teardown; }
 }
 
 # bats test_tags=quick
-@test "outcomes that say nothing about the called service are not counted" {
+@test "outcomes that are not the service's fault, such as a missing command, are not failures" {
 	local status
 	for status in 125 126 127; do
 		run -$status breaker -N api --in-a-row 1 -- sh -c "exit $status"
@@ -149,7 +149,7 @@ teardown() { guard_teardown; }
 	[[ $output == *'only the last --else counts'* ]]
 }
 
-@test "the status 128+N of a script counts as a signal" {
+@test "the status 128+N of a script matches the class signal in --on and --ok" {
 	run -139 breaker -N api --on signal -- sh -c 'exit 139'
 	run -139 breaker -N api --on 7 -- sh -c 'exit 139'
 	[ "$(counts)" = 'closed 1 1 0' ]
@@ -158,7 +158,7 @@ teardown() { guard_teardown; }
 	[ "$(counts)" = 'closed 3 1 0' ]
 }
 
-@test "a probe whose result is ignored makes way for the next" {
+@test "a probe call whose command is not found lets the next call probe and close the breaker" {
 	fail 1 --in-a-row 1 --open 0.01
 	wait_for 60 is half-open
 	on_host a run -127 breaker -N api -- nosuch
@@ -318,7 +318,7 @@ teardown() { guard_teardown; }
 	    $stderr == "breaker: 'api': the breaker's file was written by a newer version" ]]
 }
 
-@test "all concurrent calls are counted" {
+@test "all concurrent calls are included in the call count of breaker status" {
 	local i pids=()
 	for i in 1 2 3 4; do
 		(for ((n = 0; n < 25; n++)); do breaker -N api -- true; done) 3>&- &

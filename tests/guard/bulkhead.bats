@@ -140,13 +140,13 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 	both_ended pid
 }
 
-@test "a nested bulkhead with the same name reuses the enclosing place" {
+@test "a nested bulkhead with the same name runs without waiting, even at a limit of 1" {
 	[ "$(bulkhead -N disk -j 1 -- sh -c 'bulkhead -N disk -j 1 -- echo in')" = in ]
 	[ "$(bulkhead -N disk -j 1 -- bulkhead -N other -j 1 -- echo in)" = in ]
 	[ "$(bulkhead -N disk -j 1 -- bulkhead -N disk -j 1 -w 60 -- echo in)" = in ]
 }
 
-@test "a second nested command that shares the enclosing place gets a warning" {
+@test "a second concurrent nested command runs, with a warning that the limit is exceeded" {
 	mkfifo go
 	cat >outer <<-'END'
 	bulkhead -N disk -j 1 -- sh -c 'echo >go; read -r _ <go' &
@@ -159,7 +159,7 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 	[[ $output == "bulkhead: 'disk' is running more than 1 commands"*--strict*second ]]
 }
 
-@test "--strict keeps the limit inside a place" { strict_keeps_the_limit; }
+@test "--strict keeps nested commands within the outer limit" { strict_keeps_the_limit; }
 
 @test "--close frees the place although a daemon still runs" { close_frees_the_place; }
 
@@ -173,7 +173,7 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 	[[ $output == "bulkhead: continuing without the bulkhead 'disk': "*ran ]]
 }
 
-@test "bulkhead shares its places with dlock --holders" {
+@test "bulkhead shares one concurrency limit with dlock --holders of the same name" {
 	hold disk 2 one
 	dlock --holders 2 -n disk true
 	mkfifo two

@@ -252,7 +252,7 @@ recording_command() {
 	[ "$(head -n 1 got)" = TERM ]
 }
 
-@test "guards run a cleanup between the signal and KILL" {
+@test "guards run normally in a cleanup handler between the deadline's signal and KILL" {
 	export {BREAKER,RATELIMIT,DLOCK}_STORE="$PWD/store"
 	cat >job <<-'END'
 	clean_up() {
@@ -272,7 +272,7 @@ recording_command() {
 	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000001:5000000000000 run -124 backoff -- true
 }
 
-@test "a breaker in a script counts the timeout of a wrapper, but no earlier signal" {
+@test "a breaker in a script counts an outer timeout as a failure, but not an earlier signal" {
 	export BREAKER_STORE=$PWD/breakers VIGIL_STORE=$PWD/jobs
 	echo 'breaker -N "$@" --in-a-row 1 --open 1h -- sh -c ": >$1.ran; exec sleep 1000"; :' >job
 	scenario() { run -124 "${limiter[@]}" "$limit" -- sh job "${arguments[@]}"; }
@@ -296,7 +296,7 @@ recording_command() {
 	breaker check d
 }
 
-@test "a breaker counts a hang that dcache replaces with a stale result" {
+@test "a breaker counts a hang as a failure even if dcache replaces it with a stale result" {
 	export BREAKER_STORE=$PWD/breakers DCACHE_STORE=$PWD/cache
 	cached=(dcache run 0 -- breaker -N a --in-a-row 1 --open 1h -- sh job)
 	echo 'echo old' >job

@@ -9,7 +9,7 @@ load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/../lib/verdict"
 setup() { servers_setup; }
 teardown() { dlock_teardown; }
 
-@test "ratelimit: all clients of a server share the turns of a limit" {
+@test "ratelimit: all clients of a server share one rate limit per name" {
 	has_limits || return 0
 	ratelimit -N api -w 0 1/h -- true
 	run -75 ratelimit -N api -w 30m --status-fd 3 1/h -- touch ran 3>status
@@ -25,12 +25,12 @@ teardown() { dlock_teardown; }
 	[ ! -e ran ]
 }
 
-@test "ratelimit: each caller applies its own rate, also beside a caller of 0.2.0" {
+@test "ratelimit: each caller applies its own rate to a shared limit, even with version 0.2.0" {
 	has_limits || return 0
 	each_caller_applies_its_rate
 }
 
-@test "ratelimit: concurrent callers get exactly as many turns as the burst allows" {
+@test "ratelimit: concurrent callers are admitted exactly up to the --burst limit" {
 	local i pids=()
 	has_limits || return 0
 	for i in {1..20}; do
@@ -54,7 +54,7 @@ teardown() { dlock_teardown; }
 	[[ $output == *" next call in 3"*" s" ]]
 }
 
-@test "ratelimit: used turns still count after the session of a limit has ended" {
+@test "ratelimit: used quota stays used after the raftd session of the limit is destroyed" {
 	local clock
 	[ "$store" = raftd ] || skip "by design: only limits in raftd have a session"
 	clock() { raftctl --store "$RATELIMIT_STORE" get ratelimit/api | jq -r .clock; }
@@ -66,7 +66,7 @@ teardown() { dlock_teardown; }
 	run -75 ratelimit check -N api --burst 2 1/h
 }
 
-@test "ratelimit: a saga step takes its turn from the limit on the server" {
+@test "ratelimit: a saga step uses the quota on the server, and does not run if it is used up" {
 	has_limits || return 0
 	export SAGARUN_STORE=$PWD/sagas SAGARUN_KEYS=$PWD/keys
 	echo '{"saga":"s","steps":[{"id":"a","ratelimit":"api:1/h","run":"echo a >>did"}]}' >s.json
@@ -154,7 +154,7 @@ teardown() { dlock_teardown; }
 	[ "$(paste -sd ' ' order)" = "1 2" ]
 }
 
-@test "bulkhead: no free place, or an unreachable server, is not reported as locked elsewhere" {
+@test "bulkhead: no capacity is reported as refused, and an unreachable server as a failure" {
 	hold_place disk 1 one
 	verdict_is '75 refused' bulkhead -N disk -j 1 -w 0 -- touch ran
 	verdict_is '75 refused' deadline 0.3 -- bulkhead -N disk -j 1 -- touch ran
@@ -179,7 +179,7 @@ teardown() { dlock_teardown; }
 	bulkhead -N disk -j 1 -- true
 }
 
-@test "bulkhead: --strict keeps the limit inside a place" { strict_keeps_the_limit; }
+@test "bulkhead: --strict keeps nested commands in the limit" { strict_keeps_the_limit; }
 
 @test "bulkhead: --close frees the place although a daemon still runs" { close_frees_the_place; }
 
@@ -193,14 +193,14 @@ teardown() { dlock_teardown; }
 	run -64 bulkhead -N disk -j 1 --ttl 0 -- true
 }
 
-@test "bulkhead: an enclosing lock keeps its variables" {
+@test "bulkhead: an enclosing dlock's DLOCK_NAME and DLOCK_TOKEN reach the command unchanged" {
 	local url=$DLOCK_STORE
 	dlock --store ./locks db sh -c 'bulkhead -s "$0" -N disk -j 1 -- \
 	    sh -c "echo \$DLOCK_NAME \$DLOCK_TOKEN; dlock assert"' "$url" >out
 	[ "$(<out)" = 'db 1' ]
 }
 
-@test "bulkhead: earlier guards learn of signals, and of the refusals of later guards" {
+@test "bulkhead: earlier guards in a chain see the command's signal and a later guard's refusal" {
 	local -x RATELIMIT_STORE=$PWD/limits
 	ratelimit check -N slow 1/h
 	run -75 breaker -N api --in-a-row 1 --status-fd 4 -- bulkhead -N disk -j 1 -- \
@@ -223,7 +223,7 @@ teardown() { dlock_teardown; }
 	[[ $output == 'dlock: this lock is local, although'* ]]
 }
 
-@test "bulkhead: without an enclosing lock, the command gets the variables of its place" {
+@test "bulkhead: without an enclosing lock, it sets DLOCK_NAME and DLOCK_TOKEN for the command" {
 	run -0 bulkhead -N disk -j 1 -- sh -c 'echo "$DLOCK_NAME $DLOCK_TOKEN"; dlock assert'
 	[[ $output == 'disk '[1-9]* ]]
 }
@@ -245,7 +245,7 @@ teardown() { dlock_teardown; }
 	[[ $output == *"'disk' is running more than 2 commands"* && ${#lines[@]} == 1 ]]
 }
 
-@test "bulkhead: the wait for a background process is explained" {
+@test "bulkhead: the wait for a background process prints one message that suggests --close" {
 	mkfifo go
 	bulkhead -N disk -j 1 -- sh -c 'cat go &' 2>err 3>&- &
 	started $!

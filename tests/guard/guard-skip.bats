@@ -12,7 +12,7 @@ setup() {
 teardown() { guard_teardown; }
 
 # bats test_tags=quick
-@test "an open breaker is reported, also with a fallback and in a chain" {
+@test "an open breaker is reported to vigil as breaker-open, also with a fallback or in a chain" {
 	verdict_is '75 breaker-open' breaker -N open -- touch ran
 	[[ $(jq -r .skip_detail record) == "breaker: 'touch' was not run: 'open' is open"* ]]
 	verdict_is '0 breaker-open' breaker -N open --else 'deadline 1m -- true' -- touch ran
@@ -25,11 +25,11 @@ teardown() { guard_teardown; }
 }
 
 # bats test_tags=quick
-@test "a fallback that fails is a failure" {
+@test "a fallback that fails is reported to vigil as a failure, not as a skipped run" {
 	verdict_is '3 -' breaker -N open --else 'exit 3' -- true
 }
 
-@test "a rate limit, a full bulkhead and an expired deadline are refusals" {
+@test "a rate limit, a full bulkhead and an expired deadline are reported to vigil as refused" {
 	verdict_is '0 -' ratelimit -N api -w 0 1/h -- true
 	verdict_is '75 refused' ratelimit -N api -w 0 1/h -- touch ran
 	bulkhead -N db -j 1 -- sh -c ': >holds; exec sleep 1000' 3>&- &
@@ -49,14 +49,14 @@ teardown() { guard_teardown; }
 }
 
 # bats test_tags=quick
-@test "a refusal followed by a success is a success" {
+@test "a refusal followed by a successful retry is reported to vigil as a success" {
 	echo 'breaker -N open -- true || { breaker reset open; exit 75; }' >try
 	verdict_is '0 -' backoff --delay 1ms -- sh try
 	ratelimit -N api 5/s -- true
 	verdict_is '0 -' backoff -n 0 --delay 1ms -- ratelimit -N api -w 0 5/s -- true
 }
 
-@test "a failure followed by refusals is a failure" {
+@test "a failure followed by refused retries is reported to vigil as a failure" {
 	verdict_is '75 failed' backoff -n 2 --for 1m --delay 1ms -- \
 	    breaker -N api --in-a-row 1 --open 1h -- sh -c 'exit 3'
 	[[ $(jq -r .skip_detail record) == 'a command exited with status 3; then breaker: '* ]]

@@ -15,7 +15,7 @@ teardown() { guard_teardown; }
 }
 
 # bats test_tags=quick
-@test "a turn that is due later than -w is not taken, and the status is 75" {
+@test "a turn that needs a longer wait than -w gives status 75, and the command does not run" {
 	run -7 ratelimit -N api 1/h -- sh -c 'exit 7'
 	for i in 1 2; do
 		run -75 ratelimit -N api -w 30m --status-fd 3 1/h -- touch ran 3>status
@@ -27,7 +27,7 @@ teardown() { guard_teardown; }
 	ratelimit -N other -w 0 1/h -- true
 }
 
-@test "a turn that is due after an enclosing deadline is not taken" {
+@test "a turn that needs a wait past an enclosing deadline gives status 75, and nothing runs" {
 	ratelimit -N api 1/h -- true
 	run -75 deadline 30m -- ratelimit -N api 1/h -- touch ran
 	run -75 deadline 30m -- sh -c 'ratelimit -N api 1/h -- touch ran'
@@ -58,7 +58,7 @@ turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 }
 
 # bats test_tags=quick
-@test "each caller applies its own rate, also beside a caller of 0.2.0" {
+@test "each caller applies its own rate to a shared limit, even if another runs version 0.2.0" {
 	each_caller_applies_its_rate
 }
 
@@ -72,14 +72,14 @@ turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 }
 
 # bats test_tags=quick
-@test "check takes a turn if a turn is available" {
+@test "check takes one call from the quota, and exits with status 75 if the quota is used up" {
 	ratelimit check -N api 1/h
 	run -75 ratelimit check -N api 1/h
 	[[ $output == "ratelimit: the rate limit 'api' allows the next call in "*" s" ]]
 	run -75 ratelimit -N api -w 0 1/h -- true
 }
 
-@test "concurrent callers get exactly as many turns as the burst allows" {
+@test "concurrent callers are admitted exactly up to the --burst limit" {
 	local i pids=()
 	for i in {1..20}; do
 		(! ratelimit check -N api --burst 5 1/h 2>/dev/null || echo >>"turn.$i") 3>&- &
@@ -109,7 +109,7 @@ turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 	[ ! -e ran ]
 }
 
-@test "--no-reserve: a waiter that is killed costs no turn" {
+@test "--no-reserve: a waiter that is killed uses none of the quota" {
 	ratelimit -N api 1/h -- true
 	exits_with 124 timeout 0.3 ratelimit -N api --no-reserve 1/h -- touch ran
 	[ "$(turns api)" -eq 1 ]
@@ -119,7 +119,7 @@ turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 	[ "$(paste -sd ' ' order) $(turns fast)" = '1 2 3 3' ]
 }
 
-@test "check --early takes a turn that is almost due, and keeps the rate" {
+@test "check --early admits a call that is almost due, without raising the overall rate" {
 	ratelimit check -N api 1/h
 	run -75 ratelimit check -N api --early 1m 1/h
 	ratelimit check -N api --early 61m 1/h
@@ -139,7 +139,7 @@ turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 	cmp rest <(seq 2 50)
 }
 
-@test "a ratelimit before a bulkhead gets a warning" {
+@test "a ratelimit that wraps a bulkhead gets a warning to reverse the order" {
 	export DLOCK_STORE=$PWD/places
 	run -0 ratelimit -N api 1000/s -- bulkhead -N api -j 1 -- true
 	[[ $output == *'put it after the bulkhead' ]]

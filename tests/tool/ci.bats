@@ -64,7 +64,7 @@ wrappers=('dlock production' 'backoff --' 'deadline 1h --' 'breaker -N b --' 'bu
 	done
 }
 
-@test "a saga in a cancelled step is suspended" {
+@test "cancelling a CI step stops the running saga step, and the next saga step does not start" {
 	echo '{"saga":"s","steps":[{"id":"a","run":"sh work"},{"id":"b","run":"touch b"}]}' >s.json
 	step_start 'sagarun run -i 1 s.json; true'
 	wait_for 60 test -e started
@@ -197,7 +197,7 @@ has_no_watcher() {
 	wait_for 60 is_free
 }
 
-@test "dlock hold --pid works in a step" {
+@test "dlock hold --pid holds a lock during a CI step, and releases it when the step ends" {
 	# shellcheck disable=SC2016 # The step's shell expands this.
 	step 'eval "$(dlock hold production --pid $$ || echo exit 75)"; dlock assert production'
 	wait_for 60 is_free
@@ -247,7 +247,7 @@ runner_start() {
 	runner=$!
 }
 
-@test "the lock of a job ends with a known runner, but not before the running step" {
+@test "a CI job's lock is released after Runner.Worker or act dies and the running step ends" {
 	for name in Runner.Worker act; do
 		rm -f started
 		runner_start $name 'dlock hold --job production' \
@@ -262,7 +262,7 @@ runner_start() {
 	done
 }
 
-@test "the lock of a job outlives an unknown parent, and ends after a forced release" {
+@test "a CI job's lock outlives a parent that is not a CI runner, until a forced release" {
 	runner_start launcher 'dlock hold --job production'
 	wait "$runner"
 	run -75 dlock -w 1.2s production true
@@ -270,7 +270,7 @@ runner_start() {
 	wait_for 60 job_is_idle
 }
 
-@test "a runner whose process group is outside its container keeps the lock of a job" {
+@test "a CI job's lock stays held if the runner's process group is outside its container" {
 	needs_pid_namespace
 	ln -s "$BASH" act
 	# shellcheck disable=SC2016 # The inner shell expands this.
@@ -278,7 +278,7 @@ runner_start() {
 	    dlock -w 1.2s production true; exit' "$BATS_TEST_DIRNAME/../lib/runner.bash"
 }
 
-@test "TERM ends the lock of a job" {
+@test "TERM to the process that holds a CI job's lock releases the lock" {
 	step 'dlock hold --job production'
 	kill "$(dlock who production --json | jq .pid)"
 	wait_for 60 job_is_idle
@@ -310,7 +310,7 @@ runner_start() {
 	[ -z "$output" ]
 }
 
-@test "a job's address that would need escapes is not recorded" {
+@test "a CI_JOB_URL that is too long or needs escaping is not recorded with the lock" {
 	for url in $'https://a/\e[31m' 'https://a/"' "https://a/$(printf %0300d 0)"; do
 		run -0 env CI_JOB_URL="$url" dlock x dlock who x --json
 		[[ $output != *ci_job* ]]
@@ -344,7 +344,7 @@ runner_start() {
 	[ -z "$output" ]
 }
 
-@test "without pidfd, a wrapper refuses before its command starts, or only gives up observing it" {
+@test "without pidfd, wrappers exit with status 71, but monitoring wrappers still run the command" {
 	needs strace
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: the leak checker cannot run under strace'
 	for wrapper in "${wrappers[@]}"; do

@@ -28,7 +28,7 @@ commands_that_run_commands() {
 	done
 }
 
-@test "the transparency test has every wrapper" {
+@test "every tool that wraps a command is covered by the transparency tests" {
 	# These verbs give their command its input and read its replies; see the tests below.
 	local workers='evlog-consume evlog-handle evlog-project evlog-test raftctl-watch' name
 	# dcache why and forget only look up the key of their command.  The command of a job is not
@@ -42,7 +42,7 @@ commands_that_run_commands() {
 	done <found
 }
 
-@test "each allowed difference names real cases, and is described in its page" {
+@test "each allowed difference from an unwrapped command names real tests, and is in a man page" {
 	local cases page sentence name
 	while IFS='|' read -r _ _ cases page sentence; do
 		for name in $cases; do grep -q "^@test \"$name: " "$BATS_TEST_DIRNAME"/*.bats; done
@@ -138,7 +138,7 @@ stop_with_cont() {
 	[ "$(cat dlock backoff vigil-run | grep -cx 'got 1')" -eq 3 ]
 }
 
-@test "backoff passes its held output on when it is asked to end" {
+@test "backoff prints its buffered output when it gets TERM" {
 	backoff -- sh -c 'trap "" TERM; echo held; touch ready; read -r _ <release' >out 3>&- &
 	started $!
 	wait_for 60 test -e ready
@@ -182,7 +182,7 @@ stop_with_cont() {
 	[ "$(<out)" = ok ]
 }
 
-@test "a deadline holds while a guard waits for its input or for its reader" {
+@test "a deadline is enforced while a guard is blocked on its input or output" {
 	exec 6<>release
 	exits_with 124 deadline 0.2 -- backoff --stdin -- touch ran <release
 	[ ! -e ran ]
@@ -201,7 +201,7 @@ stop_with_cont() {
 	[ "${lines[-1]}" = 100000 ]
 }
 
-@test "a reader that has exited is neither retried nor counted as a failure" {
+@test "a command whose output pipe is closed early is neither retried nor counted as a failure" {
 	backoff --all-output --delay 0 -- breaker -N api --in-a-row 1 -- \
 	    sh -c 'echo >>starts; exec seq 300000' | head -n 1
 	[ "$(wc -l <starts)" -eq 1 ]
@@ -256,7 +256,7 @@ stop_with_cont() {
 	[ "$(jq -j 'select(.stream).msg' log | wc -c)" -eq 40001 ]
 }
 
-@test "a command line or a function in place of a command gets advice" {
+@test "a pipeline or shell function as the command gives status 127 and advice to use a shell" {
 	run -127 backoff -- 'a | b'
 	[[ $output == *'with sh -c' ]]
 	# shellcheck disable=SC2317 # it is exported
@@ -266,7 +266,7 @@ stop_with_cont() {
 	[[ $output == *'with bash -c' ]]
 }
 
-@test "the commands of evlog lose no output to tee or to a daemon" {
+@test "evlog handle and consume keep output that their command's children write after it exits" {
 	# shellcheck disable=SC2016 # it is a variable of jq
 	echo 'def init: 0; def evolve($e): . + 1;' >state.jq
 	evlog handle order -e state.jq -- \

@@ -68,7 +68,7 @@ fails_with() { # STATUS TEXT URL
 	[[ $output == *'write etcds://' ]]
 }
 
-@test "with users, a password and a certificate without a common name are needed" {
+@test "with users, etcd accepts a password login only if the certificate has no common name" {
 	local url="etcds://root@$address?ca-file=ca.pem&$client&password-file=password"
 	(umask 077 && echo secret >password)
 	etcd_call auth/user/add '{"name": "root", "password": "secret"}'

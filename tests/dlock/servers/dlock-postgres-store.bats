@@ -40,7 +40,7 @@ expire_leases() { sql -c "update $schema.lock_holds set until = clock_timestamp(
 # --- the store ---
 
 # While an old snapshot is open, the owner index keeps an entry for each job that a worker has run.
-@test "a single lock is not looked up among all locks of its owner" {
+@test "a single lock is looked up by the primary key, not by the index of owners" {
 	dlock job true
 	acquire job worker 1
 	run -0 sql -c "analyze $schema.lock_holds" -c 'set enable_seqscan = off' \
@@ -132,7 +132,7 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 	[ "$(dlock job printenv DLOCK_TOKEN)" -gt "$last" ]
 }
 
-@test "a repeated request gets the same token, and a delayed release does not end it" {
+@test "a repeated request gets the same token, and an outdated release does not free the lock" {
 	local token
 	dlock job true
 	token=$(acquire job me 1)
@@ -144,7 +144,7 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 	dlock -n job true
 }
 
-@test "an expired lease cannot be renewed or write a note, and its row is deleted" {
+@test "an expired lease can neither be renewed nor write data, and its row is deleted" {
 	local token
 	dlock job true
 	token=$(acquire job me 1)
@@ -241,7 +241,7 @@ keep() {
 	has_line events held || suspect_expiry
 }
 
-@test "a keeper renews until the last copy of its descriptor is closed, and then releases" {
+@test "a keeper process renews a lock until all copies of its descriptor close, then releases it" {
 	use_short_ttl
 	# The substitution ends only if the keeper has closed its copy of the pipe.
 	group=$(setsid "$keep_lease" "$DLOCK_STORE" "${ttl}000" ,claim exec sh -c \
@@ -258,7 +258,7 @@ keep() {
 	wait_for 60 has_rows 0 lock_holds
 }
 
-@test "a claim without a token leaves no row, and its keeper leaves no child process" {
+@test "a claim lock, which has no token, leaves no row or child process once it is unlocked" {
 	"$keep_lease" "$DLOCK_STORE" 600000 ,claim release
 	has_rows 0 lock_holds
 	has_rows 0 lock_names
@@ -271,14 +271,14 @@ keep() {
 	has_rows 0 lock_names
 }
 
-@test "a keeper that cannot reach the server reports the stop, and then exits" {
+@test "a keeper process that cannot renew its lock tells the holder to stop, and then exits" {
 	keep
 	kill -STOP "$server"
 	wait "$user"
 	[ "$(paste -sd , events)" = held,stop,kill ]
 }
 
-@test "a keeper reports a lease that has expired on the server, and does not revive it" {
+@test "a keeper process tells the holder to stop if its lease has expired, and does not renew it" {
 	keep
 	expire_leases
 	wait "$user"

@@ -56,7 +56,7 @@ use_release_0_3() {
 	dlock -w 60 job true
 }
 
-@test "concurrent probes do not refuse a server" {
+@test "concurrent probes of a server's conditional writes all succeed, and every command runs" {
 	imitate bare-etag
 	seq 12 | xargs -P 12 -I {} dlock -w 60 job{} true
 	[ -z "$(dlock ls)" ]
@@ -76,13 +76,13 @@ use_release_0_3() {
 	[ ! -e ran ]
 }
 
-@test "a 501 is reported as a server that cannot keep locks" {
+@test "a 501 reply gives status 78 and the message that the server cannot keep locks" {
 	imitate no-conditions
 	run -78 dlock job true
 	[[ $output == *' 501 '*'cannot keep locks'* ]]
 }
 
-@test "Content-Type is signed" {
+@test "Content-Type is signed, so locks and dcache work on a server that requires this" {
 	imitate signed-type
 	dlock job true
 	run -0 dcache -s s3://ci-data/cache run 1h -- echo built
@@ -106,13 +106,13 @@ use_release_0_3() {
 	[ "$(grep -A 2 'job.dlock 429' s3_requests | cut -d ' ' -f 1 | xargs)" = 'PUT GET GET' ]
 }
 
-@test "a throttled probe may take longer than a single request" {
+@test "a throttled check of the server's conditional writes succeeds after 16 replies of 429" {
 	start_s3_proxy
 	printf 'PUT 429\n%.0s' {1..16} >s3_faults
 	dlock -n job true
 }
 
-@test "a bulkhead works with one write a second" {
+@test "a bulkhead runs all its commands on a server that allows only one write per second" {
 	imitate throttle
 	seq 3 | xargs -P 3 -I {} bulkhead -N job -j 2 -- touch ran{}
 	ls ran1 ran2 ran3
@@ -138,7 +138,7 @@ use_release_0_3() {
 	[[ $output == *'note  lock     not tested'*'bad   server '*'cannot keep locks'* ]]
 }
 
-@test "short jobs that never wait return the place of a dead holder" {
+@test "short jobs that never wait still remove a dead holder from a lock with --holders" {
 	use_short_ttl
 	hold job --holders 2 --ttl "$ttl"
 	kill -9 "$holder"
@@ -153,7 +153,7 @@ use_release_0_3() {
 	wait_for 60 run_short_job
 }
 
-@test "waiters that are killed before the TTL is over take over from a dead holder together" {
+@test "waiters that are each killed before the TTL add up their waits and replace a dead holder" {
 	hold job --ttl 12s
 	kill -9 "$holder"
 	imitate clock-ahead

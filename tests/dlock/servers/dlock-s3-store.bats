@@ -10,7 +10,7 @@ record() { s3_curl locks/job.dlock | jq "$@"; }
 faults() { printf '%s\n' "$@" >s3_faults; }
 
 # bats test_tags=quick
-@test "a server that ignores conditions is refused with status 78, even for an existing lock" {
+@test "a server that ignores write conditions gives status 78, even for an existing lock" {
 	dlock job true
 	s3_curl locks/job.dlock -o object
 	start_rclone
@@ -24,7 +24,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	s3_curl locks/job.dlock | cmp - object
 }
 
-@test "a server that ignores only If-Match is refused, and doctor finds a server that races" {
+@test "a server that ignores only If-Match is refused, and doctor detects non-atomic writes" {
 	start_s3_proxy
 	faults 'PUT pass' 'PUT pass' 'PUT blind'
 	run -78 dlock job touch ran

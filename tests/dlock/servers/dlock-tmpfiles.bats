@@ -18,7 +18,7 @@ clean() {
 	[ ! -e "$1/stale" ]
 }
 
-@test "systemd-tmpfiles leaves locks, places and finished slots" {
+@test "systemd-tmpfiles leaves held locks, bulkheads and the records of --once intact" {
 	export DLOCK_STORE=$PWD/tmp/locks
 	dlock --once=21000d daily true
 	hold job
@@ -48,7 +48,7 @@ clean() {
 	diff before after
 }
 
-@test "systemd-tmpfiles leaves new fences and those of older versions" {
+@test "systemd-tmpfiles leaves fence files intact, including those of older versions" {
 	dlock fence --token 5 tmp/new
 	dlock fence --token 5 tmp/old
 	chmod -t tmp/old

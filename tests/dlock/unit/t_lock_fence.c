@@ -127,7 +127,7 @@ static void a_locked_fence_can_be_read(void **state)
 	tmp_dir_free(dir);
 }
 
-static void the_floor_is_never_lowered(void **state)
+static void the_floor_for_new_tokens_is_never_lowered(void **state)
 {
 	static const uint64_t steps[][2] = {{100, 100}, {7, 100}, {UINT64_MAX, UINT64_MAX}};
 	struct err e;
@@ -151,7 +151,7 @@ int main(void)
 	    cmocka_unit_test(io_error_never_admits_an_older_token),
 	    cmocka_unit_test(accepted_token_survives_a_power_loss),
 	    cmocka_unit_test(a_locked_fence_can_be_read),
-	    cmocka_unit_test(the_floor_is_never_lowered),
+	    cmocka_unit_test(the_floor_for_new_tokens_is_never_lowered),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -100,7 +100,7 @@ static void lock_has_one_exclusive_or_several_shared_holders(void **state)
 	tmp_dir_free(dir);
 }
 
-static void holder_is_listed(void **state)
+static void holder_is_listed_only_while_it_holds_the_lock(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct lock *a = open_lock(dir, "a", false);
@@ -491,7 +491,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(lock_has_one_exclusive_or_several_shared_holders),
-	    cmocka_unit_test(holder_is_listed),
+	    cmocka_unit_test(holder_is_listed_only_while_it_holds_the_lock),
 	    cmocka_unit_test(waiter_is_listed_until_it_closes_the_lock),
 	    cmocka_unit_test(forced_release_is_recorded),
 	    cmocka_unit_test(wait_ends_when_the_lock_is_free_or_on_timeout),

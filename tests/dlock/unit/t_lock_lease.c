@@ -94,7 +94,7 @@ static void check_outage(int64_t ttl, int64_t grace, int64_t outage, uint64_t *r
 	assert_true(l.stop_ns - l.renew_ns >= ttl / 100);
 }
 
-static void the_documented_outages_are_survived(void **state)
+static void the_documented_store_outage_durations_do_not_stop_the_command(void **state)
 {
 	uint64_t r = seeded();
 
@@ -169,7 +169,7 @@ int main(void)
 	    cmocka_unit_test(command_gets_its_grace_period_and_is_killed_before_expiry),
 	    cmocka_unit_test(actions_are_due_in_the_order_hold_renew_stop),
 	    cmocka_unit_test(renewal_is_retried_until_the_stop_time),
-	    cmocka_unit_test(the_documented_outages_are_survived),
+	    cmocka_unit_test(the_documented_store_outage_durations_do_not_stop_the_command),
 	    cmocka_unit_test(lease_uses_the_ttl_that_the_store_granted),
 	    cmocka_unit_test(no_command_outlives_its_lease),
 	};

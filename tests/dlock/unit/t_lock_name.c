@@ -10,7 +10,7 @@
 
 #include "dlock/lock.h"
 
-static void names_are_checked(void **state)
+static void names_are_rejected_if_empty_too_long_or_with_invalid_characters(void **state)
 {
 	static const char *const bad[] = {"", "-a", "a,b", "a\n", "a\x7f", "\xff", "\xc3"};
 	char longest[LOCK_NAME_MAX + 2];
@@ -32,7 +32,7 @@ static void names_are_checked(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(names_are_checked),
+	    cmocka_unit_test(names_are_rejected_if_empty_too_long_or_with_invalid_characters),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

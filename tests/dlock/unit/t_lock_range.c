@@ -118,7 +118,7 @@ static void a_range_of_consecutive_tokens_needs_two_syncs(void **state)
 	tmp_dir_free(dir);
 }
 
-static void either_token_slot_covers_the_range(void **state)
+static void either_token_slot_can_be_damaged_without_reusing_a_reserved_token(void **state)
 {
 	(void)state;
 	for (off_t slot = 0; slot < SLOTS; slot++) {
@@ -132,7 +132,7 @@ static void either_token_slot_covers_the_range(void **state)
 	}
 }
 
-static void a_backup_from_the_same_range_repeats_no_token(void **state)
+static void a_backup_restored_within_a_reserved_token_range_repeats_no_token(void **state)
 {
 	static const char *const restores[] = {"cp saved a.lock", "cp -a saved a.lock",
 	                                       "mv saved a.lock", "rm .a.last; mv saved a.lock"};
@@ -150,7 +150,7 @@ static void a_backup_from_the_same_range_repeats_no_token(void **state)
 	}
 }
 
-static void a_floor_inside_the_range_is_respected(void **state)
+static void a_floor_inside_the_reserved_range_raises_the_next_token_above_it(void **state)
 {
 	char *dir = new_store(3);
 
@@ -274,9 +274,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_range_of_consecutive_tokens_needs_two_syncs),
-	    cmocka_unit_test(either_token_slot_covers_the_range),
-	    cmocka_unit_test(a_backup_from_the_same_range_repeats_no_token),
-	    cmocka_unit_test(a_floor_inside_the_range_is_respected),
+	    cmocka_unit_test(either_token_slot_can_be_damaged_without_reusing_a_reserved_token),
+	    cmocka_unit_test(a_backup_restored_within_a_reserved_token_range_repeats_no_token),
+	    cmocka_unit_test(a_floor_inside_the_reserved_range_raises_the_next_token_above_it),
 	    cmocka_unit_test(no_range_is_reserved_ahead_of_the_clock),
 	    cmocka_unit_test(tokens_of_all_versions_increase_after_a_power_loss),
 	};

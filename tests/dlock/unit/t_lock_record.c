@@ -73,7 +73,7 @@ static void mutated_record_is_rejected_or_can_be_encoded_again(void **state)
 	}
 }
 
-static void dead_holders_expire_by_our_own_clock_and_not_by_the_hint(void **state)
+static void dead_holders_expire_by_the_local_clock_and_not_by_the_server_time(void **state)
 {
 	const struct lock_record_entry own = {.owner = "c", .seats = 1};
 	struct lock_record r = {0};
@@ -114,7 +114,7 @@ static size_t watch_and_write(struct buf *object, int64_t from_ms, int64_t to_ms
 	return count;
 }
 
-static void processes_with_unrelated_clocks_continue_an_observation(void **state)
+static void processes_with_unrelated_clocks_add_up_their_waits_to_expire_a_holder(void **state)
 {
 	struct buf object = {0};
 
@@ -241,8 +241,8 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(format_1_is_written_as_it_was_read),
 	    cmocka_unit_test(mutated_record_is_rejected_or_can_be_encoded_again),
-	    cmocka_unit_test(dead_holders_expire_by_our_own_clock_and_not_by_the_hint),
-	    cmocka_unit_test(processes_with_unrelated_clocks_continue_an_observation),
+	    cmocka_unit_test(dead_holders_expire_by_the_local_clock_and_not_by_the_server_time),
+	    cmocka_unit_test(processes_with_unrelated_clocks_add_up_their_waits_to_expire_a_holder),
 	    cmocka_unit_test(only_fair_callers_respect_the_queue),
 	    cmocka_unit_test(valid_leases_never_exceed_the_holder_limit),
 	};

@@ -46,7 +46,7 @@ saved=0 until=24 probed=64
 	is closed
 }
 
-@test "the clocks of the hosts do not matter" {
+@test "the clocks of the hosts can be a day off without changing how long a breaker stays open" {
 	local now
 	needs_faketime
 	now=$(date +%s)
@@ -84,7 +84,7 @@ saved=0 until=24 probed=64
 	[ "$(counts)" = 'closed 5 4 0' ]
 }
 
-@test "without the server an open breaker stays open, and trip and reset change only the copy" {
+@test "without the server an open breaker stays open, and trip and reset apply only locally" {
 	on_host a fail 5 --open 2h
 	run -75 breaker -N api -- true
 	remove_server

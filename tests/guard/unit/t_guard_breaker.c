@@ -189,7 +189,7 @@ static void run_trace(uint64_t *rand)
 	}
 }
 
-static void random_calls_match_the_model(void **state)
+static void random_calls_give_the_same_breaker_decisions_as_a_reference_model(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -263,7 +263,7 @@ static void reboot_makes_an_open_breaker_half_open(void **state)
 	assert_int_equal(breaker_decide(&b, S, &ticket, &wait_ns), BREAKER_PROBE);
 }
 
-static void flipped_bit_is_detected(void **state)
+static void flipped_bit_in_the_breaker_state_is_detected(void **state)
 {
 	uint64_t rand = seeded();
 	struct breaker b;
@@ -386,12 +386,12 @@ static void hung_probe_does_not_block_later_probes(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(random_calls_match_the_model),
+	    cmocka_unit_test(random_calls_give_the_same_breaker_decisions_as_a_reference_model),
 	    cmocka_unit_test(lost_probes_do_not_keep_the_breaker_open),
 	    cmocka_unit_test(hung_probe_does_not_block_later_probes),
 	    cmocka_unit_test(open_time_doubles_and_resets_after_a_long_closed_period),
 	    cmocka_unit_test(reboot_makes_an_open_breaker_half_open),
-	    cmocka_unit_test(flipped_bit_is_detected),
+	    cmocka_unit_test(flipped_bit_in_the_breaker_state_is_detected),
 	    cmocka_unit_test(share_is_parsed_as_a_fraction_or_a_percentage),
 	    cmocka_unit_test(concurrent_processes_lose_no_result),
 	};

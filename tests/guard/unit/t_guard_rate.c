@@ -90,7 +90,7 @@ static void full_burst_is_allowed_after_an_idle_period(void **state)
 	assert_int_equal(rate_wait_ns(&r, at.boot_ns), S);
 }
 
-static void used_turns_still_count_after_a_reboot(void **state)
+static void used_turns_still_delay_the_next_call_after_a_reboot(void **state)
 {
 	static const unsigned char other[RATE_BOOT_ID] = {2};
 	const struct rate_rules rules = {.interval_ns = 3600 * S, .burst = 1};
@@ -120,7 +120,7 @@ static struct rate_rules random_rules(uint64_t *rand)
 }
 
 /* The clock starts at 0, so that many converted times lie before the boot. */
-static void the_stored_rules_do_not_affect_a_caller(void **state)
+static void the_stored_rate_does_not_override_the_rate_of_a_caller(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -149,7 +149,7 @@ static void the_stored_rules_do_not_affect_a_caller(void **state)
 	}
 }
 
-static void flipped_bit_is_detected(void **state)
+static void flipped_bit_in_the_rate_limit_state_is_detected(void **state)
 {
 	const struct rate_rules rules = {.interval_ns = S, .burst = 1};
 	const struct rate_time at = {.boot_ns = S};
@@ -205,9 +205,9 @@ int main(void)
 	    cmocka_unit_test(rate_is_parsed_as_count_per_duration),
 	    cmocka_unit_test(no_period_exceeds_the_rate),
 	    cmocka_unit_test(full_burst_is_allowed_after_an_idle_period),
-	    cmocka_unit_test(used_turns_still_count_after_a_reboot),
-	    cmocka_unit_test(the_stored_rules_do_not_affect_a_caller),
-	    cmocka_unit_test(flipped_bit_is_detected),
+	    cmocka_unit_test(used_turns_still_delay_the_next_call_after_a_reboot),
+	    cmocka_unit_test(the_stored_rate_does_not_override_the_rate_of_a_caller),
+	    cmocka_unit_test(flipped_bit_in_the_rate_limit_state_is_detected),
 	    cmocka_unit_test(limit_round_trips_through_json),
 	};
 

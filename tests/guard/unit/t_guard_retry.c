@@ -80,7 +80,7 @@ static void invalid_status_list_leaves_the_rules_unchanged(void **state)
 }
 
 /* Checks the rules of backoff(1) on random sequences of failures. */
-static void random_failure_sequences_follow_the_rules(void **state)
+static void random_failure_sequences_respect_the_attempt_delay_and_time_limits(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -118,7 +118,7 @@ static void random_failure_sequences_follow_the_rules(void **state)
 	}
 }
 
-static void the_extremes_do_not_overflow(void **state)
+static void the_extremes_of_delay_and_attempt_count_do_not_overflow(void **state)
 {
 	const struct retry_end end = {.status = 1, .wait_ns = INT64_MAX};
 	const struct retry_time at = {.end_ns = INT64_MAX, .random = UINT64_MAX};
@@ -256,8 +256,8 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(status_list_replaces_the_default_retry_rule),
 	    cmocka_unit_test(invalid_status_list_leaves_the_rules_unchanged),
-	    cmocka_unit_test(random_failure_sequences_follow_the_rules),
-	    cmocka_unit_test(the_extremes_do_not_overflow),
+	    cmocka_unit_test(random_failure_sequences_respect_the_attempt_delay_and_time_limits),
+	    cmocka_unit_test(the_extremes_of_delay_and_attempt_count_do_not_overflow),
 	    cmocka_unit_test(a_pause_respects_its_minimum_and_the_asked_delay),
 	    cmocka_unit_test(retry_after_is_found_in_headers_and_lines),
 	    cmocka_unit_test(damaged_headers_never_give_a_negative_delay),

@@ -94,7 +94,7 @@ static void final_output_without_a_newline_is_a_line(void **state)
 }
 
 /* More data than the pipes can hold is sent through cat before the test reads any of it. */
-static void megabytes_go_through_both_pipes(void **state)
+static void data_larger_than_the_pipes_round_trips_without_deadlock(void **state)
 {
 	size_t n = 6u << 20;
 	char *bytes = malloc(n);
@@ -249,7 +249,7 @@ static void replies_can_use_descriptor_3(void **state)
 	expect_end(&c, 0);
 }
 
-static void a_signal_is_left_to_the_caller(void **state)
+static void a_signal_interrupts_a_read_and_stays_pending_for_the_caller(void **state)
 {
 	struct sig sig;
 	struct sig_received got;
@@ -341,7 +341,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(lines_are_exchanged_in_both_directions),
 	    cmocka_unit_test(final_output_without_a_newline_is_a_line),
-	    cmocka_unit_test(megabytes_go_through_both_pipes),
+	    cmocka_unit_test(data_larger_than_the_pipes_round_trips_without_deadlock),
 	    cmocka_unit_test(a_queue_that_is_never_empty_does_not_grow),
 	    cmocka_unit_test(child_that_does_not_read_is_not_an_error),
 	    cmocka_unit_test(wait_times_out_without_losing_output),
@@ -351,7 +351,7 @@ int main(void)
 	    cmocka_unit_test(a_background_process_with_the_pipes_is_not_waited_for),
 	    cmocka_unit_test(the_end_of_stderr_is_kept),
 	    cmocka_unit_test(replies_can_use_descriptor_3),
-	    cmocka_unit_test(a_signal_is_left_to_the_caller),
+	    cmocka_unit_test(a_signal_interrupts_a_read_and_stays_pending_for_the_caller),
 	    cmocka_unit_test(stop_ends_a_child_that_ignores_term),
 	    cmocka_unit_test(stop_does_not_let_a_script_run_its_next_command),
 	    cmocka_unit_test(missing_command_fails_without_leaking_descriptors),

@@ -64,7 +64,7 @@ static int unmap_shared(void **state)
 	return 0;
 }
 
-static void a_word_that_has_changed_is_not_waited_for(void **state)
+static void wait_returns_at_once_if_the_futex_value_has_changed(void **state)
 {
 	struct shared *s = *state;
 
@@ -168,7 +168,7 @@ static void futex_in_a_truncated_file_is_an_error(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(a_word_that_has_changed_is_not_waited_for),
+	    TEST(wait_returns_at_once_if_the_futex_value_has_changed),
 	    TEST(waiting_ends_at_the_timeout),
 	    TEST(signal_ends_the_wait_without_an_error),
 	    TEST(all_waiting_processes_are_woken_through_any_mapping),

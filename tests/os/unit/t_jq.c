@@ -92,7 +92,7 @@ static void large_result_arrives_complete(void **state)
 	jq_done(&j);
 }
 
-static void a_hundred_thousand_values_pass(void **state)
+static void a_hundred_thousand_values_pass_through_jq_in_order(void **state)
 {
 	struct jq j = start(&(struct jq_spec){.program = "inputs"});
 	char text[16];
@@ -110,7 +110,7 @@ static void a_hundred_thousand_values_pass(void **state)
 	jq_done(&j);
 }
 
-static void arguments_are_json(void **state)
+static void named_arguments_reach_the_jq_program_as_json_values(void **state)
 {
 	const struct jq_arg args[] = {{"init", "{\"n\":[1]}"}, {"who", "\"x\""}};
 	struct jq j = start(&(struct jq_spec){
@@ -188,8 +188,8 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(result_arrives_while_the_input_is_open),
 	    cmocka_unit_test(large_result_arrives_complete),
-	    cmocka_unit_test(a_hundred_thousand_values_pass),
-	    cmocka_unit_test(arguments_are_json),
+	    cmocka_unit_test(a_hundred_thousand_values_pass_through_jq_in_order),
+	    cmocka_unit_test(named_arguments_reach_the_jq_program_as_json_values),
 	    cmocka_unit_test(compile_error_is_reported),
 	    cmocka_unit_test(runtime_error_is_reported),
 	    cmocka_unit_test(invalid_json_input_is_reported),

@@ -49,7 +49,7 @@ static int read_one(const char *text, mode_t mode, unsigned char key[CRYPT_KEY_L
 	return keyfile_read(path, key, NULL, e);
 }
 
-static void a_key_is_read(void **state)
+static void a_hex_key_in_a_private_file_is_decoded(void **state)
 {
 	unsigned char key[CRYPT_KEY_LEN];
 	struct err e;
@@ -190,7 +190,7 @@ static void replacing_keys_keeps_the_symlink_and_the_mode(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_key_is_read),
+	    cmocka_unit_test(a_hex_key_in_a_private_file_is_decoded),
 	    cmocka_unit_test(key_may_have_whitespace_crlf_a_bom_or_upper_case),
 	    cmocka_unit_test(second_key_is_optional_and_defaults_to_the_first),
 	    cmocka_unit_test(a_file_that_others_can_read_is_refused),

@@ -107,7 +107,7 @@ static void symlink_is_kept_and_its_target_is_replaced(void **state)
 	refused("to-none", ENOENT);
 }
 
-static void a_pipe_and_a_device_are_written_to(void **state)
+static void a_pipe_or_device_is_written_in_place_and_not_replaced(void **state)
 {
 	char got[8] = "";
 	char path[32];
@@ -183,7 +183,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    TEST(a_file_is_replaced_when_all_is_written),
 	    TEST(symlink_is_kept_and_its_target_is_replaced),
-	    TEST(a_pipe_and_a_device_are_written_to),
+	    TEST(a_pipe_or_device_is_written_in_place_and_not_replaced),
 	    TEST(file_named_by_an_open_descriptor_is_appended_to),
 	    TEST(directory_or_missing_parent_is_rejected),
 	    TEST(untrusted_check_accepts_only_a_regular_or_missing_file),

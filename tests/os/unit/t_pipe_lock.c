@@ -23,7 +23,7 @@ static bool may_other_write(int fd, int failures)
 	return WEXITSTATUS(status) == 1;
 }
 
-static void others_wait_for_the_holder_but_not_for_ever(void **state)
+static void a_pipe_lock_blocks_other_writers_until_release_or_their_retry_limit(void **state)
 {
 	struct pipe_lock lock = {0};
 	int ends[2];
@@ -42,7 +42,7 @@ static void others_wait_for_the_holder_but_not_for_ever(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(others_wait_for_the_holder_but_not_for_ever),
+	    cmocka_unit_test(a_pipe_lock_blocks_other_writers_until_release_or_their_retry_limit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

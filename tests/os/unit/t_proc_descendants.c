@@ -46,7 +46,7 @@ static void stop_reaches_processes_that_left_the_group(void **state)
 	child_expect_none();
 }
 
-static void without_a_group_a_signal_goes_to_all_marked_processes(void **state)
+static void without_a_group_a_signal_reaches_processes_with_the_environment_marker(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -111,7 +111,7 @@ static size_t next_piece(void)
 }
 
 /* The mark may span two consecutive chunks. */
-static void a_mark_is_found_anywhere_in_a_large_environment(void **state)
+static void a_process_marker_is_found_anywhere_in_a_large_environment(void **state)
 {
 	char large[3 * PIECE];
 	const char *changes[] = {large, NULL};
@@ -219,10 +219,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(stop_reaches_processes_that_left_the_group),
-	    cmocka_unit_test(without_a_group_a_signal_goes_to_all_marked_processes),
+	    cmocka_unit_test(
+		without_a_group_a_signal_reaches_processes_with_the_environment_marker),
 	    cmocka_unit_test(process_is_found_during_exec),
 	    cmocka_unit_test(stop_kills_detached_processes_that_ignore_term),
-	    cmocka_unit_test(a_mark_is_found_anywhere_in_a_large_environment),
+	    cmocka_unit_test(a_process_marker_is_found_anywhere_in_a_large_environment),
 	    cmocka_unit_test(watchdog_sends_term_at_the_stop_time),
 	    cmocka_unit_test(watchdog_gets_the_time_limit_before_the_command_runs),
 	    cmocka_unit_test(watchdog_sends_kill_at_the_kill_time),

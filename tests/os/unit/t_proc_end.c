@@ -338,7 +338,7 @@ static void without_a_watchdog_the_orphan_survives(void **state)
  * Each round kills the wrapper later, during and after proc_start().  Every started process holds
  * the pipe, so end of file shows that no process is left.
  */
-static void a_wrapper_may_be_killed_at_any_moment(void **state)
+static void killing_a_wrapper_during_or_after_start_leaves_no_process(void **state)
 {
 	/* A shell may block signals while it forks, and then its child misses the TERM. */
 	struct proc_spec spec = {.own_group = true, .watchdog = true, .kill_after_ms = 1000};
@@ -472,7 +472,7 @@ int main(void)
 	    cmocka_unit_test(an_orphan_that_ignores_term_is_killed),
 	    cmocka_unit_test(orphan_without_its_own_group_is_stopped),
 	    cmocka_unit_test(without_a_watchdog_the_orphan_survives),
-	    cmocka_unit_test(a_wrapper_may_be_killed_at_any_moment),
+	    cmocka_unit_test(killing_a_wrapper_during_or_after_start_leaves_no_process),
 	    cmocka_unit_test(background_process_survives_a_normal_exit),
 	    cmocka_unit_test(watchdog_holds_no_descriptor_open),
 	    cmocka_unit_test(watchdog_fd_stays_open_until_the_orphan_has_exited),

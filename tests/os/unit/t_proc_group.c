@@ -38,7 +38,7 @@ static void make_zombie(pid_t pid)
 	assert_int_equal(waitid(P_PID, (id_t)pid, &info, WEXITED | WNOWAIT), 0);
 }
 
-static void a_zombie_does_not_count(void **state)
+static void a_group_with_only_zombies_is_not_alive(void **state)
 {
 	pid_t leader = start(0);
 	pid_t other = start(leader);
@@ -55,7 +55,7 @@ static void a_zombie_does_not_count(void **state)
 	assert_false(proc_group_is_alive(leader));
 }
 
-static void other_groups_do_not_count(void **state)
+static void processes_of_other_groups_do_not_keep_a_group_alive(void **state)
 {
 	pid_t a = start(0);
 	pid_t b = start(0);
@@ -72,8 +72,8 @@ static void other_groups_do_not_count(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_zombie_does_not_count),
-	    cmocka_unit_test(other_groups_do_not_count),
+	    cmocka_unit_test(a_group_with_only_zombies_is_not_alive),
+	    cmocka_unit_test(processes_of_other_groups_do_not_keep_a_group_alive),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

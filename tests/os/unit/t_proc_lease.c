@@ -58,7 +58,7 @@ static void a_lost_lease_causes_term_and_then_kill(void **state)
 	child_expect_none();
 }
 
-static void a_spare_watchdog_watches_the_lease_of_its_current_command(void **state)
+static void a_reused_watchdog_drops_the_old_lease_and_enforces_the_new_lease(void **state)
 {
 	struct proc_spare_watchdog spare = {0};
 	int pair[2];
@@ -120,7 +120,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_lost_lease_causes_term_and_then_kill),
-	    cmocka_unit_test(a_spare_watchdog_watches_the_lease_of_its_current_command),
+	    cmocka_unit_test(a_reused_watchdog_drops_the_old_lease_and_enforces_the_new_lease),
 	    cmocka_unit_test(the_watchdog_holds_the_lease_and_the_command_does_not),
 	    cmocka_unit_test(a_command_does_not_start_after_the_lease_is_lost),
 	};

@@ -82,7 +82,7 @@ static void no_bytes_are_taken_twice_from_a_pool(void **state)
 	free(words);
 }
 
-static void a_pool_gives_up_to_its_whole_size_at_once(void **state)
+static void a_pool_can_be_emptied_by_one_request_and_is_then_refilled(void **state)
 {
 	struct rand_pool pool = {0};
 	unsigned char before[8];
@@ -123,7 +123,7 @@ int main(void)
 	    cmocka_unit_test(exactly_the_requested_bytes_are_filled),
 	    cmocka_unit_test(a_large_request_is_filled_to_its_end),
 	    cmocka_unit_test(no_bytes_are_taken_twice_from_a_pool),
-	    cmocka_unit_test(a_pool_gives_up_to_its_whole_size_at_once),
+	    cmocka_unit_test(a_pool_can_be_emptied_by_one_request_and_is_then_refilled),
 	    cmocka_unit_test(a_pool_that_was_initialised_again_gives_other_bytes),
 	};
 

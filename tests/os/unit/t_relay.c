@@ -180,7 +180,7 @@ static void discarded_output_never_arrives(void **state)
 	buf_done(&got);
 }
 
-static void an_overflow_releases_both_streams(void **state)
+static void exceeding_the_buffer_limit_flushes_held_stdout_and_stderr(void **state)
 {
 	struct relay r = start_relay(RELAY_HOLD, writer, (struct relay){.keep_max = 8});
 
@@ -219,7 +219,7 @@ static void stalled_reader_blocks_the_command_but_not_the_relay(void **state)
 	relay_close(&r);
 }
 
-static void a_reader_that_exits_closes_the_pipe_unless_the_grace_is_endless(void **state)
+static void reader_exit_closes_the_command_pipe_unless_the_grace_period_is_unlimited(void **state)
 {
 	(void)state;
 	close_end(&reader);
@@ -258,7 +258,7 @@ static void a_full_or_read_only_destination_is_an_error(void **state)
 	close(full);
 }
 
-static void an_inner_relay_serves_the_outer_one(void **state)
+static void flushing_a_nested_relay_drains_the_outer_relay_to_avoid_deadlock(void **state)
 {
 	static char text[30000];
 	struct relay outer = start_relay(RELAY_HOLD, writer, (struct relay){0});
@@ -361,7 +361,7 @@ static void descendants_can_write_while_they_are_stopped(void **state)
 	relay_close(&r);
 }
 
-static void a_deadline_holds_while_only_descendants_run(void **state)
+static void the_wait_times_out_even_if_only_descendants_still_run(void **state)
 {
 	struct pollfd idle = {.fd = reader, .events = POLLIN};
 	struct command c;
@@ -387,14 +387,14 @@ int main(void)
 	    RELAY_TEST(every_mode_delivers_all_bytes_in_order),
 	    RELAY_TEST(held_output_waits_for_the_flush),
 	    RELAY_TEST(discarded_output_never_arrives),
-	    RELAY_TEST(an_overflow_releases_both_streams),
+	    RELAY_TEST(exceeding_the_buffer_limit_flushes_held_stdout_and_stderr),
 	    RELAY_TEST(stalled_reader_blocks_the_command_but_not_the_relay),
-	    RELAY_TEST(a_reader_that_exits_closes_the_pipe_unless_the_grace_is_endless),
+	    RELAY_TEST(reader_exit_closes_the_command_pipe_unless_the_grace_period_is_unlimited),
 	    RELAY_TEST(a_full_or_read_only_destination_is_an_error),
-	    RELAY_TEST(an_inner_relay_serves_the_outer_one),
+	    RELAY_TEST(flushing_a_nested_relay_drains_the_outer_relay_to_avoid_deadlock),
 	    RELAY_TEST(the_forwarder_reports_a_failed_write_and_recovers),
 	    RELAY_TEST(descendants_can_write_while_they_are_stopped),
-	    RELAY_TEST(a_deadline_holds_while_only_descendants_run),
+	    RELAY_TEST(the_wait_times_out_even_if_only_descendants_still_run),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -117,7 +117,7 @@ static void terminal_signal_is_distinguished_from_kill(void **state)
 	close(master);
 }
 
-static void signals_have_names(void **state)
+static void signal_numbers_and_names_convert_in_both_directions(void **state)
 {
 	(void)state;
 	assert_string_equal(sig_name(SIGTERM), "TERM");
@@ -138,7 +138,7 @@ int main(void)
 	    cmocka_unit_test(closing_restores_the_mask),
 	    cmocka_unit_test(a_signal_that_is_ignored_stays_ignored),
 	    cmocka_unit_test(terminal_signal_is_distinguished_from_kill),
-	    cmocka_unit_test(signals_have_names),
+	    cmocka_unit_test(signal_numbers_and_names_convert_in_both_directions),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

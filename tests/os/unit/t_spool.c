@@ -63,7 +63,7 @@ static void reads_return_what_was_added(void **state)
 	expect_contents(&s, s.size);
 }
 
-static void small_contents_need_no_directory(void **state)
+static void contents_within_the_memory_limit_need_no_temporary_directory(void **state)
 {
 	const char *dir = getenv("TMPDIR");
 	char *before = strdup(dir != NULL ? dir : "");
@@ -143,7 +143,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(reads_return_what_was_added),
-	    cmocka_unit_test(small_contents_need_no_directory),
+	    cmocka_unit_test(contents_within_the_memory_limit_need_no_temporary_directory),
 	    cmocka_unit_test(a_failed_write_adds_nothing),
 	    cmocka_unit_test(adding_after_spool_descriptor_overwrites_nothing),
 	    cmocka_unit_test(a_file_has_to_be_regular_and_keep_its_size),

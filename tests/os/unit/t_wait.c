@@ -150,7 +150,7 @@ static void too_many_descriptors_are_an_error(void **state)
 }
 
 /* The reader begins late, and reads little at a time. */
-static void a_full_pipe_is_waited_for(void **state)
+static void a_write_to_a_full_non_blocking_pipe_waits_and_delivers_all_bytes(void **state)
 {
 	static char sent[300000], got[300000];
 	size_t n = 0;
@@ -196,7 +196,7 @@ int main(void)
 	    cmocka_unit_test(deadlines_do_not_overflow),
 	    cmocka_unit_test(the_end_of_a_process_can_be_waited_for),
 	    cmocka_unit_test(too_many_descriptors_are_an_error),
-	    cmocka_unit_test(a_full_pipe_is_waited_for),
+	    cmocka_unit_test(a_write_to_a_full_non_blocking_pipe_waits_and_delivers_all_bytes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

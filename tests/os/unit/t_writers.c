@@ -126,7 +126,7 @@ static void our_private_group_adds_no_other_writers(void **state)
 	other_group = OUR_GROUP + 1;
 }
 
-static void writers_of_parent_directories_count(void **state)
+static void a_world_writable_parent_makes_a_path_writable_by_all_unless_sticky(void **state)
 {
 	char path[] = "/tmp/t_writers.XXXXXX/a/b";
 	const size_t top = sizeof("/tmp/t_writers.XXXXXX") - 1;
@@ -168,7 +168,7 @@ int main(void)
 	    cmocka_unit_test(files_of_our_user_or_root_have_no_other_writers),
 	    cmocka_unit_test(widest_set_of_writers_is_reported),
 	    cmocka_unit_test(our_private_group_adds_no_other_writers),
-	    cmocka_unit_test(writers_of_parent_directories_count),
+	    cmocka_unit_test(a_world_writable_parent_makes_a_path_writable_by_all_unless_sticky),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

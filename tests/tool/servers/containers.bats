@@ -36,7 +36,7 @@ pod() { KUBERNETES_SERVICE_HOST=10.0.0.1 unshare -pf --mount-proc "$@"; }
 	[ "$(dcache run 1h --key k -- false)" = value ]
 }
 
-@test "a verb that fails releases its lease before its pod ends" {
+@test "a failing sagarun undo releases its lease before its pod ends" {
 	needs_pid_namespace
 	postgres_start
 	export SAGARUN_STORE=$POSTGRES_URL

@@ -88,7 +88,7 @@ make_certificate() {
 	    grep -c ran)" -eq 1 ]
 }
 
-@test "the guards, cache, metrics, traces, job monitor, log and sagas work" {
+@test "the static build runs the guards, dcache, tally, span, vigil, evlog and sagarun" {
 	echo '{"saga":"s","steps":[{"id":"a","run":"true"}]}' >work/s.json
 	box STATE_DIRECTORY=/work/state TMPDIR=/work sh -ec '
 	breaker -N b -- bulkhead -N h -j 1 -- ratelimit -N r 5/1s -- dcache run 1h -- true

@@ -249,7 +249,7 @@ static void check_lines(const char *shell)
 	shell_expect("test ! -e hit", 0, "", "");
 }
 
-static void bash_completes(void **state)
+static void bash_completes_verbs_options_and_arguments(void **state)
 {
 	(void)state;
 	if (!shell_has("bash"))
@@ -262,7 +262,7 @@ static void bash_completes(void **state)
 	check("bash", "toy add -- --e", "", "--each");
 }
 
-static void zsh_completes(void **state)
+static void zsh_loads_the_script_and_completes_command_lines(void **state)
 {
 	(void)state;
 	/* The completion of zsh is driven through a terminal. */
@@ -277,7 +277,7 @@ static void zsh_completes(void **state)
 	             0, "_toy\n", "");
 }
 
-static void fish_completes(void **state)
+static void fish_completes_verbs_options_and_arguments(void **state)
 {
 	(void)state;
 	if (!shell_has("fish"))
@@ -402,9 +402,9 @@ static void zsh_inserts_an_option_after_an_operand(void **state)
 int main(int argc, char **argv)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(bash_completes),
-	    cmocka_unit_test(zsh_completes),
-	    cmocka_unit_test(fish_completes),
+	    cmocka_unit_test(bash_completes_verbs_options_and_arguments),
+	    cmocka_unit_test(zsh_loads_the_script_and_completes_command_lines),
+	    cmocka_unit_test(fish_completes_verbs_options_and_arguments),
 	    cmocka_unit_test(listing_that_times_out_offers_no_names),
 	    cmocka_unit_test(store_that_needs_shell_expansion_offers_no_names),
 	    cmocka_unit_test(tab_runs_no_alias_function_or_hook),

@@ -17,7 +17,7 @@ static void check(struct buf *b, const char *wanted)
 	buf_done(b);
 }
 
-static void only_newlines_are_put_in_quotes(void **state)
+static void shell_metacharacters_get_a_backslash_and_newlines_get_quotes(void **state)
 {
 	struct buf b = {0};
 
@@ -30,7 +30,7 @@ static void only_newlines_are_put_in_quotes(void **state)
 	          "\\\t/\xc3\xa4 B=1'\n'2 C .\n");
 }
 
-static void the_first_part_fits_in_one_write(void **state)
+static void the_eval_prefix_has_no_newline_and_fits_in_one_write(void **state)
 {
 	struct buf b = {0};
 
@@ -45,8 +45,8 @@ static void the_first_part_fits_in_one_write(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(only_newlines_are_put_in_quotes),
-	    cmocka_unit_test(the_first_part_fits_in_one_write),
+	    cmocka_unit_test(shell_metacharacters_get_a_backslash_and_newlines_get_quotes),
+	    cmocka_unit_test(the_eval_prefix_has_no_newline_and_fits_in_one_write),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

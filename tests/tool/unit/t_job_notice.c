@@ -70,7 +70,7 @@ static const struct {
 
 #define CASES (sizeof(cases) / sizeof(cases[0]))
 
-static void notices_and_status_decide_the_verdict(void **state)
+static void wrapper_notices_and_exit_status_determine_the_reported_job_outcome(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < CASES; i++) {
@@ -84,7 +84,7 @@ static void notices_and_status_decide_the_verdict(void **state)
 	                    "a command exited with status 3; then detail");
 }
 
-static void another_wrapper_does_not_change_a_verdict(void **state)
+static void a_job_outcome_is_unchanged_when_an_outer_wrapper_forwards_it(void **state)
 {
 	(void)state;
 	for (size_t i = 0; i < CASES; i++) {
@@ -202,8 +202,8 @@ static void a_listener_that_never_reads_does_not_stop_the_sender(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(notices_and_status_decide_the_verdict),
-	    cmocka_unit_test(another_wrapper_does_not_change_a_verdict),
+	    cmocka_unit_test(wrapper_notices_and_exit_status_determine_the_reported_job_outcome),
+	    cmocka_unit_test(a_job_outcome_is_unchanged_when_an_outer_wrapper_forwards_it),
 	    cmocka_unit_test(random_notices_round_trip_and_corrupt_ones_are_safe),
 	    cmocka_unit_test(skips_reach_the_nearest_wrapper_and_problems_reach_vigil),
 	    cmocka_unit_test(a_listener_that_never_reads_does_not_stop_the_sender),

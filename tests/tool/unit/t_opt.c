@@ -47,7 +47,7 @@ static void an_optional_argument_needs_its_equals_sign(void **state)
 	shell_expect("$TOY add --once a --once=b", 0, "2=\n2=b\noperand a\n", "");
 }
 
-static void an_empty_argument_is_an_argument(void **state)
+static void an_empty_string_is_accepted_as_an_option_value_or_operand(void **state)
 {
 	(void)state;
 	shell_expect("$TOY add -t '' --type= ''", 0, "t=\nt=\noperand \n", "");
@@ -250,7 +250,7 @@ int main(int argc, char **argv)
 	    cmocka_unit_test(two_dashes_end_the_options),
 	    cmocka_unit_test(global_options_work_before_and_after_the_verb),
 	    cmocka_unit_test(an_optional_argument_needs_its_equals_sign),
-	    cmocka_unit_test(an_empty_argument_is_an_argument),
+	    cmocka_unit_test(an_empty_string_is_accepted_as_an_option_value_or_operand),
 	    cmocka_unit_test(usage_error_prints_one_line_and_exits_with_64),
 	    cmocka_unit_test(typed_arguments_are_checked_and_the_option_is_named),
 	    cmocka_unit_test(a_tool_that_wraps_a_command_leaves_its_options_alone),

@@ -100,7 +100,7 @@ static pid_t start_slow_reader(int from, int other_end, size_t want)
 	_exit(got == want ? 0 : 1);
 }
 
-static void a_non_blocking_stdout_is_waited_for(void **state)
+static void large_output_to_a_non_blocking_stdout_arrives_complete(void **state)
 {
 	char script[64];
 	int status;
@@ -155,7 +155,7 @@ static void warning_is_one_sanitized_line(void **state)
 	shell_done(&s);
 }
 
-static void colours_need_a_terminal(void **state)
+static void colours_are_used_only_on_a_capable_terminal_without_no_color(void **state)
 {
 	(void)state;
 	shell_expect("$TOY misc terminal", 0, "0 0\n", "");
@@ -184,7 +184,7 @@ static void progress_is_shown_only_on_a_terminal(void **state)
 	             0, "[Ktoy: work: 70 of 100 steps, 70%\n[Ktoy: said\n", NULL);
 }
 
-static void errors_have_the_statuses_of_sysexits(void **state)
+static void errno_values_map_to_sysexits_statuses(void **state)
 {
 	static const struct {
 		int code;
@@ -271,7 +271,7 @@ static void user_state_is_under_the_home_directory(void **state)
 	    "");
 }
 
-static void parents_are_made_and_the_last_component_is_not(void **state)
+static void make_parents_creates_all_directories_except_the_last_component(void **state)
 {
 	char dir[] = "/tmp/t_tool.XXXXXX";
 	char path[128];
@@ -304,19 +304,19 @@ int main(int argc, char **argv)
 	    cmocka_unit_test(a_closed_stdout_fails_only_when_there_is_something_to_print),
 	    cmocka_unit_test(reading_a_closed_stdin_is_an_error_and_not_empty_input),
 	    cmocka_unit_test(closed_pipe_ends_a_tool_quietly_with_sigpipe),
-	    cmocka_unit_test(a_non_blocking_stdout_is_waited_for),
+	    cmocka_unit_test(large_output_to_a_non_blocking_stdout_arrives_complete),
 	    cmocka_unit_test(fatal_error_flushes_stdout_first),
 	    cmocka_unit_test(fatal_error_keeps_its_status_when_stdout_is_a_closed_pipe),
 	    cmocka_unit_test(a_death_by_signal_flushes_stdout_first),
 	    cmocka_unit_test(warning_is_one_sanitized_line),
-	    cmocka_unit_test(colours_need_a_terminal),
+	    cmocka_unit_test(colours_are_used_only_on_a_capable_terminal_without_no_color),
 	    cmocka_unit_test(progress_is_shown_only_on_a_terminal),
-	    cmocka_unit_test(errors_have_the_statuses_of_sysexits),
+	    cmocka_unit_test(errno_values_map_to_sysexits_statuses),
 	    cmocka_unit_test(custom_status_table_overrides_the_default),
 	    cmocka_unit_test(store_must_be_of_a_kind_that_the_tool_supports),
 	    cmocka_unit_test(state_directory_comes_from_systemd_or_depends_on_the_user),
 	    cmocka_unit_test(user_state_is_under_the_home_directory),
-	    cmocka_unit_test(parents_are_made_and_the_last_component_is_not),
+	    cmocka_unit_test(make_parents_creates_all_directories_except_the_last_component),
 	};
 
 	if (toy_wanted())

@@ -114,6 +114,6 @@ compare_cells() {
 	[ $failed = 0 ]
 }
 
-@test "dlock and bulkhead differ from their peers only in the listed ways" {
+@test "dlock and bulkhead differ from comparable tools only as listed in peer-differences" {
 	with_release "$release" compare_cells
 }
