@@ -130,7 +130,7 @@ teardown() { dcache_teardown; }
 	[ -s cache/.dcache-size.2 ]
 }
 
-@test "an invalid size of the store is reported with the reason" {
+@test "an invalid size= in the store URL exits with status 78, and the error gives the reason" {
 	run -78 dcache -s "file:$PWD/cache?size=1GB" get a
 	[[ $output == "dcache: invalid size of the store '$PWD/cache': '1GB' is not a size "* ]]
 }

@@ -60,14 +60,14 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	done
 }
 
-@test "the command and its directory in the repository are part of the key" {
+@test "--git: the command and its directory in the repository are part of the cache key" {
 	expect run
 	(cd src && expect run --git=..)
 	command+=(argument)
 	expect run
 }
 
-@test "ignored files and files above the path count only if another option adds them" {
+@test "--git: ignored files and files above the path affect the key only if an option adds them" {
 	echo 1 >'lock[1]'
 	cd src
 	expect run
@@ -79,7 +79,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run --git=. --git='../lock[1]'
 }
 
-@test "the outputs, the store and dcache's own log are outside the key without being ignored" {
+@test "--git: the cache key omits the outputs, the store and the log, even if not in .gitignore" {
 	: >.gitignore
 	export DCACHE_STORE=$PWD/.cache
 	cd src
@@ -90,7 +90,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	[ "$(<log)" = progress ]
 }
 
-@test "changes that git does not show are in the key" {
+@test "--git: file changes that git status does not show still change the cache key" {
 	expect run
 	git update-index --assume-unchanged src/a
 	echo A >src/a
@@ -116,7 +116,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run
 }
 
-@test "files in submodules and nested repositories count, also in a git hook" {
+@test "--git: an edit in a submodule or nested repository causes a miss, also in a git hook" {
 	git clone -q . ../library
 	git -c protocol.file.allow=always submodule -q add "$PWD/../library" vendor
 	commit
@@ -192,7 +192,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	built 3
 }
 
-@test "only a written file that git does not ignore causes a warning" {
+@test "a file written outside the outputs causes a warning only if git does not ignore it" {
 	EXTRA='mkdir node_modules; ln src/a node_modules; chmod u+r src/b' expect run
 	expect hit
 	EXTRA=': >node_modules/b; : >report' run -0 build --git src
@@ -207,7 +207,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	[[ $output == *'patterns are not expanded' ]]
 }
 
-@test "chmod does not turn an old file in the output into a part of the result" {
+@test "a result is not cached if the command only ran chmod on an old file in the output" {
 	command=(sh -c 'cp -p src/a dist; chmod -R a+rX dist')
 	mkdir dist && echo mine >dist/config
 	run -0 build
@@ -247,7 +247,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	[ "$(<../public/page)" = generated ]
 }
 
-@test "an optional output that is a pattern or a typing error does not go unnoticed" {
+@test "a pattern in --optional-output causes a warning, and so does a mistyped path in CI" {
 	run -0 build --git . --optional-output 'packages/*/dist'
 	[[ $output == *'not cached: '*'patterns are not expanded' ]]
 	for _ in miss hit; do
@@ -259,7 +259,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	built 2
 }
 
-@test "an output may contain .gitkeep" {
+@test "a tracked .gitkeep in an output directory does not prevent a hit, and is kept" {
 	command=(cp src/a dist)
 	mkdir dist && : >dist/.gitkeep
 	git add -f dist
@@ -292,7 +292,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	built 2
 }
 
-@test "a build outside the repository gets hits" {
+@test "--git: a build that runs outside the repository is cached" {
 	mkdir ../outside
 	cd ../outside
 	expect run --git=../one

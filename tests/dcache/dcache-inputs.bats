@@ -7,7 +7,7 @@ teardown() { dcache_teardown; }
 
 in_ms() { echo $(($(date +%s%3N) + $1)); }
 
-@test "an argument that names a pipe or a descriptor runs without the cache" {
+@test "a command runs without the cache if an argument names a pipe or a descriptor" {
 	local word
 	mkfifo fifo
 	for word in one two; do
@@ -62,7 +62,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	runs 3
 }
 
-@test "--early: the renewal reads the same files, and leaves the caller's offset alone" {
+@test "--early: a background renewal reads the caller's files without moving their offsets" {
 	printf 'skipped\nb\na\n' >list
 	echo extra >other
 	echo 'sort; cat <&7; sh count' >job
@@ -138,7 +138,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	[ "$output" = 1 ]
 }
 
-@test "a command that outlasts its reader is cached with --finish, or gets a warning" {
+@test "if the reader exits before the command, --finish caches the result; otherwise dcache warns" {
 	# The script keeps writing until the test creates the file `enough`.
 	cat >slow <<-'END'
 	until [ -e enough ]; do echo line; read -rt 0.05 <>tick || :; done

@@ -24,7 +24,7 @@ teardown() { dcache_teardown; }
 }
 
 # bats test_tags=quick
-@test "--mtime: the time, size, name and absence of a file count, but not its contents" {
+@test "--mtime: the key depends on a file's time, size, name and absence, but not its contents" {
 	cached() { dcache run 1h --mtime "${1:-f}" -- sh count; }
 	[ "$(cached) $(cached)" = '1 1' ]
 	echo a >f
@@ -50,7 +50,7 @@ teardown() { dcache_teardown; }
 	run -66 cached f/below
 }
 
-@test "--mtime covers everything in a directory" {
+@test "--mtime of a directory causes a miss when a file in a subdirectory is touched" {
 	mkdir -p src/deep
 	touch src/deep/a
 	for expected in 1 1; do [ "$(dcache run 1h --mtime src -- sh count)" = $expected ]; done
@@ -121,7 +121,7 @@ teardown() { dcache_teardown; }
 	[ "$(cd deeper/b/work && dcache run 1h --key k --mtime ../src -- echo b)" = a ]
 }
 
-@test "--mtime refuses an empty name, and names the path of a loop" {
+@test "--mtime refuses an empty name, and reports the path that contains a symlink loop" {
 	run -66 dcache run 1h --mtime '' -- sh count
 	mkdir looped
 	ln -s . looped/self
@@ -146,7 +146,7 @@ teardown() { dcache_teardown; }
 	[[ $output == *"patterns are not expanded" && ${#lines[@]} -eq 1 ]]
 }
 
-@test "set warns if its TTL looks like a value" {
+@test "set warns if a bare number that may be meant as the value is taken as the TTL" {
 	run -0 dcache set count 42 <<<in
 	[[ $output == *"'42' is the TTL"* && $(dcache get count) == in ]]
 	[ -z "$({ dcache set count 42s && dcache set count 0 42; } 2>&1 <<<in)" ]

@@ -93,7 +93,7 @@ change_stored() {
 	run -1 dcache why --output l -- sh ../make
 }
 
-@test "a path that is outside, or overlaps an input, is refused before anything runs" {
+@test "an output outside the working directory, or overlapping an input, is a usage error" {
 	mkdir -p src dist ../elsewhere
 	touch dist/lock
 	ln -s ../elsewhere link
@@ -244,7 +244,7 @@ change_stored() {
 	[ ! -e dist/old ]
 }
 
-@test "an archive with other members, or with links in place of directories, changes only PATH" {
+@test "restoring a malicious archive changes nothing outside the --output path" {
 	needs python3
 	mkdir -p ../victim/app out/app
 	echo precious >../victim/app/file
@@ -365,7 +365,7 @@ change_stored() {
 	[ "$kind" = s3 ] || dcache get k
 }
 
-@test "a missing optional output is stored as missing, also beside a kept output" {
+@test "a result is cached without a missing optional output, also if another output existed" {
 	mkdir dist
 	run -0 build --optional-output a/missing
 	[ "$output" = built ]
@@ -400,7 +400,7 @@ change_stored() {
 	built 2
 }
 
-@test "nested and repeated outputs are optional only if all of them are" {
+@test "a nested or repeated output is required if any of its options is --output" {
 	for options in '--output m --optional-output m' '--optional-output m --output m/n' \
 	    '--output m/n --optional-output m' '--optional-output m/n --output m' \
 	    '--optional-output z --output m --optional-output a'; do
@@ -427,7 +427,7 @@ change_stored() {
 	built 1
 }
 
-@test "a hit that deletes files reports one of them in CI" {
+@test "in CI, a hit that deletes extra files from an output names a deleted file in a warning" {
 	build
 	CI=true run -0 build
 	[ "$output" = built ]
@@ -469,7 +469,7 @@ change_stored() {
 	done
 }
 
-@test "the advice for a kept output includes the compiler's state" {
+@test "the warning about old files in an output advises removing the compiler's incremental state" {
 	mkdir dist
 	touch dist/old
 	run -0 dcache run 1h --output dist -- touch dist/new

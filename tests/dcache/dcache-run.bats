@@ -493,7 +493,7 @@ teardown() {
 	END
 }
 
-@test "--prefix separates results, tags and forget" {
+@test "--prefix keeps the results and tags of each prefix separate, also for forget" {
 	skip_in_bucket tags
 	[ "$(dcache run 1h --tag t -- sh count)" = 1 ]
 	[ "$(dcache --prefix a/: run 1h --tag t -- sh count)" = 2 ]

@@ -64,7 +64,7 @@ late() {
 	runs 1
 }
 
-@test "a file on a descriptor counts as read even if its offset stays the same" {
+@test "reading a file on an inherited descriptor prevents caching, even if the offset stays" {
 	local word fd
 	for word in one two; do
 		echo $word >file
@@ -78,7 +78,7 @@ late() {
 	done
 }
 
-@test "a read is noticed on descriptors below and above the end of a small table" {
+@test "a read from an inherited descriptor as high as 254, 256 or 700 prevents caching" {
 	local word fd
 	for fd in 254 256 700; do
 		for word in one two; do
@@ -130,7 +130,7 @@ late() {
 	runs 1
 }
 
-@test "--file covers a descriptor only if it is read from its start to its end" {
+@test "a command that reads only a part of a --file through a descriptor is not cached" {
 	seq 3 >in
 	# shellcheck disable=SC2094 # dcache only reads it
 	for _ in 1 2 3; do
@@ -143,13 +143,13 @@ late() {
 	runs 1
 }
 
-@test "a stale result does not replace a failure of a command that has read other input" {
+@test "a stale result does not replace a failure if the command read input outside the cache key" {
 	dcache run 0 -- sh -c 'if read x; then echo "$x"; exit 3; fi' </dev/null
 	run -3 dcache run 0 -- sh -c 'if read x; then echo "$x"; exit 3; fi' <<<bad
 	[ "$output" = bad ]
 }
 
-@test "a named pipe after a prefix in an argument runs without the cache" {
+@test "a command runs without the cache if an argument such as if=fifo names a pipe" {
 	local word
 	mkfifo fifo
 	for word in one two; do
@@ -184,7 +184,7 @@ closed_pipe() {
 	runs 2
 }
 
-@test "input that ends during the run counts as empty, also for a caller that waits" {
+@test "a result for input that ends empty during the run is not given to a waiter with data" {
 	local script='touch started; grep -c x' pid
 	{ wait_for 60 grep -qs wait events; } | dcache run 1h -- sh -c "$script" >first 3>&- &
 	pid=$!

@@ -254,7 +254,7 @@ teardown() { dcache_teardown; }
 	END
 }
 
-@test "TERM is not lost if the command exits by itself while the reader is stalled" {
+@test "SIGTERM gives status 143 even if the command exits 0 and the output reader is stalled" {
 	mkfifo stalled
 	exec 6<>stalled
 	dcache run 1h -- sh -c 'trap "exit 0" TERM; seq 100000; : >ready

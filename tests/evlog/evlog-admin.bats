@@ -223,7 +223,7 @@ big_store() {
 	[ "$(evlog -s new export | jq -r .id)" = "$(jq -r .id all)" ]
 }
 
-@test "export takes a stream or a prefix" {
+@test "export prints only the events of the given stream or prefix" {
 	fill a-1 1 2
 	fill b 3 4
 	fill a-2 5 6

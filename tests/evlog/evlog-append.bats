@@ -140,7 +140,7 @@ teardown() { evlog_teardown; }
 
 # --- input ---
 
-@test "input lines are CloudEvents, or a type and data" {
+@test "append accepts lines that are CloudEvents or objects with a type and data" {
 	printf '%s\n' '{"type":"A","data":{"n":1}}' '{"data":[1,2],"type":"B"}' '{"type":"C"}' \
 	    '{"specversion":"1.0","id":"x","source":"/here","type":"D","data":null}' |
 	    evlog append a -q
@@ -254,7 +254,7 @@ receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
 	[ -z "$output$stderr" ]
 }
 
-@test "a receipt is one line for each commit and stream" {
+@test "append prints one receipt line for each stream of a commit" {
 	run -0 --separate-stderr evlog append --batch <<-'END'
 	{"stream":"b","type":"T"}
 	{"stream":"a","type":"T"}
@@ -513,7 +513,7 @@ receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
 
 # --- batches over several streams ---
 
-@test "--batch is one commit over all its streams" {
+@test "--batch writes the events of all its streams in one commit" {
 	fill b 1 2
 	run -0 evlog append --batch <<-'END'
 	{"stream":"a","type":"Debited","data":{"n":5}}
@@ -559,7 +559,7 @@ receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
 	[ "$(evlog head)" = 00000000000000000007 ]
 }
 
-@test "--check streams are checked, not written" {
+@test "--check verifies the expected version of a stream without writing to that stream" {
 	fill a 1 3
 	evlog append --batch -q --check a=2 --check b=none <<<'{"stream":"c","type":"T"}'
 	run -10 --separate-stderr evlog append --batch --check a=1 <<<'{"stream":"c","type":"T"}'
@@ -693,7 +693,7 @@ receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
 # tick SOURCE [DATA]: prints an event with the id 1 from that source.
 tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{\}}"; }
 
-@test "events of different sources are different events, whatever their ids" {
+@test "events with the same id but different sources are not duplicates" {
 	{ tick /host-a && tick /host-b; } | evlog append a -q 2>/dev/null
 	{ tick /host-c && tick /host-b && tick '\/host-a'; } >ticks
 	evlog append a ticks | jq -e '.count == 1 and .known == 2'

@@ -59,7 +59,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[ -f app.db.rebuild-20261224 ]
 }
 
-@test "a rebuild keeps a table of an unrecorded schema, and a query ignores it" {
+@test "a rebuild keeps an old table that has no recorded owner, and query ignores that table" {
 	sum_model
 	into_db --once
 	sqlite3 app.db 'drop index "evlog_projection owns a"' # as in version 0.1.0
@@ -195,7 +195,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[[ ${#stderr_lines[@]} -eq 1 && $stderr == *"'c' has not seen 2 hidden events"* ]]
 }
 
-@test "a retention rule does not destroy an unfinished saga or the saga inside it" {
+@test "a retention rule keeps the journals of an unfinished saga and its nested saga" {
 	echo '{"saga":"c","steps":[{"id":"a","run":"true","undo":"touch refunded"}]}' >c.json
 	echo '{"saga":"p","steps":[{"id":"pay","saga":"c.json"},{"id":"ok","wait":{"signal":"go"}},
 	    {"id":"ship","run":"false"}]}' >p.json

@@ -53,7 +53,7 @@ add_removed_events() {
 }
 
 # bats test_tags=quick
-@test "an event that fails again stays parked, and the others are cleared" {
+@test "--parked: an event that fails again stays parked, and successful events are cleared" {
 	park_all
 	add_orders 5
 	fail_on 2
@@ -84,7 +84,7 @@ add_removed_events() {
 	parked_are 1 2 4
 }
 
-@test "a replay in stream mode obeys each reply, and does not move the cursor" {
+@test "--parked with --stream parks or clears each event as replied, and keeps the cursor" {
 	park_all
 	evlog cursor ls | cut -f 1,2,4,5 >before
 	run -65 evlog consume mail --parked --stream -- sh -c 'while read -r event && read -r _; do
@@ -94,7 +94,7 @@ add_removed_events() {
 	evlog cursor ls | cut -f 1,2,4,5 | diff before -
 }
 
-@test "a replay covers one member or the whole group" {
+@test "--parked replays the events of one member with --group, and of all members without it" {
 	add_orders 5 6 7 8 9
 	for k in 1 2 3; do park_all --group $k/3; done
 	replay --group 2/3
@@ -104,7 +104,7 @@ add_removed_events() {
 	parked_are
 }
 
-@test "an unknown name and a projection's name are refused" {
+@test "--parked refuses an unknown consumer name and the name of a projection" {
 	run -1 replay
 	[[ $output == *"no consumer 'mail'"* && -z $(evlog cursor ls) ]]
 	echo 'error("bad")' >model.jq
@@ -114,7 +114,7 @@ add_removed_events() {
 	parked_are 1 2 3 4
 }
 
-@test "a deleted event is retried, unless the deletion was permanent" {
+@test "--parked retries an event of a deleted stream, unless the deletion was permanent" {
 	park_all
 	evlog rm -q order-1
 	evlog rm -q --hard order-2
@@ -193,7 +193,7 @@ add_removed_events() {
 	parked_are
 }
 
-@test "released programs park events for a replay, and count the remaining records" {
+@test "events parked by an older release can be replayed, and that release counts the rest" {
 	local release=4507114
 	needs_released
 	remove_store
@@ -218,7 +218,7 @@ use_saga_recipe() {
 	chmod +x ship
 }
 
-@test "the manual's saga ids ship each order once, also after a move" {
+@test "the manual's saga recipe ships each order once, also after the store is moved" {
 	use_saga_recipe
 	add_removed_events
 	add_orders 5 6
@@ -286,7 +286,7 @@ use_saga_recipe() {
 	sort handled | diff - <(seq 4)
 }
 
-@test "a consumer that keeps retrying a batch pauses too" {
+@test "a consumer that keeps retrying a batch pauses so that parked events can be replayed" {
 	park_all
 	add_orders 5
 	evlog consume mail -f -- sh -c ': >tried; exit 75' 3>&- &

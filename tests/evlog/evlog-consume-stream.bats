@@ -47,7 +47,7 @@ begin() {
 	[ "$(at two)" = 250 ]
 }
 
-@test "no command is started when there is nothing to do" {
+@test "consume --stream starts no command if no event is pending" {
 	evlog init
 	evlog consume mail --stream -- no-such-command
 	fill a 1 1

@@ -59,7 +59,7 @@ begin() {
 }
 
 # bats test_tags=quick
-@test "no command is started when there is nothing to do" {
+@test "consume starts no command if no selected event is pending" {
 	evlog init
 	evlog consume mail -- false
 	fill a 1 3
@@ -68,7 +68,7 @@ begin() {
 }
 
 # bats test_tags=quick
-@test "the selector is a stream, a prefix or --all; without one it is --all" {
+@test "consume delivers the events of a stream, a prefix or --all, and defaults to --all" {
 	fill order-1 1 2
 	fill b 3 4
 	fill order-2 5 6
@@ -502,7 +502,7 @@ ended $code" ]
 	done
 }
 
-@test "order per stream holds over retries and restarts of a group" {
+@test "a consumer group delivers each stream in order despite retries and restarts" {
 	evlog init
 	cat >take <<-'END'
 	cat >"tmp.$1"

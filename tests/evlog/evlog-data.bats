@@ -92,7 +92,7 @@ END
 	[ -z "$output" ]
 }
 
-@test "-x 0 on a new stream suggests -x none, but scripts get only JSON" {
+@test "-x 0 on a new stream suggests -x none on a terminal, and prints only JSON elsewhere" {
 	run -10 evlog append a -t T -x 0 -d x=1
 	[ "$output" = '{"stream":"a","expected":"0","actual":"none"}' ]
 	needs_terminal

@@ -23,7 +23,7 @@ exits_with() {
 store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 
 # bats test_tags=quick
-@test "decide gets a handler's input, and its events are appended once for an id" {
+@test "the jq function decide gets the same input as a handler, and its events are appended" {
 	define '{type: "A", data: .}, {type: "B"}'
 	exits_with 0 -i first -d n:=1
 	[ "$(evlog version a)" = 1 ]
@@ -37,7 +37,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	[ "$(evlog version a)" = 1 ]
 }
 
-@test "a rejection cannot be caught, and discards earlier events" {
+@test "reject() in decide cannot be caught, and discards the events emitted before it" {
 	for body in 'reject("no")' 'reject("no")?' '(reject("no") // {type: "B"})' \
 	    'try reject("no") catch {type: "B"}' '(1? | reject("no"))'; do
 		define "{type: \"A\"}, $body"
@@ -118,14 +118,14 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	exits_with 124 --init 0 --timeout 100ms
 }
 
-@test "concurrent calls of decide never exceed its limit" {
+@test "concurrent handle commands never append more events than the decide function allows" {
 	define 'if .state < 3 then {type: "A"} else reject("full") end'
 	run -123 xargs -P 6 -n 1 evlog handle a -e a.jq -i < <(seq 6)
 	[ "$(grep -o full <<<"$output" | wc -l)" -eq 3 ]
 	[ "$(evlog version a)" = 2 ]
 }
 
-@test "test calls decide, and does not take an error for a rejection" {
+@test "evlog test calls the decide function, and does not treat its error as a rejection" {
 	define 'if .command + 1 > 1 then {type: "A"} else reject("too small") end'
 	printf '%s\n' '{"when":0,"rejected":"small"}' '{"when":1,"then":[{"type":"A"}],"state":1}' \
 	    '{"given":[{"type":"A"}],"state":1}' >spec

@@ -156,7 +156,7 @@ folds() {
 	[ "$(evlog fold twice -e ids.jq)" = 1 ]
 }
 
-@test "evolve has to yield one state for each event" {
+@test "fold exits with status 65 if evolve or init does not yield exactly one state" {
 	fill a 1 300
 	some='if $e.data.n == 299 then empty elif $e.data.n == 300 then (1, 2) else . end'
 	for what in empty '(1, 2)' "$some"; do
@@ -189,7 +189,7 @@ folds() {
 	run -65 evlog fold a -e bad.jq
 }
 
-@test "a program that ends with a comment or behaves unusually is handled safely" {
+@test "a fold program may end with a comment or call debug, but fails if it calls halt or input" {
 	fill a 1 3
 	printf 'def init: 0; def evolve($e): . + 1; # the end' >odd.jq
 	[ "$(evlog fold a -e odd.jq)" = 3 ]

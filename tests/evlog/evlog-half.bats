@@ -52,7 +52,7 @@ keeps_its_word() {
 	done
 }
 
-@test "a store with any one part or any combination of parts missing is handled" {
+@test "with any parts of a store missing, evlog returns all events or reports an error" {
 	local part set i
 	for part in "${parts[@]}"; do
 		without "$part"

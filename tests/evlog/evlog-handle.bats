@@ -208,7 +208,7 @@ appends() {
 	[ "$(evlog read a -o data)" = "$data" ]
 }
 
-@test "attributes come from -m and the environment" {
+@test "handle sets the attributes of new events from -m and the environment" {
 	export EVLOG_CORRELATION=order-1 EVLOG_CAUSATION=cause
 	export TRACEPARENT=00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01
 	handle a -q -i c -m by=ann -- ./count 2>/dev/null
@@ -269,7 +269,7 @@ no event'
 	[ "$(receipt)" = "0 2 3 0 3 true" ]
 }
 
-@test "a command that yields no event is remembered, too" {
+@test "a repeated command id is a duplicate even if the first run produced no event" {
 	says ''
 	run -0 --separate-stderr handle a -i c-1 -- ./says
 	[ "$(receipt)" = "- none 0 0 - false" ]
@@ -323,7 +323,7 @@ no event'
 	[ "$(evlog version a)" = 0 ]
 }
 
-@test "an id clash caused by deciding on an outdated state is not fatal" {
+@test "handle decides again if a concurrent writer has taken the id of its event" {
 	echo 'def init: 0; def evolve($e): . + 1;' >count.jq
 	# In its first run, DECIDE simulates a writer that takes the id for the same or another
 	# event.
@@ -405,7 +405,7 @@ no event'
 	[ "$(jq -r .version runs | paste -sd ' ')" = "49 50 51" ]
 }
 
-@test "a decision with an id but no events is checked against concurrent appends" {
+@test "a command with an id is decided again after a concurrent append, even if it has no events" {
 	fill a 1 3
 	appends a
 	sed -i 's/^exec.*/exit 0/' slow
@@ -416,7 +416,7 @@ no event'
 	    '{"version":"3","count":0,"sequence":"00000000000000000004"}' ]
 }
 
-@test "a concurrent run of the same command is detected after the conflict" {
+@test "handle reports a duplicate if a concurrent run of the same command id commits first" {
 	evlog init
 	script late <<-END
 	line=\$(cat)

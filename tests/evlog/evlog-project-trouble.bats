@@ -82,7 +82,7 @@ release_db() {
 	[ "$(rows)" = "a 3 12 6" ]
 }
 
-@test "missing tables produce advice, and --schema still works afterwards" {
+@test "a database without tables exits 78 and suggests --schema, which then works" {
 	evlog init
 	evlog project m -j p.jq --into sqlite:m.db
 	fill a 1 3
@@ -245,7 +245,7 @@ release_db() {
 	evlog project m -j good.jq --into sqlite:m.db
 }
 
-@test "rebuild reports its missing prerequisites" {
+@test "--rebuild exits 64 for SQLite without --schema, for a cmd: target, and with --accept" {
 	fill a 1 3
 	run -64 --separate-stderr evlog project m -j p.jq --into sqlite:m.db --rebuild
 	[[ $stderr == *"--rebuild needs --schema"* ]]
@@ -304,7 +304,7 @@ release_db() {
 	[ "$(rows)" = "$(wanted)" ]
 }
 
-@test "a database that stays in rollback journal mode also works" {
+@test "project exits 75 while a reader blocks a database in rollback journal mode, then succeeds" {
 	sqlite3 m.db 'PRAGMA journal_mode=DELETE' >/dev/null
 	sqlite3 m.db <t.sql
 	hold_db 'BEGIN; SELECT * FROM t; SELECT 1;'
@@ -523,7 +523,7 @@ release_db() {
 	[[ $stderr == *"the command took longer than --timeout"* ]]
 }
 
-@test "a command target has no rows, and a changed program produces advice" {
+@test "a changed program for a cmd: target exits 78, and suggests --accept or cursor rm" {
 	fill a 1 2
 	echo .data.n >c.jq
 	evlog project c -j c.jq --into cmd:cat >/dev/null

@@ -88,7 +88,7 @@ teardown() { evlog_teardown; }
 }
 
 # bats test_tags=quick
-@test "the cursor follows the model, and has no lag at the end" {
+@test "after project ends, its cursor is at the end of the log and has no lag" {
 	fill order-1 1 3
 	p 'order-*'
 	[ "$(evlog cursor ls | cut -f 1-3)" = $'m\t00000000000000000003\t0' ]
@@ -216,7 +216,7 @@ teardown() { evlog_teardown; }
 	[ "$(sqlite3 m.db 'SELECT * FROM t')" = 'x|ann|9' ]
 }
 
-@test "a table without an index on the key is an error, not a slow model" {
+@test "an upsert into a table without a unique index on the key exits with status 65" {
 	echo 'CREATE TABLE t(id TEXT, last, sum, n);' >t.sql
 	fill a 1 1
 	run -65 --separate-stderr p
@@ -267,7 +267,7 @@ teardown() { evlog_teardown; }
 
 # --- programs ---
 
-@test "a trigger that the program creates cannot change the checkpoint table either" {
+@test "a trigger that the program creates cannot change the checkpoint table" {
 	cat >s.jq <<-'END'
 	if .data.n == 1 then {sql: "CREATE TRIGGER x AFTER INSERT ON t BEGIN
 	    UPDATE evlog_projection SET sequence = 99; END"}
@@ -317,7 +317,7 @@ teardown() { evlog_teardown; }
 	[ -z "$(evlog cursor ls)" ]
 }
 
-@test "a run-time error creates a cursor, and a later syntax error keeps it" {
+@test "project creates its cursor despite a run-time error, and keeps it after a syntax error" {
 	echo 'error("no")' >fails.jq
 	echo '{upsert: ' >bad.jq
 	fill a 1 3
@@ -329,7 +329,7 @@ teardown() { evlog_teardown; }
 	done
 }
 
-@test "a missing target directory leaves a cursor only if the program compiles" {
+@test "if the target directory is missing, a cursor is created only if the program compiles" {
 	echo empty >good.jq
 	echo '{upsert: ' >bad.jq
 	fill a 1 3
@@ -443,7 +443,7 @@ teardown() { evlog_teardown; }
 	[ "$(files files)" = "a 5 12 4" ]
 }
 
-@test "a poison event that only the target rejects is identified among any number of events" {
+@test "an event that violates a database constraint is identified within its batch" {
 	cat >c.sql <<-'END'
 	CREATE TABLE t(id TEXT PRIMARY KEY, last INTEGER CHECK(last % 10 <> 7), sum, n);
 	END

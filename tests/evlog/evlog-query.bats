@@ -155,7 +155,7 @@ teardown() { evlog_teardown; }
 	PATH=${B:-}/bin evlog query m a
 }
 
-@test "a second location for a model is refused, except with --rebuild or a new cursor" {
+@test "project refuses a different --into target, except with --rebuild or after cursor rm" {
 	fill a 1 3
 	p
 	run -78 --separate-stderr evlog project m -j p.jq --into sqlite:typo.db --schema t.sql

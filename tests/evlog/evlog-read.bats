@@ -209,7 +209,7 @@ shop() {
 	done
 }
 
-@test "the end of a read is fixed when it starts" {
+@test "read does not print events that are appended after it has started" {
 	shop
 	mkfifo out
 	evlog read --all -o data >out 3>&- &

@@ -53,7 +53,7 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 }
 
 # bats test_tags=quick
-@test "other deletions stay, and so does the newest event of the log" {
+@test "compact keeps permanent deletions, deletions of non-job streams, and the newest event" {
 	fill order 1 1
 	fill saga-mine 1 1
 	evlog rm -q order
@@ -82,7 +82,7 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 	[ "$(compact_after 8)" -eq 1 ]
 }
 
-@test "a deletion outlasts the compaction that removes the other events of its saga" {
+@test "a saga's deletion event is dropped one compaction later than its other events" {
 	sagarun submit -q -i a mail x
 	sagarun work --drain mail -- true
 	sagarun gc --older 0s
@@ -91,7 +91,7 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 	[ "$(compact_after 8)" -eq 1 ]
 }
 
-@test "the index of a directory shrinks with the removed jobs" {
+@test "the index of a directory store shrinks when compact drops removed jobs" {
 	on_postgres && skip 'by design: PostgreSQL maintains its own indexes'
 	# shellcheck disable=SC1091 # That file is checked separately.
 	source "$BATS_TEST_DIRNAME/../sagarun/lib/history.bash"

@@ -40,7 +40,7 @@ is_silent() {
 	names_wider_rule retain 'log-*' --before 5
 }
 
-@test "a stricter exception and selectors that do not overlap cause no warning" {
+@test "retain does not warn of a stricter rule for a narrower selector, or of disjoint selectors" {
 	CI=true is_silent retain 'log-*' --max-count 5
 	CI=true is_silent retain log-audit --max-count 2
 	CI=true is_silent retain 'audit-*' --max-count 100
@@ -48,7 +48,7 @@ is_silent() {
 	CI=true is_silent compact
 }
 
-@test "under cron, limits of different kinds cause a warning only when a rule changes" {
+@test "outside CI, overlapping age and count rules cause a warning only when a rule changes" {
 	evlog retain 'log-*' --max-count 5
 	is_silent retain log-web --before 2
 	evlog retain log-web --none
@@ -61,7 +61,7 @@ is_silent() {
 }
 
 # bats test_tags=quick
-@test "compact names no rule if a deletion or the narrower rule itself removes the events" {
+@test "compact does not warn of a wider rule if rm or the narrower rule removes the events" {
 	evlog retain 'log-*' --max-count 5
 	evlog retain log-audit --max-count 100 --before 7
 	is_silent compact

@@ -8,7 +8,7 @@ setup() {
 	shop=$BATS_TEST_DIRNAME/../../examples/shop
 }
 
-@test "the cart and order examples pass" {
+@test "evlog test passes the cart and order specifications of the shop example" {
 	run -0 evlog test "$shop/cart.spec.jsonl"
 	[ "$(grep -c '^ok ' <<<"$output")" -eq 9 ]
 	run -0 evlog test "$shop/order.spec.jsonl"

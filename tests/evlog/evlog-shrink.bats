@@ -89,7 +89,7 @@ teardown() { evlog_teardown; }
 	run -64 evlog rm -x two a
 }
 
-@test "naming a permanently deleted stream exits with status 12" {
+@test "reading or appending to a permanently deleted stream exits with status 12" {
 	fill a 1 3
 	evlog rm -q --hard a
 	local words
@@ -120,7 +120,7 @@ teardown() { evlog_teardown; }
 	[[ $stderr == *"stream 'b' was permanently deleted"* ]]
 }
 
-@test "a soft deletion can be made hard" {
+@test "rm --hard makes an earlier soft deletion permanent" {
 	fill a 1 1
 	evlog rm -q a
 	evlog rm -q --hard a

@@ -44,7 +44,7 @@ project_both() {
 	run -78 evlog consume c b -- cat
 }
 
-@test "a failed first attempt does not block compaction once a group has taken over" {
+@test "the cursor of a failed ungrouped consumer does not block compaction after a group has run" {
 	run -1 evlog consume c a -- false
 	for k in 1 2; do evlog consume c a --group $k/2 -- cat; done
 	expire a
@@ -65,7 +65,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a rebuild keeps the last copy of expired data, even with another selector" {
+@test "a rebuild saves the old model if its events have expired, even with another selector" {
 	project_both a
 	expire a
 	project_both b --rebuild
@@ -84,7 +84,7 @@ project_both() {
 	[ -z "$(project_both a 2>&1)" ]
 }
 
-@test "a rebuild keeps a model with events that a restore has lost" {
+@test "a rebuild saves the old model if a restore has lost events that the model contains" {
 	export EVLOG_STORE=$PWD/original
 	fill a 1 2
 	evlog backup copy
@@ -110,7 +110,7 @@ project_both() {
 	[ "$(sqlite3 db 'select n from a') $(jq .n m/a/a.json)" = '15 15' ]
 }
 
-@test "cursor rm restarts only a command target" {
+@test "cursor rm restarts a projection into a cmd: target, but not into a stored model" {
 	project_both
 	evlog project c -j a.jq --into cmd:cat
 	echo '| .' >>a.jq
@@ -131,7 +131,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a failed run after cursor set binds no selector and uses no retry" {
+@test "a failed consume after cursor set records no selector and does not count as a try" {
 	evlog cursor set c 1
 	evlog cursor ls >before
 	run -1 evlog consume c 'a*' -- false
@@ -141,7 +141,7 @@ project_both() {
 	grep '"try":1' status
 }
 
-@test "a rebuild keeps no copy because of deleted streams" {
+@test "a rebuild saves no copy of the old model if only deleted streams have lost events" {
 	project_both
 	evlog rm --hard a
 	sed -i "s,^,select(.streamdeleted | not) | ," a.jq
@@ -151,7 +151,7 @@ project_both() {
 	run ! compgen -G '*.kept-*'
 }
 
-@test "a replay to a command warns of removed events" {
+@test "a projection into a cmd: target warns on a replay if compact has removed events" {
 	is_silent evlog project p a -j a.jq --into cmd:cat
 	expire a
 	evlog cursor set p 0
@@ -208,7 +208,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a merge does not import retention rules" {
+@test "importing the exports of several stores skips their retention rules, with a warning" {
 	for host in x y; do
 		mkdir $host
 		EVLOG_STORE=$host/s fill $host 1 50
@@ -221,7 +221,7 @@ project_both() {
 	[ "$(numbers --all)" = '1 2 3 4 5 49 50 49 50' ]
 }
 
-@test "a copy gets new rules from a partial input and from a compacted source" {
+@test "import into a copy applies new retention rules from a partial or compacted export" {
 	fill b 1 5
 	for copy in partial whole; do evlog export | evlog import -s $copy; done
 	fill b 6 6

@@ -153,7 +153,7 @@ shows() {
 	[ "$(jq -c .command input)" = '["a","b"]' ]
 }
 
-@test "given events look like those of a store" {
+@test "given events get a sequence, version, subject, id and source, like stored events" {
 	echo 'def init: []; def evolve($e): . + [$e];' >all.jq
 	event='{"specversion":"1.0","source":"/x","id":"mine","type":"B","by":"me","data":[1]}'
 	printf '{"evolve":"all.jq"}\n{"given":[{"type":"A"},%s],"state":0}\n' "$event" >all.spec
@@ -183,7 +183,7 @@ shows() {
 	run -0 evlog test "$PWD/specs/cart.spec"
 }
 
-@test "settings, including init, apply from their line onward" {
+@test "a setting in a specification file, including init, applies from its line onward" {
 	script no <<<'echo never >&2; exit 1'
 	spec <<-'END'
 	{"given":[OPEN],"when":{},"then":[{"type":"Added"}]}

@@ -223,7 +223,7 @@ forget_boot() { rm -f s/ctl; }
 	grep -q '"4"' s/lost/record
 }
 
-@test "a log that lost its end stays usable, and the log alone is authoritative" {
+@test "after the end of the log is lost, append warns and continues from the last intact event" {
 	fill a 1 5 1
 	truncate -s $(($(offset_of 5) + 30)) "$(segment)"
 	evlog append a -q -t T -x 3 <<<'{"n":6}' 2>stderr
@@ -232,7 +232,7 @@ forget_boot() { rm -f s/ctl; }
 	assert_dense
 }
 
-@test "repair acknowledges lost events" {
+@test "after repair, verify passes and stat still counts the lost events" {
 	fill a 1 5 1
 	truncate -s "$(offset_of 4)" "$(segment)"
 	evlog repair >/dev/null 2>&1
@@ -336,7 +336,7 @@ forget_boot() { rm -f s/ctl; }
 	jq -se 'length == 1 and .[0].first == "3"' <<<"$output"
 }
 
-@test "a segment that is missing is damage" {
+@test "read and verify exit with status 8 if a segment file is missing" {
 	evlog init --segment-size 16K
 	fill a 1 300
 	files=(s/log/*.evl)
@@ -516,7 +516,7 @@ forget_boot() { rm -f s/ctl; }
 
 # --- poisoned ---
 
-@test "a poisoned store stops writers with exit 74; readers continue" {
+@test "after a recorded sync failure, writers exit 74 until repair, and readers continue" {
 	fill a 1 5
 	echo "5 Input/output error" >s/poisoned
 	forget_boot

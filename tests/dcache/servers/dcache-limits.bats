@@ -36,7 +36,7 @@ start_callers() {
 }
 all_answered() { [ "$(cat out* | grep -cx 42)" -eq "$1" ]; }
 
-@test "the pieces of a replaced or removed result are freed" {
+@test "the pieces of a large result are deleted from the servers when it is replaced or removed" {
 	local i
 	use redis 2 'copies=2&timeout=5'
 	for i in 1 2 3; do dcache run 0 --key k -- head -c 2500000 /dev/zero >/dev/null; done
@@ -73,7 +73,7 @@ all_answered() { [ "$(cat out* | grep -cx 42)" -eq "$1" ]; }
 	dcache set k 0 value
 }
 
-@test "the error of a server reaches the user" {
+@test "an error reply from memcached is shown by run, forget and nodes" {
 	echo user:secret >users
 	node_options=(-Y "$PWD/users")
 	use memcached 1 timeout=5
@@ -84,7 +84,7 @@ all_answered() { [ "$(cat out* | grep -cx 42)" -eq "$1" ]; }
 	dcache nodes --json | jq -e '.state == "away" and (.error | test("CLIENT_ERROR"))'
 }
 
-@test "a Redis replica is named as the cause" {
+@test "if the Redis server is a replica, run, forget and nodes report that as the error" {
 	use redis 2 timeout=5
 	redis-cli -s node0.sock replicaof 127.0.0.1 "$(link_port node1)"
 	DCACHE_STORE="redis://127.0.0.1:$(link_port node0)?timeout=5"
@@ -111,7 +111,7 @@ all_answered() { [ "$(cat out* | grep -cx 42)" -eq "$1" ]; }
 
 is_skipped() { dcache nodes --json | jq -e .again_ms >/dev/null; }
 
-@test "a server that pauses for longer than its timeout does not release the waiters" {
+@test "waiting callers keep sharing one run if the server pauses for longer than its timeout" {
 	local i began paused_ms
 	use memcached 1 timeout=0.5
 	mkfifo go
@@ -135,7 +135,7 @@ is_skipped() { dcache nodes --json | jq -e .again_ms >/dev/null; }
 	[ "$paused_ms" -gt 1500 ] || runs 1
 }
 
-@test "without servers the callers of one host share one run, and later callers do not" {
+@test "with no server reachable, concurrent callers on a host share a run; later callers do not" {
 	use memcached 1
 	link cut node0
 	mkfifo go

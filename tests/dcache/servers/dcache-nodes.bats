@@ -343,7 +343,7 @@ counts() {
 	counts redis
 }
 
-@test "counters with copies, and invalid store URLs, give status 78 before any request" {
+@test "incr on a store with copies=2, or an invalid store URL, exits 78 before any request" {
 	run -78 --separate-stderr dcache incr -s 'memcached://127.0.0.1:1,127.0.0.1:2?copies=2' n
 	[[ $stderr == *copies* ]]
 	run -78 dcache get -s 'memcached://127.0.0.1:1?copies=2' n
@@ -451,7 +451,7 @@ all_up() { [ "$(dcache nodes --json | grep -c '"state":"up"')" -eq 2 ]; }
 
 # ---- Inspecting the servers.
 
-@test "tables have every value in its own column, whichever row lacks some" {
+@test "the tables of stat and nodes keep their columns aligned when a row lacks values" {
 	use memcached 2 copies=2
 	dcache set present 1h value
 	run -1 dcache stat absent present

@@ -10,7 +10,7 @@
 #include "dcache/cell.h"
 #include "seeded.h"
 
-static void cells_round_trip(void **state)
+static void a_cell_header_round_trips_and_rejects_truncation_or_a_flipped_bit(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -84,7 +84,7 @@ static void newest_copy_wins_unless_it_is_invalidated(void **state)
 }
 
 /* New versions and marks must exceed all that were seen, even if the local clock is behind. */
-static void new_versions_and_marks_exceed_the_old_ones(void **state)
+static void new_versions_and_invalidation_marks_exceed_all_earlier_values(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -116,7 +116,7 @@ static void new_versions_and_marks_exceed_the_old_ones(void **state)
 }
 
 /* Fetching a fresh result may take as long as its command took to run. */
-static void read_timeout_follows_the_duration_of_the_command(void **state)
+static void read_timeout_of_a_fresh_result_grows_with_the_commands_run_time(void **state)
 {
 	static const struct {
 		uint64_t size;
@@ -145,10 +145,10 @@ static void read_timeout_follows_the_duration_of_the_command(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(cells_round_trip),
+	    cmocka_unit_test(a_cell_header_round_trips_and_rejects_truncation_or_a_flipped_bit),
 	    cmocka_unit_test(newest_copy_wins_unless_it_is_invalidated),
-	    cmocka_unit_test(new_versions_and_marks_exceed_the_old_ones),
-	    cmocka_unit_test(read_timeout_follows_the_duration_of_the_command),
+	    cmocka_unit_test(new_versions_and_invalidation_marks_exceed_all_earlier_values),
+	    cmocka_unit_test(read_timeout_of_a_fresh_result_grows_with_the_commands_run_time),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

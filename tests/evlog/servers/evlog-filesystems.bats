@@ -51,9 +51,9 @@ stays_readable() {
 	[ -z "$output" ]
 }
 
-@test "a full disk is handled on ext2, which has no preallocation" { stays_readable ext2; }
+@test "on a full ext2 disk append exits 74, and the store stays readable" { stays_readable ext2; }
 
-@test "a full disk is handled on btrfs, which is copy-on-write" { stays_readable btrfs; }
+@test "on a full btrfs disk append exits 74, and the store stays readable" { stays_readable btrfs; }
 
 # passed_through TYPE: mounts the directory "there" at "disk" through FUSE, with this subtype.
 passed_through() {

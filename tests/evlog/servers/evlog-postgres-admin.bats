@@ -119,7 +119,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	evlog verify --deep
 }
 
-@test "a compaction that fails after a slice leaves no gap, and the next compaction continues" {
+@test "a compaction that fails partway leaves a valid store, and the next compaction continues" {
 	fill a 1 5000 1000
 	evlog retain a --max-count 1
 	sql -c "create table $schema.pin (seq bigint references $schema.log)" \

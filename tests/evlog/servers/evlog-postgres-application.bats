@@ -88,7 +88,7 @@ commits_beside_locked_row() {
 	[ "$(rows)" = 'o:0:1 o:1:2 o:2:3' ]
 }
 
-@test "deferred triggers that queue further checks and events also run first, with two stores" {
+@test "chained deferred triggers run before the log is locked, also with two stores" {
 	evlog init -s "$(postgres_store other)"
 	app <<-'END'
 	create table step (n int);
@@ -111,12 +111,12 @@ commits_beside_locked_row() {
 	[ "$(evlog read o -o data -s "$(postgres_store other)")" = 5 ]
 }
 
-@test "events are written in the replica mode" {
+@test "the SQL function append writes events when session_replication_role is replica" {
 	admin_sql -c 'set session_replication_role = replica' -c "select $s.append('a', 'T', '1')"
 	[ "$(rows)" = a:0:1 ]
 }
 
-@test "a transaction writes its events in order, with one mark" {
+@test "a transaction writes its events in order, and adds one row to the marks table" {
 	app <<<"select append('s' || n % 3, 'T', to_jsonb(n), expect => n / 3 - 1),
 	    submit('job', id => 'j' || n) from generate_series(0, 299) n" >/dev/null
 	[ "$(app <<<'select count(*) from marks')" -eq 1 ]
@@ -125,7 +125,7 @@ commits_beside_locked_row() {
 	evlog verify
 }
 
-@test "the checks of a transaction see its own earlier events" {
+@test "version and id checks take earlier events of the same transaction into account" {
 	run -3 app <<<"select append('a', 'T', '1'), append('a', 'T', '2', expect => -1)"
 	[[ $output == *'EV001'*'is at version 0, expected none'* ]]
 	run -3 app <<<"select append('a', 'T', '1', 'id'), append('a', 'T', '2', 'id')"

@@ -74,7 +74,7 @@ run_commands() {
 	done <commands
 }
 
-@test "random commands have the same results as in a directory" {
+@test "random commands give the same results in a PostgreSQL store as in a directory store" {
 	local seed=${SEED-$RANDOM}
 	echo "SEED=$seed"
 	RANDOM=$seed

@@ -38,7 +38,7 @@ has_resumed() { grep -q 'acquired again' "$1.err"; }
 has_waiter() { [ -n "$(sql -c "select name from $schema.lock_waits")" ]; }
 is_at() { [ "$(sql -c "select seq from $schema.cursors where name = '$1'")" = "$2" ]; }
 
-@test "a finished batch is not delivered again if no other process has saved the cursor" {
+@test "after a lease expires, a finished batch is not redelivered if the cursor is unchanged" {
 	local name
 	follow consumer consume c a -f -- ./work
 	follow projection project p a -f -j data.jq --into cmd:./work
@@ -64,7 +64,7 @@ is_at() { [ "$(sql -c "select seq from $schema.cursors where name = '$1'")" = "$
 	wait_for 60 has_output first '1 3'
 }
 
-@test "idle followers lock their cursors again, and a stopped batch is delivered again" {
+@test "after leases expire, followers lock their cursors again and redeliver a stopped batch" {
 	local name
 	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
 	follow idle consume idle a -f -- jq .data

@@ -93,7 +93,7 @@ consume_once() { # CURSOR
 	[ "$(evlog read a -n 1 -o data)" = 4 ]
 }
 
-@test "a record of a parked event that was removed refers to no other event" {
+@test "after a move, the parked record of a removed event does not point to another event" {
 	evlog append order-1 -t T <<<1
 	evlog consume mail 'order-*' -n 1 --max-tries 1 -- sh -c 'exit 65'
 	evlog rm --hard order-1
@@ -117,7 +117,7 @@ consume_once() { # CURSOR
 	[ "$(jq -c '[.duplicate, (.sequence | tonumber)]' <<<"$output")" = '[true,1]' ]
 }
 
-@test "a truncated export, other events and a compaction between the copies are refused" {
+@test "import --move refuses a truncated export, a used store, and a source compacted meanwhile" {
 	seq 3 | evlog append a -t T -q
 	seq 3 | evlog append b -t T -q
 	evlog cursor set c 6
@@ -140,7 +140,7 @@ consume_once() { # CURSOR
 	[ "$(evlog export -s "$database" | wc -l)" -eq 6 ]
 }
 
-@test "a read model must be built again, and a cmd: target continues" {
+@test "after a move, a file model is refused until it is rebuilt, but a cmd: target continues" {
 	local project=(evlog project last 'a*' --into file:model -j last.jq)
 	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
 	seq 3 | evlog append a -t T -q

@@ -134,7 +134,7 @@ rows() { app <<<"select string_agg(concat_ws(':', seq, stream, version), ' ') fr
 	evlog read deep -o data | evlog append copy -t T
 }
 
-@test "the view shows only durable events, with their attributes and binary data" {
+@test "the events view shows only durable events, with their attributes and binary data" {
 	evlog import <<<'{"subject":"a","type":"T","data_base64":"AP8=","color":"dark red"}'
 	run -0 app <<<"select attrs->>'color', bytes, data is null from events"
 	[ "$output" = 'dark red|\x00ff|t' ]
@@ -163,7 +163,7 @@ rows() { app <<<"select string_agg(concat_ws(':', seq, stream, version), ' ') fr
 	[ "$(app <<<'select count(*), max(seq), max(version) from events')" = '250|250|249' ]
 }
 
-@test "submit writes the record of sagarun submit, and each accepts the other's job as a repeat" {
+@test "submit in SQL and sagarun submit write the same record, and detect each other's duplicates" {
 	local text=$'it\'s "$(touch run)" \\ \n\001\037\177 é'
 	app -v t="$text" <<<"select submit('echo', jsonb_build_object('arg', :'t', 'Z_', 7), 'sql')"
 	sagarun submit -q echo -p Z_=7 -i tool --priority 0 -- "$text"

@@ -90,7 +90,7 @@ read_with_pending_page() {
 	has_page_queries 2
 }
 
-@test "an event that a scan has just loaded needs no query" {
+@test "getting an event that a scan has just loaded sends no further query" {
 	local i
 	append_numbers 1 500
 	start_reader

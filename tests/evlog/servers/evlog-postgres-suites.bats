@@ -40,22 +40,22 @@ run_suites() {
 	[ -z "${FAILS_ON_SKIP-}" ] || run -1 grep -P '# skip (?!by design)' "$log"
 }
 
-@test "each test that is listed as an exception exists" {
+@test "each test that is listed in directory_only.txt exists" {
 	cd "$BATS_TEST_DIRNAME/.."
 	sed -n 's/^@test "\(.*\)" {$/\1/p' evlog-*.bats >"$BATS_TEST_TMPDIR/names"
 	run -1 grep -vxFf "$BATS_TEST_TMPDIR/names" < <(sed -n 's/^\t//p' lib/directory_only.txt)
 }
 
-@test "the main tests of each verb pass" {
+@test "the evlog tests with the tag quick pass with a store in PostgreSQL" {
 	run_suites quick quick
 }
 
-@test "all other tests pass" {
+@test "the evlog tests without the tag quick pass with a store in PostgreSQL" {
 	[ -n "${SOAK-}" ] || skip 'by design: only with SOAK'
 	run_suites rest '!quick'
 }
 
-@test "all tests pass through PgBouncer" {
+@test "the evlog suites pass with a store in PostgreSQL through PgBouncer" {
 	[ -n "${SOAK-}" ] || skip 'by design: only with SOAK'
 	pgbouncer_start
 	run_suites pooled

@@ -53,15 +53,15 @@ move_there_and_back() {
 	[[ $output == *'compact has removed events'*'the old model is kept'* ]]
 }
 
-@test "a model in SQLite keeps its total in both directions" {
+@test "a model in SQLite stays correct when the store moves to PostgreSQL and back" {
 	into=sqlite:sales.db move_there_and_back --schema sales.sql
 }
 
-@test "a model in files keeps its total in both directions" {
+@test "a model in files stays correct when the store moves to PostgreSQL and back" {
 	into=file:sales move_there_and_back
 }
 
-@test "a model in PostgreSQL keeps its total in both directions" {
+@test "a model in PostgreSQL stays correct when the store moves to PostgreSQL and back" {
 	into=$(postgres_store model) move_there_and_back --schema sales.sql
 }
 
@@ -79,7 +79,7 @@ move_there_and_back() {
 	[ "$(EVLOG_STORE=$new total)" -eq 5105 ]
 }
 
-@test "projections that share an SQLite database are switched one after the other" {
+@test "--moved-from switches projections that share an SQLite database one at a time" {
 	into=sqlite:sales.db
 	project --schema sales.sql
 	evlog project twice -j sales.jq --into $into
@@ -125,7 +125,7 @@ move_there_and_back() {
 	[[ $(CI=true GITLAB_CI=true evlog export --move 2>&1 >/dev/null) == *renumbers* ]]
 }
 
-@test "a failed first run does not tie a projection to its target" {
+@test "after a failed first run, a projection accepts a different target" {
 	for EVLOG_STORE in "$old" "$new"; do
 		sell 1
 		into=sqlite:sales.db run ! project

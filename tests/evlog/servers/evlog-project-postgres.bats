@@ -63,7 +63,7 @@ hold_locks() {
 }
 release_locks() { rm -f held; }
 
-@test "the same files give the same rows as in SQLite, and a second run applies only new events" {
+@test "a projection gives the same rows in PostgreSQL as in SQLite, and applies each event once" {
 	needs sqlite3
 	echo 'CREATE TABLE log(n INTEGER PRIMARY KEY, odd INTEGER, note TEXT);' >>t.sql
 	echo ', (.data.n // empty | {sql: "INSERT INTO log VALUES (?, ?, '"'?;'"' || ?);",
@@ -170,7 +170,7 @@ release_locks() { rm -f held; }
 	[ "$(model 'select sum(n) from u')" = 4970 ]
 }
 
-@test "a changed program, store or location is refused" {
+@test "project exits with status 78 if its program, event store or target has changed" {
 	fill a 1 2
 	project
 	echo '# changed' >>p.jq
@@ -201,7 +201,7 @@ release_locks() { rm -f held; }
 	run -1 evlog query m b
 }
 
-@test "after a refused first run, another user or other connection settings name the same model" {
+@test "after a denied first run, the target URL may change its user or settings, not its model" {
 	admin_sql -c 'create role visitor login'
 	visitor=${into/shoal@/visitor@}
 	export EVLOG_STORE=${into}_events
@@ -220,7 +220,7 @@ release_locks() { rm -f held; }
 	[ "$(evlog query m a | jq .n)" = 2 ]
 }
 
-@test "a rebuild keeps a view and the old rows until it ends, and skips erased streams" {
+@test "readers see the old rows until a rebuild commits, and the rebuild skips erased streams" {
 	fill a 1 3
 	fill secret 4 4
 	project
@@ -343,7 +343,7 @@ release_locks() { rm -f held; }
 	[ "$(evlog query m a | jq .n)" = 2 ]
 }
 
-@test "with the events in PostgreSQL, a model in SQLite or files belongs to one host" {
+@test "with events in PostgreSQL, a model in SQLite or files is refused on another host" {
 	unshare -Uru true || skip 'by design: user namespaces are not permitted here'
 	elsewhere() { unshare -Uru sh -c 'hostname elsewhere && exec "$@"' - "$@"; }
 	export EVLOG_STORE=${into}_events
@@ -381,7 +381,7 @@ release_locks() { rm -f held; }
 	[ "$(rows)" = 'a 301 301' ]
 }
 
-@test "a follower continues after a crash of the server" {
+@test "project -f continues after a crash of the PostgreSQL server that has its model" {
 	fill a 1 300 300
 	start_project -f -n 5 --status-fd 4 4>status
 	wait_for 60 has_lines 2 status

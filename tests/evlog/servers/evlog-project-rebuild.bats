@@ -36,7 +36,7 @@ rebuild_equals_first_build() {
 	describe_model | diff expected -
 }
 
-@test "a rebuild merges the increments of alternating keys" {
+@test "a rebuild merges the increments of alternating keys instead of writing each row version" {
 	table 'n bigint'
 	append {1..5000}
 	project --rebuild
@@ -45,7 +45,7 @@ rebuild_equals_first_build() {
 	[ "$(model "select pg_relation_size('t')")" -eq 8192 ]
 }
 
-@test "a rebuild parks the same events with overflows and constraints" {
+@test "a rebuild parks the same events as a first build on overflows and constraint violations" {
 	append 1 2 2 5 30000 30000 4
 	for columns in 'n smallint' 'n int check (n <> 5)' 'n int unique' \
 	    'n int, g int generated always as (10 / (n - 5)) stored'; do
@@ -58,7 +58,7 @@ rebuild_equals_first_build() {
 	rebuild_equals_first_build
 }
 
-@test "a rebuild rounds in the same way" {
+@test "a rebuild rounds sums in the same way as a first build" {
 	append 16777216 1 1 1 1
 	table 'n real'
 	rebuild_equals_first_build
@@ -198,7 +198,7 @@ rebuild_equals_first_build() {
 	run -1 evlog read "\$parked-$name"
 }
 
-@test "a rebuild finds a row by its address if it cannot merge the upserts" {
+@test "a rebuild that cannot merge upserts updates rows without a search by key for each event" {
 	append {1..500}
 	# The last event records how often this transaction has searched the table by key.
 	cat >>p.jq <<-'END'

@@ -18,7 +18,7 @@
 
 #define GIVEN_ID "id-1"
 
-static void a_type_and_data_make_an_event(void **state)
+static void a_line_with_a_type_and_data_is_parsed_as_an_event(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_OBJECT);
 	struct event ev = parse_ok(p, "{\"type\":\"Paid\",\"data\":{\"n\":1}}");
@@ -65,7 +65,7 @@ static void data_is_stored_verbatim_except_for_whitespace(void **state)
 	parser_free(alone);
 }
 
-static void with_a_type_given_the_line_is_the_data(void **state)
+static void if_the_caller_gives_the_type_the_whole_line_becomes_the_data(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_DATA);
 	struct event ev;
@@ -108,7 +108,7 @@ static void attributes_that_the_store_assigns_are_dropped_from_the_input(void **
 	parser_free(p);
 }
 
-static void the_stores_own_source_is_not_kept(void **state)
+static void a_source_equal_to_the_stores_default_source_is_not_stored(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_OBJECT);
 
@@ -358,7 +358,7 @@ static void too_many_attributes_are_refused_not_dropped(void **state)
 	parser_free(p);
 }
 
-static void raw_bytes_have_a_limit(void **state)
+static void raw_data_over_the_size_limit_is_rejected(void **state)
 {
 	struct event_parser *p = parser_new(EVENT_DATA);
 	char *bytes = calloc(1, EVENT_RAW_MAX + 1);
@@ -378,12 +378,12 @@ static void raw_bytes_have_a_limit(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_type_and_data_make_an_event),
+	    cmocka_unit_test(a_line_with_a_type_and_data_is_parsed_as_an_event),
 	    cmocka_unit_test(data_is_stored_verbatim_except_for_whitespace),
-	    cmocka_unit_test(with_a_type_given_the_line_is_the_data),
+	    cmocka_unit_test(if_the_caller_gives_the_type_the_whole_line_becomes_the_data),
 	    cmocka_unit_test(a_cloudevent_keeps_id_time_source_and_extensions),
 	    cmocka_unit_test(attributes_that_the_store_assigns_are_dropped_from_the_input),
-	    cmocka_unit_test(the_stores_own_source_is_not_kept),
+	    cmocka_unit_test(a_source_equal_to_the_stores_default_source_is_not_stored),
 	    cmocka_unit_test(escapes_in_names_and_keys_are_resolved),
 	    cmocka_unit_test(an_events_own_attributes_override_common_attributes),
 	    cmocka_unit_test(invalid_or_reserved_common_attributes_are_rejected),
@@ -392,7 +392,7 @@ int main(void)
 	    cmocka_unit_test(an_id_in_the_line_must_match_the_given_id),
 	    cmocka_unit_test(invalid_event_lines_are_rejected),
 	    cmocka_unit_test(too_many_attributes_are_refused_not_dropped),
-	    cmocka_unit_test(raw_bytes_have_a_limit),
+	    cmocka_unit_test(raw_data_over_the_size_limit_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

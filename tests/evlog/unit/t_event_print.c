@@ -187,7 +187,7 @@ static void times_are_printed_correctly_in_any_order(void **state)
 	}
 }
 
-static void the_other_output_formats_print_the_data_unchanged(void **state)
+static void the_data_raw_and_tsv_formats_print_the_data_unchanged(void **state)
 {
 	static const struct {
 		const char *stored, *data, *raw;
@@ -350,7 +350,7 @@ int main(void)
 	    cmocka_unit_test(keys_are_printed_in_the_documented_order),
 	    cmocka_unit_test(names_are_escaped_as_json_requires),
 	    cmocka_unit_test(times_are_printed_correctly_in_any_order),
-	    cmocka_unit_test(the_other_output_formats_print_the_data_unchanged),
+	    cmocka_unit_test(the_data_raw_and_tsv_formats_print_the_data_unchanged),
 	    cmocka_unit_test(a_printed_event_can_be_imported_again),
 	    cmocka_unit_test(malformed_attributes_end_the_iteration),
 	};

@@ -90,7 +90,7 @@ static void make_keys(uint64_t *key, size_t n, enum pattern p, uint64_t *state)
 	}
 }
 
-static void lookups_match_an_array_for_spread_repeated_and_clustered_keys(void **state)
+static void lookups_find_all_entries_for_spread_repeated_and_clustered_keys(void **state)
 {
 	uint64_t s = seeded();
 	uint64_t key[300];
@@ -251,7 +251,7 @@ static void a_kill_during_enlarging_never_leaves_partial_tables_marked_complete(
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(lookups_match_an_array_for_spread_repeated_and_clustered_keys),
+	    cmocka_unit_test(lookups_find_all_entries_for_spread_repeated_and_clustered_keys),
 	    cmocka_unit_test(lookups_work_in_a_full_table),
 	    cmocka_unit_test(an_enlarged_table_keeps_its_entries_and_is_visible_to_other_processes),
 	    cmocka_unit_test(a_file_that_is_not_a_table_of_this_segment_is_rejected),

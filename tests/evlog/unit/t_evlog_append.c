@@ -331,7 +331,7 @@ static void commit_rest_writes_all_events_that_are_not_rejected(void **state)
 }
 
 /* If an unsynced event of a dead writer causes a rejection, the caller must be able to read it. */
-static void the_event_that_causes_a_rejection_is_made_durable(void **state)
+static void a_commit_rejected_because_of_an_unsynced_event_syncs_that_event(void **state)
 {
 	static const struct {
 		const char *dead, *mine;
@@ -476,7 +476,7 @@ int main(void)
 	    cmocka_unit_test(a_duplicate_within_a_plain_commit_is_skipped),
 	    cmocka_unit_test(a_plain_commit_writes_the_events_before_the_rejected_event),
 	    cmocka_unit_test(commit_rest_writes_all_events_that_are_not_rejected),
-	    cmocka_unit_test(the_event_that_causes_a_rejection_is_made_durable),
+	    cmocka_unit_test(a_commit_rejected_because_of_an_unsynced_event_syncs_that_event),
 	    cmocka_unit_test(syncing_a_sequence_beyond_the_log_fails_immediately),
 	    cmocka_unit_test(a_stream_can_be_checked_without_being_written),
 	    cmocka_unit_test(exceeding_a_limit_fails_and_leaves_the_commit_usable),

@@ -350,7 +350,7 @@ static void a_scan_can_stop_and_resume_inside_a_gap(void **state)
 	model_end(&m);
 }
 
-static void two_compactions_wait_for_each_other(void **state)
+static void a_second_compaction_times_out_while_the_compaction_lock_is_held(void **state)
 {
 	struct model m = model_shrinkable();
 	const struct evlog_config cfg = {.lock_timeout_ms = 1};
@@ -416,7 +416,7 @@ int main(void)
 	    cmocka_unit_test(a_scan_continues_on_its_mapped_files_during_compaction),
 	    cmocka_unit_test(a_waiting_reader_unmaps_replaced_files),
 	    cmocka_unit_test(a_scan_can_stop_and_resume_inside_a_gap),
-	    cmocka_unit_test(two_compactions_wait_for_each_other),
+	    cmocka_unit_test(a_second_compaction_times_out_while_the_compaction_lock_is_held),
 	    cmocka_unit_test(recovery_keeps_the_temporary_file_of_a_running_compaction),
 	};
 

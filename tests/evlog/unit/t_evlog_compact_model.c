@@ -470,7 +470,7 @@ static void run(uint64_t *rand, uint64_t mask, unsigned steps)
 	free(m);
 }
 
-static void a_random_history_matches_the_model(void **state)
+static void a_store_matches_the_reference_model_after_random_operations(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -492,7 +492,7 @@ static void streams_with_colliding_keys_are_never_lost(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_random_history_matches_the_model),
+	    cmocka_unit_test(a_store_matches_the_reference_model_after_random_operations),
 	    cmocka_unit_test(streams_with_colliding_keys_are_never_lost),
 	};
 

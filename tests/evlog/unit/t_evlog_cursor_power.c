@@ -82,7 +82,7 @@ static void a_call_that_fails_loses_no_acknowledged_save(void **state)
 	tmp_dir_free(p.root);
 }
 
-static void a_short_write_is_finished(void **state)
+static void saving_a_cursor_succeeds_despite_short_writes(void **state)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a b c d e");
 	const struct io *io = fault_io_start(&io_os);
@@ -160,7 +160,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_call_that_fails_loses_no_acknowledged_save),
-	    cmocka_unit_test(a_short_write_is_finished),
+	    cmocka_unit_test(saving_a_cursor_succeeds_despite_short_writes),
 	    cmocka_unit_test(what_was_saved_survives_a_power_loss),
 	};
 

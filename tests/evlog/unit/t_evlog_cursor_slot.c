@@ -72,7 +72,7 @@ static void a_cursor_id_round_trips_through_text(void **state)
 	assert_int_equal(cursor_parse_id(longest, name, &id, &e), -1);
 }
 
-static void every_stream_has_one_member_and_every_member_has_streams(void **state)
+static void streams_are_assigned_to_group_members_evenly_and_stably(void **state)
 {
 	unsigned count[8] = {0};
 	char stream[16];
@@ -157,7 +157,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_name_is_letters_digits_dot_underscore_and_dash),
 	    cmocka_unit_test(a_cursor_id_round_trips_through_text),
-	    cmocka_unit_test(every_stream_has_one_member_and_every_member_has_streams),
+	    cmocka_unit_test(streams_are_assigned_to_group_members_evenly_and_stably),
 	    cmocka_unit_test(a_slot_with_maximum_values_round_trips_through_text),
 	    cmocka_unit_test(a_flipped_bit_or_truncation_never_yields_a_wrong_state),
 	};

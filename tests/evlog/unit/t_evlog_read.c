@@ -327,7 +327,7 @@ static void every_read_method_agrees_with_a_long_random_history(void **state)
 	run_model(UINT64_MAX, false, 500);
 }
 
-static void few_segments_are_mapped_with_low_memory(void **state)
+static void reads_stay_correct_in_low_memory_mode(void **state)
 {
 	(void)state;
 	run_model(UINT64_MAX, true, 300);
@@ -436,7 +436,7 @@ static void a_search_by_time_finds_the_first_event_at_or_after_that_time(void **
 }
 
 /* With more than half of a segment's maximum number of events, the tables reach their full size. */
-static void a_segment_of_very_many_small_events_is_shared_by_processes(void **state)
+static void two_handles_share_an_index_of_many_small_events_without_recovery(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct err e;
@@ -481,13 +481,13 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(every_read_method_agrees_with_a_long_random_history),
-	    cmocka_unit_test(few_segments_are_mapped_with_low_memory),
+	    cmocka_unit_test(reads_stay_correct_in_low_memory_mode),
 	    cmocka_unit_test(streams_and_ids_whose_keys_collide_are_told_apart),
 	    cmocka_unit_test(lookups_agree_with_the_log_after_index_merges),
 	    cmocka_unit_test(a_scan_from_any_sequence_gives_the_rest_in_order),
 	    cmocka_unit_test(a_following_scan_continues_across_new_segments),
 	    cmocka_unit_test(a_search_by_time_finds_the_first_event_at_or_after_that_time),
-	    cmocka_unit_test(a_segment_of_very_many_small_events_is_shared_by_processes),
+	    cmocka_unit_test(two_handles_share_an_index_of_many_small_events_without_recovery),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

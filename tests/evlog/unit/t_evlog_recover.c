@@ -231,7 +231,7 @@ static void a_flipped_bit_in_a_sealed_segment_is_reported_when_it_is_read(void *
 }
 
 /* A stream whose newest event is damaged must never be treated as a new stream. */
-static void a_stream_whose_newest_event_is_damaged_is_not_continued(void **state)
+static void an_append_fails_if_the_newest_event_of_the_stream_is_damaged(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -352,7 +352,7 @@ int main(void)
 	    cmocka_unit_test(truncation_at_any_byte_keeps_complete_commits_and_allows_appends),
 	    cmocka_unit_test(a_flipped_bit_in_the_middle_is_damage_and_loses_only_one_event),
 	    cmocka_unit_test(a_flipped_bit_in_a_sealed_segment_is_reported_when_it_is_read),
-	    cmocka_unit_test(a_stream_whose_newest_event_is_damaged_is_not_continued),
+	    cmocka_unit_test(an_append_fails_if_the_newest_event_of_the_stream_is_damaged),
 	    cmocka_unit_test(a_flipped_bit_in_the_last_commit_truncates_it_and_reports_the_loss),
 	    cmocka_unit_test(a_truncated_segment_head_is_damage_that_repair_fixes),
 	    cmocka_unit_test(a_replaced_segment_is_not_read_through_the_old_index),

@@ -110,7 +110,7 @@ static void a_rule_hides_events_immediately(void **state)
 	evlog_place_end(&p);
 }
 
-static void the_newest_event_always_stays(void **state)
+static void retention_rules_never_hide_the_newest_event_of_a_stream(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 
@@ -125,7 +125,7 @@ static void the_newest_event_always_stays(void **state)
 	evlog_place_end(&p);
 }
 
-static void ages_are_relative_to_the_time_set_on_the_handle(void **state)
+static void max_age_is_measured_from_the_time_set_on_the_store_handle(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 
@@ -274,8 +274,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(selectors_match_names_prefixes_and_all),
 	    cmocka_unit_test(a_rule_hides_events_immediately),
-	    cmocka_unit_test(the_newest_event_always_stays),
-	    cmocka_unit_test(ages_are_relative_to_the_time_set_on_the_handle),
+	    cmocka_unit_test(retention_rules_never_hide_the_newest_event_of_a_stream),
+	    cmocka_unit_test(max_age_is_measured_from_the_time_set_on_the_store_handle),
 	    cmocka_unit_test(all_matching_rules_apply_and_the_latest_rule_of_a_selector_wins),
 	    cmocka_unit_test(an_invalid_rule_hides_nothing),
 	    cmocka_unit_test(a_second_handle_sees_a_new_rule),

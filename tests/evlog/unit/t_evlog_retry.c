@@ -49,7 +49,7 @@ static void from_the_third_conflict_on_the_retry_lock_replaces_the_pause(void **
 	assert_int_equal(r.conflicts, 99);
 }
 
-static void without_a_lock_the_pauses_continue(void **state)
+static void without_a_retry_lock_every_conflict_causes_a_bounded_pause(void **state)
 {
 	struct retry r = {.for_ns = 3600 * SECOND, .has_no_lock = true};
 	int64_t delay, longest = 0;
@@ -88,7 +88,7 @@ static void a_retry_time_of_zero_disables_retries(void **state)
 	assert_int_equal(retry_after_conflict(&r, 0, 7, &delay), RETRY_GIVE_UP);
 }
 
-static void a_very_long_time_does_not_overflow(void **state)
+static void a_very_long_retry_time_does_not_overflow_the_deadline(void **state)
 {
 	struct retry r = {.for_ns = INT64_MAX};
 	int64_t delay;
@@ -103,10 +103,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(the_first_conflicts_cause_growing_pauses),
 	    cmocka_unit_test(from_the_third_conflict_on_the_retry_lock_replaces_the_pause),
-	    cmocka_unit_test(without_a_lock_the_pauses_continue),
+	    cmocka_unit_test(without_a_retry_lock_every_conflict_causes_a_bounded_pause),
 	    cmocka_unit_test(the_deadline_counts_from_the_first_conflict),
 	    cmocka_unit_test(a_retry_time_of_zero_disables_retries),
-	    cmocka_unit_test(a_very_long_time_does_not_overflow),
+	    cmocka_unit_test(a_very_long_retry_time_does_not_overflow_the_deadline),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -96,7 +96,7 @@ static void assert_holds(const struct run *r, const struct active_slot *v, size_
 	run_prefetch(r, UINT64_MAX);
 }
 
-static void a_large_run_is_read_without_a_mapping(void **state)
+static void a_large_index_file_can_be_read_without_mmap(void **state)
 {
 	const size_t n = 60000;
 	struct run_place p = begin();
@@ -123,7 +123,7 @@ static void a_large_run_is_read_without_a_mapping(void **state)
 	end(&p);
 }
 
-static void a_run_returns_all_entries_for_every_size_and_key_pattern(void **state)
+static void an_index_file_returns_all_entries_for_every_size_and_key_pattern(void **state)
 {
 	static const size_t sizes[] = {0, 1, 2, 190, 254, 255, 256, 1000, 20000};
 	struct run_place p = begin();
@@ -189,7 +189,7 @@ static void merge_once(struct run_place *p, enum run_family f, int pattern, uint
 	free(all);
 }
 
-static void a_merge_keeps_the_newest_heads_and_all_ids(void **state)
+static void an_index_merge_keeps_the_newest_stream_heads_and_all_ids(void **state)
 {
 	struct run_place p = begin();
 	uint64_t s = seeded();
@@ -334,9 +334,9 @@ static void a_failed_write_leaves_no_run_file(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_large_run_is_read_without_a_mapping),
-	    cmocka_unit_test(a_run_returns_all_entries_for_every_size_and_key_pattern),
-	    cmocka_unit_test(a_merge_keeps_the_newest_heads_and_all_ids),
+	    cmocka_unit_test(a_large_index_file_can_be_read_without_mmap),
+	    cmocka_unit_test(an_index_file_returns_all_entries_for_every_size_and_key_pattern),
+	    cmocka_unit_test(an_index_merge_keeps_the_newest_stream_heads_and_all_ids),
 	    cmocka_unit_test(a_damaged_block_is_found_wherever_it_is),
 	    cmocka_unit_test(invalid_run_file_names_are_rejected),
 	    cmocka_unit_test(a_failed_write_leaves_no_run_file),

@@ -202,7 +202,7 @@ static void events_truncated_by_repair_are_never_acknowledged(void **state)
 }
 
 /* A reader opened before a repair still sees the old damage, but must not block the writers. */
-static void a_reader_from_before_a_repair_does_no_harm_after_it(void **state)
+static void a_handle_opened_before_a_repair_can_still_read_and_append(void **state)
 {
 	struct model m = model_small();
 	struct evlog *reader, *s;
@@ -275,7 +275,7 @@ int main(void)
 	    cmocka_unit_test(rollovers_and_a_merge_between_refresh_and_lookup_hide_no_stream),
 	    cmocka_unit_test(a_merge_between_two_steps_of_a_lookup_hides_no_id),
 	    cmocka_unit_test(events_truncated_by_repair_are_never_acknowledged),
-	    cmocka_unit_test(a_reader_from_before_a_repair_does_no_harm_after_it),
+	    cmocka_unit_test(a_handle_opened_before_a_repair_can_still_read_and_append),
 	    cmocka_unit_test(a_follower_rereads_bytes_that_were_truncated_and_rewritten),
 	};
 

@@ -155,7 +155,7 @@ static void a_snapshot_applies_only_to_its_stream_program_and_first_event(void *
 	close_place(&p);
 }
 
-static void a_state_that_is_too_new_is_not_used(void **state)
+static void a_snapshot_newer_than_the_requested_version_is_not_used(void **state)
 {
 	struct snapshot_place p = make_place();
 	struct frame f;
@@ -459,7 +459,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_state_is_loaded_with_its_version),
 	    cmocka_unit_test(a_snapshot_applies_only_to_its_stream_program_and_first_event),
-	    cmocka_unit_test(a_state_that_is_too_new_is_not_used),
+	    cmocka_unit_test(a_snapshot_newer_than_the_requested_version_is_not_used),
 	    cmocka_unit_test(a_state_over_the_limit_is_not_kept),
 	    cmocka_unit_test(a_snapshot_is_ignored_after_the_log_has_diverged),
 	    cmocka_unit_test(a_snapshot_of_another_store_is_ignored),

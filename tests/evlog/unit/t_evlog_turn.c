@@ -84,7 +84,7 @@ static void a_held_retry_lock_blocks_other_handlers(void **state)
 	close_two(&t);
 }
 
-static void a_wait_ends_at_its_timeout(void **state)
+static void a_wait_for_a_held_retry_lock_ends_at_its_timeout(void **state)
 {
 	struct two t = open_two();
 	struct err e;
@@ -161,7 +161,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_free_retry_lock_blocks_no_handler),
 	    cmocka_unit_test(a_held_retry_lock_blocks_other_handlers),
-	    cmocka_unit_test(a_wait_ends_at_its_timeout),
+	    cmocka_unit_test(a_wait_for_a_held_retry_lock_ends_at_its_timeout),
 	    cmocka_unit_test(each_stream_has_its_own_retry_lock),
 	    cmocka_unit_test(a_plain_append_ignores_the_retry_lock),
 	    cmocka_unit_test(the_retry_lock_of_a_killed_process_is_released),

@@ -9,7 +9,7 @@
 
 #include "evlog/event/model.h"
 
-static void expectations_are_parsed_or_refused(void **state)
+static void a_valid_expected_version_is_parsed_and_invalid_text_is_refused(void **state)
 {
 	static const char *const bad[] = {"",
 	                                  "Any",
@@ -36,7 +36,7 @@ static void expectations_are_parsed_or_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(expectations_are_parsed_or_refused),
+	    cmocka_unit_test(a_valid_expected_version_is_parsed_and_invalid_text_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

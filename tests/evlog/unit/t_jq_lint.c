@@ -29,7 +29,7 @@ static void assert_lint_findings(const char *program, const char *want)
 	buf_done(&got);
 }
 
-static void good_programs_pass(void **state)
+static void ordinary_jq_programs_cause_no_lint_findings(void **state)
 {
 	(void)state;
 	assert_lint_findings("", "");
@@ -50,7 +50,7 @@ static void slow_constructs_are_reported_with_their_lines(void **state)
 	assert_lint_findings("..", "1:.. ");
 }
 
-static void inputs_other_than_the_event_are_reported(void **state)
+static void builtins_such_as_now_env_and_input_are_reported(void **state)
 {
 	(void)state;
 	assert_lint_findings("now, $ENV.HOME, env.HOME, input, inputs, halt",
@@ -66,7 +66,7 @@ static void fields_strings_and_definitions_named_like_builtins_are_not_reported(
 	assert_lint_findings("unique_key, nowhere, env_name", "");
 }
 
-static void string_interpolations_are_checked(void **state)
+static void builtins_inside_string_interpolations_are_reported(void **state)
 {
 	(void)state;
 	assert_lint_findings("\"a\\(now)b\"", "1:now ");
@@ -105,11 +105,11 @@ static void imports_are_detected_only_at_the_start(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(good_programs_pass),
+	    cmocka_unit_test(ordinary_jq_programs_cause_no_lint_findings),
 	    cmocka_unit_test(slow_constructs_are_reported_with_their_lines),
-	    cmocka_unit_test(inputs_other_than_the_event_are_reported),
+	    cmocka_unit_test(builtins_such_as_now_env_and_input_are_reported),
 	    cmocka_unit_test(fields_strings_and_definitions_named_like_builtins_are_not_reported),
-	    cmocka_unit_test(string_interpolations_are_checked),
+	    cmocka_unit_test(builtins_inside_string_interpolations_are_reported),
 	    cmocka_unit_test(values_interpolated_into_sql_are_reported),
 	    cmocka_unit_test(imports_are_detected_only_at_the_start),
 	};

@@ -132,7 +132,7 @@ static void sql_is_rejected_for_targets_without_sql(void **state)
 	refuse_output(OUTPUT_ACCEPTS_ROWS, "[{\"sql\":\"DELETE FROM t\"}]", "sqlite: targets only");
 }
 
-static void columns_have_a_limit(void **state)
+static void an_output_with_too_many_columns_is_rejected(void **state)
 {
 	struct buf b = {0};
 	struct outputs all;
@@ -167,7 +167,7 @@ int main(void)
 	    cmocka_unit_test(invalid_outputs_are_rejected_with_a_reason),
 	    cmocka_unit_test(a_nul_in_a_name_is_refused_and_a_backslash_is_not),
 	    cmocka_unit_test(sql_is_rejected_for_targets_without_sql),
-	    cmocka_unit_test(columns_have_a_limit),
+	    cmocka_unit_test(an_output_with_too_many_columns_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -275,7 +275,7 @@ static void expect_refusal(const struct fixture *f, const struct rowdir_config *
 		fail_msg("%d: %s", e.code, e.msg);
 }
 
-static void a_model_has_one_owner(void **state)
+static void a_model_of_another_projection_or_store_is_refused(void **state)
 {
 	struct fixture *f = *state;
 	struct rowdir_config cfg = config();
@@ -344,7 +344,7 @@ static void a_row_is_read_by_its_path(void **state)
 }
 
 /* This simulates a writer that was killed after writing the state, but before the row files. */
-static void rows_of_a_pending_batch_are_read_from_the_state_and_completed(void **state)
+static void an_interrupted_batch_is_readable_and_is_completed_on_opening(void **state)
 {
 	struct fixture *f = *state;
 	struct rowdir_owner owner = config().owner;
@@ -393,11 +393,11 @@ int main(void)
 	    T(a_poison_event_rolls_back_its_whole_batch),
 	    T(all_poison_events_of_a_batch_are_reported_on_request),
 	    T(a_build_writes_its_row_files_only_when_it_finishes),
-	    T(a_model_has_one_owner),
+	    T(a_model_of_another_projection_or_store_is_refused),
 	    T(a_directory_with_unrelated_files_is_rejected),
 	    T(damaged_model_files_are_detected),
 	    T(a_row_is_read_by_its_path),
-	    T(rows_of_a_pending_batch_are_read_from_the_state_and_completed),
+	    T(an_interrupted_batch_is_readable_and_is_completed_on_opening),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

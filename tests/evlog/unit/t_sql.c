@@ -35,7 +35,7 @@ static void expect(void (*put)(struct buf *, const struct output *), const char 
 
 #define UPSERT "[{\"upsert\":\"t\",\"key\":{\"k\":1,\"l\":2},\"set\":{\"a\":3},\"add\":{\"n\":4}}]"
 
-static void an_upsert_is_an_update_and_an_insert(void **state)
+static void an_upsert_generates_an_update_and_an_insert_statement(void **state)
 {
 	(void)state;
 	expect(sql_put_update, UPSERT,
@@ -72,7 +72,7 @@ static void names_stay_inside_their_quotes(void **state)
 	       "WHERE \"t\"\"; DROP TABLE t; --\".\"\"\" OR 1=1\"=?1");
 }
 
-static void outputs_of_one_shape_have_the_same_statements(void **state)
+static void outputs_share_a_statement_shape_only_if_just_their_values_differ(void **state)
 {
 	static const char *const lines[] = {
 	    "[{\"upsert\":\"t\",\"key\":{\"k\":1},\"set\":{\"a\":1}}]",
@@ -106,11 +106,11 @@ static void outputs_of_one_shape_have_the_same_statements(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(an_upsert_is_an_update_and_an_insert),
+	    cmocka_unit_test(an_upsert_generates_an_update_and_an_insert_statement),
 	    cmocka_unit_test(an_upsert_of_a_key_alone_has_no_update),
 	    cmocka_unit_test(a_delete_names_all_columns_of_the_key),
 	    cmocka_unit_test(names_stay_inside_their_quotes),
-	    cmocka_unit_test(outputs_of_one_shape_have_the_same_statements),
+	    cmocka_unit_test(outputs_share_a_statement_shape_only_if_just_their_values_differ),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

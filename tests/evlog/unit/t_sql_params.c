@@ -38,7 +38,7 @@ static void placeholders_are_numbered_as_in_sqlite(void **state)
 	refuse_sql("f(?99999999999999999999)", "the number of a placeholder is too large");
 }
 
-static void strings_names_and_comments_are_copied(void **state)
+static void placeholders_in_strings_quoted_names_and_comments_are_not_replaced(void **state)
 {
 	(void)state;
 	expect_sql("'?;''?' \"?\"\";\" E'\\'?' '\\' ?", true,
@@ -50,14 +50,14 @@ static void strings_names_and_comments_are_copied(void **state)
 	expect_sql("a E'\\", true, "a E'\\");
 }
 
-static void a_question_mark_can_be_an_operator(void **state)
+static void a_question_mark_that_is_an_operator_is_not_replaced(void **state)
 {
 	(void)state;
 	expect_sql("a ? $1", true, "a ? $1");
 	expect_sql("a ? 'b'", false, "a ? 'b'");
 }
 
-static void the_text_is_exactly_one_statement(void **state)
+static void sql_with_no_statement_or_several_statements_is_refused(void **state)
 {
 	(void)state;
 	expect_sql("a; ; -- b", true, "a");
@@ -70,9 +70,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(placeholders_are_numbered_as_in_sqlite),
-	    cmocka_unit_test(strings_names_and_comments_are_copied),
-	    cmocka_unit_test(a_question_mark_can_be_an_operator),
-	    cmocka_unit_test(the_text_is_exactly_one_statement),
+	    cmocka_unit_test(placeholders_in_strings_quoted_names_and_comments_are_not_replaced),
+	    cmocka_unit_test(a_question_mark_that_is_an_operator_is_not_replaced),
+	    cmocka_unit_test(sql_with_no_statement_or_several_statements_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
