@@ -13,7 +13,7 @@ consume() { evlog consume c order -n 1 -- "$@"; }
 ship() { consume sh -c 'exec sagarun run s.json -i "ship-$EVLOG_LAST"'; }
 parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 
-@test "an invalid definition stops the consumer through any wrapper" {
+@test "an invalid definition stops an event consumer with status 78, also through a wrapper" {
 	define '{"id":"a","rum":"true"}'
 	run -78 consume timeout 600 sagarun run s.json
 	run -78 consume dlock ship sagarun run s.json
@@ -42,7 +42,7 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 	[ "$(parked)" = 1 ]
 }
 
-@test "an invalid inner definition stops the consumer" {
+@test "an invalid inner definition stops an event consumer with status 78 and parks no event" {
 	echo '{' >inner.json
 	define '{"id":"a","saga":"inner.json"}'
 	run -78 ship

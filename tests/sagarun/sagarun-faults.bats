@@ -94,7 +94,7 @@ killed_unsynced() {
 	set_disk_faults sagas
 }
 
-@test "the next runner sees a record whose writer was killed before the sync" {
+@test "a saga resumes and commits if sagarun was killed between writing and syncing a record" {
 	define "$(step a '"retry":{"on":[9],"delay":"2s","jitter":"none"}')"
 	sed -i 's/>>did"/>>did; [ -e go ] || exit 9"/' s.json
 	run -4 sagarun run s.json -i one -w 0

@@ -83,7 +83,7 @@ nested() {
 	[ "$(ls "$(local_dir)")" = steps ]
 }
 
-@test "gc keeps a saga until the consumer has passed its event" {
+@test "gc keeps a saga until the consumer's cursor has passed the event that started it" {
 	define "$(step a)"
 	echo 1 | evlog -s events append -q order -t Placed
 	consume() {
@@ -196,7 +196,7 @@ nested() {
 	[ "$(ls "$(local_dir)")" = steps ]
 }
 
-@test "evlog backup warns that it omits the notes that gc needs" {
+@test "evlog backup warns that it omits the notes that link sagas to consumed events" {
 	define "$(step a)"
 	sagarun run s.json -i plain
 	run -0 --separate-stderr evlog -s "$SAGARUN_STORE" backup copy

@@ -92,7 +92,7 @@ refused() { results "$1" | grep -q refused; }
 	[[ $(events three StepEnded | jq .after) == 1[78]?? ]]
 }
 
-@test "bulkhead: a step shares its places with bulkhead(1)" {
+@test "bulkhead: a step waits while bulkhead(1) holds the only slot of the same bulkhead" {
 	define '{"id":"a","bulkhead":"disk:1","run":"echo a >>did"}'
 	mkfifo go
 	bulkhead -N disk -j 1 -- sh -c 'touch ready; read -r _ <go; echo first >>did' 3>&- &

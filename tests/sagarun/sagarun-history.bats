@@ -34,7 +34,7 @@ has_counts() {
 
 has_summary() { [ -s "$(local_dir)/summary" ]; }
 
-@test "the summary counts the jobs that are submitted, finished and removed after it" {
+@test "job counts include submissions, completions and removals after the summary was cached" {
 	has_counts 'mail committed 100'
 	has_summary
 	submit one mail
@@ -56,7 +56,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_counts 'mail committed 99'
 }
 
-@test "a counted saga is listed again when its rollback is stuck" {
+@test "a saga cached as committed is listed as stuck when its later rollback gets stuck" {
 	define '{"id":"a","run":"true","undo":{"run":"false","retry":{"max":1}}}'
 	sagarun run s.json -i old
 	has_counts 'mail committed 100' 's committed 1'
@@ -65,7 +65,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_counts 'mail committed 100' 's stuck 1'
 }
 
-@test "failed jobs are reported until they are cleared, and again if that record is removed" {
+@test "doctor reports failed jobs until abort --failed, and again if its record is removed" {
 	import_jobs mail 3 failed
 	has_counts 'mail committed 100' 'mail undone 3'
 	run -1 shoal doctor
@@ -83,7 +83,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	[[ $output == *"3 removed jobs of 'mail' had failed"* ]]
 }
 
-@test "verbs that use the summary append no events" {
+@test "list, wait, resume --due and shoal metrics append no events when they cache a summary" {
 	before=$(evlog read --all | wc -l)
 	shoal metrics
 	sagarun list --state stuck
@@ -101,7 +101,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_counts 'mail committed 100'
 }
 
-@test "a summary is ignored if the log has other events at its sequences, as after a failover" {
+@test "a cached summary is ignored if the log now has different events, as after a failover" {
 	has_counts 'mail committed 100'
 	cp "$(local_dir)/summary" .
 	remove_store
@@ -112,7 +112,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_counts 'print committed 101'
 }
 
-@test "a user without a private directory gets the same results" {
+@test "job counts are correct for a user without a private directory for the cached summary" {
 	if ! is_on_postgres; then
 		share_store
 		import_jobs mail 100
@@ -127,7 +127,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_summary
 }
 
-@test "journals that a retention rule has cut are reported, although they were counted" {
+@test "list reports journals truncated by a retention rule, even if the summary counted them" {
 	has_counts 'mail committed 100'
 	evlog retain -s "$SAGARUN_STORE" 'saga-*' --max-count 2
 	fails_with 74 'skipping saga' sagarun list --state stuck
@@ -145,7 +145,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	run -74 sagarun list --state stuck
 }
 
-@test "wait in a job whose children are only counted does not wait for older jobs" {
+@test "wait in a job does not wait for older jobs if its own child jobs have already finished" {
 	submit older print
 	submit parent outer
 	start_worker child -- true
@@ -153,7 +153,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	[ -e waited ]
 }
 
-@test "--keep continues after a damaged journal, and each kind of worker has its own position" {
+@test "--keep removes its own worker's finished jobs, despite a damaged journal or other workers" {
 	append_record bad SagaEnded '{}'
 	import_jobs print 2
 	drain --keep 0s print -- true

@@ -11,7 +11,7 @@ pay='{"id":"pay","run":["./note","${key}"],"undo":"./note -$SAGA_KEY"}'
 ship='{"id":"ship","run":"test -e ok"}'
 
 # bats test_tags=quick
-@test "each undo gives its step a new key, and all other keys stay" {
+@test "an undone step gets a new idempotency key when its job runs again; other steps do not" {
 	define '{"id":"log","run":"./note $SAGA_KEY"},'"$pay,$ship"
 	submit o s --tag eu
 	drain --tag eu s.json
@@ -41,7 +41,7 @@ ship='{"id":"ship","run":"test -e ok"}'
 	did o.in:pay -o.in:pay o.in:pay:2 -o.in:pay:2 o.in:pay:3 -o.in:pay:3
 }
 
-@test "a job that is removed with the job that submitted it keeps its generations" {
+@test "an undone step of a child job gets a new idempotency key when the parent runs again" {
 	define_inner "$pay,$ship"
 	define '{"id":"in","run":"sagarun submit inner -i $SAGA_ID.in"}'
 	for _ in 1 2; do

@@ -29,7 +29,7 @@ stop_worker() {
 }
 
 # bats test_tags=quick
-@test "a waiting job lends its slot to its own jobs, and to no other job" {
+@test "a waiting job lends its worker slot to its child jobs, and to no other job" {
 	job p './note "$1"; seq 2 | sagarun submit c --lines --wait; ./note "$1."'
 	job c './gate "$1"'
 	touch go
@@ -80,7 +80,7 @@ stop_worker() {
 	did c c p
 }
 
-@test "a job that outlasts its lender keeps the slot" {
+@test "a child job keeps the borrowed worker slot until it ends, even if its parent ends first" {
 	job p 'sagarun submit c 1 --wait & until [ -e did ]; do sleep 0.05; done; kill $!'
 	job c './gate "$1"'
 	submit p p
@@ -103,7 +103,7 @@ stop_worker() {
 	is other queued
 }
 
-@test "a second signal interrupts a waiting job, and -i keeps it from submitting twice" {
+@test "a second signal interrupts a waiting job, whose retry with -i duplicates no child job" {
 	start_parent
 	stop_worker
 	is_gone_after_signal() { ! kill "$worker" || gone "$worker"; }
@@ -113,7 +113,7 @@ stop_worker() {
 	did 1 1 1. 2 2. 3 3. p
 }
 
-@test "a waiting job lends its slot to the successor of a killed worker" {
+@test "after a worker is killed, a new worker runs the child jobs that a job is waiting for" {
 	start_parent
 	kill -KILL "$worker"
 	touch go
@@ -122,7 +122,7 @@ stop_worker() {
 	[ "$(sort did | paste -sd ' ')" = '1 1. 2 2. 3 3. p' ]
 }
 
-@test "in a job, wait without ids waits for its own jobs, or else for older jobs" {
+@test "in a job, wait without ids waits for its child jobs, or for older jobs if it has none" {
 	job p 'sagarun submit c "$1"; sagarun wait; ./note "$1."'
 	job c 'sagarun wait; ./note "$1"'
 	submit a p a
@@ -136,7 +136,7 @@ stop_worker() {
 	await - <accepted
 }
 
-@test "abort cancels the jobs of the running step, which run again with their parent" {
+@test "abort cancels a job's unfinished child jobs, which run again when it is resubmitted" {
 	start_parent
 	touch go-1
 	await_line 2
@@ -150,7 +150,7 @@ stop_worker() {
 	did 2 2. 3 3. p
 }
 
-@test "a committed job runs again with its parent if the step that submits it was undone" {
+@test "a committed child job runs again with its parent if the submitting step was undone" {
 	job c 'touch out'
 	define '{"id":"a","run":"sagarun submit c -i $SAGA_ID-part --wait","undo":"rm out"},
 	    {"id":"b","run":"test -e ok"}'
@@ -163,7 +163,7 @@ stop_worker() {
 	[ -e out ]
 }
 
-@test "undo lends the slot too" {
+@test "a job that waits in undo lends its worker slot to the rollback of its child job" {
 	job c true
 	job p 'sagarun submit c -i part --wait; sagarun undo part --why test -w 30s'
 	submit p p

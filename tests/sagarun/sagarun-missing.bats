@@ -58,7 +58,7 @@ begin_with_variable() {
 	[ ! -e did ]
 }
 
-@test "an undo runs without the output if it is a whole value, is tested, or has a default" {
+@test "an undo runs without its step's output if that is a whole value, tested or has a default" {
 	local undo
 	for undo in '["./note","a","${steps.mk.output}"]' \
 	    '["./note","--id=${steps.mk.output.id}"]' \
@@ -82,14 +82,14 @@ begin_with_variable() {
 	[ ! -e did ]
 }
 
-@test "an undo does not end a path with a member that is null" {
+@test "an undo does not run if its path ends with a JSON output member that is null" {
 	define '{"id":"mk","run":["jq","-n","{id: null}"],"output":"json",
 	    "undo":["./note","b/${steps.mk.output.id}"]},{"id":"no","run":"false"}'
 	run -3 sagarun run s.json
 	[ ! -e did ]
 }
 
-@test "a step does not act on the parent directory after a skipped step or a silent check" {
+@test "a step does not run if its path ends with the missing output of an earlier step" {
 	local first
 	for first in '"when":"false","run":"echo 7"' '"run":"kill -9 $$","check":"true"'; do
 		define '{"id":"mk","output":"text",'"$first"'},
@@ -115,7 +115,7 @@ begin_with_variable() {
 	did 1
 }
 
-@test "a lost variable is noticed in other shells, in an undo and in a nested saga" {
+@test "a variable missing on resume makes a saga stuck, also in shells, undos and nested sagas" {
 	local keys n=0
 	for keys in '"run":["sh","-c","./note $${V}"]' '"run":"./note $V","shell":["bash","-c"]' \
 	    '"run":"false","undo_on":"started","undo":"./note $V"' '"run":"V=$V/x; ./note $V"' \
@@ -156,7 +156,7 @@ begin_with_variable() {
 	did a -a
 }
 
-@test "a job waits for a worker that has the variable of its first worker" {
+@test "a job is stuck on a worker that lacks a variable, and continues on a worker that has it" {
 	paused_step '"run":"rm -rf builds/$V"'
 	submit x s
 	V=7 drain s.json
@@ -168,7 +168,7 @@ begin_with_variable() {
 	[ "$(ls builds)" = old ]
 }
 
-@test "a submitted command does not run if only its submitter has a variable of its path" {
+@test "a job is stuck if a path in its command uses a variable that only the submitter has" {
 	V=7 submit x -- sh -c 'rm -rf "builds/${V}"'
 	V=7 submit y -- sh -c './note by $V'
 	drain --trust-store
@@ -190,7 +190,7 @@ begin_with_variable() {
 	did 9
 }
 
-@test "check and test find an undo that needs its own output in a path" {
+@test "sagarun check and test report an undo whose path needs the output of its own step" {
 	killed_step '["rm","-rf","builds/${steps.mk.output}"]'
 	fails_with 0 'undo by the idempotency key' sagarun check s.json
 	sagarun test s.json --json | jq -se 'map(select(.fault == "unknown"))[0].outcome == "stuck"'
@@ -243,7 +243,7 @@ begin_with_variable() {
 	done
 }
 
-@test "a lost variable is noticed after a comment and in a here-document" {
+@test "a variable missing on resume is detected after a comment and in a here-document" {
 	local code n=0
 	for code in '"# It\u0027s used.\necho $# a#b builds/$V"' '"cat <<E\n# builds/$V\nE"'; do
 		paused_step '"run":'"$code"

@@ -162,7 +162,7 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	[[ $output == '[sagarun: '*' bytes left out]'*1000 ]]
 }
 
-@test "output leaves enough of a small disk for the queue" {
+@test "saved job output does not fill a small disk, so all jobs still finish" {
 	! is_on_postgres || skip 'by design: the server has the disk'
 	mkdir small
 	unshare -m mount -t tmpfs none small 2>/dev/null || skip 'by design: only root can mount'

@@ -52,7 +52,7 @@ interrupt_script() {
 	done
 }
 
-@test "parallel steps may arrive in another order, also in a long script" {
+@test "a rerun script may call its parallel steps in a different order, also after many steps" {
 	many='for i in $(seq 20); do sagarun step "s$i" -- true; done'
 	others='for s in c d; do sagarun step $s -- ./note $s; done'
 	for form in begin wrapper; do
@@ -111,7 +111,7 @@ interrupt_script() {
 	[ "$(ids committed | wc -w)" -eq 8 ]
 }
 
-@test "cron does not run the saga of an interrupted job, and reports it after the retry" {
+@test "resume --due skips an interrupted job's saga, and reports it once after the job's retry" {
 	define '{"id":"b","run":"./gate b"},'"$(step c)"
 	submit one -- sh -c 'echo $$ >pid; sagarun run s.json; :'
 	start_worker --delay 1h --trust-store
@@ -127,7 +127,7 @@ interrupt_script() {
 	did b b b. c
 }
 
-@test "the retry of a job rolls back the run that its earlier attempt has left" {
+@test "the retry of a job first rolls back the script that its crashed attempt left unfinished" {
 	write_script '[ -e crashed ] || { touch crashed; kill -KILL $PPID; }'
 	submit one -- sagarun run site -- ./job
 	drain --delay 1h --trust-store
@@ -166,7 +166,7 @@ interrupt_script() {
 	did a b -b -x -a
 }
 
-@test "resume explains the pause before a retry" {
+@test "resume shows the command that ends the delay before a step's retry" {
 	define '{"id":"a","run":"exit 75","retry":{"max":2,"delay":"1h","cap":"1h"}}'
 	exits_with 4 sagarun run s.json -i one -w 0
 	CI=true fails_with 4 "'sagarun retry one a --why TEXT' ends" sagarun resume one -w 0
@@ -175,7 +175,7 @@ interrupt_script() {
 # ---- Variables.
 
 # bats test_tags=quick
-@test "an undo gets the variables that the script had at its step, which are not stored" {
+@test "an undo gets the variables that were set at its step, and the store does not hold them" {
 	write_script 'export DB=staging' "sagarun step b --undo './db -b' -- ./db b" 'unset DB' \
 	    "sagarun step c --undo './db -c' -- ./db c" false
 	DB=prod exits_with 1 sagarun run site -- ./job
@@ -196,7 +196,7 @@ interrupt_script() {
 	did a b -b:staging -a new:prod
 }
 
-@test "a later undo does not use another value of a variable that it names, unless asked to" {
+@test "undo exits with status 78 if a variable has changed since the run, unless --env names it" {
 	write_script 'export LC_ALL=POSIX' \
 	    "sagarun step b --undo './note -\$V' -- sh -c './note \$V\$W'"
 	V=v3 W=w AWS_PROFILE=test sagarun run site -i one -- ./job
@@ -253,7 +253,7 @@ interrupt_script() {
 	did two:default one:staging
 }
 
-@test "released programs do not run work with recorded variables" {
+@test "older releases do not run sagas or jobs that have variables recorded with --env" {
 	needs_released
 	define '{"id":"ok","wait":{"signal":"ok"}},{"id":"a","run":"./db a"}'
 	DB=staging exits_with 4 sagarun run s.json -i one --env DB
@@ -269,7 +269,7 @@ interrupt_script() {
 	did a:staging two:staging
 }
 
-@test "a terminal shows the advice on variables once, and a failed job in one line" {
+@test "on a terminal, submit explains the worker's environment once, and a failure takes one line" {
 	needs_terminal
 	[[ $(on_terminal 'sagarun submit -- true') == *"worker's environment"* ]]
 	[ "$(on_terminal 'sagarun submit -i bad -- false')" = bad ]
@@ -278,7 +278,7 @@ interrupt_script() {
 	[[ $(on_terminal 'sagarun work --drain --trust-store') != *roll* ]]
 }
 
-@test "a user's own variable SAGA_ENV records nothing" {
+@test "setting SAGA_ENV in the environment does not record variables in the journal" {
 	define "$(step a)"
 	SAGA_ENV=staging sagarun run s.json -i one
 	SAGA_ENV=production sagarun run s.json -i one

@@ -14,7 +14,7 @@ define_job() {
 	printf '{"saga":"%s","steps":[{"id":"x","run":["./%s"]}]}\n' "$1" "$1" >"$1.json"
 }
 
-@test "a missing program holds only the jobs of its own name" {
+@test "jobs whose program is missing stay queued, while jobs with other names run" {
 	define_job a './note a'
 	define_job b './note b'
 	start_worker a.json b.json
@@ -29,7 +29,7 @@ define_job() {
 	did b a
 }
 
-@test "--drain runs the other names before it exits with status 78 for a missing program" {
+@test "--drain runs the other jobs before it exits with status 78 for a job's missing program" {
 	define_job a './note a'
 	define_job b 'rm -f a; ./note b'
 	submit b1 b
@@ -67,7 +67,7 @@ define_job() {
 	await begun new
 }
 
-@test "--drain reports a pause in CI, and stays silent under cron" {
+@test "--drain reports a paused queue in CI, and stays silent under cron" {
 	submit a t
 	sagarun pause t
 	CI=true run -0 drain t -- true

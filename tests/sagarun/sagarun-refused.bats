@@ -27,7 +27,7 @@ hold_lock() {
 }
 
 # bats test_tags=quick
-@test "a backlog passes a rate limit without failing, and with few refusals for each job" {
+@test "rate-limited jobs all succeed, and the limiter refuses each job only a few times" {
 	guarded '"ratelimit":"mail:8/s"'
 	seq 20 | sagarun submit -q s --lines
 	run -0 drain -j 4 -w 0 s.json
@@ -36,7 +36,7 @@ hold_lock() {
 	(($(count_refusals) <= 20 * 5))
 }
 
-@test "jobs that wait for a slow rate limit leave the slot and --drain free" {
+@test "jobs that wait for a slow rate limit block neither other jobs nor the exit of --drain" {
 	guarded '"ratelimit":"mail:1/h"'
 	seq 5 | sagarun submit -q s --lines
 	submit o other
@@ -45,7 +45,7 @@ hold_lock() {
 	[ "$(sagarun list --state waiting | wc -l)" = 4 ]
 }
 
-@test "an open breaker fails no job, and a new worker asks it once for the whole backlog" {
+@test "an open breaker fails no job, and a new worker does not query it for each waiting job" {
 	guarded '"breaker":"api"'
 	breaker trip api
 	seq 20 | sagarun submit -q s --lines >list
@@ -89,7 +89,7 @@ hold_lock() {
 	done
 }
 
-@test "a request waits for its lock in the queue too" {
+@test "a job with an HTTP step waits in the queue while the step's lock is held" {
 	define '{"id":"a","lock":"db","retry":{"max":1},
 	    "http":{"socket":"none","url":"http://localhost/"}}'
 	hold_lock db
@@ -100,7 +100,7 @@ hold_lock() {
 	run -1 await x
 }
 
-@test "a guard in a plain command makes the job wait, but the command's own status 75 counts" {
+@test "a breaker's refusal makes a job wait, but the command's own status 75 uses up an attempt" {
 	breaker trip api
 	submit x m 0
 	start_worker --retry 1 m -- breaker -N api -- sh -c './note "$0"; exit "$0"'
@@ -115,7 +115,7 @@ hold_lock() {
 	is z undone
 }
 
-@test "the saga's timeout and abort end the wait of any job at a gate" {
+@test "a saga timeout or abort ends a job that is waiting for a lock" {
 	guarded '"lock":"db","undo":"./note undo","undo_on":"started"'
 	hold_lock db
 	submit first s
@@ -131,7 +131,7 @@ hold_lock() {
 	did holder holder. x/1
 }
 
-@test "polling a lock uses no turn of the step's rate limit" {
+@test "a step that waits for its lock does not consume its rate limit" {
 	guarded '"lock":"db","ratelimit":"mail:1/h"'
 	hold_lock db
 	submit x s

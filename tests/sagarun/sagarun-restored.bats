@@ -48,7 +48,7 @@ begin_due() {
 	[ "$(xargs <ran)" = 'same same' ]
 }
 
-@test "a restored saga that the caller has signed continues, but not with a key from the store" {
+@test "a restored saga resumes if the caller's key signed it, but not if the key is in the store" {
 	chmod 777 "$SAGARUN_STORE"
 	begin_due signed
 	begin_due forged

@@ -43,7 +43,7 @@ exiting_step() {
 	run ! grep -s overlap did
 }
 
-@test "the watchdog of a reused supervisor also ends all descendants" {
+@test "if a reused step supervisor is killed, all descendants of the step end before its undo" {
 	define '{"id":"first","run":"true"},{"id":"a","once":true,"on_unknown":"undo",
 	    "run":"echo $PPID >supervisor; timeout 600 ./linger a; :",'"$undo}"
 	submit x s
@@ -68,7 +68,7 @@ exiting_step() {
 }
 
 # bats test_tags=quick
-@test "a step that exits like a timeout or a killed child is undone, and is not retried" {
+@test "a step that exits with status 124 or 129 to 192 is undone, and is not retried" {
 	local code
 	for code in 124 129 137 192; do
 		exiting_step "$code" '"undo":"./note -b","check":"true"'
@@ -86,7 +86,7 @@ exiting_step() {
 	did -b
 }
 
-@test "the pivot, undo_on, once and on_unknown apply to the status of a timeout or a kill" {
+@test "exit statuses 124 and 137 are unknown outcomes for pivot, undo_on, once and on_unknown" {
 	exiting_step 124 '"undo":"./note -b","undo_on":"done"'
 	run -1 sagarun run s.json
 	did a b -a
@@ -119,7 +119,7 @@ exiting_step() {
 	did a b
 }
 
-@test "a step is undone if its curl has got no reply" {
+@test "a step is undone if its curl command times out without a reply" {
 	socat -d -d UNIX-LISTEN:service 'SYSTEM:./gate charged' 2>socat.err 3>&- &
 	started $!
 	wait_for 60 grep -qs listening socat.err

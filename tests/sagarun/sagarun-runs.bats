@@ -45,7 +45,7 @@ pause='touch paused; until [ -e go ] || [ -e stop ]; do sleep 0.05; done'
 }
 
 # bats test_tags=quick
-@test "a script can exec itself and begin again, and a reused pid is not mistaken for it" {
+@test "a script may exec itself and call begin again, and a reused pid does not block a rerun" {
 	script <<-'END'
 	[ -e killed ] || { touch killed; kill -9 $$; }
 	[ "$1" ] || exec sh -e job again
@@ -89,7 +89,7 @@ pause='touch paused; until [ -e go ] || [ -e stop ]; do sleep 0.05; done'
 	[[ $output != *"sagarun undo"* ]]
 }
 
-@test "a step that is retried after the pivot is not reported as named twice" {
+@test "a step that is retried after the pivot causes no warning about a duplicate step name" {
 	script <<<'sagarun pivot; sagarun step b --retry 1 -- test -e go; sagarun commit'
 	run -3 sh -e job
 	touch go

@@ -433,7 +433,7 @@ done_steps() {
 	[[ $output == *"expected an array of 1 to 10000 steps"* ]]
 }
 
-@test "each step of a long script sees all earlier outputs, despite late readers and kills" {
+@test "a long script's steps see all earlier outputs, despite a kill and a background reader" {
 	mkfifo go
 	printf '#!/bin/sh\ngrep -o output "$SAGA_CONTEXT" | wc -l\n' >outputs
 	chmod +x outputs

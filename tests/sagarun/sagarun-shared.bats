@@ -224,7 +224,7 @@ again() {
 	[ -z "$(ls -A other)" ]
 }
 
-@test "a file is made group-writable only if no other user can have placed it" {
+@test "a store's file is made group-writable only if no other user could have created it" {
 	shared
 	mkdir "$SAGARUN_STORE/sagarun"
 	for mode in 770:600 700:660; do

@@ -102,7 +102,7 @@ make_ended_jobs() {
 	fails_with 1 "'bad': the saga has already ended" sagarun abort other bad --why test
 }
 
-@test "abort takes many ids from standard input, beside a worker that takes the same jobs" {
+@test "abort of many ids from stdin races with a worker, and each job ends and runs at most once" {
 	seq 700 | sagarun submit -q t --lines >ids
 	touch did
 	start_worker -j 2 t -- ./note
@@ -126,7 +126,7 @@ make_ended_jobs() {
 	sagarun list --state undone --json | jq -se 'all(.worker == null)'
 }
 
-@test "a changed job is still older than the jobs that were submitted after it" {
+@test "a job keeps its place in the submission order after sagarun change" {
 	submit older t x
 	submit last final
 	sagarun change older --priority 5
@@ -231,7 +231,7 @@ make_ended_jobs() {
 	[ "$(selected --state waiting)" = one ]
 }
 
-@test "a worker of 0.2.0 runs changed jobs, and makes pause warn and a kept signal fail" {
+@test "a 0.2.0 worker runs changed jobs; with it, pause warns and signalling a queued job fails" {
 	release=59a4223
 	[ -d "$released/$release/bin" ] || skip "by design: $release is not built"
 	define '{"id":"a","run":"echo s >>did"}'
@@ -245,7 +245,7 @@ make_ended_jobs() {
 	with_old sagarun list
 }
 
-@test "a change keeps the waiting time of a job that stays due" {
+@test "sagarun change does not reset the waiting time of a job that stays due" {
 	local since
 	submit a t
 	since=$(sagarun queues --json | jq .due_since)
@@ -314,7 +314,7 @@ make_ended_jobs() {
 	grep -q '2 of 2 jobs have not ended' seen
 }
 
-@test "log --output -f reports that its job is stuck, and resume suggests continue" {
+@test "log --output -f reports a stuck job, and resume of a paused queue suggests continue" {
 	make_ended_jobs
 	sagarun log stuck --output -f >/dev/null 2>errors 3>&- &
 	started $!
@@ -340,7 +340,7 @@ make_ended_jobs() {
 	[ "$(sagarun list --state undone | wc -l)" -eq 3 ]
 }
 
-@test "--state due leaves out delayed jobs, and retry keeps their time" {
+@test "--state due does not select delayed jobs, and a retried job keeps its scheduled time" {
 	submit now t now
 	submit later t later --in 30d
 	[ "$(selected --state queued)" = 'later now' ]
@@ -441,7 +441,7 @@ make_ended_jobs() {
 	[[ $(sagarun submit t <list 2>&1) != *'add --lines'* ]]
 }
 
-@test "in CI, submit and abort report a pause" {
+@test "in CI, submit and abort warn that the job's queue is paused" {
 	define '{"id":"w","wait":{"signal":"go"}}'
 	for id in a b c; do submit $id s; done
 	drain s.json

@@ -124,7 +124,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	did a
 }
 
-@test "a failed step that is committed is reported, unless --failed names it" {
+@test "a commit warns about each failed step, unless --failed names that step" {
 	script <<-'END'
 	sagarun step dump -- false | cat
 	sagarun step known -- false || :

@@ -42,7 +42,7 @@ teardown() { jobs_teardown; }
 	[ "$(sagarun submit --json -i b t)" = '{"id":"b","new":true}' ]
 }
 
-@test "an id of another job or of an ordinary saga gives status 5" {
+@test "submit exits with status 5 if the id belongs to a different job or to an ordinary saga" {
 	submit a t x
 	local words
 	for words in 'u x' 't y' t 't x -p n=1' 't x --tag gpu' '-- true'; do
@@ -217,7 +217,7 @@ teardown() { jobs_teardown; }
 	fails_with 65 'line 1: ' timeout 60 sagarun submit t --lines </dev/zero
 }
 
-@test "with -i, a line has the same id in every input, so a repeat adds only the new lines" {
+@test "--lines with -i derives each id from its line, so a repeat submits only the new lines" {
 	run -0 sagarun submit -q t --lines -i day <<<$'a\nb\na'
 	local a=${lines[0]} b=${lines[1]}
 	[[ $a == day-* && $a != "$b" && ${lines[2]} == "$a" ]]

@@ -41,7 +41,7 @@ job() { sh -ec 'eval "$(sagarun begin -i one)"; '"$1" </dev/null; }
 	did d/tmp
 }
 
-@test "an undo does not need variables with a default, of the check, or that were never set" {
+@test "an undo runs without variables that have a default, are only in --check or were never set" {
 	export UNDO='echo "${DEST:-none}$NEVER_SET $KEPT" >>did' CHECK='test -e "$DEST"' KEPT=kept
 	run -1 job 'DEST=tmp sagarun step a --undo "$UNDO" --check "$CHECK" -- true; false'
 	[[ $output != *'was set for the step'* ]]
@@ -50,7 +50,7 @@ job() { sh -ec 'eval "$(sagarun begin -i one)"; '"$1" </dev/null; }
 	run -1 grep ' $' <<<"$output"
 }
 
-@test "the wrapper of evlog-consume(1) parks the event of an undone script" {
+@test "a shell wrapper under evlog consume parks the event of a script that was rolled back" {
 	printf '%s\n' '#!/bin/sh -e' 'eval "$(sagarun begin -i "$1")"' \
 	    'sagarun step a -- false' >job
 	chmod +x job

@@ -346,7 +346,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	did a -a
 }
 
-@test "operator commands need a reason, an existing saga and a waiting step" {
+@test "operator commands fail without a reason, an existing saga or a step that needs an operator" {
 	define "$(step a)"
 	sagarun run s.json -i one
 	assert_usage_errors sagarun <<-'END'

@@ -53,7 +53,7 @@ write_suspicious_arguments() {
 	[ ! -e forged ]
 }
 
-@test "a plain command is used literally, is not stored, and gets no variable from a parameter" {
+@test "a worker's command is not expanded or stored, and job parameters do not set its variables" {
 	submit a t -p PATH=/nosuch
 	drain t -- ./note '${id}' '$$' '${env.HOME}' secret
 	did '${id} $$ ${env.HOME} secret'
@@ -134,7 +134,7 @@ begin_and_edit() {
 	[ ! -e did ]
 }
 
-@test "in a shared store, a job survives only an edit of the comments" {
+@test "in a shared store, a begun job continues after an edit only if just comments changed" {
 	is_on_postgres || share_store
 	begin_and_edit s/data/other/
 	sagarun signal a go
@@ -144,7 +144,7 @@ begin_and_edit() {
 	did old data
 }
 
-@test "a nested saga that has begun survives a new parameter in its file" {
+@test "a nested saga that has begun still commits after a parameter is added to its file" {
 	define_inner '{"id":"w","wait":{"signal":"go"}}'
 	define '{"id":"in","saga":"inner.json"}'
 	submit a s
@@ -210,7 +210,7 @@ begin_and_edit() {
 	[ ! -e forged ]
 }
 
-@test "a job cannot continue with the worker's definition of another name" {
+@test "a worker exits with status 78 if a job's journal has the definition of another saga" {
 	define "$(step a)"
 	define_inner "$(step i)"
 	submit a s
@@ -230,7 +230,7 @@ begin_and_edit() {
 	did i
 }
 
-@test "a job with StepAdded or the definition of a script is skipped, even with --trust-store" {
+@test "a job with forged script steps in its journal is skipped, even with --trust-store" {
 	define "$(step a)"
 	local id
 	for id in added script good; do submit "$id" s; done

@@ -54,7 +54,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	END
 }
 
-@test "a worker that could not run its jobs exits before it takes any" {
+@test "a worker with an invalid definition or a missing command exits before it takes any job" {
 	submit a s
 	mkdir empty
 	fails_with 66 "write 'sagarun work s -- COMMAND'" drain s
@@ -126,7 +126,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	events a StepEnded | jq -se 'map(.why) == ["timeout"]'
 }
 
-@test "a job continues with the version that began it, and new jobs use NAME.json" {
+@test "a begun job continues with its original definition, and new jobs use the current file" {
 	is_on_postgres || share_store
 	mkdir defs
 	define "$signal_step,$(step old)"
@@ -653,7 +653,7 @@ append_unrelated_events() { seq 4100 | evlog append -q other -t Counted --commit
 	did a
 }
 
-@test "a runner keeps its watcher between jobs, which share no variables or descriptors" {
+@test "a worker reuses its step supervisor, and leaks no variables or descriptors between jobs" {
 	submit one n
 	TRACEPARENT=00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01 submit two n
 	seq 100 | sagarun submit -q n --lines >/dev/null
@@ -679,7 +679,7 @@ append_unrelated_events() { seq 4100 | evlog append -q other -t Counted --commit
 	[ ! -s worker.err ]
 }
 
-@test "the watchdog of a kept watcher stops a later command before that command runs again" {
+@test "if a reused step supervisor is killed, its command is stopped before it runs again" {
 	cat >job <<-'END'
 	echo "$1" >>did
 	[ "$1" = second ] && [ ! -e again ] || exit 0
@@ -716,7 +716,7 @@ stoppable='echo "$PPID" >supervisor; trap "./note stopped; exit" TERM; ./gate x 
 	await_line stopped
 }
 
-@test "a kept supervisor gets outputs that are longer than a packet or a transcript" {
+@test "a reused step supervisor passes on outputs of several hundred kilobytes completely" {
 	define '{"id":"a","run":"yes | head -c 200000","output":"text"},
 	    {"id":"b","run":"yes | head -c 900000","output":"text"},{"id":"c","run":"true"},
 	    {"id":"d","run":"wc -c <\"$SAGA_CONTEXT\" >>did"}'
@@ -759,7 +759,7 @@ stoppable='echo "$PPID" >supervisor; trap "./note stopped; exit" TERM; ./gate x 
 	did a
 }
 
-@test "a job has had no worker only since its last worker stopped" {
+@test "a job's no_worker_since is the time when the last worker that could run it stopped" {
 	submit first n first
 	submit second n second
 	submit tagged n --tag gpu

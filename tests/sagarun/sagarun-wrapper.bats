@@ -26,7 +26,7 @@ teardown() { jobs_teardown; }
 	    "$(sh -c "$command" <<<input 5>&1)" ]
 }
 
-@test "dashes around a file keep working, and wrong forms start nothing" {
+@test "run accepts -- before or after a file, and invalid command lines start nothing" {
 	define "$(step a)"
 	sagarun run -- s.json
 	sagarun run s.json --
@@ -132,14 +132,14 @@ teardown() { jobs_teardown; }
 	did a b b. -a
 }
 
-@test "a step leaves the rollback of an aborted run to the wrapper" {
+@test "a script aborted during a step is rolled back by sagarun run, and runs no later step" {
 	write_script 'sagarun step b -- sagarun abort "$SAGA_ID" --why test' \
 	    'sagarun step c -- ./note c'
 	exits_with 1 sagarun run site -- ./job
 	did a -a
 }
 
-@test "runs of one name take turns in order, and another name is independent" {
+@test "runs with the same name execute one at a time in order, and other names do not wait" {
 	start_run site -- ./gate first
 	await_line first
 	fails_with 75 'still running' sagarun run site -w 100ms -- ./note x
@@ -155,7 +155,7 @@ teardown() { jobs_teardown; }
 	did first other first. second third
 }
 
-@test "the same name cannot be nested, and an inner commit is refused" {
+@test "a script under sagarun run can neither start a run with the same name nor call commit" {
 	for inner in 'sagarun run site -- true' 'sagarun step b -- sagarun run site -- true'; do
 		write_script "$inner"
 		fails_with 1 'already a run' timeout 60 sagarun run site -- ./job
@@ -166,7 +166,7 @@ teardown() { jobs_teardown; }
 	did a -a a -a a x -a
 }
 
-@test "a step that survives KILL keeps the turn, and a daemon does not" {
+@test "a step that outlives its killed run blocks the next run, but a detached daemon does not" {
 	sagarun run site -- sagarun step d -- sh -c 'setsid ./gate daemon >/dev/null 2>&1 &' 3>&-
 	await_line daemon
 	write_script "setsid -w $slow_step"
@@ -254,7 +254,7 @@ teardown() { jobs_teardown; }
 	did b other b b.
 }
 
-@test "parallel runs overlap, but not with their own id or with an ordinary run" {
+@test "--parallel runs overlap, but not with a run that has the same id or lacks --parallel" {
 	start_run order -i one --parallel -- sagarun step b -- ./gate b
 	await_line b
 	sagarun run order -i two --parallel -- ./note two

@@ -244,7 +244,7 @@ teardown() { sagarun_teardown; }
 }
 
 # bats test_tags=quick
-@test "once: an unknown outcome is not retried, and on_unknown decides what follows" {
+@test "once: a step with an unknown outcome is not retried, but is stuck or undone by on_unknown" {
 	define "$(step a)"',{"id":"b","once":true,"run":"echo b >>did; kill -9 $$",
 	    "undo":"echo -b >>did"}'
 	run -3 --separate-stderr sagarun run s.json -i one

@@ -24,7 +24,7 @@ expect() {
 	[ -z "$(alerts | tee /dev/stderr)" ]
 }
 
-@test "stuck sagas do not hide a lost leader, and an outage is one alert as it develops" {
+@test "a lost leader is reported beside stuck sagas, and further node failures add no alert" {
 	use_cluster
 	expect
 	stuck_saga x
@@ -51,7 +51,7 @@ expect() {
 	expect 'db1: resolved: raftd: c at *' 'db1: resolved: sagarun: saga y is stuck*'
 }
 
-@test "a saga is not resolved while its store cannot be read" {
+@test "a stuck saga's alert is not resolved while its store cannot be read" {
 	stuck_saga x
 	expect 'db1: sagarun: saga x is stuck*'
 	mv sagas elsewhere
@@ -62,7 +62,7 @@ expect() {
 	expect 'db1: resolved: sagarun: *Not a directory*'
 }
 
-@test "more stuck sagas than the limit are each reported and resolved at most once" {
+@test "only ten stuck sagas get their own alerts, and resolving one reports the next saga" {
 	for i in {10..21}; do stuck_saga "s$i"; done
 	alerts >mail
 	[ "$(grep -c 'saga s1. is stuck' mail)" -eq 10 ]
@@ -73,7 +73,7 @@ expect() {
 	expect 'db1: resolved: sagarun: saga s10 is stuck*' 'db1: sagarun: saga s20 is stuck*'
 }
 
-@test "a store that disappears does not resolve its problems" {
+@test "alerts stay open while their store is missing" {
 	stuck_saga x
 	expect 'db1: sagarun: saga x is stuck*'
 	mv sagas unmounted

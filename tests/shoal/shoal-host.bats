@@ -206,7 +206,7 @@ show_everything() {
 		vigil ls -s /var/lib/shoal/vigil/server --json | grep "\"job\":\"remote\""'
 }
 
-@test "a restore keeps new settings, and directories that are named like temporary ones" {
+@test "a restore keeps existing settings, and a user's directory with a temporary-looking name" {
 	on root 'mkdir -p /etc/shoal; echo VIGIL_HOST=old >/etc/shoal/env'
 	on ann 'echo 1 | evlog append -q s -t T'
 	on root 'shoal backup /srv/backup'
@@ -220,7 +220,7 @@ show_everything() {
 	[ "$(on ann 'ls .local/state/shoal' | xargs)" = "backup.tmp.4194999 evlog" ]
 }
 
-@test "runs that no check has collected yet are restored, for root and a user" {
+@test "job runs that vigil check has not yet processed are restored, for root and a user" {
 	on root 'vigil run own 24h -- false || :'
 	on ann 'vigil run mine 24h -- false || :'
 	on root 'shoal backup /srv/backup'

@@ -41,7 +41,7 @@ teardown() { raftd_teardown; }
 	[ "$(sent)" = "$(shoal doctor --json | jq -r .id | paste -sd ' ')" ]
 }
 
-@test "a store that cannot be examined has one partial problem, whatever the error" {
+@test "an unreachable store is one problem marked partial, whose id is the same for any error" {
 	export DLOCK_STORE=unix:$PWD/socket RAFTD_STORE=unix:$PWD/socket
 	export CHORDD_STORE=unix:$PWD/socket
 	ids_are chordd/unavailable dlock/unavailable raftd/no-leader
@@ -57,13 +57,13 @@ teardown() { raftd_teardown; }
 	RAFTD_STORE=redis://127.0.0.1:1 ids_are raftd/config
 }
 
-@test "vigil gets one problem if the cluster that holds the locks has no leader" {
+@test "a leaderless cluster is reported to vigil once, and not again as the lock store" {
 	export DLOCK_STORE=unix:$PWD/socket RAFTD_STORE=unix:$PWD/socket
 	[ "$(sent)" = raftd/no-leader ]
 	[ "$(DLOCK_STORE=unix:$PWD/other sent)" = 'raftd/no-leader dlock/unavailable' ]
 }
 
-@test "a breaker is one problem from when it opens until it closes" {
+@test "doctor reports a breaker under the same problem id from when it opens until it closes" {
 	breaker -N fine -- true
 	shoal doctor
 	shoal status | grep ' breaker  *1 breaker, 0 open '
@@ -83,7 +83,7 @@ teardown() { raftd_teardown; }
 	shoal doctor
 }
 
-@test "a default directory without breakers is not a store of breakers" {
+@test "status omits breakers while the default store contains only locks" {
 	unset BREAKER_STORE DLOCK_STORE
 	dlock job true
 	[[ $(shoal status --json) != *breaker* ]]
@@ -91,7 +91,7 @@ teardown() { raftd_teardown; }
 	ids_are breaker/open/api
 }
 
-@test "doctor leaves out muted jobs, and under vigil all jobs" {
+@test "doctor omits muted vigil jobs, and omits all vigil jobs when vigil runs it" {
 	vigil run certs 24h -- false || :
 	run -1 shoal doctor
 	run -0 vigil run shoal-doctor 5m -- sh -c 'shoal doctor'
@@ -122,7 +122,7 @@ teardown() { raftd_teardown; }
 	run ! grep disk-space watched
 }
 
-@test "500 stuck sagas do not hide another part, and the oldest stay in the list" {
+@test "500 stuck sagas are reported as the ten oldest and a summary, and hide no open breaker" {
 	local oldest
 	mkdir bin sagas
 	touch sagas/FORMAT
@@ -141,7 +141,7 @@ teardown() { raftd_teardown; }
 	[ "$(shoal doctor | wc -l)" -eq 502 ]
 }
 
-@test "a summary of problems of unknown age is partial, since it may include reported ones" {
+@test "the summary of more than ten open breakers is marked partial" {
 	for name in {a..l}; do breaker trip "$name"; done
 	[ "$(sent)" = "$(echo breaker/open/{a..j}) breaker/more" ]
 	[ "$(sent 'select(.partial).id')" = breaker/more ]

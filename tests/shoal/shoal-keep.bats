@@ -32,7 +32,7 @@ setup() {
 	evlog -s first read a -o data | cmp - <(seq 1000)
 }
 
-@test "a rolled-back store and counters that were reset keep their last backup" {
+@test "pruning keeps the last backup from before a store was rolled back and counters were reset" {
 	local good
 	seq 3 | evlog append -q a -t T
 	evlog backup early
@@ -175,7 +175,7 @@ setup() {
 	[ "$(sh -e script)" = 300000 ]
 }
 
-@test "stores missing from the newest backup are restored, and their alerts last until then" {
+@test "a missing store raises one alert, and is restored from the last backup that contains it" {
 	use_noon_zone
 	export BREAKER_STORE=$PWD/breakers
 	echo 1 | evlog append -q a -t T
@@ -227,7 +227,7 @@ setup() {
 	[[ $output == *"shop' exists, but cannot be verified; move it away"* ]]
 }
 
-@test "restore replaces a vigil store that contains only a problem of the new host" {
+@test "restore replaces a vigil store that holds only the new host's disk alert" {
 	vigil run job -- true
 	vigil check --no-host
 	back_up b
@@ -324,7 +324,7 @@ rebuild_host() {
 
 run_suggested_command() { eval "${output##*run: }"; }
 
-@test "restore names a backup that was copied back after the rebuilt host's first backup" {
+@test "restore suggests an old backup that was copied back after a rebuilt host's first backup" {
 	echo 1 | evlog append -q a -t T
 	rebuild_host 1
 	run -0 shoal restore "$made"
@@ -341,7 +341,7 @@ run_suggested_command() { eval "${output##*run: }"; }
 	shoal restore b
 }
 
-@test "a backup that was copied back survives pruning, and restore reports its vigil jobs" {
+@test "pruning keeps an old backup copied to a rebuilt host, and restore suggests using it" {
 	echo 1 | evlog append -q a -t T
 	rebuild_host 1
 	wait_for 10 next_second "$made"
@@ -352,7 +352,7 @@ run_suggested_command() { eval "${output##*run: }"; }
 	vigil ls | grep old-job
 }
 
-@test "a backup without event stores that was copied back is named, and keeps its last copies" {
+@test "an old backup without events, copied to a rebuilt host, is suggested and is not pruned" {
 	rebuild_host 2
 	run -66 shoal restore b
 	[[ $output == *"breaker: "*"shoal restore '$old'"* ]]

@@ -13,7 +13,7 @@ setup() {
 samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; }
 
 # bats test_tags=quick
-@test "metrics prints only its time on a host that uses no stores" {
+@test "metrics prints only a timestamp on a host that uses no stores" {
 	run -0 shoal metrics
 	[ ${#lines[@]} -eq 3 ]
 	[[ ${lines[2]} == 'shoal_metrics_timestamp_seconds '[1-9]* ]]
@@ -35,7 +35,7 @@ samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; 
 	[ "$(samples sagarun_oldest_open_seconds)" = 'sagarun_oldest_open_seconds{saga="s"} 0' ]
 }
 
-@test "a queue has its length, and the number and the age of jobs without a worker" {
+@test "metrics reports a queue's length, and the number and age of its jobs without a worker" {
 	needs faketime
 	faketime -f -2h sagarun submit -q thumb
 	sagarun submit -q thumb
@@ -48,7 +48,7 @@ samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; 
 	[ "$(samples sagarun_no_worker_seconds)" = 'sagarun_no_worker_seconds{saga="thumb"} 0' ]
 }
 
-@test "sagas with more than 200 names are merged, and none is lost" {
+@test "metrics counts sagas beyond the first 200 names under the label (other)" {
 	mkdir bin sagas
 	touch sagas/FORMAT
 	cp "$B/bin/shoal" bin
@@ -108,7 +108,7 @@ identity() {
 	sent '.scope // "none"'
 }
 
-@test "hosts give a shared store one identity, and a server on localhost an identity each" {
+@test "a shared store has the same metric label on all hosts, and a local server one per host" {
 	local one two
 	one=127.0.0.2:$(free_port) two=127.0.0.3:$(free_port)
 	run -0 identity h1 "http://$one,$two"
@@ -139,7 +139,7 @@ identity() {
 
 lock_has_waiter() { [ "$(samples shoal_lock_waiters)" = 'shoal_lock_waiters{name="db"} 1' ]; }
 
-@test "a lock with several holders has one age and one number of waiters" {
+@test "metrics prints a single hold time for a lock with several holders" {
 	local i pids=()
 	for i in 1 2; do
 		dlock -s db sh -c "touch held$i; exec sleep 60" 3>&- &

@@ -15,7 +15,7 @@ ring_states_are() {
 	[ "$(jq -r '.[].state' rows | xargs)" = "$*" ]
 }
 
-@test "a ring shows its nodes, and a dead node comes first" {
+@test "the overview lists the nodes of a ring, with a dead node first" {
 	local node
 	start_ring 4
 	use_node 1

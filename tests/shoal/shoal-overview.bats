@@ -49,7 +49,7 @@ check_lock_rows() {
 	run ! grep SECRET overview
 }
 
-@test "stores with nothing to show have no parts" {
+@test "the overview has no sections for stores with nothing to report" {
 	start_holder dlock-doctor
 	wait_for 60 lock_has_processes dlock-doctor 1
 	dlock job true
@@ -100,7 +100,7 @@ check_lock_rows() {
 	part_has sagas '.rows[0].undo'
 }
 
-@test "the advice for failed jobs affects only one queue" {
+@test "the commands suggested for a queue's failed jobs do not affect other queues" {
 	local queue line
 	for queue in mail other charge; do
 		sagarun submit -q $queue
@@ -160,7 +160,7 @@ check_lock_rows() {
 	run ! grep SECRET overview
 }
 
-@test "bad rows come first, even if their problems are only summarized" {
+@test "the overview lists lagging consumers first, even if their problems are only summarized" {
 	seq 1002 | evlog append -q s -t T
 	for name in a{1..10}; do evlog cursor set "$name" 1002; done
 	for name in z{1..15}; do evlog cursor set "$name" 1; done
@@ -185,7 +185,7 @@ check_lock_rows() {
 	[[ $(paste_command breaker/open) == *tripped* ]]
 }
 
-@test "an unreachable store is unreadable, and Redis is unlisted and shown without its password" {
+@test "the overview marks unreachable stores as bad, and hides the Redis password" {
 	RAFTD_STORE=unix:$PWD/socket DLOCK_STORE=redis://:SECRET@127.0.0.1:$(free_port) examine
 	part_has cluster '.state == "unreadable" and .bad'
 	part_has locks '.state == "unlisted" and .bad'

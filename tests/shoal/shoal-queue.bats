@@ -48,7 +48,7 @@ sagarun: 3 jobs of 'thumb' have no worker: sagarun status oldest" ]
 	ids_are sagarun/no-worker/mail
 }
 
-@test "a queue without a worker does not resolve the stuck saga that it displaces" {
+@test "a stuck saga's alert is not resolved when a missing worker displaces it from the list" {
 	needs_faketime
 	for i in {10..19}; do stuck_saga "s$i"; done
 	[ "$(alerts | grep -c 'is stuck')" -eq 10 ]
@@ -69,7 +69,7 @@ sagarun: 3 jobs of 'thumb' have no worker: sagarun status oldest" ]
 	shoal doctor
 }
 
-@test "the five minutes of a delayed job begin when it is due" {
+@test "a delayed job without a worker is reported only five minutes after it is due" {
 	needs_faketime
 	submit_earlier 60 soon --in 59m
 	submit_earlier 60 overdue --in 50m
@@ -88,7 +88,7 @@ sagarun: 3 jobs of 'thumb' have no worker: sagarun status oldest" ]
 	[ "$output" = "sagarun: 1 job of 'thumb' has no worker: sagarun status tagged" ]
 }
 
-@test "a missing worker is one alert while jobs come and go" {
+@test "a missing worker raises a single alert, even when jobs are added and cancelled" {
 	needs_faketime
 	submit_earlier 20 thumb -i first
 	[ "$(alerts)" = "db1: sagarun: 1 job of 'thumb' has no worker: sagarun status first" ]
@@ -129,7 +129,7 @@ sagarun: 40000 jobs of 'b' have no worker: sagarun status b1" ]
 }
 
 # bats test_tags=quick
-@test "a queue is backed up while a worker runs, and its jobs run after a restore" {
+@test "shoal backup saves a queue while a worker runs, and its jobs run after a restore" {
 	sagarun submit -q thumb a -i first
 	sagarun submit -q thumb b -i second
 	start_busy_worker thumb

@@ -16,7 +16,7 @@ read_revision() { awk '$1 == "#define" && $2 == "REVISION" { print $3 }'; }
 	    [ "$(read_revision <cmd/shoal/upgrade.c)" -gt "${released:-1}" ]
 }
 
-@test "each part records the revision that shoal upgrade expects" {
+@test "the SQL of all four schemas has the revision that shoal upgrade expects" {
 	local revision
 	revision=$(read_revision <cmd/shoal/upgrade.c)
 	[ "$(grep -rl --include='*.sql' "_revision() .* 'select $revision';" lib | wc -l)" -eq 4 ]

@@ -10,7 +10,7 @@ setup() {
 }
 teardown() { chordd_teardown; }
 
-@test "a node that dies is one problem, before and after the ring has closed the gap" {
+@test "a dead node is reported as the same problem before and after the ring repairs itself" {
 	local node
 	start_ring 4
 	use_node 1
@@ -67,7 +67,7 @@ teardown() { chordd_teardown; }
 	[[ -s $complete/chordd.jsonl && -s $made/chordd.jsonl ]]
 }
 
-@test "restoring the backup of an empty replacement ring fails, unless that backup is named" {
+@test "restore refuses the backup of an empty replacement ring unless its path is given" {
 	start_ring 1 --dev
 	chordctl put precious 1
 	back_up b

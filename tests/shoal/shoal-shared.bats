@@ -49,7 +49,7 @@ before_export() {
 	chmod +x faulty/bin/chordctl
 }
 
-@test "a host saves the cluster and the ring each time, and other hosts skip them" {
+@test "each backup of one host saves the cluster and the ring, and other hosts then skip them" {
 	local skipped path
 	has_both "$(./on h1 shoal backup nightly)"
 	has_both "$(./on h1 vigil run backup -- shoal backup offsite)"
@@ -69,7 +69,7 @@ before_export() {
 	[ "$(find b -name raftd.snap -o -name chordd.jsonl | wc -l)" = 2 ]
 }
 
-@test "a backup that lacks the ring makes no other host skip, and its restore fails" {
+@test "if a backup fails to save the ring, restore --shared fails and the next host saves it" {
 	./on h0 env -u CHORDD_STORE shoal backup b
 	before_export 'exit 75'
 	run -74 ./on h1 faulty/bin/shoal backup b
@@ -98,7 +98,7 @@ before_export() {
 	has_both "$(<name)"
 }
 
-@test "a host of 0.3.0 skips after a complete backup, and its own failed backup is not trusted" {
+@test "a 0.3.0 host skips shared stores already saved, and its failed backup makes no host skip" {
 	check() {
 		has_both "$(../on h1 shoal backup b)"
 		has_neither "$(with_old ../on h2 shoal backup b)"

@@ -74,7 +74,7 @@ fail_job() {
 	[[ $(alerts) == 'db1: resolved: '* ]]
 }
 
-@test "a job that its worker rejects is a failure" {
+@test "doctor reports a job that its worker rejects as a failed job" {
 	define s '"run":"true"'
 	sagarun submit -q s -p unknown=1
 	sagarun work --drain s.json
@@ -110,7 +110,7 @@ fail_job() {
 	[ "$(ids_at +2d)" = 'sagarun/stalled-jobs/mail sagarun/stalled-jobs/slow' ]
 }
 
-@test "jobs may wait for a long step until its timeout" {
+@test "jobs queued after a long-running step are reported as stalled only after its timeout" {
 	seq 2 | sagarun submit -q slow --lines
 	start_blocked work --timeout 5d slow -- sh -c "$BLOCK" sh
 	at +4d shoal doctor
@@ -168,7 +168,7 @@ fail_job() {
 	at +2d shoal metrics | grep -E '^shoal_consumer_waiting_seconds.*"nightly"} 17[0-9]{4}$'
 }
 
-@test "a forgotten pause stalls its jobs, although their worker runs other jobs" {
+@test "jobs of a long-paused queue are reported as stalled, although their worker runs other jobs" {
 	define mail '"run":"true"'
 	define thumb "\"run\":\"$BLOCK\""
 	at -9d sagarun submit -q mail
@@ -178,7 +178,7 @@ fail_job() {
 	[ "$(ids_at +0)" = sagarun/stalled-jobs/mail ]
 }
 
-@test "a consumer with an old backlog is not stalled while it moves" {
+@test "a consumer with an old backlog is not reported as stalled while it makes progress" {
 	seq 3 | at -9d evlog append -q orders -t T
 	run -1 evlog consume slow -n 1 -- mkdir first
 	shoal doctor
@@ -224,7 +224,7 @@ fail_job() {
 	evlog project f -j map.jq --into file:model
 }
 
-@test "events of other streams alone count as lag only with --max-lag" {
+@test "events that a consumer does not select are reported as lag only with --max-lag" {
 	echo 1 | evlog append -q a-1 -t T
 	evlog consume c 'a-*' -- true
 	evlog cursor set g 0

@@ -378,7 +378,7 @@ leaves_cluster_out() {
 	    made=$(shoal backup --keep 1 copies) && [ ! -e "$made/raftd.snap" ]
 }
 
-@test "a new cluster is reported, and --only fails if the backup has left the cluster out" {
+@test "backup reports a replaced cluster, and restore --only fails if the backup omits it" {
 	local first last
 	wait_for 90 hour_has_time_left
 	start_raftd
@@ -400,7 +400,7 @@ leaves_cluster_out() {
 	[ "$(raftctl get a)" = 1 ]
 }
 
-@test "a restore keeps newer keys, held locks and finished slots" {
+@test "a restore keeps newer keys, held locks and the completed periods of dlock --once" {
 	local holder
 	use_noon_zone
 	start_raftd
@@ -472,7 +472,7 @@ leaves_cluster_out() {
 	[ "$(dcache incr 300)" = 2 ]
 }
 
-@test "the backup of a replacement is restored if both clusters have held only locks" {
+@test "the backup of a replacement cluster is restored if both clusters have held only locks" {
 	local first
 	start_raftd
 	dlock --store "$RAFTD_STORE" --once=1d job true

@@ -22,7 +22,7 @@ messages() { jq -r .msg "$@" | paste -sd ' '; }
 	[ "$(messages log.1)/$(messages log.2)/$(messages log)" = 'a/b/d ended' ]
 }
 
-@test "the output of a daemon follows a rotation too" {
+@test "the output of a background process goes to the new log file after a rotation" {
 	jlog run --file log -- sh -c '(read -r _ <go; echo late) &' 3>&-
 	mv log log.1
 	echo >go
@@ -52,7 +52,7 @@ messages() { jq -r .msg "$@" | paste -sd ' '; }
 	wait_for 60 grep -qx 'jlog: number of lost lines: 5' err
 }
 
-@test "an unwritable log on standard error turns success into status 74" {
+@test "jlog run exits with status 74 instead of 0 if it cannot write its log to standard error" {
 	run -74 bash -c 'jlog run -- touch ran 2>/dev/full'
 	[ -e ran ]
 	run -3 bash -c 'jlog run -- sh -c "exit 3" 2>/dev/full'

@@ -90,7 +90,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 }
 
 # The mock prints the entries that it gets, whether as a datagram or as a descriptor.
-@test "--journal: given fields have one value each, and large entries arrive" {
+@test "--journal: a given field never duplicates a built-in field, and large entries arrive" {
 	needs python3
 	python3 -c 'if True:
 	    import os, socket, sys
@@ -113,7 +113,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 	[ "$(tail -n 3 large)" = "$(printf '%s\n' {X,Y,Z}="$long")" ]
 }
 
-@test "ordinary messages and keys are accepted" {
+@test "messages that start with a dash, and keys with dots or dashes, are accepted" {
 	jlog info 'done' status=200 stream=a host=db1 http.method=GET user-agent=x --file log
 	jq -e '[.status, .stream, .host, ."http.method", ."user-agent"] ==
 	    ["200", "a", "db1", "GET", "x"]' log

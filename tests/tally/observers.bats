@@ -47,7 +47,7 @@ stalled_journal() {
 	[ ! -e $'a\r' ]
 }
 
-@test "a stalled journal or FIFO loses lines, and a FIFO without a reader is replaced" {
+@test "jlog drops and counts lines if journald or a FIFO stalls, and warns of an unread FIFO" {
 	stalled_journal
 	mkfifo stalled unread
 	exec 7<>stalled

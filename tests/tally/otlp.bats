@@ -83,7 +83,7 @@ send_both() {
 	[ "$(requests)" = a ]
 }
 
-@test "a short Retry-After is awaited" {
+@test "a request is retried in the same run if the reply has a short Retry-After" {
 	span run a -- true
 	collector '429 Retry-After: 1' '200 {}' '503 Retry-After: Sun, 06 Nov 1994 08:49:37 GMT' \
 	    '200 {}' '500 Retry-After: 0' '429 Retry-After: 0'
@@ -279,7 +279,7 @@ send_both() {
 	[ "$(trace_count)" = 2 ]
 }
 
-@test "zlib is not loaded at the start" {
+@test "span and tally do not load the zlib shared library at startup" {
 	run -0 ldd "$(command -v span)" "$(command -v tally)"
 	[[ $output != *libz.* ]]
 }

@@ -32,7 +32,7 @@ teardown() { collector_stop; }
 	[[ $output == 'tally: the server refused the push: '*400* ]]
 }
 
-@test "a store that never had a metric does not erase a group" {
+@test "pushing a store that never had a metric fails and does not erase the Pushgateway group" {
 	collector '200 {}'
 	run -66 tally push "$at/metrics/job/a"
 	mkdir counts
@@ -70,7 +70,7 @@ teardown() { collector_stop; }
 	run -1 grep -q '^PUT' asked
 }
 
-@test "a login page is not a successful push" {
+@test "a push fails with status 69 if the server replies with an HTML login page" {
 	tally inc a_total
 	collector '200 <html>Sign in</html>'
 	for path in metrics/job/a api/v1/import/prometheus; do
@@ -118,7 +118,7 @@ teardown() { collector_stop; }
 	[ "$(<ids)" = "2:instance.id=$(uname -n)"$'\n3:instance.id=db"1' ]
 }
 
-@test "only the named metrics are pushed, and a wrong name does not empty a group" {
+@test "only the named metrics are pushed, and an unknown name does not empty a Pushgateway group" {
 	tally inc a_total
 	tally inc b_total
 	collector '200 {}'

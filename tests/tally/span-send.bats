@@ -20,7 +20,7 @@ traces() {
 }
 
 # bats test_tags=quick
-@test "a wrong URL or missing credentials keep all spans" {
+@test "all spans are kept for the next send if the URL is wrong or credentials are missing" {
 	local status_and_reply
 	traces a b
 	for status_and_reply in 78:404 78:415 78:301 77:401 77:403 69:429 69:503 '78:200 <html>'; do
@@ -70,7 +70,7 @@ traces() {
 	[ "$(metric spans_sent_total)/$(metric spans_lost_total)" = 18/ ]
 }
 
-@test "a trace with many invalid spans does not take a request for each" {
+@test "a trace with many invalid spans is dropped in fewer requests than it has spans" {
 	traces good
 	span run bad -- sh -c 'for i in $(seq 40); do span run bad -- true; done'
 	collector 400 '200 {}' 400
@@ -211,7 +211,7 @@ service.name=billing host.name=h env=a,b dc=1" ]
 	[[ $output == 'span: OTEL_RESOURCE_ATTRIBUTES is ignored: '* ]]
 }
 
-@test "an event under a foreign or an ended span is sent once" {
+@test "an event whose span has ended or belongs to another program is sent exactly once" {
 	TRACEPARENT=00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01 span event foreign
 	collector '200 {}'
 	span send "$at"
@@ -321,7 +321,7 @@ shares_a_store() {
 	each_old shares_a_store span
 }
 
-@test "store.state has its full size and the owner of the store, and its failure is reported" {
+@test "send creates store.state at full size for the store's owner, and warns if it cannot" {
 	traces a
 	collector '200 {}'
 	rm -f traces/store.state

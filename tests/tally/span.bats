@@ -107,7 +107,7 @@ tree() { span tree "$@" | sed -E 's/  +([0-9.]+ m?s|unknown) +/ /'; }
 
 span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[].spans[]'; }
 
-@test "start finds its script through the subshell of a redirection or a list" {
+@test "start ties the span to the calling script, even through a redirection or a command list" {
 	local shell start
 	for shell in bash dash zsh; do
 		command -v $shell >/dev/null || continue
@@ -164,7 +164,7 @@ span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[]
 	run -0 bash -ec 'eval "$(span start "$1")"; span event e "x=$1"' - $'\xff'
 }
 
-@test "run: the span describes its process, and -s is passed on" {
+@test "run: the span records the pid, program and exit code, and nested spans inherit -s" {
 	run -3 span -s other run a -- /bin/sh -c 'echo $$; cd /; span run b -- true; exit 3'
 	[ "$(tree -s other)" = $'a exit 3\n  b ok' ]
 	[ "$(SPAN_STORE=other span_attributes | head -n 1)" = \

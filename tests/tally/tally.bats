@@ -272,7 +272,7 @@ teardown() { [ -z "${server-}" ] || stop "$server"; }
 	run -78 tally get wait_seconds
 }
 
-@test "get --max-age fails for a gauge with any stale series, but not for such a counter" {
+@test "get --max-age fails if any series of a gauge is stale, or if all series of a counter are" {
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
 	needs faketime
 	faketime -f -2h tally set queue_length 5 queue=old

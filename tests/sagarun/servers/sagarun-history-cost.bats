@@ -48,7 +48,7 @@ print_query_counts() {
 	queries sagarun wait
 }
 
-@test "verbs about unfinished work need the same queries after 50 and after 3,000 jobs" {
+@test "commands on unfinished jobs make as many queries with 3,000 finished jobs as with 50" {
 	import_jobs mail 50
 	submit later mail --in 1d
 	sagarun abort later --why test

@@ -51,7 +51,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	[ ! -e overlaps ]
 }
 
-@test "the step of a killed worker keeps its claim until its outcome is recorded" {
+@test "a killed worker's running step keeps the job's lease, so no other host repeats the step" {
 	on a start_worker s -- ./attempt
 	submit j s x
 	await_line x-a
@@ -112,7 +112,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	[[ $(ends j) == lost*' exit' ]]
 }
 
-@test "a frozen host records nothing after it resumes" {
+@test "a host that was frozen adds no records to a job that another host has finished" {
 	start_job_on_a
 	freeze_host a
 	touch go-a
@@ -123,7 +123,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	events j | cmp - before
 }
 
-@test "after a lease has ended, the server accepts a known outcome but no further start" {
+@test "after a lease is lost, a step's outcome is recorded, but the next step needs a new lease" {
 	define '{"id":"a","run":["./attempt","x"]},'"$(step b)"
 	on a start_worker s.json
 	submit j s
@@ -239,7 +239,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	worker_exits_with 0
 }
 
-@test "a saga of run stays with its host unless it is moved by hand" {
+@test "another host resumes a saga begun by sagarun run only with --trust-store" {
 	define '{"id":"w","wait":{"signal":"go"}},'"$(step a)"
 	exits_with 4 on a sagarun run s.json -i r -w 0
 	on a sagarun signal r go
@@ -280,7 +280,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	did x
 }
 
-@test "a script keeps a password from the environment, and begin does not print it" {
+@test "a script can use a store URL with a password, and begin does not print the password" {
 	admin_sql -c "create role guarded login password 'hunter2' in role shoal"
 	sed -i '1i host all guarded 127.0.0.1/32 scram-sha-256' "$POSTGRES_DIR/data/pg_hba.conf"
 	postgres_ctl reload

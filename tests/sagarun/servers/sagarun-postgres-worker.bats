@@ -42,7 +42,7 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	sessions | cmp - before
 }
 
-@test "a plain job takes two requests of its runner" {
+@test "a worker makes two database requests for each job that is a plain command" {
 	admin_sql -c "alter role $role set log_statement = 'all'"
 	seq 100 | sagarun submit -q s --lines >ids
 	: >"$POSTGRES_DIR/log"
@@ -54,7 +54,7 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	[ "$(sql -c "select count(*) from $role.lock_holds where name like ',job-%'")" -eq 0 ]
 }
 
-@test "a running worker needs no login, and after a restart it waits until logins work again" {
+@test "a connected worker runs jobs while logins are refused, and waits after a server restart" {
 	on a start_worker -s "$worker_store" -j 2 --once s -- ./note
 	wait_for 60 has_sessions 4
 	admin_sql -c "alter role $role nologin"
@@ -68,7 +68,7 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	sort -n did | cmp - <(seq 40)
 }
 
-@test "a follower reports an outage again when its cause changes" {
+@test "evlog tail -f reports an outage again when its cause changes" {
 	evlog -s "$worker_store" append a -q -t Begun <<<'{}'
 	evlog -s "$worker_store" tail --all -f >followed 2>follower.err 3>&- &
 	started $!
@@ -92,7 +92,7 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	wait_for 60 has_sessions 10
 }
 
-@test "while the keeper cannot connect, the worker says so and starts no job" {
+@test "a worker that cannot connect to renew its leases reports the error and starts no job" {
 	on a start_worker -s "$worker_store" --ttl 20s --once s -- ./note
 	wait_for 60 has_sessions 3
 	admin_sql -c "alter role $role connection limit 2"

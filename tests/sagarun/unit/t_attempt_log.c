@@ -65,7 +65,7 @@ static void run_random_attempt(const struct saga_journal *j, uint64_t seq, uint6
 	attempt_log_free(l);
 }
 
-static void the_beginning_and_the_end_are_kept(void **state)
+static void an_attempt_log_keeps_the_beginning_and_the_end_of_the_output(void **state)
 {
 	struct saga_journal j = {.id = "a"};
 	uint64_t rand = seeded();
@@ -114,7 +114,7 @@ static void a_secret_is_masked_wherever_the_text_is_split(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_beginning_and_the_end_are_kept),
+	    cmocka_unit_test(an_attempt_log_keeps_the_beginning_and_the_end_of_the_output),
 	    cmocka_unit_test(a_secret_is_masked_wherever_the_text_is_split),
 	};
 

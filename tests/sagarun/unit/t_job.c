@@ -58,7 +58,7 @@ static void absent_members_have_defaults_and_unknown_members_are_ignored(void **
 	assert_int_equal(r.tags.len + r.command.len + r.dir.len + r.by.len, 0);
 }
 
-static void a_repeated_name_is_not_mixed_with_the_earlier_name(void **state)
+static void a_request_with_two_saga_names_uses_the_last_name_or_is_rejected(void **state)
 {
 	struct job_request r;
 	struct err e;
@@ -144,7 +144,7 @@ static void put_tags(struct buf *to, uint64_t set)
 		buf_add_char(to, ']');
 }
 
-static void tags_are_met_by_any_superset(void **state)
+static void required_tags_are_met_only_if_all_of_them_are_offered(void **state)
 {
 	(void)state;
 	for (uint64_t needed = 0; needed < 32; needed++)
@@ -161,7 +161,7 @@ static void tags_are_met_by_any_superset(void **state)
 		}
 }
 
-static void a_tag_has_the_characters_of_a_host_name(void **state)
+static void a_tag_is_valid_only_with_host_name_characters_and_a_limited_length(void **state)
 {
 	char tag[JOB_TAG_MAX + 1];
 
@@ -189,11 +189,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(requests_are_written_as_they_were_read),
 	    cmocka_unit_test(absent_members_have_defaults_and_unknown_members_are_ignored),
-	    cmocka_unit_test(a_repeated_name_is_not_mixed_with_the_earlier_name),
+	    cmocka_unit_test(a_request_with_two_saga_names_uses_the_last_name_or_is_rejected),
 	    cmocka_unit_test(invalid_requests_are_refused),
 	    cmocka_unit_test(requests_match_if_they_ask_for_the_same_work),
-	    cmocka_unit_test(tags_are_met_by_any_superset),
-	    cmocka_unit_test(a_tag_has_the_characters_of_a_host_name),
+	    cmocka_unit_test(required_tags_are_met_only_if_all_of_them_are_offered),
+	    cmocka_unit_test(a_tag_is_valid_only_with_host_name_characters_and_a_limited_length),
 	    cmocka_unit_test(the_host_of_a_worker_ends_at_the_last_colon),
 	};
 

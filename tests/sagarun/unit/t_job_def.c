@@ -39,7 +39,7 @@ static void assert_check_result(const char *text, int want)
 	saga_def_free(d);
 }
 
-static void values_may_be_arguments(void **state)
+static void job_parameters_are_accepted_as_command_arguments(void **state)
 {
 	static const char *const texts[] = {
 	    RUN("\"echo\"," VALUE),
@@ -56,7 +56,7 @@ static void values_may_be_arguments(void **state)
 		assert_check_result(texts[i], 0);
 }
 
-static void values_may_not_be_programs_or_shell_code(void **state)
+static void job_supplied_values_are_rejected_as_programs_or_shell_code(void **state)
 {
 	static const char *const texts[] = {
 	    RUN(VALUE),
@@ -79,7 +79,7 @@ static void values_may_not_be_programs_or_shell_code(void **state)
 		assert_check_result(texts[i], -1);
 }
 
-static void values_may_not_be_options_of_a_shell(void **state)
+static void job_parameters_are_rejected_as_shell_options(void **state)
 {
 	(void)state;
 	/* With the value "c", the shell would execute the next word. */
@@ -117,7 +117,7 @@ static void a_plain_command_is_literal_and_gets_the_argument_last(void **state)
 	saga_def_free(d);
 }
 
-static void a_job_without_an_argument_adds_no_word(void **state)
+static void a_job_without_an_argument_appends_nothing_to_the_command(void **state)
 {
 	struct saga_def *d = define_command("{}", "[\"echo\",\"\"]");
 
@@ -145,7 +145,7 @@ static void a_definition_with_other_commands_is_not_a_plain_command(void **state
 			fail_msg("accepted: %s", texts[i]);
 }
 
-static void ids_differ_except_for_plain_commands(void **state)
+static void definitions_have_distinct_ids_but_plain_commands_share_a_fixed_id(void **state)
 {
 	char a[JOB_DEF_ID_LEN + 1], b[JOB_DEF_ID_LEN + 1];
 
@@ -158,7 +158,7 @@ static void ids_differ_except_for_plain_commands(void **state)
 	assert_string_equal(a, JOB_DEF_COMMAND_ID);
 }
 
-static void a_signature_has_the_parameters_but_no_defaults_or_steps(void **state)
+static void a_definition_signature_lists_parameters_but_omits_defaults_and_steps(void **state)
 {
 	struct saga_def *d = parse_definition(
 	    span_str("{\"saga\":\"s\",\"params\":{\"p\":{},\"q\":{\"default\":\"private\"}},"
@@ -183,14 +183,14 @@ static void a_signature_has_the_parameters_but_no_defaults_or_steps(void **state
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(values_may_be_arguments),
-	    cmocka_unit_test(values_may_not_be_programs_or_shell_code),
-	    cmocka_unit_test(values_may_not_be_options_of_a_shell),
+	    cmocka_unit_test(job_parameters_are_accepted_as_command_arguments),
+	    cmocka_unit_test(job_supplied_values_are_rejected_as_programs_or_shell_code),
+	    cmocka_unit_test(job_parameters_are_rejected_as_shell_options),
 	    cmocka_unit_test(a_plain_command_is_literal_and_gets_the_argument_last),
-	    cmocka_unit_test(a_job_without_an_argument_adds_no_word),
+	    cmocka_unit_test(a_job_without_an_argument_appends_nothing_to_the_command),
 	    cmocka_unit_test(a_definition_with_other_commands_is_not_a_plain_command),
-	    cmocka_unit_test(ids_differ_except_for_plain_commands),
-	    cmocka_unit_test(a_signature_has_the_parameters_but_no_defaults_or_steps),
+	    cmocka_unit_test(definitions_have_distinct_ids_but_plain_commands_share_a_fixed_id),
+	    cmocka_unit_test(a_definition_signature_lists_parameters_but_omits_defaults_and_steps),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,7 +35,7 @@ static void values_are_escaped_and_may_contain_equals_signs(void **state)
 	assert_encoding(pairs, 2, "{\"a\":\"\",\"b\":\"x=\\\"y\\\"\\n\"}");
 }
 
-static void names_are_sorted_and_their_last_values_count(void **state)
+static void parameters_are_sorted_by_name_and_a_repeated_name_keeps_its_last_value(void **state)
 {
 	/* "a1=" sorts before "a=", so whole words would be in a different order. */
 	static const char *const names[] = {"B", "a", "a1", "a_", "b"};
@@ -110,7 +110,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(values_are_escaped_and_may_contain_equals_signs),
-	    cmocka_unit_test(names_are_sorted_and_their_last_values_count),
+	    cmocka_unit_test(
+		parameters_are_sorted_by_name_and_a_repeated_name_keeps_its_last_value),
 	    cmocka_unit_test(parameters_are_resolved_against_the_definition),
 	    cmocka_unit_test(an_empty_value_differs_from_an_absent_parameter),
 	};

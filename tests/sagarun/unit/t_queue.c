@@ -188,7 +188,7 @@ static void run_model(uint64_t seed, size_t size, unsigned operations)
 	queue_done(&m.queue);
 }
 
-static void random_operations_agree_with_the_model(void **state)
+static void random_queue_operations_match_a_reference_model(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -198,7 +198,7 @@ static void random_operations_agree_with_the_model(void **state)
 	run_model(seeded_next(&rand), JOBS_MAX, 4000);
 }
 
-static void a_decision_during_a_run_is_not_lost(void **state)
+static void a_job_that_gets_a_new_record_while_it_runs_is_scheduled_again(void **state)
 {
 	struct job_queue q = {0};
 	struct queue_job *job = add_job(&q, "a", 1, 0);
@@ -215,7 +215,7 @@ static void a_decision_during_a_run_is_not_lost(void **state)
 	queue_done(&q);
 }
 
-static void a_later_job_is_taken_only_from_the_highest_priority(void **state)
+static void taking_a_job_out_of_order_still_picks_from_the_highest_priority(void **state)
 {
 	static const char *const ids[] = {"a", "b", "c", "d", "low"};
 	struct job_queue q = {0};
@@ -301,7 +301,7 @@ static void pass_backlog_through_gate(uint64_t *rand, bool is_polled)
 	queue_done(&q);
 }
 
-static void a_backlog_passes_a_gate_in_order_with_few_refusals(void **state)
+static void throttled_jobs_run_in_order_and_are_refused_only_a_few_times(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -310,7 +310,7 @@ static void a_backlog_passes_a_gate_in_order_with_few_refusals(void **state)
 		pass_backlog_through_gate(&rand, i % 2 == 0);
 }
 
-static void paused_group_is_withheld_until_it_continues(void **state)
+static void jobs_of_a_paused_group_are_not_taken_until_it_is_unpaused(void **state)
 {
 	struct job_queue q = {0};
 	struct queue_job *ready = add_job(&q, "ready", 5, 0), *later = add_job(&q, "later", 6, 0);
@@ -334,11 +334,11 @@ static void paused_group_is_withheld_until_it_continues(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(paused_group_is_withheld_until_it_continues),
-	    cmocka_unit_test(random_operations_agree_with_the_model),
-	    cmocka_unit_test(a_decision_during_a_run_is_not_lost),
-	    cmocka_unit_test(a_later_job_is_taken_only_from_the_highest_priority),
-	    cmocka_unit_test(a_backlog_passes_a_gate_in_order_with_few_refusals),
+	    cmocka_unit_test(jobs_of_a_paused_group_are_not_taken_until_it_is_unpaused),
+	    cmocka_unit_test(random_queue_operations_match_a_reference_model),
+	    cmocka_unit_test(a_job_that_gets_a_new_record_while_it_runs_is_scheduled_again),
+	    cmocka_unit_test(taking_a_job_out_of_order_still_picks_from_the_highest_priority),
+	    cmocka_unit_test(throttled_jobs_run_in_order_and_are_refused_only_a_few_times),
 	    cmocka_unit_test(a_failed_allocation_keeps_the_existing_jobs),
 	};
 

@@ -237,7 +237,7 @@ static void placeholders_in_shell_commands_of_a_new_definition_are_rejected(void
 	}
 }
 
-static void any_allocation_may_fail(void **state)
+static void parsing_fails_with_enomem_if_any_allocation_fails(void **state)
 {
 	struct saga_def *d = NULL;
 	struct err e;
@@ -336,7 +336,7 @@ int main(void)
 	    cmocka_unit_test(steps_are_ordered_by_their_dependencies),
 	    cmocka_unit_test(errors_are_reported_with_line_and_column),
 	    cmocka_unit_test(placeholders_in_shell_commands_of_a_new_definition_are_rejected),
-	    cmocka_unit_test(any_allocation_may_fail),
+	    cmocka_unit_test(parsing_fails_with_enomem_if_any_allocation_fails),
 	    cmocka_unit_test(a_word_is_split_into_literals_and_placeholders),
 	    cmocka_unit_test(members_of_an_output_are_found),
 	};

@@ -98,7 +98,7 @@ static void check_and_free_model(struct env_model *m)
 	saga_def_free(m->def);
 }
 
-static void the_first_entry_of_a_name_stays_and_invalid_arrays_add_nothing(void **state)
+static void a_repeated_variable_keeps_its_first_value_and_invalid_arrays_add_nothing(void **state)
 {
 	static const char *const invalid[] = {"[\"NEW=1\",1]", "[null,\"NEW\"]", "[[\"NEW\"]]"};
 	uint64_t rand = seeded();
@@ -121,7 +121,7 @@ static void the_first_entry_of_a_name_stays_and_invalid_arrays_add_nothing(void 
 	}
 }
 
-static void a_request_keeps_its_variables_and_its_own_tags(void **state)
+static void a_job_request_keeps_its_variables_and_tags_in_a_round_trip(void **state)
 {
 	uint64_t rand = seeded();
 	struct err e;
@@ -155,8 +155,9 @@ static void a_request_keeps_its_variables_and_its_own_tags(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_first_entry_of_a_name_stays_and_invalid_arrays_add_nothing),
-	    cmocka_unit_test(a_request_keeps_its_variables_and_its_own_tags),
+	    cmocka_unit_test(
+		a_repeated_variable_keeps_its_first_value_and_invalid_arrays_add_nothing),
+	    cmocka_unit_test(a_job_request_keeps_its_variables_and_tags_in_a_round_trip),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -16,7 +16,7 @@
 static const struct sign_record record = {SPAN("saga-a"), SPAN("StepAdded-1"), SPAN("StepAdded"),
                                           SPAN("{\"n\":1}")};
 
-static void a_signature_is_verified_among_other_attributes(void **state)
+static void a_signature_is_verified_when_other_attributes_precede_it(void **state)
 {
 	const struct saga_sign s = {.key = {1}};
 	struct buf b = {0};
@@ -56,7 +56,7 @@ static void a_signature_does_not_match_another_record_or_key(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_signature_is_verified_among_other_attributes),
+	    cmocka_unit_test(a_signature_is_verified_when_other_attributes_precede_it),
 	    cmocka_unit_test(a_signature_does_not_match_another_record_or_key),
 	};
 

@@ -62,7 +62,7 @@ static void failures_that_the_shell_would_ignore_are_found(void **state)
 	expect_unseen("a && b; c", NULL, SHELL_TEXT_LINE, "b");
 }
 
-static void variables_that_cron_lacks_are_found(void **state)
+static void variables_that_would_be_unset_under_cron_are_found_in_shell_code(void **state)
 {
 	static const char text[] =
 	    "echo $A \"it's $B\" '$C' \\$D ${E} ${F:-x} $SAGA_ID $HOME $? $1 $$ "
@@ -134,7 +134,7 @@ static char *make_random_code(uint64_t *rand)
 	return exact;
 }
 
-static void findings_in_random_code_have_a_cause(void **state)
+static void a_construct_is_reported_in_random_shell_code_only_if_its_characters_occur(void **state)
 {
 	static const struct saga_def none;
 	uint64_t rand = seeded();
@@ -166,9 +166,10 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(failures_that_the_shell_would_ignore_are_found),
-	    cmocka_unit_test(variables_that_cron_lacks_are_found),
+	    cmocka_unit_test(variables_that_would_be_unset_under_cron_are_found_in_shell_code),
 	    cmocka_unit_test(comments_are_distinguished_from_other_uses_of_the_hash_sign),
-	    cmocka_unit_test(findings_in_random_code_have_a_cause),
+	    cmocka_unit_test(
+		a_construct_is_reported_in_random_shell_code_only_if_its_characters_occur),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

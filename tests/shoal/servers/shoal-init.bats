@@ -109,9 +109,9 @@ check_old_dump() { check_dump with_old; }
 	dump | diff before -
 }
 
-@test "a dump without data keeps grants, read models and jobs from SQL" { check_dump; }
-@test "a dump of 0.2.0 without data works" { with_release 59a4223 check_old_dump; }
-@test "a dump of 0.3.0 without data works" { with_release 4507114 check_old_dump; }
+@test "init makes a schema-only dump usable, with its grants and read models" { check_dump; }
+@test "init makes a schema-only dump of 0.2.0 usable" { with_release 59a4223 check_old_dump; }
+@test "init makes a schema-only dump of 0.3.0 usable" { with_release 4507114 check_old_dump; }
 
 @test "error messages suggest init, which only the owner can run" {
 	local command
@@ -136,7 +136,7 @@ check_old_dump() { check_dump with_old; }
 	[[ $output != *'can write to the log'* ]]
 }
 
-@test "init prepares truncated tables, even if a table was left out" {
+@test "init makes truncated tables usable again, even if one table was not truncated" {
 	local exception
 	use_stores
 	project
@@ -226,7 +226,7 @@ manual_command() {
 	as_role reader evlog query n sales/all | grep 5050
 }
 
-@test "doctor accepts a database with only jobs, and init completes it for the grants" {
+@test "doctor ignores absent schemas, and reports a missing grant after init creates them" {
 	sagarun work --drain greet -- true
 	EVLOG_STORE='' DLOCK_STORE='' RATELIMIT_STORE='' grant_rights
 	run as_role worker shoal doctor

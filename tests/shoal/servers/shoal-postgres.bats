@@ -148,13 +148,13 @@ configure() {
 	    where prosecdef and has_function_privilege('public', oid, 'execute')")" -eq 0 ]
 }
 
-@test "one schema for both events and sagas is a problem" {
+@test "doctor reports a problem if events and sagas share one schema" {
 	unset SAGARUN_STORE
 	server_ids_are postgresql/fsync postgresql/shared-log
 	SHOAL_STORE=$POSTGRES_URL server_ids_are postgresql/fsync
 }
 
-@test "a local store that SHOAL_STORE hides is a problem until it is renamed" {
+@test "doctor reports a local store that SHOAL_STORE hides, until its directory is renamed" {
 	echo 1 | EVLOG_STORE='' evlog append a -q -t T
 	run -1 shoal doctor
 	[[ $output == *"SHOAL_STORE hides the store of evlog in '$PWD/state"* ]]
@@ -164,7 +164,7 @@ configure() {
 	server_ids_are postgresql/fsync
 }
 
-@test "SHOAL_STORE beside FLEET=1 is a problem until DLOCK_STORE chooses a store" {
+@test "doctor reports SHOAL_STORE combined with FLEET=1, until DLOCK_STORE is set" {
 	export SHOAL_ENV=$PWD/settings
 	echo FLEET=1 >settings
 	server_ids_are postgresql/fleet-locks postgresql/fsync

@@ -7,7 +7,7 @@ setup() {
 	cd "$BATS_TEST_DIRNAME/../../../share/prometheus" || return
 }
 
-@test "the rules pass their test cases" {
+@test "the Prometheus alert rules are valid and pass their promtool tests" {
 	promtool check rules shoal.rules.yml
 	promtool test rules shoal.rules.test.yml
 }

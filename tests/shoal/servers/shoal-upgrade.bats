@@ -106,7 +106,7 @@ shoal_sagarun: log upgraded to revision 3" ]
 	[[ $output != *secret* ]]
 }
 
-@test "keeping output needs the upgrade, and no new grant" {
+@test "saving job output is refused until shoal upgrade has run, and needs no new grant" {
 	sagarun submit -q t -i a
 	run -78 sagarun work --drain --log-size 1M t -- echo kept
 	[[ $output == *"run 'shoal upgrade'"* ]]
@@ -134,7 +134,7 @@ shoal_sagarun: log upgraded to revision 3" ]
 	dlock still-works true
 }
 
-@test "a deliberate grant to PUBLIC stays, and restrictive default privileges lock nobody out" {
+@test "an upgrade keeps a grant to PUBLIC, and roles keep access under strict default privileges" {
 	sql -c 'grant execute on function shoal_sagarun.submit to public' \
 	    -c 'revoke execute on function shoal_sagarun.submit from app' \
 	    -c 'alter default privileges revoke execute on routines from public'

@@ -73,7 +73,7 @@ static void a_record_survives_a_round_trip(void **state)
 
 #define JSON_HEAD "{\"ts\":\"2026-01-01T00:00:00Z\",\"level\":"
 
-static void other_json_is_not_a_record(void **state)
+static void json_with_missing_or_invalid_fields_is_not_parsed_as_a_log_record(void **state)
 {
 	static const char *const lines[] = {
 	    "",
@@ -95,7 +95,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_record_survives_a_round_trip),
-	    cmocka_unit_test(other_json_is_not_a_record),
+	    cmocka_unit_test(json_with_missing_or_invalid_fields_is_not_parsed_as_a_log_record),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

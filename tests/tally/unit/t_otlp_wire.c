@@ -56,7 +56,7 @@ static void a_reply_is_read_only_if_it_is_complete(void **state)
 	buf_done(&message);
 }
 
-static void a_ratio_sampler_keeps_its_share_including_all_traces_of_a_smaller_ratio(void **state)
+static void a_sampler_keeps_its_ratio_of_traces_and_all_that_a_smaller_ratio_keeps(void **state)
 {
 	struct trace_context context = {.trace = "0af7651916cd43dd8448eb211c80319c"};
 	struct trace_sampler tenth, half;
@@ -80,7 +80,7 @@ static void a_ratio_sampler_keeps_its_share_including_all_traces_of_a_smaller_ra
 	assert_int_equal(half.threshold, 0);
 }
 
-static void the_newest_removals_are_remembered(void **state)
+static void only_the_newest_series_removals_are_kept_as_start_times(void **state)
 {
 	struct series_change c = {.type = METRIC_COUNTER, .value = 1, .now_ns = 1};
 	struct buf file = {0}, removals = {0};
@@ -129,8 +129,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_reply_is_read_only_if_it_is_complete),
 	    cmocka_unit_test(
-		a_ratio_sampler_keeps_its_share_including_all_traces_of_a_smaller_ratio),
-	    cmocka_unit_test(the_newest_removals_are_remembered),
+		a_sampler_keeps_its_ratio_of_traces_and_all_that_a_smaller_ratio_keeps),
+	    cmocka_unit_test(only_the_newest_series_removals_are_kept_as_start_times),
 	    cmocka_unit_test(retry_after_is_seconds_or_a_date),
 	};
 

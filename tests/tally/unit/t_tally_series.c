@@ -111,7 +111,7 @@ static void add_one(struct buf *disk, unsigned n, struct model_series *model)
 	buf_done(&labels);
 }
 
-static void random_changes_agree_with_the_model(void **state)
+static void random_series_changes_match_a_reference_model(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -251,7 +251,7 @@ static void concurrent_processes_lose_no_updates(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(random_changes_agree_with_the_model),
+	    cmocka_unit_test(random_series_changes_match_a_reference_model),
 	    cmocka_unit_test(a_damaged_series_is_skipped_and_a_damaged_header_is_rejected),
 	    cmocka_unit_test(a_change_is_synced_when_the_last_sync_is_old),
 	    cmocka_unit_test(concurrent_processes_lose_no_updates),

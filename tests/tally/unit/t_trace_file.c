@@ -64,7 +64,7 @@ static void traces_are_listed_oldest_first_with_sizes_in_whole_blocks(void **sta
 	tmp_dir_free(path);
 }
 
-static void a_full_trace_accepts_span_ends_up_to_the_read_limit(void **state)
+static void a_full_trace_file_refuses_new_spans_but_accepts_ends_up_to_a_hard_limit(void **state)
 {
 	char *path = tmp_dir_new_fast();
 	const struct span line = span_str("{}\n");
@@ -83,7 +83,7 @@ static void a_full_trace_accepts_span_ends_up_to_the_read_limit(void **state)
 	tmp_dir_free(path);
 }
 
-static void a_trace_that_has_grown_is_not_removed(void **state)
+static void a_trace_file_is_not_removed_if_it_is_larger_than_the_expected_size(void **state)
 {
 	char *path = tmp_dir_new_fast();
 	struct err e;
@@ -104,8 +104,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(traces_are_listed_oldest_first_with_sizes_in_whole_blocks),
-	    cmocka_unit_test(a_full_trace_accepts_span_ends_up_to_the_read_limit),
-	    cmocka_unit_test(a_trace_that_has_grown_is_not_removed),
+	    cmocka_unit_test(
+		a_full_trace_file_refuses_new_spans_but_accepts_ends_up_to_a_hard_limit),
+	    cmocka_unit_test(a_trace_file_is_not_removed_if_it_is_larger_than_the_expected_size),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -39,7 +39,7 @@ static void assert_object(const struct buf *b)
 	assert_int_equal(doc.value.type, JSON_OBJECT);
 }
 
-static void any_words_give_a_valid_name_and_bounded_labels(void **state)
+static void random_arguments_yield_a_utf8_span_name_and_labels_within_the_size_limit(void **state)
 {
 	struct buf text[3] = {{0}}, labels = {0};
 	char name[TRACE_NAME_MAX + 1];
@@ -65,7 +65,7 @@ static void any_words_give_a_valid_name_and_bounded_labels(void **state)
 	buf_done(&labels);
 }
 
-static void any_attributes_give_a_valid_resource(void **state)
+static void random_resource_attributes_always_yield_a_json_object(void **state)
 {
 	struct buf text = {0}, resource = {0};
 	uint64_t rand = seeded();
@@ -106,7 +106,7 @@ static void no_header_has_a_line_break(void **state)
 	buf_done(&text);
 }
 
-static void headers_are_limited(void **state)
+static void too_many_headers_and_a_content_length_header_are_rejected(void **state)
 {
 	struct post_headers h = {0};
 	struct err e;
@@ -134,7 +134,7 @@ static void assert_renamed(const char *path, const char *text, const char *want)
 	buf_done(&got);
 }
 
-static void labels_that_the_group_would_overwrite_are_renamed(void **state)
+static void labels_that_clash_with_the_pushgateway_group_get_an_exported_prefix(void **state)
 {
 	(void)state;
 	assert_renamed("/metrics/job/a/dc@base64/Yg", "m{dc=\"c\",job=\"b\",x=\"\\\",job=\"} 1\n",
@@ -148,11 +148,12 @@ static void labels_that_the_group_would_overwrite_are_renamed(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(any_words_give_a_valid_name_and_bounded_labels),
-	    cmocka_unit_test(any_attributes_give_a_valid_resource),
+	    cmocka_unit_test(
+		random_arguments_yield_a_utf8_span_name_and_labels_within_the_size_limit),
+	    cmocka_unit_test(random_resource_attributes_always_yield_a_json_object),
 	    cmocka_unit_test(no_header_has_a_line_break),
-	    cmocka_unit_test(headers_are_limited),
-	    cmocka_unit_test(labels_that_the_group_would_overwrite_are_renamed),
+	    cmocka_unit_test(too_many_headers_and_a_content_length_header_are_rejected),
+	    cmocka_unit_test(labels_that_clash_with_the_pushgateway_group_get_an_exported_prefix),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
