@@ -16,7 +16,7 @@ setup() {
 }
 bench_page() { "$BATS_TEST_DIRNAME/../../scripts/bench-page" figures docs; }
 
-@test "a ratio above 1 is a win for rates and for times, and losses are marked" {
+@test "a ratio above 1 means shoal is faster, for rates and times; a ratio below 1 is bold" {
 	echo complete >>figures
 	bench_page
 	diff - docs/benchmarks.md <<-'END'
@@ -34,7 +34,7 @@ bench_page() { "$BATS_TEST_DIRNAME/../../scripts/bench-page" figures docs; }
 	[ "$(grep -c '<circle' docs/images/benchmarks.svg)" = 2 ]
 }
 
-@test "no page changes if the run is incomplete or lacks a table" {
+@test "no page changes if the benchmark run is incomplete or lacks the figures for a table" {
 	run -65 bench_page
 	[[ $output == *'not from a complete run'* ]]
 	echo complete >>figures
@@ -44,7 +44,7 @@ bench_page() { "$BATS_TEST_DIRNAME/../../scripts/bench-page" figures docs; }
 	cmp old docs/benchmarks.md
 }
 
-@test "the description of a run names the settings that were changed" {
+@test "a benchmark run records its make command with the settings that were changed" {
 	mkdir -p tests/tool/bench
 	ln -s "$BATS_TEST_DIRNAME/../lib" tests/lib
 	echo ': "${RUNS:=9}" "${WIDTH:=9}"' >tests/tool/bench/tool.sh

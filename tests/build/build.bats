@@ -1,5 +1,5 @@
-# What docs/dev promises about the build, the test runner, lint and planted bugs, tried on small
-# trees of their own: a check that cannot fail proves nothing.
+# Tests the build, the test runner, lint and the planted bugs as docs/dev describes them.  The tests
+# use small temporary source trees with deliberate errors, to show that each check can fail.
 bats_require_minimum_version 1.5.0
 
 setup() {
@@ -7,10 +7,10 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	unset SHOAL_SAN
 	unset CI B TEST SUITE ROUNDS SOAK SAN COV DEV FUZZ V CC CFLAGS LDFLAGS ASAN_OPTIONS
-	export GIT_CEILING_DIRECTORIES=$PWD # small trees are no part of the checkout around them
+	export GIT_CEILING_DIRECTORIES=$PWD # Git must not find the enclosing checkout.
 }
 
-# A tree with the build files, one module and one tool.
+# Creates and enters a source tree with the build files, one library and one tool.
 small_tree() {
 	mkdir -p tree/lib/base tree/cmd && cd tree || return
 	cp -r "$root"/{Makefile,VERSION,mk,scripts} .
@@ -21,7 +21,7 @@ small_tree() {
 
 build() { make MAKEFLAGS= "$@" 2>&1; }
 
-# program NAME: what comes in is a unit test, and its source exists.
+# program NAME: installs the script on stdin as a unit test program, with an empty source file.
 program() {
 	mkdir -p tests/base/unit build/tests/base/unit
 	: >"tests/base/unit/$1.c"
@@ -29,13 +29,13 @@ program() {
 	chmod +x "build/tests/base/unit/$1"
 }
 
-# runner [VARIABLE=VALUE]...: run tests/run in this directory.
+# runner [VARIABLE=VALUE]...: runs tests/run in this directory.
 runner() {
 	mkdir -p build/tmp/x
 	run env B="$PWD/build" TMPDIR="$PWD/build/tmp/x" "$@" "$root/tests/run"
 }
 
-# source_file PATH: what comes in is a source file of a tree in this directory.
+# source_file PATH: writes stdin to PATH, and creates the parent directories.
 source_file() {
 	mkdir -p "$(dirname "$1")" && cat >"$1"
 }
@@ -84,7 +84,7 @@ source_file() {
 	[[ $output == *"no-such-compiler or a library's header is missing"* ]]
 }
 
-@test "make: install and uninstall cover the same files" {
+@test "make: uninstall removes all files that install wrote" {
 	small_tree
 	mkdir man && touch man/tool-format.5
 	printf '%s\n' '.Sh NAME' '.Nm tool ,' '.Nm tool-verb' '.Sh SYNOPSIS' '.Nm other' >man/tool.1
@@ -115,7 +115,7 @@ source_file() {
 	small_tree
 	mkdir man && touch man/tool.1
 	build
-	# What each word of the path would name, if the shell or make cut it.
+	# These files would be removed if the shell or make split or expanded the paths below.
 	mkdir -p apps/bin
 	echo precious | tee my apps/bin/tool it s 'a*' ab >/dev/null
 	before=$(find . -path ./build -prune -o -type f -print | sort)
@@ -158,7 +158,7 @@ source_file() {
 	[ "$status" -ne 0 ]
 }
 
-@test "make: a quote in the name of a test reaches the runner" {
+@test "make: a quote in TEST is passed to the test runner unchanged" {
 	small_tree
 	mkdir -p tests/base/unit
 	printf '#!/bin/sh\necho "TEST=$TEST"\n' >tests/run && chmod +x tests/run
@@ -216,12 +216,12 @@ source_file() {
 	[[ $output == *'the cause'*'failed: base/unit/t_1'* ]]
 }
 
-@test "each part has its own session, and no cluster runs beside a test of power loss" {
+@test "each test program has its own session, and cluster tests wait for power loss tests" {
 	local name
 	mkdir -p tests/raftd
 	echo '@test cluster { [ -e "$B/tests/log/base/unit/t_power.end" ]; }' >tests/raftd/a.bats
 	for name in a b; do program "t_$name" <<<'ps -o sid= $$ >>sessions'; done
-	# t_b is the last part in the order of starting.
+	# t_b is the last unit test program that the runner starts.
 	program t_power <<-END
 	source '$root/tests/lib/common.bash'
 	wait_for 60 test -e build/tests/log/base/unit/t_b.end && [ ! -e build/tests/log/raftd ]
@@ -231,7 +231,7 @@ source_file() {
 	[ "$(sort -u sessions | wc -l)" -eq 2 ]
 }
 
-@test "a brief build counts its files, and passes on errors" {
+@test "build-progress prints the number of files, and passes on compiler errors" {
 	small_tree
 	run -0 scripts/build-progress make build/bin/tool
 	[ "$output" = 'building 5 files' ]
@@ -283,7 +283,7 @@ source_file() {
 	[ "$status" -eq 64 ]
 }
 
-@test "the quick suite and the rest together run each test once" {
+@test "SUITE=quick and SUITE=rest together run each test once" {
 	program t_a <<<'echo "t_a ${SHOAL_FEW_ROUNDS:-all}" >>ran'
 	mkdir -p tests/base/crash build/tests/base/crash
 	: >tests/base/crash/long.c
@@ -323,7 +323,7 @@ source_file() {
 	[ "${lines[-1]}" = "1 passed, 1 failed, 1 skipped" ]
 }
 
-@test "an excused failure is counted separately, and not as a skip" {
+@test "a failure listed in MAY_FAIL is counted as excused, and not as failed or skipped" {
 	program t_a <<-'PROGRAM'
 	printf '%s\n' 1..3 'ok 1 one' 'not ok 2 two' 'ok 3 three # skip by design: no'
 	PROGRAM
@@ -342,7 +342,7 @@ source_file() {
 	[ "${lines[-1]}" = "1 passed, 1 failed" ]
 }
 
-@test "lint: forbidden calls, comments and sizes are detected" {
+@test "lint: forbidden calls and comments, and overlong lines, functions and files are detected" {
 	local line
 	while IFS= read -r line; do
 		printf 'int f(void)\n{\n\t%s\n}\n' "$line" >"$BATS_TEST_TMPDIR/line"
@@ -481,7 +481,7 @@ source_file() {
 	[ "$output" = "cmd/x.c:1: read_all() is already defined at lib/x.c:1" ]
 }
 
-@test "lint: the rules for words apply only to the changed lines of a product's tests" {
+@test "lint: in a product's tests, the wording rules apply only to changed lines" {
 	mkdir -p lib cmd tests && git init -q .
 	printf '/* Who waits. */\nint a;\nint b;\n' | source_file tests/evlog/x.c
 	run "$root/scripts/lint-words" tests/evlog/x.c
@@ -536,7 +536,7 @@ source_file() {
 	[[ $status -eq 1 && $output == "cmd/evlog/x.c:1: -s is --shared"* ]]
 }
 
-@test "lint: only the commits after the last full run count as changes" {
+@test "lint: only files changed since the last full CI run are checked, unless --all is given" {
 	small_tree
 	export GIT_{AUTHOR,COMMITTER}_NAME=a GIT_{AUTHOR,COMMITTER}_EMAIL=a@b
 	git init -q -b main .
@@ -564,7 +564,7 @@ source_file() {
 	[[ $output == *"old.c: 1001 lines"* ]]
 }
 
-@test "a planted bug is caught, survives, or does not apply" {
+@test "make bugs reports each planted bug as caught, survived or not applicable" {
 	local n
 	small_tree
 	mkdir -p tests/mutations
@@ -591,7 +591,7 @@ source_file() {
 	grep -q 'return 1' lib/base/one.c
 }
 
-@test "a planted bug whose context changed is detected and regenerated, and numbers are unique" {
+@test "a stale planted bug patch fails lint and can be regenerated; a duplicate number fails" {
 	small_tree
 	mkdir -p tests/mutations
 	seq 9 >lib/base/one.c
@@ -617,7 +617,7 @@ source_file() {
 	[[ $status -eq 1 && $output == *"07-bug.patch: cannot be applied; rewrite it by hand" ]]
 }
 
-@test "examples: output, exit status and continuation lines are compared" {
+@test "examples: a page fails if its output or exit status differs, or if it has no example" {
 	local page=$root/tests/lib/examples.bash
 	source_file good.md <<-'PAGE'
 	```

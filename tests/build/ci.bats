@@ -1,4 +1,4 @@
-# The scripts of CI, tried in small repositories.
+# Tests the CI scripts in small temporary repositories.
 bats_require_minimum_version 1.5.0
 
 load ../lib/common
@@ -79,7 +79,7 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	done
 }
 
-@test "a change of a backend selects its tests with servers" {
+@test "a change to a backend selects that backend's tests with real servers" {
 	[[ dlock/servers/dlock-etcd.bats =~ $(affected lib/dlock/etcd/x.c --servers) ]]
 	[[ ! dlock/servers/dlock-redis.bats =~ $(affected lib/dlock/etcd/x.c --servers) ]]
 	[ -z "$(affected cmd/dlock/main.c --servers)" ]
@@ -102,7 +102,7 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	[ "${lines[-1]}" = '2 passed, 0 failed, 0 skipped' ]
 }
 
-@test "a failed run, a single stage and a run with uncommitted changes are not recorded" {
+@test "a failed, single-stage or uncommitted CI run is not recorded as the last full run" {
 	mock_make
 	commit
 	FAIL='lint-slow*' run -1 .ci/run full
@@ -126,7 +126,7 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	grep -qF '|dlock/|' build/calls
 }
 
-@test "soak: work is stopped after its share of the time, and its failures still count" {
+@test "soak: a stage is stopped at its time limit, and a failure before that still fails the run" {
 	mock_make
 	soak() { B=build MINUTES=1 scripts/soak; }
 	HANG='* bugs' SAY='01-bug  1 s  SURVIVED' run -1 soak

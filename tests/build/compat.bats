@@ -20,7 +20,7 @@ setup() {
 	release 0.9.0
 }
 
-# The prefix keeps bats from treating these tests as part of this file.
+# The '> ' prefix keeps bats from treating these tests as part of this file.
 write_tests() {
 	sed 's/^> //' >tests/tool/a.bats <<-'END'
 	> load ../lib/outer
@@ -55,7 +55,7 @@ save_patch() { # SED-SCRIPT REASON
 	scripts/compat save 0.9.0 change "$2"
 }
 
-@test "a break of an older release fails the run although later tests were adapted" {
+@test "breaking a test of an older release fails the run, even if later tests were adapted" {
 	install_tool 'echo hello; exit 1'
 	sed -i s/64/1/ tests/lib/inner.bash
 	release 0.10.0
@@ -66,7 +66,7 @@ save_patch() { # SED-SCRIPT REASON
 	[ "${lines[-1]}" = '0 passed, 1 failed' ]
 }
 
-@test "a test runs only if its body, a helper that it uses or an input has changed" {
+@test "a release's test runs only if its body, a helper that it uses or an input has changed" {
 	printf '%s\n' '# A new comment.' 'unused() { false; }' >>tests/lib/inner.bash
 	run -0 scripts/compat
 	[[ $output == *'identical to a newer test' ]]

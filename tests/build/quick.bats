@@ -3,7 +3,7 @@ bats_require_minimum_version 1.5.0
 
 load ../lib/verbs
 
-# The commands of the quick tests, without the files that check all tools in a loop.
+# Prints the bodies of the quick tests, except in the folders that check all tools in a loop.
 quick_commands() {
 	local file files=()
 	for file in "$BATS_TEST_DIRNAME"/../*/*.bats; do
@@ -23,7 +23,7 @@ quick_commands() {
 		while read -r verb; do
 			# This verb takes minutes, and `make check-paper` runs it.
 			[ "$verb" != 'chordsim paper' ] || continue
-			# Options may stand between the words.
+			# Options may appear between the tool and its verb.
 			grep -qwE "${verb// /( [^|;]*)? }" commands || {
 				echo "no test with the tag 'quick' runs $verb"
 				missing=1

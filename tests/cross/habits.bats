@@ -109,7 +109,7 @@ reports() {
 	nothing_wrong
 }
 
-@test "-h where a value may have been meant never exits with status 0" {
+@test "-h in the position of a value is a usage error, and changes nothing" {
 	dcache set k 1h old
 	refuses "'-h' cannot be combined" dcache set k 1h -hX9q
 	refuses "'-h' cannot be combined" dlock -holders 2 job touch ran
@@ -212,7 +212,7 @@ reports() {
 	[ "$count" -ge 18 ]
 }
 
-@test "no corrected line is shown if it could be wrong" {
+@test "a usage error suggests no corrected command line if the correction could be wrong" {
 	refuses "write '-N a' in place of 'a'" breaker a -- true
 	refuses "write '-N test' in place of 'test'" bulkhead test -- true
 	refuses "missing -N NAME" breaker true
@@ -263,7 +263,7 @@ reports() {
 	[ "$(shoal --json | jq -r 'select(.part == "vigil") | .well')" = true ]
 }
 
-@test "the reports of evlog as JSON" {
+@test "the reporting verbs of evlog print the expected JSON" {
 	evlog append 'a"b' -q -t T <<<$'1\n2'
 	evlog cursor set c 1
 	reports '. == [{stream: "a\"b", version: "1"}]' evlog version 'a"b'
@@ -289,7 +289,7 @@ reports() {
 	nothing_wrong
 }
 
-@test "the reports of sagarun as JSON" {
+@test "the reporting verbs of sagarun print the expected JSON" {
 	jq -n '{saga: "s", steps: [{id: "a", run: "true", undo: "true"},
 	    {id: "b", run: "false | cat"}]}' >saga.json
 	sagarun run saga.json -i one
@@ -303,7 +303,7 @@ reports() {
 	nothing_wrong
 }
 
-@test "the reports of tally, vigil, deadline, raftctl and shoal as JSON" {
+@test "the reporting verbs of tally, vigil, deadline, raftctl and shoal print the expected JSON" {
 	tally inc jobs_total 2 'a=x"y' b=z
 	tally observe took 3 --buckets 1,5
 	reports '.[0] | .labels == {a: "x\"y", b: "z"} and .value == 2' tally show jobs_total

@@ -72,7 +72,7 @@ refused() {
 	LINES
 }
 
-@test "the error identifies other control characters" {
+@test "the error for a newline, tab or DEL in a store variable identifies the character" {
 	refused "DLOCK_STORE ends in a newline" env DLOCK_STORE="$PWD/x"$'\n' dlock job true
 	refused "DLOCK_STORE has a control character in it (byte 2, 0x09)" \
 	    env DLOCK_STORE=$'x\ty' dlock job true

@@ -41,13 +41,13 @@ is_line_erased() { run ! grep -aP '\e\[K[^\e]*\r\n' <(sed 's/\x1b\[K\r$//' seen)
 	[ "$(grep -c $'^batch\r$' seen)" -eq 20 ]
 }
 
-@test "sagarun change and work --drain count the jobs" {
+@test "sagarun change and work --drain show the number of jobs as their progress" {
 	seq 20 | sagarun submit -q mail --lines
 	shows_progress 'sagarun: change: 20 jobs' 'sagarun change --name mail --priority 3'
 	shows_progress '^sagarun: work: [0-9]+ runs of jobs' 'sagarun work --drain mail -- true'
 }
 
-@test "shoal backup counts the files" {
+@test "shoal backup shows the number of files as its progress" {
 	for name in a{1..20}; do dcache incr "$name" >/dev/null; done
 	shows_progress 'shoal: backup: [0-9]+ files' 'shoal backup backups'
 }
@@ -58,7 +58,7 @@ start_on_terminal() {
 	started $!
 }
 
-@test "raftctl import counts the keys" {
+@test "raftctl import shows the number of keys as its progress" {
 	start_raftd
 	raftctl put key value
 	raftctl export >line

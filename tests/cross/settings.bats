@@ -58,7 +58,7 @@ set_lines() {
 	[ -d here ]
 }
 
-@test "a lock warns if it inherits a directory in place of the store of the fleet" {
+@test "with FLEET=1, a nested lock warns if it inherits the outer lock's local directory" {
 	set_lines "RAFTD_STORE=$PWD/fleet" "FLEET=1"
 	run -0 dlock --store here a dlock b true
 	[[ $output == *"/here', like the enclosing lock"*"env -u DLOCK_STORE"* ]]

@@ -26,7 +26,7 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 	[ -e own/api.rate ]
 }
 
-@test "SHOAL_STORE comes before FLEET" {
+@test "SHOAL_STORE takes precedence over FLEET=1" {
 	export EVLOG_STORE='' SAGARUN_STORE=''
 	printf '%s\n' FLEET=1 "RAFTD_STORE=unix:$PWD/raftd" >settings
 	store_is "unix:$PWD/raftd"

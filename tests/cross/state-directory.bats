@@ -8,7 +8,7 @@ setup() {
 	mkdir state
 }
 
-@test "evlog and sagarun use subdirectories if another tool came first" {
+@test "evlog and sagarun use subdirectories if another tool already uses the state directory" {
 	vigil run job -- true
 	vigil check --no-host
 	dlock a sagarun submit x y
@@ -19,7 +19,7 @@ setup() {
 	[ "$(sagarun list --json | wc -l)" = 1 ]
 }
 
-@test "a store that was created in the empty directory stays there" {
+@test "a store created directly in an empty state directory is not moved to a subdirectory" {
 	echo 1 | evlog append s -t T
 	dlock a sagarun submit x y
 	rm state/FORMAT
@@ -38,7 +38,7 @@ setup() {
 	[ "$(sagarun list --json | wc -l)" = 1 ]
 }
 
-@test "a store of both evlog and sagarun is not restored where only evlog would find it" {
+@test "a combined evlog and sagarun store is not restored into a non-empty state directory" {
 	sagarun submit x y
 	shoal backup b
 	export STATE_DIRECTORY=$PWD/new

@@ -108,7 +108,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	done
 }
 
-@test "the examples of dlock" {
+@test "the examples in the help of dlock run successfully" {
 	tool=dlock
 	run_example -
 	dlock --once report true
@@ -125,7 +125,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run_other_examples
 }
 
-@test "the examples of backoff, bulkhead, deadline and ratelimit" {
+@test "the examples in the help of backoff, bulkhead, deadline and ratelimit run successfully" {
 	echo https://example.com/a >urls.txt
 	for tool in backoff bulkhead deadline ratelimit; do
 		has_run=()
@@ -133,7 +133,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	done
 }
 
-@test "the examples of breaker" {
+@test "the examples in the help of breaker run successfully" {
 	tool=breaker
 	run_example - trip
 	start_example watch
@@ -142,7 +142,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run_other_examples
 }
 
-@test "the examples of dcache" {
+@test "the examples in the help of dcache run successfully" {
 	local port
 	tool=dcache port=$(free_port)
 	needs memcached
@@ -154,7 +154,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run_other_examples
 }
 
-@test "the examples of evlog" {
+@test "the examples in the help of evlog run successfully" {
 	tool=evlog
 	stub pay.sh "cat >/dev/null; echo '{\"type\":\"Paid\",\"data\":{\"total\":0}}'"
 	stub send-mail.sh 'cat >mail'
@@ -168,7 +168,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run_example rm
 }
 
-@test "the examples of sagarun" {
+@test "the examples in the help of sagarun run successfully" {
 	tool=sagarun
 	run_example - run check plan test graph log status undo submit
 	run_example change pause queues 'continue'
@@ -201,7 +201,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run_other_examples
 }
 
-@test "the examples of vigil" {
+@test "the examples in the help of vigil run successfully" {
 	local port
 	needs_terminal
 	tool=vigil port=$(free_port)
@@ -227,7 +227,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run_other_examples
 }
 
-@test "the examples of raftd and raftctl" {
+@test "the examples in the help of raftd and raftctl run successfully" {
 	local port
 	tool=raftd port=$(free_port)
 	local_name=([127.0.0.1:8500]=127.0.0.1:$port)
@@ -260,7 +260,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run_example member
 }
 
-@test "the examples of chordd and chordctl" {
+@test "the examples in the help of chordd and chordctl run successfully" {
 	local port
 	tool=chordd port=$(free_port)
 	local_name=([127.0.0.1:8510]=127.0.0.1:$port)
@@ -289,7 +289,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run_example leave
 }
 
-@test "the examples of chordsim" {
+@test "the examples in the help of chordsim run successfully" {
 	tool=chordsim
 	# This verb takes minutes, so the test only waits for its first result.
 	start_example paper
@@ -297,7 +297,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run_other_examples
 }
 
-@test "the examples of jlog, span and tally" {
+@test "the examples in the help of jlog, span and tally run successfully" {
 	collector 200
 	local_name=([http://gateway:9091]=$at [http://collector:4318]=$at)
 	tool=span
@@ -311,7 +311,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	[ "$(grep -cE '^(POST /v1/traces|PUT /metrics/job/nightly)' asked)" -eq 2 ]
 }
 
-@test "the examples of shoal" {
+@test "the examples in the help of shoal run successfully" {
 	tool=shoal
 	evlog append -q order-42 -t Placed <<<30
 	dlock --once report true

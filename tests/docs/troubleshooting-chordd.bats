@@ -60,7 +60,7 @@ owned_name() {
 	    jq -rs --arg node "${address[$1]}" '"extra\(map(.owner.address) | index($node))"'
 }
 
-@test "chordd/node: start the node" {
+@test "chordd/node: doctor reports an unreachable node, until it is started" {
 	use_ring 4
 	kill_nodes 4
 	wait_for 60 doctor_reports chordd/node 'has been unreachable'
@@ -68,7 +68,7 @@ owned_name() {
 	is_repaired
 }
 
-@test "chordd/node: forget a retired node" {
+@test "chordd/node: doctor reports a retired node, until chordctl check --forget is run" {
 	use_ring 4
 	kill_nodes 4
 	wait_for 60 doctor_reports chordd/node 'has been unreachable'
@@ -77,7 +77,7 @@ owned_name() {
 	is_repaired
 }
 
-@test "chordd/too-few-nodes and chordd/inconsistent: add a node, and wait for its copies" {
+@test "chordd/too-few-nodes and chordd/inconsistent: adding a node repairs the ring" {
 	use_ring 3
 	chordctl leave "${address[3]}" --timeout 60s
 	wait "${pid[3]}"
@@ -88,7 +88,7 @@ owned_name() {
 	is_repaired
 }
 
-@test "chordd/disk: free some space" {
+@test "chordd/disk: a full disk is reported and refuses writes, until space is freed" {
 	local name
 	use_ring 3
 	name=$(owned_name 1)
@@ -110,7 +110,7 @@ owned_name() {
 	chordctl put "$name" value
 }
 
-@test "chordd/disk: stop the node" {
+@test "chordd/disk: stopping the node with the full disk lets writes succeed again" {
 	local name
 	use_ring 4
 	name=$(owned_name 4)
@@ -125,7 +125,7 @@ owned_name() {
 	chordctl put "$name" value
 }
 
-@test "chordd/same-id: empty the directory of the copy" {
+@test "chordd/same-id: doctor reports a copied node, until its directory is emptied" {
 	use_ring 3
 	cp -a d3 d4
 	start_node 4
@@ -140,7 +140,7 @@ owned_name() {
 	is_repaired
 }
 
-@test "chordd/lost: start one of the nodes" {
+@test "chordd/lost: starting one of the dead nodes brings the lost records back" {
 	use_ring 6
 	lose_records
 	start_node "${holders[1]}"
@@ -149,7 +149,7 @@ owned_name() {
 	is_repaired
 }
 
-@test "chordd/lost: restore only the lost records" {
+@test "chordd/lost: importing a backup restores only the lost records" {
 	use_ring 6
 	lose_records
 	the_FILE=backup
@@ -160,7 +160,7 @@ owned_name() {
 	is_repaired
 }
 
-@test "chordd/lost: the dead nodes are replaced before the records are restored" {
+@test "chordd/lost: importing a backup restores the records after the dead nodes are replaced" {
 	local node
 	use_ring 6
 	lose_records

@@ -39,7 +39,7 @@ park_all() { evlog consume mail 'order-*' "$@" -- sh -c 'echo no route >&2; exit
 last_version() { from_page 'evlog read' | jq -rs 'last.streamversion'; }
 discard_up_to() { section=${section//VERSION/$1} from_page 'evlog rm'; }
 
-@test "a consumer that is behind is started, removed, or given higher limits" {
+@test "doctor reports lagging consumers, until they are run or removed" {
 	for the_NAME in active retired; do evlog consume $the_NAME -- true; done
 	seq 1100 | evlog append orders -q -t T
 	doctor_reports evlog/lag 'events behind'
@@ -50,7 +50,7 @@ discard_up_to() { section=${section//VERSION/$1} from_page 'evlog rm'; }
 	doctor_is_silent
 }
 
-@test "a stalled member and a member that has never run are started" {
+@test "doctor reports group members that are stalled or have never run, until they run" {
 	evlog consume mail --group 1/2 -- true
 	for n in {1..6}; do evlog append "order-$n" -q -t T <<<"$n"; done
 	shoal() { command shoal "$@" --max-age 1ms; }

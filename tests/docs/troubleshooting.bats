@@ -70,7 +70,7 @@ problem_kinds() {
 
 # ---- The main symptoms
 
-@test "a job failed" {
+@test "doctor reports a failed job, and a successful rerun clears the problem" {
 	begin_repair 'A job failed or is late'
 	the_NAME=backup the_COMMAND=true
 	run -3 vigil run backup 24h -- sh -c 'echo disk full; exit 3'
@@ -86,7 +86,7 @@ problem_kinds() {
 	is_repaired
 }
 
-@test "a job is late" {
+@test "doctor reports a late job, until it runs or is muted or forgotten" {
 	begin_repair 'A job failed or is late'
 	the_NAME=backup the_COMMAND=true
 	faketime -f -3d vigil run backup 24h -- true
@@ -107,7 +107,7 @@ problem_kinds() {
 	is_repaired
 }
 
-@test "a job is flapping" {
+@test "doctor reports a flapping job, until it succeeds several times in a row" {
 	begin_repair 'A job failed or is late'
 	the_NAME=backup the_COMMAND=true
 	for _ in 1 2 3 4 5; do
@@ -121,7 +121,7 @@ problem_kinds() {
 	is_repaired
 }
 
-@test "a job hangs" {
+@test "doctor reports a hung job, and killing and rerunning it clears the problem" {
 	begin_repair 'A job failed or is late'
 	the_NAME=backup the_COMMAND=true
 	vigil run backup 10m -- sh -c 'echo $$ >pid; exec tail -f /dev/null' 3>&- &
@@ -135,7 +135,7 @@ problem_kinds() {
 	is_repaired
 }
 
-@test "a retired host is gone" {
+@test "doctor reports a retired host as gone, until vigil forget --host removes it" {
 	begin_repair 'A job failed or is late'
 	the_HOST=old the_URL=http://127.0.0.1:$(free_port)
 	vigil serve -s server --listen "${the_URL#*//}" --port-file port --silence 2s 3>&- &
@@ -153,7 +153,7 @@ problem_kinds() {
 	is_repaired
 }
 
-@test "a lock is held" {
+@test "the documented commands show the holder of a lock and release the lock" {
 	local holder
 	begin_repair 'A lock is held'
 	the_NAME=deploy
@@ -172,7 +172,7 @@ problem_kinds() {
 	is_repaired
 }
 
-@test "a service has failed repeatedly" {
+@test "doctor reports a service that fails repeatedly under dlock --restart, until it stays up" {
 	begin_repair 'Locks are slow or unsafe'
 	dlock --restart web sh -c 'test -e fixed && : >up && exec tail -f /dev/null' 3>&- &
 	started $!
@@ -182,7 +182,7 @@ problem_kinds() {
 	NO_FAKE_STAT=1 faketime -f +11m is_repaired
 }
 
-@test "a saga is stuck" {
+@test "doctor reports a stuck saga, and retry, done, skip and fail each clear the problem" {
 	local fix
 	begin_repair 'A saga is stuck'
 	the_STEP=pay
@@ -218,7 +218,7 @@ problem_kinds() {
 	is_repaired
 }
 
-@test "a saga is stalled" {
+@test "doctor reports a stalled saga, and sagarun resume --due finishes it" {
 	begin_repair 'A saga is stuck'
 	echo '{"saga":"order","steps":[{"id":"pay","run":"echo >>paid"},{"id":"ship",
 	    "wait":{"signal":"packed"}}]}' >order.json
@@ -308,7 +308,7 @@ lose_majority() {
 	wait_for 60 doctor_reports raftd/no-leader 'there is no leader'
 }
 
-@test "there is no leader" {
+@test "a cluster without a leader works again after its members restart or a node is recovered" {
 	use_section 'There is no leader'
 	use_cluster
 	raftctl put colour red
@@ -338,7 +338,7 @@ runs_once() {
 	[ "$(wc -l <runs)" -eq 1 ]
 }
 
-@test "the cache always misses" {
+@test "the documented commands explain and fix a cache that always misses" {
 	begin_repair 'The cache always misses'
 	mkdir other
 	echo data >input
@@ -379,7 +379,7 @@ runs_once() {
 	is_repaired
 }
 
-@test "a receiver does not accept its messages" {
+@test "doctor reports a receiver that rejects alerts, and they arrive after it is corrected" {
 	begin_repair 'Alerts do not arrive'
 	export VIGIL_RECEIVERS=$PWD/receivers
 	as-user sh -c 'umask 077; echo "command cat >>missing/inbox" >receivers'
@@ -396,7 +396,7 @@ runs_once() {
 	faketime -f +20m is_repaired
 }
 
-@test "a breaker is open" {
+@test "doctor reports an open or tripped breaker, until it is reset" {
 	begin_repair 'A breaker is open'
 	wait_for 60 eval 'breaker -N api -- false; [ $? -ne 1 ]'
 	breaker trip mail
@@ -423,7 +423,7 @@ runs_once() {
 	is_repaired
 }
 
-@test "the store is damaged" {
+@test "doctor reports a damaged event store, and evlog repair fixes it" {
 	local segment word
 	begin_repair 'Events are not processed'
 	for word in older broken newer; do echo "\"$word\"" | evlog append orders -q -t T; done
@@ -438,7 +438,7 @@ runs_once() {
 	is_repaired
 }
 
-@test "a sync of the store has failed" {
+@test "doctor reports a failed sync of an event store, and evlog repair allows appends again" {
 	begin_repair 'Events are not processed'
 	as-user sh -c 'echo 5 Input/output error >events/poisoned; rm events/ctl'
 	run -74 evlog append orders -t T <<<1
@@ -461,7 +461,7 @@ use_small_disk() {
 	export MOUNTS_OF=$! EVLOG_STORE=$PWD/disk/events SAGARUN_STORE=$PWD/disk/sagas
 }
 
-@test "a full disk is freed of deleted events and old sagas" {
+@test "doctor reports a full disk, and evlog compact and sagarun gc free enough space" {
 	use_small_disk
 	faketime -f -40d sagarun run old -i old-1 -- sagarun step a -- echo obsolete
 	printf '"%010000d"\n' {1..1000} | evlog append debug -q -t T
@@ -479,7 +479,7 @@ use_small_disk() {
 	is_repaired
 }
 
-@test "a disk has no inodes left" {
+@test "doctor reports a disk without free inodes, until files are removed" {
 	use_small_disk
 	add_other_data
 	run ! as-user touch disk/other{1..500}

@@ -50,14 +50,14 @@ works_first() {
 	echo "# time: $3 as $2 on $1: $((SECONDS - begin)) s with installing and building" >&3
 }
 
-@test "Debian 12, root: make demo" { works_first bookworm root 'make demo'; }
-@test "Debian 12, root: make check" { works_first bookworm root 'make check'; }
-@test "Debian 12, a user with sudo: make demo" { works_first bookworm visitor 'make demo'; }
-@test "Debian 12, a user with sudo: make check" { works_first bookworm visitor 'make check'; }
-@test "Debian 13, root: make demo" { works_first trixie root 'make demo'; }
-@test "Debian 13, root: make check" { works_first trixie root 'make check'; }
-@test "Debian 13, a user with sudo: make demo" { works_first trixie visitor 'make demo'; }
-@test "Debian 13, a user with sudo: make check" { works_first trixie visitor 'make check'; }
+@test "Debian 12, root: make demo works on a bare system" { works_first bookworm root 'make demo'; }
+@test "Debian 12, root: make check passes from scratch" { works_first bookworm root 'make check'; }
+@test "Debian 12, a user with sudo: make demo works" { works_first bookworm visitor 'make demo'; }
+@test "Debian 12, a user with sudo: make check works" { works_first bookworm visitor 'make check'; }
+@test "Debian 13, root: make demo works on a bare system" { works_first trixie root 'make demo'; }
+@test "Debian 13, root: make check passes from scratch" { works_first trixie root 'make check'; }
+@test "Debian 13, a user with sudo: make demo works" { works_first trixie visitor 'make demo'; }
+@test "Debian 13, a user with sudo: make check works" { works_first trixie visitor 'make check'; }
 
 # CI checks the build on Debian 12, and deb.bats checks its packages.
 @test "Debian 13: everything compiles without warnings, and the daemons use llhttp" {

@@ -125,7 +125,7 @@ leaves_renewed_job() {
 	with_old sagarun wait -w 0 o1
 }
 
-@test "a worker of 0.2.0 leaves a job that has new keys or bytes that are not UTF-8" {
+@test "a worker of 0.2.0 leaves a job queued if it has new idempotency keys or non-UTF-8 bytes" {
 	with_release 59a4223 leaves_renewed_job
 }
 
@@ -141,6 +141,6 @@ continues_refused_job() {
 	sagarun wait -w 0 x
 }
 
-@test "a worker of 0.2.0 does not count the refusals under a new worker as attempts" {
+@test "a worker of 0.2.0 does not count a breaker's refusals under a new worker as attempts" {
 	with_release 59a4223 continues_refused_job
 }

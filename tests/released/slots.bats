@@ -28,7 +28,7 @@ shares_slots() {
 	verdict_is '0 slot-done' dlock $once --rerun-failed good touch ran && [ ! -e ran ]
 }
 
-@test "each version skips the slots of the other, and the outcomes are kept" {
+@test "released and current dlock --once skip periods that the other has run, and keep outcomes" {
 	use_noon_zone
 	each_old shares_slots
 }

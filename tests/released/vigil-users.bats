@@ -91,7 +91,7 @@ unread on db1 failed: exit 1 at TIME' ]
 	[ "$(json '.list[] | "\(.user):\(.job):\(.state)"')" = ann:backup:FAILED ]
 }
 
-@test "a closed /etc/shoal stays closed if a file was added that others could read" {
+@test "an upgrade keeps /etc/shoal at mode 700 if a world-readable file was added to it" {
 	old_join
 	echo secret >etc/shoal/password
 	chmod 644 etc/shoal/password

@@ -19,7 +19,7 @@ on_terminal() { as root script -qec "$1" /dev/null </dev/null | tr -d '\r'; }
 	[ -z "$(as root vigil run dump -- true 2>&1)" ]
 }
 
-@test "a test message lists the jobs of each receiver" {
+@test "on a terminal, notify --test lists the jobs that each filtered receiver gets alerts for" {
 	local write='umask 077; mkdir -p /etc/shoal; cat >/etc/shoal/vigil-receivers'
 	printf '%s\n' 'job=ann:dump command true 1' "job='backup*, dump' command true 2" \
 	    'command true 3' | as root sh -c "$write"

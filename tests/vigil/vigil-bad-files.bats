@@ -149,7 +149,7 @@ others_are_reported() {
 	[ "$(jobs_of bob)" = 'bob:leased:ok bob:own:ok' ]
 }
 
-@test "a run file that cannot be removed counts once, and an unwritable view is reported" {
+@test "an unremovable run file is recorded once, and an unwritable user view is reported" {
 	shared_host
 	as root sh -ec "mount --bind $runs/61002 $runs/61002; mount -o remount,ro,bind $runs/61002"
 	others_are_reported
@@ -176,7 +176,7 @@ others_are_reported() {
 	[ "$(jobs_of root)" = 'ann:lost:FAILED bob:lost:running bob:own:ok' ]
 }
 
-@test "a forged claim changes only the jobs of its user" {
+@test "a forged .claim file affects only the jobs of the user who wrote it" {
 	shared_host
 	as root vigil run of-root -- true
 	[ "$(mail_of root)" = '' ]

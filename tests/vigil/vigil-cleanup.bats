@@ -11,7 +11,7 @@ setup() { vigil_setup; }
 	[ "$(cat store/runs/rejected-*-accuracy.txt)" = 0.93 ]
 }
 
-@test "a job and its mute outlast their records, even if the table is lost" {
+@test "a job and its mute remain after their records expire, even if the table file is lost" {
 	needs_faketime
 	later +0 vigil ping yearly 365d
 	later +0 vigil ping often

@@ -63,7 +63,7 @@ as_cron() {
 	END
 }
 
-@test "a line that reports its failures gets no correction" {
+@test "a line that already exits non-zero when its job fails gets no suggested correction" {
 	sed '/^SHELL/!s/^/@daily /' >table <<-'END'
 		dump 'a | b; c &' $(date | cut -c 1) >log 2>&1; # a | b
 		cd /srv; . ./env; A=1; sleep 5; dump && next

@@ -320,7 +320,7 @@ setup() {
 	run -1 grep -r hush store
 }
 
-@test "two checks of one store get a warning, unless one is the check that setup writes" {
+@test "two vigil check lines for one store get a warning, unless vigil setup wrote one of them" {
 	vigil setup --root root
 	echo '* * * * * root vigil check' >root/etc/crontab
 	[ -z "$(vigil crontab --root root 2>&1)" ]

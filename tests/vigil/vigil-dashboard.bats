@@ -51,7 +51,7 @@ problems() {
 	[ "$(json '.problems[] | "\(.hosts | length) \(.host_count)"' /v1/problems)" = '10 12' ]
 }
 
-@test "a job has its week, its incidents and the output of each stored run" {
+@test "the API returns a job's weekly history, its incidents and the output of each stored run" {
 	local key='host=a&user=root&job=sync' id
 	serve --silence 24h
 	{

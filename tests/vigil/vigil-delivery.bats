@@ -56,7 +56,7 @@ last_alerts_are() { [ "$(last_alerts '[.[].labels.name] | sort | join(" ")')" = 
 	iconv -f UTF-8 -t UTF-8 mail >/dev/null
 }
 
-@test "a recovered failure waits for an Alertmanager that is down, and then ends by itself" {
+@test "a failure that recovered while Alertmanager was down is sent later, with an end time" {
 	local time
 	receiver manager 500 200
 	serve_with_clock --alertmanager "http://$receiver" --silence 1d

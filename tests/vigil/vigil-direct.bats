@@ -79,7 +79,7 @@ start_run() {
 	[[ $(vigil log -s "$at" nightly) == *'killed, end unknown'* ]]
 }
 
-@test "the late end of a run that only seemed killed resolves the alert" {
+@test "a run that was reported as killed becomes ok when its end arrives late" {
 	serve_with_clock
 	start_run
 	pass_minutes 6
@@ -188,7 +188,7 @@ start_run() {
 	[ "$(call POST "$url" --data-binary @old)" = 400 ]
 }
 
-@test "a rerun by hand keeps a due time in the client's time zone" {
+@test "a manual rerun without a schedule keeps the due time from the client's time zone" {
 	local due hour
 	serve
 	hour=$(TZ=EAST-5:45 date -d '12 hours' +%-H)
@@ -198,7 +198,7 @@ start_run() {
 	[[ $due == 20* && $(json '.list[0].due') == "$due" ]]
 }
 
-@test "a run that ends while the server is down is reported, but the start of a ping is not" {
+@test "after a server restart, a killed vigil run is reported, but a started ping job is not" {
 	serve_with_clock
 	start_run
 	curl -sf -m 60 "$at/ping/key/other/start"

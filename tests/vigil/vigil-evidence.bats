@@ -40,7 +40,7 @@ check_at() { later "$1" vigil check --no-host; }
 	[ -z "$(check_at +9h)" ]
 }
 
-@test "an earlier host name is gone however rare the checks are, and its alert names adopt" {
+@test "a former host name is reported as gone even with rare checks; the alert suggests adopt" {
 	VIGIL_HOST=old vigil run a 24h -- true
 	VIGIL_HOST=old check_at +0
 	[ "$(states +10m)" = GONE ]
@@ -86,14 +86,14 @@ check_at() { later "$1" vigil check --no-host; }
 	[ "$(states +0)" = 'FAILED FAILED ok ok' ]
 }
 
-@test "a slot that ended with a status of --ok counts as done" {
+@test "a skipped dlock --once period counts as done if its exit status is listed in --ok" {
 	run -24 dlock --once=3650d r sh -c 'exit 24'
 	vigil run a 24h --ok 24 -- dlock --once=3650d r true
 	vigil run b 24h --ok 2 -- dlock --once=3650d r true
 	[ "$(last a .skipped) $(last b .skipped)" = 'slot-done slot-failed' ]
 }
 
-@test "doctor shows a failed job to a script under vigil run, but does not list it for vigil" {
+@test "under vigil run, a script's shoal doctor shows a failed job without a duplicate alert" {
 	run -1 vigil run broken -- false
 	run vigil run bare -- timeout 60 shoal doctor
 	[[ $output != *broken* ]]
@@ -102,7 +102,7 @@ check_at() { later "$1" vigil check --no-host; }
 	[ "$(check | grep -c broken)" = 1 ]
 }
 
-@test "a run by hand without the job's bounds does not resolve their alert" {
+@test "a manual run without --max does not resolve the alert for an exceeded --max" {
 	vigil run q 5m --max 100 -- echo 150
 	vigil run q -- echo 150
 	[ "$(states +0)" = FAILED ]

@@ -27,7 +27,7 @@ run_at() {
 	done
 }
 
-@test "a frequent job that pauses at night can flap" {
+@test "a frequent job that pauses at night is still reported as flapping" {
 	local i
 	for i in 1 2 3 4 5; do
 		run_at "2027-02-01 10:${i}0" $((i % 2)) '*/10 9-17 * * *'

@@ -16,12 +16,12 @@ play_sample() {
 	done
 }
 
-@test "a single host agrees with the model" {
+@test "a single host shows the same states and alerts as the reference model" {
 	play_sample 1
 	play_sample 2
 }
 
-@test "a server with a host and pings agrees with the model" {
+@test "a server with a host and pings shows the same states and alerts as the reference model" {
 	play_sample 0
 }
 

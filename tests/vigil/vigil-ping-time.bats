@@ -105,7 +105,7 @@ after() {
 	after 2 a HUNG
 }
 
-@test "a job that fails on schedule has one alert" {
+@test "a job that fails at every scheduled run causes only one alert" {
 	serve_with_clock --ping-every 4m --ping-grace 1m
 	for _ in 1 2 3; do
 		[ "$(ping any/a/start) $(ping any/a/75)" = '200 200' ]
@@ -170,7 +170,7 @@ after() {
 	[ "$(job_names)" = '' ]
 }
 
-@test "repeated starts do not postpone the hour that a run has with every= alone" {
+@test "with only every=, a run is hung after an hour even if start pings are repeated" {
 	serve_with_clock
 	[ "$(ping 'any/a?every=10m') $(ping 'any/long/0?every=10m')" = '200 200' ]
 	[ "$(ping any/long/start)" = 200 ]
@@ -191,7 +191,7 @@ after() {
 	[ "$(job a '.job.running, .said' | xargs)" = "2 $one $two" ]
 }
 
-@test "a failure in the form of another monitor is a failure, and a log can be uploaded" {
+@test "status=down, state=fail and success=false record a failure, and a log can be uploaded" {
 	serve
 	for query in 'status=down&msg=x' state=fail success=false; do
 		[ "$(ping "any/${query%%=*}?$query") $(state_of "${query%%=*}")" = '200 FAILED' ]

@@ -83,7 +83,7 @@ each_action_works() {
 	done
 }
 
-@test "a rid only pairs a start with an end, and every ping counts" {
+@test "a run id (rid) pairs a start with an end, and pings that reuse it are all recorded" {
 	serve
 	[ "$(ping "any/a?rid=$one")" = 200 ]
 	[ "$(ping "any/a/fail?rid=$one")" = 200 ]
@@ -271,7 +271,7 @@ each_action_works() {
 	[ "$(ping $one) $(ping $two)" = '404 200' ]
 }
 
-@test "a token that looks like a UUID is a key, and never turns a failure into a success" {
+@test "a UUID-shaped token works as a ping key, and /TOKEN/fail is not recorded as a success" {
 	make_tokens
 	echo "ping $(hash_of $uuid) old" >>tokens
 	serve --token-file tokens
@@ -302,7 +302,7 @@ each_action_works() {
 	run -1 grep -rali -e "${uuid%%-*}" -e "${two%%-*}" .
 }
 
-@test "the requests of runitor work" {
+@test "the server records the start, exit status and output of pings in runitor's format" {
 	# runitor sends POST requests as text/plain.  Its start ping has no body, and it sends the
 	# exit status even if that is 0.
 	runitor_run() {

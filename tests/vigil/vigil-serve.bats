@@ -330,7 +330,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 # With the accelerated clock, the server's request timeout is a thirtieth of a second.
 both_are_gone() { [ "$(json '.gone | length')" = 2 ]; }
 
-@test "two servers watch each other" {
+@test "two peer servers exchange heartbeats, and a restart does not count as a heartbeat" {
 	serve
 	first=$at
 	VIGIL_STORE=$PWD/other serve --peer "$first"

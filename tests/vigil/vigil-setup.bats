@@ -122,14 +122,14 @@ assert_fallback_yields() {
 	[[ $(ahead=+104m checks) == 'second on db1 is well again'* ]]
 }
 
-@test "the check of the cron file yields to another check for as long as that check runs" {
+@test "the fallback check in the cron file does nothing while another check runs regularly" {
 	host_setup
 	needs_clock
 	as root vigil setup
 	assert_fallback_yields
 }
 
-@test "the check of a cron file of version 0.2.0 yields too" {
+@test "the check in a cron file of 0.2.0 does nothing while another check runs regularly" {
 	host_setup
 	needs_clock
 	as root vigil setup

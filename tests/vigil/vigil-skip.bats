@@ -24,7 +24,7 @@ open_breaker() {
 
 # --- how a skip is passed to vigil run ---
 
-@test "a skip is passed up through shells, scripts, timeout and another vigil run" {
+@test "vigil run detects a dlock skip through shells, scripts, timeout and another vigil run" {
 	dlock $once job true
 	echo "timeout 60 sh -c 'dlock $once job true' >/dev/null 2>&1; echo finished" >script
 	verdict_is '0 slot-done' sh script
@@ -51,7 +51,7 @@ open_breaker() {
 	VIGIL_NOTICE=nonsense dlock $once job true
 }
 
-@test "all notices arrive, even if there are more than the socket can buffer" {
+@test "vigil run receives all skip notices, even if there are more than the socket can buffer" {
 	dlock $once job true
 	verdict_is '0 -' sh -c "seq 40 | xargs -P 8 -I % dlock $once job true; dlock other true"
 }
@@ -66,7 +66,7 @@ open_breaker() {
 	[ "$(last a '[.timeout, .skipped] | tojson')" = '[true,null]' ]
 }
 
-@test "a failure that a later skip hides is reported" {
+@test "a failure is reported even if a later dlock in the same run skips and exits with 0" {
 	vigil run a 24h -- sh -c 'dlock "$@" || dlock "$@"' - $once job sh -c 'exit 3'
 	[ "$(state a)" = FAILED ]
 	[[ $(check) == 'a on HOST failed'* ]]
@@ -100,7 +100,7 @@ make_list_sender() {
 
 # --- alerts ---
 
-@test "skipping a failed slot does not clear its alert, and running it again does" {
+@test "skipping a failed --once period keeps its alert, and a successful rerun resolves it" {
 	run -1 vigil run nb 24h -- dlock $once nb false
 	[[ $(check) == 'nb on HOST failed'* ]]
 	vigil run nb 24h -- dlock $once nb touch ran
@@ -137,7 +137,7 @@ hourly() {
 	[[ ${#lines[@]} = 1 && $output == 'sync on '*' is late'*75* ]]
 }
 
-@test "with --shared, status 75 is on time, but a refusal is not" {
+@test "with --shared, status 75 counts as locked elsewhere, but an open breaker does not" {
 	needs_faketime
 	run -0 hourly --shared -- deadline 1m -- sh -c 'exit 75'
 	[ -z "$output" ]

@@ -76,7 +76,7 @@ shown() { json "[.parts[] | $1] | join(\" \")" "/v1/system${2-}"; }
 	    '[["long","short",null,"a \"b\""],["plain",null,null,null]]' ]
 }
 
-@test "random members never make a reply invalid, and each store appears once" {
+@test "overviews with random JSON values give a valid reply in which each store appears once" {
 	local values=(1 null true '"a"' '"b\"<\u0000é"' '[]' '{a: [1]}') host key parts
 	RANDOM=${SEED-1}
 	for host in {1..10}; do

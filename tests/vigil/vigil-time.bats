@@ -39,7 +39,7 @@ checks() {
 	[[ $(checks 12) == 'mailq on '*' is well again since '* ]]
 }
 
-@test "a failure is described by its own run, whatever comes after it" {
+@test "an alert shows the status and output of the last failed run, not of a later skipped run" {
 	run -2 vigil run a 1h -- sh -c 'echo first; exit 2'
 	run -3 vigil run a 1h -- sh -c 'printf "\033[31msecond\033[0m\n"; exit 3'
 	run -75 vigil run a 1h -- sh -c 'echo third; exit 75'

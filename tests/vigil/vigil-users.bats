@@ -90,7 +90,7 @@ mails() {
 	[[ $(ahead=+7h mails) == 'ann: hourly on db1 is late: '* ]]
 }
 
-@test "a problem that root has reported is not repeated by the user's check, but resolved" {
+@test "the user's check resolves a problem that root has reported, and does not repeat it" {
 	install "$(command -v shoal)" "$(command -v sagarun)" "$(command -v evlog)" \
 	    "/proc/$host_pid/root/usr/local/bin"
 	as root vigil setup --no-cron
@@ -189,7 +189,7 @@ mails() {
 	[ "$(ahead=+2h mails)" = 'ann: backup on db1 failed: exit 1 at TIME' ]
 }
 
-@test "runs that no check has read do not keep a user's jobs from root" {
+@test "root's check reports a user's jobs even if that user has runs that no check has read" {
 	run -1 as ann vigil run backup 24h -- false
 	as root vigil setup --no-cron
 	as ann vigil run backup 24h -- true
@@ -210,7 +210,7 @@ mails() {
 	[ "$(jobs_of www)" = '' ]
 }
 
-@test "a user who checks keeps their alerts if root's store has no room for their directory" {
+@test "a user's own check still alerts if root's store cannot create the user's directory" {
 	mail_of ann
 	as root vigil setup --no-cron
 	as root mount -o remount,ro /var/lib
@@ -249,7 +249,7 @@ mails() {
 	    "$(printf 'job%s on db1 failed: exit 1 at TIME\n' {1..10})" ]
 }
 
-@test "a user sees that root's checks have stopped, and only then" {
+@test "a user gets the warning about missing checks only after root's checks have stopped" {
 	needs_clock
 	as root vigil setup --no-cron
 	as ann vigil run weekly 7d -- true

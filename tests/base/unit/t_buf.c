@@ -37,7 +37,7 @@ static void bytes_are_kept_in_order_with_any_value(void **state)
 	assert_int_equal(b.cap, 0);
 }
 
-static void adding_nothing_to_an_empty_buffer_is_fine(void **state)
+static void adding_nothing_to_an_empty_buffer_leaves_it_empty(void **state)
 {
 	struct buf b = {0};
 	struct err e;
@@ -117,7 +117,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_zeroed_buffer_is_empty_and_usable),
 	    cmocka_unit_test(bytes_are_kept_in_order_with_any_value),
-	    cmocka_unit_test(adding_nothing_to_an_empty_buffer_is_fine),
+	    cmocka_unit_test(adding_nothing_to_an_empty_buffer_leaves_it_empty),
 	    cmocka_unit_test(a_buffer_grows_over_many_appends),
 	    cmocka_unit_test(printing_appends_without_a_nul),
 	    cmocka_unit_test(consuming_moves_the_rest_to_the_front),

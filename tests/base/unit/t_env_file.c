@@ -39,7 +39,7 @@ static void values_lose_their_quotes(void **state)
 	expect("A=redis://h/0?x=1#y", "1:A=redis://h/0?x=1#y|");
 }
 
-static void a_wrong_line_is_named_and_passed_over(void **state)
+static void an_invalid_line_is_reported_with_its_number_and_skipped(void **state)
 {
 	(void)state;
 	expect("a=1\nB=2", "(line 1: expected NAME=value)2:B=2|");
@@ -55,7 +55,7 @@ static void a_wrong_line_is_named_and_passed_over(void **state)
 	expect("A='x' # y", "(line 1: unexpected text after the closing quote)");
 }
 
-static void what_a_shell_would_replace_is_refused(void **state)
+static void a_value_that_a_shell_would_expand_or_split_is_refused(void **state)
 {
 	(void)state;
 	expect("A=x y", "(line 1: ' ' is special to a shell: quote the value, as in A='...')");
@@ -73,8 +73,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(values_lose_their_quotes),
-	    cmocka_unit_test(a_wrong_line_is_named_and_passed_over),
-	    cmocka_unit_test(what_a_shell_would_replace_is_refused),
+	    cmocka_unit_test(an_invalid_line_is_reported_with_its_number_and_skipped),
+	    cmocka_unit_test(a_value_that_a_shell_would_expand_or_split_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

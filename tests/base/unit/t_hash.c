@@ -99,7 +99,7 @@ static void crc32c_notices_each_single_bit(void **state)
 	}
 }
 
-static void siphash_gives_the_value_of_its_paper(void **state)
+static void siphash_matches_the_published_test_vectors(void **state)
 {
 	unsigned char key[HASH_SIP_KEY_LEN];
 	unsigned char text[15];
@@ -173,7 +173,7 @@ int main(void)
 	    cmocka_unit_test(fast_and_portable_crc32c_match_the_definition),
 	    cmocka_unit_test(crc32c_may_be_fed_in_pieces),
 	    cmocka_unit_test(crc32c_notices_each_single_bit),
-	    cmocka_unit_test(siphash_gives_the_value_of_its_paper),
+	    cmocka_unit_test(siphash_matches_the_published_test_vectors),
 	    cmocka_unit_test(blake2b_gives_a_known_value_in_one_piece_and_in_several),
 	    cmocka_unit_test(sha256_gives_a_known_value),
 	};

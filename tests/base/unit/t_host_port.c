@@ -27,7 +27,7 @@ static void valid_addresses_are_accepted(void **state)
 			fail_msg("%s", e.msg);
 }
 
-static void a_message_says_what_is_missing(void **state)
+static void the_error_for_an_invalid_address_names_the_missing_or_invalid_part(void **state)
 {
 	static const char *const bad[][2] = {
 	    {"28999", "the host is missing; for example, use 127.0.0.1:28999"},
@@ -55,7 +55,7 @@ static void a_message_says_what_is_missing(void **state)
 	}
 }
 
-static void a_list_has_commas_and_no_path(void **state)
+static void an_address_list_has_only_host_port_pairs_separated_by_commas(void **state)
 {
 	(void)state;
 	assert_true(host_port_is_list("a:1"));
@@ -72,8 +72,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(valid_addresses_are_accepted),
-	    cmocka_unit_test(a_message_says_what_is_missing),
-	    cmocka_unit_test(a_list_has_commas_and_no_path),
+	    cmocka_unit_test(the_error_for_an_invalid_address_names_the_missing_or_invalid_part),
+	    cmocka_unit_test(an_address_list_has_only_host_port_pairs_separated_by_commas),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

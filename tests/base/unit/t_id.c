@@ -112,7 +112,7 @@ static void only_the_form_with_hyphens_is_a_uuid(void **state)
 	assert_false(id_is_uuid("00000000000000000000000000000000", 32));
 }
 
-static void version_4_keeps_all_other_bits(void **state)
+static void uuid_version_4_changes_only_the_version_and_variant_bits(void **state)
 {
 	unsigned char id[ID_LEN];
 
@@ -139,7 +139,7 @@ int main(void)
 	    cmocka_unit_test(a_uuid_is_read_in_both_forms_and_both_cases),
 	    cmocka_unit_test(invalid_uuid_is_rejected_and_leaves_the_output_unchanged),
 	    cmocka_unit_test(only_the_form_with_hyphens_is_a_uuid),
-	    cmocka_unit_test(version_4_keeps_all_other_bits),
+	    cmocka_unit_test(uuid_version_4_changes_only_the_version_and_variant_bits),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -350,7 +350,7 @@ static void strings_and_keys_are_compared_after_unescaping(void **state)
 	assert_null(json_find(&d, "data"));
 }
 
-static void whole_numbers_come_from_numbers_and_strings_of_digits(void **state)
+static void an_unsigned_integer_is_read_from_a_number_or_a_string_of_digits(void **state)
 {
 	static const char text[] = "[]";
 	static const struct {
@@ -393,7 +393,7 @@ static void whole_numbers_come_from_numbers_and_strings_of_digits(void **state)
 	assert_int_equal(d.members, 0);
 }
 
-static void integers_are_numbers_without_fraction_and_exponent_that_fit(void **state)
+static void a_signed_integer_must_fit_64_bits_and_have_no_fraction_or_exponent(void **state)
 {
 	static const struct {
 		const char *text;
@@ -474,8 +474,8 @@ int main(void)
 	    cmocka_unit_test(compacting_takes_out_just_the_insignificant_whitespace),
 	    cmocka_unit_test(strings_are_unescaped_to_the_bytes_they_mean),
 	    cmocka_unit_test(strings_and_keys_are_compared_after_unescaping),
-	    cmocka_unit_test(whole_numbers_come_from_numbers_and_strings_of_digits),
-	    cmocka_unit_test(integers_are_numbers_without_fraction_and_exponent_that_fit),
+	    cmocka_unit_test(an_unsigned_integer_is_read_from_a_number_or_a_string_of_digits),
+	    cmocka_unit_test(a_signed_integer_must_fit_64_bits_and_have_no_fraction_or_exponent),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

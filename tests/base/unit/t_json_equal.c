@@ -36,7 +36,7 @@ static int same(const char *a, size_t a_len, const char *b, size_t b_len)
 	return there;
 }
 
-static void values_are_compared_and_not_their_text(void **state)
+static void equality_ignores_whitespace_key_order_and_notation(void **state)
 {
 	static const struct {
 		const char *a, *b;
@@ -241,7 +241,7 @@ static unsigned write_value(struct buf *b, uint64_t value, uint64_t style, unsig
 	return w.values;
 }
 
-static void a_value_is_the_same_however_it_is_written(void **state)
+static void random_values_are_equal_in_any_notation_and_differ_after_a_change(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf a = {0};
@@ -270,10 +270,10 @@ static void a_value_is_the_same_however_it_is_written(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(values_are_compared_and_not_their_text),
+	    cmocka_unit_test(equality_ignores_whitespace_key_order_and_notation),
 	    cmocka_unit_test(numbers_are_compared_exactly),
 	    cmocka_unit_test(number_fits_a_double_only_if_it_round_trips),
-	    cmocka_unit_test(a_value_is_the_same_however_it_is_written),
+	    cmocka_unit_test(random_values_are_equal_in_any_notation_and_differ_after_a_change),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -185,7 +185,7 @@ static void a_hundred_thousand_keys_do_not_take_quadratic_time(void **state)
 		fail_msg("ten times the keys took %.0f times as long", least);
 }
 
-static void members_beyond_the_array_are_counted_and_checked(void **state)
+static void members_beyond_the_storage_limit_are_counted_but_not_stored(void **state)
 {
 	struct buf b = {0};
 	struct json_doc d;
@@ -242,7 +242,7 @@ int main(void)
 	    cmocka_unit_test(duplicates_are_found_in_objects_of_any_size),
 	    cmocka_unit_test(keys_of_open_objects_survive_the_growth_of_inner_ones),
 	    cmocka_unit_test(a_hundred_thousand_keys_do_not_take_quadratic_time),
-	    cmocka_unit_test(members_beyond_the_array_are_counted_and_checked),
+	    cmocka_unit_test(members_beyond_the_storage_limit_are_counted_but_not_stored),
 	    cmocka_unit_test(depth_is_limited_without_a_crash),
 	};
 

@@ -15,7 +15,7 @@ static bool is_stalled(int64_t due_ns, int64_t progress_ns)
 	return stall_is_overdue(stall_waiting_since(due_ns, progress_ns), STALL_DEFAULT_NS, NOW_NS);
 }
 
-static void work_is_stalled_when_it_reaches_the_limit(void **state)
+static void work_is_stalled_once_it_has_waited_as_long_as_the_limit(void **state)
 {
 	(void)state;
 	assert_true(is_stalled(NOW_NS - STALL_DEFAULT_NS, 0));
@@ -23,7 +23,7 @@ static void work_is_stalled_when_it_reaches_the_limit(void **state)
 	assert_false(stall_is_overdue(1, INT64_MAX, NOW_NS));
 }
 
-static void idle_time_before_an_item_is_due_does_not_count(void **state)
+static void idle_time_before_an_item_is_due_does_not_make_it_stalled(void **state)
 {
 	(void)state;
 	assert_false(is_stalled(0, 1));
@@ -31,7 +31,7 @@ static void idle_time_before_an_item_is_due_does_not_count(void **state)
 	assert_false(is_stalled(NOW_NS - 25 * HOUR_NS, 1));
 }
 
-static void progress_restarts_the_wait(void **state)
+static void old_work_is_not_stalled_if_there_was_recent_progress(void **state)
 {
 	(void)state;
 	assert_false(is_stalled(1, NOW_NS - HOUR_NS));
@@ -42,9 +42,9 @@ static void progress_restarts_the_wait(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(work_is_stalled_when_it_reaches_the_limit),
-	    cmocka_unit_test(idle_time_before_an_item_is_due_does_not_count),
-	    cmocka_unit_test(progress_restarts_the_wait),
+	    cmocka_unit_test(work_is_stalled_once_it_has_waited_as_long_as_the_limit),
+	    cmocka_unit_test(idle_time_before_an_item_is_due_does_not_make_it_stalled),
+	    cmocka_unit_test(old_work_is_not_stalled_if_there_was_recent_progress),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -90,7 +90,7 @@ static void numbers_survive_the_round_trip(void **state)
 	}
 }
 
-static void durations_have_units_fractions_and_parts(void **state)
+static void durations_are_parsed_with_fractions_and_several_units(void **state)
 {
 	static const struct {
 		const char *text;
@@ -307,7 +307,7 @@ int main(void)
 	    cmocka_unit_test(a_number_with_anything_else_in_it_is_refused),
 	    cmocka_unit_test(out_of_range_number_gives_erange),
 	    cmocka_unit_test(numbers_survive_the_round_trip),
-	    cmocka_unit_test(durations_have_units_fractions_and_parts),
+	    cmocka_unit_test(durations_are_parsed_with_fractions_and_several_units),
 	    cmocka_unit_test(durations_with_junk_signs_or_a_strange_order_are_refused),
 	    cmocka_unit_test(durations_that_do_not_fit_are_refused),
 	    cmocka_unit_test(sizes_have_units_of_1024),

@@ -15,7 +15,7 @@
 #define ROUNDS   5000
 #define TEXT_MAX 12
 
-static void urls_of_libpq_are_written_in_one_form(void **state)
+static void postgresql_urls_are_written_in_canonical_form(void **state)
 {
 	static const char *const cases[][2] = {
 	    {"postgres://db", "postgresql://db"},
@@ -217,7 +217,7 @@ static void any_password_is_masked_in_a_message(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(urls_of_libpq_are_written_in_one_form),
+	    cmocka_unit_test(postgresql_urls_are_written_in_canonical_form),
 	    cmocka_unit_test(invalid_urls_and_secrets_are_refused),
 	    cmocka_unit_test(a_password_is_removed_from_the_user_or_the_parameters),
 	    cmocka_unit_test(a_written_url_parses_to_the_same_parts),

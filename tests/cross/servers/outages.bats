@@ -73,14 +73,14 @@ survives_long_outage() { # KIND SECONDS
 	survives "$1" outage
 }
 
-@test "PostgreSQL: a restart of 2 seconds" { survives postgres restart; }
-@test "PostgreSQL: an outage longer than the lease" { survives_long_outage postgres 8; }
-@test "PostgreSQL: dropped packets" { survives postgres drops; }
-@test "PostgreSQL: refused logins" { survives postgres refusal; }
-@test "PostgreSQL: a full server" { survives postgres full; }
-@test "PostgreSQL: a failover to a synchronous standby" { survives postgres failover; }
+@test "PostgreSQL: commands survive a restart of 2 seconds" { survives postgres restart; }
+@test "PostgreSQL: commands handle an outage over the TTL" { survives_long_outage postgres 8; }
+@test "PostgreSQL: commands survive dropped packets" { survives postgres drops; }
+@test "PostgreSQL: commands survive refused logins" { survives postgres refusal; }
+@test "PostgreSQL: commands survive a server at its connection limit" { survives postgres full; }
+@test "PostgreSQL: commands survive a failover to a sync standby" { survives postgres failover; }
 
-@test "PostgreSQL: an outage longer than the fixed lease of 60 seconds" {
+@test "PostgreSQL: commands handle an outage longer than the fixed lease of 60 seconds" {
 	[ -n "${SOAK-}" ] || skip 'by design: takes 90 seconds; SOAK=1'
 	survives_long_outage postgres 70
 }
@@ -101,23 +101,23 @@ survives_long_outage() { # KIND SECONDS
 	is_running work
 }
 
-@test "PgBouncer: a restart of 2 seconds" {
+@test "PgBouncer: commands survive a restart of 2 seconds" {
 	uses_pooler=yes
 	survives postgres restart
 }
 
-@test "Redis: a restart of 2 seconds" { survives redis restart; }
-@test "Redis: an outage longer than the lease" { survives_long_outage redis 8; }
-@test "Redis: dropped packets" { survives redis drops; }
-@test "Redis: refused logins" { survives redis refusal; }
-@test "Redis: a full server" { survives redis full; }
+@test "Redis: commands survive a restart of 2 seconds" { survives redis restart; }
+@test "Redis: commands handle an outage longer than the lease" { survives_long_outage redis 8; }
+@test "Redis: commands survive dropped packets" { survives redis drops; }
+@test "Redis: commands survive refused logins" { survives redis refusal; }
+@test "Redis: commands survive a server at its connection limit" { survives redis full; }
 
-@test "etcd: a restart of 2 seconds" { survives etcd restart; }
-@test "etcd: an outage longer than the lease" { survives_long_outage etcd 8; }
-@test "etcd: dropped packets" { survives etcd drops; }
-@test "etcd: refused logins" { survives etcd refusal; }
+@test "etcd: commands survive a restart of 2 seconds" { survives etcd restart; }
+@test "etcd: commands handle an outage longer than the lease" { survives_long_outage etcd 8; }
+@test "etcd: commands survive dropped packets" { survives etcd drops; }
+@test "etcd: commands survive refused logins" { survives etcd refusal; }
 
-@test "raftd: a restart of 2 seconds" { survives raftd restart; }
-@test "raftd: an outage longer than the lease" { survives_long_outage raftd 8; }
-@test "raftd: dropped packets" { survives raftd drops; }
-@test "raftd: refused logins" { survives raftd refusal; }
+@test "raftd: commands survive a restart of 2 seconds" { survives raftd restart; }
+@test "raftd: commands handle an outage longer than the lease" { survives_long_outage raftd 8; }
+@test "raftd: commands survive dropped packets" { survives raftd drops; }
+@test "raftd: commands survive refused logins" { survives raftd refusal; }

@@ -141,7 +141,7 @@ static void file_has(const unsigned char *first, const unsigned char *second)
 	assert_memory_equal(access_other_key(&s.access), second, sizeof(other));
 }
 
-static void steps_are_accepted_only_in_order(void **state)
+static void key_rotation_steps_are_accepted_only_in_order(void **state)
 {
 	(void)state;
 	assert_int_equal(does("", old, NULL), 2);
@@ -211,7 +211,8 @@ static void rollback_needs_a_manual_edit_of_the_key_file(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test_setup_teardown(steps_are_accepted_only_in_order, begin, end),
+	    cmocka_unit_test_setup_teardown(key_rotation_steps_are_accepted_only_in_order, begin,
+	                                    end),
 	    cmocka_unit_test_setup_teardown(manually_edited_key_file_is_not_overwritten, begin,
 	                                    end),
 	    cmocka_unit_test_setup_teardown(rollback_needs_a_manual_edit_of_the_key_file, begin,

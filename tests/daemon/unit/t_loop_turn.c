@@ -28,7 +28,7 @@ static void use_up(const struct loop_turn *t)
 		;
 }
 
-static void task_never_skips_two_turns_in_a_row(void **state)
+static void a_task_is_never_deferred_in_two_consecutive_loop_iterations(void **state)
 {
 	struct loop_turn t = {0};
 	uv_loop_t loop;
@@ -60,7 +60,7 @@ static void task_never_skips_two_turns_in_a_row(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(task_never_skips_two_turns_in_a_row),
+	    cmocka_unit_test(a_task_is_never_deferred_in_two_consecutive_loop_iterations),
 	};
 
 	return cmocka_run_group_tests_name("loop_turn", tests, NULL, NULL);

@@ -76,7 +76,7 @@ static bool meet(const char *caller, const char *called)
 	return is_in;
 }
 
-static void one_shared_write_token_is_enough(void **state)
+static void nodes_authenticate_each_other_if_they_share_one_write_token(void **state)
 {
 	(void)state;
 	assert_true(meet("wa", "wa"));
@@ -90,7 +90,7 @@ static void one_shared_write_token_is_enough(void **state)
 	assert_false(meet("wa", "ra"));
 }
 
-static void lines_past_the_limit_are_ignored(void **state)
+static void tokens_past_the_line_limit_do_not_authenticate_a_node(void **state)
 {
 	char many[2 * (PROOF_LINES_MAX + 1) + 1];
 
@@ -141,7 +141,7 @@ static void proof_is_valid_for_only_one_request(void **state)
 }
 
 /* A list of random text is accepted only if it contains the real proof as one of its entries. */
-static void random_text_is_not_a_proof(void **state)
+static void random_text_is_not_accepted_as_proof_of_a_token(void **state)
 {
 	uint64_t rand = seeded();
 	unsigned char about[HASH_BLAKE2B_LEN];
@@ -173,10 +173,10 @@ static void random_text_is_not_a_proof(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(one_shared_write_token_is_enough),
-	    cmocka_unit_test(lines_past_the_limit_are_ignored),
+	    cmocka_unit_test(nodes_authenticate_each_other_if_they_share_one_write_token),
+	    cmocka_unit_test(tokens_past_the_line_limit_do_not_authenticate_a_node),
 	    cmocka_unit_test(proof_is_valid_for_only_one_request),
-	    cmocka_unit_test(random_text_is_not_a_proof),
+	    cmocka_unit_test(random_text_is_not_accepted_as_proof_of_a_token),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

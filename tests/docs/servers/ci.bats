@@ -322,8 +322,8 @@ check_schedule() {
 @test "GitHub: the first recipe takes a lock, and needs its secret" { check_lock github; }
 @test "GitLab: the first recipe takes a lock, and needs its secret" { check_lock gitlab; }
 
-@test "GitHub: first, older, renamed and repeated pipelines" { check_order github; }
-@test "GitLab: first, older, renumbered and repeated pipelines" { check_order gitlab; }
+@test "GitHub: an older or failed pipeline keeps the live version in place" { check_order github; }
+@test "GitLab: an older or failed pipeline keeps the live version in place" { check_order gitlab; }
 
 @test "GitHub: nothing is deployed without the secret" { check_missing_secret github; }
 @test "GitLab: nothing is deployed without the secret" { check_missing_secret gitlab; }
@@ -343,9 +343,9 @@ check_schedule() {
 @test "GitHub: a runner with another path rolls back a killed job" { check_lost_runner github; }
 @test "GitLab: a runner with another path rolls back a killed job" { check_lost_runner gitlab; }
 
-@test "GitHub: a scheduled job alerts without its output" { check_schedule github; }
-@test "GitLab: a scheduled job alerts without its output" { check_schedule gitlab; }
-@test "Kubernetes: a scheduled job alerts without its output" { check_schedule kubernetes; }
+@test "GitHub: the alert for a failed scheduled job omits its output" { check_schedule github; }
+@test "GitLab: the alert for a failed scheduled job omits its output" { check_schedule gitlab; }
+@test "Kubernetes: a failed scheduled job's alert omits its output" { check_schedule kubernetes; }
 
 @test "a test is retried after a reset connection, and the collector gets no access token" {
 	echo 200 >replies
@@ -360,7 +360,7 @@ check_schedule() {
 	run ! grep -r hunter2 spans traces
 }
 
-@test "the setup action accepts a downloaded archive, but not another checksum" {
+@test "the setup action accepts a downloaded archive only if its checksum matches" {
 	checkout 1
 	archive_url=file://$top/public/shoal.tar.gz
 	archive_sha256=0 exits_with 1 run_job github

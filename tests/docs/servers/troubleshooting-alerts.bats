@@ -36,7 +36,7 @@ start_server() {
 	wait_for 60 test -s port
 }
 
-@test "cron does not run vigil check" {
+@test "doctor reports that cron does not run vigil check, and vigil setup fixes it" {
 	needs_clock
 	as ann vigil run kept 7d -- true
 	vigil check --no-host
@@ -51,7 +51,7 @@ start_server() {
 	vigil log kept --json | diff before -
 }
 
-@test "the server is down, or has a new key and address" {
+@test "doctor reports a stopped or replaced vigil server, and queued runs arrive after the fix" {
 	the_URL=http://127.0.0.1:$(free_port)
 	start_server old.key
 	vigil join "$the_URL" <old.key

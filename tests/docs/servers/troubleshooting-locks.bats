@@ -40,7 +40,7 @@ repair_redis() {
 	is_repaired
 }
 
-@test "Redis may evict locks" {
+@test "doctor reports that Redis may evict locks, and the documented fix works" {
 	use_redis
 	redis_cli r1 config set maxmemory 1gb
 	redis_cli r1 config set maxmemory-policy allkeys-lru
@@ -49,14 +49,14 @@ repair_redis() {
 	repair_redis 'config set maxmemory-policy'
 }
 
-@test "the memory of Redis is full" {
+@test "doctor reports that the memory of Redis is full, and the documented fix works" {
 	use_redis
 	redis_cli r1 <<<$'config set maxmemory 1\nconfig rewrite'
 	doctor_reports dlock/memory 'memory is full'
 	the_SIZE=1gb repair_redis 'config set maxmemory SIZE'
 }
 
-@test "a Redis user may not use channels" {
+@test "doctor reports a Redis user without access to channels, and the documented fix works" {
 	use_redis
 	redis_cli r1 <<<'acl setuser team on >secret resetchannels ~* +@all -@pubsub'
 	redis_cli r1 config rewrite
@@ -66,7 +66,7 @@ repair_redis() {
 	the_NAME=team repair_redis 'acl setuser'
 }
 
-@test "the server of the cache is down" {
+@test "doctor reports a cache server that is down, until it is restarted" {
 	use_section 'The cache always misses'
 	use_redis
 	redis_kill r1
@@ -77,7 +77,7 @@ repair_redis() {
 	is_repaired
 }
 
-@test "a Redis server of a quorum does not reply" {
+@test "doctor reports a stopped Redis server of a quorum, until it is restarted" {
 	local name
 	for name in r1 r2 r3; do redis_node data $name --appendonly yes --appendfsync always; done
 	DLOCK_STORE=$(redis_url +quorum '' r1 r2 r3)
@@ -88,7 +88,7 @@ repair_redis() {
 	is_repaired
 }
 
-@test "the move of the slot with a held lock is not finishing" {
+@test "doctor reports an unfinished Redis slot migration, and the documented fix works" {
 	local name from to slot
 	redis_deploy cluster
 	DLOCK_STORE=$redis_store
@@ -112,7 +112,7 @@ use_etcd() { # OPTION...
 	add_other_data
 }
 
-@test "the database of etcd is full" {
+@test "doctor reports that the database of etcd is full, and the documented fix works" {
 	use_etcd --quota-backend-bytes 2000000
 	printf '%0100000d\n' 1 >value
 	wait_for 60 eval 'etcdctl put other <value 2>&1 | grep -q "space exceeded"'
@@ -126,7 +126,7 @@ use_etcd() { # OPTION...
 	[ "$(etcdctl get other --print-value-only)" = "$(<value)" ]
 }
 
-@test "a member of etcd does not reply" {
+@test "doctor reports a stopped etcd member, until it is restarted" {
 	local command
 	use_etcd
 	mapfile -d '' command <"/proc/${etcd_pids[2]}/cmdline"
@@ -137,7 +137,7 @@ use_etcd() { # OPTION...
 	is_repaired
 }
 
-@test "a proxy in front of a bucket lets a lock have two holders" {
+@test "doctor reports an S3 proxy that lets a lock have two holders, until it is bypassed" {
 	start_minio
 	start_s3_proxy
 	DLOCK_STORE=s3://ci-data/locks

@@ -70,7 +70,7 @@ reports_missing_standby() {
 	DLOCK_STORE='' wait_for 60 doctor_reports postgresql/no-standby "$1"
 }
 
-@test "fsync and full_page_writes are off" {
+@test "doctor reports that fsync and full_page_writes are off, and the documented fix works" {
 	use_database
 	misconfigure 'fsync = off'
 	misconfigure 'full_page_writes = off'
@@ -80,7 +80,7 @@ reports_missing_standby() {
 	is_repaired
 }
 
-@test "a standby is asynchronous, misnamed, stopped or lost" {
+@test "doctor reports an asynchronous, misnamed, stopped or lost standby, and each fix works" {
 	use_database
 	start_standby
 	wait_for 60 doctor_reports postgresql/async-standby 'replication is asynchronous'
@@ -105,7 +105,7 @@ reports_missing_standby() {
 	is_repaired
 }
 
-@test "an application's transaction blocks all appends" {
+@test "doctor reports a transaction that blocks all appends, and the documented fix works" {
 	use_database
 	shoal grants app | sql
 	app_sql -c begin -c "select shoal_evlog.append('kept', 'T', '1')" \
@@ -119,7 +119,7 @@ reports_missing_standby() {
 	is_repaired
 }
 
-@test "every role can write to the log, and an application relies on that" {
+@test "doctor reports that every role can write to the log, and the fix keeps the app's access" {
 	use_database
 	sql -c 'grant usage on schema shoal_evlog to app' \
 	    -c 'grant execute on all routines in schema shoal_evlog to public'
@@ -131,7 +131,7 @@ reports_missing_standby() {
 	is_repaired
 }
 
-@test "evlog and sagarun share one log, in which a job is queued" {
+@test "doctor reports that evlog and sagarun share a log, and separating them loses no job" {
 	SHOAL_STORE="$POSTGRES_URL?store=shop" the_URL="$POSTGRES_URL?store=shoal_sagarun"
 	add_other_data
 	ratelimit -N setup 1/s -- true
@@ -151,7 +151,7 @@ reports_missing_standby() {
 	SAGARUN_STORE=$SHOAL_STORE other_data | diff other.before -
 }
 
-@test "a hidden local store is merged into a database that has events" {
+@test "doctor reports a local store hidden by SHOAL_STORE, and the documented merge works" {
 	local old=$HOME/.local/state/shoal/evlog new=$POSTGRES_URL name
 	use_database
 	echo '{"subject":"order-2"}' | EVLOG_STORE='' evlog append mail -q -t T
@@ -175,7 +175,7 @@ reports_missing_standby() {
 	is_repaired
 }
 
-@test "SHOAL_STORE overrides FLEET=1, while another host holds a lock in raftd" {
+@test "doctor reports that SHOAL_STORE overrides FLEET=1, and the fix restores raftd's locks" {
 	start_cluster 1
 	the_URL=http://${address[a]}
 	create_stores command
@@ -189,7 +189,7 @@ reports_missing_standby() {
 	is_repaired
 }
 
-@test "a schema upgrade is due" {
+@test "shoal status reports that a schema upgrade is due, and shoal upgrade applies it" {
 	local release=59a4223
 	needs_released
 	create_stores with_old
@@ -202,7 +202,7 @@ reports_missing_standby() {
 	is_repaired
 }
 
-@test "the role or the URL is wrong, or the server is down" {
+@test "doctor distinguishes a refused role, a wrong URL and a server that is down" {
 	use_database
 	admin_sql -c 'alter role worker nologin'
 	[[ $(ids) == *postgresql/denied* ]]

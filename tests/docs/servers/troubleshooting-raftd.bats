@@ -109,7 +109,7 @@ recover_from_a() {
 
 doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 
-@test "no leader: the missing members are started" {
+@test "no leader: starting the missing members repairs the cluster" {
 	start_busy_cluster
 	lose_majority
 	restart_node b
@@ -142,7 +142,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "a recovery on a mount point can be killed at each rename" {
+@test "a recovery on a mount point that is killed at any rename loses no data" {
 	local point
 	needs strace
 	mount_volume
@@ -172,7 +172,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "an unreachable member is started, and later replaced by an empty node" {
+@test "doctor reports an unreachable member, and restarting or replacing it repairs the cluster" {
 	start_busy_cluster
 	kill_node c
 	wait_for 60 doctor_reports raftd/member 'cannot be reached'
@@ -202,7 +202,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "a member that has lost an acknowledged write is emptied" {
+@test "doctor reports a member that lost an acknowledged write, and rejoining it empty fixes it" {
 	# Only an early raftd starts without its log, and does not recover by itself.
 	local old=$BATS_TEST_DIRNAME/../../../build-released/cc249fb/bin
 	[ -d "$old" ] || skip 'by design: this clone has no released programs'
@@ -216,7 +216,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "a fourth voter is removed" {
+@test "doctor reports an even number of voters, and removing the fourth voter fixes it" {
 	start_busy_cluster
 	start_node d --join "${address[a]}"
 	wait_for 60 doctor_reports raftd/even-voters 'voters tolerate no more failures'
@@ -227,7 +227,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 
 read_names_full_disk() { answer_of a GET /v1/kv/config/colour 503 | grep -q 'disk .* is full'; }
 
-@test "a full disk is named everywhere, and space is freed" {
+@test "doctor, /readyz and the log report a full disk, and freeing space fixes it" {
 	start_busy_cluster
 	set_disk_faults a 'full 0'
 	wait_for 60 leads_another a a
@@ -240,7 +240,7 @@ read_names_full_disk() { answer_of a GET /v1/kv/config/colour 503 | grep -q 'dis
 	is_repaired a b c
 }
 
-@test "a stalled disk is replaced" {
+@test "doctor reports a stalled disk, and rejoining the node with an empty directory fixes it" {
 	start_busy_cluster
 	set_disk_faults a hang
 	wait_for 60 doctor_reports raftd/disk 'has been stalled'
@@ -249,7 +249,7 @@ read_names_full_disk() { answer_of a GET /v1/kv/config/colour 503 | grep -q 'dis
 	is_repaired a b c
 }
 
-@test "a node is moved from a slow disk" {
+@test "doctor reports a slow disk, and moving the node's data fixes it" {
 	start_busy_cluster
 	set_disk_faults a 'slow 260'
 	wait_for 60 doctor_reports raftd/slow-disk 'took over 250 ms'
@@ -274,7 +274,7 @@ start_stray_node() {
 	stop_node a
 }
 
-@test "a stray node gets its disk back" {
+@test "doctor reports a node that started without its data, and restoring the data fixes it" {
 	start_busy_cluster
 	start_stray_node
 	rm -r a
@@ -283,14 +283,14 @@ start_stray_node() {
 	is_repaired a b c
 }
 
-@test "a stray node is emptied and joins" {
+@test "doctor reports a node that formed its own cluster, and rejoining it empty fixes it" {
 	start_busy_cluster
 	start_stray_node
 	join_again a b
 	is_repaired a b c
 }
 
-@test "an expired certificate is renewed" {
+@test "doctor reports an expired certificate, and the documented renewal fixes it" {
 	the_HOST=127.0.0.1
 	faketime -f -900d raftctl keygen --tls old
 	raftctl keygen --tls "$the_HOST"
@@ -307,7 +307,7 @@ start_stray_node() {
 	curl -fsS --cacert ca.pem "https://${address[a]}/healthz"
 }
 
-@test "a recovered node with newer writes is not called stray when the old members return" {
+@test "doctor does not advise emptying a recovered node with newer writes if old members return" {
 	start_busy_cluster
 	for node in a b c; do stop_node $node; done
 	raftctl recover a --yes

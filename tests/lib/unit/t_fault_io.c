@@ -77,7 +77,7 @@ static void each_kind_of_call_passes_is_counted_and_fails_on_demand(void **state
 	}
 }
 
-static void a_fault_strikes_once_at_its_turn_or_from_then_on(void **state)
+static void a_fault_fails_only_the_nth_call_or_all_calls_from_the_nth(void **state)
 {
 	char *dir = tmp_dir_new();
 	const struct io *io = fault_io_start(&io_os);
@@ -102,7 +102,7 @@ static void a_fault_strikes_once_at_its_turn_or_from_then_on(void **state)
 	tmp_dir_free(dir);
 }
 
-static void a_call_may_be_done_and_fail_all_the_same(void **state)
+static void a_fault_can_return_an_error_after_the_call_has_taken_effect(void **state)
 {
 	char *dir = tmp_dir_new();
 	const struct io *io = fault_io_start(&io_os);
@@ -127,7 +127,7 @@ static void a_call_may_be_done_and_fail_all_the_same(void **state)
 	tmp_dir_free(dir);
 }
 
-static void a_failing_close_closes(void **state)
+static void a_close_with_an_injected_error_still_closes_the_descriptor(void **state)
 {
 	const struct io *io = fault_io_start(&io_os);
 	int fd = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -143,9 +143,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(each_kind_of_call_passes_is_counted_and_fails_on_demand),
-	    cmocka_unit_test(a_fault_strikes_once_at_its_turn_or_from_then_on),
-	    cmocka_unit_test(a_call_may_be_done_and_fail_all_the_same),
-	    cmocka_unit_test(a_failing_close_closes),
+	    cmocka_unit_test(a_fault_fails_only_the_nth_call_or_all_calls_from_the_nth),
+	    cmocka_unit_test(a_fault_can_return_an_error_after_the_call_has_taken_effect),
+	    cmocka_unit_test(a_close_with_an_injected_error_still_closes_the_descriptor),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

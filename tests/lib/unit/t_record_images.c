@@ -77,7 +77,7 @@ static struct image_tally tally_all(struct toy *t)
 	return all;
 }
 
-static void images_are_a_function_of_record_and_seed(void **state)
+static void crash_images_depend_only_on_the_recording_and_the_seed(void **state)
 {
 	struct toy t = write_log(40);
 	struct image_tally first = tally_all(&t);
@@ -94,7 +94,7 @@ static void images_are_a_function_of_record_and_seed(void **state)
 	toy_close(&t);
 }
 
-static void a_bound_on_images_is_kept_and_spread_over_the_crash_points(void **state)
+static void a_limited_number_of_images_is_spread_over_the_crash_points(void **state)
 {
 	static const size_t bounds[] = {1, 10, 100, 150, 300, 100000};
 	struct toy t = write_log(100);
@@ -125,7 +125,7 @@ static void a_bound_on_images_is_kept_and_spread_over_the_crash_points(void **st
 	toy_close(&t);
 }
 
-static void one_crash_point_can_be_looked_at_alone(void **state)
+static void only_crash_limits_the_images_to_one_crash_point(void **state)
 {
 	struct toy t = write_log(20);
 	struct image_tally all = tally_all(&t);
@@ -265,7 +265,7 @@ static struct toy store_through_map(bool sync_map)
 	return t;
 }
 
-static void a_mapped_file_is_as_it_was_or_old_or_zeroed_or_not_there(void **state)
+static void after_a_crash_a_mapped_file_is_current_old_zeroed_or_missing(void **state)
 {
 	struct toy t = store_through_map(false);
 
@@ -277,7 +277,7 @@ static void a_mapped_file_is_as_it_was_or_old_or_zeroed_or_not_there(void **stat
 	toy_close(&t);
 }
 
-static void an_old_mapped_file_is_that_of_its_last_sync(void **state)
+static void after_a_crash_a_mapped_file_can_revert_to_its_last_sync(void **state)
 {
 	struct toy t = store_through_map(true);
 
@@ -322,7 +322,7 @@ static int crash_recovery(const struct record_image *im, void *arg, struct err *
 	return result;
 }
 
-static void recovery_can_be_recorded_and_crashed_as_well(void **state)
+static void a_recovery_from_a_crash_image_can_itself_be_recorded_and_crashed(void **state)
 {
 	struct toy t = write_log(6);
 	unsigned n = 0;
@@ -440,7 +440,7 @@ static void random_run(uint64_t seed)
 	toy_close(&t);
 }
 
-static void the_record_of_any_run_tells_how_the_tree_came_to_be(void **state)
+static void the_recording_of_random_calls_reproduces_the_directory_tree(void **state)
 {
 	const char *seed = getenv("SEED");
 	uint64_t first = seed == NULL ? (uint64_t)getpid() : strtoull(seed, NULL, 0);
@@ -453,15 +453,15 @@ static void the_record_of_any_run_tells_how_the_tree_came_to_be(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(images_are_a_function_of_record_and_seed),
-	    cmocka_unit_test(a_bound_on_images_is_kept_and_spread_over_the_crash_points),
-	    cmocka_unit_test(one_crash_point_can_be_looked_at_alone),
+	    cmocka_unit_test(crash_images_depend_only_on_the_recording_and_the_seed),
+	    cmocka_unit_test(a_limited_number_of_images_is_spread_over_the_crash_points),
+	    cmocka_unit_test(only_crash_limits_the_images_to_one_crash_point),
 	    cmocka_unit_test(a_crash_comes_after_the_marks_that_precede_the_next_call),
 	    cmocka_unit_test(a_failed_check_names_the_image_and_leaves_a_fresh_copy_of_it),
-	    cmocka_unit_test(a_mapped_file_is_as_it_was_or_old_or_zeroed_or_not_there),
-	    cmocka_unit_test(an_old_mapped_file_is_that_of_its_last_sync),
-	    cmocka_unit_test(recovery_can_be_recorded_and_crashed_as_well),
-	    cmocka_unit_test(the_record_of_any_run_tells_how_the_tree_came_to_be),
+	    cmocka_unit_test(after_a_crash_a_mapped_file_is_current_old_zeroed_or_missing),
+	    cmocka_unit_test(after_a_crash_a_mapped_file_can_revert_to_its_last_sync),
+	    cmocka_unit_test(a_recovery_from_a_crash_image_can_itself_be_recorded_and_crashed),
+	    cmocka_unit_test(the_recording_of_random_calls_reproduces_the_directory_tree),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -75,7 +75,7 @@ static void a_synced_file_whose_directory_was_not_synced_is_lost_in_some_image(v
 	toy_close(&t);
 }
 
-static void what_was_synced_the_right_way_is_lost_in_no_image(void **state)
+static void a_file_synced_with_its_directory_survives_in_every_crash_image(void **state)
 {
 	struct toy t = toy_open(NULL, NULL);
 
@@ -120,7 +120,7 @@ static int count_torn_writes(const struct record_image *im, void *arg, struct er
 	return strcmp(e->msg, "a sector is torn") == 0 ? -1 : 0;
 }
 
-static void a_long_write_is_torn_between_sectors_with_holes_in_it(void **state)
+static void a_crash_can_tear_a_long_write_at_sector_boundaries_and_leave_holes(void **state)
 {
 	struct toy t = toy_open(NULL, NULL);
 	int fd = toy_durable(&t, "x", 'x', 0);
@@ -167,7 +167,7 @@ static int count_sector_versions(const struct record_image *im, void *arg, struc
 	return result;
 }
 
-static void an_overwritten_sector_is_old_new_or_as_between_two_writes(void **state)
+static void after_a_crash_an_overwritten_sector_has_old_new_or_intermediate_data(void **state)
 {
 	struct toy t = toy_open(NULL, NULL);
 	int fd = toy_durable(&t, "x", 'o', 8192);
@@ -209,7 +209,7 @@ static int count_file_sizes(const struct record_image *im, void *arg, struct err
 	return result;
 }
 
-static void a_file_that_grew_has_its_old_or_new_size_or_whole_pages_of_it(void **state)
+static void after_a_crash_a_grown_file_has_its_old_new_or_a_page_aligned_size(void **state)
 {
 	struct toy t = toy_open(NULL, NULL);
 	int fd = toy_durable(&t, "x", 'o', 100);
@@ -249,7 +249,7 @@ static int count_truncation_states(const struct record_image *im, void *arg, str
 	return result;
 }
 
-static void an_unsynced_truncation_may_be_undone_but_for_its_last_page(void **state)
+static void a_crash_can_undo_an_unsynced_truncation_except_in_its_last_page(void **state)
 {
 	struct toy t = toy_open(NULL, NULL);
 	int fd = toy_durable(&t, "x", 'o', 9000);
@@ -267,7 +267,7 @@ static void an_unsynced_truncation_may_be_undone_but_for_its_last_page(void **st
 
 /* ---- A failed sync */
 
-static void what_a_failed_sync_dropped_is_lost_though_a_later_one_succeeds(void **state)
+static void data_dropped_by_a_failed_sync_is_lost_even_if_a_later_sync_succeeds(void **state)
 {
 	struct toy t = toy_open(fault_io_start(&io_os), NULL);
 	int fd = toy_durable(&t, "y", 'y', 0);
@@ -317,7 +317,7 @@ static int accept_any_image(const struct record_image *im, void *arg, struct err
 	return 0;
 }
 
-static void every_call_of_the_table_is_recorded_as_it_was_done(void **state)
+static void every_call_through_the_io_table_is_recorded_with_its_effect(void **state)
 {
 	struct toy t = toy_open(NULL, NULL);
 	int fd = toy_durable(&t, "x", 'x', 5000);
@@ -370,7 +370,7 @@ static int compare_start(const struct record_image *im, void *arg, struct err *e
 	return 0;
 }
 
-static void what_was_there_at_the_start_is_durable(void **state)
+static void files_that_exist_before_the_recording_are_in_every_crash_image(void **state)
 {
 	struct toy t = toy_open(NULL, NULL);
 	int fd = toy_create(&t, "x");
@@ -390,7 +390,7 @@ static void what_was_there_at_the_start_is_durable(void **state)
 	toy_close(&t);
 }
 
-static void a_change_around_the_table_is_an_error(void **state)
+static void a_file_change_that_bypasses_the_io_table_is_an_error(void **state)
 {
 	struct toy t = toy_open(NULL, NULL);
 	int fd = toy_durable(&t, "x", 'x', 700);
@@ -416,16 +416,16 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(an_acknowledged_write_that_was_not_synced_is_lost_in_some_image),
 	    cmocka_unit_test(a_synced_file_whose_directory_was_not_synced_is_lost_in_some_image),
-	    cmocka_unit_test(what_was_synced_the_right_way_is_lost_in_no_image),
-	    cmocka_unit_test(a_long_write_is_torn_between_sectors_with_holes_in_it),
-	    cmocka_unit_test(an_overwritten_sector_is_old_new_or_as_between_two_writes),
-	    cmocka_unit_test(a_file_that_grew_has_its_old_or_new_size_or_whole_pages_of_it),
-	    cmocka_unit_test(an_unsynced_truncation_may_be_undone_but_for_its_last_page),
-	    cmocka_unit_test(what_a_failed_sync_dropped_is_lost_though_a_later_one_succeeds),
+	    cmocka_unit_test(a_file_synced_with_its_directory_survives_in_every_crash_image),
+	    cmocka_unit_test(a_crash_can_tear_a_long_write_at_sector_boundaries_and_leave_holes),
+	    cmocka_unit_test(after_a_crash_an_overwritten_sector_has_old_new_or_intermediate_data),
+	    cmocka_unit_test(after_a_crash_a_grown_file_has_its_old_new_or_a_page_aligned_size),
+	    cmocka_unit_test(a_crash_can_undo_an_unsynced_truncation_except_in_its_last_page),
+	    cmocka_unit_test(data_dropped_by_a_failed_sync_is_lost_even_if_a_later_sync_succeeds),
 	    cmocka_unit_test(a_page_that_was_written_again_after_a_failed_sync_is_durable),
-	    cmocka_unit_test(every_call_of_the_table_is_recorded_as_it_was_done),
-	    cmocka_unit_test(what_was_there_at_the_start_is_durable),
-	    cmocka_unit_test(a_change_around_the_table_is_an_error),
+	    cmocka_unit_test(every_call_through_the_io_table_is_recorded_with_its_effect),
+	    cmocka_unit_test(files_that_exist_before_the_recording_are_in_every_crash_image),
+	    cmocka_unit_test(a_file_change_that_bypasses_the_io_table_is_an_error),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -123,7 +123,7 @@ static struct toy three_names(bool any_order)
 	return t;
 }
 
-static void a_prefix_of_the_names_of_a_directory_is_kept(void **state)
+static void by_default_a_crash_keeps_a_prefix_of_the_new_directory_entries(void **state)
 {
 	struct toy t = three_names(false);
 
@@ -133,7 +133,7 @@ static void a_prefix_of_the_names_of_a_directory_is_kept(void **state)
 	toy_close(&t);
 }
 
-static void in_any_order_each_subset_of_the_names_is_kept(void **state)
+static void with_any_order_a_crash_can_keep_any_subset_of_new_directory_entries(void **state)
 {
 	struct toy t = three_names(true);
 
@@ -267,7 +267,7 @@ static struct toy file_in_new_directories(bool sync_root, bool sync_d)
 	return t;
 }
 
-static void a_new_directory_needs_a_sync_of_the_one_above(void **state)
+static void a_new_directory_is_durable_only_after_a_sync_of_its_parent(void **state)
 {
 	(void)state;
 	for (unsigned syncs = 0; syncs < 4; syncs++) {
@@ -304,7 +304,7 @@ static int check_moved_file(const struct record_image *im, void *arg, struct err
 	return 0;
 }
 
-static void a_rename_between_directories_is_whole_and_durable_by_either_sync(void **state)
+static void a_rename_between_directories_is_atomic_and_durable_once_either_is_synced(void **state)
 {
 	(void)state;
 	for (unsigned kind = 0; kind < 4; kind++) {
@@ -351,7 +351,7 @@ static int find_in_chain(const struct record_image *im, void *arg, struct err *e
 	return 0;
 }
 
-static void a_file_renamed_twice_has_one_name_and_the_last_one_when_that_is_synced(void **state)
+static void a_file_renamed_twice_has_exactly_one_name_and_the_final_name_after_a_sync(void **state)
 {
 	(void)state;
 	for (int any_order = 0; any_order < 2; any_order++) {
@@ -377,7 +377,7 @@ static void a_file_renamed_twice_has_one_name_and_the_last_one_when_that_is_sync
 }
 
 /* The target directory of the rename is not durable, so it may be missing after the crash. */
-static void a_file_moved_into_a_new_directory_is_not_lost_with_it(void **state)
+static void a_file_moved_into_a_new_directory_survives_every_crash(void **state)
 {
 	(void)state;
 	for (int any_order = 0; any_order < 2; any_order++) {
@@ -414,7 +414,7 @@ static int check_moved_dir(const struct record_image *im, void *arg, struct err 
 	return is_old != is_new ? 0 : err_set(e, EIO, "the directory is lost, or there twice");
 }
 
-static void a_renamed_directory_keeps_what_is_in_it(void **state)
+static void a_renamed_directory_keeps_its_files_after_a_crash(void **state)
 {
 	struct toy t = toy_open(NULL, NULL);
 
@@ -435,17 +435,18 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_file_renamed_before_its_sync_is_empty_or_partial_under_its_new_name),
 	    cmocka_unit_test(a_replaced_file_is_old_or_new_and_new_after_the_directorys_sync),
-	    cmocka_unit_test(a_prefix_of_the_names_of_a_directory_is_kept),
-	    cmocka_unit_test(in_any_order_each_subset_of_the_names_is_kept),
+	    cmocka_unit_test(by_default_a_crash_keeps_a_prefix_of_the_new_directory_entries),
+	    cmocka_unit_test(with_any_order_a_crash_can_keep_any_subset_of_new_directory_entries),
 	    cmocka_unit_test(a_file_that_was_moved_aside_never_loses_its_last_name),
 	    cmocka_unit_test(a_file_linked_and_unlinked_never_loses_its_last_name),
 	    cmocka_unit_test(a_removed_file_may_come_back_whole_until_the_directory_is_synced),
-	    cmocka_unit_test(a_new_directory_needs_a_sync_of_the_one_above),
-	    cmocka_unit_test(a_rename_between_directories_is_whole_and_durable_by_either_sync),
+	    cmocka_unit_test(a_new_directory_is_durable_only_after_a_sync_of_its_parent),
 	    cmocka_unit_test(
-		a_file_renamed_twice_has_one_name_and_the_last_one_when_that_is_synced),
-	    cmocka_unit_test(a_file_moved_into_a_new_directory_is_not_lost_with_it),
-	    cmocka_unit_test(a_renamed_directory_keeps_what_is_in_it),
+		a_rename_between_directories_is_atomic_and_durable_once_either_is_synced),
+	    cmocka_unit_test(
+		a_file_renamed_twice_has_exactly_one_name_and_the_final_name_after_a_sync),
+	    cmocka_unit_test(a_file_moved_into_a_new_directory_survives_every_crash),
+	    cmocka_unit_test(a_renamed_directory_keeps_its_files_after_a_crash),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -233,7 +233,7 @@ replies() {
 	fails 78 'has format 2, which needs a newer version' "$POSTGRES_URL?store=$schema"
 }
 
-@test "a role needs only the rights to use the limits" {
+@test "a role can use rate limits with only the grants on their tables and functions" {
 	local url=postgresql://guest@$host/shop
 	works "$POSTGRES_URL"
 	fails 77 'permission denied' "$url?store=$schema"
@@ -366,7 +366,7 @@ replies() {
 	[ "$(sql -c "select $schema.has_listeners()")" = t ]
 }
 
-@test "turns still count after a crash of the server" {
+@test "a used-up rate limit still refuses calls after a crash of the server" {
 	export SHOAL_STORE="$POSTGRES_URL?store=$schema"
 	ratelimit check -N api 1/h
 	postgres_ctl stop

@@ -43,7 +43,7 @@ start_distant() {
 	seq 200000 | cmp - out
 }
 
-@test "a waiter and the watches report a silent server, and continue when it replies again" {
+@test "a waiting dlock and the watch commands report a silent server, and continue afterwards" {
 	start_distant
 	use_url "$(redis_url '' '' r1)"
 	hold job --ttl 1h
@@ -63,7 +63,7 @@ start_distant() {
 	wait_for 60 grep -q released changes
 }
 
-@test "a waiter of a quorum stops waiting on a server that hangs" {
+@test "a waiting dlock gets a quorum lock although one server hangs" {
 	local node
 	for node in r1 r2 r3; do redis_node data $node; done
 	use_url "$(redis_url +quorum '' r1 r2 r3)"

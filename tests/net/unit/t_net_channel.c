@@ -118,7 +118,7 @@ static void wrong_key_is_reported_to_both_ends(void **state)
 }
 
 /* The server accepts two keys while the cluster rotates its key. */
-static void a_client_may_have_either_key(void **state)
+static void a_server_with_two_keys_accepts_a_client_with_either_key(void **state)
 {
 	static const unsigned char next[CRYPT_KEY_LEN] = "the next key of this cluster";
 	static const unsigned char *const keys[] = {channel_pair_key, next};
@@ -359,7 +359,7 @@ int main(void)
 	    cmocka_unit_test(data_of_any_length_passes_in_any_chunks),
 	    cmocka_unit_test(ciphertext_hides_data_and_never_repeats),
 	    cmocka_unit_test(wrong_key_is_reported_to_both_ends),
-	    cmocka_unit_test(a_client_may_have_either_key),
+	    cmocka_unit_test(a_server_with_two_keys_accepts_a_client_with_either_key),
 	    cmocka_unit_test(version_mismatch_is_reported_to_both_ends),
 	    cmocka_unit_test(unencrypted_input_is_a_protocol_error),
 	    cmocka_unit_test(wire_format_matches_its_description),

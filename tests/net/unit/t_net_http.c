@@ -355,7 +355,7 @@ static void target_is_split_into_path_and_query(void **state)
 	assert_false(http_query_next(&query, &a, &b));
 }
 
-static void percent_encoding_and_decoding(void **state)
+static void percent_encoding_round_trips_and_invalid_escapes_are_rejected(void **state)
 {
 	static const char *const bad[] = {"%", "%4", "a%", "%4g", "%g4", "%%41", "%+1"};
 	struct buf b = {0};
@@ -464,7 +464,7 @@ int main(void)
 	    cmocka_unit_test(folded_response_header_is_joined_with_spaces),
 	    cmocka_unit_test(streamed_body_may_exceed_the_body_limit),
 	    cmocka_unit_test(target_is_split_into_path_and_query),
-	    cmocka_unit_test(percent_encoding_and_decoding),
+	    cmocka_unit_test(percent_encoding_round_trips_and_invalid_escapes_are_rejected),
 	    cmocka_unit_test(messages_are_written_in_the_expected_format),
 	    cmocka_unit_test(random_requests_survive_a_round_trip),
 	};

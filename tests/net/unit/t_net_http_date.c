@@ -33,7 +33,7 @@ static void random_dates_from_strftime_are_parsed(void **state)
 	}
 }
 
-static void obsolete_formats_are_read(void **state)
+static void obsolete_http_date_formats_are_parsed(void **state)
 {
 	static const struct {
 		const char *text;
@@ -49,7 +49,7 @@ static void obsolete_formats_are_read(void **state)
 		                 cases[i].seconds * TEXT_NS_PER_S);
 }
 
-static void other_texts_are_refused(void **state)
+static void malformed_http_dates_are_refused(void **state)
 {
 	static const char *const texts[] = {"",
 	                                    "120",
@@ -77,8 +77,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(random_dates_from_strftime_are_parsed),
-	    cmocka_unit_test(obsolete_formats_are_read),
-	    cmocka_unit_test(other_texts_are_refused),
+	    cmocka_unit_test(obsolete_http_date_formats_are_parsed),
+	    cmocka_unit_test(malformed_http_dates_are_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

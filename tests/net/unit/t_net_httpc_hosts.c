@@ -353,7 +353,7 @@ static void unix_socket_can_be_the_host(void **state)
 	tmp_dir_free(dir);
 }
 
-static void names_are_resolved(void **state)
+static void a_host_name_in_the_url_is_resolved(void **state)
 {
 	START({{OK("1", "a")}, SCRIPT_LINGER, false, NULL});
 	char text[64];
@@ -367,7 +367,7 @@ static void names_are_resolved(void **state)
 	script_server_done(&s);
 }
 
-static void other_schemes_are_refused(void **state)
+static void a_url_with_a_non_http_scheme_is_refused(void **state)
 {
 	struct httpc_config cfg = {.port = 1};
 	struct url u;
@@ -397,8 +397,8 @@ int main(void)
 	    cmocka_unit_test(write_that_no_host_executed_is_reported_as_not_done),
 	    cmocka_unit_test(caller_can_switch_to_the_next_host),
 	    cmocka_unit_test(unix_socket_can_be_the_host),
-	    cmocka_unit_test(names_are_resolved),
-	    cmocka_unit_test(other_schemes_are_refused),
+	    cmocka_unit_test(a_host_name_in_the_url_is_resolved),
+	    cmocka_unit_test(a_url_with_a_non_http_scheme_is_refused),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

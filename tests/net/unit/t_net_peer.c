@@ -157,7 +157,7 @@ static bool accepts(void *ctx, const struct peer_config *to, const struct http_i
 	return about != NULL;
 }
 
-static void challenge_is_answered_on_the_same_connection(void **state)
+static void peer_replies_to_an_authentication_challenge_on_the_same_connection(void **state)
 {
 	struct peer_world w = {.asks = true, .refuse = 1};
 	const struct peer_prover prover = {
@@ -226,7 +226,7 @@ static void invalid_host_name_is_reported_from_the_event_loop(void **state)
 	peer_world_end(&w);
 }
 
-static void names_are_looked_up(void **state)
+static void a_peer_connects_to_an_address_with_a_host_name(void **state)
 {
 	struct peer_world w = {.gone = 0};
 	char address[80];
@@ -365,14 +365,14 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(bytes_arrive_in_order),
 	    cmocka_unit_test(full_queue_accepts_no_more_data),
-	    cmocka_unit_test(challenge_is_answered_on_the_same_connection),
+	    cmocka_unit_test(peer_replies_to_an_authentication_challenge_on_the_same_connection),
 	    cmocka_unit_test(closed_link_is_reconnected),
 	    cmocka_unit_test(the_server_sees_a_peer_hang_up),
 	    cmocka_unit_test(refusal_is_reported_as_the_peer_error),
 	    cmocka_unit_test(unexpected_server_is_rejected_and_the_link_is_retried),
 	    cmocka_unit_test(connect_is_retried_until_a_server_is_reachable),
 	    cmocka_unit_test(invalid_host_name_is_reported_from_the_event_loop),
-	    cmocka_unit_test(names_are_looked_up),
+	    cmocka_unit_test(a_peer_connects_to_an_address_with_a_host_name),
 	    cmocka_unit_test(malformed_address_is_rejected),
 	    cmocka_unit_test(wrong_key_is_reported_as_the_peer_error),
 	    cmocka_unit_test(key_change_loses_no_data),

@@ -106,7 +106,7 @@ static void a_damaged_redirection_is_refused_or_within_limits(void **state)
 	}
 }
 
-static void the_map_visits_each_node_once(void **state)
+static void iterating_over_the_slot_map_visits_each_node_once(void **state)
 {
 	static struct redis_slot_map m;
 	const struct redis_address a = {"a", 1}, b = {"a", 2};
@@ -137,7 +137,7 @@ int main(void)
 	    cmocka_unit_test(a_tag_puts_a_key_into_the_slot_of_any_other_key),
 	    cmocka_unit_test(redirections_name_a_slot_and_a_node),
 	    cmocka_unit_test(a_damaged_redirection_is_refused_or_within_limits),
-	    cmocka_unit_test(the_map_visits_each_node_once),
+	    cmocka_unit_test(iterating_over_the_slot_map_visits_each_node_once),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

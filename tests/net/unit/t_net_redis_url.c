@@ -50,7 +50,7 @@ static void each_scheme_is_written_in_its_usual_spelling(void **state)
 	assert_false(url_is_redis("redis+other://h"));
 }
 
-static void the_path_has_the_primary_and_the_database(void **state)
+static void the_url_path_gives_the_primary_name_database_and_key_prefix(void **state)
 {
 	static const char *const zero[] = {"redis://h", "redis://h/", "redis://h/0",
 	                                   "redis+sentinel://h/7", "redis://h?db=2"};
@@ -149,7 +149,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(each_scheme_is_written_in_its_usual_spelling),
 	    cmocka_unit_test(an_accepted_prefix_is_short_and_has_no_special_character),
-	    cmocka_unit_test(the_path_has_the_primary_and_the_database),
+	    cmocka_unit_test(the_url_path_gives_the_primary_name_database_and_key_prefix),
 	    cmocka_unit_test(contradictory_or_invalid_url_parts_are_rejected),
 	    cmocka_unit_test(any_password_without_a_question_mark_is_removed_whole),
 	};

@@ -6,13 +6,13 @@ setup() { needs systemd-analyze python3; }
 
 compare() { python3 "$BATS_TEST_DIRNAME/calendar-compare.py" "$B/tests/programs/next_starts" "$@"; }
 
-@test "random expressions have the starts of systemd, in several zones and across clock changes" {
+@test "random expressions give the same start times as systemd, across zones and clock changes" {
 	local count=300
 	[ -z "${SOAK-}" ] || count=5000
 	compare random "${SEED-1}" "$count"
 }
 
-@test "the timers of Debian's packages have the starts of systemd" {
+@test "the timers of Debian's packages give the same start times as in systemd" {
 	{
 		# These are from anacron, apt, btrfsmaintenance, certbot, e2fsprogs, logrotate,
 		# mdadm, php-common, sysstat and util-linux in Debian 12.

@@ -91,7 +91,7 @@ actions() { jq -r .event_action pagerduty.log | xargs; }
 	[ "$(actions)" = 'trigger resolve' ]
 }
 
-@test "a check waits as long as each service asks, and continues a series of events" {
+@test "a check honours each service's retry delay, and then sends the remaining events" {
 	start_mocks
 	echo 0 3000 >slack.limit
 	echo 0 1 | tee discord.limit >telegram.limit

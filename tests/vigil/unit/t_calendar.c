@@ -79,7 +79,7 @@ static void expect_starts(const char *text, const char *after, const char *want)
 	buf_done(&got);
 }
 
-static void each_form_has_the_documented_starts(void **state)
+static void each_form_of_calendar_expression_gives_the_documented_start_times(void **state)
 {
 	static const char *const want[][2] = {
 	    {"minutely", "2027-01-01 00:01, 2027-01-01 00:02"},
@@ -204,7 +204,7 @@ static int64_t longest_s(const char *text)
 	return schedule_longest_ns(&s) / S;
 }
 
-static void grace_periods_and_gaps_follow_the_starts(void **state)
+static void grace_periods_and_longest_gaps_are_derived_from_the_start_times(void **state)
 {
 	const struct schedule once = read_calendar("2027-01-02 12:00");
 	const struct schedule daily = read_calendar("daily");
@@ -391,10 +391,10 @@ static void random_text_never_changes_the_meaning_of_older_schedules(void **stat
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(each_form_has_the_documented_starts),
+	    cmocka_unit_test(each_form_of_calendar_expression_gives_the_documented_start_times),
 	    cmocka_unit_test(invalid_expressions_are_explained),
 	    cmocka_unit_test(skipped_times_do_not_match_and_repeated_times_match_once),
-	    cmocka_unit_test(grace_periods_and_gaps_follow_the_starts),
+	    cmocka_unit_test(grace_periods_and_longest_gaps_are_derived_from_the_start_times),
 	    cmocka_unit_test(start_times_match_a_minute_by_minute_simulation),
 	    cmocka_unit_test(no_gap_exceeds_the_longest_gap),
 	    cmocka_unit_test(random_text_never_changes_the_meaning_of_older_schedules),

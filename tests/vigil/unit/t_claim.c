@@ -49,7 +49,7 @@ static void a_claim_is_read_as_it_was_written(void **state)
 	buf_done(&b);
 }
 
-static void no_damaged_claim_lasts_forever(void **state)
+static void a_damaged_claim_file_is_ignored_or_expires_within_26_hours(void **state)
 {
 	uint64_t seed = seeded();
 	struct buf b = {0};
@@ -73,7 +73,7 @@ static void no_damaged_claim_lasts_forever(void **state)
 	buf_done(&b);
 }
 
-static void a_regular_check_keeps_its_claim(void **state)
+static void a_users_claim_on_their_jobs_does_not_expire_between_regular_checks(void **state)
 {
 	(void)state;
 	for (int64_t interval = MINUTE; interval <= 24 * HOUR; interval += MINUTE) {
@@ -84,7 +84,7 @@ static void a_regular_check_keeps_its_claim(void **state)
 	}
 }
 
-static void a_claim_outlasts_the_first_check_after_a_jump(void **state)
+static void a_claim_expires_only_at_the_second_check_after_a_clock_jump(void **state)
 {
 	const struct run_claim c = {.until_ns = NOW + claim_lease_ns(MINUTE)};
 
@@ -99,9 +99,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_claim_is_read_as_it_was_written),
-	    cmocka_unit_test(no_damaged_claim_lasts_forever),
-	    cmocka_unit_test(a_regular_check_keeps_its_claim),
-	    cmocka_unit_test(a_claim_outlasts_the_first_check_after_a_jump),
+	    cmocka_unit_test(a_damaged_claim_file_is_ignored_or_expires_within_26_hours),
+	    cmocka_unit_test(a_users_claim_on_their_jobs_does_not_expire_between_regular_checks),
+	    cmocka_unit_test(a_claim_expires_only_at_the_second_check_after_a_clock_jump),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -35,7 +35,7 @@ static void describe_call(const struct cron_call *call, void *arg)
 	           call->is_delayed ? " delayed" : "", call->is_store_unknown ? " unknown" : "");
 }
 
-static void vigil_calls_are_found_with_their_options(void **state)
+static void vigil_run_commands_in_a_cron_line_are_found_with_their_options(void **state)
 {
 	static const char *const lines[][2] = {
 	    {"vigil run a '0 2 * * *' --grace 5m -- x --grace 1", " a every=0 2 * * * grace=5m;"},
@@ -72,7 +72,7 @@ static void vigil_calls_are_found_with_their_options(void **state)
 	}
 }
 
-static void tokens_cover_any_text_in_order(void **state)
+static void the_shell_tokenizer_advances_through_any_text_in_order(void **state)
 {
 	static const char *const pieces[] = {
 	    "vigil ", "run ", "sh -c ", "'", "\"", "\\", "$(",  ")",      "${",
@@ -125,7 +125,7 @@ static bool is_same_rule(const struct calendar_rule *a, const struct calendar_ru
 	       a->matches_either_day == b->matches_either_day;
 }
 
-static void the_every_derived_from_a_line_matches_its_schedule(void **state)
+static void the_every_argument_derived_from_cron_fields_gives_the_same_schedule(void **state)
 {
 	static const unsigned range[][2] = {{0, 59}, {0, 23}, {1, 31}, {1, 12}, {0, 7}};
 	uint64_t rand = seeded();
@@ -152,9 +152,9 @@ static void the_every_derived_from_a_line_matches_its_schedule(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(vigil_calls_are_found_with_their_options),
-	    cmocka_unit_test(tokens_cover_any_text_in_order),
-	    cmocka_unit_test(the_every_derived_from_a_line_matches_its_schedule),
+	    cmocka_unit_test(vigil_run_commands_in_a_cron_line_are_found_with_their_options),
+	    cmocka_unit_test(the_shell_tokenizer_advances_through_any_text_in_order),
+	    cmocka_unit_test(the_every_argument_derived_from_cron_fields_gives_the_same_schedule),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

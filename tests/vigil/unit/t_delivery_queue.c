@@ -128,7 +128,7 @@ static void each_acceptable_message_arrives_once_and_in_order(void **state)
 	}
 }
 
-static void a_recovery_within_a_round_loses_nothing_and_ends_with_the_newest_state(void **state)
+static void a_receiver_that_recovers_mid_delivery_gets_all_messages_newest_last(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -193,8 +193,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(each_acceptable_message_arrives_once_and_in_order),
-	    cmocka_unit_test(
-		a_recovery_within_a_round_loses_nothing_and_ends_with_the_newest_state),
+	    cmocka_unit_test(a_receiver_that_recovers_mid_delivery_gets_all_messages_newest_last),
 	    cmocka_unit_test(a_rate_limit_after_an_outage_loses_nothing),
 	    cmocka_unit_test(a_receiver_that_is_down_gets_few_requests),
 	};

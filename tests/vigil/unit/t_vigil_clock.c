@@ -28,7 +28,7 @@ static void a_due_time_of_day_is_kept_when_the_clock_is_set_back(void **state)
 	end_story(&s);
 }
 
-static void a_run_just_after_the_clock_was_set_back_counts(void **state)
+static void a_run_just_after_the_clock_was_set_back_keeps_the_job_on_time(void **state)
 {
 	struct job_story s;
 
@@ -44,7 +44,7 @@ static void a_run_just_after_the_clock_was_set_back_counts(void **state)
 }
 
 /* cron runs the job at its next time by the new clock; a job that has stopped is still noticed. */
-static void a_large_jump_allows_the_longest_gap_of_the_schedule(void **state)
+static void after_a_large_clock_jump_a_job_is_late_only_after_its_longest_gap(void **state)
 {
 	struct job_story s;
 
@@ -159,7 +159,7 @@ static void checks_that_are_minutes_apart_still_find_a_hung_run(void **state)
 	end_story(&s);
 }
 
-static void checks_that_are_minutes_apart_keep_the_time_to_catch_up(void **state)
+static void infrequent_checks_still_give_a_job_time_to_catch_up_after_a_reboot(void **state)
 {
 	struct job_story s;
 
@@ -180,14 +180,14 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_due_time_of_day_is_kept_when_the_clock_is_set_back),
-	    cmocka_unit_test(a_run_just_after_the_clock_was_set_back_counts),
-	    cmocka_unit_test(a_large_jump_allows_the_longest_gap_of_the_schedule),
+	    cmocka_unit_test(a_run_just_after_the_clock_was_set_back_keeps_the_job_on_time),
+	    cmocka_unit_test(after_a_large_clock_jump_a_job_is_late_only_after_its_longest_gap),
 	    cmocka_unit_test(a_run_with_a_future_timestamp_does_not_hide_lateness),
 	    cmocka_unit_test(a_run_with_any_times_is_reported_a_bounded_number_of_times),
 	    cmocka_unit_test(the_alert_for_a_hung_run_shows_the_start_of_that_run),
 	    cmocka_unit_test(a_scheduled_job_that_never_starts_is_late),
 	    cmocka_unit_test(checks_that_are_minutes_apart_still_find_a_hung_run),
-	    cmocka_unit_test(checks_that_are_minutes_apart_keep_the_time_to_catch_up),
+	    cmocka_unit_test(infrequent_checks_still_give_a_job_time_to_catch_up_after_a_reboot),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

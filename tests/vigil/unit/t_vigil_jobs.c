@@ -123,7 +123,7 @@ static void overlapping_runs_that_never_end_are_reported_as_hung(void **state)
 }
 
 /* A run that reported its start and was then killed must not hide the failures of later runs. */
-static void an_open_run_without_an_end_is_superseded_by_the_next_run(void **state)
+static void a_start_without_an_end_is_reported_as_hung_until_the_next_run_succeeds(void **state)
 {
 	struct job_story s;
 
@@ -264,7 +264,8 @@ int main(void)
 	    cmocka_unit_test(a_job_on_two_hosts_needs_to_run_on_only_one),
 	    cmocka_unit_test(a_run_that_lasts_too_long_is_reported_as_hung),
 	    cmocka_unit_test(overlapping_runs_that_never_end_are_reported_as_hung),
-	    cmocka_unit_test(an_open_run_without_an_end_is_superseded_by_the_next_run),
+	    cmocka_unit_test(
+		a_start_without_an_end_is_reported_as_hung_until_the_next_run_succeeds),
 	    cmocka_unit_test(a_flapping_job_is_reported_once),
 	    cmocka_unit_test(a_muted_job_is_reported_when_the_mute_ends),
 	    cmocka_unit_test(a_problem_that_begins_while_an_alert_is_being_sent_is_not_lost),

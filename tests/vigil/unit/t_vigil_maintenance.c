@@ -130,7 +130,7 @@ static void a_host_that_does_not_return_is_reported_when_its_mute_ends(void **st
 	end_story(&s);
 }
 
-static void the_mute_of_a_host_does_not_undo_a_request_to_the_server(void **state)
+static void a_hosts_own_mute_does_not_undo_a_mute_or_unmute_made_on_the_server(void **state)
 {
 	struct job_story s;
 
@@ -192,7 +192,7 @@ static void problems_of_different_stores_are_not_merged(void **state)
 	end_story(&s);
 }
 
-static void muting_the_host_that_has_alerted_repeats_nothing(void **state)
+static void muting_the_host_that_reported_a_shared_problem_does_not_repeat_the_alert(void **state)
 {
 	struct job_story s;
 
@@ -263,10 +263,11 @@ int main(void)
 	    cmocka_unit_test(a_mute_holds_back_reminders),
 	    cmocka_unit_test(a_host_that_returns_during_its_mute_causes_no_message),
 	    cmocka_unit_test(a_host_that_does_not_return_is_reported_when_its_mute_ends),
-	    cmocka_unit_test(the_mute_of_a_host_does_not_undo_a_request_to_the_server),
+	    cmocka_unit_test(a_hosts_own_mute_does_not_undo_a_mute_or_unmute_made_on_the_server),
 	    cmocka_unit_test(mutes_from_a_clock_that_was_ahead_last_only_as_long_as_requested),
 	    cmocka_unit_test(problems_of_different_stores_are_not_merged),
-	    cmocka_unit_test(muting_the_host_that_has_alerted_repeats_nothing),
+	    cmocka_unit_test(
+		muting_the_host_that_reported_a_shared_problem_does_not_repeat_the_alert),
 	    cmocka_unit_test(other_hosts_resolve_the_alert_of_a_host_that_is_gone),
 	    cmocka_unit_test(a_shared_problem_has_one_alert_and_one_resolution),
 	};

@@ -98,7 +98,7 @@ static bool play_history(uint64_t seed)
 	return ok;
 }
 
-static void core_agrees_with_model(void **state)
+static void random_histories_give_the_same_states_and_alerts_as_the_reference_model(void **state)
 {
 	const uint64_t first = seeded();
 	unsigned failures = 0;
@@ -116,7 +116,8 @@ static void core_agrees_with_model(void **state)
 
 int main(void)
 {
-	const struct CMUnitTest tests[] = {cmocka_unit_test(core_agrees_with_model)};
+	const struct CMUnitTest tests[] = {cmocka_unit_test(
+	    random_histories_give_the_same_states_and_alerts_as_the_reference_model)};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -29,7 +29,7 @@ static void only_finite_decimal_numbers_are_values(void **state)
 	assert_true(measurement_parse_number(span_str("-2.5e3"), &value) && value == -2500);
 }
 
-static void any_value_survives_json(void **state)
+static void any_finite_value_survives_a_json_round_trip(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -84,7 +84,7 @@ static void assert_week_is_sorted_and_bounded(const struct week *w)
 	}
 }
 
-static void a_month_of_runs_leaves_the_extremes_of_the_last_week(void **state)
+static void only_the_hourly_minima_and_maxima_of_the_last_week_are_kept(void **state)
 {
 	enum { HOURS = 30 * 24 };
 	static float low[HOURS], high[HOURS];
@@ -116,7 +116,7 @@ static void a_month_of_runs_leaves_the_extremes_of_the_last_week(void **state)
 	week_done(&copy);
 }
 
-static void clock_jumps_and_damaged_text_leave_a_valid_week(void **state)
+static void weekly_history_stays_sorted_and_bounded_after_clock_jumps_and_bad_input(void **state)
 {
 	uint64_t rand = seeded();
 	struct week w = {0};
@@ -165,10 +165,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(only_finite_decimal_numbers_are_values),
-	    cmocka_unit_test(any_value_survives_json),
+	    cmocka_unit_test(any_finite_value_survives_a_json_round_trip),
 	    cmocka_unit_test(a_list_of_statuses_selects_exactly_its_ranges),
-	    cmocka_unit_test(a_month_of_runs_leaves_the_extremes_of_the_last_week),
-	    cmocka_unit_test(clock_jumps_and_damaged_text_leave_a_valid_week),
+	    cmocka_unit_test(only_the_hourly_minima_and_maxima_of_the_last_week_are_kept),
+	    cmocka_unit_test(
+		weekly_history_stays_sorted_and_bounded_after_clock_jumps_and_bad_input),
 	    cmocka_unit_test(a_job_remembers_its_latest_incidents),
 	};
 

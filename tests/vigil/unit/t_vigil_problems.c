@@ -43,7 +43,7 @@ static void each_problem_is_reported_once_and_resolved_once(void **state)
 	end_story(&s);
 }
 
-static void a_part_that_cannot_be_examined_keeps_its_problems(void **state)
+static void problems_of_an_unreadable_store_are_not_reported_as_resolved(void **state)
 {
 	struct job_story s;
 
@@ -122,7 +122,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(each_problem_is_reported_once_and_resolved_once),
-	    cmocka_unit_test(a_part_that_cannot_be_examined_keeps_its_problems),
+	    cmocka_unit_test(problems_of_an_unreadable_store_are_not_reported_as_resolved),
 	    cmocka_unit_test(muting_the_job_mutes_its_problems),
 	    cmocka_unit_test(arbitrary_problem_lists_stay_within_the_limits),
 	};

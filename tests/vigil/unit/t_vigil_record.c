@@ -92,7 +92,7 @@ static void a_run_is_the_same_in_file_and_event(void **state)
 	buf_done(&stream);
 }
 
-static void a_run_of_a_large_machine_is_read_back(void **state)
+static void a_run_with_very_large_cpu_time_and_memory_is_read_back(void **state)
 {
 	struct run_record r = begun;
 	struct buf file = {0};
@@ -244,7 +244,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_run_is_the_same_in_file_and_event),
-	    cmocka_unit_test(a_run_of_a_large_machine_is_read_back),
+	    cmocka_unit_test(a_run_with_very_large_cpu_time_and_memory_is_read_back),
 	    cmocka_unit_test(extreme_times_are_clamped_so_that_sums_cannot_overflow),
 	    cmocka_unit_test(a_truncated_second_line_is_ignored),
 	    cmocka_unit_test(mute_and_notification_records_survive_a_round_trip),

@@ -40,7 +40,7 @@ static void a_run_left_to_another_host_is_on_time_but_clears_no_alert(void **sta
 	}
 }
 
-static void a_job_that_is_only_refused_is_reported_once(void **state)
+static void a_job_whose_runs_are_all_skipped_is_reported_as_late_once(void **state)
 {
 	struct job_story s;
 
@@ -102,7 +102,7 @@ static void refusals_after_a_failure_raise_no_second_alert(void **state)
 	end_story(&s);
 }
 
-static void only_a_second_failed_slot_is_reported_by_a_host_that_waited(void **state)
+static void a_host_that_skips_failed_periods_alerts_only_after_the_second_period(void **state)
 {
 	struct job_story s;
 
@@ -197,7 +197,7 @@ static void a_rerun_on_another_host_resolves_only_the_shared_job(void **state)
 	end_story(&s);
 }
 
-static void a_job_that_all_hosts_leave_to_others_is_reported_once(void **state)
+static void a_job_that_every_host_skips_as_locked_elsewhere_is_reported_once(void **state)
 {
 	struct job_story s;
 
@@ -212,7 +212,7 @@ static void a_job_that_all_hosts_leave_to_others_is_reported_once(void **state)
 	end_story(&s);
 }
 
-static void an_open_breaker_is_not_excused_by_another_host(void **state)
+static void a_job_skipped_by_an_open_breaker_is_late_even_if_another_host_ran_it(void **state)
 {
 	struct job_story s;
 
@@ -224,7 +224,7 @@ static void an_open_breaker_is_not_excused_by_another_host(void **state)
 	end_story(&s);
 }
 
-static void failed_slots_count_together_whichever_hosts_ran_them(void **state)
+static void consecutive_failures_of_a_shared_job_are_counted_across_hosts(void **state)
 {
 	struct job_story s;
 
@@ -240,7 +240,7 @@ static void failed_slots_count_together_whichever_hosts_ran_them(void **state)
 	end_story(&s);
 }
 
-static void a_host_that_was_off_has_not_missed_what_another_host_ran(void **state)
+static void a_host_that_was_off_gets_no_alert_for_a_run_that_another_host_did(void **state)
 {
 	struct job_story s;
 
@@ -262,17 +262,17 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_run_left_to_another_host_is_on_time_but_clears_no_alert),
-	    cmocka_unit_test(a_job_that_is_only_refused_is_reported_once),
+	    cmocka_unit_test(a_job_whose_runs_are_all_skipped_is_reported_as_late_once),
 	    cmocka_unit_test(a_refused_job_is_reported_although_a_run_is_in_progress),
 	    cmocka_unit_test(refusals_after_a_failure_raise_no_second_alert),
-	    cmocka_unit_test(only_a_second_failed_slot_is_reported_by_a_host_that_waited),
+	    cmocka_unit_test(a_host_that_skips_failed_periods_alerts_only_after_the_second_period),
 	    cmocka_unit_test(a_failure_after_a_success_elsewhere_is_reported_again),
 	    cmocka_unit_test(a_server_reports_a_shared_job_once_and_resolves_it_by_a_real_success),
 	    cmocka_unit_test(a_rerun_on_another_host_resolves_only_the_shared_job),
-	    cmocka_unit_test(a_job_that_all_hosts_leave_to_others_is_reported_once),
-	    cmocka_unit_test(an_open_breaker_is_not_excused_by_another_host),
-	    cmocka_unit_test(failed_slots_count_together_whichever_hosts_ran_them),
-	    cmocka_unit_test(a_host_that_was_off_has_not_missed_what_another_host_ran),
+	    cmocka_unit_test(a_job_that_every_host_skips_as_locked_elsewhere_is_reported_once),
+	    cmocka_unit_test(a_job_skipped_by_an_open_breaker_is_late_even_if_another_host_ran_it),
+	    cmocka_unit_test(consecutive_failures_of_a_shared_job_are_counted_across_hosts),
+	    cmocka_unit_test(a_host_that_was_off_gets_no_alert_for_a_run_that_another_host_did),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

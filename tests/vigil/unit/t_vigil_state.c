@@ -172,7 +172,7 @@ static void two_machines_with_one_name_are_reported_once(void **state)
 	}
 }
 
-static void many_copies_of_an_image_are_reported(void **state)
+static void many_machines_with_the_same_host_name_cause_one_alert(void **state)
 {
 	struct job_story s;
 
@@ -198,7 +198,7 @@ static void reboots_and_the_stores_of_two_users_count_as_one_machine(void **stat
 	end_story(&s);
 }
 
-static void a_new_server_repeats_no_failure_after_which_another_host_has_run(void **state)
+static void a_new_server_does_not_repeat_a_failure_if_another_host_has_run_since(void **state)
 {
 	static const enum skip_reason reasons[] = {SKIP_SLOT_DONE, SKIP_LOCKED_ELSEWHERE};
 	struct job_story s, server;
@@ -221,7 +221,7 @@ static void a_new_server_repeats_no_failure_after_which_another_host_has_run(voi
 	}
 }
 
-static void a_new_server_reports_no_single_failure_of_a_job_that_allows_it(void **state)
+static void a_new_server_does_not_report_a_failure_below_the_jobs_threshold(void **state)
 {
 	struct job_story s, server;
 
@@ -252,10 +252,10 @@ int main(void)
 	    cmocka_unit_test(state_from_a_host_with_the_same_name_does_not_drop_a_failure),
 	    cmocka_unit_test(a_mutated_state_is_handled_safely),
 	    cmocka_unit_test(two_machines_with_one_name_are_reported_once),
-	    cmocka_unit_test(many_copies_of_an_image_are_reported),
+	    cmocka_unit_test(many_machines_with_the_same_host_name_cause_one_alert),
 	    cmocka_unit_test(reboots_and_the_stores_of_two_users_count_as_one_machine),
-	    cmocka_unit_test(a_new_server_repeats_no_failure_after_which_another_host_has_run),
-	    cmocka_unit_test(a_new_server_reports_no_single_failure_of_a_job_that_allows_it),
+	    cmocka_unit_test(a_new_server_does_not_repeat_a_failure_if_another_host_has_run_since),
+	    cmocka_unit_test(a_new_server_does_not_report_a_failure_below_the_jobs_threshold),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

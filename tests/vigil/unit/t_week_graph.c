@@ -122,7 +122,7 @@ static void assert_graph_fits(const struct buf *b, const struct week_graph *g)
 	assert_int_equal(lines, WEEK_GRAPH_ROWS + 3);
 }
 
-static void any_numbers_fit_the_width(void **state)
+static void the_graph_fits_its_width_for_any_values(void **state)
 {
 	uint64_t rng = seeded();
 
@@ -157,7 +157,7 @@ int main(void)
 	    cmocka_unit_test(values_are_drawn_with_their_limits_and_failures),
 	    cmocka_unit_test(durations_fit_a_narrow_terminal_with_local_days),
 	    cmocka_unit_test(entries_outside_the_last_week_are_not_drawn),
-	    cmocka_unit_test(any_numbers_fit_the_width),
+	    cmocka_unit_test(the_graph_fits_its_width_for_any_values),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -113,7 +113,7 @@ static void installed_zones_agree_with_libc(void **state)
 	buf_done(&file);
 }
 
-static void transitions_apply_without_a_rule(void **state)
+static void a_zone_file_without_a_tz_rule_uses_its_transitions(void **state)
 {
 	struct buf file = {0};
 	struct zone z = {0};
@@ -128,7 +128,7 @@ static void transitions_apply_without_a_rule(void **state)
 	buf_done(&file);
 }
 
-static void damaged_files_are_refused_or_harmless(void **state)
+static void a_damaged_zone_file_is_refused_or_gives_a_bounded_offset(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf file = {0};
@@ -156,7 +156,7 @@ static void damaged_files_are_refused_or_harmless(void **state)
 	buf_done(&file);
 }
 
-static void names_cannot_leave_the_directory(void **state)
+static void a_zone_name_cannot_point_outside_the_zoneinfo_directory(void **state)
 {
 	static const char *const good[] = {"UTC", "Etc/GMT+5", "America/Port-au-Prince", "A/B_c/D"};
 	static const char *const bad[] = {"", "/UTC", "../UTC", "Etc/../UTC", ":UTC", "a b", "a\""};
@@ -173,9 +173,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(rules_agree_with_libc),
 	    cmocka_unit_test(installed_zones_agree_with_libc),
-	    cmocka_unit_test(transitions_apply_without_a_rule),
-	    cmocka_unit_test(damaged_files_are_refused_or_harmless),
-	    cmocka_unit_test(names_cannot_leave_the_directory),
+	    cmocka_unit_test(a_zone_file_without_a_tz_rule_uses_its_transitions),
+	    cmocka_unit_test(a_damaged_zone_file_is_refused_or_gives_a_bounded_offset),
+	    cmocka_unit_test(a_zone_name_cannot_point_outside_the_zoneinfo_directory),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
