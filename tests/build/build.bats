@@ -318,6 +318,7 @@ source_file() {
 	[ "$status" -eq 0 ]
 	[ "${lines[-1]}" = "1 passed, 0 failed, 2 skipped" ]
 	[[ $output == *"skipped: base/unit/t_a: one (no server)"* ]]
+	[[ $output == *$'skips: 1 no\nskips: 1 no server\n'* ]]
 	runner CI=true
 	[ "$status" -eq 1 ]
 	[ "${lines[-1]}" = "1 passed, 1 failed, 1 skipped" ]
