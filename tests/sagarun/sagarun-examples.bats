@@ -22,7 +22,7 @@ release() {
 
 # deploy VERSION [ID]
 deploy() {
-	sagarun run "$sagas/deploy.json" -i "${2-$1}" -p site="$PWD/site" -p archive="$PWD/$1.tar"
+	sagarun run "$sagas/deploy.json" -i "${2-$1}" -p site="$PWD/site" -p archive="$1.tar"
 }
 
 @test "the deploy example rolls back a release that fails its probe" {
