@@ -127,7 +127,7 @@ static const struct hint hints[] = {
     {NULL, "set", "use 'put'"},
     {NULL, "delete|remove", "use 'del'"},
     {NULL, "keys|scan", "use 'ls'"},
-    {NULL, "members|endpoint|health", "use 'status' or 'doctor'"},
+    {NULL, "members|leader|endpoint|health", "use 'status' or 'doctor'"},
     {NULL, "lease", "use 'session', or 'put --ttl'"},
     {NULL, "lock", "use dlock, or 'elect'"},
     {NULL, "move-leader", "use 'transfer'"},

@@ -53,6 +53,7 @@ no_hint_on_terminal() {
 		evlog read s -f|'evlog tail -f'
 		jlog warning a|use 'warn'
 		raftctl member list|'raftctl status'
+		raftctl leader|use 'status'
 		raftctl set k v|use 'put'
 		raftctl del --prefix a/|use --recurse
 		raftd --port 1 --check|use --listen
@@ -97,6 +98,11 @@ no_hint_on_terminal() {
 	needs_terminal
 	hints_on_terminal 127 "'dlock release'" 'dlock unlock no-such-program'
 	hints_on_terminal 127 'options belong before' 'dlock job -n true'
+}
+
+@test "evlog suggests -x none on a terminal if version 0 is expected of a new stream" {
+	needs_terminal
+	hints_on_terminal 10 'use -x none' 'evlog append new -t T -x 0 -d a=1'
 }
 
 @test "raftctl explains on a terminal that it has no wildcards, directories or @FILE" {

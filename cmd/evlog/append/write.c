@@ -197,6 +197,9 @@ void exit_with_conflict(const struct commit_result *r, const struct err *e)
 	buf_add_char(&b, '}');
 	tool_flush();
 	tool_stderr_line(b.data, b.len);
+	if (r->expected.kind == EXPECT_VERSION && r->expected.version == 0 &&
+	    r->actual.kind == EXPECT_NONE)
+		explain_no("version 0 is that of the first event; for a new stream, use -x none");
 	tool_exit(tool_status_of(e));
 }
 
