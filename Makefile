@@ -15,7 +15,7 @@ quote = '$(subst ','\'',$1)'
 # Turns a list of variable names into assignments for a command's environment.
 settings = $(foreach v,$1,$v=$(call quote,$($v)))
 ifneq ($(words $(B)),1)
-$(error B=$(call quote,$(B)) must be one directory without spaces in its name)
+$(error B=$(call quote,$(B)) must be one directory without blanks in its name)
 endif
 
 # With sanitizers, -Og -g1 compiles in less than half the time and still gives reports their lines.
