@@ -82,7 +82,7 @@ static const struct verb_group groups[] = {
 };
 
 static const struct opt options[] = {
-    {'s', "store", "DIR", "dir", "where runs are kept: a directory, or the URL of a server"},
+    {'s', "store", "DIR", "dir", "where runs are kept; some verbs accept a URL"},
     {0},
 };
 

@@ -287,7 +287,7 @@ static int run_server(struct opts *o)
 }
 
 static const struct opt common[] = {
-    {'s', "store", "DIR", "dir", "where runs are kept"},
+    {'s', "store", "DIR", "dir", "where runs are kept; some verbs accept a URL"},
     {0},
 };
 
