@@ -22,7 +22,7 @@ shows_progress() {
 }
 
 # The redrawn line must not remain in front of the prompt.
-is_line_erased() { run ! grep -aP '\e\[K[^\e]*\r\n' <(sed 's/\x1b\[K\r$//' seen); }
+is_line_erased() { [[ $(grep -aF $'\e[K' seen | tail -n 1) == *$'\r\e[K' ]]; }
 
 @test "evlog project shows how many events it has applied" {
 	seq 2000 | evlog append -q s -t T
@@ -62,7 +62,7 @@ start_on_terminal() {
 	start_raftd
 	raftctl put key value
 	raftctl export >line
-	start_on_terminal 'until [ -e stop ]; do cat line; sleep 0.01; done | raftctl import'
+	start_on_terminal 'until [ -e stop ]; do cat line; done | raftctl import'
 	wait_for 60 grep -qsE 'raftctl: import: [0-9]+ keys' seen
 	touch stop
 }
