@@ -104,8 +104,8 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 }
 
 @test "a running worker and the other programs of 0.2.0 accept a store with dropped streams" {
-	needs_released
 	release=59a4223
+	needs_released
 	remove_jobs a b
 	PATH=$released/$release/bin:$PATH sagarun work mail -- true 3>&- &
 	worker=$!

@@ -3,14 +3,17 @@
 released_top=$(realpath "${BASH_SOURCE[0]%/*}/../..")
 released=$released_top/build-released
 
-# Skips the test if no release is built.  A clone without history cannot build them.
-needs_released() {
-	compgen -G "$released/*/bin" >/dev/null ||
-	    skip "by design: this clone has no history to build releases from"
-}
+skip_without_release() { skip "by design: scripts/released has not built the release"; }
 
-# with_old COMMAND...: runs the command with the tools of $release first on PATH.
-with_old() { PATH=$released/$release/bin:$PATH "$@"; }
+# Skips the test if $release is not built, or, without that variable, if no release is built.
+needs_released() { compgen -G "$released/${release:-*}/bin" >/dev/null || skip_without_release; }
+
+# with_old COMMAND...: runs the command with the tools of $release first on PATH.  It fails if they are
+# not built, because the current tools would run in their place.
+with_old() {
+	ls -d "$released/$release/bin" >/dev/null || return
+	PATH=$released/$release/bin:$PATH "$@"
+}
 
 # Succeeds if $release is one of the two releases of version 0.1.0.
 is_version_0_1() { [[ $release == cc249fb || $release == b2da2d5 ]]; }
@@ -28,8 +31,7 @@ built_releases() {
 # it.
 with_release() {
 	local release=$1 parent_dir=$PWD
-	[ -d "$released/$release/bin" ] ||
-	    skip "by design: this clone has no history to build $release from"
+	needs_released
 	echo "beside $release"
 	mkdir -p "$release"
 	cd "$release" || return
@@ -41,7 +43,7 @@ with_release() {
 each_old() {
 	local revision revisions
 	revisions=$(built_releases "${2-}")
-	[ -n "$revisions" ] || skip "by design: this clone has no history to build releases from"
+	[ -n "$revisions" ] || skip_without_release
 	for revision in $revisions; do with_release "$revision" "$1"; done
 }
 

@@ -254,13 +254,14 @@ interrupt_script() {
 }
 
 @test "older releases do not run sagas or jobs that have variables recorded with --env" {
+	local release=4507114
 	needs_released
 	define '{"id":"ok","wait":{"signal":"ok"}},{"id":"a","run":"./db a"}'
 	DB=staging exits_with 4 sagarun run s.json -i one --env DB
 	sagarun signal one ok
 	DB=staging submit two task two --env DB
 	# shellcheck disable=SC2034 # with_old uses it.
-	for release in $(built_releases | tail -n 2); do
+	for release in 59a4223 4507114; do
 		exits_with 78 with_old sagarun resume one
 		with_old drain --trust-store task -- ./db
 	done

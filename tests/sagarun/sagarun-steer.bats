@@ -233,7 +233,7 @@ make_ended_jobs() {
 
 @test "a 0.2.0 worker runs changed jobs; with it, pause warns and signalling a queued job fails" {
 	release=59a4223
-	[ -d "$released/$release/bin" ] || skip "by design: $release is not built"
+	needs_released
 	define '{"id":"a","run":"echo s >>did"}'
 	submit one s --in 1h
 	with_old start_worker s.json

@@ -266,13 +266,14 @@ teardown() { jobs_teardown; }
 }
 
 @test "released programs list a wrapped saga, but do not continue it" {
+	local release=4507114
 	needs_released
 	write_script "$slow_step"
 	start_run site -i one -- ./job
 	signal_run TERM 4
 	touch go
 	# shellcheck disable=SC2034 # with_old uses it.
-	for release in $(built_releases | tail -n 2); do
+	for release in 59a4223 4507114; do
 		with_old sagarun list | grep -q '^one '
 		exits_with 78 with_old sagarun resume one
 		with_old sagarun resume --due || :

@@ -22,7 +22,7 @@ start_https_proxy() {
 
 use_release_0_3() {
 	release=4507114
-	[ -d "$released/$release" ] || skip "by design: this clone has no history to build 0.3.0"
+	needs_released
 }
 
 @test "locks work with either form of the ETag, also after the server has changed its form" {

@@ -205,7 +205,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 @test "doctor reports a member that lost an acknowledged write, and rejoining it empty fixes it" {
 	# Only an early raftd starts without its log, and does not recover by itself.
 	local old=$BATS_TEST_DIRNAME/../../../build-released/cc249fb/bin
-	[ -d "$old" ] || skip 'by design: this clone has no released programs'
+	[ -d "$old" ] || skip 'by design: scripts/released has not built the release'
 	start_busy_cluster
 	stop_node c
 	rm -r c/log

@@ -170,7 +170,7 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 
 @test "old and new workers share a queue while its schema is upgraded" {
 	release=59a4223
-	[ -d "$released/$release/bin" ] || skip "by design: $release is not built"
+	needs_released
 	remove_store
 	with_old evlog init "$SAGARUN_STORE"
 	with_old start_worker -j 2 --once s -- ./note

@@ -14,8 +14,7 @@ teardown_file() { postgres_stop; }
 
 setup() {
 	release=59a4223
-	[ -d "$released/$release/bin" ] ||
-	    skip "by design: this clone has no history to build $release from"
+	needs_released
 	cd "$BATS_TEST_TMPDIR" || return
 	unset EVLOG_STORE SAGARUN_STORE DLOCK_STORE RATELIMIT_STORE
 	export STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys HOME=$PWD
