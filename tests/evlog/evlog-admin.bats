@@ -243,7 +243,7 @@ big_store() {
 	[ "$(evlog -s new version a)" = 0 ]
 }
 
-@test "import names a bad line" {
+@test "import exits with status 65 at an invalid line, and reports its line number" {
 	fill a 1 3
 	evlog export a >all
 	run -65 --separate-stderr evlog -s new import < <(head -n 1 all; echo '{"type":"T"}')
@@ -290,7 +290,7 @@ entry() {
 	entry f 1 1 | evlog import | jq -e '.count == 0 and .known == 1'
 }
 
-@test "import reads the journal of this machine" {
+@test "importing this machine's systemd journal twice stores each entry once" {
 	journalctl -o json -n 200 >journal 2>/dev/null && [ -s journal ] ||
 	    skip "by design: no journal here"
 	evlog import -q journal 2>/dev/null
@@ -341,7 +341,7 @@ pages() { mandoc -T ascii "$@" "$BATS_TEST_DIRNAME"/../../man/evlog*.1 | col -bx
 	[ "$(evlog help append)" = "$(evlog append --help)" ]
 }
 
-@test "the bash completion knows verbs and options" {
+@test "the completion scripts for bash, zsh and fish offer evlog's verbs" {
 	evlog --completion bash >completion
 	# shellcheck source=/dev/null
 	source completion

@@ -60,7 +60,7 @@ teardown() { evlog_teardown; }
 }
 
 # bats test_tags=quick
-@test "the parent directory of the store must exist" {
+@test "append fails and creates nothing if the parent directory of the store is missing" {
 	run --separate-stderr evlog -s not/there append a -t T <<<1
 	[ "$status" -eq 66 ] || [ "$status" -eq 73 ] || [ "$status" -eq 74 ]
 	[[ $stderr == "evlog: "* ]]
@@ -236,7 +236,8 @@ teardown() { evlog_teardown; }
 
 # --- commits and receipts ---
 
-receipt() { # STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]
+# receipt STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]: prints the expected receipt as JSON.
+receipt() {
 	printf '{"stream":"%s","first":"%s","last":"%s","sequence":"%020d",%s,' "${@:1:5}"
 	printf '"duplicate":%s,"durable":true}\n' "${6-false}"
 }

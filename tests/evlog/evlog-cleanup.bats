@@ -62,7 +62,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 @test "a rebuild keeps an old table that has no recorded owner, and query ignores that table" {
 	sum_model
 	into_db --once
-	sqlite3 app.db 'drop index "evlog_projection owns a"' # as in version 0.1.0
+	sqlite3 app.db 'drop index "evlog_projection owns a"' # 0.1.0 recorded no owner.
 	sed -i 's/"a"/"b"/' a.jq
 	sed -i 's/table a/table b/' a.sql
 	run -0 --separate-stderr into_db --rebuild
@@ -365,7 +365,7 @@ into_store() { evlog project "$1" -j a.jq --into "sqlite:s/$1.db" --schema a.sql
 	seq 200000 >long
 	saga stays >/dev/null
 	grep -qF "$secret" s/sagarun/gone:a.output
-	echo "$secret" >s/sagarun/gone.context # as after a script that was killed
+	echo "$secret" >s/sagarun/gone.context # A killed script leaves this file.
 	evlog rm --hard -q saga-gone
 	evlog compact -q
 	is_nowhere "$secret"

@@ -69,7 +69,7 @@ add_removed_events() {
 	evlog verify
 }
 
-@test "status 75 is retried three times, and another failure ends the replay" {
+@test "--parked tries an event three times on status 75, and stops on another failure" {
 	park_all
 	echo 'echo >>tries; exit 75' >hook-1
 	fail_on 3 7
@@ -193,7 +193,7 @@ add_removed_events() {
 	parked_are
 }
 
-@test "events parked by an older release can be replayed, and that release counts the rest" {
+@test "--parked replays events that 0.3.0 has parked, and 0.3.0 counts those that stay parked" {
 	local release=4507114
 	needs_released
 	remove_store
@@ -243,7 +243,7 @@ use_saga_recipe() {
 }
 
 # bats test_tags=quick
-@test "the value of EVLOG_HASH never changes" {
+@test "EVLOG_HASH has a fixed, known value for a given event" {
 	run -0 evlog consume mail order-1 -- printenv EVLOG_HASH
 	[ "$output" = 13b7ccf4fb8eab9b ]
 }

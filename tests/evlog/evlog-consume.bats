@@ -322,7 +322,7 @@ ended $code" ]
 	[ "$(sequences <got)" = "1 2 3 4 5 6 7 8 9" ]
 }
 
-@test "a second signal stops the command, and the cursor stays" {
+@test "a second SIGTERM stops the running command, and its batch is delivered again later" {
 	fill a 1 9
 	begin mail --status-fd 4 -- sh -c 'echo $$ >pid; sleep 1000'
 	wait_for 20 test -s pid

@@ -42,7 +42,7 @@ large() {
 	[ "${#lines[@]}" -eq 149 ]
 }
 
-@test "rebuilding the index takes only a few steps per segment" {
+@test "reindex opens the index files of stream heads fewer than eight times per segment" {
 	can_trace
 	evlog init --segment-size 16K
 	fill a 1 12000 100

@@ -69,7 +69,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 }
 
 # bats test_tags=quick
-@test "ack moves the cursor to a sequence, 20 digits or fewer" {
+@test "ack moves the cursor to a sequence that is given with or without leading zeros" {
 	fill a 1 9
 	evlog ack mail 3
 	[ "$(evlog next mail | sequences)" = 4 ]

@@ -31,7 +31,7 @@ on_terminal() { script -qec "$1" /dev/null </dev/null; }
 	run -1 evlog read a
 }
 
-@test "-d needs a type, and is refused beside another source of data" {
+@test "-d exits with status 64 without a type, or together with another source of data" {
 	run -64 evlog append a -d x=1
 	for other in - file --raw --text --batch; do
 		run -64 evlog append a -t T -d x=1 "$other"

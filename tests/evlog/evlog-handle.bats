@@ -25,7 +25,7 @@ script() {
 	chmod +x "$1"
 }
 
-# handle STREAM [OPTION...] -- DECIDE...
+# handle STREAM [OPTION...] -- DECIDE...: runs evlog handle with the fold program count.jq.
 handle() { evlog handle -e count.jq "$@"; }
 
 # says TEXT: creates a DECIDE that ignores its input and prints TEXT.
@@ -293,7 +293,7 @@ no event'
 	run -1 evlog read 'handled*'
 }
 
-@test "names that are too long for an id are refused before anything is done" {
+@test "handle -i exits with status 64 if the id is invalid, or the id or stream name is too long" {
 	name() { printf "$1%.0s" $(seq "$2"); }
 	evlog init
 	handle "$(name s 246)" -q -i "$(name i 249)" -- ./count

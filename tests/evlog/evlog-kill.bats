@@ -106,7 +106,7 @@ goes_on() {
 
 @test "a writer that was stopped in its sync does not stop the others" {
 	evlog init
-	evlog append s -t T <<<0 # makes the index
+	evlog append s -t T <<<0 # The first append creates the index.
 	stop_in fdatasync evlog append s -q -t T
 	first=$tracer
 	run -0 evlog append s -x 2 -t T <<<3
@@ -172,8 +172,8 @@ term_when() {
 	# Input from a pipe would change the number of reads, and with it the numbers of all calls.
 	seq 300 >input
 	"$B/tests/programs/kill_at" calls - evlog append s -q -t T <input
-	# All calls from the end of the old segment on, except around the renames.  At the last
-	# rename no index matches the log, so readers have to wait.
+	# Select the system calls between the first write and the last rename, except the renames.
+	# At the last rename no index matches the log, so readers have to wait.
 	awk '$2 == "pwrite64" { seen = 1 }
 	    $2 == "renameat" { if (kept != "") print kept; kept = ""; next }
 	    seen { kept = kept (kept == "" ? "" : "\n") $0 }' calls >points

@@ -276,7 +276,7 @@ release_db() {
 
 # --- locks ---
 
-@test "readers with open transactions are not waited for" {
+@test "project does not wait for an SQLite reader that has an open transaction" {
 	fill a 1 3
 	p
 	hold_db 'BEGIN; SELECT * FROM t;'
@@ -371,7 +371,7 @@ release_db() {
 	done
 }
 
-@test "on a signal the current batch is finished" {
+@test "project finishes its current batch after one SIGTERM, and abandons it after a second" {
 	fill a 1 5
 	echo .data.n >c.jq
 	begin c -j c.jq -n 3 \

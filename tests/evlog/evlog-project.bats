@@ -46,7 +46,7 @@ teardown() { evlog_teardown; }
 	    '{"id":"a","last":99,"sum":3585,"n":69,"_sequence":"00000000000000000099"}' ]
 }
 
-@test "random events, deletes and batch sizes: database and files agree with the log" {
+@test "SQLite and file models match the log after random events, deletions and batch sizes" {
 	RANDOM=${SEED:=$RANDOM}
 	echo "SEED=$SEED"
 	for ((round = 0; round < 4; round++)); do
@@ -352,7 +352,7 @@ teardown() { evlog_teardown; }
 	[[ $stderr == *"import and include are not allowed"* ]]
 }
 
-@test "a program may contain definitions, comments and unusual endings" {
+@test "a jq program may define functions, and may end in a comment without a newline" {
 	fill a 1 3
 	printf '%s\n' '# rows' 'def row($n): {upsert: "t", key: {id: .subject}, add: {n: $n}};' \
 	    'def f: row(1), (select(false) | 3);' 'f # done' >p.jq
@@ -473,7 +473,7 @@ teardown() { evlog_teardown; }
 @test "an event is parked once, also when a crash comes between parking and applying" {
 	poison
 	p --park 2>/dev/null
-	# As after a crash between parking and applying: the event is parked, the model is behind.
+	# Simulate a crash after the event was parked, but before the model was updated.
 	rm -f m.db*
 	p --park 2>/dev/null
 	p --park --rebuild 2>/dev/null

@@ -145,7 +145,7 @@ teardown() { evlog_teardown; }
 	evlog query f --min-seq 4
 }
 
-@test "query follows a model that moved, and needs no jq" {
+@test "query finds a database that was moved and projected into again, and does not need jq" {
 	fill a 1 3
 	p
 	mkdir there

@@ -138,7 +138,7 @@ shop() {
 
 # --- ranges ---
 
-@test "--from and --to are inclusive" {
+@test "read --from and --to include the events with the given versions" {
 	shop
 	[ "$(numbers order-1 --from 1)" = "4 5 7" ]
 	[ "$(numbers order-1 --to 1)" = "1 4" ]
@@ -148,7 +148,7 @@ shop() {
 	[ "$(paste -sd ' ' got)" = '{"n":4} {"n":6}' ]
 }
 
-@test "--after is exclusive" {
+@test "read --after prints only the events after the given sequence" {
 	shop
 	[ "$(numbers --all --after 6)" = "7 8" ]
 	[ "$(numbers --all --after 0 -n 1)" = 1 ]
@@ -179,7 +179,7 @@ shop() {
 	[ "$(numbers 'order-*' -r --after 2)" = "7 6 5 4" ]
 }
 
-@test "-t picks types and may be repeated" {
+@test "read -t prints only events of the given types, and may be repeated" {
 	shop
 	[ "$(numbers --all -t Paid)" = "4 6 7" ]
 	[ "$(numbers order-1 -t Placed -t Sent)" = "1 5" ]
@@ -353,7 +353,7 @@ user-1\t1\t00000000000000000008' ]
 	evlog streams | shuf | evlog read - -o data | wc -l | grep -qx 400
 }
 
-@test "any version of a long stream is found, in any order" {
+@test "get and read return the requested versions of a stream with 2000 events" {
 	evlog init --segment-size 64K
 	data 0 1999 | evlog append a -q -t T
 	for v in 0 1 2 1023 1024 1025 1998 1999; do

@@ -17,7 +17,8 @@ is_silent() {
 	[ -z "$stderr" ]
 }
 
-warns() { # TEXT COMMAND...
+# warns TEXT COMMAND...: checks that the command succeeds with one warning, which contains TEXT.
+warns() {
 	run -0 --separate-stderr "${@:2}"
 	[[ $stderr == *"$1"* && ${#stderr_lines[@]} = 1 ]]
 }
@@ -160,7 +161,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a command that reads part of a batch causes one warning" {
+@test "consume and project warn once if their command reads only part of a batch" {
 	warns 'use -n 1' evlog consume c a -n 2 -- sh -c 'read -r e'
 	warns 'use -n 1' evlog project p a -j a.jq --into 'cmd:read -r e'
 	fill a 6 9

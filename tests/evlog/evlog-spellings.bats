@@ -9,7 +9,7 @@ setup() {
 }
 teardown() { evlog_teardown; }
 
-@test "the time of an event may be written as for --since, if it has a zone" {
+@test "append accepts several ISO 8601 spellings of an event's time, but requires a time zone" {
 	printf '{"type":"T","time":"%s"}\n' '2026-03-04 10:00:00+00:00' '2026-03-04T10:00:00+0000' \
 	    '2026-03-04 10:00:00,5-03' '2026-03-04 10:00Z' | evlog append -q s
 	evlog append -q s -t T -m 'time=2026-03-04 10:00:00+0530' <<<1
@@ -21,7 +21,7 @@ teardown() { evlog_teardown; }
 	done
 }
 
-@test "--id-from gives equal numbers one id" {
+@test "--id-from derives the same id from equal numbers, such as 1, 1.0 and 1e0" {
 	printf '{"o":%s}\n' 1 1.0 1e0 10e-1 1.50 15e-1 -0 0.0 1e3 -25e-4 9007199254740993.0 1e200 |
 	    evlog append -q s -t T --id-from .o
 	[ "$(evlog read s -o tsv | cut -f 5 | xargs)" = \

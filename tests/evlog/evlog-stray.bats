@@ -8,8 +8,8 @@ teardown() { evlog_teardown; }
 append_numbers() { seq "$1" "$2" | evlog append a -q -t T "${@:3}"; }
 segment() { printf 'log/%016x.evl' "$1"; }
 
-# Writes events 1 to 403 into segments that include those at 204 and 401.  The store 'early' is a
-# copy from after event 3.
+# Writes the events 1 to 403, so that new segments start at the sequences 204 and 401.  The store
+# 'early' is a copy that has only the first three events.
 write_store() {
 	evlog init --segment-size 16K
 	append_numbers 1 3
@@ -57,7 +57,7 @@ try_as_stray_file() { # FILE
 	done
 }
 
-@test "an empty file with the name of a segment is only a warning" {
+@test "an empty file that is named like a segment is ignored with a warning" {
 	write_store
 	mv s original
 	for base in 2 205 402 404 200000; do

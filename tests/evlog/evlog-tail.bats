@@ -147,13 +147,13 @@ follow() {
 	run -124 timeout -s KILL 60 evlog tail b -f --timeout 100ms
 }
 
-@test "without -f tail ends at once" {
+@test "without -f, tail prints the last events and exits without waiting for --timeout" {
 	fill a 1 3
 	run -0 timeout 20 evlog tail a --timeout 60s -o data
 	[ "${#lines[@]}" -eq 3 ]
 }
 
-@test "tail -f ends when its reader has gone" {
+@test "tail -f exits by SIGPIPE when its output pipe is closed, even without new events" {
 	fill a 1 3
 	mkfifo out
 	(evlog tail a -f >out 2>/dev/null 3>&- || echo $? >ended) &

@@ -69,7 +69,7 @@ shows() {
 	END
 }
 
-@test "numbers that jq rounds are compared digit by digit" {
+@test "evlog test distinguishes large numbers that jq would round to the same value" {
 	script add <<-'END'
 	echo '{"type":"Paid","data":50000000014435121}'
 	END

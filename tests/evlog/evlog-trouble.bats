@@ -199,7 +199,7 @@ forget_boot() { rm -f s/ctl; }
 	evlog verify --deep
 }
 
-@test "a commit that is not complete is dropped as a whole" {
+@test "recovery discards all events of a commit whose last event is missing" {
 	fill a 1 2
 	printf '{"stream":"%s","type":"T"}\n' b c b | evlog append --batch -q
 	truncate -s "$(offset_of 5)" "$(segment)"
@@ -243,7 +243,7 @@ forget_boot() { rm -f s/ctl; }
 
 # --- damage ---
 
-@test "damage in the middle is named with file, offset and sequence, and all the rest is read" {
+@test "read reports the file, offset and sequence of a damaged event, and prints the other events" {
 	fill a 1 2
 	fill a 3 3
 	fill a 4 5
@@ -373,7 +373,8 @@ forget_boot() { rm -f s/ctl; }
 	rm "${files[@]:1:${#files[@]}-2}"
 	evlog repair >findings
 	[ "$(jq -sr '"\(.[0].first) \(.[-1].last)"' findings)" = "$first $last" ]
-	# A repair that is killed between two segments of stubs leaves this state.
+	# Removing the middle segment simulates a repair that was killed between two of the segments
+	# that it writes in place of the missing events.
 	files=(s/log/*.evl)
 	[ ${#files[@]} -eq 3 ]
 	rm -f "${files[1]}"

@@ -26,7 +26,7 @@ check_restored_sagas() {
 	[[ $output == pending* && $output != *one* ]]
 }
 
-@test "long outputs and the events of sagas are restored" {
+@test "shoal restore recovers long step outputs and the links from sagas to consumed events" {
 	use_sagas
 	made=$(on root 'shoal backup /srv/backup')
 	lose_host

@@ -20,7 +20,7 @@ release() {
 	tar -cf "$1.tar" -C "$1" probe
 }
 
-# deploy VERSION [ID]
+# deploy VERSION [ID]: runs the deploy example on VERSION.tar.  The saga id defaults to VERSION.
 deploy() {
 	sagarun run "$sagas/deploy.json" -i "${2-$1}" -p site="$PWD/site" -p archive="$1.tar"
 }

@@ -24,7 +24,8 @@ metric_counts() {
 	shoal metrics | awk -F '[" ]' '/^sagarun_sagas/ && $NF > 0 { print $4, $6, $NF }' | sort
 }
 
-# has_counts LINE...: the listing and the metrics have these counts, before and after a save.
+# has_counts LINE...: checks that the metrics and the listing have these counts.  The metrics are
+# read twice, because the first read may save a summary that the second read uses.
 has_counts() {
 	local way
 	for way in metric_counts metric_counts listed_counts; do
@@ -65,7 +66,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_counts 'mail committed 100' 's stuck 1'
 }
 
-@test "doctor reports failed jobs until abort --failed, and again if its record is removed" {
+@test "doctor reports failed jobs until abort --failed, and again if that dismissal is deleted" {
 	import_jobs mail 3 failed
 	has_counts 'mail committed 100' 'mail undone 3'
 	run -1 shoal doctor

@@ -322,7 +322,8 @@ over_tls() {
 @test "a placeholder value cannot change the URL's path with dot segments" {
 	local path name
 	answers 200
-	ask() { # PATH NAME
+	# ask PATH NAME: runs a saga that sends DELETE to PATH, with NAME as the parameter `name`.
+	ask() {
 		define '{"id":"a","http":{"url":"${env.URL}'"$1"'","method":"DELETE"}}' \
 		    '"params":{"name":{}}'
 		sagarun run s.json -p name="$2"

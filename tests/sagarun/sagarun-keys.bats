@@ -31,7 +31,7 @@ ship='{"id":"ship","run":"test -e ok"}'
 	did o:log o:pay:3 o:log o:pay:3
 }
 
-@test "the steps of a nested saga get new keys too" {
+@test "an undone step of a nested saga gets a new idempotency key when its job runs again" {
 	define_inner "$pay"
 	define '{"id":"in","saga":"inner.json"},'"$ship"
 	for _ in 1 2 3; do

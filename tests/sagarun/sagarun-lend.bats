@@ -72,7 +72,7 @@ stop_worker() {
 	did g c p
 }
 
-@test "a slot is lent to a job that is delayed and retried" {
+@test "a waiting job lends its worker slot to a child job that is delayed and then retried" {
 	job p 'sagarun submit c --in 200ms --wait; ./note p'
 	job c './note c; [ "$SAGA_ATTEMPT" = 2 ] || exit 75'
 	submit p p
@@ -93,7 +93,7 @@ stop_worker() {
 	did 1 1. 2 2.
 }
 
-@test "a stopping worker runs the awaited jobs, and no others" {
+@test "a stopping worker still runs the child jobs that a running job waits for, but no other job" {
 	start_parent
 	submit other c other
 	stop_worker

@@ -58,7 +58,7 @@ begin_with_variable() {
 	[ ! -e did ]
 }
 
-@test "an undo runs without its step's output if that is a whole value, tested or has a default" {
+@test "an undo runs despite a missing output that is outside a path, tested or given a default" {
 	local undo
 	for undo in '["./note","a","${steps.mk.output}"]' \
 	    '["./note","--id=${steps.mk.output.id}"]' \
@@ -148,7 +148,7 @@ begin_with_variable() {
 	did a b c d e f file
 }
 
-@test "a saga that is stuck without a variable can be rolled back" {
+@test "a saga that is stuck because a variable is missing can be rolled back" {
 	define "$(step a)"',{"id":"w","wait":{"signal":"go"}},{"id":"del","run":"./note $V"}'
 	begin_with_variable x
 	run -3 sagarun resume x
@@ -204,7 +204,7 @@ begin_with_variable() {
 	    sagarun step a --undo "./note data/\$d" -- true; sagarun commit' </dev/null
 }
 
-@test "run and work warn once of a failure that a pipe hides" {
+@test "run and work warn once that a shell pipeline would hide the failure of its first command" {
 	define '{"id":"a","run":"false | gzip >db.gz"}'
 	fails_with 0 "a failure of 'false' before a pipe" sagarun run s.json
 	fails_with 0 "a failure of 'false' before a pipe" drain s.json

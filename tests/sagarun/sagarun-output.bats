@@ -27,7 +27,7 @@ kept() {
 has_kept() { [ "$(kept)" = "$*" ]; }
 
 # bats test_tags=quick
-@test "both streams of each attempt are kept, byte for byte" {
+@test "the stdout and stderr of each attempt of a job are saved byte for byte" {
 	run_job a 'echo one; echo two >&2; printf "\0\377"'
 	sagarun log a --output | cmp - <(printf 'one\ntwo\n\0\377')
 	run_job b 'printf "try $SAGA_ATTEMPT"; exit 75' --retry 2 --delay 0
@@ -71,7 +71,7 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	[ "$(sagarun log a --output | grep -v 'left out' | wc -c)" -le 1025 ]
 }
 
-@test "the output outlives a killed worker, and a killed supervisor" {
+@test "a job's output is saved even if its worker or its step supervisor is killed" {
 	submit a t
 	start_worker --log-size 1M t -- sh -c 'echo before; ./gate a; echo after'
 	await_line a
@@ -187,7 +187,7 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	wait_for 60 shows a $'before\nduring'
 }
 
-@test "the lines of different jobs stay apart in the worker's output" {
+@test "output lines of concurrent jobs are never mixed within one line of the worker's output" {
 	printf '%s\n' a b c d | sagarun submit -q t --lines >/dev/null
 	drain -j 4 t -- sh -c 'for i in $(seq 300); do printf "$1"; printf "$1\n"; done
 	    head -c 100000 /dev/zero | tr "\0" "$1"' sh 2>&1 | tr -s abcd | sort | uniq -c >counts

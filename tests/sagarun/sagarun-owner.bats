@@ -1,5 +1,5 @@
-# Work is continued only by its owner.  This covers the steps of scripts, the sagas that jobs start,
-# and recorded variables.
+# Tests that only a script continues its own steps, and only a job continues the sagas that it has
+# started.  Also tests the variables that are recorded for later steps and undos.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/wrapper"

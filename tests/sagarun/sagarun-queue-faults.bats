@@ -25,7 +25,8 @@ teardown() {
 	[ -n "${BATS_TEST_COMPLETED-}" ] || tail -n 20 messages
 }
 
-# start_worker INDEX.  A worker must not inherit the submitter's input, which would then never end.
+# start_worker INDEX: starts a worker, and saves its pid in workers[INDEX].  It must not inherit
+# descriptor 7, or the submitter's input would never reach EOF.
 start_worker() {
 	sagarun work -j 2 --ttl 300ms job -- sh -c 'echo "$1" >>effects' sh 2>>messages 3>&- 7>&- &
 	workers[$1]=$!
@@ -39,7 +40,7 @@ start_submitter() {
 	seq $((accepted + 1)) "$submitted" >&7
 }
 
-# kill_child PID: fails if the process had already exited.
+# kill_child PID: kills a child process and waits for it.  Fails if it had already exited.
 kill_child() {
 	kill -KILL "$1"
 	exits_with 137 wait "$1" 2>/dev/null
@@ -57,7 +58,7 @@ replace_worker() {
 	start_worker "$1"
 }
 
-# kill_runner INDEX: fails if this worker has no runner at the moment.
+# kill_runner INDEX: kills a random runner of this worker.  Fails if the worker has no runner.
 kill_runner() {
 	local runners
 	mapfile -t runners < <(pgrep -P "${workers[$1]}" -x shoal-runner)
@@ -67,7 +68,7 @@ kill_runner() {
 
 has_effects() { [ "$(wc -l <effects)" -ge "$1" ]; }
 
-# A job whose attempts were hit three times is stuck by design, and needs an operator.
+# A job that has lost three attempts to kills is stuck by design, so retry it as an operator would.
 retry_jobs_with_lost_attempts() {
 	local id
 	for id in $(sagarun list --state stuck --json | jq -r .id); do

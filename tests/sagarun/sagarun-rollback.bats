@@ -54,7 +54,7 @@ exiting_step() {
 	did a undone
 }
 
-@test "the children of a killed shell end, but a daemon of an earlier step stays" {
+@test "when a step's shell is killed, its children are stopped, but not an earlier step's daemon" {
 	define '{"id":"first","run":"setsid ./gate daemon >/dev/null 2>&1 &"},
 	    {"id":"a","retry":{"max":1},"run":"echo $$ >shell; ./linger a; :",'"$undo}"
 	submit x s
@@ -170,7 +170,7 @@ exiting_step() {
 	did 504
 }
 
-@test "the jobs of a killed step end before its undo" {
+@test "the child jobs that a killed step has submitted end before that step is undone" {
 	define '{"id":"a","retry":{"max":1},'"$undo"',
 	    "run":"echo $$ >shell && seq 3 | sagarun submit inner --lines --wait"}'
 	define_inner '{"id":"a","run":["./linger","${params.arg}"]}' '"params":{"arg":{}}'

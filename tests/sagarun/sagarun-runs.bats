@@ -70,7 +70,7 @@ pause='touch paused; until [ -e go ] || [ -e stop ]; do sleep 0.05; done'
 	is one undone
 }
 
-@test "commit reports a step that was rejected in this run" {
+@test "commit warns if an earlier call of sagarun step in the script had a usage error" {
 	script <<<'sagarun step b $1 3 -- true; sagarun commit'
 	run -0 sh job --retries
 	[[ $output == *"reached its commit, but an earlier 'sagarun step' was rejected"* ]]

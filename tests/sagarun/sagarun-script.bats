@@ -104,7 +104,7 @@ script() {
 }
 
 # bats test_tags=quick
-@test "a script that has changed is refused with status 5" {
+@test "a rerun script exits with status 5 if the command or undo of a recorded step has changed" {
 	script <<<"sagarun step a -- true
 	    kill -9 \$\$"
 	run -137 ./job one
@@ -146,7 +146,7 @@ script() {
 	run -5 --separate-stderr ./job refused
 	[[ $stderr == *"'refused' is not committed"* ]]
 	did a
-	# Neither does a refusal from an earlier run that was killed.
+	# A refusal in an earlier run that was killed does not prevent the rollback either.
 	script <<-'END'
 	[ ! -e did ] || exit 5
 	sagarun step a --undo 'echo -a >>did' -- sh -c 'echo a >>did'
@@ -277,7 +277,7 @@ traps() {
 	done
 }
 
-@test "in bash functions keep their traps for RETURN, ERR and DEBUG" {
+@test "in bash, ERR, DEBUG and RETURN traps behave the same with and without sagarun begin" {
 	cat >traps <<-'END'
 	trap 'echo err1' ERR
 	$begin
@@ -351,7 +351,7 @@ traps() {
 	is one committed
 }
 
-@test "step does not expand placeholders in arguments, and takes the options of a definition" {
+@test "step passes placeholders on as literal text, and accepts --timeout, --once and --check" {
 	script <<-'END'
 	sagarun step a -- echo '${id}' '$${id}' "a  b"
 	sagarun step b --timeout 50ms --retry 1 -- sleep 100 || echo "status $?"

@@ -158,7 +158,7 @@ again() {
 	run -77 --separate-stderr sagarun -s new/s resume a
 	[[ $stderr == *missing* ]]
 	[ "$(grep -c ran who)" -eq 1 ]
-	# It also fails after a new saga has used the same id.
+	# Replaying the signed records also fails after a new saga has used the same id.
 	evlog -s new/s rm saga-a
 	sagarun -s new/s run s.json -i a
 	evlog -s new/s rm saga-a

@@ -24,11 +24,11 @@ run_shop() {
 }
 has_enough_coverage() { [ "$result" -eq 0 ]; }
 
-@test "each order is paid and shipped once, or leaves nothing, or is stuck and reported" {
+@test "with failing services, each order completes once, is rolled back, or is reported as stuck" {
 	with_enough_time 1000 run_shop has_enough_coverage
 }
 
-@test "each order also ends consistently if the server crashes every few seconds" {
+@test "each order ends consistently even if the database server crashes every few seconds" {
 	is_on_postgres || skip 'by design: a directory has no server'
 	export -f postgres_ctl as_postgres
 	SHOP_OUTAGE='postgres_ctl restart' with_enough_time 1000 run_shop has_enough_coverage

@@ -12,7 +12,8 @@ selected() { sagarun list "$@" | cut -d ' ' -f 1 | sort | paste -sd ' '; }
 queue_has() { sagarun queues --json | jq -se "map(select(.name == \"$1\"))[0] | $2" >/dev/null; }
 has_lines() { [ "$(wc -l <did)" -ge "$1" ]; }
 
-# Leaves the jobs good and bad of the name t, and the job stuck of the name s.
+# Creates three jobs: `good` has committed and `bad` has failed in the queue t, and `stuck` is stuck
+# in the queue s.
 make_ended_jobs() {
 	submit good t 0
 	submit bad t 7
@@ -42,7 +43,7 @@ make_ended_jobs() {
 	touch go
 }
 
-@test "queues -f shows later changes" {
+@test "queues -f prints updated counts when another job is submitted" {
 	submit a t
 	sagarun queues -f --json >seen 3>&- &
 	started $!
@@ -209,7 +210,7 @@ make_ended_jobs() {
 	run -64 sagarun change b
 }
 
-@test "a signal for a queued job is kept for it" {
+@test "a signal that is sent to a queued job is delivered when the job waits for it" {
 	define '{"id":"w","wait":{"signal":"paid"}},
 	    {"id":"a","run":"jq .steps.w.output.n $SAGA_CONTEXT >>did"}'
 	submit one s
@@ -259,7 +260,7 @@ make_ended_jobs() {
 	queue_has t ".due_since > $since"
 }
 
-@test "a selection refuses a second name or state" {
+@test "abort refuses a repeated --name or --state, and list warns and uses the last --state" {
 	submit a t
 	usage_errors abort <<-'END'
 	--name t --name u --why test | only one value
@@ -407,7 +408,7 @@ make_ended_jobs() {
 	is deep waiting
 }
 
-@test "a job with other parameters does not inherit signals" {
+@test "a job that is resubmitted with different parameters does not keep its earlier signals" {
 	submit a t v1
 	sagarun signal a approved
 	sagarun abort a --why mistake
@@ -415,7 +416,7 @@ make_ended_jobs() {
 	[[ $(sagarun status a) != *approved* ]]
 }
 
-@test "a running job is stalled after 36 hours, unless its timeout is longer" {
+@test "list marks a running job as stalled after 36 hours, unless its timeout is longer" {
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
 	[[ $SAGARUN_STORE != postgresql:* ]] || skip "by design: the server's clock applies"
 	needs faketime
@@ -453,7 +454,7 @@ make_ended_jobs() {
 	[ "$(sagarun abort --name s --why test 2>&1 | grep -c 'sagarun continue s')" -eq 1 ]
 }
 
-@test "retry says that a saga which is not a job needs its id" {
+@test "retry --state skips a saga that is not a job, and reports that it must be retried by id" {
 	define '{"id":"a","run":"kill -KILL $$","once":true}'
 	run -3 sagarun run s.json -i x
 	fails_with 1 'only by its id' sagarun retry --state stuck --why test

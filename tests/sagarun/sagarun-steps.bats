@@ -92,7 +92,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 }
 
 # bats test_tags=quick
-@test "a step that is named twice in one run is reported, and a replay is reported as such" {
+@test "a script warns of a step name used twice, and reports when it continues an earlier run" {
 	script <<-'END'
 	sagarun step first -- true
 	for H in a b; do export H; sagarun step deploy -- sh -c 'echo $H >>did'; done
@@ -183,7 +183,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	[[ $stderr == *"'c' is not retried: --on does not list 'signal'"* ]]
 }
 
-@test "the output of a step is exact, also in a replay and for its undo" {
+@test "a step's output is preserved byte for byte, also when the script is rerun and for its undo" {
 	script <<-'END'
 	for f in bare blank lines latin long; do
 		sagarun step $f --undo "cat \$SAGA_OUT >$f.undo" -- cat $f >$f.out
@@ -210,7 +210,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	[ "$(ls "$(local_dir)")" = steps ]
 }
 
-@test "check warns about variables that sagarun does not set, and about a shared signal" {
+@test "check warns of unknown SAGA_ variables, and of two steps that wait for the same signal" {
 	define '{"id":"a","run":"echo $SAGA_PARAM_DIR $SAGA_PARAM_dir $SAGA_IDS $SAGA_KEY"},
 	    {"id":"b","wait":{"signal":"ok"}},{"id":"c","wait":{"signal":"ok"}}' \
 	    '"params":{"dir":{}}'

@@ -57,7 +57,7 @@ teardown() { jobs_teardown; }
 	fails_with 5 "'plain' was not submitted as a job" sagarun submit --again -i plain
 }
 
-@test "concurrent submitters of one id queue it once, and the conflicting ones fail" {
+@test "concurrent submissions of one id queue one job, and those with other arguments exit 5" {
 	local i pids=() accepted=0
 	for i in 0 1 2 3 4 5; do
 		sagarun submit -q --json -i a t $((i % 2)) >"out$i" 2>"err$i" 3>&- &
@@ -269,7 +269,7 @@ teardown() { jobs_teardown; }
 	submit b s -p m=2
 }
 
-@test "--wait prints the outputs instead of the ids, and has the status of wait" {
+@test "submit --wait prints the jobs' outputs instead of their ids, and fails if a job fails" {
 	start_worker --output t -- sh -c 'echo "<$1>"; [ "$1" != bad ]' sh
 	run -0 timeout 60 sagarun submit -q --wait t --lines <<<$'a\nb'
 	[ "$output" = $'<a>\n<b>' ]

@@ -87,7 +87,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	begin one
 	watcher=$(pgrep -x shoal-step -P "$runner")
 	guard=$(pgrep -x shoal-guard -P "$watcher")
-	# They are stopped first, or a survivor could end the command between two of the kills.
+	# Stop all three processes first, or a survivor could end the command between two kills.
 	kill -STOP "$runner" "$watcher" "$guard"
 	kill -9 "$guard" "$watcher" "$runner"
 	sagarun resume one 3>&- &
@@ -184,7 +184,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 		    {"id":"b","run":"echo b >>did"}'
 		run sagarun run s.json -i "$limit" -w 0
 	}
-	# With status 1 the runner itself has seen the time run out.
+	# Status 1 means that the wait timed out before the runner exited, so try a longer timeout.
 	runner_left_in_time() { [ "$status" -ne 1 ]; }
 	with_enough_time 100 scenario runner_left_in_time
 	[ "$status" -eq 4 ]

@@ -75,7 +75,7 @@ make_job_in_each_state() {
 	[ "$(paste -sd ' ' out)" = 'a b c a' ]
 }
 
-@test "wait prints the last kept output of a saga, and nothing for a job without one" {
+@test "wait prints a saga's last recorded step output, and nothing if no output was recorded" {
 	define '{"id":"a","run":"echo text","output":"text"},
 	    {"id":"b","run":["echo","{\"n\":1}"],"output":"json"},{"id":"c","run":"echo lost"}'
 	submit a s

@@ -91,7 +91,7 @@ write_suspicious_arguments() {
 	did a
 }
 
-@test "a forged definition runs only on a worker of files with --trust-store" {
+@test "a forged definition runs only on a worker that has both --trust-store and definition files" {
 	is_on_postgres || share_store
 	define "$(step a)"
 	submit a s
@@ -195,7 +195,7 @@ begin_and_edit() {
 	[[ ! -e forged && ! -e did ]]
 }
 
-@test "a worker ignores the directory in the journal" {
+@test "a worker runs a job in its own directory, not in a forged directory from the journal" {
 	mkdir other
 	printf '#!/bin/sh\ntouch ../forged\n' >other/note
 	chmod +x other/note

@@ -16,7 +16,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 # ---- Definitions and options.
 
 # bats test_tags=quick
-@test "work runs the definitions in a directory, and leaves jobs of other names" {
+@test "work runs the jobs that are defined in a directory, and leaves other jobs queued" {
 	mkdir defs
 	define "$(step a),$(step b)"
 	define_inner "$(step i)"
@@ -359,7 +359,7 @@ signal_worker_until_gone() {
 	did a
 }
 
-@test "--drain leaves a job that another worker is running" {
+@test "--drain exits without waiting for a job that another worker is running" {
 	submit a t a
 	start_worker t -- ./gate
 	await_line a
@@ -428,7 +428,7 @@ signal_worker_until_gone() {
 	did a g -a
 }
 
-@test "abort lets a step with once finish" {
+@test "abort lets a running step with once:true finish, and then undoes it" {
 	define '{"id":"g","run":["./gate","g"],"undo":["./note","-g"],"once":true},'"$(step b)"
 	submit one s
 	start_worker s.json
@@ -440,7 +440,7 @@ signal_worker_until_gone() {
 	did g g. -g
 }
 
-@test "signal continues a waiting job" {
+@test "a job that waits for a signal continues after sagarun signal" {
 	define "$signal_step,$(step a)"
 	submit one s
 	start_worker s.json
@@ -485,7 +485,7 @@ signal_worker_until_gone() {
 	[[ $output == *upload*thumb*command* ]]
 }
 
-@test "a job that the sampler drops records no span, and marks the trace for its steps" {
+@test "an unsampled job records no span, and its steps get a TRACEPARENT that is not sampled" {
 	export SHOAL_TRACE=1 STATE_DIRECTORY=$PWD/state OTEL_TRACES_SAMPLER=parentbased_always_off
 	SHOAL_TRACE='' sagarun submit -q -i a thumb
 	drain thumb -- sh -c './note "$TRACEPARENT"'
@@ -705,7 +705,7 @@ stoppable='echo "$PPID" >supervisor; trap "./note stopped; exit" TERM; ./gate x 
 	await_line stopped
 }
 
-@test "a supervisor gets a watchdog of its own when its runner is killed" {
+@test "a step supervisor starts its own watchdog process when its runner is killed" {
 	start_worker n -- sh -c "$stoppable" sh
 	submit one n
 	await_line x
@@ -780,7 +780,7 @@ stoppable='echo "$PPID" >supervisor; trap "./note stopped; exit" TERM; ./gate x 
 	fails_with 1 'submit --again -i one' sagarun retry one command --why test
 }
 
-@test "the first TERM lets a hook finish" {
+@test "a worker lets a running hook finish after the first SIGTERM" {
 	define '{"id":"a","run":["true"]}' '"on":{"committed":["./gate","hook"]}'
 	submit one s
 	start_worker s.json

@@ -1,4 +1,4 @@
-# sagarun run NAME -- COMMAND: commits, rollbacks, signals and turns.
+# Tests sagarun run NAME -- COMMAND: commits, rollbacks, signals, and concurrent runs of one name.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/wrapper"
@@ -84,7 +84,7 @@ teardown() { jobs_teardown; }
 	did a -a
 }
 
-@test "a failure after the pivot is stuck until the run is continued" {
+@test "a run that fails after the pivot is stuck until it is run again with the same id" {
 	for line in 'sagarun step b -- test -e fixed' 'test -e fixed'; do
 		rm -f did fixed
 		write_script 'sagarun pivot' "$line" 'sagarun step c -- ./note c'
@@ -178,7 +178,7 @@ teardown() { jobs_teardown; }
 }
 
 # bats test_tags=quick
-@test "after a crash nothing starts, and the printed commands undo or dismiss the run" {
+@test "after a run crashes, new runs are refused until the suggested undo or dismiss is run" {
 	write_script "$slow_step"
 	crash_run site -- ./job
 	fails_with 3 'nothing was started' sagarun run site -- ./note x
@@ -265,7 +265,7 @@ teardown() { jobs_teardown; }
 	did b two b.
 }
 
-@test "released programs list a wrapped saga, but do not continue it" {
+@test "0.2.0 and 0.3.0 list a saga of sagarun run NAME -- COMMAND, but do not continue it" {
 	local release=4507114
 	needs_released
 	write_script "$slow_step"

@@ -111,7 +111,7 @@ teardown() { sagarun_teardown; }
 
 # --- what a command gets ---
 
-@test "an expanded argument is not split, and a shell string is not expanded" {
+@test "placeholders in an argument array are expanded without word splitting or shell evaluation" {
 	define '{"id":"a","run":["sh","-c","printf \"<%s>\" \"$@\" >got","sh","${params.x}",
 	    "-${id}-",
 	    "${key}","$${id}","${env.HOME}"]},
@@ -244,7 +244,7 @@ teardown() { sagarun_teardown; }
 }
 
 # bats test_tags=quick
-@test "once: a step with an unknown outcome is not retried, but is stuck or undone by on_unknown" {
+@test "once: after an unknown outcome a step is stuck, or undone if on_unknown is set to undo" {
 	define "$(step a)"',{"id":"b","once":true,"run":"echo b >>did; kill -9 $$",
 	    "undo":"echo -b >>did"}'
 	run -3 --separate-stderr sagarun run s.json -i one
@@ -261,7 +261,7 @@ teardown() { sagarun_teardown; }
 	did a b -b -a
 }
 
-@test "undo_on selects which steps are undone" {
+@test "undo_on decides whether a step is undone after a failure or an unknown outcome" {
 	local on
 	for on in "done" maybe started; do
 		define "$(step a)"',{"id":"b","run":"exit 1",

@@ -57,7 +57,8 @@ timed() {
 # Flushes earlier writes, so that they do not disturb the next measurement.
 settle() { sync -f .; }
 
-# row NAME OURS [PEER [RATIO [TARGET [MEMORY [CPU]]]]]
+# Prints a row of the results table. The arguments are NAME, OURS, and optionally PEER, RATIO,
+# TARGET, MEMORY and CPU.
 row() {
 	[ ! -e failed ] || exit 1
 	printf '%-40s %13s %13s %6s  %-9s %-14s %s\n' "$1" "$2" "${3-}" "${4-}" "${5-}" \
@@ -290,14 +291,15 @@ grow() {
 	    '' '' '' "$(peak "grow.$2") MiB"
 }
 
-# bytes_row NAME DIRECTORY EVENTS
+# bytes_row NAME DIRECTORY EVENTS: prints a row with the directory's size, in total and per event.
 bytes_row() {
 	local bytes
 	bytes=$(du -sb "$2" | cut -f1)
 	row "$1 at $3 events" "$((bytes >> 20)) MiB" '' '' '' "$(calc '%.1f B/event' "$bytes / $3")"
 }
 
-# at_full WHAT FILE EVENTS: append a file of $given lines to the big store.
+# at_full WHAT FILE EVENTS: appends FILE, which has $given lines, to the big store, and prints a row
+# with the rate. WHAT and EVENTS only label the row.
 at_full() {
 	settle
 	# shellcheck disable=SC2002

@@ -102,14 +102,16 @@ evlog_writers() {
 	for i in "${pids[@]}"; do wait "$i"; done
 }
 
-run_peer_writers() { # SQL-EXPRESSION-FOR-THE-STREAM
+# Runs the peer's writers with pgbench.  $1 is an SQL expression for the name of the stream.
+run_peer_writers() {
 	echo "select write_message($1, 'Placed', '$data');" >script
 	"$POSTGRES_BIN/pgbench" -n -c "$writers" -t $((COMMITS / writers)) -f script "$POSTGRES_URL"
 }
 peer_with_one_category() { run_peer_writers "'order-' || :client_id"; }
 peer_with_16_categories() { run_peer_writers "'order' || :client_id || '-1'"; }
 
-compare_writers() { # DESCRIPTION
+# Compares evlog with the peer for 16 writers and for one writer.  $1 is appended to the titles.
+compare_writers() {
 	writers=16
 	repeat_line $((COMMITS / writers)) "$data" >lines
 	compare "16 writers$1" \
@@ -141,8 +143,8 @@ copy_out() { sql -c 'copy bulk0.log to stdout'; }
 evlog_read_all() { evlog -s "$SHOAL_STORE?store=bulk0" read --all; }
 evlog_read_stream() { evlog -s "$SHOAL_STORE?store=bulk0" read order-1; }
 
-# The server puts the stored texts into JSON, with fewer keys than evlog prints.
-copy_json() { # CLAUSES
+# Prints events as JSON with COPY, with fewer keys than evlog prints.  $1 has further SQL clauses.
+copy_json() {
 	sql -c "copy (select row_to_json(e) from (select seq, stream, version, type, id,
 	    to_timestamp(time_us / 1e6::float8) at, data::json from bulk0.log $1) e) to stdout"
 }
@@ -198,7 +200,8 @@ parallel_in_SQL_mode() {
 	    parallel -j 4 --sqlandworker "pg://shoal@127.0.0.1:$POSTGRES_PORT/shop/parallel" true
 }
 
-start_graphile_worker() { # URL
+# Installs Graphile Worker if necessary, and starts it on the database with the URL $1.
+start_graphile_worker() {
 	[ -d "$graphile/node_modules" ] ||
 	    npm install --prefix "$graphile" --no-audit --no-fund --silent graphile-worker@0.16.6
 	mkdir -p tasks
@@ -210,7 +213,8 @@ start_graphile_worker() { # URL
 	wait_for 120 sql -c 'select from graphile_worker.jobs' 2>/dev/null
 }
 
-start_both_workers() { # URL
+# Starts Graphile Worker and a sagarun worker on the database with the URL $1.
+start_both_workers() {
 	start_graphile_worker "$1"
 	sagarun work -s "$1" -j 4 noop -- true &
 	started $!
@@ -285,7 +289,8 @@ case_sagas() {
 
 # ---- A large store.  The events of the stream "probe" are spread over the whole log.
 
-fill_store() { # SCHEMA EVENTS
+# fill_store SCHEMA EVENTS: creates a store with that many events, of which 100 are in "probe".
+fill_store() {
 	local -x EVLOG_STORE="$SHOAL_STORE?store=$1"
 	local i
 	evlog init
@@ -315,8 +320,8 @@ case_large() {
 	    "$SAMPLES" reads read_from_large read_from_small
 }
 
-# ---- An open transaction.  It keeps dead rows only in its own database, so both databases can get
-# the same load in turn.
+# ---- An open transaction.  It prevents the cleanup of dead rows only in its own database, so a
+# second database on the same server serves as the baseline.
 
 append_in() { evlog -s "${POSTGRES_URL%/*}/$1" append order-1 -q -t Placed --commit 1 <lines; }
 jobs_in() { SHOAL_STORE=${POSTGRES_URL%/*}/$1 sagarun_work; }

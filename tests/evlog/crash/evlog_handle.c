@@ -329,7 +329,7 @@ static void run_all(uint64_t seed)
 		crash_die("nothing was killed");
 }
 
-/* ---- A writer that died between its write and its sync. */
+/* ---- Checks that handle succeeds after another writer has left an unsynced event. */
 
 static void after_a_lost_writer(void)
 {

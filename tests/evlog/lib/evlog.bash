@@ -63,10 +63,10 @@ store_contains() {
 
 evlog_teardown() { stop_started; }
 
-# data FROM TO: lines of data, {"n":FROM} to {"n":TO}.
+# data FROM TO: prints the lines {"n":FROM} to {"n":TO}.
 data() { seq -f '{"n":%.0f}' "$1" "$2"; }
 
-# events FROM TO: lines with ids e-FROM to e-TO, type T, and data as above.
+# events FROM TO: prints an event for each number N, with the id e-N, type T and data {"n":N}.
 events() {
 	seq "$1" "$2" | sed 's/.*/{"id":"e-&","type":"T","data":{"n":&}}/'
 }
@@ -77,11 +77,11 @@ endless() { yes "\"$(printf 'x%.0s' {1..2000})\""; }
 # fill STREAM FROM TO [N]: appends events, N per commit (default 10).  Creates a missing store.
 fill() { events "$2" "$3" | evlog append "$1" -q --commit "${4-10}" 2>/dev/null; }
 
-# tsv SELECTOR...: stream, version, type and data of what read prints, separated by spaces.
+# tsv SELECTOR...: prints stream, version, type and data of the selected events, space-separated.
 tsv() { evlog read "$@" -o tsv | cut -f 2-4,6 | tr '\t' ' '; }
 
 # digits: prints the number in each line of stdin, all on one line.
-# numbers SELECTOR...: does the same for the data of the selected events.
+# numbers SELECTOR...: prints the number in the data of each selected event, all on one line.
 digits() { sed 's/[^0-9]//g' | paste -sd ' '; }
 numbers() { evlog read "$@" -o data | digits; }
 
@@ -90,7 +90,8 @@ receipts_sum() { jq -s 'map(.count) | add // 0' "$@"; }
 
 lines_in() { wc -l <"$1"; }
 has_event() { evlog get "$1" >/dev/null 2>&1; }
-has_lines() { [ "$(lines_in "$2")" -ge "$1" ]; } # N FILE
+# has_lines N FILE: succeeds if the file has at least N lines.
+has_lines() { [ "$(lines_in "$2")" -ge "$1" ]; }
 
 # Sequences are 1, 2, 3, ... and in each stream versions are 0, 1, 2, ...: nothing is missing and
 # nothing is there twice.
@@ -145,7 +146,8 @@ hold_lock() {
 	wait_for 20 test -s held
 }
 
-# The transaction ends with psql, which waits for more input from a pipe that it keeps open itself.
+# Holds the writer lock of a PostgreSQL store until the process $holder is stopped.  That psql
+# process keeps its transaction open, because its input is a pipe that never reaches EOF.
 hold_postgres_lock() {
 	rm -f held lock_input
 	mkfifo lock_input

@@ -61,7 +61,7 @@ struct evlog *check_open(const char *dir, const struct io *io, struct err *e)
 	return evlog_open(dir, &cfg, NULL, e);
 }
 
-/* "id:xxxx", a JSON string of at least `bytes` bytes. */
+/* Fills b with a JSON string of at least `bytes` bytes: the id, a colon and padding. */
 static void make_data(struct buf *b, const char *id, size_t bytes)
 {
 	buf_clear(b);
@@ -76,7 +76,7 @@ struct check_word {
 	bool given;
 	size_t bytes;
 	struct expect expect;
-	char deletes; /* '~' or '!' */
+	char deletes; /* '~' for a soft deletion, '!' for a permanent deletion */
 };
 
 static int parse_word(const char *p, size_t len, uint64_t number, struct check_word *w,

@@ -54,13 +54,13 @@ int check_create(const char *dir, uint64_t segment_size, const struct io *io, st
 /* Opens a store and discards the notes of evlog_open().  If io is NULL, io_os is used. */
 struct evlog *check_open(const char *dir, const struct io *io, struct err *e);
 
-/* Add the events of a line of words to a commit. */
+/* Adds the events that `words` describes, such as "a=id-1 b*5000", to a commit. */
 int check_fill(struct evlog *s, struct commit *c, const char *words, struct err *e);
 
-/* Commits the words atomically, without a sync.  r may be NULL, and gets no receipts. */
+/* Commits the events in `words` atomically, without a sync.  r may be NULL and gets no receipts. */
 int check_commit(struct evlog *s, const char *words, struct commit_result *r, struct err *e);
 
-/* Commits the words, syncs, and adds the events to `a` unless it is NULL. */
+/* Commits and syncs the events in `words`, and adds them to `a` unless it is NULL. */
 int check_append(struct evlog *s, const char *words, struct acks *a, struct err *e);
 
 /* Save a cursor at a sequence, for the selector --all. */

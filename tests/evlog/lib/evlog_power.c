@@ -64,7 +64,7 @@ void power_open(struct power *p)
 	power_must(p, p->s == NULL ? -1 : 0);
 }
 
-/* power_acked() reads this count from the last mark before the power loss. */
+/* Adds the number of acknowledged events to the I/O recording, where power_acked() finds it. */
 void power_mark(struct power *p)
 {
 	record_io_mark(p->r, "acked %zu", p->acks.n);
@@ -99,7 +99,7 @@ void power_end(struct power *p, record_check *check)
 	tmp_dir_free(p->root);
 }
 
-/* Returns the number in the last mark of this kind, or `before` if there is no such mark. */
+/* Returns the number in the last recorded label that starts with `kind`, or else `before`. */
 static size_t last_mark(const struct record_image *im, const char *kind, size_t before)
 {
 	size_t len = strlen(kind);

@@ -37,7 +37,7 @@ struct power power_begin(uint64_t segment_size, const char *words);
 /* Starts recording.  If base is NULL, io_os is used. */
 void power_record(struct power *p, const struct io *base);
 void power_open(struct power *p);
-/* Commits and syncs the words, and marks them as acknowledged. */
+/* Commits and syncs the events in `words` (see evlog_check.h), and records them as acknowledged. */
 void power_append(struct power *p, const char *words);
 /* Marks in the recording that all events in p->acks are now acknowledged. */
 void power_mark(struct power *p);
@@ -46,7 +46,7 @@ uint64_t power_back_up(struct power *p, bool copy);
 /* Runs `check` on each disk image that a power loss could leave, and cleans up. */
 void power_end(struct power *p, record_check *check);
 
-/* Returns the number of events acknowledged before the power loss, or `before` without a mark. */
+/* Returns the last count that power_mark() recorded before the power loss, or else `before`. */
 size_t power_acked(const struct record_image *im, size_t before);
 /* Checks the store dir/name, which must contain the first n events of acks. */
 int power_check_in(const char *dir, const char *name, const struct acks *acks, size_t n,

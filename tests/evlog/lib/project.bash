@@ -14,7 +14,7 @@ project_setup() {
 	echo 'CREATE TABLE t(id TEXT PRIMARY KEY, last INTEGER, sum INTEGER, n INTEGER);' >t.sql
 }
 
-# p [OPTION]...: project to m.db; f [OPTION]...: to the directory m.
+# The function p runs the projection into the database m.db, and f into the directory m.
 db=(m -j p.jq --into sqlite:m.db --schema t.sql)
 dir=(f -j p.jq --into file:m)
 p() { evlog project "${db[@]}" "$@"; }

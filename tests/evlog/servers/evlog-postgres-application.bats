@@ -39,7 +39,7 @@ rows() { app <<<"select string_agg(concat_ws(':', stream, version, data), ' ' or
 	[ -z "$output" ]
 	admin_sql -c 'create publication cdc for all tables'
 	evlog append old -t T -q <<<2
-	# With this seed, the next call of mark() deletes the old marks.
+	# Find a random seed with which the next call of mark() deletes old rows of the table marks.
 	app <<-'END'
 	select seed from (select n / 1e5 as seed from generate_series(1, 100000) n) seeds,
 	    lateral (select setseed(seed::float) offset 0) s where random() < 0.001 limit 1 \gset
@@ -56,8 +56,8 @@ is_waiting() {
 	[ "$(sql -c 'select count(*) from pg_locks where not granted')" -eq 1 ]
 }
 
-# commits_beside_locked_row SQL: the SQL ends in a commit whose deferred check waits for a row of
-# `account`.  The transaction that has locked that row, and the tools, can still append.
+# commits_beside_locked_row SQL: runs SQL whose commit waits in a deferred check for a locked row.
+# Checks that evlog and the transaction that holds the row lock can append meanwhile.
 commits_beside_locked_row() {
 	app <<-'END'
 	create table account (id int primary key);

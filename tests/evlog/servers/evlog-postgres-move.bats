@@ -34,7 +34,8 @@ describe_events() {
 	evlog streams
 }
 
-consume_once() { # CURSOR
+# consume_once CURSOR: consumes the pending events of the order streams, and prints their data.
+consume_once() {
 	evlog consume "$1" 'order-*' -- jq -c .data
 }
 

@@ -21,7 +21,8 @@ teardown() { stop_started; }
 # app [PSQL-OPTION]...: runs the SQL on standard input, and prints errors with their SQLSTATE.
 app() { PGOPTIONS="-c search_path=$s" sql -v VERBOSITY=verbose "$@"; }
 
-fails_with() { # SQLSTATE SQL
+# fails_with SQLSTATE SQL: checks that the SQL fails with this error code.
+fails_with() {
 	run -3 app <<<"$2"
 	[[ $output == *"ERROR:  $1: "* ]] || { echo "$2: $output"; false; }
 }
@@ -140,7 +141,8 @@ rows() { app <<<"select string_agg(concat_ws(':', seq, stream, version), ' ') fr
 	[ "$output" = 'dark red|\x00ff|t' ]
 	[ "$(app <<<"select at = '$(evlog read a | jq -r .time)' from events")" = t ]
 	evlog append a -t T -i two <<<2
-	# This is the state after a writer has died between its two commits.
+	# Simulate a writer that died after committing its event, but before recording it as
+	# durable.
 	app <<<'delete from marks where seq = 2'
 	[ "$(rows)" = 1:a:0 ]
 	app <<<"select append('a', 'T', '2', 'two')"

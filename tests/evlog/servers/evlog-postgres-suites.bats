@@ -11,12 +11,13 @@ load ../../lib/postgres
 setup_file() { postgres_start; }
 teardown_file() { postgres_stop; }
 
-# The other suites are about files, use no store, or set the clock, which here is the server's.
+# Suites are omitted if they test files, use no store, or fake the clock (the server has its own).
 suites=(admin append cleanup consume consume-parked consume-saga consume-stream cursor data decide
     fold handle project project-trouble query read removed-sagas rule-conflicts shrink skipped
     spellings tail)
 
-# run_suite PREFIX TAGS SUITE: PREFIX begins the names of the schemas.
+# run_suite PREFIX TAGS SUITE: runs the tests of a suite that have these tags, in schemas whose
+# names begin with PREFIX.
 run_suite() {
 	local file=$BATS_TEST_DIRNAME/../evlog-$3.bats
 	[ "$2" != quick ] || grep -q test_tags=quick "$file" || return 0

@@ -148,7 +148,7 @@ release_locks() { rm -f held; }
 	[ "$(rows)" = 'a 6 4' ]
 }
 
-@test "an output cannot end the transaction or change the position" {
+@test "a projection's output cannot end the transaction or change the saved position" {
 	echo '.data[]' >p.jq
 	jq -c '{type: "T", data: [{upsert: "t", key: {id: "undone"}}, .]}' >lines <<-'END'
 	{"sql": "COMMIT"}

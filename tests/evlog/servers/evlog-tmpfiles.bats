@@ -34,7 +34,7 @@ clean() {
 	[ "$(numbers s)" = '1 2 3' ]
 }
 
-@test "a new store can be created where systemd-tmpfiles has removed an idle one" {
+@test "a new store can be created after systemd-tmpfiles has removed an idle store at that path" {
 	fill s 1 2
 	clean s
 	fill s 5 6

@@ -320,7 +320,7 @@ static void a_printed_event_can_be_imported_again(void **state)
 	parser_free(again);
 }
 
-static void malformed_attributes_end_the_iteration(void **state)
+static void the_attribute_iterator_returns_nothing_for_malformed_input(void **state)
 {
 	static const char *const bad[] = {"",           ",",           "x",      "\"",
 	                                  "\"a",        "\"a\"",       "\"a\":", "\"a\":\"b",
@@ -352,7 +352,7 @@ int main(void)
 	    cmocka_unit_test(times_are_printed_correctly_in_any_order),
 	    cmocka_unit_test(the_data_raw_and_tsv_formats_print_the_data_unchanged),
 	    cmocka_unit_test(a_printed_event_can_be_imported_again),
-	    cmocka_unit_test(malformed_attributes_end_the_iteration),
+	    cmocka_unit_test(the_attribute_iterator_returns_nothing_for_malformed_input),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,7 +36,7 @@ static void fill(struct active *a, const uint64_t *key, size_t n)
 	active_set_seq(a, BASE + n - 1);
 }
 
-/* Checks that each head is the newest entry of its key, and that exactly these ids are found. */
+/* Checks that the tables return the newest entry of each stream key, and exactly these ids. */
 static void assert_holds(const struct active *a, const uint64_t *key, size_t n)
 {
 	for (size_t i = 0; i < n; i++) {

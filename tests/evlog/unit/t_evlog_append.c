@@ -375,7 +375,7 @@ static int check_and_commit(struct append_place *p, const char *stream, const ch
 	return r == 0 ? evlog_sync(p->s, p->r.sequence, &p->e) : p->e.code;
 }
 
-/* A writer has such a sequence if repair truncated its events while it was stopped. */
+/* A writer syncs beyond the log if repair truncated its events while it was stopped. */
 static void syncing_a_sequence_beyond_the_log_fails_immediately(void **state)
 {
 	struct append_place p = open_place();

@@ -104,7 +104,7 @@ static void stale_or_empty_offsets_are_ignored(void **state)
 	model_end(&m);
 }
 
-/* The reverse case: the offsets describe the compacted segment, but the original was restored. */
+/* The offsets file describes the compacted segment, but the original segment was restored. */
 static void offsets_of_a_compacted_segment_hide_no_events_of_the_restored_original(void **state)
 {
 	struct model m = model_shrinkable();
@@ -244,7 +244,7 @@ static void a_damaged_store_is_not_compacted(void **state)
 }
 
 /* Even if the newest segment is lost, the previous segment must not become active. */
-static void a_compacted_segment_never_becomes_the_active_one(void **state)
+static void a_compacted_segment_never_becomes_the_active_segment(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s;
@@ -338,7 +338,7 @@ int main(void)
 	    cmocka_unit_test(a_flipped_bit_in_a_compacted_segment_is_found_and_repaired),
 	    cmocka_unit_test(a_line_deleted_from_a_compacted_segment_is_detected),
 	    cmocka_unit_test(a_damaged_store_is_not_compacted),
-	    cmocka_unit_test(a_compacted_segment_never_becomes_the_active_one),
+	    cmocka_unit_test(a_compacted_segment_never_becomes_the_active_segment),
 	    cmocka_unit_test(the_store_is_consistent_after_a_failure_of_any_call),
 	    cmocka_unit_test(a_full_disk_leaves_the_store_consistent_and_no_temporary_file),
 	};

@@ -211,7 +211,10 @@ static int check_dropped(const struct record_image *im, void *arg, struct err *e
 	return r < 0 ? -1 : check_shrunk(im, arg, e);
 }
 
-/* The deletion is the event 4, and an older run of heads has an entry for the event 1. */
+/*
+ * Creates a compacted store in which only the deletion (event 4) remains of the stream a. An older
+ * index file still has an entry for that stream's removed event 1.
+ */
 static struct power begin_with_lone_deletion(void)
 {
 	struct power p = power_begin(EVLOG_SEGMENT_MIN, "a=0*9000 c=0*6000");

@@ -94,7 +94,7 @@ static bool has_file(struct cursor_fixture *f, const char *name)
 
 /* ---- Files. */
 
-static void a_cursor_that_was_never_saved_leaves_nothing_behind(void **state)
+static void a_cursor_that_was_never_saved_leaves_no_file(void **state)
 {
 	struct cursor_fixture *f = *state;
 	struct cursor_state st;
@@ -368,7 +368,7 @@ static void all_cursors_are_listed_by_name_and_member(void **state)
 		assert_int_equal(cursor_parse_id(names[i], name, &id, &f->e), 0);
 		make(f, &id, i % 4 + 1);
 	}
-	/* These files are not cursors, or not yet. */
+	/* The listing must skip auxiliary files, and a cursor that was never saved. */
 	close(file_of(f, "mail@model", O_RDWR | O_CREAT));
 	close(file_of(f, "b@new", O_RDWR | O_CREAT));
 	close(file_of(f, "empty", O_RDWR | O_CREAT));
@@ -409,7 +409,7 @@ static void a_removed_cursor_no_longer_exists(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    WITH_STORE(a_cursor_that_was_never_saved_leaves_nothing_behind),
+	    WITH_STORE(a_cursor_that_was_never_saved_leaves_no_file),
 	    WITH_STORE(a_saved_cursor_is_read_back),
 	    WITH_STORE(files_and_directory_have_the_modes_of_the_store),
 	    WITH_STORE(a_damaged_slot_falls_back_to_the_other_slot),

@@ -18,7 +18,7 @@
 
 /* ---- Names. */
 
-static void a_name_is_letters_digits_dot_underscore_and_dash(void **state)
+static void a_cursor_name_may_contain_only_letters_digits_dot_underscore_and_dash(void **state)
 {
 	static const char *const good[] = {"a", "0", "a.b_c-D9", "_"};
 	static const char *const bad[] = {"", ".a", "-a", "a/b", "a b", "a@1-2", "\xc3\xa4", "a\n"};
@@ -155,7 +155,7 @@ static void a_flipped_bit_or_truncation_never_yields_a_wrong_state(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_name_is_letters_digits_dot_underscore_and_dash),
+	    cmocka_unit_test(a_cursor_name_may_contain_only_letters_digits_dot_underscore_and_dash),
 	    cmocka_unit_test(a_cursor_id_round_trips_through_text),
 	    cmocka_unit_test(streams_are_assigned_to_group_members_evenly_and_stably),
 	    cmocka_unit_test(a_slot_with_maximum_values_round_trips_through_text),

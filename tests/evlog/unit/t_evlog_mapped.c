@@ -180,7 +180,7 @@ static _Noreturn void cut_and_write(struct model *m)
 
 #define OPEN_ROUNDS 2000
 
-static void opening_survives_concurrent_truncation(void **state)
+static void opening_a_store_does_not_crash_while_its_log_is_being_truncated(void **state)
 {
 	unsigned rounds = seeded_rounds(OPEN_ROUNDS);
 	struct model m = model_begin();
@@ -299,7 +299,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(creating_a_file_never_truncates_or_reuses_an_existing_file),
 	    cmocka_unit_test(truncation_during_a_read_is_not_reported_as_damage),
-	    cmocka_unit_test(opening_survives_concurrent_truncation),
+	    cmocka_unit_test(opening_a_store_does_not_crash_while_its_log_is_being_truncated),
 	    cmocka_unit_test(concurrent_rebuilds_of_one_offsets_file_do_not_interfere),
 	    cmocka_unit_test(recovery_removes_leftover_temporary_index_files),
 	};

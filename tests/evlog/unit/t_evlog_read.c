@@ -357,7 +357,7 @@ static void lookups_agree_with_the_log_after_index_merges(void **state)
 	close_place(&p);
 }
 
-static void a_scan_from_any_sequence_gives_the_rest_in_order(void **state)
+static void a_scan_from_any_sequence_returns_the_remaining_events_in_order(void **state)
 {
 	struct read_place p = make_place(UINT64_MAX);
 	uint64_t rng = seeded(), last;
@@ -376,7 +376,7 @@ static void a_scan_from_any_sequence_gives_the_rest_in_order(void **state)
 		while (scan_next(sc, to, &f, &d, &p.e) == 1)
 			assert_is(&f, &p.acks.v[next++ - 1]);
 		assert_true(next == to + 1 || to < next);
-		/* The scan must be able to continue from there. */
+		/* The scan must be able to continue after it has stopped at `to`. */
 		while (scan_next(sc, last, &f, &d, &p.e) == 1)
 			assert_is(&f, &p.acks.v[next++ - 1]);
 		assert_true(next == (first > last ? first : last + 1));
@@ -484,7 +484,7 @@ int main(void)
 	    cmocka_unit_test(reads_stay_correct_in_low_memory_mode),
 	    cmocka_unit_test(streams_and_ids_whose_keys_collide_are_told_apart),
 	    cmocka_unit_test(lookups_agree_with_the_log_after_index_merges),
-	    cmocka_unit_test(a_scan_from_any_sequence_gives_the_rest_in_order),
+	    cmocka_unit_test(a_scan_from_any_sequence_returns_the_remaining_events_in_order),
 	    cmocka_unit_test(a_following_scan_continues_across_new_segments),
 	    cmocka_unit_test(a_search_by_time_finds_the_first_event_at_or_after_that_time),
 	    cmocka_unit_test(two_handles_share_an_index_of_many_small_events_without_recovery),

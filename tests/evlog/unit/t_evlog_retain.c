@@ -66,7 +66,7 @@ static int rules_of(struct evlog_place *p)
 	return n;
 }
 
-static void selectors_match_names_prefixes_and_all(void **state)
+static void a_selector_matches_an_exact_name_a_prefix_or_all_user_streams(void **state)
 {
 	static const struct {
 		const char *selector, *stream;
@@ -272,7 +272,7 @@ static void random_rules_hide_the_same_events_as_a_model(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(selectors_match_names_prefixes_and_all),
+	    cmocka_unit_test(a_selector_matches_an_exact_name_a_prefix_or_all_user_streams),
 	    cmocka_unit_test(a_rule_hides_events_immediately),
 	    cmocka_unit_test(retention_rules_never_hide_the_newest_event_of_a_stream),
 	    cmocka_unit_test(max_age_is_measured_from_the_time_set_on_the_store_handle),

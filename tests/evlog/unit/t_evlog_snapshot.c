@@ -120,7 +120,7 @@ static void run(const char *command, const char *from, const char *to)
 
 /* ---- Saving and loading. */
 
-static void a_state_is_loaded_with_its_version(void **state)
+static void loading_a_snapshot_returns_the_saved_state_and_version(void **state)
 {
 	struct snapshot_place p = make_place();
 
@@ -457,7 +457,7 @@ static void unsynced_events_of_a_dead_writer_can_be_synced(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_state_is_loaded_with_its_version),
+	    cmocka_unit_test(loading_a_snapshot_returns_the_saved_state_and_version),
 	    cmocka_unit_test(a_snapshot_applies_only_to_its_stream_program_and_first_event),
 	    cmocka_unit_test(a_snapshot_newer_than_the_requested_version_is_not_used),
 	    cmocka_unit_test(a_state_over_the_limit_is_not_kept),

@@ -350,7 +350,10 @@ static void touch_log(struct model *m)
 	assert_int_equal(utimensat(AT_FDCWD, path, NULL, 0), 0);
 }
 
-/* With how 1, the log's mtime changes so that recovery runs. With how 2, ctl is also removed. */
+/*
+ * Checks that a failed sync blocks writers, also after the store is reopened. If `how` is 1 or 2,
+ * the log's mtime changes first so that recovery runs. If it is 2, ctl is also removed.
+ */
 static void fail_a_sync(int how, bool all_syncs)
 {
 	struct model m = model_begin();

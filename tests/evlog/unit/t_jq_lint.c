@@ -17,7 +17,7 @@ static void put_lint_finding(const struct jq_lint_finding *found, void *arg)
 	buf_printf(arg, "%u:%.*s ", found->line, (int)found->word.len, found->word.p);
 }
 
-/* `want` has "LINE:WORD " for each finding. */
+/* Lints the program, and compares its findings with `want`, which has "LINE:WORD " for each. */
 static void assert_lint_findings(const char *program, const char *want)
 {
 	struct buf got = {0};

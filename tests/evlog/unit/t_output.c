@@ -40,7 +40,7 @@ static void expect_text(const struct json_value *v, const char *want)
 	assert_memory_equal(v->p, want, v->len);
 }
 
-static void outputs_are_returned_in_order(void **state)
+static void the_outputs_of_a_projection_are_parsed_in_their_original_order(void **state)
 {
 	struct outputs all;
 	struct output o;
@@ -162,7 +162,7 @@ static void an_output_with_too_many_columns_is_rejected(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(outputs_are_returned_in_order),
+	    cmocka_unit_test(the_outputs_of_a_projection_are_parsed_in_their_original_order),
 	    cmocka_unit_test(an_event_may_have_no_output),
 	    cmocka_unit_test(invalid_outputs_are_rejected_with_a_reason),
 	    cmocka_unit_test(a_nul_in_a_name_is_refused_and_a_backslash_is_not),

@@ -214,7 +214,7 @@ static void a_poison_event_rolls_back_its_whole_batch(void **state)
 	assert_int_equal(f->mark.sequence, 1);
 }
 
-static void all_poison_events_of_a_batch_are_reported_on_request(void **state)
+static void a_batch_can_report_the_error_of_every_event_that_cannot_be_applied(void **state)
 {
 	struct fixture *f = *state;
 	char *why[8];
@@ -391,7 +391,7 @@ int main(void)
 	    T(files_have_the_configured_mode),
 	    T(events_already_applied_to_a_row_are_skipped),
 	    T(a_poison_event_rolls_back_its_whole_batch),
-	    T(all_poison_events_of_a_batch_are_reported_on_request),
+	    T(a_batch_can_report_the_error_of_every_event_that_cannot_be_applied),
 	    T(a_build_writes_its_row_files_only_when_it_finishes),
 	    T(a_model_of_another_projection_or_store_is_refused),
 	    T(a_directory_with_unrelated_files_is_rejected),

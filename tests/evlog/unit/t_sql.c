@@ -46,7 +46,7 @@ static void an_upsert_generates_an_update_and_an_insert_statement(void **state)
 	       "ON CONFLICT(\"k\",\"l\") DO NOTHING");
 }
 
-static void an_upsert_of_a_key_alone_has_no_update(void **state)
+static void an_upsert_with_only_a_key_generates_no_update_statement(void **state)
 {
 	struct output o = parse("[{\"upsert\":\"t\",\"key\":{\"k\":1},\"set\":{}}]");
 
@@ -107,7 +107,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(an_upsert_generates_an_update_and_an_insert_statement),
-	    cmocka_unit_test(an_upsert_of_a_key_alone_has_no_update),
+	    cmocka_unit_test(an_upsert_with_only_a_key_generates_no_update_statement),
 	    cmocka_unit_test(a_delete_names_all_columns_of_the_key),
 	    cmocka_unit_test(names_stay_inside_their_quotes),
 	    cmocka_unit_test(outputs_share_a_statement_shape_only_if_just_their_values_differ),

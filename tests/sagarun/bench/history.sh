@@ -29,7 +29,8 @@ cd "$TMPDIR/bench-history"
 trap postgres_stop EXIT
 export SAGARUN_STORE SAGARUN_KEYS=$PWD/keys XDG_STATE_HOME=$PWD/state
 
-# measure TITLE PREFIX: the name of each store is PREFIX followed by its number of jobs.
+# measure TITLE PREFIX: times the monitoring commands on a small and a large store.  The name of
+# each store is PREFIX followed by its number of jobs.
 measure() {
 	local size run command
 	echo "$1, with $HISTORY and with $few finished jobs"

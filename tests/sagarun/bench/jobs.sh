@@ -37,7 +37,7 @@ trap clean_up EXIT
 
 # ---- Workers.
 
-# start_worker STORE ARGUMENT...
+# start_worker STORE ARGUMENT...: starts a worker in the background, and sets $worker to its pid.
 start_worker() {
 	sagarun -s "$1" work -j "$SLOTS" "${@:2}" &
 	worker=$!
@@ -50,7 +50,8 @@ stop_worker() {
 	wait "$pid"
 }
 
-process_tree() { # PID
+# Prints the pid $1 and the pids of all its descendants.
+process_tree() {
 	local child
 	echo "$1"
 	for child in $(pgrep -P "$1"); do process_tree "$child"; done
@@ -65,7 +66,7 @@ worker_files() {
 worker_pss_kib() { worker_files smaps_rollup | awk '$1 == "Pss:" { n += $2 } END { print n }'; }
 worker_ticks() { worker_files stat | sed 's/.*) //' | awk '{ n += $12 + $13 } END { print n }'; }
 
-# submit_lines STORE COUNT [OPTION]...
+# submit_lines STORE COUNT [OPTION]...: submits COUNT jobs with one command, and prints their ids.
 submit_lines() { seq "$2" | sagarun -s "$1" submit -q noop --lines "${@:3}"; }
 
 # ---- Throughput, from the first submission until the last job has ended.
@@ -180,7 +181,7 @@ measure_idle_worker() {
 	report "the same command, started by the shell: median %.1f ms" "$(median direct.us) / 1e3"
 	figure sagarun 'from submit until an idle worker runs the job' ms \
 	    "$(median delay.us) / 1e3" '' '' 'the shell' "$(median direct.us) / 1e3"
-	# A watcher that exits during the measurement would take its ticks out of the sum.
+	# Wait until the step watchers have exited, or their CPU time would drop out of the total.
 	while [[ $(worker_files comm) == *shoal-step* ]]; do sleep 0.1; done
 	ticks=$(worker_ticks)
 	sleep "$IDLE"
@@ -191,7 +192,8 @@ measure_idle_worker() {
 
 # ---- The number of finished jobs.
 
-finish_jobs() { # STORE COUNT
+# finish_jobs STORE COUNT: submits and runs COUNT jobs, and checks that they have succeeded.
+finish_jobs() {
 	submit_lines "$1" "$2" >ids
 	sagarun -s "$1" work --drain -j "$SLOTS" noop -- true
 	sagarun -s "$1" wait -q -w 0 - <ids

@@ -145,13 +145,13 @@ lines() { wc -l <"$1"; }
 # An error of a client also ends the wait, so that the test fails early.
 has_lines_or_error() { [[ -s errors || $(lines "$2") -ge $1 ]]; }
 
-# await_lines COUNT FILE
+# await_lines COUNT FILE: waits until the file has COUNT lines.  Fails if a client reports an error.
 await_lines() {
 	wait_for "$patience" has_lines_or_error "$@"
 	is_empty errors
 }
 
-# await_more COUNT FILE
+# await_more COUNT FILE: waits until the file has grown by COUNT lines.
 await_more() { await_lines $(($(lines "$2") + $1)) "$2"; }
 
 # kill_process HOST NAME: kills a random process with this name.  Fails if there is no such process.

@@ -44,7 +44,7 @@ host_processes() {
 	done
 }
 
-# signal_host SIGNAL HOST [NAME]
+# signal_host SIGNAL HOST [NAME]: signals all processes of a host, or only those with this name.
 signal_host() { host_processes "${@:2}" | xargs -r kill "-$1" 2>/dev/null || :; }
 
 has_no_process() { [ -z "$(host_processes "$@")" ]; }

@@ -68,7 +68,7 @@ did() {
 # is ID WORD: succeeds if the saga is in this state.
 is() { [ "$(sagarun status "$1" | sed -n '1s/.*: //p')" = "$2" ]; }
 
-# step_is ID STEP WORDS
+# step_is ID STEP STATE: succeeds if this step of the saga is in this state.
 step_is() {
 	[ "$(sagarun status "$1" --json | jq -r --arg s "$2" 'select(.step == $s).state')" = "$3" ]
 }

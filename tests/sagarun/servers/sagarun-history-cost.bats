@@ -30,7 +30,7 @@ queries() {
 	echo $(($(logged_queries) - before))
 }
 
-# needs_at_most COUNT COMMAND...
+# needs_at_most COUNT COMMAND...: checks that the command makes at most COUNT database queries.
 needs_at_most() {
 	local count
 	count=$(queries "${@:2}") || return
@@ -62,7 +62,7 @@ print_query_counts() {
 	needs_at_most $(($(sed -n 4p many) + 3)) sagarun list --state stuck
 }
 
-@test "list, gc and the first doctor read finished jobs in pages" {
+@test "list, gc and doctor need at most 200 queries for 2000 finished jobs" {
 	import_jobs mail 2000 committed @example.org
 	needs_at_most 100 shoal doctor
 	needs_at_most 100 sagarun list --json

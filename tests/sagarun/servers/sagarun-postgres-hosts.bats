@@ -44,7 +44,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	has_leases % 0
 }
 
-@test "another host continues the job of a dead host after its lease" {
+@test "another host continues the job of a dead host after the job's lease expires" {
 	start_job_on_a
 	kill_host a
 	finish_job_on_b
@@ -172,7 +172,8 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	on a start_worker s -- ./note
 	submit first s
 	await first
-	# One new job leaves the log shorter than the worker has seen it, and nine make it longer.
+	# With one new job the log ends before the worker's position, and with nine it ends after
+	# it.
 	for count in 1 9; do
 		wait_for 60 has_leases ,job-% 0
 		freeze_host a
@@ -273,7 +274,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	(cd same && did b -b -a)
 }
 
-@test "waits use the clock of the server" {
+@test "job delays use the clock of the database server, even if the local clock is a day ahead" {
 	faketime -f +1d sagarun submit -q s x -i soon --in 1ms >/dev/null
 	submit later s y --in 1h
 	faketime -f +1d timeout 120 sagarun work --drain s -- ./note 3>&-
@@ -293,7 +294,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	exits_with 1 grep -q hunter2 code
 }
 
-@test "a worker needs only its state directory" {
+@test "a worker without a home directory runs jobs if STATE_DIRECTORY is set" {
 	[ "$(id -u)" -eq 0 ] || skip 'by design: only root can become a user without a home'
 	submit j s x
 	state=$(mktemp -d /tmp/saga-state.XXXXXX)

@@ -34,7 +34,7 @@ view_matches_list() {
 	done
 }
 
-@test "the view shows each job in the state that list shows" {
+@test "the SQL view jobs shows each job in the same state as sagarun list" {
 	submit good t 0
 	submit bad t 7
 	submit retrying t 75

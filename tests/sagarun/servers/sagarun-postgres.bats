@@ -30,7 +30,7 @@ teardown() {
 	sagarun_teardown
 }
 
-# server start|stop
+# server start|stop: starts or stops the test's PostgreSQL server, and ignores errors.
 server() {
 	(cd / && as_server pg_ctl -w -m immediate -l "$sockets/log" \
 	    -o "-k $sockets -c listen_addresses= -F" "$1" >/dev/null 3>&-) || :

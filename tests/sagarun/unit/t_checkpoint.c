@@ -92,7 +92,7 @@ static void invalid_checkpoints_are_refused(void **state)
 			fail_msg("accepted: %s", invalid[i]);
 }
 
-static void decoding_fails_without_memory(void **state)
+static void decoding_a_checkpoint_fails_if_an_allocation_fails(void **state)
 {
 	struct job_checkpoint c;
 
@@ -108,7 +108,7 @@ int main(void)
 	    cmocka_unit_test(the_example_in_the_header_file_is_read_and_written),
 	    cmocka_unit_test(random_checkpoints_survive_a_round_trip),
 	    cmocka_unit_test(invalid_checkpoints_are_refused),
-	    cmocka_unit_test(decoding_fails_without_memory),
+	    cmocka_unit_test(decoding_a_checkpoint_fails_if_an_allocation_fails),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

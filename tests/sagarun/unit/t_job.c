@@ -24,7 +24,7 @@ static struct job_request decode_request(const char *text)
 	return r;
 }
 
-static void requests_are_written_as_they_were_read(void **state)
+static void a_decoded_job_request_encodes_back_to_the_same_text(void **state)
 {
 	static const char *const texts[] = {
 	    NAMED("\"params\":{}"),
@@ -187,7 +187,7 @@ static void the_host_of_a_worker_ends_at_the_last_colon(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(requests_are_written_as_they_were_read),
+	    cmocka_unit_test(a_decoded_job_request_encodes_back_to_the_same_text),
 	    cmocka_unit_test(absent_members_have_defaults_and_unknown_members_are_ignored),
 	    cmocka_unit_test(a_request_with_two_saga_names_uses_the_last_name_or_is_rejected),
 	    cmocka_unit_test(invalid_requests_are_refused),

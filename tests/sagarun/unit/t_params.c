@@ -37,7 +37,7 @@ static void values_are_escaped_and_may_contain_equals_signs(void **state)
 
 static void parameters_are_sorted_by_name_and_a_repeated_name_keeps_its_last_value(void **state)
 {
-	/* "a1=" sorts before "a=", so whole words would be in a different order. */
+	/* Sorting NAME=VALUE strings instead of names would wrongly put "a1=" before "a=". */
 	static const char *const names[] = {"B", "a", "a1", "a_", "b"};
 	uint64_t rand = seeded();
 
@@ -67,7 +67,7 @@ static void parameters_are_sorted_by_name_and_a_repeated_name_keeps_its_last_val
 	}
 }
 
-static void parameters_are_resolved_against_the_definition(void **state)
+static void defaults_are_filled_in_and_missing_or_unknown_parameters_are_rejected(void **state)
 {
 	/* Each case has the given parameters, and the result or the error message. */
 	static const char *const cases[][2] = {
@@ -112,7 +112,7 @@ int main(void)
 	    cmocka_unit_test(values_are_escaped_and_may_contain_equals_signs),
 	    cmocka_unit_test(
 		parameters_are_sorted_by_name_and_a_repeated_name_keeps_its_last_value),
-	    cmocka_unit_test(parameters_are_resolved_against_the_definition),
+	    cmocka_unit_test(defaults_are_filled_in_and_missing_or_unknown_parameters_are_rejected),
 	    cmocka_unit_test(an_empty_value_differs_from_an_absent_parameter),
 	};
 

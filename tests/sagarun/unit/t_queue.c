@@ -142,7 +142,10 @@ static void compare_times(const struct queue_model *m)
 	assert_int_equal(queue_has_paused_job(&m->queue, until_ns), has_paused);
 }
 
-/* The list must include foreign jobs, because other workers start from our checkpoints. */
+/*
+ * Checks that the queue lists the sequences of all jobs in order. That includes jobs which this
+ * worker cannot run, because other workers start from its checkpoints.
+ */
 static void compare_sequences(const struct queue_model *m)
 {
 	uint64_t seqs[JOBS_MAX] = {0};

@@ -23,7 +23,7 @@ static struct saga_def *parse(const char *text)
 	return d;
 }
 
-static void exit_and_http_statuses_map_to_results(void **state)
+static void exit_and_http_statuses_are_classified_as_ok_fail_retry_or_unknown(void **state)
 {
 	static const struct {
 		size_t step;
@@ -32,7 +32,7 @@ static void exit_and_http_statuses_map_to_results(void **state)
 		int status;
 		enum saga_result result;
 	} cases[] = {
-	    /* A command. */
+	    /* These cases are for step 0, which runs a command. */
 	    {0, SAGA_RUN, SAGA_EXIT, 0, SAGA_OK},
 	    {0, SAGA_RUN, SAGA_EXIT, 1, SAGA_FAIL},
 	    {0, SAGA_RUN, SAGA_EXIT, 75, SAGA_AGAIN},
@@ -51,7 +51,7 @@ static void exit_and_http_statuses_map_to_results(void **state)
 	    {0, SAGA_CHECK, SAGA_EXIT, 2, SAGA_UNKNOWN},
 	    {0, SAGA_UNDO, SAGA_EXIT, 1, SAGA_AGAIN},
 	    {0, SAGA_UNDO, SAGA_NOT_RUN, 127, SAGA_AGAIN},
-	    /* A request. */
+	    /* These cases are for step 1, which sends an HTTP request. */
 	    {1, SAGA_RUN, SAGA_HTTP, 201, SAGA_OK},
 	    {1, SAGA_RUN, SAGA_HTTP, 302, SAGA_FAIL},
 	    {1, SAGA_RUN, SAGA_HTTP, 409, SAGA_FAIL},
@@ -97,7 +97,7 @@ static int64_t pause_after(struct saga *s, int64_t now_ns, struct saga_record r)
 	return s->steps[0].due_ns - now_ns;
 }
 
-static void retry_delays_follow_the_definition(void **state)
+static void retry_delays_use_the_delay_factor_and_cap_of_the_definition(void **state)
 {
 	struct saga_def *d =
 	    parse("{\"saga\":\"s\",\"steps\":[{\"id\":\"a\",\"run\":\"x\",\"retry\":"
@@ -263,8 +263,8 @@ static void a_dry_run_does_not_depend_on_earlier_dry_runs(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(exit_and_http_statuses_map_to_results),
-	    cmocka_unit_test(retry_delays_follow_the_definition),
+	    cmocka_unit_test(exit_and_http_statuses_are_classified_as_ok_fail_retry_or_unknown),
+	    cmocka_unit_test(retry_delays_use_the_delay_factor_and_cap_of_the_definition),
 	    cmocka_unit_test(retry_delays_double_up_to_the_cap_and_obey_retry_after),
 	    cmocka_unit_test(steps_are_undone_in_the_reverse_order_of_their_start),
 	    cmocka_unit_test(a_step_that_an_operator_marks_done_during_a_rollback_is_undone),

@@ -304,7 +304,7 @@ static void a_word_is_split_into_literals_and_placeholders(void **state)
 	}
 }
 
-static void members_of_an_output_are_found(void **state)
+static void a_dotted_path_selects_a_member_of_a_json_output(void **state)
 {
 	static const char json[] = "{\"id\": \"r\\u0031\", \"a\": {\"b\": [1, 2], \"n\": null}}";
 	static const char *const members[][2] = {{"id", "r1"},  {"a.b", "[1,2]"}, {"a.n", "null"},
@@ -338,7 +338,7 @@ int main(void)
 	    cmocka_unit_test(placeholders_in_shell_commands_of_a_new_definition_are_rejected),
 	    cmocka_unit_test(parsing_fails_with_enomem_if_any_allocation_fails),
 	    cmocka_unit_test(a_word_is_split_into_literals_and_placeholders),
-	    cmocka_unit_test(members_of_an_output_are_found),
+	    cmocka_unit_test(a_dotted_path_selects_a_member_of_a_json_output),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -206,7 +206,7 @@ static void a_partial_read_is_enough_to_add_the_next_step(void **state)
 	evlog_place_end(&p);
 }
 
-static void a_step_is_found_in_a_long_journal(void **state)
+static void a_partial_read_of_a_long_journal_finds_any_step_by_name(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_journal j;
@@ -317,7 +317,7 @@ static void count_record(void *arg, const struct saga_record *r)
 }
 
 /* The journal is read partially first, and then completely. */
-static void the_callback_gets_each_record_once(void **state)
+static void rereading_a_journal_passes_only_new_records_to_the_callback(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_journal part;
@@ -462,11 +462,11 @@ int main(void)
 	    cmocka_unit_test(an_attempt_gets_only_one_outcome),
 	    cmocka_unit_test(duplicate_records_are_ignored),
 	    cmocka_unit_test(a_partial_read_is_enough_to_add_the_next_step),
-	    cmocka_unit_test(a_step_is_found_in_a_long_journal),
+	    cmocka_unit_test(a_partial_read_of_a_long_journal_finds_any_step_by_name),
 	    cmocka_unit_test(a_rollback_needs_the_whole_journal),
 	    cmocka_unit_test(a_step_that_fails_after_the_pivot_is_stuck),
 	    cmocka_unit_test(the_final_record_is_enough_to_list_a_saga),
-	    cmocka_unit_test(the_callback_gets_each_record_once),
+	    cmocka_unit_test(rereading_a_journal_passes_only_new_records_to_the_callback),
 	    cmocka_unit_test(signed_records_need_the_right_key_and_the_expected_count),
 	    cmocka_unit_test(a_verified_record_is_unaffected_by_later_changes_to_the_log),
 	};

@@ -135,7 +135,7 @@ static void invalid_records_are_rejected(void **state)
 	saga_def_free(def);
 }
 
-static void saga_ids_are_validated(void **state)
+static void saga_ids_with_invalid_characters_or_excess_length_are_rejected(void **state)
 {
 	static const char *const good[] = {"a", "7", "deploy-1.2.3~rc1+b@x=y_z"};
 	static const char *const bad[] = {"",    ".a",       "-a", "a:b", "a/b",
@@ -170,7 +170,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(records_are_read_as_they_were_written),
 	    cmocka_unit_test(invalid_records_are_rejected),
-	    cmocka_unit_test(saga_ids_are_validated),
+	    cmocka_unit_test(saga_ids_with_invalid_characters_or_excess_length_are_rejected),
 	    cmocka_unit_test(attempt_ids_contain_the_saga_step_phase_and_number),
 	};
 

@@ -13,7 +13,7 @@ teardown() {
 	postgres_stop
 }
 
-@test "an idle worker replaces its silent connections" {
+@test "an idle worker reconnects and runs new jobs if its database connections stop replying" {
 	has_polled_for_a_while() {
 		sql -c "select pid from pg_stat_activity where query like '%log_end()'
 		    and query_start > backend_start + '3s'" | grep -q .
