@@ -1,4 +1,4 @@
-# The store in a directory: other files in it, its size limit, and its default location.
+# Tests the directory store: unrelated files in it, its size limit, and its default location.
 # shellcheck disable=SC2030,SC2031 # each test is a process
 
 load lib/dcache

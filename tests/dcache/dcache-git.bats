@@ -26,7 +26,8 @@ command=(sh -ec 'echo >>"$RAN"; rm -rf dist; mkdir dist; ls >dist/list; eval "${
 build() { dcache run 1h --output dist "${@:---git=.}" -- "${command[@]}"; }
 why() { dcache why --git . --output dist "$@" -- "${command[@]}"; }
 
-# expect EVENT [OPTION...]: runs the build, which must print nothing and have this first event.
+# expect EVENT [OPTION...]: runs the build, and asserts that it prints nothing and that its first
+# status event is EVENT, such as "run" or "hit".
 expect() {
 	run -0 build --status-fd 7 "${2:---git=.}" "${@:3}" 7>"$RAN.status"
 	[ "$output" = '' ]
@@ -47,7 +48,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect hit --git=src --git=.
 }
 
-@test "each uncommitted change is a miss, and committing it is a hit" {
+@test "each uncommitted change causes a cache miss, and committing that change does not" {
 	local change
 	expect run
 	for change in 'echo A >src/a' 'mv src/b src/c' 'chmod +x src/a' 'rm src/c' ': >src/empty' \
@@ -183,7 +184,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run
 }
 
-@test "a build that regenerates a committed file is stored at its second run, and at once in CI" {
+@test "a build that rewrites a committed file is cached on its second run, or its first in CI" {
 	export EXTRA='echo a >src/a; date +%N'
 	for _ in 1 2 3; do build; done
 	built 2

@@ -123,7 +123,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 }
 
 # bats test_tags=quick
-@test "--sign without --trust warns about a result that its key has not signed" {
+@test "--sign without --trust warns if a cached result is unsigned or signed with another key" {
 	dcache keygen ours
 	dcache keygen theirs
 	dcache run 1h --key unsigned -- echo 1

@@ -58,7 +58,7 @@ teardown() { dcache_teardown; }
 	[ "$(dcache run 1h --mtime src -- sh count)" = 2 ]
 }
 
-@test "--mtime notices writes in quick succession, and allows the file as input" {
+@test "--mtime notices writes in quick succession, and the file may also be standard input" {
 	for i in 1 2 3 4 5 6 7 8 9; do
 		echo "$i" >f
 		# shellcheck disable=SC2094 # dcache only examines f

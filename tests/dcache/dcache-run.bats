@@ -182,7 +182,7 @@ teardown() {
 	wait_for 60 grep -qx late err
 }
 
-@test "100 concurrent callers share one run, and one more if the lease holder is killed" {
+@test "100 concurrent callers share one run, or a second run if the lease holder is killed" {
 	local i pids=() leader
 	skip_in_bucket leases
 	# On a busy machine, 200 TLS handshakes can take longer than the usual timeout.  The late
@@ -364,7 +364,8 @@ teardown() {
 	[[ $stderr == \
 	    "dcache: using a stale result, "*": 'sh' was not started: the deadline"*DEADLINE* ]]
 	runs 1
-	[ "$kind" != s3 ] || return 0 # No caller waits in a bucket.
+	# A bucket has no leases, so callers never wait.
+	[ "$kind" != s3 ] || return 0
 	mkfifo go
 	dcache run 1h --key k -- sh -c 'echo run >>ran; read -r _ <go' 3>&- &
 	leader=$!

@@ -184,7 +184,7 @@ closed_pipe() {
 	runs 2
 }
 
-@test "a result for input that ends empty during the run is not given to a waiter with data" {
+@test "a waiter with input data does not get the result of a run whose input turned out empty" {
 	local script='touch started; grep -c x' pid
 	{ wait_for 60 grep -qs wait events; } | dcache run 1h -- sh -c "$script" >first 3>&- &
 	pid=$!

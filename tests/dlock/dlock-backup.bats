@@ -1,11 +1,13 @@
-# The parts of dlock that backups rely on: the list of fences and the floor for tokens.
+# Tests the parts of dlock that backups rely on: the list of fence files, and the .floor file, which
+# sets a minimum for new tokens.
 
 load lib/dlock
 
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-# Root's list is in /var/lib, so root runs the command in a user namespace as another user.
+# as_user COMMAND...: runs the command with a private state directory.  Root keeps its list of
+# fences in /var/lib, so root runs the command as another user in a user namespace.
 as_user() {
 	local become=()
 	[ "$EUID" != 0 ] || become=(unshare --map-user=1000 --map-group=1000)
@@ -34,7 +36,7 @@ listed() { readlink state/shoal/fence/*.fence | sort; }
 	[ "$output" = entered ]
 }
 
-@test "a fence leaves the state directory of a service empty" {
+@test "a fence writes nothing to a service's STATE_DIRECTORY" {
 	mkdir service
 	STATE_DIRECTORY=$PWD/service dlock fence --token 1 a
 	[ -z "$(ls -A service)" ]

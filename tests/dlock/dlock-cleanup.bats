@@ -30,7 +30,7 @@ teardown() { dlock_teardown; }
 	done
 }
 
-@test "flock on the directory of a store in use does not wait" {
+@test "flock on a store's directory succeeds at once while dlock or sagarun uses the store" {
 	echo '{"saga":"s","steps":[{"id":"a",
 	    "run":"touch began; until [ -e go ]; do sleep .1; done"}]}' >s.json
 	SAGARUN_STORE=$PWD/store sagarun run s.json -i one 3>&- &

@@ -502,7 +502,8 @@ teardown() { dlock_teardown; }
 	started $!
 	wait_for 60 has_line status '"name":"a"'
 	run dlock -w $((ttl + 1)) a true
-	# A waiter that loses a lock takes it again without a message.
+	# A waiter that loses a lock takes it again without a message, so an unexpected status may
+	# mean that the lease has expired on a busy machine.
 	[ "$status" -eq 75 ] || suspect_expiry
 	[ "$status" -eq 75 ]
 	kill "$holder"
@@ -583,7 +584,7 @@ teardown() { dlock_teardown; }
 	[ "$(dlock jobs sh -c 'echo $DLOCK_NAME')" = jobs ]
 }
 
-@test "a waiter runs a --once job if its holder dies" {
+@test "a waiter runs the --once job if the lock holder dies before finishing it" {
 	has_notes || return 0
 	use_short_ttl
 	hold job --ttl "$ttl" --once=365d

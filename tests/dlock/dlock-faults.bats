@@ -31,7 +31,8 @@ nobody_beside() {
 	[ "$ms" -eq 0 ]
 }
 
-tell() { # SCENARIO MS
+# tell SCENARIO MS: prints the duration of the overlap and the number of refused writes.
+tell() {
 	local late
 	late=$(count refused)
 	echo "# $store, $1: $2 ms beside another${late:+, $late late writes refused}" >&3
@@ -67,8 +68,8 @@ tell() { # SCENARIO MS
 	[ "$came" = yes ]
 }
 
-# With --takeover-delay the store keeps its sessions for longer than dlock counts on the lock.  So a
-# busy machine cannot let a session expire between two requests, which would be a different error.
+# With --takeover-delay, a session outlives the lease.  This keeps a busy machine from letting the
+# session expire between two requests, which would cause a different error.
 @test "a store that replies too slowly for --ttl gives status 69, and nothing runs" {
 	needs_server
 	[ "$store" != etcd ] || skip "by design: its --ttl is never so short"

@@ -48,7 +48,7 @@ leave_worker() {
 	dlock -w 60 job true
 }
 
-@test "TERM reaches the daemon for which dlock is waiting" {
+@test "TERM reaches a background process of the command while dlock waits for it to exit" {
 	leave_worker 'echo $PPID >dlock.pid' --max-hold 1h 2>messages 3>&- &
 	wait_for 60 grep -q 'waiting for' messages
 	kill "$(<dlock.pid)"
@@ -94,8 +94,8 @@ leave_worker() {
 	kill "$(cat left)"
 }
 
-# The memory controller may not be available, so in a private mount namespace the group's directory
-# is covered by a directory with the real list of members and a file for the limit.
+# The memory controller may not be available, so the test fakes it.  In a private mount namespace,
+# it mounts a directory with a memory.max file and the real cgroup.procs over the control group.
 @test "in a service with a memory limit, the command stays in that group and is still stopped" {
 	local group
 	needs_cgroup

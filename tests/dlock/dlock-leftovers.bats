@@ -1,5 +1,5 @@
-# The processes that a command leaves running, and whether they keep its lock.  The tests with
-# --max-hold also apply to a directory, because dlock then waits for those processes as on a server.
+# Tests whether the processes that a command leaves running keep its lock.  With --max-hold, dlock
+# waits for those processes even with a directory store, as it always does with a server.
 # shellcheck disable=SC2016 # The inner shells expand the variables.
 
 load lib/dlock
@@ -8,7 +8,8 @@ load ../lib/terminal
 setup() {
 	dlock_setup
 	mkfifo gate
-	# `./linger NAME [SCRIPT]` closes the lock's descriptor, and runs until the gate is opened.
+	# `./linger NAME [SCRIPT]` closes the lock's descriptor, runs SCRIPT, writes its pid to
+	# NAME.pid, and then waits for a line on the FIFO "gate".
 	cat >linger <<-'END'
 		#!/bin/bash
 		for fd in {3..30}; do exec {fd}>&-; done
@@ -28,7 +29,8 @@ is_free() { dlock -n job true; }
 kept_by() { dlock who job --json | jq -e .kept_by; }
 needs_directory() { [ "$store" = file ] || skip 'by design: only a lock file outlives dlock'; }
 
-# start_dlock SCRIPT [OPTION...]: sets $holder, and writes the messages to the file $errors.
+# start_dlock SCRIPT [OPTION...]: runs the script under dlock in the background, and sets $holder to
+# dlock's pid.  Standard error goes to the file $errors, or to "err" by default.
 start_dlock() {
 	env --default-signal dlock "${@:2}" job sh -c "$1" >/dev/null 2>"${errors-err}" 3>&- &
 	holder=$!
@@ -56,7 +58,7 @@ holder_ends_with() {
 	run ! ended daemon.pid
 }
 
-@test "a dlock that waits keeps the lock for detached work after TERM has ended the command" {
+@test "a dlock with --max-hold keeps the lock for a detached worker after TERM ends the command" {
 	start_dlock 'setsid ./linger worker 2>/dev/null & wait' --max-hold 1h
 	wait_for 60 test -s worker.pid
 	kill "$holder"
@@ -205,7 +207,8 @@ holder_ends_with() {
 	[ -e again ]
 }
 
-has_lines() { [ "$(wc -l <"$1")" -eq "$2" ]; } # FILE COUNT
+# has_lines FILE COUNT: succeeds if the file has exactly COUNT lines.
+has_lines() { [ "$(wc -l <"$1")" -eq "$2" ]; }
 
 @test "--restart restarts a service that has survived HUP, and stops its workers" {
 	cat >service <<-'END'

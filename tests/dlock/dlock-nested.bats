@@ -1,4 +1,4 @@
-# dlock inside a dlock for the same lock.
+# Tests a dlock that runs inside another dlock for the same lock.
 
 load lib/dlock
 

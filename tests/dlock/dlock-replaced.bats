@@ -6,7 +6,8 @@ load lib/dlock
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-replace() { # FILE...
+# replace FILE...: replaces each file with a copy, which has a new inode.
+replace() {
 	local file
 	for file; do cp -a "$file" copy && mv copy "$file"; done
 }
@@ -14,12 +15,13 @@ replace_lock_file() { replace locks/job.lock; }
 replace_all_files() { replace locks/* locks/.*.last; }
 replace_directory() { cp -a locks copy && rm -r locks && mv copy locks; }
 
-end_holder() { # PID
+# end_holder PID: sends TERM to a lock holder, and waits for it to exit.
+end_holder() {
 	kill "$1"
 	wait "$1" || :
 }
 
-# is_awaited INODE [N]: at least N processes wait in the kernel for a lock of this file.
+# is_awaited INODE [N]: succeeds if at least N processes wait in the kernel for a lock on the file.
 is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; }
 
 @test "a replaced lock file keeps its holder, and tokens keep rising" {
@@ -49,7 +51,7 @@ is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; 
 	dlock -w 60 job true
 }
 
-@test "a slot of --once is recorded as done even if the lock directory is replaced in the run" {
+@test "a slot of --once is recorded as done even if the command replaces the lock directory" {
 	dlock --once=21000d job sh -c 'cp -a locks copy && rm -r locks && mv copy locks'
 	dlock --once=21000d job false
 }
@@ -123,7 +125,8 @@ is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; 
 	run -75 timeout 60 dlock fence --token 6 state sh -c 'rm state; dlock fence --token 6 state'
 }
 
-need_attributes() { # FILE
+# need_attributes FILE: skips the test if the file system may lack extended attributes.
+need_attributes() {
 	grep -qE '^(ext2/ext3|xfs|btrfs)$' <(stat -f -c %T "$1") ||
 	    skip "by design: this file system may have no extended attributes"
 }

@@ -167,7 +167,7 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	dlock audit --json | jq -e '.from | length == 2'
 }
 
-@test "hold refuses the pid of its own command substitution, but not that of a subshell" {
+@test "hold refuses a --pid that names its own command substitution, but accepts a subshell" {
 	for rest in '' '|| echo exit 75'; do
 		run -64 bash -c '( eval "$(dlock hold job --pid $BASHPID '"$rest"')"; touch ran )'
 		[[ $output == *'p=$BASHPID'* && ! -e ran ]]

@@ -5,21 +5,23 @@ load lib/dlock
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-# orphan: leaves a process that holds "job" without a dlock; its pid is in job.pid.
+# orphan: starts a process that still holds the lock "job" after its dlock has exited.  The process
+# writes its pid to job.pid.
 orphan() {
 	dlock job sh -c 'echo "$DLOCK_OWNER" >owner
 	    sh -c "echo \$\$ >job.pid; exec sleep 1000" >/dev/null 2>&1 &' 3>&-
 	started "$(pid_in job.pid)"
 }
 
-# bystander NAME VARIABLE=VALUE: a process with that variable; its pid is in NAME.pid.
+# bystander NAME VARIABLE=VALUE: starts an unrelated process with that variable in its environment.
+# The process writes its pid to NAME.pid.
 bystander() {
 	env "$2" sh -c 'echo $$ >"$0"; exec sleep 1000' "$1.pid" 3>&- &
 	started $!
 	wait_for 60 test -s "$1.pid"
 }
 
-@test "a forced release ends only processes that have the owner as a word of DLOCK_HELD" {
+@test "a forced release stops only processes whose DLOCK_HELD lists the lock's exact owner id" {
 	orphan
 	bystander member "DLOCK_HELD=other $(cat owner)"
 	bystander variable "NOTE=$(cat owner)"
@@ -31,7 +33,7 @@ bystander() {
 	run ! ended longer.pid
 }
 
-@test "a user's lock file does not make root end a process of root" {
+@test "a user's lock file cannot make a forced release by root stop a process of root" {
 	((EUID == 0)) || skip "by design: only root can signal other users"
 	orphan
 	chown 61001 locks/job.lock

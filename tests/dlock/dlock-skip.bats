@@ -39,7 +39,7 @@ once=--once=365d
 	verdict_is '0 locked-here' dlock free dlock -n -E 0 job true
 }
 
-@test "a store that cannot be reached is a failure, or a refusal if a script hides the status" {
+@test "a store that is unreachable is reported as a failure, or as refused if the script exits 0" {
 	needs_server
 	kill -9 -- "$server"
 	wait_for 60 exits_with 69 dlock -n job true
@@ -72,7 +72,8 @@ once=--once=365d
 	dlock $once hidden breaker -N api --else true -- true
 	verdict_is '0 refused' dlock $once hidden touch ran
 	[ "$(dlock jobs --json --name hidden | jq -r .skipped)" = breaker-open ]
-	dlock $once --rerun-failed hidden touch ran # The run exited with status 0.
+	# The earlier run exited with status 0, so it is not repeated.
+	dlock $once --rerun-failed hidden touch ran
 	[ ! -e ran ]
 	dlock $once --rerun-failed open touch ran
 	[ -e ran ]

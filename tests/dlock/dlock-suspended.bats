@@ -18,7 +18,8 @@ suspend_waiter() {
 	wait_for 60 has_line "/proc/${waiter[$1]}/status" '^State:.T'
 }
 
-# passes_suspended_waiters WRAPPER...: the lock "job" must be held by $holder.
+# passes_suspended_waiters WRAPPER...: queues five waiters and suspends three of them.  Asserts that
+# the other two run first when $holder, which must hold the lock "job", is stopped.
 passes_suspended_waiters() {
 	local i
 	for i in 1 2 3 4 5; do enqueue "$i" "$@"; done

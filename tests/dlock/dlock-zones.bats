@@ -1,4 +1,4 @@
-# --once in time zones other than UTC.  The zones are spelled as rules, so tzdata is not needed.
+# Tests --once in time zones other than UTC.  The zones are POSIX TZ rules, which need no tzdata.
 
 load lib/dlock
 
@@ -12,7 +12,8 @@ teardown() { dlock_teardown; }
 # shellcheck disable=SC2154 # needs_faketime sets it
 local_at() { LD_PRELOAD=$faketime FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME=$1 "${@:2}"; }
 
-# starts_at TZ NOW START: the daily slot starts at that local time and keeps its stored number.
+# starts_at TZ NOW START: asserts that a daily job that runs at the local time NOW reports START as
+# the start of its time slot, and that the store records the slot as midnight UTC of that date.
 starts_at() {
 	local slot name=${1%%,*}${2% *}
 	slot=$(TZ=$1 local_at "$2" dlock --once=1d "$name" printenv DLOCK_SLOT)

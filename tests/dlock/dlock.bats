@@ -10,7 +10,7 @@ teardown() { dlock_teardown; }
 # --- the lock ---
 
 # bats test_tags=quick
-@test "-s before a name that looks like a store gets a warning" {
+@test "-s before a name that looks like a store gets a warning that suggests --store" {
 	mkdir dir
 	for name in /srv/locks ./dir http://a:1,b:1 unix:raftd.sock; do
 		run -0 dlock -s "$name" true
@@ -379,8 +379,8 @@ teardown() { dlock_teardown; }
 	[ "$(dlock job sh -c 'echo $DLOCK_TOKEN')" = 3 ]
 }
 
-# A lock file that was replaced has no reserved range, so its token is synced while the command is
-# being prepared.
+# A replaced lock file has no reserved range of tokens, so dlock syncs the new token to disk while
+# it prepares the command.
 @test "the command does not start if the token for a replaced lock file cannot be synced" {
 	dlock job true
 	cp locks/job.lock copy

@@ -1,4 +1,4 @@
-# The input that the retries of backoff(1) get from pipes and here-documents.
+# Tests the input that the retries of backoff(1) get from pipes and here-documents.
 # shellcheck disable=SC2016 # the inner shells expand the variables
 
 load lib/guard
@@ -36,7 +36,8 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 		seq 30000
 		echo END
 	} >job
-	# On a busy machine the shell can be too slow to write it, and backoff then gives up.
+	# On a busy machine, dash can be too slow to write the here-document, and backoff then gives
+	# up.
 	wait_for 60 eval 'dash job >got'
 	seq 30000 | cmp - got
 }
@@ -85,7 +86,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	[[ $output == *'may get incomplete input'*--stdin* && ${#lines[@]} == 1 ]]
 }
 
-@test "a background command is retried although its loop has read the pipe to the end" {
+@test "a background command is retried even if the enclosing read loop drains the input pipe" {
 	mkfifo ended
 	cat >job <<-'END'
 	in_function() { "$@" || exit; }

@@ -56,7 +56,7 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 }
 
 # bats test_tags=quick
-@test "--retry-after: the time is a lower limit, and backoff gives up if it is too long" {
+@test "--retry-after: the requested delay is a minimum, and backoff gives up if it is too long" {
 	in_range "$(first_pause --retry-after 2m -- sh -c "$(ask 2m)")" 120000 121000
 	[ "$(first_pause --retry-after 2m --fixed-delay 90 -- sh -c "$(ask 60)")" = 90000 ]
 	[ "$(first_pause --retry-after 2m --fixed-delay 90 -- sh -c "$(ask soon)")" = 90000 ]
@@ -155,7 +155,7 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	[ "$(xargs <statuses)" = '143 3' ]
 }
 
-@test "a second --between is refused, and a second --on or --on-output is reported" {
+@test "a second --between is refused, and a second --on or --on-output gets a warning" {
 	run -64 backoff --between true --between true -- touch ran
 	[ ! -e ran ]
 	run -7 backoff --delay 0 --on 7 --on 28 -- sh -c 'echo >>ran; exit 7'

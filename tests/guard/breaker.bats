@@ -140,7 +140,7 @@ teardown() { guard_teardown; }
 	[ "$(state slow)" = open ]
 }
 
-@test "a repeated --on or --ok adds to the list, and a repeated --else is reported" {
+@test "a repeated --on or --ok adds to the list, and a repeated --else gets a warning" {
 	fail 1 --on 7 --on 28
 	fail 1 --ok 7 --ok 28
 	fail 1 --on 28 --on 7

@@ -8,7 +8,8 @@ load ../lib/examples
 setup() { guard_setup; }
 teardown() { guard_teardown; }
 
-# Prints the limit of with_enough_time without a unit, so that the message has to add one.
+# Prints $limit_ms, which with_enough_time sets, as seconds without a unit.  The tests can then
+# check that deadline adds the unit in its message.
 limit_in_seconds() { echo "$((limit_ms / 1000)).$((limit_ms % 1000 / 100))"; }
 
 @test "the examples of the man page run as they stand" {
@@ -160,7 +161,8 @@ limit_in_seconds() { echo "$((limit_ms / 1000)).$((limit_ms % 1000 / 100))"; }
 	dd if=/dev/zero of=stalled oflag=nonblock 2>/dev/null || :
 	run timeout -s KILL 60 deadline --status-fd 6 0.5 -- backoff -n 0 --delay 0 -- sleep 1000
 	[[ $status == 124 && $output == *'status lines are lost'* ]]
-	# The same holds for a warning, and for a deadline that is only inherited.
+	# The deadline is also enforced while a warning blocks on stderr, and if it is only
+	# inherited through DEADLINE.
 	exits_with 124 timeout -s KILL 60 deadline 0.2 -- breaker -s /proc/none -N a -- true 2>&6
 	mkfifo idle
 	DEADLINE=$(($(date +%s%3N) + 200)) exits_with 124 \
@@ -211,7 +213,7 @@ recording_command() {
 	[ "$(grep -c INT got)" -eq 1 ]
 }
 
-@test "--signal: the earliest deadline chooses it, KILL gives 124, and a bad name gives 64" {
+@test "--signal: the earliest deadline's signal is sent; KILL exits 124; a bad name exits 64" {
 	recording_command
 	scenario() {
 		rm -f got

@@ -1,4 +1,4 @@
-# What the guards report to an enclosing vigil run when they do not run their command.
+# Tests what the guards report to an enclosing vigil run when they do not run their command.
 
 load lib/guard
 load ../lib/verdict

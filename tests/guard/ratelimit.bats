@@ -15,7 +15,7 @@ teardown() { guard_teardown; }
 }
 
 # bats test_tags=quick
-@test "a turn that needs a longer wait than -w gives status 75, and the command does not run" {
+@test "a turn (permitted call) that is due later than -w allows gives status 75; nothing runs" {
 	run -7 ratelimit -N api 1/h -- sh -c 'exit 7'
 	for i in 1 2; do
 		run -75 ratelimit -N api -w 30m --status-fd 3 1/h -- touch ran 3>status
@@ -27,7 +27,7 @@ teardown() { guard_teardown; }
 	ratelimit -N other -w 0 1/h -- true
 }
 
-@test "a turn that needs a wait past an enclosing deadline gives status 75, and nothing runs" {
+@test "a turn (permitted call) that is due after an outer deadline gives status 75; nothing runs" {
 	ratelimit -N api 1/h -- true
 	run -75 deadline 30m -- ratelimit -N api 1/h -- touch ran
 	run -75 deadline 30m -- sh -c 'ratelimit -N api 1/h -- touch ran'
@@ -36,7 +36,8 @@ teardown() { guard_teardown; }
 
 @test "waiters run in arrival order" {
 	local i pids=()
-	# Each command has to write its line before the next turn, also on a busy machine.
+	# The rate is low, so that each command writes its line before the next command starts, even
+	# on a busy machine.
 	ratelimit -N api 1/s -- true
 	for i in 1 2 3; do
 		ratelimit -N api --status-fd 4 1/s -- sh -c "echo $i >>order" 4>"status.$i" 3>&- &
@@ -46,7 +47,8 @@ teardown() { guard_teardown; }
 	wait "${pids[@]}"
 	[ "$(paste -sd ' ' order)" = "1 2 3" ]
 }
-# turns NAME: prints the number of turns taken, which it reads from the file (lib/guard/rate.h).
+# turns NAME: prints how many calls the rate limit has admitted or scheduled.  The number is read
+# from the state file (lib/guard/rate.h).
 turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 
 # bats test_tags=quick

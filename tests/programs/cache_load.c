@@ -38,7 +38,8 @@
 #define MADE_MAX   (1u << 22) /* the maximum number of results in a run */
 #define COPIES_MAX 8
 #define CALL_MS    20000
-#define LOOK_MS    INT64_C(100) /* shorter than the time for which a failed node is skipped */
+/* The interval between probes is shorter than the time for which a failed node is skipped. */
+#define LOOK_MS    INT64_C(100)
 #define KEEP_NS    (600 * CLOCK_NS_PER_SEC)
 
 struct answer_times {

@@ -45,7 +45,10 @@ struct cron_run {
 	char recipient[64];
 };
 
-/* The local minutes whose lines are due now; a range is empty if from is greater than now. */
+/*
+ * The ranges of local minutes whose crontab lines are due.  Each range ends at `now`, and is empty
+ * if its start is later.
+ */
 struct due_minutes {
 	int64_t now;
 	int64_t wild_from;  /* for lines whose minute or hour begins with '*' */

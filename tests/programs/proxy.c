@@ -77,7 +77,7 @@ struct proxy_piece {
 	char data[];
 };
 
-/* Bytes from one end to the other. */
+/* The state of one direction of a connection, including its queued bytes. */
 struct flow {
 	struct proxy_piece *first, *last;
 	size_t queued;

@@ -84,7 +84,8 @@ wrappers=('dlock production' 'backoff --' 'deadline 1h --' 'breaker -N b --' 'bu
 }
 
 is_held_by_step() { [[ $(dlock who production) =~ touch|hold\ --job ]]; }
-# The helper process has to see the waiting shell once before it can notice a change.
+# Succeeds once the helper process shoal-ci has polled a few times.  It can notice a cancellation
+# only after it has seen the step's shell waiting.
 has_looked() {
 	local pid
 	for pid in $(job_processes); do

@@ -1,4 +1,4 @@
-# The wrappers as an ordinary user whose default stores cannot be used.
+# Tests the wrappers as an ordinary user whose default stores cannot be used.
 
 load ../vigil/lib/host
 load lib/compare
@@ -12,7 +12,7 @@ setup() {
 }
 teardown() { host_teardown; }
 
-# all_run [ENV_ARGUMENT]...: each wrapper that can do without its store runs the command.
+# all_run [ENV_ARGUMENT]...: asserts that each wrapper whose store is optional runs the command.
 all_run() {
 	local words
 	for words in "${wrappers[@]}" 'backoff --on 99 --budget job:0.2 --' \
@@ -59,12 +59,13 @@ all_run() {
 }
 
 @test "deadline reports the processes of another user that it could not end" {
-	# This copy stands for sudo, in the private /usr/local of the test.
+	# A set-user-ID copy of setpriv, in the test's private /usr/local, simulates sudo.
 	in_host install -m 4755 "$(command -v setpriv)" /usr/local/bin/become
 	in_host mkfifo /home/release
 	as ann become --reuid 61002 true || skip 'by design: set-user-ID programs are disabled here'
-	# With -k 0 the guard process acts at the same time as deadline.  It must not delay the
-	# exit.  If it is first, deadline cannot see the survivors, so -k 16 tests the message.
+	# With -k 0 the watchdog acts at the same time as deadline, and must not delay the exit.  If
+	# the watchdog acts first, deadline cannot see the surviving processes, so the message is
+	# tested with -k 16.
 	scenario() {
 		exits_with 124 as ann timeout -s KILL 90 deadline -k "$grace" "$limit" -- sh -c \
 		    'become --reuid 61002 cat /home/release >/dev/null 2>&1; true' 2>err 3>&-

@@ -1,4 +1,4 @@
-# Behavior that all wrappers share and that transparency-*.bats does not cover.
+# Tests behavior that all wrappers share and that transparency-*.bats does not cover.
 # shellcheck disable=SC2317 # with_enough_time calls the scenarios
 
 load lib/compare
@@ -89,7 +89,7 @@ stop_with_cont() {
 	done
 }
 
-@test "backoff passes output on if it cannot keep it, and does not retry" {
+@test "backoff passes output through and does not retry if it cannot buffer the output" {
 	TMPDIR=/nonexistent exits_with 3 backoff --delay 0 -- sh -c 'seq 900000; exit 3' >out 2>err
 	cmp out <(seq 900000)
 	grep -q "is not retried, because its output could not be kept: .*'/nonexistent'" err
@@ -157,7 +157,7 @@ stop_with_cont() {
 	[[ $output == *'File too large'* ]]
 }
 
-@test "backoff rewinds a file on another descriptor" {
+@test "backoff rewinds an input file on a descriptor other than stdin before a retry" {
 	seq 5 >in
 	# shellcheck disable=SC2016 # the inner shell expands it
 	backoff --delay 0 -- sh -c 'cat <&5 >copy; [ $BACKOFF_TRY = 2 ]' 5<in

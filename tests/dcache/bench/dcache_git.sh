@@ -37,7 +37,8 @@ printf '%s\n' dist node_modules .turbo >.gitignore
 npm install --silent && git init -q 2>/dev/null && git add -A || exit
 git -c gc.auto=0 -c user.name=test -c user.email=test@example.org commit -qm sources || exit
 
-measure() { # NAME COMMAND...
+# measure NAME COMMAND...: times one build without old output, and records the time in ../NAME.
+measure() {
 	rm -rf dist
 	bench_time -s ::: -o "../$1" "${@:2}" >../log 2>&1 && [ -s dist/1.js ] && return
 	cat ../log >&2
@@ -53,7 +54,7 @@ fi
 
 npm install --silent --prefix ../peer turbo@2.11.18 || exit
 measure miss ../peer/node_modules/.bin/turbo run build || exit
-# git reads a file again as long as the file is as new as the index.
+# Refresh the index, because git rereads every file that is as new as the index.
 git status --porcelain
 for ((i = 0; i < RUNS; i++)); do
 	measure turbo ../peer/node_modules/.bin/turbo run build || exit
@@ -65,7 +66,9 @@ for ((i = 0; i < RUNS; i++)); do
 done
 [ "$(wc -l <../builds)" -eq 2 ] || exit
 
-report() { # CASE NAME PEER PEER_NAME
+# report CASE NAME PEER_LABEL PEER_NAME: prints the median times of two measurements, and their
+# ratio.
+report() {
 	awk -v name="$1" -v d="$(median "$2")" -v peer="$3" -v p="$(median "$4")" \
 	    'BEGIN { printf "%s: %.3f s; %s: %.3f s; ratio %.2f\n", name, d, peer, p, p / d }'
 	figure dcache "$1" s "$(median "$2")" "$3" "$(median "$4")"

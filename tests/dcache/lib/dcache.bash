@@ -36,13 +36,14 @@ dcache_setup_store() {
 	fi
 }
 
-skip_in_bucket() { [ "$kind" != s3 ] || skip "by design: a bucket has no $1"; } # FEATURE
+# skip_in_bucket FEATURE: skips the test if the store is an S3 bucket, which lacks the feature.
+skip_in_bucket() { [ "$kind" != s3 ] || skip "by design: a bucket has no $1"; }
 
 dcache_teardown() {
 	stop_started
 }
 
-# runs N: succeeds if `count`, or another command that appends to the file ran, has run N times.
+# runs N: succeeds if the file "ran" has N lines.  The script `count` adds a line on each run.
 runs() { [ -e ran ] && [ "$(wc -l <ran)" -eq "$1" ]; }
 
 has_event() { grep -q "\"event\":\"$2\"" "$1" 2>/dev/null; }

@@ -1,4 +1,5 @@
-# A hit of the README's build line equals a fresh build, after random changes in two checkouts.
+# Tests that a cache hit for the README's build command gives the same files as a fresh build, after
+# random changes in two checkouts.
 
 load ../lib/dcache
 
@@ -18,7 +19,8 @@ setup() {
 }
 teardown() { dcache_teardown; }
 
-# The root patches version 2 of a library, and the app needs version 1.
+# Creates an npm workspace whose root patches version 2 of a library, while its app depends on
+# version 1.
 create_npm_project() {
 	local version
 	mkdir -p package patches app/pages
@@ -56,7 +58,8 @@ create_make_project() {
 	build='make' pages=pages settings=(text.h Makefile)
 }
 
-apply_change() { # KIND
+# apply_change KIND: makes a change of this kind in the checkout, with random files and values.
+apply_change() {
 	local files=("$pages"/*)
 	local file=${files[RANDOM % ${#files[@]}]} new=$pages/$RANDOM
 	echo "in ${PWD##*/}: $1 ($file)"
@@ -77,7 +80,8 @@ describe_product() {
 	find "$product" -type f -exec sha256sum {} + | sort
 }
 
-# Runs the line.  After a hit, builds a copy of the sources without the cache and compares them.
+# Runs the README's dcache command.  After a cache hit, it also builds a copy of the sources without
+# the cache, and compares the outputs.
 build_and_compare() {
 	((RANDOM % 2)) || git clean -qfdX
 	bash -c "dcache run --status-fd 7 $options -- $build" 7>../status >../log
@@ -88,7 +92,9 @@ build_and_compare() {
 	describe_product | diff ../expected -
 }
 
-check_random_changes() { # STEPS
+# check_random_changes STEPS: makes that many changes in two checkouts, and checks the cached build
+# after each change.
+check_random_changes() {
 	local kinds=(setting0 setting1 edit add rename delete chmod commit revert revert)
 	local checkouts=(one 'two b') step
 	for step in a b c; do echo "$step" >"$pages/$step"; done
@@ -97,7 +103,7 @@ check_random_changes() { # STEPS
 	git tag start
 	git clone -q . '../two b'
 	build_and_compare
-	# Each kind of change is made once, and then the seed chooses.
+	# Each kind of change is made once, and the remaining changes are chosen at random.
 	for ((step = 0; step < $1; step++)); do
 		apply_change "${kinds[step < ${#kinds[@]} ? step : RANDOM % ${#kinds[@]}]}"
 		build_and_compare

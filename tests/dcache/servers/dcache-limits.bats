@@ -163,7 +163,8 @@ is_skipped() { dcache nodes --json | jq -e .again_ms >/dev/null; }
 	start_callers 0 1
 	wait_for 60 all_wait 1
 	link delay=150 node0 down
-	# Eight renewals take longer than a waiting process needs to take over.
+	# The test waits for eight lease renewals, which take longer than a waiter would need to
+	# take over the lease.
 	ask_memcached node0 'stats reset'
 	wait_for 60 eval 'runs 2 || ask_memcached node0 stats | grep -Eq "cas_hits ([89]|[0-9]{2})"'
 	runs 1

@@ -77,8 +77,8 @@ nine_steps() {
 	link cut node0
 	dcache forget --key k -- true
 	link pass node0
-	# Simulate the eviction of the tombstone.  The invalidation mark is read too often to be
-	# evicted.
+	# Simulate the eviction of the tombstone.  The key that invalidates node0's old copies
+	# stays, because it is read too often to be evicted.
 	key=$(dcache_keys node1 | grep -vE ':(void|lease|tag)')
 	printf 'md %s\r\n' "$key" | socat -t 2 - "UNIX:node1.sock"
 	run -0 dcache run 1h --key k -- echo new
@@ -351,7 +351,7 @@ counts() {
 	run -78 dcache get -s 'memcached://127.0.0.1:1,127.0.0.1:1' n
 }
 
-@test "a value that is too large for the server is refused, and the old one is gone" {
+@test "a value that is too large for the server is refused, and the old value is deleted" {
 	use memcached 1
 	dcache set k 10m old
 	run -65 --separate-stderr sh -c 'head -c 2000000 /dev/zero | dcache set k'

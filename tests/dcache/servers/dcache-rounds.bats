@@ -69,8 +69,8 @@ mend_node() {
 	esac
 }
 
-# evict NODE: simulates eviction by deleting all keys except the invalidation marks, which are read
-# too often to be evicted.  Only the marks then show which results were removed.
+# evict NODE: simulates eviction by deleting all keys except dcache:void:*, which are read too often
+# to be evicted.  Those keys invalidate the old copies on a node that was unreachable.
 evict() {
 	[ "$node_kind" = memcached ] || return 0
 	printf 'lru_crawler metadump all\r\n' | socat -t 2 - "UNIX:$1.sock" | sed 's/%3A/:/g' |
@@ -78,8 +78,9 @@ evict() {
 	    socat -t 0.1 - "UNIX:$1.sock" >evicted
 }
 
-# Prints the duration of a fault.  Some silent faults last until the clients have timed out.
-how_long() { # WAY RANDOM
+# how_long WAY RANDOM: prints the duration of a fault in seconds.  Some faults that cause no
+# connection error last until the clients have timed out.
+how_long() {
 	if [[ $1 != kill && $1 != cut && $(($2 % 4)) -eq 0 ]]; then
 		echo 1.2
 	else

@@ -1,4 +1,7 @@
-/* cell: the newest of several copies wins, and an invalidation mark cancels all earlier writes. */
+/*
+ * Tests the header of a cached value (a cell), and the choice among its copies on several nodes.
+ * The newest copy wins.  An invalidation mark is a time that invalidates a node's earlier copies.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +13,7 @@
 #include "dcache/cell.h"
 #include "seeded.h"
 
-static void a_cell_header_round_trips_and_rejects_truncation_or_a_flipped_bit(void **state)
+static void a_value_header_round_trips_and_rejects_truncation_or_a_flipped_bit(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -34,7 +37,10 @@ static void a_cell_header_round_trips_and_rejects_truncation_or_a_flipped_bit(vo
 	}
 }
 
-/* The version, stamp and mark of each copy.  Version 0 means no copy, and -1 means no reply. */
+/*
+ * Each copy has a version, a write time, and the time up to which its node's copies are invalid.
+ * Version 0 means no copy, and -1 means no reply.  `found` is the index of the winner, or -1.
+ */
 struct copies_row {
 	int64_t copy[3][3];
 	int found;
@@ -58,12 +64,12 @@ static void newest_copy_wins_unless_it_is_invalidated(void **state)
 	    {{{-1}, {-1}, {0}}, -1},
 	    {{{1, 1, 0}, {2, 2, 0}, {1, 1, 0}}, 1},
 	    {{{-1}, {2, 2, 0}, {3, 3, 0}}, 2},
-	    /* The first node was unreachable, so its old copy is invalidated by a mark. */
+	    /* The first node was unreachable, so its copies up to time 5 are invalid. */
 	    {{{1, 1, 5}, {0}, {0}}, -1},
 	    {{{1, 1, 5}, {2, 2, 0}, {0}}, 1},
 	    /* Copies that are older than an invalidated copy do not count either. */
 	    {{{3, 3, 5}, {2, 2, 0}, {0}}, -1},
-	    /* A copy that was rewritten after the mark is valid again. */
+	    /* A copy that was rewritten after the invalidation time is valid again. */
 	    {{{3, 6, 5}, {2, 2, 0}, {0}}, 0},
 	    {{{3, 3, 5}, {3, 3, 0}, {3, 3, 5}}, 1},
 	};
@@ -83,7 +89,9 @@ static void newest_copy_wins_unless_it_is_invalidated(void **state)
 	}
 }
 
-/* New versions and marks must exceed all that were seen, even if the local clock is behind. */
+/*
+ * New versions and invalidation times exceed all earlier values, even if the local clock is slow.
+ */
 static void new_versions_and_invalidation_marks_exceed_all_earlier_values(void **state)
 {
 	uint64_t rand = seeded();
@@ -107,8 +115,8 @@ static void new_versions_and_invalidation_marks_exceed_all_earlier_values(void *
 				            copies[k].cell.version);
 		assert_true(cell_next_stamp(copies, 3, now) > mark);
 		/*
-		 * The new mark must also invalidate a copy that was rewritten just above the old
-		 * mark.
+		 * The new invalidation time must also cover a copy that was rewritten just after
+		 * the old invalidation time.
 		 */
 		assert_true(cell_next_mark(mark, now) > mark + 1);
 		assert_true(cell_next_mark(mark, now) >= now + CELL_SKEW_US);
@@ -145,7 +153,7 @@ static void read_timeout_of_a_fresh_result_grows_with_the_commands_run_time(void
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_cell_header_round_trips_and_rejects_truncation_or_a_flipped_bit),
+	    cmocka_unit_test(a_value_header_round_trips_and_rejects_truncation_or_a_flipped_bit),
 	    cmocka_unit_test(newest_copy_wins_unless_it_is_invalidated),
 	    cmocka_unit_test(new_versions_and_invalidation_marks_exceed_all_earlier_values),
 	    cmocka_unit_test(read_timeout_of_a_fresh_result_grows_with_the_commands_run_time),

@@ -38,7 +38,10 @@ static size_t owner(const struct placement *p, const char *key)
 static const char *const vector_keys[] = {"foo",     "bar", "key1",        "key2", "key3",
                                           "user:42", "a",   "hello world", "0",    "zzz"};
 
-/* Computed with libmemcached 1.1.4.  Nodes count from 1, and `sum` covers key-0 to key-99999. */
+/*
+ * These placements come from libmemcached 1.1.4.  `nodes` has the node of each vector key, counted
+ * from 1.  `sum` is a checksum of the nodes of key-0 to key-99999.
+ */
 static const struct {
 	enum place_hash hash;
 	size_t count;
@@ -83,7 +86,7 @@ static void placement_matches_libmemcached(void **state)
 	}
 }
 
-/* The test suite of RFC 1321, and lengths around the end of a block. */
+/* The vectors are the test suite of RFC 1321, and inputs that end near a block boundary. */
 static void md5_matches_the_rfc_vectors(void **state)
 {
 	static const struct {
@@ -124,7 +127,7 @@ static size_t make_nodes(struct place_node *nodes, size_t count)
 }
 
 /* When a node is removed, only its own keys move. */
-static void shares_are_even_and_only_keys_of_a_removed_node_move(void **state)
+static void keys_spread_evenly_and_only_keys_of_a_removed_node_move(void **state)
 {
 	static const struct {
 		size_t count;
@@ -166,7 +169,7 @@ static void shares_are_even_and_only_keys_of_a_removed_node_move(void **state)
 	}
 }
 
-static void shares_are_proportional_to_weights(void **state)
+static void the_number_of_keys_on_a_node_is_proportional_to_its_weight(void **state)
 {
 	struct place_node nodes[4];
 	size_t has[4] = {0};
@@ -212,7 +215,7 @@ static void copies_are_on_distinct_nodes_in_a_stable_order(void **state)
 			nodes[i].weight = 1 + (uint32_t)seeded_below(&rand, 5);
 		make_place(&p, hash, nodes, count);
 		n = place_find_nodes(&p, bytes, copies, found);
-		/* A small weight may leave a server without a point on a ring. */
+		/* With ketama, a server with a small weight may get no point on the hash ring. */
 		if (hash != PLACE_KETAMA)
 			assert_int_equal(n, copies < count ? copies : count);
 		for (size_t i = 0; i < n; i++)
@@ -252,8 +255,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(md5_matches_the_rfc_vectors),
 	    cmocka_unit_test(placement_matches_libmemcached),
-	    cmocka_unit_test(shares_are_even_and_only_keys_of_a_removed_node_move),
-	    cmocka_unit_test(shares_are_proportional_to_weights),
+	    cmocka_unit_test(keys_spread_evenly_and_only_keys_of_a_removed_node_move),
+	    cmocka_unit_test(the_number_of_keys_on_a_node_is_proportional_to_its_weight),
 	    cmocka_unit_test(copies_are_on_distinct_nodes_in_a_stable_order),
 	    cmocka_unit_test(placement_does_not_depend_on_the_order_of_nodes),
 	};

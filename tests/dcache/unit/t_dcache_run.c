@@ -113,7 +113,8 @@ static void serve_caller(struct callers_world *w, int self)
 		if (c->action == RUN_COMPUTE) {
 			assert_int_equal(w->leader, self);
 			/*
-			 * It must not recompute a result that the previous leader has just stored.
+			 * The leader must not recompute a result that its predecessor has just
+			 * stored.
 			 */
 			assert_true(!w->answer.is_there || w->answer.number == c->read.number);
 		}

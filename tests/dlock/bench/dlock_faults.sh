@@ -21,7 +21,8 @@ mkdir -p "$top" || exit
 trap 'dlock_teardown 2>/dev/null; cd / && rm -rf "$top"' EXIT
 exec 3>&1
 
-# row LABEL LOCKER STORE
+# row LABEL LOCKER STORE: runs each fault with one lock program and store, and prints a table row
+# with the overlaps in ms.
 row() {
 	local fault late=0
 	locker=$2
@@ -73,7 +74,8 @@ fi
 row "etcdctl lock" etcdctl etcd
 row "flock" flock file
 
-longest_overlap() { sed -n "s/^$1 $2 //p" "$top/overlaps" | sort -n | tail -n 1; } # LOCKER FAULT
+# longest_overlap LOCKER FAULT: prints the longest overlap in ms that was measured on any store.
+longest_overlap() { sed -n "s/^$1 $2 //p" "$top/overlaps" | sort -n | tail -n 1; }
 declare -A titles=([killed]='the holder is killed' [stopped]='the holder is stopped'
     [frozen]='the holder, its watchdog and its command are stopped' [hung]='the store hangs'
     [restarted]='the store is killed' [cut]='the link is cut' [clock]='the clock jumps by an hour'

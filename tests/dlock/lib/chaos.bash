@@ -77,8 +77,8 @@ fault_stopped() {
 	kill -CONT "$first"
 }
 
-# Stops dlock, its guard and the command, so that no process can kill the command in time.  The
-# command continues first, as can happen after a whole machine was suspended.
+# Suspends dlock, its watchdog and the command, so that no process can kill the command in time.
+# The command resumes first, as can happen after a whole machine was suspended.
 fault_frozen() {
 	local all woken
 	two
@@ -202,7 +202,7 @@ make_way_to_rediss() {
 	start_proxy "store=127.0.0.1:$(redis_port r1)"
 	way=${DLOCK_STORE/:$(redis_port r1)/:$(link_port store)}
 }
-# A second Sentinel knows the primary by the address of the link.
+# Starts a second Sentinel that reports the proxy link as the address of the primary.
 make_way_to_sentinel() {
 	start_proxy "store=127.0.0.1:$(redis_port r1)"
 	rm -f way/conf
@@ -210,7 +210,8 @@ make_way_to_sentinel() {
 	redis_node sentinel way
 	way=$(redis_url +sentinel /main way)
 }
-# The nodes announce only their ports, so a client stays with the host in its URL.
+# The cluster nodes announce only their ports, so a client keeps using the host in its URL.  On that
+# host, 127.0.0.2, socat forwards each port through a proxy link.
 make_way_to_cluster() {
 	local name links=()
 	for name in r1 r2 r3; do links+=("store-$name=127.0.0.1:$(redis_port $name)"); done

@@ -34,9 +34,10 @@ setup_file() {
 }
 teardown_file() { postgres_stop; }
 
-# Without SOAK, PostgreSQL gets its own tests, the tests of the verbs that list locks, and a test of
-# each kind of lock.  Most other tests take long, because they wait for leases.
-is_postgres_test_due() { # [DESCRIPTION]
+# is_postgres_test_due [DESCRIPTION]: succeeds if the test should run on PostgreSQL.  Without SOAK,
+# that holds only for the PostgreSQL tests, the tests of the verbs that list locks, and a test of
+# each kind of lock.  Most other tests are slow, because they wait for leases.
+is_postgres_test_due() {
 	[ -z "${SOAK-}" ] || return 0
 	case ${BATS_TEST_FILENAME##*/} in
 	dlock-postgres-store.bats) ;;
@@ -77,10 +78,11 @@ dlock_teardown() {
 	end_proxy
 }
 
-# --- servers: $server is the pid ---
+# --- Servers.  $server is the pid of the running server. ---
 
+# start_redis [OPTION...]: starts Redis with these server options, and sets DLOCK_STORE.
 # shellcheck disable=SC2120 # The tests pass options.
-start_redis() { # [OPTION...]
+start_redis() {
 	if [ -n "${redis_form-}" ]; then
 		store=redis
 		redis_deploy "$redis_form" "$@"
@@ -105,7 +107,8 @@ start_rediss() { redis_form=rediss && start_redis; }
 start_sentinel() { redis_form=sentinel && start_redis; }
 start_cluster() { redis_form=cluster && start_redis; }
 
-# redis_serves SOCKET: the server has loaded its data and replies, if only to ask for a password.
+# redis_serves SOCKET: succeeds if the server has loaded its data and replies to PING, even with an
+# authentication error.
 redis_serves() { [[ $(redis-cli -s "$1" ping 2>&1) =~ PONG|NOAUTH|NOPERM ]]; }
 
 # Starts three Redis servers.  Redis cannot choose a free port, so clients use the proxy links s1 to
@@ -118,11 +121,13 @@ start_quorum() {
 	DLOCK_STORE=$(quorum_by s)
 	export DLOCK_STORE
 }
-quorum_by() { # LINKS
+# quorum_by PREFIX: prints a quorum URL that uses the proxy links PREFIX1 to PREFIX3.
+quorum_by() {
 	echo "redis+quorum://$(sed -n "s/^$1[1-3] /127.0.0.1:/p" ports | paste -s -d ,)"
 }
-# The servers share a process group, so that a signal to $server (-PGID) reaches all three.
-start_three() { # [OPTION...]
+# start_three [OPTION...]: starts three Redis servers in one process group, so that a signal to
+# $server (-PGID) reaches all of them.
+start_three() {
 	local i
 	set -m
 	one_of_three 1 "$@" | one_of_three 2 "$@" | one_of_three 3 "$@" &
@@ -131,15 +136,17 @@ start_three() { # [OPTION...]
 	started "$server"
 	for i in 1 2 3; do wait_for 60 redis_serves redis$i; done
 }
-one_of_three() { # I [OPTION...]
+# one_of_three I [OPTION...]: executes Redis server number I of the quorum.
+one_of_three() {
 	mkdir -p "three/$1"
 	exec redis-server --port 0 --unixsocket "$PWD/redis$1" --save '' --dir "$PWD/three/$1" \
 	    "${@:2}" >>"redis$1.log" 3>&-
 }
 redis_at() { redis-cli -s "redis$1" "${@:2}" 2>&1 | grep -v 'Could not connect'; }
 
+# start_raftd [OPTION...]: starts a single raftd, and sets DLOCK_STORE.
 # shellcheck disable=SC2120 # The tests pass options.
-start_raftd() { # [OPTION...]
+start_raftd() {
 	local kind=
 	[[ " $* " == *" --data "* ]] || kind="--dev --listen 127.0.0.1:$(free_port)"
 	rm -f port
@@ -152,10 +159,10 @@ start_raftd() { # [OPTION...]
 	export DLOCK_STORE
 }
 
-# Consul can neither disable its cluster ports nor choose free ports, so each test binds its own
-# loopback address.
+# start_consul [OPTION...]: starts Consul.  Consul can neither disable its cluster ports nor choose
+# free ports, so each test binds its own loopback address.
 # shellcheck disable=SC2120 # The tests pass options.
-start_consul() { # [OPTION...]
+start_consul() {
 	local n=$BASHPID
 	needs consul
 	[ $# -gt 0 ] || set -- -dev
@@ -170,12 +177,14 @@ start_consul() { # [OPTION...]
 	wait_for 60 consul_serves
 }
 consul_call() { curl -sS --unix-socket consul.sock "http://localhost/v1/$1" "${@:2}"; }
-# A session needs the check serfHealth, which can be registered later than the node itself.
+# Consul creates sessions only once the health check serfHealth passes, which can be later than the
+# registration of the node.
 consul_serves() { consul_call health/state/passing 2>/dev/null | grep -q serfHealth; }
 
-# etcd does not report a port that it has chosen, so it listens on Unix sockets.
+# start_etcd [OPTION...]: starts etcd.  It listens on Unix sockets, because etcd does not report a
+# port that it has chosen.
 # shellcheck disable=SC2120 # The tests pass options.
-start_etcd() { # [OPTION...]
+start_etcd() {
 	needs etcd
 	rm -f client:0 peer:0 # etcd does not reuse the sockets of a killed server.
 	etcd --data-dir etcd --listen-client-urls unix://client:0 \
@@ -212,7 +221,8 @@ connect_postgres() {
 	DLOCK_STORE=$(postgres_url_at "$(cut -d ' ' -f 2 server.port)")
 	export DLOCK_STORE schema
 }
-postgres_url_at() { echo "postgresql://shoal@127.0.0.1:$1/shop?store=$schema"; } # PORT
+# postgres_url_at PORT: prints the URL of the test's schema at this local port.
+postgres_url_at() { echo "postgresql://shoal@127.0.0.1:$1/shop?store=$schema"; }
 
 redis() {
 	local to=(-s redis.sock)
@@ -246,13 +256,16 @@ has_order() {
 	[ "$store" != quorum ] || is_refused "this store cannot serve waiters in order" --fair
 }
 has_notes() { [ "$store" != quorum ] || is_refused "this store cannot record finished" --once; }
-is_refused() { # MESSAGE OPTION...
+# is_refused MESSAGE OPTION...: asserts that dlock refuses the options with status 78 and this
+# message, and then returns 1.
+is_refused() {
 	run -78 --separate-stderr dlock "${@:2}" job touch ran
 	[[ $stderr == "dlock: $1"* && ! -e ran ]] || exit
 	return 1
 }
 
-# Like has_places, for fencing tokens.  A quorum has no tokens, so `dlock fence` must refuse to run.
+# Succeeds if the store issues fencing tokens.  A quorum does not, so the function then asserts that
+# `dlock fence` refuses to run, and returns 1.
 has_tokens() {
 	[ "$store" = quorum ] || return 0
 	run -78 --separate-stderr env DLOCK_TOKEN=1 dlock job dlock fence state touch ran
@@ -269,8 +282,9 @@ waits() {
 	[ "$(dlock who job --json | jq -s 'map(select(.state == "waits")) | length')" -eq "$1" ]
 }
 
-# callers N: like rounds, for callers that run at once.  Each takes a connection of PostgreSQL, so a
-# soak run would exceed max_connections.  Over HTTPS, the handshakes can overload a small machine.
+# callers N: prints the number of concurrent callers to start, scaled as by `rounds N`.  It is not
+# raised for PostgreSQL, where a soak run would exceed max_connections.  It is lowered for HTTPS,
+# whose handshakes can overload a small machine.
 callers() {
 	if [ -e minio.certs/ca.pem ]; then
 		echo $(($1 / 4))
@@ -330,4 +344,5 @@ ended() {
 	[[ ${stat##*) } == [ZX]* ]]
 }
 
-has_line() { grep -qs "$2" "$1"; } # FILE PATTERN
+# has_line FILE PATTERN: succeeds if a line of the file matches the pattern.
+has_line() { grep -qs "$2" "$1"; }

@@ -4,7 +4,8 @@ load ../lib/dlock
 
 teardown() { dlock_teardown; }
 
-# The links a and b to one server stand for two members.  Clients start on a, because b is cut.
+# Two proxy links to one server, a and b, simulate two members.  The link b is cut at first, so that
+# all clients start on a.
 setup() {
 	dlock_setup
 	start_proxy a="unix:$PWD/client:0" b="unix:$PWD/client:0"

@@ -2,14 +2,15 @@
 
 load ../lib/dlock
 
-# make_certificate NAME SUBJECT [OPTION...]
+# make_certificate NAME SUBJECT [OPTION...]: creates the certificate NAME.pem and its key NAME.key.
 make_certificate() {
 	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "$2" \
 	    -keyout "$1.key" -out "$1.pem" "${@:3}" 2>/dev/null
 }
 
-# The helpers use the plain socket, and the tools use the TLS port.
-start_tls_etcd() { # CLIENT-CA
+# start_tls_etcd CLIENT-CA: starts an etcd that requires client certificates from this CA.  The test
+# helpers use its plain Unix socket, and the tools use its TLS port.
+start_tls_etcd() {
 	start_etcd --listen-client-urls "unix://client:0,https://$address" --bcrypt-cost 4 \
 	    --cert-file server.pem --key-file server.key --client-cert-auth --trusted-ca-file "$1" \
 	    --heartbeat-interval 20 --election-timeout 100
@@ -33,7 +34,9 @@ setup() {
 }
 teardown() { dlock_teardown; }
 
-fails_with() { # STATUS TEXT URL
+# fails_with STATUS TEXT URL: asserts that dlock fails on this store with the status and the text,
+# and does not run its command.
+fails_with() {
 	run "-$1" dlock -n --store "$3" job touch ran
 	[[ $output == *"$2"* && ! -e ran ]]
 }
@@ -53,7 +56,7 @@ fails_with() { # STATUS TEXT URL
 	    job dlock assert
 }
 
-@test "each mistake in the TLS settings is explained" {
+@test "each mistake in the TLS settings gives an error message that explains it" {
 	local url="etcds://$address?ca-file=ca.pem"
 	fails_with 77 'is not trusted' "etcds://$address?$client"
 	fails_with 77 "not valid for the name 'wrong'" "$url&$client&server-name=wrong"

@@ -29,7 +29,7 @@ has_users() {
 	export DLOCK_STORE="etcd://locks@localhost?socket=$PWD/client:0&password-file=$PWD/password"
 }
 
-# as_root PATH BODY
+# as_root PATH BODY: sends a request to etcd's JSON API as the etcd user "root".
 as_root() {
 	local token
 	token=$(etcd_call auth/authenticate '{"name": "root", "password": "secret"}' | jq -r .token)

@@ -22,13 +22,15 @@ teardown() {
 once=--once=365d
 
 has_setting() { [ "$(admin_sql -c "show $1")" = "$2" ]; }
-configure() { # SETTING VALUE
+# configure SETTING VALUE: changes a server setting, and waits until it has taken effect.
+configure() {
 	is_reconfigured=1
 	admin_sql -c "alter system set $1 = '$2'"
 	postgres_ctl reload
 	wait_for 60 has_setting "$1" "$2"
 }
-has_rows() { [ "$(sql -c "select count(*) from $schema.$2")" -eq "$1" ]; } # COUNT TABLE
+# has_rows COUNT TABLE: succeeds if the table has exactly COUNT rows.
+has_rows() { [ "$(sql -c "select count(*) from $schema.$2")" -eq "$1" ]; }
 
 # acquire NAME OWNER REQUEST: calls the procedure as dlock does, and prints the token.
 acquire() {
@@ -204,7 +206,7 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 	local name
 	dlock --store dir $once "it's done" true
 	run -3 dlock --store dir $once failed sh -c 'exit 3'
-	# These tokens are greater than the time in microseconds.
+	# The minimum makes these tokens greater than the current time in microseconds.
 	echo 5000000000000000 >dir/.floor
 	dlock --store dir job dlock fence state true
 
@@ -231,7 +233,8 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 lease_end() { sql -c "select until from $schema.lock_holds"; }
 is_renewed_since() { [[ $(lease_end) > $1 ]]; }
 
-# keep: starts a process that waits until its keeper gives up; its pid is in $user.
+# keep: starts a process that holds a lock until its lease keeper gives up the lease, and sets $user
+# to its pid.
 keep() {
 	use_short_ttl
 	"$keep_lease" "$DLOCK_STORE" "${ttl}000" ,claim watch >events 3>&- &
@@ -243,7 +246,7 @@ keep() {
 
 @test "a keeper process renews a lock until all copies of its descriptor close, then releases it" {
 	use_short_ttl
-	# The substitution ends only if the keeper has closed its copy of the pipe.
+	# The command substitution returns only if the keeper has closed its copy of stdout.
 	group=$(setsid "$keep_lease" "$DLOCK_STORE" "${ttl}000" ,claim exec sh -c \
 	    'trap "" HUP INT TERM; sleep 1000 >/dev/null 2>&1 & echo $$' 3>&-)
 	kill -HUP -- "-$group"

@@ -86,8 +86,9 @@ knows() { [ "$(redis_at "$1" hlen dlock:job)" -gt 1 ]; }
 	for i in 1 2 3; do redis_at $i config set requirepass secret; done
 	export REDISCLI_AUTH=secret
 	link delay=20 s3 up
-	# The key outlives the release.  On a busy machine the replies arrive in random order, and
-	# the server can miss its short deadline, so the test looks for three successes in a row.
+	# The key remains after the release, so it shows whether server 3 granted the lock.  On a
+	# busy machine the replies arrive in random order, and the server can miss its short
+	# deadline, so the test looks for three successes in a row.
 	all_have_it() {
 		for i in 1 2 3; do
 			redis_at 3 del dlock:job

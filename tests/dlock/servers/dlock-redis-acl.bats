@@ -171,7 +171,7 @@ begin_cluster() {
 	address=127.$((n >> 16)).$((n >> 8 & 255)).$((n & 255))
 }
 
-@test "a node of a Cluster that is named as a single server is refused before anything runs" {
+@test "a node of a Redis Cluster is refused with status 78 if the URL names a single server" {
 	local i name url
 	begin_cluster
 	for i in 1 2 3; do node $i; done
@@ -188,7 +188,7 @@ begin_cluster() {
 			[[ $stderr == *"node of a Redis Cluster"* && ! -e ran ]]
 		done
 	done
-	# The key ratelimit:a and the key a are not on the first node.
+	# The cluster assigns the keys "ratelimit:a" and "a" to other nodes than the first.
 	url="redis://localhost?socket=$PWD/1/sock"
 	[[ $(at 1 get ratelimit:a) == MOVED* && $(at 1 get a) == MOVED* ]]
 	run -78 ratelimit -s "$url" -N a 1/s -- touch ran

@@ -9,7 +9,8 @@ teardown() { dlock_teardown; }
 record() { s3_curl locks/job.dlock | jq "$@"; }
 modes() { echo "$@" >s3_modes; }
 
-imitate() { # MODE...
+# imitate MODE...: starts s3_proxy.py, and makes it behave like an S3 server with these quirks.
+imitate() {
 	start_s3_proxy
 	modes "$@"
 }
@@ -98,7 +99,7 @@ use_release_0_3() {
 	hold job --ttl 1h
 	start_s3_proxy
 	dlock -n other true
-	# The probe for the new endpoint sends three writes.
+	# The first three writes are dlock's check of conditional writes on the new endpoint.
 	printf 'PUT %s\n' pass pass pass 429 >s3_faults
 	dlock --fair job true 3>&- &
 	started $!
@@ -118,9 +119,10 @@ use_release_0_3() {
 	ls ran1 ran2 ran3
 }
 
-@test "doctor tests competing writes over HTTPS" {
+@test "doctor tests concurrent writes over HTTPS, and reports if they are not atomic" {
 	start_https_proxy
-	# Without the descriptors of bats, a child's connection reuses a number that libcurl had.
+	# With the descriptors of bats closed, a child's connection gets a descriptor number that
+	# libcurl has used before.
 	run sh -c 'exec dlock doctor 3>&- 4>&- 5>&-'
 	[[ $output == *'1 of 8 competing writes succeeded'* ]]
 	modes not-atomic
@@ -143,7 +145,7 @@ use_release_0_3() {
 	hold job --holders 2 --ttl "$ttl"
 	kill -9 "$holder"
 	run_short_job() {
-		# This job lasts until it has renewed its place once, which is a fifth of the TTL.
+		# This job runs until it has renewed its lease once, which takes a fifth of the TTL.
 		hold job -n --holders 2 --ttl "$ttl"
 		wait_for 60 record -e '.holders[-1].beat > 1'
 		kill "$holder"
@@ -153,7 +155,7 @@ use_release_0_3() {
 	wait_for 60 run_short_job
 }
 
-@test "waiters that are each killed before the TTL add up their waits and replace a dead holder" {
+@test "waiters that each wait less than the TTL together expire the lock of a dead holder" {
 	hold job --ttl 12s
 	kill -9 "$holder"
 	imitate clock-ahead
@@ -176,7 +178,8 @@ use_release_0_3() {
 	bulkhead -N job -j 1 --on-away run -- touch ran 3>&- &
 	started $!
 	AWS_ENDPOINT_URL=$direct
-	# The first wait has a time limit, so a second entry in the queue shows that it is over.
+	# bulkhead's first wait has a time limit.  A new owner id in the queue shows that this wait
+	# has ended and that bulkhead is waiting again.
 	wait_for 60 record -e '.waiters[0]'
 	first=$(record '.waiters[0].owner')
 	wait_for 60 record -e ".waiters[0].owner // $first | . != $first"

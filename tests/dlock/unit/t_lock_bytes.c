@@ -20,7 +20,10 @@ static struct lock *open_lock(const struct url *store, bool shared)
 	return lock_open(store, &options, &e);
 }
 
-/* Unlocking that byte would wake all waiters for each grant. */
+/*
+ * SLOT_BYTE serializes shared holders while they get their tokens.  An exclusive holder skips it,
+ * because each unlock of that byte would wake all waiters.
+ */
 static void only_shared_holders_lock_the_slot_byte(void **state)
 {
 	char *dir = tmp_dir_new();

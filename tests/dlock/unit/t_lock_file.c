@@ -280,7 +280,7 @@ static void copied_lock_file_issues_tokens_above_the_current_time(void **state)
 	}
 }
 
-/* A version without the second hard link leaves a file with only two slots. */
+/* Old versions left a lock file with only the two token slots, and no second hard link. */
 static void old_format_file_keeps_its_token_and_gets_a_second_link(void **state)
 {
 	char *dir = tmp_dir_new();
@@ -335,7 +335,7 @@ static void one_damaged_slot_is_tolerated_and_two_are_an_error(void **state)
 	tmp_dir_free(dir);
 }
 
-/* Makes open_long() sync every token.  t_lock_range has more power losses with ranges. */
+/* If true, open_long() syncs every token and reserves no range.  t_lock_range.c tests ranges. */
 static bool avoids_ranges;
 
 /*

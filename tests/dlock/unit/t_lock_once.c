@@ -40,7 +40,8 @@ static void a_slot_is_a_minute_an_hour_or_a_local_day(void **state)
 	assert_int_equal(once_slot((noon + 60) * S, 60 * S, 3600), noon + 60);
 	assert_int_equal(once_slot((noon + 3599) * S, HOUR, 3600), noon);
 	/*
-	 * 00:30 on two consecutive days, before and after the UTC offset changes from +1 h to +2 h.
+	 * Both times are 00:30 local time, on consecutive days.  Between them, the UTC offset
+	 * changes from +1 h to +2 h.
 	 */
 	assert_int_equal(once_slot(noon * S + 11 * HOUR + HOUR / 2, DAY, 3600),
 	                 noon + 12 * HOUR / S);
@@ -69,7 +70,7 @@ static void note_keeps_only_the_most_recent_time_slots_in_which_a_job_ran(void *
 	buf_done(&note);
 }
 
-/* A slot that is recorded again keeps one place in the note, and a success is never replaced. */
+/* A time slot that is recorded again keeps a single entry, and a success is never overwritten. */
 static void each_slot_keeps_its_latest_outcome(void **state)
 {
 	enum { SLOTS = ONCE_KEPT };
@@ -219,7 +220,7 @@ static void invalid_name_lists_are_rejected(void **state)
 	}
 }
 
-static void merging_keeps_outcomes_and_adds_only_later_slots(void **state)
+static void merging_two_run_records_keeps_outcomes_and_adds_only_later_time_slots(void **state)
 {
 	struct buf note = {0};
 	struct err e;
@@ -239,7 +240,7 @@ int main(void)
 	    cmocka_unit_test(a_slot_is_a_minute_an_hour_or_a_local_day),
 	    cmocka_unit_test(note_keeps_only_the_most_recent_time_slots_in_which_a_job_ran),
 	    cmocka_unit_test(each_slot_keeps_its_latest_outcome),
-	    cmocka_unit_test(merging_keeps_outcomes_and_adds_only_later_slots),
+	    cmocka_unit_test(merging_two_run_records_keeps_outcomes_and_adds_only_later_time_slots),
 	    cmocka_unit_test(malformed_note_of_finished_time_slots_is_rejected),
 	    cmocka_unit_test(machines_with_skewed_clocks_run_each_minute_once),
 	    cmocka_unit_test(history_keeps_the_last_runs_and_their_outcomes),

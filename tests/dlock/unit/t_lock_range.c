@@ -160,8 +160,10 @@ static void a_floor_inside_the_reserved_range_raises_the_next_token_above_it(voi
 	tmp_dir_free(dir);
 }
 
-/* The same situation arises when the clock is set back. */
-static void no_range_is_reserved_ahead_of_the_clock(void **state)
+/*
+ * The test raises the tokens above the current time, which also happens if the clock is set back.
+ */
+static void no_token_range_is_reserved_while_tokens_exceed_the_current_time(void **state)
 {
 	char *dir = new_store(3);
 	struct lock *l = open_lock(NULL, dir);
@@ -277,7 +279,7 @@ int main(void)
 	    cmocka_unit_test(either_token_slot_can_be_damaged_without_reusing_a_reserved_token),
 	    cmocka_unit_test(a_backup_restored_within_a_reserved_token_range_repeats_no_token),
 	    cmocka_unit_test(a_floor_inside_the_reserved_range_raises_the_next_token_above_it),
-	    cmocka_unit_test(no_range_is_reserved_ahead_of_the_clock),
+	    cmocka_unit_test(no_token_range_is_reserved_while_tokens_exceed_the_current_time),
 	    cmocka_unit_test(tokens_of_all_versions_increase_after_a_power_loss),
 	};
 	char *probe = new_store(1);

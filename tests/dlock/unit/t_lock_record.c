@@ -32,7 +32,7 @@ static void decode_valid(struct lock_record *r, struct span text, int64_t now_ns
 	assert_int_equal(record_decode(r, text, now_ns, &e), 0);
 }
 
-static void format_1_is_written_as_it_was_read(void **state)
+static void a_format_1_record_round_trips_and_other_formats_are_rejected(void **state)
 {
 	struct lock_record r = {0};
 	struct buf text = {0};
@@ -239,7 +239,7 @@ static void valid_leases_never_exceed_the_holder_limit(void **state)
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(format_1_is_written_as_it_was_read),
+	    cmocka_unit_test(a_format_1_record_round_trips_and_other_formats_are_rejected),
 	    cmocka_unit_test(mutated_record_is_rejected_or_can_be_encoded_again),
 	    cmocka_unit_test(dead_holders_expire_by_the_local_clock_and_not_by_the_server_time),
 	    cmocka_unit_test(processes_with_unrelated_clocks_add_up_their_waits_to_expire_a_holder),

@@ -63,7 +63,7 @@ static void use_breaker(const uint8_t *data, size_t size)
 	CHECK(breaker_validate(&b, boot_id, &e) == 0);
 }
 
-/* The state of a shared breaker, which another host has written. */
+/* Parses the input as the state of a shared breaker, which another host may have written. */
 static void use_breaker_text(const uint8_t *data, size_t size)
 {
 	struct breaker b;
@@ -93,7 +93,7 @@ static void use_rate(const uint8_t *data, size_t size)
 	rate_reserve_with_rules(&r, &rules, &at);
 }
 
-/* The state of a rate limit, which another client has written to a server. */
+/* Parses the input as the state of a rate limit, which another client may have stored. */
 static void use_value(const uint8_t *data, size_t size)
 {
 	struct buf again = {0};

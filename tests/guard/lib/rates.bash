@@ -4,7 +4,8 @@
 # shellcheck source=tests/lib/released.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/released.bash"
 
-# waits_minutes N COMMAND...: the command is refused, and has to wait for nearly N minutes.
+# waits_minutes N COMMAND...: asserts that the command is refused with status 75, and reports a wait
+# of nearly N minutes.
 waits_minutes() {
 	run -75 "${@:2}"
 	[[ $output =~ in\ ([0-9]+) ]]

@@ -14,7 +14,7 @@ setup_file() {
 }
 is_postgres_test_due() {
 	[ -z "${SOAK-}" ] || return 0
-	# The tests of an unreachable server spend their time waiting.
+	# Tests of an unreachable server are left out, because they mostly wait for timeouts.
 	[[ ${BATS_TEST_FILENAME##*/} == guard-postgres.bats &&
 	    ${BATS_TEST_DESCRIPTION-} != *@('after 5 seconds'|'backoff retries') ]]
 }

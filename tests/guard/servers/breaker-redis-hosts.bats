@@ -8,7 +8,8 @@ teardown() { guard_teardown; }
 redis() { redis-cli -s redis.sock "$@"; }
 own_state="breaker: using this host's own state of 'api': redis"
 
-# move_stored_time OFFSET SECONDS: moves a time of the stored state (lib/guard/breaker_text.c).
+# move_stored_time OFFSET SECONDS: adds SECONDS to the timestamp at this byte offset of the breaker
+# state in Redis (lib/guard/breaker_text.c).
 move_stored_time() {
 	local ns bit bytes=
 	redis hget breaker:api state | cut -c 6- | base64 -d >bytes
@@ -159,7 +160,7 @@ saved=0 until=24 probed=64
 	wait_for 60 eval '[ "$(grep -c "EVAL.*HINCRBY" requests)" -eq 2 ]'
 	sed -n 's/^[^"]*\("EVAL".*HINCRBY\)/\1/p' requests >writes
 	breaker reset api
-	# The reply 0 would make the client record its result again.
+	# Each repeated write must get the reply 1.  On 0, the client would record its result again.
 	[ "$(redis <writes | paste -sd ' ')" = '1 1' ]
 	[ "$(counts)" = 'closed 1 1 1' ]
 }

@@ -65,7 +65,10 @@ static bool model_opens(const struct breaker_model *m, int64_t now_ns)
 	       (double)failed / counted >= (double)r->rate / PERCENT_WHOLE;
 }
 
-/* The open time doubles with each opening, and is reset after more than open_max_ns closed. */
+/*
+ * Returns how long the breaker stays open.  The time doubles with each opening, and is reset once
+ * the breaker has been closed for longer than open_max_ns.
+ */
 static int64_t model_open_ns(struct breaker_model *m, bool was_closed, int64_t now_ns)
 {
 	int64_t open_ns = m->rules->open_ns;

@@ -1,4 +1,4 @@
-/* rate: with random callers, no period has more turns than the rate and the burst allow. */
+/* rate: with random callers, no period admits more calls than the rate and the burst allow. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -40,7 +40,7 @@ static void rate_is_parsed_as_count_per_duration(void **state)
 	}
 }
 
-/* Callers arrive at random times.  Each either waits for its turn or gives up. */
+/* Callers arrive at random times.  Each caller either waits until it is admitted or gives up. */
 static void no_period_exceeds_the_rate(void **state)
 {
 	uint64_t rand = seeded();
@@ -65,7 +65,7 @@ static void no_period_exceeds_the_rate(void **state)
 			rate_reserve(&r, &at);
 			turns[n] = at.boot_ns + wait_ns;
 			assert_true(n == 0 || turns[n] >= turns[n - 1]);
-			/* Turns that are `burst` apart are separated by at least one interval. */
+			/* Any burst + 1 consecutive admitted calls span at least one interval. */
 			for (unsigned k = rules.burst; k <= n && k < 20; k++)
 				assert_true(turns[n] - turns[n - k] >=
 				            (int64_t)(k - rules.burst + 1) * rules.interval_ns);
@@ -90,7 +90,7 @@ static void full_burst_is_allowed_after_an_idle_period(void **state)
 	assert_int_equal(rate_wait_ns(&r, at.boot_ns), S);
 }
 
-static void used_turns_still_delay_the_next_call_after_a_reboot(void **state)
+static void earlier_calls_still_delay_the_next_call_after_a_reboot(void **state)
 {
 	static const unsigned char other[RATE_BOOT_ID] = {2};
 	const struct rate_rules rules = {.interval_ns = 3600 * S, .burst = 1};
@@ -205,7 +205,7 @@ int main(void)
 	    cmocka_unit_test(rate_is_parsed_as_count_per_duration),
 	    cmocka_unit_test(no_period_exceeds_the_rate),
 	    cmocka_unit_test(full_burst_is_allowed_after_an_idle_period),
-	    cmocka_unit_test(used_turns_still_delay_the_next_call_after_a_reboot),
+	    cmocka_unit_test(earlier_calls_still_delay_the_next_call_after_a_reboot),
 	    cmocka_unit_test(the_stored_rate_does_not_override_the_rate_of_a_caller),
 	    cmocka_unit_test(flipped_bit_in_the_rate_limit_state_is_detected),
 	    cmocka_unit_test(limit_round_trips_through_json),

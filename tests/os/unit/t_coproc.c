@@ -220,7 +220,7 @@ static void a_background_process_with_the_pipes_is_not_waited_for(void **state)
 	assert_int_equal(kill(left, SIGKILL), 0);
 }
 
-static void the_end_of_stderr_is_kept(void **state)
+static void only_the_last_bytes_of_a_long_stderr_are_kept(void **state)
 {
 	struct coproc c = start("seq 1 100000 >&2; echo reason >&2; exit 1",
 	                        (struct coproc_spec){.keep_stderr = true});
@@ -349,7 +349,7 @@ int main(void)
 	    cmocka_unit_test(endless_output_fails_at_the_size_limit),
 	    cmocka_unit_test(large_unread_output_does_not_block_the_wait_for_exit),
 	    cmocka_unit_test(a_background_process_with_the_pipes_is_not_waited_for),
-	    cmocka_unit_test(the_end_of_stderr_is_kept),
+	    cmocka_unit_test(only_the_last_bytes_of_a_long_stderr_are_kept),
 	    cmocka_unit_test(replies_can_use_descriptor_3),
 	    cmocka_unit_test(a_signal_interrupts_a_read_and_stays_pending_for_the_caller),
 	    cmocka_unit_test(stop_ends_a_child_that_ignores_term),

@@ -116,7 +116,7 @@ static void failed_or_zero_length_write_is_an_error(void **state)
 	assert_int_equal(e.code, EBADF);
 }
 
-static void reading_at_an_offset_is_short_only_at_the_end(void **state)
+static void reading_at_an_offset_returns_fewer_bytes_only_at_end_of_file(void **state)
 {
 	int fd = place_file(place_dir(state), "f");
 	char got[20];
@@ -442,7 +442,7 @@ int main(void)
 	    TEST(open_is_retried_after_eintr),
 	    TEST(write_all_handles_short_writes_and_eintr),
 	    TEST(failed_or_zero_length_write_is_an_error),
-	    TEST(reading_at_an_offset_is_short_only_at_the_end),
+	    TEST(reading_at_an_offset_returns_fewer_bytes_only_at_end_of_file),
 	    TEST(file_read_appends_the_whole_file_or_nothing),
 	    TEST(a_file_larger_than_a_chunk_or_of_unknown_size_is_read_whole),
 	    TEST(replace_sets_the_mode_and_syncs_file_and_directory),

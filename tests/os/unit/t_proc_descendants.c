@@ -1,6 +1,6 @@
 /*
- * proc: processes with the command's mark in their environment are found, and the watchdog enforces
- * time limits.
+ * proc: a command's descendants are found by a marker string in their environment, and the watchdog
+ * enforces time limits.
  */
 #include <setjmp.h>
 #include <signal.h>
@@ -110,7 +110,7 @@ static size_t next_piece(void)
 	return PIECE - before % PIECE + PIECE;
 }
 
-/* The mark may span two consecutive chunks. */
+/* The environment is read in chunks, and the marker string may span two of them. */
 static void a_process_marker_is_found_anywhere_in_a_large_environment(void **state)
 {
 	char large[3 * PIECE];

@@ -21,7 +21,7 @@
 #include "os/wait.h"
 #include "tmp_dir.h"
 
-static void a_deadline_ends_the_wait_and_not_the_child(void **state)
+static void a_wait_that_times_out_leaves_the_child_running(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -36,7 +36,7 @@ static void a_deadline_ends_the_wait_and_not_the_child(void **state)
 	child_expect_none();
 }
 
-/* A child and its child, both with the pipe open. */
+/* This script starts a grandchild of the test.  Both processes keep the output pipe open. */
 static const char two_processes[] = "sleep 1000 & echo ready; wait";
 
 static void signals_are_passed_on_to_the_group(void **state)
@@ -213,7 +213,7 @@ static void process_that_outlives_the_child_gets_the_grace_period(void **state)
 	close(fd);
 }
 
-static void a_process_that_outlives_the_child_is_killed_in_the_end(void **state)
+static void stop_kills_a_descendant_that_outlives_the_child_and_ignores_term(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -278,7 +278,7 @@ static void a_killed_wrapper_leaves_no_orphan(void **state)
 	expect_all_gone(wrapper, fd);
 }
 
-static void a_killed_group_of_the_wrapper_leaves_no_orphan(void **state)
+static void killing_the_process_group_of_the_wrapper_leaves_no_orphan(void **state)
 {
 	struct proc_spec spec = {
 	    .own_group = true, .watchdog = true, .kill_after_ms = CHILD_NEVER_MS};
@@ -458,7 +458,7 @@ static void two_guarded_children_do_not_wait_for_each_other(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_deadline_ends_the_wait_and_not_the_child),
+	    cmocka_unit_test(a_wait_that_times_out_leaves_the_child_running),
 	    cmocka_unit_test(signals_are_passed_on_to_the_group),
 	    cmocka_unit_test(signals_without_a_group_go_to_the_child_alone),
 	    cmocka_unit_test(terminal_signal_is_not_forwarded_a_second_time),
@@ -466,9 +466,9 @@ int main(void)
 	    cmocka_unit_test(stop_kills_a_child_that_ignores_term),
 	    cmocka_unit_test(stopping_wakes_a_stopped_child),
 	    cmocka_unit_test(process_that_outlives_the_child_gets_the_grace_period),
-	    cmocka_unit_test(a_process_that_outlives_the_child_is_killed_in_the_end),
+	    cmocka_unit_test(stop_kills_a_descendant_that_outlives_the_child_and_ignores_term),
 	    cmocka_unit_test(a_killed_wrapper_leaves_no_orphan),
-	    cmocka_unit_test(a_killed_group_of_the_wrapper_leaves_no_orphan),
+	    cmocka_unit_test(killing_the_process_group_of_the_wrapper_leaves_no_orphan),
 	    cmocka_unit_test(an_orphan_that_ignores_term_is_killed),
 	    cmocka_unit_test(orphan_without_its_own_group_is_stopped),
 	    cmocka_unit_test(without_a_watchdog_the_orphan_survives),

@@ -45,7 +45,10 @@ static void process_is_alive_until_it_exits(void **state)
 	assert_int_equal(proc_life_name(pid, again, &e), -1);
 }
 
-/* Changes one field of our own process name, and checks the result of proc_life_check(). */
+/*
+ * Changes one field of this process's identifier from proc_life_name(), and asserts that
+ * proc_life_check() returns `wanted`.
+ */
 static void look_of(size_t part, char by, enum proc_life wanted)
 {
 	char text[PROC_LIFE_MAX];

@@ -1,4 +1,7 @@
-/* relay: output arrives complete and in order, or the reason is known.  The test is the command. */
+/*
+ * relay: a command's output arrives complete and in order, or an error is reported.  In most tests,
+ * the test itself writes the output in place of a command.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -342,7 +345,7 @@ static struct command start_script(const char *script, struct command c)
 	return c;
 }
 
-static void descendants_can_write_while_they_are_stopped(void **state)
+static void descendants_can_write_large_output_while_they_handle_term(void **state)
 {
 	struct relay r = start_relay(RELAY_HOLD, -1, (struct relay){0});
 	struct command c = start_script("(trap 'head -c 3000000 /dev/zero; exit' TERM; echo; "
@@ -393,7 +396,7 @@ int main(void)
 	    RELAY_TEST(a_full_or_read_only_destination_is_an_error),
 	    RELAY_TEST(flushing_a_nested_relay_drains_the_outer_relay_to_avoid_deadlock),
 	    RELAY_TEST(the_forwarder_reports_a_failed_write_and_recovers),
-	    RELAY_TEST(descendants_can_write_while_they_are_stopped),
+	    RELAY_TEST(descendants_can_write_large_output_while_they_handle_term),
 	    RELAY_TEST(the_wait_times_out_even_if_only_descendants_still_run),
 	};
 

@@ -104,7 +104,7 @@ static void a_failed_write_adds_nothing(void **state)
 	expect_contents(&s, size);
 }
 
-static void adding_after_spool_descriptor_overwrites_nothing(void **state)
+static void bytes_added_after_the_descriptor_was_requested_are_appended(void **state)
 {
 	struct spool s = {0};
 	char got[200];
@@ -120,7 +120,7 @@ static void adding_after_spool_descriptor_overwrites_nothing(void **state)
 	assert_int_equal(fcntl(fd, F_GETFD), -1);
 }
 
-static void a_file_has_to_be_regular_and_keep_its_size(void **state)
+static void a_spool_rejects_a_device_and_reports_a_truncated_file(void **state)
 {
 	struct spool s, source = {0};
 	char got[200];
@@ -145,8 +145,8 @@ int main(void)
 	    cmocka_unit_test(reads_return_what_was_added),
 	    cmocka_unit_test(contents_within_the_memory_limit_need_no_temporary_directory),
 	    cmocka_unit_test(a_failed_write_adds_nothing),
-	    cmocka_unit_test(adding_after_spool_descriptor_overwrites_nothing),
-	    cmocka_unit_test(a_file_has_to_be_regular_and_keep_its_size),
+	    cmocka_unit_test(bytes_added_after_the_descriptor_was_requested_are_appended),
+	    cmocka_unit_test(a_spool_rejects_a_device_and_reports_a_truncated_file),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -111,7 +111,7 @@ static int check_path_in(int dir, const char *name, int fd)
 	return untrusted_check_path(path, fd, &e) == 0 ? 0 : e.code;
 }
 
-static void a_path_is_checked_for_links_of_other_users(void **state)
+static void a_path_through_a_symlink_of_another_user_is_rejected(void **state)
 {
 	const uid_t other = 65534;
 	int dir = place_dir(state);
@@ -148,7 +148,7 @@ int main(void)
 	    IN_PLACE(symlink_is_not_followed_and_its_target_is_not_created),
 	    IN_PLACE(fifo_and_directory_are_rejected),
 	    IN_PLACE(dir_lock_does_not_truncate_the_target_of_a_symlink),
-	    IN_PLACE(a_path_is_checked_for_links_of_other_users),
+	    IN_PLACE(a_path_through_a_symlink_of_another_user_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

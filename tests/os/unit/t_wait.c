@@ -51,7 +51,7 @@ static void wait_does_not_return_before_its_deadline(void **state)
 	assert_int_equal(wait_ready(NULL, 0, deadline, &e), 0);
 }
 
-static void a_timer_is_ready_at_its_time(void **state)
+static void a_timer_descriptor_becomes_readable_at_the_set_time(void **state)
 {
 	int64_t at = clock_boot_ns() + 30 * CLOCK_NS_PER_MS;
 	struct err e;
@@ -191,7 +191,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_ready_descriptor_ends_the_wait),
 	    cmocka_unit_test(wait_does_not_return_before_its_deadline),
-	    cmocka_unit_test(a_timer_is_ready_at_its_time),
+	    cmocka_unit_test(a_timer_descriptor_becomes_readable_at_the_set_time),
 	    cmocka_unit_test(interruptions_do_not_change_the_deadline),
 	    cmocka_unit_test(deadlines_do_not_overflow),
 	    cmocka_unit_test(the_end_of_a_process_can_be_waited_for),

@@ -26,8 +26,8 @@ pod() { KUBERNETES_SERVICE_HOST=10.0.0.1 unshare -pf --mount-proc "$@"; }
 	redis_cli r client pause 60000 write
 	echo value >gate
 	wait_for 60 test -s result
-	# Outside a pod, dcache stops waiting for Redis.  These calls give the pod time to do the
-	# same.
+	# Outside a pod, dcache gives up waiting for Redis.  These two calls take long enough that
+	# the dcache in the pod would have exited if it gave up too.
 	dcache run 1h --key other -- true
 	dcache run 1h --key other -- true
 	run ! gone $!

@@ -19,7 +19,7 @@ static struct job_notice skipped(enum skip_reason reason, uint32_t status)
 	                           span_str("detail")};
 }
 
-/* Each letter of the script is a notice. */
+/* Returns the verdict for an exit status and a sequence of notices, with one letter per notice. */
 static struct job_verdict judge_script(const char *script, int status)
 {
 	static const char letters[] = "wfabdest";

@@ -119,7 +119,7 @@ static void typed_arguments_are_checked_and_the_option_is_named(void **state)
 	}
 }
 
-static void a_tool_that_wraps_a_command_leaves_its_options_alone(void **state)
+static void a_wrapping_tool_does_not_parse_the_options_of_its_command(void **state)
 {
 	static const char out[] = "v=\nw=5\noperand name\ncommand cmd\ncommand -v\ncommand --\n";
 
@@ -235,7 +235,7 @@ static void help_goes_to_stdout_synopsis_first(void **state)
 	             "");
 }
 
-static void version_is_the_version_of_shoal(void **state)
+static void the_version_option_prints_the_tool_name_and_the_shoal_version(void **state)
 {
 	(void)state;
 	shell_expect("$TOY --version", 0, "toy (shoal) " SHOAL_VERSION "\n", "");
@@ -253,11 +253,11 @@ int main(int argc, char **argv)
 	    cmocka_unit_test(an_empty_string_is_accepted_as_an_option_value_or_operand),
 	    cmocka_unit_test(usage_error_prints_one_line_and_exits_with_64),
 	    cmocka_unit_test(typed_arguments_are_checked_and_the_option_is_named),
-	    cmocka_unit_test(a_tool_that_wraps_a_command_leaves_its_options_alone),
+	    cmocka_unit_test(a_wrapping_tool_does_not_parse_the_options_of_its_command),
 	    cmocka_unit_test(wrapping_verb_takes_its_command_after_two_dashes),
 	    cmocka_unit_test(options_without_help_work_but_are_not_shown),
 	    cmocka_unit_test(help_goes_to_stdout_synopsis_first),
-	    cmocka_unit_test(version_is_the_version_of_shoal),
+	    cmocka_unit_test(the_version_option_prints_the_tool_name_and_the_shoal_version),
 	};
 
 	if (toy_wanted())

@@ -257,7 +257,7 @@ static void a_client_that_hangs_up_cancels_its_call(void **state)
 	wait_for_answer("/pending", "0");
 }
 
-static void check_only_validates_the_options(void **state)
+static void the_check_option_validates_the_other_options_and_exits(void **state)
 {
 	(void)state;
 	assert_int_equal(wait_for_exit(start_daemon("--check")), 0);
@@ -281,7 +281,7 @@ int main(void)
 	    cmocka_unit_test(routes_require_their_access_rights),
 	    cmocka_unit_test(every_daemon_has_metrics_health_and_a_page),
 	    cmocka_unit_test(a_client_that_hangs_up_cancels_its_call),
-	    cmocka_unit_test(check_only_validates_the_options),
+	    cmocka_unit_test(the_check_option_validates_the_other_options_and_exits),
 	    cmocka_unit_test(sigterm_stops_the_daemon_and_removes_its_socket),
 	};
 

@@ -28,8 +28,8 @@ for tool in DLOCK BACKOFF BREAKER RATELIMIT DCACHE VIGIL SPAN TALLY SAGARUN; do
 	export "${tool}_STORE=$dir/$tool"
 done
 
-# compare_wrapper NAME WORD...: bench_time replaces the word {} with a value unique to each run.
-# INPUT names a file for standard input.
+# compare_wrapper NAME WORD...: times the command in the old and the new build, and prints a table
+# row.  The word {} is replaced with a value unique to each run.  INPUT names a file for stdin.
 compare_wrapper() {
 	local name=$1
 	shift

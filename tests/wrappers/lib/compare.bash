@@ -30,7 +30,8 @@ declare -gA wrappers=(
 # table_rows: prints the rows of the allowed differences, each in one line.
 table_rows() { sed -n '/^#/d; /./p' "$here/../differences" | paste -d '|' - - -; }
 
-# allowed_for CASE: sets allowed[WRAPPER/ASPECT] to the number of the row that allows it.
+# allowed_for CASE: sets allowed[WRAPPER/ASPECT] to the rows of ../differences that allow this
+# aspect of the result, such as stdout, to differ in the test case.
 allowed_for() {
 	local names cases kinds name kind row=0
 	declare -gA allowed=()
@@ -44,14 +45,15 @@ allowed_for() {
 	done < <(table_rows)
 }
 
-# processes MARK: prints the names of the processes that have this mark in their environment.
+# processes VALUE: prints the names of the processes that have TRANSPARENCY_MARK=VALUE.
 processes() {
 	local file
 	grep -lsxzF "TRANSPARENCY_MARK=$1" /proc/[0-9]*/environ | while read -r file; do
 		cat "${file%environ}comm" 2>/dev/null
 	done | sort
 }
-# shoal-output may stay only for a daemon.  Otherwise it is about to notice that its reader is gone.
+# Succeeds if no process is left, or only daemons and the output forwarder shoal-output.  Without a
+# daemon, shoal-output is about to exit.
 only_daemons_left() {
 	running=$(processes "$1")
 	[ -z "$running" ] || [ "$(grep -vx shoal-output <<<"$running" | uniq)" = daemon ]
@@ -67,8 +69,9 @@ restore_streams() {
 	    .msg + "\n"' log >stderr
 }
 
-# run_script NAME WORDS: leaves a file for each aspect in the directory NAME.  The streams are
-# pipes, there is no terminal, and daemons are released only after the script has ended.
+# run_script NAME WORDS: runs the test script with WORDS as its wrapper.  Records its output, exit
+# status, notes and surviving processes as files in the directory NAME.  The streams are pipes,
+# there is no terminal, and daemons are released only after the script has ended.
 run_script() {
 	local mark=$BATS_TEST_TMPDIR/$1 running='' tool status=0 readers=()
 	mkdir -p "$1/stores" && cd "$1" && mkfifo release out.pipe err.pipe && : >notes || return
@@ -95,19 +98,22 @@ run_script() {
 	[ "$1" != jlog-run ] || restore_streams
 }
 
-report_difference() { # WRAPPER ASPECT
+# report_difference WRAPPER ASPECT: shows how a result file differs from that of the unwrapped run.
+report_difference() {
 	echo "$1: $2 differs:"
 	diff -a "bare/$2" "$1/$2" | head -n 8 | cut -c 1-200
 }
 
-# compare EXPECTED: reads the script of the case whose name begins the test's description.  The
-# results of the bare run have to match the pattern *EXPECTED*, which shows that the case works.
+# compare EXPECTED: runs the script on stdin without a wrapper and under each wrapper, and compares
+# the results.  The test's description must begin with the name of the case.  The unwrapped results
+# must match the pattern *EXPECTED*, which shows that the case works.
 compare() {
 	local name aspect row bad=0 runs=() used=' '
 	cat >script
 	allowed_for "${BATS_TEST_DESCRIPTION%%:*}"
 	for name in bare "${!wrappers[@]}"; do
-		# These two share all their code with others, and a sanitizer makes each run slow.
+		# With a sanitizer, each run is slow, so tally time and ratelimit are left out.
+		# They share all their code with other wrappers.
 		[[ -z ${SHOAL_SAN-} || ! $name =~ ^(tally-time|ratelimit)$ ]] || continue
 		[ -z "${allowed[$name/everything]-}" ] || continue
 		(trap - DEBUG ERR && set +eET && run_script "$name" "${wrappers[$name]-}") 3>&- &

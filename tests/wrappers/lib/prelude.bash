@@ -12,15 +12,15 @@ await() {
 	done
 }
 
-# start COMMAND...: runs a command in the background until it creates the file "ready".  A shell
-# would make it ignore INT and QUIT.
+# start COMMAND...: starts a command in the background, and waits until it creates the file "ready".
+# INT and QUIT are reset, because a shell makes background commands ignore them.
 start() {
 	env --default-signal=INT,QUIT "$@" &
 	pid=$!
 	await test -e ready
 }
 
-# finish: waits for that command, and notes its status.
+# finish: waits for the command that `start` has started, and records its exit status.
 finish() {
 	wait "$pid" 2>/dev/null
 	note "status $?"
@@ -29,7 +29,7 @@ finish() {
 is_stopped() { grep -qs '^State:.T' "/proc/$1/status"; }
 has_ended() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
 
-# Whatever has started the tests may have left descriptors open.  255 is this script.
+# Closes descriptors that were inherited from the test runner.  Bash reads this script from 255.
 for fd in "/proc/$$/fd"/*; do
 	fd=${fd##*/}
 	[ "$fd" -le 2 ] || [ "$fd" -eq 255 ] || exec {fd}>&-

@@ -64,8 +64,8 @@ start_sshd() {
 	wait_for 60 grep -qs 'Server listening' sshd.log
 }
 
-# The rows with su and sudo do not exist for an ordinary user, who would need a password or a rule
-# in sudoers.
+# Prints all test cases (cells) as "PROGRAM ENDING USER STORE".  su and sudo are left out for the
+# ordinary user, who would need a password or a rule in sudoers.
 all_cells() {
 	local row
 	sed -n 's/^\([a-z_-]*\)).*/\1/p' "$wrappers/bin/job" | while read -r row; do
@@ -73,7 +73,8 @@ all_cells() {
 	done | grep -Ev '^(su|su-.*|sudo) .* nobody '
 }
 
-# Every sample has an interrupted script, a cancelled deployment, and gpg under a server's lock.
+# Prints 20 random test cases, and a fixed set: an interrupted script, a cancelled deployment, and
+# gpg under a lock on a server.
 sample_cells() {
 	all_cells |
 	    grep -E '^(nothing ctrl-c|(service|ssh-persist) ctrl-c .* dir|gpg success .* redis)'
@@ -81,8 +82,8 @@ sample_cells() {
 	    sed -n '1,20s/^[^ ]* //p'
 }
 
-# Prints "CELL WRAPPER ASPECT VALUE" for the cells on standard input.  flock has no server, so its
-# run in a directory is the peer for both stores.
+# Runs the test cases on standard input under each wrapper, and prints "CASE WRAPPER ASPECT VALUE".
+# flock has no server, so its run in a directory is compared with both stores.
 observe_cells() {
 	awk '{ print $0, "dlock\n" $0, "0.3.0\n" $0, "bulkhead"; print $1, $2, $3, "dir flock" }' |
 	    sort -u | REDIS_URL=$(redis_url '' '' redis) xargs -L 1 -P $(($(nproc) * 4)) \
