@@ -237,7 +237,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 # has_lost N: succeeds if node N reports lost arcs.
 has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 
-@test "a node that was isolated for a while later confirms that nothing was lost" {
+@test "a node that reported lost records while isolated stops reporting them when peers return" {
 	local i
 	start_ring 5
 	put_keys 40

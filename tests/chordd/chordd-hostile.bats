@@ -74,7 +74,7 @@ bad_seals() { node_says 1 /metrics | sed -n 's/^chordd_bad_seals_total //p'; }
 	local before port
 	chordctl keygen key
 	export SHOAL_KEY_FILE=$PWD/key
-	# Other nodes reach the first one through the tap only.
+	# Other nodes reach node 1 only through the wiretap proxy.
 	start_node 1 --replicas 2
 	kill_nodes 1
 	port=$(<port1)

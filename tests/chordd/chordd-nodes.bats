@@ -45,7 +45,8 @@ tokens_are() {
 	[ "$(chordctl get k)" = v ]
 }
 
-is_ring_of() { # NODES TOKEN...: succeeds if each node lists all others as successors
+# is_ring_of N TOKEN...: succeeds if each of the nodes 1 to N lists all others as successors.
+is_ring_of() {
 	local n=$1 i token found
 	shift
 	for ((i = 1; i <= n; i++)); do
@@ -58,7 +59,8 @@ is_ring_of() { # NODES TOKEN...: succeeds if each node lists all others as succe
 		[ "$found" = 1 ] || return
 	done
 }
-restart() { # NODE OPTION...
+# restart N [OPTION...]: stops node N, and starts it again with these options.
+restart() {
 	kill "${pid[$1]}"
 	wait "${pid[$1]}"
 	start_node "$@"

@@ -75,7 +75,7 @@ join_released_ring() {
 	wait_for_ring -q
 }
 
-@test "replacing nodes at their addresses loses no write, and leaves no problem" {
+@test "replacing nodes at their addresses loses no write, and check then reports a healthy ring" {
 	start_ring 5 --bootstrap-expect 5
 	use_node 1
 	write_until_stopped w 3>&- &

@@ -7,8 +7,9 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 }
 
-# Fails unless a field of the last line of the file out satisfies the condition.
-field() { # NAME JQ-CONDITION
+# field NAME JQ-CONDITION: fails unless this field of the last JSON line in the file "out" satisfies
+# the condition.
+field() {
 	tail -n 1 out | jq -e ".$1 | $2" >/dev/null || {
 		cat out
 		return 1

@@ -5,7 +5,8 @@
 #include <string.h>
 
 #define SLOTS_MIN   64
-#define ENTRY_WORDS 10 /* the state, top and missing_n */
+/* The fixed fields of a cache entry (state, top and missing_n) take this many words. */
+#define ENTRY_WORDS 10
 
 static uint64_t mix(uint64_t x)
 {

@@ -22,7 +22,7 @@ struct lin_cache {
 	uint32_t *words; /* the entries, packed; offset 0 is unused */
 	size_t len;
 	size_t cap;
-	size_t bytes_max; /* for both arrays */
+	size_t bytes_max; /* the memory limit for `slots` and `words` together */
 };
 
 struct lin_config {
@@ -38,7 +38,7 @@ enum lin_cache_result { LIN_CACHE_NEW, LIN_CACHE_SEEN, LIN_CACHE_FULL };
 /* Adds the configuration if it is new. Returns LIN_CACHE_FULL above bytes_max or without memory. */
 enum lin_cache_result lin_cache_add(struct lin_cache *c, const struct lin_config *x);
 
-/* Forget all entries, keep the memory. */
+/* Removes all entries, but keeps the memory for reuse. */
 void lin_cache_clear(struct lin_cache *c);
 void lin_cache_done(struct lin_cache *c);
 

@@ -41,7 +41,7 @@
 
 struct history_key {
 	struct span name;
-	struct lin_op *ops; /* in the order of the input */
+	struct lin_op *ops; /* the key's operations, in input order */
 	size_t ops_n;
 };
 

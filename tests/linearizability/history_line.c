@@ -8,7 +8,7 @@
 
 #define TIME_MAX ((uint64_t)INT64_MAX)
 
-/* The members of a line. */
+/* The JSON members of one line of a history, and the operation that they are parsed into. */
 struct line {
 	const struct json_value *op, *in, *out, *version, *session;
 	struct lin_op *to;

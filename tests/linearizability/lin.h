@@ -51,9 +51,9 @@ enum lin_answer {
  */
 struct lin_report {
 	enum lin_answer answer;
-	const uint32_t *order; /* indexes of ops */
+	const uint32_t *order; /* the order found, as indexes into the operations */
 	size_t order_n;
-	size_t stuck; /* BAD: an index of ops */
+	size_t stuck; /* with LIN_BAD, the index of the operation that does not fit */
 	uint64_t steps;
 	size_t bytes;
 };

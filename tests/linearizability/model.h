@@ -28,7 +28,7 @@ enum lin_kind {
 	LIN_GET,            /* returns value, version and owner, each LIN_ANY if unknown */
 	LIN_PUT,            /* writes value */
 	LIN_CAS,            /* if the key's value is `expect` (LIN_NONE: absent), writes value */
-	LIN_CAS_VERSION,    /* the same, but compares the version (0: absent) */
+	LIN_CAS_VERSION,    /* like LIN_CAS, but compares the version (0: absent) */
 	LIN_DELETE,         /* clears value and owner; LIN_NO means the key was absent */
 	LIN_DELETE_VERSION, /* deletes if the version is `expect`; also LIN_OK if absent */
 	LIN_ACQUIRE,        /* if `owner` or nobody owns it: owner = op->owner, writes value */

@@ -15,7 +15,8 @@ teardown() {
 	raftd_teardown
 }
 
-# hold [OPTION...]: the holder's command has a lock on the file "running" for as long as it runs.
+# hold [OPTION...]: starts a dlock that holds the lock "job".  Its command keeps a flock on the file
+# "running", which shows whether it is still alive.
 hold() {
 	rm -f held
 	dlock --ttl 12s -w 60s "$@" job flock running sh -c 'touch held; exec sleep 1000' 3>&- &
@@ -43,7 +44,8 @@ second_holder_is_alone() {
 
 is_taken_over() { raftctl get dlock/job | grep -q ending_session; }
 
-# run_twice SIGNAL COMMAND...: the first run gets the signal (0: none) while it ends the holder.
+# run_twice SIGNAL COMMAND...: starts the command, sends it the signal (0: none) while it terminates
+# the lock's holder, and then runs the command again.
 run_twice() {
 	"${@:2}" 3>&- &
 	local first=$!

@@ -112,7 +112,8 @@ two_clusters() {
 	both=$RAFTD_STORE
 	id=$(raftctl -s "http://${address[a]}" status --json | jq -r .cluster)
 }
-is_refused() { # Arguments: COMMAND...
+# is_refused COMMAND...: checks that the command reports two clusters, and runs nothing.
+is_refused() {
 	local i
 	for i in 1 2 3 4; do # Repeat, because each call starts with a random host.
 		until_refused "$@"

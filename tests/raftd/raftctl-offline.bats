@@ -194,7 +194,7 @@ spoil() {
 	[[ $output == *"--join"* && $output != *recover* ]]
 }
 
-@test "doctor names a slow disk" {
+@test "doctor exits with status 1 and reports disk writes that took over 250 ms" {
 	with_faulty_disk d start_raftd --data d
 	raftctl put k v
 	run -0 raftctl doctor

@@ -143,7 +143,8 @@ teardown() {
 	end_cluster
 }
 
-has_voters() { # Arguments: NAME N
+# has_voters NAME N: succeeds if the node NAME lists exactly N voters.
+has_voters() {
 	[ "$(status_of "$1" '[.Members[] | select(.Voter)] | length')" = "$2" ]
 }
 
@@ -308,8 +309,8 @@ watch_key() {
 	end_cluster
 }
 
-# strike injects a fault into a node, and relieve removes the fault.
-strike() { # Arguments: NAME FAULT
+# strike NAME FAULT: injects the fault into the node.
+strike() {
 	case $2 in
 	kill) down "$1" KILL ;;
 	wipe)
@@ -324,7 +325,8 @@ strike() { # Arguments: NAME FAULT
 	esac
 }
 
-relieve() { # Arguments: NAME FAULT
+# relieve NAME FAULT: removes the fault that `strike` has injected into the node.
+relieve() {
 	case $2 in
 	wipe)
 		up "$1" --join "127.0.0.1:$(link_port "$calm")"
@@ -339,8 +341,9 @@ relieve() { # Arguments: NAME FAULT
 	esac
 }
 
-# Succeeds if OTHER lists five voters, including the current id of NAME.
-is_voter() { # Arguments: NAME OTHER
+# is_voter NAME OTHER: succeeds if the node OTHER lists five voters, including the current id of
+# NAME.
+is_voter() {
 	[ "$(status_of "$2" "[.Members[] | select(.Voter) | .ID] | length == 5 and
 	    any(. == \"$(status_of "$1" .ID)\")" 2>/dev/null)" = true ]
 }

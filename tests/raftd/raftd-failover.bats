@@ -12,7 +12,8 @@ teardown() {
 	raftd_teardown
 }
 
-all_follow() { # Arguments: LEADER
+# all_follow LEADER: succeeds if every node reports this leader.
+all_follow() {
 	local name
 	for name in "${!address[@]}"; do
 		[ "$(status_of "$name" .LeaderName)" = "$1" ] || return

@@ -29,7 +29,8 @@ goes_on_by() {
 	applied=$now
 }
 
-works() { # Arguments: [ENTRIES]
+# works [ENTRIES]: waits until the node has applied ENTRIES more entries (default 50).
+works() {
 	applied=$(metric raftd_raft_applied_index)
 	wait_for 60 goes_on_by "${1:-50}" 2>/dev/null || {
 		echo "no work is done:"
@@ -38,7 +39,8 @@ works() { # Arguments: [ENTRIES]
 	}
 }
 
-ends_with() { # Arguments: STATUS
+# ends_with STATUS: waits for raftd to exit, and checks its exit status.
+ends_with() {
 	local code=0
 	wait_for 60 gone "$raftd"
 	wait "$raftd" || code=$?

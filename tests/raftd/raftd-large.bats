@@ -30,7 +30,9 @@ written() {
 }
 told() { jq -r '.[] | "\(.Key) \(.Value | @base64d)"'; }
 
-read_all() { # Arguments: ADDRESS
+# read_all ADDRESS: reads all keys under k/ in four ways, and compares each result with the file
+# "all".
+read_all() {
 	curl -sS -m 60 "http://$1/v1/kv/k/?recurse" | told | cmp - all
 	curl -sS -m 60 "http://$1/v1/kv/?recurse&stale&pretty" | jq -c '.[] | select(.Key < "l")' |
 	    jq -s . | told | cmp - all
@@ -77,14 +79,16 @@ indexes_agree() { [ "$(prefix_indexes | wc -l)" -eq 1 ]; }
 	[ "$(status_of a .Term)" = "$term" ]
 }
 
-# txn_body VERB KEY...
+# txn_body VERB KEY...: prints a JSON transaction with one operation for each pair of verb and key.
 txn_body() {
 	local ops
 	printf -v ops '{"KV":{"Verb":"%s","Key":"%s"}},' "$@"
 	echo "[${ops%,}]"
 }
 
-read_and_delete_tree() { # Arguments: NODE
+# read_and_delete_tree NODE: imports the file "lines", and checks the streamed results of
+# transactions that read and delete its keys.
+read_and_delete_tree() {
 	local url=http://${address[$1]}
 	raftctl -s "$url" import lines
 	answer GET '/v1/kv/k/?recurse' 200 |

@@ -81,7 +81,7 @@ has() { jq -e "$2" "$1" 2>/dev/null | grep -q true; }
 	[ "$(head -n 1 all | jq -r .Index)" = 1 ]
 }
 
-@test "a request for a future index waits for it" {
+@test "/v1/log?follow with a future index starts streaming when the log reaches that index" {
 	start_raftd
 	put a 1
 	next=$(answer GET /v1/log 200 | jq -r '.Index | tonumber + 2' | tail -n 1)

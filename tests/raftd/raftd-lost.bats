@@ -131,7 +131,7 @@ one_round() {
 	put "$victim"
 }
 
-@test "the cluster keeps writes that one member has lost" {
+@test "acknowledged writes survive when a member loses files or restarts from an old copy" {
 	local left=${SOAK:+200} value=0
 	left=${left:-3}
 	RANDOM=${SEED:=$RANDOM}

@@ -21,7 +21,8 @@ tokens_are() {
 	for token; do printf 'write %s x\n' "$(hash_of "$token")"; done >"tokens.$file"
 	chmod 600 "tokens.$file"
 }
-reread_tokens() { # Arguments: NODE
+# reread_tokens NODE: sends SIGHUP to the node, and waits until it has reloaded its tokens.
+reread_tokens() {
 	local before
 	before=$(grep -c 'tokens reloaded' "log.$1" || :)
 	kill -HUP "${pid_of[$1]}"
@@ -34,7 +35,8 @@ start_two() { # Starts node a with tokens.a, and node b, which tries to join a.
 	wait_for 60 has_leader "${address[a]}"
 	start_node b --join "${address[a]}" "$@"
 }
-members_of() { # Arguments: NODE TOKEN
+# members_of NODE TOKEN: prints the number of members that the node lists.
+members_of() {
 	curl -s "http://${address[$1]}/v1/agent/members?token=$2" | jq length
 }
 has_members() { [ "$(members_of "$1" "$3")" = "$2" ]; }
@@ -65,7 +67,8 @@ has_members() { [ "$(members_of "$1" "$3")" = "$2" ]; }
 	wait_for 60 grep -q "a member has joined.* name=a address=${address[a]}" log.b
 }
 
-gets_nothing() { # Arguments: CURL-ARGUMENT...
+# gets_nothing CURL-ARGUMENT...: checks that node a refuses a link request without revealing its id.
+gets_nothing() {
 	curl -si -m 5 "http://${address[a]}/v1/raft/link" "$@" >answer
 	grep -qE '^HTTP/1.1 40[13] ' answer
 	run -1 grep -i 'X-Raftd-From' answer
@@ -110,7 +113,8 @@ all_reach_all() {
 	local name
 	for name in a b c; do reaches_all "$name" secret || reaches_all "$name" new || return; done
 }
-reaches_all() { # Arguments: NODE TOKEN
+# reaches_all NODE TOKEN: succeeds if the node reports the links of all three members as up.
+reaches_all() {
 	curl -s "http://${address[$1]}/v1/status/raft?token=$2" |
 	    jq -e '[.Members[] | select(.Link == "up")] | length == 3' >/dev/null
 }
@@ -137,7 +141,8 @@ is_without() {
 	curl -s "http://${address[a]}/v1/status/raft?token=secret" | grep -q 'no longer presents'
 }
 
-link_of_b() { # Arguments: PATTERN
+# link_of_b PATTERN: succeeds if the state of the link from node a to node b matches the pattern.
+link_of_b() {
 	curl -s --unix-socket a.sock 'http://x/v1/status/raft?token=secret' |
 	    jq -r '.Members[] | select(.Name == "b").Link' >link.b
 	grep -q "$1" link.b

@@ -162,7 +162,7 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	[ "$(head -n 1 tokens)" -gt 1000000 ]
 }
 
-@test "an import of a backup raises tokens and indexes above it, even if they are in the future" {
+@test "after importing a backup, new fencing tokens and indexes exceed even its very high values" {
 	answer PUT '/v1/snapshot/fences?above=x' 400
 	answer PUT '/v1/snapshot/fences?above=9000000000000' 200
 	printf 'a\0\377' | raftctl put a -

@@ -11,7 +11,7 @@ teardown() {
 	raftd_teardown
 }
 
-# session [JSON]: create one, print its id.
+# session [JSON]: creates a session with these settings, and prints its id.
 session() {
 	answer PUT /v1/session/create 200 -d "${1-}" | jq -r .ID
 }

@@ -19,7 +19,7 @@ save() {
 	curl -sS --fail --max-time 120 -D head -o "$1" "$url/v1/snapshot${2-}"
 }
 
-# restore FILE STATUS
+# restore FILE STATUS: uploads the backup in FILE, and fails unless the reply has this status.
 restore() { answer PUT /v1/snapshot "$2" --data-binary "@$1"; }
 
 @test "a backup is a tar of three files with correct checksums" {

@@ -32,7 +32,7 @@ hash_of() { printf %s "$1" | b2sum -l 256 | cut -d ' ' -f 1; }
 	done
 }
 
-@test "an access token is accepted in each of three ways, and determines the rights" {
+@test "a token is accepted as ?token, X-Consul-Token or Bearer, and a read token cannot write" {
 	start_raftd --token-file tokens
 	[ "$(answer PUT '/v1/kv/a?token=writes' 200 -d x)" = true ]
 	[ "$(answer GET '/v1/kv/a?raw&token=reads' 200)" = x ]

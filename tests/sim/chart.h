@@ -18,14 +18,14 @@
 struct chart_line {
 	uint64_t at;
 	uint64_t from, to; /* node ids; if `to` is 0, the line is a note about `from` */
-	bool sent;         /* false if received */
+	bool sent;         /* true if the message was sent, false if it was received */
 	struct chart_message {
 		uint8_t type;
 		bool granted, forced;
 		uint16_t count;
 		uint64_t term, prev_index, prev_term, commit, context, offset;
 	} m;
-	char text[CHART_TEXT]; /* a note */
+	char text[CHART_TEXT]; /* the text, if the line is a note and not a message */
 };
 
 struct chart {

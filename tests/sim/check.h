@@ -25,7 +25,7 @@ struct check_mark {
 	uint64_t hash;
 };
 
-/* The marks of a log.  at[i] is the mark for index base + i. */
+/* The terms and hashes of a log's entries. at[i] describes the entry at index base + i. */
 struct marks {
 	uint64_t base;
 	struct check_mark *at;
@@ -110,7 +110,11 @@ struct check {
 	uint64_t session_count; /* the number of live sessions */
 	uint64_t session_last;  /* the highest session number */
 	uint64_t fence[CHECK_KEYS];
-	uint64_t *once[CHECK_CLIENTS]; /* by client and number: the index at which it was applied */
+	/*
+	 * The log index at which each deduplicated command was applied, by client and sequence
+	 * number.
+	 */
+	uint64_t *once[CHECK_CLIENTS];
 	size_t once_cap[CHECK_CLIENTS];
 };
 
@@ -133,7 +137,8 @@ void check_acked(struct world *w, struct raft_point at);
 
 /* ---- Shared by the check*.c files. */
 
-const struct check_mark *marks_at(const struct marks *m, uint64_t index); /* or NULL */
+/* Returns the term and hash of the entry at this index, or NULL if they are not recorded. */
+const struct check_mark *marks_at(const struct marks *m, uint64_t index);
 uint64_t marks_last(const struct marks *m);
 void marks_reset(struct marks *m, uint64_t base, struct check_mark at);
 void marks_cut(struct marks *m, uint64_t from);

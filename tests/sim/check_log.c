@@ -22,7 +22,7 @@ void *check_grow(void *p, size_t *cap, size_t want, size_t size)
 	return q;
 }
 
-/* ---- Marks. */
+/* ---- The recorded terms and hashes of log entries. */
 
 const struct check_mark *marks_at(const struct marks *m, uint64_t index)
 {

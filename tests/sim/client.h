@@ -9,8 +9,8 @@
 #include "world.h"
 
 #define CLIENTS_MAX     16
-#define KEYS            8 /* k0 .. k7 */
-#define LOCKS           3 /* l0 .. l2 */
+#define KEYS            8 /* the keys are named k0 to k7 */
+#define LOCKS           3 /* the locks are named l0 to l2 */
 #define LOCK_TTL_MAX_MS 12000
 
 enum op_kind {

@@ -15,12 +15,15 @@ struct inode {
 	int locked_by; /* an fd, or -1 */
 	unsigned opens;
 
-	/* A file.  Both arrays have room for cap bytes, and are zero past their sizes. */
+	/*
+	 * These fields are for a file. Both arrays have room for cap bytes, and are zero past their
+	 * sizes.
+	 */
 	unsigned char *cache, *platter;
 	size_t size, platter_size, cap;
 	uint64_t *dirty; /* a bit for each sector */
 
-	/* A directory. */
+	/* These fields are for a directory. */
 	struct entry *entries, *kept;
 	size_t count, kept_count;
 	struct sim_disk_change *changes;

@@ -25,7 +25,7 @@ struct link {
 };
 
 struct net {
-	struct link links[NET_PLACES][NET_PLACES]; /* from, to */
+	struct link links[NET_PLACES][NET_PLACES]; /* indexed by the slots of sender and receiver */
 	uint64_t delay_ns;                         /* the minimum delay */
 	uint64_t spread_ns;                        /* the mean additional delay */
 	uint32_t lose_ppm, double_ppm, late_ppm, reorder_ppm;
@@ -38,7 +38,7 @@ struct net {
 struct packet {
 	unsigned refs;
 	uint32_t from_place;
-	uint64_t to; /* a node's id */
+	uint64_t to; /* the receiver's node id */
 	size_t len;
 	char bytes[];
 };

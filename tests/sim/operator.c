@@ -30,7 +30,7 @@ static bool has_quorum(const struct world *w, const struct raft_conf *conf, uint
 	return conf_has_quorum(conf, ack) && conf_has_quorum(&c, ack);
 }
 
-/* The newest committed configuration. */
+/* Returns the newest committed configuration. */
 static const struct check_conf *committed_conf(const struct world *w)
 {
 	const struct check *c = &w->check;
@@ -40,7 +40,10 @@ static const struct check_conf *committed_conf(const struct world *w)
 	           : &c->confs[c->conf_committed[c->conf_committed_count - 1]];
 }
 
-/* Checks the newest committed configuration, and each later configuration in any node's log. */
+/*
+ * Returns true if a quorum remains without the slots in this bit mask: in the newest committed
+ * configuration, and in each later configuration in any node's log.
+ */
 bool operator_can_lose(const struct world *w, uint64_t places)
 {
 	const struct check_conf *base = committed_conf(w);

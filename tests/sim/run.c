@@ -18,7 +18,7 @@
 #define SERVE_LIMIT   (30 * SEC) /* the time in which each client must complete a request */
 #define SETTLE_LIMIT  (30 * SEC) /* the time in which all nodes must reach the same state */
 #define LOOK_AGAIN    (50 * MS)
-#define LEADER_LIMIT  10 /* for an election, in maximum election timeouts */
+#define LEADER_LIMIT  10 /* the time allowed for an election, in maximum election timeouts */
 
 void world_happen(struct world *w, uint64_t at, struct happening x)
 {

@@ -153,14 +153,15 @@ void world_happen(struct world *w, uint64_t at, struct happening x);
 /* Reports a violated invariant and ends the run.  Only the first message is kept. */
 void world_fail(struct world *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
-/* node.c and node_life.c */
+/* ---- Nodes (node.c and node_life.c) */
 uint64_t sim_node_now(const struct world *w, const struct sim_node *n);
 void sim_node_set_clock(struct world *w, struct sim_node *n, uint64_t rate, uint64_t jump);
 uint32_t sim_node_place(const struct world *w, const struct sim_node *n);
 struct replica_config sim_node_config(struct world *w, struct sim_node *n);
 /* Call this after each step.  It performs a due crash, or starts disk jobs and schedules a tick. */
 void sim_node_after(struct world *w, struct sim_node *n);
-int sim_node_slot(const struct world *w, uint64_t id); /* or -1 */
+/* Returns the slot of the node with this id, or -1. */
+int sim_node_slot(const struct world *w, uint64_t id);
 /* Creates a node without starting it.  Returns NULL if no slot is free. */
 struct sim_node *sim_node_make(struct world *w, bool founder);
 void sim_node_start(struct world *w, struct sim_node *n);
@@ -184,13 +185,13 @@ struct sim_node *world_leader(struct world *w); /* the leader with the highest t
 /* Returns a node that still acts as leader although a later term has a leader, or NULL. */
 struct sim_node *world_old_leader(struct world *w);
 
-/* watch.c */
+/* ---- Watches on keys (watch.c) */
 void watches_begin(struct world *w, struct sim_node *n);
 void watches_applied(struct world *w, struct sim_node *n, const struct kv_output *out,
                      bool installed);
 void watches_end(struct sim_node *n);
 
-/* client.c */
+/* ---- Clients (client.c) */
 void clients_new(struct world *w);
 void clients_free(struct world *w);
 void client_happens(struct world *w, const struct happening *x);
@@ -207,7 +208,7 @@ bool clients_served(const struct world *w, uint64_t since);
 void clients_stop(struct world *w);
 bool clients_idle(const struct world *w);
 
-/* operator.c */
+/* ---- The simulated operator (operator.c) */
 void operator_happens(struct world *w);
 /* Returns true if every active configuration keeps a quorum without the slots in this bit mask. */
 bool operator_can_lose(const struct world *w, uint64_t places);

@@ -83,7 +83,7 @@ static void check_parsed(const struct url *u)
 		check_equal(u, &again);
 		url_done(&again);
 	} else {
-		CHECK(e.code == E2BIG); /* escapes made it longer */
+		CHECK(e.code == E2BIG); /* Escaping can make the URL exceed the length limit. */
 	}
 	buf_done(&text);
 }

@@ -21,7 +21,7 @@ static void a_zeroed_buffer_is_empty_and_usable(void **state)
 	buf_done(&b);
 }
 
-static void bytes_are_kept_in_order_with_any_value(void **state)
+static void appended_bytes_including_nul_are_kept_in_order(void **state)
 {
 	struct buf b = {0};
 
@@ -65,7 +65,7 @@ static void a_buffer_grows_over_many_appends(void **state)
 	buf_done(&b);
 }
 
-static void printing_appends_without_a_nul(void **state)
+static void buf_printf_appends_text_without_a_terminating_nul(void **state)
 {
 	struct buf b = {0};
 
@@ -116,10 +116,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_zeroed_buffer_is_empty_and_usable),
-	    cmocka_unit_test(bytes_are_kept_in_order_with_any_value),
+	    cmocka_unit_test(appended_bytes_including_nul_are_kept_in_order),
 	    cmocka_unit_test(adding_nothing_to_an_empty_buffer_leaves_it_empty),
 	    cmocka_unit_test(a_buffer_grows_over_many_appends),
-	    cmocka_unit_test(printing_appends_without_a_nul),
+	    cmocka_unit_test(buf_printf_appends_text_without_a_terminating_nul),
 	    cmocka_unit_test(consuming_moves_the_rest_to_the_front),
 	    cmocka_unit_test(a_failed_append_is_remembered_until_the_buffer_is_cleared),
 	};

@@ -19,7 +19,7 @@ static void crc32c_gives_the_known_values(void **state)
 	assert_int_equal(crc32c(0, "", 0), 0);
 	assert_int_equal(crc32c(0, "a", 1), 0xc1d04330);
 	assert_int_equal(crc32c(0, "123456789", 9), 0xe3069283);
-	/* RFC 3720 appendix B.4 */
+	/* These test vectors are from RFC 3720, appendix B.4. */
 	memset(bytes, 0, sizeof(bytes));
 	assert_int_equal(crc32c(0, bytes, sizeof(bytes)), 0x8a9136aa);
 	memset(bytes, 0xff, sizeof(bytes));
@@ -109,7 +109,10 @@ static void siphash_matches_the_published_test_vectors(void **state)
 		key[i] = (unsigned char)i;
 	for (unsigned i = 0; i < sizeof(text); i++)
 		text[i] = (unsigned char)i;
-	/* Aumasson and Bernstein 2012, appendix A, and the first entry of their test vectors. */
+	/*
+	 * The expected hashes are from the SipHash paper (Aumasson and Bernstein 2012, appendix A),
+	 * and from the first of its authors' test vectors.
+	 */
 	assert_true(hash_sip(key, text, sizeof(text)) == 0xa129ca6149be45e5);
 	assert_true(hash_sip(key, text, 0) == 0x726fdb47dd0e0e31);
 	key[0] ^= 1;
@@ -143,7 +146,7 @@ static void blake2b_gives_a_known_value_in_one_piece_and_in_several(void **state
 	assert_memory_equal(got, blake2b_abc, sizeof(got));
 }
 
-/* FIPS 180-2, appendix B.1 */
+/* This is the SHA-256 hash of "abc", from FIPS 180-2, appendix B.1. */
 static const unsigned char sha256_abc[HASH_SHA256_LEN] = {
     0xba, 0x78, 0x16, 0xbf, 0x8f, 0x01, 0xcf, 0xea, 0x41, 0x41, 0x40, 0xde, 0x5d, 0xae, 0x22, 0x23,
     0xb0, 0x03, 0x61, 0xa3, 0x96, 0x17, 0x7a, 0x9c, 0xb4, 0x10, 0xff, 0x61, 0xf2, 0x00, 0x15, 0xad,

@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-static void version_7_has_its_time_version_and_variant_in_place(void **state)
+static void uuid_v7_has_the_timestamp_version_and_variant_at_their_positions(void **state)
 {
 	/*
 	 * RFC 9562 appendix A.6: 2022-02-22T14:22:22.000-05:00, rand_a cc3, rand_b 18c4dc0c0c07398f
@@ -133,7 +133,7 @@ static void uuid_version_4_changes_only_the_version_and_variant_bits(void **stat
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(version_7_has_its_time_version_and_variant_in_place),
+	    cmocka_unit_test(uuid_v7_has_the_timestamp_version_and_variant_at_their_positions),
 	    cmocka_unit_test(version_and_variant_override_the_random_bits),
 	    cmocka_unit_test(later_ids_sort_after_earlier_ids_as_text),
 	    cmocka_unit_test(a_uuid_is_read_in_both_forms_and_both_cases),

@@ -100,7 +100,7 @@ static void every_kind_of_value_is_accepted(void **state)
 		accept_text(good[i], strlen(good[i]));
 }
 
-/* Texts that RFC 8259 does not allow, with a part of the message. */
+/* RFC 8259 does not allow these texts. `why` is a substring of the expected error message. */
 static const struct {
 	const char *text;
 	const char *why;
@@ -180,7 +180,10 @@ static void a_nul_byte_is_refused_wherever_it_is(void **state)
 	refuse_text("{\"\0\":1}", 7, "column 3");
 }
 
-/* Tries each offset within the blocks of the inner loop, and each distance from the end. */
+/*
+ * The scanner reads strings in blocks, so the invalid bytes are tried at each offset in a block,
+ * and at many distances from the end of the string.
+ */
 static void bad_bytes_in_strings_are_found_wherever_they_are(void **state)
 {
 	static const char *const bad[] = {"\x01", "\x1f",     "\xff",         "\x80",

@@ -49,7 +49,7 @@ static void members_come_in_their_order_with_key_and_value(void **state)
 	       "a=-1.5e3 3;b=true 2;c=false 2;");
 }
 
-static void elements_have_no_key(void **state)
+static void array_elements_are_iterated_without_a_key(void **state)
 {
 	(void)state;
 	expect("[]", "");
@@ -139,7 +139,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(members_come_in_their_order_with_key_and_value),
-	    cmocka_unit_test(elements_have_no_key),
+	    cmocka_unit_test(array_elements_are_iterated_without_a_key),
 	    cmocka_unit_test(scalars_and_missing_values_have_no_members),
 	    cmocka_unit_test(brackets_and_quotes_inside_strings_do_not_end_a_value),
 	    cmocka_unit_test(whitespace_inside_a_value_sets_the_spaced_flag),

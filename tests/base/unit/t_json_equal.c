@@ -132,7 +132,7 @@ static void number_fits_a_double_only_if_it_round_trips(void **state)
 	assert_null(json_number_find_inexact(text, 60, &len));
 }
 
-/* ---- Random values, each written twice. */
+/* ---- Random JSON values in different notations. */
 
 struct json_writer {
 	uint64_t value;  /* random state that chooses the value */

@@ -112,8 +112,11 @@ static void duplicates_are_found_in_objects_of_any_size(void **state)
 	buf_done(&b);
 }
 
-/* The keys of outer objects are remembered across inner objects, also after moving to the heap. */
-static void keys_of_open_objects_survive_the_growth_of_inner_ones(void **state)
+/*
+ * The scanner must remember the keys of an outer object while it reads inner objects, even if their
+ * many keys make it move its key storage to the heap.
+ */
+static void duplicate_key_is_detected_after_large_nested_objects(void **state)
 {
 	struct buf b = {0};
 	struct json_doc d;
@@ -240,7 +243,7 @@ int main(void)
 	    cmocka_unit_test(duplicate_keys_are_rejected_at_every_level),
 	    cmocka_unit_test(keys_that_only_look_alike_are_accepted),
 	    cmocka_unit_test(duplicates_are_found_in_objects_of_any_size),
-	    cmocka_unit_test(keys_of_open_objects_survive_the_growth_of_inner_ones),
+	    cmocka_unit_test(duplicate_key_is_detected_after_large_nested_objects),
 	    cmocka_unit_test(a_hundred_thousand_keys_do_not_take_quadratic_time),
 	    cmocka_unit_test(members_beyond_the_storage_limit_are_counted_but_not_stored),
 	    cmocka_unit_test(depth_is_limited_without_a_crash),

@@ -63,7 +63,7 @@ static void out_of_range_number_gives_erange(void **state)
 	assert_int_equal(e.code, ERANGE);
 	assert_int_equal(text_u64("99999999999999999999999999", 0, UINT64_MAX, &v, &e), -1);
 	assert_int_equal(e.code, ERANGE);
-	/* A number that overflows twice and looks small again. */
+	/* An overflow must be detected even if the number wraps around to a small value. */
 	assert_int_equal(text_u64("18446744073709551616000000001", 0, UINT64_MAX, &v, &e), -1);
 	assert_int_equal(e.code, ERANGE);
 	assert_int_equal(v, 7);
@@ -229,7 +229,7 @@ static void hex_of_any_width_survives_the_round_trip(void **state)
 	}
 }
 
-/* Every byte value at every place of every width. */
+/* Tries every byte value at every position, in numbers of 1 to 16 digits. */
 static void only_lower_case_hex_digits_are_read(void **state)
 {
 	(void)state;

@@ -72,7 +72,7 @@ static void expect_word(struct span text, enum text_file_kind want, bool is_firs
 		fail_msg("'%.*s': %s", (int)text.len, text.p, e.msg);
 }
 
-static void wrong_input_format_gets_advice(void **state)
+static void input_in_the_wrong_format_gets_a_hint_on_how_to_convert_it(void **state)
 {
 	static const struct {
 		const char *text;
@@ -110,7 +110,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(lines_are_trimmed_and_blank_lines_are_skipped),
 	    cmocka_unit_test(clean_removes_the_bom_and_cr_at_line_ends),
-	    cmocka_unit_test(wrong_input_format_gets_advice),
+	    cmocka_unit_test(input_in_the_wrong_format_gets_a_hint_on_how_to_convert_it),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

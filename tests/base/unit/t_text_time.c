@@ -1,4 +1,4 @@
-/* text_put_time() and text_get_time() of base/text. */
+/* Tests the formatting and parsing of timestamps by text_put_time() and text_get_time(). */
 #include "base/text.h"
 
 #include <errno.h>
@@ -67,7 +67,7 @@ static void times_agree_with_the_c_library(void **state)
 
 static void every_day_of_eight_centuries_is_read_back(void **state)
 {
-	int64_t days = -106751; /* 1677-09-22 */
+	int64_t days = -106751; /* This is 1677-09-22, in days since 1970. */
 
 	(void)state;
 	for (; days < 106751; days++) {

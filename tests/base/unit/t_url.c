@@ -208,7 +208,7 @@ static void a_password_is_refused_and_never_shown(void **state)
 	}
 }
 
-static void hosts_and_ports_are_checked(void **state)
+static void url_with_an_invalid_host_or_port_is_rejected(void **state)
 {
 	static const char *const bad[] = {
 	    "http://",         "http://,a",      "http://a,",       "http://a,,b",   "http://:8500",
@@ -230,7 +230,7 @@ static void hosts_and_ports_are_checked(void **state)
 	refuse("", EINVAL, "empty");
 }
 
-static void parameters_and_escapes_are_checked(void **state)
+static void url_with_an_invalid_parameter_or_escape_is_rejected(void **state)
 {
 	static const char *const bad[] = {
 	    "file:x?",      "file:x?&",   "file:x?=1",  "file:x?a&",    "file:x?a=1&&b",
@@ -340,8 +340,8 @@ int main(void)
 	    cmocka_unit_test(a_host_may_repeat_the_scheme_but_not_change_it),
 	    cmocka_unit_test(every_kind_of_store_is_known_by_its_scheme),
 	    cmocka_unit_test(a_password_is_refused_and_never_shown),
-	    cmocka_unit_test(hosts_and_ports_are_checked),
-	    cmocka_unit_test(parameters_and_escapes_are_checked),
+	    cmocka_unit_test(url_with_an_invalid_host_or_port_is_rejected),
+	    cmocka_unit_test(url_with_an_invalid_parameter_or_escape_is_rejected),
 	    cmocka_unit_test(url_length_hosts_and_parameters_are_limited),
 	    cmocka_unit_test(url_done_can_be_called_twice),
 	};

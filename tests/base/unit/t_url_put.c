@@ -67,7 +67,7 @@ static void invalid_urls_and_secrets_are_refused(void **state)
 
 static void a_password_is_removed_from_the_user_or_the_parameters(void **state)
 {
-	/* Each case has the text, the rest and the password. */
+	/* Each case has a URL, that URL without its password, and the password. */
 	static const char *const cases[][3] = {
 	    {"p://u:a:b@c@db/x?user=a@b", "p://u@db/x?user=a@b", "a:b@c"},
 	    {"p://:a@db", "p://db", "a"},

@@ -23,7 +23,7 @@ struct chord_fuzz_world {
 	struct chord *c;
 	struct chord_lookup lookup;
 	uint64_t now;
-	uint64_t context; /* of the node's latest request, which went to `asked` */
+	uint64_t context; /* identifies the node's latest request, which went to `asked` */
 	struct chord_peer asked;
 };
 

@@ -24,13 +24,15 @@
 #define CHORD_RING_S     UINT64_C(1000000000)
 
 struct chord_ring {
-	struct chord_config cfg; /* chord_ring_begin() fills it in unless its successors are set */
+	/* If cfg.successors is 0, chord_ring_begin() fills in the configuration. */
+	struct chord_config cfg;
 	uint64_t now, random;
 	unsigned count;
 	struct chord *node[CHORD_RING_NODES];
 	struct chord_peer peer[CHORD_RING_NODES];
 	bool dead[CHORD_RING_NODES];
-	unsigned part[CHORD_RING_NODES]; /* Messages between different parts are lost. */
+	/* Each node's network partition. Messages between partitions are lost. */
+	unsigned part[CHORD_RING_NODES];
 	bool has_roster[CHORD_RING_NODES];
 	struct chord_roster roster[CHORD_RING_NODES];
 	unsigned changes[CHORD_RING_NODES]; /* steps whose output had `changed` set */
@@ -40,7 +42,7 @@ struct chord_ring {
 		struct buf bytes;
 	} * letters;
 	size_t letter_count, letter_room;
-	uint64_t sent[16]; /* by type */
+	uint64_t sent[16]; /* the number of messages sent, by message type */
 	unsigned refused;  /* the number of refused CHORD_QUIT events */
 
 	struct chord_lookup lookup; /* the result of chord_ring_find() */

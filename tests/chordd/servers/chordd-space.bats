@@ -22,7 +22,7 @@ teardown() { [ ${#pid[@]} -eq 0 ] || kill_nodes "${!pid[@]}"; }
 
 start_small_node() { PATH=$PWD/small:$PATH start_node "$@" --data disk/d --compare-every 1s; }
 
-# put_values PREFIX COUNT [CURL-OPTION...]
+# put_values PREFIX COUNT [CURL-OPTION...]: stores the file "value" under PREFIX1 to PREFIX<COUNT>.
 put_values() {
 	curl -fs -X PUT --data-binary @value "${@:3}" \
 	    "http://${address[1]}/v1/kv/$1[1-$2]" >/dev/null
@@ -103,7 +103,8 @@ is_leaving() { curl -s "http://${address[1]}/readyz" | grep -q leaving; }
 	put_values new 300 --retry 9
 	kill -CONT "${pid[3]}"
 	wait_for 60 grep -q 'the disk is full' log3
-	# Unclaimed copies would be dropped after five comparison periods.
+	# Wait longer than five comparison periods, after which a node drops copies that no owner
+	# claims.
 	hold_fault_for 9
 	for node in 1 2; do node_says "$node" /v1/node | jq -e '.records == 600'; done
 }

@@ -16,13 +16,13 @@ write_before_split() {
 	ctl 1 check -q -w 60s
 }
 
-# write_in_parts N...: writes and deletes names through one node of each part.
+# write_in_parts N...: writes and deletes names through these nodes, one in each network partition.
 write_in_parts() {
 	local i
 	for i; do
 		put_all "$i" "own$i" "$i"
 		put_all "$i" shared "$i"
-		# A part can delete only names of which it has a copy.
+		# The nodes of a partition can delete only names of which they have a copy.
 		put_all "$i" "deleted$i" new
 		delete_all "$i" "deleted$i"
 	done
@@ -145,7 +145,7 @@ is_refused() { node_has "$1" '.waiting // "" | test("split for more than a day")
 	done
 	repair_network
 	halt KILL 3 4 5
-	# The first part has never seen node 5.
+	# The partition of node 1 has never seen node 5.
 	for i in 3 5; do
 		boot "$i"
 		wait_for 60 is_refused "$i"

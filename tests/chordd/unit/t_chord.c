@@ -179,8 +179,11 @@ static void two_adjacent_dead_nodes_do_not_cut_the_ring(void **state)
 	chord_ring_done(&r);
 }
 
-/* The whole successor list dies.  Fingers bridge the gap, and predecessors lead back to its end. */
-static void all_successors_may_die_at_once(void **state)
+/*
+ * All successors of node 0 die. It reaches a live node through its finger table, and follows
+ * predecessor pointers from there to its new successor.
+ */
+static void ring_recovers_when_all_successors_of_a_node_die_at_once(void **state)
 {
 	struct chord_ring r = {.count = 0};
 	unsigned next = 0;
@@ -243,7 +246,7 @@ static void restarted_node_can_rejoin_immediately(void **state)
 	chord_ring_done(&r);
 }
 
-/* All nodes may be started with the same list. */
+/* A node's list of seeds may include the node itself, because all nodes may get the same list. */
 static void node_does_not_join_through_itself(void **state)
 {
 	struct chord_ring r = {.count = 0};
@@ -337,7 +340,8 @@ static void stable_ring_runs_stabilization_less_often(void **state)
 	chord_ring_run(&r, 60 * CHORD_RING_S);
 	before = view_of(&r, 0).rounds;
 	chord_ring_run(&r, 150 * CHORD_RING_S);
-	assert_uint_in_range(view_of(&r, 0).rounds - before, 100, 300); /* 750 at the full rate */
+	/* Without the slowdown there would be 750 rounds. */
+	assert_uint_in_range(view_of(&r, 0).rounds - before, 100, 300);
 	chord_ring_done(&r);
 }
 
@@ -380,7 +384,7 @@ int main(void)
 	    cmocka_unit_test(ring_of_one_node_works_with_allow_small_ring),
 	    cmocka_unit_test(initial_members_with_the_same_id_are_refused),
 	    cmocka_unit_test(two_adjacent_dead_nodes_do_not_cut_the_ring),
-	    cmocka_unit_test(all_successors_may_die_at_once),
+	    cmocka_unit_test(ring_recovers_when_all_successors_of_a_node_die_at_once),
 	    cmocka_unit_test(a_dead_predecessor_is_cleared),
 	    cmocka_unit_test(isolated_node_stops_being_a_member),
 	    cmocka_unit_test(restarted_node_can_rejoin_immediately),

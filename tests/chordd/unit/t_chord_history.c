@@ -94,7 +94,7 @@ static void a_clock_that_is_ahead_does_not_stop_other_nodes(void **state)
 	buf_done(&report);
 }
 
-static void full_history_keeps_its_longest_gap_and_round_trips(void **state)
+static void overflowing_uptime_history_keeps_its_longest_gap_and_round_trips(void **state)
 {
 	struct chord_history h = until(10), got;
 	struct buf text = {0};
@@ -118,7 +118,10 @@ static void full_history_keeps_its_longest_gap_and_round_trips(void **state)
 static const struct chord_peer former_peer = {.port = 1};
 static const struct chord_peer other_peer = {.port = 2};
 
-/* A node that stopped at hour 10, and has been in a ring again since hour 100. */
+/*
+ * Returns true if a peer with the history `other` shows a node to be stale. That node stopped at
+ * hour 10, and has been in a ring again since hour 100.
+ */
 static bool returned_stale(const struct chord_peer *from, struct chord_history other, double now)
 {
 	struct chord_history own = until(10);
@@ -157,7 +160,7 @@ int main(void)
 		node_that_missed_a_deletion_is_stale_even_if_the_ring_stopped_soon_after),
 	    cmocka_unit_test(of_two_nodes_that_ran_alone_only_the_earlier_node_is_stale),
 	    cmocka_unit_test(a_clock_that_is_ahead_does_not_stop_other_nodes),
-	    cmocka_unit_test(full_history_keeps_its_longest_gap_and_round_trips),
+	    cmocka_unit_test(overflowing_uptime_history_keeps_its_longest_gap_and_round_trips),
 	    cmocka_unit_test(returning_node_can_be_found_stale_for_a_day_after_its_return),
 	};
 

@@ -72,7 +72,7 @@ static void ids_sort_like_their_bytes(void **state)
 	}
 }
 
-/* `printf hello | b2sum -l 256` */
+/* The expected id is the output of `printf hello | b2sum -l 256`. */
 static void value_ids_match_b2sum(void **state)
 {
 	static const char hello[] =

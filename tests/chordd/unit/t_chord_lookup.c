@@ -101,7 +101,7 @@ static void lookup_ends_only_when_the_owner_confirms(void **state)
 	assert_asks(&w, 90, CHORD_FIND_OWNER);
 	answer(&w, send_lookup_reply(CHORD_OWNER, 90, 120, 130));
 	assert_asks(&w, 120, CHORD_FIND_CONFIRM);
-	answer(&w, send_lookup_reply(CHORD_BEFORE, 120, 110, 0)); /* 110 has just joined */
+	answer(&w, send_lookup_reply(CHORD_BEFORE, 120, 110, 0)); /* Node 110 has just joined. */
 	assert_asks(&w, 110, CHORD_FIND_CONFIRM);
 	answer(&w, send_lookup_reply(CHORD_MINE, 110, 120, 130));
 	assert_int_equal(w.l.state, CHORD_LOOKUP_FOUND);
@@ -127,7 +127,7 @@ static void lookup_ignores_nodes_that_make_no_progress(void **state)
 	assert_int_equal(w.out.count, 0);
 }
 
-static void dead_node_times_out_and_is_reported_to_its_referrer(void **state)
+static void dead_node_times_out_and_is_reported_to_the_node_that_named_it(void **state)
 {
 	struct lookup_world w;
 
@@ -137,7 +137,8 @@ static void dead_node_times_out_and_is_reported_to_its_referrer(void **state)
 	pass(&w);
 	assert_tells(&w, 50, 90);
 	assert_asks(&w, 80, CHORD_FIND_OWNER);
-	answer(&w, send_lookup_reply(CHORD_NEARER, 80, 90, 85)); /* 90 is not asked twice */
+	/* Node 90 has timed out, so the lookup does not query it again. */
+	answer(&w, send_lookup_reply(CHORD_NEARER, 80, 90, 85));
 	assert_asks(&w, 85, CHORD_FIND_OWNER);
 	answer(&w, (struct chord_message){.type = CHORD_GONE, .from = peer(85)});
 	assert_tells(&w, 80, 85);
@@ -148,7 +149,7 @@ static void dead_node_times_out_and_is_reported_to_its_referrer(void **state)
 }
 
 /* The owner has died in the meantime, and the requesting node is its successor. */
-static void requesting_node_may_turn_out_to_own_the_key(void **state)
+static void lookup_returns_the_requesting_node_if_it_has_become_the_owner(void **state)
 {
 	struct chord_message known;
 	struct lookup_world w;
@@ -274,10 +275,11 @@ static void unrelated_messages_are_ignored(void **state)
 
 	(void)state;
 	start(&w, &cfg, 50, 0);
-	chord_lookup_receive(&w.l, w.now, &m, &w.out); /* the context does not match */
+	/* This reply is ignored, because its context is not that of the request. */
+	chord_lookup_receive(&w.l, w.now, &m, &w.out);
 	assert_int_equal(w.l.state, CHORD_LOOKUP_RUNNING);
 	answer(&w, (struct chord_message){.type = CHORD_PONG, .from = peer(50)});
-	/* Valid only for a confirm request. */
+	/* CHORD_UNSURE is ignored, because it is valid only in reply to CHORD_FIND_CONFIRM. */
 	answer(&w, send_lookup_reply(CHORD_UNSURE, 50, 0, 0));
 	assert_int_equal(w.l.state, CHORD_LOOKUP_RUNNING);
 	assert_false(w.l.retry_pending);
@@ -318,9 +320,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(lookup_ends_only_when_the_owner_confirms),
 	    cmocka_unit_test(lookup_ignores_nodes_that_make_no_progress),
-	    cmocka_unit_test(dead_node_times_out_and_is_reported_to_its_referrer),
+	    cmocka_unit_test(dead_node_times_out_and_is_reported_to_the_node_that_named_it),
 	    cmocka_unit_test(lookup_requests_more_candidates_when_all_are_dead),
-	    cmocka_unit_test(requesting_node_may_turn_out_to_own_the_key),
+	    cmocka_unit_test(lookup_returns_the_requesting_node_if_it_has_become_the_owner),
 	    cmocka_unit_test(lookup_finds_the_next_owner_if_the_owner_is_dead),
 	    cmocka_unit_test(lookup_fails_at_its_time_limit),
 	    cmocka_unit_test(skip_confirmation_accepts_the_first_live_owner),

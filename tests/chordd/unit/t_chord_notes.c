@@ -46,7 +46,8 @@ static void adjacent_announced_arcs_combine_into_one_covered_range(void **state)
 }
 
 /*
- * An owner that keeps no copies here withdraws its note, and those of the arcs it has taken over.
+ * An owner that no longer keeps copies on this node withdraws the announcement of its arc, and the
+ * announcements of the arcs that it has taken over.
  */
 static void removed_arcs_are_no_longer_part_of_the_covered_range(void **state)
 {
@@ -66,7 +67,7 @@ static void removed_arcs_are_no_longer_part_of_the_covered_range(void **state)
 	assert_int_equal(cover(&n, 30, 80), 70);
 }
 
-static void oldest_note_is_evicted_when_the_list_is_full(void **state)
+static void oldest_announced_arc_is_evicted_when_the_list_is_full(void **state)
 {
 	struct chord_notes n = {.count = 0};
 	struct chord_id key = at(105);
@@ -86,7 +87,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(adjacent_announced_arcs_combine_into_one_covered_range),
 	    cmocka_unit_test(removed_arcs_are_no_longer_part_of_the_covered_range),
-	    cmocka_unit_test(oldest_note_is_evicted_when_the_list_is_full),
+	    cmocka_unit_test(oldest_announced_arc_is_evicted_when_the_list_is_full),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -76,7 +76,7 @@ static void sequential_joins_balance_the_ring(void **state)
 	assert_true(is_balanced(&m, 1.4));
 }
 
-/* Random positions give 1.70 and 2.21. */
+/* With random positions, the fullest node would hold 1.70 and 2.21 times the mean. */
 static void concurrent_joins_with_chosen_positions_keep_the_ring_balanced(void **state)
 {
 	(void)state;

@@ -80,7 +80,8 @@ static void id_must_match_the_value_or_name(void **state)
 	(void)state;
 	v.id = chord_id_of_value(v.value);
 	chord_id_print(text, &v.id);
-	assert_memory_equal(text, "324dcf02", 8); /* printf hello | b2sum -l 256 */
+	/* The expected prefix comes from `printf hello | b2sum -l 256`. */
+	assert_memory_equal(text, "324dcf02", 8);
 	assert_true(chord_record_id_is_valid(&v));
 	assert_false(chord_id_equal(&v.id, &n.id));
 	v.value = span_str("hullo");
@@ -108,7 +109,7 @@ static void version_text_round_trips_and_sorts_in_order(void **state)
 	assert_int_equal(chord_version_parse((struct span){x, sizeof(x)}, &back), -1);
 }
 
-static void the_clock_never_goes_back(void **state)
+static void version_clock_increases_even_if_the_wall_clock_is_set_back(void **state)
 {
 	uint64_t clock = 0;
 	uint64_t first = chord_clock_next(&clock, 1000);
@@ -201,7 +202,7 @@ int main(void)
 	    cmocka_unit_test(inconsistent_records_are_rejected),
 	    cmocka_unit_test(id_must_match_the_value_or_name),
 	    cmocka_unit_test(version_text_round_trips_and_sorts_in_order),
-	    cmocka_unit_test(the_clock_never_goes_back),
+	    cmocka_unit_test(version_clock_increases_even_if_the_wall_clock_is_set_back),
 	    cmocka_unit_test(expired_records_are_forgotten_after_the_grace_period),
 	    cmocka_unit_test(index_iterates_over_the_ids_of_an_arc_in_ring_order),
 	};

@@ -201,7 +201,7 @@ static void node_with_the_smallest_id_creates_the_ring_once_all_know_each_other(
 	hall_begin(&h, 3);
 	assert_int_equal(due(&h), 0);
 	for (int round = 0; round < 2; round++) {
-		/* 0, 2 and 4 know each other; 4 has the smallest id. */
+		/* Nodes 0, 2 and 4 exchange hellos. Node 4 has the smallest id. */
 		for (unsigned a = 0; a < NODES; a += 2)
 			for (unsigned b = 0; b < NODES; b += 2)
 				if (a != b)
@@ -210,7 +210,7 @@ static void node_with_the_smallest_id_creates_the_ring_once_all_know_each_other(
 			continue;
 		assert_int_equal(due(&h), 1u << 4);
 	}
-	/* If that node may not create a ring, the node with the next id does. */
+	/* If node 4 may not create a ring, the node with the next id creates it. */
 	h.m[4].expect = 0;
 	tell(&h, 4, 0);
 	tell(&h, 4, 2);

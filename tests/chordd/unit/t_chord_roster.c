@@ -182,7 +182,7 @@ static void split_ring_refuses_to_merge_only_if_deletions_may_have_been_forgotte
 	/* An unknown node was a neighbour of node 2 long after the split, or only before it. */
 	assert_true(refuses(ran, ran, "3 3690000000 4 2", 25));
 	assert_false(refuses(ran, ran, "3 3600000000 4 2", 25));
-	/* Both parts were switched off soon after the split. */
+	/* Both partitions were switched off soon after the split. */
 	assert_false(refuses(stopped, stopped, "2 0", 500));
 	chord_history_note_missed(&deleted, 1, SPLIT, SPLIT + 1);
 	chord_history_note_missed(&deleted, 2, SPLIT, SPLIT + 1);
@@ -191,7 +191,7 @@ static void split_ring_refuses_to_merge_only_if_deletions_may_have_been_forgotte
 	assert_true(refuses(stopped, deleted, "2 0", 500));
 }
 
-static void the_file_is_read_back_unless_it_is_damaged_or_outdated(void **state)
+static void roster_file_is_read_back_unless_it_is_damaged_or_outdated(void **state)
 {
 	const struct chord_history current = history_until(SPLIT),
 				   later = history_until(SPLIT + HOUR);
@@ -233,7 +233,7 @@ int main(void)
 	    cmocka_unit_test(split_ring_merges_if_one_node_remembers_the_former_members),
 	    cmocka_unit_test(a_majority_starts_again_after_a_full_stop),
 	    cmocka_unit_test(split_ring_refuses_to_merge_only_if_deletions_may_have_been_forgotten),
-	    cmocka_unit_test(the_file_is_read_back_unless_it_is_damaged_or_outdated),
+	    cmocka_unit_test(roster_file_is_read_back_unless_it_is_damaged_or_outdated),
 	};
 
 	random_state = seeded();

@@ -130,7 +130,7 @@ static void stabilization_round_ends_by_notifying_the_successor(void **state)
 	(void)state;
 	begin(&n, 0);
 	tick(&n);
-	answer_state(&n, 20, 0, 30, 40); /* 20 has no predecessor, so it needs the notify */
+	answer_state(&n, 20, 0, 30, 40); /* Node 20 has no predecessor, so it must be notified. */
 	assert_says(&n, 0, CHORD_NOTIFY, 20);
 	done(&n);
 }
@@ -160,7 +160,7 @@ static void dead_node_is_not_adopted_as_successor(void **state)
 	begin(&n, 0);
 	tick(&n);
 	answer_state(&n, 20, 15, 30, 40);
-	tick(&n); /* 15 does not reply */
+	tick(&n); /* Node 15 does not reply. */
 	assert_int_equal(successor(&n, 0), 20);
 	assert_says(&n, 0, CHORD_NOTIFY, 20);
 	assert_false(n.out.changed);
@@ -177,7 +177,7 @@ static void dead_successor_is_replaced_by_the_next(void **state)
 	assert_says(&n, 0, CHORD_STATE, 20);
 	tick(&n);
 	assert_says(&n, 0, CHORD_STATE, 30);
-	answer_state(&n, 30, 20, 40, 50); /* 30 does not know yet that 20 is dead */
+	answer_state(&n, 30, 20, 40, 50); /* Node 30 does not know yet that node 20 is dead. */
 	assert_says(&n, 0, CHORD_STATE, 20);
 	tick(&n);
 	assert_says(&n, 0, CHORD_NOTIFY, 30);
@@ -242,7 +242,7 @@ static void successor_list_is_cut_at_the_first_misordered_entry(void **state)
 	assert_int_equal(successor(&n, 1), 0);
 	hear(&n, CHORD_PING, 50); /* keeps the node from pinging its predecessor */
 	tick(&n);
-	answer_state(&n, 20, 10, 20, 30); /* 20 appears twice */
+	answer_state(&n, 20, 10, 20, 30); /* Node 20 appears twice in the successor list. */
 	assert_int_equal(successor(&n, 1), 0);
 	hear(&n, CHORD_PING, 50);
 	tick(&n);
@@ -302,7 +302,7 @@ static void notify_is_deferred_while_a_request_is_pending(void **state)
 	done(&n);
 }
 
-static void foreign_and_old_messages_change_nothing(void **state)
+static void stale_replies_and_notifications_from_invalid_senders_are_ignored(void **state)
 {
 	struct chord_peer peers[] = {peer(12), peer(13)};
 	struct chord_message old = {
@@ -315,8 +315,9 @@ static void foreign_and_old_messages_change_nothing(void **state)
 	assert_int_equal(predecessor(&n), 50);
 	hear(&n, CHORD_NOTIFY, 10); /* a message from the node itself */
 	assert_int_equal(predecessor(&n), 50);
-	receive(&n, (struct chord_message){.type = CHORD_NOTIFY,
-	                                   .from = {.id = chord_ring_id(60)}}); /* a client */
+	/* A sender without an address is a client. */
+	receive(&n,
+	        (struct chord_message){.type = CHORD_NOTIFY, .from = {.id = chord_ring_id(60)}});
 	assert_int_equal(predecessor(&n), 50);
 	tick(&n);
 	old.context = n.out.messages[0].context - 1;
@@ -339,7 +340,8 @@ static void request_for_another_id_gets_a_gone_reply(void **state)
 	assert_int_equal(predecessor(&n), 50);
 	tick(&n);
 	answer(&n, CHORD_GONE, 20);
-	assert_says(&n, 0, CHORD_STATE, 30); /* without a timeout */
+	/* The node queries its next successor without waiting for a timeout. */
+	assert_says(&n, 0, CHORD_STATE, 30);
 	done(&n);
 }
 
@@ -450,7 +452,7 @@ int main(void)
 	    cmocka_unit_test(closer_predecessor_is_adopted_and_the_old_one_notified),
 	    cmocka_unit_test(farther_predecessor_is_adopted_if_the_current_one_is_dead),
 	    cmocka_unit_test(notify_is_deferred_while_a_request_is_pending),
-	    cmocka_unit_test(foreign_and_old_messages_change_nothing),
+	    cmocka_unit_test(stale_replies_and_notifications_from_invalid_senders_are_ignored),
 	    cmocka_unit_test(request_for_another_id_gets_a_gone_reply),
 	    cmocka_unit_test(unreachable_successor_is_replaced_without_waiting_for_a_timeout),
 	    cmocka_unit_test(successor_that_is_reported_dead_is_queried_before_it_is_dropped),

@@ -31,7 +31,7 @@ struct store_model {
 	struct chord_store *s;
 	uint64_t random;
 	uint64_t clock;
-	size_t value_max; /* 0 means 3000 */
+	size_t value_max; /* the maximum size of a value; 0 means 3000 */
 	struct {
 		struct chord_version version; /* zero if the key is absent */
 		uint64_t expires_ms;
@@ -111,7 +111,7 @@ static void check(struct store_model *m)
 		assert_int_equal(chord_version_compare(&r.version, &m->key[i].version), 0);
 		assert_int_equal(r.expires_ms, m->key[i].expires_ms);
 		if (r.deleted && !m->key[i].deleted)
-			continue; /* it has expired, and was rewritten */
+			continue; /* An expired record may have been rewritten as a deletion. */
 		assert_int_equal(r.deleted, m->key[i].deleted);
 		assert_int_equal(r.value.len, m->key[i].len);
 		for (size_t k = 0; k < r.value.len; k++)
@@ -144,14 +144,15 @@ static void puts_survive_restarts(void **state)
 	chord_store_close(m.s);
 }
 
-static void an_older_version_changes_nothing(void **state)
+static void put_with_an_equal_or_older_version_is_ignored(void **state)
 {
 	struct store_model m = begin(state);
 
 	assert_int_equal(put(&m, 1, 0, false), 1);
 	assert_int_equal(put(&m, 1, 0, false), 1);
 	m.clock--;
-	assert_int_equal(put(&m, 1, 0, false), 0); /* the same version */
+	/* A put that repeats the stored version is ignored. */
+	assert_int_equal(put(&m, 1, 0, false), 0);
 	m.clock = 1;
 	assert_int_equal(put(&m, 1, 0, false), 0);
 	check(&m);
@@ -297,7 +298,7 @@ static void damaged_records_are_skipped(void **state)
 	char byte;
 	int fd;
 
-	m.value_max = 900; /* so that there is one segment */
+	m.value_max = 900; /* Small values keep all records in one segment. */
 	for (size_t i = 0; i < 3; i++)
 		put(&m, i, 0, false);
 	chord_store_close(m.s);
@@ -354,7 +355,7 @@ static void torn_tail_is_truncated(void **state)
 	off_t end[4] = {32};
 	int fd = openat(m.dir, "0000000000000001.records", O_RDWR | O_CLOEXEC);
 
-	m.value_max = 900; /* so that there is one segment */
+	m.value_max = 900; /* Small values keep all records in one segment. */
 	for (size_t i = 1; i < 4; i++) {
 		put(&m, i, 0, false);
 		end[i] = lseek(fd, 0, SEEK_END);
@@ -445,7 +446,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    in_place(puts_survive_restarts),
-	    in_place(an_older_version_changes_nothing),
+	    in_place(put_with_an_equal_or_older_version_is_ignored),
 	    in_place(compaction_removes_old_versions),
 	    in_place(deleted_and_expired_records_are_forgotten),
 	    in_place(recent_deletions_are_not_compacted_endlessly),

@@ -100,7 +100,7 @@ static void setting_an_alarm_again_replaces_its_time(void **state)
 	assert_string_equal(heard, "baz");
 }
 
-static void pending_alarms_can_be_cleared_and_set_after_closing(void **state)
+static void clearing_or_setting_an_alarm_after_close_schedules_nothing(void **state)
 {
 	struct alarm cleared = {0};
 	struct alarm set_again = {0};
@@ -126,7 +126,7 @@ int main(void)
 	    cmocka_unit_test(alarm_at_time_zero_does_not_cancel_later_alarms),
 	    cmocka_unit_test(callback_can_set_other_alarms),
 	    cmocka_unit_test(setting_an_alarm_again_replaces_its_time),
-	    cmocka_unit_test(pending_alarms_can_be_cleared_and_set_after_closing),
+	    cmocka_unit_test(clearing_or_setting_an_alarm_after_close_schedules_nothing),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -105,8 +105,8 @@ static int ask(const unsigned char *by, struct span body)
 }
 
 /*
- * Requests the step `what` for `key`, as a client with the key `by`.  If `key` is NULL, the request
- * only reads.  Returns the same as ask().
+ * Requests the step `what` for `key`, as a client with the key `by`. If `key` is NULL, the request
+ * only reads. Returns 2 for status 200, 4 for 4xx, 5 for 5xx, and 1 without a reply.
  */
 static int does(const char *what, const unsigned char *by, const unsigned char *key)
 {

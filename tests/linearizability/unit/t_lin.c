@@ -140,7 +140,7 @@ static struct lin_op answered(enum lin_kind kind, uint64_t value, uint64_t from,
 static void a_violation_reports_the_longest_order_and_the_stuck_operation(void **state)
 {
 	const struct lin_op ops[] = {
-	    answered(LIN_GET, 1, 50, 60), /* stale */
+	    answered(LIN_GET, 1, 50, 60), /* This read returns a stale value. */
 	    answered(LIN_PUT, 1, 0, 10),  answered(LIN_GET, 1, 20, 30),
 	    answered(LIN_PUT, 2, 25, 40), answered(LIN_GET, 2, 70, 80),
 	};

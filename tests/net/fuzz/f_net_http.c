@@ -41,7 +41,7 @@ static void run(struct buf *to, enum http_side side, struct span bytes, size_t s
 		ssize_t taken = http_in_feed(in, bytes.p + at, n, &e);
 
 		if (taken < 0) {
-			buf_add_str(to, "refused"); /* at the first error */
+			buf_add_str(to, "refused");
 			break;
 		}
 		CHECK((size_t)taken <= n && ((size_t)taken == n || http_in_is_complete(in)));

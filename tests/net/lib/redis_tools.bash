@@ -62,7 +62,8 @@ outlive_hung_primary() {
 	wait $client
 	[ "$(<value)" = value ]
 }
-is_connected_to() { # PORT PID
+# is_connected_to PORT PID: succeeds if the process has an established TCP connection to the port.
+is_connected_to() {
 	local socket
 	for socket in $(find "/proc/$2/fd" -lname 'socket:*' -printf '%l\n' | tr -dc '0-9\n'); do
 		grep -q ":$(printf %04X "$1") 01 .* $socket " /proc/net/tcp && return

@@ -40,7 +40,8 @@ teardown() {
 
 take() { ratelimit check -N api --burst 1000 1/h; }
 
-# works URL: takes a turn, and finds it in this test's schema.
+# works URL: uses a rate limit once through this URL, and checks that the use was counted in this
+# test's schema.
 works() {
 	local separator='?'
 	[[ $1 != *\?* ]] || separator='&'
@@ -63,7 +64,8 @@ is_busy_now() {
 	[[ $status == 75 && $output == *"$1"* ]]
 }
 
-# before_update STATEMENTS: makes the server run these statements whenever a turn is taken.
+# before_update STATEMENTS: makes the server run these statements before each update of a rate
+# limit.
 before_update() {
 	sql -c "create function $schema.hook() returns trigger language plpgsql
 	    as \$\$ begin $1; return null; end \$\$" -c "create trigger hook before update
@@ -316,13 +318,14 @@ replies() {
 	replies 'commit; select 2' 'warning 2'
 }
 
-@test "PgBouncer: a failover is noticed although it reports an old state at login" {
+@test "PgBouncer: the client finds the primary even if the pooler reports an outdated role" {
 	local primary=$host pooler
 	has_own_server=1 POSTGRES_DIR=
 	postgres_start
 	pgbouncer_start
 	pooler=${POSTGRES_URL%/shop}
-	# PgBouncer reports a primary, but its server is down, and then a standby.
+	# PgBouncer keeps reporting a primary while its server is down, and after that server has
+	# restarted as a standby.
 	postgres_ctl stop
 	SHOAL_STORE="$pooler,$primary/shop?store=$schema&connect_timeout=2" take
 	touch "$POSTGRES_DIR/data/standby.signal"
@@ -377,7 +380,7 @@ replies() {
 }
 
 # bats test_tags=quick
-@test "PgBouncer: limits work, and its errors have the usual exit statuses" {
+@test "PgBouncer: rate limits work through it, and its errors exit with status 66, 77 or 78" {
 	pgbouncer_start
 	works "$POSTGRES_URL"
 	works "$POSTGRES_URL"

@@ -68,7 +68,7 @@ other() { redis-cli -s other.sock "$@"; }
 	[ "$(redis dbsize)" = 0 ]
 }
 
-@test "without a login and with database 0, a request is one write" {
+@test "without a login and with database 0, a request needs one round trip and no SELECT" {
 	local before
 	writes() { redis info stats | sed -n 's/^total_writes_processed:\([0-9]*\).*/\1/p'; }
 	use_url "redis://localhost/0?socket=$PWD/redis.sock"
@@ -185,7 +185,7 @@ other() { redis-cli -s other.sock "$@"; }
 	[ "${#lines[@]}" -eq 2 ]
 }
 
-@test "a user without dangerous commands can use all tools, and sees every limit" {
+@test "an ACL user without @dangerous commands can use the tools, and list all rate limits" {
 	local i
 	login_as app +@all -@dangerous
 	redis config set maxmemory 1gb

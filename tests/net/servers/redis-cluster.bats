@@ -7,7 +7,9 @@ load ../lib/redis_tools
 setup() { redis_tools_setup; }
 teardown() { dlock_teardown; }
 
-start_members() { # NAME...
+# start_members NAME...: starts these nodes, joins them in a Redis Cluster, and points the tools at
+# it.
+start_members() {
 	local name
 	for name; do redis_node member "$name"; done
 	redis_join "$@"
@@ -137,7 +139,7 @@ end_move() {
 }
 
 # shellcheck disable=SC2154 # lib/redis sets redis_pid
-@test "a request is repeated on the successor even after it had to search for the primary again" {
+@test "a request to a hung primary is retried on its successor, even after a slot map reload" {
 	local client
 	start_members r1 r2 r3 r4
 	redis_says r4 OK cluster replicate "$(node_id r1)"
@@ -145,7 +147,8 @@ end_move() {
 	dcache set '{b}' 1h value
 	wait_for 60 redis_says r4 '^1$' dbsize
 	kill -STOP "${redis_pid[r1]}"
-	# The first map has no owner for the key, and the second map names the hung primary.
+	# The client's first slot map has no owner for the key, and its second map names the hung
+	# primary.
 	redis_says r2 OK cluster delslots "$(redis_cli r2 cluster keyslot '{b}')"
 	redis_says r2 OK config resetstat
 	dcache get '{b}' >value 3>&- &

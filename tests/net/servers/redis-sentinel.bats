@@ -7,7 +7,7 @@ load ../lib/redis_tools
 setup() { redis_tools_setup; }
 teardown() { dlock_teardown; }
 
-# start_pair [OPTION...]: the primary r1, its replica r2, and the Sentinel s1.
+# start_pair [OPTION...]: starts the primary r1, its replica r2, and the Sentinel s1.
 start_pair() {
 	redis_node data r1 "$@"
 	redis_node data r2 --replicaof 127.0.0.1 "$(redis_port r1)" "$@"
@@ -15,7 +15,8 @@ start_pair() {
 	start_sentinel_of s1 r1
 	use_url "$(redis_url +sentinel /main s1)"
 }
-start_sentinel_of() { # SENTINEL PRIMARY
+# start_sentinel_of SENTINEL PRIMARY: starts a Sentinel that monitors this primary.
+start_sentinel_of() {
 	redis_monitor "$1" "$(redis_port "$2")"
 	redis_node sentinel "$1"
 }

@@ -51,7 +51,8 @@ use_every_verb() {
 	dcache incr count
 	dcache del job
 }
-nothing_was_denied() { # NODE...
+# nothing_was_denied NODE...: checks that the ACL log of each node is empty.
+nothing_was_denied() {
 	local node
 	for node; do
 		run -0 redis_cli "$node" acl log
@@ -97,7 +98,7 @@ nothing_was_denied() { # NODE...
 	all_fail 78 "key prefix"
 }
 
-@test "a missing permission for TIME is named" {
+@test "if the ACL denies the TIME command, the error says that +time is needed" {
 	start_single
 	redis_cli r1 acl setuser default -time
 	run -77 dlock job true

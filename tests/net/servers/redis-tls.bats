@@ -7,7 +7,7 @@ load ../lib/redis_tools
 setup() { redis_tools_setup; }
 teardown() { dlock_teardown; }
 
-# start_tls [OPTION...]: $bare is the server's URL without parameters.
+# start_tls [OPTION...]: starts a server with TLS, and sets $bare to its URL without parameters.
 start_tls() {
 	redis_tls=1
 	redis_node data r1 "$@"
@@ -90,7 +90,7 @@ increment_through_pipe() { dcache pipe >replies; }
 	[[ -e ran && $output == *"own state"*client.key* ]]
 }
 
-@test "a URL without TLS for a server with TLS gets advice" {
+@test "a redis:// URL for a TLS server exits with status 69, and the error suggests rediss://" {
 	start_tls
 	use_url "${bare/rediss/redis}"
 	all_fail 69 "use rediss://"

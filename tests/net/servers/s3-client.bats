@@ -70,7 +70,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	[ "$(dcache ls --results --json | wc -l) $(sort -u ../deployed | wc -l)" = '1 2' ]
 }
 
-@test "any prefix works, and the parameter endpoint overrides the variable" {
+@test "a key prefix may have special characters, and ?endpoint overrides AWS_ENDPOINT_URL" {
 	local endpoint
 	start_minio
 	endpoint=$AWS_ENDPOINT_URL
@@ -125,7 +125,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	[[ $output == *"runs without the cache: "*NoSuchBucket* ]]
 }
 
-@test "read-only keys give hits, and one warning for a miss" {
+@test "with read-only credentials dcache serves hits, and warns once that a miss is not cached" {
 	start_minio
 	minio_user reader "$(policy s3:GetObject)"
 	minio_user writer "$(policy s3:GetObject s3:PutObject)"
@@ -198,7 +198,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	run -1 grep elsewhere requests
 }
 
-@test "a list is read page by page, and other objects are left alone" {
+@test "dcache lists and deletes over 1,000 results, and keeps unrelated objects in the bucket" {
 	start_minio
 	echo x >object
 	s3_curl "cache/$(printf %036d 0)[0001-1010].dcache" -T object
@@ -218,7 +218,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	run -78 dlock ls
 }
 
-@test "the cache works on a server that ignores conditions" {
+@test "dcache stores and returns results on a server that ignores conditional requests" {
 	start_rclone
 	cd work || exit
 	dcache run 1h --output ran -- sh count

@@ -63,7 +63,7 @@ static void a_connection_serves_many_requests(void **state)
 	conn_world_end(&w);
 }
 
-static void pipelined_requests_are_answered_in_order(void **state)
+static void pipelined_requests_get_their_replies_in_order(void **state)
 {
 	struct conn_world w = {.tcp = false};
 
@@ -421,7 +421,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_connection_serves_many_requests),
-	    cmocka_unit_test(pipelined_requests_are_answered_in_order),
+	    cmocka_unit_test(pipelined_requests_get_their_replies_in_order),
 	    cmocka_unit_test(requests_after_a_pending_call_get_backpressure),
 	    cmocka_unit_test(slow_request_head_times_out),
 	    cmocka_unit_test(slow_request_body_times_out),

@@ -61,7 +61,7 @@ static void frames_are_the_same_however_the_input_is_split(void **state)
 	buf_done(&all);
 }
 
-static void no_frame_is_delivered_after_a_stop(void **state)
+static void no_frame_is_delivered_after_the_callback_stops_the_reader(void **state)
 {
 	struct seen_frame s = {.stop_at = 1};
 	struct frame_reader r = {.max = 5, .on_frame = take, .ctx = &s};
@@ -116,7 +116,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(frames_are_the_same_however_the_input_is_split),
-	    cmocka_unit_test(no_frame_is_delivered_after_a_stop),
+	    cmocka_unit_test(no_frame_is_delivered_after_the_callback_stops_the_reader),
 	    cmocka_unit_test(invalid_frame_length_is_rejected),
 	    cmocka_unit_test(allocation_failure_for_a_partial_frame_is_an_error),
 	};

@@ -31,7 +31,7 @@ static void a_connection_serves_many_calls(void **state)
 	script_server_done(&s);
 }
 
-/* This also holds for a write, because none of its bytes had been sent. */
+/* Even a write can be sent on a new connection, because none of its bytes had been sent yet. */
 static void connection_closed_while_idle_is_reopened(void **state)
 {
 	START({{OK("1", "a")}, SCRIPT_CLOSE, false, NULL},
@@ -206,8 +206,8 @@ static void request_without_a_reply_times_out(void **state)
 	expect_failure(&k, r, ETIMEDOUT, HTTPC_UNKNOWN);
 	assert_true(clock_mono_ns() - before >= SHORT_MS * CLOCK_NS_PER_MS);
 	/*
-	 * A new connection is used, so a late reply to the first request cannot be mistaken for
-	 * this.
+	 * The next request uses a new connection, so that a late reply to the first request cannot
+	 * be mistaken for its reply.
 	 */
 	expect_http_reply(&k, make_put_request("/b", "x"), 200, "a");
 	stop_server_and_client(&s, &k, 2);

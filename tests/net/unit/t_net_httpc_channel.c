@@ -22,7 +22,7 @@ struct served {
 	struct http_server *server;
 	pthread_t thread;
 	uint16_t port;
-	/* These are read after the thread has ended. */
+	/* The test reads the following fields only after the server's thread has ended. */
 	struct http_server_stat stat;
 	int sealed;
 };

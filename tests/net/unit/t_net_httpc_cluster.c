@@ -40,7 +40,7 @@ static void begin(struct cluster_world *w, const struct script *of_a, size_t cou
 	client_open_cluster(&w->k, text, cluster);
 }
 
-/* Afterwards the requests that the hosts received can be inspected. */
+/* Stops the client and both hosts, so that the test can inspect the requests that they received. */
 static void end(struct cluster_world *w)
 {
 	client_done(&w->k);

@@ -192,7 +192,7 @@ static void host_gets_at_least_hold_ns_to_reply(void **state)
 	script_server_done(&b);
 }
 
-static void timeout_takes_precedence_over_a_refused_connection(void **state)
+static void timeout_is_reported_if_one_host_is_silent_and_the_other_refuses(void **state)
 {
 	const struct script silent = {{""}, SCRIPT_LINGER, false, NULL};
 	struct httpc_request r = make_get_request("/x");
@@ -390,7 +390,7 @@ int main(void)
 	    cmocka_unit_test(a_host_that_drops_packets_is_tried_last),
 	    cmocka_unit_test(next_host_is_tried_after_the_per_host_timeout),
 	    cmocka_unit_test(host_gets_at_least_hold_ns_to_reply),
-	    cmocka_unit_test(timeout_takes_precedence_over_a_refused_connection),
+	    cmocka_unit_test(timeout_is_reported_if_one_host_is_silent_and_the_other_refuses),
 	    cmocka_unit_test(write_without_a_reply_is_not_sent_to_another_host),
 	    cmocka_unit_test(write_refused_with_500_is_retried_on_the_next_host),
 	    cmocka_unit_test(write_with_an_unknown_outcome_is_not_repeated_elsewhere),

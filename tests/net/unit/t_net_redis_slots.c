@@ -30,7 +30,7 @@ static void slots_follow_the_specification(void **state)
 	assert_int_not_equal(slot_of("foo{}{bar}"), slot_of("bar"));
 }
 
-static void the_search_for_a_numeric_tag_ends_for_every_slot(void **state)
+static void every_cluster_slot_is_the_hash_of_some_number_below_110000(void **state)
 {
 	bool is_seen[REDIS_SLOTS] = {false};
 	char number[16];
@@ -85,7 +85,7 @@ static void redirections_name_a_slot_and_a_node(void **state)
 		assert_false(redis_parse_redirect(invalid[i], &sender, &r));
 }
 
-static void a_damaged_redirection_is_refused_or_within_limits(void **state)
+static void corrupted_moved_reply_is_rejected_or_gives_a_valid_slot_and_address(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -133,10 +133,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(slots_follow_the_specification),
-	    cmocka_unit_test(the_search_for_a_numeric_tag_ends_for_every_slot),
+	    cmocka_unit_test(every_cluster_slot_is_the_hash_of_some_number_below_110000),
 	    cmocka_unit_test(a_tag_puts_a_key_into_the_slot_of_any_other_key),
 	    cmocka_unit_test(redirections_name_a_slot_and_a_node),
-	    cmocka_unit_test(a_damaged_redirection_is_refused_or_within_limits),
+	    cmocka_unit_test(corrupted_moved_reply_is_rejected_or_gives_a_valid_slot_and_address),
 	    cmocka_unit_test(iterating_over_the_slot_map_visits_each_node_once),
 	};
 

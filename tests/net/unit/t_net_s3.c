@@ -76,7 +76,7 @@ static void signatures_match_the_published_examples(void **state)
 	}
 }
 
-static void elements_are_found_by_their_whole_name(void **state)
+static void xml_element_is_found_by_its_exact_name_and_not_by_a_prefix(void **state)
 {
 	const struct span xml = span_str("<KeyCount>1</KeyCount><Key>a&amp;lt;&#34;&x</Key><Open>");
 	char text[9];
@@ -116,7 +116,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(signatures_match_the_published_examples),
-	    cmocka_unit_test(elements_are_found_by_their_whole_name),
+	    cmocka_unit_test(xml_element_is_found_by_its_exact_name_and_not_by_a_prefix),
 	    cmocka_unit_test(xml_text_never_overflows_its_buffer),
 	};
 

@@ -15,7 +15,7 @@
 
 #define FAILED "connection to server at \"db\", port 5432 failed: "
 
-static void errors_of_queries_are_sorted_by_sqlstate(void **state)
+static void query_errors_are_classified_by_sqlstate(void **state)
 {
 	static const struct {
 		const char *sqlstate, *message;
@@ -50,7 +50,7 @@ static void errors_of_queries_are_sorted_by_sqlstate(void **state)
 			fail_msg("%s %s", cases[i].sqlstate, cases[i].message);
 }
 
-static void errors_of_connections_are_sorted_by_their_message(void **state)
+static void connection_errors_are_classified_by_their_message(void **state)
 {
 	static const struct {
 		const char *message;
@@ -108,8 +108,8 @@ static void a_failed_connection_never_has_an_unknown_outcome(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(errors_of_queries_are_sorted_by_sqlstate),
-	    cmocka_unit_test(errors_of_connections_are_sorted_by_their_message),
+	    cmocka_unit_test(query_errors_are_classified_by_sqlstate),
+	    cmocka_unit_test(connection_errors_are_classified_by_their_message),
 	    cmocka_unit_test(a_failed_connection_never_has_an_unknown_outcome),
 	};
 

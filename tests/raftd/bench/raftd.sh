@@ -55,20 +55,21 @@ die() {
 	echo "raftd.sh: $*" >&2
 	exit 1
 }
-# median FILE COLUMN
+# median FILE COLUMN: prints the median of a column of a result file.
 median() {
 	sort -g -k "$2,$2" "result/$1" |
 	    awk -v column="$2" '{ v[NR] = $column } END { print v[int((NR + 1) / 2)] }'
 }
 # errors FILE: prints the total number of errors in all rounds.
 errors() { awk '{ n += $4 } END { print n }' "result/$1"; }
-# Prints the median of the per-round throughput ratios of two servers.
-ratio() { # Arguments: FILE FILE
+# ratio FILE FILE: prints the median of the per-round throughput ratios of two servers.
+ratio() {
 	paste "result/$1" "result/$2" | awk '{ print $1 / $5 }' >result/ratio
 	median ratio 1
 }
 
-# load SIDE ADDRESS put|get CONNECTIONS FILE
+# load SIDE ADDRESS put|get CONNECTIONS FILE: runs wrk against raftd or etcd (SIDE), and appends the
+# figures to the result file.
 run=0
 load() {
 	local line
@@ -78,7 +79,8 @@ load() {
 	tail -n 1 <<<"$line" >>"result/$5"
 }
 
-# load_grpc put|get CONNECTIONS FILE
+# load_grpc put|get CONNECTIONS FILE: measures etcd over gRPC, and appends the figures to the result
+# file.
 load_grpc() {
 	run=$((run + 1))
 	"$grpc" "$theirs" "$1" "$2" "$SECONDS_EACH" "$run" >>"result/$3" || die "etcd_grpc failed"
@@ -111,7 +113,8 @@ three() {
 	for file; do median "$file" "$column"; done |
 	    awk -v format="$format" '{ printf format "\n", $1 }' | paste -sd /
 }
-row() { # Arguments: NODES CONNECTIONS OP
+# row NODES CONNECTIONS OP: prints one row of the result table.
+row() {
 	local a=raftd-$1-$2-$3 b=etcd-$1-$2-$3 c=grpc-$1-$2-$3 d=bare-$2-$3
 	printf '%5s %5s %4s %8.0f %8.0f %6.2f %8.0f %6.2f %8.0f %6.2f %17s %16s %8s\n' \
 	    "$1" "$2" "$3" "$(median "$a" 1)" "$(median "$b" 1)" "$(ratio "$a" "$b")" \
@@ -122,13 +125,17 @@ row() { # Arguments: NODES CONNECTIONS OP
 	peer_figure "$2" "$3" 'etcd, gRPC' "$c"
 	[ "$2" = 1 ] || peer_figure "$2" "$3" 'etcd, JSON' "$b"
 }
-peer_figure() { # Arguments: CONNECTIONS OP PEER FILE
+# peer_figure CONNECTIONS OP PEER FILE: reports the throughput of three raftd nodes beside that of
+# PEER, whose results are in FILE.
+peer_figure() {
 	local -A units=([put]=writes [get]=reads)
 	figure raftd "${units[$2]}, $1 at a time" "${units[$2]}/s" "$(median "raftd-3-$1-$2" 1)" \
 	    "$3" "$(median "$4" 1)" 'without Raft' "$(median "bare-$1-$2" 1)"
 }
 
-start_sides() { # Arguments: NODES
+# start_sides NODES: starts a raftd cluster and an etcd cluster of this size, and finds their
+# leaders.
+start_sides() {
 	address=() pid_of=()
 	mkdir "$1" && cd "$1" || exit
 	start_cluster "$1" || die "raftd did not start"
@@ -140,7 +147,8 @@ start_sides() { # Arguments: NODES
 	cd ..
 }
 
-measure() { # Arguments: NODES
+# measure NODES: runs all rounds on clusters of this size, and prints the results.
+measure() {
 	local n=$1 round c op
 	start_sides "$n"
 	state before
@@ -167,12 +175,15 @@ measure() { # Arguments: NODES
 	stop_etcd
 }
 
-puts() { # Arguments: SIDE-NODES...
+# puts PREFIX...: prints the total number of writes in the result files with these prefixes.
+puts() {
 	local side
 	for side; do cat "result/$side"-*-put; done |
 	    awk -v s="$SECONDS_EACH" '{ n += $1 * s } END { print n }'
 }
-sums() { # Arguments: NODES
+# sums NODES: prints the log entries and disk bytes per write, the peak memory and the leader
+# changes of raftd and etcd.
+sums() {
 	paste result/before result/after | awk -v a="$(puts "raftd-$1")" \
 	    -v b="$(puts "etcd-$1" "grpc-$1")" -v ma="$(peak_mib "$our_pid")" \
 	    -v mb="$(peak_mib "$their_pid")" '{

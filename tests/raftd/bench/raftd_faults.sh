@@ -56,8 +56,9 @@ until_written() {
 
 # ---- kill -9 of the leader.
 
-# Some servers never reply to a write that was in flight, so each attempt times out after 0.3 s.
-put_raftd() { # Arguments: ADDRESS...
+# put_raftd ADDRESS...: tries a write on each node until a write succeeds.  Some servers never reply
+# to a write that was in flight, so each attempt times out after 0.3 s.
+put_raftd() {
 	local a
 	for a; do
 		[ "$(curl -s -m 0.3 -X PUT -d "$EPOCHREALTIME" "http://$a/v1/kv/k")" != true ] ||
@@ -90,7 +91,9 @@ request_during_kill() {
 	echo $(($(now_ms) - begin))
 }
 
-kill_raftd() { # Arguments: MEASUREMENT
+# kill_raftd FUNCTION: runs a function that kills the leader and times the failover, and then
+# restarts the killed node.
+kill_raftd() {
 	local old n others
 	old=$(leader) || die "raftd has no leader"
 	others=()
@@ -102,7 +105,8 @@ kill_raftd() { # Arguments: MEASUREMENT
 	wait_for 60 has k "$n" "${address[$old]}" || die "a node did not catch up"
 }
 
-put_etcd() { # Arguments: MEMBER...
+# put_etcd MEMBER...: tries a write on each of these etcd members until a write succeeds.
+put_etcd() {
 	local i
 	for i; do
 		[[ $(curl -s -m 0.3 "http://${etcd_addresses[i]}/v3/kv/put" \
@@ -124,8 +128,9 @@ kill_etcd() {
 	wait_for 60 put_etcd "$old" || die "a member of etcd did not come back"
 }
 
-# The command updates the variables that track the nodes, so it must not run in a subshell.
-repeat() { # Arguments: N FILE COMMAND...
+# repeat N FILE COMMAND...: runs the command N times, and appends its output to FILE.  The command
+# updates the variables that track the nodes, so it must not run in a subshell.
+repeat() {
 	local i
 	for ((i = 0; i < $1; i++)); do "${@:3}" >>"$2"; done
 }

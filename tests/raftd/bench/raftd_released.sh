@@ -24,7 +24,8 @@ cd "$dir"
 nodes=()
 trap 'raftd_teardown; rm -rf "$dir"' EXIT
 
-measure() { # Arguments: SIDE
+# measure SIDE: measures puts and gets on a new cluster of the programs in ${programs[SIDE]}.
+measure() {
 	local -A address=() pid_of=()
 	local url c op run=0
 	PATH=${programs[$1]}:$PATH start_cluster 3

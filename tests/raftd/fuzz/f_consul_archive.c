@@ -15,7 +15,7 @@ static int count(void *arg, const char *p, size_t n, struct err *e)
 	return 0;
 }
 
-/* Returns the error code, or 0. */
+/* Reads an archive in chunks of `piece` bytes. Returns 0, or the error code. */
 static int read_all(const char *p, size_t n, size_t piece)
 {
 	struct consul_archive_meta meta;

@@ -30,7 +30,9 @@ static void check_same(struct kv *kv, const char *p, size_t n)
 	kv_snapshot_end(s);
 }
 
-/* Returns the error code, or 0. */
+/*
+ * Restores a snapshot into a new store, in chunks of `piece` bytes. Returns 0, or the error code.
+ */
 static int restore(const char *p, size_t n, size_t piece)
 {
 	struct kv *kv = kv_new();

@@ -29,7 +29,7 @@ struct raft_fuzz_world {
 	struct raft_fuzz_input in;
 	uint64_t now, write;
 	struct raft_view view;
-	uint64_t term[INDEX_MAX]; /* of each committed entry, or 0 if uncommitted */
+	uint64_t term[INDEX_MAX]; /* the term of each committed entry, or 0 if uncommitted */
 	uint64_t durable_term, durable_vote;
 	struct pend pend[PEND_MAX]; /* terms and votes that are not yet durable */
 	size_t pends;
@@ -37,7 +37,7 @@ struct raft_fuzz_world {
 	bool complete;
 	uint64_t received;
 	uint64_t asked; /* context of the newest request */
-	unsigned sum;   /* of all output bytes, to force reading them */
+	unsigned sum;   /* the sum of all output bytes, which forces reading them */
 };
 
 static unsigned next(struct raft_fuzz_input *in)

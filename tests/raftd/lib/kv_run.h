@@ -16,7 +16,7 @@ struct kv_run {
 	struct kv *kv;
 	struct kv_output out;
 	uint64_t index, clock_ns;
-	struct kv_result result; /* of the last command; borrowed from out */
+	struct kv_result result; /* the last command's result, which points into `out` */
 	bool unchecked;          /* skips kv_check(), which is slow on a large state */
 };
 

@@ -332,7 +332,7 @@ void net_receive(struct raft_net *net, const struct raft_message *m)
 
 /* ---- Time */
 
-/* The node whose deadline is the earliest, or 0. */
+/* Returns the id of the node with the earliest deadline, or 0. */
 static uint64_t next_node(const struct raft_net *net, uint64_t *ret_at)
 {
 	uint64_t best = 0;

@@ -38,17 +38,17 @@ struct net_node {
 	uint64_t applied;
 	uint64_t state; /* hash of the applied entries */
 	uint64_t commit, term;
-	/* The newest outputs. */
+	/* The following fields record the latest outputs of the node's Raft core. */
 	enum raft_status status;
 	struct raft_point first;
 	enum raft_drop drop;
 	char why[ERR_MSG_MAX];
 	uint64_t compacted;
-	unsigned resets;    /* of its log */
-	unsigned truncates; /* of its log */
-	bool stopped;       /* by an error, which is in `failure` */
+	unsigned resets;    /* how often its log was reset */
+	unsigned truncates; /* how often its log was truncated */
+	bool stopped;       /* an error has stopped the node; see `failure` */
 	struct err failure;
-	struct raft_read read; /* the newest */
+	struct raft_read read; /* the result of the latest read */
 	unsigned reads, reads_granted;
 };
 
@@ -66,22 +66,25 @@ struct raft_net {
 	unsigned count;
 	struct raft_config cfg; /* for all nodes; net_start() sets self and seed */
 	struct net_node node[NET_NODES_MAX + 1];
-	bool cut[NET_NODES_MAX + 1][NET_NODES_MAX + 1]; /* from, to */
-	bool mute[16];                                  /* message types to drop */
+	/* cut[from][to] drops the messages on that link. */
+	bool cut[NET_NODES_MAX + 1][NET_NODES_MAX + 1];
+	bool mute[16]; /* message types to drop */
 	struct net_packet *first, **end;
 	size_t packets;
-	unsigned sent[16];              /* by type */
-	struct raft_message newest[16]; /* the last sent, by type; its pointers are invalid */
-	uint64_t leaders[4096];         /* by term */
-	uint64_t state[NET_LOG_MAX];    /* the state hash by index, or 0 if not yet applied */
-	uint64_t asked[NET_READS];      /* by context: `commit` at the time of the request */
-	uint64_t commit;                /* the highest commit index of any node */
+	unsigned sent[16]; /* the number of messages sent, by message type */
+	/* The last message sent of each type. Its pointers are invalid. */
+	struct raft_message newest[16];
+	uint64_t leaders[4096];      /* the id of the leader of each term */
+	uint64_t state[NET_LOG_MAX]; /* the state hash by index, or 0 if not yet applied */
+	/* For each read, by its context: the value of `commit` when it was requested. */
+	uint64_t asked[NET_READS];
+	uint64_t commit; /* the highest commit index of any node */
 	uint64_t seed;
 	struct raft_message_storage room;
 	uint64_t fail_alloc; /* the allocation to fail in the next raft_step(), or 0 */
 };
 
-/* n voters that start with the same first entry; cfg may be NULL. */
+/* Creates a cluster of n voters that start with the same first entry. cfg may be NULL. */
 struct raft_net *net_new(unsigned n, const struct raft_config *cfg);
 void net_free(struct raft_net *net);
 
@@ -110,7 +113,7 @@ struct net_leader {
 void net_append(struct raft_net *net, struct net_leader from, struct raft_point prev,
                 const struct raft_entry *entries, size_t n);
 
-/* A cluster that node 1 leads, in term 2; its no-op at 2 is committed. */
+/* Creates a cluster that node 1 leads in term 2, with its no-op entry committed at index 2. */
 struct raft_net *net_led(unsigned n, const struct raft_config *cfg);
 /* Advances the clock to n's deadline and delivers all messages.  Returns true if n then leads. */
 bool net_elect(struct raft_net *net, uint64_t n);

@@ -9,7 +9,7 @@
 
 #include "raft_story.h"
 
-#define WIDTH 8 /* of a column */
+#define WIDTH 8 /* the width of a node's column */
 #define NODES 9
 
 static bool is_id(char c)

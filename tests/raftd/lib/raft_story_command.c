@@ -428,7 +428,7 @@ const char *story_command(struct story *s, int n, char **word)
 {
 	static const struct {
 		const char *name;
-		int words; /* at least */
+		int words; /* the minimum number of words */
 		const char *(*run)(struct story *s, int n, char **word);
 	} commands[] = {
 	    {"nodes", 2, do_nodes},

@@ -148,7 +148,10 @@ static void watch_leader(struct story_world *w, const struct world_node *n,
 	*leader = n->id;
 }
 
-/* line: "INDEX.TERM COMMAND". */
+/*
+ * Checks that all nodes apply the same entry at an index, and that the log's clock never decreases.
+ * `line` has the form "INDEX.TERM COMMAND".
+ */
 static void watch_applied(struct story_world *w, const struct world_node *n, uint64_t index,
                           uint64_t clock_ns, struct span line)
 {

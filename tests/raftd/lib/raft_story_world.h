@@ -80,15 +80,16 @@ struct world_node {
 struct world_message {
 	uint64_t from, to;
 	enum raft_message_type type;
-	struct span bytes;  /* raftd/raft/message.h */
-	const char *pocket; /* the pocket that holds the message, or NULL */
+	struct span bytes;  /* the message, encoded as in raftd/raft/message.h */
+	const char *pocket; /* the name under which world_hold() set it aside, or NULL */
 };
 
 struct story_world {
-	struct world_node nodes[WORLD_NODES_MAX + 1]; /* by id */
+	struct world_node nodes[WORLD_NODES_MAX + 1]; /* indexed by node id */
 	struct world_message *queue;
 	size_t queue_count, queue_capacity;
-	bool cut[WORLD_NODES_MAX + 1][WORLD_NODES_MAX + 1]; /* [from][to] */
+	/* cut[from][to] is true if that link is cut. */
+	bool cut[WORLD_NODES_MAX + 1][WORLD_NODES_MAX + 1];
 	struct raft_message_storage room;
 	struct buf trace;
 	struct buf wrong;  /* a line for each violation */
@@ -109,7 +110,7 @@ void world_free(struct story_world *w);
 void world_say(struct story_world *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void world_wrong(struct story_world *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
-/* A copy that lives as long as the world. */
+/* Returns a copy of the bytes that lives as long as the world. */
 struct span world_keep(struct story_world *w, struct span s);
 void *world_alloc(struct story_world *w, size_t n);
 
@@ -120,7 +121,7 @@ void *world_grow(void *p, size_t count, size_t *capacity, size_t size);
 
 /* ---- Nodes (raft_story_world.c) */
 
-/* The live node of that id, or NULL. */
+/* Returns the node with this id, or NULL if it is not running. */
 struct world_node *world_live(struct story_world *w, uint64_t id);
 
 /* These save a node's durable state, and restore it while the node is down. */
@@ -139,10 +140,10 @@ void world_tick(struct story_world *w, struct world_node *n, uint64_t ns);
 /* Advances the node's clock until it starts an election. */
 void world_campaign(struct story_world *w, struct world_node *n);
 
-/* "1 2 (3)": voters and learners; a joint configuration has both sets. */
+/* Appends voters and learners in the form "1 2 (3)". A joint configuration has both sets. */
 void world_put_conf(struct buf *to, const struct raft_conf *c);
 
-/* Terms of the entries in memory after the base: "1 1 2". */
+/* Appends the terms of the log entries that are in memory, in the form "1 1 2". */
 void world_put_log(struct buf *to, const struct raft *r);
 
 /* ---- Disk (raft_story_disk.c) */
@@ -174,11 +175,11 @@ struct world_filter {
 /* These deliver or drop the matching messages that are queued now, and return their count. */
 size_t world_deliver(struct story_world *w, const struct world_filter *f);
 size_t world_drop(struct story_world *w, const struct world_filter *f);
-/* world_hold() sets messages aside in a named pocket.  Each world_release() queues copies. */
+/* world_hold() sets messages aside under a name. Each world_release() queues copies of them. */
 size_t world_hold(struct story_world *w, const struct world_filter *f, const char *pocket);
 size_t world_release(struct story_world *w, const char *pocket);
 
-/* "1>2 append term 2 prev 3.1 ..." */
+/* Appends a message as text, in the form "1>2 append term 2 prev 3.1 ...". */
 void world_put_message(struct buf *to, const struct raft_message *m);
 
 /* Persists and delivers until the nodes are idle.  Bit N of `nodes` selects node N. */

@@ -117,7 +117,8 @@ leader() {
 # status_of NAME FILTER: prints the node's /v1/status/raft through a jq filter.
 status_of() { curl -sS -m 5 "http://${address[$1]}/v1/status/raft" | jq -r "$2"; }
 
-# answer_of NAME METHOD PATH STATUS [CURL-ARGUMENT...]: like `answer`, for the node NAME.
+# answer_of NAME METHOD PATH STATUS [CURL-ARGUMENT...]: sends a request to the node NAME, prints the
+# body of the reply, and fails unless the reply has this status.
 answer_of() {
 	local url=http://${address[$1]}
 	shift

@@ -41,7 +41,8 @@ up() {
 	    --advertise "127.0.0.1:$(link_port "$1")" "${@:2}"
 }
 
-down() { # Arguments: NAME SIGNAL
+# down NAME SIGNAL: sends the signal to the node, and waits until it has exited.
+down() {
 	kill "-$2" "${pid_of[$1]}"
 	wait "${pid_of[$1]}" || :
 	forget_node "${pid_of[$1]}"
@@ -78,8 +79,8 @@ has_applied() {
 	[ "${now:-0}" -ge "$2" ]
 }
 
-# Succeeds if NAME knows a leader other than OLD.
-leads_another() { # Arguments: NAME OLD
+# leads_another NAME OLD: succeeds if the node NAME knows a leader other than OLD.
+leads_another() {
 	local now
 	now=$(status_of "$1" .LeaderName 2>/dev/null)
 	[ -n "$now" ] && [ "$now" != "$2" ]
@@ -100,7 +101,9 @@ are_equal() {
 	done
 }
 
-end_cluster() { # Arguments: [MEMBER...]
+# end_cluster [MEMBER...]: ends the load, and waits until these members (default: all) have the same
+# state.
+end_cluster() {
 	end_load
 	[ $# -gt 0 ] || set -- "${members[@]}"
 	wait_for 60 are_equal "$@"

@@ -16,7 +16,8 @@
 struct snap {
 	struct err e;
 	struct snapfile_place place;
-	struct snapfile_meta meta; /* of all SNAP_SIZE bytes of content, at entry 10 of term 3 */
+	/* The metadata of a snapshot with all of `content`, at entry 10 of term 3. */
+	struct snapfile_meta meta;
 	char content[SNAP_SIZE];
 };
 

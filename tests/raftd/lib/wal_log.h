@@ -17,7 +17,7 @@
 
 struct wal_log {
 	struct err e;
-	struct wal_model model; /* of the open log */
+	struct wal_model model; /* the expected contents of the open log */
 	struct wal_config cfg;
 	struct buf note; /* the notes from log_reopen(), NUL-terminated */
 };
@@ -26,11 +26,11 @@ extern struct wal_log wl;
 
 void log_must(int r);
 
-/* A log in the directory of place_open(), with a term and a vote. */
+/* Creates a log with a term and a vote in the directory of place_open(). */
 void log_begin(void **state);
 void log_end(void);
 
-/* Add n entries in a batch of their own. */
+/* Appends n entries as a separate batch. */
 void log_batch(size_t n);
 /* Appends batches until the log has reached this segment number. */
 void log_fill_segments(uint64_t segments);

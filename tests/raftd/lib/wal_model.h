@@ -18,7 +18,8 @@
 
 #define WAL_MODEL_OPS     2000
 #define WAL_MODEL_ENTRIES 1000 /* the highest index */
-#define WAL_MODEL_DATA    300  /* data of an entry is shorter, unless `large` is set */
+/* An entry has fewer bytes of data than this, unless wal_model.large is set. */
+#define WAL_MODEL_DATA    300
 
 #define WAL_MODEL_CLUSTER 0xc1ull
 #define WAL_MODEL_NODE    0x0dull
@@ -27,7 +28,7 @@ struct wal_model_op {
 	enum { MODEL_HARD, MODEL_APPEND, MODEL_TRUNCATE, MODEL_RESET, MODEL_COMPACT } type;
 	uint64_t term, vote;
 	struct raft_point point;
-	uint64_t index; /* MODEL_COMPACT */
+	uint64_t index; /* used only by MODEL_COMPACT */
 };
 
 struct wal_model {
@@ -39,19 +40,19 @@ struct wal_model {
 	size_t large; /* the data size of each entry; if 0, it varies with index and term */
 };
 
-/* The config of the tests: io, dir, and segments of 4 KiB. */
+/* Returns a log configuration with this io and directory, and with segments of 4 KiB. */
 struct wal_config wal_model_config(const struct io *io, int dir);
 
 void wal_model_hard(struct wal_model *m, uint64_t term, uint64_t vote);
 void wal_model_append(struct wal_model *m, uint64_t term, size_t n);
 void wal_model_truncate(struct wal_model *m, uint64_t last);
-/* A snapshot of this point is committed, and the log begins after it. */
+/* Resets the log so that it begins after a committed snapshot at `base`. */
 void wal_model_reset(struct wal_model *m, struct raft_point base);
-/* A snapshot of `point` is committed, and entries up to index may be gone. */
+/* Compacts the log for a committed snapshot at `point`. Entries up to `index` may be removed. */
 int wal_model_compact(struct wal_model *m, struct raft_point point, uint64_t index, struct err *e);
 uint64_t wal_model_term(const struct wal_model *m, uint64_t index);
 
-/* Write and sync. */
+/* Writes the buffered records, and syncs the log. */
 int wal_model_sync(struct wal_model *m, struct err *e);
 
 /* Writes a snapshot whose content is derived from `at`. */

@@ -35,7 +35,7 @@ teardown() { dlock_teardown; }
 	[ "$(raftctl get b)" = 5 ]
 }
 
-@test "bench measures a Consul server" {
+@test "bench prints figures for puts and gets on a Consul server" {
 	[ "$(raftctl bench -n 10 | grep -cE '^(put|get) ')" -eq 2 ]
 }
 

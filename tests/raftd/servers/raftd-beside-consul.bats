@@ -26,7 +26,7 @@ ask() {
 	} >>"$1"
 }
 
-# are_alike METHOD PATH [CURL-ARGUMENT...]
+# are_alike METHOD PATH [CURL-ARGUMENT...]: fails unless raftd and Consul give the same reply.
 are_alike() {
 	ask_both "$@"
 	diff consul raftd || {

@@ -38,7 +38,7 @@ static int keep(void *arg, const char *p, size_t n, struct err *e)
 	return 0;
 }
 
-/* Returns 0, or the error code. */
+/* Reads an archive in chunks of `piece` bytes. Returns 0, or the error code. */
 static int read_all(const struct buf *from, size_t piece, struct buf *state,
                     struct consul_archive_meta *meta)
 {

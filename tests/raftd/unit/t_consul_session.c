@@ -196,7 +196,7 @@ static void session_json_reports_the_requested_settings(void **state)
 	}
 }
 
-/* A note may come from another client of the store. */
+/* The settings are stored in the session's `note`, which another client may have written. */
 static void session_with_unparsable_stored_settings_is_shown_with_defaults(void **state)
 {
 	static const char *const notes[] = {"x", "[]",

@@ -75,7 +75,7 @@ static void the_same_number_gives_the_same_result_and_changes_nothing(void **sta
 	assert_value("by another");
 }
 
-static void failed_result_is_also_stored(void **state)
+static void retry_of_a_failed_command_returns_the_stored_failure(void **state)
 {
 	struct kv_command c = command_of('c', 1, 1);
 
@@ -131,7 +131,7 @@ static void retry_is_deduplicated_even_if_it_acknowledges_more_earlier_results(v
 	assert_int_equal(r.result.modify, 3);
 }
 
-static void reused_sequence_number_is_refused(void **state)
+static void sequence_number_reused_for_a_different_command_is_refused(void **state)
 {
 	(void)state;
 	set('c', 1, 1, "1");
@@ -262,7 +262,7 @@ static void command_with_a_result_too_large_to_store_has_no_effect(void **state)
 	c.ops[c.op_count++] = (struct kv_op){.verb = KV_SET, .key = text_span("a")};
 	assert_int_equal(kv_run_command(&r, &c), KV_TOO_LARGE);
 	assert_false(kv_run_has(&r, "a"));
-	/* The same applies to a single operation that returns its entry. */
+	/* A single operation is also refused if the entry that it returns is too large. */
 	c = command_of('d', 1, 1);
 	c.type = KV_ONE;
 	c.want_entry = true;
@@ -359,12 +359,12 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
 	    TEST(the_same_number_gives_the_same_result_and_changes_nothing),
-	    TEST(failed_result_is_also_stored),
+	    TEST(retry_of_a_failed_command_returns_the_stored_failure),
 	    TEST(sequence_numbers_are_per_client),
 	    TEST(concurrent_commands_may_arrive_in_any_order),
 	    TEST(acknowledged_results_are_dropped),
 	    TEST(retry_is_deduplicated_even_if_it_acknowledges_more_earlier_results),
-	    TEST(reused_sequence_number_is_refused),
+	    TEST(sequence_number_reused_for_a_different_command_is_refused),
 	    TEST(unknown_client_is_refused_unless_its_sequence_number_is_1),
 	    TEST(a_client_is_forgotten_after_its_ttl),
 	    TEST(oldest_result_is_evicted_when_the_window_is_full),

@@ -197,7 +197,7 @@ static void keys_are_truncated_after_the_first_separator_past_the_prefix(void **
 	assert_keys("x", "/", "");
 }
 
-static void separator_may_be_0xff(void **state)
+static void key_listing_works_with_the_byte_0xff_as_separator(void **state)
 {
 	(void)state;
 	kv_run_set(&r,
@@ -269,7 +269,7 @@ static void list_of_changes_since_an_index_includes_deletions(void **state)
 }
 
 /* Skipping the unchanged nodes of the tree must give the same result as checking every key. */
-static void random_changes_match_a_full_scan(void **state)
+static void keys_changed_since_a_random_index_match_a_full_scan(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf got = {0}, want = {0};
@@ -315,10 +315,11 @@ int main(void)
 	    TEST(scan_returns_a_prefix_in_byte_order),
 	    TEST(scan_is_isolated_from_later_writes),
 	    TEST(keys_are_truncated_after_the_first_separator_past_the_prefix),
-	    TEST(separator_may_be_0xff),
+	    TEST(key_listing_works_with_the_byte_0xff_as_separator),
 	    cmocka_unit_test_setup_teardown(list_of_changes_since_an_index_includes_deletions,
 	                                    begin, end),
-	    cmocka_unit_test_setup_teardown(random_changes_match_a_full_scan, begin, end),
+	    cmocka_unit_test_setup_teardown(keys_changed_since_a_random_index_match_a_full_scan,
+	                                    begin, end),
 	};
 
 	return cmocka_run_group_tests_name("kv_read", tests, NULL, NULL);

@@ -143,7 +143,7 @@ static void changes_of_two_restores_are_merged(void **state)
 	assert_false(kv_changes_find_start(r.kv, before).misses_deletions);
 }
 
-static void expired_deletions_are_reported_as_missed(void **state)
+static void reader_is_warned_of_missed_deletions_after_tombstones_expire(void **state)
 {
 	uint64_t before;
 
@@ -226,7 +226,7 @@ int main(void)
 	    TEST(keys_removed_by_a_restore_are_reported_as_deleted_to_earlier_readers),
 	    TEST(recreated_key_is_not_reported_as_deleted),
 	    TEST(changes_of_two_restores_are_merged),
-	    TEST(expired_deletions_are_reported_as_missed),
+	    TEST(reader_is_warned_of_missed_deletions_after_tombstones_expire),
 	    TEST(random_restores_report_exactly_the_removed_keys),
 	};
 

@@ -47,7 +47,7 @@ static void try_restore(const char *p, size_t n, int code)
 	kv_restore_abort(trial);
 }
 
-/* Returns 0, or the error code. */
+/* Restores the store from the snapshot in p. Returns 0, or the error code. */
 static int restore(struct kv *kv, const char *p, size_t n)
 {
 	struct kv_restore *restore = kv_restore_begin();
@@ -166,7 +166,7 @@ static int restore_forged(const struct forged *f)
 }
 
 #define ID_S "ssssssssssssssss"
-/* The same id for an array that has no room for a NUL. */
+/* This is ID_S without its terminating NUL, as an array initializer. */
 #define ID_S_BYTES                                                                             \
 	{                                                                                      \
 		's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's', 's' \
@@ -225,7 +225,8 @@ static void records_beyond_their_limits_are_refused(void **state)
 	f = sound;
 	f.record[0][0].bits = 2;
 	assert_refused();
-	f.record[0][0].bits = 1; /* an empty lock part */
+	/* The record is marked as having lock fields, but they are all empty. */
+	f.record[0][0].bits = 1;
 	assert_refused();
 	f.record[1][0].bits = 1;
 	f.record[1][0].lock.flags = 1;
@@ -339,7 +340,7 @@ static void inconsistent_tables_are_refused(void **state)
 	assert_refused();
 }
 
-static void item_hash_depends_on_the_table(void **state)
+static void same_item_has_different_hashes_in_different_tables(void **state)
 {
 	struct kv_mem mem = {.bytes_max = UINT64_MAX};
 	struct kv_item_spec spec = {.key = text_span("k"), .value = {"", 0}};
@@ -360,7 +361,7 @@ int main(void)
 	    TEST(inconsistent_indexes_are_refused),
 	    TEST(expired_records_are_refused),
 	    TEST(inconsistent_tables_are_refused),
-	    TEST(item_hash_depends_on_the_table),
+	    TEST(same_item_has_different_hashes_in_different_tables),
 	};
 
 	return cmocka_run_group_tests_name("kv_restore", tests, NULL, NULL);

@@ -93,7 +93,7 @@ static void sessions_are_listed_in_the_order_of_their_ids(void **state)
 	assert_int_equal(s.spec.id[0], 'c');
 }
 
-static void destroying_releases_the_keys(void **state)
+static void destroying_a_session_releases_its_locks(void **state)
 {
 	struct kv_entry e;
 
@@ -166,7 +166,7 @@ static void key_cannot_be_locked_during_the_lock_delay(void **state)
 	assert_true(kv_next_expiry(r.kv) == UINT64_MAX);
 }
 
-static void unlocking_leaves_no_delay(void **state)
+static void explicit_unlock_starts_no_lock_delay(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 0, 15 * S);
@@ -343,11 +343,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    TEST(session_keeps_its_settings),
 	    TEST(sessions_are_listed_in_the_order_of_their_ids),
-	    TEST(destroying_releases_the_keys),
+	    TEST(destroying_a_session_releases_its_locks),
 	    TEST(destroying_an_unknown_session_succeeds),
 	    TEST(delete_behavior_deletes_the_keys_of_the_session),
 	    TEST(key_cannot_be_locked_during_the_lock_delay),
-	    TEST(unlocking_leaves_no_delay),
+	    TEST(explicit_unlock_starts_no_lock_delay),
 	    TEST(lock_delay_survives_deletion_of_the_key),
 	    TEST(a_session_expires_exactly_when_its_time_has_passed),
 	    TEST(sessions_do_not_expire_while_the_clock_is_unchanged),

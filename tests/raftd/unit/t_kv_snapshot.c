@@ -55,7 +55,7 @@ static void fill(void)
 	kv_run_command(&r, &c);
 }
 
-/* Returns 0, or the error code. */
+/* Restores the store from the snapshot in p. Returns 0, or the error code. */
 static int restore(struct kv *kv, const char *p, size_t n)
 {
 	struct kv_restore *restore = kv_restore_begin();

@@ -30,7 +30,8 @@ static int end(void **state)
 }
 
 /*
- * Stages a piece of the restore `id`.  Each letter is a key, and its value is the capital letter.
+ * Stages piece `number` of the restore `id`. Each letter of `keys` is a key, whose value is that
+ * letter in upper case.
  */
 static uint8_t piece(struct kv_run *run, char id, uint64_t number, const char *keys)
 {
@@ -104,7 +105,7 @@ static void empty_restore_deletes_all_keys(void **state)
 	assert_int_equal(kv_run_set(&r, "a", "new"), KV_OK);
 }
 
-static void missing_or_foreign_piece_changes_nothing(void **state)
+static void restore_piece_that_is_out_of_order_or_of_another_restore_is_refused(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "z", "old");
@@ -214,7 +215,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    TEST(staged_keys_become_visible_atomically),
 	    TEST(empty_restore_deletes_all_keys),
-	    TEST(missing_or_foreign_piece_changes_nothing),
+	    TEST(restore_piece_that_is_out_of_order_or_of_another_restore_is_refused),
 	    TEST(abandoned_restore_expires),
 	    TEST(restore_ends_sessions_and_wakes_all_watches),
 	    TEST(snapshot_includes_staged_pieces),

@@ -196,7 +196,7 @@ static void tree_behaves_as_an_ordered_map(void **state)
 	free(m);
 }
 
-static void retained_root_is_unaffected_by_changes(void **state)
+static void retained_version_of_a_tree_is_unaffected_by_later_changes(void **state)
 {
 	uint64_t rand = seeded();
 	struct tree_model *old = calloc(1, sizeof(*old));
@@ -359,7 +359,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(tree_behaves_as_an_ordered_map),
-	    cmocka_unit_test(retained_root_is_unaffected_by_changes),
+	    cmocka_unit_test(retained_version_of_a_tree_is_unaffected_by_later_changes),
 	    cmocka_unit_test(ascending_inserts_use_less_memory_than_descending_inserts),
 	    cmocka_unit_test(underfull_nodes_are_merged),
 	    cmocka_unit_test(failed_allocation_leaves_the_tree_unchanged),

@@ -283,7 +283,7 @@ static void assert_text(uint8_t code, const char *session, const char *want)
 	buf_done(&b);
 }
 
-static void each_code_has_a_message(void **state)
+static void each_result_code_has_the_expected_message(void **state)
 {
 	(void)state;
 	assert_text(KV_OK, NULL, "done");
@@ -382,7 +382,7 @@ int main(void)
 	    TEST(transaction_may_have_the_maximum_of_operations),
 	    TEST(a_result_that_is_too_large_fails_the_transaction),
 	    TEST(read_only_query_does_not_advance_the_applied_index),
-	    TEST(each_code_has_a_message),
+	    TEST(each_result_code_has_the_expected_message),
 	    TEST(keys_in_error_messages_are_quoted_and_escaped),
 	    TEST(unmet_conditions_are_distinguished_from_errors),
 	    TEST(truncated_result_is_refused),

@@ -66,7 +66,7 @@ static void watch_fires_at_once_if_the_key_has_already_changed(void **state)
 	assert_int_equal(watch(KV_WATCH_KEY, "a", 1, 1), 0);
 	assert_int_equal(watch(KV_WATCH_PREFIX, "b/", 3, 2), 0);
 	assert_int_equal(watch(KV_WATCH_PREFIX, "", 2, 3), 1);
-	/* A key that never existed. */
+	/* The key "none" has never existed. */
 	assert_int_equal(watch(KV_WATCH_KEY, "none", 1, 3), 0);
 	assert_int_equal(watch(KV_WATCH_KEY, "none", 0, 3), 1);
 	assert_int_equal(watch(KV_WATCH_PREFIX, "none", 1, 3), 0);

@@ -50,7 +50,7 @@ static void node_detects_that_its_own_state_was_rolled_back(void **state)
 	assert_true(seen_is_ahead_of_own((struct seen){5, 51, 0}, own));
 }
 
-static void file_round_trips(void **state)
+static void file_of_peer_progress_round_trips(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -106,7 +106,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(highest_start_count_and_log_index_of_each_peer_are_kept),
 	    cmocka_unit_test(node_detects_that_its_own_state_was_rolled_back),
-	    cmocka_unit_test(file_round_trips),
+	    cmocka_unit_test(file_of_peer_progress_round_trips),
 	    cmocka_unit_test(malformed_files_are_refused),
 	};
 

@@ -55,16 +55,21 @@ static void a_change_of_voters_goes_through_a_joint_configuration(void **state)
 	assert_true(net_view(net, 1).conf->joint);
 	assert_int_equal(net_view(net, 1).conf_index, 4);
 	net_settle(net);
-	assert_true(net_view(net, n).conf->joint); /* effective as soon as it is appended */
+	/* A configuration takes effect as soon as it is appended. */
+	assert_true(net_view(net, n).conf->joint);
 	net->mute[RAFT_APPEND_REPLY] = false;
 	net_run(net, 60 * NET_MS);
-	assert_false(net_view(net, 1).conf->joint); /* ended by the leader */
+	/* The leader has left the joint configuration by itself. */
+	assert_false(net_view(net, 1).conf->joint);
 	assert_int_equal(net_view(net, 1).conf_index, 5);
 	assert_true(member(net, n, n)->voter);
 	net_free(net);
 }
 
-/* Traps 8 and 9; the traps are the numbered stories in tests/raftd/stories. */
+/*
+ * A change must wait for the leader's first commit and for the previous change. The scenarios 08-*
+ * and 09-* in tests/raftd/stories describe these pitfalls.
+ */
 static void change_waits_for_a_commit_in_the_term_and_for_earlier_changes(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
@@ -82,7 +87,10 @@ static void change_waits_for_a_commit_in_the_term_and_for_earlier_changes(void *
 	net_free(net);
 }
 
-/* This holds even if all configurations are committed, because other entries may be truncated. */
+/*
+ * A new leader must wait even if all configurations are committed, because other entries may be
+ * truncated.
+ */
 static void a_new_leader_changes_nothing_before_its_own_entry_is_committed(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -112,7 +120,7 @@ static void invalid_change_is_refused_with_a_reason(void **state)
 	net_free(net);
 }
 
-/* Trap 17: a voter that lags behind would slow down commits. */
+/* A voter that lags behind would slow down commits. */
 static void a_learner_that_is_behind_is_not_promoted(void **state)
 {
 	struct raft_net *net = net_led(1, NULL);
@@ -140,7 +148,10 @@ static void a_learner_that_is_behind_is_not_promoted(void **state)
 	net_free(net);
 }
 
-/* Thesis, 4.2.1: a round of replication within an election timeout. */
+/*
+ * A learner has caught up only if a round of replication takes less than an election timeout
+ * (Ongaro's thesis, section 4.2.1).
+ */
 static void learner_that_acknowledges_slowly_is_not_marked_as_caught_up(void **state)
 {
 	struct raft_net *net = net_led(1, NULL);
@@ -181,7 +192,7 @@ static void learner_is_promoted_automatically_after_catching_up(void **state)
 	net_free(net);
 }
 
-/* Trap 9: a configuration is rolled back with its log entry. */
+/* A configuration is rolled back with its log entry. */
 static void truncated_configuration_is_rolled_back(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -199,7 +210,7 @@ static void truncated_configuration_is_rolled_back(void **state)
 	net_free(net);
 }
 
-/* Trap 9: after a restart the latest configuration applies, even if it may be uncommitted. */
+/* After a restart the latest configuration applies, even if it may be uncommitted. */
 static void uncommitted_configuration_survives_a_restart(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -246,7 +257,7 @@ static void removed_leader_steps_down_when_its_removal_is_committed(void **state
 	net_propose(net, 1, "a");
 	net_settle(net);
 	assert_int_equal(net_change(net, 1, change(RAFT_REMOVE, 1)), RAFT_OK);
-	net_settle(net); /* its successor campaigns at once */
+	net_settle(net); /* The leader's successor campaigns at once. */
 	leader = net_leader(net);
 	assert_int_not_equal(leader, 0);
 	assert_int_not_equal(leader, 1);

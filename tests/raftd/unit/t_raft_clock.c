@@ -62,7 +62,10 @@ static void suspended_leader_does_not_make_the_clock_jump(void **state)
 	net_free(net);
 }
 
-/* The same problem, through a follower of the isolated leader. */
+/*
+ * Node 2 follows the isolated leader, so its clock runs ahead of the new leader's. When node 2
+ * leads, the entries that the new leader stamped must not appear older than they are.
+ */
 static void follower_of_an_isolated_leader_does_not_make_the_clock_jump(void **state)
 {
 	struct raft_net *net = net_new(5, NULL);

@@ -318,10 +318,10 @@ static void check_left(const struct raft_conf *joint)
 	check_bytes(&left);
 }
 
-static void changes_match_the_model(void **state)
+static void random_membership_changes_give_the_same_result_as_a_reference_model(void **state)
 {
 	uint64_t rand = seeded();
-	unsigned seen[3] = {0}; /* done, invalid, too big */
+	unsigned seen[3] = {0}; /* counts the accepted, invalid and oversized changes */
 	char info[RAFT_INFO_MAX + 1];
 	struct raft_conf c;
 
@@ -489,7 +489,7 @@ int main(void)
 	    cmocka_unit_test(quorums_of_consecutive_configurations_intersect),
 	    cmocka_unit_test(half_of_an_even_set_is_not_a_majority),
 	    cmocka_unit_test(configuration_without_voters_has_no_quorum),
-	    cmocka_unit_test(changes_match_the_model),
+	    cmocka_unit_test(random_membership_changes_give_the_same_result_as_a_reference_model),
 	    cmocka_unit_test(joint_configuration_refuses_changes),
 	    cmocka_unit_test(members_are_found_by_id),
 	    cmocka_unit_test(damaged_encoding_is_refused_or_decodes_differently),

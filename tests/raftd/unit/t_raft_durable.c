@@ -9,7 +9,7 @@
 #include "assert_range.h"
 #include "raft_net.h"
 
-/* Trap 2: raft_net aborts if a granted vote is sent before it is durable. */
+/* The test network (raft_net) aborts if a granted vote is sent before it is durable. */
 static void vote_is_sent_only_after_it_is_durable(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
@@ -54,7 +54,8 @@ static void a_candidate_counts_its_own_vote_when_it_is_on_disk(void **state)
 
 	(void)state;
 	net->node[1].disk_waits = true;
-	assert_true(raft_deadline(net->node[1].raft) <= net->now); /* immediately */
+	/* A sole voter campaigns immediately. */
+	assert_true(raft_deadline(net->node[1].raft) <= net->now);
 	net_tick(net, 1);
 	assert_int_equal(net_view(net, 1).role, RAFT_CANDIDATE);
 	net_sync_all(net, 1);
@@ -69,7 +70,7 @@ static void a_candidate_counts_its_own_vote_when_it_is_on_disk(void **state)
 	net_free(net);
 }
 
-/* Trap 3, the leader's side: it sends entries at once, but counts itself only after its sync. */
+/* The leader sends entries at once, but counts itself toward the quorum only after its sync. */
 static void leader_replicates_at_once_but_counts_toward_the_quorum_only_after_a_sync(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -178,7 +179,7 @@ static void committed_entries_survive_the_loss_of_unsynced_writes(void **state)
 	net_free(net);
 }
 
-/* Trap 16: a leader with a hung disk still sends heartbeats, so it must step down by itself. */
+/* A leader with a hung disk still sends heartbeats, so it must step down by itself. */
 static void leader_with_a_hung_disk_transfers_leadership(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);

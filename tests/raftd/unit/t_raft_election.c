@@ -76,7 +76,7 @@ static void node_without_a_configuration_does_not_campaign(void **state)
 	net_free(net);
 }
 
-/* Trap 20: nodes with equal timeouts would split every election. */
+/* Nodes with equal timeouts would split the vote in every election. */
 static void election_timeout_is_randomized_each_time(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
@@ -131,7 +131,7 @@ static void a_pre_vote_changes_neither_term_nor_vote(void **state)
 	net_free(net);
 }
 
-/* Trap 2: a late reply to a pre-vote must not count as a vote. */
+/* A late reply to a pre-vote must not count as a vote. */
 static void vote_reply_that_matches_no_current_request_is_dropped(void **state)
 {
 	struct raft_net *net = net_new(5, NULL);
@@ -167,7 +167,7 @@ static void follower_with_a_live_leader_ignores_vote_requests(void **state)
 	m.type = RAFT_PREVOTE;
 	net_receive(net, &m);
 	assert_int_equal(net->node[2].drop, RAFT_DROP_STICKY);
-	/* A leader that is in contact with a quorum ignores them too. */
+	/* A leader that is in contact with a quorum also ignores vote requests. */
 	m.type = RAFT_VOTE;
 	m.to = 1;
 	net_receive(net, &m);
@@ -278,7 +278,7 @@ static void a_leader_that_hears_no_quorum_steps_down(void **state)
 	net_free(net);
 }
 
-/* Trap 10: the node has a higher term than the leader, and reports that term in its reply. */
+/* The node has a higher term than the leader, and reports that term in its reply. */
 static void node_with_a_higher_term_rejoins_the_cluster(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);

@@ -43,7 +43,7 @@ static struct raft_net *with_log(unsigned count, uint64_t term)
 	return net;
 }
 
-/* Trap 14: if the log has another term at the snapshot's index, the whole log is invalid. */
+/* If the log has another term at the snapshot's index, the whole log is invalid. */
 static void log_that_conflicts_with_the_snapshot_is_dropped(void **state)
 {
 	struct raft_net *net = with_log(8, 2);
@@ -60,7 +60,10 @@ static void log_that_conflicts_with_the_snapshot_is_dropped(void **state)
 	net_free(net);
 }
 
-/* Trap 14: if the terms match, the later entries are kept and the snapshot is not fetched. */
+/*
+ * If the log has the snapshot's term at its index, the later entries are kept and the snapshot is
+ * not fetched.
+ */
 static void log_that_matches_the_snapshot_is_kept(void **state)
 {
 	struct raft_net *net = with_log(8, 2);
@@ -121,7 +124,7 @@ static void snapshot_older_than_the_commit_index_is_not_fetched(void **state)
 	net_free(net);
 }
 
-/* Trap 14: no appends and no commits while a snapshot is being loaded. */
+/* A node neither appends nor commits entries while it loads a snapshot. */
 static void nothing_is_appended_while_a_snapshot_is_loaded(void **state)
 {
 	struct raft_net *net = with_log(0, 3);
@@ -182,7 +185,7 @@ static void invalid_chunks_are_dropped(void **state)
 	for (int i = 0; i < 6; i++)
 		bad[i] = good;
 	bad[0].offset = 11;
-	bad[1].offset = 3; /* its 10 bytes end beyond the snapshot */
+	bad[1].offset = 3; /* The chunk's 10 bytes now end beyond the snapshot. */
 	bad[2].conf = NULL;
 	bad[3].prev = (struct raft_point){0, 0};
 	bad[4].prev.term = 4;
@@ -191,7 +194,7 @@ static void invalid_chunks_are_dropped(void **state)
 		net_step(net, 1, (struct raft_event){.type = RAFT_RECEIVE, .message = &bad[i]});
 		assert_int_equal(net->node[1].drop, RAFT_DROP_INVALID);
 	}
-	good.from = 2; /* not the leader */
+	good.from = 2; /* Node 2 is not the leader. */
 	net_receive(net, &good);
 	assert_int_equal(net->node[1].drop, RAFT_DROP_INVALID);
 	net_free(net);

@@ -140,7 +140,7 @@ static void node_in_the_maximum_term_neither_campaigns_nor_spins(void **state)
 	assert_true(n.view.term == LAST);
 	assert_int_equal(n.sent[RAFT_PREVOTE] + n.sent[RAFT_VOTE], 0);
 	raft_free(n.raft);
-	/* This also holds for a sole voter, which needs no other votes. */
+	/* Even a sole voter, which needs no other votes, does not campaign in this term. */
 	n = begin(1, LAST);
 	pass_time(&n, 1000);
 	assert_int_equal(n.view.role, RAFT_FOLLOWER);

@@ -23,7 +23,7 @@
 struct log_model {
 	struct raft_point base;
 	uint64_t last;
-	uint64_t term[MODEL_MAX]; /* by index */
+	uint64_t term[MODEL_MAX]; /* the term of the entry at each index */
 	bool conf[MODEL_MAX];
 	size_t len[MODEL_MAX];
 };
@@ -169,7 +169,7 @@ static void clock_pauses_without_a_leader_and_never_goes_backwards(void **state)
 	net->now += 60000 * NET_MS;
 	for (uint64_t n = 1; n <= 3; n++)
 		net_start(net, n);
-	assert_int_equal(clock_of(net, 2), before); /* restored from the entry */
+	assert_int_equal(clock_of(net, 2), before); /* The clock is restored from the log. */
 	assert_true(net_elect(net, 2));
 	assert_uint_in_range(clock_of(net, 2), before, before + 1 * NET_MS);
 	net_free(net);
@@ -237,7 +237,7 @@ static void log_with_inconsistent_indexes_or_terms_is_refused(void **state)
 	expect_refused(start, "the log begins after entry 4, but the snapshot ends at entry 0");
 }
 
-/* Trap 22: skipping or guessing an unknown entry would make the nodes diverge. */
+/* Skipping or guessing an unknown entry would make the nodes diverge. */
 static void unsupported_entries_are_refused(void **state)
 {
 	struct raft_entry e = net_entry(1, 2);

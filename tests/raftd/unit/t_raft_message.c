@@ -219,7 +219,7 @@ static void unsupported_version_is_named_in_the_error(void **state)
 	assert_int_equal(raft_message_get(as_span(&b), &got, &room, &e), -1);
 	assert_int_equal(e.code, EPROTONOSUPPORT);
 	assert_string_equal(e.msg, "unsupported message version 2; expected 1");
-	/* The same applies to the version of a configuration inside a message. */
+	/* An unsupported version of a configuration inside a message is also reported. */
 	m = raft_random_message(&rand, RAFT_SNAPSHOT, &from);
 	buf_clear(&b);
 	raft_message_put(&b, &m);
@@ -354,7 +354,7 @@ static void message_size_limit_is_enforced(void **state)
 	buf_done(&b);
 }
 
-static void indexes_do_not_wrap(void **state)
+static void append_whose_entry_index_would_reach_uint64_max_is_refused(void **state)
 {
 	struct raft_message_storage room = {.entries = NULL};
 	struct raft_entry entry = {.index = 1};
@@ -436,7 +436,7 @@ int main(void)
 	    cmocka_unit_test(entry_count_limit_is_enforced),
 	    cmocka_unit_test(entry_size_limit_is_enforced),
 	    cmocka_unit_test(message_size_limit_is_enforced),
-	    cmocka_unit_test(indexes_do_not_wrap),
+	    cmocka_unit_test(append_whose_entry_index_would_reach_uint64_max_is_refused),
 	    cmocka_unit_test(chunk_beyond_the_end_of_its_snapshot_is_refused),
 	    cmocka_unit_test(bootstrap_entry_contains_the_initial_members),
 	};

@@ -124,7 +124,7 @@ static void probing_sends_one_message_at_a_time(void **state)
 	before = net->sent[RAFT_APPEND];
 	for (int i = 0; i < 10; i++)
 		net_propose(net, 1, "a");
-	assert_int_equal(net->sent[RAFT_APPEND] - before, 10); /* to node 2 */
+	assert_int_equal(net->sent[RAFT_APPEND] - before, 10); /* All ten appends went to node 2. */
 	net_settle(net);
 	net_isolate(net, 3, false);
 	net_run(net, 60 * NET_MS);

@@ -48,7 +48,7 @@ static void pending_reads_share_the_next_heartbeat_round(void **state)
 	net_free(net);
 }
 
-/* Trap 11: a reply to a heartbeat round that began before the read does not confirm the read. */
+/* A reply to a heartbeat round that began before the read does not confirm the read. */
 static void reply_to_an_earlier_round_confirms_no_read(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -72,7 +72,7 @@ static void reply_to_an_earlier_round_confirms_no_read(void **state)
 	net_free(net);
 }
 
-/* Trap 11: a leader does not know the commit index until it has committed an entry of its term. */
+/* A leader does not know the commit index until it has committed an entry of its term. */
 static void read_waits_for_a_commit_in_the_current_term(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
@@ -156,7 +156,7 @@ static void unsolicited_read_reply_is_dropped(void **state)
 	net_receive(net, &m);
 	assert_int_equal(net->node[2].drop, RAFT_DROP_STALE);
 	m.context = net->newest[RAFT_READ].context;
-	m.from = 3; /* not the leader */
+	m.from = 3; /* Node 3 is not the leader. */
 	net_receive(net, &m);
 	assert_int_equal(net->node[2].drop, RAFT_DROP_STALE);
 	assert_int_equal(net->node[2].reads, 0);
@@ -224,12 +224,15 @@ static void leader_with_a_lease_grants_reads_without_a_heartbeat_round(void **st
 	net_free(net);
 }
 
-/* Trap 12: the lease starts when the round is sent, not when the reply arrives, less the drift. */
+/*
+ * The lease starts when the heartbeat is sent, not when the reply arrives. It is shortened to allow
+ * for clock drift.
+ */
 static void lease_starts_when_the_heartbeat_was_sent_not_when_it_was_acknowledged(void **state)
 {
 	struct raft_net *net = leased();
 	uint64_t sent;
-	uint64_t lease = 297 * NET_MS; /* 300 ms, one percent of drift */
+	uint64_t lease = 297 * NET_MS; /* This is 300 ms less one percent for clock drift. */
 
 	(void)state;
 	net->now = raft_deadline(net->node[1].raft);
@@ -247,7 +250,7 @@ static void lease_starts_when_the_heartbeat_was_sent_not_when_it_was_acknowledge
 	net_free(net);
 }
 
-/* Trap 12: the TimeoutNow message may reach the peer at any later time. */
+/* The TimeoutNow message of a transfer may start an election at any later time. */
 static void a_transfer_ends_the_lease_for_the_term(void **state)
 {
 	struct raft_net *net = leased();

@@ -45,7 +45,7 @@ static void appends_are_pipelined(void **state)
 	net_free(net);
 }
 
-/* Trap 1, figure 8 of the paper. */
+/* This is the scenario of figure 8 in the Raft paper. */
 static void old_term_entry_commits_only_with_an_entry_of_the_current_term(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -70,7 +70,7 @@ static void old_term_entry_commits_only_with_an_entry_of_the_current_term(void *
 	net_free(net);
 }
 
-/* Trap 4: truncating on a delayed append would lose acknowledged entries. */
+/* Truncating the log on a delayed append would lose acknowledged entries. */
 static void late_shorter_append_truncates_nothing(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
@@ -108,7 +108,7 @@ static void conflict_truncates_from_the_first_differing_term(void **state)
 	net_free(net);
 }
 
-/* Trap 5: leftover entries from an older leader must not be committed. */
+/* Leftover entries from an older leader must not be committed. */
 static void follower_commits_only_entries_that_match_the_leader(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
@@ -119,13 +119,14 @@ static void follower_commits_only_entries_that_match_the_leader(void **state)
 	net_append(net, (struct net_leader){2, 2}, (struct raft_point){1, 1}, old, 3);
 	m = net_message(net, RAFT_APPEND, 2, 1, 3);
 	m.prev = (struct raft_point){2, 2};
-	m.commit = 4; /* in the new leader's log, where entries 3 and 4 may differ */
+	/* This index refers to the new leader's log, where entries 3 and 4 may differ. */
+	m.commit = 4;
 	net_receive(net, &m);
 	assert_int_equal(net_view(net, 1).commit, 2);
 	net_free(net);
 }
 
-/* Trap 6: committed entries count as matching, even after a compaction. */
+/* Committed entries count as matching, even after a compaction. */
 static void append_below_the_commit_gets_a_reply_with_the_commit_index(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
@@ -165,7 +166,7 @@ static void follower_stops_if_its_leader_contradicts_a_committed_entry(void **st
 	net_free(net);
 }
 
-/* Trap 7: terms are skipped in one step, in both directions. */
+/* In the search for the last matching entry, both leader and follower skip a term in one step. */
 static void conflict_backtracking_skips_whole_terms(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);

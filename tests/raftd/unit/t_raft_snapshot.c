@@ -59,13 +59,14 @@ static void compaction_keeps_more_entries_for_a_slow_peer_up_to_a_limit(void **s
 	(void)state;
 	propose(net, 20);
 	net->node[3].disk_waits = true;
-	propose(net, 1); /* node 3 has 22 */
+	propose(net, 1); /* Node 3 has acknowledged only the entries up to 22. */
 	propose(net, 2);
 	net_snapshot(net, 1, 1000);
 	assert_int_equal(net_view(net, 1).base.index, 22);
 	propose(net, 4);
 	net_snapshot(net, 1, 1000);
-	assert_int_equal(net_view(net, 1).base.index, 25); /* 29 less trailing_max */
+	/* The log keeps at most trailing_max entries before index 29. */
+	assert_int_equal(net_view(net, 1).base.index, 25);
 	net_free(net);
 }
 
@@ -170,9 +171,9 @@ static void transfer_resumes_after_a_partition(void **state)
 	net->node[3].keeps_chunks = true;
 	net_isolate(net, 3, false);
 	net_run(net, 100 * NET_MS);
-	net_store(net, 3); /* the first chunk */
+	net_store(net, 3); /* Node 3 stores the first chunk. */
 	net_settle(net);
-	net_store(net, 3); /* sixteen more */
+	net_store(net, 3); /* Node 3 stores sixteen more chunks. */
 	assert_int_equal(net->node[3].stored, 1700);
 	net_isolate(net, 3, true);
 	net_run(net, 250 * NET_MS);
@@ -244,7 +245,8 @@ static void transfer_resumes_under_a_new_leader_with_the_same_snapshot(void **st
 	unsigned before;
 
 	(void)state;
-	net_snapshot(net, 2, 5000); /* the same point and state */
+	/* Node 2 takes a snapshot that is identical to that of node 1. */
+	net_snapshot(net, 2, 5000);
 	assert_int_equal(net->node[1].snapshot.sum, net->node[2].snapshot.sum);
 	net->node[3].keeps_chunks = true;
 	net_isolate(net, 3, false);

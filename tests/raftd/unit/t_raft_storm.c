@@ -26,9 +26,10 @@ struct storm {
 	struct raft_net *net;
 	uint64_t rand;
 	uint64_t reads;
-	uint64_t crashes, cuts, hunger; /* per thousand steps */
-	uint64_t loss;                  /* per forty packets */
-	unsigned starved;               /* nodes that ran out of memory and stopped */
+	/* The crashes, link cuts and allocation failures per thousand steps. */
+	uint64_t crashes, cuts, hunger;
+	uint64_t loss;    /* the number of packets lost out of forty */
+	unsigned starved; /* nodes that ran out of memory and stopped */
 };
 
 static uint64_t below(struct storm *s, uint64_t n)

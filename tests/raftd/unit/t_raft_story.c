@@ -167,7 +167,7 @@ static bool tell_story(const char *path, bool print)
 	return good;
 }
 
-static void a_story(void **state)
+static void scenario_file_gives_its_recorded_output(void **state)
 {
 	const struct story_file *f = *state;
 
@@ -270,7 +270,9 @@ int main(int argc, char **argv)
 	}
 	find_files();
 	for (size_t i = 0; i < file_count; i++)
-		tests[2 + i] = (struct CMUnitTest){
-		    .name = files[i].name, .test_func = a_story, .initial_state = &files[i]};
+		tests[2 + i] =
+		    (struct CMUnitTest){.name = files[i].name,
+		                        .test_func = scenario_file_gives_its_recorded_output,
+		                        .initial_state = &files[i]};
 	return _cmocka_run_group_tests("stories", tests, 2 + file_count, NULL, NULL);
 }

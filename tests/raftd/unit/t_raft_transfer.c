@@ -8,7 +8,7 @@
 
 #include "raft_net.h"
 
-static void target_becomes_leader_at_once(void **state)
+static void target_of_a_leadership_transfer_becomes_leader_at_once(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -136,7 +136,7 @@ static void transfer_to_a_removed_peer_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(target_becomes_leader_at_once),
+	    cmocka_unit_test(target_of_a_leadership_transfer_becomes_leader_at_once),
 	    cmocka_unit_test(default_target_is_the_most_up_to_date_peer),
 	    cmocka_unit_test(transfer_waits_until_the_target_has_the_whole_log),
 	    cmocka_unit_test(requests_are_refused_during_a_transfer),

@@ -84,7 +84,7 @@ static void write_log(const struct rescue_place *p, uint64_t self)
 	buf_done(&bytes);
 }
 
-static void new_cluster_has_one_voter_and_the_old_last_index(void **state)
+static void recovered_cluster_has_one_voter_and_keeps_the_last_log_index(void **state)
 {
 	struct rescue_place from, to;
 	struct rescue r;
@@ -179,7 +179,7 @@ static void checking_a_log_changes_nothing(void **state)
 	end(&p);
 }
 
-static void identity_round_trips(void **state)
+static void node_identity_file_is_read_back_as_written(void **state)
 {
 	struct nodedir d = {.cluster = CLUSTER, .node = NODE};
 	struct nodedir r = {.node = 0};
@@ -211,10 +211,10 @@ static void identity_round_trips(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(new_cluster_has_one_voter_and_the_old_last_index),
+	    cmocka_unit_test(recovered_cluster_has_one_voter_and_keeps_the_last_log_index),
 	    cmocka_unit_test(non_member_cannot_create_a_cluster),
 	    cmocka_unit_test(checking_a_log_changes_nothing),
-	    cmocka_unit_test(identity_round_trips),
+	    cmocka_unit_test(node_identity_file_is_read_back_as_written),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -67,7 +67,7 @@ static void commit_returns_the_same_metadata_as_open(void **state)
 /* ---- Incremental syncs. */
 
 static struct {
-	size_t unsynced, most; /* bytes */
+	size_t unsynced, most; /* the bytes written since the last sync, and their maximum */
 } written;
 
 static ssize_t count_pwrite(int fd, const void *p, size_t n, off_t at)

@@ -101,7 +101,7 @@ static void snapshot(struct wal_power *p, uint64_t index, uint64_t term)
 	mark(p);
 }
 
-/* Returns the number in the last mark that begins with `word`. */
+/* Returns the number in the last record_io_mark() text that begins with `word`, or 0. */
 static unsigned long long last_mark(const struct record_image *im, const char *word)
 {
 	size_t len = strlen(word);

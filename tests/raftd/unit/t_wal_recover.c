@@ -436,7 +436,7 @@ static void oversized_segment_file_is_refused(void **state)
 	log_end();
 }
 
-static void segments_that_a_compaction_left_are_removed(void **state)
+static void recovery_removes_segments_left_over_from_a_compaction(void **state)
 {
 	struct wal_recovered r;
 	struct buf one;
@@ -482,7 +482,7 @@ int main(void)
 	    TEST(log_is_treated_as_new_if_its_first_header_was_never_synced),
 	    TEST(invalid_first_header_followed_by_records_is_refused),
 	    TEST(oversized_segment_file_is_refused),
-	    TEST(segments_that_a_compaction_left_are_removed),
+	    TEST(recovery_removes_segments_left_over_from_a_compaction),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -168,7 +168,10 @@ static void corrupt_last_record_is_refused_after_a_clean_close(void **state)
 	log_end();
 }
 
-/* Flips every bit of the records marked as durable, including the padding, which must be zero. */
+/*
+ * Flips every bit of the records that are known to be durable, including the padding, which must be
+ * zero.
+ */
 static void each_flipped_bit_of_a_durable_record_is_refused(void **state)
 {
 	uint64_t from;

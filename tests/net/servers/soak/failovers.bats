@@ -11,7 +11,8 @@ teardown() {
 	dlock_teardown
 }
 
-start_load() { # URL
+# start_load URL: starts workers that use locks, caches and rate limits in this store.
+start_load() {
 	local kind id=0
 	export DLOCK_STORE=$1 RATELIMIT_STORE=$1 DCACHE_STORE=$1
 	touch wrong outdated failovers done.{lock,cache,value,limit}
@@ -75,7 +76,8 @@ has_synced_replica() { redis_says "$1" state=online info replication; }
 
 # ---- Sentinels
 
-sentinels_name() { # NODE
+# sentinels_name NODE: succeeds if all three Sentinels report this node as the primary.
+sentinels_name() {
 	local name
 	for name in s1 s2 s3; do
 		redis_says $name "^$(redis_port "$1")$" sentinel get-master-addr-by-name main ||
@@ -83,8 +85,9 @@ sentinels_name() { # NODE
 	done
 }
 
-# The old primary is killed, or hangs until it has been replaced, or is replaced while it works.
-replace_behind_sentinels() { # HOW OLD NEW
+# replace_behind_sentinels HOW OLD NEW: makes the Sentinels fail over from OLD to NEW.  HOW is 0 to
+# kill the old primary, 1 to suspend it until it is replaced, or 2 for a manual failover.
+replace_behind_sentinels() {
 	case $1 in
 	0) redis_kill "$2" ;;
 	1) kill -STOP "${redis_pid[$2]}" ;;
@@ -123,7 +126,9 @@ is_settled() { has_synced_replica "$1" && sentinels_name "$1"; }
 
 start_member() { redis_node member "$1" --cluster-node-timeout 1500; }
 
-replace_in_cluster() { # HOW OLD NEW
+# replace_in_cluster HOW OLD NEW: makes the Cluster fail over from OLD to NEW.  HOW is 0 to kill the
+# old primary, 1 to suspend it until it is replaced, or 2 for a manual failover.
+replace_in_cluster() {
 	case $1 in
 	0) redis_kill "$2" ;;
 	1) kill -STOP "${redis_pid[$2]}" ;;
