@@ -1,5 +1,5 @@
 /*
- * bench_time: runs commands and measures them, from posix_spawn to the end.
+ * bench_time: runs commands and measures them, from posix_spawn until they exit.
  *
  *	bench_time [-n RUNS] [-i FILE] [-o RESULT] [-p] [-s SEPARATOR] [-u WORD]
  *	    COMMAND [ARG]... [-- COMMAND [ARG]...]...

@@ -22,8 +22,8 @@ start() {
 	rm -f port
 	[ "$name" != chordd ] || set -- --replicas 1 "$@"
 	local command=("$name" --data "$name")
-	# $change is a path that writes, $done its status if permitted, and $look another valid
-	# path.
+	# $change is a URL path that writes, and $done is its HTTP status if the write is permitted.
+	# $look is another valid path.
 	change=/v1/kv/a done=200 look=/v1/kv/alive
 	if [ "$name" = vigil ]; then
 		command=(vigil serve -s vigil)
@@ -208,7 +208,7 @@ keeps_pages_out() {
 	[ "$(paste -sd ' ' owners)" = '65534 0' ]
 }
 
-# Resolving such a name fails synchronously, before the lookup has started.
+# Resolving a host name with invalid bytes fails synchronously, before the lookup has started.
 @test "an invalid address does not crash a node that is waiting for its cluster" {
 	start raftd --bootstrap-expect 3
 	local greeting=(-H 'Connection: Upgrade' -H 'Upgrade: raftd/1' -H 'X-Raftd-Cluster: none'

@@ -30,8 +30,9 @@ in_each_shell() {
 	[ -z "$missing" ] || echo "# not installed:$missing" >&3
 }
 
-# cuts FILE: truncates the text at each byte after its first part.  Evaluating the result must make
-# a script exit with a nonzero status, also if `|| echo exit 75` has appended to it.
+# cuts FILE: truncates the shell code in FILE at each byte after its first part, which a tool prints
+# before it waits.  Evaluating the result must make a script exit with a nonzero status, also if `||
+# echo exit 75` has appended to it.
 cuts() {
 	cat >cuts <<-'END'
 	whole=$(cat "$1"; echo x)

@@ -134,7 +134,7 @@ imported() {
 	done
 }
 
-@test "an ambiguous line is accepted with one warning" {
+@test "evlog append accepts an input line that is probably a mistake, and warns once" {
 	run -0 --separate-stderr evlog append s -q <<<$'{"type":"A","n":5}\n{"type":"A","n":6}'
 	[ "$(grep -c '"data"' <<<"$stderr")" -eq 1 ]
 	run -0 --separate-stderr evlog append s -q -t T <<<'[{"n":1},{"n":2}]'

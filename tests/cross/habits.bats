@@ -165,7 +165,7 @@ reports() {
 	run -1 dcache get k
 }
 
-@test "list is the name of a lock if a command is given" {
+@test "dlock treats 'list' as a lock name, not as a verb, if a command follows" {
 	# shellcheck disable=SC2016 # for the inner shell
 	local show='echo "$DLOCK_NAME"'
 	[ "$(dlock list sh -c "$show")" = list ]
@@ -178,7 +178,8 @@ reports() {
 
 @test "a mistyped verb, sub-verb or option gets a suggestion" {
 	local tool verb sub
-	# For the levels of jlog, an unknown option is the message.
+	# jlog error, warn, info and debug are left out, because they log an unknown option as the
+	# message.
 	while read -r tool verb; do
 		refuses "(did you mean '--version'?)" "$tool" ${verb:+"$verb"} --vresion
 		[ -z "$verb" ] || refuses "(did you mean '$verb'?)" "$tool" "${verb}Q"
@@ -232,7 +233,8 @@ reports() {
 # bats test_tags=quick
 @test "every verb has --json, unless it is listed here as printing no report" {
 	local tool verb
-	# These act, run a command, draw a screen, or print a value, shell code or a fixed format.
+	# These verbs print no report.  They change state, run a command, draw a screen, or print a
+	# value, shell code or a fixed format.
 	local -A silent=(
 		[breaker]='trip reset check record'
 		[chordctl]='put add cat del import leave keygen'

@@ -94,7 +94,7 @@ no_hint_on_terminal() {
 	[[ $output == *"(valid keys: 'retry', "*"'run'"* && $output != *"'wait'"* ]]
 }
 
-@test "dlock explains a missing command on a terminal if the line looks like a wrong guess" {
+@test "on a terminal, dlock gives a hint for 'unlock' and for an option after the lock name" {
 	needs_terminal
 	hints_on_terminal 127 "'dlock release'" 'dlock unlock no-such-program'
 	hints_on_terminal 127 'options belong before' 'dlock job -n true'
@@ -119,7 +119,7 @@ no_hint_on_terminal() {
 	no_hint_on_terminal 'raftctl del a/ --recurse'
 }
 
-@test "the guards and dcache explain an unexpected list or name on a terminal" {
+@test "on a terminal, the guards and dcache explain an unknown name or a surprising listing" {
 	needs_terminal
 	hints_on_terminal 0 'no calls yet' 'breaker check typo'
 	hints_on_terminal 0 'guards of all tools' 'bulkhead status'

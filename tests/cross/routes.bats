@@ -17,7 +17,7 @@ setup() {
 }
 teardown() { [ -z "${daemon-}" ] || stop "$daemon"; }
 
-# daemon NAME [OPTION...]
+# daemon NAME [OPTION...]: replaces this shell with raftd, chordd or vigil serve.
 daemon() {
 	if [ "$1" = vigil ]; then
 		exec vigil serve -s vigil "${@:2}"
@@ -39,7 +39,8 @@ start() {
 serves_or_ended() { [ -s port ] || gone "$daemon"; }
 is_ready() { [ "$(status none GET /readyz)" = 200 ]; }
 
-# status none|read|write|wrong METHOD TARGET [CURL-ARGUMENT...]
+# status TOKEN METHOD TARGET [CURL-ARGUMENT...]: sends a request with this token, or without a token
+# for "none", and prints the HTTP status.
 status() {
 	local how=(-X "$2") code fd curl
 	[ "$1" = none ] || how+=(-H "Authorization: Bearer $1")
@@ -53,7 +54,7 @@ status() {
 	echo "$code"
 }
 
-@test "all routes are in the tables, with their rights" {
+@test "each daemon's --routes output matches the checked-in table of routes and rights" {
 	for name in raftd chordd vigil; do
 		(daemon "$name" --routes) >seen
 		diff "$tables/$name" seen

@@ -130,7 +130,7 @@ set_lines() {
 	[[ $status -ne 78 && $output != */env* ]]
 }
 
-@test "a shell reads the file as the tools do" {
+@test "sourcing the settings file in a shell gives the same values that the tools read" {
 	set_lines "# of the fleet" "EVLOG_STORE='$PWD/a b'" 'RAFTD_STORE="http://a:1,b:2"'
 	echo 1 | evlog append -q s -t T
 	# shellcheck disable=SC1091 # it is made here

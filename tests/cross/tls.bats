@@ -200,7 +200,7 @@ has_reloaded() { [ "$(grep -c 'certificate reloaded' log)" = "$1" ]; }
 	unset 'nodes[-1]'
 }
 
-@test "two clusters behind one https:// URL are distinguished" {
+@test "an https:// URL with hosts of two clusters is refused, unless ?cluster= selects one" {
 	local one two
 	start_raftd "${serving[@]}"
 	one=localhost:$(<port)

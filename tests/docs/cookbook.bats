@@ -52,7 +52,7 @@ deploy() {
 	[ "$(evlog read load | jq -r .type)" = Sampled ]
 }
 
-@test "the cookbook's conditional append can start again after its conflict" {
+@test "the cookbook's conditional append succeeds when it is run twice in a row" {
 	evlog append orders -t Placed -d total=30
 	examples_of "$page" | sed -n '/^C version=$(evlog/,/Billed/s/^. //p' >bill
 	sh -e bill

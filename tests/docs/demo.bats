@@ -33,7 +33,9 @@ commands_of() { # FILE
 	done <"$1"
 }
 
-story_is_in() { # FILE
+# story_is_in FILE: checks that the demo's output shows a single packing run, a change of leader,
+# and a deployment that was rolled back.
+story_is_in() {
 	cat "$1"
 	[ "$(grep -c '^packed on web[123]$' "$1")" -eq 1 ]
 	[ "$(sed -n 's/^leader //p' "$1" | sort -u | wc -l)" -eq 2 ]
@@ -45,7 +47,8 @@ story_is_in() { # FILE
 	    'Deployed v1 Deployed v2 RolledBack v2' ]
 }
 
-nodes_have_stopped() { # TRANSCRIPT
+# nodes_have_stopped TRANSCRIPT: succeeds if no node in the transcript still listens on its port.
+nodes_have_stopped() {
 	local port
 	while read -r port; do
 		! grep -qE ":$(printf %04X "$port") 0+:0000 0A" /proc/net/tcp || return 1
@@ -59,7 +62,8 @@ readme_commands() {
 	    sed "s/127.0.0.1:1860/127.0.0.1:$(($1 + SRANDOM % 50))/g"
 }
 
-readme_story_is_in() { # FILE
+# readme_story_is_in FILE: checks the output and the files that the README's examples produce.
+readme_story_is_in() {
 	cat "$1"
 	grep -q 'on three nodes' "$1"
 	grep -q '"total":30' "$1"

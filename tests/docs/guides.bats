@@ -29,14 +29,17 @@ guide_processes() {
 
 no_guide_processes() { [ -z "$(guide_processes)" ]; }
 
-run_guide() { # TOOL
+# run_guide TOOL: runs the examples of the tool's guide, and waits until their processes have
+# exited.
+run_guide() {
 	# Other ports keep simultaneous runs of the tests apart.
 	sed "s/:1864/:$((1200 + SRANDOM % 100))/g" "$docs/$1/README.md" >guide.md
 	GUIDE_TEST=$BATS_TEST_TMPDIR run_examples "$PWD/guide.md" 3>&-
 	wait_for 60 no_guide_processes
 }
 
-block() { # TOOL LANGUAGE
+# block TOOL LANGUAGE: prints the code blocks of this language in the tool's guide.
+block() {
 	sed -n "/^\`\`\`$2\$/,/^\`\`\`\$/{/^\`/!p}" "$docs/$1/README.md" | grep .
 }
 
@@ -55,7 +58,8 @@ run_crontab() (
 	done
 )
 
-program() { # NAME SCRIPT
+# program NAME SCRIPT: creates a shell script in bin.
+program() {
 	printf '#!/bin/sh\n%s\n' "$2" >"bin/$1"
 	chmod +x "bin/$1"
 }
@@ -69,7 +73,7 @@ program() { # NAME SCRIPT
 	[[ $output == *"backup on "*" failed: exit 3"* ]]
 }
 
-@test "the guide to alerts runs, and its crontab watches a number" {
+@test "the guide to alerts runs, and its crontab alerts when a queue stays too long" {
 	GUIDE_TEST=$BATS_TEST_TMPDIR run_examples "$docs/vigil/alerts.md" 3>&-
 	wait_for 60 no_guide_processes
 	tally set queue_length 150
@@ -106,7 +110,7 @@ program() { # NAME SCRIPT
 	[ "$output" = published ]
 }
 
-@test "the sagarun guide's deployment recovers from its crash, and can be the first deployment" {
+@test "the sagarun guide's deployment recovers from a crash, and also rolls back in a new store" {
 	run_guide sagarun
 	cd tmp/*/ && export SAGARUN_STORE=$PWD/sagas
 	run -3 run_crontab < <(block sagarun crontab)

@@ -75,7 +75,7 @@ run_other_examples() {
 	done
 }
 
-# stub NAME CODE: creates a program for an example that needs more than one that does nothing.
+# stub NAME CODE: creates a shell script, for an example in which an empty stub is not enough.
 stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 
 # manual.bats checks that the pages exist.
@@ -183,7 +183,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	run -3 sagarun run site -i v45 -- sh -c 'sagarun pivot; false'
 	run_example dismiss resume list gc
 
-	# Each operator's verb gets a saga of its own that waits for that verb.
+	# Each verb gets a separate saga, in a state to which the verb applies.
 	local verb
 	echo '{"saga": "s", "steps": [{"id": "a", "wait": {"signal": "approved"}}]}' >waits.json
 	echo '{"saga": "s", "steps": [{"id": "upload", "once": true, "run": "kill -9 $$"}]}' \

@@ -34,7 +34,8 @@ is_repaired() {
 	chordctl export | grep -v '^{"name":"extra' | sort | diff expected -
 }
 
-# Kills the three holders of the name 100, and lists the names of its arc in the file lost.
+# Kills the three nodes that store the record "100".  Writes the names of all records with the same
+# owner to the file `lost`.
 lose_records() {
 	local owner name
 	for name in {1..200}; do chordctl trace "$name" --json; done | jq -r .owner.address >owners

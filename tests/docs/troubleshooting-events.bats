@@ -72,7 +72,7 @@ discard_up_to() { section=${section//VERSION/$1} from_page 'evlog rm'; }
 	doctor_is_silent
 }
 
-@test "a group's parked events are one problem, with the id of its first cursor" {
+@test "doctor reports the parked events of all members of a consumer group as one problem" {
 	for k in 1 2; do park_all --group $k/2; done
 	ids_are evlog/parked/mail@1-2
 	run -1 shoal doctor
@@ -81,7 +81,7 @@ discard_up_to() { section=${section//VERSION/$1} from_page 'evlog rm'; }
 	doctor_is_silent
 }
 
-@test "discarding parked events keeps those that the user has not seen" {
+@test "the documented discard of parked events fails if more events were parked meanwhile" {
 	park_all
 	seen=$(last_version)
 	evlog append order-7 -q -t T <<<7

@@ -31,7 +31,8 @@ kinds_in() {
 	    sed -E "s|.*\"([a-z-]+).\$|$1/\\1|" | grep .
 }
 
-# The source of shoal itself does not show which part a kind belongs to, so any part matches.
+# Prints the kinds of problem that the doctors can report, as COMPONENT/KIND.  The source of shoal
+# itself does not show the component, so a pattern for any component is printed there.
 problem_kinds() {
 	local call='add_[a-z]+_problem\([a-z]+, |add_problems_from_stderr\([^()"]*'
 	call+='|problems_add\([^()]*span_str\(|(kind|failure) = |job_symptom [a-z_]+ = \{'
@@ -205,7 +206,7 @@ problem_kinds() {
 	is_repaired
 }
 
-@test "a job is stuck, and a worker continues it after the fix" {
+@test "doctor reports a stuck job, and a worker finishes it after sagarun done" {
 	begin_repair 'A saga is stuck'
 	the_ID=order-1 the_STEP=pay
 	echo '{"saga":"order","steps":[{"id":"pay","once":true,"run":"kill -9 $$"}]}' >order.json
@@ -257,7 +258,7 @@ start_worker() {
 
 job_is() { sagarun list --state "$2" | grep -q "^$1 "; }
 
-@test "the queue does not move without a worker, and a failed job is retried" {
+@test "doctor reports a queue without a worker and a failed job, and the documented fixes work" {
 	begin_repair 'The queue does not move'
 	the_NAME=mail the_ID=mail-1 the_COMMAND=./send
 	printf '#!/bin/sh\ntest -e fixed || { echo refused >&2; exit 1; }\n' >send
@@ -284,7 +285,7 @@ job_is() { sagarun list --state "$2" | grep -q "^$1 "; }
 	is_repaired
 }
 
-@test "the queue does not move while a job blocks the worker" {
+@test "doctor reports a hung job that blocks the worker, and aborting it unblocks the queue" {
 	begin_repair 'The queue does not move'
 	the_NAME=mail the_ID=hangs the_COMMAND=./send
 	printf '#!/bin/sh\n[ "$1" != hang ] || { : >began; exec tail -f /dev/null; }\n' >send
@@ -410,7 +411,7 @@ runs_once() {
 	is_repaired
 }
 
-@test "a lagging consumer is started, and a retired consumer is removed" {
+@test "doctor reports lagging consumers, until they have caught up or are removed" {
 	begin_repair 'Events are not processed'
 	echo 0 | evlog append orders -q -t T
 	for the_NAME in active retired; do evlog consume $the_NAME orders -- true; done

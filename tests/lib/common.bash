@@ -226,7 +226,7 @@ lint_metrics() {
 	[ "$(tail -c 1 "$1" | od -An -c | tr -d ' ')" = '\n' ]
 }
 
-# flip_bit FILE OFFSET [BIT]
+# flip_bit FILE OFFSET [BIT]: inverts one bit (default 0) of the byte at OFFSET, in place.
 flip_bit() {
 	local byte
 	[ -w "$1" ] || chmod u+w "$1"

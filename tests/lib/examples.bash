@@ -131,7 +131,8 @@ _examples_run() { # runs $_command; compares with $_want and $_status
 	: >"$_scratch/want"
 }
 
-_examples_main() { # FILE [first]
+# _examples_main FILE [first]: runs all examples of the page, or only its first block.
+_examples_main() {
 	_scratch=$(mktemp -d) _failed=0 _blocks=0 _command='' _status=0 _paste=''
 	trap 'rm -rf "$_scratch"' EXIT
 	: >"$_scratch/want"

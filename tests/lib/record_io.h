@@ -131,7 +131,7 @@ struct record_image {
 	const char *dir; /* The root as the crash left it.  The check may change it. */
 	/* A description such as "crash 17 of 80 after pwrite 'log/1' 300 at 512: mix 2, ...". */
 	const char *name;
-	const char *const *marks; /* The marks that were set before the crash, in order. */
+	const char *const *marks; /* The texts from record_io_mark() before the crash, in order. */
 	size_t n_marks;
 	size_t crash; /* Number of calls before the crash, from 0 to record_io_calls(). */
 	enum record_mix mix;

@@ -68,7 +68,7 @@ static uint64_t mix_bits64(uint64_t x)
 	return x ^ (x >> 31);
 }
 
-/* splitmix64 (Steele, Lea, Flood 2014) */
+/* Returns the next pseudorandom number (SplitMix64: Steele, Lea, Flood 2014). */
 uint64_t record_rand(uint64_t *state)
 {
 	*state += UINT64_C(0x9e3779b97f4a7c15);

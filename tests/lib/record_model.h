@@ -64,7 +64,7 @@ struct record_event {
 
 struct record_marked {
 	char *text;
-	size_t events; /* Number of events before this mark. */
+	size_t events; /* Number of events before this call of record_io_mark(). */
 };
 
 struct record_io {

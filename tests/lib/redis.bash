@@ -8,12 +8,15 @@
 redis_tls=
 declare -gA redis_pid=()
 
-redis_port() { # NAME
+# redis_port NAME: prints the node's port, which is chosen at the first call.
+redis_port() {
 	[ -s "$1/port" ] || { mkdir -p "$1" && free_port >"$1/port"; }
 	echo "$(<"$1/port")"
 }
-redis_cli() { redis-cli -s "$1.sock" "${@:2}" 2>&1 | tr -d '\r'; } # NAME COMMAND...
-redis_says() { redis_cli "$1" "${@:3}" | grep -Eq "$2"; }           # NAME PATTERN COMMAND...
+# redis_cli NAME COMMAND...: runs a Redis command on the node, and prints the reply.
+redis_cli() { redis-cli -s "$1.sock" "${@:2}" 2>&1 | tr -d '\r'; }
+# redis_says NAME PATTERN COMMAND...: succeeds if the node's reply to the command matches PATTERN.
+redis_says() { redis_cli "$1" "${@:3}" | grep -Eq "$2"; }
 
 # redis_exec NAME [OPTION...]: replaces this shell by the node.
 redis_exec() {
@@ -43,7 +46,8 @@ redis_prepare() {
 	done >/dev/null
 	[[ -z $redis_tls || -e localhost.pem ]] || raftctl keygen --tls localhost >/dev/null 2>&1
 }
-redis_await() { # NAME...
+# redis_await NAME...: waits until each node replies to PING.
+redis_await() {
 	local name
 	for name; do wait_for 60 redis_says "$name" 'PONG|NOAUTH|NOPERM' ping; done
 }
@@ -56,7 +60,8 @@ redis_node() {
 	started $!
 	redis_await "$2"
 }
-redis_kill() { # NAME
+# redis_kill NAME: kills the node with SIGKILL, and waits until it has exited.
+redis_kill() {
 	kill -KILL "${redis_pid[$1]}"
 	wait "${redis_pid[$1]}" 2>/dev/null || :
 }
@@ -69,7 +74,8 @@ redis_url() {
 	for name in "${@:3}"; do hosts+=${hosts:+,}$host:$(redis_port "$name"); done
 	echo "redis${redis_tls:+s}$1://$hosts$2${redis_tls:+?ca-file=$PWD/ca.pem}"
 }
-with_param() { if [[ $1 == *\?* ]]; then echo "$1&$2"; else echo "$1?$2"; fi; } # URL PARAMETER
+# with_param URL PARAMETER: prints the URL with the query parameter appended.
+with_param() { if [[ $1 == *\?* ]]; then echo "$1&$2"; else echo "$1?$2"; fi; }
 
 # redis_monitor SENTINEL PORT [QUORUM]: configures a new Sentinel for the primary "main".
 redis_monitor() {
@@ -91,7 +97,9 @@ redis_join() {
 	fi >/dev/null
 	for name; do wait_for 60 redis_says "$name" cluster_state:ok cluster info; done
 }
-redis_meet() { # NAME OTHER...
+# redis_meet NAME OTHER...: sends CLUSTER MEET to the node for each other node whose name sorts
+# before its own.
+redis_meet() {
 	local other
 	for other in "${@:2}"; do
 		[[ $other < $1 ]] || continue

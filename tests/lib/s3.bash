@@ -6,7 +6,7 @@
 s3_lib=$(realpath "${BASH_SOURCE[0]%/*}")
 PATH+=:$s3_lib/../../build/s3/bin # from make deps-servers
 
-# s3_use PORT
+# s3_use PORT: points the AWS_* variables at the local server on this port.
 s3_use() {
 	unset "${!AWS_@}"
 	export AWS_ENDPOINT_URL=http://127.0.0.1:$1
@@ -45,7 +45,7 @@ make_minio_certificate() (
 	mv 127.0.0.1.key private.key
 )
 
-# start_minio: sets $server.  After a kill, it starts on the same port with the same data.
+# start_minio: starts MinIO, and sets $server to its pid.  A restart keeps the port and the data.
 start_minio() {
 	needs minio
 	[ -s minio.port ] || free_port >minio.port

@@ -166,7 +166,8 @@ write_sample_bucket() {
 	done
 }
 
-upload_objects() { # DIRECTORY
+# upload_objects DIRECTORY: uploads each file to the bucket, with its relative path as the key.
+upload_objects() {
 	local key
 	find "$1" -type f -printf '%P\n' | while read -r key; do s3_curl "$key" -T "$1/$key"; done
 }

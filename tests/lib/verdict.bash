@@ -9,7 +9,8 @@ verdict() {
 	echo "$status $(jq -r 'if .failed then "failed" else .skipped // "-" end' record)"
 }
 
-# verdict_is 'STATUS REASON' COMMAND...
+# verdict_is 'STATUS REASON' COMMAND...: checks the command's exit status and the skip reason that
+# vigil run has recorded for it.
 verdict_is() {
 	local got
 	got=$(verdict "${@:2}")

@@ -19,7 +19,8 @@ source "$month/../lib/common.bash"
 source "$month/lib/hosts.bash"
 source "$month/lib/compare.bash"
 
-time_of() { # DAY HH:MM
+# time_of DAY HH:MM: prints a local time on a simulated day, in seconds since 1970.
+time_of() {
 	date -d "$(date -d "2027-03-26 12:00 $1 days" +%F) $2" +%s
 }
 
@@ -46,7 +47,9 @@ make_shared() {
 	chmod -R a+rX shared
 }
 
-play_event() { # HOST COMMAND
+# play_event HOST COMMAND: calls the event_* function that the command names, or else runs the
+# command on the host.
+play_event() {
 	local words
 	read -ra words <<<"$2"
 	if declare -F "event_${words[0]//-/_}" >/dev/null; then

@@ -41,7 +41,8 @@ in_clone() {
 	' - "$user" "$1" </dev/null 3>&-
 }
 
-# works_first RELEASE USER COMMAND
+# works_first RELEASE USER COMMAND: checks that the command succeeds as the first command on a new
+# Debian system, and prints how long it took.
 works_first() {
 	local begin
 	new_system "$1" "$2"

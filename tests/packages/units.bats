@@ -76,7 +76,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[ "$output" = "$PWD/receivers" ]
 }
 
-@test "vigil's copy of the receivers follows the file, unless a drop-in names another file" {
+@test "vigil's copy of the receivers file is renewed, unless a drop-in names another file" {
 	[ "$(id -u)" = 0 ] || skip 'by design: only root renews the copy'
 	export OPTIONS=VIGIL_RECEIVERS RUNTIME_DIRECTORY=$PWD/run
 	renew() { PATH=$PWD/bin:$PATH "$top/share/systemd/unit" --receivers file run/receivers; }
@@ -121,7 +121,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[[ $output == "own does not exist; "* ]]
 }
 
-@test "a reload succeeds if the daemon was set up with another file" {
+@test "a reload ignores a changed credential file that the running daemon does not use" {
 	check() { "$top/share/systemd/unit" --reload x.service copies "$1:$1"; }
 	raftd --dev --listen 127.0.0.1:0 --port-file port 2>log 3>&- &
 	export MAINPID=$!

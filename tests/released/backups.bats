@@ -11,7 +11,7 @@ use_own_stores() {
 	export VIGIL_STORE=$PWD/jobs
 }
 
-@test "a released backup restores, and only sagas from 0.1.0 need --trust-store" {
+@test "a release's backup is restored, and only sagas from 0.1.0 need --trust-store" {
 	check() {
 		local trust=()
 		use_own_stores
@@ -39,7 +39,7 @@ use_own_stores() {
 	each_old check shoal
 }
 
-@test "released and new programs take turns in one directory, and restore each other's backups" {
+@test "released and current shoal share a backup directory, and restore each other's backups" {
 	check() {
 		use_own_stores
 		needs_faketime

@@ -115,7 +115,7 @@ survives_power_loss() {
 	local locks=$disk/locks
 	for first in with_old ''; do
 		for i in 1 2 3; do log_token; done
-		sync "$locks/job.lock" # The disk now has a grant that will be out of date.
+		sync "$locks/job.lock" # The later tokens are not synced, and get lost.
 		for i in 1 2 3; do log_token; done
 		cut_power
 		$first log_token

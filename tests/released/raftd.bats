@@ -71,7 +71,7 @@ long_results_cross_versions() {
 	raftd_setup
 }
 
-@test "a long result of a transaction reaches a follower of the other version" {
+@test "a large transaction result arrives intact if leader and follower differ in version" {
 	each_old_in_soak long_results_cross_versions
 }
 
@@ -123,7 +123,8 @@ restore_in_between() {
 	raftd_setup
 }
 
-# change_alone NAME [with_old]: like change, but without load.
+# change_alone NAME [with_old]: restarts the member with the current or the released program, while
+# no client is writing.
 change_alone() {
 	local name=$1
 	shift

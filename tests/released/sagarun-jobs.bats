@@ -116,7 +116,8 @@ leaves_renewed_job() {
 	sagarun submit --failed
 	sagarun submit -q m $'caf\xe9'
 	with_old sagarun work --drain --trust-store o.json
-	# These jobs make the old worker write a checkpoint, which must keep the other two.
+	# These jobs make the old worker write a checkpoint, which must keep the two jobs that it
+	# cannot run.
 	seq 300 | with_old sagarun submit -q m --lines >/dev/null
 	with_old sagarun work --drain m -- true
 	[ "$(with_old sagarun list --state queued | wc -l)" = 2 ]

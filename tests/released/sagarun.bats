@@ -27,7 +27,7 @@ refuses_input() {
 	with_old sagarun resume --due
 }
 
-@test "a release does not retry a step with --stdin" {
+@test "an old release refuses to resume a saga whose step needs its saved standard input" {
 	with_release b2da2d5 refuses_input
 }
 
@@ -44,6 +44,6 @@ refuses_long_output() {
 	[ "$(cat short long | xargs)" = "2 200000" ]
 }
 
-@test "a release does not undo a step with a long output" {
+@test "an old release refuses to undo a step with a long output, which current sagarun undoes" {
 	with_release b2da2d5 refuses_long_output
 }

@@ -1,4 +1,4 @@
-# Released versions of dlock and this one share the slots of --once on one lock.
+# Released and current dlock use --once on the same lock, and must run each period only once.
 bats_require_minimum_version 1.5.0
 
 load ../lib/common
@@ -12,7 +12,7 @@ shares_slots() {
 	export DLOCK_STORE=$PWD/locks
 	run -3 with_old dlock $once job sh -c 'exit 3' || return
 	if [ ! -e locks/job.runs ]; then
-		# The first release records no exit status, so its slot may have succeeded.
+		# The first release records no exit status, so its run counts as a success.
 		verdict_is '0 slot-done' dlock $once --rerun-failed job touch ran || return
 		rm locks/job.note
 		run -3 dlock $once job sh -c 'exit 3' || return
@@ -20,7 +20,7 @@ shares_slots() {
 	verdict_is '0 slot-failed' dlock $once job touch ran || return
 	run -4 dlock $once --rerun-failed job sh -c 'exit 4' || return
 	with_old dlock $once job touch ran || return
-	# The release rewrites the note for another slot, and has to keep the outcome in it.
+	# The release rewrites job.note for another period, and must keep the recorded outcome.
 	with_old dlock --once=1s job true || return
 	rm locks/job.runs
 	verdict_is '0 slot-failed' dlock $once job touch ran || return

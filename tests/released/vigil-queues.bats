@@ -26,7 +26,7 @@ upgrades_check() {
 	[ "$(jobs_in slow fast)" = 'one two one two' ]
 }
 
-@test "a check delivers the queues of version 0.2.0" {
+@test "vigil check delivers the messages that version 0.2.0 left pending" {
 	with_release 59a4223 upgrades_check
 }
 
@@ -57,7 +57,7 @@ upgrades_server() {
 	[ "$(jobs_in slow fast option)" = 'one two one two one two' ]
 }
 
-@test "a server continues from the cursors of version 0.2.0" {
+@test "an upgraded server resumes delivering messages where version 0.2.0 stopped" {
 	with_release 59a4223 upgrades_server
 }
 

@@ -54,7 +54,7 @@ unread on db1 failed: exit 1 at TIME' ]
 	[ "$(jobs_of root)" = '' ]
 }
 
-@test "root gets the jobs of a user whose last check was long before the upgrade" {
+@test "after an upgrade, root's check reports the jobs of a user who stopped checking long ago" {
 	as ann vigil run backup -- true
 	mail_of ann
 	as ann touch -d '2 days ago' /home/ann/.local/state/shoal/vigil/table
@@ -102,7 +102,7 @@ unread on db1 failed: exit 1 at TIME' ]
 	run -78 as ann dlock job true
 }
 
-@test "the runs that a joined host has lost do not make a user's jobs late" {
+@test "runs that a joined host lost before the upgrade cause no false alert for a late job" {
 	needs_clock
 	as ann vigil run backup 1h -- true
 	mail_of ann

@@ -16,7 +16,8 @@ teardown() {
 	server_teardown
 }
 
-# start_server [with_old]
+# start_server [with_old]: starts the current or the released vigil serve, which appends its alerts
+# to the file `messages`.
 start_server() {
 	export VIGIL_STORE=$PWD/host
 	[ -e key ] || with_old vigil keygen key

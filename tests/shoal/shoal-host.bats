@@ -247,7 +247,7 @@ show_everything() {
 	[ "$(on ann 'evlog read s -o data; find . ! -user ann')" = 1 ]
 }
 
-@test "using a fence renews its link in the list of fences" {
+@test "dlock fence refreshes or recreates the symlink that registers the fence file" {
 	on ann 'set -e
 	dlock fence --token 5 f
 	link=$(find .local/state/shoal/fence -type l)

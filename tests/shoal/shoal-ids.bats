@@ -141,7 +141,7 @@ teardown() { raftd_teardown; }
 	[ "$(shoal doctor | wc -l)" -eq 502 ]
 }
 
-@test "the summary of more than ten open breakers is marked partial" {
+@test "doctor lists ten open breakers, and summarizes the rest in a problem marked as partial" {
 	for name in {a..l}; do breaker trip "$name"; done
 	[ "$(sent)" = "$(echo breaker/open/{a..j}) breaker/more" ]
 	[ "$(sent 'select(.partial).id')" = breaker/more ]
@@ -183,7 +183,9 @@ teardown() { raftd_teardown; }
 	[ "$(id -u)" != 0 ] || as=(unshare --user --map-user=1000 --map-group=1000)
 	"${as[@]}" true || skip 'needs user namespaces'
 	unset STATE_DIRECTORY
-	crash() { # NAME TIMES
+	# crash NAME TIMES: runs a service under dlock --restart that crashes TIMES times, and then
+	# succeeds.
+	crash() {
 		"${as[@]}" dlock --restart "$1" \
 		    sh -c 'echo >>"$0"; [ "$(wc -l <"$0")" -gt "$1" ] || kill -9 $$' "$@" 2>err
 	}

@@ -10,7 +10,7 @@ setup() {
 	export TALLY_STORE=$PWD/counters DLOCK_STORE=$PWD/locks
 }
 
-@test "a store that was replaced keeps its last backup, and that is reported once" {
+@test "the last backup of a replaced store is not pruned, and the replacement is reported once" {
 	local good
 	seq 1000 | evlog append -q a -t T
 	vigil run job -- true
@@ -152,7 +152,7 @@ setup() {
 	[[ $output == *"its copy in the backup is damaged"* && -z $(ls -A counters) ]]
 }
 
-@test "events keep their source in a store with another name, also after a second backup" {
+@test "events are unchanged after two rounds of backup and restore into stores with other names" {
 	echo 1 | evlog append -q a -t T
 	evlog export >before
 	evlog backup one
@@ -162,7 +162,7 @@ setup() {
 	evlog -s third export | cmp - before
 }
 
-@test "a script replays a large output after a restore" {
+@test "after a restore, a saga script still gets the large saved output of a finished step" {
 	cat >script <<-'END'
 		eval "$(sagarun begin -i big || echo exit 75)"
 		sagarun step dump -- seq 300000 | wc -l
@@ -276,7 +276,7 @@ setup() {
 	done
 }
 
-@test "a repeated restore accepts the stores that the incomplete restore has restored" {
+@test "repeating an incomplete restore succeeds, and restores only the remaining stores" {
 	echo 1 | evlog append -q s -t T
 	vigil run job -- true
 	vigil check --no-host

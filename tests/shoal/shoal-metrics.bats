@@ -20,7 +20,7 @@ samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; 
 	[ -z "$(ls)" ]
 }
 
-@test "a stuck saga is a problem and a gauge until it is repaired" {
+@test "a stuck saga appears in the shoal_problem and sagarun_sagas gauges until it is repaired" {
 	stuck_saga x
 	diff <(samples 'shoal_problems?|sagarun_sagas' | grep -v ' 0$') - <<-'END'
 	shoal_problems{part="sagarun"} 1
@@ -63,13 +63,13 @@ samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; 
 	grep -Ex 'sagarun_oldest_open_seconds\{saga="n1"\} [0-9]{9,}' seen
 }
 
-@test "consumers and breakers have gauges that follow their stores" {
+@test "metrics reports consumer lag, parked events and whether a breaker is open" {
 	seq 20 | evlog append -q s -t T
 	evlog cursor set slow 5
 	echo 1 | evlog append -q other -t T
 	evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
 	breaker trip api
-	# Parking has appended an event of its own.
+	# The count includes the event that recorded the parking of the rejected event.
 	diff <(samples 'evlog_[a-z_]*|shoal_breaker_open') - <<-'END'
 	evlog_events{} 22
 	evlog_consumer_lag_events{consumer="bad"} 1
@@ -120,7 +120,7 @@ identity() {
 	[ "$(identity h5 "unix:$PWD/socket" | xargs)" = "h5:$PWD/socket none" ]
 }
 
-@test "--textfile replaces one file, and shares the files of the span metrics with tally" {
+@test "--textfile writes shoal.prom, and puts span metrics in the files that tally uses" {
 	mkdir prom
 	tally inc spans_lost_total 3
 	tally set queue_length 5
@@ -154,7 +154,7 @@ lock_has_waiter() { [ "$(samples shoal_lock_waiters)" = 'shoal_lock_waiters{name
 	[ -z "$(samples 'shoal_lock_.*')" ]
 }
 
-@test "only status lists the locks in a bucket" {
+@test "shoal status lists the locks in an S3 bucket, but doctor and metrics do not" {
 	mkdir bin
 	cp "$(command -v shoal)" bin
 	printf '#!/bin/sh\necho "$*" >>calls\n' >bin/dlock

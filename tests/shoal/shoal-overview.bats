@@ -59,7 +59,7 @@ check_lock_rows() {
 	jq -e '.parts == [] and .problems == []' overview
 }
 
-@test "a lock shows its oldest holder and its waiters, but no arguments" {
+@test "the overview shows a lock's oldest holder and its waiters, but no command arguments" {
 	check_lock_rows
 }
 
@@ -168,7 +168,7 @@ check_lock_rows() {
 	part_has consumers '.omitted == 5 and (.rows | length == 20 and all(.[:15][]; .bad))'
 }
 
-@test "a long id is cut in its row, but not in the command" {
+@test "the overview truncates a long saga id in the table, but not in the suggested command" {
 	local name
 	printf -v name 'b%0124d' 0
 	stuck_saga "$name"

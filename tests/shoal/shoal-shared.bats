@@ -98,7 +98,7 @@ before_export() {
 	has_both "$(<name)"
 }
 
-@test "a 0.3.0 host skips shared stores already saved, and its failed backup makes no host skip" {
+@test "a 0.3.0 host skips shared stores that are saved, and others save them if its backup fails" {
 	check() {
 		has_both "$(../on h1 shoal backup b)"
 		has_neither "$(with_old ../on h2 shoal backup b)"

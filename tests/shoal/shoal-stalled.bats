@@ -154,7 +154,7 @@ fail_job() {
 	[ "$(at +2d shoal doctor --all-users --json | jq -r .id)" = sagarun/hung/slow ]
 }
 
-@test "a consumer is stalled only by events that it selects" {
+@test "doctor reports a consumer as stalled only for old events in the streams that it reads" {
 	echo 1 | at -9d evlog append -q rare -t T
 	at -9d evlog consume nightly rare -- true
 	for k in 1 2; do at -9d evlog consume group rare --group $k/2 -- true; done
@@ -195,7 +195,7 @@ fail_job() {
 	[ -z "$(alerts)" ]
 }
 
-@test "a failure in the format of 0.2.0 is not a problem, even after gc" {
+@test "doctor does not report a failed job that version 0.2.0 recorded, even after gc" {
 	SAGARUN_STORE=$PWD/new fail_job mail a
 	evlog -s new export | sed 's/,"failed":true//' | evlog -s sagas import
 	sagarun list --state failed | grep mail
@@ -204,7 +204,7 @@ fail_job() {
 	shoal doctor
 }
 
-@test "a consumer that fails after cursor set is stalled" {
+@test "doctor reports a consumer that fails after its cursor was set by hand" {
 	seq 3 | at -9d evlog append -q a-1 -t T
 	at -9d evlog cursor set c 1
 	run -1 evlog consume c 'a-*' -- false
@@ -213,7 +213,7 @@ fail_job() {
 	at +30d shoal doctor
 }
 
-@test "a projection whose directory is missing is stalled" {
+@test "doctor reports a projection that cannot write because its directory is missing" {
 	echo empty >map.jq
 	echo 1 | at -9d evlog append -q users -t T
 	for offset in -9d +0; do
@@ -244,7 +244,7 @@ fail_job() {
 	[ "$(ids_at +0)" = evlog/lag/c ]
 }
 
-@test "a member of a group that has never run is stalled" {
+@test "doctor reports a member of a consumer group that has never run" {
 	for stream in a{1..8}; do echo 1 | evlog append -q "$stream" -t T; done
 	evlog cursor set h 1
 	for name in g h; do evlog consume $name --group 1/2 -- true; done

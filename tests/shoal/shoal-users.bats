@@ -55,7 +55,7 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 	[ "$(ids)" = breaker/open/pay ]
 }
 
-@test "a store that is unreadable or missing keeps only its own alerts open" {
+@test "an unreadable or missing store keeps its alerts open, while other users' alerts resolve" {
 	set_store ann SAGARUN_STORE=/home/ann/sagas
 	on ann "$fail_job"
 	on bob "$fail_job"

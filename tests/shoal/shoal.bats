@@ -115,7 +115,7 @@ hour_has_time_left() { ((EPOCHSECONDS % 3600 < 3540)); }
 	[ "$(shoal status --json | jq -r 'select(.part == "dcache").state')" = "0 of 2 servers up" ]
 }
 
-@test "a store may have any number of sagas" {
+@test "doctor finds the stuck saga in a list of more than a million sagas" {
 	mkdir bin sagas
 	touch sagas/FORMAT
 	cp "$B/bin/shoal" bin
@@ -390,7 +390,7 @@ leaves_cluster_out() {
 	wait_for 10 next_second "$first"
 	run -0 --separate-stderr shoal backup --shared --keep 1 copies
 	[[ $stderr == *"raftd: the store was replaced"* && -e $first/raftd.snap ]]
-	# Another host takes this hour's turn, so the next backup leaves the cluster out.
+	# Another host makes this hour's backup of the cluster, so the next backup omits it.
 	last=$output
 	needs_host_names
 	wait_for 60 leaves_cluster_out "$last"
@@ -459,7 +459,7 @@ leaves_cluster_out() {
 	shoal doctor
 }
 
-@test "many counters are synced together, and a failed sync fails the backup" {
+@test "a backup syncs many dcache counters with one syncfs call, and fails if that call fails" {
 	needs strace
 	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0
 	seq 300 | xargs -n 1 dcache incr >/dev/null

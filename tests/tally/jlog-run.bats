@@ -46,7 +46,7 @@ messages() { jq -r .msg "$@" | paste -sd ' '; }
 	[ "$(tail -n 1 err)" = 'jlog: number of lost lines: 1' ]
 }
 
-@test "lost lines of a daemon are reported" {
+@test "jlog run reports the number of lines from a background process that it could not log" {
 	jlog run --file /dev/full -- sh -c '(read -r _ <go; seq 5) &' 2>err 3>&-
 	echo >go
 	wait_for 60 grep -qx 'jlog: number of lost lines: 5' err

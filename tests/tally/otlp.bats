@@ -73,7 +73,7 @@ send_both() {
 	tail -n 1 asked | grep -aqF '"name":"a"'
 }
 
-@test "a request ends at its timeout" {
+@test "span send and tally push exit with status 69 if the collector does not reply in time" {
 	span run a -- true
 	collector hang
 	run -69 timeout 14 span send "$at" --timeout 50ms

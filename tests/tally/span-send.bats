@@ -37,7 +37,7 @@ traces() {
 	[ "$(metric spans_sent_total)/$(metric spans_lost_total)" = 2/ ]
 }
 
-@test "status 400 loses only the trace that causes it" {
+@test "after HTTP status 400, only the rejected trace is dropped, and the other trace is sent" {
 	traces a b
 	collector 400 400 '200 {}' 400
 	run -0 span send "$at"
@@ -47,7 +47,7 @@ traces() {
 	[ "$(metric spans_sent_total)/$(metric spans_lost_total)" = 1/1 ]
 }
 
-@test "status 400 loses only the span that causes it" {
+@test "after HTTP status 400, only the rejected span is dropped, and the other spans are sent" {
 	span run d -- sh -c 'for name in a b c; do span run $name -- true; done'
 	collector 400 400 '200 {}' 400 400 '200 {}'
 	run -0 span send "$at"
@@ -55,7 +55,7 @@ traces() {
 	[ "$(metric spans_sent_total)/$(metric spans_lost_total)" = 3/1 ]
 }
 
-@test "a collector that refuses all spans loses none, and the next send begins with other traces" {
+@test "no span is lost if a collector refuses all, and the next send begins with other traces" {
 	local code
 	traces t{1..18}
 	for code in 400 413; do

@@ -119,7 +119,7 @@ span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[]
 			[ "$(tree)" = 'ci ok' ]
 		done
 	done
-	# A subshell that evaluates the text owns the span.
+	# A span that is started in a subshell counts as killed when that subshell exits.
 	(eval "$(span start part 2>/dev/null)")
 	[ "$(tree)" = 'part killed' ]
 }

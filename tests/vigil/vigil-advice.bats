@@ -13,7 +13,7 @@ teardown() { host_teardown; }
 
 on_terminal() { as root script -qec "$1" /dev/null </dev/null | tr -d '\r'; }
 
-@test "a rerun as another user gets a warning" {
+@test "on a terminal, running another user's job warns that this creates a second job" {
 	on_terminal 'vigil run dump -- true' | grep "second job 'dump'.*sudo -u ann"
 	[ -z "$(on_terminal 'vigil run backup -- true')" ]
 	[ -z "$(as root vigil run dump -- true 2>&1)" ]

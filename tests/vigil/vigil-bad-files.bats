@@ -20,8 +20,8 @@ shared_host() {
 # as_bob SCRIPT: runs the script in bob's directory of runs.
 as_bob() { as bob bash -ec "cd $runs/61002; $1"; }
 
-# others_are_reported: new failures of root and ann are reported, and nothing else but the note
-# about the files, which is left in $note.
+# others_are_reported: checks that root's check reports new failures of root and ann.  Its only
+# other output may be the warning about invalid run files, which is stored in $note.
 others_are_reported() {
 	local user
 	for user in root ann; do as $user vigil run "of-$user" -- false || :; done
@@ -163,7 +163,7 @@ others_are_reported() {
 	[ "$(jobs_of ann)" = ann:other:FAILED ]
 }
 
-@test "a run id of another user neither hides a lost run nor replaces a run" {
+@test "a user who reuses another user's run id can neither hide nor replace that run" {
 	local id
 	shared_host
 	as ann vigil start lost

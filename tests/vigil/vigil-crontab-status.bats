@@ -97,7 +97,7 @@ as_cron() {
 	[ -z "$output" ]
 }
 
-@test "the correction of su keeps its options valid" {
+@test "a corrected su line selects bash for pipefail, and needs no further correction" {
 	corrections - >fixed <<<"@daily vigil run a -- su -s /bin/sh alice -c 'dump | gzip'"
 	grep -F "alice -s /bin/bash -c \"set -o pipefail; \"'dump | gzip'" fixed
 	[ -z "$(corrections fixed)" ]

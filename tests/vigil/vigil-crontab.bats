@@ -135,7 +135,7 @@ setup() {
 	vigil crontab --wrap new | diff new -
 }
 
-@test "below TZ a job keeps the host's zone, and below CRON_TZ it gets its longest interval" {
+@test "--wrap keeps the host's zone after TZ=, and uses the longest interval after CRON_TZ=" {
 	printf '%s\n' '0 2 * * 1-5 x' 'TZ = Asia/Tokyo' '0 2 * * 1-5 y' '@reboot z' >zoned
 	vigil crontab --wrap zoned >new
 	grep -q "run x '0 2 \* \* 1-5' --" new
@@ -173,7 +173,7 @@ setup() {
 	[[ ${lines[3]} == 'odd:3  61 * * * * '* ]]
 }
 
-@test "a copy of a system crontab is recognized, and a single line with a user is not changed" {
+@test "--wrap detects a system crontab, and skips a lone line that begins with a user name" {
 	printf '%s\n' '17 * * * * root cd / && x' '@daily deploy /srv/y' >copy
 	run --separate-stderr -0 vigil crontab --wrap copy
 	[[ ${lines[0]} == '17 * * * * root '*"vigil run x "*"-c 'cd / && x'" ]]
@@ -260,7 +260,7 @@ setup() {
 	run -65 vigil crontab --wrap big
 }
 
-@test "a user whom this host does not know is not wrapped as a command" {
+@test "--wrap refuses a line that seems to begin with a user name, even of an unknown user" {
 	printf '@daily %s\n' 'deploy cd /srv && x' 'deploy /usr/bin/php x' 'deploy /srv/x.sh' \
 	    'cronic /srv/y.sh' 'archive /srv' 'php /usr/local/bin/wp' >users
 	run --separate-stderr -0 vigil crontab --wrap users

@@ -45,7 +45,7 @@ problems() {
 	[ "$(status_of '/v1/problems?host=f') $(status_of '/v1/problems?max=x')" = '404 400' ]
 }
 
-@test "a problem names ten of its hosts, and counts all of them" {
+@test "/v1/problems lists at most ten hosts for a problem, and gives their total number" {
 	serve --silence 24h
 	for host in h{10..21}; do doctor "$host" -60 one; done
 	[ "$(json '.problems[] | "\(.hosts | length) \(.host_count)"' /v1/problems)" = '10 12' ]

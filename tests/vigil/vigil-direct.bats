@@ -17,7 +17,8 @@ teardown() {
 pod() { VIGIL_HOST=pod-$RANDOM STATE_DIRECTORY=/proc/none VIGIL_STORE=$at "$@"; }
 has_state() { [ "$(state_of "$1")" = "$2" ]; }
 
-# start_run: starts a run of nightly that waits at the gate, and sets $wrapper.
+# start_run: starts a run of the job nightly that blocks on reading `gate`, and sets $wrapper to the
+# pid of vigil run.
 start_run() {
 	VIGIL_STORE=$at STATE_DIRECTORY=/proc/none vigil run nightly 1d -- cat gate 3>&- &
 	wrapper=$!
@@ -170,7 +171,7 @@ start_run() {
 	[[ $(vigil ls) == *local* && -z $(job_names) ]]
 }
 
-@test "the server ignores a repeated end and a late start, and refuses other bodies" {
+@test "/v1/run ignores a repeated end and a start after the end, and refuses invalid requests" {
 	local url
 	VIGIL_STORE=$PWD/other vigil run nightly 1d -- echo 'done'
 	cat other/runs/*/* >whole

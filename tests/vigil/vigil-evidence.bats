@@ -48,7 +48,7 @@ check_at() { later "$1" vigil check --no-host; }
 	[[ $(check_at +10m) == 'old is gone: '*"'vigil adopt old'"* ]]
 }
 
-@test "adopt keeps a newer failure, and passes the schedule and the log on" {
+@test "adopt keeps a newer failure, and takes over the old host's schedule and runs" {
 	VIGIL_HOST=old vigil run backup 24h -- true
 	VIGIL_HOST=old check_at +0
 	run -1 vigil run backup -- false

@@ -12,7 +12,7 @@ setup() {
 }
 teardown() { host_teardown; }
 
-# table FILE LINE...: writes a table on the host.
+# table FILE LINE...: writes a crontab with these lines on the host.
 table() { printf '%s\n' "${@:2}" | as root sh -c 'umask 022; cat >"$0"' "$1"; }
 spool=/var/spool/cron/crontabs
 
@@ -52,7 +52,7 @@ checks() {
 	[[ $(check_at 10:07) == 'path on db1 is well again'* ]]
 }
 
-@test "only lines that cron always starts, and that record into this store, are expected" {
+@test "check expects runs only from unconditional cron lines that record into its own store" {
 	table /etc/crontab '@daily root cd /; nice -n 5 vigil run a -- x' \
 	    '@daily www sh -c "vigil run b -- x"' \
 	    '@daily root test -e /x && vigil run and -- x' \
@@ -113,7 +113,7 @@ checks() {
 	[[ $(check_at 10:02) == 'old on db1 is late: '*"line was removed"*"'vigil forget old'" ]]
 }
 
-@test "EVERY in the crontab decides whether a job that has run has a schedule" {
+@test "the EVERY argument in the crontab overrides the schedule of a job's earlier runs" {
 	at 10:00 root vigil run erased -- true
 	for job in edited unknown; do at 10:00 root vigil run $job 1m --grace 30 -- true; done
 	table /etc/cron.d/jobs '* * * * * root vigil run erased 1m --grace 30 -- x' \

@@ -210,7 +210,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	    'one one one one one one two' ]
 }
 
-@test "pending messages follow a receiver that is moved or corrected, and expire without it" {
+@test "pending messages survive edits of a receiver's line, and expire if the line is removed" {
 	receivers 'command cat >>first' 'command false'
 	fail_job one
 	check

@@ -13,7 +13,7 @@ two=5f0a9c3e-8f53-4c9e-8f0e-2b1a7f3d9c22
 
 schedule_of() { job "$1" '"\(.job.every) \(.job.grace_ms)"'; }
 
-# after MINUTES JOB STATE
+# after MINUTES JOB STATE: advances the server's clock, and checks the state of the job.
 after() {
 	pass_minutes "$1"
 	[ "$(state_of "$2")" = "$3" ]
@@ -200,7 +200,7 @@ after() {
 	[ "$(ping 'any/a?status=up' -T upload) $(job a .last.output)" = '200 text' ]
 }
 
-@test "a longer period does not resolve the failure of a late job" {
+@test "a late job whose last run failed is shown as failed after its period is extended" {
 	serve_with_clock
 	[ "$(ping 'any/a/fail?every=1m&grace=1m')" = 200 ]
 	wait_for 60 has_alert 'a on ping failed'

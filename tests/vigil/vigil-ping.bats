@@ -15,7 +15,8 @@ two=5f0a9c3e-8f53-4c9e-8f0e-2b1a7f3d9c22
 # result_of JOB: prints the job's state and its last status.
 result_of() { job "$1" '"\(.job.state) \(.last.status)"'; }
 
-# each_action_works ADDRESS JOB
+# each_action_works ADDRESS JOB: sends each kind of ping to the address, and checks the job's state
+# after each ping.
 each_action_works() {
 	[ "$(ping "$1/start")" = 200 ]
 	[ "$(state_of "$2")" = running ]
@@ -55,7 +56,7 @@ each_action_works() {
 	[ "$(job b '"\(.job.state) \(.job.every)"')" = 'ok 0 0 * * */2' ]
 }
 
-@test "logs go to their run, also when runs overlap" {
+@test "the text of a /log ping is added to the right run, also when runs overlap" {
 	serve
 	[ "$(ping any/a/start)" = 200 ]
 	[ "$(ping any/a/log -d 'half of it')" = 200 ]
@@ -98,7 +99,7 @@ each_action_works() {
 	[ "$(job a .last.took_ms)" = 0 ]
 }
 
-@test "each end finds its start, however many runs overlap" {
+@test "an end ping is matched with its start ping, even if many runs overlap" {
 	local i begin
 	serve
 	for i in {10..21}; do
@@ -115,7 +116,8 @@ each_action_works() {
 @test "all pings of one job that arrive in the same event loop iteration succeed" {
 	local path fd fds=() reply
 	serve
-	# The connections exist before the server stops, so it reads all of them in its next turn.
+	# The connections exist before the server is suspended, so it then reads all of them in one
+	# iteration of its event loop.
 	for _ in 1 2 3 4; do
 		exec {fd}<>"/dev/tcp/127.0.0.1/$(<port)"
 		fds+=("$fd")

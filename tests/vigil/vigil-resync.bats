@@ -89,7 +89,7 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	[ "$(states)" = 'new ok' ]
 }
 
-@test "two stores that report under one name are reported" {
+@test "the server alerts once if two machines report under the same host name" {
 	serve_from mon
 	for _ in 1 2 3; do
 		VIGIL_STORE=$PWD/a check

@@ -19,10 +19,11 @@ fails() { { word "$1" && ended "$1" "$2" -60 1 1; } | report; }
 jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 has_jobs() { [ -e "$1" ] && [ "$(jobs_in "$1")" = "$2" ]; }
 is_pending() { [ "$(json .untold)" = "$1" ]; }
-# age_message QUEUE: the name of a message is the time at which it was queued.
+# age_message QUEUE: makes the pending message 700 seconds old.  Its file name is the time at which
+# it was queued.
 age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"; }
 
-@test "a check splits alerts, reminders and resolutions by job, and sends the rest to all" {
+@test "check routes messages by job= filters, and sends unmatched messages to all receivers" {
 	receivers 'job=db-*,dump command cat >>db' 'job=web host=db? command job=x cat >>web'
 	for job in db-a dump other web; do fail_job $job; done
 	check
@@ -90,7 +91,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	grep 'receiver command-2: does not accept' got
 }
 
-@test "a check keeps a directory beside the queues that it did not create" {
+@test "check does not remove an unrelated directory in the store's pending directory" {
 	fail_job one
 	mkdir -p store/pending/invoices
 	touch store/pending/invoices/a.pdf
@@ -230,7 +231,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	[ ! -e web ]
 }
 
-@test "notify --test warns about a filter that is part of a command" {
+@test "notify --test warns about a job= filter that is placed after the receiver's command" {
 	receivers 'job=db command true' 'command true job=db'
 	run -0 --separate-stderr vigil notify --test
 	[[ $stderr == 'vigil: command-2: job= and host= select alerts only before'* ]]

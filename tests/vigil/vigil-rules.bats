@@ -3,7 +3,7 @@ load lib/vigil
 
 setup() { vigil_setup; }
 
-@test "--ok makes other exit statuses count as success, and passes them on" {
+@test "--ok makes the listed exit statuses count as success, and run still exits with them" {
 	run -24 vigil run sync 1h --ok 1,23-24 -- sh -c 'exit 24'
 	run -75 vigil run sync 1h --ok 75 -- sh -c 'exit 75'
 	[ -z "$(check)" ]
@@ -62,7 +62,7 @@ setup() { vigil_setup; }
 	[[ $(check) == *'failed: its last line of output is not a number'* ]]
 }
 
-@test "wrong rules are usage errors" {
+@test "invalid values for --ok, --min, --max and the time limits are usage errors" {
 	for words in '--ok 256' '--ok 3-2' '--ok 1,' '--max 0x10' '--max inf' '--min 2 --max 1' \
 	    '--min-time 2h --max-time 1h'; do
 		# shellcheck disable=SC2086 # words
@@ -71,7 +71,7 @@ setup() { vigil_setup; }
 	[ ! -e ran ]
 }
 
-@test "after a mute of the host, only the problems that remain are reported" {
+@test "when a host's mute ends, only the jobs that are still failing are reported" {
 	vigil run lasting -- true
 	vigil mute --all 1h
 	run -1 vigil run lasting -- false

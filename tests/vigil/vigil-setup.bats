@@ -64,7 +64,7 @@ checks() {
 	run -78 vigil setup --root image
 }
 
-@test "after setup the cron file reports the jobs of all users, and after join only join's line" {
+@test "setup's cron file reports all users' jobs, and after join they go to the server instead" {
 	host_setup
 	run -77 as ann vigil setup
 	as root sh -c 'umask 077; mkdir /var/lib/shoal; vigil setup'
@@ -83,7 +83,7 @@ checks() {
 	run ! as ann cat /etc/shoal/vigil.key
 }
 
-@test "setup and join open the store that /etc/shoal/env names" {
+@test "setup and join let all users record into the store that /etc/shoal/env names" {
 	local verb
 	host_setup
 	vigil keygen hosts.key
@@ -100,7 +100,7 @@ checks() {
 	done
 }
 
-@test "a closed /etc/shoal that may have settings is an error which names the fix" {
+@test "an unreadable /etc/shoal causes exit status 78, and the error suggests chmod" {
 	host_setup
 	mkdir -m 700 etc/shoal
 	run -78 as ann dlock job true
@@ -137,7 +137,7 @@ assert_fallback_yields() {
 	assert_fallback_yields
 }
 
-@test "a wrapped line that opens its log after cd is known before its first run" {
+@test "check finds the job of a wrapped cron line with cd and a log file before its first run" {
 	host_setup
 	echo '@daily root cd /srv && report >>log 2>&1' >table
 	as root vigil crontab --wrap --system - <table >etc/cron.d/app

@@ -43,7 +43,7 @@ open_breaker() {
 	        bash -c "DEADLINE=1000000000000 exec -a deadline /proc/self/fd/4 1m -- true"'
 }
 
-@test "the command gets no extra file descriptor, and a wrong secret is ignored" {
+@test "vigil run passes no extra descriptor, and ignores a skip notice with a wrong secret" {
 	[ "$(vigil run a -- ls /proc/self/fd)" = "$(ls /proc/self/fd)" ]
 	dlock $once job true
 	wrong=$(printf %032d 0)
@@ -147,7 +147,7 @@ hourly() {
 	[ "$(last b .skipped)" = breaker-open ]
 }
 
-@test "after a run that outlasts its next start, the schedule gives the due time" {
+@test "a run that lasts past the week's last scheduled start is next due on Monday" {
 	needs_faketime
 	export TZ=UTC
 	echo '2026-12-18 17:50:00' >clock # a Friday
@@ -203,7 +203,7 @@ start_fleet() {
 	VIGIL_STORE=$PWD/server serve --key-file hosts.key --notify 'cat >>mail'
 }
 
-@test "a job on three hosts runs once, is retried, counted, and alerts once" {
+@test "a job on three hosts runs on only one, with retries and metrics, and alerts once" {
 	needs_host_names
 	start_fleet
 	noon_west=$(($(date -u +%-H) - 12))

@@ -40,7 +40,7 @@ shown() { json "[.parts[] | $1] | join(\" \")" "/v1/system${2-}"; }
 	[ "$(shown .host)" = 'silent fresh' ]
 }
 
-@test "the view survives a crash of the server, and loses a host that is forgotten" {
+@test "/v1/system keeps its data after a server crash, and drops a host that is forgotten" {
 	send_parts a 10 '{kind: "locks"}'
 	kill -KILL "$server"
 	wait_for 60 gone "$server"
@@ -50,7 +50,7 @@ shown() { json "[.parts[] | $1] | join(\" \")" "/v1/system${2-}"; }
 	[ -z "$(shown .host)" ]
 }
 
-@test "the list is bounded, keeps the parts with problems, and counts the others" {
+@test "/v1/system lists at most 200 stores, those with problems first, and counts the rest" {
 	send a 10 '{overview: {omitted: 7,
 	    parts: [(range(250) | {kind: "locks", store: "\(.)"}),
 	        {kind: "queues", busy: true}, {kind: "sagas", bad: true}]}}'
@@ -69,7 +69,7 @@ shown() { json "[.parts[] | $1] | join(\" \")" "/v1/system${2-}"; }
 	[ "$(json .jobs)" -eq "$n" ]
 }
 
-@test "a problem has the title, advice and command of its host, and keeps its text" {
+@test "/v1/problems adds the title, advice and command from the host's overview to a problem" {
 	send a 10 '{problems: [{id: "p/1", text: "long"}, {id: "p/2", text: "plain"}],
 	    overview: {problems: [{id: "p/1", title: "short", command: "a \"b\"", advice: 1}]}}'
 	[ "$(json '[.problems[] | [.text, .title, .advice, .command]] | tojson' /v1/problems)" = \

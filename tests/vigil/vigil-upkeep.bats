@@ -13,7 +13,8 @@ teardown() {
 	server_teardown
 }
 
-# fail_twice_and_recover [PREFIX...]
+# fail_twice_and_recover [PREFIX...]: records two failures and a success of the job "backup", and a
+# success of the job "other".  PREFIX is put before each vigil command.
 fail_twice_and_recover() {
 	run -2 "$@" vigil run backup 24h -- sh -c 'echo first; exit 2'
 	run -3 "$@" vigil run backup 24h -- sh -c 'echo second; exit 3'

@@ -52,7 +52,7 @@ mails() {
 	mail_of ann | sed 's/^/ann: /'
 }
 
-@test "a user who adds the first example to their crontab gets the mail, and root does not" {
+@test "a user who runs their own vigil check gets the alerts for their jobs, and root does not" {
 	needs_clock
 	as root vigil setup --no-cron
 	[ "$(mails)" = '' ]

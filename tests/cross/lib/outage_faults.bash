@@ -58,7 +58,8 @@ stop_server() {
 	fi
 }
 
-start_server() { # [OPTION...]
+# start_server [OPTION...]: starts the server of kind $store.
+start_server() {
 	if [ "$store" = postgres ]; then postgres_ctl start; else start_lock_server "$@"; fi
 }
 
@@ -75,7 +76,9 @@ open_redis_console() {
 	exec {console_fd}>console
 }
 
-redis_console() { # COMMAND...
+# redis_console COMMAND...: sends commands over the shared Redis connection, and waits until they
+# have run.
+redis_console() {
 	printf '%s\n' "$@" "echo done-$((++console_requests))" >&"$console_fd"
 	wait_for 60 grep -qx "done-$console_requests" console.log
 }

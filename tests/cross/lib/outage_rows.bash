@@ -44,14 +44,16 @@ write_work_script() {
 	chmod +x work
 }
 
-exited() { # NAME STATUS
+# exited NAME STATUS: waits until the launched command has exited, and checks its status.
+exited() {
 	wait_for 90 test -s "$1.status"
 	[ "$(<"$1.status")" -eq "$2" ]
 }
 is_running() { [ ! -e "$1.status" ]; }
 has_run() { [ -s "$1.runs" ]; }
 ran_once() { [ "$(wc -l <"$1.runs")" -eq 1 ]; }
-has_words() { [ "$(xargs <"$1")" = "$2" ]; } # FILE WORDS
+# has_words FILE WORDS: succeeds if the file consists of exactly these words.
+has_words() { [ "$(xargs <"$1")" = "$2" ]; }
 
 count_reports() { grep -cE 'retrying|trying again|worker waits' "$1.err" || :; }
 has_reported_or_exited() { [ "$(count_reports "$1")" -gt 0 ] || ! is_running "$1"; }
@@ -123,7 +125,7 @@ check_bulkhead_waiter() {
 	ran_once bulkhead_waiter
 }
 
-# ---- ratelimit.  With --no-reserve, the waiter needs the server again when its turn is due.
+# ---- ratelimit.  With --no-reserve, the waiter contacts the server again when its wait ends.
 
 sleep_state() { grep -E '^State|^voluntary_ctxt' "/proc/$1/status"; }
 
@@ -137,7 +139,7 @@ is_asleep_offline() {
 	    [ "$(sleep_state "$1")" = "$state" ]
 }
 
-# The waiter is suspended until the fault, so that its turn cannot come too early.
+# The waiter is suspended until the fault begins, so that it cannot pass the rate limit earlier.
 start_ratelimit() {
 	ratelimit -N api 1/4s -- true
 	launch ratelimit ratelimit -N api --no-reserve 1/4s -- ./work ratelimit during
@@ -237,7 +239,9 @@ check_queues() {
 # ---- sagarun's workers and runners.
 
 has_committed() { sagarun wait -q -w 90s "$@"; }
-used_one_attempt() { # ID [STEPS]
+# used_one_attempt ID [STEPS]: succeeds if the job has started exactly STEPS steps (default 1), so
+# that no step was repeated.
+used_one_attempt() {
 	[ "$(sagarun log "$1" --json | grep -c StepStarted)" -eq "${2-1}" ]
 }
 

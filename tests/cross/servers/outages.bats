@@ -68,7 +68,9 @@ survives() {
 	done
 }
 
-survives_long_outage() { # KIND SECONDS
+# survives_long_outage KIND SECONDS: runs all verbs with a lease of SECONDS against an outage that
+# outlasts the lease.
+survives_long_outage() {
 	ttl=$2 outlasts_lease=yes
 	survives "$1" outage
 }

@@ -17,7 +17,7 @@ teardown() { postgres_stop; }
 	postgres_stop
 	postgres_start
 	check_sample_database
-	# The sample and its check have each used one of the day's two turns.
+	# Writing and checking the sample have used both calls that the rate limit allows per day.
 	run -75 ratelimit -N mail --burst 2 -w 0 1/24h -- true
 }
 

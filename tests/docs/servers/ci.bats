@@ -12,7 +12,8 @@ block() {
 	open' "$root/docs/ci.md" | sed s/vigil.example.org/localhost/
 }
 
-write_program() { # PATH SCRIPT
+# write_program PATH SCRIPT: creates an executable shell script.
+write_program() {
 	printf '#!/bin/sh\n%s\n' "$2" >"$1"
 	chmod +x "$1"
 }
@@ -21,7 +22,9 @@ write_program() { # PATH SCRIPT
 
 in_network() { nsenter "--net=$POSTGRES_NETNS" "$@"; }
 
-start_in_network() { # LOG COMMAND...
+# start_in_network LOG COMMAND...: runs a command in the background, in the test's network
+# namespace.
+start_in_network() {
 	nsenter "--net=$POSTGRES_NETNS" "${@:2}" >"$1" 2>&1 3>&- &
 	started $!
 }
@@ -134,7 +137,9 @@ checkout() {
 
 edit_workflows() { sed -i "$@" .github/workflows/*.yml .gitlab-ci.yml; }
 
-start_on_runner() { # COMMAND...
+# start_on_runner COMMAND...: starts a command with the runner's host name and a clean environment,
+# and sets $job_pid.
+start_on_runner() {
 	start_in_network "$runner/log" env -i --default-signal HOME="$runner" TMPDIR="$runner" \
 	    PATH="$top/bin:${PATH//"$B/bin:"/}" SHOAL_ENV=/dev/null SHOAL_CA_FILE="$top/ca.pem" \
 	    STATE_DIRECTORY="$runner/state" SAGARUN_KEYS="$runner/keys" \
@@ -142,7 +147,8 @@ start_on_runner() { # COMMAND...
 	job_pid=$!
 }
 
-start_github() { # EVENT
+# start_github EVENT: starts the GitHub workflow for this event under act.
+start_github() {
 	start_on_runner env ACT_DISABLE_VERSION_CHECK=1 act "$1" -P ubuntu-24.04=-self-hosted \
 	    --no-cache-server --action-offline-mode --container-daemon-socket - \
 	    --env "GITHUB_RUN_ID=$pipeline" --env "GITHUB_RUN_NUMBER=${run_number-$pipeline}" \
@@ -150,7 +156,8 @@ start_github() { # EVENT
 	    -s GITHUB_TOKEN=unused -s SHOAL_TOKEN=ping ${store:+-s "SHOAL_STORE=$store"}
 }
 
-start_gitlab() { # EVENT
+# start_gitlab EVENT: starts the GitLab pipeline for this event under gitlab-ci-local.
+start_gitlab() {
 	start_on_runner env PATH="$top/bin:$PATH" gitlab-ci-local --force-shell-executor \
 	    --no-color --variable "CI_PIPELINE_SOURCE=$1" --variable "CI_PIPELINE_ID=$pipeline" \
 	    --variable "CI_PIPELINE_IID=${run_number-$pipeline}" --variable SHOAL_TOKEN=ping \

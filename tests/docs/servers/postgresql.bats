@@ -15,11 +15,13 @@ block() {
 
 url_of() { echo "${POSTGRES_URL/shoal@/$1@}"; }
 
-sql_as() { # ROLE [ARGUMENT]...
+# sql_as ROLE [ARGUMENT]...: runs psql as this role.
+sql_as() {
 	POSTGRES_URL=$(url_of "$1") sql "${@:2}"
 }
 
-is_denied() { # ROLE STATEMENT
+# is_denied ROLE STATEMENT: checks that the statement fails with "permission denied" for this role.
+is_denied() {
 	run -1 sql_as "$1" -c "$2"
 	[[ $output == *'permission denied'* ]] || { echo "$2: $output"; false; }
 }

@@ -44,7 +44,7 @@ start_server() {
 	ahead=+2d
 	doctor_reports vigil/check 'no check since'
 	from_page 'vigil setup'
-	# Cron's first check still yields to the check that ran before.
+	# Cron's first check does nothing, because it defers to the manual check above.
 	run_cron_check shoal
 	run_cron_check shoal
 	doctor_is_silent

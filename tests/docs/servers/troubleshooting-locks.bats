@@ -104,7 +104,9 @@ repair_redis() {
 	is_repaired
 }
 
-use_etcd() { # OPTION...
+# use_etcd OPTION...: starts three etcd members as the lock store, and adds data that the repair
+# must keep.
+use_etcd() {
 	needs etcd etcdctl
 	start_etcd 3 "$@"
 	DLOCK_STORE=etcd://$(IFS=, && echo "${etcd_addresses[*]}")

@@ -95,7 +95,7 @@ lose_majority() {
 
 recover_from_a() {
 	stop_writer
-	# After this read, a has every acknowledged write, even if it is no longer the leader.
+	# After this read, node a has every acknowledged write, even if it is no longer the leader.
 	raftctl -s "http://${address[a]}" get config/colour
 	lose_majority
 	stop_node a
@@ -117,14 +117,14 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "no leader: a node is recovered, and doctor does not call it stray" {
+@test "no leader: a recovered node repairs the cluster, and doctor warns against emptying it" {
 	start_busy_cluster
 	recover_from_a
 	restart_node b
 	run -1 from_page 'raftctl doctor'
 	[[ $output == *'do not empty'* && $output != *'stray node'* ]]
 	stop_node b
-	# The restart makes a forget that it has rejected b, which doctor reports for a minute.
+	# Restart node a, or doctor would report for a minute that it has rejected node b.
 	stop_node a
 	restart_node a
 	join_again b a

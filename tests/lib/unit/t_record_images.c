@@ -155,7 +155,7 @@ static int count_marks(const struct record_image *im, void *arg, struct err *e)
 	return result;
 }
 
-static void a_crash_comes_after_the_marks_that_precede_the_next_call(void **state)
+static void every_crash_image_has_the_records_acknowledged_before_the_crash(void **state)
 {
 	struct toy t = write_log(40);
 
@@ -456,7 +456,7 @@ int main(void)
 	    cmocka_unit_test(crash_images_depend_only_on_the_recording_and_the_seed),
 	    cmocka_unit_test(a_limited_number_of_images_is_spread_over_the_crash_points),
 	    cmocka_unit_test(only_crash_limits_the_images_to_one_crash_point),
-	    cmocka_unit_test(a_crash_comes_after_the_marks_that_precede_the_next_call),
+	    cmocka_unit_test(every_crash_image_has_the_records_acknowledged_before_the_crash),
 	    cmocka_unit_test(a_failed_check_names_the_image_and_leaves_a_fresh_copy_of_it),
 	    cmocka_unit_test(after_a_crash_a_mapped_file_is_current_old_zeroed_or_missing),
 	    cmocka_unit_test(after_a_crash_a_mapped_file_can_revert_to_its_last_sync),

@@ -18,7 +18,7 @@ compare_mail() {
 	mapfile -t messages < <(entries_before "$2" "$3")
 	for pattern in "${patterns[@]}"; do
 		for i in "${!messages[@]}"; do
-			# Counting the lines keeps a * from matching unexpected output.
+			# The line counts must be equal too, or a * could match extra lines.
 			# shellcheck disable=SC2053
 			[[ ${messages[i]} == $pattern &&
 			    ${messages[i]//[^$'\t']/} == "${pattern//[^$'\t']/}" ]] || continue

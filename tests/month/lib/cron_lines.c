@@ -47,7 +47,10 @@ static uint64_t parse_field(char *text, enum cron_column field)
 	return values;
 }
 
-/* Splits the text in place.  The input gets a final newline, for which the caller leaves room. */
+/*
+ * Splits a cron command in place at its first unescaped %, into the command and its input.  The
+ * input gets a final newline, for which the caller leaves room.
+ */
 static void split_command(char *text, struct cron_line *line)
 {
 	char *to = text;

@@ -20,7 +20,8 @@ on() {
 	    env -i HOME=/root PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "${@:2}" </dev/null
 }
 
-write_etc() { # HOST
+# write_etc HOST: writes the host's name, time zone, users and groups into ./etc.
+write_etc() {
 	echo "$1" >etc/hostname
 	echo '127.0.0.1 localhost mon locks' >etc/hosts
 	printf '%s: files\n' passwd group hosts >etc/nsswitch.conf
@@ -37,7 +38,7 @@ write_etc() { # HOST
 	    "crontab:x:$(stat -c %g /usr/bin/crontab):" >etc/group
 }
 
-# new_disk HOST: a system on which only `make install` has run.
+# new_disk HOST: creates the host's disk, with a system on which only `make install` has run.
 new_disk() {
 	local dir
 	mkdir -p "hosts/$1"
@@ -76,7 +77,8 @@ start_system() { # HOST
 
 # ---- The events that are applied to a host from outside.
 
-event_power_on() { # HOST
+# event_power_on HOST: boots the host, and first creates its disk if that is missing.
+event_power_on() {
 	local run=hosts/$1/run
 	mountpoint -q "hosts/$1" || new_disk "$1"
 	mount -t tmpfs -o mode=1777 run "$run"
@@ -94,14 +96,16 @@ event_power_on() { # HOST
 	[ ! -e "hosts/$1/etc/rc.local" ] || on "$1" sh -e /etc/rc.local
 }
 
-event_power_off() { # HOST
+# event_power_off HOST: kills all processes of the host, and discards its /run.
+event_power_off() {
 	kill -KILL "${init_pid[$1]}"
 	wait "${unshare_pid[$1]}" || :
 	unset "booted[$1]" "init_pid[$1]"
 	umount "hosts/$1/run"
 }
 
-event_reboot() { # HOST
+# event_reboot HOST: switches the host off and on again.
+event_reboot() {
 	event_power_off "$1"
 	event_power_on "$1"
 }
@@ -112,7 +116,8 @@ event_replace() { # HOST
 	event_power_on "$1"
 }
 
-event_clock_jumps() { # HOST MINUTES
+# event_clock_jumps HOST MINUTES: moves the host's clock by MINUTES.
+event_clock_jumps() {
 	skew[$1]=$((${skew[$1]-0} + $2 * 60))
 	run_until "$now"
 }

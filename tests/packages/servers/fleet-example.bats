@@ -21,7 +21,7 @@ teardown() { "$fleet" down; }
 	[[ $status -eq 0 && $(grep -c ' yes ' <<<"$output") -eq 10 ]]
 }
 
-@test "down removes a fleet, even if up was killed" {
+@test "'fleet down' removes all files and processes, even if 'fleet up' was killed" {
 	run -1 "$fleet" status
 	[[ $output == *"it is not up"* ]]
 	"$fleet" up >/dev/null 2>&1 3>&- &
@@ -35,7 +35,7 @@ teardown() { "$fleet" down; }
 	wait_for 60 is_gone
 }
 
-@test "a directory that contains other files is not modified" {
+@test "'fleet up' and 'fleet down' refuse a directory that contains unrelated files" {
 	mkdir "$FLEET_DIR"
 	touch "$FLEET_DIR/thesis"
 	run -1 "$fleet" up

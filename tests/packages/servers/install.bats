@@ -46,7 +46,7 @@ work() { runuser -u nobody -- sh -c "$1"; }
 	in_system / both work "$(<"$debs_top/debian/tests/tools")"
 }
 
-# is_watched JOB: root's line of cron reports a failure of a user without a home.
+# is_watched JOB: checks that root's cron line reports a failed job of a user without a home.
 is_watched() {
 	work "vigil run $1 -- false || :"
 	sh -c "$(sed -n 's/^[* ]*root \(.*vigil check\)$/\1/p' /etc/cron.d/shoal)" >/tmp/mail

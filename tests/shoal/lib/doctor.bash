@@ -7,7 +7,7 @@ doctor_setup() {
 	export DLOCK_STORE=$PWD/locks BREAKER_STORE=$PWD/breakers
 }
 
-# ids: the ids that doctor prints, sorted, on one line.
+# ids: prints the ids of the problems that shoal doctor finds, sorted, on one line.
 ids() { shoal doctor --json | jq -r .id | LC_ALL=C sort | paste -sd ' '; }
 ids_are() {
 	local found

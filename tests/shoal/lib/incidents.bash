@@ -13,14 +13,16 @@ source "${BASH_SOURCE[0]%/*}/doctor.bash"
 
 hosts=(h1 h2 h3)
 
-# A server on 127.0.0.1 would count as a separate server on each host.
+# PostgreSQL also listens on 127.0.0.2, because shoal treats a server on 127.0.0.1 as local to each
+# host, and not as shared.
 fleet_start_postgres() { postgres_start fsync=on "listen_addresses='127.0.0.1,127.0.0.2'"; }
 
 fleet_setup() {
 	raftd_setup
 	mkdir "${hosts[@]}"
 	export HOME=$PWD STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys
-	# SHOAL_STORE would move the locks too, and their checks depend on the speed and the clock.
+	# SHOAL_STORE is not used, because it would also put the locks in PostgreSQL, and doctor's
+	# checks of locks depend on timing.
 	EVLOG_STORE=$(POSTGRES_URL=${POSTGRES_URL/127.0.0.1/127.0.0.2} postgres_store all)
 	export EVLOG_STORE SAGARUN_STORE=${EVLOG_STORE}_sagas
 	evlog init
@@ -71,7 +73,7 @@ start_fleet_ring() {
 	chordctl put key value
 }
 
-# start_webhook: a receiver at $webhook, which logs its requests in the file "hooked".
+# start_webhook: starts a mock receiver at $webhook, which logs its requests in the file "hooked".
 start_webhook() {
 	echo '200 {}' >replies
 	touch hooked
@@ -81,7 +83,7 @@ start_webhook() {
 	webhook=http://127.0.0.1:$(<webhook.port)/
 }
 
-# start_vigil_server [OPTION]...: a server at the address $vigil.
+# start_vigil_server [OPTION]...: starts vigil serve, and sets $vigil to its address.
 start_vigil_server() {
 	vigil=127.0.0.1:$(free_port)
 	vigil serve -s server --listen "$vigil" --port-file vigil.port --gather 0 \

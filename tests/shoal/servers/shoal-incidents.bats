@@ -120,7 +120,7 @@ start_alertmanager() {
 	wait_for 60 curl -sf -o /dev/null "http://$alertmanager/-/ready"
 }
 
-# scrape_job NAME TARGET...
+# scrape_job NAME TARGET...: prints a Prometheus scrape configuration for these targets as JSON.
 scrape_job() {
 	jq -n --arg name "$1" --arg targets "${*:2}" \
 	    '{job_name: $name, static_configs: [{targets: $targets | split(" ")}]}'

@@ -28,7 +28,8 @@ recreate_database() {
 	admin_sql -d postgres -c 'drop database shop (force)' -c 'create database shop owner shoal'
 }
 
-as_role() { # ROLE COMMAND...
+# as_role ROLE COMMAND...: runs the command with store URLs that log in as this role.
+as_role() {
 	local url=${POSTGRES_URL/shoal@/$1@}
 	SHOAL_STORE=$url POSTGRES_URL=$url "${@:2}"
 }
@@ -54,7 +55,8 @@ reload_without_data() {
 	sql -f structure.sql
 }
 
-truncate_tables() { # [EXCEPTION]
+# truncate_tables [EXCEPTION]: empties all tables, except for the table named EXCEPTION.
+truncate_tables() {
 	sql -c "truncate $(sql -c "select string_agg(relid::regclass::text, ',')
 	    from pg_stat_user_tables where relname <> '${1-}'")"
 }

@@ -187,7 +187,7 @@ configure() {
 	grep -F 'part="postgresql",id="postgresql/fsync"} 1' seen
 }
 
-@test "failed jobs and stalled consumers are reported as in a directory" {
+@test "doctor reports failed jobs and stalled consumers in PostgreSQL stores" {
 	sagarun submit -q mail
 	sagarun work --drain mail -- false
 	[[ $(ids) == *sagarun/failed-jobs/mail* ]]

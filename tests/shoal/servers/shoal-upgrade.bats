@@ -30,7 +30,8 @@ teardown() { stop_started; }
 url_of() { echo "${POSTGRES_URL/shoal@/$1@}"; }
 sql_as() { POSTGRES_URL=$(url_of "$1") sql "${@:2}"; }
 
-project() { # [WRAPPER]
+# project [WRAPPER]: updates the read model "last".  WRAPPER selects the version of evlog.
+project() {
 	"$@" evlog project last 'item-*' -s "$POSTGRES_URL" -j last.jq --schema last.sql \
 	    --into "$POSTGRES_URL?store=model"
 }
@@ -220,7 +221,8 @@ submit_sql() {
 	sql_as app -c "select shoal_evlog.append('sql', 'T', '$1'),
 	    shoal_sagarun.submit('job', '{\"arg\": $1}')"
 }
-all_reach() { # COUNT
+# all_reach COUNT: succeeds if each of the three writers has completed COUNT writes.
+all_reach() {
 	local name
 	for name in append_old lock_old submit_sql; do
 		[ "$(wc -l <$name.done)" -ge "$1" ] || return

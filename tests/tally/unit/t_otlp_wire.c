@@ -56,7 +56,7 @@ static void a_reply_is_read_only_if_it_is_complete(void **state)
 	buf_done(&message);
 }
 
-static void a_sampler_keeps_its_ratio_of_traces_and_all_that_a_smaller_ratio_keeps(void **state)
+static void a_sampler_keeps_its_ratio_and_a_larger_ratio_keeps_a_superset(void **state)
 {
 	struct trace_context context = {.trace = "0af7651916cd43dd8448eb211c80319c"};
 	struct trace_sampler tenth, half;
@@ -110,7 +110,7 @@ static void only_the_newest_series_removals_are_kept_as_start_times(void **state
 	buf_done(&removals);
 }
 
-static void retry_after_is_seconds_or_a_date(void **state)
+static void the_retry_after_header_is_parsed_as_seconds_or_as_a_date(void **state)
 {
 	const struct span date = span_str("Thu, 01 Jan 1970 00:00:05 GMT");
 
@@ -128,10 +128,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_reply_is_read_only_if_it_is_complete),
-	    cmocka_unit_test(
-		a_sampler_keeps_its_ratio_of_traces_and_all_that_a_smaller_ratio_keeps),
+	    cmocka_unit_test(a_sampler_keeps_its_ratio_and_a_larger_ratio_keeps_a_superset),
 	    cmocka_unit_test(only_the_newest_series_removals_are_kept_as_start_times),
-	    cmocka_unit_test(retry_after_is_seconds_or_a_date),
+	    cmocka_unit_test(the_retry_after_header_is_parsed_as_seconds_or_as_a_date),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,7 +14,10 @@
 #include "trace/otlp_env.h"
 #include "trace/trace_labels.h"
 
-/* Replaces the content of b by a C string of at most `pieces` awkward pieces. */
+/*
+ * Fills b with a C string of at most `pieces` random fragments, such as separators and invalid
+ * UTF-8.
+ */
 static char *random_text(uint64_t *rand, struct buf *b, size_t pieces)
 {
 	static const char *const all[] = {
@@ -28,7 +31,7 @@ static char *random_text(uint64_t *rand, struct buf *b, size_t pieces)
 	return b->data;
 }
 
-/* The scanner also refuses invalid UTF-8 and repeated keys. */
+/* Asserts that b is a JSON object, with valid UTF-8 and without repeated keys. */
 static void assert_object(const struct buf *b)
 {
 	struct json_doc doc;

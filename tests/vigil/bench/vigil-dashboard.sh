@@ -108,7 +108,8 @@ measure_painting() {
 
 peak_mb() { awk '$1 == "VmHWM:" { print $2 * 1024 / 1e6 }' "/proc/$1/status"; }
 
-# print_comparison WHAT UNIT CURRENT RELEASED
+# print_comparison WHAT UNIT CURRENT RELEASED: prints a measurement of this version and of 0.3.0
+# with their ratio, and records both figures.
 print_comparison() {
 	printf '%-30s %6.1f %s, 0.3.0: %6.1f %s, ratio %.2f\n' "$1" "$3" "$2" "$4" "$2" \
 	    "$(jq -n "$3 / $4")"

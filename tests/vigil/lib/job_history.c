@@ -109,8 +109,9 @@ static void choose_result(struct generator *g, struct history_step *s)
 }
 
 /*
- * A server combines the skips of hosts that share a job, which the model does not cover.
- * After a failure, a failed slot could be the host's own, which does not count for --fails.
+ * Chooses a random reason for a skipped run.  Skips caused by another host are avoided in two cases
+ * that the model does not cover: with a server, which combines the skips of several hosts, and
+ * after a failure of a job with --fails, where the failed period could be the host's own.
  */
 static enum skip_reason choose_skip(struct generator *g, const struct simulated_job *job)
 {
@@ -122,8 +123,9 @@ static enum skip_reason choose_skip(struct generator *g, const struct simulated_
 }
 
 /*
- * The design does not define the deadline after a skip that changes the schedule.  The end of a
- * killed run is unknown, and so is its order with a skip before the next check.
+ * Returns true if the model can predict the effect of a skipped run.  It cannot if the skip would
+ * change the schedule, for which the design defines no deadline, or if a killed run is still
+ * unchecked, because the order of its end and the skip is unknown.
  */
 static bool may_skip(const struct simulated_job *job)
 {

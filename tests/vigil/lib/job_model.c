@@ -167,7 +167,7 @@ static void end_run(struct expected_job *job, bool has_failed, int now)
 	job->pause_start = has_failed ? job->run_start : now;
 }
 
-/* Returns 0 if the run has no limit. */
+/* Returns the time at which a run that began at `start` counts as hung, or 0 if it never does. */
 static int limit_after(const struct expected_job *job, int start)
 {
 	if (job->max_time != 0)

@@ -43,13 +43,13 @@ struct expected_job {
 	bool exists, is_ping;
 	int period, grace, fails;
 	bool is_fixed, is_grace_derived;
-	int due;          /* 0 without a schedule. */
+	int due;          /* When the next run is due, or 0 without a schedule. */
 	int start_due;    /* The due time if all skips were on time. */
 	int previous_due; /* The due time before the current run began. */
-	int last_start;   /* Including skipped runs. */
+	int last_start;   /* The start of the last run, even if it was skipped. */
 	bool is_running, is_killed;
 	int run_start, run_due, max_time, slept; /* These describe the current run. */
-	int replaced_limit; /* Of the first ping start that another start has replaced, or 0. */
+	int replaced_limit; /* The time limit of the first run that a new start replaced, or 0. */
 	struct expected_downtime downtime;
 	char results[32 +
 	             1]; /* Newest first: '+' for a success, '-' for a failure, 's' for a skip. */

@@ -90,7 +90,7 @@ static struct run_record make_record(const struct job_world *w, enum run_record_
 	                           .at_ns = wall_ns(w->now)};
 }
 
-/* The record's EVERY is valid until the next call. */
+/* Copies a run's options into the record.  r->every is valid only until the next call. */
 static void set_options(struct run_record *r, const struct history_options *o)
 {
 	static char every[HISTORY_EVERY_MAX];

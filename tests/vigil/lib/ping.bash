@@ -49,7 +49,8 @@ pass_minutes() {
 	done
 }
 
-# call METHOD PATH [CURL-ARGUMENT...]: as ping, for other paths, with the token "write".
+# call METHOD PATH [CURL-ARGUMENT...]: sends a request with the token "write", prints the HTTP
+# status, and leaves the reply in the file body.
 call() {
 	curl -s -m 60 -o body -w '%{http_code}' -X "$1" -H 'Authorization: Bearer write' \
 	    "${@:3}" "$at$2"

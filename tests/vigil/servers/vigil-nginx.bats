@@ -22,7 +22,7 @@ teardown() {
 	server_teardown
 }
 
-# serve_with_nginx [OPTION...]
+# serve_with_nginx [OPTION...]: starts vigil serve, and nginx as a TLS proxy in front of it.
 serve_with_nginx() {
 	serve "$@"
 	cat >nginx.conf <<-END

@@ -18,7 +18,7 @@ serve_with_uuid() {
 	[ "$(call POST '/v1/uuids?job=a' -d $uuid)" = 200 ]
 }
 
-# back_up ADDRESS REPOSITORY
+# back_up ADDRESS REPOSITORY: runs a borgmatic backup that pings /ping/ADDRESS.
 back_up() {
 	cat >config.yaml <<-YAML
 	location:
@@ -62,7 +62,8 @@ back_up() {
 	done
 }
 
-# fetch_all ADDRESS JOB
+# fetch_all ADDRESS JOB: sends start, success and failure pings with Node's fetch, and checks that
+# the job has failed.
 fetch_all() {
 	node -e '(async url => {
 		for (const [action, options] of [["/start", {}], ["", {method: "HEAD"}],

@@ -200,7 +200,7 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	[[ $output != *SECRET* ]]
 }
 
-@test "the server delivers to each service, and waits only for the one that limits its rate" {
+@test "the server delivers to each service, and a rate limit delays only that service" {
 	local name
 	start_mocks
 	start_smtp plain
@@ -281,7 +281,7 @@ open_incidents_are() { [ -e pagerduty.log ] && [ "$(open_incidents)" = "$1" ]; }
 	check | grep 'well again'
 }
 
-@test "the path of a mail server's URL is the greeting, and an error quotes the reply" {
+@test "the path of an SMTP URL is sent as the client's name, and an error quotes the reply" {
 	start_smtp plain
 	echo "smtp smtp://127.0.0.1:$port/short tls=off from=v@x.org to=a@x.org" >receivers
 	run -69 vigil notify --test

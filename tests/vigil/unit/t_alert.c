@@ -50,7 +50,7 @@ static void fingerprints_match_alertmanager(void **state)
 	assert_true(alert_fingerprint(&a) == UINT64_C(0xf67f22998300b613));
 }
 
-static void a_title_is_one_line(void **state)
+static void an_alert_title_is_a_single_line_of_bounded_length(void **state)
 {
 	struct alert many[300];
 	struct buf b = {0};
@@ -78,7 +78,7 @@ static void a_title_is_one_line(void **state)
 	buf_done(&b);
 }
 
-static void a_text_has_each_alert_and_no_control_characters(void **state)
+static void an_alert_text_has_a_line_limit_and_shows_the_job_output(void **state)
 {
 	struct alert many[ALERT_LINES_MAX + 5];
 	struct buf b = {0};
@@ -168,8 +168,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(fingerprints_match_alertmanager),
-	    cmocka_unit_test(a_title_is_one_line),
-	    cmocka_unit_test(a_text_has_each_alert_and_no_control_characters),
+	    cmocka_unit_test(an_alert_title_is_a_single_line_of_bounded_length),
+	    cmocka_unit_test(an_alert_text_has_a_line_limit_and_shows_the_job_output),
 	    cmocka_unit_test(a_webhook_body_has_all_fields),
 	    cmocka_unit_test(an_open_alert_ends_after_it_starts),
 	};

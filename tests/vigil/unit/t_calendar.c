@@ -166,13 +166,13 @@ static void invalid_expressions_are_explained(void **state)
 	}
 }
 
-static void skipped_times_do_not_match_and_repeated_times_match_once(void **state)
+static void daylight_saving_gaps_never_match_and_repeated_times_match_once(void **state)
 {
 	const struct schedule night = read_calendar("2:30");
 
 	(void)state;
 	set_zone(berlin);
-	/* A run in either pass is on time, and the next run is due on the next day. */
+	/* 02:30 occurs twice.  A run at either time counts, so the next run is due a day later. */
 	assert_int_equal(schedule_due_ns(&night, utc("2027-10-30T00:30:00Z"), clock_utc_offset_s),
 	                 utc("2027-10-31T01:30:00Z"));
 	assert_int_equal(schedule_due_ns(&night, utc("2027-10-31T00:30:00Z"), clock_utc_offset_s),
@@ -183,7 +183,9 @@ static void skipped_times_do_not_match_and_repeated_times_match_once(void **stat
 	expect_starts("2:30", "2027-10-30T12:00:00Z", "2027-10-31 00:30, 2027-11-01 01:30");
 	expect_starts("*:30", "2027-10-31T00:00:00Z", "2027-10-31 00:30, 2027-10-31 02:30");
 	expect_starts("*:*:*", "2027-10-31T00:59:59Z", "2027-10-31 02:00");
-	/* A timer that starts during the second pass uses the rest of that hour. */
+	/*
+	 * A timer that starts in the repetition of the hour still fires in the rest of that hour.
+	 */
 	expect_starts("*:30", "2027-10-31T01:10:00Z", "2027-10-31 01:30, 2027-10-31 02:30");
 	expect_starts("Sun *-03~7/1 2:*:*", NEW_YEAR, "never");
 	set_zone(santiago);
@@ -359,7 +361,7 @@ static void random_text(uint64_t *rand, char *text, size_t size)
 		                        tokens[seeded_below(rand, COUNT(tokens))]);
 }
 
-static void random_text_never_changes_the_meaning_of_older_schedules(void **state)
+static void no_duration_or_cron_schedule_is_mistaken_for_a_calendar_expression(void **state)
 {
 	uint64_t rand = seeded();
 	unsigned calendars = 0;
@@ -393,11 +395,11 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(each_form_of_calendar_expression_gives_the_documented_start_times),
 	    cmocka_unit_test(invalid_expressions_are_explained),
-	    cmocka_unit_test(skipped_times_do_not_match_and_repeated_times_match_once),
+	    cmocka_unit_test(daylight_saving_gaps_never_match_and_repeated_times_match_once),
 	    cmocka_unit_test(grace_periods_and_longest_gaps_are_derived_from_the_start_times),
 	    cmocka_unit_test(start_times_match_a_minute_by_minute_simulation),
 	    cmocka_unit_test(no_gap_exceeds_the_longest_gap),
-	    cmocka_unit_test(random_text_never_changes_the_meaning_of_older_schedules),
+	    cmocka_unit_test(no_duration_or_cron_schedule_is_mistaken_for_a_calendar_expression),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

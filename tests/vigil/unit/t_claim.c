@@ -26,7 +26,7 @@ static void put_random_claim(struct buf *b, struct run_claim *ret, uint64_t *see
 	claim_put(b, ret);
 }
 
-static void a_claim_is_read_as_it_was_written(void **state)
+static void a_claim_file_survives_a_write_and_parse_round_trip(void **state)
 {
 	uint64_t seed = seeded();
 	struct buf b = {0};
@@ -98,7 +98,7 @@ static void a_claim_expires_only_at_the_second_check_after_a_clock_jump(void **s
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_claim_is_read_as_it_was_written),
+	    cmocka_unit_test(a_claim_file_survives_a_write_and_parse_round_trip),
 	    cmocka_unit_test(a_damaged_claim_file_is_ignored_or_expires_within_26_hours),
 	    cmocka_unit_test(a_users_claim_on_their_jobs_does_not_expire_between_regular_checks),
 	    cmocka_unit_test(a_claim_expires_only_at_the_second_check_after_a_clock_jump),

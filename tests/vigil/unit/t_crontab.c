@@ -70,7 +70,7 @@ static void lines_are_parsed_as_cron_parses_them(void **state)
 	assert_int_equal(read_one("0 2 * * *", true).kind, CRONTAB_BAD);
 }
 
-static void a_line_gets_the_settings_above_it(void **state)
+static void shell_and_path_settings_apply_to_the_crontab_lines_below_them(void **state)
 {
 	static const char text[] = "@daily a\nSHELL=/bin/bash\n@daily b\nPATH=/x\n@daily c";
 	struct crontab c = {.text = span_str(text)};
@@ -115,7 +115,7 @@ static void monitored_lines_are_recognized(void **state)
 			fail_msg("%s", others[i]);
 }
 
-static void names_come_from_the_command(void **state)
+static void a_job_name_is_derived_from_the_command_of_its_crontab_line(void **state)
 {
 	static const char *const names[][2] = {
 	    {"/usr/local/bin/backup.sh --all", "backup"},
@@ -339,7 +339,10 @@ static void compare_runs(const char *text, const char *escapes)
 	buf_add_char(&wrapped, '\0');
 	l = read_one(wrapped.data, false);
 	run_line(&l, escapes, got);
-	/* After a false guard, no shell sees a syntax error in the rest of the line. */
+	/*
+	 * If the line's leading condition is false, the wrapped command is never parsed, so its
+	 * syntax error (status 2) becomes status 1.
+	 */
 	if (result == CRONTAB_WRAPPED_CONDITIONAL && strcmp(want, "(2)") == 0 &&
 	    strcmp(got, "(1)") == 0)
 		memcpy(got, want, sizeof("(2)"));
@@ -410,7 +413,10 @@ static void a_corrected_line_prints_the_same_as_the_original(void **state)
 		for (uint64_t n = seeded_below(&rand, 5); n > 0; n--) {
 			const char *command = commands[seeded_below(&rand, COUNT(commands))];
 
-			/* A corrected status rightly changes which command follows && or ||. */
+			/*
+			 * Compound commands are followed by ";", because correcting their exit
+			 * status would change which command runs after && or ||.
+			 */
 			buf_printf(&text, "%s%s", command,
 			           strpbrk(command, "|;") != NULL
 			               ? ";"
@@ -516,9 +522,9 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(lines_are_parsed_as_cron_parses_them),
-	    cmocka_unit_test(a_line_gets_the_settings_above_it),
+	    cmocka_unit_test(shell_and_path_settings_apply_to_the_crontab_lines_below_them),
 	    cmocka_unit_test(monitored_lines_are_recognized),
-	    cmocka_unit_test(names_come_from_the_command),
+	    cmocka_unit_test(a_job_name_is_derived_from_the_command_of_its_crontab_line),
 	    cmocka_unit_test(job_names_are_unique),
 	    cmocka_unit_test(a_wrapped_line_behaves_like_the_original),
 	    cmocka_unit_test(a_corrected_line_prints_the_same_as_the_original),

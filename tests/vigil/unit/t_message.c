@@ -90,7 +90,7 @@ static void invalid_lines_are_refused(void **state)
 	}
 }
 
-static void errors_do_not_quote_the_line(void **state)
+static void an_error_for_a_receiver_line_never_reveals_its_secrets(void **state)
 {
 	static const char *const starts[] = {"", "ntfy ", "telegram ", "pagerduty ", (MAIL " ")};
 	static const char *const pieces[] = {
@@ -115,7 +115,7 @@ static void errors_do_not_quote_the_line(void **state)
 	}
 }
 
-static void output_is_truncated_before_alerts_are(void **state)
+static void a_long_message_drops_job_output_before_it_drops_alerts(void **state)
 {
 	const struct span text = span_str("a failed\n    1234567890123456789012345678901234567890\n"
 	                                  "    1234567890\n    error\nb failed\n    why\n");
@@ -156,7 +156,7 @@ static void any_text_is_escaped_and_fits_with_truncation_marked(void **state)
 	}
 }
 
-static void encoded_words_are_short_and_hold_whole_characters(void **state)
+static void mime_encoded_header_words_are_short_and_never_split_a_character(void **state)
 {
 	static const char *const pieces[] = {"a", " ", "=?", "ä", "😀", "\nBcc: "};
 	uint64_t rand = seeded();
@@ -185,7 +185,7 @@ static void encoded_words_are_short_and_hold_whole_characters(void **state)
 	}
 }
 
-static void a_wait_is_read_from_the_header_or_the_body_and_is_bounded(void **state)
+static void the_retry_delay_is_read_from_the_header_or_the_body_and_is_bounded(void **state)
 {
 	static const struct {
 		const char *header, *body;
@@ -261,11 +261,11 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(options_may_be_quoted_and_followed_by_a_comment),
 	    cmocka_unit_test(invalid_lines_are_refused),
-	    cmocka_unit_test(errors_do_not_quote_the_line),
-	    cmocka_unit_test(output_is_truncated_before_alerts_are),
+	    cmocka_unit_test(an_error_for_a_receiver_line_never_reveals_its_secrets),
+	    cmocka_unit_test(a_long_message_drops_job_output_before_it_drops_alerts),
 	    cmocka_unit_test(any_text_is_escaped_and_fits_with_truncation_marked),
-	    cmocka_unit_test(encoded_words_are_short_and_hold_whole_characters),
-	    cmocka_unit_test(a_wait_is_read_from_the_header_or_the_body_and_is_bounded),
+	    cmocka_unit_test(mime_encoded_header_words_are_short_and_never_split_a_character),
+	    cmocka_unit_test(the_retry_delay_is_read_from_the_header_or_the_body_and_is_bounded),
 	    cmocka_unit_test(
 		a_resolution_closes_the_incident_even_if_the_kind_of_alert_has_changed),
 	};

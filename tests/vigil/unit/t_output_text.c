@@ -43,7 +43,7 @@ static void an_overwritten_line_is_shown_in_its_last_state(void **state)
 	expect_text("\bwait |\b/\b\303\244\bok", &whole, "wait ok\n");
 }
 
-static void the_last_lines_are_kept(void **state)
+static void output_over_the_line_limit_keeps_its_last_lines(void **state)
 {
 	const struct output_format two = {.lines_max = 2, .indent = "> "};
 
@@ -64,7 +64,7 @@ static void a_long_line_is_cut_between_characters(void **state)
 	expect_text("12\303\244--\303\24489", &six, "12 [6 bytes omitted] 89\n");
 }
 
-static void json_is_decoded_first(void **state)
+static void output_in_a_json_string_is_decoded_before_it_is_sanitized(void **state)
 {
 	struct buf b = {0};
 
@@ -109,9 +109,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(escape_sequences_are_removed),
 	    cmocka_unit_test(an_overwritten_line_is_shown_in_its_last_state),
-	    cmocka_unit_test(the_last_lines_are_kept),
+	    cmocka_unit_test(output_over_the_line_limit_keeps_its_last_lines),
 	    cmocka_unit_test(a_long_line_is_cut_between_characters),
-	    cmocka_unit_test(json_is_decoded_first),
+	    cmocka_unit_test(output_in_a_json_string_is_decoded_before_it_is_sanitized),
 	    cmocka_unit_test(any_output_becomes_bounded_printable_text),
 	};
 

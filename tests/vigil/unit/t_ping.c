@@ -85,7 +85,7 @@ static void invalid_ping_urls_are_rejected(void **state)
 	                 -1);
 }
 
-static void an_action_is_found_after_the_query(void **state)
+static void an_action_appended_to_the_query_string_is_recognized(void **state)
 {
 	static const struct {
 		const char *path, *query, *rest;
@@ -140,7 +140,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(valid_ping_urls_are_parsed),
 	    cmocka_unit_test(invalid_ping_urls_are_rejected),
-	    cmocka_unit_test(an_action_is_found_after_the_query),
+	    cmocka_unit_test(an_action_appended_to_the_query_string_is_recognized),
 	    cmocka_unit_test(only_the_given_uuid_is_masked),
 	};
 

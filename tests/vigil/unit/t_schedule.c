@@ -344,8 +344,8 @@ static void a_job_is_late_after_its_grace_period(void **state)
 	assert_int_equal(late_after("5m", "2026-12-24T01:00:00Z"), 300 + 60);
 	assert_int_equal(late_after("0 2 * * *", "2026-12-24T01:00:03Z"), 24 * 3600 - 3 + 8640);
 	/*
-	 * The first run was started by hand.  The second began just early, as after a clock
-	 * correction.
+	 * A run two minutes early does not count as the 02:00 run, but a run two seconds early
+	 * does, as after a clock correction.
 	 */
 	assert_int_equal(late_after("0 2 * * *", "2026-12-24T00:58:00Z"), 120 + 8640);
 	assert_int_equal(late_after("0 2 * * *", "2026-12-24T00:59:58Z"), 2 + 24 * 3600 + 8640);

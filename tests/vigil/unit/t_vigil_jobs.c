@@ -46,7 +46,7 @@ static void a_failure_is_reported_once_even_if_it_has_already_ended(void **state
 	end_story(&s);
 }
 
-static void only_the_third_consecutive_failure_is_reported(void **state)
+static void with_fails_set_to_three_only_the_third_consecutive_failure_alerts(void **state)
 {
 	struct job_story s;
 
@@ -62,7 +62,7 @@ static void only_the_third_consecutive_failure_is_reported(void **state)
 	end_story(&s);
 }
 
-static void a_job_on_two_hosts_needs_to_run_on_only_one(void **state)
+static void a_job_that_one_host_runs_and_another_skips_raises_no_alert(void **state)
 {
 	struct job_story s;
 
@@ -235,7 +235,7 @@ static void a_service_is_reported_for_each_crash_and_not_for_a_reboot(void **sta
 	end_story(&s);
 }
 
-static void a_muted_failure_is_reported_before_the_job_is_late(void **state)
+static void after_a_mute_ends_the_failure_is_reported_first_and_then_the_lateness(void **state)
 {
 	const struct run_record mute = {.kind = RECORD_MUTE,
 	                                .host = span_str("db1"),
@@ -260,8 +260,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_late_job_is_reported_once_and_then_resolved),
 	    cmocka_unit_test(a_failure_is_reported_once_even_if_it_has_already_ended),
-	    cmocka_unit_test(only_the_third_consecutive_failure_is_reported),
-	    cmocka_unit_test(a_job_on_two_hosts_needs_to_run_on_only_one),
+	    cmocka_unit_test(with_fails_set_to_three_only_the_third_consecutive_failure_alerts),
+	    cmocka_unit_test(a_job_that_one_host_runs_and_another_skips_raises_no_alert),
 	    cmocka_unit_test(a_run_that_lasts_too_long_is_reported_as_hung),
 	    cmocka_unit_test(overlapping_runs_that_never_end_are_reported_as_hung),
 	    cmocka_unit_test(
@@ -270,7 +270,7 @@ int main(void)
 	    cmocka_unit_test(a_muted_job_is_reported_when_the_mute_ends),
 	    cmocka_unit_test(a_problem_that_begins_while_an_alert_is_being_sent_is_not_lost),
 	    cmocka_unit_test(a_service_is_reported_for_each_crash_and_not_for_a_reboot),
-	    cmocka_unit_test(a_muted_failure_is_reported_before_the_job_is_late),
+	    cmocka_unit_test(after_a_mute_ends_the_failure_is_reported_first_and_then_the_lateness),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

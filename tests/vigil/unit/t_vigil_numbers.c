@@ -15,7 +15,7 @@
 #include "seeded.h"
 #include "vigil/run/success_rules.h"
 
-static void only_finite_decimal_numbers_are_values(void **state)
+static void a_measurement_is_accepted_only_if_it_is_a_finite_decimal_number(void **state)
 {
 	static const char *const bad[] = {"",    "%",   "nan", "inf", "0x10", "1e999",
 	                                  "1,5", "1 2", "12K", "-",   "5%%",  "1e"};
@@ -54,7 +54,7 @@ static void any_finite_value_survives_a_json_round_trip(void **state)
 	}
 }
 
-static void a_list_of_statuses_selects_exactly_its_ranges(void **state)
+static void a_list_of_ok_exit_statuses_accepts_exactly_the_listed_ranges(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -164,9 +164,9 @@ static void a_job_remembers_its_latest_incidents(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(only_finite_decimal_numbers_are_values),
+	    cmocka_unit_test(a_measurement_is_accepted_only_if_it_is_a_finite_decimal_number),
 	    cmocka_unit_test(any_finite_value_survives_a_json_round_trip),
-	    cmocka_unit_test(a_list_of_statuses_selects_exactly_its_ranges),
+	    cmocka_unit_test(a_list_of_ok_exit_statuses_accepts_exactly_the_listed_ranges),
 	    cmocka_unit_test(only_the_hourly_minima_and_maxima_of_the_last_week_are_kept),
 	    cmocka_unit_test(
 		weekly_history_stays_sorted_and_bounded_after_clock_jumps_and_bad_input),

@@ -67,7 +67,7 @@ static void check_run(const struct run_record *r)
 	buf_done(&text);
 }
 
-static void a_run_is_the_same_in_file_and_event(void **state)
+static void a_run_record_keeps_its_fields_when_converted_from_file_to_event(void **state)
 {
 	struct buf file = {0}, event = {0}, stream = {0};
 	struct run_record r;
@@ -122,7 +122,7 @@ static void extreme_times_are_clamped_so_that_sums_cannot_overflow(void **state)
 	assert_true(r.at_ns > 0 && r.due_ns <= INT64_MAX / 2);
 }
 
-static void a_truncated_second_line_is_ignored(void **state)
+static void a_run_file_with_a_truncated_end_record_is_read_as_a_started_run(void **state)
 {
 	struct buf file = {0};
 	struct run_record r;
@@ -243,10 +243,10 @@ static void mutated_records_are_handled_safely(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_run_is_the_same_in_file_and_event),
+	    cmocka_unit_test(a_run_record_keeps_its_fields_when_converted_from_file_to_event),
 	    cmocka_unit_test(a_run_with_very_large_cpu_time_and_memory_is_read_back),
 	    cmocka_unit_test(extreme_times_are_clamped_so_that_sums_cannot_overflow),
-	    cmocka_unit_test(a_truncated_second_line_is_ignored),
+	    cmocka_unit_test(a_run_file_with_a_truncated_end_record_is_read_as_a_started_run),
 	    cmocka_unit_test(mute_and_notification_records_survive_a_round_trip),
 	    cmocka_unit_test(invalid_records_are_rejected),
 	    cmocka_unit_test(mutated_records_are_handled_safely),

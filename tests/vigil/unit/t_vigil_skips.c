@@ -67,7 +67,7 @@ static void a_job_whose_runs_are_all_skipped_is_reported_as_late_once(void **sta
 }
 
 /* cron starts the check together with the job, so the check may always see a run in progress. */
-static void a_refused_job_is_reported_although_a_run_is_in_progress(void **state)
+static void a_job_blocked_by_a_breaker_is_late_even_while_a_run_is_in_progress(void **state)
 {
 	struct job_story s;
 	int reported = 0;
@@ -84,7 +84,7 @@ static void a_refused_job_is_reported_although_a_run_is_in_progress(void **state
 	end_story(&s);
 }
 
-static void refusals_after_a_failure_raise_no_second_alert(void **state)
+static void runs_skipped_by_a_breaker_after_a_failure_raise_no_second_alert(void **state)
 {
 	struct job_story s;
 
@@ -263,8 +263,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_run_left_to_another_host_is_on_time_but_clears_no_alert),
 	    cmocka_unit_test(a_job_whose_runs_are_all_skipped_is_reported_as_late_once),
-	    cmocka_unit_test(a_refused_job_is_reported_although_a_run_is_in_progress),
-	    cmocka_unit_test(refusals_after_a_failure_raise_no_second_alert),
+	    cmocka_unit_test(a_job_blocked_by_a_breaker_is_late_even_while_a_run_is_in_progress),
+	    cmocka_unit_test(runs_skipped_by_a_breaker_after_a_failure_raise_no_second_alert),
 	    cmocka_unit_test(a_host_that_skips_failed_periods_alerts_only_after_the_second_period),
 	    cmocka_unit_test(a_failure_after_a_success_elsewhere_is_reported_again),
 	    cmocka_unit_test(a_server_reports_a_shared_job_once_and_resolves_it_by_a_real_success),

@@ -31,7 +31,10 @@ static const char *const rules[] = {
     "EET-2EEST,M2.5.4/50,M12.5.4/0:30:15",  "<+0545>-5:45",
 };
 
-/* The offset is 60 seconds before CHANGE_S, and then 120 unless there is a rule. */
+/*
+ * Builds a TZif file whose UTC offset is 60 seconds until CHANGE_S.  After that, the TZ rule
+ * applies, or an offset of 120 seconds if the rule is empty.
+ */
 static void put_file(struct buf *b, const char *rule)
 {
 	static const char empty[44] = "TZif2";
@@ -52,7 +55,10 @@ static int64_t libc_east_s(int64_t second)
 	return clock_utc_offset_s(second * CLOCK_NS_PER_SEC);
 }
 
-/* Compares at a random time, and on both sides of a change in the month after it. */
+/*
+ * Compares the zone's UTC offsets with those of libc, at random times and on both sides of any
+ * offset change in the following month.
+ */
 static void compare_with_libc(const struct buf *file, const char *tz, unsigned rounds,
                               uint64_t *rand)
 {
@@ -81,7 +87,7 @@ static void compare_with_libc(const struct buf *file, const char *tz, unsigned r
 	}
 }
 
-static void rules_agree_with_libc(void **state)
+static void posix_tz_rules_give_the_same_utc_offsets_as_libc(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf file = {0};
@@ -171,7 +177,7 @@ static void a_zone_name_cannot_point_outside_the_zoneinfo_directory(void **state
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(rules_agree_with_libc),
+	    cmocka_unit_test(posix_tz_rules_give_the_same_utc_offsets_as_libc),
 	    cmocka_unit_test(installed_zones_agree_with_libc),
 	    cmocka_unit_test(a_zone_file_without_a_tz_rule_uses_its_transitions),
 	    cmocka_unit_test(a_damaged_zone_file_is_refused_or_gives_a_bounded_offset),
