@@ -1,4 +1,4 @@
-# Kills the chordctl verbs that write at each of their calls; see tests/lib/killed.bash.
+# Kills each writing verb of chordctl at each system call; see tests/lib/killed.bash.
 #
 # The node keeps running, so each kill uses a record name of its own, $key.
 
@@ -9,7 +9,7 @@ load ../lib/killed
 setup() { killed_setup; }
 teardown() { killed_teardown; }
 
-@test "chordctl put" {
+@test "chordctl put: a retry after a kill stores the value" {
 	start_dev_node chordd
 	world() { :; }
 	victim() { chordctl put "$key" new; }
@@ -21,7 +21,7 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "chordctl add" {
+@test "chordctl add: a retry after a kill stores the value under the same id" {
 	start_dev_node chordd
 	world() { :; }
 	victim() { chordctl add "$key"; }
@@ -35,7 +35,7 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "chordctl del" {
+@test "chordctl del: a retry after a kill leaves the record deleted" {
 	start_dev_node chordd
 	world() { :; }
 	victim() { chordctl put "$key" old && chordctl del "$key"; }
@@ -46,7 +46,7 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "chordctl import" {
+@test "chordctl import: a retry after a kill stores all records" {
 	start_dev_node chordd
 	world() { :; }
 	victim() {
@@ -59,7 +59,7 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "chordctl keygen" {
+@test "chordctl keygen: a kill leaves either no key file or a valid, private key file" {
 	world() { :; }
 	victim() { chordctl keygen key; }
 	promise() {
@@ -70,7 +70,7 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "chordctl leave" {
+@test "chordctl leave: after a kill and a retry, the ring still serves writes and reads" {
 	programs=$B/bin/chordctl
 	kill_all=no
 	may_stay+='|^new/'

@@ -1,4 +1,4 @@
-# Kills chordd at each call of its first start and of a later start; see tests/lib/killed.bash.
+# Kills chordd at each system call of its first start and of a restart; see tests/lib/killed.bash.
 
 # shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
@@ -29,12 +29,13 @@ put_all() {
 		if chordctl --timeout "$3" put "k$i" "v$i" >/dev/null; then echo "$i"; fi
 	done
 }
+# has_all: checks that the node has each write whose number is in the file out.
 has_all() {
 	local i
 	while read -r i; do [ "$(chordctl get "k$i")" = "v$i" ]; done <../out
 }
 
-@test "chordd" {
+@test "chordd: a new node restarts after a kill and has all acknowledged writes" {
 	world() { :; }
 	victim() {
 		node
@@ -52,7 +53,7 @@ has_all() {
 	killed_at_each_call
 }
 
-@test "chordd, started again" {
+@test "chordd: a node with existing data restarts after a kill and has all acknowledged writes" {
 	world() {
 		node
 		put_all 11 13 30s

@@ -23,9 +23,11 @@ shoal doctor|shoal grants|shoal jobs|shoal metrics|shoal status
 vigil crontab|vigil log|vigil ls|vigil notify|vigil show|vigil top
 '
 
-# Prints the verbs that have a kill test.  The names of those tests are comma-separated verbs.
+# Prints the verbs that have a kill test, one per line.  Those tests have names of the form
+# "VERB[, VERB...]: RESULT", so each name is cut at its first ": " and then split at the commas.
 killed() {
-	sed -n 's/^@test "\(.*\)" {/\1/p' "$BATS_TEST_DIRNAME"/../*/*-killed.bats | sed 's/, /\n/g'
+	sed -n 's/^@test "\(.*\)" {/\1/p' "$BATS_TEST_DIRNAME"/../*/*-killed.bats |
+	    sed 's/: .*//; s/, /\n/g'
 }
 
 @test "each verb either has a test that kills it at each system call, or is read-only" {

@@ -1,4 +1,4 @@
-# Kills dcache at each of its calls; see tests/lib/killed.bash.
+# Kills dcache at each of its system calls; see tests/lib/killed.bash.
 
 # shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
@@ -12,7 +12,7 @@ setup() {
 teardown() { killed_teardown; }
 
 # After any kill, the result is complete or absent, so the next caller gets it or runs the command.
-@test "dcache run" {
+@test "dcache run: a kill leaves either the complete output in the cache or no entry" {
 	world() { dcache set a 0 x; }
 	victim() { dcache run 1h --tag t --key k -- seq 2000; }
 	promise() {
@@ -25,21 +25,21 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "dcache run, an old answer and a failure" {
+@test "dcache run: a kill during a failing refresh keeps the old cached output" {
 	world() { dcache run 0 --key k -- seq 2000; }
 	victim() { dcache run 0 --key k -- false; }
 	promise() { dcache run 1h --key k -- false | cmp - <(seq 2000); }
 	killed_at_each_call
 }
 
-@test "dcache run, --early" {
+@test "dcache run: a kill during a refresh with --early leaves complete output in the cache" {
 	world() { dcache run 0 --key k -- seq 2000; }
 	victim() { dcache run 0 --early --key k -- seq 2000; }
 	promise() { dcache run 1h --key k -- false | cmp - <(seq 2000); }
 	killed_at_each_call
 }
 
-@test "dcache forget" {
+@test "dcache forget: a retry after a kill removes the cached output" {
 	world() { dcache run 1h --tag t --key k -- echo old; }
 	victim() { dcache forget --key k && dcache forget --tag t; }
 	promise() {
@@ -50,7 +50,7 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "dcache set, dcache touch, dcache del, dcache pipe" {
+@test "dcache set, dcache touch, dcache del, dcache pipe: a kill leaves no partial value" {
 	world() { seq 2000 | dcache set a; }
 	victim() {
 		seq 3000 | dcache set a && dcache touch a 1h && echo 'set b 0 x' | dcache pipe &&
@@ -65,14 +65,14 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "dcache incr" {
+@test "dcache incr: after a kill, the counter has either the old or the incremented value" {
 	world() { dcache incr n 5; }
 	victim() { dcache incr n; }
 	promise() { [[ $(dcache incr n) == [67] ]]; }
 	killed_at_each_call
 }
 
-@test "dcache keygen" {
+@test "dcache keygen: a retry after a kill succeeds, and a further call keeps the same key" {
 	world() { :; }
 	victim() { dcache keygen key; }
 	promise() { [ "$(dcache keygen key)" = "$(dcache keygen key)" ]; }

@@ -1,6 +1,6 @@
 # Kills dlock, and its verbs that write, at each system call.  See tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call reads these.
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -35,14 +35,14 @@ goes_on() {
 	if dlock who job; then false; else [ $? -eq 1 ]; fi
 }
 
-@test "dlock" {
+@test "dlock: after the holder is killed, the next caller gets the lock and no commands overlap" {
 	world() { work; }
 	victim() { dlock -k 0.3 job bash work one; }
 	promise() { goes_on; }
 	killed_at_each_call
 }
 
-@test "dlock, of two at once" {
+@test "dlock: after a kill among two competing callers, the lock works and no commands overlap" {
 	world() { work; }
 	victim() {
 		dlock -k 0.3 job bash work one &
@@ -53,7 +53,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock, --fair, with a sharer" {
+@test "dlock: after a kill among --fair and shared callers, the next caller gets the lock" {
 	world() { work; }
 	victim() {
 		dlock -k 0.3 -s job true &
@@ -64,7 +64,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock, --once" {
+@test "dlock: with --once, retries after a kill complete the job, which runs at most twice" {
 	use_noon_zone
 	world() { work; }
 	victim() { dlock -k 0.3 --once=1d job bash work one; }
@@ -79,7 +79,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock hold, dlock release, in a script" {
+@test "dlock hold, dlock release: after a kill in a script, the next caller gets the lock" {
 	world() {
 		work
 		cat >job <<-'END'
@@ -94,7 +94,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock hold, while another one has the lock" {
+@test "dlock hold: after a kill while the lock is contended, the next caller gets the lock" {
 	world() {
 		work
 		cat >job <<-'END'
@@ -111,7 +111,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock release, --force" {
+@test "dlock release: after a kill with --force, the lock works and has at most one audit record" {
 	world() { work; }
 	victim() {
 		dlock -k 0.3 job bash -c '. ./work; read -rt 20 <>ends' other &
@@ -127,7 +127,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock fence" {
+@test "dlock fence: after a kill, a newer token is accepted and an outdated token is refused" {
 	world() { work; }
 	victim() { dlock fence --token 5 state bash -c 'DLOCK_TOKEN=5 . ./work' one; }
 	promise() {
@@ -141,14 +141,14 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock doctor, which tries a lock" {
+@test "dlock doctor: after a kill during its lock test, the next caller can get a lock" {
 	world() { work; }
 	victim() { dlock doctor; }
 	promise() { goes_on; }
 	killed_at_each_call
 }
 
-@test "dlock import" {
+@test "dlock import: a retry after a kill imports the --once record and the fencing token" {
 	use_noon_zone
 	world() {
 		dlock --store old --once=365d job sh -c 'echo "$DLOCK_TOKEN" >token'

@@ -22,7 +22,7 @@ verified() { evlog verify --deep; }
 
 # ---- append and import.
 
-@test "evlog append" {
+@test "evlog append: a retry after a kill stores the event once" {
 	world() { store 2; }
 	victim() { echo 3 | evlog append s -t T -i three; }
 	promise() {
@@ -33,7 +33,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog append, to a store that is not there yet" {
+@test "evlog append: a retry after a kill creates the missing store and stores the event once" {
 	world() { :; }
 	victim() { echo 1 | evlog append s -t T -i one; }
 	promise() {
@@ -44,7 +44,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog append, with -x, and with the new version again at exit 10" {
+@test "evlog append: after a kill with -x, an append that expects the current version succeeds" {
 	world() { store 2; }
 	victim() { echo 3 | evlog append s -t T -x 1; }
 	promise() {
@@ -62,7 +62,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog append, with -x none" {
+@test "evlog append: after a kill with -x none, the first event exists or a retry stores it" {
 	world() { store; }
 	victim() { echo 1 | evlog append s -t T -x none; }
 	promise() {
@@ -72,7 +72,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog append, --batch: all or nothing" {
+@test "evlog append: a kill with --batch stores either all events or no event" {
 	world() { store 2; }
 	victim() {
 		printf '{"stream":"%s","type":"T","data":%s,"expect":"%s"}\n' s 3 1 new 4 none |
@@ -87,7 +87,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog append, many lines in several commits and segments" {
+@test "evlog append: a killed bulk append keeps acknowledged events, and a retry adds the rest" {
 	world() {
 		evlog init --segment-size 16K
 		seq 300 | sed 's/.*/{"id":"e-&","type":"T","data":&}/' >lines
@@ -104,7 +104,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog import" {
+@test "evlog import: a retry after a kill gives the same events as in the exported store" {
 	world() {
 		store 5
 		fill t 6 9
@@ -121,7 +121,7 @@ verified() { evlog verify --deep; }
 
 # ---- Removing events.
 
-@test "evlog rm" {
+@test "evlog rm: a retry after a kill deletes the stream, and its name can be reused" {
 	world() { store 2; }
 	victim() { evlog rm s; }
 	promise() {
@@ -136,7 +136,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog rm, --hard" {
+@test "evlog rm: a kill with --hard leaves the stream either intact or permanently deleted" {
 	world() { store 2; }
 	victim() { evlog rm --hard s; }
 	promise() {
@@ -154,7 +154,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog retain" {
+@test "evlog retain: a kill leaves the limit fully applied or not applied, and a retry applies it" {
 	world() { store 4; }
 	victim() { evlog retain s --max-count 2; }
 	promise() {
@@ -167,7 +167,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog compact" {
+@test "evlog compact: a kill keeps the visible events, and a retry removes the hidden events" {
 	world() {
 		evlog init --segment-size 16K
 		seq 300 | evlog append s -t T -q
@@ -189,9 +189,9 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-# ---- Commands.
+# ---- Command handlers, folds and snapshots.
 
-@test "evlog handle" {
+@test "evlog handle: a retry after a kill appends the event from the handler once" {
 	world() {
 		store
 		echo 'def init: 0; def evolve($e): . + 1;' >count.jq
@@ -209,7 +209,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog fold, which keeps a state" {
+@test "evlog fold: after a kill while snapshots are saved, later folds give the correct state" {
 	world() {
 		store 9
 		echo 'def init: 0; def evolve($e): . + $e.data;' >sum.jq
@@ -223,7 +223,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog snapshot rm" {
+@test "evlog snapshot rm: after a kill, fold is still correct and a retry removes all snapshots" {
 	world() {
 		store 9
 		echo 'def init: 0; def evolve($e): . + $e.data;' >sum.jq
@@ -241,7 +241,7 @@ verified() { evlog verify --deep; }
 
 # ---- Consumers. The command locks the file `busy` while it handles a batch.
 
-@test "evlog consume" {
+@test "evlog consume: a retry after a kill delivers all events in order, one batch at a time" {
 	world() { store 5; }
 	victim() {
 		evlog consume mail -n 2 -- sh -c '
@@ -258,7 +258,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog consume, --stream" {
+@test "evlog consume: with --stream, a retry after a kill delivers all events in order" {
 	world() { store 5; }
 	victim() {
 		evlog consume mail -n 2 --stream -- bash -c '
@@ -275,7 +275,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog consume, which sets a batch aside" {
+@test "evlog consume: a retry after a kill parks each rejected event exactly once" {
 	world() { store 2; }
 	victim() { evlog consume mail -- sh -c 'exit 65'; }
 	promise() {
@@ -286,7 +286,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog ack" {
+@test "evlog ack: a kill leaves the cursor at its old or new position, and a retry advances it" {
 	world() {
 		store 4
 		evlog cursor set mail 1
@@ -300,7 +300,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog cursor set" {
+@test "evlog cursor set: a kill leaves the old or the new position, and a retry moves the cursor" {
 	world() {
 		store 4
 		evlog cursor set mail 1
@@ -314,7 +314,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog cursor rm" {
+@test "evlog cursor rm: a retry after a kill removes the cursor, so its consumer starts over" {
 	world() {
 		store 4
 		evlog cursor set mail 3
@@ -330,7 +330,7 @@ verified() { evlog verify --deep; }
 
 # ---- The store.
 
-@test "evlog init" {
+@test "evlog init: a retry after a kill leaves a usable store" {
 	world() { :; }
 	victim() { evlog init; }
 	promise() {
@@ -342,7 +342,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog repair" {
+@test "evlog repair: a retry after a kill repairs the store and loses only the damaged event" {
 	may_stay+='|^s/lost/' # a second copy of the data that repair removes
 	world() {
 		local file=s/log/0000000000000001.evl at
@@ -362,7 +362,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog reindex" {
+@test "evlog reindex: reads stay correct after a kill, and a retry rebuilds the index" {
 	world() {
 		evlog init --segment-size 16K
 		seq 300 | evlog append s -t T -q
@@ -377,7 +377,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog backup, brought up to date" {
+@test "evlog backup: a kill during an update leaves the old or the new backup restorable" {
 	# If ORIGIN is older than MANIFEST, a restore cannot know who wrote the events.
 	may_stay+='|^old/UNTRUSTED$'
 	world() {
@@ -398,7 +398,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog backup" {
+@test "evlog backup: a retry after a kill during the first backup gives a complete backup" {
 	world() {
 		evlog init --segment-size 16K
 		seq 300 | evlog append s -t T -q
@@ -413,7 +413,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog restore" {
+@test "evlog restore: after a kill, a partial store refuses appends and a retry completes it" {
 	world() {
 		evlog init --segment-size 16K
 		seq 300 | evlog append s -t T -q

@@ -1,4 +1,4 @@
-# evlog consume --parked, killed at each system call: tests/lib/killed.bash.
+# Kills evlog consume --parked at each system call; see tests/lib/killed.bash.
 
 # shellcheck disable=SC2034,SC2317 # killed_at_each_call uses these definitions.
 
@@ -7,7 +7,7 @@ load ../lib/killed
 setup() { killed_setup; }
 teardown() { killed_teardown; }
 
-@test "evlog consume, which retries parked events" {
+@test "evlog consume: a retry of --parked after a kill leaves only the rejected event parked" {
 	world() {
 		evlog init --segment-size 64K
 		seq 3 | evlog append s -q -t T

@@ -20,7 +20,7 @@ store() {
 fill() { seq "$1" "$2" | evlog append s -t T --each -q; }
 sum() { sqlite3 m.db 'SELECT sum FROM t'; }
 
-@test "evlog project" {
+@test "evlog project: a retry after a kill applies each event to the SQLite table once" {
 	world() { store; }
 	victim() { evlog project m -j p.jq --into sqlite:m.db --schema t.sql -n 2; }
 	promise() {
@@ -33,8 +33,9 @@ sum() { sqlite3 m.db 'SELECT sum FROM t'; }
 	killed_at_each_call
 }
 
-# Half of the helper's calls fall between two commits. Rows and position must be in one commit.
-@test "evlog project, whose helper is killed" {
+# The rows and the position in the log must be saved in one commit.  If they were saved in two,
+# about half of the helper's system calls would fall between those commits.
+@test "evlog project: a retry after a kill of the SQLite helper applies each event once" {
 	programs=$B/libexec/evlog-sqlite
 	kill_draws=16
 	world() { store; }
@@ -46,7 +47,7 @@ sum() { sqlite3 m.db 'SELECT sum FROM t'; }
 	killed_at_each_call
 }
 
-@test "evlog project, --rebuild" {
+@test "evlog project: a kill during --rebuild leaves the table with its complete contents" {
 	world() {
 		store
 		evlog project m -j p.jq --into sqlite:m.db --schema t.sql
@@ -60,7 +61,7 @@ sum() { sqlite3 m.db 'SELECT sum FROM t'; }
 	killed_at_each_call
 }
 
-@test "evlog project, to files" {
+@test "evlog project: a retry after a kill applies each event to the JSON files once" {
 	world() { store; }
 	victim() { evlog project m -j p.jq --into file:m -n 2; }
 	promise() {
@@ -73,7 +74,7 @@ sum() { sqlite3 m.db 'SELECT sum FROM t'; }
 	killed_at_each_call
 }
 
-@test "evlog project, to a command" {
+@test "evlog project: a retry after a kill passes each event to the command at least once" {
 	world() {
 		store
 		echo .data >c.jq

@@ -1,6 +1,7 @@
-# Kills the guards at each system call.  See tests/lib/killed.bash.
+# Kills backoff, breaker, bulkhead, ratelimit and deadline at each system call; see
+# tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call reads these.
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -23,7 +24,7 @@ in_order() {
 	[ ! -s ../out ] || [ "$(cat ../out)" = 'done' ]
 }
 
-@test "backoff" {
+@test "backoff: a kill neither repeats an attempt nor prints partial output" {
 	helpers=(work in_order)
 	world() { work; }
 	victim() { backoff --delay 0 -- bash work; }
@@ -40,7 +41,7 @@ breaker_goes_on() {
 	[ "$(breaker status --json api | jq -r .calls)" -le "$1" ]
 }
 
-@test "breaker" {
+@test "breaker: after a kill, the breaker can be reset and counts no call twice" {
 	export BREAKER_STORE=breakers
 	helpers=(breaker_goes_on)
 	world() { :; }
@@ -49,7 +50,7 @@ breaker_goes_on() {
 	killed_at_each_call
 }
 
-@test "breaker, its probe" {
+@test "breaker: after a kill during a probe call, a later success closes the breaker" {
 	export BREAKER_STORE=breakers
 	world() {
 		breaker record --in-a-row 1 --open 0.001 api failed
@@ -63,7 +64,7 @@ breaker_goes_on() {
 	killed_at_each_call
 }
 
-@test "breaker, --else-last" {
+@test "breaker: a kill with --else-last leaves the complete old or new output as the fallback" {
 	export BREAKER_STORE=breakers
 	world() { breaker -N api --else-last last -- seq 1000; }
 	victim() { breaker -N api --else-last last -- seq 2000; }
@@ -75,7 +76,7 @@ breaker_goes_on() {
 	killed_at_each_call
 }
 
-@test "breaker trip, breaker reset, breaker record" {
+@test "breaker trip, breaker reset, breaker record: the breaker still works after a kill" {
 	export BREAKER_STORE=breakers
 	helpers=(breaker_goes_on)
 	world() { breaker -N api -- true; }
@@ -84,8 +85,8 @@ breaker_goes_on() {
 	killed_at_each_call
 }
 
-# After any kill, no two commands overlap, and the place becomes free again.
-@test "bulkhead" {
+# After any kill, no two commands overlap, and the slot becomes free again.
+@test "bulkhead: after a kill, the slot becomes free and no commands overlap" {
 	world() {
 		cat >work <<-'END'
 		exec 9>>busy
@@ -107,8 +108,8 @@ breaker_goes_on() {
 	killed_at_each_call
 }
 
-# After any kill, a turn has been taken at most once, and the limit still works.
-@test "ratelimit, ratelimit check, ratelimit reset" {
+# After any kill, the limiter still admits a call within its burst, and can be reset.
+@test "ratelimit, ratelimit check, ratelimit reset: the limiter still works after a kill" {
 	export RATELIMIT_STORE=limits
 	world() { ratelimit check -N api --burst 9 1/h; }
 	victim() {
@@ -124,14 +125,14 @@ breaker_goes_on() {
 	killed_at_each_call
 }
 
-@test "ratelimit lines" {
+@test "ratelimit lines: after a kill, the output is the start of the input, in whole lines" {
 	world() { :; }
 	victim() { seq 3 | ratelimit lines 1000/s; }
 	promise() { seq 3 | head -n "$(wc -l <../out)" | cmp - ../out; }
 	killed_at_each_call
 }
 
-@test "deadline" {
+@test "deadline: after a kill, the hanging command ends and the exit status is not 0" {
 	world() { mkfifo never; }
 	victim() { deadline -k 0.1 0.2 -- bash -c 'setsid cat never & read -r _ <never'; }
 	promise() {

@@ -2,15 +2,17 @@
 #
 # bats: load lib/killed
 #
-#	@test "evlog append" {
+#	@test "evlog append: a retry after a kill stores the event once" {
 #		world() { evlog init --segment-size 1M; }
 #		victim() { echo 1 | evlog append s -t T -i one; }
 #		promise() { victim; [ "$(evlog read s -o data)" = 1 ]; }
 #		killed_at_each_call
 #	}
 #
-# A test is named after the verb that it covers.  Text after a comma describes the use case.
-# tests/cross/killed.bats checks that every verb that writes has such a test.
+# A test's name has the form "VERB[, VERB...]: RESULT".  Each VERB includes the tool's name, and
+# RESULT says what holds after a kill, and in which use case.  tests/cross/killed.bats reads the
+# verbs to check that every verb that writes has such a test.  A failure prints the name as a quoted
+# regular expression, so use no punctuation other than "-", "_", "," and ":".
 #
 # world    Creates the initial state, once, in an empty directory.  Each kill gets a copy of it.
 # victim   Runs the command.  At one system call (tests/programs/kill_at.c), one of our processes is
@@ -22,13 +24,17 @@
 #          Afterwards all processes must exit, and every file must either also exist after a run
 #          without a kill or have a path that matches the regular expression $may_stay.
 #
-# $key differs for each kill, because a server keeps its data across kills; see start_dev_node.
+# $key is a name that differs for each kill.  Use it for data on a server, which is not reset
+# between kills; see start_dev_node.
 #
 # These functions run in a separate shell with -eu and pipefail, which also has the functions named
 # in $helpers.  `make check-all` tests a sample of the calls, chosen by a seed, and
-# `make soak TEST=killed` tests all of them.  A failure reports its call.  To reproduce it, run
-# KILL_AT='0.1:27' make check TEST='^evlog append$'.  Use KILL_AT='0.1:27 -a' if all processes were
-# killed, and KILL_AT='0.1:27 -s 15' if the process got SIGTERM.
+# `make soak TEST=killed` tests all of them.  A failure prints the command that reproduces it:
+#
+#   KILL_AT='0.1:27' make check TEST='^evlog append: a retry after a kill stores the event once$'
+#
+# KILL_AT names a process and the number of its call.  It ends in "-a" if all processes were killed,
+# and in "-s 15" if the process got SIGTERM.
 
 bats_require_minimum_version 1.5.0
 # shellcheck source=tests/lib/common.bash
@@ -79,7 +85,7 @@ start_dev_node() {
 
 # run_callback FUNCTION: runs world, victim or promise in a new shell, and reports a failed command.
 run_callback() {
-	# shellcheck disable=SC2016 # that shell expands it
+	# shellcheck disable=SC2016 # the inner shell expands the variables
 	timeout -k 1 60 bash -Eeuo pipefail -c '
 	trap "echo \"failed (\$?): \$BASH_COMMAND\" >&2" ERR
 	source ../row
@@ -158,7 +164,7 @@ killed_at_each_call() {
 		    sort -g | cut -f 2 | head -n "$kill_draws")
 	fi
 	for point in "${points[@]}"; do
-		# shellcheck disable=SC2086 # a point and an option
+		# shellcheck disable=SC2086 # $point may include options, which must be split
 		check_kill_point $point || failed=$((failed + 1))
 		[ "$failed" -lt 5 ] || break # further failures would repeat the same error
 	done

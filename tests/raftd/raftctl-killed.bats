@@ -1,7 +1,7 @@
-# Kills each raftctl verb that writes at each of its calls; see tests/lib/killed.bash.  The node
+# Kills each writing verb of raftctl at each system call; see tests/lib/killed.bash.  The node
 # keeps running, so each kill uses a separate key, $key.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -14,10 +14,10 @@ teardown() { killed_teardown; }
 # has KEY VALUE: succeeds if the key has this value.
 has() { [ "$(raftctl get "$1")" = "$2" ]; }
 
-# acked: succeeds if the victim reported success before it was killed.
+# acked: succeeds if the victim reported success despite the kill.
 acked() { [ "$status" -eq 0 ]; }
 
-@test "raftctl put" {
+@test "raftctl put: a retry after a kill stores the value" {
 	start_dev_node raftd
 	world() { :; }
 	victim() { raftctl put "$key" new; }
@@ -29,7 +29,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl put, --ttl" {
+@test "raftctl put: with --ttl, a retry after a kill stores the value" {
 	start_dev_node raftd
 	world() { :; }
 	victim() { raftctl put "$key" new --ttl 60s; }
@@ -43,7 +43,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl cas" {
+@test "raftctl cas: after a kill and a retry, the key has the new value" {
 	start_dev_node raftd
 	world() { :; }
 	victim() { raftctl cas "$key" 0 new; }
@@ -54,7 +54,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl del" {
+@test "raftctl del: a retry after a kill leaves the key deleted" {
 	start_dev_node raftd
 	world() { :; }
 	victim() { raftctl put "$key" old && raftctl del "$key"; }
@@ -65,7 +65,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl txn" {
+@test "raftctl txn: a kill writes either both keys of the transaction or neither" {
 	start_dev_node raftd
 	world() { :; }
 	victim() {
@@ -81,7 +81,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl import" {
+@test "raftctl import: a retry after a kill succeeds, and the node has exactly the exported keys" {
 	start_dev_node raftd
 	world() {
 		raftctl put from/a 1
@@ -96,7 +96,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl session create, raftctl session renew, raftctl session destroy" {
+@test "raftctl session create, raftctl session renew, raftctl session destroy: a retry succeeds" {
 	start_dev_node raftd
 	world() { :; }
 	victim() {
@@ -116,7 +116,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl elect" {
+@test "raftctl elect: after a kill, the next candidate is elected and runs its command" {
 	start_dev_node raftd --session-ttl-min 500ms
 	world() { :; }
 	victim() { raftctl elect "$key" --ttl 1s -- sh -c 'echo one >>did'; }
@@ -127,7 +127,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl watch, with a command" {
+@test "raftctl watch: a retry after a kill passes the change to the command" {
 	start_dev_node raftd
 	world() { :; }
 	victim() {
@@ -141,7 +141,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl snapshot save" {
+@test "raftctl snapshot save: a kill always leaves a complete snapshot file, and a retry succeeds" {
 	start_dev_node raftd
 	world() {
 		raftctl put a 1
@@ -157,7 +157,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl snapshot restore" {
+@test "raftctl snapshot restore: a kill leaves the old or the restored data, and a retry succeeds" {
 	start_dev_node raftd
 	world() {
 		raftctl put a 1
@@ -174,7 +174,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl bench" {
+@test "raftctl bench: after a kill and a retry, no keys remain outside the benchmark prefix" {
 	start_dev_node raftd
 	world() { :; }
 	victim() { raftctl bench -n 20 --clients 2; }
@@ -188,7 +188,7 @@ acked() { [ "$status" -eq 0 ]; }
 
 # ---- Verbs that write files.
 
-@test "raftctl keygen" {
+@test "raftctl keygen: a kill leaves either no key file or a valid, private key file" {
 	world() { :; }
 	victim() { raftctl keygen key; }
 	promise() {
@@ -199,7 +199,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl token add" {
+@test "raftctl token add: a kill keeps the existing token, and a retry adds the new token once" {
 	world() { raftctl token add one read --file tokens >/dev/null; }
 	victim() { raftctl token add two write --file tokens; }
 	promise() {
@@ -210,7 +210,7 @@ acked() { [ "$status" -eq 0 ]; }
 	killed_at_each_call
 }
 
-@test "raftctl token rm" {
+@test "raftctl token rm: a retry after a kill removes only the named token" {
 	world() {
 		raftctl token add one read --file tokens >/dev/null
 		raftctl token add two write --file tokens >/dev/null
@@ -226,7 +226,7 @@ acked() { [ "$status" -eq 0 ]; }
 
 # The key files of the node and the caller are outside the directory that is reset for each kill, so
 # each key change starts with the key from the previous change.
-@test "raftctl key change" {
+@test "raftctl key change: after a kill, the client keeps access and a retry finishes the change" {
 	export SHOAL_KEY_FILE=$PWD/own.key
 	raftctl keygen own.key
 	cp own.key node.key
@@ -265,7 +265,7 @@ several() {
 	raftctl -s "http://${first[1]}" get several --timeout 60s
 }
 
-@test "raftctl transfer" {
+@test "raftctl transfer: after a kill, a retry succeeds and the cluster accepts writes" {
 	several 3
 	world() { :; }
 	victim() { raftctl transfer --timeout 30s; }
@@ -277,7 +277,7 @@ several() {
 	killed_at_each_call
 }
 
-@test "raftctl member add, raftctl member promote, raftctl member rm" {
+@test "raftctl member add, raftctl member promote, raftctl member rm: writes work after a kill" {
 	several 1
 	programs=$B/bin/raftctl
 	kill_all=no # The new node is temporarily needed for a majority.
@@ -306,7 +306,7 @@ several() {
 	killed_at_each_call
 }
 
-@test "raftctl recover" {
+@test "raftctl recover: after a kill and a retry, the node runs alone and has its data" {
 	may_stay+='|^d\.lost-|^d/log/' # the old directory, and log files with varying numbers
 	several 3
 	end_servers
@@ -328,7 +328,7 @@ several() {
 	killed_at_each_call
 }
 
-@test "raftctl wal repair" {
+@test "raftctl wal repair: after a kill and a retry, the node has the data from before the damage" {
 	may_stay+='|^d\.lost-|^d/log/'
 	several 1
 	raftctl put bad value

@@ -1,6 +1,6 @@
-# Kills raftd at each call of its first start and of a restart; see tests/lib/killed.bash.
+# Kills raftd at each system call of its first start and of a restart; see tests/lib/killed.bash.
 
-# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call takes what is set here
+# shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
 
@@ -34,12 +34,13 @@ put_all() {
 		echo "$i"
 	done
 }
+# has_all: checks that the node has each write whose number is in the file out.
 has_all() {
 	local i
 	while read -r i; do [ "$(raftctl get "k$i")" = "v$i" ]; done <../out
 }
 
-@test "raftd" {
+@test "raftd: a new node restarts after a kill and has all acknowledged writes" {
 	world() { :; }
 	victim() {
 		node
@@ -58,7 +59,7 @@ has_all() {
 	killed_at_each_call
 }
 
-@test "raftd, started again" {
+@test "raftd: a node with existing data restarts after a kill and has all acknowledged writes" {
 	world() {
 		node
 		put_all 11 16 30s

@@ -53,7 +53,7 @@ sound() {
 	evlog -s "$SAGARUN_STORE" verify --deep
 }
 
-@test "sagarun run" {
+@test "sagarun run: a retry after a kill runs the steps in order and commits the saga" {
 	world() { store; defined; }
 	victim() { sagarun run s.json -i one; }
 	promise() {
@@ -65,7 +65,7 @@ sound() {
 	killed_at_each_call
 }
 
-@test "sagarun run, steps side by side" {
+@test "sagarun run: a retry after a kill completes all parallel steps and commits the saga" {
 	world() {
 		store
 		defined
@@ -82,7 +82,7 @@ sound() {
 	killed_at_each_call
 }
 
-@test "sagarun run, of a saga that fails" {
+@test "sagarun run: a retry after a kill rolls back a failing saga in reverse order" {
 	world() {
 		store
 		defined
@@ -99,7 +99,7 @@ sound() {
 	killed_at_each_call
 }
 
-@test "sagarun run, a step that asks by HTTP" {
+@test "sagarun run: after a kill, a repeated HTTP request has the same body and idempotency key" {
 	echo 200 >script
 	"$B/tests/programs/answers" port script asked 2>served 3>&- &
 	servers+=($!)
@@ -125,7 +125,7 @@ sound() {
 	killed_at_each_call
 }
 
-@test "sagarun resume" {
+@test "sagarun resume: a retry after a kill completes a saga that has received its signal" {
 	world() {
 		store
 		defined '"wait":{"signal":"go"}'
@@ -144,7 +144,7 @@ sound() {
 	killed_at_each_call
 }
 
-@test "sagarun signal" {
+@test "sagarun signal: a retry after a kill delivers the signal, so the waiting saga can commit" {
 	world() {
 		store
 		defined '"wait":{"signal":"go"}'
@@ -162,7 +162,7 @@ sound() {
 	killed_at_each_call
 }
 
-@test "sagarun undo" {
+@test "sagarun undo: a retry after a kill undoes all steps of a committed saga in reverse order" {
 	world() {
 		store
 		defined
@@ -178,7 +178,7 @@ sound() {
 	killed_at_each_call
 }
 
-@test "sagarun abort" {
+@test "sagarun abort: after a kill and a retry, a saga that waits for a signal is rolled back" {
 	world() {
 		store
 		defined '"wait":{"signal":"go"}'
@@ -206,7 +206,7 @@ stuck() {
 	is one stuck
 }
 
-@test "sagarun retry" {
+@test "sagarun retry: after a kill and a second call, the stuck step runs and the saga commits" {
 	world() { stuck; }
 	victim() { sagarun retry one b --why "it is up again"; }
 	promise() {
@@ -220,7 +220,7 @@ stuck() {
 	killed_at_each_call
 }
 
-@test "sagarun skip" {
+@test "sagarun skip: after a kill and a retry, the saga commits without its stuck step" {
 	world() { stuck; }
 	victim() { sagarun skip one b --why "it is not needed"; }
 	promise() {
@@ -233,7 +233,7 @@ stuck() {
 	killed_at_each_call
 }
 
-@test "sagarun done" {
+@test "sagarun done: after a kill and a retry, the stuck step counts as done and is not rerun" {
 	world() { stuck; }
 	victim() { sagarun "done" one b --why "by hand"; }
 	promise() {
@@ -246,7 +246,7 @@ stuck() {
 	killed_at_each_call
 }
 
-@test "sagarun fail" {
+@test "sagarun fail: after a kill and a retry, the saga with the stuck step is rolled back" {
 	world() {
 		store
 		defined
@@ -267,8 +267,8 @@ stuck() {
 
 # ---- Scripts.
 
-# Writes the script under test.  The tests rerun it until it exits by itself, after which either all
-# steps are done or all are undone.
+# Writes the script under test.  The tests rerun it after the kill, and then either all steps are
+# done or all are undone.
 script() {
 	store
 	cat >job <<-'END'
@@ -282,6 +282,7 @@ script() {
 	sagarun commit
 	END
 }
+# ends_well COMMAND...: runs the script, and checks that its saga is committed or rolled back.
 ends_well() {
 	local code=0
 	"$@" || code=$?
@@ -301,21 +302,21 @@ ends_well() {
 	sound
 }
 
-@test "sagarun begin, sagarun step, sagarun pivot, sagarun commit, in sh" {
+@test "sagarun begin, sagarun step, sagarun pivot, sagarun commit: a killed sh script can rerun" {
 	world() { script; }
 	victim() { sh job; }
 	promise() { ends_well sh job; }
 	killed_at_each_call
 }
 
-@test "sagarun begin, sagarun step, sagarun pivot, sagarun commit, in bash" {
+@test "sagarun begin, sagarun step, sagarun pivot, sagarun commit: a killed bash script can rerun" {
 	world() { script; }
 	victim() { bash job; }
 	promise() { ends_well bash job; }
 	killed_at_each_call
 }
 
-@test "sagarun gc" {
+@test "sagarun gc: a retry after a kill removes all finished sagas" {
 	world() {
 		store
 		defined
@@ -345,7 +346,7 @@ jobs_ran_once() {
 }
 drain() { sagarun work --drain "$@" job -- bash work; }
 
-@test "sagarun submit" {
+@test "sagarun submit: a kill keeps each job whose id was printed, and a retry adds no duplicate" {
 	helpers+=(drain)
 	world() { store; }
 	victim() { printf '%s\n' a b c | sagarun submit job -i one --lines; }
@@ -361,7 +362,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun submit, of failed jobs" {
+@test "sagarun submit: with --failed, a retry after a kill queues each failed job once" {
 	helpers+=(drain)
 	world() {
 		store
@@ -379,7 +380,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun work, with a definition" {
+@test "sagarun work: a worker restarted after a kill completes the queued saga from a JSON file" {
 	world() {
 		store
 		defined
@@ -395,7 +396,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun work, with a command and two slots" {
+@test "sagarun work: a worker with two slots that is restarted after a kill completes all jobs" {
 	helpers+=(drain jobs_ran_once)
 	world() {
 		store
@@ -411,7 +412,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun work, which removes ended jobs" {
+@test "sagarun work: with --keep 0, a retry after a kill removes only the finished jobs" {
 	helpers+=(drain)
 	world() {
 		store
@@ -429,7 +430,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun wait" {
+@test "sagarun wait: a retry after a kill prints the output of the job" {
 	world() {
 		store
 		sagarun submit job hello -i one
@@ -444,7 +445,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun change" {
+@test "sagarun change: a kill keeps the delayed job queued, and a retry makes it due" {
 	helpers+=(drain)
 	world() {
 		store
@@ -461,7 +462,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun pause" {
+@test "sagarun pause: a retry after a kill pauses the queue, so its job does not run" {
 	helpers+=(drain)
 	world() {
 		store
@@ -477,7 +478,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun continue" {
+@test "sagarun continue: a retry after a kill resumes the paused queue, so its job runs" {
 	helpers+=(drain)
 	world() {
 		store
@@ -495,7 +496,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun abort, of a queued job" {
+@test "sagarun abort: a retry after a kill cancels the queued job, which never runs" {
 	helpers+=(drain)
 	world() {
 		store
@@ -512,7 +513,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun run, of a command" {
+@test "sagarun run: after a kill, rerunning a command with --recover leaves no saga unfinished" {
 	may_stay+='|/(saga-)?site-[0-9a-f]*\.[a-z]*$' # Each run has a random id.
 	world() { store; }
 	victim() {
@@ -527,7 +528,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	killed_at_each_call
 }
 
-@test "sagarun dismiss" {
+@test "sagarun dismiss: after a kill and a retry, the stuck saga is dismissed" {
 	world() {
 		store
 		sagarun run site -i one -- sh -c 'sagarun pivot; false' || [ $? -eq 3 ]

@@ -10,7 +10,7 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-@test "shoal backup" {
+@test "shoal backup: a kill leaves only valid backups, and a retry removes partial copies" {
 	world() {
 		local old
 		seq 3 | evlog append -q s -t T
@@ -30,7 +30,7 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "shoal restore" {
+@test "shoal restore: after a kill and at most one retry, the store has all events of the backup" {
 	world() {
 		seq 3 | evlog append -q s -t T
 		shoal backup copies

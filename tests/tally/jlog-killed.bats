@@ -7,7 +7,7 @@ load ../lib/killed
 setup() { killed_setup; }
 teardown() { killed_teardown; }
 
-@test "jlog error, jlog warn, jlog info, jlog debug" {
+@test "jlog error, jlog warn, jlog info, jlog debug: a kill leaves no partial line in the log" {
 	world() { jlog info before --file log; }
 	victim() { jlog info one --file log && jlog error two --file log; }
 	promise() {
@@ -18,7 +18,7 @@ teardown() { killed_teardown; }
 	killed_at_each_call
 }
 
-@test "jlog run" {
+@test "jlog run: a kill leaves no partial line in the log, and the command runs at most once" {
 	world() { jlog info before --file log; }
 	victim() { jlog run --file log -- sh -c 'echo ran >>ran; echo out'; }
 	promise() {

@@ -17,7 +17,7 @@ all_have_ended() {
 	! span tree 2>/dev/null | grep -vE '  (ok|exit [0-9]+|killed|-)$'
 }
 
-@test "span run" {
+@test "span run: after a kill, no span stays running and the command has run at most once" {
 	world() { span run before -- true; }
 	victim() { span run a -- sh -c 'echo ran >>ran; span run b -- true'; }
 	promise() {
@@ -29,7 +29,7 @@ all_have_ended() {
 	killed_at_each_call
 }
 
-@test "span start, span event, span end" {
+@test "span start, span event, span end: after a kill in a script, no span stays running" {
 	world() { span run before -- true; }
 	victim() {
 		eval "$(span start a)"
@@ -45,7 +45,7 @@ all_have_ended() {
 	killed_at_each_call
 }
 
-@test "span run, of tools with SHOAL_TRACE" {
+@test "span run: after a kill of tools that SHOAL_TRACE traces, no span stays running" {
 	world() { span run before -- true; }
 	victim() {
 		export SHOAL_TRACE=1 DLOCK_STORE=$PWD/locks
@@ -60,7 +60,7 @@ all_have_ended() {
 	killed_at_each_call
 }
 
-@test "span send" {
+@test "span send: a retry after a kill sends all traces, and a further call sends nothing" {
 	echo '200 {}' >script
 	"$B/tests/programs/answers" port script asked 3>&- &
 	servers+=($!)

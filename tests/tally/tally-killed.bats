@@ -18,7 +18,7 @@ in_step() {
 	tally show "$1" | cmp - "prom/tally-$1.prom"
 }
 
-@test "tally inc" {
+@test "tally inc: a kill loses no acknowledged increment of a counter" {
 	world() {
 		mkdir prom
 		tally inc a_total 5
@@ -39,7 +39,7 @@ in_step() {
 	killed_at_each_call
 }
 
-@test "tally set, tally observe" {
+@test "tally set, tally observe: a kill applies each update either completely or not at all" {
 	world() {
 		mkdir prom
 		tally set depth 1
@@ -56,7 +56,7 @@ in_step() {
 	killed_at_each_call
 }
 
-@test "tally time" {
+@test "tally time: after a kill, the command has run at most once and the metric is still usable" {
 	world() { mkdir prom; }
 	victim() { tally time job_seconds -- sh -c 'echo ran >>ran'; }
 	promise() {
@@ -67,7 +67,7 @@ in_step() {
 	killed_at_each_call
 }
 
-@test "tally rm" {
+@test "tally rm: a kill keeps the other series, and a retry removes the named series" {
 	world() {
 		mkdir prom
 		tally inc a_total x=1

@@ -11,7 +11,8 @@ setup() {
 }
 teardown() { killed_teardown; }
 
-# A check removes empty run files only after a minute, so they are backdated first.
+# Runs `vigil check` and saves its output in the file told.  A check removes empty run files only
+# after a minute, so they are backdated first.
 check_all() {
 	find v/runs -type f -empty -exec touch -d '1 hour ago' {} +
 	vigil check --no-host >told
@@ -26,7 +27,7 @@ is_once() {
 	[ "$(vigil log --json "$1" 2>/dev/null | wc -l)" -le 1 ]
 }
 
-@test "vigil run" {
+@test "vigil run: after a kill, the job has run at most once and is not shown as running" {
 	world() { vigil ping other; }
 	victim() { vigil run a -- sh -c 'echo ran >>ran; exit 3'; }
 	promise() {
@@ -40,7 +41,7 @@ is_once() {
 	killed_at_each_call
 }
 
-@test "vigil start, vigil end" {
+@test "vigil start, vigil end: after a kill, the run is recorded at most once, as ended or lost" {
 	world() { vigil ping other; }
 	victim() { vigil start a && vigil end a 4; }
 	promise() {
@@ -52,7 +53,7 @@ is_once() {
 	killed_at_each_call
 }
 
-@test "vigil ping" {
+@test "vigil ping: a kill records the ping at most once, and keeps an acknowledged ping" {
 	world() { vigil ping other; }
 	victim() { vigil ping a; }
 	promise() {
@@ -63,7 +64,7 @@ is_once() {
 	killed_at_each_call
 }
 
-@test "vigil check" {
+@test "vigil check: after a kill and a retry, the failed job is reported and no run is lost" {
 	world() {
 		local i
 		for i in 1 2 3; do vigil run "good$i" -- true; done
@@ -83,7 +84,7 @@ is_once() {
 	killed_at_each_call
 }
 
-@test "vigil check, with a receiver" {
+@test "vigil check: retries after a kill deliver the alert to the receiver" {
 	world() {
 		(umask 077 && echo 'command cat >>inbox' >receivers)
 		! vigil run bad -- false
@@ -97,7 +98,7 @@ is_once() {
 	killed_at_each_call
 }
 
-@test "vigil check, for a server" {
+@test "vigil check: with --server, a retry after a kill stores each run on the server once" {
 	VIGIL_STORE=$PWD/server vigil serve --listen 127.0.0.1:0 --port-file port 2>served 3>&- &
 	servers+=($!)
 	wait_for 60 test -e port
@@ -110,7 +111,7 @@ is_once() {
 	victim() { vigil check --no-host --server "$at"; }
 	promise() {
 		vigil check --no-host --server "$at"
-		# Each iteration resends the same two runs from a new copy of the host.
+		# Each kill starts from a new copy of the store, which resends the same two runs.
 		vigil ls -s "$at" --json | jq -se 'length == 2 and all(.history | length == 1)'
 	}
 	killed_at_each_call
@@ -134,7 +135,7 @@ ping_all() {
 	done
 }
 
-@test "vigil serve" {
+@test "vigil serve: a restart after a kill keeps acknowledged pings, and failed jobs are reported" {
 	world() { :; }
 	victim() {
 		server
@@ -159,7 +160,7 @@ ping_all() {
 	killed_at_each_call
 }
 
-@test "vigil keygen" {
+@test "vigil keygen: a kill leaves either no key file or a valid, private key file" {
 	world() { :; }
 	victim() { vigil keygen key; }
 	promise() {
@@ -170,7 +171,7 @@ ping_all() {
 	killed_at_each_call
 }
 
-@test "vigil join" {
+@test "vigil join: a kill leaves no partial key or cron file, and a retry succeeds" {
 	world() {
 		vigil keygen key
 		vigil keygen other
@@ -188,7 +189,7 @@ ping_all() {
 	killed_at_each_call
 }
 
-@test "vigil setup" {
+@test "vigil setup: a kill leaves no partial cron file, and a retry completes the setup" {
 	world() { mkdir image; }
 	victim() { vigil setup --root image; }
 	promise() {
@@ -200,7 +201,7 @@ ping_all() {
 	killed_at_each_call
 }
 
-@test "vigil mute, vigil forget" {
+@test "vigil mute, vigil forget: retries after a kill mute one job and remove the other job" {
 	world() {
 		vigil ping a
 		vigil ping b
@@ -217,7 +218,7 @@ ping_all() {
 	killed_at_each_call
 }
 
-@test "vigil adopt" {
+@test "vigil adopt: a retry after a kill moves all jobs to the new host name without an alert" {
 	world() {
 		VIGIL_HOST=old vigil ping a
 		VIGIL_HOST=old vigil ping b
