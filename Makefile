@@ -22,7 +22,7 @@ endif
 # The fuzzers run for a long time, so they are optimized more.
 # Line tables are enough for stack traces and profiles, and compile a fifth faster than -g.
 DEBUG_INFO ?= -g1
-CFLAGS ?= $(if $(COV),-O0 -g,$(if $(SAN),$(if $(FUZZ),-O1,-Og) -g1,-O2 $(DEBUG_INFO)))
+CFLAGS ?= $(if $(COV),-O1 -g1,$(if $(SAN),$(if $(FUZZ),-O1,-Og) -g1,-O2 $(DEBUG_INFO)))
 # gold links a test program in a third of the time that the default linker takes.
 fast_linker := $(if $(SAN),$(if $(FUZZ),,$(if $(shell command -v ld.gold),-fuse-ld=gold)))
 LDFLAGS ?= -Wl,-z,relro,-z,now $(fast_linker)
@@ -37,8 +37,11 @@ signed_char := $(if $(filter x86%,$(shell $(CC) -dumpmachine 2>/dev/null)),,-fsi
 HARD := -fstack-protector-strong -fstack-clash-protection -fno-strict-aliasing -fPIE \
 	$(signed_char) \
 	$(if $(SAN)$(COV),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
+# With %c the counters are a shared mapping of a file, so they also count a process that is killed.
+coverage_flags := -fprofile-instr-generate=$(call quote,$(abspath $(B))/counters/%c%m.profraw) \
+	-fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation -Qunused-arguments
 INSTRUMENT := $(if $(SAN),-fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all) \
-	$(if $(COV),--coverage) $(if $(FUZZ),-fsanitize=fuzzer-no-link)
+	$(if $(COV),$(coverage_flags)) $(if $(FUZZ),-fsanitize=fuzzer-no-link)
 
 # Include paths are relative to lib, or to cmd/TOOL for a tool's own headers.
 override CPPFLAGS += -D_GNU_SOURCE -DSHOAL_VERSION='"$(VERSION)"' -Ilib
@@ -353,8 +356,10 @@ lint-%: deps-lint
 	@$(call settings,B SINCE WARN) scripts/lint $(if $(ALL),--all) $(call quote,$*)
 
 coverage: deps	## the lines and branches that the tests reach; TEST=PATTERN, DIR=FOLDER for some
-	-@$(MAKE) --no-print-directory $(jobs) run-check COV=1
-	@$(MAKE) --no-print-directory run-coverage COV=1
+	@scripts/deps coverage
+	$(if $(TEST),,@$(MAKE) --no-print-directory deps-servers)
+	+@$(build_briefly) all check-programs COV=1 CC=clang
+	@$(MAKE) --no-print-directory run-coverage COV=1 CC=clang
 
 # The runner lists the programs that the chosen tests need, and "tools" if they start the tools.
 runner_settings = $(call settings,B ROUNDS SHARD SOAK SUITE TEST) SHOAL_SAN=$(call quote,$(SAN))
@@ -365,7 +370,6 @@ check-programs: $(filter $(TESTS),$(needed)) \
 	@:
 
 run-check: check-programs
-	$(if $(COV),@find $(B) -name '*.gcda' -delete)
 	@$(runner_settings) scripts/with-build tests/run
 
 run-sim: $(SIM)
@@ -376,7 +380,10 @@ run-check-paper: $(B)/bin/chordsim
 	@$< paper $(if $(SEED),--seed $(SEED))
 
 run-coverage:
-	@scripts/coverage $(B) $(if $(DIR),$(call quote,$(DIR)))
+	@scripts/coverage reset $(B)
+	-@$(MAKE) --no-print-directory run-check ROUNDS=few
+	$(if $(TEST),,-@$(MAKE) --no-print-directory run-check ROUNDS=few TEST=/servers/)
+	@scripts/coverage report $(B) $(call quote,$(DIR))
 
 run-demo: all
 	@$(call settings,B DEMO) scripts/with-build scripts/demo
