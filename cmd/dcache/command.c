@@ -139,6 +139,7 @@ static void collect_remaining_output(struct command_end *end)
 		/* On a busy machine, the watchdog may not have closed its copy of the pipe yet. */
 		proc_reap_watchdog(end->guard_pid);
 		end->guard_pid = 0;
+		proc_spare_watchdog_close(&end->spare_watchdog);
 		(void)relay_collect(r, NULL, late_ns < limit_ns ? late_ns : limit_ns);
 	}
 	if (r->overflow.code == EPIPE)
@@ -170,14 +171,14 @@ void run_cached_command(const struct command_spec *spec, struct command_end *ret
 	c.relay = &ret->output;
 	c.end_ns = spec->end_ns;
 	c.spec.leaves_watchdog = spec->end_ns == 0;
+	if (spec->end_ns == 0 && spec->inputs != NULL && spec->inputs->notifier > 0)
+		c.spec.spare_watchdog = &ret->spare_watchdog;
 	if (spec->end_ns != 0) {
 		c.spec.kill_after_ms = (int)(spec->kill_after_ns / CLOCK_NS_PER_MS) + 1;
 		c.spec.stop_signal = tool_due_signal(time_limit_due_ns());
 	}
 	ret->ran = open_output_capture(spec, &ret->output, &ret->why) == 0 &&
 	           start_cached_command(spec, &c, &ret->why) == 0;
-	if (ret->ran && spec->inputs != NULL)
-		inputs_start_closer(spec->inputs);
 	ret->ran = ret->ran && wait_and_renew_lease(&c, spec->lease, &ret->why) == 0;
 	ret->guard_pid = c.proc.ended ? c.proc.watchdog_pid : 0;
 	command_done(&c);

@@ -8,17 +8,14 @@
 #include <string.h>
 #include <sys/inotify.h>
 #include <sys/ioctl.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/count.h"
 #include "dlock/file_slot.h"
 #include "os/proc/detached.h"
 #include "os/proc/open_fds.h"
-#include "os/wait.h"
 
-#define FD_PATH_SIZE    32
-#define CLOSER_START_MS 5000
+#define FD_PATH_SIZE 32
 
 static const char *fd_path(char path[FD_PATH_SIZE], int fd)
 {
@@ -264,44 +261,6 @@ static int find_first_event(const struct command_inputs *in)
 	return event.wd;
 }
 
-static int outlive_parent(void *arg)
-{
-	const int *socket_end = arg;
-	char byte;
-
-	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
-		close(fd);
-	shutdown(*socket_end, SHUT_WR);
-	return read(*socket_end, &byte, 1) < 0;
-}
-
-/*
- * The last close of an inotify descriptor takes about 10 ms, so another process performs it.  That
- * process is forked while the command runs, when we have nothing else to do.
- */
-void inputs_start_closer(struct command_inputs *in)
-{
-	int keep[] = {-1, in->notifier};
-	const struct detached_spec spec = {
-	    .run = outlive_parent, .arg = keep, .keep = keep, .keep_count = 2};
-	struct detached child;
-	struct err ignored;
-	int ends[2];
-
-	if (in->notifier <= 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) < 0)
-		return;
-	keep[0] = ends[0];
-	if (detached_fork(&child, &spec, &ignored) == 0)
-		close(child.pidfd);
-	close(ends[0]);
-	in->closer = ends[1];
-	/*
-	 * Wait until that process has closed its copies of the output pipes, or the output would
-	 * seem incomplete.
-	 */
-	(void)wait_readable(in->closer, wait_deadline_ms(CLOSER_START_MS), &ignored);
-}
-
 static enum input_use classify_input_use(const struct command_input *input, int accessed_watch)
 {
 	const enum input_use was_read =
@@ -329,7 +288,7 @@ static enum input_use classify_input_use(const struct command_input *input, int 
 	           : INPUT_UNUSED;
 }
 
-enum input_use inputs_find_use(struct command_inputs *in)
+enum input_use inputs_find_use(struct command_inputs *in, struct proc_spare_watchdog *watchdog)
 {
 	const int accessed_watch = find_first_event(in);
 	enum input_use use = INPUT_UNUSED;
@@ -338,13 +297,10 @@ enum input_use inputs_find_use(struct command_inputs *in)
 	for (size_t i = 0; i < in->count && use == INPUT_UNUSED; i++)
 		use = classify_input_use(&in->list[i], accessed_watch);
 	has_arrived = arrivals_end(&in->arrivals);
-	if (in->notifier >= 0) {
-		close(in->notifier);
-		in->notifier = -1;
-		if (in->closer > 0)
-			close(in->closer);
-		in->closer = 0;
-	}
+	/* The last close of an inotify descriptor takes about 10 ms. */
+	if (in->notifier >= 0)
+		proc_spare_watchdog_close_last(watchdog, in->notifier);
+	in->notifier = -1;
 	return use == INPUT_UNUSED && has_arrived ? INPUT_UNKNOWN : use;
 }
 

@@ -10,6 +10,7 @@
 
 #include "arrivals.h"
 #include "cache_key.h"
+#include "os/proc/proc.h"
 
 struct command_input {
 	int fd;
@@ -26,8 +27,7 @@ struct command_input {
 struct command_inputs {
 	struct command_input *list;
 	size_t count;
-	int notifier; /* The inotify descriptor, or -1. */
-	int closer;   /* Socket to the process that performs the last close of `notifier`, or 0. */
+	int notifier;             /* The inotify descriptor, or -1. */
 	struct arrivals arrivals; /* Watches the pipes and sockets that inotify cannot watch. */
 };
 
@@ -45,13 +45,10 @@ const char *inputs_find_argument(const struct cache_key *k, char *const *command
 /* Lists standard input and the descriptors that were inherited for reading. */
 void inputs_list(struct command_inputs *in, const struct cache_key *k);
 
-/*
- * Call these three functions before the command starts, after it has started, and after it has
- * ended, respectively.
- */
+/* Call this before the command starts. */
 void inputs_watch(struct command_inputs *in);
-void inputs_start_closer(struct command_inputs *in);
-enum input_use inputs_find_use(struct command_inputs *in);
+/* Call this after the command has ended.  Its spare watchdog, if any, is left to close `notifier`. */
+enum input_use inputs_find_use(struct command_inputs *in, struct proc_spare_watchdog *watchdog);
 
 /*
  * Removes read-write descriptors from the list.  They may be locks or connections, which a

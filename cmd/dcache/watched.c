@@ -116,7 +116,7 @@ void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
 	run_cached_command(spec, &r->end);
 	update_stdin_state(r);
 	if (r->cache_key.key == NULL)
-		reason = input_reasons[inputs_find_use(&r->inputs)];
+		reason = input_reasons[inputs_find_use(&r->inputs, &r->end.spare_watchdog)];
 	/*
 	 * Skip the check after a signal or at the deadline, since nothing is stored and time is
 	 * short.

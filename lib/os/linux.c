@@ -4,6 +4,9 @@
 #include <limits.h>
 #include <linux/fs.h>
 #include <linux/mman.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -57,4 +60,30 @@ void linux_close_from(int first)
 {
 	if (syscall(SYS_close_range, (unsigned)first, ~0U, 0) != 0)
 		close_each(first);
+}
+
+void linux_close_others(int first, int top, bool (*is_kept)(int fd, const void *arg),
+                        const void *arg)
+{
+	for (int fd = first; fd <= top; fd++) {
+		if (!is_kept(fd, arg))
+			continue;
+		if (first < fd &&
+		    syscall(SYS_close_range, (unsigned)first, (unsigned)fd - 1, 0) != 0)
+			while (first < fd)
+				close(first++);
+		first = fd + 1;
+	}
+	linux_close_from(first);
+}
+
+socklen_t linux_abstract_address(struct sockaddr_un *ret, const char *format, ...)
+{
+	va_list args;
+
+	*ret = (struct sockaddr_un){.sun_family = AF_UNIX};
+	va_start(args, format);
+	vsnprintf(ret->sun_path + 1, sizeof(ret->sun_path) - 1, format, args);
+	va_end(args);
+	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + strlen(ret->sun_path + 1));
 }

@@ -62,6 +62,30 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	runs 3
 }
 
+@test "watching a file on standard input takes no extra process, and leaves no process behind" {
+	needs strace
+	seq 3 >list
+	dcache run 1h -- true 0 </dev/null
+	strace -f -e trace=none -o without dcache run 1h -- true 1 </dev/null
+	# strace ends only when all processes have exited.
+	strace -f -e trace=none -o with dcache run 1h -- true 2 <list
+	[ "$(grep -c exited with)" -eq "$(grep -c exited without)" ]
+}
+
+@test "a killed watchdog is replaced while an input is watched, also on a terminal" {
+	needs_terminal
+	seq 3 >list
+	cat >job <<-'END'
+		watchdog() { pgrep -P "$PPID" -x shoal-guard; }
+		until old=$(watchdog); do :; done
+		kill -KILL "$old"
+		until watchdog | grep -qvx "$old"; do :; done
+		echo replaced
+	END
+	script -qec 'timeout --foreground 60 dcache run 1h -- sh job <list >out' /dev/null </dev/null
+	[ "$(<out)" = replaced ]
+}
+
 @test "--early: a background renewal reads the caller's files without moving their offsets" {
 	printf 'skipped\nb\na\n' >list
 	echo extra >other

@@ -144,6 +144,8 @@ void proc_detach(struct proc *p)
 int proc_restart_watchdog(struct proc *p, const struct proc_spec *spec, struct err *e)
 {
 	proc_watchdog_stop(p);
+	if (p->spare_watchdog != NULL)
+		proc_spare_watchdog_close(p->spare_watchdog);
 	if (proc_watchdog_start(p, spec, e) < 0)
 		return -1;
 	if (proc_watchdog_await_ready(p, e) < 0) {

@@ -123,7 +123,7 @@ struct proc_spec {
 	/*
 	 * If set, the watchdog is taken from here and put back when the child has exited, which
 	 * saves a fork for each further child.  Call proc_spare_watchdog_close() in the end.  The
-	 * children must have own_group, and must not have spares_daemons, a time limit, a
+	 * further children must have own_group, and must not have spares_daemons, a time limit, a
 	 * stop_signal or watchdog_more_fds.
 	 */
 	struct proc_spare_watchdog *spare_watchdog;
@@ -314,6 +314,12 @@ void proc_reap_watchdog(pid_t pid);
 
 /* Ends a spare watchdog, if there is any, and waits until it has exited. */
 void proc_spare_watchdog_close(struct proc_spare_watchdog *spare);
+
+/*
+ * Closes fd and ends a spare watchdog without waiting.  The watchdog gets a copy of fd and closes it
+ * after us, so that a slow last close does not delay us.
+ */
+void proc_spare_watchdog_close_last(struct proc_spare_watchdog *spare, int fd);
 
 /* Returns true if a lease_fd reports that its lease is lost, and false for the descriptor 0. */
 bool proc_is_lease_lost(int lease_fd);

@@ -301,8 +301,10 @@ static int fd_list_max(const int *list, int top)
 	return top;
 }
 
-static bool is_held(const struct proc_spec *spec, int fd)
+static bool is_held(int fd, const void *arg)
 {
+	const struct proc_spec *spec = arg;
+
 	return fd == spec->watchdog_fd || fd == spec->lease_fd ||
 	       fd_list_contains(spec->watchdog_more_fds, fd) ||
 	       fd_list_contains(spec->output_pipes, fd);
@@ -318,10 +320,7 @@ static void close_others(const struct proc_spec *spec)
 	const int top =
 	    fd_list_max(spec->output_pipes, fd_list_max(spec->watchdog_more_fds, single));
 
-	for (int fd = 1; fd < top; fd++)
-		if (!is_held(spec, fd))
-			close(fd);
-	linux_close_from(top + 1);
+	linux_close_others(1, top, is_held, spec);
 }
 
 /*
@@ -561,6 +560,21 @@ void proc_spare_watchdog_close(struct proc_spare_watchdog *spare)
 	close(spare->socket);
 	kill(spare->pid, SIGCONT);
 	proc_reap_watchdog(spare->pid);
+	spare->pid = 0;
+}
+
+/* The watchdog prepares for another command, and exits when the socket closes before its start. */
+void proc_spare_watchdog_close_last(struct proc_spare_watchdog *spare, int fd)
+{
+	struct watchdog_reuse next = {0};
+	const struct fd_message m = {
+	    .data = &next, .len = sizeof(next), .fds = {fd}, .fd_count = 1};
+
+	if (spare->pid != 0)
+		(void)fd_message_send(spare->socket, &m);
+	close(fd);
+	if (spare->pid != 0)
+		close(spare->socket);
 	spare->pid = 0;
 }
 
