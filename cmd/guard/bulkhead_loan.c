@@ -21,6 +21,7 @@
 #include "base/hash.h"
 #include "bulkhead.h"
 #include "os/clock.h"
+#include "os/linux.h"
 
 #define LOANS_VARIABLE "BULKHEAD_LOANS"
 #define PAUSE_MIN_NS   (2 * CLOCK_NS_PER_MS)
@@ -87,13 +88,12 @@ static unsigned count_loan_levels(const struct place_loan *loan)
  */
 bool loan_try_borrow(struct place_loan *loan)
 {
-	struct sockaddr_un at = {.sun_family = AF_UNIX};
-	const int len = snprintf(at.sun_path + 1, sizeof(at.sun_path) - 1, "shoal-loan-%s-%u",
-	                         loan->key, count_loan_levels(loan));
-	const size_t size = offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len;
+	struct sockaddr_un at;
+	const socklen_t size =
+	    linux_abstract_address(&at, "shoal-loan-%s-%u", loan->key, count_loan_levels(loan));
 
 	loan->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (loan->fd < 0 || bind(loan->fd, (struct sockaddr *)&at, (socklen_t)size) == 0 ||
+	if (loan->fd < 0 || bind(loan->fd, (struct sockaddr *)&at, size) == 0 ||
 	    errno != EADDRINUSE)
 		return true;
 	close(loan->fd);

@@ -10,6 +10,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "os/linux.h"
 #include "tool/out.h"
 
 #define READ_SIZE 4096u
@@ -24,10 +25,9 @@ struct lend_waiter {
 /* Returns a socket that listens on the job's address or is connected to it, or -1. */
 static int open_job_socket(struct evlog *log, const char *job, bool listens)
 {
-	struct sockaddr_un at = {.sun_family = AF_UNIX};
-	const int len = snprintf(at.sun_path + 1, sizeof(at.sun_path) - 1, "shoal-job-%jx",
-	                         (uintmax_t)hash_sip(evlog_uuid(log), job, strlen(job)));
-	const socklen_t size = offsetof(struct sockaddr_un, sun_path) + 1 + (socklen_t)len;
+	const uintmax_t hash = hash_sip(evlog_uuid(log), job, strlen(job));
+	struct sockaddr_un at;
+	const socklen_t size = linux_abstract_address(&at, "shoal-job-%jx", hash);
 	int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
 	if (fd >= 0 &&

@@ -131,14 +131,6 @@ int store_open_subdir(const struct evlog *s, const char *name, bool make, struct
 	return fd;
 }
 
-void store_protect_from_tmpfiles(int fd)
-{
-	struct stat st;
-
-	if (fstat(fd, &st) == 0 && st.st_nlink == 1)
-		tmpfiles_keep_file(fd, &st);
-}
-
 /*
  * Creates the subdirectories, the first segment and finally FORMAT.  The caller holds the writer
  * lock.

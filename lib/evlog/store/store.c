@@ -22,6 +22,7 @@
 #include "os/access/owner.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
+#include "os/mount/tmpfiles.h"
 
 /*
  * How often a process that cannot take the writer lock rechecks the shared state, at intervals of 1
@@ -316,7 +317,7 @@ static int map_ctl(struct evlog *s, struct err *e)
 {
 	int flags = s->writable && !s->no_recover ? O_RDWR | O_CREAT : O_RDONLY;
 	int prot = flags == O_RDONLY ? PROT_READ : PROT_READ | PROT_WRITE;
-	struct stat st;
+	struct stat st = {0};
 	void *map;
 	/*
 	 * Bypass the store's I/O table (s->io), because the file can be rebuilt and is written
@@ -327,15 +328,16 @@ static int map_ctl(struct evlog *s, struct err *e)
 	if (fd < 0)
 		return e->code == ENOENT || e->code == EACCES ? 0 : -1;
 	if (fstat(fd, &st) == 0 && st.st_size != CTL_SIZE && prot != PROT_READ) {
-		(void)fchmod(fd, s->mode);
+		if (fchmod(fd, s->mode) == 0)
+			st.st_mode = s->mode;
 		if (file_allocate_mapped(fd, CTL_SIZE, &s->why_private) == 0)
 			st.st_size = CTL_SIZE;
 		else
 			err_wrap(&s->why_private, "create 'ctl'");
 	}
 	map = st.st_size == CTL_SIZE ? mmap(NULL, CTL_SIZE, prot, MAP_SHARED, fd, 0) : MAP_FAILED;
-	if (prot != PROT_READ)
-		store_protect_from_tmpfiles(fd);
+	if (prot != PROT_READ && st.st_nlink == 1)
+		tmpfiles_keep_file(fd, &st);
 	close(fd);
 	if (map == MAP_FAILED)
 		return 0;
@@ -441,8 +443,9 @@ static int open_lock(struct evlog *s, struct err *e)
 	    (st.st_mode & 0660) != 0660)
 		(void)fchmod(s->lock, s->mode);
 	s->writable = s->lock >= 0 && faccessat(s->dir, "log", W_OK, AT_EACCESS) == 0;
-	if (s->writable && !s->no_recover)
-		store_protect_from_tmpfiles(s->lock);
+	/* Only shared files are protected, because a missing FORMAT is recreated from the log. */
+	if (s->writable && !s->no_recover && fstat(s->lock, &st) == 0 && st.st_nlink == 1)
+		tmpfiles_keep_file(s->lock, &st);
 	if (s->lock < 0)
 		s->lock = untrusted_open(&io_os, s->dir, "lock", O_RDONLY, 0, e);
 	return s->lock < 0 && e->code != ENOENT && e->code != EACCES ? -1 : 0;

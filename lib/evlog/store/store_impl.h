@@ -281,11 +281,6 @@ int store_open_dir_in(const struct evlog *s, int parent, const char *name, bool 
  * function cannot (attachment.c).
  */
 void dir_remove_attachments(const struct evlog *s, struct span stream, uint64_t before);
-/*
- * Protects a file that processes share from cleanup by systemd-tmpfiles.  The other files in the
- * store's top directory are not protected, but a missing FORMAT is recreated from the log.
- */
-void store_protect_from_tmpfiles(int fd);
 
 /* ---- Defined in format.c */
 struct format {

@@ -46,7 +46,7 @@ static int make_half_nonblocking_pipe(int ret[2], int mine, struct err *e)
 {
 	if (proc_pipe(ret, e) < 0)
 		return -1;
-	wait_enlarge_pipe(ret[0], PIPE_BYTES);
+	(void)fcntl(ret[0], F_SETPIPE_SZ, PIPE_BYTES);
 	if (fcntl(ret[mine], F_SETFL, O_NONBLOCK) < 0) {
 		err_sys(e, "create a pipe");
 		file_close_and_clear(&ret[0]);

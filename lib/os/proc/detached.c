@@ -23,8 +23,10 @@ static struct {
 	bool has_handler;
 } awaited;
 
-static bool is_kept_fd(const struct detached_spec *spec, int fd)
+static bool is_kept_fd(int fd, const void *arg)
 {
+	const struct detached_spec *spec = arg;
+
 	for (size_t i = 0; i < spec->keep_count; i++)
 		if (spec->keep[i] == fd)
 			return true;
@@ -37,16 +39,13 @@ static void close_unlisted(const struct detached_spec *spec)
 
 	for (size_t i = 0; i < spec->keep_count; i++)
 		top = spec->keep[i] > top ? spec->keep[i] : top;
-	for (int fd = STDERR_FILENO + 1; fd < top; fd++)
-		if (!is_kept_fd(spec, fd))
-			close(fd);
-	linux_close_from(top + 1);
+	linux_close_others(STDERR_FILENO + 1, top, is_kept_fd, spec);
 }
 
 /* All descriptors that we have opened are close-on-exec, and inherited descriptors are not. */
 static void close_if_own(int fd, bool is_cloexec, void *spec)
 {
-	if (is_cloexec && !is_kept_fd(spec, fd))
+	if (is_cloexec && !is_kept_fd(fd, spec))
 		close(fd);
 }
 

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "os/file.h"
+#include "os/linux.h"
 #include "os/rand.h"
 #include "tool/tool.h"
 
@@ -44,12 +45,7 @@ static const char *find_address(enum recipient to)
 
 static socklen_t make_sockaddr(struct sockaddr_un *ret, const char *name)
 {
-	int len;
-
-	*ret = (struct sockaddr_un){.sun_family = AF_UNIX};
-	len = snprintf(ret->sun_path + 1, sizeof(ret->sun_path) - 1, "shoal-notice-%.*s",
-	               (int)ID_HEX_LEN, name);
-	return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len);
+	return linux_abstract_address(ret, "shoal-notice-%.*s", (int)ID_HEX_LEN, name);
 }
 
 /* ---- Sending. */

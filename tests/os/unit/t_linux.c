@@ -41,9 +41,13 @@ static int refuse_close_range(void)
 	           : 0;
 }
 
-/*
- * Returns 0 if the descriptors from FIRST up are closed, and the lower descriptors are still open.
- */
+static bool is_kept(int fd, const void *arg)
+{
+	(void)arg;
+	return fd == FIRST + 3 || fd == FIRST + 4 || fd == FIRST + 6 || fd == FIRST + 20;
+}
+
+/* Returns 0 if each of the two functions closes exactly the descriptors that it should close. */
 static int close_and_look(bool by_hand)
 {
 	for (int fd = 3; fd < FIRST + 300; fd++)
@@ -51,12 +55,16 @@ static int close_and_look(bool by_hand)
 			return 1;
 	if (by_hand && refuse_close_range() < 0)
 		return 2;
+	linux_close_others(FIRST, FIRST + 20, is_kept, NULL);
+	for (int fd = FIRST - 1; fd < FIRST + 300; fd++)
+		if ((fcntl(fd, F_GETFD) >= 0) != (fd < FIRST || is_kept(fd, NULL)))
+			return 3;
 	linux_close_from(FIRST);
 	if (fcntl(FIRST - 1, F_GETFD) < 0)
-		return 3;
+		return 4;
 	for (int fd = FIRST; fd < FIRST + 300; fd++)
 		if (fcntl(fd, F_GETFD) >= 0)
-			return 4;
+			return 5;
 	return 0;
 }
 
