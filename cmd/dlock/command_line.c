@@ -238,6 +238,10 @@ void dlock_job_validate(struct dlock_job *job)
 	if (job->rerun_failed && (job->shared || job->holders > 1))
 		tool_usage(
 		    "option '--rerun-failed' needs an exclusive lock: remove -s and --holders");
+	if (job->slot_ns != 0 && (job->shared || job->holders > 1) &&
+	    tool_is_terminal(STDERR_FILENO))
+		tool_warn("with -s or --holders, simultaneous callers all run the job despite "
+		          "--once; remove that option to run it once");
 	if (job->json && job->status.fd >= 0)
 		tool_usage("option '--json' cannot be used with --status-fd, because it means "
 		           "--status-fd 2");

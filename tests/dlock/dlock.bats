@@ -37,6 +37,14 @@ teardown() { dlock_teardown; }
 	[ -z "$output" ]
 }
 
+@test "--once with several holders warns on a terminal, and is silent under cron" {
+	needs_terminal
+	run -0 script -qec 'dlock --once=1d --holders 2 a true' /dev/null </dev/null
+	[[ $output == *'despite --once'* ]]
+	run -0 dlock --once=1d --holders 2 b true
+	[ -z "$output" ]
+}
+
 @test "--timeout limits the wait, as in flock" {
 	dlock --timeout 1 job touch ran
 	[ -e ran ]
