@@ -10,7 +10,7 @@ from collections import namedtuple
 # The kind is "test", "function", "variable" or "code".
 Block = namedtuple("Block", "kind name text")
 
-BODY = r"(?P<body>\{.*; \}(?: #.*)?$|[{(](?: #.*)?\n(?:(?!@test).*\n)*?[})]$)"
+BODY = r"(?P<body>\{.*; \}(?: +#.*)?$|[{(](?: #.*)?\n(?:(?!@test).*\n)*?[})]$)"
 # Evaluating such a value has no side effects, so it matters only to the code that uses it.
 VALUE = r"""(?P<body>(?:[\w./:$-]|'[^']*'|\$\(\([^()\n]*\)\)|\$\(realpath [^()\n]*\))*$)"""
 PATTERNS = [
@@ -29,6 +29,7 @@ def strip_comments(text):
     if re.search(r"(?<!<)<<(?!<)", text):
         return text
     text = re.sub(r"(?m)^\t+# .*\n", "", text)
+    text = re.sub(r"(?m)(; \}) +# [^'\"\n]*$", r"\1", text)
     return re.sub(r"(?m)^([^'\"\n]*?) # [^'\"\n]*$", r"\1", text)
 
 

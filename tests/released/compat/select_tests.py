@@ -20,6 +20,10 @@ from pathlib import Path
 from bats_source import read_blocks, read_tests
 
 HOOKS = {"setup", "teardown", "setup_file", "teardown_file"}
+# Only tests with servers call these functions, and such tests are never selected.
+SERVER_ONLY = {"s3_curl", "skip_if_directory_only", "start_minio", "start_s3_server"}
+# The name of a test matters unless it is only printed.
+READS_NAME = re.compile(r"^(?!.*\becho\b).*BATS_TEST_DESCRIPTION", re.MULTILINE)
 LOAD = re.compile(r"(?:^|[\s;])(?:load|source) (?:\S*\$.*?[\w})]\"?/)?([\w./-]+)[\"']?(?:;|$)")
 # These lines only load a helper, whose blocks are compared instead, or find an installed server.
 IGNORED = re.compile(r"(?:load|source) \S+|PATH\+=:.*/build/\w+/bin(?: #.*)?")
@@ -49,7 +53,7 @@ class BatsFile:
         self.tree, self.path = tree, (tree / "tests" / name).resolve()
         self.sources, self.blocks = [], []
         self.load(self.path)
-        self.names = {block.name for block in self.blocks if block.name}
+        self.names = {block.name for block in self.blocks if block.name} - SERVER_ONLY
         self.directories = sorted({source.parent for source in self.sources})
 
     def load(self, source):
@@ -94,7 +98,7 @@ class BatsFile:
             used = [block for block in self.blocks if not block.name or block.name in names]
             texts = [test.text] + [block.text for block in used]
             names, previous = names.union(*map(self.find_names, texts)), names
-        reads_name = any("BATS_TEST_DESCRIPTION" in text for text in texts)
+        reads_name = any(map(READS_NAME.search, texts))
         return (reads_name and test.name, test.text, *used, *map(self.digest_inputs, texts))
 
 
