@@ -257,7 +257,7 @@ static bool should_send_frame(const struct sender *x, const struct frame *f)
 	    span_has_prefix(f->id, span_str(JOB_STORE_KEPT_ID)))
 		return false;
 	/*
-	 * A server that gives no receipts is release b2da2d5, which would reject these event types.
+	 * A server that gives no receipts is version 0.1.0, which would reject these event types.
 	 */
 	if (x->receipt[0] == '\0' &&
 	    (span_is(f->type, span_str("JobScheduled")) || span_is(f->type, span_str("JobState"))))

@@ -15,7 +15,7 @@
  * A report of vigil check also has "uid" and "source", which identifies the host's store.  The
  * server's reply has a "receipt", which the host sends with its next report.  A server that does
  * not recognize the receipt has lost records, and replies "resync":true instead.  The host then
- * sends the state of all its jobs, in reports with "resync":true.  Release b2da2d5 does not know
+ * sends the state of all its jobs, in reports with "resync":true.  Version 0.1.0 does not know
  * any of these members.
  */
 #ifndef SHOAL_VIGIL_PROTOCOL_REPORT_H

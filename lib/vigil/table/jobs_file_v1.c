@@ -1,5 +1,5 @@
 /*
- * jobs_file_v1: reads the table format of release b2da2d5, which wrote its structs as they were in
+ * jobs_file_v1: reads the table format of version 0.1.0, which wrote its structs as they were in
  * memory, each followed by its names.  The layout of the structs below must never change.
  *
  * Replaying the events instead would not be enough, because a job that has not run within their
