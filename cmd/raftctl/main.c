@@ -7,7 +7,8 @@
 
 static const struct opt common_options[] = {
     {'s', "store", "STORE", NULL, "http://HOST:PORT,... or unix:PATH; default: $RAFTD_STORE"},
-    {OPT_TIMEOUT, "timeout", "DURATION", NULL, "time limit for the whole command (10s)"},
+    {OPT_TIMEOUT, "timeout", "DURATION", NULL,
+     "time limit for the whole command (most verbs: 10s)"},
     {0},
 };
 

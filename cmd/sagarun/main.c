@@ -90,7 +90,7 @@ static const struct verb verbs[] = {
      NULL, NULL},
     {"leave", sagarun_leave, "STATUS", "record that the script has exited", NULL, VERB_HIDDEN, NULL,
      NULL},
-    {"gc", sagarun_gc, "[--older DURATION]", "remove old sagas", gc_options, 0, NULL,
+    {"gc", sagarun_gc, "[OPTION]...", "remove old sagas", gc_options, 0, NULL,
      "sagarun gc --older 7d"},
     {"status", sagarun_status, "ID [--json]", "show the state of a saga", status_options, 0,
      "@saga, -", "sagarun status v42"},

@@ -42,7 +42,7 @@ const struct opt doctor_options[] = {
 };
 
 const struct opt status_options[] = {
-    {OPT_JSON, "json", NULL, NULL, "print a JSON object for each part"},
+    {OPT_JSON, "json", NULL, NULL, "print a JSON object for each row"},
     {0},
 };
 

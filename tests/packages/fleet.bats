@@ -20,8 +20,8 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	for n in 1 2 3; do run_lines "$n" "Firewall"; done
 	for n in 1 2 3; do wait_for 120 is_well "$n"; done
 	echo "# a cluster and a ring of three hosts, by the lines: $((SECONDS - begin)) s" >&3
-	run_lines 1 "Hear of jobs that did not run" -v 'vigil join\|vigil ls'
-	for n in 1 2 3; do run_lines "$n" "Hear of jobs that did not run" 'vigil join'; done
+	run_lines 1 "Get alerts for missed jobs" -v 'vigil join\|vigil ls'
+	for n in 1 2 3; do run_lines "$n" "Get alerts for missed jobs" 'vigil join'; done
 
 	# All hosts share their locks, although no environment variable names the store.
 	on 1 env TZ="$noon_zone" dlock --once=1d nightly true

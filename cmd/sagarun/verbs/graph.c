@@ -11,7 +11,7 @@
 #include "verbs/verbs.h"
 
 const struct opt graph_options[] = {
-    {'o', "output", "FORMAT", "text dot mermaid json", "text, dot (Graphviz) or mermaid"},
+    {'o', "output", "FORMAT", "text dot mermaid json", "text, dot (Graphviz), mermaid or json"},
     {0},
 };
 

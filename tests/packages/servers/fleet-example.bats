@@ -39,7 +39,7 @@ teardown() { "$fleet" down; }
 	mkdir "$FLEET_DIR"
 	touch "$FLEET_DIR/thesis"
 	run -1 "$fleet" up
-	[[ $output == *"has files that are no fleet's"* ]]
+	[[ $output == *"has files that are not from a fleet"* ]]
 	run -1 "$fleet" down
 	[ -e "$FLEET_DIR/thesis" ]
 	rm "$FLEET_DIR/thesis"

@@ -11,8 +11,8 @@ setup_file() {
 	for n in 1 2 3; do start_host "$n"; done
 	run_lines 1 "On the first host"
 	for n in 1 2 3; do run_lines "$n" "On each host"; done
-	run_lines 1 "Hear of jobs that did not run" -v 'vigil join\|vigil ls'
-	for n in 1 2 3; do run_lines "$n" "Hear of jobs that did not run" 'vigil join'; done
+	run_lines 1 "Get alerts for missed jobs" -v 'vigil join\|vigil ls'
+	for n in 1 2 3; do run_lines "$n" "Get alerts for missed jobs" 'vigil join'; done
 	for n in 1 2 3; do wait_for 60 is_well "$n" >/dev/null; done
 }
 setup() { spaces_setup; }
@@ -55,7 +55,7 @@ found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 	on 2 vigil run report 24h -- true
 }
 
-all_jobs() { run_lines 1 "Hear of jobs that did not run" 'vigil ls'; }
+all_jobs() { run_lines 1 "Get alerts for missed jobs" 'vigil ls'; }
 
 @test "fleet: the cron backup waits for its directory, and everything can be restored from it" {
 	echo 30 | on 2 evlog append -q order-42 -t Placed
@@ -107,7 +107,7 @@ all_jobs() { run_lines 1 "Hear of jobs that did not run" 'vigil ls'; }
 	start_host 1
 	on 2 scp -p /etc/shoal/key /etc/shoal/vigil-hosts.key root@10.0.0.1:/etc/shoal/
 	run_lines 1 "On each host"
-	run_lines 1 "Hear of jobs that did not run"
+	run_lines 1 "Get alerts for missed jobs"
 	wait_for 60 is_well 1
 	[ "$(on 1 raftctl get a)" = 2 ]
 	[ "$(on 1 shoal status | grep -c '3 of 3')" -eq 1 ]
@@ -160,6 +160,6 @@ reports() {
 	run -75 on 2 raftctl key change
 	[[ $output == *'/etc/shoal/vigil.key'*'"Change the key of vigil"'* ]]
 	run_lines 1 "Change the key of vigil"
-	for n in 1 2; do run_lines "$n" "Hear of jobs that did not run" 'vigil join'; done
+	for n in 1 2; do run_lines "$n" "Get alerts for missed jobs" 'vigil join'; done
 	reports 2 own-key
 }
