@@ -309,7 +309,7 @@ void assess_dlock(struct part_report *r, const struct tool_call q[2])
 	if (q[1].argv[0] == NULL)
 		return;
 	while (next_tool_output_object(&rest, &d))
-		held++;
+		held += is_users_lock(&d);
 	if (q[1].status == 0)
 		buf_printf(&r->state, "%zu held", held);
 	else

@@ -139,6 +139,10 @@ identity() {
 
 lock_has_waiter() { [ "$(samples shoal_lock_waiters)" = 'shoal_lock_waiters{name="db"} 1' ]; }
 
+@test "status does not count the lock with which doctor tests the store" {
+	[[ $(dlock dlock-doctor dlock db shoal status) == *' 1 held'* ]]
+}
+
 @test "metrics prints a single hold time for a lock with several holders" {
 	local i pids=()
 	for i in 1 2; do
