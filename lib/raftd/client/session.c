@@ -51,7 +51,7 @@ static int add_ttl_option_hint(struct err *e)
 	if (e->code != REMOTE_REFUSED || strstr(e->msg, "Invalid Session TTL") == NULL)
 		return -1;
 	return err_set(e, original.code,
-	               "%s; to allow a shorter TTL, start raftd with --session-ttl-min",
+	               "%s; the option --session-ttl-min of raftd sets the minimum",
 	               original.msg);
 }
 
