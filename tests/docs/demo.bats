@@ -104,6 +104,13 @@ readme_story_is_in() {
 	readme_story_is_in output
 }
 
+@test "the README's deploy script keeps the live page when its version is deployed again" {
+	readme_commands 1050 | sed '$i\
+chordctl put pages/v2 Error; sagarun run site -- sh -e deploy v2 || :' >pasted
+	TMPDIR=$PWD bash -e pasted >output 2>&1 3>&- || { cat output; false; }
+	readme_story_is_in output
+}
+
 @test "the README's one-line uses of the other tools run" {
 	sed -n '/^## The other tools/,/^## /s/^|.* | `\(.*\)` |$/\1/p' "$root/README.md" >commands
 	[ "$(wc -l <commands)" -eq 5 ]
