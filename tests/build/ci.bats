@@ -35,7 +35,7 @@ mock_make() {
 affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 
 @test "a change selects the tests of its product, and shared code selects all tests" {
-	[ "$(affected cmd/raftctl/main.c)" = '^(cross/|docs/|raftd/|shoal/|sim/|wrappers/)' ]
+	[ "$(affected cmd/raftctl/main.c)" = '^(cross/|docs/|raftd/|shoal/|sim/)' ]
 	[ "$(affected cmd/span/main.c)" = '^(cross/|docs/|tally/|wrappers/)' ]
 	[ "$(affected $'cmd/span/main.c\nlib/os/file.c')" = . ]
 	[[ dlock/dlock.bats =~ $(affected man/dlock.1) ]]
