@@ -167,3 +167,20 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	[ ! -e overlaps ]
 	sort -n -u tokens | cmp - tokens
 }
+
+@test "ls and jobs show their progress on a terminal while they read the locks" {
+	local verb lister
+	needs_terminal
+	dlock --once=1d job true
+	for verb in ls jobs; do
+		rm -f seen pid
+		# Progress appears only after a second, so the server is stopped until then.
+		kill -STOP "$server"
+		script -qefc "echo \$\$ >pid; exec dlock $verb" seen </dev/null >/dev/null 3>&- &
+		lister=$!
+		wait_for 60 sh -c '[ "$(ps -o etimes= -p "$(cat pid)")" -ge 2 ]'
+		kill -CONT "$server"
+		wait "$lister"
+		grep -a 'reading the store: 1 locks' seen
+	done
+}
