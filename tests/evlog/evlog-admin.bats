@@ -75,7 +75,7 @@ big_store() {
 	[ "$(evlog head)" = 00000000000000000400 ]
 }
 
-@test "an index with junk in it never overrules the log" {
+@test "read returns the correct events even if the index files contain random bytes" {
 	big_store
 	evlog read --all >want
 	for file in s/index/* s/ctl; do
@@ -176,7 +176,7 @@ big_store() {
 	diff -r copy before
 }
 
-@test "a backup that changed is not restored" {
+@test "restore refuses a backup with a corrupted segment" {
 	big_store
 	evlog backup --copy copy
 	flip_bit copy/log/0000000000000001.evl 500
@@ -272,7 +272,7 @@ entry() {
 	    "$1" "$2" "$3" "$3" "$3" "${4-}" "$3"
 }
 
-@test "import recognizes a journal entry despite reordered or new fields and another file" {
+@test "import skips a known systemd journal entry even if its fields or its file differ" {
 	{ entry f 1 1 && entry f 2 2; } | evlog import -q 2>/dev/null
 	[ "$(evlog read journal-kernel -n 1 | jq -r .id)" = "b=b0;m=1;t=t1;x=x1" ]
 	# A later journalctl run reorders and adds fields, reads another file, and has a new entry.
@@ -282,7 +282,7 @@ entry() {
 	evlog verify --deep
 }
 
-@test "import recognizes a journal entry that an older evlog stored with its full cursor as id" {
+@test "import skips a systemd journal entry that an older evlog stored with another id format" {
 	entry f 1 1 | jq -c '{type: "JournalEntry", subject: "journal-kernel", id: .__CURSOR,
 	    data: .}' | evlog import -q 2>/dev/null
 	{ entry f 1 1 ',"A":"1"' && entry f 2 2; } | evlog import |

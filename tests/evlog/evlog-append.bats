@@ -123,7 +123,7 @@ teardown() { evlog_teardown; }
 	    'OrderPlaced {"total":30}'$'\n''Paid "by card"' ]
 }
 
-@test "a frame has the columns that evlog-format(5) names" {
+@test "an event's line in the log file has the columns that evlog-format(5) documents" {
 	local frame columns uuid
 	printf '%s\n' 1 2 3 | evlog append a -q -t T -m k='b c' --commit 3
 	frame=$(grep -a ' a T ' s/log/*.evl | sed -n 3p)
@@ -265,7 +265,7 @@ receipt() {
 	    "b 0 1 00000000000000000003 2"$'\n'"a 0 0 00000000000000000002 1" ]
 }
 
-@test "a receipt can be printed only after the fdatasync" {
+@test "append prints its receipt only after fdatasync has returned" {
 	can_trace
 	evlog init
 	strace -f -o trace -e trace=fdatasync,write,pwrite64 evlog append a -t T <<<1 >receipt ||
@@ -391,7 +391,7 @@ receipt() {
 	done
 }
 
-@test "SIGTERM in a stream of lines loses nothing that was acknowledged" {
+@test "append acknowledges every written event when SIGTERM interrupts endless input" {
 	evlog init
 	endless | evlog append a -t T >receipts 3>&- &
 	wait_for 20 has_lines 3 receipts
@@ -536,7 +536,7 @@ receipt() {
 	[ "$(evlog version a)" = none ]
 }
 
-@test "expect accepts any, none, exists or a version (text or number), and counts earlier lines" {
+@test "each --batch line can state an expected version, which includes earlier lines" {
 	evlog append --batch -q <<-'END'
 	{"stream":"a","type":"T","expect":"none"}
 	{"stream":"a","type":"T","expect":0}
@@ -608,7 +608,7 @@ receipt() {
 	assert_dense
 }
 
-@test "an id is unique within its stream; another stream may have the same" {
+@test "two streams can each have an event with the same id" {
 	evlog append a -q -t T -i one <<<1
 	evlog append b -q -t T -i one <<<2
 	evlog append b -q -t T -i one <<<2
@@ -625,7 +625,7 @@ receipt() {
 	    "$(evlog read copy | jq -c '[.id, .type, .time, .data]')" ]
 }
 
-@test "the id is checked before the expected version: a repeated append -x 7 -i A succeeds" {
+@test "repeating an append with the same id succeeds even though its -x version is outdated" {
 	fill a 1 8
 	evlog append a -q -t T -x 7 -i A <<<9
 	run -0 evlog append a -t T -x 7 -i A <<<9
@@ -731,7 +731,7 @@ tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{
 	evlog -s restored read a | evlog -s third append a | jq -e .duplicate
 }
 
-@test "a plain append writes and acknowledges the lines before a reused id" {
+@test "append stops at an id that is reused for another event, and keeps the earlier lines" {
 	evlog append a -q <<<'{"id":"e-3","type":"Other"}'
 	events 1 5 >x
 	run -11 --separate-stderr evlog append a <x
@@ -788,7 +788,7 @@ tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{
 	run -1 evlog read a
 }
 
-@test "null attributes are unset, and names may exceed the recommended length" {
+@test "append accepts CloudEvents with null attributes or long attribute names" {
 	local shown='[.shop, .iodebeziumtxtotalorder, has("iodebeziumtxid"), .data]'
 	evlog append s -q -m shop=here <<-'END' 2>/dev/null
 		{"type":"A","id":null,"time":null,"shop":null,"iodebeziumtxid":null,"data":null}

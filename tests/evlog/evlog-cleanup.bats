@@ -59,7 +59,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[ -f app.db.rebuild-20261224 ]
 }
 
-@test "a rebuild keeps an old table that has no recorded owner, and query ignores that table" {
+@test "a rebuild does not drop an obsolete table that evlog 0.1.0 created" {
 	sum_model
 	into_db --once
 	sqlite3 app.db 'drop index "evlog_projection owns a"' # 0.1.0 recorded no owner.
@@ -161,7 +161,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 # --- Data that compact keeps ---
 
 # bats test_tags=quick
-@test "compact keeps a parked event until its record is deleted" {
+@test "compact keeps an expired event while a consumer has it parked" {
 	fill s 1 5
 	evlog consume c s -n 1 -- sh -c '! grep -q e-3 || exit 65' 2>/dev/null
 	evlog retain s --max-count 1
@@ -183,7 +183,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[[ $stderr == *"--force removes 2 events that consumer 'c' has not seen" ]]
 }
 
-@test "cursor rm warns if the cursor was keeping events in the log" {
+@test "cursor rm warns if the consumer has not yet read some expired events" {
 	fill s 1 3
 	evlog cursor set c 0
 	evlog cursor set c2 0
@@ -234,7 +234,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[ -f s/snap/notes ]
 }
 
-@test "a permanent deletion also removes the ids of handled commands" {
+@test "rm --hard and compact also erase the ids of the commands handled for the stream" {
 	echo 'def init: {}; def evolve($e): .;' >f.jq
 	evlog handle u -e f.jq -i "signup-$secret" -- jq -c '{type: "T"}' </dev/null
 	run -0 evlog rm --hard u
@@ -243,7 +243,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	is_nowhere "$secret"
 }
 
-@test "compact masks the error output in parked records of a permanently deleted stream" {
+@test "compact erases a permanently deleted stream's error output from parked records" {
 	evlog append -q v -t T <<<'"unrelated"'
 	park c
 	evlog append -q u -t T <<<"\"$secret\""
@@ -262,7 +262,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	evlog export | evlog -s copy import -q
 }
 
-@test "compact masks the lines of a permanently deleted stream in lost/" {
+@test "compact erases a permanently deleted stream from the copies that repair saved in lost/" {
 	evlog append -q u -t T <<<"\"$secret\""
 	evlog append -q u -t T <<<"\"$secret damage\""
 	fill v 1 3
@@ -282,7 +282,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[[ $stderr == *"'lost/0000000000000001-00000100.0'"*"may contain deleted data"* ]]
 }
 
-@test "compact removes what a killed backup or repair has left, but not a running backup" {
+@test "compact removes temporary files of a killed backup or repair, but not of a running backup" {
 	evlog append -q u -t T <<<"\"$secret\""
 	dead=s/shoal-backup.tmp.$(dead_pid)
 	mkdir -p "$dead/log" "s/shoal-backup.tmp.$$/log" s/shoal-backup.tmp.mine outside
@@ -307,7 +307,7 @@ copy_model() {
 }
 into_store() { evlog project "$1" -j a.jq --into "sqlite:s/$1.db" --schema a.sql "${@:2}"; }
 
-@test "a rebuilt or new model gets only the deletion of a permanently deleted stream" {
+@test "a new or rebuilt model contains no data of a permanently deleted stream" {
 	copy_model
 	into_store old
 	evlog project f -j a.jq --into file:s/m
@@ -340,7 +340,7 @@ into_store() { evlog project "$1" -j a.jq --into "sqlite:s/$1.db" --schema a.sql
 	run -1 grep -laF "$secret" app.db*
 }
 
-@test "compact names a model inside the store that may hold erased data" {
+@test "compact warns if a read model in the store's directory may still hold erased data" {
 	copy_model
 	into_store inside
 	into_db
@@ -386,7 +386,7 @@ into_store() { evlog project "$1" -j a.jq --into "sqlite:s/$1.db" --schema a.sql
 	[ "$(numbers -s two 's*')" = '4 5 6' ]
 }
 
-@test "import reports a gap in the versions, and does not count missing versions as duplicates" {
+@test "import exits 10 if it would leave a gap in the versions of a stream" {
 	fill s 1 2
 	evlog export >early
 	evlog -s two import -q early

@@ -69,7 +69,7 @@ add_removed_events() {
 	evlog verify
 }
 
-@test "--parked tries an event three times on status 75, and stops on another failure" {
+@test "--parked tries an event three times if the command exits with status 75" {
 	park_all
 	echo 'echo >>tries; exit 75' >hook-1
 	fail_on 3 7
@@ -84,7 +84,7 @@ add_removed_events() {
 	parked_are 1 2 4
 }
 
-@test "--parked with --stream parks or clears each event as replied, and keeps the cursor" {
+@test "--parked --stream clears an event on the reply 'ok', and keeps it on the reply 'park'" {
 	park_all
 	evlog cursor ls | cut -f 1,2,4,5 >before
 	run -65 evlog consume mail --parked --stream -- sh -c 'while read -r event && read -r _; do
@@ -130,7 +130,7 @@ add_removed_events() {
 	replay
 }
 
-@test "an event can be parked again after a reset of the cursor, but only once" {
+@test "an event that fails again after a cursor reset is not listed twice as parked" {
 	park_all
 	fail_on 2
 	for _ in 1 2 3; do
@@ -143,7 +143,7 @@ add_removed_events() {
 	handled_are 1 3 4 1 3 4 1 3 4
 }
 
-@test "a killed replay continues after a move that changes the sequences" {
+@test "a killed replay resumes correctly after a move of the store renumbers the events" {
 	add_removed_events
 	add_orders 5 6 7
 	park_all 'order-*'
@@ -159,7 +159,7 @@ add_removed_events() {
 	parked_are
 }
 
-@test "the progress saved by a killed replay does not clear records that are parked later" {
+@test "a replay does not skip events that were parked after an earlier replay was killed" {
 	park_all
 	start_blocked_replay 3
 	kill -KILL $replay_pid
@@ -182,7 +182,7 @@ add_removed_events() {
 	handled_are 1 2 3 4
 }
 
-@test "no record is lost while a running consumer parks more events" {
+@test "no parked event is lost if a consumer parks more events during a replay" {
 	evlog consume mail -f -n 1 -- sh -c 'exit 65' 3>&- &
 	started $!
 	wait_for 60 parked_are 1 2 3 4
@@ -193,7 +193,7 @@ add_removed_events() {
 	parked_are
 }
 
-@test "--parked replays events that 0.3.0 has parked, and 0.3.0 counts those that stay parked" {
+@test "--parked replays events that evlog 0.3.0 has parked" {
 	local release=4507114
 	needs_released
 	remove_store
@@ -230,7 +230,7 @@ use_saga_recipe() {
 	handled_are {1..10}
 }
 
-@test "the event of a rolled-back saga stays parked until the saga gets another id" {
+@test "replaying the event of a rolled-back saga succeeds only with a new saga id" {
 	use_saga_recipe
 	fail_on 2 1
 	sh recipe
@@ -268,7 +268,7 @@ use_saga_recipe() {
 	wait_for 60 handled_are 5 1 2 3 4 6
 }
 
-@test "a group in stream mode continues after the replay is killed" {
+@test "a consumer group with --stream continues after a replay of its parked events is killed" {
 	for k in 1 2; do
 		park_all --group $k/2
 		evlog consume mail -f -n 1 --group $k/2 --stream -- sh -c '
@@ -296,7 +296,7 @@ use_saga_recipe() {
 	handled_are 1 2 3 4
 }
 
-@test "a replay with -w 0 -E 0, as used from cron, still runs while a consumer is idle" {
+@test "a replay with -w 0 -E 0 delivers the parked events while an idle consumer is running" {
 	evlog consume mail -f -n 1 -- sh -c 'exit 65' 3>&- &
 	started $!
 	wait_for 60 parked_are 1 2 3 4

@@ -46,7 +46,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	evlog read '$parked-ship' | jq -e '.data.stderr | contains("failed and was rolled back")'
 }
 
-@test "the event of a stuck or waiting saga is parked, and the saga resumes from its journal" {
+@test "consume parks an event if its saga is stuck or waits for a signal" {
 	define '{"id":"a","once":true,"run":"[ $SAGA_PARAM_order != order-1 ] || kill -9 $$"},
 	    {"id":"paid","wait":{"signal":"paid"}}'
 	export patience=0
@@ -62,7 +62,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	run -1 evlog read '$parked-again'
 }
 
-@test "a script around sagarun sees its exit status, and consume acts on that of the script" {
+@test "if a script wraps sagarun, consume uses the exit status of the script" {
 	define '{"id":"a","run":"false"}'
 	cat >script <<-'END'
 	sagarun run "$1.json"
@@ -77,7 +77,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	[ "$(paste -sd ' ' statuses)" = "1 78" ]
 }
 
-@test "the man page's command for a script parks a rolled-back event, and ships each order once" {
+@test "the man page's example for a saga script ships each order at most once" {
 	mandoc -T ascii "$BATS_TEST_DIRNAME/../../man/evlog-consume.1" | col -bx |
 	    grep -B 1 'exec sagarun run ship -i' >recipe
 	cat >ship <<-'END'

@@ -58,7 +58,7 @@ begin() {
 	[ "$(at)" = 0 ]
 }
 
-@test "the cursor is saved and reported before the reply to the next batch is read" {
+@test "consume reports a batch as acknowledged without waiting for the next batch's reply" {
 	fill a 1 9
 	export -f wait_for
 	evlog consume mail --stream -n 3 --status-fd 4 -- bash ./worker \
@@ -76,7 +76,7 @@ begin() {
 	[ "$(evlog consume mail -- cat | sequences)" = "7 8 9" ]
 }
 
-@test "the reply retry delivers the same batch again after a pause" {
+@test "a batch is delivered again if the command replies 'retry'" {
 	fill a 1 6
 	evlog consume mail --stream -n 2 --status-fd 4 -- bash ./worker \
 	    'answer=ok; case $n in 2|3) answer=retry; esac' 4>status >got
@@ -86,7 +86,7 @@ begin() {
 	[ "$(jq 'select(.event == "batch") | .try' status | paste -sd ' ')" = "1 1 2 3 1" ]
 }
 
-@test "--max-tries and the reply park both park a batch, with the command's messages about it" {
+@test "a batch is parked if the command replies 'park' or reaches --max-tries" {
 	fill a 1 6
 	evlog consume mail --stream -n 2 --max-tries 2 --status-fd 4 -- bash ./worker \
 	    'echo "batch $n" >&2; answer=ok; case $n in 2|3) answer=retry;; 4) answer=park; esac' \
@@ -216,8 +216,8 @@ begin() {
 	[ "$(lines_in pids)" -eq 1 ]
 	[ "$(jq .data.n got | paste -sd ' ')" = "1 2 3 4 5 6" ]
 	# The cursor is saved after the reply even if no further events arrive.
-	is_at_six() { [ "$(at)" = 9 ]; }
-	wait_for 20 is_at_six
+	is_at_nine() { [ "$(at)" = 9 ]; }
+	wait_for 20 is_at_nine
 }
 
 @test "a command that exits while idle is restarted for the next batch" {
@@ -291,7 +291,7 @@ begin() {
 	[ "$(sequences <got.2)" = "4 5 6" ]
 }
 
-@test "damage stops the consumer after the intact events, and the command gets EOF" {
+@test "consume --stream delivers the events before a damaged event, then exits 8" {
 	fill a 1 9 1
 	flip_bit "$(segment)" $(($(offset_of 6) + 108))
 	run -8 evlog consume mail --stream -n 2 -- bash -c '. ./worker >got'

@@ -80,7 +80,7 @@ begin() {
 }
 
 # bats test_tags=quick
-@test "a selector that differs from the recorded selector exits 78 with advice" {
+@test "consume exits 78 if its stream selector differs from that of its earlier runs" {
 	fill order-1 1 2
 	evlog consume mail 'order-*' -- cat >/dev/null
 	for selector in "" --all order-1 'order*'; do
@@ -170,7 +170,7 @@ acked 5,ended 0" ]
 	[ "$(evlog read '$parked-mail' | jq -r .data.reason | sort -u)" = "exit 75, 3 tries" ]
 }
 
-@test "exit 65 parks the batch: events with sequence, stream, type, reason and stderr" {
+@test "if the command exits 65, each event of the batch is parked with the reason and stderr" {
 	fill a 1 2
 	evlog append b -q -t Paid <<<3
 	echo 'echo "bad \"thing\"" >&2; exit 65' >refuse
@@ -270,7 +270,7 @@ are in '\$parked-mail'" ]
 	done <pids
 }
 
-@test "endless output of the command goes straight to stdout, and SIGPIPE ends the command" {
+@test "consume exits 141 if its command writes to a closed stdout pipe" {
 	fill a 1 3
 	run timeout 60 bash -c 'evlog consume mail -- yes 2>/dev/null | head -n 1
 	    exit ${PIPESTATUS[0]}'
@@ -366,7 +366,7 @@ ended $code" ]
 {"event":"ended","status":0,"last":"00000000000000000003"}' ]
 }
 
-@test "a status line comes when its fact is on disk" {
+@test "consume syncs the cursor to disk before it reports the change on --status-fd" {
 	can_trace
 	fill a 1 1
 	strace -f -o trace -e trace=fdatasync,fsync,renameat,write,pwrite64 \
@@ -555,7 +555,7 @@ ended $code" ]
 	evlog consume mail --group 1/1 -- cat
 }
 
-@test "a new group member starts at the position of the ungrouped cursor" {
+@test "when a single consumer becomes a group, the members start at its last position" {
 	for i in {1..12}; do
 		fill "s-$i" "$i" "$i"
 	done
@@ -677,7 +677,7 @@ ended $code" ]
 	[ "$(sequences <got)" = "1 2 3 4 5 6 7 8 9 10 11 12" ]
 }
 
-@test "on a full disk a batch that cannot be parked is not passed over" {
+@test "consume does not skip a failed batch if a full disk prevents parking it" {
 	on_small_disk 3M '
 	set -e
 	fill a 1 9

@@ -78,7 +78,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 }
 
 # bats test_tags=quick
-@test "ack is silent, and an earlier sequence is ignored without an error" {
+@test "ack of a sequence before the cursor succeeds silently and does not move the cursor" {
 	fill a 1 9
 	evlog ack mail 7
 	for seq in 7 3 0; do
@@ -202,7 +202,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	[[ $output == *'"name":"bad","held":false,"state":"damaged"'* ]]
 }
 
-@test "a cursor with two damaged slots stops its consumer with exit 8 and advice that helps" {
+@test "consume exits 8 on a damaged cursor file, and prints the commands that fix it" {
 	fill a 1 5
 	evlog ack mail 3
 	printf x | dd of=s/cursors/mail conv=notrunc status=none
@@ -368,7 +368,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	[ "$(evlog consume mail -- cat | sequences)" = "7 8" ]
 }
 
-@test "a cursor past lost events exits 78 even after new events have reused the sequences" {
+@test "consume exits 78 if acknowledged events were lost, even if new events have replaced them" {
 	fill a 1 9 1
 	evlog ack mail 9
 	lose_events_from 7
@@ -425,7 +425,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	run -1 evlog -s r2 next mail
 }
 
-@test "a cursor in a modified MANIFEST is rejected" {
+@test "restore refuses a backup if a cursor in its MANIFEST file was modified" {
 	fill a 1 3
 	evlog ack mail 2
 	evlog backup copy >/dev/null

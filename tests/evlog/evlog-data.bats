@@ -12,7 +12,7 @@ last_data() { evlog read a -r -n 1 -o data; }
 on_terminal() { script -qec "$1" /dev/null </dev/null; }
 
 # bats test_tags=quick
-@test "-d keeps text as text, and JSON with all its digits" {
+@test "-d NAME=TEXT stores a string, and -d NAME:=JSON stores numbers without rounding" {
 	evlog append a -t T -d n=102 -d e= -d 'q=a:=b="c"' -d $'l=x\n' -d a:b=@f --data 'j:="x=y"'
 	[ "$(last_data)" = '{"n":"102","e":"","q":"a:=b=\"c\"","l":"x\n","a:b":"@f","j":"x=y"}' ]
 	evlog append a -t T -d $'n:= [123456789012345678901234567890,\n 1.10, 1e999]'
@@ -92,7 +92,7 @@ END
 	[ -z "$output" ]
 }
 
-@test "-x 0 on a new stream suggests -x none on a terminal, and prints only JSON elsewhere" {
+@test "append -x 0 to a new stream fails, and suggests -x none only on a terminal" {
 	run -10 evlog append a -t T -x 0 -d x=1
 	[ "$output" = '{"stream":"a","expected":"0","actual":"none"}' ]
 	needs_terminal
@@ -100,7 +100,7 @@ END
 	[[ $output == *'use -x none'* ]]
 }
 
-@test "JSON or a jq program in place of a file name gets a hint" {
+@test "evlog prints a hint if JSON or jq code is given in place of a file name" {
 	run -66 evlog append a -t T '{"a":1}'
 	[[ $output == *'-d NAME=TEXT'* ]]
 	run -66 evlog fold a -e "$(cat copy.jq)"

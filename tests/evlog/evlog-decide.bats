@@ -73,7 +73,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	exits_with 65
 }
 
-@test "a missing decide, or a rejection in evolve, is an error" {
+@test "handle fails if the jq program does not define decide, or calls reject in evolve" {
 	echo 'def init: 0; def evolve($e): .;' >a.jq
 	exits_with 64
 	echo '# decide' >>a.jq
@@ -85,7 +85,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	exits_with 65
 }
 
-@test "a file can define its own reject, and import modules" {
+@test "a jq program with decide can define its own reject function and import modules" {
 	define '{type: "A", data: [1, 2 | reject(. == 1)]}' 'def reject(f): select(f | not);'
 	exits_with 0 --dry-run
 	[ "$output" = '{"type":"A","data":[2]}' ]
@@ -97,7 +97,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	[ "$output" = no ]
 }
 
-@test "a decision that depends on a rounded number fails" {
+@test "handle exits 65 if the decision depends on a large number that jq rounds" {
 	local big=9007199254740993
 	define '{type: "A", data: (.command.n + 2)}'
 	exits_with 65 -d n:=$big
@@ -113,7 +113,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	done
 }
 
-@test "an endless decide times out" {
+@test "handle times out if the jq function decide never returns" {
 	define 'def loop: loop; loop'
 	exits_with 124 --init 0 --timeout 100ms
 }
@@ -138,7 +138,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 }
 
 # bats test_tags=quick
-@test "a command is not reported as rejected if another process has executed it meanwhile" {
+@test "handle reports a duplicate, not a rejection, if another process ran the command meanwhile" {
 	define '{type: "A"}'
 	printf '#!/bin/sh\nevlog handle -q a -e a.jq -i twin --command request\nexit 1\n' >late
 	chmod +x late
@@ -148,7 +148,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	[ "$(evlog version a)" = 0 ]
 }
 
-@test "a handler that reads a field of the command fails if it was piped without --command -" {
+@test "handle fails and suggests --command - if the command was piped in without that option" {
 	define '{type: "Set", data: {email: .command.email}}'
 	exits_with 65 -i first <<<'{"email":"a"}'
 	[[ $output == *'--command -'* ]]

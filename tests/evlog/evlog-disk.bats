@@ -14,7 +14,7 @@ teardown() { evlog_teardown; }
 	done
 }
 
-@test "a mapped file that another process truncates exits 74 with a message" {
+@test "tail -f exits 74 with a message if another process truncates a memory-mapped store file" {
 	evlog append a -q -t T <<<1
 	evlog tail -f a -o data >out 2>said 3>&- &
 	pid=$!

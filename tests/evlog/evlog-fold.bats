@@ -129,7 +129,7 @@ folds() {
 	evlog fold ids -e ids.jq "${@:2}"
 }
 
-@test "a number that jq rounds stops the fold only when it gets into the state" {
+@test "fold fails on a large number that jq rounds only if the number affects the state" {
 	printf '{"id":5000000001443512%d,"n":1}\n' 1 2 3 | evlog append -q ids -t T 2>/dev/null
 	[ "$(folds '. + $e.data.n')" = 3 ]
 	[ "$(folds 'if $e.data.id > 7 then . + 1 else . end')" = 3 ]
@@ -228,7 +228,7 @@ folds() {
 	[[ $stderr == *"jq is not installed"* ]]
 }
 
-@test "a program can import modules from its own directory, and then keeps no snapshot" {
+@test "fold saves no snapshot for a jq program that imports modules" {
 	fill a 1 2000 1000
 	mkdir programs
 	echo 'def step($e): .sum += $e.data.n | .count += 1;' >programs/steps.jq
@@ -352,7 +352,7 @@ spoil_state() {
 	END
 }
 
-@test "a snapshot is used for its program, its --init and its stream only" {
+@test "a snapshot is not used for a different program, --init value or stream" {
 	needs perl
 	fill a 1 50
 	fill b 1 50

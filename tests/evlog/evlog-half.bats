@@ -111,7 +111,7 @@ keeps_its_word() {
 	diff -r whole/log half/log
 }
 
-@test "a consumer whose cursor was removed by hand resumes at its old position" {
+@test "a consumer resumes at its old position even if its cursor file was deleted" {
 	evlog -s whole cursor set c 5
 	for lost in cursors cursors/c; do
 		without "$lost"

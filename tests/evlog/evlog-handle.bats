@@ -239,7 +239,7 @@ no event'
 
 # --- ids ---
 
-@test "a command with a known id is not decided again, and the first result is kept" {
+@test "repeating a command id returns the first result without running DECIDE" {
 	handle a -q -i c-1 -- ./count 2>/dev/null
 	first=$(evlog read --all)
 	script never <<<'echo x >>ran'
@@ -256,7 +256,7 @@ no event'
 	[ "$(evlog version b)" = 0 ]
 }
 
-@test "a command with an id writes events ID:0, ID:1, ..., and one event that records the command" {
+@test "handle -i ID gives new events the ids ID:0, ID:1, ... and records the command id" {
 	evlog init
 	says '{"type":"A"}
 {"type":"B","id":"mine"}
@@ -323,7 +323,7 @@ no event'
 	[ "$(evlog version a)" = 0 ]
 }
 
-@test "handle decides again if a concurrent writer has taken the id of its event" {
+@test "handle reruns DECIDE if a concurrent writer has used the id of the new event" {
 	echo 'def init: 0; def evolve($e): . + 1;' >count.jq
 	# In its first run, DECIDE simulates a writer that takes the id for the same or another
 	# event.
@@ -405,7 +405,7 @@ no event'
 	[ "$(jq -r .version runs | paste -sd ' ')" = "49 50 51" ]
 }
 
-@test "a command with an id is decided again after a concurrent append, even if it has no events" {
+@test "handle -i reruns DECIDE after a concurrent append, even if DECIDE emitted no events" {
 	fill a 1 3
 	appends a
 	sed -i 's/^exec.*/exit 0/' slow
@@ -533,7 +533,7 @@ turns() {
 	[ "$(evlog version a)" = 3 ]
 }
 
-@test "an attempt waits at most a second for the holder of the retry lock" {
+@test "handle waits at most a second for a retry lock that another process holds" {
 	needs perl
 	evlog init
 	# This holds the retry locks of all streams: 2^32 bytes from offset 2^32 on.

@@ -71,7 +71,7 @@ dies_unsynced() {
 	[ "$(evlog read b -o data | digits)" = "1 2" ]
 }
 
-@test "rm, append and read all see a deletion written by a killed rm" {
+@test "a stream stays deleted if rm is killed between its write and its sync" {
 	can_trace
 	evlog append a -q -t T <<<1
 	evlog append b -q -t T <<<1
@@ -136,7 +136,7 @@ term_when() {
 	exits_with 143 wait $!
 }
 
-@test "a writer stopped during a write blocks no reader, and is named to waiting writers" {
+@test "a writer that is suspended during a write does not block readers" {
 	evlog init
 	evlog append s -t T <<<0
 	stop_in pwrite64 evlog append s -q -t T

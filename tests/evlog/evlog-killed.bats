@@ -44,7 +44,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog append: after a kill with -x, an append that expects the current version succeeds" {
+@test "evlog append: after a conditional append is killed, the next conditional append succeeds" {
 	world() { store 2; }
 	victim() { echo 3 | evlog append s -t T -x 1; }
 	promise() {
@@ -62,7 +62,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog append: after a kill with -x none, the first event exists or a retry stores it" {
+@test "evlog append: a killed append of a stream's first event stores it or can be retried" {
 	world() { store; }
 	victim() { echo 1 | evlog append s -t T -x none; }
 	promise() {
@@ -72,7 +72,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog append: a kill with --batch stores either all events or no event" {
+@test "evlog append: a killed append --batch stores either all events or no event" {
 	world() { store 2; }
 	victim() {
 		printf '{"stream":"%s","type":"T","data":%s,"expect":"%s"}\n' s 3 1 new 4 none |
@@ -136,7 +136,7 @@ verified() { evlog verify --deep; }
 	killed_at_each_call
 }
 
-@test "evlog rm: a kill with --hard leaves the stream either intact or permanently deleted" {
+@test "evlog rm: a killed rm --hard leaves the stream either intact or permanently deleted" {
 	world() { store 2; }
 	victim() { evlog rm --hard s; }
 	promise() {

@@ -47,7 +47,7 @@ sum() { sqlite3 m.db 'SELECT sum FROM t'; }
 	killed_at_each_call
 }
 
-@test "evlog project: a kill during --rebuild leaves the table with its complete contents" {
+@test "evlog project: a killed rebuild leaves the table complete" {
 	world() {
 		store
 		evlog project m -j p.jq --into sqlite:m.db --schema t.sql

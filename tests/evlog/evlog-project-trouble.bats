@@ -23,7 +23,7 @@ release_db() {
 
 # --- numbers that jq rounds ---
 
-@test "keys above 2^53 are never merged into one row: the event is named, and exits 65 or parks" {
+@test "project rejects an event whose row key is a large number that jq rounds" {
 	printf '{"id":5000000001443512%d,"n":%d}\n' 1 1 2 2 3 3 |
 	    evlog append it -q -t T 2>/dev/null
 	echo 'CREATE TABLE t (id INTEGER PRIMARY KEY);' >t.sql
@@ -72,7 +72,7 @@ release_db() {
 	[ "$(files)" = "$(wanted)" ]
 }
 
-@test "several projections may share a database, but then they cannot be rebuilt" {
+@test "--rebuild is refused if another projection uses the same SQLite database" {
 	fill a 1 3
 	p
 	evlog project two -j p.jq --into sqlite:m.db
@@ -334,7 +334,7 @@ release_db() {
 
 # --- kills and signals ---
 
-@test "a killed helper exits 71, and the next run resumes from the database's checkpoint" {
+@test "project exits 71 if its SQLite helper process is killed, and the next run resumes" {
 	fill a 1 3
 	begin "${db[@]}" -f
 	wait_for 20 at 3
@@ -391,7 +391,7 @@ release_db() {
 	[ "$(evlog cursor lag c)" -eq 2 ]
 }
 
-@test "-f advances past unselected events within a second" {
+@test "project -f advances its cursor past events of streams that it does not select" {
 	fill order-1 1 3
 	begin "${db[@]}" 'order-*' -f
 	fill other 4 9
@@ -452,7 +452,7 @@ release_db() {
 	[ "$(files files)" = "$(rows)" ]
 }
 
-@test "a store that lost events of the model is refused, even if new events replaced them" {
+@test "project exits 78 if the store has lost events that were already applied to the model" {
 	fill a 1 5
 	p
 	evlog project files -j p.jq --into file:files
@@ -501,7 +501,7 @@ release_db() {
 	[[ ${lines[0]} == "$EVLOG_STORE e-1" ]]
 }
 
-@test "command status 75 retries after a pause; another failure stops and is passed through" {
+@test "a batch is retried if a cmd: target exits 75, and any other failure stops project" {
 	fill a 1 5
 	echo .data.n >c.jq
 	run -0 evlog project c -j c.jq -n 2 \
@@ -538,7 +538,7 @@ release_db() {
 
 # --- the command line ---
 
-@test "--status-fd reports each step after it is durable" {
+@test "project --status-fd reports parked events, applied batches and the exit status" {
 	poison
 	evlog project m -j p.jq --into file:m --park --status-fd 4 4>status 2>/dev/null
 	[ "$(jq -r '"\(.event) \((.last // 0) | tonumber)"' status | paste -sd ,)" = \
@@ -578,7 +578,7 @@ release_db() {
 
 # --- the helper ---
 
-@test "evlog-sqlite moves a checkpoint only if it has the value that the caller expects" {
+@test "evlog-sqlite refuses a batch that does not start at the database's checkpoint" {
 	local open='{"do":"open","name":"m","store":"0123","program":"p","selector":"--all"'
 	local answer
 	row() { echo "00000000000000000003 [{\"upsert\":\"t\",\"key\":{\"id\":\"$1\"}}]"; }

@@ -97,7 +97,7 @@ teardown() { evlog_teardown; }
 	evlog cursor lag m --max 0
 }
 
-@test "the model's checkpoint takes precedence over the cursor" {
+@test "project resumes from the checkpoint in the model, even if the cursor differs" {
 	fill a 1 9
 	p
 	evlog cursor rm m
@@ -317,7 +317,7 @@ teardown() { evlog_teardown; }
 	[ -z "$(evlog cursor ls)" ]
 }
 
-@test "project creates its cursor despite a run-time error, and keeps it after a syntax error" {
+@test "the cursor of a projection exists even after its jq program has failed" {
 	echo 'error("no")' >fails.jq
 	echo '{upsert: ' >bad.jq
 	fill a 1 3
@@ -329,7 +329,7 @@ teardown() { evlog_teardown; }
 	done
 }
 
-@test "if the target directory is missing, a cursor is created only if the program compiles" {
+@test "a failed first run of project creates a cursor only if the jq program compiles" {
 	echo empty >good.jq
 	echo '{upsert: ' >bad.jq
 	fill a 1 3
@@ -363,7 +363,7 @@ teardown() { evlog_teardown; }
 	[ -e q/t/a.json ]
 }
 
-@test "a program's error is reported as one line, whatever its value" {
+@test "a jq program's error is reported on one line, even if it is an object or has newlines" {
 	fill a 1 1
 	while IFS='|' read -r program part; do
 		echo "$program" >e.jq
@@ -383,7 +383,7 @@ teardown() { evlog_teardown; }
 	[ ! -e e/t ]
 }
 
-@test "--check reports constructs that are slow or do not depend on the event alone" {
+@test "--check reports jq constructs that are slow or not deterministic" {
 	printf '%s\n' '.x += 1' '| {upsert: "t", key: {id: now}}' >c.jq
 	run -1 --separate-stderr evlog project --check -j c.jq
 	[ -z "$stderr" ]
@@ -458,7 +458,7 @@ teardown() { evlog_teardown; }
 	    "00000000000000000007 00000000000000000017 00000000000000000027 00000000000000000037" ]
 }
 
-@test "a statement that rolls back the transaction affects only its own event" {
+@test "an event whose SQL rolls back the transaction does not undo other events of its batch" {
 	cat >s.jq <<-'END'
 	if .data.n == 3 then {sql: "INSERT OR ROLLBACK INTO t(id) VALUES(?)", args: ["1"]}
 	else {upsert: "t", key: {id: "\(.data.n)"}} end

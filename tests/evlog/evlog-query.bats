@@ -124,7 +124,7 @@ teardown() { evlog_teardown; }
 	done
 }
 
-@test "query returns the new row of a batch that a crash interrupted" {
+@test "query returns the updated row even if project crashed before it replaced the row's file" {
 	fill a 1 3
 	f
 	# Recreate the state that a writer leaves if it is killed before it replaces the files.
@@ -145,7 +145,7 @@ teardown() { evlog_teardown; }
 	evlog query f --min-seq 4
 }
 
-@test "query finds a database that was moved and projected into again, and does not need jq" {
+@test "query finds a moved SQLite database after project has run with the new path" {
 	fill a 1 3
 	p
 	mkdir there
@@ -169,7 +169,7 @@ teardown() { evlog_teardown; }
 	[ "$(evlog project m -j p.jq --into cmd:cat | wc -l)" -eq 3 ]
 }
 
-@test "query errors name the missing item" {
+@test "query reports which projection, table or database file is missing" {
 	fill a 1 1
 	run -66 --separate-stderr evlog query nobody a
 	[[ $stderr == *"there is no projection 'nobody'"* ]]

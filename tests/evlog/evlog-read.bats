@@ -76,7 +76,7 @@ shop() {
 	[ -z "$output" ]
 }
 
-@test "read - with a name that does not exist prints the others and exits 1" {
+@test "read - prints the existing streams and exits 1 if a stream named on stdin is missing" {
 	shop
 	run -1 --separate-stderr evlog read - -o data < <(printf '%s\n' order-2 nobody user-1)
 	[ "${#lines[@]}" -eq 4 ]
@@ -340,7 +340,7 @@ user-1\t1\t00000000000000000008' ]
 	[ "$(evlog types)" = $'3\tPaid\n2\tPlaced\n1\tJoined\n1\tLeft\n1\tSent' ]
 }
 
-@test "one stream among many is found, also in sealed segments" {
+@test "read finds each of 200 streams that are spread over several segments" {
 	evlog init --segment-size 16K
 	for n in {1..400}; do
 		echo "{\"stream\":\"s-$((n % 200))\",\"type\":\"T\",\"data\":{\"n\":$n}}"

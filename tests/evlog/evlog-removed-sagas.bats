@@ -53,7 +53,7 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 }
 
 # bats test_tags=quick
-@test "compact keeps permanent deletions, deletions of non-job streams, and the newest event" {
+@test "compact keeps the deletion events of ordinary streams and of permanently deleted jobs" {
 	fill order 1 1
 	fill saga-mine 1 1
 	evlog rm -q order
@@ -103,7 +103,7 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 	[ "$(cat "$EVLOG_STORE"/index/{heads,ids}.* "$EVLOG_STORE"/log/* | wc -c)" -lt 100000 ]
 }
 
-@test "a running worker and the other programs of 0.2.0 accept a store with dropped streams" {
+@test "evlog and sagarun 0.2.0 can use a store after compact has dropped removed jobs" {
 	release=59a4223
 	needs_released
 	remove_jobs a b

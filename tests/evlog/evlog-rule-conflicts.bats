@@ -19,7 +19,7 @@ is_silent() {
 }
 
 # bats test_tags=quick
-@test "retain and compact name the wider rule that overrides a longer retention" {
+@test "retain and compact warn if a wildcard rule expires events that another rule would keep" {
 	is_silent retain 'log-*' --max-age 1ms
 	names_wider_rule retain log-audit --max-age 2555d
 	names_wider_rule retain log-audit
@@ -31,7 +31,7 @@ is_silent() {
 	is_silent compact
 }
 
-@test "setting a wider rule warns that it overrides an existing narrower rule" {
+@test "retain warns if a new wildcard rule overrides an existing rule for fewer streams" {
 	is_silent retain 'log-audit*' --max-count 8
 	names_wider_rule retain 'log-*' --max-count 2
 	names_wider_rule compact
@@ -40,7 +40,7 @@ is_silent() {
 	names_wider_rule retain 'log-*' --before 5
 }
 
-@test "retain does not warn of a stricter rule for a narrower selector, or of disjoint selectors" {
+@test "retain prints no warning about retention rules that do not conflict" {
 	CI=true is_silent retain 'log-*' --max-count 5
 	CI=true is_silent retain log-audit --max-count 2
 	CI=true is_silent retain 'audit-*' --max-count 100
@@ -48,7 +48,7 @@ is_silent() {
 	CI=true is_silent compact
 }
 
-@test "outside CI, overlapping age and count rules cause a warning only when a rule changes" {
+@test "outside CI, evlog warns of overlapping age and count rules only when a rule changes" {
 	evlog retain 'log-*' --max-count 5
 	is_silent retain log-web --before 2
 	evlog retain log-web --none
@@ -61,7 +61,7 @@ is_silent() {
 }
 
 # bats test_tags=quick
-@test "compact does not warn of a wider rule if rm or the narrower rule removes the events" {
+@test "compact prints no warning about overlapping retention rules that agree" {
 	evlog retain 'log-*' --max-count 5
 	evlog retain log-audit --max-count 100 --before 7
 	is_silent compact

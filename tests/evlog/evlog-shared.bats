@@ -68,7 +68,7 @@ state() { find "$1" -printf '%P %m %s %T@\n' | sort && { [ ! -f "$1" ] || b2sum 
 	[ "$(numbers a)" = '1 2 3 4 5' ]
 }
 
-@test "the log of a backup may be a symlink if no other user could have created it" {
+@test "backup follows a symlinked log directory only if other users cannot write to its parent" {
 	fill a 1 4
 	mkdir -m 700 disk copy
 	ln -s ../disk copy/log

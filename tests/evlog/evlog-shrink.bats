@@ -8,7 +8,7 @@ teardown() { evlog_teardown; }
 # --- rm ---
 
 # bats test_tags=quick
-@test "a deleted stream is not found by its name" {
+@test "after rm, read, get, tail and streams treat the stream as missing" {
 	fill a 1 5
 	fill b 6 6
 	run -0 --separate-stderr evlog rm a
@@ -34,7 +34,7 @@ teardown() { evlog_teardown; }
 }
 
 # bats test_tags=quick
-@test "a deleted stream continues with the next version, and reading begins there" {
+@test "appends to a deleted stream continue its version numbers, and old events stay hidden" {
 	fill a 1 5
 	evlog rm -q a
 	run -10 evlog append a -x 4 -t T <<<1
@@ -243,7 +243,7 @@ teardown() { evlog_teardown; }
 	[ "$(evlog -s new read a -o data | digits)" = "8 9" ]
 }
 
-@test "a rule for a dollar-sign prefix limits internal streams, but not the stream of rules" {
+@test "a retention rule for all internal streams does not expire the retention rules themselves" {
 	echo 'def init: 0; def evolve($e): . + 1;' >count.jq
 	for id in 1 2 3; do
 		evlog handle a -q -e count.jq -i "$id" -- echo '{"type":"T"}' 2>/dev/null
@@ -269,7 +269,7 @@ teardown() { evlog_teardown; }
 	[ "$(evlog head)" = 00000000000000000001 ]
 }
 
-@test "a damaged stream is read in part, but hidden events are never shown" {
+@test "read of a damaged stream prints its intact events, but no expired events" {
 	fill a 1 9
 	evlog retain a --max-count 4
 	flip_bit "$(segment)" $(($(offset_of 8) + 110))
@@ -333,7 +333,7 @@ small_segments() { evlog init --segment-size 16K; }
 	[ "$(tail -n 1 followed | cut -f 1)" = "$(evlog head)" ]
 }
 
-@test "compact keeps events that consumers have not seen, and names those consumers first" {
+@test "compact keeps deleted events that a consumer has not read, and names that consumer" {
 	small_segments
 	fill a 1 20
 	fill b 1 10

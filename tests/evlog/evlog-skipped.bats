@@ -34,7 +34,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a consumer protects the events of its streams from compaction from its first attempt" {
+@test "compact keeps a consumer's unread events even if the consumer has never succeeded" {
 	fill b 1 5
 	run -1 evlog consume c b -- false
 	run -127 evlog consume c a -- ./missing
@@ -45,7 +45,7 @@ project_both() {
 	run -78 evlog consume c b -- cat
 }
 
-@test "the cursor of a failed ungrouped consumer does not block compaction after a group has run" {
+@test "a failed consumer no longer blocks compaction once a group of the same name has run" {
 	run -1 evlog consume c a -- false
 	for k in 1 2; do evlog consume c a --group $k/2 -- cat; done
 	expire a
@@ -53,7 +53,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a projection protects its events from compaction from its first attempt" {
+@test "compact keeps a projection's unread events even if the projection has never succeeded" {
 	echo text >file
 	for target in sqlite:file file:file cmd:false "postgresql:///db?host=$PWD"; do
 		run ! evlog project "${target%%:*}" a -j a.jq --into "$target"
@@ -66,7 +66,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a rebuild saves the old model if its events have expired, even with another selector" {
+@test "a rebuild keeps a copy of the old model if the events of that model have expired" {
 	project_both a
 	expire a
 	project_both b --rebuild
@@ -111,7 +111,7 @@ project_both() {
 	[ "$(sqlite3 db 'select n from a') $(jq .n m/a/a.json)" = '15 15' ]
 }
 
-@test "cursor rm restarts a projection into a cmd: target, but not into a stored model" {
+@test "cursor rm makes a projection start over only if its target is a command" {
 	project_both
 	evlog project c -j a.jq --into cmd:cat
 	echo '| .' >>a.jq
@@ -132,7 +132,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "a failed consume after cursor set records no selector and does not count as a try" {
+@test "a failed consume does not modify a cursor that cursor set has just created" {
 	evlog cursor set c 1
 	evlog cursor ls >before
 	run -1 evlog consume c 'a*' -- false
@@ -142,7 +142,7 @@ project_both() {
 	grep '"try":1' status
 }
 
-@test "a rebuild saves no copy of the old model if only deleted streams have lost events" {
+@test "a rebuild keeps no copy of the old model if compact removed only deleted streams" {
 	project_both
 	evlog rm --hard a
 	sed -i "s,^,select(.streamdeleted | not) | ," a.jq
@@ -174,7 +174,7 @@ project_both() {
 }
 
 # bats test_tags=quick
-@test "fold and handle warn once if a rule hides the start of the stream" {
+@test "fold and handle warn once if a retention rule hides the first events of the stream" {
 	evlog rm a
 	fill a 6 9
 	evlog retain a --max-count 100 --max-age 1d
@@ -187,7 +187,7 @@ project_both() {
 	warns 'rule hides' evlog handle a -e count.jq --init 1 -- true
 }
 
-@test "handle warns if the name of the script becomes part of the command" {
+@test "handle warns if 'sh SCRIPT' causes the script's name to be taken as command data" {
 	printf '#!/bin/sh\njq -c "{type: \\"T\\", data: .command}"\n' >add
 	echo 'echo "{\"type\":\"T\",\"data\":$1}"' >by-argument
 	chmod +x add
@@ -197,7 +197,7 @@ project_both() {
 	[ "$(evlog tail a -n 1 -o data)" = '["add","{}"]' ]
 }
 
-@test "a broken handler causes a warning, and a rejection does not" {
+@test "handle warns if a rejection looks like a syntax or run-time error in the handler" {
 	for script in 'jq {' 'jq .state.x' 'dash missing' 'if'; do
 		run -13 evlog handle a -e count.jq -- sh -c "$script"
 		[[ $output == *'seems to have failed'* ]]

@@ -78,7 +78,7 @@ try_as_stray_file() { # FILE
 	done
 }
 
-@test "no verb reads the events of a segment from a diverged copy" {
+@test "reading commands exit 8 if the log contains a segment from a diverged copy of the store" {
 	write_store
 	append_numbers 4 180 -s early
 	yes '"alien"' | head -n 210 | evlog append a -q -t T -s early
@@ -144,7 +144,7 @@ try_as_stray_file() { # FILE
 	is_complete_after_repair
 }
 
-@test "repair gives the original name of a renamed segment" {
+@test "repair refuses a renamed segment file and reports its original name" {
 	write_store
 	for base in 1 204 401; do
 		mv "s/$(segment "$base")" "s/$(segment $((base + 1)))"
@@ -166,7 +166,7 @@ try_as_stray_file() { # FILE
 	is_complete_after_repair
 }
 
-@test "repair distinguishes emptied segments from a stray file between full segments" {
+@test "repair fixes segments that were emptied, but refuses an unrelated file among the segments" {
 	evlog init --segment-size 64K
 	for _ in 1 2 3 4 5; do seq 1000 | evlog append a -q -t T; done
 	files=(s/log/*.evl)

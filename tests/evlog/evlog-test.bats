@@ -129,7 +129,7 @@ shows() {
 	[[ $output == *"run './add': "* ]]
 }
 
-@test "the events that DECIDE emits are folded like given events" {
+@test "evlog test fails an example if the fold program fails on an event that DECIDE emits" {
 	script add <<<"printf '%s\\n' '{\"type\":\"Opened\"}' '{\"type\":\"Bad\",\"data\":1}'"
 	shows "type 'Bad': bad 1" <<<'{"when":{},"then":[OPEN,{"type":"Bad"}]}'
 }
@@ -242,7 +242,7 @@ shows() {
 	[ "$(lines_in starts)" -eq 2 ]
 }
 
-@test "the shop's examples pass, and a wrong example is reported" {
+@test "evlog test passes the shop's specifications, and fails after a bug is added to the cart" {
 	cp -r "$BATS_TEST_DIRNAME/../../examples/shop" .
 	for file in shop/*.spec.jsonl; do
 		evlog test "$file"

@@ -28,7 +28,7 @@ four_days() {
 	at '@2026-12-24 00:00:00' 7
 }
 
-@test "with a date, --until ends and --since begins at the start of that day" {
+@test "read --since and --until interpret a date as the start of that day" {
 	needs_clock
 	four_days
 	for selector in s --all 's*'; do
@@ -64,7 +64,7 @@ four_days() {
 	done
 }
 
-@test "a clock that ran ahead affects only the times of the events written meanwhile" {
+@test "events get correct times again after a clock that was ahead is corrected" {
 	needs_clock
 	at '@2026-12-21 08:00:00' 1
 	at '@2028-01-01 00:00:00' 2 3

@@ -35,7 +35,7 @@ forget_boot() { rm -f s/ctl; }
 
 # --- the procedures of evlog-recovery(7) ---
 
-@test "advice: a process or the machine died" {
+@test "the advice for 'A process or the machine died' retries an append without a duplicate" {
 	jobs_store
 	endless | evlog append jobs -q -t Noise --each 3>&- &
 	started $!
@@ -45,20 +45,20 @@ forget_boot() { rm -f s/ctl; }
 	run_examples advice.1
 }
 
-@test "advice: the disk is full" {
+@test "the advice for 'The disk is full' lets the failed append succeed" {
 	jobs_store
 	advice "The disk is full"
 	on_small_disk 4M 'cp -r ../s . && cp ../*.json . &&
 	    { head -c 4M /dev/zero >old.tar 2>/dev/null; run_examples ../advice.1; }'
 }
 
-@test "advice: the store is read-only" {
+@test "the advice for 'The store is read-only' is right that append fails and read works" {
 	jobs_store
 	advice "The store is read-only"
 	on_read_only 'run_examples advice.1'
 }
 
-@test "advice: the store is damaged" {
+@test "the advice for 'The store is damaged' repairs the store" {
 	jobs_store
 	damage_in_the_middle
 	advice "The store is damaged"
@@ -67,7 +67,7 @@ forget_boot() { rm -f s/ctl; }
 	[ "$(evlog read jobs | jq -r .id | digits)" = "1 2 4 5 6 7 9" ]
 }
 
-@test "advice: acknowledged events were lost" {
+@test "the advice for 'Acknowledged events were lost' makes verify pass again" {
 	jobs_store
 	truncate -s "$(offset_of 6)" "$(segment)"
 	run -0 --separate-stderr evlog version jobs
@@ -76,7 +76,7 @@ forget_boot() { rm -f s/ctl; }
 	run_examples advice.1
 }
 
-@test "advice: the store is poisoned" {
+@test "the advice for 'The store is poisoned' allows appends again after a failed sync" {
 	jobs_store
 	echo "5 Input/output error" >s/poisoned
 	forget_boot
@@ -85,21 +85,21 @@ forget_boot() { rm -f s/ctl; }
 	[ ! -e s/poisoned ]
 }
 
-@test "advice: the store moves to another machine" {
+@test "the advice for 'The store moves to another machine' gives a complete, writable copy" {
 	jobs_store
 	advice "The store moves to another machine"
 	run_examples advice.1
 	[ "$(evlog -s moved version jobs)" = 7 ]
 }
 
-@test "advice: restoring from a backup" {
+@test "the advice for 'Restoring from a backup' gives a complete, writable store" {
 	jobs_store
 	advice "Restoring from a backup"
 	run_examples advice.1
 	[ "$(evlog version jobs)" = 7 ]
 }
 
-@test "advice: a store of another version" {
+@test "the advice for 'A store of another version' is right that read exits with status 78" {
 	jobs_store
 	sed -i '1s/.*/evlog 2/' s/FORMAT
 	advice "A store of another version"
@@ -108,10 +108,10 @@ forget_boot() { rm -f s/ctl; }
 
 @test "every procedure in evlog-recovery(7) has a test in this file" {
 	awk '/^\.Sh / { on = /PROCEDURES/ }
-	    on && /^\.Ss / { print tolower(substr($0, 5)) }' "$page" >titles
+	    on && /^\.Ss / { print substr($0, 5) }' "$page" >titles
 	[ "$(wc -l <titles)" -ge 8 ]
 	while read -r title; do
-		grep -qF "@test \"advice: $title\"" "$BATS_TEST_FILENAME" || {
+		grep -qF "@test \"the advice for '$title' " "$BATS_TEST_FILENAME" || {
 			echo "not executed: $title"
 			return 1
 		}
@@ -576,7 +576,7 @@ forget_boot() { rm -f s/ctl; }
 	done
 }
 
-@test "an unknown setting exits with status 78" {
+@test "an unknown setting in the store's FORMAT file causes exit status 78" {
 	fill a 1 5
 	echo "compression zstd" >>s/FORMAT
 	run -78 --separate-stderr evlog read a

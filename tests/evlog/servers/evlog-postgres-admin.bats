@@ -18,7 +18,7 @@ teardown() { evlog_teardown; }
 counts() { evlog stat --json | jq -c '[.events, .removed, .streams]'; }
 without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 
-@test "the hint for a missing store works in a shell, and init warns of options for directories" {
+@test "the init command that evlog suggests for a missing PostgreSQL store creates that store" {
 	run -66 --separate-stderr evlog -s "$(postgres_store new)&connect_timeout=60" stat
 	hint=${stderr#*; \'}
 	run -0 --separate-stderr eval "${hint%\' creates one} --shared --segment-size 1M"
@@ -55,7 +55,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	[[ ${lines[3]} == *"stream 'a' version 6: the previous event has version 4"* ]]
 }
 
-@test "repair, reindex, backup and restore exit with status 78" {
+@test "repair, reindex, backup and restore refuse a PostgreSQL store with exit status 78" {
 	evlog init dir
 	evlog -s dir backup saved
 	for command in repair reindex 'backup copy' 'restore saved'; do

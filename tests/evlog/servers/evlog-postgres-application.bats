@@ -26,7 +26,7 @@ app() { PGOPTIONS="-c search_path=$s" sql -v VERBOSITY=verbose; }
 rows() { app <<<"select string_agg(concat_ws(':', stream, version, data), ' ' order by seq)
     from events"; }
 
-@test "each logged table has a key or a replica identity, and a publication breaks no write" {
+@test "writes still succeed if the database publishes all tables for logical replication" {
 	ratelimit -s "$EVLOG_STORE" -N api 1/s -- true
 	echo '{upsert: "last", key: {id: .subject}}' >last.jq
 	echo 'create table last (id text primary key)' >last.sql
@@ -116,7 +116,7 @@ commits_beside_locked_row() {
 	[ "$(rows)" = a:0:1 ]
 }
 
-@test "a transaction writes its events in order, and adds one row to the marks table" {
+@test "all events that one SQL transaction appends are stored in order" {
 	app <<<"select append('s' || n % 3, 'T', to_jsonb(n), expect => n / 3 - 1),
 	    submit('job', id => 'j' || n) from generate_series(0, 299) n" >/dev/null
 	[ "$(app <<<'select count(*) from marks')" -eq 1 ]

@@ -196,7 +196,7 @@ append_until_stopped() {
 	[ "$(numbers a)" = '1 2' ]
 }
 
-@test "a session that blocks the writers is named, and does not block readers" {
+@test "a blocked append reports the process id of the PostgreSQL session that blocks it" {
 	evlog append a -q -t T <<<1
 	mkfifo statements
 	sql <statements >session 3>&- &
@@ -220,7 +220,7 @@ append_until_stopped() {
 	evlog read --all -r -o data | tac | cmp input -
 }
 
-@test "a cursor is held until the command of a killed consumer has ended" {
+@test "a killed consumer's cursor stays locked until its command has exited" {
 	evlog append a -q -t T <<<1
 	evlog consume c a -- sh -c 'trap "" TERM; touch began
 	    until [ -e stop ]; do sleep 0.02; done' 3>&- &
@@ -248,7 +248,7 @@ append_until_stopped() {
 	[ -z "$(evlog consume c a -- cat)" ]
 }
 
-@test "a crash of the server does not bring back a lease that was released" {
+@test "a consumer's released cursor lock stays released after a server crash" {
 	evlog append a -q -t T <<<1
 	evlog consume c a -- true
 	postgres_ctl restart

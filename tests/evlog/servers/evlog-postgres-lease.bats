@@ -38,7 +38,7 @@ has_resumed() { grep -q 'acquired again' "$1.err"; }
 has_waiter() { [ -n "$(sql -c "select name from $schema.lock_waits")" ]; }
 is_at() { [ "$(sql -c "select seq from $schema.cursors where name = '$1'")" = "$2" ]; }
 
-@test "after a lease expires, a finished batch is not redelivered if the cursor is unchanged" {
+@test "a consumer whose lease expires during a batch does not repeat the finished batch" {
 	local name
 	follow consumer consume c a -f -- ./work
 	follow projection project p a -f -j data.jq --into cmd:./work
@@ -53,7 +53,7 @@ is_at() { [ "$(sql -c "select seq from $schema.cursors where name = '$1'")" = "$
 	done
 }
 
-@test "a consumer continues at the position that another process has saved meanwhile" {
+@test "after its lease expires, a consumer skips events that another consumer has processed" {
 	follow first consume c a -f -- ./work
 	wait_for 60 has_output first 1
 	expire_leases
@@ -64,7 +64,7 @@ is_at() { [ "$(sql -c "select seq from $schema.cursors where name = '$1'")" = "$
 	wait_for 60 has_output first '1 3'
 }
 
-@test "after leases expire, followers lock their cursors again and redeliver a stopped batch" {
+@test "consume -f and project -f lock their cursors again and continue after their leases expire" {
 	local name
 	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
 	follow idle consume idle a -f -- jq .data

@@ -105,7 +105,7 @@ consume_once() {
 	    "removed-$(printf '%020d %020d' 1 0)" ]
 }
 
-@test "a handled command is still a duplicate, and reports its event's new sequence" {
+@test "a repeated command id is still a duplicate after the store is moved to PostgreSQL" {
 	local handle=(evlog handle a -e count.jq -i c1 -- true)
 	echo 'def init: 0; def evolve($e): . + 1;' >count.jq
 	seq 3 | evlog append gone -t T -q
@@ -118,7 +118,7 @@ consume_once() {
 	[ "$(jq -c '[.duplicate, (.sequence | tonumber)]' <<<"$output")" = '[true,1]' ]
 }
 
-@test "import --move refuses a truncated export, a used store, and a source compacted meanwhile" {
+@test "import --move refuses an incomplete export, and a target store that has other events" {
 	seq 3 | evlog append a -t T -q
 	seq 3 | evlog append b -t T -q
 	evlog cursor set c 6
@@ -141,7 +141,7 @@ consume_once() {
 	[ "$(evlog export -s "$database" | wc -l)" -eq 6 ]
 }
 
-@test "after a move, a file model is refused until it is rebuilt, but a cmd: target continues" {
+@test "after a move of the store, a projection into files must be rebuilt" {
 	local project=(evlog project last 'a*' --into file:model -j last.jq)
 	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
 	seq 3 | evlog append a -t T -q
@@ -158,7 +158,7 @@ consume_once() {
 	[ "$(xargs <sent)" = '1 2 3 4' ]
 }
 
-@test "queued jobs, a waiting job and a saga started by sagarun run continue after each move" {
+@test "unfinished jobs and sagas continue after the store is moved to PostgreSQL and back" {
 	local store n=0
 	cat >ship.json <<-'END'
 	{"saga": "ship", "steps": [

@@ -63,7 +63,7 @@ rows() { app <<<"select string_agg(concat_ws(':', seq, stream, version), ' ') fr
 	[ "$(rows)" = '1:a:0 2:b:0 3:late:0' ]
 }
 
-@test "a repeated id is skipped, and other content or a conflict fails the whole transaction" {
+@test "append() in SQL skips a duplicate event, and fails the transaction on a conflict" {
 	evlog append a -t T -i one <<<'{"b":1.0,"a":"\u0041"}'
 	evlog append a -t T -i nul <<<'"\u0000"'
 	app <<-'END'
@@ -165,7 +165,7 @@ rows() { app <<<"select string_agg(concat_ws(':', seq, stream, version), ' ') fr
 	[ "$(app <<<'select count(*), max(seq), max(version) from events')" = '250|250|249' ]
 }
 
-@test "submit in SQL and sagarun submit write the same record, and detect each other's duplicates" {
+@test "submit() in SQL writes the same job record as sagarun submit" {
 	local text=$'it\'s "$(touch run)" \\ \n\001\037\177 é'
 	app -v t="$text" <<<"select submit('echo', jsonb_build_object('arg', :'t', 'Z_', 7), 'sql')"
 	sagarun submit -q echo -p Z_=7 -i tool --priority 0 -- "$text"
@@ -178,7 +178,7 @@ rows() { app <<<"select string_agg(concat_ws(':', seq, stream, version), ' ') fr
 	[ "$(rows)" = '1:saga-sql:0 2:saga-tool:0' ]
 }
 
-@test "a worker runs a job from SQL once, and its id is free again after its removal" {
+@test "sagarun work runs a job that was submitted in SQL exactly once" {
 	local text=$'it\'s "$(touch run)" \\' id
 	id=$(app -v t="$text" <<<"select submit('echo', jsonb_build_object('arg', :'t'))")
 	sagarun work --drain --output echo -- printf '%s\n'

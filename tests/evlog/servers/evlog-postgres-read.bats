@@ -83,7 +83,7 @@ read_with_pending_page() {
 	run -1 grep 'unclean server' "$POSTGRES_DIR/pgbouncer.log"
 }
 
-@test "a large page is not prefetched, because it would hold a snapshot" {
+@test "a scan does not prefetch the next page if the events are large" {
 	endless | head -n 3000 | evlog append a -q -t T
 	start_reader
 	send 'scan 1500' refresh
@@ -127,7 +127,7 @@ read_with_pending_page() {
 	[ "$(page_queries)" -le 12 ]
 }
 
-@test "a follower's prepared query does not keep the plan for an empty log" {
+@test "a follower that started on an empty log does not scan the whole table after the log grows" {
 	local i
 	sql -c "vacuum analyze $schema.log"
 	start_reader

@@ -65,7 +65,7 @@ move_there_and_back() {
 	into=$(postgres_store model) move_there_and_back --schema sales.sql
 }
 
-@test "a model continues from its own position, even if compaction has removed that event" {
+@test "--moved-from resumes a restored model even if its last applied event was compacted away" {
 	into=file:sales
 	project
 	cp -a sales backup
@@ -109,7 +109,7 @@ move_there_and_back() {
 	run -78 switch_model
 }
 
-@test "a new model warns once of removed events, also after a move" {
+@test "a new projection warns once that compact has removed events, also in a moved store" {
 	expire
 	copy_events
 	for EVLOG_STORE in "$old" "$new"; do
@@ -119,7 +119,7 @@ move_there_and_back() {
 	done
 }
 
-@test "the export warns in a job's log if it renumbers events" {
+@test "export --move warns in CI if it renumbers events" {
 	[ -z "$(CI=true GITLAB_CI=true evlog export --move 2>&1 >/dev/null)" ]
 	expire
 	[[ $(CI=true GITLAB_CI=true evlog export --move 2>&1 >/dev/null) == *renumbers* ]]

@@ -89,7 +89,7 @@ release_locks() { rm -f held; }
 	run -75 evlog query m --min-seq 44 --timeout 1ms
 }
 
-@test "without ?store= the tables are in the role's usual schema, and may exist already" {
+@test "without ?store= in the target URL, project uses the tables of the role's default schema" {
 	admin_sql -c 'create role "App" login' -c 'create schema "App" authorization "App"'
 	into=${DIRECT_URL/shoal@/App@}
 	fill a 1 3
@@ -201,7 +201,7 @@ release_locks() { rm -f held; }
 	run -1 evlog query m b
 }
 
-@test "after a denied first run, the target URL may change its user or settings, not its model" {
+@test "after a permission error, project accepts a URL with another user for the same target" {
 	admin_sql -c 'create role visitor login'
 	visitor=${into/shoal@/visitor@}
 	export EVLOG_STORE=${into}_events
@@ -220,7 +220,7 @@ release_locks() { rm -f held; }
 	[ "$(evlog query m a | jq .n)" = 2 ]
 }
 
-@test "readers see the old rows until a rebuild commits, and the rebuild skips erased streams" {
+@test "readers see the old rows until a rebuild commits" {
 	fill a 1 3
 	fill secret 4 4
 	project
@@ -370,7 +370,7 @@ release_locks() { rm -f held; }
 	[ "$(evlog query files a | jq .n)" = 4 ]
 }
 
-@test "a follower continues after a crash of the server that also has the events" {
+@test "project -f continues after a crash of the server that has both its events and its model" {
 	export EVLOG_STORE=${into}_events
 	fill a 1 300 300
 	start_project -f -n 5 --status-fd 4 4>status
@@ -397,7 +397,7 @@ release_locks() { rm -f held; }
 }
 
 # A commit that waits for a missing standby is on disk, but its client has no reply.
-@test "a commit with an unknown outcome is not repeated, for a batch and for a rebuild" {
+@test "project applies no event twice if the reply to its commit is lost" {
 	fill a 1 1
 	project
 	evlog project r -j p.jq --into "$(postgres_store r)" --schema t.sql

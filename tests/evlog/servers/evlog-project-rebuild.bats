@@ -36,7 +36,7 @@ rebuild_equals_first_build() {
 	describe_model | diff expected -
 }
 
-@test "a rebuild merges the increments of alternating keys instead of writing each row version" {
+@test "a rebuild merges the increments of each row instead of writing every update" {
 	table 'n bigint'
 	append {1..5000}
 	project --rebuild
@@ -135,7 +135,7 @@ rebuild_equals_first_build() {
 	model "$policies" | diff expected -
 }
 
-@test "a rebuild does not restore a revoked default privilege on new or kept tables" {
+@test "a rebuild does not grant a default privilege again after it was revoked" {
 	local kept
 	admin_sql -c 'create role guest'
 	model "create schema $name; grant usage on schema $name to guest;
@@ -157,7 +157,7 @@ rebuild_equals_first_build() {
 	[ "$(admin_sql -c "set role guest; select count(*) from $name.\"$kept\"")" = 0 ]
 }
 
-@test "an administrator's rebuild keeps the owner and row security, and names dropped objects" {
+@test "a rebuild by an administrator keeps the table's owner and row security settings" {
 	append 1
 	table 'n int, id serial'
 	project
@@ -198,7 +198,7 @@ rebuild_equals_first_build() {
 	run -1 evlog read "\$parked-$name"
 }
 
-@test "a rebuild that cannot merge upserts updates rows without a search by key for each event" {
+@test "a rebuild of 500 events needs fewer than 50 table scans, even if it cannot merge upserts" {
 	append {1..500}
 	# The last event records how often this transaction has searched the table by key.
 	cat >>p.jq <<-'END'

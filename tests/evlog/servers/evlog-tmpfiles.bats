@@ -17,7 +17,7 @@ clean() {
 	[ ! -e "$1/stale" ]
 }
 
-@test "a store in use survives systemd-tmpfiles, and flock on its directory does not wait" {
+@test "systemd-tmpfiles does not remove the files of a store that is in use" {
 	mkdir tmp
 	mv s tmp
 	ln -s tmp/s s

@@ -156,7 +156,7 @@ static void names_are_escaped_as_json_requires(void **state)
 	                   "\",\"sequence\":\"00000000000000000001\",\"streamversion\":\"0\"}");
 }
 
-static void times_are_printed_correctly_in_any_order(void **state)
+static void timestamps_are_formatted_correctly_even_if_they_decrease(void **state)
 {
 	static const struct {
 		uint64_t ns;
@@ -349,7 +349,7 @@ int main(void)
 	    cmocka_unit_test(raw_bytes_of_any_length_round_trip),
 	    cmocka_unit_test(keys_are_printed_in_the_documented_order),
 	    cmocka_unit_test(names_are_escaped_as_json_requires),
-	    cmocka_unit_test(times_are_printed_correctly_in_any_order),
+	    cmocka_unit_test(timestamps_are_formatted_correctly_even_if_they_decrease),
 	    cmocka_unit_test(the_data_raw_and_tsv_formats_print_the_data_unchanged),
 	    cmocka_unit_test(a_printed_event_can_be_imported_again),
 	    cmocka_unit_test(the_attribute_iterator_returns_nothing_for_malformed_input),

@@ -215,7 +215,7 @@ static void enlarge_for_ever(int dir)
 }
 
 /* The tables count as complete if their recorded sequence is the last one. */
-static void a_kill_during_enlarging_never_leaves_partial_tables_marked_complete(void **state)
+static void a_kill_while_the_index_grows_never_leaves_it_wrongly_marked_complete(void **state)
 {
 	char *dir = tmp_dir_new();
 	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -255,7 +255,7 @@ int main(void)
 	    cmocka_unit_test(lookups_work_in_a_full_table),
 	    cmocka_unit_test(an_enlarged_table_keeps_its_entries_and_is_visible_to_other_processes),
 	    cmocka_unit_test(a_file_that_is_not_a_table_of_this_segment_is_rejected),
-	    cmocka_unit_test(a_kill_during_enlarging_never_leaves_partial_tables_marked_complete),
+	    cmocka_unit_test(a_kill_while_the_index_grows_never_leaves_it_wrongly_marked_complete),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -310,7 +310,7 @@ static void a_plain_commit_writes_the_events_before_the_rejected_event(void **st
 }
 
 /* COMMIT_REST skips a rejected event and writes the others, without a gap in any stream. */
-static void commit_rest_writes_all_events_that_are_not_rejected(void **state)
+static void the_commit_rest_mode_skips_rejected_events_and_writes_the_others(void **state)
 {
 	struct append_place p = open_place();
 	struct event ev = {0};
@@ -331,7 +331,7 @@ static void commit_rest_writes_all_events_that_are_not_rejected(void **state)
 }
 
 /* If an unsynced event of a dead writer causes a rejection, the caller must be able to read it. */
-static void a_commit_rejected_because_of_an_unsynced_event_syncs_that_event(void **state)
+static void a_conflict_with_an_unsynced_event_makes_that_event_durable(void **state)
 {
 	static const struct {
 		const char *dead, *mine;
@@ -475,8 +475,8 @@ int main(void)
 	    cmocka_unit_test(a_plain_commit_skips_each_duplicate_event),
 	    cmocka_unit_test(a_duplicate_within_a_plain_commit_is_skipped),
 	    cmocka_unit_test(a_plain_commit_writes_the_events_before_the_rejected_event),
-	    cmocka_unit_test(commit_rest_writes_all_events_that_are_not_rejected),
-	    cmocka_unit_test(a_commit_rejected_because_of_an_unsynced_event_syncs_that_event),
+	    cmocka_unit_test(the_commit_rest_mode_skips_rejected_events_and_writes_the_others),
+	    cmocka_unit_test(a_conflict_with_an_unsynced_event_makes_that_event_durable),
 	    cmocka_unit_test(syncing_a_sequence_beyond_the_log_fails_immediately),
 	    cmocka_unit_test(a_stream_can_be_checked_without_being_written),
 	    cmocka_unit_test(exceeding_a_limit_fails_and_leaves_the_commit_usable),

@@ -321,7 +321,7 @@ static void a_waiting_reader_unmaps_replaced_files(void **state)
 	model_end(&m);
 }
 
-static void a_scan_can_stop_and_resume_inside_a_gap(void **state)
+static void a_scan_can_stop_and_resume_at_sequences_that_compaction_removed(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s = model_open(&m, m.from);
@@ -415,7 +415,7 @@ int main(void)
 	    cmocka_unit_test(a_stream_with_a_colliding_key_is_found_after_an_index_rebuild),
 	    cmocka_unit_test(a_scan_continues_on_its_mapped_files_during_compaction),
 	    cmocka_unit_test(a_waiting_reader_unmaps_replaced_files),
-	    cmocka_unit_test(a_scan_can_stop_and_resume_inside_a_gap),
+	    cmocka_unit_test(a_scan_can_stop_and_resume_at_sequences_that_compaction_removed),
 	    cmocka_unit_test(a_second_compaction_times_out_while_the_compaction_lock_is_held),
 	    cmocka_unit_test(recovery_keeps_the_temporary_file_of_a_running_compaction),
 	};

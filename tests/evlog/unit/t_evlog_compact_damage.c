@@ -61,7 +61,7 @@ static void offsets_path(const struct model *m, char path[400])
 }
 
 /* An offsets file that a power loss left empty, or that predates compaction, must hide no event. */
-static void stale_or_empty_offsets_are_ignored(void **state)
+static void a_stale_or_zeroed_offsets_file_hides_no_event(void **state)
 {
 	struct model m = model_shrinkable();
 	char path[400];
@@ -105,7 +105,7 @@ static void stale_or_empty_offsets_are_ignored(void **state)
 }
 
 /* The offsets file describes the compacted segment, but the original segment was restored. */
-static void offsets_of_a_compacted_segment_hide_no_events_of_the_restored_original(void **state)
+static void a_segment_restored_after_compaction_is_readable_despite_a_newer_index(void **state)
 {
 	struct model m = model_shrinkable();
 	struct evlog *s;
@@ -332,9 +332,8 @@ static void a_full_disk_leaves_the_store_consistent_and_no_temporary_file(void *
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(stale_or_empty_offsets_are_ignored),
-	    cmocka_unit_test(
-		offsets_of_a_compacted_segment_hide_no_events_of_the_restored_original),
+	    cmocka_unit_test(a_stale_or_zeroed_offsets_file_hides_no_event),
+	    cmocka_unit_test(a_segment_restored_after_compaction_is_readable_despite_a_newer_index),
 	    cmocka_unit_test(a_flipped_bit_in_a_compacted_segment_is_found_and_repaired),
 	    cmocka_unit_test(a_line_deleted_from_a_compacted_segment_is_detected),
 	    cmocka_unit_test(a_damaged_store_is_not_compacted),

@@ -171,7 +171,7 @@ static void files_and_directory_have_the_modes_of_the_store(void **state)
 	umask(before);
 }
 
-static void a_damaged_slot_falls_back_to_the_other_slot(void **state)
+static void a_cursor_falls_back_to_its_previous_save_if_the_last_save_is_damaged(void **state)
 {
 	struct cursor_fixture *f = *state;
 	struct cursor_state st;
@@ -412,7 +412,7 @@ int main(void)
 	    WITH_STORE(a_cursor_that_was_never_saved_leaves_no_file),
 	    WITH_STORE(a_saved_cursor_is_read_back),
 	    WITH_STORE(files_and_directory_have_the_modes_of_the_store),
-	    WITH_STORE(a_damaged_slot_falls_back_to_the_other_slot),
+	    WITH_STORE(a_cursor_falls_back_to_its_previous_save_if_the_last_save_is_damaged),
 	    WITH_STORE(a_cursor_of_another_store_is_rejected),
 	    WITH_STORE(changing_a_cursor_in_a_read_only_store_fails),
 	    WITH_STORE(a_cursor_detects_whether_its_event_is_still_in_the_log),

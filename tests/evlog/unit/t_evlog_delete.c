@@ -105,7 +105,7 @@ static void a_deleted_stream_continues_with_the_next_version(void **state)
 	close_place(&p);
 }
 
-static void a_deletion_checks_the_expected_version_and_has_its_own_version(void **state)
+static void deleting_a_stream_fails_if_the_expected_version_is_wrong(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 
@@ -352,7 +352,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_deleted_stream_is_not_found_by_name),
 	    cmocka_unit_test(a_deleted_stream_continues_with_the_next_version),
-	    cmocka_unit_test(a_deletion_checks_the_expected_version_and_has_its_own_version),
+	    cmocka_unit_test(deleting_a_stream_fails_if_the_expected_version_is_wrong),
 	    cmocka_unit_test(a_missing_stream_cannot_be_deleted),
 	    cmocka_unit_test(a_permanently_deleted_stream_rejects_appends),
 	    cmocka_unit_test(a_soft_deletion_can_be_made_permanent),

@@ -436,7 +436,7 @@ static void a_search_by_time_finds_the_first_event_at_or_after_that_time(void **
 }
 
 /* With more than half of a segment's maximum number of events, the tables reach their full size. */
-static void two_handles_share_an_index_of_many_small_events_without_recovery(void **state)
+static void a_second_handle_reads_a_growing_index_without_triggering_recovery(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct err e;
@@ -487,7 +487,7 @@ int main(void)
 	    cmocka_unit_test(a_scan_from_any_sequence_returns_the_remaining_events_in_order),
 	    cmocka_unit_test(a_following_scan_continues_across_new_segments),
 	    cmocka_unit_test(a_search_by_time_finds_the_first_event_at_or_after_that_time),
-	    cmocka_unit_test(two_handles_share_an_index_of_many_small_events_without_recovery),
+	    cmocka_unit_test(a_second_handle_reads_a_growing_index_without_triggering_recovery),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -11,7 +11,7 @@
 
 #define SECOND INT64_C(1000000000)
 
-static void the_first_conflicts_cause_growing_pauses(void **state)
+static void the_pause_before_a_retry_grows_with_each_of_the_first_conflicts(void **state)
 {
 	uint64_t rng = seeded();
 
@@ -33,7 +33,7 @@ static void the_first_conflicts_cause_growing_pauses(void **state)
 	}
 }
 
-static void from_the_third_conflict_on_the_retry_lock_replaces_the_pause(void **state)
+static void after_three_conflicts_a_retry_takes_the_lock_instead_of_pausing(void **state)
 {
 	struct retry r = {.for_ns = 30 * SECOND};
 	int64_t delay = 0;
@@ -101,8 +101,8 @@ static void a_very_long_retry_time_does_not_overflow_the_deadline(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(the_first_conflicts_cause_growing_pauses),
-	    cmocka_unit_test(from_the_third_conflict_on_the_retry_lock_replaces_the_pause),
+	    cmocka_unit_test(the_pause_before_a_retry_grows_with_each_of_the_first_conflicts),
+	    cmocka_unit_test(after_three_conflicts_a_retry_takes_the_lock_instead_of_pausing),
 	    cmocka_unit_test(without_a_retry_lock_every_conflict_causes_a_bounded_pause),
 	    cmocka_unit_test(the_deadline_counts_from_the_first_conflict),
 	    cmocka_unit_test(a_retry_time_of_zero_disables_retries),

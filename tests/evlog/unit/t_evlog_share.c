@@ -80,7 +80,7 @@ static void concurrent_conditional_appends_win_each_version_exactly_once(void **
 }
 
 /* A process loads the index after it has read ctl, but before it takes the lock. */
-static void a_rollover_between_refresh_and_lookup_hides_no_stream(void **state)
+static void a_lookup_finds_all_streams_during_a_concurrent_segment_rollover(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -101,7 +101,7 @@ static void a_rollover_between_refresh_and_lookup_hides_no_stream(void **state)
 }
 
 /* The merge combines runs that a reader has loaded with runs of segments that it has not seen. */
-static void rollovers_and_a_merge_between_refresh_and_lookup_hide_no_stream(void **state)
+static void a_lookup_finds_all_streams_during_concurrent_rollovers_and_a_merge(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -143,7 +143,7 @@ static void rollovers_and_a_merge_between_refresh_and_lookup_hide_no_stream(void
 }
 
 /* Runs are merged while a reader iterates over the events that have one id. */
-static void a_merge_between_two_steps_of_a_lookup_hides_no_id(void **state)
+static void a_lookup_finds_an_id_during_a_concurrent_index_merge(void **state)
 {
 	const struct span stream = {"a", 1}, id = {"i", 1};
 	struct model m = model_begin();
@@ -271,9 +271,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(concurrent_conditional_appends_win_each_version_exactly_once),
-	    cmocka_unit_test(a_rollover_between_refresh_and_lookup_hides_no_stream),
-	    cmocka_unit_test(rollovers_and_a_merge_between_refresh_and_lookup_hide_no_stream),
-	    cmocka_unit_test(a_merge_between_two_steps_of_a_lookup_hides_no_id),
+	    cmocka_unit_test(a_lookup_finds_all_streams_during_a_concurrent_segment_rollover),
+	    cmocka_unit_test(a_lookup_finds_all_streams_during_concurrent_rollovers_and_a_merge),
+	    cmocka_unit_test(a_lookup_finds_an_id_during_a_concurrent_index_merge),
 	    cmocka_unit_test(events_truncated_by_repair_are_never_acknowledged),
 	    cmocka_unit_test(a_handle_opened_before_a_repair_can_still_read_and_append),
 	    cmocka_unit_test(a_follower_rereads_bytes_that_were_truncated_and_rewritten),

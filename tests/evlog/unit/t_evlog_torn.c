@@ -66,7 +66,7 @@ static uint64_t kept_before(const struct model *m, size_t hole)
 	return seq;
 }
 
-static void losing_any_sectors_after_the_last_sync_is_a_torn_tail(void **state)
+static void recovery_truncates_the_log_at_the_first_lost_unsynced_sector(void **state)
 {
 	size_t durable, size, sectors;
 	struct model m = begin_unsynced(&durable);
@@ -105,7 +105,7 @@ static void losing_any_sectors_after_the_last_sync_is_a_torn_tail(void **state)
 	model_end(&m);
 }
 
-static void a_hole_in_synced_data_is_damage(void **state)
+static void a_zeroed_sector_in_synced_data_is_reported_as_damage(void **state)
 {
 	struct model m = model_begin();
 	struct evlog *s = model_open(&m, m.from);
@@ -198,7 +198,10 @@ static size_t list_disposable(struct model *m, char names[16][80])
 	return n;
 }
 
-/* The files are corrupted in place, so that ctl's record of the log file stays valid. */
+/*
+ * The test corrupts the original store, not a copy. The control file ctl records the inode of the
+ * active segment, so a copy would have an outdated ctl even without any corruption.
+ */
 static void a_corrupt_ctl_or_index_file_changes_no_result(void **state)
 {
 	struct model m = model_small();
@@ -407,8 +410,8 @@ static void a_failed_sync_is_remembered_even_if_the_poison_file_cannot_be_synced
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(losing_any_sectors_after_the_last_sync_is_a_torn_tail),
-	    cmocka_unit_test(a_hole_in_synced_data_is_damage),
+	    cmocka_unit_test(recovery_truncates_the_log_at_the_first_lost_unsynced_sector),
+	    cmocka_unit_test(a_zeroed_sector_in_synced_data_is_reported_as_damage),
 	    cmocka_unit_test(repair_keeps_the_order_if_the_first_event_of_a_segment_is_lost),
 	    cmocka_unit_test(a_corrupt_ctl_or_index_file_changes_no_result),
 	    cmocka_unit_test(outdated_ctl_and_index_files_do_not_override_the_log),

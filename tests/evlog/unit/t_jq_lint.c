@@ -88,7 +88,7 @@ static void values_interpolated_into_sql_are_reported(void **state)
 	assert_lint_findings("{msql: \"\\(.a)\"}", "");
 }
 
-static void imports_are_detected_only_at_the_start(void **state)
+static void an_import_is_detected_only_at_the_start_of_a_jq_program(void **state)
 {
 	static const char *const with[] = {"import \"a\" as a; .", "# x\n\n include \"b\"; .",
 	                                   "module {}; ."};
@@ -111,7 +111,7 @@ int main(void)
 	    cmocka_unit_test(fields_strings_and_definitions_named_like_builtins_are_not_reported),
 	    cmocka_unit_test(builtins_inside_string_interpolations_are_reported),
 	    cmocka_unit_test(values_interpolated_into_sql_are_reported),
-	    cmocka_unit_test(imports_are_detected_only_at_the_start),
+	    cmocka_unit_test(an_import_is_detected_only_at_the_start_of_a_jq_program),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

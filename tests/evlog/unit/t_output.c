@@ -113,7 +113,7 @@ static void invalid_outputs_are_rejected_with_a_reason(void **state)
 		refuse_output(OUTPUT_ACCEPTS_SQL, bad[i].line, bad[i].why);
 }
 
-static void a_nul_in_a_name_is_refused_and_a_backslash_is_not(void **state)
+static void a_nul_character_in_a_table_or_column_name_is_rejected(void **state)
 {
 	struct outputs all;
 
@@ -165,7 +165,7 @@ int main(void)
 	    cmocka_unit_test(the_outputs_of_a_projection_are_parsed_in_their_original_order),
 	    cmocka_unit_test(an_event_may_have_no_output),
 	    cmocka_unit_test(invalid_outputs_are_rejected_with_a_reason),
-	    cmocka_unit_test(a_nul_in_a_name_is_refused_and_a_backslash_is_not),
+	    cmocka_unit_test(a_nul_character_in_a_table_or_column_name_is_rejected),
 	    cmocka_unit_test(sql_is_rejected_for_targets_without_sql),
 	    cmocka_unit_test(an_output_with_too_many_columns_is_rejected),
 	};

@@ -344,7 +344,7 @@ static void a_row_is_read_by_its_path(void **state)
 }
 
 /* This simulates a writer that was killed after writing the state, but before the row files. */
-static void an_interrupted_batch_is_readable_and_is_completed_on_opening(void **state)
+static void opening_a_model_completes_a_batch_that_a_crash_interrupted(void **state)
 {
 	struct fixture *f = *state;
 	struct rowdir_owner owner = config().owner;
@@ -397,7 +397,7 @@ int main(void)
 	    T(a_directory_with_unrelated_files_is_rejected),
 	    T(damaged_model_files_are_detected),
 	    T(a_row_is_read_by_its_path),
-	    T(an_interrupted_batch_is_readable_and_is_completed_on_opening),
+	    T(opening_a_model_completes_a_batch_that_a_crash_interrupted),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -72,7 +72,7 @@ static void names_stay_inside_their_quotes(void **state)
 	       "WHERE \"t\"\"; DROP TABLE t; --\".\"\"\" OR 1=1\"=?1");
 }
 
-static void outputs_share_a_statement_shape_only_if_just_their_values_differ(void **state)
+static void outputs_that_differ_only_in_their_values_share_an_sql_statement(void **state)
 {
 	static const char *const lines[] = {
 	    "[{\"upsert\":\"t\",\"key\":{\"k\":1},\"set\":{\"a\":1}}]",
@@ -110,7 +110,7 @@ int main(void)
 	    cmocka_unit_test(an_upsert_with_only_a_key_generates_no_update_statement),
 	    cmocka_unit_test(a_delete_names_all_columns_of_the_key),
 	    cmocka_unit_test(names_stay_inside_their_quotes),
-	    cmocka_unit_test(outputs_share_a_statement_shape_only_if_just_their_values_differ),
+	    cmocka_unit_test(outputs_that_differ_only_in_their_values_share_an_sql_statement),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
