@@ -65,7 +65,7 @@ has_settled_after_loss() {
 	[ "$(<seen)" = value ]
 }
 
-@test "a lone node configured for three replicas fails an import, and suggests --replicas 1" {
+@test "import into a single node that needs three replicas fails and suggests --replicas 1" {
 	start_node 1 --bootstrap-expect 1
 	use_all
 	wait_for 60 grep -q 'has all records' log1
@@ -99,7 +99,7 @@ import_beside_old_nodes() {
 	ring_contains /dev/null
 }
 
-@test "reads of lost names fail, and --lost keeps writes and deletions made since the loss" {
+@test "import --lost does not undo writes and deletions made after the records were lost" {
 	prepare_loss
 	jq -nc --arg name "${names[3]}" '{$name, value: ("x" * 1048576)}' >large
 	kill_nodes "${holders[@]}"
@@ -118,7 +118,7 @@ import_beside_old_nodes() {
 	run -1 chordctl get "${names[2]}"
 }
 
-@test "values and deletions on nodes that return override the records from import --lost" {
+@test "when lost nodes return, their values and deletions override those of import --lost" {
 	local i
 	prepare_loss
 	chordctl del "${names[0]}"
@@ -134,7 +134,7 @@ import_beside_old_nodes() {
 	ring_contains expected
 }
 
-@test "--lost restores the records of nodes that have not returned after a full stop" {
+@test "import --lost restores the records of nodes that are missing after a whole-ring restart" {
 	local i
 	prepare_loss
 	kill_nodes "${!pid[@]}"

@@ -53,7 +53,7 @@ start_alone() {
 	exits_with 64 chordctl put x 3 --if-version 7
 }
 
-@test "put --ttl makes a key expire, and put --w rejects an impossible write quorum" {
+@test "a key that is written with put --ttl expires" {
 	start_alone
 	chordctl put x 1 --ttl 200ms
 	wait_for 30 exits_with 1 chordctl get x
@@ -100,7 +100,7 @@ c = s.accept()[0]; c.recv(9999); c.sendall(open("lie", "rb").read())' >lying 3>&
 }
 
 # bats test_tags=quick
-@test "trace names the same owner from every node, and ring lists all members" {
+@test "trace reports the same owner for a key, whichever node it queries" {
 	local owner
 	start_ring 3
 	owner=$(chordctl trace x | awk '/^owner/ { print $3 }')
@@ -205,7 +205,7 @@ EOF
 	[[ $status -eq 65 && $output == *"id does not match the hash of the value"* ]]
 }
 
-@test "check waits for a node that has not started yet, and counts the nodes" {
+@test "check -w waits for a node that has not started yet" {
 	local checked
 	export CHORDD_STORE=unix:$PWD/node
 	exits_with 69 chordctl check
@@ -217,7 +217,7 @@ EOF
 	[[ $status -eq 1 && $output == "the ring has 1 nodes, expected at least 2" ]]
 }
 
-@test "check does not report writes in progress, even to a single name" {
+@test "check does not report differing replicas while writes are in progress" {
 	local writer failures=0
 	start_ring 3
 	until [ -e stop ]; do

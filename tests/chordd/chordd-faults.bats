@@ -142,7 +142,7 @@ restart_node() {
 # lost_arcs N: prints the number of lost arcs that node N reports.
 lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 
-@test "when 30 % of nodes die, only records without a live copy are lost, and check lists them" {
+@test "when 30 % of the nodes die, only the records without a surviving copy are lost" {
 	local order i=0 id owner dead=() doomed=0 keys=40 n=7
 	[ -z "${SOAK-}" ] || keys=400 n=20
 	start_ring "$n"
@@ -180,7 +180,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 	[ "$(chordctl export | wc -l)" -eq $((keys - doomed)) ]
 }
 
-@test "lost records return when only their owner comes back" {
+@test "lost records are recovered when their owner restarts, although its replicas stay down" {
 	local order i dead=()
 	start_ring 5
 	put_keys 20
@@ -237,7 +237,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 # has_lost N: succeeds if node N reports lost arcs.
 has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 
-@test "a node that reported lost records while isolated stops reporting them when peers return" {
+@test "an isolated node stops reporting lost records when its peers are reachable again" {
 	local i
 	start_ring 5
 	put_keys 40
@@ -251,7 +251,7 @@ has_lost() { [ "$(lost_arcs "$1")" -gt 0 ]; }
 	[ "$(chordctl check 2>&1)" = "5 nodes, 40 records, 3 copies of each" ]
 }
 
-@test "check reports a dead node until check --forget, but does not report a node that left" {
+@test "check reports a killed node as unreachable until check --forget is run" {
 	local gone
 	start_ring 5
 	put_keys 5

@@ -25,7 +25,7 @@ alone() {
 	kill_nodes 1
 }
 
-@test "a single node without its record files exits 8, also if its peers or lock file is missing" {
+@test "a single node whose record files are missing exits with status 8" {
 	local part
 	alone
 	cp -a d1 whole
@@ -45,7 +45,7 @@ alone() {
 	wait_for 60 chordctl get x
 }
 
-@test "a single node without its identity serves its records, but refuses to join a ring" {
+@test "a single node whose identity file is missing refuses to join a ring" {
 	alone
 	rm d1/identity
 	ends_with 78 "the ring that the records belong to is unknown" 1 --join 127.0.0.1:1
@@ -57,7 +57,7 @@ alone() {
 	[ "$(chordctl get x)" = 1 ]
 }
 
-@test "in a ring, missing records are restored from other nodes, and this is reported" {
+@test "a ring member whose records directory is missing fetches the records from other nodes" {
 	start_ring 3
 	chordctl put x kept
 	kill_nodes 2

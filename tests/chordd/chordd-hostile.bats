@@ -9,7 +9,7 @@ teardown() {
 	chordd_teardown
 }
 
-@test "junk, half requests and foreign nodes on the port do no harm" {
+@test "a node keeps serving after junk, incomplete requests and connections from another ring" {
 	local to host port
 	start_node 1 --dev
 	wait_for 30 http GET /readyz 200
@@ -47,7 +47,7 @@ teardown() {
 
 id_of() { printf %s "$1" | b2sum -l 256 | cut -d' ' -f1; }
 
-@test "forged records, neighbours and ids from a node are rejected" {
+@test "a node rejects forged records and false neighbours that a peer sends" {
 	start_node 1 --dev
 	wait_for 30 http GET /readyz 200
 	http PUT /v1/kv/victim 200 --data-binary mine

@@ -28,7 +28,7 @@ join_as_new_node() {
 }
 
 # bats test_tags=quick
-@test "only a new node chooses its position, and it keeps that id" {
+@test "a joining node chooses its ring position once, and keeps it after a restart" {
 	start_ring 3 --bootstrap-expect 3
 	run -1 grep position log1 log2 log3
 	chordctl put name value
@@ -65,7 +65,7 @@ join_released_ring() {
 	run -1 grep 'starting a new ring' log4 log5
 }
 
-@test "a node joins although its contact is suspended during the survey" {
+@test "a new node joins even if the node that it contacted is suspended during the join" {
 	start_ring 4
 	start_node 5
 	wait_for 60 exits_with 1 grep -qx 'ring 0*' d5/identity

@@ -38,7 +38,7 @@ is_incomplete() {
 }
 exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 
-@test "after all nodes stop, export, ls, check and reads fail until each key range has a node" {
+@test "after a whole-ring restart, reads and listings fail until a copy of every key is back" {
 	local id
 	fill_ring 5
 	# The id of a node is always in its own arc.
@@ -56,7 +56,7 @@ exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 	run -1 chordctl cat "$id"
 }
 
-@test "check reports a node that has not returned after a full stop" {
+@test "check reports a node that is still missing after all nodes were stopped and restarted" {
 	local gone
 	reports_gone() { [[ $(chordctl check 2>&1) == *"$gone has been unreachable"* ]]; }
 	is_quiet() { [ -z "$(chordctl check -q 2>&1)" ]; }
@@ -80,7 +80,7 @@ exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 	wait_for_ring -q
 }
 
-@test "a single node of a ring of three exports all records after a full stop" {
+@test "after a ring of three is stopped, one restarted node is enough to export all records" {
 	fill_ring 3
 	kill_nodes 1 2 3
 	start_nodes 1

@@ -62,7 +62,7 @@ read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
 	[ "$(chordctl ls --timeout 60s | wc -l)" -eq 50 ]
 }
 
-@test "/v1/names marks the list of another node's arc as partial" {
+@test "/v1/names marks its reply as partial for a key range that another node owns" {
 	local own other
 	start_ring 2 --replicas 2
 	own=$(node_says 1 /v1/node | jq -r .node.id)
@@ -108,7 +108,7 @@ has_copies() { [ "$(chordctl ring -o json | jq -s 'map(.records) | add')" -eq "$
 	done
 }
 
-@test "dropped copies do not return at a restart, but can be stored again" {
+@test "surplus copies that a node has dropped do not reappear when it restarts" {
 	start_ring 1 --replicas 1 --compare-every 1s
 	put_many 200
 	start_node 2 --replicas 1

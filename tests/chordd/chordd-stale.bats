@@ -50,7 +50,7 @@ start_ring_with_names() {
 	for i in 1 2 3; do wait_for 60 has_history "$i"; done
 }
 
-@test "every verb refuses a URL with hosts of two rings" {
+@test "chordctl commands refuse a URL whose hosts belong to two different rings" {
 	local verb
 	start_node 1 --dev
 	start_node 2 --dev
@@ -67,7 +67,7 @@ start_ring_with_names() {
 	[ "$(chordctl get a)" = b ]
 }
 
-@test "a node that has not joined yet does not list an empty ring" {
+@test "ls exits with status 75 on a node that has not joined a ring yet" {
 	start_node 1 --join "127.0.0.2:$(free_port)"
 	use_all
 	run -75 chordctl ls
@@ -86,7 +86,7 @@ start_ring_with_names() {
 	[[ $output == *"the ring is split"* ]]
 }
 
-@test "a node that missed a deletion two days ago exits, and the fix that it suggests works" {
+@test "a node that missed a deletion 50 hours ago exits 78 until its records are moved away" {
 	start_ring_with_names
 	wait_for_neighbours
 	crash_nodes 3
@@ -128,15 +128,15 @@ miss_deletion_after() {
 	[ "$(chordctl ls --timeout 60s)" = kept ]
 }
 
-@test "a node that left before a deletion exits 78 when the ring restarts nine days later" {
+@test "a node that was stopped and missed a deletion exits 78 when restarted nine days later" {
 	miss_deletion_after TERM
 }
 
-@test "a node that died just before a deletion exits 78 when the ring restarts nine days later" {
+@test "a node that was killed and missed a deletion exits 78 when restarted nine days later" {
 	miss_deletion_after KILL
 }
 
-@test "a majority starts again after a full stop, and a minority reports what it waits for" {
+@test "a stopped ring resumes only when a majority of its former members has restarted" {
 	local i
 	start_ring_with_names
 	for i in 2 1 3; do stop_node TERM "$i"; done
@@ -159,7 +159,7 @@ has_returned() {
 	    END { exit !(away && synced > away) }' "d$1/ring-history"
 }
 
-@test "a node that restarts finds its ring through a node that had only just joined" {
+@test "a restarted node rejoins through recently added members if its --join address is dead" {
 	start_ring 2 --replicas 2
 	wait_for 60 remembers 2 1
 	start_node 3 --replicas 2
@@ -173,7 +173,7 @@ has_returned() {
 	wait_for 60 has_members 3
 }
 
-@test "two stale nodes that formed a ring stop when a former peer returns" {
+@test "two nodes that were down for days exit 78 when a peer with newer data contacts them" {
 	local i status
 	# The nodes are empty: such a node could still copy old records from the other stale node.
 	start_ring 3
@@ -215,7 +215,7 @@ has_returned() {
 	[ "$(chordctl ls)" = kept ]
 }
 
-@test "a node keeps files that it did not create, and a segment whose head is damaged" {
+@test "recovery deletes neither unrelated files nor a record file with a damaged header" {
 	start_ring 1 --replicas 1
 	chordctl put a precious
 	echo mine | tee d1/history d1/records/notes >d1/records/old.records
@@ -228,7 +228,7 @@ has_returned() {
 	[ "$(cat d1/history d1/records/notes d1/records/old.records | grep -c mine)" = 3 ]
 }
 
-@test "check warns about a host of the URL that has not joined the ring" {
+@test "check warns if a host in the store URL has not joined the ring" {
 	start_ring 1 --replicas 1
 	start_node 2 --replicas 1 --join "127.0.0.3:$(free_port)"
 	use_all

@@ -163,7 +163,7 @@ etag() { sed -n 's/^ETag: "\(.*\)"\r$/\1/p' head; }
 	[ "$(<failure)" = 18 ] # This is curl's status for a partial transfer.
 }
 
-@test "a leaving node asks systemd to wait for longer than --leave-timeout" {
+@test "a stopping node extends systemd's stop timeout to cover --leave-timeout" {
 	needs socat
 	socat -u UNIX-RECV:notify - >states 3>&- &
 	started $!

@@ -143,7 +143,7 @@ field() {
 	done
 }
 
-@test "load includes replicas in its figures, and --choose balances a ring of 1,000 nodes" {
+@test "in a simulated ring of 1,000 nodes, load --choose spreads the keys more evenly" {
 	local ring=(--n 1000 --keys 2000000 --replicas 3 --seed 1 --json)
 	chordsim load "${ring[@]}" | jq -e '.mean == 6000 and .p99 > 2 * .mean'
 	chordsim load "${ring[@]}" --choose | jq -e '.mean == 6000 and .max < 1.4 * .mean'

@@ -35,7 +35,7 @@ second_holder_is_alone() {
 	[ -z "$holder" ]
 }
 
-@test "a restore terminates a lock's holder before a waiting dlock --shared can start" {
+@test "snapshot restore stops a lock's holder before a waiting dlock --shared gets the lock" {
 	raftctl snapshot save s.snap
 	hold
 	second_holder_is_alone --shared raftctl snapshot restore s.snap
@@ -63,7 +63,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	dlock -w 120s job flock -n running true
 }
 
-@test "del of a lock's key waits for the holder that another raftctl is already terminating" {
+@test "del of a lock's key waits for the holder to exit, even if another del is in progress" {
 	hold
 	run_twice 0 raftctl del dlock/job
 	dlock -w 120s job flock -n running true
@@ -87,7 +87,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	kill -0 "$holder"
 }
 
-@test "del --all inside a lock deletes the keys, and warns about that lock" {
+@test "del --all warns if it runs under a dlock lock that it deletes" {
 	dlock --ttl 10m job raftctl del --all 2>err || :
 	grep -q "this command runs under the lock 'dlock/job'" err
 	run -1 raftctl get a
@@ -103,7 +103,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	[ "$(raftctl ls)" = a ]
 }
 
-@test "import reports whether it read the values of an ambiguous array as text or as base64" {
+@test "import reports whether it decoded ambiguous JSON values as text or as base64" {
 	run -0 raftctl import <<<'[{"key":"x","flags":"3","value":"Yg=="}]'
 	[[ $output == *"read as text"* ]]
 	run -0 raftctl import <<<'[{"key":"x","value":"test"},{"key":"y","value":"test"}]'
@@ -122,7 +122,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	[ "$(cat s.kept-1 s.1.kept-1)" = $'notes\nmore' ]
 }
 
-@test "recover and a new node refuse a log directory with unrelated files, and keep the files" {
+@test "recover and raftd do not delete unrelated files that are in a log directory" {
 	start_raftd --data d
 	raftctl put a b --timeout 60s
 	kill "$raftd"
@@ -153,7 +153,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	[ "$(raftctl get dlock/free)" = old ]
 }
 
-@test "import and restore keep the record of a finished dlock --once time slot" {
+@test "a completed dlock --once job does not run again after an import or a restore" {
 	use_noon_zone
 	start_raftd
 	export DLOCK_STORE=$RAFTD_STORE

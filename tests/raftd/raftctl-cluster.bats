@@ -122,7 +122,7 @@ is_refused() {
 	done
 }
 
-@test "hosts of two clusters are refused before anything runs, and the URL can pin a cluster" {
+@test "raftctl and dlock refuse a URL whose hosts belong to two different clusters" {
 	local i before
 	two_clusters
 	is_refused raftctl put k v
@@ -194,7 +194,7 @@ replace() {
 	start_node "$1" --listen "${address[$1]}"
 }
 
-@test "a different cluster neither renews a lock nor grants it to a waiting client" {
+@test "dlock does not fail over to a host that belongs to a different cluster" {
 	local status=0
 	start_node a --session-ttl-min 1s
 	start_node b
@@ -221,7 +221,7 @@ replace() {
 	[ ! -e ran ]
 }
 
-@test "dlock --restart waits after a run until the hosts form one cluster again" {
+@test "dlock --restart does not restart its command while its hosts are in two clusters" {
 	start_node a
 	start_node b
 	kill_node b
@@ -264,7 +264,7 @@ put_at_index() {
 	[ "$(index_of "$2")" -eq "$1" ]
 }
 
-@test "watch reports a key of a different cluster, even if it has the same index" {
+@test "after the cluster is replaced, watch reports a new value that has the old value's index" {
 	start_node a
 	use a
 	put_at_index 16 k old

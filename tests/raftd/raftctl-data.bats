@@ -123,7 +123,7 @@ assert all == {member(e, "key"): (member(e, "value"), int(e["flags"])) for e in 
 	[ "$(raftctl get a)" = Yg== ]
 }
 
-@test "an entry that the store refuses exits 65, naming its line and what was written" {
+@test "import exits with status 65 and names the line of an oversized key or value" {
 	start_raftd
 	local long
 	printf -v long '%04097d' 0
@@ -145,7 +145,7 @@ assert all == {member(e, "key"): (member(e, "value"), int(e["flags"])) for e in 
 }
 
 # bats test_tags=quick
-@test "a backup restores everything, and is verified before it gets its final name" {
+@test "snapshot restore brings back exactly the keys that snapshot save stored" {
 	start_raftd
 	fill
 	raftctl export >before
@@ -160,7 +160,7 @@ assert all == {member(e, "key"): (member(e, "value"), int(e["flags"])) for e in 
 	[ "$(ls)" = "$(printf '%s\n' backup before lines log port)" ]
 }
 
-@test "a backup does not replace a symlink, pipe or device, and - means stdout" {
+@test "snapshot save writes through a symlink, pipe or device instead of replacing it" {
 	start_raftd
 	raftctl put k v
 	mkdir nas
@@ -220,7 +220,7 @@ server.serve_forever()' >other 3>&- &
 	[[ $stderr == *"not a raftd server"*"'raftctl export' and 'import'"* && ! -e backup ]]
 }
 
-@test "export does not buffer an endless entry, and reports that it is incomplete" {
+@test "export exits with status 69 if the server sends an oversized entry" {
 	python3 -c 'import socket
 s = socket.socket(); s.bind(("127.0.0.1", 0)); s.listen()
 print(s.getsockname()[1], flush=True)

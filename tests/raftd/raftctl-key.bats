@@ -192,7 +192,7 @@ by_hand() {
 }
 has_read() { [ "$(grep -c 'cluster key reloaded' log.b)" -gt "$1" ]; }
 
-@test "key change gives advice for an unwritable key file, and resumes after the manual fix" {
+@test "key change finishes after the operator edits a key file that the node cannot write" {
 	local name file
 	# Even root cannot replace this file: a temporary file's name would be too long.
 	file=$PWD/etc.b/$(printf 'k%.0s' {1..250})
@@ -242,7 +242,7 @@ is_told() { [[ $output == *"$1"*SIGHUP* ]]; }
 	is_out
 }
 
-@test "a key change that was killed at its very end does not affect the next key change" {
+@test "key change generates a new key despite a leftover file from the previous key change" {
 	fleet
 	raftctl key change
 	cp own.key own.key.new
@@ -252,7 +252,7 @@ is_told() { [[ $output == *"$1"*SIGHUP* ]]; }
 	is_new etc.{a,b,c}/key
 }
 
-@test "a node with only the old key does not delay a key change, whatever the timeout" {
+@test "key change finishes although the previous key change left one node on the old key" {
 	fleet
 	raftctl key change --keep-old --without c
 	raftctl key change --timeout 600s
@@ -291,7 +291,7 @@ is_over() { ! raftctl session info "$1" >/dev/null; }
 	is_out
 }
 
-@test "a key change requires the cluster key, and access tokens are enforced" {
+@test "key change is refused with a read token, and succeeds with a write token" {
 	raftctl token add t read --file tokens >reader
 	raftctl token add w write --file tokens >writer
 	chmod 600 reader writer
@@ -318,7 +318,7 @@ is_over() { ! raftctl session info "$1" >/dev/null; }
 	[ ! -e own.key.new ]
 }
 
-@test "key change says that a chordd with the same key file needs SIGHUP" {
+@test "key change advises sending SIGHUP to a chordd that shares the key file" {
 	start_raftd --key-file own.key
 	CHORDD_STORE=http://127.0.0.1:$(free_port)
 	export CHORDD_STORE

@@ -74,7 +74,7 @@ spoil() {
 	[ "$(raftctl get k3)" = 'value 3' ]
 }
 
-@test "raftd names a misnamed copy of a segment, and has all keys after its removal" {
+@test "raftd refuses to start until a misnamed copy of a log segment is removed" {
 	start_raftd --data d
 	raftctl put k v
 	stop_node_of_pid
@@ -111,7 +111,7 @@ spoil() {
 	[ "$(curl -sS "http://$(address_of c)/v1/kv/k?raw&stale")" = 'a value' ]
 }
 
-@test "a path that is not a node's directory exits with status 66 or 78" {
+@test "wal check and recover fail on a missing or empty directory" {
 	mkdir empty
 	run -66 raftctl wal check none
 	run -78 raftctl wal check empty

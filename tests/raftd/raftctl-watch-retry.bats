@@ -20,7 +20,7 @@ teardown() {
 	raftd_teardown
 }
 
-@test "a change and a deletion are retried until the command succeeds" {
+@test "watch retries its command for a put or a deletion until the command succeeds" {
 	touch busy.first busy.deleted
 	raftctl put k first
 	raftctl watch k --since 0 -- sh apply 3>&- &
@@ -34,7 +34,7 @@ teardown() {
 	wait_for 60 grep -q deleted applied
 }
 
-@test "a newer value replaces a retry, and other keys and statuses are not affected" {
+@test "watch stops retrying its command for an old value when the key gets a newer value" {
 	touch busy.old busy.last
 	raftctl put p/a old
 	raftctl put p/b invalid
@@ -49,7 +49,7 @@ teardown() {
 	[ "$(xargs <applied)" = 'invalid new last' ]
 }
 
-@test "a watch that ends with an unapplied change exits with status 75" {
+@test "watch exits with status 75 if it ends while its command still needs a retry" {
 	raftctl put k v
 	run -75 raftctl watch k --since 0 --timeout 200ms -- sh -c 'exit 75'
 	run -75 raftctl watch k --since 0 --once -- sh -c 'exit 75'

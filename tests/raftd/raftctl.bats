@@ -327,7 +327,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	[ "$(raftctl -s "http://127.0.0.1:$(<other)" ls)" = $'\xEF\xBF\xBD\nplain' ]
 }
 
-@test "watch reports puts and deletes of its key only" {
+@test "watch KEY reports puts and deletes of that key, and ignores other keys" {
 	start_raftd
 	raftctl put k old
 	raftctl watch k >told 3>&- &

@@ -273,7 +273,7 @@ watch_key() {
 	done
 }
 
-@test "a watch on a follower sees no older index after a newer index, and sees the last value" {
+@test "a watch on a follower never sees the index decrease while other nodes are killed" {
 	begin_cluster 3
 	answer_of a PUT /v1/kv/watched 200 -d 0
 	name=$(other_than "$(leader)")

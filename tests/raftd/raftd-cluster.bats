@@ -98,7 +98,7 @@ teardown() { raftd_teardown; }
 	[ "$(answer_of "$n" PUT /v1/kv/k 200 -d v)" = true ]
 }
 
-@test "after all nodes restart on new ports, one --join address is enough" {
+@test "a cluster whose nodes all restart on new ports recovers with one --join address" {
 	start_cluster 3
 	answer_of a PUT /v1/kv/k 200 -d v
 	for n in a b c; do
@@ -148,7 +148,7 @@ teardown() { raftd_teardown; }
 	wait_for 60 grep 'this node was removed' "log.$n"
 }
 
-@test "a node whose disk was wiped replaces its former membership" {
+@test "a node whose disk was wiped rejoins and replaces its old entry in the member list" {
 	start_cluster 3
 	for n in a b c; do
 		[ "$n" = "$(leader)" ] || break
@@ -222,7 +222,7 @@ lose_majority() {
 	    [ "$(<written)" != "No cluster leader" ]
 }
 
-@test "requests in flight when the majority is lost wait no longer than new requests" {
+@test "pending requests fail promptly when the cluster loses its majority" {
 	local leads
 	start_cluster 3
 	wait_for 120 lose_majority
@@ -292,7 +292,7 @@ header_of() { curl -sS -m 60 -D - -o /dev/null "http://${address[$1]}/v1/status/
 	answer_of a GET /v1/kv/other 404
 }
 
-@test "a node with an empty directory reports a new store, and refuses peers of the old cluster" {
+@test "a wiped node that restarts without --join creates a new store and refuses its old peers" {
 	start_cluster 3
 	[ "$(cat log.? | grep -c 'a new store begins')" = 1 ]
 	stop_node b
@@ -308,7 +308,7 @@ header_of() { curl -sS -m 60 -D - -o /dev/null "http://${address[$1]}/v1/status/
 	wait_for 60 says
 }
 
-@test "--cluster names a new or running cluster, and nodes with different names do not join" {
+@test "a node cannot join a cluster that has a different --cluster name" {
 	start_cluster 3
 	for n in a b c; do
 		[ -z "$(header_of "$n" X-Raftd-Cluster-Name)" ]

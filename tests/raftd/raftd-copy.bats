@@ -54,7 +54,7 @@ is_whole() { [ "$(status_of "$1" .Applied)" = "$(status_of "$(leader)" .Commit)"
 	run ! grep -q 'is a copy' log.c
 }
 
-@test "the vote of an old copy cannot lose writes that its node had acknowledged" {
+@test "acknowledged writes survive when a node restarts from an old copy of its directory" {
 	start_cluster 3
 	answer_of a PUT /v1/kv/before 200 -d v
 	wait_for 60 is_whole c
@@ -116,7 +116,7 @@ is_whole() { [ "$(status_of "$1" .Applied)" = "$(status_of "$(leader)" .Commit)"
 	wait_for 60 votes "$(leader)"
 }
 
-@test "a node cloned before it contacted any peer becomes a separate node" {
+@test "a data directory copied before the cluster was formed starts as a separate node" {
 	start_node a --bootstrap-expect 2
 	stop_node a
 	cp -r a b
@@ -126,7 +126,7 @@ is_whole() { [ "$(status_of "$1" .Applied)" = "$(status_of "$(leader)" .Commit)"
 	[ "$(status_of a '.Members | length')" = 2 ]
 }
 
-@test "a node started from a copy of its single-node state rejoins the cluster that has grown" {
+@test "a node restored from a copy made before the cluster grew rejoins and gets the new data" {
 	start_node a
 	answer_of a PUT /v1/kv/k 200 -d old
 	stop_node a
@@ -143,7 +143,7 @@ is_whole() { [ "$(status_of "$1" .Applied)" = "$(status_of "$(leader)" .Commit)"
 	[ "$(answer_of a GET '/v1/kv/k?raw' 200)" = new ]
 }
 
-@test "a node started from a copy with an outdated voter list waits, and reports the reason" {
+@test "a node restored from a copy with an outdated member list waits and reports why" {
 	start_cluster 3
 	wait_for 60 votes b
 	stop_node b

@@ -22,7 +22,7 @@ why() { [[ "$(status_of "$1" .Why)" == *"$2"* ]]; }
 seals() { SHOAL_KEY_FILE=cluster.key raftctl --store "$store" "$@"; }
 
 # bats test_tags=quick
-@test "a non-local address requires a cluster key, and a wildcard address also --advertise" {
+@test "listening on a non-local address requires a cluster key" {
 	run -78 --separate-stderr raftd --dev --check --listen 192.0.2.1:0
 	[[ $stderr == *"192.0.2.1:0"*"cluster key"* ]]
 	raftd --dev --check --listen 192.0.2.1:0 --key-file cluster.key
@@ -137,7 +137,7 @@ has_value() { [ "$(answer_of "$1" GET '/v1/kv/k?raw&stale' 200)" = "$2" ]; }
 	[ "$(status_of a '.Members | length')" = 1 ]
 }
 
-@test "raftctl with the cluster key works from anywhere; a missing or wrong key is explained" {
+@test "raftctl needs the correct cluster key to use a node at a non-loopback address" {
 	local out
 	out=$(non_loopback_address)
 	start_node a --listen "$out:0" --key-file cluster.key

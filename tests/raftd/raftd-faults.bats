@@ -51,7 +51,7 @@ ends_with() {
 	}
 }
 
-@test "the checker of these tests detects a lost write" {
+@test "the linearizability checker detects writes lost by rolling back the data directory" {
 	start_again
 	start_load unix:n
 	works
@@ -233,7 +233,7 @@ writes_wait() { [ "$(metric raftd_disk_stall_seconds | cut -d. -f1)" -ge 1 ]; }
 }
 
 # A clean shutdown marks the whole log as durable, so damage is never mistaken for a torn tail.
-@test "a corrupted byte anywhere in the log exits with status 8" {
+@test "raftd exits with status 8 if any byte of its log is corrupted" {
 	local at was left
 	left=$(rounds 10)
 	start_again

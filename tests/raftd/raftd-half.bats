@@ -58,7 +58,7 @@ files_of() { find "$1" -type f ! -name lock -exec sha256sum {} + | sort; }
 	wait_for 60 votes
 }
 
-@test "a log without its identity exits 78, and wal repair restores the identity from the log" {
+@test "wal repair recreates a missing identity file from the log" {
 	start_raftd --data d
 	raftctl put a b
 	end_raftd
@@ -78,7 +78,7 @@ files_of() { find "$1" -type f ! -name lock -exec sha256sum {} + | sort; }
 	[ "$(raftctl get a)" = b ]
 }
 
-@test "a log is not used with an identity from before the cluster or from another node" {
+@test "raftd refuses to start with an outdated identity file or that of another node" {
 	start_node w --bootstrap-expect 2
 	stop_node w
 	start_raftd --data d
@@ -94,7 +94,7 @@ files_of() { find "$1" -type f ! -name lock -exec sha256sum {} + | sort; }
 	[ "$(raftctl get a)" = b ]
 }
 
-@test "with any log files missing, the node either exits 8 or has lost nothing" {
+@test "if log files are missing, raftd exits with status 8 unless it still has all data" {
 	local i kept left lost
 	start_raftd --data d --snapshot-entries 20
 	head -c 400000 /dev/zero >value
@@ -168,7 +168,7 @@ begin_founding() {
 	founder=$!
 }
 
-@test "a data directory of chordd is refused, and is not called damaged" {
+@test "raftd refuses a chordd data directory, and does not suggest a repair" {
 	local chordd
 	chordd --data y --listen 127.0.0.1:0 --port-file y.port 2>y.log 3>&- &
 	chordd=$!

@@ -119,7 +119,7 @@ read_and_delete_tree() {
 	answer GET /v1/kv/k 404
 }
 
-@test "a long reply is completed after TERM" {
+@test "raftd finishes sending a large reply after it receives SIGTERM" {
 	local i
 	start_raftd
 	for i in {1..40}; do head -c 500000 /dev/zero | raftctl put "k/$i" - >/dev/null; done
@@ -144,7 +144,7 @@ read_and_delete_tree() {
 	[ "$(answer GET '/v1/kv/k?raw' 200 | wc -c)" -eq 500000 ]
 }
 
-@test "raftctl txn reports an unknown outcome only for a transaction that writes" {
+@test "a raftctl txn that times out exits 76 if it writes, and 75 if it only reads" {
 	start_raftd
 	kill -STOP "$raftd"
 	txn_body get k | exits_with 75 raftctl -s "$url" --timeout 500ms txn

@@ -110,7 +110,7 @@ compacted() {
 	[ "$(answer GET /v1/log 200 | tail -n 1 | jq -r '.Ops[0].Value | @base64d')" = 30 ]
 }
 
-@test "a slow reader is notified and disconnected, and uses no extra memory meanwhile" {
+@test "a client that reads /v1/log too slowly gets an error and is disconnected" {
 	start_raftd --snapshot-entries 10
 	follow slow '&index=1'
 	wait_for 60 has slow '.Index == "1"'

@@ -119,7 +119,7 @@ reaches_all() {
 	    jq -e '[.Members[] | select(.Link == "up")] | length == 3' >/dev/null
 }
 
-@test "raftd: known members without tokens are accepted, until they have once presented a token" {
+@test "raftd: access tokens can be enabled node by node in a running cluster" {
 	start_cluster 3
 	local name
 	for name in a b c; do
@@ -149,7 +149,7 @@ link_of_b() {
 }
 
 # A proxy at the old address forwards all traffic, and the node cannot announce its new address.
-@test "raftd: a node that has moved refuses a link through a proxy at its former address" {
+@test "raftd: a node that has moved refuses peer connections forwarded from its old address" {
 	start_proxy a=unix:a.sock b=unix:b.sock
 	local there
 	there=127.0.0.1:$(link_port a)

@@ -33,7 +33,7 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	dlock f dlock fence res true
 }
 
-@test "after a restore all indexes exceed those of the backup, even in an older store" {
+@test "a restore into an older store yields indexes above those of the backup's source store" {
 	older=$RAFTD_STORE
 	start_another
 	raftctl put a 1
@@ -53,13 +53,13 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	[ "$(token f)" -gt "$fence" ]
 }
 
-@test "a backup from an old release, with small indexes, is restored with higher indexes" {
+@test "a backup from an old release is restored with indexes above its original indexes" {
 	raftctl snapshot restore "$BATS_TEST_DIRNAME/../released/cc249fb.snap"
 	[ "$(raftctl get --json a | jq -r .index)" -gt 43 ]
 	[ "$(raftctl get a)" = 40 ]
 }
 
-@test "after a restore cas, blocking queries, sessions and transactions agree on the indexes" {
+@test "after a restore, cas and blocking queries treat earlier indexes as outdated" {
 	raftctl put a 1
 	old=$(raftctl get --json a | jq -r .index)
 	raftctl snapshot save kv.snap
@@ -124,7 +124,7 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	[ -z "$stderr" ]
 }
 
-@test "an import raises the fencing tokens of a store whose tokens are lower" {
+@test "import makes the store issue higher fencing tokens than before" {
 	raftctl put a 1
 	raftctl export >keys
 	answer PUT /v1/snapshot/fences 200
@@ -162,7 +162,7 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	[ "$(head -n 1 tokens)" -gt 1000000 ]
 }
 
-@test "after importing a backup, new fencing tokens and indexes exceed even its very high values" {
+@test "after a backup is imported, new fencing tokens exceed those of the source store" {
 	answer PUT '/v1/snapshot/fences?above=x' 400
 	answer PUT '/v1/snapshot/fences?above=9000000000000' 200
 	printf 'a\0\377' | raftctl put a -

@@ -55,7 +55,7 @@ has_members() { [ "$(status_of "$1" '[.Members[].Name] | sort | join(" ")')" = "
 	wait_for 60 has_members b c
 }
 
-@test "a removal that arrives during an election gets a definite refusal" {
+@test "removing a member during a leader election is refused" {
 	use_members 3
 	# The votes take a while, because they must be synced.
 	set_disk_faults b 'slow 200'
@@ -103,7 +103,7 @@ has_members() { [ "$(status_of "$1" '[.Members[].Name] | sort | join(" ")')" = "
 	done
 }
 
-@test "doctor -w waits for a node, and prints a lasting problem once" {
+@test "doctor -w prints a persistent problem only once" {
 	run -69 raftctl -s unix:a.sock doctor -w 10ms
 	raftctl -s unix:a.sock doctor -w 1m >found 3>&- &
 	local waiting=$!

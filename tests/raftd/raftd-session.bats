@@ -154,7 +154,7 @@ session() {
 	answer DELETE /v1/operator/raft/peer 400
 }
 
-@test "the catalog has the same addresses as Consul's, and selects by node-meta and filter" {
+@test "/v1/catalog/nodes filters nodes by the node-meta and filter parameters" {
 	start_raftd --name n1
 	choose() { answer GET "/v1/catalog/nodes" "$1" -G --data-urlencode "$2"; }
 	[ "$(answer GET /v1/catalog/nodes 200 | jq -c '.[0].TaggedAddresses | [.lan, .wan]')" = \
@@ -193,7 +193,7 @@ session() {
 	answer GET /v1/agent/metrics 200 | jq -e .Gauges >/dev/null
 }
 
-@test "only Patroni's sessions last twice their TTL, also after a renewal" {
+@test "a session created by Patroni lasts twice its TTL, unlike other clients' sessions" {
 	start_raftd
 	for client in 'Patroni/3.0.2 Python/3.11.2 Linux=48' 'Go-http-client/1.1=24' =24; do
 		answer PUT /v1/session/create 200 -A "${client%=*}" -d '{"TTL":"24h0m0s"}'

@@ -66,7 +66,7 @@ find_watched_node() {
 	wait_for 60 link_is c b up
 }
 
-@test "blocking queries and log streams fail on an isolated member, but ?stale queries wait" {
+@test "a blocking query on an isolated member fails unless it uses ?stale" {
 	start_led_by_a
 	query="http://${address[c]}/v1/kv/k?raw&index=$(ctl c get k --json | jq -r .index)"
 	curl -s "$query" >default 3>&- &
@@ -115,7 +115,7 @@ has_pending_write() {
 	curl -s "http://${address[$1]}/metrics" | grep -q '^raftd_waiting_proposals 1$'
 }
 
-@test "a write that did not reach the old leader is retried, and its late copy is refused" {
+@test "a write that is delayed on its way to a replaced leader is applied exactly once" {
 	start_led_by_a
 	link hold a from 'X-Raftd-Name: b'
 	start_write once
@@ -129,7 +129,7 @@ has_pending_write() {
 	[ "$(writes_of a once)" = 1 ]
 }
 
-@test "a write that the old leader has committed is not retried" {
+@test "a committed write whose reply is delayed past a leader change is applied exactly once" {
 	start_led_by_a
 	link hold b from 'X-Raftd-Name: a'
 	start_write once

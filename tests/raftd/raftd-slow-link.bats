@@ -33,7 +33,7 @@ start_txn() {
 	wait_for 60 curl -sf -m 60 -o /dev/null "http://${address[a]}/v1/kv/$2"
 }
 
-@test "large transaction results do not crowd out a small reply on a slow link to a follower" {
+@test "a small transaction on a follower completes while large results fill its slow link" {
 	for i in 1 2 3 4; do start_txn b "long$i" 30; done
 	# The leader serves all results in turn, so it has now had the time to send the others.
 	start_txn c unhindered 30

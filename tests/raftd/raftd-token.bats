@@ -19,7 +19,7 @@ teardown() {
 
 hash_of() { printf %s "$1" | b2sum -l 256 | cut -d ' ' -f 1; }
 
-@test "without a token only health and the leader's address are served" {
+@test "without an access token, only health and basic status endpoints are served" {
 	start_raftd --token-file tokens
 	for path in /v1/kv/a /v1/kv/?recurse /v1/log /v1/agent/self /v1/status/raft /metrics; do
 		[ "$(answer GET "$path" 403)" = "Permission denied" ]
@@ -79,7 +79,7 @@ tokens_are() { grep -q "tokens reloaded.*count=$1" log; }
 	run -0 raftd --dev --token-file tokens --check
 }
 
-@test "a token file that root changes stays owned by raftd's user" {
+@test "raftctl token, when run as root, keeps the owner and mode of the token file" {
 	[ "$(id -u)" -eq 0 ] || skip 'by design: only root can give a file to another user'
 	chmod 640 tokens
 	chown 65534:65533 tokens

@@ -181,7 +181,7 @@ told() {
 	[ "$(told w 200 | jq -r '.[0].Value' | base64 -d)" = x ]
 }
 
-@test "wait=0s means the default and wait=11m is capped at the maximum: both block" {
+@test "a blocking query with wait=0s or a very long wait blocks until the key changes" {
 	put k v
 	for wait in 0s 0 11m 1000h; do
 		watch w "/v1/kv/k?index=$(index_of /v1/kv/k)&wait=$wait"
@@ -245,7 +245,7 @@ told() {
 	exec {client}>&-
 }
 
-@test "a request for changes since an index of another store returns all keys at once" {
+@test "/v1/changes returns all keys at once if the since index is from another store" {
 	put k v
 	for stale in '' '&stale'; do
 		answer GET "/v1/changes/?since=4000000000000000000&wait=9m$stale" 200 |

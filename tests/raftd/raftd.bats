@@ -14,7 +14,7 @@ teardown() {
 }
 
 # bats test_tags=quick
-@test "a node serves once its port file exists, and keeps acknowledged writes across kill -9" {
+@test "acknowledged writes survive kill -9 and a restart" {
 	start_raftd --data d
 	for i in 1 2 3; do
 		[ "$(answer PUT "/v1/kv/k$i" 200 -d "value $i")" = true ]
@@ -95,7 +95,7 @@ waits_for_one() {
 	run -78 raftd --data d --listen unix:s
 }
 
-@test "an address in use exits 75, a non-local address 78, and an invalid address 64" {
+@test "raftd exits with an error if its --listen address is in use, non-local or invalid" {
 	start_raftd
 	run -75 --separate-stderr raftd --dev --listen "${url#http://}"
 	for address in 0.0.0.0:0 192.0.2.1:8500 '[::]:0' example.org:80; do

@@ -12,7 +12,7 @@ setup() {
 teardown() { chordd_teardown; }
 
 # bats test_tags=quick
-@test "the page draws the ring, and names all nodes and their relation to this node" {
+@test "the status page draws the ring and lists all nodes" {
 	start_ring 5
 	export CHORDD_STORE=http://${address[1]}
 	for i in {1..20}; do chordctl put "$i" "$i"; done

@@ -91,7 +91,7 @@ is_leaving() { curl -s "http://${address[1]}/readyz" | grep -q leaving; }
 	grep 'keep its directory' err
 }
 
-@test "holders keep their copies while a full owner cannot fetch the writes that it has missed" {
+@test "replicas keep their copies of records that the owner cannot store on its full disk" {
 	for node in 1 2 3; do start_small_node "$node"; done
 	use_node 1
 	wait_for_ring -q

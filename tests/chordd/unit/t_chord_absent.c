@@ -47,7 +47,7 @@ static const char *observe(struct observer *o, const char *gone, char successor,
 	return o->names;
 }
 
-static void adjacent_deaths_are_reported_in_any_order(void **state)
+static void dead_adjacent_nodes_are_reported_whichever_death_is_noticed_first(void **state)
 {
 	struct observer together = {0}, reversed = {0}, apart = {0};
 
@@ -85,7 +85,7 @@ static void nodes_that_leave_properly_are_not_reported(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(adjacent_deaths_are_reported_in_any_order),
+	    cmocka_unit_test(dead_adjacent_nodes_are_reported_whichever_death_is_noticed_first),
 	    cmocka_unit_test(a_death_is_reported_once_the_new_predecessor_is_known),
 	    cmocka_unit_test(nodes_that_leave_properly_are_not_reported),
 	};

@@ -40,7 +40,7 @@ static bool is_stale(struct chord_history own, struct chord_history other, doubl
 	return stale;
 }
 
-static void a_node_is_stale_after_a_day_if_the_ring_kept_running(void **state)
+static void node_is_stale_after_being_away_from_a_running_ring_for_over_a_day(void **state)
 {
 	(void)state;
 	assert_false(is_stale(until(10), until(33.9), 33.9));
@@ -73,7 +73,7 @@ static void node_that_missed_a_deletion_is_stale_even_if_the_ring_stopped_soon_a
 	assert_false(is_stale(until(10), other, 100));
 }
 
-static void of_two_nodes_that_ran_alone_only_the_earlier_node_is_stale(void **state)
+static void of_two_nodes_that_ran_separately_the_node_that_stopped_first_is_stale(void **state)
 {
 	const struct chord_history early = ran(until(10), 20, 30), late = ran(until(10), 40, 50);
 
@@ -82,7 +82,7 @@ static void of_two_nodes_that_ran_alone_only_the_earlier_node_is_stale(void **st
 	assert_false(is_stale(late, early, 100));
 }
 
-static void a_clock_that_is_ahead_does_not_stop_other_nodes(void **state)
+static void peer_whose_clock_is_ahead_does_not_make_a_node_stale(void **state)
 {
 	const struct chord_history own = until(10), other = until(500);
 	struct buf report = {0};
@@ -94,7 +94,7 @@ static void a_clock_that_is_ahead_does_not_stop_other_nodes(void **state)
 	buf_done(&report);
 }
 
-static void overflowing_uptime_history_keeps_its_longest_gap_and_round_trips(void **state)
+static void full_uptime_history_still_records_the_longest_downtime(void **state)
 {
 	struct chord_history h = until(10), got;
 	struct buf text = {0};
@@ -140,7 +140,7 @@ static bool returned_stale(const struct chord_peer *from, struct chord_history o
 	return stale;
 }
 
-static void returning_node_can_be_found_stale_for_a_day_after_its_return(void **state)
+static void peers_can_declare_a_node_stale_only_within_a_day_of_its_return(void **state)
 {
 	(void)state;
 	assert_true(returned_stale(&former_peer, until(101), 101));
@@ -154,14 +154,14 @@ static void returning_node_can_be_found_stale_for_a_day_after_its_return(void **
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_node_is_stale_after_a_day_if_the_ring_kept_running),
+	    cmocka_unit_test(node_is_stale_after_being_away_from_a_running_ring_for_over_a_day),
 	    cmocka_unit_test(node_is_not_stale_if_it_starts_within_a_day_of_the_restarted_ring),
 	    cmocka_unit_test(
 		node_that_missed_a_deletion_is_stale_even_if_the_ring_stopped_soon_after),
-	    cmocka_unit_test(of_two_nodes_that_ran_alone_only_the_earlier_node_is_stale),
-	    cmocka_unit_test(a_clock_that_is_ahead_does_not_stop_other_nodes),
-	    cmocka_unit_test(overflowing_uptime_history_keeps_its_longest_gap_and_round_trips),
-	    cmocka_unit_test(returning_node_can_be_found_stale_for_a_day_after_its_return),
+	    cmocka_unit_test(of_two_nodes_that_ran_separately_the_node_that_stopped_first_is_stale),
+	    cmocka_unit_test(peer_whose_clock_is_ahead_does_not_make_a_node_stale),
+	    cmocka_unit_test(full_uptime_history_still_records_the_longest_downtime),
+	    cmocka_unit_test(peers_can_declare_a_node_stale_only_within_a_day_of_its_return),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

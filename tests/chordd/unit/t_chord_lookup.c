@@ -127,7 +127,7 @@ static void lookup_ignores_nodes_that_make_no_progress(void **state)
 	assert_int_equal(w.out.count, 0);
 }
 
-static void dead_node_times_out_and_is_reported_to_the_node_that_named_it(void **state)
+static void lookup_reports_a_dead_node_to_the_peer_that_suggested_it(void **state)
 {
 	struct lookup_world w;
 
@@ -250,7 +250,7 @@ static void lookup_fails_at_its_time_limit(void **state)
 /*
  * In the Chord papers, a lookup ends at the key's predecessor, without confirmation by the owner.
  */
-static void skip_confirmation_accepts_the_first_live_owner(void **state)
+static void lookup_with_skip_confirmation_accepts_the_first_live_owner_candidate(void **state)
 {
 	struct chord_lookup_config believes = cfg;
 	struct lookup_world w;
@@ -320,12 +320,12 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(lookup_ends_only_when_the_owner_confirms),
 	    cmocka_unit_test(lookup_ignores_nodes_that_make_no_progress),
-	    cmocka_unit_test(dead_node_times_out_and_is_reported_to_the_node_that_named_it),
+	    cmocka_unit_test(lookup_reports_a_dead_node_to_the_peer_that_suggested_it),
 	    cmocka_unit_test(lookup_requests_more_candidates_when_all_are_dead),
 	    cmocka_unit_test(lookup_returns_the_requesting_node_if_it_has_become_the_owner),
 	    cmocka_unit_test(lookup_finds_the_next_owner_if_the_owner_is_dead),
 	    cmocka_unit_test(lookup_fails_at_its_time_limit),
-	    cmocka_unit_test(skip_confirmation_accepts_the_first_live_owner),
+	    cmocka_unit_test(lookup_with_skip_confirmation_accepts_the_first_live_owner_candidate),
 	    cmocka_unit_test(unrelated_messages_are_ignored),
 	    cmocka_unit_test(lookups_are_right_while_the_ring_changes),
 	};

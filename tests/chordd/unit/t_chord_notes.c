@@ -26,7 +26,7 @@ static uint64_t cover(const struct chord_notes *n, uint64_t from, uint64_t to)
 	return chord_notes_covered_from(n, &own, &(struct chord_arc){at(from), at(to)}).w[0];
 }
 
-static void adjacent_announced_arcs_combine_into_one_covered_range(void **state)
+static void adjacent_key_ranges_announced_by_their_owners_are_merged(void **state)
 {
 	struct chord_notes n = {.count = 0};
 
@@ -49,7 +49,7 @@ static void adjacent_announced_arcs_combine_into_one_covered_range(void **state)
  * An owner that no longer keeps copies on this node withdraws the announcement of its arc, and the
  * announcements of the arcs that it has taken over.
  */
-static void removed_arcs_are_no_longer_part_of_the_covered_range(void **state)
+static void key_range_withdrawn_by_its_owner_is_no_longer_covered(void **state)
 {
 	struct chord_notes n = {.count = 0};
 
@@ -67,7 +67,7 @@ static void removed_arcs_are_no_longer_part_of_the_covered_range(void **state)
 	assert_int_equal(cover(&n, 30, 80), 70);
 }
 
-static void oldest_announced_arc_is_evicted_when_the_list_is_full(void **state)
+static void oldest_announced_key_range_is_evicted_when_the_list_is_full(void **state)
 {
 	struct chord_notes n = {.count = 0};
 	struct chord_id key = at(105);
@@ -85,9 +85,9 @@ static void oldest_announced_arc_is_evicted_when_the_list_is_full(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(adjacent_announced_arcs_combine_into_one_covered_range),
-	    cmocka_unit_test(removed_arcs_are_no_longer_part_of_the_covered_range),
-	    cmocka_unit_test(oldest_announced_arc_is_evicted_when_the_list_is_full),
+	    cmocka_unit_test(adjacent_key_ranges_announced_by_their_owners_are_merged),
+	    cmocka_unit_test(key_range_withdrawn_by_its_owner_is_no_longer_covered),
+	    cmocka_unit_test(oldest_announced_key_range_is_evicted_when_the_list_is_full),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -96,7 +96,7 @@ static void make_reply(const struct chord_map *ring, size_t index, struct chord_
 	}
 }
 
-static void a_survey_finds_each_member_once(void **state)
+static void walk_around_the_ring_finds_each_member_once(void **state)
 {
 	(void)state;
 	for (size_t nodes = 1; nodes < 60; nodes++) {
@@ -112,7 +112,7 @@ static void a_survey_finds_each_member_once(void **state)
 	}
 }
 
-static void arbitrary_replies_leave_a_sorted_and_bounded_map(void **state)
+static void member_map_stays_sorted_and_bounded_after_random_replies(void **state)
 {
 	struct chord_map m = {.count = 0};
 	struct chord_peer peer = {.port = 1};
@@ -134,8 +134,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(sequential_joins_balance_the_ring),
 	    cmocka_unit_test(concurrent_joins_with_chosen_positions_keep_the_ring_balanced),
-	    cmocka_unit_test(a_survey_finds_each_member_once),
-	    cmocka_unit_test(arbitrary_replies_leave_a_sorted_and_bounded_map),
+	    cmocka_unit_test(walk_around_the_ring_finds_each_member_once),
+	    cmocka_unit_test(member_map_stays_sorted_and_bounded_after_random_replies),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

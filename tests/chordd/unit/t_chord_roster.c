@@ -123,7 +123,7 @@ static bool restart_node(struct chord_ring *r, unsigned node, unsigned heard, ui
 }
 
 /* In the worst case, every node creates the ring from a different majority. */
-static void a_majority_starts_again_after_a_full_stop(void **state)
+static void stopped_ring_resumes_when_a_majority_of_its_members_restarts(void **state)
 {
 	(void)state;
 	for (unsigned round = 0; round < seeded_rounds(40); round++) {
@@ -165,7 +165,7 @@ static bool refuses(struct chord_history own, struct chord_history other, const 
 	return result;
 }
 
-static void split_ring_refuses_to_merge_only_if_deletions_may_have_been_forgotten(void **state)
+static void split_ring_does_not_merge_if_its_deletion_markers_may_have_expired(void **state)
 {
 	const struct chord_history ran = history_until(SPLIT + 23 * HOUR);
 	const struct chord_history stopped = history_until(SPLIT + HOUR / 2);
@@ -231,8 +231,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(random_partitions_merge_within_30_seconds),
 	    cmocka_unit_test(split_ring_merges_if_one_node_remembers_the_former_members),
-	    cmocka_unit_test(a_majority_starts_again_after_a_full_stop),
-	    cmocka_unit_test(split_ring_refuses_to_merge_only_if_deletions_may_have_been_forgotten),
+	    cmocka_unit_test(stopped_ring_resumes_when_a_majority_of_its_members_restarts),
+	    cmocka_unit_test(split_ring_does_not_merge_if_its_deletion_markers_may_have_expired),
 	    cmocka_unit_test(roster_file_is_read_back_unless_it_is_damaged_or_outdated),
 	};
 

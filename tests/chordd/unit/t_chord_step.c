@@ -251,7 +251,7 @@ static void successor_list_is_cut_at_the_first_misordered_entry(void **state)
 	done(&n);
 }
 
-static void closer_predecessor_is_adopted_and_the_old_one_notified(void **state)
+static void node_adopts_a_closer_predecessor_and_notifies_the_old_predecessor(void **state)
 {
 	struct stepped_node n;
 
@@ -327,7 +327,7 @@ static void stale_replies_and_notifications_from_invalid_senders_are_ignored(voi
 }
 
 /* A different node may have taken over an address. */
-static void request_for_another_id_gets_a_gone_reply(void **state)
+static void request_addressed_to_a_different_node_id_gets_the_reply_gone(void **state)
 {
 	struct stepped_node n;
 
@@ -449,11 +449,11 @@ int main(void)
 	    cmocka_unit_test(node_replies_busy_while_its_own_request_is_pending),
 	    cmocka_unit_test(busy_successor_is_kept_and_retried_soon),
 	    cmocka_unit_test(successor_list_is_cut_at_the_first_misordered_entry),
-	    cmocka_unit_test(closer_predecessor_is_adopted_and_the_old_one_notified),
+	    cmocka_unit_test(node_adopts_a_closer_predecessor_and_notifies_the_old_predecessor),
 	    cmocka_unit_test(farther_predecessor_is_adopted_if_the_current_one_is_dead),
 	    cmocka_unit_test(notify_is_deferred_while_a_request_is_pending),
 	    cmocka_unit_test(stale_replies_and_notifications_from_invalid_senders_are_ignored),
-	    cmocka_unit_test(request_for_another_id_gets_a_gone_reply),
+	    cmocka_unit_test(request_addressed_to_a_different_node_id_gets_the_reply_gone),
 	    cmocka_unit_test(unreachable_successor_is_replaced_without_waiting_for_a_timeout),
 	    cmocka_unit_test(successor_that_is_reported_dead_is_queried_before_it_is_dropped),
 	    cmocka_unit_test(find_reply_names_the_owner_or_closer_nodes),

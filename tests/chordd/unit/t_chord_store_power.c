@@ -172,7 +172,7 @@ static void end(struct store_power *p)
 	tmp_dir_free(p->root);
 }
 
-static void synced_records_survive(void **state)
+static void synced_records_survive_a_power_loss(void **state)
 {
 	struct store_power p = begin();
 
@@ -224,7 +224,7 @@ static void records_found_by_recovery_are_durable(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(synced_records_survive),
+	    cmocka_unit_test(synced_records_survive_a_power_loss),
 	    cmocka_unit_test(compaction_survives_a_power_loss),
 	    cmocka_unit_test(records_found_by_recovery_are_durable),
 	};

@@ -137,7 +137,7 @@ static struct lin_op answered(enum lin_kind kind, uint64_t value, uint64_t from,
 	return op;
 }
 
-static void a_violation_reports_the_longest_order_and_the_stuck_operation(void **state)
+static void violation_report_names_the_operation_that_cannot_be_linearized(void **state)
 {
 	const struct lin_op ops[] = {
 	    answered(LIN_GET, 1, 50, 60), /* This read returns a stale value. */
@@ -188,7 +188,7 @@ static void hard(struct lin_op *ops)
 	ops[HARD] = answered(LIN_GET, 99, 200, 300);
 }
 
-static void a_search_over_its_limits_gives_up(void **state)
+static void checker_gives_up_at_its_step_or_memory_limit(void **state)
 {
 	static const struct lin_limits limits[] = {{10000, 1 << 30}, {1u << 30, 1 << 20}};
 	struct lin_state from = lin_absent();
@@ -212,7 +212,7 @@ static void a_search_over_its_limits_gives_up(void **state)
 }
 
 /* Without the cache there are 16! orders. With it, there are at most 2^16 sets times 16 values. */
-static void the_cache_prunes_visited_configurations(void **state)
+static void cache_of_visited_states_bounds_the_search_steps_for_a_hard_history(void **state)
 {
 	struct lin_state from = lin_absent();
 	struct lin *l = lin_new(NULL);
@@ -265,10 +265,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(each_operation_changes_the_model_state_as_specified),
-	    cmocka_unit_test(a_violation_reports_the_longest_order_and_the_stuck_operation),
+	    cmocka_unit_test(violation_report_names_the_operation_that_cannot_be_linearized),
 	    cmocka_unit_test(a_key_can_have_an_initial_value),
-	    cmocka_unit_test(a_search_over_its_limits_gives_up),
-	    cmocka_unit_test(the_cache_prunes_visited_configurations),
+	    cmocka_unit_test(checker_gives_up_at_its_step_or_memory_limit),
+	    cmocka_unit_test(cache_of_visited_states_bounds_the_search_steps_for_a_hard_history),
 	    cmocka_unit_test(the_cache_distinguishes_sets_with_equal_hashes),
 	};
 

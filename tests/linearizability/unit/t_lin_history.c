@@ -223,7 +223,7 @@ static void keys_may_contain_nul_and_values_may_be_empty(void **state)
 }
 
 /* jq 1.6, like any parser that uses doubles, would round these two numbers to the same value. */
-static void numbers_beyond_2_53_keep_their_digits(void **state)
+static void integers_too_large_for_a_double_are_read_and_written_exactly(void **state)
 {
 	static const char text[] =
 	    "{\"c\":1,\"op\":\"put\",\"k\":\"x\",\"in\":9007199254740993,\"out\":true,"
@@ -297,7 +297,7 @@ int main(int argc, char **argv)
 	    cmocka_unit_test(a_malformed_history_is_rejected_with_its_line_number),
 	    cmocka_unit_test(an_overlong_line_is_rejected),
 	    cmocka_unit_test(keys_may_contain_nul_and_values_may_be_empty),
-	    cmocka_unit_test(numbers_beyond_2_53_keep_their_digits),
+	    cmocka_unit_test(integers_too_large_for_a_double_are_read_and_written_exactly),
 	    cmocka_unit_test(a_violation_is_explained_in_readable_text),
 	};
 

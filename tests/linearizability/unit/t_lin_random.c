@@ -144,7 +144,7 @@ static struct lin_op any_op(bool versions)
 	return op;
 }
 
-static void checker_agrees_with_the_reference_on_small_histories(void **state)
+static void checker_agrees_with_a_reference_checker_on_small_random_histories(void **state)
 {
 	struct lin *l = lin_new(NULL);
 	unsigned rounds = seeded_rounds(200000);
@@ -405,7 +405,7 @@ static void a_long_history_is_decided_within_the_default_limits(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(checker_agrees_with_the_reference_on_small_histories),
+	    cmocka_unit_test(checker_agrees_with_a_reference_checker_on_small_random_histories),
 	    cmocka_unit_test(histories_of_a_real_register_are_linearizable),
 	    cmocka_unit_test(checker_agrees_with_the_reference_on_mutated_register_histories),
 	    cmocka_unit_test(one_wrong_read_in_a_larger_history_is_detected),

@@ -113,7 +113,7 @@ lost() {
 	[ "$(jq '.[0].LockIndex' entry)" = 1 ]
 }
 
-@test "lock: a cas delete with an outdated index fails, and a plain key has no lock flags" {
+@test "lock: deleting a released lock's key with an outdated cas index fails" {
 	s=$(session)
 	answer PUT /v1/kv/other 200 -d x
 	[ "$(answer GET /v1/kv/other 200 | jq '.[0].Flags')" = 0 ]

@@ -63,7 +63,7 @@ is_without_leader() { [ "$(status_of a .Leader)" = '' ]; }
 	take_screenshot raftd-lost-phone "http://${address[a]}" dark 390,1500
 }
 
-@test "the page shows any name as plain text, and asks for an access token" {
+@test "the status page escapes HTML in a node name" {
 	name=$'<img src=x onerror=alert(1)>\xe2\x80\xae'
 	start_raftd --name "$name"
 	browse "$url" --dump-dom >dom

@@ -69,7 +69,7 @@ has_no_peer_connections() { [ -z "$(at "$1" ss -Ht state established dst 192.0.2
 has_last_key() { at "$1" curl -sf "$RAFTD_STORE/v1/kv/last?stale"; }
 bytes_sent_to() { at switch tc -s -j qdisc show dev "$1" | jq '.[0].bytes'; }
 
-@test "a snapshot is sent over a slow link in less than twice its size in bytes" {
+@test "sending a snapshot over a slow link transfers less than twice the snapshot's size" {
 	cut_hosts h3
 	wait_for 60 members_up h1 2
 	wait_for 60 members_up h2 2

@@ -154,7 +154,7 @@ patroni() {
 	PY
 }
 
-@test "patroni: a configuration update needs the current index, and a failover request is stored" {
+@test "patroni: a configuration update with an outdated index is refused" {
 	patroni <<-'PY'
 	import json
 	n = node("n1")

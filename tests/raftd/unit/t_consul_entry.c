@@ -83,7 +83,7 @@ static void locked_entry_includes_its_session_and_fence(void **state)
 	                  "\"CreateIndex\":2,\"ModifyIndex\":3,\"Fence\":2}");
 }
 
-static void value_omitted_from_a_result_is_null(void **state)
+static void entry_returned_without_its_value_has_a_null_value_in_json(void **state)
 {
 	struct kv_entry entry = {.key = text_span("k"), .value = text_span("v")};
 	struct buf b = {0};
@@ -165,7 +165,7 @@ static void lists_are_in_byte_order(void **state)
 	expect(&b, "[]");
 }
 
-static void keys_are_truncated_after_the_separator(void **state)
+static void key_listing_truncates_each_key_after_the_separator(void **state)
 {
 	static const char *const keys[] = {"a",     "a/",    "a/b", "a/b/c",
 	                                   "a/d/e", "a/d/f", "ab",  "b//c"};
@@ -263,10 +263,12 @@ int main(void)
 	    cmocka_unit_test_setup_teardown(entry_has_the_same_fields_as_in_consul, begin, end),
 	    cmocka_unit_test_setup_teardown(locked_entry_includes_its_session_and_fence, begin,
 	                                    end),
-	    cmocka_unit_test_setup_teardown(value_omitted_from_a_result_is_null, begin, end),
+	    cmocka_unit_test_setup_teardown(
+		entry_returned_without_its_value_has_a_null_value_in_json, begin, end),
 	    cmocka_unit_test_setup_teardown(keys_may_contain_any_bytes, begin, end),
 	    cmocka_unit_test_setup_teardown(lists_are_in_byte_order, begin, end),
-	    cmocka_unit_test_setup_teardown(keys_are_truncated_after_the_separator, begin, end),
+	    cmocka_unit_test_setup_teardown(key_listing_truncates_each_key_after_the_separator,
+	                                    begin, end),
 	    cmocka_unit_test_setup_teardown(chunked_list_equals_the_whole_list, begin, end),
 	    cmocka_unit_test(pretty_output_indents_by_four_and_ends_with_a_newline),
 	};

@@ -55,7 +55,7 @@ static void empty_query_has_the_defaults(void **state)
 	assert_false(consul_query_has(&q, ""));
 }
 
-static void flag_is_set_whenever_its_name_is_present(void **state)
+static void boolean_query_parameter_is_true_whatever_its_value(void **state)
 {
 	static const char *const there[] = {"recurse",     "recurse=",      "recurse=false",
 	                                    "&recurse",    "x=1&&recurse&", "%72ecurse",
@@ -306,7 +306,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(empty_query_has_the_defaults),
-	    cmocka_unit_test(flag_is_set_whenever_its_name_is_present),
+	    cmocka_unit_test(boolean_query_parameter_is_true_whatever_its_value),
 	    cmocka_unit_test(first_value_of_a_repeated_parameter_is_used),
 	    cmocka_unit_test(index_and_wait_must_be_valid_or_absent),
 	    cmocka_unit_test(stale_and_consistent_exclude_each_other),

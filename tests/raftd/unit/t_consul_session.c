@@ -68,7 +68,7 @@ static void field_names_ignore_case_and_the_last_duplicate_wins(void **state)
 }
 
 /* A number below 1000 counts seconds, as in Consul; Go's client sends nanoseconds. */
-static void lock_delay_accepts_a_duration_seconds_or_nanoseconds_and_is_capped(void **state)
+static void lock_delay_is_parsed_from_a_string_or_number_and_capped_at_60_seconds(void **state)
 {
 	static const struct {
 		const char *value;
@@ -229,7 +229,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(empty_body_uses_all_defaults),
 	    cmocka_unit_test(field_names_ignore_case_and_the_last_duplicate_wins),
-	    cmocka_unit_test(lock_delay_accepts_a_duration_seconds_or_nanoseconds_and_is_capped),
+	    cmocka_unit_test(lock_delay_is_parsed_from_a_string_or_number_and_capped_at_60_seconds),
 	    cmocka_unit_test(invalid_bodies_get_the_messages_that_clients_expect),
 	    cmocka_unit_test(names_and_checks_have_limits),
 	    cmocka_unit_test(session_json_reports_the_requested_settings),

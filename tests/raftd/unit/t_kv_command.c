@@ -254,7 +254,7 @@ static void invalid_types_verbs_and_counts_are_refused(void **state)
 	assert_refused(EINVAL);
 }
 
-static void session_command_without_id_or_behavior_or_with_long_names_is_refused(void **state)
+static void session_command_with_a_missing_or_oversized_field_is_refused(void **state)
 {
 	(void)state;
 	memset(&c, 0, sizeof(c));
@@ -352,7 +352,7 @@ int main(void)
 	    TEST(oversized_value_is_refused),
 	    TEST(oversized_command_is_refused),
 	    TEST(invalid_types_verbs_and_counts_are_refused),
-	    TEST(session_command_without_id_or_behavior_or_with_long_names_is_refused),
+	    TEST(session_command_with_a_missing_or_oversized_field_is_refused),
 	    TEST(deduplicated_command_with_an_invalid_sequence_range_or_ttl_is_refused),
 	    TEST(newer_version_is_distinguished_from_damage),
 	    TEST(limits_are_enforced_when_decoding),

@@ -39,7 +39,7 @@ static void set_many(struct kv_run *r, const char *prefix, unsigned count)
  * These hashes come from a released raftd that deletes each key separately.  They must match,
  * because a cluster may have nodes of both versions.
  */
-static void state_hashes_match_the_released_version(void **state)
+static void state_hashes_after_large_deletions_match_those_of_the_released_version(void **state)
 {
 	static const uint64_t released[] = {0x8c54f22f94864017, 0xaee1ad4a4de375b1,
 	                                    0x8cfa0428c4171a99, 0xdf1b52240c5c7284,
@@ -237,7 +237,7 @@ static void run_twins(uint64_t rand)
 	kv_run_end(&b);
 }
 
-static void timing_of_deferred_work_does_not_affect_the_state(void **state)
+static void state_is_the_same_whenever_background_cleanup_runs(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -247,7 +247,7 @@ static void timing_of_deferred_work_does_not_affect_the_state(void **state)
 }
 
 /* A snapshot with only some of the tombstones would differ from the state of the other nodes. */
-static void snapshot_is_refused_if_deferred_work_ran_out_of_memory(void **state)
+static void snapshot_is_refused_after_background_cleanup_ran_out_of_memory(void **state)
 {
 	struct kv_run r;
 	struct kv_stat stat;
@@ -274,9 +274,10 @@ static void snapshot_is_refused_if_deferred_work_ran_out_of_memory(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(state_hashes_match_the_released_version),
-	    cmocka_unit_test(timing_of_deferred_work_does_not_affect_the_state),
-	    cmocka_unit_test(snapshot_is_refused_if_deferred_work_ran_out_of_memory),
+	    cmocka_unit_test(
+		state_hashes_after_large_deletions_match_those_of_the_released_version),
+	    cmocka_unit_test(state_is_the_same_whenever_background_cleanup_runs),
+	    cmocka_unit_test(snapshot_is_refused_after_background_cleanup_ran_out_of_memory),
 	};
 
 	return cmocka_run_group_tests_name("kv_deferred", tests, NULL, NULL);

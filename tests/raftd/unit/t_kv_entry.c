@@ -329,7 +329,7 @@ static void invalid_command_is_refused_but_advances_the_applied_index(void **sta
 	assert_true(kv_hash(r.kv) != before);
 }
 
-static void a_newer_command_stops_the_node_before_anything_changes(void **state)
+static void command_of_a_newer_format_version_fails_and_changes_nothing(void **state)
 {
 	struct kv_input in = {.index = 1, .clock_ns = 5, .command = text_span("\2whatever")};
 	uint64_t before = kv_hash(r.kv);
@@ -416,7 +416,7 @@ int main(void)
 	    TEST(fence_increases_even_after_the_key_was_deleted),
 	    TEST(result_includes_the_entry_on_request),
 	    TEST(invalid_command_is_refused_but_advances_the_applied_index),
-	    TEST(a_newer_command_stops_the_node_before_anything_changes),
+	    TEST(command_of_a_newer_format_version_fails_and_changes_nothing),
 	    TEST(clock_never_goes_backwards),
 	    TEST(store_keeps_failing_after_an_apply_ran_out_of_memory),
 	};

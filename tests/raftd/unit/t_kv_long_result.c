@@ -108,7 +108,7 @@ static void failed_transaction_returns_only_errors(void **state)
 	apply_txn(KV_TXN_FAILED);
 }
 
-static void deduplicated_transaction_with_a_long_result_is_refused(void **state)
+static void idempotent_transaction_is_refused_if_its_result_is_too_large_to_store(void **state)
 {
 	(void)state;
 	txn.has_once = true;
@@ -143,7 +143,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    TEST(read_in_a_transaction_sees_only_the_operations_before_it),
 	    TEST(failed_transaction_returns_only_errors),
-	    TEST(deduplicated_transaction_with_a_long_result_is_refused),
+	    TEST(idempotent_transaction_is_refused_if_its_result_is_too_large_to_store),
 	    TEST(result_of_the_maximum_size_is_accepted_and_one_more_byte_is_refused),
 	};
 

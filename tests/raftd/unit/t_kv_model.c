@@ -205,7 +205,7 @@ static void make_once(struct kv_story *s, uint64_t seq[3])
 /*
  * The second store is occasionally restored from a snapshot.  States, bytes and hashes must match.
  */
-static void nodes_that_apply_the_same_are_the_same(void **state)
+static void stores_that_apply_the_same_commands_have_the_same_state(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -345,7 +345,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(store_matches_the_model),
-	    cmocka_unit_test(nodes_that_apply_the_same_are_the_same),
+	    cmocka_unit_test(stores_that_apply_the_same_commands_have_the_same_state),
 	    cmocka_unit_test(allocation_failure_in_apply_returns_enomem_and_later_applies_fail),
 	    cmocka_unit_test(hash_depends_on_the_state_not_on_its_history),
 	    cmocka_unit_test(hash_covers_every_field),

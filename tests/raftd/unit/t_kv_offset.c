@@ -50,7 +50,7 @@ static void expect(uint64_t index, uint64_t fence)
 	assert_int_equal(o.fence, fence);
 }
 
-static void offsets_start_at_zero(void **state)
+static void index_and_fencing_token_offsets_start_at_zero(void **state)
 {
 	struct kv_command c;
 
@@ -61,7 +61,7 @@ static void offsets_start_at_zero(void **state)
 	expect(0, 0);
 }
 
-static void offsets_never_decrease(void **state)
+static void index_and_fencing_token_offsets_never_decrease(void **state)
 {
 	(void)state;
 	assert_int_equal(set(KV_OFFSET_FENCE, 100), KV_OK);
@@ -101,7 +101,7 @@ static void index_and_fence_offsets_survive_ticks_restores_and_snapshots(void **
 	buf_done(&bytes);
 }
 
-static void indexes_convert_to_client_numbers_and_back(void **state)
+static void index_round_trips_through_adding_and_removing_the_offset(void **state)
 {
 	static const uint64_t numbers[] = {1, 69, 71, 72, 1000, UINT64_MAX};
 
@@ -138,11 +138,13 @@ static void offsets_are_added_to_the_indexes_and_the_fencing_token_of_an_entry(v
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test_setup_teardown(offsets_start_at_zero, begin, end),
-	    cmocka_unit_test_setup_teardown(offsets_never_decrease, begin, end),
+	    cmocka_unit_test_setup_teardown(index_and_fencing_token_offsets_start_at_zero, begin,
+	                                    end),
+	    cmocka_unit_test_setup_teardown(index_and_fencing_token_offsets_never_decrease, begin,
+	                                    end),
 	    cmocka_unit_test_setup_teardown(
 		index_and_fence_offsets_survive_ticks_restores_and_snapshots, begin, end),
-	    cmocka_unit_test(indexes_convert_to_client_numbers_and_back),
+	    cmocka_unit_test(index_round_trips_through_adding_and_removing_the_offset),
 	    cmocka_unit_test(offsets_are_added_to_the_indexes_and_the_fencing_token_of_an_entry),
 	};
 

@@ -64,7 +64,7 @@ static uint64_t results(void)
 	return stat.results;
 }
 
-static void the_same_number_gives_the_same_result_and_changes_nothing(void **state)
+static void retried_command_returns_the_stored_result_and_is_not_applied_again(void **state)
 {
 	(void)state;
 	assert_int_equal(set('c', 1, 1, "1"), KV_OK);
@@ -121,7 +121,7 @@ static void acknowledged_results_are_dropped(void **state)
 	assert_int_equal(set('c', 98, 1, "x"), KV_FORGOTTEN);
 }
 
-static void retry_is_deduplicated_even_if_it_acknowledges_more_earlier_results(void **state)
+static void retry_is_recognized_although_its_acknowledged_sequence_number_changed(void **state)
 {
 	(void)state;
 	set('c', 1, 1, "1");
@@ -172,7 +172,7 @@ static void a_client_is_forgotten_after_its_ttl(void **state)
 	assert_int_equal(set('c', 3, 2, "2"), KV_UNKNOWN_CLIENT);
 }
 
-static void oldest_result_is_evicted_when_the_window_is_full(void **state)
+static void oldest_stored_result_is_evicted_when_a_client_has_too_many_results(void **state)
 {
 	(void)state;
 	for (uint64_t seq = 1; seq <= KV_ONCE_WINDOW; seq++)
@@ -221,7 +221,7 @@ static void set_reader(struct kv_command *c, unsigned n)
 	memcpy(c->once.client, &n, sizeof(n));
 }
 
-static void result_byte_limit_evicts_a_client_with_its_results(void **state)
+static void client_is_evicted_when_stored_results_exceed_the_byte_limit(void **state)
 {
 	char *value = calloc(1, KV_VALUE_MAX);
 	struct kv_op op = {.verb = KV_SET, .key = text_span("big"), .value = {value, 60000}};
@@ -281,7 +281,7 @@ static void command_with_a_result_too_large_to_store_has_no_effect(void **state)
 }
 
 /* The stored results must be part of the snapshot. */
-static void a_restored_node_knows_what_was_done(void **state)
+static void retried_command_is_not_applied_again_after_a_snapshot_restore(void **state)
 {
 	struct kv_restore *restore = kv_restore_begin();
 	struct kv_run other;
@@ -358,20 +358,20 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(the_same_number_gives_the_same_result_and_changes_nothing),
+	    TEST(retried_command_returns_the_stored_result_and_is_not_applied_again),
 	    TEST(retry_of_a_failed_command_returns_the_stored_failure),
 	    TEST(sequence_numbers_are_per_client),
 	    TEST(concurrent_commands_may_arrive_in_any_order),
 	    TEST(acknowledged_results_are_dropped),
-	    TEST(retry_is_deduplicated_even_if_it_acknowledges_more_earlier_results),
+	    TEST(retry_is_recognized_although_its_acknowledged_sequence_number_changed),
 	    TEST(sequence_number_reused_for_a_different_command_is_refused),
 	    TEST(unknown_client_is_refused_unless_its_sequence_number_is_1),
 	    TEST(a_client_is_forgotten_after_its_ttl),
-	    TEST(oldest_result_is_evicted_when_the_window_is_full),
+	    TEST(oldest_stored_result_is_evicted_when_a_client_has_too_many_results),
 	    TEST(client_limit_evicts_the_client_that_expires_first),
-	    TEST(result_byte_limit_evicts_a_client_with_its_results),
+	    TEST(client_is_evicted_when_stored_results_exceed_the_byte_limit),
 	    TEST(command_with_a_result_too_large_to_store_has_no_effect),
-	    TEST(a_restored_node_knows_what_was_done),
+	    TEST(retried_command_is_not_applied_again_after_a_snapshot_restore),
 	    TEST(session_commands_and_ticks_are_deduplicated),
 	    TEST(randomly_retried_commands_are_applied_once),
 	};

@@ -33,7 +33,7 @@ static int end(void **state)
 
 /* ---- Indexes. */
 
-static void key_index_is_the_modify_index_or_for_an_absent_key_the_latest_index(void **state)
+static void absent_key_reports_the_latest_index_and_existing_key_its_modify_index(void **state)
 {
 	(void)state;
 	assert_int_equal(kv_key_index(r.kv, text_span("a")), 1);
@@ -308,7 +308,7 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
 	const struct CMUnitTest tests[] = {
-	    TEST(key_index_is_the_modify_index_or_for_an_absent_key_the_latest_index),
+	    TEST(absent_key_reports_the_latest_index_and_existing_key_its_modify_index),
 	    TEST(prefix_index_includes_deletions),
 	    TEST(prefix_index_does_not_decrease_when_tombstones_expire),
 	    TEST(tombstone_limit_evicts_the_oldest_first),

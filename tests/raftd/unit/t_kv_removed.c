@@ -83,7 +83,7 @@ static const char *tell_changes(const char *prefix, uint64_t since)
 	return got.data;
 }
 
-static void keys_removed_by_a_restore_are_reported_as_deleted_to_earlier_readers(void **state)
+static void change_list_reports_keys_removed_by_a_restore_as_deleted(void **state)
 {
 	struct kv_changes_since s;
 	uint64_t before;
@@ -127,7 +127,7 @@ static void recreated_key_is_not_reported_as_deleted(void **state)
 	assert_string_equal(tell_changes("", before), "a-b");
 }
 
-static void changes_of_two_restores_are_merged(void **state)
+static void change_list_includes_the_keys_removed_by_two_consecutive_restores(void **state)
 {
 	uint64_t before;
 	uint64_t between;
@@ -223,9 +223,9 @@ static void random_restores_report_exactly_the_removed_keys(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(keys_removed_by_a_restore_are_reported_as_deleted_to_earlier_readers),
+	    TEST(change_list_reports_keys_removed_by_a_restore_as_deleted),
 	    TEST(recreated_key_is_not_reported_as_deleted),
-	    TEST(changes_of_two_restores_are_merged),
+	    TEST(change_list_includes_the_keys_removed_by_two_consecutive_restores),
 	    TEST(reader_is_warned_of_missed_deletions_after_tombstones_expire),
 	    TEST(random_restores_report_exactly_the_removed_keys),
 	};

@@ -268,7 +268,7 @@ static void expired_sessions_are_removed_before_a_command_is_applied(void **stat
 }
 
 /* The clock advances regardless of the entry's content. */
-static void refused_entry_still_advances_the_clock(void **state)
+static void log_entry_with_an_invalid_command_still_advances_the_session_clock(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 10 * S, 0);
@@ -324,7 +324,7 @@ static void one_tick_ends_all_expired_sessions_and_releases_their_locks(void **s
  * A known pitfall: a deposed leader proposes to expire a session that has since been renewed. Here
  * expiry is not a command but follows from the clock, so a late tick ends nothing.
  */
-static void nothing_that_a_late_leader_proposes_ends_a_renewed_session(void **state)
+static void late_expiry_tick_does_not_end_a_renewed_session(void **state)
 {
 	(void)state;
 	kv_run_session(&r, 's', 10 * S, 0);
@@ -354,11 +354,11 @@ int main(void)
 	    TEST(session_without_ttl_never_expires),
 	    TEST(renewal_restarts_the_ttl_and_changes_no_index),
 	    TEST(expired_sessions_are_removed_before_a_command_is_applied),
-	    TEST(refused_entry_still_advances_the_clock),
+	    TEST(log_entry_with_an_invalid_command_still_advances_the_session_clock),
 	    TEST(lock_delay_starts_at_the_entry_that_ended_the_session),
 	    TEST(maximum_ttl_and_lock_delay_do_not_overflow),
 	    TEST(one_tick_ends_all_expired_sessions_and_releases_their_locks),
-	    TEST(nothing_that_a_late_leader_proposes_ends_a_renewed_session),
+	    TEST(late_expiry_tick_does_not_end_a_renewed_session),
 	};
 
 	return cmocka_run_group_tests_name("kv_session", tests, NULL, NULL);

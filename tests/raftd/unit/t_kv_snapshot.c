@@ -181,7 +181,7 @@ static void snapshot_is_isolated_from_later_writes(void **state)
 	}
 }
 
-static void snapshot_in_progress_survives_a_restore(void **state)
+static void snapshot_being_read_is_unaffected_by_a_concurrent_restore(void **state)
 {
 	struct kv_snapshot *s;
 	struct buf old;
@@ -264,7 +264,7 @@ static int restore_sealed(struct kv *kv, struct buf *b)
 	return restore(kv, b->data, b->len);
 }
 
-static void damage_with_a_valid_checksum_is_caught_by_the_hash(void **state)
+static void corrupt_snapshot_is_refused_even_if_its_checksum_is_valid(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf b;
@@ -296,10 +296,10 @@ int main(void)
 	    TEST(empty_state_round_trips),
 	    TEST(version_1_format_is_stable),
 	    TEST(snapshot_is_isolated_from_later_writes),
-	    TEST(snapshot_in_progress_survives_a_restore),
+	    TEST(snapshot_being_read_is_unaffected_by_a_concurrent_restore),
 	    TEST(truncated_snapshot_is_refused_and_the_state_is_kept),
 	    TEST(each_flipped_bit_is_refused),
-	    TEST(damage_with_a_valid_checksum_is_caught_by_the_hash),
+	    TEST(corrupt_snapshot_is_refused_even_if_its_checksum_is_valid),
 	};
 
 	return cmocka_run_group_tests_name("kv_snapshot", tests, NULL, NULL);

@@ -105,7 +105,7 @@ static void empty_restore_deletes_all_keys(void **state)
 	assert_int_equal(kv_run_set(&r, "a", "new"), KV_OK);
 }
 
-static void restore_piece_that_is_out_of_order_or_of_another_restore_is_refused(void **state)
+static void out_of_order_or_unrelated_chunk_of_a_restore_is_refused(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "z", "old");
@@ -215,7 +215,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    TEST(staged_keys_become_visible_atomically),
 	    TEST(empty_restore_deletes_all_keys),
-	    TEST(restore_piece_that_is_out_of_order_or_of_another_restore_is_refused),
+	    TEST(out_of_order_or_unrelated_chunk_of_a_restore_is_refused),
 	    TEST(abandoned_restore_expires),
 	    TEST(restore_ends_sessions_and_wakes_all_watches),
 	    TEST(snapshot_includes_staged_pieces),

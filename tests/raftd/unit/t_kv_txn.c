@@ -327,7 +327,7 @@ static void keys_in_error_messages_are_quoted_and_escaped(void **state)
 	buf_done(&b);
 }
 
-static void unmet_conditions_are_distinguished_from_errors(void **state)
+static void result_codes_distinguish_a_failed_precondition_from_an_error(void **state)
 {
 	(void)state;
 	assert_false(kv_code_is_unmet_condition(KV_OK));
@@ -384,7 +384,7 @@ int main(void)
 	    TEST(read_only_query_does_not_advance_the_applied_index),
 	    TEST(each_result_code_has_the_expected_message),
 	    TEST(keys_in_error_messages_are_quoted_and_escaped),
-	    TEST(unmet_conditions_are_distinguished_from_errors),
+	    TEST(result_codes_distinguish_a_failed_precondition_from_an_error),
 	    TEST(truncated_result_is_refused),
 	};
 

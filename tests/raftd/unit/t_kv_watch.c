@@ -151,7 +151,7 @@ static void watch_fires_at_once_for_a_deletion_after_its_index(void **state)
 	                 0);
 }
 
-static void watch_with_an_index_older_than_the_tombstones_fires_only_once(void **state)
+static void watch_fires_at_once_if_it_may_have_missed_an_expired_deletion_marker(void **state)
 {
 	(void)state;
 	kv_run_set(&r, "a", "1");
@@ -372,7 +372,7 @@ int main(void)
 	    TEST(prefix_watch_is_woken_by_keys_under_it),
 	    TEST(deletion_wakes_watches),
 	    TEST(watch_fires_at_once_for_a_deletion_after_its_index),
-	    TEST(watch_with_an_index_older_than_the_tombstones_fires_only_once),
+	    TEST(watch_fires_at_once_if_it_may_have_missed_an_expired_deletion_marker),
 	    TEST(watch_waits_for_a_future_index),
 	    TEST(transaction_wakes_each_watch_once_and_only_on_success),
 	    TEST(lock_release_by_expiry_wakes_watches),

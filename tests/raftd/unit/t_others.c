@@ -36,7 +36,7 @@ static void highest_start_count_and_log_index_of_each_peer_are_kept(void **state
 	assert_int_equal(others_get_seen(&o, 100).start, 1);
 }
 
-static void node_detects_that_its_own_state_was_rolled_back(void **state)
+static void node_detects_its_own_rollback_when_a_peer_has_seen_a_later_state(void **state)
 {
 	const struct seen own = {5, 50, 100};
 
@@ -105,7 +105,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(highest_start_count_and_log_index_of_each_peer_are_kept),
-	    cmocka_unit_test(node_detects_that_its_own_state_was_rolled_back),
+	    cmocka_unit_test(node_detects_its_own_rollback_when_a_peer_has_seen_a_later_state),
 	    cmocka_unit_test(file_of_peer_progress_round_trips),
 	    cmocka_unit_test(malformed_files_are_refused),
 	};

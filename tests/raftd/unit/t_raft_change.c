@@ -70,7 +70,7 @@ static void a_change_of_voters_goes_through_a_joint_configuration(void **state)
  * A change must wait for the leader's first commit and for the previous change. The scenarios 08-*
  * and 09-* in tests/raftd/stories describe these pitfalls.
  */
-static void change_waits_for_a_commit_in_the_term_and_for_earlier_changes(void **state)
+static void membership_change_is_refused_while_earlier_changes_are_uncommitted(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 
@@ -193,7 +193,7 @@ static void learner_is_promoted_automatically_after_catching_up(void **state)
 }
 
 /* A configuration is rolled back with its log entry. */
-static void truncated_configuration_is_rolled_back(void **state)
+static void membership_change_is_undone_when_its_log_entry_is_truncated(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -298,7 +298,7 @@ static void removed_node_learns_of_its_removal_and_does_not_campaign(void **stat
  * Thesis, 4.2.2: the only node that has the new configuration is not a member of it, and must
  * become leader once more.
  */
-static void removed_node_campaigns_while_it_may_still_be_needed(void **state)
+static void removed_node_still_campaigns_while_its_removal_is_uncommitted(void **state)
 {
 	struct raft_net *net = net_led(2, NULL);
 	struct raft_change changes[] = {change(RAFT_REMOVE, 1), change(RAFT_PROMOTE, 3)};
@@ -363,18 +363,18 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(learner_gets_the_log_but_does_not_count_toward_the_quorum),
 	    cmocka_unit_test(a_change_of_voters_goes_through_a_joint_configuration),
-	    cmocka_unit_test(change_waits_for_a_commit_in_the_term_and_for_earlier_changes),
+	    cmocka_unit_test(membership_change_is_refused_while_earlier_changes_are_uncommitted),
 	    cmocka_unit_test(a_new_leader_changes_nothing_before_its_own_entry_is_committed),
 	    cmocka_unit_test(invalid_change_is_refused_with_a_reason),
 	    cmocka_unit_test(a_learner_that_is_behind_is_not_promoted),
 	    cmocka_unit_test(learner_that_acknowledges_slowly_is_not_marked_as_caught_up),
 	    cmocka_unit_test(learner_is_promoted_automatically_after_catching_up),
-	    cmocka_unit_test(truncated_configuration_is_rolled_back),
+	    cmocka_unit_test(membership_change_is_undone_when_its_log_entry_is_truncated),
 	    cmocka_unit_test(uncommitted_configuration_survives_a_restart),
 	    cmocka_unit_test(next_leader_completes_a_joint_configuration),
 	    cmocka_unit_test(removed_leader_steps_down_when_its_removal_is_committed),
 	    cmocka_unit_test(removed_node_learns_of_its_removal_and_does_not_campaign),
-	    cmocka_unit_test(removed_node_campaigns_while_it_may_still_be_needed),
+	    cmocka_unit_test(removed_node_still_campaigns_while_its_removal_is_uncommitted),
 	    cmocka_unit_test(member_address_changes_without_a_joint_configuration),
 	    cmocka_unit_test(removed_voter_does_not_count_for_the_quorum),
 	};

@@ -66,7 +66,7 @@ static void suspended_leader_does_not_make_the_clock_jump(void **state)
  * Node 2 follows the isolated leader, so its clock runs ahead of the new leader's. When node 2
  * leads, the entries that the new leader stamped must not appear older than they are.
  */
-static void follower_of_an_isolated_leader_does_not_make_the_clock_jump(void **state)
+static void cluster_clock_does_not_jump_when_a_follower_of_an_old_leader_takes_over(void **state)
 {
 	struct raft_net *net = net_new(5, NULL);
 	uint64_t stamp, at;
@@ -101,7 +101,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(clock_runs_only_while_there_is_a_leader),
 	    cmocka_unit_test(suspended_leader_does_not_make_the_clock_jump),
-	    cmocka_unit_test(follower_of_an_isolated_leader_does_not_make_the_clock_jump),
+	    cmocka_unit_test(
+		cluster_clock_does_not_jump_when_a_follower_of_an_old_leader_takes_over),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -403,7 +403,7 @@ static void members_are_found_by_id(void **state)
 	assert_null(conf_find(&c, 0));
 }
 
-static void damaged_encoding_is_refused_or_decodes_differently(void **state)
+static void corrupt_configuration_is_refused_unless_it_is_another_valid_encoding(void **state)
 {
 	uint64_t rand = seeded();
 	struct buf b = {0};
@@ -492,7 +492,7 @@ int main(void)
 	    cmocka_unit_test(random_membership_changes_give_the_same_result_as_a_reference_model),
 	    cmocka_unit_test(joint_configuration_refuses_changes),
 	    cmocka_unit_test(members_are_found_by_id),
-	    cmocka_unit_test(damaged_encoding_is_refused_or_decodes_differently),
+	    cmocka_unit_test(corrupt_configuration_is_refused_unless_it_is_another_valid_encoding),
 	    cmocka_unit_test(inconsistent_members_are_refused),
 	};
 

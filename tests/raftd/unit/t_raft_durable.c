@@ -71,7 +71,7 @@ static void a_candidate_counts_its_own_vote_when_it_is_on_disk(void **state)
 }
 
 /* The leader sends entries at once, but counts itself toward the quorum only after its sync. */
-static void leader_replicates_at_once_but_counts_toward_the_quorum_only_after_a_sync(void **state)
+static void leader_counts_itself_toward_the_quorum_only_after_its_own_sync(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 
@@ -120,7 +120,7 @@ static void a_follower_acknowledges_as_its_writes_become_durable(void **state)
 }
 
 /* The ABA race: a sync report for an overwritten entry must not mark its replacement as durable. */
-static void late_sync_report_does_not_cover_a_replaced_entry(void **state)
+static void sync_of_an_overwritten_entry_does_not_mark_its_replacement_durable(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_entry old[3] = {net_entry(2, 2), net_entry(3, 2), net_entry(4, 2)};
@@ -226,10 +226,9 @@ int main(void)
 	    cmocka_unit_test(vote_is_sent_only_after_it_is_durable),
 	    cmocka_unit_test(vote_that_is_not_yet_durable_is_not_sent_once_the_term_has_advanced),
 	    cmocka_unit_test(a_candidate_counts_its_own_vote_when_it_is_on_disk),
-	    cmocka_unit_test(
-		leader_replicates_at_once_but_counts_toward_the_quorum_only_after_a_sync),
+	    cmocka_unit_test(leader_counts_itself_toward_the_quorum_only_after_its_own_sync),
 	    cmocka_unit_test(a_follower_acknowledges_as_its_writes_become_durable),
-	    cmocka_unit_test(late_sync_report_does_not_cover_a_replaced_entry),
+	    cmocka_unit_test(sync_of_an_overwritten_entry_does_not_mark_its_replacement_durable),
 	    cmocka_unit_test(many_pending_writes_are_never_reported_durable_too_early),
 	    cmocka_unit_test(committed_entries_survive_the_loss_of_unsynced_writes),
 	    cmocka_unit_test(leader_with_a_hung_disk_transfers_leadership),

@@ -74,7 +74,7 @@ static void failover_takes_one_election_even_with_lagging_and_late_followers(voi
 				check_failover(count, lagging, late);
 }
 
-static void simultaneous_campaigns_produce_one_candidate(void **state)
+static void only_one_follower_requests_votes_when_all_time_out_together(void **state)
 {
 	(void)state;
 	for (unsigned lagging = 0; lagging < 16; lagging++) {
@@ -119,7 +119,7 @@ static void the_timeout_elects_a_leader_if_the_best_candidate_dies(void **state)
 }
 
 /* Node 3 behaves like a released version, which does not react to a closed connection. */
-static void failover_waits_one_minimum_timeout_if_a_voter_misses_the_disconnect(void **state)
+static void election_is_delayed_if_a_voter_does_not_notice_the_leader_disconnect(void **state)
 {
 	struct raft_net *net = cluster_with_dead_leader(3, 0);
 
@@ -153,10 +153,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(failover_takes_one_election_even_with_lagging_and_late_followers),
-	    cmocka_unit_test(simultaneous_campaigns_produce_one_candidate),
+	    cmocka_unit_test(only_one_follower_requests_votes_when_all_time_out_together),
 	    cmocka_unit_test(the_next_voter_campaigns_if_the_first_is_down),
 	    cmocka_unit_test(the_timeout_elects_a_leader_if_the_best_candidate_dies),
-	    cmocka_unit_test(failover_waits_one_minimum_timeout_if_a_voter_misses_the_disconnect),
+	    cmocka_unit_test(election_is_delayed_if_a_voter_does_not_notice_the_leader_disconnect),
 	    cmocka_unit_test(flapping_links_of_a_minority_do_not_depose_the_leader),
 	};
 

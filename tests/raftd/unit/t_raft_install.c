@@ -201,7 +201,7 @@ static void invalid_chunks_are_dropped(void **state)
 }
 
 /* After a crash between saving the snapshot and resetting the log, the log ends too early. */
-static void node_starts_after_a_snapshot_that_is_beyond_its_log(void **state)
+static void node_whose_log_ends_before_its_snapshot_starts_from_the_snapshot(void **state)
 {
 	struct raft_net *net = with_log(3, 2);
 	struct net_node *node = &net->node[1];
@@ -242,7 +242,7 @@ int main(void)
 	    cmocka_unit_test(nothing_is_appended_while_a_snapshot_is_loaded),
 	    cmocka_unit_test(out_of_order_chunk_gets_a_reply_with_the_current_offset),
 	    cmocka_unit_test(invalid_chunks_are_dropped),
-	    cmocka_unit_test(node_starts_after_a_snapshot_that_is_beyond_its_log),
+	    cmocka_unit_test(node_whose_log_ends_before_its_snapshot_starts_from_the_snapshot),
 	    cmocka_unit_test(snapshot_of_uncommitted_entries_stops_the_node),
 	};
 

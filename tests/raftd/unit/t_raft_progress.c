@@ -64,7 +64,7 @@ static void a_message_is_bounded_in_entries_and_bytes(void **state)
 	net_free(net);
 }
 
-static void entry_above_the_message_limit_is_sent_alone(void **state)
+static void entry_larger_than_the_message_size_limit_is_still_replicated(void **state)
 {
 	const struct raft_config cfg = {.message_bytes = 10};
 	struct raft_net *net = net_led(3, &cfg);
@@ -137,7 +137,7 @@ static void probing_sends_one_message_at_a_time(void **state)
 	net_free(net);
 }
 
-static void replication_resumes_after_a_full_window_is_lost(void **state)
+static void replication_resumes_after_all_appends_in_flight_are_lost(void **state)
 {
 	const struct raft_config cfg = {.inflight = 2};
 	struct raft_net *net = net_led(3, &cfg);
@@ -288,7 +288,7 @@ static void second_leader_in_a_term_is_ignored(void **state)
 }
 
 /* The same leader has sent a different entry for this index in the same term. */
-static void leader_cannot_replace_an_entry_that_it_sent(void **state)
+static void follower_drops_an_append_in_which_the_leader_contradicts_its_own_entry(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);
 	struct raft_entry one[2] = {net_entry(2, 2), net_entry(3, 2)};
@@ -378,17 +378,18 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(bytes_in_flight_are_bounded),
 	    cmocka_unit_test(a_message_is_bounded_in_entries_and_bytes),
-	    cmocka_unit_test(entry_above_the_message_limit_is_sent_alone),
+	    cmocka_unit_test(entry_larger_than_the_message_size_limit_is_still_replicated),
 	    cmocka_unit_test(proposals_are_bounded_until_they_are_committed),
 	    cmocka_unit_test(an_entry_over_the_limit_is_refused),
 	    cmocka_unit_test(probing_sends_one_message_at_a_time),
-	    cmocka_unit_test(replication_resumes_after_a_full_window_is_lost),
+	    cmocka_unit_test(replication_resumes_after_all_appends_in_flight_are_lost),
 	    cmocka_unit_test(new_commit_index_is_sent_to_idle_peers_at_once),
 	    cmocka_unit_test(misaddressed_messages_are_dropped),
 	    cmocka_unit_test(reply_from_a_non_member_does_not_raise_the_term),
 	    cmocka_unit_test(invalid_appends_are_dropped),
 	    cmocka_unit_test(second_leader_in_a_term_is_ignored),
-	    cmocka_unit_test(leader_cannot_replace_an_entry_that_it_sent),
+	    cmocka_unit_test(
+		follower_drops_an_append_in_which_the_leader_contradicts_its_own_entry),
 	    cmocka_unit_test(acknowledgement_beyond_the_log_is_dropped),
 	    cmocka_unit_test(random_messages_do_not_crash_a_node),
 	};

@@ -49,7 +49,7 @@ static void pending_reads_share_the_next_heartbeat_round(void **state)
 }
 
 /* A reply to a heartbeat round that began before the read does not confirm the read. */
-static void reply_to_an_earlier_round_confirms_no_read(void **state)
+static void reply_to_a_heartbeat_sent_before_a_read_does_not_confirm_the_read(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m = net_message(net, RAFT_APPEND_REPLY, 2, 1, 2);
@@ -251,7 +251,7 @@ static void lease_starts_when_the_heartbeat_was_sent_not_when_it_was_acknowledge
 }
 
 /* The TimeoutNow message of a transfer may start an election at any later time. */
-static void a_transfer_ends_the_lease_for_the_term(void **state)
+static void leadership_transfer_disables_lease_reads_for_the_rest_of_the_term(void **state)
 {
 	struct raft_net *net = leased();
 
@@ -292,7 +292,7 @@ int main(void)
 	    cmocka_unit_test(leader_grants_a_read_after_a_heartbeat_round),
 	    cmocka_unit_test(sole_voter_grants_a_read_at_once),
 	    cmocka_unit_test(pending_reads_share_the_next_heartbeat_round),
-	    cmocka_unit_test(reply_to_an_earlier_round_confirms_no_read),
+	    cmocka_unit_test(reply_to_a_heartbeat_sent_before_a_read_does_not_confirm_the_read),
 	    cmocka_unit_test(read_waits_for_a_commit_in_the_current_term),
 	    cmocka_unit_test(deposed_leader_grants_no_read),
 	    cmocka_unit_test(follower_requests_the_read_index_from_its_leader),
@@ -302,7 +302,7 @@ int main(void)
 	    cmocka_unit_test(reads_beyond_the_limit_of_pending_reads_are_refused),
 	    cmocka_unit_test(leader_with_a_lease_grants_reads_without_a_heartbeat_round),
 	    cmocka_unit_test(lease_starts_when_the_heartbeat_was_sent_not_when_it_was_acknowledged),
-	    cmocka_unit_test(a_transfer_ends_the_lease_for_the_term),
+	    cmocka_unit_test(leadership_transfer_disables_lease_reads_for_the_rest_of_the_term),
 	    cmocka_unit_test(no_election_succeeds_during_a_lease),
 	};
 

@@ -127,7 +127,7 @@ static void follower_commits_only_entries_that_match_the_leader(void **state)
 }
 
 /* Committed entries count as matching, even after a compaction. */
-static void append_below_the_commit_gets_a_reply_with_the_commit_index(void **state)
+static void append_before_the_commit_index_gets_a_reply_and_changes_nothing(void **state)
 {
 	struct raft_net *net = net_led(3, NULL);
 	struct raft_message m;
@@ -229,7 +229,7 @@ int main(void)
 	    cmocka_unit_test(late_shorter_append_truncates_nothing),
 	    cmocka_unit_test(conflict_truncates_from_the_first_differing_term),
 	    cmocka_unit_test(follower_commits_only_entries_that_match_the_leader),
-	    cmocka_unit_test(append_below_the_commit_gets_a_reply_with_the_commit_index),
+	    cmocka_unit_test(append_before_the_commit_index_gets_a_reply_and_changes_nothing),
 	    cmocka_unit_test(follower_stops_if_its_leader_contradicts_a_committed_entry),
 	    cmocka_unit_test(conflict_backtracking_skips_whole_terms),
 	    cmocka_unit_test(lost_appends_are_sent_again),

@@ -124,7 +124,7 @@ static void empty_snapshot_is_installed(void **state)
 	net_free(net);
 }
 
-static void a_new_member_begins_with_the_snapshot(void **state)
+static void new_member_catches_up_from_a_snapshot(void **state)
 {
 	struct raft_net *net = net_led(1, &small);
 	struct raft_change add = {.type = RAFT_ADD, .promote = true};
@@ -212,7 +212,7 @@ static void transfer_resumes_after_the_receiver_restarts(void **state)
 }
 
 /* A node may find the partial file of a transfer only when the first chunk arrives again. */
-static void partial_file_found_at_the_first_chunk_is_resumed(void **state)
+static void snapshot_transfer_skips_the_bytes_that_the_receiver_already_has(void **state)
 {
 	struct raft_net *net = behind(5000);
 	struct net_node *node = &net->node[3];
@@ -367,11 +367,11 @@ int main(void)
 	    cmocka_unit_test(trailing_entries_are_limited_in_bytes),
 	    cmocka_unit_test(a_peer_too_far_behind_gets_the_snapshot),
 	    cmocka_unit_test(empty_snapshot_is_installed),
-	    cmocka_unit_test(a_new_member_begins_with_the_snapshot),
+	    cmocka_unit_test(new_member_catches_up_from_a_snapshot),
 	    cmocka_unit_test(heartbeats_continue_during_a_transfer),
 	    cmocka_unit_test(transfer_resumes_after_a_partition),
 	    cmocka_unit_test(transfer_resumes_after_the_receiver_restarts),
-	    cmocka_unit_test(partial_file_found_at_the_first_chunk_is_resumed),
+	    cmocka_unit_test(snapshot_transfer_skips_the_bytes_that_the_receiver_already_has),
 	    cmocka_unit_test(follower_catches_up_after_the_leader_recreates_a_lost_snapshot),
 	    cmocka_unit_test(transfer_resumes_under_a_new_leader_with_the_same_snapshot),
 	    cmocka_unit_test(transfer_restarts_for_a_different_snapshot),

@@ -205,22 +205,25 @@ static const struct {
 	const char *file;
 	const char *test;
 } elsewhere[] = {
-    {13, "tests/raftd/unit/t_wal_torn.c", "a_torn_tail_is_cut_and_counted"},
-    {13, "tests/raftd/unit/t_wal_torn.c", "rot_below_what_a_later_record_knows_durable_is_refused"},
+    {13, "tests/raftd/unit/t_wal_torn.c", "incomplete_last_record_is_truncated_and_reported"},
+    {13, "tests/raftd/unit/t_wal_torn.c",
+     "corrupt_record_is_refused_if_a_later_record_shows_that_it_was_synced"},
     {13, "tests/raftd/unit/t_snapfile_damage.c",
-     "a_full_disk_ends_the_writer_and_a_sync_that_failed_the_part"},
+     "partial_snapshot_is_kept_after_a_full_disk_but_not_after_a_failed_sync"},
     {14, "tests/raftd/unit/t_wal_recover.c",
-     "entries_below_a_snapshot_of_another_term_are_dropped"},
-    {15, "tests/raftd/unit/t_kv_session.c",
-     "nothing_that_a_late_leader_proposes_ends_a_renewed_session"},
+     "log_entries_are_dropped_if_their_term_conflicts_with_the_snapshot"},
+    {15, "tests/raftd/unit/t_kv_session.c", "late_expiry_tick_does_not_end_a_renewed_session"},
     {15, "tests/raftd/unit/t_kv_session.c", "a_session_expires_exactly_when_its_time_has_passed"},
-    {18, "tests/raftd/unit/t_kv_model.c", "nodes_that_apply_the_same_are_the_same"},
+    {18, "tests/raftd/unit/t_kv_model.c",
+     "stores_that_apply_the_same_commands_have_the_same_state"},
     {19, "tests/raftd/unit/t_kv_once.c",
-     "the_same_number_gives_the_same_result_and_changes_nothing"},
-    {19, "tests/raftd/unit/t_kv_once.c", "a_restored_node_knows_what_was_done"},
+     "retried_command_returns_the_stored_result_and_is_not_applied_again"},
+    {19, "tests/raftd/unit/t_kv_once.c",
+     "retried_command_is_not_applied_again_after_a_snapshot_restore"},
     {22, "tests/raftd/unit/t_wal_recover.c", "the_log_of_another_cluster_or_node_is_refused"},
     {23, "tests/base/unit/t_json.c", "numbers_and_text_are_kept_as_typed"},
-    {23, "tests/linearizability/unit/t_lin_history.c", "numbers_beyond_2_53_keep_their_digits"},
+    {23, "tests/linearizability/unit/t_lin_history.c",
+     "integers_too_large_for_a_double_are_read_and_written_exactly"},
 };
 
 static bool names(const char *path, const char *test)

@@ -177,7 +177,7 @@ static void a_session_locks_a_key(void **state)
 	                                "PUT /v1/session/renew/" SESSION " HTTP", NULL});
 }
 
-static void session_can_be_created_with_an_empty_specification(void **state)
+static void session_can_be_created_without_any_settings(void **state)
 {
 	const char *const created = ANSWER("200 OK", "1", "45", "{\"ID\":\"" SESSION "\"}");
 	const struct script script = {.lines = {created, created}, .end = SCRIPT_LINGER};
@@ -228,7 +228,7 @@ static void blocking_query_waits_for_a_change(void **state)
 }
 
 /* A write whose reply is lost may have been applied.  A refused write was not applied. */
-static void lost_reply_reports_an_unknown_outcome_and_an_error_reply_a_refusal(void **state)
+static void write_with_a_lost_reply_is_reported_as_unknown_rather_than_refused(void **state)
 {
 	const struct script lost = {.lines = {NULL}, .end = SCRIPT_READ};
 	const struct script refused = {
@@ -339,9 +339,9 @@ int main(void)
 	    cmocka_unit_test(key_is_read_and_updated_with_cas),
 	    cmocka_unit_test(usage_example_in_the_client_header_reads_and_updates_a_key),
 	    cmocka_unit_test(a_session_locks_a_key),
-	    cmocka_unit_test(session_can_be_created_with_an_empty_specification),
+	    cmocka_unit_test(session_can_be_created_without_any_settings),
 	    cmocka_unit_test(blocking_query_waits_for_a_change),
-	    cmocka_unit_test(lost_reply_reports_an_unknown_outcome_and_an_error_reply_a_refusal),
+	    cmocka_unit_test(write_with_a_lost_reply_is_reported_as_unknown_rather_than_refused),
 	    cmocka_unit_test(server_outside_the_named_cluster_is_refused),
 	    cmocka_unit_test(retried_write_has_an_unknown_outcome_if_no_attempt_succeeds),
 	    cmocka_unit_test(write_outcome_stays_unknown_if_another_host_refuses_the_retry),

@@ -123,7 +123,7 @@ static void recovered_cluster_has_one_voter_and_keeps_the_last_log_index(void **
 	end(&to);
 }
 
-static void non_member_cannot_create_a_cluster(void **state)
+static void recovery_fails_for_a_node_that_is_not_a_member_in_its_own_log(void **state)
 {
 	struct rescue_place from, to;
 	struct rescue r;
@@ -212,7 +212,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(recovered_cluster_has_one_voter_and_keeps_the_last_log_index),
-	    cmocka_unit_test(non_member_cannot_create_a_cluster),
+	    cmocka_unit_test(recovery_fails_for_a_node_that_is_not_a_member_in_its_own_log),
 	    cmocka_unit_test(checking_a_log_changes_nothing),
 	    cmocka_unit_test(node_identity_file_is_read_back_as_written),
 	};

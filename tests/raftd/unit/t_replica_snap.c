@@ -224,7 +224,7 @@ static void receive_chunk(struct box *b, uint64_t index, uint64_t offset)
 }
 
 /* The core counts 20 bytes as stored, but the other snapshot's chunk has discarded them. */
-static void a_transfer_continues_after_a_queued_chunk_of_another_snapshot(void **state)
+static void snapshot_transfer_continues_after_a_stray_chunk_of_another_snapshot(void **state)
 {
 	struct box b;
 
@@ -245,7 +245,7 @@ static void a_transfer_continues_after_a_queued_chunk_of_another_snapshot(void *
 /*
  * The log is kept in memory, so a large log with a small state is compacted before 100000 entries.
  */
-static void large_log_with_a_small_state_gets_an_early_snapshot(void **state)
+static void snapshot_is_taken_early_when_the_log_is_much_larger_than_the_state(void **state)
 {
 	static char value[KV_VALUE_MAX];
 	static struct kv_command c = {
@@ -342,9 +342,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(abandoned_transfer_does_not_block_snapshots),
 	    cmocka_unit_test(node_takes_no_snapshot_while_it_is_receiving_a_snapshot),
-	    cmocka_unit_test(a_transfer_continues_after_a_queued_chunk_of_another_snapshot),
+	    cmocka_unit_test(snapshot_transfer_continues_after_a_stray_chunk_of_another_snapshot),
 	    cmocka_unit_test(old_segments_are_removed_by_the_snapshot_worker_not_the_log_writer),
-	    cmocka_unit_test(large_log_with_a_small_state_gets_an_early_snapshot),
+	    cmocka_unit_test(snapshot_is_taken_early_when_the_log_is_much_larger_than_the_state),
 	    cmocka_unit_test(sole_voter_applies_all_entries_at_startup),
 	};
 

@@ -43,7 +43,7 @@ static void a_snapshot_of_any_size_is_read_back(void **state)
 	assert_int_equal(snap_count_files(), sizeof(sizes) / sizeof(sizes[0]));
 }
 
-static void commit_returns_the_same_metadata_as_open(void **state)
+static void committing_and_reopening_a_snapshot_return_the_same_metadata(void **state)
 {
 	struct snapfile_meta m;
 	struct snapfile_meta read;
@@ -392,7 +392,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    TEST(a_snapshot_of_any_size_is_read_back),
-	    TEST(commit_returns_the_same_metadata_as_open),
+	    TEST(committing_and_reopening_a_snapshot_return_the_same_metadata),
 	    TEST(writing_a_local_snapshot_bounds_the_unsynced_data),
 	    TEST(reads_at_any_offset_return_the_right_bytes),
 	    TEST(duplicate_chunks_are_accepted_and_a_chunk_after_a_gap_is_refused),

@@ -230,7 +230,7 @@ static void newest_snapshot_survives_allocation_failures(void **state)
 	assert_false(snap_is_there((struct raft_point){20, 3}, SNAPFILE_SUFFIX));
 }
 
-static void a_full_disk_ends_the_writer_and_a_sync_that_failed_the_part(void **state)
+static void partial_snapshot_is_kept_after_a_full_disk_but_not_after_a_failed_sync(void **state)
 {
 	struct snapfile_writer *s;
 	uint64_t durable;
@@ -292,7 +292,7 @@ int main(void)
 	    TEST(io_failure_leaves_no_invalid_snapshot),
 	    TEST(allocation_failure_leaves_no_invalid_snapshot),
 	    TEST(newest_snapshot_survives_allocation_failures),
-	    TEST(a_full_disk_ends_the_writer_and_a_sync_that_failed_the_part),
+	    TEST(partial_snapshot_is_kept_after_a_full_disk_but_not_after_a_failed_sync),
 	    TEST(short_write_is_completed_and_read_error_is_reported),
 	};
 

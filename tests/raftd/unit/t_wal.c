@@ -392,7 +392,7 @@ static void a_config_out_of_bounds_is_refused(void **state)
 	}
 }
 
-static void durable_mark_is_not_written_again_without_new_records(void **state)
+static void marking_the_log_durable_twice_writes_only_one_marker_record(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -424,7 +424,7 @@ static void *sync_thread(void *arg)
 }
 
 /* For the thread sanitizer: the loop fills the buffer while the log's thread syncs. */
-static void a_sync_may_run_while_the_buffer_is_filled(void **state)
+static void entries_can_be_appended_while_another_thread_syncs_the_log(void **state)
 {
 	struct wal_config cfg = wal_model_config(&io_os, place_dir(state));
 	struct wal_model *m = new_model();
@@ -467,8 +467,8 @@ int main(void)
 	    TEST(compaction_removes_segments_whose_later_entries_were_truncated),
 	    TEST(second_process_gets_the_pid_of_the_lock_holder),
 	    TEST(a_config_out_of_bounds_is_refused),
-	    TEST(durable_mark_is_not_written_again_without_new_records),
-	    TEST(a_sync_may_run_while_the_buffer_is_filled),
+	    TEST(marking_the_log_durable_twice_writes_only_one_marker_record),
+	    TEST(entries_can_be_appended_while_another_thread_syncs_the_log),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -188,7 +188,7 @@ static void log_creation_survives_a_power_loss(void **state)
 	end(p, check);
 }
 
-static void appends_and_truncations_survive(void **state)
+static void synced_appends_and_truncations_survive_a_power_loss(void **state)
 {
 	struct wal_power *p = begin(NULL);
 
@@ -440,7 +440,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(log_creation_survives_a_power_loss),
-	    cmocka_unit_test(appends_and_truncations_survive),
+	    cmocka_unit_test(synced_appends_and_truncations_survive_a_power_loss),
 	    cmocka_unit_test(power_loss_keeps_a_prefix_of_the_unsynced_writes),
 	    cmocka_unit_test(segment_rollover_survives_a_power_loss),
 	    cmocka_unit_test(compaction_survives_a_power_loss),

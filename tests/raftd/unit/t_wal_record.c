@@ -184,7 +184,7 @@ static void newer_format_is_distinguished_from_damage(void **state)
 	}
 }
 
-static void record_too_far_ahead_of_the_last_sync_marks_nothing_as_durable(void **state)
+static void record_omits_the_last_synced_position_if_it_is_too_far_back_to_encode(void **state)
 {
 	struct wal_chain chain = {.salt = SALT, .seq = UINT64_MAX / 2 - 1};
 	struct wal_record r;
@@ -285,7 +285,7 @@ int main(void)
 	    cmocka_unit_test(truncated_record_is_refused),
 	    cmocka_unit_test(any_flipped_bit_is_detected),
 	    cmocka_unit_test(newer_format_is_distinguished_from_damage),
-	    cmocka_unit_test(record_too_far_ahead_of_the_last_sync_marks_nothing_as_durable),
+	    cmocka_unit_test(record_omits_the_last_synced_position_if_it_is_too_far_back_to_encode),
 	    cmocka_unit_test(header_round_trips),
 	    cmocka_unit_test(header_of_another_version_is_reported_as_newer),
 	    cmocka_unit_test(header_with_out_of_range_fields_is_refused),

@@ -122,7 +122,7 @@ static void log_is_emptied_if_the_snapshot_is_newer_than_its_last_entry(void **s
 	log_end();
 }
 
-static void entries_below_a_snapshot_of_another_term_are_dropped(void **state)
+static void log_entries_are_dropped_if_their_term_conflicts_with_the_snapshot(void **state)
 {
 	struct wal_recovered r;
 
@@ -149,7 +149,7 @@ static void entries_after_a_snapshot_of_the_same_term_are_kept(void **state)
 	log_end();
 }
 
-static void snapshot_of_another_term_at_the_start_of_the_log_is_refused(void **state)
+static void log_is_refused_if_its_base_snapshot_has_a_different_term(void **state)
 {
 	char name[64];
 	char other[64];
@@ -468,9 +468,9 @@ int main(void)
 	    TEST(corrupt_snapshot_is_skipped_if_the_log_has_its_entries),
 	    TEST(corrupt_snapshot_beyond_the_log_is_refused),
 	    TEST(log_is_emptied_if_the_snapshot_is_newer_than_its_last_entry),
-	    TEST(entries_below_a_snapshot_of_another_term_are_dropped),
+	    TEST(log_entries_are_dropped_if_their_term_conflicts_with_the_snapshot),
 	    TEST(entries_after_a_snapshot_of_the_same_term_are_kept),
-	    TEST(snapshot_of_another_term_at_the_start_of_the_log_is_refused),
+	    TEST(log_is_refused_if_its_base_snapshot_has_a_different_term),
 	    TEST(snapshots_without_a_log_are_refused),
 	    TEST(leftover_snapshot_files_are_removed),
 	    TEST(recovery_raises_the_term_to_that_of_the_last_entry_and_clears_the_vote),

@@ -187,7 +187,7 @@ static void log_can_be_created_after_a_failed_attempt(void **state)
 	log_end();
 }
 
-static void lock_without_a_pid_is_reported_as_busy(void **state)
+static void locked_log_is_reported_as_busy_with_or_without_a_pid_in_the_lock_file(void **state)
 {
 	struct wal_recovered r;
 
@@ -212,7 +212,7 @@ int main(void)
 	    TEST(recovery_can_be_retried_whichever_system_call_fails),
 	    TEST(a_recovery_without_memory_can_be_tried_again),
 	    TEST(log_can_be_created_after_a_failed_attempt),
-	    TEST(lock_without_a_pid_is_reported_as_busy),
+	    TEST(locked_log_is_reported_as_busy_with_or_without_a_pid_in_the_lock_file),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -73,7 +73,7 @@ static uint64_t roll_unsynced(size_t *ret_least)
 	}
 }
 
-static void unsynced_header_counts_as_a_torn_write(void **state)
+static void corrupt_segment_header_that_was_never_synced_is_treated_as_a_torn_write(void **state)
 {
 	static const char zeros[WAL_SEGMENT_MIN];
 	struct wal_recovered r;
@@ -161,7 +161,7 @@ int main(void)
 	    TEST(damage_in_a_complete_segment_is_refused),
 	    TEST(a_missing_segment_is_refused),
 	    TEST(swapped_segments_are_refused),
-	    TEST(unsynced_header_counts_as_a_torn_write),
+	    TEST(corrupt_segment_header_that_was_never_synced_is_treated_as_a_torn_write),
 	    TEST(invalid_header_that_was_durable_is_refused),
 	    TEST(data_after_a_segment_without_an_end_marker_is_refused),
 	    TEST(data_after_an_end_marker_is_refused),

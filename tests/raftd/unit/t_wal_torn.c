@@ -21,7 +21,7 @@
 
 /* --- last segment: no valid record follows the damage --- */
 
-static void a_torn_tail_is_cut_and_counted(void **state)
+static void incomplete_last_record_is_truncated_and_reported(void **state)
 {
 	struct wal_recovered r;
 	uint64_t at;
@@ -122,7 +122,7 @@ static void log_truncated_at_any_byte_recovers_a_prefix(void **state)
 
 /* --- last segment: a later record shows that the damaged record was durable --- */
 
-static void rot_below_what_a_later_record_knows_durable_is_refused(void **state)
+static void corrupt_record_is_refused_if_a_later_record_shows_that_it_was_synced(void **state)
 {
 	uint64_t at;
 	char where[64];
@@ -139,7 +139,7 @@ static void rot_below_what_a_later_record_knows_durable_is_refused(void **state)
 	log_end();
 }
 
-static void corrupt_last_record_is_refused_after_a_durable_mark(void **state)
+static void corrupt_last_record_is_refused_if_the_log_was_marked_as_synced(void **state)
 {
 	uint64_t at;
 
@@ -207,7 +207,7 @@ static void each_flipped_bit_of_a_durable_record_is_refused(void **state)
  * A valid record is at the position of the next record, but is chained to a different predecessor.
  * It is left from a truncated tail whose zeros did not reach the disk.
  */
-static void record_with_the_wrong_predecessor_is_truncated(void **state)
+static void leftover_record_that_breaks_the_checksum_chain_is_truncated(void **state)
 {
 	const size_t hard = WAL_RECORD_FIXED + 16;
 	const size_t entry = WAL_ENTRY_FIXED + 64;
@@ -246,15 +246,15 @@ static void record_with_the_wrong_predecessor_is_truncated(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    TEST(a_torn_tail_is_cut_and_counted),
+	    TEST(incomplete_last_record_is_truncated_and_reported),
 	    TEST(garbage_after_the_last_record_is_truncated),
 	    TEST(corrupt_unsynced_record_is_truncated_even_if_valid_records_follow),
 	    TEST(log_truncated_at_any_byte_recovers_a_prefix),
-	    TEST(rot_below_what_a_later_record_knows_durable_is_refused),
-	    TEST(corrupt_last_record_is_refused_after_a_durable_mark),
+	    TEST(corrupt_record_is_refused_if_a_later_record_shows_that_it_was_synced),
+	    TEST(corrupt_last_record_is_refused_if_the_log_was_marked_as_synced),
 	    TEST(corrupt_last_record_is_refused_after_a_clean_close),
 	    TEST(each_flipped_bit_of_a_durable_record_is_refused),
-	    TEST(record_with_the_wrong_predecessor_is_truncated),
+	    TEST(leftover_record_that_breaks_the_checksum_chain_is_truncated),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
