@@ -64,7 +64,7 @@ teardown() { dcache_teardown; }
 	dcache stat --json | jq -e '.bytes <= .bytes_max'
 }
 
-@test "stat shows expired files, and a large store is cleaned up in the background" {
+@test "set triggers the removal of expired values from a large store" {
 	seq 1100 | sed 's/.*/set k& 0.001 v/' | dcache pipe >/dev/null
 	wait_for 60 exits_with 1 dcache get k1100
 	dcache stat --json | jq -e '.bytes == 0 and .bytes_expired > 4000000'
@@ -75,7 +75,7 @@ teardown() { dcache_teardown; }
 }
 
 # bats test_tags=quick
-@test "a truncated value is absent for every verb" {
+@test "ls, stat, touch and del treat a truncated value as missing" {
 	local size
 	for size in 18 0; do
 		dcache set k 0 value

@@ -105,7 +105,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run
 }
 
-@test "a hit reads only changed files, even if a change has kept the size and the time" {
+@test "--git: unchanged source files are not read again to compute the cache key" {
 	needs strace
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: sanitizers do not work under strace"
 	expect run
@@ -184,7 +184,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run
 }
 
-@test "a build that rewrites a committed file is cached on its second run, or its first in CI" {
+@test "a build that rewrites a source file with the same contents is still cached" {
 	export EXTRA='echo a >src/a; date +%N'
 	for _ in 1 2 3; do build; done
 	built 2
@@ -218,7 +218,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect hit
 }
 
-@test "the command runs if a hit would change a tracked file or delete a file that is not ignored" {
+@test "a cached result is not restored over a user's uncommitted files" {
 	command=(sh -c 'mkdir -p dist; echo generated >>dist/page')
 	echo .env >.gitignore
 	expect run
@@ -248,7 +248,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	[ "$(<../public/page)" = generated ]
 }
 
-@test "a pattern in --optional-output causes a warning, and so does a mistyped path in CI" {
+@test "a wildcard or a mistyped path in --optional-output causes a warning" {
 	run -0 build --git . --optional-output 'packages/*/dist'
 	[[ $output == *'not cached: '*'patterns are not expanded' ]]
 	for _ in miss hit; do
@@ -269,7 +269,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	[ -e dist/.gitkeep ]
 }
 
-@test "saved hashes that are truncated or followed by random bytes do not change the key" {
+@test "a damaged cache of file hashes does not change the cache key" {
 	local file
 	RANDOM=${SEED:-1}
 	expect run

@@ -72,7 +72,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	[ "$(grep -c exited with)" -eq "$(grep -c exited without)" ]
 }
 
-@test "a killed watchdog is replaced while an input is watched, also on a terminal" {
+@test "dcache restarts its watchdog process if that is killed while the command runs" {
 	needs_terminal
 	seq 3 >list
 	cat >job <<-'END'
@@ -114,7 +114,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	a=1 b=2 run -1 dcache why --env a --env b -- sh count
 }
 
-@test "--file of a directory covers its names and contents; --optional-file may be missing" {
+@test "--file with a directory makes the cache key depend on its file names and contents" {
 	mkdir -p tree/sub
 	echo 1 >tree/sub/a
 	ln -s absent tree/dangling
@@ -135,7 +135,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	[ "$(dcache run 1h --optional-file conf -- sh count)" = 5 ]
 }
 
-@test "--stale-on limits the failures that a stale result replaces; a silent failure gets a hint" {
+@test "--stale-on returns a stale result only for the listed exit statuses" {
 	touch f
 	dcache run 0 -- test -e f
 	rm f
@@ -162,7 +162,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	[ "$output" = 1 ]
 }
 
-@test "if the reader exits before the command, --finish caches the result; otherwise dcache warns" {
+@test "--finish caches the whole output even if the reader of the pipe exits early" {
 	# The script keeps writing until the test creates the file `enough`.
 	cat >slow <<-'END'
 	until [ -e enough ]; do echo line; read -rt 0.05 <>tick || :; done
@@ -203,7 +203,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	exec 6<&-
 }
 
-@test "the lock file of an enclosing dlock or bulkhead is not input, unlike other open files" {
+@test "reading the lock file of an enclosing dlock or bulkhead does not prevent caching" {
 	export DLOCK_STORE=$PWD/locks
 	for _ in 1 2; do
 		dlock a dcache run 1h -- sh -c 'cat locks/* >/dev/null; sh count'

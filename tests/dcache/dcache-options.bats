@@ -58,7 +58,7 @@ teardown() { dcache_teardown; }
 	[ "$(dcache run 1h --mtime src -- sh count)" = 2 ]
 }
 
-@test "--mtime notices writes in quick succession, and the file may also be standard input" {
+@test "--mtime detects each of several rapid writes to a file" {
 	for i in 1 2 3 4 5 6 7 8 9; do
 		echo "$i" >f
 		# shellcheck disable=SC2094 # dcache only examines f
@@ -146,7 +146,7 @@ teardown() { dcache_teardown; }
 	[[ $output == *"patterns are not expanded" && ${#lines[@]} -eq 1 ]]
 }
 
-@test "set warns if a bare number that may be meant as the value is taken as the TTL" {
+@test "set KEY 42 without a value warns that 42 is taken as the TTL" {
 	run -0 dcache set count 42 <<<in
 	[[ $output == *"'42' is the TTL"* && $(dcache get count) == in ]]
 	[ -z "$({ dcache set count 42s && dcache set count 0 42; } 2>&1 <<<in)" ]

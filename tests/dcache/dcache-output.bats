@@ -110,7 +110,7 @@ change_stored() {
 	[ ! -e ../ran ]
 }
 
-@test "nothing is stored after a failure or without the output, and a failure is never hidden" {
+@test "a result is not cached if an --output path is missing or cannot be archived" {
 	run -0 dcache run 1h --output dist --output other -- sh ../build
 	[[ $output == *"not cached: the command has not created the --output 'other'" ]]
 	run -1 dcache why --output dist --output other -- sh ../build
@@ -185,7 +185,7 @@ change_stored() {
 	[ "$(ls -A)" = 'my dist' ]
 }
 
-@test "a hit deletes nothing in a mount inside the directory that a killed restore has left" {
+@test "cleaning up after a killed restore does not delete files in a mounted directory" {
 	unshare -Urm true || skip "by design: there are no user namespaces here"
 	build
 	mkdir -p ../volume .dcache-restore-killed/volume .dcache-restore-unused
@@ -365,7 +365,7 @@ change_stored() {
 	[ "$kind" = s3 ] || dcache get k
 }
 
-@test "a result is cached without a missing optional output, also if another output existed" {
+@test "a result is cached even if the command does not create an --optional-output" {
 	mkdir dist
 	run -0 build --optional-output a/missing
 	[ "$output" = built ]
@@ -389,7 +389,7 @@ change_stored() {
 	[ -d a/b/c ]
 }
 
-@test "the command runs if an optional output exists that the result lacks" {
+@test "a cached result is not used if it lacks an --optional-output that exists locally" {
 	build --optional-output extra
 	echo mine >extra
 	run -0 build --optional-output extra
@@ -400,7 +400,7 @@ change_stored() {
 	built 2
 }
 
-@test "a nested or repeated output is required if any of its options is --output" {
+@test "a path given with both --output and --optional-output must be created by the command" {
 	for options in '--output m --optional-output m' '--optional-output m --output m/n' \
 	    '--output m/n --optional-output m' '--optional-output m/n --output m' \
 	    '--optional-output z --output m --optional-output a'; do
@@ -440,7 +440,7 @@ change_stored() {
 	[ "$output" = built ]
 }
 
-@test "a file of which only the metadata was changed causes a warning in CI, but not under cron" {
+@test "CI gets a warning if the command only ran chmod on an old file in the output" {
 	local command=(sh -c 'touch dist/app; chmod -R a+rX dist')
 	mkdir dist
 	echo mine >dist/config

@@ -97,7 +97,7 @@ teardown() {
 }
 
 # bats test_tags=quick
-@test "a failure returns the stale result if there is any, or else its own output and status" {
+@test "if the command fails, dcache returns the expired result if the cache has one" {
 	echo 1.1 >rate
 	dcache run 0 --key rate -- cat rate
 	rm rate
@@ -182,7 +182,7 @@ teardown() {
 	wait_for 60 grep -qx late err
 }
 
-@test "100 concurrent callers share one run, or a second run if the lease holder is killed" {
+@test "if the caller that runs the command is killed, 99 waiting callers share one new run" {
 	local i pids=() leader
 	skip_in_bucket leases
 	# On a busy machine, 200 TLS handshakes can take longer than the usual timeout.  The late

@@ -34,7 +34,7 @@ late() {
 	run -1 dcache why --key k --optional-file conf
 }
 
-@test "a file that is changed and restored prevents caching, unless every run rewrites it" {
+@test "a result is not cached if an input file is changed and changed back during the run" {
 	local i
 	echo old >in
 	for i in 1 2; do
@@ -64,7 +64,7 @@ late() {
 	runs 1
 }
 
-@test "reading a file on an inherited descriptor prevents caching, even if the offset stays" {
+@test "a result is not cached if the command reads a file through an inherited descriptor" {
 	local word fd
 	for word in one two; do
 		echo $word >file
@@ -184,7 +184,7 @@ closed_pipe() {
 	runs 2
 }
 
-@test "a waiter with input data does not get the result of a run whose input turned out empty" {
+@test "a waiting caller with data on stdin does not get a result computed from empty stdin" {
 	local script='touch started; grep -c x' pid
 	{ wait_for 60 grep -qs wait events; } | dcache run 1h -- sh -c "$script" >first 3>&- &
 	pid=$!

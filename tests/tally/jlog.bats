@@ -90,7 +90,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 }
 
 # The mock prints the entries that it gets, whether as a datagram or as a descriptor.
-@test "--journal: a given field never duplicates a built-in field, and large entries arrive" {
+@test "--journal: a user's field never duplicates a built-in field such as MESSAGE" {
 	needs python3
 	python3 -c 'if True:
 	    import os, socket, sys

@@ -47,7 +47,7 @@ stalled_journal() {
 	[ ! -e $'a\r' ]
 }
 
-@test "jlog drops and counts lines if journald or a FIFO stalls, and warns of an unread FIFO" {
+@test "jlog run drops lines and reports their number if journald or a FIFO stops reading" {
 	stalled_journal
 	mkfifo stalled unread
 	exec 7<>stalled

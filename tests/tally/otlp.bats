@@ -20,7 +20,7 @@ send_both() {
 }
 
 # bats test_tags=quick
-@test "the endpoint comes from the operand, the variable for the signal, or the general variable" {
+@test "the collector's URL comes from the command line or the OTEL endpoint variables" {
 	collector '200 {}'
 	run -64 span send
 	run -64 tally push
@@ -63,7 +63,7 @@ send_both() {
 	run -64 tally push "$at" --compression zstd
 }
 
-@test "after HTTP status 415, an encoding that a variable selected falls back to JSON" {
+@test "span send retries with JSON if the collector rejects the protocol set in the environment" {
 	span run a -- true
 	collector 415 415 '200 {}'
 	run -78 span send "$at" --protocol http/protobuf
@@ -135,7 +135,7 @@ send_both() {
 	run -69 tally push "$at" --retry-for 100ms
 }
 
-@test "many series are pushed in bounded requests, also after one is refused" {
+@test "tally push splits many series into requests of limited size" {
 	local i long
 	# Each of these control characters takes six bytes in JSON.
 	long=$(printf '\1%.0s' {1..1000})
@@ -174,7 +174,7 @@ send_both() {
 	[ "$(request_count)" -lt 42 ]
 }
 
-@test "an invalid variable for one signal falls back to the general variable" {
+@test "an invalid OTLP protocol variable for traces falls back to the general OTLP variable" {
 	span run a -- true
 	collector 415 '200 {}'
 	OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=udp OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf \
@@ -226,7 +226,7 @@ send_both() {
 	[ "$(requests)/$(metric a_total)" = a/1 ]
 }
 
-@test "OTEL_SDK_DISABLED records nothing, passes the context on, and warns once" {
+@test "with OTEL_SDK_DISABLED, span runs the command but records no trace" {
 	export OTEL_SDK_DISABLED=true
 	run -3 span run a -- sh -c 'exit 3'
 	[[ $output == *'because of OTEL_SDK_DISABLED'* ]]

@@ -9,7 +9,7 @@ setup() {
 }
 teardown() { collector_stop; }
 
-@test "headers from OTEL variables go only to collectors; headers from a file go to any server" {
+@test "headers from OTEL variables are sent to an OTLP collector, but not to a Pushgateway" {
 	tally inc a_total
 	collector '200 {}'
 	export OTEL_EXPORTER_OTLP_HEADERS='Authorization=Bearer%20all'
@@ -47,7 +47,7 @@ teardown() { collector_stop; }
 }
 
 # bats test_tags=quick
-@test "--instance adds the host or a name to the group" {
+@test "--instance adds an instance label to the Pushgateway URL" {
 	tally inc a_total
 	collector '200 {}'
 	tally push "$at/metrics/job/a/" --instance
@@ -118,7 +118,7 @@ teardown() { collector_stop; }
 	[ "$(<ids)" = "2:instance.id=$(uname -n)"$'\n3:instance.id=db"1' ]
 }
 
-@test "only the named metrics are pushed, and an unknown name does not empty a Pushgateway group" {
+@test "push with metric names sends only those metrics" {
 	tally inc a_total
 	tally inc b_total
 	collector '200 {}'

@@ -55,7 +55,7 @@ traces() {
 	[ "$(metric spans_sent_total)/$(metric spans_lost_total)" = 3/1 ]
 }
 
-@test "no span is lost if a collector refuses all, and the next send begins with other traces" {
+@test "all spans are kept for the next send if the collector rejects every request" {
 	local code
 	traces t{1..18}
 	for code in 400 413; do
@@ -98,7 +98,7 @@ traces() {
 	[ "$(requests)" = 'a b|a|b|a' ]
 }
 
-@test "status 413 splits a trace, and an interrupted send continues where it stopped" {
+@test "a trace is sent in smaller parts after HTTP status 413" {
 	span run d -- sh -c 'for name in a b c; do span run $name -- true; done'
 	collector 413 '200 {}' 503 '200 {}'
 	run -69 span send "$at"
@@ -240,7 +240,7 @@ service.name=billing host.name=h env=a,b dc=1" ]
 	[[ $(requests) == *'item last batch' ]]
 }
 
-@test "a full trace still records span ends, is sent, and counts the spans that it refuses" {
+@test "a trace at its size limit refuses new spans and counts them as lost" {
 	eval "$(span start outer)"
 	sh -c 'eval "$(span start dies)"; :'
 	truncate -s 17M "$(trace_file)"
@@ -321,7 +321,7 @@ shares_a_store() {
 	each_old shares_a_store span
 }
 
-@test "send creates store.state at full size for the store's owner, and warns if it cannot" {
+@test "send recreates a missing store.state file with the same owner as the store" {
 	traces a
 	collector '200 {}'
 	rm -f traces/store.state

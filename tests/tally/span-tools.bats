@@ -69,7 +69,7 @@ chordctl|chordctl -s unix:nosuch get a|chordctl get exit 69
 	done
 }
 
-@test "commands that cron runs every minute join an existing trace but do not start a trace" {
+@test "vigil check and sagarun resume --due never start a new trace" {
 	vigil run a -- true
 	echo '{"saga":"s","steps":[{"id":"a","wait":{"for":"9h"}}]}' >s.json
 	run -4 sagarun run s.json -i s -w 0 -q
@@ -245,7 +245,7 @@ has_line() { span tree | grep -q "$1"; }
   charge undo ok" ]
 }
 
-@test "each guard of a command line is a span, and so is each attempt" {
+@test "backoff around breaker records a span for each tool and each attempt" {
 	SHOAL_TRACE=1 run -3 backoff -n 2 --delay 1ms -- breaker -N a -- sh -c 'exit 3'
 	tree
 	[ "$(tree)" = "backoff exit 3
@@ -255,7 +255,7 @@ has_line() { span tree | grep -q "$1"; }
     try 2 exit 3" ]
 }
 
-@test "the variables that were set when a span started also apply when it ends" {
+@test "span end ends the right span even if tracing was turned off after span start" {
 	local off
 	for off in OTEL_SDK_DISABLED=true OTEL_TRACES_SAMPLER=always_off; do
 		SPAN_STORE=$PWD/$off bash -c 'eval "$(span start outer)"

@@ -107,7 +107,7 @@ tree() { span tree "$@" | sed -E 's/  +([0-9.]+ m?s|unknown) +/ /'; }
 
 span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[].spans[]'; }
 
-@test "start ties the span to the calling script, even through a redirection or a command list" {
+@test "a span from span start stays running for as long as the calling script runs" {
 	local shell start
 	for shell in bash dash zsh; do
 		command -v $shell >/dev/null || continue
@@ -124,7 +124,7 @@ span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[]
 	[ "$(tree)" = 'part killed' ]
 }
 
-@test "a span can cover two steps of a job, but a called script cannot end its caller's span" {
+@test "a span started in one CI step can be ended in a later step" {
 	sh -c 'span start job --owner "$1" >step; :' - "$BASHPID"
 	[ "$(tree)" = 'job runs' ]
 	sh -c '. ./step; eval "$(span end 0 rows=7)"'

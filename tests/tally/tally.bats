@@ -89,7 +89,7 @@ size_bytes_count{kind="a"} 4' ]
 	[ ! -e counts ]
 }
 
-@test "blanks around a value are ignored, and a comma or a unit gets a hint" {
+@test "whitespace around a number is accepted, but a decimal comma or a unit is an error" {
 	tally set queue_length '  17'
 	tally inc rows_total $'5\r\n'
 	[ "$(value queue_length) $(value rows_total)" = '17 5' ]
@@ -272,7 +272,7 @@ teardown() { [ -z "${server-}" ] || stop "$server"; }
 	run -78 tally get wait_seconds
 }
 
-@test "get --max-age fails if any series of a gauge is stale, or if all series of a counter are" {
+@test "get --max-age fails if a metric has not been updated recently enough" {
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
 	needs faketime
 	faketime -f -2h tally set queue_length 5 queue=old

@@ -34,7 +34,7 @@ on_old() { as "$1" env VIGIL_HOST=web1 vigil "${@:2}"; }
 	[[ $(mail_of root) == 'certs on db1 is well again'* ]]
 }
 
-@test "adopt keeps uncollected runs and mutes, prefers a newer run, and still reports late jobs" {
+@test "adopt moves the old host name's jobs with their unchecked runs and their mutes" {
 	needs_clock
 	on_old root run hourly 1h -- true
 	on_old root run muted 1h -- true
@@ -51,7 +51,7 @@ on_old() { as "$1" env VIGIL_HOST=web1 vigil "${@:2}"; }
 	[[ $mail == *'hourly on db1'* && $mail != *web1* && $mail != *muted* ]]
 }
 
-@test "a run that was in progress during the backup is not a failure, under either name" {
+@test "after a restore, adopt does not report a run that was unfinished in the backup" {
 	for host in web1 db1; do
 		as root env VIGIL_HOST=$host vigil start "backup-$host" 24h
 		as root env VIGIL_HOST=$host vigil check --no-host
@@ -62,7 +62,7 @@ on_old() { as "$1" env VIGIL_HOST=web1 vigil "${@:2}"; }
 	[[ $(jobs_of root) != *running* ]]
 }
 
-@test "a user is told to run adopt as root, and unknown hosts and stores are not errors" {
+@test "only root can adopt the jobs of a former host name" {
 	as root vigil adopt web1
 	as root vigil -s /var/lib/missing adopt web1
 	as root test ! -e /var/lib/missing

@@ -32,7 +32,7 @@ others_are_reported() {
 	[ "$(mail_of root)" = '' ]
 }
 
-@test "check reads only run files, follows no links, and reports other files once an hour" {
+@test "check reports links, FIFOs and invalid files in runs/ in a single alert" {
 	local own
 	vigil run a -- true
 	own=store/runs/$(id -u)
@@ -149,7 +149,7 @@ others_are_reported() {
 	[ "$(jobs_of bob)" = 'bob:leased:ok bob:own:ok' ]
 }
 
-@test "an unremovable run file is recorded once, and an unwritable user view is reported" {
+@test "a run file that check cannot remove is recorded only once" {
 	shared_host
 	as root sh -ec "mount --bind $runs/61002 $runs/61002; mount -o remount,ro,bind $runs/61002"
 	others_are_reported

@@ -23,7 +23,7 @@ install_zone() {
 	printf '\nJST-9\n' >>zones/Asia/Tokyo
 }
 
-@test "as days pass, a missed run is reported once, and a weekend is not reported" {
+@test "a job with a Mon..Fri schedule is late after a missed weekday, but not on a weekend" {
 	local day hour
 	needs_faketime
 	# Daylight saving time begins on Sunday the 28th, and the run on Tuesday is missing.
@@ -68,7 +68,7 @@ install_zone() {
 	[ "$(due a)" = never ]
 }
 
-@test "a run that lasts past the last start of the week is next due on Monday, in its zone" {
+@test "a Mon..Fri job in another time zone is next due on Monday after Friday's last run" {
 	needs_faketime
 	install_zone
 	later '@2027-01-08 08:50:00' vigil start work 'Mon..Fri 9..17:0/5 Asia/Tokyo'

@@ -165,7 +165,7 @@ late() { [ -n "$(check | tee -a mail)" ]; }
 }
 
 # bats test_tags=quick
-@test "ls, show and log include runs both before and after a check" {
+@test "ls, show and log display a run whether or not vigil check has processed it" {
 	local n
 	use_noon_zone
 	for n in 1 2; do

@@ -11,7 +11,7 @@ setup() { vigil_setup; }
 	[ "$(cat store/runs/rejected-*-accuracy.txt)" = 0.93 ]
 }
 
-@test "a job and its mute remain after their records expire, even if the table file is lost" {
+@test "a muted job stays listed and muted after its run records expire" {
 	needs_faketime
 	later +0 vigil ping yearly 365d
 	later +0 vigil ping often
@@ -29,7 +29,7 @@ setup() { vigil_setup; }
 	later +100d vigil check --no-host
 }
 
-@test "forget keeps the runs of a job, and leaves other jobs and later runs alone" {
+@test "forget removes only the named job, and keeps its past runs in the log" {
 	vigil ping a 1h
 	vigil ping ab 1h
 	vigil forget a

@@ -22,7 +22,7 @@ as_cron() {
 	STATUS=$1 dash -c "${command//$'\1'/%}" <<<"$input"
 }
 
-@test "a corrected line runs the same commands, and fails if and only if the job fails" {
+@test "the suggested fix for a cron line that hides failures exits non-zero on a failure" {
 	local line
 	while IFS= read -r line; do
 		printf '@daily\t%s\n' "$line" | tee table
@@ -97,13 +97,13 @@ as_cron() {
 	[ -z "$output" ]
 }
 
-@test "a corrected su line selects bash for pipefail, and needs no further correction" {
+@test "the suggested fix for a pipeline under su -c uses bash with pipefail" {
 	corrections - >fixed <<<"@daily vigil run a -- su -s /bin/sh alice -c 'dump | gzip'"
 	grep -F "alice -s /bin/bash -c \"set -o pipefail; \"'dump | gzip'" fixed
 	[ -z "$(corrections fixed)" ]
 }
 
-@test "an EVERY that is missing or causes false alerts is corrected" {
+@test "crontab suggests the cron line's schedule if vigil run has a wrong or no schedule" {
 	cat >table <<-'END'
 		0 9 * * * vigil run a '0 2 * * *' -- x
 		0 2 * * 1-5 vigil run b 24h --grace 1h -- x%input

@@ -135,7 +135,7 @@ setup() {
 	vigil crontab --wrap new | diff new -
 }
 
-@test "--wrap keeps the host's zone after TZ=, and uses the longest interval after CRON_TZ=" {
+@test "--wrap adapts a job's schedule to a TZ= or CRON_TZ= setting in the crontab" {
 	printf '%s\n' '0 2 * * 1-5 x' 'TZ = Asia/Tokyo' '0 2 * * 1-5 y' '@reboot z' >zoned
 	vigil crontab --wrap zoned >new
 	grep -q "run x '0 2 \* \* 1-5' --" new
@@ -173,7 +173,7 @@ setup() {
 	[[ ${lines[3]} == 'odd:3  61 * * * * '* ]]
 }
 
-@test "--wrap detects a system crontab, and skips a lone line that begins with a user name" {
+@test "--wrap recognizes a system crontab by the user names in its lines" {
 	printf '%s\n' '17 * * * * root cd / && x' '@daily deploy /srv/y' >copy
 	run --separate-stderr -0 vigil crontab --wrap copy
 	[[ ${lines[0]} == '17 * * * * root '*"vigil run x "*"-c 'cd / && x'" ]]
@@ -222,7 +222,7 @@ setup() {
 	[ "$(wc -l <log) $(<data)" = '2 /' ]
 }
 
-@test "a line whose condition is false does not count as failed" {
+@test "a wrapped line 'test ... && command' raises no alert if the test is false" {
 	echo '0 */12 * * * test -e on && false' >guarded
 	run --separate-stderr -0 vigil crontab --wrap guarded
 	[[ $stderr == *"'false' runs only if a condition holds"* ]]
@@ -234,7 +234,7 @@ setup() {
 	[[ $(vigil check --no-host) == 'false on '*' failed'* ]]
 }
 
-@test "grep -q and pgrep are conditions too, and flock -n gets a warning" {
+@test "--wrap leaves a leading grep -q or pgrep condition outside vigil run" {
 	cat >table <<-'END'
 	* * * * * grep -qi ERROR log && page
 	* * * * * pgrep -x nginx >/dev/null && reload
@@ -274,7 +274,7 @@ setup() {
 	vigil crontab --wrap root/etc/cron.d/shoal | diff root/etc/cron.d/shoal -
 }
 
-@test "after cd, the output reaches the log and the alert, and a missing directory is a failure" {
+@test "the alert for a wrapped line 'cd DIR && command >>log' includes the error output" {
 	mkdir -p app/log
 	printf '@daily cd %s && ls /none >>log/cron 2>&1\n' app missing >logs
 	vigil crontab --wrap logs | sed 's/^@daily//' | xargs -d '\n' -n 1 dash -c || :
@@ -284,7 +284,7 @@ setup() {
 	grep -q 'cd: .*missing' alerts
 }
 
-@test "after cd, a log that cannot be opened does not keep the run from being recorded" {
+@test "a wrapped line 'cd DIR && command >>log' is recorded even if the log cannot be opened" {
 	echo '@daily cd /tmp && ls /none >>missing/cron 2>&1' >logs
 	vigil crontab --wrap logs | sed 's/^@daily//' | xargs -d '\n' -n 1 dash -c || :
 	vigil check --no-host | grep 'ls: .*/none'
@@ -334,7 +334,7 @@ setup() {
 	    'expdp-orcl curl-web ssh-ann@db' ]
 }
 
-@test "a job's name omits the value of a password option, and other values get a warning" {
+@test "--wrap does not put a password from the command line into the job name" {
 	printf '@daily %s\n' 'mongodump --password hush' 'redis-cli -a hush save' \
 	    'sshpass -p hush scp a b:' 'rsync -a /data b:' 'curl -fsSu me:hush http://web/x' >table
 	[ "$(vigil crontab --wrap table | grep -oP 'vigil run \K\S+' | xargs)" = \

@@ -23,7 +23,7 @@ problems() {
 	    join(" ")' "/v1/problems${1-}"
 }
 
-@test "a problem of a shared store is listed once, and is muted only if all its hosts are" {
+@test "/v1/problems lists a problem once if several hosts report it for a shared store" {
 	serve --silence 24h
 	doctor a -100 one
 	doctor b -9000 one

@@ -75,7 +75,7 @@ later_alerts_are() {
 	last_alerts_are "$1"
 }
 
-@test "a password file gives Basic or Bearer authorization, and its name is not sent" {
+@test "the password-file parameter of a receiver's URL sets the Authorization header" {
 	receiver hook 200
 	hook=$receiver
 	receiver manager 200
@@ -151,7 +151,7 @@ was_tried_often() {
 	[ "$(grep -c '^POST' down)" -gt 11 ]
 }
 
-@test "the resolution of a forgotten job does not make a failing webhook lose its message" {
+@test "forgetting a job does not discard its pending alert for a failing webhook" {
 	receiver pager 202
 	(umask 077 && printf 'pagerduty %032d url=http://%s/\n' 0 "$receiver" >receivers)
 	receiver down 500

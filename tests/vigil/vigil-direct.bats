@@ -27,7 +27,7 @@ start_run() {
 }
 
 # bats test_tags=quick
-@test "the status and output reach the server, and the next host's success resolves a failure" {
+@test "a failure that one host sends to the server is resolved by a success on another host" {
 	serve
 	run -3 --separate-stderr pod vigil run nightly 1d -- sh -c 'echo no route; exit 3'
 	[[ $output == 'no route' && -z $stderr ]]
@@ -49,7 +49,7 @@ start_run() {
 	has_state nightly FAILED
 }
 
-@test "a job that stops running is late, and its hosts are never gone" {
+@test "a job that stops sending runs is reported as late, without an alert about its hosts" {
 	serve_with_clock
 	pod vigil run nightly 10m --grace 1m -- true
 	pod vigil run other 1d -- true
@@ -80,7 +80,7 @@ start_run() {
 	[[ $(vigil log -s "$at" nightly) == *'killed, end unknown'* ]]
 }
 
-@test "a run that was reported as killed becomes ok when its end arrives late" {
+@test "a job that was reported as killed becomes ok if the run's result arrives later" {
 	serve_with_clock
 	start_run
 	pass_minutes 6
@@ -130,7 +130,7 @@ start_run() {
 	done
 }
 
-@test "a token with the right to ping is enough, and a run without it is not recorded" {
+@test "the server records a run sent with a ping token, but not with a read-only token" {
 	make_tokens
 	serve --token-file tokens
 	umask 077
@@ -152,7 +152,7 @@ start_run() {
 	[[ -z $output && $(job_names) == nightly ]]
 }
 
-@test "with --no-output, an alert links to the CI job, and no file contains the token" {
+@test "--no-output keeps a secret that the command prints out of alerts and stored files" {
 	echo "ping $(hash_of hunter2) ci" >tokens
 	serve --token-file tokens --notify 'cat >>alerts'
 	SHOAL_TOKEN=hunter2 CI_JOB_URL=https://ci.example.org/jobs/7 \
@@ -199,7 +199,7 @@ start_run() {
 	[[ $due == 20* && $(json '.list[0].due') == "$due" ]]
 }
 
-@test "after a server restart, a killed vigil run is reported, but a started ping job is not" {
+@test "a vigil run that is killed while the server is down causes an alert after the restart" {
 	serve_with_clock
 	start_run
 	curl -sf -m 60 "$at/ping/key/other/start"

@@ -22,7 +22,7 @@ check_at() { later "$1" vigil check --no-host; }
 	[[ $(check_at +30d) == 'backup on '*' is late: '* ]]
 }
 
-@test "a run or ping without EVERY keeps the schedule, also before the first check" {
+@test "a run or ping without a schedule argument keeps the job's previous schedule" {
 	for job in a b; do later '@2027-01-08 09:00:00' vigil ping $job '0 9-17 * * 1-5'; done
 	later '@2027-01-08 11:30:00' vigil run a -- true
 	later '@2027-01-08 11:30:00' vigil ping b
@@ -40,7 +40,7 @@ check_at() { later "$1" vigil check --no-host; }
 	[ -z "$(check_at +9h)" ]
 }
 
-@test "a former host name is reported as gone even with rare checks; the alert suggests adopt" {
+@test "after a host is renamed, the alert about the old name suggests vigil adopt" {
 	VIGIL_HOST=old vigil run a 24h -- true
 	VIGIL_HOST=old check_at +0
 	[ "$(states +10m)" = GONE ]
@@ -48,7 +48,7 @@ check_at() { later "$1" vigil check --no-host; }
 	[[ $(check_at +10m) == 'old is gone: '*"'vigil adopt old'"* ]]
 }
 
-@test "adopt keeps a newer failure, and takes over the old host's schedule and runs" {
+@test "adopt does not replace a job's recent failure with a success of the old host name" {
 	VIGIL_HOST=old vigil run backup 24h -- true
 	VIGIL_HOST=old check_at +0
 	run -1 vigil run backup -- false
@@ -86,14 +86,14 @@ check_at() { later "$1" vigil check --no-host; }
 	[ "$(states +0)" = 'FAILED FAILED ok ok' ]
 }
 
-@test "a skipped dlock --once period counts as done if its exit status is listed in --ok" {
+@test "--ok also applies to the earlier run's exit status when dlock --once skips a job" {
 	run -24 dlock --once=3650d r sh -c 'exit 24'
 	vigil run a 24h --ok 24 -- dlock --once=3650d r true
 	vigil run b 24h --ok 2 -- dlock --once=3650d r true
 	[ "$(last a .skipped) $(last b .skipped)" = 'slot-done slot-failed' ]
 }
 
-@test "under vigil run, a script's shoal doctor shows a failed job without a duplicate alert" {
+@test "shoal doctor shows failed jobs when it is called from a script under vigil run" {
 	run -1 vigil run broken -- false
 	run vigil run bare -- timeout 60 shoal doctor
 	[[ $output != *broken* ]]

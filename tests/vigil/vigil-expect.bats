@@ -124,7 +124,7 @@ checks() {
 	[ "$(checks 02 06)" = '02 unknown,03 erased' ]
 }
 
-@test "a user's own check runs crontab only after the spool directory has changed" {
+@test "a user's check reads the crontab again only after the cron spool directory changes" {
 	table /usr/local/bin/crontab '#!/bin/sh' 'echo >>~/asked; cat ~/table'
 	as root chmod +x /usr/local/bin/crontab
 	table /home/ann/table '1 10 * * * vigil run -s ~/store a --grace 30 -- x'

@@ -28,7 +28,7 @@ at_each_call() {
 	[ "$count" -gt 3 ]
 }
 
-@test "no job is lost if a user's check is killed while it takes the jobs over" {
+@test "no job is lost if a user's check is killed while it takes jobs over from root's check" {
 	as ann vigil run old 1h -- true
 	mail_of root
 	as ann vigil run new 1h -- true
@@ -40,7 +40,7 @@ at_each_call() {
 	at_each_call ann promise
 }
 
-@test "no job is lost if root's check is killed while it adopts the jobs" {
+@test "no job is lost if root's check is killed while it takes over a user's jobs" {
 	as ann vigil run old 1h -- true
 	mail_of ann
 	mail_of root

@@ -35,7 +35,7 @@ run_at() {
 	grep 'is flapping' messages
 }
 
-@test "an open alert is resolved once after a mute, even if the job failed during the mute" {
+@test "a job that recovers while it is muted gets a single resolution after the mute" {
 	local command
 	run -1 vigil run backup 1d -- false
 	vigil check --no-host

@@ -72,7 +72,7 @@ on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 	    'failed good failed good failed' ]
 }
 
-@test "a server that misbehaves or has another key changes no job, and is reported after an hour" {
+@test "a host alerts by itself after the server has accepted no reports for an hour" {
 	echo hang >script
 	"$B/tests/programs/answers" port script asked 3>&- &
 	servers+=($!)

@@ -25,7 +25,7 @@ play_sample() {
 	play_sample 0
 }
 
-@test "direct runs, mutes and restarts lose no alert and no resolution" {
+@test "random sequences of runs, mutes and server restarts lose no alert or resolution" {
 	local first=${SEED:-$RANDOM} count seed
 	count=$(rounds 3)
 	for ((seed = first; seed < first + count; seed++)); do

@@ -36,7 +36,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(jobs_in one)" = backup ]
 }
 
-@test "a failed delivery is pending and retried in order, without repeating other receivers" {
+@test "undelivered alerts are retried in order, and only for the receiver that failed" {
 	receivers 'command test -e up && cat >>slow' 'command cat >>fast'
 	fail_job one
 	run -0 --separate-stderr check
@@ -122,7 +122,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(jobs_in slow), $(jobs_in fast)" = 'one two, one two' ]
 }
 
-@test "a message that a receiver keeps rejecting is discarded once it accepts the next" {
+@test "a repeatedly rejected message is discarded after the receiver accepts a later message" {
 	receivers 'command [ "$VIGIL_JOB" != one ] && cat >>got'
 	fail_job one
 	check
@@ -147,7 +147,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(vigil notify --json)" = '' ]
 }
 
-@test "a resolution arrives once if its alert is always rejected" {
+@test "a receiver that rejects an alert still gets the resolution exactly once" {
 	receivers 'command [ "$VIGIL_STATUS" != firing ] && cat >>got'
 	fail_job one
 	check
@@ -159,7 +159,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(vigil notify --json)" = '' ]
 }
 
-@test "a receiver that recovers between two messages gets the newer message last" {
+@test "a receiver that recovers from an outage gets an alert before its resolution" {
 	receivers 'command echo >>calls; [ "$(wc -l <calls)" -gt 5 ] && cat >>got'
 	fail_job one
 	check
@@ -210,7 +210,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	    'one one one one one one two' ]
 }
 
-@test "pending messages survive edits of a receiver's line, and expire if the line is removed" {
+@test "pending messages are kept when their receiver's line is edited or moved" {
 	receivers 'command cat >>first' 'command false'
 	fail_job one
 	check
@@ -255,7 +255,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	[ "$(jobs_in got)" = one ]
 }
 
-@test "a host that has joined a server uses its receivers only while the server is silent" {
+@test "a host with a server alerts its own receivers only during a long server outage" {
 	needs faketime
 	receivers 'command cat >>got'
 	vigil keygen key

@@ -55,7 +55,7 @@ use_all_tools() {
 	[ "$(jobs_of root)" = 'root:job:ok' ]
 }
 
-@test "root and the owner each end their own open run, and no check reports it as lost" {
+@test "vigil end by root does not end a user's run of a job with the same name" {
 	as root vigil start long 1h
 	as ann vigil start long 1h
 	[ "$(mail_of root; mail_of ann)" = '' ]
@@ -63,7 +63,7 @@ use_all_tools() {
 	[ "$(jobs_of ann)" = 'ann:long:running root:long:ok' ]
 }
 
-@test "root's cron lines run no command, check or inner saga of the user" {
+@test "root's maintenance commands never execute commands from a user's sagas" {
 	local who='id -u >>/home/ann/who' wait='{"id":"w","wait":{"signal":"go"}}'
 	define() { as ann tee "/home/ann/$1.json" <<<"{\"saga\":\"$1\",\"steps\":[$2]}"; }
 	define inner '{"id":"a","run":"'"$who"'"}'
@@ -94,7 +94,7 @@ use_all_tools() {
 	as root timeout 100 vigil check --no-host
 }
 
-@test "root's cron lines give up while a user holds the locks of a store" {
+@test "root's check and sagarun resume exit with status 75 if a user keeps a store locked" {
 	needs_clock
 	use_all_tools ann
 	as ann rm /home/ann/{sagarun,vigil/events}/ctl

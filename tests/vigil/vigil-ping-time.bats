@@ -50,7 +50,7 @@ after() {
 	[ "$(schedule_of b)" = '0 2 * * * 60000' ]
 }
 
-@test "a job that stops is reported once, counted from its last success" {
+@test "a job that stops sending success pings is reported as late once" {
 	serve_with_clock --ping-every 10m --ping-grace 5m
 	[ "$(ping any/a/start)" = 200 ]
 	after 4 a running
@@ -115,7 +115,7 @@ after() {
 	[ "$(alerts | wc -l)" = 1 ]
 }
 
-@test "a schedule is set without a run, and a job that never pings is reported" {
+@test "a job created with /v1/schedule is reported as late if it never pings" {
 	serve_with_clock
 	[ "$(call POST '/v1/schedule?job=a&every=4m&grace=1m')" = 200 ]
 	[ "$(job a '"\(.job.state) \(.job.history | length)"')" = 'new 0' ]
@@ -191,7 +191,7 @@ after() {
 	[ "$(job a '.job.running, .said' | xargs)" = "2 $one $two" ]
 }
 
-@test "status=down, state=fail and success=false record a failure, and a log can be uploaded" {
+@test "a ping with status=down, state=fail or success=false records a failure" {
 	serve
 	for query in 'status=down&msg=x' state=fail success=false; do
 		[ "$(ping "any/${query%%=*}?$query") $(state_of "${query%%=*}")" = '200 FAILED' ]

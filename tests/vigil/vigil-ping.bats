@@ -35,7 +35,7 @@ each_action_works() {
 }
 
 # bats test_tags=quick
-@test "each action works with a slug, with a UUID, and with a key that looks like a UUID" {
+@test "ping URLs can identify a job by its name or by a UUID" {
 	name=uuid-$(hash_of $uuid | cut -c -12)
 	serve
 	each_action_works any/backup backup
@@ -46,7 +46,7 @@ each_action_works() {
 	run -1 grep -rai $uuid store log
 }
 
-@test "an action that a client appends to the parameters is not lost" {
+@test "/start or an exit status is recognized after the query string of a ping URL" {
 	serve
 	[ "$(ping 'any/a?every=6h/start')" = 200 ]
 	[ "$(job a '"\(.job.state) \(.job.every)"')" = 'running 6h' ]
@@ -192,7 +192,7 @@ each_action_works() {
 	[ "$(<body)" = OK ]
 }
 
-@test "without tokens a browser may not ping, and Node's fetch may" {
+@test "a server without tokens refuses pings from browsers, but accepts Node's fetch" {
 	serve
 	for address in any/a $uuid; do
 		[ "$(ping "$address" -H 'Accept-Language: en')" = 403 ]
@@ -205,7 +205,7 @@ each_action_works() {
 	done
 }
 
-@test "the ping right permits only pings, and the add right also permits reports" {
+@test "a token with the ping right can send pings, but not host reports" {
 	make_tokens
 	serve --token-file tokens
 	for key in any read; do [ "$(ping $key/a)" = 403 ]; done
@@ -215,7 +215,7 @@ each_action_works() {
 	curl -sf -H 'Authorization: Bearer add' --data-binary @one "$at/v1/report"
 }
 
-@test "with tokens a UUID works only while it is registered, also after a kill" {
+@test "a server with tokens accepts pings only for registered UUIDs" {
 	make_tokens
 	serve --token-file tokens
 	[ "$(ping $uuid)" = 404 ]
@@ -273,7 +273,7 @@ each_action_works() {
 	[ "$(ping $one) $(ping $two)" = '404 200' ]
 }
 
-@test "a UUID-shaped token works as a ping key, and /TOKEN/fail is not recorded as a success" {
+@test "a token in the form of a UUID works as the key in a ping URL" {
 	make_tokens
 	echo "ping $(hash_of $uuid) old" >>tokens
 	serve --token-file tokens

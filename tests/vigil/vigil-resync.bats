@@ -44,7 +44,7 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	[ "$(evlog read --all -s new/server/events | grep -c '"type":"JobState"')" -eq 4 ]
 }
 
-@test "a job whose runs have expired on its host reaches a new server, and becomes late there" {
+@test "a new server learns of a job even if all its runs have expired on the host" {
 	vigil run rare 1 --grace 0 -- true
 	vigil check --no-host
 	evlog rm -s store/events "db1:$(id -un):rare"
@@ -54,7 +54,7 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	mail_has '^rare on db1 is late'
 }
 
-@test "a server that is restored from an earlier copy catches up, also after other hosts" {
+@test "a server restored from an old backup gets the current job states from the hosts" {
 	serve_from mon
 	vigil run removed 24h -- true
 	run ! vigil run backup 24h -- false

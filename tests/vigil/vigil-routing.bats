@@ -80,7 +80,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	has_jobs broken one
 }
 
-@test "two broken receivers are reported through a receiver whose glob matches neither" {
+@test "alerts about broken receivers go to the only working receiver despite its job= filter" {
 	receivers 'command exit 1' 'command exit 2' 'job=other command cat >>got'
 	fail_job one
 	check
@@ -113,7 +113,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	wait_for 60 has_jobs got one
 }
 
-@test "a server and doctor report a broken receiver, whose corrected line gets its messages" {
+@test "a server reports a broken receiver, and delivers its pending alerts after a fix" {
 	receiver hook '410 channel_is_archived' '410 channel_is_archived'
 	receivers "slack http://$receiver/" 'command cat >>got'
 	serve
@@ -133,7 +133,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	shoal doctor
 }
 
-@test "a server follows its receivers file, and keeps the receivers after an invalid edit" {
+@test "a server reloads its receivers file after an edit, unless the file is invalid" {
 	serve
 	receivers 'command cat >>first'
 	fails db1 one
@@ -175,7 +175,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	has_jobs x lost
 }
 
-@test "a message that is routed again arrives unchanged and once, also after several edits" {
+@test "pending messages reach a replacement receiver unchanged and exactly once" {
 	local save='command cat - "$VIGIL_JSON" >>'
 	receivers "${save}all" 'command exit 1' 'command exit 2' 'command exit 3'
 	run -1 vigil run one 24h -- sh -c 'echo "a \"ä\""; false'
@@ -192,7 +192,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	cmp all second
 }
 
-@test "a server hands pending alerts to PagerDuty, which gets their resolutions despite a filter" {
+@test "PagerDuty gets the resolution of an open incident even if a new filter excludes the job" {
 	receiver pager 202
 	pager="pagerduty $(printf %032d 0) url=http://$receiver/"
 	receivers 'command false'
@@ -208,7 +208,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	[ "$(grep -c '"trigger"' pager)" = 1 ]
 }
 
-@test "a check reports an invalid line once, and the corrected line gets only its own alerts" {
+@test "check reports an invalid line in the receivers file only once" {
 	receivers 'command cat >>all' 'jobs=db command cat >>db'
 	for job in db web; do fail_job $job; done
 	for _ in 1 2; do run -78 check; done
@@ -219,7 +219,7 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	has_jobs db db
 }
 
-@test "the receivers of a host's jobs learn that it is gone and that it is back" {
+@test "an alert about a silent host goes to the receivers whose filters match its jobs" {
 	local save='command echo $VIGIL_STATUS >>'
 	receivers "${save}all" "job=back* ${save}backup" "job=web ${save}web"
 	serve --silence 2s

@@ -47,7 +47,7 @@ setup() { vigil_setup; }
 	[[ $(check) == 'build on HOST ran too long at TIME, and is well again'* ]]
 }
 
-@test "a number out of bounds or a missing number is a failure" {
+@test "a run fails if it does not print a number between --min and --max" {
 	measure() { vigil run queue 1m --fails 2 --min 0 --max 100 -- sh -c "$1"; }
 	run -0 measure 'echo 7; printf " 150\r\n\n"'
 	[ -z "$output" ]
@@ -86,7 +86,7 @@ setup() { vigil_setup; }
 	[ "$(check)" = 'lasting on HOST failed: exit 1 at TIME, after TOOK' ]
 }
 
-@test "a mute of the host fails for a mistyped store, and creates nothing when it is refused" {
+@test "muting a host fails and creates no store if the store or the host is unknown" {
 	run -66 vigil mute -s typo --all 1h
 	run -1 vigil mute --host another-host 1h
 	[[ ! -e typo && ! -e store ]]

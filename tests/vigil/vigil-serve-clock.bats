@@ -28,7 +28,7 @@ teardown() { server_teardown; }
 	[ "$(alerts | wc -l)" = 1 ]
 }
 
-@test "the host of ping jobs is never reported as gone, however short --silence is" {
+@test "jobs that only send pings never cause an alert about a silent host" {
 	serve_with_clock --silence 1ms
 	[ "$(ping any/a)" = 200 ]
 	word db1 | report

@@ -118,7 +118,7 @@ state_of() { json ".list[] | select(.job == \"$1\") | \"\(.host) \(.state) \(.st
 	[ "$(sort -u mail | grep -c 'failed')" = 2 ]
 }
 
-@test "one notification covers many jobs, with its text, variables and JSON" {
+@test "30 failed jobs in one report cause a single call of the --notify command" {
 	serve --notify 'cat >text; cp "$VIGIL_JSON" json
 	    printf "%s\n" "$ALERT" "$VIGIL_STATUS" "$VIGIL_HOST" "$VIGIL_JOB" >env; echo >>count'
 	{
@@ -159,7 +159,7 @@ state_of() { json ".list[] | select(.job == \"$1\") | \"\(.host) \(.state) \(.st
 }
 all_told() { [ "$(json .untold)" = 0 ]; }
 
-@test "a notification is skipped only if its notifier accepts other notifications" {
+@test "a failing notification is dropped only if the --notify command accepts later messages" {
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: sanitizers want to be loaded first'
 	needs faketime
 	serve --notify false
@@ -239,7 +239,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 	[ "$(json .untold)" = 0 ]
 }
 
-@test "a re-added target gets no old notifications, and a damaged notification blocks no other" {
+@test "a damaged notification in the queue does not block the other notifications" {
 	fails() {
 		{
 			word db1
@@ -330,7 +330,7 @@ is_untold() { [ "$(json .untold)" = "$1" ]; }
 # With the accelerated clock, the server's request timeout is a thirtieth of a second.
 both_are_gone() { [ "$(json '.gone | length')" = 2 ]; }
 
-@test "two peer servers exchange heartbeats, and a restart does not count as a heartbeat" {
+@test "two servers linked with --peer exchange heartbeats" {
 	serve
 	first=$at
 	VIGIL_STORE=$PWD/other serve --peer "$first"

@@ -51,7 +51,7 @@ checks() {
 	[ ! -e $cron ]
 }
 
-@test "setup refuses a store that users cannot reach, and join warns about it" {
+@test "setup refuses a store in a directory that other users cannot access" {
 	mkdir -p image/etc/shoal
 	mkdir -m 700 image/private
 	echo VIGIL_STORE=/private/jobs >image/etc/shoal/env
@@ -64,7 +64,7 @@ checks() {
 	run -78 vigil setup --root image
 }
 
-@test "setup's cron file reports all users' jobs, and after join they go to the server instead" {
+@test "the cron file that setup installs reports the failed jobs of all users" {
 	host_setup
 	run -77 as ann vigil setup
 	as root sh -c 'umask 077; mkdir /var/lib/shoal; vigil setup'
@@ -129,7 +129,7 @@ assert_fallback_yields() {
 	assert_fallback_yields
 }
 
-@test "the check in a cron file of 0.2.0 does nothing while another check runs regularly" {
+@test "the cron file from version 0.2.0 skips its check while another check runs regularly" {
 	host_setup
 	needs_clock
 	as root vigil setup

@@ -43,7 +43,7 @@ open_breaker() {
 	        bash -c "DEADLINE=1000000000000 exec -a deadline /proc/self/fd/4 1m -- true"'
 }
 
-@test "vigil run passes no extra descriptor, and ignores a skip notice with a wrong secret" {
+@test "vigil run does not record a run as skipped if dlock's notice has the wrong secret" {
 	[ "$(vigil run a -- ls /proc/self/fd)" = "$(ls /proc/self/fd)" ]
 	dlock $once job true
 	wrong=$(printf %032d 0)
@@ -85,7 +85,7 @@ make_list_sender() {
 	END
 }
 
-@test "only a complete list of problems is recorded, and a long list is marked as truncated" {
+@test "vigil run records a command's list of problems only if the whole list arrives" {
 	needs perl
 	make_list_sender
 	vigil run a -- deadline 1m -- sh -c 'perl list 5 5; perl list 2 2; perl list 3'
@@ -100,7 +100,7 @@ make_list_sender() {
 
 # --- alerts ---
 
-@test "skipping a failed --once period keeps its alert, and a successful rerun resolves it" {
+@test "a failed job stays failed when dlock --once skips its next run" {
 	run -1 vigil run nb 24h -- dlock $once nb false
 	[[ $(check) == 'nb on HOST failed'* ]]
 	vigil run nb 24h -- dlock $once nb touch ran
@@ -137,7 +137,7 @@ hourly() {
 	[[ ${#lines[@]} = 1 && $output == 'sync on '*' is late'*75* ]]
 }
 
-@test "with --shared, status 75 counts as locked elsewhere, but an open breaker does not" {
+@test "with --shared, a run that exits with status 75 is recorded as locked by another host" {
 	needs_faketime
 	run -0 hourly --shared -- deadline 1m -- sh -c 'exit 75'
 	[ -z "$output" ]
@@ -147,7 +147,7 @@ hourly() {
 	[ "$(last b .skipped)" = breaker-open ]
 }
 
-@test "a run that lasts past the week's last scheduled start is next due on Monday" {
+@test "a job with a weekday schedule is next due on Monday after Friday's last run" {
 	needs_faketime
 	export TZ=UTC
 	echo '2026-12-18 17:50:00' >clock # a Friday

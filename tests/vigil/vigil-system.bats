@@ -30,7 +30,7 @@ shown() { json "[.parts[] | $1] | join(\" \")" "/v1/system${2-}"; }
 	[ "$(shown '.part.state // empty' '?host=c')" = unreadable ]
 }
 
-@test "data is stale if it is old, or if a later run has no overview" {
+@test "/v1/system marks a host's data as stale if the host has stopped updating it" {
 	send_parts fresh 10 '{kind: "locks"}'
 	send_parts old 1000 '{kind: "locks"}'
 	send_parts silent 30 '{kind: "locks"}'
@@ -59,7 +59,7 @@ shown() { json "[.parts[] | $1] | join(\" \")" "/v1/system${2-}"; }
 	[ "$(json '.parts[1].part.kind' /v1/system)" = queues ]
 }
 
-@test "an invalid or oversized overview is ignored, and its run is recorded" {
+@test "a run is recorded even if its attached system overview is invalid or too large" {
 	local overview n=0
 	for overview in 1 '[]' '{parts: 1}' '{parts: [1, null, "x"], omitted: -1}' \
 	    '{parts: [{kind: ("x" * 40000)}]}'; do

@@ -8,7 +8,7 @@ setup() {
 }
 
 # bats test_tags=quick
-@test "with a check each minute, the host is never gone and a failure is reported at once" {
+@test "with a check every minute, a single failed run causes one immediate alert" {
 	vigil run backup 24h -- true
 	for minute in {0..70}; do
 		[ "$minute" -ne 6 ] || run later +6m vigil run backup 24h -- false
@@ -55,7 +55,7 @@ checks() {
 	    2027-01-11T09:00:00.000000Z ]
 }
 
-@test "a run under a clock that was a month ahead does not hide that the job stops" {
+@test "a job is still reported as late after a run with a timestamp a month in the future" {
 	checks 0
 	later +30d vigil run poll 1m -- true
 	[ -z "$(checks 1 2)" ]
@@ -71,7 +71,7 @@ $'"every":"a\xc2\x9b\x7f"}' '{"end":"1970-01-01T00:00:01Z","status":0}' >"store/
 	[[ $(vigil show u | head -n 1) == *', every a??' ]]
 }
 
-@test "jobs of an earlier host name can be muted and forgotten, which also removes that name" {
+@test "a job recorded under a former host name can be muted and forgotten" {
 	run ! env VIGIL_HOST=old vigil run certs 24h -- false
 	VIGIL_HOST=old checks 0
 	export VIGIL_HOST=new

@@ -40,7 +40,7 @@ fail_twice_and_recover() {
 	run -1 vigil log -s "$at" missing
 }
 
-@test "a user whose runs root collects sees the last failure, and cannot remove a host" {
+@test "a user can see their job's last failure after root's check has collected the runs" {
 	host_setup
 	as root vigil setup
 	fail_twice_and_recover as ann
@@ -74,7 +74,7 @@ fail_twice_and_recover() {
 
 has_gone_host() { [ "$(json '.gone | length')" = 1 ]; }
 
-@test "ls names a gone host without jobs, and forget --host removes it from the server" {
+@test "forget --host removes a silent host without jobs from the server" {
 	serve --silence 1s
 	word old | report
 	wait_for 60 has_gone_host
@@ -92,7 +92,7 @@ has_gone_host() { [ "$(json '.gone | length')" = 1 ]; }
 	[ "$(json .jobs)" = 1 ]
 }
 
-@test "on a host with its own check, run warns once that it does not report to a URL" {
+@test "run -s URL warns once that it bypasses the server if the host runs vigil check" {
 	serve
 	export STATE_DIRECTORY=$PWD/state
 	vigil check --no-host
@@ -104,7 +104,7 @@ has_gone_host() { [ "$(json '.gone | length')" = 1 ]; }
 
 status_of() { curl -s -o /dev/null -w '%{http_code}' "$@"; }
 
-@test "--advertise URL admits only that origin and host name, and warns without tokens" {
+@test "with --advertise URL, the server refuses browser requests from other origins" {
 	local url
 	for url in redis://mon https://a,b/ https://me@mon/ 'https://mon/?a' 'https://mon/#a'; do
 		run -64 vigil serve --check --advertise "$url"

@@ -106,7 +106,7 @@ mails() {
 	[[ $(mail_of ann) == 'db1: resolved at TIME: sagarun: '* ]]
 }
 
-@test "root adopts the jobs of a user who stops checking, and returns them without a false alert" {
+@test "root's check takes over the jobs of a user who stops running vigil check" {
 	needs_clock
 	as root vigil setup --no-cron
 	for job in stops goes-on removed; do as ann vigil run $job 1h -- true; done
@@ -127,7 +127,7 @@ mails() {
 	[ "$(ahead=+303m mails)" = 'ann: stops on db1 is well again since TIME' ]
 }
 
-@test "a user keeps the jobs while the disk is full, and gets no false alert afterwards" {
+@test "a full disk causes no false alert for a user who runs their own check" {
 	local minute
 	needs_clock
 	as root vigil setup --no-cron
@@ -147,7 +147,7 @@ mails() {
 	[ ! -e "/proc/$host_pid/root/var/lib/shoal/vigil/runs/61001/.claim-expired" ]
 }
 
-@test "an alert is not repeated when its job returns to the check that reported it" {
+@test "an alert is not repeated when a job moves from root's check to a user's check and back" {
 	needs_clock
 	as root vigil setup --no-cron
 	run -1 as ann vigil run broken -- false
@@ -158,7 +158,7 @@ mails() {
 	[ "$(ahead=+17m jobs_of root)" = ann:broken:FAILED ]
 }
 
-@test "a user's manual check withholds the jobs from root for only a few minutes" {
+@test "root's check still reports a user's jobs 15 minutes after the user's manual check" {
 	needs_clock
 	needs_terminal
 	as root vigil setup --no-cron
@@ -179,7 +179,7 @@ mails() {
 	[ "$(mail_of root | tail -n 1)" = '    no space' ]
 }
 
-@test "a user who checks once an hour keeps the jobs between the checks" {
+@test "root's check does not report the jobs of a user who runs vigil check hourly" {
 	needs_clock
 	as root vigil setup --no-cron
 	mail_of ann
@@ -265,7 +265,7 @@ mails() {
 	evlog read --all -s store/server/events | grep -F 'dump (/etc/cron.d/jobs:1)'
 }
 
-@test "a user's run goes straight to a server until the shared store is checked" {
+@test "a user's run -s URL is sent to the server only if no local check monitors that user" {
 	serve
 	as root vigil setup --no-cron
 	as www vigil -s "$at" run direct 1d -- true

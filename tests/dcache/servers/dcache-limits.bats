@@ -57,7 +57,7 @@ all_answered() { [ "$(cat out* | grep -cx 42)" -eq "$1" ]; }
 	dcache run 1h --key k -- false | cmp - <(seq 200000)
 }
 
-@test "memcached: a TTL that ends after 2038 keeps the value, and a TTL is not cut short" {
+@test "memcached: a value does not expire early, even with a TTL that ends after 2038" {
 	use memcached 1 timeout=5
 	dcache set far 9000d value
 	[ "$(dcache get far)" = value ]
@@ -135,7 +135,7 @@ is_skipped() { dcache nodes --json | jq -e .again_ms >/dev/null; }
 	[ "$paused_ms" -gt 1500 ] || runs 1
 }
 
-@test "with no server reachable, concurrent callers on a host share a run; later callers do not" {
+@test "concurrent callers on one host share a single run even if no server is reachable" {
 	use memcached 1
 	link cut node0
 	mkfifo go

@@ -92,7 +92,7 @@ static void newest_copy_wins_unless_it_is_invalidated(void **state)
 /*
  * New versions and invalidation times exceed all earlier values, even if the local clock is slow.
  */
-static void new_versions_and_invalidation_marks_exceed_all_earlier_values(void **state)
+static void a_new_version_number_is_higher_than_the_version_of_every_copy(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -155,7 +155,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_value_header_round_trips_and_rejects_truncation_or_a_flipped_bit),
 	    cmocka_unit_test(newest_copy_wins_unless_it_is_invalidated),
-	    cmocka_unit_test(new_versions_and_invalidation_marks_exceed_all_earlier_values),
+	    cmocka_unit_test(a_new_version_number_is_higher_than_the_version_of_every_copy),
 	    cmocka_unit_test(read_timeout_of_a_fresh_result_grows_with_the_commands_run_time),
 	};
 

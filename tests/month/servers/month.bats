@@ -9,7 +9,7 @@ BATS_TEST_TIMEOUT=$([ -n "${SOAK-}" ] && echo 10800 || echo 880)
 
 setup() { cd "$BATS_TEST_TMPDIR" || return; }
 
-@test "the operator gets exactly the expected messages" {
+@test "simulated days of cron jobs on several hosts produce exactly the expected mail" {
 	local days=3 results=$B/tests/log/month
 	[ -z "${SOAK-}" ] || days=30
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: a sanitizer is too slow for 100,000 processes"
@@ -20,7 +20,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || return; }
 	"$BATS_TEST_DIRNAME/../play.sh" "$days" "$results" 3>&-
 }
 
-@test "the comparison detects a missing, extra, repeated or late message" {
+@test "compare_mail detects a missing, extra, repeated or late message" {
 	cat >expected <<-'END'
 		# A comment
 		day 1 02:00 root@solo a failed after *

@@ -71,7 +71,7 @@ encodings() {
 	    .build_seconds.histogram.dataPoints[0].count == "2"' received
 }
 
-@test "an option overrides the variable for a signal, which overrides the general variable" {
+@test "--protocol and --compression override the OTEL environment variables" {
 	tally inc a_total
 	export OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf OTEL_EXPORTER_OTLP_COMPRESSION=gzip
 	export OTEL_EXPORTER_OTLP_TRACES_PROTOCOL=http/json
@@ -85,7 +85,7 @@ encodings() {
 	jq -se '.[2].headers["user-agent"] == "mine"' received
 }
 
-@test "partial success and errors are read in both encodings" {
+@test "a collector's errors and warnings are shown for both JSON and protobuf replies" {
 	# With this text, the protobuf reply begins with a newline and '<', like a web page.
 	local text
 	text=$(printf %056d 1)

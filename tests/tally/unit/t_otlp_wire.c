@@ -56,7 +56,7 @@ static void a_reply_is_read_only_if_it_is_complete(void **state)
 	buf_done(&message);
 }
 
-static void a_sampler_keeps_its_ratio_and_a_larger_ratio_keeps_a_superset(void **state)
+static void a_ratio_sampler_keeps_the_configured_fraction_of_traces(void **state)
 {
 	struct trace_context context = {.trace = "0af7651916cd43dd8448eb211c80319c"};
 	struct trace_sampler tenth, half;
@@ -80,7 +80,7 @@ static void a_sampler_keeps_its_ratio_and_a_larger_ratio_keeps_a_superset(void *
 	assert_int_equal(half.threshold, 0);
 }
 
-static void only_the_newest_series_removals_are_kept_as_start_times(void **state)
+static void only_a_limited_number_of_series_removal_times_is_remembered(void **state)
 {
 	struct series_change c = {.type = METRIC_COUNTER, .value = 1, .now_ns = 1};
 	struct buf file = {0}, removals = {0};
@@ -128,8 +128,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_reply_is_read_only_if_it_is_complete),
-	    cmocka_unit_test(a_sampler_keeps_its_ratio_and_a_larger_ratio_keeps_a_superset),
-	    cmocka_unit_test(only_the_newest_series_removals_are_kept_as_start_times),
+	    cmocka_unit_test(a_ratio_sampler_keeps_the_configured_fraction_of_traces),
+	    cmocka_unit_test(only_a_limited_number_of_series_removal_times_is_remembered),
 	    cmocka_unit_test(the_retry_after_header_is_parsed_as_seconds_or_as_a_date),
 	};
 

@@ -178,7 +178,7 @@ static int64_t change_at(int dir, int64_t boot_ns)
  * The file stores the time of its last sync.  A power cut loses only the changes that were made
  * within 5 s after that sync.
  */
-static void a_change_is_synced_when_the_last_sync_is_old(void **state)
+static void an_update_is_synced_to_disk_if_the_last_sync_is_five_seconds_old(void **state)
 {
 	const int64_t s = 1000000000;
 	char path[] = "/tmp/t_tally.XXXXXX";
@@ -253,7 +253,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(random_series_changes_match_a_reference_model),
 	    cmocka_unit_test(a_damaged_series_is_skipped_and_a_damaged_header_is_rejected),
-	    cmocka_unit_test(a_change_is_synced_when_the_last_sync_is_old),
+	    cmocka_unit_test(an_update_is_synced_to_disk_if_the_last_sync_is_five_seconds_old),
 	    cmocka_unit_test(concurrent_processes_lose_no_updates),
 	};
 

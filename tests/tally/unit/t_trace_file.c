@@ -83,7 +83,7 @@ static void a_full_trace_file_refuses_new_spans_but_accepts_ends_up_to_a_hard_li
 	tmp_dir_free(path);
 }
 
-static void a_trace_file_is_not_removed_if_it_is_larger_than_the_expected_size(void **state)
+static void a_trace_file_is_not_removed_if_it_has_grown_past_the_given_size(void **state)
 {
 	char *path = tmp_dir_new_fast();
 	struct err e;
@@ -106,7 +106,7 @@ int main(void)
 	    cmocka_unit_test(traces_are_listed_oldest_first_with_sizes_in_whole_blocks),
 	    cmocka_unit_test(
 		a_full_trace_file_refuses_new_spans_but_accepts_ends_up_to_a_hard_limit),
-	    cmocka_unit_test(a_trace_file_is_not_removed_if_it_is_larger_than_the_expected_size),
+	    cmocka_unit_test(a_trace_file_is_not_removed_if_it_has_grown_past_the_given_size),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -43,7 +43,7 @@ serve_with_nginx() {
 	wait_for 60 curl -fs --cacert cert.pem "${url}healthz"
 }
 
-@test "a host joins through the proxy, and all clients work there" {
+@test "vigil join and the client commands work through an nginx reverse proxy" {
 	serve_with_nginx --token-file tokens --advertise "$url"
 	host_setup
 	cp cert.pem etc
@@ -115,7 +115,7 @@ serve_with_nginx() {
 	JS
 }
 
-@test "without tokens and --advertise, the log warns and the page names the missing option" {
+@test "the web page suggests --advertise if a mute through the proxy is refused" {
 	serve_with_nginx
 	drive <<-'JS'
 	await page.acceptAnyCertificate();

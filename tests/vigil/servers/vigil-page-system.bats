@@ -22,7 +22,7 @@ doctor() {
 	} | report | jq -e '.refused == 0'
 }
 
-@test "the system view names holders, steps, backlogs and leaders, and marks old data" {
+@test "the system view shows the state of locks, queues, sagas and clusters" {
 	local cluster='{kind: "cluster", store: "c", scope: "5ca1ab1e",
 	    rows: [{name: "n1", role: "leader", state: "up"}]}'
 	serve --silence 24h
@@ -124,7 +124,7 @@ doctor() {
 	JS
 }
 
-@test "markup and members of the wrong type in an overview stay text" {
+@test "the system view does not render HTML that a host has sent" {
 	local i=0 value
 	export markup='<img src=x></script><i>'
 	serve --silence 24h
@@ -154,7 +154,7 @@ doctor() {
 	JS
 }
 
-@test "the token is remembered only on request, opens the footer's links, and can be forgotten" {
+@test "the web page keeps the token across sessions only if the user chooses to remember it" {
 	make_tokens
 	serve --silence 24h --token-file tokens
 	drive <<-'JS'

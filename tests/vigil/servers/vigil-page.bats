@@ -78,7 +78,7 @@ teardown() { server_teardown; }
 	JS
 }
 
-@test "the keyboard reaches search, pages, jobs and muting, and a poll keeps the focus" {
+@test "a job can be found, opened and muted on the web page with the keyboard" {
 	local i
 	serve --silence 24h
 	{

@@ -143,7 +143,7 @@ static void a_webhook_body_has_all_fields(void **state)
 	buf_done(&b);
 }
 
-static void an_open_alert_ends_after_it_starts(void **state)
+static void the_end_time_of_an_alert_is_never_before_its_start_time(void **state)
 {
 	struct json_doc doc;
 	struct buf b = {0};
@@ -171,7 +171,7 @@ int main(void)
 	    cmocka_unit_test(an_alert_title_is_a_single_line_of_bounded_length),
 	    cmocka_unit_test(an_alert_text_has_a_line_limit_and_shows_the_job_output),
 	    cmocka_unit_test(a_webhook_body_has_all_fields),
-	    cmocka_unit_test(an_open_alert_ends_after_it_starts),
+	    cmocka_unit_test(the_end_time_of_an_alert_is_never_before_its_start_time),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -331,7 +331,7 @@ static void start_times_match_a_minute_by_minute_simulation(void **state)
 	}
 }
 
-static void no_gap_exceeds_the_longest_gap(void **state)
+static void the_next_start_is_never_later_than_the_computed_longest_interval(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -398,7 +398,7 @@ int main(void)
 	    cmocka_unit_test(daylight_saving_gaps_never_match_and_repeated_times_match_once),
 	    cmocka_unit_test(grace_periods_and_longest_gaps_are_derived_from_the_start_times),
 	    cmocka_unit_test(start_times_match_a_minute_by_minute_simulation),
-	    cmocka_unit_test(no_gap_exceeds_the_longest_gap),
+	    cmocka_unit_test(the_next_start_is_never_later_than_the_computed_longest_interval),
 	    cmocka_unit_test(no_duration_or_cron_schedule_is_mistaken_for_a_calendar_expression),
 	};
 

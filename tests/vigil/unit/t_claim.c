@@ -84,7 +84,7 @@ static void a_users_claim_on_their_jobs_does_not_expire_between_regular_checks(v
 	}
 }
 
-static void a_claim_expires_only_at_the_second_check_after_a_clock_jump(void **state)
+static void a_users_claim_on_their_jobs_survives_the_first_check_after_a_clock_jump(void **state)
 {
 	const struct run_claim c = {.until_ns = NOW + claim_lease_ns(MINUTE)};
 
@@ -101,7 +101,8 @@ int main(void)
 	    cmocka_unit_test(a_claim_file_survives_a_write_and_parse_round_trip),
 	    cmocka_unit_test(a_damaged_claim_file_is_ignored_or_expires_within_26_hours),
 	    cmocka_unit_test(a_users_claim_on_their_jobs_does_not_expire_between_regular_checks),
-	    cmocka_unit_test(a_claim_expires_only_at_the_second_check_after_a_clock_jump),
+	    cmocka_unit_test(
+		a_users_claim_on_their_jobs_survives_the_first_check_after_a_clock_jump),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -440,7 +440,7 @@ static void a_corrected_line_prints_the_same_as_the_original(void **state)
 	}
 }
 
-static void conditions_and_error_logs_stay_outside_the_wrapper(void **state)
+static void wrapping_leaves_leading_tests_and_stderr_redirections_outside_vigil_run(void **state)
 {
 	static const char *const lines[][2] = {
 	    {"x >>log 2>&1", "V @daily -- S 'x' >>log 2>&1"},
@@ -528,7 +528,8 @@ int main(void)
 	    cmocka_unit_test(job_names_are_unique),
 	    cmocka_unit_test(a_wrapped_line_behaves_like_the_original),
 	    cmocka_unit_test(a_corrected_line_prints_the_same_as_the_original),
-	    cmocka_unit_test(conditions_and_error_logs_stay_outside_the_wrapper),
+	    cmocka_unit_test(
+		wrapping_leaves_leading_tests_and_stderr_redirections_outside_vigil_run),
 	    cmocka_unit_test(a_line_is_not_wrapped_if_its_behavior_would_change),
 	};
 

@@ -101,7 +101,7 @@ static void drain_and_check(struct queue_history *h, unsigned copies_max)
 	}
 }
 
-static void each_acceptable_message_arrives_once_and_in_order(void **state)
+static void messages_arrive_once_and_in_order_despite_outages_and_restarts(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -192,7 +192,7 @@ static void a_receiver_that_is_down_gets_few_requests(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(each_acceptable_message_arrives_once_and_in_order),
+	    cmocka_unit_test(messages_arrive_once_and_in_order_despite_outages_and_restarts),
 	    cmocka_unit_test(a_receiver_that_recovers_mid_delivery_gets_all_messages_newest_last),
 	    cmocka_unit_test(a_rate_limit_after_an_outage_loses_nothing),
 	    cmocka_unit_test(a_receiver_that_is_down_gets_few_requests),

@@ -129,7 +129,7 @@ static void a_long_message_drops_job_output_before_it_drops_alerts(void **state)
 	buf_done(&b);
 }
 
-static void any_text_is_escaped_and_fits_with_truncation_marked(void **state)
+static void random_message_text_is_escaped_and_truncated_to_the_size_limit(void **state)
 {
 	static const char *const pieces[] = {"a", "<", ">",  "&",      "`",
 	                                     "ä", "😀", "\n", "\n    ", "\n    "};
@@ -263,7 +263,7 @@ int main(void)
 	    cmocka_unit_test(invalid_lines_are_refused),
 	    cmocka_unit_test(an_error_for_a_receiver_line_never_reveals_its_secrets),
 	    cmocka_unit_test(a_long_message_drops_job_output_before_it_drops_alerts),
-	    cmocka_unit_test(any_text_is_escaped_and_fits_with_truncation_marked),
+	    cmocka_unit_test(random_message_text_is_escaped_and_truncated_to_the_size_limit),
 	    cmocka_unit_test(mime_encoded_header_words_are_short_and_never_split_a_character),
 	    cmocka_unit_test(the_retry_delay_is_read_from_the_header_or_the_body_and_is_bounded),
 	    cmocka_unit_test(

@@ -12,7 +12,7 @@
 #include "job_story.h"
 #include "seeded.h"
 
-static void a_due_time_of_day_is_kept_when_the_clock_is_set_back(void **state)
+static void a_job_stays_due_at_the_same_time_of_day_after_the_clock_is_set_back(void **state)
 {
 	struct job_story s;
 
@@ -78,7 +78,7 @@ static void a_run_with_a_future_timestamp_does_not_hide_lateness(void **state)
 	end_story(&s);
 }
 
-static void a_run_with_any_times_is_reported_a_bounded_number_of_times(void **state)
+static void a_run_with_random_timestamps_causes_at_most_two_messages(void **state)
 {
 	const int64_t times[] = {S, day - DAY * S, day, day + DAY * S, INT64_C(4102444800) * S};
 	uint64_t random = seeded();
@@ -179,11 +179,11 @@ static void infrequent_checks_still_give_a_job_time_to_catch_up_after_a_reboot(v
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_due_time_of_day_is_kept_when_the_clock_is_set_back),
+	    cmocka_unit_test(a_job_stays_due_at_the_same_time_of_day_after_the_clock_is_set_back),
 	    cmocka_unit_test(a_run_just_after_the_clock_was_set_back_keeps_the_job_on_time),
 	    cmocka_unit_test(after_a_large_clock_jump_a_job_is_late_only_after_its_longest_gap),
 	    cmocka_unit_test(a_run_with_a_future_timestamp_does_not_hide_lateness),
-	    cmocka_unit_test(a_run_with_any_times_is_reported_a_bounded_number_of_times),
+	    cmocka_unit_test(a_run_with_random_timestamps_causes_at_most_two_messages),
 	    cmocka_unit_test(the_alert_for_a_hung_run_shows_the_start_of_that_run),
 	    cmocka_unit_test(a_scheduled_job_that_never_starts_is_late),
 	    cmocka_unit_test(checks_that_are_minutes_apart_still_find_a_hung_run),

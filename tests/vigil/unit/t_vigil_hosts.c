@@ -216,7 +216,7 @@ static int add_job(struct job_story *s, const char *user, int number)
 }
 
 /* When a user reaches the job limit, other users are unaffected, and one alert is sent. */
-static void a_user_cannot_fill_the_table_at_the_expense_of_others(void **state)
+static void a_user_who_reaches_the_job_limit_does_not_block_other_users(void **state)
 {
 	const struct run_record forget = {.kind = RECORD_FORGET,
 	                                  .host = span_str("db1"),
@@ -260,7 +260,7 @@ int main(void)
 	    cmocka_unit_test(a_silent_host_is_detected_after_the_server_clock_is_set_back),
 	    cmocka_unit_test(host_problems_are_reported_and_resolved),
 	    cmocka_unit_test(a_table_survives_saving_and_loading),
-	    cmocka_unit_test(a_user_cannot_fill_the_table_at_the_expense_of_others),
+	    cmocka_unit_test(a_user_who_reaches_the_job_limit_does_not_block_other_users),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -25,7 +25,7 @@ static void a_late_job_is_reported_once_and_then_resolved(void **state)
 	end_story(&s);
 }
 
-static void a_failure_is_reported_once_even_if_it_has_already_ended(void **state)
+static void a_failure_is_reported_once_even_if_the_job_has_already_recovered(void **state)
 {
 	struct job_story s;
 
@@ -259,7 +259,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_late_job_is_reported_once_and_then_resolved),
-	    cmocka_unit_test(a_failure_is_reported_once_even_if_it_has_already_ended),
+	    cmocka_unit_test(a_failure_is_reported_once_even_if_the_job_has_already_recovered),
 	    cmocka_unit_test(with_fails_set_to_three_only_the_third_consecutive_failure_alerts),
 	    cmocka_unit_test(a_job_that_one_host_runs_and_another_skips_raises_no_alert),
 	    cmocka_unit_test(a_run_that_lasts_too_long_is_reported_as_hung),

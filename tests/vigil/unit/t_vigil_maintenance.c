@@ -212,7 +212,7 @@ static void muting_the_host_that_reported_a_shared_problem_does_not_repeat_the_a
 	end_story(&s);
 }
 
-static void other_hosts_resolve_the_alert_of_a_host_that_is_gone(void **state)
+static void a_shared_problem_is_resolved_even_if_the_host_that_reported_it_is_gone(void **state)
 {
 	struct job_story s;
 
@@ -268,7 +268,8 @@ int main(void)
 	    cmocka_unit_test(problems_of_different_stores_are_not_merged),
 	    cmocka_unit_test(
 		muting_the_host_that_reported_a_shared_problem_does_not_repeat_the_alert),
-	    cmocka_unit_test(other_hosts_resolve_the_alert_of_a_host_that_is_gone),
+	    cmocka_unit_test(
+		a_shared_problem_is_resolved_even_if_the_host_that_reported_it_is_gone),
 	    cmocka_unit_test(a_shared_problem_has_one_alert_and_one_resolution),
 	};
 

@@ -16,7 +16,7 @@ static void skips(struct job_story *s, int64_t at, enum skip_reason reason)
 	runs(s, "report", at, HOUR, RUN_SKIPPED);
 }
 
-static void a_run_left_to_another_host_is_on_time_but_clears_no_alert(void **state)
+static void a_job_is_not_late_while_its_runs_are_skipped_because_another_host_runs_it(void **state)
 {
 	static const enum skip_reason reasons[] = {SKIP_LOCKED_ELSEWHERE, SKIP_SLOT_DONE,
 	                                           SKIP_NONE};
@@ -102,7 +102,7 @@ static void runs_skipped_by_a_breaker_after_a_failure_raise_no_second_alert(void
 	end_story(&s);
 }
 
-static void a_host_that_skips_failed_periods_alerts_only_after_the_second_period(void **state)
+static void a_job_is_late_after_it_has_failed_on_other_hosts_for_two_periods(void **state)
 {
 	struct job_story s;
 
@@ -118,7 +118,7 @@ static void a_host_that_skips_failed_periods_alerts_only_after_the_second_period
 	end_story(&s);
 }
 
-static void a_failure_after_a_success_elsewhere_is_reported_again(void **state)
+static void a_job_that_fails_again_after_a_success_on_another_host_alerts_again(void **state)
 {
 	struct job_story s;
 
@@ -160,7 +160,7 @@ static const char *run_slot(struct job_story *s, int hour, int winner, enum run_
 	return all;
 }
 
-static void a_server_reports_a_shared_job_once_and_resolves_it_by_a_real_success(void **state)
+static void a_job_shared_by_several_hosts_has_one_alert_until_any_host_succeeds(void **state)
 {
 	struct job_story s;
 
@@ -177,7 +177,7 @@ static void a_server_reports_a_shared_job_once_and_resolves_it_by_a_real_success
 	end_story(&s);
 }
 
-static void a_rerun_on_another_host_resolves_only_the_shared_job(void **state)
+static void a_success_on_another_host_resolves_the_failure_of_a_shared_job(void **state)
 {
 	struct job_story s;
 
@@ -261,14 +261,15 @@ static void a_host_that_was_off_gets_no_alert_for_a_run_that_another_host_did(vo
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_run_left_to_another_host_is_on_time_but_clears_no_alert),
+	    cmocka_unit_test(
+		a_job_is_not_late_while_its_runs_are_skipped_because_another_host_runs_it),
 	    cmocka_unit_test(a_job_whose_runs_are_all_skipped_is_reported_as_late_once),
 	    cmocka_unit_test(a_job_blocked_by_a_breaker_is_late_even_while_a_run_is_in_progress),
 	    cmocka_unit_test(runs_skipped_by_a_breaker_after_a_failure_raise_no_second_alert),
-	    cmocka_unit_test(a_host_that_skips_failed_periods_alerts_only_after_the_second_period),
-	    cmocka_unit_test(a_failure_after_a_success_elsewhere_is_reported_again),
-	    cmocka_unit_test(a_server_reports_a_shared_job_once_and_resolves_it_by_a_real_success),
-	    cmocka_unit_test(a_rerun_on_another_host_resolves_only_the_shared_job),
+	    cmocka_unit_test(a_job_is_late_after_it_has_failed_on_other_hosts_for_two_periods),
+	    cmocka_unit_test(a_job_that_fails_again_after_a_success_on_another_host_alerts_again),
+	    cmocka_unit_test(a_job_shared_by_several_hosts_has_one_alert_until_any_host_succeeds),
+	    cmocka_unit_test(a_success_on_another_host_resolves_the_failure_of_a_shared_job),
 	    cmocka_unit_test(a_job_that_every_host_skips_as_locked_elsewhere_is_reported_once),
 	    cmocka_unit_test(a_job_skipped_by_an_open_breaker_is_late_even_if_another_host_ran_it),
 	    cmocka_unit_test(consecutive_failures_of_a_shared_job_are_counted_across_hosts),

@@ -77,7 +77,7 @@ static void a_restored_server_resolves_what_has_recovered_since(void **state)
 	end_story(&server);
 }
 
-static void state_from_a_host_with_the_same_name_does_not_drop_a_failure(void **state)
+static void a_failure_is_still_reported_after_a_host_of_the_same_name_sends_a_success(void **state)
 {
 	struct job_story s, server;
 
@@ -184,7 +184,7 @@ static void many_machines_with_the_same_host_name_cause_one_alert(void **state)
 	end_story(&s);
 }
 
-static void reboots_and_the_stores_of_two_users_count_as_one_machine(void **state)
+static void reboots_and_per_user_stores_cause_no_duplicate_host_name_alert(void **state)
 {
 	struct job_story s;
 
@@ -249,11 +249,12 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_new_server_reports_only_current_problems),
 	    cmocka_unit_test(a_restored_server_resolves_what_has_recovered_since),
-	    cmocka_unit_test(state_from_a_host_with_the_same_name_does_not_drop_a_failure),
+	    cmocka_unit_test(
+		a_failure_is_still_reported_after_a_host_of_the_same_name_sends_a_success),
 	    cmocka_unit_test(a_mutated_state_is_handled_safely),
 	    cmocka_unit_test(two_machines_with_one_name_are_reported_once),
 	    cmocka_unit_test(many_machines_with_the_same_host_name_cause_one_alert),
-	    cmocka_unit_test(reboots_and_the_stores_of_two_users_count_as_one_machine),
+	    cmocka_unit_test(reboots_and_per_user_stores_cause_no_duplicate_host_name_alert),
 	    cmocka_unit_test(a_new_server_does_not_repeat_a_failure_if_another_host_has_run_since),
 	    cmocka_unit_test(a_new_server_does_not_report_a_failure_below_the_jobs_threshold),
 	};

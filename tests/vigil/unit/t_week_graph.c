@@ -68,7 +68,7 @@ static void values_are_drawn_with_their_limits_and_failures(void **state)
 	week_done(&w);
 }
 
-static void durations_fit_a_narrow_terminal_with_local_days(void **state)
+static void the_graph_of_run_durations_fits_a_narrow_terminal(void **state)
 {
 	struct week w = {0};
 	const struct week_graph g = {
@@ -155,7 +155,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(values_are_drawn_with_their_limits_and_failures),
-	    cmocka_unit_test(durations_fit_a_narrow_terminal_with_local_days),
+	    cmocka_unit_test(the_graph_of_run_durations_fits_a_narrow_terminal),
 	    cmocka_unit_test(entries_outside_the_last_week_are_not_drawn),
 	    cmocka_unit_test(the_graph_fits_its_width_for_any_values),
 	};
