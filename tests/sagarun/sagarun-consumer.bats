@@ -32,7 +32,7 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 	[ "$(parked)" = 0 ]
 }
 
-@test "a missing command in a shell string stops the consumer, and only its event is parked" {
+@test "a missing command in a shell string stops an event consumer with status 78" {
 	define "$(step a),"'{"id":"b","run":"shipp"}'
 	run -78 ship
 	did a -a

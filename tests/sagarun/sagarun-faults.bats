@@ -36,7 +36,7 @@ teardown() {
 	did b b. b b.
 }
 
-@test "a step whose watcher cannot record its outcome does not count as failed" {
+@test "a step is not undone if its supervisor process cannot record its outcome" {
 	define '{"id":"a","run":"prlimit -p $PPID --fsize=1; echo a >>did","retry":{"max":1},
 	    "undo":"echo undo >>did"}'
 	run -74 sagarun run s.json -i one
@@ -105,7 +105,7 @@ killed_unsynced() {
 	did a a
 }
 
-@test "a script whose sagarun was killed before its sync continues and repeats nothing" {
+@test "a step does not run again if sagarun was killed before it synced the step's record" {
 	(
 		eval "$(sagarun begin -i x)"
 		trap - EXIT
@@ -122,7 +122,7 @@ killed_unsynced() {
 	[ "$(events x SagaEnded | wc -l)" -eq 1 ]
 }
 
-@test "a step is retried while the watchers of its earlier attempts have not exited yet" {
+@test "a step's retry does not wait for the supervisor processes of earlier attempts to exit" {
 	# The fourth attempt succeeds and lets all four watchers exit.
 	define '{"id":"a","run":"echo a >>did; [ $(wc -l <did) = 4 ] && rm hold || exit 9",
 	    "retry":{"on":[9],"max":4,"delay":"1ms","jitter":"none"}}'

@@ -33,7 +33,7 @@ nested() {
 	[ -z "$(ids)" ]
 }
 
-@test "a saga whose inner journal was removed is stuck, not undone" {
+@test "an outer saga becomes stuck if the journal of its inner saga was removed" {
 	nested
 	evlog -s "$SAGARUN_STORE" rm -q saga-p.pay
 	sagarun signal p go
@@ -152,7 +152,7 @@ nested() {
 	[ "$(ls "$(local_dir)")" = steps ]
 }
 
-@test "gc in a copy of a shared store leaves the keys of the original's new sagas" {
+@test "gc in a copy of a shared store keeps the signing keys that the original store needs" {
 	remove_store
 	evlog init --shared sagas
 	cp -a sagas copy
@@ -166,7 +166,7 @@ nested() {
 	[ -z "$(find keys -type f)" ]
 }
 
-@test "gc keeps a saga if the store of its event is missing or was replaced" {
+@test "gc keeps a saga that an event started if that event's store is missing or was replaced" {
 	define "$(step a)"
 	echo 1 | evlog -s events append -q order -t Placed
 	run -7 evlog -s events consume c order -- sh -c 'sagarun run s.json -i one; exit 7'
@@ -196,7 +196,7 @@ nested() {
 	[ "$(ls "$(local_dir)")" = steps ]
 }
 
-@test "evlog backup warns that it omits the notes that link sagas to consumed events" {
+@test "evlog backup warns that it omits the files that link sagas to consumed events" {
 	define "$(step a)"
 	sagarun run s.json -i plain
 	run -0 --separate-stderr evlog -s "$SAGARUN_STORE" backup copy

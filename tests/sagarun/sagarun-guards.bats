@@ -29,7 +29,7 @@ results() { events "$1" StepEnded | jq -r .why | paste -sd ' '; }
 }
 refused() { results "$1" | grep -q refused; }
 
-@test "breaker: a refusal sets the retry delay and counts as an attempt" {
+@test "breaker: a step that an open breaker refuses is retried when the breaker allows it" {
 	run -7 breaker -N api --in-a-row 1 --open 2h --open-max 2h -- sh -c 'exit 7'
 	define '{"id":"a","breaker":"api","run":"echo a >>did"}'
 	run -4 --separate-stderr sagarun run s.json -i one
@@ -42,7 +42,7 @@ refused() { results "$1" | grep -q refused; }
 	[ ! -e did ]
 }
 
-@test "breaker: failed attempts open the breaker, for scripts too" {
+@test "breaker: the failed attempts of a step open the breaker, also for breaker(1)" {
 	define '{"id":"a","breaker":"api","run":"exit 75","retry":{"max":5,"delay":0}}'
 	run -1 sagarun run s.json -i one
 	[ "$(results one)" = "exit exit exit exit exit" ]
@@ -70,7 +70,7 @@ refused() { results "$1" | grep -q refused; }
 	[ "$(breaker status --json web | jq -r '.calls + .failures')" = 10 ]
 }
 
-@test "ratelimit: a step waits or retries later, and shares its limit with ratelimit(1)" {
+@test "ratelimit: a step over its rate limit is delayed, and ratelimit(1) shares that limit" {
 	define '{"id":"a","ratelimit":"mail:5/s:2","run":"echo a >>did"},
 	    {"id":"b","ratelimit":"mail:5/s:2","run":"echo b >>did"},
 	    {"id":"c","ratelimit":"mail:5/s:2","run":"echo c >>did"}'

@@ -66,7 +66,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_counts 'mail committed 100' 's stuck 1'
 }
 
-@test "doctor reports failed jobs until abort --failed, and again if that dismissal is deleted" {
+@test "doctor reports failed jobs until abort --failed dismisses them" {
 	import_jobs mail 3 failed
 	has_counts 'mail committed 100' 'mail undone 3'
 	run -1 shoal doctor
@@ -128,14 +128,14 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_summary
 }
 
-@test "list reports journals truncated by a retention rule, even if the summary counted them" {
+@test "list reports journals that a retention rule has truncated, despite cached job counts" {
 	has_counts 'mail committed 100'
 	evlog retain -s "$SAGARUN_STORE" 'saga-*' --max-count 2
 	fails_with 74 'skipping saga' sagarun list --state stuck
 	fails_with 74 'skipping saga' sagarun list
 }
 
-@test "after a listing has found damage in a counted journal, the summary does not hide it" {
+@test "after list has found a damaged journal, list --state also fails despite cached job counts" {
 	local segment
 	! is_on_postgres || skip 'by design: a server has no segment files'
 	has_counts 'mail committed 100'
@@ -154,7 +154,7 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	[ -e waited ]
 }
 
-@test "--keep removes its own worker's finished jobs, despite a damaged journal or other workers" {
+@test "work --keep removes finished jobs even if the journal of another saga is damaged" {
 	append_record bad SagaEnded '{}'
 	import_jobs print 2
 	drain --keep 0s print -- true

@@ -113,7 +113,7 @@ charge() {
 	[[ $stderr == *"run charge: failed, not-run: "* ]]
 }
 
-@test "425, and 202 with Retry-After, are polled regardless of retry.max" {
+@test "a request that gets 425, or 202 with Retry-After, is repeated regardless of retry.max" {
 	answers 425 425 "202 Retry-After: 0" 425 "202 Retry-After: 1" \
 	    "202 Retry-After: Sun, 06 Nov 1994 08:49:37 GMT" "202 Retry-After: soon" 202
 	define "$(charge '"max":2')"
@@ -159,7 +159,7 @@ charge() {
 	[ "$(cut -d' ' -f1 asked | paste -sd ' ')" = "POST POST DELETE" ]
 }
 
-@test "5xx, a reset or a timeout is an unknown outcome: retried with the same key, then undone" {
+@test "after a 5xx reply, a reset or a timeout, a request is retried with its idempotency key" {
 	local trouble asks id replies retry
 	scenario() {
 		id=${replies[0]}-${#replies[@]}-$limit
@@ -192,7 +192,7 @@ charge() {
 	[ "$(events one StepStarted | grep -c undo)" = 0 ]
 }
 
-@test "a check can be a request, where 404 means that the step had no effect" {
+@test "a request with an unknown outcome is sent again if its HTTP check returns 404" {
 	answers reset 404 reset 200
 	define "$(charge),$(step b)"
 	sed -i 's/"retry"/"check":{"http":{"url":"${env.URL}\/charges\/${key}"}},&/' s.json

@@ -51,7 +51,7 @@ ship='{"id":"ship","run":"test -e ok"}'
 	did o.in:pay -o.in:pay o.in:pay:2 -o.in:pay:2
 }
 
-@test "--again --wait warns that a job which has not ended is not run again" {
+@test "submit --again --wait warns that it does not restart an unfinished job" {
 	local waiter
 	submit x m a
 	sagarun submit m a -i x --again --wait 2>err 3>&- &

@@ -38,7 +38,7 @@ stop_worker() {
 	did a 1 1. 2 2. a. b 1 1. 2 2. b. c 1 1. 2 2. c.
 }
 
-@test "slots are lent at any depth, and the additional runners exit afterwards" {
+@test "a worker with one slot completes a chain of six jobs that each wait for the next job" {
 	job p '[ "$1" = 0 ] || sagarun submit p $(($1 - 1)) | sagarun wait -; ./note "$1"'
 	submit p p 5
 	start_worker jobs
@@ -48,7 +48,7 @@ stop_worker() {
 	wait_for 60 has_one_runner
 }
 
-@test "a slot is lent through wrappers, sagas, hooks and parallel commands" {
+@test "a job lends its worker slot to a child job submitted through a wrapper, saga or hook" {
 	define_inner '{"id":"a","run":"sagarun submit c saga --wait"}'
 	job c './note "$1"'
 	job p 'python3 -c "import subprocess, sys; subprocess.run(sys.argv[1:])" \
@@ -62,7 +62,7 @@ stop_worker() {
 	did wrapped saga x x x saga hook
 }
 
-@test "a slot is lent to the children of an awaited job that runs on another worker" {
+@test "a waiting job lends its worker slot to a grandchild job if the child runs elsewhere" {
 	job p 'sagarun submit c --wait; ./note p'
 	job c 'sagarun submit g --wait; ./note c'
 	job g './note g'
@@ -103,7 +103,7 @@ stop_worker() {
 	is other queued
 }
 
-@test "a second signal interrupts a waiting job, whose retry with -i duplicates no child job" {
+@test "a parent job that is interrupted and retried does not duplicate its child jobs" {
 	start_parent
 	stop_worker
 	is_gone_after_signal() { ! kill "$worker" || gone "$worker"; }
@@ -150,7 +150,7 @@ stop_worker() {
 	did 2 2. 3 3. p
 }
 
-@test "a committed child job runs again with its parent if the submitting step was undone" {
+@test "a retried parent job reruns its committed child job if the submitting step was undone" {
 	job c 'touch out'
 	define '{"id":"a","run":"sagarun submit c -i $SAGA_ID-part --wait","undo":"rm out"},
 	    {"id":"b","run":"test -e ok"}'
@@ -171,7 +171,7 @@ stop_worker() {
 	is p committed
 }
 
-@test "a stopping worker interrupts a step whose jobs cannot run, and the next worker continues" {
+@test "a stopping worker exits even if a running job's descendant is waiting for a signal" {
 	define "$(step first)"',{"id":"w","wait":{"signal":"go"}}'
 	job p 'sagarun submit s -i part --wait'
 	job top 'sagarun submit p -i p --wait'
@@ -186,7 +186,7 @@ stop_worker() {
 	did first
 }
 
-@test "a stopping worker interrupts a step whose job is paused" {
+@test "a stopping worker exits even if a running job waits for a child job in a paused queue" {
 	define "$(step part)"
 	job p 'sagarun submit s -i part --wait'
 	submit p p

@@ -68,7 +68,7 @@ sagarun: undo of 'b': its command is empty" ]
 	[[ $output == *'; JSON has no comments; use the key "comment" instead' ]]
 }
 
-@test "the error for an output too long for an argument points to SAGA_CONTEXT" {
+@test "the error suggests SAGA_CONTEXT if a step's output is too long to be an argument" {
 	define '{"id":"a","output":"text","run":"printf %0131072d 0"},
 	    {"id":"b","run":["true","${steps.a.output}"]}'
 	run -1 --separate-stderr sagarun run s.json -i one

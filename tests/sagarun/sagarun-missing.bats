@@ -25,7 +25,7 @@ begin_with_variable() {
 }
 
 # bats test_tags=quick
-@test "aborting a step before it has an output does not remove the parent directory" {
+@test "an undo does not run rm -rf builds/OUTPUT if its step was aborted without an output" {
 	define '{"id":"mk","run":["./gate","a"],"output":"text",
 	    "undo":["rm","-rf","builds/${steps.mk.output}"]}'
 	submit x s
@@ -58,7 +58,7 @@ begin_with_variable() {
 	[ ! -e did ]
 }
 
-@test "an undo runs despite a missing output that is outside a path, tested or given a default" {
+@test "an undo runs without the output of its step if no path depends on that output" {
 	local undo
 	for undo in '["./note","a","${steps.mk.output}"]' \
 	    '["./note","--id=${steps.mk.output.id}"]' \
@@ -135,7 +135,7 @@ begin_with_variable() {
 	[ ! -e did ]
 }
 
-@test "a command runs without a variable that it tests or sets, or that was never set" {
+@test "a resumed step runs without a missing variable that its shell code tests or sets" {
 	local code n=0
 	echo V=file >vars
 	for code in './note ${V:-a}' '[ -n \"$V\" ] || ./note b$V' ': ${V:=c}; ./note $V' \
@@ -178,7 +178,7 @@ begin_with_variable() {
 	did by
 }
 
-@test "an undo may read a variable named like a placeholder from a file" {
+@test "a shell variable named id in an undo command is not mistaken for the id placeholder" {
 	local script='eval "$(sagarun begin -i $0)"
 	    sagarun step a --undo ". ./vars; ./note \${id}" -- true; false'
 	echo id=9 >vars
@@ -218,7 +218,7 @@ begin_with_variable() {
 	[ "$(ls builds)" = old ]
 }
 
-@test "a plain job keeps an output that is not UTF-8" {
+@test "a job's output is saved unchanged even if it is not valid UTF-8" {
 	submit x m
 	drain --output m -- printf 'caf\351\n\n'
 	cmp <(await x) <(printf 'caf\351\n')
@@ -233,7 +233,7 @@ begin_with_variable() {
 	did a
 }
 
-@test "a lost variable in a comment does not stop a saga" {
+@test "a saga resumes without a variable that only a shell comment mentions" {
 	local code n=0
 	for code in '"echo ok # was builds/$V"' '["sh","-c","echo ok # was builds/$V"]' \
 	    '"# It\u0027s unused.\ncat <<E\n\"\nE\n# rm -r builds/$V\necho ok"'; do

@@ -102,7 +102,7 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	has_kept
 }
 
-@test "compaction removes the output of a job that 0.2.0 has removed" {
+@test "evlog compact removes the saved output of a job that version 0.2.0 has removed" {
 	remove_with_old() { with_old sagarun gc --older 0; }
 	run_job a 'echo a'
 	with_release 59a4223 remove_with_old
@@ -112,7 +112,7 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 }
 
 # bats test_tags=quick
-@test "output is kept by default only in a private store, and its absence is reported" {
+@test "by default, a worker saves job output in a private store but not in a shared store" {
 	submit a t
 	drain t -- echo secret 2>/dev/null
 	if ! is_on_postgres; then

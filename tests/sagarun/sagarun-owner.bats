@@ -38,7 +38,7 @@ interrupt_script() {
 # ---- The steps of scripts.
 
 # bats test_tags=quick
-@test "a step that was removed from a script does not run, and has to be skipped" {
+@test "a rerun script exits with status 5 if its interrupted step was removed or changed" {
 	for form in begin wrapper; do
 		write_script "$slow_step"
 		interrupt_script $form
@@ -65,7 +65,7 @@ interrupt_script() {
 	done
 }
 
-@test "a shell without -e neither repeats nor skips a step that was just interrupted" {
+@test "a script without set -e runs no further step after one of its steps is interrupted" {
 	write_script "command $slow_step & echo \$! >pid" wait 'sagarun step c -- ./note c'
 	sh begun one 3>&- &
 	await_line b
@@ -75,7 +75,7 @@ interrupt_script() {
 	did a b
 }
 
-@test "resume --due reports an interrupted step once, and resume ID runs it" {
+@test "resume --due reports a script's interrupted step, but only resume ID runs it again" {
 	write_script "$slow_step"
 	for form in begin wrapper; do
 		interrupt_script $form
@@ -89,7 +89,7 @@ interrupt_script() {
 
 # ---- The sagas of jobs.
 
-@test "a cancelled job rolls back its running saga, but not a committed or waiting saga" {
+@test "cancelling a job rolls back the saga that the job's command is running" {
 	write_script 'export DB=staging' "$slow_step"
 	define "$(step x)"
 	mv s.json x.json
@@ -111,7 +111,7 @@ interrupt_script() {
 	[ "$(ids committed | wc -w)" -eq 8 ]
 }
 
-@test "resume --due skips an interrupted job's saga, and reports it once after the job's retry" {
+@test "resume --due does not continue a saga that an interrupted job had started" {
 	define '{"id":"b","run":"./gate b"},'"$(step c)"
 	submit one -- sh -c 'echo $$ >pid; sagarun run s.json; :'
 	start_worker --delay 1h --trust-store
@@ -138,7 +138,7 @@ interrupt_script() {
 	did a -a a
 }
 
-@test "the worker completes a rollback that outlasts the cancelled command" {
+@test "the worker finishes a cancelled job's rollback if the job's command is killed during it" {
 	# The first attempt of this undo hangs until the worker kills the command.
 	write_script "sagarun step b --undo '! mkdir first || ./gate hung' -- ./gate b"
 	submit one -- sagarun run site -- ./job
@@ -149,7 +149,7 @@ interrupt_script() {
 	did a b hung -a
 }
 
-@test "a saga that cannot be rolled back with its job is reported, and blocks its name" {
+@test "if the rollback of a cancelled job's saga is stuck, new runs of that saga are refused" {
 	# Losing the output file makes an undo stuck at once, without pauses for retries.
 	write_script "sagarun step x --undo './note -x' -- head -c 2000000 /dev/zero >/dev/null" \
 	    'mkdir away; find "$1" -size +1900k -exec mv -t away {} +' "$slow_step"
@@ -175,7 +175,7 @@ interrupt_script() {
 # ---- Variables.
 
 # bats test_tags=quick
-@test "an undo gets the variables that were set at its step, and the store does not hold them" {
+@test "an undo gets the environment variables that the script had when it ran the step" {
 	write_script 'export DB=staging' "sagarun step b --undo './db -b' -- ./db b" 'unset DB' \
 	    "sagarun step c --undo './db -c' -- ./db c" false
 	DB=prod exits_with 1 sagarun run site -- ./job
@@ -183,7 +183,7 @@ interrupt_script() {
 	dump_store | exits_with 1 grep -aq staging
 }
 
-@test "a later undo is refused without the script's variables, unless --env has recorded them" {
+@test "recovery of a crashed script is refused if a variable differs and --env did not record it" {
 	write_script 'export DB=staging' "sagarun step b --undo './db -b' -- ./gate b"
 	export DB=prod
 	crash_run site -- ./job
@@ -221,7 +221,7 @@ interrupt_script() {
 }
 
 # bats test_tags=quick
-@test "submit --env applies only to its own job, and survives a change and a retry" {
+@test "submit --env passes a variable to the submitted job and to no other job" {
 	mkdir bin
 	ln -s ../db bin/own-db
 	DB=staging PATH=$PWD/bin:$PATH submit one --env DB --env PATH -- own-db one
@@ -270,7 +270,7 @@ interrupt_script() {
 	did a:staging two:staging
 }
 
-@test "on a terminal, submit explains the worker's environment once, and a failure takes one line" {
+@test "on a terminal, the first submit explains that jobs run in the worker's environment" {
 	needs_terminal
 	[[ $(on_terminal 'sagarun submit -- true') == *"worker's environment"* ]]
 	[ "$(on_terminal 'sagarun submit -i bad -- false')" = bad ]

@@ -45,7 +45,7 @@ hold_lock() {
 	[ "$(sagarun list --state waiting | wc -l)" = 4 ]
 }
 
-@test "an open breaker fails no job, and a new worker does not query it for each waiting job" {
+@test "jobs stay queued while their breaker is open, and all run after it is reset" {
 	guarded '"breaker":"api"'
 	breaker trip api
 	seq 20 | sagarun submit -q s --lines >list
@@ -100,7 +100,7 @@ hold_lock() {
 	run -1 await x
 }
 
-@test "a breaker's refusal makes a job wait, but the command's own status 75 uses up an attempt" {
+@test "a job uses up no attempt when a breaker refuses its command" {
 	breaker trip api
 	submit x m 0
 	start_worker --retry 1 m -- breaker -N api -- sh -c './note "$0"; exit "$0"'

@@ -48,7 +48,7 @@ begin_due() {
 	[ "$(xargs <ran)" = 'same same' ]
 }
 
-@test "a restored saga resumes if the caller's key signed it, but not if the key is in the store" {
+@test "a restored saga is not trusted if its signing key is found only inside the store" {
 	chmod 777 "$SAGARUN_STORE"
 	begin_due signed
 	begin_due forged
@@ -59,7 +59,7 @@ begin_due() {
 	[ "$(<ran)" = signed ]
 }
 
-@test "if UNTRUSTED cannot be read, no saga runs without --trust-store" {
+@test "if a restored store's UNTRUSTED file is damaged, resume exits with status 77" {
 	begin_due old
 	restore_old_backup
 	echo damaged >"$SAGARUN_STORE/UNTRUSTED"
@@ -80,7 +80,7 @@ interrupt_pipeline() {
 	touch go
 }
 
-@test "a saga whose output file was not restored neither continues nor is undone without it" {
+@test "a restored saga cannot continue or roll back while a step's output file is missing" {
 	interrupt_pipeline
 	cp sagas/sagarun/one:make.output kept
 	evlog -s sagas backup backup

@@ -54,7 +54,7 @@ exiting_step() {
 	did a undone
 }
 
-@test "when a step's shell is killed, its children are stopped, but not an earlier step's daemon" {
+@test "killing a step's shell does not stop a daemon that an earlier step started" {
 	define '{"id":"first","run":"setsid ./gate daemon >/dev/null 2>&1 &"},
 	    {"id":"a","retry":{"max":1},"run":"echo $$ >shell; ./linger a; :",'"$undo}"
 	submit x s
@@ -86,7 +86,7 @@ exiting_step() {
 	did -b
 }
 
-@test "exit statuses 124 and 137 are unknown outcomes for pivot, undo_on, once and on_unknown" {
+@test "a step that exits with status 124 or 137 is treated as having an unknown outcome" {
 	exiting_step 124 '"undo":"./note -b","undo_on":"done"'
 	run -1 sagarun run s.json
 	did a b -a
@@ -107,7 +107,7 @@ exiting_step() {
 	did a b
 }
 
-@test "a job whose program is being written is retried" {
+@test "a job is retried if its program cannot start because of Text file busy" {
 	submit x m a
 	start_worker --retry 0 m -- ./note
 	await x
@@ -155,7 +155,7 @@ exiting_step() {
 	did a
 }
 
-@test "a step is undone if its curl reports a server error, but not after a refusal" {
+@test "a step that runs curl is undone after an HTTP 504 reply, but not after a 409 reply" {
 	local code
 	for code in 409 504; do
 		printf 'HTTP/1.1 %s No\r\nContent-Length: 0\r\n\r\n' "$code" >reply

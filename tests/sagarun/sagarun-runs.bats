@@ -17,7 +17,7 @@ script() {
 
 pause='touch paused; until [ -e go ] || [ -e stop ]; do sleep 0.05; done'
 
-@test "a second run is refused while the first is between steps or in a step" {
+@test "a second run of a script exits with status 75 while the first run uses the same saga" {
 	for line in "$pause" "sagarun step b -- sh -c '$pause'"; do
 		remove_store
 		rm -f did go paused
@@ -33,7 +33,7 @@ pause='touch paused; until [ -e go ] || [ -e stop ]; do sleep 0.05; done'
 	done
 }
 
-@test "if two runs have both passed begin, the later run is refused" {
+@test "a second run of a script is refused even if it called begin before the first run started" {
 	script <<<"$pause; sagarun commit"
 	sagarun begin -i one >text
 	sh -e job 3>&- &
@@ -45,7 +45,7 @@ pause='touch paused; until [ -e go ] || [ -e stop ]; do sleep 0.05; done'
 }
 
 # bats test_tags=quick
-@test "a script may exec itself and call begin again, and a reused pid does not block a rerun" {
+@test "a killed script can be rerun even if another process now has its pid" {
 	script <<-'END'
 	[ -e killed ] || { touch killed; kill -9 $$; }
 	[ "$1" ] || exec sh -e job again
@@ -80,7 +80,7 @@ pause='touch paused; until [ -e go ] || [ -e stop ]; do sleep 0.05; done'
 }
 
 # bats test_tags=quick
-@test "pivot reports a failed step, and no later message suggests an undo" {
+@test "sagarun pivot warns if an earlier step of the script has failed" {
 	script <<<'sagarun step b -- false; sagarun pivot'
 	run -0 sh job
 	[[ $output == *"passed its pivot although step 'b' has failed"* ]]

@@ -117,7 +117,7 @@ script() {
 	run -5 ./job one
 }
 
-@test "exit statuses 3 to 5 cause a rollback unless they come from a refusal by sagarun" {
+@test "a script that exits with status 3, 4 or 5 is rolled back unless sagarun refused a step" {
 	for status in 3 4 5; do
 		script <<-END
 		sagarun step a --undo 'echo -a >>did' -- sh -c 'echo a >>did'
@@ -158,7 +158,7 @@ script() {
 	did a -a
 }
 
-@test "a refusal still counts if a concurrent step succeeds after it" {
+@test "a script that exits on a refused step is not rolled back, even if another step succeeds" {
 	script <<-'END'
 	sagarun step a --undo 'echo -a >>did' -- sh -c 'echo a >>did'
 	sagarun step first -- sh -c 'echo x >in; read -r _ <go' &
@@ -303,7 +303,7 @@ traps() {
 	diff native saga
 }
 
-@test "without -e, commit refuses a failed step unless --failed names it" {
+@test "in a script without set -e, commit fails after a failed step unless --failed names it" {
 	cat >job <<-'END'
 	eval "$(sagarun begin -i "$1")"
 	sagarun step a --undo 'echo -a >>did' -- sh -c 'echo a >>did'
@@ -323,7 +323,7 @@ traps() {
 	run -1 sh job six
 }
 
-@test "a saga whose script was killed is reported once and can continue" {
+@test "resume --due reports only once that the script of an unfinished saga was killed" {
 	script <<-'END'
 	sagarun step a --undo 'echo -a >>did' -- sh -c 'echo a >>did'
 	until [ -e go ]; do sleep 0.01; done
@@ -351,7 +351,7 @@ traps() {
 	is one committed
 }
 
-@test "step passes placeholders on as literal text, and accepts --timeout, --once and --check" {
+@test "sagarun step does not expand placeholders in the arguments of its command" {
 	script <<-'END'
 	sagarun step a -- echo '${id}' '$${id}' "a  b"
 	sagarun step b --timeout 50ms --retry 1 -- sleep 100 || echo "status $?"
@@ -433,7 +433,7 @@ done_steps() {
 	[[ $output == *"expected an array of 1 to 10000 steps"* ]]
 }
 
-@test "a long script's steps see all earlier outputs, despite a kill and a background reader" {
+@test "each step of a script sees all earlier outputs, also after the script is killed and rerun" {
 	mkfifo go
 	printf '#!/bin/sh\ngrep -o output "$SAGA_CONTEXT" | wc -l\n' >outputs
 	chmod +x outputs
@@ -457,7 +457,7 @@ done_steps() {
 	wait_for 60 jq -e '.steps | length == 16' late
 }
 
-@test "TERM that arrives as a step ends is not lost while the reader of the output has stalled" {
+@test "sagarun step obeys TERM even if it is about to write output to a full pipe" {
 	script <<-'END'
 	sagarun step big -- sh -c 'seq 100000; echo $$ $PPID >began; read x <release' ||
 	    echo $? >status

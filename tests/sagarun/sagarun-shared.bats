@@ -111,7 +111,7 @@ refused() {
 	refused resume b
 }
 
-@test "resume --due continues the user's own sagas, and reports other sagas once" {
+@test "resume --due continues the user's own sagas, and skips the sagas of other users" {
 	shared
 	run -4 sagarun run s.json -i mine -w 0s
 	sagarun signal mine go

@@ -103,7 +103,7 @@ make_ended_jobs() {
 	fails_with 1 "'bad': the saga has already ended" sagarun abort other bad --why test
 }
 
-@test "abort of many ids from stdin races with a worker, and each job ends and runs at most once" {
+@test "aborting 700 jobs while a worker runs them leaves no job unfinished and runs no job twice" {
 	seq 700 | sagarun submit -q t --lines >ids
 	touch did
 	start_worker -j 2 t -- ./note
@@ -135,7 +135,7 @@ make_ended_jobs() {
 	[ "$(<status)" -eq 4 ]
 }
 
-@test "a changed job still belongs to the step that submitted it" {
+@test "a child job whose priority was changed stays queued when its parent job is aborted" {
 	define '{"id":"a","run":"sagarun submit -q t -i child"},{"id":"b","run":"./gate b"}'
 	submit parent s
 	start_worker s.json
@@ -232,7 +232,7 @@ make_ended_jobs() {
 	[ "$(selected --state waiting)" = one ]
 }
 
-@test "a 0.2.0 worker runs changed jobs; with it, pause warns and signalling a queued job fails" {
+@test "a worker of version 0.2.0 runs a job that sagarun change has rescheduled" {
 	release=59a4223
 	needs_released
 	define '{"id":"a","run":"echo s >>did"}'
@@ -301,7 +301,7 @@ make_ended_jobs() {
 	[ "${#lines[1]}" -le 81 ]
 }
 
-@test "Ctrl-C on submit --wait also names the jobs while the input is still open" {
+@test "Ctrl-C on submit --lines --wait reports the unfinished jobs even if stdin is still open" {
 	needs_terminal
 	mkfifo keys lines
 	exec 8<>lines
@@ -315,7 +315,7 @@ make_ended_jobs() {
 	grep -q '2 of 2 jobs have not ended' seen
 }
 
-@test "log --output -f reports a stuck job, and resume of a paused queue suggests continue" {
+@test "log --output -f reports that the job it follows is stuck" {
 	make_ended_jobs
 	sagarun log stuck --output -f >/dev/null 2>errors 3>&- &
 	started $!
@@ -341,7 +341,7 @@ make_ended_jobs() {
 	[ "$(sagarun list --state undone | wc -l)" -eq 3 ]
 }
 
-@test "--state due does not select delayed jobs, and a retried job keeps its scheduled time" {
+@test "abort --state due cancels the jobs that are due, but not delayed jobs" {
 	submit now t now
 	submit later t later --in 30d
 	[ "$(selected --state queued)" = 'later now' ]
@@ -462,7 +462,7 @@ make_ended_jobs() {
 	sagarun retry x --why test
 }
 
-@test "on a terminal, status shows a timeout and the next attempt of an undo" {
+@test "on a terminal, status shows why an attempt failed and when the next attempt starts" {
 	needs_terminal
 	submit slow g x
 	drain --timeout 100ms --retry 1 g -- ./gate

@@ -39,7 +39,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	[ "$(count 'has changed')" = 0 ]
 }
 
-@test "a replayed step reports that its input has changed" {
+@test "a rerun script warns that it ignores the changed stdin of a step that is already done" {
 	script <<-'END'
 	echo "$2" | sagarun step conf --stdin -- tee app.conf
 	sagarun commit
@@ -51,7 +51,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	[ "$(cat app.conf)" = port=80 ]
 }
 
-@test "a step with --stdin is retried only by its script" {
+@test "an interrupted step with --stdin is retried by rerunning its script, and not by resume" {
 	script <<-'END'
 	echo "port=${2:-80}" >input
 	sagarun step conf --stdin -- \
@@ -92,7 +92,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 }
 
 # bats test_tags=quick
-@test "a script warns of a step name used twice, and reports when it continues an earlier run" {
+@test "a script gets one warning if it uses the same step name twice" {
 	script <<-'END'
 	sagarun step first -- true
 	for H in a b; do export H; sagarun step deploy -- sh -c 'echo $H >>did'; done
@@ -166,7 +166,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	did '${id}' '${steps.a.output}' '${key}'
 }
 
-@test "--on lists the failures to retry, and the step says why it does not retry" {
+@test "step --on selects the exit statuses and other failures that are retried" {
 	script <<-'END'
 	sagarun step a --retry 5 -- sh -c 'echo a >>did; exit 7' || echo $?
 	sagarun step b --retry 2 --on 7,timeout --on signal -- \

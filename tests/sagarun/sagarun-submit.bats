@@ -22,7 +22,7 @@ teardown() { jobs_teardown; }
 	[ -z "$stderr" ]
 }
 
-@test "submit creates the store that -s names, except with --failed or --again alone" {
+@test "submit creates a missing store for a new job, but not to resubmit an existing job" {
 	fails_with 66 'no sagas at' sagarun submit -s other --failed
 	fails_with 66 'no sagas at' sagarun submit -s other --again -i a
 	submit a -s other t
@@ -253,7 +253,7 @@ teardown() { jobs_teardown; }
 	did one two
 }
 
-@test "submit checks the parameters against the definition of the last worker" {
+@test "submit rejects parameters that do not match the definition that a worker last loaded" {
 	define '{"id":"a","run":["./note","${params.n}${params.d}"]}' \
 	    '"params":{"n":{},"d":{"default":"-secret"}}'
 	drain s.json
@@ -378,7 +378,7 @@ teardown() { jobs_teardown; }
 	[[ ${#lines[@]} -eq 2 && $output == *red*line* && $output == *0...* && $output != *$'\e'* ]]
 }
 
-@test "--at accepts a space before the offset, and does not suggest a time in the past" {
+@test "--at accepts a time with a space before its UTC offset" {
 	local time
 	for time in '10:00:00 +0100' '10:00 +01:00' '08:00:00.000000000 -01'; do
 		job_has "$(sagarun submit -q t --at "2026-03-04 $time")" \

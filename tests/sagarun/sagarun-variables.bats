@@ -11,7 +11,7 @@ teardown() { sagarun_teardown; }
 # job TEXT: runs TEXT as the script of the saga "one".
 job() { sh -ec 'eval "$(sagarun begin -i one)"; '"$1" </dev/null; }
 
-@test "an undo that does not need a missing variable of its step runs after one warning" {
+@test "an undo runs with a warning if it lacks a variable of its step but does not need it" {
 	local n=0
 	for UNDO in "echo '\$DEST' >>did" 'echo c >>did # $DEST $DEST' \
 	    'if [ -n "$DEST" ]; then echo set; else echo unset; fi >>did'; do
@@ -41,7 +41,7 @@ job() { sh -ec 'eval "$(sagarun begin -i one)"; '"$1" </dev/null; }
 	did d/tmp
 }
 
-@test "an undo runs without variables that have a default, are only in --check or were never set" {
+@test "an undo gives no warning about an unset variable that has a default or was never set" {
 	export UNDO='echo "${DEST:-none}$NEVER_SET $KEPT" >>did' CHECK='test -e "$DEST"' KEPT=kept
 	run -1 job 'DEST=tmp sagarun step a --undo "$UNDO" --check "$CHECK" -- true; false'
 	[[ $output != *'was set for the step'* ]]
@@ -50,7 +50,7 @@ job() { sh -ec 'eval "$(sagarun begin -i one)"; '"$1" </dev/null; }
 	run -1 grep ' $' <<<"$output"
 }
 
-@test "a shell wrapper under evlog consume parks the event of a script that was rolled back" {
+@test "an evlog consume handler can detect that its saga was rolled back and park the event" {
 	printf '%s\n' '#!/bin/sh -e' 'eval "$(sagarun begin -i "$1")"' \
 	    'sagarun step a -- false' >job
 	chmod +x job

@@ -81,7 +81,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	did b asked ended b
 }
 
-@test "resume waits for a command whose runner, watcher and watchdog were all killed" {
+@test "resume waits for a step's command that outlived all of its supervising processes" {
 	local watcher guard
 	define "{\"id\":\"b\",$waiting}"
 	begin one
@@ -148,7 +148,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	run -1 sagarun signal one approved
 }
 
-@test "a signal can arrive before its step, and a wait that times out fails the step" {
+@test "a signal that is sent early is kept until a step waits for it" {
 	define "{\"id\":\"b\",$waiting},{\"id\":\"ok\",\"wait\":{\"signal\":\"go\"}},$(step c)"
 	begin one
 	sagarun signal one go
@@ -160,7 +160,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	step_is two ok failed
 }
 
-@test "an awaited signal is shown with the command that sends it, and its hook runs once" {
+@test "run, status and list show the command that sends the signal that a saga waits for" {
 	define '{"id":"ok","wait":{"signal":"go"}},{"id":"w","wait":{"for":"100ms"}}' \
 	    '"on":{"waiting":"echo $SAGA_ID $SAGA_SIGNAL >>did"}'
 	run -4 --separate-stderr sagarun run s.json -i one -w 0
@@ -178,7 +178,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	did one go
 }
 
-@test "a signal after the timeout is refused, even if no runner has seen the timeout" {
+@test "sagarun signal fails if the step's wait for that signal has already timed out" {
 	scenario() {
 		define '{"id":"ok","wait":{"signal":"go"},"timeout":"'"$limit"'"},
 		    {"id":"b","run":"echo b >>did"}'

@@ -33,7 +33,7 @@ make_job_in_each_state() {
 	{ echo first; seq 20; } | sed 's/^/got /' | cmp - out
 }
 
-@test "the exit status is that of the worst job: 0, 1, 3, 4 or 66" {
+@test "wait exits with the status of the job that has the worst outcome" {
 	make_job_in_each_state
 	run -0 sagarun wait good
 	[ "$output" = 'out 0' ]
@@ -199,7 +199,7 @@ make_job_in_each_state() {
 	[[ ! -s out && ! -s err ]]
 }
 
-@test "wait without ids warns once about jobs that had already failed, but not cancelled jobs" {
+@test "wait without ids warns that it ignores jobs that had already failed" {
 	submit cancelled t
 	sagarun abort cancelled --why test
 	run -0 sagarun wait

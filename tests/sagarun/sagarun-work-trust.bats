@@ -53,14 +53,14 @@ write_suspicious_arguments() {
 	[ ! -e forged ]
 }
 
-@test "a worker's command is not expanded or stored, and job parameters do not set its variables" {
+@test "a worker neither expands placeholders in its command line nor writes it to the store" {
 	submit a t -p PATH=/nosuch
 	drain t -- ./note '${id}' '$$' '${env.HOME}' secret
 	did '${id} $$ ${env.HOME} secret'
 	[[ $(evlog read --all) != *secret* ]]
 }
 
-@test "a worker refuses a definition in which a job would choose a program, code or a file" {
+@test "a worker refuses a definition that lets job parameters choose the program or code to run" {
 	local keys
 	submit a s -p p=touch
 	for keys in '"run":["${params.p}","forged"]' '"run":["./${id}"]' \
@@ -91,7 +91,7 @@ write_suspicious_arguments() {
 	did a
 }
 
-@test "a forged definition runs only on a worker that has both --trust-store and definition files" {
+@test "a worker without --trust-store does not run a forged definition from a job's journal" {
 	is_on_postgres || share_store
 	define "$(step a)"
 	submit a s
@@ -134,7 +134,7 @@ begin_and_edit() {
 	[ ! -e did ]
 }
 
-@test "in a shared store, a begun job continues after an edit only if just comments changed" {
+@test "in a shared store, a started job is refused if its definition changed beyond comments" {
 	is_on_postgres || share_store
 	begin_and_edit s/data/other/
 	sagarun signal a go
@@ -318,7 +318,7 @@ begin_and_edit() {
 	is failed undone
 }
 
-@test "a user's job runs as the worker's user, and the user's stored command does not run" {
+@test "a job that another user submitted runs under the user id of the worker" {
 	[ "$(id -u)" -eq 0 ] || skip 'by design: only root can be two users'
 	open=$(mktemp -d /tmp/shoal-jobs.XXXXXX) # Other users cannot reach the test's directory.
 	cp -r "${B:?}/bin" "$B/libexec" "$open"

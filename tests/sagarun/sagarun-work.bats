@@ -119,7 +119,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	[ "$(ids undone)" = 'a b' ]
 }
 
-@test "--timeout ends an attempt, and with --once the job is stuck instead of repeated" {
+@test "work --once leaves a job stuck after its --timeout expires, and does not retry it" {
 	submit a t
 	run -0 drain --timeout 50ms --once t -- sleep 600
 	[[ $output == *"'a' is stuck"* ]]
@@ -208,7 +208,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	[ "$(ids committed)" = last ]
 }
 
-@test "--drain waits for a pause up to -w, but not for a longer pause or a delayed job" {
+@test "--drain waits for a sleeping job only if the job wakes up within the -w limit" {
 	local pause
 	for pause in 200ms 50s 1h; do
 		define "{\"id\":\"w\",\"wait\":{\"for\":\"$pause\"}}"
@@ -350,7 +350,7 @@ signal_worker_until_gone() {
 	did g g. b
 }
 
-@test "a worker replaces an idle runner and a log watcher that were killed" {
+@test "an idle worker still runs the next job after all its child processes were killed" {
 	start_worker t -- ./note
 	wait_for 60 worker_is_ready
 	pkill -KILL -P "$worker"
@@ -666,7 +666,7 @@ append_unrelated_events() { seq 4100 | evlog append -q other -t Counted --commit
 	[ "$(grep -n traced did | cut -d : -f 1)" = 2 ]
 }
 
-@test "a worker replaces a killed watcher or watchdog, and ends them when it is idle" {
+@test "a worker still runs the next job after its step supervisor or watchdog was killed" {
 	start_worker n -- sh -c 'echo "$PPID" >watcher; echo "$1" >>did' sh
 	submit one n a --wait
 	pkill -KILL -P "$(<watcher)" -x shoal-guard || : # An idle watcher may have exited.
@@ -745,7 +745,7 @@ stoppable='echo "$PPID" >supervisor; trap "./note stopped; exit" TERM; ./gate x 
 	[ "$(sagarun -s moved list --state queued | cut -d ' ' -f 1)" = second ]
 }
 
-@test "resume --due leaves the inner saga of a job alone, and polling it prints nothing" {
+@test "resume --due does not continue the inner saga of a job" {
 	define '{"id":"n","saga":"inner.json"}'
 	define_inner '{"id":"w","wait":{"signal":"go"}},{"id":"a","run":["./note","a"]}'
 	submit one s

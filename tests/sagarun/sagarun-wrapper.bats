@@ -44,7 +44,7 @@ teardown() { jobs_teardown; }
 }
 
 # bats test_tags=quick
-@test "after a failed, refused or repeated step, a shell without -e runs no further step" {
+@test "after a step fails, a script without set -e can run no further step" {
 	for line in 'step b -- false | cat' 'step b --typo -- true' 'step a -- true' \
 	    "step a --undo './note -a' -- ./note a" 'step b -- sagarun step inner -- ./note x'; do
 		rm -f did
@@ -166,7 +166,7 @@ teardown() { jobs_teardown; }
 	did a -a a -a a x -a
 }
 
-@test "a step that outlives its killed run blocks the next run, but a detached daemon does not" {
+@test "run --recover waits for a step of the killed run that is still running" {
 	sagarun run site -- sagarun step d -- sh -c 'setsid ./gate daemon >/dev/null 2>&1 &' 3>&-
 	await_line daemon
 	write_script "setsid -w $slow_step"
@@ -216,7 +216,7 @@ teardown() { jobs_teardown; }
 	did a -b -a new
 }
 
-@test "another host needs --trust-store to recover a run, and may use another checkout" {
+@test "another host needs --trust-store to roll back a crashed run" {
 	is_on_postgres || share_store
 	write_script "$slow_step"
 	mkdir old
@@ -234,7 +234,7 @@ teardown() { jobs_teardown; }
 }
 
 # bats test_tags=quick
-@test "with an id, only the same command line continues a run after a signal or crash" {
+@test "an interrupted run with an id continues only with the same command line and directory" {
 	write_script "$slow_step"
 	start_run site -i one -- ./job
 	signal_run TERM 4
@@ -254,7 +254,7 @@ teardown() { jobs_teardown; }
 	did b other b b.
 }
 
-@test "--parallel runs overlap, but not with a run that has the same id or lacks --parallel" {
+@test "two runs with the same name overlap only if both have --parallel and their ids differ" {
 	start_run order -i one --parallel -- sagarun step b -- ./gate b
 	await_line b
 	sagarun run order -i two --parallel -- ./note two

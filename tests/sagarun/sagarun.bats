@@ -229,7 +229,7 @@ teardown() { sagarun_teardown; }
 	did b -b
 }
 
-@test "after an unknown outcome, the check runs before any retry or undo" {
+@test "after a step's outcome is unknown, its check command runs before any retry or undo" {
 	define '{"id":"a","retry":{"delay":0},"run":"echo a >>did; kill -9 $$","output":"text",
 	    "check":"echo ? >>did; echo found"},{"id":"b","run":["sh","-c","echo $1 >>did","sh",
 	    "${steps.a.output}"]}'
@@ -244,7 +244,7 @@ teardown() { sagarun_teardown; }
 }
 
 # bats test_tags=quick
-@test "once: after an unknown outcome a step is stuck, or undone if on_unknown is set to undo" {
+@test "once: a step that may run only once is stuck after an unknown outcome, by default" {
 	define "$(step a)"',{"id":"b","once":true,"run":"echo b >>did; kill -9 $$",
 	    "undo":"echo -b >>did"}'
 	run -3 --separate-stderr sagarun run s.json -i one

@@ -24,7 +24,7 @@ expect() {
 	[ -z "$(alerts | tee /dev/stderr)" ]
 }
 
-@test "a lost leader is reported beside stuck sagas, and further node failures add no alert" {
+@test "a cluster that loses its leader raises one alert, and further node failures raise no more" {
 	use_cluster
 	expect
 	stuck_saga x
@@ -62,7 +62,7 @@ expect() {
 	expect 'db1: resolved: sagarun: *Not a directory*'
 }
 
-@test "only ten stuck sagas get their own alerts, and resolving one reports the next saga" {
+@test "at most ten stuck sagas have their own alerts at a time" {
 	for i in {10..21}; do stuck_saga "s$i"; done
 	alerts >mail
 	[ "$(grep -c 'saga s1. is stuck' mail)" -eq 10 ]
@@ -84,7 +84,7 @@ expect() {
 	expect 'db1: resolved: sagarun: saga x is stuck*'
 }
 
-@test "a failed job is reported once, and mute silences it everywhere" {
+@test "a failed vigil job raises one alert, and doctor ignores the job after vigil mute" {
 	vigil run certs 24h -- false || :
 	expect 'certs on db1 failed*'
 	vigil mute certs 7d

@@ -110,7 +110,7 @@ show_everything() {
 	[ "$(on root 'vigil ls --json' | jq -r .host | sort -u)" = web2 ]
 }
 
-@test "a user's damaged store stops neither the other stores nor the removal of old backups" {
+@test "backup still saves the other users' stores if one user's store is damaged" {
 	local first
 	on ann 'seq 3 | evlog append -q s -t T'
 	on bob 'seq 3 | evlog append -q s -t T'
@@ -206,7 +206,7 @@ show_everything() {
 		vigil ls -s /var/lib/shoal/vigil/server --json | grep "\"job\":\"remote\""'
 }
 
-@test "a restore keeps existing settings, and a user's directory with a temporary-looking name" {
+@test "restore does not overwrite an existing /etc/shoal/env that differs from the backup" {
 	on root 'mkdir -p /etc/shoal; echo VIGIL_HOST=old >/etc/shoal/env'
 	on ann 'echo 1 | evlog append -q s -t T'
 	on root 'shoal backup /srv/backup'
@@ -230,13 +230,13 @@ show_everything() {
 	on ann 'vigil check --no-host' | grep 'mine .*failed'
 }
 
-@test "status shows the jobs of a vigil server, and doctor leaves them to that server" {
+@test "status counts the failed jobs of a vigil server, but doctor does not report them" {
 	ping_server remote broken/1
 	on root shoal | grep 'vigil-server .* 2 jobs of all hosts, 1 failed or late'
 	on root 'shoal doctor'
 }
 
-@test "a store reached by a link is restored in the home directory, which stays the user's" {
+@test "a user's symlinked store is restored into the home directory, and is owned by the user" {
 	on root 'install -d -o ann -g ann /srv/data'
 	on ann 'mkdir -p .local/state/shoal /srv/data/evlog
 		ln -s /srv/data/evlog .local/state/shoal

@@ -41,7 +41,7 @@ teardown() { raftd_teardown; }
 	[ "$(sent)" = "$(shoal doctor --json | jq -r .id | paste -sd ' ')" ]
 }
 
-@test "an unreachable store is one problem marked partial, whose id is the same for any error" {
+@test "the problem id of an unreachable store stays the same when the connection error changes" {
 	export DLOCK_STORE=unix:$PWD/socket RAFTD_STORE=unix:$PWD/socket
 	export CHORDD_STORE=unix:$PWD/socket
 	ids_are chordd/unavailable dlock/unavailable raftd/no-leader
@@ -57,7 +57,7 @@ teardown() { raftd_teardown; }
 	RAFTD_STORE=redis://127.0.0.1:1 ids_are raftd/config
 }
 
-@test "a leaderless cluster is reported to vigil once, and not again as the lock store" {
+@test "a leaderless cluster that is also the lock store is reported to vigil as one problem" {
 	export DLOCK_STORE=unix:$PWD/socket RAFTD_STORE=unix:$PWD/socket
 	[ "$(sent)" = raftd/no-leader ]
 	[ "$(DLOCK_STORE=unix:$PWD/other sent)" = 'raftd/no-leader dlock/unavailable' ]
@@ -101,7 +101,7 @@ teardown() { raftd_teardown; }
 	shoal doctor
 }
 
-@test "under vigil, doctor leaves out a full disk only if vigil check watches it" {
+@test "doctor run as a vigil job does not report a full disk that vigil check already monitors" {
 	unshare -r -m mount -t tmpfs none "$PWD" 2>/dev/null ||
 	    skip 'by design: no disk can be mounted here'
 	mkdir small
@@ -162,7 +162,7 @@ teardown() { raftd_teardown; }
 	[ "$(shoal doctor --json | jq .partial)" = true ]
 }
 
-@test "the full disk of one member is found whichever host of the URL replies first" {
+@test "doctor reports a cluster member's full disk regardless of which member replies first" {
 	start_node a --bootstrap-expect 3
 	start_node b --bootstrap-expect 3 --join "${address[a]}"
 	with_faulty_disk c start_node c --bootstrap-expect 3 --join "${address[a]}"

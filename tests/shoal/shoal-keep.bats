@@ -32,7 +32,7 @@ setup() {
 	evlog -s first read a -o data | cmp - <(seq 1000)
 }
 
-@test "pruning keeps the last backup from before a store was rolled back and counters were reset" {
+@test "pruning keeps the last backup that was made before a store lost data" {
 	local good
 	seq 3 | evlog append -q a -t T
 	evlog backup early
@@ -67,7 +67,7 @@ setup() {
 	evlog -s copy export | cmp - <(evlog export)
 }
 
-@test "a clock that was ahead or is behind does not stop backups, and the latest is restored" {
+@test "restore picks the most recent backup even if the clock jumped between backups" {
 	needs_faketime
 	echo 1 | evlog append -q a -t T
 	faketime -f +400d shoal backup --keep 2 b
@@ -115,7 +115,7 @@ setup() {
 	[[ -e $first/NOTES && ! -e $first/evlog && -e ${first%/*}/20200101T000000Z/file ]]
 }
 
-@test "secrets are saved only with --keys, and additional stores and fences only when named" {
+@test "a backup includes secret files only with --keys" {
 	echo "SHOAL_BACKUP=$PWD/shop:$PWD/report.fence" >settings
 	(umask 077 && echo secret-text >token)
 	export SHOAL_ENV=$PWD/settings SHOAL_TOKEN_FILE=$PWD/token
@@ -227,7 +227,7 @@ setup() {
 	[[ $output == *"shop' exists, but cannot be verified; move it away"* ]]
 }
 
-@test "restore replaces a vigil store that holds only the new host's disk alert" {
+@test "restore overwrites a new host's vigil store if its only data is a disk space alert" {
 	vigil run job -- true
 	vigil check --no-host
 	back_up b
@@ -238,7 +238,7 @@ setup() {
 	[ "$(vigil ls --json | jq -r '.job // empty')" = job ]
 }
 
-@test "a damaged store raises one alert, and a backup that saves nothing is a failed job" {
+@test "a backup run under vigil raises one alert for a damaged store" {
 	watched() { vigil run -s watch backup -- shoal backup b; }
 	seq 3 | evlog append -q s -t T
 	tally inc orders_total
@@ -253,7 +253,7 @@ setup() {
 	vigil check -s watch --no-host | grep '^backup on .* failed: exit 74'
 }
 
-@test "a backup whose list is damaged at random is refused, or listed with all its stores" {
+@test "restore --list never silently omits a store if the backup's CONTENTS file is damaged" {
 	local round text at piece
 	local pieces=('"' \\ '/' '..' '{' '}' ':' ',' $'\n' '\u0000' 99999999999999999999 '')
 	RANDOM=${SEED:=$RANDOM}
@@ -324,7 +324,7 @@ rebuild_host() {
 
 run_suggested_command() { eval "${output##*run: }"; }
 
-@test "restore suggests an old backup that was copied back after a rebuilt host's first backup" {
+@test "on a rebuilt host, restore suggests the older backup if the newest backup lacks a store" {
 	echo 1 | evlog append -q a -t T
 	rebuild_host 1
 	run -0 shoal restore "$made"
@@ -341,7 +341,7 @@ run_suggested_command() { eval "${output##*run: }"; }
 	shoal restore b
 }
 
-@test "pruning keeps an old backup copied to a rebuilt host, and restore suggests using it" {
+@test "on a rebuilt host, pruning keeps the backup that was made before the rebuild" {
 	echo 1 | evlog append -q a -t T
 	rebuild_host 1
 	wait_for 10 next_second "$made"
@@ -352,7 +352,7 @@ run_suggested_command() { eval "${output##*run: }"; }
 	vigil ls | grep old-job
 }
 
-@test "an old backup without events, copied to a rebuilt host, is suggested and is not pruned" {
+@test "on a rebuilt host, pruning keeps a backup from before the rebuild even if it has no events" {
 	rebuild_host 2
 	run -66 shoal restore b
 	[[ $output == *"breaker: "*"shoal restore '$old'"* ]]
@@ -361,7 +361,7 @@ run_suggested_command() { eval "${output##*run: }"; }
 	run ! breaker check api
 }
 
-@test "restore ignores a store that was retired before the host was lost" {
+@test "restore ignores a store that was removed from SHOAL_BACKUP before the last backup" {
 	echo 1 | evlog append -q a -t T
 	echo 1 | evlog -s shop append -q a -t T
 	SHOAL_BACKUP=$PWD/shop back_up b

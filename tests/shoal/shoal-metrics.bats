@@ -82,7 +82,7 @@ samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; 
 	[ "$(samples shoal_breaker_open)" = 'shoal_breaker_open{name="api"} 0' ]
 }
 
-@test "a store that cannot be read is a problem, and has no other samples" {
+@test "metrics prints only a shoal_problem sample for a store that cannot be read" {
 	touch sagas
 	[ "$(samples 'shoal_problem|sagarun_[a-z_]*')" = \
 	    'shoal_problem{part="sagarun",id="sagarun/unavailable"} 1' ]
@@ -108,7 +108,7 @@ identity() {
 	sent '.scope // "none"'
 }
 
-@test "a shared store has the same metric label on all hosts, and a local server one per host" {
+@test "a cluster has the same store label on all hosts, but a local server's label has the host" {
 	local one two
 	one=127.0.0.2:$(free_port) two=127.0.0.3:$(free_port)
 	run -0 identity h1 "http://$one,$two"
@@ -120,7 +120,7 @@ identity() {
 	[ "$(identity h5 "unix:$PWD/socket" | xargs)" = "h5:$PWD/socket none" ]
 }
 
-@test "--textfile writes shoal.prom, and puts span metrics in the files that tally uses" {
+@test "metrics --textfile writes shoal.prom, and a separate file for a span counter" {
 	mkdir prom
 	tally inc spans_lost_total 3
 	tally set queue_length 5

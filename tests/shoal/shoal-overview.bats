@@ -63,7 +63,7 @@ check_lock_rows() {
 	check_lock_rows
 }
 
-@test "a cluster shows its locks, its leader and a member that is down" {
+@test "the overview shows a cluster's locks, its leader and a member that is down" {
 	use_cluster
 	DLOCK_STORE=$RAFTD_STORE check_lock_rows
 	stop_node c
@@ -74,7 +74,7 @@ check_lock_rows() {
 	[ "$(problem raftd/member/c command)" = 'raftctl doctor' ]
 }
 
-@test "sagas show their step and status or signal, but no arguments or output" {
+@test "the overview shows the step at which a saga is stuck or waiting, but no command output" {
 	export SAGARUN_STORE="$PWD/it's \$HOME"
 	echo '{"saga":"order","steps":[{"id":"ship","run":"true","pivot":true},
 		{"id":"pay","run":"echo SECRET >&2; exit 65","retry":{"max":1}}]}' >order.json

@@ -48,7 +48,7 @@ sagarun: 3 jobs of 'thumb' have no worker: sagarun status oldest" ]
 	ids_are sagarun/no-worker/mail
 }
 
-@test "a stuck saga's alert is not resolved when a missing worker displaces it from the list" {
+@test "the alerts of ten stuck sagas stay open when an alert for a missing worker is added" {
 	needs_faketime
 	for i in {10..19}; do stuck_saga "s$i"; done
 	[ "$(alerts | grep -c 'is stuck')" -eq 10 ]
@@ -76,7 +76,7 @@ sagarun: 3 jobs of 'thumb' have no worker: sagarun status oldest" ]
 	ids_are sagarun/no-worker/overdue
 }
 
-@test "a job that waits for a busy worker is not a problem, unless the worker lacks its tag" {
+@test "doctor does not report a queued job whose worker is only busy with another job" {
 	needs_faketime
 	submit_earlier 20 thumb -i first
 	submit_earlier 10 thumb -i second

@@ -52,7 +52,7 @@ teardown() { chordd_teardown; }
 	[ "$(chordctl get precious)" = 1 ]
 }
 
-@test "the export of a node without a quorum does not displace the last complete copy" {
+@test "pruning keeps a ring's last complete backup if the newest was made without a quorum" {
 	local complete
 	start_ring 3
 	chordctl put k v

@@ -49,7 +49,7 @@ before_export() {
 	chmod +x faulty/bin/chordctl
 }
 
-@test "each backup of one host saves the cluster and the ring, and other hosts then skip them" {
+@test "a host's backup skips the cluster and the ring if another host has just saved them" {
 	local skipped path
 	has_both "$(./on h1 shoal backup nightly)"
 	has_both "$(./on h1 vigil run backup -- shoal backup offsite)"
@@ -69,7 +69,7 @@ before_export() {
 	[ "$(find b -name raftd.snap -o -name chordd.jsonl | wc -l)" = 2 ]
 }
 
-@test "if a backup fails to save the ring, restore --shared fails and the next host saves it" {
+@test "if one host's backup fails to save the ring, the next host's backup saves it" {
 	./on h0 env -u CHORDD_STORE shoal backup b
 	before_export 'exit 75'
 	run -74 ./on h1 faulty/bin/shoal backup b
@@ -98,7 +98,7 @@ before_export() {
 	has_both "$(<name)"
 }
 
-@test "a 0.3.0 host skips shared stores that are saved, and others save them if its backup fails" {
+@test "hosts of version 0.3.0 and of this version agree on which host backs up shared stores" {
 	check() {
 		has_both "$(../on h1 shoal backup b)"
 		has_neither "$(with_old ../on h2 shoal backup b)"
@@ -145,7 +145,7 @@ before_export() {
 	shoal restore --only chordd empty
 }
 
-@test "released backups of an empty ring are restored, and emptied exports are refused" {
+@test "the backup that an earlier release made of an empty ring can be restored" {
 	check() {
 		unset RAFTD_STORE
 		chordctl del name

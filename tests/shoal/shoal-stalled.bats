@@ -110,14 +110,14 @@ fail_job() {
 	[ "$(ids_at +2d)" = 'sagarun/stalled-jobs/mail sagarun/stalled-jobs/slow' ]
 }
 
-@test "jobs queued after a long-running step are reported as stalled only after its timeout" {
+@test "doctor reports jobs that wait for a busy worker only after the running job's timeout" {
 	seq 2 | sagarun submit -q slow --lines
 	start_blocked work --timeout 5d slow -- sh -c "$BLOCK" sh
 	at +4d shoal doctor
 	[ "$(ids_at +6d)" = sagarun/stalled-jobs/slow ]
 }
 
-@test "a suspended saga is reported ten minutes after it is due, without its inner saga" {
+@test "doctor reports a saga that could have been resumed more than ten minutes ago" {
 	define inner '"wait":{"signal":"go"}'
 	define outer '"saga":"inner.json"'
 	run -4 sagarun run inner.json -i alone -w 0
@@ -142,7 +142,7 @@ fail_job() {
 	wait_for 60 eval '[ "$(ids_at +1h)" = sagarun/stalled/slow ]'
 }
 
-@test "--all-users reports a step that runs for days, unless it has a timeout" {
+@test "doctor --all-users reports a step without a timeout that has been running for two days" {
 	define slow "\"run\":\"$BLOCK\""
 	define outer '"saga":"slow.json"'
 	define limited "\"run\":\"$BLOCK\",\"timeout\":\"5d\""
@@ -168,7 +168,7 @@ fail_job() {
 	at +2d shoal metrics | grep -E '^shoal_consumer_waiting_seconds.*"nightly"} 17[0-9]{4}$'
 }
 
-@test "jobs of a long-paused queue are reported as stalled, although their worker runs other jobs" {
+@test "doctor reports a job that has waited for nine days in a paused queue" {
 	define mail '"run":"true"'
 	define thumb "\"run\":\"$BLOCK\""
 	at -9d sagarun submit -q mail

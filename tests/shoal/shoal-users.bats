@@ -24,7 +24,7 @@ ids() { on root 'shoal doctor --all-users --json' | jq -r .id | sort | paste -sd
 # set_store USER VARIABLE=DIR: names a store in the user's settings file.
 set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 
-@test "the cron line reports the problems of other users, and plain doctor does not" {
+@test "doctor reports the problems of other users only if root runs it with --all-users" {
 	on ann "$fail_job; $trip; dlock a true; echo 1 | evlog append -q s -t T"
 	on root 'shoal doctor'
 	on bob 'shoal doctor --all-users'
@@ -34,7 +34,7 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 	[ -z "$(on root 'find /home/ann ! -user ann')" ]
 }
 
-@test "the cron line exports the stores of all users, and describes each metric once" {
+@test "the metrics cron job exports the stores of all users without duplicate lines" {
 	local user file=$root/var/lib/prometheus/node-exporter/shoal.prom
 	for user in root ann bob; do on "$user" "$fail_job; $trip"; done
 	on root 'mkdir -p /var/lib/prometheus/node-exporter'
@@ -45,7 +45,7 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 	diff <(on root 'shoal metrics' | grep -v timestamp) <(grep -v 'timestamp\|:/home/' "$file")
 }
 
-@test "a store that several users name appears once" {
+@test "doctor reports a problem once even if several users have configured the same store" {
 	on root 'install -d -o bob /srv/b; ln -s b /srv/link'
 	set_store ann BREAKER_STORE=/srv/b
 	set_store bob BREAKER_STORE=/srv/b
@@ -70,7 +70,7 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 	[[ $output != *'sagarun@ann: 1 job'* ]]
 }
 
-@test "neither a plain doctor nor a change of a store's owner resolves a user's problem" {
+@test "an alert about a user's store stays open when a doctor run does not check that store" {
 	on ann "$trip"
 	alerts
 	on root 'vigil run shoal-doctor -- shoal doctor'

@@ -82,7 +82,7 @@ hour_has_time_left() { ((EPOCHSECONDS % 3600 < 3540)); }
 	[ "$(shoal jobs --json | jq -r '"\(.name) \(.status)"' | xargs)" = 'nightly 0 report 3' ]
 }
 
-@test "doctor run as a vigil job does not keep failing because of that job's last run" {
+@test "doctor run as a vigil job does not report the failure of its own previous run" {
 	run -3 vigil run shoal-doctor 5m -- sh -c 'echo "$VIGIL_JOB"; exit 3'
 	[ "$output" = shoal-doctor ]
 	run -1 shoal doctor
@@ -215,7 +215,7 @@ next_second() { [[ $(date -u +%Y%m%dT%H%M%SZ) > ${1##*/} ]]; }
 	grep '^! *raftd *0 of 0 members up, no leader ' table
 }
 
-@test "a backup is complete even if the previous backup is damaged or is of an older store" {
+@test "a new backup is valid even if the previous backup is damaged" {
 	local last
 	evlog init --segment-size 16K
 	for _ in 1 2 3; do seq -f '"%0100g"' 100 | evlog append -q s -t T; done
@@ -378,7 +378,7 @@ leaves_cluster_out() {
 	    made=$(shoal backup --keep 1 copies) && [ ! -e "$made/raftd.snap" ]
 }
 
-@test "backup reports a replaced cluster, and restore --only fails if the backup omits it" {
+@test "backup warns that the cluster was replaced, and keeps the old cluster's last backup" {
 	local first last
 	wait_for 90 hour_has_time_left
 	start_raftd
@@ -472,7 +472,7 @@ leaves_cluster_out() {
 	[ "$(dcache incr 300)" = 2 ]
 }
 
-@test "the backup of a replacement cluster is restored if both clusters have held only locks" {
+@test "restore accepts the backup of a new, empty cluster if the old cluster held only locks" {
 	local first
 	start_raftd
 	dlock --store "$RAFTD_STORE" --once=1d job true
@@ -484,7 +484,7 @@ leaves_cluster_out() {
 	shoal restore --only raftd copies
 }
 
-@test "restoring the backup of an empty replacement cluster fails, and names the earlier backup" {
+@test "restore refuses the backup of a new, empty cluster if the old cluster's backup has data" {
 	local first
 	start_raftd
 	raftctl put a 1

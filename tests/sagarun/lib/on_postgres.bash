@@ -31,7 +31,7 @@ the test uses the files of a directory store:
 the test looks for a process that waits for a file lock:
 	when sagarun is killed its step keeps running, and resume waits for it
 	TERM does not reach a step that another sagarun has started
-	a refusal still counts if a concurrent step succeeds after it
+	a script that exits on a refused step is not rolled back
 the test injects faults into the local disk or clock:
 	on a full disk
 	--drain exits with status 74 if the disk stays full
@@ -43,7 +43,7 @@ an idle worker polls the server:
 evlog backup is only for directories:
 	a saga can be resumed in a store that was restored from a backup
 	commands from a backup without an owner
-	evlog backup warns that it omits the notes
+	evlog backup warns that it omits the files
 the test needs a private store, and a store on a server is always shared:
 	a placeholder in a shell string is refused before anything runs
 	a saga has at most 10,000 steps

@@ -72,7 +72,7 @@ print_query_counts() {
 	needs_at_most 200 shoal doctor
 }
 
-@test "queued and failed jobs of alternating names are read in pages" {
+@test "doctor, metrics and resume --due need few queries for thousands of jobs with mixed names" {
 	for round in 1 2 3 4 5; do
 		import_jobs "mail$round" 200 failed
 		import_jobs "mail$round" 400 queued
@@ -87,7 +87,7 @@ print_query_counts() {
 	needs_at_most 30 sagarun resume --due
 }
 
-@test "--keep reads neither recent jobs nor, after a restart, the jobs that it has removed" {
+@test "work --keep adds at most 20 queries when no job is old enough to be removed" {
 	import_jobs mail 1000
 	drain mail -- true
 	idle=$(queries drain mail -- true)

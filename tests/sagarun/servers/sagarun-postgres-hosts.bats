@@ -123,7 +123,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	events j | cmp - before
 }
 
-@test "after a lease is lost, a step's outcome is recorded, but the next step needs a new lease" {
+@test "a worker that loses a job's lease acquires a new lease before it starts the next step" {
 	define '{"id":"a","run":["./attempt","x"]},'"$(step b)"
 	on a start_worker s.json
 	submit j s
@@ -166,7 +166,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	sort -n did | cmp - <(seq $((rounds * 60)))
 }
 
-@test "a worker finds the jobs that reuse the sequences of events lost in a failover" {
+@test "a worker finds new jobs after a failover has lost the newest events of the log" {
 	local schema count
 	schema=$(postgres_schema)
 	on a start_worker s -- ./note
@@ -203,7 +203,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	[ "$(grep -cx x1 did)" -eq 2 ]
 }
 
-@test "wait sees the end of a job whose records reuse the sequences of lost events" {
+@test "wait notices that its job has ended after a failover has lost the newest events" {
 	local schema waiter
 	schema=$(postgres_schema)
 	submit first s
@@ -252,7 +252,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	did a
 }
 
-@test "the nested saga of a job moves to a host with the same file, and runs in its directory" {
+@test "another host continues a job's inner saga only if it has the same definition file" {
 	define_inner "$(step a)"',{"id":"w","wait":{"signal":"go"}},'"$(step b)"
 	define '{"id":"in","saga":"inner.json","retry":{"delay":"1h"}},
 	    {"id":"last","run":"false"}'

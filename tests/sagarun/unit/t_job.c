@@ -176,7 +176,7 @@ static void a_tag_is_valid_only_with_host_name_characters_and_a_limited_length(v
 	assert_false(job_tag_is_valid((struct span){"a\0b", 3}));
 }
 
-static void the_host_of_a_worker_ends_at_the_last_colon(void **state)
+static void the_host_name_in_a_worker_id_is_the_text_before_the_last_colon(void **state)
 {
 	(void)state;
 	assert_true(span_is(job_worker_host("web1:42"), span_str("web1")));
@@ -194,7 +194,7 @@ int main(void)
 	    cmocka_unit_test(requests_match_if_they_ask_for_the_same_work),
 	    cmocka_unit_test(required_tags_are_met_only_if_all_of_them_are_offered),
 	    cmocka_unit_test(a_tag_is_valid_only_with_host_name_characters_and_a_limited_length),
-	    cmocka_unit_test(the_host_of_a_worker_ends_at_the_last_colon),
+	    cmocka_unit_test(the_host_name_in_a_worker_id_is_the_text_before_the_last_colon),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -103,7 +103,7 @@ static struct saga_def *define_command(const char *params, const char *command)
 	return d;
 }
 
-static void a_plain_command_is_literal_and_gets_the_argument_last(void **state)
+static void a_worker_command_is_kept_literal_and_the_job_argument_is_appended(void **state)
 {
 	struct saga_def *d = define_command("{\"arg\":\"x\",\"n\":\"1\"}", "[\"a\\tb\",\"${id}\"]");
 	char *const *argv = d->steps[0].run.argv;
@@ -127,7 +127,7 @@ static void a_job_without_an_argument_appends_nothing_to_the_command(void **stat
 	saga_def_free(d);
 }
 
-static void a_definition_with_other_commands_is_not_a_plain_command(void **state)
+static void job_def_is_command_rejects_definitions_with_extra_steps_hooks_or_undos(void **state)
 {
 	static const char *const texts[] = {
 	    RUN("\"echo\""),
@@ -186,9 +186,10 @@ int main(void)
 	    cmocka_unit_test(job_parameters_are_accepted_as_command_arguments),
 	    cmocka_unit_test(job_supplied_values_are_rejected_as_programs_or_shell_code),
 	    cmocka_unit_test(job_parameters_are_rejected_as_shell_options),
-	    cmocka_unit_test(a_plain_command_is_literal_and_gets_the_argument_last),
+	    cmocka_unit_test(a_worker_command_is_kept_literal_and_the_job_argument_is_appended),
 	    cmocka_unit_test(a_job_without_an_argument_appends_nothing_to_the_command),
-	    cmocka_unit_test(a_definition_with_other_commands_is_not_a_plain_command),
+	    cmocka_unit_test(
+		job_def_is_command_rejects_definitions_with_extra_steps_hooks_or_undos),
 	    cmocka_unit_test(definitions_have_distinct_ids_but_plain_commands_share_a_fixed_id),
 	    cmocka_unit_test(a_definition_signature_lists_parameters_but_omits_defaults_and_steps),
 	};

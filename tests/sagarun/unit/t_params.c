@@ -26,7 +26,7 @@ static void assert_encoding(const char *const *pairs, size_t count, const char *
 	buf_done(&text);
 }
 
-static void values_are_escaped_and_may_contain_equals_signs(void **state)
+static void parameters_are_encoded_as_json_and_values_may_contain_equals_signs(void **state)
 {
 	static const char *const pairs[] = {"b=x=\"y\"\n", "a="};
 
@@ -109,7 +109,7 @@ static void an_empty_value_differs_from_an_absent_parameter(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(values_are_escaped_and_may_contain_equals_signs),
+	    cmocka_unit_test(parameters_are_encoded_as_json_and_values_may_contain_equals_signs),
 	    cmocka_unit_test(
 		parameters_are_sorted_by_name_and_a_repeated_name_keeps_its_last_value),
 	    cmocka_unit_test(defaults_are_filled_in_and_missing_or_unknown_parameters_are_rejected),

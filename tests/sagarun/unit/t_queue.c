@@ -218,7 +218,7 @@ static void a_job_that_gets_a_new_record_while_it_runs_is_scheduled_again(void *
 	queue_done(&q);
 }
 
-static void taking_a_job_out_of_order_still_picks_from_the_highest_priority(void **state)
+static void queue_take_later_returns_a_low_priority_job_only_after_all_others(void **state)
 {
 	static const char *const ids[] = {"a", "b", "c", "d", "low"};
 	struct job_queue q = {0};
@@ -340,7 +340,7 @@ int main(void)
 	    cmocka_unit_test(jobs_of_a_paused_group_are_not_taken_until_it_is_unpaused),
 	    cmocka_unit_test(random_queue_operations_match_a_reference_model),
 	    cmocka_unit_test(a_job_that_gets_a_new_record_while_it_runs_is_scheduled_again),
-	    cmocka_unit_test(taking_a_job_out_of_order_still_picks_from_the_highest_priority),
+	    cmocka_unit_test(queue_take_later_returns_a_low_priority_job_only_after_all_others),
 	    cmocka_unit_test(throttled_jobs_run_in_order_and_are_refused_only_a_few_times),
 	    cmocka_unit_test(a_failed_allocation_keeps_the_existing_jobs),
 	};

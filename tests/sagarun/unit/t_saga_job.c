@@ -153,7 +153,7 @@ static void a_cancelled_job_never_begins(void **state)
 	saga_free(s);
 }
 
-static void three_lost_attempts_make_a_job_stuck_until_a_retry(void **state)
+static void a_job_is_stuck_after_three_attempts_end_without_a_recorded_outcome(void **state)
 {
 	struct saga *s = create_saga(submitted);
 
@@ -174,7 +174,7 @@ static void three_lost_attempts_make_a_job_stuck_until_a_retry(void **state)
 	saga_free(s);
 }
 
-static void three_lost_attempts_of_an_undo_make_a_job_stuck(void **state)
+static void a_job_is_stuck_after_three_undo_attempts_end_without_a_recorded_outcome(void **state)
 {
 	struct saga *s = create_saga(submitted);
 
@@ -188,7 +188,7 @@ static void three_lost_attempts_of_an_undo_make_a_job_stuck(void **state)
 	saga_free(s);
 }
 
-static void lost_attempts_have_no_limit_outside_a_job(void **state)
+static void a_saga_that_is_not_a_job_is_still_retried_after_ten_lost_attempts(void **state)
 {
 	struct saga *s = create_saga(begun);
 
@@ -221,9 +221,10 @@ int main(void)
 	    cmocka_unit_test(a_queued_job_has_no_records_of_steps),
 	    cmocka_unit_test(a_job_is_submitted_once_and_begins_once),
 	    cmocka_unit_test(a_cancelled_job_never_begins),
-	    cmocka_unit_test(three_lost_attempts_make_a_job_stuck_until_a_retry),
-	    cmocka_unit_test(three_lost_attempts_of_an_undo_make_a_job_stuck),
-	    cmocka_unit_test(lost_attempts_have_no_limit_outside_a_job),
+	    cmocka_unit_test(a_job_is_stuck_after_three_attempts_end_without_a_recorded_outcome),
+	    cmocka_unit_test(
+		a_job_is_stuck_after_three_undo_attempts_end_without_a_recorded_outcome),
+	    cmocka_unit_test(a_saga_that_is_not_a_job_is_still_retried_after_ten_lost_attempts),
 	};
 
 	return cmocka_run_group_tests(tests, parse_definition, free_definition);

@@ -180,7 +180,7 @@ static struct saga_journal read_last(struct evlog_place *p, const char *name, in
 	return j;
 }
 
-static void a_partial_read_is_enough_to_add_the_next_step(void **state)
+static void a_step_can_be_added_after_reading_only_the_end_of_the_journal(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_journal part;
@@ -365,7 +365,7 @@ static int read_with(struct evlog_place *p, const struct saga_sign *s)
 	return n;
 }
 
-static void signed_records_need_the_right_key_and_the_expected_count(void **state)
+static void reading_a_signed_journal_fails_with_a_wrong_key_or_missing_records(void **state)
 {
 	struct evlog_place p = evlog_place_new(EVLOG_SEGMENT_MIN);
 	struct saga_sign s = signs;
@@ -461,13 +461,13 @@ int main(void)
 	    cmocka_unit_test(a_writer_with_an_outdated_view_appends_nothing),
 	    cmocka_unit_test(an_attempt_gets_only_one_outcome),
 	    cmocka_unit_test(duplicate_records_are_ignored),
-	    cmocka_unit_test(a_partial_read_is_enough_to_add_the_next_step),
+	    cmocka_unit_test(a_step_can_be_added_after_reading_only_the_end_of_the_journal),
 	    cmocka_unit_test(a_partial_read_of_a_long_journal_finds_any_step_by_name),
 	    cmocka_unit_test(a_rollback_needs_the_whole_journal),
 	    cmocka_unit_test(a_step_that_fails_after_the_pivot_is_stuck),
 	    cmocka_unit_test(the_final_record_is_enough_to_list_a_saga),
 	    cmocka_unit_test(rereading_a_journal_passes_only_new_records_to_the_callback),
-	    cmocka_unit_test(signed_records_need_the_right_key_and_the_expected_count),
+	    cmocka_unit_test(reading_a_signed_journal_fails_with_a_wrong_key_or_missing_records),
 	    cmocka_unit_test(a_verified_record_is_unaffected_by_later_changes_to_the_log),
 	};
 

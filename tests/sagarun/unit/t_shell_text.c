@@ -134,7 +134,7 @@ static char *make_random_code(uint64_t *rand)
 	return exact;
 }
 
-static void a_construct_is_reported_in_random_shell_code_only_if_its_characters_occur(void **state)
+static void scanning_random_shell_code_never_reports_syntax_that_is_absent(void **state)
 {
 	static const struct saga_def none;
 	uint64_t rand = seeded();
@@ -168,8 +168,7 @@ int main(void)
 	    cmocka_unit_test(failures_that_the_shell_would_ignore_are_found),
 	    cmocka_unit_test(variables_that_would_be_unset_under_cron_are_found_in_shell_code),
 	    cmocka_unit_test(comments_are_distinguished_from_other_uses_of_the_hash_sign),
-	    cmocka_unit_test(
-		a_construct_is_reported_in_random_shell_code_only_if_its_characters_occur),
+	    cmocka_unit_test(scanning_random_shell_code_never_reports_syntax_that_is_absent),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -115,7 +115,7 @@ check_old_dump() { check_dump with_old; }
 @test "init makes a schema-only dump of 0.2.0 usable" { with_release 59a4223 check_old_dump; }
 @test "init makes a schema-only dump of 0.3.0 usable" { with_release 4507114 check_old_dump; }
 
-@test "error messages suggest init, which only the owner can run" {
+@test "the tools suggest shoal init if the database was restored without its data" {
 	local command
 	shoal init
 	grant_rights
@@ -138,7 +138,7 @@ check_old_dump() { check_dump with_old; }
 	[[ $output != *'can write to the log'* ]]
 }
 
-@test "init makes truncated tables usable again, even if one table was not truncated" {
+@test "init makes the stores usable again after all or most of their tables were truncated" {
 	local exception
 	use_stores
 	project
@@ -155,7 +155,7 @@ check_old_dump() { check_dump with_old; }
 	done
 }
 
-@test "init finds schemas with other names, and ?store= selects one of them" {
+@test "init repairs stores with custom schema names, or only the store that ?store= names" {
 	evlog init -s "$POSTGRES_URL?store=one"
 	evlog init -s "$POSTGRES_URL?store=two"
 	truncate_tables
@@ -195,7 +195,7 @@ manual_command() {
 	    "$BATS_TEST_DIRNAME/../../../man/shoal-postgresql.7"
 }
 
-@test "the manual's dump and restore keep a worker's read model of a compacted log" {
+@test "a projection continues after the database is dumped and restored as the manual describes" {
 	manual_command 'shoal init' | sh -e
 	grant_rights
 	sql -c 'grant create on schema public to worker'
@@ -228,7 +228,7 @@ manual_command() {
 	as_role reader evlog query n sales/all | grep 5050
 }
 
-@test "doctor ignores absent schemas, and reports a missing grant after init creates them" {
+@test "doctor reports a missing grant on a schema only after init has created that schema" {
 	sagarun work --drain greet -- true
 	EVLOG_STORE='' DLOCK_STORE='' RATELIMIT_STORE='' grant_rights
 	run as_role worker shoal doctor

@@ -26,7 +26,7 @@ configure() {
 	wait_for 60 eval "[ \"\$(sql -c 'show $1')\" = '$2' ]"
 }
 
-@test "a server is listed once, with its version, and fsync=off is a problem" {
+@test "doctor reports a PostgreSQL server that runs with fsync=off" {
 	[ "$(field_of postgresql store)" = "$POSTGRES_URL" ]
 	[[ $(field_of postgresql state) == 'version '[1-9]*', no standby, not crash-safe' ]]
 	server_ids_are postgresql/fsync
@@ -86,7 +86,7 @@ configure() {
 	configure synchronous_standby_names ''
 }
 
-@test "the tools report their stores in PostgreSQL, and a missing schema is not a problem" {
+@test "status lists the stores that exist in PostgreSQL, and omits stores not yet created" {
 	[ "$(shoal status --json | jq -r .part | paste -sd ' ')" = 'dlock postgresql' ]
 	evlog init
 	echo '{}' | evlog append order-1 -t Paid
@@ -107,7 +107,7 @@ configure() {
 	SHOAL_STORE=${POSTGRES_URL%shop}missing ids_are postgresql/config
 }
 
-@test "an outage of the server is one alert, and resolves no problem of its stores" {
+@test "a server outage raises one alert, and the open alerts of its stores stay open" {
 	unset DLOCK_STORE EVLOG_STORE SAGARUN_STORE
 	export VIGIL_HOST=db1
 	stuck_saga x
@@ -154,7 +154,7 @@ configure() {
 	SHOAL_STORE=$POSTGRES_URL server_ids_are postgresql/fsync
 }
 
-@test "doctor reports a local store that SHOAL_STORE hides, until its directory is renamed" {
+@test "doctor reports an old local store that is no longer used because SHOAL_STORE is set" {
 	echo 1 | EVLOG_STORE='' evlog append a -q -t T
 	run -1 shoal doctor
 	[[ $output == *"SHOAL_STORE hides the store of evlog in '$PWD/state"* ]]
@@ -164,7 +164,7 @@ configure() {
 	server_ids_are postgresql/fsync
 }
 
-@test "doctor reports SHOAL_STORE combined with FLEET=1, until DLOCK_STORE is set" {
+@test "doctor reports a problem if FLEET=1 and SHOAL_STORE are set without DLOCK_STORE" {
 	export SHOAL_ENV=$PWD/settings
 	echo FLEET=1 >settings
 	server_ids_are postgresql/fleet-locks postgresql/fsync
@@ -172,7 +172,7 @@ configure() {
 	server_ids_are postgresql/fsync
 }
 
-@test "metrics reads the stores in PostgreSQL, and has the problems that doctor finds" {
+@test "metrics exports the consumer lag, stuck sagas and problems of stores in PostgreSQL" {
 	local store="db1:${SHOAL_STORE/shoal@/}"
 	seq 3 | evlog append a -q -t T
 	evlog cursor set slow 1

@@ -74,7 +74,7 @@ shoal_sagarun: log upgraded to revision 3" ]
 	[ "$(grep -c 'already has revision' <<<"$output")" -eq 7 ]
 }
 
-@test "the printed SQL upgrades in a caller's transaction, keeps its settings, and is repeatable" {
+@test "the script from upgrade --sql can run inside a transaction, and can be run again" {
 	shoal upgrade --sql >upgrade.sql
 	is_due
 	run -0 admin_sql -1 -c 'set lock_timeout = 7; set search_path = model' -f upgrade.sql \
@@ -91,7 +91,7 @@ shoal_sagarun: log upgraded to revision 3" ]
 	sql -c 'drop schema shoal_evlog cascade' -f upgrade.sql 2>/dev/null
 }
 
-@test "without a URL the host's stores are upgraded, and ?store= selects a single schema" {
+@test "upgrade without a URL upgrades the stores that the environment names" {
 	unset SHOAL_STORE
 	run -66 shoal upgrade
 	run -0 env DLOCK_STORE="$POSTGRES_URL?store=shoal_dlock" \
@@ -134,7 +134,7 @@ shoal_sagarun: log upgraded to revision 3" ]
 	dlock still-works true
 }
 
-@test "an upgrade keeps a grant to PUBLIC, and roles keep access under strict default privileges" {
+@test "roles keep their access after an upgrade, even with restrictive default privileges" {
 	sql -c 'grant execute on function shoal_sagarun.submit to public' \
 	    -c 'revoke execute on function shoal_sagarun.submit from app' \
 	    -c 'alter default privileges revoke execute on routines from public'
@@ -157,7 +157,7 @@ shoal_sagarun: log upgraded to revision 3" ]
 	sagarun wait one
 }
 
-@test "doctor reports a due upgrade only to a terminal, and its status stays 0" {
+@test "doctor mentions a pending schema upgrade only on a terminal, and exits with status 0" {
 	needs script
 	is_due
 	run -0 shoal doctor
