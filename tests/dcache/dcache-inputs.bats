@@ -82,7 +82,8 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 		until watchdog | grep -qvx "$old"; do :; done
 		echo replaced
 	END
-	script -qec 'timeout --foreground 60 dcache run 1h -- sh job <list >out' /dev/null </dev/null
+	script -qec 'timeout --foreground 60 dcache run 1h -- sh job <list >out' \
+	    /dev/null </dev/null
 	[ "$(<out)" = replaced ]
 }
 
