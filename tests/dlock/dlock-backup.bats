@@ -16,7 +16,7 @@ as_user() {
 
 listed() { readlink state/shoal/fence/*.fence | sort; }
 
-@test "a fence gets one link in the list of fences, and a new fence removes only dead links" {
+@test "a fence file is listed once in the state directory, and is unlisted after its deletion" {
 	as_user true || skip "by design: user namespaces are not available"
 	as_user dlock fence --token 1 a
 	as_user dlock fence --token 2 ./a

@@ -552,7 +552,7 @@ teardown() { dlock_teardown; }
 
 # --- once ---
 
-@test "--once runs a job once per minute or SLOT, and other callers exit with status 0" {
+@test "--once runs a job once per time slot, and later callers in that slot exit with status 0" {
 	needs_faketime
 	run -7 at 1797000000 dlock --once job sh -c 'echo 1 >>runs; exit 7'
 	at 1797000059 dlock --once --status-fd 4 job sh -c 'echo 2 >>runs' 4>status

@@ -119,7 +119,7 @@ tell() {
 	[ "$came" = yes ]
 }
 
-@test "the fence refuses late writes after dlock, its watchdog and the command were suspended" {
+@test "the fence refuses the outdated token of a holder that was suspended and lost its lock" {
 	needs_server
 	chaos frozen
 	tell frozen "$(overlap)"

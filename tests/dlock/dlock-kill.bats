@@ -96,7 +96,7 @@ leave_worker() {
 
 # The memory controller may not be available, so the test fakes it.  In a private mount namespace,
 # it mounts a directory with a memory.max file and the real cgroup.procs over the control group.
-@test "in a service with a memory limit, the command stays in that group and is still stopped" {
+@test "in a memory-limited service, the command stays in the service's cgroup and can be stopped" {
 	local group
 	needs_cgroup
 	unshare -m true || skip "by design: mounting is not permitted here"

@@ -42,7 +42,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock: after a kill among two competing callers, the lock works and no commands overlap" {
+@test "dlock: commands never overlap if one of two competing callers is killed" {
 	world() { work; }
 	victim() {
 		dlock -k 0.3 job bash work one &
@@ -53,7 +53,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock: after a kill among --fair and shared callers, the next caller gets the lock" {
+@test "dlock: the next caller gets the lock after a --fair or shared caller is killed" {
 	world() { work; }
 	victim() {
 		dlock -k 0.3 -s job true &
@@ -64,7 +64,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock: with --once, retries after a kill complete the job, which runs at most twice" {
+@test "dlock: a killed --once job is completed by a retry, and runs at most twice" {
 	use_noon_zone
 	world() { work; }
 	victim() { dlock -k 0.3 --once=1d job bash work one; }
@@ -111,7 +111,7 @@ goes_on() {
 	killed_at_each_call
 }
 
-@test "dlock release: after a kill with --force, the lock works and has at most one audit record" {
+@test "dlock release: the lock can still be taken after release --force is killed" {
 	world() { work; }
 	victim() {
 		dlock -k 0.3 job bash -c '. ./work; read -rt 20 <>ends' other &

@@ -46,7 +46,7 @@ holder_ends_with() {
 	exits_with "$1" wait "$holder"
 }
 
-@test "after TERM, a daemon does not keep the lock, but a worker in another session does" {
+@test "after TERM, a background process keeps the lock unless it has detached as a daemon" {
 	needs_directory
 	start_dlock 'setsid ./linger daemon 2>/dev/null & setsid ./linger worker & wait'
 	wait_for 60 test -s daemon.pid -a -s worker.pid
@@ -58,7 +58,7 @@ holder_ends_with() {
 	run ! ended daemon.pid
 }
 
-@test "a dlock with --max-hold keeps the lock for a detached worker after TERM ends the command" {
+@test "a dlock with --max-hold keeps the lock after TERM while a detached child process runs" {
 	start_dlock 'setsid ./linger worker 2>/dev/null & wait' --max-hold 1h
 	wait_for 60 test -s worker.pid
 	kill "$holder"
@@ -69,7 +69,7 @@ holder_ends_with() {
 	ended worker.pid
 }
 
-@test "a worker that has inherited /dev/null from dlock is not taken for a daemon" {
+@test "a worker process keeps the lock after TERM even if dlock's own stderr is /dev/null" {
 	needs_directory
 	errors=/dev/null start_dlock 'setsid ./linger worker & wait'
 	wait_for 60 test -s worker.pid
@@ -78,7 +78,7 @@ holder_ends_with() {
 	[ "$(kept_by)" = "$(<worker.pid)" ]
 }
 
-@test "who names the worker that keeps a lock, and a forced release spares the daemon" {
+@test "who names the background process that keeps a lock after dlock has exited" {
 	needs_directory
 	start_dlock 'setsid ./linger daemon 2>/dev/null & setsid ./linger worker & wait'
 	wait_for 60 test -s daemon.pid -a -s worker.pid
@@ -93,14 +93,14 @@ holder_ends_with() {
 	run ! ended daemon.pid
 }
 
-@test "who names a process that has the lock's descriptor but not its variables" {
+@test "who names a background process that keeps the lock but has cleared its environment" {
 	needs_directory
 	dlock job env -i sh -c 'cat gate & echo $! >cat.pid' >/dev/null 2>&1 3>&-
 	run -0 env CI=true dlock who job
 	[[ $output == *"process $(<cat.pid) ("*") keeps the lock"* ]]
 }
 
-@test "dlock waits for gpg-agent only if the agent is the command" {
+@test "dlock waits for a gpg-agent that it runs directly, but not for an agent that gpg starts" {
 	needs gpg gpg-agent
 	GNUPGHOME=$(mktemp -d /tmp/gpg.XXXXXX) # The path of the agent's socket has to be short.
 	export GNUPGHOME
@@ -142,7 +142,7 @@ holder_ends_with() {
 	holder_ends_with 143
 }
 
-@test "TERM ends dlock's wait for a background process that ignores it, and dlock prints its pid" {
+@test "TERM ends dlock's wait for a background process, even if that process ignores TERM" {
 	start_waiting_dlock 'trap "" TERM; ./linger left &'
 	wait_for 60 test -s left.pid
 	kill "$holder"
@@ -163,7 +163,7 @@ holder_ends_with() {
 	has_line err "no longer waiting for process $(<left.pid) "
 }
 
-@test "Ctrl-C ends the wait and the script, stops background jobs, and spares a service" {
+@test "Ctrl-C ends dlock's wait for background processes, and stops those in the same session" {
 	terminal_start 'dlock --max-hold 1h job sh -c "./linger job & setsid ./linger service &"; :'
 	wait_for 60 has_line screen 'waiting for process'
 	wait_for 60 test -s job.pid -a -s service.pid
@@ -210,7 +210,7 @@ holder_ends_with() {
 # has_lines FILE COUNT: succeeds if the file has exactly COUNT lines.
 has_lines() { [ "$(wc -l <"$1")" -eq "$2" ]; }
 
-@test "--restart restarts a service that has survived HUP, and stops its workers" {
+@test "--restart restarts a killed service even if the service has handled a HUP before" {
 	cat >service <<-'END'
 		trap 'echo >>reloads' HUP
 		rm -f worker.pid

@@ -9,7 +9,7 @@ teardown() { dlock_teardown; }
 once=--once=365d
 
 # bats test_tags=quick
-@test "export and import carry slots, histories and tokens to another store" {
+@test "export and import copy --once records and fencing tokens to another store" {
 	local name last
 	for name in plain 'a b/"c"'; do dlock $once "$name" true; done
 	run -3 dlock $once failed sh -c 'exit 3'
@@ -28,7 +28,7 @@ once=--once=365d
 	[ "$(dlock other printenv DLOCK_TOKEN)" -gt "$last" ]
 }
 
-@test "export finds the slots of a job whose history or lock file is missing" {
+@test "export finds a --once job even if its history file or lock file is missing" {
 	dlock $once 'a b' true
 	dlock $once plain true
 	rm locks/*.runs locks/plain.lock

@@ -33,7 +33,7 @@ teardown() { dlock_teardown; }
 	dlock fence --token 5 f true 8<f
 }
 
-@test "--once inside the same lock is refused with the reason" {
+@test "--once inside a command that already holds the same lock is refused with status 75" {
 	run -75 dlock a dlock --once a true
 	[[ $output == *"so --once cannot be used here"* ]]
 }

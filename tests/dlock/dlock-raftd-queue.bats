@@ -51,7 +51,7 @@ wait_behind() {
 	wait "$stopped"
 }
 
-@test "a waiter that times out removes its queue entry; the next waiter removes a dead entry" {
+@test "a waiter that times out or is killed leaves no queue entry once the queue has drained" {
 	hold job
 	run -75 dlock -w 0.1 job true
 	[ "$(places)" -eq 0 ]

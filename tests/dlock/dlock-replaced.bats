@@ -39,7 +39,7 @@ is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; 
 	done
 }
 
-@test "an inner dlock and release find the holder after an older backup was restored" {
+@test "an inner dlock still shares the outer lock after the store is restored from a backup" {
 	dlock job true
 	cp -a locks backup
 	dlock job sh -c 'rm -r locks && cp -a backup locks && dlock -n job dlock assert'
@@ -88,7 +88,7 @@ is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; 
 	dlock -w 60 job true
 }
 
-@test "a place in a bulkhead stays taken if its files are replaced, but is free in a copied store" {
+@test "a place in a bulkhead stays taken if the bulkhead's lock files are replaced" {
 	bulkhead -s locks -j 1 --name job -- sh -c 'echo $$ >pid; exec sleep 1000' 3>&- &
 	local pool=$!
 	started $pool
@@ -102,7 +102,7 @@ is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; 
 	[ locks/job.lock -ef locks/.job.last ]
 }
 
-@test "a fence that is removed or replaced while in use keeps its holder and its token" {
+@test "a fence still refuses older tokens if its file is removed or replaced while in use" {
 	local way first second inode
 	for way in rm replace; do
 		rm -f state pid ran

@@ -119,7 +119,7 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	dlock job true
 }
 
-@test "a signal alone does not revoke a lock without confirmation from the store" {
+@test "a signal URG does not make dlock give up a lock that the store has not revoked" {
 	local status=0
 	hold job
 	kill -URG "$holder"
@@ -177,7 +177,7 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	done'
 }
 
-@test "with the manual's one-liner that locks a whole script, TERM also stops the script's child" {
+@test "with the manual's line that locks a whole script, TERM to the script also stops its child" {
 	{
 		echo '#!/bin/sh'
 		grep -o 'dlock assert nightly .*' "$BATS_CWD/docs/reference/dlock.1.md"

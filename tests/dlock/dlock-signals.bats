@@ -43,7 +43,7 @@ bystander() {
 	run ! ended other.pid
 }
 
-@test "release does not signal a dlock of another store whose record was copied into the file" {
+@test "release does not signal the holder of another store's lock, even if the file was copied" {
 	hold job
 	cat >script <<-'END'
 		eval "$(dlock hold job --pid $$ || echo exit 75)"

@@ -39,7 +39,7 @@ once=--once=365d
 	verdict_is '0 locked-here' dlock free dlock -n -E 0 job true
 }
 
-@test "a store that is unreachable is reported as a failure, or as refused if the script exits 0" {
+@test "a store outage is reported to vigil as a failure, or as refused if the script exits 0" {
 	needs_server
 	kill -9 -- "$server"
 	wait_for 60 exits_with 69 dlock -n job true
@@ -63,7 +63,7 @@ once=--once=365d
 	[ ! -e ran ]
 }
 
-@test "a slot of --once in which a breaker refused the command is later reported as refused" {
+@test "a slot of --once whose command an open breaker refused is not reported as done later" {
 	has_notes || return 0
 	breaker -N api -- true
 	breaker trip api
@@ -79,7 +79,7 @@ once=--once=365d
 	[ -e ran ]
 }
 
-@test "a guard that never starts its command lets the --once job run again in the same slot" {
+@test "a guard that refuses to start a --once job leaves the time slot free for another run" {
 	has_notes || return 0
 	breaker -N api -- true
 	breaker trip api
@@ -110,7 +110,7 @@ once=--once=365d
 	[ ! -e ran ]
 }
 
-@test "a retry by backoff does not turn a failed slot into a success" {
+@test "a retry by backoff of a failed --once job still fails, and does not rerun the job" {
 	has_notes || return 0
 	run -1 backoff -n 3 --delay 0 -- dlock $once job \
 	    sh -c 'echo 1 >>runs; echo broken >&2; exit 3'

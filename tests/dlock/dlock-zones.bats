@@ -22,7 +22,7 @@ starts_at() {
 	[ "$(cat "locks/$name.note")" = "0$(date -u -d "${2% *}" +%s)" ]
 }
 
-@test "DLOCK_SLOT and jobs give local midnight for a slot of whole days" {
+@test "DLOCK_SLOT and dlock jobs show that a daily --once time slot starts at local midnight" {
 	starts_at EST5EDT,M3.2.0,M11.1.0 '2026-12-25 09:00:00' '2026-12-25 00:00 EST'
 	starts_at CET-1CEST,M3.5.0,M10.5.0/3 '2027-03-28 13:00:00' '2027-03-28 00:00 CET'
 	# In Cuba the clocks skip midnight in spring and repeat it in autumn.

@@ -10,7 +10,7 @@ teardown() { dlock_teardown; }
 # --- the lock ---
 
 # bats test_tags=quick
-@test "-s before a name that looks like a store gets a warning that suggests --store" {
+@test "-s before a store path or URL prints a warning that --store was probably meant" {
 	mkdir dir
 	for name in /srv/locks ./dir http://a:1,b:1 unix:raftd.sock; do
 		run -0 dlock -s "$name" true
@@ -61,7 +61,7 @@ teardown() { dlock_teardown; }
 }
 
 # bats test_tags=quick
-@test "an invalid name gives status 64, and a name that is also a verb needs --" {
+@test "an invalid lock name is refused with status 64" {
 	local name
 	for name in "" "a," ",a" "$(printf 'x%.0s' {1..256})" $'a\nb' $'\xff'; do
 		run -64 --separate-stderr dlock -- "$name" true
@@ -114,7 +114,7 @@ teardown() { dlock_teardown; }
 	run -1 grep -F "$owner" env2
 }
 
-@test "-k must fit within --ttl, and the values of --ttl and -S are validated" {
+@test "-k must be short enough for --ttl, or dlock exits with status 64" {
 	dlock --ttl 10 -k 4 job true
 	run -64 --separate-stderr dlock --ttl 10 -k 4.1 job true
 	[[ $stderr == *"at most 4 s is allowed with a --ttl of 10 s"* ]]
@@ -198,7 +198,7 @@ teardown() { dlock_teardown; }
 
 # --- verbs ---
 
-@test "only --store may come before a verb" {
+@test "only --store may come before a subcommand such as who; -s there is a usage error" {
 	dlock --store other job dlock --store other who job
 	run -1 dlock --store other who job
 	run -64 --separate-stderr dlock -s who job
@@ -263,7 +263,7 @@ teardown() { dlock_teardown; }
 	[ "$(dlock -w 60s job sh -c 'echo $DLOCK_TOKEN')" = 3 ]
 }
 
-@test "locks restored from an old copy issue tokens greater than all tokens issued since" {
+@test "locks restored from a backup do not reuse the tokens that were issued after the backup" {
 	dlock job dlock fence state true
 	cp -a "$DLOCK_STORE" backup
 	for _ in 1 2 3; do dlock job dlock fence state true; done
@@ -309,12 +309,12 @@ teardown() { dlock_teardown; }
 	[ -e new/job.lock ]
 }
 
-@test "doctor gives advice that fits a directory store, and does not mention access tokens" {
+@test "doctor gives the advice to create the parent directory if the store's parent is missing" {
 	run ! dlock doctor -q --store no/such
 	[[ $output == "bad   lock "*"create the parent directory"* && $output != *TOKEN* ]]
 }
 
-@test "the store directory is created without its parents, and unusable stores are refused" {
+@test "the store directory is created on first use, but only if its parent exists" {
 	dlock --store new job true
 	dlock --store "file:$PWD/new2" job true
 	[ "$(stat -c %a new new/job.lock | paste -sd ' ')" = "700 1600" ]
@@ -325,7 +325,7 @@ teardown() { dlock_teardown; }
 	[ ! -e ran ]
 }
 
-@test "raftd gets the access token and the cluster key that the environment names" {
+@test "raftd gets the credentials in SHOAL_TOKEN_FILE and SHOAL_KEY_FILE from dlock" {
 	printf 'write %s me\n' "$(printf sesame | b2sum -l 256 | cut -d ' ' -f 1)" >tokens
 	raftctl keygen cluster.key
 	raftctl keygen other.key

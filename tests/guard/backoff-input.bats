@@ -42,7 +42,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	seq 30000 | cmp - got
 }
 
-@test "a replay of piped input leaves the lines that no attempt read for the next command" {
+@test "a replay of piped input consumes only the lines that the attempts have read" {
 	{
 		third_succeeds :
 		third_succeeds 'for i in $(seq $BACKOFF_TRY); do read -r x; echo "got$x"; done'
@@ -51,7 +51,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	[ "$(paste -sd ' ' got)" = 'got1 got2 got3 4 5' ]
 }
 
-@test "a complete pipe that is passed as a /dev/fd argument can be read again by each retry" {
+@test "a complete process substitution, whose writer has exited, can be read again by each retry" {
 	exec {fd}< <(seq 3)
 	wait $!
 	run -0 third_succeeds 'cat "$0"' "/dev/fd/$fd"
@@ -66,13 +66,13 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	[[ $output == cause*'on attempt 1, and is not retried'*'use a file' ]]
 }
 
-@test "consumed data prevents a retry even if backoff has never seen it in the pipe" {
+@test "consumed data from a pipe prevents a retry, even if it was read before backoff noticed it" {
 	run -1 third_succeeds '[ $BACKOFF_TRY = 1 ] || exit 0
 	    kill -STOP $PPID; echo >go; cat; kill -CONT $PPID' < <(read -r _ <go; echo data)
 	[[ $output == data*'is not retried'* ]]
 }
 
-@test "there is no retry if the consumed pipe is closed between two attempts" {
+@test "there is no retry after an attempt has read from a pipe, even if the writer then exits" {
 	run -7 backoff -n 2 --delay 0 --between 'echo >go; cat <&6' -- \
 	    sh -c 'read -r _ && exit 7' < <(echo data; read -r _ <go) 6<&0
 	[[ $output == *'on attempt 1, and is not retried'* ]]
@@ -109,7 +109,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	script -qec 'bash --norc -i job' /dev/null </dev/null
 }
 
-@test "a retry on consumed input is refused inside a wrapper, a script and a substitution" {
+@test "a retry is refused after piped input was consumed, also if backoff runs inside a wrapper" {
 	echo '[ $BACKOFF_TRY != 1 ] || exit 1; [ $BACKOFF_TRY = 2 ] || exit 0
 	    echo >go; cat >got; exit 7' >load
 	export CI=true VIGIL_STORE=$PWD/runs retry='backoff --delay 0 -- sh load'
@@ -121,7 +121,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	done
 }
 
-@test "a retry warns after a partial read, even if backoff has never seen data in the pipe" {
+@test "a retry prints a warning if the failed attempt has read part of a FIFO" {
 	local script='[ $BACKOFF_TRY = 1 ] || exit 0
 	    kill -STOP $PPID; echo a >go; read -r _ <&$0; kill -CONT $PPID'
 	run -0 third_succeeds "$script" 0 <>go

@@ -86,7 +86,7 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	[ -z "$(ls -A tmp)" ]
 }
 
-@test "--retry-after: the file is private, and an unusable file causes one warning" {
+@test "--retry-after: the delay is ignored with a warning if the file that passes it is unusable" {
 	[ "$(TMPDIR=tmp backoff --retry-after 1 -- \
 	    sh -c 'cd /; stat -c %a "${BACKOFF_RETRY_AFTER%/*}"')" = 700 ]
 	for command in 'yes 600 | head -c 2000000 >$f' 'rm $f; mkfifo $f'; do
@@ -120,7 +120,7 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	has_line m.prom 'backoff_given_up_total{reason="between"} 1'
 }
 
-@test "--between is limited by --for and an outer deadline, but not by an inner deadline" {
+@test "--between is stopped when a deadline that encloses backoff expires" {
 	run -3 backoff --for 0.2 --delay 0 --between 'sleep 0.3' -- sh -c 'exit 3'
 	[[ $output == *'on attempt 1, and there is no time for a retry' ]]
 	# shellcheck disable=SC2317 # with_enough_time calls it

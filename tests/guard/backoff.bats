@@ -42,7 +42,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	[[ $output == *"with exit status 3 on attempt 1, and there is no time for a retry" ]]
 }
 
-@test "no delay extends past a deadline, whether in the same chain or inherited" {
+@test "no delay is started if it would end after an enclosing deadline" {
 	run -3 deadline 30m -- backoff --delay 1000d --cap 1000d -- sh -c 'exit 3'
 	[[ $output == *"on attempt 1, and there is no time for a retry" ]]
 	run -3 deadline 30m -- sh -c 'backoff --delay 1000d --cap 1000d -- sh -c "exit 3"'
@@ -81,7 +81,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	run -137 backoff --on 137 --delay 0 -- sh -c "$(again 2) || kill -9 \$\$"
 }
 
-@test "--on-output: a failure is retried if a stdout or stderr line matches, or --on does" {
+@test "--on-output: a failure is retried if a line of stdout or stderr matches the pattern" {
 	run -0 backoff --on-output '^429$' --delay 0 -- sh -c "echo a; echo 429; $(again 2)"
 	run -0 backoff --on-output 'timed out|429' --delay 0 -- \
 	    sh -c "echo timed out >&2; $(again 2)"
@@ -332,7 +332,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	[ "$(wc -l <tries)" -eq 6 ]
 }
 
-@test "a ratelimit or breaker that wraps backoff causes one warning; the reverse order is silent" {
+@test "a ratelimit or breaker placed outside backoff gets a warning that retries bypass it" {
 	export RATELIMIT_STORE=$PWD/limits BREAKER_STORE=$PWD/breakers
 	run -0 ratelimit -N api 1000/s -- breaker -N api -- backoff -- true
 	[[ $output == "backoff: a ratelimit before a backoff does not limit the retries"* ]]
@@ -376,7 +376,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	breaker check -s b api
 }
 
-@test "the worker of an attempt that got KILL is stopped before the retry" {
+@test "the worker processes that a killed command left running are stopped before the retry" {
 	cat >job <<-'END'
 	[ "$BACKOFF_TRY" = 1 ] || exec flock -n busy true
 	exec 9>busy
@@ -398,7 +398,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	backoff -n 2 --on 137 --delay 0 -- sh job
 }
 
-@test "with two attempts, an identical error is shown once, and a carriage return is not shown" {
+@test "with two attempts that fail with the same error message, the message is shown once" {
 	run -1 backoff -n 2 --delay 0 -- sh -c 'echo same >&2; false'
 	[[ ${lines[0]} == same && ${#lines[@]} == 2 ]]
 	run -1 --separate-stderr backoff -n 2 --delay 0 -- sh -c 'echo out; echo same >&2; false'

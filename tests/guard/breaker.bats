@@ -27,7 +27,7 @@ teardown() { guard_teardown; }
 	breaker -s other -N api -- true
 }
 
-@test "a breaker nested in a breaker of the same name lets the probe call run, and closes" {
+@test "a breaker closes after a successful probe call that is nested in the same breaker" {
 	fail 1 --in-a-row 1 --open 0.1
 	wait_for 60 breaker -N api -- sh -c 'breaker -N api -- touch ran'
 	[ -e ran ]
@@ -242,7 +242,7 @@ teardown() { guard_teardown; }
 	[ "$(echo last*)" = last ]
 }
 
-@test "backoff waits until an open breaker allows a call, but not for a tripped breaker" {
+@test "backoff waits for an open breaker, but gives up if it was opened by breaker trip" {
 	fail 5 --open 0.3
 	run -0 backoff --delay 0 --status-fd 3 -- breaker -N api -- echo well 3>status
 	[ "$output" = well ]

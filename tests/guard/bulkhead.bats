@@ -185,7 +185,7 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 	[[ $(dlock who disk) == *" sh"* ]]
 }
 
-@test "a breaker does not count a refusal by a bulkhead, and backoff retries it" {
+@test "a breaker does not count a refusal by a full bulkhead as a failure" {
 	export BREAKER_STORE=$PWD/breakers
 	hold disk 1 one
 	run -75 backoff -n 3 --delay 0 -- breaker -N api --in-a-row 1 -- \
@@ -219,7 +219,7 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 	[ ! -e ran ]
 }
 
-@test "a store that does not support places is refused" {
+@test "a store that does not support locks, such as memcached, is refused with status 78" {
 	DLOCK_STORE=memcached://127.0.0.1:1 run -78 bulkhead -N disk -j 1 -- true
 	[[ $output == "dlock: 'memcached:' is not a store for locks"* ]]
 }

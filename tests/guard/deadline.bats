@@ -213,7 +213,7 @@ recording_command() {
 	[ "$(grep -c INT got)" -eq 1 ]
 }
 
-@test "--signal: the earliest deadline's signal is sent; KILL exits 124; a bad name exits 64" {
+@test "--signal: the command gets the signal of the nested deadline that expires first" {
 	recording_command
 	scenario() {
 		rm -f got
@@ -237,7 +237,7 @@ recording_command() {
 	wait_for 60 has_line got USR1
 }
 
-@test "--signal is used by a dcache that stops its command early, unless a nearer deadline is set" {
+@test "--signal is also the signal that a nested dcache sends to stop its command" {
 	recording_command
 	export DCACHE_STORE=$PWD/cache
 	dcache run 0 --key k -- echo old
@@ -274,7 +274,7 @@ recording_command() {
 	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000001:5000000000000 run -124 backoff -- true
 }
 
-@test "a breaker in a script counts an outer timeout as a failure, but not an earlier signal" {
+@test "a breaker counts a call as a failure if an enclosing timeout stops the calling script" {
 	export BREAKER_STORE=$PWD/breakers VIGIL_STORE=$PWD/jobs
 	echo 'breaker -N "$@" --in-a-row 1 --open 1h -- sh -c ": >$1.ran; exec sleep 1000"; :' >job
 	scenario() { run -124 "${limiter[@]}" "$limit" -- sh job "${arguments[@]}"; }
@@ -309,14 +309,14 @@ recording_command() {
 	run -75 breaker check a
 }
 
-@test "after the signal, left DEFAULT prints the time until KILL" {
+@test "after the deadline, deadline left with a default prints the remaining grace period" {
 	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000000000000 run -124 deadline left 30
 	[ "${output%.*}" -gt 0 ]
 	DEADLINE=1000000000000 SHOAL_TIMEOUT=1000000000000:5000 run -0 deadline left 30
 	[ "$output" = 30.000 ]
 }
 
-@test "the options of timeout(1) are accepted, and -s points to -S" {
+@test "the options --foreground, --preserve-status, -v and -k work as in timeout(1)" {
 	scenario() {
 		run deadline -v --foreground -k inf --preserve-status "$limit" -- \
 		    sh -c 'trap "exit 7" TERM; sleep 1000 & : >ready; wait'
@@ -327,7 +327,7 @@ recording_command() {
 	[[ $output == *'use -S or --signal'* ]]
 }
 
-@test "a daemon's tools ignore its inherited deadline once the time for KILL has passed" {
+@test "a daemon's commands ignore an inherited deadline after its grace period has ended" {
 	local inherited line
 	export STATE_DIRECTORY=$PWD/state
 	wait_for 60 eval 'deadline -k 10ms 200ms -- env >variables'

@@ -64,7 +64,7 @@ breaker_goes_on() {
 	killed_at_each_call
 }
 
-@test "breaker: a kill with --else-last leaves the complete old or new output as the fallback" {
+@test "breaker: the output that --else-last saves is never partial after breaker is killed" {
 	export BREAKER_STORE=breakers
 	world() { breaker -N api --else-last last -- seq 1000; }
 	victim() { breaker -N api --else-last last -- seq 2000; }

@@ -76,7 +76,7 @@ teardown() { dlock_teardown; }
 	[ "$(cat did)" = a ]
 }
 
-@test "an unreachable server gives status 69 unless --on-away run is given; backoff retries" {
+@test "an unreachable server gives status 69, which backoff retries" {
 	local tool words
 	remove_server
 	for tool in ratelimit bulkhead; do
@@ -154,7 +154,7 @@ teardown() { dlock_teardown; }
 	[ "$(paste -sd ' ' order)" = "1 2" ]
 }
 
-@test "bulkhead: no capacity is reported as refused, and an unreachable server as a failure" {
+@test "bulkhead: no free place is reported to vigil as refused, and a server outage as a failure" {
 	hold_place disk 1 one
 	verdict_is '75 refused' bulkhead -N disk -j 1 -w 0 -- touch ran
 	verdict_is '75 refused' deadline 0.3 -- bulkhead -N disk -j 1 -- touch ran
@@ -165,7 +165,7 @@ teardown() { dlock_teardown; }
 	[ ! -e ran ]
 }
 
-@test "bulkhead: guards before and after a bulkhead on a server work as usual" {
+@test "bulkhead: guards such as breaker and backoff can be chained with a bulkhead on a server" {
 	run -3 breaker -N api --in-a-row 1 -- bulkhead -N disk -j 1 -- \
 	    backoff -n 2 --delay 0 -- \
 	    sh -c 'bulkhead -N disk -j 1 -- echo "try $BACKOFF_TRY" >>tries; exit 3'
@@ -200,7 +200,7 @@ teardown() { dlock_teardown; }
 	[ "$(<out)" = 'db 1' ]
 }
 
-@test "bulkhead: earlier guards in a chain see the command's signal and a later guard's refusal" {
+@test "bulkhead: earlier guards in a chain can tell a later guard's refusal from a failure" {
 	local -x RATELIMIT_STORE=$PWD/limits
 	ratelimit check -N slow 1/h
 	run -75 breaker -N api --in-a-row 1 --status-fd 4 -- bulkhead -N disk -j 1 -- \
@@ -216,7 +216,7 @@ teardown() { dlock_teardown; }
 	bulkhead --metrics-file m.prom -N disk -j 1 -- ratelimit check -N other 1/h
 }
 
-@test "assert uses the server that --store names, and a local inner lock gets a warning" {
+@test "assert uses the server that the enclosing dlock was given with --store" {
 	local -a outer=(env -u DLOCK_STORE STATE_DIRECTORY="$PWD" dlock --store "$DLOCK_STORE" job)
 	"${outer[@]}" dlock assert
 	run -0 "${outer[@]}" dlock inner true

@@ -64,7 +64,7 @@ teardown() { guard_teardown; }
 	    sh -c 'breaker -N other --in-a-row 1 --open 1h -- false'
 }
 
-@test "the last attempt determines the reported reason" {
+@test "the last attempt of backoff determines the skip reason that is reported to vigil" {
 	use_noon_zone
 	dlock --once=365d job true
 	echo '[ "$BACKOFF_TRY" = 2 ] || exec breaker -N open -- true

@@ -94,7 +94,7 @@ has_line_with() { grep -qsF -e "$2" "$1"; }
 	! command -v promtool || [ -z "$(promtool check metrics <m.prom 2>&1)" ]
 }
 
-@test "breaker_open follows trip, reset and record, and the counter of openings starts at 0" {
+@test "breaker_open follows the breaker's state in --metrics-file after trip, reset and record" {
 	state() { sed -n 's/^breaker_open.*} //p' m.prom | paste -sd /; }
 	breaker -N api --metrics-file m.prom -- true
 	[ "$(state)" = 0/0 ]

@@ -15,7 +15,7 @@ teardown() { guard_teardown; }
 }
 
 # bats test_tags=quick
-@test "a turn (permitted call) that is due later than -w allows gives status 75; nothing runs" {
+@test "a turn (permitted call) later than the -w timeout is refused with status 75" {
 	run -7 ratelimit -N api 1/h -- sh -c 'exit 7'
 	for i in 1 2; do
 		run -75 ratelimit -N api -w 30m --status-fd 3 1/h -- touch ran 3>status
@@ -27,7 +27,7 @@ teardown() { guard_teardown; }
 	ratelimit -N other -w 0 1/h -- true
 }
 
-@test "a turn (permitted call) that is due after an outer deadline gives status 75; nothing runs" {
+@test "a turn (permitted call) later than an enclosing deadline is refused with status 75" {
 	ratelimit -N api 1/h -- true
 	run -75 deadline 30m -- ratelimit -N api 1/h -- touch ran
 	run -75 deadline 30m -- sh -c 'ratelimit -N api 1/h -- touch ran'
@@ -128,7 +128,7 @@ turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 	run -75 ratelimit check -N api --early 61m 1/h
 }
 
-@test "lines does not queue up lines in the pipe while the reader is busy" {
+@test "lines does not write the next line until the reader has taken the previous line" {
 	# shellcheck disable=SC1091
 	source "$BATS_TEST_DIRNAME/../lib/faults.bash"
 	seq 50 | ratelimit lines 500/s | {

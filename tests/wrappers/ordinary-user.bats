@@ -94,7 +94,7 @@ all_run() {
 
 # This user has no control group, so dlock can find such a daemon (ssh-agent is an example) only by
 # following parent pids.
-@test "dlock --max-hold and --restart stop a daemon whose environment does not identify it" {
+@test "dlock --max-hold and --restart stop a daemon that has cleared its environment" {
 	local daemon='env -i setsid -f sh -c "echo; exec sleep 1000" 2>&- | read -r _'
 	run -124 as ann dlock --max-hold 1s job sh -c "$daemon" 3>&-
 	as ann dlock -n job true

@@ -66,7 +66,7 @@ stop_with_cont() {
 	[ "$(<starts)" = started ]
 }
 
-@test "TERM followed by CONT is a request to stop, not a failure of the command" {
+@test "TERM followed by CONT stops a suspended wrapper without a retry or a recorded failure" {
 	stop_with_cont backoff --delay 0 --
 	stop_with_cont dlock --restart job
 	stop_with_cont breaker -N api --in-a-row 1 --
@@ -102,7 +102,7 @@ stop_with_cont() {
 	[ "$(wc -l <starts)" -eq 2 ]
 }
 
-@test "backoff shows the last attempt that ran if a guard refuses the later ones" {
+@test "backoff shows the error of the last attempt that ran if ratelimit refuses the retries" {
 	run -75 backoff --for 1m --delay 0 -- ratelimit -N api -w 0 1/h -- \
 	    sh -c 'echo cause >&2; exit 7'
 	[[ $output == cause*'was not run'* ]]

@@ -41,7 +41,7 @@ fails_with() {
 	[[ $output == *"$2"* && ! -e ran ]]
 }
 
-@test "locks, waiters, slots and bulkheads work over TLS" {
+@test "locks, waiters, --once jobs and bulkheads work over TLS" {
 	hold job
 	run -75 dlock -n job true
 	dlock --once=365d job sh -c 'dlock assert && touch ran' 3>&- &
@@ -71,7 +71,7 @@ fails_with() {
 	[[ $output == *'write etcds://' ]]
 }
 
-@test "with users, etcd accepts a password login only if the certificate has no common name" {
+@test "with users, etcd refuses a password login if the client certificate has a common name" {
 	local url="etcds://root@$address?ca-file=ca.pem&$client&password-file=password"
 	(umask 077 && echo secret >password)
 	etcd_call auth/user/add '{"name": "root", "password": "secret"}'

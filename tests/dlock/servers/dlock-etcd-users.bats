@@ -59,7 +59,7 @@ as_root() {
 	[ "$(jq -r .event job.status | paste -sd ,)" = taken,ended ]
 }
 
-@test "a change to the etcd users directly after a login is a temporary error" {
+@test "a change to the etcd users just after dlock logs in gives the retryable status 75" {
 	printf '%s\n' '200 {"token": "a"}' \
 	    '400 {"error": "etcdserver: revision of auth store is old", "code": 3}' >replies
 	cat replies replies >script
@@ -117,7 +117,7 @@ as_root() {
 	wait_for 60 exits_with 1 dlock who job
 }
 
-@test "a missing permission is reported with its key, and the documented prefixes are enough" {
+@test "a missing etcd permission gives status 77 and an error that names the key" {
 	local grant=(etcdctl --endpoints unix://client:0 --user root:secret role)
 	begin_etcd
 	has_users

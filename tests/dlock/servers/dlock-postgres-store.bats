@@ -77,7 +77,7 @@ expire_leases() { sql -c "update $schema.lock_holds set until = clock_timestamp(
 	[ "$(dlock job printenv DLOCK_TOKEN)" -gt "$token" ]
 }
 
-@test "the duration of a --once job does not include an outage after its end" {
+@test "the duration recorded for a --once job excludes a database outage that delays the record" {
 	local job
 	dlock $once --ttl 600 daily sh -c 'touch began; until [ -e go ]; do sleep 0.05; done' \
 	    2>err 3>&- &
@@ -94,7 +94,7 @@ expire_leases() { sql -c "update $schema.lock_holds set until = clock_timestamp(
 	dlock jobs --json | jq -e --arg time "$(cat before_return)" '.ended <= $time'
 }
 
-@test "doctor gives PostgreSQL's advice if the server refuses writes" {
+@test "doctor gives the advice to check that the server accepts writes if it is read-only" {
 	dlock job true
 	configure default_transaction_read_only on
 	run dlock doctor
@@ -134,7 +134,7 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 	[ "$(dlock job printenv DLOCK_TOKEN)" -gt "$last" ]
 }
 
-@test "a repeated request gets the same token, and an outdated release does not free the lock" {
+@test "a repeated lock request from the same owner gets the same token" {
 	local token
 	dlock job true
 	token=$(acquire job me 1)
@@ -202,7 +202,7 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 	[[ $output != *'trying again'* ]]
 }
 
-@test "locks move from a directory to PostgreSQL and back, and a fence accepts every holder" {
+@test "locks move from a directory to PostgreSQL and back, and their tokens keep rising" {
 	local name
 	dlock --store dir $once "it's done" true
 	run -3 dlock --store dir $once failed sh -c 'exit 3'
@@ -244,7 +244,7 @@ keep() {
 	has_line events held || suspect_expiry
 }
 
-@test "a keeper process renews a lock until all copies of its descriptor close, then releases it" {
+@test "a keeper (lease renewal) process holds its lock until the last user of the lock has exited" {
 	use_short_ttl
 	# The command substitution returns only if the keeper has closed its copy of stdout.
 	group=$(setsid "$keep_lease" "$DLOCK_STORE" "${ttl}000" ,claim exec sh -c \
@@ -274,14 +274,14 @@ keep() {
 	has_rows 0 lock_names
 }
 
-@test "a keeper process that cannot renew its lock tells the holder to stop, and then exits" {
+@test "a keeper (lease renewal) process tells the lock holder to stop if the server hangs" {
 	keep
 	kill -STOP "$server"
 	wait "$user"
 	[ "$(paste -sd , events)" = held,stop,kill ]
 }
 
-@test "a keeper process tells the holder to stop if its lease has expired, and does not renew it" {
+@test "a keeper (lease renewal) process tells the lock holder to stop if the lease has expired" {
 	keep
 	expire_leases
 	wait "$user"

@@ -44,7 +44,7 @@ knows() { [ "$(redis_at "$1" hlen dlock:job)" -gt 1 ]; }
 	[[ $stderr == "dlock: redis+quorum: 1 of 3 servers replied" && ! -e ran ]]
 }
 
-@test "servers that restart empty, one at a time, learn the holder of the lock" {
+@test "servers that restart without their data, one at a time, do not free a held lock" {
 	local i
 	use_short_ttl
 	hold job --ttl "$ttl"
@@ -80,7 +80,7 @@ knows() { [ "$(redis_at "$1" hlen dlock:job)" -gt 1 ]; }
 	run -77 dlock --store "$DLOCK_STORE?password-file=password" job true
 }
 
-@test "a server that is the last to accept the login gets the lock too" {
+@test "a server that is slower than the majority to accept the login still records the lock" {
 	local i
 	echo secret >password
 	for i in 1 2 3; do redis_at $i config set requirepass secret; done

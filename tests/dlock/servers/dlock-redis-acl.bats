@@ -61,7 +61,7 @@ has_its_rights() {
 	dlock audit | grep -q "a test"
 	wait_for 60 grep -q released changes
 }
-@test "the permissions in dlock's error are enough for all verbs" { on_each has_its_rights; }
+@test "the permissions that dlock's error lists allow all verbs" { on_each has_its_rights; }
 
 takes_nothing() {
 	local command

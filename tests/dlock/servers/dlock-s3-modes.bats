@@ -26,7 +26,7 @@ use_release_0_3() {
 	needs_released
 }
 
-@test "locks work with either form of the ETag, also after the server has changed its form" {
+@test "locks work whether the server expects quoted or unquoted ETags" {
 	start_s3_proxy
 	for mode in bare-etag quoted-etag bare-etag; do
 		modes $mode
@@ -42,7 +42,7 @@ use_release_0_3() {
 	[ "$(wc -l <runs)" -eq 2 ]
 }
 
-@test "a lock that 0.3.0 has left stuck on Ceph is taken over, or released by force" {
+@test "a lock whose dlock 0.3.0 holder was killed can be taken over on a Ceph-like server" {
 	use_release_0_3
 	use_short_ttl
 	imitate bare-etag
@@ -130,7 +130,7 @@ use_release_0_3() {
 	[[ $output == *'a lock can have two holders'* ]]
 }
 
-@test "doctor does not report ok for a check that has tested nothing" {
+@test "doctor does not report ok for a check that it could not perform" {
 	imitate failing-race
 	run -1 dlock doctor
 	[[ $output == *'bad   server   cannot test competing writes'* ]]
@@ -155,7 +155,7 @@ use_release_0_3() {
 	wait_for 60 run_short_job
 }
 
-@test "waiters that each wait less than the TTL together expire the lock of a dead holder" {
+@test "waiters that each give up before the TTL still expire a dead holder's lock between them" {
 	hold job --ttl 12s
 	kill -9 "$holder"
 	imitate clock-ahead
@@ -170,7 +170,7 @@ use_release_0_3() {
 	[ -e ran ]
 }
 
-@test "bulkhead --on-away run keeps the limit after a short outage" {
+@test "bulkhead --on-away run still waits for a free place after a short server outage" {
 	local first direct=$AWS_ENDPOINT_URL
 	hold job --holders 1 --ttl 1h
 	start_s3_proxy
@@ -198,7 +198,7 @@ use_release_0_3() {
 	kill -0 "$holder"
 }
 
-@test "a renewal removes a dead holder, but no live holder of 0.3.0 when the server's clock jumps" {
+@test "a renewal after a jump of the server's clock removes only the dead holders of a lock" {
 	local old new
 	use_release_0_3
 	use_short_ttl
@@ -216,7 +216,7 @@ use_release_0_3() {
 	with_old dlock -n --holders 4 job true
 }
 
-@test "overdue holders are listed, but do not count as holding the lock" {
+@test "overdue holders (late with a renewal) are listed, but do not count as holding the lock" {
 	hold job --holders 2 --ttl 5m
 	kill -9 "$holder"
 	imitate clock-ahead

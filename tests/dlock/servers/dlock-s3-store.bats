@@ -24,7 +24,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	s3_curl locks/job.dlock | cmp - object
 }
 
-@test "a server that ignores only If-Match is refused, and doctor detects non-atomic writes" {
+@test "a server that ignores only the If-Match condition is refused with status 78" {
 	start_s3_proxy
 	faults 'PUT pass' 'PUT pass' 'PUT blind'
 	run -78 dlock job touch ran
@@ -36,7 +36,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	[[ $output == *"a lock can have two holders"* ]]
 }
 
-@test "-n takes over from a dead holder after it has watched the lock for its TTL" {
+@test "-n takes the lock of a dead holder after waiting one TTL for a renewal" {
 	use_short_ttl
 	hold job --ttl "$ttl"
 	kill -9 "$holder"
@@ -54,7 +54,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	dlock audit job | grep " $holder .*the runner is gone"
 }
 
-@test "-n does not take the lock from a living holder that only seems overdue" {
+@test "-n does not take the lock from a running holder whose renewal timestamp looks old" {
 	hold job --ttl 20
 	record -c '.holders[0].at = 1' | s3_curl locks/job.dlock -X PUT --data-binary @-
 	run -75 dlock -n job touch ran
@@ -73,7 +73,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	record -e --argjson pid "$living" '[.holders[].holder.pid] == [$pid]'
 }
 
-@test "a write that succeeds without a reply grants, renews or releases exactly once" {
+@test "a write whose reply is lost or is an error still grants the lock exactly once" {
 	local fault before
 	start_s3_proxy
 	dlock job true
@@ -100,7 +100,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	[ -e ran ]
 }
 
-@test "tokens grow after the object was deleted, and a foreign object is not replaced" {
+@test "tokens grow even after the lock's S3 object was deleted" {
 	local first
 	first=$(dlock job printenv DLOCK_TOKEN)
 	s3_curl locks/job.dlock -X DELETE
@@ -111,7 +111,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	record -e .mine
 }
 
-@test "bulkhead limits the callers, and lists them" {
+@test "bulkhead limits the number of concurrent commands with an S3 store" {
 	hold db --holders 2
 	bulkhead -j 2 -N db -- sh -c 'echo $$ >pid; exec sleep 1000' 3>&- &
 	started $!
@@ -125,7 +125,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 
 # The command holds a kernel lock, which a second command at the same time cannot get.  dlock and
 # its watchdog are never suspended together, so dlock(1) predicts no overlap at all.
-@test "16 clients under kills, pauses, lost replies, 409, 429 and 503 never overlap" {
+@test "16 clients never hold the lock at the same time despite kills, pauses and server errors" {
 	local grants i pid clients=()
 	grants=$(rounds 200)
 	start_s3_proxy

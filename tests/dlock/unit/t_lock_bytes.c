@@ -24,7 +24,7 @@ static struct lock *open_lock(const struct url *store, bool shared)
  * SLOT_BYTE serializes shared holders while they get their tokens.  An exclusive holder skips it,
  * because each unlock of that byte would wake all waiters.
  */
-static void only_shared_holders_lock_the_slot_byte(void **state)
+static void a_lock_on_the_slot_byte_blocks_shared_but_not_exclusive_callers(void **state)
 {
 	char *dir = tmp_dir_new();
 	const struct url store = {.path = dir};
@@ -50,7 +50,7 @@ static void only_shared_holders_lock_the_slot_byte(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(only_shared_holders_lock_the_slot_byte),
+	    cmocka_unit_test(a_lock_on_the_slot_byte_blocks_shared_but_not_exclusive_callers),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -314,7 +314,7 @@ static void change_byte(const char *dir, off_t at)
 	close(fd);
 }
 
-static void one_damaged_slot_is_tolerated_and_two_are_an_error(void **state)
+static void lock_file_works_with_one_damaged_token_copy_but_not_with_two(void **state)
 {
 	char *dir = tmp_dir_new();
 	struct lock *l;
@@ -499,7 +499,7 @@ int main(void)
 	    cmocka_unit_test(removed_lock_file_is_restored_with_its_holder),
 	    cmocka_unit_test(copied_lock_file_issues_tokens_above_the_current_time),
 	    cmocka_unit_test(old_format_file_keeps_its_token_and_gets_a_second_link),
-	    cmocka_unit_test(one_damaged_slot_is_tolerated_and_two_are_an_error),
+	    cmocka_unit_test(lock_file_works_with_one_damaged_token_copy_but_not_with_two),
 	    cmocka_unit_test(io_error_never_issues_a_token_twice),
 	    cmocka_unit_test(tokens_rise_across_a_power_loss),
 	    cmocka_unit_test(tokens_rise_across_a_power_loss_after_a_failed_sync),

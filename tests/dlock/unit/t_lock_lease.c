@@ -42,7 +42,7 @@ static void command_gets_its_grace_period_and_is_killed_before_expiry(void **sta
 	}
 }
 
-static void actions_are_due_in_the_order_hold_renew_stop(void **state)
+static void an_aging_lease_is_first_held_then_renewed_then_given_up(void **state)
 {
 	struct lease l;
 
@@ -167,7 +167,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(lease_starts_when_the_request_is_sent),
 	    cmocka_unit_test(command_gets_its_grace_period_and_is_killed_before_expiry),
-	    cmocka_unit_test(actions_are_due_in_the_order_hold_renew_stop),
+	    cmocka_unit_test(an_aging_lease_is_first_held_then_renewed_then_given_up),
 	    cmocka_unit_test(renewal_is_retried_until_the_stop_time),
 	    cmocka_unit_test(the_documented_store_outage_durations_do_not_stop_the_command),
 	    cmocka_unit_test(lease_uses_the_ttl_that_the_store_granted),

@@ -49,7 +49,7 @@ static void a_slot_is_a_minute_an_hour_or_a_local_day(void **state)
 	                 noon + 36 * HOUR / S);
 }
 
-static void note_keeps_only_the_most_recent_time_slots_in_which_a_job_ran(void **state)
+static void run_record_keeps_only_the_most_recent_time_slots_of_a_job(void **state)
 {
 	struct buf note = {0};
 	struct err e;
@@ -105,7 +105,7 @@ static void each_slot_keeps_its_latest_outcome(void **state)
 	buf_done(&note);
 }
 
-static void malformed_note_of_finished_time_slots_is_rejected(void **state)
+static void malformed_record_of_finished_time_slots_is_rejected(void **state)
 {
 	static const char *const wrong[] = {" ",   "60  120", "60 x",
 	                                    "-60", "60\n",    "99999999999999999999"};
@@ -238,10 +238,10 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_slot_is_a_minute_an_hour_or_a_local_day),
-	    cmocka_unit_test(note_keeps_only_the_most_recent_time_slots_in_which_a_job_ran),
+	    cmocka_unit_test(run_record_keeps_only_the_most_recent_time_slots_of_a_job),
 	    cmocka_unit_test(each_slot_keeps_its_latest_outcome),
 	    cmocka_unit_test(merging_two_run_records_keeps_outcomes_and_adds_only_later_time_slots),
-	    cmocka_unit_test(malformed_note_of_finished_time_slots_is_rejected),
+	    cmocka_unit_test(malformed_record_of_finished_time_slots_is_rejected),
 	    cmocka_unit_test(machines_with_skewed_clocks_run_each_minute_once),
 	    cmocka_unit_test(history_keeps_the_last_runs_and_their_outcomes),
 	    cmocka_unit_test(names_are_sorted_bytewise_and_deduplicated),

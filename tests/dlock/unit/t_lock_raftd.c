@@ -355,7 +355,7 @@ static void lock_is_lost_when_another_session_holds_its_key(void **state)
 }
 
 /* Consul rejects some names in a URL path, but accepts them in a transaction. */
-static void name_rejected_in_a_path_is_read_by_a_transaction(void **state)
+static void lock_is_read_by_a_transaction_if_the_server_rejects_its_url(void **state)
 {
 	static const char nothing[] = "{\"Results\":[],\"Errors\":null}";
 	const char *const refusals[] = {"301 Moved Permanently", "400 Bad Request"};
@@ -380,7 +380,7 @@ static void name_rejected_in_a_path_is_read_by_a_transaction(void **state)
 	}
 }
 
-static void note_is_written_only_while_the_lock_is_held(void **state)
+static void data_attached_to_a_lock_is_written_only_while_it_is_held(void **state)
 {
 	const struct script script = {{answer("200 OK", FREE), answer("200 OK", created),
 	                               answer("200 OK", DONE), answer("200 OK", DONE),
@@ -421,7 +421,7 @@ static void ttl_rejected_by_consul_is_reported(void **state)
 }
 
 /* The error is permanent, because waiting does not help if the store is another cluster. */
-static void store_without_the_named_cluster_is_rejected(void **state)
+static void server_that_does_not_confirm_the_cluster_name_is_rejected(void **state)
 {
 	const struct script script = {{answer("200 OK", created)}, SCRIPT_LINGER, false, NULL};
 	struct raftd_world w;
@@ -445,10 +445,10 @@ int main(void)
 	    cmocka_unit_test(blocking_query_spends_its_whole_timeout_on_one_host),
 	    cmocka_unit_test(lock_is_lost_when_its_session_ends),
 	    cmocka_unit_test(lock_is_lost_when_another_session_holds_its_key),
-	    cmocka_unit_test(name_rejected_in_a_path_is_read_by_a_transaction),
-	    cmocka_unit_test(note_is_written_only_while_the_lock_is_held),
+	    cmocka_unit_test(lock_is_read_by_a_transaction_if_the_server_rejects_its_url),
+	    cmocka_unit_test(data_attached_to_a_lock_is_written_only_while_it_is_held),
 	    cmocka_unit_test(ttl_rejected_by_consul_is_reported),
-	    cmocka_unit_test(store_without_the_named_cluster_is_rejected),
+	    cmocka_unit_test(server_that_does_not_confirm_the_cluster_name_is_rejected),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -118,7 +118,7 @@ static void a_range_of_consecutive_tokens_needs_two_syncs(void **state)
 	tmp_dir_free(dir);
 }
 
-static void either_token_slot_can_be_damaged_without_reusing_a_reserved_token(void **state)
+static void no_token_is_reused_if_either_copy_of_the_counter_is_damaged(void **state)
 {
 	(void)state;
 	for (off_t slot = 0; slot < SLOTS; slot++) {
@@ -150,7 +150,7 @@ static void a_backup_restored_within_a_reserved_token_range_repeats_no_token(voi
 	}
 }
 
-static void a_floor_inside_the_reserved_range_raises_the_next_token_above_it(void **state)
+static void next_token_exceeds_a_minimum_set_inside_the_reserved_range(void **state)
 {
 	char *dir = new_store(3);
 
@@ -276,9 +276,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_range_of_consecutive_tokens_needs_two_syncs),
-	    cmocka_unit_test(either_token_slot_can_be_damaged_without_reusing_a_reserved_token),
+	    cmocka_unit_test(no_token_is_reused_if_either_copy_of_the_counter_is_damaged),
 	    cmocka_unit_test(a_backup_restored_within_a_reserved_token_range_repeats_no_token),
-	    cmocka_unit_test(a_floor_inside_the_reserved_range_raises_the_next_token_above_it),
+	    cmocka_unit_test(next_token_exceeds_a_minimum_set_inside_the_reserved_range),
 	    cmocka_unit_test(no_token_range_is_reserved_while_tokens_exceed_the_current_time),
 	    cmocka_unit_test(tokens_of_all_versions_increase_after_a_power_loss),
 	};

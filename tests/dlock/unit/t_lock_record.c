@@ -114,7 +114,7 @@ static size_t watch_and_write(struct buf *object, int64_t from_ms, int64_t to_ms
 	return count;
 }
 
-static void processes_with_unrelated_clocks_add_up_their_waits_to_expire_a_holder(void **state)
+static void dead_holder_expires_when_the_waits_of_all_callers_add_up_to_its_ttl(void **state)
 {
 	struct buf object = {0};
 
@@ -242,7 +242,7 @@ int main(void)
 	    cmocka_unit_test(a_format_1_record_round_trips_and_other_formats_are_rejected),
 	    cmocka_unit_test(mutated_record_is_rejected_or_can_be_encoded_again),
 	    cmocka_unit_test(dead_holders_expire_by_the_local_clock_and_not_by_the_server_time),
-	    cmocka_unit_test(processes_with_unrelated_clocks_add_up_their_waits_to_expire_a_holder),
+	    cmocka_unit_test(dead_holder_expires_when_the_waits_of_all_callers_add_up_to_its_ttl),
 	    cmocka_unit_test(only_fair_callers_respect_the_queue),
 	    cmocka_unit_test(valid_leases_never_exceed_the_holder_limit),
 	};

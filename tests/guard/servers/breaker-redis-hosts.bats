@@ -165,7 +165,7 @@ saved=0 until=24 probed=64
 	[ "$(counts)" = 'closed 1 1 1' ]
 }
 
-@test "an unused breaker expires unless it is tripped, and eviction is reported once" {
+@test "an unused breaker expires from Redis unless it was opened by breaker trip" {
 	days() { echo $((($(redis ttl breaker:api) + 3600) / 86400)); }
 	breaker check api
 	[ "$(days)" -eq 30 ]
@@ -226,7 +226,7 @@ saved=0 until=24 probed=64
 	[[ $output == *'"breaker/unavailable"'* ]]
 }
 
-@test "a saga step uses the shared breaker, and the local copy without the server" {
+@test "a saga step is refused by an open shared breaker, even after the server goes down" {
 	export SAGARUN_STORE=$PWD/sagas SAGARUN_KEYS=$PWD/keys
 	echo '{"saga":"s","steps":[{"id":"a","breaker":"api","run":"echo a >>did"}]}' >s.json
 	sagarun run s.json

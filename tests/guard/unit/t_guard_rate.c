@@ -41,7 +41,7 @@ static void rate_is_parsed_as_count_per_duration(void **state)
 }
 
 /* Callers arrive at random times.  Each caller either waits until it is admitted or gives up. */
-static void no_period_exceeds_the_rate(void **state)
+static void admitted_calls_never_exceed_the_rate_and_burst(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -203,7 +203,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(rate_is_parsed_as_count_per_duration),
-	    cmocka_unit_test(no_period_exceeds_the_rate),
+	    cmocka_unit_test(admitted_calls_never_exceed_the_rate_and_burst),
 	    cmocka_unit_test(full_burst_is_allowed_after_an_idle_period),
 	    cmocka_unit_test(earlier_calls_still_delay_the_next_call_after_a_reboot),
 	    cmocka_unit_test(the_stored_rate_does_not_override_the_rate_of_a_caller),
