@@ -146,7 +146,7 @@ has_few_connections() {
 	[ "$(sed -n 's/^[a-z_]*_connections //p' metrics)" -lt 1100 ]
 }
 
-@test "a daemon limits the number of unauthenticated clients that use memory" {
+@test "a daemon keeps only a few of 1,500 slow unauthenticated connections open" {
 	each_daemon keeps_few_who_take_memory
 }
 

@@ -73,7 +73,7 @@ first_part() {
 	[ ! -e ran ]
 }
 
-@test "dlock hold: truncated output makes the script exit" {
+@test "dlock hold: a script that evals a truncated copy of its output exits" {
 	sleep 1000 3>&- &
 	local sleeper=$!
 	dlock hold 'a b*?$(c)' --pid $sleeper >text
@@ -85,7 +85,7 @@ first_part() {
 	stop $sleeper
 }
 
-@test "sagarun begin: truncated output makes the script exit" {
+@test "sagarun begin: a script that evals a truncated copy of its output exits" {
 	sagarun begin -i one >text
 	cuts text
 	DLOCK_STORE=sagas/sagarun dlock saga-one sh -c 'touch held; exec sleep 1000' 3>&- &

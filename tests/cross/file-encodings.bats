@@ -89,7 +89,7 @@ imported() {
 	echo '[]' | evlog append s
 }
 
-@test "an array is one commit with --atomic, and an invalid element is reported with its line" {
+@test "evlog append reports the line of an invalid event in a JSON array" {
 	printf '\n[{"specversion":"1.0","type":"A"},\n{"specversion":"1.0","type":7}]\n{' >odd
 	evlog init
 	run -65 --separate-stderr evlog append s --atomic odd
@@ -186,7 +186,7 @@ imported() {
 	[ "$(handled order)" = 7 ]
 }
 
-@test "a script with Windows line endings is reported as such, and not as missing" {
+@test "the error for a script with Windows line endings names the line endings as the cause" {
 	printf '#!/bin/sh\r\necho done\r\n' >script
 	chmod +x script
 	for wrapper in 'deadline 60s --' 'dlock --store locks job' 'vigil --store runs run j --'; do

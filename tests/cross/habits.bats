@@ -99,7 +99,7 @@ reports() {
 	nothing_wrong
 }
 
-@test "-h after the name of a command belongs to the command" {
+@test "-h after the name of a wrapped command is passed to that command" {
 	[ "$(dlock a echo -h)" = -h ]
 	[ "$(backoff -- echo -h)" = -h ]
 	[ "$(span run a -- echo -h)" = -h ]
@@ -125,7 +125,7 @@ reports() {
 	[ "$(dcache get k)" = -hX9q ]
 }
 
-@test "a -- that belongs to the command does not make span, jlog or tally run the wrong command" {
+@test "span, jlog and tally refuse a line whose only -- belongs to the wrapped command" {
 	refuses 'span run deploy -- dlock production -- touch ran' \
 	    span run deploy dlock production -- touch ran
 	refuses 'jlog run a=b -- dlock production -- touch ran' \
@@ -194,7 +194,7 @@ reports() {
 }
 
 # bats test_tags=quick
-@test "a missing -- gives the corrected line in every wrapper" {
+@test "if -- is missing before the command, each wrapper prints the corrected command line" {
 	local name form own count=0
 	while IFS=$'\t' read -r name form; do
 		[[ $name == *' '* || $form != [a-z]* ]] || continue
@@ -231,7 +231,7 @@ reports() {
 }
 
 # bats test_tags=quick
-@test "every verb has --json, unless it is listed here as printing no report" {
+@test "every verb that prints a report accepts --json" {
 	local tool verb
 	# These verbs print no report.  They change state, run a command, draw a screen, or print a
 	# value, shell code or a fixed format.
@@ -259,7 +259,7 @@ reports() {
 	nothing_wrong
 }
 
-@test "--json works without the default verb" {
+@test "vigil and shoal accept --json without a verb" {
 	vigil run job -- true
 	[ "$(vigil --json | jq -r .job)" = job ]
 	[ "$(shoal --json | jq -r 'select(.part == "vigil") | .well')" = true ]
@@ -366,7 +366,7 @@ reports() {
 	fails_at '4: more than'
 }
 
-@test "a truncated indented value is refused without waiting for the end of the input" {
+@test "evlog append refuses a truncated multi-line JSON value before its input ends" {
 	local pipe
 	mkfifo input
 	exec {pipe}<>input

@@ -23,7 +23,7 @@ no_hint_on_terminal() {
 	[ -z "$output" ]
 }
 
-@test "a usual wrong guess gets a hint in its one-line usage error" {
+@test "the usage error for a commonly guessed verb or option names the correct form" {
 	local line hint wrong=0
 	while IFS='|' read -r line hint; do
 		# shellcheck disable=SC2086 # a list of words
@@ -71,7 +71,7 @@ no_hint_on_terminal() {
 	[ "$wrong" -eq 0 ]
 }
 
-@test "a hint follows the message, and appears only where it applies" {
+@test "a usage error has a hint only for the specific mistake that the hint corrects" {
 	run -64 raftctl set k v
 	[ "$output" = "raftctl: unknown verb 'set' (use 'put'); see 'raftctl --help'" ]
 	run -64 raftctl member set
@@ -100,7 +100,7 @@ no_hint_on_terminal() {
 	hints_on_terminal 127 'options belong before' 'dlock job -n true'
 }
 
-@test "evlog suggests -x none on a terminal if version 0 is expected of a new stream" {
+@test "on a terminal, evlog append -x 0 to a new stream suggests -x none" {
 	needs_terminal
 	hints_on_terminal 10 'use -x none' 'evlog append new -t T -x 0 -d a=1'
 }
@@ -119,7 +119,7 @@ no_hint_on_terminal() {
 	no_hint_on_terminal 'raftctl del a/ --recurse'
 }
 
-@test "on a terminal, the guards and dcache explain an unknown name or a surprising listing" {
+@test "on a terminal, breaker check, bulkhead status and dcache ls print explanatory hints" {
 	needs_terminal
 	hints_on_terminal 0 'no calls yet' 'breaker check typo'
 	hints_on_terminal 0 'guards of all tools' 'bulkhead status'

@@ -44,7 +44,7 @@ refused() {
 	LINES
 }
 
-@test "an option or operand that names a store, path or address is validated like a variable" {
+@test "a path or address argument that ends in a carriage return is refused" {
 	local command
 	# shellcheck disable=SC2086 # the words of a command
 	while read -r command; do
@@ -79,7 +79,7 @@ refused() {
 	refused "(byte 1, 0x7f)" env EVLOG_STORE=$'\x7fx' evlog read s
 }
 
-@test "the suggested command renames a store that was created under the wrong name" {
+@test "the error for a store path with a control character suggests a working mv command" {
 	local name wrong
 	for name in lk "it's 5%\\1" -x; do
 		for wrong in "$PWD/$name$cr" "$PWD/$name"$'\n' "$name"$'\x01'"$cr"; do
@@ -97,7 +97,7 @@ refused() {
 	[ -z "$(ls -A)" ]
 }
 
-@test "no rename is suggested if a store with the right name also exists" {
+@test "no mv is suggested if a store exists both with and without a trailing carriage return" {
 	evlog init st
 	cp -r st "st$cr"
 	EVLOG_STORE=st$cr run --separate-stderr evlog read s

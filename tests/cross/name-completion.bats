@@ -77,7 +77,7 @@ serve() {
 	offers key "dcache -s $dir del u" user/7
 }
 
-@test "bash gets unprintable characters in quotes, and they still name the key" {
+@test "bash completion quotes the unprintable characters of a cache key" {
 	local dir=$PWD/cache key=$'a\302\2331m\342\200\256\303\244' word
 	mkdir cache
 	dcache -s "$dir" set "$key" 1h x

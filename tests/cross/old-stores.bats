@@ -65,7 +65,7 @@ opens_dlock() {
 }
 
 # bats test_tags=quick
-@test "locks written by a release continue their fencing tokens" { each_release opens_dlock; }
+@test "fencing tokens keep increasing for locks written by a release" { each_release opens_dlock; }
 
 # serves COMMAND...: starts a daemon on daemon.sock, and waits until it listens.
 serves() {

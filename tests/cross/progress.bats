@@ -34,7 +34,7 @@ is_line_erased() { [[ $(grep -aF $'\e[K' seen | tail -n 1) == *$'\r\e[K' ]]; }
 	[ "$output" = '' ]
 }
 
-@test "evlog consume prints complete lines between the output of its command" {
+@test "the progress display of evlog consume does not garble the output of its command" {
 	seq 20 | evlog append -q s -t T
 	shows_progress '^evlog: consume: [0-9]+ of 20 events' \
 	    'evlog consume c -n 1 -- sh -c "cat >/dev/null; echo batch"'

@@ -66,7 +66,7 @@ is_refused() {
 	esac
 }
 
-@test "no tool takes a remote location for a new local path" {
+@test "every tool refuses a remote URL or USER@HOST:PATH where it expects a local path" {
 	local path outcome command failures=0
 	for path in gs://bucket/x sftp://ann:secret@host/x ann@host:/x/y ann@host:/; do
 		while read -r outcome command; do
@@ -81,7 +81,7 @@ is_refused() {
 }
 
 # bats test_tags=quick
-@test "existing paths, explicit local paths and other names with a colon keep working" {
+@test "shoal backup accepts a path with a colon if the path is clearly local" {
 	local path
 	run -78 shoal backup s3://bucket/shoal
 	run -78 shoal backup host:/srv
@@ -95,7 +95,7 @@ is_refused() {
 	evlog init ann@host:/events
 }
 
-@test "a backup to a new directory named HOST:PATH gives advice once, and not under cron" {
+@test "shoal backup to HOST:PATH warns once that the backup stays on this host" {
 	CI=true run -0 shoal backup vault:shoal/a
 	[[ $output == *"stays on this host, in './vault:shoal'"* ]]
 	CI=true run -0 shoal backup vault:shoal/b

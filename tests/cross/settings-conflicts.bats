@@ -22,7 +22,7 @@ setup() {
 	[[ -z $output && -d old ]]
 }
 
-@test "FLEET is 0 or 1, and a fleet without a cluster gets a warning" {
+@test "dlock refuses FLEET=true or FLEET=yes, and warns if FLEET=1 is set without a cluster" {
 	for value in true yes 01; do
 		printf '%s\n' RAFTD_STORE=locks "FLEET=$value" >"env"
 		run -78 dlock job true
@@ -40,7 +40,7 @@ setup() {
 	[[ $output == *"line 1: a carriage return"* ]]
 }
 
-@test "a space or a comment after a store does not create a second store" {
+@test "a store path that ends in a space or a comment is refused unless it already exists" {
 	: >"env"
 	for store in 'lk ' 'lk # the locks' 'lk #locks' "file:$PWD/lk "; do
 		DLOCK_STORE=$store run -78 dlock job true
@@ -58,7 +58,7 @@ setup() {
 	[[ $output == *"but 'lk' exists too"* ]]
 }
 
-@test "a file that others can replace is used with a warning" {
+@test "a settings file that other users can replace is used with a warning" {
 	mkdir -m 777 open
 	echo "DLOCK_STORE=$PWD/locks" >open/env
 	SHOAL_ENV=$PWD/open/env
@@ -74,7 +74,7 @@ setup() {
 	[[ $output == *"the group 61001 can change this file"* ]]
 }
 
-@test "a relative store and an unexpanded variable are used with a warning" {
+@test "a relative store path or a quoted variable in the settings file causes a warning" {
 	echo DLOCK_STORE=locks >"env"
 	run -0 dlock job true
 	[[ ${#lines[@]} == 1 && $output == *"DLOCK_STORE"*"is a relative path"* && -d locks ]]
@@ -88,7 +88,7 @@ setup() {
 	[[ $output == *"is not expanded in this file: write out the full value" ]]
 }
 
-@test "two values for a setting stop only the tools that use it" {
+@test "conflicting values for a setting cause an error only in the tools that use the setting" {
 	printf '%s\n' "EVLOG_STORE=$PWD/a" "EVLOG_STORE=$PWD/b" >"env"
 	run -0 --separate-stderr dlock job echo ran
 	[[ $output == ran && $stderr == *"line 2: EVLOG_STORE already has another value"* ]]
@@ -101,7 +101,7 @@ setup() {
 	run -3 breaker -N a -- sh -c 'exit 3'
 }
 
-@test "FLEET can be no, false or off, and another word stops only the tools that lock" {
+@test "FLEET accepts no, false and off, and an invalid FLEET value does not stop evlog" {
 	for value in no false Off; do
 		printf '%s\n' "RAFTD_STORE=$PWD/fleet" "FLEET=$value" >"env"
 		dlock job true

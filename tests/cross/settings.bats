@@ -58,7 +58,7 @@ set_lines() {
 	[ -d here ]
 }
 
-@test "with FLEET=1, a nested lock warns if it inherits the outer lock's local directory" {
+@test "with FLEET=1, a nested lock warns if it inherits a local store from the outer dlock" {
 	set_lines "RAFTD_STORE=$PWD/fleet" "FLEET=1"
 	run -0 dlock --store here a dlock b true
 	[[ $output == *"/here', like the enclosing lock"*"env -u DLOCK_STORE"* ]]
@@ -90,7 +90,7 @@ set_lines() {
 	[[ $status -eq 78 && -z $output && $stderr == *"line 1: "* ]]
 }
 
-@test "an invalid line does not prevent a monitored command from running" {
+@test "vigil run still runs its command if the settings file has an invalid line" {
 	set_lines "NO_SETTING=1" "VIGIL_STORE=$PWD/runs"
 	run --separate-stderr vigil run backup -- echo ran
 	[[ $status -eq 0 && $output == ran && $stderr == *"line 1: "*"'NO_SETTING'"* ]]

@@ -14,7 +14,7 @@ setup() {
 # store_is TEXT: shoal status shows this store for locks.
 store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')" = "$1" ]; }
 
-@test "a tool's own variable comes before SHOAL_STORE, and the environment before the settings" {
+@test "RATELIMIT_STORE takes precedence over SHOAL_STORE" {
 	echo "SHOAL_STORE=$url" >settings
 	run ratelimit check -N api 1/h
 	[[ $status != 0 && $output == *PostgreSQL* && ! -e state ]]
@@ -43,7 +43,7 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 	[[ ! -e ran && ! -e dir ]]
 }
 
-@test "other tools ignore SHOAL_STORE, and refuse PostgreSQL as their own store" {
+@test "breaker, dcache and vigil ignore SHOAL_STORE and refuse a PostgreSQL URL" {
 	export SHOAL_STORE=$url
 	breaker -N api -- true
 	vigil run job -- true

@@ -19,7 +19,7 @@ setup() {
 	[ "$(sagarun list --json | wc -l)" = 1 ]
 }
 
-@test "a store created directly in an empty state directory is not moved to a subdirectory" {
+@test "an event store at the top of the state directory stays there when other tools use it" {
 	echo 1 | evlog append s -t T
 	dlock a sagarun submit x y
 	rm state/FORMAT
@@ -28,7 +28,7 @@ setup() {
 	[ "$(evlog read s -o data | head -n 1)" = 1 ]
 }
 
-@test "stores in subdirectories are restored into an empty directory" {
+@test "shoal restore restores evlog and sagarun subdirectories into a new state directory" {
 	dlock a sagarun submit x y
 	echo 1 | evlog append s -t T
 	shoal backup b

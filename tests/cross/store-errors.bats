@@ -176,7 +176,7 @@ answers() {
 	done
 }
 
-@test "a mistyped address is not printed, and does not become a directory" {
+@test "a malformed store address is refused without printing its password" {
 	local store before
 	before=$(ls -A)
 	for store in ' redis://:hunter2@db' :hunter2@db:6379 10.0.0.1:6380,password=hunter2 \

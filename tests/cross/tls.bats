@@ -123,7 +123,7 @@ is_served() {
 }
 has_reloaded() { [ "$(grep -c 'certificate reloaded' log)" = "$1" ]; }
 
-@test "each daemon closes the connections of a client CA that SIGHUP has replaced" {
+@test "each daemon disconnects clients whose CA is no longer trusted after SIGHUP" {
 	local daemon pid held to known_pid known_to
 	mkdir other
 	(cd other && raftctl keygen --tls client)

@@ -165,7 +165,7 @@ nothing_wrong() {
 	nothing_wrong "${wrong[@]}"
 }
 
-@test "tools tolerate closed standard streams" {
+@test "--version works with stdin or stderr closed, and exits with status 74 if stdout is closed" {
 	local wrong=() tool
 	for tool in "${tools[@]}"; do
 		"$tool" --version <&- | grep -q . || wrong+=("$tool: stdin")

@@ -73,7 +73,7 @@ readme_story_is_in() {
 }
 
 # bats test_tags=quick
-@test "the demo has at most 100 lines, and its commands do the same in a plain shell" {
+@test "the commands that the demo prints give the same results when pasted into bash" {
 	export TMPDIR=$PWD
 	# The demo needs three consecutive ports.  These are below the range of free_port.
 	DEMO_PORTS=$((1000 + SRANDOM % 150)) bash "$root/examples/demo/story.sh" \

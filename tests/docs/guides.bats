@@ -73,7 +73,7 @@ program() {
 	[[ $output == *"backup on "*" failed: exit 3"* ]]
 }
 
-@test "the guide to alerts runs, and its crontab alerts when a queue stays too long" {
+@test "the crontab of the alerts guide reports a queue length that stays above its maximum" {
 	GUIDE_TEST=$BATS_TEST_TMPDIR run_examples "$docs/vigil/alerts.md" 3>&-
 	wait_for 60 no_guide_processes
 	tally set queue_length 150
@@ -110,7 +110,7 @@ program() {
 	[ "$output" = published ]
 }
 
-@test "the sagarun guide's deployment recovers from a crash, and also rolls back in a new store" {
+@test "the sagarun guide's deployment script rolls back a crashed or failed deployment" {
 	run_guide sagarun
 	cd tmp/*/ && export SAGARUN_STORE=$PWD/sagas
 	run -3 run_crontab < <(block sagarun crontab)

@@ -79,7 +79,7 @@ run_other_examples() {
 stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 
 # manual.bats checks that the pages exist.
-@test "every help ends with an example and its page, within 80 columns" {
+@test "every --help text ends with an example and the name of its man page" {
 	local tool verb text page
 	for tool in "${B:?}"/bin/*; do
 		tool=${tool##*/}
@@ -98,7 +98,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	done
 }
 
-@test "the help of dlock and of each guard names all its verbs, and so does 'help'" {
+@test "the --help text of dlock and of each guard tool lists all its verbs" {
 	local tool verb
 	for tool in backoff breaker bulkhead deadline dlock ratelimit; do
 		[[ $("$tool" help) == *$'\nExample:\n'*"Manual: man $tool" ]]

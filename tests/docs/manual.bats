@@ -32,7 +32,7 @@ names_of() { sed -n '/^\.Sh NAME/,/^\.Nd/s/^\.Nm \([^ ]*\).*/\1/p' "$@"; }
 	done | no_lines
 }
 
-@test "each verb of a tool with several pages is a name of exactly one page" {
+@test "if a tool has several man pages, each verb is documented in exactly one of them" {
 	local tool verb
 	names_of man/* | sort >"$BATS_TEST_TMPDIR/names"
 	uniq -d "$BATS_TEST_TMPDIR/names" | grep -vx shoal | no_lines

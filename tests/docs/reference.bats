@@ -85,7 +85,7 @@ man_page() {
 	[ -z "$output" ]
 }
 
-@test "lists, tables, examples and references become Markdown, and other text stays text" {
+@test "scripts/reference converts man page lists, tables, examples and links to Markdown" {
 	man_page one <<-'PAGE'
 	See
 	.Xr one 1 ,
@@ -126,7 +126,7 @@ man_page() {
 	grep -qxF '| [one(1)](one.1.md) | an example |' out/README.md
 }
 
-@test "a page without a source is removed, and a link to a missing section is an error" {
+@test "scripts/reference deletes stale pages, and fails on a link to a missing section" {
 	man_page one <<<'Text.'
 	man_page two <<<'.Sx Nowhere'
 	"$root/scripts/reference" out one.1

@@ -44,7 +44,7 @@ problem_kinds() {
 	(cd "$root" && kinds_in dlock 'problem_id = ' lib/dlock/*/*.c)
 }
 
-@test "the page has an entry for each kind of problem in doctor's source" {
+@test "the troubleshooting pages have an entry for each kind of problem that doctor reports" {
 	local kind
 	problem_kinds >kinds
 	# A lower number means that the patterns above no longer match the source.
@@ -232,7 +232,7 @@ problem_kinds() {
 	is_repaired
 }
 
-@test "an unfinished script is reported, and then undone or dismissed" {
+@test "a killed saga script is reported, and sagarun undo or dismiss clears the problem" {
 	local fix
 	begin_repair 'A saga is stuck'
 	for fix in undo dismiss; do

@@ -10,7 +10,7 @@ setup() {
 
 teardown() { walkthrough_teardown; }
 
-@test "the tutorial runs from the first alert to the loss of a host" {
+@test "all commands of the tutorial run in order" {
 	sed "s/:18500/:$(free_port)/g; t; s/:18520/:$(free_port)/g" "$page" >ports.md
 	# The reader opens the web page in a browser just before stopping the servers.
 	url=$(sed -n 's/^Open <\(http:[^>]*\)>.*/\1/p' ports.md)

@@ -17,7 +17,7 @@ teardown() { stop_started; }
 
 unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 
-@test "a daemon without its file in /etc/default suggests what to write there" {
+@test "a daemon's unit prints sample OPTIONS lines if its file in /etc/default is missing" {
 	run unit
 	[[ $status -eq 78 && $output == *"/etc/default/raftd says how"* ]]
 	[[ $(grep -c '^OPTIONS="--listen .*"' <<<"$output") -eq 2 ]]
@@ -55,7 +55,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[[ $(unit) == *" $PWD/cred/key" ]]
 }
 
-@test "vigil gets its own key, or else the cluster key with a warning" {
+@test "vigil's unit falls back to the cluster key with a warning if vigil has no key of its own" {
 	export OPTIONS=--check CREDENTIALS_DIRECTORY=$PWD
 	raftctl keygen key
 	echo none >own-key
@@ -67,7 +67,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[ "$output" = "<--check> $PWD/own-key" ]
 }
 
-@test "vigil gets the receivers file if it exists" {
+@test "vigil's unit sets VIGIL_RECEIVERS only if a receivers file is configured" {
 	export OPTIONS=VIGIL_RECEIVERS CREDENTIALS_DIRECTORY=$PWD
 	echo none >receivers
 	run -1 "$top/share/systemd/unit" vigil printenv
@@ -76,7 +76,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[ "$output" = "$PWD/receivers" ]
 }
 
-@test "vigil's copy of the receivers file is renewed, unless a drop-in names another file" {
+@test "vigil's unit updates its copy of the receivers file, unless a drop-in overrides the path" {
 	[ "$(id -u)" = 0 ] || skip 'by design: only root renews the copy'
 	export OPTIONS=VIGIL_RECEIVERS RUNTIME_DIRECTORY=$PWD/run
 	renew() { PATH=$PWD/bin:$PATH "$top/share/systemd/unit" --receivers file run/receivers; }
@@ -137,7 +137,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[[ $output == "x.service does not use key; "* ]]
 }
 
-@test "each unit checks all of its credentials at a reload" {
+@test "each unit's ExecReload line lists every credential that the unit loads" {
 	local file credential count=0
 	while IFS=: read -r file credential; do
 		grep -E "^ExecReload=.*--reload .* ${credential#*=}( |$)" "$file"

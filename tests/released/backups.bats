@@ -11,7 +11,7 @@ use_own_stores() {
 	export VIGIL_STORE=$PWD/jobs
 }
 
-@test "a release's backup is restored, and only sagas from 0.1.0 need --trust-store" {
+@test "the current shoal restores a backup made by a released version" {
 	check() {
 		local trust=()
 		use_own_stores

@@ -47,7 +47,7 @@ finds_unsorted_variables() {
 	exits_with 1 old why --key k --env b --env a
 }
 
-@test "a release's cached result with unsorted --env is found and removed" {
+@test "dcache finds a result that a released version cached with unsorted --env options" {
 	each_old finds_unsorted_variables dcache
 }
 

@@ -168,7 +168,7 @@ watch_through_restore() {
 	done
 }
 
-@test "a watch reports the keys that a restore removed, as in the released version" {
+@test "released and current raftctl watch report the same deletions after a snapshot restore" {
 	each_old_in_soak watch_through_restore
 }
 
@@ -194,7 +194,7 @@ lost_log_is_named() {
 	raftd_setup
 }
 
-@test "a member of the old version that lost its log is reported" {
+@test "raftctl doctor reports a member that runs version 0.1.0 and has lost its log" {
 	with_release cc249fb lost_log_is_named
 }
 
@@ -259,6 +259,6 @@ old_node_keeps_its_key() {
 	raftd_setup
 }
 
-@test "a cluster key change reports a node that runs the old version" {
+@test "raftctl key change exits with status 75 while a node still runs version 0.1.0" {
 	with_release cc249fb old_node_keeps_its_key
 }

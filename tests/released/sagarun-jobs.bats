@@ -80,7 +80,7 @@ handles_other_sagas() {
 }
 
 # The first release is not tested, because it stops at the first job that it reads.
-@test "a release lists, resumes and removes the other sagas of a store with jobs" {
+@test "an old release still lists, resumes and removes sagas in a store that also has jobs" {
 	with_release b2da2d5 handles_other_sagas
 }
 
@@ -100,7 +100,7 @@ works_in_old_store() {
 	[ "$(xargs <ran)" = 'ended job due' ]
 }
 
-@test "a worker runs and removes jobs in a store of a release, and leaves its sagas alone" {
+@test "a current worker runs jobs in an old release's store without changing existing sagas" {
 	each_old works_in_old_store sagarun
 }
 
@@ -126,7 +126,7 @@ leaves_renewed_job() {
 	with_old sagarun wait -w 0 o1
 }
 
-@test "a worker of 0.2.0 leaves a job queued if it has new idempotency keys or non-UTF-8 bytes" {
+@test "a 0.2.0 worker leaves resubmitted jobs and jobs with non-UTF-8 arguments queued" {
 	with_release 59a4223 leaves_renewed_job
 }
 
@@ -142,6 +142,6 @@ continues_refused_job() {
 	sagarun wait -w 0 x
 }
 
-@test "a worker of 0.2.0 does not count a breaker's refusals under a new worker as attempts" {
+@test "a 0.2.0 worker finishes a job that an open breaker delayed under a current worker" {
 	with_release 59a4223 continues_refused_job
 }

@@ -28,7 +28,7 @@ shares_slots() {
 	verdict_is '0 slot-done' dlock $once --rerun-failed good touch ran && [ ! -e ran ]
 }
 
-@test "released and current dlock --once skip periods that the other has run, and keep outcomes" {
+@test "released and current dlock --once each skip a period that the other version has run" {
 	use_noon_zone
 	each_old shares_slots
 }

@@ -16,12 +16,12 @@ fails_only_with_release() {
 	run -3 with_old play_history "$seed"
 }
 
-@test "the model finds that 0.2.0 shows a job as ok after a month without cron" {
+@test "the model-based test detects that vigil 0.2.0 shows a late job as ok" {
 	seed=16 with_release 59a4223 fails_only_with_release
 	[[ $output == *'wrong state in ls'*'old:b=ok'*expected*'old:b=LATE'* ]]
 }
 
-@test "the model finds that 0.2.0 sends no alert for a late job" {
+@test "the model-based test detects that vigil 0.2.0 sends no alert for a late job" {
 	seed=35 with_release 59a4223 fails_only_with_release
 	[[ $output == *"wrong alerts: found [], expected ['old:a=LATE']"* ]]
 }

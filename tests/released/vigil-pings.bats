@@ -10,7 +10,7 @@ setup() {
 }
 teardown() { server_teardown; }
 
-@test "ping jobs keep their schedules and their open runs across an upgrade" {
+@test "jobs that report by HTTP ping keep their schedules and unfinished runs after an upgrade" {
 	local rid=0B3DFF70-2A5B-4D0F-9D4C-6A4E6D5B8A11
 	PATH=$released/b2da2d5/bin:$PATH serve
 	for path in plain 'daily?every=24h&grace=3h' "open/start?rid=$rid" bare/start; do

@@ -25,7 +25,7 @@ old_join() {
 # report: runs the line that join has written for cron.
 report() { as root sh -c "$(sed -n 's/^\* \* \* \* \*  root  //p' etc/cron.d/vigil) --no-host"; }
 
-@test "a user who checks their own store keeps the history, the alerts and the mail" {
+@test "a user who runs their own vigil check keeps job history and alerts after an upgrade" {
 	needs_clock
 	as ann vigil run stops 1h -- echo 'before the upgrade'
 	as ann vigil run goes-on 1h -- true
@@ -54,7 +54,7 @@ unread on db1 failed: exit 1 at TIME' ]
 	[ "$(jobs_of root)" = '' ]
 }
 
-@test "after an upgrade, root's check reports the jobs of a user who stopped checking long ago" {
+@test "after an upgrade, root's vigil check reports jobs of a user who no longer runs checks" {
 	as ann vigil run backup -- true
 	mail_of ann
 	as ann touch -d '2 days ago' /home/ann/.local/state/shoal/vigil/table
@@ -64,7 +64,7 @@ unread on db1 failed: exit 1 at TIME' ]
 	[ "$(mail_of root)" = 'backup on db1 failed: exit 1 at TIME' ]
 }
 
-@test "a joined host records the jobs of its users after the upgrade, without any action" {
+@test "after an upgrade, a host reports the jobs of non-root users to its vigil server" {
 	old_join
 	[ "$(stat -c %a etc/shoal)" = 700 ]
 	host_install "$new"
@@ -77,7 +77,7 @@ unread on db1 failed: exit 1 at TIME' ]
 	[ "$(stat -c %a etc/shoal etc/shoal/vigil.key | paste -sd ' ')" = '755 600' ]
 }
 
-@test "the upgrade repairs a host that has joined with a named store or a strict umask" {
+@test "after an upgrade, users' jobs reach the server even if the store's parent had mode 700" {
 	mkdir -m 755 etc/shoal
 	echo VIGIL_STORE=/var/lib/shoal/jobs >etc/shoal/env
 	chmod 644 etc/shoal/env
@@ -102,7 +102,7 @@ unread on db1 failed: exit 1 at TIME' ]
 	run -78 as ann dlock job true
 }
 
-@test "runs that a joined host lost before the upgrade cause no false alert for a late job" {
+@test "runs that the old version failed to record cause no false late alert after an upgrade" {
 	needs_clock
 	as ann vigil run backup 1h -- true
 	mail_of ann

@@ -63,7 +63,7 @@ old_host_new_server() {
 	stop "$server"
 }
 
-@test "a released host reports to a current server, and is then upgraded" {
+@test "a host with a released vigil reports to a current server, before and after its upgrade" {
 	each_old old_host_new_server vigil
 }
 
@@ -112,7 +112,7 @@ new_host_old_server() {
 	stop "$server"
 }
 
-@test "a current host reports to a released server without errors, and the server is upgraded" {
+@test "a host with the current vigil reports to a released server, before and after its upgrade" {
 	each_old new_host_old_server vigil
 }
 
@@ -151,7 +151,7 @@ is_late_after_report() {
 	[ "$(state_of "$1")" = LATE ]
 }
 
-@test "a released server monitors jobs with calendar schedules, and the other jobs of their host" {
+@test "a released vigil server monitors jobs with calendar schedules from a current host" {
 	each_old calendar_and_old_server vigil
 }
 
@@ -198,7 +198,7 @@ upgrade_during_run() {
 	[ "$(with_old vigil ls --json | jq -r .state)" = FAILED ]
 }
 
-@test "a host is upgraded while a job is running, and downgraded" {
+@test "a job that is running during an upgrade of vigil has its failure reported once" {
 	each_old upgrade_during_run vigil
 }
 
@@ -215,6 +215,6 @@ new_options_old_server() {
 	stop "$server"
 }
 
-@test "a server of 0.1.0 honours --ok and --max of a run, but cannot mute a host" {
+@test "a 0.1.0 server shows the right state for runs with --ok or --max" {
 	with_release b2da2d5 new_options_old_server
 }

@@ -34,7 +34,7 @@ wrappers=('dlock production' 'backoff --' 'deadline 1h --' 'breaker -N b --' 'bu
     'ratelimit -N r 9/1s --' 'dcache run 1h --' 'span run s --' 'tally time t_seconds --'
     'jlog run --' 'vigil run job --' 'span run s -- backoff -- dlock production')
 
-@test "each wrapper in a cancelled step stops its command, with one TERM" {
+@test "cancelling a CI step makes each wrapper send exactly one TERM to its command" {
 	for wrapper in "${wrappers[@]}"; do
 		echo "$wrapper"
 		rm -f started signals
@@ -47,7 +47,7 @@ wrappers=('dlock production' 'backoff --' 'deadline 1h --' 'breaker -N b --' 'bu
 	done
 }
 
-@test "a wrapper is also stopped in a script, a pipeline, a substitution and under sh" {
+@test "cancelling a CI step stops a dlock inside a script, pipeline or command substitution" {
 	echo 'dlock production sh work; true' >script
 	# shellcheck disable=SC2016 # The step's shell expands this.
 	for line in 'sh script' 'dlock production sh work | cat' 'x=$(dlock production sh work)' \
@@ -95,7 +95,7 @@ has_looked() {
 	return 1
 }
 
-@test "a lock that becomes free between the runner's INT and TERM starts no command" {
+@test "a waiting dlock does not run its command if it gets the lock after its step is cancelled" {
 	[ "$(cat /proc/1/wchan 2>/dev/null)" != '' ] || skip 'by design: /proc has no wchan here'
 	for line in 'dlock production touch deployed; true' \
 	    'dlock hold --job production; touch deployed'; do
@@ -112,7 +112,7 @@ has_looked() {
 	done
 }
 
-@test "without a cancellation, a step that has waited runs its command" {
+@test "a dlock that waits in a CI step runs its command when the lock becomes free" {
 	hold_lock
 	step_start 'dlock -w 30m production touch deployed; true'
 	wait_for 60 has_looked
@@ -121,7 +121,7 @@ has_looked() {
 	[ -e deployed ]
 }
 
-@test "a wrapper that was put in the background outlives its step" {
+@test "a dlock started in the background keeps running after its CI step ends" {
 	local wrapper='dlock production sh work' wait='until [ -e started ]; do sleep 0.01; done'
 	echo "$wrapper &" >script
 	for line in "$wrapper &" "nohup $wrapper &" "($wrapper &)" "setsid -f $wrapper" \
@@ -150,7 +150,7 @@ has_looked() {
 	done
 }
 
-@test "a background wrapper outlives a step whose shell starts no further command" {
+@test "a background dlock outlives a CI step that then runs only shell builtins" {
 	step 'exec </dev/null; timeout 1h dlock production sh work &
 	    until [ -e started ]; do :; done'
 	wait_for 60 has_no_watcher
@@ -159,7 +159,7 @@ has_looked() {
 	[ ! -e signals ]
 }
 
-@test "a wrapper outlives a step that is not a shell" {
+@test "a wrapper started by a Python CI step keeps running after the step ends" {
 	cat >step.py <<-'END'
 		import subprocess
 		command = 'backoff -n 1 -- sh work'.split()
@@ -204,7 +204,7 @@ has_no_watcher() {
 	wait_for 60 is_free
 }
 
-@test "dlock hold --job fails its step without the lock, and is refused outside GitHub Actions" {
+@test "dlock hold --job -n fails its CI step if the lock is already held" {
 	hold_lock
 	exits_with 75 step 'dlock hold --job -n production; touch later'
 	[ ! -e later ]
@@ -231,7 +231,7 @@ has_no_watcher() {
 	exits_with 143 step 'cat gate'
 }
 
-@test "after the loss of its lock, a job fails although its steps are short" {
+@test "after a CI job loses its lock, even a very short step is terminated" {
 	step 'dlock hold --job production'
 	step 'cat gate >/dev/null 2>&1 &'
 	dlock release --force production --why test 3>&- &
@@ -248,7 +248,7 @@ runner_start() {
 	runner=$!
 }
 
-@test "a CI job's lock is released after Runner.Worker or act dies and the running step ends" {
+@test "a CI job's lock is released after the runner is killed and the running step ends" {
 	for name in Runner.Worker act; do
 		rm -f started
 		runner_start $name 'dlock hold --job production' \
@@ -263,7 +263,7 @@ runner_start() {
 	done
 }
 
-@test "a CI job's lock outlives a parent that is not a CI runner, until a forced release" {
+@test "dlock hold --job keeps its lock after the exit of a parent that is not a CI runner" {
 	runner_start launcher 'dlock hold --job production'
 	wait "$runner"
 	run -75 dlock -w 1.2s production true
@@ -318,7 +318,7 @@ runner_start() {
 	done
 }
 
-@test "CI logs show a skipped --once job, a retry and an empty DLOCK_STORE; cron gets no mail" {
+@test "notices about skipped jobs, retries and an empty DLOCK_STORE are printed in CI" {
 	use_noon_zone
 	run -1 dlock --once=1d report false
 	run -0 env CI=true dlock --once=1d report true
@@ -337,7 +337,7 @@ runner_start() {
 	[[ $output == *'SHOAL_STORE is empty'* ]]
 }
 
-@test "in CI, dcache warns about a key that contains a git repository" {
+@test "in CI, dcache run warns if a --file directory contains .git" {
 	mkdir -p checkout/.git
 	run -0 env CI=true dcache run 1h --file checkout -- true
 	[[ $output == *'checkout/.git'* ]]

@@ -76,7 +76,7 @@ static void the_order_survives_removals_from_the_middle(void **state)
 	heap_done(&h);
 }
 
-static void reserved_nodes_need_no_allocation(void **state)
+static void adding_nodes_after_heap_reserve_allocates_no_memory(void **state)
 {
 	struct heap_node nodes[NODES] = {0};
 	struct heap h = {0};
@@ -112,7 +112,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(the_least_key_is_first_after_random_changes),
 	    cmocka_unit_test(the_order_survives_removals_from_the_middle),
-	    cmocka_unit_test(reserved_nodes_need_no_allocation),
+	    cmocka_unit_test(adding_nodes_after_heap_reserve_allocates_no_memory),
 	    cmocka_unit_test(a_failed_allocation_leaves_the_heap_unchanged),
 	};
 

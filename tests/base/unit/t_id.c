@@ -105,7 +105,7 @@ static void invalid_uuid_is_rejected_and_leaves_the_output_unchanged(void **stat
 	}
 }
 
-static void only_the_form_with_hyphens_is_a_uuid(void **state)
+static void id_is_uuid_requires_hyphens(void **state)
 {
 	(void)state;
 	assert_true(id_is_uuid("00000000-0000-0000-0000-000000000000", 36));
@@ -138,7 +138,7 @@ int main(void)
 	    cmocka_unit_test(later_ids_sort_after_earlier_ids_as_text),
 	    cmocka_unit_test(a_uuid_is_read_in_both_forms_and_both_cases),
 	    cmocka_unit_test(invalid_uuid_is_rejected_and_leaves_the_output_unchanged),
-	    cmocka_unit_test(only_the_form_with_hyphens_is_a_uuid),
+	    cmocka_unit_test(id_is_uuid_requires_hyphens),
 	    cmocka_unit_test(uuid_version_4_changes_only_the_version_and_variant_bits),
 	};
 

@@ -110,7 +110,7 @@ static void nested_values_can_be_iterated(void **state)
 	assert_false(json_each_next(&it, &m));
 }
 
-static void iteration_finds_more_members_than_json_doc_stores(void **state)
+static void iteration_visits_all_members_of_an_object_with_1000_keys(void **state)
 {
 	struct buf b = {0};
 	struct json_doc d;
@@ -144,7 +144,7 @@ int main(void)
 	    cmocka_unit_test(brackets_and_quotes_inside_strings_do_not_end_a_value),
 	    cmocka_unit_test(whitespace_inside_a_value_sets_the_spaced_flag),
 	    cmocka_unit_test(nested_values_can_be_iterated),
-	    cmocka_unit_test(iteration_finds_more_members_than_json_doc_stores),
+	    cmocka_unit_test(iteration_visits_all_members_of_an_object_with_1000_keys),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -54,7 +54,7 @@ static void duplicate_keys_are_rejected_at_every_level(void **state)
 	}
 }
 
-static void keys_that_only_look_alike_are_accepted(void **state)
+static void similar_but_distinct_keys_are_not_duplicates(void **state)
 {
 	static const char *const good[] = {
 	    "{\"a\":1,\"A\":2,\"aa\":3,\"\":4}",
@@ -188,7 +188,7 @@ static void a_hundred_thousand_keys_do_not_take_quadratic_time(void **state)
 		fail_msg("ten times the keys took %.0f times as long", least);
 }
 
-static void members_beyond_the_storage_limit_are_counted_but_not_stored(void **state)
+static void json_scan_counts_all_members_but_stores_only_the_first_64(void **state)
 {
 	struct buf b = {0};
 	struct json_doc d;
@@ -241,11 +241,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(duplicate_keys_are_rejected_at_every_level),
-	    cmocka_unit_test(keys_that_only_look_alike_are_accepted),
+	    cmocka_unit_test(similar_but_distinct_keys_are_not_duplicates),
 	    cmocka_unit_test(duplicates_are_found_in_objects_of_any_size),
 	    cmocka_unit_test(duplicate_key_is_detected_after_large_nested_objects),
 	    cmocka_unit_test(a_hundred_thousand_keys_do_not_take_quadratic_time),
-	    cmocka_unit_test(members_beyond_the_storage_limit_are_counted_but_not_stored),
+	    cmocka_unit_test(json_scan_counts_all_members_but_stores_only_the_first_64),
 	    cmocka_unit_test(depth_is_limited_without_a_crash),
 	};
 

@@ -61,7 +61,7 @@ static void expect_elements(const char *text, const char *want)
 	buf_done(&got);
 }
 
-static void elements_come_one_by_one_however_the_text_is_cut(void **state)
+static void an_array_is_split_into_the_same_elements_for_any_input_chunk_size(void **state)
 {
 	(void)state;
 	expect_elements("[]", "");
@@ -150,7 +150,7 @@ static void split_finds_the_same_elements_as_a_full_scan(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(elements_come_one_by_one_however_the_text_is_cut),
+	    cmocka_unit_test(an_array_is_split_into_the_same_elements_for_any_input_chunk_size),
 	    cmocka_unit_test(non_array_is_rejected_and_truncated_array_is_incomplete),
 	    cmocka_unit_test(split_finds_the_same_elements_as_a_full_scan),
 	};

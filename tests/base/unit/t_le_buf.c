@@ -164,7 +164,7 @@ static void span_longer_than_the_limit_or_the_input_is_rejected(void **state)
 	buf_done(&b);
 }
 
-static void an_empty_reader_is_done_unless_it_has_failed(void **state)
+static void le_is_done_is_true_for_empty_input_and_false_after_a_read_error(void **state)
 {
 	struct le_reader r = {NULL, 0, false};
 
@@ -182,7 +182,7 @@ int main(void)
 	    cmocka_unit_test(random_fields_survive_a_round_trip),
 	    cmocka_unit_test(nothing_is_read_past_the_end),
 	    cmocka_unit_test(span_longer_than_the_limit_or_the_input_is_rejected),
-	    cmocka_unit_test(an_empty_reader_is_done_unless_it_has_failed),
+	    cmocka_unit_test(le_is_done_is_true_for_empty_input_and_false_after_a_read_error),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,7 +21,7 @@ static bool is_hidden(uint32_t c)
 	       (c >= 0x2066 && c <= 0x2069);
 }
 
-static void only_the_listed_characters_are_unprintable(void **state)
+static void only_control_line_separator_and_bidi_characters_are_unprintable(void **state)
 {
 	char text[4];
 
@@ -70,7 +70,7 @@ static void unprintable_characters_are_replaced_or_escaped(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(only_the_listed_characters_are_unprintable),
+	    cmocka_unit_test(only_control_line_separator_and_bidi_characters_are_unprintable),
 	    cmocka_unit_test(unprintable_characters_are_replaced_or_escaped),
 	};
 

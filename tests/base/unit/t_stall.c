@@ -23,7 +23,7 @@ static void work_is_stalled_once_it_has_waited_as_long_as_the_limit(void **state
 	assert_false(stall_is_overdue(1, INT64_MAX, NOW_NS));
 }
 
-static void idle_time_before_an_item_is_due_does_not_make_it_stalled(void **state)
+static void work_that_is_not_overdue_is_not_stalled_even_after_a_long_idle_time(void **state)
 {
 	(void)state;
 	assert_false(is_stalled(0, 1));
@@ -43,7 +43,7 @@ int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(work_is_stalled_once_it_has_waited_as_long_as_the_limit),
-	    cmocka_unit_test(idle_time_before_an_item_is_due_does_not_make_it_stalled),
+	    cmocka_unit_test(work_that_is_not_overdue_is_not_stalled_even_after_a_long_idle_time),
 	    cmocka_unit_test(old_work_is_not_stalled_if_there_was_recent_progress),
 	};
 

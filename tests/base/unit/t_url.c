@@ -53,7 +53,7 @@ static void plain_path_is_used_literally(void **state)
 	}
 }
 
-static void a_file_url_has_escapes_and_parameters(void **state)
+static void percent_escapes_and_parameters_of_a_file_url_are_decoded(void **state)
 {
 	static const struct {
 		const char *text;
@@ -90,7 +90,7 @@ static void a_file_url_has_escapes_and_parameters(void **state)
 	refuse("file://x", EINVAL, "cannot have a host");
 }
 
-static void a_socket_has_a_path_that_fits_into_its_address(void **state)
+static void a_unix_socket_url_accepts_a_path_of_at_most_107_bytes(void **state)
 {
 	char text[200] = "unix:/";
 	struct url u;
@@ -135,7 +135,7 @@ static void a_url_names_its_hosts_in_order(void **state)
 	url_done(&u);
 }
 
-static void a_host_may_repeat_the_scheme_but_not_change_it(void **state)
+static void a_url_with_several_hosts_is_refused_if_their_schemes_differ(void **state)
 {
 	struct url u;
 
@@ -334,10 +334,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(the_url_of_a_request_is_split_and_not_decoded),
 	    cmocka_unit_test(plain_path_is_used_literally),
-	    cmocka_unit_test(a_file_url_has_escapes_and_parameters),
-	    cmocka_unit_test(a_socket_has_a_path_that_fits_into_its_address),
+	    cmocka_unit_test(percent_escapes_and_parameters_of_a_file_url_are_decoded),
+	    cmocka_unit_test(a_unix_socket_url_accepts_a_path_of_at_most_107_bytes),
 	    cmocka_unit_test(a_url_names_its_hosts_in_order),
-	    cmocka_unit_test(a_host_may_repeat_the_scheme_but_not_change_it),
+	    cmocka_unit_test(a_url_with_several_hosts_is_refused_if_their_schemes_differ),
 	    cmocka_unit_test(every_kind_of_store_is_known_by_its_scheme),
 	    cmocka_unit_test(a_password_is_refused_and_never_shown),
 	    cmocka_unit_test(url_with_an_invalid_host_or_port_is_rejected),

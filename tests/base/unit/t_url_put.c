@@ -163,7 +163,7 @@ static void a_written_url_parses_to_the_same_parts(void **state)
 	}
 }
 
-static void any_encoded_password_is_removed_and_decoded(void **state)
+static void a_random_password_parameter_is_extracted_from_the_url_and_decoded(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -222,7 +222,7 @@ int main(void)
 	    cmocka_unit_test(a_password_is_removed_from_the_user_or_the_parameters),
 	    cmocka_unit_test(a_written_url_parses_to_the_same_parts),
 	    cmocka_unit_test(any_password_is_masked_in_a_message),
-	    cmocka_unit_test(any_encoded_password_is_removed_and_decoded),
+	    cmocka_unit_test(a_random_password_parameter_is_extracted_from_the_url_and_decoded),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -32,7 +32,7 @@ static void valid_text_is_cut_between_characters(void **state)
 		assert_longest_valid_cut(text, max);
 }
 
-static void invalid_text_loses_at_most_three_bytes(void **state)
+static void cutting_invalid_utf8_drops_at_most_three_extra_bytes(void **state)
 {
 	const struct span text = span_str("\x80\x80\x80\x80\x80\x80\x80\x80");
 
@@ -45,7 +45,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(valid_text_is_cut_between_characters),
-	    cmocka_unit_test(invalid_text_loses_at_most_three_bytes),
+	    cmocka_unit_test(cutting_invalid_utf8_drops_at_most_three_extra_bytes),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

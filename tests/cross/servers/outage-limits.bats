@@ -41,7 +41,7 @@ teardown() {
 	[ ! -e ran ]
 }
 
-@test "a signal ends the wait of dlock --once for the server, and the command's status is kept" {
+@test "dlock --once exits with its command's status if TERM arrives during a server outage" {
 	launch once dlock --ttl 1h --once=1d bill ./work once during
 	wait_for 60 has_run once
 	stop_server
@@ -63,7 +63,7 @@ teardown() {
 	grep -q "cannot release 'job'" holder.err
 }
 
-@test "the error for a read-only server names the parameter that allows reading" {
+@test "the error for a read-only PostgreSQL server suggests target_session_attrs=any" {
 	evlog append a -q -t T <<<1
 	admin_sql -c 'alter role shoal set default_transaction_read_only = on'
 	run -75 evlog read a

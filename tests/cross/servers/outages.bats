@@ -87,7 +87,7 @@ survives_long_outage() {
 	survives_long_outage postgres 70
 }
 
-@test "PostgreSQL: a running worker needs no new login" {
+@test "PostgreSQL: a running sagarun worker keeps running jobs while new logins are refused" {
 	local owner
 	open_store postgres
 	owner=postgresql://postgres@127.0.0.1:$POSTGRES_PORT/shop

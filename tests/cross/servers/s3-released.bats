@@ -20,7 +20,7 @@ check_bucket() {
 	check_sample_bucket
 }
 
-@test "a release's result is restored, and its locks continue their fencing tokens" {
+@test "cached results and locks that a release wrote to S3 still work" {
 	needs minio
 	needs_sample_result
 	each_release opens_bucket bucket

@@ -191,7 +191,7 @@ static void manually_edited_key_file_is_not_overwritten(void **state)
 	file_has(third, old);
 }
 
-static void rollback_needs_a_manual_edit_of_the_key_file(void **state)
+static void undoing_a_key_change_requires_editing_the_key_file(void **state)
 {
 	struct err e;
 
@@ -215,8 +215,8 @@ int main(void)
 	                                    end),
 	    cmocka_unit_test_setup_teardown(manually_edited_key_file_is_not_overwritten, begin,
 	                                    end),
-	    cmocka_unit_test_setup_teardown(rollback_needs_a_manual_edit_of_the_key_file, begin,
-	                                    end),
+	    cmocka_unit_test_setup_teardown(undoing_a_key_change_requires_editing_the_key_file,
+	                                    begin, end),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

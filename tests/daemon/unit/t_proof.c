@@ -90,7 +90,7 @@ static void nodes_authenticate_each_other_if_they_share_one_write_token(void **s
 	assert_false(meet("wa", "ra"));
 }
 
-static void tokens_past_the_line_limit_do_not_authenticate_a_node(void **state)
+static void tokens_beyond_the_maximum_token_count_do_not_authenticate_a_node(void **state)
 {
 	char many[2 * (PROOF_LINES_MAX + 1) + 1];
 
@@ -174,7 +174,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(nodes_authenticate_each_other_if_they_share_one_write_token),
-	    cmocka_unit_test(tokens_past_the_line_limit_do_not_authenticate_a_node),
+	    cmocka_unit_test(tokens_beyond_the_maximum_token_count_do_not_authenticate_a_node),
 	    cmocka_unit_test(proof_is_valid_for_only_one_request),
 	    cmocka_unit_test(random_text_is_not_accepted_as_proof_of_a_token),
 	};

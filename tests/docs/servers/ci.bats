@@ -354,7 +354,7 @@ check_schedule() {
 @test "GitLab: the alert for a failed scheduled job omits its output" { check_schedule gitlab; }
 @test "Kubernetes: a failed scheduled job's alert omits its output" { check_schedule kubernetes; }
 
-@test "a test is retried after a reset connection, and the collector gets no access token" {
+@test "the documented CI test command retries a network error and exports spans without a token" {
 	echo 200 >replies
 	start_in_network collector.log env ANSWERS_LOG_AUTHORIZATION=1 \
 	    "$B/tests/programs/answers" port replies spans

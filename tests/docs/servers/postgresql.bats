@@ -51,7 +51,7 @@ setup() {
 
 teardown() { stop_started; }
 
-@test "the page's worker and commands run as the role worker" {
+@test "the example commands of postgresql.md work with only the grants of the worker role" {
 	local arguments
 	read -ra arguments < <(block postgresql.md 'Set up each host' 1 |
 	    sed -n "s/.*'ARGUMENTS=\(.*\)'.*/\1/p")

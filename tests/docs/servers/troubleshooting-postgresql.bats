@@ -119,7 +119,7 @@ reports_missing_standby() {
 	is_repaired
 }
 
-@test "doctor reports that every role can write to the log, and the fix keeps the app's access" {
+@test "doctor reports that every role can append events, and the documented fix works" {
 	use_database
 	sql -c 'grant usage on schema shoal_evlog to app' \
 	    -c 'grant execute on all routines in schema shoal_evlog to public'

@@ -117,7 +117,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "no leader: a recovered node repairs the cluster, and doctor warns against emptying it" {
+@test "no leader: raftctl recover on one node and rejoining the others repairs the cluster" {
 	start_busy_cluster
 	recover_from_a
 	restart_node b
@@ -132,7 +132,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "no leader: a node on a mount point is recovered" {
+@test "no leader: raftctl recover works if the data directory is a mount point" {
 	mount_volume
 	start_busy_cluster
 	recover_from_a
@@ -142,7 +142,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "a recovery on a mount point that is killed at any rename loses no data" {
+@test "raftctl recover on a mount point loses no data if it is killed at any rename" {
 	local point
 	needs strace
 	mount_volume
@@ -183,7 +183,7 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "a lost member is removed, is reported when it returns, and joins again" {
+@test "a dead member can be removed and later rejoined with the documented commands" {
 	start_busy_cluster
 	kill_node c
 	wait_for 60 doctor_reports raftd/member 'cannot be reached'
@@ -307,7 +307,7 @@ start_stray_node() {
 	curl -fsS --cacert ca.pem "https://${address[a]}/healthz"
 }
 
-@test "doctor does not advise emptying a recovered node with newer writes if old members return" {
+@test "doctor warns against emptying a recovered node when the old members come back" {
 	start_busy_cluster
 	for node in a b c; do stop_node $node; done
 	raftctl recover a --yes

@@ -55,7 +55,7 @@ static int call_all(const struct io *io, const char *dir)
 	return first;
 }
 
-static void each_kind_of_call_passes_is_counted_and_fails_on_demand(void **state)
+static void an_error_can_be_injected_into_each_kind_of_io_call(void **state)
 {
 	(void)state;
 	for (enum fault_call call = FAULT_ANY; call < FAULT_CALLS; call++) {
@@ -142,7 +142,7 @@ static void a_close_with_an_injected_error_still_closes_the_descriptor(void **st
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(each_kind_of_call_passes_is_counted_and_fails_on_demand),
+	    cmocka_unit_test(an_error_can_be_injected_into_each_kind_of_io_call),
 	    cmocka_unit_test(a_fault_fails_only_the_nth_call_or_all_calls_from_the_nth),
 	    cmocka_unit_test(a_fault_can_return_an_error_after_the_call_has_taken_effect),
 	    cmocka_unit_test(a_close_with_an_injected_error_still_closes_the_descriptor),

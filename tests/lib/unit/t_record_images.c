@@ -125,7 +125,7 @@ static void a_limited_number_of_images_is_spread_over_the_crash_points(void **st
 	toy_close(&t);
 }
 
-static void only_crash_limits_the_images_to_one_crash_point(void **state)
+static void the_only_crash_option_selects_the_images_of_one_crash_point(void **state)
 {
 	struct toy t = write_log(20);
 	struct image_tally all = tally_all(&t);
@@ -178,7 +178,7 @@ static int fail_later(const struct record_image *im, void *arg, struct err *e)
 	return err_set(e, EILSEQ, "no good");
 }
 
-static void a_failed_check_names_the_image_and_leaves_a_fresh_copy_of_it(void **state)
+static void a_crash_image_that_fails_its_check_is_kept_and_named_in_the_error(void **state)
 {
 	static const char kept[] = "(the image is kept in ";
 	struct toy t = write_log(20);
@@ -455,9 +455,9 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(crash_images_depend_only_on_the_recording_and_the_seed),
 	    cmocka_unit_test(a_limited_number_of_images_is_spread_over_the_crash_points),
-	    cmocka_unit_test(only_crash_limits_the_images_to_one_crash_point),
+	    cmocka_unit_test(the_only_crash_option_selects_the_images_of_one_crash_point),
 	    cmocka_unit_test(every_crash_image_has_the_records_acknowledged_before_the_crash),
-	    cmocka_unit_test(a_failed_check_names_the_image_and_leaves_a_fresh_copy_of_it),
+	    cmocka_unit_test(a_crash_image_that_fails_its_check_is_kept_and_named_in_the_error),
 	    cmocka_unit_test(after_a_crash_a_mapped_file_is_current_old_zeroed_or_missing),
 	    cmocka_unit_test(after_a_crash_a_mapped_file_can_revert_to_its_last_sync),
 	    cmocka_unit_test(a_recovery_from_a_crash_image_can_itself_be_recorded_and_crashed),

@@ -75,7 +75,7 @@ static int check_replaced_file(const struct record_image *im, void *arg, struct 
 	return 0;
 }
 
-static void a_replaced_file_is_old_or_new_and_new_after_the_directorys_sync(void **state)
+static void a_crash_during_file_replace_leaves_the_old_or_the_new_contents(void **state)
 {
 	for (int any_order = 0; any_order < 2; any_order++) {
 		struct toy t = toy_open(NULL, NULL);
@@ -161,7 +161,7 @@ static int find_rotated(const struct record_image *im, void *arg, struct err *e)
 	return 0;
 }
 
-static void a_file_that_was_moved_aside_never_loses_its_last_name(void **state)
+static void a_renamed_file_survives_a_crash_even_if_its_old_name_is_reused(void **state)
 {
 	for (int any_order = 0; any_order < 2; any_order++) {
 		struct toy t = toy_open(NULL, NULL);
@@ -179,7 +179,7 @@ static void a_file_that_was_moved_aside_never_loses_its_last_name(void **state)
 	}
 }
 
-static void a_file_linked_and_unlinked_never_loses_its_last_name(void **state)
+static void a_file_moved_by_link_and_unlink_has_at_least_one_name_after_a_crash(void **state)
 {
 	for (int any_order = 0; any_order < 2; any_order++) {
 		struct toy t = toy_open(NULL, NULL);
@@ -351,7 +351,7 @@ static int find_in_chain(const struct record_image *im, void *arg, struct err *e
 	return 0;
 }
 
-static void a_file_renamed_twice_has_exactly_one_name_and_the_final_name_after_a_sync(void **state)
+static void a_file_renamed_twice_has_exactly_one_name_after_a_crash(void **state)
 {
 	(void)state;
 	for (int any_order = 0; any_order < 2; any_order++) {
@@ -434,17 +434,16 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_file_renamed_before_its_sync_is_empty_or_partial_under_its_new_name),
-	    cmocka_unit_test(a_replaced_file_is_old_or_new_and_new_after_the_directorys_sync),
+	    cmocka_unit_test(a_crash_during_file_replace_leaves_the_old_or_the_new_contents),
 	    cmocka_unit_test(by_default_a_crash_keeps_a_prefix_of_the_new_directory_entries),
 	    cmocka_unit_test(with_any_order_a_crash_can_keep_any_subset_of_new_directory_entries),
-	    cmocka_unit_test(a_file_that_was_moved_aside_never_loses_its_last_name),
-	    cmocka_unit_test(a_file_linked_and_unlinked_never_loses_its_last_name),
+	    cmocka_unit_test(a_renamed_file_survives_a_crash_even_if_its_old_name_is_reused),
+	    cmocka_unit_test(a_file_moved_by_link_and_unlink_has_at_least_one_name_after_a_crash),
 	    cmocka_unit_test(a_removed_file_may_come_back_whole_until_the_directory_is_synced),
 	    cmocka_unit_test(a_new_directory_is_durable_only_after_a_sync_of_its_parent),
 	    cmocka_unit_test(
 		a_rename_between_directories_is_atomic_and_durable_once_either_is_synced),
-	    cmocka_unit_test(
-		a_file_renamed_twice_has_exactly_one_name_and_the_final_name_after_a_sync),
+	    cmocka_unit_test(a_file_renamed_twice_has_exactly_one_name_after_a_crash),
 	    cmocka_unit_test(a_file_moved_into_a_new_directory_survives_every_crash),
 	    cmocka_unit_test(a_renamed_directory_keeps_its_files_after_a_crash),
 	};

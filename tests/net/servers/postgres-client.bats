@@ -146,7 +146,7 @@ replies() {
 	    "$url&ssl_min_protocol_version=TLSv1.3&ssl_max_protocol_version=TLSv1.2"
 }
 
-@test "sslrootcert=system is kept, and other relative paths become absolute" {
+@test "relative TLS paths in the URL become absolute, except for sslrootcert=system" {
 	touch system
 	mkdir crls
 	start_client "$POSTGRES_URL?sslrootcert=system&sslcrldir=crls"
@@ -172,7 +172,7 @@ replies() {
 	works "$url"
 }
 
-@test "a child process can use the URL without its password, but only for the same server" {
+@test "a nested tool inherits the password only for the same server" {
 	local url="postgresql://ann@$host/shop?store=$schema"
 	export SHOAL_STORE="postgresql://ann:$encoded@$host/shop?store=$schema"
 	ratelimit -N outer 1000/s -- env -u SHOAL_STORE ratelimit check -s "$url" -N inner 1/h
@@ -209,7 +209,7 @@ replies() {
 	run -1 grep -r -e "$encoded" -e "$password" .
 }
 
-@test "errors of the configuration have their exit statuses, and run no command" {
+@test "configuration errors exit with status 66, 77 or 78 and run no command" {
 	local url="$POSTGRES_URL?store=$schema"
 	fails 66 '"missing" does not exist' "postgresql://shoal@$host/missing"
 	SHOAL_STORE=postgresql://shoal@$host/missing run -66 ratelimit reset api
@@ -227,7 +227,7 @@ replies() {
 	fails 78 'of another application' "${url}_app"
 }
 
-@test "a newer schema is used only if it allows this client" {
+@test "a client refuses a newer schema only if the schema requires a newer client" {
 	works "$POSTGRES_URL"
 	sql -c "update $schema.parts set format = 2"
 	works "$POSTGRES_URL"
@@ -269,7 +269,7 @@ replies() {
 	[ "$(sql -c "select taken from $schema.rate_limits")" -eq 8 ]
 }
 
-@test "status and reset create no schema, and status lists more than a page of limits" {
+@test "ratelimit status creates no schema, and can list 1,500 limits" {
 	export RATELIMIT_STORE="$POSTGRES_URL?store=$schema"
 	run -0 ratelimit status --json
 	[ -z "$output" ]
@@ -287,7 +287,7 @@ replies() {
 	fails 69 'terminating connection due to administrator command' "$POSTGRES_URL?store=$schema"
 }
 
-@test "a request that the server has rejected is retried" {
+@test "a request that fails with lock_not_available is retried" {
 	works "$POSTGRES_URL"
 	sql -c "create sequence $schema.tries"
 	before_update "if nextval('$schema.tries') < 3 then raise lock_not_available; end if"
@@ -353,7 +353,7 @@ replies() {
 	replies 'select pg_backend_pid()' "$pid"
 }
 
-@test "a notification ends only a wait for its topic, and writers can see listeners" {
+@test "a waiting client is woken by a notification for its topic, but not for another topic" {
 	works "$POSTGRES_URL"
 	start_client "$POSTGRES_URL?store=$schema"
 	[ "$(sql -c "select $schema.has_listeners()")" = f ]
@@ -403,7 +403,7 @@ replies() {
 # repeats QUERY REPLY: runs a query often enough for the client to prepare it.
 repeats() { for _ in {1..6}; do replies "repeat $1" "$2"; done; }
 
-@test "a direct connection prepares a repeated query, and copes when the statement is lost" {
+@test "a repeated query becomes a prepared statement, and still works after DEALLOCATE ALL" {
 	local create="create procedure $schema.p(inout n int) language sql as 'select n + 1'"
 	local count='select count(*) from pg_prepared_statements'
 	sql -c "create schema $schema" -c "$create"

@@ -41,7 +41,7 @@ other() { redis-cli -s other.sock "$@"; }
 	run -0 shoal doctor
 }
 
-@test "nothing is sent after a failed SELECT" {
+@test "no further Redis command is sent after a failed SELECT" {
 	redis set cart other-app
 	redis config resetstat
 	use_url "redis://localhost/16?socket=$PWD/redis.sock"
@@ -50,7 +50,7 @@ other() { redis-cli -s other.sock "$@"; }
 	[ "$(redis get cart)" = other-app ]
 }
 
-@test "nothing is sent after a failed AUTH" {
+@test "no further Redis command is sent after a failed AUTH" {
 	echo secret >password
 	redis config resetstat
 	use_url "redis://nobody@localhost/1?socket=$PWD/redis.sock&password-file=$PWD/password"
@@ -58,7 +58,7 @@ other() { redis-cli -s other.sock "$@"; }
 	[ "$(commands_received)" = auth ]
 }
 
-@test "after AUTH and SELECT the requests go to that database" {
+@test "the tools store their keys in the database number given in the URL" {
 	login_as app +@all
 	use_url "${DLOCK_STORE/localhost/localhost/2}"
 	dlock job true
@@ -111,7 +111,7 @@ other() { redis-cli -s other.sock "$@"; }
 	done
 }
 
-@test "a Sentinel that is named as a server is refused with exit status 78" {
+@test "a plain Redis URL that points to a Sentinel is refused with exit status 78" {
 	touch sentinel.conf
 	start_other "$PWD/sentinel.conf" --sentinel
 	all_fail 78 "a Redis Sentinel"
@@ -122,7 +122,7 @@ other() { redis-cli -s other.sock "$@"; }
 	[[ $output == ran && $stderr == *"a Redis Sentinel"* ]]
 }
 
-@test "dlock and bulkhead warn once about a replica, and run when it becomes the primary" {
+@test "dlock and bulkhead wait for a read-only replica to become the primary, and warn once" {
 	local lock place
 	start_other --save '' --replicaof 127.0.0.1 0
 	run -75 dlock -n job touch ran

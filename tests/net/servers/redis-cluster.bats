@@ -87,7 +87,7 @@ end_move() {
 	[ "$(ratelimit status --json | jq -r .name)" = api ]
 }
 
-@test "a lock is renewed but not granted while its slot is moved, and its waiter follows it" {
+@test "a lock stays with its holder while its hash slot migrates to another node" {
 	local before waiter
 	start_members r1 r2 r3
 	hold job --ttl 9
@@ -110,7 +110,7 @@ end_move() {
 	[ -e ran ]
 }
 
-@test "a holder finds the new primary after the only host in its URL has failed" {
+@test "a lock holder finds the new primary after the only host in its URL has failed" {
 	start_members r1 r2 r3 r4
 	redis_says r4 OK cluster replicate "$(node_id r1)"
 	wait_for 60 redis_says r1 state=online info replication
@@ -129,7 +129,7 @@ end_move() {
 	dlock -n '{b}' true
 }
 
-@test "requests that wait for a hung primary are repeated on its successor" {
+@test "requests to a hung primary are retried on the new primary after a failover" {
 	start_members r1 r2 r3 r4
 	redis_says r4 OK cluster replicate "$(node_id r1)"
 	wait_for 60 redis_says r1 state=online info replication
@@ -139,7 +139,7 @@ end_move() {
 }
 
 # shellcheck disable=SC2154 # lib/redis sets redis_pid
-@test "a request to a hung primary is retried on its successor, even after a slot map reload" {
+@test "a request to a hung primary is retried on the new primary, even after a slot map reload" {
 	local client
 	start_members r1 r2 r3 r4
 	redis_says r4 OK cluster replicate "$(node_id r1)"

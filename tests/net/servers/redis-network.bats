@@ -17,7 +17,7 @@ start_distant() {
 	address=localhost:$(link_port r1)
 }
 
-@test "simultaneous successes of a breaker are all counted, with one write each" {
+@test "a breaker counts all of 40 concurrent successful calls over a slow network" {
 	start_distant
 	link delay=20 r1
 	use_url "redis://$address"
@@ -43,7 +43,7 @@ start_distant() {
 	seq 200000 | cmp - out
 }
 
-@test "a waiting dlock and the watch commands report a silent server, and continue afterwards" {
+@test "a waiting dlock, dlock watch and breaker watch resume after a network outage" {
 	start_distant
 	use_url "$(redis_url '' '' r1)"
 	hold job --ttl 1h

@@ -26,7 +26,7 @@ fail_over() {
 }
 
 # bats test_tags=quick
-@test "a holder and a waiter follow a failover over TLS" {
+@test "a held lock survives a failover over TLS, and then passes to the waiting dlock" {
 	redis_tls=1
 	start_pair
 	all_work
@@ -68,7 +68,7 @@ fail_over() {
 	run ! gone "$holder"
 }
 
-@test "Sentinels that are down, silent, uninformed or outdated are passed over" {
+@test "the client skips Sentinels that are down, silent or do not know the current primary" {
 	start_pair
 	redis_node sentinel uninformed
 	redis_node sentinel silent
@@ -79,7 +79,7 @@ fail_over() {
 	redis_says r1 '^3$' exists dlock:job ratelimit:job job
 }
 
-@test "a replica is not used even if the Sentinels name it, also without the right to ROLE" {
+@test "the client refuses a replica that an outdated Sentinel reports as the primary" {
 	start_pair --user app on nopass '~*' '&*' +@all -@dangerous
 	use_url "${DLOCK_STORE/:\/\//://app:@}"
 	all_work
@@ -136,7 +136,7 @@ fail_over() {
 	wait_for 60 test -e ran
 }
 
-@test "requests that wait for a hung primary are repeated on its successor" {
+@test "requests to a hung primary are retried on the new primary after a failover" {
 	start_pair
 	wait_for 60 redis_says s1 '^slave$' sentinel replicas main
 	promote() { redis_cli s1 sentinel set main down-after-milliseconds 100; }
@@ -156,7 +156,7 @@ fail_over() {
 	wait_for 60 has_line changes taken
 }
 
-@test "dcache names a hung primary, and not the Sentinel" {
+@test "dcache's timeout error gives the address of the hung primary, not of the Sentinel" {
 	start_pair
 	kill -STOP "${redis_pid[r1]}"
 	DCACHE_STORE=$(redis_url +sentinel '/main?timeout=1' down s1) run -69 dcache get job
@@ -182,7 +182,7 @@ fail_over() {
 	run ! warns
 }
 
-@test "the certificate at an announced address may name any host of the URL" {
+@test "the primary's TLS certificate is accepted if it matches any host name in the URL" {
 	local sentinel
 	redis_tls=1
 	redis_node data r1
@@ -194,7 +194,7 @@ fail_over() {
 	all_work
 }
 
-@test "a Sentinel whose default user is restricted gets the URL's login" {
+@test "the client logs in to a Sentinel as the URL's user if the default user is restricted" {
 	redis_node data r1
 	start_sentinel_of s1 r1
 	redis_cli r1 acl setuser app on '>secret' '~*' '&*' +@all

@@ -140,7 +140,7 @@ nothing_was_denied() {
 
 has_scanned() { redis_says r1 'cmdstat_(scan|keys):' info commandstats; }
 
-@test "doctor, metrics and the status of a name do not scan the keys" {
+@test "shoal doctor, shoal metrics and ratelimit status NAME do not scan the Redis keys" {
 	start_single
 	all_work b
 	all_work a
@@ -169,7 +169,7 @@ has_scanned() { redis_says r1 'cmdstat_(scan|keys):' info commandstats; }
 	run ! has_scanned
 }
 
-@test "the index of breakers is repaired, drops expired names, and is optional" {
+@test "breaker status repairs a missing or outdated index of breaker names" {
 	indexed() { breaker status --no-scan --json | jq -r .name | xargs; }
 	start_single
 	breaker trip a

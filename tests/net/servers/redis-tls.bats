@@ -139,7 +139,7 @@ increment_through_pipe() { dcache pipe >replies; }
 	run ! grep hunter2 seen
 }
 
-@test "a world-readable password file is refused, except in URL forms of earlier releases" {
+@test "a world-readable password file is refused for rediss://, but accepted for redis://" {
 	start_tls --requirepass secret
 	redis_tls='' redis_node data r2 --requirepass secret
 	install -m 644 <(echo secret) password
@@ -149,7 +149,7 @@ increment_through_pipe() { dcache pipe >replies; }
 	all_work
 }
 
-@test "a password that is meant for TLS is not sent without TLS" {
+@test "a password saved for a rediss:// URL is not sent to the same server over redis://" {
 	redis_node data r1 --requirepass secret
 	export DLOCK_STORE
 	DLOCK_STORE=redis://127.0.0.1:$(redis_port r1)

@@ -99,7 +99,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	[[ ! -e ran && ! -s requests ]]
 }
 
-@test "without usable credentials nothing is contacted: dlock fails, and dcache runs the command" {
+@test "without usable credentials, dlock fails and dcache runs its command uncached" {
 	script_server 200
 	for change in AWS_ACCESS_KEY_ID= AWS_SECRET_ACCESS_KEY= $'AWS_SESSION_TOKEN=a\r\nX: y'; do
 		run -78 env "$change" dlock job touch never
@@ -211,7 +211,7 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	    grep -c '^x')" = 3 ]
 }
 
-@test "an incomplete list is an error" {
+@test "a truncated bucket listing makes dcache ls and dlock ls fail" {
 	script_server '200 <ListBucketResult><Contents>' \
 	    '200 <ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>'
 	run -69 dcache ls --results
@@ -298,7 +298,7 @@ credentials() {
 	AWS_ROLE_ARN='' run -78 dlock job true
 }
 
-@test "if keys in variables expire, the message about the lost lock says so" {
+@test "dlock's error for a lost lock says that temporary AWS keys cannot be refreshed" {
 	local reply
 	start_minio
 	minio_user ci-job "$(policy s3:GetObject s3:PutObject)"
@@ -312,7 +312,7 @@ credentials() {
 	[[ $output == *"lost 'job'"*"keys in variables expire and cannot be refreshed"* ]]
 }
 
-@test "--once does not wait forever to record a run with keys that no longer exist" {
+@test "dlock --once warns and exits if its AWS keys are revoked while the command runs" {
 	start_minio
 	minio_user ci-job "$(policy s3:GetObject s3:PutObject)"
 	MC_CONFIG_DIR=$PWD/mc run -0 as_user ci-job timeout -s KILL 50 \

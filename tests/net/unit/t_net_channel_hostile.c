@@ -112,7 +112,7 @@ static void a_replayed_session_is_rejected(void **state)
 	channel_pair_end(&old);
 }
 
-static void reflected_messages_are_rejected(void **state)
+static void a_message_sent_back_to_its_sender_is_rejected(void **state)
 {
 	struct buf plain = {0};
 	struct buf answer = {0};
@@ -240,7 +240,7 @@ int main(void)
 	    cmocka_unit_test(a_modified_handshake_is_rejected),
 	    cmocka_unit_test(truncated_input_is_rejected),
 	    cmocka_unit_test(a_replayed_session_is_rejected),
-	    cmocka_unit_test(reflected_messages_are_rejected),
+	    cmocka_unit_test(a_message_sent_back_to_its_sender_is_rejected),
 	    cmocka_unit_test(repeated_or_reordered_records_are_rejected),
 	    cmocka_unit_test(a_modified_record_is_rejected),
 	    cmocka_unit_test(data_after_the_final_record_is_rejected),

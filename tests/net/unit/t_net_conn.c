@@ -85,7 +85,7 @@ static void pipelined_requests_get_their_replies_in_order(void **state)
  * If a client keeps sending while its request is pending, the server stops reading, but loses no
  * request.
  */
-static void requests_after_a_pending_call_get_backpressure(void **state)
+static void server_stops_reading_pipelined_requests_while_a_reply_is_pending(void **state)
 {
 	struct conn_world w = {.tcp = false};
 	struct http_server_stat stat;
@@ -422,7 +422,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_connection_serves_many_requests),
 	    cmocka_unit_test(pipelined_requests_get_their_replies_in_order),
-	    cmocka_unit_test(requests_after_a_pending_call_get_backpressure),
+	    cmocka_unit_test(server_stops_reading_pipelined_requests_while_a_reply_is_pending),
 	    cmocka_unit_test(slow_request_head_times_out),
 	    cmocka_unit_test(slow_request_body_times_out),
 	    cmocka_unit_test(idle_connection_is_closed_without_a_reply),

@@ -69,7 +69,7 @@ static void connection_over_the_limit_gets_503(void **state)
  * An anonymous client may be silent, be in the middle of a head, or have used a public path.  The
  * oldest is dropped first.
  */
-static void anonymous_clients_are_dropped_for_authenticated_clients(void **state)
+static void a_full_server_drops_anonymous_clients_to_admit_authenticated_clients(void **state)
 {
 	struct conn_world w = {.tcp = true, .cfg.connections_max = 4};
 
@@ -91,7 +91,7 @@ static void anonymous_clients_are_dropped_for_authenticated_clients(void **state
 	conn_world_end(&w);
 }
 
-static void anonymous_client_without_a_request_gets_the_head_timeout(void **state)
+static void anonymous_client_that_sends_no_request_is_disconnected_after_a_timeout(void **state)
 {
 	struct conn_world w = {.tcp = true, .cfg.head_ms = 100};
 
@@ -177,8 +177,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(connection_over_the_limit_gets_503),
-	    cmocka_unit_test(anonymous_clients_are_dropped_for_authenticated_clients),
-	    cmocka_unit_test(anonymous_client_without_a_request_gets_the_head_timeout),
+	    cmocka_unit_test(a_full_server_drops_anonymous_clients_to_admit_authenticated_clients),
+	    cmocka_unit_test(
+		anonymous_client_that_sends_no_request_is_disconnected_after_a_timeout),
 	    cmocka_unit_test(unread_replies_to_an_anonymous_client_are_bounded),
 	    cmocka_unit_test(forbidden_request_is_rejected_before_its_body),
 	};

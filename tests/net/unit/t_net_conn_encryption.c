@@ -198,7 +198,7 @@ static void clients_with_a_removed_key_are_disconnected(void **state)
 	conn_world_end(&w);
 }
 
-static void client_with_a_removed_key_is_disconnected_even_if_its_write_never_ends(void **state)
+static void removing_a_key_disconnects_its_clients_even_during_an_unfinished_put(void **state)
 {
 	unsigned char key[CRYPT_KEY_LEN];
 	struct conn_world w = {.cfg = {.key = key}};
@@ -230,8 +230,7 @@ int main(void)
 	    cmocka_unit_test(replayed_request_is_not_executed),
 	    cmocka_unit_test(invalid_record_cancels_the_pending_call),
 	    cmocka_unit_test(clients_with_a_removed_key_are_disconnected),
-	    cmocka_unit_test(
-		client_with_a_removed_key_is_disconnected_even_if_its_write_never_ends),
+	    cmocka_unit_test(removing_a_key_disconnects_its_clients_even_during_an_unfinished_put),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -54,7 +54,7 @@ static void done(struct cluster_world *w)
 	script_server_done(&w->b);
 }
 
-static void read_is_sent_while_the_other_hosts_are_probed(void **state)
+static void first_read_goes_to_one_host_and_a_cluster_id_probe_to_the_other(void **state)
 {
 	const struct script a = {
 	    {FROM("200 OK", ONE, "a"), FROM("200 OK", ONE, "b")}, SCRIPT_LINGER, false, NULL};
@@ -96,7 +96,7 @@ static void write_is_not_sent_if_the_hosts_are_two_clusters(void **state)
 }
 
 /* Consul and older versions name no cluster.  They are accepted unless a cluster is required. */
-static void host_that_names_no_cluster_is_accepted(void **state)
+static void host_without_a_cluster_id_is_accepted_unless_a_cluster_is_required(void **state)
 {
 	const struct script a[] = {{{OK("1", "l"), OK("1", "a")}, SCRIPT_LINGER, false, NULL},
 	                           {{OK("1", "l")}, SCRIPT_LINGER, false, NULL}};
@@ -158,9 +158,9 @@ static void later_reply_from_another_cluster_is_rejected(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(read_is_sent_while_the_other_hosts_are_probed),
+	    cmocka_unit_test(first_read_goes_to_one_host_and_a_cluster_id_probe_to_the_other),
 	    cmocka_unit_test(write_is_not_sent_if_the_hosts_are_two_clusters),
-	    cmocka_unit_test(host_that_names_no_cluster_is_accepted),
+	    cmocka_unit_test(host_without_a_cluster_id_is_accepted_unless_a_cluster_is_required),
 	    cmocka_unit_test(hosts_of_other_clusters_are_skipped),
 	    cmocka_unit_test(later_reply_from_another_cluster_is_rejected),
 	};

@@ -40,7 +40,7 @@ static void open_two(struct checked_client *k, uint16_t first, uint16_t second, 
 	client_open(k, text, start);
 }
 
-static void refused_connection_is_reported_as_not_done(void **state)
+static void request_is_reported_as_not_executed_if_the_connection_is_refused(void **state)
 {
 	struct checked_client k = {.in = NULL};
 	uint16_t port;
@@ -168,7 +168,7 @@ static void next_host_is_tried_after_the_per_host_timeout(void **state)
 }
 
 /* The first of two hosts is silent.  It gets all of hold_ns, which is more than half the time. */
-static void host_gets_at_least_hold_ns_to_reply(void **state)
+static void client_waits_at_least_the_hold_time_before_it_tries_the_next_host(void **state)
 {
 	const struct script silent = {{""}, SCRIPT_LINGER, false, NULL};
 	const struct script good = {{OK("1", "b")}, SCRIPT_LINGER, false, NULL};
@@ -286,7 +286,7 @@ static void write_with_an_unknown_outcome_is_not_repeated_elsewhere(void **state
 	script_server_done(&b);
 }
 
-static void write_that_no_host_executed_is_reported_as_not_done(void **state)
+static void write_that_every_host_refuses_is_reported_as_not_executed(void **state)
 {
 	const struct script none = {{REFUSAL("none")}, SCRIPT_LINGER, false, NULL};
 	struct script_server a, b;
@@ -384,17 +384,17 @@ static void a_url_with_a_non_http_scheme_is_refused(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(refused_connection_is_reported_as_not_done),
+	    cmocka_unit_test(request_is_reported_as_not_executed_if_the_connection_is_refused),
 	    cmocka_unit_test(connection_uses_tcp_keepalive),
 	    cmocka_unit_test(next_host_is_tried_when_a_host_is_down),
 	    cmocka_unit_test(a_host_that_drops_packets_is_tried_last),
 	    cmocka_unit_test(next_host_is_tried_after_the_per_host_timeout),
-	    cmocka_unit_test(host_gets_at_least_hold_ns_to_reply),
+	    cmocka_unit_test(client_waits_at_least_the_hold_time_before_it_tries_the_next_host),
 	    cmocka_unit_test(timeout_is_reported_if_one_host_is_silent_and_the_other_refuses),
 	    cmocka_unit_test(write_without_a_reply_is_not_sent_to_another_host),
 	    cmocka_unit_test(write_refused_with_500_is_retried_on_the_next_host),
 	    cmocka_unit_test(write_with_an_unknown_outcome_is_not_repeated_elsewhere),
-	    cmocka_unit_test(write_that_no_host_executed_is_reported_as_not_done),
+	    cmocka_unit_test(write_that_every_host_refuses_is_reported_as_not_executed),
 	    cmocka_unit_test(caller_can_switch_to_the_next_host),
 	    cmocka_unit_test(unix_socket_can_be_the_host),
 	    cmocka_unit_test(a_host_name_in_the_url_is_resolved),

@@ -43,7 +43,7 @@ static void every_cluster_slot_is_the_hash_of_some_number_below_110000(void **st
 	assert_null(memchr(is_seen, 0, sizeof(is_seen)));
 }
 
-static void a_tag_puts_a_key_into_the_slot_of_any_other_key(void **state)
+static void a_generated_hash_tag_maps_a_key_to_the_same_slot_as_a_given_key(void **state)
 {
 	uint64_t rand = seeded();
 
@@ -134,7 +134,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(slots_follow_the_specification),
 	    cmocka_unit_test(every_cluster_slot_is_the_hash_of_some_number_below_110000),
-	    cmocka_unit_test(a_tag_puts_a_key_into_the_slot_of_any_other_key),
+	    cmocka_unit_test(a_generated_hash_tag_maps_a_key_to_the_same_slot_as_a_given_key),
 	    cmocka_unit_test(redirections_name_a_slot_and_a_node),
 	    cmocka_unit_test(corrupted_moved_reply_is_rejected_or_gives_a_valid_slot_and_address),
 	    cmocka_unit_test(iterating_over_the_slot_map_visits_each_node_once),

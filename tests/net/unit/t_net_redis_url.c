@@ -21,7 +21,7 @@ static void read_url(const char *text, struct url *url, struct redis_settings *s
 	assert_int_equal(redis_read_url(url, s, &e), 0);
 }
 
-static void each_scheme_is_written_in_its_usual_spelling(void **state)
+static void scheme_aliases_such_as_valkey_are_normalized_to_redis_or_rediss(void **state)
 {
 	static const char *const all[][2] = {
 	    {"valkey://h", "redis://h"},
@@ -101,7 +101,7 @@ static void contradictory_or_invalid_url_parts_are_rejected(void **state)
 	}
 }
 
-static void any_password_without_a_question_mark_is_removed_whole(void **state)
+static void a_password_with_unescaped_special_characters_is_removed_from_the_url(void **state)
 {
 	static const char letters[] = "aZ09+/=@:,#&!";
 	uint64_t rand = seeded();
@@ -147,11 +147,11 @@ static void an_accepted_prefix_is_short_and_has_no_special_character(void **stat
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(each_scheme_is_written_in_its_usual_spelling),
+	    cmocka_unit_test(scheme_aliases_such_as_valkey_are_normalized_to_redis_or_rediss),
 	    cmocka_unit_test(an_accepted_prefix_is_short_and_has_no_special_character),
 	    cmocka_unit_test(the_url_path_gives_the_primary_name_database_and_key_prefix),
 	    cmocka_unit_test(contradictory_or_invalid_url_parts_are_rejected),
-	    cmocka_unit_test(any_password_without_a_question_mark_is_removed_whole),
+	    cmocka_unit_test(a_password_with_unescaped_special_characters_is_removed_from_the_url),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

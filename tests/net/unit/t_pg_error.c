@@ -83,7 +83,7 @@ static void connection_errors_are_classified_by_their_message(void **state)
 	assert_string_equal(e.msg, "PostgreSQL: no entry");
 }
 
-static void a_failed_connection_never_has_an_unknown_outcome(void **state)
+static void a_connect_error_is_always_classified_as_safe_to_retry(void **state)
 {
 	static const char *const pieces[] = {"FATAL", ":  ",  ": ",      "08006", "08P01",
 	                                     "57P01", "4",    "40003",   "XX000", "\n",
@@ -110,7 +110,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(query_errors_are_classified_by_sqlstate),
 	    cmocka_unit_test(connection_errors_are_classified_by_their_message),
-	    cmocka_unit_test(a_failed_connection_never_has_an_unknown_outcome),
+	    cmocka_unit_test(a_connect_error_is_always_classified_as_safe_to_retry),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,7 +42,7 @@ static void path_is_the_mount_point_plus_our_group(void **state)
 	check("0::/a\n", MOUNT("/", "/odd\\04", "cgroup2"), "/odd\\04/a");
 }
 
-static void mounted_subtree_matches_only_groups_below_its_root(void **state)
+static void a_cgroup_mount_is_used_only_if_its_root_contains_our_cgroup(void **state)
 {
 	(void)state;
 	check("0::/a/b/c\n", MOUNT("/a/b", "/m", "cgroup2"), "/m/c");
@@ -126,7 +126,7 @@ static void all_processes_forked_in_the_group_are_signalled_and_killed(void **st
 	close(told[1]);
 }
 
-static void group_removed_by_a_sweep_before_use_is_recreated(void **state)
+static void cgroup_fork_recreates_an_empty_cgroup_that_a_cleanup_has_removed(void **state)
 {
 	struct cgroup used, other;
 	struct err e;
@@ -186,10 +186,10 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(path_is_the_mount_point_plus_our_group),
-	    cmocka_unit_test(mounted_subtree_matches_only_groups_below_its_root),
+	    cmocka_unit_test(a_cgroup_mount_is_used_only_if_its_root_contains_our_cgroup),
 	    cmocka_unit_test(no_path_is_found_without_a_usable_cgroup2_mount),
 	    cmocka_unit_test(all_processes_forked_in_the_group_are_signalled_and_killed),
-	    cmocka_unit_test(group_removed_by_a_sweep_before_use_is_recreated),
+	    cmocka_unit_test(cgroup_fork_recreates_an_empty_cgroup_that_a_cleanup_has_removed),
 	    cmocka_unit_test(remaining_processes_survive_closing_the_group),
 	};
 

@@ -115,7 +115,7 @@ static void data_larger_than_the_pipes_round_trips_without_deadlock(void **state
 }
 
 /* The queue always holds more than the pipe accepts, but the part already sent must be freed. */
-static void a_queue_that_is_never_empty_does_not_grow(void **state)
+static void send_queue_memory_stays_bounded_when_the_child_reads_slowly(void **state)
 {
 	static char chunk[1 << 20];
 	struct coproc c = start("while dd bs=64k count=1 of=/dev/null 2>&1; do :; done",
@@ -203,7 +203,7 @@ static void large_unread_output_does_not_block_the_wait_for_exit(void **state)
 }
 
 /* A background process of the child keeps the pipes open, which must not delay the end. */
-static void a_background_process_with_the_pipes_is_not_waited_for(void **state)
+static void waiting_for_the_child_ends_even_if_a_grandchild_keeps_the_pipes_open(void **state)
 {
 	struct coproc c =
 	    start("sleep 600 & echo $!; echo last", (struct coproc_spec){.keep_stderr = true});
@@ -233,7 +233,7 @@ static void only_the_last_bytes_of_a_long_stderr_are_kept(void **state)
 	coproc_done(&c);
 }
 
-static void replies_can_use_descriptor_3(void **state)
+static void child_replies_can_be_read_from_descriptor_3_instead_of_stdout(void **state)
 {
 	int saved = dup(STDOUT_FILENO);
 	int null = open("/dev/null", O_WRONLY | O_CLOEXEC);
@@ -342,15 +342,15 @@ int main(void)
 	    cmocka_unit_test(lines_are_exchanged_in_both_directions),
 	    cmocka_unit_test(final_output_without_a_newline_is_a_line),
 	    cmocka_unit_test(data_larger_than_the_pipes_round_trips_without_deadlock),
-	    cmocka_unit_test(a_queue_that_is_never_empty_does_not_grow),
+	    cmocka_unit_test(send_queue_memory_stays_bounded_when_the_child_reads_slowly),
 	    cmocka_unit_test(child_that_does_not_read_is_not_an_error),
 	    cmocka_unit_test(wait_times_out_without_losing_output),
 	    cmocka_unit_test(a_line_over_the_limit_is_an_error),
 	    cmocka_unit_test(endless_output_fails_at_the_size_limit),
 	    cmocka_unit_test(large_unread_output_does_not_block_the_wait_for_exit),
-	    cmocka_unit_test(a_background_process_with_the_pipes_is_not_waited_for),
+	    cmocka_unit_test(waiting_for_the_child_ends_even_if_a_grandchild_keeps_the_pipes_open),
 	    cmocka_unit_test(only_the_last_bytes_of_a_long_stderr_are_kept),
-	    cmocka_unit_test(replies_can_use_descriptor_3),
+	    cmocka_unit_test(child_replies_can_be_read_from_descriptor_3_instead_of_stdout),
 	    cmocka_unit_test(a_signal_interrupts_a_read_and_stays_pending_for_the_caller),
 	    cmocka_unit_test(stop_ends_a_child_that_ignores_term),
 	    cmocka_unit_test(stop_does_not_let_a_script_run_its_next_command),

@@ -282,7 +282,7 @@ static void created_file_is_complete_or_absent(void **state)
 }
 
 /* A process that has the old file mapped or open keeps its contents. */
-static void open_new_does_not_truncate_the_previous_file(void **state)
+static void file_open_new_replaces_a_file_without_truncating_it_for_its_readers(void **state)
 {
 	int dir = place_dir(state);
 	int was = place_file(dir, "f");
@@ -423,7 +423,7 @@ static void allocate_ignores_missing_support_but_reports_a_full_disk(void **stat
 
 /* --- file systems --- */
 
-static void a_local_file_system_has_no_remote_type(void **state)
+static void a_local_file_system_is_not_reported_as_a_network_file_system(void **state)
 {
 	int proc = open("/proc", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
@@ -450,13 +450,13 @@ int main(void)
 	    TEST(created_file_is_complete_or_absent),
 	    TEST(replace_rejects_invalid_names),
 	    TEST(failed_replace_leaves_the_old_file_and_no_temporary_file),
-	    TEST(open_new_does_not_truncate_the_previous_file),
+	    TEST(file_open_new_replaces_a_file_without_truncating_it_for_its_readers),
 	    TEST(unsynced_replace_is_atomic),
 	    TEST(the_directory_that_holds_a_path_is_synced),
 	    TEST(a_parent_that_cannot_be_synced_is_an_error),
 	    TEST(allocated_blocks_do_not_change_the_size),
 	    TEST(allocate_ignores_missing_support_but_reports_a_full_disk),
-	    TEST(a_local_file_system_has_no_remote_type),
+	    TEST(a_local_file_system_is_not_reported_as_a_network_file_system),
 	};
 
 	umask(022);

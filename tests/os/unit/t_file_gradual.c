@@ -49,13 +49,13 @@ static void assert_unlinked(const char *name, unsigned truncations)
 	assert_int_equal(errno, ENOENT);
 }
 
-static void an_unused_file_shrinks_in_steps(void **state)
+static void a_deleted_file_is_truncated_in_steps_if_no_process_has_it_open(void **state)
 {
 	(void)state;
 	assert_unlinked("f", STEPS - 1);
 }
 
-static void an_open_file_keeps_its_contents(void **state)
+static void a_deleted_file_is_not_truncated_while_it_is_open(void **state)
 {
 	int fd = openat(dir, "f", O_RDONLY | O_CLOEXEC);
 
@@ -64,7 +64,7 @@ static void an_open_file_keeps_its_contents(void **state)
 	file_close(&io_os, fd);
 }
 
-static void a_linked_file_keeps_its_contents(void **state)
+static void deleting_a_symlink_or_hard_link_does_not_truncate_the_file(void **state)
 {
 	(void)state;
 	assert_int_equal(symlinkat("f", dir, "symbolic"), 0);
@@ -86,9 +86,9 @@ int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, create_large_file, remove_directory)
 	const struct CMUnitTest tests[] = {
-	    TEST(an_unused_file_shrinks_in_steps),
-	    TEST(an_open_file_keeps_its_contents),
-	    TEST(a_linked_file_keeps_its_contents),
+	    TEST(a_deleted_file_is_truncated_in_steps_if_no_process_has_it_open),
+	    TEST(a_deleted_file_is_not_truncated_while_it_is_open),
+	    TEST(deleting_a_symlink_or_hard_link_does_not_truncate_the_file),
 	    TEST(a_file_shrinks_only_after_its_removal_is_durable),
 	};
 

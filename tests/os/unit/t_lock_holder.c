@@ -88,7 +88,7 @@ static void freeze(const struct cgroup *c, const char *on)
 	close(fd);
 }
 
-static void frozen_holder_is_not_reported_as_running(void **state)
+static void lock_holder_in_a_frozen_cgroup_is_reported_as_frozen(void **state)
 {
 	struct cgroup c = CGROUP_NONE;
 	struct lock_holder h;
@@ -120,8 +120,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test_setup_teardown(holder_is_found_and_reported_as_running_or_stopped,
 	                                    place_open, place_close),
-	    cmocka_unit_test_setup_teardown(frozen_holder_is_not_reported_as_running, place_open,
-	                                    place_close),
+	    cmocka_unit_test_setup_teardown(lock_holder_in_a_frozen_cgroup_is_reported_as_frozen,
+	                                    place_open, place_close),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -99,7 +99,7 @@ static void every_byte_in_a_value_gives_valid_json_on_one_line(void **state)
 	assert_null(next_write());
 }
 
-static void events_above_the_level_are_dropped(void **state)
+static void messages_less_severe_than_the_log_level_are_dropped(void **state)
 {
 	struct log l = {packets[1], LOG_WARN, LOG_JSON};
 
@@ -144,7 +144,7 @@ int main(void)
 	    cmocka_unit_test(an_event_is_one_line_in_one_write),
 	    cmocka_unit_test(values_are_escaped),
 	    cmocka_unit_test(every_byte_in_a_value_gives_valid_json_on_one_line),
-	    cmocka_unit_test(events_above_the_level_are_dropped),
+	    cmocka_unit_test(messages_less_severe_than_the_log_level_are_dropped),
 	    cmocka_unit_test(write_error_is_ignored),
 	    cmocka_unit_test(level_and_format_names_are_parsed),
 	};

@@ -23,7 +23,7 @@ static bool may_other_write(int fd, int failures)
 	return WEXITSTATUS(status) == 1;
 }
 
-static void a_pipe_lock_blocks_other_writers_until_release_or_their_retry_limit(void **state)
+static void other_writers_wait_for_a_locked_pipe_for_a_limited_number_of_retries(void **state)
 {
 	struct pipe_lock lock = {0};
 	int ends[2];
@@ -42,7 +42,7 @@ static void a_pipe_lock_blocks_other_writers_until_release_or_their_retry_limit(
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(a_pipe_lock_blocks_other_writers_until_release_or_their_retry_limit),
+	    cmocka_unit_test(other_writers_wait_for_a_locked_pipe_for_a_limited_number_of_retries),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

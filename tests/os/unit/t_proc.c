@@ -120,7 +120,7 @@ static void start_failure_is_reported_with_its_cause(void **state)
 	assert_int_equal(proc_start_error_status(&(struct err){.code = EAGAIN}), 71);
 }
 
-static void descriptors_can_be_swapped(void **state)
+static void two_descriptors_can_be_passed_to_a_child_with_their_numbers_swapped(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -265,7 +265,7 @@ int main(void)
 	    cmocka_unit_test(exit_status_and_signal_are_reported),
 	    cmocka_unit_test(exit_status_is_reported_even_if_sigchld_was_ignored),
 	    cmocka_unit_test(start_failure_is_reported_with_its_cause),
-	    cmocka_unit_test(descriptors_can_be_swapped),
+	    cmocka_unit_test(two_descriptors_can_be_passed_to_a_child_with_their_numbers_swapped),
 	    cmocka_unit_test(environment_is_inherited_with_the_given_changes),
 	    cmocka_unit_test(a_child_inherits_no_blocked_signal_and_dies_of_sigpipe),
 	    cmocka_unit_test(prepared_command_runs_only_if_it_is_told_to_start),

@@ -46,7 +46,7 @@ static void stop_reaches_processes_that_left_the_group(void **state)
 	child_expect_none();
 }
 
-static void without_a_group_a_signal_reaches_processes_with_the_environment_marker(void **state)
+static void a_signal_reaches_descendants_identified_by_an_environment_variable(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -63,7 +63,7 @@ static void without_a_group_a_signal_reaches_processes_with_the_environment_mark
 }
 
 /* In the middle of execve(2) a process has no environment that can be read. */
-static void process_is_found_during_exec(void **state)
+static void a_descendant_is_detected_even_while_it_is_in_execve(void **state)
 {
 	static const char loop[] = "LOOP=exec sh -c \"$LOOP\"";
 	const char *changes[] = {env[0], loop, NULL};
@@ -219,9 +219,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(stop_reaches_processes_that_left_the_group),
-	    cmocka_unit_test(
-		without_a_group_a_signal_reaches_processes_with_the_environment_marker),
-	    cmocka_unit_test(process_is_found_during_exec),
+	    cmocka_unit_test(a_signal_reaches_descendants_identified_by_an_environment_variable),
+	    cmocka_unit_test(a_descendant_is_detected_even_while_it_is_in_execve),
 	    cmocka_unit_test(stop_kills_detached_processes_that_ignore_term),
 	    cmocka_unit_test(a_process_marker_is_found_anywhere_in_a_large_environment),
 	    cmocka_unit_test(watchdog_sends_term_at_the_stop_time),

@@ -194,7 +194,7 @@ static void stopping_wakes_a_stopped_child(void **state)
 	close(fd);
 }
 
-static void process_that_outlives_the_child_gets_the_grace_period(void **state)
+static void stop_lets_a_grandchild_finish_its_term_handler_after_the_child_exits(void **state)
 {
 	struct proc p;
 	struct err e;
@@ -303,7 +303,7 @@ static void an_orphan_that_ignores_term_is_killed(void **state)
 	expect_all_gone(wrapper, fd);
 }
 
-static void orphan_without_its_own_group_is_stopped(void **state)
+static void watchdog_stops_an_orphan_that_has_no_process_group_of_its_own(void **state)
 {
 	struct proc_spec spec = {.watchdog = true, .kill_after_ms = CHILD_NEVER_MS};
 	int fd;
@@ -431,7 +431,7 @@ static void watchdog_fd_stays_open_until_the_orphan_has_exited(void **state)
 }
 
 /* The watchdog of a second child must not keep the first child's pipe open. */
-static void two_guarded_children_do_not_wait_for_each_other(void **state)
+static void watchdog_of_a_second_child_does_not_keep_the_first_childs_pipe_open(void **state)
 {
 	struct proc_spec spec = {
 	    .own_group = true, .watchdog = true, .kill_after_ms = CHILD_NEVER_MS};
@@ -465,18 +465,18 @@ int main(void)
 	    cmocka_unit_test(stop_sends_term_before_kill),
 	    cmocka_unit_test(stop_kills_a_child_that_ignores_term),
 	    cmocka_unit_test(stopping_wakes_a_stopped_child),
-	    cmocka_unit_test(process_that_outlives_the_child_gets_the_grace_period),
+	    cmocka_unit_test(stop_lets_a_grandchild_finish_its_term_handler_after_the_child_exits),
 	    cmocka_unit_test(stop_kills_a_descendant_that_outlives_the_child_and_ignores_term),
 	    cmocka_unit_test(a_killed_wrapper_leaves_no_orphan),
 	    cmocka_unit_test(killing_the_process_group_of_the_wrapper_leaves_no_orphan),
 	    cmocka_unit_test(an_orphan_that_ignores_term_is_killed),
-	    cmocka_unit_test(orphan_without_its_own_group_is_stopped),
+	    cmocka_unit_test(watchdog_stops_an_orphan_that_has_no_process_group_of_its_own),
 	    cmocka_unit_test(without_a_watchdog_the_orphan_survives),
 	    cmocka_unit_test(killing_a_wrapper_during_or_after_start_leaves_no_process),
 	    cmocka_unit_test(background_process_survives_a_normal_exit),
 	    cmocka_unit_test(watchdog_holds_no_descriptor_open),
 	    cmocka_unit_test(watchdog_fd_stays_open_until_the_orphan_has_exited),
-	    cmocka_unit_test(two_guarded_children_do_not_wait_for_each_other),
+	    cmocka_unit_test(watchdog_of_a_second_child_does_not_keep_the_first_childs_pipe_open),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

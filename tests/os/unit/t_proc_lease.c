@@ -78,7 +78,7 @@ static void a_reused_watchdog_drops_the_old_lease_and_enforces_the_new_lease(voi
 	child_expect_none();
 }
 
-static void the_watchdog_holds_the_lease_and_the_command_does_not(void **state)
+static void the_lease_descriptor_is_inherited_by_the_watchdog_but_not_the_command(void **state)
 {
 	int pair[2], fd;
 	const struct proc_spec spec = open_lease(pair);
@@ -121,7 +121,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(a_lost_lease_causes_term_and_then_kill),
 	    cmocka_unit_test(a_reused_watchdog_drops_the_old_lease_and_enforces_the_new_lease),
-	    cmocka_unit_test(the_watchdog_holds_the_lease_and_the_command_does_not),
+	    cmocka_unit_test(the_lease_descriptor_is_inherited_by_the_watchdog_but_not_the_command),
 	    cmocka_unit_test(a_command_does_not_start_after_the_lease_is_lost),
 	};
 

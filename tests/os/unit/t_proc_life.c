@@ -61,7 +61,7 @@ static void look_of(size_t part, char by, enum proc_life wanted)
 	assert_int_equal(proc_life_check(text), wanted);
 }
 
-static void changed_boot_id_namespace_or_start_time_does_not_match(void **state)
+static void a_process_with_another_boot_id_namespace_or_start_time_is_not_seen_alive(void **state)
 {
 	(void)state;
 	look_of(0, '0', PROC_HAS_ENDED);
@@ -75,7 +75,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(process_is_alive_until_it_exits),
-	    cmocka_unit_test(changed_boot_id_namespace_or_start_time_does_not_match),
+	    cmocka_unit_test(
+		a_process_with_another_boot_id_namespace_or_start_time_is_not_seen_alive),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

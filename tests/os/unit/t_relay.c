@@ -121,7 +121,7 @@ static void take_random_step(struct relay *r, struct buf *sent, struct buf *got,
 	}
 }
 
-static void every_mode_delivers_all_bytes_in_order(void **state)
+static void every_relay_mode_delivers_all_output_in_order(void **state)
 {
 	static const enum relay_mode modes[] = {RELAY_PASS, RELAY_KEEP, RELAY_HOLD};
 	uint64_t rand = seeded();
@@ -222,7 +222,7 @@ static void stalled_reader_blocks_the_command_but_not_the_relay(void **state)
 	relay_close(&r);
 }
 
-static void reader_exit_closes_the_command_pipe_unless_the_grace_period_is_unlimited(void **state)
+static void the_commands_output_pipe_closes_a_grace_period_after_the_reader_exits(void **state)
 {
 	(void)state;
 	close_end(&reader);
@@ -261,7 +261,7 @@ static void a_full_or_read_only_destination_is_an_error(void **state)
 	close(full);
 }
 
-static void flushing_a_nested_relay_drains_the_outer_relay_to_avoid_deadlock(void **state)
+static void flushing_large_output_through_two_nested_relays_does_not_deadlock(void **state)
 {
 	static char text[30000];
 	struct relay outer = start_relay(RELAY_HOLD, writer, (struct relay){0});
@@ -305,7 +305,7 @@ static int start_limited_forwarder(int file)
 	return daemon;
 }
 
-static void the_forwarder_reports_a_failed_write_and_recovers(void **state)
+static void output_forwarding_continues_after_a_reported_write_error(void **state)
 {
 	const int64_t deadline_ns = wait_deadline_ms(LONG_MS);
 	struct buf got = {0};
@@ -387,15 +387,15 @@ static void the_wait_times_out_even_if_only_descendants_still_run(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    RELAY_TEST(every_mode_delivers_all_bytes_in_order),
+	    RELAY_TEST(every_relay_mode_delivers_all_output_in_order),
 	    RELAY_TEST(held_output_waits_for_the_flush),
 	    RELAY_TEST(discarded_output_never_arrives),
 	    RELAY_TEST(exceeding_the_buffer_limit_flushes_held_stdout_and_stderr),
 	    RELAY_TEST(stalled_reader_blocks_the_command_but_not_the_relay),
-	    RELAY_TEST(reader_exit_closes_the_command_pipe_unless_the_grace_period_is_unlimited),
+	    RELAY_TEST(the_commands_output_pipe_closes_a_grace_period_after_the_reader_exits),
 	    RELAY_TEST(a_full_or_read_only_destination_is_an_error),
-	    RELAY_TEST(flushing_a_nested_relay_drains_the_outer_relay_to_avoid_deadlock),
-	    RELAY_TEST(the_forwarder_reports_a_failed_write_and_recovers),
+	    RELAY_TEST(flushing_large_output_through_two_nested_relays_does_not_deadlock),
+	    RELAY_TEST(output_forwarding_continues_after_a_reported_write_error),
 	    RELAY_TEST(descendants_can_write_large_output_while_they_handle_term),
 	    RELAY_TEST(the_wait_times_out_even_if_only_descendants_still_run),
 	};

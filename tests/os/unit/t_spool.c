@@ -104,7 +104,7 @@ static void a_failed_write_adds_nothing(void **state)
 	expect_contents(&s, size);
 }
 
-static void bytes_added_after_the_descriptor_was_requested_are_appended(void **state)
+static void a_spool_descriptor_also_reads_bytes_that_were_added_later(void **state)
 {
 	struct spool s = {0};
 	char got[200];
@@ -145,7 +145,7 @@ int main(void)
 	    cmocka_unit_test(reads_return_what_was_added),
 	    cmocka_unit_test(contents_within_the_memory_limit_need_no_temporary_directory),
 	    cmocka_unit_test(a_failed_write_adds_nothing),
-	    cmocka_unit_test(bytes_added_after_the_descriptor_was_requested_are_appended),
+	    cmocka_unit_test(a_spool_descriptor_also_reads_bytes_that_were_added_later),
 	    cmocka_unit_test(a_spool_rejects_a_device_and_reports_a_truncated_file),
 	};
 

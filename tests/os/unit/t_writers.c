@@ -90,7 +90,7 @@ static void files_of_our_user_or_root_have_no_other_writers(void **state)
 	words_are(&w, "nobody else");
 }
 
-static void widest_set_of_writers_is_reported(void **state)
+static void the_most_permissive_write_access_of_several_files_is_reported(void **state)
 {
 	struct writers w = {0};
 	struct stat user = file(NO_SUCH_ID, NO_SUCH_ID, 0700);
@@ -111,7 +111,7 @@ static void widest_set_of_writers_is_reported(void **state)
 	words_are(&w, "everybody");
 }
 
-static void our_private_group_adds_no_other_writers(void **state)
+static void a_group_writable_file_is_private_if_we_are_the_only_group_member(void **state)
 {
 	struct stat st = file(geteuid(), OUR_GROUP, 0770);
 	struct writers w = {0};
@@ -166,8 +166,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(files_of_our_user_or_root_have_no_other_writers),
-	    cmocka_unit_test(widest_set_of_writers_is_reported),
-	    cmocka_unit_test(our_private_group_adds_no_other_writers),
+	    cmocka_unit_test(the_most_permissive_write_access_of_several_files_is_reported),
+	    cmocka_unit_test(a_group_writable_file_is_private_if_we_are_the_only_group_member),
 	    cmocka_unit_test(a_world_writable_parent_makes_a_path_writable_by_all_unless_sticky),
 	};
 

@@ -12,7 +12,7 @@ setup() {
 }
 teardown() { "$fleet" down; }
 
-@test "five hosts keep their guarantees while hosts, disks and network links fail" {
+@test "the five-host example fleet passes all its checks under injected faults" {
 	local faults=(disk)
 	[ -z "${SOAK-}" ] || faults=()
 	"$fleet" up 3>&-

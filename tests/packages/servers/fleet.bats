@@ -57,7 +57,7 @@ found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 
 all_jobs() { run_lines 1 "Get alerts for missed jobs" 'vigil ls'; }
 
-@test "fleet: the cron backup waits for its directory, and everything can be restored from it" {
+@test "fleet: shoal restore recovers events, raftd keys and unit settings from the cron backup" {
 	echo 30 | on 2 evlog append -q order-42 -t Placed
 	on 2 vigil run sweep 24h -- true
 	[ -z "$(cron_runs 2 'vigil check --server')" ]
@@ -137,7 +137,7 @@ reports() {
 	all_jobs | grep -w "$2"
 }
 
-@test "fleet: vigil's key does not open the cluster, and a new cluster key does not affect vigil" {
+@test "fleet: vigil's key and the cluster key are independent of each other" {
 	on 2 raftctl put secret 1
 	run ! on 2 env SHOAL_KEY_FILE=/etc/shoal/vigil.key raftctl get secret --timeout 2s
 	on 2 cp -p /etc/shoal/key old.key
@@ -151,7 +151,7 @@ reports() {
 	reports 2 after-change
 }
 
-@test "fleet: hosts that joined vigil with the cluster key keep working, and can get another key" {
+@test "fleet: hosts that joined vigil with the cluster key can switch to a separate vigil key" {
 	local n
 	for n in 1 2; do on "$n" rm /etc/shoal/vigil-hosts.key; done
 	on 1 systemctl try-restart vigil

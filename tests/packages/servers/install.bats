@@ -64,7 +64,7 @@ watches_users() {
 	[ ! -e "$runs" ] || [ "$(stat -c %a "$runs")" = 700 ]
 }
 
-@test "installing or upgrading is enough to watch the jobs of all users, until a purge" {
+@test "after the package is installed or upgraded, vigil monitors the jobs of all users" {
 	in_system / watches_users
 }
 
@@ -103,11 +103,11 @@ purge_spares() {
 	[ "$(find /var/lib/shoal/evlog | sort)" = "$before" ]
 }
 
-@test "a purge keeps the administrator's own files, and all directories of a store" {
+@test "purging the package keeps the event store and the files that the administrator added" {
 	in_system / both purge_spares
 }
 
-@test "removal keeps all files, and a purge keeps the data and reports that" {
+@test "removing the package keeps settings and data, and purging it keeps only the data" {
 	in_system / both removal
 }
 

@@ -14,7 +14,7 @@ teardown() {
 
 pod() { KUBERNETES_SERVICE_HOST=10.0.0.1 unshare -pf --mount-proc "$@"; }
 
-@test "dcache finishes a slow upload before its pod ends" {
+@test "in a container, dcache waits for a slow upload to finish before it exits" {
 	needs_pid_namespace
 	redis_node data r
 	DCACHE_STORE=$(redis_url '' '' r)
@@ -36,7 +36,7 @@ pod() { KUBERNETES_SERVICE_HOST=10.0.0.1 unshare -pf --mount-proc "$@"; }
 	[ "$(dcache run 1h --key k -- false)" = value ]
 }
 
-@test "a failing sagarun undo releases its lease before its pod ends" {
+@test "a failed sagarun undo in a container releases its lease before the container exits" {
 	needs_pid_namespace
 	postgres_start
 	export SAGARUN_STORE=$POSTGRES_URL

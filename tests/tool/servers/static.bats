@@ -131,7 +131,7 @@ make_certificate() {
 	dlock -w 1m x dcache set key 1h value; dcache get key | grep value'
 }
 
-@test "vigil serves https://, and its client finds the CA of the system or of the archive" {
+@test "the static vigil client verifies TLS with the system's or the bundled CA certificates" {
 	local port bundle
 	make_certificate
 	port=$(free_port)
@@ -153,7 +153,7 @@ make_certificate() {
 	done
 }
 
-@test "the tools say what is missing: jq, or /proc" {
+@test "the static evlog prints a specific error if jq or /proc is missing" {
 	echo . >box/f.jq
 	box evlog -s /work/log append a -q -t T <<<'{}'
 	run -69 box evlog -s /work/log handle a -e /f.jq -- true

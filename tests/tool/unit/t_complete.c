@@ -314,7 +314,7 @@ static void check_typed(const char *shell, const char *quote)
 }
 
 /* For the operand "late", the toy program writes some names and then hangs. */
-static void listing_that_times_out_offers_no_names(void **state)
+static void no_names_are_completed_if_listing_them_times_out(void **state)
 {
 	(void)state;
 	shell_expect("unset SHOAL_COMPLETE_WAIT\n"
@@ -325,7 +325,7 @@ static void listing_that_times_out_offers_no_names(void **state)
 }
 
 /* If the store depends on a shell expansion, names from the default store would be wrong. */
-static void store_that_needs_shell_expansion_offers_no_names(void **state)
+static void no_names_are_completed_if_the_store_path_needs_shell_expansion(void **state)
 {
 	(void)state;
 	shell_expect("$TOY --complete-names fish odd 'X_STORE=dir toy pick 07' | tr -d '\\0'", 0,
@@ -405,8 +405,8 @@ int main(int argc, char **argv)
 	    cmocka_unit_test(bash_completes_verbs_options_and_arguments),
 	    cmocka_unit_test(zsh_loads_the_script_and_completes_command_lines),
 	    cmocka_unit_test(fish_completes_verbs_options_and_arguments),
-	    cmocka_unit_test(listing_that_times_out_offers_no_names),
-	    cmocka_unit_test(store_that_needs_shell_expansion_offers_no_names),
+	    cmocka_unit_test(no_names_are_completed_if_listing_them_times_out),
+	    cmocka_unit_test(no_names_are_completed_if_the_store_path_needs_shell_expansion),
 	    cmocka_unit_test(tab_runs_no_alias_function_or_hook),
 	    cmocka_unit_test(completed_names_are_quoted_and_never_executed),
 	    cmocka_unit_test(bash_adds_no_space_before_an_optional_argument),

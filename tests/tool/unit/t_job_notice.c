@@ -121,7 +121,7 @@ static void check_damaged(const char *datagram, size_t len, uint64_t *seed)
 	free(copy);
 }
 
-static void random_notices_round_trip_and_corrupt_ones_are_safe(void **state)
+static void random_notices_round_trip_and_corrupt_notices_cause_no_crash(void **state)
 {
 	uint64_t seed = 29;
 	char bytes[2000], datagram[JOB_NOTICE_MAX];
@@ -163,7 +163,7 @@ static void enter_listener(const struct job_listener *l)
 	assert_int_equal(setenv(JOB_NOTICE_VARIABLE, strchr(l->variable, '=') + 1, 1), 0);
 }
 
-static void skips_reach_the_nearest_wrapper_and_problems_reach_vigil(void **state)
+static void skip_notices_go_to_the_innermost_wrapper_and_problem_notices_to_vigil(void **state)
 {
 	struct job_listener vigil = {.on_problem = count_problem}, guard = {0};
 
@@ -204,8 +204,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(wrapper_notices_and_exit_status_determine_the_reported_job_outcome),
 	    cmocka_unit_test(a_job_outcome_is_unchanged_when_an_outer_wrapper_forwards_it),
-	    cmocka_unit_test(random_notices_round_trip_and_corrupt_ones_are_safe),
-	    cmocka_unit_test(skips_reach_the_nearest_wrapper_and_problems_reach_vigil),
+	    cmocka_unit_test(random_notices_round_trip_and_corrupt_notices_cause_no_crash),
+	    cmocka_unit_test(skip_notices_go_to_the_innermost_wrapper_and_problem_notices_to_vigil),
 	    cmocka_unit_test(a_listener_that_never_reads_does_not_stop_the_sender),
 	};
 
