@@ -194,8 +194,7 @@ add_removed_events() {
 }
 
 @test "--parked replays events that evlog 0.3.0 has parked" {
-	local release=4507114
-	needs_released
+	use_release 4507114
 	remove_store
 	with_old add_orders 1 2 3
 	with_old park_all

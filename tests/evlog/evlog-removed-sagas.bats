@@ -104,8 +104,7 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 }
 
 @test "evlog and sagarun 0.2.0 can use a store after compact has dropped removed jobs" {
-	release=59a4223
-	needs_released
+	use_release 59a4223
 	remove_jobs a b
 	PATH=$released/$release/bin:$PATH sagarun work mail -- true 3>&- &
 	worker=$!

@@ -29,8 +29,7 @@ teardown() { evlog_teardown; }
 }
 
 @test "--id-from recognizes the ids that an earlier release generated" {
-	release=b2da2d5
-	needs_released
+	use_release b2da2d5
 	printf '{"o":%s}\n' 1.0 2e0 3.10 3.1 >orders
 	with_old evlog append -q s -t T --id-from .o orders
 	[ "$(evlog append s -t T --id-from .o orders | jq -c '[.count, .known]')" = '[0,4]' ]

@@ -8,8 +8,14 @@ skip_without_release() { skip "by design: scripts/released has not built the rel
 # Skips the test if $release is not built, or, without that variable, if no release is built.
 needs_released() { compgen -G "$released/${release:-*}/bin" >/dev/null || skip_without_release; }
 
-# with_old COMMAND...: runs the command with the tools of $release first on PATH.  It fails if they are
-# not built, because the current tools would run in their place.
+# use_release REVISION: selects the release for with_old, or skips the test if it is not built.
+use_release() {
+	release=$1
+	needs_released
+}
+
+# with_old COMMAND...: runs the command with the tools of $release first on PATH.  It fails if they
+# are not built, because the current tools would run in their place.
 with_old() {
 	ls -d "$released/$release/bin" >/dev/null || return
 	PATH=$released/$release/bin:$PATH "$@"

@@ -233,8 +233,7 @@ make_ended_jobs() {
 }
 
 @test "a worker of version 0.2.0 runs a job that sagarun change has rescheduled" {
-	release=59a4223
-	needs_released
+	use_release 59a4223
 	define '{"id":"a","run":"echo s >>did"}'
 	submit one s --in 1h
 	with_old start_worker s.json

@@ -105,8 +105,7 @@ assert_merged_writes() {
 }
 
 @test "a split ring merges if one node runs the current version and the others run 0.2.0" {
-	local release=59a4223
-	needs_released
+	use_release 59a4223
 	boot 1
 	for i in 2 3 4; do with_old boot "$i" --join 10.0.0.1:8510 --compare-every 2s; done
 	ctl 1 check -q -w 60s --nodes 4

@@ -22,8 +22,7 @@ start_https_proxy() {
 }
 
 use_release_0_3() {
-	release=4507114
-	needs_released
+	use_release 4507114
 }
 
 @test "locks work whether the server expects quoted or unquoted ETags" {

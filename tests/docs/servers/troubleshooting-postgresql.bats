@@ -190,8 +190,7 @@ reports_missing_standby() {
 }
 
 @test "shoal status reports that a schema upgrade is due, and shoal upgrade applies it" {
-	local release=59a4223
-	needs_released
+	use_release 59a4223
 	create_stores with_old
 	admin_sql -c 'create role reader'
 	sql -f "$BATS_TEST_DIRNAME/../../shoal/servers/grants-0.2.0.sql"

@@ -169,8 +169,7 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 }
 
 @test "old and new workers share a queue while its schema is upgraded" {
-	release=59a4223
-	needs_released
+	use_release 59a4223
 	remove_store
 	with_old evlog init "$SAGARUN_STORE"
 	with_old start_worker -j 2 --once s -- ./note

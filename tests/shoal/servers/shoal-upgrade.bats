@@ -13,8 +13,7 @@ setup_file() {
 teardown_file() { postgres_stop; }
 
 setup() {
-	release=59a4223
-	needs_released
+	use_release 59a4223
 	cd "$BATS_TEST_TMPDIR" || return
 	unset EVLOG_STORE SAGARUN_STORE DLOCK_STORE RATELIMIT_STORE
 	export STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys HOME=$PWD
