@@ -26,6 +26,9 @@ CFLAGS ?= $(if $(COV),-O1 -g1,$(if $(SAN),$(if $(FUZZ),-O1,-Og) -g1,-O2 $(DEBUG_
 # gold links a test program in a third of the time that the default linker takes.
 fast_linker := $(if $(SAN),$(if $(FUZZ),,$(if $(shell command -v ld.gold),-fuse-ld=gold)))
 LDFLAGS ?= -Wl,-z,relro,-z,now $(fast_linker)
+ifdef COV
+CC := clang
+endif
 include mk/libraries.mk
 
 WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Wformat=2 \
@@ -39,7 +42,8 @@ HARD := -fstack-protector-strong -fstack-clash-protection -fno-strict-aliasing -
 	$(if $(SAN)$(COV),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
 # With %c the counters are a shared mapping of a file, so they also count a process that is killed.
 coverage_flags := -fprofile-instr-generate=$(call quote,$(abspath $(B))/counters/%c%m.profraw) \
-	-fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation -Qunused-arguments
+	-fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation \
+	-Qunused-arguments
 INSTRUMENT := $(if $(SAN),-fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all) \
 	$(if $(COV),$(coverage_flags)) $(if $(FUZZ),-fsanitize=fuzzer-no-link)
 
@@ -358,8 +362,8 @@ lint-%: deps-lint
 coverage: deps	## the lines and branches that the tests reach; TEST=PATTERN, DIR=FOLDER for some
 	@scripts/deps coverage
 	$(if $(TEST),,@$(MAKE) --no-print-directory deps-servers)
-	+@$(build_briefly) all check-programs COV=1 CC=clang
-	@$(MAKE) --no-print-directory run-coverage COV=1 CC=clang
+	+@$(build_briefly) all check-programs COV=1
+	@$(MAKE) --no-print-directory run-coverage COV=1
 
 # The runner lists the programs that the chosen tests need, and "tools" if they start the tools.
 runner_settings = $(call settings,B ROUNDS SHARD SOAK SUITE TEST) SHOAL_SAN=$(call quote,$(SAN))

@@ -47,7 +47,7 @@ void inputs_list(struct command_inputs *in, const struct cache_key *k);
 
 /* Call this before the command starts. */
 void inputs_watch(struct command_inputs *in);
-/* Call this after the command has ended.  Its spare watchdog, if any, is left to close `notifier`. */
+/* Call this after the command has ended.  Its spare watchdog, if any, closes `notifier`. */
 enum input_use inputs_find_use(struct command_inputs *in, struct proc_spare_watchdog *watchdog);
 
 /*

@@ -1,7 +1,8 @@
 /*
  * linux: wrappers for features of Linux that some C libraries (musl, older glibc) lack.
  *
- * On failure the functions return -1 and set errno.  If the kernel lacks a call, errno is ENOSYS or EINVAL.
+ * On failure the functions return -1 and set errno.  If the kernel lacks a call, errno is ENOSYS or
+ * EINVAL.
  */
 #ifndef SHOAL_OS_LINUX_H
 #define SHOAL_OS_LINUX_H

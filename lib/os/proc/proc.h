@@ -316,8 +316,8 @@ void proc_reap_watchdog(pid_t pid);
 void proc_spare_watchdog_close(struct proc_spare_watchdog *spare);
 
 /*
- * Closes fd and ends a spare watchdog without waiting.  The watchdog gets a copy of fd and closes it
- * after us, so that a slow last close does not delay us.
+ * Closes fd and ends a spare watchdog without waiting.  The watchdog gets a copy of fd and closes
+ * it after us, so that a slow last close does not delay us.
  */
 void proc_spare_watchdog_close_last(struct proc_spare_watchdog *spare, int fd);
 

@@ -51,8 +51,7 @@ static int add_ttl_option_hint(struct err *e)
 	if (e->code != REMOTE_REFUSED || strstr(e->msg, "Invalid Session TTL") == NULL)
 		return -1;
 	return err_set(e, original.code,
-	               "%s; the option --session-ttl-min of raftd sets the minimum",
-	               original.msg);
+	               "%s; the option --session-ttl-min of raftd sets the minimum", original.msg);
 }
 
 int raftd_session_create(struct remote *r, const struct raftd_session *s, bool repeats,
