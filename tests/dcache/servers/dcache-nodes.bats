@@ -322,6 +322,17 @@ c.set("c", "four")' "$port"
 	done
 }
 
+@test "--hash overrides the hash parameter of the URL" {
+	local number servers
+	use memcached 3 hash=ketama
+	servers=${nodes_store#*//}
+	for number in 1 2 3 4 5 6 7 8; do
+		dcache --hash modula set "key$number" 10m "value $number"
+		run -0 memccat --servers="${servers%%\?*}" "key$number"
+		[ "$output" = "value $number" ]
+	done
+}
+
 counts() {
 	use "$1" 2
 	run -0 dcache incr n
@@ -432,6 +443,18 @@ all_up() { [ "$(dcache nodes --json | grep -c '"state":"up"')" -eq 2 ]; }
 	redis-cli -s node0.sock config set maxmemory 1
 	run -0 --separate-stderr dcache run 1h --key k -- echo passed
 	[ "$output" = passed ]
+}
+
+@test "the old result is deleted if the server refuses the new result" {
+	use redis 1
+	dcache run 1h --key k -- echo old
+	run -0 --separate-stderr dcache run 0 --key k -- \
+	    redis-cli -s node0.sock config set maxmemory 1
+	[ "$output" = OK ]
+	[[ $stderr == *"not cached"* ]]
+	redis-cli -s node0.sock config set maxmemory 0
+	run -0 --separate-stderr dcache run 1h --key k -- echo new
+	[ "$output" = new ]
 }
 
 @test "forget --tag invalidates all tagged results, even on a node that was unreachable" {

@@ -163,6 +163,19 @@ fail_over() {
 	[[ $output == *":$(redis_port r1)'"* ]]
 }
 
+@test "breaker's timeout error gives the address of the hung primary" {
+	redis_node data r1
+	start_sentinel_of s1 r1
+	kill -STOP "${redis_pid[r1]}"
+	scenario() {
+		BREAKER_STORE=$(redis_url +sentinel "/main?timeout=$limit" s1) \
+		    run -69 breaker status job
+	}
+	sentinel_replied() { [[ $output != *Sentinel* ]]; }
+	with_enough_time 500 scenario sentinel_replied
+	[[ $output == *":$(redis_port r1)': no reply in time"* ]]
+}
+
 @test "a planned failover loses no lock if writes are paused first" {
 	start_pair
 	redis_cli r1 client pause 60000 write
