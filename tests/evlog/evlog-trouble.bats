@@ -480,6 +480,19 @@ forget_boot() { rm -f s/ctl; }
 	on_read_only "$script"
 }
 
+@test "streams in sealed segments can be read from a read-only store that has no index" {
+	evlog init --segment-size 16K
+	fill a 1 5
+	fill b 1 500
+	fill a 6 7
+	fill c 1 500
+	rm -r s/ctl s/index
+	on_read_only 'evlog read a -o data >events && evlog version b >b && evlog version d >d'
+	[ "$(digits <events)" = '1 2 3 4 5 6 7' ]
+	[ "$(<b)" = 499 ]
+	[ "$(<d)" = none ]
+}
+
 @test "a store without read permission exits with status 77" {
 	[ "$(id -u)" -ne 0 ] || skip "by design: root may read everything"
 	fill a 1 5

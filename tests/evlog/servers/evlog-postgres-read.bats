@@ -177,3 +177,16 @@ read_with_pending_page() {
 	[ "$(grep -o 'actual rows=[0-9]*' "$POSTGRES_DIR/log" | cut -d = -f 2 | sort -n |
 	    tail -n 1)" -le 8192 ]
 }
+
+# A search scans 65,536 events first, and selects by stream only if more than that many remain.
+@test "a search by prefix in a long log prints the matching events in order, in both directions" {
+	append_numbers 1 2 s-b
+	append_numbers 1 66000 other
+	append_numbers 3 4 s-a
+	append_numbers 5 9000 s-long
+	append_numbers 1 66000 other
+	append_numbers 9001 9002 s-b
+	[ "$(evlog read 's-*' -o data)" = "$(seq 9002)" ]
+	[ "$(evlog read 's-*' -r -o data)" = "$(seq 9002 -1 1)" ]
+	grep -q 'where stream = n and version between' "$POSTGRES_DIR/log"
+}
