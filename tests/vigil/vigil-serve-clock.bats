@@ -37,3 +37,18 @@ teardown() { server_teardown; }
 	[ "$(json '.gone | length')" = 1 ]
 	[ "$(alerts | wc -l)" = 1 ]
 }
+
+@test "the server removes records that have passed retention once a day" {
+	export EVLOG_STORE=store/server/events
+	has_runs() { [ "$(evlog read --all | grep -c '"type":"RunEnded"')" = "$1" ]; }
+	serve_with_clock
+	for _ in 1 2 3; do [ "$(ping any/a)" = 200 ]; done
+	evlog retain '*' --max-count 1
+	pass_minutes 6 # The first day starts when the server first saves its table.
+	has_runs 3
+	set_offset $((offset + 86400))
+	pass_minutes 6
+	wait_for 60 has_runs 1
+	[ "$(ping any/a/fail)" = 200 ]
+	[ "$(state_of a)" = FAILED ]
+}

@@ -147,6 +147,25 @@ mails() {
 	[ ! -e "/proc/$host_pid/root/var/lib/shoal/vigil/runs/61001/.claim-expired" ]
 }
 
+@test "a user's check keeps its jobs while the disk of root's store has no free block" {
+	local minute
+	needs_clock
+	as root vigil setup --no-cron
+	as ann vigil run photos 24h -- true
+	[ "$(mails)" = '' ]
+	in_host mount -o remount,size=16m /var/lib
+	for minute in 4 8 12 16 20 24 28; do
+		# Root's check can free some space, so fill the disk each time.
+		run ! in_host sh -c 'cat /dev/zero >>/var/lib/filler'
+		ahead=+${minute}m mail_of ann
+		ahead=+${minute}m mail_of root
+	done
+	as root rm /var/lib/filler
+	ahead=+29m mail_of root
+	[ "$(ahead=+29m jobs_of root)" = '' ]
+	[ "$(ahead=+29m jobs_of ann)" = ann:photos:ok ]
+}
+
 @test "an alert is not repeated when a job moves from root's check to a user's check and back" {
 	needs_clock
 	as root vigil setup --no-cron
