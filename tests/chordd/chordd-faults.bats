@@ -309,3 +309,23 @@ names() { chordctl check -q 2>&1 | grep -q "$1 has been unreachable since 20"; }
 	wait_for_ring
 	nothing_lost
 }
+
+@test "a read fails while the owner's disk is too full to store the newest version" {
+	local owner
+	start_ring 3 --compare-every 1h
+	chordctl put --w 3 x old --timeout 60s
+	owner=$(chordctl trace x | sed -n 's/^owner .* 127.0.0.\([0-9]\):.*/\1/p')
+	kill_nodes "$owner"
+	wait_for 60 chordctl put x new
+	# Only the record files are affected, so that the node can start.
+	mkdir "faults-of-d$owner"
+	set_disk_faults "d$owner/records" 'full 0'
+	with_faulty_disk "d$owner/records" start_node "$owner" --compare-every 1h
+	is_refused() {
+		exits_with 75 chordctl get x --timeout 1s 2>err && grep -q "owner is full" err
+	}
+	wait_for 60 is_refused
+	set_disk_faults "d$owner/records"
+	wait_for 60 chordctl get x >value
+	[ "$(<value)" = new ]
+}

@@ -227,6 +227,13 @@ compared_bytes() {
 	    sort -u | wc -l)" -eq 1 ]
 }
 
+@test "a node joins a ring through a --join address that it has to resolve" {
+	start_ring 1 --replicas 1
+	# Only the resolver accepts 127.1.  Unlike localhost, it means 127.0.0.1 on every machine.
+	start_node 2 --replicas 1 --join "127.1:${address[1]##*:}"
+	wait_for_ring | grep '^2 nodes'
+}
+
 # use_key FILE: makes nodes and clients that start from now on use this cluster key.
 use_key() { export SHOAL_KEY_FILE=$PWD/$1; }
 

@@ -80,6 +80,22 @@ has_voters() { [ "$(ask '[.members[] | select(.voter)] | length')" = "$1" ]; }
 	raftctl put k v
 }
 
+@test "member rm refuses a name that two members have, and lists their ids" {
+	start_cluster 1
+	use a
+	mkdir other
+	cd other
+	local first=${address[a]} at id
+	start_node a --join "$first"
+	wait_for 60 has_voters 2
+	run -65 --separate-stderr raftctl member rm a --timeout 60s
+	[[ $stderr == *"several members are called 'a'; specify one by its id"* ]]
+	for at in "$first" "${address[a]}"; do
+		id=$(ask ".members[] | select(.address == \"$at\").id")
+		[[ -n $id && $stderr == *"$id at $at"* ]]
+	done
+}
+
 # bats test_tags=quick
 @test "transfer moves leadership to another member" {
 	start_cluster 3

@@ -124,6 +124,14 @@ token() { dlock "$1" sh -c 'echo $DLOCK_TOKEN'; }
 	[ -z "$stderr" ]
 }
 
+@test "watch of a single key reports its value if the store has not reached the --since index" {
+	raftctl put k v
+	since=$(($(raftctl get --json k | jq -r .index) + 1000))
+	run -0 --separate-stderr raftctl watch k --since "$since" --once --timeout 60s
+	[ "$(jq -r '.event + " " + .value' <<<"$output")" = 'put v' ]
+	[[ $stderr == *"the store has not reached index $since"* ]]
+}
+
 @test "import makes the store issue higher fencing tokens than before" {
 	raftctl put a 1
 	raftctl export >keys

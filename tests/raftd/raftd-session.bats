@@ -154,6 +154,17 @@ session() {
 	answer DELETE /v1/operator/raft/peer 400
 }
 
+@test "a blocking query of /v1/catalog/nodes returns the same nodes when its wait time ends" {
+	start_raftd --name n1
+	local index
+	answer GET /v1/catalog/nodes 200 >before
+	index=$(header X-Consul-Index)
+	answer GET "/v1/catalog/nodes?index=$index&wait=10ms" 200 >after
+	[ "$(header X-Consul-Index)" = "$index" ]
+	[ "$(jq -r '.[].Node' after)" = n1 ]
+	cmp before after
+}
+
 @test "/v1/catalog/nodes filters nodes by the node-meta and filter parameters" {
 	start_raftd --name n1
 	choose() { answer GET "/v1/catalog/nodes" "$1" -G --data-urlencode "$2"; }
