@@ -329,3 +329,22 @@ names() { chordctl check -q 2>&1 | grep -q "$1 has been unreachable since 20"; }
 	wait_for 60 chordctl get x >value
 	[ "$(<value)" = new ]
 }
+
+# damage_owners_copy KEY TEXT: overwrites the text in the record files of the key's owner.
+damage_owners_copy() {
+	local owner file
+	owner=$(chordctl trace "$1" | sed -n 's/^owner .* 127.0.0.\([0-9]\):.*/\1/p')
+	file=$(grep -l "$2" "d$owner"/records/*)
+	printf XXXX | dd of="$file" bs=1 seek="$(grep -abo "$2" "$file" | cut -d : -f 1)" \
+	    conv=notrunc status=none
+}
+
+@test "reads and conditional writes use another copy if the owner's copy is damaged" {
+	start_ring 3 --compare-every 1h
+	for key in a b; do chordctl put --w 3 "$key" "value of $key" --timeout 60s; done
+	damage_owners_copy a 'value of a'
+	[ "$(chordctl get a --timeout 60s)" = 'value of a' ]
+	damage_owners_copy b 'value of b'
+	run ! chordctl put b new --if-version none --timeout 60s
+	[ "$(chordctl get b --timeout 60s)" = 'value of b' ]
+}

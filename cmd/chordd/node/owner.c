@@ -91,7 +91,7 @@ static void send_read_repair(struct owner_op *o, const struct owner_op_peer *h)
 	const struct chord_request a = {.type = CHORD_REQ_STORE, .record = o->record};
 	struct ring_rpc *q;
 
-	if (!h->is_holder || !h->replied || !o->has_record ||
+	if (o->a.type != CHORD_REQ_GET || !h->is_holder || !h->replied || !o->has_record ||
 	    chord_version_compare(&h->version, &o->record.version) >= 0)
 		return;
 	q = calloc(1, sizeof(*q));
@@ -216,14 +216,14 @@ static bool is_repeated_write(const struct chord_request *a, const struct chord_
 
 /*
  * Checks the condition of a write, assigns its version and stores it.  This node must already have
- * the newest existing version.
+ * the newest existing version, if any, in o->record.
  */
 static void execute_owner_write(struct owner_op *o)
 {
 	struct ring_node *n = o->node;
 	uint64_t now = ring_node_wall_ms();
-	struct chord_record old;
-	bool has_old = disk_read(&n->disk, &o->key, &o->room, &old);
+	const struct chord_record old = o->record;
+	const bool has_old = o->has_record;
 	bool exists = has_old && is_record_visible(&old, now);
 	uint64_t write = o->a.record.version.write_id;
 
@@ -232,7 +232,6 @@ static void execute_owner_write(struct owner_op *o)
 	 * repeated.
 	 */
 	if (has_old && is_repeated_write(&o->a, &old)) {
-		o->record = old;
 		replicate_owner_write(o);
 		return;
 	}
@@ -269,7 +268,6 @@ static void execute_owner_read(struct owner_op *o)
 {
 	struct chord_reply r = {.status = CHORD_NOT_FOUND};
 
-	o->has_record = disk_read(&o->node->disk, &o->key, &o->room, &o->record);
 	if (o->has_record && is_record_visible(&o->record, ring_node_wall_ms())) {
 		r.status = CHORD_DONE;
 		r.record = o->record;
@@ -281,14 +279,18 @@ static void execute_owner_read(struct owner_op *o)
 
 static void execute_owner_op(struct owner_op *o)
 {
-	const struct ring_node *n = o->node;
+	struct ring_node *n = o->node;
 	const bool needs_record = o->a.type == CHORD_REQ_GET ||
 	                          o->a.condition == CHORD_IF_VERSION ||
 	                          o->a.condition == CHORD_IF_EXISTS;
 	const bool lacks_record = needs_record && disk_find(&n->disk, &o->key) == NULL;
 
-	if (lacks_record && (chord_losses_contain_key(&n->restart.missing, &o->key) ||
-	                     chord_losses_contain_key(&n->replicator.losses, &o->key)))
+	o->has_record = disk_read(&n->disk, &o->key, &o->room, &o->record);
+	/* The read has dropped a damaged copy, so the sender's retry fetches another copy. */
+	if (needs_record && !lacks_record && !o->has_record)
+		send_owner_status(o, CHORD_NO_QUORUM);
+	else if (lacks_record && (chord_losses_contain_key(&n->restart.missing, &o->key) ||
+	                          chord_losses_contain_key(&n->replicator.losses, &o->key)))
 		send_owner_status(o, CHORD_LOST);
 	else if (lacks_record && replicator_key_may_be_lost(&n->replicator, &o->key))
 		send_owner_status(o, CHORD_NO_QUORUM);
