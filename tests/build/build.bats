@@ -613,6 +613,9 @@ source_file() {
 	cp tests/mutations/07-bug.patch tests/mutations/07-other.patch
 	run scripts/lint --all bugs
 	[[ $status -eq 1 && $output == *"two planted bugs have one number"* ]]
+	sed -i 's/^Check: .*/Check: make check TEST=renamed/' tests/mutations/07-other.patch
+	run scripts/lint --all bugs
+	[[ $status -eq 1 && $output == *"07-other.patch: its check selects no test"* ]]
 	rm tests/mutations/07-other.patch && sed -i 's/^5$/five/' lib/base/one.c
 	run scripts/bugs --renew
 	[[ $status -eq 1 && $output == *"07-bug.patch: cannot be applied; rewrite it by hand" ]]
