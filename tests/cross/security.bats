@@ -127,8 +127,8 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	    'more idle or slow unauthenticated clients than descriptors do not*' \
 	    'a client that stalls mid-request blocks no other, and is disconnected*' \
 	    'junk is refused without affecting other clients' \
-	    'junk, half requests and foreign nodes on the port do no harm' \
-	    'a non-local address requires a cluster key, and a wildcard address*' \
+	    'a node keeps serving after junk, incomplete requests and*' \
+	    'listening on a non-local address requires a cluster key' \
 	    'remote clients need a certificate or token, and a daemon must require*' \
 	    'raftd: a node without a token cannot join a cluster that uses tokens' \
 	    'chordd: a node without a token cannot join a ring that uses tokens'
@@ -143,7 +143,7 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	[ "$(code "${browser[@]}" -H 'Host: evil.example' "$url/v1/kv/a?raw")" = 403 ]
 	[ "$(raftctl get a)" = v ]
 	more 'a cross-origin web page cannot write, and cannot read under its own host name' \
-	    'the page shows any name as plain text, and asks for an access token'
+	    'the status page escapes HTML in a node name'
 }
 
 @test "anyone who can read and change network traffic" {
@@ -209,7 +209,7 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	    'each verb either has a test that kills it at each system call, or is read-only' \
 	    'on a full disk append exits 74, keeps acknowledged events, and works*' \
 	    appended_events_survive_a_power_loss_at_every_point \
-	    appends_and_truncations_survive \
-	    synced_records_survive \
+	    synced_appends_and_truncations_survive_a_power_loss \
+	    synced_records_survive_a_power_loss \
 	    what_was_saved_survives_a_power_loss
 }
