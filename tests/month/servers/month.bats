@@ -1,4 +1,5 @@
-# A month of use: cron jobs on four hosts under a simulated clock.  See docs/dev/testing.md.
+# A month of use: cron jobs on four hosts under a simulated clock.
+# See docs/dev/simulations.md.
 
 load ../../lib/common
 load ../lib/compare
