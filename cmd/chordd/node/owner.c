@@ -287,10 +287,12 @@ static void execute_owner_op(struct owner_op *o)
 
 	o->has_record = disk_read(&n->disk, &o->key, &o->room, &o->record);
 	/* The read has dropped a damaged copy, so the sender's retry fetches another copy. */
-	if (needs_record && !lacks_record && !o->has_record)
+	if (needs_record && !lacks_record && !o->has_record) {
 		send_owner_status(o, CHORD_NO_QUORUM);
-	else if (lacks_record && (chord_losses_contain_key(&n->restart.missing, &o->key) ||
-	                          chord_losses_contain_key(&n->replicator.losses, &o->key)))
+		return;
+	}
+	if (lacks_record && (chord_losses_contain_key(&n->restart.missing, &o->key) ||
+	                     chord_losses_contain_key(&n->replicator.losses, &o->key)))
 		send_owner_status(o, CHORD_LOST);
 	else if (lacks_record && replicator_key_may_be_lost(&n->replicator, &o->key))
 		send_owner_status(o, CHORD_NO_QUORUM);
