@@ -31,8 +31,8 @@ struct command_end {
 	struct err why;
 	int64_t took_ns;
 	pid_t guard_pid; /* Process id of the watchdog, which the caller must reap. */
-	struct proc_spare_watchdog
-	    spare_watchdog; /* Instead of guard_pid, for inputs_find_use(). */
+	/* While inotify watches an input, the watchdog is kept here, and guard_pid is 0. */
+	struct proc_spare_watchdog spare_watchdog;
 	/* The reason why the output cannot be cached, or NULL if it can. */
 	const char *uncacheable;
 	struct relay output;

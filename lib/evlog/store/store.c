@@ -443,7 +443,10 @@ static int open_lock(struct evlog *s, struct err *e)
 	    (st.st_mode & 0660) != 0660)
 		(void)fchmod(s->lock, s->mode);
 	s->writable = s->lock >= 0 && faccessat(s->dir, "log", W_OK, AT_EACCESS) == 0;
-	/* Only shared files are protected, because a missing FORMAT is recreated from the log. */
+	/*
+	 * systemd-tmpfiles must not remove the files that processes have open together, which are
+	 * `lock` and `ctl`.  FORMAT needs no protection, because it is recreated from the log.
+	 */
 	if (s->writable && !s->no_recover && fstat(s->lock, &st) == 0 && st.st_nlink == 1)
 		tmpfiles_keep_file(s->lock, &st);
 	if (s->lock < 0)
