@@ -33,6 +33,18 @@ opens_evlog() {
 # bats test_tags=quick
 @test "event stores written by a release still work" { each_release opens_evlog; }
 
+retries_parked_event() {
+	cd parked || return
+	export EVLOG_STORE=$PWD/store
+	# shellcheck disable=SC2016 # the command's variable
+	evlog consume ship 'order-*' --parked -- sh -c 'echo "$EVLOG_HASH"' | diff hash.expected -
+	[ "$(evlog cursor ls --json | jq .parked)" = 0 ]
+}
+
+@test "an event that a release has parked is retried with the same EVLOG_HASH" {
+	each_release retries_parked_event parked
+}
+
 opens_sagarun() {
 	export SAGARUN_STORE=$PWD/sagarun DID=$PWD/did
 	[ "$(sagarun list --json | jq -r '[.id, .state] | join(" ")' | sort | paste -sd ,)" = \
@@ -48,6 +60,20 @@ opens_sagarun() {
 
 # bats test_tags=quick
 @test "sagas written by a release still work" { each_release opens_sagarun; }
+
+recovers_saga_run() {
+	cd saga-runs || return
+	export SAGARUN_STORE=$PWD/store TARGET=other
+	[ "$(sagas_in_state committed)" = committed ]
+	exits_with 3 sagarun run site -- true
+	sagarun run site --recover -- true
+	# The dismissed run is not undone, and the crashed run is undone with its recorded variable.
+	[ "$(<did)" = -copy:staging ]
+}
+
+@test "a release's crashed run of sagarun run NAME -- COMMAND is recovered" {
+	each_release recovers_saga_run saga-runs
+}
 
 opens_job_queue() { soon_after_writing check_job_queue; }
 check_job_queue() {
@@ -157,6 +183,18 @@ check_result() {
 @test "the files of a result that a release has cached are restored" {
 	needs_sample_result
 	each_release opens_result result
+}
+
+opens_git_result() { soon_after_writing check_git_result; }
+check_git_result() {
+	cd git-result/sources || return
+	git init -q
+	DCACHE_STORE=$PWD/../store dcache run 3650d --git . -- date +%s%N | diff ../expected -
+}
+
+@test "a result that a release has cached with --git is found from a new checkout" {
+	needs git
+	each_release opens_git_result git-result
 }
 
 opens_guards() {

@@ -28,6 +28,17 @@ check_steered_jobs() {
 	sagarun wait -w 0 refund
 }
 
+# Creates a job that has recorded a variable of its submitter.
+write_job_with_variable() {
+	echo staging >variable.expected
+	TARGET=staging sagarun submit -q migrate -i migrate --env TARGET
+}
+
+check_job_with_variable() {
+	TARGET=other sagarun work --drain --output --trust-store migrate -- sh -c 'echo "$TARGET"'
+	[ "$(sagarun wait -w 0 migrate)" = "$(<variable.expected)" ]
+}
+
 # The jobs are in the default store.  The job "order" has begun, and waits for a signal.
 write_sample_jobs() {
 	cat >order.json <<-'END'
@@ -43,6 +54,7 @@ write_sample_jobs() {
 	sagarun submit -q square 4 -i tagged --tag gpu --priority 5
 	sagarun submit -q square 5 -i delayed --in 3650d
 	write_steered_jobs
+	write_job_with_variable
 }
 
 sagas_in_state() { sagarun list --state "$1" --json | jq -r .id | sort | xargs; }
@@ -50,6 +62,8 @@ sagas_in_state() { sagarun list --state "$1" --json | jq -r .id | sort | xargs; 
 check_sample_jobs() {
 	# Samples from version 0.2.0 lack these jobs, because it could not change queued jobs.
 	[ ! -e refund.json ] || check_steered_jobs
+	# Jobs have recorded variables since version 0.4.0.
+	[ ! -e variable.expected ] || check_job_with_variable
 	[ "$(sagarun wait -w 0 finished)" = 4 ]
 	[ "$(sagarun submit -q square 2 -i finished --json | jq .new)" = false ]
 	[ "$(sagas_in_state failed)" = failed ]

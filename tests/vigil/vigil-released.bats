@@ -128,3 +128,14 @@ accepts_registered_uuid() {
 @test "an upgraded server accepts pings for the UUIDs that were registered" {
 	each_release accepts_registered_uuid feed.uuid
 }
+
+shows_stored_overview() {
+	trap server_teardown EXIT
+	serve -s overview/server
+	[ "$(json '.parts[] | select(.part.kind == "queues") | "\(.host) \(.part.rows[0].name)"' \
+	    /v1/system)" = 'db1 square' ]
+}
+
+@test "an upgraded server shows the overviews that its hosts have sent" {
+	each_release shows_stored_overview overview
+}
