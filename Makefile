@@ -282,7 +282,11 @@ check-all: deps	## all tests that need no server; SAN=address,undefined for sani
 	+@$(build_briefly) check-programs
 	@$(MAKE) --no-print-directory run-check
 
+# Only root runs static.bats.  Its first build compiles libpq and libcurl, which beside the other
+# tests can exceed the time limit of a test file.
 check-servers: deps deps-servers	## the tests with real servers and clients; TEST=PATTERN
+	@[ -n $(call quote,$(TEST)$(SUITE)) ] || [ "$$(id -u)" -ne 0 ] || \
+	    $(MAKE) --no-print-directory static
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,/servers/.*$(TEST))
 
 check-released: deps	## released and current programs together in one cluster or store
