@@ -130,13 +130,14 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	grants=$(rounds 200)
 	start_s3_proxy
 	echo 0.05 >s3_fault_rate
+	# A paused holder that is woken within its lease keeps the lock, so its command must end.
 	cat >work <<-'END'
 	exec 9>busy
 	flock -n 9 || echo "$DLOCK_TOKEN" >>overlaps
 	echo "$DLOCK_TOKEN" >>tokens
 	case $(wc -l <tokens) in
 	*10) echo KILL >>signals; kill -KILL $PPID; exec sleep 1000 ;;
-	*20) echo STOP >>signals; echo $PPID >>paused; kill -STOP $PPID; exec sleep 1000 ;;
+	*20) echo STOP >>signals; echo $PPID >>paused; kill -STOP $PPID; exec sleep 20 ;;
 	*15) exec sleep 1 ;;
 	esac
 	END
