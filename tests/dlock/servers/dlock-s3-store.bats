@@ -130,19 +130,24 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	grants=$(rounds 200)
 	start_s3_proxy
 	echo 0.05 >s3_fault_rate
-	# A paused holder that is woken within its lease keeps the lock, so its command must end.
 	cat >work <<-'END'
 	exec 9>busy
 	flock -n 9 || echo "$DLOCK_TOKEN" >>overlaps
 	echo "$DLOCK_TOKEN" >>tokens
 	case $(wc -l <tokens) in
 	*10) echo KILL >>signals; kill -KILL $PPID; exec sleep 1000 ;;
-	*20) echo STOP >>signals; echo $PPID >>paused; kill -STOP $PPID; exec sleep 20 ;;
+	*20) echo STOP >>signals; echo $PPID $$ >>paused; kill -STOP $PPID; exec sleep 1000 ;;
 	*15) exec sleep 1 ;;
 	esac
 	END
 	is_done() { [ "$(wc -l <tokens)" -ge "$grants" ]; }
-	: >tokens
+	# A holder that is woken within its lease would keep the lock, so it stays paused until the
+	# watchdog has killed its command.
+	wake_expired_holders() {
+		local holder command
+		while read -r holder command; do ! gone "$command" || wake "$holder"; done <paused
+	}
+	touch tokens paused
 	for ((i = 0; i < 16; i++)); do
 		until is_done; do
 			# shellcheck disable=SC2046 # The option may be missing.
@@ -158,10 +163,11 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 		if ((RANDOM % 2)); then i=KILL; else i=STOP; fi
 		! kill -$i "$pid" 2>/dev/null || echo $i >>signals
 		hold_fault_for 4
-		cat - paused <<<"$pid" 2>/dev/null | while read -r pid; do wake "$pid"; done
+		wake "$pid"
+		wake_expired_holders
 	done
 	for pid in "${clients[@]}"; do
-		wait_for 60 eval 'cat client* | while read -r i; do wake "$i"; done; gone $pid'
+		wait_for 60 eval 'wake_expired_holders; gone $pid'
 	done
 	echo "# $(wc -l <tokens) grants; faults:" "$({ cat signals; cut -d ' ' -f 3 s3_requests; } |
 	    grep -v pass | sort | uniq -c | xargs)" >&3
