@@ -19,26 +19,26 @@
 
 /* ---- Writing a record */
 
-static void audit_add_string(struct buf *b, const char *key, const char *text)
+static void audit_add_string(struct buf *out, const char *key, const char *text)
 {
-	json_add_span(b, key, (struct span){text, strnlen(text, TEXT_MAX)});
+	json_add_span(out, key, (struct span){text, strnlen(text, TEXT_MAX)});
 }
 
-static void audit_add_current_user(struct buf *b)
+static void audit_add_current_user(struct buf *out)
 {
 	const struct passwd *user = getpwuid(getuid());
 	const char *sudo_user = tool_env("SUDO_USER");
 	char host[65] = "";
 
 	(void)gethostname(host, sizeof(host) - 1);
-	json_out_key(b, "by");
-	buf_add_char(b, '{');
-	audit_add_string(b, "user", user != NULL ? user->pw_name : "unknown");
+	json_out_key(out, "by");
+	buf_add_char(out, '{');
+	audit_add_string(out, "user", user != NULL ? user->pw_name : "unknown");
 	if (sudo_user != NULL)
-		audit_add_string(b, "sudo_user", sudo_user);
-	audit_add_string(b, "host", host);
-	json_add_u64(b, "pid", (uint64_t)getpid());
-	buf_add_char(b, '}');
+		audit_add_string(out, "sudo_user", sudo_user);
+	audit_add_string(out, "host", host);
+	json_add_u64(out, "pid", (uint64_t)getpid());
+	buf_add_char(out, '}');
 }
 
 /* Holders that would make the record longer than LOCK_RECORD_MAX are left out. */
@@ -47,7 +47,7 @@ void audit_format_record(const char *name, const char *why, const struct buf *ho
 {
 	struct span rest = buf_span(holders);
 	char time[TEXT_TIME_LEN];
-	struct holder h;
+	struct holder holder;
 
 	text_put_time(time, clock_wall_ns());
 	buf_add_char(ret, '{');
@@ -57,33 +57,33 @@ void audit_format_record(const char *name, const char *why, const struct buf *ho
 	audit_add_current_user(ret);
 	json_out_key(ret, "from");
 	buf_add_char(ret, '[');
-	for (bool first = true; holder_parse_next(&rest, &h); first = false) {
-		if (ret->len + h.line.len + 3 > LOCK_RECORD_MAX)
+	for (bool first = true; holder_parse_next(&rest, &holder); first = false) {
+		if (ret->len + holder.line.len + 3 > LOCK_RECORD_MAX)
 			break;
 		if (!first)
 			buf_add_char(ret, ',');
-		buf_add(ret, h.line.p, h.line.len);
+		buf_add(ret, holder.line.p, holder.line.len);
 	}
 	buf_add_str(ret, "]}");
 }
 
 /* ---- Listing records */
 
-static void audit_add_cell(struct table *t, const struct json_value *object, const char *key)
+static void audit_add_cell(struct table *table, const struct json_value *object, const char *key)
 {
-	struct json_value v = json_each_find(object, key);
+	struct json_value value = json_each_find(object, key);
 	struct buf text = {0};
 	struct err ignored;
 
-	if (v.type == JSON_STRING)
-		(void)json_unescape(&text, v.p + 1, v.len - 2, &ignored);
-	else if (v.type != JSON_NONE)
-		(void)json_compact(&text, &v);
-	table_add(t, text.data, text.len);
+	if (value.type == JSON_STRING)
+		(void)json_unescape(&text, value.p + 1, value.len - 2, &ignored);
+	else if (value.type != JSON_NONE)
+		(void)json_compact(&text, &value);
+	table_add(table, text.data, text.len);
 	buf_done(&text);
 }
 
-static void audit_add_row(struct table *t, const struct json_value *record)
+static void audit_add_row(struct table *table, const struct json_value *record)
 {
 	struct json_value by = json_each_find(record, "by");
 	struct json_value from = json_each_find(record, "from");
@@ -94,14 +94,14 @@ static void audit_add_row(struct table *t, const struct json_value *record)
 		json_each_begin(&it, &from);
 		(void)json_each_next(&it, &first);
 	}
-	audit_add_cell(t, record, "time");
-	audit_add_cell(t, record, "name");
-	audit_add_cell(t, &by, "user");
-	audit_add_cell(t, &by, "host");
-	audit_add_cell(t, &first.value, "host");
-	audit_add_cell(t, &first.value, "pid");
-	audit_add_cell(t, &first.value, "token");
-	audit_add_cell(t, record, "why");
+	audit_add_cell(table, record, "time");
+	audit_add_cell(table, record, "name");
+	audit_add_cell(table, &by, "user");
+	audit_add_cell(table, &by, "host");
+	audit_add_cell(table, &first.value, "host");
+	audit_add_cell(table, &first.value, "pid");
+	audit_add_cell(table, &first.value, "token");
+	audit_add_cell(table, record, "why");
 }
 
 /*
@@ -109,23 +109,23 @@ static void audit_add_row(struct table *t, const struct json_value *record)
  * NULL, only the records of that lock count.  Invalid lines are skipped, because other programs can
  * write to the files of a directory store.
  */
-static size_t show_audit_records(struct table *t, const struct buf *lines, const char *name,
+static size_t show_audit_records(struct table *table, const struct buf *lines, const char *name,
                                  bool json)
 {
-	struct json_doc d;
+	struct json_doc doc;
 	size_t count = 0;
 
 	for (struct span rest = buf_span(lines), line; span_next_line(&rest, &line);) {
-		const struct json_value *v;
+		const struct json_value *value;
 		struct err ignored;
 
-		if (json_scan(line.p, line.len, &d, &ignored) < 0 || d.value.type != JSON_OBJECT ||
-		    (v = json_find(&d, "name")) == NULL ||
-		    (name != NULL && !json_string_is(v, name)))
+		if (json_scan(line.p, line.len, &doc, &ignored) < 0 ||
+		    doc.value.type != JSON_OBJECT || (value = json_find(&doc, "name")) == NULL ||
+		    (name != NULL && !json_string_is(value, name)))
 			continue;
 		count++;
 		if (!json) {
-			audit_add_row(t, &d.value);
+			audit_add_row(table, &doc.value);
 			continue;
 		}
 		tool_show(line.p, line.len);
@@ -138,26 +138,26 @@ int run_audit(struct opts *o)
 {
 	static const char *const heads[] = {"TIME", "NAME", "BY",    "AT",
 	                                    "HOST", "PID",  "TOKEN", "WHY"};
-	struct table t = {.columns = COUNT(heads)};
+	struct table table = {.columns = COUNT(heads)};
 	const char *store;
 	struct buf lines = {0};
-	struct lock_query a;
+	struct lock_query query;
 	const bool json = lock_query_parse_options(o, &store);
 	struct err e;
 	size_t count;
 
 	opts_need(o, 0, 1, "NAME");
 	warn_if_name_is_path(o);
-	lock_query_open(store, o->operand_count > 0 ? o->operands[0] : "", &a);
-	if (lock_forced_releases(a.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0)
+	lock_query_open(store, o->operand_count > 0 ? o->operands[0] : "", &query);
+	if (lock_forced_releases(query.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0)
 		tool_fail(&e);
-	lock_query_close(&a);
-	for (size_t i = 0; i < t.columns; i++)
-		table_add_str(&t, heads[i]);
-	count = show_audit_records(&t, &lines, o->operands[0], json);
+	lock_query_close(&query);
+	for (size_t i = 0; i < table.columns; i++)
+		table_add_str(&table, heads[i]);
+	count = show_audit_records(&table, &lines, o->operands[0], json);
 	if (!json && count > 0)
-		table_print(&t);
-	buf_done(&t.cells);
+		table_print(&table);
+	buf_done(&table.cells);
 	buf_done(&lines);
 	return TOOL_OK;
 }
@@ -168,16 +168,16 @@ int run_audit(struct opts *o)
 static bool record_lists_owner(const struct json_value *record, const char *owner)
 {
 	struct json_value from = json_each_find(record, "from");
-	struct json_member m;
+	struct json_member member;
 	struct json_each it;
 
 	if (from.type != JSON_ARRAY)
 		return false;
 	json_each_begin(&it, &from);
-	while (json_each_next(&it, &m)) {
-		struct json_value v = json_each_find(&m.value, "owner");
+	while (json_each_next(&it, &member)) {
+		struct json_value value = json_each_find(&member.value, "owner");
 
-		if (json_string_is(&v, owner))
+		if (json_string_is(&value, owner))
 			return true;
 	}
 	return false;
@@ -185,21 +185,22 @@ static bool record_lists_owner(const struct json_value *record, const char *owne
 
 static void audit_append_member(struct buf *to, const struct json_value *object, const char *key)
 {
-	struct json_value v = json_each_find(object, key);
+	struct json_value value = json_each_find(object, key);
 	struct err ignored;
 
-	if (v.type == JSON_STRING)
-		(void)json_unescape(to, v.p + 1, v.len - 2, &ignored);
+	if (value.type == JSON_STRING)
+		(void)json_unescape(to, value.p + 1, value.len - 2, &ignored);
 }
 
-bool audit_find_forced_release(struct lock *l, const char *name, const char *owner, struct buf *ret)
+bool audit_find_forced_release(struct lock *lock, const char *name, const char *owner,
+                               struct buf *ret)
 {
-	struct json_doc d;
+	struct json_doc doc;
 	struct buf lines = {0};
 	struct err ignored;
 	bool found = false;
 
-	if (lock_forced_releases(l, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored) < 0)
+	if (lock_forced_releases(lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored) < 0)
 		lines.len = 0;
 	for (struct span rest = buf_span(&lines), line; !found && span_next_line(&rest, &line);) {
 		struct json_value by;
@@ -210,18 +211,18 @@ bool audit_find_forced_release(struct lock *l, const char *name, const char *own
 		 * most are about other holders.
 		 */
 		if (memmem(line.p, line.len, owner, ID_HEX_LEN) == NULL ||
-		    json_scan(line.p, line.len, &d, &ignored) < 0)
+		    json_scan(line.p, line.len, &doc, &ignored) < 0)
 			continue;
-		lock_name = json_each_find(&d.value, "name");
-		if (!json_string_is(&lock_name, name) || !record_lists_owner(&d.value, owner))
+		lock_name = json_each_find(&doc.value, "name");
+		if (!json_string_is(&lock_name, name) || !record_lists_owner(&doc.value, owner))
 			continue;
 		found = true;
-		by = json_each_find(&d.value, "by");
+		by = json_each_find(&doc.value, "by");
 		audit_append_member(ret, &by, "user");
 		buf_add_str(ret, " at ");
 		audit_append_member(ret, &by, "host");
 		buf_add_str(ret, ": ");
-		audit_append_member(ret, &d.value, "why");
+		audit_append_member(ret, &doc.value, "why");
 	}
 	buf_done(&lines);
 	return found;

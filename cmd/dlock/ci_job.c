@@ -75,11 +75,11 @@ static bool is_step_shell(pid_t pid, const void *mark)
 	return parent != 1 && !proc_descendants_alive(&marked_parent);
 }
 
-void ci_job_terminate_step(const struct lock_set *g, const struct sig *sig)
+void ci_job_terminate_step(const struct lock_set *set, const struct sig *sig)
 {
 	const int64_t deadline_ns = wait_deadline_ms(STEP_WAIT_MS);
 	const struct proc_descendants steps = {
-	    .mark = g->mark, .accepts = is_step_shell, .arg = g->mark};
+	    .mark = set->mark, .accepts = is_step_shell, .arg = set->mark};
 	pid_t shell;
 	char path[32];
 	struct err ignored;
@@ -95,7 +95,7 @@ void ci_job_terminate_step(const struct lock_set *g, const struct sig *sig)
 	if (fd >= 0)
 		(void)dup2(fd, STDERR_FILENO);
 	file_close(&io_os, fd);
-	(void)kill(shell, g->job->stop_signal != 0 ? g->job->stop_signal : SIGTERM);
+	(void)kill(shell, set->job->stop_signal != 0 ? set->job->stop_signal : SIGTERM);
 	(void)kill(shell, SIGCONT);
 }
 
@@ -126,12 +126,12 @@ void ci_job_start(struct dlock_job *job)
 	job->step_session = getsid(0);
 }
 
-bool ci_job_has_ended(const struct lock_set *g)
+bool ci_job_has_ended(const struct lock_set *set)
 {
-	const struct dlock_job *job = g->job;
+	const struct dlock_job *job = set->job;
 	const struct leftover_rule rule = {.session = job->step_session, .skips_daemons = true};
 	const struct proc_descendants steps = {
-	    .mark = g->mark, .accepts = leftover_counts, .arg = &rule};
+	    .mark = set->mark, .accepts = leftover_counts, .arg = &rule};
 
 	/* A step can outlive a runner that was killed, and its work still needs the lock. */
 	return job->runner != 0 && !proc_is_alive(job->runner) && !proc_is_alive(job->first_step) &&

@@ -35,7 +35,7 @@ static int open_crashes_dir(bool creates)
 	return dir;
 }
 
-void crashes_add(struct crash_series *s, const char *lock_name)
+void crashes_add(struct crash_series *series, const char *lock_name)
 {
 	const int64_t now_ns = clock_mono_ns();
 	const size_t len = strlen(lock_name);
@@ -43,9 +43,10 @@ void crashes_add(struct crash_series *s, const char *lock_name)
 	char file[16];
 	int dir;
 
-	s->count = now_ns - s->last_ns < QUIET_SECONDS * CLOCK_NS_PER_SEC ? s->count + 1 : 1;
-	s->last_ns = now_ns;
-	dir = s->count >= CRASHES_MIN ? open_crashes_dir(true) : -1;
+	series->count =
+	    now_ns - series->last_ns < QUIET_SECONDS * CLOCK_NS_PER_SEC ? series->count + 1 : 1;
+	series->last_ns = now_ns;
+	dir = series->count >= CRASHES_MIN ? open_crashes_dir(true) : -1;
 	if (dir < 0)
 		return;
 	snprintf(file, sizeof(file), "%08x", (unsigned)crc32c(0, lock_name, len));

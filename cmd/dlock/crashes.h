@@ -18,7 +18,7 @@ struct crash_series {
 };
 
 /* Counts a failure.  Errors are ignored, because they must not prevent the restart. */
-void crashes_add(struct crash_series *s, const char *lock_name);
+void crashes_add(struct crash_series *series, const char *lock_name);
 
 /* Appends the lock names of this user's failing services, as C strings. */
 void crashes_list(struct buf *ret);

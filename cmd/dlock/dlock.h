@@ -79,7 +79,7 @@ void find_lock_store(const char *given, struct store_target *ret);
 void create_lock_store_parents(const struct store_target *target);
 
 /* Calls lock_open() on the store, after adding the store's credentials to the options. */
-struct lock *open_lock_at(const struct store_target *p, const struct lock_options *options,
+struct lock *open_lock_at(const struct store_target *target, const struct lock_options *options,
                           struct err *e);
 
 /*
@@ -126,7 +126,7 @@ bool holder_parse_next(struct span *lines, struct holder *ret);
  * Appends a description of the holder for a message, such as "process 123 on host1 since 2026-...Z:
  * tar cf x".
  */
-void holder_format_message(const struct holder *h, struct buf *ret);
+void holder_format_message(const struct holder *holder, struct buf *ret);
 
 /*
  * Explains why a lock was not acquired, given the lines of its holders.  Sets ret->reason according
@@ -136,16 +136,16 @@ void holder_format_message(const struct holder *h, struct buf *ret);
 void holder_explain_refusal(const char *name, struct span lines, struct job_verdict *ret);
 
 /* Appends a member of a JSON object to *ret as plain text, or nothing if the member is missing. */
-void holder_member_text(const struct json_doc *d, const char *key, struct buf *ret);
+void holder_member_text(const struct json_doc *doc, const char *key, struct buf *ret);
 
 /* Returns the pid in a member of a holder's description, or 0 if it is missing or invalid. */
-pid_t holder_member_pid(const struct json_doc *d, const char *key);
+pid_t holder_member_pid(const struct json_doc *doc, const char *key);
 
 /* Adds the text from holder_member_text() to a table as its next cell. */
-void holder_add_cell(struct table *t, const struct json_doc *d, const char *key);
+void holder_add_cell(struct table *table, const struct json_doc *doc, const char *key);
 
 /* Parses the holder's line into *ret, and returns true if the holder runs on this host. */
-bool holder_is_on_this_host(const struct holder *h, struct json_doc *ret);
+bool holder_is_on_this_host(const struct holder *holder, struct json_doc *ret);
 
 /* ---- lock_set.c: the locks of one command */
 
@@ -199,12 +199,12 @@ struct lock_set {
 };
 
 /*
- * Opens a handle for each lock of the job.  *g must be zeroed, and must be closed with
+ * Opens a handle for each lock of the job.  *set must be zeroed, and must be closed with
  * lock_set_close() even after a failure.
  */
-int lock_set_open(struct lock_set *g, struct dlock_job *job, const struct store_target *target,
+int lock_set_open(struct lock_set *set, struct dlock_job *job, const struct store_target *target,
                   struct err *e);
-void lock_set_close(struct lock_set *g);
+void lock_set_close(struct lock_set *set);
 
 /* The result of a step in acquiring the locks. */
 enum lock_set_result {
@@ -217,75 +217,75 @@ enum lock_set_result {
 };
 
 /*
- * Acquires all locks in order, waiting and retrying for as long as g->retry allows.  Returns
+ * Acquires all locks in order, waiting and retrying for as long as set->retry allows.  Returns
  * LOCK_SET_HELD, LOCK_SET_REFUSED or LOCK_SET_ERROR.  In the last two cases, no lock stays held.
  */
-enum lock_set_result lock_set_acquire(struct lock_set *g, struct err *e);
+enum lock_set_result lock_set_acquire(struct lock_set *set, struct err *e);
 
 /*
  * Checks, just before the command starts, that the leases have not run out since the locks were
  * acquired.  Returns LOCK_SET_HELD if all locks are still held.  Otherwise it releases them and
  * returns LOCK_SET_LOST, or LOCK_SET_ERROR if this keeps happening.
  */
-enum lock_set_result lock_set_confirm(struct lock_set *g, struct err *e);
+enum lock_set_result lock_set_confirm(struct lock_set *set, struct err *e);
 
 /*
  * Waits before retrying a request that failed with *e, and renews the held locks meanwhile.
  * Returns LOCK_SET_RETRY, LOCK_SET_LOST, or LOCK_SET_ERROR if the caller must give up.
  */
-enum lock_set_result lock_set_await_retry(struct lock_set *g, struct err *e);
+enum lock_set_result lock_set_await_retry(struct lock_set *set, struct err *e);
 
 /*
  * Waits before retrying a request that failed with *e after the command had ended.  Returns false
  * if the error is permanent, or after a termination signal.
  */
-bool lock_set_await_finish_retry(struct lock_set *g, struct err *e);
+bool lock_set_await_finish_retry(struct lock_set *set, struct err *e);
 
 /* Tries to acquire an expired lock again.  Returns the same results as lock_try_acquire(). */
-int lock_set_reacquire(struct lock_set *g, struct lock_entry *entry, struct err *e);
+int lock_set_reacquire(struct lock_set *set, struct lock_entry *entry, struct err *e);
 
 /*
  * Syncs the fencing tokens of newly acquired locks, and reports those locks as acquired.  The
  * command must not start before this succeeds.
  */
-int lock_set_sync_tokens(struct lock_set *g, struct err *e);
+int lock_set_sync_tokens(struct lock_set *set, struct err *e);
 
 /*
  * Renews the leases that are due.  A renewal that gets no reply is retried by a later call.
  * Returns false and sets *why if a lock is lost; the other locks stay held.
  */
-bool lock_set_renew(struct lock_set *g, struct err *why);
+bool lock_set_renew(struct lock_set *set, struct err *why);
 
 /*
  * Checks the leases without renewing them.  Returns false and sets *why if a lease was not renewed
  * in time.
  */
-bool lock_set_check_leases(struct lock_set *g, struct err *why);
+bool lock_set_check_leases(struct lock_set *set, struct err *why);
 
 /*
  * Handles a notification that a lock may have been released by force.  It makes the leases due for
  * renewal, so that lock_set_renew() finds out, and checks the audit records of locks without a
  * lease.  Returns false and sets *why if a lock is lost.
  */
-bool lock_set_recheck(struct lock_set *g, struct err *why);
+bool lock_set_recheck(struct lock_set *set, struct err *why);
 
 /*
  * Returns the time of clock_boot_ns() at which lock_set_renew() must be called next, or INT64_MAX
  * if no lock expires.
  */
-int64_t lock_set_next_action_ns(const struct lock_set *g);
+int64_t lock_set_next_action_ns(const struct lock_set *set);
 
 /*
  * Computes when the command must be sent the stop signal, and when it must be killed, if no further
  * renewal succeeds.  Both times are INT64_MAX if no lock expires.
  */
-void lock_set_stop_times(const struct lock_set *g, int64_t *ret_stop_ns, int64_t *ret_kill_ns);
+void lock_set_stop_times(const struct lock_set *set, int64_t *ret_stop_ns, int64_t *ret_kill_ns);
 
 /*
  * Releases all locks in reverse order.  Returns false and sets *why if a lock had already been
- * lost.  With g->finish_sig, a release is retried until the lease expires.
+ * lost.  With set->finish_sig, a release is retried until the lease expires.
  */
-bool lock_set_release(struct lock_set *g, struct err *why);
+bool lock_set_release(struct lock_set *set, struct err *why);
 
 /* ---- supervise.c */
 
@@ -305,21 +305,21 @@ struct supervise_result {
  * is stopped before another process can get the lock.  Returns -1 on error; a code such as
  * PROC_NOT_FOUND means that the command never started.
  */
-int supervise_locked_command(struct lock_set *g, const struct sig *sig,
+int supervise_locked_command(struct lock_set *set, const struct sig *sig,
                              struct supervise_result *ret, struct err *e);
 
 /*
  * Keeps renewing the locks until until_ns of clock_boot_ns(), until a lock is lost, or until a
  * termination signal arrives.
  */
-int keep_locks_until(struct lock_set *g, const struct sig *sig, int64_t until_ns, struct err *e);
+int keep_locks_until(struct lock_set *set, const struct sig *sig, int64_t until_ns, struct err *e);
 
 /* ---- slot.c: --once */
 
 int64_t current_time_slot(const struct dlock_job *job);
 
-/* Returns the start of the time slot g->slot in seconds since 1970. */
-int64_t slot_start(const struct lock_set *g);
+/* Returns the start of the time slot set->slot in seconds since 1970. */
+int64_t slot_start(const struct lock_set *set);
 
 enum slot_state {
 	SLOT_ERROR,    /* The reason is in *e. */
@@ -329,41 +329,41 @@ enum slot_state {
 };
 
 /*
- * Checks whether the time slot g->slot has already been run, retrying for as long as g->retry
+ * Checks whether the time slot set->slot has already been run, retrying for as long as set->retry
  * allows.
  */
-enum slot_state slot_read_state(struct lock_set *g, struct err *e);
+enum slot_state slot_read_state(struct lock_set *set, struct err *e);
 
 /*
  * Reports why the time slot is skipped: to an enclosing wrapper, and on stderr with -v or on a
  * terminal.
  */
-void slot_report_skip(const struct lock_set *g);
+void slot_report_skip(const struct lock_set *set);
 
 /*
  * Prints an error and returns true if backoff(1) is retrying a slot that has failed.  A skip with
  * status 0 would turn that failure into a success.
  */
-bool slot_fails_retry(const struct lock_set *g);
+bool slot_fails_retry(const struct lock_set *set);
 
 /*
  * Warns on a terminal, before the run, if --rerun-failed finds no run to repeat in the current time
  * slot.
  */
-void slot_warn_about_rerun(const struct lock_set *g);
+void slot_warn_about_rerun(const struct lock_set *set);
 
 /* Records that the time slot has been run.  The lock must be held. */
-void slot_record_outcome(struct lock_set *g, const struct job_verdict *v);
+void slot_record_outcome(struct lock_set *set, const struct job_verdict *verdict);
 
 /* Adds the run to the history of `dlock jobs`.  `status` is the exit status of the command. */
-void slot_record_history(struct lock_set *g, const struct job_verdict *v, int64_t ended_ns,
+void slot_record_history(struct lock_set *set, const struct job_verdict *verdict, int64_t ended_ns,
                          int status);
 
 /*
  * Tries to record that the command has exited with status 0, while its background processes still
  * keep the lock.  A forced release then does not make another host repeat the job.
  */
-void slot_record_early_success(struct lock_set *g);
+void slot_record_early_success(struct lock_set *set);
 
 /* ---- environ.c */
 
@@ -371,7 +371,7 @@ void slot_record_early_success(struct lock_set *g);
  * Returns the changes to the command's environment, in the form that struct proc_spec takes.  Free
  * them with lock_environ_free().  end_ns is the time of --max-hold by clock_boot_ns(), or 0.
  */
-char **lock_environ_make(const struct lock_set *g, int64_t end_ns);
+char **lock_environ_make(const struct lock_set *set, int64_t end_ns);
 void lock_environ_free(char **env);
 
 /* ---- report.c: messages on stderr, and status lines */
@@ -380,11 +380,11 @@ void lock_environ_free(char **env);
 void dlock_warn(const struct dlock_job *job, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 
-void report_lock_holder(struct dlock_job *job, const char *name, const struct holder *h);
-void report_lock_acquired(const struct lock_set *g, const struct lock_entry *entry);
+void report_lock_holder(struct dlock_job *job, const char *name, const struct holder *holder);
+void report_lock_acquired(const struct lock_set *set, const struct lock_entry *entry);
 void report_lock_inherited(struct dlock_job *job, const struct lock_entry *entry);
 void report_lock_lost(struct dlock_job *job, const struct err *why);
-void report_forced_releases(const struct lock_set *g);
+void report_forced_releases(const struct lock_set *set);
 /* Reports that a request to the store failed temporarily and will be retried. */
 void report_store_retry(struct dlock_job *job, const struct err *why);
 void report_restart_delay(struct dlock_job *job, int64_t pause_ns);
@@ -444,13 +444,13 @@ void ci_job_start(struct dlock_job *job);
 void ci_job_export(const char *path, char *const *env);
 
 /* Returns true if the runner is known, and has ended together with all of its steps. */
-bool ci_job_has_ended(const struct lock_set *g);
+bool ci_job_has_ended(const struct lock_set *set);
 
 /*
  * After the loss of the lock, waits for a running step and terminates its shell, so that the job
  * fails.  Later messages go to the log of that step.  A signal or a time limit ends the wait.
  */
-void ci_job_terminate_step(const struct lock_set *g, const struct sig *sig);
+void ci_job_terminate_step(const struct lock_set *set, const struct sig *sig);
 
 /* ---- verbs.c */
 
@@ -469,7 +469,7 @@ struct lock_query {
 };
 
 void lock_query_open(const char *store, const char *name, struct lock_query *ret);
-void lock_query_close(struct lock_query *a);
+void lock_query_close(struct lock_query *query);
 
 /*
  * Parses the options of a verb that has only --store and possibly --json.  Sets *ret_store to the
@@ -481,13 +481,13 @@ bool lock_query_parse_options(struct opts *o, const char **ret_store);
 int compare_bytes(const struct buf *a, const struct buf *b);
 
 /* Calls lock_holders() and returns the number of holders.  Exits on error. */
-int lock_query_holders(struct lock_query *a, struct buf *lines);
+int lock_query_holders(struct lock_query *query, struct buf *lines);
 
 /*
  * Reads the holders into *lines.  Returns true if an enclosing dlock is among them, and stores that
  * holder in *ret.  Exits on error.
  */
-bool lock_query_find_enclosing(struct lock_query *a, struct buf *lines, struct holder *ret);
+bool lock_query_find_enclosing(struct lock_query *query, struct buf *lines, struct holder *ret);
 
 /* ---- fence.c, script.c, status.c, watch.c, release.c, audit.c, doctor.c, jobs.c, move.c */
 
@@ -507,18 +507,18 @@ int run_dlock_import(struct opts *o);
  * Returns the wall-clock time in the member `key` of a line of the run history, or 0 if it is
  * missing.
  */
-int64_t get_run_time_member(const struct json_doc *d, const char *key);
+int64_t get_run_time_member(const struct json_doc *doc, const char *key);
 
 /* ---- processes.c: call these after lock_query_holders() */
 
 /* Returns true if the process is a dlock that was started for this lock. */
-bool is_dlock_of(const struct lock_query *a, const char *name, pid_t pid);
+bool is_dlock_of(const struct lock_query *query, const char *name, pid_t pid);
 
 /* Returns a process that keeps a lock in a directory after the holder's dlock has exited, or 0. */
-pid_t find_lock_keeper(const struct lock_query *a, const struct holder *h);
+pid_t find_lock_keeper(const struct lock_query *query, const struct holder *holder);
 
 /* Terminates the remaining processes of a holder in a directory store whose dlock has ended. */
-void terminate_orphans(const struct lock_query *a, const char *owner);
+void terminate_orphans(const struct lock_query *query, const char *owner);
 
 /* ---- audit.c */
 
@@ -530,7 +530,7 @@ void audit_format_record(const char *name, const char *why, const struct buf *ho
  * Returns true if the lock was taken from `owner` by a forced release.  It then appends the user,
  * host and reason to *ret, as in "root at host1: stuck since Monday".
  */
-bool audit_find_forced_release(struct lock *l, const char *name, const char *owner,
+bool audit_find_forced_release(struct lock *lock, const char *name, const char *owner,
                                struct buf *ret);
 
 /* ---- run.c */

@@ -78,7 +78,7 @@ static struct check_outcome outcome_failed(const char *about, const struct err *
  * Prints the result of a check, and updates the exit status.  `remedy` is NULL if no action is
  * needed.  With --quiet, only BAD results are printed.
  */
-__attribute__((format(printf, 4, 5))) static void print_dlock_finding(struct doctor *d,
+__attribute__((format(printf, 4, 5))) static void print_dlock_finding(struct doctor *doctor,
                                                                       struct check_outcome kind,
                                                                       const char *remedy,
                                                                       const char *fmt, ...)
@@ -91,11 +91,11 @@ __attribute__((format(printf, 4, 5))) static void print_dlock_finding(struct doc
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	if (kind.state == BAD && d->status == TOOL_OK)
-		d->status = TOOL_NO;
-	if (d->quiet && kind.state != BAD)
+	if (kind.state == BAD && doctor->status == TOOL_OK)
+		doctor->status = TOOL_NO;
+	if (doctor->quiet && kind.state != BAD)
 		return;
-	if (!d->json) {
+	if (!doctor->json) {
 		text[printable_replace(text, strlen(text), '?')] = '\0';
 		tool_printf("%-4s  %-7s  %s\n", names[kind.state], kind.about, text);
 		if (remedy != NULL)
@@ -119,7 +119,7 @@ __attribute__((format(printf, 4, 5))) static void print_dlock_finding(struct doc
 
 /* ---- Checks of the store */
 
-static struct lock *open_probe_lock(const struct doctor *d, struct err *e)
+static struct lock *open_probe_lock(const struct doctor *doctor, struct err *e)
 {
 	static char owner[ID_HEX_LEN + 1];
 	unsigned char id[ID_LEN];
@@ -127,7 +127,7 @@ static struct lock *open_probe_lock(const struct doctor *d, struct err *e)
 	if (rand_bytes(id, sizeof(id), e) < 0)
 		return NULL;
 	id_put_hex(owner, id);
-	return open_lock_at(&d->target,
+	return open_lock_at(&doctor->target,
 	                    &(struct lock_options){.name = PROBE,
 	                                           .owner = owner,
 	                                           .ttl_ns = LOCK_TTL_NS,
@@ -139,18 +139,18 @@ static struct lock *open_probe_lock(const struct doctor *d, struct err *e)
  * Acquires and releases the test lock.  Returns the time that this took in ns, 0 if another process
  * holds the lock, or -1 on error.
  */
-static int64_t time_probe_lock(const struct doctor *d, struct err *e)
+static int64_t time_probe_lock(const struct doctor *doctor, struct err *e)
 {
 	int64_t from_ns = clock_mono_ns();
-	struct lock *l = open_probe_lock(d, e);
-	int n = l == NULL ? -1 : lock_try_acquire(l, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	struct lock *lock = open_probe_lock(doctor, e);
+	int n = lock == NULL ? -1 : lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
 	/* An earlier doctor was killed, and its lock would otherwise never expire. */
-	while (n == 0 && lock_takeover_ns(l) != 0 && lock_wait(l, WAIT_FOREVER, e) == 0)
-		n = lock_try_acquire(l, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	while (n == 0 && lock_takeover_ns(lock) != 0 && lock_wait(lock, WAIT_FOREVER, e) == 0)
+		n = lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n > 0)
-		n = lock_release(l, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
-	lock_close(l);
+		n = lock_release(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	lock_close(lock);
 	return n > 0 ? clock_mono_ns() - from_ns : n;
 }
 
@@ -181,31 +181,34 @@ static const char *remedy_for_directory(const struct err *e)
 	}
 }
 
-static const char *remedy_for_lock_error(const struct doctor *d, const struct err *e)
+static const char *remedy_for_lock_error(const struct doctor *doctor, const struct err *e)
 {
 	if (e->code == LOCK_WRONG_STORE)
 		return "repair the node that lost its data directory (see raftd(8)), or correct "
 		       "the URL";
-	if (d->target.url.scheme == URL_FILE && tool_status_of(e) != TOOL_CONFIG)
+	if (doctor->target.url.scheme == URL_FILE && tool_status_of(e) != TOOL_CONFIG)
 		return remedy_for_directory(e);
 	switch (tool_status_of(e)) {
 	case TOOL_UNAVAILABLE:
-		if (d->target.url.scheme == URL_POSTGRESQL)
+		if (doctor->target.url.scheme == URL_POSTGRESQL)
 			return "start the server, or check the URL and the network; writes also "
 			       "wait while a synchronous standby is missing";
 		return "start the server, or check the URL and the network";
 	case TOOL_TEMPFAIL:
-		if (d->target.url.scheme == URL_POSTGRESQL || d->target.url.scheme == URL_S3)
+		if (doctor->target.url.scheme == URL_POSTGRESQL ||
+		    doctor->target.url.scheme == URL_S3)
 			return "try again; check that the server accepts writes and more "
 			       "connections";
 		return "try again; in a cluster, check that a majority of the servers is running";
 	case TOOL_NOPERM:
-		if (d->target.url.scheme == URL_S3)
+		if (doctor->target.url.scheme == URL_S3)
 			return "check the credentials, and the rights listed in shoal-s3(7)";
-		if (d->target.url.scheme == URL_REDIS || d->target.url.scheme == URL_REDIS_QUORUM)
+		if (doctor->target.url.scheme == URL_REDIS ||
+		    doctor->target.url.scheme == URL_REDIS_QUORUM)
 			return "check the password and certificates (see shoal-redis(7)), and that "
 			       "the Redis user has the rights listed in shoal-redis(7)";
-		if (d->target.url.scheme == URL_POSTGRESQL || d->target.url.scheme == URL_ETCD)
+		if (doctor->target.url.scheme == URL_POSTGRESQL ||
+		    doctor->target.url.scheme == URL_ETCD)
 			return "check the password, and that the role has the rights listed in "
 			       "dlock-stores(7)";
 		return "check SHOAL_TOKEN_FILE, SHOAL_KEY_FILE or ?password-file=";
@@ -220,7 +223,7 @@ static const char *remedy_for_lock_error(const struct doctor *d, const struct er
  * Tests acquiring a lock, and reports the median time.  Returns false if the store failed, so that
  * further checks of it are pointless.
  */
-static bool check_locks(struct doctor *d)
+static bool check_locks(struct doctor *doctor)
 {
 	int64_t took_ns[ROUNDS];
 	int64_t median_ns;
@@ -228,43 +231,43 @@ static bool check_locks(struct doctor *d)
 	struct err e;
 
 	for (size_t i = 0; i < ROUNDS; i++) {
-		took_ns[i] = time_probe_lock(d, &e);
+		took_ns[i] = time_probe_lock(doctor, &e);
 		if (took_ns[i] < 0) {
-			print_dlock_finding(d, outcome_failed("lock", &e),
-			                    remedy_for_lock_error(d, &e), "%s", e.msg);
-			d->status = tool_status_of(&e);
+			print_dlock_finding(doctor, outcome_failed("lock", &e),
+			                    remedy_for_lock_error(doctor, &e), "%s", e.msg);
+			doctor->status = tool_status_of(&e);
 			return false;
 		}
 	}
 	qsort(took_ns, ROUNDS, sizeof(took_ns[0]), compare_probe_times);
 	median_ns = took_ns[ROUNDS / 2];
 	if (median_ns == 0) {
-		print_dlock_finding(d, outcome_note("lock"), "try again",
+		print_dlock_finding(doctor, outcome_note("lock"), "try again",
 		                    "not tested, because another process holds '" PROBE "'");
 		return true;
 	}
-	if (median_ns > lock_default_ttl_ns(&d->target.url) / SLOW_DIVISOR)
-		remedy = d->target.url.scheme == URL_FILE
+	if (median_ns > lock_default_ttl_ns(&doctor->target.url) / SLOW_DIVISOR)
+		remedy = doctor->target.url.scheme == URL_FILE
 		             ? "the disk is slow: use a directory on a different disk"
 		             : "the disk or the network is slow: set --ttl to at least "
 		               "ten times this duration";
-	print_dlock_finding(d, remedy != NULL ? outcome_bad("lock", "slow") : outcome_fine("lock"),
-	                    remedy, "a lock is acquired and released in %.1f ms",
-	                    (double)median_ns / CLOCK_NS_PER_MS);
+	print_dlock_finding(
+	    doctor, remedy != NULL ? outcome_bad("lock", "slow") : outcome_fine("lock"), remedy,
+	    "a lock is acquired and released in %.1f ms", (double)median_ns / CLOCK_NS_PER_MS);
 	return true;
 }
 
 /* Checks the clock difference to a server whose leases expire by its wall clock. */
-static void check_lease_clock(struct doctor *d, int64_t skew_ns)
+static void check_lease_clock(struct doctor *doctor, int64_t skew_ns)
 {
 	if (skew_ns > LEASE_SKEW_MAX_NS || skew_ns < -LEASE_SKEW_MAX_NS)
-		print_dlock_finding(d, outcome_bad("clock", "clock"),
+		print_dlock_finding(doctor, outcome_bad("clock", "clock"),
 		                    "synchronize both clocks with NTP: if the server's clock "
 		                    "jumps, its locks expire early or late",
 		                    "the server's clock and ours are %.1f s apart",
 		                    (double)llabs(skew_ns) / CLOCK_NS_PER_SEC);
 	else
-		print_dlock_finding(d, outcome_fine("clock"), NULL,
+		print_dlock_finding(doctor, outcome_fine("clock"), NULL,
 		                    "the server's clock and ours are %.0f ms apart",
 		                    (double)llabs(skew_ns) / CLOCK_NS_PER_MS);
 }
@@ -273,93 +276,96 @@ static void check_lease_clock(struct doctor *d, int64_t skew_ns)
  * Compares our clock with the server's.  Even if locks do not depend on the wall clock, --once
  * does.
  */
-static void check_clock(struct doctor *d, const struct lock_health *h, int64_t wall_ns)
+static void check_clock(struct doctor *doctor, const struct lock_health *health, int64_t wall_ns)
 {
-	int64_t skew_ns = h->now_ns != 0 ? wall_ns - h->now_ns : 0;
+	int64_t skew_ns = health->now_ns != 0 ? wall_ns - health->now_ns : 0;
 
-	if (h->lease_clock_ns != 0)
-		check_lease_clock(d, h->lease_clock_ns - wall_ns);
+	if (health->lease_clock_ns != 0)
+		check_lease_clock(doctor, health->lease_clock_ns - wall_ns);
 	else if (skew_ns > ONCE_SKEW_MAX_NS || skew_ns < -ONCE_SKEW_MAX_NS)
-		print_dlock_finding(d, outcome_bad("clock", "clock"),
+		print_dlock_finding(doctor, outcome_bad("clock", "clock"),
 		                    "synchronize the clock with NTP: if it is set back, --once "
 		                    "runs a job again in the repeated minute",
 		                    "this host's clock is %.0f s %s the store's",
 		                    (double)llabs(skew_ns) / CLOCK_NS_PER_SEC,
 		                    skew_ns > 0 ? "ahead of" : "behind");
 	else
-		print_dlock_finding(d, outcome_fine("clock"), NULL,
+		print_dlock_finding(doctor, outcome_fine("clock"), NULL,
 		                    "locks in this store do not depend on the time of day");
 }
 
-static void check_server(struct doctor *d)
+static void check_server(struct doctor *doctor)
 {
-	struct lock_health h;
+	struct lock_health health;
 	struct err e;
-	struct lock *l = open_probe_lock(d, &e);
+	struct lock *lock = open_probe_lock(doctor, &e);
 	const int64_t from_ns = clock_wall_ns();
-	int n = l == NULL ? -1 : lock_check_health(l, &h, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
+	int n = lock == NULL
+	            ? -1
+	            : lock_check_health(lock, &health, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 
-	lock_close(l);
+	lock_close(lock);
 	if (n < 0) {
-		if (e.code != LOCK_UNSUPPORTED || d->target.url.scheme == URL_S3)
-			print_dlock_finding(d, outcome_failed("server", &e),
-			                    remedy_for_lock_error(d, &e), "%s", e.msg);
+		if (e.code != LOCK_UNSUPPORTED || doctor->target.url.scheme == URL_S3)
+			print_dlock_finding(doctor, outcome_failed("server", &e),
+			                    remedy_for_lock_error(doctor, &e), "%s", e.msg);
 		return;
 	}
-	if (h.server[0] != '\0')
-		print_dlock_finding(d, outcome_fine("server"), NULL, "%s", h.server);
-	if (h.problem != NULL)
-		print_dlock_finding(d, outcome_bad("server", h.problem_id), h.remedy, "%s",
-		                    h.problem);
-	if (h.has_async_failover)
+	if (health.server[0] != '\0')
+		print_dlock_finding(doctor, outcome_fine("server"), NULL, "%s", health.server);
+	if (health.problem != NULL)
+		print_dlock_finding(doctor, outcome_bad("server", health.problem_id), health.remedy,
+		                    "%s", health.problem);
+	if (health.has_async_failover)
 		print_dlock_finding(
-		    d, outcome_note("server"),
+		    doctor, outcome_note("server"),
 		    "protect writes with dlock fence, or use raftd or etcd; see "
 		    "\"Redis failover\" in dlock-stores(7)",
 		    "a failover can lose a lock and let a second holder in, because "
 		    "Redis replicates asynchronously");
-	check_clock(d, &h, from_ns + (clock_wall_ns() - from_ns) / 2);
+	check_clock(doctor, &health, from_ns + (clock_wall_ns() - from_ns) / 2);
 }
 
 /* Locks still work without a member, so this problem does not change the exit status. */
-static void check_etcd_member(struct doctor *d, const struct url_host *host)
+static void check_etcd_member(struct doctor *doctor, const struct url_host *host)
 {
-	struct doctor single = *d;
-	struct lock_health h;
+	struct doctor single = *doctor;
+	struct lock_health health;
 	char id[ERR_MSG_MAX];
-	struct lock *l;
+	struct lock *lock;
 	struct err e;
 
 	single.target.url.host[0] = *host;
 	single.target.url.hosts = 1;
-	l = open_probe_lock(&single, &e);
+	lock = open_probe_lock(&single, &e);
 	snprintf(id, sizeof(id), host->port != 0 ? "member/%s:%u" : "member/%s", host->name,
 	         host->port);
-	if (l == NULL || lock_check_health(l, &h, wait_deadline_ms(MEMBER_TIMEOUT_MS), &e) < 0)
+	if (lock == NULL ||
+	    lock_check_health(lock, &health, wait_deadline_ms(MEMBER_TIMEOUT_MS), &e) < 0)
 		print_dlock_finding(&single, outcome_bad("member", id),
 		                    "repair that member before a second member fails",
 		                    "'%s' does not reply: %s", id + strlen("member/"), e.msg);
-	lock_close(l);
+	lock_close(lock);
 }
 
 /* ---- Other checks */
 
-static void report_store_scope(struct doctor *d, const char *store)
+static void report_store_scope(struct doctor *doctor, const char *store)
 {
-	const struct url *url = &d->target.url;
+	const struct url *url = &doctor->target.url;
 
 	if (url->scheme == URL_FILE)
 		print_dlock_finding(
-		    d, outcome_note("store"),
+		    doctor, outcome_note("store"),
 		    "for several users or machines, use http:// (raftd), etcd://, redis:// or "
 		    "postgresql://",
 		    "locks in '%s' apply only to this user's processes on this machine", url->path);
 	else
-		print_dlock_finding(d, outcome_fine("store"), NULL,
+		print_dlock_finding(doctor, outcome_fine("store"), NULL,
 		                    "locks in '%s' apply to all clients of this store", store);
 	if (url->scheme == URL_REDIS_QUORUM)
 		print_dlock_finding(
-		    d, outcome_note("token"),
+		    doctor, outcome_note("token"),
 		    "http:// (raftd), etcd:// and redis:// issue a fencing token with each lock",
 		    "this store issues no fencing tokens, so late writes of a holder that was "
 		    "stopped cannot be refused");
@@ -394,33 +400,33 @@ static const char *remedy_for_cgroup(void)
  * Checks that dlock can create a cgroup.  Without one, it cannot stop a process that clears its
  * environment and leaves its session.
  */
-static void check_cgroup(struct doctor *d)
+static void check_cgroup(struct doctor *doctor)
 {
 	char id[32];
-	struct cgroup c;
+	struct cgroup cgroup;
 	struct err e;
 
 	/* Include the pid, because another `dlock doctor` may be running. */
 	snprintf(id, sizeof(id), "doctor-%d", (int)getpid());
-	if (cgroup_find(&c, id, &e) == 0 && cgroup_make(&c, &e) == 0)
-		print_dlock_finding(d, outcome_fine("cgroup"), NULL,
+	if (cgroup_find(&cgroup, id, &e) == 0 && cgroup_make(&cgroup, &e) == 0)
+		print_dlock_finding(doctor, outcome_fine("cgroup"), NULL,
 		                    "dlock can stop all processes that a command starts");
 	else
-		print_dlock_finding(d, outcome_note("cgroup"), remedy_for_cgroup(),
+		print_dlock_finding(doctor, outcome_note("cgroup"), remedy_for_cgroup(),
 		                    "without a cgroup, dlock can find a command's processes only "
 		                    "by their environment: %s",
 		                    e.msg);
-	cgroup_sweep(&c);
-	cgroup_close(&c);
+	cgroup_sweep(&cgroup);
+	cgroup_close(&cgroup);
 }
 
 /*
  * A failing service does not change the exit status, because a script may start that service only
  * if this verb succeeds.
  */
-static void check_restarted_services(struct doctor *d)
+static void check_restarted_services(struct doctor *doctor)
 {
-	const int status = d->status;
+	const int status = doctor->status;
 	struct buf names = {0};
 
 	crashes_list(&names);
@@ -429,40 +435,40 @@ static void check_restarted_services(struct doctor *d)
 		char id[ERR_MSG_MAX];
 
 		snprintf(id, sizeof(id), "service/%s", name);
-		print_dlock_finding(d, outcome_bad("service", id),
+		print_dlock_finding(doctor, outcome_bad("service", id),
 		                    "read its log; for a unit, use journalctl -u 'dlock@*'",
 		                    "'%s' has failed repeatedly under --restart", name);
 	}
 	buf_done(&names);
-	d->status = status;
+	doctor->status = status;
 }
 
 int run_doctor(struct opts *o)
 {
 	const char *store = tool_env("DLOCK_STORE");
 	const char *given = NULL;
-	struct doctor d = {.status = TOOL_OK};
+	struct doctor doctor = {.status = TOOL_OK};
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == VERB_STORE)
 			store = given = o->arg;
 		else if (id == VERB_JSON)
-			d.json = true;
+			doctor.json = true;
 		else
-			d.quiet = true;
+			doctor.quiet = true;
 	opts_need(o, 0, 0, NULL);
-	find_lock_store(given, &d.target);
-	create_lock_store_parents(&d.target);
-	report_store_scope(&d, store);
-	if (check_locks(&d)) {
-		const struct url *url = &d.target.url;
+	find_lock_store(given, &doctor.target);
+	create_lock_store_parents(&doctor.target);
+	report_store_scope(&doctor, store);
+	if (check_locks(&doctor)) {
+		const struct url *url = &doctor.target.url;
 
-		check_server(&d);
+		check_server(&doctor);
 		for (size_t i = 0; url->scheme == URL_ETCD && url->hosts > 1 && i < url->hosts; i++)
-			check_etcd_member(&d, &url->host[i]);
+			check_etcd_member(&doctor, &url->host[i]);
 	}
-	check_cgroup(&d);
-	check_restarted_services(&d);
-	store_target_done(&d.target);
-	return d.status;
+	check_cgroup(&doctor);
+	check_restarted_services(&doctor);
+	store_target_done(&doctor.target);
+	return doctor.status;
 }

@@ -98,109 +98,110 @@ bool holder_is_listed(const char *owner, const char *held)
 bool holder_parse_next(struct span *lines, struct holder *ret)
 {
 	struct span line;
-	const struct json_value *v;
-	struct json_doc d;
+	const struct json_value *value;
+	struct json_doc doc;
 	struct err ignored;
 
 	if (!next_complete_line(lines, &line))
 		return false;
 	*ret = (struct holder){.line = line};
-	if (json_scan(ret->line.p, ret->line.len, &d, &ignored) == 0) {
-		if ((v = json_find(&d, "token")) != NULL)
-			(void)json_get_u64(v, &ret->token, &ignored);
-		v = json_find(&d, "owner");
-		if (v != NULL && v->type == JSON_STRING && v->len == ID_HEX_LEN + 2 &&
-		    strspn(v->p + 1, "0123456789abcdef") == ID_HEX_LEN)
-			memcpy(ret->owner, v->p + 1, ID_HEX_LEN);
-		v = json_find(&d, "shared");
-		ret->shared = v != NULL && *v->p == 't';
-		if ((v = json_find(&d, "holders")) != NULL)
-			(void)json_get_u64(v, &ret->holders, &ignored);
-		ret->is_overdue = json_find(&d, "overdue") != NULL;
+	if (json_scan(ret->line.p, ret->line.len, &doc, &ignored) == 0) {
+		if ((value = json_find(&doc, "token")) != NULL)
+			(void)json_get_u64(value, &ret->token, &ignored);
+		value = json_find(&doc, "owner");
+		if (value != NULL && value->type == JSON_STRING && value->len == ID_HEX_LEN + 2 &&
+		    strspn(value->p + 1, "0123456789abcdef") == ID_HEX_LEN)
+			memcpy(ret->owner, value->p + 1, ID_HEX_LEN);
+		value = json_find(&doc, "shared");
+		ret->shared = value != NULL && *value->p == 't';
+		if ((value = json_find(&doc, "holders")) != NULL)
+			(void)json_get_u64(value, &ret->holders, &ignored);
+		ret->is_overdue = json_find(&doc, "overdue") != NULL;
 		ret->is_enclosing = holder_is_listed(ret->owner, tool_env("DLOCK_HELD"));
 	}
 	return true;
 }
 
-void holder_member_text(const struct json_doc *d, const char *key, struct buf *ret)
+void holder_member_text(const struct json_doc *doc, const char *key, struct buf *ret)
 {
-	const struct json_value *v = json_find(d, key);
+	const struct json_value *value = json_find(doc, key);
 	struct err ignored;
 
-	if (v != NULL && v->type == JSON_STRING)
-		(void)json_unescape(ret, v->p + 1, v->len - 2, &ignored);
-	else if (v != NULL)
-		(void)json_compact(ret, v);
+	if (value != NULL && value->type == JSON_STRING)
+		(void)json_unescape(ret, value->p + 1, value->len - 2, &ignored);
+	else if (value != NULL)
+		(void)json_compact(ret, value);
 }
 
-pid_t holder_member_pid(const struct json_doc *d, const char *key)
+pid_t holder_member_pid(const struct json_doc *doc, const char *key)
 {
-	const struct json_value *v = json_find(d, key);
+	const struct json_value *value = json_find(doc, key);
 	struct err ignored;
 	uint64_t n;
 
-	return v != NULL && json_get_u64(v, &n, &ignored) == 0 && n <= INT32_MAX ? (pid_t)n : 0;
+	return value != NULL && json_get_u64(value, &n, &ignored) == 0 && n <= INT32_MAX ? (pid_t)n
+	                                                                                 : 0;
 }
 
-void holder_add_cell(struct table *t, const struct json_doc *d, const char *key)
+void holder_add_cell(struct table *table, const struct json_doc *doc, const char *key)
 {
 	struct buf text = {0};
 
-	holder_member_text(d, key, &text);
-	table_add(t, text.data, text.len);
+	holder_member_text(doc, key, &text);
+	table_add(table, text.data, text.len);
 	buf_done(&text);
 }
 
-static void append_labeled_member(struct buf *b, const struct json_doc *d, const char *before,
+static void append_labeled_member(struct buf *out, const struct json_doc *doc, const char *before,
                                   const char *key)
 {
-	if (json_find(d, key) == NULL)
+	if (json_find(doc, key) == NULL)
 		return;
-	buf_add_str(b, before);
-	holder_member_text(d, key, b);
+	buf_add_str(out, before);
+	holder_member_text(doc, key, out);
 }
 
-void holder_format_message(const struct holder *h, struct buf *ret)
+void holder_format_message(const struct holder *holder, struct buf *ret)
 {
-	struct json_doc d;
+	struct json_doc doc;
 	struct err ignored;
 
-	if (json_scan(h->line.p, h->line.len, &d, &ignored) == 0) {
-		append_labeled_member(ret, &d, "process ", "pid");
-		append_labeled_member(ret, &d, " on ", "host");
-		append_labeled_member(ret, &d, " since ", "since");
-		append_labeled_member(ret, &d, ": ", "command");
-		append_labeled_member(ret, &d, "; see ", "ci_job");
+	if (json_scan(holder->line.p, holder->line.len, &doc, &ignored) == 0) {
+		append_labeled_member(ret, &doc, "process ", "pid");
+		append_labeled_member(ret, &doc, " on ", "host");
+		append_labeled_member(ret, &doc, " since ", "since");
+		append_labeled_member(ret, &doc, ": ", "command");
+		append_labeled_member(ret, &doc, "; see ", "ci_job");
 	}
 }
 
-bool holder_is_on_this_host(const struct holder *h, struct json_doc *ret)
+bool holder_is_on_this_host(const struct holder *holder, struct json_doc *ret)
 {
 	char host[HOST_MAX + 1] = "";
-	const struct json_value *v;
+	const struct json_value *value;
 	struct err ignored;
 
 	(void)gethostname(host, HOST_MAX);
-	return json_scan(h->line.p, h->line.len, ret, &ignored) == 0 &&
-	       (v = json_find(ret, "host")) != NULL && json_string_is(v, host);
+	return json_scan(holder->line.p, holder->line.len, ret, &ignored) == 0 &&
+	       (value = json_find(ret, "host")) != NULL && json_string_is(value, host);
 }
 
 void holder_explain_refusal(const char *name, struct span lines, struct job_verdict *ret)
 {
-	struct json_doc d;
+	struct json_doc doc;
 	struct buf text = {0};
-	struct holder h = {0};
+	struct holder holder = {0};
 	struct err ignored;
 	bool is_here = false;
 
-	while (!is_here && holder_parse_next(&lines, &h))
-		is_here = holder_is_on_this_host(&h, &d);
+	while (!is_here && holder_parse_next(&lines, &holder))
+		is_here = holder_is_on_this_host(&holder, &doc);
 	ret->reason = is_here ? SKIP_LOCKED_HERE : SKIP_LOCKED_ELSEWHERE;
 	/* The holder's command is left out, because its arguments may contain secrets. */
-	if (h.line.len > 0 && json_scan(h.line.p, h.line.len, &d, &ignored) == 0) {
-		append_labeled_member(&text, &d, " by process ", "pid");
-		append_labeled_member(&text, &d, " on ", "host");
-		append_labeled_member(&text, &d, " since ", "since");
+	if (holder.line.len > 0 && json_scan(holder.line.p, holder.line.len, &doc, &ignored) == 0) {
+		append_labeled_member(&text, &doc, " by process ", "pid");
+		append_labeled_member(&text, &doc, " on ", "host");
+		append_labeled_member(&text, &doc, " since ", "since");
 	}
 	job_detail_printf(ret->detail, "'%s' is held%.*s", name, (int)text.len,
 	                  text.len > 0 ? text.data : "");

@@ -38,7 +38,7 @@ static int compare_runs(const void *a, const void *b)
 /* Parses the lines of the run history, and sorts the runs by name and then by start time. */
 static struct past_runs sort_runs(const struct buf *lines)
 {
-	struct json_doc d;
+	struct json_doc doc;
 	struct past_runs runs = {0};
 	size_t capacity = 1;
 	struct err ignored;
@@ -50,49 +50,49 @@ static struct past_runs sort_runs(const struct buf *lines)
 		struct past_run *run = &runs.v[runs.count];
 
 		run->line = line;
-		if (json_scan(run->line.p, run->line.len, &d, &ignored) < 0)
+		if (json_scan(run->line.p, run->line.len, &doc, &ignored) < 0)
 			continue;
-		holder_member_text(&d, "name", &run->name);
-		holder_member_text(&d, "began", &run->began);
+		holder_member_text(&doc, "name", &run->name);
+		holder_member_text(&doc, "began", &run->began);
 		runs.count++;
 	}
 	qsort(runs.v, runs.count, sizeof(*runs.v), compare_runs);
 	return runs;
 }
 
-int64_t get_run_time_member(const struct json_doc *d, const char *key)
+int64_t get_run_time_member(const struct json_doc *doc, const char *key)
 {
 	struct buf text = {0};
 	struct err ignored;
 	int64_t ns = 0;
 
-	holder_member_text(d, key, &text);
+	holder_member_text(doc, key, &text);
 	if (text.len == 0 || text_get_time(text.data, text.len, &ns, &ignored) < 0)
 		ns = 0;
 	buf_done(&text);
 	return ns;
 }
 
-static void add_past_run_row(struct table *t, const struct past_run *run)
+static void add_past_run_row(struct table *table, const struct past_run *run)
 {
-	struct json_doc d;
+	struct json_doc doc;
 	struct buf text = {0};
 	struct err ignored;
 
-	if (json_scan(run->line.p, run->line.len, &d, &ignored) == 0) {
-		table_add(t, run->name.data, run->name.len);
-		holder_add_cell(t, &d, "host");
+	if (json_scan(run->line.p, run->line.len, &doc, &ignored) == 0) {
+		table_add(table, run->name.data, run->name.len);
+		holder_add_cell(table, &doc, "host");
 		buf_printf(&text, "%.*sZ",
 		           (int)(run->began.len < SECONDS_LEN ? run->began.len : SECONDS_LEN),
 		           run->began.len > 0 ? run->began.data : "");
-		table_add(t, text.data, text.len);
+		table_add(table, text.data, text.len);
 		buf_clear(&text);
-		buf_printf(
-		    &text, "%.1fs",
-		    (double)(get_run_time_member(&d, "ended") - get_run_time_member(&d, "began")) /
-			CLOCK_NS_PER_SEC);
-		table_add(t, text.data, text.len);
-		holder_add_cell(t, &d, "status");
+		buf_printf(&text, "%.1fs",
+		           (double)(get_run_time_member(&doc, "ended") -
+		                    get_run_time_member(&doc, "began")) /
+		               CLOCK_NS_PER_SEC);
+		table_add(table, text.data, text.len);
+		holder_add_cell(table, &doc, "status");
 	}
 	buf_done(&text);
 }
@@ -101,11 +101,11 @@ static void add_past_run_row(struct table *t, const struct past_run *run)
 static void show_runs(const struct past_runs *runs, bool all, bool json)
 {
 	static const char *const heads[] = {"NAME", "HOST", "BEGAN", "TOOK", "STATUS"};
-	struct table t = {.columns = COUNT(heads)};
+	struct table table = {.columns = COUNT(heads)};
 	struct buf line = {0};
 
-	for (size_t i = 0; i < t.columns; i++)
-		table_add_str(&t, heads[i]);
+	for (size_t i = 0; i < table.columns; i++)
+		table_add_str(&table, heads[i]);
 	for (size_t i = 0; i < runs->count; i++) {
 		const struct past_run *run = &runs->v[i];
 
@@ -117,12 +117,12 @@ static void show_runs(const struct past_runs *runs, bool all, bool json)
 			tool_show(line.data, line.len);
 			tool_print("\n");
 		} else {
-			add_past_run_row(&t, run);
+			add_past_run_row(&table, run);
 		}
 	}
 	if (!json && runs->count > 0)
-		table_print(&t);
-	buf_done(&t.cells);
+		table_print(&table);
+	buf_done(&table.cells);
 	buf_done(&line);
 }
 
@@ -132,7 +132,7 @@ int run_jobs(struct opts *o)
 	const char *name = "";
 	struct buf lines = {0};
 	struct past_runs runs;
-	struct lock_query a;
+	struct lock_query query;
 	bool json = false;
 	struct err e;
 
@@ -147,11 +147,11 @@ int run_jobs(struct opts *o)
 			opts_bad(o, "the name of a job is empty");
 	}
 	opts_need(o, 0, 0, NULL);
-	lock_query_open(store, name, &a);
-	if (lock_read_runs(a.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0)
+	lock_query_open(store, name, &query);
+	if (lock_read_runs(query.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0)
 		tool_fail(&e);
 	progress_clear();
-	lock_query_close(&a);
+	lock_query_close(&query);
 	runs = sort_runs(&lines);
 	show_runs(&runs, name[0] != '\0', json);
 	for (size_t i = 0; i < runs.count; i++) {

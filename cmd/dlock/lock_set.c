@@ -37,27 +37,27 @@ static void warn_about_store(const struct err *warning)
  * The lease that we request is longer by --takeover-delay than the lease that we rely on.  If we
  * die without releasing a lock, the next holder therefore has to wait that much longer.
  */
-int lock_set_open(struct lock_set *g, struct dlock_job *job, const struct store_target *target,
+int lock_set_open(struct lock_set *set, struct dlock_job *job, const struct store_target *target,
                   struct err *e)
 {
 	unsigned char id[ID_LEN];
 
-	g->job = job;
-	g->target = target;
-	g->listener.fd = -1;
+	set->job = job;
+	set->target = target;
+	set->listener.fd = -1;
 	if (rand_bytes(id, sizeof(id), e) < 0)
 		return -1;
-	id_put_hex(g->owner, id);
-	memcpy(g->mark, g->owner, sizeof(g->mark));
+	id_put_hex(set->owner, id);
+	memcpy(set->mark, set->owner, sizeof(set->mark));
 	for (size_t i = 0; i < job->names.count; i++) {
-		struct lock_entry *entry = &g->locks[g->count++];
+		struct lock_entry *entry = &set->locks[set->count++];
 
 		entry->name = job->names.name[i];
 		/*
 		 * Only its owner can read a directory store, so the whole command line is safe to
 		 * store there.
 		 */
-		holder_describe(job, entry->name, g->owner,
+		holder_describe(job, entry->name, set->owner,
 		                job->show_command || target->url.scheme == URL_FILE,
 		                &entry->holder);
 		if (buf_ok(&entry->holder, e) < 0)
@@ -65,7 +65,7 @@ int lock_set_open(struct lock_set *g, struct dlock_job *job, const struct store_
 		entry->lock = open_lock_at(
 		    target,
 		    &(struct lock_options){.name = entry->name,
-		                           .owner = g->owner,
+		                           .owner = set->owner,
 		                           .shared = job->shared,
 		                           .seats = job->holders,
 		                           .in_order = job->fair,
@@ -81,10 +81,10 @@ int lock_set_open(struct lock_set *g, struct dlock_job *job, const struct store_
 	return 0;
 }
 
-void lock_set_close(struct lock_set *g)
+void lock_set_close(struct lock_set *set)
 {
-	while (g->count > 0) {
-		struct lock_entry *entry = &g->locks[--g->count];
+	while (set->count > 0) {
+		struct lock_entry *entry = &set->locks[--set->count];
 
 		lock_close(entry->lock);
 		buf_done(&entry->holder);
@@ -98,74 +98,74 @@ static bool holds_lease(const struct lock_entry *entry)
 	return entry->state == LOCK_STATE_HELD && lock_ttl_ns(entry->lock) > 0;
 }
 
-static void start_entry_lease(const struct lock_set *g, struct lock_entry *entry, int64_t sent_ns)
+static void start_entry_lease(const struct lock_set *set, struct lock_entry *entry, int64_t sent_ns)
 {
 	if (holds_lease(entry))
-		lease_begin(&entry->lease, lock_ttl_ns(entry->lock) - g->job->takeover_ns,
-		            g->job->kill_after_ns, sent_ns);
+		lease_begin(&entry->lease, lock_ttl_ns(entry->lock) - set->job->takeover_ns,
+		            set->job->kill_after_ns, sent_ns);
 }
 
 /*
- * Re-enters a lock that the enclosing dlock `h` holds, so that a script can request the same lock
+ * Re-enters a lock that the enclosing dlock `holder` holds, so that a script can request the same lock
  * again.  Returns LOCK_SET_HELD, or LOCK_SET_REFUSED after a warning if the request is
  * incompatible with the enclosing lock.
  */
-static enum lock_set_result reenter_enclosing_lock(struct lock_set *g, struct lock_entry *entry,
-                                                   const struct holder *h)
+static enum lock_set_result reenter_enclosing_lock(struct lock_set *set, struct lock_entry *entry,
+                                                   const struct holder *holder)
 {
 	const char *why = NULL;
 
-	if (h->shared && !g->job->shared)
+	if (holder->shared && !set->job->shared)
 		why = "is held in shared mode by an enclosing command, so waiting for it would "
 		      "deadlock";
-	else if (h->holders > 1 && !g->job->shared && g->job->holders <= 1)
+	else if (holder->holders > 1 && !set->job->shared && set->job->holders <= 1)
 		why = "is held with --holders by an enclosing command, so it cannot be taken "
 		      "exclusively here";
-	else if (g->job->slot_ns > 0)
+	else if (set->job->slot_ns > 0)
 		why = "is held by an enclosing command, so --once cannot be used here: give it to "
 		      "the outer dlock, or use another name";
 	if (why != NULL) {
-		dlock_warn(g->job, "'%s' %s", entry->name, why);
+		dlock_warn(set->job, "'%s' %s", entry->name, why);
 		return LOCK_SET_REFUSED;
 	}
 	entry->state = LOCK_STATE_INHERITED;
-	entry->token = h->token;
-	if (g->count == 1)
-		memcpy(g->owner, h->owner, sizeof(g->owner));
-	report_lock_inherited(g->job, entry);
+	entry->token = holder->token;
+	if (set->count == 1)
+		memcpy(set->owner, holder->owner, sizeof(set->owner));
+	report_lock_inherited(set->job, entry);
 	return LOCK_SET_HELD;
 }
 
 /*
- * Records in g->refusal why a lock was not acquired.  If a server names no holder, the reason is a
+ * Records in set->refusal why a lock was not acquired.  If a server names no holder, the reason is a
  * plain refusal, because nothing shows that another host is doing the work.
  */
-static void record_lock_refusal(struct lock_set *g, const struct lock_entry *entry, int count,
+static void record_lock_refusal(struct lock_set *set, const struct lock_entry *entry, int count,
                                 const struct buf *lines)
 {
-	const bool is_directory = g->target->url.scheme == URL_FILE;
+	const bool is_directory = set->target->url.scheme == URL_FILE;
 
 	if (count > 0 && (lines->len > 0 || !is_directory)) {
-		holder_explain_refusal(entry->name, buf_span(lines), &g->refusal);
+		holder_explain_refusal(entry->name, buf_span(lines), &set->refusal);
 		return;
 	}
-	g->refusal.reason = is_directory ? SKIP_LOCKED_HERE : SKIP_REFUSED;
-	job_detail_printf(g->refusal.detail, "'%s' is not free, and its holder is unknown",
+	set->refusal.reason = is_directory ? SKIP_LOCKED_HERE : SKIP_REFUSED;
+	job_detail_printf(set->refusal.detail, "'%s' is not free, and its holder is unknown",
 	                  entry->name);
 }
 
-/* Updates g->refusal after a wait, during which the lock may have passed to another host. */
-static void update_lock_refusal(struct lock_set *g, const struct lock_entry *entry)
+/* Updates set->refusal after a wait, during which the lock may have passed to another host. */
+static void update_lock_refusal(struct lock_set *set, const struct lock_entry *entry)
 {
 	struct buf lines = {0};
 	struct err ignored;
 	int n;
 
-	if (g->job->wait_ns == 0 || !job_notice_has_listener())
+	if (set->job->wait_ns == 0 || !job_notice_has_listener())
 		return;
 	n = lock_holders(entry->lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
 	if (n != 0)
-		record_lock_refusal(g, entry, n, &lines);
+		record_lock_refusal(set, entry, n, &lines);
 	buf_done(&lines);
 }
 
@@ -175,33 +175,33 @@ static void update_lock_refusal(struct lock_set *g, const struct lock_entry *ent
  * LOCK_SET_BUSY.  Returns LOCK_SET_ERROR if the holders cannot be read and an enclosing dlock may
  * be among them, because waiting could then deadlock.
  */
-static enum lock_set_result inspect_lock_holders(struct lock_set *g, struct lock_entry *entry,
+static enum lock_set_result inspect_lock_holders(struct lock_set *set, struct lock_entry *entry,
                                                  struct err *e)
 {
 	struct buf lines = {0};
-	struct holder h;
+	struct holder holder;
 	struct span rest;
 	enum lock_set_result r = LOCK_SET_BUSY;
 	int n = lock_holders(entry->lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
-	record_lock_refusal(g, entry, n, &lines);
+	record_lock_refusal(set, entry, n, &lines);
 	if (n > 0) {
 		rest = buf_span(&lines);
-		while (r == LOCK_SET_BUSY && holder_parse_next(&rest, &h))
-			if (h.is_enclosing && !g->job->no_reenter)
-				r = reenter_enclosing_lock(g, entry, &h);
+		while (r == LOCK_SET_BUSY && holder_parse_next(&rest, &holder))
+			if (holder.is_enclosing && !set->job->no_reenter)
+				r = reenter_enclosing_lock(set, entry, &holder);
 		rest = buf_span(&lines);
-		if (r == LOCK_SET_BUSY && holder_parse_next(&rest, &h))
-			report_lock_holder(g->job, entry->name, &h);
+		if (r == LOCK_SET_BUSY && holder_parse_next(&rest, &holder))
+			report_lock_holder(set->job, entry->name, &holder);
 	}
 	buf_done(&lines);
 	return n < 0 && tool_env("DLOCK_HELD") != NULL ? LOCK_SET_ERROR : r;
 }
 
 /* Returns when the next held lock must be renewed, as a time of clock_mono_ns(). */
-static int64_t next_renewal_ns(const struct lock_set *g)
+static int64_t next_renewal_ns(const struct lock_set *set)
 {
-	int64_t next_ns = lock_set_next_action_ns(g);
+	int64_t next_ns = lock_set_next_action_ns(set);
 
 	return next_ns == INT64_MAX ? WAIT_FOREVER : clock_mono_ns() + next_ns - clock_boot_ns();
 }
@@ -210,41 +210,41 @@ static int64_t next_renewal_ns(const struct lock_set *g)
  * Waits for a lock until until_ns, but wakes up in time to renew the locks that we already hold.
  * Returns LOCK_SET_RETRY, LOCK_SET_LOST or LOCK_SET_ERROR.
  */
-static enum lock_set_result wait_for_lock_and_renew(struct lock_set *g,
+static enum lock_set_result wait_for_lock_and_renew(struct lock_set *set,
                                                     const struct lock_entry *entry,
                                                     int64_t until_ns, struct err *e)
 {
-	if (lock_wait(entry->lock, lock_min_ns(until_ns, next_renewal_ns(g)), e) < 0)
+	if (lock_wait(entry->lock, lock_min_ns(until_ns, next_renewal_ns(set)), e) < 0)
 		return LOCK_SET_ERROR;
-	g->has_reported_outage = false;
-	return lock_set_renew(g, e) ? LOCK_SET_RETRY : LOCK_SET_LOST;
+	set->has_reported_outage = false;
+	return lock_set_renew(set, e) ? LOCK_SET_RETRY : LOCK_SET_LOST;
 }
 
 /* Reports a new outage.  Returns the time of the next attempt, or 0 to give up. */
-static int64_t schedule_store_retry(struct lock_set *g, struct err *e)
+static int64_t schedule_store_retry(struct lock_set *set, struct err *e)
 {
 	uint64_t random = 0;
 	struct err ignored;
 	int64_t next_ns;
 
 	(void)rand_bytes(&random, sizeof(random), &ignored);
-	next_ns = store_retry_next(&g->retry, e, clock_mono_ns(), random);
-	if (next_ns != 0 && !g->has_reported_outage)
-		report_store_retry(g->job, e);
-	g->has_reported_outage |= next_ns != 0;
+	next_ns = store_retry_next(&set->retry, e, clock_mono_ns(), random);
+	if (next_ns != 0 && !set->has_reported_outage)
+		report_store_retry(set->job, e);
+	set->has_reported_outage |= next_ns != 0;
 	return next_ns;
 }
 
-enum lock_set_result lock_set_await_retry(struct lock_set *g, struct err *e)
+enum lock_set_result lock_set_await_retry(struct lock_set *set, struct err *e)
 {
-	const int64_t next_ns = schedule_store_retry(g, e);
+	const int64_t next_ns = schedule_store_retry(set, e);
 
 	if (next_ns == 0)
 		return LOCK_SET_ERROR;
 	while (clock_mono_ns() < next_ns) {
-		if (wait_ready(NULL, 0, lock_min_ns(next_ns, next_renewal_ns(g)), e) < 0)
+		if (wait_ready(NULL, 0, lock_min_ns(next_ns, next_renewal_ns(set)), e) < 0)
 			return LOCK_SET_ERROR;
-		if (!lock_set_renew(g, e))
+		if (!lock_set_renew(set, e))
 			return LOCK_SET_LOST;
 	}
 	return LOCK_SET_RETRY;
@@ -254,12 +254,12 @@ enum lock_set_result lock_set_await_retry(struct lock_set *g, struct err *e)
  * Makes one attempt to acquire a lock, and starts its lease.  Returns LOCK_SET_HELD,
  * LOCK_SET_BUSY or LOCK_SET_ERROR.
  */
-static enum lock_set_result try_acquire_entry(struct lock_set *g, struct lock_entry *entry,
+static enum lock_set_result try_acquire_entry(struct lock_set *set, struct lock_entry *entry,
                                               struct err *e)
 {
 	const bool waits_forever =
-	    g->target->url.scheme == URL_FILE && g->retry.deadline_ns == WAIT_FOREVER;
-	const size_t index = (size_t)(entry - g->locks);
+	    set->target->url.scheme == URL_FILE && set->retry.deadline_ns == WAIT_FOREVER;
+	const size_t index = (size_t)(entry - set->locks);
 	int64_t sent_ns = clock_boot_ns();
 	int n;
 
@@ -267,10 +267,10 @@ static enum lock_set_result try_acquire_entry(struct lock_set *g, struct lock_en
 	n = lock_try_acquire(entry->lock,
 	                     waits_forever ? WAIT_FOREVER : wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n >= 0)
-		store_retry_succeeded(&g->retry);
-	if (n >= 0 && index >= g->job->accepted_names)
-		g->job->accepted_names = index + 1;
-	if (n < 0 && index < g->job->accepted_names)
+		store_retry_succeeded(&set->retry);
+	if (n >= 0 && index >= set->job->accepted_names)
+		set->job->accepted_names = index + 1;
+	if (n < 0 && index < set->job->accepted_names)
 		treat_refusal_as_outage(e);
 	if (n <= 0)
 		return n < 0 ? LOCK_SET_ERROR : LOCK_SET_BUSY;
@@ -278,7 +278,7 @@ static enum lock_set_result try_acquire_entry(struct lock_set *g, struct lock_en
 		sent_ns = lock_since_ns(entry->lock);
 	entry->state = LOCK_STATE_HELD;
 	entry->token = lock_token(entry->lock);
-	start_entry_lease(g, entry, sent_ns);
+	start_entry_lease(set, entry, sent_ns);
 	return LOCK_SET_HELD;
 }
 
@@ -286,26 +286,26 @@ static enum lock_set_result try_acquire_entry(struct lock_set *g, struct lock_en
  * Returns the time until which to wait for a busy lock.  A dead holder would block -n and a short
  * -w forever, so the wait is extended once, to *extended_ns, for as long as the holder seems dead.
  */
-static int64_t find_wait_limit(const struct lock_set *g, const struct lock_entry *entry,
+static int64_t find_wait_limit(const struct lock_set *set, const struct lock_entry *entry,
                                int64_t *extended_ns)
 {
 	const int64_t takeover_ns = lock_takeover_ns(entry->lock);
 	const int64_t now_ns = clock_mono_ns();
 
 	if (takeover_ns == 0 ||
-	    (now_ns < g->retry.deadline_ns && takeover_ns - now_ns < CLOCK_NS_PER_SEC))
-		return g->retry.deadline_ns;
+	    (now_ns < set->retry.deadline_ns && takeover_ns - now_ns < CLOCK_NS_PER_SEC))
+		return set->retry.deadline_ns;
 	if (*extended_ns == 0) {
 		*extended_ns = takeover_ns + REPLY_TIMEOUT_MS * CLOCK_NS_PER_MS;
-		dlock_warn(g->job,
+		dlock_warn(set->job,
 		           "the holder of '%s' has stopped renewing it; waiting %jd s to make sure",
 		           entry->name, (intmax_t)((takeover_ns - now_ns) / CLOCK_NS_PER_SEC + 1));
 	}
-	return *extended_ns > g->retry.deadline_ns ? *extended_ns : g->retry.deadline_ns;
+	return *extended_ns > set->retry.deadline_ns ? *extended_ns : set->retry.deadline_ns;
 }
 
 /* Returns LOCK_SET_HELD, LOCK_SET_REFUSED, LOCK_SET_LOST or LOCK_SET_ERROR. */
-static enum lock_set_result acquire_entry(struct lock_set *g, struct lock_entry *entry,
+static enum lock_set_result acquire_entry(struct lock_set *set, struct lock_entry *entry,
                                           struct err *e)
 {
 	int64_t from_ns = clock_mono_ns();
@@ -313,7 +313,7 @@ static enum lock_set_result acquire_entry(struct lock_set *g, struct lock_entry 
 	bool inspected = false;
 
 	for (;;) {
-		enum lock_set_result r = try_acquire_entry(g, entry, e);
+		enum lock_set_result r = try_acquire_entry(set, entry, e);
 
 		if (r == LOCK_SET_HELD) {
 			entry->took_ns = clock_mono_ns() - from_ns;
@@ -321,62 +321,62 @@ static enum lock_set_result acquire_entry(struct lock_set *g, struct lock_entry 
 			return LOCK_SET_HELD;
 		}
 		if (r == LOCK_SET_BUSY && !inspected)
-			r = inspect_lock_holders(g, entry, e);
+			r = inspect_lock_holders(set, entry, e);
 		if (r == LOCK_SET_BUSY) {
-			const int64_t until_ns = find_wait_limit(g, entry, &extended_ns);
+			const int64_t until_ns = find_wait_limit(set, entry, &extended_ns);
 
 			inspected = true;
 			if (clock_mono_ns() >= until_ns) {
-				update_lock_refusal(g, entry);
+				update_lock_refusal(set, entry);
 				return LOCK_SET_REFUSED;
 			}
-			r = wait_for_lock_and_renew(g, entry, until_ns, e);
+			r = wait_for_lock_and_renew(set, entry, until_ns, e);
 		}
 		if (r == LOCK_SET_ERROR)
-			r = lock_set_await_retry(g, e);
+			r = lock_set_await_retry(set, e);
 		if (r != LOCK_SET_RETRY)
 			return r;
 	}
 }
 
-int lock_set_sync_tokens(struct lock_set *g, struct err *e)
+int lock_set_sync_tokens(struct lock_set *set, struct err *e)
 {
-	for (size_t i = 0; i < g->count; i++) {
-		struct lock_entry *entry = &g->locks[i];
+	for (size_t i = 0; i < set->count; i++) {
+		struct lock_entry *entry = &set->locks[i];
 
 		if (entry->state != LOCK_STATE_HELD || !entry->needs_sync)
 			continue;
 		if (lock_sync_token(entry->lock, e) < 0)
 			return -1;
 		entry->needs_sync = false;
-		report_lock_acquired(g, entry);
+		report_lock_acquired(set, entry);
 	}
 	return 0;
 }
 
 /* Each acquired lock is synced and reported before we wait for the next. */
-static enum lock_set_result acquire_entries_in_order(struct lock_set *g, struct err *e)
+static enum lock_set_result acquire_entries_in_order(struct lock_set *set, struct err *e)
 {
 	enum lock_set_result r = LOCK_SET_HELD;
 
-	for (size_t i = 0; r == LOCK_SET_HELD && i < g->count; i++) {
-		if (lock_set_sync_tokens(g, e) < 0)
+	for (size_t i = 0; r == LOCK_SET_HELD && i < set->count; i++) {
+		if (lock_set_sync_tokens(set, e) < 0)
 			return LOCK_SET_ERROR;
-		r = acquire_entry(g, &g->locks[i], e);
+		r = acquire_entry(set, &set->locks[i], e);
 	}
 	return r;
 }
 
 /* If a held lock is lost, all locks are released and the loop restarts at the first lock. */
-enum lock_set_result lock_set_acquire(struct lock_set *g, struct err *e)
+enum lock_set_result lock_set_acquire(struct lock_set *set, struct err *e)
 {
 	enum lock_set_result r;
 	struct err ignored;
 
 	do {
-		r = acquire_entries_in_order(g, e);
+		r = acquire_entries_in_order(set, e);
 		if (r != LOCK_SET_HELD)
-			(void)lock_set_release(g, &ignored);
+			(void)lock_set_release(set, &ignored);
 	} while (r == LOCK_SET_LOST);
 	return r;
 }
@@ -385,30 +385,30 @@ enum lock_set_result lock_set_acquire(struct lock_set *g, struct err *e)
  * After LATE_MAX late grants, the slow store counts as an error.  Without a deadline the error is
  * final (ETIME), because dlock would otherwise retry forever without reporting anything.
  */
-enum lock_set_result lock_set_confirm(struct lock_set *g, struct err *e)
+enum lock_set_result lock_set_confirm(struct lock_set *set, struct err *e)
 {
 	struct err ignored;
 
-	if (lock_set_renew(g, e))
+	if (lock_set_renew(set, e))
 		return LOCK_SET_HELD;
-	(void)lock_set_release(g, &ignored);
-	if (++g->late < LATE_MAX)
+	(void)lock_set_release(set, &ignored);
+	if (++set->late < LATE_MAX)
 		return LOCK_SET_LOST;
-	err_set(e, g->retry.deadline_ns == INT64_MAX ? ETIME : LOCK_BUSY,
+	err_set(e, set->retry.deadline_ns == INT64_MAX ? ETIME : LOCK_BUSY,
 	        "the store takes longer to reply than a --ttl of %jd ms allows",
-	        (intmax_t)(g->job->ttl_ns / CLOCK_NS_PER_MS));
-	return lock_set_await_retry(g, e) == LOCK_SET_ERROR ? LOCK_SET_ERROR : LOCK_SET_LOST;
+	        (intmax_t)(set->job->ttl_ns / CLOCK_NS_PER_MS));
+	return lock_set_await_retry(set, e) == LOCK_SET_ERROR ? LOCK_SET_ERROR : LOCK_SET_LOST;
 }
 
 /* ---- Renewing the locks */
 
-int64_t lock_set_next_action_ns(const struct lock_set *g)
+int64_t lock_set_next_action_ns(const struct lock_set *set)
 {
 	int64_t next = INT64_MAX;
 
-	for (size_t i = 0; i < g->count; i++)
-		if (holds_lease(&g->locks[i]))
-			next = lock_min_ns(next, lease_next_action_ns(&g->locks[i].lease));
+	for (size_t i = 0; i < set->count; i++)
+		if (holds_lease(&set->locks[i]))
+			next = lock_min_ns(next, lease_next_action_ns(&set->locks[i].lease));
 	return next;
 }
 
@@ -416,30 +416,30 @@ int64_t lock_set_next_action_ns(const struct lock_set *g)
  * These times are for the watchdog, which acts only if dlock does not.  Its stop time is therefore
  * slightly later than dlock's own.
  */
-void lock_set_stop_times(const struct lock_set *g, int64_t *ret_stop_ns, int64_t *ret_kill_ns)
+void lock_set_stop_times(const struct lock_set *set, int64_t *ret_stop_ns, int64_t *ret_kill_ns)
 {
 	*ret_stop_ns = *ret_kill_ns = INT64_MAX;
-	for (size_t i = 0; i < g->count; i++) {
-		const struct lease *l = &g->locks[i].lease;
+	for (size_t i = 0; i < set->count; i++) {
+		const struct lease *lease = &set->locks[i].lease;
 
-		if (!holds_lease(&g->locks[i]))
+		if (!holds_lease(&set->locks[i]))
 			continue;
-		*ret_stop_ns =
-		    lock_min_ns(*ret_stop_ns, l->stop_ns + (l->kill_ns - l->stop_ns) / 8);
-		*ret_kill_ns = lock_min_ns(*ret_kill_ns, l->kill_ns);
+		*ret_stop_ns = lock_min_ns(*ret_stop_ns,
+		                           lease->stop_ns + (lease->kill_ns - lease->stop_ns) / 8);
+		*ret_kill_ns = lock_min_ns(*ret_kill_ns, lease->kill_ns);
 	}
 }
 
-static int renew_entry_lease(struct lock_set *g, struct lock_entry *entry, struct err *why)
+static int renew_entry_lease(struct lock_set *set, struct lock_entry *entry, struct err *why)
 {
 	int64_t sent_ns = clock_boot_ns();
 	int64_t until_ns = lease_request_deadline(&entry->lease, sent_ns);
 	int n;
 
 	/* The request must not run past the stop time of any other lease. */
-	for (size_t i = 0; i < g->count; i++)
-		if (holds_lease(&g->locks[i]))
-			until_ns = lock_min_ns(until_ns, g->locks[i].lease.stop_ns);
+	for (size_t i = 0; i < set->count; i++)
+		if (holds_lease(&set->locks[i]))
+			until_ns = lock_min_ns(until_ns, set->locks[i].lease.stop_ns);
 	n = lock_renew(entry->lock, clock_mono_ns() + until_ns - sent_ns, why);
 	/* A last attempt that the end of the lease cuts short must not hide the earlier error. */
 	if (n >= 0)
@@ -448,7 +448,7 @@ static int renew_entry_lease(struct lock_set *g, struct lock_entry *entry, struc
 	         lease_due_action(&entry->lease, clock_boot_ns()) != LEASE_STOP)
 		entry->renew_error = *why;
 	if (n > 0)
-		start_entry_lease(g, entry, sent_ns);
+		start_entry_lease(set, entry, sent_ns);
 	else if (n < 0)
 		lease_schedule_retry(&entry->lease, clock_boot_ns());
 	return n;
@@ -463,10 +463,10 @@ static void mark_lock_lost(struct lock_entry *entry, const char *reason, struct 
 	        last.code != 0 ? ": " : "", last.code != 0 ? last.msg : "");
 }
 
-bool lock_set_check_leases(struct lock_set *g, struct err *why)
+bool lock_set_check_leases(struct lock_set *set, struct err *why)
 {
-	for (size_t i = 0; i < g->count; i++) {
-		struct lock_entry *entry = &g->locks[i];
+	for (size_t i = 0; i < set->count; i++) {
+		struct lock_entry *entry = &set->locks[i];
 
 		if (holds_lease(entry) &&
 		    lease_due_action(&entry->lease, clock_boot_ns()) == LEASE_STOP) {
@@ -477,33 +477,33 @@ bool lock_set_check_leases(struct lock_set *g, struct err *why)
 	return true;
 }
 
-bool lock_set_renew(struct lock_set *g, struct err *why)
+bool lock_set_renew(struct lock_set *set, struct err *why)
 {
-	for (size_t i = 0; i < g->count; i++) {
-		struct lock_entry *entry = &g->locks[i];
+	for (size_t i = 0; i < set->count; i++) {
+		struct lock_entry *entry = &set->locks[i];
 
 		if (holds_lease(entry) &&
 		    lease_due_action(&entry->lease, clock_boot_ns()) == LEASE_RENEW &&
-		    renew_entry_lease(g, entry, why) == 0) {
+		    renew_entry_lease(set, entry, why) == 0) {
 			mark_lock_lost(entry, REVOKED_REASON, why);
 			return false;
 		}
 	}
-	return lock_set_check_leases(g, why);
+	return lock_set_check_leases(set, why);
 }
 
 /* A lock without a lease is never renewed, so only the audit records show that it was revoked. */
-bool lock_set_recheck(struct lock_set *g, struct err *why)
+bool lock_set_recheck(struct lock_set *set, struct err *why)
 {
-	for (size_t i = 0; i < g->count; i++) {
-		struct lock_entry *entry = &g->locks[i];
+	for (size_t i = 0; i < set->count; i++) {
+		struct lock_entry *entry = &set->locks[i];
 		struct buf description = {0};
 		bool gone = false;
 
 		if (holds_lease(entry))
 			entry->lease.renew_ns = clock_boot_ns();
 		else if (entry->state == LOCK_STATE_HELD)
-			gone = audit_find_forced_release(entry->lock, entry->name, g->owner,
+			gone = audit_find_forced_release(entry->lock, entry->name, set->owner,
 			                                 &description);
 		buf_done(&description);
 		if (gone) {
@@ -516,33 +516,33 @@ bool lock_set_recheck(struct lock_set *g, struct err *why)
 
 /* ---- After the command has ended */
 
-bool lock_set_await_finish_retry(struct lock_set *g, struct err *e)
+bool lock_set_await_finish_retry(struct lock_set *set, struct err *e)
 {
 	struct err ignored;
 	int64_t next_ns;
 
-	if (g->finish_sig == NULL || g->was_interrupted)
+	if (set->finish_sig == NULL || set->was_interrupted)
 		return false;
 	/* The limit of -w applies only to acquiring the locks. */
-	g->retry.deadline_ns = WAIT_FOREVER;
-	next_ns = schedule_store_retry(g, e);
+	set->retry.deadline_ns = WAIT_FOREVER;
+	next_ns = schedule_store_retry(set, e);
 	if (next_ns == 0)
 		return false;
-	g->has_delayed_finish = true;
-	(void)wait_readable(g->finish_sig->fd, next_ns, &ignored);
-	g->was_interrupted = sig_next_termination(g->finish_sig) != 0;
-	return !g->was_interrupted;
+	set->has_delayed_finish = true;
+	(void)wait_readable(set->finish_sig->fd, next_ns, &ignored);
+	set->was_interrupted = sig_next_termination(set->finish_sig) != 0;
+	return !set->was_interrupted;
 }
 
-int lock_set_reacquire(struct lock_set *g, struct lock_entry *entry, struct err *e)
+int lock_set_reacquire(struct lock_set *set, struct lock_entry *entry, struct err *e)
 {
-	const enum lock_set_result r = try_acquire_entry(g, entry, e);
+	const enum lock_set_result r = try_acquire_entry(set, entry, e);
 
 	return r == LOCK_SET_ERROR ? -1 : r == LOCK_SET_HELD;
 }
 
 /* A lock that is not released blocks the next holder for the rest of its lease. */
-static int release_entry(struct lock_set *g, const struct lock_entry *entry, int64_t *deadline_ns,
+static int release_entry(struct lock_set *set, const struct lock_entry *entry, int64_t *deadline_ns,
                          struct err *e)
 {
 	int n;
@@ -550,29 +550,29 @@ static int release_entry(struct lock_set *g, const struct lock_entry *entry, int
 	while ((n = lock_release(entry->lock, *deadline_ns, e)) < 0) {
 		treat_refusal_as_outage(e);
 		if (!holds_lease(entry) || clock_boot_ns() >= entry->lease.end_ns ||
-		    !lock_set_await_finish_retry(g, e))
+		    !lock_set_await_finish_retry(set, e))
 			break;
 		*deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
 	}
 	/* The lock may have expired during the outage, but the command had ended before that. */
-	return n == 0 && g->has_delayed_finish ? 1 : n;
+	return n == 0 && set->has_delayed_finish ? 1 : n;
 }
 
-bool lock_set_release(struct lock_set *g, struct err *why)
+bool lock_set_release(struct lock_set *set, struct err *why)
 {
 	int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
 	bool all = true;
 
-	for (size_t i = g->count; i-- > 0;) {
-		struct lock_entry *entry = &g->locks[i];
+	for (size_t i = set->count; i-- > 0;) {
+		struct lock_entry *entry = &set->locks[i];
 		struct err e;
 		int n = 1;
 
 		if (entry->state == LOCK_STATE_HELD)
-			n = release_entry(g, entry, &deadline_ns, &e);
+			n = release_entry(set, entry, &deadline_ns, &e);
 		if (n < 0)
 			dlock_warn(
-			    g->job,
+			    set->job,
 			    "cannot release '%s'; it will be free when its lease expires: %s",
 			    entry->name, e.msg);
 		entry->state = LOCK_STATE_NONE;

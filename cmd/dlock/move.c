@@ -39,23 +39,24 @@ static void moved_job_done(struct moved_job *job)
 	buf_done(&job->runs);
 }
 
-static int read_job_records(struct lock *l, struct moved_job *ret, struct err *e)
+static int read_job_records(struct lock *lock, struct moved_job *ret, struct err *e)
 {
 	const int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
 
-	if (lock_read_note(l, &ret->slots, deadline_ns, e) < 0)
+	if (lock_read_note(lock, &ret->slots, deadline_ns, e) < 0)
 		return -1;
-	return lock_read_runs(l, &ret->runs, deadline_ns, e);
+	return lock_read_runs(lock, &ret->runs, deadline_ns, e);
 }
 
 /* ---- Export */
 
 static int export_job(const struct store_target *target, const char *name, struct err *e)
 {
-	struct lock *l = open_lock_at(target, &(struct lock_options){.name = name, .owner = ""}, e);
+	struct lock *lock =
+	    open_lock_at(target, &(struct lock_options){.name = name, .owner = ""}, e);
 	struct moved_job job = {0};
 	struct buf line = {0};
-	int r = l == NULL ? -1 : read_job_records(l, &job, e);
+	int r = lock == NULL ? -1 : read_job_records(lock, &job, e);
 
 	/* A directory may contain a file of another program under the name of the history. */
 	if (!once_is_run_history(buf_span(&job.runs)))
@@ -71,7 +72,7 @@ static int export_job(const struct store_target *target, const char *name, struc
 		tool_write(line.data, line.len);
 	buf_done(&line);
 	moved_job_done(&job);
-	lock_close(l);
+	lock_close(lock);
 	return r < 0 ? err_wrap(e, "export '%s'", name) : 0;
 }
 
@@ -99,17 +100,17 @@ static int export_jobs(const struct store_target *target, struct span names, str
 }
 
 /* The histories also name the jobs whose lock files have been removed. */
-static int add_names_from_histories(struct lock *l, struct buf *names, struct err *e)
+static int add_names_from_histories(struct lock *lock, struct buf *names, struct err *e)
 {
 	struct buf lines = {0};
-	struct json_doc d;
+	struct json_doc doc;
 	struct err ignored;
-	const int r = lock_read_runs(l, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	const int r = lock_read_runs(lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
 	for (struct span rest = buf_span(&lines), line; next_complete_line(&rest, &line);) {
-		if (json_scan(line.p, line.len, &d, &ignored) < 0)
+		if (json_scan(line.p, line.len, &doc, &ignored) < 0)
 			continue;
-		holder_member_text(&d, "name", names);
+		holder_member_text(&doc, "name", names);
 		buf_add_char(names, '\0');
 	}
 	buf_done(&lines);
@@ -117,10 +118,10 @@ static int add_names_from_histories(struct lock *l, struct buf *names, struct er
 }
 
 /* A holder could still record a run or get a token, which the export would miss. */
-static int check_no_lock_is_held(struct lock *l, struct err *e)
+static int check_no_lock_is_held(struct lock *lock, struct err *e)
 {
 	struct buf lines = {0};
-	const int n = lock_list(l, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	const int n = lock_list(lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
 	buf_done(&lines);
 	if (n <= 0)
@@ -133,35 +134,36 @@ static int check_no_lock_is_held(struct lock *l, struct err *e)
 int run_dlock_export(struct opts *o)
 {
 	struct buf names = {0};
-	struct lock_query a;
+	struct lock_query query;
 	const char *store;
 	uint64_t token = 0;
 	struct err e;
 
 	(void)lock_query_parse_options(o, &store);
 	opts_need(o, 0, 0, NULL);
-	lock_query_open(store, "", &a);
-	if (lock_inventory(a.lock, &token, &names, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0 ||
-	    check_no_lock_is_held(a.lock, &e) < 0 ||
-	    add_names_from_histories(a.lock, &names, &e) < 0 ||
-	    export_jobs(&a.target, buf_span(&names), &e) < 0)
+	lock_query_open(store, "", &query);
+	if (lock_inventory(query.lock, &token, &names, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) <
+	        0 ||
+	    check_no_lock_is_held(query.lock, &e) < 0 ||
+	    add_names_from_histories(query.lock, &names, &e) < 0 ||
+	    export_jobs(&query.target, buf_span(&names), &e) < 0)
 		tool_fail(&e);
 	tool_printf("{\"token\":\"%ju\"}\n", (uintmax_t)token);
 	buf_done(&names);
-	lock_query_close(&a);
+	lock_query_close(&query);
 	return TOOL_OK;
 }
 
 /* ---- Reading an export */
 
-static int get_export_text(const struct json_doc *d, const char *key, size_t max, struct buf *ret,
+static int get_export_text(const struct json_doc *doc, const char *key, size_t max, struct buf *ret,
                            struct err *e)
 {
-	const struct json_value *v = json_find(d, key);
+	const struct json_value *value = json_find(doc, key);
 
-	if (v == NULL || v->type != JSON_STRING)
+	if (value == NULL || value->type != JSON_STRING)
 		return err_set(e, EINVAL, "the string '%s' is missing", key);
-	if (json_unescape(ret, v->p + 1, v->len - 2, e) < 0 || buf_ok(ret, e) < 0)
+	if (json_unescape(ret, value->p + 1, value->len - 2, e) < 0 || buf_ok(ret, e) < 0)
 		return -1;
 	if (ret->len > max || (ret->len > 0 && memchr(ret->data, '\0', ret->len) != NULL))
 		return err_set(e, EINVAL, "'%s' contains a NUL or has more than %zu bytes", key,
@@ -172,12 +174,12 @@ static int get_export_text(const struct json_doc *d, const char *key, size_t max
 static int parse_moved_job(struct span line, struct moved_job *ret, struct err *e)
 {
 	enum once_outcome outcome;
-	struct json_doc d;
+	struct json_doc doc;
 
-	if (json_scan(line.p, line.len, &d, e) < 0 ||
-	    get_export_text(&d, "name", LOCK_NAME_MAX, &ret->name, e) < 0 ||
-	    get_export_text(&d, "slots", LOCK_NOTE_MAX, &ret->slots, e) < 0 ||
-	    get_export_text(&d, "runs", LOCK_RUNS_MAX, &ret->runs, e) < 0)
+	if (json_scan(line.p, line.len, &doc, e) < 0 ||
+	    get_export_text(&doc, "name", LOCK_NAME_MAX, &ret->name, e) < 0 ||
+	    get_export_text(&doc, "slots", LOCK_NOTE_MAX, &ret->slots, e) < 0 ||
+	    get_export_text(&doc, "runs", LOCK_RUNS_MAX, &ret->runs, e) < 0)
 		return -1;
 	buf_add_char(&ret->name, '\0');
 	if (buf_ok(&ret->name, e) < 0 || lock_check_name(ret->name.data, e) < 0 ||
@@ -191,11 +193,11 @@ static int parse_moved_job(struct span line, struct moved_job *ret, struct err *
 static int parse_export_token(struct span line, uint64_t *ret, struct err *e)
 {
 	struct buf text = {0};
-	struct json_doc d;
-	int r = json_scan(line.p, line.len, &d, e);
+	struct json_doc doc;
+	int r = json_scan(line.p, line.len, &doc, e);
 
 	if (r == 0)
-		r = get_export_text(&d, "token", TEXT_U64_LEN, &text, e);
+		r = get_export_text(&doc, "token", TEXT_U64_LEN, &text, e);
 	if (r == 0)
 		r = text_get_u64(text.len > 0 ? text.data : "", text.len, 0, LOCK_FLOOR_MAX, ret,
 		                 e);
@@ -252,12 +254,13 @@ static void merge_run_histories(struct span a, struct span b, struct buf *ret)
 {
 	struct dated_run *runs = tool_alloc(a.len + b.len + 1, sizeof(*runs));
 	size_t count = 0, kept = 0, bytes = 0, first;
-	struct json_doc d;
+	struct json_doc doc;
 	struct err ignored;
 
 	for (struct span line; next_complete_line(&a, &line) || next_complete_line(&b, &line);)
-		if (json_scan(line.p, line.len, &d, &ignored) == 0)
-			runs[count++] = (struct dated_run){line, get_run_time_member(&d, "began")};
+		if (json_scan(line.p, line.len, &doc, &ignored) == 0)
+			runs[count++] =
+			    (struct dated_run){line, get_run_time_member(&doc, "began")};
 	qsort(runs, count, sizeof(*runs), compare_dated_runs);
 	for (size_t i = 0; i < count; i++)
 		if (kept == 0 || !span_is(runs[i].line, runs[kept - 1].line))
@@ -275,10 +278,10 @@ static void merge_run_histories(struct span a, struct span b, struct buf *ret)
 }
 
 /* If both stores know a slot, the imported outcome counts, because it may be that of a rerun. */
-static int merge_job_records(struct lock *l, const struct moved_job *job, struct err *e)
+static int merge_job_records(struct lock *lock, const struct moved_job *job, struct err *e)
 {
 	struct moved_job old = {0}, new = {0};
-	int n = read_job_records(l, &old, e) < 0 ? -1 : 1;
+	int n = read_job_records(lock, &old, e) < 0 ? -1 : 1;
 
 	merge_run_histories(buf_span(&old.runs), buf_span(&job->runs), &new.runs);
 	if (n > 0 && (once_merge(buf_span(&job->slots), buf_span(&old.slots), &new.slots, e) < 0 ||
@@ -286,9 +289,11 @@ static int merge_job_records(struct lock *l, const struct moved_job *job, struct
 		n = -1;
 	/* The history comes first, so that the durable write of the slots also flushes it. */
 	if (n > 0 && new.runs.len > 0 && once_is_run_history(buf_span(&old.runs)))
-		n = lock_write_runs(l, buf_span(&new.runs), wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+		n = lock_write_runs(lock, buf_span(&new.runs), wait_deadline_ms(REPLY_TIMEOUT_MS),
+		                    e);
 	if (n > 0 && new.slots.len > 0)
-		n = lock_write_note(l, buf_span(&new.slots), wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+		n = lock_write_note(lock, buf_span(&new.slots), wait_deadline_ms(REPLY_TIMEOUT_MS),
+		                    e);
 	moved_job_done(&old);
 	moved_job_done(&new);
 	return n == 0 ? err_set(e, LOCK_BUSY, "the lock was lost; repeat the import") : n;
@@ -305,7 +310,7 @@ static int import_under_lock(const struct store_target *target, const struct mov
 	unsigned char id[ID_LEN];
 	struct buf holder = {0};
 	struct err ignored;
-	struct lock *l;
+	struct lock *lock;
 	int n;
 
 	if (rand_bytes(id, sizeof(id), e) < 0)
@@ -315,18 +320,18 @@ static int import_under_lock(const struct store_target *target, const struct mov
 	json_add_str(&holder, "name", options.name);
 	buf_add_char(&holder, '}');
 	options.holder = buf_span(&holder);
-	l = buf_ok(&holder, e) < 0 ? NULL : open_lock_at(target, &options, e);
-	n = l == NULL ? -1 : lock_try_acquire(l, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	lock = buf_ok(&holder, e) < 0 ? NULL : open_lock_at(target, &options, e);
+	n = lock == NULL ? -1 : lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n == 0)
 		n = err_set(e, LOCK_BUSY,
 		            "the lock is held; stop its holder and repeat the import");
 	if (n > 0) {
 		n = job != NULL
-		        ? merge_job_records(l, job, e)
-		        : lock_raise_tokens(l, token, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
-		(void)lock_release(l, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
+		        ? merge_job_records(lock, job, e)
+		        : lock_raise_tokens(lock, token, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+		(void)lock_release(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
 	}
-	lock_close(l);
+	lock_close(lock);
 	buf_done(&holder);
 	return n < 0 ? err_wrap(e, "import '%s'", job != NULL ? options.name : "token") : 0;
 }

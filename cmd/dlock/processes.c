@@ -66,12 +66,12 @@ static bool command_line_has_name(pid_t pid, const char *name)
 	return found;
 }
 
-bool is_dlock_of(const struct lock_query *a, const char *name, pid_t pid)
+bool is_dlock_of(const struct lock_query *query, const char *name, pid_t pid)
 {
 	if (!proc_has_name(pid, "dlock"))
 		return false;
-	if (a->target.url.scheme == URL_FILE)
-		return lock_is_held_by(pid, lock_fd(a->lock), LOCK_BYTE);
+	if (query->target.url.scheme == URL_FILE)
+		return lock_is_held_by(pid, lock_fd(query->lock), LOCK_BYTE);
 	return command_line_has_name(pid, name);
 }
 
@@ -100,9 +100,10 @@ static bool runs_under_owner(pid_t pid, const char *owner)
 
 static bool is_holding_orphan(pid_t pid, const void *arg)
 {
-	const struct orphans *o = arg;
+	const struct orphans *orphans = arg;
 
-	return runs_under_owner(pid, o->owner) && lock_is_held_by(pid, o->lock_fd, LOCK_BYTE);
+	return runs_under_owner(pid, orphans->owner) &&
+	       lock_is_held_by(pid, orphans->lock_fd, LOCK_BYTE);
 }
 
 /*
@@ -111,28 +112,30 @@ static bool is_holding_orphan(pid_t pid, const void *arg)
  */
 static bool is_orphan(pid_t pid, const void *arg)
 {
-	const struct orphans *o = arg;
+	const struct orphans *orphans = arg;
 	char path[PATH_SIZE];
 	struct stat st;
 
 	snprintf(path, sizeof(path), "/proc/%d", (int)pid);
-	if (stat(path, &st) == 0 && st.st_uid == o->user)
-		return runs_under_owner(pid, o->owner);
+	if (stat(path, &st) == 0 && st.st_uid == orphans->user)
+		return runs_under_owner(pid, orphans->owner);
 	return is_holding_orphan(pid, arg);
 }
 
 static bool is_holding_watchdog(pid_t pid, const void *arg)
 {
-	const struct orphans *o = arg;
+	const struct orphans *orphans = arg;
 
-	return proc_has_name(pid, WATCHDOG_NAME) && lock_is_held_by(pid, o->lock_fd, LOCK_BYTE);
+	return proc_has_name(pid, WATCHDOG_NAME) &&
+	       lock_is_held_by(pid, orphans->lock_fd, LOCK_BYTE);
 }
 
-void terminate_orphans(const struct lock_query *a, const char *owner)
+void terminate_orphans(const struct lock_query *query, const char *owner)
 {
-	struct orphans o = {.owner = owner, .lock_fd = lock_fd(a->lock)};
-	struct proc_descendants r = {.mark = owner, .accepts = is_holding_orphan, .arg = &o};
-	const struct proc_descendants watchdogs = {.accepts = is_holding_watchdog, .arg = &o};
+	struct orphans orphans = {.owner = owner, .lock_fd = lock_fd(query->lock)};
+	struct proc_descendants processes = {
+	    .mark = owner, .accepts = is_holding_orphan, .arg = &orphans};
+	const struct proc_descendants watchdogs = {.accepts = is_holding_watchdog, .arg = &orphans};
 	const int64_t kill_ns = wait_deadline_ms(KILL_AFTER_MS);
 	struct err ignored;
 	struct stat st;
@@ -143,15 +146,15 @@ void terminate_orphans(const struct lock_query *a, const char *owner)
 	 * If no process with this owner id holds the lock, the id belongs to some other lock, so
 	 * send no signals.
 	 */
-	if (fstat(o.lock_fd, &st) < 0 || !proc_descendants_alive(&r))
+	if (fstat(orphans.lock_fd, &st) < 0 || !proc_descendants_alive(&processes))
 		return;
-	o.user = st.st_uid;
-	r.accepts = is_orphan;
-	proc_descendants_signal(&r, SIGTERM);
-	proc_descendants_signal(&r, SIGCONT);
-	while (proc_descendants_alive(&r)) {
+	orphans.user = st.st_uid;
+	processes.accepts = is_orphan;
+	proc_descendants_signal(&processes, SIGTERM);
+	proc_descendants_signal(&processes, SIGCONT);
+	while (proc_descendants_alive(&processes)) {
 		if (clock_mono_ns() >= kill_ns)
-			proc_descendants_signal(&r, SIGKILL);
+			proc_descendants_signal(&processes, SIGKILL);
 		(void)wait_ready(NULL, 0, wait_deadline_ms(10), &ignored);
 	}
 }
@@ -161,42 +164,42 @@ void terminate_orphans(const struct lock_query *a, const char *owner)
 /* A program such as nginx overwrites its environment, and with it the owner id. */
 static bool is_holding_program(pid_t pid, const void *arg)
 {
-	const struct orphans *o = arg;
+	const struct orphans *orphans = arg;
 
-	return o->is_exclusive && !proc_has_name(pid, WATCHDOG_NAME) &&
-	       lock_is_held_by(pid, o->lock_fd, LOCK_BYTE);
+	return orphans->is_exclusive && !proc_has_name(pid, WATCHDOG_NAME) &&
+	       lock_is_held_by(pid, orphans->lock_fd, LOCK_BYTE);
 }
 
 static bool is_working_orphan(pid_t pid, const void *arg)
 {
-	const struct orphans *o = arg;
+	const struct orphans *orphans = arg;
 
-	return !proc_fd_is_null(pid, STDERR_FILENO) && runs_under_owner(pid, o->owner);
+	return !proc_fd_is_null(pid, STDERR_FILENO) && runs_under_owner(pid, orphans->owner);
 }
 
-pid_t find_lock_keeper(const struct lock_query *a, const struct holder *h)
+pid_t find_lock_keeper(const struct lock_query *query, const struct holder *holder)
 {
 	/* If no program has the lock's descriptor, the watchdog holds it for an orphan. */
 	static bool (*const filters[])(pid_t, const void *) = {
 	    is_holding_orphan, is_holding_program, is_working_orphan, is_orphan,
 	    is_holding_watchdog};
-	struct orphans o = {.owner = h->owner,
-	                    .lock_fd = lock_fd(a->lock),
-	                    .is_exclusive = !h->shared && h->holders <= 1};
-	struct json_doc d;
+	struct orphans orphans = {.owner = holder->owner,
+	                          .lock_fd = lock_fd(query->lock),
+	                          .is_exclusive = !holder->shared && holder->holders <= 1};
+	struct json_doc doc;
 	struct stat st;
 	pid_t pid = 0;
 
-	if (a->target.url.scheme != URL_FILE || !holder_is_on_this_host(h, &d) ||
-	    lock_is_held_by(holder_member_pid(&d, "pid"), o.lock_fd, LOCK_BYTE) ||
-	    fstat(o.lock_fd, &st) < 0)
+	if (query->target.url.scheme != URL_FILE || !holder_is_on_this_host(holder, &doc) ||
+	    lock_is_held_by(holder_member_pid(&doc, "pid"), orphans.lock_fd, LOCK_BYTE) ||
+	    fstat(orphans.lock_fd, &st) < 0)
 		return 0;
-	o.user = st.st_uid;
+	orphans.user = st.st_uid;
 	for (size_t i = 0; pid == 0 && i < COUNT(filters); i++)
 		pid = proc_descendants_find(
-		    &(struct proc_descendants){.accepts = filters[i], .arg = &o});
+		    &(struct proc_descendants){.accepts = filters[i], .arg = &orphans});
 	/* A service's main process is more useful than one of its workers. */
-	while (pid != 0 && is_holding_program(proc_parent(pid), &o))
+	while (pid != 0 && is_holding_program(proc_parent(pid), &orphans))
 		pid = proc_parent(pid);
 	return pid;
 }

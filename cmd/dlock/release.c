@@ -24,19 +24,19 @@
  * before its next renewal. If the dlock of a directory lock is gone, terminates its remaining
  * processes instead.
  */
-static void notify_local_holder(const struct lock_query *a, const char *name,
-                                const struct holder *h)
+static void notify_local_holder(const struct lock_query *query, const char *name,
+                                const struct holder *holder)
 {
-	struct json_doc d;
-	const pid_t pid = holder_is_on_this_host(h, &d) ? holder_member_pid(&d, "pid") : 0;
+	struct json_doc doc;
+	const pid_t pid = holder_is_on_this_host(holder, &doc) ? holder_member_pid(&doc, "pid") : 0;
 
 	if (pid <= 1)
 		return;
-	if (is_dlock_of(a, name, pid)) {
+	if (is_dlock_of(query, name, pid)) {
 		kill(pid, SIGURG);
 		kill(pid, SIGCONT);
-	} else if (a->target.url.scheme == URL_FILE && h->owner[0] != '\0') {
-		terminate_orphans(a, h->owner);
+	} else if (query->target.url.scheme == URL_FILE && holder->owner[0] != '\0') {
+		terminate_orphans(query, holder->owner);
 	}
 }
 
@@ -44,53 +44,53 @@ static void notify_local_holder(const struct lock_query *a, const char *name,
  * Waits until all holders with a token up to last_token are gone, and returns false on timeout.  A
  * lock in a directory becomes free only when the processes that hold it have exited.
  */
-static bool wait_for_holders_to_exit(struct lock_query *a, uint64_t last_token)
+static bool wait_for_holders_to_exit(struct lock_query *query, uint64_t last_token)
 {
 	int64_t deadline_ns = wait_deadline_ms(EXIT_TIMEOUT_MS);
 	struct err e;
 
 	for (;;) {
 		struct buf now = {0};
-		struct holder h;
+		struct holder holder;
 		bool still_held = false;
 
-		(void)lock_query_holders(a, &now);
-		for (struct span rest = buf_span(&now); holder_parse_next(&rest, &h);)
-			still_held |= h.token <= last_token;
+		(void)lock_query_holders(query, &now);
+		for (struct span rest = buf_span(&now); holder_parse_next(&rest, &holder);)
+			still_held |= holder.token <= last_token;
 		buf_done(&now);
 		if (!still_held || clock_mono_ns() >= deadline_ns)
 			return !still_held;
-		if (lock_watch(a->lock, deadline_ns, &e) < 0)
+		if (lock_watch(query->lock, deadline_ns, &e) < 0)
 			tool_fail(&e);
 	}
 }
 
-static int force_release_lock(struct lock_query *a, const char *name, const char *why)
+static int force_release_lock(struct lock_query *query, const char *name, const char *why)
 {
 	struct buf holders = {0};
 	struct buf record = {0};
-	struct holder h;
+	struct holder holder;
 	uint64_t last = 0;
 	struct err e;
 	int n;
 
-	lock_include_overdue(a->lock);
-	n = lock_query_holders(a, &holders);
+	lock_include_overdue(query->lock);
+	n = lock_query_holders(query, &holders);
 	audit_format_record(name, why, &holders, &record);
 	if (n > 0 && buf_ok(&record, &e) < 0)
 		tool_die(TOOL_OSERR, &e);
 	if (n > 0)
-		n = lock_force_release(a->lock, buf_span(&record),
+		n = lock_force_release(query->lock, buf_span(&record),
 		                       wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (n < 0)
 		tool_fail(&e);
-	for (struct span rest = buf_span(&holders); n > 0 && holder_parse_next(&rest, &h);) {
-		notify_local_holder(a, name, &h);
-		last = h.token > last ? h.token : last;
+	for (struct span rest = buf_span(&holders); n > 0 && holder_parse_next(&rest, &holder);) {
+		notify_local_holder(query, name, &holder);
+		last = holder.token > last ? holder.token : last;
 	}
 	buf_done(&holders);
 	buf_done(&record);
-	if (n > 0 && a->target.url.scheme == URL_FILE && !wait_for_holders_to_exit(a, last))
+	if (n > 0 && query->target.url.scheme == URL_FILE && !wait_for_holders_to_exit(query, last))
 		tool_dief(TOOL_TEMPFAIL,
 		          "'%s' is still held: its processes were asked to end, and have not yet; "
 		          "'dlock who' as root shows them",
@@ -104,22 +104,24 @@ static int force_release_lock(struct lock_query *a, const char *name, const char
  * Terminates the background process that holds the lock for the script, and waits for it to exit,
  * which it does after releasing the lock.
  */
-static void stop_hold_process(const struct lock_query *a, const char *name, const struct holder *h)
+static void stop_hold_process(const struct lock_query *query, const char *name,
+                              const struct holder *holder)
 {
-	struct json_doc d;
+	struct json_doc doc;
 	pid_t pid = 0;
 	struct err e;
 	int pidfd;
 
-	if (json_scan(h->line.p, h->line.len, &d, &e) == 0 && holder_member_pid(&d, "for") > 0)
-		pid = holder_member_pid(&d, "pid");
+	if (json_scan(holder->line.p, holder->line.len, &doc, &e) == 0 &&
+	    holder_member_pid(&doc, "for") > 0)
+		pid = holder_member_pid(&doc, "pid");
 	if (pid == 0)
 		tool_dief(TOOL_NOPERM,
 		          "'%s' is held by an enclosing command, and is released only when that "
 		          "command ends",
 		          name);
 	pidfd = wait_open_pid(pid, &e);
-	if (pidfd < 0 || !is_dlock_of(a, name, pid))
+	if (pidfd < 0 || !is_dlock_of(query, name, pid))
 		tool_dief(TOOL_UNAVAILABLE,
 		          "'%s' is held by process %d, which cannot be found on this machine", name,
 		          (int)pid);
@@ -129,14 +131,14 @@ static void stop_hold_process(const struct lock_query *a, const char *name, cons
 	close(pidfd);
 }
 
-static int release_own_lock(struct lock_query *a, const char *name)
+static int release_own_lock(struct lock_query *query, const char *name)
 {
 	struct buf lines = {0};
-	struct holder h;
-	const bool is_ours = lock_query_find_enclosing(a, &lines, &h);
+	struct holder holder;
+	const bool is_ours = lock_query_find_enclosing(query, &lines, &holder);
 
 	if (is_ours)
-		stop_hold_process(a, name, &h);
+		stop_hold_process(query, name, &holder);
 	else
 		tool_warn("'%s' is not held by this script; to release another holder's lock, use "
 		          "--force --why TEXT",
@@ -150,7 +152,7 @@ int run_release(struct opts *o)
 	const char *store = NULL;
 	const char *why = NULL;
 	bool forced = false;
-	struct lock_query a;
+	struct lock_query query;
 	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
@@ -168,9 +170,9 @@ int run_release(struct opts *o)
 	warn_if_name_is_path(o);
 	if (forced != (why != NULL && *why != '\0'))
 		tool_usage("'--force' and '--why TEXT' must be used together");
-	lock_query_open(store, o->operands[0], &a);
-	status = forced ? force_release_lock(&a, o->operands[0], why)
-	                : release_own_lock(&a, o->operands[0]);
-	lock_query_close(&a);
+	lock_query_open(store, o->operands[0], &query);
+	status = forced ? force_release_lock(&query, o->operands[0], why)
+	                : release_own_lock(&query, o->operands[0]);
+	lock_query_close(&query);
 	return status;
 }

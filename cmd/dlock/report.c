@@ -35,21 +35,21 @@ static void finish_dlock_status_line(struct status *st)
 	st->fd = -1;
 }
 
-void report_lock_holder(struct dlock_job *job, const char *name, const struct holder *h)
+void report_lock_holder(struct dlock_job *job, const char *name, const struct holder *holder)
 {
 	struct status *st = &job->status;
 	struct buf text = {0};
 
 	if (job->verbose) {
-		holder_format_message(h, &text);
+		holder_format_message(holder, &text);
 		dlock_warn(job, "'%s' is held by %.*s", name, (int)text.len, text.data);
 	} else if (job->wait_ns > 0 ? ci_has_log() : ci_is_job()) {
-		holder_format_message(h, &text);
+		holder_format_message(holder, &text);
 		dlock_warn(job, "%s'%s'%s is held by %.*s", job->wait_ns > 0 ? "waiting for " : "",
 		           name, job->wait_ns > 0 ? ", which" : "", (int)text.len, text.data);
 	}
 	status_begin(st, "held");
-	status_json(st, "holder", h->line.p, h->line.len);
+	status_json(st, "holder", holder->line.p, holder->line.len);
 	finish_dlock_status_line(st);
 	buf_done(&text);
 }
@@ -60,21 +60,21 @@ static void add_fencing_token_member(struct status *st, const struct lock_entry 
 		status_u64_string(st, "token", entry->token);
 }
 
-void report_lock_acquired(const struct lock_set *g, const struct lock_entry *entry)
+void report_lock_acquired(const struct lock_set *set, const struct lock_entry *entry)
 {
-	struct status *st = &g->job->status;
+	struct status *st = &set->job->status;
 	char token[32] = "without a token";
 
 	if (entry->token != 0)
 		snprintf(token, sizeof(token), "token %ju", (uintmax_t)entry->token);
-	if (g->job->verbose)
-		dlock_warn(g->job, "got '%s' after %jd.%06jd s, %s", entry->name,
+	if (set->job->verbose)
+		dlock_warn(set->job, "got '%s' after %jd.%06jd s, %s", entry->name,
 		           (intmax_t)(entry->took_ns / CLOCK_NS_PER_SEC),
 		           (intmax_t)(entry->took_ns % CLOCK_NS_PER_SEC / CLOCK_NS_PER_US), token);
 	status_begin(st, "taken");
 	status_text(st, "name", entry->name);
 	add_fencing_token_member(st, entry);
-	status_text(st, "owner", g->owner);
+	status_text(st, "owner", set->owner);
 	status_u64(st, "waited_ms", (uint64_t)(entry->took_ns / CLOCK_NS_PER_MS));
 	finish_dlock_status_line(st);
 }
@@ -106,15 +106,16 @@ void report_lock_lost(struct dlock_job *job, const struct err *why)
  * Asked when the command has ended: until then there is no time for it.  A store that was silent is
  * not asked.
  */
-void report_forced_releases(const struct lock_set *g)
+void report_forced_releases(const struct lock_set *set)
 {
-	for (size_t i = 0; i < g->count; i++) {
+	for (size_t i = 0; i < set->count; i++) {
 		struct buf text = {0};
 
-		if (g->locks[i].state != LOCK_STATE_INHERITED &&
-		    g->locks[i].renew_error.code == 0 &&
-		    audit_find_forced_release(g->locks[i].lock, g->locks[i].name, g->owner, &text))
-			dlock_warn(g->job, "'%s' was released by %.*s", g->locks[i].name,
+		if (set->locks[i].state != LOCK_STATE_INHERITED &&
+		    set->locks[i].renew_error.code == 0 &&
+		    audit_find_forced_release(set->locks[i].lock, set->locks[i].name, set->owner,
+		                              &text))
+			dlock_warn(set->job, "'%s' was released by %.*s", set->locks[i].name,
 			           (int)text.len, text.data);
 		buf_done(&text);
 	}

@@ -59,27 +59,27 @@ static void explain_missing_command(const struct err *e)
  * Returns true if enclosing dlock processes hold all our locks and there is no --max-hold, so that
  * the command needs no supervision.
  */
-static bool all_held_by_parent(const struct lock_set *g)
+static bool all_held_by_parent(const struct lock_set *set)
 {
-	for (size_t i = 0; i < g->count; i++)
-		if (g->locks[i].state != LOCK_STATE_INHERITED)
+	for (size_t i = 0; i < set->count; i++)
+		if (set->locks[i].state != LOCK_STATE_INHERITED)
 			return false;
-	return g->job->max_hold_ns == INT64_MAX;
+	return set->job->max_hold_ns == INT64_MAX;
 }
 
-static void exec_under_inherited_locks(struct lock_set *g, struct round_result *end)
+static void exec_under_inherited_locks(struct lock_set *set, struct round_result *end)
 {
-	char **env = lock_environ_make(g, 0);
-	struct proc_spec spec = {.argv = g->job->command, .env = (const char *const *)env};
+	char **env = lock_environ_make(set, 0);
+	struct proc_spec spec = {.argv = set->job->command, .env = (const char *const *)env};
 	struct err e;
 
-	if (g->job->pid > 0) {
-		script_report_acquired(g->job, env);
+	if (set->job->pid > 0) {
+		script_report_acquired(set->job, env);
 		lock_environ_free(env);
 		*end = (struct round_result){.outcome = "inside"};
 		return;
 	}
-	lock_set_close(g);
+	lock_set_close(set);
 	(void)proc_exec(&spec, &e);
 	lock_environ_free(env);
 	set_round_error(end, &e);
@@ -89,62 +89,63 @@ static void exec_under_inherited_locks(struct lock_set *g, struct round_result *
  * Runs the command while listening for its notices.  With --once we listen even without an
  * enclosing wrapper, to record whether the command did its work in the time slot.
  */
-static int supervise_and_listen(struct lock_set *g, const struct sig *sig,
+static int supervise_and_listen(struct lock_set *set, const struct sig *sig,
                                 struct supervise_result *ret, struct err *e)
 {
 	int r;
 
-	if (g->job->pid == 0 && (g->slot != 0 || job_notice_has_listener()))
-		job_listener_open(&g->listener);
-	r = supervise_locked_command(g, sig, ret, e);
-	job_listener_close(&g->listener);
+	if (set->job->pid == 0 && (set->slot != 0 || job_notice_has_listener()))
+		job_listener_open(&set->listener);
+	r = supervise_locked_command(set, sig, ret, e);
+	job_listener_close(&set->listener);
 	return r;
 }
 
-static struct job_verdict locked_command_verdict(const struct lock_set *g,
+static struct job_verdict locked_command_verdict(const struct lock_set *set,
                                                  const struct supervise_result *held, int status)
 {
 	if (held->late || held->lost)
 		return (struct job_verdict){.kind = JOB_FAILED, .status = status};
-	return job_verdict_of(&g->listener.evidence, status);
+	return job_verdict_of(&set->listener.evidence, status);
 }
 
-static void record_time_slot(struct lock_set *g, const struct supervise_result *held,
+static void record_time_slot(struct lock_set *set, const struct supervise_result *held,
                              const struct round_result *end)
 {
 	/* Recording the outcome may have to wait for the end of an outage. */
 	const int64_t ended_ns = clock_wall_ns();
-	struct job_verdict verdict = locked_command_verdict(g, held, end->status);
+	struct job_verdict verdict = locked_command_verdict(set, held, end->status);
 	int status = held->code;
 
-	if (g->has_early_success && (held->late || held->stopped)) {
+	if (set->has_early_success && (held->late || held->stopped)) {
 		/* We have stopped background processes that may have been doing the work. */
 		status = held->late ? TOOL_TIMEOUT : TOOL_SIGNAL + held->stop_request;
 		verdict = (struct job_verdict){.kind = JOB_FAILED, .status = status};
-	} else if (g->has_early_success || held->stopped) {
+	} else if (set->has_early_success || held->stopped) {
 		return;
 	}
 	if (end->may_have_worked)
-		slot_record_outcome(g, &verdict);
-	slot_record_history(g, &verdict, ended_ns, status);
+		slot_record_outcome(set, &verdict);
+	slot_record_history(set, &verdict, ended_ns, status);
 }
 
 /*
  * Runs the command while the locks are held, records the time slot, releases the locks, and stores
  * the result in *end.
  */
-static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struct round_result *end)
+static void run_with_locks_held(struct lock_set *set, const struct sig *sig,
+                                struct round_result *end)
 {
 	int64_t from_ns = clock_boot_ns();
 	struct supervise_result held = {0};
 	struct job_verdict verdict;
 	struct err e;
 
-	g->began_ns = clock_wall_ns();
-	if (supervise_and_listen(g, sig, &held, &e) < 0) {
+	set->began_ns = clock_wall_ns();
+	if (supervise_and_listen(set, sig, &held, &e) < 0) {
 		set_round_error(end, &e);
 		end->may_have_worked = e.code != PROC_NOT_FOUND && e.code != PROC_NOT_EXECUTABLE;
-		(void)lock_set_release(g, &e);
+		(void)lock_set_release(set, &e);
 		return;
 	}
 	*end = (struct round_result){.outcome = "command",
@@ -156,39 +157,39 @@ static void run_with_locks_held(struct lock_set *g, const struct sig *sig, struc
 		end->outcome = "late";
 		end->status = TOOL_TIMEOUT;
 	}
-	end->may_have_worked =
-	    held.code == TOOL_OK || !job_started_nothing(&g->listener.evidence, g->job->command);
-	g->has_reported_outage = false;
-	g->finish_sig = held.lost || held.stopped ? NULL : sig;
-	if (g->slot != 0 && !held.lost)
-		record_time_slot(g, &held, end);
-	if (g->job->min_hold_ns > 0 && !held.lost && !held.stopped &&
-	    keep_locks_until(g, sig, from_ns + g->job->min_hold_ns, &e) < 0)
-		dlock_warn(g->job, "%s", e.msg);
-	if (!lock_set_release(g, &e) && !held.lost) {
-		report_lock_lost(g->job, &e);
+	end->may_have_worked = held.code == TOOL_OK ||
+	                       !job_started_nothing(&set->listener.evidence, set->job->command);
+	set->has_reported_outage = false;
+	set->finish_sig = held.lost || held.stopped ? NULL : sig;
+	if (set->slot != 0 && !held.lost)
+		record_time_slot(set, &held, end);
+	if (set->job->min_hold_ns > 0 && !held.lost && !held.stopped &&
+	    keep_locks_until(set, sig, from_ns + set->job->min_hold_ns, &e) < 0)
+		dlock_warn(set->job, "%s", e.msg);
+	if (!lock_set_release(set, &e) && !held.lost) {
+		report_lock_lost(set->job, &e);
 		held.lost = true;
 	}
 	if (held.lost) {
-		report_forced_releases(g);
+		report_forced_releases(set);
 		end->outcome = "lost";
 		end->status = TOOL_INTERNAL;
 	}
-	verdict = locked_command_verdict(g, &held, end->status);
-	if (g->job->pid == 0)
+	verdict = locked_command_verdict(set, &held, end->status);
+	if (set->job->pid == 0)
 		job_notice_verdict(&verdict);
 	end->restarts =
-	    end->status != TOOL_OK && (!held.stopped || held.was_killed) && !g->was_interrupted;
+	    end->status != TOOL_OK && (!held.stopped || held.was_killed) && !set->was_interrupted;
 }
 
-static void exit_if_step_cancelled(struct lock_set *g)
+static void exit_if_step_cancelled(struct lock_set *set)
 {
 	struct err ignored;
 
 	if (!ci_is_step_cancelled())
 		return;
-	(void)lock_set_release(g, &ignored);
-	lock_set_close(g);
+	(void)lock_set_release(set, &ignored);
+	lock_set_close(set);
 	tool_die_by_signal(SIGTERM);
 }
 
@@ -196,67 +197,69 @@ static void exit_if_step_cancelled(struct lock_set *g)
  * Acquires the locks, unless the time slot of --once is already done.  Returns true if the command
  * may run, or false with the reason in *end.
  */
-static bool acquire_unless_slot_done(struct lock_set *g, struct round_result *end)
+static bool acquire_unless_slot_done(struct lock_set *set, struct round_result *end)
 {
 	int64_t now = clock_mono_ns();
-	int64_t wait_ns = g->job->wait_ns;
+	int64_t wait_ns = set->job->wait_ns;
 	struct err e;
 	enum lock_set_result locks;
 	enum slot_state state;
 
-	store_retry_begin(&g->retry, now,
+	store_retry_begin(&set->retry, now,
 	                  wait_ns > WAIT_FOREVER - now ? WAIT_FOREVER : now + wait_ns);
 	/* A store that has replied in an earlier round is waited for without a limit. */
-	if (g->job->accepted_names > 0)
-		store_retry_succeeded(&g->retry);
+	if (set->job->accepted_names > 0)
+		store_retry_succeeded(&set->retry);
 	do {
-		state = g->slot != 0 ? slot_read_state(g, &e) : SLOT_DUE;
-		locks = state == SLOT_DUE ? lock_set_acquire(g, &e) : LOCK_SET_REFUSED;
+		state = set->slot != 0 ? slot_read_state(set, &e) : SLOT_DUE;
+		locks = state == SLOT_DUE ? lock_set_acquire(set, &e) : LOCK_SET_REFUSED;
 		/* Check again, because another host may have run the slot while we waited. */
-		if (locks == LOCK_SET_HELD && g->slot != 0)
-			state = slot_read_state(g, &e);
+		if (locks == LOCK_SET_HELD && set->slot != 0)
+			state = slot_read_state(set, &e);
 		if (state == SLOT_LOCK_LOST)
-			(void)lock_set_release(g, &e);
+			(void)lock_set_release(set, &e);
 		if (locks == LOCK_SET_HELD && state == SLOT_DUE) {
-			slot_warn_about_rerun(g);
-			exit_if_step_cancelled(g);
-			locks = lock_set_confirm(g, &e);
+			slot_warn_about_rerun(set);
+			exit_if_step_cancelled(set);
+			locks = lock_set_confirm(set, &e);
 		}
 	} while (state == SLOT_LOCK_LOST || locks == LOCK_SET_LOST);
-	if (state == SLOT_DONE && slot_fails_retry(g)) {
+	if (state == SLOT_DONE && slot_fails_retry(set)) {
 		*end = (struct round_result){.outcome = "failed", .status = TOOL_NO};
 		return false;
 	}
 	if (state == SLOT_DONE)
-		slot_report_skip(g);
+		slot_report_skip(set);
 	else if (locks == LOCK_SET_REFUSED && state == SLOT_DUE)
-		job_notice_skipped(g->refusal.reason, g->job->conflict_status, g->refusal.detail);
+		job_notice_skipped(set->refusal.reason, set->job->conflict_status,
+		                   set->refusal.detail);
 	if (locks == LOCK_SET_ERROR || state == SLOT_ERROR)
 		set_round_error(end, &e);
 	else if (state == SLOT_DONE)
 		*end = (struct round_result){.outcome = "done", .status = TOOL_OK};
 	else if (locks == LOCK_SET_REFUSED)
-		*end = (struct round_result){.outcome = "held", .status = g->job->conflict_status};
+		*end =
+		    (struct round_result){.outcome = "held", .status = set->job->conflict_status};
 	return locks == LOCK_SET_HELD && state == SLOT_DUE;
 }
 
 static void run_lock_round(struct dlock_job *job, const struct store_target *target,
                            struct round_result *end)
 {
-	struct lock_set *g = tool_alloc(1, sizeof(*g));
+	struct lock_set *set = tool_alloc(1, sizeof(*set));
 	struct sig sig;
 	struct err e;
 
-	g->slot = job->slot_ns != 0 ? current_time_slot(job) : 0;
-	if (lock_set_open(g, job, target, &e) < 0) {
+	set->slot = job->slot_ns != 0 ? current_time_slot(job) : 0;
+	if (lock_set_open(set, job, target, &e) < 0) {
 		set_round_error(end, &e);
-	} else if (acquire_unless_slot_done(g, end)) {
-		if (all_held_by_parent(g))
-			exec_under_inherited_locks(g, end);
+	} else if (acquire_unless_slot_done(set, end)) {
+		if (all_held_by_parent(set))
+			exec_under_inherited_locks(set, end);
 		else if (command_open_signals(&sig, &e) < 0)
 			set_round_error(end, &e);
 		else
-			run_with_locks_held(g, &sig, end);
+			run_with_locks_held(set, &sig, end);
 		/*
 		 * Unblock the signals only if another round follows.  Otherwise a late signal must
 		 * not change the exit status.
@@ -264,10 +267,10 @@ static void run_lock_round(struct dlock_job *job, const struct store_target *tar
 		if (job->restart && end->restarts && end->ran)
 			sig_close(&sig);
 	}
-	(void)lock_set_release(g, &e);
+	(void)lock_set_release(set, &e);
 	/* Remove our session or queue entry from the server now, instead of letting it expire. */
-	lock_set_close(g);
-	free(g);
+	lock_set_close(set);
+	free(set);
 }
 
 /* ---- --restart */
@@ -306,15 +309,15 @@ static int wait_before_restart(struct dlock_job *job, const struct round_result 
  */
 static void notify_wrapper_of_error(const struct dlock_job *job, const struct err *why)
 {
-	struct job_verdict v = {
+	struct job_verdict verdict = {
 	    .kind = JOB_FAILED, .reason = SKIP_REFUSED, .status = TOOL_TEMPFAIL};
 
 	if (job->slot_ns == 0 || why->code != LOCK_BUSY) {
 		job_notice_skipped(SKIP_REFUSED, TOOL_TEMPFAIL, why->msg);
 		return;
 	}
-	job_detail_printf(v.detail, "%s", why->msg);
-	job_notice_verdict(&v);
+	job_detail_printf(verdict.detail, "%s", why->msg);
+	job_notice_verdict(&verdict);
 }
 
 /* A missing CI secret becomes an empty variable.  Scripts may use that to choose a local lock. */

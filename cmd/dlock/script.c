@@ -43,15 +43,15 @@ struct output_relay {
 	bool has_printed;
 };
 
-static void relay_hold_chunk(struct output_relay *r, const char *p, size_t len)
+static void relay_hold_chunk(struct output_relay *relay, const char *p, size_t len)
 {
 	for (const char *end = p + len, *mark; p < end; p = mark + 1) {
 		mark = memchr(p, '\0', (size_t)(end - p));
 		tool_write(p, (size_t)((mark != NULL ? mark : end) - p));
-		r->has_printed = true;
+		relay->has_printed = true;
 		if (mark == NULL)
 			break;
-		r->nul_count++;
+		relay->nul_count++;
 	}
 	tool_flush();
 }
@@ -59,24 +59,24 @@ static void relay_hold_chunk(struct output_relay *r, const char *p, size_t len)
 static int relay_hold_output(pid_t pid, int fd, bool prints_code)
 {
 	char chunk[READ_SIZE];
-	struct output_relay r = {0};
+	struct output_relay relay = {0};
 	int status = 0;
 	ssize_t n;
 
 	while ((n = read(fd, chunk, sizeof(chunk))) > 0 || (n < 0 && errno == EINTR))
 		if (n > 0)
-			relay_hold_chunk(&r, chunk, (size_t)n);
+			relay_hold_chunk(&relay, chunk, (size_t)n);
 	close(fd);
-	if (r.nul_count > 1)
+	if (relay.nul_count > 1)
 		return TOOL_OK;
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	status = WIFEXITED(status) ? WEXITSTATUS(status) : TOOL_SIGNAL + WTERMSIG(status);
 	if (!prints_code)
 		return status;
-	if (r.nul_count > 0)
+	if (relay.nul_count > 0)
 		tool_printf("%d\n", status);
-	else if (status != TOOL_OK || !r.has_printed)
+	else if (status != TOOL_OK || !relay.has_printed)
 		tool_printf("exit %d\n", status);
 	return status;
 }

@@ -24,64 +24,65 @@
 #define COUNT_WAITERS_MS 2000
 
 /* Adds the SINCE cell without the fraction of a second, which only --json shows. */
-static void add_since_cell(struct table *t, const struct json_doc *d)
+static void add_since_cell(struct table *table, const struct json_doc *doc)
 {
 	struct buf text = {0};
 
-	holder_member_text(d, "since", &text);
+	holder_member_text(doc, "since", &text);
 	if (text.len > SECONDS_LEN && text.data[SECONDS_LEN] == '.') {
 		text.len = SECONDS_LEN;
 		buf_add_char(&text, 'Z');
 	}
-	table_add(t, text.data, text.len);
+	table_add(table, text.data, text.len);
 	buf_done(&text);
 }
 
-static void add_time_left_cell(struct table *t, const struct json_doc *d)
+static void add_time_left_cell(struct table *table, const struct json_doc *doc)
 {
-	const struct json_value *v = json_find(d, "left_ms");
+	const struct json_value *value = json_find(doc, "left_ms");
 	struct buf text = {0};
 	struct err ignored;
 	uint64_t ms;
 
-	if (v != NULL && json_get_u64(v, &ms, &ignored) == 0)
+	if (value != NULL && json_get_u64(value, &ms, &ignored) == 0)
 		buf_printf(&text, "%" PRIu64 ".%" PRIu64 "s", ms / 1000, ms % 1000 / 100);
-	else if (json_find(d, "overdue") != NULL)
+	else if (json_find(doc, "overdue") != NULL)
 		buf_add_str(&text, "overdue");
-	table_add(t, text.data, text.len);
+	table_add(table, text.data, text.len);
 	buf_done(&text);
 }
 
-static void add_holders_header(struct table *t, const char *first)
+static void add_holders_header(struct table *table, const char *first)
 {
 	static const char *const heads[] = {"TOKEN", "HOST", "PID", "SINCE", "LEFT", "COMMAND"};
 
-	t->columns = 1 + COUNT(heads);
-	table_add_str(t, first);
+	table->columns = 1 + COUNT(heads);
+	table_add_str(table, first);
 	for (size_t i = 0; i < COUNT(heads); i++)
-		table_add_str(t, heads[i]);
+		table_add_str(table, heads[i]);
 }
 
 /*
  * Adds the row of a holder or waiter.  Its first cell is `first`, or the lock's name if `first` is
  * NULL.
  */
-static void add_holder_row(struct table *t, const char *first, struct span line)
+static void add_holder_row(struct table *table, const char *first, struct span line)
 {
-	struct json_doc d;
+	struct json_doc doc;
 	struct err ignored;
 
-	if (json_scan(line.p, line.len, &d, &ignored) == 0) {
+	if (json_scan(line.p, line.len, &doc, &ignored) == 0) {
 		if (first != NULL)
-			table_add_str(t, first);
+			table_add_str(table, first);
 		else
-			holder_add_cell(t, &d, "name");
-		holder_add_cell(t, &d, "token");
-		holder_add_cell(t, &d, "host");
-		holder_add_cell(t, &d, json_find(&d, "kept_by") != NULL ? "kept_by" : "pid");
-		add_since_cell(t, &d);
-		add_time_left_cell(t, &d);
-		holder_add_cell(t, &d, "command");
+			holder_add_cell(table, &doc, "name");
+		holder_add_cell(table, &doc, "token");
+		holder_add_cell(table, &doc, "host");
+		holder_add_cell(table, &doc,
+		                json_find(&doc, "kept_by") != NULL ? "kept_by" : "pid");
+		add_since_cell(table, &doc);
+		add_time_left_cell(table, &doc);
+		holder_add_cell(table, &doc, "command");
 	}
 }
 
@@ -93,29 +94,29 @@ static void print_holder_with_state(const char *state, struct span line)
 	tool_print("\n");
 }
 
-static void show_lock_processes(struct table *t, const char *state, const struct buf *lines)
+static void show_lock_processes(struct table *table, const char *state, const struct buf *lines)
 {
-	struct holder h;
+	struct holder holder;
 
-	for (struct span rest = buf_span(lines); holder_parse_next(&rest, &h);)
-		if (t != NULL)
-			add_holder_row(t, h.is_overdue ? "overdue" : state, h.line);
+	for (struct span rest = buf_span(lines); holder_parse_next(&rest, &holder);)
+		if (table != NULL)
+			add_holder_row(table, holder.is_overdue ? "overdue" : state, holder.line);
 		else
-			print_holder_with_state(h.is_overdue ? "overdue" : state, h.line);
+			print_holder_with_state(holder.is_overdue ? "overdue" : state, holder.line);
 }
 
 static void explain_ci_jobs(struct span lines)
 {
-	struct json_doc d;
-	struct holder h;
+	struct json_doc doc;
+	struct holder holder;
 	struct err ignored;
 
 	tool_flush();
-	while (holder_parse_next(&lines, &h)) {
+	while (holder_parse_next(&lines, &holder)) {
 		struct buf url = {0};
 
-		if (json_scan(h.line.p, h.line.len, &d, &ignored) == 0)
-			holder_member_text(&d, "ci_job", &url);
+		if (json_scan(holder.line.p, holder.line.len, &doc, &ignored) == 0)
+			holder_member_text(&doc, "ci_job", &url);
 		if (url.len > 0)
 			tool_warn("the holder's CI job is %.*s", (int)url.len, url.data);
 		buf_done(&url);
@@ -123,16 +124,16 @@ static void explain_ci_jobs(struct span lines)
 }
 
 /* Adds the member "kept_by" to the holders whose dlock has exited. */
-static void add_lock_keepers(const struct lock_query *a, struct buf *lines, bool explains)
+static void add_lock_keepers(const struct lock_query *query, struct buf *lines, bool explains)
 {
 	char label[PROC_LABEL_SIZE];
 	struct buf result = {0};
-	struct holder h;
+	struct holder holder;
 
-	for (struct span rest = buf_span(lines); holder_parse_next(&rest, &h);) {
-		const pid_t keeper = find_lock_keeper(a, &h);
+	for (struct span rest = buf_span(lines); holder_parse_next(&rest, &holder);) {
+		const pid_t keeper = find_lock_keeper(query, &holder);
 
-		buf_add(&result, h.line.p, h.line.len - (keeper != 0));
+		buf_add(&result, holder.line.p, holder.line.len - (keeper != 0));
 		if (keeper != 0)
 			buf_printf(&result, ",\"kept_by\":%d}", (int)keeper);
 		buf_add_char(&result, '\n');
@@ -150,35 +151,35 @@ int run_who(struct opts *o)
 	const char *store;
 	struct buf holders = {0};
 	struct buf queue = {0};
-	struct table t = {0};
-	struct lock_query a;
+	struct table table = {0};
+	struct lock_query query;
 	const bool json = lock_query_parse_options(o, &store);
 	struct err e;
-	struct holder h;
+	struct holder holder;
 	int waiting, n;
 
 	opts_need(o, 1, 1, "NAME");
 	warn_if_name_is_path(o);
 	if (o->operands[0][0] == '\0')
 		tool_usage("the name of a lock is empty");
-	lock_query_open(store, o->operands[0], &a);
-	lock_include_overdue(a.lock);
-	n = lock_query_holders(&a, &holders);
-	add_lock_keepers(&a, &holders, !json && ci_has_log());
-	waiting = lock_waiters(a.lock, &queue, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
+	lock_query_open(store, o->operands[0], &query);
+	lock_include_overdue(query.lock);
+	n = lock_query_holders(&query, &holders);
+	add_lock_keepers(&query, &holders, !json && ci_has_log());
+	waiting = lock_waiters(query.lock, &queue, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (waiting < 0 && e.code != LOCK_UNSUPPORTED)
 		tool_fail(&e);
-	lock_query_close(&a);
-	add_holders_header(&t, "STATE");
-	show_lock_processes(json ? NULL : &t, "holds", &holders);
-	show_lock_processes(json ? NULL : &t, "waits", &queue);
+	lock_query_close(&query);
+	add_holders_header(&table, "STATE");
+	show_lock_processes(json ? NULL : &table, "holds", &holders);
+	show_lock_processes(json ? NULL : &table, "waits", &queue);
 	if (!json && (n > 0 || waiting > 0))
-		table_print(&t);
+		table_print(&table);
 	if (!json && ci_has_log())
 		explain_ci_jobs(buf_span(&holders));
-	for (struct span rest = buf_span(&holders); holder_parse_next(&rest, &h);)
-		n -= h.is_overdue;
-	buf_done(&t.cells);
+	for (struct span rest = buf_span(&holders); holder_parse_next(&rest, &holder);)
+		n -= holder.is_overdue;
+	buf_done(&table.cells);
 	buf_done(&holders);
 	buf_done(&queue);
 	return n > 0 ? TOOL_OK : TOOL_NO;
@@ -208,23 +209,23 @@ static int compare_listed_locks(const void *a, const void *b)
 static struct listed_lock *sort_locks(const struct buf *lines, size_t count)
 {
 	struct listed_lock *entries = tool_alloc(count + 1, sizeof(*entries));
-	struct json_doc d;
+	struct json_doc doc;
 	struct span rest = buf_span(lines);
-	struct holder h;
+	struct holder holder;
 	struct err ignored;
 
-	for (size_t i = 0; i < count && holder_parse_next(&rest, &h); i++) {
-		entries[i].line = h.line;
-		entries[i].token = h.token;
-		if (json_scan(h.line.p, h.line.len, &d, &ignored) == 0)
-			holder_member_text(&d, "name", &entries[i].name);
+	for (size_t i = 0; i < count && holder_parse_next(&rest, &holder); i++) {
+		entries[i].line = holder.line;
+		entries[i].token = holder.token;
+		if (json_scan(holder.line.p, holder.line.len, &doc, &ignored) == 0)
+			holder_member_text(&doc, "name", &entries[i].name);
 	}
 	qsort(entries, count, sizeof(*entries), compare_listed_locks);
 	return entries;
 }
 
 /* Returns the number of waiters of a lock, or -1 if it cannot be read before the deadline. */
-static int count_lock_waiters(struct lock_query *a, struct span name, int64_t deadline_ns)
+static int count_lock_waiters(struct lock_query *query, struct span name, int64_t deadline_ns)
 {
 	char text[LOCK_NAME_MAX + 1];
 	struct lock_options options = {.name = text, .owner = ""};
@@ -235,7 +236,7 @@ static int count_lock_waiters(struct lock_query *a, struct span name, int64_t de
 
 	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
 	if (clock_mono_ns() >= deadline_ns || lock_check_name(options.name, &ignored) < 0 ||
-	    (lock = open_lock_at(&a->target, &options, &ignored)) == NULL)
+	    (lock = open_lock_at(&query->target, &options, &ignored)) == NULL)
 		return -1;
 	count = lock_waiters(lock, &lines, deadline_ns, &ignored);
 	lock_close(lock);
@@ -243,14 +244,14 @@ static int count_lock_waiters(struct lock_query *a, struct span name, int64_t de
 	return count;
 }
 
-static void print_locks_json(struct lock_query *a, const struct listed_lock *locks, int count)
+static void print_locks_json(struct lock_query *query, const struct listed_lock *locks, int count)
 {
 	const int64_t deadline_ns = wait_deadline_ms(COUNT_WAITERS_MS);
 
 	for (int i = 0, waiters = -1; i < count; i++) {
 		if (locks[i].name.len > 0 &&
 		    (i == 0 || compare_bytes(&locks[i].name, &locks[i - 1].name) != 0))
-			waiters = count_lock_waiters(a, buf_span(&locks[i].name), deadline_ns);
+			waiters = count_lock_waiters(query, buf_span(&locks[i].name), deadline_ns);
 		tool_show(locks[i].line.p, locks[i].line.len - (waiters >= 0));
 		if (waiters >= 0)
 			tool_printf(",\"waiters\":%d}", waiters);
@@ -262,36 +263,36 @@ int run_ls(struct opts *o)
 {
 	const char *store;
 	struct buf lines = {0};
-	struct table t = {0};
+	struct table table = {0};
 	struct listed_lock *entries;
-	struct lock_query a;
+	struct lock_query query;
 	const bool json = lock_query_parse_options(o, &store);
 	struct err e;
 	int n;
 
 	opts_need(o, 0, 0, NULL);
-	lock_query_open(store, "", &a);
+	lock_query_open(store, "", &query);
 	/* A script that waits for a name to leave this list would wait forever after a crash. */
 	if (isatty(STDOUT_FILENO))
-		lock_include_overdue(a.lock);
-	n = lock_list(a.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
+		lock_include_overdue(query.lock);
+	n = lock_list(query.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (n < 0)
 		tool_fail(&e);
 	progress_clear();
 	entries = sort_locks(&lines, (size_t)n);
 	if (json)
-		print_locks_json(&a, entries, n);
-	lock_query_close(&a);
-	add_holders_header(&t, "NAME");
+		print_locks_json(&query, entries, n);
+	lock_query_close(&query);
+	add_holders_header(&table, "NAME");
 	for (int i = 0; i < n; i++) {
 		if (!json)
-			add_holder_row(&t, NULL, entries[i].line);
+			add_holder_row(&table, NULL, entries[i].line);
 		buf_done(&entries[i].name);
 	}
 	if (!json && n > 0)
-		table_print(&t);
+		table_print(&table);
 	free(entries);
-	buf_done(&t.cells);
+	buf_done(&table.cells);
 	buf_done(&lines);
 	return TOOL_OK;
 }

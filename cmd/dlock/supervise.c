@@ -16,7 +16,7 @@
 _Static_assert(LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
 
 struct lock_supervisor {
-	struct lock_set *g;
+	struct lock_set *set;
 	const struct sig *sig;
 	/* Receives SIGURG, which `dlock release --force` sends after revoking a lock. */
 	struct sig revocation;
@@ -36,31 +36,31 @@ struct lock_supervisor {
  * Collects the descriptors of the held locks, and returns their number.  The watchdog always gets
  * them, and the command inherits them unless -o is given.
  */
-static size_t collect_lock_fds(struct lock_supervisor *k)
+static size_t collect_lock_fds(struct lock_supervisor *supervisor)
 {
-	const struct lock_set *g = k->g;
+	const struct lock_set *set = supervisor->set;
 	size_t count = 0;
 
-	for (size_t i = 0; i < g->count; i++) {
-		int fd = g->locks[i].state == LOCK_STATE_HELD ? lock_fd(g->locks[i].lock) : -1;
+	for (size_t i = 0; i < set->count; i++) {
+		int fd = set->locks[i].state == LOCK_STATE_HELD ? lock_fd(set->locks[i].lock) : -1;
 
 		if (fd < 0)
 			continue;
-		k->keep[count] = (struct proc_fd){fd, fd};
-		k->fds[count++] = fd;
+		supervisor->keep[count] = (struct proc_fd){fd, fd};
+		supervisor->fds[count++] = fd;
 	}
-	k->fds[count] = 0;
+	supervisor->fds[count] = 0;
 	return count;
 }
 
-static void update_watchdog_lease(struct lock_supervisor *k)
+static void update_watchdog_lease(struct lock_supervisor *supervisor)
 {
 	int64_t stop_ns = INT64_MAX;
 	int64_t kill_ns = INT64_MAX;
 
-	if (!k->g->job->continues_if_lost)
-		lock_set_stop_times(k->g, &stop_ns, &kill_ns);
-	command_set_lease(&k->command, stop_ns, kill_ns);
+	if (!supervisor->set->job->continues_if_lost)
+		lock_set_stop_times(supervisor->set, &stop_ns, &kill_ns);
+	command_set_lease(&supervisor->command, stop_ns, kill_ns);
 }
 
 /*
@@ -69,34 +69,35 @@ static void update_watchdog_lease(struct lock_supervisor *k)
  */
 static int sync_tokens(void *arg, struct err *e)
 {
-	const struct lock_supervisor *k = arg;
+	const struct lock_supervisor *supervisor = arg;
 
-	return lock_set_sync_tokens(k->g, e);
+	return lock_set_sync_tokens(supervisor->set, e);
 }
 
 static void report_command_warning(void *arg, const struct err *e)
 {
-	const struct lock_supervisor *k = arg;
+	const struct lock_supervisor *supervisor = arg;
 
-	dlock_warn(k->g->job, "%s", e->msg);
+	dlock_warn(supervisor->set->job, "%s", e->msg);
 }
 
-static int start_locked_command(struct lock_supervisor *k, struct err *e)
+static int start_locked_command(struct lock_supervisor *supervisor, struct err *e)
 {
-	const struct dlock_job *job = k->g->job;
-	size_t count = collect_lock_fds(k);
-	char **env = lock_environ_make(k->g, k->command.end_ns);
+	const struct dlock_job *job = supervisor->set->job;
+	size_t count = collect_lock_fds(supervisor);
+	char **env = lock_environ_make(supervisor->set, supervisor->command.end_ns);
 	int r;
 
-	k->command.spec = (struct proc_spec){
+	supervisor->command.spec = (struct proc_spec){
 	    .argv = job->command,
-	    .fds = k->keep,
+	    .fds = supervisor->keep,
 	    .fd_count = job->close_fd ? 0 : count,
 	    .env = (const char *const *)env,
-	    .watchdog_more_fds = k->fds,
-	    .mark = k->g->mark,
+	    .watchdog_more_fds = supervisor->fds,
+	    .mark = supervisor->set->mark,
 	    .own_cgroup = true,
-	    .is_only_child = k->adopts && job->on_lost_command == NULL && !proc_has_children(),
+	    .is_only_child =
+		supervisor->adopts && job->on_lost_command == NULL && !proc_has_children(),
 	    .may_share_cgroup = job->on_lost_command == NULL,
 	    .stop_signal = job->stop_signal,
 	    .kill_after_ms = (int)(job->kill_after_ns / CLOCK_NS_PER_MS)};
@@ -104,8 +105,8 @@ static int start_locked_command(struct lock_supervisor *k, struct err *e)
 	 * Give the watchdog the lease first, because dlock may be suspended as soon as the command
 	 * runs.
 	 */
-	update_watchdog_lease(k);
-	r = command_start(&k->command, e);
+	update_watchdog_lease(supervisor);
+	r = command_start(&supervisor->command, e);
 	if (r == 0 && job->pid > 0)
 		script_report_acquired(job, env);
 	lock_environ_free(env);
@@ -118,9 +119,9 @@ static int start_locked_command(struct lock_supervisor *k, struct err *e)
  * Starts the command of --on-lost=exec:.  It gets neither the main command's mark nor its locks,
  * because it must keep running when the main command is killed.
  */
-static void start_on_lost_hook(struct lock_supervisor *k, const struct err *why)
+static void start_on_lost_hook(struct lock_supervisor *supervisor, const struct err *why)
 {
-	const struct dlock_job *job = k->g->job;
+	const struct dlock_job *job = supervisor->set->job;
 	char *shell[] = {job->shell[0], job->shell[1], (char *)(uintptr_t)job->on_lost_command,
 	                 NULL};
 	struct buf lost = {0};
@@ -128,110 +129,112 @@ static void start_on_lost_hook(struct lock_supervisor *k, const struct err *why)
 
 	buf_printf(&lost, "DLOCK_LOST=%s%c", why->msg, '\0');
 	if (buf_ok(&lost, &e) < 0 ||
-	    proc_start(&k->hook,
+	    proc_start(&supervisor->hook,
 	               &(struct proc_spec){.argv = shell,
 	                                   .env = (const char *[]){lost.data, NULL},
-	                                   .mask = &k->sig->before},
+	                                   .mask = &supervisor->sig->before},
 	               &e) < 0)
 		dlock_warn(job, "%s", e.msg);
 	buf_done(&lost);
 }
 
-static void handle_lost_lock(struct lock_supervisor *k, const struct err *why)
+static void handle_lost_lock(struct lock_supervisor *supervisor, const struct err *why)
 {
-	report_lock_lost(k->g->job, why);
-	if (!k->result->lost && k->g->job->on_lost_command != NULL)
-		start_on_lost_hook(k, why);
-	k->result->lost = true;
-	k->command.awaits_descendants = false;
+	report_lock_lost(supervisor->set->job, why);
+	if (!supervisor->result->lost && supervisor->set->job->on_lost_command != NULL)
+		start_on_lost_hook(supervisor, why);
+	supervisor->result->lost = true;
+	supervisor->command.awaits_descendants = false;
 }
 
 /*
  * Handles pending SIGURG signals by rechecking the locks.  Returns false and sets *why if a lock is
  * lost.
  */
-static bool handle_revocation_signal(struct lock_supervisor *k, struct err *why)
+static bool handle_revocation_signal(struct lock_supervisor *supervisor, struct err *why)
 {
 	struct sig_received got;
 	bool any = false;
 
-	while (sig_next(&k->revocation, &got) == 1)
+	while (sig_next(&supervisor->revocation, &got) == 1)
 		any = true;
-	return !any || k->result->lost || lock_set_recheck(k->g, why);
+	return !any || supervisor->result->lost || lock_set_recheck(supervisor->set, why);
 }
 
 /* Explains the wait if background processes have outlived the command by a second. */
-static void report_awaited_orphan(struct lock_supervisor *k)
+static void report_awaited_orphan(struct lock_supervisor *supervisor)
 {
 	char label[PROC_LABEL_SIZE];
 	pid_t orphan;
 
-	if (k->orphan_report_ns == 0)
-		k->orphan_report_ns = clock_boot_ns() + CLOCK_NS_PER_SEC;
-	if (clock_boot_ns() < k->orphan_report_ns ||
-	    (orphan = proc_find_orphan(&k->command.proc)) == 0)
+	if (supervisor->orphan_report_ns == 0)
+		supervisor->orphan_report_ns = clock_boot_ns() + CLOCK_NS_PER_SEC;
+	if (clock_boot_ns() < supervisor->orphan_report_ns ||
+	    (orphan = proc_find_orphan(&supervisor->command.proc)) == 0)
 		return;
-	k->orphan_report_ns = INT64_MAX;
-	dlock_warn(k->g->job,
+	supervisor->orphan_report_ns = INT64_MAX;
+	dlock_warn(supervisor->set->job,
 	           "waiting for %s, which the command has left running; use --close to exit with "
 	           "the command",
 	           proc_stat_label(orphan, label));
 }
 
-static enum command_event wait_for_event(struct lock_supervisor *k, struct err *e)
+static enum command_event wait_for_event(struct lock_supervisor *supervisor, struct err *e)
 {
-	struct pollfd fds[] = {{.fd = k->revocation.fd, .events = POLLIN},
-	                       {.fd = k->g->listener.fd, .events = POLLIN}};
+	struct pollfd fds[] = {{.fd = supervisor->revocation.fd, .events = POLLIN},
+	                       {.fd = supervisor->set->listener.fd, .events = POLLIN}};
 	enum command_event event;
 
-	if (k->command.has_exited)
-		report_awaited_orphan(k);
-	if (k->command.has_exited && k->command.proc.code == 0 && k->command.stop_request == 0 &&
-	    !k->result->lost)
-		slot_record_early_success(k->g);
-	if (ci_job_has_ended(k->g))
+	if (supervisor->command.has_exited)
+		report_awaited_orphan(supervisor);
+	if (supervisor->command.has_exited && supervisor->command.proc.code == 0 &&
+	    supervisor->command.stop_request == 0 && !supervisor->result->lost)
+		slot_record_early_success(supervisor->set);
+	if (ci_job_has_ended(supervisor->set))
 		return COMMAND_ENDED;
-	k->command.alarm_ns = lock_set_next_action_ns(k->g);
-	if (k->g->job->runner != 0 || k->adopts)
-		k->command.alarm_ns = lock_min_ns(k->command.alarm_ns, clock_boot_ns() + POLL_NS);
-	event = command_wait(&k->command, fds, 2, WAIT_FOREVER, e);
+	supervisor->command.alarm_ns = lock_set_next_action_ns(supervisor->set);
+	if (supervisor->set->job->runner != 0 || supervisor->adopts)
+		supervisor->command.alarm_ns =
+		    lock_min_ns(supervisor->command.alarm_ns, clock_boot_ns() + POLL_NS);
+	event = command_wait(&supervisor->command, fds, 2, WAIT_FOREVER, e);
 	if (fds[1].revents != 0)
-		job_listener_read(&k->g->listener);
+		job_listener_read(&supervisor->set->listener);
 	/*
 	 * `dlock release` ends a `dlock hold` with a signal. The script for which the lock was held
 	 * keeps running.
 	 */
 	if (event == COMMAND_SIGNAL)
-		return sig_next_termination(k->sig) != 0 ? COMMAND_ENDED : COMMAND_READY;
+		return sig_next_termination(supervisor->sig) != 0 ? COMMAND_ENDED : COMMAND_READY;
 	return event;
 }
 
-static int renew_until_command_ends(struct lock_supervisor *k, struct err *e)
+static int renew_until_command_ends(struct lock_supervisor *supervisor, struct err *e)
 {
 	enum command_event event;
 	struct err why;
 
-	while ((event = wait_for_event(k, e)) == COMMAND_READY) {
-		if (!handle_revocation_signal(k, &why) || !lock_set_renew(k->g, &why)) {
-			if (k->g->job->job_env_file != NULL)
-				ci_job_terminate_step(k->g, k->sig);
-			handle_lost_lock(k, &why);
-			if (!k->g->job->continues_if_lost)
-				return command_stop(&k->command, e);
+	while ((event = wait_for_event(supervisor, e)) == COMMAND_READY) {
+		if (!handle_revocation_signal(supervisor, &why) ||
+		    !lock_set_renew(supervisor->set, &why)) {
+			if (supervisor->set->job->job_env_file != NULL)
+				ci_job_terminate_step(supervisor->set, supervisor->sig);
+			handle_lost_lock(supervisor, &why);
+			if (!supervisor->set->job->continues_if_lost)
+				return command_stop(&supervisor->command, e);
 		}
-		update_watchdog_lease(k);
-		if (k->command.needs_stop)
-			return command_stop(&k->command, e);
+		update_watchdog_lease(supervisor);
+		if (supervisor->command.needs_stop)
+			return command_stop(&supervisor->command, e);
 	}
 	if (event == COMMAND_FAILED)
 		return -1;
-	k->result->late = k->command.timed_out;
+	supervisor->result->late = supervisor->command.timed_out;
 	/*
 	 * dlock may have been suspended while the lease expired and the watchdog stopped the
 	 * command.
 	 */
-	if (!k->result->late && !lock_set_check_leases(k->g, &why))
-		handle_lost_lock(k, &why);
+	if (!supervisor->result->late && !lock_set_check_leases(supervisor->set, &why))
+		handle_lost_lock(supervisor, &why);
 	return 0;
 }
 
@@ -239,33 +242,35 @@ static int renew_until_command_ends(struct lock_supervisor *k, struct err *e)
  * Records how the command ended.  A termination signal to the command also counts as a stop from
  * outside, because during a shutdown the command may get the signal at the same time as dlock.
  */
-static void record_command_result(struct lock_supervisor *k)
+static void record_command_result(struct lock_supervisor *supervisor)
 {
-	const struct command *c = &k->command;
-	struct supervise_result *result = k->result;
+	const struct command *command = &supervisor->command;
+	struct supervise_result *result = supervisor->result;
 	char label[PROC_LABEL_SIZE];
 
-	if (c->abandoned != 0)
-		dlock_warn(k->g->job, "no longer waiting for %s, which keeps running",
-		           proc_stat_label(c->abandoned, label));
-	result->code = c->wait_interrupt != 0 ? TOOL_SIGNAL + c->wait_interrupt : c->proc.code;
-	result->signal = c->proc.signal;
-	result->stop_request = c->stop_request;
-	result->stopped = c->stop_request != 0;
+	if (command->abandoned != 0)
+		dlock_warn(supervisor->set->job, "no longer waiting for %s, which keeps running",
+		           proc_stat_label(command->abandoned, label));
+	result->code = command->wait_interrupt != 0 ? TOOL_SIGNAL + command->wait_interrupt
+	                                            : command->proc.code;
+	result->signal = command->proc.signal;
+	result->stop_request = command->stop_request;
+	result->stopped = command->stop_request != 0;
 	/* We did not stop the command ourselves. */
-	if (!result->late && (!result->lost || k->g->job->continues_if_lost))
-		result->stopped |= sig_is_termination(c->proc.signal) || c->proc.signal == SIGKILL;
-	result->was_killed = c->stop_request == 0 && c->proc.signal == SIGKILL;
+	if (!result->late && (!result->lost || supervisor->set->job->continues_if_lost))
+		result->stopped |=
+		    sig_is_termination(command->proc.signal) || command->proc.signal == SIGKILL;
+	result->was_killed = command->stop_request == 0 && command->proc.signal == SIGKILL;
 }
 
-int supervise_locked_command(struct lock_set *g, const struct sig *sig,
+int supervise_locked_command(struct lock_set *set, const struct sig *sig,
                              struct supervise_result *ret, struct err *e)
 {
 	static const int signals[] = {SIGURG, 0};
-	const struct dlock_job *job = g->job;
+	const struct dlock_job *job = set->job;
 	const bool has_time_limit =
-	    lock_min_ns(lock_set_next_action_ns(g), job->max_hold_ns) != INT64_MAX;
-	struct lock_supervisor k = {.g = g, .sig = sig, .result = ret};
+	    lock_min_ns(lock_set_next_action_ns(set), job->max_hold_ns) != INT64_MAX;
+	struct lock_supervisor supervisor = {.set = set, .sig = sig, .result = ret};
 	int r;
 
 	/*
@@ -274,7 +279,7 @@ int supervise_locked_command(struct lock_set *g, const struct sig *sig,
 	 * there is a lease or --max-hold.  Some programs do not pass the descriptor on, so if the
 	 * command is killed while its children work, the watchdog keeps the file locked for them.
 	 */
-	k.command = (struct command){
+	supervisor.command = (struct command){
 	    .kind = job->pid > 0 ? COMMAND_ATTACHED : COMMAND_WRAPPED,
 	    .attach_pid = job->pid,
 	    .sig = sig,
@@ -284,22 +289,24 @@ int supervise_locked_command(struct lock_set *g, const struct sig *sig,
 	    .stops_after_failure = job->restart,
 	    .before = sync_tokens,
 	    .warn = report_command_warning,
-	    .arg = &k};
-	k.adopts = (has_time_limit || job->restart) && !job->close_fd;
-	if ((k.adopts && proc_adopt(e) < 0) || sig_open(&k.revocation, signals, e) < 0)
+	    .arg = &supervisor};
+	supervisor.adopts = (has_time_limit || job->restart) && !job->close_fd;
+	if ((supervisor.adopts && proc_adopt(e) < 0) ||
+	    sig_open(&supervisor.revocation, signals, e) < 0)
 		return -1;
-	r = start_locked_command(&k, e) < 0 ? -1 : renew_until_command_ends(&k, e);
+	r = start_locked_command(&supervisor, e) < 0 ? -1
+	                                             : renew_until_command_ends(&supervisor, e);
 	if (r >= 0)
-		record_command_result(&k);
-	command_done(&k.command);
-	sig_close(&k.revocation);
-	if (k.hook.pid > 0 && r >= 0)
-		r = proc_wait(&k.hook, sig, WAIT_FOREVER, e);
-	proc_done(&k.hook);
+		record_command_result(&supervisor);
+	command_done(&supervisor.command);
+	sig_close(&supervisor.revocation);
+	if (supervisor.hook.pid > 0 && r >= 0)
+		r = proc_wait(&supervisor.hook, sig, WAIT_FOREVER, e);
+	proc_done(&supervisor.hook);
 	return r < 0 ? -1 : 0;
 }
 
-int keep_locks_until(struct lock_set *g, const struct sig *sig, int64_t until_ns, struct err *e)
+int keep_locks_until(struct lock_set *set, const struct sig *sig, int64_t until_ns, struct err *e)
 {
 	struct pollfd fds[] = {{.fd = sig->fd, .events = POLLIN}, {.events = POLLIN}};
 	struct err why;
@@ -308,12 +315,13 @@ int keep_locks_until(struct lock_set *g, const struct sig *sig, int64_t until_ns
 	fds[1].fd = wait_open_timer(e);
 	if (fds[1].fd < 0)
 		return -1;
-	while (r == 0 && !g->was_interrupted && clock_boot_ns() < until_ns &&
-	       lock_set_renew(g, &why)) {
-		r = wait_set_timer(fds[1].fd, lock_min_ns(lock_set_next_action_ns(g), until_ns), e);
+	while (r == 0 && !set->was_interrupted && clock_boot_ns() < until_ns &&
+	       lock_set_renew(set, &why)) {
+		r = wait_set_timer(fds[1].fd, lock_min_ns(lock_set_next_action_ns(set), until_ns),
+		                   e);
 		if (r == 0 && wait_ready(fds, 2, WAIT_FOREVER, e) < 0)
 			r = -1;
-		g->was_interrupted = r == 0 && sig_next_termination(sig) != 0;
+		set->was_interrupted = r == 0 && sig_next_termination(sig) != 0;
 	}
 	close(fds[1].fd);
 	return r;

@@ -32,17 +32,17 @@ void find_lock_store(const char *given, struct store_target *ret)
 		warn_if_all_can_write(ret->url.path);
 }
 
-struct lock *open_lock_at(const struct store_target *p, const struct lock_options *options,
+struct lock *open_lock_at(const struct store_target *target, const struct lock_options *options,
                           struct err *e)
 {
 	struct lock_options all = *options;
 
 	all.restores_file = true;
-	all.bearer = buf_span(&p->bearer);
-	all.key = p->has_key ? p->key : NULL;
+	all.bearer = buf_span(&target->bearer);
+	all.key = target->has_key ? target->key : NULL;
 	all.read_key = tool_reread_key;
 	all.ca = location_env("SHOAL_CA_FILE");
-	return lock_open(&p->url, &all, e);
+	return lock_open(&target->url, &all, e);
 }
 
 void treat_refusal_as_outage(struct err *e)

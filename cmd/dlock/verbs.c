@@ -32,25 +32,25 @@ void lock_query_open(const char *store, const char *name, struct lock_query *ret
 		tool_fail(&e);
 }
 
-void lock_query_close(struct lock_query *a)
+void lock_query_close(struct lock_query *query)
 {
-	lock_close(a->lock);
-	store_target_done(&a->target);
+	lock_close(query->lock);
+	store_target_done(&query->target);
 }
 
-int lock_query_holders(struct lock_query *a, struct buf *lines)
+int lock_query_holders(struct lock_query *query, struct buf *lines)
 {
 	struct err e;
-	int n = lock_holders(a->lock, lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
+	int n = lock_holders(query->lock, lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 
 	if (n < 0)
 		tool_fail(&e);
 	return n;
 }
 
-bool lock_query_find_enclosing(struct lock_query *a, struct buf *lines, struct holder *ret)
+bool lock_query_find_enclosing(struct lock_query *query, struct buf *lines, struct holder *ret)
 {
-	(void)lock_query_holders(a, lines);
+	(void)lock_query_holders(query, lines);
 	for (struct span rest = buf_span(lines); holder_parse_next(&rest, ret);)
 		if (ret->is_enclosing)
 			return true;
@@ -81,14 +81,14 @@ int compare_bytes(const struct buf *a, const struct buf *b)
 static bool is_held_by_enclosing_dlock(const char *store, const char *name)
 {
 	struct buf lines = {0};
-	struct holder h;
-	struct lock_query a;
+	struct holder holder;
+	struct lock_query query;
 	bool ours;
 
-	lock_query_open(store, name, &a);
-	ours = lock_query_find_enclosing(&a, &lines, &h);
+	lock_query_open(store, name, &query);
+	ours = lock_query_find_enclosing(&query, &lines, &holder);
 	buf_done(&lines);
-	lock_query_close(&a);
+	lock_query_close(&query);
 	return ours;
 }
 
