@@ -2,6 +2,8 @@
  * audit: writes, lists and searches the records of forced releases, which show who took a lock from
  * whom, when and why.
  */
+#include "audit.h"
+
 #include <pwd.h>
 #include <string.h>
 #include <unistd.h>
@@ -10,10 +12,14 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
-#include "dlock.h"
+#include "command_line.h"
+#include "dlock/admin.h"
+#include "holder.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "query.h"
 #include "tool/report/table.h"
+#include "verbs.h"
 
 #define TEXT_MAX 256 /* Maximum number of bytes that are recorded of a user name or host name. */
 

@@ -1,4 +1,5 @@
-/* ci_job: the parts of `dlock hold --job` that deal with the runner and the steps of a CI job. */
+#include "ci_job.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -6,10 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "dlock.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/detached.h"
+#include "os/proc/leftover.h"
 #include "os/proc/proc_descendants.h"
 #include "os/proc/proc_group.h"
 #include "os/proc/proc_stat.h"

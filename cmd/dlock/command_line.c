@@ -1,4 +1,5 @@
-/* command_line: parses the options and operands, and runs a command under a lock or a verb. */
+#include "command_line.h"
+
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -7,14 +8,15 @@
 
 #include "base/count.h"
 #include "base/text.h"
-#include "dlock.h"
 #include "dlock/lease.h"
 #include "os/clock.h"
+#include "report.h"
+#include "run.h"
 #include "tool/opt.h"
 #include "tool/opt_command.h"
 #include "tool/spelling.h"
+#include "verbs.h"
 
-#define KILL_AFTER_NS (5 * CLOCK_NS_PER_SEC)
 #define SHELL_DEFAULT "/bin/sh"
 
 enum {
@@ -249,23 +251,6 @@ void dlock_job_validate(struct dlock_job *job)
 		signal(SIGPIPE, SIG_IGN); /* Ignore SIGPIPE, as for --status-fd. */
 		job->status.fd = STDERR_FILENO;
 	}
-}
-
-void dlock_job_choose_lease(struct dlock_job *job, const struct url *store)
-{
-	int64_t max;
-
-	if (job->ttl_ns == 0)
-		job->ttl_ns = lock_default_ttl_ns(store);
-	max = lease_kill_after_max(job->ttl_ns);
-	if (job->ttl_ns + job->takeover_ns > LEASE_TTL_MAX_NS)
-		tool_usage(
-		    "option '--takeover-delay': the delay plus --ttl must not exceed one day");
-	if (job->kill_after_ns < 0)
-		job->kill_after_ns = max < KILL_AFTER_NS ? max : KILL_AFTER_NS;
-	if (job->kill_after_ns > max)
-		tool_usage("option '-k': at most %.3g s is allowed with a --ttl of %.3g s",
-		           (double)max / CLOCK_NS_PER_SEC, (double)job->ttl_ns / CLOCK_NS_PER_SEC);
 }
 
 /*

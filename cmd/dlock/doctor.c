@@ -9,12 +9,15 @@
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "crashes.h"
-#include "dlock.h"
+#include "dlock/admin.h"
 #include "os/clock.h"
 #include "os/proc/cgroup.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "query.h"
+#include "target.h"
 #include "tool/out.h"
+#include "verbs.h"
 
 #define PROBE             "dlock-doctor" /* Name of the lock that is acquired as a test. */
 #define MEMBER_TIMEOUT_MS 3000

@@ -1,12 +1,13 @@
-/* environ: builds the DLOCK_* environment variables of the command. */
+#include "environ.h"
+
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "dlock.h"
 #include "os/clock.h"
+#include "slot.h"
 #include "tool/out.h"
 #include "tool/wrap/due_env.h"
 

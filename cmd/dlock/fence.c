@@ -11,10 +11,10 @@
 
 #include "base/hash.h"
 #include "base/text.h"
-#include "dlock.h"
 #include "os/proc/lock_holder.h"
 #include "tool/control_chars.h"
 #include "tool/wrap/wrapped.h"
+#include "verbs.h"
 
 /* ---- Symbolic links to all fence files of the host, so that backups find them */
 

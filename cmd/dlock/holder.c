@@ -1,6 +1,5 @@
-/*
- * holder: describes the holder of a lock, as a JSON object for the store and as text for messages.
- */
+#include "holder.h"
+
 #include <string.h>
 #include <unistd.h>
 
@@ -8,7 +7,7 @@
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"
-#include "dlock.h"
+#include "dlock/once.h"
 #include "os/clock.h"
 #include "tool/ci.h"
 
@@ -141,6 +140,19 @@ pid_t holder_member_pid(const struct json_doc *doc, const char *key)
 
 	return value != NULL && json_get_u64(value, &n, &ignored) == 0 && n <= INT32_MAX ? (pid_t)n
 	                                                                                 : 0;
+}
+
+int64_t holder_member_time(const struct json_doc *doc, const char *key)
+{
+	struct buf text = {0};
+	struct err ignored;
+	int64_t ns = 0;
+
+	holder_member_text(doc, key, &text);
+	if (text.len == 0 || text_get_time(text.data, text.len, &ns, &ignored) < 0)
+		ns = 0;
+	buf_done(&text);
+	return ns;
 }
 
 void holder_add_cell(struct table *table, const struct json_doc *doc, const char *key)

@@ -5,12 +5,14 @@
 #include <stdlib.h>
 
 #include "base/count.h"
-#include "base/text.h"
-#include "dlock.h"
+#include "dlock/once.h"
+#include "holder.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "query.h"
 #include "tool/progress.h"
 #include "tool/report/table.h"
+#include "verbs.h"
 
 /* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
 #define SECONDS_LEN 19
@@ -30,9 +32,9 @@ static int compare_runs(const void *a, const void *b)
 {
 	const struct past_run *x = a;
 	const struct past_run *y = b;
-	int c = compare_bytes(&x->name, &y->name);
+	int c = span_compare(buf_span(&x->name), buf_span(&y->name));
 
-	return c != 0 ? c : compare_bytes(&x->began, &y->began);
+	return c != 0 ? c : span_compare(buf_span(&x->began), buf_span(&y->began));
 }
 
 /* Parses the lines of the run history, and sorts the runs by name and then by start time. */
@@ -60,19 +62,6 @@ static struct past_runs sort_runs(const struct buf *lines)
 	return runs;
 }
 
-int64_t get_run_time_member(const struct json_doc *doc, const char *key)
-{
-	struct buf text = {0};
-	struct err ignored;
-	int64_t ns = 0;
-
-	holder_member_text(doc, key, &text);
-	if (text.len == 0 || text_get_time(text.data, text.len, &ns, &ignored) < 0)
-		ns = 0;
-	buf_done(&text);
-	return ns;
-}
-
 static void add_past_run_row(struct table *table, const struct past_run *run)
 {
 	struct json_doc doc;
@@ -88,8 +77,8 @@ static void add_past_run_row(struct table *table, const struct past_run *run)
 		table_add(table, text.data, text.len);
 		buf_clear(&text);
 		buf_printf(&text, "%.1fs",
-		           (double)(get_run_time_member(&doc, "ended") -
-		                    get_run_time_member(&doc, "began")) /
+		           (double)(holder_member_time(&doc, "ended") -
+		                    holder_member_time(&doc, "began")) /
 		               CLOCK_NS_PER_SEC);
 		table_add(table, text.data, text.len);
 		holder_add_cell(table, &doc, "status");
@@ -109,7 +98,8 @@ static void show_runs(const struct past_runs *runs, bool all, bool json)
 	for (size_t i = 0; i < runs->count; i++) {
 		const struct past_run *run = &runs->v[i];
 
-		if (!all && i + 1 < runs->count && compare_bytes(&run->name, &run[1].name) == 0)
+		if (!all && i + 1 < runs->count &&
+		    span_compare(buf_span(&run->name), buf_span(&run[1].name)) == 0)
 			continue;
 		if (json) {
 			buf_clear(&line);

@@ -13,13 +13,19 @@
  * A lock that an enclosing dlock already holds is not acquired again, but is inherited with its
  * fencing token.
  */
+#include "lock_set.h"
+
 #include <errno.h>
 #include <string.h>
 
-#include "dlock.h"
+#include "audit.h"
+#include "dlock/admin.h"
+#include "holder.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "report.h"
+#include "target.h"
 
 /*
  * After this many grants that arrive too late to start the command, the store counts as too slow.
@@ -106,9 +112,9 @@ static void start_entry_lease(const struct lock_set *set, struct lock_entry *ent
 }
 
 /*
- * Re-enters a lock that the enclosing dlock `holder` holds, so that a script can request the same lock
- * again.  Returns LOCK_SET_HELD, or LOCK_SET_REFUSED after a warning if the request is
- * incompatible with the enclosing lock.
+ * Re-enters a lock that an enclosing dlock holds, so that a script can request the same lock again.
+ * Returns LOCK_SET_HELD, or LOCK_SET_REFUSED after a warning if the request is incompatible with
+ * the enclosing lock.
  */
 static enum lock_set_result reenter_enclosing_lock(struct lock_set *set, struct lock_entry *entry,
                                                    const struct holder *holder)
@@ -137,8 +143,8 @@ static enum lock_set_result reenter_enclosing_lock(struct lock_set *set, struct 
 }
 
 /*
- * Records in set->refusal why a lock was not acquired.  If a server names no holder, the reason is a
- * plain refusal, because nothing shows that another host is doing the work.
+ * Records in set->refusal why a lock was not acquired.  If a server names no holder, the reason is
+ * a plain refusal, because nothing shows that another host is doing the work.
  */
 static void record_lock_refusal(struct lock_set *set, const struct lock_entry *entry, int count,
                                 const struct buf *lines)

@@ -1,9 +1,12 @@
 /* dlock: runs a command under a lock.  This file has the synopsis and the exit statuses. */
 #include <errno.h>
 
-#include "dlock.h"
+#include "command_line.h"
+#include "dlock/error.h"
 #include "dlock/fence.h"
+#include "os/proc/proc.h"
 #include "tool/opt.h"
+#include "verbs.h"
 
 static const struct error_status statuses[] = {
     {LOCK_UNSUPPORTED, TOOL_CONFIG},

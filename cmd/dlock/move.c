@@ -17,10 +17,15 @@
 
 #include "base/json/json_out.h"
 #include "base/text.h"
-#include "dlock.h"
+#include "dlock/admin.h"
+#include "dlock/once.h"
+#include "holder.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "query.h"
+#include "target.h"
+#include "verbs.h"
 
 #define EXPORT_SIZE_MAX ((size_t)256 << 20)
 #define IMPORT_LOCK     "dlock-import" /* The lock that is held while the tokens are raised. */
@@ -259,8 +264,7 @@ static void merge_run_histories(struct span a, struct span b, struct buf *ret)
 
 	for (struct span line; next_complete_line(&a, &line) || next_complete_line(&b, &line);)
 		if (json_scan(line.p, line.len, &doc, &ignored) == 0)
-			runs[count++] =
-			    (struct dated_run){line, get_run_time_member(&doc, "began")};
+			runs[count++] = (struct dated_run){line, holder_member_time(&doc, "began")};
 	qsort(runs, count, sizeof(*runs), compare_dated_runs);
 	for (size_t i = 0; i < count; i++)
 		if (kept == 0 || !span_is(runs[i].line, runs[kept - 1].line))

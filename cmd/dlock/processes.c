@@ -4,6 +4,8 @@
  * Any user of a store can write the pid and the owner of a holder, and root may act on them.  They
  * are therefore only hints, and the kernel has to confirm them before a process gets a signal.
  */
+#include "processes.h"
+
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -11,8 +13,8 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "dlock.h"
 #include "dlock/dir/file_impl.h"
+#include "holder.h"
 #include "os/clock.h"
 #include "os/proc/lock_holder.h"
 #include "os/proc/proc_descendants.h"

@@ -6,10 +6,16 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "audit.h"
 #include "base/text.h"
-#include "dlock.h"
+#include "command_line.h"
+#include "dlock/admin.h"
+#include "holder.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "processes.h"
+#include "query.h"
+#include "verbs.h"
 
 #define WHY_MAX         1024
 /*

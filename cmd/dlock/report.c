@@ -1,9 +1,11 @@
-/* report: reports dlock's progress, as messages on stderr and as status lines of JSON. */
+#include "report.h"
+
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-#include "dlock.h"
+#include "audit.h"
+#include "holder.h"
 #include "os/clock.h"
 #include "tool/ci.h"
 

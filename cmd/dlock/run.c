@@ -4,19 +4,30 @@
  * One such sequence is called a round.  With --restart, rounds are repeated until the command
  * succeeds.
  */
+#include "run.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
 #include "base/backoff.h"
 #include "crashes.h"
-#include "dlock.h"
+#include "environ.h"
+#include "lock_set.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
+#include "os/proc/proc.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "report.h"
+#include "script.h"
+#include "slot.h"
+#include "supervise.h"
+#include "target.h"
 #include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/store/inherited_store.h"
+
+#define KILL_AFTER_NS (5 * CLOCK_NS_PER_SEC)
 
 static const struct backoff pauses = {CLOCK_NS_PER_SEC, 30 * CLOCK_NS_PER_SEC};
 
@@ -333,6 +344,24 @@ static void check_for_missing_secret(const struct dlock_job *job)
 	dlock_warn(job, "%s is empty, so this lock does not exclude other runners", name);
 }
 
+/* Checks the options of the lease, and sets their defaults, which depend on the store. */
+static void choose_lease(struct dlock_job *job, const struct url *store)
+{
+	int64_t max;
+
+	if (job->ttl_ns == 0)
+		job->ttl_ns = lock_default_ttl_ns(store);
+	max = lease_kill_after_max(job->ttl_ns);
+	if (job->ttl_ns + job->takeover_ns > LEASE_TTL_MAX_NS)
+		tool_usage(
+		    "option '--takeover-delay': the delay plus --ttl must not exceed one day");
+	if (job->kill_after_ns < 0)
+		job->kill_after_ns = max < KILL_AFTER_NS ? max : KILL_AFTER_NS;
+	if (job->kill_after_ns > max)
+		tool_usage("option '-k': at most %.3g s is allowed with a --ttl of %.3g s",
+		           (double)max / CLOCK_NS_PER_SEC, (double)job->ttl_ns / CLOCK_NS_PER_SEC);
+}
+
 int run_dlock_job(struct dlock_job *job)
 {
 	struct round_result end = {0};
@@ -342,7 +371,7 @@ int run_dlock_job(struct dlock_job *job)
 	struct store_target target;
 
 	find_lock_store(job->store, &target);
-	dlock_job_choose_lease(job, &target.url);
+	choose_lease(job, &target.url);
 	if (target.is_default && tool_env("DLOCK_HELD_STORE") != NULL)
 		dlock_warn(job, "this lock is local, although the enclosing lock is on a server; "
 		                "name its store with --store or DLOCK_STORE");

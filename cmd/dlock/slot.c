@@ -1,12 +1,14 @@
-/*
- * slot: reads and records the outcome of a time slot of --once, and explains why a slot is skipped.
- */
+#include "slot.h"
+
 #include <errno.h>
 #include <unistd.h>
 
-#include "dlock.h"
+#include "holder.h"
+#include "lock_set.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "report.h"
+#include "target.h"
 #include "tool/ci.h"
 
 #define DAY_NS (86400 * CLOCK_NS_PER_SEC)
@@ -123,7 +125,7 @@ static bool is_skipped_by_clock_change(const struct lock_set *set)
 		return false;
 	if (read_run_line(set, &line, &ignored) == 0 && line.len > 0 &&
 	    json_scan(line.data, line.len, &doc, &ignored) == 0)
-		began_ns = get_run_time_member(&doc, "began");
+		began_ns = holder_member_time(&doc, "began");
 	buf_done(&line);
 	return began_ns != 0 && clock_utc_offset_s(began_ns) < east_s;
 }

@@ -8,14 +8,20 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "dlock.h"
+#include "command_line.h"
+#include "dlock/admin.h"
+#include "holder.h"
 #include "os/clock.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
+#include "processes.h"
+#include "query.h"
+#include "target.h"
 #include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "tool/report/table.h"
+#include "verbs.h"
 
 /* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
 #define SECONDS_LEN 19
@@ -197,7 +203,7 @@ static int compare_listed_locks(const void *a, const void *b)
 {
 	const struct listed_lock *x = a;
 	const struct listed_lock *y = b;
-	const int c = compare_bytes(&x->name, &y->name);
+	const int c = span_compare(buf_span(&x->name), buf_span(&y->name));
 
 	return c != 0 ? c : (x->token < y->token) - (x->token > y->token);
 }
@@ -250,7 +256,8 @@ static void print_locks_json(struct lock_query *query, const struct listed_lock 
 
 	for (int i = 0, waiters = -1; i < count; i++) {
 		if (locks[i].name.len > 0 &&
-		    (i == 0 || compare_bytes(&locks[i].name, &locks[i - 1].name) != 0))
+		    (i == 0 ||
+		     span_compare(buf_span(&locks[i].name), buf_span(&locks[i - 1].name)) != 0))
 			waiters = count_lock_waiters(query, buf_span(&locks[i].name), deadline_ns);
 		tool_show(locks[i].line.p, locks[i].line.len - (waiters >= 0));
 		if (waiters >= 0)

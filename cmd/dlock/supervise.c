@@ -1,14 +1,17 @@
-/*
- * supervise: runs the command while renewing its locks, and stops the command in time if a lock is
- * lost.
- */
+#include "supervise.h"
+
 #include <unistd.h>
 
-#include "dlock.h"
+#include "ci_job.h"
+#include "environ.h"
+#include "lock_set.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
+#include "report.h"
+#include "script.h"
+#include "slot.h"
 
 /* How often to look for the end of a CI runner, and for adopted processes that must be reaped. */
 #define POLL_NS (500 * CLOCK_NS_PER_MS)

@@ -1,8 +1,9 @@
-/* target: finds the store that keeps the locks, and opens a lock in it. */
+#include "target.h"
+
 #include <errno.h>
 #include <unistd.h>
 
-#include "dlock.h"
+#include "dlock/admin.h"
 #include "tool/control_chars.h"
 #include "tool/store/key.h"
 

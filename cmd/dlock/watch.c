@@ -1,7 +1,12 @@
 /* watch: the verb `dlock watch`, which prints a line whenever a lock is acquired or released. */
 #include "base/json/json_each.h"
-#include "dlock.h"
+#include "command_line.h"
+#include "dlock/admin.h"
+#include "holder.h"
 #include "os/wait.h"
+#include "query.h"
+#include "target.h"
+#include "verbs.h"
 
 #define RETRY_MS 1000 /* Delay between retries while the store is unavailable. */
 
