@@ -2,7 +2,6 @@
 
 #include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "audit.h"
 #include "holder.h"
@@ -105,8 +104,8 @@ void report_lock_lost(struct dlock_job *job, const struct err *why)
 }
 
 /*
- * Asked when the command has ended: until then there is no time for it.  A store that was silent is
- * not asked.
+ * The audit records are read only after the command has ended, because stopping it is more urgent.
+ * A store that has failed to reply gets no further request.
  */
 void report_forced_releases(const struct lock_set *set)
 {
@@ -138,18 +137,17 @@ void report_restart_delay(struct dlock_job *job, int64_t pause_ns)
 	finish_dlock_status_line(st);
 }
 
-void report_dlock_outcome(struct dlock_job *job, const char *outcome, int status, int signal,
+void report_dlock_outcome(struct dlock_job *job, enum round_outcome outcome, int status, int signal,
                           const struct err *why)
 {
 	struct status *st = &job->status;
 
 	if (why != NULL)
 		dlock_warn(job, "%s", why->msg);
-	if (strcmp(outcome, "held") == 0 && job->wait_ns > 0 && job->wait_ns != INT64_MAX &&
-	    ci_has_log())
+	if (outcome == ROUND_HELD && job->wait_ns > 0 && job->wait_ns != INT64_MAX && ci_has_log())
 		dlock_warn(job, "the time of -w has passed, so the command is not run");
 	status_begin(st, "ended");
-	status_text(st, "outcome", outcome);
+	status_text(st, "outcome", round_outcome_name(outcome));
 	status_u64(st, "status", (uint64_t)status);
 	if (signal != 0)
 		status_u64(st, "signal", (uint64_t)signal);

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CMD_DLOCK_REPORT_H
 #define SHOAL_CMD_DLOCK_REPORT_H
 
+#include "dlock/round.h"
 #include "holder.h"
 #include "lock_set.h"
 
@@ -18,7 +19,7 @@ void report_forced_releases(const struct lock_set *set);
 void report_store_retry(struct dlock_job *job, const struct err *why);
 void report_restart_delay(struct dlock_job *job, int64_t pause_ns);
 /* Reports the final outcome and exit status.  `why` is an error to print, or NULL. */
-void report_dlock_outcome(struct dlock_job *job, const char *outcome, int status, int signal,
+void report_dlock_outcome(struct dlock_job *job, enum round_outcome outcome, int status, int signal,
                           const struct err *why);
 
 #endif

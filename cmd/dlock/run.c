@@ -11,6 +11,7 @@
 
 #include "base/backoff.h"
 #include "crashes.h"
+#include "dlock/round.h"
 #include "environ.h"
 #include "lock_set.h"
 #include "os/clock.h"
@@ -33,7 +34,7 @@ static const struct backoff pauses = {CLOCK_NS_PER_SEC, 30 * CLOCK_NS_PER_SEC};
 
 /* The result of one round of acquiring the locks and running the command. */
 struct round_result {
-	const char *outcome;
+	enum round_outcome outcome;
 	int status;
 	int code;      /* The exit status of the command itself. */
 	int signal;    /* The signal that ended the command, or 0. */
@@ -47,7 +48,7 @@ struct round_result {
 
 static void set_round_error(struct round_result *end, const struct err *e)
 {
-	*end = (struct round_result){.outcome = "failed",
+	*end = (struct round_result){.outcome = ROUND_FAILED,
 	                             .status = tool_status_of(e),
 	                             .restarts = lock_error_is_transient(e) || e->code == ETIME ||
 	                                         e->code == LOCK_STORE_REPLACED,
@@ -87,7 +88,7 @@ static void exec_under_inherited_locks(struct lock_set *set, struct round_result
 	if (set->job->pid > 0) {
 		script_report_acquired(set->job, env);
 		lock_environ_free(env);
-		*end = (struct round_result){.outcome = "inside"};
+		*end = (struct round_result){.outcome = ROUND_INSIDE};
 		return;
 	}
 	lock_set_close(set);
@@ -101,7 +102,7 @@ static void exec_under_inherited_locks(struct lock_set *set, struct round_result
  * enclosing wrapper, to record whether the command did its work in the time slot.
  */
 static int supervise_and_listen(struct lock_set *set, const struct sig *sig,
-                                struct supervise_result *ret, struct err *e)
+                                struct round_facts *ret, struct err *e)
 {
 	int r;
 
@@ -112,85 +113,84 @@ static int supervise_and_listen(struct lock_set *set, const struct sig *sig,
 	return r;
 }
 
-static struct job_verdict locked_command_verdict(const struct lock_set *set,
-                                                 const struct supervise_result *held, int status)
+/* A command that dlock has stopped has failed, whatever the wrappers inside it have reported. */
+static struct job_verdict make_verdict(const struct lock_set *set, bool has_failed, int status)
 {
-	if (held->late || held->lost)
+	if (has_failed)
 		return (struct job_verdict){.kind = JOB_FAILED, .status = status};
 	return job_verdict_of(&set->listener.evidence, status);
 }
 
-static void record_time_slot(struct lock_set *set, const struct supervise_result *held,
-                             const struct round_result *end)
+static void record_time_slot(struct lock_set *set, const struct round_decision *decision,
+                             bool may_have_worked)
 {
 	/* Recording the outcome may have to wait for the end of an outage. */
 	const int64_t ended_ns = clock_wall_ns();
-	struct job_verdict verdict = locked_command_verdict(set, held, end->status);
-	int status = held->code;
+	const bool has_failed = decision->record == ROUND_RECORD_FAILURE;
+	/* Any status but 0 lets --rerun-failed repeat the job. */
+	const struct job_verdict verdict =
+	    make_verdict(set, has_failed, has_failed ? TOOL_NO : decision->status);
 
-	if (set->has_early_success && (held->late || held->stopped)) {
-		/* We have stopped background processes that may have been doing the work. */
-		status = held->late ? TOOL_TIMEOUT : TOOL_SIGNAL + held->stop_request;
-		verdict = (struct job_verdict){.kind = JOB_FAILED, .status = status};
-	} else if (set->has_early_success || held->stopped) {
-		return;
-	}
-	if (end->may_have_worked)
+	if (may_have_worked)
 		slot_record_outcome(set, &verdict);
-	slot_record_history(set, &verdict, ended_ns, status);
+	slot_record_history(set, &verdict, ended_ns, decision->recorded_status);
 }
 
-/*
- * Runs the command while the locks are held, records the time slot, releases the locks, and stores
- * the result in *end.
- */
+/* Records the time slot, waits until min_hold_end_ns, and releases the locks.  Updates *facts. */
+static void finish_locks(struct lock_set *set, const struct sig *sig, struct round_facts *facts,
+                         int64_t min_hold_end_ns, bool may_have_worked)
+{
+	const struct round_decision decision = round_decide(facts);
+	struct err e;
+
+	set->has_reported_outage = false;
+	set->finish_sig = decision.may_wait ? sig : NULL;
+	if (set->slot != 0 && decision.record != ROUND_RECORD_NOTHING)
+		record_time_slot(set, &decision, may_have_worked);
+	if (set->job->min_hold_ns > 0 && decision.may_wait &&
+	    keep_locks_until(set, sig, min_hold_end_ns, &e) < 0)
+		dlock_warn(set->job, "%s", e.msg);
+	if (!lock_set_release(set, &e) && !facts->is_lost) {
+		report_lock_lost(set->job, &e);
+		facts->is_lost = true;
+	}
+	facts->was_interrupted = set->was_interrupted;
+}
+
+/* Runs the command, releases the locks, and stores the result in *end. */
 static void run_with_locks_held(struct lock_set *set, const struct sig *sig,
                                 struct round_result *end)
 {
-	int64_t from_ns = clock_boot_ns();
-	struct supervise_result held = {0};
+	const int64_t min_hold_end_ns = clock_boot_ns() + set->job->min_hold_ns;
+	struct round_facts facts = {0};
+	struct round_decision decision;
 	struct job_verdict verdict;
+	bool may_have_worked;
 	struct err e;
 
 	set->began_ns = clock_wall_ns();
-	if (supervise_and_listen(set, sig, &held, &e) < 0) {
+	if (supervise_and_listen(set, sig, &facts, &e) < 0) {
 		set_round_error(end, &e);
 		end->may_have_worked = e.code != PROC_NOT_FOUND && e.code != PROC_NOT_EXECUTABLE;
 		(void)lock_set_release(set, &e);
 		return;
 	}
-	*end = (struct round_result){.outcome = "command",
-	                             .status = held.code,
-	                             .code = held.code,
-	                             .signal = held.signal,
-	                             .ran = true};
-	if (held.late) {
-		end->outcome = "late";
-		end->status = TOOL_TIMEOUT;
-	}
-	end->may_have_worked = held.code == TOOL_OK ||
-	                       !job_started_nothing(&set->listener.evidence, set->job->command);
-	set->has_reported_outage = false;
-	set->finish_sig = held.lost || held.stopped ? NULL : sig;
-	if (set->slot != 0 && !held.lost)
-		record_time_slot(set, &held, end);
-	if (set->job->min_hold_ns > 0 && !held.lost && !held.stopped &&
-	    keep_locks_until(set, sig, from_ns + set->job->min_hold_ns, &e) < 0)
-		dlock_warn(set->job, "%s", e.msg);
-	if (!lock_set_release(set, &e) && !held.lost) {
-		report_lock_lost(set->job, &e);
-		held.lost = true;
-	}
-	if (held.lost) {
+	may_have_worked = facts.code == TOOL_OK ||
+	                  !job_started_nothing(&set->listener.evidence, set->job->command);
+	finish_locks(set, sig, &facts, min_hold_end_ns, may_have_worked);
+	decision = round_decide(&facts);
+	if (decision.outcome == ROUND_LOST)
 		report_forced_releases(set);
-		end->outcome = "lost";
-		end->status = TOOL_INTERNAL;
-	}
-	verdict = locked_command_verdict(set, &held, end->status);
+	verdict = make_verdict(set, decision.outcome != ROUND_COMMAND, decision.status);
 	if (set->job->pid == 0)
 		job_notice_verdict(&verdict);
-	end->restarts =
-	    end->status != TOOL_OK && (!held.stopped || held.was_killed) && !set->was_interrupted;
+	*end = (struct round_result){.outcome = decision.outcome,
+	                             .status = decision.status,
+	                             .code = facts.code,
+	                             .signal = facts.signal,
+	                             .restarts = decision.restarts,
+	                             .ran = true,
+	                             .may_have_worked = may_have_worked};
 }
 
 static void exit_if_step_cancelled(struct lock_set *set)
@@ -236,7 +236,7 @@ static bool acquire_unless_slot_done(struct lock_set *set, struct round_result *
 		}
 	} while (state == SLOT_LOCK_LOST || locks == LOCK_SET_LOST);
 	if (state == SLOT_DONE && slot_fails_retry(set)) {
-		*end = (struct round_result){.outcome = "failed", .status = TOOL_NO};
+		*end = (struct round_result){.outcome = ROUND_FAILED, .status = TOOL_NO};
 		return false;
 	}
 	if (state == SLOT_DONE)
@@ -247,10 +247,10 @@ static bool acquire_unless_slot_done(struct lock_set *set, struct round_result *
 	if (locks == LOCK_SET_ERROR || state == SLOT_ERROR)
 		set_round_error(end, &e);
 	else if (state == SLOT_DONE)
-		*end = (struct round_result){.outcome = "done", .status = TOOL_OK};
+		*end = (struct round_result){.outcome = ROUND_DONE, .status = TOOL_OK};
 	else if (locks == LOCK_SET_REFUSED)
-		*end =
-		    (struct round_result){.outcome = "held", .status = set->job->conflict_status};
+		*end = (struct round_result){.outcome = ROUND_HELD,
+		                             .status = set->job->conflict_status};
 	return locks == LOCK_SET_HELD && state == SLOT_DUE;
 }
 

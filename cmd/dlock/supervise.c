@@ -30,7 +30,7 @@ struct lock_supervisor {
 	struct proc hook;            /* The process of --on-lost=exec:. */
 	/* Adoption lets us stop a process that its own user may not inspect, such as ssh-agent. */
 	bool adopts;
-	struct supervise_result *result;
+	struct round_facts *facts;
 };
 
 /* ---- Starting the command */
@@ -144,9 +144,9 @@ static void start_on_lost_hook(struct lock_supervisor *supervisor, const struct 
 static void handle_lost_lock(struct lock_supervisor *supervisor, const struct err *why)
 {
 	report_lock_lost(supervisor->set->job, why);
-	if (!supervisor->result->lost && supervisor->set->job->on_lost_command != NULL)
+	if (!supervisor->facts->is_lost && supervisor->set->job->on_lost_command != NULL)
 		start_on_lost_hook(supervisor, why);
-	supervisor->result->lost = true;
+	supervisor->facts->is_lost = true;
 	supervisor->command.awaits_descendants = false;
 }
 
@@ -161,7 +161,7 @@ static bool handle_revocation_signal(struct lock_supervisor *supervisor, struct 
 
 	while (sig_next(&supervisor->revocation, &got) == 1)
 		any = true;
-	return !any || supervisor->result->lost || lock_set_recheck(supervisor->set, why);
+	return !any || supervisor->facts->is_lost || lock_set_recheck(supervisor->set, why);
 }
 
 /* Explains the wait if background processes have outlived the command by a second. */
@@ -191,7 +191,7 @@ static enum command_event wait_for_event(struct lock_supervisor *supervisor, str
 	if (supervisor->command.has_exited)
 		report_awaited_orphan(supervisor);
 	if (supervisor->command.has_exited && supervisor->command.proc.code == 0 &&
-	    supervisor->command.stop_request == 0 && !supervisor->result->lost)
+	    supervisor->command.stop_request == 0 && !supervisor->facts->is_lost)
 		slot_record_early_success(supervisor->set);
 	if (ci_job_has_ended(supervisor->set))
 		return COMMAND_ENDED;
@@ -231,12 +231,12 @@ static int renew_until_command_ends(struct lock_supervisor *supervisor, struct e
 	}
 	if (event == COMMAND_FAILED)
 		return -1;
-	supervisor->result->late = supervisor->command.timed_out;
+	supervisor->facts->is_late = supervisor->command.timed_out;
 	/*
 	 * dlock may have been suspended while the lease expired and the watchdog stopped the
 	 * command.
 	 */
-	if (!supervisor->result->late && !lock_set_check_leases(supervisor->set, &why))
+	if (!supervisor->facts->is_late && !lock_set_check_leases(supervisor->set, &why))
 		handle_lost_lock(supervisor, &why);
 	return 0;
 }
@@ -248,32 +248,33 @@ static int renew_until_command_ends(struct lock_supervisor *supervisor, struct e
 static void record_command_result(struct lock_supervisor *supervisor)
 {
 	const struct command *command = &supervisor->command;
-	struct supervise_result *result = supervisor->result;
+	struct round_facts *facts = supervisor->facts;
 	char label[PROC_LABEL_SIZE];
 
 	if (command->abandoned != 0)
 		dlock_warn(supervisor->set->job, "no longer waiting for %s, which keeps running",
 		           proc_stat_label(command->abandoned, label));
-	result->code = command->wait_interrupt != 0 ? TOOL_SIGNAL + command->wait_interrupt
-	                                            : command->proc.code;
-	result->signal = command->proc.signal;
-	result->stop_request = command->stop_request;
-	result->stopped = command->stop_request != 0;
+	facts->code = command->wait_interrupt != 0 ? TOOL_SIGNAL + command->wait_interrupt
+	                                           : command->proc.code;
+	facts->signal = command->proc.signal;
+	facts->has_early_success = supervisor->set->has_early_success;
+	facts->stop_request = command->stop_request;
+	facts->is_stopped = command->stop_request != 0;
 	/* We did not stop the command ourselves. */
-	if (!result->late && (!result->lost || supervisor->set->job->continues_if_lost))
-		result->stopped |=
+	if (!facts->is_late && (!facts->is_lost || supervisor->set->job->continues_if_lost))
+		facts->is_stopped |=
 		    sig_is_termination(command->proc.signal) || command->proc.signal == SIGKILL;
-	result->was_killed = command->stop_request == 0 && command->proc.signal == SIGKILL;
+	facts->was_killed = command->stop_request == 0 && command->proc.signal == SIGKILL;
 }
 
-int supervise_locked_command(struct lock_set *set, const struct sig *sig,
-                             struct supervise_result *ret, struct err *e)
+int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct round_facts *ret,
+                             struct err *e)
 {
 	static const int signals[] = {SIGURG, 0};
 	const struct dlock_job *job = set->job;
 	const bool has_time_limit =
 	    lock_min_ns(lock_set_next_action_ns(set), job->max_hold_ns) != INT64_MAX;
-	struct lock_supervisor supervisor = {.set = set, .sig = sig, .result = ret};
+	struct lock_supervisor supervisor = {.set = set, .sig = sig, .facts = ret};
 	int r;
 
 	/*
