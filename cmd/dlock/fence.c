@@ -141,7 +141,7 @@ static int run_command_in_fence(char **argv, int fd)
 
 	command.spec.fds = &keep;
 	command.spec.fd_count = 1;
-	command.spec.watchdog_fd = fd;
+	command.spec.watchdog_fds[0] = fd;
 	if (wrapped_run(&command, &e) < 0)
 		tool_die(proc_start_error_status(&e), &e);
 	return command.proc.code;

@@ -25,9 +25,8 @@ struct lock_supervisor {
 	struct sig revocation;
 	struct command command;
 	struct proc_fd keep[LOCK_NAMES_MAX]; /* The lock descriptors that the command inherits. */
-	int fds[LOCK_NAMES_MAX + 1]; /* The same descriptors for the watchdog, terminated by 0. */
-	int64_t orphan_report_ns;    /* 0 while the command runs, and INT64_MAX after the report. */
-	struct proc hook;            /* The process of --on-lost=exec:. */
+	int64_t orphan_report_ns; /* 0 while the command runs, and INT64_MAX after the report. */
+	struct proc hook;         /* The process of --on-lost=exec:. */
 	/* Adoption lets us stop a process that its own user may not inspect, such as ssh-agent. */
 	bool adopts;
 	struct round_facts *facts;
@@ -49,10 +48,8 @@ static size_t collect_lock_fds(struct lock_supervisor *supervisor)
 
 		if (fd < 0)
 			continue;
-		supervisor->keep[count] = (struct proc_fd){fd, fd};
-		supervisor->fds[count++] = fd;
+		supervisor->keep[count++] = (struct proc_fd){fd, fd};
 	}
-	supervisor->fds[count] = 0;
 	return count;
 }
 
@@ -96,7 +93,6 @@ static int start_locked_command(struct lock_supervisor *supervisor, struct err *
 	    .fds = supervisor->keep,
 	    .fd_count = job->close_fd ? 0 : count,
 	    .env = (const char *const *)env,
-	    .watchdog_more_fds = supervisor->fds,
 	    .mark = supervisor->set->mark,
 	    .own_cgroup = true,
 	    .is_only_child =
@@ -104,6 +100,8 @@ static int start_locked_command(struct lock_supervisor *supervisor, struct err *
 	    .may_share_cgroup = job->on_lost_command == NULL,
 	    .stop_signal = job->stop_signal,
 	    .kill_after_ms = (int)(job->kill_after_ns / CLOCK_NS_PER_MS)};
+	for (size_t i = 0; i < count; i++)
+		supervisor->command.spec.watchdog_fds[i] = supervisor->keep[i].from;
 	/*
 	 * Give the watchdog the lease first, because dlock may be suspended as soon as the command
 	 * runs.

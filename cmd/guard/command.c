@@ -78,13 +78,14 @@ static int start_guarded_command(struct supervised *s, struct err *e)
 		spec->kill_after_ms = (int)(c->limit.kill_after_ns / CLOCK_NS_PER_MS);
 	if (c->in != STDIN_FILENO)
 		fds[spec->fd_count++] = (struct proc_fd){c->in, STDIN_FILENO};
-	for (size_t i = 0; c->keep[i] != 0; i++)
+	for (size_t i = 0; c->keep[i] != 0; i++) {
+		spec->watchdog_fds[i] = c->keep[i];
 		if (!c->is_hidden[i])
 			fds[spec->fd_count++] = (struct proc_fd){c->keep[i], c->keep[i]};
+	}
 	build_guarded_environ(s, &text, env);
 	spec->fds = fds;
 	spec->env = env;
-	spec->watchdog_more_fds = c->keep;
 	spec->mark = c->limit.mark != NULL ? c->limit.mark : c->id;
 	spec->spares_daemons = c->spares_daemons;
 	spec->leaves_survivors = true;

@@ -132,15 +132,14 @@ static void run_command_of_saga(struct saga_wrapper *w)
 {
 	struct saga_script *s = &w->script;
 	struct command c = wrapped_command(w->request->command, &w->sig);
-	const int id_lock[] = {saga_store_lock_fd(w->turn.id), 0};
 	struct err e;
 
 	script_prepare_replay(s);
 	retry_stuck_steps(&s->journal, "the command runs again");
 	export_run_variables(s, w->request);
 	c.spec.env = s->journal.def->env;
-	c.spec.watchdog_fd = saga_store_lock_fd(w->turn.name);
-	c.spec.watchdog_more_fds = id_lock;
+	c.spec.watchdog_fds[0] = saga_store_lock_fd(w->turn.name);
+	c.spec.watchdog_fds[1] = saga_store_lock_fd(w->turn.id);
 	c.spec.lease_fd = evlog_lease_fd(s->store.log);
 	if (command_start(&c, &w->why) < 0) {
 		/* A run with an id keeps its earlier steps until the program is available again. */

@@ -344,7 +344,7 @@ static int start_job_command(struct wrapper *w, char **argv, struct err *e)
 	w->env[count] = w->notices.listener.variable;
 	w->command = wrapped_command(argv, &w->sig);
 	w->command.spec.env = w->env;
-	w->command.spec.watchdog_fd = w->file.fd > 0 ? w->file.fd : 0;
+	w->command.spec.watchdog_fds[0] = w->file.fd > 0 ? w->file.fd : 0;
 	w->command.relay = &w->output.relay;
 	w->command.end_ns = w->timeout_ns > 0 ? clock_boot_ns() + w->timeout_ns : 0;
 	w->command.before = write_run_begin;

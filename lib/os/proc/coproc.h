@@ -50,7 +50,7 @@ struct coproc_spec {
 	const struct proc_fd *fds; /* Extra descriptors for the child: above 3, or its stdin. */
 	size_t fd_count;           /* at most COPROC_FDS_MAX */
 	enum coproc_reach reach;
-	int watchdog_fd;                            /* as in struct proc_spec */
+	int watchdog_fd;                            /* see watchdog_fds in struct proc_spec */
 	int lease_fd;                               /* as in struct proc_spec */
 	struct proc_spare_watchdog *spare_watchdog; /* as in struct proc_spec */
 	/*

@@ -27,6 +27,19 @@
 
 #define SURVIVORS_NS INT64_C(1000000000) /* how long a killed process may take to end */
 
+static void assert_valid_spec(const struct proc_spec *spec)
+{
+	const bool has_time_limit = spec->kill_ns != 0 && spec->kill_ns != INT64_MAX;
+
+	assert(spec->fd_count <= PROC_FDS_MAX && spec->argv[0] != NULL);
+	assert(spec->user == NULL || spec->own_group);
+	assert(spec->mark != NULL || (!spec->own_cgroup && !spec->is_only_child));
+	assert(spec->own_cgroup || !spec->may_share_cgroup);
+	/* A watchdog that outlives its child could signal a reused pid at the time limit. */
+	assert(!has_time_limit || (!spec->leaves_watchdog && spec->spare_watchdog == NULL));
+	assert(spec->watchdog || (spec->watchdog_fds[0] == 0 && spec->lease_fd == 0));
+}
+
 static struct proc new_proc(const struct proc_spec *spec)
 {
 	return (struct proc){.pidfd = -1,
@@ -72,7 +85,7 @@ int proc_prepare(struct proc *p, const struct proc_spec *spec, struct err *e)
 {
 	struct err ignored;
 
-	assert(spec->fd_count <= PROC_FDS_MAX && spec->argv[0] != NULL);
+	assert_valid_spec(spec);
 	*p = new_proc(spec);
 	if (proc_check_kernel(e) < 0)
 		return -1;

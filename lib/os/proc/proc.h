@@ -55,6 +55,7 @@ struct proc_spare_watchdog {
 	int socket;
 };
 
+/* assert_valid_spec() in proc.c lists the members that need or exclude each other. */
 struct proc_spec {
 	char *const *argv;         /* ends with NULL; argv[0] is looked up in PATH */
 	const char *program;       /* If not NULL, this file is executed instead of argv[0]. */
@@ -67,7 +68,7 @@ struct proc_spec {
 	bool watchdog;
 	/*
 	 * For root: the child runs as this user, in a session of its own and in the root directory.
-	 * It inherits only the descriptors 0 to 2 and those of fds.  Needs own_group.
+	 * It inherits only the descriptors 0 to 2 and those of fds.
 	 */
 	const struct proc_user *user;
 	int stop_signal;   /* Signal that the watchdog and proc_stop() send first; 0 means TERM. */
@@ -77,26 +78,23 @@ struct proc_spec {
 	 * processes that the child starts; NULL: none.  Borrowed until proc_done().
 	 */
 	const char *mark;
-	/* Also track the descendants with a control group, if possible.  Requires a mark. */
+	/* Also track the descendants with a control group, if possible. */
 	bool own_cgroup;
 	/* With own_cgroup: we start no other process, so cgroup_share_service() may be used. */
 	bool may_share_cgroup;
 	/*
 	 * We have no other children, so proc_stop() can adopt and stop all processes below us, even
-	 * if they have cleared their environment.  Requires a mark, and either reaps_group or
-	 * proc_adopt().
+	 * if they have cleared their environment.  Requires reaps_group or proc_adopt().
 	 */
 	bool is_only_child;
 	/* proc_stop() reaps the orphans in the child's group, as it always does without a mark. */
 	bool reaps_group;
 	/*
-	 * A descriptor above 2 that the watchdog keeps open as long as it lives, or 0. A lock on
-	 * this descriptor is therefore not released until the child has exited, even if we die
+	 * Descriptors above 2 that the watchdog keeps open as long as it lives; unused entries are
+	 * 0.  A lock on them is therefore not released until the child has exited, even if we die
 	 * first.
 	 */
-	int watchdog_fd;
-	/* A 0-terminated list of more descriptors for the watchdog to keep open, or NULL. */
-	const int *watchdog_more_fds;
+	int watchdog_fds[PROC_FDS_MAX];
 	/*
 	 * The socket of a keeper of leases (dlock/pg/keeper.h), above 2 and close-on-exec, or 0.
 	 * The watchdog keeps it open, sends the stop signal when it reports POLLRDHUP, and sends
@@ -116,15 +114,11 @@ struct proc_spec {
 	/*
 	 * If set, proc_wait() does not wait for the watchdog to exit, so the caller can work
 	 * meanwhile.  Save watchdog_pid before proc_done(), and pass it to proc_reap_watchdog().
-	 * Use this only for a child without a time limit, because the watchdog could otherwise
-	 * signal a reused pid.
 	 */
 	bool leaves_watchdog;
 	/*
 	 * If set, the watchdog is taken from here and put back when the child has exited, which
-	 * saves a fork for each further child.  Call proc_spare_watchdog_close() in the end.  The
-	 * further children must have own_group, and must not have spares_daemons, a time limit, a
-	 * stop_signal or watchdog_more_fds.
+	 * saves a fork for each further child.  Call proc_spare_watchdog_close() in the end.
 	 */
 	struct proc_spare_watchdog *spare_watchdog;
 	/*

@@ -263,7 +263,7 @@ static struct proc_spec make_reused_spec(const struct watchdog_reuse *next, stru
 	return (struct proc_spec){.own_group = true,
 	                          .kill_after_ms = next->kill_after_ms,
 	                          .mark = next->mark[0] != '\0' ? next->mark : NULL,
-	                          .watchdog_fd = other_fd,
+	                          .watchdog_fds = {other_fd},
 	                          .lease_fd = lease_fd,
 	                          .output_pipes = m->fds};
 }
@@ -305,9 +305,10 @@ static bool is_held(int fd, const void *arg)
 {
 	const struct proc_spec *spec = arg;
 
-	return fd == spec->watchdog_fd || fd == spec->lease_fd ||
-	       fd_list_contains(spec->watchdog_more_fds, fd) ||
-	       fd_list_contains(spec->output_pipes, fd);
+	for (size_t i = 0; i < PROC_FDS_MAX; i++)
+		if (fd == spec->watchdog_fds[i])
+			return true;
+	return fd == spec->lease_fd || fd_list_contains(spec->output_pipes, fd);
 }
 
 /*
@@ -316,10 +317,10 @@ static bool is_held(int fd, const void *arg)
  */
 static void close_others(const struct proc_spec *spec)
 {
-	const int single = spec->lease_fd > spec->watchdog_fd ? spec->lease_fd : spec->watchdog_fd;
-	const int top =
-	    fd_list_max(spec->output_pipes, fd_list_max(spec->watchdog_more_fds, single));
+	int top = fd_list_max(spec->output_pipes, spec->lease_fd);
 
+	for (size_t i = 0; i < PROC_FDS_MAX; i++)
+		top = spec->watchdog_fds[i] > top ? spec->watchdog_fds[i] : top;
 	linux_close_others(1, top, is_held, spec);
 }
 
@@ -449,7 +450,9 @@ static bool take_spare_watchdog(struct proc *p, const struct proc_spec *spec)
 
 	if (spare == NULL || spare->pid == 0)
 		return false;
-	assert(spec->own_group && !spec->spares_daemons && spec->watchdog_more_fds == NULL);
+	/* The message to a spare watchdog has no room for other settings. */
+	assert(spec->own_group && !spec->spares_daemons && spec->watchdog_fds[1] == 0);
+	assert(p->stop_signal == SIGTERM);
 	for (const int *fd = spec->output_pipes; fd != NULL && *fd != 0; fd++) {
 		assert(m.fd_count + 2 < FD_MESSAGE_FDS_MAX);
 		m.fds[m.fd_count++] = *fd;
@@ -458,8 +461,8 @@ static bool take_spare_watchdog(struct proc *p, const struct proc_spec *spec)
 	next.kill_after_ms = spec->kill_after_ms;
 	next.pipe_count = (int)m.fd_count;
 	next.has_lease = spec->lease_fd != 0;
-	if (spec->watchdog_fd != 0)
-		m.fds[m.fd_count++] = spec->watchdog_fd;
+	if (spec->watchdog_fds[0] != 0)
+		m.fds[m.fd_count++] = spec->watchdog_fds[0];
 	if (next.has_lease)
 		m.fds[m.fd_count++] = spec->lease_fd;
 	if (fd_message_send(spare->socket, &m) < 0) {

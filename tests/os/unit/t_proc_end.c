@@ -411,7 +411,7 @@ static void watchdog_fd_stays_open_until_the_orphan_has_exited(void **state)
 
 	(void)state;
 	assert_int_equal(proc_pipe(held, &e), 0);
-	spec.watchdog_fd = held[1];
+	spec.watchdog_fds[0] = held[1];
 	assert_int_equal(setenv("STAY", dir, 1), 0);
 	wrapper = start_wrapper("trap 'echo term' TERM; echo ready\n"
 	                        "while [ -e \"$STAY\" ]; do sleep 0.01; done",
