@@ -142,18 +142,33 @@ holder_ends_with() {
 	holder_ends_with 143
 }
 
-@test "TERM ends dlock's wait for a background process, even if that process ignores TERM" {
-	start_waiting_dlock 'trap "" TERM; ./linger left &'
+@test "a second TERM does not free the lock during a rollback that ignores TERM" {
+	echo 'trap "" TERM; : >cleaning; read -r _ <>gate; : >cleaned; exit 1' >cleanup
+	start_dlock './linger deploy "trap \". ./cleanup\" TERM"; echo deployed' --max-hold 1h
+	wait_for 60 test -s deploy.pid
+	kill "$holder"
+	wait_for 60 test -e cleaning
+	wait_for 60 has_line err 'waiting for process'
+	kill "$holder"
+	run -75 dlock -w 500ms job true
+	echo >gate
+	holder_ends_with 143
+	[ -e cleaned ]
+}
+
+@test "TERM ends dlock's wait for a detached process, even if that process ignores TERM" {
+	start_waiting_dlock 'trap "" TERM; setsid ./linger left &'
 	wait_for 60 test -s left.pid
 	kill "$holder"
-	holder_ends_with 143
+	holder_ends_with 0
 	has_line err "no longer waiting for process $(<left.pid) "
 }
 
-@test "TERM ends the wait for a process that dlock may not signal, as after sudo" {
+@test "TERM ends the wait for a daemon that dlock may not signal, as after sudo" {
 	((EUID == 0)) || skip 'by design: only root can start a process of another user'
 	setpriv --bounding-set -kill --inh-caps -kill dlock --max-hold 1h job sh -c \
-	    'setpriv --reuid 61001 tail -f /dev/null & echo $! >left.pid' >/dev/null 2>err 3>&- &
+	    'setsid setpriv --reuid 61001 tail -f /dev/null & echo $! >left.pid' \
+	    >/dev/null 2>err 3>&- &
 	local pid=$!
 	started $pid
 	wait_for 60 has_line err 'waiting for process'

@@ -351,9 +351,9 @@ static bool has_missed_int(pid_t pid, const void *rule)
 }
 
 /*
- * Handles signals after the command has exited.  After INT or TERM we wait only for the descendants
- * that it stops, so that they keep the lock while they clean up.  Ctrl-C spares other sessions,
- * where a service that the command has deployed would be.
+ * Handles signals after the command has exited.  After INT or TERM we wait for a detached process
+ * only if the signal stops it, so that it keeps the lock while it cleans up.  Ctrl-C spares other
+ * sessions, where a service that the command has deployed would be.
  */
 static void signal_leftovers(struct command *c)
 {

@@ -38,12 +38,14 @@ bool leftover_counts(pid_t pid, const void *rule)
 {
 	const struct leftover_rule *r = rule;
 
-	if (is_older_than(pid, r->command) ||
-	    (r->skips_unstoppable && proc_ignores(pid, SIGTERM)) ||
-	    (r->skips_other_users && kill(pid, 0) < 0))
+	if (is_older_than(pid, r->command))
 		return false;
+	/* An ordinary child ignores TERM, or uses sudo, for work that must not be interrupted. */
 	if (getsid(pid) == r->session)
 		return true;
+	if ((r->skips_unstoppable && proc_ignores(pid, SIGTERM)) ||
+	    (r->skips_other_users && kill(pid, 0) < 0))
+		return false;
 	return !r->skips_other_sessions && !is_implicit_agent(pid, r->command) &&
 	       !(r->skips_daemons && proc_fd_is_null(pid, STDERR_FILENO));
 }

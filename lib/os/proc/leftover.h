@@ -10,6 +10,7 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
+/* The exclusions apply only to processes outside the command's session. */
 struct leftover_rule {
 	pid_t command;             /* The command, or 0 if it may have been reaped. */
 	pid_t session;             /* The session in which the command was started. */
