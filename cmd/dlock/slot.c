@@ -279,6 +279,7 @@ void slot_record_history(struct lock_set *set, const struct job_verdict *verdict
 	                             .began_ns = set->began_ns,
 	                             .ended_ns = ended_ns,
 	                             .status = status,
+	                             .is_correction = set->has_early_success,
 	                             .skip = verdict->kind == JOB_SKIPPED ? verdict->reason
 	                                                                  : SKIP_NONE};
 
@@ -293,10 +294,8 @@ void slot_record_early_success(struct lock_set *set)
 	const int64_t timeout_ms = set->job->ttl_ns / 10 / CLOCK_NS_PER_MS;
 	struct err ignored;
 
-	if (set->slot == 0 || set->has_early_success)
+	if (write_slot_outcome(set, outcome_of_verdict(&verdict), timeout_ms, &ignored) <= 0)
 		return;
-	set->has_early_success =
-	    write_slot_outcome(set, outcome_of_verdict(&verdict), timeout_ms, &ignored) > 0;
-	if (set->has_early_success)
-		slot_record_history(set, &verdict, clock_wall_ns(), TOOL_OK);
+	slot_record_history(set, &verdict, clock_wall_ns(), TOOL_OK);
+	set->has_early_success = true;
 }

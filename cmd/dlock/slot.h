@@ -50,7 +50,7 @@ void slot_record_history(struct lock_set *set, const struct job_verdict *verdict
                          int status);
 
 /*
- * Tries to record that the command has exited with status 0, while its background processes still
+ * Tries to record that the command has exited with status 0, while the daemons that it has started
  * keep the lock.  A forced release then does not make another host repeat the job.
  */
 void slot_record_early_success(struct lock_set *set);

@@ -180,6 +180,21 @@ static void report_awaited_orphan(struct lock_supervisor *supervisor)
 	           proc_stat_label(orphan, label));
 }
 
+/*
+ * Returns true if a --once job has succeeded and has left only detached daemons, which may run
+ * forever.  Any other background process may still be doing the job's work.
+ */
+static bool is_early_success(const struct lock_supervisor *supervisor)
+{
+	const struct command *command = &supervisor->command;
+
+	if (supervisor->set->slot == 0 || supervisor->set->has_early_success ||
+	    supervisor->facts->is_lost)
+		return false;
+	return command->has_exited && command->proc.code == 0 && command->stop_request == 0 &&
+	       !command_has_jobs(command, NULL);
+}
+
 static enum command_event wait_for_event(struct lock_supervisor *supervisor, struct err *e)
 {
 	struct pollfd fds[] = {{.fd = supervisor->revocation.fd, .events = POLLIN},
@@ -188,8 +203,7 @@ static enum command_event wait_for_event(struct lock_supervisor *supervisor, str
 
 	if (supervisor->command.has_exited)
 		report_awaited_orphan(supervisor);
-	if (supervisor->command.has_exited && supervisor->command.proc.code == 0 &&
-	    supervisor->command.stop_request == 0 && !supervisor->facts->is_lost)
+	if (is_early_success(supervisor))
 		slot_record_early_success(supervisor->set);
 	if (ci_job_has_ended(supervisor->set))
 		return COMMAND_ENDED;

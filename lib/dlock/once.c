@@ -177,10 +177,36 @@ static void add_run_time_member(struct buf *to, const char *key, int64_t wall_ns
 	json_add_span(to, key, (struct span){time, sizeof(time)});
 }
 
+/* Appends the beginning of a run's line, which identifies the run. */
+static void add_run_identity(struct buf *ret, const struct once_run *run)
+{
+	buf_add_char(ret, '{');
+	json_add_str(ret, "name", run->name);
+	json_add_u64(ret, "slot", (uint64_t)run->slot);
+	json_add_str(ret, "host", run->host);
+	add_run_time_member(ret, "began", run->began_ns);
+}
+
+static struct span drop_corrected_line(struct span lines, const struct once_run *run)
+{
+	struct buf identity = {0};
+	struct span last = {0};
+
+	for (struct span rest = lines, line; span_next_line(&rest, &line);)
+		last = line;
+	add_run_identity(&identity, run);
+	if (!identity.failed && span_has_prefix(last, buf_span(&identity)))
+		lines.len = (size_t)(last.p - lines.p);
+	buf_done(&identity);
+	return lines;
+}
+
 void once_add_run(struct span lines, const struct once_run *run, struct buf *ret)
 {
 	int excess = 1 - ONCE_KEPT;
 
+	if (run->is_correction)
+		lines = drop_corrected_line(lines, run);
 	for (size_t i = 0; i < lines.len; i++)
 		excess += lines.p[i] == '\n';
 	for (struct span dropped; excess > 0; excess--)
@@ -188,11 +214,7 @@ void once_add_run(struct span lines, const struct once_run *run, struct buf *ret
 	buf_add(ret, lines.p, lines.len);
 	if (lines.len > 0 && lines.p[lines.len - 1] != '\n')
 		buf_add_char(ret, '\n');
-	buf_add_char(ret, '{');
-	json_add_str(ret, "name", run->name);
-	json_add_u64(ret, "slot", (uint64_t)run->slot);
-	json_add_str(ret, "host", run->host);
-	add_run_time_member(ret, "began", run->began_ns);
+	add_run_identity(ret, run);
 	add_run_time_member(ret, "ended", run->ended_ns);
 	json_add_u64(ret, "status", (uint64_t)run->status);
 	if (run->skip != SKIP_NONE)

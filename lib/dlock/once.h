@@ -93,6 +93,7 @@ struct once_run {
 	int64_t began_ns, ended_ns; /* Wall-clock times of the start and end of the run. */
 	int status;                 /* the exit status of the command */
 	enum skip_reason skip;      /* Why the command did no work, or SKIP_NONE. */
+	bool is_correction;         /* The history may already have a line for this run. */
 };
 
 /*
@@ -103,7 +104,7 @@ bool once_is_run_history(struct span lines);
 
 /*
  * Appends to *ret the last ONCE_KEPT - 1 lines of the run history and a new line for `run`.  Each
- * line ends with a newline.
+ * line ends with a newline.  A correction replaces the last line if that describes the same run.
  */
 void once_add_run(struct span lines, const struct once_run *run, struct buf *ret);
 

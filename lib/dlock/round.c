@@ -27,11 +27,12 @@ static enum round_record choose_record(const struct round_facts *facts)
 	return facts->is_late ? ROUND_RECORD_FAILURE : ROUND_RECORD_RESULT;
 }
 
+/* The history must not show status 0 for work that was stopped. */
 static int choose_recorded_status(const struct round_facts *facts)
 {
-	if (!facts->has_early_success)
-		return facts->code;
-	return facts->is_late ? STATUS_LATE : STATUS_SIGNAL + facts->stop_request;
+	if (facts->is_late && facts->code == 0)
+		return STATUS_LATE;
+	return facts->has_early_success ? STATUS_SIGNAL + facts->stop_request : facts->code;
 }
 
 struct round_decision round_decide(const struct round_facts *facts)

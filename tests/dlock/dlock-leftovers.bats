@@ -190,8 +190,25 @@ holder_ends_with() {
 	terminal_close
 }
 
-@test "a --once job that has exited with status 0 is not repeated after a forced release" {
+@test "a --once job is not done until its background work has finished" {
 	start_waiting_dlock './linger left &' --once=1d
+	run -75 dlock --once=1d -n job touch again
+	dlock release --force job --why test
+	holder_ends_with 70
+	dlock --once=1d job touch again
+	[ -e again ]
+}
+
+@test "a --once job is run again if dlock is killed during its background work" {
+	start_waiting_dlock 'bash -c "echo data > >(./linger left)"' --once=1d --ttl 2s
+	kill -KILL "$holder"
+	dlock --once=1d -w 60 job touch again
+	[ -e again ]
+}
+
+@test "a --once job that has left only a daemon is not repeated after a forced release" {
+	start_waiting_dlock 'setsid ./linger left &' --once=1d
+	wait_for 60 dlock jobs --name job
 	dlock release --force job --why test
 	holder_ends_with 70
 	dlock --once=1d --rerun-failed job touch again
@@ -213,11 +230,20 @@ holder_ends_with() {
 	[ -e again ]
 }
 
-@test "a --once job has failed if TERM stops its background work" {
+@test "a --once job is left to the next host if TERM stops its background work" {
 	start_waiting_dlock './linger left &' --once=1d
 	kill "$holder"
 	holder_ends_with 143
-	[ "$(dlock jobs --json | jq .status)" = 143 ]
+	dlock --once=1d job touch again
+	[ -e again ]
+}
+
+@test "a --once job is listed as one failed run if TERM stops its detached process" {
+	start_waiting_dlock 'setsid ./linger left &' --once=1d
+	wait_for 60 dlock jobs --name job
+	kill "$holder"
+	holder_ends_with 0
+	[ "$(dlock jobs --name job --json | jq .status)" = 143 ]
 	dlock --once=1d --rerun-failed job touch again
 	[ -e again ]
 }

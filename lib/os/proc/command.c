@@ -343,6 +343,14 @@ static void examine_command_exit(struct command *c)
 	}
 }
 
+bool command_has_jobs(const struct command *c, struct buf *labels)
+{
+	struct leftover_rule rule = c->proc.leftovers;
+
+	rule.skips_other_sessions = true;
+	return proc_list_orphans(&c->proc, &rule, labels) != 0;
+}
+
 /* A shell's background jobs ignore INT, and Ctrl-C reaches only our process group. */
 static bool has_missed_int(pid_t pid, const void *rule)
 {
@@ -363,14 +371,8 @@ static void signal_leftovers(struct command *c)
 	                                 .mark = c->proc.mark,
 	                                 .accepts = leftover_is_unstoppable,
 	                                 .arg = rule};
-	const struct proc_descendants jobs = {.adopter = getpid(),
-	                                      .mark = c->proc.mark,
-	                                      .is_one_session = true,
-	                                      .session = rule->session,
-	                                      .accepts = leftover_counts,
-	                                      .arg = rule};
 	/* Look first, because the signal makes programs exit, or ignore a further TERM. */
-	const bool has_jobs = proc_descendants_alive(&jobs);
+	const bool has_jobs = command_has_jobs(c, NULL);
 	const bool has_unstoppable = proc_descendants_alive(&below);
 	const int signal = forward_signals(c);
 

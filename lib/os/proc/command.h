@@ -129,6 +129,12 @@ int command_run(struct command *c, struct err *e);
  */
 int command_stop(struct command *c, struct err *e);
 
+/*
+ * With awaits_descendants, returns true if the command has exited and left processes that have not
+ * detached from its session.  Names them in *labels, unless it is NULL.
+ */
+bool command_has_jobs(const struct command *c, struct buf *labels);
+
 /* Also counts the status 128 + N of a shell whose child was killed, except by SIGPIPE. */
 bool command_was_killed(const struct command *c);
 

@@ -24,6 +24,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 #include "os/proc/cgroup.h"
 #include "os/proc/leftover.h"
@@ -242,6 +243,9 @@ int proc_adopt(struct err *e);
 pid_t proc_find_orphan(const struct proc *p);
 void proc_stop_adopting(void);
 bool proc_has_children(void);
+
+/* Like proc_find_orphan(), for any rule.  Also names the orphans in *labels, unless it is NULL. */
+pid_t proc_list_orphans(const struct proc *p, const struct leftover_rule *rule, struct buf *labels);
 
 /* Returns true if we have a child that we may not signal, because it belongs to another user. */
 bool proc_has_foreign_children(void);

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "os/file.h"
 #include "os/proc/proc.h"
+#include "os/proc/proc_stat.h"
 
 #define CHILDREN_MAX ((size_t)1 << 20) /* bytes of the list of pids */
 
@@ -28,7 +29,7 @@ bool proc_has_children(void)
 }
 
 /* Calls test() for each of our children, and returns the last child that passed, or 0. */
-static pid_t test_children(bool (*test)(pid_t child, const struct proc *p), const struct proc *p)
+static pid_t test_children(bool (*test)(pid_t child, void *arg), void *arg)
 {
 	struct buf b = {0};
 	struct err ignored;
@@ -41,27 +42,59 @@ static pid_t test_children(bool (*test)(pid_t child, const struct proc *p), cons
 		uint64_t pid = 0;
 
 		if (text_get_u64(word.p, word.len, 1, INT32_MAX, &pid, &ignored) == 0 &&
-		    test((pid_t)pid, p))
+		    test((pid_t)pid, arg))
 			found = (pid_t)pid;
 	}
 	buf_done(&b);
 	return found;
 }
 
-static bool is_running_orphan(pid_t child, const struct proc *p)
+struct orphan_search {
+	const struct proc *proc;
+	const struct leftover_rule *rule;
+	struct buf *labels;
+	bool has_reaped;
+};
+
+static bool is_running_orphan(pid_t child, void *arg)
 {
-	return child != p->pid && child != p->watchdog_pid && waitpid(child, NULL, WNOHANG) == 0 &&
-	       leftover_counts(child, &p->leftovers);
+	struct orphan_search *search = arg;
+	char label[PROC_LABEL_SIZE];
+	pid_t reaped;
+
+	if (child == search->proc->pid || child == search->proc->watchdog_pid)
+		return false;
+	reaped = waitpid(child, NULL, WNOHANG);
+	search->has_reaped |= reaped > 0;
+	if (reaped != 0 || !leftover_counts(child, search->rule))
+		return false;
+	if (search->labels != NULL)
+		buf_printf(search->labels, "%s%s", search->labels->len > 0 ? ", " : "",
+		           proc_stat_label(child, label));
+	return true;
+}
+
+pid_t proc_list_orphans(const struct proc *p, const struct leftover_rule *rule, struct buf *labels)
+{
+	struct orphan_search search = {.proc = p, .rule = rule, .labels = labels};
+	pid_t orphan;
+
+	/* A process that exits during the search leaves us children that were not in the list. */
+	do {
+		search.has_reaped = false;
+		orphan = test_children(is_running_orphan, &search);
+	} while (orphan == 0 && search.has_reaped);
+	return orphan;
 }
 
 pid_t proc_find_orphan(const struct proc *p)
 {
-	return test_children(is_running_orphan, p);
+	return proc_list_orphans(p, &p->leftovers, NULL);
 }
 
-static bool is_foreign(pid_t child, const struct proc *p)
+static bool is_foreign(pid_t child, void *arg)
 {
-	(void)p;
+	(void)arg;
 	return kill(child, 0) < 0 && errno == EPERM && waitpid(child, NULL, WNOHANG) == 0;
 }
 
