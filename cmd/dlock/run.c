@@ -147,6 +147,11 @@ static void finish_locks(struct lock_set *set, const struct sig *sig, struct rou
 	set->finish_sig = decision.may_wait ? sig : NULL;
 	if (set->slot != 0 && decision.record != ROUND_RECORD_NOTHING)
 		record_time_slot(set, &decision, may_have_worked);
+	else if (set->slot != 0 && facts->is_stopped && decision.status == TOOL_OK && ci_has_log())
+		dlock_warn(set->job,
+		           "'%s' may have stopped early because of a signal, so this run is not "
+		           "recorded, and the job can run again in its slot",
+		           set->locks[0].name);
 	if (set->job->min_hold_ns > 0 && decision.may_wait &&
 	    keep_locks_until(set, sig, min_hold_end_ns, &e) < 0)
 		dlock_warn(set->job, "%s", e.msg);

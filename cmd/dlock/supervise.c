@@ -176,7 +176,7 @@ static void report_awaited_orphan(struct lock_supervisor *supervisor)
 	supervisor->orphan_report_ns = INT64_MAX;
 	dlock_warn(supervisor->set->job,
 	           "waiting for %s, which the command has left running; use --close to exit with "
-	           "the command",
+	           "the command (Ctrl-C or TERM may terminate that process)",
 	           proc_stat_label(orphan, label));
 }
 

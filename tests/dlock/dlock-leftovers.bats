@@ -126,6 +126,8 @@ holder_ends_with() {
 		wait_for 60 test -s left.pid
 		kill -"$signal" "$holder"
 		holder_ends_with 0
+		has_line err 'Ctrl-C or TERM may terminate that process'
+		has_line err "terminating process $(<left.pid) "
 		ended left.pid
 		is_free
 	done
@@ -186,6 +188,8 @@ holder_ends_with() {
 	script_ends_with 130
 	is_free
 	ended job.pid
+	has_line screen "terminating process $(<job.pid) "
+	run ! has_line screen "terminating .*process $(<service.pid) "
 	run ! ended service.pid
 	terminal_close
 }
@@ -246,6 +250,17 @@ holder_ends_with() {
 	[ "$(dlock jobs --name job --json | jq .status)" = 143 ]
 	dlock --once=1d --rerun-failed job touch again
 	[ -e again ]
+}
+
+@test "a --once job that survives a signal is not recorded, which dlock says only to a reader" {
+	for ci in '' true; do
+		rm -f job.pid
+		CI=$ci start_dlock 'exec ./linger job "trap \"exit 0\" HUP"' --once=1d
+		wait_for 60 test -s job.pid
+		kill -HUP "$holder"
+		holder_ends_with 0
+		[ "$(grep -c 'this run is not recorded' err)" = $((${#ci} > 0)) ]
+	done
 }
 
 # has_lines FILE COUNT: succeeds if the file has exactly COUNT lines.

@@ -358,6 +358,16 @@ static bool has_missed_int(pid_t pid, const void *rule)
 	       (proc_ignores(pid, SIGINT) || (sig_has_ctrl_c() && getpgid(pid) != getpgrp()));
 }
 
+static void report_signalled(const struct command *c, const struct buf *labels)
+{
+	struct err e;
+
+	if (labels->len == 0 || c->warn == NULL)
+		return;
+	err_set(&e, EINTR, "terminating %.*s", (int)labels->len, labels->data);
+	c->warn(c->arg, &e);
+}
+
 /*
  * Handles signals after the command has exited.  After INT or TERM we wait for a detached process
  * only if the signal stops it, so that it keeps the lock while it cleans up.  Ctrl-C spares other
@@ -371,21 +381,28 @@ static void signal_leftovers(struct command *c)
 	                                 .mark = c->proc.mark,
 	                                 .accepts = leftover_is_unstoppable,
 	                                 .arg = rule};
+	struct buf jobs = {0};
+	struct buf orphans = {0};
 	/* Look first, because the signal makes programs exit, or ignore a further TERM. */
-	const bool has_jobs = command_has_jobs(c, NULL);
+	const bool has_jobs = command_has_jobs(c, &jobs);
 	const bool has_unstoppable = proc_descendants_alive(&below);
-	const int signal = forward_signals(c);
+	int signal;
 
-	if (signal != SIGINT && signal != SIGTERM)
-		return;
-	rule->skips_other_users = true;
-	rule->skips_unstoppable |= has_unstoppable;
-	rule->skips_other_sessions |= signal == SIGINT && sig_has_ctrl_c();
-	if (rule->skips_other_sessions || (has_jobs && c->proc.code == 0))
-		c->wait_interrupt = signal;
-	below.accepts = has_missed_int;
-	if (signal == SIGINT)
-		proc_descendants_signal(&below, SIGTERM);
+	(void)proc_list_orphans(&c->proc, rule, &orphans);
+	signal = forward_signals(c);
+	if (signal == SIGINT || signal == SIGTERM) {
+		rule->skips_other_users = true;
+		rule->skips_unstoppable |= has_unstoppable;
+		rule->skips_other_sessions |= signal == SIGINT && sig_has_ctrl_c();
+		if (rule->skips_other_sessions || (has_jobs && c->proc.code == 0))
+			c->wait_interrupt = signal;
+		below.accepts = has_missed_int;
+		if (signal == SIGINT)
+			proc_descendants_signal(&below, SIGTERM);
+		report_signalled(c, rule->skips_other_sessions ? &jobs : &orphans);
+	}
+	buf_done(&jobs);
+	buf_done(&orphans);
 }
 
 static enum command_event handle_events(struct command *c, const struct pollfd *own, struct err *e)

@@ -61,7 +61,7 @@ struct command {
 	bool keeps_watchdog_after_signal;
 	/* Called just before the command starts.  If it fails, the command does not run. */
 	int (*before)(void *arg, struct err *e);
-	/* Called if the watchdog has died and cannot be replaced. */
+	/* Called if the watchdog cannot be replaced, or if a signal stops descendants. */
 	void (*warn)(void *arg, const struct err *e);
 	void *arg;
 
