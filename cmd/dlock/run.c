@@ -160,6 +160,7 @@ static void finish_locks(struct lock_set *set, const struct sig *sig, struct rou
 		facts->is_lost = true;
 	}
 	facts->was_interrupted = set->was_interrupted;
+	facts->has_ctrl_c = set->was_interrupted && sig_has_ctrl_c();
 }
 
 /* Runs the command, releases the locks, and stores the result in *end. */

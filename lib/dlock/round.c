@@ -1,6 +1,6 @@
 #include "dlock/round.h"
 
-enum { STATUS_LOST = 70, STATUS_LATE = 124, STATUS_SIGNAL = 128 };
+enum { STATUS_LOST = 70, STATUS_LATE = 124, STATUS_SIGNAL = 128, STATUS_CTRL_C = 130 };
 
 const char *round_outcome_name(enum round_outcome outcome)
 {
@@ -49,6 +49,9 @@ struct round_decision round_decide(const struct round_facts *facts)
 		decision.outcome = ROUND_LATE;
 		decision.status = STATUS_LATE;
 	}
+	/* Only this status stops the calling script. */
+	if (facts->has_ctrl_c)
+		decision.status = STATUS_CTRL_C;
 	if (decision.record != ROUND_RECORD_NOTHING)
 		decision.recorded_status = choose_recorded_status(facts);
 	decision.restarts = decision.status != 0 && (!facts->is_stopped || facts->was_killed) &&

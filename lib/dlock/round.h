@@ -34,6 +34,7 @@ struct round_facts {
 	bool was_killed; /* The command got KILL, as from the OOM killer, without a stop request. */
 	bool has_early_success; /* A success was recorded before all processes had ended. */
 	bool was_interrupted;   /* A termination signal has arrived after the command had ended. */
+	bool has_ctrl_c;        /* That signal was Ctrl-C on a terminal. */
 };
 
 /* The record of a run in the time slot of --once. */

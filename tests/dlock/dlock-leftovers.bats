@@ -194,6 +194,16 @@ holder_ends_with() {
 	terminal_close
 }
 
+@test "Ctrl-C during --min-hold releases the lock and stops the calling script" {
+	terminal_start 'dlock --min-hold 1h --once=1d job true; touch next'
+	wait_for 60 dlock jobs --name job
+	press_ctrl_c
+	script_ends_with 130
+	[ ! -e next ]
+	is_free
+	terminal_close
+}
+
 @test "a --once job is not done until its background work has finished" {
 	start_waiting_dlock './linger left &' --once=1d
 	run -75 dlock --once=1d -n job touch again
