@@ -3,12 +3,12 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/proc/background.h"
 #include "os/proc/detached.h"
 #include "os/proc/leftover.h"
 #include "os/proc/proc_descendants.h"
@@ -82,20 +82,14 @@ void ci_job_terminate_step(const struct lock_set *set, const struct sig *sig)
 	const struct proc_descendants steps = {
 	    .mark = set->mark, .accepts = is_step_shell, .arg = set->mark};
 	pid_t shell;
-	char path[32];
 	struct err ignored;
-	int fd;
 
 	while ((shell = proc_descendants_find(&steps)) == 0 || !suspend_process(shell)) {
 		if (sig_next_termination(sig) != 0 || clock_mono_ns() >= deadline_ns)
 			return;
 		(void)wait_ready(NULL, 0, wait_deadline_ms(STEP_POLL_MS), &ignored);
 	}
-	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)shell);
-	fd = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-	if (fd >= 0)
-		(void)dup2(fd, STDERR_FILENO);
-	file_close(&io_os, fd);
+	(void)background_borrow_stderr(shell);
 	(void)kill(shell, set->job->stop_signal != 0 ? set->job->stop_signal : SIGTERM);
 	(void)kill(shell, SIGCONT);
 }

@@ -18,11 +18,12 @@ void script_report_acquired(const struct dlock_job *job, char *const *env)
 		ci_job_export(job->job_env_file, env);
 		/* The runner would wait for this stream before it ends the step. */
 		(void)detached_drop_stream(STDERR_FILENO);
-	}
-	for (; job->job_env_file == NULL && *env != NULL; env++)
-		eval_put_variable(&code, *env);
-	if (job->job_env_file == NULL)
+	} else {
+		background_leave_stderr_pipe(job->pid);
+		for (; *env != NULL; env++)
+			eval_put_variable(&code, *env);
 		eval_put_end(&code);
+	}
 	out_check_memory(&code);
 	tool_write(code.data, code.len);
 	buf_done(&code);

@@ -54,6 +54,30 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	[[ $stderr == *"held by an enclosing command, and is released only when"* ]]
 }
 
+@test "a script ends although the messages of hold go into a pipe for which it waits" {
+	local shell call
+	for shell in bash dash; do
+		for call in 'main 2>&1 | tee log' 'out=$(main 2>&1); echo "$out"'; do
+			run -0 timeout 60 $shell -c \
+			    'main() { eval "$(dlock hold job --pid $$)"; echo worked; }; '"$call"
+			[ "$output" = worked ]
+			wait_for 60 is_free
+		done
+	done
+}
+
+@test "a lost lock is reported on the script's own stderr if hold has left a pipe" {
+	run_script <<-'END'
+	lock=$(dlock hold job --pid $$ 2>&1) && eval "$lock"
+	touch locked
+	exec sleep 1000
+	END
+	wait_for 60 test -e locked
+	dlock release --force job --why test
+	wait_for 60 ended_pid $script
+	wait_for 60 has_line err "lost 'job'"
+}
+
 @test "a script does not run without its lock: it exits with the status of hold" {
 	local answer
 	hold job

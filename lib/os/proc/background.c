@@ -1,11 +1,18 @@
 #include "os/proc/background.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
+#include <stdio.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
+#include "os/file.h"
 #include "os/linux.h"
+#include "os/proc/detached.h"
+#include "os/wait.h"
 
 /* The parent may have died before prctl() asked for a signal at its death. */
 static void become_child(pid_t parent, int out)
@@ -46,4 +53,40 @@ int background_detach(struct err *e)
 	prctl(PR_SET_PDEATHSIG, 0);
 	(void)setsid();
 	return dup2(0, 1) < 0 ? err_sys(e, "close stdout") : 0;
+}
+
+bool background_borrow_stderr(pid_t pid)
+{
+	char path[32];
+	struct err ignored;
+	bool is_done;
+	int fd;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)pid);
+	fd = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+	/* A socket, such as that of the journal, cannot be opened by its name. */
+	if (fd < 0) {
+		const int pidfd = wait_open_pid(pid, &ignored);
+
+		fd = (int)syscall(SYS_pidfd_getfd, pidfd, STDERR_FILENO, 0);
+		file_close(&io_os, pidfd);
+	}
+	is_done = fd >= 0 && dup2(fd, STDERR_FILENO) >= 0;
+	file_close(&io_os, fd);
+	return is_done;
+}
+
+void background_leave_stderr_pipe(pid_t script)
+{
+	char path[32];
+	struct stat ours, theirs = {0};
+
+	if (fstat(STDERR_FILENO, &ours) < 0 || !(S_ISFIFO(ours.st_mode) || S_ISSOCK(ours.st_mode)))
+		return;
+	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)script);
+	if (stat(path, &theirs) < 0 && errno == EACCES)
+		return;
+	if ((theirs.st_dev != ours.st_dev || theirs.st_ino != ours.st_ino) &&
+	    !background_borrow_stderr(script))
+		(void)detached_drop_stream(STDERR_FILENO);
 }

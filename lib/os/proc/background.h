@@ -13,6 +13,7 @@
 #ifndef SHOAL_OS_PROC_BACKGROUND_H
 #define SHOAL_OS_PROC_BACKGROUND_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/err.h"
@@ -29,5 +30,15 @@ pid_t background_fork(int *ret_fd, struct err *e);
  * the result.
  */
 int background_detach(struct err *e);
+
+/* Replaces standard error by that of another process.  Returns false if we may not use it. */
+bool background_borrow_stderr(pid_t pid);
+
+/*
+ * If standard error is a pipe that the script does not have as its own standard error, switches to
+ * that of the script.  The script may be waiting for the pipe's reader, as in `main 2>&1 | tee`, so
+ * a process that waits for the script must not keep the pipe open.
+ */
+void background_leave_stderr_pipe(pid_t script);
 
 #endif
