@@ -8,6 +8,7 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/backoff.h"
 #include "crashes.h"
@@ -25,6 +26,7 @@
 #include "supervise.h"
 #include "target.h"
 #include "tool/ci.h"
+#include "tool/opt.h"
 #include "tool/out.h"
 #include "tool/store/inherited_store.h"
 
@@ -260,6 +262,24 @@ static bool acquire_unless_slot_done(struct lock_set *set, struct round_result *
 	return locks == LOCK_SET_HELD && state == SLOT_DUE;
 }
 
+/*
+ * Detects `dlock NAME -n COMMAND` and `dlock run NAME -- COMMAND`, which would wait for the lock
+ * before they fail.  Any other missing program may still be installed by the current holder.
+ */
+static int check_command_position(const struct dlock_job *job, struct err *e)
+{
+	char *const *command = job->command;
+	bool has_verb;
+
+	if (job->pid > 0)
+		return 0;
+	has_verb = strcmp(job->names.name[0], "run") == 0 && command[1] != NULL &&
+	           strcmp(command[1], "--") == 0;
+	if ((!has_verb && command[0][0] != '-') || opts_is_program(command[0]))
+		return 0;
+	return err_set(e, PROC_NOT_FOUND, "run '%s': %s", command[0], strerror(ENOENT));
+}
+
 static void run_lock_round(struct dlock_job *job, const struct store_target *target,
                            struct round_result *end)
 {
@@ -268,7 +288,7 @@ static void run_lock_round(struct dlock_job *job, const struct store_target *tar
 	struct err e;
 
 	set->slot = job->slot_ns != 0 ? current_time_slot(job) : 0;
-	if (lock_set_open(set, job, target, &e) < 0) {
+	if (check_command_position(job, &e) < 0 || lock_set_open(set, job, target, &e) < 0) {
 		set_round_error(end, &e);
 	} else if (acquire_unless_slot_done(set, end)) {
 		if (all_held_by_parent(set))

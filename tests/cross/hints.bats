@@ -98,6 +98,7 @@ no_hint_on_terminal() {
 	needs_terminal
 	hints_on_terminal 127 "'dlock release'" 'dlock unlock no-such-program'
 	hints_on_terminal 127 'options belong before' 'dlock job -n true'
+	hints_on_terminal 127 'no verb is needed' 'dlock run job -- true'
 }
 
 @test "on a terminal, evlog append -x 0 to a new stream suggests -x none" {

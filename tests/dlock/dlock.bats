@@ -417,3 +417,13 @@ teardown() { dlock_teardown; }
 		jq -e '.command | endswith("\u20ac")' <<<"$output"
 	done
 }
+
+@test "a misplaced option or the verb run fails without waiting for the lock" {
+	hold job
+	run -127 timeout 60 dlock job -n true
+	[[ $output == "dlock: run '-n': No such file or directory" ]]
+	run -127 dlock run timeout 60 dlock --no-reenter run backup -- true
+	[[ $output == "dlock: run 'backup': No such file or directory" ]]
+	run -0 dlock run env -- echo ran
+	[ "$output" = ran ]
+}
