@@ -27,25 +27,11 @@ PATH+=:$(realpath "${BASH_SOURCE[0]%/*}/../../..")/build/consul/bin # from make 
 # PostgreSQL is slow to create, so the tests of a file share a server.
 setup_file() {
 	[[ ${BATS_TEST_FILENAME##*/} == dlock-@(postgres|pgbouncer)* ]] || return 0
-	is_postgres_test_due || return 0
 	# Locks must not depend on the defaults of a session.
 	postgres_start default_transaction_isolation=serializable synchronous_commit=off
 	[[ ${BATS_TEST_FILENAME##*/} != dlock-pgbouncer* ]] || pgbouncer_start
 }
 teardown_file() { postgres_stop; }
-
-# is_postgres_test_due [DESCRIPTION]: succeeds if the test should run on PostgreSQL.  Without SOAK,
-# that holds only for the PostgreSQL tests, the tests of the verbs that list locks, and a test of
-# each kind of lock.  Most other tests are slow, because they wait for leases.
-is_postgres_test_due() {
-	[ -z "${SOAK-}" ] || return 0
-	case ${BATS_TEST_FILENAME##*/} in
-	dlock-postgres-store.bats) ;;
-	dlock-postgres-look.bats) [[ ${1-} != *lease* ]] ;;
-	dlock-postgres.bats) [[ $# -eq 0 || $1 == @(-s |--holders |--fair:|--once |a lost )* ]] ;;
-	*) false ;;
-	esac
-}
 
 dlock_setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
@@ -208,8 +194,6 @@ etcd_call() { curl -sS --unix-socket client:0 "http://localhost/v3/$1" -d "$2" 2
 # proxy, so killing or stopping it does not affect the next test.
 connect_postgres() {
 	local address=${POSTGRES_URL-}
-	is_postgres_test_due "$BATS_TEST_DESCRIPTION" ||
-	    skip "by design: the full matrix of PostgreSQL needs SOAK=1"
 	store=postgres
 	address=${address#*@}
 	mkfifo server.commands

@@ -8,15 +8,8 @@ source "${BASH_SOURCE[0]%/*}/../../dlock/lib/dlock.bash"
 # These two functions replace those of dlock.bash, which know only the suites of dlock.
 setup_file() {
 	[[ ${BATS_TEST_FILENAME##*/} == guard-@(postgres|pgbouncer).bats ]] || return 0
-	is_postgres_test_due || return 0
 	postgres_start
 	[[ ${BATS_TEST_FILENAME##*/} != guard-pgbouncer.bats ]] || pgbouncer_start
-}
-is_postgres_test_due() {
-	[ -z "${SOAK-}" ] || return 0
-	# Tests of an unreachable server are left out, because they mostly wait for timeouts.
-	[[ ${BATS_TEST_FILENAME##*/} == guard-postgres.bats &&
-	    ${BATS_TEST_DESCRIPTION-} != *@('after 5 seconds'|'backoff retries') ]]
 }
 start_postgres() { connect_postgres; }
 start_pgbouncer() { connect_postgres; }
