@@ -137,7 +137,9 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	serve_from mon
 	run ! vigil run backup 24h -- false
 	check
+	[ "$(states)" = 'backup FAILED' ]
 	vigil forget -s "$at" --host db1
+	[ "$(json '.list | length')" -eq 0 ]
 	check
 	[ "$(states)" = 'backup FAILED' ]
 }
