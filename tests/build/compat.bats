@@ -14,7 +14,7 @@ setup() {
 	cp -r "$root"/{.gitignore,scripts} .
 	cp "$root/tests/run" tests
 	cp "$root/tests/lib/choose.bash" tests/lib
-	cp "$root/$releases"/*.py $releases
+	cp "$root/$releases"/{*.py,omitted-tests} $releases
 	write_tests
 	install_tool 'echo hello; exit 64'
 	release 0.9.0
@@ -88,6 +88,14 @@ save_patch() { # SED-SCRIPT REASON
 	[ "$(RELEASE=0.9.0 TEST=page scripts/compat list)" = '0.9.0 tool/a.bats: page' ]
 	TEST=missing run -66 scripts/compat
 	RELEASE=0.8.0 run -66 scripts/compat
+}
+
+@test "the tests in omitted-tests do not run, and the other tests of their files do" {
+	install_tool 'echo goodbye; exit 64'
+	rm tests/tool/a.bats
+	echo 'tool/a.bats: (other|pa)' >>"$releases"/omitted-tests
+	[ "$(scripts/compat list)" = '0.9.0 tool/a.bats: status (\$?)' ]
+	TEST=page run -66 scripts/compat
 }
 
 @test "a patch changes one assertion, and the rest of the test still runs" {

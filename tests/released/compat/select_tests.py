@@ -9,6 +9,7 @@ Two tests in files of the same name are identical if these parts are equal, apar
 - each file or directory that this code names relative to its own location.
 
 TEST instead selects all tests of the matching files, or else the tests with matching names.
+The tests in the file omitted-tests are never selected.
 """
 import functools
 import hashlib
@@ -123,6 +124,11 @@ def select_matching(tree, names, pattern):
     return by_file or [(name, test) for name, test in tests if re.search(pattern, test)]
 
 
+def read_omitted_patterns():
+    lines = Path(__file__).with_name("omitted-tests").read_text().splitlines()
+    return [re.compile(line) for line in lines if line and not line.startswith("#")]
+
+
 def main(tree, *newer_trees):
     # The files in tests/build run no program, and those in tests/released need older programs.
     names = [
@@ -134,8 +140,11 @@ def main(tree, *newer_trees):
         selected = select_matching(tree, names, pattern)
     else:
         selected = select_changed(tree, names, newer_trees)
+    omitted = read_omitted_patterns()
     for name, test in selected:
-        print(f"{name}: {test}")
+        line = f"{name}: {test}"
+        if not any(pattern.match(line) for pattern in omitted):
+            print(line)
 
 
 main(*(Path(argument).resolve() for argument in sys.argv[1:]))
