@@ -316,13 +316,14 @@ endif
 
 # These suites keep their usual number of rounds, because their long forms overload two cores.
 redis_soaked := ^(dlock|guard|dcache|net)/servers/.*(redis|sentinel|cluster)
+redis_failovers := net/servers/soak/failovers
 soak-redis: deps deps-servers	## all forms of Redis, with each installed version
 	@for server in $$(command -v redis-server) $(abspath $(wildcard \
 	    build/redis/bin/redis-server build/valkey/bin/valkey-server)); do \
 	    export REDIS_SERVER=$$server; $$server --version || exit; \
 	    $(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,$(redis_soaked)) || \
 	        exit; \
-	    $(MAKE) --no-print-directory run-check SOAK=1 TEST=net/servers/soak/failovers || exit; \
+	    $(MAKE) --no-print-directory run-check SOAK=1 TEST=$(redis_failovers) || exit; \
 	done
 
 # The demo's programs are linked with a part of the library.  A later `make` reuses the objects.
