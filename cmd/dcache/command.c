@@ -14,6 +14,7 @@
 #include "tool/exit_status.h"
 #include "tool/tool.h"
 #include "tool/wrap/due_env.h"
+#include "tool/wrap/job_notice.h"
 
 /* Time for which a renewal of the lease may delay the command's output. */
 #define RENEW_NS     (100 * CLOCK_NS_PER_MS)
@@ -53,7 +54,8 @@ static int open_output_capture(const struct command_spec *spec, struct relay *r,
 	return spec->captures ? relay_open(r, e) : 0;
 }
 
-static int start_cached_command(const struct command_spec *spec, struct command *c, struct err *e)
+static int start_cached_command(const struct command_spec *spec, struct command *c,
+                                const struct job_listener *skips, struct err *e)
 {
 	const struct proc_fd input = {spec->in, STDIN_FILENO};
 	struct buf mark = {0};
@@ -71,9 +73,14 @@ static int start_cached_command(const struct command_spec *spec, struct command 
 	if (spec->end_ns != 0)
 		tool_put_boot_timeout(&timeout, spec->end_ns, spec->kill_after_ns);
 	if (buf_ok(&mark, e) == 0 && buf_ok(&results, e) == 0 && buf_ok(&timeout, e) == 0) {
-		const char *env[] = {mark.data, results.data, NULL, NULL};
+		const char *env[5] = {mark.data};
+		size_t count = 1;
 
-		env[results.data != NULL ? 2 : 1] = timeout.data;
+		if (results.data != NULL)
+			env[count++] = results.data;
+		if (skips->fd >= 0)
+			env[count++] = skips->variable;
+		env[count] = timeout.data;
 		c->spec.env = env;
 		c->spec.fds = &input;
 		c->spec.fd_count = spec->in != STDIN_FILENO;
@@ -109,14 +116,18 @@ void renew_lease_if_due(struct cache *lease)
 		(void)lease->store->renew(lease, find_renewal_deadline(lease), &ignored);
 }
 
-static int wait_and_renew_lease(struct command *c, struct cache *lease, struct err *e)
+static int wait_and_renew_lease(struct command *c, struct cache *lease, struct job_listener *skips,
+                                struct err *e)
 {
+	struct pollfd notices = {.fd = skips->fd, .events = POLLIN};
 	enum command_event event;
 
 	do {
 		renew_lease_if_due(lease);
 		c->alarm_ns = lease != NULL ? lease->renew_at_ns : 0;
-		event = command_wait(c, NULL, 0, WAIT_FOREVER, e);
+		event = command_wait(c, &notices, 1, WAIT_FOREVER, e);
+		if (notices.revents != 0)
+			job_listener_read(skips);
 	} while (event == COMMAND_READY);
 	return event == COMMAND_ENDED ? 0 : -1;
 }
@@ -161,6 +172,7 @@ void run_cached_command(const struct command_spec *spec, struct command_end *ret
 	char mark[ID_HEX_LEN + 1] = "";
 	struct sig sig = {.fd = -1};
 	struct command c = wrapped_command(spec->argv, &sig);
+	struct job_listener skips = {.fd = -1, .is_cache = true};
 
 	*ret = (struct command_end){0};
 	wrapped_ignore_write_signals();
@@ -177,15 +189,19 @@ void run_cached_command(const struct command_spec *spec, struct command_end *ret
 		c.spec.kill_after_ms = (int)(spec->kill_after_ns / CLOCK_NS_PER_MS) + 1;
 		c.spec.stop_signal = tool_due_signal(time_limit_due_ns());
 	}
+	if (spec->captures && job_find_skipping_tool(spec->argv) != NULL)
+		job_listener_open(&skips);
 	ret->ran = open_output_capture(spec, &ret->output, &ret->why) == 0 &&
-	           start_cached_command(spec, &c, &ret->why) == 0;
-	ret->ran = ret->ran && wait_and_renew_lease(&c, spec->lease, &ret->why) == 0;
+	           start_cached_command(spec, &c, &skips, &ret->why) == 0;
+	ret->ran = ret->ran && wait_and_renew_lease(&c, spec->lease, &skips, &ret->why) == 0;
+	job_listener_close(&skips);
 	ret->guard_pid = c.proc.ended ? c.proc.watchdog_pid : 0;
 	command_done(&c);
 	ret->status = wrapped_end_of(&c).status;
 	ret->signal = wrapped_end_of(&c).signal;
 	ret->timed_out = c.timed_out;
 	ret->stopped = c.stop_request != 0;
+	ret->skipped = job_was_own_skip(&skips.evidence, spec->argv, ret->status);
 	ret->took_ns = c.took_ns;
 	/*
 	 * Restore the usual effect of signals, since there is no command left to forward them to.

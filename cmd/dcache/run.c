@@ -17,6 +17,7 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "tool/ci.h"
+#include "tool/wrap/job_notice.h"
 
 #define STALE_NS       (86400 * CLOCK_NS_PER_SEC)
 #define RESERVE_MIN_NS (200 * CLOCK_NS_PER_MS)
@@ -206,6 +207,8 @@ static int pass_on_command_result(struct cache_run *r)
 		tool_fail(&end->why);
 	}
 	result = flush_command_output(end);
+	if (end->skipped) /* An enclosing dcache must not store the skip either. */
+		job_notice_own_skip(result.status);
 	if (end->timed_out)
 		tool_warn("'%s' was stopped to meet the deadline", r->command[0]);
 	write_cache_final_status(r, "command", result.status);

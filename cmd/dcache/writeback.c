@@ -115,7 +115,9 @@ void writeback_start(struct cache_run *r, bool succeeded)
 	    outputs_pack(&r->cache_key.outputs, r->cache, &r->packed, &r->packed_as,
 	                 &r->not_cached) < 0)
 		r->end.uncacheable = r->not_cached.msg;
-	if (r->end.uncacheable != NULL && (succeeded || r->end.output.overflow.code == EPIPE))
+	/* A skip is routine for a cron job, and a warning would be mailed each time. */
+	if (r->end.uncacheable != NULL && (succeeded || r->end.output.overflow.code == EPIPE) &&
+	    (!r->end.skipped || ci_has_log()))
 		tool_warn("the result is not cached: %s", r->end.uncacheable);
 	/* A background refresh delays no caller, so it writes the result itself. */
 	if (r->state.rules.background || !fork_writeback(&k))

@@ -48,8 +48,10 @@ void verdict_send(struct chain *c, const struct guard_result *end)
 
 	if (!c->has_listener)
 		return;
-	if (end->skip != SKIP_NONE || (!end->ran && !end->stopped))
+	if (end->skip != SKIP_NONE || (!end->ran && !end->stopped)) {
 		add_refusal(c, end);
+		job_notice_own_skip(end->status);
+	}
 	v = job_verdict_of(&c->evidence, end->status);
 	job_notice_verdict(&v);
 }

@@ -23,18 +23,18 @@
 #define LAST_READ_MAX    65536
 #define COMMAND_LINE_MAX ((size_t)8 << 20)
 
-enum recipient { TO_WRAPPER, TO_VIGIL, RECIPIENTS };
+enum recipient { TO_WRAPPER, TO_VIGIL, TO_CACHE, RECIPIENTS };
 
 static bool is_unreachable[RECIPIENTS];
 static uint32_t problem_count;
 
 /*
- * Returns the recipient's address within $VIGIL_NOTICE (ADDRESS_LEN bytes, not terminated), or NULL
+ * Returns the recipient's address within its variable (ADDRESS_LEN bytes, not terminated), or NULL
  * if there is no valid address.
  */
 static const char *find_address(enum recipient to)
 {
-	const char *value = tool_env(JOB_NOTICE_VARIABLE);
+	const char *value = tool_env(to == TO_CACHE ? JOB_CACHE_VARIABLE : JOB_NOTICE_VARIABLE);
 
 	if (value != NULL && to == TO_VIGIL && (value = strchr(value, ',')) != NULL)
 		value++;
@@ -92,7 +92,30 @@ static void send_notice(enum recipient to, const struct job_notice *n)
 
 bool job_notice_has_listener(void)
 {
-	return is_listening(TO_WRAPPER);
+	return is_listening(TO_WRAPPER) || is_listening(TO_CACHE);
+}
+
+/* Returns the job_line_hash() of this process, or 0 if it is unknown. */
+static uint32_t hash_own_command_line(void)
+{
+	struct buf line = {0};
+	struct err ignored;
+	uint32_t hash = 0;
+
+	if (file_read(AT_FDCWD, "/proc/self/cmdline", COMMAND_LINE_MAX, &line, &ignored) == 0)
+		hash = job_line_hash(buf_span(&line));
+	buf_done(&line);
+	return hash;
+}
+
+void job_notice_own_skip(int exit_status)
+{
+	struct job_notice n = {.kind = JOB_OWN_SKIP};
+
+	if (find_address(TO_CACHE) == NULL)
+		return;
+	n.number = job_skip_hash(hash_own_command_line(), exit_status);
+	send_notice(TO_CACHE, &n);
 }
 
 void job_notice_skipped(enum skip_reason reason, int exit_status, const char *detail)
@@ -101,6 +124,8 @@ void job_notice_skipped(enum skip_reason reason, int exit_status, const char *de
 	                                             .number = (uint32_t)exit_status,
 	                                             .label = span_str(skip_reason_name(reason)),
 	                                             .text = span_str(detail)});
+	if (reason != SKIP_STALE)
+		job_notice_own_skip(exit_status);
 }
 
 void job_notice_admitted(void)
@@ -110,15 +135,9 @@ void job_notice_admitted(void)
 
 void job_notice_not_started(void)
 {
-	struct buf line = {0};
-	struct err ignored;
-
-	if (find_address(TO_WRAPPER) != NULL &&
-	    file_read(AT_FDCWD, "/proc/self/cmdline", COMMAND_LINE_MAX, &line, &ignored) == 0)
-		send_notice(TO_WRAPPER,
-		            &(struct job_notice){.kind = JOB_NOT_STARTED,
-		                                 .number = job_line_hash(buf_span(&line))});
-	buf_done(&line);
+	if (find_address(TO_WRAPPER) != NULL)
+		send_notice(TO_WRAPPER, &(struct job_notice){.kind = JOB_NOT_STARTED,
+		                                             .number = hash_own_command_line()});
 }
 
 void job_notice_verdict(const struct job_verdict *v)
@@ -171,8 +190,11 @@ static void put_variable(struct job_listener *l, const char *name)
 	const char *vigil = l->on_problem != NULL ? own : find_address(TO_VIGIL);
 
 	snprintf(own, sizeof(own), "%s:%s", name, l->secret);
-	snprintf(l->variable, sizeof(l->variable), "%s=%s%s%.*s", JOB_NOTICE_VARIABLE, own,
-	         vigil != NULL ? "," : "", (int)ADDRESS_LEN, vigil != NULL ? vigil : "");
+	if (l->is_cache)
+		snprintf(l->variable, sizeof(l->variable), "%s=%s", JOB_CACHE_VARIABLE, own);
+	else
+		snprintf(l->variable, sizeof(l->variable), "%s=%s%s%.*s", JOB_NOTICE_VARIABLE, own,
+		         vigil != NULL ? "," : "", (int)ADDRESS_LEN, vigil != NULL ? vigil : "");
 }
 
 void job_listener_open(struct job_listener *l)
@@ -182,8 +204,10 @@ void job_listener_open(struct job_listener *l)
 	struct sockaddr_un at;
 	struct err ignored;
 
-	*l = (struct job_listener){
-	    .fd = -1, .variable = JOB_NOTICE_VARIABLE, .on_problem = l->on_problem};
+	*l = (struct job_listener){.fd = -1,
+	                           .variable = JOB_NOTICE_VARIABLE,
+	                           .on_problem = l->on_problem,
+	                           .is_cache = l->is_cache};
 	if (rand_bytes(random, sizeof(random), &ignored) < 0)
 		return;
 	id_put_hex(name, random);

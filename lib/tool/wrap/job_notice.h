@@ -8,7 +8,8 @@
  *
  * Wrappers nest: each one listens to its own command, and reports one verdict
  * (tool/wrap/job_verdict.h) to the next.  Problems go straight to the nearest vigil run, whose
- * address follows after a comma.
+ * address follows after a comma.  A wrapper's own skip also goes straight to the nearest dcache,
+ * whose address is in DCACHE_NOTICE, so that dcache takes no notice away from other wrappers.
  *
  * Sending never fails.  Without a listener it does nothing.  If a listener does not read, a process
  * waits for it once, for at most a second, and then stops sending to it.
@@ -23,16 +24,20 @@
 #include "tool/wrap/job_verdict.h"
 
 #define JOB_NOTICE_VARIABLE "VIGIL_NOTICE"
+#define JOB_CACHE_VARIABLE  "DCACHE_NOTICE"
 /* vigil run sets this variable if its command is shoal doctor, and not a script that calls it. */
 #define JOB_DOCTOR_VARIABLE "VIGIL_DOCTOR"
 
 /* ---- Sending. */
 
-/* Returns true if a wrapper around this process listens for verdicts. */
+/* Returns true if a wrapper around this process listens for verdicts or skips. */
 bool job_notice_has_listener(void);
 
 /* Reports that the command was not run, and that this process will exit with exit_status. */
 void job_notice_skipped(enum skip_reason reason, int exit_status, const char *detail);
+
+/* Reports a skip only to dcache.  job_notice_skipped() includes this notice. */
+void job_notice_own_skip(int exit_status);
 
 /*
  * Reports that the calling script was granted the lock or the permission to proceed that it
@@ -73,6 +78,8 @@ struct job_listener {
 	 * an outer wrapper.
 	 */
 	void (*on_problem)(struct job_listener *l, const struct job_notice *n);
+	/* Set before job_listener_open() to get only JOB_OWN_SKIP, through JOB_CACHE_VARIABLE. */
+	bool is_cache;
 };
 
 /*

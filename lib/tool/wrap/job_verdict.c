@@ -16,6 +16,7 @@ static const char *const kind_names[JOB_NOTICE_KINDS] = {
     [JOB_SKIPPED] = "skipped",
     [JOB_ADMITTED] = "admitted",
     [JOB_NOT_STARTED] = "not-started",
+    [JOB_OWN_SKIP] = "own-skip",
     [JOB_PROBLEM] = "problem",
     [JOB_PARTIAL_PROBLEM] = "partial-problem",
     [JOB_PROBLEMS_DONE] = "problems-done",
@@ -154,6 +155,8 @@ void job_evidence_add(struct job_evidence *ev, const struct job_notice *n)
 		add_skip(ev, n);
 	if (n->kind == JOB_NOT_STARTED)
 		ev->unstarted_hash = n->number;
+	if (n->kind == JOB_OWN_SKIP)
+		ev->own_skip_hash = n->number;
 	if (n->kind == JOB_ADMITTED) {
 		ev->has_tempfail = ev->has_given_up = false;
 		ev->unstarted_hash = 0;
@@ -235,17 +238,47 @@ static char *const *skip_idle_wrapper(char *const *command)
 	return *word != NULL ? word : command;
 }
 
-bool job_started_nothing(const struct job_evidence *ev, char *const *command)
+/* Returns the job_line_hash() that a process with these arguments computes for itself. */
+static uint32_t hash_command(char *const *command)
 {
 	uint32_t crc = 0;
 
+	for (; *command != NULL; command++)
+		crc = crc32c(crc, *command, strlen(*command) + 1);
+	return crc | 1;
+}
+
+bool job_started_nothing(const struct job_evidence *ev, char *const *command)
+{
 	if (ev->unstarted_hash == 0)
 		return false;
 	while (skip_idle_wrapper(command) != command)
 		command = skip_idle_wrapper(command);
-	for (; *command != NULL; command++)
-		crc = crc32c(crc, *command, strlen(*command) + 1);
-	return (crc | 1) == ev->unstarted_hash;
+	return hash_command(command) == ev->unstarted_hash;
+}
+
+uint32_t job_skip_hash(uint32_t line_hash, int status)
+{
+	return crc32c(line_hash, &status, sizeof(status)) | 1;
+}
+
+char *const *job_find_skipping_tool(char *const *words)
+{
+	static const char *const tools[] = {"backoff",  "breaker", "bulkhead",  "dcache",
+	                                    "deadline", "dlock",   "ratelimit", NULL};
+
+	while (*words != NULL && !is_program_in(*words, tools))
+		words++;
+	return *words != NULL ? words : NULL;
+}
+
+bool job_was_own_skip(const struct job_evidence *ev, char *const *command, int status)
+{
+	for (; ev->own_skip_hash != 0 && (command = job_find_skipping_tool(command)) != NULL;
+	     command++)
+		if (job_skip_hash(hash_command(command), status) == ev->own_skip_hash)
+			return true;
+	return false;
 }
 
 struct job_notice job_verdict_notice(const struct job_verdict *v)

@@ -33,6 +33,8 @@ enum job_notice_kind {
 	JOB_ADMITTED,
 	/* A wrapper ends without having started any command; `number` is its job_line_hash(). */
 	JOB_NOT_STARTED,
+	/* A wrapper has itself skipped its command; `number` is its job_skip_hash(). */
+	JOB_OWN_SKIP,
 	JOB_PROBLEM,
 	JOB_PARTIAL_PROBLEM,
 	JOB_PROBLEMS_DONE, /* `number` is the length of the list */
@@ -78,6 +80,7 @@ struct job_evidence {
 	/* The detail of a SKIP_STALE, which no other notice cancels, or "". */
 	char stale_detail[JOB_DETAIL_MAX + 1];
 	uint32_t unstarted_hash; /* The number of the last JOB_NOT_STARTED, or 0. */
+	uint32_t own_skip_hash;  /* The number of the last JOB_OWN_SKIP, or 0. */
 	/* Bit n is set if a wrapper skipped its command and exited with status n. */
 	uint8_t skip_statuses[32];
 	/*
@@ -112,6 +115,19 @@ uint32_t job_line_hash(struct span arguments);
  * other work.  The process id could not show that difference, since a script can end with exec.
  */
 bool job_started_nothing(const struct job_evidence *ev, char *const *command);
+
+/* Returns a nonzero hash of a wrapper's job_line_hash() and of its exit status. */
+uint32_t job_skip_hash(uint32_t line_hash, int status);
+
+/* Returns `words` from the first word that names a tool that can skip a command, or NULL. */
+char *const *job_find_skipping_tool(char *const *words);
+
+/*
+ * Returns true if `command` has ended with the skip of a wrapper whose command line is the end of
+ * its own.  A wrapper inside a script has another command line.  The statuses have to match too,
+ * because a retry may have run the command after the skip.
+ */
+bool job_was_own_skip(const struct job_evidence *ev, char *const *command, int status);
 
 /* Returns the notice that reports a verdict.  It points into *v. */
 struct job_notice job_verdict_notice(const struct job_verdict *v);
