@@ -296,6 +296,13 @@ static const char *innermost_command_name(char *const *words)
 	return name;
 }
 
+static const char *advice_for_pipe(const struct retry_loop *t, const struct input_pipe *p)
+{
+	return p->fd == t->in.fd
+	           ? "add </dev/null if that input is not meant for it, or use --stdin"
+	           : "use a file";
+}
+
 /*
  * Counts the final decision, and sets the message that explains why backoff gave up.  If only one
  * attempt was allowed, the exit status is explanation enough.
@@ -320,10 +327,7 @@ static void record_final_decision(const struct retry_loop *t, enum retry_decisio
 		    ret, name,
 		    "'%s' has failed with exit status %d on attempt %u, and is not retried "
 		    "because it has consumed its input from a pipe; %s",
-		    command, ret->status, tries,
-		    t->exhausted->fd == t->in.fd
-			? "add </dev/null if that input is not meant for it, or use --stdin"
-			: "use a file");
+		    command, ret->status, tries, advice_for_pipe(t, t->exhausted));
 	if (decision == RETRY_NO_BUDGET)
 		guard_result_set_message(ret, name,
 		                         "'%s' has failed with exit status %d on attempt %u, and "
@@ -401,6 +405,22 @@ static void print_first_error(const struct retry_loop *t)
 	}
 }
 
+/* Without this warning, the user would learn only from a failure that a retry lacks its input. */
+static void warn_about_unrepeatable_input(const struct retry_loop *t)
+{
+	const struct retry_rules *rules = &t->b->rules;
+	const bool can_retry = rules->tries_max != 1 && rules->for_ns > rules->min_ns;
+	const struct input_pipe *p;
+
+	if (!can_retry || t->c->status.fd == STDERR_FILENO || !ci_has_log() ||
+	    (p = retry_input_find_exhausted(&t->in)) == NULL)
+		return;
+	tool_set_name(t->b->link.name);
+	tool_warn("'%s' has succeeded, but a retry could not have read its input from a pipe "
+	          "again; %s",
+	          innermost_command_name(t->c->command), advice_for_pipe(t, p));
+}
+
 static int retry_until_done(struct retry_loop *t, struct guard_result *ret, struct err *e)
 {
 	for (;;) {
@@ -470,5 +490,7 @@ void run_backoff(struct chain *c, struct chain_link *l, struct guard_result *ret
 		chain_flush_output(c, &t.out, ret);
 	if (t.has_other_error && ret->status != TOOL_OK && !ret->stopped)
 		print_first_error(&t);
+	if (t.state.tries == 1 && ret->status == TOOL_OK && !ret->stopped)
+		warn_about_unrepeatable_input(&t);
 	retry_input_close(&t.in);
 }

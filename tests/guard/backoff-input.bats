@@ -1,7 +1,9 @@
 # Tests the input that the retries of backoff(1) get from pipes and here-documents.
 # shellcheck disable=SC2016 # the inner shells expand the variables
+# shellcheck disable=SC2030,SC2031 # each test sets CI for itself
 
 load lib/guard
+load ../lib/terminal
 
 setup() {
 	guard_setup
@@ -146,4 +148,64 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 		[ "$(cat)" = 3 ]
 	} <ids
 	[ "$({ third_succeeds 'read x; echo $x' && cat; } <ids | paste -sd ' ')" = '1 2 3' ]
+}
+
+# bats test_tags=quick
+@test "in CI, a first attempt that succeeds after reading an open pipe gets one line of advice" {
+	export CI=true
+	# This input exceeds 1 MiB, because backoff may be able to replay a shorter input.
+	run -0 --separate-stderr backoff -- wc -l < <(seq 500000)
+	[[ $output == 500000 && ${#stderr_lines[@]} == 1 ]]
+	[[ $stderr == "backoff: 'wc' has succeeded, but "*'use --stdin' ]]
+	run -0 backoff -- sh -c 'echo >go; cat' < <(read -r _ <go; echo late)
+	[[ $output == late*'use --stdin' ]]
+	run -0 backoff -- wc -l <(seq 500000)
+	[[ $output == 500000*'use a file' ]]
+}
+
+@test "the advice for an open pipe appears on a terminal, but not under cron" {
+	run -0 env -i PATH="$PATH" sh -c 'seq 500000 | backoff -- wc -l'
+	[ "$output" = 500000 ]
+	terminal_start 'seq 500000 | env -i PATH="$PATH" backoff -- wc -l'
+	script_ends_with 0
+	terminal_close
+	grep -q 'use --stdin' screen
+}
+
+@test "there is no advice if a retry would get the whole input, or if there can be no retry" {
+	export CI=true
+	for options in --stdin '-n 1' '--for 0' '--for 1s --fixed-delay 2s'; do
+		# shellcheck disable=SC2086 # a list of words
+		run -0 backoff $options -- wc -l < <(seq 500000)
+		[ "$output" = 500000 ]
+	done
+	seq 3 >file
+	exec {fd}< <(seq 3)
+	wait $!
+	{
+		backoff -- cat <file
+		backoff -- cat <&"$fd"
+		backoff -- cat <<<"$(seq 3)"
+		backoff -- sh -c 'echo >go; cat' < <(read -r _ <go)
+		backoff -- true < <(seq 500000)
+	} >/dev/null 2>err
+	[ ! -s err ]
+}
+
+@test "there is no advice for a pipe that an enclosing loop reads" {
+	mkfifo ended
+	cat >job <<-'END'
+	seq 20 | while read -r _; do backoff -- true; done
+	{ echo 1; read -r _ <go; } | while read -r _; do backoff -- sh -c 'echo >go'; done
+	{ echo 1; read -r _ <go; echo 2; } | {
+		while read -r n; do
+			[ "$n" = 1 ] || continue
+			backoff -- sh -c 'echo >go; read -r _ <ended' <&0 &
+		done
+		echo >ended
+		wait
+	}
+	END
+	run -0 env CI=true bash job
+	[ -z "$output" ]
 }
