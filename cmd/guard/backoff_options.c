@@ -201,7 +201,7 @@ static int backoff_main(struct opts *o)
 }
 
 static const struct hint hints[] = {
-    {NULL, "--retries|--tries|--times|--attempts|-t", "use -n"},
+    {NULL, "--retry|--retries|--tries|--times|--attempts|-t", "use -n"},
     {NULL, "--max-delay", "use --cap"},
     {NULL, "--timeout", "use --for, or run the command with deadline"},
     {0},

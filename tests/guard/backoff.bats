@@ -178,11 +178,18 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	backoff --stdin -- touch ran <in 3>&- &
 	pid=$!
 	exec 5>in
-	echo >&5
+	# This exceeds the pipe buffer, so once it is written, backoff is reading and handles TERM.
+	head -c 2000000 /dev/zero >&5
 	kill "$pid"
+	wait_for 60 has_ended "$pid"
 	exits_with 143 wait "$pid"
 	exec 5>&-
 	[ ! -e ran ]
+}
+
+@test "the usage error for curl's option --retry recommends -n" {
+	run -64 backoff --retry 3 -- true
+	[[ $output == *'(use -n)'* && $output != *--retry-after* ]]
 }
 
 @test "--budget: callers that share a budget retry only a fraction of their calls" {
