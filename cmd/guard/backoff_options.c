@@ -1,6 +1,7 @@
 /* backoff_options: parses the command line of backoff. */
 #include "backoff.h"
 #include "os/clock.h"
+#include "streams.h"
 
 #define TRIES    5
 #define DELAY_NS CLOCK_NS_PER_SEC
@@ -43,23 +44,6 @@ static const struct opt options[] = {
     {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
     {0},
 };
-
-static void parse_on_output_option(struct backoff_link *b, const struct opts *o)
-{
-	char why[128];
-	int r;
-
-	if (b->rules.on_output) {
-		tool_warn("only the last --on-output counts; write one pattern, as in 'a|b'");
-		regfree(&b->pattern);
-	}
-	r = regcomp(&b->pattern, o->arg, REG_EXTENDED | REG_NEWLINE);
-	if (r != 0) {
-		regerror(r, &b->pattern, why, sizeof(why));
-		opts_bad(o, "'%s': %s", o->arg, why);
-	}
-	b->rules.on_output = true;
-}
 
 #define NOT_GIVEN (-1)
 
@@ -145,7 +129,7 @@ static bool parse_backoff_option(struct backoff_link *b, const struct opts *o, i
 			opts_bad(o, "%s", e.msg);
 		break;
 	case OPT_ON_OUTPUT:
-		parse_on_output_option(b, o);
+		parse_on_output_option(&b->pattern, &b->rules.on_output, o);
 		break;
 	case OPT_STDIN:
 		b->keeps_input = true;

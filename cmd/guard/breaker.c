@@ -20,6 +20,7 @@
 
 enum {
 	OPT_ON = BREAKER_OPTIONS,
+	OPT_ON_OUTPUT,
 	OPT_OK,
 	OPT_SLOW,
 	OPT_ELSE,
@@ -38,6 +39,7 @@ struct breaker_link {
 	struct breaker_rules rules;
 	/* The lists of --on and --ok, which have the syntax of backoff --on. */
 	struct retry_rules failures, successes;
+	regex_t pattern; /* The pattern of --on-output, valid if failures.on_output is set. */
 	int64_t slow_ns;
 };
 
@@ -46,6 +48,7 @@ static const struct opt options[] = {
     BREAKER_RULES,
     {OPT_ON, "on", "LIST", COMPLETE_FAILURES,
      "only these are failures: statuses, temp, timeout, signal"},
+    {OPT_ON_OUTPUT, "on-output", "REGEX", NULL, "count a failure only if an output line matches"},
     {OPT_OK, "ok", "LIST", NULL, "these exit statuses count as successes"},
     {OPT_SLOW, "slow", "DURATION", NULL, "treat a call that takes this long as failed"},
     {OPT_ELSE, "else", "STRING", NULL, "if the command is not run, run this with the shell"},
@@ -258,6 +261,7 @@ static void refuse_breaker_call(const struct guarded_call *call, struct guard_re
 }
 
 enum call_outcome { CALL_OK, CALL_FAILED, CALL_IGNORED };
+enum output_match { OUTPUT_NO_MATCH, OUTPUT_MATCH, OUTPUT_UNKNOWN };
 
 /* A shell reports a command that was killed by signal N with the exit status 128 + N. */
 static bool is_killed_result(const struct guard_result *end)
@@ -275,17 +279,18 @@ static bool is_listed_result(const struct retry_rules *list, const struct guard_
  * A result is ignored if it says nothing about the called service: the command could not be run,
  * was stopped by a signal to us, or failed because of the reader of its output.
  */
-static enum call_outcome classify_call(const struct breaker_link *b, const struct guard_result *end)
+static enum call_outcome classify_call(const struct breaker_link *b, const struct guard_result *end,
+                                       enum output_match match)
 {
 	if (!end->ran || end->stopped || end->has_lost_reader || end->is_output_late)
 		return CALL_IGNORED;
 	if (end->status == 0 || is_listed_result(&b->successes, end))
 		return CALL_OK;
-	if (is_listed_result(&b->failures, end))
+	if (match == OUTPUT_MATCH || is_listed_result(&b->failures, end))
 		return CALL_FAILED;
-	if (end->status >= 125 && end->status <= 127)
+	if (match == OUTPUT_UNKNOWN || (end->status >= 125 && end->status <= 127))
 		return CALL_IGNORED;
-	if (!b->failures.has_list)
+	if (!b->failures.has_list && !b->failures.on_output)
 		return CALL_FAILED;
 	/* A command that was killed has not shown that the service works. */
 	return is_killed_result(end) || end->status == TOOL_TIMEOUT ? CALL_IGNORED : CALL_OK;
@@ -295,7 +300,7 @@ static void record_outer_timeout(struct chain_alarm *a)
 {
 	static const struct guard_result late = {.ran = true, .status = TOOL_TIMEOUT};
 	struct guarded_call *call = container_of(a, struct guarded_call, timeout);
-	const enum call_outcome outcome = classify_call(call->b, &late);
+	const enum call_outcome outcome = classify_call(call->b, &late, OUTPUT_NO_MATCH);
 
 	if (outcome != CALL_IGNORED)
 		record_breaker_call(call, outcome == CALL_FAILED);
@@ -314,12 +319,58 @@ static void export_probe_ids(const char *outer, const char *own)
 	buf_done(&ids);
 }
 
+static enum output_match search_call_output(const struct guarded_call *call, const struct relay *r,
+                                            struct guard_result *end)
+{
+	struct err e = r->overflow;
+	const int found = chain_search_output(call->c, r, &call->b->pattern, end, &e);
+
+	if (found > 0)
+		return OUTPUT_MATCH;
+	if (e.code == 0)
+		return OUTPUT_NO_MATCH;
+	tool_set_name(call->b->link.name);
+	if (e.code != EPIPE)
+		tool_warn("--on-output could not search all of the output: %s", e.msg);
+	return OUTPUT_UNKNOWN;
+}
+
+/* Runs the rest of the chain, and keeps a copy of its output for --else-last and --on-output. */
+static enum output_match run_and_keep_output(const struct guarded_call *call,
+                                             struct guard_result *ret)
+{
+	const struct breaker_link *b = call->b;
+	struct relay r = chain_new_relay(call->c);
+	enum output_match match = OUTPUT_NO_MATCH;
+	struct err e;
+
+	for (size_t i = 0; b->failures.on_output && i < RELAY_STREAMS; i++)
+		if (relay_target_of(r.stream[i].to) != RELAY_TO_CLOSED)
+			r.stream[i].mode = RELAY_KEEP;
+	if (b->last_output_path != NULL) {
+		r.stream[RELAY_OUT].mode = RELAY_KEEP;
+		r.joins = false; /* Error messages must stay out of the saved output. */
+	}
+	if (relay_open(&r, &e) < 0) {
+		guard_result_set_error(ret, b->link.name, &e);
+		return match;
+	}
+	chain_run_with_relay(call->c, &b->link, &r, ret);
+	if (ret->ran && ret->status == 0 && b->last_output_path != NULL)
+		save_last_output(b->last_output_path, &r);
+	if (ret->ran && ret->status != 0 && b->failures.on_output)
+		match = search_call_output(call, &r, ret);
+	chain_flush_output(call->c, &r, ret);
+	return match;
+}
+
 static void run_admitted_call(struct guarded_call *call, struct guard_result *ret)
 {
 	const struct breaker_link *b = call->b;
 	struct chain *c = call->c;
 	const char *outer_probes = getenv(PROBES_VARIABLE);
 	const bool is_probe = call->breaker.probe_id[0] != '\0';
+	enum output_match match = OUTPUT_NO_MATCH;
 	enum call_outcome outcome;
 
 	if (is_probe)
@@ -334,14 +385,14 @@ static void run_admitted_call(struct guarded_call *call, struct guard_result *re
 		    .after_ns = b->slow_ns, .callback = record_slow_call, .next = c->alarms};
 		c->alarms = &call->slow;
 	}
-	if (b->last_output_path != NULL)
-		run_and_save_output(c, &b->link, b->last_output_path, ret);
+	if (b->link.has_relay)
+		match = run_and_keep_output(call, ret);
 	else
 		chain_run_inner(c, &b->link, ret);
 	c->alarms = call->timeout.next;
 	if (is_probe) /* An enclosing backoff may run this guard again. */
 		export_probe_ids(outer_probes, "");
-	outcome = classify_call(b, ret);
+	outcome = classify_call(b, ret, match);
 	if (outcome != CALL_IGNORED)
 		record_breaker_call(call, outcome == CALL_FAILED ||
 		                              (b->slow_ns > 0 && ret->took_ns >= b->slow_ns));
@@ -382,6 +433,10 @@ static void parse_breaker_option(struct breaker_link *b, const struct opts *o, i
 		b->successes.allows_zero = true;
 		if (retry_add_list(id == OPT_ON ? &b->failures : &b->successes, o->arg, &e) < 0)
 			opts_bad(o, "%s", e.msg);
+		break;
+	case OPT_ON_OUTPUT:
+		parse_on_output_option(&b->pattern, &b->failures.on_output, o);
+		b->link.has_relay = true;
 		break;
 	case OPT_SLOW:
 		b->slow_ns = parse_nonzero_duration(o);

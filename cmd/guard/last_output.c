@@ -50,25 +50,13 @@ static int replace_saved_output(const char *path, const struct relay *r, struct 
 	return -1;
 }
 
-void run_and_save_output(struct chain *c, const struct chain_link *l, const char *path,
-                         struct guard_result *ret)
+void save_last_output(const char *path, struct relay *r)
 {
-	struct relay r = chain_new_relay(c);
 	struct err e;
 
-	r.stream[RELAY_OUT].mode = RELAY_KEEP;
-	if (relay_open(&r, &e) < 0) {
-		guard_result_set_error(ret, l->name, &e);
-		return;
-	}
-	chain_run_with_relay(c, l, &r, ret);
-	if (ret->ran && ret->status == 0) {
-		(void)relay_collect(&r, NULL,
-		                    wait_deadline_ms(RELAY_RESULT_LINGER_MS - RELAY_LINGER_MS));
-		if (replace_saved_output(path, &r, &e) < 0)
-			tool_warn("the output is not saved for --else-last: %s", e.msg);
-	}
-	chain_flush_output(c, &r, ret);
+	(void)relay_collect(r, NULL, wait_deadline_ms(RELAY_RESULT_LINGER_MS - RELAY_LINGER_MS));
+	if (replace_saved_output(path, r, &e) < 0)
+		tool_warn("the output is not saved for --else-last: %s", e.msg);
 }
 
 bool print_saved_output(struct chain *c, const struct chain_link *l, const char *path,

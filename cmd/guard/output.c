@@ -76,6 +76,23 @@ void read_error_tail(const struct relay *r, bool only_held, char ret[ERROR_TAIL_
 
 /* ---- Searching the output */
 
+void parse_on_output_option(regex_t *pattern, bool *has_pattern, const struct opts *o)
+{
+	char why[128];
+	int r;
+
+	if (*has_pattern) {
+		tool_warn("only the last --on-output counts; write one pattern, as in 'a|b'");
+		regfree(pattern);
+	}
+	r = regcomp(pattern, o->arg, REG_EXTENDED | REG_NEWLINE);
+	if (r != 0) {
+		regerror(r, pattern, why, sizeof(why));
+		opts_bad(o, "'%s': %s", o->arg, why);
+	}
+	*has_pattern = true;
+}
+
 /*
  * Returns true if the text matches the pattern.  regexec(3) stops at a NUL, so the parts between
  * NULs are searched one by one.  Consecutive empty parts are all alike, so only the first of them

@@ -115,6 +115,9 @@ void chain_run_with_relay(struct chain *c, const struct chain_link *l, struct re
 /* Writes the remaining output, within the chain's deadline, and closes the relay. */
 void chain_flush_output(const struct chain *c, struct relay *r, struct guard_result *end);
 
+/* Compiles the argument of --on-output into *pattern, which is valid if *has_pattern is set. */
+void parse_on_output_option(regex_t *pattern, bool *has_pattern, const struct opts *o);
+
 /*
  * Searches the kept output for a pattern that was compiled with REG_NEWLINE.  Returns 1 if a line
  * matches, 0 if not, or -1 on error.  A line over 64 KiB is searched in pieces, and a match cannot
@@ -130,12 +133,8 @@ void read_error_tail(const struct relay *r, bool only_held, char ret[ERROR_TAIL_
 
 /* ---- last_output.c */
 
-/*
- * Runs the rest of the chain like chain_run_inner(), and saves its standard output in the file
- * `path` if the command succeeds.
- */
-void run_and_save_output(struct chain *c, const struct chain_link *l, const char *path,
-                         struct guard_result *ret);
+/* Saves the standard output that the relay has kept in the file `path`, or warns. */
+void save_last_output(const char *path, struct relay *r);
 
 /*
  * Prints the output that was saved in `path`, instead of running the command.  Returns false if the

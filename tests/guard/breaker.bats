@@ -328,6 +328,70 @@ teardown() { guard_teardown; }
 	[ "$(breaker status --json api | jq -r .calls)" = 100 ]
 }
 
+# call_with_curl: calls the server in the file "port" with the options that breaker(1) recommends.
+call_with_curl() {
+	breaker -N api --in-a-row 2 --on 6,7,28,35,52,56,timeout --on-output 'error: (429|5)' \
+	    "$@" -- curl -fsS "http://127.0.0.1:$(<port)/"
+}
+
+@test "--on-output: with curl, 404 is a success of the service, and 503 is a failure" {
+	needs curl
+	printf '%s\n' '404 no' '404 no' '503 down' '429 slow' '503 down' '404 no' >script
+	"$B/tests/programs/answers" port script asked 3>&- &
+	started $!
+	wait_for 60 test -s port
+	run -22 call_with_curl
+	[[ $output == 'curl: (22) '*'error: 404' ]]
+	run -22 call_with_curl
+	[ "$(counts)" = 'closed 2 0 0' ]
+	run -22 call_with_curl
+	run -22 call_with_curl --open 0.1 --open-max 0.1
+	wait_for 60 is half-open
+	run -22 call_with_curl --open 0.1 --open-max 0.1
+	[[ $output == *'error: 503' && $(state) != closed ]]
+	wait_for 60 is half-open
+	run -22 call_with_curl
+	is closed
+}
+
+# bats test_tags=quick
+@test "--on-output searches both streams of a failed call, and combines with --on and --ok" {
+	call() { breaker -N api --in-a-row 0 --rate 0 --on-output '^down$' "${@:2}" -- sh -c "$1"; }
+	run -0 call 'echo down'
+	run -1 call 'echo not down; exit 1'
+	run -1 call 'echo down; exit 1' --ok 1
+	[ "$(counts)" = 'closed 3 0 0' ]
+	run -143 call 'kill $$'
+	run -124 call 'exit 124'
+	[ "$(counts)" = 'closed 3 0 0' ]
+	run -1 --separate-stderr call 'echo down; echo other >&2; exit 1'
+	[[ $output == down && $stderr == other ]]
+	run -1 --separate-stderr call 'seq 100000 >&2; echo down >&2; exit 1' --on 7
+	run -7 call 'exit 7' --on 7
+	[ "$(counts)" = 'closed 6 3 0' ]
+}
+
+@test "--on-output does not hold output back, and keeps errors out of the file of --else-last" {
+	mkfifo go
+	breaker -N api --on-output down --else-last last -- \
+	    sh -c 'echo note >&2; echo data; read -r _ <go' >out 2>&1 3>&- &
+	started $!
+	wait_for 60 has_line out data
+	echo >go
+	wait $!
+	[ "$(<last)" = data ]
+	has_line out note
+}
+
+@test "--on-output ignores a call whose output could not be searched" {
+	breaker -N api -- true
+	TMPDIR=$PWD/missing exits_with 1 breaker -N api --on-output down -- \
+	    sh -c 'seq 1000000; exit 1' >out 2>err
+	seq 1000000 | cmp - out
+	grep -q 'could not search all of the output' err
+	[ "$(counts)" = 'closed 1 0 0' ]
+}
+
 @test "invalid arguments are usage errors" {
 	assert_usage_errors breaker <<-'END'
 
@@ -343,6 +407,7 @@ teardown() { guard_teardown; }
 	-N api --open 0 -- true
 	-N api --on 0 -- true
 	-N api --ok 1,x -- true
+	-N api --on-output '(' -- true
 	-N api status
 	trip
 	trip a b
