@@ -19,7 +19,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 135
+    timeout-minutes: 160
     container:
       image: debian:12
       # Tests create namespaces and mounts, and need a process 1 that reaps orphans.
