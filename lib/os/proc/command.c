@@ -168,7 +168,7 @@ static void record_command_exit(struct command *c)
 		(void)forward_signals(c);
 	/* The command has handled Ctrl-C, so a script goes on as it would without the wrapper. */
 	if (c->kind == COMMAND_WRAPPED && c->proc.signal == 0 && c->proc.code == 128 + SIGINT &&
-	    c->wait_interrupt == 0)
+	    c->wait_interrupt == 0 && !c->keeps_ctrl_c)
 		sig_set_ctrl_c(false);
 }
 

@@ -59,6 +59,8 @@ struct command {
 	bool stops_after_failure;
 	/* If the command dies of a signal, the watchdog stays until its descendants have ended. */
 	bool keeps_watchdog_after_signal;
+	/* Ctrl-C cancels the wrapper's own work, so it counts even if the command handles it. */
+	bool keeps_ctrl_c;
 	/* Called just before the command starts.  If it fails, the command does not run. */
 	int (*before)(void *arg, struct err *e);
 	/* Called if the watchdog cannot be replaced, or if a signal stops descendants. */
