@@ -31,6 +31,7 @@
 static const char *self = "shoal";
 static const char *running_verb;
 static int exit_status;
+static bool propagates_ctrl_c;
 
 static char out[OUT_MAX];
 static size_t out_len;
@@ -259,9 +260,16 @@ static void finish_tool(void)
 	tool_flush();
 	if (out_used && close(STDOUT_FILENO) < 0)
 		die_of_stdout_error();
+	if (propagates_ctrl_c)
+		sig_read_pending_int();
 	/* After Ctrl-C, bash stops a script only if its command dies of the signal. */
-	if (exit_status == TOOL_SIGNAL + SIGINT && sig_has_ctrl_c())
+	if ((propagates_ctrl_c || exit_status == TOOL_SIGNAL + SIGINT) && sig_has_ctrl_c())
 		raise_default(SIGINT);
+}
+
+void tool_propagate_ctrl_c(void)
+{
+	propagates_ctrl_c = true;
 }
 
 /*

@@ -147,6 +147,13 @@ _Noreturn void tool_usage(const char *fmt, ...) __attribute__((format(printf, 1,
  */
 _Noreturn void tool_die_by_signal(int sig);
 
+/*
+ * Makes the process die of INT at its exit if it has received Ctrl-C from a terminal, so that the
+ * calling script stops.  Without this call, that happens only if the exit status is 130.  Exit
+ * handlers still run first, and see the original status.
+ */
+void tool_propagate_ctrl_c(void);
+
 bool tool_is_terminal(int fd);
 /*
  * Returns true if output to fd may use colours: fd is a terminal, NO_COLOR is unset or empty, and

@@ -113,7 +113,7 @@ teardown() { jobs_teardown; }
 	await_line b
 	wait_for 60 grep -q 'run b' screen
 	press_ctrl_c
-	script_ends_with 1
+	script_ends_with 130
 	[ "$(grep -c 'run a: ok\|undo [ab]: ok' screen)" -eq 3 ]
 	terminal_close
 }

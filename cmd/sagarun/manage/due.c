@@ -230,6 +230,7 @@ int resume_many_sagas(const char *store_url, bool only_due, const struct resume_
 		return TOOL_OK;
 	if (!only_due)
 		saga_store_open(&store, store_url, false);
+	tool_propagate_ctrl_c();
 	if (sig_open(&sig, stops, &e) < 0 || tool_sibling_path("sagarun", &self, &e) < 0)
 		tool_fail(&e);
 	saga_store_sync(&store);

@@ -137,6 +137,7 @@ static void run_command_of_saga(struct saga_wrapper *w)
 	script_prepare_replay(s);
 	retry_stuck_steps(&s->journal, "the command runs again");
 	export_run_variables(s, w->request);
+	c.keeps_ctrl_c = true;
 	c.spec.env = s->journal.def->env;
 	c.spec.watchdog_fds[0] = saga_store_lock_fd(w->turn.name);
 	c.spec.watchdog_fds[1] = saga_store_lock_fd(w->turn.id);
@@ -211,6 +212,7 @@ int run_wrapped_command(const struct wrapper_request *r)
 	int status;
 
 	wrapped_ignore_write_signals();
+	tool_propagate_ctrl_c();
 	saga_store_open(&s->store, r->store_url, true);
 	if (!turn_take(&w.turn, &s->store, r))
 		tool_dief(

@@ -221,6 +221,7 @@ static enum saga_outcome continue_or_await_saga(struct run_job *job, const struc
 		check_variables(job, job->journal.def);
 	if (job->jobs > 0)
 		job->journal.saga->jobs = job->jobs;
+	tool_propagate_ctrl_c();
 	outcome =
 	    runner_continue_saga(&job->journal, &job->store,
 	                         (struct runner_task){.token = choose_runner_token(s, l),

@@ -217,6 +217,9 @@ int sagarun_work(struct opts *o)
 	if (sig_open(&w.sig, stops, &e) < 0)
 		tool_fail(&e);
 	status = worker_run_jobs(&w);
+	/* Without --drain, a signal is the normal way to end a worker, so its script continues. */
+	if (w.drains)
+		tool_propagate_ctrl_c();
 	free_worker(&w);
 	return status;
 }

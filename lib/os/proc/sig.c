@@ -109,6 +109,15 @@ static sigset_t single_signal_set(int signal)
 	return set;
 }
 
+void sig_read_pending_int(void)
+{
+	const sigset_t set = single_signal_set(SIGINT);
+	siginfo_t info;
+
+	if (sigtimedwait(&set, &info, &(struct timespec){0}) > 0 && info.si_code == SI_KERNEL)
+		sig_set_ctrl_c(true);
+}
+
 bool sig_hold_stop(void)
 {
 	const sigset_t stop = single_signal_set(SIGTSTP);

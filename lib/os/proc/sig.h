@@ -51,6 +51,9 @@ int sig_next(const struct sig *s, struct sig_received *ret);
 bool sig_has_ctrl_c(void);
 void sig_set_ctrl_c(bool has_ctrl_c);
 
+/* Reads an INT that is blocked and still pending, so that sig_has_ctrl_c() includes it. */
+void sig_read_pending_int(void);
+
 /* Returns true for the signals that ask a process to end: HUP, INT, QUIT and TERM. */
 bool sig_is_termination(int signal);
 
