@@ -48,3 +48,23 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 	run -78 ship
 	[ "$(parked)" = 0 ]
 }
+
+@test "the example of evlog-consume(1), with a wrapper inside the saga, parks each failed event" {
+	printf '%s\n' '#!/bin/sh -e' 'sagarun step a --undo "echo -a >>did" -- sh -c "echo a >>did"' \
+	    'dlock who stock' false >ship
+	chmod +x ship
+	seq 2 | evlog append -q order-1 -t Placed
+	sed -n '/^evlog consume ship/,/^\.Ed/{/^\.Ed/d; s/\\(aq/'\''/g; s/\\-/-/g; s/\\e/\\/; p}' \
+	    "$tests/../../man/evlog-consume.1" >example
+	grep -q 'dlock stock' example
+	sh example
+	did a -a a -a
+	[ "$(evlog read '$parked-ship' | wc -l)" = 2 ]
+}
+
+@test "with a wrapper between the consumer and sagarun, the first failed saga stops the consumer" {
+	define "$(step a),"'{"id":"b","run":"false"}'
+	run -1 consume dlock ship sagarun run s.json
+	did a -a
+	[ "$(parked)" = 0 ]
+}
