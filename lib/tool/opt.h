@@ -258,6 +258,11 @@ void opts_need_command(const struct opts *o);
 uint64_t opts_u64(const struct opts *o, uint64_t min, uint64_t max);
 int64_t opts_duration_ns(const struct opts *o);
 /*
+ * Returns the word after the option returned last if it is a duration with a unit, and otherwise
+ * NULL.  After an option without a required argument, that word becomes an operand.
+ */
+const char *opts_peek_duration(const struct opts *o);
+/*
  * Parses the option's argument as a point in time, and returns nanoseconds since 1970. Accepts a
  * duration (2h means two hours ago), @SECONDS, or a date as date(1) prints it with -I, -Is or
  * --rfc-3339.  A bare day means midnight, and the default time zone is the local zone.

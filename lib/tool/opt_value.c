@@ -1,4 +1,5 @@
 /* opt_value: checks the number of operands and the arguments of options, for tool/opt.h. */
+#include <getopt.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -48,6 +49,16 @@ int64_t opts_duration_ns(const struct opts *o)
 	if (value > OPT_DURATION_MAX_NS)
 		opts_bad(o, "'%s' is too long", o->arg);
 	return (int64_t)value;
+}
+
+const char *opts_peek_duration(const struct opts *o)
+{
+	const char *word = optind < o->argc ? o->argv[optind] : "";
+	const bool has_unit = word[strspn(word, "0123456789.")] != '\0';
+	struct err ignored;
+	uint64_t ns;
+
+	return has_unit && text_duration_ns(word, &ns, &ignored) == 0 ? word : NULL;
 }
 
 int opts_signal(const struct opts *o)

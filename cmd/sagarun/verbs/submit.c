@@ -75,6 +75,18 @@ static void parse_job_param(struct submitter *s, const struct opts *o)
 	s->pairs[s->pair_count++] = o->arg;
 }
 
+/* In most other verbs, --wait takes a duration. */
+static void warn_of_wait_duration(const struct opts *o)
+{
+	const char *word = opts_peek_duration(o);
+
+	if (word != NULL && ci_has_log())
+		tool_warn("'%s' is the job's name or argument here, because --wait takes no "
+		          "duration; to limit the wait, omit --wait and pipe the ids to "
+		          "'sagarun wait -w %s -'",
+		          word, word);
+}
+
 static void parse_submit_option(struct submitter *s, const struct opts *o, int id)
 {
 	switch (id) {
@@ -113,6 +125,7 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 		s->batch.replaces = true;
 		break;
 	case OPT_WAIT:
+		warn_of_wait_duration(o);
 		s->batch.wait = &s->wait;
 		s->wait.has_hidden_ids = true;
 		break;
