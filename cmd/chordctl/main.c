@@ -19,9 +19,10 @@ static const struct verb verbs[] = {
     {"cat", chordctl_cat, "ID", "print the value with that id", NULL, 0, NULL,
      "chordctl cat \"$id\" >report.pdf"},
     {"del", chordctl_del,
-     "NAME [--if-version VERSION]\n"
+     "NAME...\n"
+     "NAME --if-version VERSION\n"
      "--id ID",
-     "delete a name or a value", del_options, 0, "@name, -", "chordctl del motd"},
+     "delete names or a value", del_options, 0, "@name, -", "chordctl del motd"},
     {"ls", chordctl_ls, "[PREFIX] [--json] [-0]", "list names", ls_options, 0, "@name, -",
      "chordctl ls build/"},
     {"trace", chordctl_trace,
@@ -63,6 +64,8 @@ static const struct hint hints[] = {
     {NULL, "set", "use 'put'"},
     {NULL, "delete|remove", "use 'del'"},
     {NULL, "status|nodes|members", "use 'ring' or 'check'"},
+    {NULL, "doctor", "use 'check'"},
+    {NULL, "cas", "use 'put --if-version'"},
     {0},
 };
 

@@ -164,18 +164,30 @@ int chordctl_add(struct opts *o)
 	return finish_record_command(&w, TOOL_OK);
 }
 
+/* Returns false if the record does not exist or has another version. */
+static bool delete_record(struct record_command *w, const char *path, const char *name)
+{
+	client_restart_timeout(&w->st);
+	remote_request_begin(&w->request, "DELETE", path, span_str(name));
+	return record_reply_exit_status(send_record_write(w), name) == TOOL_OK;
+}
+
 int chordctl_del(struct opts *o)
 {
 	struct record_command w = {0};
-	const char *what;
+	bool has_deleted = false;
 
 	parse_record_options(o, &w);
-	opts_need(o, w.id == NULL, w.id == NULL, "NAME, or --id ID");
-	what = w.id != NULL ? w.id : o->operands[0];
+	opts_need(o, w.id == NULL, w.id == NULL ? -1 : 0, "NAME, or --id ID");
+	if (o->operand_count > 1 && w.version != NULL)
+		tool_usage("unexpected operand '%s': --if-version applies to one name",
+		           o->operands[1]);
 	chordd_open(&w.st);
-	remote_request_begin(&w.request, "DELETE", w.id != NULL ? "/v1/values/" : "/v1/kv/",
-	                     span_str(what));
-	return finish_record_command(&w, record_reply_exit_status(send_record_write(&w), what));
+	if (w.id != NULL)
+		has_deleted = delete_record(&w, "/v1/values/", w.id);
+	for (int i = 0; i < o->operand_count; i++)
+		has_deleted |= delete_record(&w, "/v1/kv/", o->operands[i]);
+	return finish_record_command(&w, has_deleted ? TOOL_OK : TOOL_NO);
 }
 
 /* ---- Reading. */

@@ -176,6 +176,7 @@ static const struct hint hints[] = {
     {NULL, "status|info", "use 'stat'"},
     {NULL, "delete|remove", "use 'rm'"},
     {NULL, "check|fsck", "use 'verify'"},
+    {NULL, "doctor", "use 'verify', or 'shoal doctor' for all stores and their consumers"},
     {NULL, "gc|prune", "use 'retain' and 'compact'"},
     {NULL, "follow|watch", "use 'tail -f'"},
     {"read", "-f|--follow", "use 'evlog tail -f'"},

@@ -10,6 +10,7 @@
 
 const struct opt get_options[] = {
     {OPT_WAIT, "wait", "[DURATION]", NULL, "wait until the key exists, up to this time"},
+    {'w', NULL, "DURATION", NULL, "the same as --wait=DURATION"},
     {OPT_JSON, "json", NULL, NULL, "print the complete entry as a line of JSON"},
     {0},
 };
@@ -125,11 +126,15 @@ static const struct http_in *fetch_key_reply(struct get_command *g, struct remot
 
 static void parse_get_verb_options(struct get_command *g, struct opts *o)
 {
+	const char *duration = NULL;
+
 	for (int id; (id = opts_next(o)) != -1;)
 		switch (id) {
+		case 'w':
 		case OPT_WAIT:
 			g->waits = true;
 			g->wait_ns = o->arg != NULL ? opts_duration_ns(o) : -1;
+			duration = o->arg == NULL ? opts_peek_duration(o) : NULL;
 			break;
 		case OPT_JSON:
 			g->json = true;
@@ -137,6 +142,9 @@ static void parse_get_verb_options(struct get_command *g, struct opts *o)
 		default:
 			client_option(&g->st, o, id);
 		}
+	if (duration != NULL && o->operand_count > 1)
+		tool_usage("unexpected operand '%s' (write --wait=%s or -w %s)", duration, duration,
+		           duration);
 	opts_need(o, 1, 1, "KEY");
 	g->key = o->operands[0];
 	require_nonempty_key(g->key);
@@ -284,43 +292,57 @@ static void parse_del_verb_options(struct del_command *d, struct opts *o)
 		default:
 			client_option(&d->st, o, id);
 		}
-	opts_need(o, d->all ? 0 : 1, d->all ? 0 : 1, "KEY");
+	opts_need(o, d->all ? 0 : 1, d->all ? 0 : -1, "KEY");
+	if (o->operand_count > 1 && (d->w.has_index || d->w.recurse))
+		tool_usage("unexpected operand '%s': -x and --recurse apply to one key or prefix",
+		           o->operands[1]);
 	if (d->w.has_index && (d->w.recurse || d->all))
 		tool_usage("-x applies to one key and cannot be used with --recurse or --all");
 	/* Prevent an unset variable in a script from deleting the whole store. */
 	if (!d->all && d->w.recurse && *o->operands[0] == '\0')
 		tool_usage("an empty prefix matches all keys: use --all to delete them");
-	if (!d->all && !d->w.recurse)
-		require_nonempty_key(o->operands[0]);
+	for (int i = 0; i < o->operand_count; i++)
+		require_nonempty_key(o->operands[i]);
+}
+
+/* Returns false if the key does not have the expected index. */
+static bool delete_key_or_prefix(struct del_command *d, const char *key)
+{
+	struct lock_drain drain = {.st = NULL};
+	struct err e;
+	bool done;
+	int result;
+
+	/*
+	 * Do not drain locks with -x, because taking over a lock would change the index that -x
+	 * compares.
+	 */
+	if (!d->w.has_index)
+		lock_drain_begin(&drain, &d->st, key, d->w.recurse);
+	result = raftd_delete(&d->st.remote, span_str(key), &d->w, &e);
+	lock_drain_end(&drain);
+	done = client_check(result, &e) == 1;
+	if (!done)
+		explain_no("key '%s' has a different modify index", key);
+	else if (!d->w.recurse && ends_with(key, '/'))
+		explain_no("the keys below '%s' were kept; to delete them, add --recurse", key);
+	explain_wildcard(key);
+	return done;
 }
 
 int raftctl_del(struct opts *o)
 {
 	struct del_command d = {.all = false};
-	struct lock_drain drain = {.st = NULL};
-	const char *key;
-	struct err e;
 	bool done;
-	int result;
 
 	parse_del_verb_options(&d, o);
 	raftd_open(&d.st);
-	key = d.all ? "" : o->operands[0];
 	d.w.recurse |= d.all;
-	/*
-	 * Do not drain locks with -x, because taking over a lock would change the index that -x
-	 * compares.
-	 */
-	if (!d.w.has_index)
-		lock_drain_begin(&drain, &d.st, key, d.w.recurse);
-	result = raftd_delete(&d.st.remote, span_str(key), &d.w, &e);
-	lock_drain_end(&drain);
-	done = client_check(result, &e) == 1;
-	if (!done)
-		explain_no("key '%s' has a different modify index", key);
-	else if (!d.w.recurse && ends_with(key, '/'))
-		explain_no("the keys below '%s' were kept; to delete them, add --recurse", key);
-	explain_wildcard(key);
+	done = delete_key_or_prefix(&d, d.all ? "" : o->operands[0]);
+	for (int i = 1; done && i < o->operand_count; i++) {
+		client_restart_timeout(&d.st);
+		done = delete_key_or_prefix(&d, o->operands[i]);
+	}
 	client_close(&d.st);
 	return done ? TOOL_OK : TOOL_NO;
 }

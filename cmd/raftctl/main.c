@@ -13,7 +13,7 @@ static const struct opt common_options[] = {
 };
 
 static const struct verb verbs[] = {
-    {"get", raftctl_get, "KEY [--wait[=DURATION]] [--json]", "print the value of a key",
+    {"get", raftctl_get, "KEY [--wait[=DURATION] | -w DURATION] [--json]", "print the value of a key",
      get_options, 0, "@key, -", "raftctl get config/motd"},
     {"put", raftctl_put, "KEY VALUE|- [--ttl DURATION] [--flags N]", "set the value of a key",
      put_options, 0, "@key, -", "raftctl put config/motd hello"},
@@ -21,7 +21,8 @@ static const struct verb verbs[] = {
      "set the value only if the index is INDEX", cas_options, 0, "@key, -",
      "raftctl cas setup/owner 0 \"$(hostname)\" && ./setup.sh"},
     {"del", raftctl_del,
-     "KEY [-x INDEX]\n"
+     "KEY...\n"
+     "KEY -x INDEX\n"
      "PREFIX --recurse\n"
      "--all",
      "delete keys", del_options, 0, "@key, -", "raftctl del config/ --recurse"},
@@ -129,6 +130,7 @@ static const struct hint hints[] = {
     {NULL, "delete|remove", "use 'del'"},
     {NULL, "keys|scan", "use 'ls'"},
     {NULL, "members|leader|endpoint|health", "use 'status' or 'doctor'"},
+    {NULL, "check", "use 'doctor', or 'wal check' for the log of a stopped node"},
     {NULL, "lease", "use 'session', or 'put --ttl'"},
     {NULL, "lock", "use dlock, or 'elect'"},
     {NULL, "move-leader", "use 'transfer'"},

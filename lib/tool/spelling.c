@@ -123,11 +123,13 @@ const char *spelling_similar_verb(const struct verb *verbs, const char *word)
 void spelling_refuse_verb(const struct verb *verbs, const char *word)
 {
 	const char *similar = spelling_similar_verb(verbs, word);
+	char message[TOOL_LINE_MAX];
 
+	snprintf(message, sizeof(message), "unknown verb '%s'", without_url(word));
 	/* A hint knows better than the edit distance, which takes "set" for a typo of "get". */
-	if (similar != NULL && hint_find(tool_verb(), word) == NULL)
-		tool_usage("unknown verb '%s' (did you mean '%s'?)", without_url(word), similar);
-	tool_usage("unknown verb '%s'", without_url(word));
+	if (similar != NULL && hint_find(tool_verb(), message) == NULL)
+		tool_usage("%s (did you mean '%s'?)", message, similar);
+	tool_usage("%s", message);
 }
 
 /* ---- Sub-verbs. */

@@ -53,6 +53,18 @@ start_alone() {
 	exits_with 64 chordctl put x 3 --if-version 7
 }
 
+@test "del deletes several names, and exits with status 1 only if none existed" {
+	start_alone
+	for name in a b x/1 x/2; do chordctl put $name v; done
+	exits_with 64 chordctl del a b --if-version "$(chordctl get a --json | jq -r .version)"
+	exits_with 64 chordctl del a --id "$(chordctl add v)"
+	chordctl ls x/ | xargs chordctl del
+	[ "$(chordctl ls | paste -sd' ')" = 'a b ready' ]
+	chordctl del a missing b gone
+	[ "$(chordctl ls)" = ready ]
+	exits_with 1 chordctl del a b
+}
+
 @test "a key that is written with put --ttl expires" {
 	start_alone
 	chordctl put x 1 --ttl 200ms

@@ -39,6 +39,8 @@ no_hint_on_terminal() {
 		breaker ls|'breaker status'
 		breaker open api|'breaker trip'
 		bulkhead -N a -P 3 -- true|use -j
+		chordctl cas k 0 v|use 'put --if-version'
+		chordctl doctor|use 'check'
 		chordctl set k v|use 'put'
 		dcache 1h -- true|dcache run TTL
 		dcache run --ttl=1h -- true|dcache run 10m
@@ -49,9 +51,14 @@ no_hint_on_terminal() {
 		dlock -u a|'dlock release'
 		dlock 9|'dlock hold'
 		dlock -w 2hours a true|s, m, h or d
+		evlog doctor|use 'verify'
 		evlog ls|use 'streams'
 		evlog read s -f|'evlog tail -f'
 		jlog warning a|use 'warn'
+		raftctl check|use 'doctor'
+		raftctl get k --wait 10s|--wait=10s or -w 10s
+		raftctl get --wait 10s k|--wait=10s or -w 10s
+		raftctl version|use --version
 		raftctl member list|'raftctl status'
 		raftctl leader|use 'status'
 		raftctl set k v|use 'put'

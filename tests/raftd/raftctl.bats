@@ -38,6 +38,8 @@ index() { raftctl get "$1" --json | jq -r .index; }
 		get ''
 		get a b
 		get a --wait=x
+		get a -w
+		get a -w x
 		put a
 		put a b c
 		put '' b
@@ -51,6 +53,9 @@ index() { raftctl get "$1" --json | jq -r .index; }
 		del ''
 		del '' --recurse
 		del a --all
+		del a ''
+		del a b -x 1
+		del a b --recurse
 		del a --recurse -x 1
 		del a -x y
 		ls a b
@@ -239,6 +244,9 @@ index() { raftctl get "$1" --json | jq -r .index; }
 	wait "$waiter"
 	[ "$(<got)" = v ]
 	[ "$(raftctl get k --wait=1m)" = v ]
+	{ raftctl put other 2 && raftctl put later v; } 3>&- &
+	[ "$(raftctl get -w 1m later)" = v ]
+	run -1 raftctl get never -w 20ms
 	[ "$(raftctl get k --wait --json | jq -r .value)" = v ]
 }
 
@@ -268,6 +276,15 @@ index() { raftctl get "$1" --json | jq -r .index; }
 		if wait "$pid"; then won=$((won + 1)); fi
 	done
 	[ "$won" = 1 ]
+}
+
+@test "del deletes several keys, also after a missing key" {
+	start_raftd
+	for k in a b x/1 x/2; do raftctl put $k v; done
+	raftctl ls x/ | xargs raftctl del
+	[ "$(raftctl ls | paste -sd' ')" = 'a b' ]
+	raftctl del a missing b
+	[ -z "$(raftctl ls)" ]
 }
 
 @test "del deletes one key, a prefix, all keys, or a key only if it is unchanged" {
