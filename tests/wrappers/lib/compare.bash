@@ -2,30 +2,13 @@
 
 # shellcheck source=tests/raftd/lib/raftd.bash
 source "${BASH_SOURCE[0]%/*}/../../raftd/lib/raftd.bash"
+# shellcheck source=tests/wrappers/lib/prefixes.bash
+source "${BASH_SOURCE[0]%/*}/prefixes.bash"
 
 bats_require_minimum_version 1.5.0
 
 here=${BASH_SOURCE[0]%/*}
 aspects=(stdout stderr status notes survivors)
-
-# The command prefix of each wrapper.  raftctl elect also covers dlock with a server.
-declare -gA wrappers=(
-	[dlock]='dlock job'
-	[dlock-fence]='dlock fence --token 1 fence'
-	[raftctl-elect]='raftctl elect NAME --'
-	[backoff]='backoff --on 99 --'
-	[breaker]='breaker -N job --'
-	[bulkhead]='bulkhead -N job -j 4 --'
-	[deadline]='deadline 1h --'
-	[ratelimit]='ratelimit -N job 1000/s --'
-	[dcache-run]='dcache run 1h --'
-	[vigil-run]='vigil run job --'
-	[span-run]='span run job --'
-	[jlog-run]='jlog run --'
-	[tally-time]='tally time job_seconds --'
-	[sagarun-run]='sagarun run job --'
-	[sagarun-step]='sagarun step job --'
-)
 
 # table_rows: prints the rows of the allowed differences, each in one line.
 table_rows() { sed -n '/^#/d; /./p' "$here/../differences" | paste -d '|' - - -; }

@@ -1,0 +1,6 @@
+# Store a value in the ring.
+page=README.md quote='chordctl put notes'
+properties=server keeps=last
+tool='chordctl put "$name" "$value"' command=''
+prepare() { use_daemon chordd && chordctl check -w 1m; }
+effect() { chordctl get -- "$name" && echo; }

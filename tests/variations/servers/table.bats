@@ -1,0 +1,32 @@
+# Runs the main recipes of the documentation (../recipes) with ordinary shell habits (../columns).
+#
+# ROUNDS=few runs a sample that SEED chooses.  CELLS=REGEX runs the matching cells, such as
+# CELLS=dlock-hold/tee.
+# bats file_tags=quick
+
+load ../../lib/common
+load ../lib/table
+
+BATS_TEST_TIMEOUT=880 # The table shares the processors with the other tests.
+
+setup() {
+	needs redis-server make dash
+	needs_terminal
+	cd "$BATS_TEST_TMPDIR" || return
+}
+
+chosen_cells() {
+	if [ -n "${CELLS-}" ]; then
+		all_cells | grep -E "$CELLS"
+	elif [ -n "${SHOAL_FEW_ROUNDS-}" ]; then
+		all_cells | sample 100
+	else
+		all_cells
+	fi
+}
+
+@test "a habit does not change what a recipe does, except in the cells that are listed as failing" {
+	chosen_cells >cells
+	failing_cells >expected
+	check_cells cells expected
+}
