@@ -1,5 +1,5 @@
 # Checks the files of the table of variations, and runs a small sample that needs no server.
-# servers/table.bats runs the whole table.
+# servers/variations.bats runs the whole table.
 
 bats_require_minimum_version 1.5.0
 load ../lib/common
