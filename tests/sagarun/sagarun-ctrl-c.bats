@@ -15,7 +15,7 @@ teardown() { jobs_teardown; }
 start_loop() {
 	echo "${2:-bash}: $1"
 	rm -f did go rounds
-	printf 'for e in staging prod; do echo $e >>rounds; %s; done\n' "$1" >loop
+	printf 'for e in staging prod; do echo $e >>rounds; %s; touch go; done\n' "$1" >loop
 	terminal_start "exec ${2:-bash} loop"
 }
 
@@ -167,6 +167,25 @@ slow_json_step='{"id":"b","run":["./gate","b"]}'
 	start_loop 'sagarun submit --wait mail $e'
 	wait_for 60 grep -q 'no worker' screen
 	press_ctrl_c
+	loop_has_stopped
+}
+
+@test "Ctrl-C stops a loop of consumers even if their command then fails" {
+	evlog -s events append -q order -t Placed -d n=1
+	start_loop 'evlog -s events consume $e order -- sh -c "./gate b; exit 3"'
+	await_line b
+	press_ctrl_c_and_open_gate
+	loop_has_stopped
+}
+
+@test "Ctrl-C stops a loop of projections even if their command then fails" {
+	evlog -s events append -q order -t Placed -d n=1
+	echo '{upsert: "t", key: {id: "a"}, add: {n: 1}}' >model.jq
+	printf '%s\n' '#!/bin/sh' './gate b' 'exit 3' >target
+	chmod +x target
+	start_loop 'evlog -s events project $e -j model.jq --into cmd:./target'
+	await_line b
+	press_ctrl_c_and_open_gate
 	loop_has_stopped
 }
 

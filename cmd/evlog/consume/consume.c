@@ -407,6 +407,7 @@ static int consume_from_cursor(struct consumer *c)
 	struct err e;
 	int status;
 
+	tool_propagate_ctrl_c();
 	if (sig_open(&c->sig, signals, &e) < 0)
 		tool_fail(&e);
 	evlog_set_stop(c->s, EVLOG_STOP_SLICES, consumer_should_stop_waiting, c);

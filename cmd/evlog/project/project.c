@@ -544,6 +544,7 @@ static int claim_and_update_model(struct project *p, const struct cursor_state *
 	if (known != NULL)
 		claim_resume(p->s, p->cursor, p->name, known);
 	is_new = is_new || has_no_model_yet(p);
+	tool_propagate_ctrl_c();
 	if (sig_open(&p->sig, signals, &e) < 0)
 		tool_fail(&e);
 	/*
