@@ -13,8 +13,8 @@ static const struct opt common_options[] = {
 };
 
 static const struct verb verbs[] = {
-    {"get", raftctl_get, "KEY [--wait[=DURATION] | -w DURATION] [--json]", "print the value of a key",
-     get_options, 0, "@key, -", "raftctl get config/motd"},
+    {"get", raftctl_get, "KEY [--wait[=DURATION] | -w DURATION] [--json]",
+     "print the value of a key", get_options, 0, "@key, -", "raftctl get config/motd"},
     {"put", raftctl_put, "KEY VALUE|- [--ttl DURATION] [--flags N]", "set the value of a key",
      put_options, 0, "@key, -", "raftctl put config/motd hello"},
     {"cas", raftctl_cas, "KEY INDEX VALUE|- [--flags N]",

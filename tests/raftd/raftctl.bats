@@ -244,7 +244,7 @@ index() { raftctl get "$1" --json | jq -r .index; }
 	wait "$waiter"
 	[ "$(<got)" = v ]
 	[ "$(raftctl get k --wait=1m)" = v ]
-	{ raftctl put other 2 && raftctl put later v; } 3>&- &
+	{ raftctl put other 2; raftctl put later v; } 3>&- &
 	[ "$(raftctl get -w 1m later)" = v ]
 	run -1 raftctl get never -w 20ms
 	[ "$(raftctl get k --wait --json | jq -r .value)" = v ]

@@ -50,8 +50,8 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 }
 
 @test "the example of evlog-consume(1), with a wrapper inside the saga, parks each failed event" {
-	printf '%s\n' '#!/bin/sh -e' 'sagarun step a --undo "echo -a >>did" -- sh -c "echo a >>did"' \
-	    'dlock who stock' false >ship
+	printf '%s\n' '#!/bin/sh -e' 'dlock who stock' \
+	    'sagarun step a --undo "echo -a >>did" -- sh -c "echo a >>did"' false >ship
 	chmod +x ship
 	seq 2 | evlog append -q order-1 -t Placed
 	sed -n '/^evlog consume ship/,/^\.Ed/{/^\.Ed/d; s/\\(aq/'\''/g; s/\\-/-/g; s/\\e/\\/; p}' \
