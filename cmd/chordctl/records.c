@@ -131,6 +131,8 @@ int chordctl_put(struct opts *o)
 
 	parse_record_options(o, &w);
 	opts_need(o, 1, 2, "NAME");
+	if (*o->operands[0] == '\0')
+		tool_usage("the name is empty");
 	w.request.body = read_value_operand(o->operand_count == 2 ? o->operands[1] : "-",
 	                                    CHORD_VALUE_MAX, &w.value);
 	chordd_open(&w.st);
