@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "base/text.h"
 #include "dlock/lease.h"
 #include "os/clock.h"
 #include "report.h"
@@ -384,22 +383,13 @@ static void warn_if_name_is_store(const struct dlock_job *job, const struct opts
 		           "lock; write --store for a store, or --shared to avoid this warning");
 }
 
-/*
- * Warns if the lock name looks like a duration.  The argument of --once is optional, so `--once 1d
- * job` takes "1d" as the name.
- */
-static void warn_if_name_is_slot(const struct dlock_job *job, const struct opts *o)
+/* The argument of --once is optional, so `--once 1d job` takes "1d" as the lock's name. */
+static void warn_that_name_is_slot(const struct dlock_job *job, const char *name)
 {
-	const char *name = job->names.name[0];
-	struct err ignored;
-	uint64_t ns;
-
-	if (o->rest != NULL && strcmp(o->rest[-1], "--once") == 0 &&
-	    name[strspn(name, "0123456789")] != '\0' && text_duration_ns(name, &ns, &ignored) == 0)
-		dlock_warn(job,
-		           "'%s' is the name of the lock here, and the slot is one minute; for a "
-		           "slot of that length, write --once=%s",
-		           name, name);
+	dlock_warn(job,
+	           "'%s' is the name of the lock here, and the slot is one minute; for a slot of "
+	           "that length, write --once=%s",
+	           name, name);
 }
 
 int dlock_run_command_line(struct opts *o)
@@ -407,6 +397,7 @@ int dlock_run_command_line(struct opts *o)
 	struct dlock_job job;
 	const char *string = NULL;
 	const char *names = NULL;
+	const char *slot_word = NULL;
 	bool has_letter_s = false;
 	int given = 0;
 
@@ -427,6 +418,7 @@ int dlock_run_command_line(struct opts *o)
 			break;
 		case OPT_ONCE:
 			parse_once_option(&job, o);
+			slot_word = o->arg == NULL ? opts_peek_duration(o) : NULL;
 			break;
 		case OPT_ON_LOST:
 			parse_on_lost_option(&job, o);
@@ -446,7 +438,7 @@ int dlock_run_command_line(struct opts *o)
 		warn_if_name_is_path(o);
 	if (has_letter_s && names == NULL)
 		warn_if_name_is_store(&job, o);
-	if (names == NULL)
-		warn_if_name_is_slot(&job, o);
+	if (names == NULL && slot_word != NULL)
+		warn_that_name_is_slot(&job, slot_word);
 	return run_dlock_job(&job);
 }
