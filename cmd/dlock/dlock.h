@@ -12,6 +12,7 @@
 #include <sys/types.h>
 
 #include "dlock/names.h"
+#include "os/proc/proc_shell.h"
 #include "tool/report/status.h"
 #include "tool/tool.h"
 
@@ -36,6 +37,8 @@ struct dlock_job {
 	 * a command.
 	 */
 	pid_t pid;
+	struct proc_subshells
+	    subshells; /* The subshells of that process that run under the lock. */
 	/* For `dlock hold --job`: the file GITHUB_ENV.  `pid` is then a sleeping process. */
 	const char *job_env_file;
 	/* The runner's process or 0, and the shell and session of the step that runs dlock. */

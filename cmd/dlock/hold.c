@@ -130,7 +130,7 @@ static void begin_hold_output(const struct dlock_job *job)
 	buf_done(&code);
 }
 
-static int hold_for_script(struct opts *o)
+static int hold_for_script(struct opts *o, pid_t caller)
 {
 	struct buf text = {0};
 	struct dlock_job job;
@@ -166,6 +166,7 @@ static int hold_for_script(struct opts *o)
 	if (pidfd < 0)
 		tool_dief(TOOL_USAGE, "option '--pid': %s", e.msg);
 	close(pidfd);
+	job.subshells = proc_subshells_of(job.pid, caller);
 	job.command = read_process_argv(job.pid, &text);
 	begin_hold_output(&job);
 	status = run_dlock_job(&job);
@@ -185,12 +186,13 @@ static bool has_job_option(const struct opts *o)
 
 int run_hold(struct opts *o)
 {
+	const pid_t caller = proc_shell_reader();
 	struct err e;
 	int fd;
 	pid_t pid = background_fork(&fd, &e);
 
 	if (pid == 0)
-		return hold_for_script(o);
+		return hold_for_script(o, caller);
 	if (pid > 0)
 		return relay_hold_output(pid, fd, !has_job_option(o));
 	tool_printf("exit %d\n", TOOL_OSERR);

@@ -94,6 +94,7 @@ static int start_locked_command(struct lock_supervisor *supervisor, struct err *
 	    .fd_count = job->close_fd ? 0 : count,
 	    .env = (const char *const *)env,
 	    .mark = supervisor->set->mark,
+	    .subshells = &job->subshells,
 	    .own_cgroup = true,
 	    .is_only_child =
 		supervisor->adopts && job->on_lost_command == NULL && !proc_has_children(),

@@ -66,6 +66,29 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	done
 }
 
+@test "a lost lock stops the script's subshells that run under it, but not an earlier subshell" {
+	local call
+	mkfifo gate
+	for call in '{ lock; body; } 2>&1 | cat' '( (lock; body); touch continued)' 'lock; x=$(body)' \
+	    'lock; (trap : TERM; while :; do body || :; done) | cat'; do
+		rm -f ./*.pid
+		run_script <<-END
+		own_pid() { sh -c 'echo \$PPID' >\$1; }
+		lock() { eval "\$(dlock hold job -k 200ms --pid \$\$)"; }
+		body() { own_pid body.pid; read -r _ <>gate; }
+		(own_pid earlier.pid; read -r _ <>gate) &
+		$call
+		END
+		started "$(pid_in earlier.pid)"
+		started "$(pid_in body.pid)"
+		dlock release --force job --why test
+		wait_for 60 ended body.pid
+		wait_for 60 is_free
+		[ ! -e continued ]
+		run ! ended earlier.pid
+	done
+}
+
 @test "a lost lock is reported on the script's own stderr if hold has left a pipe" {
 	run_script <<-'END'
 	lock=$(dlock hold job --pid $$ 2>&1) && eval "$lock"

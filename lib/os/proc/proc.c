@@ -47,6 +47,7 @@ static struct proc new_proc(const struct proc_spec *spec)
 	                     .own_group = spec->own_group,
 	                     .stop_signal = spec->stop_signal != 0 ? spec->stop_signal : SIGTERM,
 	                     .mark = spec->mark,
+	                     .subshells = spec->subshells,
 	                     .reaps_group =
 	                         spec->own_group && (spec->reaps_group || spec->mark == NULL),
 	                     .is_only_child = spec->is_only_child,
@@ -200,6 +201,7 @@ static struct proc_descendants descendants_of(const struct proc *p)
 	                                 .pidfd = p->attached ? p->pidfd : 0,
 	                                 .own_group = p->own_group,
 	                                 .mark = p->mark,
+	                                 .subshells = p->subshells,
 	                                 .adopter = p->is_only_child && !p->ended ? getpid() : 0,
 	                                 .watchdog = p->watchdog_pid,
 	                                 .is_one_session = p->spares_daemons,

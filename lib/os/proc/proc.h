@@ -28,6 +28,7 @@
 #include "base/err.h"
 #include "os/proc/cgroup.h"
 #include "os/proc/leftover.h"
+#include "os/proc/proc_shell.h"
 #include "os/proc/sig.h"
 #include "os/proc/terminal.h"
 
@@ -79,6 +80,8 @@ struct proc_spec {
 	 * processes that the child starts; NULL: none.  Borrowed until proc_done().
 	 */
 	const char *mark;
+	/* For proc_attach(): the subshells to stop with a script, or NULL.  Borrowed like mark. */
+	const struct proc_subshells *subshells;
 	/* Also track the descendants with a control group, if possible. */
 	bool own_cgroup;
 	/* With own_cgroup: we start no other process, so cgroup_share_service() may be used. */
@@ -150,6 +153,7 @@ struct proc {
 	int stop_signal;
 	int kill_after_ms;
 	const char *mark;
+	const struct proc_subshells *subshells;
 	struct cgroup cgroup;
 	pid_t watchdog_pid;
 	/* Our end of the socket pair to the watchdog, or -1 if there is no watchdog. */

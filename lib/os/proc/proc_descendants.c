@@ -98,6 +98,15 @@ static bool is_below_adopter(const struct proc_descendants *r, pid_t pid)
 	       proc_descends_from(pid, r->adopter) && proc_is_alive(pid);
 }
 
+/* Returns true if the process is a descendant by any of the means that *r has. */
+static bool is_tracked(const struct proc_descendants *r, const struct buf *members, pid_t pid,
+                       const char *name)
+{
+	return cgroup_has(members, name) || is_below_adopter(r, pid) ||
+	       (r->subshells != NULL && proc_subshells_include(r->subshells, pid)) ||
+	       (r->mark != NULL ? is_marked(name, r->mark) : r->accepts != NULL);
+}
+
 /* ---- Commands of inner wrappers. */
 
 static bool has_watchdog(pid_t parent)
@@ -174,8 +183,7 @@ static pid_t signal_others(const struct proc_descendants *r, int signal)
 		    (first_tick != 0 &&
 		     proc_stat_read_number((pid_t)pid, PROC_STAT_START) < first_tick) ||
 		    (r->is_one_session && getsid((pid_t)pid) != r->session) ||
-		    (!cgroup_has(&members, d->d_name) && !is_below_adopter(r, (pid_t)pid) &&
-		     (r->mark != NULL ? !is_marked(d->d_name, r->mark) : r->accepts == NULL)) ||
+		    !is_tracked(r, &members, (pid_t)pid, d->d_name) ||
 		    (r->accepts != NULL && !r->accepts((pid_t)pid, r->arg)))
 			continue;
 		if (is_stop_request && getpgid((pid_t)pid) != last_group) {

@@ -15,6 +15,7 @@
 #include <sys/types.h>
 
 #include "os/proc/cgroup.h"
+#include "os/proc/proc_shell.h"
 
 #define PROC_MARK_MAX      64
 /* The variable with the marks of all wrappers around a process, separated by spaces. */
@@ -29,7 +30,8 @@ struct proc_descendants {
 	int pidfd;
 	bool own_group;   /* pid leads a process group */
 	const char *mark; /* A unique string in the environment of the descendants, or NULL. */
-	const struct cgroup *cgroup; /* The command's control group, or NULL. */
+	const struct proc_subshells *subshells; /* Also counted, unless it is NULL. */
+	const struct cgroup *cgroup;            /* The command's control group, or NULL. */
 	/* All processes below `adopter` count too, except for `watchdog`.  0 means no adopter. */
 	pid_t adopter, watchdog;
 	bool is_one_session; /* only the processes of `session` count */

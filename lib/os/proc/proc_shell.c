@@ -15,22 +15,22 @@
 
 #define FORKED_WITHOUT_EXEC 0x40 /* PF_FORKNOEXEC of the kernel */
 
+static bool is_fork_without_exec(pid_t pid)
+{
+	return (proc_stat_read_number(pid, PROC_STAT_FLAGS) & FORKED_WITHOUT_EXEC) != 0;
+}
+
 /*
  * Returns true if the process was forked from its current parent and has not called exec.  Equal
  * stack addresses show that the parent is the original, and has not just adopted an orphan.
  */
 static bool is_subshell(pid_t pid)
 {
-	char stat[PROC_STAT_MAX], of_parent[PROC_STAT_MAX];
-	pid_t parent;
+	const pid_t parent = proc_parent(pid);
 
-	proc_stat_read_pid(pid, stat);
-	parent = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
-	if ((proc_stat_number(stat, PROC_STAT_FLAGS) & FORKED_WITHOUT_EXEC) == 0 || parent <= 0)
-		return false;
-	proc_stat_read_pid(parent, of_parent);
-	return proc_stat_number(stat, PROC_STAT_STACK) ==
-	       proc_stat_number(of_parent, PROC_STAT_STACK);
+	return is_fork_without_exec(pid) && parent > 0 &&
+	       proc_stat_read_number(pid, PROC_STAT_STACK) ==
+	           proc_stat_read_number(parent, PROC_STAT_STACK);
 }
 
 pid_t proc_shell_script(void)
@@ -40,6 +40,41 @@ pid_t proc_shell_script(void)
 	for (int i = 0; i < ANCESTORS_MAX && is_subshell(pid); i++)
 		pid = proc_parent(pid);
 	return pid;
+}
+
+struct proc_subshells proc_subshells_of(pid_t script, pid_t caller)
+{
+	if (!proc_is_shell(script))
+		return (struct proc_subshells){0};
+	return (struct proc_subshells){.script = script,
+	                               .caller = caller,
+	                               .is_subshell = is_fork_without_exec(script),
+	                               .stack = proc_stat_read_number(script, PROC_STAT_STACK),
+	                               .first_pid = getpid(),
+	                               .first_tick =
+	                                   proc_stat_read_number(getpid(), PROC_STAT_START)};
+}
+
+bool proc_subshells_include(const struct proc_subshells *subshells, pid_t pid)
+{
+	uint64_t tick;
+	pid_t top;
+
+	if (subshells->stack == 0 || pid == subshells->script ||
+	    proc_stat_read_number(pid, PROC_STAT_STACK) != subshells->stack)
+		return false;
+	/*
+	 * Without address randomization, another script can have the same stack.  An orphan has no
+	 * path to its script.  It counts unless the script is itself one of several subshells.
+	 */
+	for (top = pid; top != subshells->script && is_subshell(top);)
+		top = proc_parent(top);
+	if (top != subshells->script && (subshells->is_subshell || !is_fork_without_exec(top)))
+		return false;
+	tick = proc_stat_read_number(pid, PROC_STAT_START);
+	return tick > subshells->first_tick ||
+	       (tick == subshells->first_tick && pid > subshells->first_pid) ||
+	       proc_descends_from(subshells->caller, pid);
 }
 
 /* The name of the process would be that of its script.  A suffix, as in "ksh93", is ignored. */

@@ -9,6 +9,7 @@
 #define SHOAL_OS_PROC_PROC_SHELL_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 /* Returns the nearest ancestor that is not a subshell, which is the shell's $$. */
@@ -22,5 +23,23 @@ bool proc_is_shell(pid_t pid);
 
 /* Returns true if a process reads the output of another, as the shell of `$(...)` does. */
 bool proc_reads_output_of(pid_t reader, pid_t writer);
+
+/*
+ * The subshells of a script that have the variables which this process prints: those that called
+ * us, and those that start later.  /proc shows only the environment that a subshell had at the
+ * script's start, so a mark cannot identify them.  A zeroed struct includes no process.
+ */
+struct proc_subshells {
+	pid_t script;
+	pid_t caller;     /* The result of proc_shell_reader(). */
+	uint64_t stack;   /* The address of the script's stack, which its forks share. */
+	bool is_subshell; /* The script itself is a subshell, as with `--pid $BASHPID`. */
+	/* This process, whose start separates the earlier subshells from the later subshells. */
+	pid_t first_pid;
+	uint64_t first_tick;
+};
+
+struct proc_subshells proc_subshells_of(pid_t script, pid_t caller);
+bool proc_subshells_include(const struct proc_subshells *subshells, pid_t pid);
 
 #endif

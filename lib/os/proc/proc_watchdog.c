@@ -200,6 +200,7 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 	struct proc_descendants r = {.pid = command,
 	                             .own_group = spec->own_group,
 	                             .mark = spec->mark,
+	                             .subshells = spec->subshells,
 	                             .is_one_session = spec->spares_daemons,
 	                             .session = session};
 	const int64_t grace_ns = spec->kill_after_ms * CLOCK_NS_PER_MS;
