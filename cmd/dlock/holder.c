@@ -9,6 +9,8 @@
 #include "base/utf8_cut.h"
 #include "dlock/once.h"
 #include "os/clock.h"
+#include "os/proc/proc_descendants.h"
+#include "os/proc/proc_life.h"
 #include "tool/ci.h"
 
 #define JOB_URL_MAX 200
@@ -47,6 +49,20 @@ static void add_holder_job_url(struct buf *to)
 	buf_done(&url);
 }
 
+/* Identifies the script and the subshell that has called hold; see holder_is_abandoned(). */
+static void add_holder_subshell(struct buf *to, const struct proc_subshells *subshells)
+{
+	char script[PROC_LIFE_MAX], caller[PROC_LIFE_MAX];
+	struct err ignored;
+
+	if (!proc_subshells_include(subshells, subshells->caller) ||
+	    proc_life_name(subshells->script, script, &ignored) < 0 ||
+	    proc_life_name(subshells->caller, caller, &ignored) < 0)
+		return;
+	json_add_str(to, "script", script);
+	json_add_str(to, "subshell", caller);
+}
+
 void holder_describe(const struct dlock_job *job, const char *name,
                      const char owner[ID_HEX_LEN + 1], bool with_arguments, struct buf *ret)
 {
@@ -67,6 +83,7 @@ void holder_describe(const struct dlock_job *job, const char *name,
 	json_add_bool(ret, "shared", job->shared);
 	if (job->holders > 0)
 		json_add_u64(ret, "holders", job->holders);
+	add_holder_subshell(ret, &job->subshells);
 	add_holder_job_url(ret);
 	add_holder_command(ret, with_arguments ? job->command : name_only);
 	buf_add_char(ret, '}');
@@ -92,6 +109,31 @@ bool holder_is_listed(const char *owner, const char *held)
 		held += len + (held[len] == ' ');
 	}
 	return false;
+}
+
+static enum proc_life check_member_life(const struct json_doc *doc, const char *key)
+{
+	struct buf name = {0};
+	enum proc_life life = PROC_IS_HIDDEN;
+
+	holder_member_text(doc, key, &name);
+	buf_add_char(&name, '\0');
+	if (!name.failed && name.len > 1)
+		life = proc_life_check(name.data);
+	buf_done(&name);
+	return life;
+}
+
+bool holder_is_abandoned(const struct holder *holder, pid_t script)
+{
+	struct json_doc doc;
+	struct err ignored;
+
+	return json_scan(holder->line.p, holder->line.len, &doc, &ignored) == 0 &&
+	       holder_member_pid(&doc, "for") == script && holder->owner[0] != '\0' &&
+	       check_member_life(&doc, "script") == PROC_LIVES &&
+	       check_member_life(&doc, "subshell") == PROC_HAS_ENDED &&
+	       !proc_descendants_alive(&(struct proc_descendants){.mark = holder->owner});
 }
 
 bool holder_parse_next(struct span *lines, struct holder *ret)

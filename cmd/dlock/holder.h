@@ -39,6 +39,12 @@ struct holder {
  */
 bool holder_is_listed(const char *owner, const char *held);
 
+/*
+ * Returns true if the lock is held for this script, but the subshell that acquired it has ended, as
+ * in `main | tee`.  No process has the variables to release it then, before the script ends.
+ */
+bool holder_is_abandoned(const struct holder *holder, pid_t script);
+
 /* Parses the next line of *lines into *ret and advances *lines.  Returns false at the end. */
 bool holder_parse_next(struct span *lines, struct holder *ret);
 

@@ -32,6 +32,9 @@
  */
 #define LATE_MAX 3
 
+/* The store does not report the end of a subshell, so a waiting `dlock hold` looks for it. */
+#define DEADLOCK_CHECK_MS 2000
+
 #define REVOKED_REASON "the store has lost it or given it to another holder"
 
 static void warn_about_store(const struct err *warning)
@@ -204,6 +207,32 @@ static enum lock_set_result inspect_lock_holders(struct lock_set *set, struct lo
 	return n < 0 && tool_env("DLOCK_HELD") != NULL ? LOCK_SET_ERROR : r;
 }
 
+/*
+ * Reports and returns true if `dlock hold` would wait forever for its own script.  Entering that
+ * lock instead would let parallel subshells run at the same time.
+ */
+static bool would_wait_for_own_script(const struct lock_set *set, const struct lock_entry *entry)
+{
+	struct buf lines = {0};
+	struct holder holder;
+	struct err ignored;
+	bool is_abandoned = false;
+
+	if (set->job->subshells.script == 0)
+		return false;
+	(void)lock_holders(entry->lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
+	for (struct span rest = buf_span(&lines); holder_parse_next(&rest, &holder);)
+		is_abandoned |= holder_is_abandoned(&holder, set->job->pid);
+	buf_done(&lines);
+	if (is_abandoned)
+		dlock_warn(set->job,
+		           "'%s' is still held for this script by a subshell that has ended, so "
+		           "waiting for it would deadlock; release it in that subshell, or acquire "
+		           "it before the pipe or substitution",
+		           entry->name);
+	return is_abandoned;
+}
+
 /* Returns when the next held lock must be renewed, as a time of clock_mono_ns(). */
 static int64_t next_renewal_ns(const struct lock_set *set)
 {
@@ -220,6 +249,8 @@ static enum lock_set_result wait_for_lock_and_renew(struct lock_set *set,
                                                     const struct lock_entry *entry,
                                                     int64_t until_ns, struct err *e)
 {
+	if (set->job->subshells.script != 0)
+		until_ns = lock_min_ns(until_ns, wait_deadline_ms(DEADLOCK_CHECK_MS));
 	if (lock_wait(entry->lock, lock_min_ns(until_ns, next_renewal_ns(set)), e) < 0)
 		return LOCK_SET_ERROR;
 	set->has_reported_outage = false;
@@ -332,7 +363,7 @@ static enum lock_set_result acquire_entry(struct lock_set *set, struct lock_entr
 			const int64_t until_ns = find_wait_limit(set, entry, &extended_ns);
 
 			inspected = true;
-			if (clock_mono_ns() >= until_ns) {
+			if (clock_mono_ns() >= until_ns || would_wait_for_own_script(set, entry)) {
 				update_lock_refusal(set, entry);
 				return LOCK_SET_REFUSED;
 			}

@@ -89,6 +89,36 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	done
 }
 
+@test "hold fails instead of waiting for a lock that an ended subshell of its script has kept" {
+	local shell
+	for shell in bash dash; do
+		run -75 timeout 60 $shell -c 'main() { eval "$(dlock hold job --pid $$)"; echo $1; }
+		    main a | cat; (main b)'
+		[[ $output == $'a\n'"dlock: 'job' is still held for this script"*substitution ]]
+		wait_for 60 is_free
+	done
+}
+
+@test "a subshell waits for its sibling's lock, until the sibling releases it or ends" {
+	local ending
+	mkfifo gate
+	for ending in 'dlock release job:0' 'exit 1:75'; do
+		rm -f locked status err
+		run_script <<-END
+		(eval "\$(dlock hold job --pid \$\$)"; : >locked; read -r _ <gate; ${ending%:*}) &
+		until [ -e locked ]; do sleep 0.01; done
+		(eval "\$(dlock hold -v job --pid \$\$)")
+		echo \$? >status
+		END
+		wait_for 60 has_line err "'job' is held by"
+		[ ! -e status ]
+		echo >gate
+		wait_for 60 test -s status
+		[ "$(<status)" = "${ending#*:}" ]
+		wait_for 60 is_free
+	done
+}
+
 @test "a lost lock is reported on the script's own stderr if hold has left a pipe" {
 	run_script <<-'END'
 	lock=$(dlock hold job --pid $$ 2>&1) && eval "$lock"
