@@ -122,13 +122,16 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 @test "a lost lock is reported on the script's own stderr if hold has left a pipe" {
 	run_script <<-'END'
 	lock=$(dlock hold job --pid $$ 2>&1) && eval "$lock"
+	trap 'printf "%0200d\n" 0 >&2; exit' TERM
 	touch locked
-	exec sleep 1000
+	sleep 1000 & wait
 	END
 	wait_for 60 test -e locked
 	dlock release --force job --why test
 	wait_for 60 ended_pid $script
-	wait_for 60 has_line err "lost 'job'"
+	wait_for 60 has_line err "'job' was released by"
+	# An ordinary user may have to reopen the file, in which the trap then overwrites a line.
+	((EUID != 0)) || has_line err "lost 'job'"
 }
 
 @test "a script does not run without its lock: it exits with the status of hold" {

@@ -59,18 +59,16 @@ bool background_borrow_stderr(pid_t pid)
 {
 	char path[32];
 	struct err ignored;
+	const int pidfd = wait_open_pid(pid, &ignored);
+	/* A shared offset keeps the process from overwriting our messages in a file. */
+	int fd = (int)syscall(SYS_pidfd_getfd, pidfd, STDERR_FILENO, 0);
 	bool is_done;
-	int fd;
 
+	file_close(&io_os, pidfd);
+	/* That call needs the right to trace the process, which some systems give only to root. */
 	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)pid);
-	fd = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
-	/* A socket, such as that of the journal, cannot be opened by its name. */
-	if (fd < 0) {
-		const int pidfd = wait_open_pid(pid, &ignored);
-
-		fd = (int)syscall(SYS_pidfd_getfd, pidfd, STDERR_FILENO, 0);
-		file_close(&io_os, pidfd);
-	}
+	if (fd < 0)
+		fd = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
 	is_done = fd >= 0 && dup2(fd, STDERR_FILENO) >= 0;
 	file_close(&io_os, fd);
 	return is_done;
