@@ -12,6 +12,7 @@
 #include "report.h"
 #include "script.h"
 #include "slot.h"
+#include "tool/ci.h"
 
 /* How often to look for the end of a CI runner, and for adopted processes that must be reaped. */
 #define POLL_NS (500 * CLOCK_NS_PER_MS)
@@ -179,6 +180,12 @@ static void report_awaited_orphan(struct lock_supervisor *supervisor)
 	           "waiting for %s, which the command has left running; use --close to exit with "
 	           "the command (Ctrl-C or TERM may terminate that process)",
 	           proc_stat_label(orphan, label));
+	if (supervisor->set->slot != 0 && supervisor->command.proc.code == 0 &&
+	    supervisor->command.stop_request == 0 && command_has_jobs(&supervisor->command, NULL) &&
+	    ci_has_log())
+		dlock_warn(supervisor->set->job,
+		           "until then the job is not done, so other hosts wait and may repeat it; "
+		           "start a service with setsid");
 }
 
 /*

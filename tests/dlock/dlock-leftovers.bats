@@ -205,7 +205,8 @@ holder_ends_with() {
 }
 
 @test "a --once job is not done until its background work has finished" {
-	start_waiting_dlock './linger left &' --once=1d
+	CI=true start_waiting_dlock './linger left &' --once=1d
+	wait_for 60 has_line err 'other hosts wait and may repeat it'
 	run -75 dlock --once=1d -n job touch again
 	dlock release --force job --why test
 	holder_ends_with 70
