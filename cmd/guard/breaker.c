@@ -282,7 +282,8 @@ static bool is_listed_result(const struct retry_rules *list, const struct guard_
 static enum call_outcome classify_call(const struct breaker_link *b, const struct guard_result *end,
                                        enum output_match match)
 {
-	if (!end->ran || end->stopped || end->has_lost_reader || end->is_output_late)
+	if (!end->ran || end->stopped || end->is_output_late ||
+	    (end->has_lost_reader && match != OUTPUT_MATCH))
 		return CALL_IGNORED;
 	if (end->status == 0 || is_listed_result(&b->successes, end))
 		return CALL_OK;

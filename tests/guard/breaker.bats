@@ -354,6 +354,13 @@ call_with_curl() {
 	is closed
 }
 
+@test "--on-output counts a matching failure even if the reader of the output has exited" {
+	mkfifo gate
+	breaker -N api --in-a-row 1 --on-output refused -- \
+	    sh -c 'echo refused; read -r _ <gate; exit 2' | { grep -q refused; exec <&-; echo >gate; }
+	is open
+}
+
 # bats test_tags=quick
 @test "--on-output searches both streams of a failed call, and combines with --on and --ok" {
 	call() { breaker -N api --in-a-row 0 --rate 0 --on-output '^down$' "${@:2}" -- sh -c "$1"; }
