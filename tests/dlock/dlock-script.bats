@@ -69,8 +69,8 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 @test "a lost lock stops the script's subshells that run under it, but not an earlier subshell" {
 	local call
 	mkfifo gate
-	for call in '{ lock; body; } 2>&1 | cat' '( (lock; body); touch continued)' 'lock; x=$(body)' \
-	    'lock; (trap : TERM; while :; do body || :; done) | cat'; do
+	for call in '{ lock; body; } 2>&1 | cat' '( (lock; body); touch continued)' \
+	    'lock; x=$(body)' 'lock; (trap : TERM; while :; do body || :; done) | cat'; do
 		rm -f ./*.pid
 		run_script <<-END
 		own_pid() { sh -c 'echo \$PPID' >\$1; }

@@ -357,7 +357,8 @@ call_with_curl() {
 @test "--on-output counts a matching failure even if the reader of the output has exited" {
 	mkfifo gate
 	breaker -N api --in-a-row 1 --on-output refused -- \
-	    sh -c 'echo refused; read -r _ <gate; exit 2' | { grep -q refused; exec <&-; echo >gate; }
+	    sh -c 'echo refused; read -r _ <gate; exit 2' |
+	    { grep -q refused; exec <&-; echo >gate; }
 	is open
 }
 
