@@ -77,7 +77,7 @@ static bool is_running_orphan(pid_t child, void *arg)
 pid_t proc_list_orphans(const struct proc *p, const struct leftover_rule *rule, struct buf *labels)
 {
 	struct orphan_search search = {.proc = p, .rule = rule, .labels = labels};
-	pid_t orphan;
+	pid_t orphan = 0;
 
 	/* A process that exits during the search leaves us children that were not in the list. */
 	do {
