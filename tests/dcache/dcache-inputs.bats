@@ -64,6 +64,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 
 @test "watching a file on standard input takes no extra process, and leaves no process behind" {
 	needs strace
+	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 # The leak check fails under strace.
 	seq 3 >list
 	dcache run 1h -- true 0 </dev/null
 	strace -f -e trace=none -o without dcache run 1h -- true 1 </dev/null
