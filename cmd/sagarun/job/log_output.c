@@ -221,7 +221,7 @@ static void explain_missing_output(const struct output_printer *p)
 /* Returns true if the saga is stuck. */
 static bool warn_if_newly_stuck(const struct saga_journal *j, bool was_stuck)
 {
-	const bool is_stuck = strcmp(saga_state_name(j->saga), "stuck") == 0;
+	const bool is_stuck = saga_status_now(j->saga) == SAGA_STATUS_STUCK;
 
 	if (is_stuck && !was_stuck)
 		tool_warn(

@@ -46,18 +46,17 @@ static void report_killed_script(struct saga_store *p, const struct saga_journal
 /* Returns true if the only thing to do is to poll an inner saga that is still stuck. */
 static bool polls_stuck_inner_saga(const struct saga_journal *j, const struct saga_todo *todo)
 {
-	const uint16_t step = saga_find_stuck_inner_step(j->saga);
+	const uint16_t step = saga_find_polled_step(j->saga, todo);
 	char id[SAGA_ID_MAX + 1];
 	struct saga_journal inner;
 	bool is_stuck;
 	int ignored;
 
-	if (step == SAGA_NO_STEP || todo->count != 1 || todo->records[0].step != step ||
-	    todo->records[0].phase != j->saga->steps[step].phase ||
+	if (step == SAGA_NO_STEP ||
 	    snprintf(id, sizeof(id), "%s.%s", j->id, j->def->steps[step].name) >= (int)sizeof(id) ||
 	    !list_read_saga(&inner, j->store, id, &ignored))
 		return false;
-	is_stuck = strcmp(saga_state_name(inner.saga), "stuck") == 0;
+	is_stuck = saga_status_now(inner.saga) == SAGA_STATUS_STUCK;
 	journal_done(&inner);
 	return is_stuck;
 }
@@ -95,29 +94,24 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 	int64_t now_ns = evlog_clock_ns(p->log);
 	struct saga_journal j;
 	struct saga_todo todo;
+	struct saga_relations relations;
+	enum saga_owner owner;
 	bool due;
 
 	if (!list_read_saga(&j, p->log, id, status))
 		return false;
 	saga_next(j.saga, now_ns, &todo);
-	/* Only workers continue jobs and their inner sagas. */
-	if (journal_is_job(&j) || j.job.first_worker[0] != '\0')
-		todo.action = SAGA_QUEUED;
-	else if (polls_stuck_inner_saga(&j, &todo))
-		todo.action = SAGA_STUCK;
-	/* Only a script has the variables and locks for its steps. */
-	if (j.def->script && !saga_has_ended(j.saga) &&
-	    (j.saga->state == SAGA_FORWARD || j.def->wrapping != SAGA_UNWRAPPED))
-		todo.action = SAGA_OPEN;
-	due = todo.action == SAGA_WRITE || todo.action == SAGA_EVALUATE ||
-	      (todo.action == SAGA_WAIT && (todo.active > 0 || !only_due));
+	relations.is_inside_job = j.job.first_worker[0] != '\0';
+	relations.is_inner_stuck = polls_stuck_inner_saga(&j, &todo);
+	owner = saga_find_owner(j.saga, &todo, relations);
+	due = owner == SAGA_OWNER_RUNNER && (!only_due || saga_is_due(&todo));
 	if (!j.def->script && skip_saga_of_job(&j, skipped))
 		due = false;
 	if (due && find_missing_variable(j.def) != NULL) {
 		buf_add(&skipped->lacking_variables, id, strlen(id) + 1);
 		due = false;
 	}
-	if (todo.action == SAGA_OPEN)
+	if (owner == SAGA_OWNER_SCRIPT)
 		report_killed_script(p, &j, status);
 	journal_done(&j);
 	return due;

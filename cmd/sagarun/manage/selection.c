@@ -109,25 +109,27 @@ bool selection_has_conditions(const struct saga_selection *s)
 	return s->name != NULL || s->state != NULL || s->tags.len > 0;
 }
 
+static bool selects_status(const struct saga_selection *s, enum saga_status status)
+{
+	if (strcmp(s->state, "failed") == 0)
+		return status == SAGA_STATUS_UNDONE || status == SAGA_STATUS_STUCK;
+	return strcmp(s->state, saga_status_words[status]) == 0;
+}
+
 bool selection_matches(const struct saga_selection *s, const struct saga_journal *j)
 {
-	const char *state = s->state != NULL ? saga_state_name(j->saga) : NULL;
-
 	if ((s->name != NULL && strcmp(s->name, j->def->name) != 0) ||
 	    !job_tags_are_met(buf_span(&s->tags), j->job.request.tags))
 		return false;
-	if (state != NULL && strcmp(s->state, "due") == 0)
+	if (s->state != NULL && strcmp(s->state, "due") == 0)
 		return saga_is_queued(j->saga) && j->job.request.at_ns <= evlog_clock_ns(j->store);
-	return state == NULL || strcmp(s->state, state) == 0 ||
-	       (strcmp(s->state, "failed") == 0 &&
-	        (strcmp(state, "undone") == 0 || strcmp(state, "stuck") == 0));
+	return s->state == NULL || selects_status(s, saga_status_now(j->saga));
 }
 
 bool selection_needs_finished_sagas(const struct saga_selection *s)
 {
 	return s->state != NULL &&
-	       (strcmp(s->state, "committed") == 0 || strcmp(s->state, "undone") == 0 ||
-	        strcmp(s->state, "failed") == 0);
+	       (selects_status(s, SAGA_STATUS_COMMITTED) || selects_status(s, SAGA_STATUS_UNDONE));
 }
 
 /* ---- Visiting the selected sagas. */

@@ -186,15 +186,14 @@ int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)
 
 	/* A run that has crashed between two steps blocks all later runs of its name. */
 	if (j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID &&
-	    strcmp(saga_state_name(j->saga), "open") == 0 &&
+	    saga_status_now(j->saga) == SAGA_STATUS_OPEN &&
 	    stall_is_overdue(j->saga->last_ns, STALL_NO_RUNNER_NS, now_ns) &&
 	    !has_saga_process(store, j))
 		return j->saga->last_ns;
 	if (!stall_is_overdue(due_ns, STALL_NO_RUNNER_NS, now_ns))
 		return 0;
 	saga_next(j->saga, now_ns, &todo);
-	/* Only a script can continue such a saga, and it may do other work between its steps. */
-	if (todo.action == SAGA_OPEN || saga_find_input_step(j->saga, &todo) != SAGA_NO_STEP)
+	if (saga_awaits_script(j->saga, &todo))
 		return 0;
 	/* Progress in the worker's other slots must not hide a job that hangs. */
 	if (journal_is_job(j) && todo.active > 0) {

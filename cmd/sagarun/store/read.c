@@ -95,9 +95,14 @@ void read_saga(struct saga_journal *j, struct evlog *s, const char *id)
 		exit_for_missing_saga(s, id);
 }
 
+enum saga_status saga_status_now(struct saga *s)
+{
+	return saga_get_status(s, clock_wall_ns());
+}
+
 const char *saga_state_name(struct saga *s)
 {
-	return saga_state_word(s, clock_wall_ns());
+	return saga_status_words[saga_status_now(s)];
 }
 
 bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int *status)

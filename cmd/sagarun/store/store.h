@@ -7,6 +7,7 @@
 #include "os/access/writers.h"
 #include "sagarun.h"
 #include "sagarun/journal/journal.h"
+#include "sagarun/state/owner.h"
 
 /* ---- store.c, dirs.c and outage.c */
 
@@ -132,7 +133,8 @@ _Noreturn void exit_for_missing_saga(struct evlog *log, const char *id);
  */
 bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int *status);
 
-/* Returns the state of a saga as a word, such as "committed" or "stuck". */
+enum saga_status saga_status_now(struct saga *s);
+/* Returns that status as a word, such as "committed" or "stuck". */
 const char *saga_state_name(struct saga *s);
 
 /*

@@ -268,7 +268,7 @@ int sagarun_status(struct opts *o)
 		print_operator_hints(&j);
 	tool_flush();
 	if (!json && j.def->wrapping != SAGA_UNWRAPPED &&
-	    strcmp(saga_state_name(j.saga), "stuck") == 0)
+	    saga_status_now(j.saga) == SAGA_STATUS_STUCK)
 		advise_on_unfinished_run(&store, &j);
 	buf_done(&b);
 	journal_done(&j);

@@ -389,7 +389,7 @@ static void resubmit_failed_jobs(struct submitter *s)
 			journal_done(&j);
 			continue;
 		}
-		stuck += strcmp(saga_state_name(j.saga), "stuck") == 0;
+		stuck += saga_status_now(j.saga) == SAGA_STATUS_STUCK;
 		if (has_job_failed(&j))
 			resubmit_job(s, &j);
 		journal_done(&j);

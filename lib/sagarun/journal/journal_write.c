@@ -7,6 +7,7 @@
 #include "os/clock.h"
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/journal/journal_impl.h"
+#include "sagarun/state/owner.h"
 
 /*
  * Appends the attributes of an event: its traceparent, in which each attempt has its own span id,
@@ -202,7 +203,7 @@ static const char *predict_job_state(const struct saga_journal *j, const struct 
 			break;
 	}
 	if (applied == count)
-		state = saga_state_word(copy, now_ns);
+		state = saga_status_words[saga_get_status(copy, now_ns)];
 	saga_free(copy);
 	return state;
 }

@@ -429,8 +429,7 @@ void saga_next(struct saga *s, int64_t now_ns, struct saga_todo *ret)
 	else if (saga_is_queued(s))
 		ret->action = SAGA_QUEUED;
 	/* A step leaves the rollback to its wrapper, which has the variables of all steps. */
-	else if (s->is_driven_by_script &&
-	         (s->state == SAGA_FORWARD || s->def->wrapping != SAGA_UNWRAPPED))
+	else if (s->is_driven_by_script && saga_belongs_to_script(s))
 		plan_own_step(s, ret, now_ns, &counts);
 	else if (s->has_failed_command && counts.active == 0)
 		ret->action = SAGA_STUCK;
@@ -441,24 +440,6 @@ void saga_next(struct saga *s, int64_t now_ns, struct saga_todo *ret)
 		plan_forward(s, ret, now_ns, &counts);
 	if (ret->action == SAGA_WAIT && end_ns < ret->wake_ns && end_ns > now_ns)
 		ret->wake_ns = end_ns;
-}
-
-const char *saga_state_word(struct saga *s, int64_t now_ns)
-{
-	struct saga_todo todo;
-
-	saga_next(s, now_ns, &todo);
-	if (todo.action == SAGA_OVER)
-		return s->state == SAGA_COMMITTED ? "committed" : "undone";
-	if (todo.action == SAGA_STUCK)
-		return "stuck";
-	if (todo.action == SAGA_OPEN)
-		return "open";
-	if (todo.action == SAGA_QUEUED)
-		return "queued";
-	if (s->state == SAGA_ROLLING_BACK)
-		return "undoing";
-	return todo.active == 0 ? "waiting" : "running";
 }
 
 uint16_t saga_find_input_step(const struct saga *s, const struct saga_todo *todo)

@@ -257,9 +257,6 @@ struct saga_todo {
 /* Computes what the runner must do next, given the state and the current time. */
 void saga_next(struct saga *s, int64_t now_ns, struct saga_todo *ret);
 
-/* Returns the state as a word, such as "committed" or "stuck". */
-const char *saga_state_word(struct saga *s, int64_t now_ns);
-
 /* Returns the step that `todo` would run and that needs its script's input, or SAGA_NO_STEP. */
 uint16_t saga_find_input_step(const struct saga *s, const struct saga_todo *todo);
 
@@ -328,6 +325,12 @@ static inline bool saga_was_withheld(enum saga_end_reason why)
 static inline bool saga_has_ended(const struct saga *s)
 {
 	return s->state == SAGA_COMMITTED || s->state == SAGA_ROLLED_BACK;
+}
+
+/* Only a script has the variables and locks for its steps, and only its wrapper for the undos. */
+static inline bool saga_belongs_to_script(const struct saga *s)
+{
+	return s->def->script && (s->state == SAGA_FORWARD || s->def->wrapping != SAGA_UNWRAPPED);
 }
 
 static inline bool saga_is_queued(const struct saga *s)

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "base/count.h"
-#include "sagarun/state/saga.h"
+#include "sagarun/state/owner.h"
 
 #define NOW_NS INT64_C(1000000000)
 
@@ -94,7 +94,7 @@ static void a_job_is_queued_until_it_begins(void **state)
 	assert_int_equal(next_action(s, NOW_NS), SAGA_QUEUED);
 	/* The time in the queue does not count towards the saga's timeout. */
 	assert_int_equal(next_action(s, 100000 * NOW_NS), SAGA_QUEUED);
-	assert_string_equal(saga_state_word(s, NOW_NS), "queued");
+	assert_int_equal(saga_get_status(s, NOW_NS), SAGA_STATUS_QUEUED);
 	apply_record(s, begun);
 	assert_false(saga_is_queued(s));
 	assert_int_equal(next_action(s, NOW_NS), SAGA_WRITE);
