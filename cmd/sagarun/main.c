@@ -16,14 +16,20 @@ static const struct verb verbs[] = {
     {"run", sagarun_run,
      "NAME [OPTION]... -- COMMAND [ARGUMENT]...\nFILE [-i ID] [-p NAME=VALUE]... [OPTION]...",
      "run a script or a definition as a saga, or continue it", run_options, VERB_DASHES, "file",
+     "cat >provision <<'END'\n"
+     "set -eu  # Register after you create, and before you change.\n"
+     "mkdir \"$1\"\n"
+     "sagarun on-rollback rm -rf \"$1\"\n"
+     "./upload.sh \"$1\"\n"
+     "END\n"
+     "sagarun run customer -- sh provision acme\n"
      "echo '{\"saga\": \"deploy\", \"steps\": [\n"
-     "  {\"id\": \"upload\", \"run\": \"./upload.sh\", \"undo\": \"./remove.sh\"},\n"
-     "  {\"id\": \"switch\", \"run\": \"./switch.sh\", \"undo\": \"./revert.sh\"}\n"
-     "]}' >deploy.json\n"
-     "sagarun run deploy.json -i v42\n"
-     "sagarun run site -- sh -ec '\n"
-     "  sagarun step upload --undo ./remove.sh -- ./upload.sh\n"
-     "  sagarun step switch -- ./switch.sh'"},
+     "  {\"id\": \"upload\", \"run\": \"./upload.sh\", \"undo\": \"./remove.sh\"}]}' >deploy.json\n"
+     "sagarun run deploy.json -i v42"},
+    {"on-rollback", sagarun_on_rollback, "COMMAND [ARGUMENT]...",
+     "register a command that runs if the script is rolled back", NULL, VERB_COMMAND, NULL,
+     "sagarun run site -- sh -euc '\n"
+     "  mkdir out; sagarun on-rollback rm -rf out; ./upload.sh out'"},
     {"resume", sagarun_resume, "ID|--due|--all [OPTION]...", "continue a saga, or all of them",
      resume_options, VERB_NO_TRACE | VERB_RUNS_STEPS, "@saga, -", "sagarun resume --due"},
     {"submit", sagarun_submit,
@@ -98,7 +104,7 @@ static const struct verb verbs[] = {
 };
 
 static const struct verb_group groups[] = {
-    {"run a saga", "run step pivot resume signal"},
+    {"run a saga", "run on-rollback step pivot resume signal"},
     {"queue jobs", "submit work wait queues pause continue change"},
     {"inspect sagas and jobs", "status list log"},
     {"roll back, or repair a stuck saga", "undo abort retry skip done fail dismiss"},
@@ -144,6 +150,7 @@ static const struct hint hints[] = {
     {NULL, "kill|cancel|stop", "use 'abort'"},
     {NULL, "restart|rerun", "use 'submit --failed', or 'submit --again -i ID'"},
     {NULL, "rollback", "use 'undo'"},
+    {NULL, "defer|trap|compensate|on-failure", "use 'on-rollback'"},
     {NULL, "rm|del|remove|clean", "use 'abort' to cancel a job, or 'gc' to remove old ones"},
     {NULL, "follow|tail", "use 'log -f', or 'log -f --output' for a job's output"},
     {NULL, "output|cat", "use 'log --output'"},

@@ -4,9 +4,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "manage/advice.h"
 #include "sagarun/definition/step_kind.h"
 #include "script/script.h"
-#include "store/feed.h"
 #include "tool/out.h"
 
 void report_replay(const struct saga_journal *j)
@@ -93,34 +93,6 @@ static void put_saga_options(struct buf *to, struct saga_store *p, const char *i
 	}
 	buf_printf(to, "%s%c", trust_is_own_saga(p, id) ? "" : " --trust-store", '\0');
 	out_check_memory(to);
-}
-
-/* Returns true, after a message, if a run of the same name has committed since the last record. */
-static bool report_later_run(const struct saga_journal *j)
-{
-	struct saga_journal later;
-	struct job_feed feed;
-	struct job_event ev;
-	bool exists = false;
-	int ignored;
-
-	job_feed_open(&feed, j->store, j->last_seq);
-	while (!exists && job_feed_next(&feed, evlog_durable(j->store), &ev)) {
-		/* The search for the key saves reading each job. */
-		if (ev.is_removal || ev.kind != SAGA_BEGUN ||
-		    memmem(ev.frame.data.p, ev.frame.data.len, "x-run", strlen("x-run")) == NULL ||
-		    !list_read_saga(&later, j->store, ev.id, &ignored))
-			continue;
-		exists = later.saga->state == SAGA_COMMITTED &&
-		         strcmp(later.def->name, j->def->name) == 0;
-		journal_done(&later);
-	}
-	job_feed_close(&feed);
-	if (exists)
-		tool_warn("the later run '%s' has committed, so continuing or undoing this run may "
-		          "replace its work",
-		          ev.id);
-	return exists;
 }
 
 void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j)

@@ -9,6 +9,7 @@
 #include "os/clock.h"
 #include "sagarun/journal/output.h"
 #include "script/script.h"
+#include "script/undo_files.h"
 #include "store/ops.h"
 
 #define LOCK_SUFFIX  ".lock"
@@ -16,6 +17,8 @@
 
 int delete_saga_files(struct saga_store *p, struct saga_lock *l, const char *id, struct err *e)
 {
+	/* The lock file leads the next gc to these files if this process is killed. */
+	undo_files_remove(p, id);
 	if (saga_store_remove_lock(l, e) < 0)
 		return -1;
 	shell_remove_files(p, id);

@@ -12,6 +12,8 @@
 #include "manage/wrapper.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "script/undo_env.h"
+#include "script/undo_files.h"
 #include "store/catalog.h"
 #include "tool/ci.h"
 
@@ -72,10 +74,12 @@ void turn_release(struct run_turn *t)
 
 /* ---- Rolling back. */
 
-void check_undo_environment(const struct saga_journal *j, struct span accepted)
+void prepare_undo_environment(struct saga_store *p, const struct saga_journal *j,
+                              struct span accepted)
 {
 	if (j->def->wrapping == SAGA_UNWRAPPED || j->saga->state == SAGA_ROLLED_BACK)
 		return;
+	undo_files_export(p, j->id);
 	for (size_t i = 0; i < j->def->count; i++) {
 		const struct saga_step_def *d = &j->def->steps[i];
 		struct buf names = {0};
@@ -87,14 +91,16 @@ void check_undo_environment(const struct saga_journal *j, struct span accepted)
 			          "cannot undo '%s': its directory '%s' is missing; create it, and "
 			          "try again",
 			          j->id, j->dir.data);
-		list_differing_variables(&names, d, accepted);
+		if (saga_step_is_registration(d))
+			undo_files_load_variables(p, j, i, accepted);
+		undo_env_list_changes(&names, d, accepted);
 		if (names.len > 0)
 			tool_dief(
 			    TOOL_CONFIG,
 			    "cannot undo step '%s' of '%s': it had other values of%.*s; set those "
 			    "values, or accept yours with 'sagarun undo %s --env NAME --why TEXT'. "
 			    "In future, record them with 'sagarun run --env NAME'",
-			    d->name, j->id, (int)names.len, names.data, j->id);
+			    d->name, j->id, (int)names.len - 1, names.data, j->id);
 	}
 }
 
@@ -115,7 +121,7 @@ void retry_stuck_steps(struct saga_journal *j, const char *why)
 
 enum saga_outcome roll_back_run(struct saga_script *s, const char *why)
 {
-	check_undo_environment(&s->journal, span_str(""));
+	prepare_undo_environment(&s->store, &s->journal, span_str(""));
 	(void)try_to_abort_saga(&s->journal, why, &(struct err){0});
 	retry_stuck_steps(&s->journal, why);
 	return s->journal.saga->state == SAGA_FORWARD ? SAGA_IS_STUCK : script_continue_saga(s);
@@ -167,6 +173,7 @@ static void recover_earlier_run(struct saga_script *s)
 		tool_exit(report_outcome(&(struct run_report){.store = &s->store, .journal = j},
 		                         outcome));
 	shell_remove_files(&s->store, s->id);
+	undo_files_release(&s->store, j);
 	script_unlock(s);
 }
 

@@ -6,13 +6,17 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "manage/advice.h"
 #include "manage/report.h"
 #include "os/wait.h"
 #include "script/channel.h"
+#include "script/undo_env.h"
+#include "script/undo_files.h"
 #include "tool/out.h"
 #include "tool/wrap/wrapped.h"
 
 #define CALLER_POLL_MS    20
+#define OWN_EXIT_MS       1000
 #define STALLED_READER_MS 2000
 
 struct saga_wrapper {
@@ -46,27 +50,45 @@ static bool is_current_dir(const char *path)
 	return getcwd(here, sizeof(here)) != NULL && strcmp(here, path) == 0;
 }
 
+static void begin_new_saga(struct saga_script *s, const struct wrapper_request *r,
+                           struct span definition, struct span env)
+{
+	struct buf targets = {0};
+	struct buf dir = {0};
+
+	put_current_dir_json(&dir);
+	buf_add_char(&targets, '"');
+	undo_env_put_targets(&targets);
+	buf_add_char(&targets, '"');
+	out_check_memory(&targets);
+	if (r->wrapping != SAGA_WRAPPED_WITHOUT_ID) {
+		consumer_save_event(&s->store, s->id);
+		undo_files_remove(&s->store, s->id); /* An earlier saga may have had this id. */
+	}
+	begin_own_saga(&s->store, &s->journal,
+	               (struct saga_record){.definition = definition,
+	                                    .params = span_str("{}"),
+	                                    .dir = buf_span(&dir),
+	                                    .variables = buf_span(&targets),
+	                                    .env = env});
+	buf_done(&targets);
+	buf_done(&dir);
+}
+
 static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_request *r)
 {
 	struct saga_journal *j = &s->journal;
+	const bool is_new = j->def == NULL;
 	/* A run without an id is continued by adding its generated id to the command line. */
-	const bool is_adopted = j->def != NULL && j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID &&
+	const bool is_adopted = !is_new && j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID &&
 	                        r->wrapping == SAGA_WRAPPED_WITH_ID;
 	struct buf definition = {0};
-	struct buf dir = {0};
 	struct buf env = {0};
 
 	put_wrapped_definition(&definition, r, is_adopted ? SAGA_WRAPPED_WITHOUT_ID : r->wrapping);
-	put_current_dir_json(&dir);
 	put_recorded_variables(&env);
-	if (j->def == NULL && r->wrapping != SAGA_WRAPPED_WITHOUT_ID)
-		consumer_save_event(&s->store, s->id);
-	if (j->def == NULL)
-		begin_own_saga(&s->store, j,
-		               (struct saga_record){.definition = buf_span(&definition),
-		                                    .params = span_str("{}"),
-		                                    .dir = buf_span(&dir),
-		                                    .env = buf_span(&env)});
+	if (is_new)
+		begin_new_saga(s, r, buf_span(&definition), buf_span(&env));
 	saga_store_sync(&s->store);
 	if (!span_is(buf_span(&j->definition), buf_span(&definition)))
 		tool_dief(STATUS_CONFLICT,
@@ -77,14 +99,17 @@ static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_reque
 		tool_dief(STATUS_CONFLICT, "the saga '%s' was started in '%s'; continue it there",
 		          s->id, j->dir.data);
 	check_recorded_variables(j, buf_span(&env));
+	if (!is_new && !saga_has_ended(j->saga) && !r->forces) {
+		check_later_runs(j);
+		check_run_targets(j);
+	}
 	buf_done(&definition);
-	buf_done(&dir);
 	buf_done(&env);
 }
 
 /* ---- The command. */
 
-static void export_run_variables(const struct saga_script *s, const struct wrapper_request *r)
+static void export_run_variables(struct saga_script *s, const struct wrapper_request *r)
 {
 	set_own_variable("SAGA_ID", s->id);
 	set_own_variable("SAGA_STEP", NULL);
@@ -92,21 +117,54 @@ static void export_run_variables(const struct saga_script *s, const struct wrapp
 	/* A server's URL from the environment may have a password, which the steps need. */
 	if (s->store.is_named_by_option || evlog_dir_path(s->store.log) != NULL)
 		set_own_variable("SAGARUN_STORE", evlog_path(s->store.log));
+	undo_files_create(&s->store, s->id);
+	undo_files_export(&s->store, s->id);
 	channel_create(s->id, r->is_verbose);
 }
 
-static void await_wrapped_command(struct saga_wrapper *w, struct command *c)
+static void await_command_exit(struct command *c)
 {
-	enum command_event event;
 	struct err e;
 
-	do {
-		event = command_wait(c, NULL, 0, WAIT_FOREVER, &e);
+	while (c->defers_end ? !c->has_exited : !c->proc.ended) {
+		if (command_wait(c, NULL, 0, c->has_exited ? 0 : WAIT_FOREVER, &e) ==
+		    COMMAND_FAILED)
+			tool_fail(&e);
 		if (c->stop_request != 0)
 			channel_stop_steps(RUN_INTERRUPTED);
-	} while (event == COMMAND_READY);
-	if (event != COMMAND_ENDED)
+	}
+}
+
+static void reap_wrapped_command(struct command *c)
+{
+	c->defers_end = false;
+	await_command_exit(c);
+}
+
+/*
+ * A shell dies at once, but the programs that it has started must not run beside their undos.  They
+ * first get a moment to exit by themselves, so that tee can write the script's last error.
+ */
+static void stop_plain_commands(struct command *c)
+{
+	const int64_t stop_ns = wait_deadline_ms(OWN_EXIT_MS);
+	struct err e;
+
+	while (!c->proc.ended && proc_has_descendants(&c->proc) && clock_mono_ns() < stop_ns)
+		(void)wait_ready(NULL, 0, wait_deadline_ms(CALLER_POLL_MS), &e);
+	if (command_stop(c, &e) < 0)
 		tool_fail(&e);
+}
+
+/* The command stays unreaped if it has registered an undo, so that its processes can be stopped. */
+static void await_wrapped_command(struct saga_wrapper *w, struct command *c)
+{
+	struct err e;
+
+	c->defers_end = true;
+	await_command_exit(c);
+	if (!channel_has_registrations())
+		reap_wrapped_command(c);
 	/* A step that the command has left in the background still belongs to the run. */
 	while (c->proc.code == 0 && c->stop_request == 0 && channel_has_callers()) {
 		(void)wait_readable(w->sig.fd, wait_deadline_ms(CALLER_POLL_MS), &e);
@@ -139,6 +197,8 @@ static void run_command_of_saga(struct saga_wrapper *w)
 	export_run_variables(s, w->request);
 	c.keeps_ctrl_c = true;
 	c.spec.env = s->journal.def->env;
+	c.spec.mark = channel_get_registry()->mark;
+	c.spec.spares_daemons = true;
 	c.spec.watchdog_fds[0] = saga_store_lock_fd(w->turn.name);
 	c.spec.watchdog_fds[1] = saga_store_lock_fd(w->turn.id);
 	c.spec.lease_fd = evlog_lease_fd(s->store.log);
@@ -150,7 +210,9 @@ static void run_command_of_saga(struct saga_wrapper *w)
 	}
 	script_unlock(s);
 	await_wrapped_command(w, &c);
-	command_done(&c);
+	/* This comes before the lock, which a process needs in order to register its last undo. */
+	if (c.proc.code != 0 || c.stop_request != 0)
+		stop_plain_commands(&c);
 	if (saga_store_has_lost_leases(&s->store))
 		tool_dief(TOOL_TEMPFAIL,
 		          "'%s' was stopped and is unfinished, because its turn could not be "
@@ -160,6 +222,12 @@ static void run_command_of_saga(struct saga_wrapper *w)
 		tool_fail(&e);
 	script_lock(s);
 	w->fault = channel_get_fault();
+	if (w->fault != RUN_OK || s->journal.saga->state != SAGA_FORWARD)
+		stop_plain_commands(&c);
+	reap_wrapped_command(&c);
+	command_done(&c);
+	if (w->fault == RUN_OK && !w->request->is_quiet)
+		advise_on_recovery(&s->store, &s->journal);
 	channel_restore_variables(s->journal.def);
 }
 
@@ -232,6 +300,7 @@ int run_wrapped_command(const struct wrapper_request *r)
 	if (s->journal.saga->state == SAGA_FORWARD)
 		run_command_of_saga(&w);
 	outcome = end_wrapped_saga(&w);
+	undo_files_release(&s->store, &s->journal);
 	if (s->journal.saga->state == SAGA_FORWARD && w.fault != RUN_CHANGED)
 		tool_warn("%s", w.why.msg);
 	status = report_outcome(&report, outcome);

@@ -9,7 +9,7 @@ struct wrapper_request {
 	char *const *command;
 	enum saga_wrapping wrapping;
 	int64_t deadline_ns; /* The end of the wait for other runs, on clock_mono_ns(). */
-	bool recovers, trusts, is_verbose, is_quiet;
+	bool recovers, forces, trusts, is_verbose, is_quiet;
 };
 
 /* ---- wrapper.c */
@@ -39,10 +39,11 @@ void await_surviving_steps(struct saga_store *p, struct saga_journal *j,
 void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r);
 
 /*
- * Exits if this process lacks the directory or the variables for the undos of a wrapped saga.
- * `accepted` is as for list_differing_variables().
+ * Gives the undos of a wrapped saga their saved variables, except those in the list " A B ".  Exits
+ * if this process still lacks their directory or a variable.
  */
-void check_undo_environment(const struct saga_journal *j, struct span accepted);
+void prepare_undo_environment(struct saga_store *p, const struct saga_journal *j,
+                              struct span accepted);
 
 /* Makes stuck steps and pausing undos due now, unless a step with `once` may be done. */
 void retry_stuck_steps(struct saga_journal *j, const char *why);

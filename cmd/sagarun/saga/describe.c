@@ -43,6 +43,14 @@ static void put_attempt_duration(struct buf *to, int64_t ns)
 		buf_printf(to, " (%.1f s)", (double)ns / (double)CLOCK_NS_PER_SEC);
 }
 
+/* "run rm-..." would suggest that the registered command has run. */
+static const char *name_attempt_phase(const struct saga_def *def, const struct saga_record *r)
+{
+	return r->phase == SAGA_RUN && saga_step_is_registration(&def->steps[r->step])
+	           ? "register"
+	           : saga_phase_words[r->phase];
+}
+
 void describe_saga_record(struct buf *to, const struct saga *s, const struct saga_record *r)
 {
 	const struct saga_def *def = s->def;
@@ -59,14 +67,14 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 		put_printable_json_string(to, " on ", r->worker);
 		break;
 	case SAGA_STARTED:
-		buf_printf(to, "%s %s", saga_phase_words[r->phase], step);
+		buf_printf(to, "%s %s", name_attempt_phase(def, r), step);
 		if (r->attempt - s->steps[r->step].withheld[r->phase] > 1)
 			buf_printf(to, ", attempt %u",
 			           r->attempt - s->steps[r->step].withheld[r->phase]);
 		put_printable_json_string(to, ", on ", r->worker);
 		break;
 	case SAGA_ENDED:
-		buf_printf(to, "%s %s", saga_phase_words[r->phase], step);
+		buf_printf(to, "%s %s", name_attempt_phase(def, r), step);
 		describe_attempt_end(to, r);
 		put_attempt_duration(to, r->time_ns - s->steps[r->step].started_ns);
 		break;

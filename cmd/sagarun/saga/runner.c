@@ -44,7 +44,9 @@ static void metrics_count_record(const struct saga *s, const struct saga_record 
 		                             r->committed ? "committed" : "undone", NULL});
 	if (r->kind != SAGA_ENDED || r->why == SAGA_DEFERRED)
 		return;
-	step = s->def->steps[r->step].name;
+	/* Generated names would add new series with each run. */
+	step = saga_step_is_registration(&s->def->steps[r->step]) ? "on-rollback"
+	                                                          : s->def->steps[r->step].name;
 	metrics_add(&attempts, 1,
 	            (const char *[]){"saga", name, "step", step, "phase", phase, "result",
 	                             saga_result_words[r->result], NULL});
@@ -146,8 +148,11 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 		warn_of_lost_variables(j->def, r);
 	if (lines != NULL && lines->fd >= 0)
 		write_record_status_line(j->def, r);
-	if (reports_all || (r->kind == SAGA_UNDOING && !is_plain_failure_on_terminal(j)) ||
-	    (r->kind == SAGA_ENDED && r->result != SAGA_OK && !is_job_poll))
+	/* After a cleanup with `--recover -- true`, "committed" would suggest a deployment. */
+	if (reports_all && r->committed && j->def->wrapping != SAGA_UNWRAPPED && j->def->count == 0)
+		buf_add_str(&words, "no steps");
+	else if (reports_all || (r->kind == SAGA_UNDOING && !is_plain_failure_on_terminal(j)) ||
+	         (r->kind == SAGA_ENDED && r->result != SAGA_OK && !is_job_poll))
 		describe_saga_record(&words, j->saga, r);
 	if (words.len > 0 && journal_is_job(j))
 		tool_warn("%s: %.*s", j->id, (int)words.len, words.data);

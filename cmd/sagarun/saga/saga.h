@@ -65,18 +65,16 @@ bool is_variable_name(struct span name);
 /* Returns the entry NAME=VALUE of this process's environment, or NULL. */
 const char *find_own_variable(struct span name);
 void set_own_variable(const char *name, const char *value); /* NULL unsets the variable. */
+/* These two functions extend and step through a list of words, each of which follows a space. */
+void extend_own_variable(const char *name, const char *word);
+bool next_listed_word(const char **at, struct span *ret);
 
 void parse_env_option(const struct opts *o);
+void warn_if_not_exported(const char *name);
 /* Fills an empty buffer with the variables of --env for saga_env_add_json(), if there are any. */
 void put_recorded_variables(struct buf *to);
 /* Exits with status 5 if such an array is not empty and differs from that of the saga. */
 void check_recorded_variables(const struct saga_journal *j, struct span env);
-
-/* Adds a variable of this process to a list for the member `checksums` of a step. */
-void put_variable_checksum(struct buf *to, struct span name);
-/* Appends those names that have another value now, and are not recorded or in the list " A B ". */
-void list_differing_variables(struct buf *to, const struct saga_step_def *step,
-                              struct span accepted);
 
 /* ---- step_settings.c: the options that `step` and `work` have for a command. */
 

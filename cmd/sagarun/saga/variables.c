@@ -1,14 +1,11 @@
-/* variables: the variables that --env records, and those that a wrapped script's undos need. */
+/* variables: the variables that --env records. */
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/count.h"
-#include "base/hash.h"
 #include "base/json/json_out.h"
 #include "saga/saga.h"
-#include "sagarun/definition/shell_text.h"
 #include "tool/ci.h"
 #include "tool/out.h"
 
@@ -31,8 +28,18 @@ void set_own_variable(const char *name, const char *value)
 		tool_dief(TOOL_OSERR, "out of memory");
 }
 
-/* Steps through a list of words, each of which follows a space. */
-static bool next_listed_word(const char **at, struct span *ret)
+void extend_own_variable(const char *name, const char *word)
+{
+	const char *earlier = getenv(name);
+	struct buf words = {0};
+
+	buf_printf(&words, "%s %s%c", earlier != NULL ? earlier : "", word, '\0');
+	out_check_memory(&words);
+	set_own_variable(name, words.data);
+	buf_done(&words);
+}
+
+bool next_listed_word(const char **at, struct span *ret)
 {
 	if (*at == NULL || **at != ' ')
 		return false;
@@ -45,17 +52,15 @@ static bool next_listed_word(const char **at, struct span *ret)
 
 void parse_env_option(const struct opts *o)
 {
-	const char *earlier = getenv(SAGA_ENV_NAMES);
-	struct buf names = {0};
-
 	if (!is_variable_name(span_str(o->arg)) || strncmp(o->arg, "SAGA_", 5) == 0)
 		opts_bad(o, "expected the name of one of your variables, without its value");
-	if (getenv(o->arg) == NULL && ci_has_log())
-		tool_warn("'%s' is not exported, so it is recorded as unset", o->arg);
-	buf_printf(&names, "%s %s%c", earlier != NULL ? earlier : "", o->arg, '\0');
-	out_check_memory(&names);
-	set_own_variable(SAGA_ENV_NAMES, names.data);
-	buf_done(&names);
+	extend_own_variable(SAGA_ENV_NAMES, o->arg);
+}
+
+void warn_if_not_exported(const char *name)
+{
+	if (getenv(name) == NULL && ci_has_log())
+		tool_warn("'%s' is not exported, so it is recorded as unset", name);
 }
 
 void put_recorded_variables(struct buf *to)
@@ -92,43 +97,4 @@ void check_recorded_variables(const struct saga_journal *j, struct span env)
 		          "the saga '%s' was started with other variables for --env; repeat them, "
 		          "or use a new id",
 		          j->id);
-}
-
-/* ---- The variables that an undo needs. */
-
-/* The checksum has only 16 bits, since it is stored and the value may be a password. */
-static unsigned checksum_of_variable(struct span name)
-{
-	const char *entry = find_own_variable(name);
-
-	return entry == NULL ? 0 : crc32c(0, entry, strlen(entry)) % UINT16_MAX + 1;
-}
-
-void put_variable_checksum(struct buf *to, struct span name)
-{
-	/* Scripts and launchers often set these, which select programs and languages, not data. */
-	static const char *const prefixes[] = {"LC_",   "PYENV_", "RBENV_",
-	                                       "ASDF_", "npm_",   "DLOCK_"};
-
-	for (size_t i = 0; i < COUNT(prefixes); i++)
-		if (span_has_prefix(name, span_str(prefixes[i])))
-			return;
-	if (!span_is(name, span_str("PATH")) && !span_is(name, span_str("LANG")))
-		buf_printf(to, " %.*s=%x", (int)name.len, name.p, checksum_of_variable(name));
-}
-
-void list_differing_variables(struct buf *to, const struct saga_step_def *step,
-                              struct span accepted)
-{
-	struct span word;
-
-	for (const char *at = step->checksums; next_listed_word(&at, &word);) {
-		const struct span name = saga_env_name(word.p);
-
-		if (name.len < word.len && saga_env_find(step->env, name) == NULL &&
-		    !shell_text_lists_name(accepted, name) &&
-		    strtoul(name.p + name.len + 1, NULL, 16) != checksum_of_variable(name))
-			buf_printf(to, " %.*s", (int)name.len, name.p);
-	}
-	out_check_memory(to);
 }

@@ -2,28 +2,30 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/count.h"
-#include "sagarun/definition/shell_text.h"
+#include "os/rand.h"
 #include "tool/out.h"
 
 #define CHANNEL_VARIABLE "SAGA_RUN"
-/* These select the database or account on which a command acts, although its text lacks them. */
-#define TARGET_VARIABLES " AWS_PROFILE PGDATABASE PGHOST PGPORT PGSERVICE "
+#define MARKS_VARIABLE   "SAGA_MARKS" /* Runs can be nested, so it has a list of marks. */
+#define MARK_IN_USE      '+'
+#define MARK_UNUSED      '-'
 
 /* The verbs hold process-owned locks on these bytes, so that the wrapper can look up their pids. */
 enum channel_byte { BYTE_CALLER, BYTE_RUNNING };
 
 /*
- * The wrapper's environment follows this header.  Then each step appends its name, its changes of
- * the environment, and an empty string.
+ * The wrapper's environment follows this header, and then the registry.  Each step appends its
+ * name, its changes of the environment, and an empty string.  The header must keep its size,
+ * because shoal may be upgraded while a script runs.
  */
 struct channel_header {
 	char id[SAGA_ID_MAX + 1];
@@ -31,15 +33,24 @@ struct channel_header {
 	atomic_int fault; /* An enum run_fault. */
 	atomic_int calls; /* The number of verbs that have joined and not left. */
 	bool is_entered, is_verbose;
+	uint32_t
+	    registry_at; /* The offset of the registry, or 0 if the wrapper is too old for it. */
 };
 
 static struct channel_header *header;
 static int channel_fd = -1;
 static bool has_entered;
 
-static void map_channel_header(void)
+static size_t find_mapped_size(const struct channel_header *h)
 {
-	header = mmap(NULL, sizeof(*header), PROT_READ | PROT_WRITE, MAP_SHARED, channel_fd, 0);
+	return h->registry_at != 0 ? h->registry_at + sizeof(struct channel_registry)
+	                           : sizeof(*h) + h->environ_size;
+}
+
+static void map_channel(const struct channel_header *copy)
+{
+	header =
+	    mmap(NULL, find_mapped_size(copy), PROT_READ | PROT_WRITE, MAP_SHARED, channel_fd, 0);
 	if (header == MAP_FAILED)
 		tool_dief(TOOL_OSERR, "map the state of the run: %s", strerror(errno));
 }
@@ -51,17 +62,6 @@ static void append_to_channel(struct span data)
 
 	if (file_write_all(&io_os, channel_fd, data.p, data.len, end, &e) < 0)
 		tool_dief(TOOL_OSERR, "save the state of the run: %s", e.msg);
-}
-
-/* The caller frees the result. */
-static char *read_from_channel(size_t at, size_t size)
-{
-	char *data = tool_alloc(size + 1, 1);
-	struct err e;
-
-	if (file_read_at(&io_os, channel_fd, data, size, (off_t)at, &e) < 0)
-		tool_fail(&e);
-	return data;
 }
 
 static void set_run_fault(enum run_fault fault)
@@ -77,6 +77,19 @@ static void lock_channel_byte(enum channel_byte byte, short type)
 
 /* ---- The wrapper. */
 
+static void create_process_mark(struct channel_registry *registry)
+{
+	unsigned char random[ID_LEN];
+	struct err e;
+
+	if (rand_bytes(random, sizeof(random), &e) < 0)
+		tool_fail(&e);
+	registry->mark[0] = MARK_IN_USE;
+	id_put_hex(registry->mark + 1, random);
+	extend_own_variable(MARKS_VARIABLE, registry->mark);
+	registry->mark[0] = MARK_UNUSED;
+}
+
 void channel_create(const char *id, bool is_verbose)
 {
 	struct channel_header first = {.is_verbose = is_verbose};
@@ -88,14 +101,18 @@ void channel_create(const char *id, bool is_verbose)
 		buf_add(&variables, *v, strlen(*v) + 1);
 	out_check_memory(&variables);
 	first.environ_size = variables.len;
+	first.registry_at =
+	    (uint32_t)roundup(sizeof(first) + variables.len, _Alignof(struct channel_registry));
 	snprintf(first.id, sizeof(first.id), "%s", id);
 	channel_fd = memfd_create("sagarun", MFD_CLOEXEC);
 	/* This differs from getpid() if /proc belongs to an outer PID namespace. */
-	if (channel_fd < 0 || readlink("/proc/self", pid, sizeof(pid) - 1) < 0)
+	if (channel_fd < 0 || readlink("/proc/self", pid, sizeof(pid) - 1) < 0 ||
+	    ftruncate(channel_fd, (off_t)find_mapped_size(&first)) < 0)
 		tool_dief(TOOL_OSERR, "create the state of the run: %s", strerror(errno));
-	append_to_channel((struct span){(const char *)&first, sizeof(first)});
-	append_to_channel(buf_span(&variables));
-	map_channel_header();
+	map_channel(&first);
+	memcpy(header, &first, sizeof(first));
+	memcpy(header + 1, buf_span(&variables).p, variables.len);
+	create_process_mark(channel_get_registry());
 	snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, channel_fd);
 	set_own_variable(CHANNEL_VARIABLE, path);
 	buf_done(&variables);
@@ -126,11 +143,13 @@ enum run_fault channel_get_fault(void)
 
 void channel_restore_variables(struct saga_def *def)
 {
-	const size_t first = sizeof(*header) + header->environ_size;
+	const size_t first = find_mapped_size(header);
 	const size_t size = (size_t)lseek(channel_fd, 0, SEEK_END) - first;
-	char *data = read_from_channel(first, size);
+	char *data = tool_alloc(size + 1, 1);
 	struct err e;
 
+	if (file_read_at(&io_os, channel_fd, data, size, (off_t)first, &e) < 0)
+		tool_fail(&e);
 	for (const char *name = data, *end;
 	     (end = memmem(name, size - (size_t)(name - data), "\0", 2)) != NULL; name = end + 2) {
 		const uint16_t i = saga_def_find_step(def, span_str(name));
@@ -179,7 +198,7 @@ void channel_join(void)
 	    pread(channel_fd, &found, sizeof(found), 0) != (ssize_t)sizeof(found) ||
 	    strncmp(found.id, id, sizeof(found.id)) != 0)
 		return;
-	map_channel_header();
+	map_channel(&found);
 	lock_channel_byte(BYTE_CALLER, F_RDLCK);
 	header->calls++;
 	if (atexit(leave_channel_at_exit) != 0)
@@ -206,11 +225,15 @@ void channel_enter(struct saga_journal *j)
 	if (header->is_entered)
 		set_run_fault(RUN_INTERRUPTED);
 	header->is_entered = has_entered = true;
+	report_saga_records(j, header->is_verbose, NULL);
+}
+
+void channel_require_no_fault(void)
+{
 	if (header->fault != RUN_OK)
-		tool_dief(TOOL_NO, "'%s' accepts no further steps, because %s", j->id,
+		tool_dief(TOOL_NO, "'%s' accepts no further steps, because %s", header->id,
 		          header->fault == RUN_INTERRUPTED ? "it was interrupted"
 		                                           : "an earlier step has failed");
-	report_saga_records(j, header->is_verbose, NULL);
 }
 
 void channel_leave(enum run_fault fault)
@@ -225,73 +248,55 @@ void channel_leave(enum run_fault fault)
 	file_close_and_clear(&channel_fd);
 }
 
-/* Shells, make, Python and shoal's wrappers set these by themselves, for one process. */
-static bool is_automatic_variable(const char *entry)
+struct span channel_get_environment(void)
 {
-	static const char *const patterns[] = {"_=*",
-	                                       "PWD=*",
-	                                       "OLDPWD=*",
-	                                       "SHLVL=*",
-	                                       "MAKEFLAGS=*",
-	                                       "MAKELEVEL=*",
-	                                       "MAKEOVERRIDES=*",
-	                                       "MFLAGS=*",
-	                                       "MAKE_TERM*",
-	                                       "LC_CTYPE=*",
-	                                       "SAGA_*",
-	                                       "TRACEPARENT=*",
-	                                       "DEADLINE=*",
-	                                       "BACKOFF_TRY=*",
-	                                       "DLOCK_HELD=*",
-	                                       "DLOCK_OWNER=*",
-	                                       "SHOAL_GUARD*",
-	                                       "SHOAL_STEP_SHELL=*",
-	                                       "SHOAL_TIMEOUT=*"};
-
-	for (size_t i = 0; i < COUNT(patterns); i++)
-		if (fnmatch(patterns[i], entry, 0) == 0)
-			return true;
-	return !is_variable_name(saga_env_name(entry));
+	return (struct span){(const char *)(header + 1), header->environ_size};
 }
 
-static const char *find_original_entry(struct span original, struct span name)
+void channel_send_variables(const char *step, struct span entries)
 {
-	for (const char *entry = NULL; span_next_name(original, &entry);)
-		if (span_is(saga_env_name(entry), name))
-			return entry;
-	return NULL;
-}
-
-void channel_save_variables(const char *step, struct span named, struct buf *ret)
-{
-	char *data = read_from_channel(sizeof(*header), header->environ_size);
-	const struct span original = {data, header->environ_size};
 	struct buf record = {0};
 
 	buf_add(&record, step, strlen(step) + 1);
-	for (char **v = environ; *v != NULL; v++) {
-		const struct span name = saga_env_name(*v);
-		const char *old = find_original_entry(original, name);
-		const bool is_same = old != NULL && strcmp(old, *v) == 0;
-
-		if ((is_same && !shell_text_lists_name(named, name) &&
-		     !shell_text_lists_name(span_str(TARGET_VARIABLES), name)) ||
-		    is_automatic_variable(*v))
-			continue;
-		buf_add(&record, *v, strlen(*v) + 1);
-		put_variable_checksum(ret, name);
-	}
-	for (const char *old = NULL; span_next_name(original, &old);) {
-		const struct span name = saga_env_name(old);
-
-		if (find_own_variable(name) != NULL || is_automatic_variable(old))
-			continue;
-		buf_printf(&record, "%.*s%c", (int)name.len, name.p, '\0');
-		put_variable_checksum(ret, name);
-	}
+	buf_add(&record, entries.p, entries.len);
 	buf_add_char(&record, '\0');
 	out_check_memory(&record);
 	append_to_channel(buf_span(&record));
 	buf_done(&record);
-	free(data);
+}
+
+/* ---- Registrations. */
+
+bool channel_has_registry(void)
+{
+	return header != NULL && header->registry_at != 0;
+}
+
+struct channel_registry *channel_get_registry(void)
+{
+	return (void *)((char *)header + header->registry_at);
+}
+
+bool channel_has_registrations(void)
+{
+	return channel_get_registry()->mark[0] == MARK_IN_USE;
+}
+
+/* The table needs no lock, because each call takes a slot of its own after all equal hashes. */
+unsigned channel_count_registration(uint64_t hash)
+{
+	struct channel_registry *registry = channel_get_registry();
+	const uint64_t entry = hash | 1; /* A free slot has 0. */
+	unsigned count = 1;
+
+	registry->mark[0] = MARK_IN_USE;
+	for (size_t i = 0; i < COUNT(registry->calls); i++) {
+		_Atomic uint64_t *slot = &registry->calls[(hash + i) % COUNT(registry->calls)];
+		uint64_t found = *slot;
+
+		if (found == 0 && atomic_compare_exchange_strong(slot, &found, entry))
+			break;
+		count += found == entry;
+	}
+	return count;
 }

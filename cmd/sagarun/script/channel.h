@@ -11,6 +11,8 @@
 #ifndef SHOAL_CMD_SAGARUN_CHANNEL_H
 #define SHOAL_CMD_SAGARUN_CHANNEL_H
 
+#include "base/hash.h"
+#include "base/id.h"
 #include "saga/saga.h"
 
 /* The first reason why the run cannot commit.  Further steps are then refused. */
@@ -28,19 +30,40 @@ enum run_fault channel_get_fault(void);
 /* Gives each step that this run has called the variables that it had then. */
 void channel_restore_variables(struct saga_def *def);
 
-/* ---- The verbs `step` and `pivot`. */
+/* ---- The verbs `step`, `on-rollback` and `pivot`. */
 
 /* Under a wrapper, makes any exit with an error before channel_leave() a fault of the run. */
 void channel_join(void);
-/* Exits unless the run may continue.  The caller holds the saga's lock. */
+/* Exits unless the wrapper is still running.  The caller holds the saga's lock. */
 void channel_enter(struct saga_journal *j);
+void channel_require_no_fault(void);
 /* Call this before the saga is unlocked.  It does nothing without a wrapper. */
 void channel_leave(enum run_fault fault);
 
-/*
- * Sends the variables that the script has changed to the wrapper.  Calls put_variable_checksum()
- * for them, and for the variables in the step's shell code, which `named` lists as in missing.h.
- */
-void channel_save_variables(const char *step, struct span named, struct buf *ret);
+/* Returns the entries of the wrapper's environment, each followed by a NUL. */
+struct span channel_get_environment(void);
+/* Sends entries for saga_env_add() to the wrapper, for the undo of a step. */
+void channel_send_variables(const char *step, struct span entries);
+
+/* ---- Registrations, which are the calls of `on-rollback`. */
+
+struct channel_registry {
+	/*
+	 * The mark by which the wrapper and its watchdog find the script's processes.  It matches no
+	 * process until the first registration, because other scripts may rely on their survival.
+	 */
+	char mark[1 + ID_HEX_LEN + 1];
+	/* The file of variables that was saved last, which later registrations may share. */
+	char saved_name[SAGA_NAME_MAX + 1];
+	unsigned char saved_digest[HASH_BLAKE2B_LEN];
+	_Atomic uint64_t calls[2 * SAGA_STEPS_MAX]; /* A hash table with an entry for each call. */
+};
+
+/* Returns false without a wrapper.  The other functions must not be called then. */
+bool channel_has_registry(void);
+struct channel_registry *channel_get_registry(void);
+bool channel_has_registrations(void);
+/* Returns how many registrations of this run have this hash, including the new call. */
+unsigned channel_count_registration(uint64_t hash);
 
 #endif

@@ -7,6 +7,7 @@
  */
 #include <string.h>
 
+#include "base/count.h"
 #include "script/channel.h"
 #include "script/script.h"
 
@@ -77,6 +78,8 @@ void script_open(struct saga_script *s, const char *store_url, bool create)
 		          "'sagarun begin' and 'sagarun commit' from the script",
 		          s->id);
 	channel_enter(&s->journal);
+	if (!s->is_registration)
+		channel_require_no_fault();
 }
 
 void script_open_from_env(struct saga_script *s, const char *store_url)
@@ -109,21 +112,48 @@ static uint64_t script_fencing_token(const struct saga_script *s)
 }
 
 /*
- * An operator may write concurrently, so the caller must check afterwards whether its record was
- * written or is still appropriate.  The record is durable after the runner has finished, or after
+ * An operator may write concurrently, so the caller must check afterwards whether its records were
+ * written or are still appropriate.  They are durable after the runner has finished, or after
  * journal_sync().
  */
-void script_try_to_write(struct saga_script *s, struct saga_record r)
+static void try_to_write_records(struct saga_script *s, const struct saga_def *def,
+                                 struct saga_record *records, size_t count)
 {
 	struct err e;
 	int n;
 
-	r.token = script_fencing_token(s);
-	n = journal_append(&s->journal, &r, 1, &e);
+	for (size_t i = 0; i < count; i++)
+		records[i].token = script_fencing_token(s);
+	n = journal_append_with(&s->journal, def, records, count, &e);
 	if (n < 0 || (n == 0 && journal_read(&s->journal, &e) < 0))
 		tool_fail(&e);
 	if (s->journal.is_outdated)
 		read_whole_journal(s);
+}
+
+void script_try_to_write(struct saga_script *s, struct saga_record r)
+{
+	try_to_write_records(s, s->journal.def, &r, 1);
+}
+
+static bool reuse_context_file(struct saga_script *s)
+{
+	s->context.dir = s->store.private_dir;
+	shell_make_context_name(s->id, s->context.name);
+	return context_file_reuse(&s->context, &s->journal);
+}
+
+void script_try_to_add_done_step(struct saga_script *s, const struct saga_def *def,
+                                 struct span text)
+{
+	struct saga_record records[] = {{.kind = SAGA_ADDED_STEP, .definition = text},
+	                                {.kind = SAGA_STARTED, .attempt = 1},
+	                                {.kind = SAGA_ENDED, .attempt = 1}};
+
+	/* The next step would have to read the whole journal if the context file looked outdated. */
+	(void)reuse_context_file(s);
+	try_to_write_records(s, def, records, COUNT(records));
+	context_file_save(&s->context, &s->journal);
 }
 
 /* If `own_step` is not NULL, no other step is started. */
@@ -227,9 +257,7 @@ void script_load_outputs(struct saga_script *s)
 {
 	if (!s->journal.is_partial && s->journal.next < MANY_RECORDS)
 		return;
-	s->context.dir = s->store.private_dir;
-	shell_make_context_name(s->id, s->context.name);
-	if (context_file_reuse(&s->context, &s->journal) || !s->journal.is_partial)
+	if (reuse_context_file(s) || !s->journal.is_partial)
 		return;
 	read_whole_journal(s);
 	s->context.dir = s->store.private_dir;
@@ -249,6 +277,13 @@ void script_require_open(const struct saga_script *s, const char *name)
 		tool_dief(TOOL_NO,
 		          "'%s' accepts no further steps, because an earlier step has failed",
 		          s->id);
+}
+
+void script_require_room(const struct saga_script *s)
+{
+	if (s->journal.def->count == SAGA_STEPS_MAX)
+		tool_dief(TOOL_DATA, "'%s' has %u steps, which is the limit", s->id,
+		          SAGA_STEPS_MAX);
 }
 
 /*

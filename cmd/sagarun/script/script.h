@@ -16,6 +16,7 @@ struct saga_script {
 	 * shell_track_refusal().
 	 */
 	bool is_verb;
+	bool is_registration; /* The verb is `on-rollback`, which also works after a failed step. */
 	bool is_verbose;
 	bool ignores_first_stop; /* For this member and the next, see struct runner_task. */
 	const sigset_t *mask;
@@ -72,6 +73,9 @@ bool script_report_omitted_step(struct saga_script *s);
  * check the state again afterwards.
  */
 void script_try_to_write(struct saga_script *s, struct saga_record r);
+/* The same for all records of a step that needs no work.  `def` has only that step. */
+void script_try_to_add_done_step(struct saga_script *s, const struct saga_def *def,
+                                 struct span text);
 /* Makes the outputs of earlier steps available to a new step. */
 void script_load_outputs(struct saga_script *s);
 /*
@@ -81,6 +85,7 @@ void script_load_outputs(struct saga_script *s);
 void script_mark_long_output(struct saga_script *s);
 /* Exits unless a step can still be added to the saga. */
 void script_require_open(const struct saga_script *s, const char *name);
+void script_require_room(const struct saga_script *s);
 
 /* ---- script_run.c: one run of a script.  The caller has called saga_store_open_private(). */
 

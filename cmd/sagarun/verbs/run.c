@@ -10,6 +10,7 @@
 #include "base/json/json.h"
 #include "base/text_file.h"
 #include "job/job.h"
+#include "manage/advice.h"
 #include "manage/due.h"
 #include "manage/report.h"
 #include "manage/wrapper.h"
@@ -17,6 +18,7 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "sagarun/definition/params.h"
+#include "script/undo_files.h"
 #include "store/ops.h"
 #include "tool/ci.h"
 #include "tool/out.h"
@@ -42,6 +44,7 @@ enum {
 	OPT_DEFINITION,
 	OPT_ENV,
 	OPT_RECOVER,
+	OPT_FORCE,
 	OPT_PARALLEL
 };
 
@@ -64,6 +67,7 @@ const struct opt run_options[] = {
     {OPT_ENV, "env", "NAME", NULL, "record this variable for all later attempts and undos"},
     {OPT_RECOVER, "recover", NULL, NULL, "first roll back an unfinished run of NAME"},
     {OPT_PARALLEL, "parallel", NULL, NULL, "with -i: run beside other such runs of NAME"},
+    {OPT_FORCE, "force", NULL, NULL, "with -i: continue despite a later run or another database"},
     {OPT_VARIABLES, "variables", "NAMES", NULL, NULL},
     RUNNER_OPTIONS,
     {0},
@@ -88,7 +92,8 @@ struct run_job {
 	const char *worker;    /* For the inner saga of a job, the name of the job's worker. */
 	const char *file;      /* The file with the definition, or NULL. */
 	const char *variables; /* For an inner saga, the member "variables" of its outer saga. */
-	bool verbose, quiet, has_wait, recovers, is_parallel;
+	bool verbose, quiet, has_wait, recovers, forces, is_parallel;
+	struct buf recorded; /* The arguments of `run --env`, each followed by a NUL. */
 	struct buf accepted; /* The arguments of `undo --env`, each between spaces. */
 	struct run_turn turn;
 	bool is_one_of_many; /* `resume --due` or --all has further sagas to continue. */
@@ -132,14 +137,8 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 	case OPT_ONE_OF_MANY:
 		job->is_one_of_many = true;
 		break;
-	case OPT_ENV:
-		parse_env_option(o);
-		break;
-	case OPT_RECOVER:
-		job->recovers = true;
-		break;
-	case OPT_PARALLEL:
-		job->is_parallel = true;
+	case OPT_FORCE:
+		job->forces = true;
 		break;
 	case OPT_METRICS:
 		metrics_option(o);
@@ -152,11 +151,27 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 	}
 }
 
-static void parse_param_option(struct run_job *job, const struct opts *o)
+static void parse_run_option(struct run_job *job, const struct opts *o, int id)
 {
-	if (strchr(o->arg, '=') == NULL)
-		opts_bad(o, "'%s' is not of the form NAME=VALUE", o->arg);
-	job->params[job->param_count++] = o->arg;
+	switch (id) {
+	case 'p':
+		if (strchr(o->arg, '=') == NULL)
+			opts_bad(o, "'%s' is not of the form NAME=VALUE", o->arg);
+		job->params[job->param_count++] = o->arg;
+		break;
+	case OPT_ENV:
+		parse_env_option(o);
+		buf_add(&job->recorded, o->arg, strlen(o->arg) + 1);
+		break;
+	case OPT_RECOVER:
+		job->recovers = true;
+		break;
+	case OPT_PARALLEL:
+		job->is_parallel = true;
+		break;
+	default:
+		parse_runner_option(job, o, id);
+	}
 }
 
 static void build_params_json(const struct run_job *job, const struct saga_def *def,
@@ -332,6 +347,7 @@ static void open_job_journal(struct run_job *job)
 
 static int close_job(struct run_job *job, struct saga_lock *l, int status)
 {
+	undo_files_release(&job->store, &job->journal);
 	saga_store_close_lock(l);
 	turn_release(&job->turn);
 	buf_done(&job->accepted);
@@ -448,6 +464,7 @@ static int run_command_as_saga(struct run_job *job, const struct opts *o)
 	                                                         : SAGA_WRAPPED_WITH_ID,
 	                            .deadline_ns = find_turn_deadline(job, -1),
 	                            .recovers = job->recovers,
+	                            .forces = job->forces,
 	                            .trusts = job->trusts,
 	                            .is_verbose = job->verbose || (!job->quiet && ci_has_log()),
 	                            .is_quiet = job->quiet};
@@ -489,10 +506,7 @@ int sagarun_run(struct opts *o)
 	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
-		if (id == 'p')
-			parse_param_option(&job, o);
-		else
-			parse_runner_option(&job, o, id);
+		parse_run_option(&job, o, id);
 	/* In `run -- FILE`, the dashes only end the options. */
 	if (o->operand_count == 0 && o->command_count == 1) {
 		o->operands[o->operand_count++] = o->command[0];
@@ -502,6 +516,11 @@ int sagarun_run(struct opts *o)
 	if (job.id == NULL)
 		generate_saga_id(&job);
 	check_saga_id(job.id);
+	/* A script may export the variable later, and each of its steps records that value. */
+	for (const char *name = NULL;
+	     o->command == NULL && span_next_name(buf_span(&job.recorded), &name);)
+		warn_if_not_exported(name);
+	buf_done(&job.recorded);
 	if (o->command != NULL)
 		return run_command_as_saga(&job, o);
 	if (job.recovers || job.is_parallel)
@@ -533,6 +552,7 @@ static void take_turn_of_saga(struct run_job *job)
 
 	(void)turn_take(&job->turn, &job->store, &r);
 	await_surviving_steps(&job->store, &job->journal, &r);
+	undo_files_export(&job->store, job->id);
 }
 
 /* Locks an existing saga and reads its journal. */
@@ -597,8 +617,10 @@ int sagarun_resume(struct opts *o)
 	own_span_begin(o->spec->name, o->verb->name, true);
 	job.id = o->operands[0];
 	l = open_existing_saga(&job);
+	if (!saga_has_ended(job.journal.saga))
+		check_later_runs(&job.journal);
 	if (job.journal.saga->state == SAGA_ROLLING_BACK)
-		check_undo_environment(&job.journal, buf_span(&job.accepted));
+		prepare_undo_environment(&job.store, &job.journal, buf_span(&job.accepted));
 	if (!job.quiet)
 		announce_retry_pauses(&job.journal);
 	status = run_saga_and_report(&job, l);
@@ -613,6 +635,7 @@ int sagarun_resume(struct opts *o)
 const struct opt undo_options[] = {
     {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
     {OPT_ENV, "env", "NAME", NULL, "accept that a script had another value of this variable"},
+    {OPT_FORCE, "force", NULL, NULL, "undo a run although a later run has committed"},
     {OPT_DEFINITION, "definition", "FILE", NULL, NULL},
     RUNNER_OPTIONS,
     {0},
@@ -653,7 +676,9 @@ int sagarun_undo(struct opts *o)
 	int status;
 
 	l = open_existing_saga(&job);
-	check_undo_environment(&job.journal, buf_span(&job.accepted));
+	if (!job.forces && !job.journal.saga->pivot_done)
+		check_later_runs(&job.journal);
+	prepare_undo_environment(&job.store, &job.journal, buf_span(&job.accepted));
 	if (job.journal.saga->state == SAGA_FORWARD || job.journal.saga->state == SAGA_COMMITTED)
 		request_saga_rollback(&job.journal, why);
 	if (job.journal.def->wrapping != SAGA_UNWRAPPED)

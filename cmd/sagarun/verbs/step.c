@@ -7,10 +7,11 @@
 
 #include "base/json/json_out.h"
 #include "os/wait.h"
-#include "sagarun/definition/placeholder.h"
 #include "sagarun/definition/shell_text.h"
 #include "script/channel.h"
-#include "script/script.h"
+#include "script/step_json.h"
+#include "script/undo_env.h"
+#include "script/undo_files.h"
 #include "verbs/verbs.h"
 
 enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_STDIN, OPT_OPTIONAL };
@@ -30,20 +31,6 @@ const struct opt step_options[] = {
     {0},
 };
 
-/*
- * Appends an argument as a JSON string, with "${" escaped so that it is not expanded as a
- * placeholder.
- */
-static void put_literal_argument(struct buf *to, const char *word)
-{
-	struct buf b = {0};
-
-	placeholder_put_literal(&b, span_str(word));
-	json_out_string(to, b.data, b.len);
-	to->failed |= b.failed;
-	buf_done(&b);
-}
-
 static void put_optional_step_member(struct buf *to, const char *key, const char *value)
 {
 	if (value == NULL)
@@ -56,7 +43,7 @@ struct step_spec {
 	struct step_settings settings;
 	struct buf variables; /* The variables of its shell code that are set; see missing.h. */
 	struct buf undo_variables; /* The same for only its undo and check. */
-	struct buf checksums;      /* The result of channel_save_variables(). */
+	struct undo_env undo_env;
 	bool has_input, is_optional;
 	char checksum[INPUT_CHECKSUM_SIZE]; /* Checksum of the step's input. */
 };
@@ -71,11 +58,7 @@ static void put_step_definition(struct buf *to, const struct opts *o, const stru
 	put_optional_step_member(to, "id", o->operands[0]);
 	json_out_key(to, "run");
 	buf_add_char(to, '[');
-	for (char **p = o->command; *p != NULL; p++) {
-		if (p > o->command)
-			buf_add_char(to, ',');
-		put_literal_argument(to, *p);
-	}
+	step_json_put_words(to, o->command);
 	buf_add_str(to, "],\"output\":\"text\"");
 	put_optional_step_member(to, "undo", a->undo);
 	put_optional_step_member(to, "check", a->check);
@@ -86,45 +69,20 @@ static void put_step_definition(struct buf *to, const struct opts *o, const stru
 		buf_add_str(to, ",\"once\":true");
 }
 
-/* A wrapped saga's steps have relative directories, so that another checkout can undo them. */
-static void put_step_dir(struct buf *to, const struct saga_script *s)
-{
-	const struct span base = span_str(s->journal.dir.data);
-	char *dir = getcwd(NULL, 0);
-
-	if (dir != NULL && base.len > 0 && span_has_prefix(span_str(dir), base) &&
-	    (dir[base.len] == '/' || dir[base.len] == '\0'))
-		buf_printf(to, ".%s%c", dir + base.len, '\0');
-	else
-		buf_printf(to, "%s%c", dir != NULL ? dir : "/", '\0');
-	free(dir);
-}
-
 static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
                             const struct buf *text)
 {
+	const char *release = ""; /* This placeholder keeps older releases from running the step. */
 	struct buf whole = {0};
-	struct buf path = {0};
-	struct buf env = {0};
 	struct err e;
 
 	buf_add(&whole, text->data, text->len);
 	if (!script_is_wrapped(s) && getenv(SAGA_ENV_NAMES) != NULL)
-		buf_add_str(&path, "${env." CALL_RELEASE_0_4_VARIABLE "}");
+		release = "${env." CALL_RELEASE_0_4_VARIABLE "}";
 	else if (!script_is_wrapped(s) && a->has_input)
-		buf_add_str(&path, CALL_RELEASE_PLACEHOLDER);
-	put_step_dir(&path, s);
-	if (buf_ok(&path, &e) < 0)
-		tool_fail(&e);
-	put_optional_step_member(&whole, "dir", path.data);
-	buf_done(&path);
-	/* Members after the directory are not compared when the script runs again. */
+		release = CALL_RELEASE_PLACEHOLDER;
+	step_json_put_origin(&whole, s, release, buf_span(&a->undo_env.checksums));
 	json_add_optional(&whole, "x-variables", buf_span(&a->variables));
-	if (a->checksums.len > 0)
-		json_add_span(&whole, "x-checksums", buf_span(&a->checksums));
-	put_recorded_variables(&env);
-	json_add_optional(&whole, "x-env", buf_span(&env));
-	buf_done(&env);
 	if (a->has_input)
 		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
 	buf_add_char(&whole, '}');
@@ -138,21 +96,12 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 /* Validates the name and the options before anything is written, and sets a->variables. */
 static void validate_step_definition(const struct buf *text, struct step_spec *a)
 {
-	struct buf whole = {0};
-	struct saga_def *def;
-	struct err e;
+	struct saga_def *def = step_json_parse(text);
 
-	buf_add_str(&whole, "{\"saga\":\"s\",\"steps\":[");
-	buf_add(&whole, text->data, text->len);
-	buf_add_str(&whole, "}]}");
-	def = saga_def_parse(buf_span(&whole), &e);
-	if (def == NULL)
-		tool_usage("%s", e.msg);
 	list_saga_variables(&a->variables, def, NULL);
 	def->steps[0].run.argv = NULL;
 	list_saga_variables(&a->undo_variables, def, NULL);
 	saga_def_free(def);
-	buf_done(&whole);
 }
 
 /*
@@ -187,9 +136,7 @@ static uint16_t find_or_add_step(struct saga_script *s, const struct step_spec *
 
 	while ((step = saga_def_find_step(s->journal.def, span_str(name))) == SAGA_NO_STEP) {
 		script_require_open(s, name);
-		if (s->journal.def->count == SAGA_STEPS_MAX)
-			tool_dief(TOOL_DATA, "'%s' has %u steps, which is the limit", s->id,
-			          SAGA_STEPS_MAX);
+		script_require_room(s);
 		check_shell_option(s->journal.def, "--undo", a->undo);
 		check_shell_option(s->journal.def, "--check", a->check);
 		script_load_outputs(s);
@@ -344,8 +291,11 @@ static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, 
 		          s->step);
 	if (a->is_optional || script_is_wrapped(s))
 		json_add_bool(text, "x-optional", a->is_optional);
-	if (script_is_wrapped(s) && (a->undo != NULL || a->check != NULL))
-		channel_save_variables(s->step, buf_span(&a->undo_variables), &a->checksums);
+	if (script_is_wrapped(s) && (a->undo != NULL || a->check != NULL)) {
+		undo_env_collect(&a->undo_env, buf_span(&a->undo_variables), false);
+		channel_send_variables(s->step, buf_span(&a->undo_env.entries));
+		undo_files_sync(&s->store, s->id);
+	}
 	/* The end of a lost attempt is recorded first, so that `sagarun skip` accepts its step. */
 	script_await_steps(s);
 	step = find_or_add_step(s, a, text, s->step);
@@ -456,7 +406,7 @@ int sagarun_step(struct opts *o)
 	buf_done(&text);
 	buf_done(&a.variables);
 	buf_done(&a.undo_variables);
-	buf_done(&a.checksums);
+	undo_env_done(&a.undo_env);
 	spool_done(&spool);
 	return status;
 }

@@ -116,6 +116,7 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 		break;
 	case OPT_ENV:
 		parse_env_option(o);
+		warn_if_not_exported(o->arg);
 		buf_clear(&s->env);
 		put_recorded_variables(&s->env);
 		break;

@@ -41,6 +41,7 @@ int sagarun_graph(struct opts *o);
 int sagarun_leave(struct opts *o);
 int sagarun_list(struct opts *o);
 int sagarun_log(struct opts *o);
+int sagarun_on_rollback(struct opts *o);
 int sagarun_pause(struct opts *o);
 int sagarun_pivot(struct opts *o);
 int sagarun_plan(struct opts *o);

@@ -309,7 +309,7 @@ static bool is_finished(const struct command *c)
 	const bool has_descendants =
 	    (c->awaits_descendants || c->stops_after_failure) && proc_find_orphan(&c->proc) != 0;
 
-	return c->has_exited &&
+	return c->has_exited && !c->defers_end &&
 	       (!has_descendants || !c->awaits_descendants || c->kind == COMMAND_ATTACHED);
 }
 
@@ -415,8 +415,8 @@ static enum command_event handle_events(struct command *c, const struct pollfd *
 		(void)forward_signals(c);
 	c->has_exited |= own[FD_END].revents != 0;
 	c->proc.has_only_orphans = c->has_exited && c->awaits_descendants;
-	if (own[FD_END].revents != 0 &&
-	    (c->stops_after_failure || c->keeps_watchdog_after_signal || c->awaits_descendants))
+	if (own[FD_END].revents != 0 && (c->stops_after_failure || c->keeps_watchdog_after_signal ||
+	                                 c->awaits_descendants || c->defers_end))
 		examine_command_exit(c);
 	if (c->needs_stop)
 		return COMMAND_READY;

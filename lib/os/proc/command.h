@@ -67,13 +67,18 @@ struct command {
 	void (*warn)(void *arg, const struct err *e);
 	void *arg;
 
-	/* The caller may change these two between calls of command_wait(). */
+	/* The caller may change these three between calls of command_wait(). */
 	int64_t alarm_ns; /* command_wait() returns at this time; 0 or INT64_MAX means never */
 	/*
 	 * The command counts as running until its descendants have ended (leftover.h), or until INT
 	 * or TERM ends that wait.  It needs proc_adopt().
 	 */
 	bool awaits_descendants;
+	/*
+	 * The command is not reaped after its exit, so that its watchdog stays while the caller decides
+	 * whether to call command_stop().  Only has_exited and the exit status are set.
+	 */
+	bool defers_end;
 
 	/* Results: */
 	struct proc proc; /* The command's process; `code` and `signal` hold its exit status. */

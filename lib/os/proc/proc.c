@@ -209,6 +209,13 @@ static struct proc_descendants descendants_of(const struct proc *p)
 	                                 .cgroup = p->cgroup.dir >= 0 ? &p->cgroup : NULL};
 }
 
+bool proc_has_descendants(const struct proc *p)
+{
+	const struct proc_descendants r = descendants_of(p);
+
+	return proc_descendants_alive(&r);
+}
+
 void proc_signal(const struct proc *p, int signal)
 {
 	struct proc_descendants r = descendants_of(p);

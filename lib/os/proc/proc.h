@@ -248,6 +248,9 @@ pid_t proc_find_orphan(const struct proc *p);
 void proc_stop_adopting(void);
 bool proc_has_children(void);
 
+/* Returns true if any process that proc_stop() would wait for is alive. */
+bool proc_has_descendants(const struct proc *p);
+
 /* Like proc_find_orphan(), for any rule.  Also names the orphans in *labels, unless it is NULL. */
 pid_t proc_list_orphans(const struct proc *p, const struct leftover_rule *rule, struct buf *labels);
 

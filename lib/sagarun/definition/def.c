@@ -1,9 +1,11 @@
 #include "sagarun/definition/def.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/json/json_each.h"
 #include "sagarun/definition/def_impl.h"
 #include "sagarun/definition/step_kind.h"
@@ -15,6 +17,21 @@ bool saga_name_is_valid(const char *p, size_t len)
 		      (p[i] >= '0' && p[i] <= '9') || p[i] == '_' || (p[i] == '-' && i > 0)))
 			return false;
 	return len > 0 && len <= SAGA_NAME_MAX;
+}
+
+void saga_name_make(char ret[SAGA_NAME_MAX + 1], const char *text, uint64_t hash)
+{
+	snprintf(ret, SAGA_NAME_MAX + 1, "%.40s-%012jx", text, (uintmax_t)(hash & 0xffffffffffff));
+	for (size_t i = 0; ret[i] != '\0'; i++)
+		if (!saga_name_is_valid(ret, i + 1))
+			ret[i] = '_';
+}
+
+uint64_t saga_name_hash(struct span text)
+{
+	static const unsigned char key[HASH_SIP_KEY_LEN];
+
+	return hash_sip(key, text.p, text.len);
 }
 
 const struct saga_param *saga_def_find_param(const struct saga_def *d, struct span name)

@@ -129,6 +129,11 @@ struct saga_step_def {
 	const char *variables;
 	/* In a wrapped script: a list " A=1f B=0" of the variables that the undo needs, or NULL. */
 	const char *checksums;
+	/*
+	 * For a step of `on-rollback`, the name of the file with its saved variables, or "" if it has
+	 * no such file.  NULL for any other step.
+	 */
+	const char *saved_variables;
 	const char *const *env; /* If not NULL, this takes the place of the saga's `env`. */
 	enum saga_necessity necessity;
 	struct saga_command run;
@@ -255,8 +260,18 @@ const struct saga_param *saga_def_find_param(const struct saga_def *d, struct sp
  */
 bool saga_name_is_valid(const char *p, size_t len);
 
+/* Makes a valid name from the beginning of any text, and from a hash that keeps it unique. */
+void saga_name_make(char ret[SAGA_NAME_MAX + 1], const char *text, uint64_t hash);
+uint64_t saga_name_hash(struct span text);
+
 /* Returns the index of the step with this name, or SAGA_NO_STEP. */
 uint16_t saga_def_find_step(const struct saga_def *d, struct span name);
+
+/* Returns true for a step of `on-rollback`, which has an undo but no work. */
+static inline bool saga_step_is_registration(const struct saga_step_def *d)
+{
+	return d->saved_variables != NULL;
+}
 
 /* Returns true if the step's commands must acquire a lock or limit first. */
 static inline bool saga_step_has_lock(const struct saga_step_def *d)

@@ -281,6 +281,16 @@ static int parse_step_variables(struct def_reader *r, const struct json_value *v
 	return *list == NULL ? -1 : 0;
 }
 
+static int parse_step_saved(struct def_reader *r, const struct json_value *v, void *into)
+{
+	struct saga_step_def *s = into;
+
+	if (!r->d->script || v->type != JSON_STRING)
+		return 0;
+	s->saved_variables = json_string_is(v, "") ? "" : def_parse_name(r, v);
+	return s->saved_variables == NULL ? -1 : 0;
+}
+
 static int parse_step_env(struct def_reader *r, const struct json_value *v, void *into)
 {
 	if (!r->d->script || v->type != JSON_ARRAY)
@@ -320,6 +330,7 @@ static const struct def_key step_keys[] = {{"id", parse_step_id},
                                            {"x-stdin", parse_step_stdin},
                                            {"x-variables", parse_step_variables},
                                            {"x-checksums", parse_step_variables},
+                                           {"x-saved", parse_step_saved},
                                            {"x-env", parse_step_env},
                                            {"x-optional", parse_step_optional},
                                            {"on_unknown", parse_step_on_unknown},

@@ -171,7 +171,7 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
  */
 int journal_begin(struct saga_journal *j, const struct saga_record *begun, struct err *e);
 
-/* Like journal_append(), for records that begin a job and belong to the definition `def`. */
+/* Like journal_append(), for records that bring their own steps, which `def` has. */
 int journal_append_with(struct saga_journal *j, const struct saga_def *def,
                         const struct saga_record *records, size_t count, struct err *e);
 

@@ -125,8 +125,11 @@ struct saga_record {
 	struct span definition;
 	struct span params; /* SAGA_BEGUN: the parameters, as an object of strings. */
 	struct span dir;    /* String with the working directory of the saga or the attempt. */
-	struct span
-	    variables; /* SAGA_BEGUN: string with the variables that are set; see missing.h. */
+	/*
+	 * SAGA_BEGUN: string with the variables that are set; see missing.h.  A wrapped script has the
+	 * checksums of the variables that select its database or account instead.
+	 */
+	struct span variables;
 	struct span
 	    env; /* SAGA_BEGUN: array with the variables of --env; see saga_env_add_json(). */
 	struct span parent;  /* SAGA_BEGUN: string with the job whose command begins the saga. */

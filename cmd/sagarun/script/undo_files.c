@@ -1,0 +1,153 @@
+#include "script/undo_files.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "os/access/untrusted.h"
+#include "sagarun/definition/shell_text.h"
+#include "script/undo_env.h"
+
+#define FILES         ".undo-files"
+#define VARIABLES     ".undo-variables"
+#define VARIABLES_MAX (8u << 20) /* Linux allows no environment of this size. */
+
+struct undo_dir_name {
+	char text[SAGA_ID_MAX + sizeof(VARIABLES)];
+};
+
+static struct undo_dir_name name_undo_dir(const char *id, const char *suffix)
+{
+	struct undo_dir_name name;
+
+	snprintf(name.text, sizeof(name.text), "%s%s", id, suffix);
+	return name;
+}
+
+static void make_undo_dir(struct saga_store *store, struct undo_dir_name name)
+{
+	struct err e;
+
+	if (saga_store_open_private(store, true, &e) < 0)
+		tool_fail(&e);
+	if (io_os.mkdirat(store->private_dir, name.text, 0700) < 0 && errno != EEXIST)
+		tool_dief(TOOL_IOERR, "create '%s/%s': %s", store->private_path.data, name.text,
+		          strerror(errno));
+}
+
+static int open_undo_dir(struct saga_store *store, struct undo_dir_name name, struct err *e)
+{
+	if (saga_store_open_private(store, false, e) < 0)
+		return -1;
+	return untrusted_open_dir(&io_os, store->private_dir, name.text, e);
+}
+
+static void remove_undo_dir(struct saga_store *store, struct undo_dir_name name)
+{
+	struct err e;
+
+	if (saga_store_open_private(store, false, &e) == 0 &&
+	    untrusted_remove_tree(store->private_dir, name.text, &e) < 0)
+		tool_warn("'%s': %s", store->private_path.data, e.msg);
+}
+
+/* ---- The script's files. */
+
+void undo_files_create(struct saga_store *store, const char *id)
+{
+	make_undo_dir(store, name_undo_dir(id, FILES));
+}
+
+void undo_files_export(struct saga_store *store, const char *id)
+{
+	char path[PATH_MAX] = "/nonexistent"; /* An empty value would name the root directory. */
+
+	if (saga_store_open_private(store, false, &(struct err){0}) == 0)
+		snprintf(path, sizeof(path), "%s/%s" FILES, store->private_path.data, id);
+	set_own_variable("SAGA_UNDO_DIR", path);
+}
+
+bool undo_files_exist(struct saga_store *store, const char *id)
+{
+	const int fd = open_undo_dir(store, name_undo_dir(id, FILES), &(struct err){0});
+	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+	int count = 0;
+
+	if (dir == NULL)
+		return false;
+	while (count <= 2 && readdir(dir) != NULL) /* Two entries are "." and "..". */
+		count++;
+	closedir(dir);
+	return count > 2;
+}
+
+/* A walk through the files would take longer with each registration. */
+void undo_files_sync(struct saga_store *store, const char *id)
+{
+	if (undo_files_exist(store, id) && syncfs(store->private_dir) < 0)
+		tool_dief(TOOL_IOERR, "sync the files in $SAGA_UNDO_DIR: %s", strerror(errno));
+}
+
+/* ---- Variables. */
+
+void undo_files_save_variables(struct saga_store *store, const char *id, const char *name,
+                               struct span entries)
+{
+	struct err e;
+	int dir;
+
+	make_undo_dir(store, name_undo_dir(id, VARIABLES));
+	dir = open_undo_dir(store, name_undo_dir(id, VARIABLES), &e);
+	if (dir < 0 || file_replace(&io_os, dir, name, entries.p, entries.len, 0600, &e) < 0 ||
+	    file_sync_dir(&io_os, store->private_dir, &e) < 0)
+		tool_dief(TOOL_IOERR, "save the variables of the undo: %s", e.msg);
+	file_close(&io_os, dir);
+}
+
+/* If the file cannot be read, the checksums still prevent an undo with other values. */
+void undo_files_load_variables(struct saga_store *store, const struct saga_journal *j, size_t step,
+                               struct span accepted)
+{
+	struct saga_step_def *d = &j->def->steps[step];
+	const bool has_file = d->saved_variables[0] != '\0';
+	struct buf saved = {0}, used = {0};
+	struct err e;
+	/* Either directory shows that this is the script's host, where an unset PGHOST means the same. */
+	const int dir =
+	    open_undo_dir(store, name_undo_dir(j->id, has_file ? VARIABLES : FILES), &e);
+
+	if (dir < 0)
+		return;
+	if (has_file && untrusted_read(dir, d->saved_variables, VARIABLES_MAX, &saved, &e) < 0)
+		buf_clear(&saved);
+	undo_env_put_unset(&saved, d);
+	for (const char *entry = NULL; span_next_name(buf_span(&saved), &entry);)
+		if (!shell_text_lists_name(accepted, saga_env_name(entry)))
+			buf_add(&used, entry, strlen(entry) + 1);
+	if (buf_ok(&used, &e) < 0 || saga_env_add(j->def, &d->env, buf_span(&used), &e) < 0)
+		tool_fail(&e);
+	file_close(&io_os, dir);
+	buf_done(&saved);
+	buf_done(&used);
+}
+
+/* ---- Removal. */
+
+void undo_files_release(struct saga_store *store, const struct saga_journal *j)
+{
+	if (j->def->wrapping == SAGA_UNWRAPPED || !saga_has_ended(j->saga))
+		return;
+	remove_undo_dir(store, name_undo_dir(j->id, VARIABLES));
+	/* This removes only an empty directory. */
+	(void)unlinkat(store->private_dir, name_undo_dir(j->id, FILES).text, AT_REMOVEDIR);
+}
+
+void undo_files_remove(struct saga_store *store, const char *id)
+{
+	remove_undo_dir(store, name_undo_dir(id, VARIABLES));
+	remove_undo_dir(store, name_undo_dir(id, FILES));
+}
