@@ -231,7 +231,7 @@ struct runner_task {
 	bool leaves_stuck_inner, starts_active_steps,
 	    ignores_first_stop;            /* See struct saga_loop. */
 	struct context_file *context;      /* The file that the commands read. */
-	const struct attempt_input *input; /* NULL unless a step of a script has --stdin. */
+	const struct attempt_input *input; /* NULL unless a step of a script has input. */
 	const sigset_t *mask;  /* The signal mask for commands, or NULL for that of the caller. */
 	bool *ret_was_stopped; /* If not NULL, it is set to true if a stop signal has arrived. */
 };

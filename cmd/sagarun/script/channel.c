@@ -20,7 +20,7 @@
 #define MARK_UNUSED      '-'
 
 /* The verbs hold process-owned locks on these bytes, so that the wrapper can look up their pids. */
-enum channel_byte { BYTE_CALLER, BYTE_RUNNING };
+enum channel_byte { BYTE_CALLER, BYTE_RUNNING, BYTE_PIPES };
 
 /*
  * The wrapper's environment follows this header, and then the registry.  Each step appends its
@@ -112,6 +112,7 @@ void channel_create(const char *id, bool is_verbose)
 	map_channel(&first);
 	memcpy(header, &first, sizeof(first));
 	memcpy(header + 1, buf_span(&variables).p, variables.len);
+	channel_get_registry()->wrapper = (pid_t)strtol(pid, NULL, 10);
 	create_process_mark(channel_get_registry());
 	snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, channel_fd);
 	set_own_variable(CHANNEL_VARIABLE, path);
@@ -185,6 +186,29 @@ static void leave_channel_at_exit(void)
 	}
 }
 
+static int lock_pipe_byte(const struct stat *pipe, int command, short type)
+{
+	const off_t byte = BYTE_PIPES + (off_t)(uint32_t)pipe->st_ino;
+
+	return fcntl(channel_fd, command,
+	             &(struct flock){.l_type = type, .l_start = byte, .l_len = 1});
+}
+
+void channel_reserve_pipe(const struct stat *pipe)
+{
+	(void)lock_pipe_byte(pipe, F_SETLKW, F_WRLCK);
+}
+
+static void refuse_reserved_output(void)
+{
+	struct stat st;
+
+	if (fstat(STDOUT_FILENO, &st) == 0 && S_ISFIFO(st.st_mode) &&
+	    lock_pipe_byte(&st, F_SETLK, F_RDLCK) < 0 && errno == EAGAIN)
+		tool_dief(TOOL_USAGE, "steps run one at a time, and the step that reads this "
+		                      "output has already begun; add --stdin to that step");
+}
+
 void channel_join(void)
 {
 	const char *path = getenv(CHANNEL_VARIABLE), *id = getenv("SAGA_ID");
@@ -208,6 +232,7 @@ void channel_join(void)
 		          "the command of a step cannot add steps to '%s'; call it without "
 		          "'sagarun step', or wrap it in its own 'sagarun run'",
 		          id);
+	refuse_reserved_output();
 }
 
 void channel_enter(struct saga_journal *j)

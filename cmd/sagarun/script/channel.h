@@ -34,6 +34,11 @@ void channel_restore_variables(struct saga_def *def);
 
 /* Under a wrapper, makes any exit with an error before channel_leave() a fault of the run. */
 void channel_join(void);
+/*
+ * Waits for the verbs that write to this pipe, and makes later such verbs fail.  They would wait
+ * for the saga's lock while this step waits for their output.
+ */
+void channel_reserve_pipe(const struct stat *pipe);
 /* Exits unless the wrapper is still running.  The caller holds the saga's lock. */
 void channel_enter(struct saga_journal *j);
 void channel_require_no_fault(void);
@@ -48,6 +53,7 @@ void channel_send_variables(const char *step, struct span entries);
 /* ---- Registrations, which are the calls of `on-rollback`. */
 
 struct channel_registry {
+	pid_t wrapper; /* The wrapper's number in /proc. */
 	/*
 	 * The mark by which the wrapper and its watchdog find the script's processes.  It matches no
 	 * process until the first registration, because other scripts may rely on their survival.

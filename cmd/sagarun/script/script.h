@@ -23,7 +23,7 @@ struct saga_script {
 	const char *own_step; /* For `step` and `pivot`, the only step that they may start. */
 	bool was_stopped;     /* A stop signal has arrived while steps were running. */
 	const char *step; /* Read only the records that this step needs, or all records if NULL. */
-	const struct attempt_input *input; /* Input of that step, or NULL without --stdin. */
+	const struct attempt_input *input; /* Input of that step, or NULL. */
 	/* The context for commands.  In a long script it is saved for the next step. */
 	struct context_file context;
 	struct saga_store store;
@@ -125,6 +125,15 @@ int script_input_read(struct spool *spool, char ret_checksum[INPUT_CHECKSUM_SIZE
  * run.
  */
 void script_input_warn(const struct saga_script *s);
+
+/* ---- own_input.c */
+
+/*
+ * Under a wrapper, returns true and fills in *ret if standard input was redirected for this verb
+ * alone.  Call it before the saga is locked.  The descriptors stay open.
+ */
+bool own_input_take(struct attempt_input *ret);
+bool own_input_exists(void);
 
 /* ---- shell.c: which shell runs a script. */
 

@@ -55,7 +55,8 @@ static void put_variable_checksum(struct buf *to, struct span name)
 	/* Scripts and launchers often set these, which select programs and languages, not data. */
 	static const char *const prefixes[] = {"LC_",   "PYENV_", "RBENV_",
 	                                       "ASDF_", "npm_",   "DLOCK_"};
-	static const char names[] = " PATH LANG COLOR EDITOR INIT_CWD NODE VIRTUAL_ENV_PROMPT ";
+	static const char names[] = " PATH LANG COLOR EDITOR INIT_CWD NODE VIRTUAL_ENV_PROMPT "
+				    "VIGIL_JOB VIGIL_NOTICE DCACHE_ANSWERS DCACHE_NOTICE ";
 
 	for (size_t i = 0; i < COUNT(prefixes); i++)
 		if (span_has_prefix(name, span_str(prefixes[i])))

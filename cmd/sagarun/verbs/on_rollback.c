@@ -15,6 +15,7 @@
 #include "script/step_json.h"
 #include "script/undo_env.h"
 #include "script/undo_files.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
@@ -43,6 +44,10 @@ static void check_undo_command(const struct registration *r)
 	if (!output_is_text(span_str(r->dir)))
 		tool_dief(TOOL_DATA, "cannot register '%s': the directory's name is not UTF-8 text",
 		          program);
+	if (ci_has_log() && own_input_exists())
+		tool_warn(
+		    "the undo '%s' will not get this standard input; pass it a file's name instead",
+		    program);
 }
 
 /* Appends the beginning of the step's definition. */

@@ -12,6 +12,7 @@
 #include "script/step_json.h"
 #include "script/undo_env.h"
 #include "script/undo_files.h"
+#include "tool/ci.h"
 #include "verbs/verbs.h"
 
 enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_STDIN, OPT_OPTIONAL };
@@ -85,6 +86,8 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 	json_add_optional(&whole, "x-variables", buf_span(&a->variables));
 	if (a->has_input)
 		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
+	else if (s->input != NULL)
+		json_add_bool(&whole, "x-stdin", true);
 	buf_add_char(&whole, '}');
 	if (buf_ok(&whole, &e) < 0)
 		tool_fail(&e);
@@ -335,7 +338,11 @@ static uint16_t run_script_step(struct saga_script *s, const struct step_spec *a
 {
 	if (s->was_stopped || report_blocking_step(s, step))
 		return step;
-	if (!a->has_input)
+	if (s->input == NULL && s->journal.def->steps[step].has_input)
+		tool_warn(
+		    "step '%s' is not run: it had input in an earlier run, and needs it again",
+		    s->step);
+	else if (s->input == NULL)
 		script_input_warn(s);
 	(void)script_continue_saga(s);
 	step = saga_def_find_step(s->journal.def, span_str(s->step));
@@ -343,6 +350,11 @@ static uint16_t run_script_step(struct saga_script *s, const struct step_spec *a
 		(void)script_run_note_step(s, &s->journal.saga->steps[step]);
 	if (a->settings.has_retry || a->settings.on.has_list)
 		explain_no_retry(&s->journal, step);
+	if (a->settings.has_retry && a->settings.retry != 1 && s->input != NULL &&
+	    s->input->is_pipe && s->journal.saga->steps[step].state == SAGA_STEP_DONE &&
+	    ci_has_log() && attempt_has_read_pipe(s->input))
+		tool_warn("step '%s' reads a pipe, so it could not be retried; add --stdin",
+		          s->step);
 	return step;
 }
 
@@ -367,7 +379,7 @@ int sagarun_step(struct opts *o)
 {
 	struct step_spec a = {0};
 	struct saga_script s = {.is_verb = true};
-	struct attempt_input input;
+	struct attempt_input input = {0};
 	struct spool spool = {0};
 	struct buf text = {0};
 	const char *store_url = NULL;
@@ -381,14 +393,15 @@ int sagarun_step(struct opts *o)
 	opts_need_command(o);
 	put_step_definition(&text, o, &a);
 	validate_step_definition(&text, &a);
-	s.step = s.own_step = o->operands[0];
+	s.step = s.own_step = input.step = o->operands[0];
 	/* The input is read before the saga is locked, since its writer may be another step. */
-	if (a.has_input) {
-		input = (struct attempt_input){s.step, script_input_read(&spool, a.checksum)};
+	if (a.has_input)
+		input.fd = script_input_read(&spool, a.checksum);
+	if (a.has_input || own_input_take(&input))
 		s.input = &input;
-	}
 	script_open_from_env(&s, store_url);
 	step = prepare_script_step(&s, &a, &text);
+	input.first_attempt = s.journal.saga->steps[step].attempts[SAGA_RUN] + 1;
 	if (s.journal.saga->state == SAGA_FORWARD && !saga_step_is_settled(s.journal.saga, step))
 		step = run_script_step(&s, &a, step);
 	buf_clear(&text);

@@ -73,12 +73,14 @@ static int open_attempt_context(struct supervisor *w)
 /* Starts the supervisor.  In a script it inherits the script's descriptors, as for <(...). */
 static int start_supervisor(struct attempt *a, struct supervisor *w, struct err *e)
 {
-	const int keep[] = {a->fd, open_attempt_context(w),
-	                    w->place->input != NULL ? w->place->input->fd : -1, w->lease_fd};
+	const struct attempt_input *input = w->place->input;
+	const int keep[] = {a->fd, open_attempt_context(w), w->lease_fd,
+	                    input != NULL ? input->fd : -1,
+	                    input != NULL && input->is_pipe ? input->watch : -1};
 	const struct detached_spec spec = {.run = supervisor_main,
 	                                   .arg = w,
 	                                   .keep = keep,
-	                                   .keep_count = 4,
+	                                   .keep_count = 5,
 	                                   .keeps_inherited = w->place->journal->def->script};
 	int r;
 

@@ -39,8 +39,16 @@
 /* The standard input of one step of a script. */
 struct attempt_input {
 	const char *step;
-	int fd; /* A regular file, which each attempt reads from the beginning. */
+	int fd; /* A regular file, which each attempt reads from the beginning, or a pipe. */
+	bool is_pipe;
+	/* The remaining members are for a pipe. */
+	uint32_t first_attempt;
+	int size;  /* The unread bytes before the first attempt. */
+	int watch; /* An inotify descriptor that reports a read, or -1. */
 };
+
+/* Returns true unless it is certain that no attempt has read from the pipe. */
+bool attempt_has_read_pipe(const struct attempt_input *input);
 
 /* Receives the notices with which dlock(1) and the guards report that they ran no command. */
 struct refusal_listener {

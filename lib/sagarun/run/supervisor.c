@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/json/json.h"
@@ -375,12 +376,31 @@ static int open_output_for_undo(const struct supervisor *w, const struct saga_ca
 	return fd;
 }
 
-/* Reopens the file with the step's input, so that this attempt has its own offset. */
+/* Before Linux 6.5, inotify does not report splice(2), so the size is compared too. */
+bool attempt_has_read_pipe(const struct attempt_input *input)
+{
+	int size;
+
+	return input->watch < 0 || wait_readable(input->watch, 0, &(struct err){0}) != 0 ||
+	       ioctl(input->fd, FIONREAD, &size) < 0 || size < input->size;
+}
+
+/* A file is reopened, so that this attempt has its own offset. */
 static int reopen_step_input(const struct supervisor *w, struct err *e)
 {
+	const struct attempt_input *input = w->place->input;
 	char path[64];
+	int fd;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", w->place->input->fd);
+	if (input->is_pipe && w->end.attempt > input->first_attempt && attempt_has_read_pipe(input))
+		return err_set(e, EINVAL,
+		               "an earlier attempt has used the input from a pipe; to allow "
+		               "retries, add --stdin");
+	if (input->is_pipe) {
+		fd = fcntl(input->fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+		return fd < 0 ? err_sys(e, "pass on standard input") : fd;
+	}
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", input->fd);
 	return file_open(&io_os, AT_FDCWD, path, O_RDONLY, 0, e);
 }
 
@@ -390,7 +410,7 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	bool has_output =
 	    supervisor_step_def(w)->output != SAGA_OUTPUT_NONE && w->end.phase != SAGA_UNDO;
 	bool is_undo = w->end.phase == SAGA_UNDO;
-	bool has_input = w->end.phase == SAGA_RUN && supervisor_step_def(w)->has_input;
+	bool has_input = w->end.phase == SAGA_RUN && w->place->input != NULL;
 	struct proc_fd fds[2] = {{w->context_fd, CALL_CONTEXT_FD},
 	                         {-1, is_undo ? CALL_OUT_FD : STDIN_FILENO}};
 	struct coproc_spec spec = {
