@@ -107,8 +107,9 @@ void warn_of_unset_variables(const struct saga_def *d, const char *where, const 
 		else if (shell_text_variable_place(code, name) == VALUE_ENDS_PATH &&
 		         !shell_text_allows_unset(code, name) && !shell_text_reads_code(code))
 			tool_warn("%s: $%s is not in the environment, so its path names the parent "
-			          "directory; export the variable, and write ${%s:?}",
-			          where, variable, variable);
+			          "directory; export the variable, and write ${%s:?}%s",
+			          where, variable, variable,
+			          d->script ? ", or use 'sagarun on-rollback'" : "");
 	}
 }
 

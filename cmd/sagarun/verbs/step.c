@@ -15,7 +15,7 @@
 #include "tool/ci.h"
 #include "verbs/verbs.h"
 
-enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_STDIN, OPT_OPTIONAL };
+enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_ENV, OPT_STDIN, OPT_OPTIONAL };
 
 /*
  * The member of a step that holds the checksum of its input.  Older versions ignore keys that begin
@@ -26,6 +26,7 @@ enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_STDIN, OPT_OPTIONAL };
 const struct opt step_options[] = {
     {OPT_UNDO, "undo", "TEXT", NULL, "shell code to undo the step; $SAGA_OUT has its output"},
     {OPT_CHECK, "check", "TEXT", NULL, "shell code that exits 0 if the step happened, 1 if not"},
+    {OPT_ENV, "env", "NAME", NULL, "record this variable for later attempts and the undo"},
     STEP_SETTINGS_OPTIONS,
     {OPT_STDIN, "stdin", NULL, NULL, "read standard input, and give it to each attempt"},
     {OPT_OPTIONAL, "optional", NULL, NULL, "let the saga commit even if this step fails"},
@@ -113,6 +114,7 @@ static void validate_step_definition(const struct buf *text, struct step_spec *a
  */
 static void check_shell_option(const struct saga_def *d, const char *option, const char *text)
 {
+	struct span argument;
 	struct err e;
 
 	if (text == NULL)
@@ -125,6 +127,10 @@ static void check_shell_option(const struct saga_def *d, const char *option, con
 		          option);
 	}
 	warn_of_unset_variables(d, option, text);
+	if (shell_text_find_argument(text, VALUE_ALONE, &argument) && ci_has_log())
+		tool_warn("%s: $%c is empty when this text runs in its own shell; use 'sagarun "
+		          "on-rollback', or a variable with --env",
+		          option, *argument.p);
 }
 
 /*
@@ -230,6 +236,10 @@ static void parse_step_options(struct opts *o, struct step_spec *a, const char *
 			break;
 		case OPT_CHECK:
 			a->check = o->arg;
+			break;
+		case OPT_ENV:
+			parse_env_option(o);
+			warn_if_not_exported(o->arg);
 			break;
 		case OPT_STDIN:
 			a->has_input = true;

@@ -190,6 +190,8 @@ static int check_shell_variables(const struct call_context *x, size_t step,
 	if (x->def->script && c->shell && shell_text_reads_code(code) &&
 	    saga_def_check_shell_code(x->def, code, x->variable, &(struct err){0}) < 0)
 		return 1;
+	if (x->def->script && c->shell && shell_text_find_argument(code, VALUE_IN_PATH, &name))
+		return 1;
 	if (!find_lost_variable(x, step, code, &name))
 		return 0;
 	if (c->shell && c->shell_words == NULL && (x->def->script || shell_text_reads_code(code)))

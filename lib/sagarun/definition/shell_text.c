@@ -9,6 +9,8 @@
 #define WORD_BREAKS BLANKS SEPARATORS "<>()"
 #define NESTING_MAX 16
 
+static const struct saga_def no_definition;
+
 static bool is_shell_name_char(char c)
 {
 	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
@@ -444,6 +446,33 @@ bool shell_text_next_variable(const struct saga_def *d, const char **at, struct 
 	return false;
 }
 
+static bool is_in_single_quotes(const char *text, const char *at)
+{
+	char quote = '\0';
+
+	for (const char *p = text; p < at; p++)
+		if (*p == '\\' && quote != '\'')
+			p++;
+		else if (*p == quote)
+			quote = '\0';
+		else if (quote == '\0' && (*p == '\'' || *p == '"'))
+			quote = *p;
+	return quote == '\'';
+}
+
+bool shell_text_find_argument(const char *text, enum value_place least, struct span *ret)
+{
+	if (strstr(text, "()") != NULL || strstr(text, "set -- ") != NULL)
+		return false;
+	for (const char *at = text; shell_text_next_variable(&no_definition, &at, ret);)
+		if (*ret->p >= '1' && *ret->p <= '9' &&
+		    shell_text_variable_place(text, *ret) >= least &&
+		    !is_in_single_quotes(text, ret->p) && !shell_text_allows_unset(text, *ret) &&
+		    !shell_text_is_comment(text, ret->p))
+			return true;
+	return false;
+}
+
 /* ---- The output in an undo. */
 
 /* Returns the $(...) or `...` around a position, or an empty span. */
@@ -465,7 +494,6 @@ static struct span find_substitution(const char *text, const char *at)
 /* Like shell_text_find_output(), for the variables that the command around `at` sets. */
 static bool find_output_variable(const char *text, const char *at, enum value_place least)
 {
-	static const struct saga_def no_definition;
 	struct span use;
 
 	for (const char *next = at; shell_text_next_variable(&no_definition, &next, &use);) {
