@@ -73,8 +73,10 @@ int sagarun_pivot(struct opts *o)
 
 static bool is_step_listed(const char *const *names, size_t count, const char *name)
 {
+	char room[SAGA_NAME_MAX + 1];
+
 	for (size_t i = 0; i < count; i++)
-		if (strcmp(names[i], name) == 0)
+		if (strcmp(saga_name_for_step(room, names[i]), name) == 0)
 			return true;
 	return false;
 }
@@ -103,10 +105,12 @@ static void report_failed_steps(const struct saga_script *s, const char *const *
 static void check_failed_steps(struct saga_script *s, const char *const *named, size_t count)
 {
 	const struct saga_journal *j = &s->journal;
+	char room[SAGA_NAME_MAX + 1];
 	struct script_shell shell;
 
 	for (size_t i = 0; i < count; i++)
-		if (saga_def_find_step(j->def, span_str(named[i])) == SAGA_NO_STEP)
+		if (saga_def_find_step(j->def, span_str(saga_name_for_step(room, named[i]))) ==
+		    SAGA_NO_STEP)
 			tool_usage("'%s' has no step '%s'", s->id, named[i]);
 	if (!shell_find(&s->store, s->id, &shell) || shell.has_errexit)
 		return;

@@ -131,6 +131,7 @@ int sagarun_abort(struct opts *o)
 static int run_verdict_verb(struct opts *o, enum saga_verdict verdict)
 {
 	struct operator_command r = {0};
+	char name[SAGA_NAME_MAX + 1];
 	uint16_t step;
 
 	open_operator_command(&r, o, 2, "ID and STEP");
@@ -138,7 +139,8 @@ static int run_verdict_verb(struct opts *o, enum saga_verdict verdict)
 		return run_bulk_command(&r, retry_selected_jobs);
 	if (saga_is_queued(r.journal.saga))
 		tool_dief(TOOL_NO, "'%s' is still queued; no step has started", r.journal.id);
-	step = saga_def_find_step(r.journal.def, span_str(o->operands[1]));
+	step =
+	    saga_def_find_step(r.journal.def, span_str(saga_name_for_step(name, o->operands[1])));
 	if (journal_is_job(&r.journal) && r.journal.saga->state == SAGA_ROLLED_BACK)
 		tool_dief(TOOL_NO,
 		          "'%s' has ended; to run it again, use 'sagarun submit --again -i %s'%s",

@@ -41,7 +41,8 @@ static void put_optional_step_member(struct buf *to, const char *key, const char
 }
 
 struct step_spec {
-	const char *undo, *check;
+	char name_room[SAGA_NAME_MAX + 1];
+	const char *name, *undo, *check;
 	struct step_settings settings;
 	struct buf variables; /* The variables of its shell code that are set; see missing.h. */
 	struct buf undo_variables; /* The same for only its undo and check. */
@@ -57,7 +58,7 @@ struct step_spec {
 static void put_step_definition(struct buf *to, const struct opts *o, const struct step_spec *a)
 {
 	buf_add_char(to, '{');
-	put_optional_step_member(to, "id", o->operands[0]);
+	put_optional_step_member(to, "id", a->name);
 	json_out_key(to, "run");
 	buf_add_char(to, '[');
 	step_json_put_words(to, o->command);
@@ -401,9 +402,10 @@ int sagarun_step(struct opts *o)
 	parse_step_options(o, &a, &store_url);
 	opts_need(o, 1, 1, "NAME");
 	opts_need_command(o);
+	a.name = saga_name_for_step(a.name_room, o->operands[0]);
 	put_step_definition(&text, o, &a);
 	validate_step_definition(&text, &a);
-	s.step = s.own_step = input.step = o->operands[0];
+	s.step = s.own_step = input.step = a.name;
 	/* The input is read before the saga is locked, since its writer may be another step. */
 	if (a.has_input)
 		input.fd = script_input_read(&spool, a.checksum);
