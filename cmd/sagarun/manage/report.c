@@ -52,11 +52,21 @@ static bool report_awaited_signal(const struct run_report *r)
 	return true;
 }
 
+/* A failed step may have done half of its work, but its undo could remove what made it fail. */
+static void put_omitted_undos(struct buf *to, const struct saga *s)
+{
+	for (size_t i = 0; s->def->script && i < s->def->count; i++)
+		if (s->steps[i].state == SAGA_STEP_FAILED &&
+		    saga_command_is_set(&s->def->steps[i].undo))
+			buf_printf(to, "; the undo of the failed step '%s' did not run",
+			           s->def->steps[i].name);
+}
+
 /* Reports a saga that was rolled back, and its completed steps that have no undo. */
 static void report_undone(const struct run_report *r)
 {
 	const struct saga *s = r->journal->saga;
-	struct buf left = {0};
+	struct buf left = {0}, end = {0};
 
 	if (is_plain_failure_on_terminal(r->journal))
 		return;
@@ -67,19 +77,26 @@ static void report_undone(const struct run_report *r)
 		if (s->steps[i].state == SAGA_STEP_DONE &&
 		    !step_needs_no_process(&s->def->steps[i]))
 			buf_printf(&left, "%s%s", left.len > 0 ? ", " : "", s->def->steps[i].name);
+	if (r->is_old)
+		buf_add_str(&end, "; use a new id");
+	else
+		put_omitted_undos(&end, s);
+	buf_add_char(&end, '\0');
+	out_check_memory(&end);
 	if (left.len > 0 && r->undoes)
 		tool_warn("'%s': there is no undo for %.*s", r->journal->id, (int)left.len,
 		          left.data);
 	else if (left.len > 0 && s->def->wrapping != SAGA_UNWRAPPED && !r->is_old)
-		tool_warn("'%s' failed and was rolled back (steps without --undo: %.*s)",
-		          r->journal->id, (int)left.len, left.data);
+		tool_warn("'%s' failed and was rolled back (steps without --undo: %.*s)%s",
+		          r->journal->id, (int)left.len, left.data, end.data);
 	else if (!r->undoes)
 		tool_warn("'%s' %s%s and was rolled back%s%.*s%s", r->journal->id,
 		          r->journal->job.is_cancelled ? "was cancelled" : "failed",
 		          r->is_old ? " earlier" : "",
 		          left.len > 0 ? ", but there is no undo for " : "", (int)left.len,
-		          left.len > 0 ? left.data : "", r->is_old ? "; use a new id" : "");
+		          left.len > 0 ? left.data : "", end.data);
 	buf_done(&left);
+	buf_done(&end);
 }
 
 /* Appends the options that another command needs for this saga, as a C string. */
