@@ -46,7 +46,7 @@ void journal_rewind(struct saga_journal *j)
 	j->last_seq = j->read_through = 0;
 	buf_done(&j->job.text);
 	j->job = (struct journal_job){0};
-	j->is_partial = j->is_outdated = false;
+	j->is_partial = j->is_outdated = j->has_rollback = false;
 }
 
 void journal_done(struct saga_journal *j)
@@ -339,6 +339,7 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 	if (!is_in_valid_position(j, &r))
 		return err_set(e, EBADMSG,
 		               "the journal must have exactly one SagaBegun record, at its start");
+	j->has_rollback |= r.kind == SAGA_UNDOING;
 	if (j->is_partial && !applies_to_partial(&r)) {
 		j->is_outdated = true;
 		return 0;

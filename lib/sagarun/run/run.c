@@ -408,12 +408,16 @@ static void handle_stop_signals(struct saga_loop *r)
 }
 
 /*
- * Stops the steps that still run in a job that an operator has cancelled.  A step with `once` may
- * finish, because an unknown outcome would leave the job stuck.
+ * Stops the steps that still run in a job or wrapped script that an operator has cancelled.  A step
+ * with `once` may finish, because an unknown outcome would leave the saga stuck.
  */
 static void stop_cancelled_steps(const struct saga_loop *r)
 {
-	for (size_t i = 0; r->journal->job.is_cancelled && i < r->count; i++) {
+	const struct saga_journal *j = r->journal;
+	const bool is_cancelled =
+	    j->job.is_cancelled || (j->has_rollback && j->def->wrapping != SAGA_UNWRAPPED);
+
+	for (size_t i = 0; is_cancelled && i < r->count; i++) {
 		const uint16_t step = r->attempts[i].step;
 
 		if (runner_step_state(r, step)->phase == SAGA_RUN &&
@@ -456,7 +460,6 @@ static int wait_for_saga_progress(struct saga_loop *r, int64_t wake_ns, struct e
 
 	if (left_ns > POLL_INTERVAL_NS)
 		left_ns = POLL_INTERVAL_NS;
-	stop_cancelled_steps(r);
 	if (poll_runner(r, clock_mono_ns() + left_ns, e) < 0)
 		return -1;
 	if (r->fds[FD_PARENT].revents != 0)
@@ -614,6 +617,7 @@ static int run_until_blocked(struct saga_loop *r, enum saga_outcome *ret, struct
 		struct saga_todo todo;
 		int result;
 
+		stop_cancelled_steps(r);
 		saga_next(r->journal->saga, now_ns, &todo);
 		if (should_runner_stop(r, &todo, now_ns, ret))
 			return 0;
