@@ -241,6 +241,12 @@ void check_definition(const struct saga_def *d, const char *path, bool json)
 		lint_step(d, &d->steps[i]);
 		check_duplicate_signal(d, i);
 	}
+	for (size_t i = 0; i < d->param_count; i++)
+		if (d->params[i].has_required &&
+		    d->params[i].required != (d->params[i].value == NULL))
+			report_def_warning("parameter '%s': \"required\" is ignored; a parameter "
+			                   "is required unless it has a \"default\"",
+			                   d->params[i].name);
 	for (size_t i = 0; i < SAGA_HOOKS; i++)
 		lint_step_command(d, "'on'", &d->hooks[i]);
 }

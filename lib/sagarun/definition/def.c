@@ -63,10 +63,10 @@ static int parse_saga_name(struct def_reader *r, const struct json_value *v, voi
 
 static int parse_param_required(struct def_reader *r, const struct json_value *v, void *into)
 {
-	bool required;
+	struct saga_param *p = into;
 
-	(void)into; /* A parameter is required if it has no default, regardless of this key. */
-	return def_parse_bool(r, v, &required);
+	p->has_required = true;
+	return def_parse_bool(r, v, &p->required);
 }
 
 static int parse_param_default(struct def_reader *r, const struct json_value *v, void *into)
