@@ -78,7 +78,7 @@ static void report_undone(const struct run_report *r)
 		    !step_needs_no_process(&s->def->steps[i]))
 			buf_printf(&left, "%s%s", left.len > 0 ? ", " : "", s->def->steps[i].name);
 	if (r->is_old)
-		buf_add_str(&end, "; use a new id");
+		buf_add_str(&end, "; use a new id, or add --again");
 	else
 		put_omitted_undos(&end, s);
 	buf_add_char(&end, '\0');

@@ -78,7 +78,7 @@ static void begin_new_saga(struct saga_script *s, const struct wrapper_request *
 static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_request *r)
 {
 	struct saga_journal *j = &s->journal;
-	const bool is_new = j->def == NULL;
+	const bool is_new = needs_new_saga(j, r->name, r->again);
 	/* A run without an id is continued by adding its generated id to the command line. */
 	const bool is_adopted = !is_new && j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID &&
 	                        r->wrapping == SAGA_WRAPPED_WITH_ID;

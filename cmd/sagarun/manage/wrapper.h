@@ -9,7 +9,7 @@ struct wrapper_request {
 	char *const *command;
 	enum saga_wrapping wrapping;
 	int64_t deadline_ns; /* The end of the wait for other runs, on clock_mono_ns(). */
-	bool recovers, forces, trusts, is_verbose, is_quiet;
+	bool recovers, again, forces, trusts, is_verbose, is_quiet;
 };
 
 /* ---- wrapper.c */

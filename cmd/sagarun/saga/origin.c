@@ -78,6 +78,14 @@ void add_inherited_keys(struct buf *table, const char *id)
 	out_check_memory(table);
 }
 
+/* The work of a dismissed run was not undone, so it counts like that of a committed run. */
+bool needs_new_saga(const struct saga_journal *j, const char *name, bool again)
+{
+	return j->def == NULL ||
+	       (again && j->saga->state == SAGA_ROLLED_BACK && !j->saga->is_dismissed &&
+	        !journal_is_job(j) && strcmp(j->def->name, name) == 0);
+}
+
 /* Each release refuses to run a saga while a variable in its list of secrets is not set. */
 void require_this_release(struct buf *definition)
 {

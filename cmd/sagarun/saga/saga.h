@@ -56,6 +56,9 @@ void list_saga_variables(struct buf *to, const struct saga_def *def, const char 
 /* Adds the generations of keys that a step has passed on for the saga or job with this id. */
 void add_inherited_keys(struct buf *table, const char *id);
 
+/* Returns true if a run of this name has to begin a saga, and not to continue or report one. */
+bool needs_new_saga(const struct saga_journal *j, const char *name, bool again);
+
 /* Changes a compact definition, so that older releases can read its saga but refuse to run it. */
 void require_this_release(struct buf *definition);
 

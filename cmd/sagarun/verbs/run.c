@@ -44,6 +44,7 @@ enum {
 	OPT_DEFINITION,
 	OPT_ENV,
 	OPT_RECOVER,
+	OPT_AGAIN,
 	OPT_FORCE,
 	OPT_PARALLEL
 };
@@ -67,6 +68,7 @@ const struct opt run_options[] = {
     {OPT_ENV, "env", "NAME", NULL, "record this variable for all later attempts and undos"},
     {OPT_RECOVER, "recover", NULL, NULL, "first roll back an unfinished run of NAME"},
     {OPT_PARALLEL, "parallel", NULL, NULL, "with -i: run beside other such runs of NAME"},
+    {OPT_AGAIN, "again", NULL, NULL, "with -i: start again if the saga was rolled back"},
     {OPT_FORCE, "force", NULL, NULL, "with -i: continue despite a later run or another database"},
     {OPT_VARIABLES, "variables", "NAMES", NULL, NULL},
     RUNNER_OPTIONS,
@@ -92,7 +94,7 @@ struct run_job {
 	const char *worker;    /* For the inner saga of a job, the name of the job's worker. */
 	const char *file;      /* The file with the definition, or NULL. */
 	const char *variables; /* For an inner saga, the member "variables" of its outer saga. */
-	bool verbose, quiet, has_wait, recovers, forces, is_parallel;
+	bool verbose, quiet, has_wait, recovers, again, forces, is_parallel;
 	struct buf recorded; /* The arguments of `run --env`, each followed by a NUL. */
 	struct buf accepted; /* The arguments of `undo --env`, each between spaces. */
 	struct run_turn turn;
@@ -165,6 +167,9 @@ static void parse_run_option(struct run_job *job, const struct opts *o, int id)
 		break;
 	case OPT_RECOVER:
 		job->recovers = true;
+		break;
+	case OPT_AGAIN:
+		job->again = true;
 		break;
 	case OPT_PARALLEL:
 		job->is_parallel = true;
@@ -361,18 +366,19 @@ static int close_job(struct run_job *job, struct saga_lock *l, int status)
 
 /* Stores the variables of --env in *env.  The inner saga of a job gets them from its worker. */
 static void bind_recorded_variables(struct run_job *job, struct saga_def *def,
-                                    struct buf *definition, struct buf *env)
+                                    struct buf *definition, struct buf *env, bool is_new)
 {
+	const struct span recorded = is_new ? span_str("") : job->journal.env;
 	struct err e;
 
 	if (job->worker != NULL)
 		return;
 	put_recorded_variables(env);
-	if (job->journal.def != NULL)
+	if (!is_new)
 		check_recorded_variables(&job->journal, buf_span(env));
-	if (env->len > 0 || job->journal.env.len > 0)
+	if (env->len > 0 || recorded.len > 0)
 		require_this_release(definition);
-	if (saga_env_add_json(def, &def->env, job->journal.env, &e) < 0)
+	if (saga_env_add_json(def, &def->env, recorded, &e) < 0)
 		tool_fail(&e);
 }
 
@@ -384,6 +390,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
                                 struct saga_def *def, struct buf *definition, const struct err *new)
 {
 	struct saga_journal *j = &job->journal;
+	const bool is_new = needs_new_saga(j, def->name, job->again);
 	struct buf params = {0};
 	struct buf dir = {0};
 	struct buf variables = {0};
@@ -391,12 +398,12 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	struct buf env = {0};
 	struct err e;
 
-	if (j->def == NULL && new->code != 0)
+	if (is_new && new->code != 0)
 		tool_die(status_for_consumer(TOOL_DATA), new);
 	/* The inner saga of a job keeps its definition, so that an update does not fail the job. */
-	if (job->worker != NULL && j->def != NULL)
+	if (job->worker != NULL && !is_new)
 		def = j->def;
-	bind_recorded_variables(job, def, definition, &env);
+	bind_recorded_variables(job, def, definition, &env, is_new);
 	check_variables(job, def);
 	build_params_json(job, def, &params);
 	if (buf_ok(&params, &e) == 0 && saga_def_set_params(def, buf_span(&params), &e) < 0)
@@ -404,14 +411,14 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	put_current_dir_json(&dir);
 	add_inherited_keys(&keys, job->id);
 	list_saga_variables(&variables, def, job->variables);
-	if (j->def == NULL) {
+	if (is_new) {
 		consumer_check_commands(def);
 		warn_of_shell_mistakes(&job->store, def, "run");
 	}
-	if (j->def == NULL && job->id != job->new_id)
+	if (is_new && job->id != job->new_id)
 		consumer_save_event(&job->store, job->id);
 	out_check_memory(&params);
-	if (j->def == NULL)
+	if (is_new)
 		begin_own_saga(&job->store, j,
 		               (struct saga_record){.token = saga_store_lock_token(l),
 		                                    .definition = buf_span(definition),
@@ -464,6 +471,7 @@ static int run_command_as_saga(struct run_job *job, const struct opts *o)
 	                                                         : SAGA_WRAPPED_WITH_ID,
 	                            .deadline_ns = find_turn_deadline(job, -1),
 	                            .recovers = job->recovers,
+	                            .again = job->again,
 	                            .forces = job->forces,
 	                            .trusts = job->trusts,
 	                            .is_verbose = job->verbose || (!job->quiet && ci_has_log()),
@@ -513,6 +521,8 @@ int sagarun_run(struct opts *o)
 		o->command = NULL;
 	}
 	opts_need(o, 1, 1, o->command != NULL ? "NAME before '--'" : "FILE");
+	if (job.id == NULL && (job.again || job.forces))
+		tool_usage("--again and --force need -i ID");
 	if (job.id == NULL)
 		generate_saga_id(&job);
 	check_saga_id(job.id);

@@ -170,6 +170,8 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
  * Appends the first record of the saga, without a sync.  Only the members token, definition
  * (compact JSON), params, dir, variables, env, parent and keys of *begun are used.  Returns 1 on
  * success, 0 if a saga with this id already exists, or -1 on error.
+ *
+ * If *j has a saga, the same commit removes it, and its undone steps get new idempotency keys.
  */
 int journal_begin(struct saga_journal *j, const struct saga_record *begun, struct err *e);
 

@@ -82,47 +82,52 @@ int journal_add_submission(const struct evlog *store, const struct job_submissio
 	                  e);
 }
 
-/*
- * Adds the deletion of a journal, and appends the ids that its inner sagas would have to *inner,
- * each terminated by NUL.
- */
-static int remove_and_list_inner(const struct saga_journal *j, struct commit *c, struct buf *inner,
-                                 struct buf *keys, struct err *e)
+struct removal {
+	struct commit *commit;
+	struct buf *keys;
+	struct buf ids; /* The ids that inner sagas would have, each terminated by NUL. */
+	bool is_of_job; /* Any step of a job may submit a job with such an id. */
+};
+
+static int remove_and_list_inner(const struct saga_journal *j, struct removal *r, struct err *e)
 {
-	if (keys != NULL)
-		keys_renew(keys, j->keys, span_str(j->id), j->saga);
-	for (size_t i = 0; i < j->def->count; i++)
-		if (strlen(j->id) + 1 + strlen(j->def->steps[i].name) <= SAGA_ID_MAX)
-			buf_printf(inner, "%s.%s%c", j->id, j->def->steps[i].name, '\0');
-	return buf_ok(inner, e) < 0 ? -1 : journal_add_removal(j, c, e);
+	if (r->keys != NULL)
+		keys_renew(r->keys, j->keys, span_str(j->id), j->saga);
+	for (const struct saga_step_def *d = j->def->steps; d < j->def->steps + j->def->count; d++)
+		if ((r->is_of_job || d->run.kind == &step_saga) &&
+		    strlen(j->id) + 1 + strlen(d->name) <= SAGA_ID_MAX)
+			buf_printf(&r->ids, "%s.%s%c", j->id, d->name, '\0');
+	return buf_ok(&r->ids, e) < 0 ? -1 : journal_add_removal(j, r->commit, e);
 }
 
-/* A user may have run an unrelated saga whose id only looks like that of an inner saga. */
-static bool is_ended_inner_saga(const struct saga_journal *j)
+/* A user may have run an unrelated saga whose id only looks like that of a job's inner saga. */
+static bool is_ended_inner_saga(const struct saga_journal *j, const struct removal *r)
 {
-	return j->def != NULL && saga_has_ended(j->saga) &&
-	       (journal_is_job(j) || j->job.first_worker[0] != '\0');
+	if (j->def == NULL || !saga_has_ended(j->saga))
+		return false;
+	return r->is_of_job ? journal_is_job(j) || j->job.first_worker[0] != '\0'
+	                    : j->saga->state == SAGA_ROLLED_BACK;
 }
 
 int journal_add_removal_with_inner(const struct saga_journal *j, struct commit *c,
                                    struct buf *ret_keys, struct err *e)
 {
-	struct buf ids = {0};
-	int r = remove_and_list_inner(j, c, &ids, ret_keys, e);
+	struct removal all = {.commit = c, .keys = ret_keys, .is_of_job = journal_is_job(j)};
+	int r = remove_and_list_inner(j, &all, e);
 
 	/* The list grows while it is read, because inner sagas have inner sagas too. */
-	for (size_t at = 0; r == 0 && at < ids.len; at += strlen(ids.data + at) + 1) {
+	for (size_t at = 0; r == 0 && at < all.ids.len; at += strlen(all.ids.data + at) + 1) {
 		struct saga_journal inner;
 
-		r = journal_init(&inner, j->store, ids.data + at, e);
+		r = journal_init(&inner, j->store, all.ids.data + at, e);
 		inner.is_brief = ret_keys == NULL;
 		if (r == 0 && journal_read(&inner, e) < 0)
 			r = e->code == EVLOG_DELETED ? 0 : -1;
-		else if (r == 0 && is_ended_inner_saga(&inner))
-			r = remove_and_list_inner(&inner, c, &ids, ret_keys, e);
+		else if (r == 0 && is_ended_inner_saga(&inner, &all))
+			r = remove_and_list_inner(&inner, &all, e);
 		journal_done(&inner);
 	}
-	buf_done(&ids);
+	buf_done(&all.ids);
 	return r;
 }
 

@@ -248,7 +248,8 @@ int journal_begin(struct saga_journal *j, const struct saga_record *begun, struc
 	struct saga_def *def = saga_def_parse(begun->definition, e);
 	struct saga_record r = *begun;
 	struct saga_stream stream;
-	uint32_t version = j->next;
+	uint32_t version = j->next + 1; /* The removal of an earlier journal takes a version. */
+	struct buf keys = {0};
 	int result;
 
 	if (def == NULL)
@@ -256,12 +257,21 @@ int journal_begin(struct saga_journal *j, const struct saga_record *begun, struc
 	r.kind = SAGA_BEGUN;
 	commit_clear(j->commit);
 	journal_stream_name(j, &stream);
-	/* The version is greater than 0 if a saga with this id was removed earlier. */
-	result = evlog_next_version(j->store, stream.span, &version, e);
+	if (j->def != NULL) {
+		result = journal_add_removal_with_inner(j, j->commit, &keys, e) < 0
+		             ? -1
+		             : buf_ok(&keys, e);
+		r.keys = buf_span(&keys);
+		journal_rewind(j);
+	} else {
+		/* The version is greater than 0 if a saga with this id was removed earlier. */
+		result = evlog_next_version(j->store, stream.span, &version, e);
+	}
 	if (result == 0)
 		result =
 		    add_record_to_commit(j, &r, def, (struct expect){EXPECT_NONE, 0}, version, e);
 	saga_def_free(def);
+	buf_done(&keys);
 	if (result == 0)
 		result = commit_journal_events(j, e);
 	if (result > 0) {
