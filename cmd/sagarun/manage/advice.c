@@ -19,7 +19,7 @@ static bool has_registrations(const struct saga_def *def)
 }
 
 /* The search begins at the last step, because an operator's record does not make a run newer. */
-bool report_later_run(const struct saga_journal *j)
+bool report_later_run(const struct saga_journal *j, bool needs_steps)
 {
 	uint64_t last_step = 0;
 	struct saga_journal later;
@@ -39,7 +39,7 @@ bool report_later_run(const struct saga_journal *j)
 		    !list_read_saga(&later, j->store, ev.id, &ignored))
 			continue;
 		exists = later.saga->state == SAGA_COMMITTED &&
-		         later.next - later.first > EMPTY_RUN_RECORDS &&
+		         (!needs_steps || later.next - later.first > EMPTY_RUN_RECORDS) &&
 		         strcmp(later.def->name, j->def->name) == 0;
 		journal_done(&later);
 	}
@@ -58,7 +58,7 @@ void check_later_runs(const struct saga_journal *j)
 	if (j->def->wrapping == SAGA_UNWRAPPED || j->def->wrapping == SAGA_WRAPPED_PARALLEL ||
 	    j->saga->state == SAGA_ROLLED_BACK || !(refuses || ci_has_log()))
 		return;
-	if (report_later_run(j) && refuses)
+	if (report_later_run(j, true) && refuses)
 		tool_dief(STATUS_CONFLICT,
 		          "'%s' was not changed; undo the later runs first, or, if they are "
 		          "independent, give --force to 'sagarun undo' or 'sagarun run'",

@@ -4,8 +4,8 @@
 
 #include "saga/saga.h"
 
-/* Returns true, after a message, if a later run of the same name has committed any steps. */
-bool report_later_run(const struct saga_journal *j);
+/* Returns true, after a message, if a later run of the same name has committed. */
+bool report_later_run(const struct saga_journal *j, bool needs_steps);
 
 /*
  * These two functions exit if a run with registrations would replace the work of a later run, or

@@ -116,7 +116,8 @@ void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j
 {
 	const uint16_t stuck = saga_find_stuck_step(j->saga);
 	const bool has_id = j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID;
-	const bool is_superseded = j->def->wrapping == SAGA_WRAPPED_WITH_ID && report_later_run(j);
+	const bool is_superseded =
+	    j->def->wrapping == SAGA_WRAPPED_WITH_ID && report_later_run(j, false);
 	struct buf options = {0};
 
 	put_saga_options(&options, p, j->id);
