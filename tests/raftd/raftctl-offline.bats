@@ -107,8 +107,9 @@ spoil() {
 		[ "$(status_of a '.Members | map(select(.Voter)) | length')" = 3 ] &&
 		    [ "$(status_of a '.Members | length')" = 3 ]
 	}
+	c_has_value() { [ "$(curl -sS "http://$(address_of c)/v1/kv/k?raw&stale")" = 'a value' ]; }
+	wait_for 60 c_has_value
 	wait_for 60 whole
-	[ "$(curl -sS "http://$(address_of c)/v1/kv/k?raw&stale")" = 'a value' ]
 }
 
 @test "wal check and recover fail on a missing or empty directory" {
