@@ -282,8 +282,10 @@ void trust_restrict_journal(struct saga_store *p, struct saga_journal *j, bool t
 int trust_begin_saga(struct saga_store *p, struct saga_journal *j, const struct saga_record *begun,
                      struct err *e)
 {
-	/* A saga that is being replaced must keep its key, in case this process dies first. */
-	if (saga_store_writers(p)->scope != WRITERS_US && !(j->def != NULL && p->sign.has_key)) {
+	/*
+	 * A saga that replaces another gets a new key too, or the old outcomes could be replayed.
+	 */
+	if (saga_store_writers(p)->scope != WRITERS_US) {
 		if (create_signing_key(p, j->id, e) == 0)
 			j->sign = &p->sign;
 		else if (j->trusts)
