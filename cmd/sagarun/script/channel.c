@@ -33,8 +33,7 @@ struct channel_header {
 	atomic_int fault; /* An enum run_fault. */
 	atomic_int calls; /* The number of verbs that have joined and not left. */
 	bool is_entered, is_verbose;
-	uint32_t
-	    registry_at; /* The offset of the registry, or 0 if the wrapper is too old for it. */
+	uint32_t registry_at; /* An offset, or 0 if the wrapper is too old to have a registry. */
 };
 
 static struct channel_header *header;
@@ -132,7 +131,9 @@ void channel_stop_steps(enum run_fault why)
 
 bool channel_has_callers(void)
 {
-	return file_is_locked(channel_fd, BYTE_CALLER);
+	struct flock other = {.l_type = F_WRLCK, .l_start = BYTE_CALLER, .l_len = 1};
+
+	return fcntl(channel_fd, F_GETLK, &other) == 0 && other.l_type != F_UNLCK;
 }
 
 enum run_fault channel_get_fault(void)

@@ -24,7 +24,7 @@ enum run_fault { RUN_OK, RUN_FAILED, RUN_INTERRUPTED, RUN_CHANGED };
 void channel_create(const char *id, bool is_verbose);
 /* Refuses further steps, and stops the step that is running.  Only the first call has an effect. */
 void channel_stop_steps(enum run_fault why);
-bool channel_has_callers(void);
+bool channel_has_callers(void); /* A verb that calls this is not counted. */
 /* Call this after the command has ended, because an unfinished call counts as interrupted. */
 enum run_fault channel_get_fault(void);
 /* Gives each step that this run has called the variables that it had then. */
@@ -55,8 +55,9 @@ void channel_send_variables(const char *step, struct span entries);
 struct channel_registry {
 	pid_t wrapper; /* The wrapper's number in /proc. */
 	/*
-	 * The mark by which the wrapper and its watchdog find the script's processes.  It matches no
-	 * process until the first registration, because other scripts may rely on their survival.
+	 * The mark by which the wrapper and its watchdog find the script's processes.  It matches
+	 * no process until the first registration, because other scripts may rely on their
+	 * survival.
 	 */
 	char mark[1 + ID_HEX_LEN + 1];
 	/* The file of variables that was saved last, which later registrations may share. */
