@@ -16,20 +16,18 @@ static const struct verb verbs[] = {
     {"run", sagarun_run,
      "NAME [OPTION]... -- COMMAND [ARGUMENT]...\nFILE [-i ID] [-p NAME=VALUE]... [OPTION]...",
      "run a script or a definition as a saga, or continue it", run_options, VERB_DASHES, "file",
-     "cat >provision <<'END'\n"
-     "set -eu  # Register after you create, and before you change.\n"
-     "mkdir \"$1\"\n"
-     "sagarun on-rollback rm -rf \"$1\"\n"
-     "./upload.sh \"$1\"\n"
-     "END\n"
-     "sagarun run customer -- sh provision acme\n"
+     "sagarun run site -- sh -c 'set -eu\n"
+     "  dir=$(mktemp -d)  # Register after you create, and before you change.\n"
+     "  sagarun on-rollback rm -rf \"$dir\"\n"
+     "  ./upload.sh \"$dir\"'\n"
      "echo '{\"saga\": \"deploy\", \"steps\": [\n"
-     "  {\"id\": \"upload\", \"run\": \"./upload.sh\", \"undo\": \"./remove.sh\"}]}' >deploy.json\n"
+     "  {\"id\": \"upload\", \"run\": \"./upload.sh\", \"undo\": \"./remove.sh\"}\n"
+     "]}' >deploy.json\n"
      "sagarun run deploy.json -i v42"},
     {"on-rollback", sagarun_on_rollback, "COMMAND [ARGUMENT]...",
      "register a command that runs if the script is rolled back", NULL, VERB_COMMAND, NULL,
-     "sagarun run site -- sh -euc '\n"
-     "  mkdir out; sagarun on-rollback rm -rf out; ./upload.sh out'"},
+     "sagarun run site -- sh -c 'set -eu\n"
+     "  mkdir www; sagarun on-rollback rm -rf www; ./upload.sh www'"},
     {"resume", sagarun_resume, "ID|--due|--all [OPTION]...", "continue a saga, or all of them",
      resume_options, VERB_NO_TRACE | VERB_RUNS_STEPS, "@saga, -", "sagarun resume --due"},
     {"submit", sagarun_submit,

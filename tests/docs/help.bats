@@ -180,6 +180,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	local script='eval "$(sagarun begin -i "$$")"'
 	before=$script after='sagarun commit' run_example step pivot
 	before=$script run_example commit
+	run_example on-rollback
 	run -3 sagarun run site -i v45 -- sh -c 'sagarun pivot; false'
 	run_example dismiss resume list gc
 
