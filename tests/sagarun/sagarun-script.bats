@@ -385,7 +385,7 @@ status 124' ]
 	SAGA_ID=one assert_usage_errors sagarun <<-'END'
 	step
 	step a
-	step "a b" -- true
+	step "" -- true
 	step a --timeout soon -- true
 	END
 	SAGA_ID=one run -66 sagarun step a -- true

@@ -150,7 +150,9 @@ void script_try_to_add_done_step(struct saga_script *s, const struct saga_def *d
 	                                {.kind = SAGA_STARTED, .attempt = 1},
 	                                {.kind = SAGA_ENDED, .attempt = 1}};
 
-	/* The next step would have to read the whole journal if the context file looked outdated. */
+	/*
+	 * The next step would have to read the whole journal if the context file looked outdated.
+	 */
 	(void)reuse_context_file(s);
 	try_to_write_records(s, def, records, COUNT(records));
 	context_file_save(&s->context, &s->journal);

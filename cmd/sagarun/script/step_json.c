@@ -35,7 +35,9 @@ void step_json_put_origin(struct buf *to, const struct saga_script *s, const cha
 	struct buf env = {0};
 
 	json_out_key(to, "dir");
-	/* A wrapped saga's steps have relative directories, so that another checkout can undo them. */
+	/*
+	 * A wrapped saga's steps have relative directories, so that another checkout can undo them.
+	 */
 	if (dir != NULL && base.len > 0 && span_has_prefix(span_str(dir), base) &&
 	    (dir[base.len] == '/' || dir[base.len] == '\0'))
 		put_literal_string(to, ".", dir + base.len);

@@ -14,7 +14,9 @@ void step_json_put_words(struct buf *to, char *const *words);
 void step_json_put_origin(struct buf *to, const struct saga_script *s, const char *dir_prefix,
                           struct span checksums);
 
-/* Returns a definition with only this step, which lacks its closing brace.  Exits if it is invalid. */
+/*
+ * Returns a definition with only this step, which lacks its closing brace.  Exits if it is invalid.
+ */
 struct saga_def *step_json_parse(const struct buf *text);
 
 #endif

@@ -116,7 +116,10 @@ void undo_files_load_variables(struct saga_store *store, const struct saga_journ
 	const bool has_file = d->saved_variables[0] != '\0';
 	struct buf saved = {0}, used = {0};
 	struct err e;
-	/* Either directory shows that this is the script's host, where an unset PGHOST means the same. */
+	/*
+	 * Either directory shows that this is the script's host, where an unset PGHOST means the
+	 * same.
+	 */
 	const int dir =
 	    open_undo_dir(store, name_undo_dir(j->id, has_file ? VARIABLES : FILES), &e);
 

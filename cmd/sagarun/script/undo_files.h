@@ -2,8 +2,8 @@
  * undo_files: the private directories with what the undos of a wrapped script need on this host.
  *
  * ID.undo-files is $SAGA_UNDO_DIR.  A committed saga can still be undone, so its files stay until
- * gc.  ID.undo-variables has the variables of registrations.  They may be secrets, so they stay only
- * until the saga ends.  `shoal backup` enters neither directory.
+ * gc.  ID.undo-variables has the variables of registrations.  They may be secrets, so they stay
+ * only until the saga ends.  `shoal backup` enters neither directory.
  */
 #ifndef SHOAL_CMD_SAGARUN_UNDO_FILES_H
 #define SHOAL_CMD_SAGARUN_UNDO_FILES_H

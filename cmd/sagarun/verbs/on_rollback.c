@@ -54,7 +54,9 @@ static void check_undo_command(const struct registration *r)
 static void put_registration(struct buf *to, const struct registration *r)
 {
 	buf_printf(to, "{\"id\":\"%s\",\"run\":[\"true\"],\"undo\":[", r->name);
-	/* The program would otherwise be looked up in the runner's PATH, and not in the script's. */
+	/*
+	 * The program would otherwise be looked up in the runner's PATH, and not in the script's.
+	 */
 	if (strchr(r->command[0], '/') == NULL)
 		buf_add_str(to, "\"env\",");
 	step_json_put_words(to, r->command);
@@ -132,7 +134,9 @@ static void try_to_register(struct saga_script *s, const struct registration *r)
 	buf_done(&text);
 }
 
-/* The script may have done the work already, so neither a failed step nor a signal prevents this. */
+/*
+ * The script may have done the work already, so neither a failed step nor a signal prevents this.
+ */
 static void store_registration(const struct registration *r, const char *store_url)
 {
 	struct saga_script s = {.is_registration = true, .step = r->name, .own_step = r->name};

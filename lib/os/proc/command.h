@@ -75,8 +75,8 @@ struct command {
 	 */
 	bool awaits_descendants;
 	/*
-	 * The command is not reaped after its exit, so that its watchdog stays while the caller decides
-	 * whether to call command_stop().  Only has_exited and the exit status are set.
+	 * The command is not reaped after its exit, so that its watchdog stays while the caller
+	 * decides whether to call command_stop().  Only has_exited and the exit status are set.
 	 */
 	bool defers_end;
 

@@ -130,8 +130,8 @@ struct saga_step_def {
 	/* In a wrapped script: a list " A=1f B=0" of the variables that the undo needs, or NULL. */
 	const char *checksums;
 	/*
-	 * For a step of `on-rollback`, the name of the file with its saved variables, or "" if it has
-	 * no such file.  NULL for any other step.
+	 * For a step of `on-rollback`, the name of the file with its saved variables, or "" if it
+	 * has no such file.  NULL for any other step.
 	 */
 	const char *saved_variables;
 	const char *const *env; /* If not NULL, this takes the place of the saga's `env`. */

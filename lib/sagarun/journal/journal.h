@@ -81,8 +81,7 @@ struct saga_journal {        /* Callers may read the members. */
 	bool is_partial; /* Only some records were read, by journal_read_partial(). */
 	/* Since the partial read, a record has appeared that requires a full read. */
 	bool is_outdated;
-	bool
-	    has_rollback; /* A rollback has begun.  This is set even if its record is not applied. */
+	bool has_rollback;     /* A rollback has begun, even if its record is not applied. */
 	bool keeps_transcript; /* Keep the newest events for journal_get_transcript(). */
 	/* The commit that ends the saga also releases the store's fence (evlog_use_fence()). */
 	bool releases_fence;

@@ -82,14 +82,15 @@ int journal_add_submission(const struct evlog *store, const struct job_submissio
 	                  e);
 }
 
-struct removal {
+struct journal_removal {
 	struct commit *commit;
 	struct buf *keys;
 	struct buf ids; /* The ids that inner sagas would have, each terminated by NUL. */
 	bool is_of_job; /* Any step of a job may submit a job with such an id. */
 };
 
-static int remove_and_list_inner(const struct saga_journal *j, struct removal *r, struct err *e)
+static int remove_and_list_inner(const struct saga_journal *j, struct journal_removal *r,
+                                 struct err *e)
 {
 	if (r->keys != NULL)
 		keys_renew(r->keys, j->keys, span_str(j->id), j->saga);
@@ -101,7 +102,7 @@ static int remove_and_list_inner(const struct saga_journal *j, struct removal *r
 }
 
 /* A user may have run an unrelated saga whose id only looks like that of a job's inner saga. */
-static bool is_ended_inner_saga(const struct saga_journal *j, const struct removal *r)
+static bool is_ended_inner_saga(const struct saga_journal *j, const struct journal_removal *r)
 {
 	if (j->def == NULL || !saga_has_ended(j->saga))
 		return false;
@@ -112,7 +113,8 @@ static bool is_ended_inner_saga(const struct saga_journal *j, const struct remov
 int journal_add_removal_with_inner(const struct saga_journal *j, struct commit *c,
                                    struct buf *ret_keys, struct err *e)
 {
-	struct removal all = {.commit = c, .keys = ret_keys, .is_of_job = journal_is_job(j)};
+	struct journal_removal all = {
+	    .commit = c, .keys = ret_keys, .is_of_job = journal_is_job(j)};
 	int r = remove_and_list_inner(j, &all, e);
 
 	/* The list grows while it is read, because inner sagas have inner sagas too. */

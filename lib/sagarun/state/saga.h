@@ -126,8 +126,8 @@ struct saga_record {
 	struct span params; /* SAGA_BEGUN: the parameters, as an object of strings. */
 	struct span dir;    /* String with the working directory of the saga or the attempt. */
 	/*
-	 * SAGA_BEGUN: string with the variables that are set; see missing.h.  A wrapped script has the
-	 * checksums of the variables that select its database or account instead.
+	 * SAGA_BEGUN: string with the variables that are set; see missing.h.  A wrapped script has
+	 * the checksums of the variables that select its database or account instead.
 	 */
 	struct span variables;
 	struct span

@@ -19,6 +19,7 @@ static void check_text(const struct saga_def *d, const struct saga_command *c)
 
 	if (!c->shell)
 		return;
+	(void)shell_text_find_argument(at, VALUE_ALONE, &found);
 	(void)shell_text_find_unchecked(at, c->shell_words, &found);
 	CHECK(found.p >= c->argv[0] && found.p + found.len <= end);
 	while (shell_text_next_missing(d, c->argv[0], &at, &found))

@@ -10,6 +10,16 @@ write_script() {
 	mv job.new job
 }
 
+# write_plain LINE...: writes the program ./job with only these lines.
+write_plain() {
+	printf '%s\n' '#!/bin/sh' 'set -eu' "$@" >job
+	chmod +x job
+}
+
+# A line with which a script kills its wrapper and itself.
+# shellcheck disable=SC2016,SC2034 # The tests use it.
+crash='kill -9 $PPID $$'
+
 # A step that waits for the file go.
 # shellcheck disable=SC2034 # The tests use it.
 slow_step="sagarun step b --undo './note -b' -- ./gate b"

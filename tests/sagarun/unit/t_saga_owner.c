@@ -16,7 +16,7 @@ static const char file[] = "{\"saga\":\"s\"," STEPS;
 static const char script[] = "{\"saga\":\"s\",\"script\":true," STEPS;
 static const char wrapped[] = "{\"saga\":\"s\",\"script\":true,\"x-run\":\"parallel\"," STEPS;
 
-enum event {
+enum saga_event {
 	END,
 	SUBMIT,
 	BEGIN,
@@ -48,9 +48,9 @@ static const struct saga_record records[] = {
     [COMMIT] = {.kind = SAGA_FINISHED, .committed = true},
 };
 
-static const struct history {
+static const struct owner_case {
 	const char *definition;
-	enum event events[8];
+	enum saga_event events[8];
 	const char *status;
 	enum saga_owner owner;
 	bool is_due;
@@ -73,7 +73,7 @@ static const struct history {
     {wrapped, {BEGIN, START, SUCCEED, COMMIT}, "committed", SAGA_NO_OWNER, false},
 };
 
-static struct saga *replay_events(const struct saga_def *def, const enum event *events)
+static struct saga *replay_events(const struct saga_def *def, const enum saga_event *events)
 {
 	struct saga *s;
 	struct err e;
@@ -95,7 +95,7 @@ static struct saga *replay_events(const struct saga_def *def, const enum event *
 static void each_history_has_its_status_and_owner(void **state)
 {
 	(void)state;
-	for (const struct history *h = histories; h < histories + COUNT(histories); h++) {
+	for (const struct owner_case *h = histories; h < histories + COUNT(histories); h++) {
 		struct saga_def *def = saga_def_parse(span_str(h->definition), &(struct err){0});
 		struct saga *s = replay_events(def, h->events);
 		const enum saga_status status = saga_get_status(s, NOW_NS);
@@ -115,7 +115,7 @@ static void each_history_has_its_status_and_owner(void **state)
 static void an_outer_job_or_a_stuck_inner_saga_changes_the_owner(void **state)
 {
 	struct saga_def *def = saga_def_parse(span_str(file), &(struct err){0});
-	struct saga *s = replay_events(def, (const enum event[]){BEGIN, START, POLL, END});
+	struct saga *s = replay_events(def, (const enum saga_event[]){BEGIN, START, POLL, END});
 	struct saga_relations relations = {0};
 	struct saga_todo todo;
 

@@ -121,7 +121,7 @@ static char *make_random_code(uint64_t *rand)
 	static const char *const pieces[] = {
 	    "$",  "${", "}",     "V",     "$V", "$SAGA_OUT", "$(", ")",   "`",
 	    "\"", "'",  "\\",    "/",     " ",  ";",         "[ ", "-n ", "=",
-	    ":",  ".",  "read ", "case ", "#",  "then ",     "<<", "\n"};
+	    ":",  ".",  "read ", "case ", "#",  "then ",     "<<", "\n",  "1"};
 	struct buf code = {0};
 	char *exact;
 
@@ -147,6 +147,8 @@ static void scanning_random_shell_code_never_reports_syntax_that_is_absent(void 
 		if (shell_text_find_output(code, "SAGA_OUT", VALUE_ENDS_PATH))
 			assert_true(strchr(code, '/') != NULL &&
 			            shell_text_find_output(code, "SAGA_OUT", VALUE_IN_PATH));
+		if (shell_text_find_argument(code, VALUE_IN_PATH, &use))
+			assert_true(use.p > code && strchr("123456789", *use.p) != NULL);
 		assert_true(!shell_text_reads_code(code) || strchr(code, '.') != NULL);
 		for (const char *at = code; shell_text_next_variable(&none, &at, &use);) {
 			assert_true(!shell_text_is_comment(code, use.p) ||
@@ -162,12 +164,35 @@ static void scanning_random_shell_code_never_reports_syntax_that_is_absent(void 
 	}
 }
 
+static void an_argument_in_a_path_is_found_unless_the_code_may_set_it(void **state)
+{
+	static const char *const found[] = {"rm -rf data/$1", "rm -rf \"data/${9}\"",
+	                                    "cd $2 && rm *", "echo \"it's\"; rm $1/*"};
+	static const char *const harmless[] = {"echo $1",
+	                                       "rm data/$0",
+	                                       "rm data/$name",
+	                                       "rm data/${1:-x}",
+	                                       "rm data/\\$1",
+	                                       "sh -c 'rm data/$1' sh x",
+	                                       "f() { rm data/$1; }; f x",
+	                                       "set -- x; rm data/$1",
+	                                       "true # data/$1"};
+	struct span use;
+
+	(void)state;
+	for (size_t i = 0; i < COUNT(found); i++)
+		assert_true(shell_text_find_argument(found[i], VALUE_IN_PATH, &use));
+	for (size_t i = 0; i < COUNT(harmless); i++)
+		assert_false(shell_text_find_argument(harmless[i], VALUE_IN_PATH, &use));
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(failures_that_the_shell_would_ignore_are_found),
 	    cmocka_unit_test(variables_that_would_be_unset_under_cron_are_found_in_shell_code),
 	    cmocka_unit_test(comments_are_distinguished_from_other_uses_of_the_hash_sign),
+	    cmocka_unit_test(an_argument_in_a_path_is_found_unless_the_code_may_set_it),
 	    cmocka_unit_test(scanning_random_shell_code_never_reports_syntax_that_is_absent),
 	};
 

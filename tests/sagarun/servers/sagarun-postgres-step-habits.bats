@@ -1,0 +1,1 @@
+../sagarun-step-habits.bats
