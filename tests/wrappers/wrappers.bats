@@ -32,9 +32,10 @@ commands_that_run_commands() {
 	# These verbs give their command its input and read its replies; see the tests below.
 	local workers='evlog-consume evlog-handle evlog-project evlog-test raftctl-watch' name
 	# dcache why and forget only look up the key of their command.  The command of a job is not
-	# wrapped either: it runs later, as a step, without the caller's input or terminal.
+	# wrapped either: it runs later, as a step, without the caller's input or terminal.  The
+	# same holds for a registered undo.
 	commands_that_run_commands |
-	    grep -vx 'dcache-why\|dcache-forget\|sagarun-submit\|sagarun-work' >found
+	    grep -Evx 'dcache-(why|forget)|sagarun-(submit|work|on-rollback)' >found
 	[ "$(wc -l <found)" -ge 15 ]
 	while read -r name; do
 		[[ " ${!wrappers[*]} $workers " == *" $name "* ]] ||
