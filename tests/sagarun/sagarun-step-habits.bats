@@ -50,6 +50,26 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 	    '{ ./gate a; sagarun step a -- true; } | sagarun step b -- sh -c "touch go; cat"'
 }
 
+@test "a step is not done if its writer was killed, although its command has succeeded" {
+	write_plain 'echo $$ >pid' '{ echo b; ./gate w; echo c; } | sagarun step a -- tee out'
+	setsid sagarun run site -i one -- ./job 3>&- &
+	wait_for 60 test -s out
+	kill -KILL -- "-$(<pid)"
+	exits_with 4 wait $!
+	touch go
+	sagarun run site -i one -- ./job
+	[ "$(xargs <out)" = 'b c' ]
+}
+
+@test "a replayed step lets a finite writer finish, and does not wait for an endless writer" {
+	write_plain 'yes | sagarun step a -- head -n 1' 'set -o pipefail' \
+	    'seq 99999 | sagarun step b -- wc -l' "[ -e go ] || $crash"
+	run -137 sagarun run site -i one -- bash job
+	touch go
+	[ "$(timeout 60 sagarun run site -i one -- bash job | xargs)" = 'y 99999' ]
+	is one committed
+}
+
 @test "resume does not repeat a step without its input" {
 	write_plain "sagarun step b -- sh -c './gate b; cat >>did' <rows"
 	start_run site -i one -- ./job

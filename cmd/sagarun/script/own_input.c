@@ -7,8 +7,6 @@
  */
 #include <fcntl.h>
 #include <stdio.h>
-#include <sys/inotify.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "os/proc/proc_shell.h"
@@ -16,7 +14,6 @@
 #include "script/channel.h"
 #include "script/script.h"
 
-#define OWN_INPUT       "/proc/self/fd/0"
 #define WRITER_START_MS 1000
 
 static bool has_other_input(pid_t pid, const struct stat *ours)
@@ -48,24 +45,34 @@ bool own_input_exists(void)
 
 bool own_input_take(struct attempt_input *ret)
 {
-	struct err ignored;
 	struct stat st;
+	struct err e;
 
 	if (!is_own_input(&st))
 		return false;
-	ret->is_pipe = S_ISFIFO(st.st_mode);
-	ret->fd = ret->is_pipe ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)
-	                       : file_open(&io_os, AT_FDCWD, OWN_INPUT, O_RDONLY, 0, &ignored);
-	if (!ret->is_pipe)
+	if (S_ISREG(st.st_mode)) {
+		ret->fd = file_open(&io_os, AT_FDCWD, "/proc/self/fd/0", O_RDONLY, 0, &e);
 		return ret->fd >= 0;
+	}
 	/* Steps run one at a time, so an earlier step of the pipeline has to get the lock first. */
-	while (wait_readable(STDIN_FILENO, wait_deadline_ms(WRITER_START_MS), &ignored) == 0 &&
+	while (wait_readable(STDIN_FILENO, wait_deadline_ms(WRITER_START_MS), &e) == 0 &&
 	       channel_has_callers())
 		;
 	channel_reserve_pipe(&st);
-	(void)ioctl(STDIN_FILENO, FIONREAD, &ret->size);
-	ret->watch = inotify_init1(IN_CLOEXEC);
-	if (inotify_add_watch(ret->watch, OWN_INPUT, IN_ACCESS | IN_ONESHOT) < 0)
-		file_close_and_clear(&ret->watch);
+	if (step_pipe_open(&ret->pipe, &e) < 0)
+		tool_fail(&e);
+	ret->is_pipe = true;
+	ret->fd = ret->pipe.fd;
 	return true;
+}
+
+void own_input_finish(struct attempt_input *input, bool drains)
+{
+	char discarded[65536];
+
+	if (!input->is_pipe)
+		return;
+	while (drains && wait_read(input->fd, discarded, sizeof(discarded)) > 0)
+		;
+	step_pipe_close(&input->pipe);
 }

@@ -130,9 +130,14 @@ void script_input_warn(const struct saga_script *s);
 
 /*
  * Under a wrapper, returns true and fills in *ret if standard input was redirected for this verb
- * alone.  Call it before the saga is locked.  The descriptors stay open.
+ * alone.  Call it before the saga is locked.
  */
 bool own_input_take(struct attempt_input *ret);
+/*
+ * Set `drains` if the writer could finish when the step ran.  It would otherwise die of SIGPIPE
+ * when the step is only replayed, and fail a script with pipefail.
+ */
+void own_input_finish(struct attempt_input *input, bool drains);
 bool own_input_exists(void);
 
 /* ---- shell.c: which shell runs a script. */

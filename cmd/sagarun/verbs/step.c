@@ -363,7 +363,7 @@ static uint16_t run_script_step(struct saga_script *s, const struct step_spec *a
 		explain_no_retry(&s->journal, step);
 	if (a->settings.has_retry && a->settings.retry != 1 && s->input != NULL &&
 	    s->input->is_pipe && s->journal.saga->steps[step].state == SAGA_STEP_DONE &&
-	    ci_has_log() && attempt_has_read_pipe(s->input))
+	    ci_has_log() && step_pipe_was_read(&s->input->pipe))
 		tool_warn("step '%s' reads a pipe, so it could not be retried; add --stdin",
 		          s->step);
 	return step;
@@ -394,6 +394,7 @@ int sagarun_step(struct opts *o)
 	struct spool spool = {0};
 	struct buf text = {0};
 	const char *store_url = NULL;
+	bool has_input_ended;
 	uint16_t step;
 	int status;
 
@@ -402,6 +403,8 @@ int sagarun_step(struct opts *o)
 	parse_step_options(o, &a, &store_url);
 	opts_need(o, 1, 1, "NAME");
 	opts_need_command(o);
+	if (*o->operands[0] == '\0')
+		tool_usage("the step's name is empty");
 	a.name = saga_name_for_step(a.name_room, o->operands[0]);
 	put_step_definition(&text, o, &a);
 	validate_step_definition(&text, &a);
@@ -421,9 +424,11 @@ int sagarun_step(struct opts *o)
 	status = step_exit_status(&s, step);
 	if (s.journal.saga->steps[step].state == SAGA_STEP_FAILED)
 		channel_leave(a.is_optional ? RUN_OK : RUN_FAILED);
+	has_input_ended = s.journal.saga->steps[step].has_input_ended;
 	if (a.undo != NULL && text.len > OUTPUT_RECORD_MAX)
 		script_mark_long_output(&s);
 	status = script_close(&s, status);
+	own_input_finish(&input, has_input_ended && !s.was_stopped);
 	if (!s.was_stopped && text.len > 0)
 		tool_write(text.data, text.len);
 	if (s.was_stopped && !print_output_after_stop(buf_span(&text)))

@@ -34,10 +34,9 @@ uint64_t saga_name_hash(struct span text)
 	return hash_sip(key, text.p, text.len);
 }
 
-/* An empty text stays invalid, because it probably comes from an unset variable. */
 const char *saga_name_for_step(char room[SAGA_NAME_MAX + 1], const char *text)
 {
-	if (*text == '\0' || saga_name_is_valid(text, strlen(text)))
+	if (saga_name_is_valid(text, strlen(text)))
 		return text;
 	saga_name_make(room, text, saga_name_hash(span_str(text)));
 	return room;

@@ -113,6 +113,8 @@ static void encode_attempt_members(struct buf *to, const struct saga_record *r)
 		json_add_u64(to, "after", r->after_s);
 	if (r->logged > 0)
 		json_add_u64(to, "logged", r->logged);
+	if (r->has_input_ended)
+		json_add_bool(to, "input_ended", true);
 	if (r->why != SAGA_DEFERRED)
 		return;
 	json_add_str(to, "guard", guards[r->refusal.guard]);
@@ -262,6 +264,7 @@ static int decode_attempt_members(const struct json_doc *d, struct saga_record *
 	if (json_find(d, "logged") != NULL &&
 	    decode_number_member(d, "logged", INT64_MAX, &n, e) == 0)
 		r->logged = n;
+	r->has_input_ended = json_find(d, "input_ended") != NULL;
 	return r->why == SAGA_DEFERRED ? decode_refusal_members(d, &r->refusal, e) : 0;
 }
 

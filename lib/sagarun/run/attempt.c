@@ -74,13 +74,17 @@ static int open_attempt_context(struct supervisor *w)
 static int start_supervisor(struct attempt *a, struct supervisor *w, struct err *e)
 {
 	const struct attempt_input *input = w->place->input;
-	const int keep[] = {a->fd, open_attempt_context(w), w->lease_fd,
+	const bool has_pipe = input != NULL && input->is_pipe;
+	const int keep[] = {a->fd,
+	                    open_attempt_context(w),
+	                    w->lease_fd,
 	                    input != NULL ? input->fd : -1,
-	                    input != NULL && input->is_pipe ? input->watch : -1};
+	                    has_pipe ? input->pipe.watch : -1,
+	                    has_pipe ? input->pipe.probe_socket : -1};
 	const struct detached_spec spec = {.run = supervisor_main,
 	                                   .arg = w,
 	                                   .keep = keep,
-	                                   .keep_count = 5,
+	                                   .keep_count = 6,
 	                                   .keeps_inherited = w->place->journal->def->script};
 	int r;
 

@@ -27,6 +27,7 @@
 #include "sagarun/call/call.h"
 #include "sagarun/call/context_file.h"
 #include "sagarun/journal/output.h"
+#include "sagarun/run/step_pipe.h"
 #include "sagarun/run/supervisor_pool.h"
 
 #define ATTEMPT_OUTPUT_MAX      OUTPUT_RECORD_MAX /* Maximum bytes of a step's output. */
@@ -39,16 +40,11 @@
 /* The standard input of one step of a script. */
 struct attempt_input {
 	const char *step;
-	int fd; /* A regular file, which each attempt reads from the beginning, or a pipe. */
+	int fd; /* A regular file, which each attempt reads from the beginning, or pipe.fd. */
 	bool is_pipe;
-	/* The remaining members are for a pipe. */
-	uint32_t first_attempt;
-	int size;  /* The unread bytes before the first attempt. */
-	int watch; /* An inotify descriptor that reports a read, or -1. */
+	struct step_pipe pipe;
+	uint32_t first_attempt; /* The number of the first attempt that gets this input. */
 };
-
-/* Returns true unless it is certain that no attempt has read from the pipe. */
-bool attempt_has_read_pipe(const struct attempt_input *input);
 
 /* Receives the notices with which dlock(1) and the guards report that they ran no command. */
 struct refusal_listener {

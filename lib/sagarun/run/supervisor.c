@@ -5,7 +5,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/json/json.h"
@@ -308,6 +307,19 @@ static void print_unused_output(const struct supervisor *w, struct span text)
 	buf_done(&lines);
 }
 
+static void check_end_of_pipe(struct supervisor *w)
+{
+	const struct attempt_input *input = w->place->input;
+
+	if (w->end.phase != SAGA_RUN || input == NULL || !input->is_pipe ||
+	    step_pipe_has_writer(&input->pipe))
+		return;
+	if (step_pipe_was_interrupted(&input->pipe))
+		w->end.why = SAGA_STOPPED;
+	else
+		w->end.has_input_ended = true;
+}
+
 static void supervise_step_command(struct supervisor *w, struct coproc *c, bool has_output)
 {
 	const size_t limit = w->place->journal->def->script ? OUTPUT_FILE_MAX : ATTEMPT_OUTPUT_MAX;
@@ -331,6 +343,7 @@ static void supervise_step_command(struct supervisor *w, struct coproc *c, bool 
 		    c->command.proc.signal != 0 ? c->command.proc.signal : c->command.proc.code;
 		supervisor_set_message(w, &c->err);
 		translate_wrapper_status(w);
+		check_end_of_pipe(w);
 		if (has_output && w->end.why == SAGA_EXIT && w->end.status == 0)
 			supervisor_set_output(w, text);
 		else
@@ -376,15 +389,6 @@ static int open_output_for_undo(const struct supervisor *w, const struct saga_ca
 	return fd;
 }
 
-/* Before Linux 6.5, inotify does not report splice(2), so the size is compared too. */
-bool attempt_has_read_pipe(const struct attempt_input *input)
-{
-	int size;
-
-	return input->watch < 0 || wait_readable(input->watch, 0, &(struct err){0}) != 0 ||
-	       ioctl(input->fd, FIONREAD, &size) < 0 || size < input->size;
-}
-
 /* A file is reopened, so that this attempt has its own offset. */
 static int reopen_step_input(const struct supervisor *w, struct err *e)
 {
@@ -392,7 +396,8 @@ static int reopen_step_input(const struct supervisor *w, struct err *e)
 	char path[64];
 	int fd;
 
-	if (input->is_pipe && w->end.attempt > input->first_attempt && attempt_has_read_pipe(input))
+	if (input->is_pipe && w->end.attempt > input->first_attempt &&
+	    step_pipe_was_read(&input->pipe))
 		return err_set(e, EINVAL,
 		               "an earlier attempt has used the input from a pipe; to allow "
 		               "retries, add --stdin");

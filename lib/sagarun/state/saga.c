@@ -460,6 +460,7 @@ static int apply_ended(struct saga *s, const struct saga_record *r, struct err *
 		st->refused_ns = r->time_ns;
 	st->why = r->why;
 	st->status = r->status;
+	st->has_input_ended |= r->has_input_ended;
 	if (was_interrupted(r))
 		st->tries[r->phase]--;
 	if (saga_was_withheld(r->why))

@@ -107,6 +107,7 @@ struct saga_record {
 	uint64_t logged;  /* The bytes that the command has printed, if its output is kept. */
 	struct saga_refusal refusal;
 	enum saga_verdict verdict;
+	bool has_input_ended; /* The writer of the step's pipe has finished before the attempt. */
 	bool committed;
 	bool is_failure;   /* A worker ends a job that is neither committed nor cancelled. */
 	const char *state; /* For encoding: the state of a job after this record, or NULL. */
@@ -164,6 +165,7 @@ struct saga_step {
 	bool maybe_done; /* The step may have taken effect, although it is not known to be done. */
 	/* A failed attempt was cut short, so it needs an undo like an unknown outcome. */
 	bool was_cut_short;
+	bool has_input_ended; /* This was set in the record of an attempt. */
 	bool is_final;     /* The last attempt is not retried, even if the check finds no effect. */
 	bool is_confirmed; /* An attempt has reported the step as done or in progress. */
 	bool signalled;    /* The signal that the step waits for has arrived. */
