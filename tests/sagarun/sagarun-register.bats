@@ -247,6 +247,30 @@ write_deployment() {
 	[ "$(readlink current)" = v1 ]
 }
 
+@test "--recover rolls back a crashed run with an id, unless a later run has committed" {
+	write_deployment
+	CRASH=1 run -137 sagarun run site -i v2 -- ./job
+	recover
+	[ "$(readlink current)" = v1 ]
+	CRASH=1 run -137 sagarun run site -i v3 -- ./job
+	CI=true fails_with 0 "'v3' stays unfinished" sagarun run site -i v4 -- ./job
+	fails_with 0 "'v3' stays unfinished" recover
+	[ "$(readlink current)" = v4 ]
+}
+
+@test "outside CI, --recover moves an undo to another directory only with --force" {
+	mkdir first out
+	write_plain 'mkdir out; sagarun on-rollback rm -rf out' "$crash"
+	run -137 env -C first sagarun run site -- ../job
+	mv first moved
+	fails_with 78 'is missing' recover
+	[ -d out ]
+	cd moved
+	fails_with 3 --force sagarun run site -- true
+	follow_advice undo
+	[ ! -e out ]
+}
+
 @test "parallel runs are independent, and runs with only steps get a warning in CI" {
 	for id in a b; do sagarun run orders --parallel -i $id -- sagarun on-rollback true; done
 	sagarun undo a --why test

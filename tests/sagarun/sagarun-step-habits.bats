@@ -135,7 +135,7 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 @test "--again starts a rolled-back id with new keys, but no committed or dismissed id" {
 	write_plain "sagarun step a --undo true -- sh -c './note \$SAGA_KEY'" 'eval "$END"'
 	END=false run -1 sagarun run site -i one --again -- ./job
-	END=true fails_with 1 --again sagarun run site -i one -- ./job
+	CI=true END=true fails_with 1 --again sagarun run site -i one -- ./job
 	END=true run -5 sagarun run other -i one --again -- ./job
 	END=false run -1 sagarun run site -i one --again -- ./job
 	END=true sagarun run site -i one --again -- ./job
@@ -145,7 +145,7 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 	END=true fails_with 1 dismissed sagarun run site -i two --again -- ./job
 	did one:a one:a:2 one:a:3 two:a
 	[ "$(ids committed)" = one ]
-	fails_with 64 'need -i' sagarun run site --again -- ./job
+	fails_with 64 'needs -i' sagarun run site --again -- ./job
 }
 
 @test "--again takes a corrected definition, and repeats its inner saga" {

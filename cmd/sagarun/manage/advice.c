@@ -10,14 +10,6 @@
 
 #define EMPTY_RUN_RECORDS 2 /* A run such as `--recover -- true` only begins and ends. */
 
-static bool has_registrations(const struct saga_def *def)
-{
-	for (size_t i = 0; i < def->count; i++)
-		if (saga_step_is_registration(&def->steps[i]))
-			return true;
-	return false;
-}
-
 /* The search begins at the last step, because an operator's record does not make a run newer. */
 bool report_later_run(const struct saga_journal *j, bool needs_steps)
 {
@@ -53,7 +45,7 @@ bool report_later_run(const struct saga_journal *j, bool needs_steps)
 
 void check_later_runs(const struct saga_journal *j)
 {
-	const bool refuses = has_registrations(j->def);
+	const bool refuses = saga_def_has_registrations(j->def);
 
 	if (j->def->wrapping == SAGA_UNWRAPPED || j->def->wrapping == SAGA_WRAPPED_PARALLEL ||
 	    j->saga->state == SAGA_ROLLED_BACK || !(refuses || ci_has_log()))
@@ -79,7 +71,7 @@ void check_run_targets(const struct saga_journal *j)
 		tool_warn("'%s' was started with other values of%.*s, so its work may be split "
 		          "between two databases or accounts",
 		          j->id, (int)names.len - 1, names.data);
-	if (names.len > 0 && has_registrations(j->def))
+	if (names.len > 0 && saga_def_has_registrations(j->def))
 		tool_dief(STATUS_CONFLICT,
 		          "'%s' was not continued; set those values, or add --force", j->id);
 	buf_done(&names);

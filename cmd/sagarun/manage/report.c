@@ -7,6 +7,7 @@
 #include "manage/advice.h"
 #include "sagarun/definition/step_kind.h"
 #include "script/script.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 
 void report_replay(const struct saga_journal *j)
@@ -78,7 +79,7 @@ static void report_undone(const struct run_report *r)
 		    !step_needs_no_process(&s->def->steps[i]))
 			buf_printf(&left, "%s%s", left.len > 0 ? ", " : "", s->def->steps[i].name);
 	if (r->is_old)
-		buf_add_str(&end, "; use a new id, or add --again");
+		buf_printf(&end, "; use a new id%s", ci_has_log() ? ", or add --again" : "");
 	else
 		put_omitted_undos(&end, s);
 	buf_add_char(&end, '\0');
@@ -132,8 +133,10 @@ void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j
 		          "'sagarun run %s -i %s -- COMMAND'",
 		          j->def->name, j->id);
 	if (!j->saga->pivot_done && !has_id && access(j->dir.data, X_OK) < 0)
-		tool_warn("to undo it in the current directory: sagarun run %s%s --recover -- true",
-		          j->def->name, options.data);
+		tool_warn(
+		    "to undo it in the current directory: sagarun run %s%s --recover%s -- true",
+		    j->def->name, options.data,
+		    saga_def_has_registrations(j->def) ? " --force" : "");
 	else if (!j->saga->pivot_done && !is_superseded)
 		tool_warn("to undo it: sagarun undo %s%s --why unfinished", j->id, options.data);
 	tool_warn("to dismiss it and undo nothing: sagarun dismiss %s%s --why repaired", j->id,

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "manage/advice.h"
 #include "manage/report.h"
 #include "manage/wrapper.h"
 #include "os/clock.h"
@@ -154,15 +155,19 @@ void await_surviving_steps(struct saga_store *p, struct saga_journal *j,
 	}
 }
 
-static void recover_earlier_run(struct saga_script *s)
+static void recover_earlier_run(struct saga_script *s, bool forces)
 {
 	struct saga_journal *j = &s->journal;
 	enum saga_outcome outcome;
 
 	script_lock(s);
 	tool_warn("rolling back the unfinished run '%s'", s->id);
-	/* Another CI runner has its checkout in another place. */
-	if (access(j->dir.data, X_OK) < 0) {
+	/*
+	 * Another CI runner has its checkout in another place.  Elsewhere, the relative paths of a
+	 * registration could name unrelated files.
+	 */
+	if (access(j->dir.data, X_OK) < 0 &&
+	    (forces || ci_is_job() || !saga_def_has_registrations(j->def))) {
 		tool_warn("'%s' is missing, so the undos run in the current directory",
 		          j->dir.data);
 		buf_clear(&j->dir);
@@ -177,6 +182,23 @@ static void recover_earlier_run(struct saga_script *s)
 	script_unlock(s);
 }
 
+/*
+ * A run with an id waits for its own command line, and blocks no other run.  Scripts with only
+ * steps may rely on that even with --recover.
+ */
+static bool should_recover_run_with_id(const struct wrapper_request *r,
+                                       const struct saga_journal *j)
+{
+	if (j->def->wrapping == SAGA_WRAPPED_PARALLEL || !saga_def_has_registrations(j->def))
+		return false;
+	if (r->recovers && !j->saga->pivot_done && !report_later_run(j, true))
+		return true;
+	if (r->recovers || ci_has_log())
+		tool_warn("the earlier run '%s' stays unfinished; continue, undo or dismiss it",
+		          j->id);
+	return false;
+}
+
 static void settle_earlier_run(struct saga_script *s, const struct wrapper_request *r,
                                struct saga_journal *j)
 {
@@ -186,7 +208,8 @@ static void settle_earlier_run(struct saga_script *s, const struct wrapper_reque
 	if (!is_own && r->wrapping == SAGA_WRAPPED_PARALLEL && j->def->wrapping == r->wrapping)
 		return;
 	await_surviving_steps(&s->store, j, r);
-	if (is_own || j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID || saga_has_ended(j->saga))
+	if (is_own || saga_has_ended(j->saga) ||
+	    (j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID && !should_recover_run_with_id(r, j)))
 		return;
 	/* The retry of a job owns the run that its earlier attempt has left. */
 	if (j->job.parent[0] != '\0')
@@ -198,7 +221,7 @@ static void settle_earlier_run(struct saga_script *s, const struct wrapper_reque
 		tool_exit(STATUS_STUCK);
 	}
 	s->id = j->id;
-	recover_earlier_run(s);
+	recover_earlier_run(s, r->forces);
 }
 
 void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r)

@@ -15,7 +15,7 @@
  * list for steps cannot grow, because their undos would be refused where they work today.
  */
 #define STEP_TARGETS " AWS_PROFILE PGDATABASE PGHOST PGPORT PGSERVICE "
-#define ALL_TARGETS  STEP_TARGETS "DOCKER_HOST TF_WORKSPACE "
+#define ALL_TARGETS  STEP_TARGETS "AWS_REGION DOCKER_HOST TF_WORKSPACE "
 #define DATABASE_URL "DATABASE_URL"
 
 /* ---- Checksums.  They have only 16 bits, since they are stored and a value may be a password. */

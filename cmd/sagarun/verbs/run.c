@@ -69,7 +69,7 @@ const struct opt run_options[] = {
     {OPT_RECOVER, "recover", NULL, NULL, "first roll back an unfinished run of NAME"},
     {OPT_PARALLEL, "parallel", NULL, NULL, "with -i: run beside other such runs of NAME"},
     {OPT_AGAIN, "again", NULL, NULL, "with -i: start again if the saga was rolled back"},
-    {OPT_FORCE, "force", NULL, NULL, "with -i: continue despite a later run or another database"},
+    {OPT_FORCE, "force", NULL, NULL, "accept a later run, or another database or directory"},
     {OPT_VARIABLES, "variables", "NAMES", NULL, NULL},
     RUNNER_OPTIONS,
     {0},
@@ -521,8 +521,8 @@ int sagarun_run(struct opts *o)
 		o->command = NULL;
 	}
 	opts_need(o, 1, 1, o->command != NULL ? "NAME before '--'" : "FILE");
-	if (job.id == NULL && (job.again || job.forces))
-		tool_usage("--again and --force need -i ID");
+	if (job.id == NULL && job.again)
+		tool_usage("--again needs -i ID");
 	if (job.id == NULL)
 		generate_saga_id(&job);
 	check_saga_id(job.id);

@@ -42,6 +42,14 @@ const char *saga_name_for_step(char room[SAGA_NAME_MAX + 1], const char *text)
 	return room;
 }
 
+bool saga_def_has_registrations(const struct saga_def *def)
+{
+	for (size_t i = 0; i < def->count; i++)
+		if (saga_step_is_registration(&def->steps[i]))
+			return true;
+	return false;
+}
+
 const struct saga_param *saga_def_find_param(const struct saga_def *d, struct span name)
 {
 	for (size_t i = 0; i < d->param_count; i++)

@@ -277,6 +277,8 @@ static inline bool saga_step_is_registration(const struct saga_step_def *d)
 	return d->saved_variables != NULL;
 }
 
+bool saga_def_has_registrations(const struct saga_def *def);
+
 /* Returns true if the step's commands must acquire a lock or limit first. */
 static inline bool saga_step_has_lock(const struct saga_step_def *d)
 {
