@@ -46,7 +46,16 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 		    sagarun run site -- sh -c 'sagarun on-rollback "$0"; true' "$word"
 	done
 	fails_with 1 'not UTF-8' sagarun run site -- sagarun on-rollback rm $'\xff'
+	fails_with 1 'with input' sagarun run site -- sh -c 'sagarun on-rollback cat <note'
 	fails_with 1 'missing COMMAND' sagarun run site -- sagarun on-rollback
+}
+
+@test "on-rollback warns of a value that its shell code would lack" {
+	register() { sagarun run site -- sagarun on-rollback sh -c "$@"; }
+	fails_with 0 '$v will be empty' register 'rm -r "rel/$v"'
+	fails_with 0 '$1 will be empty' register 'rm -r "rel/$1"' v2
+	v=1 run -0 register 'for f in a; do rm "$v/$1/$f${x-}"; done' sh v2
+	[ -z "$output" ]
 }
 
 @test "steps and registrations share one order, and a failed step loses no later undo" {
@@ -190,12 +199,16 @@ write_stubborn_work() {
 	fi
 }
 
-@test "a healthy run in CI reports an undo that would lack its directory or input" {
+@test "a healthy run in CI reports an undo that is likely to fail" {
 	export CI=true
 	write_plain 'mkdir tmp; cd tmp; sagarun on-rollback true; cd ..; rmdir tmp'
 	fails_with 0 'has removed its directory' sagarun run site -- ./job
-	write_plain 'sagarun on-rollback cat <job'
-	fails_with 0 'will not get this standard input' sagarun run site -- ./job
+	write_plain 'sagarun on-rollback cat <<END' text END
+	fails_with 0 'will not get this standard input' sagarun run site -- dash job
+	write_plain 'sagarun on-rollback kill $$' 'sagarun on-rollback cp "$SAGA_UNDO_DIR/$1" .'
+	fails_with 0 'could overwrite the file' sagarun run site -i one -- ./job conf
+	fails_with 0 setsid sagarun run site -i two -- ./job tmp.x7
+	[[ $stderr != *overwrite* ]]
 	run -0 recover
 	[ "${lines[-1]}" = 'sagarun: no steps' ]
 }

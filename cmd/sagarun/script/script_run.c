@@ -236,7 +236,11 @@ void script_input_warn(const struct saga_script *s)
 	if ((warns || !S_ISREG(st.st_mode)) && read_script_run_file(s, &run))
 		warns = (warns || strstr(run.data, word) == NULL) && !add_run_mark(s, &run, input);
 	buf_done(&run);
-	if (warns)
+	if (warns && s->is_registration)
+		tool_warn("the undo '%s' will not get this standard input; pass it a file's name, "
+		          "or add </dev/null if the input is not meant for it",
+		          s->step);
+	else if (warns)
 		tool_warn(
 		    "step '%s' does not get the %s on its standard input; add --stdin to pass "
 		    "it on, or </dev/null if it is not meant for the step",

@@ -13,9 +13,9 @@
 #include "base/json/json_out.h"
 #include "script/channel.h"
 #include "script/step_json.h"
+#include "script/undo_check.h"
 #include "script/undo_env.h"
 #include "script/undo_files.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
@@ -25,30 +25,6 @@ struct registration {
 	char name[SAGA_NAME_MAX + 1];
 	struct undo_env env;
 };
-
-/* A mistake must show now, and not during the first rollback. */
-static void check_undo_command(const struct registration *r)
-{
-	const char *program = r->command[0];
-
-	if (!opts_is_program(program) ||
-	    (strchr(program, '/') == NULL && (strchr(program, '=') != NULL || *program == '-')))
-		tool_dief(TOOL_USAGE,
-		          "'%s' is not a program; give a program and its arguments as separate "
-		          "words, or shell code as: sh -c 'CODE' sh ARGUMENT...",
-		          program);
-	for (char *const *word = r->command; *word != NULL; word++)
-		if (!output_is_text(span_str(*word)))
-			tool_dief(TOOL_DATA, "cannot register '%s': an argument is not UTF-8 text",
-			          program);
-	if (!output_is_text(span_str(r->dir)))
-		tool_dief(TOOL_DATA, "cannot register '%s': the directory's name is not UTF-8 text",
-		          program);
-	if (ci_has_log() && own_input_exists())
-		tool_warn(
-		    "the undo '%s' will not get this standard input; pass it a file's name instead",
-		    program);
-}
 
 /* Appends the beginning of the step's definition. */
 static void put_registration(struct buf *to, const struct registration *r)
@@ -156,6 +132,7 @@ static void store_registration(const struct registration *r, const char *store_u
 	if (journal_sync(&s.journal, &e) < 0)
 		tool_fail(&e);
 	sig_close(&stops);
+	undo_check_advise(&s, r->command);
 	channel_require_no_fault();
 	(void)script_close(&s, TOOL_OK);
 }
@@ -177,7 +154,7 @@ int sagarun_on_rollback(struct opts *o)
 		          r.command[0]);
 	if (getcwd(r.dir, sizeof(r.dir)) == NULL)
 		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
-	check_undo_command(&r);
+	undo_check_command(r.command, r.dir);
 	identify_registration(&r);
 	store_registration(&r, store_url);
 	undo_env_done(&r.env);

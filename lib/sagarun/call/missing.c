@@ -93,8 +93,7 @@ static int check_undo_output(const struct call_context *x, size_t step, const ch
 	           : 0;
 }
 
-/* Returns the word that ["sh", "-c", CODE, ...] passes to its code as $NUMBER, or NULL. */
-static const char *find_shell_argument(char *const *argv, unsigned long number)
+const char *missing_find_shell_argument(char *const *argv, unsigned long number)
 {
 	const char *code = NULL;
 
@@ -114,8 +113,9 @@ static int check_shell_arguments(const struct call_context *x, size_t step, char
 	struct placeholder p;
 
 	for (const char *at = code; shell_text_next_variable(x->def, &at, &use);) {
-		const char *word =
-		    *use.p <= '9' ? find_shell_argument(argv, strtoul(use.p, NULL, 10)) : NULL;
+		const char *word = *use.p <= '9'
+		                       ? missing_find_shell_argument(argv, strtoul(use.p, NULL, 10))
+		                       : NULL;
 		struct span rest = span_str(word != NULL ? word : "");
 		uint16_t of;
 

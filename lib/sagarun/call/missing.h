@@ -24,6 +24,9 @@ bool missing_needs_output(const struct call_context *x, size_t step, size_t of,
 /* Returns the command's shell code, which may be that of ["sh", "-c", CODE], or else "". */
 const char *missing_get_shell_code(const struct saga_command *c, struct buf *room);
 
+/* Returns the word that ["sh", "-c", CODE, ...] passes to its code as $NUMBER, or NULL. */
+const char *missing_find_shell_argument(char *const *argv, unsigned long number);
+
 /* Sets the error CALL_NO_OUTPUT for a text that needs the output of step `of`. */
 int missing_fail_output(const struct call_context *x, size_t of, const char *text, struct err *e);
 
