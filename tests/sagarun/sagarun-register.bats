@@ -263,6 +263,8 @@ write_deployment() {
 @test "--recover rolls back a crashed run with an id, unless a later run has committed" {
 	write_deployment
 	CRASH=1 run -137 sagarun run site -i v2 -- ./job
+	CRASH=1 run -137 sagarun run site -i v2b -- ./job
+	CRASH=1 run -137 sagarun run site -- ./job
 	recover
 	[ "$(readlink current)" = v1 ]
 	CRASH=1 run -137 sagarun run site -i v3 -- ./job

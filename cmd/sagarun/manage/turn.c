@@ -5,6 +5,7 @@
  * that outlives them is found through the journal of its run.
  */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -182,23 +183,6 @@ static void recover_earlier_run(struct saga_script *s, bool forces)
 	script_unlock(s);
 }
 
-/*
- * A run with an id waits for its own command line, and blocks no other run.  Scripts with only
- * steps may rely on that even with --recover.
- */
-static bool should_recover_run_with_id(const struct wrapper_request *r,
-                                       const struct saga_journal *j)
-{
-	if (j->def->wrapping == SAGA_WRAPPED_PARALLEL || !saga_def_has_registrations(j->def))
-		return false;
-	if (r->recovers && !j->saga->pivot_done && !report_later_run(j, true))
-		return true;
-	if (r->recovers || ci_has_log())
-		tool_warn("the earlier run '%s' stays unfinished; continue, undo or dismiss it",
-		          j->id);
-	return false;
-}
-
 static void settle_earlier_run(struct saga_script *s, const struct wrapper_request *r,
                                struct saga_journal *j)
 {
@@ -208,8 +192,7 @@ static void settle_earlier_run(struct saga_script *s, const struct wrapper_reque
 	if (!is_own && r->wrapping == SAGA_WRAPPED_PARALLEL && j->def->wrapping == r->wrapping)
 		return;
 	await_surviving_steps(&s->store, j, r);
-	if (is_own || saga_has_ended(j->saga) ||
-	    (j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID && !should_recover_run_with_id(r, j)))
+	if (is_own || j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID || saga_has_ended(j->saga))
 		return;
 	/* The retry of a job owns the run that its earlier attempt has left. */
 	if (j->job.parent[0] != '\0')
@@ -224,20 +207,51 @@ static void settle_earlier_run(struct saga_script *s, const struct wrapper_reque
 	recover_earlier_run(s, r->forces);
 }
 
+/*
+ * A run with an id waits for its own command line, and blocks no other run.  Scripts with only
+ * steps may rely on that even with --recover.  Returns true if the run has ended.
+ */
+static bool settle_run_with_id(struct saga_script *s, const struct wrapper_request *r,
+                               const struct saga_journal *j, bool recovers)
+{
+	if (j == NULL || saga_has_ended(j->saga))
+		return true;
+	if (strcmp(j->id, r->id) == 0 || !saga_def_has_registrations(j->def))
+		return false;
+	if (recovers && !j->saga->pivot_done && !report_later_run(j, true)) {
+		s->id = j->id;
+		recover_earlier_run(s, r->forces);
+		return true;
+	}
+	if (r->recovers || ci_has_log())
+		tool_warn("the run '%s' stays unfinished; continue, undo or dismiss it", j->id);
+	return false;
+}
+
 void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r)
 {
+	bool recovers = r->recovers;
 	struct saga_catalog c;
+	size_t *with_id, count = 0;
 
 	saga_store_sync(&s->store);
 	catalog_open(&c, &s->store, CATALOG_SUMMARY);
 	c.skips_queued_jobs = true;
+	with_id = tool_alloc(c.count + 1, sizeof(*with_id));
 	for (size_t i = 0; i < c.count; i++) {
 		const struct catalog_entry *x = catalog_get(&c, i, CATALOG_SAGA);
 		struct saga_journal *j = x != NULL && !x->facts.is_job ? catalog_read(&c, i) : NULL;
 
-		if (j != NULL && j->def->wrapping != SAGA_UNWRAPPED &&
-		    strcmp(j->def->name, r->name) == 0)
-			settle_earlier_run(s, r, j);
+		if (j == NULL || j->def->wrapping == SAGA_UNWRAPPED ||
+		    strcmp(j->def->name, r->name) != 0)
+			continue;
+		if (j->def->wrapping == SAGA_WRAPPED_WITH_ID)
+			with_id[count++] = i;
+		settle_earlier_run(s, r, j);
 	}
+	/* A run may build on an older run, which is therefore undone only after it. */
+	while (count > 0)
+		recovers &= settle_run_with_id(s, r, catalog_read(&c, with_id[--count]), recovers);
+	free(with_id);
 	catalog_close(&c);
 }
