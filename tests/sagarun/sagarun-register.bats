@@ -84,10 +84,11 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 	[ "$(events one StepAdded | wc -l)" = 25 ]
 }
 
-# The work keeps a lock until it is killed, and the undo records whether that lock is free.
+# The work ignores signals, and the undo records whether it is still running.
 write_stubborn_work() {
-	write_plain "sagarun on-rollback sh -c 'flock -n work ./note alone || ./note beside'" \
-	    "timeout 100 flock work sh -c 'trap \"\" INT TERM; ./gate b' &" "$@"
+	echo 'trap "" INT TERM; echo $$ >pid; exec ./gate b' >work
+	echo 'if [ -e "/proc/$(cat pid)/exe" ]; then ./note beside; else ./note alone; fi' >undo
+	write_plain 'sagarun on-rollback sh undo' 'timeout 100 sh work &' "$@"
 }
 
 @test "plain commands have ended before the undo after a failure, but detached daemons have not" {

@@ -110,7 +110,8 @@ void channel_create(const char *id, bool is_verbose)
 		tool_dief(TOOL_OSERR, "create the state of the run: %s", strerror(errno));
 	map_channel(&first);
 	memcpy(header, &first, sizeof(first));
-	memcpy(header + 1, buf_span(&variables).p, variables.len);
+	if (variables.len > 0)
+		memcpy(header + 1, variables.data, variables.len);
 	channel_get_registry()->wrapper = (pid_t)strtol(pid, NULL, 10);
 	create_process_mark(channel_get_registry());
 	snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, channel_fd);

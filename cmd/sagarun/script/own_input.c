@@ -59,7 +59,7 @@ bool own_input_take(struct attempt_input *ret)
 	       channel_has_callers())
 		;
 	channel_reserve_pipe(&st);
-	if (step_pipe_open(&ret->pipe, &e) < 0)
+	if (watched_pipe_open(&ret->pipe, &e) < 0)
 		tool_fail(&e);
 	ret->is_pipe = true;
 	ret->fd = ret->pipe.fd;
@@ -74,5 +74,5 @@ void own_input_finish(struct attempt_input *input, bool drains)
 		return;
 	while (drains && wait_read(input->fd, discarded, sizeof(discarded)) > 0)
 		;
-	step_pipe_close(&input->pipe);
+	watched_pipe_close(&input->pipe);
 }

@@ -74,13 +74,13 @@ void undo_check_advise(const struct saga_script *s, char *const *command)
 		          (int)name.len, name.p, s->step);
 	if (!ci_has_log())
 		return;
+	if (strcmp(command[0], "kill") == 0)
+		tool_warn("a rollback first stops the script's processes, and 'kill' then fails; "
+		          "omit this undo, or start the process with setsid");
 	if (s->journal.def->wrapping != SAGA_WRAPPED_WITHOUT_ID && has_fixed_file_name(command))
 		tool_warn("a continued run could overwrite the file for the undo '%s'; name it "
 		          "with mktemp -p \"$SAGA_UNDO_DIR\"",
 		          s->step);
-	if (strcmp(command[0], "kill") == 0)
-		tool_warn("a rollback first stops the script's processes, and 'kill' then fails; "
-		          "omit this undo, or start the process with setsid");
 	/* A here-document in dash cannot be told from the input of a loop, so it is not refused. */
 	if (fstat(STDIN_FILENO, &input) == 0 && S_ISFIFO(input.st_mode))
 		script_input_warn(s);

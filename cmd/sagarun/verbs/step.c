@@ -363,7 +363,7 @@ static uint16_t run_script_step(struct saga_script *s, const struct step_spec *a
 		explain_no_retry(&s->journal, step);
 	if (a->settings.has_retry && a->settings.retry != 1 && s->input != NULL &&
 	    s->input->is_pipe && s->journal.saga->steps[step].state == SAGA_STEP_DONE &&
-	    ci_has_log() && step_pipe_was_read(&s->input->pipe))
+	    ci_has_log() && watched_pipe_was_read(&s->input->pipe))
 		tool_warn("step '%s' reads a pipe, so it could not be retried; add --stdin",
 		          s->step);
 	return step;

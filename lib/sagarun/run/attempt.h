@@ -24,10 +24,10 @@
 #include "guard/breaker_store.h"
 #include "guard/rate_store.h"
 #include "os/lock/file_wait.h"
+#include "os/proc/watched_pipe.h"
 #include "sagarun/call/call.h"
 #include "sagarun/call/context_file.h"
 #include "sagarun/journal/output.h"
-#include "sagarun/run/step_pipe.h"
 #include "sagarun/run/supervisor_pool.h"
 
 #define ATTEMPT_OUTPUT_MAX      OUTPUT_RECORD_MAX /* Maximum bytes of a step's output. */
@@ -42,7 +42,7 @@ struct attempt_input {
 	const char *step;
 	int fd; /* A regular file, which each attempt reads from the beginning, or pipe.fd. */
 	bool is_pipe;
-	struct step_pipe pipe;
+	struct watched_pipe pipe;
 	uint32_t first_attempt; /* The number of the first attempt that gets this input. */
 };
 

@@ -312,9 +312,9 @@ static void check_end_of_pipe(struct supervisor *w)
 	const struct attempt_input *input = w->place->input;
 
 	if (w->end.phase != SAGA_RUN || input == NULL || !input->is_pipe ||
-	    step_pipe_has_writer(&input->pipe))
+	    watched_pipe_has_writer(&input->pipe))
 		return;
-	if (step_pipe_was_interrupted(&input->pipe))
+	if (watched_pipe_was_interrupted(&input->pipe))
 		w->end.why = SAGA_STOPPED;
 	else
 		w->end.has_input_ended = true;
@@ -397,7 +397,7 @@ static int reopen_step_input(const struct supervisor *w, struct err *e)
 	int fd;
 
 	if (input->is_pipe && w->end.attempt > input->first_attempt &&
-	    step_pipe_was_read(&input->pipe))
+	    watched_pipe_was_read(&input->pipe))
 		return err_set(e, EINVAL,
 		               "an earlier attempt has used the input from a pipe; to allow "
 		               "retries, add --stdin");

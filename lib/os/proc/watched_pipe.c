@@ -1,4 +1,4 @@
-#include "sagarun/run/step_pipe.h"
+#include "os/proc/watched_pipe.h"
 
 #include <fcntl.h>
 #include <sys/inotify.h>
@@ -24,7 +24,7 @@ static _Noreturn void run_probe(int socket)
 	_exit(0);
 }
 
-int step_pipe_open(struct step_pipe *p, struct err *e)
+int watched_pipe_open(struct watched_pipe *p, struct err *e)
 {
 	int pair[2];
 
@@ -42,7 +42,7 @@ int step_pipe_open(struct step_pipe *p, struct err *e)
 	return 0;
 }
 
-void step_pipe_close(struct step_pipe *p)
+void watched_pipe_close(struct watched_pipe *p)
 {
 	(void)shutdown(p->probe_socket, SHUT_WR);
 	(void)waitpid(p->probe, NULL, 0);
@@ -52,7 +52,7 @@ void step_pipe_close(struct step_pipe *p)
 }
 
 /* Before Linux 6.5, inotify does not report splice(2), so the size is compared too. */
-bool step_pipe_was_read(const struct step_pipe *p)
+bool watched_pipe_was_read(const struct watched_pipe *p)
 {
 	int size;
 
@@ -60,12 +60,12 @@ bool step_pipe_was_read(const struct step_pipe *p)
 	       ioctl(p->fd, FIONREAD, &size) < 0 || size < p->size;
 }
 
-bool step_pipe_has_writer(const struct step_pipe *p)
+bool watched_pipe_has_writer(const struct watched_pipe *p)
 {
 	return wait_ready(&(struct pollfd){.fd = p->fd}, 1, 0, &(struct err){0}) == 0;
 }
 
-bool step_pipe_was_interrupted(const struct step_pipe *p)
+bool watched_pipe_was_interrupted(const struct watched_pipe *p)
 {
 	char byte = 0;
 
