@@ -457,7 +457,7 @@ says() {
 	says 405 'method PUT not allowed' PUT / -d x
 	for path in /v1 /v1/ /v1/nope /v1/kvs/a /v2/kv/a /nope /v1/KV/a //v1/kv/a; do
 		run -0 answer GET "$path" 404
-		[[ $output == *"see raftd(8)" ]]
+		[[ $output == *"raftd-api(7)"*"see raftd(8)" ]]
 	done
 }
 

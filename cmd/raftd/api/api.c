@@ -312,8 +312,8 @@ const struct api_spec raftd_api = {
     .routes = groups,
     .page = &page_html,
     .greeting = "Consul Agent",
-    .not_found = "raftd has no such path: it supports keys, sessions and locks, but not services, "
-		 "health checks, ACLs or events; see raftd(8)",
+    .not_found = "raftd has no such path: it supports the keys, sessions and locks of "
+		 "raftd-api(7), but not services, health checks, ACLs or events; see raftd(8)",
     .checks = api_ready_checks,
     .put_metrics = metrics_put_prometheus,
     .limits = {.body_max = API_BODY_MAX, .body_max_of = api_body_max},
