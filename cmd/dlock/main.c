@@ -55,7 +55,7 @@ int main(int argc, char **argv)
 		"TEXT\naudit [NAME] [--json]\n"
 		"jobs [--json] [--name NAME]\nexport\nimport\n"
 		"doctor [--json] [-q]\nassert [NAME]\n"
-		"fence [--token N] STATEFILE [COMMAND [ARGUMENT]...]",
+		"fence [--token N] STATEFILE [COMMAND [ARGUMENT]...]\nhelp [VERB]",
 	    .summary = "run a command under a lock",
 	    .options = dlock_options,
 	    .run = dlock_run_command_line,

@@ -6,7 +6,7 @@
 #include "tool/store_variable.h"
 
 static const struct opt common_options[] = {
-    {VERB_STORE, "store", "URL", "dir", "where locks are kept"},
+    {VERB_STORE, "store", "URL", "dir", "where locks are kept; default: $DLOCK_STORE"},
     {0},
 };
 

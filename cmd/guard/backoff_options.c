@@ -39,7 +39,7 @@ static const struct opt options[] = {
     {OPT_STDIN, "stdin", NULL, NULL, "read standard input first, and give it to each attempt"},
     {OPT_ALL_OUTPUT, "all-output", NULL, NULL, "show the output of all attempts"},
     {OPT_BUDGET, "budget", "NAME:SHARE", NULL, "limit retries to this share of all calls"},
-    {'s', "store", "DIR", "dir", "where budgets are kept"},
+    {'s', "store", "DIR", "dir", "where budgets are kept; default: $BACKOFF_STORE"},
     METRICS_OPTION(OPT_METRICS),
     {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
     {0},

@@ -47,9 +47,9 @@ extern const struct tool_spec breaker_verbs;
 
 /* ---- breaker_open.c */
 
-#define BREAKER_STORE_OPTION                                          \
-	{                                                             \
-		's', "store", "URL", "dir", "where breakers are kept" \
+#define BREAKER_STORE_OPTION                                                                   \
+	{                                                                                      \
+		's', "store", "URL", "dir", "where breakers are kept; default: $BREAKER_STORE" \
 	}
 
 /* The store of breakers, with the settings that it borrows. */

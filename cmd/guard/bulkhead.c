@@ -38,7 +38,7 @@ static const struct opt options[] = {
     {OPT_STRICT, "strict", NULL, NULL, "enforce the limit on nested commands, too"},
     {OPT_TTL, "ttl", "DURATION", NULL, "the lease of a place on a server (10s, S3: 1m)"},
     ON_AWAY_OPTION(OPT_ON_AWAY),
-    {'s', "store", "URL", "dir", "where places are kept, as dlock locks"},
+    {'s', "store", "URL", "dir", "where places are kept; default: $DLOCK_STORE"},
     METRICS_OPTION(OPT_METRICS),
     {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
     {0},

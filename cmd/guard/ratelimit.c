@@ -42,7 +42,7 @@ struct ratelimit_link {
 	    {OPT_BURST, "burst", "N", NULL, "calls allowed at once after a pause; default: 1"}, \
 	    ON_AWAY_OPTION(OPT_ON_AWAY),                                                        \
 	{                                                                                       \
-		's', "store", "URL", "dir", "where limits are kept"                             \
+		's', "store", "URL", "dir", "where limits are kept; default: $RATELIMIT_STORE"  \
 	}
 
 static const struct opt options[] = {
@@ -463,7 +463,7 @@ static const struct opt lines_options[] = {
 };
 
 static const struct opt reset_options[] = {
-    {'s', "store", "URL", "dir", "where limits are kept"},
+    {'s', "store", "URL", "dir", "where limits are kept; default: $RATELIMIT_STORE"},
     {0},
 };
 

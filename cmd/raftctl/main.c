@@ -8,7 +8,7 @@
 static const struct opt common_options[] = {
     {'s', "store", "STORE", NULL, "http://HOST:PORT,... or unix:PATH; default: $RAFTD_STORE"},
     {OPT_TIMEOUT, "timeout", "DURATION", NULL,
-     "time limit for the whole command (most verbs: 10s)"},
+     "time limit for the whole command (most verbs: 10s; watch: no limit)"},
     {0},
 };
 

@@ -23,7 +23,7 @@ static const struct verb verbs[] = {
 };
 
 static const struct opt options[] = {
-    {'s', "store", "DIR", "dir", "where traces are kept"},
+    {'s', "store", "DIR", "dir", "where traces are kept; default: $SPAN_STORE"},
     {0},
 };
 

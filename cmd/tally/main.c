@@ -28,7 +28,7 @@ static const struct verb verbs[] = {
 };
 
 static const struct opt options[] = {
-    {'s', "store", "DIR", "dir", "where metrics are kept"},
+    {'s', "store", "DIR", "dir", "where metrics are kept; default: $TALLY_STORE"},
     {0},
 };
 

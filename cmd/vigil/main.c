@@ -82,7 +82,8 @@ static const struct verb_group groups[] = {
 };
 
 static const struct opt options[] = {
-    {'s', "store", "DIR", "dir", "where runs are kept; some verbs accept a URL"},
+    {'s', "store", "DIR", "dir",
+     "where runs are kept; some verbs accept a URL; default: $VIGIL_STORE"},
     {0},
 };
 

@@ -287,7 +287,8 @@ static int run_server(struct opts *o)
 }
 
 static const struct opt common[] = {
-    {'s', "store", "DIR", "dir", "where runs are kept; some verbs accept a URL"},
+    {'s', "store", "DIR", "dir",
+     "where runs are kept; some verbs accept a URL; default: $VIGIL_STORE"},
     {0},
 };
 

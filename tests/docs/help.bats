@@ -108,6 +108,14 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	done
 }
 
+@test "the --help text of each tool with a store names the store's variable" {
+	local tool
+	for tool in backoff breaker dcache dlock evlog ratelimit sagarun span tally vigil; do
+		"$tool" --help | grep -F "\$${tool^^}_STORE"
+	done
+	bulkhead --help | grep DLOCK_STORE
+}
+
 @test "the examples in the help of dlock run successfully" {
 	tool=dlock
 	run_example -
