@@ -1,8 +1,7 @@
 # `make demo`, the example of the README, and the longer demos.
 bats_require_minimum_version 1.5.0
 
-load ../lib/common
-load ../lib/examples
+load ../lib/walkthrough
 
 setup() {
 	root=$(realpath "$BATS_TEST_DIRNAME/../..")
@@ -13,6 +12,7 @@ setup() {
 }
 
 teardown() {
+	walkthrough_teardown
 	cat "$BATS_TEST_TMPDIR"/tmp.*/*.pid 2>/dev/null | xargs -r kill 2>/dev/null || :
 }
 
@@ -55,21 +55,27 @@ nodes_have_stopped() {
 	done < <(sed -n 's/^node. *127.0.0.1:\([0-9]*\) .*/\1/p' "$1")
 }
 
-# readme_commands PORTS: prints the blocks and the table's commands of the five main tools.
-readme_commands() {
-	sed -n -e '/^## The other tools/q' -e '/^```sh/,/^```$/{/^`/!p}' \
-	    -e 's/^|.* | `\(.*\)`.* |$/\1/p' "$root/README.md" |
-	    sed "s/127.0.0.1:1860/127.0.0.1:$(($1 + SRANDOM % 50))/g"
-}
-
-# readme_story_is_in FILE: checks the output and the files that the README's examples produce.
-readme_story_is_in() {
-	cat "$1"
-	grep -q 'on three nodes' "$1"
-	grep -q '"total":30' "$1"
-	grep -q 'the site stays at v2' "$1"
-	[ "$(cat tmp.*/v?.html)" = Welcome ]
-	ls -d tmp.*/www
+# Prints the README's examples as a transcript that also saves the scripts.  It then repeats the
+# pipeline, which must print nothing and start no saga, deploys a new build, and stops the nodes.
+readme_transcript() {
+	local pipeline
+	pipeline=$(grep '^\$ .* evlog consume ' "$root/README.md")
+	awk -F '`' '
+	/Save this as/ { name = $(NF - 1) }
+	/^```bash/ { print "```\n$ cat >" name " <<\\END"; in_script = 1; next }
+	in_script && /^```/ { print "> END"; in_script = 0 }
+	{ print (in_script ? "> " : "") $0 }' "$root/README.md"
+	cat <<-END
+	\`\`\`
+	$pipeline && raftctl get version
+	v2
+	$ chordctl put pages/v4 Welcome; evlog append builds -q -t Built -d version=v4
+	$pipeline
+	$ echo "\$(raftctl get version) after \$(sagarun list | grep -c site-) deployments"
+	v4 after 3 deployments
+	$ $(grep -o 'kill %[^`]*' "$root/README.md"); wait
+	\`\`\`
+	END
 }
 
 # bats test_tags=quick
@@ -89,26 +95,21 @@ readme_story_is_in() {
 }
 
 # bats test_tags=quick
-@test "the README has at most 130 lines, and its examples run unchanged" {
-	[ "$(wc -l <"$root/README.md")" -le 130 ]
-	readme_commands 1150 >pasted
-	[ "$(grep -cE '^(raftctl put|chordctl put|evlog append|sagarun run|dlock) ' pasted)" -eq 6 ]
-	TMPDIR=$PWD bash -e pasted >output 2>&1 3>&- || { cat output; false; }
-	readme_story_is_in output
+@test "the README's examples print the output that it shows, and its pipeline is safe to repeat" {
+	[ "$(wc -l <"$root/README.md")" -lt 130 ]
+	readme_transcript >readme.md
+	mkdir empty
+	cd empty
+	walk_through ../readme.md
 }
 
 @test "the README's examples also work when they are pasted into an interactive zsh" {
-	readme_commands 1100 >pasted
-	echo 'wait; exit' >>pasted
-	TMPDIR=$PWD timeout 240 zsh -fi <pasted >output 2>&1 3>&-
-	readme_story_is_in output
-}
-
-@test "the README's deploy script keeps the live page when its version is deployed again" {
-	readme_commands 1050 | sed '$i\
-chordctl put pages/v2 Error; sagarun run site -- sh -e deploy v2 || :' >pasted
-	TMPDIR=$PWD bash -e pasted >output 2>&1 3>&- || { cat output; false; }
-	readme_story_is_in output
+	readme_transcript | sed -n 's/^[$>] //p' >pasted
+	WALKTHROUGH=$BATS_TEST_TMPDIR timeout 240 zsh -fi <pasted >output 2>&1 3>&-
+	cat output
+	grep -q 'v4 after 3 deployments' output
+	grep -q 'customer-.* was rolled back' output
+	[ ! -e 'Acme Labs' ]
 }
 
 @test "the README's one-line uses of the other tools run" {

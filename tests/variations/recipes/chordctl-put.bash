@@ -1,5 +1,5 @@
 # Store a value in the ring.
-page=README.md quote='chordctl put notes'
+page=README.md quote='chordctl put pages/v2'
 properties=server keeps=last
 tool='chordctl put "$name" "$value"' command=''
 prepare() { use_daemon chordd && chordctl check -w 1m; }
