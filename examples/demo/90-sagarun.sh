@@ -26,7 +26,18 @@ deploy() { # ATTEMPT VERSION
 	    -p site="$PWD/site" -p archive="$PWD/$2.tar"
 }
 
-say "Show the steps of the deployment, and what happens if each of them fails." \
+cat >unpack <<'END'
+set -eu
+mkdir "site/$1"
+sagarun on-rollback rm -rf "site/$1"
+tar -xf "$1.tar" -C "site/$1"
+"site/$1/probe"
+END
+say "A saga is a script that registers its undos: after it creates, and before it changes."
+show "cat unpack; sagarun -s trial run unpack -- sh unpack v2" 1
+[ ! -e site/v2 ] || fail 'the unhealthy release was not removed'
+
+say "A saga can also be a JSON file. Show its steps, and what happens if each of them fails." \
     "'undone' lists the steps that are rolled back; 'left' lists those that have no undo."
 show "sagarun graph $sagas/deploy.json"
 show "sagarun test $sagas/deploy.json | grep fails"

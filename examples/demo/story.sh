@@ -49,18 +49,19 @@ show 'cat runs'
 
 say '3. A deployment is a saga. It gets its release although a node of the ring is killed.'
 show 'cat >deploy <<'\''END'\''
-old=$(sagarun step look -- sh -c "readlink current || echo none")
-sagarun step unpack --undo "rm -rf $1" -- sh -c "mkdir $1 && chordctl get $1 | tar -xz -C $1"
-sagarun step switch --undo "ln -sfn $old current" -- ln -sfn "$1" current
-sagarun step record --undo "evlog append site -q -t RolledBack -d release=$1" \
-    -- evlog append site -q -t Deployed -d release="$1"
-sagarun step check -- test -e current/shoal.7
+set -eu
+mkdir "$1"; sagarun on-rollback rm -rf "$1"    # Register after you create,
+chordctl get "$1" | tar -xz -C "$1"; old=$(readlink current || echo none)
+sagarun on-rollback ln -sfn "$old" current     # and before you change.
+ln -sfn "$1" current; evlog append site -q -t Deployed -d release="$1"
+sagarun on-rollback evlog append site -q -t RolledBack -d release="$1"
+ls current/shoal.7 >/dev/null
 END'
 show 'export VIGIL_HOST=web1 VIGIL_STORE=$PWD/web1; kill -9 $(cat ring3.pid); rm ring3.pid'
-show 'vigil run deploy -- sagarun run site -- sh -e deploy v1; readlink current'
+show 'vigil run deploy -- sagarun run site -- sh deploy v1; readlink current'
 say 'Release v2 lacks a page, so its check fails and the site is rolled back to v1.'
 show 'tar -cz -C "$MANUAL" --exclude shoal.7 . | chordctl put v2'
-show 'vigil run deploy -- sagarun run site -- sh -e deploy v2' 1
+show 'vigil run deploy -- sagarun run site -- sh deploy v2' 1
 show 'readlink current; ls -d v?'
 [[ current -ef v1 && ! -e v2 ]] || fail 'the deployment was not rolled back'
 
@@ -71,7 +72,7 @@ say '5. cron runs `vigil check` every minute and mails its output. It reports a 
 show 'vigil check --no-host'
 show 'vigil check --no-host'
 show 'tar -cz -C "$MANUAL" . | chordctl put v2'
-show 'vigil run deploy -- sagarun run site -- sh -e deploy v2 && vigil check --no-host'
+show 'vigil run deploy -- sagarun run site -- sh deploy v2 && vigil check --no-host'
 
 say 'Stop the nodes.'
 show 'kill $(cat *.pid)'
