@@ -16,13 +16,14 @@ page_text() { mandoc -T ascii -O width=1000 "$page" | col -bx | sed 's/^ *//'; }
 
 # deploy NUMBER: runs the page's command line with another release number.
 deploy() {
-	sh -c "$(page_text | sed -n 's/^\$ \(sagarun run .*\) 101$/\1/p') '$1'"
+	sh -c "$(page_text | sed -n 's/^\$ \(dlock .* sagarun run .*\) 101$/\1/p') '$1'"
 }
 
 @test "the recipes of the cookbook run in order, and its deployment survives failures" {
 	walk_through "$page"
 
 	export DLOCK_STORE=$PWD/ci-locks SAGARUN_STORE=$PWD/sagas
+	touch healthy
 	deploy 103
 	[ "$(readlink current)" = releases/103 ]
 
@@ -33,7 +34,7 @@ deploy() {
 	run -1 deploy 100
 	[ -d releases/100 ]
 	# A crashed deployment is rolled back by the next deployment, which fails too.
-	sed 's/^sagarun step health.*/kill -9 $PPID $$/' deploy >crash
+	sed 's/^test -e healthy/kill -9 $PPID $$/' deploy >crash
 	run -137 sagarun run site -- sh crash 104
 	[ "$(readlink current)" = releases/104 ]
 	run -1 deploy 105
@@ -60,9 +61,10 @@ deploy() {
 	[ "$(evlog read orders -t Billed -o data | paste -sd ' ')" = '{"sum":30} {"sum":30}' ]
 }
 
-@test "the cookbook has a recipe for every tool" {
+@test "the cookbook has a recipe for every tool except the simulator" {
 	examples_of "$page" | grep '^[C+] ' >commands
 	for tool in "$B"/bin/*; do
+		[[ $tool != */chordsim ]] || continue
 		grep -qE "[ (]${tool##*/} " commands || {
 			echo "no recipe uses ${tool##*/}"
 			return 1

@@ -1,5 +1,5 @@
 # Remove a new directory if a later step fails.  The directory of another customer must stay.
-page=docs/reference/shoal-cookbook.7.md quote='sagarun step upload --undo "rm -rf $new"'
+page=docs/reference/shoal-cookbook.7.md quote='sagarun on-rollback rm -rf "$new"'
 properties='job steps undo fails exclusive' keeps=none
 tool='sagarun run "$name" --recover --'
 job='sagarun step create --undo "rm -rf customers/$1" -- mkdir "customers/$1"
