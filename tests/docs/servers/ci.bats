@@ -57,8 +57,8 @@ configure_ssh() {
 	    'DisableForwarding yes' 'Subsystem sftp internal-sftp' >"$web/sshd_config"
 	echo "ann:x:$(id -u nobody):$(id -g nobody)::$web:/bin/sh" >"$web/passwd"
 	chown -R nobody "$web"
-	printf '%s\n' 'HostName 127.0.0.1' 'Port 2222' 'User ann' "IdentityFile $web/key" \
-	    "UserKnownHostsFile $top/known_hosts" 'BatchMode yes' \
+	printf '%s\n' 'HostName 127.0.0.1' 'Port 2222' 'User ann' 'BatchMode yes' \
+	    'IdentityFile ${HOME}/.ssh/id_ed25519' 'UserKnownHostsFile ${HOME}/.ssh/known_hosts' \
 	    'KexAlgorithms curve25519-sha256' >ssh_config
 	echo "[127.0.0.1]:2222 $(<"$web/key.pub")" >known_hosts
 	mkdir bin
@@ -125,11 +125,13 @@ checkout() {
 	cd "$runner/shop" || return
 	cp -r "$root/.github/actions/setup" .github/actions/shoal
 	block sh 2 >deploy.sh
+	printf '%s\n' WEB=web "${extra_setting-}" >.env
 	block yaml 1 >.github/workflows/release.yml
 	block yaml 2 >.gitlab-ci.yml
 	echo all: >Makefile
 	echo "$1" >dist/version
 	write_program dist/check-health "${2-true}"
+	[ -z "${workflow_edit-}" ] || edit_workflows "$workflow_edit"
 	git init -q -b main
 	git remote add origin https://localhost/example/shop.git
 	git -c user.name=ann -c user.email=ann@localhost commit -q --allow-empty -m "$1"
@@ -147,10 +149,14 @@ start_on_runner() {
 	job_pid=$!
 }
 
-# start_github EVENT: starts the GitHub workflow for this event under act.
+# start_github EVENT: starts the GitHub workflow for this event under act.  Unlike GitHub, act
+# would load .env into every step, and so hide the variables that the script sets.
 start_github() {
+	install -D -m 600 "$web/key" "$runner/.ssh/id_ed25519"
+	cp "$top/known_hosts" "$runner/.ssh"
 	start_on_runner env ACT_DISABLE_VERSION_CHECK=1 act "$1" -P ubuntu-24.04=-self-hosted \
 	    --no-cache-server --action-offline-mode --container-daemon-socket - \
+	    --env-file /dev/null \
 	    --env "GITHUB_RUN_ID=$pipeline" --env "GITHUB_RUN_NUMBER=${run_number-$pipeline}" \
 	    --var "SHOAL_URL=$archive_url" --var "SHOAL_SHA256=$archive_sha256" \
 	    -s GITHUB_TOKEN=unused -s SHOAL_TOKEN=ping ${store:+-s "SHOAL_STORE=$store"}
@@ -161,6 +167,7 @@ start_gitlab() {
 	start_on_runner env PATH="$top/bin:$PATH" gitlab-ci-local --force-shell-executor \
 	    --no-color --variable "CI_PIPELINE_SOURCE=$1" --variable "CI_PIPELINE_ID=$pipeline" \
 	    --variable "CI_PIPELINE_IID=${run_number-$pipeline}" --variable SHOAL_TOKEN=ping \
+	    --variable "SSH_KEY=$web/key" --variable "SSH_HOSTS=$top/known_hosts" \
 	    --variable "JOB_RUNNER=$runner" ${store:+--variable "SHOAL_STORE=$store"}
 }
 
@@ -275,10 +282,27 @@ start_second_deployment() {
 }
 
 check_cancellation() {
+	local extra_setting='export STAGE=production'
 	start_second_deployment "$1"
 	"cancel_$1"
 	wait_for 180 gone "$job_pid"
 	[ "$(live_version) $(release_count)" = '1 1' ]
+}
+
+# The cleanup step gets neither the job's shell variables nor the script's exported variables.
+check_killed_sagarun() {
+	local extra_setting="export STAGE=production; echo \$PPID >$top/sagarun.pid"
+	start_second_deployment "$1"
+	kill -KILL "$(<"$top/sagarun.pid")"
+	exits_with 1 finish_job
+	[ "$(live_version) $(release_count)" = '1 1' ]
+}
+
+# Like `docker exec`, this shell wrapper forwards no signal, and the step outlives it.
+imitate_container_job() {
+	write_program "$top/bin/detached-sh" \
+	    'exec setsid -fw sh -e "$1" </dev/null >>"$HOME/steps.log" 2>&1'
+	workflow_edit='s/^jobs:/defaults: {run: {shell: "detached-sh {0}"}}\n&/'
 }
 
 check_target_down() {
@@ -296,7 +320,9 @@ check_target_down() {
 }
 
 check_lost_runner() {
-	local lost
+	local lost option workflow_edit extra_setting='export STAGE=production'
+	option=$(grep -o 'sagarun run --env NAME' "$root/docs/ci.md")
+	workflow_edit="/deploy.sh/s/sagarun run/${option/NAME/STAGE}/"
 	start_second_deployment "$1"
 	lost=$runner
 	signal_processes STOP "HOME=$lost"
@@ -341,6 +367,43 @@ check_schedule() {
 @test "GitHub: a cancelled job rolls back" { check_cancellation github; }
 @test "GitLab: a cancelled job rolls back" { check_cancellation gitlab; }
 
+@test "GitLab: after_script can log in to complete a rollback" { check_killed_sagarun gitlab; }
+
+@test "GitHub: a cancelled container job rolls back" {
+	imitate_container_job
+	check_cancellation github
+}
+
+@test "GitHub: a cancelled container job stops the deployment under dlock" {
+	local wait_command
+	wait_command=$(grep -o 'dlock -w [^`]* true' "$root/docs/ci.md")
+	imitate_container_job
+	checkout 1
+	write_program deploy "echo \$\$ >$top/deploy.pid; cd $web; $pause"
+	edit_workflows -e "s|exec sagarun .*|$(block sh 1 | sed 's/&/\\&/g')|" \
+	    -e "s|sagarun run .* true\$|$wait_command \&\& : >$top/released|"
+	start_until_paused github
+	cancel_github
+	wait_for 180 gone "$job_pid"
+	gone "$(<"$top/deploy.pid")"
+	[ -e "$top/released" ]
+}
+
+@test "a rollback restores a link whose target has a space and a quote" {
+	install -d -o nobody "$web/shop" "$web/shop/Ann's fix"
+	ln -s "Ann's fix" "$web/shop/current"
+	checkout 1 false
+	exits_with 1 run_job github
+	[ "$(readlink "$web/shop/current") $(release_count)" = "Ann's fix 0" ]
+	grep -q 'rolled back' "$runner/log"
+}
+
+@test "a healthy job names the option that an exported variable needs" {
+	extra_setting='export STAGE=production' checkout 1
+	run_job github
+	[ "$(grep -c 'STAGE.* --env ' "$runner/log")" -eq 1 ]
+}
+
 @test "GitHub: the next job retries a rollback whose target was down" { check_target_down github; }
 @test "GitLab: the next job retries a rollback whose target was down" {
 	[ -n "${SOAK-}" ] || skip 'by design: with after_script, the retries take three minutes'
@@ -354,14 +417,18 @@ check_schedule() {
 @test "GitLab: the alert for a failed scheduled job omits its output" { check_schedule gitlab; }
 @test "Kubernetes: a failed scheduled job's alert omits its output" { check_schedule kubernetes; }
 
-@test "the documented CI test command retries a network error and exports spans without a token" {
+@test "a traced test command retries a network error and exports spans without a token" {
 	echo 200 >replies
 	start_in_network collector.log env ANSWERS_LOG_AUTHORIZATION=1 \
 	    "$B/tests/programs/answers" port replies spans
 	wait_for 60 test -s port
 	printf 'check:\n\t@test -e warm || { : >warm; echo Connection reset by peer; false; }\n' \
 	    >Makefile
-	block sh 3 | sed "s|https://otel.example.org|http://127.0.0.1:$(<port)|" >test.sh
+	cat >test.sh <<-END
+	span run test -- backoff -n 3 --on timeout --on-output '[Cc]onnection reset' --all-output \
+	    -- deadline 10m -- make check
+	span tree && span send --retry-for 1m http://127.0.0.1:$(<port)
+	END
 	SHOAL_TOKEN=hunter2 SPAN_STORE=$PWD/traces in_network sh -e test.sh
 	grep -q '"test"' spans
 	run ! grep -r hunter2 spans traces
