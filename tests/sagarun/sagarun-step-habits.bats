@@ -95,6 +95,7 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 	run -137 sagarun run site -- ./job "O'Brien Labs"
 	run -1 grep -ra hunter2 "$(local_dir)" <(dump_store)
 	PASSWORD=hunter2 sagarun run site --recover -- true
+	fails_with 1 'not exported' run_in sh 'D=x; sagarun step a --env D -- ./note a'
 	did "O'Brien Labs"
 }
 

@@ -240,7 +240,8 @@ static void parse_step_options(struct opts *o, struct step_spec *a, const char *
 			break;
 		case OPT_ENV:
 			parse_env_option(o);
-			warn_if_not_exported(o->arg);
+			if (getenv(o->arg) == NULL)
+				opts_bad(o, "'%s' is not exported; export it first", o->arg);
 			break;
 		case OPT_STDIN:
 			a->has_input = true;
