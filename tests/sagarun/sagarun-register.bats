@@ -38,6 +38,15 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 	[ "$(cat sub*/did)" = x ]
 }
 
+@test "an undo whose directory was removed is stuck without retries, until it exists again" {
+	write_plain 'mkdir tmp; cd tmp; sagarun on-rollback touch undone; rmdir ../tmp; false'
+	fails_with 3 'create its directory' sagarun run site -- ./job
+	[ "$(grep -c 'change directory' <<<"$stderr")" = 1 ]
+	mkdir tmp
+	follow_advice undo
+	[ -e tmp/undone ]
+}
+
 @test "on-rollback refuses what could not run later, and the run cannot commit" {
 	fails_with 64 "sagarun run NAME -- SCRIPT" sagarun on-rollback true
 	fails_with 64 "sagarun run" sh -c 'eval "$(sagarun begin -i a)"; sagarun on-rollback true'

@@ -521,6 +521,11 @@ int supervisor_change_dir(const struct supervisor *w, const struct call_context 
 			r = err_sys(e, "change directory to '%s'", dir.data);
 		buf_done(&dir);
 	}
+	/* A script's trap often removes its directory, and retries would only delay the report. */
+	if (r < 0 && e->code == ENOENT && saga_step_is_registration(supervisor_step_def(w))) {
+		e->code = CALL_NO_OUTPUT;
+		return err_wrap(e, "create its directory, and undo the run again");
+	}
 	if (r < 0 && e->code == ENOENT)
 		e->code = EIO; /* The directory may exist later, so allow a retry. */
 	return r;
