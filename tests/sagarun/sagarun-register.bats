@@ -274,11 +274,13 @@ write_deployment() {
 	write_deployment
 	CRASH=1 run -137 sagarun run site -i v2 -- ./job
 	CRASH=1 run -137 sagarun run site -i v2b -- ./job
+	fails_with 5 "'v2b' is unfinished" sagarun undo v2 --why test
 	CRASH=1 run -137 sagarun run site -- ./job
 	recover
 	[ "$(readlink current)" = v1 ]
 	CRASH=1 run -137 sagarun run site -i v3 -- ./job
 	CI=true fails_with 0 "'v3' stays unfinished" sagarun run site -i v4 -- ./job
+	sagarun gc --older 0
 	fails_with 0 "'v3' stays unfinished" recover
 	[ "$(readlink current)" = v4 ]
 }

@@ -17,7 +17,7 @@ bool report_later_run(const struct saga_journal *j, bool needs_steps)
 	struct saga_journal later;
 	struct job_feed feed;
 	struct job_event ev;
-	bool exists = false;
+	bool exists = false, is_unfinished = false;
 	int ignored;
 
 	for (size_t i = 0; i < j->def->count; i++)
@@ -30,16 +30,18 @@ bool report_later_run(const struct saga_journal *j, bool needs_steps)
 		    memmem(ev.frame.data.p, ev.frame.data.len, "x-run", strlen("x-run")) == NULL ||
 		    !list_read_saga(&later, j->store, ev.id, &ignored))
 			continue;
-		exists = later.saga->state == SAGA_COMMITTED &&
+		is_unfinished =
+		    !saga_has_ended(later.saga) && saga_def_has_registrations(later.def);
+		exists = (later.saga->state == SAGA_COMMITTED || is_unfinished) &&
 		         (!needs_steps || later.next - later.first > EMPTY_RUN_RECORDS) &&
 		         strcmp(later.def->name, j->def->name) == 0;
 		journal_done(&later);
 	}
 	job_feed_close(&feed);
 	if (exists)
-		tool_warn("the later run '%s' has committed, so continuing or undoing this run may "
+		tool_warn("the later run '%s' %s, so continuing or undoing this run may "
 		          "replace its work",
-		          ev.id);
+		          ev.id, is_unfinished ? "is unfinished" : "has committed");
 	return exists;
 }
 

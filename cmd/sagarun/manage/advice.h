@@ -4,7 +4,10 @@
 
 #include "saga/saga.h"
 
-/* Returns true, after a message, if a later run of the same name has committed. */
+/*
+ * Returns true, after a message, if a later run of the same name has committed, or is unfinished
+ * and has registrations.
+ */
 bool report_later_run(const struct saga_journal *j, bool needs_steps);
 
 /*

@@ -4,6 +4,7 @@
 
 #include "manage/sweep.h"
 #include "os/clock.h"
+#include "sagarun/definition/shell_text.h"
 #include "script/script.h"
 #include "store/catalog.h"
 #include "store/failures.h"
@@ -45,6 +46,7 @@ struct removals {
 	size_t removed;            /* Number of sagas removed in this pass. */
 	struct saga_catalog sagas; /* After a pass, only the inner sagas that it has kept. */
 	size_t first;              /* Position in the scan of the first saga of this batch. */
+	struct buf unfinished; /* The names of unfinished runs with registrations, as " A B ". */
 };
 
 /*
@@ -80,6 +82,10 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 {
 	struct script_shell shell;
 
+	/* This journal keeps an older run from being undone over its work. */
+	if (j->saga->state == SAGA_COMMITTED &&
+	    shell_text_lists_name(buf_span(&r->unfinished), span_str(j->def->name)))
+		return true;
 	if (j->def->script && shell_find(r->store, j->id, &shell) && shell.life != PROC_HAS_ENDED)
 		return true;
 	return consumer_may_redeliver(r->store, j->id, r->lost_store);
@@ -135,6 +141,9 @@ static void remove_old_sagas_once(struct removals *r, int64_t before_ns)
 		progress_step(i + 1);
 		if (r->count > 0 && i - r->first >= LOCKED_MAX)
 			remove_sagas(r);
+		if (j != NULL && j->def->wrapping == SAGA_WRAPPED_WITH_ID &&
+		    !saga_has_ended(j->saga) && saga_def_has_registrations(j->def))
+			buf_printf(&r->unfinished, " %s ", j->def->name);
 		if (j == NULL || !saga_has_ended(j->saga) || j->saga->last_ns >= before_ns ||
 		    !queue_saga_removal(r, j, i))
 			r->sagas.entries[i]->facts.count = 0;
@@ -163,6 +172,7 @@ static int remove_all_old_sagas(struct saga_store *p, int64_t before_ns, const c
 	status = r->sagas.status;
 	catalog_close(&r->sagas);
 	commit_free(r->commit);
+	buf_done(&r->unfinished);
 	free(r);
 	return status;
 }
