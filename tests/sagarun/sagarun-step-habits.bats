@@ -149,6 +149,12 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 	fails_with 64 'needs -i' sagarun run site --again -- ./job
 }
 
+@test "--again warns that a step keeps its key although a registration may have reversed it" {
+	write_plain 'sagarun step charge -- true' 'sagarun on-rollback true' false
+	run -1 sagarun run site -i one -- ./job
+	CI=true fails_with 1 "'charge' keeps its" sagarun run site -i one --again -- ./job
+}
+
 @test "--again takes a corrected definition, and repeats its inner saga" {
 	define_inner '{"id":"a","run":"./note $SAGA_KEY","undo":"true"}'
 	define '{"id":"in","saga":"inner.json"},{"id":"b","run":"false"}'

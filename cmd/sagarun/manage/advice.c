@@ -79,6 +79,19 @@ void check_run_targets(const struct saga_journal *j)
 	buf_done(&names);
 }
 
+/* The registration may be unrelated to the step, and a new key would then do the work twice. */
+void advise_on_kept_key(const struct saga_journal *j)
+{
+	for (size_t i = 1; i < j->def->count && ci_has_log(); i++)
+		if (j->saga->steps[i - 1].state == SAGA_STEP_DONE &&
+		    saga_step_is_registration(&j->def->steps[i])) {
+			tool_warn("step '%s' keeps its $SAGA_KEY, because it has no --undo of its "
+			          "own; a service that knows the key may ignore the step",
+			          j->def->steps[i - 1].name);
+			return;
+		}
+}
+
 static void advise_on_removed_dir(const struct saga_def *def)
 {
 	for (const struct saga_step_def *d = def->steps; d < def->steps + def->count; d++)

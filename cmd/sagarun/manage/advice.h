@@ -18,6 +18,9 @@ bool report_later_run(const struct saga_journal *j, bool needs_steps);
 void check_later_runs(const struct saga_journal *j);
 void check_run_targets(const struct saga_journal *j);
 
+/* Before a run starts again, warns of a step whose work a service may refuse to repeat. */
+void advise_on_kept_key(const struct saga_journal *j);
+
 /* After a successful command, warns on a terminal or in CI of what would prevent a rollback. */
 void advise_on_recovery(struct saga_store *store, const struct saga_journal *j);
 

@@ -56,6 +56,8 @@ static void begin_new_saga(struct saga_script *s, const struct wrapper_request *
 	struct buf targets = {0};
 	struct buf dir = {0};
 
+	if (s->journal.def != NULL)
+		advise_on_kept_key(&s->journal);
 	put_current_dir_json(&dir);
 	buf_add_char(&targets, '"');
 	undo_env_put_targets(&targets);
