@@ -541,3 +541,142 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	}
 	killed_at_each_call
 }
+
+# ---- Scripts that register their undos.
+
+# Writes the script ./edit, which changes app.conf, does the work a, and evaluates its argument.
+# The first undo needs a file in $SAGA_UNDO_DIR, and the second needs an exported variable.
+write_edit_script() {
+	store
+	echo old >app.conf
+	touch did
+	echo 'bash work "-${WORD-unset}"' >undo-work
+	cat >edit <<-'END'
+	set -eu
+	old=$(mktemp -p "$SAGA_UNDO_DIR")
+	cp app.conf "$old"
+	sagarun on-rollback cp "$old" app.conf
+	echo new >app.conf
+	export WORD=a
+	sagarun on-rollback sh undo-work
+	bash work a
+	eval "$1"
+	END
+}
+is_edited() { [[ ! -e wrong && $(<app.conf) == new && $(tail -n 1 did) == a ]]; }
+# An undo is registered before its work, so it may also run without that work.
+is_restored() {
+	[[ ! -e wrong && $(<app.conf) == old && $(uniq did | paste -sd ' ') =~ ^((a )?-a)?$ ]]
+}
+# The saved variables and files may hold secrets, so they must not outlast their saga.
+gc_removes_everything() {
+	sagarun gc --older 0
+	[ -z "$(sagarun list)" ]
+	[ -z "$(find sagas -path '*.undo-*' | tee /dev/stderr)" ]
+	sound
+}
+use_edit_script() {
+	helpers+=(write_edit_script is_edited is_restored gc_removes_everything)
+	may_stay+='|/(saga-)?site-[0-9a-f]*\.[a-z]*$' # Each run has a random id.
+	may_stay+='|^sagas/sagarun/steps$'          # The first undo creates this directory.
+}
+
+@test "sagarun on-rollback: after a kill and --recover, a script is committed or fully undone" {
+	use_edit_script
+	world() { write_edit_script; }
+	victim() { sagarun run site -- sh edit true; }
+	promise() {
+		sagarun run site --recover -- true
+		# The recovering run has committed too.
+		if [ "$(sagarun list --state committed --json | wc -l)" -eq 2 ]; then
+			is_edited
+		else
+			[ "$status" -ne 0 ]
+			is_restored
+		fi
+		gc_removes_everything
+	}
+	killed_at_each_call
+}
+
+@test "sagarun on-rollback: a script that is continued after a kill undoes the work of both runs" {
+	use_edit_script
+	world() { write_edit_script; }
+	victim() { sagarun run site -i one -- sh edit false; }
+	promise() {
+		if victim; then false; else [ $? -eq 1 ]; fi
+		is one undone
+		is_restored
+		gc_removes_everything
+	}
+	killed_at_each_call
+}
+
+@test "sagarun run: a retry of a killed --recover still has the saved variables and files" {
+	use_edit_script
+	world() {
+		write_edit_script
+		sagarun run site -- sh edit 'kill -9 $PPID' || [ $? -eq 137 ]
+		is_edited
+		grep -rq WORD=a sagas/sagarun/*.undo-variables
+	}
+	victim() { sagarun run site --recover -- true; }
+	promise() {
+		victim
+		is_restored
+		did_once a -a
+		gc_removes_everything
+	}
+	killed_at_each_call
+}
+
+@test "sagarun gc: a retry after a kill removes the undo files of finished sagas, and no others" {
+	use_edit_script
+	world() {
+		write_edit_script
+		sagarun run site -i one -- sh edit 'cd "$SAGA_UNDO_DIR"; mkdir sub; touch sub/file'
+		[ -e sagas/sagarun/one.undo-files/sub/file ]
+		echo old >app.conf
+		sagarun run site -i two -- sh edit 'kill -9 $PPID' || [ $? -eq 137 ]
+	}
+	victim() { sagarun gc --older 0; }
+	promise() {
+		# A saga that is still listed can still be undone, so it needs its files.
+		! is one committed || grep -qx old sagas/sagarun/one.undo-files/tmp.*
+		victim
+		[ ! -e sagas/sagarun/one.undo-files ]
+		sagarun undo two --why crashed
+		is_restored
+		gc_removes_everything
+	}
+	killed_at_each_call
+}
+
+@test "sagarun run: with --again, a retry after a kill commits a rolled-back id, and only once" {
+	use_edit_script
+	world() {
+		write_edit_script
+		sagarun run site -i one -- sh edit false || [ $? -eq 1 ]
+		is one undone
+		: >did
+	}
+	victim() { sagarun run site -i one --again -- sh edit true; }
+	promise() {
+		# The first retry may have to complete a rollback that the kill has caused.
+		victim || {
+			[ $? -eq 1 ]
+			is_restored
+			victim
+		}
+		is one committed
+		is_edited
+		: >did
+		victim
+		[ ! -s did ]
+		WORD=a sagarun undo one --why 'it was wrong'
+		is_restored
+		did_once -a
+		gc_removes_everything
+	}
+	killed_at_each_call
+}
