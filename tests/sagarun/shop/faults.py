@@ -98,7 +98,8 @@ class Injector:
         elif fault in OPERATIONS:
             self.shop.cancel(order, fault)
         elif self.kill(request, fault):
-            self.shop.count(f"script: {fault}" if order.is_script else fault)
+            kind = "on-rollback script" if order.uses_on_rollback else "script"
+            self.shop.count(f"{kind}: {fault}" if order.is_script else fault)
         if order.random.random() < 0.5:
             self.delay(request, order, undo_count)
         request.reply(*(result or self.execute(request, order)))

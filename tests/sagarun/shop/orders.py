@@ -24,7 +24,8 @@ class Order:
         self.amount = str(100 + number)
         self.form = form or ("job" if self.random.random() < 0.6 else "run")
         self.is_job = self.form == "job"
-        self.is_script = self.form.startswith("script")
+        self.is_script = "script" in self.form
+        self.uses_on_rollback = self.form.startswith("on-rollback")
         self.edit = edit  # An interrupted step of the script is "changed" or "removed".
         self.last_step = None
         self.is_continued_by_id = False
@@ -109,7 +110,8 @@ def generate_orders(seed):
 
 def generate_script_orders(seed, first_number):
     """Interrupts each step of each kind of script in each way.  None stands for another fault."""
-    kinds = (("script with id", "changed"), ("script with id", "removed"), ("script without id",))
+    kinds = (("script with id", "changed"), ("script with id", "removed"), ("script without id",),
+             ("on-rollback script with id",), ("on-rollback script without id",))
     cases = list(itertools.product(kinds, STEPS, INTERRUPTIONS + (None,)))
     others = itertools.cycle(fault for fault in FAULTS if fault not in INTERRUPTIONS)
     random.Random(seed).shuffle(cases)

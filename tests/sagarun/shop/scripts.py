@@ -23,12 +23,24 @@ def write_script(order, timeout, edited_step=None):
         words = " ".join(f"--{option} {value}" for option, value in options.items())
         return f"sagarun step {name} --retry {ATTEMPTS} --delay 10ms {words} -- sh -c {quote(code)}"
 
-    lines = [
-        f'ln -sfn "$SAGA_ID" {order.id}.saga',
+    # The keys belong to this saga, so each undo can be registered before its work.  The undos need
+    # the exported variable, also when another process runs them after a crash.
+    plain_commands = [
+        f"export SHOP_ORDER={order.id}",
+        'sagarun on-rollback stock give-back "$SAGA_ID:reserve"',
+        f'stock take "$SAGA_ID:reserve" {order.id}',
+        'sagarun on-rollback pay refund "$SAGA_ID:charge"',
+        f'pay charge "$SAGA_ID:charge" {order.amount}',
+    ]
+    steps = [
         step("reserve", f'stock take "$SAGA_KEY" {order.id}', timeout=timeout,
              undo=quote('stock give-back "$SAGA_KEY"')),
         step("charge", f'pay charge "$SAGA_KEY" {order.amount}',
              check=quote('pay was-charged "$SAGA_KEY"'), undo=quote('pay refund "$SAGA_KEY"')),
+    ]
+    lines = [
+        f'ln -sfn "$SAGA_ID" {order.id}.saga',
+        *(plain_commands if order.uses_on_rollback else steps),
         "sagarun pivot",
         step("ship", f'ship "$SAGA_KEY" {order.id}'),
         step("mail", f"notify-customer {order.id}"),
@@ -40,7 +52,7 @@ def write_script(order, timeout, edited_step=None):
 def run_script(shop, order, edited_step=None):
     """Runs without an id take turns, so each such order has its own name."""
     write_script(order, shop.timeout, edited_step)
-    if order.form == "script with id":
+    if order.form.endswith("with id"):
         options = f"order -i {order.id} --parallel"
     elif order.is_continued_by_id:
         options = f"{order.id} -i {order.saga_id}"
@@ -66,7 +78,7 @@ def complete_script(shop, order):
     for _ in range(RUNS_MAX):
         process = run_script(shop, order)
         if "rolling back the unfinished run" in process.messages:
-            shop.count("--recover")
+            shop.count(f"{order.form} recovered")
         if process.returncode in (0, 1):
             return
         if process.returncode == 3:

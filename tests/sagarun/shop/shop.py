@@ -8,8 +8,8 @@ handles the failed orders, new orders arrive, all sagas run as far as they can, 
 checked.  Exits with status 1 after a violation, and otherwise with status 75 if a fault, verb or
 outcome was too rare.
 
-For every four of the ORDERS, a further order runs as a script.  The shipped cron line for sagarun
-runs all the time.
+For every five of the ORDERS, two further orders run as scripts, with steps or with on-rollback.
+The shipped cron line for sagarun runs all the time.
 """
 import itertools
 import json
@@ -42,10 +42,12 @@ OUTAGE_GAP_SECONDS = 4
 CRON_GAP_SECONDS = 1
 CRON_FILE = Path(__file__).resolve().parents[3] / "share/cron/shoal"
 CRON_LINE = re.search(r"^[* ]+root +(.*sagarun resume --due.*)", CRON_FILE.read_text(), re.M)[1]
-REQUIRED_EVENTS = FAULTS + tuple(f"script: {fault}" for fault in INTERRUPTIONS) + (
-    "changed step refused", "removed step refused", "--recover", "generated id continued",
-    "cron reported a script", "script with id committed", "script without id committed",
-    "script without id undone",
+SCRIPT_EVENTS = tuple(f"script: {fault}" for fault in INTERRUPTIONS) + (
+    "script with id committed", "script without id committed", "script without id undone",
+    "script without id recovered")
+REQUIRED_EVENTS = FAULTS + SCRIPT_EVENTS + tuple(f"on-rollback {e}" for e in SCRIPT_EVENTS) + (
+    "changed step refused", "removed step refused", "generated id continued",
+    "cron reported a script",
     "retry", "resume", "resume --all", "submit --again", "submit --failed", "gc", "check",
     "undo by URL", "repeated key", "status 124", "status 137", "timed out",
     "job committed", "job undone", "job stuck", "run committed", "run undone", "run stuck")
@@ -351,7 +353,7 @@ def main(directory, seed, count, timeout_ms):
     size = min(count // 3 + 1, ROUND_ORDERS_MAX)
     scripts = generate_script_orders(seed, count)
     rounds = [orders[i:i + size] for i in range(0, count, size)] + [[]] * REPAIR_ROUNDS
-    rounds = [list(itertools.islice(scripts, len(batch) // 4)) + batch for batch in rounds]
+    rounds = [list(itertools.islice(scripts, len(batch) * 2 // 5)) + batch for batch in rounds]
     shop = Shop(timeout_ms)
     pool = ThreadPoolExecutor(WORKERS + PARALLEL_RUNS + 1)
     stop_cron = threading.Event()
