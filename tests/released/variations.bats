@@ -8,6 +8,8 @@ setup() {
 	use_release f3ce62b
 	needs redis-server
 	needs_terminal
+	# That release has no on-rollback, so its sagas are written as its own manual taught them.
+	export OLD_RECIPES=$BATS_TEST_DIRNAME/recipes
 	cd "$BATS_TEST_TMPDIR" || return
 }
 

@@ -26,7 +26,9 @@ no_process_is_left() {
 thread_states() {
 	local pid files=()
 	find_processes
-	for pid in "${pids[@]}" "${children[@]}"; do files+=("/proc/$pid"/task/*/status); done
+	for pid in "${pids[@]}" "${children[@]}" $(list_backends); do
+		files+=("/proc/$pid"/task/*/status)
+	done
 	grep -s ^State /dev/null "${files[@]}"
 }
 

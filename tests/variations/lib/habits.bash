@@ -33,8 +33,9 @@ habit_cd() {
 }
 habit_exit-trap() { begin_job_with "trap 'rm -rf scratch' EXIT"; }
 habit_function() { job=$'run() {\n'$job$'\n}\nrun "$1"'; }
-# Turns --undo "rm dir/$1" into --undo 'rm "dir/$1"'.
+# Turns --undo "rm dir/$1" and --undo 'rm "dir/$NEW"' into --undo 'rm "dir/$1"'.
 habit_quoted-undo() {
+	job=${job//\$NEW/\$1}
 	job=$(sed -E 's/--undo "([^"]*) ([^ "]*\$1)"/--undo '\''\1 "\2"'\''/' <<<"$job")
 }
 habit_failure() { scenario=failing_call; }

@@ -14,15 +14,19 @@ properties='job input'
 # The values that the world shows after several calls: every, distinct, first, last or none.
 keeps=every
 
+saga_store=directory # The alternative is postgres.
+
 # These functions run in $site.  The effect has a line for each value that the world shows, and a
 # line for anything else that is wrong.
 prepare() { :; }
 effect() { cat results; }
 
-# load_recipe NAME
+# load_recipe NAME: a file in the directory $OLD_RECIPES replaces the current recipe.
 load_recipe() {
+	local file=${OLD_RECIPES:+$OLD_RECIPES/$1.bash}
+	[ -e "$file" ] || file=$variations/recipes/$1.bash
 	# shellcheck disable=SC1090 # The caller chooses the file.
-	source "$variations/recipes/$1.bash"
+	source "$file"
 }
 
 has() { [[ " $properties " == *" $1 "* ]]; }

@@ -24,7 +24,7 @@ loop_over_list() {
 
 failing_call() {
 	touch broken
-	run_call v1
+	run_call "$value"
 	judge_failure
 	rm broken
 }
@@ -90,6 +90,7 @@ call_after_crash() {
 	start_held_call v1
 	kill_processes
 	wait "$call" 2>/dev/null
+	expire_leases
 	open_gate
 	recover
 }

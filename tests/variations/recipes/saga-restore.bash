@@ -1,9 +1,12 @@
-# Restore the previous state, here a file, if the health check fails.
-page=docs/sagarun/README.md quote='Roll back a deployment that fails its health check'
-properties='job steps fails exclusive' keeps=none
+# Restore an edited file if the health check fails.
+page=docs/sagarun/README.md quote='old=$(mktemp -p "$SAGA_UNDO_DIR")'
+properties='job saga fails exclusive' keeps=none
 tool='sagarun run "$name" --recover --'
-job='mkdir -p scratch; cp app.conf scratch
-sagarun step edit --undo "cp scratch/app.conf ." -- sed -i s/good/bad/ app.conf
-sagarun step health -- sh -c '\''work "$1"; grep -q good app.conf'\'' sh "$1"'
+job='set -eu
+old=$(mktemp -p "$SAGA_UNDO_DIR")
+cp app.conf "$old"
+sagarun on-rollback cp "$old" app.conf
+sed -i s/good/bad/ app.conf
+sh -c '\''work "$1"; grep -q good app.conf'\'' sh "$1"'
 prepare() { echo good >app.conf; }
 effect() { check 'app.conf is not restored' grep -q good app.conf; }

@@ -1,11 +1,16 @@
-# An import that continues after a crash, and never runs twice for one id.
+# An import that continues after a crash, and never runs twice for one id.  The first attempt of
+# the download fails.
 page=docs/sagarun/README.md quote='sagarun run import -i monday'
-properties='job input steps exclusive' keeps=distinct
+properties='job input saga steps exclusive' keeps=distinct
 tool='sagarun run "$name" -i "$value" --'
-job='sagarun step download -- sh -c '\''echo "$1" >>downloads'\'' sh "$1"
+again='sagarun run "$name" -i "$value" --again --'
+job='sagarun step download --retry 3 --delay 1ms -- \
+    sh -c '\''[ "$SAGA_ATTEMPT" -gt 1 ] || exit 75; echo "$1" >>downloads'\'' sh "$1"
 sagarun step load -- work "$1"'
 prepare() { touch downloads; }
 effect() {
 	cat results
-	sort downloads | uniq -d | sed 's/$/ was downloaded twice/'
+	# After a rollback, --again starts from the first step.
+	grep -q 'was rolled back' "$CELL/log" ||
+	    sort downloads | uniq -d | sed 's/$/ was downloaded twice/'
 }

@@ -1,8 +1,9 @@
-# Remove a new directory if a later step fails.  The directory of another customer must stay.
-page=docs/reference/shoal-cookbook.7.md quote='sagarun on-rollback rm -rf "$new"'
-properties='job steps undo fails exclusive' keeps=none
+# A step's undo removes a new directory if a later step fails.  Another customer's directory stays.
+page=docs/reference/sagarun-script.1.md quote='**`--env NAME`**'
+properties='job saga steps undo-text fails exclusive' keeps=none
 tool='sagarun run "$name" --recover --'
-job='sagarun step create --undo "rm -rf customers/$1" -- mkdir "customers/$1"
+job='export NEW="$1"
+sagarun step create --env NEW --undo '\''rm -rf "customers/$NEW"'\'' -- mkdir "customers/$1"
 sagarun step attach -- sh -c '\''work "$1"; exit 1'\'' sh "$1"'
 prepare() { mkdir -p customers/Acme; }
 effect() {

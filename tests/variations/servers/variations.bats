@@ -5,9 +5,13 @@
 # bats file_tags=quick
 
 load ../../lib/common
+load ../../lib/postgres
 load ../lib/table
 
 BATS_TEST_TIMEOUT=880 # The table shares the processors with the other tests.
+
+setup_file() { postgres_start; }
+teardown_file() { postgres_stop; }
 
 setup() {
 	needs redis-server make dash

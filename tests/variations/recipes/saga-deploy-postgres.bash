@@ -1,0 +1,3 @@
+# The recipe saga-deploy with its journal in PostgreSQL.
+load_recipe saga-deploy
+properties+=' server' saga_store=postgres
