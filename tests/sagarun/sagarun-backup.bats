@@ -44,3 +44,16 @@ check_restored_sagas() {
 	on root "shoal restore $made"
 	check_restored_sagas
 }
+
+@test "a backup has neither the saved variables nor the files of undos" {
+	for init in : 'rm -r /var/lib/shoal/sagarun; evlog init --shared /var/lib/shoal/sagarun
+	    chgrp -R shop /var/lib/shoal/sagarun'; do
+		on root "$init"
+		run -4 on root 'sagarun run site -i one -- sh -c "export PASSWORD=hunter2
+			env >\$SAGA_UNDO_DIR/saved; sagarun on-rollback true; kill \$\$"'
+		[ "$(on root 'grep -rl hunter2 /var/lib/shoal | wc -l')" = 2 ]
+		on root 'shoal backup --keys /srv/backup'
+		run -1 on root 'grep -r hunter2 /srv/backup'
+		on root 'rm -r /srv/backup/*'
+	done
+}
