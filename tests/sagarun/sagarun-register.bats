@@ -59,6 +59,37 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 	fails_with 1 'missing COMMAND' sagarun run site -- sagarun on-rollback
 }
 
+@test "an undo cannot read empty input in place of its registration's pipe" {
+	write_plain 'register() { sagarun on-rollback "$@"; }' 'eval "$1"' false
+	reader='sh -c "cat || echo failed >>did"'
+	run -1 sagarun run site -- dash job "sagarun on-rollback $reader <<END"$'\ntext\nEND'
+	run -1 sagarun run site -- bash job "echo text | register $reader"
+	did failed failed
+	run -1 sagarun run site -- dash job "register $reader" <<<'the input of the run'
+	run -1 sagarun run site -- dash job 'seq 2 | while read -r n; do register ./note "$n"; done'
+	did failed failed 2 1
+}
+
+@test "an undo has the script's umask and exported functions, also after a crash" {
+	write_plain 'umask 077; restore() { echo secret >restored; }; export -f restore' \
+	    'sagarun on-rollback bash -c restore' 'eval "$1"'
+	umask 022
+	run -1 sagarun run site -- bash job false
+	[ "$(stat -c %a restored)" = 600 ]
+	rm restored
+	run -137 sagarun run site -- bash job "$crash"
+	recover
+	[ "$(stat -c %a restored)" = 600 ]
+}
+
+@test "an undo uses the servers and the event store that the script had inherited" {
+	echo './note "$RAFTD_STORE" "$CHORDD_STORE" "$EVLOG_STORE"' >undo
+	write_plain 'sagarun on-rollback sh undo' "$crash"
+	RAFTD_STORE=unix:/a CHORDD_STORE=unix:/b EVLOG_STORE=/c run -137 sagarun run site -- ./job
+	RAFTD_STORE=unix:/production recover
+	did unix:/a unix:/b /c
+}
+
 @test "on-rollback warns of a value that its shell code would lack" {
 	register() { sagarun run site -- sagarun on-rollback sh -c "$@"; }
 	fails_with 0 '$v will be empty' register 'rm -r "rel/$v"'
@@ -188,7 +219,8 @@ write_stubborn_work() {
 	AWS_PROFILE=b fails_with 5 AWS_PROFILE sagarun run site -i one -- ./job on-rollback true
 	AWS_PROFILE=b sagarun run site -i one --force -- ./job on-rollback true
 	AWS_PROFILE=a run -137 sagarun run site -i two -- ./job step a -- true
-	AWS_PROFILE=b fails_with 0 AWS_PROFILE sagarun run site -i two -- ./job step a -- true
+	CI=true AWS_PROFILE=b fails_with 0 AWS_PROFILE \
+	    sagarun run site -i two -- ./job step a -- true
 }
 
 @test "a healthy run in CI names the variables that would block a recovery, once" {
@@ -285,12 +317,13 @@ write_deployment() {
 	[ "$(readlink current)" = v4 ]
 }
 
-@test "outside CI, --recover moves an undo to another directory only with --force" {
+@test "on one host, --recover moves an undo to another directory only with --force" {
 	mkdir first out
 	write_plain 'mkdir out; sagarun on-rollback rm -rf out' "$crash"
 	run -137 env -C first sagarun run site -- ../job
 	mv first moved
 	fails_with 78 'is missing' recover
+	is_on_postgres || CI=true fails_with 78 'is missing' recover
 	[ -d out ]
 	cd moved
 	fails_with 3 --force sagarun run site -- true

@@ -69,7 +69,7 @@ void check_run_targets(const struct saga_journal *j)
 	undo_env_list_changes(
 	    &names, &(struct saga_step_def){.checksums = j->variables.p + 1, .env = j->def->env},
 	    span_str(""));
-	if (names.len > 0)
+	if (names.len > 0 && (saga_def_has_registrations(j->def) || ci_has_log()))
 		tool_warn("'%s' was started with other values of%.*s, so its work may be split "
 		          "between two databases or accounts",
 		          j->id, (int)names.len - 1, names.data);

@@ -158,6 +158,7 @@ void await_surviving_steps(struct saga_store *p, struct saga_journal *j,
 
 static void recover_earlier_run(struct saga_script *s, bool forces)
 {
+	const bool may_be_other_runner = ci_is_job() && evlog_dir_path(s->store.log) == NULL;
 	struct saga_journal *j = &s->journal;
 	enum saga_outcome outcome;
 
@@ -168,7 +169,7 @@ static void recover_earlier_run(struct saga_script *s, bool forces)
 	 * registration could name unrelated files.
 	 */
 	if (access(j->dir.data, X_OK) < 0 &&
-	    (forces || ci_is_job() || !saga_def_has_registrations(j->def))) {
+	    (forces || may_be_other_runner || !saga_def_has_registrations(j->def))) {
 		tool_warn("'%s' is missing, so the undos run in the current directory",
 		          j->dir.data);
 		buf_clear(&j->dir);

@@ -43,6 +43,16 @@ bool own_input_exists(void)
 	return is_own_input(&(struct stat){0});
 }
 
+bool own_input_is_possible(void)
+{
+	struct pollfd pipe = {.fd = STDIN_FILENO, .events = POLLIN};
+	struct stat st;
+
+	(void)wait_ready(&pipe, 1, 0, &(struct err){0});
+	return pipe.revents != POLLHUP && fstat(STDIN_FILENO, &st) == 0 && S_ISFIFO(st.st_mode) &&
+	       has_other_input(channel_get_registry()->wrapper, &st);
+}
+
 bool own_input_take(struct attempt_input *ret)
 {
 	struct stat st;

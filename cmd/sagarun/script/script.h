@@ -139,6 +139,8 @@ bool own_input_take(struct attempt_input *ret);
  */
 void own_input_finish(struct attempt_input *input, bool drains);
 bool own_input_exists(void);
+/* Returns true if the script has set up a pipe that is not used up, for this verb or for a loop. */
+bool own_input_is_possible(void);
 
 /* ---- shell.c: which shell runs a script. */
 

@@ -237,12 +237,13 @@ void script_input_warn(const struct saga_script *s)
 		warns = (warns || strstr(run.data, word) == NULL) && !add_run_mark(s, &run, input);
 	buf_done(&run);
 	if (warns && s->is_registration)
-		tool_warn("the undo '%s' will not get this standard input; pass it a file's name, "
-		          "or add </dev/null if the input is not meant for it",
-		          s->step);
+		tool_warn(
+		    "the undo '%s' will not get this standard input, and cannot read any; pass "
+		    "it a file's name, or add </dev/null if the input is that of a loop",
+		    s->step);
 	else if (warns)
 		tool_warn(
 		    "step '%s' does not get the %s on its standard input; add --stdin to pass "
-		    "it on, or </dev/null if it is not meant for the step",
+		    "it on, or </dev/null if it is not meant for the step, as in 'while read'",
 		    s->step, S_ISREG(st.st_mode) ? "file" : "pipe");
 }

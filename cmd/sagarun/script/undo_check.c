@@ -66,7 +66,6 @@ static bool has_fixed_file_name(char *const *command)
 void undo_check_advise(const struct saga_script *s, char *const *command)
 {
 	struct span name;
-	struct stat input;
 
 	/* This warning also goes to cron, because the undo could remove a parent directory. */
 	if (find_empty_value(s->journal.def, command, &name))
@@ -81,7 +80,4 @@ void undo_check_advise(const struct saga_script *s, char *const *command)
 		tool_warn("a continued run could overwrite the file for the undo '%s'; name it "
 		          "with mktemp -p \"$SAGA_UNDO_DIR\"",
 		          s->step);
-	/* A here-document in dash cannot be told from the input of a loop, so it is not refused. */
-	if (fstat(STDIN_FILENO, &input) == 0 && S_ISFIFO(input.st_mode))
-		script_input_warn(s);
 }

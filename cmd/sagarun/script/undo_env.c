@@ -15,7 +15,8 @@
  * list for steps cannot grow, because their undos would be refused where they work today.
  */
 #define STEP_TARGETS " AWS_PROFILE PGDATABASE PGHOST PGPORT PGSERVICE "
-#define ALL_TARGETS  STEP_TARGETS "AWS_REGION DOCKER_HOST TF_WORKSPACE "
+#define ALL_TARGETS \
+	STEP_TARGETS "AWS_REGION DOCKER_HOST TF_WORKSPACE CHORDD_STORE EVLOG_STORE RAFTD_STORE "
 #define DATABASE_URL "DATABASE_URL"
 
 /* ---- Checksums.  They have only 16 bits, since they are stored and a value may be a password. */
@@ -176,6 +177,9 @@ void undo_env_collect(struct undo_env *ret, struct span named, bool is_registrat
 		const char *old = find_original_entry(original, name);
 		const bool is_same = old != NULL && strcmp(old, *v) == 0;
 
+		/* An undo without its function fails by itself, so a checksum is not needed. */
+		if (is_registration && span_has_prefix(name, span_str("BASH_FUNC_")))
+			buf_add(&ret->entries, *v, strlen(*v) + 1);
 		if ((is_same && !shell_text_lists_name(named, name) &&
 		     !shell_text_lists_name(targets, name)) ||
 		    is_automatic_variable(*v))

@@ -16,6 +16,7 @@
 #include "script/undo_check.h"
 #include "script/undo_env.h"
 #include "script/undo_files.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
@@ -24,6 +25,8 @@ struct registration {
 	char dir[PATH_MAX];
 	char name[SAGA_NAME_MAX + 1];
 	struct undo_env env;
+	mode_t umask;
+	bool has_pipe;
 };
 
 /* Appends the beginning of the step's definition. */
@@ -102,6 +105,9 @@ static void try_to_register(struct saga_script *s, const struct registration *r)
 	put_registration(&text, r);
 	step_json_put_origin(&text, s, "", span_str(r->env.checksums.data));
 	json_add_str(&text, "x-saved", save_variables(s, r));
+	json_add_u64(&text, "x-umask", r->umask);
+	if (r->has_pipe)
+		json_add_bool(&text, "x-piped", true);
 	def = step_json_parse(&text);
 	buf_add_char(&text, '}');
 	out_check_memory(&text);
@@ -133,6 +139,9 @@ static void store_registration(const struct registration *r, const char *store_u
 		tool_fail(&e);
 	sig_close(&stops);
 	undo_check_advise(&s, r->command);
+	/* A here-document in dash cannot be told from the input of a loop, so it is not refused. */
+	if (r->has_pipe && ci_has_log())
+		script_input_warn(&s);
 	channel_require_no_fault();
 	(void)script_close(&s, TOOL_OK);
 }
@@ -155,6 +164,9 @@ int sagarun_on_rollback(struct opts *o)
 	if (getcwd(r.dir, sizeof(r.dir)) == NULL)
 		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
 	undo_check_command(r.command, r.dir);
+	r.has_pipe = own_input_is_possible();
+	r.umask = umask(0);
+	umask(r.umask);
 	identify_registration(&r);
 	store_registration(&r, store_url);
 	undo_env_done(&r.env);

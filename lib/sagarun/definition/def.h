@@ -12,6 +12,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "base/arena.h"
 #include "base/backoff.h"
@@ -134,6 +135,8 @@ struct saga_step_def {
 	 * has no such file.  NULL for any other step.
 	 */
 	const char *saved_variables;
+	mode_t umask;           /* For a registration, the script's umask. */
+	bool had_pipe;          /* The registration had a pipe as input, perhaps that of a loop. */
 	const char *const *env; /* If not NULL, this takes the place of the saga's `env`. */
 	enum saga_necessity necessity;
 	struct saga_command run;

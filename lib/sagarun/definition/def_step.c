@@ -291,6 +291,22 @@ static int parse_step_saved(struct def_reader *r, const struct json_value *v, vo
 	return s->saved_variables == NULL ? -1 : 0;
 }
 
+static int parse_step_umask(struct def_reader *r, const struct json_value *v, void *into)
+{
+	uint64_t mask = 0;
+
+	if (r->d->script && def_parse_number(r, v, 0, 0777, &mask) < 0)
+		return -1;
+	((struct saga_step_def *)into)->umask = (mode_t)mask;
+	return 0;
+}
+
+static int parse_step_piped(struct def_reader *r, const struct json_value *v, void *into)
+{
+	((struct saga_step_def *)into)->had_pipe = r->d->script && v->type == JSON_BOOL;
+	return 0;
+}
+
 static int parse_step_env(struct def_reader *r, const struct json_value *v, void *into)
 {
 	if (!r->d->script || v->type != JSON_ARRAY)
@@ -331,6 +347,8 @@ static const struct def_key step_keys[] = {{"id", parse_step_id},
                                            {"x-variables", parse_step_variables},
                                            {"x-checksums", parse_step_variables},
                                            {"x-saved", parse_step_saved},
+                                           {"x-umask", parse_step_umask},
+                                           {"x-piped", parse_step_piped},
                                            {"x-env", parse_step_env},
                                            {"x-optional", parse_step_optional},
                                            {"on_unknown", parse_step_on_unknown},

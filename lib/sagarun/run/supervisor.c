@@ -409,15 +409,44 @@ static int reopen_step_input(const struct supervisor *w, struct err *e)
 	return file_open(&io_os, AT_FDCWD, path, O_RDONLY, 0, e);
 }
 
+/*
+ * An undo never gets the input of its registration.  If that input may have been meant for it, a
+ * read has to fail, because psql and similar programs would succeed with empty input.
+ */
+static int open_command_input(const struct supervisor *w, int *ret, struct err *e)
+{
+	if (w->end.phase == SAGA_UNDO && supervisor_step_def(w)->had_pipe)
+		*ret = file_open(&io_os, AT_FDCWD, "/dev/null", O_WRONLY, 0, e);
+	else if (w->end.phase == SAGA_RUN && w->place->input != NULL)
+		*ret = reopen_step_input(w, e);
+	else
+		return 0;
+	return *ret < 0 ? -1 : 0;
+}
+
+/* The files that an undo restores must not be more widely readable than the script's files. */
+static int start_step_command(const struct supervisor *w, struct coproc *child,
+                              const struct coproc_spec *spec, struct err *e)
+{
+	mode_t own;
+	int r;
+
+	if (!saga_step_is_registration(supervisor_step_def(w)))
+		return coproc_start(child, spec, e);
+	own = umask(supervisor_step_def(w)->umask);
+	r = coproc_start(child, spec, e);
+	umask(own);
+	return r;
+}
+
 static int run_step_command(struct supervisor *w, const struct saga_call *c, struct err *e)
 {
 	const struct saga_command *cmd = saga_phase_command(supervisor_step_def(w), w->end.phase);
 	bool has_output =
 	    supervisor_step_def(w)->output != SAGA_OUTPUT_NONE && w->end.phase != SAGA_UNDO;
 	bool is_undo = w->end.phase == SAGA_UNDO;
-	bool has_input = w->end.phase == SAGA_RUN && w->place->input != NULL;
-	struct proc_fd fds[2] = {{w->context_fd, CALL_CONTEXT_FD},
-	                         {-1, is_undo ? CALL_OUT_FD : STDIN_FILENO}};
+	struct proc_fd fds[3] = {{w->context_fd, CALL_CONTEXT_FD}};
+	int input = -1, output = -1;
 	struct coproc_spec spec = {
 	    .argv = c->argv,
 	    .env = c->env,
@@ -430,7 +459,7 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	    .tees_lines = shares_stderr(w),
 	    .on_output = w->log != NULL && !w->is_probe ? log_command_output : NULL,
 	    .fds = fds,
-	    .fd_count = is_undo || has_input ? 2 : 1,
+	    .fd_count = 1,
 	    .kill_after_ms = (int)(cmd->kill_after_ns / CLOCK_NS_PER_MS),
 	    .watchdog_fd = w->lock_fd,
 	    .lease_fd = w->lease_fd,
@@ -444,16 +473,21 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 		*e = w->setup_error;
 		return -1;
 	}
-	if (is_undo)
-		fds[1].from = open_output_for_undo(w, c, e);
-	else if (has_input)
-		fds[1].from = reopen_step_input(w, e);
-	if (is_undo && fds[1].from < 0 && e->code == EBADMSG) {
+	if (is_undo && (output = open_output_for_undo(w, c, e)) < 0) {
+		if (e->code != EBADMSG)
+			return -1;
 		supervisor_set_failure(w, SAGA_BAD_OUTPUT, e->msg);
 		return 0;
 	}
-	r = spec.fd_count == 2 && fds[1].from < 0 ? -1 : coproc_start(&child, &spec, e);
-	file_close(&io_os, fds[1].from);
+	r = open_command_input(w, &input, e);
+	if (output >= 0)
+		fds[spec.fd_count++] = (struct proc_fd){output, CALL_OUT_FD};
+	if (input >= 0)
+		fds[spec.fd_count++] = (struct proc_fd){input, STDIN_FILENO};
+	if (r == 0)
+		r = start_step_command(w, &child, &spec, e);
+	file_close(&io_os, input);
+	file_close(&io_os, output);
 	if (r < 0)
 		return -1;
 	coproc_end_input(&child);
