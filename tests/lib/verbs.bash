@@ -8,5 +8,5 @@ verbs_of() {
 	for verb in $("$1" --help | sed -n '/^Verbs:/,/^$/s/^  \([a-z]*\) .*/\1/p'); do
 		[ "$verb" = help ] || "$1" "$verb" --help
 	done | cat - <("$1" --help) | sed -n 's/^\(usage:\|      \) //p' |
-	    grep -oE "^$1( [a-z]+)*" | sort -u
+	    grep -oE "^$1( [a-z]+)*" | grep -vx "$1 help" | sort -u
 }
