@@ -70,6 +70,35 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 	did failed failed 2 1
 }
 
+@test "after a registration, a step cannot read empty input in place of a withheld pipe" {
+	register_first='[ $# = 0 ] || sagarun on-rollback true'
+	write_plain "$register_first" 'echo text | timeout 60 sagarun step a -- cat'
+	fails_with 1 'add --stdin' sagarun run site -- ./job true
+	fails_with 0 'add --stdin' sagarun run site -- ./job
+	write_plain "$register_first" \
+	    'seq 2 | while read -r n; do sagarun step "$n" -- ./note "$n"; done'
+	sagarun run site -- ./job true
+	did 1 2
+}
+
+@test "on-rollback refuses a pipe or file that is meant for the undo's output, but not a log" {
+	write_plain 'register() { sagarun on-rollback ./note "$1"; }' 'eval "$1"'
+	for shell in bash dash; do
+		fails_with 1 "with '|' or '>'" sagarun run site -i "$shell" -- \
+		    "$shell" job 'sagarun on-rollback ls | cat; >changed'
+		[ ! -e changed ]
+		for line in 'sagarun on-rollback true >/dev/null' 'register a | cat' \
+		    'sagarun on-rollback true >log 2>&1' 'x=$(sagarun on-rollback true)' \
+		    'x=$(register b)' '{ echo start; register c; } >log'; do
+			CI=true run -0 sagarun run site -q -- "$shell" job "$line"
+			[ -z "$output" ]
+		done
+	done
+	line='sagarun on-rollback echo x >conf; true'
+	fails_with 1 'empties its file' sagarun run site -- bash job "$line"
+	CI=true fails_with 0 'empties its file' sagarun run site -- dash job "$line"
+}
+
 @test "an undo has the script's umask and exported functions, also after a crash" {
 	write_plain 'umask 077; restore() { echo secret >restored; }; export -f restore' \
 	    'sagarun on-rollback bash -c restore' 'eval "$1"'

@@ -126,7 +126,7 @@ int script_input_read(struct spool *spool, char ret_checksum[INPUT_CHECKSUM_SIZE
  */
 void script_input_warn(const struct saga_script *s);
 
-/* ---- own_input.c */
+/* ---- redirection.c */
 
 /*
  * Under a wrapper, returns true and fills in *ret if standard input was redirected for this verb
@@ -141,6 +141,11 @@ void own_input_finish(struct attempt_input *input, bool drains);
 bool own_input_exists(void);
 /* Returns true if the script has set up a pipe that is not used up, for this verb or for a loop. */
 bool own_input_is_possible(void);
+
+enum own_output { OUTPUT_IS_SHARED, OUTPUT_MAY_BE_OWN, OUTPUT_IS_OWN };
+
+/* Finds out whether standard output goes to a file or pipe that is meant for this verb alone. */
+enum own_output own_output_find(void);
 
 /* ---- shell.c: which shell runs a script. */
 

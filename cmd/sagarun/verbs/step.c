@@ -90,6 +90,10 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
 	else if (s->input != NULL)
 		json_add_bool(&whole, "x-stdin", true);
+	/* A script with only steps may rely on the empty input. */
+	if (s->input == NULL && channel_has_registry() && channel_has_registrations() &&
+	    own_input_is_possible())
+		json_add_bool(&whole, "x-piped", true);
 	buf_add_char(&whole, '}');
 	if (buf_ok(&whole, &e) < 0)
 		tool_fail(&e);

@@ -136,7 +136,7 @@ struct saga_step_def {
 	 */
 	const char *saved_variables;
 	mode_t umask;           /* For a registration, the script's umask. */
-	bool had_pipe;          /* The registration had a pipe as input, perhaps that of a loop. */
+	bool had_pipe;          /* The verb did not pass on its pipe, which may be a loop's. */
 	const char *const *env; /* If not NULL, this takes the place of the saga's `env`. */
 	enum saga_necessity necessity;
 	struct saga_command run;

@@ -410,15 +410,18 @@ static int reopen_step_input(const struct supervisor *w, struct err *e)
 }
 
 /*
- * An undo never gets the input of its registration.  If that input may have been meant for it, a
- * read has to fail, because psql and similar programs would succeed with empty input.
+ * If a pipe that may have been meant for the command is withheld, a read has to fail, because psql
+ * and similar programs would succeed with empty input.
  */
 static int open_command_input(const struct supervisor *w, int *ret, struct err *e)
 {
-	if (w->end.phase == SAGA_UNDO && supervisor_step_def(w)->had_pipe)
-		*ret = file_open(&io_os, AT_FDCWD, "/dev/null", O_WRONLY, 0, e);
-	else if (w->end.phase == SAGA_RUN && w->place->input != NULL)
+	const struct saga_step_def *d = supervisor_step_def(w);
+
+	if (w->end.phase == SAGA_RUN && w->place->input != NULL)
 		*ret = reopen_step_input(w, e);
+	else if (d->had_pipe &&
+	         w->end.phase == (saga_step_is_registration(d) ? SAGA_UNDO : SAGA_RUN))
+		*ret = file_open(&io_os, AT_FDCWD, "/dev/null", O_WRONLY, 0, e);
 	else
 		return 0;
 	return *ret < 0 ? -1 : 0;
