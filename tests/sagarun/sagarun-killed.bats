@@ -515,6 +515,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 
 @test "sagarun run: after a kill, rerunning a command with --recover leaves no saga unfinished" {
 	may_stay+='|/(saga-)?site-[0-9a-f]*\.[a-z]*$' # Each run has a random id.
+	may_stay+='|\.undo-files$' # After a kill that follows the commit, gc removes it.
 	world() { store; }
 	victim() {
 		sagarun run site --recover -- sagarun step a --undo 'bash work -a' -- bash work a

@@ -709,6 +709,8 @@ int sagarun_dismiss(struct opts *o)
 		          "'%s' was not begun by 'sagarun run NAME -- COMMAND'; use 'sagarun skip' "
 		          "or 'sagarun abort'",
 		          job.id);
+	/* An earlier call may have been killed before it removed the saved variables. */
+	undo_files_release(&job.store, &job.journal);
 	write_operator_record(&job.journal, (struct saga_record){.kind = SAGA_FINISHED}, why);
 	return close_job(&job, l, TOOL_OK);
 }
