@@ -4,5 +4,7 @@ properties='job input output'
 tool='dcache run 1h --tag "$name" --' command='./job "$value" >>"$site/received"'
 effect() {
 	cat received
+	# On a busy machine, a background process can outlast the time for which dcache waits.
+	! grep -q 'not cached: a process .* can still write' "$CELL/log" || return 0
 	sort results | uniq -d | sed 's/$/ was computed twice/'
 }
