@@ -81,22 +81,34 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 	did 1 2
 }
 
-@test "on-rollback refuses a pipe or file that is meant for the undo's output, but not a log" {
+@test "on-rollback warns in CI of a pipe or file for the undo's output, but not of a log" {
 	write_plain 'register() { sagarun on-rollback ./note "$1"; }' 'eval "$1"'
 	for shell in bash dash; do
-		fails_with 1 "with '|' or '>'" sagarun run site -i "$shell" -- \
-		    "$shell" job 'sagarun on-rollback ls | cat; >changed'
-		[ ! -e changed ]
+		for line in 'sagarun on-rollback ls | cat' 'sagarun on-rollback ls >conf; true'; do
+			CI=true fails_with 0 'takes effect now' \
+			    sagarun run site -- "$shell" job "$line"
+			run -0 sagarun run site -- "$shell" job "$line"
+			[ -z "$output" ]
+		done
 		for line in 'sagarun on-rollback true >/dev/null' 'register a | cat' \
-		    'sagarun on-rollback true >log 2>&1' 'x=$(sagarun on-rollback true)' \
-		    'x=$(register b)' '{ echo start; register c; } >log'; do
+		    'sagarun on-rollback true >log 2>&1' '{ echo start; register c; } >log'; do
 			CI=true run -0 sagarun run site -q -- "$shell" job "$line"
 			[ -z "$output" ]
 		done
 	done
-	line='sagarun on-rollback echo x >conf; true'
-	fails_with 1 'empties its file' sagarun run site -- bash job "$line"
-	CI=true fails_with 0 'empties its file' sagarun run site -- dash job "$line"
+}
+
+@test "a registration at the end of a redirected block is kept" {
+	for shell in bash dash; do
+		for end in '| tee log' '>log'; do
+			write_plain "(mkdir 'a b'; sagarun on-rollback rm -r 'a b') $end" \
+			    'exit "$1"'
+			run -1 sagarun run site -- "$shell" job 1
+			[ ! -e 'a b' ]
+			sagarun run site -- "$shell" job 0
+			rmdir 'a b'
+		done
+	done
 }
 
 @test "an undo has the script's umask and exported functions, also after a crash" {

@@ -9,16 +9,12 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "os/clock.h"
 #include "os/proc/proc_shell.h"
-#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "script/channel.h"
 #include "script/script.h"
 
-#define COMMAND_START_MS 1000
-#define POLL_MS          10
-#define IDLE_POLLS       10
+#define WRITER_START_MS 1000
 
 static bool has_other_file(pid_t pid, int fd, const struct stat *ours)
 {
@@ -34,38 +30,18 @@ static bool has_other_input(pid_t pid, const struct stat *ours)
 	return has_other_file(pid, STDIN_FILENO, ours);
 }
 
-/* The shell also has the read end of a pipeline's pipe, until it has started the next command. */
-static bool is_command_substitution(pid_t shell)
-{
-	const int64_t deadline_ns = wait_deadline_ms(COMMAND_START_MS);
-	char stat[PROC_STAT_MAX];
-	int idle_polls = 0;
-
-	while (proc_reads_output_of(shell, getpid())) {
-		if (idle_polls == IDLE_POLLS || clock_mono_ns() >= deadline_ns)
-			return true;
-		(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_MS), &(struct err){0});
-		proc_stat_read_pid(shell, stat);
-		idle_polls += *proc_stat_field(stat, PROC_STAT_STATE) == 'S';
-	}
-	return false;
-}
-
 /* Output that includes standard error is a log. */
-enum own_output own_output_find(void)
+bool own_output_is_possible(void)
 {
-	const pid_t shell = getppid();
 	struct stat st;
 
 	if (fstat(STDOUT_FILENO, &st) < 0 || !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode)) ||
 	    !has_other_file(channel_get_registry()->wrapper, STDOUT_FILENO, &st) ||
-	    !has_other_file(getpid(), STDERR_FILENO, &st) || !proc_is_shell(shell) ||
-	    is_command_substitution(shell))
-		return OUTPUT_IS_SHARED;
-	if (has_other_file(shell, STDOUT_FILENO, &st))
-		return OUTPUT_IS_OWN;
-	/* dash redirects its own output to a command's file, as it does for a whole block. */
-	return S_ISREG(st.st_mode) && st.st_size == 0 ? OUTPUT_MAY_BE_OWN : OUTPUT_IS_SHARED;
+	    !has_other_file(getpid(), STDERR_FILENO, &st) || !proc_is_shell(getppid()))
+		return false;
+	/* dash redirects its own output to a command's file, so an empty file is the only sign. */
+	return has_other_file(getppid(), STDOUT_FILENO, &st) ||
+	       (S_ISREG(st.st_mode) && st.st_size == 0);
 }
 
 static bool is_own_input(struct stat *ret)
@@ -108,7 +84,7 @@ bool own_input_take(struct attempt_input *ret)
 		return ret->fd >= 0;
 	}
 	/* Steps run one at a time, so an earlier step of the pipeline has to get the lock first. */
-	while (wait_readable(STDIN_FILENO, wait_deadline_ms(COMMAND_START_MS), &e) == 0 &&
+	while (wait_readable(STDIN_FILENO, wait_deadline_ms(WRITER_START_MS), &e) == 0 &&
 	       channel_has_callers())
 		;
 	channel_reserve_pipe(&st);

@@ -141,11 +141,11 @@ void own_input_finish(struct attempt_input *input, bool drains);
 bool own_input_exists(void);
 /* Returns true if the script has set up a pipe that is not used up, for this verb or for a loop. */
 bool own_input_is_possible(void);
-
-enum own_output { OUTPUT_IS_SHARED, OUTPUT_MAY_BE_OWN, OUTPUT_IS_OWN };
-
-/* Finds out whether standard output goes to a file or pipe that is meant for this verb alone. */
-enum own_output own_output_find(void);
+/*
+ * Returns true if standard output seems to be redirected for this verb alone.  The last command of
+ * a redirected subshell looks the same, so the result may only lead to advice.
+ */
+bool own_output_is_possible(void);
 
 /* ---- shell.c: which shell runs a script. */
 

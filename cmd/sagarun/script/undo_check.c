@@ -1,6 +1,5 @@
 #include "script/undo_check.h"
 
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,25 +7,9 @@
 #include "sagarun/call/missing.h"
 #include "sagarun/definition/shell_text.h"
 #include "sagarun/job/job_def.h"
-#include "script/channel.h"
 #include "tool/ci.h"
 
 #define SHELL_FORM "sh -euc 'CODE' sh ARGUMENT..."
-#define REDIRECTION_ADVICE                                                               \
-	"the shell applies them now, so '>' empties its file; put them into " SHELL_FORM \
-	", or add >/dev/null if they are not meant for the undo"
-
-/*
- * The shell ignores the status of a pipeline's first command.  It would make the change that has no
- * undo, although the run can no longer commit.
- */
-static _Noreturn void refuse_redirected_output(const char *program)
-{
-	tool_warn("cannot register '%s' with '|' or '>': " REDIRECTION_ADVICE, program);
-	channel_leave(RUN_FAILED);
-	(void)kill(getppid(), SIGTERM);
-	tool_exit(TOOL_USAGE);
-}
 
 void undo_check_command(char *const *command, const char *dir)
 {
@@ -51,8 +34,6 @@ void undo_check_command(char *const *command, const char *dir)
 		          "cannot register '%s' with input; pass the data as an argument or as a "
 		          "file's name, or add </dev/null if it is not meant for the undo",
 		          program);
-	if (own_output_find() == OUTPUT_IS_OWN)
-		refuse_redirected_output(program);
 }
 
 /*
@@ -92,8 +73,11 @@ void undo_check_advise(const struct saga_script *s, char *const *command)
 		          (int)name.len, name.p, s->step);
 	if (!ci_has_log())
 		return;
-	if (own_output_find() == OUTPUT_MAY_BE_OWN)
-		tool_warn("the undo '%s' cannot use '|' or '>': " REDIRECTION_ADVICE, s->step);
+	if (own_output_is_possible())
+		tool_warn("a '|' or '>' after the undo '%s' takes effect now, and not at a "
+		          "rollback; put it into " SHELL_FORM ", or add >/dev/null if it is not "
+		          "meant for the undo",
+		          s->step);
 	if (strcmp(command[0], "kill") == 0)
 		tool_warn("a rollback first stops the script's processes, and 'kill' then fails; "
 		          "omit this undo, or start the process with setsid");
