@@ -98,6 +98,16 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 	done
 }
 
+@test "the guide's pipeline restores files, and fails if its first command fails" {
+	line=$(grep -o 'sagarun on-rollback bash [^`]*' "$tests/../../docs/sagarun/README.md")
+	echo good >conf
+	write_plain 'old="$SAGA_UNDO_DIR/a b"; tar -cz conf >"$old"' "$line" 'echo bad >conf' false
+	run -1 sagarun run site -- ./job
+	[ "$(<conf)" = good ]
+	tar -cz conf | head -c -4 >truncated
+	old=truncated run ! bash -c "${line#sagarun on-rollback }"
+}
+
 @test "a registration at the end of a redirected block is kept" {
 	for shell in bash dash; do
 		for end in '| tee log' '>log'; do
