@@ -154,3 +154,76 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	[[ $output == *'--command -'* ]]
 	store_is_empty
 }
+
+define_stock() {
+	cat >a.jq <<-'END'
+		def init: 0; def evolve($e): . + $e.data.qty;
+		def decide: {type: "Received", data: .command};
+	END
+}
+
+# bats test_tags=quick
+@test "handle refuses events that its evolve cannot apply, so the stream stays usable" {
+	define_stock
+	exits_with 65 -i first -d qty=10
+	[[ $output == *'nothing was appended'*"'a.jq'"*"type 'Received'"*'cannot be added'* ]]
+	exits_with 65 --dry-run -d qty=10
+	exits_with 65 --init 1 -- echo '{"type":"Received","data":{"qty":"10"}}'
+	store_is_empty
+	evlog handle a -e a.jq -q -i first -d qty:=5
+	exits_with 65 -d qty=10
+	[ "$(evlog fold a -e a.jq)" = 5 ]
+}
+
+@test "handle refuses all events if evolve drops the last event, or its state is too deep" {
+	for body in 'if $e.data < 600 then . else empty end' \
+	    'reduce range($e.data / 9) as $i (0; [.])'; do
+		echo "def init: 0; def evolve(\$e): $body;" >a.jq
+		echo 'def decide: {type: "T", data: range(601)};' >>a.jq
+		exits_with 65
+		store_is_empty
+	done
+}
+
+# bats test_tags=quick
+@test "before the commit, evolve gets the ids, versions and attributes of the new events" {
+	fill a 1 2
+	evlog rm -q a
+	cat >a.jq <<-'END'
+		def init: 3;
+		def evolve($e): if $e.streamversion == "\(.)" and $e.id == "c:\(. - 3)"
+		    and $e.subject == "a" and $e.user == "u" and $e.time > "2" and $e.sequence > "0"
+		    then . + 1 else error($e) end;
+		def decide: {type: "A"}, {type: "B"};
+	END
+	evlog handle a -e a.jq -q -i c -m user=u
+	[ "$(evlog fold a -e a.jq)" = 5 ]
+}
+
+# bats test_tags=quick
+@test "handle does not apply a duplicate twice, unless its stream was deleted in between" {
+	cat >a.jq <<-'END'
+		def init: 0; def evolve($e): if . > 0 then error("exists") else 1 end;
+		def decide: {type: "Created", id: .command.id};
+	END
+	evlog handle a -e a.jq -q -d id=x
+	run -0 evlog handle a -e a.jq -d id=x
+	[ "$(jq .duplicate <<<"$output")" = true ]
+	evlog rm -q a
+	evlog handle a -e a.jq -q -d id=y
+	run -65 evlog handle a -e a.jq -d id=x
+}
+
+# bats test_tags=quick
+@test "after a conflict, the state does not include the events that were not committed" {
+	define_stock
+	cat >decide <<-'END'
+		#!/bin/sh
+		jq .state >>states
+		[ "$(wc -l <states)" -gt 2 ] || evlog append a -q -t Received -d qty:=1
+		echo '{"type":"Received","data":{"qty":100}}'
+	END
+	chmod +x decide
+	evlog handle a -e a.jq -q -- ./decide
+	[ "$(xargs <states)" = '0 1 2' ]
+}

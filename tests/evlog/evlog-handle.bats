@@ -401,7 +401,7 @@ no event'
 	appends a 2
 	PATH=$PWD/bin:$PATH handle a -q -- ./slow
 	[ "$(lines_in starts)" -eq 1 ]
-	[ "$(grep -o '"streamversion"' input | wc -l)" -eq 52 ]
+	[ "$(grep -o '"streamversion"' input | wc -l)" -eq 55 ] # 3 events are only tried.
 	[ "$(jq -r .version runs | paste -sd ' ')" = "49 50 51" ]
 }
 

@@ -138,34 +138,63 @@ static struct span generate_decided_event_id(struct handle *h, uint32_t n,
 	return (struct span){id, ID_UUID_LEN};
 }
 
-/* Builds the commit from DECIDE's events, and predicts the outcome for the handled record. */
-static void build_command_commit(struct handle *h, struct command_outcome *o)
+static bool is_event_stored(const struct handle *h, const struct event *ev)
+{
+	struct frame f;
+	struct err ignored;
+
+	return ev->id_given &&
+	       evlog_find_by_id(h->s, h->stream, ev->id, h->fold.seq, &f, &ignored) > 0;
+}
+
+/*
+ * Adds DECIDE's events to the commit, and checks that the evolve program can apply them.  A commit
+ * whose first event is a duplicate writes nothing, so its events must not be applied a second time.
+ */
+static void add_decided_events(struct handle *h, struct command_outcome *o)
 {
 	char id[FRAME_NAME_MAX + 1];
 	struct decide_cursor at = {0};
+	bool is_new = false;
 	struct event ev;
+	struct frame f;
 	struct err e;
 	int r;
 
-	commit_clear(h->commit);
-	*o = (struct command_outcome){
-	    .exists = h->fold.exists, .last = h->fold.version, .seq = h->fold.seq};
 	while ((r = decide_next_event(&h->decide, &h->decided, &at, &h->parser, &ev, &e)) > 0) {
-		if (o->count == 0)
-			ev.expect = handle_expected_version(h);
 		if (ev.id.len == 0) {
 			ev.id = generate_decided_event_id(h, o->count, id);
 			ev.id_given = h->id.len > 0;
 		}
+		if (o->count == 0) {
+			ev.expect = handle_expected_version(h);
+			is_new = !h->fold.exists || !is_event_stored(h, &ev);
+			if (evlog_next_version(h->s, h->stream, &o->first, &e) < 0)
+				tool_fail(&e);
+		}
 		if (commit_add(h->commit, h->s, &ev, &e) < 0)
 			tool_fail(&e);
+		f = evolve_make_frame(&ev, o->first + o->count, evlog_durable(h->s) + 1 + o->count,
+		                      clock_wall_ns());
+		if (is_new)
+			fold_try_event(&h->fold, &f);
 		o->count++;
 	}
 	if (r < 0)
 		tool_fail(&e);
+	if (is_new)
+		fold_end_try(&h->fold, buf_span(&h->state));
+}
+
+void handle_build_commit(struct handle *h, struct command_outcome *o)
+{
+	struct err e;
+
+	commit_clear(h->commit);
+	*o = (struct command_outcome){
+	    .exists = h->fold.exists, .last = h->fold.version, .seq = h->fold.seq};
+	add_decided_events(h, o);
 	if (o->count > 0) {
-		if (evlog_next_version(h->s, h->stream, &o->first, &e) < 0)
-			tool_fail(&e);
 		o->last = o->first + o->count - 1;
 		o->exists = true;
 	}
@@ -294,7 +323,6 @@ int handle_commit(struct handle *h, struct command_outcome *o)
 	struct commit_result r = {0};
 	struct err e;
 
-	build_command_commit(h, o);
 	if (commit_count(h->commit) == 0)
 		return 1;
 	/* Last check: once the commit has the writer lock, a signal cannot stop it. */

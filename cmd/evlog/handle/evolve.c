@@ -322,6 +322,21 @@ enum coproc_result evolve_end_event(struct evolve *v, struct err *e)
 	return flush_evolve_input(v, e);
 }
 
+struct frame evolve_make_frame(const struct event *ev, uint32_t version, uint64_t seq,
+                               int64_t time_ns)
+{
+	return (struct frame){.kind = FRAME_EVENT,
+	                      .flag = FRAME_PLAIN,
+	                      .version = version,
+	                      .seq = seq,
+	                      .time_ns = (uint64_t)time_ns,
+	                      .stream = ev->stream,
+	                      .type = ev->type,
+	                      .id = ev->id,
+	                      .attrs = ev->attrs,
+	                      .data = ev->data};
+}
+
 /*
  * Converts the program's error reply, {"sequence":"...","type":"...","error":"..."}, to an error in
  * *e.

@@ -15,6 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "evlog/event/model.h"
 #include "evlog/read/snapshot.h"
 #include "os/proc/jq.h"
 #include "program.h"
@@ -58,6 +59,10 @@ void evolve_set_state(struct evolve *v, struct span state);
  */
 struct buf *evolve_begin_event(struct evolve *v);
 enum coproc_result evolve_end_event(struct evolve *v, struct err *e);
+
+/* Returns the frame of an event that is not in a store.  It borrows the fields of the event. */
+struct frame evolve_make_frame(const struct event *ev, uint32_t version, uint64_t seq,
+                               int64_t time_ns);
 
 /*
  * Returns in *ret the state after all added events, as one line of JSON.  The line is borrowed

@@ -44,16 +44,8 @@ static bool check_example_evolve_result(struct spec *sp, enum coproc_result r, s
 static bool fold_example_event(struct spec *sp, const struct event *ev, struct buf *out)
 {
 	char id[6 + TEXT_U64_LEN];
-	struct frame f = {.kind = FRAME_EVENT,
-	                  .flag = FRAME_PLAIN,
-	                  .version = sp->version,
-	                  .seq = sp->version + 1,
-	                  .time_ns = (uint64_t)(BEGIN_NS + sp->version * CLOCK_NS_PER_SEC),
-	                  .stream = ev->stream,
-	                  .type = ev->type,
-	                  .id = ev->id,
-	                  .attrs = ev->attrs,
-	                  .data = ev->data};
+	struct frame f = evolve_make_frame(ev, sp->version, sp->version + 1,
+	                                   BEGIN_NS + sp->version * CLOCK_NS_PER_SEC);
 	struct err e;
 
 	if (f.id.len == 0) {

@@ -5,10 +5,12 @@
 
 #include "evlog.h"
 #include "evlog/read/removed.h"
+#include "evlog/read/retain.h"
 #include "handle.h"
 #include "os/clock.h"
 #include "read/read.h"
 #include "store_option.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "util.h"
@@ -174,6 +176,13 @@ static _Noreturn void exit_with_stream_gap(const struct fold *f, uint32_t to)
 	          (int)f->stream.len, f->stream.p, f->next, to);
 }
 
+static enum coproc_result send_event_to_evolve(struct fold *f, const struct frame *ev,
+                                               struct err *e)
+{
+	event_put_json(evolve_begin_event(f->evolve), &f->writer, ev);
+	return evolve_end_event(f->evolve, e);
+}
+
 /* Passes one event to the evolve program.  Returns false if the event is missing. */
 static bool fold_one_event(struct fold *f, uint64_t seq)
 {
@@ -186,8 +195,7 @@ static bool fold_one_event(struct fold *f, uint64_t seq)
 	if (r == 0)
 		return false;
 	progress_at(ev.version);
-	event_put_json(evolve_begin_event(f->evolve), &f->writer, &ev);
-	exit_if_evolve_failed(f, evolve_end_event(f->evolve, &e), &e);
+	exit_if_evolve_failed(f, send_event_to_evolve(f, &ev, &e), &e);
 	return true;
 }
 
@@ -219,24 +227,45 @@ static bool fold_events_up_to(struct fold *f, uint32_t last, uint64_t end)
 	return true;
 }
 
-/* A stream that starts after a deletion is complete, but a stream that a rule has cut is not. */
-static void warn_of_hidden_start(const struct fold *f, uint64_t end)
-{
-	struct hidden hidden;
-	struct frame ev;
-	struct err ignored;
+#define HIDDEN_START_WARNING                                                                   \
+	"stream '%.*s': a retention rule hides the versions before %u, so the state does not " \
+	"include them; remove the rule if '%s' needs all events"
 
-	if (f->key.first == 0 || evlog_get_hidden(f->s, f->stream, end, &hidden, &ignored) < 0)
+/*
+ * A stream that starts after a deletion is complete, but a stream that a rule has cut is not.  A
+ * decision on such a stream may be wrong, so its warning is repeated on a terminal or in CI.
+ */
+static void warn_of_missing_start(struct fold *f, uint64_t end)
+{
+	const bool always_warns = f->spec->is_for_decision && ci_has_log();
+	const char *file = f->spec->evolve.file;
+	struct hidden hidden;
+	struct frame oldest;
+	struct err ignored;
+	int is_compacted;
+	bool is_hidden;
+
+	if (f->key.first == 0 || f->has_warned ||
+	    evlog_get_hidden(f->s, f->stream, end, &hidden, &ignored) < 0 ||
+	    evlog_get(f->s, f->seq, &oldest, &ignored) <= 0)
 		return;
-	if (hidden.below < f->key.first &&
-	    (hidden.old == 0 || evlog_get(f->s, f->seq, &ev, &ignored) <= 0 ||
-	     (evlog_seek_oldest(f->s, &ev, &ignored) <= 0 && ev.seq > hidden.old)))
-		return;
-	warn_once(warning_store_of(f->s),
-	          (struct span){(const char *)f->key.program, sizeof(f->key.program)},
-	          "stream '%.*s': a retention rule hides the versions before %u, so the state does "
-	          "not include them; remove the rule if '%s' needs all events",
-	          (int)f->stream.len, f->stream.p, f->key.first, f->spec->evolve.file);
+	is_compacted = evlog_seek_oldest(f->s, &oldest, &ignored);
+	is_hidden = hidden.below >= f->key.first ||
+	            (hidden.old > 0 && (is_compacted > 0 || oldest.seq <= hidden.old));
+	f->has_warned = true;
+	/* Compaction also removes the deletion that precedes a stream which was created again. */
+	if (always_warns && oldest.version == f->key.first && evlog_ever_had_rule(f->s, f->stream))
+		tool_warn("stream '%.*s': compaction has removed the versions before %u, so the "
+		          "state does not include them; check that '%s' does not need them",
+		          (int)f->stream.len, f->stream.p, f->key.first, file);
+	else if (always_warns && is_hidden)
+		tool_warn(HIDDEN_START_WARNING, (int)f->stream.len, f->stream.p, f->key.first,
+		          file);
+	else if (is_hidden)
+		warn_once(warning_store_of(f->s),
+		          (struct span){(const char *)f->key.program, sizeof(f->key.program)},
+		          HIDDEN_START_WARNING, (int)f->stream.len, f->stream.p, f->key.first,
+		          file);
 }
 
 void fold_update(struct fold *f, uint32_t up_to)
@@ -267,7 +296,7 @@ void fold_update(struct fold *f, uint32_t up_to)
 			restart_fold(f, last, end);
 		}
 	} while (!fold_events_up_to(f, last, end));
-	warn_of_hidden_start(f, end);
+	warn_of_missing_start(f, end);
 }
 
 /*
@@ -298,6 +327,31 @@ struct span fold_state(struct fold *f)
 	exit_if_evolve_failed(f, evolve_state(f->evolve, &state, &e), &e);
 	save_snapshot_if_due(f, state);
 	return state;
+}
+
+/* ---- Events that are not in the store yet. */
+
+static void exit_if_try_failed(const struct fold *f, enum coproc_result r, struct err *e)
+{
+	if (r == COPROC_FAILED && e->code == EBADMSG)
+		err_wrap(e, "nothing was appended, because evolve fails for the new events");
+	exit_if_evolve_failed(f, r, e);
+}
+
+void fold_try_event(struct fold *f, const struct frame *ev)
+{
+	struct err e;
+
+	exit_if_try_failed(f, send_event_to_evolve(f, ev, &e), &e);
+}
+
+void fold_end_try(struct fold *f, struct span state)
+{
+	struct span new_state;
+	struct err e;
+
+	exit_if_try_failed(f, evolve_state(f->evolve, &new_state, &e), &e);
+	evolve_set_state(f->evolve, state);
 }
 
 /* ---- evlog fold */

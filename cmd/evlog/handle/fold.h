@@ -26,6 +26,7 @@ struct fold_spec {
 	struct evolve *opened;
 	/* Save a snapshot after folding this many events.  0 disables both saving and loading. */
 	uint64_t snapshot_every;
+	bool is_for_decision; /* The state is the input of a command handler. */
 	/* private: */
 	struct buf init;
 };
@@ -53,8 +54,9 @@ struct fold {
 	struct snapshot_key key;
 	bool uses_snapshots; /* Snapshots may be loaded and saved. */
 	bool begun;
-	uint32_t next; /* The next version to fold. */
-	uint32_t base; /* The first version folded since the start or the last snapshot. */
+	bool has_warned; /* A warning about removed events has been printed. */
+	uint32_t next;   /* The next version to fold. */
+	uint32_t base;   /* The first version folded since the start or the last snapshot. */
 	struct seqs seqs;
 };
 
@@ -70,5 +72,13 @@ void fold_update(struct fold *f, uint32_t up_to);
  * due.
  */
 struct span fold_state(struct fold *f);
+
+/*
+ * These functions check that the program can apply events that are about to be appended.  Pass each
+ * event to fold_try_event(), and then call fold_end_try() with a copy of the result of
+ * fold_state().  The fold returns to that state, so that it can be updated after a conflict.
+ */
+void fold_try_event(struct fold *f, const struct frame *ev);
+void fold_end_try(struct fold *f, struct span state);
 
 #endif

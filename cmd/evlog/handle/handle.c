@@ -198,15 +198,6 @@ static void warn_of_script_in_command(const struct handle *h, char *const *argv,
 
 static int print_dry_run_events(struct handle *h)
 {
-	struct decide_cursor at = {0};
-	struct event ev;
-	struct err e;
-	int r;
-
-	while ((r = decide_next_event(&h->decide, &h->decided, &at, &h->parser, &ev, &e)) > 0)
-		;
-	if (r < 0)
-		tool_fail(&e);
 	tool_show(h->decided.lines.data, h->decided.lines.len);
 	if (h->decided.lines.len > 0 && h->decided.lines.data[h->decided.lines.len - 1] != '\n')
 		tool_print("\n");
@@ -222,6 +213,9 @@ static void build_decide_input(struct handle *h, struct span state)
 {
 	struct expect at = handle_expected_version(h);
 
+	buf_clear(&h->state);
+	buf_add(&h->state, state.p, state.len);
+	out_check_memory(&h->state);
 	buf_clear(&h->line);
 	decide_put_input(&h->line, h->stream, &at, state, buf_span(&h->command));
 	out_check_memory(&h->line);
@@ -268,6 +262,7 @@ static int attempt_command(struct handle *h)
 		tool_die(h->decided.exit, &h->decided.e);
 	if (h->decided.what == DECIDE_REJECTED)
 		return STATUS_REJECTED;
+	handle_build_commit(h, &o);
 	if (h->dry_run)
 		return print_dry_run_events(h);
 	return handle_commit(h, &o) > 0 ? handle_print_receipt(h, &o) : ATTEMPT_CONFLICT;
@@ -332,6 +327,7 @@ static void close_command_handler(struct handle *h)
 	status_done(&h->status);
 	commit_free(h->commit);
 	buf_done(&h->command);
+	buf_done(&h->state);
 	buf_done(&h->line);
 	buf_done(&h->env);
 	evlog_close(h->s);
@@ -346,6 +342,7 @@ int handle_run(struct opts *o)
 	h->retry.for_ns = RETRY_FOR_NS;
 	h->status = STATUS_NONE;
 	fold_spec_init(&h->spec);
+	h->spec.is_for_decision = true;
 	h->spec.evolve.sig = &h->sig;
 	parse_handle_command_line(h, o);
 	open_store_and_init_handle(h);

@@ -29,7 +29,8 @@ struct handle {
 	struct decide_spec decide;
 	struct decide_result decided;
 	struct buf env;
-	struct buf line; /* The input line for DECIDE. */
+	struct buf state; /* The folded state, on which DECIDE decides. */
+	struct buf line;  /* The input line for DECIDE. */
 	uint32_t tries;
 
 	struct span id;         /* The command's id (-i), or empty if it has none. */
@@ -47,7 +48,13 @@ struct handle {
 struct expect handle_expected_version(const struct handle *h);
 
 /*
- * Commits the events that DECIDE printed.  Returns 1 with the outcome in *o if the events are
+ * Builds the commit from the events that DECIDE printed, and predicts the outcome.  Exits if an
+ * event is invalid, or if the evolve program cannot apply it.
+ */
+void handle_build_commit(struct handle *h, struct command_outcome *o);
+
+/*
+ * Commits the result of handle_build_commit().  Returns 1 with the outcome in *o if the events are
  * durable, which includes the case that another process has executed the same command.  Returns 0
  * if other events were written first and the caller should make another attempt.
  */

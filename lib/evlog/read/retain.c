@@ -136,10 +136,13 @@ static int load_retain_rules(struct evlog *s, struct frame *f, struct rules *r, 
 	}
 	buf_done(&selector);
 	for (size_t i = 0; i < r->count; i++)
-		if (has_limit(&r->v[i].rule))
-			r->v[kept++] = r->v[i];
-		else
-			free(r->v[i].text);
+		if (has_limit(&r->v[i].rule)) {
+			const struct cached_rule rule = r->v[i];
+
+			r->v[i] = r->v[kept];
+			r->v[kept++] = rule;
+		}
+	r->cancelled = r->count - kept;
 	r->count = kept;
 	return found;
 }
@@ -268,6 +271,17 @@ int evlog_each_rule(struct evlog *s, retain_fn *fn, void *arg, struct err *e)
 	for (size_t i = 0; r == 0 && i < s->rules.count; i++)
 		r = fn(&s->rules.v[i].rule, arg, e);
 	return r < 0 ? -1 : 0;
+}
+
+bool evlog_ever_had_rule(struct evlog *s, struct span stream)
+{
+	struct err ignored;
+
+	if (refresh_retain_rules(s, UINT64_MAX, &ignored) == 0)
+		for (size_t i = 0; i < s->rules.count + s->rules.cancelled; i++)
+			if (retain_rule_matches(&s->rules.v[i].rule, stream))
+				return true;
+	return false;
 }
 
 void evlog_each_wider_rule(const struct evlog *s, const struct retain_rule *narrow,

@@ -58,6 +58,9 @@ enum retain_conflict retain_find_conflict(const struct retain_rule *wide,
 typedef int retain_fn(const struct retain_rule *rule, void *arg, struct err *e);
 int evlog_each_rule(struct evlog *s, retain_fn *fn, void *arg, struct err *e);
 
+/* Returns true if a rule matches the stream, even if that rule has been cancelled. */
+bool evlog_ever_had_rule(struct evlog *s, struct span stream);
+
 /* Visits the rules that cover a rule's streams.  It is for callbacks of evlog_each_rule(). */
 typedef void retain_pair_fn(const struct retain_rule *wide, const struct retain_rule *narrow);
 void evlog_each_wider_rule(const struct evlog *s, const struct retain_rule *narrow,

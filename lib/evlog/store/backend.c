@@ -48,7 +48,7 @@ struct evlog *evlog_open(const char *path, const struct evlog_config *cfg, struc
 
 void rules_drop(struct rules *r)
 {
-	for (size_t i = 0; i < r->count; i++)
+	for (size_t i = 0; i < r->count + r->cancelled; i++)
 		free(r->v[i].text);
 	free(r->v);
 	*r = (struct rules){0};

@@ -99,8 +99,8 @@ struct cached_rule {
 
 /* The retention rules that are in force as of the store's sequence `seen`. */
 struct rules {
-	struct cached_rule *v;
-	size_t count;
+	struct cached_rule *v; /* The rules in force, followed by the cancelled rules. */
+	size_t count, cancelled;
 	uint64_t seen;
 	/* Sequence of the newest event in RETAIN_STREAM, or 0 if that stream does not exist. */
 	uint64_t head;
