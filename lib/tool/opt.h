@@ -258,6 +258,11 @@ void opts_need_command(const struct opts *o);
 uint64_t opts_u64(const struct opts *o, uint64_t min, uint64_t max);
 int64_t opts_duration_ns(const struct opts *o);
 /*
+ * Parses the age at which data is removed.  Such ages are usually days, so a bare number causes a
+ * warning on a terminal or in CI.
+ */
+int64_t opts_removal_age_ns(const struct opts *o);
+/*
  * Returns the word after the option returned last if it is a duration with a unit, and otherwise
  * NULL.  After an option without a required argument, that word becomes an operand.
  */

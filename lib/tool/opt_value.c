@@ -6,6 +6,7 @@
 
 #include "base/text.h"
 #include "os/proc/sig.h"
+#include "tool/ci.h"
 #include "tool/opt.h"
 #include "tool/spelling.h"
 
@@ -51,14 +52,28 @@ int64_t opts_duration_ns(const struct opts *o)
 	return (int64_t)value;
 }
 
+static bool has_time_unit(const char *word)
+{
+	return word[strspn(word, "0123456789.")] != '\0';
+}
+
+int64_t opts_removal_age_ns(const struct opts *o)
+{
+	const int64_t age = opts_duration_ns(o);
+
+	if (age > 0 && !has_time_unit(o->arg) && ci_has_log())
+		tool_warn("the age '%s' means %s seconds; for days, write '%sd'", o->arg, o->arg,
+		          o->arg);
+	return age;
+}
+
 const char *opts_peek_duration(const struct opts *o)
 {
 	const char *word = optind < o->argc ? o->argv[optind] : "";
-	const bool has_unit = word[strspn(word, "0123456789.")] != '\0';
 	struct err ignored;
 	uint64_t ns;
 
-	return has_unit && text_duration_ns(word, &ns, &ignored) == 0 ? word : NULL;
+	return has_time_unit(word) && text_duration_ns(word, &ns, &ignored) == 0 ? word : NULL;
 }
 
 int opts_signal(const struct opts *o)

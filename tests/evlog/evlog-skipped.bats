@@ -187,6 +187,38 @@ project_both() {
 	warns 'rule hides' evlog handle a -e count.jq --init 1 -- true
 }
 
+# bats test_tags=quick
+@test "in CI, every decision on a stream with hidden or removed events warns" {
+	fill b 1 5
+	fill c 1 5
+	evlog rm -q c
+	fill c 6 7
+	evlog retain a --max-count 2
+	evlog retain b --max-count 2
+	for stream in a b a; do
+		CI=true warns "'$stream': a retention rule" evlog handle $stream -e count.jq -- true
+	done
+	CI=true is_silent evlog handle c -e count.jq -- true
+	evlog compact -q
+	evlog retain a --none
+	for stream in a b a; do
+		CI=true warns "'$stream': compaction" evlog handle $stream -e count.jq -- true
+	done
+	CI=true is_silent evlog handle c -e count.jq -- true
+	is_silent evlog handle a -e count.jq -- true
+}
+
+@test "in CI, an age without a unit causes a warning if it decides what is removed" {
+	export SAGARUN_STORE=$PWD/sagas SAGARUN_KEYS=$PWD/keys
+	sagarun run first -- true
+	CI=true warns "'90' means 90 seconds" evlog retain a --max-age 90
+	CI=true warns "write '30d'" sagarun gc --older 30
+	CI=true warns "write '7d'" sagarun work --drain --keep 7 queue -- true
+	CI=true is_silent evlog retain a --max-age 90s
+	CI=true is_silent sagarun gc --older 0
+	is_silent evlog retain a --max-age 90
+}
+
 @test "handle warns if 'sh SCRIPT' causes the script's name to be taken as command data" {
 	printf '#!/bin/sh\njq -c "{type: \\"T\\", data: .command}"\n' >add
 	echo 'echo "{\"type\":\"T\",\"data\":$1}"' >by-argument

@@ -164,7 +164,7 @@ static void parse_retention_limit(struct retain *r, const struct opts *o, int id
 	r->sets = true;
 	switch (id) {
 	case OPT_MAX_AGE:
-		r->rule.max_age_ns = (uint64_t)opts_duration_ns(o);
+		r->rule.max_age_ns = (uint64_t)opts_removal_age_ns(o);
 		r->rule.max_age = span_str(o->arg);
 		break;
 	case OPT_MAX_COUNT:

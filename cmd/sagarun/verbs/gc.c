@@ -197,7 +197,7 @@ int sagarun_gc(struct opts *o)
 		else if (id == OPT_LOST_STORE)
 			lost_store = o->arg;
 		else
-			older_ns = opts_duration_ns(o);
+			older_ns = opts_removal_age_ns(o);
 	opts_need(o, 0, 0, NULL);
 	saga_store_open(&store, store_url, false);
 	status = remove_all_old_sagas(&store, evlog_clock_ns(store.log) - older_ns, lost_store);

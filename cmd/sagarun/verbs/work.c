@@ -85,7 +85,7 @@ static void parse_work_option(struct worker *w, struct work_command_line *c, con
 		w->drains = true;
 		break;
 	case OPT_KEEP:
-		w->keep_ns = opts_duration_ns(o);
+		w->keep_ns = opts_removal_age_ns(o);
 		break;
 	case OPT_TTL:
 		w->ttl_ns = opts_duration_ns(o);
