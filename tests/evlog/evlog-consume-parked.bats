@@ -302,3 +302,34 @@ use_saga_recipe() {
 	wait_for 60 replay -w 0 -E 0
 	handled_are 1 2 3 4
 }
+
+# bats test_tags=quick
+@test "--parked: in CI, a warning names each event that a later event or a deletion has overtaken" {
+	echo 5 | evlog append order-1 -q -t T
+	echo 6 | evlog append order-4 -q -t T
+	park_all
+	echo 7 | evlog append order-1 -q -t T
+	evlog rm -q order-2
+	evlog consume mail -- ./handler
+	echo 9 | evlog append order-3 -q -t T
+	rm handled
+	CI=true run -0 --separate-stderr replay
+	handled_are 1 2 3 4 5 6
+	[ ${#stderr_lines[@]} = 3 ]
+	[[ ${stderr_lines[0]} == *"sequence 1 of stream 'order-1'"*'later sequence '[1-9]* ]]
+	[[ ${stderr_lines[1]} == *"sequence 2 "*"deletion of its stream 'order-2'"* ]]
+	[[ ${stderr_lines[2]} == *"sequence 5 of stream 'order-1'"* ]]
+}
+
+@test "--parked: an event is overtaken by a successful retry, and cron gets no warning" {
+	echo 5 | evlog append order-1 -q -t T
+	park_all
+	fail_on 1
+	CI=true run -65 replay
+	[[ $output != *'later sequence'* ]]
+	run -65 replay
+	[[ $output != *'later sequence'* ]]
+	fail_on 1 75
+	CI=true run -65 replay --max-tries 2
+	[ "$(grep -c 'sequence 1 .* later sequence 5;' <<<"$output")" = 1 ]
+}

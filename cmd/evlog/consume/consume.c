@@ -335,6 +335,8 @@ int consume_handle_reply(struct consumer *c, const struct feed_batch *b,
 	struct err e;
 
 	*ret_again = false;
+	if (c->is_replay && cursor_state(c->cursor)->tries == 0)
+		replay_warn_if_overtaken(&c->replay, b);
 	switch (a->verdict) {
 	case VERDICT_OK:
 		if (c->is_replay && replay_note_success(&c->replay, b, &e) < 0)
@@ -450,6 +452,7 @@ static int replay_with_cursor(struct consumer *c)
 		restore_default_signals(c);
 	cursor_close(c->cursor);
 	c->cursor = claim_lock_cursor(c->s, &wait, &c->claim.id, &is_new);
+	c->replay.position = cursor_state(c->cursor)->sequence;
 	*cursor_state(c->cursor) = (struct cursor_state){0};
 	return consume_from_cursor(c);
 }

@@ -7,9 +7,12 @@
 #include "evlog/write/append.h"
 #include "os/clock.h"
 #include "park.h"
+#include "tool/ci.h"
 #include "tool/tool.h"
 
-#define DONE_SUFFIX "@done"
+#define DONE_SUFFIX      "@done"
+/* Without this limit, the warnings for one stream's parked events would take quadratic time. */
+#define LATER_EVENTS_MAX 1000u
 
 struct rewrite {
 	struct parked_replay *replay;
@@ -27,6 +30,51 @@ int replay_note_success(const struct parked_replay *r, const struct feed_batch *
 
 	snprintf(name, sizeof(name), "%s" DONE_SUFFIX, r->id.name);
 	return park_events(r->s, &note, b, 0, b->count, e);
+}
+
+/* Returns the sequence of the stream's newest event that the consumer has processed, or 0. */
+static uint64_t find_last_processed(const struct parked_replay *r, struct span stream,
+                                    uint32_t from, uint32_t to)
+{
+	struct seqs later = {0};
+	struct err ignored;
+	uint64_t found = 0;
+
+	if (to - from >= LATER_EVENTS_MAX)
+		from = to - LATER_EVENTS_MAX + 1;
+	if (evlog_stream_seqs(r->s, stream, from, to, r->position, &later, &ignored) == 0)
+		for (size_t i = later.len; found == 0 && i-- > 0;)
+			if (!seqs_has(&r->events, later.v[i]))
+				found = later.v[i];
+	seqs_done(&later);
+	return found;
+}
+
+void replay_warn_if_overtaken(const struct parked_replay *r, const struct feed_batch *b)
+{
+	const struct span stream = feed_stream(b, 0);
+	const uint64_t seq = b->events[0].seq;
+	struct frame ev, head;
+	struct err ignored;
+	uint64_t later = 0;
+	int exists;
+
+	if (!ci_has_log() || evlog_get(r->s, seq, &ev, &ignored) <= 0)
+		return;
+	exists = evlog_stream_head(r->s, stream, evlog_durable(r->s), &head, &ignored);
+	if (exists > 0 && r->position > seq) {
+		exists = evlog_stream_head(r->s, stream, r->position, &head, &ignored);
+		if (exists > 0 && head.version > ev.version)
+			later = find_last_processed(r, stream, ev.version + 1, head.version);
+	}
+	if (exists == 0 && ev.kind != FRAME_DELETED)
+		tool_warn("sequence %ju was retried after the deletion of its stream '%.*s'; check "
+		          "that it has not restored deleted data",
+		          (uintmax_t)seq, (int)stream.len, stream.p);
+	else if (later > 0)
+		tool_warn("sequence %ju of stream '%.*s' was retried after the later sequence %ju; "
+		          "check that it has not overwritten newer data",
+		          (uintmax_t)seq, (int)stream.len, stream.p, (uintmax_t)later);
 }
 
 /* Deletes the stream if it exists.  The commit will fail if the stream has grown meanwhile. */

@@ -16,11 +16,18 @@ struct parked_replay {
 	struct cursor_id id;
 	/* The sorted sequences of the parked events, or of the member's share of them. */
 	struct seqs events;
+	uint64_t position;    /* The sequence up to which the consumer has processed events. */
 	bool has_lost_events; /* A record referred to an event that is no longer in the store. */
 };
 
 /* Notes durably that the events of a batch have been processed. */
 int replay_note_success(const struct parked_replay *r, const struct feed_batch *b, struct err *e);
+
+/*
+ * Warns, on a terminal or in CI, if the consumer has processed a later event of the same stream
+ * before this parked event, or if the stream has been deleted.
+ */
+void replay_warn_if_overtaken(const struct parked_replay *r, const struct feed_batch *b);
 
 /* Clears the records of processed and removed events, and lists the other events in r->events. */
 int replay_update_records(struct parked_replay *r, struct err *e);
