@@ -128,18 +128,20 @@ int pg_open_part(struct pg *pg, const struct pg_part *part, bool create, int64_t
 int pg_describe_server(struct pg *pg, struct pg_server *ret, int64_t deadline_ns, struct err *e)
 {
 	struct pg_query q = {
-	    .sql = "select split_part(current_setting('server_version'), ' ', 1),"
-		   " (extract(epoch from clock_timestamp()) * 1e6)::bigint, pg_backend_pid(),"
-		   " current_setting('fsync')::bool and current_setting('full_page_writes')::bool,"
-		   " sync.needed > 0,"
-		   " (select count(*) from pg_stat_replication"
-		   "  where sync.needed > 0"
-		   /* A backup or a logical subscriber cannot be promoted. */
-		   "  or application_name <> 'pg_basebackup' and not exists ("
-		   "   select from pg_replication_slots"
-		   "   where active_pid = pid and slot_type = 'logical')),"
-		   " " PG_IS_ACCEPTED("async-standby") ", sync.needed, sync.connected"
-						       " from " SYNC_STANDBYS_SQL " sync",
+	    .sql =
+		"select split_part(current_setting('server_version'), ' ', 1),"
+		" (extract(epoch from clock_timestamp()) * 1e6)::bigint, pg_backend_pid(),"
+		" current_setting('fsync')::bool and current_setting('full_page_writes')::bool"
+		" or " PG_IS_ACCEPTED(
+		    "fsync") ", sync.needed > 0,"
+			     " (select count(*) from pg_stat_replication"
+			     "  where sync.needed > 0"
+			     /* A backup or a logical subscriber cannot be promoted. */
+			     "  or application_name <> 'pg_basebackup' and not exists ("
+			     "   select from pg_replication_slots"
+			     "   where active_pid = pid and slot_type = 'logical')),"
+			     " " PG_IS_ACCEPTED("async-standby") ", sync.needed, sync.connected"
+								 " from " SYNC_STANDBYS_SQL " sync",
 	    .deadline_ns = deadline_ns};
 	const int r = pg_run(pg, &q, e);
 

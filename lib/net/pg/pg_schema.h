@@ -40,7 +40,7 @@ struct pg_server {
 	char version[32];
 	int64_t now_ns;
 	bool is_pooled;
-	bool has_fsync;          /* The settings fsync and full_page_writes are on. */
+	bool has_fsync;          /* fsync and full_page_writes are on, or need not be. */
 	bool has_sync_standby;   /* The setting synchronous_standby_names is not empty. */
 	bool is_async_accepted;  /* The operator has accepted asynchronous standbys. */
 	unsigned standbys;       /* Number of connected standbys. */

@@ -36,6 +36,15 @@ configure() {
 	configure fsync off
 }
 
+@test "a comment on the database accepts fsync=off, for a server whose storage is durable" {
+	run -1 dlock doctor
+	sql -c "comment on database shop is 'shoal: accept async-standby; shoal: accept fsync'"
+	run -0 shoal doctor
+	run -0 dlock doctor
+	sql -c 'comment on database shop is null'
+	server_ids_are postgresql/fsync
+}
+
 @test "an asynchronous standby and a missing synchronous standby are problems" {
 	mkdir wal
 	"$POSTGRES_BIN/pg_receivewal" -h 127.0.0.1 -p "$POSTGRES_PORT" -U postgres -D wal \
