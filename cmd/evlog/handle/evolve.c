@@ -164,6 +164,14 @@ static enum coproc_result start_evolve_process(struct evolve *v, struct err *e)
 	return COPROC_READY;
 }
 
+void evolve_start_early(struct evolve *v)
+{
+	struct err ignored;
+
+	if (!v->running)
+		(void)start_evolve_process(v, &ignored);
+}
+
 static int64_t evolve_deadline(const struct evolve *v)
 {
 	return wait_deadline_ms(v->spec.timeout_ms);

@@ -48,6 +48,9 @@ const struct program *evolve_program(const struct evolve *v);
  */
 bool evolve_hash(const struct evolve *v, unsigned char ret[SNAPSHOT_PROGRAM_LEN]);
 
+/* Starts jq before it is needed.  If that fails, the next use reports the error. */
+void evolve_start_early(struct evolve *v);
+
 /* Returns the fold to the initial state. */
 void evolve_reset(struct evolve *v);
 /* Replaces the state of the fold, for example with a snapshot. */

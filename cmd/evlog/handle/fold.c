@@ -326,6 +326,9 @@ struct span fold_state(struct fold *f)
 
 	exit_if_evolve_failed(f, evolve_state(f->evolve, &state, &e), &e);
 	save_snapshot_if_due(f, state);
+	/* A state from --init or a snapshot needs no jq, but the handler's events will. */
+	if (f->spec->is_for_decision)
+		evolve_start_early(f->evolve);
 	return state;
 }
 
