@@ -137,6 +137,21 @@ as_cron() {
 	[[ $output == *'Unix line ends'* && $output != *'replace it'* ]]
 }
 
+@test "a crontab whose lines end in bare carriage returns gets a warning" {
+	local first
+	for first in '# nightly' MAILTO=ops '' '@daily first' '@daily mail ops%text'; do
+		printf '%s\r@daily backup\r' "$first" >table
+		run -0 --separate-stderr vigil crontab table
+		[[ $stderr == *'table:1: '*'carriage return'*'Unix line ends'* ]]
+		run -0 --separate-stderr vigil crontab --wrap table
+		[[ $stderr == *'table:1: '*'carriage return'*'Unix line ends'* ]]
+	done
+	# A carriage return at the end of a comment hides no job.
+	printf '# nightly\r\n@daily backup\n' >table
+	run -0 --separate-stderr vigil crontab --wrap table
+	[[ $output == $'# nightly\r\n@daily '*'vigil run '* && $stderr != *carriage* ]]
+}
+
 @test "a check whose alerts are neither mailed nor sent gets a warning" {
 	warnings() { vigil crontab - 2>&1 <<<"$1" | grep -c 'not mailed' || :; }
 	[ "$(warnings '* * * * * vigil check >/dev/null 2>&1')" = 1 ]

@@ -2,6 +2,7 @@
  * cron_wrap: proposes names for the jobs of a host, and adds vigil run to the lines of a crontab.
  */
 
+#include <ctype.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -130,6 +131,17 @@ static int wrap_job_line(struct buf *b, const struct crontab *c, const struct cr
 	return crontab_wrap(b, line, &how, e);
 }
 
+/*
+ * Returns true if text follows a carriage return.  To cron, a file with such line ends is a single
+ * line, which is often a comment or a setting.
+ */
+static bool has_bare_carriage_return(struct span line)
+{
+	while (line.len > 0 && isspace((unsigned char)line.p[line.len - 1]))
+		line.len--;
+	return shell_find_text(line, "\r") != NULL;
+}
+
 void cron_warn_if_failure_hidden(const struct cron_table *t, const struct crontab *c,
                                  const struct crontab_line *line, const char *name)
 {
@@ -152,6 +164,10 @@ void cron_warn_if_failure_hidden(const struct cron_table *t, const struct cronta
 		tool_warn(
 		    "%s:%zu: the command has a carriage return; save the file with Unix line ends",
 		    t->where, line->number);
+	} else if (has_bare_carriage_return(line->text)) {
+		tool_warn("%s:%zu: cron does not end a line at a carriage return, and runs no job "
+		          "that follows it; save the file with Unix line ends",
+		          t->where, line->number);
 	} else if (line->input.len > 0 && shell_has_any(line->text, " +% +'% +\"% ")) {
 		tool_warn("%s:%zu: cron ends the command at the first '%%'; put a backslash before "
 		          "each '%%'",
