@@ -25,6 +25,7 @@ enum long_option {
 	OPT_ACCEPT = OPT_LONG + 1,
 	OPT_AFTER,
 	OPT_ALL,
+	OPT_ARRAY,
 	OPT_AT,
 	OPT_ATOMIC,
 	OPT_BATCH,

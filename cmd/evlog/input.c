@@ -18,14 +18,49 @@
 
 #define BLOCK_SIZE (256u << 10)
 
+struct origin input_origin(const struct input *in)
+{
+	return (struct origin){in->file, in->line, in->arrays.count};
+}
+
 void input_prefix_error(const struct input *in, struct err *e)
 {
-	origin_prefix_error(&(struct origin){in->file, in->line}, e);
+	const struct origin o = input_origin(in);
+
+	origin_prefix_error(&o, e);
+}
+
+/*
+ * Says how to append an array or a table.  The command for a table is that of shoal-cookbook(7).
+ * Miller prints an array rather than lines, so that the append fails if Miller stops early.
+ */
+static void suggest_array_option(const struct input *in, struct span text, struct err *e)
+{
+	const char separator = in->line == 1 ? text_file_csv_separator(text) : '\0';
+	const struct err why = *e;
+
+	if (separator != '\0')
+		err_set(e, why.code,
+		        "%s: convert it with sed -z 's/\\r\\n\\?/\\n/g; s/\\n*$//' FILE | "
+		        "mlr --c2j --ifs %s -S --no-auto-unflatten skip-trivial-records | "
+		        "evlog append STREAM -t TYPE --array",
+		        why.msg,
+		        separator == ','   ? "comma"
+		        : separator == ';' ? "semicolon"
+		                           : "tab");
+	else if (in->is_json && text.len > 0 && *text.p == '[')
+		err_set(e, why.code, "%s; 'evlog append --array' makes an event of each element",
+		        why.msg);
 }
 
 void input_explain_error(const struct input *in, struct span line, struct err *e)
 {
-	json_lines_explain(e, line, in->line);
+	if (in->splits_arrays) {
+		json_lines_locate(e, line, in->line, in->arrays.at.column);
+	} else {
+		json_lines_explain(e, line, in->line);
+		suggest_array_option(in, line, e);
+	}
 	input_prefix_error(in, e);
 }
 
@@ -67,6 +102,8 @@ void origin_prefix_error(const struct origin *o, struct err *e)
 {
 	if (o->line == 0)
 		return;
+	if (o->element > 0)
+		err_wrap(e, "element %ju", (uintmax_t)o->element);
 	if (o->file != NULL)
 		err_wrap(e, "'%s' line %ju", o->file, (uintmax_t)o->line);
 	else
@@ -111,6 +148,7 @@ static int open_next_input_file(struct input *in, struct err *e)
 	in->files++;
 	in->line = 0;
 	in->more = 0;
+	in->arrays = (struct json_arrays){0};
 	in->at_end = false;
 	in->file = strcmp(name, "-") == 0 ? NULL : name;
 	if (in->file == NULL) {
@@ -259,8 +297,54 @@ static enum input_step read_more_input(struct input *in, struct err *e)
 	return ready && fill_input_buffer(in, e) < 0 ? INPUT_BAD : INPUT_LINE;
 }
 
+/* Completes an error in the syntax between the elements.  `rest` begins at the error. */
+static enum input_step reject_array_syntax(const struct input *in, struct span rest, struct err *e)
+{
+	const struct json_position at = in->arrays.at;
+	const struct err why = *e;
+
+	if (in->arrays.split.place == JSON_SPLIT_BEFORE && rest.len > 0 && *rest.p == '{') {
+		err_set(e, why.code,
+		        "%s, but an object; omit --array if each object is a record, or see "
+		        "shoal-cookbook(7) for an array inside an object",
+		        why.msg);
+	} else if (in->arrays.split.place == JSON_SPLIT_BEFORE && in->line == 1) {
+		text_file_explain(e, rest, TEXT_FILE_JSON, true);
+		suggest_array_option(in, rest, e);
+	}
+	err_wrap(e, "column %ju", (uintmax_t)at.column + 1);
+	origin_prefix_error(&(struct origin){in->file, in->line, 0}, e);
+	return INPUT_BAD;
+}
+
+static enum input_step next_array_element(struct input *in, struct span *ret, struct err *e)
+{
+	enum input_step step;
+
+	do {
+		struct span rest = {in->data + in->begin, in->end - in->begin};
+		const int n = json_arrays_next(&in->arrays, &rest, in->at_end, ret, e);
+
+		in->begin = in->scanned = in->end - rest.len;
+		in->line = in->arrays.at.line + 1;
+		if (n > 0)
+			return INPUT_LINE;
+		if (n < 0)
+			return reject_array_syntax(in, rest, e);
+		if (rest.len > EVENT_LINE_MAX) {
+			err_set(e, EVLOG_BAD_EVENT, "an element has more than %u bytes",
+			        EVENT_LINE_MAX);
+			return reject_array_syntax(in, rest, e);
+		}
+		step = read_more_input(in, e);
+	} while (step == INPUT_LINE);
+	return step;
+}
+
 enum input_step input_next(struct input *in, struct span *ret_line, struct err *e)
 {
+	if (in->splits_arrays)
+		return next_array_element(in, ret_line, e);
 	for (;;) {
 		enum input_step step;
 

@@ -7,6 +7,7 @@
 #ifndef SHOAL_EVLOG_CMD_INPUT_H
 #define SHOAL_EVLOG_CMD_INPUT_H
 
+#include "base/json/json_arrays.h"
 #include "base/json/json_each.h"
 #include "base/json/json_lines.h"
 #include "evlog/event/event.h"
@@ -34,6 +35,9 @@ struct input {
 	size_t scanned; /* The search for a line end has found no LF in [begin, scanned). */
 	uint64_t more;  /* Number of continuation lines that the last INPUT_LINE had. */
 	bool warned;
+	/* The input consists of JSON arrays, and each element counts as a line. */
+	bool splits_arrays;
+	struct json_arrays arrays;
 };
 
 void input_open(struct input *in, char **files);
@@ -49,7 +53,11 @@ enum input_step input_read_all(struct input *in, size_t max, struct span *ret_by
 struct origin {
 	const char *file; /* File name, or NULL for stdin. */
 	uint64_t line;    /* Line number, or 0 if the event did not come from the input. */
+	uint64_t element; /* Number of the array element in the file, from 1, or 0 for a line. */
 };
+
+/* Returns the position of the last line read. */
+struct origin input_origin(const struct input *in);
 
 /*
  * Checks whether a line is an array of CloudEvents.  Returns 1 if so, and sets *ret to iterate over

@@ -256,7 +256,7 @@ static void warn_guessed_encoding(struct import *i)
 	} else if (i->entry.guess == DUMP_GUESSED_BASE64 && !i->has_reported_base64) {
 		i->has_reported_base64 = true;
 		tool_warn("%s: line %ju: values in an array are read as base64, as Consul writes "
-		          "them; if they are text, import the output of jq -c '.[]' instead",
+		          "them; if they are text, add \"flags\":\"0\" to each and import again",
 		          i->path, (uintmax_t)i->in.line);
 	}
 }

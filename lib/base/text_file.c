@@ -1,6 +1,5 @@
 #include "base/text_file.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/count.h"
@@ -94,11 +93,15 @@ static const char *detect_other_format(struct span s)
 	return NULL;
 }
 
-/* Returns the separator if the line looks like a CSV header with column names, or NUL otherwise. */
-static char csv_header_separator(struct span line)
+char text_file_csv_separator(struct span text)
 {
 	static const char separators[] = ",;\t";
+	struct span line = text_file_skip_bom(text);
 
+	if (detect_other_format(text) != NULL)
+		return '\0';
+	line = span_cut(&line, '\n');
+	line = trim_line_blanks(span_cut(&line, '\r'));
 	for (const char *sep = separators; *sep != '\0'; sep++) {
 		struct span rest = line;
 		size_t cells = 0;
@@ -124,44 +127,23 @@ static char csv_header_separator(struct span line)
 	return '\0';
 }
 
-static void format_csv_hint(char *to, size_t size, char separator)
-{
-	char name[3] = {separator, '\0', '\0'};
-
-	if (separator == '\t')
-		memcpy(name, "\\t", 3);
-	snprintf(
-	    to, size,
-	    "it is a table (CSV): sqlite3 :memory: '.mode csv' '.separator \"%s\"' '.import FILE "
-	    "t' '.mode json' 'select * from t' | jq -c '.[]' converts each row to a JSON line",
-	    name);
-}
-
 int text_file_explain(struct err *e, struct span text, enum text_file_kind want, bool is_first)
 {
 	struct span rest = text;
 	struct span line = span_cut(&rest, '\n');
 	const char *hint = is_first ? detect_other_format(text) : NULL;
-	char table[ERR_MSG_MAX];
 	struct err why = *e;
-	char separator;
 
 	line = trim_line_blanks(is_first ? text_file_skip_bom(line) : line);
 	if (hint == NULL && want == TEXT_FILE_LINES && line.len > 0) {
 		if (*line.p == '{' && line.p[line.len - 1] != '}')
-			hint = "an object spans several lines: jq -c . FILE puts each object on "
-			       "one line";
+			hint = "an object spans several lines: put each object on one line";
 		else if (*line.p == '[')
-			hint = "the input is an array: jq -c '.[]' FILE puts each element on its "
-			       "own line";
+			hint = "the input is an array, not one record per line";
 	}
-	separator = hint == NULL && want != TEXT_FILE_ANY && is_first && line.len > 0
-	                ? csv_header_separator(line)
-	                : '\0';
-	if (separator != '\0') {
-		format_csv_hint(table, sizeof(table), separator);
-		hint = table;
-	}
+	if (hint == NULL && want != TEXT_FILE_ANY && is_first &&
+	    text_file_csv_separator(text) != '\0')
+		hint = "it is a table (CSV), not JSON";
 	return hint != NULL ? err_set(e, why.code, "%s; %s", why.msg, hint) : -1;
 }
 
@@ -171,5 +153,5 @@ bool text_file_may_be_plain(struct span line)
 		return false;
 	line = trim_line_blanks(text_file_skip_bom(line));
 	return line.len > 0 && *line.p != '{' && *line.p != '[' &&
-	       csv_header_separator(line) == '\0';
+	       text_file_csv_separator(line) == '\0';
 }

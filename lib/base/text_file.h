@@ -4,7 +4,7 @@
  * Pure.  A leading byte order mark, carriage returns before line feeds, and empty lines are
  * ignored, and the last line need not end in a line feed.  All code that reads files written by
  * people should use this module.  If a file is in another format, text_file_explain() names that
- * format and suggests a command that converts it.
+ * format.
  */
 #ifndef SHOAL_BASE_TEXT_FILE_H
 #define SHOAL_BASE_TEXT_FILE_H
@@ -36,11 +36,15 @@ enum text_file_kind {
 
 /*
  * Adds a hint to the error in *e, after input was rejected for not being of the kind `want`.  If
- * the first bytes reveal the actual format, the hint names it and suggests a command that converts
- * it.  `text` starts at the rejected line, and `is_first` is true if that is the first line of the
- * file.  Always returns -1.
+ * the first bytes reveal the actual format, the hint names it.  It suggests a command only if that
+ * command cannot alter the data; jq, for example, rounds long numbers and replaces invalid UTF-8.
+ * `text` starts at the rejected line, and `is_first` is true if that is the first line of the file.
+ * Always returns -1.
  */
 int text_file_explain(struct err *e, struct span text, enum text_file_kind want, bool is_first);
+
+/* Returns the separator if the text begins with a CSV header of column names, or NUL otherwise. */
+char text_file_csv_separator(struct span text);
 
 /*
  * Returns true if the first line of a file is not blank, does not begin a JSON object or array, and

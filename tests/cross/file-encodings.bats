@@ -106,18 +106,21 @@ imported() {
 	evlog init
 	tells() {
 		run -65 --separate-stderr evlog append s "${@:2}" input
-		[[ $stderr == *"$1"* ]] || {
+		[[ $stderr == *"$1"* && $stderr != *jq* ]] || {
 			echo "$stderr"
 			return 1
 		}
 	}
 	printf '{"type":"A",\n"data":{"n":1}}\n' >input
-	tells 'jq -c . FILE'
-	tells 'jq -c . FILE' -t T
+	tells 'on one line'
+	tells 'on one line' -t T
 	echo '[{"n":1},{"n":2}]' >input
-	tells "jq -c '.[]' FILE"
+	tells --array
+	tells --array -t T --id-from .n
 	jq . >input <<<'[{"n":1},{"n":2}]'
-	tells "jq -c '.[]' FILE"
+	tells --array
+	printf '[{"n":1},\n{"n":2}]\n' >input
+	tells --array -t T
 	echo '{"n":1}' >input
 	tells '-t TYPE'
 	for line in hello '2026-12-24 10:00:01 backup done'; do
@@ -128,17 +131,20 @@ imported() {
 	# The suggested command for CSV files must work.
 	for separator in ',' ';' $'\t'; do
 		printf 'order%samount\r\n7%s"1 2"\r\n' "$separator" "$separator" >input
-		tells sqlite3 -t T
-		command=$(sed "s/.*(CSV): \(.*'\) converts .*/\1/; s/FILE/input/" <<<"$stderr")
-		[ "$(eval "$command")" = '{"order":"7","amount":"1 2"}' ]
+		tells mlr -t T --array
+		tells mlr -t T
+		command=${stderr#*convert it with }
+		eval "${command/FILE/input}"
+		[ "$(evlog tail STREAM -n 1 -o data)" = '{"order":"7","amount":"1 2"}' ]
 	done
+	[ "$(evlog version STREAM)" = 2 ]
 }
 
 @test "evlog append accepts an input line that is probably a mistake, and warns once" {
 	run -0 --separate-stderr evlog append s -q <<<$'{"type":"A","n":5}\n{"type":"A","n":6}'
 	[ "$(grep -c '"data"' <<<"$stderr")" -eq 1 ]
 	run -0 --separate-stderr evlog append s -q -t T <<<'[{"n":1},{"n":2}]'
-	[[ $stderr == "evlog: line 1: the array is stored as one event; use jq -c '.[]' "* ]]
+	[[ $stderr == "evlog: line 1: the array is stored as one event; --array "* ]]
 	[ "$(evlog read s -o data | tail -n 1)" = '[{"n":1},{"n":2}]' ]
 	for line in '{"type":"A"}' '{"type":"A","time":"2026-12-24T10:00:00Z"}' \
 	    '{"type":"A","correlationid":"c"}' \
@@ -150,8 +156,8 @@ imported() {
 	[ -z "$stderr" ]
 	line='{"specversion":"1.0","source":"/x","id":"1","type":"A","subject":"invoice-7"}'
 	run -0 --separate-stderr evlog append s -q <<<"$line"
-	[[ $stderr == "evlog: line 1: \"subject\" is dropped, because "*"jq -c "* ]]
-	jq -c '.about=.subject | .id="2"' <<<"$line" | evlog append s -q 2>/dev/null
+	[[ $stderr == "evlog: line 1: \"subject\" is dropped, because "*"rename the attribute"* ]]
+	sed 's/"subject"/"about"/; s/"1"/"2"/' <<<"$line" | evlog append s -q 2>/dev/null
 	[ "$(evlog read s | tail -n 1 | jq -r .about)" = invoice-7 ]
 	evlog import -q <<<"$line"
 	for line in "$(evlog read invoice-7)" '{"type":"A","subject":"s"}' \

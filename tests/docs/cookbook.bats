@@ -53,6 +53,61 @@ deploy() {
 	[ "$(evlog read load | jq -r .type)" = Sampled ]
 }
 
+# import_with FILE: runs the page's pipeline that imports this file.
+import_with() {
+	examples_of "$page" | sed -n "/^C s[eq].*$1/,/evlog append/s/^. //p" >import
+	sh import
+}
+
+@test "the cookbook's CSV import keeps every cell, with any line ends" {
+	local end head='order,a.b,c,d,e,f,g' row='007,1.10,0x1F,1e5,12345678901234567890123,{},é'
+	local want='{"order":"007","a.b":"1.10","c":"0x1F","d":"1e5",'
+	want+='"e":"12345678901234567890123","f":"{}","g":"é"}'$'\n'
+	want+='{"order":"8","a.b":"x\n\n\"y\", z","c":"","d":"","e":"","f":"","g":""}'
+	for end in $'\n' $'\r\n' $'\r'; do
+		rm -rf events
+		printf "%s$end" $'\xef\xbb\xbf'"$head" "$row" ,,,,,, '8,"x' '' '""y"", z",,,,,' '' \
+		    >orders.csv
+		import_with orders.csv
+		[ "$(evlog read orders -o data)" = "$want" ]
+	done
+}
+
+@test "the cookbook's CSV import fails for a file that it cannot read exactly" {
+	local text
+	for text in 'order,city\n1,Z\374rich\n' 'order;total\n1;2\n' 'order,total\n1\n' \
+	    'order,total\n1,2,3\n' 'order,total\n1,"2\n3,4\n' 'Orders\norder,total\n1,2\n'; do
+		printf %b "${text/\\374/\\0374}" >orders.csv
+		run -65 import_with orders.csv
+		run -1 evlog read orders
+	done
+	# Miller has already printed rows when it reaches this error.
+	{ echo order,total && seq -f %.0f,1 5000 && echo 1,2,3; } >orders.csv
+	run -65 import_with orders.csv
+}
+
+@test "the cookbook's import of rows that change adds an event for each change" {
+	printf '%s\n' id,updated,state '01,2027-01-04 09:30,open' >tickets.csv
+	import_with tickets.csv
+	printf '%s\n' id,updated,state '01,2027-01-05 10:00,done' '2,2027-01-04 09:30,open' \
+	    >tickets.csv
+	import_with tickets.csv
+	import_with tickets.csv
+	[ "$(evlog read tickets | jq -r '.id + " " + .data.state' | paste -sd ,)" = \
+	    '01@2027-01-04T09:30 open,01@2027-01-05T10:00 done,2@2027-01-04T09:30 open' ]
+}
+
+@test "the cookbook's import of a nested array keeps the data, or fails" {
+	local text item='{"id":1234567890123456801,"n":[1.10,1e5,-0],"s":"\u00e9\u0000é"}'
+	for text in $'{"items":[{"id":1,"s":"Z\xfcrich"}]}' '{"error":"denied"}' '{"items":[{'; do
+		echo "$text" >page.json
+		run -65 import_with page.json
+	done
+	echo "{\"items\": [$item]}" >page.json
+	import_with page.json
+	[ "$(evlog read products -o data)" = "$item" ]
+}
+
 @test "the cookbook's conditional append succeeds when it is run twice in a row" {
 	evlog append orders -t Placed -d total=30
 	examples_of "$page" | sed -n '/^C version=$(evlog/,/Billed/s/^. //p' >bill

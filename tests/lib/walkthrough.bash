@@ -9,7 +9,8 @@ walkthrough_setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	export TMPDIR=$BATS_TEST_TMPDIR STATE_DIRECTORY=$BATS_TEST_TMPDIR/state
 	# A slot of `dlock --once=1d` ends at local midnight, so choose a zone in which it is noon.
-	TZ=NOON$(($(date -u +%-H) - 12))
+	# The zone has a name from tzdata, because Miller refuses other forms.
+	printf -v TZ Etc/GMT%+d $(($(date -u +%-H) - 12))
 	export TZ
 }
 

@@ -107,7 +107,9 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	run -0 raftctl import <<<'[{"key":"x","flags":"3","value":"Yg=="}]'
 	[[ $output == *"read as text"* ]]
 	run -0 raftctl import <<<'[{"key":"x","value":"test"},{"key":"y","value":"test"}]'
-	[[ $output == *"read as base64"* && ${#lines[@]} = 1 ]]
+	[[ $output == *"read as base64"*'add "flags":"0"'* && ${#lines[@]} = 1 ]]
+	raftctl import <<<'[{"key":"x","flags":"0","value":"test"}]'
+	[ "$(raftctl get x)" = test ]
 	run -0 raftctl import <<<'[{"key":"x","flags":0,"value":"Yg=="}]'
 	[ -z "$output" ]
 }

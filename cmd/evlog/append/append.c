@@ -34,6 +34,7 @@ const struct opt append_options[] = {
     {OPT_ATOMIC, "atomic", NULL, NULL, "write the whole input as one commit"},
     {OPT_RAW, "raw", NULL, NULL, "write the whole input as the data of one event"},
     {OPT_TEXT, "text", NULL, NULL, "treat each line as plain text"},
+    {OPT_ARRAY, "array", NULL, NULL, "treat each element of a JSON array as a line"},
     {OPT_BATCH, "batch", NULL, NULL, "write to the streams that the lines name, in one commit"},
     {OPT_CHECK, "check", "STREAM=VERSION", NULL, "--batch: also check this stream"},
     {'q', "quiet", NULL, NULL, "print no receipts"},
@@ -50,7 +51,7 @@ struct append {
 	struct writer writer;
 	struct input input;
 	struct buf data; /* The object from -d, or empty if the events come from the input. */
-	bool each, atomic, batch, raw, text, expects;
+	bool each, atomic, batch, raw, text, array, expects;
 	uint64_t commit; /* Lines per commit (--commit), or 0 if the option was not given. */
 	struct check_option checks[COMMIT_CHECKS_MAX];
 	size_t check_count;
@@ -156,6 +157,9 @@ static void parse_append_options(struct append *a, struct opts *o)
 		case OPT_TEXT:
 			a->text = true;
 			break;
+		case OPT_ARRAY:
+			a->array = true;
+			break;
 		case OPT_BATCH:
 			a->batch = true;
 			break;
@@ -182,6 +186,8 @@ static void check_append_options(const struct append *a, bool has_files)
 	    "-d sets the data and cannot be used with FILE, --raw, --text or --batch");
 	reject_option_conflict(a->data.len > 0, a->writer.parser.type.len == 0,
 	                       "-d needs a type: -t TYPE");
+	reject_option_conflict(a->array, a->data.len > 0 || a->raw || a->text,
+	                       "--array reads JSON and cannot be used with -d, --raw or --text");
 	reject_option_conflict(a->each, a->commit > 0, "--each and --commit exclude each other");
 	reject_option_conflict(
 	    splits_commits, a->atomic,
@@ -311,7 +317,8 @@ static void append_parsed_event(struct append *a, struct span text)
 	if (event_parse(p, text.p, text.len, &ev, &e) < 0) {
 		const struct err why = e;
 
-		if (a->input.line == 1 && !a->text && !a->batch && json_lines_is_plain_text(text))
+		if (a->input.line == 1 && !a->text && !a->batch && !a->array &&
+		    json_lines_is_plain_text(text))
 			err_set(&e, why.code, "%s; use --text for lines of plain text", why.msg);
 		input_explain_error(&a->input, text, &e);
 		writer_fail(&a->writer, &e);
@@ -360,8 +367,8 @@ static int append_input_lines(struct append *a)
 		writer_flush(&a->writer);
 	} while (step == INPUT_PAUSE);
 	if (step == INPUT_END && a->writer.count + a->writer.known == 0)
-		explain_no("nothing was appended, because the input has no events; "
-		           "pass lines of JSON, or use -d NAME=TEXT");
+		explain_no("nothing was appended, because the input has no events%s",
+		           a->array ? "" : "; pass lines of JSON, or use -d NAME=TEXT");
 	return step == INPUT_END ? TOOL_OK : TOOL_SIGNAL + input_signal();
 }
 
@@ -407,8 +414,9 @@ int append_run(struct opts *o)
 	input_catch_signals();
 	input_open(&a->input, o->operands + (a->batch ? 0 : 1));
 	a->input.is_json = a->writer.parser.form != EVENT_TEXT;
-	a->input.has_events =
-	    a->writer.parser.form == EVENT_OBJECT || a->writer.parser.form == EVENT_BATCH;
+	a->input.splits_arrays = a->array;
+	a->input.has_events = !a->array && (a->writer.parser.form == EVENT_OBJECT ||
+	                                    a->writer.parser.form == EVENT_BATCH);
 	status = a->raw || a->data.len > 0 ? append_single_event(a) : append_input_lines(a);
 	input_close(&a->input);
 	evlog_close(a->writer.store);

@@ -46,7 +46,7 @@ size_t writer_pending(const struct writer *w)
 static void record_event_origin(struct writer *w, size_t n, const struct input *in)
 {
 	w->origins = reserve_element_or_die(w->origins, n, &w->origins_cap, sizeof(*w->origins));
-	w->origins[n] = (struct origin){in->file, in->line};
+	w->origins[n] = input_origin(in);
 }
 
 void writer_add(struct writer *w, struct event *ev, const struct input *in)

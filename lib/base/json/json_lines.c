@@ -106,33 +106,38 @@ const char *json_lines_end(struct json_lines *j, struct span text)
 	return NULL;
 }
 
-int json_lines_explain(struct err *e, struct span record, uint64_t line)
+int json_lines_locate(struct err *e, struct span record, uint64_t line, uint64_t indent)
 {
 	const struct err why = *e;
 	const char *rest = why.msg + strlen(COLUMN);
 	size_t column = 0, line_at = 0;
 
-	if (record.len == 0 || memchr(record.p, '\n', record.len) == NULL)
-		return text_file_explain(e, record, TEXT_FILE_LINES, line == 1);
-	if (memchr(record.p, '\0', record.len) != NULL)
-		return text_file_explain(e, record, TEXT_FILE_ANY, line == 1);
 	if (strncmp(why.msg, COLUMN, strlen(COLUMN)) != 0)
-		return *record.p == '[' ? text_file_explain(e, record, TEXT_FILE_LINES, false) : -1;
+		return -1;
 	for (; *rest >= '0' && *rest <= '9'; rest++)
 		column = 10 * column + (size_t)(*rest - '0');
-	/*
-	 * json_scan() counts columns from the start of the record, so convert its column to a line
-	 * number and a column within that line.
-	 */
 	for (size_t i = 0; i + 1 < column && i + 1 < record.len; i++)
 		if (record.p[i] == '\n') {
 			line++;
 			line_at = i + 1;
 		}
-	if (line_at == 0 || *rest != ':')
+	if (*rest != ':')
 		return -1;
+	if (line_at == 0)
+		return err_set(e, why.code, COLUMN "%ju%s", (uintmax_t)(indent + column), rest);
 	return err_set(e, why.code, "in line %ju, column %zu%s", (uintmax_t)line, column - line_at,
 	               rest);
+}
+
+int json_lines_explain(struct err *e, struct span record, uint64_t line)
+{
+	if (record.len == 0 || memchr(record.p, '\n', record.len) == NULL)
+		return text_file_explain(e, record, TEXT_FILE_LINES, line == 1);
+	if (memchr(record.p, '\0', record.len) != NULL)
+		return text_file_explain(e, record, TEXT_FILE_ANY, line == 1);
+	if (strncmp(e->msg, COLUMN, strlen(COLUMN)) != 0)
+		return *record.p == '[' ? text_file_explain(e, record, TEXT_FILE_LINES, false) : -1;
+	return json_lines_locate(e, record, line, 0);
 }
 
 bool json_lines_is_plain_text(struct span line)

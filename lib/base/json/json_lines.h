@@ -45,6 +45,13 @@ struct json_lines {
 const char *json_lines_end(struct json_lines *j, struct span text);
 
 /*
+ * Converts the column in an error of json_scan(), which counts from the start of the record, to a
+ * position in the file.  The record begins on line `line`, after `indent` bytes.  Other errors stay
+ * unchanged.  Always returns -1.
+ */
+int json_lines_locate(struct err *e, struct span record, uint64_t line, uint64_t indent);
+
+/*
  * Improves the error message for an invalid record that begins on line `line`.  If json_scan()
  * failed in a later line of the record, the message gets that line and column.  Other errors get
  * the hints of text_file_explain().  Always returns -1.

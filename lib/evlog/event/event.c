@@ -68,7 +68,7 @@ static const char *event_subject_warning(const struct json_doc *event, struct sp
 	    json_find(event, "sequence") != NULL || json_find(event, "streamversion") != NULL)
 		return NULL;
 	return "\"subject\" is dropped, because the stream name is the subject; use 'evlog import' "
-	       "to append to the stream that it names, or jq -c '.about=.subject' to keep it";
+	       "to append to the stream that it names, or rename the attribute to keep it";
 }
 
 /*
@@ -84,8 +84,8 @@ static const char *event_data_warning(const struct json_value *data)
 		return NULL;
 	json_each_begin(&it, data);
 	return json_each_next(&it, &first) && first.value.type == JSON_OBJECT
-	           ? "the array is stored as one event; use jq -c '.[]' to get one line for each "
-	             "element"
+	           ? "the array is stored as one event; --array makes an event of each element "
+	             "of a top-level array"
 	           : NULL;
 }
 

@@ -78,13 +78,14 @@ static void input_in_the_wrong_format_gets_a_hint_on_how_to_convert_it(void **st
 		const char *text;
 		const char *word;
 	} lines[] = {
-	    {"{", "jq -c . FILE"},
-	    {"{\"a\": [", "jq -c . FILE"},
+	    {"{", "on one line"},
+	    {"{\"a\": [", "on one line"},
 	    {"{'a':1}", NULL},
-	    {" [1,2]\r\n", "jq -c '.[]' FILE"},
-	    {"a,b\n1,2", "separator \",\""},
-	    {"\"a b\";\"c\"\n", "separator \";\""},
-	    {"a\tb", "separator \"\\t\""},
+	    {" [1,2]\r\n", "is an array"},
+	    {"a,b\n1,2", "CSV"},
+	    {"a,b\r1,2\r", "CSV"},
+	    {"\"a b\";\"c\"\n", "CSV"},
+	    {"a\tb", "CSV"},
 	    {"hello, world", NULL},
 	    {"1,2", NULL},
 	    {"a", NULL},

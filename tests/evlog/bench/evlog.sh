@@ -143,6 +143,23 @@ measure_3_bulk_1k() {
 	rm -rf events1k*
 }
 
+measure_3_bulk_array() {
+	local round
+	must evlog_gen plain "$SEED" 0 "$EVENTS" >records.lines
+	sed '1s/^/[/; $!s/$/,/; $s/$/]/' records.lines | tr -d '\n' >records.array
+	for ((round = 0; round < ROUNDS; round++)); do
+		new_store records.store
+		settle
+		timed records.array evlog append -s records.store a -q --array records.array
+		[ "$(evlog version -s records.store a)" = $((EVENTS - 1)) ] || die 'lost elements'
+		new_store records.store
+		settle
+		timed records.lines evlog append -s records.store a -q records.lines
+	done
+	rate_row 'append --array; the same in lines' records.array records.lines "$EVENTS" '>= 0.5'
+	rm -rf records.*
+}
+
 # writers SIDE COMMAND...: runs concurrent writers, and records "PER_SECOND WORST SLOWEST FASTEST".
 writers() {
 	local side=$1 line commits

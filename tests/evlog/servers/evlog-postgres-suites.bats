@@ -12,9 +12,9 @@ setup_file() { postgres_start; }
 teardown_file() { postgres_stop; }
 
 # Suites are omitted if they test files, use no store, or fake the clock (the server has its own).
-suites=(admin append cleanup consume consume-parked consume-saga consume-stream cursor data decide
-    fold handle project project-trouble query read removed-sagas rule-conflicts shrink skipped
-    spellings tail)
+suites=(admin append array cleanup consume consume-parked consume-saga consume-stream cursor data
+    decide fold handle project project-trouble query read removed-sagas rule-conflicts shrink
+    skipped spellings tail)
 
 # run_suite PREFIX TAGS SUITE: runs the tests of a suite that have these tags, in schemas whose
 # names begin with PREFIX.
