@@ -146,10 +146,10 @@ as_cron() {
 		run -0 --separate-stderr vigil crontab --wrap table
 		[[ $stderr == *'table:1: '*'carriage return'*'Unix line ends'* ]]
 	done
-	# A carriage return at the end of a comment hides no job.
-	printf '# nightly\r\n@daily backup\n' >table
+	# These carriage returns hide no job.
+	printf '# at\rnight\r\n@daily backup\n' >table
 	run -0 --separate-stderr vigil crontab --wrap table
-	[[ $output == $'# nightly\r\n@daily '*'vigil run '* && $stderr != *carriage* ]]
+	[[ $output == $'# at\rnight\r\n@daily '*'vigil run '* && $stderr != *carriage* ]]
 }
 
 @test "a check whose alerts are neither mailed nor sent gets a warning" {

@@ -2,7 +2,6 @@
  * cron_wrap: proposes names for the jobs of a host, and adds vigil run to the lines of a crontab.
  */
 
-#include <ctype.h>
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
@@ -132,14 +131,20 @@ static int wrap_job_line(struct buf *b, const struct crontab *c, const struct cr
 }
 
 /*
- * Returns true if text follows a carriage return.  To cron, a file with such line ends is a single
+ * Returns true if a job follows a carriage return.  To cron, a file with such line ends is a single
  * line, which is often a comment or a setting.
  */
-static bool has_bare_carriage_return(struct span line)
+static bool has_job_after_carriage_return(struct span rest)
 {
-	while (line.len > 0 && isspace((unsigned char)line.p[line.len - 1]))
-		line.len--;
-	return shell_find_text(line, "\r") != NULL;
+	span_cut(&rest, '\r');
+	while (rest.len > 0) {
+		struct crontab part = {.text = span_cut(&rest, '\r')};
+		struct crontab_line line;
+
+		if (crontab_next(&part, &line) && line.kind == CRONTAB_JOB)
+			return true;
+	}
+	return false;
 }
 
 void cron_warn_if_failure_hidden(const struct cron_table *t, const struct crontab *c,
@@ -164,7 +169,7 @@ void cron_warn_if_failure_hidden(const struct cron_table *t, const struct cronta
 		tool_warn(
 		    "%s:%zu: the command has a carriage return; save the file with Unix line ends",
 		    t->where, line->number);
-	} else if (has_bare_carriage_return(line->text)) {
+	} else if (has_job_after_carriage_return(line->text)) {
 		tool_warn("%s:%zu: cron does not end a line at a carriage return, and runs no job "
 		          "that follows it; save the file with Unix line ends",
 		          t->where, line->number);
