@@ -94,11 +94,11 @@ refuses() {
 	run -65 evlog append a -t T --array -i one <<<'[8,9]'
 	[ "$(counts a -t T -i one <<<'[8]')" = 1 ]
 	[ "$(stored)" = '1 2 3 4 5 6 7 8' ]
-	echo '[{"stream":"b","type":"T","data":1},{"stream":"c","type":"T","data":2}]' >batch
-	head -c -2 batch >truncated
+	echo '[{"stream":"b","type":"T","data":1},{"stream":"c","type":"T","data":2}]' >events
+	head -c -2 events >truncated
 	run -65 evlog append --batch --array truncated
-	run -10 evlog append --batch --array --check a=0 batch
-	[ "$(counts --batch --check a=7 batch)" = '1 1' ]
+	run -10 evlog append --batch --array --check a=0 events
+	[ "$(counts --batch --check a=7 events)" = '1 1' ]
 	[ "$(stored b) $(stored c)" = '1 2' ]
 	for option in --raw --text -dn=1; do
 		run -64 evlog append a -t T --array "$option" <<<'[1]'
