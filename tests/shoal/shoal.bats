@@ -482,6 +482,22 @@ leaves_cluster_out() {
 	[ "$(dcache incr 300)" = 2 ]
 }
 
+@test "a restore syncs many dcache counters in batches, and names no file before its sync" {
+	needs strace
+	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0
+	seq 400 | xargs -n 1 dcache incr >/dev/null
+	shoal backup copies
+	rm -r state
+	run -74 strace -o calls -e inject=syncfs:error=EIO shoal restore copies
+	[ "$(find state -name 'v-*' | wc -l)" = 100 ]
+	[ -z "$(find state -name '.restore.*')" ]
+	rm -r state
+	strace -o calls -e trace=fsync,syncfs shoal restore copies
+	(($(grep -c ^fsync calls) < 150 && $(grep -c ^syncfs calls) == 2))
+	[ "$(seq 400 | xargs -n 1 dcache incr | uniq)" = 2 ]
+	[ -z "$(find state -name '.restore.*')" ]
+}
+
 @test "restore accepts the backup of a new, empty cluster if the old cluster held only locks" {
 	local first
 	start_raftd

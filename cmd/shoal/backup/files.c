@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -28,13 +29,15 @@
 #define BYTES_MAX (INT64_C(4) << 30) /* Maximum total size of one store. */
 #define FILES_MAX 100000
 
-/* ---- Saving. */
-
 /*
  * The files of a store beyond this number are synced together.  Small stores avoid syncfs(),
  * because it also waits for the writes of all other programs.
  */
 #define SINGLE_SYNCS_MAX 100
+/* A restore syncs this many files together.  If it is killed, their temporary files remain. */
+#define BATCH_MAX        256
+
+/* ---- Saving. */
 
 struct files_copy {
 	const struct save_job *job;
@@ -159,6 +162,13 @@ struct files_restore {
 	int from;
 	size_t restored, differing;
 	const char *first_differing;
+	bool needs_syncfs;
+	/* These files get their names only after a sync, so a power cut leaves none incomplete. */
+	struct pending_file {
+		const char *name;
+		char temp[48];
+	} batch[BATCH_MAX];
+	size_t batched;
 };
 
 static bool file_has_checksum(const struct tree_dir *dir, const char *name, const char *wanted)
@@ -199,9 +209,7 @@ static int fill_restored_file(int from, int to, const struct json_doc *d, struct
 		(void)fsetxattr(to, DIR_KEY_ATTRIBUTE, key, strlen(key), 0);
 	if (futimens(to, times) < 0)
 		return err_sys(e, "set the timestamps of the file");
-	if (place_set_ownership(to, &o, e) < 0)
-		return -1;
-	return io_os.fsync(to) < 0 ? err_sys(e, "sync") : 0;
+	return place_set_ownership(to, &o, e);
 }
 
 /*
@@ -214,28 +222,50 @@ static int publish_restored_file(const struct restore_job *j, const char *temp, 
 	if (j->replaces ? io_os.renameat(j->to.fd, temp, j->to.fd, name) == 0
 	                : io_os.linkat(j->to.fd, temp, j->to.fd, name) == 0)
 		return 0;
-	return err_sys(e, "create the file");
+	return err_sys(e, "'%s/%s': create the file", j->target, name);
 }
 
-static int write_restored_file(const struct files_restore *r, const char *name,
-                               const struct json_doc *d, struct err *e)
+static int publish_restored_batch(struct files_restore *r, struct err *e)
 {
 	const struct restore_job *j = r->job;
-	const char *temp = format_permanent(".restore.tmp.%ld", (long)getpid());
+	int done = 0;
+
+	if (r->batched > 0 && r->needs_syncfs && syncfs(j->to.fd) < 0)
+		done = err_sys(e, "'%s': sync", j->target);
+	for (const struct pending_file *f = r->batch; f < r->batch + r->batched; f++) {
+		if (done == 0)
+			done = publish_restored_file(j, f->temp, f->name, e);
+		(void)io_os.unlinkat(j->to.fd, f->temp);
+	}
+	r->batched = 0;
+	return done;
+}
+
+static int write_restored_file(struct files_restore *r, const char *name, const struct json_doc *d,
+                               struct err *e)
+{
+	const struct restore_job *j = r->job;
+	struct pending_file *f = &r->batch[r->batched];
 	int from = untrusted_open(&io_os, r->from, name, O_RDONLY, 0, e), to = -1, done;
 
+	f->name = name;
+	snprintf(f->temp, sizeof(f->temp), ".restore.tmp.%ld.%zu", (long)getpid(), r->batched);
 	account_enter(j->to.as);
 	if (from >= 0)
-		to = file_open_new(&io_os, j->to.fd, temp, 0600, e);
+		to = file_open_new(&io_os, j->to.fd, f->temp, 0600, e);
 	account_leave(j->to.as);
-	done = to < 0 || fill_restored_file(from, to, d, e) < 0
-	           ? -1
-	           : publish_restored_file(j, temp, name, e);
-	if (to >= 0)
-		(void)io_os.unlinkat(j->to.fd, temp);
+	done = to < 0 ? -1 : fill_restored_file(from, to, d, e);
+	if (done == 0 && !r->needs_syncfs && io_os.fsync(to) < 0)
+		done = err_sys(e, "sync");
+	if (done == 0)
+		r->batched++;
+	else if (to >= 0)
+		(void)io_os.unlinkat(j->to.fd, f->temp);
 	file_close(&io_os, from);
 	file_close(&io_os, to);
-	return done < 0 ? err_wrap(e, "'%s/%s'", j->target, name) : 0;
+	if (done < 0)
+		return err_wrap(e, "'%s/%s'", j->target, name);
+	return r->needs_syncfs && r->batched < BATCH_MAX ? 0 : publish_restored_batch(r, e);
 }
 
 static int restore_store_file(struct files_restore *r, const struct json_doc *d, struct err *e)
@@ -246,7 +276,8 @@ static int restore_store_file(struct files_restore *r, const struct json_doc *d,
 	if (!contents_is_file_name(name) || sum == NULL)
 		return err_set(e, EBADMSG, LIST_FILE " is damaged");
 	if (r->job->replaces || fstatat(r->job->to.fd, name, &st, AT_SYMLINK_NOFOLLOW) < 0) {
-		r->restored++;
+		if (r->restored++ == SINGLE_SYNCS_MAX)
+			r->needs_syncfs = file_has_reliable_syncfs(r->job->to.fd);
 		return write_restored_file(r, name, d, e);
 	}
 	if (!file_has_checksum(&r->job->to, name, sum) && r->differing++ == 0)
@@ -274,11 +305,15 @@ static int restore_listed_files(struct files_restore *r, struct err *e)
 {
 	struct buf list = {0};
 	struct json_doc d;
+	struct err ignored;
 	int got = untrusted_read(r->from, LIST_FILE, LIST_MAX, &list, e);
 	struct span rest = {list.data, list.len};
 
 	while (got >= 0 && (got = contents_next_line(&rest, &d, e)) > 0)
 		got = restore_store_file(r, &d, e);
+	/* The files before a damaged file are restored too, and the first error is reported. */
+	if (publish_restored_batch(r, got < 0 ? &ignored : e) < 0)
+		got = -1;
 	buf_done(&list);
 	return got < 0 ? -1 : file_sync_dir(&io_os, r->job->to.fd, e);
 }
