@@ -521,8 +521,8 @@ leaves_cluster_out() {
 	run -0 --separate-stderr shoal backup copies
 	wait_for 10 next_second "$output"
 	run -66 shoal restore --only raftd copies
-	[[ $output == *"$first"*'no data was restored'* ]]
-	shoal restore --only raftd "$first"
+	[[ $output == *"$first"*'no data was restored'* && $output != *'raftd: restored'* ]]
+	[ "$(shoal restore --only raftd "$first")" = 'raftd: restored' ]
 	shoal backup copies
 	shoal restore --only raftd copies
 }

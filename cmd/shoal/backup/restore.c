@@ -41,6 +41,8 @@ struct host_restore {
 	const struct generation *fallback; /* The newest older backup that was used, or NULL. */
 	bool with_shared, is_trusted, is_list;
 	bool has_settings, has_shared, has_own;
+	/* The names of the imported shared stores, except for empty replacements. */
+	const char *imported[KIND_COUNT];
 	struct job_dirs job_dirs;
 	struct buf targets; /* NUL-terminated paths of the event stores restored so far. */
 	struct restored_primary primaries[KIND_COUNT];
@@ -270,6 +272,8 @@ static void restore_store(struct host_restore *r, const struct host_store *s, in
 		tool_warn("%s: not restored: %s", name, e.msg);
 	else if (result == RESTORE_FAILED)
 		report_restore_failure(r, name, &e);
+	else if (is_shared)
+		r->imported[s->kind] = name;
 	else if (result == RESTORE_DONE && !depends_on_event_store(r, s))
 		tool_printf("%s: restored\n", name);
 	else if (r->only != NULL && !depends_on_event_store(r, s))
@@ -384,7 +388,7 @@ static void report_earlier_store(struct host_restore *r, size_t i, const struct 
 	tool_warn("%s: an earlier store, which was not restored, is in '%s/%s'; "
 	          "to restore it, name that backup and add --only %s",
 	          store_display_name(s), g->path, g->at[i].name, s->name);
-	if (r->status != TOOL_OK || !r->with_shared || store_form(s) != FORM_SHARED ||
+	if (r->imported[s->kind] == NULL ||
 	    (newest->id != NULL && strcmp(newest->id, s->id) == 0) ||
 	    shared_copy_has_data(format_permanent("%s/%s", g->path, g->at[0].name), newest) ||
 	    !shared_copy_has_data(format_permanent("%s/%s", g->path, g->at[i].name), s))
@@ -392,7 +396,9 @@ static void report_earlier_store(struct host_restore *r, size_t i, const struct 
 	tool_warn(
 	    "%s: no data was restored, because the newest backup has only an empty replacement",
 	    store_display_name(s));
-	r->status = TOOL_NOINPUT;
+	r->imported[s->kind] = NULL;
+	if (r->status == TOOL_OK)
+		r->status = TOOL_NOINPUT;
 }
 
 /*
@@ -540,6 +546,9 @@ int shoal_restore(struct opts *o)
 	restore_all_stores(&r);
 	update_restore_markers(&r);
 	report_earlier_stores(&r);
+	for (enum kind_id kind = KIND_RAFTD; kind <= KIND_CHORDD; kind++)
+		if (r.imported[kind] != NULL)
+			tool_printf("%s: restored\n", r.imported[kind]);
 	if (only == NULL || r.with_shared)
 		report_unrestored_shared(&r);
 	file_close(&io_os, r.backup);
