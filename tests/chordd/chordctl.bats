@@ -22,6 +22,18 @@ start_alone() {
 	run_examples "$BATS_TEST_DIRNAME/../../man/chordd.8"
 }
 
+@test "a write with a condition of raftd is refused, and changes nothing" {
+	local query
+	start_alone
+	chordctl put owner first
+	for query in cas=0 'w=1&cas=7' acquire=session release=session cas; do
+		http PUT "/v1/kv/owner?$query" 400 -d second | grep 'only raftd'
+		http DELETE "/v1/kv/owner?$query" 400 | grep 'only raftd'
+	done
+	[ "$(http GET '/v1/kv/owner?cas=0' 200)" = first ]
+	http PUT '/v1/kv/owner?cascade=1' 200 -d second
+}
+
 # bats test_tags=quick
 @test "get returns the exact bytes that put read from the command line or from stdin" {
 	start_alone

@@ -268,11 +268,31 @@ static bool parse_write_condition(const struct api_request *r, struct chord_requ
 	return false;
 }
 
+/*
+ * raftd has the same paths, and ignoring its parameters would turn a conditional write into an
+ * unconditional write.  Sends an error reply and returns true if the request has such a parameter.
+ */
+static bool reject_raftd_params(const struct api_request *r)
+{
+	static const char *const names[] = {"cas", "acquire", "release"};
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (consul_query_has(&r->query, names[i])) {
+			api_reply_textf(
+			    r->call, 400,
+			    "%s: only raftd supports this parameter; chordd's conditions "
+			    "are If-Match: \"VERSION\" and If-None-Match: *",
+			    names[i]);
+			return true;
+		}
+	return false;
+}
+
 static bool parse_write_params(const struct api_request *r, struct chord_request *a)
 {
 	/* This is a placeholder; the owner assigns the real time. */
 	a->record.version.time = 1;
-	return parse_quorum_param(r, "w", &a->quorum) &&
+	return !reject_raftd_params(r) && parse_quorum_param(r, "w", &a->quorum) &&
 	       choose_write_id(r, &a->record.version.write_id) && parse_write_condition(r, a);
 }
 
