@@ -56,8 +56,7 @@ static void check_node_neighbours(struct ring_check *c, size_t i)
 	if (p->is_disk_full)
 		ring_walk_add_problem(
 		    &c->w, RING_DISK, p->address,
-		    "%s: the disk is full; free some space, delete records or add nodes",
-		    p->address);
+		    "%s: the disk is full; free some space, " CHORD_DISK_FULL_ADVICE, p->address);
 	if (!p->is_member)
 		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "", "%s is not a member of a ring",
 		                      p->address);

@@ -140,8 +140,8 @@ static void on_record_call_done(struct client_request *e, const struct chord_rep
 	case CHORD_DISK_FULL:
 		chord_address_print(owner, &e->q.to);
 		api_reply_textf(c, 507,
-		                "the disk of the key's owner is full; free some space on %s, "
-		                "delete records or add nodes",
+		                "the disk of the key's owner is full; free some space on "
+		                "%s, " CHORD_DISK_FULL_ADVICE,
 		                owner);
 		break;
 	case CHORD_HOLDER_FULL:

@@ -96,7 +96,7 @@ static void handle_write_error(struct disk *d, const struct err *e)
 	} else if (!d->is_full) {
 		d->is_full = true;
 		log_event(d->node->cfg.log, LOG_ERROR,
-		          "the disk is full; free some space, delete records or add nodes",
+		          "the disk is full; free some space, " CHORD_DISK_FULL_ADVICE,
 		          &(struct log_field){.name = "error", .text = e->msg}, 1);
 		d->space_alarm.fire = on_space_alarm;
 		alarms_set(&d->node->alarms, &d->space_alarm, alarms_now() + SPACE_INTERVAL_NS);

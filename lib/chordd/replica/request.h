@@ -31,6 +31,11 @@
 /* Maximum number of records in one POST to /v1/records. */
 #define CHORD_BATCH_MAX 256u
 
+/* The end of each message about a full disk. */
+#define CHORD_DISK_FULL_ADVICE                                                                   \
+	"delete records or add nodes (which helps after about five minutes), or stop that node " \
+	"if the others have room"
+
 enum chord_request_type {
 	/* Requests to the owner of a key. */
 	CHORD_REQ_GET = 1, /* Reads the record `id` from `quorum` holders. */
