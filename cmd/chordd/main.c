@@ -64,11 +64,23 @@ static void leave_ring(struct chordd *d, int status)
 	service_end(&d->service, status);
 }
 
+/*
+ * A node without successors keeps its records.  That is expected of the last node of a ring, and
+ * harmless if every write has reached a second disk.  Otherwise `chordctl leave` must fail.  The
+ * exit status stays 0, because stopping such a node loses nothing.
+ */
 static void on_records_handed_over(void *ctx)
 {
 	struct chordd *d = ctx;
+	struct chord_store_stat st;
+	struct chord_view v;
+	bool keeps_records;
 
-	chordd_api_confirm_leave(&d->api);
+	ring_get_view(&d->node.ring, &v);
+	chord_store_get_stat(d->node.disk.store, &st);
+	keeps_records = st.records > 0 && (v.state != CHORD_MEMBER || v.successor_count == 0);
+	if (!keeps_records || d->set.write_quorum > 1 || !ring_is_cut_off(&d->node.ring))
+		chordd_api_confirm_leave(&d->api, keeps_records);
 	leave_ring(d, 0);
 }
 

@@ -74,10 +74,15 @@ static void cancel_leave_call(struct pending_call *p)
 	p->call = NULL;
 }
 
-void chordd_api_confirm_leave(struct chordd_api *api)
+void chordd_api_confirm_leave(struct chordd_api *api, bool keeps_records)
 {
+	struct api_head h = {0};
+
+	if (keeps_records)
+		api_head_add(&h, "X-Chordd-Alone", "true");
 	if (api->leave_request.call != NULL)
-		api_reply_text(api->leave_request.call, 200, "the node has handed over its keys");
+		api_send_text(api->leave_request.call, 200, &h,
+		              span_str("the node has handed over its keys"));
 	api->leave_request.call = NULL;
 }
 
@@ -95,6 +100,7 @@ static void handle_leave_request(const struct api_request *r)
 		api_reply_text(r->call, 202,
 		               "the node is handing over its keys and will then exit");
 	}
+	api->node->replicator.is_retiring = true;
 	api->leave(api->ctx);
 }
 

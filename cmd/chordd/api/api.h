@@ -17,7 +17,7 @@ struct chordd_api {
 	struct pending_call leave_request; /* Its call, unless NULL, waits for the handover. */
 };
 
-void chordd_api_confirm_leave(struct chordd_api *api);
+void chordd_api_confirm_leave(struct chordd_api *api, bool keeps_records);
 
 extern const struct api_spec chordd_api;
 

@@ -433,13 +433,25 @@ static size_t choose_next_holders(const struct replicator *k,
 static void hand_over_to_next_holder(struct replicator *k)
 {
 	struct chord_peer to[CHORD_REPLICAS_MAX + 1];
-	struct chord_arc own;
+	struct chord_arc arc;
+	const bool has_arc = replicator_owned_arc(k, &arc);
 
-	if (k->step >= choose_next_holders(k, to) || !replicator_owned_arc(k, &own)) {
+	if (k->step >= choose_next_holders(k, to) || (!has_arc && !k->is_retiring)) {
 		k->left(k->ctx);
 		return;
 	}
-	compare_begin(&k->compare, &to[k->step], &own, COMPARE_SEND);
+	/* The predecessor has just gone, and this node may have the only copy of its records. */
+	if (!has_arc) {
+		schedule_replicator(k, RETRY_NS);
+		return;
+	}
+	/*
+	 * A predecessor that has not claimed its arc may still be fetching it from this node.  The
+	 * next owner then receives all records, so that the predecessor finds the rest there.
+	 */
+	if (k->is_retiring && k->step == 0 && !replicator_key_is_claimed(k, &arc.from, 0))
+		arc.from = arc.to;
+	compare_begin(&k->compare, &to[k->step], &arc, COMPARE_SEND);
 }
 
 void replicator_leave(struct replicator *k, void (*left)(void *ctx), void *ctx)

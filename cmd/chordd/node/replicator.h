@@ -88,7 +88,13 @@ struct replicator {
 	uint64_t notified_changes;
 
 	struct chord_losses losses;
+	struct chord_forgotten forgotten;
 	struct record_handoff handoff;
+	/*
+	 * True if a client has asked the node to leave, so its directory may be deleted.  A signal
+	 * hands over less, because stopping a whole ring would otherwise move most of its records.
+	 */
+	bool is_retiring;
 	void (*left)(void *ctx);
 	void *ctx;
 };

@@ -19,6 +19,10 @@
 /* An attempt to join that takes longer than this is abandoned and restarted. */
 #define JOIN_NS              UINT64_C(5000000000)
 #define LOOKUP_NS            UINT64_C(5000000000)
+/* A new node that has not joined a ring after this time logs the reason. */
+#define LOG_WAIT_NS          UINT64_C(4000000000)
+/* When several nodes leave together, the others may list them for this long. */
+#define DEPARTURE_MS         10000
 
 uint64_t ring_random_u64(void)
 {
@@ -169,6 +173,18 @@ void ring_leave(struct ring *r)
 	step_chord_core(r, &(struct chord_event){.type = CHORD_QUIT, .forced = true});
 }
 
+bool ring_is_cut_off(const struct ring *r)
+{
+	const struct chord_roster *roster = &r->node->stale.roster;
+	bool is_cut_off = !ring_is_member(r) && roster->count > 0;
+
+	for (const struct chord_roster_entry *n = roster->entry; n < roster->entry + roster->count;
+	     n++)
+		is_cut_off |= n->seen_ms > r->departed_ms &&
+		              chord_roster_expects(n, &r->node->stale.history, ring_node_wall_ms());
+	return is_cut_off;
+}
+
 /* ---- Incoming messages. */
 
 void ring_handle_message(struct ring *r, const struct chord_peer *from, struct span bytes)
@@ -180,8 +196,10 @@ void ring_handle_message(struct ring *r, const struct chord_peer *from, struct s
 	if (chord_message_decode(bytes, &m, &room, &ignored) < 0 || m.ring != r->cfg.ring ||
 	    ring_lookup_handle_reply(r, &m) || survey_handle_reply(r, &m))
 		return;
-	if (m.type == CHORD_LEAVE)
+	if (m.type == CHORD_LEAVE) {
 		absent_note_departure(&r->node->absent, &m.from.id);
+		r->departed_ms = ring_node_wall_ms() + DEPARTURE_MS;
+	}
 	ring_node_note_sender(r->node, &m.from);
 	chord_roster_receive(&r->node->stale.roster, &m);
 	r->reply_to = from;
@@ -408,6 +426,8 @@ void ring_describe_wait(const struct ring *r, struct buf *to)
 	else if (b->former_peers == 0 && b->expect > 1)
 		buf_printf(to, ", %zu of %u new nodes have found each other", b->count + 1,
 		           b->expect);
+	else if (r->id == 0)
+		buf_add_str(to, ", because no member of a ring has accepted it");
 	for (size_t i = 0; i < r->contacts; i++) {
 		const struct contact *c = &r->contact[i];
 		const char *error = c->at.port == 0 ? "cannot resolve the address"
@@ -420,19 +440,19 @@ void ring_describe_wait(const struct ring *r, struct buf *to)
 	}
 }
 
-static void log_awaited_members(struct ring *r)
+static void log_wait_reason(struct ring *r)
 {
 	const size_t awaited = chord_bootstrap_awaited(&r->bootstrap, alarms_now());
 	struct buf text = {0};
 
-	if (awaited == r->logged_awaited || alarms_now() < r->opened + SEARCH_OLD_RING_NS)
+	if (alarms_now() < r->opened + (awaited > 0 ? SEARCH_OLD_RING_NS : LOG_WAIT_NS))
 		return;
-	r->logged_awaited = awaited;
 	ring_describe_wait(r, &text);
 	buf_add_char(&text, '\0');
-	if (!text.failed)
+	if (!text.failed && !span_is(buf_span(&text), buf_span(&r->logged_wait)))
 		log_event(r->node->cfg.log, LOG_WARN, text.data, NULL, 0);
-	buf_done(&text);
+	buf_done(&r->logged_wait);
+	r->logged_wait = text;
 }
 
 static void on_announce_timer(struct alarm *a)
@@ -460,7 +480,7 @@ static void on_announce_timer(struct alarm *a)
 	if (v.state == CHORD_MEMBER)
 		contact_awaited_peers(r, &v);
 	else if (v.state == CHORD_OUTSIDE)
-		log_awaited_members(r);
+		log_wait_reason(r);
 	for (size_t i = 0; i < v.successor_count; i++)
 		add_contact(r, &v.successors[i]);
 	save_successors(r);
@@ -549,6 +569,7 @@ int ring_open(struct ring *r, struct ring_node *n, struct err *e)
 		return err_set(e, ENOMEM, "out of memory");
 	reset_chord_core(r);
 	r->opened = alarms_now();
+	r->departed_ms = ring_node_wall_ms();
 	chord_bootstrap_init(&r->bootstrap, &n->cfg.self, r->id, n->cfg.expect);
 	r->bootstrap.former_peers = r->id != 0 ? n->cfg.dir->peer_count : 0;
 	for (size_t i = 0; i < n->cfg.join_count && i < RING_CONTACTS_MAX; i++)
@@ -566,6 +587,7 @@ void ring_close(struct ring *r)
 	for (size_t i = 0; i < r->contacts; i++)
 		if (r->contact[i].resolving)
 			(void)uv_cancel((uv_req_t *)&r->contact[i].resolve);
+	buf_done(&r->logged_wait);
 	free(r->core);
 	r->core = NULL;
 }

@@ -57,8 +57,10 @@ struct ring {
 	/* The address of the sender of the message that is being processed. */
 	const struct chord_peer *reply_to;
 	struct ring_lookup *lookups;
-	size_t logged_awaited; /* The number of awaited members that was last logged. */
-	bool leaving;          /* True once the node is leaving and must not join a ring again. */
+	struct buf logged_wait; /* The result of ring_describe_wait() that was last logged. */
+	/* Neighbours that were last seen before this time do not make ring_is_cut_off() true. */
+	uint64_t departed_ms;
+	bool leaving; /* True once the node is leaving and must not join a ring again. */
 };
 
 /* A single request of a lookup and its reply, recorded for /v1/trace. */
@@ -94,6 +96,12 @@ void ring_close(struct ring *r);
 void ring_handle_message(struct ring *r, const struct chord_peer *from, struct span bytes);
 void ring_handle_bootstrap(struct ring *r, const struct chord_peer *from, struct span bytes);
 void ring_peer_unreachable(struct ring *r, const struct chord_peer *at);
+
+/*
+ * For a node without successors, returns true if the rest of its ring may still exist, because the
+ * last neighbours did not announce that they were leaving.
+ */
+bool ring_is_cut_off(const struct ring *r);
 
 /* Gets a view of the Chord core's state.  Its pointers are valid until the core's next step. */
 static inline void ring_get_view(const struct ring *r, struct chord_view *ret)
