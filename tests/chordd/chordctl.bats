@@ -18,7 +18,7 @@ start_alone() {
 @test "the examples in chordctl(1) and chordd(8) run successfully" {
 	start_alone
 	run_examples "$BATS_TEST_DIRNAME/../../man/chordctl.1"
-	grep -q builds/17 backup.jsonl
+	grep -q reports/17 backup.jsonl
 	run_examples "$BATS_TEST_DIRNAME/../../man/chordd.8"
 }
 
