@@ -6,6 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/json/json_each.h"
 #include "chordd/address.h"
 #include "chordd/replica/absent.h"
 #include "chordd/store/index.h"
@@ -77,6 +78,9 @@ struct walked_node {
 	uint64_t records; /* Number of records on the node's disk. */
 	struct chord_arc lost[LOST_MAX];
 	size_t lost_count;
+	/* The lost arcs that `check --forget` has cleared within the last day. */
+	struct chord_arc forgotten[LOST_MAX];
+	size_t forgotten_count;
 	struct reported_absent_node {
 		char address[CHORD_ADDRESS_MAX];
 		/* When the node disappeared, as the timestamp text from the reply. */
@@ -120,6 +124,9 @@ const char *ring_walk_summary(struct ring_walk *w);
 void ring_walk_add_problem(struct ring_walk *w, enum ring_problem kind, const char *name,
                            const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 
+/* Parses the list of arcs in the member `name` of an object.  Returns their number. */
+size_t ring_walk_parse_arcs(const struct json_value *v, const char *name,
+                            struct chord_arc ret[LOST_MAX]);
 /* Parses a reply to /v1/node into *p.  Returns false if it is not a valid reply. */
 bool walked_node_parse(const struct http_in *in, struct walked_node *p);
 

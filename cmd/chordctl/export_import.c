@@ -244,20 +244,24 @@ static void find_lost_arcs(struct record_import *i)
 			          "%s is still fetching its records, so the losses are not known "
 			          "yet; try again",
 			          w->nodes[k].address);
-		lost += w->nodes[k].lost_count;
+		lost += w->nodes[k].lost_count + w->nodes[k].forgotten_count;
 	}
 	if (lost == 0)
 		tool_dief(TOOL_NO,
 		          "nothing was imported, because the ring reports no lost records; after a "
-		          "loss, use --lost before 'chordctl check --forget'");
+		          "loss, use --lost at most a day after 'chordctl check --forget'");
 }
 
 static bool is_in_lost_arc(const struct ring_walk *w, const struct chord_id *id)
 {
-	for (size_t i = 0; i < w->count; i++)
+	for (size_t i = 0; i < w->count; i++) {
 		for (size_t k = 0; k < w->nodes[i].lost_count; k++)
 			if (chord_arc_contains(&w->nodes[i].lost[k], id))
 				return true;
+		for (size_t k = 0; k < w->nodes[i].forgotten_count; k++)
+			if (chord_arc_contains(&w->nodes[i].forgotten[k], id))
+				return true;
+	}
 	return false;
 }
 

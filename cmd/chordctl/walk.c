@@ -92,21 +92,21 @@ static size_t parse_peer_list(const struct json_value *v, const char *name,
 	return count;
 }
 
-static void parse_lost_arc_list(const struct json_value *v, struct walked_node *p)
+size_t ring_walk_parse_arcs(const struct json_value *v, const char *name,
+                            struct chord_arc ret[LOST_MAX])
 {
-	struct json_value list = json_each_find(v, "lost");
+	struct json_value list = json_each_find(v, name);
 	struct json_each it;
 	struct json_member m;
+	size_t count = 0;
 
 	if (list.type != JSON_ARRAY)
-		return;
+		return 0;
 	json_each_begin(&it, &list);
-	while (p->lost_count < LOST_MAX && json_each_next(&it, &m)) {
-		struct chord_arc *arc = &p->lost[p->lost_count];
-
-		p->lost_count += parse_json_id(&m.value, "from", &arc->from) &&
-		                 parse_json_id(&m.value, "to", &arc->to);
-	}
+	while (count < LOST_MAX && json_each_next(&it, &m))
+		count += parse_json_id(&m.value, "from", &ret[count].from) &&
+		         parse_json_id(&m.value, "to", &ret[count].to);
+	return count;
 }
 
 /* Parses the list of absent nodes.  Older versions of chordd do not send this list. */
@@ -193,7 +193,8 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	parse_ring_id_field(&d.value, p);
 	p->successors = parse_peer_list(&d.value, "successors", p->successor);
 	p->fingers = parse_peer_list(&d.value, "fingers", p->finger);
-	parse_lost_arc_list(&d.value, p);
+	p->lost_count = ring_walk_parse_arcs(&d.value, "lost", p->lost);
+	p->forgotten_count = ring_walk_parse_arcs(&d.value, "forgotten", p->forgotten);
 	parse_absent_list(&d.value, p);
 	return true;
 }

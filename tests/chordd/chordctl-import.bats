@@ -118,6 +118,92 @@ import_beside_old_nodes() {
 	run -1 chordctl get "${names[2]}"
 }
 
+# Prints the ranges that check or check --forget names in its input.
+lost_ranges() { grep -o 'from id [0-9a-f]* to [0-9a-f]*' | sort -u; }
+
+# Kills the holders of an arc, saves the lost ranges in the file "ranges", and runs check --forget.
+lose_and_forget() {
+	kill_nodes "${holders[@]}"
+	wait_for 60 has_settled_after_loss
+	chordctl check | lost_ranges >ranges
+	[ -s ranges ]
+	exits_with 1 chordctl check --forget -q >out 2>err
+	diff ranges <(lost_ranges <err)
+	run ! grep lost out
+}
+
+restart_survivors() {
+	local i
+	kill_nodes "${survivors[@]}"
+	for i in "${survivors[@]}"; do start_node "$i"; done
+	use_all
+	wait_for 60 has_only_too_few_nodes
+}
+has_only_too_few_nodes() { [ "$(chordctl check)" = 'too few nodes for 3 copies: the ring has 2' ]; }
+restores_all() { [ "$(chordctl import --lost backup)" = "restored ${#names[@]} records" ]; }
+
+@test "check --forget names each lost range, and import --lost works for a day afterwards" {
+	local file
+	prepare_loss
+	lose_and_forget
+	grep "import --lost FILE' within a day" err
+	run -1 chordctl get "${names[0]}"
+	run -1 chordctl check --forget
+	[[ $output != *lost* ]]
+	restart_survivors
+	wait_for 60 restores_all
+	[ "$(chordctl export | grep -c '"old"')" = ${#names[@]} ]
+	[ "$(chordctl export | wc -l)" = 200 ]
+
+	file=$(echo d*/forgotten)
+	(($(head -n 1 "$file") / 1000 > EPOCHSECONDS + 23 * 3600))
+	sed -i "1c ${EPOCHSECONDS}000" "$file"
+	restart_survivors
+	run -1 chordctl import --lost backup
+}
+
+@test "import --lost has nothing to restore after the nodes of a forgotten range have returned" {
+	local i
+	prepare_loss
+	lose_and_forget
+	for i in "${holders[@]}"; do start_node "$i"; done
+	use_all
+	wait_for_ring -q
+	run -1 chordctl import --lost backup
+}
+
+@test "check --forget names the lost ranges of version 0.4.0, which does not keep them" {
+	use_release f3ce62b
+	with_old prepare_loss
+	lose_and_forget
+	grep 'only a full import' err
+}
+
+@test "forgotten ranges survive a downgrade to version 0.4.0 and its check --forget" {
+	use_release f3ce62b
+	prepare_loss
+	kill_nodes "${holders[@]}"
+	wait_for 60 has_settled_after_loss
+	with_old exits_with 1 chordctl check --forget
+	with_old restart_survivors
+	[ "$(chordctl export | wc -l)" = $((200 - ${#names[@]})) ]
+	restart_survivors
+	wait_for 60 restores_all
+}
+
+@test "check --forget keeps the ranges of nodes that are missing after a whole-ring restart" {
+	local i
+	prepare_loss
+	kill_nodes "${!pid[@]}"
+	for i in "${survivors[@]}"; do start_node "$i"; done
+	use_all
+	awaits_holders() { [[ $(chordctl check) == *'have not returned'*'the ring has 2'* ]]; }
+	wait_for 60 awaits_holders
+	run -1 chordctl check --forget
+	[[ $output == *'were lost'*'within a day'* ]]
+	wait_for 60 restores_all
+}
+
 @test "when lost nodes return, their values and deletions override those of import --lost" {
 	local i
 	prepare_loss
@@ -140,7 +226,6 @@ import_beside_old_nodes() {
 	kill_nodes "${!pid[@]}"
 	for i in "${survivors[@]}"; do start_node "$i"; done
 	use_all
-	restores_all() { [ "$(chordctl import --lost backup)" = "restored ${#names[@]} records" ]; }
 	wait_for 60 restores_all
 	[ "$(chordctl get "${names[0]}")" = old ]
 }

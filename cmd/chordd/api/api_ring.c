@@ -34,32 +34,37 @@ static void put_peer_member(struct buf *b, const char *name, const struct chord_
 		buf_add_str(b, "null");
 }
 
+static void put_arcs_json(struct buf *b, const char *name, const struct chord_losses *l)
+{
+	json_out_key(b, name);
+	buf_add_char(b, '[');
+	for (size_t i = 0; i < l->count; i++) {
+		buf_add_str(b, i > 0 ? ",{" : "{");
+		api_put_id(b, "from", &l->loss[i].arc.from);
+		api_put_id(b, "to", &l->loss[i].arc.to);
+		buf_add_char(b, '}');
+	}
+	buf_add_char(b, ']');
+}
+
 static void put_replication_json(struct buf *b, const struct replicator *k)
 {
 	struct chord_peer holders[CHORD_REPLICAS_MAX];
-	struct chord_losses lost = k->node->restart.missing;
+	const struct chord_losses lost = replicator_lost_arcs(k);
+	const struct chord_losses forgotten = replicator_forgotten_arcs(k);
 
-	if (lost.count > 0 && ring_is_member(&k->node->ring))
+	if (k->node->restart.missing.count > 0 && ring_is_member(&k->node->ring))
 		json_add_str(
 		    b, "waiting",
 		    "nodes with the only copies of some records have not returned since the ring "
 		    "stopped; start them, or accept the loss with 'chordctl check --forget'");
-	for (size_t i = 0; i < k->losses.count; i++)
-		chord_losses_add(&lost, &k->losses.loss[i]);
 	for (size_t i = 0; i < k->holders; i++)
 		holders[i] = k->holder[i].at;
 	put_peers_json(b, "holders", holders, k->holders);
 	json_add_bool(b, "settled", replicator_is_settled(k));
 	json_add_bool(b, "copied", replicator_is_fully_copied(k));
-	json_out_key(b, "lost");
-	buf_add_char(b, '[');
-	for (size_t i = 0; i < lost.count; i++) {
-		buf_add_str(b, i > 0 ? ",{" : "{");
-		api_put_id(b, "from", &lost.loss[i].arc.from);
-		api_put_id(b, "to", &lost.loss[i].arc.to);
-		buf_add_char(b, '}');
-	}
-	buf_add_char(b, ']');
+	put_arcs_json(b, "lost", &lost);
+	put_arcs_json(b, "forgotten", &forgotten);
 }
 
 static void put_absent_nodes_json(struct buf *b, struct absent_nodes *a)
@@ -116,16 +121,27 @@ void api_node(const struct api_request *r)
 	api_send_json(r->call, &b);
 }
 
+/* The reply lists the cleared arcs, because the client may not have seen the newest of them. */
 void api_lost(const struct api_request *r)
 {
+	struct replicator *k = &chordd_api_of(r)->node->replicator;
+	const struct chord_losses lost = replicator_lost_arcs(k);
+	struct buf b = {0};
 	struct err e;
 
-	if (replicator_forget_losses(&chordd_api_of(r)->node->replicator, &e) < 0) {
+	if (replicator_forget_losses(k, &e) < 0) {
 		api_reply_text(r->call, 500, e.msg);
 		return;
 	}
 	neighbours_forget_absent(chordd_api_of(r)->neighbours, chordd_api_of(r)->node);
-	api_reply_text(r->call, 200, "");
+	if (lost.count == 0) {
+		api_reply_text(r->call, 200, "");
+		return;
+	}
+	buf_add_char(&b, '{');
+	put_arcs_json(&b, "forgotten", &lost);
+	buf_add_char(&b, '}');
+	api_send_json(r->call, &b);
 }
 
 /* ---- /v1/trace */

@@ -16,6 +16,7 @@
 #define RECORDS    "records"
 #define PEERS      "peers"
 #define LOSSES     "lost"
+#define FORGOTTEN  "forgotten"
 #define HISTORY    "ring-history"
 #define ROSTER     "ring-roster"
 #define SUCCESSORS "successors"
@@ -226,17 +227,31 @@ static void load_ring_history(struct dir *d, bool is_current)
 
 /* ---- Lost arcs. */
 
+/* Durably replaces a file, and frees `text`. */
+static int save_durable_file(const struct dir *d, const char *name, struct buf *text, struct err *e)
+{
+	int r = buf_ok(text, e);
+
+	if (r == 0)
+		r = file_replace(&io_os, d->dir.fd, name, text->data, text->len, 0600, e);
+	buf_done(text);
+	return r;
+}
+
 int dir_set_losses(const struct dir *d, const struct chord_losses *losses, struct err *e)
 {
 	struct buf b = {0};
-	int r;
 
 	chord_losses_encode(&b, losses);
-	r = buf_ok(&b, e);
-	if (r == 0)
-		r = file_replace(&io_os, d->dir.fd, LOSSES, b.data, b.len, 0600, e);
-	buf_done(&b);
-	return r;
+	return save_durable_file(d, LOSSES, &b, e);
+}
+
+int dir_set_forgotten(const struct dir *d, const struct chord_forgotten *f, struct err *e)
+{
+	struct buf b = {0};
+
+	chord_forgotten_encode(&b, f);
+	return save_durable_file(d, FORGOTTEN, &b, e);
 }
 
 /*
@@ -253,6 +268,10 @@ static void load_lost_arcs(struct dir *d)
 		r = chord_losses_decode(&d->losses, buf_span(&b), &e);
 	if (r < 0 && e.code != ENOENT)
 		d->warning = "cannot read the list of lost arcs: records may have been lost";
+	buf_clear(&b);
+	if (file_read(d->dir.fd, FORGOTTEN, FILE_MAX, &b, &e) == 0 &&
+	    chord_forgotten_decode(&d->forgotten, buf_span(&b), &e) < 0 && d->warning == NULL)
+		d->warning = "cannot read the list of forgotten arcs: 'import --lost' skips them";
 	buf_done(&b);
 }
 

@@ -6,6 +6,7 @@
  *	                  has no ring yet), and "secret" with 64 hex digits
  *	DIR/peers         addresses of other nodes, to find the ring again; optional
  *	DIR/lost          see chordd/replica/losses.h; optional
+ *	DIR/forgotten     see chordd/replica/losses.h; optional
  *	DIR/ring-history  see chordd/replica/history.h; optional
  *	DIR/ring-roster   see chordd/replica/roster.h; optional
  *	DIR/successors    see restart.h; optional
@@ -46,6 +47,7 @@ struct dir {
 	struct buf peers;
 	size_t peer_count;
 	struct chord_losses losses;
+	struct chord_forgotten forgotten;
 	struct chord_history history; /* The history as it was loaded at startup. */
 	struct chord_roster roster;   /* The roster as it was loaded at startup. */
 	struct chord_roster successors;
@@ -74,6 +76,8 @@ int dir_set_secret(struct dir *d, const unsigned char secret[CRYPT_KEY_LEN], str
 int dir_set_ring(struct dir *d, uint64_t ring, struct err *e);
 /* Durably replaces the list of lost arcs. */
 int dir_set_losses(const struct dir *d, const struct chord_losses *losses, struct err *e);
+/* Durably replaces the list of forgotten arcs. */
+int dir_set_forgotten(const struct dir *d, const struct chord_forgotten *f, struct err *e);
 /*
  * Saves the history and the roster without a sync.  Errors are ignored, because a node also starts
  * without them.

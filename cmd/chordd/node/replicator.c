@@ -136,12 +136,34 @@ static void record_lost_arc(struct replicator *k, const struct chord_arc *arc)
 	save_losses(k);
 }
 
+struct chord_losses replicator_lost_arcs(const struct replicator *k)
+{
+	struct chord_losses lost = k->node->restart.missing;
+
+	chord_losses_add_all(&lost, &k->losses);
+	return lost;
+}
+
+struct chord_losses replicator_forgotten_arcs(const struct replicator *k)
+{
+	return ring_node_wall_ms() < k->forgotten.until_ms ? k->forgotten.arcs
+	                                                   : (struct chord_losses){0};
+}
+
 int replicator_forget_losses(struct replicator *k, struct err *e)
 {
-	struct chord_losses none = {.count = 0};
+	const struct chord_losses lost = replicator_lost_arcs(k), none = {.count = 0};
+	/* For this long, the ring also remembers the deletions that an import must not undo. */
+	struct chord_forgotten f = {replicator_forgotten_arcs(k),
+	                            ring_node_wall_ms() + CHORD_GRACE_MS};
 
+	chord_losses_add_all(&f.arcs, &lost);
+	if (lost.count > 0 && dir_set_forgotten(k->node->cfg.dir, &f, e) < 0)
+		return -1;
 	if (k->losses.count > 0 && dir_set_losses(k->node->cfg.dir, &none, e) < 0)
 		return -1;
+	if (lost.count > 0)
+		k->forgotten = f;
 	k->losses = none;
 	restart_update(k->node, RESTART_FORGET);
 	return 0;
@@ -159,27 +181,26 @@ bool replicator_is_neighbour(const struct chord_view *v, const struct chord_id *
 /*
  * Withdraws the losses whose records are available again.  A node keeps its id together with its
  * records, so that is the case when either the arc's former owner or our former predecessor, which
- * held the last copy, is a neighbour again.
+ * held the last copy, is a neighbour again.  Returns true if the list has changed.
  */
-static void withdraw_recovered_losses(struct replicator *k)
+static bool withdraw_recovered_losses(const struct replicator *k, struct chord_losses *l)
 {
 	struct chord_view v;
 	bool found = false;
 
 	ring_get_view(&k->node->ring, &v);
-	for (size_t i = k->losses.count; i-- > 0;) {
-		const struct chord_loss *loss = &k->losses.loss[i];
+	for (size_t i = l->count; i-- > 0;) {
+		const struct chord_loss *loss = &l->loss[i];
 
 		if (!replicator_is_neighbour(&v, &loss->owner) &&
 		    !replicator_is_neighbour(&v, &loss->arc.to))
 			continue;
 		log_arc(k, LOG_INFO, "the owner of an arc that seemed lost is reachable again",
 		        &loss->arc);
-		chord_losses_remove(&k->losses, i);
+		chord_losses_remove(l, i);
 		found = true;
 	}
-	if (found)
-		save_losses(k);
+	return found;
 }
 
 /* A node that joins in a lost arc would otherwise reply that the lost records do not exist. */
@@ -559,7 +580,10 @@ static void invalidate_departed_holders(struct replicator *k)
 void replicator_neighbours_changed(struct replicator *k)
 {
 	k->changes++;
-	withdraw_recovered_losses(k);
+	if (withdraw_recovered_losses(k, &k->losses))
+		save_losses(k);
+	/* This is not saved, because the neighbours also change after a restart. */
+	(void)withdraw_recovered_losses(k, &k->forgotten.arcs);
 	send_losses_to_predecessor(k);
 	invalidate_departed_holders(k);
 	if (k->job != REPLICATOR_LEAVING)
@@ -585,6 +609,7 @@ void replicator_open(struct replicator *k, struct ring_node *n)
 	k->compare.node = n;
 	k->compare.done = on_comparison_done;
 	k->losses = n->cfg.dir->losses;
+	k->forgotten = n->cfg.dir->forgotten;
 	record_handoff_open(&k->handoff, n);
 }
 

@@ -151,9 +151,13 @@ void replicator_recheck_holder(struct replicator *k, const struct chord_peer *ho
  * chord_reply.
  */
 struct chord_id replicator_complete_from(const struct replicator *k, const struct chord_arc *arc);
+/* Returns the lost arcs, including those that restart.h reports. */
+struct chord_losses replicator_lost_arcs(const struct replicator *k);
+/* Returns the forgotten arcs that `chordctl import --lost` may still fill. */
+struct chord_losses replicator_forgotten_arcs(const struct replicator *k);
 /*
- * Clears the list of lost arcs at an operator's request.  Returns -1 and keeps the list if the
- * change cannot be saved.
+ * Moves the lost arcs to the forgotten arcs at an operator's request.  Returns -1 and keeps the
+ * lost arcs if the change cannot be saved.
  */
 int replicator_forget_losses(struct replicator *k, struct err *e);
 /* Returns true if another owner has claimed this node's copy of the key since since_ns. */

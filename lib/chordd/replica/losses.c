@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/text.h"
+
 static const char head[] = "chordd-lost 1\n";
 
 #define HEAD_LEN (sizeof(head) - 1)
@@ -14,6 +16,12 @@ void chord_losses_add(struct chord_losses *l, const struct chord_loss *loss)
 	if (l->count == CHORD_LOSSES_MAX)
 		chord_losses_remove(l, 0);
 	l->loss[l->count++] = *loss;
+}
+
+void chord_losses_add_all(struct chord_losses *l, const struct chord_losses *more)
+{
+	for (size_t i = 0; i < more->count; i++)
+		chord_losses_add(l, &more->loss[i]);
 }
 
 void chord_losses_remove(struct chord_losses *l, size_t i)
@@ -73,4 +81,21 @@ int chord_losses_decode(struct chord_losses *ret, struct span text, struct err *
 		return err_set(e, EBADMSG, "not a valid list of lost arcs (format version 1)");
 	ret->count = count;
 	return 0;
+}
+
+void chord_forgotten_encode(struct buf *b, const struct chord_forgotten *f)
+{
+	buf_printf(b, "%ju\n", (uintmax_t)f->until_ms);
+	chord_losses_encode(b, &f->arcs);
+}
+
+int chord_forgotten_decode(struct chord_forgotten *ret, struct span text, struct err *e)
+{
+	const char *lf = text.len > 0 ? memchr(text.p, '\n', text.len) : NULL;
+	const size_t len = lf != NULL ? (size_t)(lf - text.p) : 0;
+
+	ret->arcs.count = 0;
+	if (len == 0 || text_get_u64(text.p, len, 0, UINT64_MAX, &ret->until_ms, e) < 0)
+		return err_set(e, EBADMSG, "not a valid list of forgotten arcs");
+	return chord_losses_decode(&ret->arcs, (struct span){lf + 1, text.len - len - 1}, e);
 }

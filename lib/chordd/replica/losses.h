@@ -24,8 +24,15 @@ struct chord_losses {
 	size_t count;
 };
 
+/* The lost arcs that an operator has accepted, but that a backup may still fill for a while. */
+struct chord_forgotten {
+	struct chord_losses arcs;
+	uint64_t until_ms; /* When the whole list expires, in milliseconds since 1970. */
+};
+
 /* Appends a lost arc.  If the list is full, the oldest entry is dropped. */
 void chord_losses_add(struct chord_losses *l, const struct chord_loss *loss);
+void chord_losses_add_all(struct chord_losses *l, const struct chord_losses *more);
 void chord_losses_remove(struct chord_losses *l, size_t i);
 bool chord_losses_contain_key(const struct chord_losses *l, const struct chord_id *key);
 
@@ -35,5 +42,9 @@ bool chord_losses_contain_key(const struct chord_losses *l, const struct chord_i
  */
 void chord_losses_encode(struct buf *b, const struct chord_losses *l);
 int chord_losses_decode(struct chord_losses *ret, struct span text, struct err *e);
+
+/* The file of forgotten arcs has a line with until_ms, followed by a list in the format above. */
+void chord_forgotten_encode(struct buf *b, const struct chord_forgotten *f);
+int chord_forgotten_decode(struct chord_forgotten *ret, struct span text, struct err *e);
 
 #endif

@@ -8,9 +8,12 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct chord_losses l;
+	struct chord_forgotten f;
 	struct buf again = {0};
 	struct err e = {.code = 0};
 
+	if (chord_forgotten_decode(&f, (struct span){(const char *)data, size}, &e) < 0)
+		CHECK(e.code == EBADMSG && f.arcs.count == 0);
 	if (chord_losses_decode(&l, (struct span){(const char *)data, size}, &e) < 0) {
 		CHECK(e.code == EBADMSG && l.count == 0);
 		return 0;
