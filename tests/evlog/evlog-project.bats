@@ -349,7 +349,7 @@ teardown() { evlog_teardown; }
 	done
 	printf '# mine\nimport "x" as x; .\n' >w.jq
 	run -65 --separate-stderr evlog project w -j w.jq --into file:w
-	[[ $stderr == *"import and include are not allowed"* ]]
+	[[ $stderr == *"import and include are not allowed"*"with cat"* ]]
 }
 
 @test "a jq program may define functions, and may end in a comment without a newline" {

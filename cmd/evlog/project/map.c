@@ -108,7 +108,8 @@ void mapper_load_program(struct mapper *m, const char *file)
 	if (m->program.imports)
 		tool_dief(TOOL_DATA,
 		          "'%s': import and include are not allowed in a projection, because "
-		          "changes to the imported files would not be detected",
+		          "changes to the imported files would not be detected; join the files "
+		          "with cat instead, as evlog-project(1) shows",
 		          file);
 }
 
