@@ -6,16 +6,19 @@
  * recorded.  The record for each is an empty index on CHECKPOINT_TABLE, because older releases
  * would mistake an extra table for part of the model, and would fail on an extra column.  The
  * tables that a rebuild has kept are recorded in the same way, so that a query does not mistake
- * them for the model.  In a database without these records, a rebuild drops no table.
+ * them for the model, and so is a checksum of the schema's text.  In a database without these
+ * records, a rebuild drops no table.
  */
 #include <string.h>
 
+#include "base/hash.h"
 #include "evlog/projection/sql.h"
 #include "helper.h"
 #include "tool/tool.h"
 
-#define OWNS_PREFIX CHECKPOINT_TABLE " owns "
-#define KEPT_PREFIX CHECKPOINT_TABLE " keeps "
+#define OWNS_PREFIX   CHECKPOINT_TABLE " owns "
+#define KEPT_PREFIX   CHECKPOINT_TABLE " keeps "
+#define SCHEMA_PREFIX CHECKPOINT_TABLE " schema "
 
 #define USER_OBJECTS                                                                               \
 	"SELECT type,name,tbl_name FROM sqlite_master WHERE tbl_name<>'" CHECKPOINT_TABLE "' AND " \
@@ -101,6 +104,36 @@ static sqlite3_stmt *prepare_for_table(struct db *d, const char *sql, const char
 
 	db_bind_text(d, s, 1, table, "list the tables");
 	return s;
+}
+
+/* The caller frees the result with sqlite3_free(). */
+static char *format_schema_record(const char *projection, const char *schema)
+{
+	char *text = sqlite3_mprintf("%s %08x", projection, crc32c(0, schema, strlen(schema)));
+
+	require_memory(text != NULL);
+	return text;
+}
+
+void schema_record(struct db *d, const char *projection, const char *schema)
+{
+	char *record = format_schema_record(projection, schema);
+
+	record_table(d, SCHEMA_PREFIX, record);
+	sqlite3_free(record);
+}
+
+bool schema_has_changed(struct db *d, const char *projection, const char *schema)
+{
+	char *record = format_schema_record(projection, schema);
+	sqlite3_stmt *s = prepare_for_table(
+	    d, "SELECT 1 FROM sqlite_master WHERE instr(name,'" SCHEMA_PREFIX "'||?1||' ')=1",
+	    projection);
+	const bool has_changed = step_to_next_row(d, s) && !has_object(d, SCHEMA_PREFIX, record);
+
+	sqlite3_finalize(s);
+	sqlite3_free(record);
+	return has_changed;
 }
 
 static sqlite3_stmt *prepare_and_free(struct db *d, char *sql)

@@ -10,7 +10,8 @@
  *	 "schema":TEXT,"rebuild":BOOL,"old_store":UUID}
  *	    Replies {"sequence":"0042","recorded":"17...","program":P,"selector":S},
  *	    or {"sequence":"0000"} for a new projection. If the model belongs to the optional
- *	    "old_store", the reply also has that member.
+ *	    "old_store", the reply also has that member. It has "other_schema" if the model was
+ *	    created with another "schema".
  *	{"do":"accept","to":SEQ,"recorded":NS}
  *	    Records the program and the store given to "open", with the position in that store.
  *	{"do":"apply","count":N,"from":SEQ,"to":SEQ,"recorded":NS,"park":BOOL,"erase":BOOL}
@@ -143,6 +144,10 @@ void tables_list(struct db *d, struct buf *names);
 void tables_record_new(struct db *d, const struct buf *before);
 /* For a database without a projection: exits if `built` would replace a table that has rows. */
 void tables_refuse_overwrite(struct db *live, struct db *built);
+/* Records the text of the schema that has created a projection's tables. */
+void schema_record(struct db *d, const char *projection, const char *schema);
+/* Returns true if another text was recorded.  Releases before 0.5.0 recorded no text. */
+bool schema_has_changed(struct db *d, const char *projection, const char *schema);
 /* Appends the names of the tables that `built` lacks and that no known schema has created. */
 void tables_list_foreign(struct db *live, struct db *built, struct buf *names);
 /* Copies the listed tables to `built`, with a warning for each. */

@@ -177,6 +177,9 @@ void projection_model_open(struct projection_model *m, bool rebuild, struct buf 
 	 */
 	m->needs_schema =
 	    m->schema != NULL && (!m->has_checkpoint || !db_has_tables(db_being_written(m)));
+	if (m->schema != NULL && !m->needs_schema &&
+	    schema_has_changed(m->live, m->name, m->schema))
+		json_add_bool(members, "other_schema", true);
 	m->rows = rows_new(db_being_written(m));
 }
 
@@ -215,6 +218,7 @@ static void run_schema(struct projection_model *m)
 	}
 	d->author = AUTHOR_HELPER;
 	tables_record_new(d, &before);
+	schema_record(d, m->name, m->schema);
 	buf_done(&before);
 }
 

@@ -178,8 +178,9 @@ struct project {
 	enum target_kind kind;
 	/* Absolute path or recorded URL of the model, or the command of a cmd: target. */
 	struct buf path;
-	struct buf schema;  /* The SQL text of --schema, or empty. */
-	void *target_state; /* Private state of the target. */
+	struct buf schema;     /* The SQL text of --schema, or empty. */
+	bool has_other_schema; /* The model was created with another text of --schema. */
+	void *target_state;    /* Private state of the target. */
 };
 
 /* Finishes the line that status_begin() started, and writes it to --status-fd. */

@@ -140,8 +140,18 @@ static bool should_stop_waiting(void *project, int64_t waited_ms)
 static int try_to_read_checkpoint(struct project *p, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
+	struct pg_query q = {.sql = "select from @mevlog_projection where name = $1 "
+	                            "and schema_hash <> sha256(convert_to($2, 'UTF8'))"};
+	int r = pg_model_read_checkpoint(&own->model, p->name, p->store, &p->checkpoint, e);
 
-	return pg_model_read_checkpoint(&own->model, p->name, p->store, &p->checkpoint, e);
+	if (r < 0 || p->checkpoint.program[0] == '\0' || p->schema.len == 0)
+		return r;
+	pg_add_str(&q, p->name);
+	pg_add_text(&q, buf_span(&p->schema));
+	r = pg_model_run(&own->model, &q, e);
+	p->has_other_schema = r == 0 && pg_rows(&q) > 0;
+	pg_query_done(&q);
+	return r;
 }
 
 static int open_postgres_target(struct project *p)
