@@ -19,7 +19,7 @@
 #include "tool/control_chars.h"
 #include "tool/out.h"
 
-#define REVISION         3
+#define REVISION         4
 #define DEFAULT_WAIT_MS  60000
 #define REPLY_TIMEOUT_MS 10000
 #define RETRY_PAUSE_MS   500

@@ -267,7 +267,7 @@ static int keep_model_rows(struct project *p, struct err *e)
 	return r < 0 ? err_wrap(e, "keep the old model") : 0;
 }
 
-/* Lists the indexes, triggers and publications of the model, and those lost since `before`. */
+/* Lists the model's indexes, constraints, triggers and publications, and those that it lost. */
 static int list_model_attachments(struct project *p, const char *before, struct pg_query *q,
                                   struct err *e)
 {
@@ -276,13 +276,36 @@ static int list_model_attachments(struct project *p, const char *before, struct 
 	q->sql = "with found as (select pg_describe_object(classid, objid, 0) as name "
 		 "from evlog_projection, unnest(tables) t, pg_depend where name = $1 "
 		 "and refobjid = to_regclass(t) and deptype = 'a' "
-		 "and classid = any ('{pg_class,pg_trigger,pg_publication_rel}'::regclass[])) "
+		 "and classid = any ("
+		 "'{pg_class,pg_constraint,pg_trigger,pg_publication_rel}'::regclass[])) "
 		 "select array(table found), "
 		 "array_to_string(array(select unnest($2::text[]) except table found), ', '), "
-		 "to_regproc('evlog_grants') is null";
+		 "to_regproc('evlog_grants') is null, to_regproc('evlog_set_access') is null, "
+		 "current_setting('evlog.obstacle', true)";
 	pg_add_str(q, p->name);
 	pg_add_str(q, before);
 	return pg_model_run(&own->model, q, e);
+}
+
+/* `after` is the result of list_model_attachments(), or empty if the schema file has not run. */
+static void warn_of_rebuild_effects(const struct project *p, const struct pg_query *after)
+{
+	if (pg_text(after, 0, 1).len > 0)
+		tool_warn(
+		    "%s: the rebuild drops these objects, which are not in the schema file: %s",
+		    p->name, pg_text(after, 0, 1).p);
+	if (pg_bool(after, 0, 2))
+		tool_warn("%s: grants that are not in the schema file are lost; grant them again, "
+		          "and run 'shoal upgrade' so that later rebuilds keep them",
+		          p->name);
+	else if (pg_bool(after, 0, 3))
+		tool_warn("%s: roles may regain revoked rights; check the model's rights, and run "
+		          "'shoal upgrade' so that later rebuilds never widen them",
+		          p->name);
+	if (pg_text(after, 0, 4).len > 0)
+		tool_warn("%s: the rebuild cannot drop an object of the schema file, because %s; "
+		          "alter it yourself if its definition has changed",
+		          p->name, pg_text(after, 0, 4).p);
 }
 
 /* Begins the transaction that creates or rebuilds the model, and leaves it open. */
@@ -308,14 +331,8 @@ static int set_up_model(struct project *p, struct err *e)
 	r = list_model_attachments(p, NULL, &before, e) < 0 ? -1 : pg_model_run(&own->model, &q, e);
 	if (r == 0 && pg_bool(&q, 0, 0) && (r = run_model_schema(p, e)) == 0)
 		r = list_model_attachments(p, pg_text(&before, 0, 0).p, &after, e);
-	if (pg_text(&after, 0, 1).len > 0 && ci_has_log())
-		tool_warn(
-		    "%s: the rebuild drops these objects, which are not in the schema file: %s",
-		    p->name, pg_text(&after, 0, 1).p);
-	if (p->rebuild && pg_bool(&after, 0, 2) && ci_has_log())
-		tool_warn("%s: grants that are not in the schema file are lost; grant them again, "
-		          "and run 'shoal upgrade' so that later rebuilds keep them",
-		          p->name);
+	if (p->rebuild && ci_has_log())
+		warn_of_rebuild_effects(p, &after);
 	pg_query_done(&before);
 	pg_query_done(&after);
 	snprintf(own->build, sizeof(own->build), "%s", pg_text(&q, 0, 1).p);

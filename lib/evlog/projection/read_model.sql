@@ -15,14 +15,15 @@ create table evlog_projection (
   built timestamptz not null default clock_timestamp(),
   -- The tables that a rebuild empties.  Names, unlike oids, survive a dump and a restore.
   tables text[] not null default '{}',
-  -- What --schema has created, as "KIND NAME" or a GRANT statement, and the hash of its text.
+  -- What --schema has created, as "[optional] KIND NAME" or a statement of evlog_grants(), and the
+  -- hash of its text.
   objects text[] not null default '{}',
   schema_hash bytea,
   schema_has_rows boolean not null default false);
 
 -- ---- The statements below also run in each upgrade, so they must be repeatable.
 
-create or replace function evlog_projection_revision() returns int language sql as 'select 3';
+create or replace function evlog_projection_revision() returns int language sql as 'select 4';
 
 -- Lists the objects that a schema file can create and that DROP TABLE does not remove.
 create or replace function evlog_objects(out kind text, out identity text, out creator xid)
@@ -45,102 +46,315 @@ begin
   return has_rows;
 end $$;
 
--- Lists the statements that restore the rights of other roles on these objects.  Row security is
--- included, because the grants alone would expose rows that a policy has hidden.
+-- Lists the objects that this transaction has created, except those in `before`.  A visible row
+-- whose transaction is still in progress must come from this transaction or its subtransactions.
+create or replace function evlog_new_objects(before text[], out kind text, out identity text,
+  out is_in_subtransaction boolean) returns setof record language sql as $$
+  select kind, identity, distance > 0
+  from evlog_objects(), mod(creator::text::bigint - txid_current() % 4294967296 + 4294967296,
+                            4294967296) distance
+  where case when kind || ' ' || identity <> all (before) and distance < 2147483648
+             then txid_status(txid_current() + distance) = 'in progress' end
+$$;
+
+-- Lists the owners and access control lists of the objects with these names, and of their columns.
+create or replace function evlog_acls(names text[], out kind text, out identity text,
+  out target text, out owner regrole, out acl aclitem[], out initial_acl aclitem[])
+returns setof record language sql as $$
+  select replace(type, 'composite ', ''), identity, prefix || identity, owner::regrole,
+         coalesce(acl, initial_acl), initial_acl
+  from (select tableoid, oid, ' on ' as prefix, relowner as owner, relacl as acl,
+          acldefault(case relkind when 'S' then 's' else 'r' end::"char", relowner) as initial_acl
+          from pg_class where relkind in ('r', 'p', 'v', 'm', 'S', 'c')
+        union all select c.tableoid, oid, format('(%I) on ', attname), relowner, attacl, null
+          from pg_class c join pg_attribute on attrelid = oid
+          where attacl is not null and not attisdropped
+        union all select tableoid, oid, ' on routine ', proowner, proacl, acldefault('f', proowner)
+          from pg_proc
+        union all select tableoid, oid, null, typowner, null, null
+          from pg_type where typtype in ('d', 'e')) o,
+       pg_identify_object(o.tableoid, o.oid, 0)
+  where o.oid >= 16384 and identity = any (names)
+$$;
+
+-- Describes the access to the objects with these names, as statements that restore it.  Row
+-- security is included, because the grants alone would expose rows that a policy has hidden.
+--
+-- The statements are stored and compared as text, so their form must not change.  A grant option
+-- has a statement of its own, because it can be revoked separately.
 create or replace function evlog_grants(objects text[]) returns setof text language sql as $$
-  select format('grant %s %s on %s to %s %s', privilege_type, '(' || quote_ident(attname) || ')',
-                identity, case grantee when 0 then 'public' else grantee::regrole::text end,
-                case when is_grantable then 'with grant option' end)
-  from (select tableoid, oid, relowner, null as attname, relacl as acl from pg_class
-        union all select c.tableoid, oid, relowner, attname, attacl
-          from pg_class c join pg_attribute on attrelid = oid and not attisdropped) o,
-       aclexplode(acl), pg_identify_object(o.tableoid, o.oid, 0)
-  where grantee <> relowner and type || ' ' || identity = any (objects)
+  select format('grant %s %s to %s %s', privilege_type, target,
+                case grantee when 0 then 'public' else grantee::regrole::text end, suffix)
+  from evlog_acls(objects), aclexplode(acl), unnest('{"",with grant option}'::text[]) suffix
+  where (grantee <> owner or initial_acl is null) and (is_grantable or suffix = '')
+  union all
+  select format('revoke %s %s from %s', privilege_type, target, owner)
+  from evlog_acls(objects), aclexplode(initial_acl)
+  where grantee = owner and not acl @> makeaclitem(owner, owner, privilege_type, false)
   union all
   select format('alter table %s %s row level security', identity, action)
   from pg_class, pg_identify_object(tableoid, oid, 0),
        lateral (values ('enable', relrowsecurity), ('force', relforcerowsecurity)) f(action, is_set)
-  where is_set and 'table ' || identity = any (objects)
+  where is_set and identity = any (objects)
   union all
   select format('alter view %s set (%s)', identity, setting)
   from pg_class, pg_identify_object(tableoid, oid, 0), unnest(reloptions) setting
-  where 'view ' || identity = any (objects) and setting !~ '=(false|off)$'
+  where relkind = 'v' and identity = any (objects) and setting !~ '=(false|off)$'
   union all
   select format('create policy %I on %I.%I as %s for %s to %s %s %s', policyname, schemaname,
                 tablename, permissive, cmd,
                 (select string_agg(quote_ident(r), ',') from unnest(roles) r),
                 'using (' || qual || ')', 'with check (' || with_check || ')')
-  from pg_policies where format('table %I.%I', schemaname, tablename) = any (objects)
+  from pg_policies where format('%I.%I', schemaname, tablename) = any (objects)
 $$;
 
--- Runs the text of --schema, records what it has created, and restores the owner and the grants
--- that evlog_begin() has saved.
+-- Splits a script before the statements that create objects or can change rights.  The server's
+-- parser decides whether a word begins a statement: only there can a whole statement be appended,
+-- whose line break would end a comment.  The division fails after parsing, so nothing runs.
+create or replace function evlog_split_script(script text) returns setof text
+language plpgsql as $$
+declare
+  part text[] := '{}';
+  piece text;
+  may_be_in_comment boolean := script ~ '^\s*(--|/\*)';
+begin
+  foreach piece in array regexp_split_to_array(
+      script, '\m(?=(create|alter|insert|grant|revoke|do|call|select)\M)', 'i') loop
+    part := part || piece;
+    may_be_in_comment := may_be_in_comment or piece ~ ';\s*(--|/\*)';
+    -- Parsing a long INSERT again at each of these words in its values would take quadratic time.
+    continue when not may_be_in_comment and piece !~ '(^|;)\s*$';
+    begin
+      execute format(e'select 1 / 0; %salter table t alter\nc set statistics 1',
+                     array_to_string(part, ''));
+    exception when division_by_zero then
+      return next array_to_string(part, '');
+      part := '{}';
+      may_be_in_comment := false;
+    when others then
+    end;
+  end loop;
+  return next array_to_string(part, '');
+end $$;
+
+-- Returns the grants that a schema file would leave on its objects and on those in `names`, if each
+-- object began with its grants in `pending` instead of default privileges.  Changes nothing.
+--
+-- A real run cannot show this: revoking a right that a new table lacks leaves no trace, and neither
+-- does granting a right that it has by default.
+create or replace function evlog_dry_run(parts text[], before text[], names text[], pending text[])
+returns text[] language plpgsql as $$
+declare
+  changes_rights constant text := '^(grant|revoke|do|call|select)';
+  settings text[] := array[current_setting('search_path'), current_setting('role')];
+  script text := array_to_string(parts, '');
+  script_role text;
+  previous text := '';
+  part text;
+  command text;
+  grants text[];
+begin
+  if script !~* '\mgrant\M' and not exists (select from unnest(parts) p where p ~* changes_rights)
+  then
+    return pending;
+  end if;
+  -- The script may create objects as another role, with SET ROLE.
+  for command in
+    select format('alter default privileges for role %I %s revoke all on %s from %s', rolname,
+                  'in schema ' || nullif(namespace, 0)::regnamespace, kind,
+                  case grantee when 0 then 'public' else grantee::regrole::text end)
+    from pg_roles r, unnest('{tables,sequences,functions}'::text[]) kind, lateral (
+      select defaclnamespace as namespace, grantee from pg_default_acl, aclexplode(defaclacl)
+      where defaclrole = r.oid and grantee <> r.oid union select 0, 0) d
+    where pg_has_role(r.oid, 'usage')
+      and (rolname = current_user or strpos(lower(script), lower(rolname)) > 0) order by 1
+  loop
+    execute command;
+  end loop;
+  foreach part in array parts || 'select'::text loop
+    if part ~* changes_rights or previous ~* changes_rights then
+      script_role := current_setting('role');
+      perform set_config('role', settings[2], true);
+      foreach command in array pending loop
+        begin
+          execute command;
+          pending := array_remove(pending, command);
+          -- No grant can be restored between the creation and the revocation.
+          if previous ~* '^do' and exists (
+              select from regexp_matches(lower(previous), '\mrevoke\M[^;]*\mfrom\M([^;]*)', 'g') r
+              where regexp_split_to_array(r[1], '\W+')
+                    @> array[lower(substring(command from '.* to "?(\w+)'))]) then
+            raise sqlstate 'EV078' using message = 'a DO block creates an object and also revokes '
+              'rights, which --rebuild cannot keep apart; move the REVOKE out of that block';
+          end if;
+        exception when undefined_table or undefined_column or undefined_function or undefined_object
+          or invalid_schema_name or invalid_grant_operation or wrong_object_type then
+        end;
+      end loop;
+      perform set_config('role', script_role, true);
+    end if;
+    execute part;
+    previous := part;
+  end loop;
+  perform set_config('search_path', settings[1], true), set_config('role', settings[2], true);
+  grants := array(select g from evlog_grants(names || array(
+                    select identity from evlog_new_objects(before))) g where g like 'grant %');
+  raise sqlstate 'EV001';
+exception when sqlstate 'EV001' then
+  -- Prepared statements survive a rollback, and the next run would fail to create them again.
+  perform evlog_deallocate(name) from pg_prepared_statements
+    where from_sql and prepare_time >= statement_timestamp();
+  return grants;
+end $$;
+
+-- Runs the statements in `wanted`, and withdraws all other grants on the objects with these names.
+-- Fails if a role would still have more access than that.
+create or replace function evlog_set_access(names text[], wanted text[]) returns void
+language plpgsql as $$
+declare
+  allowed text[] := array(select replace(g, ' with grant option', ' ') from unnest(wanted) g);
+  command text;
+begin
+  -- Revoking a right on a table also revokes it on the columns, so the grants come later.  The
+  -- caller's own grant options come last, or it would replace the owner as the grantor.
+  for command in
+    select regexp_replace(g, '^grant (.*) to (\w+|(?:"[^"]*")+) [a-z ]*$',
+                          'revoke \1 from \2 cascade') as statement
+    from (select evlog_grants(names) except select unnest(wanted)) e(g) where g like 'grant %'
+    union all (select g from unnest(wanted) g order by g like 'grant %', pg_has_role(substring(
+      g from '^grant .* to (\w+|(?:"[^"]*")+) with grant option$')::regrole, 'usage') is true)
+  loop
+    begin
+      execute command;
+    -- The new schema may lack the object, or have another kind of object with its name.
+    exception when undefined_table or undefined_column or undefined_function or undefined_object
+        or invalid_schema_name or invalid_grant_operation or duplicate_object
+        or wrong_object_type then
+      if command like 'create policy %' and sqlstate in ('42703', '42883') then
+        raise '%; drop or change this policy first: %', sqlerrm, command;
+      elsif sqlstate <> '42710' and to_regclass(substring(command from
+          '^(?:alter table|create policy .*? on) (.*?) (?:enable row|as RESTRICTIVE)')) is not null
+      then
+        raise sqlstate 'EV078' using message = format(
+          '--rebuild would expose hidden rows: %s; undo this first: %s', sqlerrm, command);
+      end if;
+    end;
+  end loop;
+  -- REVOKE does not fail if it lacks the authority to withdraw a grant.
+  select g into command from evlog_grants(names) g where g like 'grant %'
+    except select unnest(wanted || allowed);
+  if found then
+    raise sqlstate 'EV078' using message = format(
+      '--rebuild would widen access, because it cannot undo "%s"; change the schema file or the '
+      'default privileges', command);
+  end if;
+end $$;
+
+-- Runs the text of --schema, and records what it has created.  In a rebuild, it also restores the
+-- owners and the access that evlog_begin() has saved; docs/evlog/projections.md has the rules.
 create or replace function evlog_run_schema(projection text, script text) returns void
 language plpgsql as $$
 declare
   before text[] := array(select kind || ' ' || identity from evlog_objects());
   settings text[] := array[current_setting('search_path'), current_setting('lock_timeout'),
-                           current_setting('synchronous_commit')];
-  grants text[] := nullif(current_setting('evlog.grants', true), '');
-  owner text := nullif(current_setting('evlog.owner', true), '');
-  command text;
-  own_xid xid;
+    current_setting('synchronous_commit'), current_setting('evlog.obstacle', true)];
+  runner regrole := quote_ident(current_user);
+  owners jsonb := nullif(current_setting('evlog.owners', true), '');
+  names text[] := array(select jsonb_object_keys(owners));
+  old_access text[] := nullif(current_setting('evlog.access', true), '');
+  -- Revision 3 recorded a grant with its option as a single statement.
+  old_file text[] := array(select unnest(array[o, replace(o, ' with grant option', ' ')])
+                           from evlog_projection, unnest(objects) o where name = projection);
+  outside text[] := array(select unnest(old_access) except select unnest(old_file));
+  parts text[] := array(select evlog_split_script(script));
+  file_grants text[] := evlog_dry_run(parts, before, names, '{}');
+  grants text[] := array(select g from unnest(outside) g where g like 'grant %');
   created text[];
   new_tables text[];
+  command text;
 begin
-  update evlog_projection set schema_hash = sha256(convert_to(script, 'UTF8'))
-    where name = projection returning xmin into own_xid;
+  if current_setting('evlog.grants', true) <> '' then  -- Revision 3 of evlog_begin() has run.
+    raise serialization_failure using message = 'the schema was upgraded during the rebuild';
+  end if;
+  grants := case grants when '{}' then file_grants
+            else evlog_dry_run(parts, before, names, grants) end;
   execute script;
   -- A SET in the script would otherwise reach later batches, and other clients of a pooler.
   reset all;
   perform set_config('search_path', settings[1], true),
           set_config('lock_timeout', settings[2], true),
-          set_config('synchronous_commit', settings[3], true);
-  -- The test of the creator leaves out what other sessions have created meanwhile.
-  select coalesce(array_agg(kind || ' ' || identity), '{}'),
-         coalesce(array_agg(identity) filter (where kind = 'table'), '{}')
-    into created, new_tables
-    from evlog_objects() where creator = own_xid and kind || ' ' || identity <> all (before);
-  -- An administrator's rebuild must not take the tables from the role that runs the projection.
-  for command in select format('alter %s owner to %s', o, owner) from unnest(created) o
-                 where owner <> quote_ident(current_user) order by o like 'sequence %' loop
-    execute command;
-  end loop;
+          set_config('synchronous_commit', settings[3], true),
+          set_config('evlog.obstacle', settings[4], true);
+  select coalesce(array_agg(identity), '{}'), array_agg(identity) filter (where kind = 'table')
+    into created, new_tables from evlog_new_objects(before);
   update evlog_projection
-    set objects = created || array(select evlog_grants(created)),
+    set schema_hash = sha256(convert_to(script, 'UTF8')),
+        objects = file_grants || array(
+          select concat(case when is_in_subtransaction and kind <> 'table' then 'optional ' end,
+                        kind, ' ', identity) from evlog_new_objects(before)
+          union select o from unnest(objects) o where replace(o, 'optional ', '') = any (before)
+          union select g from evlog_grants(created) g where g !~ '^(grant|revoke) '
+          union select format('owner %s %s', identity, owner) from evlog_acls(created)
+            where owner <> runner),
         tables = array(select distinct t from unnest(tables || new_tables) t
                        where to_regclass(t) is not null),
         schema_has_rows = exists (select from unnest(new_tables) t
                                   where evlog_has_rows(t::regclass))
     where name = projection;
-  foreach command in array coalesce(grants, '{}') loop
+
+  -- New objects go to the owner of the old tables, so that an administrator's rebuild does not take
+  -- them from the role that runs the projection.
+  for command in
+    select format('alter %s %s owner to %s', kind, identity, old_owner)
+    from evlog_acls(created || names), coalesce(owners ->> identity, case owner when runner
+      then (select min(owners ->> t) from unnest(names) t where 'table ' || t = any (old_file))
+      end) old_owner
+    where old_owner::regrole <> owner
+      and (owner = runner or format('owner %s %s', identity, owner) = any (old_file))
+      and (identity = any (created) or kind = 'table')
+    order by kind = 'sequence'
+  loop
     begin
       execute command;
-    -- The new schema may lack the object, or have another kind of object with its name.
-    exception when undefined_table or undefined_column or invalid_grant_operation
-        or duplicate_object or undefined_object or wrong_object_type then
-      if sqlstate = '42703' and command like 'create policy %' then
-        raise '%; drop or change this policy first: %', sqlerrm, command;
-      end if;
+    exception when feature_not_supported then  -- A column's sequence follows its table.
+    when insufficient_privilege then
+      raise insufficient_privilege using message = format(
+        '%s; rebuild as a role that may run "%s"', sqlerrm, command);
     end;
   end loop;
+  -- The dry runs cannot show the runner's grants, because it owned the objects there.  Revision 3
+  -- recorded default privileges as grants of the file, so the real run must confirm those.
+  perform evlog_set_access(names, array(
+    select unnest(grants) except (select unnest(old_file) except select unnest(old_access))
+    union select g from unnest(outside) g where g not like 'grant %'
+    union select g from unnest(old_access) g
+      where g like 'grant %' and strpos(g, format(' to %s ', runner)) > 0
+    union (select unnest(old_access) intersect select g from evlog_grants(names) g
+           where g like 'grant %')))
+    where names <> '{}';
 end $$;
 
 -- Drops objects without CASCADE, so that nothing of another owner is lost.  Each pass drops the
 -- kinds of object on which nothing depends any more.
+--
+-- A schema file catches errors to share a type or function with other models.  Such an object is
+-- optional: it stays if it is still in use, and evlog.obstacle gives the reason.
 create or replace function evlog_drop_objects(objects text[]) returns void language plpgsql as $$
 declare
   command text;
+  is_optional boolean;
   obstacle text;
   has_dropped boolean;
 begin
   loop
     obstacle := null;
     has_dropped := false;
-    for command in
-      select format('drop %s if exists %s', kind, string_agg(identity, ', '))
-      from evlog_objects() where kind || ' ' || identity = any (objects) group by kind
-      order by kind = 'table'  -- Other obstacles may only follow from that of a table.
+    for command, is_optional in
+      select format('drop %s if exists %s', kind, string_agg(identity, ', ')), optional is not null
+      from evlog_objects() left join unnest(objects) optional
+        on optional = format('optional %s %s', kind, identity)
+      where kind || ' ' || identity = any (objects) or optional is not null group by kind, optional
+      order by 2 desc, kind = 'table'  -- Other obstacles may only follow from that of a table.
     loop
       begin
         execute command;
@@ -150,12 +364,15 @@ begin
       end;
     end loop;
     exit when obstacle is null;
-    if not has_dropped then
+    continue when has_dropped;
+    if not is_optional then
       raise sqlstate 'EV078' using message = format(
         '--rebuild must drop the tables to run --schema again, but %s; drop that object, or '
         'alter the tables yourself and omit --schema', split_part(obstacle, e'\n', 1));
     end if;
+    exit;
   end loop;
+  perform set_config('evlog.obstacle', split_part(obstacle, e'\n', 1), true);
 end $$;
 
 -- Empties the tables of a projection.  DELETE, unlike TRUNCATE, lets readers see the old rows.
@@ -189,7 +406,7 @@ language plpgsql as $$
 declare
   m record;
   other record;
-  grants text[];
+  names text[];
 begin
   perform pg_advisory_xact_lock(hashtext('evlog projection'), hashtext(projection));
   insert into evlog_projection (name, sequence, recorded, program, selector, store)
@@ -216,18 +433,16 @@ begin
     m.schema_has_rows or m.schema_hash is distinct from sha256(convert_to(script, 'UTF8'))
     or exists (select from unnest(m.tables) t where to_regclass(t) is null));
   if needs_schema then
-    -- The grants of the old schema file are left out, so that the new file can withdraw them.
-    -- Those that were revoked since must not return, for example through default privileges.
-    grants := array(select evlog_grants(m.objects));
-    grants := array(
-      select regexp_replace(g, '^grant (.*) to (\w+|(?:"[^"]*")+) [a-z ]*$', 'revoke \1 from \2')
-      from unnest(m.objects) g
-      where g like 'grant %' and g <> all (grants)
-        and not exists (select from unnest(m.tables) t where to_regclass(t) is null))
-      || array(select unnest(grants) except select unnest(m.objects));
-    perform set_config('evlog.grants', grants::text, true), set_config('evlog.owner', (
-      select min(relowner::regrole::text) from pg_class, unnest(m.tables) t
-      where oid = to_regclass(t) and 'table ' || t = any (m.objects)), true);
+    -- The sequences of identity columns, and partitions, are dropped with their tables.
+    names := m.tables || array(
+      select identity from evlog_objects() where array[
+        kind || ' ' || identity, format('optional %s %s', kind, identity)] && m.objects
+      union select (pg_identify_object(classid, objid, 0)).identity
+        from unnest(m.tables) t join pg_depend on refobjid = to_regclass(t)
+        where classid = 'pg_class'::regclass and deptype in ('a', 'i'));
+    perform set_config('evlog.access', array(select evlog_grants(names))::text, true),
+            set_config('evlog.owners', jsonb_object_agg(identity, owner::text)::text, true)
+      from evlog_acls(names);
     perform evlog_drop_objects(m.objects);
   end if;
   perform evlog_empty_tables(projection);
@@ -487,4 +702,5 @@ end $$;
 
 revoke execute on function evlog_objects, evlog_has_rows, evlog_run_schema, evlog_drop_objects,
   evlog_empty_tables, evlog_begin, evlog_locked_tables, evlog_adopt_table, evlog_prepare,
-  evlog_deallocate, evlog_apply, evlog_grants, evlog_plan_batch from public;
+  evlog_deallocate, evlog_apply, evlog_grants, evlog_plan_batch, evlog_new_objects, evlog_acls,
+  evlog_split_script, evlog_dry_run, evlog_set_access from public;

@@ -209,3 +209,77 @@ rebuild_equals_first_build() {
 	project --rebuild
 	[ "$(model 'select max(scans) from t')" -lt 50 ]
 }
+
+@test "a rebuild names the indexes, constraints and publications that it drops, but only in CI" {
+	local extras="create index by_n on t (n); alter table t add constraint small check (n < 9),
+	    add constraint single unique (k, n); create publication $name for table t"
+	append 1
+	table 'n int check (n > 0)'
+	project
+	model "$extras"
+	echo '-- first' >>t.sql
+	run -0 project --rebuild
+	[ -z "$output" ]
+	model "drop publication $name; $extras"
+	echo '-- second' >>t.sql
+	CI=true run -0 project --rebuild
+	[[ $output == *'index'*by_n* && $output == *"publication $name"* ]]
+	[[ $output == *'constraint small'* && $output == *'constraint single'* ]]
+	[[ $output != *t_pkey* && $output != *t_n_check* ]]
+}
+
+# guarded_schema VALUE: writes a file that creates each kind of object in a subtransaction.
+guarded_schema() {
+	local statement
+	for statement in "type mood as enum ('$1')" "domain d as text default '$1'" \
+	    "function f() returns text language sql as 'select ''$1'''" \
+	    "view v as select '$1' as c" \
+	    "table t (k text primary key, n int, m mood, c d, e text default '$1')"; do
+		echo "do \$\$ begin create $statement; exception when others then null; end \$\$;"
+	done >t.sql
+}
+guarded_values() { model 'select distinct enum_first(m), t.c, f(), v.c, e from t, v'; }
+
+@test "a rebuild replaces the objects that a DO block with EXCEPTION has created" {
+	append 1
+	guarded_schema old
+	project
+	for value in new newer; do
+		guarded_schema $value
+		project --rebuild
+		[ "$(guarded_values)" = "$value|$value|$value|$value|$value" ]
+	done
+}
+
+@test "a type from a DO block with EXCEPTION stays while another table uses it" {
+	append 1
+	guarded_schema old
+	project
+	model 'create table other (m mood)'
+	guarded_schema new
+	CI=true run -0 project --rebuild
+	[[ $output == *'table other depends on type mood'* ]]
+	[ "$(guarded_values)" = 'old|new|new|new|new' ]
+	model 'drop table other'
+	guarded_schema newer
+	CI=true run -0 project --rebuild
+	[ -z "$output" ]
+	[ "$(guarded_values)" = 'newer|newer|newer|newer|newer' ]
+}
+
+@test "without --rebuild, a changed schema file is reported in CI, and nowhere else" {
+	append 1
+	table 'n int'
+	project
+	CI=true run -0 project
+	[ -z "$output" ]
+	table 'n bigint'
+	run -0 project
+	[ -z "$output" ]
+	CI=true run -0 project
+	[[ $output == *"'t.sql' has changed"*--rebuild* ]]
+	CI=true run -0 project --rebuild
+	[ -z "$output" ]
+	CI=true run -0 project
+	[ -z "$output" ]
+}

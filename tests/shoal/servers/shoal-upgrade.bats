@@ -56,13 +56,13 @@ is_due() { [[ $(shoal status --json | jq -r .state) == *'upgrade due'* ]]; }
 
 @test "an upgraded database has the definitions, owners and grants of a new database" {
 	run -0 shoal upgrade "$(url_of postgres)"
-	[ "$output" = "model: evlog_projection upgraded to revision 3
-shoal_dlock: locks upgraded to revision 3
-shoal_evlog: locks upgraded to revision 3
-shoal_evlog: log upgraded to revision 3
-shoal_ratelimit: ratelimit upgraded to revision 3
-shoal_sagarun: locks upgraded to revision 3
-shoal_sagarun: log upgraded to revision 3" ]
+	[ "$output" = "model: evlog_projection upgraded to revision 4
+shoal_dlock: locks upgraded to revision 4
+shoal_evlog: locks upgraded to revision 4
+shoal_evlog: log upgraded to revision 4
+shoal_ratelimit: ratelimit upgraded to revision 4
+shoal_sagarun: locks upgraded to revision 4
+shoal_sagarun: log upgraded to revision 4" ]
 	print_definitions >upgraded
 	echo 2 | with_old evlog append item-1 -q -t T
 	project with_old
@@ -95,9 +95,9 @@ shoal_sagarun: log upgraded to revision 3" ]
 	run -66 shoal upgrade
 	run -0 env DLOCK_STORE="$POSTGRES_URL?store=shoal_dlock" \
 	    EVLOG_STORE="$POSTGRES_URL?store=not_created" shoal upgrade
-	[ "$output" = 'shoal_dlock: locks upgraded to revision 3' ]
+	[ "$output" = 'shoal_dlock: locks upgraded to revision 4' ]
 	run -0 shoal upgrade "$POSTGRES_URL?store=model"
-	[ "$output" = 'model: evlog_projection upgraded to revision 3' ]
+	[ "$output" = 'model: evlog_projection upgraded to revision 4' ]
 	run -66 shoal upgrade "$POSTGRES_URL?store=not_created"
 	run -64 shoal upgrade ./events
 	run -69 shoal upgrade "postgresql:///shop?host=$PWD"

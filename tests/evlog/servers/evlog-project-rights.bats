@@ -1,0 +1,367 @@
+# evlog project --rebuild in PostgreSQL never widens access, and keeps what was granted outside the
+# schema file.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+bats_require_minimum_version 1.5.0
+
+load ../../lib/common
+load ../../lib/postgres
+load ../../lib/released
+
+setup_file() {
+	postgres_start
+	admin_sql -c 'create role bi; create role web; create role "to b" in role bi;
+	    create role keeper role shoal; create role limited role shoal; create role stranger;
+	    create role deploy login in role shoal'
+}
+teardown_file() { postgres_stop; }
+
+setup() {
+	cd "$BATS_TEST_TMPDIR" || return
+	export EVLOG_STORE=$PWD/events
+	echo '{upsert: "t", key: {k: .type}}' >p.jq
+	evlog append -q s -t a -d n:=1
+	begin_model "$(postgres_schema)"
+}
+
+# begin_model NAME: creates an empty schema, and a schema file with each kind of object.
+begin_model() {
+	name=$1
+	sql -c "create schema $name; grant all on schema $name to public"
+	cat >t.sql <<-END
+	create table t (k text primary key, email text, id int generated always as identity);
+	create view v as select k, email from t;
+	create sequence s;
+	create function f(int) returns bigint language sql security definer
+	  as 'select count(*) from $name.t';
+	END
+}
+
+url_of() { echo "${POSTGRES_URL/shoal@/$1@}?store=$name"; }
+# project [OPTION]...: runs the projection as the role $runner, with the programs of $release.
+project() {
+	${release:+with_old} evlog project "$name" -j "$BATS_TEST_TMPDIR/p.jq" --schema t.sql \
+	    --into "$(url_of "${runner-shoal}")" "$@"
+}
+# rebuild [SQL]: appends to the schema file, and rebuilds the model with the current programs.
+rebuild() {
+	echo "${1--- changed}" >>t.sql
+	release='' project --rebuild
+}
+model() { PGOPTIONS="-c search_path=$name" sql -c "$1"; }
+admin() { PGOPTIONS="-c search_path=$name -c client_min_messages=error" admin_sql -c "$1"; }
+can() { admin "set role $1; $2" >/dev/null; }
+cannot() {
+	run -1 can "$@"
+	[[ $output == *'permission denied'* ]]
+}
+
+owners="select relname, relowner::regrole from pg_class where relname in ('t', 'v', 's')
+    and pg_table_is_visible(oid) union select 'f', proowner::regrole from pg_proc
+    where oid = 'f'::regproc order by 1"
+
+# Runs the reproductions of widened access on a model that $release has created.
+keeps_restrictions() {
+	begin_model "${name%_*}_${release-new}"
+	project
+	shoal upgrade "$(url_of shoal)"
+	model "alter default privileges in schema $name grant select on tables to web;
+	    grant select on t to bi, limited; grant select on v to web;
+	    revoke execute on function f from public; grant execute on function f to bi;
+	    alter table t enable row level security; alter view v owner to limited"
+	for _ in first second; do
+		rebuild 'revoke all on t from bi; grant select (k) on t to bi;'
+		can bi 'select k, f(1) from t'
+		cannot bi 'select email from t'
+		cannot web 'select from t'
+		cannot web 'select f(1)'
+		[ "$(admin 'set role web; select count(*) from v')" = 0 ]
+	done
+	# Older programs use the same functions.
+	echo '-- old' >>t.sql
+	project --rebuild
+	cannot web 'select f(1)'
+	[ "$(evlog query "$name" a | jq -r .k)" = a ]
+}
+
+@test "a rebuild keeps revocations and restricted owners, and applies the file's revocations" {
+	keeps_restrictions
+}
+
+@test "after shoal upgrade, a rebuild also keeps the restrictions on models of past releases" {
+	for revision in 59a4223 4507114 f3ce62b; do with_release $revision keeps_restrictions; done
+}
+
+@test "before shoal upgrade, a rebuild works and recommends the upgrade only in CI" {
+	use_release f3ce62b
+	project
+	run -0 rebuild
+	[ -z "$output" ]
+	CI=true run -0 rebuild
+	[[ $output == *"'shoal upgrade'"* ]]
+}
+
+@test "the file's revocations win on columns, in DO blocks and over later manual grants" {
+	echo 'revoke insert on t from bi;' >>t.sql
+	project
+	model 'grant select (k, email), insert on t to bi; grant select on v, s to bi'
+	rebuild "revoke select (email) on t from bi; -- revoke select on s from bi;
+	    comment on table t is '; revoke select on s from bi;'; /* ; /* */ revoke all; */
+	    DO \$\$ begin execute format('revoke all on %I from bi', 'v'); end \$\$"
+	can bi 'select k from t; select from s'
+	cannot bi 'select email from t'
+	cannot bi 'select from v'
+	cannot bi "insert into t values ('x')"
+}
+
+@test "a schema file is split only between statements, and no text is lost" {
+	project
+	cat >parts <<-'END'
+	 -- do not; grant
+	|CREATE table "do; call" (a text default e'\'; revoke');|grant all on t to bi; /* ; do */
+	|do $a$ begin perform $$; select $$; end $a$; set role none; -- ; create
+	|insert into t values ('') on conflict -- ;
+	do nothing;
+	|create rule r as on update to t do also (select 1; select 2);
+	|select 1 -- do
+	END
+	model "select string_agg(part, '|')
+	    from evlog_split_script(\$x\$$(tr -d '|' <parts)\$x\$) part" | diff parts -
+}
+
+@test "a grant of both files stays revoked, and a new grant or default of the file applies" {
+	echo 'grant select on t to bi;' >>t.sql
+	model "alter default privileges in schema $name grant select on tables to web"
+	project
+	model 'revoke all on t, v from bi, web'
+	rebuild
+	rebuild 'grant select on v to web; create table added ();'
+	cannot bi 'select from t'
+	cannot web 'select from t'
+	can web 'select from v, added'
+	sed -i "1i alter default privileges in schema $name grant select on sequences to bi;" t.sql
+	rebuild
+	can bi 'select from s'
+}
+
+@test "a manual grant that moves into the file is withdrawn with that line" {
+	project
+	model 'grant select on t to bi'
+	rebuild 'grant select on t to bi;'
+	can bi 'select from t'
+	sed -i '$d' t.sql
+	rebuild
+	cannot bi 'select from t'
+}
+
+@test "the file can choose an owner, and a later manual change of that owner survives" {
+	project
+	runner=postgres rebuild 'alter function f owner to limited; create table added ();'
+	[ "$(model "$owners" | xargs)" = 'f|limited s|shoal t|shoal v|shoal' ]
+	model 'drop table added; alter function f owner to keeper'
+	rebuild
+	[ "$(model "$owners" | xargs)" = 'f|keeper s|shoal t|shoal v|shoal' ]
+}
+
+@test "a file may change the role and the search path, and prepare statements" {
+	sed -i '1i set role keeper;' t.sql
+	echo "reset role; set search_path = ''; prepare one as select 1;
+	    grant select on $name.v to web;" >>t.sql
+	project
+	model 'revoke all on function f from public; grant select on t to bi'
+	rebuild
+	cannot web 'select f(1)'
+	can web 'select from v'
+	can bi 'select from t'
+}
+
+@test "a table that the file drops and creates itself gains no default privileges" {
+	model 'create table t (k text primary key)'
+	evlog project "$name" -j p.jq --into "$(url_of shoal)"
+	model "alter default privileges in schema $name grant select on tables to web;
+	    grant select on t to bi"
+	sed -i '1i drop table t;' t.sql
+	rebuild
+	cannot web 'select from t'
+	can bi 'select from t'
+}
+
+# refuses STATUS TEXT: checks that a rebuild fails with this message, and keeps the old table.
+refuses() {
+	local table
+	table=$(model "select 't'::regclass::oid, k from t")
+	run "-$1" rebuild
+	[[ $output == *"$2"* ]]
+	[ "$(model "select 't'::regclass::oid, k from t")" = "$table" ]
+}
+
+@test "a rebuild that cannot restore an owner changes nothing" {
+	project
+	admin 'alter view v owner to stranger'
+	refuses 77 'owner to stranger'
+	runner=postgres rebuild
+	[ "$(model "$owners" | xargs)" = 'f|shoal s|shoal t|shoal v|stranger' ]
+}
+
+@test "a rebuild that cannot restore a restrictive policy changes nothing" {
+	echo 'create table allowed (k text);' >>t.sql
+	project
+	model 'create policy p on t as restrictive using (k in (table allowed))'
+	sed -i '$d' t.sql
+	refuses 78 'would expose hidden rows'
+}
+
+@test "a rebuild that cannot withdraw another grantor's grant changes nothing" {
+	echo 'grant select on t to limited with grant option;
+	    set role limited; grant select on t to web; reset role;' >>t.sql
+	project
+	model 'set role limited; revoke select on t from web'
+	refuses 78 'would widen access'
+}
+
+@test "a rebuild is refused if one DO block creates a table and revokes a manual grant on it" {
+	echo 'do $$ begin create table u (); revoke all on u from bi; end $$;' >>t.sql
+	project
+	model 'grant select on u to web'
+	rebuild
+	model 'grant select on u to bi'
+	refuses 78 'move the REVOKE'
+}
+
+# ---- Random grants.  The generators set variables, because a subshell would reseed RANDOM.
+
+pick() {
+	shift $((RANDOM % $#))
+	picked=$1
+}
+
+# random_right [ROLE]...: sets $right to "PRIVILEGE on OBJECT", and $role to a role.
+random_right() {
+	pick {select,select,update,all}' on '{t,v} 'select ('{k,email}') on '{t,v} \
+	    {usage,all}' on sequence '{s,t_id_seq} 'execute on function f'{,,,}
+	right=$picked
+	pick bi web '"to b"' public "$@"
+	role=$picked
+}
+
+# random_statement [ROLE]...: sets $statement to a GRANT or REVOKE.
+random_statement() {
+	random_right "$@"
+	pick "grant $right to $role"{,} "revoke $right from $role" \
+	    "grant $right to ${role/public/web} with grant option" \
+	    "revoke grant option for $right from $role"
+	statement="$picked;"
+}
+
+# Adds a random default privilege, and sets $statement to the equivalent GRANT.
+add_random_default() {
+	local objects
+	pick tables sequences functions
+	objects=$picked
+	random_right
+	pick shoal shoal postgres deploy
+	admin "alter default privileges for role $picked in schema $name
+	    grant all on $objects to $role"
+	statement="grant all on all $objects in schema $name to $role;"
+}
+
+# rights_after SQL: lists the effective rights of all roles after the SQL, and rolls it back.
+rights_after() {
+	admin "begin; $1
+	    select r, o, p || g from
+	      unnest('{bi,web,to b,public,keeper,limited,shoal,deploy}'::name[]) r,
+	      unnest('{\"\", \" with grant option\"}'::text[]) g, lateral (
+	        select o, p from unnest('{t,v}'::text[]) o,
+	          unnest('{select,insert,update,delete,truncate,references,trigger}'::text[]) p
+	          where has_table_privilege(r, o, p || g)
+	        union select o || '.' || c, p from unnest('{t,v}'::text[]) o,
+	          unnest('{k,email}'::text[]) c, unnest('{select,update}'::text[]) p
+	          where has_column_privilege(r, o, c, p || g)
+	        union select o, p from unnest('{s,t_id_seq}'::text[]) o,
+	          unnest('{usage,select,update}'::text[]) p
+	          where has_sequence_privilege(r, o, p || g)
+	        union select 'f', 'execute'
+	          where has_function_privilege(r, 'f(int)', 'execute' || g)
+	      ) held; rollback" | sort
+}
+
+change_rights_at_random() {
+	local object owner manual=''
+	add_random_default
+	for object in 'view v' 'sequence s' 'function f' 'table t'; do
+		pick shoal shoal keeper limited
+		owner=$picked
+		manual+="alter $object owner to $owner;"
+	done
+	for _ in {1..10}; do
+		random_statement limited deploy
+		manual+=$statement
+	done
+	echo "manual: $manual"
+	# The projection must still be able to write.
+	admin "$manual grant select, insert, update, delete on t to $owner"
+}
+
+# The expected rights come from running the new file's statements on the old objects.  That gives
+# the most that any role may have.  For the least, the old file's grants are withdrawn first, and
+# are not granted again, because an administrator may have revoked them.
+check_random_rebuild() {
+	local old_grants=$1 most='' least line
+	least=$(sed -E 's/ with grant option//; s/^grant (.*) to (".*"|\w*);/revoke \1 from \2;/' \
+	    <<<"$old_grants")
+	while read -r line; do ((RANDOM % 3 == 0)) || most+=$line$'\n'; done <rights.sql
+	for _ in {1..4}; do
+		random_statement
+		most+=$statement$'\n'
+	done
+	printf %s "$most" | tee rights.sql
+	while read -r line; do
+		role=${line% with grant option;}
+		role=${role%;}
+		[[ $line == grant* && $old_grants == *" ${role##* }"* ]] || least+=$line
+	done <rights.sql
+	rights_after "$most" >allowed
+	rights_after "$least" >required
+	admin "$owners" >before
+	cat objects.sql rights.sql >t.sql
+	pick shoal postgres deploy
+	echo "runner: $picked"
+	runner=$picked rebuild "-- $RANDOM"
+	rights_after '' >actual
+	admin "$owners" | diff before -
+	comm -13 allowed actual | sed 's/^/gained: /' | (! grep .)
+	comm -23 required actual | sed 's/^/lost: /' | (! grep .)
+}
+
+check_random_model() {
+	local old_grants=''
+	begin_model "${name%_*}_$1"
+	cp t.sql objects.sql
+	add_random_default
+	# Release 0.4.0 recorded default privileges as grants of the file.
+	[ "${release-}" != f3ce62b ] || old_grants=$statement$'\n'
+	for _ in {1..4}; do
+		random_statement
+		echo "$statement"
+	done >rights.sql
+	tee -a t.sql <rights.sql
+	project
+	shoal upgrade "$(url_of shoal)"
+	admin "grant execute on all functions in schema $name to shoal"
+	for _ in first second; do
+		old_grants+=$(sed -n '/^grant/p' rights.sql)$'\n'
+		change_rights_at_random
+		check_random_rebuild "$old_grants"
+	done
+}
+
+@test "with random grants, defaults and owners, a rebuild neither widens nor loses access" {
+	local seed=${SEED-$RANDOM} releases=('' '') round
+	echo "SEED=$seed"
+	RANDOM=$seed
+	mapfile -t -O 2 releases < <(built_releases | grep -vx -e cc249fb -e b2da2d5)
+	for ((round = 0; round < ${MODELS-15}; round++)); do
+		release=${releases[round % ${#releases[@]}]}
+		echo "model $round, created by ${release:-this version}"
+		check_random_model $round
+	done
+}
