@@ -177,6 +177,7 @@ teardown() { raftd_teardown; }
 
 @test "without a majority the status names the missing members" {
 	start_cluster 3
+	answer_of a GET '/v1/kv/?keys' 200
 	for n in b c; do
 		kill_node "$n"
 	done

@@ -262,3 +262,25 @@ old_node_keeps_its_key() {
 @test "raftctl key change exits with status 75 while a node still runs version 0.1.0" {
 	with_release cc249fb old_node_keeps_its_key
 }
+
+has_stale_value() { [ "$(answer_of "$1" GET '/v1/kv/k?raw&stale' 200)" = v ]; }
+
+stale_reads_follow_old_leader() {
+	local name
+	with_old start_cluster 3
+	answer_of a PUT /v1/kv/k 200 -d v
+	for name in a b c; do kill_node "$name"; done
+	start_node c --listen "${address[c]}" --election-timeout 1m
+	answer_of c GET '/v1/kv/k?stale' 500
+	for name in a b; do with_old start_node "$name" --listen "${address[$name]}"; done
+	wait_for 60 has_stale_value c
+	[ "$(leader)" != c ]
+	for name in a b; do kill_node "$name"; done
+	has_stale_value c
+	raftd_teardown
+	raftd_setup
+}
+
+@test "a restarted node serves stale reads once it has caught up with a released leader" {
+	each_old_in_soak stale_reads_follow_old_leader
+}

@@ -132,6 +132,11 @@ void check_sent(struct world *w, struct sim_node *n, const struct raft_message *
 void check_applied(struct world *w, struct sim_node *n, const struct raft_entry *entry,
                    const struct kv_output *out);
 void check_installed(struct world *w, struct sim_node *n, struct raft_point at);
+/*
+ * Checks the state from which a node serves a read, which may be stale.  The state must not be
+ * older than that of the node's previous read, or than the cluster's state when the node started.
+ */
+void check_served(struct world *w, struct sim_node *n);
 /* Checks that a proposal is committed when it is acknowledged to a client. */
 void check_acked(struct world *w, struct raft_point at);
 

@@ -1,6 +1,6 @@
 /*
  * Checks the guarantees for locks, sessions and deduplicated commands, when the first node applies
- * an entry.
+ * an entry.  Also checks that no node's reads go back in time.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -154,4 +154,19 @@ void check_state(struct world *w, struct sim_node *n, const struct raft_entry *e
 	if (stat.sessions != w->check.session_count)
 		world_fail(w, "entry %" PRIu64 ": %" PRIu64 " sessions, in the books %" PRIu64,
 		           entry->index, stat.sessions, w->check.session_count);
+}
+
+void check_served(struct world *w, struct sim_node *n)
+{
+	uint64_t applied = kv_applied_index(replica_kv(n->replica));
+
+	if (applied < n->served)
+		world_fail(w, "node %" PRIu64 " serves index %" PRIu64 " after index %" PRIu64,
+		           n->id, applied, n->served);
+	if (applied < n->applied_at_start)
+		world_fail(w,
+		           "node %" PRIu64 " serves index %" PRIu64
+		           ", but started when the cluster was at index %" PRIu64,
+		           n->id, applied, n->applied_at_start);
+	n->served = applied;
 }

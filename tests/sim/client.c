@@ -183,6 +183,7 @@ static void answer_state(struct sim_node *n, unsigned client, uint64_t op, unsig
 	struct kv_entry entry;
 	char name[8];
 
+	check_served(n->w, n);
 	if (kv_get(replica_kv(n->replica), client_key(key, name), &entry)) {
 		a.value = entry.value.len < 8 ? LIN_ANY : le_get64(entry.value.p);
 		a.version = entry.modify;
@@ -230,7 +231,10 @@ void client_request(struct world *w, struct happening *x)
 		free(r);
 		return;
 	}
-	if (r->stale) {
+	/* As in raftd, a node that has not caught up treats a stale read as a linearizable read. */
+	if (r->stale && !replica_has_caught_up(n->replica)) {
+		w->cover.count[COVER_STALE_EARLY]++;
+	} else if (r->stale) {
 		answer_state(n, x->slot, r->op, r->key);
 		free(r);
 		return;

@@ -69,6 +69,7 @@
 	X(READ_FOLLOWER, "linearizable reads at followers")     \
 	X(READ_LEASE, "reads under a lease")                    \
 	X(READ_STALE, "stale reads")                            \
+	X(STALE_EARLY, "stale reads before a node caught up")   \
 	X(TXN, "transactions")                                  \
 	X(CAS_REFUSED, "compares refused")                      \
 	X(LOCKED, "locks got")                                  \

@@ -81,6 +81,7 @@ void sim_node_start(struct world *w, struct sim_node *n)
 	n->joined = true;
 	n->tick_at = UINT64_MAX;
 	n->begun = w->now;
+	n->applied_at_start = w->check.applied;
 	n->dies = false;
 	n->sends_left = -1;
 	check_started(w, n);

@@ -99,6 +99,8 @@ struct sim_node {
 	bool power;             /* the crash within a step is a power loss, not a kill */
 
 	struct watch watches[WATCHES];
+	uint64_t served;           /* the applied index of its last read; survives restarts */
+	uint64_t applied_at_start; /* the highest index that any node had applied at its start */
 
 	/* The proposals whose clients wait for a reply. */
 	struct pending *pending;

@@ -120,14 +120,16 @@ static void start_read_watch(struct api_read *r)
 
 /*
  * Returns true if the query allows a stale read and the last contact with the leader is recent
- * enough for it.
+ * enough for it.  A node that has not caught up would report existing keys as missing.
  */
 static bool allows_stale_read(const struct api_read *r)
 {
 	const struct consul_query *q = &r->query;
+	const struct raftd_node *node = r->wait.api->node;
 
-	return q->stale && (q->max_stale_ns == 0 || node_last_contact_ms(r->wait.api->node) <=
-	                                                q->max_stale_ns / CLOCK_NS_PER_MS);
+	return q->stale && node_has_caught_up(node) &&
+	       (q->max_stale_ns == 0 ||
+	        node_last_contact_ms(node) <= q->max_stale_ns / CLOCK_NS_PER_MS);
 }
 
 void api_read_begin(struct api_read *r)

@@ -202,7 +202,11 @@ static void start_backup_stream(const struct api_request *r)
 
 static void serve_snapshot_get(const struct api_request *r)
 {
-	api_confirm_read(r, start_backup_stream);
+	struct api_request request = *r;
+
+	/* A node that has not caught up would send a valid backup that lacks keys. */
+	request.query.stale = r->query.stale && node_has_caught_up(raftd_api_of(r)->node);
+	api_confirm_read(&request, start_backup_stream);
 }
 
 const struct route api_snapshot_routes[] = {

@@ -444,6 +444,11 @@ bool node_is_isolated(const struct raftd_node *n)
 	return n->is_isolated;
 }
 
+bool node_has_caught_up(const struct raftd_node *n)
+{
+	return replica_has_caught_up(n->replica);
+}
+
 bool node_is_removed(const struct raftd_node *n)
 {
 	return n->is_removed;

@@ -184,6 +184,8 @@ void node_on_link_lost(struct raftd_node *n, uint64_t id, enum link_loss loss);
 
 /* Returns true if the node has lost its leader, and found no other within NODE_LEADER_WAIT_NS. */
 bool node_is_isolated(const struct raftd_node *n);
+/* Returns true if the node's state has been current at some moment since the node started. */
+bool node_has_caught_up(const struct raftd_node *n);
 /* Returns true if a leader has reported that this node is no longer a member. */
 bool node_is_removed(const struct raftd_node *n);
 

@@ -60,6 +60,9 @@ struct node_ticket *ticket_enqueue(struct node_ticket *t)
 	ticket_list_append(ticket_list_of(n, t), t, TICKET_QUEUED);
 	if (n->is_removed && t->kind != TICKET_DEFERRED_WORK)
 		ticket_mark_ready(t, NODE_NO_LEADER);
+	/* Without a leader, no step follows that would set the timer for the ticket's deadline. */
+	if (n->leader == 0)
+		node_arm_timer(n);
 	node_schedule_flush(n);
 	return t;
 }

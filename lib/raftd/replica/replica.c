@@ -21,6 +21,9 @@
 #define PAUSE_ENTRIES 16
 #define PAUSE_BYTES   4096
 
+/* The context of the read that the replica requests for itself. */
+#define CATCH_UP_CONTEXT UINT64_MAX
+
 static void set_replica_defaults(struct replica_config *c)
 {
 	if (c->snapshot_entries == 0)
@@ -222,13 +225,22 @@ static int defer_read_until_applied(struct replica *r, const struct raft_read *r
 	return 0;
 }
 
+static void finish_replica_read(struct replica *r, uint64_t context, bool granted)
+{
+	r->has_caught_up = r->has_caught_up || granted;
+	if (context == CATCH_UP_CONTEXT)
+		r->is_catching_up = false;
+	else
+		r->cfg.hooks.read(r->cfg.hooks.ctx, context, granted);
+}
+
 static int handle_read_results(struct replica *r, const struct raft_output *out, struct err *e)
 {
 	for (size_t i = 0; i < out->read_count; i++) {
 		const struct raft_read *read = &out->reads[i];
 
 		if (!read->granted || read->index <= r->applied)
-			r->cfg.hooks.read(r->cfg.hooks.ctx, read->context, read->granted);
+			finish_replica_read(r, read->context, read->granted);
 		else if (defer_read_until_applied(r, read, e) < 0)
 			return -1;
 	}
@@ -241,7 +253,7 @@ static void complete_deferred_reads(struct replica *r)
 
 	for (size_t i = 0; i < r->read_count; i++)
 		if (r->reads[i].index <= r->applied)
-			r->cfg.hooks.read(r->cfg.hooks.ctx, r->reads[i].context, true);
+			finish_replica_read(r, r->reads[i].context, true);
 		else
 			r->reads[kept++] = r->reads[i];
 	r->read_count = kept;
@@ -312,10 +324,34 @@ static int report_snapshot_errors(struct replica *r, struct err *e)
 	return report_lost_snapshot(r, &r->snap.lost, e);
 }
 
+/*
+ * Requests a linearizable read, whose completion proves that the state is current.  Without it, a
+ * node that no client has read from would refuse stale reads after it has lost its leader.
+ */
+static int request_catch_up_read(struct replica *r, struct err *e)
+{
+	struct raft_event event = {
+	    .type = RAFT_REQUEST_READ, .now = r->now, .context = CATCH_UP_CONTEXT};
+	struct replica_result result;
+	struct raft_view v;
+
+	if (r->has_caught_up || r->is_catching_up)
+		return 0;
+	raft_get_view(r->raft, &v);
+	if (v.leader == 0)
+		return 0;
+	r->is_catching_up = true;
+	if (replica_step_core(r, &event, &result, e) < 0)
+		return -1;
+	if (result.status != RAFT_OK)
+		r->is_catching_up = false;
+	return 0;
+}
+
 int replica_step(struct replica *r, const struct raft_event *event, struct replica_result *ret,
                  struct err *e)
 {
-	if (replica_step_core(r, event, ret, e) < 0)
+	if (replica_step_core(r, event, ret, e) < 0 || request_catch_up_read(r, e) < 0)
 		return -1;
 	return report_snapshot_errors(r, e);
 }
@@ -348,6 +384,11 @@ const struct raft *replica_raft(const struct replica *r)
 struct kv *replica_kv(struct replica *r)
 {
 	return r->kv;
+}
+
+bool replica_has_caught_up(const struct replica *r)
+{
+	return r->has_caught_up;
 }
 
 /* ---- Disk jobs */

@@ -126,7 +126,8 @@ struct replica_result {
 
 /*
  * Processes an event from the caller: a tick, proposal, read request, membership change, leadership
- * transfer or unreachable peer.  The replica generates the disk events itself.
+ * transfer or unreachable peer.  The replica generates the disk events itself.  The read context
+ * UINT64_MAX is reserved.
  */
 int replica_step(struct replica *r, const struct raft_event *event, struct replica_result *ret,
                  struct err *e);
@@ -153,6 +154,12 @@ const struct raft *replica_raft(const struct replica *r);
 
 /* Returns the state machine, which reflects all entries applied so far. */
 struct kv *replica_kv(struct replica *r);
+
+/*
+ * Returns true if the state has been current at some moment since replica_open().  Until then, the
+ * state may be empty, or older than the state that this node served before it restarted.
+ */
+bool replica_has_caught_up(const struct replica *r);
 
 enum replica_queue { REPLICA_LOG, REPLICA_SNAPSHOT, REPLICA_QUEUES };
 

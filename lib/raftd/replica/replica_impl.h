@@ -99,6 +99,8 @@ struct replica {
 	uint64_t now;
 	struct raft_read *reads; /* Granted reads that are waiting for their index to be applied. */
 	size_t read_count, read_cap;
+	bool has_caught_up;  /* See replica_has_caught_up(). */
+	bool is_catching_up; /* Set while the read of request_catch_up_read() is pending. */
 	struct replica_log log;
 	struct replica_snap snap;
 };
