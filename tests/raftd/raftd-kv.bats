@@ -469,3 +469,21 @@ says() {
 	says 500 'No path to datacenter' PUT '/v1/kv/k?dc=mars' -d x
 	[ "$(raw k)" = v ]
 }
+
+@test "a write with a condition or expiry of chordd is refused with status 400" {
+	local header
+	put k first
+	for header in 'If-None-Match: *' 'If-None-Match: lost' 'if-match: "1"'; do
+		[[ $(answer PUT /v1/kv/k 400 -H "$header" -d second) == *'use ?cas=INDEX'* ]]
+		answer PUT "/v1/kv/k?cas=$(modified k)" 400 -H "$header" -d second
+		answer DELETE /v1/kv/k 400 -H "$header"
+		answer DELETE '/v1/kv/?recurse' 400 -H "$header"
+		[ "$(answer GET '/v1/kv/k?raw&ttl=10s' 200 -H "$header")" = first ]
+	done
+	[[ $(answer PUT '/v1/kv/new?ttl=10s' 400 -d up) == *'raftctl put --ttl'* ]]
+	answer PUT '/v1/kv/new?cas=0&ttl=10s' 400 -d up
+	answer GET /v1/kv/new 404
+	# Nothing is ignored if a request has the same condition in both forms.
+	[ "$(answer PUT '/v1/kv/new?cas=0' 200 -H 'If-None-Match: *' -d 1)" = true ]
+	[ "$(answer PUT '/v1/kv/new?cas=0' 200 -H 'If-None-Match: *' -d 2)" = false ]
+}
