@@ -44,6 +44,7 @@ static void parse_rejected_peer(const struct json_value *v, struct cluster_view 
 	if (from.type != JSON_OBJECT ||
 	    read_u64_field(&from, "AgoMs", UINT64_MAX) > REJECTION_MAX_AGE_MS)
 		return;
+	read_text_field(&from, "Address", &c->refused_address);
 	read_text_field(&from, "Name", &c->refused);
 	buf_add_str(&c->refused, " at ");
 	read_text_field(&from, "Address", &c->refused);
@@ -200,6 +201,7 @@ void cluster_view_done(struct cluster_view *c)
 	buf_done(&c->name);
 	buf_done(&c->cluster_name);
 	buf_done(&c->refused);
+	buf_done(&c->refused_address);
 	buf_done(&c->no_leader_reason);
 	buf_done(&c->leader);
 	buf_done(&c->leader_id);

@@ -31,7 +31,8 @@ struct cluster_view {
 	 * if there was none.
 	 */
 	struct buf refused;
-	struct buf leader; /* The leader's name, or empty if there is no leader. */
+	struct buf refused_address; /* The address of that node. */
+	struct buf leader;          /* The leader's name, or empty if there is no leader. */
 	struct buf leader_id, leader_address;
 	uint64_t term, last, commit, applied, snapshot, log_bytes, stalled_ms;
 	struct member_view *members;

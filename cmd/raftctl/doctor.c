@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "cluster.h"
 #include "os/wait.h"
+#include "raftd/replica/hello.h"
 #include "tool/report/finding.h"
 
 /* A disk that stalls for this long will make a leader lose its leadership. */
@@ -191,22 +192,24 @@ static void check_foreign_hosts(const struct daemon_client *st, const struct clu
 	}
 }
 
+static bool member_link_is_up(const struct member_view *m)
+{
+	return span_is(buf_span(&m->link), span_str("up"));
+}
+
 static void check_rejected_peer(const struct cluster_view *c)
 {
+	const struct member_view *m = find_member_at(c, buf_span(&c->refused_address));
 	char text[ERR_MSG_MAX];
 
-	if (c->refused.len > 0) {
+	/* If a healthy member has that address, the rejected node was emptied and has joined. */
+	if (c->refused.len > 0 && (m == NULL || !member_link_is_up(m))) {
 		snprintf(
 		    text, sizeof(text), "%.*s, is trying to reach a member of that cluster at %.*s",
 		    (int)c->refused.len, c->refused.data, (int)c->node_name.len, c->node_name.data);
 		print_cluster_finding((struct problem_id){.kind = "other-cluster"}, text,
 		                      COMPARE_CLUSTERS);
 	}
-}
-
-static bool member_link_is_up(const struct member_view *m)
-{
-	return span_is(buf_span(&m->link), span_str("up"));
 }
 
 static bool link_error_contains(const struct member_view *m, const char *text)
@@ -226,6 +229,9 @@ static const char *unreachable_member_remedy(const struct cluster_view *c,
 		return "give it the cluster key of the other members, and restart it";
 	if (link_error_contains(m, "another cluster"))
 		return c->leader_id.len > 0 ? JOIN_AGAIN : COMPARE_CLUSTERS;
+	if (c->leader_id.len == 0 && link_error_contains(m, HELLO_ELSEWHERE))
+		return "the node there does not have this member's directory: if the directory "
+		       "still exists, mount its disk and restart the node";
 	if (c->leader_id.len == 0)
 		return "start it, or check the network; if it has moved, start it with --join and "
 		       "the address of a running member";
@@ -306,7 +312,8 @@ static void check_voter_count(const struct cluster_view *c)
 struct view_count {
 	/* Number of voters, and of reachable voters, as seen by the node that replied. */
 	size_t voters, up;
-	size_t refused; /* Number of voters whose machine is up but refuses the connection. */
+	/* Number of voters whose machine is up, but refuses the connection or runs another node. */
+	size_t refused;
 	/* Number of hosts in the URL that reply and belong to the same cluster. */
 	size_t hosts_running;
 };
@@ -402,7 +409,8 @@ static struct problem_id check_cluster_has_leader(const struct host_views *all,
 
 		n.voters += m->is_voter;
 		n.up += m->is_voter && member_link_is_up(m);
-		n.refused += m->is_voter && m->link.len > 0 && link_error_contains(m, "refused");
+		n.refused += m->is_voter && (link_error_contains(m, "refused") ||
+		                             link_error_contains(m, HELLO_ELSEWHERE));
 	}
 	snprintf(text, sizeof(text), "there is no leader: %.*s", (int)c->no_leader_reason.len,
 	         c->no_leader_reason.data);

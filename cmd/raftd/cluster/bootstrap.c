@@ -10,6 +10,8 @@
 struct bootstrap_contact {
 	char address[HELLO_ADDRESS_MAX + 1];
 	bool is_self;
+	/* The address at which the last attempt ended, after any redirects, and its error. */
+	char failure[HELLO_ADDRESS_MAX + 2 + PEER_WHY_MAX];
 };
 
 struct bootstrap {
@@ -19,6 +21,7 @@ struct bootstrap {
 	struct bootstrap_contact contact[BOOTSTRAP_CONTACTS_MAX];
 	size_t count;
 	size_t turn;
+	struct bootstrap_contact *dialed; /* The contact at which the current attempt began. */
 	struct peer *peer; /* The outbound connection, or NULL if there is no address to contact. */
 	/* Address of the node that we are contacting or following. */
 	char current[HELLO_ADDRESS_MAX + 1];
@@ -41,6 +44,7 @@ static struct bootstrap_contact *find_or_add_bootstrap_contact(struct bootstrap 
 	    !hello_set_text(c->address, HELLO_ADDRESS_MAX, address))
 		return NULL;
 	c->is_self = false;
+	snprintf(c->failure, sizeof(c->failure), "%s: not connected yet", c->address);
 	b->count++;
 	return c;
 }
@@ -59,10 +63,11 @@ static bool choose_next_contact(struct bootstrap *b)
 		return true;
 	}
 	for (size_t i = 0; i < b->count; i++) {
-		const struct bootstrap_contact *c = &b->contact[b->turn++ % b->count];
+		struct bootstrap_contact *c = &b->contact[b->turn++ % b->count];
 
 		if (c->is_self)
 			continue;
+		b->dialed = c;
 		memcpy(b->current, c->address, sizeof(b->current));
 		return true;
 	}
@@ -120,6 +125,9 @@ static void on_bootstrap_link_lost(void *ctx, bool was_up)
 	struct err ignored;
 
 	b->follows = 0;
+	if (b->next[0] == '\0')
+		snprintf(b->dialed->failure, sizeof(b->dialed->failure), "%s: %s", b->current,
+		         peer_error(b->peer));
 	/*
 	 * Contact the node that we followed again first, because it may have a redirect for us by
 	 * now.
@@ -161,11 +169,14 @@ static int dial_next_contact(struct bootstrap *b, struct err *e)
 
 int bootstrap_dial_address(struct bootstrap *b, struct span address, struct err *e)
 {
-	if (find_or_add_bootstrap_contact(b, address) == NULL)
+	struct bootstrap_contact *c = find_or_add_bootstrap_contact(b, address);
+
+	if (c == NULL)
 		return err_set(
 		    e, EINVAL,
 		    "an address must be 1 to %d bytes long, and at most %d addresses are allowed",
 		    HELLO_ADDRESS_MAX, BOOTSTRAP_CONTACTS_MAX);
+	b->dialed = c;
 	memcpy(b->next, address.p, address.len);
 	b->next[address.len] = '\0';
 	return dial_next_contact(b, e);
@@ -209,15 +220,20 @@ bool bootstrap_may_found(const struct bootstrap *b)
 void bootstrap_explain(const struct bootstrap *b, struct buf *to)
 {
 	if (b->follows != 0)
-		buf_printf(to, "waiting for %s to add this node to a cluster", b->current);
+		buf_printf(to,
+		           "waiting for %s to add this node to a cluster; it must be able to reach "
+		           "this node at %s",
+		           b->current, b->self->address);
 	else if (b->expect > 0)
 		buf_printf(to, "waiting for %llu more of %llu nodes to create a cluster",
 		           (unsigned long long)b->expect - 1 - joining_nodes_count(b->joining),
 		           (unsigned long long)b->expect);
 	else
 		buf_add_str(to, "waiting for a cluster to join");
-	if (b->follows == 0 && b->peer != NULL)
-		buf_printf(to, "; %s: %s", b->current, peer_error(b->peer));
+	/* All contacts are listed, so that the text stays the same while they are tried in turn. */
+	for (size_t i = 0; i < b->count && b->follows == 0; i++)
+		if (!b->contact[i].is_self)
+			buf_printf(to, "; %s", b->contact[i].failure);
 }
 
 /* ---- Opening and closing */

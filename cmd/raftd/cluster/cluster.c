@@ -383,6 +383,20 @@ static void on_probe_timer(uv_timer_t *timer)
 	cluster_peers_probe(cluster_get_peers(timer->data));
 }
 
+static void on_join_log_timer(uv_timer_t *timer)
+{
+	struct cluster *cl = timer->data;
+	struct buf text = {0};
+
+	buf_add_str(&text, "this node has not joined its cluster yet: ");
+	cluster_explain_no_leader(cl, &text);
+	buf_add_char(&text, '\0');
+	if (!text.failed && !span_is(buf_span(&text), buf_span(&cl->join_warning)))
+		cl->cfg.warned(cl->cfg.ctx, text.data);
+	buf_done(&cl->join_warning);
+	cl->join_warning = text;
+}
+
 void cluster_schedule_work(struct cluster *cl)
 {
 	uv_timer_start(&cl->work_timer, on_maintenance_timer, 0, 0);
@@ -450,8 +464,12 @@ struct cluster *cluster_open(const struct cluster_config *cfg, struct err *e)
 	(void)uv_timer_init(cfg->loop, &cl->work_timer);
 	(void)uv_timer_init(cfg->loop, &cl->progress_timer);
 	(void)uv_timer_init(cfg->loop, &cl->probe_timer);
+	(void)uv_timer_init(cfg->loop, &cl->join_log_timer);
 	cl->work_timer.data = cl->progress_timer.data = cl->probe_timer.data = cl;
-	cl->handles = 3;
+	cl->join_log_timer.data = cl;
+	cl->handles = 4;
+	uv_timer_start(&cl->join_log_timer, on_join_log_timer, CLUSTER_JOIN_LOG_MS,
+	               CLUSTER_JOIN_LOG_MS);
 	uv_timer_start(&cl->probe_timer, on_probe_timer, PROBE_INTERVAL_MS, PROBE_INTERVAL_MS);
 	uv_timer_start(&cl->progress_timer, on_progress_timer, CLUSTER_PROGRESS_MS,
 	               CLUSTER_PROGRESS_MS);
@@ -482,6 +500,8 @@ void cluster_close(struct cluster *cl)
 	}
 	cluster_peers_close(cl->peers);
 	peer_history_close(&cl->history);
+	buf_done(&cl->join_warning);
+	uv_close((uv_handle_t *)&cl->join_log_timer, on_cluster_handle_closed);
 	uv_close((uv_handle_t *)&cl->probe_timer, on_cluster_handle_closed);
 	uv_close((uv_handle_t *)&cl->work_timer, on_cluster_handle_closed);
 	uv_close((uv_handle_t *)&cl->progress_timer, on_cluster_handle_closed);

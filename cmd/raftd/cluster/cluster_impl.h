@@ -19,6 +19,8 @@
 #define CLUSTER_RETRY_MS    100
 /* Interval at which a leader records how much of the log each member has. */
 #define CLUSTER_PROGRESS_MS 10000
+/* Interval at which a node that has not found a leader yet checks whether the reason is new. */
+#define CLUSTER_JOIN_LOG_MS 5000
 
 struct cluster {
 	struct cluster_config cfg;
@@ -40,9 +42,10 @@ struct cluster {
 	bool founded; /* True if this process has founded the cluster in a new directory. */
 	struct rejected_peer last_rejected; /* The peer that was rejected most recently. */
 	struct peer_history history;
-	uv_timer_t work_timer, progress_timer, probe_timer;
-	int handles;   /* Number of libuv handles that are still open. */
-	bool changing; /* True while a membership change that we proposed is pending. */
+	uv_timer_t work_timer, progress_timer, probe_timer, join_log_timer;
+	struct buf join_warning; /* The warning that join_log_timer has logged last. */
+	int handles;             /* Number of libuv handles that are still open. */
+	bool changing;           /* True while a membership change that we proposed is pending. */
 	/* Raises the fencing tokens after this node has founded the cluster. */
 	struct offset_raise fence_raise;
 };

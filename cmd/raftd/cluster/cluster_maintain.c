@@ -167,8 +167,10 @@ void cluster_maintain(struct cluster *cl)
 	raft_get_view(node_raft(cl->node), &v);
 	cluster_sync_unsure_flag(cl, &v);
 	dial_members(cl, v.conf);
-	if (v.leader != 0)
+	if (v.leader != 0) {
+		uv_timer_stop(&cl->join_log_timer);
 		update_outdated_member_info(cl, v.conf);
+	}
 	if (v.leader == cl->cfg.self->from) {
 		add_next_joining_node(cl, v.conf);
 		remove_replaced_member(cl, v.conf);
