@@ -209,7 +209,7 @@ static int remove_access_token(struct token_file *f, const char *name)
 	if (exists)
 		token_file_save(f, &kept);
 	else
-		explain_no("no token '%s'", name);
+		tool_warn("no token '%s'", name);
 	buf_done(&kept);
 	return exists ? TOOL_OK : TOOL_NO;
 }

@@ -318,7 +318,8 @@ while True:
 	SHOAL_TOKEN_FILE=other run -77 raftctl put k w
 	echo '# a remark' >>tokens
 	raftctl token rm me --file tokens
-	run -1 raftctl token rm me --file tokens
+	run -1 --separate-stderr raftctl token rm me --file tokens
+	[ "$stderr" = "raftctl: no token 'me'" ]
 	[[ $(<tokens) == read*reader$'\n# a remark' ]]
 	kill -HUP "$raftd"
 	refused() { SHOAL_TOKEN_FILE=token exits_with 77 raftctl get k; }
