@@ -312,12 +312,14 @@ static void import_current_entry(struct import *i)
 		return;
 	}
 	warn_guessed_encoding(i);
-	if (key_belongs_to_dlock(buf_span(&i->entry.key)))
+	if (key_belongs_to_dlock(buf_span(&i->entry.key))) {
 		import_dlock_entry(i);
-	else if (live_keys_has(&i->held, buf_span(&i->entry.key)))
+	} else if (live_keys_has(&i->held, buf_span(&i->entry.key))) {
 		warn_import_skipped(i, "a session holds it");
-	else
+		ttl_explain_kept_expiry(&i->st, buf_span(&i->entry.key));
+	} else {
 		add_to_import_batch(i);
+	}
 }
 
 static void import_all_entries(struct import *i)

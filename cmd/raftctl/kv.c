@@ -15,7 +15,8 @@ const struct opt get_options[] = {
     {0},
 };
 const struct opt put_options[] = {
-    {OPT_TTL, "ttl", "DURATION", NULL, "delete the key unless it is put again within this time"},
+    {OPT_TTL, "ttl", "DURATION", NULL,
+     "delete the key unless it is renewed in this time; 'never' keeps it"},
     {OPT_FLAGS, "flags", "N", NULL, "a number to store with the value"},
     {0},
 };
@@ -184,7 +185,10 @@ static bool put_key_or_die(struct daemon_client *st, const char *key, struct spa
 {
 	struct err e;
 
-	return client_check(raftd_put(&st->remote, span_str(key), value, w, &e), &e) == 1;
+	if (client_check(raftd_put(&st->remote, span_str(key), value, w, &e), &e) == 0)
+		return false;
+	ttl_explain_kept_expiry(st, span_str(key));
+	return true;
 }
 
 static void parse_put_verb_options(struct ttl_put *p, struct opts *o)
@@ -192,9 +196,11 @@ static void parse_put_verb_options(struct ttl_put *p, struct opts *o)
 	for (int id; (id = opts_next(o)) != -1;)
 		switch (id) {
 		case OPT_TTL:
-			p->ttl_ns = (uint64_t)opts_duration_ns(o);
+			p->ttl_ns = strcmp(o->arg, "never") == 0 ? TTL_NEVER
+			                                         : (uint64_t)opts_duration_ns(o);
 			if (p->ttl_ns == 0)
-				opts_bad(o, "the time to live must be greater than 0");
+				opts_bad(o, "the time to live must be greater than 0; "
+				            "use 'never' to make the key permanent");
 			break;
 		case OPT_FLAGS:
 			p->flags = opts_u64(o, 0, UINT64_MAX);

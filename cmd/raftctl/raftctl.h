@@ -168,10 +168,17 @@ struct ttl_put {
 	struct span value;
 	uint64_t flags;
 	bool has_flags;
-	uint64_t ttl_ns;
+	uint64_t ttl_ns; /* The time to live, or TTL_NEVER to make the key permanent. */
 };
 
+#define TTL_NEVER UINT64_MAX
+
 int ttl_put(const struct ttl_put *p);
+/*
+ * On a terminal, reports that the key still has a time to live from `put --ttl`, if it does.  Sends
+ * no request otherwise, and ignores a request that fails.
+ */
+void ttl_explain_kept_expiry(struct daemon_client *st, struct span key);
 
 /* ---- session.c */
 

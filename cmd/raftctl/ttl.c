@@ -3,10 +3,13 @@
  *
  * The key is locked by a session named SESSION_NAME, which deletes the key when it expires.
  * Another put with the same TTL renews the session.  A put with a different TTL moves the key to a
- * new session in one transaction.  A key that is locked by any other session is not written.
+ * new session in one transaction.  `--ttl never` releases the key from its session.  A key that is
+ * locked by any other session is not written.
  */
+#include <unistd.h>
 
 #include "base/text.h"
+#include "live_keys.h"
 #include "raftctl.h"
 
 #define SESSION_NAME "raftctl put --ttl"
@@ -122,6 +125,28 @@ static enum ttl_result move_to_new_ttl_session(const struct ttl_put *p, const st
 	return result;
 }
 
+/*
+ * Writes the key and releases it from `holder`, which may be empty.  The session is left to expire:
+ * a concurrent `put --ttl` may lock the key with it again, and destroying it would delete that key.
+ */
+static enum ttl_result put_permanent_key(const struct ttl_put *p, const struct buf *holder)
+{
+	struct raftd_write w = {
+	    .release = buf_span(holder), .has_flags = p->has_flags, .flags = p->flags};
+	struct buf new_holder = {0};
+	struct err e;
+	bool is_done;
+
+	if (client_check(raftd_put(&p->st->remote, span_str(p->key), p->value, &w, &e), &e) == 0)
+		return TTL_AGAIN;
+	/* A plain write keeps a time to live that another client has set since the key was read. */
+	if (holder->len == 0)
+		get_ttl_key_holder(p, &new_holder);
+	is_done = new_holder.len == 0;
+	buf_done(&new_holder);
+	return is_done ? TTL_DONE : TTL_AGAIN;
+}
+
 static enum ttl_result put_locked_ttl_key(const struct ttl_put *p, const struct buf *holder)
 {
 	struct buf name = {0};
@@ -134,6 +159,8 @@ static enum ttl_result put_locked_ttl_key(const struct ttl_put *p, const struct 
 		return TTL_AGAIN;
 	if (!ours)
 		return TTL_NOT_OURS;
+	if (p->ttl_ns == TTL_NEVER)
+		return put_permanent_key(p, holder);
 	if (get_session_ttl_ns(p->st, buf_span(holder)) != p->ttl_ns)
 		return move_to_new_ttl_session(p, holder);
 	if (client_check(raftd_session_renew(&p->st->remote, buf_span(holder), &e), &e) == 0)
@@ -149,7 +176,12 @@ int ttl_put(const struct ttl_put *p)
 	for (int i = 0; i < TRIES && result == TTL_AGAIN; i++) {
 		buf_clear(&holder);
 		get_ttl_key_holder(p, &holder);
-		result = holder.len == 0 ? put_unlocked_ttl_key(p) : put_locked_ttl_key(p, &holder);
+		if (holder.len > 0)
+			result = put_locked_ttl_key(p, &holder);
+		else if (p->ttl_ns == TTL_NEVER)
+			result = put_permanent_key(p, &holder);
+		else
+			result = put_unlocked_ttl_key(p);
 	}
 	if (result == TTL_NOT_OURS)
 		explain_no("key '%s' is locked by session %.*s", p->key, (int)holder.len,
@@ -158,4 +190,35 @@ int ttl_put(const struct ttl_put *p)
 	if (result == TTL_AGAIN)
 		tool_dief(TOOL_TEMPFAIL, "key '%s' keeps being changed by other clients", p->key);
 	return result == TTL_DONE ? TOOL_OK : TOOL_NO;
+}
+
+static bool is_ttl_session(struct daemon_client *st, struct span id)
+{
+	struct json_member session;
+	struct json_value name;
+	struct json_each it;
+	struct json_doc d;
+	struct err ignored;
+
+	if (raftd_session_list(&st->remote, id, &d, &ignored) < 0)
+		return false;
+	json_each_begin(&it, &d.value);
+	if (!json_each_next(&it, &session))
+		return false;
+	name = json_each_find(&session.value, "Name");
+	return json_string_is(&name, SESSION_NAME);
+}
+
+void ttl_explain_kept_expiry(struct daemon_client *st, struct span key)
+{
+	struct key_entry entry = {.index = 0};
+	struct err ignored;
+
+	if (tool_is_terminal(STDERR_FILENO) && fetch_key_entry(st, key, &entry, &ignored) > 0 &&
+	    entry.session.len > 0 && is_ttl_session(st, buf_span(&entry.session)))
+		tool_warn(
+		    "key '%.*s' keeps its time to live and will expire; to make it permanent, "
+		    "use 'raftctl put KEY VALUE --ttl never'",
+		    (int)key.len, key.p);
+	key_entry_done(&entry);
 }

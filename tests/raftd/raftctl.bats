@@ -535,8 +535,50 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	id=$(raftctl session create)
 	answer PUT "/v1/kv/k?acquire=$id" 200 -d theirs
 	run -1 raftctl put k ours --ttl 60s
-	[ "$(raftctl get k)" = theirs ]
+	run -1 raftctl put k ours --ttl never
+	[ "$(raftctl get k --json | jq -r '"\(.value) \(.session)"')" = "theirs $id" ]
 	[ "$(raftctl session ls)" = "$id" ]
+}
+
+@test "put --ttl never makes a key permanent, and --ttl 0 is an error that names it" {
+	start_raftd
+	raftctl put k 1 --ttl 60s
+	raftctl put k 2 --ttl never --flags 3
+	raftctl session destroy "$(raftctl session ls)"
+	[ "$(raftctl get k --json | jq -r '"\(.value) \(.flags) \(.session)"')" = '2 3 null' ]
+	raftctl put k 3 --ttl never
+	raftctl put $'new\xff' 4 --ttl never
+	[[ $(raftctl get k) == 3 && $(raftctl get $'new\xff') == 4 && -z $(raftctl session ls) ]]
+	run -64 raftctl put k 5 --ttl 0
+	[[ $output == *"use 'never'"* ]]
+}
+
+@test "put, cas and import report a kept time to live on a terminal" {
+	local command
+	needs_terminal
+	start_raftd
+	raftctl put k 1
+	raftctl export >keys
+	run -0 script -qec 'raftctl put k 1' /dev/null
+	[ -z "$output" ]
+	raftctl put k 1 --ttl 60s
+	for command in "cas k $(raftctl get k --json | jq -r .index) 2" 'put k 3' 'import keys'; do
+		run -0 script -qec "raftctl $command" /dev/null
+		[[ $output == *"key 'k' keeps its time to live"*"--ttl never"* ]]
+	done
+	answer PUT "/v1/kv/lock?acquire=$(raftctl session create)" 200
+	run -0 script -qec 'raftctl put lock 1' /dev/null
+	[ -z "$output" ]
+}
+
+@test "without a terminal, a put that keeps a time to live is silent and reads nothing" {
+	local before
+	start_raftd
+	count_reads() { answer GET /metrics 200 | grep '^raftd_reads_total '; }
+	raftctl put k 1 --ttl 60s
+	before=$(count_reads)
+	run -0 raftctl put k 2
+	[[ -z $output && $(count_reads) == "$before" ]]
 }
 
 @test "a TTL that the store refuses exits 65 with the store's message" {
