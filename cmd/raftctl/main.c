@@ -32,7 +32,7 @@ static const struct verb verbs[] = {
      "KEY [--since INDEX] [--once] [-- CMD [ARGUMENT]...]\n"
      "--prefix PREFIX [--since INDEX] [--synced] [--once] [-- CMD [ARGUMENT]...]",
      "report changes, or run a command for each", watch_options, VERB_DASHES | VERB_PRINTS_JSON,
-     "@key, -", "raftctl watch config/motd -- ./reload.sh"},
+     "@key, -", "raftctl watch config/ --batch -- ./reload.sh"},
     {"txn", raftctl_txn, "", "execute several operations atomically", NULL, VERB_PRINTS_JSON, NULL,
      "echo '[{\"KV\":{\"Verb\":\"set\",\"Key\":\"a\",\"Value\":\"MQ==\"}},\n"
      "  {\"KV\":{\"Verb\":\"delete\",\"Key\":\"b\"}}]' | raftctl txn"},

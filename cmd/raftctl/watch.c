@@ -17,6 +17,7 @@ const struct opt watch_options[] = {
     {OPT_PREFIX, "prefix", "PREFIX", "@key", "all keys with this prefix"},
     {OPT_SINCE, "since", "INDEX", NULL, "first report what has changed after this index"},
     {OPT_SYNCED, "synced", NULL, NULL, "report when everything that exists has been printed"},
+    {OPT_BATCH, "batch", NULL, NULL, "run the command once for changes that arrive together"},
     {OPT_ONCE, "once", NULL, NULL, "exit after the first change"},
     {0},
 };
@@ -151,6 +152,11 @@ void watch_add_delete_event(struct key_watch *w, struct span key, uint64_t index
 	                   (struct key_event){.index = index, .at = at, .is_deletion = true});
 }
 
+static bool has_pending_retry(const struct key_watch *w)
+{
+	return w->retry_count > 0 || w->batch.due_ns != 0;
+}
+
 /* Removes the finished events, so that only the events that await a retry remain. */
 static void drop_finished_events(struct key_watch *w)
 {
@@ -172,7 +178,7 @@ static void drop_finished_events(struct key_watch *w)
 	w->text = text;
 	w->event_count = w->retry_count;
 	/* A retry runs only after a fresh reply, which shows that its value is still the latest. */
-	w->query.returns_unchanged = w->retry_count > 0;
+	w->query.returns_unchanged = has_pending_retry(w);
 }
 
 static int compare_watch_events(const void *a, const void *b)
@@ -207,7 +213,7 @@ static int wait_for_watch_command(struct coproc *c, const struct sig *s)
 	return c->command.proc.code;
 }
 
-static int run_watch_command(struct key_watch *w, struct span line)
+static int run_watch_command(struct key_watch *w, struct span lines)
 {
 	static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT, 0};
 	struct sig s;
@@ -224,7 +230,7 @@ static int run_watch_command(struct key_watch *w, struct span line)
 		tool_die(TOOL_OSERR, &e);
 	if (coproc_start(&c, &spec, &e) < 0)
 		tool_die(proc_start_error_status(&e), &e);
-	coproc_send(&c, line.p, line.len);
+	coproc_send(&c, lines.p, lines.len);
 	coproc_end_input(&c);
 	status = wait_for_watch_command(&c, &s);
 	coproc_done(&c);
@@ -233,72 +239,122 @@ static int run_watch_command(struct key_watch *w, struct span line)
 }
 
 /*
- * Prints an event line, or passes it to the command on stdin.  Returns the command's exit status,
+ * Prints event lines, or passes them to the command on stdin.  Returns the command's exit status,
  * or TOOL_OK if there is no command.
  */
-static int report_watch_line(struct key_watch *w, struct span line)
+static int report_watch_lines(struct key_watch *w, struct span lines)
 {
 	int status;
 
 	if (w->command == NULL) {
-		tool_show(line.p, line.len);
+		tool_show(lines.p, lines.len);
 		tool_flush();
 		return TOOL_OK;
 	}
-	status = run_watch_command(w, line);
+	status = run_watch_command(w, lines);
 	if (status != 0 && !w->once)
 		tool_warn("the command '%s' exited with status %d", w->command[0], status);
 	return status;
 }
 
 /*
- * Reports a "syncing" or "synced" marker.  These enclose a listing of all existing keys, and do not
+ * Appends a "syncing" or "synced" marker.  These enclose a listing of all existing keys, and do not
  * count as changes.
  */
+static void put_sync_marker(struct buf *to, const char *event, uint64_t index)
+{
+	buf_printf(to, "{\"event\":\"%s\",\"index\":\"%ju\"}\n", event, (uintmax_t)index);
+}
+
 static void report_sync_marker(struct key_watch *w, const char *event, uint64_t index)
 {
 	struct buf line = {0};
 
-	buf_printf(&line, "{\"event\":\"%s\",\"index\":\"%ju\"}\n", event, (uintmax_t)index);
+	put_sync_marker(&line, event, index);
 	out_check_memory(&line);
-	(void)report_watch_line(w, buf_span(&line));
+	(void)report_watch_lines(w, buf_span(&line));
 	buf_done(&line);
 }
 
-/*
- * Reports the events of one reply in the order of their indexes.  Returns true if the watch is
- * finished because of --once.
- */
-static bool report_watch_events(struct key_watch *w, uint64_t index, int *status)
+static bool needs_synced_marker(const struct key_watch *w)
 {
-	bool is_synced = w->prints_markers && (w->is_all || !w->has_reported_reply);
-	bool over = false;
+	return w->prints_markers && (w->is_all || !w->has_reported_reply);
+}
 
-	if (w->event_count > 0)
-		qsort(w->events, w->event_count, sizeof(*w->events), compare_watch_events);
+static int64_t next_watch_retry_ns(uint32_t failures)
+{
+	return clock_mono_ns() + backoff_delay_ns(&retry_delays, failures, remote_random());
+}
+
+static void report_each_watch_event(struct key_watch *w, uint64_t index, int *status)
+{
 	if (w->prints_markers && w->is_all)
 		report_sync_marker(w, "syncing", index);
-	for (size_t i = 0; i < w->event_count && !over; i++) {
+	for (size_t i = 0; i < w->event_count; i++) {
 		struct key_event *event = &w->events[i];
 
-		/* A list of all keys has a new event for each key that still exists. */
-		if (w->is_all && event->failures > 0 && !event->is_deletion)
-			event->due_ns = EVENT_FINISHED;
 		if (event->due_ns > clock_mono_ns())
 			continue;
 		w->has_reported_event = true;
-		*status = report_watch_line(w, (struct span){w->text.data + event->at, event->len});
-		event->due_ns = EVENT_FINISHED;
-		if (*status == TOOL_TEMPFAIL)
-			event->due_ns =
-			    clock_mono_ns() +
-			    backoff_delay_ns(&retry_delays, ++event->failures, remote_random());
-		over = w->once;
+		*status =
+		    report_watch_lines(w, (struct span){w->text.data + event->at, event->len});
+		event->due_ns = *status == TOOL_TEMPFAIL ? next_watch_retry_ns(++event->failures)
+		                                         : EVENT_FINISHED;
+		if (w->once)
+			return;
 	}
-	if (is_synced && !over)
+	if (needs_synced_marker(w))
 		report_sync_marker(w, "synced", index);
+}
+
+/*
+ * Reports all events and markers together.  A batch that awaits a retry is merged with the next
+ * changes, because the command would otherwise get a later transaction before an earlier one.
+ */
+static void report_watch_batch(struct key_watch *w, uint64_t index, int *status)
+{
+	struct watch_batch *b = &w->batch;
+	struct buf lines = {0};
+
+	b->has_syncing |= w->prints_markers && w->is_all;
+	b->has_synced |= needs_synced_marker(w);
+	if (w->event_count == w->retry_count && b->due_ns > clock_mono_ns())
+		return;
+	if (b->has_syncing)
+		put_sync_marker(&lines, "syncing", index);
+	for (size_t i = 0; i < w->event_count; i++)
+		if (w->events[i].due_ns != EVENT_FINISHED) {
+			buf_add(&lines, w->text.data + w->events[i].at, w->events[i].len);
+			w->has_reported_event = true;
+		}
+	if (b->has_synced)
+		put_sync_marker(&lines, "synced", index);
+	out_check_memory(&lines);
+	*status = lines.len > 0 ? report_watch_lines(w, buf_span(&lines)) : TOOL_OK;
+	buf_done(&lines);
+	if (*status == TOOL_TEMPFAIL) {
+		b->due_ns = next_watch_retry_ns(++b->failures);
+		return;
+	}
+	*b = (struct watch_batch){0};
+	for (size_t i = 0; i < w->event_count; i++)
+		w->events[i].due_ns = EVENT_FINISHED;
+}
+
+/* Reports the events of one reply in the order of their indexes. */
+static void report_watch_events(struct key_watch *w, uint64_t index, int *status)
+{
+	/* A list of all keys has a new event for each key that still exists. */
+	for (size_t i = 0; i < w->retry_count && w->is_all; i++)
+		if (!w->events[i].is_deletion)
+			w->events[i].due_ns = EVENT_FINISHED;
+	if (w->event_count > 0)
+		qsort(w->events, w->event_count, sizeof(*w->events), compare_watch_events);
+	if (w->is_batched)
+		report_watch_batch(w, index, status);
+	else
+		report_each_watch_event(w, index, status);
 	w->has_reported_reply = true;
-	return over;
 }
 
 /*
@@ -309,16 +365,16 @@ static bool run_watch_loop(struct key_watch *w, const char *path, int *status)
 {
 	struct remote_request a = {.writes = false};
 	const struct http_in *in;
-	bool over = false;
 
 	remote_request_begin(&a, "GET", path, span_str(w->key != NULL ? w->key : w->prefix));
 	if (w->key == NULL && !w->query.uses_changes_api)
 		remote_request_param(&a, "recurse", NULL);
-	while (!over && blocking_query_next(&w->st, &a, &w->query, &in)) {
+	while (!(w->once && w->has_reported_event) &&
+	       blocking_query_next(&w->st, &a, &w->query, &in)) {
 		uint64_t index = raftd_reply_index(in);
 
 		if (w->query.uses_changes_api ? watch_parse_changes(w, in) : watch_diff_keys(w, in))
-			over = report_watch_events(w, index, status);
+			report_watch_events(w, index, status);
 		drop_finished_events(w);
 	}
 	remote_request_done(&a);
@@ -346,7 +402,7 @@ static int watch_keys(struct key_watch *w)
 		return TOOL_NO;
 	if (w->once)
 		return status;
-	return w->retry_count > 0 ? TOOL_TEMPFAIL : TOOL_OK;
+	return has_pending_retry(w) ? TOOL_TEMPFAIL : TOOL_OK;
 }
 
 int raftctl_watch(struct opts *o)
@@ -365,6 +421,9 @@ int raftctl_watch(struct opts *o)
 			break;
 		case OPT_SYNCED:
 			w.prints_markers = true;
+			break;
+		case OPT_BATCH:
+			w.is_batched = true;
 			break;
 		case OPT_ONCE:
 			w.once = true;

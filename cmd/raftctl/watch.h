@@ -38,10 +38,17 @@ struct key_event {
 
 #define EVENT_FINISHED INT64_MAX
 
+/* The state of --batch that lasts until the command has accepted the batch. */
+struct watch_batch {
+	bool has_syncing, has_synced; /* The markers that enclose the events. */
+	uint32_t failures; /* Number of times that the command has exited with status 75. */
+	int64_t due_ns;    /* Time of the next attempt, or 0 if no retry is pending. */
+};
+
 struct key_watch {
 	struct daemon_client st;
 	const char *key, *prefix; /* The key or the prefix to watch.  Exactly one of them is set. */
-	bool once, has_since, prints_markers;
+	bool once, has_since, prints_markers, is_batched;
 	uint64_t since;
 	char **command;
 	struct blocking_query query;
@@ -55,6 +62,7 @@ struct key_watch {
 	size_t retry_count, event_count, event_cap;
 	struct buf text;
 	bool is_all; /* True if the events list all existing keys, and not only the changes. */
+	struct watch_batch batch;
 };
 
 /*
