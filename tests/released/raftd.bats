@@ -282,5 +282,5 @@ stale_reads_follow_old_leader() {
 }
 
 @test "a restarted node serves stale reads once it has caught up with a released leader" {
-	each_old_in_soak stale_reads_follow_old_leader
+	each_old stale_reads_follow_old_leader
 }
