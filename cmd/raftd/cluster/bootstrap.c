@@ -44,7 +44,8 @@ static struct bootstrap_contact *find_or_add_bootstrap_contact(struct bootstrap 
 	    !hello_set_text(c->address, HELLO_ADDRESS_MAX, address))
 		return NULL;
 	c->is_self = false;
-	snprintf(c->failure, sizeof(c->failure), "%s: not connected yet", c->address);
+	snprintf(c->failure, sizeof(c->failure), "%.*s: not connected yet", (int)address.len,
+	         address.p);
 	b->count++;
 	return c;
 }
