@@ -175,7 +175,7 @@ imported() {
 	echo '{"evolve":"sum.jq"}' >examples
 	echo '{"given":[{"type":"T","data":2}],"state":2}' >>examples
 	reads examples evlog test SPELLED
-	printf '#!/bin/sh\njq -c "{type: \\"T\\", data: .command}"\n' >decide
+	printf '#!/bin/sh\njq -c "{type: \\"T\\", data: .command.n}"\n' >decide
 	chmod +x decide
 	echo '{"n":1}' >order
 	handled() {
