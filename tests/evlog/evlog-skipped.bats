@@ -205,6 +205,7 @@ project_both() {
 		CI=true warns "'$stream': compaction" evlog handle $stream -e count.jq -- true
 	done
 	CI=true is_silent evlog handle c -e count.jq -- true
+	CI=true warns "'a': compaction" evlog fold a -e count.jq
 	is_silent evlog handle a -e count.jq -- true
 }
 

@@ -232,12 +232,12 @@ static bool fold_events_up_to(struct fold *f, uint32_t last, uint64_t end)
 	"include them; remove the rule if '%s' needs all events"
 
 /*
- * A stream that starts after a deletion is complete, but a stream that a rule has cut is not.  A
- * decision on such a stream may be wrong, so its warning is repeated on a terminal or in CI.
+ * A stream that starts after a deletion is complete, but a stream that a rule has cut is not.  The
+ * state of such a stream may be wrong, so its warning is repeated on a terminal or in CI.
  */
 static void warn_of_missing_start(struct fold *f, uint64_t end)
 {
-	const bool always_warns = f->spec->is_for_decision && ci_has_log();
+	const bool always_warns = ci_has_log();
 	const char *file = f->spec->evolve.file;
 	struct hidden hidden;
 	struct frame oldest;
