@@ -15,6 +15,7 @@
 #include "evlog/event/id_from.h"
 #include "interrupt.h"
 #include "store_option.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "util.h"
 
@@ -366,10 +367,16 @@ static int append_input_lines(struct append *a)
 			commit_pending_events(a);
 		writer_flush(&a->writer);
 	} while (step == INPUT_PAUSE);
-	if (step == INPUT_END && a->writer.count + a->writer.known == 0)
-		explain_no("nothing was appended, because the input has no events%s",
-		           a->array ? "" : "; pass lines of JSON, or use -d NAME=TEXT");
-	return step == INPUT_END ? TOOL_OK : TOOL_SIGNAL + input_signal();
+	if (step != INPUT_END)
+		return TOOL_SIGNAL + input_signal();
+	if (a->writer.count + a->writer.known > 0)
+		return TOOL_OK;
+	if (!a->array)
+		explain_no("nothing was appended, because the input has no events; "
+		           "pass lines of JSON, or use -d NAME=TEXT");
+	else if (ci_has_log())
+		tool_warn("nothing was appended, because the array is empty");
+	return TOOL_OK;
 }
 
 /* Appends the event of -d or --raw. */

@@ -4,7 +4,7 @@ properties='' keeps=distinct
 before='id=$(echo "$value" | cksum | tr -d " ")'
 before+=' && printf '\''order,note\r\n%s,"%s"\r\n\r\n'\'' "$id"'
 before+=' "$(printf %s "$value" | sed '\''s/"/""/g'\'')" |'
-before+=' sed -z '\''s/\r\n\?/\n/g; s/\n*$//'\'' |'
+before+=' sed -z '\''s/\r\n\?/\n/g; s/\n\+$/\n/'\'' |'
 # Miller refuses the POSIX form of TZ that the cells use.
 before+=' TZ=UTC mlr --c2j -S --no-auto-unflatten skip-trivial-records >"$id.$$.json"'
 tool='evlog append "$name" -q -t Placed --array --id-from .order "$id.$$.json"' command=''
