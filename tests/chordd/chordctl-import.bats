@@ -162,6 +162,19 @@ restores_all() { [ "$(chordctl import --lost backup)" = "restored ${#names[@]} r
 	run -1 chordctl import --lost backup
 }
 
+@test "a loss is still reported after the node that has noticed it has left" {
+	local reporter
+	prepare_loss
+	kill_nodes "${holders[@]}"
+	wait_for 60 has_settled_after_loss
+	chordctl check | lost_ranges >ranges
+	reporter=$(chordctl check | sed -n 's/.*reported by \([0-9.:]*\).*/\1/p' | head -n 1)
+	chordctl leave "$reporter"
+	wait_for 60 has_settled_after_loss
+	diff ranges <(chordctl check | lost_ranges)
+	run -75 chordctl get "${names[0]}" --timeout 1s
+}
+
 @test "import --lost has nothing to restore after the nodes of a forgotten range have returned" {
 	local i
 	prepare_loss

@@ -109,7 +109,8 @@ void holder_serve(struct ring_node *n, const struct ring_rpc_caller *from,
 		replicator_recheck_holder(&n->replicator, &from->at);
 		break;
 	case CHORD_REQ_LOSS:
-		replicator_inherit_loss(&n->replicator, &(struct chord_loss){a->arc, a->id});
+		replicator_inherit_loss(&n->replicator, &from->at,
+		                        &(struct chord_loss){a->arc, a->id});
 		break;
 	default: /* Requests to the owner are handled in owner.c. */
 		break;

@@ -203,25 +203,34 @@ static bool withdraw_recovered_losses(const struct replicator *k, struct chord_l
 	return found;
 }
 
+static void send_loss(struct replicator *k, const struct chord_peer *to,
+                      const struct chord_loss *loss)
+{
+	const struct chord_request a = {
+	    .type = CHORD_REQ_LOSS, .arc = loss->arc, .id = loss->owner};
+
+	ring_rpc_notify(k->node, to, &a);
+}
+
 /* A node that joins in a lost arc would otherwise reply that the lost records do not exist. */
 static void send_losses_to_predecessor(struct replicator *k)
 {
 	struct chord_view v;
 
 	ring_get_view(&k->node->ring, &v);
-	for (size_t i = 0; v.pred != NULL && i < k->losses.count; i++) {
-		const struct chord_loss *loss = &k->losses.loss[i];
-		const struct chord_request a = {
-		    .type = CHORD_REQ_LOSS, .arc = loss->arc, .id = loss->owner};
-
-		if (chord_between(&loss->arc.from, &v.pred->id, &v.me->id))
-			ring_rpc_notify(k->node, v.pred, &a);
-	}
+	for (size_t i = 0; v.pred != NULL && i < k->losses.count; i++)
+		if (chord_between(&k->losses.loss[i].arc.from, &v.pred->id, &v.me->id))
+			send_loss(k, v.pred, &k->losses.loss[i]);
 }
 
-void replicator_inherit_loss(struct replicator *k, const struct chord_loss *loss)
+void replicator_inherit_loss(struct replicator *k, const struct chord_peer *from,
+                             const struct chord_loss *loss)
 {
-	if (k->was_ever_settled || k->node->cfg.dir->found != HAS_NOTHING ||
+	const bool is_new = !k->was_ever_settled && k->node->cfg.dir->found == HAS_NOTHING;
+	struct chord_view v;
+
+	ring_get_view(&k->node->ring, &v);
+	if ((!is_new && (v.pred == NULL || !chord_address_equal(v.pred, from))) ||
 	    chord_losses_contain_key(&k->losses, &loss->arc.to))
 		return;
 	chord_losses_add(&k->losses, loss);
@@ -472,6 +481,9 @@ static void hand_over_to_next_holder(struct replicator *k)
 	 */
 	if (k->is_retiring && k->step == 0 && !replicator_key_is_claimed(k, &arc.from, 0))
 		arc.from = arc.to;
+	/* No other node knows of these losses, so the ring would seem complete afterwards. */
+	for (size_t i = 0; k->is_retiring && k->step == 0 && i < k->losses.count; i++)
+		send_loss(k, &to[0], &k->losses.loss[i]);
 	compare_begin(&k->compare, &to[k->step], &arc, COMPARE_SEND);
 }
 

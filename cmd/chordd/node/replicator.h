@@ -111,8 +111,12 @@ void replicator_neighbours_changed(struct replicator *k);
  */
 void replicator_invalidate(struct replicator *k);
 
-/* Adopts a loss that the successor reports, if this node is new and is still fetching its arc. */
-void replicator_inherit_loss(struct replicator *k, const struct chord_loss *loss);
+/*
+ * Adopts a loss from a predecessor that is leaving, or from the successor if this node is new and
+ * is still fetching its arc.
+ */
+void replicator_inherit_loss(struct replicator *k, const struct chord_peer *from,
+                             const struct chord_loss *loss);
 
 /* Returns true if the key lies in the settled part of this node's arc. */
 bool replicator_key_is_settled(const struct replicator *k, const struct chord_id *key);

@@ -58,7 +58,7 @@ enum chord_request_type {
 	 * Asks an owner to compare records with the sender, a holder that may have missed a write.
 	 */
 	CHORD_REQ_RECHECK,
-	/* Informs a predecessor that `arc` was lost with the node `id`.  It gets no reply. */
+	/* Informs a neighbour that `arc` was lost with the node `id`.  It gets no reply. */
 	CHORD_REQ_LOSS,
 	CHORD_REQ_END
 };
