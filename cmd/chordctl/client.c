@@ -9,6 +9,10 @@ static int classify_chordd_reply(const struct http_in *in, enum httpc_outcome ou
 {
 	unsigned status = http_in_status(in);
 
+	/* raftd has the same paths, and its reply to a read would be taken for the value. */
+	if (http_in_header(in, "X-Raftd-Cluster").len > 0)
+		tool_dief(TOOL_CONFIG,
+		          "the server is raftd, not chordd; use raftctl, or another address");
 	if (status / 100 == 2 || status == 404 || status == 409)
 		return 0;
 	switch (status) {

@@ -34,6 +34,19 @@ start_alone() {
 	http PUT '/v1/kv/owner?cascade=1' 200 -d second
 }
 
+@test "get does not print a reply of raftd as the value" {
+	raftd --dev --listen 127.0.0.1:0 --port-file raftd.port 2>raftd.log 3>&- &
+	started $!
+	wait_for 60 test -s raftd.port
+	local url
+	url=http://127.0.0.1:$(<raftd.port)
+	raftctl -s "$url" put name value --timeout 1m
+	for name in name missing; do
+		run -78 --separate-stderr chordctl -s "$url" get $name
+		[[ -z $output && $stderr == *'is raftd'* ]]
+	done
+}
+
 # bats test_tags=quick
 @test "get returns the exact bytes that put read from the command line or from stdin" {
 	start_alone
