@@ -15,6 +15,7 @@
 #include "os/access/secret.h"
 #include "os/file.h"
 #include "raftctl.h"
+#include "tool/ci.h"
 #include "tool/report/json_row.h"
 #include "tool/store/key.h"
 
@@ -210,6 +211,9 @@ static int remove_access_token(struct token_file *f, const char *name)
 		token_file_save(f, &kept);
 	else
 		tool_warn("no token '%s'", name);
+	if (exists && ci_has_log())
+		tool_warn("to revoke the token, copy '%s' to all nodes and send them SIGHUP",
+		          f->path);
 	buf_done(&kept);
 	return exists ? TOOL_OK : TOOL_NO;
 }

@@ -317,7 +317,8 @@ while True:
 	[ "$(SHOAL_TOKEN_FILE=other raftctl get k)" = v ]
 	SHOAL_TOKEN_FILE=other run -77 raftctl put k w
 	echo '# a remark' >>tokens
-	raftctl token rm me --file tokens
+	CI=true run -0 raftctl token rm me --file tokens
+	[[ $output == *"copy 'tokens' to all nodes"*SIGHUP ]]
 	run -1 --separate-stderr raftctl token rm me --file tokens
 	[ "$stderr" = "raftctl: no token 'me'" ]
 	[[ $(<tokens) == read*reader$'\n# a remark' ]]
