@@ -12,6 +12,7 @@
 #include "evlog/pg/pg_create.h"
 #include "guard/rate_postgres.h"
 #include "host/store.h"
+#include "net/pg/pg_upgrade.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
@@ -19,15 +20,11 @@
 #include "tool/control_chars.h"
 #include "tool/out.h"
 
-#define REVISION         4
 #define DEFAULT_WAIT_MS  60000
 #define REPLY_TIMEOUT_MS 10000
 #define RETRY_PAUSE_MS   500
-/* The text before this line of a part's first file runs only when the part is created. */
-#define REPEATABLE_MARK  "-- ---- The statements below also run in each upgrade"
 
-extern const char pg_init_sql[], pg_upgrade_sql[], lock_schema_sql[], rate_postgres_sql[],
-    read_model_sql[];
+extern const char pg_init_sql[], lock_schema_sql[], rate_postgres_sql[], read_model_sql[];
 
 static const struct schema_part {
 	const char *name;
@@ -106,44 +103,10 @@ bool is_upgrade_due(const char *url)
 
 	if (list_schema_parts(url, &pg, &q, &ignored) == 0)
 		for (size_t row = 0; row < pg_rows(&q); row++)
-			is_due |= pg_int(&q, row, COLUMN_REVISION) < REVISION;
+			is_due |= pg_int(&q, row, COLUMN_REVISION) < PG_REVISION;
 	pg_query_done(&q);
 	pg_free(pg);
 	return is_due;
-}
-
-/* Replaces each occurrence of `name` in the C string in *text. */
-static void replace_placeholder(struct buf *text, const char *name, const char *value)
-{
-	const char *rest = text->data;
-	struct buf result = {0};
-
-	for (const char *at; (at = strstr(rest, name)) != NULL; rest = at + strlen(name))
-		buf_printf(&result, "%.*s%s", (int)(at - rest), rest, value);
-	buf_add(&result, rest, strlen(rest) + 1);
-	out_check_memory(&result);
-	buf_done(text);
-	*text = result;
-}
-
-/* Appends the statement that upgrades a part, as a C string. */
-static void put_upgrade_sql(struct buf *sql, const char *schema, const struct schema_part *part)
-{
-	struct buf body = {0};
-
-	buf_add_str(&body, strstr(part->files[0], REPEATABLE_MARK));
-	for (size_t i = 1; part->files[i] != NULL; i++)
-		buf_printf(&body, "\n%s", part->files[i]);
-	buf_add_char(&body, '\0');
-	out_check_memory(&body);
-	buf_add(sql, pg_upgrade_sql, strlen(pg_upgrade_sql) + 1);
-	out_check_memory(sql);
-	replace_placeholder(sql, "@part", part->name);
-	replace_placeholder(sql, "@routine", part->routine);
-	replace_placeholder(sql, "@revision", format_permanent("%d", REVISION));
-	replace_placeholder(sql, "@body", body.data);
-	replace_placeholder(sql, "@s", format_permanent("\"%s\"", schema));
-	buf_done(&body);
 }
 
 /* The statement does nothing the second time, so it is also retried after an unknown outcome. */
@@ -178,12 +141,12 @@ static int init_schema_part(struct pg *pg, const char *schema, const struct sche
 	int r;
 
 	buf_add(&sql, pg_init_sql, strlen(pg_init_sql) + 1);
+	pg_fill_placeholder(&sql, "@part", part->name);
+	pg_fill_placeholder(&sql, "@tables", part->tables);
+	pg_fill_placeholder(&sql, "@checksum", part->checksum);
+	pg_fill_placeholder(&sql, "@is_newer", revision > PG_REVISION ? "true" : "false");
+	pg_fill_placeholder(&sql, "@s", format_permanent("\"%s\"", schema));
 	out_check_memory(&sql);
-	replace_placeholder(&sql, "@part", part->name);
-	replace_placeholder(&sql, "@tables", part->tables);
-	replace_placeholder(&sql, "@checksum", part->checksum);
-	replace_placeholder(&sql, "@is_newer", revision > REVISION ? "true" : "false");
-	replace_placeholder(&sql, "@s", format_permanent("\"%s\"", schema));
 	r = run_upgrade_sql(pg, sql.data, DEFAULT_WAIT_MS * CLOCK_NS_PER_MS, e);
 	buf_done(&sql);
 	return r < 0 ? err_wrap(e, "initialize %s in '%s'", part->name, schema) : 0;
@@ -195,14 +158,14 @@ static int upgrade_schema_part(const struct upgrade *u, struct pg *pg, const str
 	const char *schema = pg_text(list, row, COLUMN_SCHEMA).p;
 	const struct schema_part *part =
 	    &schema_parts[(size_t)pg_int(list, row, COLUMN_PART) % COUNT(schema_parts)];
-	const bool is_current = pg_int(list, row, COLUMN_REVISION) == REVISION;
+	const bool is_current = pg_int(list, row, COLUMN_REVISION) == PG_REVISION;
 	struct buf sql = {0};
 	int r = 0;
 
 	if (u->is_init && part->tables == NULL)
 		return 0;
-	/* The name goes into quoted strings.  Only the schema of a read model can have any name. */
-	if (strpbrk(schema, "\"'$\\\n\r") != NULL)
+	/* Only the schema of a read model can have any name. */
+	if (!pg_can_upgrade_schema(schema))
 		return err_set(e, EOPNOTSUPP,
 		               "upgrade '%s': the name has a quote, '$', '\\' or a line break; "
 		               "rename the schema",
@@ -212,14 +175,15 @@ static int upgrade_schema_part(const struct upgrade *u, struct pg *pg, const str
 	if (!u->prints_sql)
 		buf_add_str(&sql, "set transaction isolation level read committed; "
 		                  "set local synchronous_commit = on;\n");
-	put_upgrade_sql(&sql, schema, part);
+	pg_put_upgrade(&sql, schema, part->name, part->routine, part->files);
+	out_check_memory(&sql);
 	if (u->prints_sql)
 		tool_printf("%s\n", sql.data);
 	else if (!is_current && run_upgrade_sql(pg, sql.data, u->wait_ns, e) < 0)
 		r = err_wrap(e, "upgrade %s in '%s'", part->name, schema);
 	else
 		tool_printf("%s: %s %s revision %d\n", schema, part->name,
-		            is_current ? "already has" : "upgraded to", REVISION);
+		            is_current ? "already has" : "upgraded to", PG_REVISION);
 	tool_flush();
 	buf_done(&sql);
 	return r;

@@ -10,12 +10,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "net/pg/pg_upgrade.h"
 #include "os/wait.h"
 #include "postgres.h"
 #include "tool/ci.h"
+#include "tool/out.h"
 #include "util.h"
 
-extern const char read_model_sql[];
+extern const char read_model_sql[], old_model_access_sql[];
 
 struct postgres_target {
 	struct pg_model model;
@@ -199,23 +201,65 @@ static int accept_postgres_program(struct project *p)
 /* ---- Creating or resetting the model. */
 
 /*
- * Creates the table of positions and the functions, unless they exist.  This has a transaction of
- * its own, so that a long rebuild does not hold up other projections.
+ * Does the work of `shoal upgrade`, because older functions can widen access in a rebuild.  If the
+ * server refuses, the old functions stay in use, and check_old_model_access() guards the rebuild.
+ */
+static int upgrade_model_functions(struct project *p, const char *schema, struct err *e)
+{
+	const struct postgres_target *own = p->target_state;
+	struct buf sql = {0};
+	int r;
+
+	pg_put_upgrade(&sql, schema, "evlog_projection", "evlog_apply",
+	               (const char *const[]){read_model_sql, NULL});
+	out_check_memory(&sql);
+	r = run_and_free(p, &(struct pg_query){.sql = sql.data, .is_literal = true}, e);
+	buf_done(&sql);
+	if (r < 0 && own->model.sqlstate[0] != '\0' && !pg_error_is_transient(e))
+		return run_model_sql(p, "rollback and chain", e);
+	return r;
+}
+
+/* `before` is NULL, or the first column of the result from before the objects were dropped. */
+static int check_old_model_access(struct project *p, const char *before, struct pg_query *q,
+                                  struct err *e)
+{
+	struct postgres_target *own = p->target_state;
+
+	q->sql = old_model_access_sql;
+	pg_add_str(q, p->name);
+	pg_add_str(q, before);
+	if (pg_model_run(&own->model, q, e) < 0)
+		return -1;
+	if (pg_is_null(q, 0, 1))
+		return 0;
+	return err_set(e, EVLOG_FOREIGN,
+	               "--rebuild could widen access, because the model needs an upgrade; run "
+	               "\"shoal upgrade '%s'\" with the role %s in the URL (affected: %s)",
+	               p->into, pg_text(q, 0, 2).p, pg_text(q, 0, 1).p);
+}
+
+/*
+ * Creates the table of positions and the functions, or upgrades them for a rebuild.  This has a
+ * transaction of its own, so that a long rebuild does not hold up other projections.
  */
 static int install_model_functions(struct project *p, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
 	struct pg_query q = {
 	    .sql = "select pg_advisory_xact_lock(hashtext('evlog projection'), 0); "
-		   "select exists (select from pg_class where relname = 'evlog_projection' "
-		   "and pg_table_is_visible(oid)), current_schema() is null"};
+		   "select (select nspname from pg_class c, pg_namespace n "
+		   "where relname = 'evlog_projection' and pg_table_is_visible(c.oid) "
+		   "and n.oid = relnamespace), current_schema() is null"};
 	int r = begin_model_transaction(p, e) < 0 ? -1 : pg_model_run(&own->model, &q, e);
 
 	if (r == 0 && own->model.schema != NULL && pg_bool(&q, 0, 1))
 		r = run_model_sql(p, "create schema @s", e);
-	if (r == 0 && !pg_bool(&q, 0, 0))
+	if (r == 0 && pg_is_null(&q, 0, 0))
 		r = run_and_free(p, &(struct pg_query){.sql = read_model_sql, .is_literal = true},
 		                 e);
+	else if (r == 0 && p->rebuild && pg_can_upgrade_schema(pg_text(&q, 0, 0).p))
+		r = upgrade_model_functions(p, pg_text(&q, 0, 0).p, e);
 	pg_query_done(&q);
 	if (r < 0)
 		return err_wrap(e, "create the table evlog_projection");
@@ -280,8 +324,7 @@ static int list_model_attachments(struct project *p, const char *before, struct 
 		 "'{pg_class,pg_constraint,pg_trigger,pg_publication_rel}'::regclass[])) "
 		 "select array(table found), "
 		 "array_to_string(array(select unnest($2::text[]) except table found), ', '), "
-		 "to_regproc('evlog_grants') is null, to_regproc('evlog_set_access') is null, "
-		 "current_setting('evlog.obstacle', true)";
+		 "to_regproc('evlog_grants') is null, current_setting('evlog.obstacle', true)";
 	pg_add_str(q, p->name);
 	pg_add_str(q, before);
 	return pg_model_run(&own->model, q, e);
@@ -298,14 +341,10 @@ static void warn_of_rebuild_effects(const struct project *p, const struct pg_que
 		tool_warn("%s: grants that are not in the schema file are lost; grant them again, "
 		          "and run 'shoal upgrade' so that later rebuilds keep them",
 		          p->name);
-	else if (pg_bool(after, 0, 3))
-		tool_warn("%s: roles may regain revoked rights; check the model's rights, and run "
-		          "'shoal upgrade' so that later rebuilds never widen them",
-		          p->name);
-	if (pg_text(after, 0, 4).len > 0)
+	if (pg_text(after, 0, 3).len > 0)
 		tool_warn("%s: the rebuild cannot drop an object of the schema file, because %s; "
 		          "alter it yourself if its definition has changed",
-		          p->name, pg_text(after, 0, 4).p);
+		          p->name, pg_text(after, 0, 3).p);
 }
 
 /* Begins the transaction that creates or rebuilds the model, and leaves it open. */
@@ -313,7 +352,7 @@ static int set_up_model(struct project *p, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
 	struct pg_query q = {.sql = "select * from evlog_begin($1, $2, $3, $4, $5, $6)"};
-	struct pg_query before = {0}, after = {0};
+	struct pg_query before = {0}, after = {0}, old_access = {0}, new_access = {0};
 	int r;
 
 	if (install_model_functions(p, e) < 0 || begin_model_transaction(p, e) < 0 ||
@@ -328,13 +367,21 @@ static int set_up_model(struct project *p, struct err *e)
 	else
 		pg_add_str(&q, NULL);
 	pg_add_bool(&q, p->rebuild);
-	r = list_model_attachments(p, NULL, &before, e) < 0 ? -1 : pg_model_run(&own->model, &q, e);
+	r = list_model_attachments(p, NULL, &before, e);
+	if (r == 0 && p->rebuild)
+		r = check_old_model_access(p, NULL, &old_access, e);
+	if (r == 0)
+		r = pg_model_run(&own->model, &q, e);
 	if (r == 0 && pg_bool(&q, 0, 0) && (r = run_model_schema(p, e)) == 0)
 		r = list_model_attachments(p, pg_text(&before, 0, 0).p, &after, e);
-	if (p->rebuild && ci_has_log())
+	if (r == 0 && pg_text(&old_access, 0, 0).len > 0)
+		r = check_old_model_access(p, pg_text(&old_access, 0, 0).p, &new_access, e);
+	if (r == 0 && p->rebuild && ci_has_log())
 		warn_of_rebuild_effects(p, &after);
 	pg_query_done(&before);
 	pg_query_done(&after);
+	pg_query_done(&old_access);
+	pg_query_done(&new_access);
 	snprintf(own->build, sizeof(own->build), "%s", pg_text(&q, 0, 1).p);
 	pg_query_done(&q);
 	own->is_set_up = r == 0 && p->rebuild;

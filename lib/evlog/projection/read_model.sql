@@ -35,7 +35,7 @@ returns setof record language sql as $$
        pg_identify_object(o.tableoid, o.oid, 0) i
   where o.oid >= 16384 and not exists (
     select from pg_depend d
-    where d.classid = o.tableoid and d.objid = o.oid and d.deptype in ('e', 'i'))
+    where d.classid = o.tableoid and d.objid = o.oid and d.objsubid = 0 and d.deptype in ('e', 'i'))
 $$;
 
 create or replace function evlog_has_rows(t regclass) returns boolean language plpgsql as $$
@@ -78,7 +78,7 @@ returns setof record language sql as $$
 $$;
 
 -- Describes the access to the objects with these names, as statements that restore it.  Row
--- security is included, because the grants alone would expose rows that a policy has hidden.
+-- security and the settings of functions are included, because they also decide what a role sees.
 --
 -- The statements are stored and compared as text, so their form must not change.  A grant option
 -- has a statement of its own, because it can be revoked separately.
@@ -106,6 +106,33 @@ create or replace function evlog_grants(objects text[]) returns setof text langu
                 (select string_agg(quote_ident(r), ',') from unnest(roles) r),
                 'using (' || qual || ')', 'with check (' || with_check || ')')
   from pg_policies where format('%I.%I', schemaname, tablename) = any (objects)
+  union all
+  select format('alter routine %s %s', identity, setting)
+  from pg_proc, pg_identify_object(tableoid, oid, 0), lateral (
+    select case when prosecdef then 'security definer' else 'security invoker' end
+    union all select (regexp_matches(pg_get_functiondef(oid), '^ (SET \S+ TO .*)', 'gn'))[1]
+      where proconfig is not null) s(setting)
+  where oid >= 16384 and identity = any (objects)
+$$;
+
+-- Lists the grants that do not come from the owner, each as an array of two statements: the grant,
+-- and a grant option on which it can depend.
+create or replace function evlog_delegations(names text[]) returns setof text language sql as $$
+  select array[format('grant %s %s to %s ', privilege_type, target,
+                      case grantee when 0 then 'public' else grantee::regrole::text end),
+               format('grant %s %s to %s with grant option', privilege_type, source,
+                      grantor::regrole)]::text
+  from evlog_acls(names), aclexplode(acl), unnest(array[target, ' on ' || identity]) source
+  where not acl @> makeaclitem(grantee, owner, privilege_type, false)
+$$;
+
+-- Copies the statements that all of the old routines have in common to their successor.
+create or replace function evlog_inherit(statements text[], old_routines text[], successor text)
+returns text[] language sql as $$
+  select statements || array(
+    select replace(s, old, successor) from unnest(statements) s, unnest(old_routines) old
+    where strpos(s, format(' %s ', old)) > 0
+    group by 1 having count(distinct old) = cardinality(old_routines))
 $$;
 
 -- Splits a script before the statements that create objects or can change rights.  The server's
@@ -137,7 +164,7 @@ begin
   return next array_to_string(part, '');
 end $$;
 
--- Returns the grants that a schema file would leave on its objects and on those in `names`, if each
+-- Returns the access that a schema file would leave on its objects and on those in `names`, if each
 -- object began with its grants in `pending` instead of default privileges.  Changes nothing.
 --
 -- A real run cannot show this: revoking a right that a new table lacks leaves no trace, and neither
@@ -155,6 +182,8 @@ declare
   grants text[];
 begin
   if script !~* '\mgrant\M' and not exists (select from unnest(parts) p where p ~* changes_rights)
+    -- The first dry run must also show whether the arguments of a routine have changed.
+    and (pending <> '{}' or not exists (select from unnest(names) n where n like '%)'))
   then
     return pending;
   end if;
@@ -197,8 +226,8 @@ begin
     previous := part;
   end loop;
   perform set_config('search_path', settings[1], true), set_config('role', settings[2], true);
-  grants := array(select g from evlog_grants(names || array(
-                    select identity from evlog_new_objects(before))) g where g like 'grant %');
+  grants := array(select evlog_grants(names || array(
+                    select identity from evlog_new_objects(before))));
   raise sqlstate 'EV001';
 exception when sqlstate 'EV001' then
   -- Prepared statements survive a rollback, and the next run would fail to create them again.
@@ -250,6 +279,33 @@ begin
   end if;
 end $$;
 
+-- Undoes the policies and settings of routines that the schema file has just repeated, although
+-- they were changed outside it.  Returns the outside statements that the file does not override.
+create or replace function evlog_keep_changes(names text[], old_file text[], old_access text[])
+returns setof text language plpgsql as $$
+declare
+  setting constant text := '^(alter routine .*?\) (?:security|SET \S+ TO) )';
+  access text[] := array(select evlog_grants(names));
+  command text;
+begin
+  for command in
+    select coalesce('drop ' || substring(g from '^create (policy .*?) as (?:PERMISS|RESTRICT)IVE'),
+                    substring(g from '^(alter routine .* security) definer$') || ' invoker',
+                    regexp_replace(g, ' SET (\S+) TO .*', ' reset \1'))
+    from unnest(access) g
+    where g ~ '^(create policy|alter routine .*( SET |definer$))'
+      and g = any (old_file) and g <> all (old_access)
+  loop
+    execute command;
+  end loop;
+  return query select g from unnest(old_access) g
+    where g not like 'grant %' and g <> all (old_file) and not exists (
+      select from unnest(access) a
+      where starts_with(a, substring(g from setting)) and a <> all (old_file)
+        -- Revision 3 recorded no settings.  In doubt, a routine does not gain its owner's rights.
+        and (a = g or g not like '% security invoker'));
+end $$;
+
 -- Runs the text of --schema, and records what it has created.  In a rebuild, it also restores the
 -- owners and the access that evlog_begin() has saved; docs/evlog/projections.md has the rules.
 create or replace function evlog_run_schema(projection text, script text) returns void
@@ -265,10 +321,18 @@ declare
   -- Revision 3 recorded a grant with its option as a single statement.
   old_file text[] := array(select unnest(array[o, replace(o, ' with grant option', ' ')])
                            from evlog_projection, unnest(objects) o where name = projection);
-  outside text[] := array(select unnest(old_access) except select unnest(old_file));
+  delegations text[] := array(
+    select d from unnest(nullif(current_setting('evlog.delegations', true), '')::text[]) d
+    where d::text[] <@ old_access group by d);
   parts text[] := array(select evlog_split_script(script));
-  file_grants text[] := evlog_dry_run(parts, before, names, '{}');
-  grants text[] := array(select g from unnest(outside) g where g like 'grant %');
+  file_access text[] := evlog_dry_run(parts, before, names, '{}');
+  file_grants text[] := array(select g from unnest(file_access) g where g like 'grant %');
+  routines text[] := array(select substring(g from '^alter routine (.*) security \w+$') as r
+                           from unnest(file_access) g except select null);
+  successor text;
+  old_routines text[];
+  grants text[];
+  lost text[];
   created text[];
   new_tables text[];
   command text;
@@ -276,6 +340,22 @@ begin
   if current_setting('evlog.grants', true) <> '' then  -- Revision 3 of evlog_begin() has run.
     raise serialization_failure using message = 'the schema was upgraded during the rebuild';
   end if;
+  for successor, old_routines in
+    select r, array_agg(old) from unnest(routines) r, unnest(names) old
+    where r <> all (names) and old <> all (routines)
+      and starts_with(old, split_part(r, '(', 1) || '(') group by r
+  loop
+    if (select count(distinct owners ->> old) from unnest(old_routines) old) > 1 then
+      raise sqlstate 'EV078' using message = format(
+        '%s replaces routines that have different owners; give them one owner first', successor);
+    end if;
+    names := names || successor;
+    owners := owners || jsonb_build_object(successor, owners ->> old_routines[1]);
+    old_access := evlog_inherit(old_access, old_routines, successor);
+    old_file := evlog_inherit(old_file, old_routines, successor);
+  end loop;
+  grants := array(select g from unnest(old_access) g
+                  where g like 'grant %' and g <> all (old_file));
   grants := case grants when '{}' then file_grants
             else evlog_dry_run(parts, before, names, grants) end;
   execute script;
@@ -289,8 +369,10 @@ begin
     into created, new_tables from evlog_new_objects(before);
   update evlog_projection
     set schema_hash = sha256(convert_to(script, 'UTF8')),
-        objects = file_grants || array(
-          select concat(case when is_in_subtransaction and kind <> 'table' then 'optional ' end,
+        objects = file_grants || delegations || array(
+          select concat(case when kind <> 'table' and is_in_subtransaction or identity in (
+                          select (pg_identify_object('pg_class'::regclass, partrelid, 0)).identity
+                          from pg_partitioned_table) then 'optional ' end,
                         kind, ' ', identity) from evlog_new_objects(before)
           union select o from unnest(objects) o where replace(o, 'optional ', '') = any (before)
           union select g from evlog_grants(created) g where g !~ '^(grant|revoke) '
@@ -322,23 +404,36 @@ begin
         '%s; rebuild as a role that may run "%s"', sqlerrm, command);
     end;
   end loop;
+  if names = '{}' then
+    return;
+  end if;
   -- The dry runs cannot show the runner's grants, because it owned the objects there.  Revision 3
   -- recorded default privileges as grants of the file, so the real run must confirm those.
-  perform evlog_set_access(names, array(
-    select unnest(grants) except (select unnest(old_file) except select unnest(old_access))
-    union select g from unnest(outside) g where g not like 'grant %'
+  grants := array(
+    select g from unnest(grants) g where g like 'grant %'
+    except (select unnest(old_file) except select unnest(old_access))
     union select g from unnest(old_access) g
       where g like 'grant %' and strpos(g, format(' to %s ', runner)) > 0
     union (select unnest(old_access) intersect select g from evlog_grants(names) g
-           where g like 'grant %')))
-    where names <> '{}';
+           where g like 'grant %'));
+  -- Delegated grants are restored in the owner's name, so the server cannot cascade a REVOKE.
+  loop
+    lost := array(select g from unnest(grants) g, unnest(delegations) d, cast(d as text[]) pair
+                  where replace(g, ' with grant option', ' ') = pair[1] and g <> all (file_grants)
+                  group by g having bool_and(pair[2] <> all (grants)));
+    exit when lost = '{}';
+    grants := array(select unnest(grants) except select unnest(lost));
+  end loop;
+  grants := grants || array(select evlog_keep_changes(names, old_file, old_access));
+  perform evlog_set_access(names, grants);
 end $$;
 
 -- Drops objects without CASCADE, so that nothing of another owner is lost.  Each pass drops the
 -- kinds of object on which nothing depends any more.
 --
 -- A schema file catches errors to share a type or function with other models.  Such an object is
--- optional: it stays if it is still in use, and evlog.obstacle gives the reason.
+-- optional: it stays if it is still in use, and evlog.obstacle gives the reason.  A partitioned
+-- table is optional too, and also stays if it has partitions that are not in the file.
 create or replace function evlog_drop_objects(objects text[]) returns void language plpgsql as $$
 declare
   command text;
@@ -351,9 +446,13 @@ begin
     has_dropped := false;
     for command, is_optional in
       select format('drop %s if exists %s', kind, string_agg(identity, ', ')), optional is not null
-      from evlog_objects() left join unnest(objects) optional
+      from evlog_objects() o left join unnest(objects) optional
         on optional = format('optional %s %s', kind, identity)
-      where kind || ' ' || identity = any (objects) or optional is not null group by kind, optional
+      where kind || ' ' || identity = any (objects) or optional is not null and not exists (
+        select from pg_inherits, pg_identify_object('pg_class'::regclass, inhrelid, 0) child
+        where (pg_identify_object('pg_class'::regclass, inhparent, 0)).identity = o.identity
+          and not array['table ' || child.identity, 'optional table ' || child.identity] && objects)
+      group by kind, optional
       order by 2 desc, kind = 'table'  -- Other obstacles may only follow from that of a table.
     loop
       begin
@@ -440,7 +539,18 @@ begin
       union select (pg_identify_object(classid, objid, 0)).identity
         from unnest(m.tables) t join pg_depend on refobjid = to_regclass(t)
         where classid = 'pg_class'::regclass and deptype in ('a', 'i'));
+    -- Revision 3 did not record the settings of routines.  They come from the file if the routine
+    -- has not changed since the transaction that created the tables.
+    update evlog_projection set objects = objects || array(
+        select g from evlog_grants(array(
+          select identity from evlog_objects() where identity = any (names) and creator in (
+            select y.xmin from pg_type y, unnest(m.tables) t where typrelid = to_regclass(t)))) g
+        where g like 'alter routine %')
+      where name = projection and not exists (
+        select from unnest(objects) o where o like 'alter routine %');
     perform set_config('evlog.access', array(select evlog_grants(names))::text, true),
+            set_config('evlog.delegations', array(select evlog_delegations(names) union
+              select o from unnest(m.objects) o where o like '{%')::text, true),
             set_config('evlog.owners', jsonb_object_agg(identity, owner::text)::text, true)
       from evlog_acls(names);
     perform evlog_drop_objects(m.objects);
@@ -703,4 +813,5 @@ end $$;
 revoke execute on function evlog_objects, evlog_has_rows, evlog_run_schema, evlog_drop_objects,
   evlog_empty_tables, evlog_begin, evlog_locked_tables, evlog_adopt_table, evlog_prepare,
   evlog_deallocate, evlog_apply, evlog_grants, evlog_plan_batch, evlog_new_objects, evlog_acls,
-  evlog_split_script, evlog_dry_run, evlog_set_access from public;
+  evlog_split_script, evlog_dry_run, evlog_set_access, evlog_delegations, evlog_inherit,
+  evlog_keep_changes from public;

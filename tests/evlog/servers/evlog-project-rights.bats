@@ -11,7 +11,7 @@ setup_file() {
 	postgres_start
 	admin_sql -c 'create role bi; create role web; create role "to b" in role bi;
 	    create role keeper role shoal; create role limited role shoal; create role stranger;
-	    create role deploy login in role shoal'
+	    create role deploy login in role shoal; create role guest login'
 }
 teardown_file() { postgres_stop; }
 
@@ -63,7 +63,6 @@ owners="select relname, relowner::regrole from pg_class where relname in ('t', '
 keeps_restrictions() {
 	begin_model "${name%_*}_${release-new}"
 	project
-	shoal upgrade "$(url_of shoal)"
 	model "alter default privileges in schema $name grant select on tables to web;
 	    grant select on t to bi, limited; grant select on v to web;
 	    revoke execute on function f from public; grant execute on function f to bi;
@@ -87,17 +86,8 @@ keeps_restrictions() {
 	keeps_restrictions
 }
 
-@test "after shoal upgrade, a rebuild also keeps the restrictions on models of past releases" {
+@test "a rebuild upgrades the model of a past release, and keeps its restrictions" {
 	for revision in 59a4223 4507114 f3ce62b; do with_release $revision keeps_restrictions; done
-}
-
-@test "before shoal upgrade, a rebuild works and recommends the upgrade only in CI" {
-	use_release f3ce62b
-	project
-	run -0 rebuild
-	[ -z "$output" ]
-	CI=true run -0 rebuild
-	[[ $output == *"'shoal upgrade'"* ]]
 }
 
 @test "the file's revocations win on columns, in DO blocks and over later manual grants" {
@@ -225,6 +215,140 @@ refuses() {
 	rebuild
 	model 'grant select on u to bi'
 	refuses 78 'move the REVOKE'
+}
+
+# Creates the functions of $release as the role shoal, and lets the role guest use them.
+share_old_functions() {
+	echo '{upsert: "other", key: {k: .type}}' >other.jq
+	echo 'create table other (k text primary key)' >other.sql
+	with_old evlog project other -j other.jq --schema other.sql --into "$(url_of shoal)"
+	model "grant all on evlog_projection to guest;
+	    grant execute on all functions in schema $name to guest"
+}
+
+@test "a role that may not upgrade the functions of 0.3.0 does not lose row security" {
+	use_release 4507114
+	share_old_functions
+	local runner=guest
+	echo 'grant select on t to shoal;' >>t.sql
+	project
+	rebuild
+	admin 'alter table t enable row level security; create policy p on t to shoal using (true)'
+	refuses 78 'shoal upgrade'
+}
+
+@test "a role that may not upgrade can rebuild, unless the old functions would widen access" {
+	use_release f3ce62b
+	share_old_functions
+	echo 'create policy p on t using (true); grant select on t to shoal;' >>t.sql
+	local runner=guest change
+	project
+	CI=true run -0 rebuild 'grant select on v to web; create policy q on t using (false);'
+	[ -z "$output" ]
+	can web 'select from v'
+	for change in 'revoke all on function f from public|grant all on function f to public' \
+	    'alter function f security invoker|alter function f security definer' \
+	    'alter policy p on t using (false)|alter policy p on t using (true)'; do
+		admin "${change%|*}"
+		refuses 78 "shoal upgrade '$(url_of guest)'\" with the role shoal"
+		admin "${change#*|}"
+		rebuild
+	done
+	admin "alter default privileges for role guest in schema $name grant select on tables to bi;
+	    revoke all on function f from public"
+	refuses 78 'shoal upgrade'
+	shoal upgrade "$(url_of shoal)"
+	rebuild
+	cannot bi 'select from t'
+	cannot web 'select f(1)'
+}
+
+policies() { model "select policyname, qual from pg_policies where schemaname = '$name'" | xargs; }
+settings() { model "select prosecdef, proconfig from pg_proc where oid = 'f'::regproc"; }
+
+keeps_manual_changes() {
+	begin_model "${name%_*}_${release-new}"
+	echo 'alter table t enable row level security; create policy p on t using (true);' >>t.sql
+	project
+	model "alter policy p on t using (id > 5);
+	    alter function f security invoker set search_path = public, pg_temp"
+	for _ in first second; do
+		rebuild
+		[ "$(policies)" = 'p|(id > 5)' ]
+		[ "$(settings)" = 'f|{"search_path=public, pg_temp"}' ]
+	done
+	model 'drop policy p on t; create policy p2 on t using (false)'
+	rebuild
+	[ "$(policies)" = 'p2|false' ]
+	model 'alter policy p2 on t rename to p'
+	sed -i 's/using (true)/using (id > 7)/' t.sql
+	rebuild "alter function f set search_path = '';"
+	[ "$(policies)" = 'p|(id > 7)' ]
+	[ "$(settings)" = 'f|{"search_path=\"\""}' ]
+	model 'alter function f reset all'
+	rebuild
+	[ "$(settings)" = 'f|' ]
+}
+
+@test "a manual change of a policy or of a function's setting stays until the file changes it" {
+	keeps_manual_changes
+	with_release f3ce62b keeps_manual_changes
+}
+
+@test "the file can change the settings of a function that 0.4.0 has created" {
+	use_release f3ce62b
+	sed -i 's/security definer/set work_mem = 100/' t.sql
+	project
+	sed -i 's/set work_mem = 100/security definer/' t.sql
+	rebuild
+	[ "$(settings)" = 't|' ]
+}
+
+@test "a function with new arguments gets the rights that all of its predecessors had" {
+	echo "create function f(text) returns int language sql as 'select 1';" >>t.sql
+	project
+	model 'revoke all on function f(int), f(text) from public;
+	    grant execute on function f(int), f(text) to web, limited;
+	    grant execute on function f(int) to bi; alter function f(int) owner to keeper'
+	sed -i -e '$d' -e 's/f(int)/f(a int, b int default 1)/' t.sql
+	refuses 78 'different owners'
+	model 'alter function f(text) owner to keeper; grant select on t to keeper'
+	rebuild
+	can web 'select f(1)'
+	cannot bi 'select f(1)'
+	sed -i 's/b int/b bigint/' t.sql
+	rebuild 'revoke all on function f from web; grant execute on function f to bi;'
+	can bi 'select f(1)'
+	can limited 'select f(1)'
+	cannot web 'select f(1)'
+	[[ $(model "$owners") == 'f|keeper'* ]]
+}
+
+@test "the file's REVOKE also withdraws the grants that the role has passed on" {
+	project
+	admin 'grant select on t, v to web with grant option; grant select on v to bi;
+	    set role web; grant select on t, v to bi with grant option;
+	    set role bi; grant select (k) on t to stranger'
+	rebuild 'revoke all on v from web cascade;'
+	can stranger 'select k from t'
+	can bi 'select from t, v'
+	rebuild 'revoke all on t from web cascade;'
+	cannot bi 'select from t'
+	cannot stranger 'select k from t'
+}
+
+@test "a partitioned table is created again, unless it has partitions from outside the file" {
+	echo "create table t (k text primary key) partition by list (k);
+	    create table t_a partition of t for values in ('a');" >t.sql
+	project
+	model 'grant select on t to bi'
+	sed -i 's/primary key/&, added int/' t.sql
+	rebuild
+	[ "$(admin 'set role bi; select k, added from t')" = 'a|' ]
+	model "create table t_b partition of t for values in ('b')"
+	sed -i '1s/table/& if not exists/' t.sql
+	rebuild
+	model 'table t_b'
 }
 
 # ---- Random grants.  The generators set variables, because a subshell would reseed RANDOM.
