@@ -173,6 +173,9 @@ restores_all() { [ "$(chordctl import --lost backup)" = "restored ${#names[@]} r
 	wait_for 60 has_settled_after_loss
 	diff ranges <(chordctl check | lost_ranges)
 	run -75 chordctl get "${names[0]}" --timeout 1s
+	start_node 6 --join "${address[survivors[0]]}" --join "${address[survivors[1]]}"
+	use_all
+	wait_for 60 restores_all
 }
 
 @test "import --lost has nothing to restore after the nodes of a forgotten range have returned" {
