@@ -288,17 +288,19 @@ static int keep_model_rows(struct project *p, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
 	struct pg_query q = {
-	    .sql =
-		"select format('create table %I (table_name text, data json); %s; %s', $2::text, "
-		"string_agg(format('insert into %I select %L, to_json(r.*) from %s r', "
-		"$2, t, to_regclass(t)), ';'), case when bool_or(relrowsecurity or exists ("
-		"select from pg_default_acl, aclexplode(defaclacl) where defaclobjtype = 'r' "
-		"and defaclnamespace in (0, relnamespace) and privilege_type = 'SELECT' "
-		"and defaclrole = quote_ident(current_user)::regrole "
-		"and not has_table_privilege(grantee, c.oid, 'select'))) "
-		"then format('alter table %I enable row level security', $2) end) "
-		"from evlog_projection, unnest(tables) t, pg_class c "
-		"where name = $1 and c.oid = to_regclass(t)"};
+	    .sql = "select format('create table %I (table_name text, data json); %s; %s; %s', "
+		   "$2::text, string_agg(format("
+		   "'insert into %I select %L, to_json(r.*) from %s r', "
+		   "$2, t, to_regclass(t)), ';'), case when bool_or(relrowsecurity) "
+		   "then format('alter table %I enable row level security', $2) end, string_agg(("
+		   "select string_agg(format('revoke all on %I from %s', $2, "
+		   "coalesce(nullif(grantee, 0)::regrole::text, 'public')), ';') "
+		   "from pg_default_acl, aclexplode(defaclacl) where defaclobjtype = 'r' "
+		   "and defaclnamespace in (0, relnamespace) and grantee <> defaclrole "
+		   "and defaclrole = quote_ident(current_user)::regrole "
+		   "and not has_table_privilege(grantee, c.oid, 'select')), ';')) "
+		   "from evlog_projection, unnest(tables) t, pg_class c "
+		   "where name = $1 and c.oid = to_regclass(t)"};
 	int r;
 
 	pg_add_str(&q, p->name);
@@ -324,7 +326,8 @@ static int list_model_attachments(struct project *p, const char *before, struct 
 		 "'{pg_class,pg_constraint,pg_trigger,pg_publication_rel}'::regclass[])) "
 		 "select array(table found), "
 		 "array_to_string(array(select unnest($2::text[]) except table found), ', '), "
-		 "to_regproc('evlog_grants') is null, current_setting('evlog.obstacle', true)";
+		 "to_regproc('evlog_grants') is null, current_setting('evlog.obstacle', true), "
+		 "to_regproc('evlog_set_access') is null";
 	pg_add_str(q, p->name);
 	pg_add_str(q, before);
 	return pg_model_run(&own->model, q, e);
@@ -340,6 +343,12 @@ static void warn_of_rebuild_effects(const struct project *p, const struct pg_que
 	if (pg_bool(after, 0, 2))
 		tool_warn("%s: grants that are not in the schema file are lost; grant them again, "
 		          "and run 'shoal upgrade' so that later rebuilds keep them",
+		          p->name);
+	else if (pg_bool(after, 0, 4) && (text_contains(buf_span(&p->schema), "revoke") ||
+	                                  text_contains(buf_span(&p->schema), "REVOKE")))
+		tool_warn("%s: this role cannot upgrade the model, so the file's REVOKE statements "
+		          "do not override other grants; revoke them yourself, and let the owner "
+		          "run 'shoal upgrade'",
 		          p->name);
 	if (pg_text(after, 0, 3).len > 0)
 		tool_warn("%s: the rebuild cannot drop an object of the schema file, because %s; "

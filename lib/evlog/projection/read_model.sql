@@ -539,13 +539,15 @@ begin
       union select (pg_identify_object(classid, objid, 0)).identity
         from unnest(m.tables) t join pg_depend on refobjid = to_regclass(t)
         where classid = 'pg_class'::regclass and deptype in ('a', 'i'));
-    -- Revision 3 did not record the settings of routines.  They come from the file if the routine
-    -- has not changed since the transaction that created the tables.
+    -- Revision 3 did not record the settings and grants of routines.  They come from the file if
+    -- the routine has not changed since the transaction that created the tables.  Unlike a
+    -- table's own row, the dependency of its row type is not rewritten later.
     update evlog_projection set objects = objects || array(
         select g from evlog_grants(array(
           select identity from evlog_objects() where identity = any (names) and creator in (
-            select y.xmin from pg_type y, unnest(m.tables) t where typrelid = to_regclass(t)))) g
-        where g like 'alter routine %')
+            select d.xmin from pg_depend d, unnest(m.tables) t
+            where refobjid = to_regclass(t) and classid = 'pg_type'::regclass))) g
+        where g like 'alter routine %' or g like 'grant EXECUTE %')
       where name = projection and not exists (
         select from unnest(objects) o where o like 'alter routine %');
     perform set_config('evlog.access', array(select evlog_grants(names))::text, true),

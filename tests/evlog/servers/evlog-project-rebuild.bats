@@ -154,7 +154,7 @@ rebuild_equals_first_build() {
 	kept=$(model "select tablename from pg_tables
 	    where schemaname = '$name' and tablename like 'evlog_kept%'")
 	[ "$(model "select count(*) from \"$kept\"")" = 2 ]
-	[ "$(admin_sql -c "set role guest; select count(*) from $name.\"$kept\"")" = 0 ]
+	[ "$(model "select has_table_privilege('guest', '\"$kept\"', 'select')")" = f ]
 }
 
 @test "a rebuild by an administrator keeps the table's owner and row security settings" {

@@ -246,6 +246,8 @@ share_old_functions() {
 	CI=true run -0 rebuild 'grant select on v to web; create policy q on t using (false);'
 	[ -z "$output" ]
 	can web 'select from v'
+	CI=true run -0 rebuild 'revoke all on t from bi;'
+	[[ $output == *'REVOKE statements do not override'* ]]
 	for change in 'revoke all on function f from public|grant all on function f to public' \
 	    'alter function f security invoker|alter function f security definer' \
 	    'alter policy p on t using (false)|alter policy p on t using (true)'; do
@@ -302,6 +304,18 @@ keeps_manual_changes() {
 	sed -i 's/set work_mem = 100/security definer/' t.sql
 	rebuild
 	[ "$(settings)" = 't|' ]
+}
+
+@test "removing a GRANT from the file withdraws it on a function that 0.4.0 has created" {
+	use_release f3ce62b
+	echo 'revoke all on function f from public; grant execute on function f to bi;
+	    grant execute on function f to web;' >>t.sql
+	project
+	release='' project --rebuild
+	sed -i '$d' t.sql
+	rebuild
+	can bi 'select f(1)'
+	cannot web 'select f(1)'
 }
 
 @test "a function with new arguments gets the rights that all of its predecessors had" {
