@@ -41,7 +41,8 @@ static void suggest_array_option(const struct input *in, struct span text, struc
 
 	if (separator != '\0')
 		err_set(e, why.code,
-		        "%s: convert it with sed -z 's/\\r\\n\\?/\\n/g; s/\\n\\+$/\\n/' FILE | "
+		        "%s: convert it with test -s FILE && sed -z 's/\\r\\n\\?/\\n/g; "
+		        "s/\\n\\+$/\\n/' FILE | "
 		        "mlr --c2j --ifs %s -S --no-auto-unflatten skip-trivial-records | "
 		        "evlog append STREAM -t TYPE --array",
 		        why.msg,

@@ -134,31 +134,10 @@ imported() {
 		tells mlr -t T --array
 		tells mlr -t T
 		command=${stderr#*convert it with }
-		eval "${command/FILE/input}"
+		eval "${command//FILE/input}"
 		[ "$(evlog tail STREAM -n 1 -o data)" = '{"order":"7","amount":"1 2"}' ]
 	done
 	[ "$(evlog version STREAM)" = 2 ]
-}
-
-@test "the cookbook's CSV import reads all line ends, and refuses UTF-16" {
-	local page=$BATS_TEST_DIRNAME/../../docs/reference/shoal-cookbook.7.md recipe end
-	recipe=$(grep -A 2 '^\$ sed .* orders.csv' "$page" | cut -c 3-)
-	[[ $recipe == *'evlog append orders'* ]]
-	for end in '\n' '\r\n' '\r'; do
-		rm -rf "$EVLOG_STORE"
-		printf '%b' "order,total${end}007,1.10${end}8,2${end}${end}" >saved.csv
-		for encoding in UTF-16 UTF-16LE UTF-16BE; do
-			iconv -t $encoding <saved.csv >orders.csv
-			run -65 sh -c "$recipe"
-		done
-		cp saved.csv orders.csv
-		sh -c "$recipe"
-		[ "$(evlog read orders -o data | paste -sd ' ')" = \
-		    '{"order":"007","total":"1.10"} {"order":"8","total":"2"}' ]
-	done
-	: >orders.csv
-	CI=true run -0 sh -c "$recipe"
-	[[ $output == *'nothing was appended'* ]]
 }
 
 @test "evlog append accepts an input line that is probably a mistake, and warns once" {

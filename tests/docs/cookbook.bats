@@ -55,7 +55,7 @@ deploy() {
 
 # import_with FILE: runs the page's pipeline that imports this file.
 import_with() {
-	examples_of "$page" | sed -n "/^C s[eq].*$1/,/evlog append/s/^. //p" >import
+	examples_of "$page" | sed -n "/^C [st][eq].*$1/,/evlog append/s/^. //p" >import
 	sh import
 }
 
@@ -81,6 +81,15 @@ import_with() {
 		run -65 import_with orders.csv
 		run -1 evlog read orders
 	done
+	for text in UTF-16 UTF-16LE UTF-16BE; do
+		printf 'order,total\r\n1,2\r\n' | iconv -t $text >orders.csv
+		run -65 import_with orders.csv
+	done
+	: >orders.csv
+	run -1 import_with orders.csv
+	echo '<html>Not found</html>' >orders.csv
+	CI=true run -0 import_with orders.csv
+	[[ $output == *'nothing was appended'* ]]
 	# Miller has already printed rows when it reaches this error.
 	{ echo order,total && seq -f %.0f,1 5000 && echo 1,2,3; } >orders.csv
 	run -65 import_with orders.csv
