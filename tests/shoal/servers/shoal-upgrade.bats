@@ -165,7 +165,7 @@ shoal_sagarun: log upgraded to revision 4" ]
 	[[ $output == *"upgrade is due: run 'shoal upgrade URL'"* && ! -s json ]]
 	shoal upgrade "$POSTGRES_URL"
 	run -0 script -qec 'shoal doctor' /dev/null
-	[ -z "$output" ]
+	[[ $output != *upgrade* ]] # A slow run shows its progress.
 	run ! is_due
 }
 
