@@ -15,12 +15,26 @@
 #include "os/proc/sig.h"
 #include "os/wait.h"
 #include "tool/ci.h"
+#include "tool/out.h"
+
+#define NAMED_LINKS_MAX 5
 
 static void add_option_argument(const char **list, size_t *count, const struct opts *o)
 {
 	if (*count == CACHE_KEY_PARTS_MAX)
 		opts_bad(o, "given more than %d times", CACHE_KEY_PARTS_MAX);
 	list[(*count)++] = o->arg;
+}
+
+static void parse_git_option(struct cache_key *k, const struct opts *o)
+{
+	if (++k->git_count > CACHE_KEY_PARTS_MAX)
+		opts_bad(o, "given more than %d times", CACHE_KEY_PARTS_MAX);
+	if (git_is_exclusion(o->arg))
+		buf_add(&k->git_exclusions, o->arg, strlen(o->arg) + 1);
+	else
+		k->git_paths[k->git_path_count++] = o->arg;
+	out_check_memory(&k->git_exclusions);
 }
 
 bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id)
@@ -36,7 +50,7 @@ bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id)
 	else if (id == OPT_ENV)
 		add_option_argument(k->env, &k->env_count, o);
 	else if (id == OPT_GIT)
-		add_option_argument(k->git_paths, &k->git_count, o);
+		parse_git_option(k, o);
 	else if (id == OPT_MTIME)
 		add_option_argument(k->mtimes, &k->mtime_count, o);
 	else if (id == OPT_FILE || id == OPT_OPTIONAL_FILE)
@@ -442,15 +456,39 @@ static void add_outputs_to_key(struct cache_key *k)
 		add_cache_key_part(k, "architecture", span_str(system.machine), system.machine);
 }
 
+static void warn_of_outside_links(const struct cache_key *k)
+{
+	size_t count, named = 0;
+	const char **links = sort_name_list(buf_span(&k->sources.outside_links), &count);
+	struct stat st;
+
+	for (size_t i = 0; i < count; i++) {
+		if ((i > 0 && strcmp(links[i], links[i - 1]) == 0) || stat(links[i], &st) < 0 ||
+		    is_file_listed(k->files, k->file_count, &st) ||
+		    is_file_listed(k->mtimes, k->mtime_count, &st) || ++named > NAMED_LINKS_MAX)
+			continue;
+		tool_warn(
+		    "the link '%s' leads out of the repository, so the key has only its text; "
+		    "if the command reads it, add it with --file",
+		    links[i]);
+	}
+	if (named > NAMED_LINKS_MAX)
+		tool_warn("further links lead out of the repository, %zu in all", named);
+	free((void *)links);
+}
+
 static int add_sources_to_key(struct cache_key *k, struct err *e)
 {
-	const struct source_scan scan = {k->git_paths, &k->outputs, &k->last_sources, NULL};
+	const struct source_scan scan = {k->git_paths, buf_span(&k->git_exclusions), &k->outputs,
+	                                 &k->last_sources, NULL};
 	unsigned char hash[HASH_BLAKE2B_LEN];
 	char shown[64];
 
 	cache_key_load_last_sources(k);
 	if (source_table_scan(&scan, &k->sources, e) < 0)
 		return err_wrap(e, "--git");
+	if (ci_has_log())
+		warn_of_outside_links(k);
 	k->outputs.sources = &k->sources;
 	source_table_hash(&k->sources, hash);
 	snprintf(shown, sizeof(shown), "%zu, %02x%02x%02x%02x", k->sources.count, hash[0], hash[1],

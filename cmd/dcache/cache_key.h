@@ -34,7 +34,7 @@ enum {
 #define CACHE_KEY_OPTIONS                                                                          \
 	{OPT_KEY, "key", "TEXT", NULL, "use this key instead of the command"},                     \
 	    {OPT_GIT, "git", "PATH", "file",                                                       \
-	     "make the files that git does not ignore part of the key"},                           \
+	     "add the files that git does not ignore; ':!PATH' excludes"},                         \
 	    {OPT_ENV, "env", "NAME", NULL, "make a variable part of the key"},                     \
 	    {OPT_FILE, "file", "FILE", "file", "make a file or directory part of the key"},        \
 	    {OPT_OPTIONAL_FILE, "optional-file", "FILE", "file",                                   \
@@ -61,7 +61,9 @@ struct cache_key {
 	const char *env[CACHE_KEY_PARTS_MAX], *files[CACHE_KEY_PARTS_MAX];
 	const char *mtimes[CACHE_KEY_PARTS_MAX];
 	const char *git_paths[CACHE_KEY_PARTS_MAX + 1];
-	size_t env_count, file_count, mtime_count, git_count;
+	struct buf git_exclusions; /* Each ends in a NUL. */
+	size_t env_count, file_count, mtime_count, git_path_count;
+	size_t git_count; /* The paths and exclusions together. */
 	/* For each file, whether it was given with --optional-file. */
 	bool is_optional[CACHE_KEY_PARTS_MAX];
 	bool has_stdin;

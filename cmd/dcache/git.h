@@ -7,15 +7,40 @@
 enum git_selection { GIT_TRACKED, GIT_NOT_IGNORED };
 
 /*
- * Appends the selected files at or below `path`, except the outputs, which may be NULL, and
- * dcache's own files.  Each name is relative to the current directory and ends in a NUL.  Deleted
- * files are included, and a submodule appears only as its directory.  `path` may point into
- * `names`.
+ * The selected files, except the outputs and dcache's own files.  Each name is relative to the
+ * current directory and ends in a NUL.  Deleted files are included.
  */
-int git_list_files(const char *path, enum git_selection selection,
-                   const struct output_list *outputs, struct buf *names, struct err *e);
+struct git_listing {
+	enum git_selection selection;
+	const struct output_list *outputs; /* May be NULL. */
+	struct buf names;                  /* A submodule appears only as its directory. */
+	struct buf commits; /* For each submodule, a name such as "lib (commit 1f3a...)". */
+};
+
+void git_listing_done(struct git_listing *l);
+
+/* Returns true if this argument of --git is a pathspec that excludes files, such as ":!docs". */
+bool git_is_exclusion(const char *argument);
+
+/*
+ * Appends the files at or below `path`, which may point into l->names.  `exclusions` is a list of
+ * pathspecs that each end in a NUL.  As in git, they apply only to the current repository.
+ */
+int git_list_files(struct git_listing *l, const char *path, struct span exclusions, struct err *e);
+
+/* Appends the files at or below each absolute path of a list.  All are in the repository `root`. */
+int git_list_paths(struct git_listing *l, const char *root, struct span paths, struct err *e);
+
+/* Appends the commit of each submodule that contains `path`, but not the current directory. */
+void git_list_enclosing_commits(struct git_listing *l, const char *path);
+
+/* Shortens an absolute path to the nearest directory that has a .git, or else to "". */
+void git_find_root(char *path);
 
 /* Appends the current directory's path in its repository, as a C string such as "./app/". */
 int git_find_directory(struct buf *ret, struct err *e);
+
+/* Returns a number that grows with each checkout, reset or stash, or 0 if git has no reflog. */
+uint64_t git_count_checkouts(void);
 
 #endif

@@ -250,7 +250,7 @@ static int refuse_partly_kept_outputs(const struct output_list *list, struct err
 /* Returns the path of a file outside the outputs that was written during the run, or NULL. */
 static const char *find_write_outside(struct output_search *s)
 {
-	struct buf names = {0};
+	struct git_listing files = {.selection = GIT_NOT_IGNORED, .outputs = s->list};
 	const char *found = NULL;
 	struct err ignored;
 
@@ -260,12 +260,13 @@ static const char *find_write_outside(struct output_search *s)
 	if (s->list->sources == NULL)
 		return output_walk(&s->walk, AT_FDCWD, ".") == WALK_STOP ? s->walk.path.data + 2
 		                                                         : NULL;
-	(void)git_list_files(".", GIT_NOT_IGNORED, s->list, &names, &ignored);
-	for (const char *path = NULL; found == NULL && span_next_name(buf_span(&names), &path);)
+	(void)git_list_files(&files, ".", (struct span){0}, &ignored);
+	for (const char *path = NULL;
+	     found == NULL && span_next_name(buf_span(&files.names), &path);)
 		if (source_table_find(s->list->sources, path) == NULL &&
 		    output_walk(&s->walk, AT_FDCWD, path) == WALK_STOP)
 			found = s->walk.path.data;
-	buf_done(&names);
+	git_listing_done(&files);
 	return found;
 }
 

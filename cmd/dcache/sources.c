@@ -7,9 +7,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/le.h"
 #include "command.h"
 #include "contents.h"
-#include "git.h"
+#include "links.h"
 #include "os/clock.h"
 #include "os/fast_hash.h"
 #include "os/file.h"
@@ -53,14 +54,15 @@ void source_table_index(struct source_table *t)
 void source_table_done(struct source_table *t)
 {
 	buf_done(&t->records);
+	buf_done(&t->outside_links);
 	free((void *)t->names);
 }
 
 const char *source_table_find(const struct source_table *t, const char *name)
 {
-	const char **found =
-	    (const char **)bsearch((const void *)&name, (const void *)t->names, t->count,
-	                           sizeof(*t->names), compare_string_pointers);
+	const char *const *found =
+	    (const char *const *)bsearch((const void *)&name, (const void *)t->names, t->count,
+	                                 sizeof(*t->names), compare_string_pointers);
 
 	return found != NULL ? *found : NULL;
 }
@@ -77,6 +79,11 @@ void source_table_hash(const struct source_table *t, unsigned char ret[HASH_BLAK
 		hash_blake2b_update(&h, record.sum, sizeof(record.sum));
 	}
 	hash_blake2b_final(&h, ret);
+}
+
+uint64_t source_short_hash(const char *name)
+{
+	return le_get64(source_record_of(name).sum);
 }
 
 /* ---- Comparing two tables. */
@@ -158,9 +165,18 @@ static bool is_repository(const char *dir)
 struct source_reader {
 	struct contents_walk walk;
 	const struct source_scan *scan;
-	struct buf names; /* The files to read.  A submodule appends its files. */
+	struct git_listing files; /* The files to read.  Submodules and links append to them. */
+	struct link_targets links;
 	int64_t settled_s;
 };
+
+static int add_source_record(struct buf *records, struct source_record record, const char *name,
+                             struct err *e)
+{
+	buf_add(records, &record, sizeof(record));
+	buf_add(records, name, strlen(name) + 1);
+	return buf_ok(records, e);
+}
 
 static int add_source(struct source_reader *s, const char *name, struct buf *records, struct err *e)
 {
@@ -172,7 +188,9 @@ static int add_source(struct source_reader *s, const char *name, struct buf *rec
 	if (lstat(name, &st) < 0)
 		return errno == ENOENT || errno == ENOTDIR ? 0 : err_sys(e, "examine '%s'", name);
 	if (S_ISDIR(st.st_mode) && is_repository(name))
-		return git_list_files(name, GIT_NOT_IGNORED, s->scan->outputs, &s->names, e);
+		return git_list_files(&s->files, name, (struct span){0}, e);
+	if (S_ISLNK(st.st_mode))
+		links_add(&s->links, name);
 	if (contents_is_own_output(&s->walk, &st))
 		return 0;
 	if (record.write_stamp != stamp_source(&st, st.st_mtim) ||
@@ -184,34 +202,61 @@ static int add_source(struct source_reader *s, const char *name, struct buf *rec
 		if (hash_source(&s->walk, AT_FDCWD, name, &st, record.sum, e) < 0)
 			return -1;
 	}
-	buf_add(records, &record, sizeof(record));
-	buf_add(records, name, strlen(name) + 1);
-	return buf_ok(records, e);
+	return add_source_record(records, record, name, e);
+}
+
+/* Adds the files of one path of --git, and those that its submodules and links lead to. */
+static int add_sources_of_path(struct source_reader *s, const char *path, struct buf *records,
+                               struct err *e)
+{
+	const struct span exclusions = s->scan->exclusions;
+	const struct buf *names = &s->files.names;
+	size_t at = names->len;
+
+	if (git_list_files(&s->files, path, exclusions, e) < 0)
+		return -1;
+	if (names->len == at)
+		return err_set(e, ENOENT,
+		               "git lists no file for '%s'; use --file for ignored%s files", path,
+		               exclusions.len > 0 ? " or excluded" : "");
+	git_list_enclosing_commits(&s->files, path);
+	links_set_root(&s->links, path);
+	while (at < names->len) {
+		renew_lease_if_due(s->scan->lease);
+		if (add_source(s, names->data + at, records, e) < 0)
+			return -1;
+		at += strlen(names->data + at) + 1;
+		if (at == names->len && links_list_targets(&s->links, &s->files, e) < 0)
+			return -1;
+	}
+	return 0;
 }
 
 int source_table_scan(const struct source_scan *scan, struct source_table *ret, struct err *e)
 {
 	struct source_reader s = {.walk.has_execute_bit = true,
 	                          .scan = scan,
+	                          .files = {.selection = GIT_NOT_IGNORED, .outputs = scan->outputs},
+	                          .links.outside = &ret->outside_links,
 	                          .settled_s = clock_wall_ns() / CLOCK_NS_PER_SEC - STAMP_TICK_S};
 	int r = 0;
 
 	fast_hash_enable_for(UINT64_MAX);
 	contents_begin(&s.walk);
-	for (const char *const *path = scan->paths; r == 0 && *path != NULL; path++) {
-		const size_t len = s.names.len;
-
-		r = git_list_files(*path, GIT_NOT_IGNORED, scan->outputs, &s.names, e);
-		if (r == 0 && s.names.len == len)
-			r = err_set(e, ENOENT,
-			            "git lists no file for '%s'; use --file for ignored files",
-			            *path);
-	}
-	for (size_t at = 0; r == 0 && at < s.names.len; at += strlen(s.names.data + at) + 1) {
-		renew_lease_if_due(scan->lease);
-		r = add_source(&s, s.names.data + at, &ret->records, e);
-	}
-	buf_done(&s.names);
+	/* With exclusions, even a link within the paths may lead to files that are not listed. */
+	for (size_t i = 0; scan->exclusions.len == 0 && scan->paths[i] != NULL; i++)
+		links_note_listed(&s.links, scan->paths[i]);
+	if (scan->paths[0] == NULL) /* As in git, exclusions alone apply to this directory. */
+		r = add_sources_of_path(&s, ".", &ret->records, e);
+	for (size_t i = 0; r == 0 && scan->paths[i] != NULL; i++)
+		r = add_sources_of_path(&s, scan->paths[i], &ret->records, e);
+	if (r == 0)
+		r = buf_ok(&s.files.commits, e);
+	/* A build may check out the recorded commit, whatever files a submodule has now. */
+	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&s.files.commits), &name);)
+		r = add_source_record(&ret->records, (struct source_record){0}, name, e);
+	links_done(&s.links);
+	git_listing_done(&s.files);
 	source_table_index(ret);
 	return r;
 }
@@ -250,15 +295,17 @@ int check_restore_keeps_sources(int stage, const char *output, struct err *e)
 	snprintf(listed, sizeof(listed), "%.*s",
 	         S_ISLNK(st.st_mode) ? (int)(strrchr(output, '/') - output) : PATH_MAX - 1, output);
 	for (enum git_selection s = GIT_TRACKED; r == 0 && s <= GIT_NOT_IGNORED; s++) {
-		struct buf names = {0}, directory = {0};
+		struct git_listing files = {.selection = s};
+		struct buf directory = {0};
 		struct err ignored;
 
 		/* git also fails outside a repository, where an output has no sources. */
-		if (git_list_files(listed, s, NULL, &names, e) < 0 &&
+		if (git_list_files(&files, listed, (struct span){0}, e) < 0 &&
 		    git_find_directory(&directory, &ignored) == 0)
 			r = -1;
 		buf_done(&directory);
-		for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
+		for (const char *name = NULL;
+		     r == 0 && span_next_name(buf_span(&files.names), &name);)
 			if (path_below(name, output + strlen("./")) != NULL &&
 			    !survives_restore(stage, name, s))
 				r = err_set(
@@ -266,7 +313,7 @@ int check_restore_keeps_sources(int stage, const char *output, struct err *e)
 				    "that would discard the contents of '%.200s'; let git ignore "
 				    "the file, or keep it outside the --output",
 				    name);
-		buf_done(&names);
+		git_listing_done(&files);
 	}
 	return r;
 }

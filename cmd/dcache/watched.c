@@ -4,7 +4,10 @@
  * Files are compared only before and after the run.  A file that exists for just a part of the run
  * goes unnoticed, such as an --optional-file or a file below a temporarily replaced directory.
  */
+#include <unistd.h>
+
 #include "cached.h"
+#include "git.h"
 #include "os/clock.h"
 #include "tool/ci.h"
 
@@ -54,14 +57,33 @@ static bool confirm_input_rewrite_is_harmless(struct cache_run *r, const char *k
 }
 
 /*
- * Fails if a file of --git was written during the run.  The log of a build has times in it, so the
- * names of the rewritten files serve as the evidence that the command always rewrites them.  CI
- * needs no evidence: no user edits its checkout, and a runner may not last until a second run.
+ * Returns true in a CI job in which no user can edit the checkout.  Developers also set CI, to turn
+ * off watch modes.  Some CI systems provide a terminal, but they also name the job's page.
  */
-static int check_sources_after_run(struct cache_run *r, struct cache *lease, struct err *e)
+static bool is_unattended_job(void)
+{
+	struct buf url = {0};
+	bool has_url;
+
+	ci_put_job_url(&url);
+	has_url = url.len > 0;
+	buf_done(&url);
+	return ci_is_job() &&
+	       (has_url || !(tool_is_terminal(STDIN_FILENO) || tool_is_terminal(STDERR_FILENO)));
+}
+
+/*
+ * Fails if a file of --git was written during the run.  The log of a build has times in it, so the
+ * names of the rewritten files serve as the evidence that the command always rewrites them.  A CI
+ * runner may not last until a second run, so it needs no evidence unless git has changed the
+ * checkout.  `checkouts` is the result of git_count_checkouts() before the run.
+ */
+static int check_sources_after_run(struct cache_run *r, struct cache *lease, uint64_t checkouts,
+                                   struct err *e)
 {
 	const struct cache_key *k = &r->cache_key;
-	const struct source_scan scan = {k->git_paths, &k->outputs, &k->sources, lease};
+	const struct source_scan scan = {k->git_paths, buf_span(&k->git_exclusions), &k->outputs,
+	                                 &k->sources, lease};
 	struct source_table after = {0};
 	struct source_diff d = {.before = &k->sources, .after = &after};
 	struct buf rewritten = {0};
@@ -77,7 +99,8 @@ static int check_sources_after_run(struct cache_run *r, struct cache *lease, str
 			    "make that change before the run, add an --output, or let git ignore "
 			    "it",
 			    d.name, source_change_name(d.change));
-	if (result == 0 && rewritten.len > 0 && lease != NULL && !ci_is_job() &&
+	if (result == 0 && rewritten.len > 0 && lease != NULL &&
+	    !(is_unattended_job() && git_count_checkouts() == checkouts) &&
 	    !confirm_input_rewrite_is_harmless(r, "git-rewrite", buf_span(&rewritten)))
 		result =
 		    err_set(e, ESTALE,
@@ -105,6 +128,8 @@ static void update_stdin_state(struct cache_run *r)
 
 void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
 {
+	const uint64_t checkouts =
+	    r->cache_key.git_count > 0 && is_unattended_job() ? git_count_checkouts() : 0;
 	enum files_state files = FILES_UNTOUCHED;
 	const char *reason = NULL;
 
@@ -125,7 +150,7 @@ void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
 		if (cache_key_has_new_mtime(&r->cache_key))
 			reason = "a file given with --mtime changed while the command ran";
 		else if (r->cache_key.git_count > 0 &&
-		         check_sources_after_run(r, spec->lease, &r->not_cached) < 0)
+		         check_sources_after_run(r, spec->lease, checkouts, &r->not_cached) < 0)
 			reason = r->not_cached.msg;
 		else
 			files = cache_key_check_files(&r->cache_key);

@@ -5,16 +5,19 @@
 
 #include "base/deadline.h"
 #include "base/json/json_out.h"
+#include "base/printable.h"
+#include "base/text.h"
 #include "cached.h"
 #include "os/clock.h"
 #include "tool/out.h"
 #include "tool/report/table.h"
 
-enum { OPT_JSON = OPT_CACHE_KEY_END, OPT_TAG, OPT_ALL };
+enum { OPT_JSON = OPT_CACHE_KEY_END, OPT_LIST_FILES, OPT_TAG, OPT_ALL };
 
 const struct opt why_options[] = {
     CACHE_KEY_OPTIONS,
     {OPT_JSON, "json", NULL, NULL, "print a line of JSON"},
+    {OPT_LIST_FILES, "list-files", NULL, NULL, "list the key with each file's hash, for diff"},
     {0},
 };
 
@@ -126,12 +129,54 @@ static void print_why_text(const struct cache_key *k, const struct result_state 
 	table_print(&t);
 }
 
-/* `flag` is the verb's --json or --all. */
-static void parse_cache_key_options(struct opts *o, struct cache_run *r, bool *flag)
+static void print_key_line(struct buf *line, bool json, const char *name, const char *value)
 {
+	if (json) {
+		buf_add_char(line, '{');
+		json_add_str(line, "name", name);
+		json_add_str(line, "value", value);
+		buf_add_char(line, '}');
+	} else {
+		printable_escape(line, name, strlen(name), "");
+		buf_add_str(line, ": ");
+		printable_escape(line, value, strlen(value), "");
+	}
+	out_line(line, '\n');
+}
+
+/*
+ * Lists the key without padding or anything that depends on the store, so that the lists of two
+ * hosts can be compared.  The id is left out, since it is also a hash of the variables.
+ */
+static void print_key_list(const struct cache_key *k, bool json)
+{
+	struct buf line = {0};
+	char hash[17] = "";
+
+	for (size_t i = 0; i < k->part_count; i++)
+		print_key_line(&line, json, k->parts[i].name.data, k->parts[i].value.data);
+	for (size_t i = 0; i < k->sources.count; i++) {
+		text_put_hex(hash, source_short_hash(k->sources.names[i]), sizeof(hash) - 1);
+		print_key_line(&line, json, k->sources.names[i], hash);
+	}
+	buf_done(&line);
+}
+
+struct why_flags {
+	bool json, lists_files, is_all;
+};
+
+static struct why_flags parse_cache_key_options(struct opts *o, struct cache_run *r)
+{
+	struct why_flags flags = {0};
+
 	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_JSON || id == OPT_ALL)
-			*flag = true;
+		if (id == OPT_JSON)
+			flags.json = true;
+		else if (id == OPT_LIST_FILES)
+			flags.lists_files = true;
+		else if (id == OPT_ALL)
+			flags.is_all = true;
 		else if (id == OPT_TAG)
 			cached_parse_tag_option(r, o);
 		else
@@ -139,6 +184,7 @@ static void parse_cache_key_options(struct opts *o, struct cache_run *r, bool *f
 			       cache_key_parse_option(&r->cache_key, o, id));
 	opts_need(o, 0, 0, NULL);
 	time_limit_whole_verb();
+	return flags;
 }
 
 static void compute_key_from_operands(const struct opts *o, struct cache_run *r)
@@ -156,21 +202,24 @@ int dcache_why(struct opts *o)
 	static struct cache_run r = {.budget_ns = STORE_TIMEOUT_NS,
 	                             .due_ns = DEADLINE_NEVER,
 	                             .state.rules.ttl_ns = RESULT_TIME_MAX_NS};
+	const struct why_flags flags = parse_cache_key_options(o, &r);
 	struct result_state s;
-	bool json = false;
 	bool is_known;
 	bool *differs;
 	size_t more;
 
-	parse_cache_key_options(o, &r, &json);
 	compute_key_from_operands(o, &r);
+	if (flags.lists_files) {
+		print_key_list(&r.cache_key, flags.json);
+		return TOOL_OK;
+	}
 	load_signing_keys(&r.signing);
 	/* Accept any exit status, since the --ok option of `run` is not known here. */
 	memset(r.is_ok, true, sizeof(r.is_ok));
 	s = read_result_state(&r);
 	differs = tool_alloc(r.cache_key.part_count, sizeof(*differs));
 	is_known = cache_key_compare_parts(&r.cache_key, r.cache, differs, &more) > 0;
-	if (json)
+	if (flags.json)
 		print_why_json(&r.cache_key, &s, differs);
 	else
 		print_why_text(&r.cache_key, &s, differs, is_known, more);
@@ -220,11 +269,10 @@ static bool has_key_options(const struct cache_key *k)
 int dcache_forget(struct opts *o)
 {
 	static struct cache_run r = {.budget_ns = STORE_TIMEOUT_NS};
+	const bool is_all = parse_cache_key_options(o, &r).is_all;
 	struct err e;
-	bool is_all = false;
 	int n = 1;
 
-	parse_cache_key_options(o, &r, &is_all);
 	if (is_all && (o->command != NULL || r.cache_key.key != NULL || r.tag_count > 0 ||
 	               has_key_options(&r.cache_key)))
 		tool_usage("give either --all, or a tag or command");

@@ -87,3 +87,21 @@ shares_non_ascii_keys() {
 @test "non-ASCII keys are shared with a release and with libmemcached" {
 	each_old shares_non_ascii_keys dcache
 }
+
+@test "--git has the key of 0.4.0 unless a submodule or a link adds to it" {
+	needs git
+	use_release f3ce62b
+	dcache_isolate_git
+	git init -q one && cd one
+	mkdir app
+	echo ignored >.gitignore
+	echo 1 | tee app/tracked app/untracked ignored ':!app' >../outside
+	git add app/tracked
+	ln -s tracked app/link
+	ln -s ../ignored ../dist ../missing ../../outside app
+	git init -q app/nested && echo 1 >app/nested/file
+	old run 1h --git app --git ':!app' --output dist -- sh -c 'echo >>../ran; : >dist'
+	dcache run 1h --git app --git ':!app' --output dist -- sh -c 'echo >>../ran; : >dist'
+	cd ..
+	runs 1
+}

@@ -1,0 +1,26 @@
+/* links: finds the files that the symbolic links among the files of --git lead to. */
+#ifndef SHOAL_CMD_DCACHE_LINKS_H
+#define SHOAL_CMD_DCACHE_LINKS_H
+
+#include <limits.h>
+
+#include "git.h"
+
+/* Each buffer is a list of names that end in a NUL. */
+struct link_targets {
+	char root[PATH_MAX]; /* The repository in which links are followed. */
+	struct buf listed;   /* Absolute paths whose files need not be listed again. */
+	struct buf pending;  /* Absolute paths for links_list_targets(). */
+	struct buf *outside; /* Gets the links that lead out of the repository. */
+};
+
+/* Records that all files at or below `path` are listed. */
+void links_note_listed(struct link_targets *t, const char *path);
+/* Makes the repository of `path` the root for the following links. */
+void links_set_root(struct link_targets *t, const char *path);
+void links_add(struct link_targets *t, const char *link);
+/* Appends the files that the links since the last call lead to. */
+int links_list_targets(struct link_targets *t, struct git_listing *l, struct err *e);
+void links_done(struct link_targets *t);
+
+#endif
