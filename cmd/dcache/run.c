@@ -41,7 +41,7 @@ const struct opt run_options[] = {
     {OPT_TAG, "tag", "TAG", NULL, "let 'dcache forget --tag TAG' remove the result"},
     {OPT_EARLY, "early", NULL, NULL, "print an old result at once, and renew it in the background"},
     {OPT_STALE, "stale", "DURATION", NULL,
-     "how long an old result can replace a failure; default: 1d"},
+     "how long an old result can replace a failure; default: 1d, 0 with --git"},
     {OPT_STALE_ON, "stale-on", "LIST", NULL,
      "exit statuses that an old result can replace; default: all"},
     {OPT_FINISH, "finish", NULL, NULL, "let the command finish if the reader of its output exits"},
@@ -257,10 +257,24 @@ static void start_background_refresh(struct cache_run *r)
 	free(keep);
 }
 
+/* The replayed output of a build would otherwise look like that of a real build. */
+static void report_hit(const struct cache_run *r)
+{
+	char age[AGE_TEXT_SIZE];
+
+	if (r->cache_key.git_count == 0 || !ci_has_log())
+		return;
+	format_cache_age(age, r->cached.age_ns);
+	tool_warn("using a cached result, %s old, with the id %.*s", age, (int)r->cached.a.id.len,
+	          r->cached.a.id.p);
+}
+
 static int perform_final_action(struct cache_run *r, enum run_action action)
 {
 	int status = 0;
 
+	if (action == RUN_SERVE || action == RUN_SERVE_EARLY)
+		report_hit(r);
 	switch (action) {
 	case RUN_SERVE:
 		/* Otherwise each hit in a new checkout would read all files of --git. */
@@ -527,6 +541,9 @@ int dcache_run(struct opts *o)
 	if (r.cache_key.outputs.count > 0 && (r.state.rules.early || r.state.rules.stale_ns > 0))
 		tool_usage("--output cannot be used with --early or --stale, which would restore "
 		           "outdated files");
+	/* The commands of --git are builds and tests, whose failure is a result too. */
+	r.state.rules.shows_failures =
+	    r.cache_key.git_count > 0 && r.state.rules.stale_ns < 0 && !r.has_stale_list;
 	if (r.state.rules.stale_ns < 0)
 		r.state.rules.stale_ns = r.cache_key.outputs.count > 0 ? 0 : STALE_NS;
 	r.is_disabled = r.is_disabled || is_disabled_by_variable();

@@ -10,7 +10,7 @@ int64_t run_jittered_ttl(int64_t ttl_ns, uint32_t spread)
 
 bool run_has_stale_fallback(const struct run_state *s, int64_t now_ns)
 {
-	return now_ns < s->stale_until_ns;
+	return !s->rules.shows_failures && now_ns < s->stale_until_ns;
 }
 
 /*
@@ -70,7 +70,7 @@ static enum run_action on_result_found(struct run_state *s, const struct run_eve
 	}
 	if (s->has_failed)
 		return choose_failure_output(s, ev->now_ns);
-	if (r->early && run_has_stale_fallback(s, ev->now_ns))
+	if (r->early && ev->now_ns < s->stale_until_ns)
 		return RUN_SERVE_EARLY;
 	return on_cache_miss(s);
 }

@@ -299,3 +299,68 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run --git=../one
 	expect hit --git=../one
 }
+
+@test "--git: an expired success replaces a failure only with --stale or --stale-on" {
+	check() { dcache run 0 --git . "$@" -- sh -c 'echo tested; test ! -e ../broken'; }
+	check --stale 1h
+	: >../broken
+	run -1 check
+	[ "$output" = tested ]
+	run -1 check --stale-on 2
+	run -0 check --stale-on 1
+	run -0 check --stale 1h
+	[[ $output == *'using a stale result'* ]]
+}
+
+@test "--git: tests that hang under a deadline fail, although an expired success exists" {
+	local check=(dcache run 0 --git . -- sh ../check)
+	echo 'echo started; test ! -e ../hang || exec tail -f /dev/null' >../check
+	"${check[@]}"
+	: >../hang
+	run -124 deadline 2s -- "${check[@]}"
+	[[ $output == started* && $output != *stale* ]]
+}
+
+@test "--git: --early still prints an expired result at once" {
+	dcache run 0 --git . -- sh -c 'cd .. && sh count'
+	run -0 dcache run 0 --git . --early -- sh -c 'cd .. && sh count' </dev/null
+	[ "$output" = 1 ]
+	wait_for 20 built 2
+}
+
+@test "--git: a hit prints its age and id, but only in CI or on a terminal" {
+	local id
+	EXTRA='echo 12 passed' CI=true run -0 build
+	[ "$output" = '12 passed' ]
+	id=$(why --json | jq -r .id)
+	CI=true run -0 --separate-stderr build
+	[ "$output" = '12 passed' ]
+	# shellcheck disable=SC2154 # run sets it.
+	[[ $stderr == "dcache: using a cached result, "*" old, with the id $id" ]]
+	run -0 build
+	[ "$output" = '12 passed' ]
+	run -0 script -qec "dcache run 1h --output dist --git . -- ${command[*]@Q}" /dev/null
+	[[ $output == *"with the id $id"* ]]
+	for _ in miss hit; do CI=true run -0 dcache run 1h --file src -- true; done
+	[ "$output" = '' ]
+}
+
+@test "--git: with CI=true, a result is not stored after a stash during the run" {
+	echo bad >src/a
+	EXTRA='git stash -q; git stash pop -q' CI=true run -0 build
+	[[ $output == *"not cached: 'src/a' was written"* ]]
+}
+
+@test "--git: with CI=true on a terminal, a rewritten file is trusted only in a job with a page" {
+	local line="dcache run 1h --output dist --git . -- ${command[*]@Q}"
+	export CI=true EXTRA='echo a >src/a'
+	run -0 script -qec "$line" /dev/null
+	[[ $output == *"not cached: 'src/a' was written"* ]]
+	BUILDKITE_BUILD_URL=https://ci.example.org/1 run -0 script -qec "$line other" /dev/null
+	[ "$output" = '' ]
+}
+
+@test "--git: the warning about another user's checkout has git's advice" {
+	GIT_TEST_ASSUME_DIFFERENT_OWNER=1 run -0 build
+	[[ ${#lines[@]} -eq 1 && $output == *"git config --global --add safe.directory $PWD" ]]
+}

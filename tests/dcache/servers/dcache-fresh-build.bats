@@ -1,5 +1,5 @@
-# Tests that a cache hit for the README's build command gives the same files as a fresh build, after
-# random changes in two checkouts.
+# Tests that a cache hit for the README's build command gives the same status and files as a fresh
+# build, after random changes in two checkouts.
 
 load ../lib/dcache
 
@@ -8,11 +8,13 @@ setup() {
 	needs git npm make cc patch
 	dcache_setup
 	dcache_isolate_git
+	git config --global protocol.file.allow always
 	export npm_config_cache=$PWD/npm-cache npm_config_offline=true npm_config_audit=false
 	export npm_config_fund=false npm_config_update_notifier=false
 	line=$(grep '^dcache .* --output ' "$BATS_TEST_DIRNAME/../../../README.md")
-	[[ $line =~ \ run\ (.*--output\ ([^ ]+).*)\ --\ (.*) ]]
+	[[ $line =~ \ run\ 30d\ (.*--output\ ([^ ]+).*)\ --\ (.*) ]]
 	options=${BASH_REMATCH[1]} product=${BASH_REMATCH[2]} build=${BASH_REMATCH[3]}
+	kinds=(setting0 setting1 edit add rename delete chmod commit revert revert)
 	RANDOM=${SEED:-1}
 	echo "SEED=${SEED:-1}"
 	mkdir one && cd one || exit
@@ -58,6 +60,36 @@ create_make_project() {
 	build='make' pages=pages settings=(text.h Makefile)
 }
 
+# Creates a project in the directory app, whose build updates a submodule and reads files behind
+# links.  The build fails if $DOWN is set, and runs $BEFORE and $AFTER around reading its sources.
+create_linked_project() {
+	local version
+	git init -q ../library
+	for version in 0 1 2; do
+		echo "$version" >../library/version
+		(cd ../library && git add -A && git commit -qm "$version" && git tag "v$version")
+	done
+	mkdir -p app/pages shared/assets
+	echo value0 | tee shared/conf0 shared/conf1 >shared/assets/style
+	ln -s conf0 shared/current
+	ln -s ../shared/current app/conf
+	ln -s ../shared/assets app/assets
+	cat >app/build <<-'END'
+	git submodule -q update --init
+	[ -z "${DOWN-}" ] || exit 3
+	eval "${BEFORE-}"
+	text=$(grep '' app/lib/version app/conf app/assets/* app/pages/*)
+	eval "${AFTER-}"
+	rm -rf dist && mkdir dist && echo "$text" | tee dist/text
+	END
+	echo dist >.gitignore
+	git init -q
+	git submodule -q add "${PWD%/*}/library" app/lib
+	build='sh -e app/build' options=${options/--git ./--git app}
+	pages=app/pages settings=(shared/conf0 shared/assets/style)
+	kinds+=(pin relink stash expire)
+}
+
 # apply_change KIND: makes a change of this kind in the checkout, with random files and values.
 apply_change() {
 	local files=("$pages"/*)
@@ -72,36 +104,56 @@ apply_change() {
 	chmod) chmod +x "$file" ;;
 	commit) git add -A && git commit -q --allow-empty -m change ;;
 	revert) git reset -q --hard start && git clean -qfd ;;
+	pin)
+		# As after `git pull`, the submodule is not checked out at its new commit.
+		new=$(git -C ../library rev-parse "v$((($(<app/lib/version) + 1) % 3))")
+		git update-index --cacheinfo "160000,$new,app/lib"
+		;;
+	relink) ln -sfn "conf$((RANDOM % 2))" shared/current ;;
+	stash)
+		apply_change commit
+		apply_change edit
+		CI=true BEFORE='git stash -q' AFTER='git stash pop -q' run_cached_build 30d
+		;;
+	expire)
+		build_and_compare
+		DOWN=1 build_and_compare 0
+		;;
 	esac
 }
 
+# describe_product LOG: prints the files that the build has made, or its log if it has no output.
 describe_product() {
-	find "$product" -printf '%p %y %m %l\n' | sort
-	find "$product" -type f -exec sha256sum {} + | sort
+	if [ -z "$product" ]; then
+		cat "$1"
+	else
+		find "$product" -printf '%p %y %m %l\n' | sort
+		find "$product" -type f -exec sha256sum {} + | sort
+	fi
 }
 
-# Runs the README's dcache command.  After a cache hit, it also builds a copy of the sources without
-# the cache, and compares the outputs.
+run_cached_build() { bash -c "dcache run --status-fd 7 $1 $options -- $build" 7>../status >../log; }
+
+# build_and_compare [TTL]: runs the README's dcache command.  If its result came from the cache, it
+# also builds a copy of the sources without the cache, and compares the results.
 build_and_compare() {
 	((RANDOM % 2)) || git clean -qfdX
-	bash -c "dcache run --status-fd 7 $options -- $build" 7>../status >../log
-	has_event ../status hit || return 0
+	run_cached_build "${1:-30d}" || [ -n "${DOWN-}" ]
+	grep -q '"outcome":"cache"' ../status || return 0
 	rm -rf ../fresh && cp -a . ../fresh
-	(cd ../fresh && git clean -qfdX && bash -c "$build" >../log &&
-	    describe_product >../expected)
-	describe_product | diff ../expected -
+	(cd ../fresh && git clean -qfdX && bash -c "$build" >../fresh.log)
+	diff <(cd ../fresh && describe_product ../fresh.log) <(describe_product ../log)
 }
 
 # check_random_changes STEPS: makes that many changes in two checkouts, and checks the cached build
 # after each change.
 check_random_changes() {
-	local kinds=(setting0 setting1 edit add rename delete chmod commit revert revert)
 	local checkouts=(one 'two b') step
 	for step in a b c; do echo "$step" >"$pages/$step"; done
 	git init -q
 	apply_change commit
 	git tag start
-	git clone -q . '../two b'
+	git clone -q --recurse-submodules . '../two b'
 	build_and_compare
 	# Each kind of change is made once, and the remaining changes are chosen at random.
 	for ((step = 0; step < $1; step++)); do
@@ -113,7 +165,7 @@ check_random_changes() {
 	apply_change add
 	build_and_compare
 	apply_change commit
-	git clone -q . ../three && cd ../three || return
+	git clone -q --recurse-submodules . ../three && cd ../three || return
 	build_and_compare
 	has_event ../status hit
 }
@@ -126,4 +178,15 @@ check_random_changes() {
 @test "a hit equals a fresh build of a make project" {
 	create_make_project
 	check_random_changes "$(rounds 60)"
+}
+
+@test "a hit equals a fresh build of a project with a submodule and links" {
+	create_linked_project
+	check_random_changes "$((14 + $(rounds 60)))"
+}
+
+@test "a hit equals a fresh run of a command without outputs" {
+	create_linked_project
+	options=${options/--output $product/} product=''
+	check_random_changes "$((14 + $(rounds 60)))"
 }
