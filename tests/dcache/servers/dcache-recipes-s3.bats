@@ -34,8 +34,10 @@ setup() {
 }
 teardown() { dcache_teardown; }
 
-first_block_of_man_page() {
-	sed -n '/^\.Bd/,/^\.Ed/{/^\.Ed/q; /^\./!p}' "$top/man/$1" |
+# block_of_man_page FILE [NUMBER]: prints a literal block of a man page, by default the first.
+block_of_man_page() {
+	awk -v n="${2:-1}" '/^\.Ed/ && seen == n { exit } seen == n; /^\.Bd/ { seen++ }' \
+	    "$top/man/$1" |
 	    sed -e 's/\\-/-/g' -e "s/\\\\(aq/'/g" -e 's/\\e/\\/g'
 }
 
@@ -53,7 +55,7 @@ run_job() {
 	git clone -q origin "$checkout"
 	[ ! -e .env ] || cp .env "$checkout"
 	(cd "$checkout" && CI=true STATE_DIRECTORY=$checkout.state bash -ec "$1") >log 2>&1
-	run ! grep '^dcache:' log
+	run ! grep -P '^dcache: (?!using a cached result)' log
 	[ "$(wc -l <builds)" -eq "$2" ]
 	[ "$(<"$checkout/dist/page")" = "$3" ]
 	[[ $1 != *./deploy* || $(<deployed) == "$3" ]]
@@ -76,14 +78,30 @@ check_recipe() {
 
 @test "the recipe of dcache-builds(7) builds again only if a part of its key changes" {
 	local recipe
-	recipe=$(first_block_of_man_page dcache-builds.7)
+	recipe=$(block_of_man_page dcache-builds.7)
 	check_recipe "$recipe"
 	echo API=staging >.env
 	run_job "$recipe" 5 'v2 '
 }
 
+@test "the second recipe of dcache-builds(7) builds again for a new tag, commit or path" {
+	local change
+	git init -q stamped && cd stamped
+	echo dist >.gitignore
+	echo 'git describe --tags --always; git rev-parse HEAD; pwd' >stamp
+	echo 'all: ; @echo >>../stamps; sh stamp >dist' >Makefile
+	git add -A && git commit -qm first
+	for change in : : 'git tag v1' 'git commit -q --allow-empty -m second' \
+	    'git clone -q . ../moved && cd ../moved'; do
+		eval "$change"
+		bash -ec "$(block_of_man_page dcache-builds.7 2)"
+		sh stamp | diff dist -
+	done
+	[ "$(wc -l <../stamps)" -eq 4 ]
+}
+
 @test "the recipe of shoal-s3(7) shares a build, and deploys it under the lock" {
-	check_recipe "$(first_block_of_man_page shoal-s3.7)"
+	check_recipe "$(block_of_man_page shoal-s3.7)"
 }
 
 @test "the recipe of docs/ci.md shares a build, and deploys it under the lock" {
