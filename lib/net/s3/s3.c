@@ -255,17 +255,23 @@ static int relay_body_piece(void *arg, struct span data)
 	return relay->r->on_body_piece(relay->r->ctx, data);
 }
 
-/* The caller of a conditional write must read the object before it tries again. */
-static bool await_retry(const struct body_relay *relay, uint32_t attempt, int64_t deadline_ns,
-                        const struct err *e)
+bool s3_pause_before_retry(uint32_t attempt, int64_t deadline_ns)
 {
 	const int64_t now_ns = clock_mono_ns();
 	const int64_t next_ns = now_ns + backoff_delay_ns(&pauses, attempt, (uint64_t)now_ns);
 	struct err ignored;
 
-	return attempt < ATTEMPTS && relay->r->if_version == NULL && !relay->has_begun &&
-	       next_ns < deadline_ns && (e->code == EAGAIN || e->code == ECONNRESET) &&
+	return attempt < ATTEMPTS && next_ns < deadline_ns &&
 	       wait_ready(NULL, 0, next_ns, &ignored) == 0;
+}
+
+/* The caller of a conditional write must read the object before it tries again. */
+static bool await_retry(const struct body_relay *relay, uint32_t attempt, int64_t deadline_ns,
+                        const struct err *e)
+{
+	return relay->r->if_version == NULL && !relay->has_begun &&
+	       (e->code == EAGAIN || e->code == ECONNRESET) &&
+	       s3_pause_before_retry(attempt, deadline_ns);
 }
 
 int s3_query(struct s3 *s, const struct s3_request *r, struct span query, struct s3_reply *ret,

@@ -86,6 +86,13 @@ static int put_web_identity_form(struct buf *to, const struct aws_env *v, struct
 	return buf_ok(to, e);
 }
 
+/* STS also sends InvalidIdentityToken if it could not fetch the key of the token's issuer. */
+static bool is_temporary_sts_error(const struct err *e)
+{
+	return e->code == EAGAIN || e->code == ECONNRESET || e->code == ECONNREFUSED ||
+	       strstr(e->msg, "InvalidIdentityToken") != NULL;
+}
+
 /* Appends the keys as members of a JSON object. */
 static int request_role_keys(struct httpc *sts, struct span form, struct buf *to, struct err *e)
 {
@@ -116,15 +123,19 @@ static int request_role_keys(struct httpc *sts, struct span form, struct buf *to
 	return 0;
 }
 
-static int assume_role(const struct s3 *s, struct buf *to, struct err *e)
+static int assume_role(const struct s3 *s, int64_t deadline_ns, struct buf *to, struct err *e)
 {
 	struct s3_server sts = {0};
 	struct buf form = {0};
+	uint32_t attempt = 0;
 	int r = -1;
 
 	if (put_web_identity_form(&form, &s->env, e) == 0 &&
 	    s3_server_open(&sts, s, s->env.sts_endpoint, "sts", e) == 0)
-		r = request_role_keys(sts.http, buf_span(&form), to, e);
+		do
+			r = request_role_keys(sts.http, buf_span(&form), to, e);
+		while (r < 0 && is_temporary_sts_error(e) &&
+		       s3_pause_before_retry(++attempt, deadline_ns));
 	s3_server_close(&sts);
 	secret_done(&form);
 	return r;
@@ -133,6 +144,7 @@ static int assume_role(const struct s3 *s, struct buf *to, struct err *e)
 struct refresh_job {
 	const struct s3 *s;
 	int output;
+	int64_t deadline_ns; /* No retry begins after this time. */
 };
 
 static int print_credentials(void *arg)
@@ -149,7 +161,7 @@ static int print_credentials(void *arg)
 	sigemptyset(&none);
 	buf_add_char(&json, '{');
 	r = job->s->env.command == NULL
-	        ? assume_role(job->s, &json, &e)
+	        ? assume_role(job->s, job->deadline_ns, &json, &e)
 	        : proc_exec(
 		      &(struct proc_spec){.argv = (char *const *)(uintptr_t)argv, .mask = &none},
 		      &e);
@@ -203,9 +215,9 @@ static int parse_credentials(struct span json, struct s3_keys *ret, struct err *
 	               json.len > 0 ? "other output" : "no output");
 }
 
-static int start_refresh(struct s3 *s, struct err *e)
+static int start_refresh(struct s3 *s, int64_t deadline_ns, struct err *e)
 {
-	struct refresh_job job = {.s = s};
+	struct refresh_job job = {.s = s, .deadline_ns = deadline_ns};
 	const struct detached_spec spec = {.run = print_credentials,
 	                                   .arg = &job,
 	                                   .keep = &job.output,
@@ -299,7 +311,7 @@ int s3_prepare_keys(struct s3 *s, int64_t *deadline_ns, struct err *e)
 	if (f->process.pid == 0 &&
 	    (is_first || ((has_expired || s3_now_ns(s) >= f->due_ns) &&
 	                  from_ns - f->started_ns >= REFRESH_PAUSE_NS)) &&
-	    start_refresh(s, e) < 0 && is_first)
+	    start_refresh(s, *deadline_ns, e) < 0 && is_first)
 		return -1;
 	if (f->process.pid != 0)
 		collect_refresh(s, is_first ? WAIT_FOREVER : has_expired ? *deadline_ns : 0);

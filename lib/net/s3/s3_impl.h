@@ -65,6 +65,8 @@ void s3_stop_refresh(struct s3 *s);
 
 /* Sets the error for a failure that S3 or STS has reported.  Returns -1. */
 int s3_fail_with_reply(const struct http_in *in, struct err *e);
+/* Returns false at once if a failed attempt was the last one, or no retry fits the deadline. */
+bool s3_pause_before_retry(uint32_t attempt, int64_t deadline_ns);
 /* Works like s3_call(), but with a query, which needs an empty name. */
 int s3_query(struct s3 *s, const struct s3_request *r, struct span query, struct s3_reply *ret,
              struct err *e);

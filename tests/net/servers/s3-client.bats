@@ -298,6 +298,46 @@ credentials() {
 	AWS_ROLE_ARN='' run -78 dlock job true
 }
 
+# script_sts LINE...: starts an STS with these replies, whose requests go to the file sts.requests.
+script_sts() {
+	rm -f sts.port sts.requests
+	printf '%s\n' "$@" >sts.script
+	"$B/tests/programs/answers" sts.port sts.script sts.requests 3>&- &
+	started $!
+	wait_for 60 test -s sts.port
+	echo token >token
+	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+	AWS_ENDPOINT_URL_STS=http://127.0.0.1:$(<sts.port)
+	export AWS_ENDPOINT_URL_STS AWS_ROLE_ARN=role AWS_WEB_IDENTITY_TOKEN_FILE=token
+}
+sts_error() { echo "400 <Error><Code>$1</Code></Error>"; }
+
+@test "web identity: dlock and dcache retry a temporary error of STS" {
+	local error keys
+	start_minio
+	keys="200 <AccessKeyId>$AWS_ACCESS_KEY_ID</AccessKeyId>"
+	keys+="<SecretAccessKey>$AWS_SECRET_ACCESS_KEY</SecretAccessKey>"
+	dcache run 1h -- sh count
+	for error in "$(sts_error InvalidIdentityToken)" "$(sts_error IDPCommunicationError)" \
+	    "$(sts_error Throttling)" 429 503 reset; do
+		script_sts "$error" "$keys" "$error" "$error" "$keys"
+		dlock -n job true
+		[ "$(dcache run 1h -- sh count 2>&1)" = 1 ]
+	done
+}
+
+@test "web identity: an invalid token fails after three attempts, and an expired token at once" {
+	script_server 200
+	script_sts "$(sts_error InvalidIdentityToken)"
+	run -77 dlock -w 30m job touch never
+	[[ $output == *'400 InvalidIdentityToken'* ]]
+	[ "$(wc -l <sts.requests)" -eq 3 ]
+	script_sts "$(sts_error ExpiredTokenException)"
+	run -77 dlock -w 30m job touch never
+	[ "$(wc -l <sts.requests)" -eq 1 ]
+	[[ ! -e never && ! -s requests ]]
+}
+
 @test "dlock's error for a lost lock says that temporary AWS keys cannot be refreshed" {
 	local reply
 	start_minio
