@@ -39,8 +39,8 @@ static const struct {
 
 void *static_dlopen(const char *name, int flags)
 {
-	static const char *const names[] = {"libpq.so.5", "libcrypto.so.3", "libssl.so.3",
-	                                    "libcurl.so.4", "libz.so.1"};
+	static const char *const names[] = {"libpq.so.5", TLS_LIBCRYPTO, TLS_LIBSSL, "libcurl.so.4",
+	                                    "libz.so.1"};
 	static char handle;
 
 	(void)flags;

@@ -35,6 +35,14 @@ status() { curl -s -m 60 --cacert ca.pem -o body -w '%{http_code}' "$@"; }
 	done
 }
 
+@test "a daemon loads the version of OpenSSL that the build has linked" {
+	local linked
+	linked=$(ldd "$B/libexec/keygen-tls" | grep -om 1 'libcrypto[.]so[.][0-9]*' | head -n 1)
+	[ -n "$linked" ] || skip 'by design: the static program loads no library'
+	LD_DEBUG=files LD_DEBUG_OUTPUT=$PWD/loaded start_raftd "${serving[@]}"
+	grep -q "file=libssl.so.${linked##*.} .*dynamically loaded" loaded.*
+}
+
 @test "https and http are served on one port, and large values can be written and read" {
 	start_raftd "${serving[@]}"
 	secure=https://localhost:$(<port)

@@ -27,8 +27,8 @@
  */
 static bool load_openssl(struct openssl *o)
 {
-	void *crypto = dlopen("libcrypto.so.3", RTLD_NOW | RTLD_LOCAL);
-	void *ssl = crypto != NULL ? dlopen("libssl.so.3", RTLD_NOW | RTLD_LOCAL) : NULL;
+	void *crypto = dlopen(TLS_LIBCRYPTO, RTLD_NOW | RTLD_LOCAL);
+	void *ssl = crypto != NULL ? dlopen(TLS_LIBSSL, RTLD_NOW | RTLD_LOCAL) : NULL;
 
 	if (ssl == NULL)
 		return false;
@@ -136,7 +136,8 @@ struct tls *tls_new(struct err *e)
 	}
 	if (!load_openssl(&t->o)) {
 		err_set(e, ENOTSUP,
-		        "TLS needs OpenSSL 3 (Debian's libssl3), which cannot be loaded");
+		        "TLS needs OpenSSL %d (Debian's libssl%d), which cannot be loaded",
+		        OPENSSL_VERSION_MAJOR, OPENSSL_SHLIB_VERSION);
 		free(t);
 		return NULL;
 	}

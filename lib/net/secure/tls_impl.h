@@ -9,6 +9,11 @@
 
 #include "net/secure/tls_client.h"
 
+/* Another major version has another ABI, so only the version of the headers may be loaded. */
+#define TLS_ABI_VERSION OPENSSL_MSTR(OPENSSL_SHLIB_VERSION)
+#define TLS_LIBCRYPTO   "libcrypto.so." TLS_ABI_VERSION
+#define TLS_LIBSSL      "libssl.so." TLS_ABI_VERSION
+
 /*
  * The OpenSSL functions that are loaded at run time.  OpenSSL's headers are included only for types
  * and constants.
