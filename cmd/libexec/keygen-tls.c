@@ -171,18 +171,20 @@ static void set_random_serial(X509 *cert)
 static X509 *new_unsigned_cert(const char *name, int days, EVP_PKEY *key, const X509 *issuer)
 {
 	X509 *cert = X509_new();
-	X509_NAME *subject = cert != NULL ? X509_get_subject_name(cert) : NULL;
+	X509_NAME *subject = X509_NAME_new();
 
 	/* Valid since an hour ago, to allow for clock skew. */
-	if (subject == NULL || X509_set_version(cert, X509_VERSION_3) != 1 ||
+	if (cert == NULL || subject == NULL || X509_set_version(cert, X509_VERSION_3) != 1 ||
 	    X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, (const unsigned char *)name,
 	                               -1, -1, 0) != 1 ||
+	    X509_set_subject_name(cert, subject) != 1 ||
 	    X509_set_issuer_name(cert, issuer != NULL ? X509_get_subject_name(issuer) : subject) !=
 	        1 ||
 	    X509_gmtime_adj(X509_getm_notBefore(cert), -3600) == NULL ||
 	    X509_gmtime_adj(X509_getm_notAfter(cert), days * DAY_S) == NULL ||
 	    X509_set_pubkey(cert, key) != 1)
 		die_with_openssl_error("create a certificate");
+	X509_NAME_free(subject);
 	set_random_serial(cert);
 	return cert;
 }
