@@ -4,7 +4,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "base/json/json_out.h"
 #include "os/clock.h"
 #include "os/lock/state_file.h"
@@ -51,16 +50,18 @@ struct push {
 	size_t refusals; /* The number of requests whose data was not delivered. */
 };
 
+static bool has_victoria_otlp_path(const char *url)
+{
+	return post_url_path_ends_with(url, "/opentelemetry") ||
+	       post_url_path_ends_with(url, "/opentelemetry/") ||
+	       post_url_path_ends_with(url, "/opentelemetry" OTLP_METRICS_PATH);
+}
+
 /* These are the usual base paths of OTLP, for example in Prometheus and VictoriaMetrics. */
 static bool has_otlp_path(const char *url)
 {
-	static const char *const endings[] = {"/otlp", "/otlp/", "/opentelemetry",
-	                                      "/opentelemetry/"};
-
-	for (size_t i = 0; i < COUNT(endings); i++)
-		if (post_url_path_ends_with(url, endings[i]))
-			return true;
-	return post_url_path(url).len <= 1;
+	return post_url_path_ends_with(url, "/otlp") || post_url_path_ends_with(url, "/otlp/") ||
+	       has_victoria_otlp_path(url) || post_url_path(url).len <= 1;
 }
 
 static void choose_push_protocol(struct push *p, const struct otlp_options *options)
@@ -377,6 +378,9 @@ int tally_push(struct opts *o)
 	}
 	otlp_config_url(&p.sender, o, OTLP_METRICS);
 	choose_push_protocol(&p, &options);
+	/* VictoriaMetrics refuses OTLP in JSON. */
+	if (p.protocol == PUSH_OTLP && has_victoria_otlp_path(p.sender.post.url))
+		p.sender.default_encoding = OTLP_PROTOBUF;
 	if (has_instance)
 		add_instance_label(&p, instance);
 	if (p.protocol != PUSH_OTLP || !otlp_config_is_disabled(OTLP_METRICS)) {

@@ -63,6 +63,28 @@ send_both() {
 	run -64 tally push "$at" --compression zstd
 }
 
+@test "tally push sends protobuf to the path of VictoriaMetrics, unless JSON is selected" {
+	local path
+	json_count() { grep -ac resourceMetrics asked; }
+	tally inc a_total
+	collector 200
+	for path in opentelemetry{,/,/v1/metrics,?a=b}; do
+		tally push "$at/$path"
+		OTEL_EXPORTER_OTLP_ENDPOINT=$at/insert/0/$path tally push
+	done
+	OTEL_EXPORTER_OTLP_PROTOCOL=grpc tally push "$at/opentelemetry"
+	[ "$(json_count)" -eq 0 ]
+	tally push "$at/opentelemetry" --protocol http/json
+	OTEL_EXPORTER_OTLP_PROTOCOL=http/json tally push "$at/opentelemetry"
+	tally push "$at/opentelemetry/otlp"
+	[ "$(json_count)" -eq 3 ]
+	# Another server with that path may accept only JSON.
+	collector 415 200
+	run -0 tally push "$at/opentelemetry"
+	[ -z "$output" ]
+	[ "$(json_count)" -eq 1 ]
+}
+
 @test "span send retries with JSON if the collector rejects the protocol set in the environment" {
 	span run a -- true
 	collector 415 415 '200 {}'

@@ -129,6 +129,7 @@ static bool apply_protocol_variable(struct otlp_sender *s, const struct otlp_var
 {
 	if (parse_otlp_protocol(v->value, &s->encoding))
 		return true;
+	s->encoding = s->default_encoding;
 	/* With a URL operand, "grpc" describes the endpoint of other programs and is no mistake. */
 	if (strcasecmp(v->value, "grpc") != 0)
 		tool_warn("%s is ignored: it must be http/json or http/protobuf", v->name);
@@ -207,7 +208,7 @@ static void read_header_file(struct post_headers *h, const char *path)
 
 void otlp_config_apply(struct otlp_sender *s, const struct otlp_options *options)
 {
-	s->encoding = options->encoding;
+	s->encoding = options->has_protocol ? options->encoding : s->default_encoding;
 	s->is_gzip = options->is_gzip;
 	s->may_fall_back = !options->has_protocol && !options->has_compression;
 	s->retries_all = options->has_retry_for;

@@ -265,8 +265,9 @@ int otlp_post(struct otlp_sender *s, struct span body, uint64_t *ret_rejected, s
 	/* The variables may have been set for another program with another collector. */
 	if (s->post.status != 415 || !s->may_fall_back || (s->encoding == OTLP_JSON && !s->is_gzip))
 		return r;
-	tool_warn("the collector refuses the protocol or compression that the OTEL_* variables "
-	          "select; trying uncompressed JSON");
+	if (s->is_gzip || s->encoding != s->default_encoding)
+		tool_warn("the collector refuses the protocol or compression that the OTEL_* "
+		          "variables select; trying uncompressed JSON");
 	s->encoding = OTLP_JSON;
 	s->is_gzip = false;
 	return encode_and_post(s, body, ret_rejected, e);

@@ -24,6 +24,7 @@ struct otlp_sender {
 	bool is_otlp;
 	bool has_url_operand;
 	enum otlp_encoding encoding;
+	enum otlp_encoding default_encoding; /* Applies if no option or variable is set. */
 	bool is_gzip;
 	bool may_fall_back; /* After status 415, try uncompressed JSON. */
 	bool retries_all;   /* Also retry transient errors that have no Retry-After. */

@@ -58,3 +58,15 @@ teardown() { metrics_teardown; }
 	wait_for 60 answers_at "http://$at/api/v1/query?query=queue_length" '"-17.5"'
 	answers_at "http://$at/api/v1/query?query=queue_length" '"instance":"db1"'
 }
+
+@test "VictoriaMetrics accepts OTLP without --protocol" {
+	needs victoria-metrics
+	victoria-metrics -help 2>&1 | grep -q opentelemetry ||
+	    skip 'by design: this version of VictoriaMetrics has no OTLP'
+	victoria-metrics -httpListenAddr="$at" -storageDataPath="$PWD/data" \
+	    -search.latencyOffset=0s 2>log 3>&- &
+	servers+=($!)
+	wait_for 60 answers_at "http://$at/health" OK
+	tally push "http://$at/opentelemetry"
+	wait_for 60 answers_at "http://$at/api/v1/query?query=queue_length" '"-17.5"'
+}
