@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stddef.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/buf.h"
 #include "base/id.h"
@@ -58,7 +59,11 @@ int clock_boot_id(unsigned char id[CLOCK_BOOT_ID_SIZE], struct err *e)
 	struct buf b = {0};
 	int r = file_read(AT_FDCWD, BOOT_ID_PATH, ID_UUID_LEN + 1, &b, e);
 
-	if (r < 0 && e->code == ENOENT)
+	if (r < 0 && e->code == ENOENT && access("/proc/self", F_OK) == 0)
+		err_set(e, ENOENT,
+		        "cannot read the boot id, because /proc/sys is hidden: remove systemd's "
+		        "ProcSubset=pid or the mount option subset=pid");
+	else if (r < 0 && e->code == ENOENT)
 		err_set(e, ENOENT, "/proc is not mounted: run 'mount -t proc proc /proc'");
 	if (b.len > 0 && b.data[b.len - 1] == '\n')
 		b.len--;

@@ -285,3 +285,14 @@ answers() {
 	dlock --store host=web1 job true
 	dlock --store year=2026 job true
 }
+
+@test "the error for a /proc with only processes names systemd's ProcSubset" {
+	subset() {
+		unshare -Urmpf sh -c 'mount -t proc -o subset=pid proc /proc && "$@"' - "$@"
+	}
+	subset true || skip 'by design: /proc cannot be mounted here'
+	run -66 subset evlog -s log append a -t T -d n:=1
+	[[ $output == *ProcSubset=pid* ]]
+	run -0 subset ratelimit -N a 1/h -- true
+	[[ $output == *ProcSubset=pid* ]]
+}
