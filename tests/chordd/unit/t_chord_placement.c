@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "assert_range.h"
 #include "base/prng.h"
 
 #define REPLICAS  3
@@ -61,7 +62,7 @@ static void assert_median_balance(size_t nodes, size_t group, double limit)
 		grow_ring(&m, nodes, group, seed);
 		balanced += is_balanced(&m, limit);
 	}
-	assert_in_range(balanced, RINGS / 2 + 1, RINGS);
+	assert_uint_in_range(balanced, RINGS / 2 + 1, RINGS);
 }
 
 static void sequential_joins_balance_the_ring(void **state)

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "assert_range.h"
 #include "base/mask.h"
 #include "evlog/store/attachment.h"
 #include "os/clock.h"
@@ -59,7 +60,8 @@ static void run_random_attempt(const struct saga_journal *j, uint64_t seq, uint6
 		                 0);
 		assert_int_equal(x.end, all.len);
 		assert_true(x.head >= least(half, all.len));
-		assert_in_range(x.stored, least(2 * half, all.len), (left == 1 ? 2 : 3) * half);
+		assert_uint_in_range(x.stored, least(2 * half, all.len),
+		                     (left == 1 ? 2 : 3) * half);
 	}
 	buf_done(&all);
 	attempt_log_free(l);

@@ -10,6 +10,7 @@
 
 #include <cmocka.h>
 
+#include "assert_range.h"
 #include "fail_alloc.h"
 #include "sagarun/job/job.h"
 #include "sagarun/job/queue.h"
@@ -287,7 +288,7 @@ static void pass_backlog_through_gate(uint64_t *rand, bool is_polled)
 
 		if (job == NULL) {
 			assert_true(queue_expects_open_gate(&q, now_ns, 0));
-			assert_in_range(queue_next_ns(&q), now_ns + 1, INT64_MAX - 1);
+			assert_uint_in_range(queue_next_ns(&q), now_ns + 1, INT64_MAX - 1);
 			now_ns = queue_next_ns(&q);
 		} else if (now_ns < free_ns) {
 			assert_true(++refusals <= 7 * count);

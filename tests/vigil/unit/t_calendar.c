@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "assert_range.h"
 #include "base/buf.h"
 #include "base/count.h"
 #include "base/text.h"
@@ -343,8 +344,8 @@ static void the_next_start_is_never_later_than_the_computed_longest_interval(voi
 		struct calendar_model m;
 		const struct schedule s = random_schedule(&rand, &m, text, sizeof(text));
 
-		assert_in_range(schedule_next_ns(&s, at_ns, clock_utc_offset_s) - at_ns, 1,
-		                schedule_longest_ns(&s));
+		assert_uint_in_range(schedule_next_ns(&s, at_ns, clock_utc_offset_s) - at_ns, 1,
+		                     schedule_longest_ns(&s));
 	}
 }
 

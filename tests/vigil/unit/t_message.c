@@ -9,6 +9,7 @@
 #include <cmocka.h>
 #include <stdio.h>
 
+#include "assert_range.h"
 #include "base/base64.h"
 #include "base/count.h"
 #include "base/printable.h"
@@ -172,7 +173,7 @@ static void mime_encoded_header_words_are_short_and_never_split_a_character(void
 		for (struct span rest = buf_span(&value); rest.len > 0;) {
 			const struct span word = span_cut(&rest, ' ');
 
-			assert_in_range(word.len, 16, 76 - strlen("Subject: "));
+			assert_uint_in_range(word.len, 16, 76 - strlen("Subject: "));
 			assert_memory_equal(word.p, "=?UTF-8?B?", 10);
 			assert_int_equal(base64_decode(&decoded, word.p + 10, word.len - 12, &e),
 			                 0);
