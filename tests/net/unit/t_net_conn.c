@@ -8,6 +8,7 @@
 #include <stdint.h>
 
 #include <cmocka.h>
+#include <poll.h>
 #include <string.h>
 
 #include "conn_world.h"
@@ -128,6 +129,8 @@ static void slow_request_head_times_out(void **state)
 		if (w.clients[0].out.len == 0 && w.clients[0].say.len == 0)
 			conn_world_send(&w, 0, "X");
 		conn_world_turn(&w);
+		/* Without a pause, a fast machine reaches the head's size limit first. */
+		(void)poll(NULL, 0, 1);
 	}
 	conn_world_set_timeout(&w, false);
 	assert_true(conn_world_has_received(&w, 0, "HTTP/1.1 408 "));
