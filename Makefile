@@ -307,11 +307,28 @@ ifeq ($(TEST),)
 	@$(MAKE) --no-print-directory deps-servers deps-lint
 	+@$(build_briefly) -s all tests
 	+@$(build_briefly) -s fuzzers $(fuzz_variant)
+	@$(MAKE) --no-print-directory soak-gcc
 	@$(call settings,B MINUTES) scripts/soak
 else
 	$(if $(findstring month,$(TEST)),@[ "$$(id -u)" -ne 0 ] || scripts/deps month)
 	$(if $(findstring packages,$(TEST)),@[ "$$(id -u)" -ne 0 ] || scripts/deps machines)
 	@$(MAKE) --no-print-directory $(jobs) run-check SOAK=1
+endif
+
+# Each run starts from scratch, because make does not notice a new version of a compiler or library.
+# OpenSSL and cmocka come from conda-forge too, and --sysroot adds the system's other libraries.
+newest := build/newest-gcc
+newest_variant := DEV=1 B=$(newest)/tree CC='$(newest)/bin/gcc --sysroot=/ -L$(newest)/lib'
+soak-gcc: deps	## build everything with conda-forge's newest gcc; warnings are errors
+ifeq ($(shell command -v micromamba),)
+	@echo 'make: the build with the newest gcc is skipped, because micromamba is not installed'
+else
+	@rm -rf $(newest)
+	@micromamba create -y -q -p $(newest) -c conda-forge gcc openssl cmocka >/dev/null
+	@$(newest)/bin/gcc --version | head -n 1
+	+@$(build_briefly) -s -k all tests benches $(STATIC_SRCS:%.c=$(newest)/tree/%.o) \
+	    $(newest_variant)
+	@$(MAKE) --no-print-directory run-check TEST=^cross/tls.bats $(newest_variant)
 endif
 
 # These suites keep their usual number of rounds, because their long forms overload two cores.
@@ -440,7 +457,7 @@ help:	## list the targets
 FORCE:
 .PHONY: all FORCE completions reference screenshots deps deps-servers check check-all \
 	bench-page check-paper check-programs check-servers check-compat check-packages \
-	demo-programs deps-lint fuzzers soak-redis \
+	demo-programs deps-lint fuzzers soak-gcc soak-redis \
 	check-released soak demo bench fuzz sim bugs lint coverage run-check run-check-paper \
 	run-coverage run-sim run-demo run-bench run-fuzz tests benches clean help
 .DELETE_ON_ERROR:

@@ -675,3 +675,19 @@ source_file() {
 	run bash "$page" bad.md
 	[ "$status" -eq 1 ]
 }
+
+@test "soak-gcc fails on a warning, and says that it is skipped without micromamba" {
+	small_tree
+	mkdir bin
+	ln -s "$(type -P make)" "$(type -P echo)" bin
+	run -0 env PATH="$PWD/bin" make MAKEFLAGS= -o deps soak-gcc
+	[[ $output == *'is skipped, because micromamba is not installed'* ]]
+	install /dev/stdin bin/micromamba <<-'END'
+	#!/bin/sh
+	mkdir -p build/newest-gcc/bin && ln -s "$(command -v gcc)" build/newest-gcc/bin
+	END
+	echo 'static int unused_one;' >>lib/base/one.c
+	echo 'static int unused_two;' >>lib/base/two.c
+	PATH=$PWD/bin:$PATH run -2 build -o deps soak-gcc
+	[[ $output == *unused_one* && $output == *unused_two* ]]
+}
