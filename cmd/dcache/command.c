@@ -11,6 +11,7 @@
 #include "os/proc/proc_descendants.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 #include "tool/exit_status.h"
 #include "tool/tool.h"
 #include "tool/wrap/due_env.h"
@@ -200,6 +201,9 @@ void run_cached_command(const struct command_spec *spec, struct command_end *ret
 	ret->status = wrapped_end_of(&c).status;
 	ret->signal = wrapped_end_of(&c).signal;
 	ret->timed_out = c.timed_out;
+	/* The failure of a cancelled job must not be stored, or be replaced by a stale result. */
+	if (ret->status != 0 && c.stop_request == 0 && ci_await_gitlab_term())
+		c.stop_request = sig_next_termination(&sig);
 	ret->stopped = c.stop_request != 0;
 	ret->skipped = job_was_own_skip(&skips.evidence, spec->argv, ret->status);
 	ret->took_ns = c.took_ns;

@@ -16,7 +16,7 @@ bool ci_has_log(void);
 /* Appends the address of the job's web page, if the CI system names it. */
 void ci_put_job_url(struct buf *to);
 
-/* ---- ci_step.c: the cancellation of a step on GitHub's runners */
+/* ---- ci_step.c: the cancellation of a step on GitHub's and GitLab's runners */
 
 /*
  * If this process is in the foreground of a step, makes it get TERM when the step's shell dies.
@@ -25,8 +25,15 @@ void ci_put_job_url(struct buf *to);
 void ci_watch_step(void);
 
 /*
+ * GitLab's Docker executor cancels a job with a script that sends TERM to one process at a time,
+ * newest first.  A command therefore fails, with any status, seconds before its wrapper gets TERM.
+ * If that script is running, this function waits for TERM, and returns true if TERM is pending.
+ */
+bool ci_await_gitlab_term(void);
+
+/*
  * Call this before starting a command after a wait.  Returns true if the step is cancelled.  It
- * takes up to nine seconds if a cancellation seems to have begun.
+ * takes up to 30 seconds if a cancellation seems to have begun.
  */
 bool ci_is_step_cancelled(void);
 

@@ -1,7 +1,7 @@
 /*
- * ci_step: notices that GitHub's runner cancels the step in whose foreground a wrapper runs.
+ * ci_step: notices that a CI runner cancels the step in whose foreground a wrapper runs.
  *
- * The runner sends INT to the step's shell, TERM 7.5 seconds later, and KILL after 2.5 more.  The
+ * GitHub sends INT to the step's shell, TERM 7.5 seconds later, and KILL after 2.5 more.  The
  * shell passes on nothing.  A helper process therefore sends the wrapper TERM when the shell dies.
  *
  * bash survives the INT while it waits for a command, and a lock may become free meanwhile.  The
@@ -21,6 +21,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/detached.h"
+#include "os/proc/proc_descendants.h"
 #include "os/proc/proc_shell.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
@@ -32,6 +33,7 @@
 #define POLL_MS          100
 #define SETTLE_MS        1000
 #define SUSPICION_MS     9000
+#define GITLAB_STOP_MS   30000 /* The runner kills the container after about 20 seconds. */
 /* This lets a wrapper release what it has just acquired, or read the rest of a pipe. */
 #define TERM_DELAY_MS    200
 /* The shell whose death an enclosing wrapper passes on, so that TERM arrives only once. */
@@ -275,10 +277,10 @@ void ci_watch_step(void)
 	char shell[16];
 	struct err ignored;
 
-	if (step.wrapper != 0 || tool_env("GITHUB_ACTIONS") == NULL)
+	if (step.wrapper != 0)
 		return;
 	step.wrapper = getpid();
-	if (!find_waiting_shell())
+	if (tool_env("GITHUB_ACTIONS") == NULL || !find_waiting_shell())
 		return;
 	snprintf(shell, sizeof(shell), "%d", (int)step.shell);
 	step.sends_term = watched == NULL || strcmp(watched, shell) != 0;
@@ -290,11 +292,43 @@ void ci_watch_step(void)
 	file_close(&io_os, step.wrapper_fd);
 }
 
+/* The script enters the container through `docker exec`, and signals only older processes. */
+static bool is_gitlab_stop_script(pid_t pid, const void *unused)
+{
+	struct buf words = {0};
+	bool is_script;
+
+	(void)unused;
+	if (pid > step.wrapper && proc_parent(pid) == 0)
+		(void)read_process_file(pid, "cmdline", &words);
+	is_script = words.len > 0 && memmem(words.data, words.len, "kill -TERM", 10) != NULL;
+	buf_done(&words);
+	return is_script;
+}
+
+bool ci_await_gitlab_term(void)
+{
+	const struct proc_descendants script = {.accepts = is_gitlab_stop_script};
+	const int64_t end_ns = wait_deadline_ms(GITLAB_STOP_MS);
+	sigset_t pending;
+
+	if (tool_env("GITLAB_CI") == NULL || !proc_descendants_alive(&script))
+		return false;
+	while (sigpending(&pending) == 0 && !sigismember(&pending, SIGTERM)) {
+		if (clock_mono_ns() >= end_ns)
+			return false;
+		(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_MS), &(struct err){0});
+	}
+	return true;
+}
+
 bool ci_is_step_cancelled(void)
 {
 	const struct shell_activity *a = step.activity;
 	struct err ignored;
 
+	if (ci_await_gitlab_term())
+		return true;
 	/* Before the helper's first look, the wrapper has not waited for anything. */
 	if (a == NULL || (a->wakeups == 0 && !has_shell_exited()))
 		return false;

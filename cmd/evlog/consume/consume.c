@@ -25,6 +25,7 @@
 #include "os/wait.h"
 #include "park.h"
 #include "retry_delay.h"
+#include "tool/ci.h"
 #include "tool/progress.h"
 #include "util.h"
 
@@ -285,7 +286,7 @@ static int sleep_before_batch_retry(struct consumer *c, int64_t delay_ns)
 	struct err e;
 
 	/* Skip the sleep if a signal has already arrived. */
-	if (c->signal == 0 && wait_readable(c->sig.fd, deadline, &e) < 0)
+	if (c->signal == 0 && !ci_await_gitlab_term() && wait_readable(c->sig.fd, deadline, &e) < 0)
 		return report_error_status(&e);
 	return consume_check_interruption(c, CONSUME_CONTINUE);
 }

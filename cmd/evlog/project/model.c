@@ -24,6 +24,7 @@
 #include "postgres.h"
 #include "project.h"
 #include "project_impl.h"
+#include "tool/ci.h"
 #include "tool/control_chars.h"
 #include "tool/out.h"
 #include "util.h"
@@ -105,6 +106,8 @@ int target_sleep_before_retry(struct project *p, uint32_t tries, int64_t deadlin
 	const int64_t delay = batch_retry_delay_ns(tries, &e);
 	const int64_t until_ns = clock_mono_ns() + delay;
 
+	if (p->signal == 0)
+		(void)ci_await_gitlab_term();
 	if (delay < 0 ||
 	    wait_readable(p->sig.fd, until_ns < deadline_ns ? until_ns : deadline_ns, &e) < 0)
 		return report_error_status(&e);

@@ -12,6 +12,7 @@
 #include "saga/saga.h"
 #include "sagarun/definition/shell_text.h"
 #include "sagarun/job/job_def.h"
+#include "tool/ci.h"
 #include "tool/helper.h"
 #include "tool/store/state_store.h"
 #include "tool/wrap/job_notice.h"
@@ -406,6 +407,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                        .parent_fd = r->worker_fd,
 	                        .starts_active_steps = task.starts_active_steps,
 	                        .leaves_stuck_inner = task.leaves_stuck_inner,
+	                        .await_stop = ci_await_gitlab_term,
 	                        .ignores_first_stop = task.ignores_first_stop,
 	                        .interrupt_signal = r->interrupt_signal};
 	/* The records that have begun a job count as part of this run. */

@@ -234,9 +234,14 @@ static int check_runner_lease(const struct saga_loop *r, struct err *e)
  */
 static bool may_write_records(const struct saga_loop *r, const struct saga_todo *todo)
 {
-	return todo->action == SAGA_WRITE &&
-	       (!r->stopping ||
-	        (r->interrupt_signal != 0 && todo->records[todo->count - 1].kind == SAGA_FINISHED));
+	const struct saga_record *last;
+
+	if (todo->action != SAGA_WRITE)
+		return false;
+	last = &todo->records[todo->count - 1];
+	if (r->stopping)
+		return r->interrupt_signal != 0 && last->kind == SAGA_FINISHED;
+	return last->kind != SAGA_STARTED || last->phase != SAGA_RUN || !r->await_stop();
 }
 
 /* Copies the records of `todo`, with the token and with the directory that an undo will need. */

@@ -44,6 +44,8 @@ struct saga_loop {
 	/* Returns true if the rollback has to wait for other processes.  May be NULL. */
 	bool (*holds_undo)(void *arg, const struct saga_journal *j);
 	void *arg;
+	/* Delays a step if a signal of `sig` is expected.  Returns true if it has arrived. */
+	bool (*await_stop)(void);
 	bool is_undo_held; /* After saga_run(): this is the reason for SAGA_IS_WAITING. */
 	bool stopping;     /* After saga_run(): a signal has asked the runner to stop. */
 	/* private: */
