@@ -2,6 +2,7 @@
 # network namespace that has only a loopback interface, so they cannot contact another host.
 bats_require_minimum_version 1.5.0
 
+load ../../lib/container
 load ../../lib/postgres
 load ../../vigil/lib/ping
 
@@ -171,6 +172,18 @@ start_gitlab() {
 	    --variable "JOB_RUNNER=$runner" ${store:+--variable "SHOAL_STORE=$store"}
 }
 
+# start_gitlab_docker EVENT [KEY]: runs the release job's script, or another key, in a model of the
+# Docker executor.  Each container has a new home directory.
+start_gitlab_docker() {
+	local script
+	script=$(/usr/bin/python3 -c 'import sys, yaml
+print(*yaml.safe_load(sys.stdin)["release"][sys.argv[1]], sep="\n")' "${2-script}" <.gitlab-ci.yml)
+	rm -rf "$runner"/{.ssh,keys,state}
+	start_on_runner env PATH="$top/bin:$PATH" "CI_PIPELINE_ID=$pipeline" "SHOAL_STORE=$store" \
+	    "CI_JOB_STATUS=${job_status-running}" "SSH_KEY=$web/key" "SSH_HOSTS=$top/known_hosts" \
+	    "${gitlab_container[@]}" "$script"
+}
+
 # The container's command runs as process 1, with its variables and without a writable store.
 start_kubernetes() {
 	local words
@@ -199,6 +212,11 @@ signal_processes() {
 cancel_github() { kill -INT "$job_pid"; }
 # gitlab-ci-local just exits on a signal, so the test signals the job as GitLab's runner does.
 cancel_gitlab() { signal_processes TERM "JOB_RUNNER=$runner"; }
+cancel_gitlab_docker() {
+	gitlab_cancel "$job_pid"
+	cat "$runner/log"
+	job_status=canceled start_gitlab_docker push after_script
+}
 
 # This health check lasts until the test removes the file $web/paused.
 pause=': >paused; while [ -e paused ]; do sleep 0.1; done'
@@ -287,6 +305,19 @@ check_cancellation() {
 	"cancel_$1"
 	wait_for 180 gone "$job_pid"
 	[ "$(live_version) $(release_count)" = '1 1' ]
+}
+
+check_cancelled_upload() {
+	checkout 1
+	run_job "$1"
+	checkout 2 ': >went-live'
+	write_program "$top/bin/scp" \
+	    "(cd $web && exec flock uploading sh -c '$pause') && $(tail -n 1 "$top/bin/scp")"
+	start_until_paused "$1"
+	"cancel_$1"
+	wait_for 180 gone "$job_pid"
+	flock -n "$web/uploading" true
+	[[ $(live_version) == 1 && $(release_count) == 1 && ! -e $web/went-live ]]
 }
 
 # The cleanup step gets neither the job's shell variables nor the script's exported variables.
@@ -387,6 +418,39 @@ check_schedule() {
 	wait_for 180 gone "$job_pid"
 	gone "$(<"$top/deploy.pid")"
 	[ -e "$top/released" ]
+}
+
+@test "GitHub: a container job that is cancelled during its upload does not go live" {
+	imitate_container_job
+	check_cancelled_upload github
+}
+
+@test "GitLab's Docker executor: a job that is cancelled during its upload does not go live" {
+	check_cancelled_upload gitlab_docker
+}
+
+@test "GitLab's Docker executor: a cancelled job rolls back" { check_cancellation gitlab_docker; }
+
+@test "GitLab's Docker executor: after_script completes a rollback in a new container" {
+	start_second_deployment gitlab_docker
+	container_kill "$job_pid"
+	expire_leases
+	[ "$(live_version)" = 2 ]
+	job_status=canceled start_gitlab_docker push after_script
+	finish_job
+	[ "$(live_version) $(release_count)" = '1 1' ]
+}
+
+@test "GitLab's Docker executor: a cancelled job stops the deployment under dlock" {
+	checkout 1
+	write_program deploy "set -e; cd $web
+	    backoff --delay 1ms -- sh -c '[ -e paused ] || { : >paused; exec sleep infinity; }'
+	    : >went-live"
+	edit_workflows -e '/deploy.sh/d' -e "s|test .* make\$|$(block sh 1 | sed 's/&/\\&/g')|"
+	start_until_paused gitlab_docker
+	gitlab_cancel "$job_pid"
+	[ ! -e "$web/went-live" ]
+	SHOAL_STORE=$store in_network dlock -w 2m production true
 }
 
 @test "a rollback restores a link whose target has a space and a quote" {
