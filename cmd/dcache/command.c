@@ -201,6 +201,8 @@ void run_cached_command(const struct command_spec *spec, struct command_end *ret
 	ret->status = wrapped_end_of(&c).status;
 	ret->signal = wrapped_end_of(&c).signal;
 	ret->timed_out = c.timed_out;
+	if (spec->holds)
+		ci_note_command_status(ret->status);
 	/* The failure of a cancelled job must not be stored, or be replaced by a stale result. */
 	if (ret->status != 0 && c.stop_request == 0 && ci_await_gitlab_term())
 		c.stop_request = sig_next_termination(&sig);

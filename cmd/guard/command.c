@@ -177,6 +177,8 @@ static void record_guarded_result(const struct supervised *s, struct guard_resul
 	const struct command *command = &s->command;
 	const struct wrapped_end result = wrapped_end_of(command);
 
+	if (command->stop_request == 0)
+		ci_note_command_status(result.status);
 	end->ran = true;
 	end->took_ns = command->took_ns;
 	end->status = result.status;

@@ -31,6 +31,9 @@ void ci_watch_step(void);
  */
 bool ci_await_gitlab_term(void);
 
+/* After status 143, ci_await_gitlab_term() waits even if it does not recognize a stop script. */
+void ci_note_command_status(int status);
+
 /*
  * Call this before starting a command after a wait.  Returns true if the step is cancelled.  It
  * takes up to 30 seconds if a cancellation seems to have begun.

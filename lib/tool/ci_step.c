@@ -34,6 +34,7 @@
 #define SETTLE_MS        1000
 #define SUSPICION_MS     9000
 #define GITLAB_STOP_MS   30000 /* The runner kills the container after about 20 seconds. */
+#define GITLAB_PAUSE_MS  10000 /* The runner waits up to six seconds for each process. */
 /* This lets a wrapper release what it has just acquired, or read the rest of a pipe. */
 #define TERM_DELAY_MS    200
 /* The shell whose death an enclosing wrapper passes on, so that TERM arrives only once. */
@@ -54,6 +55,7 @@ static struct {
 	pid_t child; /* The shell waits for this process, which is the wrapper or its ancestor. */
 	int shell_fd, wrapper_fd;
 	bool sends_term;
+	int64_t awaits_term_until_ns;    /* Set by ci_note_command_status(). */
 	struct shell_activity *activity; /* NULL if no step is watched. */
 } step;
 
@@ -306,13 +308,23 @@ static bool is_gitlab_stop_script(pid_t pid, const void *unused)
 	return is_script;
 }
 
+void ci_note_command_status(int status)
+{
+	if (status == TOOL_SIGNAL + SIGTERM)
+		step.awaits_term_until_ns = wait_deadline_ms(GITLAB_PAUSE_MS);
+}
+
 bool ci_await_gitlab_term(void)
 {
 	const struct proc_descendants script = {.accepts = is_gitlab_stop_script};
-	const int64_t end_ns = wait_deadline_ms(GITLAB_STOP_MS);
+	int64_t end_ns = step.awaits_term_until_ns;
 	sigset_t pending;
 
-	if (tool_env("GITLAB_CI") == NULL || !proc_descendants_alive(&script))
+	if (tool_env("GITLAB_CI") == NULL)
+		return false;
+	if (proc_descendants_alive(&script))
+		end_ns = wait_deadline_ms(GITLAB_STOP_MS);
+	if (clock_mono_ns() >= end_ns)
 		return false;
 	while (sigpending(&pending) == 0 && !sigismember(&pending, SIGTERM)) {
 		if (clock_mono_ns() >= end_ns)

@@ -124,6 +124,19 @@ define_saga() {
 	check_gitlab "evlog project p -j type.jq --into 'cmd:sh work'"
 }
 
+@test "GitLab: a command that TERM has ended is not retried, whatever stop script the runner has" {
+	local line
+	gitlab_stop_script=${gitlab_stop_script/kill -TERM/kill}
+	sed -i 's/ || exit 75//' work
+	: >started
+	dcache run 1ms --stale 1h -- sh work
+	for line in 'backoff --delay 1ms -- sh work' 'dcache run 1ms --stale 1h -- sh work' \
+	    'sagarun run s -- sagarun step a --retry 3 -- sh work'; do
+		rm started attempts
+		check_gitlab "$line"
+	done
+}
+
 @test "GitLab: a wrapper that starts after the cancellation can still clean up" {
 	check_gitlab "trap 'dlock x touch cleaned' EXIT; sh work"
 	[ -e cleaned ]
