@@ -68,8 +68,9 @@ int git_find_directory(struct buf *ret, struct err *e)
 
 uint64_t git_count_checkouts(void)
 {
-	const char *const argv[] = {"git", "rev-list", "--walk-reflogs", "--count", "HEAD",
-	                            "--",  NULL};
+	const char *const argv[] = {"git",     "rev-list", "--walk-reflogs",
+	                            "--count", "-E",       "--grep-reflog=^(checkout|reset|rebase)",
+	                            "HEAD",    "--",       NULL};
 	struct buf text = {0};
 	struct err ignored;
 	uint64_t count = 0;

@@ -40,7 +40,7 @@ void git_find_root(char *path);
 /* Appends the current directory's path in its repository, as a C string such as "./app/". */
 int git_find_directory(struct buf *ret, struct err *e);
 
-/* Returns a number that grows with each checkout, reset or stash, or 0 if git has no reflog. */
+/* Returns a number that grows with each checkout, rebase or stash, or 0 if git has no reflog. */
 uint64_t git_count_checkouts(void);
 
 #endif

@@ -213,6 +213,11 @@ static int add_sources_of_path(struct source_reader *s, const char *path, struct
 	const struct buf *names = &s->files.names;
 	size_t at = names->len;
 
+	if (strpbrk(path, "*!:") != NULL && access(path, F_OK) < 0)
+		return err_set(
+		    e, ENOENT,
+		    "'%s' does not exist; patterns work only in exclusions, such as ':!*.md'",
+		    path);
 	if (git_list_files(&s->files, path, exclusions, e) < 0)
 		return -1;
 	if (names->len == at)

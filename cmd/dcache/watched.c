@@ -88,6 +88,7 @@ static int check_sources_after_run(struct cache_run *r, struct cache *lease, uin
 	struct source_diff d = {.before = &k->sources, .after = &after};
 	struct buf rewritten = {0};
 	int result = source_table_scan(&scan, &after, e);
+	bool has_moved;
 
 	while (result == 0 && source_diff_next(&d, SOURCE_REWRITTEN))
 		if (d.change == SOURCE_REWRITTEN)
@@ -99,14 +100,16 @@ static int check_sources_after_run(struct cache_run *r, struct cache *lease, uin
 			    "make that change before the run, add an --output, or let git ignore "
 			    "it",
 			    d.name, source_change_name(d.change));
-	if (result == 0 && rewritten.len > 0 && lease != NULL &&
-	    !(is_unattended_job() && git_count_checkouts() == checkouts) &&
+	/* A stash or another branch may also have added a file for a part of the run. */
+	has_moved = result == 0 && git_count_checkouts() != checkouts;
+	if (result == 0 && lease != NULL &&
+	    (has_moved || (rewritten.len > 0 && !is_unattended_job())) &&
 	    !confirm_input_rewrite_is_harmless(r, "git-rewrite", buf_span(&rewritten)))
 		result =
 		    err_set(e, ESTALE,
 		            "'%.200s' was written while the command ran, and may have had other "
 		            "contents; if the next run does the same, its result is cached",
-		            rewritten.data);
+		            rewritten.len > 0 ? rewritten.data : ".git/HEAD");
 	buf_done(&rewritten);
 	source_table_done(&after);
 	return result;
@@ -128,8 +131,7 @@ static void update_stdin_state(struct cache_run *r)
 
 void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
 {
-	const uint64_t checkouts =
-	    r->cache_key.git_count > 0 && is_unattended_job() ? git_count_checkouts() : 0;
+	const uint64_t checkouts = r->cache_key.git_count > 0 ? git_count_checkouts() : 0;
 	enum files_state files = FILES_UNTOUCHED;
 	const char *reason = NULL;
 

@@ -364,3 +364,22 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	GIT_TEST_ASSUME_DIFFERENT_OWNER=1 run -0 build
 	[[ ${#lines[@]} -eq 1 && $output == *"git config --global --add safe.directory $PWD" ]]
 }
+
+@test "--git: a result is not stored after a visit to another branch, but it is after a commit" {
+	git checkout -qb feature
+	: >src/feature
+	commit
+	git checkout -q main
+	EXTRA='git checkout -q feature; ls src >dist/list; git checkout -q main' run -0 build
+	[[ $output == *'not cached: '* ]]
+	EXTRA='git commit -q --allow-empty -m "checkout: reset"' expect run
+	expect hit
+}
+
+@test "--git: the warning about a pattern names the form of an exclusion" {
+	local path
+	for path in 'src/*' '!docs' ':/'; do
+		run -0 build --git "$path"
+		[[ $output == *"runs without the cache: "*"such as ':!*.md'" ]]
+	done
+}
