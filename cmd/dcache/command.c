@@ -202,10 +202,8 @@ void run_cached_command(const struct command_spec *spec, struct command_end *ret
 	ret->signal = wrapped_end_of(&c).signal;
 	ret->timed_out = c.timed_out;
 	if (spec->holds)
-		ci_note_command_status(ret->status);
-	/* The failure of a cancelled job must not be stored, or be replaced by a stale result. */
-	if (ret->status != 0 && c.stop_request == 0 && ci_await_gitlab_term())
-		c.stop_request = sig_next_termination(&sig);
+		ci_note_command_status(ret->status, INT64_MAX);
+	wrapped_await_cancellation(&c);
 	ret->stopped = c.stop_request != 0;
 	ret->skipped = job_was_own_skip(&skips.evidence, spec->argv, ret->status);
 	ret->took_ns = c.took_ns;

@@ -13,6 +13,7 @@
 #include "script.h"
 #include "slot.h"
 #include "tool/ci.h"
+#include "tool/wrap/wrapped.h"
 
 /* How often to look for the end of a CI runner, and for adopted processes that must be reaped. */
 #define POLL_NS (500 * CLOCK_NS_PER_MS)
@@ -320,6 +321,8 @@ int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct
 		return -1;
 	r = start_locked_command(&supervisor, e) < 0 ? -1
 	                                             : renew_until_command_ends(&supervisor, e);
+	if (r >= 0 && set->slot != 0)
+		wrapped_await_cancellation(&supervisor.command);
 	if (r >= 0)
 		record_command_result(&supervisor);
 	command_done(&supervisor.command);

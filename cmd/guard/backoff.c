@@ -7,6 +7,7 @@
  */
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "backoff.h"
@@ -234,6 +235,10 @@ static enum retry_decision decide_on_retry(struct retry_loop *t, const struct re
 		decision = RETRY_NO_INPUT;
 	if (decision == RETRY_AGAIN && has_budget && !use_budget(t->c, &t->b->budget, false))
 		decision = RETRY_NO_BUDGET;
+	if (decision == RETRY_AGAIN)
+		ci_note_command_status(end->status,
+		                       MIN(at.end_ns - at.now_ns,
+		                           t->b->rules.for_ns - (at.now_ns - t->state.from_ns)));
 	return decision;
 }
 

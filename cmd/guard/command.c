@@ -172,13 +172,13 @@ static bool has_lost_reader(const struct supervised *s, int status)
 	       is_broken_pipe(STDOUT_FILENO);
 }
 
-static void record_guarded_result(const struct supervised *s, struct guard_result *end)
+static void record_guarded_result(struct supervised *s, struct guard_result *end)
 {
 	const struct command *command = &s->command;
 	const struct wrapped_end result = wrapped_end_of(command);
 
-	if (command->stop_request == 0)
-		ci_note_command_status(result.status);
+	if (result.status != 0)
+		wrapped_await_cancellation(&s->command);
 	end->ran = true;
 	end->took_ns = command->took_ns;
 	end->status = result.status;

@@ -3,6 +3,7 @@
 #define SHOAL_TOOL_CI_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
 #include "base/buf.h"
@@ -31,8 +32,17 @@ void ci_watch_step(void);
  */
 bool ci_await_gitlab_term(void);
 
-/* After status 143, ci_await_gitlab_term() waits even if it does not recognize a stop script. */
-void ci_note_command_status(int status);
+/*
+ * The stop script omits processes that are newer than itself, so these do not wait, and can clean
+ * up.  Call this if an older process will pass on its TERM.
+ */
+void ci_set_signaller(pid_t pid);
+
+/*
+ * After status 143, ci_await_gitlab_term() waits even if it does not recognize a stop script.  That
+ * wait takes only a part of left_ns and of the time until $DEADLINE, so a retry remains possible.
+ */
+void ci_note_command_status(int status, int64_t left_ns);
 
 /*
  * Call this before starting a command after a wait.  Returns true if the step is cancelled.  It

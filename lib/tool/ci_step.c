@@ -15,9 +15,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "base/deadline.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/detached.h"
@@ -27,6 +29,7 @@
 #include "os/wait.h"
 #include "tool/ci.h"
 #include "tool/tool.h"
+#include "tool/wrap/due_env.h"
 
 #define ANCESTORS_MAX    32
 #define ENVIRON_MAX      (4u << 20)
@@ -56,6 +59,7 @@ static struct {
 	int shell_fd, wrapper_fd;
 	bool sends_term;
 	int64_t awaits_term_until_ns;    /* Set by ci_note_command_status(). */
+	pid_t signaller;                 /* Set by ci_set_signaller(). */
 	struct shell_activity *activity; /* NULL if no step is watched. */
 } step;
 
@@ -301,17 +305,29 @@ static bool is_gitlab_stop_script(pid_t pid, const void *unused)
 	bool is_script;
 
 	(void)unused;
-	if (pid > step.wrapper && proc_parent(pid) == 0)
+	if (pid > (step.signaller != 0 ? step.signaller : step.wrapper) && proc_parent(pid) == 0)
 		(void)read_process_file(pid, "cmdline", &words);
 	is_script = words.len > 0 && memmem(words.data, words.len, "kill -TERM", 10) != NULL;
 	buf_done(&words);
 	return is_script;
 }
 
-void ci_note_command_status(int status)
+void ci_set_signaller(pid_t pid)
 {
-	if (status == TOOL_SIGNAL + SIGTERM)
-		step.awaits_term_until_ns = wait_deadline_ms(GITLAB_PAUSE_MS);
+	step.signaller = pid;
+}
+
+void ci_note_command_status(int status, int64_t left_ns)
+{
+	int64_t due_ns = DEADLINE_NEVER;
+	struct err ignored;
+
+	if (status != TOOL_SIGNAL + SIGTERM)
+		return;
+	(void)tool_read_due(&due_ns, &ignored);
+	left_ns = MIN(left_ns, deadline_left_ns(due_ns, clock_wall_ns()));
+	step.awaits_term_until_ns =
+	    clock_mono_ns() + MIN(left_ns / 4, GITLAB_PAUSE_MS * CLOCK_NS_PER_MS);
 }
 
 bool ci_await_gitlab_term(void)
@@ -326,6 +342,7 @@ bool ci_await_gitlab_term(void)
 		end_ns = wait_deadline_ms(GITLAB_STOP_MS);
 	if (clock_mono_ns() >= end_ns)
 		return false;
+	tool_warn("waiting for TERM, because GitLab may be cancelling this job");
 	while (sigpending(&pending) == 0 && !sigismember(&pending, SIGTERM)) {
 		if (clock_mono_ns() >= end_ns)
 			return false;

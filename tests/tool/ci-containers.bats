@@ -137,6 +137,36 @@ define_saga() {
 	done
 }
 
+@test "GitLab: a script that ignores the failure of its cancelled command is rolled back" {
+	local rest
+	for rest in : 'sagarun on-rollback true; touch later' 'sagarun step b -- touch later'; do
+		printf '%s\n' 'set -e' 'sagarun on-rollback touch undone' 'sh work || :' \
+		    "$rest" >script
+		check_gitlab 'sagarun run s -- sh script'
+		sagarun run s -w 1m --recover -- true
+		rm undone started attempts
+	done
+}
+
+@test "GitLab: dcache and dlock --once record no success for a command that was cut short" {
+	local tool
+	for tool in 'dcache run 1h --' 'dlock --once=1d x'; do
+		check_gitlab "$tool sh -c 'sh work || :'; exit"
+		$tool sh -c 'sh work || :'
+		[ "$(wc -l <attempts)" -eq 2 ]
+		rm started attempts
+	done
+}
+
+@test "GitLab: the wait after status 143 leaves time for a retry within a limit" {
+	local limit attempt='[ -e tried ] || { : >tried; exit 143; }'
+	for limit in 'deadline 9s -- backoff' 'deadline 9s -- env backoff' 'backoff --for 9s'; do
+		GITLAB_CI=true $limit --delay 1ms -- sh -c "$attempt" 2>log
+		grep -q 'GitLab may be cancelling' log
+		rm tried
+	done
+}
+
 @test "GitLab: a wrapper that starts after the cancellation can still clean up" {
 	check_gitlab "trap 'dlock x touch cleaned' EXIT; sh work"
 	[ -e cleaned ]

@@ -172,6 +172,8 @@ static void await_wrapped_command(struct saga_wrapper *w, struct command *c)
 		(void)wait_readable(w->sig.fd, wait_deadline_ms(CALLER_POLL_MS), &e);
 		c->stop_request = sig_next_termination(&w->sig);
 	}
+	if (c->proc.code == 0)
+		wrapped_await_cancellation(c);
 	if (c->stop_request != 0 || c->proc.signal != 0)
 		err_set(&w->why, EINTR, "the command was interrupted by %s",
 		        sig_name(c->stop_request != 0 ? c->stop_request : c->proc.signal));

@@ -148,7 +148,8 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 	if (r->kind == SAGA_STARTED)
 		warn_of_lost_variables(j->def, r);
 	if (r->kind == SAGA_ENDED && (r->why == SAGA_EXIT || r->why == SAGA_SIGNAL))
-		ci_note_command_status(r->why == SAGA_EXIT ? r->status : TOOL_SIGNAL + r->status);
+		ci_note_command_status(r->why == SAGA_EXIT ? r->status : TOOL_SIGNAL + r->status,
+		                       INT64_MAX);
 	if (lines != NULL && lines->fd >= 0)
 		write_record_status_line(j->def, r);
 	/* After a cleanup with `--recover -- true`, "committed" would suggest a deployment. */

@@ -12,6 +12,7 @@
 
 #include "base/count.h"
 #include "os/rand.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 
 #define CHANNEL_VARIABLE "SAGA_RUN"
@@ -227,6 +228,8 @@ void channel_join(void)
 	map_channel(&found);
 	lock_channel_byte(BYTE_CALLER, F_RDLCK);
 	header->calls++;
+	if (channel_has_registry())
+		ci_set_signaller(channel_get_registry()->wrapper);
 	if (atexit(leave_channel_at_exit) != 0)
 		tool_dief(TOOL_OSERR, "out of memory");
 	if (getenv("SAGA_STEP") != NULL)

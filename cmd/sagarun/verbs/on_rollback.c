@@ -137,6 +137,8 @@ static void store_registration(const struct registration *r, const char *store_u
 		try_to_register(&s, r);
 	if (journal_sync(&s.journal, &e) < 0)
 		tool_fail(&e);
+	/* In a cancelled job, the script's next command must not make its change. */
+	(void)ci_await_gitlab_term();
 	sig_close(&stops);
 	undo_check_advise(&s, r->command);
 	/* A here-document in dash cannot be told from the input of a loop, so it is not refused. */

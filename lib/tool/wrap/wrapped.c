@@ -6,6 +6,7 @@
 
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 #include "tool/tool.h"
 
 #define READER_GRACE_MS \
@@ -44,6 +45,12 @@ int wrapped_run(struct command *c, struct err *e)
 	c->spec.mask = NULL;
 	sig_close(&sig);
 	return result;
+}
+
+void wrapped_await_cancellation(struct command *c)
+{
+	if (c->stop_request == 0 && ci_await_gitlab_term())
+		c->stop_request = sig_next_termination(c->sig);
 }
 
 struct wrapped_end wrapped_end_of(const struct command *c)

@@ -48,4 +48,10 @@ void wrapped_set_signal(struct wrapped_end *end, int signal);
 /* Kills this process with end.signal if that is set, and returns end.status otherwise. */
 int wrapped_status(struct wrapped_end end);
 
+/*
+ * Call this after the command has ended.  If a CI runner is cancelling the job, it waits for our
+ * own signal and sets c->stop_request.  Even status 0 may then mean that the work was cut short.
+ */
+void wrapped_await_cancellation(struct command *c);
+
 #endif
