@@ -139,7 +139,8 @@ define_saga() {
 
 @test "GitLab: a script that ignores the failure of its cancelled command is rolled back" {
 	local rest
-	for rest in : 'sagarun on-rollback true; touch later' 'sagarun step b -- touch later'; do
+	for rest in : 'sagarun on-rollback true; touch later' 'sagarun step b -- touch later' \
+	    'sagarun pivot'; do
 		printf '%s\n' 'set -e' 'sagarun on-rollback touch undone' 'sh work || :' \
 		    "$rest" >script
 		check_gitlab 'sagarun run s -- sh script'
