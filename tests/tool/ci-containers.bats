@@ -236,6 +236,9 @@ check_github() {
 	export HOME=$PWD GIT_CONFIG_NOSYSTEM=1
 	start_github_container
 	git init -q checkout
+	git init -q checkout/module
+	git -C checkout/module -c user.name=t -c user.email=t commit -q --allow-empty -m 1
+	git -C checkout add --no-warn-embedded-repo module
 	echo source >checkout/file
 	chown -R nobody checkout
 	start_github_step 'cd checkout' "$build" "$build"
