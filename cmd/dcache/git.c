@@ -118,8 +118,10 @@ static struct span cut_entry_fields(struct span *entry)
 	                                                           : (struct span){0};
 }
 
+#define JOINED_PATH_MAX ((size_t)2 * PATH_MAX)
+
 /* Joins an absolute directory and a name that may begin with "../". */
-static void join_listed_name(char ret[2 * PATH_MAX], const char *dir, struct span name)
+static void join_listed_name(char ret[JOINED_PATH_MAX], const char *dir, struct span name)
 {
 	size_t len = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
 
@@ -127,14 +129,14 @@ static void join_listed_name(char ret[2 * PATH_MAX], const char *dir, struct spa
 		(void)span_take(&name, strlen("../"));
 		len = (size_t)((const char *)memrchr(dir, '/', len) - dir);
 	}
-	snprintf(ret, 2 * PATH_MAX, "%.*s/%.*s", (int)len, dir, (int)name.len, name.p);
+	snprintf(ret, JOINED_PATH_MAX, "%.*s/%.*s", (int)len, dir, (int)name.len, name.p);
 }
 
 /* `entries` is the output of git in the absolute directory `dir`. */
 static int add_listed_names(struct git_listing *l, const char *dir, struct span entries,
                             struct err *e)
 {
-	char cwd[PATH_MAX], store[PATH_MAX], path[2 * PATH_MAX];
+	char cwd[PATH_MAX], store[PATH_MAX], path[JOINED_PATH_MAX];
 	const bool has_store = store_directory() != NULL &&
 	                       realpath(store_directory(), store) != NULL &&
 	                       path_below(dir, store) == NULL;

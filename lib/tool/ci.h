@@ -17,7 +17,7 @@ bool ci_has_log(void);
 /* Appends the address of the job's web page, if the CI system names it. */
 void ci_put_job_url(struct buf *to);
 
-/* ---- ci_step.c: the cancellation of a step on GitHub's and GitLab's runners */
+/* ---- wrap/ci_step.c: the cancellation of a step on GitHub's and GitLab's runners */
 
 /*
  * If this process is in the foreground of a step, makes it get TERM when the step's shell dies.
