@@ -133,7 +133,7 @@ static void add_overview_piece(struct buf *overview, const struct job_notice *pi
 static void on_problem_notice(struct job_listener *l, const struct job_notice *notice)
 {
 	struct run_notices *n = container_of(l, struct run_notices, listener);
-	struct listed_problem p = {.scope = notice->label,
+	struct listed_problem p = {.node = notice->label,
 	                           .text = notice->text,
 	                           .is_partial = notice->kind == JOB_PARTIAL_PROBLEM};
 
@@ -141,7 +141,8 @@ static void on_problem_notice(struct job_listener *l, const struct job_notice *n
 		add_overview_piece(&n->overview, notice);
 		return;
 	}
-	(void)span_next_line(&p.scope, &p.id);
+	(void)span_next_line(&p.node, &p.id);
+	(void)span_next_line(&p.node, &p.scope);
 	if (notice->number == 0)
 		begin_pending_problems(n);
 	n->has_gap |= notice->number != n->pending_count;

@@ -14,6 +14,7 @@ void problem_list_add(struct buf *list, const struct listed_problem *p)
 	member_put_plain(list, "id", p->id, PROBLEM_ID_MAX);
 	member_put_plain(list, "text", p->text, PROBLEM_TEXT_MAX);
 	member_put_plain(list, "scope", p->scope, PROBLEM_SCOPE_MAX);
+	member_put_plain(list, "node", p->node, PROBLEM_NODE_MAX);
 	member_put_true(list, "partial", p->is_partial);
 	buf_add_str(list, "}]");
 }
@@ -47,6 +48,7 @@ bool problem_list_next(struct problem_reader *r, struct listed_problem *ret)
 		ret->id = find_unescaped_string(&m.value, "id", PROBLEM_ID_MAX);
 		ret->text = find_unescaped_string(&m.value, "text", PROBLEM_TEXT_MAX);
 		ret->scope = find_unescaped_string(&m.value, "scope", PROBLEM_SCOPE_MAX);
+		ret->node = find_unescaped_string(&m.value, "node", PROBLEM_NODE_MAX);
 		ret->is_partial = partial.type == JSON_BOOL && *partial.p == 't';
 		if (ret->id.len == 0)
 			continue;

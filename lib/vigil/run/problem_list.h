@@ -17,6 +17,10 @@
  *
  * "scope" identifies a store that other hosts may examine too.  A server sends one alert for all
  * problems with the same scope and id.
+ *
+ * "node" says that the problem is about one raftd member or ring node.  It has the names and
+ * addresses of that node's host, separated by spaces.  A server sends no alert for the problem
+ * while that host is muted or gone.
  */
 #ifndef SHOAL_VIGIL_RUN_PROBLEM_LIST_H
 #define SHOAL_VIGIL_RUN_PROBLEM_LIST_H
@@ -32,13 +36,14 @@
 #define PROBLEM_ID_MAX    120 /* Longest id, in bytes. */
 #define PROBLEM_TEXT_MAX  400
 #define PROBLEM_SCOPE_MAX 16
+#define PROBLEM_NODE_MAX  120
 /* A marker that explains exit status 1 by a problem that vigil check reports itself. */
 #define PROBLEM_REPORTED  "reported/"
 /* A marker of shoal doctor --all-users.  Only such a run resolves the problems that need it. */
 #define PROBLEM_ALL_USERS "all-users/"
 
 struct listed_problem {
-	struct span id, text, scope;
+	struct span id, text, scope, node;
 	bool is_partial;
 };
 
