@@ -283,34 +283,62 @@ static void report_absent_nodes(const struct ring_walk *w, bool json)
 				finding_print_json(
 				    &(struct tool_finding){.kind = kind_names[RING_NODE],
 				                           .name = span_str(a->address),
-				                           .text = span_str(text)});
+				                           .text = span_str(text),
+				                           .node = a->address});
 			else
 				tool_warn("%s", text);
 		}
 }
 
 /*
+ * Writes the address of the one node that the ring lacks for all its copies, or "" if that node is
+ * unknown or no majority of the copies is left.  A node that has left is known only from the URL.
+ */
+static void find_missing_node(const struct ring_check *c, char ret[HTTPC_HOST_MAX])
+{
+	const struct ring_walk *w = &c->w;
+	size_t count = 0;
+
+	*ret = '\0';
+	if (w->count + 1 != w->nodes[0].replicas || w->count < 2)
+		return;
+	for (size_t i = 0; i < c->st.store.url.hosts; i++)
+		if (w->is_unreachable[i] && count++ == 0)
+			httpc_host_name(ret, &c->st.store.url, i, c->st.kind->port);
+	if (count != 1)
+		snprintf(ret, HTTPC_HOST_MAX, "%s",
+		         w->nodes[0].absent_count == 1 ? w->nodes[0].absent[0].address : "");
+}
+
+/*
  * Prints the problems as JSON.  If a node does not reply or has a full disk, inconsistencies are
  * attributed to that node, because they are symptoms of the same problem.
  */
-static void print_findings_json(const struct ring_walk *w)
+static void print_findings_json(const struct ring_check *c)
 {
+	const struct ring_walk *w = &c->w;
+	char missing[HTTPC_HOST_MAX];
 	const struct ring_finding *all = (const void *)w->findings.data;
 	const size_t count = w->findings.len / sizeof(*all);
 	const struct ring_finding *faulty = NULL;
 
+	find_missing_node(c, missing);
 	for (size_t i = 0; i < count && faulty == NULL; i++)
 		if (all[i].kind == RING_NODE || all[i].kind == RING_DISK)
 			faulty = &all[i];
 	for (size_t i = 0; i < count; i++) {
 		const struct ring_finding *cause =
 		    all[i].kind == RING_INCONSISTENT && faulty != NULL ? faulty : &all[i];
+		const char *node = cause->kind == RING_TOO_FEW ? missing : "";
 
+		if (cause->kind == RING_NODE || cause->kind == RING_DISK)
+			node = cause->name;
 		finding_print_json(
 		    &(struct tool_finding){.kind = kind_names[cause->kind],
 		                           .name = span_str(cause->name),
 		                           .text = {w->problems.data + all[i].at, all[i].len},
-		                           .is_partial = cause->kind == RING_NODE});
+		                           .is_partial = cause->kind == RING_NODE,
+		                           .node = node});
 	}
 }
 
@@ -338,7 +366,7 @@ static void print_ring_check_result(const struct ring_check *c)
 		tool_printf("{\"nodes\":%zu,\"records\":%ju,\"copies\":%ju}\n", c->w.count, records,
 		            copies);
 	if (c->json)
-		print_findings_json(&c->w);
+		print_findings_json(c);
 	else
 		tool_write(c->w.problems.data, c->w.problems.len);
 	if (!c->forgets)

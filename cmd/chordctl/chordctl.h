@@ -115,6 +115,7 @@ struct ring_walk {
 	struct buf findings;
 	/* For each host of the URL: it replies, but the ring does not include it yet. */
 	bool is_joining[URL_HOSTS_MAX];
+	bool is_unreachable[URL_HOSTS_MAX];
 };
 
 /* Returns the first problem as an error message, with a hint if there are more. */

@@ -154,8 +154,9 @@ void one_ring_check_walk(const struct daemon_client *st, struct ring_walk *w)
 		walked = find_walked_node(w, h->host);
 		if (walked != NULL)
 			memcpy(h->id, walked->ring, sizeof(h->id));
-		if (walked != NULL || has_ring_finding(w, RING_NODE, h->host) ||
-		    !fetch_host_node_info(st, i, &node))
+		w->is_unreachable[i] = walked == NULL && (has_ring_finding(w, RING_NODE, h->host) ||
+		                                          !fetch_host_node_info(st, i, &node));
+		if (walked != NULL || w->is_unreachable[i])
 			continue;
 		memcpy(h->id, node.ring, sizeof(h->id));
 		w->is_joining[i] = find_walked_node(w, node.address) == NULL;

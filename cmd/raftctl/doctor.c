@@ -43,6 +43,7 @@ struct problem_id {
 	const char *kind;
 	struct span name;
 	bool is_partial;
+	bool is_data_loss; /* Such a problem must cause an alert even if its host is muted. */
 };
 
 static const struct problem_id no_leader = {.kind = "no-leader", .is_partial = true};
@@ -59,11 +60,27 @@ struct host_views {
 
 static unsigned finding_count;
 static bool prints_json;
+static const struct cluster_view *examined; /* The view that provides the members' addresses. */
 static bool will_retry; /* Findings are only counted, because --wait has time left. */
 
 static struct problem_id problem_with_name(const char *kind, const struct buf *name)
 {
 	return (struct problem_id){.kind = kind, .name = buf_span(name)};
+}
+
+static void print_finding_json(struct problem_id id, const char *what, const char *remedy)
+{
+	char node[ERR_MSG_MAX] = "";
+
+	for (size_t i = 0; i < examined->count && !id.is_data_loss; i++) {
+		const struct member_view *m = &examined->members[i];
+
+		if (id.name.len > 0 && span_is(id.name, buf_span(&m->name)))
+			snprintf(node, sizeof(node), "%.*s %.*s", (int)m->name.len, m->name.data,
+			         (int)m->address.len, m->address.data);
+	}
+	finding_print_json(
+	    &(struct tool_finding){id.kind, id.name, span_str(what), remedy, id.is_partial, node});
 }
 
 /*
@@ -78,8 +95,7 @@ static void print_cluster_finding(struct problem_id id, const char *what, const 
 	if (will_retry)
 		return;
 	if (prints_json) {
-		finding_print_json(&(struct tool_finding){id.kind, id.name, span_str(what), remedy,
-		                                          id.is_partial});
+		print_finding_json(id, what, remedy);
 		return;
 	}
 	printable_add(&text, what, strlen(what));
@@ -255,7 +271,7 @@ static void check_member_health(const struct cluster_view *c, const struct membe
 		    "acknowledged entry %ju and has lost it: it no longer counts toward a majority",
 		    (uintmax_t)m->lost_index);
 		print_member_finding(
-		    id, m, text,
+		    (struct problem_id){id.kind, id.name, .is_data_loss = true}, m, text,
 		    c->leader_id.len > 0
 			? "its disk lost data, or it runs an older raftd on a directory that lost "
 			  "data: stop it, empty its directory and let it join again"
@@ -532,6 +548,7 @@ static void run_cluster_checks(const struct daemon_client *st, const struct clus
 	const struct cluster_view *c = choose_best_view(all, first);
 	struct problem_id outage;
 
+	examined = c;
 	check_foreign_hosts(st, first);
 	for (size_t i = 0; i < all->count; i++)
 		check_rejected_peer(&all->view[i]);
@@ -551,6 +568,7 @@ static void run_cluster_checks(const struct daemon_client *st, const struct clus
 	for (size_t i = 0; i < c->count && !replier_was_removed(c); i++)
 		check_member_health(c, &c->members[i], outage);
 	check_voter_count(c);
+	examined = NULL;
 }
 
 static void examine_cluster(struct daemon_client *st)

@@ -207,6 +207,8 @@ static void add_problems_from_findings(struct part_report *r, const struct tool_
 			continue;
 		p = problems_add(&r->problems, raw_string_member(&d, "id"), span_str(""));
 		p->is_partial = is_member_true(&d, "partial");
+		if (has_member_of_type(&d, "node", JSON_STRING))
+			add_printable_member(&p->node, &d, "node");
 		if (has_member_of_type(&d, "about", JSON_STRING)) {
 			add_printable_member(&p->text, &d, "about");
 			buf_add_str(&p->text, ": ");

@@ -331,7 +331,8 @@ static bool is_caused_by_outage(const struct part_view views[PARTS_MAX], const s
 /* Makes vigil keep earlier problems of a part open without a new alert; see problem_list.h. */
 static void send_marker(const struct part_view *l, bool is_partial)
 {
-	job_notice_problem(format_permanent("%s/", part_view_name(l)), "", "", is_partial);
+	job_notice_problem(format_permanent("%s/", part_view_name(l)), "", span_str(""), "",
+	                   is_partial);
 }
 
 /*
@@ -368,7 +369,7 @@ static void send_problems_to_vigil(struct part_views views, bool is_bare, bool a
 	long room = PROBLEMS_MAX - 1 - all_users; /* vigil reserves the last entry. */
 
 	if (all_users)
-		job_notice_problem(PROBLEM_ALL_USERS, "", "", false);
+		job_notice_problem(PROBLEM_ALL_USERS, "", span_str(""), "", false);
 	for (struct part_view *l = views.at; l < views.at + views.count; l++) {
 		struct problems *list = &l->report.problems;
 		const size_t printed = list->count;
@@ -381,7 +382,7 @@ static void send_problems_to_vigil(struct part_views views, bool is_bare, bool a
 			send_marker(l, false);
 		problems_omit_known(list, NULL);
 		if (is_bare && list->count < printed) {
-			job_notice_problem(PROBLEM_REPORTED, "", "", false);
+			job_notice_problem(PROBLEM_REPORTED, "", span_str(""), "", false);
 			room--;
 		}
 		if (l->owner != NULL)
@@ -396,7 +397,8 @@ static void send_problems_to_vigil(struct part_views views, bool is_bare, bool a
 				send_marker(l, true);
 			else
 				job_notice_problem(part_problem_id(l, p), store_identity_scope(l),
-				                   part_problem_text(l, p), p->is_partial);
+				                   buf_span(&p->node), part_problem_text(l, p),
+				                   p->is_partial);
 		}
 	}
 	job_notice_problems_done();

@@ -72,6 +72,7 @@ static void free_problem(struct problem *p)
 	buf_done(&p->raw_id);
 	buf_done(&p->title);
 	buf_done(&p->advice);
+	buf_done(&p->node);
 }
 
 static int compare_problem_positions(const void *a, const void *b)
@@ -108,6 +109,8 @@ void problems_merge(struct problems *list)
 		buf_add(&last->text, p->text.data, p->text.len);
 		out_check_memory(&last->text);
 		last->is_partial |= p->is_partial;
+		if (p->node.len == 0)
+			buf_clear(&last->node);
 		free_problem(p);
 	}
 	list->count = kept;

@@ -254,10 +254,11 @@ struct jobs *fetch_job_of_server(const char *given, const char *name, bool is_fa
 struct buf fetch_runs_of_server(const char *given, const char *name, uint64_t count,
                                 bool has_output);
 
-/* The target of a mute or a removal.  If both names are NULL, the target is all hosts. */
+/* The target of a mute or a removal.  If all names are NULL, the target is all hosts. */
 struct job_target {
 	const char *job; /* NAME, USER:NAME or HOST:USER:NAME. */
 	const char *host;
+	const char *problem; /* The id of a problem.  `host`, if set, has then found it. */
 };
 
 /* Mutes the target on a server for `duration`, or forgets it if that is NULL.  Exits on failure. */

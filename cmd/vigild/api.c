@@ -52,9 +52,11 @@ static bool admit_vigil_request(struct api_request *r, const struct route_found 
 	if (is_allowed_by_key(r, to->needed))
 		return true;
 	if (needs_missing_token(r, to->needed)) {
-		api_reply_text(r->call, 403,
-		               "the hosts' key only allows adding runs; reading also requires an "
-		               "access token (--token-file)");
+		api_reply_text(
+		    r->call, 403,
+		    "the hosts' key only allows adding runs; reading also requires an "
+		    "access token (--token-file), and so does muting; on the server's own "
+		    "host, use the address 127.0.0.1 instead");
 		return false;
 	}
 	return dispatch_admit(r, api_bearer_token(http_call_request(r->call)), to->needed, NULL);

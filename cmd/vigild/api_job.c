@@ -3,6 +3,7 @@
  * problems, or to mute or forget them.
  */
 #include <errno.h>
+#include <stdio.h>
 
 #include "base/json/json_out.h"
 #include "base/text.h"
@@ -20,6 +21,7 @@ struct api_target {
 	char host[RECORD_HOST_MAX + 1], user[RECORD_USER_MAX + 1], name[RECORD_NAME_MAX + 1];
 	const struct host_entry *host_entry; /* NULL for all hosts. */
 	const struct job_entry *job;         /* NULL unless the target is a job. */
+	char problem[PROBLEM_ID_MAX + 1];    /* The id of a problem of that job or host, or "". */
 };
 
 enum api_scope { TARGET_ALL, TARGET_HOST, TARGET_JOB };
@@ -52,6 +54,33 @@ static bool find_target(const struct api_request *r, enum api_scope kind, struct
 	                   ? "there is no such job; specify one with ?host=, ?user= and ?job="
 	                   : "there is no such host; specify one with ?host=");
 	return false;
+}
+
+/*
+ * Returns false after replying with an error.  The host is not given as host=, because an older
+ * server would then mute the whole host.
+ */
+static bool find_problem_target(const struct api_request *r, struct api_target *t)
+{
+	char host[RECORD_HOST_MAX + 1];
+	struct run_record found;
+	struct err e;
+
+	*t = (struct api_target){0};
+	if (api_get_query_text(r, "problem", t->problem, sizeof(t->problem)) < 0 ||
+	    api_get_query_text(r, "found_on", host, sizeof(host)) < 0)
+		return false;
+	if (jobs_make_problem_mute(vigild_of(r)->store.jobs, t->problem,
+	                           host[0] != '\0' ? host : NULL, &found, &e) < 0) {
+		api_reply_text(r->call, e.code == ENOENT ? 404 : 409, e.msg);
+		return false;
+	}
+	snprintf(t->host, sizeof(t->host), "%s", found.host.p);
+	if (found.job.len > 0) {
+		snprintf(t->user, sizeof(t->user), "%s", found.user.p);
+		snprintf(t->name, sizeof(t->name), "%s", found.job.p);
+	}
+	return true;
 }
 
 const struct job_entry *api_find_job(const struct api_request *r)
@@ -183,7 +212,8 @@ static void submit_control_record(const struct api_request *r, const struct api_
 	                                  .id = {id, sizeof(id)},
 	                                  .at_ns = clock_wall_ns(),
 	                                  .until_ns = until_ns,
-	                                  .is_from_server = kind == RECORD_MUTE,
+	                                  .note = span_str(target->problem),
+	                                  .is_from_server = record_kind_is_mute(kind),
 	                                  .fails = 1};
 
 	if (rand_uuid7(id, record.at_ns, &e) < 0 || intake_add(in, &record, &e) < 0)
@@ -194,6 +224,7 @@ static void submit_control_record(const struct api_request *r, const struct api_
 
 void api_mute(const struct api_request *r)
 {
+	const bool is_problem = consul_query_has(&r->query, "problem");
 	enum api_scope kind = requested_kind(r);
 	struct api_target target;
 	uint64_t for_ns;
@@ -202,12 +233,14 @@ void api_mute(const struct api_request *r)
 
 	if (kind == TARGET_ALL && !consul_query_has(&r->query, "all"))
 		kind = TARGET_JOB;
-	if (!find_target(r, kind, &target) || api_get_query_text(r, "for", text, sizeof(text)) < 0)
+	if (!(is_problem ? find_problem_target(r, &target) : find_target(r, kind, &target)) ||
+	    api_get_query_text(r, "for", text, sizeof(text)) < 0)
 		return;
 	if (text_duration_ns(text, &for_ns, &e) < 0 || for_ns > INT64_MAX / 4)
 		api_reply_text(r->call, 400, "for: expected a duration, such as 2h");
 	else
-		submit_control_record(r, &target, RECORD_MUTE, clock_wall_ns() + (int64_t)for_ns);
+		submit_control_record(r, &target, is_problem ? RECORD_PROBLEM_MUTE : RECORD_MUTE,
+		                      clock_wall_ns() + (int64_t)for_ns);
 }
 
 void api_forget(const struct api_request *r)

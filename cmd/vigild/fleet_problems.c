@@ -2,11 +2,12 @@
  * fleet_problems: lists the open problems of all hosts and jobs for /v1/problems.
  *
  * Unlike the iterators of vigil/table/jobs.h, the list includes muted problems.  The jobs of a host
- * that is gone are omitted, because their state is outdated.
+ * that is gone are omitted, because their state is outdated.  So are the problems of its nodes.
  */
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/json/json_out.h"
 #include "vigil/member.h"
@@ -24,6 +25,7 @@ struct fleet_problem {
 	size_t count;
 	int64_t since_ns, notified_ns;
 	int64_t muted_ns; /* When the first of its mutes ends, or 0 if a finding is not muted. */
+	bool is_muted_alone;
 };
 
 /* ---- Collecting the findings, as an array in a buffer */
@@ -43,12 +45,16 @@ static void add_host_findings(struct buf *list, const struct host_entry *host)
 		add_finding_if_open(list, ref);
 }
 
-static void add_job_findings(struct buf *list, const struct job_entry *job)
+static void add_job_findings(struct buf *list, const struct job_entry *job, bool wants_all)
 {
 	struct incident_ref ref;
 
-	for (size_t slot = 0; job_incident_at(job, slot, &ref); slot++)
-		add_finding_if_open(list, ref);
+	for (size_t slot = 0; job_incident_at(job, slot, &ref); slot++) {
+		const struct host_entry *node_host = wants_all ? NULL : incident_node_host(&ref);
+
+		if (node_host == NULL || !incident_is_open(&node_host->gone))
+			add_finding_if_open(list, ref);
+	}
 }
 
 static void add_selected_findings(struct buf *list, const struct jobs *jobs,
@@ -59,7 +65,7 @@ static void add_selected_findings(struct buf *list, const struct jobs *jobs,
 
 		(void)host_incident_at(q->job->host, 0, &gone);
 		add_finding_if_open(list, gone);
-		add_job_findings(list, q->job);
+		add_job_findings(list, q->job, true);
 		return;
 	}
 	for (size_t i = 0; i < jobs_host_count(jobs); i++)
@@ -70,7 +76,7 @@ static void add_selected_findings(struct buf *list, const struct jobs *jobs,
 
 		if ((q->host == NULL || q->host == job->host) &&
 		    !incident_is_open(&job->host->gone))
-			add_job_findings(list, job);
+			add_job_findings(list, job, q->host != NULL);
 	}
 }
 
@@ -118,13 +124,20 @@ static int compare_fleet_problems(const void *a, const void *b)
 
 static void merge_finding(struct fleet_problem *p, const struct incident_ref *ref, int64_t now_ns)
 {
-	const int64_t muted_ns =
+	const struct host_entry *node_host = incident_node_host(ref);
+	int64_t muted_ns =
 	    ref->job != NULL ? job_muted_until(ref->job) : host_muted_until(ref->host);
 
+	muted_ns = MAX(muted_ns, node_host != NULL ? host_muted_until(node_host) : 0);
 	if (p->count == 0 || ref->incident->since_ns < p->since_ns)
 		p->since_ns = ref->incident->since_ns;
-	if (p->count == 0 || muted_ns < p->muted_ns)
+	if (!p->is_muted_alone && (p->count == 0 || muted_ns < p->muted_ns))
 		p->muted_ns = muted_ns > now_ns ? muted_ns : 0;
+	/* A host that has found the problem after it was muted does not end that mute. */
+	if (ref->incident->muted_until_ns > now_ns) {
+		p->muted_ns = ref->incident->muted_until_ns;
+		p->is_muted_alone = true;
+	}
 	if (ref->incident->notified_ns > p->notified_ns)
 		p->notified_ns = ref->incident->notified_ns;
 	p->count++;
@@ -225,6 +238,7 @@ static void put_fleet_problem(struct buf *b, struct job_store *store, const stru
 	member_put_time(b, "since", p->since_ns);
 	member_put_time(b, "told", p->notified_ns);
 	member_put_time(b, "muted", p->muted_ns);
+	member_put_true(b, "muted_alone", p->is_muted_alone);
 	buf_add_char(b, '}');
 	b->failed |= text.failed;
 	buf_done(&text);

@@ -77,3 +77,21 @@ teardown() { chordd_teardown; }
 	exits_with 66 shoal restore --only chordd b
 	shoal restore --only chordd "$made"
 }
+
+# nodes_are TEXT: compares the nodes that doctor's problems name.
+nodes_are() { [ "$(sent '"\(.id | split("/")[1]):\(.node // "")"')" = "$1" ]; }
+
+@test "a ring that lacks one of three nodes names that node, but a ring without a majority does not" {
+	local node url
+	start_ring 3
+	wait_for_neighbours
+	node=${address[3]} url=$CHORDD_STORE
+	kill "${pid[3]}"
+	wait "${pid[3]}"
+	forget_nodes 3
+	CHORDD_STORE=$url wait_for 60 nodes_are "too-few-nodes:$node"
+	kill "${pid[2]}"
+	wait "${pid[2]}"
+	forget_nodes 2
+	CHORDD_STORE=$url wait_for 60 nodes_are too-few-nodes:
+}

@@ -16,7 +16,8 @@ void missing_report_problem(const struct host_store *s, const char *what, const 
 
 	if (is_new)
 		tool_warn("%s", line);
-	job_notice_problem(format_permanent("backup/%s/%s", what, s->name), "", line, false);
+	job_notice_problem(format_permanent("backup/%s/%s", what, s->name), "", span_str(""), line,
+	                   false);
 }
 
 /*

@@ -1,10 +1,15 @@
 /* remote: the requests to a server of the verbs that accept -s URL. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/count.h"
 #include "base/json/json.h"
 #include "base/json/json_each.h"
 #include "base/text.h"
+#include "host_files.h"
+#include "os/access/keyfile.h"
 #include "os/clock.h"
 #include "tool/out.h"
 #include "tool/report/table.h"
@@ -13,6 +18,8 @@
 #include "vigil/member.h"
 #include "vigil/table/jobs.h"
 
+#define KEY_VARIABLE "SHOAL_KEY_FILE"
+
 /* ---- The server. */
 
 static int classify_vigil_reply(const struct http_in *in, enum httpc_outcome outcome, bool writes)
@@ -20,7 +27,7 @@ static int classify_vigil_reply(const struct http_in *in, enum httpc_outcome out
 	unsigned status = http_in_status(in);
 
 	(void)outcome;
-	if (status == 200 || (status == 404 && writes))
+	if (status == 200 || ((status == 404 || status == 409) && writes))
 		return 0;
 	if (status == 401 || status == 403)
 		return EPERM;
@@ -42,11 +49,58 @@ struct server_call {
 	struct remote_request request;
 };
 
-static void open_call(struct server_call *c, const char *given, const char *route)
+static void init_call(struct server_call *c, const char *given, const char *route)
 {
 	*c = (struct server_call){.client = {.given = given}, .request = {.method = "GET"}};
 	client_init(&c->client, &vigil_server);
 	remote_set_target(&c->request.target, &c->client.store.url, route);
+}
+
+/*
+ * The settings of a fleet name the cluster key, which ordinary users cannot read.  The server needs
+ * no key from its own host.
+ */
+static void open_call(struct server_call *c, const char *given, const char *route)
+{
+	const char *key = tool_env(KEY_VARIABLE);
+
+	if (key != NULL && getenv(KEY_VARIABLE) == NULL && access(key, R_OK) < 0 && errno == EACCES)
+		(void)setenv(KEY_VARIABLE, "", 1);
+	init_call(c, given, route);
+}
+
+/* Selects the key of vigil's hosts, unless the caller's environment has chosen a key. */
+static bool switch_to_hosts_key(struct server_call *c)
+{
+	static const char *const paths[] = {HOST_KEY_DIR "/vigil.key",
+	                                    HOST_KEY_DIR "/vigil-hosts.key"};
+	const char *given = c->client.given;
+	struct err ignored;
+
+	for (size_t i = 0; getenv(KEY_VARIABLE) == NULL && i < COUNT(paths); i++)
+		if (keyfile_read(paths[i], c->client.store.key, NULL, &ignored) == 0 &&
+		    setenv(KEY_VARIABLE, paths[i], 1) == 0) {
+			client_close(&c->client);
+			c->client = (struct daemon_client){.given = given};
+			client_init(&c->client, &vigil_server);
+			return true;
+		}
+	return false;
+}
+
+/* Sends a request, and exits on failure.  The reply is borrowed until the next request. */
+static const struct http_in *call_server(struct server_call *c, const struct remote_request *q)
+{
+	const struct http_in *reply = NULL;
+	struct err e;
+	const int result = remote_call(&c->client.remote, q, &reply, &e);
+	const bool lacks_key = !c->client.store.has_key && c->client.store.url.scheme == URL_HTTP;
+
+	if (result < 0 && (e.code == EKEYREJECTED || (e.code == EPERM && lacks_key)) &&
+	    switch_to_hosts_key(c))
+		return client_request_or_die(&c->client, q);
+	(void)client_check(result, &e);
+	return reply;
 }
 
 static void close_call(struct server_call *c)
@@ -58,7 +112,7 @@ static void close_call(struct server_call *c)
 /* Sends the request.  The result is borrowed until the next request. */
 static struct span fetch_body(struct server_call *c)
 {
-	return http_in_body(client_request_or_die(&c->client, &c->request));
+	return http_in_body(call_server(c, &c->request));
 }
 
 static struct json_value parse_reply(struct span text)
@@ -237,7 +291,7 @@ static void add_remote_job_params(struct server_call *c, const char *operand)
 
 	remote_set_target(&q.target, &c->client.store.url, "/v1/jobs?lines");
 	add_name_param(&q, "find", span_str(colon != NULL ? colon + 1 : operand));
-	lines = http_in_body(client_request_or_die(&c->client, &q));
+	lines = http_in_body(call_server(c, &q));
 	for (struct span line; span_next_line(&lines, &line);) {
 		struct run_record r = {0};
 
@@ -308,20 +362,38 @@ struct buf fetch_runs_of_server(const char *given, const char *name, uint64_t co
 	return lines;
 }
 
+static void add_problem_params(struct remote_request *q, struct job_target target)
+{
+	remote_request_param(q, "problem", target.problem);
+	if (target.host != NULL)
+		remote_request_param(q, "found_on", target.host);
+}
+
 void change_target_on_server(const char *given, struct job_target target, const char *duration)
 {
 	struct server_call c;
+	unsigned status;
 
 	open_call(&c, given, duration != NULL ? "/v1/mute" : "/v1/forget");
 	c.request.method = "POST";
 	c.request.writes = c.request.idempotent = true;
 	if (target.job != NULL)
 		add_remote_job_params(&c, target.job);
-	else
+	else if (target.problem == NULL)
 		remote_request_param(&c.request, target.host != NULL ? "host" : "all", target.host);
+	else
+		add_problem_params(&c.request, target);
 	if (duration != NULL)
 		remote_request_param(&c.request, "for", duration);
-	if (http_in_status(client_request_or_die(&c.client, &c.request)) == 404)
+	status = http_in_status(call_server(&c, &c.request));
+	if (status == 409)
+		tool_usage("several hosts have a problem '%s'; add --host", target.problem);
+	if (status == 404 && target.problem != NULL)
+		tool_dief(TOOL_NO,
+		          "the server has no open problem '%s', or is too old to mute problems; "
+		          "'vigil ls --json' lists the ids",
+		          target.problem);
+	if (status == 404)
 		tool_dief(TOOL_NO, "the server does not know %s%s; see 'vigil ls'",
 		          target.job != NULL    ? target.job
 		          : target.host != NULL ? target.host
@@ -337,7 +409,7 @@ int post_run_to_server(const char *given, const char *id, struct span text, int6
 	struct server_call c;
 	int r;
 
-	open_call(&c, given, "/v1/run");
+	init_call(&c, given, "/v1/run");
 	remote_request_param(&c.request, "id", id);
 	c.request.method = "POST";
 	c.request.body = text;

@@ -17,6 +17,7 @@
 #include "os/access/keyfile.h"
 #include "os/access/secret.h"
 #include "os/clock.h"
+#include "os/own_addresses.h"
 #include "os/rand.h"
 #include "os/wait.h"
 #include "tool/tool.h"
@@ -44,6 +45,7 @@ struct sender {
 	struct buf *why;   /* Receives a line for the user when the server rejects records. */
 	struct heartbeat heartbeat;
 	char receipt[JOBS_RECEIPT_MAX + 1]; /* The server's last receipt, or "". */
+	char addresses[JOBS_ADDRESSES_MAX + 1];
 	bool must_resync;
 	size_t resync_bytes; /* The size of the records of the resync so far. */
 	struct buf state;    /* The state of the job that the resync is sending. */
@@ -221,6 +223,7 @@ static int load_heartbeat_from_table(struct sender *x, const struct job_store *s
 
 	if (own == NULL)
 		return err_set(e, ENOENT, "this host is not in the job table");
+	own_addresses_list(x->addresses, sizeof(x->addresses));
 	x->heartbeat = (struct heartbeat){.host = span_str(host),
 	                                  .time_ns = own->time_ns,
 	                                  .boot_ns = own->boot_ns,
@@ -228,6 +231,7 @@ static int load_heartbeat_from_table(struct sender *x, const struct job_store *s
 	                                  .downtime_end_ns = own->downtime_end_ns,
 	                                  .jumped_ns = own->jumped_ns,
 	                                  .problems = problems,
+	                                  .addresses = span_str(x->addresses),
 	                                  .source = hash_sip(evlog_uuid(s->events), "", 0) | 1,
 	                                  .uid = geteuid()};
 	memcpy(x->heartbeat.boot_id, own->boot_id, sizeof(x->heartbeat.boot_id));
@@ -263,7 +267,8 @@ static bool should_send_frame(const struct sender *x, const struct frame *f)
 	    (span_is(f->type, span_str("JobScheduled")) || span_is(f->type, span_str("JobState"))))
 		return false;
 	if (span_is(f->stream, x->heartbeat.host))
-		return x->receipt[0] != '\0' && span_is(f->type, span_str("JobMuted"));
+		return x->receipt[0] != '\0' && (span_is(f->type, span_str("JobMuted")) ||
+		                                 span_is(f->type, span_str("ProblemMuted")));
 	/* A server rejects records that have an earlier name of this host. */
 	return is_frame_of_host(f, x->heartbeat.host);
 }

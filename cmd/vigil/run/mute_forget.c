@@ -2,6 +2,7 @@
  * mute_forget: vigil mute and vigil forget, which leave a file for vigil check to collect, as runs
  * do, or send a request to a server.
  */
+#include <errno.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -9,11 +10,12 @@
 #include "os/clock.h"
 #include "vigil.h"
 
-enum { OPT_HOST = OPT_LONG + 64, OPT_ALL };
+enum { OPT_HOST = OPT_LONG + 64, OPT_ALL, OPT_PROBLEM };
 
 const struct opt mute_options[] = {
     {OPT_HOST, "host", "HOST", NULL, "mute this host and all its jobs"},
     {OPT_ALL, "all", NULL, NULL, "mute everything that the store or the server monitors"},
+    {OPT_PROBLEM, "problem", "ID", NULL, "mute one problem, at most until it ends"},
     {0},
 };
 
@@ -63,9 +65,23 @@ static void set_job_names(const struct job_view *v, const struct job_entry *job,
 		          job->name, job->host->name, job->host->name);
 }
 
+static void set_muted_problem(const struct job_view *v, struct job_target target,
+                              struct run_record *r)
+{
+	const int64_t until_ns = r->until_ns;
+	struct err e;
+
+	if (jobs_make_problem_mute(v->store.jobs, target.problem, target.host, r, &e) < 0)
+		tool_die(e.code == ENOENT ? TOOL_NO : TOOL_USAGE, &e);
+	r->until_ns = until_ns;
+	if (r->job.len == 0)
+		check_host_mute(v, own_host_name());
+}
+
 static void write_control_record(const char *store, struct job_target target, struct run_record *r)
 {
-	const bool mutes_host = target.job == NULL && r->kind == RECORD_MUTE;
+	const bool mutes_host =
+	    target.job == NULL && target.problem == NULL && r->kind == RECORD_MUTE;
 	struct job_view v;
 	struct err e;
 
@@ -89,6 +105,8 @@ static void write_control_record(const char *store, struct job_target target, st
 		          v.path);
 	if (mutes_host)
 		check_host_mute(&v, target.host);
+	else if (target.problem != NULL)
+		set_muted_problem(&v, target, r);
 	else if (target.host != NULL)
 		set_removed_host(&v, target.host, r);
 	r->at_ns = clock_wall_ns();
@@ -112,11 +130,15 @@ int run_verb_mute(struct opts *o)
 			target.host = o->arg;
 		else if (id == OPT_ALL)
 			is_all = true;
+		else if (id == OPT_PROBLEM)
+			target.problem = o->arg;
 		else
 			store = o->arg;
 	if (is_all && target.host != NULL)
 		tool_usage("--all cannot be combined with --host");
-	if (is_all || target.host != NULL)
+	if (is_all && target.problem != NULL)
+		tool_usage("--all cannot be combined with --problem");
+	if (is_all || target.host != NULL || target.problem != NULL)
 		opts_need(o, 1, 1, "DURATION");
 	else
 		opts_need(o, 2, 2, o->operand_count == 0 ? "NAME" : "DURATION");

@@ -19,6 +19,8 @@ void finding_print_json(const struct tool_finding *f)
 	json_add_span(&line, "text", f->text);
 	if (f->remedy != NULL)
 		json_add_str(&line, "remedy", f->remedy);
+	if (f->node != NULL && *f->node != '\0')
+		json_add_str(&line, "node", f->node);
 	if (f->is_partial)
 		json_add_bool(&line, "partial", true);
 	buf_add_char(&line, '}');

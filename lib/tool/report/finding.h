@@ -20,6 +20,8 @@ struct tool_finding {
 	struct span text;
 	const char *remedy; /* may be NULL */
 	bool is_partial;    /* This problem may hide others from the check. */
+	/* If the problem concerns only one node, its name and address, separated by a space. */
+	const char *node;
 };
 
 void finding_print_json(const struct tool_finding *f);

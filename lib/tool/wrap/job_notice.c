@@ -152,11 +152,14 @@ bool job_notice_wants_problems(void)
 	return is_listening(TO_VIGIL);
 }
 
-void job_notice_problem(const char *id, const char *scope, const char *text, bool is_partial)
+void job_notice_problem(const char *id, const char *scope, struct span node, const char *text,
+                        bool is_partial)
 {
 	char label[JOB_NOTICE_LABEL_MAX + 1];
 
-	snprintf(label, sizeof(label), "%s%s%s", id, scope[0] != '\0' ? "\n" : "", scope);
+	snprintf(label, sizeof(label), "%s%s%s%s%.*s", id,
+	         scope[0] != '\0' || node.len > 0 ? "\n" : "", scope, node.len > 0 ? "\n" : "",
+	         (int)node.len, node.len > 0 ? node.p : "");
 	send_notice(TO_VIGIL,
 	            &(struct job_notice){.kind = is_partial ? JOB_PARTIAL_PROBLEM : JOB_PROBLEM,
 	                                 .number = problem_count++,

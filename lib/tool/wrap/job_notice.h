@@ -56,9 +56,10 @@ bool job_notice_wants_problems(void);
 
 /*
  * Adds a problem to the list of this process.  vigil/run/problem_list.h describes the arguments, of
- * which `scope` may be empty.
+ * which `scope` and `node` may be empty.
  */
-void job_notice_problem(const char *id, const char *scope, const char *text, bool is_partial);
+void job_notice_problem(const char *id, const char *scope, struct span node, const char *text,
+                        bool is_partial);
 
 /* Completes the list, which may be empty.  A list that is not completed is ignored. */
 void job_notice_problems_done(void);

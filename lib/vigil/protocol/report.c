@@ -33,6 +33,7 @@ void report_put_heartbeat(struct buf *b, const struct heartbeat *hb, bool is_com
 		json_add_u64_string(b, "source", hb->source);
 		json_add_u64(b, "uid", hb->uid);
 		member_put_text(b, "receipt", hb->receipt);
+		member_put_text(b, "addresses", hb->addresses);
 		member_put_true(b, "resync", hb->is_resync);
 	}
 	member_begin_array(b, "notes");
@@ -145,6 +146,8 @@ static void get_heartbeat_source(const struct json_doc *d, struct heartbeat *hb)
 		hb->source = 0;
 	hb->uid = (uint32_t)uid;
 	hb->receipt = get_report_text(d, "receipt");
+	if (member_get_text(d, "addresses", JOBS_ADDRESSES_MAX, &hb->addresses, &ignored) < 0)
+		hb->addresses = (struct span){0};
 	hb->is_resync = member_is_true(d, "resync");
 }
 
@@ -219,7 +222,7 @@ int report_next_record(struct host_report *r, struct run_record *ret, struct err
 	 * hosts requires write access.
 	 */
 	if (ret->job.len == 0 &&
-	    (ret->kind != RECORD_MUTE || span_is(ret->host, span_str(RECORD_ALL_HOSTS))))
+	    (!record_kind_is_mute(ret->kind) || span_is(ret->host, span_str(RECORD_ALL_HOSTS))))
 		return err_set(e, EBADMSG,
 		               "line %zu: a report cannot remove a host or mute all hosts",
 		               r->line);

@@ -13,9 +13,13 @@
 #define STATUS_TEMPFAIL 75
 
 static const char *const types[] = RECORD_TYPES;
-static const char *const control_names[RECORD_KINDS] = {
-    [RECORD_MUTE] = "mute",   [RECORD_FORGET] = "forget",      [RECORD_NOTIFIED] = "told",
-    [RECORD_LOGGED] = "said", [RECORD_SCHEDULED] = "schedule", [RECORD_STATE] = "state"};
+static const char *const control_names[RECORD_KINDS] = {[RECORD_MUTE] = "mute",
+                                                        [RECORD_FORGET] = "forget",
+                                                        [RECORD_NOTIFIED] = "told",
+                                                        [RECORD_LOGGED] = "said",
+                                                        [RECORD_SCHEDULED] = "schedule",
+                                                        [RECORD_STATE] = "state",
+                                                        [RECORD_PROBLEM_MUTE] = "mute problem"};
 static const char *const incident_names[INCIDENT_KINDS] = {"none",   "late",     "missed", "hung",
                                                            "failed", "flapping", "gone",   "host"};
 
@@ -177,10 +181,11 @@ static void put_control_members(struct buf *b, const struct run_record *r)
 		member_put_time(b, "since", r->since_ns);
 		json_add_optional(b, "state", r->state);
 	}
+	if (r->kind == RECORD_NOTIFIED)
+		member_put_text(b, "trouble", span_str(incident_kind_name(r->incident)));
+	member_put_text(b, "note", r->note);
 	if (r->kind != RECORD_NOTIFIED)
 		return;
-	member_put_text(b, "trouble", span_str(incident_kind_name(r->incident)));
-	member_put_text(b, "note", r->note);
 	member_put_time(b, "since", r->since_ns);
 	member_put_true(b, "over", r->is_resolved);
 }
@@ -394,7 +399,6 @@ static int get_notified_members(const struct json_doc *d, struct run_record *r, 
 	struct span word;
 
 	if (member_get_text(d, "trouble", 16, &word, e) < 0 ||
-	    member_get_text(d, "note", PROBLEM_ID_MAX, &r->note, e) < 0 ||
 	    member_get_time(d, "since", &r->since_ns, e) < 0)
 		return -1;
 	for (int kind = 1; kind < INCIDENT_KINDS; kind++)
@@ -429,6 +433,7 @@ static int get_control_members(const struct json_doc *d, enum run_record_kind ki
 	    get_name_member(d, "job", RECORD_NAME_MAX, &r->job, e) < 0 ||
 	    member_get_time(d, "at", &r->at_ns, e) < 0 ||
 	    member_get_text(d, "command", RECORD_COMMAND_MAX, &r->command, e) < 0 ||
+	    member_get_text(d, "note", PROBLEM_ID_MAX, &r->note, e) < 0 ||
 	    member_get_time(d, "until", &r->until_ns, e) < 0)
 		return -1;
 	if (!span_is(word, span_str(control_names[kind])))
@@ -437,8 +442,9 @@ static int get_control_members(const struct json_doc *d, enum run_record_kind ki
 	 * "job" may be missing if the record is about a host: a notification, a mute, or the
 	 * removal of the whole host.
 	 */
-	if (r->at_ns == 0 || (r->job.len == 0 && kind != RECORD_NOTIFIED && kind != RECORD_MUTE &&
-	                      (kind != RECORD_FORGET || r->host.len == 0)))
+	if (r->at_ns == 0 ||
+	    (r->job.len == 0 && kind != RECORD_NOTIFIED && !record_kind_is_mute(kind) &&
+	     (kind != RECORD_FORGET || r->host.len == 0)))
 		return err_set(e, EBADMSG, "a control record needs \"job\" and \"at\"");
 	r->kind = kind;
 	r->is_from_server = member_is_true(d, "server");
@@ -481,6 +487,8 @@ static int parse_run_first_line(struct span line, struct run_record *ret, struct
 		return get_begin_members(&d, ret, e);
 	if (get_name_member(&d, "host", RECORD_HOST_MAX, &ret->host, e) < 0)
 		return -1;
+	if (json_string_is(order, control_names[RECORD_PROBLEM_MUTE]))
+		return get_control_members(&d, RECORD_PROBLEM_MUTE, ret, e);
 	return get_control_members(&d, json_string_is(order, "mute") ? RECORD_MUTE : RECORD_FORGET,
 	                           ret, e);
 }
@@ -522,7 +530,7 @@ int record_read_event(struct span type, struct span data, struct run_record *ret
 		return -1;
 	if (ret->host.len == 0 ||
 	    (ret->user.len == 0 && kind != RECORD_NOTIFIED && kind != RECORD_FORGET &&
-	     (kind != RECORD_MUTE || json_find(&d, "job") != NULL)))
+	     (!record_kind_is_mute(kind) || json_find(&d, "job") != NULL)))
 		return err_set(e, EBADMSG, "an event needs \"host\" and \"user\"");
 	if (kind != RECORD_BEGAN && kind != RECORD_ENDED)
 		return get_control_members(&d, kind, ret, e);

@@ -80,14 +80,24 @@ enum run_record_kind {
 	RECORD_LOGGED,    /* A job that keeps running has logged `output`.  Only in event stores. */
 	RECORD_SCHEDULED, /* Sets the schedule of a job without a run.  Only in event stores. */
 	RECORD_STATE,     /* The complete state of a job in another table.  Only in event stores. */
+	/*
+	 * Mutes the problem `note` of a job or host.  Older versions would read a RECORD_MUTE with
+	 * a note as a mute of the whole job or host.
+	 */
+	RECORD_PROBLEM_MUTE,
 	RECORD_KINDS
 };
+
+static inline bool record_kind_is_mute(enum run_record_kind kind)
+{
+	return kind == RECORD_MUTE || kind == RECORD_PROBLEM_MUTE;
+}
 
 /* The event type of each record kind, indexed by enum run_record_kind. */
 #define RECORD_TYPES                                                                          \
 	{                                                                                     \
 		"RunBegan", "RunEnded", "JobMuted", "JobForgotten", "TroubleTold", "JobSaid", \
-		    "JobScheduled", "JobState"                                                \
+		    "JobScheduled", "JobState", "ProblemMuted"                                \
 	}
 
 enum incident_kind {
@@ -247,7 +257,7 @@ void record_set_due_times(struct run_record *r, const struct schedule *s, schedu
 void record_put_begin(struct buf *b, const struct run_record *r);
 void record_put_end(struct buf *b, const struct run_record *r, struct span output);
 /*
- * Appends the one-line file of a RECORD_MUTE or RECORD_FORGET.  The record can name a host, and a
+ * Appends the one-line file of a mute or a RECORD_FORGET.  The record can name a host, and a
  * record from root can also name a user.
  */
 void record_put_control(struct buf *b, const struct run_record *r);

@@ -452,6 +452,10 @@ int jobs_apply_record(struct jobs *j, const struct run_record *r, struct err *e)
 
 	if (r->kind == RECORD_MUTE && r->job.len == 0 && r->user.len == 0)
 		return jobs_apply_host_mute(j, r, e);
+	if (r->kind == RECORD_PROBLEM_MUTE) {
+		jobs_apply_problem_mute(j, r);
+		return 0;
+	}
 	host = jobs_find_or_add_host(j, r->host, e);
 	if (host == NULL)
 		return -1;

@@ -61,6 +61,7 @@
  */
 #define JOBS_PROBLEMS_MAX      ((size_t)4 * PROBLEMS_MAX)
 #define JOBS_RECEIPT_MAX       40
+#define JOBS_ADDRESSES_MAX     255 /* Longest list of a host's addresses, in bytes. */
 
 /* The host name and user name of all jobs that are known by pings. */
 #define PING_HOST "ping"
@@ -79,6 +80,7 @@ struct incident {
 	int64_t since_ns;
 	int64_t resolved_ns;         /* When the incident was resolved, or 0 while it is open. */
 	int64_t notified_ns;         /* When the alert or its last reminder was sent, or 0. */
+	int64_t muted_until_ns;      /* The end of a mute of this problem alone, or 0. */
 	char run[RECORD_ID_MAX + 1]; /* Id of the run that revealed the problem, or "". */
 	/* The incident that this one has replaced, if its alert was sent but no resolution. */
 	struct replaced_incident {
@@ -133,6 +135,7 @@ struct job_problem {
 	char id[PROBLEM_ID_MAX + 1];
 	char text[PROBLEM_TEXT_MAX + 1];
 	char scope[PROBLEM_SCOPE_MAX + 1];
+	char node[PROBLEM_NODE_MAX + 1];
 	enum problem_role role;
 	/* Its kind is INCIDENT_LISTED.  The kind INCIDENT_NONE marks an unused entry. */
 	struct incident incident;
@@ -226,6 +229,8 @@ struct host_entry {
 	 */
 	struct mute local_mute, server_mute;
 	int64_t received_ns; /* When the last heartbeat arrived, by our own clock. */
+	int64_t returned_ns; /* When the host last reported after it was gone, by our own clock. */
+	char addresses[JOBS_ADDRESSES_MAX + 1]; /* As in struct heartbeat. */
 	/* The host's own clocks, as of its last heartbeat: */
 	int64_t time_ns;
 	int64_t boot_ns, awake_ns;
@@ -316,6 +321,7 @@ struct heartbeat {
 	uint64_t source; /* Identifies the host's store, or is 0 if unknown. */
 	uint32_t uid;    /* The user who ran the check. */
 	struct span receipt;
+	struct span addresses; /* The host's IP addresses, separated by spaces. */
 	bool is_resync;
 };
 /*
@@ -408,6 +414,17 @@ bool jobs_next_open_incident(const struct jobs *j, size_t *at, struct incident_r
  */
 bool host_incident_at(const struct host_entry *host, size_t slot, struct incident_ref *ret);
 bool job_incident_at(const struct job_entry *job, size_t slot, struct incident_ref *ret);
+
+/* Returns the host of the raftd member or ring node that a listed problem is about, or NULL. */
+const struct host_entry *incident_node_host(const struct incident_ref *ref);
+
+/*
+ * Makes the RECORD_PROBLEM_MUTE for the open problem with this id, without its times.  `host` is
+ * the host that has found the problem, or NULL.  The record borrows from the table.  Fails with
+ * ENOENT, or with EINVAL if `host` is needed.
+ */
+int jobs_make_problem_mute(const struct jobs *j, const char *id, const char *host,
+                           struct run_record *ret, struct err *e);
 
 /*
  * Makes the RECORD_NOTIFIED that says that the alert or resolution of an incident has been sent.

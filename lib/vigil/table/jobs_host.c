@@ -164,6 +164,9 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	host->uid = hb->uid;
 	host->is_resyncing = false;
 	host->is_current = true;
+	jobs_copy_text(host->addresses, sizeof(host->addresses), hb->addresses);
+	if (incident_is_open(&host->gone))
+		host->returned_ns = hb->received_ns;
 	mute_limit(&host->local_mute, hb->time_ns);
 	incident_resolve(&host->gone, hb->received_ns, hb->received_ns < host_muted_until(host));
 	apply_heartbeat_problems(host, hb, jobs_may_be_at_limit(j, host));

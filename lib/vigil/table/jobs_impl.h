@@ -13,6 +13,7 @@
  *	jobs_adopt.c     hosts that have changed their name
  *	jobs_mute.c      mutes
  *	jobs_shared.c    problems that several hosts have found
+ *	jobs_node.c      problems of the raftd member or ring node of a host
  *	jobs_history.c   the week of samples and the past incidents
  *	jobs_incident.c  iteration over incidents
  *	jobs_forgotten.c the incidents of jobs and hosts that were removed
@@ -181,6 +182,15 @@ struct mute mute_of_record(const struct run_record *r);
 /* Shortens a mute that would last longer from now on than was requested. */
 void mute_limit(struct mute *m, int64_t now_ns);
 int jobs_apply_host_mute(struct jobs *j, const struct run_record *r, struct err *e);
+void jobs_apply_problem_mute(struct jobs *j, const struct run_record *r);
+
+/* Returns true if the host of the problem's node was muted or gone while the problem lasted. */
+bool incident_was_part_of_host(const struct incident_ref *ref);
+/*
+ * Returns true if the alert of a node's problem has to wait, because the node's host is muted or
+ * gone, may be about to count as gone, or has returned since the problem was last listed.
+ */
+bool incident_waits_for_host(const struct incident_ref *ref, const struct host_entry *host);
 
 /* Adds a run that has ended to job->week, and sets job->measured. */
 void job_add_run_to_week(struct job_entry *job, const struct run_record *r);

@@ -59,6 +59,21 @@ static bool is_held_back_by_host(const struct incident_ref *ref)
 	return incident_is_open(&ref->host->gone);
 }
 
+/* An alert that was sent before its node's host was gone stays open, but has no reminders. */
+static bool is_open_problem_held_back(const struct jobs *j, const struct incident_ref *ref,
+                                      enum incident_filter filter)
+{
+	const struct host_entry *host = incident_node_host(ref);
+
+	if (ref->incident->muted_until_ns > j->tick_ns)
+		return true;
+	if (host == NULL)
+		return false;
+	if (ref->incident->notified_ns == 0)
+		return incident_waits_for_host(ref, host);
+	return host_is_muted(host) || (filter == ONLY_TO_NOTIFY && incident_is_open(&host->gone));
+}
+
 /* Completes the reference, and returns true if its incident is to be listed. */
 static bool select_incident(const struct jobs *j, struct incident_ref *ref,
                             enum incident_filter filter)
@@ -72,6 +87,8 @@ static bool select_incident(const struct jobs *j, struct incident_ref *ref,
 	if (ref->job != NULL && role != PROBLEM_LASTS_ELSEWHERE && job_is_muted(ref->job))
 		return false;
 	ref->is_resolved = t->resolved_ns != 0 && role != PROBLEM_LASTS_ELSEWHERE;
+	if (!ref->is_resolved && is_open_problem_held_back(j, ref, filter))
+		return false;
 	if (filter == ALL_OPEN)
 		return !ref->is_resolved;
 	if (ref->job != NULL && is_held_back_by_host(ref))

@@ -39,6 +39,8 @@ const struct incident *job_put_open_problems(struct buf *b, const struct job_ent
 		member_put_text(b, "id", span_str(problem->id));
 		member_put_text(b, "text", span_str(problem->text));
 		member_put_time(b, "since", problem->incident.since_ns);
+		if (problem->incident.muted_until_ns > job->host->table->tick_ns)
+			member_put_time(b, "muted", problem->incident.muted_until_ns);
 		buf_add_char(b, '}');
 		if (first == NULL)
 			first = &problem->incident;

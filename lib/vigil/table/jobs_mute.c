@@ -1,4 +1,7 @@
-/* jobs_mute: mutes jobs, hosts and the whole table. */
+/* jobs_mute: mutes problems, jobs, hosts and the whole table. */
+#include <errno.h>
+#include <string.h>
+
 #include "vigil/table/jobs_impl.h"
 
 static int64_t later_of(int64_t a_ns, int64_t b_ns)
@@ -72,4 +75,86 @@ int jobs_apply_host_mute(struct jobs *j, const struct run_record *r, struct err 
 		host->local_mute = mute;
 	}
 	return 0;
+}
+
+/* ---- Single problems */
+
+static struct job_problem *find_open_problem(const struct job_entry *job, struct span id)
+{
+	struct job_problem *p = job_find_problem(job, id);
+
+	return p != NULL && incident_is_open(&p->incident) ? p : NULL;
+}
+
+static struct incident *find_open_host_incident(struct host_entry *host, struct span name)
+{
+	for (uint32_t i = 0; i < host->problem_count; i++)
+		if (span_is(span_str(host->problems[i].name), name) &&
+		    incident_is_open(&host->problems[i].incident))
+			return &host->problems[i].incident;
+	return NULL;
+}
+
+static bool is_in_same_store(const struct job_problem *a, const struct job_problem *b)
+{
+	return a != NULL && a->scope[0] != '\0' && strcmp(a->scope, b->scope) == 0;
+}
+
+int jobs_make_problem_mute(const struct jobs *j, const char *id, const char *host,
+                           struct run_record *ret, struct err *e)
+{
+	const struct job_problem *first = NULL, *p;
+	size_t count = 0;
+
+	for (size_t i = 0; i < j->host_count; i++)
+		if ((host == NULL || strcmp(host, j->hosts[i]->name) == 0) &&
+		    find_open_host_incident(j->hosts[i], span_str(id)) != NULL && count++ == 0)
+			*ret = (struct run_record){.kind = RECORD_PROBLEM_MUTE,
+			                           .host = span_str(j->hosts[i]->name)};
+	for (size_t i = 0; i < j->count; i++) {
+		const struct job_entry *job = j->jobs[i];
+
+		if ((host != NULL && strcmp(host, job->host->name) != 0) ||
+		    (p = find_open_problem(job, span_str(id))) == NULL)
+			continue;
+		if (count == 0) {
+			*ret = job_make_record(job, RECORD_PROBLEM_MUTE, 0);
+			first = p;
+			count++;
+		}
+		count += ret->host.p != job->host->name && !is_in_same_store(first, p);
+	}
+	if (count == 0)
+		return err_set(e, ENOENT,
+		               "there is no open problem '%s'; 'vigil ls --json' lists the ids",
+		               id);
+	ret->note = span_str(id);
+	return count == 1 ? 0
+	                  : err_set(e, EINVAL, "several hosts have a problem '%s'; add --host", id);
+}
+
+/* A user's own mute must not silence what the jobs of other users have found in the same store. */
+void jobs_apply_problem_mute(struct jobs *j, const struct run_record *r)
+{
+	struct host_entry *host = jobs_find_host(j, r->host);
+	const int64_t until_ns = mute_of_record(r).until_ns;
+	const struct job_entry *finder;
+	const struct job_problem *found;
+	struct incident *t;
+
+	if (r->job.len == 0) {
+		if (host != NULL && (t = find_open_host_incident(host, r->note)) != NULL)
+			t->muted_until_ns = until_ns;
+		return;
+	}
+	finder = jobs_find(j, r->host, r->user, r->job);
+	found = finder != NULL ? find_open_problem(finder, r->note) : NULL;
+	for (size_t i = 0; found != NULL && i < j->count; i++) {
+		const struct job_entry *job = j->jobs[i];
+		struct job_problem *p = job_find_problem(job, r->note);
+
+		if (p != NULL && (job->host == host || is_in_same_store(found, p)) &&
+		    (r->is_from_server || strcmp(job->user, finder->user) == 0))
+			p->incident.muted_until_ns = until_ns;
+	}
 }

@@ -123,9 +123,12 @@ static int open_listed_problems(const struct jobs *j, struct job_entry *job, str
 		jobs_copy_text(problem->id, sizeof(problem->id), listed.id);
 		jobs_copy_text(problem->text, sizeof(problem->text), listed.text);
 		jobs_copy_text(problem->scope, sizeof(problem->scope), listed.scope);
+		jobs_copy_text(problem->node, sizeof(problem->node), listed.node);
 		/*
 		 * If a problem returns before its resolution was sent, the same incident continues.
 		 */
+		if (problem->incident.resolved_ns != 0)
+			problem->incident.muted_until_ns = 0;
 		problem->incident.resolved_ns = 0;
 		incident_open(&problem->incident, INCIDENT_LISTED, at_ns, "");
 	}
@@ -135,10 +138,13 @@ static int open_listed_problems(const struct jobs *j, struct job_entry *job, str
 int job_update_problems(const struct jobs *j, struct job_entry *job, struct span list,
                         int64_t at_ns, struct err *e)
 {
-	for (uint32_t i = 0; i < job->problem_count; i++)
-		if (!problem_may_still_exist(&job->problems[i], list))
+	struct incident_ref ref;
+
+	for (uint32_t i = 0; job_incident_at(job, i + 1, &ref); i++)
+		if (!problem_may_still_exist(ref.problem, list))
 			incident_resolve(&job->problems[i].incident, at_ns,
-			                 at_ns < job_muted_until(job));
+			                 at_ns < job_muted_until(job) ||
+			                     incident_was_part_of_host(&ref));
 	remove_finished_problems(job);
 	return open_listed_problems(j, job, list, at_ns, e);
 }

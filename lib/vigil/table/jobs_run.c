@@ -38,7 +38,7 @@ void incident_resolve(struct incident *t, int64_t now_ns, bool quiet)
 	if (!incident_is_open(t))
 		return;
 	t->resolved_ns = now_ns;
-	if (quiet && t->notified_ns == 0)
+	if ((quiet || now_ns < t->muted_until_ns) && t->notified_ns == 0)
 		incident_drop(t, now_ns);
 }
 

@@ -48,6 +48,7 @@ static const struct struct_field incident_fields[] = {
     TIME("alert_since", incident, since_ns),
     TIME("alert_over", incident, resolved_ns),
     TIME("alert_reported", incident, notified_ns),
+    TIME("alert_muted", incident, muted_until_ns),
     TEXT("alert_run", incident, run),
     ENUM("replaced_alert", incident, replaced.kind, INCIDENT_KINDS, incident_kind_field_name),
     TIME("replaced_since", incident, replaced.since_ns),
@@ -121,11 +122,14 @@ static const struct struct_field problem_fields[] = {
     TEXT("id", job_problem, id),
     TEXT("text", job_problem, text),
     TEXT("scope", job_problem, scope),
+    TEXT("node", job_problem, node),
     {0},
 };
 
 static const struct struct_field host_fields[] = {
     TIME("heard", host_entry, received_ns),
+    TIME("returned", host_entry, returned_ns),
+    TEXT("addresses", host_entry, addresses),
     TIME("time", host_entry, time_ns),
     FIELD("boot", host_entry, boot_ns, FIELD_COUNT, INT64_MAX),
     FIELD("awake", host_entry, awake_ns, FIELD_COUNT, INT64_MAX),
@@ -342,8 +346,10 @@ static int merge_problems(const struct jobs *j, struct job_entry *job, const str
 
 	for (uint32_t i = 0; i < sent->problem_count; i++) {
 		const struct job_problem *p = &sent->problems[i];
-		const struct listed_problem listed = {
-		    .id = span_str(p->id), .text = span_str(p->text), .scope = span_str(p->scope)};
+		const struct listed_problem listed = {.id = span_str(p->id),
+		                                      .text = span_str(p->text),
+		                                      .scope = span_str(p->scope),
+		                                      .node = span_str(p->node)};
 
 		if (incident_is_open(&p->incident))
 			problem_list_add(&list, &listed);

@@ -176,7 +176,7 @@ static void skip_notices_go_to_the_innermost_wrapper_and_problem_notices_to_vigi
 	enter_listener(&guard);
 	assert_true(job_notice_has_listener() && job_notice_wants_problems());
 	job_notice_skipped(SKIP_REFUSED, 75, "full");
-	job_notice_problem("a/b", "", "text", false);
+	job_notice_problem("a/b", "", span_str(""), "text", false);
 	job_notice_problems_done();
 	job_listener_close(&guard);
 	job_listener_close(&vigil);
