@@ -10,7 +10,7 @@
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/url/url.h"
-#include "host/find.h"
+#include "host/store.h"
 #include "os/limit.h"
 #include "os/mount/disk_space.h"
 #include "os/wait.h"
@@ -116,6 +116,7 @@ static void check_part_disk(struct part_view *l, struct disks *all)
 
 static void start_part_commands(struct part_view *l, bool needs_state)
 {
+	static const char *const as_service[] = {"STATE_DIRECTORY=/nonexistent", NULL};
 	const bool is_slow =
 	    url_is_redis(l->store.data) || strncasecmp(l->store.data, "s3://", 5) == 0;
 	const size_t commands = !needs_state && l->part->state_scans_keys && is_slow ? 1 : 2;
@@ -127,7 +128,9 @@ static void start_part_commands(struct part_view *l, bool needs_state)
 			break;
 		for (; l->part->commands[k][count] != NULL; count++)
 			l->q[k].argv[count] = l->part->commands[k][count];
-		l->q[k].env = l->part->env;
+		/* dlock would otherwise repeat the owner's failing services for each store. */
+		l->q[k].env =
+		    l->is_additional && l->part->assess == assess_dlock ? as_service : l->part->env;
 		if (l->part->is_server || l->owner != NULL) {
 			l->q[k].argv[count++] = "--store";
 			l->q[k].argv[count++] = l->store.data;
@@ -181,7 +184,7 @@ static struct part_views find_part_views(bool all_users)
 			views.at[i].missing = &parts[i];
 	if (all_users && getenv("STATE_DIRECTORY") == NULL) {
 		(void)limit_raise_files(); /* Each running tool takes several descriptors. */
-		find_other_users(part_views_add_user, &views);
+		part_views_add_others(&views);
 	}
 	return views;
 }
@@ -243,6 +246,9 @@ static const char *part_view_name(const struct part_view *l)
 	const struct host_part *p = l->part != NULL ? l->part : l->missing;
 
 	assert(p != NULL);
+	if (l->is_additional)
+		return format_permanent("%s@%s+%08x", p->name, l->owner,
+		                        crc32c(0, l->store.data, l->store.len));
 	return l->owner != NULL ? format_permanent("%s@%s", p->name, l->owner) : p->name;
 }
 
@@ -256,9 +262,45 @@ const char *part_problem_id(const struct part_view *l, const struct problem *p)
 	return format_permanent("%.*s~%08x", PROBLEM_ID_MAX - 9, id, crc32c(0, id, strlen(id)));
 }
 
+/* A suggested command follows a colon or a quote. */
+static bool is_start_of_command(const struct part_view *l, const char *at)
+{
+	return (at[-1] == '\'' || (at[-2] == ':' && at[-1] == ' ')) &&
+	       (span_has_prefix(span_str(at), span_str("shoal doctor")) ||
+	        (span_has_prefix(span_str(at), span_str(l->part->name)) &&
+	         at[strlen(l->part->name)] == ' '));
+}
+
+/* The commands for the store of another user are completed, so that root can paste them. */
 static const char *part_problem_text(const struct part_view *l, const struct problem *p)
 {
-	return format_permanent("%s: %.*s", part_view_name(l), (int)p->text.len, p->text.data);
+	const char *text = format_permanent("  %.*s", (int)p->text.len, p->text.data) + 2;
+	struct buf b = {0};
+
+	buf_add_str(&b, l->part->name);
+	if (l->owner != NULL)
+		buf_printf(&b, "@%s", l->owner);
+	if (l->is_additional) {
+		buf_add_str(&b, " in ");
+		printable_add(&b, l->store.data, strlen(l->store.data));
+	}
+	buf_add_str(&b, ": ");
+	for (const char *at = text; *at != '\0'; at++) {
+		if (l->owner != NULL && is_start_of_command(l, at)) {
+			buf_add_str(&b, "sudo -H -u");
+			(void)opts_put_word(&b, l->owner);
+			buf_add_str(&b, l->is_additional ? " env" : "");
+			if (l->is_additional)
+				(void)opts_put_word(&b, format_permanent("%s=%s", l->part->variable,
+				                                         l->store.data));
+			buf_add_char(&b, ' ');
+		}
+		buf_add_char(&b, *at);
+	}
+	out_check_memory(&b);
+	text = format_permanent("%.*s", (int)b.len, b.data);
+	buf_done(&b);
+	return text;
 }
 
 static void put_part_problem_json(struct buf *b, const struct part_view *l, const struct problem *p)

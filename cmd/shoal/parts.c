@@ -172,12 +172,20 @@ static bool has_view_of_dir(const struct part_views *all, const struct host_part
 	return false;
 }
 
+static void append_part_view(struct part_views *all, struct part_view l, const char *dir)
+{
+	l.is_dir = true;
+	buf_add(&l.store, dir, strlen(dir) + 1);
+	out_check_memory(&l.store);
+	all->at = tool_grow_array(all->at, all->count, all->count + 1, sizeof(l));
+	all->at[all->count++] = l;
+}
+
 static void add_users_view(struct part_views *all, const struct host_part *p,
                            const struct account *user)
 {
-	struct part_view l = {
-	    .owner = user->name, .is_dir = true, .q = {{.as = user}, {.as = user}}};
-	bool is_named, exists;
+	struct part_view l = {.owner = user->name, .q = {{.as = user}, {.as = user}}};
+	bool is_named, exists, is_shared;
 	const char *dir = find_users_dir(user, p->place, p->variable, &is_named);
 	struct stat st;
 
@@ -185,26 +193,79 @@ static void add_users_view(struct part_views *all, const struct host_part *p,
 		return;
 	account_enter(user);
 	exists = stat(dir, &st) == 0 && is_store_of_part(p, dir, is_named);
+	is_shared = exists && st.st_uid == 0 && faccessat(AT_FDCWD, dir, W_OK, AT_EACCESS) == 0;
 	account_leave(user);
-	/* Only the owner counts, because a user with fewer rights would hide the problems. */
-	if (exists && st.st_uid == user->user.uid && !has_view_of_dir(all, p, &st))
+	/* A user with fewer rights would hide the problems. */
+	if (exists && (st.st_uid == user->user.uid || is_shared) && !has_view_of_dir(all, p, &st))
 		l.part = p;
 	else if (exists ? st.st_uid != user->user.uid : is_named && p->is_events)
 		l.missing = p;
 	else
 		return;
-	buf_add(&l.store, dir, strlen(dir) + 1);
-	out_check_memory(&l.store);
-	all->at = tool_grow_array(all->at, all->count, all->count + 1, sizeof(l));
-	all->at[all->count++] = l;
+	append_part_view(all, l, dir);
 }
 
-/* vigil is left out, because root's `vigil check` collects the runs of all users. */
-void part_views_add_user(void *views, const struct account *user)
+/* vigil is left out, because its checks report the jobs of other users. */
+static bool is_examined_for_users(const struct host_part *p)
+{
+	return p->place != NULL && strcmp(p->place, "vigil") != 0;
+}
+
+static void add_views_of_user(void *views, const struct account *user)
 {
 	for (const struct host_part *p = parts; p->name != NULL; p++)
-		if (p->place != NULL && strcmp(p->place, "vigil") != 0)
+		if (is_examined_for_users(p))
 			add_users_view(views, p, user);
+}
+
+/* The owner of a DynamicUser= directory can reach it only from inside the unit. */
+static const struct account *choose_store_reader(const struct host_store *s)
+{
+	const struct account *user = account_if_other(account_by_name(s->dir.owner));
+	bool can_reach;
+
+	account_enter(user);
+	can_reach = faccessat(AT_FDCWD, s->path, X_OK, AT_EACCESS) == 0;
+	account_leave(user);
+	return can_reach || s->user != NULL ? user : NULL;
+}
+
+/* A backup does not tell a store of sagas from another event store if a list names its path. */
+static void add_views_of_saved_store(struct part_views *all, const struct host_store *s)
+{
+	const struct stat dir = {.st_dev = s->device, .st_ino = s->inode};
+	const struct account *reader;
+
+	for (const struct host_part *p = parts; p->name != NULL; p++)
+		if ((p->is_events ? store_form(s) == FORM_EVENTS
+		                  : strcmp(p->name, store_kinds[s->kind].name) == 0) &&
+		    has_view_of_dir(all, p, &dir))
+			return;
+	for (const struct host_part *p = parts; p->name != NULL; p++) {
+		if (!is_examined_for_users(p) || (strcmp(p->name, store_kinds[s->kind].name) != 0 &&
+		                                  !(p->is_events && s->kind == KIND_EVLOG)))
+			continue;
+		reader = choose_store_reader(s);
+		append_part_view(all,
+		                 (struct part_view){.part = p,
+		                                    .owner = reader != NULL ? reader->name : "root",
+		                                    .is_additional = true,
+		                                    .q = {{.as = reader}, {.as = reader}}},
+		                 s->path);
+	}
+}
+
+void part_views_add_others(struct part_views *all)
+{
+	struct store_list saved = {0};
+
+	find_other_users(add_views_of_user, all);
+	if (geteuid() == 0)
+		find_stores(&saved, false);
+	for (const struct host_store *s = saved.at; s != store_list_end(&saved); s++)
+		if (s->dir.owner != NULL && s->file == NULL)
+			add_views_of_saved_store(all, s);
+	store_list_done(&saved);
 }
 
 bool part_store_dir(const struct host_part *p, struct buf *path)

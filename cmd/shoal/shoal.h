@@ -114,8 +114,9 @@ bool part_has_unused_store(const struct host_part *p, struct buf *dir);
 struct part_view {
 	const struct host_part *part; /* NULL if the part is not in use on this host. */
 	struct buf store;
-	bool is_dir;       /* The store is a directory. */
-	const char *owner; /* The name of the store's user, or NULL for the caller's stores. */
+	bool is_dir;        /* The store is a directory. */
+	const char *owner;  /* The name of the store's user, or NULL for the caller's stores. */
+	bool is_additional; /* The owner's settings do not select this store for the part. */
 	/* If the settings name an event store that is missing, this is set instead of `part`. */
 	const struct host_part *missing;
 	struct tool_call q[2];
@@ -128,8 +129,8 @@ struct part_views {
 	size_t count;
 };
 
-/* Appends a view for each directory store of a user to a struct part_views; see parts.c. */
-void part_views_add_user(void *views, const struct account *user);
+/* Appends the stores of other users, and the further stores that a backup saves; see parts.c. */
+void part_views_add_others(struct part_views *all);
 
 /*
  * Examines all parts in parallel.  Without needs_state,
@@ -138,7 +139,7 @@ void part_views_add_user(void *views, const struct account *user);
 struct part_views examine_all_parts(bool needs_state, bool all_users);
 void free_part_views(struct part_views views);
 
-/* Returns the full id of a problem, which begins with "PART/" or "PART@OWNER/". */
+/* Returns the full id of a problem, which begins with "PART/" or "PART@OWNER". */
 const char *part_problem_id(const struct part_view *l, const struct problem *p);
 
 /* ---- The verbs. */

@@ -108,3 +108,38 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 	[ "$(grep /open/ sent | cut -d/ -f1 | uniq | wc -l)" = 12 ]
 	[ -z "$(sort sent | uniq -d)" ]
 }
+
+@test "doctor examines the stores that SHOAL_BACKUP lists, and its advice works for root" {
+	local advice
+	on root 'install -d -o ann /var/lib/app /var/lib/shop; mkdir -p /etc/shoal'
+	on ann "export STATE_DIRECTORY=/var/lib/app; $fail_job; $trip"
+	on ann "export STATE_DIRECTORY=/var/lib/shop; $fail_job"
+	on bob "$trip"
+	[ "$(ids)" = breaker@bob/open/pay ]
+	on root 'echo SHOAL_BACKUP=/var/lib/app:/var/lib/shop >>/etc/shoal/env'
+	[ "$(ids | wc -w)" = 4 ]
+	[ "$(ids | tr ' ' '\n' | sort -u | grep -c '^sagarun@ann+.*/failed-jobs/upload')" = 2 ]
+	alerts >sent
+	grep 'sagarun@ann in /var/lib/shop: 1 job' sent
+	[ -z "$(on root 'find /var/lib/app /var/lib/shop ! -user ann')" ]
+
+	# The test's host has no sudo.
+	on root 'cd /usr/local/bin; cat >sudo; chmod +x sudo' <<-'END'
+		#!/bin/sh
+		user=$3 && shift 3
+		HOME=/home/$user exec setpriv --reuid "$user" --regid "$(id -g "$user")" \
+		    --clear-groups "$@"
+	END
+	grep -o "sudo[^']* \(breaker reset\|sagarun abort\)[^']*" sent >commands
+	[ "$(wc -l <commands)" = 4 ]
+	while read -r advice; do on root "$advice" </dev/null; done <commands
+	[ -z "$(ids)" ]
+}
+
+@test "doctor examines a store of root that a user's settings name, if that user can write to it" {
+	on root 'install -d -m 1777 /srv/b'
+	set_store ann BREAKER_STORE=/srv/b
+	set_store bob BREAKER_STORE=/srv/b
+	on ann "$trip"
+	[ "$(ids)" = breaker@ann/open/pay ]
+}
