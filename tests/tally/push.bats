@@ -153,3 +153,12 @@ teardown() { collector_stop; }
 	span send "$closed"
 	grep -q "^POST http://.*:$port/v1/traces " asked
 }
+
+@test "two users who follow the guide push to separate groups" {
+	local line user
+	line=$(grep -o 'tally push --instance[^`]*' "$BATS_TEST_DIRNAME/../../docs/tally/README.md")
+	tally inc a_total
+	collector '200 {}'
+	for user in ann bob; do LOGNAME=$user sh -c "${line/URL/$at/metrics/job/a}"; done
+	[ "$(awk '$1 == "PUT" { print $2 }' asked | sort -u | wc -l)" = 2 ]
+}

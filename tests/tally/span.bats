@@ -234,3 +234,14 @@ span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[]
 	run -1 span tree 0af7651916cd43dd8448eb211c80319c
 	run -1 span tree ../x
 }
+
+@test "with the guide's ssh command, a remote span is a child of the span around ssh" {
+	local line
+	line=$(grep -o 'span run host[^`]*' "$BATS_TEST_DIRNAME/../../docs/tally/README.md")
+	# shellcheck disable=SC2016 # The stand-in expands it.
+	printf '#!/bin/sh\nexec env -u TRACEPARENT sh -c "$2"\n' >ssh
+	chmod +x ssh
+	PATH=$PWD:$PATH span run deploy -- sh -c "${line/COMMAND/span run remote -- true}"
+	tree | awk '/host/ { host = index($0, "host") } /remote/ { remote = index($0, "remote") }
+	    END { exit !(host && remote > host) }'
+}
