@@ -218,3 +218,19 @@ new_options_old_server() {
 @test "a 0.1.0 server shows the right state for runs with --ok or --max" {
 	with_release b2da2d5 new_options_old_server
 }
+
+@test "a 0.4.0 server does not take the mute of a problem for a mute of its job or host" {
+	use_release f3ce62b
+	export BREAKER_STORE=$PWD/breakers STATE_DIRECTORY=$PWD/state
+	start_server with_old
+	breaker -N pay -- true
+	breaker trip pay
+	run -1 vigil run doctor 5m -- shoal doctor
+	host_reports
+	run -1 vigil mute -s "$at" --problem breaker/open/pay --host web1 1h
+	vigil mute --problem breaker/open/pay 1h
+	run -0 vigil check --no-host --server "$at" --key-file key
+	[[ $output == *ProblemMuted* ]]
+	host_reports
+	[ "$(json '"\(.count) \(.muted_count)"' /v1/problems)" = '1 0' ]
+}

@@ -9,15 +9,14 @@ setup() {
 	raftd_setup
 	server_setup
 	doctor_setup
-	touch alerts
+	touch mail
 }
 teardown() {
 	server_teardown
 	raftd_teardown
 }
 
-# shellcheck disable=SC2016 # vigil sets the variable.
-start_server() { VIGIL_STORE=$PWD/mon serve --notify 'echo "$ALERT" >>alerts; cat >>mail' "$@"; }
+start_server() { VIGIL_STORE=$PWD/mon serve --notify 'cat >>mail' "$@"; }
 
 # reports HOST: runs the host's doctor and check.
 reports() {
@@ -27,8 +26,8 @@ reports() {
 
 # A further alert shows that the server has sent all earlier alerts.
 flush_alerts() {
-	{ word other && ended other "flush$((++flushes))" -1 1 1; } | report
-	wait_for 60 grep -q "flush$flushes" mail
+	{ word other && ended other flush -1 1 1; } | report
+	wait_for 60 grep -q flush mail
 }
 
 @test "a muted host's member causes no alert, but the loss of the quorum does" {

@@ -81,7 +81,7 @@ teardown() { chordd_teardown; }
 # nodes_are TEXT: compares the nodes that doctor's problems name.
 nodes_are() { [ "$(sent '"\(.id | split("/")[1]):\(.node // "")"')" = "$1" ]; }
 
-@test "a ring that lacks one of three nodes names that node, but a ring without a majority does not" {
+@test "a ring names the node that it lacks, unless it has lost its majority" {
 	local node url
 	start_ring 3
 	wait_for_neighbours

@@ -6,7 +6,10 @@ load lib/server
 setup() {
 	server_setup
 	export STATE_DIRECTORY=$PWD/state BREAKER_STORE=$PWD/breakers VIGIL_HOST=db1
-	for name in pay mail; do breaker -N "$name" -- true && breaker trip "$name"; done
+	for name in pay mail; do
+		breaker -N "$name" -- true
+		breaker trip "$name"
+	done
 }
 teardown() { server_teardown; }
 

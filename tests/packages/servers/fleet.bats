@@ -55,6 +55,33 @@ found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 	on 2 vigil run report 24h -- true
 }
 
+# examines N: runs the host's doctor and check as cron does.
+examines() {
+	cron_runs "$1" 'shoal doctor' || :
+	[ -z "$(cron_runs "$1" 'vigil check --server')" ]
+}
+
+@test "fleet: a muted host's member and ring node cause no alerts" {
+	local n
+	for n in 1 2 3; do examines "$n"; done
+	run -77 on 2 vigil mute -s http://10.0.0.1:8520 --host h3 1h
+	[[ $output == *'access token'*muting* ]]
+	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 1h
+	on 3 systemctl stop raftd chordd
+	for n in 1 2; do examines "$n"; done
+	on 1 curl -fsS http://127.0.0.1:8520/v1/problems >problems
+	jq -e '.count == .muted_count and any(.problems[]; .id == "chordd/too-few-nodes")' problems
+	on 3 systemctl enable --now raftd chordd
+	for n in 1 2 3; do wait_for 60 is_well "$n"; done
+	for n in 1 2 3; do examines "$n"; done
+	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 0
+	exits_with 1 on 2 vigil run flush 24h -- false
+	examines 2
+	wait_for 60 grep -q flush mails
+	run ! grep 'raftd\|chordd' mails
+	on 2 vigil run flush 24h -- true
+}
+
 all_jobs() { run_lines 1 "Get alerts for missed jobs" 'vigil ls'; }
 
 @test "fleet: shoal restore recovers events, raftd keys and unit settings from the cron backup" {
