@@ -15,7 +15,7 @@
 #include "seeded.h"
 
 #define HOSTS   3
-#define STEP    5
+#define STEP    INT64_C(5)
 #define PERIOD  (5 * MIN)
 #define SILENCE (5 * MIN)
 #define MEMBER  "raftd/member/c"
