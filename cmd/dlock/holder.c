@@ -83,6 +83,8 @@ void holder_describe(const struct dlock_job *job, const char *name,
 	json_add_bool(ret, "shared", job->shared);
 	if (job->holders > 0)
 		json_add_u64(ret, "holders", job->holders);
+	if (job->restart)
+		json_add_bool(ret, "restart", true);
 	add_holder_subshell(ret, &job->subshells);
 	add_holder_job_url(ret);
 	add_holder_command(ret, with_arguments ? job->command : name_only);
@@ -157,6 +159,7 @@ bool holder_parse_next(struct span *lines, struct holder *ret)
 		ret->shared = value != NULL && *value->p == 't';
 		if ((value = json_find(&doc, "holders")) != NULL)
 			(void)json_get_u64(value, &ret->holders, &ignored);
+		ret->restarts = json_find(&doc, "restart") != NULL;
 		ret->is_overdue = json_find(&doc, "overdue") != NULL;
 		ret->is_enclosing = holder_is_listed(ret->owner, tool_env("DLOCK_HELD"));
 	}

@@ -28,6 +28,7 @@ struct holder {
 	uint64_t token;
 	char owner[ID_HEX_LEN + 1]; /* The holder's owner id, or "" if unknown. */
 	bool shared;
+	bool restarts;    /* The process runs with --restart, so it is a standby while it waits. */
 	uint64_t holders; /* The holder's --holders option, or 0. */
 	/* The holder is listed in DLOCK_HELD, so it is a dlock that encloses this process. */
 	bool is_enclosing;

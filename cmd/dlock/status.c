@@ -230,21 +230,29 @@ static struct listed_lock *sort_locks(const struct buf *lines, size_t count)
 	return entries;
 }
 
-/* Returns the number of waiters of a lock, or -1 if it cannot be read before the deadline. */
-static int count_lock_waiters(struct lock_query *query, struct span name, int64_t deadline_ns)
+/*
+ * Returns the number of waiters of a lock, or -1 if it cannot be read before the deadline.
+ * *standbys is the number of those waiters that run with --restart.
+ */
+static int count_lock_waiters(struct lock_query *query, struct span name, int64_t deadline_ns,
+                              int *standbys)
 {
 	char text[LOCK_NAME_MAX + 1];
 	struct lock_options options = {.name = text, .owner = ""};
 	struct buf lines = {0};
 	struct lock *lock;
 	struct err ignored;
+	struct holder waiter;
 	int count;
 
+	*standbys = 0;
 	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
 	if (clock_mono_ns() >= deadline_ns || lock_check_name(options.name, &ignored) < 0 ||
 	    (lock = open_lock_at(&query->target, &options, &ignored)) == NULL)
 		return -1;
 	count = lock_waiters(lock, &lines, deadline_ns, &ignored);
+	for (struct span rest = buf_span(&lines); count > 0 && holder_parse_next(&rest, &waiter);)
+		*standbys += waiter.restarts;
 	lock_close(lock);
 	buf_done(&lines);
 	return count;
@@ -254,12 +262,15 @@ static void print_locks_json(struct lock_query *query, const struct listed_lock 
 {
 	const int64_t deadline_ns = wait_deadline_ms(COUNT_WAITERS_MS);
 
-	for (int i = 0, waiters = -1; i < count; i++) {
+	for (int i = 0, waiters = -1, standbys = 0; i < count; i++) {
 		if (locks[i].name.len > 0 &&
 		    (i == 0 ||
 		     span_compare(buf_span(&locks[i].name), buf_span(&locks[i - 1].name)) != 0))
-			waiters = count_lock_waiters(query, buf_span(&locks[i].name), deadline_ns);
+			waiters = count_lock_waiters(query, buf_span(&locks[i].name), deadline_ns,
+			                             &standbys);
 		tool_show(locks[i].line.p, locks[i].line.len - (waiters >= 0));
+		if (standbys > 0)
+			tool_printf(",\"standbys\":%d", standbys);
 		if (waiters >= 0)
 			tool_printf(",\"waiters\":%d}", waiters);
 		tool_print("\n");

@@ -178,29 +178,34 @@ static void put_breaker_metrics(const char *store, const char *rest)
 }
 
 /*
- * The listing has a line for each holder, sorted by name.  Locks with and without waiters are
+ * The listing has a line for each holder, sorted by name.  Contended and other locks are
  * limited separately, so that many uncontended locks cannot hide a lock that needs an alert.
  */
 static void put_lock_metrics(const char *store, const char *rest)
 {
 	struct gauge held = {.name = "shoal_lock_held_seconds", .help = "Age of a held lock."};
 	struct gauge waiting = {.name = "shoal_lock_waiters", .help = "Waiters of a held lock."};
+	struct gauge standing_by = {.name = "shoal_lock_standbys",
+	                            .help = "Waiters of a held lock that run with --restart."};
 	struct json_doc d, next;
 	size_t listed[2] = {0};
 	int64_t age_s = 0;
 
 	while (next_tool_output_object(&rest, &d)) {
 		const uint64_t waiters = number_member_or_zero(&d, "waiters");
+		const uint64_t standbys = number_member_or_zero(&d, "standbys");
 		const char *ahead = rest;
 
 		(void)raise_age(&age_s, raw_string_member(&d, "since"), clock_wall_ns());
 		if (next_tool_output_object(&ahead, &next) &&
 		    span_is(raw_string_member(&d, "name"), raw_string_member(&next, "name")))
 			continue;
-		if (is_users_lock(&d) && listed[waiters > 0]++ < LOCK_SERIES_MAX) {
+		if (is_users_lock(&d) && listed[waiters > standbys]++ < LOCK_SERIES_MAX) {
 			put_named_sample(&held, (double)age_s, store, "name", &d);
-			if (json_find(&d, "waiters") != NULL)
+			if (json_find(&d, "waiters") != NULL) {
 				put_named_sample(&waiting, (double)waiters, store, "name", &d);
+				put_named_sample(&standing_by, (double)standbys, store, "name", &d);
+			}
 		}
 		age_s = 0;
 	}

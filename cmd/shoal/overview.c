@@ -160,7 +160,7 @@ static void add_lock_row(struct overview_rows *r, const struct json_doc *d)
 		json_add_u64(&r->row, "holders", r->holders);
 	r->holders = 0;
 	add_holder_program(r, raw_string_member(d, "command"));
-	r->backlog = number_member_or_zero(d, "waiters");
+	r->backlog = number_member_or_zero(d, "waiters") - number_member_or_zero(d, "standbys");
 	finish_row(r, rank_row(r, name, r->backlog > 0));
 }
 
@@ -226,7 +226,7 @@ static const struct row_kind {
 } row_kinds[] = {
     {"cluster", "raftd", 0, add_cluster_rows, {NULL}},
     {"ring", "chordd", 1, add_ring_row, {"records"}},
-    {"locks", "dlock", 1, add_lock_row, {"name", "host", "pid", "since", "waiters"}},
+    {"locks", "dlock", 1, add_lock_row, {"name", "host", "pid", "since", "waiters", "standbys"}},
     {"queues", "sagarun", 1, add_queue_row, {"name", "due", "running", "failed", "paused"}},
     {"sagas",
      "sagarun",

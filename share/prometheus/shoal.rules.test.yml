@@ -452,6 +452,19 @@ tests:
     eval_time: 24h20m
     exp_samples: []
 
+- name: a standby is not a waiter, and does not hide a waiter
+  interval: 1m
+  input_series:
+  - {series: 'shoal_lock_waiters{store="h1:/l", name="service"}', values: 2x1500}
+  - {series: 'shoal_lock_standbys{store="h1:/l", name="service"}', values: 2x1500}
+  - {series: 'shoal_lock_waiters{store="h1:/l", name="db"}', values: 3x1500}
+  - {series: 'shoal_lock_standbys{store="h1:/l", name="db"}', values: 2x1500}
+  promql_expr_test:
+  - expr: count without (alertstate, severity) (ALERTS{alertstate="firing"})
+    eval_time: 24h1m
+    exp_samples:
+    - {labels: '{alertname="LockContended", store="h1:/l", name="db"}', value: 1}
+
 - name: a host on which shoal metrics no longer runs is an alert
   interval: 1m
   input_series:

@@ -197,11 +197,13 @@ groups:
     annotations:
       summary: The breaker {{ $labels.name }} in {{ $labels.store }} is open.
 
-  # A pending alert is kept too, so that a short outage does not restart the day.
+  # A pending alert is kept too, so that a short outage does not restart the day.  A standby
+  # waits on purpose.  Hosts with an older shoal have no shoal_lock_standbys.
   - alert: LockContended
     expr: |
       max by (store, name) (
-        shoal_lock_waiters unless on (instance) instance:shoal_stale) > 0
+        (shoal_lock_waiters - shoal_lock_standbys or shoal_lock_waiters)
+          unless on (instance) instance:shoal_stale) > 0
       or
       max by (store, name) (ALERTS{alertname="LockContended"})
         and on (store) store_part:shoal_unreadable{part="dlock"}

@@ -20,6 +20,8 @@ is_waiting() {
 	    'select(.state == "waits" and .pid == $pid)' >/dev/null
 }
 
+has_counts() { [ "$(dlock ls --json | jq -c '[.waiters, .standbys]')" = "$1" ]; }
+
 is_unwanted() { [ -z "$(dlock who "$1")" ]; }
 
 # bats test_tags=quick
@@ -163,4 +165,14 @@ many_runs() { printf '{"name":"%s","host":"h","pad":"%0400000d"}\n' "$1" 0; }
 		esac
 	done
 	[ "$(dlock jobs --json | jq -r .name | paste -sd '')" = 1234 ]
+}
+
+@test "ls --json counts the waiters with --restart as standbys" {
+	[[ $store != @(s3|quorum) ]] || skip "by design: this store does not list every waiter"
+	hold job
+	wait_in_line job true
+	has_counts '[1,null]'
+	dlock --restart job true 3>&- &
+	started $!
+	wait_for 60 has_counts '[2,1]'
 }

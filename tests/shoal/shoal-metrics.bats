@@ -158,6 +158,27 @@ lock_has_waiter() { [ "$(samples shoal_lock_waiters)" = 'shoal_lock_waiters{name
 	[ -z "$(samples 'shoal_lock_.*')" ]
 }
 
+lock_has_samples() {
+	[ "$(samples "shoal_lock_$1")" = "shoal_lock_$1{name=\"db\"} $2" ]
+}
+
+@test "metrics counts the standbys among the waiters of a lock" {
+	local pids=()
+	dlock --restart db sh -c 'touch held; exec sleep 60' 3>&- &
+	pids+=($!)
+	wait_for 20 test -e held
+	dlock db true 3>&- &
+	pids+=($!)
+	wait_for 20 lock_has_waiter
+	lock_has_samples standbys 0
+	dlock --restart db true 3>&- &
+	pids+=($!)
+	wait_for 20 lock_has_samples waiters 2
+	lock_has_samples standbys 1
+	kill "${pids[0]}"
+	wait "${pids[@]}"
+}
+
 @test "shoal status lists the locks in an S3 bucket, but doctor and metrics do not" {
 	mkdir bin
 	cp "$(command -v shoal)" bin

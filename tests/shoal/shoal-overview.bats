@@ -49,6 +49,18 @@ check_lock_rows() {
 	run ! grep SECRET overview
 }
 
+@test "a lock whose only waiters are standbys is not busy" {
+	start_holder --restart web
+	start_holder --restart web
+	wait_for 60 lock_has_processes web 2
+	examine
+	part_has locks '.busy == null and (.rows[0] | .waiters == 1 and .standbys == 1)'
+	start_holder web
+	wait_for 60 lock_has_processes web 3
+	examine
+	part_has locks '.busy and (.rows[0] | .waiters == 2 and .standbys == 1)'
+}
+
 @test "the overview has no sections for stores with nothing to report" {
 	start_holder dlock-doctor
 	wait_for 60 lock_has_processes dlock-doctor 1
