@@ -62,8 +62,8 @@ const struct opt dlock_options[] = {
      "with --once: run a slot again if it has failed"},
     {OPT_MIN_HOLD, "min-hold", "DURATION", NULL, "keep the lock for at least this long"},
     {OPT_MAX_HOLD, "max-hold", "DURATION", NULL, "end the command after this time"},
-    {OPT_RESTART, "restart", NULL, NULL,
-     "restart the command until it succeeds, on one machine only"},
+    {OPT_RESTART, "restart", "[WHEN]", "always",
+     "restart the command until it succeeds, or always; on one machine only"},
     {OPT_ON_LOST, "on-lost", "ACTION", "stop warn exec:", "what to do when the lock is lost"},
     {OPT_TAKEOVER_DELAY, "takeover-delay", "DURATION", NULL,
      "extra wait for the next holder if this holder dies"},
@@ -131,6 +131,14 @@ static void parse_once_option(struct dlock_job *job, const struct opts *o)
 	job->slot_ns = o->arg != NULL ? opts_duration_ns(o) : 60 * CLOCK_NS_PER_SEC;
 	if (job->slot_ns < CLOCK_NS_PER_SEC || job->slot_ns % CLOCK_NS_PER_SEC != 0)
 		opts_bad(o, "'%s' is not a whole number of seconds", o->arg);
+}
+
+static void parse_restart_option(struct dlock_job *job, const struct opts *o)
+{
+	if (o->arg != NULL && strcmp(o->arg, "always") != 0)
+		opts_bad(o, "'%s' is not valid: use --restart or --restart=always", o->arg);
+	job->restart = true;
+	job->restarts_always = o->arg != NULL;
 }
 
 static void parse_on_lost_option(struct dlock_job *job, const struct opts *o)
@@ -318,8 +326,7 @@ static bool set_job_flag(struct dlock_job *job, int id)
 	             {OPT_SHOW_COMMAND, &job->show_command},
 	             {OPT_NO_REENTER, &job->no_reenter},
 	             {OPT_NO_EXPORT, &job->no_export},
-	             {OPT_RERUN_FAILED, &job->rerun_failed},
-	             {OPT_RESTART, &job->restart}};
+	             {OPT_RERUN_FAILED, &job->rerun_failed}};
 
 	for (size_t i = 0; i < COUNT(flags); i++)
 		if (flags[i].id == id) {
@@ -420,6 +427,9 @@ int dlock_run_command_line(struct opts *o)
 		case OPT_ONCE:
 			parse_once_option(&job, o);
 			slot_word = o->arg == NULL ? opts_peek_duration(o) : NULL;
+			break;
+		case OPT_RESTART:
+			parse_restart_option(&job, o);
 			break;
 		case OPT_ON_LOST:
 			parse_on_lost_option(&job, o);

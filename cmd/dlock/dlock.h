@@ -44,6 +44,8 @@ struct dlock_job {
 	/* The runner's process or 0, and the shell and session of the step that runs dlock. */
 	pid_t runner, first_step, step_session;
 	bool shared, close_fd, verbose, restart, fair, no_reenter, no_export;
+	/* --restart=always: status 0 and a command that cannot be executed are failures too. */
+	bool restarts_always;
 	/*
 	 * The argument of --holders.  With 0 there is one holder, or any number if `shared` is set.
 	 */

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/json/json_out.h"
@@ -423,6 +424,14 @@ static void check_cgroup(struct doctor *doctor)
 	cgroup_close(&cgroup);
 }
 
+static bool is_service_listed(const struct buf *names, const char *wanted)
+{
+	for (const char *name = NULL; span_next_name(buf_span(names), &name);)
+		if (strcmp(name, wanted) == 0)
+			return true;
+	return false;
+}
+
 /*
  * A failing service does not change the exit status, because a script may start that service only
  * if this verb succeeds.
@@ -430,18 +439,35 @@ static void check_cgroup(struct doctor *doctor)
 static void check_restarted_services(struct doctor *doctor)
 {
 	const int status = doctor->status;
-	struct buf names = {0};
+	struct buf units = {0}, names = {0};
+	char id[ERR_MSG_MAX];
+	struct err e;
 
+	if (geteuid() == 0 && has_systemd() && tool_env("STATE_DIRECTORY") == NULL &&
+	    crashes_list_units(&units, &e) < 0)
+		print_dlock_finding(doctor, outcome_note("service"),
+		                    "run systemctl status 'dlock@*'",
+		                    "cannot check the units dlock@NAME: %s", e.msg);
 	crashes_list(&names);
+	out_check_memory(&units);
 	out_check_memory(&names);
+	for (const char *name = NULL; span_next_name(buf_span(&units), &name);) {
+		snprintf(id, sizeof(id), "service/%s", name);
+		print_dlock_finding(
+		    doctor, outcome_bad("service", id),
+		    "read its log with journalctl -u 'dlock@*', and restart the unit "
+		    "after the fix",
+		    "dlock@%s has failed repeatedly or cannot start", name);
+	}
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		char id[ERR_MSG_MAX];
-
+		if (is_service_listed(&units, name))
+			continue;
 		snprintf(id, sizeof(id), "service/%s", name);
 		print_dlock_finding(doctor, outcome_bad("service", id),
 		                    "read its log; for a unit, use journalctl -u 'dlock@*'",
 		                    "'%s' has failed repeatedly under --restart", name);
 	}
+	buf_done(&units);
 	buf_done(&names);
 	doctor->status = status;
 }

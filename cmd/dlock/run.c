@@ -2,7 +2,7 @@
  * run: acquires the locks, runs the command and releases the locks.
  *
  * One such sequence is called a round.  With --restart, rounds are repeated until the command
- * succeeds.
+ * succeeds, and with --restart=always until dlock is stopped.
  */
 #include "run.h"
 
@@ -56,6 +56,11 @@ static void set_round_error(struct round_result *end, const struct err *e)
 	                                         e->code == LOCK_STORE_REPLACED,
 	                             .has_error = true,
 	                             .error = *e};
+}
+
+static bool is_exec_error(const struct err *e)
+{
+	return e->code == PROC_NOT_FOUND || e->code == PROC_NOT_EXECUTABLE;
 }
 
 /* `dlock unlock job` is valid and locks "unlock", so only the missing command reveals it. */
@@ -170,7 +175,7 @@ static void run_with_locks_held(struct lock_set *set, const struct sig *sig,
                                 struct round_result *end)
 {
 	const int64_t min_hold_end_ns = clock_boot_ns() + set->job->min_hold_ns;
-	struct round_facts facts = {0};
+	struct round_facts facts = {.restarts_always = set->job->restarts_always};
 	struct round_decision decision;
 	struct job_verdict verdict;
 	bool may_have_worked;
@@ -179,7 +184,8 @@ static void run_with_locks_held(struct lock_set *set, const struct sig *sig,
 	set->began_ns = clock_wall_ns();
 	if (supervise_and_listen(set, sig, &facts, &e) < 0) {
 		set_round_error(end, &e);
-		end->may_have_worked = e.code != PROC_NOT_FOUND && e.code != PROC_NOT_EXECUTABLE;
+		end->may_have_worked = !is_exec_error(&e);
+		end->restarts |= set->job->restarts_always && is_exec_error(&e);
 		(void)lock_set_release(set, &e);
 		return;
 	}
@@ -284,7 +290,7 @@ static void run_lock_round(struct dlock_job *job, const struct store_target *tar
                            struct round_result *end)
 {
 	struct lock_set *set = tool_alloc(1, sizeof(*set));
-	struct sig sig;
+	struct sig sig = {.fd = -1};
 	struct err e;
 
 	set->slot = job->slot_ns != 0 ? current_time_slot(job) : 0;
@@ -301,7 +307,7 @@ static void run_lock_round(struct dlock_job *job, const struct store_target *tar
 		 * Unblock the signals only if another round follows.  Otherwise a late signal must
 		 * not change the exit status.
 		 */
-		if (job->restart && end->restarts && end->ran)
+		if (job->restart && end->restarts && sig.fd >= 0)
 			sig_close(&sig);
 	}
 	(void)lock_set_release(set, &e);
@@ -417,8 +423,8 @@ int run_dlock_job(struct dlock_job *job)
 		if (!job->restart || !end.restarts)
 			break;
 		failures = clock_mono_ns() - from_ns > pauses.max_ns && end.ran ? 1 : failures + 1;
-		if (!end.has_error)
-			crashes_add(&crashes, job->names.name[0]);
+		if (!end.has_error || is_exec_error(&end.error))
+			crashes_add(&crashes, job);
 		if (wait_before_restart(job, &end, failures) < 0)
 			break;
 	}

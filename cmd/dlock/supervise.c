@@ -295,6 +295,8 @@ int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct
 	const struct dlock_job *job = set->job;
 	const bool has_time_limit =
 	    lock_min_ns(lock_set_next_action_ns(set), job->max_hold_ns) != INT64_MAX;
+	/* After status 0, a restart must not add a second copy of a service that has forked. */
+	const bool must_wait = has_time_limit || job->restarts_always;
 	struct lock_supervisor supervisor = {.set = set, .sig = sig, .facts = ret};
 	int r;
 
@@ -309,8 +311,8 @@ int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct
 	    .attach_pid = job->pid,
 	    .sig = sig,
 	    .end_ns = job->max_hold_ns != INT64_MAX ? clock_boot_ns() + job->max_hold_ns : 0,
-	    .awaits_descendants = has_time_limit && !job->close_fd,
-	    .keeps_watchdog_after_signal = !has_time_limit && !job->close_fd,
+	    .awaits_descendants = must_wait && !job->close_fd,
+	    .keeps_watchdog_after_signal = !must_wait && !job->close_fd,
 	    .stops_after_failure = job->restart,
 	    .before = sync_tokens,
 	    .warn = report_command_warning,

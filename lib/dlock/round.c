@@ -54,7 +54,7 @@ struct round_decision round_decide(const struct round_facts *facts)
 		decision.status = STATUS_CTRL_C;
 	if (decision.record != ROUND_RECORD_NOTHING)
 		decision.recorded_status = choose_recorded_status(facts);
-	decision.restarts = decision.status != 0 && (!facts->is_stopped || facts->was_killed) &&
-	                    !facts->was_interrupted;
+	decision.restarts = (decision.status != 0 || facts->restarts_always) &&
+	                    (!facts->is_stopped || facts->was_killed) && !facts->was_interrupted;
 	return decision;
 }

@@ -35,6 +35,7 @@ struct round_facts {
 	bool has_early_success; /* A success was recorded before all processes had ended. */
 	bool was_interrupted;   /* A termination signal has arrived after the command had ended. */
 	bool has_ctrl_c;        /* That signal was Ctrl-C on a terminal. */
+	bool restarts_always;   /* Status 0 does not end the rounds either. */
 };
 
 /* The record of a run in the time slot of --once. */
