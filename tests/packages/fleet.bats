@@ -73,3 +73,55 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	wait_for 120 on 3 raftctl get a
 	[ "$(on 3 raftctl get a)" = 2 ]
 }
+
+# add_service NAME COMMAND [SETTING]...: starts dlock@NAME on host 1, with a drop-in.
+add_service() {
+	local dir=h1/etc/systemd/system/dlock@$1.service.d
+	mkdir -p "$dir"
+	printf '%s\n' '[Service]' "${@:3}" >"$dir/test.conf"
+	echo "COMMAND=$2" >"h1/etc/default/dlock@$1"
+	on 1 systemctl start "dlock@$1"
+}
+
+# doctor_lists NAMES: succeeds if shoal doctor reports exactly these services, each once.
+doctor_lists() {
+	[ "$(on 1 shoal doctor --json | jq -r .id | sed -n 's|^dlock/service/||p' | sort | xargs)" \
+	    = "$1" ]
+}
+
+unit_has() { [ "$(on 1 systemctl show -P "$2" "dlock@$1")" = "$3" ]; }
+
+@test "doctor reports each dlock@ service that cannot run, and no healthy or stopped service" {
+	local failing=(chmod empty nofile state typo user zero)
+	start_host 1
+	on 1 useradd -m app
+	# shellcheck disable=SC2016 # the service's own argument
+	printf '#!/bin/sh\ntrap "exit $1" TERM\n: >"/run/ready$1"\nsleep infinity &\nwait\n' |
+	    tee h1/usr/local/bin/service >h1/usr/local/bin/not-executable
+	chmod +x h1/usr/local/bin/service
+
+	add_service healthy '/usr/local/bin/service 0'
+	add_service stopped '/usr/local/bin/service 1'
+	wait_for 60 on 1 test -e /run/ready0 -a -e /run/ready1
+	add_service standby '' ExecStart= 'ExecStart=dlock --restart=always healthy sleep infinity'
+	on 1 systemctl stop dlock@stopped
+	unit_has stopped ActiveState failed
+	on 1 systemctl kill --kill-who=main dlock@healthy
+	wait_for 60 unit_has healthy NRestarts 1
+	doctor_lists ''
+
+	add_service chmod /usr/local/bin/not-executable
+	add_service typo /usr/local/bin/servcie
+	add_service zero /usr/bin/true
+	add_service empty ''
+	add_service user /usr/bin/false User=app
+	add_service state /usr/bin/false StateDirectory=state
+	on 1 systemctl start dlock@nofile || :
+	wait_for 120 doctor_lists "${failing[*]}"
+	on 1 dlock doctor -q
+	unit_has chmod ActiveState active
+
+	on 1 systemctl stop "${failing[@]/#/dlock@}"
+	on 1 systemctl reset-failed dlock@empty
+	doctor_lists ''
+}
