@@ -1,0 +1,311 @@
+#include "cron/job_lines.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/container_of.h"
+#include "base/text.h"
+#include "cron/cron_sources.h"
+#include "cron/cron_store.h"
+#include "os/access/untrusted.h"
+#include "os/clock.h"
+#include "os/file.h"
+#include "vigil.h"
+#include "vigil/cron/job_names.h"
+
+/* Limits that apply when root reads the crontab of another user. */
+#define CRON_USER_TABLE_MAX    (256u << 10) /* Size in bytes.  A larger crontab is ignored. */
+/* Total size of the commands that mention vigil, in bytes. */
+#define CRON_USER_COMMANDS_MAX (64u << 10)
+#define CRON_USER_JOBS_MAX     200
+
+struct line_scan {
+	struct table_reader reader;
+	struct call_finder finder;
+	struct job_store *store;
+	/* The store's path, as given and with links resolved. */
+	char path[PATH_MAX], real_path[PATH_MAX];
+	bool is_host_store;
+	bool keeps_unscheduled; /* True if lines without a start time, such as @reboot, count. */
+	struct buf lines;       /* An array of struct job_line. */
+	size_t lines_left;      /* How many more lines the current crontab may add. */
+	/* True if a crontab could not be read this time. */
+	bool is_incomplete;
+};
+
+/*
+ * ---- The crontab of a user other than root, which only crontab -l can read
+ *
+ * The first line of the cached copy holds the modification time of the spool directory.  crontab(1)
+ * renames each new crontab into that directory, and cron checks the same time to decide when to
+ * reload.
+ */
+
+#define COPY_NAME "crontab.copy"
+#define COPY_MARK "# copied by vigil check at version "
+#define STAMP_MAX 80
+
+static bool read_cached_crontab(int store, const char *stamp, struct buf *text)
+{
+	struct err ignored;
+
+	return untrusted_read(store, COPY_NAME, CRONTAB_SIZE_MAX + STAMP_MAX, text, &ignored) ==
+	           0 &&
+	       span_has_prefix(buf_span(text), span_str(stamp));
+}
+
+static int refresh_cached_crontab(int store, const char *stamp, struct buf *text, struct err *e)
+{
+	/* A file without our first line belongs to the user and must not be overwritten. */
+	const bool may_replace =
+	    text->len == 0 || span_has_prefix(buf_span(text), span_str(COPY_MARK));
+	struct err ignored;
+
+	buf_clear(text);
+	buf_add_str(text, stamp);
+	if (sources_read_own_crontab(text, e) < 0 && e->code != ENOENT)
+		return -1;
+	if (buf_ok(text, e) < 0)
+		return -1;
+	/*
+	 * Use mode 0600, because the crontab may contain passwords.  If the write fails, the next
+	 * check runs crontab -l again.
+	 */
+	if (may_replace)
+		(void)file_replace(&io_os, store, COPY_NAME, text->data, text->len, 0600, &ignored);
+	return 0;
+}
+
+/*
+ * Passes the user's crontab to r->on_table, or the error to r->on_error.  A cached copy in the
+ * directory `store` is used as long as cron's spool directory has not changed.
+ */
+static void cron_own_read(struct table_reader *r, int store)
+{
+	struct cron_table t = {0};
+	char stamp[STAMP_MAX];
+	struct stat st;
+	struct err e;
+
+	if (stat(CRON_SPOOL, &st) < 0)
+		return;
+	snprintf(stamp, sizeof(stamp), COPY_MARK "%jd.%09ld\n", (intmax_t)st.st_mtim.tv_sec,
+	         st.st_mtim.tv_nsec);
+	t.changed_ns = st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + st.st_mtim.tv_nsec;
+	if (!read_cached_crontab(store, stamp, &t.text) &&
+	    refresh_cached_crontab(store, stamp, &t.text, &e) < 0) {
+		r->on_error(r, "crontab", &e);
+		cron_table_done(&t);
+		return;
+	}
+	t.user = strdup_or_die(sources_own_user());
+	r->on_table(r, &t);
+}
+
+/* ---- Reading the crontab lines */
+
+static bool is_our_store(const struct line_scan *x, const struct resolved_call *p)
+{
+	struct stat ours, theirs;
+
+	if (p->kind == CRON_STORE_UNKNOWN || (geteuid() != 0 && p->user->uid != geteuid()))
+		return false;
+	if (p->kind == CRON_STORE_DEFAULT && geteuid() == 0)
+		return x->is_host_store && p->user->checker == CHECKER_ROOT;
+	if (strcmp(p->store, x->path) == 0 || strcmp(p->store, x->real_path) == 0)
+		return true;
+	/*
+	 * Only stat() our own user's paths.  Another user's path could lead to a file system that
+	 * hangs.
+	 */
+	return p->user->uid == geteuid() && stat(p->store, &theirs) == 0 &&
+	       fstat(x->store->dir, &ours) == 0 && ours.st_dev == theirs.st_dev &&
+	       ours.st_ino == theirs.st_ino;
+}
+
+/*
+ * Copies a job name, replacing invalid characters.  vigil run rejects an invalid name, so such a
+ * job never starts, and its alert uses this similar name.
+ */
+static void copy_sanitized_job_name(char ret[RECORD_NAME_MAX + 1], struct span name)
+{
+	struct err ignored;
+	size_t len = 0;
+
+	for (size_t i = 0; i < name.len && len < RECORD_NAME_MAX; i++) {
+		const char pair[] = {'a', name.p[i]};
+
+		ret[len] = name.p[i];
+		if (record_check_name("job", (struct span){pair, 2}, 2, &ignored) < 0)
+			ret[len] = '-';
+		len += len > 0 || (*ret != '-' && *ret != '.');
+	}
+	ret[len] = '\0';
+	if (len == 0)
+		memcpy(ret, "unnamed", sizeof("unnamed"));
+}
+
+static bool copy_schedule_text(char ret[SCHEDULE_TEXT_MAX + 1], struct span text)
+{
+	*ret = '\0';
+	if (text.p == NULL || text.len == 0 || text.len > SCHEDULE_TEXT_MAX)
+		return false;
+	memcpy(ret, text.p, text.len);
+	ret[text.len] = '\0';
+	return true;
+}
+
+static void parse_grace_and_fails(struct job_line *l, const struct cron_call *call)
+{
+	char text[SCHEDULE_TEXT_MAX + 1];
+	struct err ignored;
+	uint64_t n;
+
+	l->grace_ns = -1;
+	l->fails = 1;
+	if (copy_schedule_text(text, call->grace) && text_duration_ns(text, &n, &ignored) == 0 &&
+	    n <= (uint64_t)SCHEDULE_PERIOD_MAX_NS)
+		l->grace_ns = (int64_t)n;
+	if (copy_schedule_text(text, call->fails) &&
+	    text_u64(text, 1, RECORD_FAILS_MAX, &n, &ignored) == 0)
+		l->fails = (uint32_t)n;
+}
+
+/*
+ * Fills in the schedules of a line.  Returns false if the line has no time at which it should
+ * start.
+ */
+static bool parse_line_schedules(struct job_line *l, const struct resolved_call *p)
+{
+	struct schedule every = {0};
+	struct err e;
+
+	if (copy_schedule_text(l->every, p->call->every) && schedule_read(l->every, &every, &e) < 0)
+		*l->every = '\0';
+	if (schedule_read_cron(p->line->when, &l->when, l->when_text, &e) == 0)
+		return l->when.kind == SCHEDULE_FIELDS;
+	/* An impossible date such as February 31 is the usual way to disable a line. */
+	if (e.code == SCHEDULE_NO_DATE || p->call->every.len == 0)
+		return false;
+	/*
+	 * cron rejects this schedule or never reaches it, so use EVERY to decide when the job is
+	 * due.
+	 */
+	if (*l->every == '\0')
+		(void)schedule_read("24h", &every, &e);
+	l->when = every;
+	(void)copy_schedule_text(l->when_text, span_str(*l->every != '\0' ? l->every : "24h"));
+	return every.kind != SCHEDULE_REBOOT;
+}
+
+/* Arguments are left out, because any argument may be a password. */
+static void describe_job_line(struct job_line *l, const struct resolved_call *p)
+{
+	/* The copy of the user's own crontab has no path, and begins with an additional line. */
+	const bool is_copy = p->table->where == NULL;
+	char program[JOB_NAMES_LEN_MAX + 1];
+
+	if (p->call->has_no_output || p->call->command.len == 0)
+		return;
+	job_names_find_program(p->call->command, program);
+	snprintf(l->command, sizeof(l->command), "%s (%s:%zu)", *program != '\0' ? program : "?",
+	         is_copy ? "crontab" : p->table->where, p->line->number - is_copy);
+}
+
+static void collect_job_line(struct call_finder *f, const struct resolved_call *p)
+{
+	struct line_scan *x = container_of(f, struct line_scan, finder);
+	struct job_line l = {.is_conditional = p->call->is_conditional,
+	                     .is_delayed = p->call->is_delayed,
+	                     .lacks_every = p->call->every.p != NULL && p->call->every.len == 0,
+	                     .changed_ns = p->table->changed_ns};
+	struct err ignored;
+
+	if (p->call->verb != CRON_RUN || p->call->name.p == NULL || x->lines_left == 0 ||
+	    (!p->user->exists && p->table->user != NULL) || !is_our_store(x, p))
+		return;
+	x->lines_left--;
+	/*
+	 * The runs of a user whose name is not valid in records are stored under the numeric uid.
+	 */
+	if (record_check_name("user", span_str(p->user->name), RECORD_USER_MAX, &ignored) == 0)
+		memcpy(l.user, p->user->name, sizeof(l.user));
+	else
+		(void)text_put_u64(l.user, p->user->uid);
+	copy_sanitized_job_name(l.name, p->call->name);
+	parse_grace_and_fails(&l, p->call);
+	describe_job_line(&l, p);
+	if (x->keeps_unscheduled || parse_line_schedules(&l, p))
+		buf_add(&x->lines, &l, sizeof(l));
+}
+
+static void scan_table_for_jobs(struct table_reader *r, struct cron_table *t)
+{
+	struct line_scan *x = container_of(r, struct line_scan, reader);
+	const bool is_limited = geteuid() == 0 && t->user != NULL && strcmp(t->user, "root") != 0;
+
+	x->lines_left = is_limited ? CRON_USER_JOBS_MAX : JOBS_USER_MAX;
+	x->finder.bytes_max = is_limited ? CRON_USER_COMMANDS_MAX : 0;
+	if (t->ignored == NULL)
+		cron_store_resolve_calls(&x->finder, t);
+	cron_table_done(t);
+}
+
+/*
+ * Marks the scan as incomplete after a temporary error.  A permanent error is ignored, because it
+ * would prevent removed jobs in all other crontabs from ever being forgotten.
+ */
+static void mark_scan_incomplete(struct table_reader *r, const char *where, const struct err *e)
+{
+	(void)where;
+	container_of(r, struct line_scan, reader)->is_incomplete |=
+	    e->code == EIO || e->code == ENOMEM || e->code == EMFILE || e->code == ENFILE ||
+	    e->code == EAGAIN || e->code == ETIMEDOUT;
+}
+
+int job_lines_compare(const void *a, const void *b)
+{
+	const struct job_line *x = a, *y = b;
+	const int order = strcmp(x->user, y->user);
+
+	return order != 0 ? order : strcmp(x->name, y->name);
+}
+
+static void read_all_job_lines(struct line_scan *x, const char *store_path)
+{
+	char host_store[PATH_MAX];
+	char real[PATH_MAX];
+
+	x->reader = (struct table_reader){"", CRON_USER_TABLE_MAX, scan_table_for_jobs,
+	                                  mark_scan_incomplete};
+	x->finder = (struct call_finder){.root = "", .on_call = collect_job_line};
+	if (realpath(store_path, x->real_path) == NULL)
+		*x->real_path = '\0';
+	if (*store_path != '/' ||
+	    !cron_store_normalize_path(span_str("/"), span_str(store_path), x->path))
+		memcpy(x->path, x->real_path, sizeof(x->path));
+	cron_store_host_path(host_store);
+	x->is_host_store = strcmp(x->path, host_store) == 0 ||
+	                   (realpath(host_store, real) != NULL && strcmp(real, x->real_path) == 0);
+	sources_read_system_tables(&x->reader);
+	if (geteuid() == 0)
+		sources_read_dir(&x->reader, CRON_SPOOL, true);
+	else
+		cron_own_read(&x->reader, x->store->dir);
+	if (x->lines.len > 0)
+		qsort(x->lines.data, x->lines.len / sizeof(struct job_line),
+		      sizeof(struct job_line), job_lines_compare);
+}
+
+bool job_lines_read(struct buf *ret, struct job_store *s, const char *store_path,
+                    bool keeps_unscheduled)
+{
+	struct line_scan x = {.store = s, .keeps_unscheduled = keeps_unscheduled};
+
+	read_all_job_lines(&x, store_path);
+	*ret = x.lines;
+	return !x.is_incomplete && !x.lines.failed;
+}
