@@ -312,6 +312,7 @@ setup() {
 		rake bash -l -c 'TOKEN=hush rake hush'
 		dump flock -n lock -c 'dump a/hush'
 		dlock dlock --ttl 1m --store a/hush name dump
+		script dlock --once=1d --store=a/hush nightly script
 	END
 	vigil show job0 | grep -qx 'command  php'
 	[ "$(vigil show --json job0 | jq -r .command)" = php ]

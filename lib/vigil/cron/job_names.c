@@ -314,10 +314,11 @@ void job_names_find_program(struct span command, char ret[JOB_NAMES_LEN_MAX + 1]
 	i = find_program_word(&w, start);
 	/*
 	 * The argument of a wrapper's long or combined option could be mistaken for the program,
-	 * and may be a password.  The wrapper itself is used in that case.
+	 * and may be a password.  The wrapper itself is used in that case.  An argument that
+	 * follows "=" is part of the option's word, and is therefore safe.
 	 */
 	for (size_t k = start; k < i; k++)
-		if (fnmatch("-?*[!0-9]", w.word[k], 0) == 0)
+		if (fnmatch("-?*[!0-9]", w.word[k], 0) == 0 && fnmatch("--*=*", w.word[k], 0) != 0)
 			i = skip_option_words(&w, start, "");
 	name = program_base_name(w.word[i]);
 	if (shell_is_listed(span_str(name), SHELL_NAMES))
