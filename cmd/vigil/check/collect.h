@@ -100,12 +100,15 @@ void fallback_renew_lease(const char *store, int64_t now_ns);
 
 /* ---- cron_expect.c */
 
-/* Sets r->command if exactly one crontab line runs the job.  The text belongs to the collector. */
+/*
+ * Sets r->command if exactly one crontab line or timer runs the job, and r->user if its service has
+ * DynamicUser=.  The texts belong to the collector.
+ */
 void cron_add_line_to_run(struct collector *c, struct run_record *r);
 
 /*
- * Adds the records that make the job table agree with the crontabs, and returns their number.  The
- * caller commits them.  A crontab that cannot be read or parsed is not an error.
+ * Adds the records that make the job table agree with the crontabs and timers, and returns their
+ * number.  The caller commits them.  A crontab that cannot be read or parsed is not an error.
  */
 int cron_expect_jobs(struct job_store *s, const char *store_path, int64_t now_ns, struct err *e);
 

@@ -1,5 +1,5 @@
 /*
- * cron_expect: registers the jobs that crontabs contain, so that even a job that never starts
+ * cron_expect: registers the jobs of crontabs and timers, so that even a job that never starts
  * becomes late.
  *
  * Only a line that always starts its job is used.  A job that is not expected goes unwatched only
@@ -13,6 +13,7 @@
 
 #include "base/id.h"
 #include "check/collect.h"
+#include "cron/cron_service.h"
 #include "cron/job_lines.h"
 #include "os/clock.h"
 #include "os/rand.h"
@@ -30,16 +31,34 @@ struct crontab_sync {
 	int added;
 };
 
+static void unify_dynamic_user(const struct job_line *lines, size_t count, const struct jobs *jobs,
+                               struct run_record *r)
+{
+	const bool is_number = cron_service_is_dynamic_uid(r->user);
+
+	if (is_number && jobs_find(jobs, r->host, r->user, r->job) != NULL)
+		return;
+	for (size_t i = 0; i < count; i++)
+		if (*lines[i].dynamic_user != '\0' && span_is(r->job, span_str(lines[i].name)) &&
+		    (is_number || span_is(r->user, span_str(lines[i].dynamic_user)))) {
+			r->user = span_str(lines[i].user);
+			return;
+		}
+}
+
 void cron_add_line_to_run(struct collector *c, struct run_record *r)
 {
 	const struct job_line *lines, *found = NULL;
+	size_t count;
 
 	if (!c->has_cron_lines) {
 		(void)job_lines_read(&c->cron_lines, c->store, c->path, true);
 		c->has_cron_lines = true;
 	}
 	lines = (const void *)c->cron_lines.data;
-	for (size_t i = 0; i < c->cron_lines.len / sizeof(*lines); i++) {
+	count = c->cron_lines.len / sizeof(*lines);
+	unify_dynamic_user(lines, count, c->store->jobs, r);
+	for (size_t i = 0; i < count; i++) {
 		if (!span_is(r->job, span_str(lines[i].name)) ||
 		    !span_is(r->user, span_str(lines[i].user)))
 			continue;
@@ -48,7 +67,7 @@ void cron_add_line_to_run(struct collector *c, struct run_record *r)
 		found = &lines[i];
 	}
 	if (found != NULL)
-		r->command = span_str(found->command);
+		r->command = (struct span){found->command, found->plain_len};
 }
 
 /* ---- Updating the job table */
@@ -110,9 +129,11 @@ static int add_scheduled_record(struct crontab_sync *x, const struct job_line *l
 static int64_t first_due_ns(const struct job_line *l, int64_t after_ns)
 {
 	schedule_east *const east = schedule_zone(&l->when);
-	const int64_t due_ns = schedule_due_ns(&l->when, after_ns, east);
+	int64_t due_ns = schedule_due_ns(&l->when, after_ns, east);
 
-	return l->is_delayed ? schedule_next_ns(&l->when, due_ns, east) : due_ns;
+	if (l->is_delayed && due_ns != SCHEDULE_NEVER)
+		due_ns = schedule_next_ns(&l->when, due_ns, east);
+	return due_ns != SCHEDULE_NEVER ? due_ns + l->first_delay_ns : due_ns;
 }
 
 static bool job_matches_line(const struct job_entry *job, const struct job_line *l)
@@ -185,10 +206,10 @@ static int reschedule_after_edit(struct crontab_sync *x, const struct job_entry 
 		changed_ns = job->due_ns - MINUTE_NS;
 	for (size_t i = 0; i < count; i++) {
 		const int64_t next_ns =
-		    schedule_next_ns(&lines[i].when, changed_ns, clock_utc_offset_s);
+		    schedule_next_ns(&lines[i].when, changed_ns, schedule_zone(&lines[i].when));
 
 		if ((next_ns <= job->due_ns && !(count == 1 && has_shorter_period(lines, job))) ||
-		    lines[i].when.kind != SCHEDULE_FIELDS)
+		    !schedule_has_fixed_times(&lines[i].when))
 			return 0;
 		if (next_ns < first_ns) {
 			first = &lines[i];
@@ -236,10 +257,13 @@ static int sync_started_job(struct crontab_sync *x, const struct job_entry *job,
 static int sync_job_command(struct crontab_sync *x, const struct job_entry *job,
                             const struct job_line *l, struct err *e)
 {
+	/* A service can still record runs after an edit, until systemd reloads it. */
+	const bool needs_advice =
+	    l->command[l->plain_len] != '\0' && job->due_ns != 0 && x->now_ns >= job->due_ns;
 	struct buf known = {0};
 	bool is_current;
 
-	if (*l->command == '\0' || l->changed_ns < job->begin_ns)
+	if (*l->command == '\0' || (l->changed_ns < job->begin_ns && !needs_advice))
 		return 0;
 	describe_job_command(&known, x->store, job);
 	is_current = span_is(buf_span(&known), span_str(l->command));

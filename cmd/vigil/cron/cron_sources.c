@@ -256,6 +256,8 @@ void sources_done(struct cron_sources *s)
 		cron_table_done(&s->tables[i]);
 	for (size_t i = 0; i < s->timer_count; i++) {
 		free(s->timers[i].unit);
+		free(s->timers[i].service);
+		buf_done(&s->timers[i].service_text);
 		buf_done(&s->timers[i].when);
 		buf_done(&s->timers[i].command);
 	}

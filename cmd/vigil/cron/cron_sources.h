@@ -58,6 +58,14 @@ struct cron_timer {
 	bool is_calendar; /* True if `when` comes from OnCalendar=. */
 	/* The grace period that covers the timer's delay, or 0 if it starts on time. */
 	int64_t grace_minutes;
+	/* The time by which systemd may delay the first start after its schedule, in seconds. */
+	int64_t first_delay_s;
+	int64_t period_s;   /* OnUnitActiveSec= or OnUnitInactiveSec= in seconds, or 0. */
+	bool has_condition; /* True if the timer or its service has a condition. */
+	int64_t changed_ns; /* When a file of the timer or its service was last changed. */
+	char *service;      /* The name of the service, such as certbot.service. */
+	/* The service's text with expanded specifiers.  It is empty if the service is masked. */
+	struct buf service_text;
 };
 
 struct cron_sources {
@@ -67,6 +75,7 @@ struct cron_sources {
 	size_t table_count;
 	struct cron_timer *timers;
 	size_t timer_count;
+	size_t system_timer_count; /* The system's timers come before those of the user. */
 };
 
 /*
@@ -101,9 +110,11 @@ struct dir_names {
 void dir_names_read(struct dir_names *n, const char *path);
 void dir_names_done(struct dir_names *n);
 
-/*
- * Finds the enabled timers below `root`, of the system and of this user.  Defined in cron_timers.c.
- */
+/* ---- cron_timers.c */
+
+/* Finds the enabled timers of the system below `root`. */
+void sources_find_system_timers(struct cron_sources *s, const char *root);
+/* Finds the enabled timers below `root`, of the system and of this user. */
 void sources_find_timers(struct cron_sources *s, const char *root);
 
 #endif

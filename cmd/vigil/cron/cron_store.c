@@ -1,5 +1,6 @@
 #include "cron/cron_store.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -57,9 +58,18 @@ void cron_store_host_path(char ret[PATH_MAX])
 	buf_done(&path);
 }
 
+bool cron_store_is_unchecked(const char *root, const char *store)
+{
+	char table[PATH_MAX];
+	struct stat st;
+
+	return snprintf(table, sizeof(table), "%s%s/table", root, store) < (int)sizeof(table) &&
+	       lstat(table, &st) < 0 && errno == ENOENT;
+}
+
 /* ---- The environment of a line. */
 
-static void load_cron_user(struct call_finder *f, struct span name)
+void cron_store_load_user(struct call_finder *f, struct span name)
 {
 	struct cron_user *u = &f->user;
 	const struct passwd *entry = NULL;
@@ -91,27 +101,32 @@ static bool is_absolute_span(struct span path)
 	return path.len > 0 && *path.p == '/';
 }
 
-/*
- * Reads VIGIL_STORE from a settings file.  A user may have put anything at the path, so only a
- * regular file is opened.
- */
+bool cron_store_read_settings(const char *path, struct buf *text)
+{
+	struct stat st;
+	struct err e;
+	bool is_read;
+	int fd;
+
+	if (stat(path, &st) < 0 || !S_ISREG(st.st_mode))
+		return false;
+	if (st.st_size == 0)
+		return true;
+	fd = file_open(&io_os, AT_FDCWD, path, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0, &e);
+	is_read = fd >= 0 && file_read_fd(fd, path, SETTINGS_MAX, text, &e) >= 0;
+	file_close(&io_os, fd);
+	return is_read;
+}
+
 static void read_store_setting(struct cron_settings_file *file)
 {
 	struct env_file_line line = {0};
 	struct buf text = {0};
 	struct span rest;
-	struct stat st;
 	struct err e;
-	int fd = -1;
 
 	file->has_store = false;
-	if (stat(file->path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0)
-		fd = file_open(&io_os, AT_FDCWD, file->path, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0,
-		               &e);
-	if (fd < 0)
-		return;
-	(void)file_read_fd(fd, file->path, SETTINGS_MAX, &text, &e);
-	file_close(&io_os, fd);
+	(void)cron_store_read_settings(file->path, &text);
 	rest = buf_span(&text);
 	for (int got; !file->has_store && (got = env_file_next(&rest, &line, &e)) != 0;)
 		if (got > 0 && span_is(line.name, span_str(VARIABLE))) {
@@ -143,8 +158,9 @@ static bool find_store_setting(struct call_finder *f, int which, struct span dir
  * unknown if the line changes the location of the settings files, because root must not open a path
  * that a crontab names.
  */
-static struct span find_vigil_store_variable(struct call_finder *f, const struct cron_call *call)
+static struct span find_vigil_store_variable(struct call_finder *f, const struct resolved_call *p)
 {
+	const struct cron_call *call = p->call;
 	const struct span *set = shell_env_find(call->env, span_str(VARIABLE));
 	const struct span home = span_str(f->user.home);
 	const struct span named = call_env_value(call, "SHOAL_ENV");
@@ -153,7 +169,8 @@ static struct span find_vigil_store_variable(struct call_finder *f, const struct
 
 	if (set != NULL)
 		return *set;
-	if (find_store_setting(f, FILE_OF_PAM, span_str("/etc"), "/environment", &value))
+	if (p->timer == NULL &&
+	    find_store_setting(f, FILE_OF_PAM, span_str("/etc"), "/environment", &value))
 		return value;
 	if (named.p == NULL || named.len > 0 || config.p == NULL || config.len > 0)
 		return (struct span){NULL, 0};
@@ -214,16 +231,18 @@ static bool is_shared_host_store(const struct resolved_call *p)
 	       strcmp(p->store, host_store) == 0;
 }
 
-static void resolve_call_store(struct call_finder *f, struct resolved_call *p)
+void cron_store_resolve(struct call_finder *f, struct resolved_call *p)
 {
 	struct span state = call_env_value(p->call, "STATE_DIRECTORY");
+	const bool has_state = is_absolute_span(state);
 	struct span variable;
 
 	p->kind = CRON_STORE_UNKNOWN;
 	*p->store = '\0';
+	p->is_diverted = false;
 	if (p->call->is_store_unknown || use_named_store(p, p->call->store))
 		return;
-	variable = find_vigil_store_variable(f, p->call);
+	variable = find_vigil_store_variable(f, p);
 	if (variable.p != NULL && use_named_store(p, variable)) {
 		if (is_shared_host_store(p))
 			use_default_store(p);
@@ -231,9 +250,14 @@ static void resolve_call_store(struct call_finder *f, struct resolved_call *p)
 	}
 	if (variable.p == NULL || state.p == NULL)
 		return;
-	if (is_absolute_span(state))
+	/* A service with a server's URL reports there if it cannot see a checked store. */
+	if (p->timer != NULL && (p->call->store.len > 0 || variable.len > 0))
+		return;
+	if (has_state) {
 		(void)use_named_store(p, span_cut(&state, ':'));
-	else
+		p->is_diverted = p->timer != NULL && cron_store_is_unchecked(f->root, p->store);
+	}
+	if (p->is_diverted || !has_state)
 		use_default_store(p);
 }
 
@@ -244,7 +268,7 @@ static void resolve_and_report_call(const struct cron_call *call, void *arg)
 	struct resolved_call *p = arg;
 
 	p->call = call;
-	resolve_call_store(p->finder, p);
+	cron_store_resolve(p->finder, p);
 	p->finder->on_call(p->finder, p);
 }
 
@@ -266,7 +290,7 @@ void cron_store_resolve_calls(struct call_finder *f, const struct cron_table *t)
 		     (!is_in_variable || memchr(line.command.p, '$', line.command.len) == NULL)))
 			continue;
 		bytes += line.command.len;
-		load_cron_user(f, cron_table_user(t, &line));
+		cron_store_load_user(f, cron_table_user(t, &line));
 		env = c.settings;
 		if (shell_env_find(&env, span_str("HOME")) == NULL)
 			shell_env_add(&env, span_str("HOME"), span_str(f->user.home));

@@ -29,8 +29,10 @@ struct cron_user {
 
 struct resolved_call {
 	struct call_finder *finder;
+	/* A call has either a table and a line, or a timer. */
 	const struct cron_table *table;
 	const struct crontab_line *line;
+	const struct cron_timer *timer;
 	const struct cron_call *call;
 	const struct cron_user *user;
 	enum cron_store_kind kind;
@@ -39,6 +41,11 @@ struct resolved_call {
 	 * check.
 	 */
 	char store[PATH_MAX];
+	/* True if the service's StateDirectory= receives the runs in place of `store`. */
+	bool is_diverted;
+	bool has_dynamic_user;
+	/* Names the lines that the service needs to record in `store`, or is empty. */
+	struct span advice;
 };
 
 /*
@@ -68,6 +75,21 @@ struct call_finder {
  * their paths are chosen by users.
  */
 void cron_store_resolve_calls(struct call_finder *f, const struct cron_table *t);
+
+/* Returns true if the store is known to lack a table, which only a check writes. */
+bool cron_store_is_unchecked(const char *root, const char *store);
+
+/* Sets f->user. */
+void cron_store_load_user(struct call_finder *f, struct span name);
+
+/* Sets the kind and the path of the store that p->call would use. */
+void cron_store_resolve(struct call_finder *f, struct resolved_call *p);
+
+/*
+ * Appends a settings file.  A user may have put anything at the path, so only a regular file is
+ * opened.  Returns false if the file cannot be read.
+ */
+bool cron_store_read_settings(const char *path, struct buf *text);
 
 /*
  * Writes the path of the default store of root's check, in the same form as struct resolved_call

@@ -8,11 +8,13 @@
 
 #include "base/container_of.h"
 #include "base/text.h"
+#include "cron/cron_service.h"
 #include "cron/cron_sources.h"
 #include "cron/cron_store.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "schedule_zone.h"
 #include "vigil.h"
 #include "vigil/cron/job_names.h"
 
@@ -174,6 +176,28 @@ static void parse_grace_and_fails(struct job_line *l, const struct cron_call *ca
 		l->fails = (uint32_t)n;
 }
 
+/* Uses the text as the line's schedule, and returns true if it has a start in the future. */
+static bool use_timer_schedule(struct job_line *l, const char *text)
+{
+	struct err ignored;
+
+	return copy_schedule_text(l->when_text, span_str(text)) &&
+	       schedule_read(text, &l->when, &ignored) == 0 &&
+	       schedule_next_ns(&l->when, clock_wall_ns(), schedule_zone(&l->when)) !=
+	           SCHEDULE_NEVER;
+}
+
+static bool parse_timer_schedule(struct job_line *l, const struct cron_timer *timer)
+{
+	char period[32];
+
+	snprintf(period, sizeof(period), "%jds", (intmax_t)timer->period_s);
+	l->first_delay_ns = timer->first_delay_s * CLOCK_NS_PER_SEC;
+	return (timer->is_calendar && use_timer_schedule(l, timer->when.data)) ||
+	       use_timer_schedule(l, l->every) ||
+	       (timer->period_s > 0 && use_timer_schedule(l, period));
+}
+
 /*
  * Fills in the schedules of a line.  Returns false if the line has no time at which it should
  * start.
@@ -185,6 +209,8 @@ static bool parse_line_schedules(struct job_line *l, const struct resolved_call 
 
 	if (copy_schedule_text(l->every, p->call->every) && schedule_read(l->every, &every, &e) < 0)
 		*l->every = '\0';
+	if (p->timer != NULL)
+		return parse_timer_schedule(l, p->timer);
 	if (schedule_read_cron(p->line->when, &l->when, l->when_text, &e) == 0)
 		return l->when.kind == SCHEDULE_FIELDS;
 	/* An impossible date such as February 31 is the usual way to disable a line. */
@@ -204,28 +230,76 @@ static bool parse_line_schedules(struct job_line *l, const struct resolved_call 
 /* Arguments are left out, because any argument may be a password. */
 static void describe_job_line(struct job_line *l, const struct resolved_call *p)
 {
-	/* The copy of the user's own crontab has no path, and begins with an additional line. */
-	const bool is_copy = p->table->where == NULL;
-	char program[JOB_NAMES_LEN_MAX + 1];
+	const bool shows_program = !p->call->has_no_output && p->call->command.len > 0;
+	char program[JOB_NAMES_LEN_MAX + 1] = "";
+	size_t len;
 
-	if (p->call->has_no_output || p->call->command.len == 0)
+	if (!shows_program && p->advice.len == 0)
 		return;
-	job_names_find_program(p->call->command, program);
-	snprintf(l->command, sizeof(l->command), "%s (%s:%zu)", *program != '\0' ? program : "?",
-	         is_copy ? "crontab" : p->table->where, p->line->number - is_copy);
+	if (shows_program)
+		job_names_find_program(p->call->command, program);
+	if (*program == '\0')
+		memcpy(program, "?", sizeof("?"));
+	/* The copy of the user's own crontab has no path, and begins with an additional line. */
+	if (p->timer != NULL)
+		snprintf(l->command, sizeof(l->command), "%s (%s)", program, p->timer->service);
+	else if (p->table->where != NULL)
+		snprintf(l->command, sizeof(l->command), "%s (%s:%zu)", program, p->table->where,
+		         p->line->number);
+	else
+		snprintf(l->command, sizeof(l->command), "%s (crontab:%zu)", program,
+		         p->line->number - 1);
+	len = strlen(l->command);
+	l->plain_len = shows_program ? len : 0;
+	if (p->advice.len > 0)
+		snprintf(l->command + len, sizeof(l->command) - len, "; %.*s", (int)p->advice.len,
+		         p->advice.p);
+}
+
+/*
+ * Chooses the user for all runs of a job with DynamicUser=, whose uid has a name only while the
+ * service runs.  A job that is already recorded under a number keeps that number.  Services with
+ * the same job name share a job, because a number does not show which of them has run.
+ */
+static void choose_dynamic_user(const struct line_scan *x, struct job_line *l, const char *name)
+{
+	const struct job_line *lines = (const void *)x->lines.data;
+	const char *user = name;
+	int64_t newest_ns = 0;
+	struct err ignored;
+
+	if (record_check_name("user", span_str(name), RECORD_USER_MAX, &ignored) < 0)
+		user = "dynamic";
+	for (size_t i = 0; i < x->lines.len / sizeof(*lines); i++)
+		if (*lines[i].dynamic_user != '\0' && strcmp(lines[i].name, l->name) == 0)
+			user = lines[i].user;
+	for (size_t i = 0; i < jobs_count(x->store->jobs); i++) {
+		const struct job_entry *job = jobs_at(x->store->jobs, i);
+
+		if (job->begin_ns > newest_ns && strcmp(job->name, l->name) == 0 &&
+		    strcmp(job->host->name, own_host_name()) == 0 &&
+		    cron_service_is_dynamic_uid(span_str(job->user))) {
+			user = job->user;
+			newest_ns = job->begin_ns;
+		}
+	}
+	snprintf(l->user, sizeof(l->user), "%s", user);
+	snprintf(l->dynamic_user, sizeof(l->dynamic_user), "%s", name);
 }
 
 static void collect_job_line(struct call_finder *f, const struct resolved_call *p)
 {
 	struct line_scan *x = container_of(f, struct line_scan, finder);
+	const bool is_cron = p->timer == NULL;
 	struct job_line l = {.is_conditional = p->call->is_conditional,
 	                     .is_delayed = p->call->is_delayed,
-	                     .lacks_every = p->call->every.p != NULL && p->call->every.len == 0,
-	                     .changed_ns = p->table->changed_ns};
+	                     .lacks_every =
+	                         is_cron && p->call->every.p != NULL && p->call->every.len == 0,
+	                     .changed_ns = is_cron ? p->table->changed_ns : p->timer->changed_ns};
 	struct err ignored;
 
 	if (p->call->verb != CRON_RUN || p->call->name.p == NULL || x->lines_left == 0 ||
-	    (!p->user->exists && p->table->user != NULL) || !is_our_store(x, p))
+	    (is_cron && !p->user->exists && p->table->user != NULL) || !is_our_store(x, p))
 		return;
 	x->lines_left--;
 	/*
@@ -236,6 +310,8 @@ static void collect_job_line(struct call_finder *f, const struct resolved_call *
 	else
 		(void)text_put_u64(l.user, p->user->uid);
 	copy_sanitized_job_name(l.name, p->call->name);
+	if (p->has_dynamic_user)
+		choose_dynamic_user(x, &l, p->user->name);
 	parse_grace_and_fails(&l, p->call);
 	describe_job_line(&l, p);
 	if (x->keeps_unscheduled || parse_line_schedules(&l, p))
@@ -252,6 +328,17 @@ static void scan_table_for_jobs(struct table_reader *r, struct cron_table *t)
 	if (t->ignored == NULL)
 		cron_store_resolve_calls(&x->finder, t);
 	cron_table_done(t);
+}
+
+static void scan_timers_for_jobs(struct line_scan *x)
+{
+	struct cron_sources sources = {0};
+
+	sources_find_system_timers(&sources, "");
+	x->lines_left = JOBS_USER_MAX;
+	for (size_t i = 0; i < sources.timer_count; i++)
+		cron_service_resolve_calls(&x->finder, &sources.timers[i]);
+	sources_done(&sources);
 }
 
 /*
@@ -295,6 +382,7 @@ static void read_all_job_lines(struct line_scan *x, const char *store_path)
 		sources_read_dir(&x->reader, CRON_SPOOL, true);
 	else
 		cron_own_read(&x->reader, x->store->dir);
+	scan_timers_for_jobs(x);
 	if (x->lines.len > 0)
 		qsort(x->lines.data, x->lines.len / sizeof(struct job_line),
 		      sizeof(struct job_line), job_lines_compare);

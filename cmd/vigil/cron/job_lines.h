@@ -1,11 +1,11 @@
-/* job_lines: finds the crontab lines whose runs belong in a store, for vigil check. */
+/* job_lines: finds the crontab lines and timers whose runs belong in a store, for vigil check. */
 #ifndef SHOAL_CMD_VIGIL_JOB_LINES_H
 #define SHOAL_CMD_VIGIL_JOB_LINES_H
 
 #include "vigil/schedule/schedule.h"
 #include "vigil/store/job_store.h"
 
-/* A crontab line that calls vigil run. */
+/* A crontab line, or an ExecStart= line of a timer's service, that calls vigil run. */
 struct job_line {
 	char user[RECORD_USER_MAX + 1];
 	char name[RECORD_NAME_MAX + 1];
@@ -16,8 +16,13 @@ struct job_line {
 	int64_t grace_ns; /* The grace period, or -1 for the default. */
 	uint32_t fails;
 	bool is_conditional, is_delayed, lacks_every;
-	int64_t changed_ns;                   /* When the line's crontab was last changed. */
-	char command[RECORD_COMMAND_MAX + 1]; /* "PROGRAM (CRONTAB:LINE)", or "". */
+	int64_t changed_ns;     /* When the line's crontab was last changed. */
+	int64_t first_delay_ns; /* How long systemd may delay the first start. */
+	/* "PROGRAM (CRONTAB:LINE)", "PROGRAM (SERVICE)" or "".  Advice may follow. */
+	char command[RECORD_COMMAND_MAX + 1];
+	size_t plain_len; /* The length of `command` without the advice. */
+	/* The name that the user has while a service with DynamicUser= runs, or "". */
+	char dynamic_user[RECORD_USER_MAX + 1];
 };
 
 /*

@@ -6,19 +6,24 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "base/container_of.h"
 #include "base/json/json_out.h"
 #include "client/direct.h"
+#include "cron/cron_service.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "run/job_output.h"
 #include "schedule_zone.h"
 #include "tool/ci.h"
+#include "tool/service_dir.h"
 #include "tool/trace/new_span.h"
 #include "tool/trace/trace_keep.h"
 #include "tool/trace/trace_tree.h"
@@ -203,9 +208,48 @@ static void warn_if_job_of_other_user(int run_dir, struct span name)
 	job_store_close(&s);
 }
 
+/* Cron inherits JOURNAL_STREAM from its own service, but mails the stderr of its jobs. */
+static bool is_stderr_journal(void)
+{
+	const char *stream = getenv("JOURNAL_STREAM");
+	char own[48];
+	struct stat st;
+
+	if (stream == NULL || fstat(STDERR_FILENO, &st) < 0)
+		return false;
+	snprintf(own, sizeof(own), "%ju:%ju", (uintmax_t)st.st_dev, (uintmax_t)st.st_ino);
+	return strcmp(stream, own) == 0;
+}
+
+/* Warns if no check will see the run of a service.  `error` is NULL if the run has a file. */
+static void warn_in_journal(const char *given, const struct err *error)
+{
+	const char *store = given != NULL ? given : tool_env("VIGIL_STORE");
+	struct buf state = {0}, advice = {0};
+	const bool has_state = store == NULL && service_dir_get(&state) && !state.failed;
+	const bool is_diverted = has_state && cron_store_is_unchecked("", state.data);
+	char host_store[PATH_MAX];
+	struct statvfs fs;
+
+	if (error != NULL || is_diverted) {
+		cron_store_host_path(host_store);
+		if (store == NULL)
+			store = host_store;
+		cron_service_put_advice(&advice, store, is_diverted,
+		                        statvfs(store, &fs) == 0 && (fs.f_flag & ST_RDONLY) != 0);
+		tool_warn("the run is not %s: %s%s%.*s", error != NULL ? "recorded" : "monitored",
+		          error != NULL ? error->msg : "no 'vigil check' reads the StateDirectory=",
+		          advice.len > 0 ? "; " : "", (int)advice.len,
+		          advice.len > 0 ? advice.data : "");
+	}
+	buf_done(&state);
+	buf_done(&advice);
+}
+
 static void create_wrapper_run_file(struct wrapper *w)
 {
 	struct err e = {0};
+	bool has_file;
 	int dir;
 
 	w->file.fd = -1;
@@ -216,9 +260,10 @@ static void create_wrapper_run_file(struct wrapper *w)
 	dir = store_open_run_dir(w->args.store, &e);
 	if (dir >= 0 && tool_is_terminal(STDERR_FILENO))
 		warn_if_job_of_other_user(dir, w->args.name);
-	if (dir >= 0 && run_file_create(&w->file, dir, &e) == 0)
-		return;
-	if ((dir < 0 && e.code == EINVAL) || ci_has_log())
+	has_file = dir >= 0 && run_file_create(&w->file, dir, &e) == 0;
+	if (is_stderr_journal())
+		warn_in_journal(w->args.store, has_file ? NULL : &e);
+	else if (!has_file && ((dir < 0 && e.code == EINVAL) || ci_has_log()))
 		tool_warn("the run is not recorded: %s", e.msg);
 }
 
@@ -304,8 +349,9 @@ static int write_run_begin(void *arg, struct err *e)
 	w->mono_ns = clock_mono_ns();
 	if (w->is_direct)
 		direct_run_begin(&w->direct, &w->record);
-	else if (w->file.fd >= 0)
-		(void)run_file_begin(&w->file, &w->record, e);
+	else if (w->file.fd >= 0 && run_file_begin(&w->file, &w->record, e) < 0 &&
+	         is_stderr_journal())
+		warn_in_journal(w->args.store, e);
 	return 0;
 }
 

@@ -1,9 +1,11 @@
 #include "vigil/cron/unit_file.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/count.h"
+#include "vigil/cron/shell_words.h"
 
 #define BLANKS      " \t\r"
 #define SECONDS_MAX (3660.0 * 86400)
@@ -36,7 +38,15 @@ static void put_unit_value(struct buf *ret, struct span value, struct span *text
 	buf_add(ret, value.p, value.len);
 }
 
-void unit_file_get(struct buf *ret, struct span text, const char *section, const char *key)
+static bool matches_unit_key(struct span name, const char *key)
+{
+	const struct span stem = {key, strcspn(key, "*")};
+
+	return key[stem.len] == '*' ? span_has_prefix(name, stem) : span_is(name, stem);
+}
+
+static void put_unit_values(struct buf *ret, struct span text, const char *section, const char *key,
+                            const char *separator)
 {
 	const size_t from = ret->len;
 	bool inside = false;
@@ -50,7 +60,7 @@ void unit_file_get(struct buf *ret, struct span text, const char *section, const
 			inside =
 			    span_is((struct span){line.p + 1, line.len - 2}, span_str(section));
 		if (!inside || name.len == line.len ||
-		    !span_is(trim_unit_blanks(name), span_str(key)))
+		    !matches_unit_key(trim_unit_blanks(name), key))
 			continue;
 		value = trim_unit_blanks(value);
 		if (value.len == 0) {
@@ -58,9 +68,110 @@ void unit_file_get(struct buf *ret, struct span text, const char *section, const
 			continue;
 		}
 		if (ret->len > from)
-			buf_add_str(ret, "; ");
+			buf_add_str(ret, separator);
 		put_unit_value(ret, value, &text);
 	}
+}
+
+void unit_file_get(struct buf *ret, struct span text, const char *section, const char *key)
+{
+	put_unit_values(ret, text, section, key, "; ");
+}
+
+void unit_file_get_lines(struct buf *ret, struct span text, const char *section, const char *key)
+{
+	put_unit_values(ret, text, section, key, "\n");
+}
+
+void unit_file_get_last(char *ret, size_t size, struct span text, const char *section,
+                        const char *key)
+{
+	struct buf values = {0};
+	struct span line;
+
+	*ret = '\0';
+	unit_file_get_lines(&values, text, section, key);
+	for (struct span rest = buf_span(&values); span_next_line(&rest, &line);)
+		snprintf(ret, size, "%.*s", (int)line.len, line.p);
+	buf_done(&values);
+}
+
+struct span unit_file_next_word(struct span *rest)
+{
+	char quote = '\0';
+	size_t len = 0;
+
+	while (rest->len > 0 && strchr(BLANKS "\n", *rest->p) != NULL)
+		span_take(rest, 1);
+	for (; len < rest->len; len++) {
+		const char c = rest->p[len];
+
+		if (quote == '\0' && strchr(BLANKS "\n", c) != NULL)
+			break;
+		if (c == '\\' && len + 1 < rest->len)
+			len++;
+		else if (c == quote)
+			quote = '\0';
+		else if (quote == '\0' && (c == '"' || c == '\''))
+			quote = c;
+	}
+	return span_take(rest, len);
+}
+
+void unit_file_put_expanded(struct buf *b, struct span text, const char *unit)
+{
+	const char *type = strrchr(unit, '.');
+	const struct span stem = {unit, type != NULL ? (size_t)(type - unit) : strlen(unit)};
+	struct span instance = stem;
+	const struct span prefix = span_cut(&instance, '@');
+	/* The escapes of the form \x2d are not decoded, so %I then stays unknown. */
+	const char *known = strchr(unit, '\\') != NULL ? "%nNpi" : "%nNpiI";
+	const struct span values[] = {span_str("%"), span_str(unit), stem,
+	                              prefix,        instance,       instance};
+
+	for (size_t i = 0; i < text.len; i++) {
+		const char *letter = text.p[i] == '%' && i + 1 < text.len
+		                         ? memchr(known, text.p[i + 1], strlen(known))
+		                         : NULL;
+		const struct span value =
+		    letter != NULL ? values[letter - known] : (struct span){text.p + i, 1};
+
+		i += letter != NULL;
+		for (size_t k = 0; k < value.len; k++)
+			if (letter != NULL && *letter == 'I' && value.p[k] == '-')
+				buf_add_char(b, '/');
+			else
+				buf_add_char(b, value.p[k]);
+	}
+}
+
+/* Escapes the characters of an unquoted word that are special only to a shell, as in *:0/15. */
+static void put_command_word(struct buf *b, struct span word)
+{
+	const bool is_plain = !shell_has_any(word, " ' \" \\ ") && !shell_is_listed(word, " ; ");
+
+	for (size_t i = 0; i < word.len; i++) {
+		if (is_plain && strchr("*?~#&|;<>()`", word.p[i]) != NULL)
+			buf_add_char(b, '\\');
+		buf_add_char(b, word.p[i]);
+	}
+	buf_add_char(b, ' ');
+}
+
+struct span unit_file_put_command(struct buf *b, struct span line)
+{
+	struct span prefixes = {line.p, 0};
+
+	while (prefixes.len < line.len && strchr("-@:+!", line.p[prefixes.len]) != NULL)
+		prefixes.len++;
+	span_take(&line, prefixes.len);
+	put_command_word(b, unit_file_next_word(&line));
+	/* With '@', the second word is the program's argv[0]. */
+	if (shell_has_any(prefixes, " @ "))
+		(void)unit_file_next_word(&line);
+	while (line.len > 0)
+		put_command_word(b, unit_file_next_word(&line));
+	return prefixes;
 }
 
 /* Returns the length of a time unit in seconds, or 0 if the name is unknown. */
@@ -110,17 +221,8 @@ static bool parse_time_span(const char *p, int64_t *ret_s)
 
 bool unit_file_get_seconds(struct span text, const char *section, const char *key, int64_t *ret_s)
 {
-	struct buf values = {0};
-	bool is_valid = false;
+	char value[256];
 
-	unit_file_get(&values, text, section, key);
-	buf_add_char(&values, '\0');
-	if (!values.failed) {
-		const char *separator = strrchr(values.data, ';');
-		const char *last = separator != NULL ? separator + 1 : values.data;
-
-		is_valid = parse_time_span(last + strspn(last, BLANKS), ret_s);
-	}
-	buf_done(&values);
-	return is_valid;
+	unit_file_get_last(value, sizeof(value), text, section, key);
+	return parse_time_span(value, ret_s);
 }

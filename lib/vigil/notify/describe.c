@@ -4,6 +4,7 @@
 #include "os/clock.h"
 #include "vigil/cron/job_names.h"
 #include "vigil/cron/shell_words.h"
+#include "vigil/cron/unit_file.h"
 #include "vigil/run/output_text.h"
 
 static int put_alert_output(const struct run_record *r, void *arg, struct err *e)
@@ -16,15 +17,21 @@ static int put_alert_output(const struct run_record *r, void *arg, struct err *e
 	return 1;
 }
 
-/* Older hosts record the arguments too, so any text but "PROGRAM (CRONTAB:LINE)" is reduced. */
+/*
+ * Older hosts record the arguments too, so any text but "PROGRAM (PLACE)" is reduced.  Advice about
+ * a unit may follow.
+ */
 static int put_recorded_command(const struct run_record *r, void *b, struct err *e)
 {
 	char program[JOB_NAMES_LEN_MAX + 1];
 	struct span place = r->command;
+	const char *advice = shell_find_text(place, "); " UNIT_FILE_ADVICE);
 
 	(void)e;
 	if (r->command.len == 0)
 		return r->kind == RECORD_ENDED && r->end != RUN_LOST;
+	if (advice != NULL)
+		place.len = (size_t)(advice - place.p);
 	(void)span_cut(&place, ' ');
 	job_names_find_program(r->command, program);
 	if (place.len == 0 || (*place.p == '(' && shell_find_text(place, " ") == NULL))

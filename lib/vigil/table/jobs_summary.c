@@ -109,8 +109,8 @@ static void put_late_summary(struct buf *b, const struct job_entry *job, zone_fn
 	                 job->ok_ns, east_s);
 	if (job->line == LINE_REMOVED)
 		buf_printf(b,
-		           "; its crontab line was removed or renamed; if that is intended, run "
-		           "'vigil forget %s'",
+		           "; its timer or crontab line was removed or renamed; if that is "
+		           "intended, run 'vigil forget %s'",
 		           job->name);
 }
 

@@ -66,11 +66,43 @@ static void time_spans_have_the_units_of_systemd(void **state)
 		assert_int_equal(delay_seconds(invalid[i]), -1);
 }
 
+static void a_star_matches_all_keys_with_the_prefix(void **state)
+{
+	(void)state;
+	expect_setting("[Unit]\nConditionA=1\nAfter=2\nConditionB=3", "Unit", "Condition*", "1; 3");
+	expect_setting("[Unit]\nConditionA=1\nConditionB=", "Unit", "Condition*", "");
+}
+
+static void expect_command(const char *line, const char *unit, const char *want)
+{
+	struct buf expanded = {0}, b = {0};
+
+	unit_file_put_expanded(&expanded, span_str(line), unit);
+	(void)unit_file_put_command(&b, buf_span(&expanded));
+	b.data[b.len - 1] = '\0';
+	assert_string_equal(b.data, want);
+	buf_done(&expanded);
+	buf_done(&b);
+}
+
+static void exec_lines_become_shell_commands(void **state)
+{
+	(void)state;
+	expect_command("a %i %I %n %N %p %%i %H %", "b@c-d.service",
+	               "a c-d c/d b@c-d.service b@c-d b %i %H %");
+	expect_command("a x%i %p", "b.service", "a x b");
+	expect_command("a %I", "b@c\\x2dd.service", "a %I");
+	expect_command("-@/bin/a zero  one", "b.service", "/bin/a one");
+	expect_command("+a *:0/15 'b *' >c ; d", "b.service", "a \\*:0/15 'b *' \\>c ; d");
+}
+
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(settings_are_parsed_as_in_systemd),
 	    cmocka_unit_test(time_spans_have_the_units_of_systemd),
+	    cmocka_unit_test(a_star_matches_all_keys_with_the_prefix),
+	    cmocka_unit_test(exec_lines_become_shell_commands),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

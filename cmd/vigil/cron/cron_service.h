@@ -1,0 +1,16 @@
+/* cron_service: finds the calls of vigil in the service of a systemd timer, and their stores. */
+#ifndef SHOAL_CMD_VIGIL_CRON_SERVICE_H
+#define SHOAL_CMD_VIGIL_CRON_SERVICE_H
+
+#include "cron/cron_store.h"
+
+/* Calls f->on_call for each call of vigil in the ExecStart= lines of a system timer's service. */
+void cron_service_resolve_calls(struct call_finder *f, const struct cron_timer *timer);
+
+/* Appends the advice that names the lines with which a service can record its runs in a store. */
+void cron_service_put_advice(struct buf *b, const char *store, bool is_diverted, bool is_read_only);
+
+/* Returns true if the text is a number that systemd assigns to services with DynamicUser=. */
+bool cron_service_is_dynamic_uid(struct span text);
+
+#endif
