@@ -299,7 +299,7 @@ check-compat: deps	## the bats tests of past releases against these programs; RE
 
 check-packages:	## as root: build, install and upgrade the Debian packages
 	@[ "$$(id -u)" -eq 0 ] || { echo 'make: the package tests need root' >&2; exit 77; }
-	@$(MAKE) --no-print-directory soak TEST='^packages/(deb|fleet|upgrade)'
+	@$(MAKE) --no-print-directory soak TEST='^packages/(deb|fleet|timers|upgrade)'
 
 fuzz_variant := FUZZ=1 CC=clang SAN=address,undefined
 soak: deps	## planted bugs, long tests and fuzzing for MINUTES (60); TEST=PATTERN in full
