@@ -81,7 +81,7 @@ checks() {
 }
 
 @test "check does not expect a job that may not start, or that reports elsewhere" {
-	job expected
+	job expected EnvironmentFile=/etc/missing
 	job condition '[Unit]' ConditionACPower=true
 	job timer
 	timer timer OnCalendar=10:02 '[Unit]' ConditionPathExists=/x
@@ -99,6 +99,9 @@ checks() {
 	[ -z "$(check_at 10:00)" ]
 	[ "$(known)" = root:expected ]
 	[[ $(as root vigil crontab 2>&1) != *'to record its runs'* ]]
+	unit service.d/store.conf '[Service]' Environment=VIGIL_STORE=/var/lib/other
+	[ -z "$(check_at 10:01)" ]
+	[ -z "$(known)" ]
 }
 
 @test "the alert and vigil crontab name the lines that a service needs to record its runs" {

@@ -87,18 +87,20 @@ static void read_service_user(struct service_scan *s)
 		snprintf(s->user, sizeof(s->user), "%s", entry->pw_name);
 }
 
-/* Returns false if the content of the file is unknown. */
+/*
+ * Returns false if the content of the file is unknown.  A service whose required file is missing
+ * cannot start, so its job must still be expected.
+ */
 static bool append_environment_file(struct service_scan *s, struct span name)
 {
-	const bool is_optional = *name.p == '-';
 	char path[PATH_MAX];
 
-	span_take(&name, is_optional);
+	span_take(&name, *name.p == '-');
 	snprintf(path, sizeof(path), "%s%.*s", s->resolved.finder->root, (int)name.len, name.p);
 	buf_add_char(&s->env_files, '\n');
 	return !shell_has_any(name, " % * ? [ ") &&
 	       (cron_store_read_settings(path, &s->env_files) ||
-	        (is_optional && access(path, F_OK) < 0 && errno == ENOENT));
+	        (access(path, F_OK) < 0 && errno == ENOENT));
 }
 
 static void read_environment_files(struct service_scan *s)

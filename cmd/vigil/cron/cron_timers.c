@@ -118,6 +118,7 @@ static void read_unit_text(struct cron_timer *t, const struct unit_dirs *d, cons
 		    *template != '\0')
 			(void)append_unit_file(t, AT_FDCWD,
 			                       unit_path(path, d->dir[i], template, ""), text);
+	append_drop_ins(t, d, has_unit_suffix(unit, ".timer") ? "timer" : "service", text);
 	append_drop_ins(t, d, template, text);
 	append_drop_ins(t, d, unit, text);
 	unit_file_get(&conditions, buf_span(text), "Unit", "Condition*");
