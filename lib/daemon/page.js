@@ -194,6 +194,7 @@ async function get(path) {
 }
 
 async function turn(look) {
+	const tabToken = sessionStorage.getItem(TOKEN_KEY);
 	try {
 		if (!document.hidden) {
 			$("forget").hidden = !readToken();
@@ -204,6 +205,12 @@ async function turn(look) {
 			document.body.className = "";
 		}
 	} catch (why) {
+		/* A refused token in this tab must not hide the remembered token. */
+		if (why === "token" && tabToken && localStorage.getItem(TOKEN_KEY) &&
+			tabToken === sessionStorage.getItem(TOKEN_KEY)) {
+			sessionStorage.removeItem(TOKEN_KEY);
+			return turn(look);
+		}
 		document.body.className = "old";
 		if (why === "token") {
 			$("ask").hidden = false;
