@@ -7,7 +7,9 @@
 
 /*
  * The commands change nothing, so that pasting them is safe even on the wrong host.  A '%' stands
- * for the name in the problem's id, and may occur only in the last word of a command.
+ * for the name in the problem's id, and may occur only in the last word of a command.  A title
+ * that ends in ": " is followed by the tool's description of the problem.  Without advice in the
+ * table, the tool's own advice is used.
  */
 static const struct problem_help {
 	const char *pattern, *title, *command, *advice;
@@ -31,15 +33,69 @@ static const struct problem_help {
      "Run the consumer, or remove it with 'evlog cursor rm NAME' if it is no longer needed."},
     {"evlog/parked/*", "Consumer % has parked events", "evlog read $parked-%",
      "Fix the errors, then run the consumer with --parked, or rebuild the projection."},
+    {"evlog/damaged", "Event store: ", NULL,
+     "Stop its writers, copy the store, and follow evlog-recovery(7)."},
     {"breaker/open/*", "Breaker % is open", "breaker status %",
      "Fix the service that it guards. 'breaker reset NAME' then closes the breaker at once."},
     {"raftd/no-leader", "The cluster has no leader", "raftctl doctor", "Start stopped members."},
     {"raftd/member/*", "Cluster member % is unhealthy", "raftctl doctor", NULL},
     {"chordd/node/*", "Ring node % is unhealthy", "chordctl check",
-     "Start the node if it has stopped. This command shows the details."},
-    {"*/unavailable", "The % store is unavailable", NULL, NULL},
-    {"*/denied", "Access to the % store is denied", NULL, NULL},
-    {"*", NULL, NULL, NULL},
+     "Start the node, or check its network. If it was removed for good, run 'chordctl check "
+     "--forget'."},
+    {"chordd/inconsistent*", "Ring: ", "chordctl check",
+     "The ring repairs itself after a node joins or leaves. If this lasts, check the network "
+     "between the nodes."},
+    {"chordd/same-id*", "Ring: ", "chordctl check",
+     "Stop one of these nodes, and let it join again with an empty data directory."},
+    {"chordd/lost*", "The ring has lost records", "chordctl check",
+     "Restore them with 'chordctl import --lost FILE', or accept the loss with 'chordctl check "
+     "--forget'."},
+    {"chordd/too-few-nodes", "The ring has too few nodes", "chordctl check",
+     "Start the stopped nodes, or add nodes."},
+    {"chordd/disk*", "Ring: ", "chordctl check", "Free space on that node's disk."},
+    {"dlock/service/*", "Service % keeps failing", NULL, NULL},
+    {"dcache/server/*", "Cache server % is unavailable", NULL,
+     "Start the server, or remove it from DCACHE_STORE."},
+    {"vigil/job/*", "Monitoring: ", "vigil ls",
+     "Read the job's output with 'vigil show NAME', fix the cause, and run it again."},
+    {"vigil/check", "No check runs, so no alerts are sent", NULL,
+     "Run 'vigil check' every minute, from cron or a timer."},
+    {"vigil/server", "Monitoring: ", NULL,
+     "Check that the server is running, and that this host has its URL and key."},
+    {"vigil*/receiver/*", "Receiver % does not accept alerts", NULL,
+     "Fix the receiver or its address, and test it with 'vigil notify --test'."},
+    {"postgresql/fsync", NULL, NULL,
+     "Turn on fsync and full_page_writes, or a power failure can destroy the database."},
+    {"postgresql/async-standby", NULL, NULL,
+     "Set synchronous_standby_names, or a failover can lose events and locks; see "
+     "shoal-postgresql(7)."},
+    {"postgresql/no-standby", NULL, NULL,
+     "All writes wait. Start the standby, or correct synchronous_standby_names."},
+    {"postgresql/public-execute", NULL, NULL,
+     "As the owner, run the 'revoke execute' statement that shoal doctor prints."},
+    {"postgresql/blocked", NULL, NULL,
+     "Commit or roll back the transaction; see pg_stat_activity and pg_prepared_xacts."},
+    {"postgresql/shared-log", "Events and sagas share one log", NULL,
+     "Let all jobs finish, and then set SAGARUN_STORE; see docs/evlog/moving.md."},
+    {"postgresql/fleet-locks", "This host ignores the locks in raftd", NULL,
+     "Set DLOCK_STORE to the same store on all hosts."},
+    {"postgresql/unused-store", "SHOAL_STORE hides a local store", NULL,
+     "Move its data if you need it, and then rename its directory; see docs/evlog/moving.md."},
+    {"*/disk-space", "The disk of the % store is almost full", NULL,
+     "Delete or move files, or enlarge the disk."},
+    {"*/disk-inodes", "The disk of the % store has few inodes left", NULL,
+     "Delete small files that are no longer needed."},
+    {"*/unavailable", "The % store is unavailable", NULL,
+     "Check that the store exists, and that its server is running and can be reached."},
+    {"*/denied", "Access to the % store is denied", NULL,
+     "Check the store's permissions, and this user's key, token or password."},
+    {"*/config", "Wrong settings for %: ", NULL,
+     "Correct the store's path or URL, or the setting that the error names."},
+    {"*/more", "There are more problems in %", NULL,
+     "Fix the listed problems first, or list all of them with 'shoal doctor'."},
+    {"raftd/*", "Cluster: ", "raftctl doctor", NULL},
+    {"dlock/*", "Lock store: ", NULL, NULL},
+    {"*", "Problem in %: ", NULL, NULL},
 };
 
 static const char *insert_name(const char *text, struct span name)
@@ -81,16 +137,22 @@ void overview_put_problem(struct buf *b, const struct part_view *l, const struct
 	const struct problem_help *h = problem_helps;
 	struct span name = buf_span(&p->raw_id),
 		    title = buf_span(p->title.len ? &p->title : &p->text);
-	const struct span advice =
-	    p->advice.len ? buf_span(&p->advice) : span_str("This command shows the details.");
+	const struct span advice = p->advice.len
+	                               ? buf_span(&p->advice)
+	                               : span_str("Fix the cause that the error names, and run "
+	                                          "'shoal doctor' to confirm the fix.");
 
 	while (fnmatch(h->pattern, id, 0) != 0)
 		h++;
 	/* The members of a consumer group share their parked events. */
 	if (span_is(span_cut(&name, '/'), span_str("parked")))
 		name = span_cut(&name, '@');
-	if (h->title != NULL)
-		title = span_str(insert_name(h->title, name.len ? name : span_str(l->part->name)));
+	if (h->title != NULL) {
+		const char *text = insert_name(h->title, name.len ? name : span_str(l->part->name));
+		const int len = fnmatch("*: ", h->title, 0) == 0 ? (int)title.len : 0;
+
+		title = span_str(format_permanent("%s%.*s", text, len, title.p));
+	}
 	buf_add_char(b, '{');
 	json_add_str(b, "id", part_problem_id(l, p));
 	overview_add_text(b, "title", title);

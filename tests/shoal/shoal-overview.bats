@@ -203,3 +203,11 @@ check_lock_rows() {
 	part_has locks '.state == "unlisted" and .bad'
 	run ! grep SECRET overview
 }
+
+@test "problems without a remedy of their own get a capitalized title and advice" {
+	RAFTD_STORE=unix:$PWD/socket CHORDD_STORE=unix:$PWD/socket \
+	    DLOCK_STORE=redis://127.0.0.1:$(free_port) examine
+	jq -e '.problems | length >= 3 and all(.title | test("^[A-Z]"))' overview
+	run ! grep 'shows the details' overview
+	[[ $(problem chordd/unavailable advice) == 'Check that the store exists'* ]]
+}
