@@ -3,6 +3,7 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/json/json_out.h"
 #include "base/text.h"
@@ -42,6 +43,10 @@ struct ranked_job {
 	const struct job_entry *job;
 	enum job_rank rank;
 	int64_t since_ns; /* For RANK_INCIDENT, when the incident began.  Otherwise 0. */
+	/* If this row is merged into another row, the job of that row.  Otherwise NULL. */
+	const struct job_entry *merged_into;
+	size_t merged_count;  /* The number of rows that are merged into this row. */
+	int64_t merged_ok_ns; /* The last success of those rows. */
 };
 
 static struct ranked_job rank_job(const struct job_entry *job)
@@ -54,8 +59,10 @@ static struct ranked_job rank_job(const struct job_entry *job)
 	                                      [STATE_NEW] = RANK_OK};
 	const enum job_rank rank = ranks[job_state_of(job)];
 
-	return (struct ranked_job){job, rank,
-	                           rank == RANK_INCIDENT ? main_incident_of_job(job)->since_ns : 0};
+	return (struct ranked_job){
+	    .job = job,
+	    .rank = rank,
+	    .since_ns = rank == RANK_INCIDENT ? main_incident_of_job(job)->since_ns : 0};
 }
 
 /* Sorts jobs by rank, then with the newest incident first, and then by host, name and user. */
@@ -77,15 +84,61 @@ static int compare_ranked_jobs(const void *a, const void *b)
 	return order != 0 ? order : strcmp(x->user, y->user);
 }
 
+static int compare_job_names(const void *a, const void *b)
+{
+	const struct ranked_job *first = a, *second = b;
+	const int order = strcmp(first->job->name, second->job->name);
+
+	return order != 0 ? order : compare_ranked_jobs(a, b);
+}
+
+/* Returns the time of the latest run that is in progress or was not skipped, or 0. */
+static int64_t last_real_run_ns(const struct job_entry *job)
+{
+	return job->running_count > 0 ? job->begin_ns : MAX(job->ok_ns, job->failure.end_ns);
+}
+
+static bool has_left_run_to_other_host(const struct job_entry *job)
+{
+	return (skip_is_done_elsewhere(job->skip) || job->skip == SKIP_SLOT_FAILED) &&
+	       job->running_count == 0 && main_incident_of_job(job) == NULL;
+}
+
+/*
+ * Merges the rows of hosts that skipped a job into the row of the host that ran it last.  As in
+ * vigil/table/jobs_skip.c, jobs with the same name count as one job.
+ */
+static void merge_shared_jobs(struct ranked_job *rows, size_t count)
+{
+	qsort(rows, count, sizeof(*rows), compare_job_names);
+	for (size_t first = 0, end = 0; first < count; first = end) {
+		struct ranked_job *latest = &rows[first];
+
+		for (; end < count && strcmp(rows[end].job->name, latest->job->name) == 0; end++)
+			if (last_real_run_ns(rows[end].job) > last_real_run_ns(latest->job))
+				latest = &rows[end];
+		for (struct ranked_job *row = &rows[first]; row < &rows[end]; row++) {
+			if (last_real_run_ns(latest->job) == 0 ||
+			    row->job->host == latest->job->host ||
+			    !has_left_run_to_other_host(row->job))
+				continue;
+			row->merged_into = latest->job;
+			latest->merged_count++;
+			latest->merged_ok_ns = MAX(latest->merged_ok_ns, row->job->ok_ns);
+		}
+	}
+}
+
 struct job_query {
 	char find[FIND_MAX + 1], host[RECORD_HOST_MAX + 1]; /* "" matches all jobs. */
 	uint64_t skip, rows;
+	bool should_merge;
 };
 
 struct found_jobs {
 	struct ranked_job *jobs;
 	size_t count;
-	size_t running, with_incident, skipped;
+	size_t merged, running, with_incident, skipped;
 };
 
 static bool job_matches_search(const struct job_entry *job, const char *find)
@@ -104,13 +157,21 @@ static int select_and_sort_jobs(struct found_jobs *v, const struct jobs *jobs,
 	*v = (struct found_jobs){.jobs = calloc(n + 1, sizeof(*v->jobs))};
 	if (v->jobs == NULL)
 		return -1;
+	for (size_t i = 0; i < n; i++)
+		v->jobs[i] = rank_job(jobs_at(jobs, i));
+	if (q->should_merge)
+		merge_shared_jobs(v->jobs, n);
 	for (size_t i = 0; i < n; i++) {
-		const struct job_entry *job = jobs_at(jobs, i);
-		const struct ranked_job ranked = rank_job(job);
+		const struct ranked_job ranked = v->jobs[i];
+		const struct job_entry *job = ranked.job;
 
+		v->merged += ranked.merged_into != NULL;
 		v->running += ranked.rank == RANK_RUNNING;
 		v->with_incident += ranked.rank == RANK_INCIDENT;
-		v->skipped += ranked.rank == RANK_SKIPPED;
+		v->skipped += ranked.rank == RANK_SKIPPED && ranked.merged_into == NULL;
+		/* A search for a host still finds the jobs that another host ran. */
+		if (ranked.merged_into != NULL && job_matches_search(ranked.merged_into, q->find))
+			continue;
 		if ((q->host[0] == '\0' || strcmp(job->host->name, q->host) == 0) &&
 		    job_matches_search(job, q->find))
 			v->jobs[v->count++] = ranked;
@@ -142,8 +203,9 @@ static void put_recent_results(struct buf *b, const struct job_entry *job)
 }
 
 /* Appends a job as a row of the list.  /v1/job has the full details. */
-static void put_job_row(struct buf *b, const struct job_entry *job)
+static void put_job_row(struct buf *b, const struct ranked_job *row)
 {
+	const struct job_entry *job = row->job;
 	const struct incident *incident = main_incident_of_job(job);
 
 	member_begin_element(b);
@@ -151,6 +213,11 @@ static void put_job_row(struct buf *b, const struct job_entry *job)
 	json_add_str(b, "user", job->user);
 	json_add_str(b, "job", job->name);
 	json_add_str(b, "state", job_state_name(job));
+	member_put_true(b, "only_problems",
+	                row->rank == RANK_INCIDENT && incident != &job->incident);
+	if (row->merged_count > 0)
+		json_add_u64(b, "merged", row->merged_count);
+	member_put_time(b, "merged_last_ok", row->merged_ok_ns);
 	member_put_text(b, "every", span_str(job->every));
 	member_put_time(b, "due", job->due_ns);
 	member_put_time(b, "last_ok", job->ok_ns);
@@ -226,7 +293,7 @@ static void put_job_list_json(struct buf *b, const struct vigild *d, const struc
 	json_add_str(b, "url", d->url);
 	json_add_str(b, "version", SHOAL_VERSION);
 	json_add_u64(b, "hosts", jobs_host_count(jobs));
-	json_add_u64(b, "jobs", jobs_count(jobs));
+	json_add_u64(b, "jobs", jobs_count(jobs) - v->merged);
 	json_add_u64(b, "running", v->running);
 	json_add_u64(b, "troubled", v->with_incident);
 	json_add_u64(b, "skipped", v->skipped);
@@ -236,7 +303,7 @@ static void put_job_list_json(struct buf *b, const struct vigild *d, const struc
 	put_open_host_problems(b, jobs);
 	member_begin_array(b, "list");
 	for (uint64_t i = q->skip; i < v->count && i < q->skip + q->rows; i++)
-		put_job_row(b, v->jobs[i].job);
+		put_job_row(b, &v->jobs[i]);
 	buf_add_str(b, "]}");
 }
 
@@ -316,6 +383,7 @@ void api_jobs(const struct api_request *r)
 	    api_get_count(r, "max", ROWS_MAX, &q.rows) < 0 ||
 	    api_get_count(r, "skip", ROWS_MAX, &q.skip) < 0)
 		return;
+	q.should_merge = consul_query_has(&r->query, "merge") && q.host[0] == '\0';
 	if (select_and_sort_jobs(&view, d->store.jobs, &q) < 0) {
 		api_reply_text(r->call, 503, "out of memory");
 		return;

@@ -134,6 +134,18 @@ static void put_past_incidents(struct buf *b, const struct job_entry *job)
 	buf_add_char(b, ']');
 }
 
+static void put_problem_count(struct buf *b, const struct run_record *run)
+{
+	struct problem_reader reader;
+	struct listed_problem problem;
+	uint64_t count = 0;
+
+	for (problem_list_begin(&reader, run->problems); problem_list_next(&reader, &problem);)
+		count += !listed_problem_is_marker(&problem);
+	if (count > 0)
+		json_add_u64(b, "problem_count", count);
+}
+
 static int put_run_summary(const struct run_record *run, void *arg, struct err *e)
 {
 	struct job_detail *d = arg;
@@ -152,6 +164,7 @@ static int put_run_summary(const struct run_record *run, void *arg, struct err *
 		member_put_ms(&d->json, "took_ms", run->took_ns);
 		json_add_u64(&d->json, "status", (uint64_t)run->status);
 	}
+	put_problem_count(&d->json, run);
 	measurement_put(&d->json, &run->measured);
 	buf_add_char(&d->json, '}');
 	return 0;
