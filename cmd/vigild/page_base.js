@@ -16,6 +16,17 @@ function formatTime(text, now) {
 		" " + time;
 }
 
+/* Tools write exact UTC times into their messages, such as the reason for a skipped run. */
+const formatTimesIn = (text, now) => text.replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g,
+	(time) => Date.parse(time) ? formatTime(time, now) : time);
+
+const isDoneElsewhere = (job) => job.skipped === "slot-done" || job.skipped === "locked-elsewhere";
+
+function formatLastSuccess(job, now) {
+	const time = [job.last_ok, job.merged_last_ok].filter(Boolean).sort().at(-1);
+	return time ? formatTime(time, now) : isDoneElsewhere(job) ? "not on this host" : "never";
+}
+
 function formatDuration(ms) {
 	const s = Math.floor(ms / 1000), units = [["d", 86400], ["h", 3600], ["m", 60], ["s", 1]];
 	if (s <= 0) return Math.max(0, Math.round(ms)) + "ms";
@@ -33,6 +44,7 @@ function formatSpan(from, to) {
 
 const formatValue = (n) => n === undefined ? "no value" : String(n);
 const countOf = (n, noun) => grouped(n) + " " + noun + (n === 1 ? "" : "s");
+const formatFound = (n) => "found " + countOf(n, "problem");
 
 function formatBounds({min, max}) {
 	if (min !== undefined && max !== undefined) return "from " + min + " to " + max;

@@ -1,4 +1,4 @@
-/* The buttons and the dialog that mute, unmute and remove jobs and hosts, and schedule ping jobs. */
+/* The buttons and the dialog that mute problems, mute and remove jobs and hosts, and schedule ping jobs. */
 
 const ALL_HOSTS = {all: "1"};
 let change = null; /* The target and the verb of the open dialog. */
@@ -19,7 +19,8 @@ function changeButton(verb, target, text) {
 	return button;
 }
 
-const describeTarget = ({host, job}) => job ? job + (host ? " on " + host : "") : host ? "host " + host : "everything";
+const describeTarget = ({host, job, problem}) => problem ? "problem " + problem :
+	job ? job + (host ? " on " + host : "") : host ? "host " + host : "everything";
 
 function makeHeaderButtons(route, mutes) {
 	const [target, isMuted, noun] = route.job ? [jobKey(route), mutes.job, "job"] :

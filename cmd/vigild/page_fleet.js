@@ -33,29 +33,74 @@ function makeHostLinks(p) {
 	return [...links, more > 0 && " and " + countOf(more, "more host")];
 }
 
-/* Returns the headline of a problem and the line below it, and then any advice. */
-function describeProblem(p) {
-	const host = p.hosts[0], job = {...p, host};
-	if (p.kind === "gone") return [[link({host}, host, "name")], [p.text]];
-	if (!p.job) return [[link({host}, p.id, "name"), " on ", ...makeHostLinks(p)], [p.text]];
-	if (p.kind !== "problem") return [[link(jobKey(job), p.job, "name"), " on ", ...makeHostLinks(p)], [p.text]];
+/* The title and the advice for each kind of incident.  A "%" stands for the job or the host. */
+const INCIDENT_HELP = {
+	failed: ["Job % has failed", "Open the job to read its output, fix the cause, and run it again."],
+	late: ["Job % is late", "Check that cron or its timer starts it, and that it is not skipped. Remove it if it is obsolete."],
+	missed: ["Job % has missed a run", "Run it now, or wait for its next scheduled run."],
+	hung: ["Job % has run too long", "Stop the run if it is stuck. If it needs more time, raise its --max-time."],
+	flapping: ["Job % is flapping", "Open the job, and compare its failed runs to find the intermittent cause."],
+	gone: ["Host % is gone", "Check that the host is up, runs 'vigil check' and can reach this server. Remove it if it is retired."]};
+
+/* The same for problems of a host, by the first word of the id.  A "%" stands for the rest of it. */
+const HOST_HELP = new Map([
+	["disk", ["Disk % is almost full", "Delete or move files, or enlarge the disk. 'du -x' shows what uses the space."]],
+	["memory", ["Memory is low", "Find the largest processes with 'top -o %MEM', and restart or limit them."]],
+	["load", ["The load is high", "Find the busy processes with 'top', and check for a slow disk."]],
+	["clock", ["The clock has jumped", "Check that NTP keeps the clock synchronized, and that no job was skipped or repeated."]],
+	["run", ["Some run files cannot be read", "Repair or delete the file that the error names, or correct its permissions."]],
+	["jobs", ["The jobs % are not reported", "Remove 'vigil check' from that user's crontab, unless the user wants separate alerts."]],
+	["vigil", ["Runs cannot be stored", "Free space on the disk of vigil's store, and check that the store is writable."]]]);
+
+/* A text that starts in lower case gets a label, because its first word may be a user's name. */
+const labeled = (label, text) => /^[A-Z]/.test(text) ? text : label + ": " + text;
+
+/* Returns the title and the advice of a problem that a job has found. */
+function describeFinding(p) {
 	/* Hosts of 0.3.0 send only the text, "PART: WHAT", with any advice after a colon or semicolon. */
-	const [title, advice] = p.title ? [p.title, p.advice] :
-		p.text.match(/^((?:.*?: )?.*?)(?:[:;] (.*))?$/s).slice(1);
-	return [[link(jobKey(job), title, "name")], ["found by " + p.job + " on ", ...makeHostLinks(p)], advice];
+	const [title, sent] = p.title ? [p.title, p.advice] : p.text.match(/^((?:.*?: )?.*?)(?:[:;] (.*))?$/s).slice(1);
+	/* Hosts of 0.4.0 send this sentence in place of advice. */
+	const advice = sent?.replace(/ ?This command shows the details\.?/, "");
+	return [labeled("Problem", title), advice ? labeled("Advice", advice) :
+		"Fix the cause that the output of " + p.job + " reports. The problem ends when a run no longer finds it."];
+}
+
+/* Returns the title and the advice of any problem. */
+function describeProblem(p) {
+	if (p.kind === "problem" && p.job) return describeFinding(p);
+	const [word, ...rest] = p.id?.split(" ") ?? [], name = p.id ? rest.join(" ") : p.job || p.hosts[0];
+	const help = p.id ? HOST_HELP.get(word) : INCIDENT_HELP[p.kind];
+	return help ? [help[0].replace("%", () => name), help[1]] :
+		["Problem: " + p.id, "Run 'vigil check' on this host, and fix the errors that it reports."];
+}
+
+/* A problem that is muted together with its job or host cannot be unmuted alone. */
+function makeMuteButton(p) {
+	const host = p.hosts[0], target = p.kind === "problem" ? {problem: p.id, found_on: host} : jobKey({...p, host});
+	return p.muted ? p.muted_alone && changeButton("Unmute", target) : changeButton("Mute", target);
+}
+
+/* On a phone, the advice is collapsed so that the job list stays near. */
+function makeAdvice(advice, command) {
+	const open = !matchMedia("(max-width: 40rem)").matches;
+	return withKey("help " + open, Object.assign(element("details", "help", make("summary", "Advice"),
+		make("p", advice, "advice"),
+		command && element("p", "command", make("code", command), make("button", "Copy", "copy"))), {open}));
 }
 
 function makeProblem(p, now) {
-	const [headline, detail, advice] = describeProblem(p);
+	const [title, advice] = describeProblem(p), text = formatTimesIn(p.text ?? "", now);
+	const detail = p.kind === "gone" ? [text] : p.kind === "problem" && p.job ?
+		["found by " + p.job + " on ", ...makeHostLinks(p)] : ["on ", ...makeHostLinks(p), text && " · " + text];
 	const state = p.kind === "problem" && !p.job ? "WARNING" : stateOfKind(p.kind);
 	const alert = p.muted ? "muted until " + formatTime(p.muted, now) :
 		p.told ? "alerted " + formatTime(p.told, now) : "";
 	return withKey([p.hosts[0], p.user, p.job, p.kind, p.id].join(" "), element("li", "", badge(state, p.muted),
-		element("div", "what", element("div", "", ...headline), element("small", "soft", ...detail)),
+		element("div", "what", element("div", "", link(jobKey({...p, host: p.hosts[0]}), title, "name")),
+			element("small", "soft", ...detail)),
 		element("div", "since", make("div", "since " + formatTime(p.since, now)),
 			element("small", "soft", formatSpan(p.since, now), alert && " · " + alert)),
-		advice && make("p", advice, "advice"),
-		p.command && element("p", "command", make("code", p.command), make("button", "Copy", "copy"))));
+		makeMuteButton(p), makeAdvice(advice, p.command)));
 }
 
 function makeProblems(status, route, now) {
@@ -72,8 +117,10 @@ const getStatus = (route) =>
 /* ---- The table of jobs */
 
 /* Draws the results of recent runs, newest on the right.  They differ in height as well as color. */
-function drawStrip(recent) {
-	const SLOTS = 32, bars = {o: ["good", 4, 14], x: ["bad", 0, 22], "-": ["warn", 9, 4], " ": ["empty", 4, 14]};
+function drawStrip(j) {
+	/* Green would contradict the problems that the runs found, and a skip for another host is normal. */
+	const SLOTS = 32, {recent} = j, bars = {o: [j.only_problems ? "quiet" : "good", 4, 14], x: ["bad", 0, 22],
+		"-": [j.merged || isDoneElsewhere(j) ? "quiet" : "warn", 9, 4], " ": ["empty", 4, 14]};
 	const slots = [...recent.padStart(SLOTS)], countSlots = (letter) => slots.filter((s) => s === letter).length;
 	const svg = draw("svg", {class: "strip", viewBox: "0 0 " + SLOTS * 7 + " 22", preserveAspectRatio: "none",
 		role: "img"});
@@ -90,19 +137,20 @@ function makeJobRow(j, now) {
 	const isMuted = j.muted && new Date(j.muted) > now;
 	const notes = [j.every ? (/^\d\S*$/.test(j.every) ? "every " : "") + j.every : "no schedule",
 		j.due && (new Date(j.due) > now ? "next run " : "was due ") + formatTime(j.due, now),
-		j.problems && "found " + countOf(j.problems.length, "problem"),
-		j.skipped && "last run skipped: " + j.skip_text,
+		j.problems && formatFound(j.problems.length),
+		j.merged && "runs on one of " + countOf(j.merged + 1, "host"),
+		j.skipped && "last run skipped: " + formatTimesIn(j.skip_text, now),
 		j.state === "running" && "since " + formatTime(j.begin, now),
 		isMuted && "muted until " + formatTime(j.muted, now)].filter(Boolean).join(" · ");
 	const result = j.measures ? [make("b", formatValue(j.value)), make("small", formatBounds(j), "soft")] :
 		j.took_ms === undefined ? "–" : formatDuration(j.took_ms);
 	return {key: toQuery(jobKey(j)), cells: [
-		badge(j.state, isMuted),
+		badge(j.only_problems ? "PROBLEM" : j.state, isMuted),
 		[link(jobKey(j), j.job, "name"), j.user !== "root" && j.user !== j.host && make("span", " " + j.user, "soft"),
 			make("small", notes, "soft")],
 		link({host: j.host}, j.host, "plain"),
-		drawStrip(j.recent),
-		j.last_ok ? formatTime(j.last_ok, now) : "never",
+		drawStrip(j),
+		formatLastSuccess(j, now),
 		result]};
 }
 
@@ -143,7 +191,8 @@ function describeFleet(status, jobs, route, now) {
 async function loadFleetView(route) {
 	const page = Math.max(1, parseInt(route.page) || 1);
 	const [status, jobs] = await Promise.all([getStatus(route),
-		getJson("v1/jobs", {host: route.host, find: route.find, max: PAGE_ROWS, skip: (page - 1) * PAGE_ROWS})]);
+		getJson("v1/jobs", {host: route.host, find: route.find, merge: 1, max: PAGE_ROWS,
+			skip: (page - 1) * PAGE_ROWS})]);
 	const now = new Date(status.now), open = status.count - status.muted_count;
 	return {status, state: describeFleet(status, jobs, route, now),
 		title: [open > 0 && countOf(open, "problem"), route.host].filter(Boolean).join(" · "),

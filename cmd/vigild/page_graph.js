@@ -72,7 +72,8 @@ function drawWeek({job, last, week}, now) {
 	const failed = week.filter((h) => h.failed).length;
 	const summary = [samples.length && "lowest " + format(Math.min(...samples)),
 		samples.length && "highest " + format(Math.max(...samples)),
-		failed ? countOf(failed, "hour") + " with a failure" : "no failures"].filter(Boolean).join(" · ");
+		failed ? countOf(failed, "hour") + " with a failure" : !job.problems && "no failures",
+		job.problems && formatFound(job.problems.length)].filter(Boolean).join(" · ");
 	const svg = draw("svg", {height: GRAPH_HEIGHT, role: "img", "aria-label": "Graph of the last week: " + summary});
 	const drawLevel = (name, value) => draw("line", {class: name, x1: 0, x2: "100%", y1: yOf(value), y2: yOf(value)});
 

@@ -14,7 +14,7 @@ function describeJob(job, status, now) {
 	const text = texts[job.state] || "is " + job.state;
 	const own = status.problems.find((p) => p.job && p.kind !== "problem");
 	return [tone, job.job + " " + text + (since ? " since " + formatTime(since, now) : ""),
-		own && sentence(own.text) + (own.told ? " Alerted " + formatTime(own.told, now) + "." : "")];
+		own && sentence(formatTimesIn(own.text, now)) + (own.told ? " Alerted " + formatTime(own.told, now) + "." : "")];
 }
 
 function makeFacts({job, last}, now) {
@@ -24,7 +24,7 @@ function makeFacts({job, last}, now) {
 	return withKey("facts", element("dl", "facts",
 		job.measures ? fact("Value", formatValue(job.value), formatBounds(job)) :
 			fact("Duration", job.end && !job.lost ? formatDuration(job.took_ms) : "–", usage.filter(Boolean).join(", ")),
-		fact("Last success", job.last_ok ? formatTime(job.last_ok, now) : "never",
+		fact(job.problems ? "Last completed run" : "Last success", formatLastSuccess(job, now),
 			job.failed > 0 && countOf(job.failed, "failure") + " since then"),
 		job.running > 0 ? fact("Running since", formatTime(job.begin, now)) :
 			fact("Next run", job.due ? formatTime(job.due, now) : "–",
@@ -53,7 +53,9 @@ function makeRuns({job, runs, more_runs: hasMore}, route, now) {
 		const isCurrent = r.id === (route.run || job.run);
 		const begin = link({...route, run: r.id}, formatTime(r.begin, now));
 		if (isCurrent) begin.setAttribute("aria-current", "true");
-		return {key: r.id, isCurrent, cells: [badge(RESULT_STATES[r.result]), begin,
+		const state = r.result === "good" && r.problem_count ? "PROBLEM" : RESULT_STATES[r.result];
+		return {key: r.id, isCurrent, cells: [badge(state),
+			[begin, r.problem_count && make("small", formatFound(r.problem_count), "soft")],
 			r.result === "lost" ? "end unknown" : r.measures ? formatValue(r.value) : formatDuration(r.took_ms)]};
 	});
 	const columns = [["Result", "state"], ["Began", ""], [job.measures ? "Value" : "Duration", "number"]];
@@ -71,13 +73,15 @@ function makeOutput({lines, omitted}) {
 	return box;
 }
 
-function describeEnd(run) {
+function describeEnd(run, problemCount, now) {
 	if (run.lost) return "killed, end unknown";
 	if (!run.end) return "no result";
+	/* With a list of problems, these statuses are not failures; see record_classify_end(). */
+	const hasOnlyFound = problemCount > 0 && [0, 1, 74].includes(run.status);
 	const how = run.timeout ? "ended by its time limit" : run.signal ? "ended by signal " + run.signal :
-		"exit " + (run.exit ?? run.status);
+		hasOnlyFound ? formatFound(problemCount) : "exit " + (run.exit ?? run.status);
 	return [how + " after " + formatDuration(run.took_ms), run.broken_rule,
-		run.skipped && "skipped: " + (run.skip_detail || run.skipped)].filter(Boolean).join(" · ");
+		run.skipped && "skipped: " + formatTimesIn(run.skip_detail || run.skipped, now)].filter(Boolean).join(" · ");
 }
 
 function makeRunOutput(title, run, [text, tree], now) {
@@ -87,7 +91,8 @@ function makeRunOutput(title, run, [text, tree], now) {
 		unprinted.length > 0 && element("ul", "", ...unprinted.map((p) => make("li", p.text))),
 		text ? makeOutput(text) : make("p", "The run had no output.", "soft"));
 	return withKey(title, element("article", "",
-		element("h3", "", title + ": " + formatTime(run.begin || run.at, now), make("small", describeEnd(run), "soft")),
+		element("h3", "", title + ": " + formatTime(run.begin || run.at, now),
+			make("small", describeEnd(run, problems.length, now), "soft")),
 		run.command && make("p", "Command: " + run.command, "soft"),
 		/* The top of the page already lists the open problems. */
 		problems.length === 0 ? output :

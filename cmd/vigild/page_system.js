@@ -14,15 +14,18 @@ const describeMember = (r) => [joinPresent([r.role, r.state], ", "),
 	r.lag > 0 && "lag " + grouped(r.lag), positiveCount(r.records, "record")];
 const describeLock = (r, age) => [positiveCount(r.waiters, "waiter"),
 	joinPresent(["held", prefixed("by", r.program), prefixed("on", r.host), prefixed("for", age)], " "),
-	prefixed("pid", r.pid), positiveCount(r.holders, "holder")];
-const describeQueue = (r, age) => [joinPresent([r.paused && "paused", grouped(+r.due || 0) + " due"], ", "),
-	prefixed("oldest", age), grouped(+r.running || 0) + " running", grouped(+r.failed || 0) + " failed",
-	r.workers >= 0 && countOf(+r.workers, "worker")];
+	prefixed("pid", r.pid), positiveCount(r.holders, "holder"), positiveCount(r.standbys, "standby host")];
+/* The status of a queue with a problem is red, so it must not be a harmless "0 due". */
+const describeQueue = (r, age) => [...r.failed > 0 ? [grouped(r.failed) + " failed"] :
+	r.bad && !r.due ? ["has a problem"] : [],
+	joinPresent([r.paused && "paused", grouped(+r.due || 0) + " due"], ", "),
+	prefixed("oldest", age), grouped(+r.running || 0) + " running", r.workers >= 0 && countOf(+r.workers, "worker")];
 const describeSaga = (r, age) => [joinPresent([r.state, prefixed("for", age)], " "),
 	prefixed(r.undo ? "undoing step" : "at step", r.step),
 	prefixed("exit status", r.exit), prefixed("awaits signal", r.signal), prefixed("id", r.id)];
-const describeConsumer = (r, age) => [r.lag >= 0 && countOf(+r.lag, "event") + " behind", prefixed("waiting for", age),
-	r.projection && "projection", r.state, positiveCount(r.parked, "parked event")];
+const describeConsumer = (r, age) => [r.state, positiveCount(r.parked, "parked event"),
+	r.lag >= 0 && countOf(+r.lag, "event") + " behind", prefixed("waiting for", age),
+	r.projection && "projection"].filter(Boolean);
 const describeBreaker = (r, age) => [joinPresent([r.state, prefixed("for", age)], " ")];
 
 const PART_KINDS = [
@@ -49,6 +52,8 @@ const compareParts = (a, b) => !!b.bad - !!a.bad || !!b.source.stale - !!a.sourc
 
 function readPart({part, ...source}) {
 	const rows = Array.isArray(part?.rows) ? part.rows.map(scalarMembers) : [];
+	/* A lock's waiters include the hosts that stand by for a service, which are not contention. */
+	for (const r of rows) if (r.standbys > 0) r.waiters -= r.standbys;
 	return {...scalarMembers(part), source, rows: rows.sort(compareRows)};
 }
 
@@ -57,14 +62,16 @@ function readPart({part, ...source}) {
 /* An age ends at the time of the data, because a lock may have been released since then. */
 function makePartRow(r, describe, time) {
 	const [status, ...details] = describe(r, Date.parse(r.since) ? formatSpan(r.since, time) : undefined);
-	const tone = r.bad ? "bad" : r.waiters > 0 || r.due > 0 ? "warn" : r.state === "up" ? "good" : "quiet";
+	const tone = r.bad || r.failed > 0 ? "bad" : "quiet";
 	return element("li", "", make("b", r.name ?? "?"), make("span", status || "", "tone " + tone),
 		make("small", joinPresent(details, " · ")));
 }
 
+const isOldPart = (part, now) => part.source.stale || system.hasFailed || now - new Date(system.now) > SYSTEM_OLD_MS;
+
 function makePart(part, {noun, describe}, rowsMax, now) {
 	const {source} = part, rows = part.rows.slice(0, rowsMax), store = String(part.store ?? "");
-	const isOld = source.stale || system.hasFailed || now - new Date(system.now) > SYSTEM_OLD_MS;
+	const isOld = isOldPart(part, now);
 	const omitted = part.rows.length - rows.length + (part.omitted > 0 ? +part.omitted : 0);
 	const error = part.state === "unreadable" ? "This store could not be read." :
 		part.bad && !part.rows.some((r) => r.bad) && "This store has a problem; see the list above.";
@@ -80,8 +87,8 @@ function makePart(part, {noun, describe}, rowsMax, now) {
 		omitted > 0 && make("small", countOf(omitted, "more " + noun) + " not shown", "soft"));
 }
 
-function makeSystemCard(type, route, now) {
-	const parts = system.parts.filter((p) => p.kind === type.kind), isExpanded = route.expand === type.kind;
+function makeSystemCard(type, allParts, route, now) {
+	const parts = allParts.filter((p) => p.kind === type.kind), isExpanded = route.expand === type.kind;
 	const shown = isExpanded ? parts : parts.slice(0, CARD_STORES), rest = parts.slice(shown.length);
 	const rowsMax = isExpanded ? Infinity : CARD_ROWS / shown.length;
 	const unhealthy = rest.filter((p) => p.bad || p.source.stale).length;
@@ -93,15 +100,30 @@ function makeSystemCard(type, route, now) {
 			unhealthy > 0 && make("span", " (" + unhealthy + " with problems or old data)", "bad tone"))));
 }
 
+/* ---- Healthy clusters and rings, which take one line each */
+
+const isHealthyGroup = (part, now) => (part.kind === "cluster" || part.kind === "ring") && !part.bad &&
+	!isOldPart(part, now) && part.rows.length > 0 && part.rows.every((r) => r.state === "up" && !r.bad);
+
+function makeHealthyLine({kind, rows, omitted, store}, route) {
+	const members = countOf(rows.length + (omitted > 0 ? +omitted : 0), "member");
+	return element("li", "", link({...route, expand: kind}, kind === "ring" ? "Ring" : "Cluster", "name"),
+		" " + members + " up", rows[0].role === "leader" && prefixed(", leader", rows[0].name),
+		store && make("span", " · " + store, "soft"));
+}
+
 /* ---- The view */
 
 let system = {}; /* The last reply, and the host and the time of its request. */
 
 function drawSystem(route, now) {
-	const cards = PART_KINDS.map((type) => makeSystemCard(type, route, now)).filter(Boolean);
+	const healthy = system.parts.filter((p) => p.kind !== route.expand && isHealthyGroup(p, now)).slice(0, CARD_ROWS);
+	const others = system.parts.filter((p) => !healthy.includes(p));
+	const cards = PART_KINDS.map((type) => makeSystemCard(type, others, route, now)).filter(Boolean);
 	const skip = Object.assign(make("button", "Skip to jobs"), {onclick: () => $("list").scrollIntoView()});
-	update($("system"), cards.length === 0 && !system.hasFailed ? [] : [
+	update($("system"), cards.length + healthy.length === 0 && !system.hasFailed ? [] : [
 		element("div", "heading", make("h2", "System"), skip),
+		element("ul", "healthy", ...healthy.map((p) => makeHealthyLine(p, route))),
 		element("div", "parts", ...cards),
 		system.hasFailed && make("p", "The system view could not be loaded.", "bad tone"),
 		system.omitted > 0 && make("p", countOf(system.omitted, "more store") + " not shown." +

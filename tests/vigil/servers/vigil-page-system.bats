@@ -18,7 +18,7 @@ doctor() {
 	{
 		word "$1"
 		ended "$1" doctor "$2" 1 0 | with "{problems: [], $3}" |
-		    with '{status: (.data.problems | length)}'
+		    with '{status: ([(.data.problems | length), 1] | min)}'
 	} | report | jq -e '.refused == 0'
 }
 
@@ -41,21 +41,23 @@ doctor() {
 	doctor db1 -3630 'overview: {parts: [{kind: "ring", rows: [{name: "r1", state: "up"}]}]}'
 	drive <<-'JS'
 	await page.open(env.at);
-	for (const text of ["leader, up", "and 1 more host", "held by psql on db1 for 2h · pid 9",
-		"2 waiters", "user app", "7 more locks not shown", "are not scanned", "40 due",
-		"oldest 2h · 1 running · 3 failed · 0 workers", "at step pay · exit status 7",
+	for (const text of ["Cluster 1 member up, leader n1", "held by psql on db1 for 2h · pid 9",
+		"2 waiters", "user app", "7 more locks not shown", "are not scanned", "3 failed",
+		"40 due · oldest 2h · 1 running · 0 workers", "at step pay · exit status 7",
 		"could not be read", "This store has a problem", "Old data: 1h"])
 		await page.shows(text);
 	await page.lacks("Breakers");
 	assert.deepEqual(await page.texts(".stale b"), ["r1"]);
-	const [fresh, stale] = await page.evaluate(() =>
-		[...document.querySelectorAll(".part .good")]
-			.map((e) => getComputedStyle(e).color));
+	await page.click(".healthy a", "Cluster");
+	await page.shows("leader, up");
+	await page.shows("and 1 more host");
+	const [fresh, stale] = await page.evaluate(() => [".part:not(.stale) b", ".stale b"]
+		.map((s) => getComputedStyle(document.querySelector(s)).color));
 	assert.notEqual(fresh, stale);
 
 	await page.click(".jobs a", "web1");
 	await page.lacks("migrate");
-	await page.shows("leader, up");
+	await page.shows("leader n1");
 	await page.evaluate(() => {
 		const real = fetch;
 		window.fetch = (url, options) => real(url.replace("system", "missing"), options);
@@ -109,14 +111,14 @@ doctor() {
 	await page.open(env.at);
 	await page.shows("2 problems");
 	assert.deepEqual(await page.texts(".problems .name, .advice"),
-		["order is stuck", "Fix the step.", "raftd: n3 is down",
-			"start it; or remove it"]);
+		["Problem: order is stuck", "Fix the step.", "Problem: raftd: n3 is down",
+			"Advice: start it; or remove it"]);
 	/* Over plain http, only a page on loopback has navigator.clipboard. */
 	await page.evaluate(() => delete Navigator.prototype.clipboard);
 	await page.click("button", "Copy");
 	await page.reload();
 	assert.equal(await page.clipboard(), 'sagarun -s "/a  b" status 7');
-	await page.click("a", "order is stuck");
+	await page.click("a", "Problem: order is stuck");
 	await page.shows("Incidents");
 	await page.lacks("a long text");
 	await page.click("summary", "Output with 1 problem");
@@ -151,6 +153,143 @@ doctor() {
 	}
 	await page.shows("at step " + env.markup);
 	assert((await page.texts(".command code"))[0].startsWith(env.markup));
+	JS
+}
+
+# Reports ten problems of different kinds, and healthy and unhealthy parts.
+report_ten_problems() {
+	{
+		word db1 '"notes":[{"name":"disk /var","text":"91% full, 3.1 GiB free"},
+		    {"name":"memory","text":"96% in use, 80 MiB left"},
+		    {"name":"load","text":"9.5 over 15 minutes, on 2 processors"},
+		    {"name":"clock","text":"it has jumped ahead by 5m"}]' | jq -c .
+		ended db1 iOS-build -60 1 1
+		ended db1 send-invoices -100000 1 0
+	} | report | jq -e '.refused == 0'
+	doctor web1 -5 'problems: [{id: ("a", "b", "c", "d"), text: "text"}], overview: {problems: [
+	    {id: "a", title: "Saga order is stuck while undoing step charge-card",
+		advice: "Fix the step.", command: "sagarun status order-4711"},
+	    {id: "b", title: "Ring node 10.0.0.13:8600 is unhealthy",
+		advice: "Start the node. This command shows the details."},
+	    {id: "c", title: "the disk is full", advice: "This command shows the details."},
+	    {id: "d", title: "Queue mail has failed jobs", advice: "Retry them."}], parts: [
+	    {kind: "cluster", store: ("http://10.0.0.1:8500,10.0.0.2:8500,10.0.0.3:8500", "b"),
+		rows: [{name: "n1", role: "leader", state: "up"},
+		    {name: ("n2", "n3"), role: "follower", state: "up"}]},
+	    {kind: "ring", store: "r", rows: [{name: "r\(range(6))", state: "up"}]},
+	    {kind: "ring", store: "s", bad: true,
+		rows: [{name: "s1", state: "up"}, {name: "s2", state: "down", bad: true}]},
+	    {kind: "locks", store: "l", rows: [{name: "service", waiters: 2, standbys: 2},
+		{name: "migrate", waiters: 3, standbys: 1}]},
+	    {kind: "queues", store: "q", rows: [{name: "mail", due: 0, failed: 1, bad: true},
+		{name: "thumbnails", due: 12, failed: 0}]}]}'
+}
+
+@test "every problem has a capitalized title and advice" {
+	serve --silence 24h
+	report_ten_problems
+	drive <<-'JS'
+	await page.open(env.at);
+	await page.shows("10 problems");
+	const titles = await page.texts(".problems .name"), advice = await page.texts(".advice");
+	for (const title of ["Job iOS-build has failed", "Job send-invoices is late",
+		"Disk /var is almost full", "Memory is low", "The load is high",
+		"The clock has jumped", "Problem: the disk is full"])
+		assert(titles.includes(title), title);
+	assert.equal(new Set(advice).size, 10);
+	for (const text of advice) assert.match(text, /^[A-Z].*\.$/);
+	assert.doesNotMatch(await page.text(), /shows the details/);
+	JS
+}
+
+@test "healthy clusters take one line, and only problems have a color in the system view" {
+	serve --silence 24h
+	report_ten_problems
+	drive <<-'JS'
+	await page.open(env.at);
+	await page.shows("Ring 6 members up");
+	assert.deepEqual(await page.texts("#system h3"), ["Rings", "Locks", "Queues"]);
+	assert.deepEqual(await page.texts("#system :is(.good, .warn, .bad)"), ["down", "1 failed"]);
+	assert.deepEqual(await page.texts("[data-key=locks] li > *"),
+		["migrate", "2 waiters", "held · 1 standby host",
+			"service", "", "held · 2 standby hosts"]);
+	await page.emulate("light", 390, 844);
+	assert.deepEqual(await page.evaluate(() => [...document.querySelectorAll(".healthy li")]
+		.map((e) => e.offsetHeight < 40)), [true, true, true]);
+	JS
+}
+
+@test "on a phone with ten problems, the jobs begin within two screens" {
+	serve --silence 24h
+	report_ten_problems
+	drive <<-'JS'
+	for (const scheme of ["light", "dark"]) for (const width of [1366, 390]) {
+		await page.emulate(scheme, width, 844);
+		await page.open(env.at);
+		await page.shows("Queues");
+		const {top, height, isNarrow} = await page.evaluate(() => ({
+			top: document.querySelector(".jobs tbody").getBoundingClientRect().top,
+			height: document.body.scrollHeight,
+			isNarrow: document.documentElement.scrollWidth <= innerWidth}));
+		await page.emulate(scheme, width, height);
+		await page.screenshot(`${env.B}/screenshots/vigil-problems-${width}-${scheme}.png`);
+		assert(isNarrow);
+		assert(width > 390 || top < 2 * 844, "the jobs begin at " + top);
+	}
+	assert(await page.evaluate(() => [...document.querySelectorAll(".jobs .name")]
+		.every((a) => a.getClientRects().length === 1)), "a short job name is wrapped");
+	await page.lacks("Open the job to read its output");
+	await page.click("[data-key*=iOS-build] summary");
+	await page.shows("Open the job to read its output");
+	JS
+}
+
+@test "the button of a problem mutes that problem, or the job that has failed" {
+	serve --silence 24h
+	report_ten_problems
+	drive <<-'JS'
+	const change = async (verb, target) => {
+		await page.click(`.problems button[aria-label="${verb} ${target}"]`);
+		await page.click("dialog button", verb);
+		await page.until(() => !document.querySelector("dialog").open);
+	};
+	await page.open(env.at);
+	await change("Mute", "iOS-build on db1");
+	await page.shows("1 problem is muted");
+	await page.evaluate(() => {
+		const real = fetch;
+		window.posts = [];
+		window.fetch = async (url, options) => {
+			if (options.method === "POST") return posts.push(url), new Response("{}");
+			const reply = await (await real(url, options)).json();
+			for (const p of reply.problems ?? [])
+				if (p.id === "a" && posts.length === 1)
+					Object.assign(p, {muted: reply.now, muted_alone: true});
+			return Response.json(reply);
+		};
+	});
+	assert.equal((await page.texts(".problems li > button")).length, 9);
+	await change("Mute", "problem a");
+	await change("Unmute", "problem a");
+	await change("Mute", "problem disk /var");
+	assert.deepEqual(await page.evaluate(() => posts), ["problem=a&found_on=web1&for=2h",
+		"problem=a&found_on=web1&for=0s", "problem=disk+%2Fvar&found_on=db1&for=2h"]
+		.map((query) => "v1/mute?" + query));
+	JS
+}
+
+@test "a refused token in the tab gives way to the remembered token" {
+	make_tokens
+	serve --silence 24h --token-file tokens
+	drive <<-'JS'
+	await page.open(env.at);
+	await page.evaluate(() => {
+		saveToken("read", true);
+		saveToken("revoked", false);
+	});
+	await page.reload();
+	await page.shows("No job has reported yet");
+	assert.deepEqual(await page.evaluate(() => Object.values(sessionStorage)), []);
 	JS
 }
 

@@ -20,9 +20,10 @@ teardown() { server_teardown; }
 	await page.open(env.at);
 	await page.shows("5 problems, the oldest since");
 	await page.shows("This server has no receiver");
-	assert.deepEqual(await page.texts(".problems .name"), ["disk /",
-		"raftd: member node3 is down", "renew-certs", "mail-queue",
-		"sagarun: saga order-4711 is stuck in step charge-card"]);
+	assert.deepEqual(await page.texts(".problems .name"), ["Disk / is almost full",
+		"Problem: raftd: member node3 is down", "Job renew-certs has failed",
+		"Job mail-queue has failed",
+		"Problem: sagarun: saga order-4711 is stuck in step charge-card"]);
 	await page.shows("found by shoal-doctor on db1, web1, web2");
 	assert.equal((await page.texts(".strip")).length, 10);
 	assert((await page.texts(".strip")).includes("32 recent runs: 9 failed, 0 skipped"));
@@ -206,7 +207,7 @@ teardown() { server_teardown; }
 	await page.open(env.at);
 	await check("<i>disk", env.evil + "www", "(" + env.evil + ")");
 	await page.click(".jobs a", "a+b");
-	await page.click("summary");
+	await page.click("article summary");
 	await check("out " + env.evil + "?", "tree " + env.evil);
 	await page.click("h1 a", "__proto__");
 	await check("Mute host");
@@ -216,6 +217,57 @@ teardown() { server_teardown; }
 		["job", "no such job"]]) {
 		await page.open(`${env.at}/#${key}=${encodeURIComponent(env.evil)}`);
 		await check(text);
+	}
+	JS
+}
+
+@test "a job that has only found problems is not shown as failed or as ok" {
+	local found='{problems: [{id: "a/b", text: "b"}, {id: "a/c", text: "c"}, {id: "d/"}]}'
+	serve --silence 24h
+	{
+		word db1
+		ended db1 doctor -90 1 1 | with "$found"
+		ended db1 crashed -90 1 1 | with "$found"
+		ended db1 crashed -60 1 70
+	} | report | jq -e '.refused == 0'
+	[ "$(json '[.list[].state] | join(" ")')" = 'FAILED FAILED' ]
+	drive <<-'JS'
+	await page.open(env.at);
+	await page.shows("found 2 problems");
+	assert.deepEqual(await page.texts(".jobs .badge, .jobs .name"),
+		["FAILED", "crashed", "PROBLEM", "doctor"]);
+	assert.deepEqual(await page.texts(".jobs tr:last-child .strip .good"), []);
+	await page.click(".jobs a", "doctor");
+	await page.shows("found 2 problems after 1s");
+	assert.deepEqual(await page.texts(".runs .badge, .runs small"),
+		["PROBLEM", "found 2 problems"]);
+	assert.doesNotMatch(await page.text(), /exit 1|no failures|FAILED|Last success/);
+	JS
+}
+
+@test "a job that runs once among several hosts is one row, which names the host that ran it" {
+	local host
+	serve --silence 24h
+	for host in h1 h2 h3; do
+		{
+			word $host
+			ended $host backup -60 1 0
+			ended $host nightly -60 1 0 | if [ $host = h2 ]; then cat; else
+				with '{skipped: "slot-done", skip_detail: "on h2 at \(.data.begin)"}'
+			fi
+		} | report | jq -e '.refused == 0'
+	done
+	drive <<-'JS'
+	await page.open(env.at);
+	await page.shows("Monitoring 4 jobs on 3 hosts");
+	assert.deepEqual(await page.texts(".jobs a"),
+		["backup", "h1", "backup", "h2", "nightly", "h2", "backup", "h3"]);
+	await page.shows("runs on one of 3 hosts");
+	for (const fragment of ["host=h1", "host=h1&user=root&job=nightly"]) {
+		await page.open(env.at + "/#" + fragment);
+		await page.shows("on h2 at ");
+		await page.shows("not on this host");
+		assert.doesNotMatch(await page.text(), /never|\d{6}Z/);
 	}
 	JS
 }
@@ -234,7 +286,8 @@ has_pending_message() { [ "$(json .pending /v1/problems)" -gt 0 ]; }
 	wait_for 60 has_pending_message
 	read_page "$at" >text
 	grep -x '1 problem since .*' text
-	grep -A 1 -x old-db7 text | grep -x 'does not report'
+	grep -A 1 -x 'Host old-db7 is gone' text | grep -x 'does not report'
+	grep '^Check that the host is up' text
 	grep '^1 message is pending' text
 	grep -A 1 -x adhoc text | grep -x 'no schedule'
 	run -1 grep 'no receiver' text
