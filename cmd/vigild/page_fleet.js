@@ -80,14 +80,6 @@ function makeMuteButton(p) {
 	return p.muted ? p.muted_alone && changeButton("Unmute", target) : changeButton("Mute", target);
 }
 
-/* On a phone, the advice is collapsed so that the job list stays near. */
-function makeAdvice(advice, command) {
-	const open = !matchMedia("(max-width: 40rem)").matches;
-	return withKey("help " + open, Object.assign(element("details", "help", make("summary", "Advice"),
-		make("p", advice, "advice"),
-		command && element("p", "command", make("code", command), make("button", "Copy", "copy"))), {open}));
-}
-
 function makeProblem(p, now) {
 	const [title, advice] = describeProblem(p), text = formatTimesIn(p.text ?? "", now);
 	const detail = p.kind === "gone" ? [text] : p.kind === "problem" && p.job ?
@@ -100,7 +92,11 @@ function makeProblem(p, now) {
 			element("small", "soft", ...detail)),
 		element("div", "since", make("div", "since " + formatTime(p.since, now)),
 			element("small", "soft", formatSpan(p.since, now), alert && " · " + alert)),
-		makeMuteButton(p), makeAdvice(advice, p.command)));
+		makeMuteButton(p),
+		/* The advice follows this switch and is not inside it, so that only a narrow screen collapses it. */
+		withKey("help", element("details", "help", make("summary", "Advice"))),
+		make("p", advice, "advice"),
+		p.command && element("p", "command", make("code", p.command), make("button", "Copy", "copy"))));
 }
 
 function makeProblems(status, route, now) {

@@ -23,9 +23,9 @@ const describeQueue = (r, age) => [...r.failed > 0 ? [grouped(r.failed) + " fail
 const describeSaga = (r, age) => [joinPresent([r.state, prefixed("for", age)], " "),
 	prefixed(r.undo ? "undoing step" : "at step", r.step),
 	prefixed("exit status", r.exit), prefixed("awaits signal", r.signal), prefixed("id", r.id)];
-const describeConsumer = (r, age) => [r.state, positiveCount(r.parked, "parked event"),
+const describeConsumer = (r, age) => [positiveCount(r.parked, "parked event"),
 	r.lag >= 0 && countOf(+r.lag, "event") + " behind", prefixed("waiting for", age),
-	r.projection && "projection"].filter(Boolean);
+	r.projection && "projection", r.state].filter(Boolean);
 const describeBreaker = (r, age) => [joinPresent([r.state, prefixed("for", age)], " ")];
 
 const PART_KINDS = [

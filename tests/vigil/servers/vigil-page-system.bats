@@ -241,6 +241,8 @@ report_ten_problems() {
 	await page.lacks("Open the job to read its output");
 	await page.click("[data-key*=iOS-build] summary");
 	await page.shows("Open the job to read its output");
+	await page.emulate("light", 1366, 844);
+	assert.match(await page.text(), /Retry them/);
 	JS
 }
 

@@ -253,7 +253,8 @@ teardown() { server_teardown; }
 			word $host
 			ended $host backup -60 1 0
 			ended $host nightly -60 1 0 | if [ $host = h2 ]; then cat; else
-				with '{skipped: "slot-done", skip_detail: "on h2 at \(.data.begin)"}'
+				with '{skipped: "slot-done",
+				    skip_detail: "on h2 at \(.data.begin)"}'
 			fi
 		} | report | jq -e '.refused == 0'
 	done
