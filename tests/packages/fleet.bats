@@ -125,3 +125,44 @@ unit_has() { [ "$(on 1 systemctl show -P "$2" "dlock@$1")" = "$3" ]; }
 	on 1 systemctl reset-failed dlock@empty
 	doctor_lists ''
 }
+
+# examine N...: runs the hosts' doctors and checks, without waiting for cron.
+examine() {
+	local n
+	for n; do
+		cron_runs "$n" 'shoal doctor' || :
+		cron_runs "$n" 'vigil check --server'
+	done
+}
+
+mail_has() { on 1 grep -rq "$1" /var/mail; }
+server_lists() { on 1 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e "$1"; }
+
+@test "a lost host is one alert, although its member and its ring node are lost with it" {
+	local n
+	for n in 1 2 3; do start_host "$n"; done
+	run_lines 1 "On the first host"
+	for n in 1 2 3; do run_lines "$n" "On each host"; done
+	for n in 1 2 3; do wait_for 120 is_well "$n"; done
+	run_lines 1 "Get alerts for missed jobs" -v 'vigil join\|vigil ls'
+	on 1 sh -c 'sed -i "s/--notify/--silence 130s &/" /etc/default/vigil; systemctl restart vigil'
+	for n in 1 2 3; do run_lines "$n" "Get alerts for missed jobs" 'vigil join'; done
+	examine 1 2 3
+
+	lose_host 3
+	on 1 raftctl put a 1 --timeout 60s
+	examine 1 2
+	server_lists 'any(.problems[]; .id == "raftd/member/h3")'
+	wait_for 300 mail_has 'h3 is gone'
+	examine 1 2
+	server_lists 'all(.problems[]; .job == null)'
+
+	start_host 3
+	for n in 1 2 3; do wait_for 120 is_well "$n"; done
+	examine 3 1 2
+	wait_for 120 mail_has 'h3 is back'
+	exits_with 3 on 2 vigil run last 24h -- sh -c 'echo no paper; exit 3'
+	examine 2
+	wait_for 120 mail_has 'no paper'
+	run ! mail_has 'raftd\|chordd'
+}
