@@ -271,6 +271,21 @@ static bool is_start_of_command(const struct part_view *l, const char *at)
 	         at[strlen(l->part->name)] == ' '));
 }
 
+/* Unlike sudo, runuser is installed on every system. */
+static void put_command_prefix(struct buf *b, const struct part_view *l)
+{
+	if (l->q[0].as != NULL) {
+		buf_add_str(b, "runuser -u");
+		(void)opts_put_word(b, l->owner);
+		buf_add_str(b, " -- ");
+	}
+	if (l->is_additional) {
+		buf_add_str(b, "env");
+		(void)opts_put_word(b, format_permanent("%s=%s", l->part->variable, l->store.data));
+		buf_add_char(b, ' ');
+	}
+}
+
 /* The commands for the store of another user are completed, so that root can paste them. */
 static const char *part_problem_text(const struct part_view *l, const struct problem *p)
 {
@@ -286,15 +301,8 @@ static const char *part_problem_text(const struct part_view *l, const struct pro
 	}
 	buf_add_str(&b, ": ");
 	for (const char *at = text; *at != '\0'; at++) {
-		if (l->owner != NULL && is_start_of_command(l, at)) {
-			buf_add_str(&b, "sudo -H -u");
-			(void)opts_put_word(&b, l->owner);
-			buf_add_str(&b, l->is_additional ? " env" : "");
-			if (l->is_additional)
-				(void)opts_put_word(&b, format_permanent("%s=%s", l->part->variable,
-				                                         l->store.data));
-			buf_add_char(&b, ' ');
-		}
+		if (l->owner != NULL && is_start_of_command(l, at))
+			put_command_prefix(&b, l);
 		buf_add_char(&b, *at);
 	}
 	out_check_memory(&b);

@@ -123,16 +123,13 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 	grep 'sagarun@ann in /var/lib/shop: 1 job' sent
 	[ -z "$(on root 'find /var/lib/app /var/lib/shop ! -user ann')" ]
 
-	# The test's host has no sudo.
-	on root 'cd /usr/local/bin; cat >sudo; chmod +x sudo' <<-'END'
-		#!/bin/sh
-		user=$3 && shift 3
-		HOME=/home/$user exec setpriv --reuid "$user" --regid "$(id -g "$user")" \
-		    --clear-groups "$@"
-	END
-	grep -o "sudo[^']* \(breaker reset\|sagarun abort\)[^']*" sent >commands
+	# runuser needs these files.
+	cp -a /etc/pam.d /etc/security etc
+	grep -o "runuser[^']* \(breaker reset\|sagarun abort\)[^']*" sent >commands
 	[ "$(wc -l <commands)" = 4 ]
-	while read -r advice; do on root "$advice" </dev/null; done <commands
+	while read -r advice; do
+		on root "PATH=\$PATH:/usr/sbin:/sbin; $advice" </dev/null
+	done <commands
 	[ -z "$(ids)" ]
 }
 
@@ -142,4 +139,16 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 	set_store bob BREAKER_STORE=/srv/b
 	on ann "$trip"
 	[ "$(ids)" = breaker@ann/open/pay ]
+}
+
+@test "backup and doctor find the event stores in the subdirectories of a StateDirectory" {
+	on root 'install -d -o ann /var/lib/app; mkdir -p /etc/shoal'
+	on ann "export STATE_DIRECTORY=/var/lib/app; touch /var/lib/app/app.db
+		echo 7 | evlog append -q s -t T; $fail_job"
+	on root 'echo SHOAL_BACKUP=/var/lib/app >>/etc/shoal/env'
+	[[ $(ids) == sagarun@ann+*/failed-jobs/upload ]]
+	on root 'shoal backup /var/lib/saved; rm -r /var/lib/app/evlog /var/lib/app/sagarun'
+	on root 'shoal restore /var/lib/saved' || :
+	[ "$(on ann 'STATE_DIRECTORY=/var/lib/app evlog read s -o data')" = 7 ]
+	[[ $(ids) == sagarun@ann+*/failed-jobs/upload ]]
 }

@@ -203,6 +203,25 @@ static bool add_single_file_store(struct store_search *s, enum kind_id kind, con
 	return c.file[0] != '\0' && candidate_add(s, &c);
 }
 
+/* In a StateDirectory that has other files, the event stores are in subdirectories. */
+static bool add_stores_of_state_dir(struct store_search *s, struct candidate c)
+{
+	static const enum kind_id kinds[] = {KIND_EVLOG, KIND_SAGARUN};
+	bool has_store = add_stores_of_all_kinds(s, c);
+
+	for (size_t i = 0; i < COUNT(kinds); i++) {
+		const char *path = format_permanent("%s/%s", c.path, store_kinds[kinds[i]].tool);
+
+		for (enum kind_id kind = 0; kind < KIND_COUNT; kind++)
+			if (store_kinds[kind].tool != NULL &&
+			    strcmp(store_kinds[kind].tool, store_kinds[kinds[i]].tool) == 0)
+				has_store |= add_store_of_kind(
+				    s, (struct candidate){kind, PLACE_PATH, candidate_label(path),
+				                          .path = path});
+	}
+	return has_store;
+}
+
 static void add_stores_from_path_list(struct store_search *s, const char *list)
 {
 	while (list != NULL && *list != '\0') {
@@ -212,7 +231,7 @@ static void add_stores_from_path_list(struct store_search *s, const char *list)
 		                            .path = path};
 
 		list += len + (list[len] == ':');
-		if (len > 0 && !add_stores_of_all_kinds(s, c) &&
+		if (len > 0 && !add_stores_of_state_dir(s, c) &&
 		    !add_single_file_store(s, KIND_FENCE, path))
 			candidate_reject(s, &c, STORE_FAILED,
 			                 FIND_VARIABLE " names it, but there is no store that "
