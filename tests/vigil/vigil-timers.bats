@@ -198,3 +198,13 @@ in_journal() {
 	as root vigil check --no-host -s /var/lib/backup
 	[ -z "$(in_journal $state vigil run dump -- true)" ]
 }
+
+@test "after a change of the service's user, the alert's command removes the earlier job" {
+	job dump
+	at 10:00 root vigil run dump 10:02 --grace 30s -- true
+	[ -z "$(check_at 10:00)" ]
+	job dump User=ann
+	[ -z "$(check_at 10:01)" ]
+	at 10:02 ann vigil run dump 10:02 -- true
+	[[ $(check_at 10:03) == *"'vigil forget root:dump'"* ]]
+}

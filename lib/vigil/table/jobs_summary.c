@@ -85,6 +85,8 @@ void job_put_skip_reason(struct buf *b, const struct job_entry *job)
 
 static void put_late_summary(struct buf *b, const struct job_entry *job, zone_fn *east_s)
 {
+	const bool needs_user =
+	    job->line == LINE_REMOVED && is_job_name_ambiguous(job->host->table, job);
 	int64_t due_ns = job->due_ns;
 
 	if (job->incident.kind == INCIDENT_MISSED) {
@@ -110,8 +112,8 @@ static void put_late_summary(struct buf *b, const struct job_entry *job, zone_fn
 	if (job->line == LINE_REMOVED)
 		buf_printf(b,
 		           "; its timer or crontab line was removed or renamed; if that is "
-		           "intended, run 'vigil forget %s'",
-		           job->name);
+		           "intended, run 'vigil forget %s%s%s'",
+		           needs_user ? job->user : "", needs_user ? ":" : "", job->name);
 }
 
 static void put_hung_summary(struct buf *b, const struct job_entry *job, zone_fn *east_s)
