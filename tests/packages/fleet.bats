@@ -145,7 +145,8 @@ server_lists() { on 1 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e "$1"; 
 	for n in 1 2 3; do run_lines "$n" "On each host"; done
 	for n in 1 2 3; do wait_for 120 is_well "$n"; done
 	run_lines 1 "Get alerts for missed jobs" -v 'vigil join\|vigil ls'
-	on 1 sh -c 'sed -i "s/--notify/--silence 130s &/" /etc/default/vigil; systemctl restart vigil'
+	sed -i 's/--notify/--silence 130s &/' h1/etc/default/vigil
+	on 1 systemctl restart vigil
 	for n in 1 2 3; do run_lines "$n" "Get alerts for missed jobs" 'vigil join'; done
 	examine 1 2 3
 

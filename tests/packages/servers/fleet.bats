@@ -61,6 +61,8 @@ examines() {
 	[ -z "$(cron_runs "$1" 'vigil check --server')" ]
 }
 
+finds() { [ "$(on "$1" shoal doctor --json | jq -r .id | sort -u | xargs)" = "$2" ]; }
+
 @test "fleet: a muted host's member and ring node cause no alerts" {
 	local n
 	for n in 1 2 3; do examines "$n"; done
@@ -68,10 +70,14 @@ examines() {
 	[[ $output == *'access token'*muting* ]]
 	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 1h
 	on 3 systemctl stop raftd chordd
-	for n in 1 2; do examines "$n"; done
-	on 1 curl -fsS http://127.0.0.1:8520/v1/problems >problems
-	jq -e '.count == .muted_count and any(.problems[]; .id == "chordd/too-few-nodes")' problems
+	for n in 1 2; do
+		wait_for 60 finds "$n" 'chordd/too-few-nodes raftd/member/h3'
+		examines "$n"
+	done
+	on 1 curl -fsS http://127.0.0.1:8520/v1/problems | tee problems
 	on 3 systemctl enable --now raftd chordd
+	[ "$(jq -r '.problems[] | select(.muted and .job).id' problems | sort | xargs)" = \
+	    'chordd/too-few-nodes raftd/member/h3' ]
 	for n in 1 2 3; do wait_for 60 is_well "$n"; done
 	for n in 1 2 3; do examines "$n"; done
 	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 0
