@@ -148,6 +148,18 @@ static void lose_host(struct model_fleet *f)
 	assert_string_equal(pass_time(f, 3 * PERIOD), "gone h3.example.org over;");
 }
 
+/* The host's own doctor finds no leader, and that run is reported when the host returns. */
+static void cut_off_host(struct model_fleet *f)
+{
+	f->is_host_down = f->is_member_down = true;
+	assert_string_equal(pass_time(f, random_seconds(f, SILENCE + 2 * STEP, HOUR)),
+	                    "gone h3.example.org;");
+	f->is_leader_lost = true;
+	run_doctor(f, &f->hosts[2]);
+	f->is_host_down = f->is_member_down = f->is_leader_lost = false;
+	assert_string_equal(pass_time(f, 3 * PERIOD), "gone h3.example.org over;");
+}
+
 static void maintain_host(struct model_fleet *f)
 {
 	mute_third_host(f, 2 * HOUR);
@@ -224,6 +236,7 @@ static void mute_one_problem(struct model_fleet *f)
 static void each_cause_gives_one_alert(void **state)
 {
 	static void (*const outages[])(struct model_fleet *) = {lose_host,
+	                                                        cut_off_host,
 	                                                        maintain_host,
 	                                                        lose_member,
 	                                                        return_without_member,
