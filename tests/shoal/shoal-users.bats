@@ -152,3 +152,12 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 	[ "$(on ann 'STATE_DIRECTORY=/var/lib/app evlog read s -o data')" = 7 ]
 	[[ $(ids) == sagarun@ann+*/failed-jobs/upload ]]
 }
+
+@test "listing a StateDirectory does not rename a listed store inside it in the backup" {
+	on root "mkdir /var/lib/app; export STATE_DIRECTORY=/var/lib/app; $trip; $fail_job"
+	on root 'SHOAL_BACKUP=/var/lib/app/sagarun shoal backup /var/lib/alone'
+	on root 'SHOAL_BACKUP=/var/lib/app:/var/lib/app/sagarun shoal backup /var/lib/both'
+	names() { on root "cd /var/lib/$1/*/20*/ && ls -d *-sagarun-*"; }
+	alone=$(names alone)
+	[ "$(names both)" = "$alone" ]
+}

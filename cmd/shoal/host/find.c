@@ -203,21 +203,20 @@ static bool add_single_file_store(struct store_search *s, enum kind_id kind, con
 	return c.file[0] != '\0' && candidate_add(s, &c);
 }
 
-/* In a StateDirectory that has other files, the event stores are in subdirectories. */
+/*
+ * In a StateDirectory that has other files, the event stores are in subdirectories.  They get the
+ * same names in a backup as if they were listed themselves.
+ */
 static bool add_stores_of_state_dir(struct store_search *s, struct candidate c)
 {
-	static const enum kind_id kinds[] = {KIND_EVLOG, KIND_SAGARUN};
+	static const char *const tools[] = {"evlog", "sagarun"};
+	const char *dir = c.path;
 	bool has_store = add_stores_of_all_kinds(s, c);
 
-	for (size_t i = 0; i < COUNT(kinds); i++) {
-		const char *path = format_permanent("%s/%s", c.path, store_kinds[kinds[i]].tool);
-
-		for (enum kind_id kind = 0; kind < KIND_COUNT; kind++)
-			if (store_kinds[kind].tool != NULL &&
-			    strcmp(store_kinds[kind].tool, store_kinds[kinds[i]].tool) == 0)
-				has_store |= add_store_of_kind(
-				    s, (struct candidate){kind, PLACE_PATH, candidate_label(path),
-				                          .path = path});
+	for (size_t i = 0; i < COUNT(tools); i++) {
+		c.path = format_permanent("%s/%s", dir, tools[i]);
+		c.label = candidate_label(c.path);
+		has_store |= add_stores_of_all_kinds(s, c);
 	}
 	return has_store;
 }
