@@ -25,7 +25,7 @@ struct service_scan {
 	struct buf assignments, env_files; /* The texts to which `env` points. */
 	char home[PATH_MAX], state_dir[PATH_MAX];
 	/* The following members describe the current ExecStart= line. */
-	bool is_privileged, is_delayed;
+	bool is_privileged, is_delayed, is_in_script;
 };
 
 bool cron_service_is_dynamic_uid(struct span text)
@@ -221,7 +221,6 @@ static void report_service_call(const struct cron_call *found, void *arg)
 
 	if (shell_has_any(call.name, " % "))
 		call.name = (struct span){NULL, 0};
-	call.is_conditional |= p->timer->has_condition || s->runs_check;
 	call.is_delayed |= s->is_delayed;
 	p->call = &call;
 	cron_store_resolve(p->finder, p);
@@ -235,9 +234,50 @@ static void report_service_call(const struct cron_call *found, void *arg)
 		cron_service_put_advice(&advice, store, p->is_diverted,
 		                        is_store_read_only(s, store));
 	p->advice = buf_span(&advice);
-	p->finder->on_call(p->finder, p);
+	/* A job that cannot record any run is expected even after flock or in a script. */
+	call.is_conditional =
+	    (call.is_conditional && advice.len == 0) || p->timer->has_condition || s->runs_check;
+	if (!s->is_in_script || (advice.len > 0 && call.name.len > 0))
+		p->finder->on_call(p->finder, p);
 	p->call = NULL;
 	buf_done(&advice);
+}
+
+/* Reads a script with its continued lines joined.  Returns false if it may choose a store. */
+static bool read_plain_script(const char *root, struct span name, struct buf *text)
+{
+	char path[PATH_MAX];
+
+	snprintf(path, sizeof(path), "%s%.*s", root, (int)name.len, name.p);
+	if (!span_has_prefix(name, span_str("/")) || !cron_store_read_settings(path, text) ||
+	    !span_has_prefix(buf_span(text), span_str("#!")) ||
+	    shell_find_text(buf_span(text), "VIGIL_STORE") != NULL)
+		return false;
+	for (size_t i = 1; i < text->len; i++)
+		if (text->data[i - 1] == '\\' && text->data[i] == '\n')
+			text->data[i - 1] = text->data[i] = ' ';
+	for (struct span rest = buf_span(text), line; span_next_line(&rest, &line);)
+		for (struct shell_token word; shell_next_token(&line, &word);)
+			if (shell_is_listed(word.text, " . source eval "))
+				return false;
+	return true;
+}
+
+/* Reports the calls in the service's script that cannot record their runs. */
+static void scan_script(struct service_scan *s, struct span command)
+{
+	struct span name = unit_file_next_word(&command), line;
+	struct buf text = {0};
+
+	if (shell_is_listed(shell_base_name(name), SHELL_NAMES))
+		name = unit_file_next_word(&command);
+	s->is_in_script = read_plain_script(s->resolved.finder->root, name, &text);
+	for (struct span rest = buf_span(&text); s->is_in_script && span_next_line(&rest, &line);)
+		cron_calls_each(line, &s->env, note_check_call, &s->runs_check);
+	for (struct span rest = buf_span(&text); s->is_in_script && span_next_line(&rest, &line);)
+		cron_calls_each(line, &s->env, report_service_call, s);
+	s->is_in_script = false;
+	buf_done(&text);
 }
 
 static void scan_start_line(struct service_scan *s, struct span line)
@@ -254,7 +294,8 @@ static void scan_start_line(struct service_scan *s, struct span line)
 	    s->is_dynamic &&
 	    (!f->user.exists || (f->user.uid >= DYNAMIC_UID_MIN && f->user.uid <= DYNAMIC_UID_MAX));
 	s->is_privileged = shell_has_any(prefixes, " + ");
-	cron_calls_each(buf_span(&command), &s->env, report_service_call, s);
+	if (cron_calls_each(buf_span(&command), &s->env, report_service_call, s) == 0)
+		scan_script(s, buf_span(&command));
 	s->is_delayed = true;
 	buf_done(&command);
 }
@@ -266,7 +307,7 @@ void cron_service_resolve_calls(struct call_finder *f, const struct cron_timer *
 	struct buf lines = {0};
 	struct span line;
 
-	if (shell_find_text(s.text, "vigil") == NULL)
+	if (!shell_has_any(s.text, " vigil StateDirectory strict DynamicUser "))
 		return;
 	read_service_user(&s);
 	/* The user is unknown if its name has a specifier that is not expanded. */
