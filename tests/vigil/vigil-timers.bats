@@ -199,12 +199,49 @@ in_journal() {
 	[ -z "$(in_journal $state vigil run dump -- true)" ]
 }
 
-@test "after a change of the service's user, the alert's command removes the earlier job" {
+@test "a job that cannot record is reported even after flock or in a script" {
+	local name
+	script() { printf '%s\n' '#!/bin/sh' "${@:2}" | install -D /dev/stdin "etc/jobs/$1"; }
+	job flock ProtectSystem=strict ExecStart= 'ExecStart=flock -n /l vigil run flock -- dump'
+	job condition ProtectSystem=strict ExecCondition=true
+	script plain 'set -e' '# vigil run comment -- dump' 'vigil run \' '  plain daily -- dump'
+	script shell 'vigil run "$1" daily -- dump' 'vigil run shell daily -- dump'
+	script sourced '. /etc/settings' 'vigil run sourced daily -- dump'
+	script url 'export VIGIL_STORE=https://vigil.invalid' 'vigil run url daily -- dump'
+	script own 'vigil run own daily -- dump' 'vigil check'
+	script good 'vigil run good daily -- dump'
+	for name in plain shell sourced url own good; do
+		job $name StateDirectory=$name ExecStart= ExecStart=/etc/jobs/$name
+	done
+	job shell DynamicUser=yes ExecStart= 'ExecStart=/bin/bash /etc/jobs/shell'
+	job good StateDirectory=good "$variable" ExecStart= ExecStart=/etc/jobs/good
+	[ -z "$(check_at 10:00)" ]
+	[ "$(known)" = 'root:flock root:plain shell:shell' ]
+	[[ $(as root vigil crontab 2>&1) == *"'plain' will not be"*"add $variable to"* ]]
+	job flock ExecStart= 'ExecStart=flock -n /l vigil run flock -- dump'
+	[ -z "$(check_at 10:01)" ]
+	[ "$(known)" = 'root:plain shell:shell' ]
+}
+
+@test "after a change of the service's user, only the new user's job is expected" {
 	job dump
 	at 10:00 root vigil run dump 10:02 --grace 30s -- true
 	[ -z "$(check_at 10:00)" ]
 	job dump User=ann
-	[ -z "$(check_at 10:01)" ]
-	at 10:02 ann vigil run dump 10:02 -- true
+	[ -z "$(checks 01 02)" ]
+	at 10:03 root vigil check --no-host --json | tee alerts
+	[ "$(jq -r '.user + " " + .kind' alerts)" = 'ann late' ]
+	[ "$(known)" = 'ann:dump root:dump' ]
+}
+
+@test "a removed timer is reported although another user has a job with the same name" {
+	job dump
+	job other User=ann ExecStart= 'ExecStart=vigil run dump 1h -- dump'
+	timer other OnCalendar=hourly
+	at 10:00 root vigil run dump 10:02 --grace 30s -- true
+	at 10:00 ann vigil run dump 1h -- true
+	[ -z "$(check_at 10:00)" ]
+	rm ".$units/timers.target.wants/dump.timer"
+	[ -z "$(checks 01 02)" ]
 	[[ $(check_at 10:03) == *"'vigil forget root:dump'"* ]]
 }

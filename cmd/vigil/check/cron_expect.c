@@ -309,6 +309,23 @@ static bool job_has_line(const struct job_line *lines, size_t count, const struc
 	return false;
 }
 
+/* Returns true if a new line starts a job with the same name, as after a change of User=. */
+static bool job_has_new_user(const struct crontab_sync *x, const struct job_line *lines,
+                             size_t count, const struct job_entry *job)
+{
+	for (const struct job_line *l = lines; l < lines + count; l++) {
+		const struct job_entry *other;
+
+		if (l->is_conditional || strcmp(l->name, job->name) != 0)
+			continue;
+		other = jobs_find(x->store->jobs, span_str(job->host->name), span_str(l->user),
+		                  span_str(l->name));
+		if (other == NULL || other->begin_ns == 0 || other->line != LINE_PRESENT)
+			return true;
+	}
+	return false;
+}
+
 static int handle_removed_lines(struct crontab_sync *x, const struct job_line *lines, size_t count,
                                 struct err *e)
 {
@@ -320,6 +337,10 @@ static int handle_removed_lines(struct crontab_sync *x, const struct job_line *l
 		    strcmp(job->host->name, own_host_name()) != 0 ||
 		    job_has_line(lines, count, job))
 			continue;
+		/* The job of the earlier user loses its schedule, but keeps its runs. */
+		if (!is_only_expected && job_has_new_user(x, lines, count, job) &&
+		    add_crontab_record(x, job_make_record(job, RECORD_SCHEDULED, x->now_ns), e) < 0)
+			return -1;
 		if ((is_only_expected
 		         ? add_crontab_record(x, job_make_record(job, RECORD_FORGET, x->now_ns), e)
 		         : add_line_record(x, job, LINE_REMOVED, "", e)) < 0)
