@@ -115,10 +115,13 @@ static void add_problem_command(struct buf *b, const struct part_view *l, const 
 	const char *text = command != NULL ? command : "shoal doctor", *last = strrchr(text, ' ');
 	const char *word = insert_name(last + 1, name);
 	struct buf line = {0};
-	bool is_exact;
+	bool is_exact = true;
 
-	buf_add_str(&line, l->owner != NULL ? " sudo -H -u" : "");
-	is_exact = l->owner == NULL || opts_put_word(&line, l->owner);
+	if (l->owner != NULL && l->q[0].as != NULL) {
+		buf_add_str(&line, " runuser -u");
+		is_exact = opts_put_word(&line, l->owner);
+		buf_add_str(&line, " --");
+	}
 	/* A URL may name files with secrets, and the host's settings usually provide it. */
 	if (l->is_dir && !l->part->is_server) {
 		buf_add_str(&line, " env");
@@ -153,6 +156,9 @@ void overview_put_problem(struct buf *b, const struct part_view *l, const struct
 
 		title = span_str(format_permanent("%s%.*s", text, len, title.p));
 	}
+	if (l->owner != NULL)
+		title =
+		    span_str(format_permanent("%.*s (user %s)", (int)title.len, title.p, l->owner));
 	buf_add_char(b, '{');
 	json_add_str(b, "id", part_problem_id(l, p));
 	overview_add_text(b, "title", title);

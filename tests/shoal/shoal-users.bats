@@ -125,6 +125,10 @@ set_store() { on "$1" "mkdir -p .config/shoal; echo $2 >>.config/shoal/env"; }
 
 	# runuser needs these files.
 	cp -a /etc/pam.d /etc/security etc
+	on root 'vigil log -n 1 --json shoal-doctor' |
+	    jq '.overview.problems[] | select(.id == "breaker@bob/open/pay")' >page
+	[ "$(jq -r .title page)" = 'Breaker pay is open (user bob)' ]
+	on root "PATH=\$PATH:/usr/sbin:/sbin; $(jq -r .command page)" | grep tripped
 	grep -o "runuser[^']* \(breaker reset\|sagarun abort\)[^']*" sent >commands
 	[ "$(wc -l <commands)" = 4 ]
 	while read -r advice; do
