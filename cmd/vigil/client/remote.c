@@ -99,6 +99,10 @@ static const struct http_in *call_server(struct server_call *c, const struct rem
 	if (result < 0 && (e.code == EKEYREJECTED || (e.code == EPERM && lacks_key)) &&
 	    switch_to_hosts_key(c))
 		return client_request_or_die(&c->client, q);
+	if (result < 0 && e.code == EPERM && lacks_key && strstr(e.msg, "token") == NULL)
+		tool_dief(client_exit_status(&e),
+		          "%s; reading and muting also need an access token, see vigil-serve(8)",
+		          e.msg);
 	(void)client_check(result, &e);
 	return reply;
 }
