@@ -204,7 +204,7 @@ in_journal() {
 	script() { printf '%s\n' '#!/bin/sh' "${@:2}" | install -D /dev/stdin "etc/jobs/$1"; }
 	job flock ProtectSystem=strict ExecStart= 'ExecStart=flock -n /l vigil run flock -- dump'
 	job condition ProtectSystem=strict ExecCondition=true
-	script plain 'set -e' '# vigil run comment -- dump' 'vigil run \' '  plain daily -- dump'
+	script plain 'set -e' '# vigil run comment -- dump' $'vigil run \\\n  plain daily -- dump'
 	script shell 'vigil run "$1" daily -- dump' 'vigil run shell daily -- dump'
 	script sourced '. /etc/settings' 'vigil run sourced daily -- dump'
 	script url 'export VIGIL_STORE=https://vigil.invalid' 'vigil run url daily -- dump'
