@@ -70,7 +70,7 @@ function describeProblem(p) {
 	if (p.kind === "problem" && p.job) return describeFinding(p);
 	const [word, ...rest] = p.id?.split(" ") ?? [], name = p.id ? rest.join(" ") : p.job || p.hosts[0];
 	const help = p.id ? HOST_HELP.get(word) : INCIDENT_HELP[p.kind];
-	return help ? [help[0].replace("%", () => name), help[1]] :
+	return help ? [help[0].replace("%", () => name), p.advice ?? help[1]] :
 		["Problem: " + p.id, "Run 'vigil check' on this host, and fix the errors that it reports."];
 }
 
