@@ -456,7 +456,7 @@ static void check_restarted_services(struct doctor *doctor)
 		print_dlock_finding(
 		    doctor, outcome_bad("service", id),
 		    "read its log with journalctl -u 'dlock@*', and restart the unit "
-		    "after the fix, or retire it with systemctl reset-failed",
+		    "after the fix; to retire it, use systemctl disable --now and reset-failed",
 		    "dlock@%s has failed repeatedly or cannot start", name);
 	}
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {

@@ -109,6 +109,7 @@ checks() {
 	job state StateDirectory=backup
 	job strict ProtectSystem=strict ReadWritePaths=/var/lib/sho
 	job dynamic DynamicUser=yes StateDirectory=backup
+	job paths ReadOnlyPaths=/
 	job good ProtectSystem=strict StateDirectory=backup "$variable" \
 	    'ReadWritePaths=/a -/var/lib/'
 	warnings=$(as root vigil crontab 2>&1)
@@ -121,6 +122,7 @@ checks() {
 	done <<-END
 		state $variable
 		strict $writable
+		paths $writable
 		dynamic $variable and $writable
 	END
 	grep -Fx '    command: dump (good.service)' <<<"$alerts"

@@ -169,7 +169,9 @@ static bool path_covers_runs(struct span path, const char *store)
 
 static bool is_store_read_only(const struct service_scan *s, const char *store)
 {
-	bool is_read_only = s->is_protected && !s->is_privileged;
+	bool is_read_only =
+	    !s->is_privileged &&
+	    (s->is_protected || has_service_setting(s, "ReadOnlyPaths", " / /var "));
 	struct buf paths = {0};
 
 	unit_file_get_lines(&paths, s->text, "Service", "ReadWritePaths");
