@@ -10,6 +10,8 @@ load ../../lib/postgres
 
 setup_file() { postgres_start; }
 teardown_file() { postgres_stop; }
+# After a timeout, the last finished test of each lane shows which test hangs.
+teardown() { tail -n 3 "$BATS_TEST_TMPDIR"/log.? 2>/dev/null || :; }
 
 # Suites are omitted if they test files, use no store, or fake the clock (the server has its own).
 suites=(admin append array cleanup consume consume-parked consume-saga consume-stream cursor data
