@@ -41,6 +41,20 @@ static bool host_needs_resync(struct vigild *d, const struct host_report *report
 	       !job_store_knows_receipt(&d->store, w->receipt);
 }
 
+/* Only a peer can report this server's host as gone, so it has to know of that host's mute. */
+static void put_own_mute(struct vigild *d, struct buf *b)
+{
+	char name[RECORD_HOST_MAX + 1];
+	const struct host_entry *own;
+	int64_t left_ns;
+
+	peers_own_name(name, "");
+	own = jobs_host_named(d->store.jobs, name);
+	left_ns = own != NULL ? host_muted_until(own) - clock_wall_ns() : 0;
+	if (left_ns > 0)
+		json_add_u64(b, "muted_ms", (uint64_t)(left_ns / CLOCK_NS_PER_MS));
+}
+
 static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 {
 	const struct waiting_report *w = (const struct waiting_report *)wait;
@@ -74,6 +88,8 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 		job_store_put_receipt(&d->store, &receipt);
 		member_put_buf(&b, "receipt", &receipt);
 	}
+	if (span_has_prefix(report.heartbeat.host, span_str(RECORD_PEER_PREFIX)))
+		put_own_mute(d, &b);
 	if (d->own_problem[0] != '\0')
 		json_add_str(&b, "trouble", d->own_problem);
 	buf_add_char(&b, '}');

@@ -12,19 +12,8 @@
 #include "vigil/protocol/report.h"
 #include "vigild.h"
 
-#define PATH "/v1/report"
-
-/* Makes a host name that is valid in records, by replacing invalid characters with '-'. */
-static void make_server_host_name(char to[RECORD_HOST_MAX + 1], const char *prefix,
-                                  const char *host)
-{
-	struct err ignored;
-
-	snprintf(to, RECORD_HOST_MAX + 1, "%s%s", prefix, host);
-	for (char *p = to; *p != '\0'; p++)
-		if (record_check_name("host", (struct span){p, 1}, 1, &ignored) < 0 && *p != '.')
-			*p = '-';
-}
+#define PATH         "/v1/report"
+#define MUTED_MAX_MS (INT64_MAX / 4 / CLOCK_NS_PER_MS)
 
 int peers_open(struct vigild *d, struct err *e)
 {
@@ -40,7 +29,7 @@ int peers_open(struct vigild *d, struct err *e)
 			               p->url);
 		}
 		p->d = d;
-		make_server_host_name(p->name, PEER_PREFIX, url.host[0].name);
+		record_make_server_name(p->name, RECORD_PEER_PREFIX, url.host[0].name);
 		url_done(&url);
 		/*
 		 * Only add a new peer.  A restart of this server must not count as a heartbeat of a
@@ -68,35 +57,38 @@ static void post_heartbeat_on_worker(uv_work_t *work)
 	p->has_failed = post_send(&request, &p->error) < 0;
 }
 
-/*
- * Copies the member "trouble" of the peer's reply, which describes the peer's problem, or "" if it
- * is missing.
- */
-static void read_peer_problem(const struct peer_server *p, char to[VIGILD_PROBLEM_MAX])
+/* The reply may describe a problem of the peer, and the mute of its host. */
+static void apply_peer_reply(const struct peer_server *p)
 {
+	char problem[VIGILD_PROBLEM_MAX];
 	struct buf text = {0};
+	uint64_t muted_ms = 0;
 	struct json_doc doc;
 	struct err ignored;
 
-	to[0] = '\0';
-	if (p->reply.len == 0 || json_scan(p->reply.data, p->reply.len, &doc, &ignored) < 0)
-		return;
-	member_unescape(&text, &doc.value, "trouble");
-	snprintf(to, VIGILD_PROBLEM_MAX, "%.*s", (int)text.len, text.len > 0 ? text.data : "");
+	if (p->reply.len > 0 && json_scan(p->reply.data, p->reply.len, &doc, &ignored) == 0) {
+		const struct json_value *muted = json_find(&doc, "muted_ms");
+
+		member_unescape(&text, &doc.value, "trouble");
+		if (muted == NULL || json_get_u64(muted, &muted_ms, &ignored) < 0 ||
+		    muted_ms > MUTED_MAX_MS)
+			muted_ms = 0;
+	}
+	snprintf(problem, sizeof(problem), "%.*s", (int)text.len, text.len > 0 ? text.data : "");
+	vigild_apply_proxy_heartbeat(p->d, span_str(p->name), problem, clock_wall_ns());
+	jobs_set_own_mute(p->d->store.jobs, p->name, (int64_t)muted_ms * CLOCK_NS_PER_MS);
 	buf_done(&text);
 }
 
 static void on_heartbeat_posted(uv_work_t *work, int status)
 {
 	struct peer_server *p = work->data;
-	char text[VIGILD_PROBLEM_MAX];
 
 	(void)status;
 	p->is_busy = false;
 	crypt_wipe(p->key, sizeof(p->key));
-	read_peer_problem(p, text);
 	if (!p->has_failed)
-		vigild_apply_proxy_heartbeat(p->d, span_str(p->name), text, clock_wall_ns());
+		apply_peer_reply(p);
 	else if (!p->was_down)
 		log_event(&p->d->service.serve.log, LOG_WARN, "the peer server does not reply",
 		          (const struct log_field[]){{.name = "url", .text = p->url},
@@ -110,7 +102,7 @@ void peers_own_name(char to[RECORD_HOST_MAX + 1], const char *prefix)
 	char host[256] = "";
 
 	(void)gethostname(host, sizeof(host) - 1);
-	make_server_host_name(to, prefix, host);
+	record_make_server_name(to, prefix, host);
 }
 
 void peers_send_heartbeats(struct vigild *d)
@@ -121,7 +113,7 @@ void peers_send_heartbeats(struct vigild *d)
 	struct host_problem problem;
 	struct err ignored;
 
-	peers_own_name(name, PEER_PREFIX);
+	peers_own_name(name, RECORD_PEER_PREFIX);
 	hb.host = span_str(name);
 	hb.problems = &problem;
 	hb.problem_count = vigild_make_server_problem(&problem, d->own_problem);

@@ -20,8 +20,6 @@
 #include "vigil/run/run_record.h"
 
 #define PEERS_MAX   4
-/* Prefix that turns a server's name into its host name in a peer's table. */
-#define PEER_PREFIX "vigil@"
 /* Prefix of the host name that represents this server in its own table. */
 #define SELF_PREFIX "vigil-serve@"
 
@@ -30,7 +28,7 @@ struct vigild;
 struct peer_server {
 	struct vigild *d;
 	const char *url;
-	/* The peer's host name: PEER_PREFIX followed by the host in its URL. */
+	/* The peer's host name: RECORD_PEER_PREFIX followed by the host in its URL. */
 	char name[RECORD_HOST_MAX + 1];
 	uv_work_t work;
 	bool is_busy, has_failed, was_down, has_key;
@@ -48,7 +46,7 @@ struct peers {
  * Checks the URLs of the peers, and adds new peers to the table so that their silence is noticed.
  */
 int peers_open(struct vigild *d, struct err *e);
-/* Writes the host name of this server, with PEER_PREFIX or SELF_PREFIX. */
+/* Writes the host name of this server, with RECORD_PEER_PREFIX or SELF_PREFIX. */
 void peers_own_name(char to[RECORD_HOST_MAX + 1], const char *prefix);
 /* Sends a heartbeat to each peer. */
 void peers_send_heartbeats(struct vigild *d);

@@ -26,6 +26,7 @@
 #include "os/file.h"
 #include "os/lock/dir_lock.h"
 #include "tool/env_duration.h"
+#include "tool/fleet_file.h"
 #include "tool/report/json_row.h"
 #include "tool/store/store_timeout.h"
 #include "vigil.h"
@@ -50,7 +51,8 @@ const struct opt check_options[] = {
 
 struct host_check {
 	struct job_store store;
-	struct server_link server; /* Its url is NULL if this host has no server. */
+	struct server_link server;            /* Its url is NULL if this host has no server. */
+	char server_host[FLEET_HOST_MAX + 1]; /* Is valid if the server has a peer. */
 	struct buf secret;
 	int64_t now_ns;
 	struct collector runs;
@@ -177,6 +179,30 @@ static int print_notification(struct host_check *c, const struct incident_ref *r
 	return 0;
 }
 
+/* Notes the server's host if this host belongs to a fleet in which that server has a peer. */
+static void find_fleet_server(struct host_check *c)
+{
+	struct fleet fleet = {0};
+	struct buf url = {0};
+	struct err ignored;
+
+	if (fleet_read_record(&fleet, &ignored) == 0 && fleet.host_count > 1) {
+		buf_add_str(&url, "http://");
+		fleet_put_address(&url, fleet.hosts[0], FLEET_VIGIL_PORT);
+		c->server.has_peer = span_is(buf_span(&url), span_str(c->server.url));
+		memcpy(c->server_host, fleet.hosts[0], sizeof(c->server_host));
+	}
+	fleet_done(&fleet);
+	buf_done(&url);
+}
+
+/* The peer's alert about the lost server covers the nodes on the server's host. */
+static bool is_announced_by_peer(const struct host_check *c, const struct incident_ref *ref)
+{
+	return c->server.has_peer && ref->problem != NULL && ref->incident->notified_ns == 0 &&
+	       job_problem_is_about(ref->problem, span_str(c->server_host));
+}
+
 static bool has_receivers(const struct host_check *c)
 {
 	return c->receivers.all.count > 0 || c->receivers.is_file_invalid;
@@ -227,7 +253,8 @@ static int print_and_record_notifications(struct host_check *c, bool prints, str
 	c->cannot_save_table = c->runs.full.code != 0 && job_store_save(&c->store, e) < 0;
 	while (!job_store_batch_is_full(&c->store) &&
 	       jobs_next_to_notify(c->store.jobs, &at, &ref)) {
-		if (c->cannot_save_table && !should_repeat_notification(c, &ref))
+		if ((c->cannot_save_table && !should_repeat_notification(c, &ref)) ||
+		    (prints && is_announced_by_peer(c, &ref)))
 			continue;
 		if (prints &&
 		    (c->json ? print_notification_json : print_notification)(c, &ref, e) < 0)
@@ -257,8 +284,10 @@ static int report_and_notify(struct host_check *c, struct err *e)
 	struct buf why = {0};
 	int r = 0;
 
-	if (c->server.url != NULL)
+	if (c->server.url != NULL) {
+		find_fleet_server(c);
 		sent = send_reports(&c->store, &c->server, own_host_name(), &why);
+	}
 	if (c->server.url == NULL || sent == SENT_ALL)
 		outage_end(c->store.dir);
 	if (c->json)

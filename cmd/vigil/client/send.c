@@ -447,12 +447,14 @@ static enum send_result handle_report_failure(struct cursor *c, const struct ser
 
 	if (state->tries > 0)
 		return SENT_NOTHING;
-	if (since_ns != 0 && now_ns - since_ns < SEND_SILENT_NS)
+	if (since_ns != 0 && now_ns - since_ns < (to->has_peer ? JOBS_GONE_NS : SEND_SILENT_NS))
 		return SENT_LATER;
-	buf_printf(why,
-	           "the server %s has accepted no reports for an hour, so this host sends its own "
-	           "alerts until it does: %s\n",
-	           to->url, e->msg);
+	if (!to->has_peer)
+		buf_printf(
+		    why,
+		    "the server %s has accepted no reports for an hour, so this host sends its own "
+		    "alerts until it does: %s\n",
+		    to->url, e->msg);
 	state->tries = 1;
 	(void)cursor_save(c, now_ns, &ignored);
 	return SENT_NOTHING;
@@ -486,7 +488,7 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 	 */
 	if (result == SENT_NOTHING)
 		jobs_set_receipt(s->jobs, host, span_str(""));
-	if (was_reported && cursor_state(c)->tries == 0)
+	if (was_reported && !to->has_peer && cursor_state(c)->tries == 0)
 		buf_printf(
 		    why, "the server %s accepts reports again, and sends the alerts from now on\n",
 		    to->url);

@@ -30,6 +30,11 @@ struct server_link {
 	 * and is borrowed.
 	 */
 	struct span secret;
+	/*
+	 * True if a peer announces the loss of this server.  This host then sends its own alerts
+	 * after JOBS_GONE_NS, and does not announce the loss.
+	 */
+	bool has_peer;
 };
 
 enum send_result {

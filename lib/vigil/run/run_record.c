@@ -1,6 +1,7 @@
 #include "vigil/run/run_record.h"
 
 #include <errno.h>
+#include <stdio.h>
 
 #include "base/json/json.h"
 #include "base/json/json_out.h"
@@ -561,4 +562,14 @@ void run_put_duration(struct buf *b, int64_t ns)
 			buf_printf(b, "%jd%s", (intmax_t)(s / units[i + 1].s), units[i + 1].unit);
 		return;
 	}
+}
+
+void record_make_server_name(char to[RECORD_HOST_MAX + 1], const char *prefix, const char *host)
+{
+	struct err ignored;
+
+	snprintf(to, RECORD_HOST_MAX + 1, "%s%s", prefix, host);
+	for (char *p = to; *p != '\0'; p++)
+		if (record_check_name("host", (struct span){p, 1}, 1, &ignored) < 0 && *p != '.')
+			*p = '-';
 }

@@ -286,4 +286,10 @@ void record_put_stream(struct buf *b, const struct run_record *r);
 /* Appends a duration in the form in which users type it, such as 300ms, 4m12s or 2d3h. */
 void run_put_duration(struct buf *b, int64_t ns);
 
+/* The prefix that turns a server's name into its host name in a peer's table. */
+#define RECORD_PEER_PREFIX "vigil@"
+
+/* Makes a host name that is valid in records, by replacing invalid characters with '-'. */
+void record_make_server_name(char to[RECORD_HOST_MAX + 1], const char *prefix, const char *host);
+
 #endif

@@ -417,6 +417,8 @@ bool job_incident_at(const struct job_entry *job, size_t slot, struct incident_r
 
 /* Returns the host of the raftd member or ring node that a listed problem is about, or NULL. */
 const struct host_entry *incident_node_host(const struct incident_ref *ref);
+/* Returns true if the problem concerns only a node at this host name or address. */
+bool job_problem_is_about(const struct job_problem *problem, struct span host);
 
 /*
  * Makes the RECORD_PROBLEM_MUTE for the open problem with this id, without its times.  `host` is
@@ -542,6 +544,9 @@ void jobs_begin_resync(struct jobs *j, struct span host);
 
 /* Stores the server's receipt in the table entry of a host. */
 void jobs_set_receipt(struct jobs *j, const char *host, struct span receipt);
+
+/* Mutes a peer server for this long after its last heartbeat, because its host is muted there. */
+void jobs_set_own_mute(struct jobs *j, const char *host, int64_t length_ns);
 
 /*
  * jobs_save() serializes the table, so that it can be stored next to its events.  It includes only

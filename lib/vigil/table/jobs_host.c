@@ -1,5 +1,6 @@
 /* jobs_host: applies the heartbeats of hosts, and detects hosts that are silent. */
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/hash.h"
 #include "base/printable.h"
@@ -149,6 +150,11 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	jump_ns = host->time_ns == 0 || hb->source != host->source
 	              ? 0
 	              : jobs_clamp(hb->jumped_ns - host->jumped_ns, -JOBS_TIME_MAX, JOBS_TIME_MAX);
+	/* A server that was down could not report its own host as gone. */
+	if (incident_is_open(&host->gone) ||
+	    (host->received_ns != 0 && host->received_ns < j->up_since_ns &&
+	     hb->received_ns - host->received_ns > JOBS_GONE_NS))
+		host->returned_ns = hb->received_ns;
 	/* Time of the host's previous heartbeat, by its new clock. */
 	before_ns = host->time_ns + jump_ns;
 	host->received_ns = hb->received_ns;
@@ -165,8 +171,6 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	host->is_resyncing = false;
 	host->is_current = true;
 	jobs_copy_text(host->addresses, sizeof(host->addresses), hb->addresses);
-	if (incident_is_open(&host->gone))
-		host->returned_ns = hb->received_ns;
 	mute_limit(&host->local_mute, hb->time_ns);
 	incident_resolve(&host->gone, hb->received_ns, hb->received_ns < host_muted_until(host));
 	apply_heartbeat_problems(host, hb, jobs_may_be_at_limit(j, host));
@@ -198,6 +202,15 @@ void jobs_set_receipt(struct jobs *j, const char *host, struct span receipt)
 		jobs_copy_text(entry->receipt, sizeof(entry->receipt), receipt);
 }
 
+void jobs_set_own_mute(struct jobs *j, const char *host, int64_t length_ns)
+{
+	struct host_entry *entry = jobs_find_host(j, span_str(host));
+
+	if (entry != NULL)
+		entry->local_mute =
+		    (struct mute){length_ns > 0 ? entry->time_ns + length_ns : 0, length_ns};
+}
+
 void jobs_set_local(struct jobs *j)
 {
 	j->is_local = true;
@@ -206,6 +219,24 @@ void jobs_set_local(struct jobs *j)
 void jobs_set_silence_timeout(struct jobs *j, int64_t silence_ns)
 {
 	j->silence_ns = silence_ns;
+}
+
+/*
+ * Returns true if a silent peer server runs on a host that is muted or has become silent too.  The
+ * alert about that host then covers the peer.
+ */
+static bool is_peer_covered(const struct jobs *j, const struct host_entry *peer, int64_t silence_ns)
+{
+	struct span name = span_str(peer->name);
+	const struct host_entry *host;
+
+	if (!span_has_prefix(name, span_str(RECORD_PEER_PREFIX)))
+		return false;
+	span_take(&name, strlen(RECORD_PEER_PREFIX));
+	host = jobs_find_host(j, name);
+	return host != NULL && (host_is_muted(host) ||
+	                        host->received_ns <= MAX(peer->received_ns, host->returned_ns) +
+	                                                 MIN(silence_ns, 2 * JOBS_MINUTE));
 }
 
 void jobs_tick(struct jobs *j, int64_t now_ns)
@@ -230,7 +261,7 @@ void jobs_tick(struct jobs *j, int64_t now_ns)
 		/*
 		 * received_ns is 0 for a host that has sent no heartbeat since the table was lost.
 		 */
-		if (now_ns - silent_since_ns > silence_ns)
+		if (now_ns - silent_since_ns > silence_ns && !is_peer_covered(j, host, silence_ns))
 			incident_open(&host->gone, INCIDENT_GONE,
 			              host->received_ns != 0 ? host->received_ns : silent_since_ns,
 			              "");

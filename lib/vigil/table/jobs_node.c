@@ -16,6 +16,14 @@ static struct span strip_node_port(struct span word)
 	return span_cut(&word, ']');
 }
 
+bool job_problem_is_about(const struct job_problem *problem, struct span host)
+{
+	for (struct span rest = span_str(problem->node); rest.len > 0;)
+		if (span_is(strip_node_port(span_cut(&rest, ' ')), host))
+			return true;
+	return false;
+}
+
 static bool host_has_address(const struct host_entry *host, struct span address)
 {
 	for (struct span rest = span_str(host->addresses); rest.len > 0;)

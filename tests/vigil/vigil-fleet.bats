@@ -1,0 +1,50 @@
+# In a fleet, the loss of a host with a vigil server is one alert.
+bats_require_minimum_version 1.5.0
+
+load lib/host
+load lib/server
+
+setup() { server_setup; }
+teardown() {
+	server_teardown
+	host_teardown
+}
+
+gone_hosts() { json '[.gone[].host] | sort | join(" ")'; }
+reports_until_gone() { word alive | report && [ "$(gone_hosts)" = "$1" ]; }
+is_peer_muted() { [ "$(json '.mutes.hosts | keys | join(" ")' /v1/problems)" = "$1" ]; }
+
+@test "a silent peer is reported on its own only if its host still reports" {
+	serve --silence 2s
+	for host in alive vigil@alive lost vigil@lost vigil@unknown; do word $host | report; done
+	wait_for 60 reports_until_gone 'lost vigil@alive vigil@unknown'
+}
+
+@test "a mute of the server's host reaches the peer" {
+	serve --silence 3s
+	first=$at
+	word "$(uname -n)" | report
+	VIGIL_STORE=$PWD/other serve --peer "$first" --silence 3s
+	vigil mute -s "$first" --host "$(uname -n)" 1h
+	wait_for 60 is_peer_muted vigil@127.0.0.1
+	vigil mute -s "$first" --host "$(uname -n)" 0
+	wait_for 60 is_peer_muted ''
+}
+
+# check_at MINUTES: runs root's check, whose server is down in a network of its own.
+check_at() {
+	ahead=+$1m as root unshare -n vigil check --no-host --server http://127.0.0.1:8520 2>&1
+}
+
+@test "a fleet's host sends its job alerts after five minutes, and does not announce the server" {
+	host_setup
+	needs_clock
+	mkdir etc/shoal
+	run -1 as root vigil run payroll 1d -- false
+	[ -z "$(check_at 0)" ]
+	[ -z "$(check_at 6)" ]
+	printf '%s\n' 'shoal-fleet 1' 'serial 1' 'host 127.0.0.'{1,2,3} end >etc/shoal/fleet
+	run -0 check_at 7
+	[[ $output == 'payroll on db1 failed'* && $output != *server* ]]
+	[ -z "$(check_at 70)" ]
+}
