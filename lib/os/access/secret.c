@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <grp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -115,6 +116,22 @@ static int read_secret_bytes(int fd, const char *path, size_t max, struct buf *b
 	return 0;
 }
 
+/* Names the group that may read a file, after this user was denied access. */
+static int explain_denied_secret(const char *path, struct err *e)
+{
+	struct group entry, *group = NULL;
+	const struct err denied = *e;
+	char strings[16384];
+	struct stat st;
+
+	if (e->code == EACCES && stat(path, &st) == 0 && st.st_gid != 0 &&
+	    (st.st_mode & S_IRGRP) != 0 &&
+	    getgrgid_r(st.st_gid, &entry, strings, sizeof(strings), &group) == 0 && group != NULL)
+		return err_set(e, EACCES, "%s; add this user to the group '%s', and log in again",
+		               denied.msg, group->gr_name);
+	return -1;
+}
+
 int secret_read(const char *path, size_t max, struct buf *b, struct err *e)
 {
 	/* Without O_NONBLOCK, open() would wait for a writer if the file is a FIFO. */
@@ -122,7 +139,7 @@ int secret_read(const char *path, size_t max, struct buf *b, struct err *e)
 	int r;
 
 	if (fd < 0)
-		return -1;
+		return explain_denied_secret(path, e);
 	r = check_owner(fd, path, e);
 	if (r == 0)
 		r = read_secret_bytes(fd, path, max, b, e);
