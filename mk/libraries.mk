@@ -42,6 +42,7 @@ LDLIBS_evlog-sqlite := -lsqlite3
 LDLIBS_tally := $(http_parser)
 LDLIBS_span := $(http_parser)
 LDLIBS_vigil := $(http_parser)
+LDLIBS_shoal := $(http_parser)
 LDLIBS_vigild := -luv $(http_parser)
 TEST_LDLIBS := -lcmocka -ljansson -luv -l$(HTTP_PARSER) -lz -lhiredis
 BENCH_LDLIBS := -lsqlite3 -luv -l$(HTTP_PARSER)

@@ -35,6 +35,13 @@ static const struct verb verbs[] = {
      "back up the stores of this host", backup_options, 0, "dir", "shoal backup --keep 7 backups"},
     {"restore", shoal_restore, "[OPTION]... DIR", "restore the stores of this host from a backup",
      restore_options, VERB_REPORTS, "dir", "shoal restore --list backups"},
+    {"fleet", shoal_fleet,
+     "new HOST... [--receivers FILE]\n"
+     "join [--client] [--dry-run] <FILE\n"
+     "show [HOST]... [--receivers FILE]\n"
+     "retire HOST",
+     "set up hosts that share locks and alerts", fleet_options, 0, "new join show retire, -",
+     "shoal fleet new 10.0.0.1 10.0.0.2 10.0.0.3 >fleet.secret"},
     {"init", shoal_init, "[URL]", "create the schemas of all stores in PostgreSQL", NULL, 0, NULL,
      "shoal init postgresql://db1/shop"},
     {"upgrade", shoal_upgrade, "[--sql] [-w DURATION] [URL]...",

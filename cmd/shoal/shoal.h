@@ -149,6 +149,7 @@ int shoal_status(struct opts *o);
 int shoal_metrics(struct opts *o);
 int shoal_backup(struct opts *o);
 int shoal_restore(struct opts *o);
+int shoal_fleet(struct opts *o);
 int shoal_init(struct opts *o);
 int shoal_upgrade(struct opts *o);
 int shoal_grants(struct opts *o);
@@ -158,17 +159,21 @@ extern const struct opt status_options[];
 extern const struct opt metrics_options[];
 extern const struct opt backup_options[];
 extern const struct opt restore_options[];
+extern const struct opt fleet_options[];
 extern const struct opt upgrade_options[];
 
 enum {
 	OPT_JSON = OPT_LONG + 1,
 	OPT_ALL_USERS,
+	OPT_CLIENT,
+	OPT_DRY_RUN,
 	OPT_KEEP,
 	OPT_KEYS,
 	OPT_LIST,
 	OPT_MAX_AGE,
 	OPT_MAX_LAG,
 	OPT_ONLY,
+	OPT_RECEIVERS,
 	OPT_SHARED,
 	OPT_SQL,
 	OPT_TEXTFILE,

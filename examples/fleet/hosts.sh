@@ -2,7 +2,7 @@
 # hosts: installs, starts and breaks hosts. fleet sources this file inside its namespaces.
 hosts=(h1 h2 h3 h4 h5)
 
-# install HOST: sets up a new disk as described in shoal-fleet(7), section "On each host".
+# install HOST: sets up a new disk with the files that shoal-fleet(7) lists.
 install() {
 	local disk=$LAB/disk/$1 me=10.0.0.${1#h} file
 	mkdir -p "$disk"/etc/{cron.d,default,shoal} "$disk/lib/root"

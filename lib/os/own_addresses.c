@@ -6,6 +6,15 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/span.h"
+
+#define LIST_MAX 65536
+
+static bool is_loopback_text(const char *address)
+{
+	return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
+}
+
 void own_addresses_list(char *ret, size_t size)
 {
 	struct ifaddrs *all;
@@ -24,10 +33,36 @@ void own_addresses_list(char *ret, size_t size)
 		                                                  : sizeof(struct sockaddr_in6),
 		                text, sizeof(text), NULL, 0, NI_NUMERICHOST) != 0)
 			continue;
-		if (strncmp(text, "127.", 4) != 0 && strncmp(text, "fe80:", 5) != 0 &&
-		    strcmp(text, "::1") != 0 && len + 1 + strlen(text) < size)
+		if (!is_loopback_text(text) && strncmp(text, "fe80:", 5) != 0 &&
+		    len + 1 + strlen(text) < size)
 			len += (size_t)snprintf(ret + len, size - len, "%s%s", len > 0 ? " " : "",
 			                        text);
 	}
 	freeifaddrs(all);
+}
+
+enum address_place own_addresses_locate(const char *host, char ret[OWN_ADDRESS_MAX])
+{
+	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+	enum address_place place = ADDRESS_ELSEWHERE;
+	struct addrinfo *all;
+	char own[LIST_MAX];
+
+	*ret = '\0';
+	if (getaddrinfo(host, NULL, &hints, &all) != 0)
+		return place;
+	own_addresses_list(own, sizeof(own));
+	for (const struct addrinfo *a = all; a != NULL && place == ADDRESS_ELSEWHERE;
+	     a = a->ai_next) {
+		if (getnameinfo(a->ai_addr, a->ai_addrlen, ret, OWN_ADDRESS_MAX, NULL, 0,
+		                NI_NUMERICHOST) != 0)
+			continue;
+		if (is_loopback_text(ret))
+			place = ADDRESS_LOOPBACK;
+		for (struct span rest = span_str(own); rest.len > 0;)
+			if (span_is(span_cut(&rest, ' '), span_str(ret)))
+				place = ADDRESS_OWN;
+	}
+	freeaddrinfo(all);
+	return place;
 }

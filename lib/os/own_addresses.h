@@ -10,4 +10,14 @@
  */
 void own_addresses_list(char *ret, size_t size);
 
+#define OWN_ADDRESS_MAX 64
+
+enum address_place { ADDRESS_ELSEWHERE, ADDRESS_OWN, ADDRESS_LOOPBACK };
+
+/*
+ * Finds out whether a name or an address belongs to this host.  If so, writes the numeric address
+ * to `ret`.  A name that cannot be resolved is elsewhere.
+ */
+enum address_place own_addresses_locate(const char *host, char ret[OWN_ADDRESS_MAX]);
+
 #endif

@@ -245,7 +245,7 @@ reports() {
 		[raftctl]='put cas del elect import member transfer recover keygen'
 		[ratelimit]='check lines reset'
 		[sagarun]='run resume signal undo abort retry skip done fail gc'
-		[shoal]='backup metrics init upgrade grants'
+		[shoal]='backup metrics init upgrade grants fleet'
 		[span]='run start end event send'
 		[tally]='inc set get observe time rm push'
 		[vigil]='run start end ping top mute forget adopt setup serve join keygen'

@@ -19,7 +19,7 @@ raftctl wal check
 span tree|tally get|tally push|tally show
 sagarun queues
 sagarun check|sagarun graph|sagarun list|sagarun log|sagarun plan|sagarun status|sagarun test
-shoal doctor|shoal grants|shoal jobs|shoal metrics|shoal status
+shoal doctor|shoal fleet new|shoal fleet show|shoal grants|shoal jobs|shoal metrics|shoal status
 vigil crontab|vigil log|vigil ls|vigil notify|vigil show|vigil top
 '
 
@@ -39,6 +39,9 @@ killed() {
 		# These verbs write no file, and each of their SQL statements is atomic.
 		echo 'shoal init'
 		echo 'shoal upgrade'
+		# These verbs need whole hosts; packages/servers/fleet-join.bats kills them.
+		echo 'shoal fleet join'
+		echo 'shoal fleet retire'
 	} >known
 	for tool in backoff breaker bulkhead deadline ratelimit \
 	    chordctl chordd dcache dlock evlog jlog raftctl raftd sagarun shoal span tally vigil; do

@@ -4,6 +4,10 @@ bats_require_minimum_version 1.5.0
 
 load lib/hosts
 
+# Each of three lost hosts takes up to ten minutes.
+# shellcheck disable=SC2034
+BATS_TEST_TIMEOUT=3000
+
 setup_file() { hosts_build; }
 setup() { hosts_setup; }
 teardown() { hosts_teardown; }
@@ -15,13 +19,16 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	local n begin
 	for n in 1 2 3; do start_host "$n"; done
 	begin=$SECONDS
-	run_lines 1 "On the first host"
-	for n in 1 2 3; do run_lines "$n" "On each host"; done
+	set_up_fleet | grep -x 'ssh -L 8520:127.0.0.1:8520 root@10.0.0.1'
+	echo "# three healthy hosts: $((SECONDS - begin)) s" >&3
 	for n in 1 2 3; do run_lines "$n" "Firewall"; done
-	for n in 1 2 3; do wait_for 120 is_well "$n"; done
-	echo "# a cluster and a ring of three hosts, by the lines: $((SECONDS - begin)) s" >&3
-	run_lines 1 "Get alerts for missed jobs" -v 'vigil join\|vigil ls'
-	for n in 1 2 3; do run_lines "$n" "Get alerts for missed jobs" 'vigil join'; done
+
+	# An ordinary user's job runs on one host.
+	for n in 1 2 3; do
+		on "$n" useradd -m app
+		run_lines "$n" "Ordinary users"
+		on "$n" runuser -u app -- env TZ="$noon_zone" dlock --once=1d report echo ran
+	done | grep -cx ran | grep -x 1
 
 	# All hosts share their locks, although no environment variable names the store.
 	on 1 env TZ="$noon_zone" dlock --once=1d nightly true
@@ -68,9 +75,8 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	exits_with 1 is_well 1
 	rm -r h3
 	start_host 3
-	on 1 scp -p /etc/shoal/key /etc/shoal/vigil-hosts.key root@10.0.0.3:/etc/shoal/
-	run_lines 3 "On each host"
-	wait_for 120 on 3 raftctl get a
+	on 1 shoal fleet show >fleet.secret
+	join 3
 	[ "$(on 3 raftctl get a)" = 2 ]
 }
 
@@ -141,13 +147,11 @@ server_lists() { on 1 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e "$1"; 
 @test "a lost host is one alert, although its member and its ring node are lost with it" {
 	local n
 	for n in 1 2 3; do start_host "$n"; done
-	run_lines 1 "On the first host"
-	for n in 1 2 3; do run_lines "$n" "On each host"; done
+	for n in 1 2 3; do mkdir -p "h$n/etc/shoal"; done
+	set_up_by_hand
 	for n in 1 2 3; do wait_for 120 is_well "$n"; done
-	run_lines 1 "Get alerts for missed jobs" -v 'vigil join\|vigil ls'
 	sed -i 's/--notify/--silence 130s &/' h1/etc/default/vigil
 	on 1 systemctl restart vigil
-	for n in 1 2 3; do run_lines "$n" "Get alerts for missed jobs" 'vigil join'; done
 	examine 1 2 3
 
 	lose_host 3
@@ -166,4 +170,70 @@ server_lists() { on 1 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e "$1"; 
 	examine 2
 	wait_for 120 mail_has 'no paper'
 	run ! mail_has 'raftd\|chordd'
+}
+
+has_alert() { grep -s -h "$1" h[1-4]/var/lib/alerts; }
+started_at() { for n; do on "$n" systemctl show -P InvocationID raftd chordd vigil; done; }
+
+# loses N PATTERN SURVIVOR: powers off host N, and checks that this causes one alert, and that a
+# failed job of another host still causes an alert.
+loses() {
+	truncate -s 0 h[1-4]/var/lib/alerts
+	lose_host "$1"
+	wait_for 600 has_alert "$2"
+	on "$3" raftctl put a 1 --timeout 60s
+	cron_runs "$3" 'shoal doctor' || :
+	exits_with 1 on "$3" vigil run "job$1" 24h -- false
+	wait_for 180 has_alert "job$1"
+	has_alert . | tee alerts
+	[ "$(wc -l <alerts)" = 2 ]
+}
+
+@test "whichever host is powered off, the receivers hear of it once, and still hear of jobs" {
+	local n before
+	for n in 1 2 3; do
+		start_host "$n"
+		install -m 666 /dev/null "h$n/var/lib/alerts"
+	done
+	# shellcheck disable=SC2016 # vigil sets the variable.
+	echo 'command echo "$ALERT" >>/var/lib/alerts' >receivers
+	from_laptop 'Set up three hosts' -v -e --client
+	examine 1 2 3
+	for n in 3 2; do
+		loses "$n" "h$n is gone" 1
+		start_host "$n"
+		wait_for 120 is_well 1
+		examine 1 2 3
+		wait_for 120 has_alert "h$n is back"
+	done
+	loses 1 'vigil@10.0.0.1 is gone' 3
+
+	start_host 4
+	install -m 666 /dev/null h4/var/lib/alerts
+	on 2 shoal fleet show 10.0.0.2 10.0.0.3 10.0.0.4 >fleet.secret
+	for n in 2 3 4; do join "$n"; done
+	on 4 shoal fleet retire 10.0.0.1
+	on 2 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e '.count == 0'
+	start_host 9
+	from_laptop 'Set up three hosts' -e --client
+	on 9 dlock deploy true
+	before=$(started_at 2 3 4)
+	for n in 2 3 4; do join "$n" | head -n 1 | grep -x 'this host has already joined'; done
+	[ "$(started_at 2 3 4)" = "$before" ]
+}
+
+@test "vigil's unit serves TLS with tokens from files that only root can read" {
+	start_host 1
+	shoal fleet new 10.0.0.1 >fleet.secret
+	join 1
+	on 1 sh -ec 'umask 077; vigil keygen --tls 10.0.0.1
+		mv 10.0.0.1.pem /etc/shoal/vigil-tls.pem; mv 10.0.0.1.key /etc/shoal/vigil-tls.key
+		raftctl token add ops write --file /etc/shoal/vigil-tokens >token'
+	sed -i "s|'\$| --tls-cert /etc/shoal/vigil-tls.pem --tls-key=/etc/shoal/vigil-tls.key&|
+		s|'\$| --token-file /etc/shoal/vigil-tokens&|" h1/etc/default/vigil
+	on 1 systemctl restart vigil
+	on 1 env SHOAL_CA_FILE=ca.pem SHOAL_TOKEN_FILE=token vigil notify -s https://10.0.0.1:8520
+	on 1 systemctl reload vigil
+	on 1 raftctl token add more read --file /etc/shoal/vigil-tokens
+	run ! on 1 systemctl reload vigil
 }

@@ -97,23 +97,25 @@ void tool_call_start(struct tool_call *q)
 	                         .kill_after_ms = KILL_AFTER_MS};
 	struct buf path = {0};
 	struct err e;
-	int null = file_open(&io_os, AT_FDCWD, "/dev/null", O_RDONLY, 0, &e);
+	const char *in_file = q->in_file != NULL ? q->in_file : "/dev/null";
+	int in = file_open(&io_os, AT_FDCWD, in_file, O_RDONLY, 0, &e);
 
-	if (null < 0 || tool_sibling_path(q->argv[0], &path, &e) < 0)
+	if (in < 0 || (!q->is_in_path && tool_sibling_path(q->argv[0], &path, &e) < 0))
 		tool_fail(&e);
-	argv[0] = path.data;
-	for (size_t i = 1; q->argv[i] != NULL; i++)
+	for (size_t i = 0; q->argv[i] != NULL; i++)
 		argv[i] = (char *)(uintptr_t)q->argv[i]; /* exec does not modify its arguments. */
+	if (!q->is_in_path)
+		argv[0] = path.data;
 	q->out_fd = open_tool_output(q->out_file);
 	q->messages_fd = open_tool_output(NULL);
-	fds[0].from = null;
+	fds[0].from = in;
 	fds[1].from = q->out_fd;
 	fds[2].from = q->messages_fd;
 	if (q->as != NULL)
 		start_as_user(q, spec, argv, fds);
 	else if (proc_start(&q->proc, &spec, &e) < 0)
 		tool_fail(&e);
-	file_close(&io_os, null);
+	file_close(&io_os, in);
 	buf_done(&path);
 }
 

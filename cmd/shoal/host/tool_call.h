@@ -17,6 +17,8 @@ struct tool_call {
 	const char *argv[CALL_ARGS_MAX + 1];
 	const char *const *env; /* Changes to the environment as in struct proc_spec, or NULL. */
 	const char *out_file;   /* If not NULL, stdout goes to this new file instead of to `out`. */
+	const char *in_file;    /* If not NULL, stdin is this file instead of /dev/null. */
+	bool is_in_path;        /* The program is not a shoal tool, and is searched in PATH. */
 	const struct account *as; /* The user to run the tool as, or NULL for our own user. */
 	/* Let the tool read the settings file even if it runs as another user. */
 	bool reads_settings;

@@ -71,3 +71,47 @@ change_cluster_key() {
 		done
 	done
 }
+
+# from_laptop SECTION [ARGUMENT...]: like run_lines, but on a machine with ssh to the hosts.
+from_laptop() {
+	[ $# -gt 1 ] || set -- "$1" ""
+	(
+		# shellcheck disable=SC2317 # The page calls it.
+		ssh() { on "${1##*.}" "${@:2}"; }
+		eval "$(lines_of "$1" | grep "${@:2}")"
+	)
+}
+
+# set_up_fleet: follows the page on hosts 1 to 3, with alerts by mail.
+set_up_fleet() {
+	# shellcheck disable=SC2016 # vigil sets the variable.
+	echo 'command mail -s "$ALERT" root' >receivers
+	from_laptop 'Set up three hosts' -v -e --client
+}
+
+# set_up_by_hand: sets up hosts 1 to 3 with the commands of the page of 0.4.0.
+set_up_by_hand() {
+	local n
+	on 1 raftctl keygen /etc/shoal/key
+	on 1 vigil keygen /etc/shoal/vigil-hosts.key
+	for n in 1 2 3; do
+		[ "$n" = 1 ] || cp -p h1/etc/shoal/{key,vigil-hosts.key} "h$n/etc/shoal/"
+		printf '%s\n' FLEET=1 SHOAL_KEY_FILE=/etc/shoal/key \
+		    RAFTD_STORE=http://10.0.0.1:8500,10.0.0.2:8500,10.0.0.3:8500 \
+		    CHORDD_STORE=http://10.0.0.1:8510,10.0.0.2:8510,10.0.0.3:8510 \
+		    >"h$n/etc/shoal/env"
+		echo "OPTIONS='--listen 10.0.0.$n:8500 --bootstrap-expect 3" \
+		    "--join 10.0.0."{1,2}:8500 "--join 10.0.0.3:8500'" >"h$n/etc/default/raftd"
+		sed s/:8500/:8510/g "h$n/etc/default/raftd" >"h$n/etc/default/chordd"
+		on "$n" systemctl enable --now raftd chordd
+	done
+	echo 'OPTIONS="--listen 10.0.0.1:8520 --listen 127.0.0.1:8520' \
+	    "--notify 'mail -s \\\"\$ALERT\\\" root'\"" >h1/etc/default/vigil
+	on 1 systemctl enable --now vigil
+	for n in 1 2 3; do
+		on "$n" vigil join http://10.0.0.1:8520 <h1/etc/shoal/vigil-hosts.key
+	done
+}
+
+# join N [OPTION]...: joins host N with fleet.secret.
+join() { on "$1" shoal fleet join "${@:2}" <fleet.secret; }

@@ -13,7 +13,7 @@ source "${BASH_SOURCE[0]%/*}/fleet.bash"
 spaces_begin() {
 	unshare -nm true 2>/dev/null ||
 	    skip "by design: only root may make hosts of namespaces"
-	needs ip nft socat nsenter setpriv
+	needs ip nft socat nsenter setpriv crontab groupadd
 	cd "$BATS_FILE_TMPDIR" || return
 	install_programs
 	# The bridge between the hosts also has its own network namespace.
@@ -82,6 +82,8 @@ init_of() { echo "$(<"h$1.init")"; }
 # lose_host N: kills the host as a power failure would, and removes its network.  hN is kept.
 lose_host() {
 	end_space "$(<"h$1.pid")"
+	# The kernel removes the link of a dead namespace only later.
+	nsenter -t "$(<lan.pid)" -n ip link del "h$1" 2>/dev/null || :
 	: >"h$1.pid"
 }
 end_space() {

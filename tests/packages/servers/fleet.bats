@@ -9,10 +9,7 @@ setup_file() {
 	spaces_begin
 	install -m 666 /dev/null mails
 	for n in 1 2 3; do start_host "$n"; done
-	run_lines 1 "On the first host"
-	for n in 1 2 3; do run_lines "$n" "On each host"; done
-	run_lines 1 "Get alerts for missed jobs" -v 'vigil join\|vigil ls'
-	for n in 1 2 3; do run_lines "$n" "Get alerts for missed jobs" 'vigil join'; done
+	set_up_fleet
 	for n in 1 2 3; do wait_for 60 is_well "$n" >/dev/null; done
 }
 setup() { spaces_setup; }
@@ -90,7 +87,7 @@ finds() { [ "$(on "$1" shoal doctor --json | jq -r .id | sort -u | xargs)" = "$2
 	on 2 vigil run flush 24h -- true
 }
 
-all_jobs() { run_lines 1 "Get alerts for missed jobs" 'vigil ls'; }
+all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 
 @test "fleet: shoal restore recovers events, raftd keys and unit settings from the cron backup" {
 	echo 30 | on 2 evlog append -q order-42 -t Placed
@@ -140,9 +137,7 @@ all_jobs() { run_lines 1 "Get alerts for missed jobs" 'vigil ls'; }
 	exits_with 1 is_well 2
 	rm -r h1
 	start_host 1
-	on 2 scp -p /etc/shoal/key /etc/shoal/vigil-hosts.key root@10.0.0.1:/etc/shoal/
-	run_lines 1 "On each host"
-	run_lines 1 "Get alerts for missed jobs"
+	join 1
 	wait_for 60 is_well 1
 	[ "$(on 1 raftctl get a)" = 2 ]
 	[ "$(on 1 shoal status | grep -c '3 of 3')" -eq 1 ]
@@ -153,12 +148,16 @@ all_jobs() { run_lines 1 "Get alerts for missed jobs" 'vigil ls'; }
 	on 3 vigil run sweep 24h -- true
 	[ -z "$(cron_runs 3 'vigil check --server')" ]
 	all_jobs | grep h3
+	run -1 on 1 shoal fleet retire h3
+	[[ $output == *'h3 is alive'* ]]
+	run -78 on 2 shoal fleet retire h3
 	lose_host 3
 	start_host 4
-	on 2 scp -p /etc/shoal/key /etc/shoal/vigil-hosts.key root@10.0.0.4:/etc/shoal/
-	run_lines 4 "On each host"
-	for n in 1 2 4; do run_lines "$n" "Replace a lost host" '^sed'; done
-	run_lines 1 "Replace a lost host" -v '^sed'
+	cp fleet.secret old.secret
+	from_laptop "Replace a lost host"
+	run ! grep -F 10.0.0.3 h[124]/etc/{default/*,shoal/env}
+	run -78 on 2 shoal fleet join <old.secret
+	[[ $output == *'newer file'* ]]
 	for n in 1 2 4; do wait_for 60 is_well "$n"; done
 	run -0 all_jobs
 	[[ $output != *h3* ]]
@@ -180,6 +179,7 @@ reports() {
 	[[ $output == *'"Change the cluster key" in shoal-fleet(7)'* && $output != *vigil* ]]
 	change_cluster_key 1 2 4
 	on 2 raftctl key status
+	[ "$(on 2 stat -c '%G %a' /etc/shoal/key)" = 'shoal 640' ]
 	run ! on 2 env SHOAL_KEY_FILE=old.key raftctl get secret --timeout 2s
 	run ! on 2 env SHOAL_KEY_FILE=old.key chordctl ls --timeout 2s
 	on 1 systemctl try-restart vigil
@@ -194,7 +194,9 @@ reports() {
 	reports 2 shared-key
 	run -75 on 2 raftctl key change
 	[[ $output == *'/etc/shoal/vigil.key'*'"Change the key of vigil"'* ]]
-	run_lines 1 "Change the key of vigil"
-	for n in 1 2; do run_lines "$n" "Get alerts for missed jobs" 'vigil join'; done
+	run_lines 1 "Change the key of vigil" -v -e ^systemctl -e '^vigil join'
+	for n in 1 2; do
+		run_lines "$n" "Change the key of vigil" -e ^systemctl -e '^vigil join'
+	done
 	reports 2 own-key
 }

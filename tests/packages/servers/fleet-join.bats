@@ -1,0 +1,194 @@
+# shoal fleet on hosts that are made of namespaces.  Each test starts its own hosts.
+bats_require_minimum_version 1.5.0
+
+load ../lib/spaces
+
+setup_file() { spaces_begin; }
+teardown_file() { spaces_end; }
+setup() {
+	spaces_setup
+	echo 'command true' >receivers
+}
+teardown() { remove_hosts; }
+
+remove_hosts() {
+	local file
+	for file in h?.pid; do [ ! -s "$file" ] || lose_host "${file//[^0-9]/}"; done
+	rm -rf h?
+}
+
+start_hosts() { for n; do start_host "$n"; done; }
+new() { shoal fleet new "$@" --receivers receivers >fleet.secret; }
+is_healthy() { grep '^The fleet is healthy'; }
+files_of() { find "h$1/etc" -type f -printf '%p %T@ %m %G\n' | sort; }
+reports_lost_records() { on 1 chordctl check --json | grep '"id":"lost'; }
+daemons_of() { on "$1" sh -c 'cat /run/*.pid'; }
+
+# refused PATTERN N [OPTION]...: the join fails with this message, and changes no file.
+refused() {
+	local before
+	before=$(files_of "$2")
+	run -78 join "${@:2}"
+	echo "$output"
+	[[ $output == *$1*'nothing was changed' && $(files_of "$2") == "$before" ]]
+}
+
+# bats test_tags=quick
+@test "a fleet of one host lets the members of its group take cluster locks" {
+	start_host 1
+	echo app:x:61500:61500::/home/app:/bin/sh >>h1/etc/passwd
+	echo SHOAL_TRACE=0 >h1/etc/shoal/env
+	on 1 dlock old true
+	new 10.0.0.1
+	run -0 join 1 --dry-run
+	[[ $output == *'write /etc/shoal/key'*'--replicas 1'* && ! $output =~ [0-9a-f]{64} ]]
+	[[ $output == *'local locks of root become cluster locks'* && ! -e h1/etc/shoal/key ]]
+	(umask 077 && join 1) | is_healthy
+	grep -x SHOAL_TRACE=0 h1/etc/shoal/env
+	grep -x 'shoal:x:[0-9]*:' h1/etc/group
+	on 1 setpriv --reuid 61500 --regid 61500 --groups "$(stat -c %g h1/etc/shoal/key)" \
+	    dlock --once report true
+	on 1 dlock jobs | grep report
+	run ! on 1 setpriv --reuid 61500 --regid 61500 --clear-groups dlock report true
+	[[ $output == *"group 'shoal'"* ]]
+	on 1 shoal fleet show | cmp - fleet.secret
+}
+
+@test "join checks the host before it changes anything" {
+	start_hosts 1 2
+	new 10.0.0.1 10.0.0.2 10.0.0.3
+	refused 'omit --client' 1 --client
+	on 1 ip addr add 10.0.0.3/32 dev lo
+	refused 'both 10.0.0.1 and 10.0.0.3' 1
+	on 1 ip addr del 10.0.0.3/32 dev lo
+	mkdir -p h1/lib/shoal/raftd/wal
+	refused 'raftd has data' 1
+	rm -r h1/lib/shoal/raftd
+	echo "OPTIONS='--listen 127.0.0.1:8510'" >h1/etc/default/chordd
+	refused 'without this fleet' 1
+	rm h1/etc/default/chordd
+	echo RAFTD_STORE=http://10.0.0.7:8500 >h1/etc/shoal/env
+	refused 'another value for RAFTD_STORE' 1
+	rm h1/etc/shoal/env
+	echo 'command false' >h1/etc/shoal/vigil-receivers
+	refused 'has a receiver that this file lacks' 1
+	rm h1/etc/shoal/vigil-receivers
+	on 1 socat TCP-LISTEN:8500,fork,reuseaddr /dev/null >/dev/null 2>&1 3>&- &
+	wait_for 60 on 1 socat /dev/null TCP:10.0.0.1:8500
+	refused 'port 8500, which is in use' 1
+	lose_host 1
+	start_host 1
+
+	echo shoal:x:61600:app >>h2/etc/group
+	run -0 join 2
+	[[ $output == *"'shoal' already exists"*'10.0.0.1 has not joined'*'10.0.0.3 has not'* ]]
+	[ "$(stat -c '%g %a' h2/etc/shoal/key)" = '0 600' ]
+	on 1 hostname h2
+	refused "also named 'h2'" 1
+	new 10.0.0.1 10.0.0.2 10.0.0.3
+	refused 'has another key' 2
+	refused '10.0.0.2 does not belong' 1
+	new 10.0.0.7
+	refused "none of the fleet's addresses" 1
+	printf '127.0.1.1 a\n' >h1/etc/hosts
+	new a b c
+	refused 'a means 127.0.1.1' 1
+}
+
+@test "five hosts join at the same time, with names, IPv6, a second interface and CR LF" {
+	local n call=0 pids=()
+	needs strace
+	start_hosts 1 2 3 4 5 9
+	for n in 1 2 3 4 5 9; do
+		printf '%s\n' '10.0.0.1 one' '10.0.0.3 three.example' >"h$n/etc/hosts"
+		on "$n" ip addr add "fd00::$n/64" dev eth0 nodad
+		on "$n" ip addr add "192.168.7.$n/32" dev lo
+	done
+	new one fd00::2 three.example '[fd00::4]' 10.0.0.5
+	sed -i 's/$/\r/' fleet.secret
+	for n in 1 2 3 4 5; do
+		join "$n" >"out$n" 2>&1 3>&- &
+		pids+=($!)
+	done
+	for n in "${pids[@]}"; do wait "$n" || ! cat out?; done
+	cat out? | is_healthy
+	join 9 --client | is_healthy
+	[ -z "$(ls h9/etc/default)" ]
+	on 9 dlock deploy true
+	on 9 vigil run report 24h -- true
+	[ -z "$(cron_runs 9 'vigil check --server')" ]
+	on 1 vigil ls -s http://127.0.0.1:8520 | grep h9
+	lose_host 3
+	on 1 raftctl put a 1 --timeout 60s
+	# A retire that is killed before it starts any of its programs is completed later.
+	until on 1 strace -o /dev/null -e "inject=memfd_create:signal=KILL:when=$((++call))" \
+	    shoal fleet retire three.example; do [ "$call" -lt 50 ]; done
+	[ "$call" -gt 6 ]
+	[ "$(on 1 raftctl status --json | jq '.members | length')" = 4 ]
+
+	for n in $(seq 40); do on 1 chordctl put "key$n" 1; done
+	for n in 2 4 5; do on "$n" sh -c 'kill -STOP "$(cat /run/chordd.pid)"'; done
+	for n in 2 4; do on "$n" sh -c 'kill -KILL "$(cat /run/chordd.pid)"'; done
+	lose_host 5
+	wait_for 60 reports_lost_records
+	on 1 raftctl put a 2 --timeout 60s
+	run -1 on 1 shoal fleet retire h5
+	[[ $output == *'has lost records'* ]]
+}
+
+@test "a fleet that was set up by hand is adopted without a restart, and keeps its options" {
+	local n before
+	start_hosts 1 2 3
+	set_up_by_hand
+	before=$(daemons_of 1 && daemons_of 3 && cat h1/etc/default/*)
+	on 3 shoal fleet show --receivers /mnt/receivers >fleet.secret
+	for n in 1 2 3; do join "$n" | is_healthy; done
+	[ "$(daemons_of 1 && daemons_of 3 && cat h1/etc/default/*)" = "$before" ]
+	grep -e '--peer http://10.0.0.1:8520' h2/etc/default/vigil
+
+	echo 'command false' >h2/etc/shoal/vigil-receivers
+	before=$(files_of 2 && daemons_of 2)
+	join 2 | grep -x 'this host has already joined'
+	[ "$(files_of 2 && daemons_of 2)" = "$before" ]
+	on 2 shoal fleet show >fleet.secret
+	join 1
+	grep -x 'command false' h1/etc/shoal/vigil-receivers
+}
+
+@test "a fleet of one host grows to three, and keeps its data" {
+	start_hosts 1 2 3
+	new 10.0.0.1
+	join 1
+	on 1 raftctl put a 1
+	on 1 chordctl put b 2
+	on 1 shoal fleet show 10.0.0.2 10.0.0.3 10.0.0.1 >fleet.secret
+	join 2
+	join 1
+	join 3 | is_healthy
+	[ "$(on 3 raftctl get a) $(on 3 chordctl get b)" = '1 2' ]
+	lose_host 2
+	lose_host 3
+	wait_for 60 exits_with 1 on 1 raftctl status
+	run -1 on 1 shoal fleet retire h3
+	[[ $output == *'no quorum'* ]]
+}
+
+# join prints a line before each step, so strace can kill it between any two steps.
+@test "a join that is killed before any of its steps is completed by the next join" {
+	local step steps
+	needs strace
+	new 10.0.0.1
+	start_host 1
+	steps=$(join 1 --dry-run | grep -c '^[a-z]')
+	[ "$steps" -gt 10 ]
+	for ((step = 2; step <= steps; step++)); do
+		run ! on 1 strace -o /dev/null -e "inject=write:signal=KILL:when=$step" \
+		    shoal fleet join <fleet.secret
+		[ ! -e h1/etc/shoal/fleet ]
+		join 1 | is_healthy
+		[ "$(on 1 stat -c '%G %a' /etc/shoal/key)" = 'shoal 640' ]
+		join 1 --dry-run | grep -x 'this host has already joined'
+		remove_hosts
+		start_host 1
+	done
+}
