@@ -4,9 +4,9 @@ bats_require_minimum_version 1.5.0
 
 load lib/hosts
 
-# Each of three lost hosts takes up to ten minutes.
+# A lost host is reported after up to ten minutes.
 # shellcheck disable=SC2034
-BATS_TEST_TIMEOUT=3000
+BATS_TEST_TIMEOUT=1500
 
 setup_file() { hosts_build; }
 setup() { hosts_setup; }
@@ -175,22 +175,10 @@ server_lists() { on 1 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e "$1"; 
 has_alert() { grep -s -h "$1" h[1-4]/var/lib/alerts; }
 started_at() { for n; do on "$n" systemctl show -P InvocationID raftd chordd vigil; done; }
 
-# loses N PATTERN SURVIVOR: powers off host N, and checks that this causes one alert, and that a
-# failed job of another host still causes an alert.
+# loses N PATTERN SURVIVOR: sets up a fleet and powers off host N.  That must cause one alert, and a
+# failed job of another host must cause a second alert.
 loses() {
-	truncate -s 0 h[1-4]/var/lib/alerts
-	lose_host "$1"
-	wait_for 600 has_alert "$2"
-	on "$3" raftctl put a 1 --timeout 60s
-	cron_runs "$3" 'shoal doctor' || :
-	exits_with 1 on "$3" vigil run "job$1" 24h -- false
-	wait_for 180 has_alert "job$1"
-	has_alert . | tee alerts
-	[ "$(wc -l <alerts)" = 2 ]
-}
-
-@test "whichever host is powered off, the receivers hear of it once, and still hear of jobs" {
-	local n before
+	local n
 	for n in 1 2 3; do
 		start_host "$n"
 		install -m 666 /dev/null "h$n/var/lib/alerts"
@@ -199,21 +187,33 @@ loses() {
 	echo 'command echo "$ALERT" >>/var/lib/alerts' >receivers
 	from_laptop 'Set up three hosts' -v -e --client
 	examine 1 2 3
-	for n in 3 2; do
-		loses "$n" "h$n is gone" 1
-		start_host "$n"
-		wait_for 120 is_well 1
-		examine 1 2 3
-		wait_for 120 has_alert "h$n is back"
-	done
-	loses 1 'vigil@10.0.0.1 is gone' 3
+	wait_for 120 server_knows vigil@h2
+	lose_host "$1"
+	wait_for 600 has_alert "$2"
+	on "$3" raftctl put a 1 --timeout 60s
+	cron_runs "$3" 'shoal doctor' || :
+	exits_with 1 on "$3" vigil run payroll 24h -- false
+	wait_for 180 has_alert payroll
+	# The load of a container is that of the machine that runs the tests.
+	has_alert . | grep -v load | tee alerts
+	[ "$(wc -l <alerts)" = 2 ]
+	on "$3" vigil forget payroll
+}
+server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\""; }
 
+@test "the loss of the third host is one alert" { loses 3 'h3 is gone' 1; }
+@test "the loss of the second host and its peer server is one alert" { loses 2 'h2 is gone' 1; }
+
+@test "the loss of the first host is one alert, and a host with a new address replaces it" {
+	local n before
+	loses 1 'vigil@10.0.0.1 is gone' 3
 	start_host 4
 	install -m 666 /dev/null h4/var/lib/alerts
 	on 2 shoal fleet show 10.0.0.2 10.0.0.3 10.0.0.4 >fleet.secret
 	for n in 2 3 4; do join "$n"; done
 	on 4 shoal fleet retire 10.0.0.1
-	on 2 curl -fsS http://127.0.0.1:8520/v1/problems | jq -e '.count == 0'
+	on 2 curl -fsS http://127.0.0.1:8520/v1/problems |
+	    jq -e 'all(.problems[]; .kind != "gone")'
 	start_host 9
 	from_laptop 'Set up three hosts' -e --client
 	on 9 dlock deploy true

@@ -117,11 +117,12 @@ static const char *server_url(const struct fleet *f)
 static bool is_written_by_join(const struct join_plan *p, enum fleet_port port,
                                struct daemon_option o)
 {
+	const bool is_or_was_alone = p->fleet->host_count == 1 || p->record.host_count == 1;
 	const char *listed = p->fleet->hosts[p->position];
 
 	return (port != VIGIL_PORT && strcmp(listed, p->address) != 0 &&
 	        is_option(o, "--advertise", NULL)) ||
-	       is_for_first_start(o) || is_option(o, "--replicas", "1") ||
+	       is_for_first_start(o) || (is_or_was_alone && is_option(o, "--replicas", "1")) ||
 	       is_option(o, "--peer", server_url(p->fleet)) ||
 	       is_option(o, "--peer", server_url(&p->record)) ||
 	       is_option(o, "--listen", LOCAL_VIGIL) ||

@@ -147,6 +147,7 @@ refused() {
 	grep -e '--peer http://10.0.0.1:8520' h2/etc/default/vigil
 
 	echo 'command false' >h2/etc/shoal/vigil-receivers
+	sed -i "s/'\$/ --replicas 1'/" h2/etc/default/chordd
 	before=$(files_of 2 && daemons_of 2)
 	join 2 | grep -x 'this host has already joined'
 	[ "$(files_of 2 && daemons_of 2)" = "$before" ]
