@@ -62,3 +62,16 @@ c_is_gone() { reports a && grep -q 'c is gone' mail; }
 	flush_alerts
 	run ! grep raftd mail
 }
+
+@test "a member that was down together with the server causes no alert after both return" {
+	use_cluster
+	kill_node c
+	cluster_settles raftd/member/c
+	VIGIL_HOST=a VIGIL_STORE=$PWD/jobs-a cron_line
+	start_server
+	VIGIL_HOST=a VIGIL_STORE=$PWD/jobs-a vigil check --no-host --server "$at"
+	flush_alerts
+	run ! grep raftd mail
+	reports a
+	wait_for 60 grep -q 'raftd: c' mail
+}

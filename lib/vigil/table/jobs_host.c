@@ -150,11 +150,6 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	jump_ns = host->time_ns == 0 || hb->source != host->source
 	              ? 0
 	              : jobs_clamp(hb->jumped_ns - host->jumped_ns, -JOBS_TIME_MAX, JOBS_TIME_MAX);
-	/* A server that was down could not report its own host as gone. */
-	if (incident_is_open(&host->gone) ||
-	    (host->received_ns != 0 && host->received_ns < j->up_since_ns &&
-	     hb->received_ns - host->received_ns > JOBS_GONE_NS))
-		host->returned_ns = hb->received_ns;
 	/* Time of the host's previous heartbeat, by its new clock. */
 	before_ns = host->time_ns + jump_ns;
 	host->received_ns = hb->received_ns;
@@ -171,6 +166,8 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	host->is_resyncing = false;
 	host->is_current = true;
 	jobs_copy_text(host->addresses, sizeof(host->addresses), hb->addresses);
+	if (incident_is_open(&host->gone))
+		host->returned_ns = hb->received_ns;
 	mute_limit(&host->local_mute, hb->time_ns);
 	incident_resolve(&host->gone, hb->received_ns, hb->received_ns < host_muted_until(host));
 	apply_heartbeat_problems(host, hb, jobs_may_be_at_limit(j, host));

@@ -187,6 +187,11 @@ void jobs_apply_problem_mute(struct jobs *j, const struct run_record *r);
 /* Returns true if the host of the problem's node was muted or gone while the problem lasted. */
 bool incident_was_part_of_host(const struct incident_ref *ref);
 /*
+ * Returns true if a node's problem was last listed before the server started.  The node may have
+ * been down together with the server, so only the job's next run shows whether the problem lasts.
+ */
+bool incident_predates_server(const struct incident_ref *ref);
+/*
  * Returns true if the alert of a node's problem has to wait, because the node's host is muted or
  * gone, may be about to count as gone, or has returned since the problem was last listed.
  */

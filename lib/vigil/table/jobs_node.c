@@ -82,12 +82,25 @@ static int64_t host_excused_until(const struct host_entry *host)
 	                                     : MAX(host_muted_until(host), host->returned_ns);
 }
 
+static int64_t last_listed_ns(const struct incident_ref *ref)
+{
+	return to_own_clock(ref->host, ref->job->end_ns - ref->job->took_ns);
+}
+
+bool incident_predates_server(const struct incident_ref *ref)
+{
+	const struct jobs *j = ref->host->table;
+
+	return ref->problem != NULL && *ref->problem->node != '\0' && !j->is_local &&
+	       last_listed_ns(ref) < j->up_since_ns;
+}
+
 bool incident_was_part_of_host(const struct incident_ref *ref)
 {
 	const struct host_entry *host = incident_node_host(ref);
+	const int64_t since_ns = to_own_clock(ref->host, ref->incident->since_ns);
 
-	return host != NULL &&
-	       host_excused_until(host) > to_own_clock(ref->host, ref->incident->since_ns);
+	return host != NULL && MAX(host_excused_until(host), host->table->up_since_ns) > since_ns;
 }
 
 bool incident_waits_for_host(const struct incident_ref *ref, const struct host_entry *host)
@@ -96,11 +109,10 @@ bool incident_waits_for_host(const struct incident_ref *ref, const struct host_e
 	const int64_t silence_ns = j->silence_ns != 0 ? j->silence_ns : JOBS_GONE_NS;
 	/* A host that shuts down may report once more after its daemons have stopped. */
 	const int64_t margin_ns = MIN(silence_ns, JOBS_MINUTE);
-	const int64_t listed_ns = to_own_clock(ref->host, ref->job->end_ns - ref->job->took_ns);
 	const int64_t excused_ns = host_excused_until(host);
 	int64_t from_ns = to_own_clock(ref->host, ref->incident->since_ns);
 
-	if (listed_ns < excused_ns + margin_ns)
+	if (last_listed_ns(ref) < excused_ns + margin_ns)
 		return true;
 	from_ns = MAX(from_ns, j->up_since_ns) + margin_ns;
 	return host->received_ns <= from_ns && j->tick_ns <= from_ns + silence_ns;
