@@ -167,8 +167,8 @@ static void plan_receivers(struct join_plan *p)
 	for (struct span rest = own, line; span_next_line(&rest, &line);)
 		if (!has_line(new, line) && !has_line(buf_span(&p->record.receivers), line))
 			refuse_join(RECEIVERS_PATH
-			            " has a receiver that this file lacks: run 'shoal fleet "
-			            "show' on this host, or remove the receiver");
+			            " has a receiver that this file lacks: remove it, or add it "
+			            "with 'shoal fleet show --receivers FILE' on a member");
 	plan_write(p, RECEIVERS_PATH,
 	           new.len > 0 ? format_permanent("%.*s", (int)new.len, new.p) : "", 0600);
 }

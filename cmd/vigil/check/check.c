@@ -25,6 +25,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/lock/dir_lock.h"
+#include "os/own_addresses.h"
 #include "tool/env_duration.h"
 #include "tool/fleet_file.h"
 #include "tool/report/json_row.h"
@@ -179,7 +180,7 @@ static int print_notification(struct host_check *c, const struct incident_ref *r
 	return 0;
 }
 
-/* Notes the server's host if this host belongs to a fleet in which that server has a peer. */
+/* If this host belongs to a fleet, notes whether its server has a peer, and the hosts' names. */
 static void find_fleet_server(struct host_check *c)
 {
 	struct fleet fleet = {0};
@@ -191,6 +192,13 @@ static void find_fleet_server(struct host_check *c)
 		fleet_put_address(&url, fleet.hosts[0], FLEET_VIGIL_PORT);
 		c->server.has_peer = span_is(buf_span(&url), span_str(c->server.url));
 		memcpy(c->server_host, fleet.hosts[0], sizeof(c->server_host));
+	}
+	for (size_t i = 0; i < fleet.host_count; i++) {
+		char address[OWN_ADDRESS_MAX];
+
+		if (own_addresses_locate(fleet.hosts[i], address) == ADDRESS_OWN &&
+		    strcmp(address, fleet.hosts[i]) != 0)
+			memcpy(c->server.own_alias, fleet.hosts[i], sizeof(c->server.own_alias));
 	}
 	fleet_done(&fleet);
 	buf_done(&url);

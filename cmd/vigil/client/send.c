@@ -28,6 +28,8 @@
 #define CURSOR    "server"
 #define REPLY_MAX 65536
 
+_Static_assert(FLEET_HOST_MAX + 1 < JOBS_ADDRESSES_MAX, "an alias fits before the addresses");
+
 /* ---- The connection. */
 
 struct sender {
@@ -45,6 +47,7 @@ struct sender {
 	struct buf *why;   /* Receives a line for the user when the server rejects records. */
 	struct heartbeat heartbeat;
 	char receipt[JOBS_RECEIPT_MAX + 1]; /* The server's last receipt, or "". */
+	const char *alias;
 	char addresses[JOBS_ADDRESSES_MAX + 1];
 	bool must_resync;
 	size_t resync_bytes; /* The size of the records of the resync so far. */
@@ -220,10 +223,13 @@ static int load_heartbeat_from_table(struct sender *x, const struct job_store *s
                                      struct err *e)
 {
 	const struct host_entry *own = jobs_host_named(s->jobs, host);
+	size_t len = 0;
 
 	if (own == NULL)
 		return err_set(e, ENOENT, "this host is not in the job table");
-	own_addresses_list(x->addresses, sizeof(x->addresses));
+	if (*x->alias != '\0')
+		len = (size_t)snprintf(x->addresses, sizeof(x->addresses), "%s ", x->alias);
+	own_addresses_list(x->addresses + len, sizeof(x->addresses) - len);
 	x->heartbeat = (struct heartbeat){.host = span_str(host),
 	                                  .time_ns = own->time_ns,
 	                                  .boot_ns = own->boot_ns,
@@ -466,7 +472,7 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 	static const struct cursor_id id = {.name = CURSOR};
 	struct host_problem problems[JOBS_HOST_PROBLEMS_MAX];
 	enum send_result result = SENT_ALL;
-	struct sender x = {.store = s, .why = why};
+	struct sender x = {.store = s, .why = why, .alias = to->own_alias};
 	struct err e;
 	bool is_new, was_reported;
 	struct cursor *c = cursor_open(s->events, &id, 0, &is_new, &e);

@@ -15,6 +15,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "tool/fleet_file.h"
 #include "vigil/store/job_store.h"
 
 #define VIGIL_PORT 8520
@@ -35,6 +36,8 @@ struct server_link {
 	 * after JOBS_GONE_NS, and does not announce the loss.
 	 */
 	bool has_peer;
+	/* The name by which a fleet's nodes know this host, or "".  It counts as an address. */
+	char own_alias[FLEET_HOST_MAX + 1];
 };
 
 enum send_result {

@@ -118,8 +118,15 @@ refused() {
 	on 9 vigil run report 24h -- true
 	[ -z "$(cron_runs 9 'vigil check --server')" ]
 	on 1 vigil ls -s http://127.0.0.1:8520 | grep h9
+	# The ring knows its node only as three.example, and the mute of h3 must still cover it.
+	cron_runs 3 'vigil check --server'
+	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 1h
 	lose_host 3
 	on 1 raftctl put a 1 --timeout 60s
+	cron_runs 9 'shoal doctor' || :
+	cron_runs 9 'vigil check --server'
+	on 1 curl -fsS http://127.0.0.1:8520/v1/problems | tee problems
+	jq -e '[.problems[] | select(.job) | .muted != null] | length > 1 and all' problems
 	# A retire that is killed before it starts any of its programs is completed later.
 	until on 1 strace -o /dev/null -e "inject=memfd_create:signal=KILL:when=$((++call))" \
 	    shoal fleet retire three.example; do [ "$call" -lt 50 ]; done
