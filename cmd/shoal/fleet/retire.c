@@ -65,6 +65,18 @@ static void check_no_records_are_lost(void)
 	tool_call_done(&q);
 }
 
+/* Such a host is a client, or a retired member that a restored vigil server knows again. */
+static int retire_from_vigil_only(const char *name)
+{
+	if (is_reporting(name))
+		tool_dief(TOOL_NO, "%s is not a member, and vigil has not found it gone yet", name);
+	run_or_die(
+	    (struct tool_call){.argv = {"vigil", "forget", "-s", LOCAL_VIGIL_URL, "--host", name}},
+	    false);
+	tool_printf("%s is retired\n", name);
+	return TOOL_OK;
+}
+
 int fleet_retire(const char *host)
 {
 	struct tool_call status = {.argv = {"raftctl", "status", "--json"}};
@@ -92,10 +104,7 @@ int fleet_retire(const char *host)
 		else if (is_member_named(&members[i], host))
 			lost = &members[i];
 	if (lost == NULL)
-		tool_dief(TOOL_NO,
-		          "%s is not a member; for a client, use 'vigil forget -s " LOCAL_VIGIL_URL
-		          " --host NAME'",
-		          host);
+		return retire_from_vigil_only(host);
 	/* A replacement may have taken over the name, and with it the jobs in vigil. */
 	for (size_t i = 0; i < count; i++)
 		namesakes += strcmp(members[i].name, lost->name) == 0;

@@ -52,6 +52,10 @@ refused() {
 	run ! on 1 setpriv --reuid 61500 --regid 61500 --clear-groups dlock report true
 	[[ $output == *"group 'shoal'"* ]]
 	on 1 shoal fleet show | cmp - fleet.secret
+
+	on 1 env VIGIL_HOST=old vigil check -s /root/old --no-host --server http://127.0.0.1:8520
+	on 1 shoal fleet retire old
+	run -1 on 1 shoal fleet retire old
 }
 
 @test "join checks the host before it changes anything" {
@@ -118,6 +122,7 @@ refused() {
 	on 9 vigil run report 24h -- true
 	[ -z "$(cron_runs 9 'vigil check --server')" ]
 	on 1 vigil ls -s http://127.0.0.1:8520 | grep h9
+	run -1 on 1 shoal fleet retire h9
 	# The ring knows its node only as three.example, and the mute of h3 must still cover it.
 	cron_runs 3 'vigil check --server'
 	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 1h
