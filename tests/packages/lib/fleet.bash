@@ -77,7 +77,7 @@ from_laptop() {
 	[ $# -gt 1 ] || set -- "$1" ""
 	(
 		# shellcheck disable=SC2317 # The page calls it.
-		ssh() { on "${1##*.}" "${@:2}"; }
+		ssh() { (set -o pipefail && on "${1##*.}" "${@:2}" | cat); }
 		eval "$(lines_of "$1" | grep "${@:2}")"
 	)
 }

@@ -153,8 +153,9 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	run -78 on 2 shoal fleet retire h3
 	lose_host 3
 	start_host 4
-	cp fleet.secret old.secret
-	from_laptop "Replace a lost host"
+	mv fleet.secret old.secret
+	(umask 022 && from_laptop "Replace a lost host")
+	[ "$(stat -c %a fleet.secret)" = 600 ]
 	run ! grep -F 10.0.0.3 h[124]/etc/{default/*,shoal/env}
 	run -78 on 2 shoal fleet join <old.secret
 	[[ $output == *'newer file'* ]]
