@@ -22,6 +22,10 @@ new() { shoal fleet new "$@" --receivers receivers >fleet.secret; }
 is_healthy() { grep '^The fleet is healthy'; }
 files_of() { find "h$1/etc" -type f -printf '%p %T@ %m %G\n' | sort; }
 reports_lost_records() { on 1 chordctl check --json | grep '"id":"lost'; }
+finds_lost_nodes() {
+	on "$1" shoal doctor --json | jq -r .id >ids
+	grep ^raftd/member/ ids && grep ^chordd/node/ ids
+}
 daemons_of() { on "$1" sh -c 'cat /run/*.pid'; }
 
 # refused PATTERN N [OPTION]...: the join fails with this message, and changes no file.
@@ -114,7 +118,9 @@ refused() {
 		join "$n" >"out$n" 2>&1 3>&- &
 		pids+=($!)
 	done
-	for n in "${pids[@]}"; do wait "$n" || ! cat out?; done
+	for n in "${pids[@]}"; do wait "$n" || echo "a join has exited with status $?" >>out0; done
+	cat out?
+	[ ! -e out0 ]
 	cat out? | is_healthy
 	join 9 --client | is_healthy
 	[ -z "$(ls h9/etc/default)" ]
@@ -123,11 +129,12 @@ refused() {
 	[ -z "$(cron_runs 9 'vigil check --server')" ]
 	on 1 vigil ls -s http://127.0.0.1:8520 | grep h9
 	run -1 on 1 shoal fleet retire h9
-	# The ring knows its node only as three.example, and the mute of h3 must still cover it.
+	# The mute of h3 covers its nodes, although the fleet lists it as three.example.
 	cron_runs 3 'vigil check --server'
 	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 1h
 	lose_host 3
 	on 1 raftctl put a 1 --timeout 60s
+	wait_for 60 finds_lost_nodes 9
 	cron_runs 9 'shoal doctor' || :
 	cron_runs 9 'vigil check --server'
 	on 1 curl -fsS http://127.0.0.1:8520/v1/problems | tee problems
