@@ -32,9 +32,12 @@ static bool is_valid_host(const char *name, size_t len)
 {
 	struct in6_addr ignored;
 
-	return len > 0 && len == strlen(name) &&
-	       (inet_pton(AF_INET6, name, &ignored) == 1 ||
-	        (*name != '-' && strspn(name, NAME_CHARS) == len));
+	if (len == 0 || len != strlen(name))
+		return false;
+	if (strspn(name, "0123456789.") == len)
+		return inet_pton(AF_INET, name, &ignored) == 1;
+	return inet_pton(AF_INET6, name, &ignored) == 1 ||
+	       (*name != '-' && strspn(name, NAME_CHARS) == len);
 }
 
 int fleet_add_host(struct fleet *f, struct span host, struct err *e)

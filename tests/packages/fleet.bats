@@ -3,6 +3,7 @@
 bats_require_minimum_version 1.5.0
 
 load lib/hosts
+load ../lib/released
 
 # A lost host is reported after up to ten minutes.
 # shellcheck disable=SC2034
@@ -220,6 +221,53 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 	before=$(started_at 2 3 4)
 	for n in 2 3 4; do join "$n" | head -n 1 | grep -x 'this host has already joined'; done
 	[ "$(started_at 2 3 4)" = "$before" ]
+}
+
+@test "hosts with a second interface join at the same time, and refuse a wrong file or unit" {
+	local n pids=()
+	for n in 1 2 3; do
+		start_host "$n"
+		ip -n "$bridge.$n" link add lan up type veth peer name other
+		ip -n "$bridge.$n" addr add "192.168.7.$n/24" dev lan
+	done
+	echo 'command true' >receivers
+	shoal fleet new 10.0.0.{1,2,3} --receivers receivers | sed 's/$/\r/' >fleet.secret
+	head -n -1 fleet.secret | exits_with 65 on 1 shoal fleet join
+	on 1 systemctl mask raftd
+	run -78 join 1
+	[[ $output == *'systemctl unmask raftd'* && ! -e h1/etc/shoal/key ]]
+	on 1 systemctl unmask raftd
+	for n in 1 2 3; do
+		join "$n" >"out$n" 3>&- &
+		pids+=($!)
+	done
+	for n in "${pids[@]}"; do wait "$n"; done
+	grep '^The fleet is healthy' out?
+	run ! grep 192.168 h?/etc/default/*
+	shoal fleet new 10.0.0.{1,2,3} --receivers receivers | exits_with 78 on 2 shoal fleet join
+	is_well 2
+}
+
+@test "a fleet that was set up by hand with 0.4.0 is upgraded and adopted" {
+	local n before
+	release=f3ce62b needs_released
+	for n in 1 2 3; do
+		start_host "$n"
+		find "$released/f3ce62b/bin" -type f -exec cp -t "h$n/usr/bin" {} +
+		cp "$released"/f3ce62b/libexec/* "h$n/usr/libexec/shoal/"
+		mkdir -p "h$n/etc/shoal"
+	done
+	run ! on 1 shoal fleet new 10.0.0.1
+	set_up_by_hand
+	for n in 1 2 3; do wait_for 120 is_well "$n"; done
+	on 1 raftctl put a 1
+	for n in 1 2 3; do run_lines "$n" "Upgrade"; done
+	before=$(started_at 1 3)
+	on 3 shoal fleet show >fleet.secret
+	for n in 1 2 3; do join "$n" | grep '^The fleet is healthy'; done
+	[ "$(started_at 1 3)" = "$before" ]
+	[ "$(on 2 raftctl get a)" = 1 ]
+	on 2 systemctl is-active vigil
 }
 
 @test "vigil's unit serves TLS with tokens from files that only root can read" {

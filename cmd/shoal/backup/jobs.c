@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "backup/former_members.h"
 #include "backup/generations.h"
 #include "backup/place.h"
 #include "os/access/untrusted.h"
@@ -155,7 +156,7 @@ bool jobs_were_events_restored(const struct job_dirs *d, enum kind_id kind, cons
 	return dir != NULL && dir->has_events;
 }
 
-int jobs_finish(struct job_dirs *d, const char *old_host, struct err *e)
+int jobs_finish(struct job_dirs *d, int backup, const char *old_host, struct err *e)
 {
 	int done = 0;
 
@@ -169,6 +170,9 @@ int jobs_finish(struct job_dirs *d, const char *old_host, struct err *e)
 		if (dir->has_events && !dir->is_server && old_host != NULL &&
 		    tool_call_checked(&q, e) < 0)
 			done = err_wrap(e, "vigil -s '%s' adopt '%s'", dir->path, old_host);
+		if (dir->has_events && dir->is_server &&
+		    former_members_forget(backup, dir->path, dir->owner, e) < 0)
+			done = err_wrap(e, "remove the retired hosts from '%s'", dir->path);
 	}
 	free(d->at);
 	*d = (struct job_dirs){0};

@@ -23,7 +23,10 @@ enum restore_result jobs_restore_events(struct job_dirs *d, struct restore_job *
  */
 bool jobs_were_events_restored(const struct job_dirs *d, enum kind_id kind, const char *target);
 
-/* Unlocks the directories, and runs `vigil adopt` to transfer the old host's jobs to this host. */
-int jobs_finish(struct job_dirs *d, const char *old_host, struct err *e);
+/*
+ * Unlocks the directories, runs `vigil adopt` to transfer the old host's jobs to this host, and
+ * removes retired hosts from a server's store.
+ */
+int jobs_finish(struct job_dirs *d, int backup, const char *old_host, struct err *e);
 
 #endif

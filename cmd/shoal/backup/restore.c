@@ -337,7 +337,7 @@ static void restore_all_stores(struct host_restore *r)
 		old_host = host_dir >= 0 ? strrchr(tree_real_path(host_dir), '/') + 1 : NULL;
 		file_close(&io_os, host_dir);
 	}
-	if (jobs_finish(&r->job_dirs, old_host, &e) < 0)
+	if (jobs_finish(&r->job_dirs, r->backup, old_host, &e) < 0)
 		report_restore_failure(r, "vigil", &e);
 }
 

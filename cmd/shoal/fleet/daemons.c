@@ -40,7 +40,8 @@ static struct options_file read_options_file(const char *path)
 			continue;
 		if (value.len < 2 || strchr("'\"", *value.p) == NULL ||
 		    value.p[value.len - 1] != *value.p)
-			refuse_join("%s: write OPTIONS on one line, in quotes", path);
+			refuse_join(
+			    "%s: write OPTIONS on one line, in quotes and without a comment", path);
 		f = (struct options_file){{text, (size_t)(line.p - text)},
 		                          {value.p + 1, value.len - 2},
 		                          span_str(line.p + line.len),
@@ -78,14 +79,14 @@ static bool is_for_first_start(struct daemon_option o)
 	return is_option(o, "--join", NULL) || is_option(o, "--bootstrap-expect", NULL);
 }
 
-static const char *options_in_effect(struct span rest)
+static const char *options_in_effect(const struct join_plan *p, struct span rest)
 {
 	struct buf b = {0};
 
 	while (rest.len > 0) {
 		const struct daemon_option o = next_daemon_option(&rest);
 
-		if (!is_for_first_start(o))
+		if (!p->has_quorum || !is_for_first_start(o))
 			buf_printf(&b, "%.*s ", (int)o.text.len, o.text.p);
 	}
 	return keep_text(&b);
@@ -153,6 +154,9 @@ static const char *make_options(const struct join_plan *p, enum fleet_port port,
 		buf_printf(&b, " --join %s", fleet_address(f->hosts[i], port));
 	if (port == CHORDD_PORT && f->host_count == 1)
 		buf_add_str(&b, " --replicas 1");
+	/* A browser lacks the key, so the links in alerts must go through the ssh tunnel. */
+	if (port == VIGIL_PORT && old.len == 0)
+		buf_add_str(&b, " --advertise " LOCAL_VIGIL);
 	while (old.len > 0) {
 		const struct daemon_option o = next_daemon_option(&old);
 
@@ -171,6 +175,17 @@ static bool systemctl_succeeds(const char *verb, const char *unit)
 	return tool_call_checked(&q, &ignored) == 0;
 }
 
+static void check_unit_can_start(const char *unit)
+{
+	struct tool_call q = {{"systemctl", "show", "-p", "LoadState", unit}, .is_in_path = true};
+
+	if (tool_call_run(&q) == TOOL_OK && strstr(q.out, "=masked") != NULL)
+		refuse_join("the unit %s is masked: run 'systemctl unmask %s'", unit, unit);
+	tool_call_done(&q);
+	if (!systemctl_succeeds("cat", unit))
+		refuse_join("systemd has no unit %s: install the package shoal-server", unit);
+}
+
 static void check_daemon_is_unused(const struct join_plan *p, const struct member_daemon *d)
 {
 	const char *own = fleet_address(p->fleet->hosts[p->position], d->port);
@@ -182,7 +197,7 @@ static void check_daemon_is_unused(const struct join_plan *p, const struct membe
 		refuse_join("%s has data that may belong to something else: move it away", d->data);
 	file_close(&io_os, dir);
 	buf_done(&names);
-	if (try_connect(own) == 0 || (d == &vigil && try_connect(LOCAL_VIGIL) == 0))
+	if (accepts_connections(own) || (d == &vigil && accepts_connections(LOCAL_VIGIL)))
 		refuse_join("%s needs port %d, which is in use: stop the program that uses it",
 		            d->name, d->port);
 }
@@ -195,11 +210,10 @@ static void plan_daemon(struct join_plan *p, const struct member_daemon *d)
 	const char *options = make_options(p, d->port, old.value);
 	const bool must_restart =
 	    old.value.len > 0 &&
-	    strcmp(options_in_effect(old.value), options_in_effect(span_str(options))) != 0;
+	    strcmp(options_in_effect(p, old.value), options_in_effect(p, span_str(options))) != 0;
 	const bool needs_newline = old.before.len > 0 && old.before.p[old.before.len - 1] != '\n';
 
-	if (!systemctl_succeeds("cat", d->name))
-		refuse_join("systemd has no unit %s: install the package shoal-server", d->name);
+	check_unit_can_start(d->name);
 	if (old.value.len == 0)
 		check_daemon_is_unused(p, d);
 	else if (!p->has_key || (d == &vigil && access(SERVER_KEY_FILE, F_OK) < 0 &&

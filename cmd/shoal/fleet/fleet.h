@@ -50,8 +50,11 @@ size_t find_own_position(const struct fleet *f);
 /* Reads the members and keys from this host's settings, which may have been written by hand. */
 void read_current_fleet(struct fleet *f);
 
-/* Returns 0 if a server accepts connections at "HOST:PORT", and otherwise the error's code. */
-int try_connect(const char *address);
+/* Returns the URL after --server in the active line of the cron file, or an empty span. */
+struct span find_reporting_url(const char *cron);
+
+/* Returns true if a server listens at "HOST:PORT". */
+bool accepts_connections(const char *address);
 
 /* Runs `raftctl status --json` for each member's own node, in parallel. */
 void probe_members(const struct fleet *f, struct tool_call ret[FLEET_HOSTS_MAX]);
@@ -83,6 +86,7 @@ struct join_plan {
 	char address
 	    [OWN_ADDRESS_MAX]; /* A member's IP address, because daemons listen on no name. */
 	bool has_key;          /* This host already has the fleet's cluster key. */
+	bool has_quorum;       /* This host's raftd is part of a working cluster. */
 	struct join_step steps[JOIN_STEPS_MAX];
 	size_t count;
 };

@@ -144,19 +144,30 @@ static void read_current_members(struct fleet *f)
 	buf_done(&store);
 }
 
+struct span find_reporting_url(const char *cron)
+{
+	for (struct span rest = span_str(cron), line; span_next_line(&rest, &line);)
+		for (struct span word; line.len > 0 && *line.p != '#';) {
+			word = span_cut(&line, ' ');
+			if (span_is(word, span_str("--server")))
+				return span_cut(&line, ' ');
+		}
+	return (struct span){0};
+}
+
 /* A fleet that was set up by hand may have its vigil server on any member. */
 static void move_server_to_front(struct fleet *f)
 {
-	const char *option = strstr(read_text_or_empty(CRON_FILE), " --server ");
+	const struct span found = find_reporting_url(read_text_or_empty(CRON_FILE));
+	const char *option;
 	char address[OWN_ADDRESS_MAX], server[FLEET_HOST_MAX + 1];
 	size_t at = f->host_count;
 	struct url url = {0};
 	struct err ignored;
 
-	if (option == NULL)
+	if (found.len == 0)
 		return;
-	option += strlen(" --server ");
-	option = format_permanent("%.*s", (int)strcspn(option, " \n"), option);
+	option = format_permanent("%.*s", (int)found.len, found.p);
 	if (url_parse(&url, option, &ignored) == 0 && url.scheme == URL_HTTP)
 		at = own_addresses_locate(url.host[0].name, address) == ADDRESS_LOOPBACK
 		         ? find_own_position(f)
@@ -191,7 +202,7 @@ void read_current_fleet(struct fleet *f)
 
 /* ---- Ports and nodes */
 
-int try_connect(const char *address)
+bool accepts_connections(const char *address)
 {
 	struct url url = {0};
 	struct err e;
@@ -202,7 +213,7 @@ int try_connect(const char *address)
 	fd = httpc_dial(&url, 0, 0, wait_deadline_ms(CONNECT_MS), &e);
 	file_close(&io_os, fd);
 	url_done(&url);
-	return fd < 0 ? e.code : 0;
+	return fd >= 0;
 }
 
 void probe_members(const struct fleet *f, struct tool_call ret[FLEET_HOSTS_MAX])

@@ -104,7 +104,7 @@ static int await_healthy_fleet(const struct fleet *f)
 	                                    format_permanent("%zu", f->host_count)}}))
 		tool_dief(TOOL_NO,
 		          "this host has joined, but the fleet is not healthy; see 'shoal doctor'");
-	if (try_connect(server) != 0)
+	if (!accepts_connections(server))
 		tool_dief(TOOL_NO, "this host has joined, but cannot reach the vigil server at %s",
 		          server);
 	(void)run_and_show((struct tool_call){.argv = {"shoal", "status"}});

@@ -74,7 +74,7 @@ static void check_serial(const struct join_plan *p)
 		    "the file's hosts were edited: change them with 'shoal fleet show HOST...'");
 }
 
-static void check_members(const struct join_plan *p)
+static void check_members(struct join_plan *p)
 {
 	struct tool_call probes[FLEET_HOSTS_MAX];
 	char name[256] = "";
@@ -85,6 +85,7 @@ static void check_members(const struct join_plan *p)
 		const char *out = probes[i].out;
 		struct json_doc status;
 
+		p->has_quorum |= i == p->position && probes[i].status == TOOL_OK;
 		if (i != p->position && probes[i].status == TOOL_CONFIG)
 			refuse_join("%s does not belong to the fleet of this file: %s",
 			            p->fleet->hosts[i], probes[i].messages.data);
@@ -178,15 +179,21 @@ static void plan_reports(struct join_plan *p)
 {
 	const char *url = fleet_host_url(p->fleet->hosts[0], VIGIL_PORT);
 	const char *cron = read_text_or_empty(CRON_FILE);
+	const struct span old = find_reporting_url(cron);
 
 	if (!opts_is_program("crontab"))
 		refuse_join(
 		    "cron is not installed, but each host needs it to report: install cron");
+	/* vigil join would replace the whole file, with the administrator's variables and options. */
+	if (has_fleet_key(HOST_KEY_FILE, p->fleet->vigil_key) && old.len > 0) {
+		plan_write(
+		    p, CRON_FILE,
+		    format_permanent("%.*s%s%s", (int)(old.p - cron), cron, url, old.p + old.len),
+		    0644);
+		return;
+	}
 	if (*cron != '\0' && !span_has_prefix(span_str(cron), span_str("# made by vigil join")))
 		refuse_join(CRON_FILE " was not written by 'vigil join': move it away");
-	if (has_fleet_key(HOST_KEY_FILE, p->fleet->vigil_key) &&
-	    strstr(cron, format_permanent(" --server %s ", url)) != NULL)
-		return;
 	plan_command(p, (struct tool_call){{"vigil", "join", "--root", "/", url},
 	                                   .in_file = make_secret_path(
 					       span_str(key_as_text(p->fleet->vigil_key)))});

@@ -3,7 +3,6 @@
  *
  * raftd comes last, because a repeated command finds the host through its member.
  */
-#include <errno.h>
 #include <string.h>
 
 #include "fleet/fleet.h"
@@ -39,14 +38,17 @@ static bool is_reporting(const char *name)
 	return reports;
 }
 
-/* A refused connection alone proves nothing, because another machine may have the address now. */
+/* A failed connection alone proves nothing, because a firewall may have caused it. */
 static void check_is_lost(const struct raftd_member *m, bool shares_name)
 {
-	const bool reports = is_reporting(m->name) && !shares_name;
-	const int error = try_connect(m->address);
-
-	if (error == 0 || (error == ECONNREFUSED && reports))
+	if (accepts_connections(m->address))
 		tool_dief(TOOL_NO, "%s is alive: switch it off before you retire it", m->name);
+	if (!shares_name && is_reporting(m->name))
+		tool_dief(
+		    TOOL_NO,
+		    "%s may be alive, because vigil has not found it gone yet: switch it off, "
+		    "and try again after five minutes",
+		    m->name);
 }
 
 static void check_no_records_are_lost(void)
@@ -65,7 +67,7 @@ static void check_no_records_are_lost(void)
 	tool_call_done(&q);
 }
 
-/* Such a host is a client, or a retired member that a restored vigil server knows again. */
+/* Such a host is usually a client. */
 static int retire_from_vigil_only(const char *name)
 {
 	if (is_reporting(name))

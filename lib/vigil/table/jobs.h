@@ -415,6 +415,8 @@ bool jobs_next_open_incident(const struct jobs *j, size_t *at, struct incident_r
 bool host_incident_at(const struct host_entry *host, size_t slot, struct incident_ref *ret);
 bool job_incident_at(const struct job_entry *job, size_t slot, struct incident_ref *ret);
 
+/* Returns the host that has reported from one of these names or addresses, or NULL. */
+const struct host_entry *jobs_host_of_node(const struct jobs *j, const char *node);
 /* Returns the host of the raftd member or ring node that a listed problem is about, or NULL. */
 const struct host_entry *incident_node_host(const struct incident_ref *ref);
 /* Returns true if the problem concerns only a node at this host name or address. */

@@ -59,15 +59,19 @@ static const struct host_entry *find_node_host(const struct jobs *j, const char 
 	return found;
 }
 
+const struct host_entry *jobs_host_of_node(const struct jobs *j, const char *node)
+{
+	const struct host_entry *host = find_node_host(j, node, host_has_address);
+
+	return host != NULL ? host : find_node_host(j, node, host_has_name);
+}
+
 const struct host_entry *incident_node_host(const struct incident_ref *ref)
 {
 	const struct jobs *j = ref->host->table;
-	const struct host_entry *host;
 
-	if (ref->problem == NULL || j->is_local)
-		return NULL;
-	host = find_node_host(j, ref->problem->node, host_has_address);
-	return host != NULL ? host : find_node_host(j, ref->problem->node, host_has_name);
+	return ref->problem == NULL || j->is_local ? NULL
+	                                           : jobs_host_of_node(j, ref->problem->node);
 }
 
 static int64_t to_own_clock(const struct host_entry *host, int64_t time_ns)

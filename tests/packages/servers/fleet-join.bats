@@ -26,6 +26,7 @@ finds_lost_nodes() {
 	on "$1" shoal doctor --json | jq -r .id >ids
 	grep ^raftd/member/ ids && grep ^chordd/node/ ids
 }
+is_gone() { on 1 vigil ls -s http://127.0.0.1:8520 | grep -w "$1" | grep GONE; }
 daemons_of() { on "$1" sh -c 'cat /run/*.pid'; }
 
 # refused PATTERN N [OPTION]...: the join fails with this message, and changes no file.
@@ -139,6 +140,9 @@ refused() {
 	cron_runs 9 'vigil check --server'
 	on 1 curl -fsS http://127.0.0.1:8520/v1/problems | tee problems
 	jq -e '[.problems[] | select(.job) | .muted != null] | length > 1 and all' problems
+	sed -i "s/'\$/ --silence 2s'/" h1/etc/default/vigil
+	on 1 systemctl try-restart vigil
+	wait_for 60 is_gone h3
 	# A retire that is killed before it starts any of its programs is completed later.
 	until on 1 strace -o /dev/null -e "inject=memfd_create:signal=KILL:when=$((++call))" \
 	    shoal fleet retire three.example; do [ "$call" -lt 50 ]; done
@@ -173,6 +177,37 @@ refused() {
 	on 2 shoal fleet show >fleet.secret
 	join 1
 	grep -x 'command false' h1/etc/shoal/vigil-receivers
+}
+
+@test "a corrected file restarts the nodes that wait for a mistyped member" {
+	start_hosts 1 2 3
+	run -64 new 10.0.0.1 10.0.0.2 10.0.0.256
+	new 10.0.0.1 10.0.0.22 10.0.0.33
+	join 1
+	sed -i -e '1i MAILTO=ops' -e 's/--key-file/--disk 95% &/' h1/etc/cron.d/vigil
+	cp h1/etc/cron.d/vigil cron
+	on 1 shoal fleet show 10.0.0.1 10.0.0.2 10.0.0.3 >fleet.secret
+	join 1 | grep -x 'run systemctl stop raftd'
+	cmp cron h1/etc/cron.d/vigil
+	join 2
+	join 3 | is_healthy
+}
+
+# With three members, the ring names a missing node only as the fleet lists it.
+@test "a host's mute covers its ring node, although the fleet lists it under another name" {
+	local n
+	start_hosts 1 2 3
+	for n in 1 2 3; do echo '10.0.0.3 three.example' >"h$n/etc/hosts"; done
+	new 10.0.0.1 10.0.0.2 three.example
+	for n in 1 2 3; do join "$n"; done
+	cron_runs 3 'vigil check --server'
+	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 1h
+	on 3 systemctl stop chordd
+	wait_for 60 exits_with 1 is_well 1
+	cron_runs 1 'shoal doctor' || :
+	cron_runs 1 'vigil check --server'
+	on 1 curl -fsS http://127.0.0.1:8520/v1/problems | tee problems
+	jq -e '[.problems[] | select(.job) | .muted != null] | length > 0 and all' problems
 }
 
 @test "a fleet of one host grows to three, and keeps its data" {

@@ -50,6 +50,7 @@ found() { on "$1" curl -s -m 20 -o /dev/null "http://10.0.0.1:$2/healthz"; }
 	wait_for 60 grep -q 'no paper' mails
 	grep -A 1 '^To: root$' mails | grep '^Subject: .*report.* h2'
 	on 2 vigil run report 24h -- true
+	grep -F http://127.0.0.1:8520/ mails
 }
 
 # examines N: runs the host's doctor and check as cron does.
@@ -105,7 +106,7 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	rm "${units[@]/%.service/job}"
 	# The store of vigil already has runs, so the restore leaves it alone and exits with status
 	# 73.
-	exits_with 73 run_lines 2 "Backup" restore
+	exits_with 73 run_lines 2 "Backup" '^shoal restore'
 	[ "$(on 2 evlog read order-42 -o data)" = 30 ]
 	[ "$(on 2 raftctl get kept)" = 2 ]
 	ls "${units[@]/%.service/job}"
@@ -143,7 +144,9 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	[ "$(on 1 shoal status | grep -c '3 of 3')" -eq 1 ]
 }
 
-@test "fleet: a lost host is replaced by one with another name" {
+is_gone() { all_jobs | grep -w "$1" | grep GONE; }
+
+@test "fleet: a lost host is replaced by one with another name, and no restore brings it back" {
 	local n
 	on 3 vigil run sweep 24h -- true
 	[ -z "$(cron_runs 3 'vigil check --server')" ]
@@ -151,7 +154,19 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	run -1 on 1 shoal fleet retire h3
 	[[ $output == *'h3 is alive'* ]]
 	run -78 on 2 shoal fleet retire h3
+	on 1 curl -fsS http://127.0.0.1:8520/ping/KEY/offsite
+	on 1 systemctl try-restart vigil # saves the table, as it does every five minutes
+	run_lines 1 "Backup" mkdir
+	cron_runs 1 'shoal backup'
+	on 3 ip route add blackhole 10.0.0.1
+	run -1 on 1 shoal fleet retire h3
+	[[ $output == *'h3 may be alive'* ]]
 	lose_host 3
+	sed -i "s/'\$/ --silence 2s'/" h1/etc/default/vigil
+	on 1 systemctl try-restart vigil
+	wait_for 60 is_gone h3
+	sed -i 's/ --silence 2s//' h1/etc/default/vigil
+	on 1 systemctl try-restart vigil
 	start_host 4
 	mv fleet.secret old.secret
 	(umask 022 && from_laptop "Replace a lost host")
@@ -163,6 +178,11 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	run -0 all_jobs
 	[[ $output != *h3* ]]
 	[ "$(on 4 shoal status | grep -c '3 of 3')" -eq 1 ]
+
+	run_lines 1 "Backup" -v mkdir
+	run -0 all_jobs
+	[[ $output == *offsite* && $output != *h3* ]]
+	[ -z "$(find h1/lib/shoal/vigil-serve -user root)" ]
 }
 
 # reports N JOB: checks that a run on host N reaches the server.
@@ -195,9 +215,14 @@ reports() {
 	reports 2 shared-key
 	run -75 on 2 raftctl key change
 	[[ $output == *'/etc/shoal/vigil.key'*'"Change the key of vigil"'* ]]
-	run_lines 1 "Change the key of vigil" -v -e ^systemctl -e '^vigil join'
-	for n in 1 2; do
+	start_host 9
+	on 1 shoal fleet show >fleet.secret
+	join 9 --client
+	lines_of "Change the key of vigil" | grep -v -e ^systemctl -e '^vigil join' |
+	    sed 's/10.0.0.3/10.0.0.9/' | on 1 bash -e
+	for n in 1 2 9; do
 		run_lines "$n" "Change the key of vigil" -e ^systemctl -e '^vigil join'
 	done
 	reports 2 own-key
+	reports 9 client
 }
