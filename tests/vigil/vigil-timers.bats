@@ -238,11 +238,10 @@ in_journal() {
 
 @test "a removed timer is reported although another user has a job with the same name" {
 	job dump
+	at 10:00 root vigil run dump 10:02 --grace 30s -- true
+	[ -z "$(check_at 10:00)" ]
 	job other User=ann ExecStart= 'ExecStart=vigil run dump 1h -- dump'
 	timer other OnCalendar=hourly
-	at 10:00 root vigil run dump 10:02 --grace 30s -- true
-	at 10:00 ann vigil run dump 1h -- true
-	[ -z "$(check_at 10:00)" ]
 	rm ".$units/timers.target.wants/dump.timer"
 	[ -z "$(checks 01 02)" ]
 	[[ $(check_at 10:03) == *"'vigil forget root:dump'"* ]]

@@ -309,14 +309,28 @@ static bool job_has_line(const struct job_line *lines, size_t count, const struc
 	return false;
 }
 
-/* Returns true if a new line starts a job with the same name, as after a change of User=. */
+static bool is_recorded_line(const struct crontab_sync *x, const struct job_entry *job,
+                             const struct job_line *l)
+{
+	struct buf known = {0};
+	bool is_same;
+
+	describe_job_command(&known, x->store, job);
+	is_same = l->plain_len > 0 &&
+	          span_has_prefix(buf_span(&known), (struct span){l->command, l->plain_len});
+	buf_done(&known);
+	return is_same;
+}
+
+/* Returns true if the job's own line or service now runs it as another user. */
 static bool job_has_new_user(const struct crontab_sync *x, const struct job_line *lines,
                              size_t count, const struct job_entry *job)
 {
 	for (const struct job_line *l = lines; l < lines + count; l++) {
 		const struct job_entry *other;
 
-		if (l->is_conditional || strcmp(l->name, job->name) != 0)
+		if (l->is_conditional || strcmp(l->name, job->name) != 0 ||
+		    !is_recorded_line(x, job, l))
 			continue;
 		other = jobs_find(x->store->jobs, span_str(job->host->name), span_str(l->user),
 		                  span_str(l->name));
