@@ -184,7 +184,7 @@ static void plan_reports(struct join_plan *p)
 	if (!opts_is_program("crontab"))
 		refuse_join(
 		    "cron is not installed, but each host needs it to report: install cron");
-	/* vigil join would replace the whole file, with the administrator's variables and options. */
+	/* vigil join would drop the administrator's variables and options from the file. */
 	if (has_fleet_key(HOST_KEY_FILE, p->fleet->vigil_key) && old.len > 0) {
 		plan_write(
 		    p, CRON_FILE,
