@@ -303,10 +303,10 @@ recording_command() {
 	cached=(dcache run 0 -- breaker -N a --in-a-row 1 --open 1h -- sh job)
 	echo 'echo old' >job
 	"${cached[@]}"
-	echo ': >ran; exec sleep 1000' >job
+	echo 'exec sleep 1000' >job
 	scenario() { run deadline "$limit" -- "${cached[@]}"; }
-	with_enough_time 1000 scenario test -e ran
-	run -75 breaker check a
+	# The breaker must record before dcache kills it, and that time grows with the limit.
+	with_enough_time 1000 scenario exits_with 75 breaker check a
 }
 
 @test "after the deadline, deadline left with a default prints the remaining grace period" {
