@@ -9,7 +9,10 @@
 #define NOTE_TTL_NS (CLOCK_NS_PER_SEC * 86400 * 7)
 #define NOTE_LEN    16 /* Bytes that are saved for each part: the hashes of its name and value. */
 
-/* Returns 0 without a result if there is no private store. */
+/*
+ * Executes `op` in the user's private cache (open_private_cache()).  If that cache is unavailable,
+ * leaves `op` unchanged and returns 0.
+ */
 static int execute_privately(struct cache *c, struct cache_op *op, int64_t timeout_ns,
                              struct err *e)
 {

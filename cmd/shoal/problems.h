@@ -22,7 +22,11 @@ struct problem {
 	struct buf raw_id; /* The id before it was sanitized, without a NUL. */
 	struct buf title, advice; /* For the overview.  Both may be empty. */
 	struct buf node;          /* As in vigil/run/problem_list.h, or empty. */
-	bool is_partial; /* Because of this problem, other problems of the part may be missing. */
+	/*
+	 * The list of this part's problems may be incomplete, so vigil must not resolve the
+	 * problems that are missing from it.
+	 */
+	bool is_partial;
 	bool is_known_to_vigil; /* vigil check reports this problem without doctor. */
 	size_t position;        /* Index in the order in which the problems were added. */
 };

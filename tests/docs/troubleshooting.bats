@@ -31,8 +31,8 @@ kinds_in() {
 	    sed -E "s|.*\"([a-z-]+).\$|$1/\\1|" | grep .
 }
 
-# Prints the kinds of problem that the doctors can report, as COMPONENT/KIND.  The source of shoal
-# itself does not show the component, so a pattern for any component is printed there.
+# Prints the kinds of problem that the doctors can report, as COMPONENT/KIND.  The calls in
+# cmd/shoal name only the kind, so their COMPONENT is a pattern that matches any component.
 problem_kinds() {
 	local call='add_[a-z]+_problem\([a-z]+, |add_problems_from_stderr\([^()"]*'
 	call+='|problems_add\([^()]*span_str\(|(kind|failure) = |job_symptom [a-z_]+ = \{'

@@ -148,7 +148,11 @@ struct record_options {
 	uint64_t seed;
 	size_t max_images; /* Maximum total number of images. */
 	unsigned mixes;    /* Number of random images per crash point. */
-	/* Keep any consistent subset of unsynced name changes, not only a prefix per directory. */
+	/*
+	 * If true, a crash may keep any subset of the unsynced operations on names, such as
+	 * renames.  If false, it keeps a prefix of each directory's operations.  See "Names after a
+	 * crash" above.
+	 */
 	bool any_order;
 	/* Check only this crash point, to debug a failure.  SIZE_MAX checks all. */
 	size_t only_crash;

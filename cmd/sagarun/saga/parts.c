@@ -14,7 +14,11 @@
 #define ID_ENTRY    "SAGA_ID="
 #define ENVIRON_MAX (8u << 20)
 
-/* A hook still belongs to a job that has ended, but a daemon that the job has started does not. */
+/*
+ * Returns true if this process works for the job: either the job is running, or it has ended and
+ * this process belongs to its hook, which has SAGA_OUTCOME.  A daemon that has outlived the job
+ * still has the job's id in its environment, but does not work for it.
+ */
 static bool is_active_job(struct evlog *log, const char *id)
 {
 	struct saga_journal j;

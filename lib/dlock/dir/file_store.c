@@ -278,9 +278,9 @@ static int try_lock_current_file(struct dir_lock *f, int64_t deadline_ns, struct
 }
 
 /*
- * Issues a throwaway token from a lock file that is new or a copy, although the caller needs no
- * token.  Until a token has been issued, every process has to search for holders of the file that
- * this file replaced.
+ * Records the identity of a lock file that is new or was copied (file_identity.h).  Until then,
+ * every process has to search for holders of the file that it replaced.  The identity is written
+ * only together with a token, so this function issues a token and discards it.
  */
 static void adopt_copied_lock_file(struct dir_lock *f)
 {

@@ -314,7 +314,10 @@ struct span saga_env_name(const char *entry);
 const char *saga_env_find(const char *const *env, struct span name);
 size_t saga_env_count(const char *const *env);
 
-/* Copies the entries, each with a NUL, into a list of the definition, unless it has their names. */
+/*
+ * Adds variables to the list *env.  Each entry in `entries` ends in a NUL, and is skipped if the
+ * list already has a variable of that name.  The new list and its entries belong to `d`.
+ */
 int saga_env_add(struct saga_def *d, const char *const **env, struct span entries, struct err *e);
 /* The same for a JSON array of entries, or an empty span. */
 int saga_env_add_json(struct saga_def *d, const char *const **env, struct span array,

@@ -15,7 +15,10 @@ static void check_lines(struct span text, const struct buf *clean)
 	size_t number = 0;
 	size_t second = 0;
 
-	/* A second byte order mark is ordinary text, which the clean copy would skip. */
+	/*
+	 * If the text began with two byte order marks, `clean` still begins with the second mark.
+	 * Reading `clean` would skip that mark too, so the lines cannot be compared.
+	 */
 	if (text_file_skip_bom(others).len != others.len)
 		return;
 	while (text_file_next_line(&text, &line, &number)) {
