@@ -41,7 +41,8 @@ struct ring_check {
 	/* The minimum number of nodes (--nodes), or 0 if any number is acceptable. */
 	uint64_t nodes;
 	bool json, quiet, forgets;
-	bool has_difference; /* After the first difference, the check waits for no other holder. */
+	/* A difference was found, so the check no longer waits for lagging holders. */
+	bool has_difference;
 };
 
 /* ---- Neighbours. */
@@ -291,8 +292,9 @@ static void report_absent_nodes(const struct ring_walk *w, bool json)
 }
 
 /*
- * Writes the address of the one node that the ring lacks for all its copies, or "" if that node is
- * unknown or no majority of the copies is left.  A node that has left is known only from the URL.
+ * If the ring has one node fewer than its number of replicas, writes the address of the missing
+ * node.  Writes "" if that node is unknown, or if the other nodes are not a majority.  The ring no
+ * longer lists a node that has left, so the address is that of the URL's only unreachable host.
  */
 static void find_missing_node(const struct ring_check *c, char ret[HTTPC_HOST_MAX])
 {

@@ -68,7 +68,10 @@ struct walked_node {
 	char waiting[ERR_MSG_MAX]; /* The nodes that this node waits for, or "". */
 	bool has_pred;
 	struct chord_peer pred;
-	struct chord_peer duplicate; /* A suspected copy of a node, unless the port is 0. */
+	/*
+	 * A peer that seems to use the id of another node.  Its port is 0 if there is no such peer.
+	 */
+	struct chord_peer duplicate;
 	struct chord_peer successor[CHORD_PEERS_MAX];
 	size_t successors;
 	struct chord_peer finger[CHORD_PEERS_MAX];
@@ -138,7 +141,7 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p);
 void ring_walk_all(struct daemon_client *st, struct ring_walk *w);
 void ring_walk_done(struct ring_walk *w);
 
-/* Returns true if node number i has fetched the whole arc that it has in this walk. */
+/* Returns true if node i has fetched all records of the arc that it owns according to the walk. */
 bool ring_walk_node_is_settled(const struct ring_walk *w, size_t i);
 /* Adds an arc to a request, as the query ?from=ID&to=ID. */
 void ring_walk_put_arc(const struct chord_arc *arc, struct remote_request *a);

@@ -137,7 +137,10 @@ static void write_imported_record(struct record_import *i, const struct chord_re
 	snprintf(ttl, sizeof(ttl), "%lldms", left_ms > 0 ? left_ms : 1);
 	if (r->expires_ms != 0)
 		remote_request_param(&a, "ttl", ttl);
-	/* Earlier releases refuse this header.  They would ignore a parameter, and overwrite. */
+	/*
+	 * The condition is a header because earlier releases refuse it.  They would ignore a query
+	 * parameter, and overwrite the record.
+	 */
 	if (i->only_lost)
 		a.field = (struct http_field){span_str("If-None-Match"), span_str("lost")};
 	client_restart_timeout(&i->st);

@@ -81,7 +81,8 @@ struct load {
 	bool chooses;          /* The nodes join one after another, and choose their positions. */
 
 	struct stats keys_per_node;
-	uint32_t p1, p99, max; /* Of the last run.  They can exceed the range of the histogram. */
+	/* Keys per node in the last run.  These values can exceed the range of the histogram. */
+	uint32_t p1, p99, max;
 };
 
 void run_load_experiment(struct load *l);

@@ -128,7 +128,10 @@ static void add_directory_to_key(struct cache_key *k)
 		tool_dief(TOOL_OSERR, "find the current directory: %s", strerror(errno));
 	if (k->git_count > 0 && git_find_directory(&relative, &ignored) == 0) {
 		add_cache_key_part(k, "folder", span_str(relative.data), relative.data);
-		/* The packages of a repository often share a command, but each has its last run. */
+		/*
+		 * The id includes the directory, because the packages of a repository often share a
+		 * command, and each package needs its own record of the last run.
+		 */
 		hash_to_result_id(k->command_id, &k->hash);
 	} else {
 		add_cache_key_part(k, "folder", span_str(path), path);

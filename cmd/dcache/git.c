@@ -302,7 +302,7 @@ void git_list_enclosing_commits(struct git_listing *l, const char *path)
 
 		add_literal_pathspec(&pathspecs, root);
 		*strrchr(root, '/') = '\0';
-		/* git fails if the repository is not a submodule, because none is around it. */
+		/* git fails if no repository encloses this one, which is then not a submodule. */
 		(void)list_in_directory(&parent, root, &pathspecs, &ignored);
 		buf_add(&l->commits, parent.commits.data, parent.commits.len);
 		git_listing_done(&parent);

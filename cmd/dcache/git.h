@@ -31,7 +31,10 @@ int git_list_files(struct git_listing *l, const char *path, struct span exclusio
 /* Appends the files at or below each absolute path of a list.  All are in the repository `root`. */
 int git_list_paths(struct git_listing *l, const char *root, struct span paths, struct err *e);
 
-/* Appends the commit of each submodule that contains `path`, but not the current directory. */
+/*
+ * Appends the commit of each submodule that contains `path`.  Submodules that also contain the
+ * current directory are left out.
+ */
 void git_list_enclosing_commits(struct git_listing *l, const char *path);
 
 /* Shortens an absolute path to the nearest directory that has a .git, or else to "". */

@@ -19,7 +19,7 @@ void links_note_listed(struct link_targets *t, const char *path);
 /* Makes the repository of `path` the root for the following links. */
 void links_set_root(struct link_targets *t, const char *path);
 void links_add(struct link_targets *t, const char *link);
-/* Appends the files that the links since the last call lead to. */
+/* Appends the files at the targets of the links that were added since the last call. */
 int links_list_targets(struct link_targets *t, struct git_listing *l, struct err *e);
 void links_done(struct link_targets *t);
 

@@ -88,7 +88,10 @@ struct output_search {
 	struct cache *lease;
 	size_t visited;
 	struct stat streams[2]; /* Our standard output and error, which may be log files. */
-	struct err advice;      /* It is not stored, because a hit under cron must not print it. */
+	/*
+	 * This warning is not stored with the result, because a hit under cron must not print it.
+	 */
+	struct err advice;
 };
 
 static enum walk_step watch_old_file(struct output_walk *w, int parent, const char *name,
@@ -229,7 +232,10 @@ static int check_one_output(struct output_search *s, size_t i, struct err *e)
 	return s->list->is_missing[i] && s->list->is_optional[i] && !is_pattern ? 0 : r;
 }
 
-/* An incremental compiler that finds its state file may create only a part of the rest. */
+/*
+ * Fails if some outputs existed before the run and others were created by it.  An incremental
+ * compiler that finds its state file may write only some files, so the result could be incomplete.
+ */
 static int refuse_partly_kept_outputs(const struct output_list *list, struct err *e)
 {
 	const char *kept = NULL, *created = NULL;

@@ -277,7 +277,7 @@ static int perform_final_action(struct cache_run *r, enum run_action action)
 		report_hit(r);
 	switch (action) {
 	case RUN_SERVE:
-		/* Otherwise each hit in a new checkout would read all files of --git. */
+		/* Save the file hashes, or each hit in a new checkout would read all files. */
 		if (!span_is(buf_span(&r->cache_key.sources.records),
 		             buf_span(&r->cache_key.last_sources.records)))
 			cache_key_save_parts(&r->cache_key, r->cache);
@@ -541,7 +541,7 @@ int dcache_run(struct opts *o)
 	if (r.cache_key.outputs.count > 0 && (r.state.rules.early || r.state.rules.stale_ns > 0))
 		tool_usage("--output cannot be used with --early or --stale, which would restore "
 		           "outdated files");
-	/* The commands of --git are builds and tests, whose failure is a result too. */
+	/* With --git the command is a build or test, so an old result must not hide its failure. */
 	r.state.rules.shows_failures =
 	    r.cache_key.git_count > 0 && r.state.rules.stale_ns < 0 && !r.has_stale_list;
 	if (r.state.rules.stale_ns < 0)

@@ -133,7 +133,10 @@ static uint64_t stamp_source(const struct stat *st, struct timespec time)
 	return hash_sip(key, fields, sizeof(fields));
 }
 
-/* As in git, a symbolic link counts by its text.  A directory is a submodule without .git. */
+/*
+ * As in git, a symbolic link is hashed by the path that it contains.  A directory can only be a
+ * submodule that has no .git.
+ */
 static int hash_source(struct contents_walk *w, int dir, const char *name, const struct stat *st,
                        unsigned char ret[HASH_BLAKE2B_LEN], struct err *e)
 {
@@ -268,7 +271,11 @@ int source_table_scan(const struct source_scan *scan, struct source_table *ret, 
 
 /* ---- Sources inside an output. */
 
-/* An untracked file with the name of a product is an earlier product, so it may be replaced. */
+/*
+ * Returns true if restoring the outputs from `stage` loses no work in this file.  A tracked file
+ * must keep its contents.  An untracked file that the result also has is taken for the output of an
+ * earlier run, and may be replaced.
+ */
 static bool survives_restore(int stage, const char *name, enum git_selection selection)
 {
 	unsigned char old_sum[HASH_BLAKE2B_LEN], new_sum[HASH_BLAKE2B_LEN];

@@ -54,7 +54,10 @@ const char *source_table_find(const struct source_table *t, const char *name);
 void source_table_hash(const struct source_table *t, unsigned char ret[HASH_BLAKE2B_LEN]);
 /* Returns the first bytes of a file's hash.  `name` must be a table's own pointer. */
 uint64_t source_short_hash(const char *name);
-/* Advances to the next file with at least this change.  Returns false after the last file. */
+/*
+ * Advances to the next file whose change is `least` or a later value of enum source_change.
+ * Returns false after the last file.
+ */
 bool source_diff_next(struct source_diff *d, enum source_change least);
 const char *source_change_name(enum source_change change);
 

@@ -200,7 +200,7 @@ int outputs_pack(struct output_list *list, struct cache *lease, struct cache_arc
 
 /* ---- Unpacking. */
 
-/* The files get their modes, and us as the owner. */
+/* The unpacked files keep their stored modes, but belong to the current user. */
 int outputs_unpack(const struct cache_archive *a, const char *dir, int lock, bool keeps_times,
                    const struct sig *sig, struct err *e)
 {

@@ -360,7 +360,7 @@ void warn_if_name_is_path(const struct opts *o)
 		    name);
 }
 
-/* A path that does not exist counts, unless it is relative or named like a lock file. */
+/* A path that does not exist looks like a directory if it is absolute and does not end in .lock. */
 static bool looks_like_directory(const char *name)
 {
 	const char *suffix = strrchr(name, '.');

@@ -78,7 +78,7 @@ void crashes_add(struct crash_series *series, const struct dlock_job *job)
 	series->last_ns = now_ns;
 	if (series->count < CRASHES_MIN)
 		return;
-	/* A dlock that the unit's command starts for another lock inherits the variable. */
+	/* The names are compared because a nested dlock for another lock inherits the variable. */
 	if (job->restarts_always && unit != NULL && strcmp(unit, job->names.name[0]) == 0)
 		publish_crash_status();
 	else

@@ -163,7 +163,10 @@ void terminate_orphans(const struct lock_query *query, const char *owner)
 
 /* ---- The process that keeps a lock after its dlock has exited */
 
-/* A program such as nginx overwrites its environment, and with it the owner id. */
+/*
+ * Recognizes a holder by its descriptor of the lock alone, because a program such as nginx
+ * overwrites its environment, and with it the owner id.
+ */
 static bool is_holding_program(pid_t pid, const void *arg)
 {
 	const struct orphans *orphans = arg;

@@ -290,7 +290,10 @@ int run_ls(struct opts *o)
 
 	opts_need(o, 0, 0, NULL);
 	lock_query_open(store, "", &query);
-	/* A script that waits for a name to leave this list would wait forever after a crash. */
+	/*
+	 * Only a terminal shows holders that seem dead.  A script that waits for a name to leave
+	 * this list would otherwise wait forever after a crash.
+	 */
 	if (isatty(STDOUT_FILENO))
 		lock_include_overdue(query.lock);
 	n = lock_list(query.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);

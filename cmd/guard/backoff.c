@@ -114,7 +114,10 @@ static enum relay_mode choose_attempt_relay_mode(const struct backoff_link *b, i
 	return b->rules.on_output ? RELAY_KEEP : RELAY_OFF;
 }
 
-/* The only retry is not held back, but its error has to be compared with the first error. */
+/*
+ * Keeps a copy of the error output while passing it on.  The output of the last attempt is not held
+ * back, but if that attempt is the only retry, its error must be compared with the first error.
+ */
 static int keep_error_output(struct relay *r, struct err *e)
 {
 	r->keep_max = LAST_ERROR_MAX;

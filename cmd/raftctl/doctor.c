@@ -218,7 +218,10 @@ static void check_rejected_peer(const struct cluster_view *c)
 	const struct member_view *m = find_member_at(c, buf_span(&c->refused_address));
 	char text[ERR_MSG_MAX];
 
-	/* If a healthy member has that address, the rejected node was emptied and has joined. */
+	/*
+	 * The rejection is outdated if a healthy member now has that address, because the rejected
+	 * node has then been emptied and has joined this cluster.
+	 */
 	if (c->refused.len > 0 && (m == NULL || !member_link_is_up(m))) {
 		snprintf(
 		    text, sizeof(text), "%.*s, is trying to reach a member of that cluster at %.*s",

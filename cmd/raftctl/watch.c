@@ -344,7 +344,10 @@ static void report_watch_batch(struct key_watch *w, uint64_t index, int *status)
 /* Reports the events of one reply in the order of their indexes. */
 static void report_watch_events(struct key_watch *w, uint64_t index, int *status)
 {
-	/* A list of all keys has a new event for each key that still exists. */
+	/*
+	 * A list of all keys has a new event for each key that still exists, so only deletions
+	 * still need their pending retries.
+	 */
 	for (size_t i = 0; i < w->retry_count && w->is_all; i++)
 		if (!w->events[i].is_deletion)
 			w->events[i].due_ns = EVENT_FINISHED;

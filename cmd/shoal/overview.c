@@ -74,7 +74,10 @@ static void finish_row(struct overview_rows *r, enum row_rank rank)
 	r->is_busy |= rank == RANK_BUSY;
 }
 
-/* A row is bad if doctor has a problem with its name.  A stuck saga's id does not name a queue. */
+/*
+ * A row is bad if doctor has reported a problem whose id has the row's name.  Problems of the kind
+ * "stuck" are ignored, because they name a saga, whose id may equal the name of a queue.
+ */
 static enum row_rank rank_row(const struct overview_rows *r, struct span name, bool is_busy)
 {
 	struct span ids = buf_span(&r->view->report.problems.raw_ids), id;

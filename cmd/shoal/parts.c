@@ -195,7 +195,10 @@ static void add_users_view(struct part_views *all, const struct host_part *p,
 	exists = stat(dir, &st) == 0 && is_store_of_part(p, dir, is_named);
 	is_shared = exists && st.st_uid == 0 && faccessat(AT_FDCWD, dir, W_OK, AT_EACCESS) == 0;
 	account_leave(user);
-	/* A user with fewer rights would hide the problems. */
+	/*
+	 * The store is examined as this user only if the user owns or shares it.  A user with fewer
+	 * rights could not see all of its problems.
+	 */
 	if (exists && (st.st_uid == user->user.uid || is_shared) && !has_view_of_dir(all, p, &st))
 		l.part = p;
 	else if (exists ? st.st_uid != user->user.uid : is_named && p->is_events)
@@ -230,7 +233,10 @@ static const struct account *choose_store_reader(const struct host_store *s)
 	return can_reach || s->user != NULL ? user : NULL;
 }
 
-/* A backup does not tell a store of sagas from another event store if a list names its path. */
+/*
+ * A backup saves a store of sagas as a plain event store if it knows the store only by its path.
+ * An event store is therefore examined for each part that keeps events.
+ */
 static void add_views_of_saved_store(struct part_views *all, const struct host_store *s)
 {
 	const struct stat dir = {.st_dev = s->device, .st_ino = s->inode};

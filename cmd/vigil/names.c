@@ -49,7 +49,7 @@ void complete_run_record(struct run_record *r, const struct run_found *found, in
 	 */
 	if ((found->uid != geteuid() && !found->may_name_user) || r->host.len == 0)
 		r->host = span_str(own_host_name());
-	/* The collector rejects a mute of the host that has a user. */
+	/* A mute of the whole host must have no user, or the collector would reject it. */
 	if (r->job.len == 0 && (found->uid == 0 || found->uid == geteuid() || found->may_name_user))
 		r->user = (struct span){0};
 	else if ((found->uid != 0 && !found->may_name_user) || r->user.len == 0)

@@ -111,7 +111,8 @@ static int add_direct_run(struct vigild *d, struct run_record *r, const char *id
 	allow_for_client_zone(job, r);
 	/* Clients report at once, so a run that seems older only comes from a slower clock. */
 	jobs_complete_run(d->store.jobs, r, get_job_zone, 0);
-	r->is_superseded |= r->end == RUN_LOST && job->ok_ns > r->end_ns; /* A retry succeeded. */
+	/* A lost run is superseded if the job has succeeded since, as in a retry. */
+	r->is_superseded |= r->end == RUN_LOST && job->ok_ns > r->end_ns;
 	return intake_add(&d->intake, r, e);
 }
 
@@ -135,7 +136,10 @@ static bool store_lost_run(struct vigild *d, const struct watched_run *run, int6
 
 /* ---- Finding lost runs. */
 
-/* The start of a ping is marked as open, and is not watched because no client repeats it. */
+/*
+ * A run that a ping has started has is_open set.  It is not watched, because its client does not
+ * report again while the run lasts.
+ */
 static int watch_stored_run(const struct run_record *r, void *arg, struct err *e)
 {
 	struct vigild *d = arg;
@@ -254,7 +258,10 @@ void api_add_run(const struct api_request *r)
 		forget_watched_run(d, watched);
 	if (record.kind == RECORD_BEGAN)
 		watch_run(d, id, r->body, true);
-	/* A run that is not watched may never end, so this run removes it as a ping would. */
+	/*
+	 * An earlier run that is not watched may never report its end, so the new run replaces it,
+	 * as the start of a ping would.
+	 */
 	(void)ping_find_run(&c, PING_START);
 	if (c.run[0] != '\0' && strcmp(c.run, id) != 0 && find_watched_run(d, c.run) == NULL) {
 		record.is_open = record.kind == RECORD_ENDED;

@@ -217,7 +217,10 @@ static void put_problem_hosts(struct buf *b, const struct fleet_problem *p)
 	json_add_u64(b, "host_count", count);
 }
 
-/* The command of a job names the lines that its service needs to record runs. */
+/*
+ * A job's recorded command may end with the lines that its systemd service needs in order to record
+ * runs.  If so, this adds them as the member "advice".
+ */
 static void put_unit_advice(struct buf *b, struct job_store *store, const struct job_entry *job)
 {
 	struct buf text = {0};

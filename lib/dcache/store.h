@@ -186,7 +186,10 @@ struct cache_store {
 	int (*stat)(struct cache *c, struct buf *ret, int64_t deadline_ns, struct err *e);
 	/* Appends a JSON line with the health of each server.  NULL if the store has no servers. */
 	int (*nodes)(struct cache *c, struct buf *ret, int64_t deadline_ns, struct err *e);
-	/* Like nodes(), for the servers of a user's key.  NULL without servers or plain values. */
+	/*
+	 * Like nodes(), but only for the servers that hold `key`.  NULL if the store has no
+	 * servers, or does not store plain values.
+	 */
 	int (*locate)(struct cache *c, struct span key, struct buf *ret, int64_t deadline_ns,
 	              struct err *e);
 };

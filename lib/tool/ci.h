@@ -33,8 +33,9 @@ void ci_watch_step(void);
 bool ci_await_gitlab_term(void);
 
 /*
- * The stop script omits processes that are newer than itself, so these do not wait, and can clean
- * up.  Call this if an older process will pass on its TERM.
+ * Names an older process that passes its TERM on to this process.  GitLab's stop script signals
+ * only processes that are older than the script.  Without this call, a newer process therefore does
+ * not wait for TERM, which lets it clean up after a cancellation.
  */
 void ci_set_signaller(pid_t pid);
 

@@ -14,7 +14,8 @@ struct chordd_api {
 	bool leaving;
 	void (*leave)(void *ctx); /* Called when a client asks this node to leave the ring. */
 	void *ctx;
-	struct pending_call leave_request; /* Its call, unless NULL, waits for the handover. */
+	/* The request to leave, which gets its reply after the handover.  Its call may be NULL. */
+	struct pending_call leave_request;
 };
 
 void chordd_api_confirm_leave(struct chordd_api *api, bool keeps_records);

@@ -96,7 +96,10 @@ static const char *describe_no_quorum(const struct client_request *e)
 		return "too few holders of the key replied";
 	if (!e->reached_owner)
 		return "no node owns the key at the moment; nothing was written";
-	/* A node that remembers other members is cut off, and fewer copies would not help. */
+	/*
+	 * The advice is only for a ring of one node.  A node whose roster lists other members is
+	 * cut off from them, and fewer replicas would not help.
+	 */
 	if (e->node->stale.roster.count == 0 && e->node->cfg.write_quorum > 1)
 		return "too few holders of the key replied; some may have stored the write; the "
 		       "ring has only one node: add nodes with --join, or start chordd with "

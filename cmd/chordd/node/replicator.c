@@ -153,7 +153,10 @@ struct chord_losses replicator_forgotten_arcs(const struct replicator *k)
 int replicator_forget_losses(struct replicator *k, struct err *e)
 {
 	const struct chord_losses lost = replicator_lost_arcs(k), none = {.count = 0};
-	/* For this long, the ring also remembers the deletions that an import must not undo. */
+	/*
+	 * An import may fill the arcs only for CHORD_GRACE_MS.  After that the ring forgets
+	 * deletions, and the import could undo them.
+	 */
 	struct chord_forgotten f = {replicator_forgotten_arcs(k),
 	                            ring_node_wall_ms() + CHORD_GRACE_MS};
 
@@ -470,7 +473,10 @@ static void hand_over_to_next_holder(struct replicator *k)
 		k->left(k->ctx);
 		return;
 	}
-	/* The predecessor has just gone, and this node may have the only copy of its records. */
+	/*
+	 * The predecessor has just gone, so the arc is unknown.  Retry later, because this node may
+	 * have the only copy of the predecessor's records.
+	 */
 	if (!has_arc) {
 		schedule_replicator(k, RETRY_NS);
 		return;
@@ -481,7 +487,7 @@ static void hand_over_to_next_holder(struct replicator *k)
 	 */
 	if (k->is_retiring && k->step == 0 && !replicator_key_is_claimed(k, &arc.from, 0))
 		arc.from = arc.to;
-	/* No other node knows of these losses, so the ring would seem complete afterwards. */
+	/* Pass on the lost arcs, because no other node knows that records are missing there. */
 	for (size_t i = 0; k->is_retiring && k->step == 0 && i < k->losses.count; i++)
 		send_loss(k, &to[0], &k->losses.loss[i]);
 	compare_begin(&k->compare, &to[k->step], &arc, COMPARE_SEND);
@@ -594,7 +600,9 @@ void replicator_neighbours_changed(struct replicator *k)
 	k->changes++;
 	if (withdraw_recovered_losses(k, &k->losses))
 		save_losses(k);
-	/* This is not saved, because the neighbours also change after a restart. */
+	/*
+	 * This change is not saved, because a restarted node repeats it on meeting its neighbours.
+	 */
 	(void)withdraw_recovered_losses(k, &k->forgotten.arcs);
 	send_losses_to_predecessor(k);
 	invalidate_departed_holders(k);

@@ -104,7 +104,10 @@ bool survey_handle_reply(struct ring *r, const struct chord_message *m)
 	if (s->state == SURVEY_IDLE || m->context != s->context || m->found != CHORD_MINE)
 		return false;
 	next = chord_map_add_reply(&s->map, m);
-	/* The ring already lists a founder that has missed the message about its creation. */
+	/*
+	 * The map can already have our position if this node helped to create the ring, but missed
+	 * the message about the creation.  It must then keep its id.
+	 */
 	if (s->map.count < cfg->replicas || s->map.count == CHORD_MAP_MAX ||
 	    chord_map_has(&s->map, cfg->self.id.w[0])) {
 		end_survey(r);

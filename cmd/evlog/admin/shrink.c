@@ -197,7 +197,10 @@ static void print_rule_conflict(const struct retain_rule *wide, const struct ret
 
 	if (conflict == RETAIN_NO_CONFLICT)
 		return;
-	/* Limits of different kinds may be meant to add up, so a script is warned only once. */
+	/*
+	 * The user may want limits of different kinds to apply together.  Outside a terminal or CI,
+	 * the warning therefore appears only when the narrower rule is added.
+	 */
 	if (conflict == RETAIN_OTHER_LIMIT && !(is_new && says_to_keep) && !ci_has_log())
 		return;
 	retain_rule_put_json(&json, wide);

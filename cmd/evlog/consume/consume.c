@@ -443,7 +443,10 @@ static struct cursor *take_replay_lock(struct consumer *c, const struct store_op
 /* Replays the events of the ungrouped consumer, or of the member in c->claim.id. */
 static int replay_with_cursor(struct consumer *c)
 {
-	/* A running consumer needs time to notice the replay, and -E must not hide a failure. */
+	/*
+	 * Wait at least REPLAY_WAIT_MS, because a running consumer needs time to notice the replay.
+	 * The status of -E is not copied, so that it cannot hide a failed replay.
+	 */
 	struct store_option wait = {.has_wait = c->store.has_wait, .wait_ms = c->store.wait_ms};
 	bool is_new;
 

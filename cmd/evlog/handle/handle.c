@@ -149,7 +149,10 @@ static void parse_handle_command_line(struct handle *h, struct opts *o)
 	} else if (h->command_file != NULL) {
 		read_command_file(h);
 	} else if (h->decide.program != NULL) {
-		/* With {}, a forgotten command would put nulls into events instead of failing. */
+		/*
+		 * The default command is an array, so that `.name` fails in jq if the user forgot
+		 * the command.  With {}, it would put nulls into the events.
+		 */
 		buf_add_str(&h->command, "[]");
 	} else if (decide_put_command(&h->command, o->command + 1, (size_t)o->command_count - 1,
 	                              &e) < 0) {

@@ -423,7 +423,10 @@ static int check_model_location(const struct project *p)
 
 	if (r < 0)
 		return report_error_status(&e);
-	/* If the first run has failed before any event, a local target abandons no data. */
+	/*
+	 * The target may change while the cursor is at 0, because the old model has no data yet.
+	 * That is not assumed if the old and the new target may both be in PostgreSQL.
+	 */
 	if (cursor_state(p->cursor)->sequence == 0 &&
 	    (p->kind != TARGET_POSTGRES || (r > 0 && !url_is_postgresql(old.data))))
 		r = 0;

@@ -220,7 +220,11 @@ static int upgrade_model_functions(struct project *p, const char *schema, struct
 	return r;
 }
 
-/* `before` is NULL, or the first column of the result from before the objects were dropped. */
+/*
+ * Fails if a rebuild with outdated SQL functions could widen access to the model.  `before` is NULL
+ * in the call before the model's objects are dropped.  In the call after that, it is the first
+ * column of the earlier call's result.
+ */
 static int check_old_model_access(struct project *p, const char *before, struct pg_query *q,
                                   struct err *e)
 {
@@ -313,7 +317,10 @@ static int keep_model_rows(struct project *p, struct err *e)
 	return r < 0 ? err_wrap(e, "keep the old model") : 0;
 }
 
-/* Lists the model's indexes, constraints, triggers and publications, and those that it lost. */
+/*
+ * Lists the model's indexes, constraints, triggers and publications in the first column.  The
+ * second column has the entries of the earlier list `before` that no longer exist.
+ */
 static int list_model_attachments(struct project *p, const char *before, struct pg_query *q,
                                   struct err *e)
 {

@@ -104,7 +104,7 @@ int64_t job_unserved_since(struct worker_list *workers, struct saga_store *store
 void put_unserved_advice(struct buf *to, const struct worker_list *workers,
                          const struct saga_journal *j);
 
-/* If a pause keeps the job from continuing, appends that and what to do about it. */
+/* If the job's name is paused, appends a text that says so and how to continue. */
 void put_pause_advice(struct buf *to, const struct saga_journal *j);
 /* Reports a pause on a terminal or in CI, once for each name. */
 void explain_job_pause(struct evlog *log, const char *name);
@@ -126,7 +126,7 @@ bool signature_find(struct saga_store *store, const char *name, struct saga_def 
 /* Returns when a saga can continue, or INT64_MAX if that does not depend on the time. */
 int64_t find_due_time(const struct saga_journal *j);
 
-/* Returns since when a saga could have continued, or 0 if it cannot continue now. */
+/* Returns the time since which a saga has been ready to continue, or 0 if it is not ready. */
 int64_t find_ready_time(const struct saga_journal *j);
 
 /* Returns true if this line of a worker_list describes a worker that would take the job. */

@@ -79,7 +79,10 @@ void check_run_targets(const struct saga_journal *j)
 	buf_done(&names);
 }
 
-/* The registration may be unrelated to the step, and a new key would then do the work twice. */
+/*
+ * The message only warns, and the step keeps its key.  The registration after the step may not undo
+ * that step, and a new key would then make the service do the work twice.
+ */
 void advise_on_kept_key(const struct saga_journal *j)
 {
 	for (size_t i = 1; i < j->def->count && ci_has_log(); i++)
@@ -103,7 +106,10 @@ static void advise_on_removed_dir(const struct saga_def *def)
 		}
 }
 
-/* A later run has the variables of this process.  On this host it also has the saved variables. */
+/*
+ * A later run that rolls back this run starts with the same variables as this process.  It can also
+ * read the variables that registrations have saved, but only on this host.
+ */
 void advise_on_recovery(struct saga_store *store, const struct saga_journal *j)
 {
 	const bool has_other_hosts = evlog_dir_path(store->log) == NULL;

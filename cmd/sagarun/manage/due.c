@@ -66,7 +66,10 @@ struct skipped_sagas {
 	struct buf untrusted, lacking_variables, left_by_jobs;
 };
 
-/* The job's retry repeats or continues the saga, so it is reported only after the job has ended. */
+/*
+ * Returns true if an interrupted job has left this saga running.  A retry of the job repeats or
+ * continues the saga, so the saga is added to *skipped only after the job has ended.
+ */
 static bool skip_saga_of_job(const struct saga_journal *j, struct skipped_sagas *skipped)
 {
 	struct saga_journal job;

@@ -53,7 +53,10 @@ static bool report_awaited_signal(const struct run_report *r)
 	return true;
 }
 
-/* A failed step may have done half of its work, but its undo could remove what made it fail. */
+/*
+ * Names the failed steps of a script whose undos did not run.  Such a step may have done half of
+ * its work, but its undo could remove something that existed before and made the step fail.
+ */
 static void put_omitted_undos(struct buf *to, const struct saga *s)
 {
 	for (size_t i = 0; s->def->script && i < s->def->count; i++)

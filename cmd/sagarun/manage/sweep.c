@@ -17,7 +17,7 @@
 
 int delete_saga_files(struct saga_store *p, struct saga_lock *l, const char *id, struct err *e)
 {
-	/* The lock file leads the next gc to these files if this process is killed. */
+	/* The lock file goes last, so that the next gc finds the other files after a crash. */
 	undo_files_remove(p, id);
 	if (saga_store_remove_lock(l, e) < 0)
 		return -1;

@@ -195,7 +195,7 @@ static void settle_earlier_run(struct saga_script *s, const struct wrapper_reque
 	await_surviving_steps(&s->store, j, r);
 	if (is_own || j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID || saga_has_ended(j->saga))
 		return;
-	/* The retry of a job owns the run that its earlier attempt has left. */
+	/* A job that is retried recovers the run of its earlier attempt, even without --recover. */
 	if (j->job.parent[0] != '\0')
 		find_enclosing_job(s->store.log, job);
 	if (!(r->recovers || (job[0] != '\0' && strcmp(job, j->job.parent) == 0)) ||
@@ -209,8 +209,10 @@ static void settle_earlier_run(struct saga_script *s, const struct wrapper_reque
 }
 
 /*
- * A run with an id waits for its own command line, and blocks no other run.  Scripts with only
- * steps may rely on that even with --recover.  Returns true if the run has ended.
+ * Handles an earlier run that has an explicit id.  Such a run does not block other runs, and stays
+ * unfinished until its own command line is repeated.  --recover rolls it back only if it has
+ * registrations, because scripts that have only steps may rely on continuing it.  Returns true if
+ * the run has ended.
  */
 static bool settle_run_with_id(struct saga_script *s, const struct wrapper_request *r,
                                const struct saga_journal *j, bool recovers)

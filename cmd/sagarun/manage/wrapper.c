@@ -214,7 +214,10 @@ static void run_command_of_saga(struct saga_wrapper *w)
 	}
 	script_unlock(s);
 	await_wrapped_command(w, &c);
-	/* This comes before the lock, which a process needs in order to register its last undo. */
+	/*
+	 * Stop the script's processes before taking the saga's lock, because they need that lock to
+	 * register their last undos.
+	 */
 	if (c.proc.code != 0 || c.stop_request != 0)
 		stop_plain_commands(&c);
 	if (saga_store_has_lost_leases(&s->store))
@@ -308,7 +311,7 @@ int run_wrapped_command(const struct wrapper_request *r)
 	if (s->journal.saga->state == SAGA_FORWARD && w.fault != RUN_CHANGED)
 		tool_warn("%s", w.why.msg);
 	status = report_outcome(&report, outcome);
-	/* Otherwise the files stay, so that `resume --due` reports the saga. */
+	/* Any other saga keeps its files, so that `resume --due` reports it. */
 	if (saga_has_ended(s->journal.saga) || outcome == SAGA_IS_STUCK)
 		shell_remove_files(&s->store, s->id);
 	if (s->journal.saga->state == SAGA_FORWARD && w.fault == RUN_CHANGED)

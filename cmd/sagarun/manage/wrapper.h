@@ -21,7 +21,8 @@ int run_wrapped_command(const struct wrapper_request *r);
 
 struct run_turn {
 	struct saga_lock *name;
-	struct saga_lock *id; /* Only a parallel run has this lock, and it shares the other. */
+	/* Only a parallel run has this lock.  It holds `name` in shared mode. */
+	struct saga_lock *id;
 };
 
 /*
@@ -35,7 +36,10 @@ void turn_release(struct run_turn *t);
 void await_surviving_steps(struct saga_store *p, struct saga_journal *j,
                            const struct wrapper_request *r);
 
-/* Does that for all earlier runs, and exits unless a new run may start.  Changes s->id. */
+/*
+ * Waits for the surviving steps of all earlier runs of this name, and recovers those runs if that
+ * is allowed.  Exits unless a new run may start.  Changes s->id.
+ */
 void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r);
 
 /*
@@ -45,7 +49,10 @@ void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r)
 void prepare_undo_environment(struct saga_store *p, const struct saga_journal *j,
                               struct span accepted);
 
-/* Makes stuck steps and pausing undos due now, unless a step with `once` may be done. */
+/*
+ * Makes stuck steps, and undos that are waiting for a retry, due now.  A step with `once` stays
+ * stuck if it may already have taken effect.
+ */
 void retry_stuck_steps(struct saga_journal *j, const char *why);
 
 /* Rolls back a saga, or finishes its rollback.  The caller has called script_lock(). */

@@ -86,7 +86,10 @@ bool needs_new_saga(const struct saga_journal *j, const char *name, bool again)
 	        !journal_is_job(j) && strcmp(j->def->name, name) == 0);
 }
 
-/* Each release refuses to run a saga while a variable in its list of secrets is not set. */
+/*
+ * Adds a variable to the definition's list of secrets that older releases never set.  They refuse
+ * to run a saga while a variable in that list is not set.
+ */
 void require_this_release(struct buf *definition)
 {
 	struct buf changed = {0};

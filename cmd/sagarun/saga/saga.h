@@ -122,7 +122,10 @@ void step_settings_put(struct buf *to, const struct step_settings *s);
  * sagarun's own statuses.
  */
 int status_for_consumer(int status);
-/* The same after a saga has run.  `s` is NULL if it had ended before this run. */
+/*
+ * Like status_for_consumer(), after a saga has run.  `s` is NULL if the saga had ended before this
+ * run.
+ */
 int outcome_for_consumer(const struct saga *s, enum saga_outcome outcome, int status);
 
 /* Returns a step whose program is certainly not in the PATH, or NULL. */
@@ -206,7 +209,10 @@ struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why)
 void report_saga_records(struct saga_journal *j, bool all, struct status *st);
 /* Like report_saga_records(), for a worker, whose messages have to name the job. */
 void report_job_records(struct saga_journal *j, bool all);
-/* Returns true if the line about a worker's failed command needs no further line on a rollback. */
+/*
+ * Returns true if the job is a single command that has failed, and the worker's stderr is a
+ * terminal.  The worker has already reported the failure, so it does not report the rollback.
+ */
 bool is_plain_failure_on_terminal(const struct saga_journal *j);
 /* Writes the final status line, with the outcome of the saga. */
 void write_final_status_line(const char *outcome, int status);
@@ -269,7 +275,10 @@ enum saga_state find_parent_job_state(const struct saga_journal *j);
  */
 bool is_saga_left_by_job(const struct saga_journal *part, const struct saga_journal *job);
 
-/* Rolls back those sagas, and returns when they have ended or are blocked. */
+/*
+ * Rolls back the sagas for which is_saga_left_by_job() is true, and returns when they have ended or
+ * are blocked.
+ */
 void undo_sagas_of_job(const struct runner *r, const struct saga_journal *job);
 
 /* ---- trace.c */

@@ -16,7 +16,7 @@
 #include "tool/out.h"
 
 #define CHANNEL_VARIABLE "SAGA_RUN"
-#define MARKS_VARIABLE   "SAGA_MARKS" /* Runs can be nested, so it has a list of marks. */
+#define MARKS_VARIABLE   "SAGA_MARKS" /* A list, because runs can be nested. */
 #define MARK_IN_USE      '+'
 #define MARK_UNUSED      '-'
 
@@ -312,7 +312,10 @@ bool channel_has_registrations(void)
 	return channel_get_registry()->mark[0] == MARK_IN_USE;
 }
 
-/* The table needs no lock, because each call takes a slot of its own after all equal hashes. */
+/*
+ * The hash table needs no lock.  Each call claims the first free slot atomically, and counts the
+ * equal hashes that it passes on the way.
+ */
 unsigned channel_count_registration(uint64_t hash)
 {
 	struct channel_registry *registry = channel_get_registry();

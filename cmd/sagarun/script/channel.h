@@ -24,10 +24,11 @@ enum run_fault { RUN_OK, RUN_FAILED, RUN_INTERRUPTED, RUN_CHANGED };
 void channel_create(const char *id, bool is_verbose);
 /* Refuses further steps, and stops the step that is running.  Only the first call has an effect. */
 void channel_stop_steps(enum run_fault why);
-bool channel_has_callers(void); /* A verb that calls this is not counted. */
+/* Returns true if a verb other than the calling process is using the channel. */
+bool channel_has_callers(void);
 /* Call this after the command has ended, because an unfinished call counts as interrupted. */
 enum run_fault channel_get_fault(void);
-/* Gives each step that this run has called the variables that it had then. */
+/* Gives each step that this run has called the variables that the script had at that call. */
 void channel_restore_variables(struct saga_def *def);
 
 /* ---- The verbs `step`, `on-rollback` and `pivot`. */

@@ -30,7 +30,7 @@ static bool has_other_input(pid_t pid, const struct stat *ours)
 	return has_other_file(pid, STDIN_FILENO, ours);
 }
 
-/* Output that includes standard error is a log. */
+/* A file or pipe that also receives standard error is a log, and not this verb's own output. */
 bool own_output_is_possible(void)
 {
 	struct stat st;

@@ -228,9 +228,9 @@ bool script_report_omitted_step(struct saga_script *s)
 }
 
 /*
- * A lost output is an error from the start.  If only the replayed step failed, the next
- * command of its pipeline would run with an empty input, and a redirection would already have
- * emptied its file.
+ * The outputs of all steps are checked before the script continues.  If a lost output failed only
+ * its own step, the next command of that pipeline would run with an empty input, and a redirection
+ * would already have emptied its file.
  */
 void script_prepare_replay(struct saga_script *s)
 {

@@ -11,8 +11,9 @@
 #include "tool/out.h"
 
 /*
- * These select the database or account on which a command acts, although its text lacks them.  The
- * list for steps cannot grow, because their undos would be refused where they work today.
+ * These variables select the database or account on which a command acts, without appearing in the
+ * command's text.  Do not extend STEP_TARGETS, because existing scripts would then have their undos
+ * refused.
  */
 #define STEP_TARGETS " AWS_PROFILE PGDATABASE PGHOST PGPORT PGSERVICE "
 #define ALL_TARGETS \

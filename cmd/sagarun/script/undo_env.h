@@ -25,8 +25,9 @@ void undo_env_done(struct undo_env *u);
 void undo_env_put_targets(struct buf *to);
 
 /*
- * Adds the variables that have another value now than the step had to the list " A B ", unless
- * they are recorded or are in such a list `accepted`.
+ * Appends to `to` the names of the variables whose values have changed since the step ran.
+ * Variables that --env has recorded, or that are in `accepted`, are left out.  Both lists have the
+ * form " A B ".
  */
 void undo_env_list_changes(struct buf *to, const struct saga_step_def *step, struct span accepted);
 

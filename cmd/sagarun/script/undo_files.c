@@ -85,7 +85,7 @@ bool undo_files_exist(struct saga_store *store, const char *id)
 	return count > 2;
 }
 
-/* A walk through the files would take longer with each registration. */
+/* This uses syncfs(), because syncing each file would take longer with each registration. */
 void undo_files_sync(struct saga_store *store, const char *id)
 {
 	if (undo_files_exist(store, id) && syncfs(store->private_dir) < 0)
@@ -117,8 +117,8 @@ void undo_files_load_variables(struct saga_store *store, const struct saga_journ
 	struct buf saved = {0}, used = {0};
 	struct err e;
 	/*
-	 * Either directory shows that this is the script's host, where an unset PGHOST means the
-	 * same.
+	 * If either directory exists, the script ran on this host.  Only then does an unset
+	 * variable such as PGHOST select the same server as it did for the script.
 	 */
 	const int dir =
 	    open_undo_dir(store, name_undo_dir(j->id, has_file ? VARIABLES : FILES), &e);

@@ -97,7 +97,11 @@ const struct saga_store_ops store_in_directory = {
 void describe_lock_holder(struct saga_lock *l)
 {
 	static char life[PROC_LIFE_MAX];
-	static pid_t described; /* A runner would otherwise read /proc for each job. */
+	/*
+	 * The pid that `life` describes.  This cache saves a runner from reading /proc for each
+	 * job.
+	 */
+	static pid_t described;
 	struct err ignored;
 
 	if (described == getpid() || proc_life_name(getpid(), life, &ignored) == 0) {
@@ -268,7 +272,10 @@ int lock_saga_for_removal(struct saga_store *p, const char *id, struct saga_lock
 
 struct saga_lock *open_turn_lock(struct saga_store *p, const char *name, bool is_shared)
 {
-	/* A file names its exclusive holder only with a token, which is unused and never synced. */
+	/*
+	 * A lock file records its exclusive holder only together with a fencing token.  The lock
+	 * therefore gets a token, although the token is never used or synced.
+	 */
 	const struct lock_options options = {.name = name,
 	                                     .shared = is_shared,
 	                                     .in_order = true,

@@ -279,7 +279,10 @@ int sagarun_leave(struct opts *o)
 	if (shell_find(&s.store, s.id, &shell) && !shell.is_parent)
 		return script_close(&s, TOOL_OK);
 	handle_script_exit(&s, (int)strtol(o->operands[0], NULL, 10));
-	/* The files make `resume --due` report a step that only this script would repeat. */
+	/*
+	 * If a step is unfinished, the files stay, so that `resume --due` reports the saga.  Only
+	 * another run of this script would repeat that step.
+	 */
 	if (script_find_unfinished_step(&s) == SAGA_NO_STEP)
 		shell_remove_files(&s.store, s.id);
 	return script_close(&s, TOOL_OK);

@@ -82,7 +82,10 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 {
 	struct script_shell shell;
 
-	/* This journal keeps an older run from being undone over its work. */
+	/*
+	 * An unfinished run of the same name may be older.  This journal is the evidence that
+	 * undoing that run would destroy newer work.
+	 */
 	if (j->saga->state == SAGA_COMMITTED &&
 	    shell_text_lists_name(buf_span(&r->unfinished), span_str(j->def->name)))
 		return true;

@@ -137,11 +137,13 @@ static void store_registration(const struct registration *r, const char *store_u
 		try_to_register(&s, r);
 	if (journal_sync(&s.journal, &e) < 0)
 		tool_fail(&e);
-	/* In a cancelled job, the script's next command must not make its change. */
+	/* If GitLab is cancelling the job, the script must not go on to its next command. */
 	(void)ci_await_gitlab_term();
 	sig_close(&stops);
 	undo_check_advise(&s, r->command);
-	/* A here-document in dash cannot be told from the input of a loop, so it is not refused. */
+	/*
+	 * This is only a warning, because in dash a here-document looks like the input of a loop.
+	 */
 	if (r->has_pipe && ci_has_log())
 		script_input_warn(&s);
 	channel_require_no_fault();

@@ -582,7 +582,7 @@ static struct saga_lock *open_existing_saga(struct run_job *job)
 	return l;
 }
 
-/* Sitting through the pause before a retry would look like a hang. */
+/* Reports the pauses before retries, because a silent wait would look like a hang. */
 static void announce_retry_pauses(const struct saga_journal *j)
 {
 	const int64_t now_ns = evlog_clock_ns(j->store);

@@ -90,7 +90,10 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
 	else if (s->input != NULL)
 		json_add_bool(&whole, "x-stdin", true);
-	/* A script with only steps may rely on the empty input. */
+	/*
+	 * "x-piped" makes the command fail if it reads its input.  It is set only in scripts with
+	 * registrations, because scripts that have only steps may rely on an empty input.
+	 */
 	if (s->input == NULL && channel_has_registry() && channel_has_registrations() &&
 	    own_input_is_possible())
 		json_add_bool(&whole, "x-piped", true);

@@ -67,7 +67,7 @@ static void check_no_records_are_lost(void)
 	tool_call_done(&q);
 }
 
-/* Such a host is usually a client. */
+/* Retires a host that vigil knows but that is not a member, which is usually a client. */
 static int retire_from_vigil_only(const char *name)
 {
 	if (is_reporting(name))

@@ -233,7 +233,10 @@ static int add_line_record(struct crontab_sync *x, const struct job_entry *job,
 	return add_crontab_record(x, r, e);
 }
 
-/* A job that has run has a schedule if one of its lines has EVERY, whatever its runs have given. */
+/*
+ * Updates the schedule of a job that has already run.  The job has a schedule if one of its lines
+ * has the argument EVERY, regardless of the schedule that its runs have recorded.
+ */
 static int sync_started_job(struct crontab_sync *x, const struct job_entry *job,
                             const struct job_line *lines, size_t count, struct err *e)
 {

@@ -236,7 +236,10 @@ static void report_service_call(const struct cron_call *found, void *arg)
 		cron_service_put_advice(&advice, store, p->is_diverted,
 		                        is_store_read_only(s, store));
 	p->advice = buf_span(&advice);
-	/* A job that cannot record any run is expected even after flock or in a script. */
+	/*
+	 * A conditional call, such as a call after flock or in a script, is normally not expected
+	 * to run.  It is expected if it cannot record any run, so that an alert reveals this.
+	 */
 	call.is_conditional =
 	    (call.is_conditional && advice.len == 0) || p->timer->has_condition || s->runs_check;
 	if (!s->is_in_script || (advice.len > 0 && call.name.len > 0))

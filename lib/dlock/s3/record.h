@@ -30,9 +30,10 @@ struct lock_record_entry {
 	unsigned seats; /* The maximum number of holders, or RECORD_SHARED. */
 	uint64_t token; /* 0 for a waiter. */
 	uint64_t ttl_ms, beat, at_ms;
-	uint64_t silent_ms; /* The minimum age of the beat when the record was decoded. */
+	/* How long `beat` is known to have been unchanged, as of the decoding of the record. */
+	uint64_t silent_ms;
 	struct span holder; /* The description of the process, which is a JSON object. */
-	int64_t seen_ns;    /* The beat existed at this time.  It is not stored. */
+	int64_t seen_ns;    /* A time at which `beat` had its present value.  It is not stored. */
 };
 
 /* The spans are borrowed from the decoded text, or from the caller that has set them. */
@@ -44,7 +45,8 @@ struct lock_record {
 	size_t count;
 	struct lock_record_entry *seen; /* The entries as they were decoded, before any change. */
 	size_t seen_count;
-	uint64_t unsaved_ms; /* The most silence of a holder that we have seen, but not stored. */
+	/* The longest time without a beat that we have seen for a holder, but not yet stored. */
+	uint64_t unsaved_ms;
 };
 
 /*

@@ -37,7 +37,7 @@ struct s3_lock {
 	struct lock_record_entry own;
 	struct buf endpoint; /* The server, as a JSON string. */
 	bool is_checked;     /* The server is known to have passed the probe. */
-	bool has_bare_etag;  /* The server has passed it only with ETags without quotes. */
+	bool has_bare_etag;  /* The probe has succeeded only with an unquoted ETag. */
 	bool is_releasing;   /* The last call was a release that failed. */
 	/* We may be a waiter, or a holder that has not learned of its grant. */
 	bool may_have_entry;

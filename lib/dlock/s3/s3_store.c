@@ -201,7 +201,10 @@ static int add_waiter(struct s3_lock *c, void *is_available, struct err *e)
 	       record_beat(&c->record, &waiter, s3_lock_server_ms(c)) != NULL;
 }
 
-/* A waiter may be killed before the holder's TTL is over, and the next waiter continues. */
+/*
+ * Requests a write of "silent_ms" (record.h).  This waiter may be killed before the holder's TTL is
+ * over, and the next waiter can then continue counting from the stored time.
+ */
 static int save_holders_silence(struct s3_lock *c, void *arg, struct err *e)
 {
 	(void)arg;

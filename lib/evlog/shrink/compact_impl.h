@@ -18,7 +18,10 @@ struct stream_cut {
 	uint64_t hold;   /* Events above this sequence are still needed and must be kept. */
 	uint64_t parked; /* Sequence of the stream's oldest parked event, or 0. */
 	uint32_t head_version;
-	/* The newest event to remove, unless a deletion hides it.  Otherwise the sequence is 0. */
+	/*
+	 * The newest event that is removed because it has expired, and not because of a deletion.
+	 * expired_seq is 0 if there is no such event.
+	 */
 	uint32_t expired_version;
 	uint64_t expired_seq;
 	bool ends_in_deletion;

@@ -206,7 +206,7 @@ int command_stop(struct command *c, struct err *e)
 
 	if (c->proc.ended)
 		return 0;
-	/* A service that we have to stop has survived its HUP. */
+	/* A service that is still running has survived its HUP, so that was not a stop request. */
 	if (c->stops_after_failure && c->stop_request == SIGHUP && !c->has_exited)
 		c->stop_request = 0;
 	/* From now on the watchdog may send signals, so it must exit before the child is reaped. */

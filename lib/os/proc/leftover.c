@@ -40,7 +40,10 @@ bool leftover_counts(pid_t pid, const void *rule)
 
 	if (is_older_than(pid, r->command))
 		return false;
-	/* An ordinary child ignores TERM, or uses sudo, for work that must not be interrupted. */
+	/*
+	 * A process in the command's session always counts.  It may ignore TERM, or use sudo, for
+	 * work that must not be interrupted.
+	 */
 	if (getsid(pid) == r->session)
 		return true;
 	if ((r->skips_unstoppable && proc_ignores(pid, SIGTERM)) ||

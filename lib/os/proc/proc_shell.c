@@ -64,8 +64,9 @@ bool proc_subshells_include(const struct proc_subshells *subshells, pid_t pid)
 	    proc_stat_read_number(pid, PROC_STAT_STACK) != subshells->stack)
 		return false;
 	/*
-	 * Without address randomization, another script can have the same stack.  An orphan has no
-	 * path to its script.  It counts unless the script is itself one of several subshells.
+	 * Without address randomization, another script can have the same stack address, so the
+	 * parents must lead to our script.  The parents of an orphan do not.  An orphan is accepted
+	 * anyway, unless our script is itself a subshell, whose siblings have the same address.
 	 */
 	for (top = pid; top != subshells->script && is_subshell(top);)
 		top = proc_parent(top);
@@ -77,7 +78,10 @@ bool proc_subshells_include(const struct proc_subshells *subshells, pid_t pid)
 	       proc_descends_from(subshells->caller, pid);
 }
 
-/* The name of the process would be that of its script.  A suffix, as in "ksh93", is ignored. */
+/*
+ * The executable is checked, because a shell that runs a script has the script's process name.  A
+ * version suffix, as in "ksh93", is ignored.
+ */
 bool proc_is_shell(pid_t pid)
 {
 	static const char *const shells[] = {"sh",  "ash",  "bash", "busybox", "dash", "fish",

@@ -135,8 +135,12 @@ struct saga_step_def {
 	 * has no such file.  NULL for any other step.
 	 */
 	const char *saved_variables;
-	mode_t umask;           /* For a registration, the script's umask. */
-	bool had_pipe;          /* The verb did not pass on its pipe, which may be a loop's. */
+	mode_t umask; /* For a registration, the script's umask. */
+	/*
+	 * The input of `sagarun step` was a pipe that the command does not get, because the pipe
+	 * may belong to an enclosing loop.
+	 */
+	bool had_pipe;
 	const char *const *env; /* If not NULL, this takes the place of the saga's `env`. */
 	enum saga_necessity necessity;
 	struct saga_command run;

@@ -52,8 +52,8 @@ bool shell_text_next_missing(const struct saga_def *d, const char *text, const c
 bool shell_text_next_variable(const struct saga_def *d, const char **at, struct span *ret);
 
 /*
- * Finds $1 to $9 in a place that is at least `least`, unless the code may set them itself.  They
- * are empty in an undo, whose shell gets no arguments.
+ * Finds a use of $1 to $9 whose enum value_place is at least `least`.  Finds nothing if the code
+ * may set these parameters itself.  They are empty in an undo, whose shell gets no arguments.
  */
 bool shell_text_find_argument(const char *text, enum value_place least, struct span *ret);
 

@@ -135,7 +135,10 @@ static int load_begun_record(struct saga_journal *j, const struct saga_record *r
 	saga->is_job = journal_is_job(j);
 	if (r->parent.len > 2 && saga_id_is_valid(r->parent.p + 1, r->parent.len - 2))
 		memcpy(j->job.parent, r->parent.p + 1, r->parent.len - 2);
-	/* Variables such as LD_PRELOAD are commands, so they count only where signatures do. */
+	/*
+	 * A variable such as LD_PRELOAD can run any code.  The recorded variables are therefore
+	 * applied here only if this journal is responsible for verifying the record's signature.
+	 */
 	if (!saga->is_job && !j->is_checked_by_caller &&
 	    saga_env_add_json(def, &def->env, r->env, e) < 0)
 		return -1;

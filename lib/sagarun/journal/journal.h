@@ -174,7 +174,7 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
  */
 int journal_begin(struct saga_journal *j, const struct saga_record *begun, struct err *e);
 
-/* Like journal_append(), for records that bring their own steps, which `def` has. */
+/* Like journal_append(), for records that also add their steps.  `def` defines those steps. */
 int journal_append_with(struct saga_journal *j, const struct saga_def *def,
                         const struct saga_record *records, size_t count, struct err *e);
 

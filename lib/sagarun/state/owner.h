@@ -39,7 +39,10 @@ struct saga_relations {
 enum saga_owner saga_find_owner(const struct saga *s, const struct saga_todo *todo,
                                 struct saga_relations relations);
 
-/* Returns the step if all that is due is to poll its stuck inner saga, or else SAGA_NO_STEP. */
+/*
+ * If the only work that is due is to poll a step's stuck inner saga, returns that step.  Otherwise
+ * returns SAGA_NO_STEP.
+ */
 uint16_t saga_find_polled_step(const struct saga *s, const struct saga_todo *todo);
 
 /* Returns true if the saga has work now, and does not only wait for a time or a signal. */

@@ -165,7 +165,7 @@ struct saga_step {
 	bool maybe_done; /* The step may have taken effect, although it is not known to be done. */
 	/* A failed attempt was cut short, so it needs an undo like an unknown outcome. */
 	bool was_cut_short;
-	bool has_input_ended; /* This was set in the record of an attempt. */
+	bool has_input_ended; /* An attempt's record had has_input_ended set. */
 	bool is_final;     /* The last attempt is not retried, even if the check finds no effect. */
 	bool is_confirmed; /* An attempt has reported the step as done or in progress. */
 	bool signalled;    /* The signal that the step waits for has arrived. */
@@ -193,7 +193,10 @@ struct saga {
 	bool is_job;             /* The saga was submitted, so only workers run it. */
 	bool has_failed_command; /* The last record is the signal SAGA_COMMAND_FAILED. */
 	bool is_dismissed;       /* An operator has ended the saga without a rollback. */
-	/* A verb of a script sets these.  Going forward, no other step than its own then starts. */
+	/*
+	 * A verb of a script sets these two members.  Until a rollback, only own_step may then be
+	 * started.
+	 */
 	bool is_driven_by_script;
 	uint16_t own_step; /* It may be SAGA_NO_STEP. */
 	int64_t begun_ns;  /* Time when the saga began, or 0 if it has not begun. */
@@ -332,7 +335,10 @@ static inline bool saga_has_ended(const struct saga *s)
 	return s->state == SAGA_COMMITTED || s->state == SAGA_ROLLED_BACK;
 }
 
-/* Only a script has the variables and locks for its steps, and only its wrapper for the undos. */
+/*
+ * Returns true if a runner must leave the saga to its script.  Only the script has the variables
+ * and locks that its steps need.  If it has a wrapper, only the wrapper has those of the undos.
+ */
 static inline bool saga_belongs_to_script(const struct saga *s)
 {
 	return s->def->script && (s->state == SAGA_FORWARD || s->def->wrapping != SAGA_UNWRAPPED);

@@ -124,7 +124,10 @@ static bool find_waiting_shell(void)
 	       !proc_ignores(step.wrapper, SIGINT) && !may_be_background(step.child, step.shell);
 }
 
-/* The parent of a step may be a launcher that exits with the step, so only the name is certain. */
+/*
+ * The runner is recognized by its name, because the parent of a step may be only a launcher that
+ * exits with the step.
+ */
 pid_t ci_find_runner(pid_t *ret_step)
 {
 	pid_t at = getpid();

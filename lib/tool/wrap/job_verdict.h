@@ -123,9 +123,10 @@ uint32_t job_skip_hash(uint32_t line_hash, int status);
 char *const *job_find_skipping_tool(char *const *words);
 
 /*
- * Returns true if `command` has ended with the skip of a wrapper whose command line is the end of
- * its own.  A wrapper inside a script has another command line.  The statuses have to match too,
- * because a retry may have run the command after the skip.
+ * Returns true if `command` has ended because a wrapper in its own command line, such as dlock, has
+ * skipped the work.  That wrapper's arguments must be the last words of `command`, which excludes a
+ * wrapper inside a script.  The exit statuses must match too, because a retry may have run the work
+ * after the skip.
  */
 bool job_was_own_skip(const struct job_evidence *ev, char *const *command, int status);
 

@@ -39,7 +39,10 @@
 #define PROBLEM_NODE_MAX  120
 /* A marker that explains exit status 1 by a problem that vigil check reports itself. */
 #define PROBLEM_REPORTED  "reported/"
-/* A marker of shoal doctor --all-users.  Only such a run resolves the problems that need it. */
+/*
+ * Marks the list of shoal doctor --all-users.  A list without this marker does not resolve the
+ * problems that only --all-users can find.
+ */
 #define PROBLEM_ALL_USERS "all-users/"
 
 struct listed_problem {

@@ -116,7 +116,10 @@ static int open_listed_problems(const struct jobs *j, struct job_entry *job, str
 
 		if (listed_problem_is_marker(&listed))
 			continue;
-		/* A host that was cut off blames shared stores.  Its next run shows their state. */
+		/*
+		 * A host that was cut off from the network reports problems of shared stores that
+		 * may be healthy.  They are ignored until its next run.
+		 */
 		if (listed.scope.len > 0 && !j->is_local && incident_is_open(&job->host->gone))
 			continue;
 		if (problem == NULL && count++ >= JOBS_PROBLEMS_MAX)
