@@ -32,7 +32,7 @@ int64_t time_limit_due_ns(void)
 	static bool is_known;
 
 	if (!is_known)
-		due_ns = tool_due_with_grace_ns();
+		due_ns = tool_start_deadline_ns();
 	is_known = true;
 	return due_ns;
 }

@@ -257,7 +257,7 @@ static void open_chain(struct chain *c)
 	if (command_open_signals(&c->sig, &e) < 0)
 		tool_fail(&e);
 	chain_make_id(c->id);
-	c->inherited_due_ns = tool_due_with_grace_ns();
+	c->inherited_due_ns = tool_start_deadline_ns();
 	c->outer_timeout_ns = tool_timeout_ns();
 	c->limit = (struct time_limit){.end_ns = DEADLINE_NEVER, .due_ns = c->inherited_due_ns};
 	handoff_accept(c);

@@ -155,7 +155,7 @@ static int run_left(struct opts *o)
 		return TOOL_OK;
 	}
 	/* A trap that cleans up may use the time until KILL. */
-	left_ms = deadline_left_ns(tool_due_with_grace_ns(), clock_wall_ns()) / CLOCK_NS_PER_MS;
+	left_ms = deadline_left_ns(tool_start_deadline_ns(), clock_wall_ns()) / CLOCK_NS_PER_MS;
 	if (fallback != NULL)
 		print_seconds(left_ms > 0 ? left_ms : 1, o->json);
 	return TOOL_TIMEOUT;

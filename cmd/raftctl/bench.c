@@ -30,7 +30,7 @@ struct bench {
 	uint64_t count, clients, size;
 	int64_t for_ns;
 	bool json;
-	char run[17]; /* Random id of this run, which is part of the names of its keys. */
+	char run_id[17]; /* Random id of this run, which is part of the names of its keys. */
 };
 
 struct bench_client {
@@ -54,7 +54,7 @@ static int send_bench_request(struct bench_client *k, struct buf *target, struct
 	int n;
 
 	buf_clear(target);
-	buf_printf(target, "/v1/kv/" PREFIX "%s/%ju%s", k->b->run, (uintmax_t)k->id,
+	buf_printf(target, "/v1/kv/" PREFIX "%s/%ju%s", k->b->run_id, (uintmax_t)k->id,
 	           k->writes ? "" : "?raw");
 	if (k->writes) {
 		char number[24];
@@ -170,7 +170,7 @@ static void remove_bench_keys(struct bench *b)
 	struct err e;
 
 	client_restart_timeout(&b->st);
-	buf_printf(&prefix, PREFIX "%s", b->run);
+	buf_printf(&prefix, PREFIX "%s", b->run_id);
 	out_check_memory(&prefix);
 	(void)client_check(raftd_delete(&b->st.remote, buf_span(&prefix), &all, &e), &e);
 	buf_done(&prefix);
@@ -216,7 +216,7 @@ int raftctl_bench(struct opts *o)
 	raftd_open(&b.st);
 	if (rand_bytes(&random, sizeof(random), &e) < 0)
 		tool_die(TOOL_OSERR, &e);
-	snprintf(b.run, sizeof(b.run), "%016jx", (uintmax_t)random);
+	snprintf(b.run_id, sizeof(b.run_id), "%016jx", (uintmax_t)random);
 	clients = tool_alloc(b.clients, sizeof(*clients));
 	for (size_t i = 0; i < b.clients; i++) {
 		clients[i] = (struct bench_client){.b = &b, .id = i};

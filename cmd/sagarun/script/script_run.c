@@ -85,7 +85,7 @@ static bool read_script_run_file(const struct saga_script *s, struct buf *ret)
  * Appends a line to the file ID.run.  Returns true, and appends nothing, if the file already has
  * that line.  The caller holds the saga's lock.
  */
-static bool add_run_mark(const struct saga_script *s, const struct buf *run, const char *mark)
+static bool add_run_mark(const struct saga_script *s, const struct buf *text, const char *mark)
 {
 	char line[MARK_SIZE + 2];
 	char name[NAME_SIZE];
@@ -93,12 +93,12 @@ static bool add_run_mark(const struct saga_script *s, const struct buf *run, con
 	int fd;
 
 	snprintf(line, sizeof(line), "\n%s\n", mark);
-	if (strstr(run->data, line) != NULL)
+	if (strstr(text->data, line) != NULL)
 		return true;
 	make_run_name(s->id, name);
 	fd = untrusted_open(&io_os, s->store.private_dir, name, O_WRONLY, 0, &ignored);
 	if (fd >= 0)
-		(void)file_write_all(&io_os, fd, line + 1, strlen(line + 1), (off_t)run->len - 1,
+		(void)file_write_all(&io_os, fd, line + 1, strlen(line + 1), (off_t)text->len - 1,
 		                     &ignored);
 	file_close(&io_os, fd);
 	return false;
@@ -110,22 +110,22 @@ static bool add_run_mark(const struct saga_script *s, const struct buf *run, con
  */
 bool script_run_note_step(const struct saga_script *s, const struct saga_step *st)
 {
-	struct buf run = {0};
+	struct buf text = {0};
 	const bool is_repeated =
-	    read_script_run_file(s, &run) &&
-	    ((st->attempts[SAGA_RUN] == 1 && st->seq > strtoull(run.data, NULL, 10)) ||
-	     add_run_mark(s, &run, s->step));
+	    read_script_run_file(s, &text) &&
+	    ((st->attempts[SAGA_RUN] == 1 && st->seq > strtoull(text.data, NULL, 10)) ||
+	     add_run_mark(s, &text, s->step));
 
-	buf_done(&run);
+	buf_done(&text);
 	return is_repeated;
 }
 
 bool script_run_has_started(const struct saga_script *s, const struct saga_step *st)
 {
-	struct buf run = {0};
-	const bool has = read_script_run_file(s, &run) && st->seq > strtoull(run.data, NULL, 10);
+	struct buf text = {0};
+	const bool has = read_script_run_file(s, &text) && st->seq > strtoull(text.data, NULL, 10);
 
-	buf_done(&run);
+	buf_done(&text);
 	return has;
 }
 
@@ -141,17 +141,17 @@ static void note_rejected_step(void)
 {
 	struct saga_script s = {.id = getenv("SAGA_ID")};
 	const char *dir = getenv("saga_dir_");
-	struct buf run = {0};
+	struct buf text = {0};
 	struct err ignored;
 
 	if (is_step_accepted || tool_exit_status() == TOOL_OK || dir == NULL || s.id == NULL ||
 	    !saga_id_is_valid(s.id, strlen(s.id)))
 		return;
 	s.store.private_dir = file_open_dir(&io_os, AT_FDCWD, dir, &ignored);
-	if (s.store.private_dir >= 0 && read_script_run_file(&s, &run))
-		(void)add_run_mark(&s, &run, REJECTED);
+	if (s.store.private_dir >= 0 && read_script_run_file(&s, &text))
+		(void)add_run_mark(&s, &text, REJECTED);
 	file_close(&io_os, s.store.private_dir);
-	buf_done(&run);
+	buf_done(&text);
 }
 
 void script_run_expect_step(void)
@@ -167,11 +167,11 @@ void script_run_accept_step(void)
 
 bool script_run_has_rejected_step(const struct saga_script *s)
 {
-	struct buf run = {0};
+	struct buf text = {0};
 	const bool has_mark =
-	    read_script_run_file(s, &run) && strstr(run.data, "\n" REJECTED "\n") != NULL;
+	    read_script_run_file(s, &text) && strstr(text.data, "\n" REJECTED "\n") != NULL;
 
-	buf_done(&run);
+	buf_done(&text);
 	return has_mark;
 }
 
@@ -221,21 +221,21 @@ static bool has_unread_input(const struct stat *st)
  */
 void script_input_warn(const struct saga_script *s)
 {
-	char input[MARK_SIZE];
+	char mark[MARK_SIZE];
 	char word[MARK_SIZE + 2];
-	struct buf run = {0};
+	struct buf text = {0};
 	struct stat st;
 	bool warns;
 
 	if (fstat(STDIN_FILENO, &st) < 0 ||
 	    !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
 		return;
-	identify_input(&st, input);
-	snprintf(word, sizeof(word), " %s ", input);
+	identify_input(&st, mark);
+	snprintf(word, sizeof(word), " %s ", mark);
 	warns = has_unread_input(&st);
-	if ((warns || !S_ISREG(st.st_mode)) && read_script_run_file(s, &run))
-		warns = (warns || strstr(run.data, word) == NULL) && !add_run_mark(s, &run, input);
-	buf_done(&run);
+	if ((warns || !S_ISREG(st.st_mode)) && read_script_run_file(s, &text))
+		warns = (warns || strstr(text.data, word) == NULL) && !add_run_mark(s, &text, mark);
+	buf_done(&text);
 	if (warns && s->is_registration)
 		tool_warn(
 		    "the undo '%s' will not get this standard input, and cannot read any; pass "

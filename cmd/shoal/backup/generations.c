@@ -266,7 +266,7 @@ const struct generation *generations_find(const struct generations *g, size_t fr
 	return NULL;
 }
 
-bool generations_was_copied_back(const struct generations *g, size_t i)
+bool generations_precedes_rebuild(const struct generations *g, size_t i)
 {
 	const struct generation *next = &g->at[i - 1];
 

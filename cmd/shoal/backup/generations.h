@@ -58,7 +58,7 @@ const struct generation *generations_find(const struct generations *g, size_t fr
  * Returns true if backup i is the last backup before the host was rebuilt, judging by a later
  * backup that was made without it and therefore has the same serial number.  i must not be 0.
  */
-bool generations_was_copied_back(const struct generations *g, size_t i);
+bool generations_precedes_rebuild(const struct generations *g, size_t i);
 
 /*
  * Returns true if backup i has the last copy of store s: no newer backup supersedes it, and neither

@@ -355,7 +355,7 @@ static bool is_unrecorded_loss(const struct host_restore *r, size_t i, const str
 		return false;
 	if (s->kind != KIND_VIGIL_RUNS)
 		return newest == NULL && generations_is_last_copy(g, i, s, NULL) &&
-		       (store_is_primary(s) || generations_was_copied_back(g, i));
+		       (store_is_primary(s) || generations_precedes_rebuild(g, i));
 	/* Before the first `vigil check`, the runs are the only record of the jobs. */
 	if (s->path == NULL || s->id == NULL ||
 	    backup_has_events_for_runs(&g->at[i].contents.stores, s) ||

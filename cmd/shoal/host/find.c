@@ -77,10 +77,10 @@ static void list_dir_as_searched_user(const struct store_search *s, const char *
 }
 
 /* Returns the candidate for a path inside the directory of another candidate. */
-static struct candidate candidate_below(struct candidate c, const char *below)
+static struct candidate child_candidate(struct candidate c, const char *subpath)
 {
-	c.path = format_permanent("%s%s", c.path, below);
-	c.tail = format_permanent("%s%s", c.tail != NULL ? c.tail : "", below);
+	c.path = format_permanent("%s%s", c.path, subpath);
+	c.tail = format_permanent("%s%s", c.tail != NULL ? c.tail : "", subpath);
 	return c;
 }
 
@@ -96,7 +96,7 @@ static void add_vigil_run_dirs(const struct store_search *s, const struct candid
 
 	list_dir_as_searched_user(s, runs->path, &names);
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		struct candidate c = candidate_below(*runs, format_permanent("/%s", name));
+		struct candidate c = child_candidate(*runs, format_permanent("/%s", name));
 		struct store_search inner = *s;
 		char *end;
 		const uid_t uid = (uid_t)strtoul(name, &end, 10);
@@ -125,7 +125,7 @@ static void add_receiver_queues(struct store_search *s, const struct candidate *
 
 	list_dir_as_searched_user(s, pending->path, &names);
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		struct candidate c = candidate_below(*pending, format_permanent("/%s", name));
+		struct candidate c = child_candidate(*pending, format_permanent("/%s", name));
 
 		c.label = format_permanent("%s%s", c.label, candidate_label(name));
 		c.is_named = false;
@@ -141,7 +141,7 @@ static void add_receiver_queues(struct store_search *s, const struct candidate *
 static bool add_store_of_kind(struct store_search *s, struct candidate c)
 {
 	if (store_kinds[c.kind].subpath != NULL)
-		c = candidate_below(c, store_kinds[c.kind].subpath);
+		c = child_candidate(c, store_kinds[c.kind].subpath);
 	if (c.kind == KIND_VIGIL_RUNS)
 		add_vigil_run_dirs(s, &c);
 	else if (c.kind == KIND_SERVER_QUEUE)
@@ -264,7 +264,7 @@ static void add_saga_keys(struct store_search *s, struct candidate keys)
 
 	list_dir_as_searched_user(s, keys.path, &names);
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		struct candidate c = candidate_below(keys, format_permanent("/%s", name));
+		struct candidate c = child_candidate(keys, format_permanent("/%s", name));
 
 		c.label = candidate_label(name);
 		candidate_add(s, &c);
@@ -396,13 +396,13 @@ static void add_stores_of_user(void *search, const struct account *user)
 {
 	struct store_search s = *(struct store_search *)search;
 	const struct candidate home = {.place = PLACE_HOME, .label = "", .path = user->home};
-	struct candidate c = candidate_below(home, USER_STATE "/sagarun-keys");
+	struct candidate c = child_candidate(home, USER_STATE "/sagarun-keys");
 	struct buf settings = {0};
 
 	s.user = user;
 	s.first_of_user = s.list->count;
 	read_users_settings(user, &settings);
-	add_settings_dir(&s, candidate_below(home, USER_CONFIG));
+	add_settings_dir(&s, child_candidate(home, USER_CONFIG));
 	c.kind = KIND_SAGA_KEYS;
 	add_saga_keys(&s, c);
 	for (enum kind_id id = 0; id < KIND_COUNT; id++) {
@@ -410,7 +410,7 @@ static void add_stores_of_user(void *search, const struct account *user)
 
 		if (store_kinds[id].tool == NULL)
 			continue;
-		c = candidate_below(home, format_permanent(USER_STATE "/%s", store_kinds[id].tool));
+		c = child_candidate(home, format_permanent(USER_STATE "/%s", store_kinds[id].tool));
 		c.kind = id;
 		add_store_of_kind(&s, c);
 		add_users_postgresql_store(&s, id, &settings);

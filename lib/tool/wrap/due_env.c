@@ -112,7 +112,7 @@ void tool_put_boot_timeout(struct buf *to, int64_t end_ns, int64_t grace_ns)
 		                 grace_ns);
 }
 
-int64_t tool_due_with_grace_ns(void)
+int64_t tool_start_deadline_ns(void)
 {
 	const int64_t due_ns = tool_due_ns();
 	int64_t grace_ns = 0;

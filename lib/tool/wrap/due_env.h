@@ -47,6 +47,6 @@ int64_t tool_timeout_ns(void);
  * Returns the deadline for starting commands.  That is tool_due_ns(), but after the stop signal it
  * is the end of the grace period, so that a script can clean up.
  */
-int64_t tool_due_with_grace_ns(void);
+int64_t tool_start_deadline_ns(void);
 
 #endif

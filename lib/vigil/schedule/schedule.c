@@ -279,11 +279,11 @@ int schedule_read(const char *text, struct schedule *ret, struct err *e)
  */
 static uint64_t stepped_range_bits(uint64_t bits, unsigned from, unsigned step)
 {
-	uint64_t run = 0;
+	uint64_t range = 0;
 
 	for (unsigned i = from; i < 64 && (bits >> i & 1); i += step)
-		run |= UINT64_C(1) << i;
-	return run;
+		range |= UINT64_C(1) << i;
+	return range;
 }
 
 /*
@@ -297,11 +297,11 @@ static uint64_t put_cron_range(struct buf *b, uint64_t bits, uint64_t left)
 	unsigned best_step = 0;
 
 	for (unsigned step = 1; step < 32; step++) {
-		const uint64_t run = stepped_range_bits(bits, from, step);
-		const int count = __builtin_popcountll(run & left);
+		const uint64_t range = stepped_range_bits(bits, from, step);
+		const int count = __builtin_popcountll(range & left);
 
 		if (count > 2 && count > __builtin_popcountll(best & left)) {
-			best = run;
+			best = range;
 			best_step = step;
 		}
 	}
@@ -322,14 +322,14 @@ static void put_cron_field(struct buf *b, const struct cron_field *f, uint64_t b
 	uint64_t left = bits;
 
 	for (unsigned step = 1; is_star && left == bits; step++) {
-		const uint64_t run = stepped_range_bits(bits, f->low, step);
+		const uint64_t range = stepped_range_bits(bits, f->low, step);
 
-		if (63 - (unsigned)__builtin_clzll(run) + step <= f->high)
+		if (63 - (unsigned)__builtin_clzll(range) + step <= f->high)
 			continue;
 		buf_add_char(b, '*');
 		if (step > 1)
 			buf_printf(b, "/%u", step);
-		left &= ~run;
+		left &= ~range;
 	}
 	while (left != 0) {
 		if (left != bits)
