@@ -1,7 +1,6 @@
-# A pre-vote must not change any state.  In canonical/raft #196 the pre-vote code reset the term's
-# vote, so a node voted twice, and replies to pre-votes and votes were confused.  In raftd the two
-# have separate message types, each reply carries its request's number, and granting a pre-vote
-# writes nothing.
+# A pre-vote must not change any state.  If it resets the term's vote, or if replies to pre-votes
+# and votes are confused, a node can vote twice.  In raftd the two have separate message types, each
+# reply carries its request's number, and granting a pre-vote writes nothing.
 nodes 3
 quiet campaign 1; quiet deliver prevote; quiet deliver prevote-reply; quiet persist 1
 deliver 1>3 vote

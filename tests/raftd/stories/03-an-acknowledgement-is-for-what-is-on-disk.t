@@ -1,6 +1,6 @@
-# tikv #994: a follower acknowledged entries before syncing them, crashed, and then formed a
-# majority that lacked them.  In raftd a follower acknowledges only durable entries, and the leader
-# counts itself by the same rule.  The leader may send an entry before syncing it (thesis, 10.2.1).
+# A follower that acknowledges entries before syncing them can crash, and then form a majority that
+# lacks them.  In raftd a follower acknowledges only durable entries, and the leader counts itself
+# by the same rule.  The leader may send an entry before syncing it (thesis, 10.2.1).
 nodes 3
 quiet campaign 1; quiet stabilize
 propose 1 x

@@ -1,7 +1,6 @@
-# An append from before the commit index is not a conflict, even if those entries were compacted. In
-# willemt #118 and RedisLabs/raft #49, a repeated append with prev_idx == 0 was refused or appended
-# again after a compaction.  raftd treats committed entries as matching, and replies with its commit
-# index.
+# An append from before the commit index is not a conflict, even if those entries were compacted.  A
+# repeated append with the previous index 0 could otherwise be refused, or appended again, after a
+# compaction.  raftd treats committed entries as matching, and replies with its commit index.
 nodes 3
 quiet campaign 1
 quiet deliver prevote; quiet deliver prevote-reply; quiet persist 1

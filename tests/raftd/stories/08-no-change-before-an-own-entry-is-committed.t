@@ -1,7 +1,6 @@
 # Ongaro's correction (raft-dev, 2015): if a new leader changes the membership before committing an
 # entry of its term, the change may overlap with its predecessor's, and their majorities may be
-# disjoint (openraft #2051, AxonIQ #120; hashicorp's configurationChangeChIfStable).  raftd refuses
-# the change with "not yet".
+# disjoint.  raftd refuses the change with "not yet".
 nodes 3
 quiet campaign 1; quiet stabilize
 quiet tick 3 300

@@ -1,6 +1,5 @@
 # A configuration takes effect as soon as it is in the log (thesis, 4.1).  When its entry is
-# truncated, the previous configuration applies again.  canonical/raft #323 was an assertion that
-# did not expect this.
+# truncated, the previous configuration applies again.  A node must not treat that as an error.
 nodes 3
 quiet campaign 1; quiet stabilize
 # The isolated leader 1 starts to remove node 3.  It cannot commit that without the other nodes.

@@ -1,5 +1,5 @@
-# In jraft #1, a restarted node used the configuration at its commit index.  The correct
-# configuration is the last one in the log, whether or not it is committed.
+# A restarted node must not use the configuration at its commit index.  The correct configuration is
+# the last one in the log, whether or not it is committed.
 nodes 3
 quiet campaign 1; quiet stabilize
 change 1 remove 3

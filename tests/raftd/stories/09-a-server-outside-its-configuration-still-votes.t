@@ -1,6 +1,6 @@
-# cowsql #150, thesis 4.2.2: a node's vote may be needed although it is not a voter in its own
-# latest configuration.  Here only node 1 knows that node 2 has been promoted.  A node therefore
-# votes for any candidate whose log is up to date.
+# A node's vote may be needed although it is not a voter in its own latest configuration (thesis,
+# 4.2.2).  Here only node 1 knows that node 2 has been promoted.  A node therefore votes for any
+# candidate whose log is up to date.
 nodes 1
 quiet campaign 1; quiet stabilize
 node 2

@@ -1,6 +1,6 @@
-# hashicorp #524: a node that never learned of its demotion kept disrupting the leader.  In raftd,
-# nodes with a live leader ignore the removed node, so its term does not rise.  The leader also
-# keeps replicating to it for a while, so that it learns of its removal.
+# A node that never learns of its removal can keep disrupting the leader.  In raftd, nodes with a
+# live leader ignore the removed node, so its term does not rise.  The leader also keeps replicating
+# to it for a while, so that it learns of its removal.
 nodes 4
 quiet campaign 1; quiet stabilize
 quiet cut 4

@@ -1,6 +1,6 @@
-# etcd #7331, redisraft #22: a new leader's commit index may be below a write that its predecessor
-# acknowledged, so a read at that index is stale.  A raftd leader serves reads only after it has
-# committed an entry of its own term, and uses its commit index from that time.
+# A new leader's commit index may be below a write that its predecessor acknowledged, so a read at
+# that index is stale.  A raftd leader serves reads only after it has committed an entry of its own
+# term, and uses its commit index from that time.
 nodes 3
 quiet campaign 1; quiet stabilize
 # x is acknowledged by leader 1, and node 2 does not know yet that it is committed.

@@ -1,6 +1,6 @@
-# A suspended process may not notice that its lease has expired (etcd #20418).  raftd uses a clock
-# that keeps running meanwhile.  The lease starts when the confirmed heartbeat was *sent*, and is
-# shortened to allow for faster clocks on other nodes (drift, in millionths).
+# A suspended process may not notice that its lease has expired.  raftd uses a clock that keeps
+# running meanwhile.  The lease starts when the confirmed heartbeat was *sent*, and is shortened to
+# allow for faster clocks on other nodes (drift, in millionths).
 nodes 3 lease=1 drift=100000
 quiet campaign 1; quiet stabilize
 quiet beat 1 4

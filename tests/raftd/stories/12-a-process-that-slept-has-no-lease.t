@@ -1,6 +1,6 @@
 # Only the clock tells a process that it was suspended (SIGSTOP, a hypervisor, a page fault on a
-# dead disk), and its first event afterwards may be a read (etcd #20418).  raftd checks the clock at
-# each event, and that clock also runs while the machine sleeps.
+# dead disk), and its first event afterwards may be a read.  raftd checks the clock at each event,
+# and that clock also runs while the machine sleeps.
 nodes 3 lease=1
 quiet campaign 1; quiet stabilize
 quiet beat 1 2

@@ -1,6 +1,6 @@
-# etcd-io/raft #99: a leadership transfer can elect a new leader during the old leader's lease,
-# because the forced election bypasses the stickiness that the lease relies on.  After the first
-# transfer in a term, raftd uses no lease in that term, and reads need a heartbeat round again.
+# A leadership transfer can elect a new leader during the old leader's lease, because the forced
+# election bypasses the stickiness that the lease relies on.  After the first transfer in a term,
+# raftd uses no lease in that term, and reads need a heartbeat round again.
 nodes 3 lease=1
 quiet campaign 1; quiet stabilize
 quiet tick 1 50; quiet stabilize

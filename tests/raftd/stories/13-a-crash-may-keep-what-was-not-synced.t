@@ -1,7 +1,6 @@
-# After a failed or missing sync, the disk's content is unknown (fsyncgate; hashicorp/raft continues
-# as a follower, rostamlabs #94; in etcd #14098 a node lost unsynced writes and could not start).
-# raftd exits, has acknowledged nothing that depends on the write, and restarts correctly whether or
-# not the write survived.
+# After a failed or missing sync, the disk's content is unknown.  A node must not simply continue as
+# a follower, and must be able to start without its unsynced writes.  raftd exits, has acknowledged
+# nothing that depends on the write, and restarts correctly whether or not the write survived.
 nodes 3
 quiet campaign 1; quiet stabilize
 propose 1 x

@@ -1,6 +1,6 @@
 # Paper, figure 13, rule 7: the log is discarded unless it has the snapshot's last index and term.
-# In hashicorp/raft #697, a follower kept a longer log of another term and requested the snapshot
-# forever.  raftd resets the log to start after the snapshot, also on disk.
+# A follower that kept a longer log of another term would request the snapshot forever.  raftd
+# resets the log to start after the snapshot, also on disk.
 nodes 5 trailing=1
 quiet campaign 1; quiet stabilize
 # Node 2 has a tail of term 2 that nobody else has.

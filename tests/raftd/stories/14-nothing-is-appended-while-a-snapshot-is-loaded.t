@@ -1,6 +1,6 @@
-# In canonical/raft #191, entries were appended and committed while a snapshot was being installed,
-# so the log and the state machine diverged.  raftd accepts no entries between the last chunk and
-# the end of the installation.  The leader sends them again later.
+# If entries are appended and committed while a snapshot is being installed, the log and the state
+# machine diverge.  raftd accepts no entries between the last chunk and the end of the installation.
+# The leader sends them again later.
 nodes 3 trailing=1
 quiet campaign 1; quiet stabilize
 quiet cut 3

@@ -1,6 +1,6 @@
-# In hashicorp #212, the leader took a new snapshot and compacted its log during a transfer, so the
-# follower always needed yet another snapshot.  raftd keeps the entries after a snapshot that is
-# being sent, and the entries that a live follower still needs.
+# If the leader takes a new snapshot and compacts its log during each transfer, the follower always
+# needs yet another snapshot.  raftd keeps the entries after a snapshot that is being sent, and the
+# entries that a live follower still needs.
 nodes 3 trailing=1
 quiet campaign 1; quiet stabilize
 quiet cut 3

@@ -1,7 +1,7 @@
 # Expiry is decided by a clock in the log, which each leader continues (as in LogCabin).  With
-# timers that restart at each election, frequent elections keep dead clients' locks forever (etcd
-# #9395).  With wall clocks, nodes disagree (etcd #15247).  raftd's clock never goes backwards, and
-# pauses while there is no leader to renew sessions.
+# timers that restart at each election, frequent elections keep dead clients' locks forever.  With
+# wall clocks, nodes disagree.  raftd's clock never goes backwards, and pauses while there is no
+# leader to renew sessions.
 nodes 3
 quiet campaign 1; quiet stabilize
 quiet beat 1 6

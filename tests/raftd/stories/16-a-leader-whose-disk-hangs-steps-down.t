@@ -1,7 +1,6 @@
 # A leader with a hung disk still sends heartbeats, so it is not replaced, but its own copy never
-# counts for a commit (hashicorp #503, open since 2022; consul #3552).  When its oldest pending
-# write is older than two election timeouts, a raftd leader transfers leadership.  It does not
-# campaign while the disk hangs.
+# counts for a commit.  When its oldest pending write is older than two election timeouts, a raftd
+# leader transfers leadership.  It does not campaign while the disk hangs.
 nodes 3
 quiet campaign 1; quiet stabilize
 hang 1
