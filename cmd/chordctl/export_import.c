@@ -1,4 +1,10 @@
-/* export_import: exports all names and values of a ring as JSON lines, and imports such lines. */
+/*
+ * export_import: exports all names and values of a ring as JSON lines, and imports such lines.
+ *
+ * `chordctl check --forget` moves a lost arc to a second list, which only `import --lost` reads.
+ * Both lists stay on the node that reported the loss, but `chordctl leave` passes the first list to
+ * the next owner.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>

@@ -1,4 +1,9 @@
-/* git: asks git(1) for the files of a working tree. */
+/*
+ * git: asks git(1) for the files of a working tree.
+ *
+ * :!PATH is an exclusion only if no file has that name.  Users know git's form, and no working path
+ * changes its meaning, because a path has to exist.
+ */
 #ifndef SHOAL_CMD_DCACHE_GIT_H
 #define SHOAL_CMD_DCACHE_GIT_H
 

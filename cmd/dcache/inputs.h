@@ -4,6 +4,20 @@
  *
  * dcache cannot read these descriptors itself, since they may feed a shell loop around it.  It only
  * watches whether the command reads them.  Terminals and other devices are not watched.
+ *
+ * These are the signs of a read:
+ *
+ * - A file: an inotify event for a read or an open, or a changed offset.
+ * - A file that inotify cannot watch: a changed offset.  A file at offset 0 always counts as read.
+ * - A file that --file names: a changed offset, unless it moved from the start to the end.
+ * - A pipe with a writer: an inotify event.
+ * - A socket, or a pipe that inotify cannot watch: it holds fewer bytes than before, or anything
+ *   has arrived on it (arrivals.c).
+ * - A pipe or socket without a writer: it holds fewer bytes than before.
+ *
+ * A read by another process counts too, which only costs a cache miss.  MSG_PEEK and reads that
+ * time out go unnoticed. stdin_state.h covers fstat(), mmap() and empty input, but only for
+ * standard input.
  */
 #ifndef SHOAL_CMD_DCACHE_INPUTS_H
 #define SHOAL_CMD_DCACHE_INPUTS_H

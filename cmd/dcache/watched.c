@@ -3,6 +3,16 @@
  *
  * Files are compared only before and after the run.  A file that exists for just a part of the run
  * goes unnoticed, such as an --optional-file or a file below a temporarily replaced directory.
+ *
+ * A file that was rewritten with its old contents may have had other contents in between.  The
+ * result is then stored only after a second run has rewritten the file and printed the same output.
+ * With --git, the second run must rewrite the same files.  A CI job needs no second run, unless a
+ * terminal suggests a developer's machine.  A stash or checkout in git's reflog always requires the
+ * second run.
+ *
+ * CI is treated differently because `npm install` and code generators rewrite files in every build,
+ * and a runner does not last until a second run.  The price is a wrong result if a parallel step
+ * edits a source and reverts it during the build.
  */
 #include <unistd.h>
 

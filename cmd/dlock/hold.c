@@ -7,6 +7,11 @@
  * the lock.  eval continues even if the command in $( ) fails or is killed, and the script must
  * never run without its lock.  The printed code therefore exits the script unless it is complete
  * (tool/report/eval.h).
+ *
+ * A lost lock also stops the subshells that called dlock or started after it. /proc shows a
+ * subshell with the script's first environment, so a search for our variable would let a function
+ * in a pipeline continue without the lock.  The cost is that a logging subshell which starts under
+ * the lock is stopped too.
  */
 #include <errno.h>
 #include <fcntl.h>

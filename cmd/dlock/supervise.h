@@ -1,6 +1,9 @@
 /*
  * supervise: runs the command while renewing its locks, and stops the command in time if a lock is
  * lost.
+ *
+ * A signal ends the wait for background processes without KILL.  A slow shutdown would otherwise be
+ * cut short, and Ctrl-C would kill a deployed service.
  */
 #ifndef SHOAL_CMD_DLOCK_SUPERVISE_H
 #define SHOAL_CMD_DLOCK_SUPERVISE_H

@@ -1,6 +1,11 @@
 /*
  * deadline: the guard that stops a command at a time limit, and passes the deadline on in the
  * DEADLINE variable.
+ *
+ * The process that has set a deadline measures the time since boot.  DEADLINE is a wall-clock time,
+ * so a change of the system clock affects only the programs that read the variable.  Without
+ * deadline, the variable does not limit how long `ratelimit lines` runs, or how long a guard waits
+ * for a bulkhead's server or for its output to be read.
  */
 #include <limits.h>
 #include <string.h>

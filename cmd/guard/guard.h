@@ -8,6 +8,9 @@
  * Each link receives a struct guard_result from the next link, and may change it.  The result
  * includes the message for the user, which is printed only when the whole chain has ended.  A
  * failure that a later retry fixes is therefore not reported.
+ *
+ * If the deadline passes before a guard's buffered output has been read, the exit status is 124.
+ * The output is still delivered, unless the guard runs in a process of its own, as in a script.
  */
 #ifndef SHOAL_CMD_GUARD_H
 #define SHOAL_CMD_GUARD_H

@@ -3,6 +3,8 @@
  *
  * Signals are not forwarded to the command during a write, so every wait ends soon after a signal
  * becomes pending.
+ *
+ * A blocked --file or --journal then gets at most one more second, and later lines are dropped.
  */
 #include <errno.h>
 #include <signal.h>

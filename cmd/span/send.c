@@ -4,6 +4,11 @@
  *
  * The numbers of sent and lost spans, and the age of the oldest unsent span, are recorded as
  * tally(1) metrics.
+ *
+ * Requests are always built as JSON, and trace/otlp_protobuf.h converts them.  If the collector
+ * refuses, with status 415, an encoding that environment variables selected, the sender continues
+ * with uncompressed JSON.  Error messages never contain the URL or a header, since both may be
+ * secret.
  */
 #include <errno.h>
 #include <inttypes.h>

@@ -1,4 +1,14 @@
-/* push: sends metrics to a server.  The path of the URL selects the protocol. */
+/*
+ * push: sends metrics to a server.  The path of the URL selects the protocol.
+ *
+ * A push to a Pushgateway replaces all metrics at its URL.  If the store has never had a metric,
+ * tally is probably running as the wrong user or with the wrong store, so nothing is pushed.  If a
+ * metric cannot be read, the push removes nothing.
+ *
+ * OTLP requests hold about 512 KiB, and are split after HTTP status 413.  If the server refuses the
+ * data of one request, the other requests are still sent.  For an http:// URL, a direct connection
+ * is tried before http_proxy, because many hosts do not list their own collector in no_proxy.
+ */
 #include <errno.h>
 #include <inttypes.h>
 #include <string.h>

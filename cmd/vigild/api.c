@@ -1,4 +1,11 @@
-/* api: the server's routes, and the rights that each of them requires. */
+/*
+ * api: the server's routes, and the rights that each of them requires.
+ *
+ * The web page uses relative URLs, so it works under any path of a proxy.  No X-Forwarded header
+ * grants access.  Without an access token, a browser may make changes only from the server's own
+ * page or from the origin in --advertise URL.  Using that option without --token-file causes only a
+ * warning, because the proxy may have its own login.
+ */
 #include <string.h>
 
 #include "vigil/protocol/report.h"

@@ -4,6 +4,13 @@
  * The body is the text of the run's file.  Like a ping, the run belongs to PING_HOST, which sends
  * no heartbeats and so is never gone.  Instead, the client repeats the beginning of a run for as
  * long as the run lasts, and a run that is no longer repeated was killed.
+ *
+ * A restarted server waits five minutes again for each run, so a run that ended while the server
+ * was down is reported as killed.
+ *
+ * The server does not know the client's time zone.  If a job's times of day do not fit the server's
+ * zone, a run without a schedule keeps the due time.  If the job was already due, it gets the
+ * longest gap of its schedule.
  */
 #include <string.h>
 

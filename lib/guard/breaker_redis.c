@@ -13,6 +13,15 @@
  * written by a separate request that may fail, and which is repeated once a minute.
  *
  * The state is changed by compare-and-set on `version`.  All times are by the server's clock.
+ *
+ * - A refused call only increments a counter, so the callers of an open breaker do not conflict.
+ * - If the write for a successful call conflicts, the success is queued in Redis, and the next
+ *   reader counts it.  Without that queue, only one caller could finish in each round trip.
+ * - Each write has an id, so a request that is repeated after a lost connection is not counted
+ *   twice.
+ * - Each host keeps a local copy with the same sequence number, so a result still counts if the
+ *   server fails during the call.  The copy is never written to Redis, because an old copy could
+ *   undo a `breaker reset`.
  */
 #include <errno.h>
 #include <stdio.h>

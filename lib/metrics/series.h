@@ -9,6 +9,10 @@
  * host byte order.
  *
  * Pure.
+ *
+ * `tally rm` empties the file but does not delete it, because another process may have opened it
+ * and be waiting for the lock.  The next new series overwrites a damaged record.  A damaged header
+ * is reported until the metric is removed.
  */
 #ifndef SHOAL_METRICS_SERIES_H
 #define SHOAL_METRICS_SERIES_H

@@ -4,6 +4,9 @@
  * The synopsis of a verb shows which operands belong to the verb; the command begins after them.
  * The corrected line is shown only if that word is an executable program and no other reading is
  * plausible.  Otherwise the message shows the synopsis.
+ *
+ * A corrected command line is shown only if there is one plausible correction, because a wrong
+ * suggestion is worse than the synopsis.
  */
 #ifndef SHOAL_TOOL_OPT_COMMAND_H
 #define SHOAL_TOOL_OPT_COMMAND_H

@@ -274,10 +274,10 @@ pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 	    grep -Ev '/reference/|^docs/ci.md')
 }
 
-@test "each docs page has at most 160 lines, except for the tables of figures" {
+@test "each docs page has at most 1,800 words, except for the tables of figures" {
 	local wrong=() page
 	while read -r page; do
-		[ "$(wc -l <"$root/$page")" -le 160 ] || wrong+=("$page has more than 160 lines")
+		[ "$(wc -w <"$root/$page")" -le 1800 ] || wrong+=("$page has more than 1,800 words")
 	done < <(pages | grep ^docs/ | grep -v -e ^docs/reference/ -e ^docs/benchmarks.md)
 	nothing_wrong "${wrong[@]}"
 }

@@ -7,6 +7,9 @@
  * phase of a minute to the pipe /run/month/start, and gets it back in /run/month/ended when the
  * jobs have ended and their output is mailed.  A job that writes its pid to /run/month/hanging is
  * no longer waited for.
+ *
+ * The month has its own cron and clock library.  Debian's cron sleeps in real time, and libfaketime
+ * breaks absolute timers and can deadlock a process that forks.
  */
 #include <errno.h>
 #include <error.h>

@@ -5,6 +5,14 @@
  * noted in the stream `$parked-NAME@done`.  Later one atomic commit deletes both streams, and
  * appends the remaining records again.  The notes have the form of parked records, so that a move
  * of the store translates their sequences too.
+ *
+ * The retry also locks the cursor, or each cursor of a group in turn, but never saves it.  A
+ * consumer with -f checks NAME@parked once a second, between batches.  If that lock is held, the
+ * consumer releases its cursor and waits.
+ *
+ * The commit expects the versions that were read, and is repeated if an event was parked meanwhile.
+ * After a kill, the next retry begins with this commit.  If more than 65,533 records remain, they
+ * do not fit into a commit, and all records and notes stay until a later retry.
  */
 #ifndef SHOAL_EVLOG_CMD_REPLAY_H
 #define SHOAL_EVLOG_CMD_REPLAY_H

@@ -3,6 +3,13 @@
  *
  * Each decision has its own jq process, so that `reject` can end that process.  If a rejection were
  * an ordinary error, `try`, `?` and `//` could catch it, and the command would be accepted.
+ *
+ * Events are printed only after decide has returned, and an end marker distinguishes a decision
+ * without events from halt.
+ *
+ * If the state or the command has a number that a double cannot hold, decide runs up to four more
+ * times with nearby numbers.  The command fails if the results show that rounding affects the
+ * decision.
  */
 #include <errno.h>
 #include <stdlib.h>

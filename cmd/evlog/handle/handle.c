@@ -7,6 +7,10 @@
  * decides when to retry, and the stream's retry lock keeps a handler from losing every time.
  *
  * Nothing changes before the commit, so any earlier failure simply exits the process.
+ *
+ * Other handlers wait for the retry lock, but `evlog append` does not.  A handler keeps it for at
+ * most one second, even if its program is still running.  In PostgreSQL there is no retry lock, and
+ * the random pauses between retries grow to one second instead.
  */
 #include "handle_impl.h"
 

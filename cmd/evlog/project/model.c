@@ -1,6 +1,9 @@
 /*
  * model: parses and locates the target of a projection, and implements the verb query, which reads
  * a row of a model.
+ *
+ * The position of a moved model is converted with the old store and not taken from the moved
+ * cursor, which can differ from the model after a crash or a restore.
  */
 #include <errno.h>
 #include <limits.h>

@@ -1,4 +1,9 @@
-/* rebuild: keeps the old model if it may be the last copy of data that the log no longer has. */
+/*
+ * rebuild: keeps the old model if it may be the last copy of data that the log no longer has.
+ *
+ * A rebuild leaves the projection's parked records, and names the command that deletes them.
+ * `evlog rm` fails for a missing stream, and scripts run it after the rebuild.
+ */
 #include <stdio.h>
 #include <time.h>
 

@@ -4,6 +4,9 @@
  * Workers of 0.2.0 accept no further record in the journal of a queued job.  A change therefore
  * replaces the journal by one with the new request, in one commit that fails if a worker has begun
  * the job.  The request keeps the job's place in the queue.
+ *
+ * The request also holds any signals that have arrived.  The worker that begins the job copies them
+ * into the journal.
  */
 #include <errno.h>
 

@@ -7,6 +7,9 @@
  *
  * The memory is a file of the wrapper that the verbs open through /proc.  They thus need no
  * inherited descriptor, and cannot continue a run whose wrapper has died.
+ *
+ * A script that uses `sagarun begin` has no channel.  Until it calls `sagarun leave`, a file
+ * records the shell's process.  If that file outlives the shell, the script was killed.
  */
 #ifndef SHOAL_CMD_SAGARUN_CHANNEL_H
 #define SHOAL_CMD_SAGARUN_CHANNEL_H

@@ -4,6 +4,18 @@
  * ID.undo-files is $SAGA_UNDO_DIR.  A committed saga can still be undone, so its files stay until
  * gc.  ID.undo-variables has the variables of registrations.  They may be secrets, so they stay
  * only until the saga ends.  `shoal backup` enters neither directory.
+ *
+ * The journal itself gets no values, except those of --env:
+ *
+ * - For --stdin, it has only a 16-bit checksum, to warn of changed input.  A full digest would let
+ *   a reader confirm a guessed password.
+ * - Under `sagarun run`, a step records 16-bit checksums of the variables that the script has
+ *   changed or that its undo names.  A later rollback is refused while a value differs, unless this
+ *   host has a registration's saved values.  Another host cannot tell a time stamp from a variable
+ *   that selects a database.
+ * - A step records the names of the variables that its undo uses.  If a variable is later unset,
+ *   the undo runs with `sh -u` instead of being refused, because only the shell knows whether the
+ *   command really expands it.
  */
 #ifndef SHOAL_CMD_SAGARUN_UNDO_FILES_H
 #define SHOAL_CMD_SAGARUN_UNDO_FILES_H

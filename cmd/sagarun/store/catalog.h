@@ -8,6 +8,10 @@
  * A caller that continues a summary does not read older journals, and so misses damage in them.
  *
  * These functions exit if the store fails or memory runs out.
+ *
+ * The summary is a private file and not an event in the store, because readers may lack the right
+ * to write, and other users could forge an event.  The cost is that the first listing on each host
+ * reads the whole log.
  */
 #ifndef SHOAL_CMD_SAGARUN_CATALOG_H
 #define SHOAL_CMD_SAGARUN_CATALOG_H

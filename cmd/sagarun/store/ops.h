@@ -1,4 +1,15 @@
-/* ops: the operations of store.h that differ between a directory and a server. */
+/*
+ * ops: the operations of store.h that differ between a directory and a server.
+ *
+ * In PostgreSQL, a job with a single command takes two requests.  Each calls one stored procedure,
+ * because libpq 12 has no pipelines.  No outcome is recorded for a command that was stopped because
+ * its lease could not be renewed, since a command may exit with status 0 on TERM.  If the lease
+ * expires before a command starts, the attempt does not count.
+ *
+ * An asynchronous failover can lose events that a worker has already read.  The worker therefore
+ * reads its last event again together with the new events, and rebuilds its table of jobs if that
+ * event has changed.
+ */
 #ifndef SHOAL_CMD_SAGARUN_OPS_H
 #define SHOAL_CMD_SAGARUN_OPS_H
 

@@ -5,6 +5,9 @@
  * Only a line that always starts its job is used.  A job that is not expected goes unwatched only
  * until its first run, but a job that is wrongly expected causes an alert that never ends.
  * vigil-crontab(1) describes the rules and the limits.
+ *
+ * A run's crontab line is looked up here, because a line number in the wrapped line would be wrong
+ * after an edit.
  */
 
 #include <errno.h>

@@ -9,6 +9,14 @@
  * history before any record is transferred.
  *
  * All times are milliseconds since 1970.
+ *
+ * A node that returns after more than a day exits if, during its absence, another node ran for more
+ * than an hour or stored a deletion.
+ *
+ * After all nodes have stopped, a node that hears from a majority of the former members recreates
+ * the ring.  Nodes that were gone for more than ten seconds before the stop do not count as
+ * members.  A node with neither --join nor --bootstrap-expect does not wait for a majority, because
+ * a script may be waiting for that node before it starts the others.
  */
 #ifndef SHOAL_CHORDD_REPLICA_HISTORY_H
 #define SHOAL_CHORDD_REPLICA_HISTORY_H

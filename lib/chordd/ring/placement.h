@@ -3,6 +3,11 @@
  *
  * Pure.  A position is the first word of an id.  Keys are hashes, so a node's load follows from the
  * positions alone: the node holds its own arc and those of its nearest predecessors.
+ *
+ * Nodes that see the same ring would crowd into its fullest part, so each new node first waits for
+ * a random time of up to a second.  A node keeps its random id if the survey is incomplete after
+ * 1.8 seconds.  So does a node that joins a ring with fewer nodes than copies, because it can take
+ * no load there, and writes may be waiting for it.
  */
 #ifndef SHOAL_CHORDD_RING_PLACEMENT_H
 #define SHOAL_CHORDD_RING_PLACEMENT_H

@@ -33,6 +33,9 @@
  *
  * Only one thread may use a store at a time, except that chord_store_sync_run() may run
  * concurrently with all other calls.
+ *
+ * After a write has found no space, the node reports a full disk until a trial write of 1 MiB, made
+ * once a second, succeeds.
  */
 #ifndef SHOAL_CHORDD_STORE_STORE_H
 #define SHOAL_CHORDD_STORE_STORE_H

@@ -1,4 +1,13 @@
-/* copies: reads and compares the copies of a key, and writes them by the rules of dcache/cell.h. */
+/*
+ * copies: reads and compares the copies of a key, and writes them by the rules of dcache/cell.h.
+ *
+ * An invalidation mark is one minute ahead of the writer's clock, since clocks differ.  Servers
+ * rarely evict these marks, because every reader requests them.
+ *
+ * If a server has no copy and has evicted items, the reader ignores the other servers' copies.  A
+ * server without evictions must have been restarted, and the reader writes the missing copy to it
+ * again.
+ */
 #include <errno.h>
 
 #include "dcache/nodes/nodes_impl.h"

@@ -4,6 +4,11 @@
  * A node that has timed out gets a file with a circuit breaker.  No process contacts the node while
  * its breaker is open, and afterwards a single process probes it.  A dead node therefore costs one
  * timeout at first, and one more for each probe.  A node that has never failed has no file.
+ *
+ * While a command is running, giving up on the servers would cause it to run a second time.  The
+ * lease holder and the processes that wait for it therefore ignore the circuit breakers if all
+ * servers of the key would be skipped.  When they wait for the result or write it, they allow 2
+ * seconds for the first reply.
  */
 #include <errno.h>
 #include <fcntl.h>

@@ -5,6 +5,9 @@
  * in the cell every BEAT_NS, and waiters poll the cell.  If the counter does not change for
  * DEAD_NS, the holder is considered dead.  The clocks of the servers therefore do not matter, and
  * memcached's expiry in whole seconds is no obstacle.
+ *
+ * A renewal waits 100 ms for the servers to reply.  The store's timeout parameter changes this
+ * wait, up to one second.
  */
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,9 @@
 /*
  * memcached: translates the commands of the distributed cache to the meta protocol of memcached 1.6
  * and newer.
+ *
+ * For a conditional write, `mg KEY N86400` reserves a key, and `ms KEY ...  C<cas>` stores the
+ * value only if the key has not been written or removed since then.
  */
 #include <inttypes.h>
 

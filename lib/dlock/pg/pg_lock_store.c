@@ -3,6 +3,14 @@
  *
  * A fencing token is at least the server's time in microseconds, so tokens keep increasing even if
  * a failover loses the last grants.
+ *
+ * Every request can be retried if its reply is lost:
+ *
+ * - An acquisition is durable, and a retry by the same owner returns the same token.  Without a
+ *   token, as for the claim of a job, it is not flushed.
+ * - A renewal is durable.  An expired lease is never renewed.
+ * - A release is flushed only if a keeper renews the lease, because other leases expire anyway.  It
+ *   carries the client's time, so a delayed release cannot end a later grant.
  */
 #include <errno.h>
 #include <netdb.h>

@@ -13,6 +13,17 @@
  * A fencing token is at least the server's time in milliseconds, so tokens keep rising even if the
  * server loses its data.  For the same reason, the key of a free lock can safely expire after a
  * day.
+ *
+ * On a new connection, dlock first waits for the replies to AUTH and SELECT, so that no request
+ * runs as another user or in another database.  It neither discovers further Sentinels nor
+ * subscribes to their events, because most processes send only one or two requests.  In a Cluster,
+ * the records of --once runs and of forced releases are in other hash slots than the lock, so they
+ * are not written atomically with the lock.
+ *
+ * Redis measures expiry by the wall clock.  If that clock is set forward, all locks appear expired
+ * until their holders renew them.  A waiter therefore sends its own estimate of the server's time,
+ * and a lease counts as expired only if it has ended by both the estimate and the server's clock.
+ * A process's first request has no estimate, and so can get a lock that is still held.
  */
 #include <errno.h>
 #include <stdio.h>

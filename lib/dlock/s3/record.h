@@ -15,6 +15,11 @@
  * hint, which never ends a holder's lease.
  *
  * Pure.  Times that end in _ns are those of one monotonic clock, and server_ms is the server's.
+ *
+ * A client watches the entry and not the ETag, which the renewals of other holders change.  A
+ * writer measures "silent_ms" before its request, and a reader counts on from the arrival of its
+ * reply, so the value is a lower bound however slow the requests are.  "at" decides whether `dlock
+ * -n` watches the entry, marks overdue holders in listings, and removes dead waiters.
  */
 #ifndef SHOAL_DLOCK_S3_RECORD_H
 #define SHOAL_DLOCK_S3_RECORD_H

@@ -3,6 +3,10 @@
  * would grant every lock, and a server that refuses true conditions would never release a lock.
  *
  * The tests use a separate object, because such a server would let them overwrite a held lock.
+ *
+ * The lock's object records the endpoint that has passed, and whether it needs ETags without
+ * quotes.  If the server refuses an ETag that is still current, dlock repeats the test.  It never
+ * tries an untested form on a lock, because a server might ignore a malformed condition.
  */
 #include <stdio.h>
 

@@ -1,4 +1,10 @@
-/* pg_page: fetches frames from PostgreSQL in pages, so that no snapshot is held between them. */
+/*
+ * pg_page: fetches frames from PostgreSQL in pages, so that no snapshot is held between them.
+ *
+ * Each page of a scan begins with the last event of the previous page.  If that event's time has
+ * changed, a failover has lost the event and reused its sequence.  The scan then fails instead of
+ * skipping the new events.
+ */
 #include "base/hash.h"
 #include "evlog/pg/pg_log.h"
 

@@ -5,6 +5,22 @@
  * hidden.  The cut is then limited by the events that are still needed, because a cursor has not
  * passed them, they are parked, or the caller wants them.  Finally the events and bytes to remove
  * are counted.
+ *
+ * The deletion of a saga's stream is dropped, and with it the whole stream, if all of these
+ * conditions hold:
+ *
+ * - It is a soft deletion of saga-ID with the id removed-VERSION, which only sagarun writes.  Other
+ *   streams keep their versions, and permanent deletions keep their effect.
+ * - It is 7 days old.  Workers, waiting clients and copies of the store need time to see the
+ *   deletion, and evlog does not know their positions.
+ * - Every consumer of the stream has processed it without parking it, and --force is not given.  A
+ *   consumer thus never misses a deletion.
+ * - An earlier compaction has removed the other events of the stream, so neither a backup nor an
+ *   interrupted compaction can make them visible again.
+ * - It is not the newest event of the log, which determines the next sequence.
+ *
+ * A new saga with the same id then begins at version 0.  In a directory, the stream must also be
+ * removed from the index.  Writers wait meanwhile, for longer if the store has more streams.
  */
 #include <errno.h>
 #include <stdio.h>

@@ -3,6 +3,10 @@
  *
  * Every descendant may be doing the work that the lock protects, so it counts unless a rule here
  * excludes it.  A separate session alone is not enough, because su(1) gives one to its command.
+ *
+ * After a signal, a process in another session counts as a daemon only if its standard error is
+ * /dev/null.  `su -c` and Python's start_new_session put real work into another session, which
+ * would otherwise lose its lock.
  */
 #ifndef SHOAL_OS_PROC_LEFTOVER_H
 #define SHOAL_OS_PROC_LEFTOVER_H

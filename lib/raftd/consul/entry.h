@@ -16,6 +16,9 @@
  * requested with all keys in base64.
  *
  * These functions report no errors.  The caller detects a lack of memory with buf_ok().
+ *
+ * Values are encoded by shoal's own base64 code, because libsodium encodes in constant time, which
+ * is slower.
  */
 #ifndef SHOAL_RAFTD_CONSUL_ENTRY_H
 #define SHOAL_RAFTD_CONSUL_ENTRY_H

@@ -36,6 +36,11 @@
  * Times are in nanoseconds on a monotonic clock that also runs while the machine sleeps
  * (CLOCK_BOOTTIME).  An event with an earlier time than the previous event is treated as
  * simultaneous with that event.
+ *
+ * An index and a term would not identify a write.  A node with a slow disk may receive an entry,
+ * have it overwritten by a second leader, and receive it again from a third leader.  When the first
+ * write completes, the node could mistake it for the third, and acknowledge an entry that a crash
+ * could still lose.
  */
 #ifndef SHOAL_RAFTD_RAFT_RAFT_H
 #define SHOAL_RAFTD_RAFT_RAFT_H

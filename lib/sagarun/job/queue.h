@@ -18,6 +18,11 @@
  * one job ready at a time.  Otherwise a whole backlog would be refused again for each admitted job.
  *
  * All times are wall-clock times in nanoseconds.
+ *
+ * After an error such as a full disk, a worker pauses for 1 to 32 seconds and tries again.  If a
+ * program or the working directory is missing, only the jobs of that name back off in this way.
+ * The worker also leaves the list of workers for that name, so that `shoal doctor` reports the
+ * jobs.
  */
 #ifndef SHOAL_SAGARUN_JOB_QUEUE_H
 #define SHOAL_SAGARUN_JOB_QUEUE_H

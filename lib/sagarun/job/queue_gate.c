@@ -1,4 +1,11 @@
-/* queue_gate: the jobs of a worker that wait for a rate limit, a breaker or a lock. */
+/*
+ * queue_gate: the jobs of a worker that wait for a rate limit, a breaker or a lock.
+ *
+ * The worker keeps a list of refused jobs for each guard.  It retries the first job when the guard
+ * may admit a call, and two more jobs after each job that was admitted.  Each job is therefore
+ * refused only a few times, however long the backlog is.  Reserving a start time for each job would
+ * be simpler, but after a pause of the workers, all overdue jobs would start at once.
+ */
 #include "base/container_of.h"
 #include "base/text.h"
 #include "sagarun/job/queue.h"

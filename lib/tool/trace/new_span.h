@@ -3,6 +3,10 @@
  *
  * If SHOAL_TRACE is set, each run of a tool whose struct tool_spec has `has_span` is a span, and so
  * is each HTTP request that the tool makes.
+ *
+ * Commands that cron runs each minute, such as `vigil check`, start no trace of their own.  The
+ * name of a request's span includes the address, against OpenTelemetry's advice, because users'
+ * saved queries may depend on it.
  */
 #ifndef SHOAL_TOOL_TRACE_NEW_SPAN_H
 #define SHOAL_TOOL_TRACE_NEW_SPAN_H

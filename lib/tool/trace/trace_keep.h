@@ -1,4 +1,13 @@
-/* trace_keep: manages a user's trace store, for span(1) and for the tools that add spans to it. */
+/*
+ * trace_keep: manages a user's trace store, for span(1) and for the tools that add spans to it.
+ *
+ * When a trace reaches 16 MiB, new spans are counted as lost.  The lines that end a span or record
+ * what was sent may use another 16 MiB.  When the store reaches 256 MiB, counted in blocks of 4
+ * KiB, the oldest traces without a running span are removed.  Measuring the store requires a stat()
+ * of every file, so a writer does it only occasionally, and the store can exceed its limit in
+ * between.  A trace is removed only while its file is locked, and only if the file has not grown
+ * since it was read.
+ */
 #ifndef SHOAL_TOOL_TRACE_TRACE_KEEP_H
 #define SHOAL_TOOL_TRACE_TRACE_KEEP_H
 

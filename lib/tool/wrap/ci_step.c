@@ -7,6 +7,12 @@
  * bash survives the INT while it waits for a command, and a lock may become free meanwhile.  The
  * only trace of that signal is that the shell has woken up without reaping a child.  As that may
  * have other causes, it only delays the start of a command until the TERM would have arrived.
+ *
+ * On GitLab, a tool looks for the runner's stop script before it retries or starts a command.  A
+ * longer pause after status 143 would not be enough to notice a cancellation: a cancelled ssh exits
+ * with status 255, make exits with status 2, and each process that ignores TERM delays the
+ * wrapper's signal by six seconds.  The runner's stop script only causes a wait, and the pause
+ * remains in case the runner changes that script.
  */
 #include <fcntl.h>
 #include <signal.h>

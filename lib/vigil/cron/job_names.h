@@ -5,6 +5,9 @@
  * becomes "backup", and cd /srv && php artisan queue:work becomes "php-artisan".  It therefore does
  * not depend on the other lines of the crontab.  If the name is already in use, digits from a
  * checksum of the line are appended.
+ *
+ * A name omits only known password options, and other values cause a warning.  Names without any
+ * arguments would rename the jobs of deployments that run --wrap again.
  */
 #ifndef SHOAL_VIGIL_CRON_JOB_NAMES_H
 #define SHOAL_VIGIL_CRON_JOB_NAMES_H

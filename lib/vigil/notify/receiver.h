@@ -5,6 +5,10 @@
  *
  * Pure.  vigil-notify(7) lists the kinds and their options.  No error message quotes the line,
  * because any word of a malformed line may be a secret.
+ *
+ * PagerDuty gets every resolution regardless of job= and host=, so that an edit of the receivers
+ * file leaves no incident open.  The output of a job is always sent as literal text: it cannot
+ * mention people, or add markup or mail headers.  Logs never quote a receiver's secret.
  */
 #ifndef SHOAL_VIGIL_NOTIFY_RECEIVER_H
 #define SHOAL_VIGIL_NOTIFY_RECEIVER_H
