@@ -88,6 +88,11 @@ static void warn_about_lost_names(const struct ring_walk *w)
 			          w->nodes[i].address);
 			return;
 		}
+	/* Scripts list an empty ring to wait for its first node, and get no warning. */
+	if (w->count < w->nodes[0].read_quorum && w->nodes[0].records > 0)
+		tool_warn("names may be missing, because a read needs %ju nodes, but the ring has "
+		          "only %zu; run 'chordctl check'",
+		          (uintmax_t)w->nodes[0].read_quorum, w->count);
 }
 
 /* Walks around the ring once, and returns an exit status. */

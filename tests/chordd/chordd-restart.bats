@@ -86,6 +86,8 @@ exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 	start_nodes 1
 	exports_all 2>warning
 	grep "the export may be incomplete" warning
+	chordctl ls --timeout 1m 2>warning
+	grep "names may be missing" warning
 }
 
 @test "a node that returns to a running ring does not wait for nodes that have left" {
