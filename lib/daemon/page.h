@@ -14,6 +14,8 @@
  *	</script>
  *
  * A page must have no other <style> or <script> element.
+ *
+ * A page polls its daemon once a second, and loads nothing from other servers.
  */
 #ifndef SHOAL_DAEMON_PAGE_H
 #define SHOAL_DAEMON_PAGE_H
