@@ -48,3 +48,24 @@ check_at() {
 	[[ $output == 'payroll on db1 failed'* && $output != *server* ]]
 	[ -z "$(check_at 70)" ]
 }
+
+@test "an interrupted run is resolved if a host that shares the job has completed it" {
+	local job
+	serve --silence 24h
+	{
+		word h2
+		for job in crash reboot error; do
+			ended h2 "$job" -7200 1 0 | with '{skipped: "slot-done"}'
+		done
+		for job in crash reboot error separate; do ended h2 "$job" -300 100 0; done
+	} | report
+	{
+		word h3
+		ended h3 crash -300 250 0 | jq -c 'del(.data.status) | .data.lost = true'
+		ended h3 reboot -300 20 143
+		ended h3 error -300 20 1
+		ended h3 separate -300 20 143
+	} | report | jq -e '.refused == 0'
+	word h3 | report
+	[ "$(json '[.problems[].job] | sort | join(" ")' /v1/problems)" = 'error separate' ]
+}

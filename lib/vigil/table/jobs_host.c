@@ -178,6 +178,7 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 		job_clamp_future_times(j->jobs[i], hb->time_ns);
 		job_check_late_or_hung(j, j->jobs[i]);
 		job_resolve_failed_slot(j, j->jobs[i]);
+		job_resolve_taken_over(j, j->jobs[i]);
 		job_note_incident(j->jobs[i]);
 	}
 	return 0;

@@ -176,6 +176,8 @@ void job_resolve_shared(const struct jobs *j, struct job_entry *job);
  * resolves the other host's incident for that slot.
  */
 void job_resolve_failed_slot(struct jobs *j, const struct job_entry *job);
+/* Resolves the incident of an interrupted run of a shared job that another host has completed. */
+void job_resolve_taken_over(const struct jobs *j, struct job_entry *job);
 
 /* Applies a RECORD_MUTE that names no job. */
 struct mute mute_of_record(const struct run_record *r);

@@ -6,7 +6,9 @@
  * A server also sees the other hosts.  As long as a lock is the reason for the skip, it treats
  * their jobs with the same name as one shared job.
  */
+#include <signal.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "vigil/table/jobs_impl.h"
 
@@ -152,5 +154,36 @@ void job_resolve_failed_slot(struct jobs *j, const struct job_entry *job)
 		    job->other_failed_ns >= failed->failure.begin_ns - JOBS_JUMP_NS &&
 		    job->other_failed_ns <= failed->failure.end_ns + JOBS_HOUR)
 			(void)resolve_if_other_succeeded(failed, job);
+	}
+}
+
+/* A wrapper such as dlock reports the signal of its command as a status. */
+static bool was_interrupted(const struct job_failure *f)
+{
+	const int signal = f->signal != 0 ? f->signal : f->status - 128;
+
+	return f->is_lost || (!f->timed_out && (signal == SIGTERM || signal == SIGKILL));
+}
+
+void job_resolve_taken_over(const struct jobs *j, struct job_entry *job)
+{
+	/* The end of a lost run is recorded only when its host has returned. */
+	const int64_t since_ns =
+	    job->failure.is_lost ? job->failure.begin_ns : job->failure.end_ns - JOBS_JUMP_NS;
+
+	if (job->incident.kind != INCIDENT_FAILED || !incident_is_open(&job->incident) ||
+	    !was_interrupted(&job->failure))
+		return;
+	for (size_t i = 0; i < j->count; i++) {
+		const struct job_entry *other = j->jobs[i];
+
+		if (other->ok_ns <= MAX(since_ns, job->failure.begin_ns) ||
+		    !is_same_job_elsewhere(job, other) ||
+		    !(has_skipped_for_other_host(job) || has_skipped_for_other_host(other)))
+			continue;
+		incident_resolve(&job->incident, MAX(other->ok_ns, job->incident.since_ns),
+		                 other->ok_ns < job_muted_until(job));
+		job->failed = 0;
+		return;
 	}
 }
