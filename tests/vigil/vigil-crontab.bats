@@ -343,3 +343,16 @@ setup() {
 	CI=true vigil crontab --wrap table 2>warnings
 	[ "$(grep secret warnings | grep -o 'table:[0-9]')" = table:5 ]
 }
+
+@test "a line that starts several times in one slot of dlock --once gets a warning" {
+	line() { echo "$2 vigil run $1 '$2' -- dlock --once=$3 -w 1h $1 report"; }
+	{
+		echo '* * * * * vigil check'
+		line twice '0 2,14 * * *' 1d
+		line nightly '0 2 * * *' 1d
+		line hourly '0 2,14 * * *' 1h
+		line weekdays '0 2 * * 1-5' 7d
+	} >table
+	vigil crontab table 2>warnings
+	[ "$(grep 'in one slot' warnings | grep -o 'table:[0-9]*' | xargs)" = 'table:2 table:5' ]
+}

@@ -83,6 +83,52 @@ static void warn_about_every(const struct resolved_call *p)
 	buf_done(&b);
 }
 
+#define SLOT_STARTS_MAX 100
+
+static int64_t no_utc_offset(int64_t wall_ns)
+{
+	(void)wall_ns;
+	return 0;
+}
+
+/* Repeated starts may be meant as retries, so this is only a warning. */
+static void warn_about_once_slot(const struct resolved_call *p)
+{
+	static const char option[] = " --once=";
+	const struct span command = p->call->command;
+	const char *found =
+	    command.len > 0 ? memmem(command.p, command.len, option, strlen(option)) : NULL;
+	char slot[32] = "", every[SCHEDULE_TEXT_MAX + 1];
+	int64_t at_ns = clock_wall_ns();
+	struct schedule when;
+	uint64_t slot_ns;
+	struct span rest;
+	struct err e;
+
+	if (found == NULL || schedule_read_cron(p->line->when, &when, every, &e) < 0 ||
+	    when.kind != SCHEDULE_FIELDS)
+		return;
+	rest = (struct span){found, (size_t)(command.p + command.len - found)};
+	span_take(&rest, strlen(option));
+	rest = span_cut(&rest, ' ');
+	snprintf(slot, sizeof(slot), "%.*s", (int)rest.len, rest.p);
+	if (text_duration_ns(slot, &slot_ns, &e) < 0)
+		return;
+	at_ns = schedule_next_ns(&when, at_ns, no_utc_offset);
+	for (int i = 0; i < SLOT_STARTS_MAX && at_ns != SCHEDULE_NEVER; i++) {
+		const int64_t next_ns = schedule_next_ns(&when, at_ns, no_utc_offset);
+
+		if (slot_ns > 0 && (uint64_t)at_ns / slot_ns == (uint64_t)next_ns / slot_ns) {
+			tool_warn("%s:%zu: cron starts this job several times in one slot of "
+			          "--once=%s, so the later starts are skipped; shorten the slot "
+			          "unless you want that",
+			          p->table->where, p->line->number, slot);
+			return;
+		}
+		at_ns = next_ns;
+	}
+}
+
 /* ---- Matching wrapped lines with the checks that collect their runs */
 
 struct known_check {
@@ -230,6 +276,7 @@ static void warn_about_name_or_every(const struct line_review *r, const struct r
 	}
 	/* Only a job with a single line gets here, because several lines may add up to EVERY. */
 	warn_about_every(p);
+	warn_about_once_slot(p);
 }
 
 static void warn_if_checked_twice(const struct line_review *r, const struct resolved_call *p)
