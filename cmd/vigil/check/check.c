@@ -207,8 +207,16 @@ static void find_fleet_server(struct host_check *c)
 /* The peer's alert about the lost server covers the nodes on the server's host. */
 static bool is_announced_by_peer(const struct host_check *c, const struct incident_ref *ref)
 {
-	return c->server.has_peer && ref->problem != NULL && ref->incident->notified_ns == 0 &&
-	       job_problem_is_about(ref->problem, span_str(c->server_host));
+	char addresses[HOST_ADDRESSES_MAX];
+
+	if (!c->server.has_peer || ref->problem == NULL || ref->incident->notified_ns != 0)
+		return false;
+	/* The ring knows its nodes only by their addresses. */
+	host_addresses_list(c->server_host, addresses, sizeof(addresses));
+	for (struct span rest = span_str(addresses); rest.len > 0;)
+		if (job_problem_is_about(ref->problem, span_cut(&rest, ' ')))
+			return true;
+	return job_problem_is_about(ref->problem, span_str(c->server_host));
 }
 
 static bool has_receivers(const struct host_check *c)

@@ -210,6 +210,24 @@ refused() {
 	jq -e '[.problems[] | select(.job) | .muted != null] | length > 0 and all' problems
 }
 
+@test "a host leaves the alert about the first host's nodes to the peer, also in a fleet of names" {
+	local n
+	needs faketime
+	start_hosts 1 2 3 4 5
+	for n in 1 2 3 4 5; do echo '10.0.0.1 one' >"h$n/etc/hosts"; done
+	new one 10.0.0.{2,3,4,5}
+	for n in 1 2 3 4 5; do join "$n"; done
+	cron_runs 3 'vigil check --server'
+	lose_host 1
+	on 3 raftctl put a 1 --timeout 60s
+	wait_for 60 finds_lost_nodes 3
+	cron_runs 3 'shoal doctor' || :
+	exits_with 1 on 3 vigil run payroll 1d -- false
+	run -0 on 3 faketime -f +6m vigil check --no-host --server http://one:8520 \
+	    --key-file /etc/shoal/vigil.key
+	[[ $output == *'payroll on h3 failed'* && $output != *chordd* && $output != *raftd* ]]
+}
+
 @test "a fleet of one host grows to three, and keeps its data" {
 	start_hosts 1 2 3
 	new 10.0.0.1
