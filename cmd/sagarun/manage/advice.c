@@ -129,6 +129,10 @@ void advise_on_recovery(struct saga_store *store, const struct saga_journal *j)
 	if (has_other_hosts && ci_is_job() && undo_files_exist(store, j->id))
 		tool_warn("after a crash, another runner would lack the files in $SAGA_UNDO_DIR; "
 		          "keep them on the target instead");
+	if (!has_other_hosts && ci_is_job() && tool_env("DLOCK_HELD_STORE") != NULL)
+		tool_warn(
+		    "the lock is on a server, but the saga is only on this runner; with several "
+		    "runners, keep sagas in PostgreSQL, or a recovery can undo a newer run");
 	advise_on_removed_dir(j->def);
 	buf_done(&names);
 }
