@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "backup/former_members.h"
+#include "backup/fleet_host.h"
 #include "backup/generations.h"
 #include "backup/place.h"
 #include "os/access/untrusted.h"
@@ -171,7 +171,7 @@ int jobs_finish(struct job_dirs *d, int backup, const char *old_host, struct err
 		    tool_call_checked(&q, e) < 0)
 			done = err_wrap(e, "vigil -s '%s' adopt '%s'", dir->path, old_host);
 		if (dir->has_events && dir->is_server &&
-		    former_members_forget(backup, dir->path, dir->owner, e) < 0)
+		    fleet_host_forget_retired(backup, dir->path, dir->owner, e) < 0)
 			done = err_wrap(e, "remove the retired hosts from '%s'", dir->path);
 	}
 	free(d->at);

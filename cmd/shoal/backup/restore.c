@@ -8,6 +8,7 @@
 
 #include "backup/choose.h"
 #include "backup/copy.h"
+#include "backup/fleet_host.h"
 #include "backup/jobs.h"
 #include "backup/place.h"
 #include "os/file.h"
@@ -174,6 +175,12 @@ static enum restore_result restore_into_dir(struct host_restore *r, struct resto
 		return fence_restore(j, e);
 	if (s->kind == KIND_VIGIL_RUNS && set_runs_ownership(j, e) < 0)
 		return RESTORE_FAILED;
+	if (s->kind == KIND_SETTINGS && strcmp(s->name, store_kinds[KIND_SETTINGS].name) == 0) {
+		const int added = fleet_host_add_settings(j->backup, e);
+
+		if (added != 0)
+			return added < 0 ? RESTORE_FAILED : RESTORE_DONE;
+	}
 	if (store_form(s) == FORM_FILES)
 		return files_restore(j, e);
 	/* evlog and sagarun can share one store, which is restored only once. */

@@ -96,6 +96,9 @@ void plan_join(struct join_plan *p, bool is_client);
 void plan_write(struct join_plan *p, const char *path, const char *text, mode_t mode);
 struct join_step *plan_command(struct join_plan *p, struct tool_call command);
 
+/* Returns true if a join writes this variable into ENV_FILE. */
+bool is_fleet_setting(struct span name);
+
 _Noreturn void refuse_join(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* ---- daemons.c */

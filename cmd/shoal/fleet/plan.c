@@ -112,7 +112,7 @@ static bool has_fleet_key(const char *path, const unsigned char key[CRYPT_KEY_LE
 	if (memcmp(first, key, CRYPT_KEY_LEN) != 0 && memcmp(second, key, CRYPT_KEY_LEN) != 0)
 		refuse_join(
 		    "%s has another key than this file: use the file that 'shoal fleet show' "
-		    "prints, or move the key away if it is no longer needed",
+		    "prints, change the key as in shoal-fleet(7), or move an unused key away",
 		    path);
 	return true;
 }
@@ -220,6 +220,14 @@ enum fleet_setting { SET_FLEET, SET_KEY_FILE, SET_RAFTD, SET_CHORDD, SET_COUNT }
 
 static const char *const setting_names[SET_COUNT] = {"FLEET", "SHOAL_KEY_FILE", "RAFTD_STORE",
                                                      "CHORDD_STORE"};
+
+bool is_fleet_setting(struct span name)
+{
+	for (enum fleet_setting i = 0; i < SET_COUNT; i++)
+		if (span_is(name, span_str(setting_names[i])))
+			return true;
+	return false;
+}
 
 /* Returns the line that replaces a line with another value. */
 static const char *update_setting(const struct join_plan *p, enum fleet_setting which,

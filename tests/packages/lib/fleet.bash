@@ -66,6 +66,10 @@ change_cluster_key() {
 		on 1 scp -p /etc/shoal/key.{old,new} "root@10.0.0.$n:/etc/shoal/"
 	done
 	for round in 1 2 3; do
+		if [[ $round == 3 && -e h9/etc/shoal/key ]]; then
+			eval "$(lines_of "$section" |
+			    sed -n 's|^ssh root@10.0.0.9 \(.*\) </|on 9 sh -c \1 <h1/|p')"
+		fi
 		for n; do
 			run_lines "$n" "$section" -e ^cd -e "# $round:" -e ^systemctl -e ^until
 		done

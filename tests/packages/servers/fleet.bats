@@ -133,6 +133,10 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 
 @test "fleet: a lost host is restored under its own name" {
 	on 2 raftctl put a 1
+	echo EVLOG_STORE=/srv/audit >>h1/etc/shoal/env
+	on 1 evlog append -q deploy -t Deployed -d version=1
+	on 1 shoal backup /root/saved
+	mv h1/root/saved .
 	lose_host 1
 	on 2 raftctl put a 2 --timeout 60s
 	exits_with 1 is_well 2
@@ -142,6 +146,10 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	wait_for 60 is_well 1
 	[ "$(on 1 raftctl get a)" = 2 ]
 	[ "$(on 1 shoal status | grep -c '3 of 3')" -eq 1 ]
+	mv saved h1/root/
+	on 1 shoal restore /root/saved
+	grep -x EVLOG_STORE=/srv/audit h1/etc/shoal/env
+	[ "$(on 1 evlog -s /srv/audit read deploy -o data)" = '{"version":"1"}' ]
 }
 
 is_gone() { all_jobs | grep -w "$1" | grep GONE; }
@@ -179,7 +187,9 @@ is_gone() { all_jobs | grep -w "$1" | grep GONE; }
 	[[ $output != *h3* ]]
 	[ "$(on 4 shoal status | grep -c '3 of 3')" -eq 1 ]
 
-	run_lines 1 "Backup" -v mkdir
+	run_lines 1 "Backup" 'stop vigil'
+	exits_with 73 run_lines 1 "Backup" '^shoal restore' # The other stores still exist.
+	run_lines 1 "Backup" 'start vigil'
 	run -0 all_jobs
 	[[ $output == *offsite* && $output != *h3* ]]
 	[ -z "$(find h1/lib/shoal/vigil-serve -user root)" ]
@@ -198,7 +208,11 @@ reports() {
 	on 2 cp -p /etc/shoal/key old.key
 	run -75 on 1 raftctl key change
 	[[ $output == *'"Change the cluster key" in shoal-fleet(7)'* && $output != *vigil* ]]
+	start_host 9
+	join 9 --client
 	change_cluster_key 1 2 4
+	on 9 dlock deploy true
+	[ "$(on 9 stat -c '%G %a' /etc/shoal/key)" = 'shoal 640' ]
 	on 2 raftctl key status
 	[ "$(on 2 stat -c '%G %a' /etc/shoal/key)" = 'shoal 640' ]
 	run ! on 2 env SHOAL_KEY_FILE=old.key raftctl get secret --timeout 2s
@@ -215,9 +229,6 @@ reports() {
 	reports 2 shared-key
 	run -75 on 2 raftctl key change
 	[[ $output == *'/etc/shoal/vigil.key'*'"Change the key of vigil"'* ]]
-	start_host 9
-	on 1 shoal fleet show >fleet.secret
-	join 9 --client
 	lines_of "Change the key of vigil" | grep -v -e ^systemctl -e '^vigil join' |
 	    sed 's/10.0.0.3/10.0.0.9/' | on 1 bash -e
 	for n in 1 2 9; do

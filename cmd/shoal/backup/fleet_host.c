@@ -1,6 +1,6 @@
-#include "backup/former_members.h"
+#include "backup/fleet_host.h"
 
-#include <string.h>
+#include <unistd.h>
 
 #include "base/env_file.h"
 #include "base/url/url.h"
@@ -10,20 +10,52 @@
 #include "os/file.h"
 #include "vigil/store/job_store.h"
 
-/* Leaves *ret empty if the backup has no settings that name a cluster. */
-static void read_saved_members(int backup, struct url *ret)
+static struct span read_saved_settings(int backup)
 {
-	struct env_file_line line = {0};
 	struct buf text = {0};
 	struct err ignored;
-	struct span rest;
 	const int dir =
 	    untrusted_open_dir(&io_os, backup, store_kinds[KIND_SETTINGS].name, &ignored);
 
 	if (dir >= 0)
 		(void)untrusted_read(dir, "env", FLEET_FILE_MAX, &text, &ignored);
 	file_close(&io_os, dir);
-	rest = span_str(keep_text(&text));
+	return span_str(keep_text(&text));
+}
+
+static const char *without_fleet_settings(struct span rest)
+{
+	struct buf others = {0};
+
+	for (struct span line; span_next_line(&rest, &line);) {
+		struct span value = line;
+
+		if (!is_fleet_setting(span_cut(&value, '=')))
+			buf_printf(&others, "%.*s\n", (int)line.len, line.p);
+	}
+	return keep_text(&others);
+}
+
+int fleet_host_add_settings(int backup, struct err *e)
+{
+	const char *own, *saved = without_fleet_settings(read_saved_settings(backup));
+
+	if (access(FLEET_RECORD, R_OK) < 0 || *saved == '\0')
+		return 0;
+	own = read_text_or_empty(ENV_FILE);
+	if (*without_fleet_settings(span_str(own)) != '\0')
+		return 0;
+	return file_rewrite(ENV_FILE, span_str(format_permanent("%s\n%s", own, saved)), e) < 0 ? -1
+	                                                                                       : 1;
+}
+
+/* Leaves *ret empty if the backup has no settings that name a cluster. */
+static void read_saved_members(int backup, struct url *ret)
+{
+	struct span rest = read_saved_settings(backup);
+	struct env_file_line line = {0};
+	struct err ignored;
+
 	for (int got; ret->hosts == 0 && (got = env_file_next(&rest, &line, &ignored)) != 0;)
 		if (got > 0 && span_is(line.name, span_str("RAFTD_STORE")) &&
 		    url_parse(ret, format_permanent("%.*s", (int)line.value.len, line.value.p),
@@ -59,7 +91,8 @@ static int forget_unlisted_hosts(struct job_store *s, const struct url *saved,
 	return job_store_commit(s, now_ns, e) < 0 ? -1 : job_store_save(s, e);
 }
 
-int former_members_forget(int backup, const char *dir, const struct account *owner, struct err *e)
+int fleet_host_forget_retired(int backup, const char *dir, const struct account *owner,
+                              struct err *e)
 {
 	const int64_t now_ns = clock_wall_ns();
 	struct url saved = {0};
