@@ -57,11 +57,3 @@ check_restored_sagas() {
 		on root 'rm -r /srv/backup/*'
 	done
 }
-
-@test "a CI job is warned if its lock is on a server, but its saga only on the runner" {
-	CI=true DLOCK_HELD_STORE=redis://locks sagarun run site -- true 2>shared
-	grep 'only on this runner' shared
-	CI=true sagarun run site -- true 2>local
-	DLOCK_HELD_STORE=redis://locks sagarun run site -- true 2>cron
-	run -1 grep 'only on this runner' local cron
-}

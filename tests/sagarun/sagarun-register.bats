@@ -412,3 +412,14 @@ write_deployment() {
 	run -1 "$new" run site -- ./job "$old" old
 	did "O'Brien Labs" new old
 }
+
+@test "a CI job is warned if its lock is on a server, but its saga only on the runner" {
+	CI=true DLOCK_HELD_STORE=redis://locks sagarun run site -- true 2>shared
+	grep 'only on this runner' shared
+	printf '%s\n' FLEET=1 RAFTD_STORE=unix:/missing >settings
+	CI=true SHOAL_ENV=$PWD/settings sagarun run site -- true 2>fleet
+	grep 'only on this runner' fleet
+	CI=true sagarun run site -- true 2>local
+	DLOCK_HELD_STORE=redis://locks sagarun run site -- true 2>cron
+	run -1 grep 'only on this runner' local cron
+}

@@ -7,6 +7,7 @@
 #include "script/undo_files.h"
 #include "store/feed.h"
 #include "tool/ci.h"
+#include "tool/settings.h"
 
 #define EMPTY_RUN_RECORDS 2 /* A run such as `--recover -- true` only begins and ends. */
 
@@ -113,6 +114,7 @@ static void advise_on_removed_dir(const struct saga_def *def)
 void advise_on_recovery(struct saga_store *store, const struct saga_journal *j)
 {
 	const bool has_other_hosts = evlog_dir_path(store->log) == NULL;
+	const char *fleet = settings_get("FLEET");
 	struct buf names = {0};
 
 	if (!ci_has_log())
@@ -129,9 +131,10 @@ void advise_on_recovery(struct saga_store *store, const struct saga_journal *j)
 	if (has_other_hosts && ci_is_job() && undo_files_exist(store, j->id))
 		tool_warn("after a crash, another runner would lack the files in $SAGA_UNDO_DIR; "
 		          "keep them on the target instead");
-	if (!has_other_hosts && ci_is_job() && tool_env("DLOCK_HELD_STORE") != NULL)
+	if (!has_other_hosts && ci_is_job() &&
+	    (tool_env("DLOCK_HELD_STORE") != NULL || (fleet != NULL && strcmp(fleet, "1") == 0)))
 		tool_warn(
-		    "the lock is on a server, but the saga is only on this runner; with several "
+		    "locks are on a server, but the saga is only on this runner; with several "
 		    "runners, keep sagas in PostgreSQL, or a recovery can undo a newer run");
 	advise_on_removed_dir(j->def);
 	buf_done(&names);
