@@ -16,7 +16,7 @@ page_text() { mandoc -T ascii -O width=1000 "$page" | col -bx | sed 's/^ *//'; }
 
 # deploy NUMBER: runs the page's command line with another release number.
 deploy() {
-	sh -c "$(page_text | sed -n 's/^\$ \(dlock .* sagarun run .*\) 101$/\1/p') '$1'"
+	sh -c "$(page_text | sed -n 's/^\$ \(sagarun run site .*\) 101$/\1/p') '$1'"
 }
 
 @test "the recipes of the cookbook run in order, and its deployment survives failures" {
