@@ -303,10 +303,11 @@ recording_command() {
 	cached=(dcache run 0 -- breaker -N a --in-a-row 1 --open 1h -- sh job)
 	echo 'echo old' >job
 	"${cached[@]}"
-	echo 'exec sleep 1000' >job
-	scenario() { run deadline "$limit" -- "${cached[@]}"; }
+	echo ': >ran; exec sleep 1000' >job
+	scenario() { rm -rf ran breakers && run deadline "$limit" -- "${cached[@]}"; }
+	counted_the_hang() { [ -e ran ] && exits_with 75 breaker check a; }
 	# The breaker must record before dcache kills it, and that time grows with the limit.
-	with_enough_time 1000 scenario exits_with 75 breaker check a
+	with_enough_time 1000 scenario counted_the_hang
 }
 
 @test "after the deadline, deadline left with a default prints the remaining grace period" {
