@@ -86,8 +86,10 @@ exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 	start_nodes 1
 	exports_all 2>warning
 	grep "the export may be incomplete" warning
-	chordctl ls --timeout 1m 2>warning
+	CI=true chordctl ls --timeout 1m 2>warning
 	grep "names may be missing" warning
+	CI=false chordctl ls --timeout 1m 2>warning
+	[ ! -s warning ]
 }
 
 @test "a node that returns to a running ring does not wait for nodes that have left" {
