@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -97,11 +98,23 @@ static void serve_scripted_connection(struct script_server *s, int fd, const str
 	buf_done(&b);
 }
 
+/* A client may time out, and its test may stop the server, before this thread has run at all. */
+static bool await_connection(const struct script_server *s)
+{
+	struct pollfd fds[] = {{.fd = s->stop_fd, .events = POLLIN},
+	                       {.fd = s->fd, .events = POLLIN}};
+
+	while (poll(fds, 2, -1) < 0)
+		if (errno != EINTR)
+			script_server_die("poll");
+	return fds[1].revents != 0;
+}
+
 static void *script_server_thread(void *arg)
 {
 	struct script_server *s = arg;
 
-	for (size_t i = 0; i < s->count; i++) {
+	for (size_t i = 0; i < s->count && await_connection(s); i++) {
 		int fd = accept4(s->fd, NULL, NULL, SOCK_CLOEXEC);
 
 		if (fd < 0)
@@ -146,6 +159,8 @@ void script_server_start(struct script_server *s, const char *path, const struct
 		listen_port(s);
 	if (listen(s->fd, 8) < 0)
 		script_server_die("listen");
+	if ((s->stop_fd = eventfd(0, EFD_CLOEXEC)) < 0)
+		script_server_die("eventfd");
 	sem_init(&s->closed, 0, 0);
 	if (pthread_create(&s->thread, NULL, script_server_thread, s) != 0)
 		script_server_die("thread");
@@ -158,8 +173,10 @@ void script_server_wait_closed(struct script_server *s)
 
 void script_server_stop(struct script_server *s)
 {
-	(void)shutdown(s->fd, SHUT_RDWR); /* wakes accept() */
+	if (eventfd_write(s->stop_fd, 1) < 0)
+		script_server_die("eventfd_write");
 	pthread_join(s->thread, NULL);
+	close(s->stop_fd);
 	close(s->fd);
 }
 

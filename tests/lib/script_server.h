@@ -35,7 +35,7 @@ struct script {
 struct script_server {
 	const struct script *scripts;
 	size_t count;
-	int fd;
+	int fd, stop_fd;
 	uint16_t port; /* The TCP port, or 0 for a Unix socket. */
 	pthread_t thread;
 	sem_t closed; /* posted when a connection is closed */
@@ -48,7 +48,7 @@ void script_server_start(struct script_server *s, const char *path, const struct
                          size_t count);
 /* Waits until the server has closed one more connection. */
 void script_server_wait_closed(struct script_server *s);
-/* Stops the server, even if some scripted connections never arrived. */
+/* Stops the server after it has served the connections that have arrived. */
 void script_server_stop(struct script_server *s);
 void script_server_done(struct script_server *s);
 
