@@ -254,6 +254,7 @@ interrupt_script() {
 }
 
 @test "older releases do not run sagas or jobs that have variables recorded with --env" {
+	use_release 59a4223
 	use_release 4507114
 	define '{"id":"ok","wait":{"signal":"ok"}},{"id":"a","run":"./db a"}'
 	DB=staging exits_with 4 sagarun run s.json -i one --env DB

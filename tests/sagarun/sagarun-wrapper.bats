@@ -266,6 +266,7 @@ teardown() { jobs_teardown; }
 }
 
 @test "0.2.0 and 0.3.0 list a saga of sagarun run NAME -- COMMAND, but do not continue it" {
+	use_release 59a4223
 	use_release 4507114
 	write_script "$slow_step"
 	start_run site -i one -- ./job
