@@ -31,6 +31,40 @@ is_peer_muted() { [ "$(json '.mutes.hosts | keys | join(" ")' /v1/problems)" = "
 	wait_for 60 is_peer_muted ''
 }
 
+are_muted() {
+	[ "$(json '[.list[] | select(.muted) | .host + ":" + .job] | sort | join(" ")')" = "$*" ]
+}
+# The mute of a job ends by the clock of its host.
+is_muted_after_reports() { word h1 | report && word h2 | report && are_muted "$@"; }
+
+@test "on the server, a job's name mutes it on all hosts, but forgets it only if it is unique" {
+	serve --silence 24h
+	for host in h1 h2; do
+		{ word $host && ended $host nightly -60 1 1 && ended $host nightly2 -60 1 1; } | report
+	done
+	vigil mute -s "$at" nightly 1h
+	are_muted h1:nightly h2:nightly
+	vigil mute -s "$at" h1:root:nightly 0
+	wait_for 60 is_muted_after_reports h2:nightly
+	run -64 vigil forget -s "$at" nightly
+
+	{ word h3 && ended h3 nightly -60 1 1 | with '{user: "ann"}'; } | report
+	run -64 vigil mute -s "$at" nightly 0
+	vigil mute -s "$at" root:nightly 0
+	wait_for 60 is_muted_after_reports
+}
+
+@test "in CI, mute and forget say that they apply only to a host that reports to a server" {
+	serve
+	export VIGIL_STORE=$PWD/host
+	vigil run nightly 24h -- true
+	[ -z "$(CI=true vigil mute nightly 1h 2>&1)" ]
+	vigil check --no-host --server "$at"
+	[ -z "$(vigil mute nightly 1h 2>&1)" ]
+	[[ $(CI=true vigil mute nightly 1h 2>&1) == *'only to this host'*'add -s'* ]]
+	[[ $(CI=true vigil forget nightly 2>&1) == *'on each host'* ]]
+}
+
 # check_at MINUTES: runs root's check, whose server is down in a network of its own.
 check_at() {
 	ahead=+$1m as root unshare -n vigil check --no-host --server http://127.0.0.1:8520 2>&1

@@ -285,35 +285,57 @@ static bool read_remote_job_names(struct span line, struct run_record *ret)
 	       ret->host.len > 0 && ret->user.len > 0 && ret->job.len > 0;
 }
 
-/* Asks the server which job the operand refers to, and adds its names to the request. */
-static void add_remote_job_params(struct server_call *c, const char *operand)
+/* Asks the server for rows that include all jobs that the operand can refer to. */
+static struct span fetch_candidate_jobs(struct server_call *c, const char *operand)
 {
 	const char *colon = strrchr(operand, ':');
 	struct remote_request q = {.method = "GET"};
-	struct run_record found = {0};
 	struct span lines;
 
 	remote_set_target(&q.target, &c->client.store.url, "/v1/jobs?lines");
 	add_name_param(&q, "find", span_str(colon != NULL ? colon + 1 : operand));
 	lines = http_in_body(call_server(c, &q));
-	for (struct span line; span_next_line(&lines, &line);) {
-		struct run_record r = {0};
+	remote_request_done(&q);
+	return lines;
+}
 
-		if (!read_remote_job_names(line, &r) || !job_names_match(&r, operand))
-			continue;
-		if (found.job.len > 0)
+static bool next_matching_job(struct span *lines, const char *operand, struct run_record *ret)
+{
+	for (struct span line; span_next_line(lines, &line);)
+		if (read_remote_job_names(line, ret) && job_names_match(ret, operand))
+			return true;
+	return false;
+}
+
+/* Exits unless the operand matches a single job, or with `is_any_host` the jobs of one user. */
+static struct run_record find_remote_job(struct span lines, const char *operand, bool is_any_host)
+{
+	struct run_record found = {0}, r = {0};
+
+	if (!next_matching_job(&lines, operand, &found))
+		tool_dief(TOOL_NO, "there is no job '%s'", operand);
+	while (next_matching_job(&lines, operand, &r))
+		if (!is_any_host || !span_is(r.user, found.user))
 			tool_usage(
 			    "several jobs are named '%s': specify one, such as %.*s:%.*s:%.*s",
 			    operand, (int)r.host.len, r.host.p, (int)r.user.len, r.user.p,
 			    (int)r.job.len, r.job.p);
-		found = r;
-	}
-	if (found.job.len == 0)
-		tool_dief(TOOL_NO, "there is no job '%s'", operand);
-	add_name_param(&c->request, "host", found.host);
-	add_name_param(&c->request, "user", found.user);
-	add_name_param(&c->request, "job", found.job);
-	remote_request_done(&q);
+	return found;
+}
+
+static void add_job_params(struct remote_request *q, const struct run_record *names)
+{
+	add_name_param(q, "host", names->host);
+	add_name_param(q, "user", names->user);
+	add_name_param(q, "job", names->job);
+}
+
+static void add_remote_job_params(struct server_call *c, const char *operand)
+{
+	const struct run_record r =
+	    find_remote_job(fetch_candidate_jobs(c, operand), operand, false);
+
+	add_job_params(&c->request, &r);
 }
 
 struct jobs *fetch_job_of_server(const char *given, const char *name, bool is_failure,
@@ -373,7 +395,9 @@ static void add_problem_params(struct remote_request *q, struct job_target targe
 		remote_request_param(q, "found_on", target.host);
 }
 
-void change_target_on_server(const char *given, struct job_target target, const char *duration)
+/* `names` are those of the job, or NULL if the target is not a job. */
+static void post_change(const char *given, struct job_target target, const struct run_record *names,
+                        const char *duration)
 {
 	struct server_call c;
 	unsigned status;
@@ -381,8 +405,8 @@ void change_target_on_server(const char *given, struct job_target target, const 
 	open_call(&c, given, duration != NULL ? "/v1/mute" : "/v1/forget");
 	c.request.method = "POST";
 	c.request.writes = c.request.idempotent = true;
-	if (target.job != NULL)
-		add_remote_job_params(&c, target.job);
+	if (names != NULL)
+		add_job_params(&c.request, names);
 	else if (target.problem == NULL)
 		remote_request_param(&c.request, target.host != NULL ? "host" : "all", target.host);
 	else
@@ -403,6 +427,24 @@ void change_target_on_server(const char *given, struct job_target target, const 
 		          : target.host != NULL ? target.host
 		                                : "--all",
 		          duration != NULL ? ", or is too old to mute hosts" : "");
+	close_call(&c);
+}
+
+void change_target_on_server(const char *given, struct job_target target, const char *duration)
+{
+	struct server_call c;
+	struct span lines;
+
+	if (target.job == NULL) {
+		post_change(given, target, NULL, duration);
+		return;
+	}
+	open_call(&c, given, "");
+	lines = fetch_candidate_jobs(&c, target.job);
+	/* A mute ends by itself, but forgetting a job on the wrong host would stop its monitoring. */
+	(void)find_remote_job(lines, target.job, duration != NULL);
+	for (struct run_record names = {0}; next_matching_job(&lines, target.job, &names);)
+		post_change(given, target, &names, duration);
 	close_call(&c);
 }
 

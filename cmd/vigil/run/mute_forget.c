@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "os/clock.h"
+#include "tool/ci.h"
 #include "vigil.h"
 
 enum { OPT_HOST = OPT_LONG + 64, OPT_ALL, OPT_PROBLEM };
@@ -48,6 +49,22 @@ static void set_removed_host(const struct job_view *v, const char *host, struct 
 	r->host = span_str(host);
 }
 
+/* Only the server knows whether other hosts have the job too. */
+static void advise_on_other_hosts(const struct job_entry *job, enum run_record_kind kind)
+{
+	if (job->host->receipt[0] == '\0' || !ci_has_log())
+		return;
+	if (kind == RECORD_MUTE)
+		tool_warn(
+		    "this applies only to this host; if other hosts run '%s' too, add -s with "
+		    "the URL of the server, which on its own host is http://127.0.0.1:8520",
+		    job->name);
+	else
+		tool_warn("this applies only to this host; to retire '%s' everywhere, repeat the "
+		          "command on each host that has the job",
+		          job->name);
+}
+
 static void set_job_names(const struct job_view *v, const struct job_entry *job,
                           struct run_record *r)
 {
@@ -63,6 +80,7 @@ static void set_job_names(const struct job_view *v, const struct job_entry *job,
 		tool_dief(TOOL_CONFIG,
 		          "job '%s' belongs to host %s: first run 'vigil adopt %s' as root",
 		          job->name, job->host->name, job->host->name);
+	advise_on_other_hosts(job, r->kind);
 }
 
 static void set_muted_problem(const struct job_view *v, struct job_target target,
