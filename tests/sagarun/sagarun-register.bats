@@ -373,7 +373,7 @@ write_deployment() {
 	write_plain 'mkdir out; sagarun on-rollback rm -rf out' "$crash"
 	run -137 env -C first sagarun run site -- ../job
 	mv first moved
-	fails_with 78 'is missing' recover
+	fails_with 78 '--recover --force' recover
 	is_on_postgres || CI=true fails_with 78 'is missing' recover
 	[ -d out ]
 	cd moved

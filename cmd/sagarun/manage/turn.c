@@ -89,10 +89,11 @@ void prepare_undo_environment(struct saga_store *p, const struct saga_journal *j
 		if (!saga_has_to_undo(j->saga, i) && j->saga->steps[i].state != SAGA_STEP_ACTIVE)
 			continue;
 		if (d->dir != NULL && d->dir[0] != '/' && access(j->dir.data, X_OK) < 0)
-			tool_dief(TOOL_CONFIG,
-			          "cannot undo '%s': its directory '%s' is missing; create it, and "
-			          "try again",
-			          j->id, j->dir.data);
+			tool_dief(
+			    TOOL_CONFIG,
+			    "cannot undo '%s': its directory '%s' is missing; create it, and "
+			    "try again, or use 'sagarun run NAME --recover --force' in a copy",
+			    j->id, j->dir.data);
 		if (saga_step_is_registration(d))
 			undo_files_load_variables(p, j, i, accepted);
 		undo_env_list_changes(&names, d, accepted);
