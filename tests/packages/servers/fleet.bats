@@ -187,11 +187,13 @@ is_gone() { all_jobs | grep -w "$1" | grep GONE; }
 	[[ $output != *h3* ]]
 	[ "$(on 4 shoal status | grep -c '3 of 3')" -eq 1 ]
 
-	run_lines 1 "Backup" 'stop vigil'
-	exits_with 73 run_lines 1 "Backup" '^shoal restore' # The other stores still exist.
-	run_lines 1 "Backup" 'start vigil'
-	run -0 all_jobs
-	[[ $output == *offsite* && $output != *h3* ]]
+	for _ in first second; do
+		run_lines 1 "Backup" -e 'stop vigil' -e ^mv
+		exits_with 73 run_lines 1 "Backup" '^shoal restore' # The other stores still exist.
+		run_lines 1 "Backup" 'start vigil'
+		run -0 all_jobs
+		[[ $output == *offsite* && $output != *h3* ]]
+	done
 	[ -z "$(find h1/lib/shoal/vigil-serve -user root)" ]
 }
 
