@@ -1,4 +1,4 @@
-# The table of variations detects the faults that were found by hand in version 0.4.0.
+# The table of variations detects the faults that trials have found, if it runs with version 0.4.0.
 
 load ../lib/common
 load ../lib/released
@@ -45,6 +45,15 @@ detects() {
 
 @test "a step with redirected input commits without its data" {
 	detects saga-resume/input-file wrong 'status 0 with the effect [v1 without its data;]'
+}
+
+@test "an alert remains after another host has completed an interrupted job" {
+	detects fleet-job/other-host+kill wrong 'an alert remains'
+}
+
+@test "a restore after a join moves the store that the old settings named" {
+	unshare -m true 2>/dev/null || skip 'by design: only root can create mount namespaces'
+	detects evlog-append/restored wrong 'status 0 with the effect [v2;]'
 }
 
 @test "dcache stores a skipped command as a result" {

@@ -4,6 +4,7 @@
 # The plain recipe.  The calling script defines the function main, and then runs $caller.
 name=nightly value=v1 site=. shell=bash caller=main scenario=single_call
 around='' inside='' producer='' redirection='' data=$CELL/data is_slow=''
+before_prepare=: before_retry=:
 
 habit_plain() { scenario=plain_call; }
 
@@ -95,6 +96,17 @@ habit_term-twice() {
 	job="($job)"$'\nexit' scenario=call_after_two_terms
 }
 habit_kill() { scenario=call_after_crash; }
+
+# ---- Hosts
+
+habit_other-host() { before_retry='switch_to_host h2'; }
+habit_standby() { before_retry=call_on_standby; }
+habit_restored() {
+	scenario=call_after_restore
+	mkdir -p etc/shoal
+	echo "EVLOG_STORE=$CELL/audit" >etc/shoal/env
+	before_prepare=use_settings_file
+}
 
 # apply_column HABIT[:ARGUMENT][+HABIT]...
 apply_column() {

@@ -29,9 +29,26 @@ failing_call() {
 	rm broken
 }
 
+prepare_retry() {
+	$before_retry
+	tool=${again:-$tool}
+}
+
+# The second host's own line runs too, and finds that the job has failed.
+call_on_standby() {
+	switch_to_host h2
+	run_call v1
+}
+
+call_after_restore() {
+	call_and_judge v1
+	rebuild_host >>log 2>&1 || verdict wrong 'the host cannot be restored'
+	call_and_judge v2
+}
+
 call_after_failure() {
 	failing_call
-	tool=${again:-$tool}
+	prepare_retry
 	call_and_judge v1
 }
 
@@ -59,7 +76,7 @@ concurrent_calls() {
 # Repeats the call, unless the stopped call has done its work.
 recover() {
 	[ ${#accepted[@]} -eq 0 ] || has fails || return 0
-	tool=${again:-$tool}
+	prepare_retry
 	run_call v1
 	judge_strictly v1
 }

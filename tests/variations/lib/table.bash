@@ -40,6 +40,7 @@ is_neighbour() { # WRAPPER
 print_cells() { # RECIPE
 	local column needs wrapper
 	[[ "$before $tool" != *'$name'* ]] || properties+=' name'
+	! has audit || ! unshare -m true 2>/dev/null || properties+=' root'
 	while read -r column needs; do
 		# shellcheck disable=SC2086 # It is a list.
 		if [[ $column != [a-z]* ]] || ! meets $needs; then

@@ -1,6 +1,6 @@
 # A deployment that copies a release and switches a link.
 page=docs/sagarun/README.md quote='sagarun on-rollback ln -sfn -- "$old" current'
-properties='job input saga steps exclusive' keeps=last
+properties='job input saga steps exclusive fleet' keeps=last
 tool='sagarun run "$name" --'
 again='sagarun run "$name" --recover --'
 job='set -eu

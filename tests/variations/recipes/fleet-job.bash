@@ -1,0 +1,20 @@
+# A nightly job that one of two hosts runs, while both report to a vigil server.
+page=README.md quote='dlock --once=1d -w 1h report backoff --'
+properties='job input exclusive waits server fleet' keeps=first
+tool='vigil run "$name" "0 2 * * *" -- dlock --once=1d -w 1h "$name"'
+again=${tool/--once=1d/--once=1d --rerun-failed}
+
+prepare() {
+	use_redis
+	use_vigil_server
+	for host in h2 h1; do
+		on_host "$host" vigil run nightly '0 2 * * *' -- dlock --once=1d last-night true
+	done
+	switch_to_host h1
+}
+
+effect() {
+	cat results
+	[ -s results ] || return 0
+	check 'the job has succeeded, but an alert remains' has_no_alerts
+}
