@@ -40,7 +40,10 @@ is_muted_after_reports() { word h1 | report && word h2 | report && are_muted "$@
 @test "on the server, a job's name mutes it on all hosts, but forgets it only if it is unique" {
 	serve --silence 24h
 	for host in h1 h2; do
-		{ word $host && ended $host nightly -60 1 1 && ended $host nightly2 -60 1 1; } | report
+		{
+			word $host
+			for job in nightly nightly2; do ended $host $job -60 1 1; done
+		} | report
 	done
 	vigil mute -s "$at" nightly 1h
 	are_muted h1:nightly h2:nightly

@@ -441,7 +441,7 @@ void change_target_on_server(const char *given, struct job_target target, const 
 	}
 	open_call(&c, given, "");
 	lines = fetch_candidate_jobs(&c, target.job);
-	/* A mute ends by itself, but forgetting a job on the wrong host would stop its monitoring. */
+	/* A mute ends by itself, but a job that is forgotten by mistake is no longer watched. */
 	(void)find_remote_job(lines, target.job, duration != NULL);
 	for (struct run_record names = {0}; next_matching_job(&lines, target.job, &names);)
 		post_change(given, target, &names, duration);

@@ -35,7 +35,7 @@ use_settings_file() {
 
 # Backup and restore use fixed paths, so they get a private /etc and /var/lib.
 in_own_system() {
-	unshare -m sh -ec 'mount --bind "$CELL/etc" /etc; mount -t tmpfs none /var/lib; exec "$@"' - \
+	unshare -m sh -ec 'mount --bind "$CELL/etc" /etc; mount -t tmpfs none /var/lib; "$@"' - \
 	    env -u SHOAL_ENV -u STATE_DIRECTORY HOME="$CELL" "$@"
 }
 
