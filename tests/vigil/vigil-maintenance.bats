@@ -106,7 +106,7 @@ mailed() { grep -qs "$1" mail; }
 	SHOAL_TOKEN_FILE=./read run -77 vigil mute -s "$at" --all 1h
 	SHOAL_KEY_FILE=hosts.key run -77 vigil mute -s "$at" --all 1h
 	export SHOAL_TOKEN_FILE=write
-	run -64 vigil mute -s "$at" backup 1h
+	run -64 vigil forget -s "$at" backup
 	vigil mute -s "$at" "db1:$(id -un):backup" 1h
 	vigil forget -s "$at" "web1:$(id -un):backup"
 	[ "$(vigil ls -s "$at" --json | jq -r '"\(.host) \(.muted != null)"')" = 'db1 true' ]
