@@ -395,7 +395,8 @@ no event'
 	#!/bin/bash
 	[ "\$1" = -n ] || exec $(type -P jq) "\$@"
 	echo x >>"$PWD/starts"
-	tee -a "$PWD/input" | exec $(type -P jq) "\$@"
+	# tee writes its standard output first, so the file is complete before jq can reply.
+	tee /dev/fd/5 5>&1 >>"$PWD/input" | exec $(type -P jq) "\$@"
 	END
 	chmod +x bin/jq
 	appends a 2
