@@ -75,6 +75,16 @@ recovers_saga_run() {
 	each_release recovers_saga_run saga-runs
 }
 
+runs_registered_undo() {
+	cd registrations || return
+	SAGARUN_STORE=$PWD/store sagarun run site --recover --force -- true
+	[ "$(<did)" = 'staging a b: the old page' ]
+}
+
+@test "an undo that a release has registered gets its arguments, variables and files" {
+	each_release runs_registered_undo registrations
+}
+
 opens_job_queue() { soon_after_writing check_job_queue; }
 check_job_queue() {
 	cd job-queue || return

@@ -139,3 +139,14 @@ shows_stored_overview() {
 @test "an upgraded server shows the overviews that its hosts have sent" {
 	each_release shows_stored_overview overview
 }
+
+keeps_problem_mute() {
+	clock_after 60
+	[ "$(vigil ls -s problem-mute/host --json | jq -r '.problems[]? | select(.muted).id')" = \
+	    breaker/open/pay ]
+}
+
+@test "a problem that was muted with a release stays muted" {
+	needs_faketime
+	each_release keeps_problem_mute problem-mute
+}

@@ -2,6 +2,7 @@
 bats_require_minimum_version 1.5.0
 
 load ../lib/spaces
+load ../../lib/released_stores
 
 setup_file() { spaces_begin; }
 teardown_file() { spaces_end; }
@@ -263,5 +264,18 @@ refused() {
 		join 1 --dry-run | grep -x 'this host has already joined'
 		remove_hosts
 		start_host 1
+	done
+}
+
+save_released_file() { cp fleet.secret "../released-${PWD##*/}"; }
+
+@test "a host joins with the file that a release has written" {
+	each_release save_released_file fleet.secret
+	for file in released-*; do
+		cp "$file" fleet.secret
+		start_host 1
+		join 1 | is_healthy
+		on 1 shoal fleet show | cmp - "$file"
+		remove_hosts
 	done
 }
