@@ -10,6 +10,7 @@ call_and_judge() { # VALUE...
 
 single_call() { call_and_judge "$value"; }
 same_call_twice() { call_and_judge v1 v1; }
+two_calls() { call_and_judge v1 v2; }
 old_call_after_newer() { call_and_judge v1 v2 v1; }
 
 plain_call() {
