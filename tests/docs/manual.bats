@@ -64,7 +64,7 @@ names_of() { sed -n '/^\.Sh NAME/,/^\.Nd/s/^\.Nm \([^ ]*\).*/\1/p' "$@"; }
 	local words='(first|second|earlier|older) (shoal )?releases?|released (version|program)'
 	find README.md SECURITY.md man docs -type f \( -name '*.md' -o -name '*.[1-8]' \) \
 	    ! -path 'docs/reference/*' ! -path 'docs/dev/*' ! -name 'upgrading*.md' \
-	    ! -name benchmarks.md -print0 |
+	    -print0 |
 	    xargs -0 grep -niE "$number|$words" | no_lines
 }
 

@@ -109,12 +109,11 @@ measure_painting() {
 peak_mb() { awk '$1 == "VmHWM:" { print $2 * 1024 / 1e6 }' "/proc/$1/status"; }
 
 # print_comparison WHAT UNIT CURRENT RELEASED: prints a measurement of this version and of 0.3.0
-# with their ratio, and records both figures.
+# with their ratio, and records the current figure.
 print_comparison() {
 	printf '%-30s %6.1f %s, 0.3.0: %6.1f %s, ratio %.2f\n' "$1" "$3" "$2" "$4" "$2" \
 	    "$(jq -n "$3 / $4")"
 	figure 'vigil serve' "hosts with overviews: $1" "$2" "$3"
-	figure 'vigil serve' "hosts with overviews: $1, 0.3.0" "$2" "$4"
 }
 
 compare_with_release() {
