@@ -92,7 +92,8 @@ void prepare_undo_environment(struct saga_store *p, const struct saga_journal *j
 			tool_dief(
 			    TOOL_CONFIG,
 			    "cannot undo '%s': its directory '%s' is missing; create it, and "
-			    "try again, or use 'sagarun run NAME --recover --force' in a copy",
+			    "try again; 'sagarun run NAME --recover --force' runs the undos in "
+			    "the current directory instead",
 			    j->id, j->dir.data);
 		if (saga_step_is_registration(d))
 			undo_files_load_variables(p, j, i, accepted);
