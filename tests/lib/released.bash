@@ -14,6 +14,11 @@ use_release() {
 	needs_released
 }
 
+# Selects the previous release for with_old, or skips the test if it is not built.
+use_previous_release() {
+	use_release "$(tail -n 1 "$released_top/tests/released/RELEASES" | cut -d ' ' -f 1)"
+}
+
 # with_old COMMAND...: runs the command with the tools of $release first on PATH.  It fails if they
 # are not built, because the current tools would run in their place.
 with_old() {

@@ -1,15 +1,22 @@
 # released_stores: unpacks the stores that past releases wrote (tests/released/write-stores).
 
+release_samples=$(realpath "${BASH_SOURCE[0]%/*}/../released")
+
+# dcache stores the expiry time of a value as the timestamp of its file, which is in the future.
+unpack_sample() { tar -xJf "$release_samples/$1.tar.xz" --warning=no-timestamp "${@:2}"; }
+
+# unpack_case CASE: unpacks the stores of tests/released/cases/CASE.bash into the current directory.
+unpack_case() { unpack_sample "cases/$1"; }
+
 # each_release FUNCTION [STORE]: for each release, or each that has STORE, runs the function in a
 # subshell in the directory with that release's stores.  It must not be called in a condition or
 # before ||, where bash would ignore failing commands in it.
 each_release() {
-	local archives=${BASH_SOURCE[0]%/*}/../released releases release ran=0
-	releases=$(grep -v '^#' "$archives/RELEASES" | cut -d ' ' -f 1)
+	local releases release ran=0
+	releases=$(grep -v '^#' "$release_samples/RELEASES" | cut -d ' ' -f 1)
 	for release in $releases; do
 		mkdir "$release"
-		# dcache stores the expiry time of a value as the timestamp of its file.
-		tar -xJf "$archives/$release.tar.xz" -C "$release" --warning=no-timestamp
+		unpack_sample "$release" -C "$release"
 		[ -e "$release/${2-}" ] || continue
 		echo "of $release"
 		(
