@@ -23,7 +23,7 @@ const struct opt store_options[] = {
 };
 
 static const struct store_rules rules = {
-    .variable = "DCACHE_STORE", .kinds = STORE_ANY, .checks_params = true};
+    .variable = "DCACHE_STORE", .kinds = STORE_ANY, .allows_size = true};
 static const char *chosen_store, *chosen_hash;
 
 bool parse_cache_store_option(const struct opts *o, int id)

@@ -29,9 +29,7 @@ static void pass_store_to_verb(const char *variable, const char *store)
 	if (*store == '\0')
 		tool_usage("the name of the store is empty");
 	if (url_is_redis(store) || url_is_postgresql(store)) {
-		store_target_find(&checked,
-		                  &(struct store_rules){.kinds = STORE_ANY, .checks_params = true},
-		                  store);
+		store_target_find(&checked, &(struct store_rules){.kinds = STORE_ANY}, store);
 		store_target_done(&checked);
 	}
 	if (setenv(variable, store, 1) < 0)

@@ -56,7 +56,8 @@ static void normalize_store_url(struct url *url)
 
 	url->user = NULL;
 	for (size_t i = 0; i < url->params; i++)
-		if (strcmp(url->param[i].name, "store") == 0)
+		if (strcmp(url->param[i].name, "store") == 0 ||
+		    strcmp(url->param[i].name, "db") == 0)
 			url->param[kept++] = url->param[i];
 	url->params = kept;
 	for (size_t i = 0; i < url->hosts; i++)

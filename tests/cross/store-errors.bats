@@ -115,6 +115,28 @@ answers() {
 	LINES
 }
 
+@test "each tool refuses an unknown or contradictory parameter before it connects" {
+	hold_port
+	answers <<-LINES
+	78 | DLOCK_STORE | redis://$at?sslmode=require | dlock job true | 'sslmode' is unknown
+	78 | DLOCK_STORE | redis://$at?tls=maybe | dlock job true | ?tls must be true or false
+	78 | DLOCK_STORE | rediss://$at?ssl=0 | dlock job true | both on and off
+	78 | DLOCK_STORE | redis://$at?ssl_ca_certs=ca | dlock job true | write rediss://
+	78 | DLOCK_STORE | redis://$at/1?db=2 | dlock job true | different databases
+	78 | DLOCK_STORE | etcd://$at?ca-file=ca | dlock job true | write etcds://
+	78 | DLOCK_STORE | etcd://$at?tls=1 | dlock job true | 'tls' is unknown
+	78 | DLOCK_STORE | http://$at?token=hunter2 | dlock job true | 'token' is unknown
+	78 | DLOCK_STORE | s3://b?Endpoint=http://$at | dlock job true | 'Endpoint' is unknown
+	78 | DLOCK_STORE | redis://$at?prefix=a | bulkhead -N a -j 1 -- true | 'prefix' is unknown
+	78 | RATELIMIT_STORE | http://$at?clustr=a | ratelimit reset a | 'clustr' is unknown
+	78 | BREAKER_STORE | redis://$at?timout=1s | breaker -N a -- true | 'timout' is unknown
+	78 | DCACHE_STORE | memcached://$at?db=1 | dcache get a | 'db' is unknown
+	78 | DCACHE_STORE | file:cache?sise=1G | dcache get a | 'sise' is unknown
+	78 | EVLOG_STORE | file:log?size=1G | evlog init | a directory has no parameters
+	78 | TALLY_STORE | file:metrics?a=b | tally inc a_total | a directory has no parameters
+	LINES
+}
+
 @test "an address without a scheme, or with unexpanded shell syntax, gets a specific error" {
 	hold_port
 	answers <<-LINES

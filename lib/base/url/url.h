@@ -14,7 +14,7 @@
  * postgres:// means postgresql://.  Their host may be empty, or a socket's directory (%2Frun).
  *
  * The scheme of Redis is "redis" or "valkey", then an optional "s" for TLS, and then optionally
- * "+sentinel", "+cluster" or "+quorum".  The parameters ssl=true and tls=true also select TLS.
+ * "+sentinel", "+cluster" or "+quorum".  The parameters ssl and tls also select TLS.
  *
  * Each host may repeat the scheme (http://a:1,http://b:2), but a URL has only one scheme and one
  * user.  IPv6 addresses are written in brackets.  %xx escapes in the path, user and parameters are

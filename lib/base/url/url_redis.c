@@ -1,9 +1,9 @@
 #include "base/url/url_redis.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "base/count.h"
+#include "base/url/url_params.h"
 
 static const struct {
 	const char *name;
@@ -47,16 +47,9 @@ static bool is_redis_scheme(enum url_scheme scheme)
 	return scheme == URL_REDIS || scheme == URL_REDIS_QUORUM;
 }
 
-static bool is_param_true(const struct url *u, const char *name)
-{
-	const char *value = url_param(u, name);
-
-	return value != NULL && strcasecmp(value, "true") == 0;
-}
-
 void url_apply_redis_params(struct url *u)
 {
-	if (is_redis_scheme(u->scheme) && (is_param_true(u, "ssl") || is_param_true(u, "tls")))
+	if (is_redis_scheme(u->scheme) && url_params_ask_for_tls(u))
 		u->uses_tls = true;
 }
 

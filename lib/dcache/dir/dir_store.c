@@ -104,11 +104,6 @@ static int parse_dir_url_params(struct dir_cache *d, const struct url *url, stru
 	const char *size = url_param(url, "size");
 
 	d->size_max = DIR_SIZE_MAX;
-	if (url->params > (size != NULL))
-		return err_set(
-		    e, CACHE_UNSUPPORTED,
-		    "the store '%s' has an unknown parameter; a directory accepts only 'size'",
-		    d->path);
 	if (size == NULL)
 		return 0;
 	if (text_size(size, &d->size_max, e) < 0) {

@@ -112,25 +112,8 @@ static int parse_weights_param(const struct cache_nodes *n, struct place_node *n
 	return 0;
 }
 
-static bool is_known_param(const struct cache_nodes *n, const char *name)
-{
-	static const char *const known[] = {"copies",  "hash",          "weights",
-	                                    "timeout", "password-file", "socket"};
-
-	for (size_t i = 0; i < COUNT(known); i++)
-		if (strcmp(known[i], name) == 0)
-			return true;
-	return n->url->scheme == URL_REDIS && redis_is_url_param(name);
-}
-
 static int check_nodes_url(const struct cache_nodes *n, struct err *e)
 {
-	for (size_t i = 0; i < n->url->params; i++)
-		if (!is_known_param(n, n->url->param[i].name))
-			return err_set(e, CACHE_UNSUPPORTED,
-			               "?%s is unknown: the parameters are copies, hash, weights, "
-			               "timeout, socket and, for Redis, those in shoal-redis(7)",
-			               n->url->param[i].name);
 	if (n->count > 1 && url_param(n->url, "socket") != NULL)
 		return err_set(e, CACHE_UNSUPPORTED, "?socket requires a URL with only one server");
 	for (size_t i = 0; i < n->count; i++)

@@ -41,21 +41,14 @@ static int etcd_convert_url(struct url *to, const struct url *store, struct err 
 }
 
 /* The parameters have the same names as for Redis. */
-static int etcd_configure_tls(struct etcd_link *l, const struct lock_options *options,
-                              struct httpc_config *cfg, struct err *e)
+static int etcd_configure_tls(struct etcd_link *l, struct httpc_config *cfg, struct err *e)
 {
 	l->tls = (struct tls_client_config){.ca = url_param(&l->url, "ca-file"),
 	                                    .extra_ca = l->url.extra_ca,
 	                                    .cert = url_param(&l->url, "cert-file"),
 	                                    .key = url_param(&l->url, "key-file")};
-	if (!l->url.uses_tls) {
-		if ((l->tls.ca != NULL || l->tls.cert != NULL) && options->warn != NULL) {
-			err_set(e, EINVAL,
-			        "etcd:// ignores the parameters for TLS; write etcds://");
-			options->warn(e);
-		}
+	if (!l->url.uses_tls)
 		return 0;
-	}
 	cfg->tls = &l->tls;
 	cfg->tls_name = url_param(&l->url, "server-name");
 	if (l->tls.key != NULL && l->tls.cert == NULL)
@@ -73,7 +66,7 @@ int etcd_link_open(struct etcd_link *l, const struct url *store, const struct lo
 	uint64_t random;
 
 	l->ttl_ns = (options->ttl_ns + CLOCK_NS_PER_SEC - 1) / CLOCK_NS_PER_SEC * CLOCK_NS_PER_SEC;
-	if (etcd_convert_url(&l->url, store, e) < 0 || etcd_configure_tls(l, options, &cfg, e) < 0)
+	if (etcd_convert_url(&l->url, store, e) < 0 || etcd_configure_tls(l, &cfg, e) < 0)
 		return -1;
 	/*
 	 * Use the random owner id to choose the first host, which spreads the clients over the

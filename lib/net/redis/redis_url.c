@@ -4,50 +4,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/count.h"
-
-/* Names with an underscore are those of redis-py, which providers put into their URLs. */
-static const char *const known_params[] = {"password-file",
-                                           "socket",
-                                           "ssl",
-                                           "tls",
-                                           "ca-file",
-                                           "cert-file",
-                                           "key-file",
-                                           "server-name",
-                                           "ssl_ca_certs",
-                                           "ssl_certfile",
-                                           "ssl_keyfile",
-                                           "ssl_cert_reqs",
-                                           "sentinel-user",
-                                           "sentinel-password-file",
-                                           "eviction-warning"};
-
-bool redis_is_url_param(const char *name)
-{
-	for (size_t i = 0; i < COUNT(known_params); i++)
-		if (strcmp(known_params[i], name) == 0)
-			return true;
-	return false;
-}
-
-bool redis_is_ignored_param(const struct url *url, const struct url_param *p)
-{
-	/* All tools can share a URL, although only dcache or breaker reads these parameters. */
-	static const char *const of_tools[] = {"timeout", "copies", "hash", "weights"};
-	struct redis_settings settings;
-	struct err ignored;
-
-	for (size_t i = 0; i < COUNT(of_tools); i++)
-		if (strcmp(of_tools[i], p->name) == 0)
-			return false;
-	if (redis_is_url_param(p->name) || redis_read_url(url, &settings, &ignored) < 0)
-		return false;
-	return strcmp(p->name, "db") != 0 ||
-	       !span_is(span_str(p->value),
-	                settings.database.len > 0 ? settings.database : span_str("0"));
-}
-
 uint16_t redis_default_port(const struct url *url)
 {
 	return url->topology == URL_SENTINEL ? REDIS_SENTINEL_PORT : REDIS_PORT;
@@ -80,6 +36,28 @@ static int check_key_prefix(const char *prefix, struct err *e)
 	               REDIS_KEY_PREFIX_MAX);
 }
 
+/* Returns the argument of SELECT, which is empty for database 0. */
+static struct span database_argument(struct span number)
+{
+	while (number.len > 0 && number.p[0] == '0')
+		number = (struct span){number.p + 1, number.len - 1};
+	return number;
+}
+
+static int read_database(const struct url *url, struct span in_path, struct span *ret,
+                         struct err *e)
+{
+	const char *param = url_param(url, "db");
+
+	*ret = database_argument(param != NULL ? span_str(param) : in_path);
+	if (param != NULL && (param[0] == '\0' || param[strspn(param, "0123456789")] != '\0'))
+		return err_set(e, EOPNOTSUPP, "?db must be the number of a database");
+	if (in_path.len > 0 && !span_is(*ret, database_argument(in_path)))
+		return err_set(e, EOPNOTSUPP,
+		               "the URL's path and ?db name different databases; remove ?db");
+	return 0;
+}
+
 static int read_url_path(const struct url *url, struct redis_settings *ret, struct err *e)
 {
 	const char *rest = url->path + (url->path[0] == '/');
@@ -92,8 +70,8 @@ static int read_url_path(const struct url *url, struct redis_settings *ret, stru
 			               "the URL must end with the name by which the Sentinels know "
 			               "the primary, as in redis+sentinel://HOST,HOST/mymaster");
 	}
-	if (strspn(rest, "0") < strcspn(rest, "/"))
-		ret->database = (struct span){rest, strcspn(rest, "/")};
+	if (read_database(url, (struct span){rest, strcspn(rest, "/")}, &ret->database, e) < 0)
+		return -1;
 	ret->key_prefix = redis_key_prefix(url);
 	return check_key_prefix(ret->key_prefix, e);
 }
@@ -102,22 +80,17 @@ static const char *param_or_alias(const struct url *url, const char *name, const
 {
 	const char *value = url_param(url, name);
 
-	return value != NULL || !url->uses_tls ? value : url_param(url, alias);
+	return value != NULL ? value : url_param(url, alias);
 }
 
 static int read_tls_params(const struct url *url, struct redis_settings *ret, struct err *e)
 {
-	const char *verify = url->uses_tls ? url_param(url, "ssl_cert_reqs") : NULL;
+	const char *verify = url_param(url, "ssl_cert_reqs");
 
 	ret->ca_file = param_or_alias(url, "ca-file", "ssl_ca_certs");
 	ret->cert_file = param_or_alias(url, "cert-file", "ssl_certfile");
 	ret->key_file = param_or_alias(url, "key-file", "ssl_keyfile");
 	ret->server_name = url_param(url, "server-name");
-	if (!url->uses_tls && (ret->ca_file != NULL || ret->cert_file != NULL ||
-	                       ret->key_file != NULL || ret->server_name != NULL))
-		return err_set(e, EOPNOTSUPP,
-		               "the URL has parameters for TLS, but its scheme does not use TLS; "
-		               "write rediss instead of redis");
 	if (ret->key_file != NULL && ret->cert_file == NULL)
 		return err_set(e, EOPNOTSUPP, "?key-file also needs ?cert-file");
 	if (ret->server_name != NULL && ret->server_name[0] == '\0')
@@ -139,9 +112,5 @@ int redis_read_url(const struct url *url, struct redis_settings *ret, struct err
 	                                   url_param(url, "sentinel-password-file")};
 	if (url->topology != URL_DIRECT && url_param(url, "socket") != NULL)
 		return err_set(e, EOPNOTSUPP, "?socket cannot be used with Sentinels or a Cluster");
-	/* Released versions accept and ignore this parameter in the URLs that they support. */
-	if ((url->uses_tls || url->topology != URL_DIRECT) && url_param(url, "db") != NULL)
-		return err_set(e, EOPNOTSUPP,
-		               "?db is not supported; end the URL's path with /NUMBER");
 	return read_url_path(url, ret, e) < 0 ? -1 : read_tls_params(url, ret, e);
 }

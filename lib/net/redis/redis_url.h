@@ -6,7 +6,7 @@
 #ifndef SHOAL_NET_REDIS_REDIS_URL_H
 #define SHOAL_NET_REDIS_REDIS_URL_H
 
-#include <stdbool.h>
+#include <stdint.h>
 
 #include "base/err.h"
 #include "base/span.h"
@@ -29,19 +29,8 @@ struct redis_settings {
 /* Fails with EOPNOTSUPP if the parts of the URL do not fit together. */
 int redis_read_url(const struct url *url, struct redis_settings *ret, struct err *e);
 
-/*
- * Returns the text that precedes all keys and channels, or "".  Only redis_read_url() validates it.
- *
- * The prefix is a part of the path, because version 0.2.0 then fails to select the database.  That
- * version would ignore a parameter, and so would take the same lock under another key.
- */
+/* Returns the text that precedes all keys and channels, or "".  redis_read_url() validates it. */
 const char *redis_key_prefix(const struct url *url);
-
-/* Returns true if redis_read_url() or the login uses a parameter of this name. */
-bool redis_is_url_param(const char *name);
-
-/* Returns true if the URL is valid, but no tool does what this parameter of it asks for. */
-bool redis_is_ignored_param(const struct url *url, const struct url_param *p);
 
 /* Returns the port of the URL's hosts that have no port of their own. */
 uint16_t redis_default_port(const struct url *url);

@@ -94,8 +94,7 @@ static int parse_bucket_url(struct s3 *s, const struct url *url, struct err *e)
 	const char *region = url_param(url, "region");
 
 	if (url->hosts != 1 || url->host[0].port != 0 || url->user != NULL ||
-	    strchr(url->host[0].name, ':') != NULL ||
-	    url->params != (size_t)(endpoint != NULL) + (region != NULL))
+	    strchr(url->host[0].name, ':') != NULL)
 		return err_set(e, S3_UNSUPPORTED,
 		               "a bucket's URL is s3://BUCKET/PREFIX, with the optional parameters "
 		               "endpoint=https://HOST:PORT and region=NAME");

@@ -9,18 +9,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/hash.h"
 #include "base/text_file.h"
 #include "base/url/host_port.h"
 #include "base/url/url.h"
+#include "base/url/url_params.h"
 #include "net/client/httpc_dial.h"
-#include "net/redis/redis_url.h"
 #include "os/access/secret.h"
 #include "os/local_path.h"
 #include "tool/control_chars.h"
 #include "tool/store/key.h"
 #include "tool/tool.h"
-#include "tool/warn_once.h"
 
 static bool requires_existing_dir;
 
@@ -294,6 +292,13 @@ static void parse_store(struct url *ret, const struct store_rules *rules, const 
 	 */
 	if (kind == STORE_DAEMON && rules->kinds != STORE_ANY)
 		check_daemon_url(ret, text, rules);
+	if (kind == STORE_DIR && ret->params > 0 && !rules->allows_size)
+		tool_dief(
+		    TOOL_CONFIG,
+		    "store '%s': a directory has no parameters; write %%3F for a '?' in its name",
+		    without_secrets(text));
+	if (url_check_params(ret, &e) < 0)
+		tool_dief(TOOL_CONFIG, "store '%s': %s", without_secrets(text), e.msg);
 }
 
 static void find_state_dir(struct url *ret, const struct store_rules *rules)
@@ -309,27 +314,6 @@ static void find_state_dir(struct url *ret, const struct store_rules *rules)
 		tool_die(TOOL_CONFIG, &e);
 	buf_done(&path);
 	exit_if_required_dir_is_missing(ret->path);
-}
-
-/*
- * Obeying ?db or ?prefix would move locks away from the hosts with a released version.  Each verb
- * warns separately, because `shoal doctor` discards the warnings of the verbs that it runs.
- */
-static void warn_about_redis_params(const struct url *url, const char *text)
-{
-	static const unsigned char no_uuid[HASH_SIP_KEY_LEN];
-	char subject[URL_LEN_MAX];
-
-	for (const struct url_param *p = url->param; p < url->param + url->params; p++) {
-		if (!redis_is_ignored_param(url, p))
-			continue;
-		snprintf(subject, sizeof(subject), "%s %s %s %s", tool_name(), tool_verb(), p->name,
-		         text);
-		warn_once((struct warning_store){.uuid = no_uuid}, span_str(subject),
-		          "?%s in the Redis URL is ignored; remove it (the database and the key "
-		          "prefix are set by the path /DB/PREFIX, see shoal-redis(7))",
-		          p->name);
-	}
 }
 
 void store_target_find(struct store_target *ret, const struct store_rules *rules, const char *given)
@@ -349,8 +333,6 @@ void store_target_find(struct store_target *ret, const struct store_rules *rules
 		exit_if_required_dir_is_missing(ret->url.path);
 		warn_if_all_can_write(ret->url.path);
 	}
-	if (url_is_redis(ret->text) && !rules->checks_params)
-		warn_about_redis_params(&ret->url, ret->text);
 	if (ret->url.uses_tls)
 		ret->url.extra_ca = location_env("SHOAL_CA_FILE");
 	if (store_kind_of_url(&ret->url) != STORE_DAEMON)

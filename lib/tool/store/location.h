@@ -37,8 +37,8 @@ struct store_rules {
 	 * store, and a URL that cannot be parsed is a usage error.
 	 */
 	bool has_no_letter;
-	bool checks_params; /* The caller handles unknown parameters of a Redis URL. */
-	bool allows_path;   /* A daemon's URL may have a path; see remote_base_path(). */
+	bool allows_size; /* The URL of a directory may have the parameter `size`. */
+	bool allows_path; /* A daemon's URL may have a path; see remote_base_path(). */
 };
 
 struct store_target {
@@ -59,7 +59,8 @@ struct store_target {
  * store_target_done().
  *
  * Exits with status 78 if the tool does not accept this kind of store, if the URL contains a
- * password, or if tool_key() or read_bearer_token() fails.  No message shows a secret.
+ * password or an unknown parameter, or if tool_key() or read_bearer_token() fails.  No message
+ * shows a secret.
  */
 void store_target_find(struct store_target *ret, const struct store_rules *rules,
                        const char *given);

@@ -67,8 +67,6 @@ fails_with() {
 	fails_with 69 'etcds://' "etcd://$address"
 	run ! dlock -n --store "etcds://localhost?socket=$PWD/client:0" job true
 	[[ $output == *TLS* ]]
-	run -0 dlock --store "etcd://localhost?socket=$PWD/client:0&$client" job true
-	[[ $output == *'write etcds://' ]]
 }
 
 @test "with users, etcd refuses a password login if the client certificate has a common name" {

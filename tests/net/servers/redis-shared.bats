@@ -109,26 +109,16 @@ nothing_was_denied() {
 	[[ $output == *+time* ]]
 }
 
-@test "an unknown URL parameter does not change the keys, and is reported once for each store" {
-	use_all() {
-		dlock job true
-		bulkhead -N job -j 1 -- true
-		ratelimit -N job --burst 9 1/h -- true
-		breaker -N job -- true
-	}
+@test "?db selects the same database as the path" {
 	start_single
-	export STATE_DIRECTORY=$PWD/state
-	use_url "$url?prefix=team:&db=3"
-	run shoal doctor
-	run -0 use_all
-	# bulkhead uses the store of dlock, which has already warned.
-	[ "$(grep -Ec '[?](prefix|db) in the Redis URL is ignored' <<<"$output")" -eq 6 ]
-	redis_says r1 '^3$' exists dlock:job ratelimit:job breaker:job
-	run -0 use_all
-	[ -z "$output" ]
-	use_url "$url?db=0"
-	run -0 use_all
-	[ -z "$output" ]
+	use_url "$url?db=3"
+	run -75 dlock --store "$url/3" job env -i "$(command -v dlock)" -E 75 -n \
+	    --store "$url?db=3" job true
+	ratelimit -N job --burst 9 1/h -- true
+	breaker -N job -- true
+	dcache set job 1h value
+	redis_says r1 '^3$' -n 3 exists job ratelimit:job breaker:job
+	redis_says r1 '^0$' dbsize
 }
 
 @test "the eviction warning can be turned off" {

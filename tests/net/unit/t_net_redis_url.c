@@ -30,6 +30,8 @@ static void scheme_aliases_such_as_valkey_are_normalized_to_redis_or_rediss(void
 	    {"redis+cluster://a,redis+cluster://b", "redis+cluster://a,b"},
 	    {"rediss+quorum://a,b,c", "rediss+quorum://a,b,c"},
 	    {"redis://h?ssl=True", "rediss://h?ssl=True"},
+	    {"redis://h?tls=1", "rediss://h?tls=1"},
+	    {"redis://h?ssl=on", "rediss://h?ssl=on"},
 	    {"redis://h?ssl=false", "redis://h?ssl=false"}};
 
 	(void)state;
@@ -53,7 +55,7 @@ static void scheme_aliases_such_as_valkey_are_normalized_to_redis_or_rediss(void
 static void the_url_path_gives_the_primary_name_database_and_key_prefix(void **state)
 {
 	static const char *const zero[] = {"redis://h", "redis://h/", "redis://h/0",
-	                                   "redis+sentinel://h/7", "redis://h?db=2"};
+	                                   "redis+sentinel://h/7", "redis://h/0?db=00"};
 	struct redis_settings s;
 	struct url url;
 
@@ -78,12 +80,12 @@ static void contradictory_or_invalid_url_parts_are_rejected(void **state)
 	static const char *const all[][2] = {
 	    {"redis+sentinel://h", "must end with the name"},
 	    {"redis+cluster://h?socket=/s", "?socket"},
-	    {"redis://h?ca-file=ca.pem", "write rediss"},
 	    {"rediss://h?key-file=k", "needs ?cert-file"},
 	    {"rediss://h?server-name=", "is empty"},
 	    {"redis://h/0/a*", "key prefix"},
 	    {"redis+cluster://h/0/{a}", "key prefix"},
-	    {"rediss://h?db=2", "?db"},
+	    {"redis://h/0?db=2", "different databases"},
+	    {"redis://h?db=", "number of a database"},
 	    {"rediss://h?ssl_cert_reqs=CERT_NONE", "always verified"},
 	    {"rediss://h?ssl_cert_reqs=none", "always verified"}};
 
