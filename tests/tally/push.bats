@@ -81,7 +81,7 @@ teardown() { collector_stop; }
 
 @test "a reply that repeats a password in another encoding is not shown" {
 	tally inc a_total
-	printf 'S3C"R\303\251T\n' >password
+	(umask 077 && printf 'S3C"R\303\251T\n' >password)
 	(umask 077 && echo "Authorization: Basic $(printf u:S3CRET | base64)" >headers)
 	collector '401 TERC3S' '400 {"e":"S3C\"R\u00e9T"}' '400 bad S3CRET' \
 	    '400 bad data' '401 log in'

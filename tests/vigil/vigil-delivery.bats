@@ -79,8 +79,8 @@ later_alerts_are() {
 	receiver hook 200
 	hook=$receiver
 	receiver manager 200
-	echo 'open sesame' >password
-	echo t0ken >token
+	(umask 077 && echo 'open sesame' >password)
+	(umask 077 && echo t0ken >token)
 	serve --webhook "http://Aladdin@$hook/a?b=c&password-file=password&d" \
 	    --alertmanager "http://$receiver/prefix?password-file=$PWD/token"
 	fails one
@@ -97,7 +97,7 @@ later_alerts_are() {
 	receiver hook '404 Cannot POST /hooks/pathSECRET'
 	hook=$receiver
 	receiver manager '401 tokenSECRET is wrong'
-	echo tokenSECRET >token
+	(umask 077 && echo tokenSECRET >token)
 	serve --webhook "http://userSECRET@$hook/hooks/pathSECRET?key=querySECRET" \
 	    --alertmanager "http://$receiver/pathSECRET?password-file=token" --notify 'false SECRET'
 	fails one
@@ -111,6 +111,7 @@ later_alerts_are() {
 	local url
 	printf 'SECRET\nX-Header: 1\n' >lines
 	: >empty
+	chmod 600 lines empty
 	for url in http://u:SECRET@localhost/ localhost/SECRET 'http://localhost/SECRET x' \
 	    ftp://localhost/SECRET http://localhost/SECRET?password-file={lost,empty,lines}; do
 		run -64 vigil serve --check --webhook "$url"

@@ -199,12 +199,6 @@ int secret_keep_password(const struct url *url, struct span password, struct err
 	return r;
 }
 
-/* Released versions accept any password file in the forms of URLs that they support. */
-static bool needs_private_password_file(const struct url *url)
-{
-	return url->scheme == URL_POSTGRESQL || url->uses_tls || url->topology != URL_DIRECT;
-}
-
 int secret_read_for_url(const struct url *url, struct buf *ret, struct err *e)
 {
 	const char *file = url_param(url, "password-file");
@@ -217,8 +211,7 @@ int secret_read_for_url(const struct url *url, struct buf *ret, struct err *e)
 		url_put_decoded(ret, kept);
 		return buf_ok(ret, e) < 0 ? -1 : 1;
 	}
-	if (needs_private_password_file(url) && stat(file, &st) == 0 &&
-	    (st.st_mode & S_IROTH) != 0 && !is_private_file(-1, file, &st))
+	if (stat(file, &st) == 0 && (st.st_mode & S_IROTH) != 0 && !is_private_file(-1, file, &st))
 		return err_set(e, EPERM, "everybody can read the password in '%s'; use chmod o-r",
 		               file);
 	if (file_read(AT_FDCWD, file, PASSWORD_MAX, ret, e) < 0)

@@ -95,7 +95,7 @@ waits() {
 	etcd_call auth/user/grant '{"user": "root", "role": "root"}'
 	etcd_call auth/enable '{}'
 	run -77 --separate-stderr dlock job touch ran
-	echo 'pa"ss' >password
+	(umask 077 && echo 'pa"ss' >password)
 	dlock --store "etcd://root@localhost?socket=client:0&password-file=password" job true
 	echo wrong >password
 	run -77 --separate-stderr dlock \

@@ -67,7 +67,7 @@ knows() { [ "$(redis_at "$1" hlen dlock:job)" -gt 1 ]; }
 
 @test "the password and the database number apply to all servers" {
 	local i
-	echo secret >password
+	(umask 077 && echo secret >password)
 	dlock --store "$DLOCK_STORE/1" job redis-cli -s redis2 -n 1 hlen dlock:job >got
 	[ "$(cat got)" -eq 2 ]
 	for i in 1 2 3; do redis_at $i config set requirepass secret; done
@@ -82,7 +82,7 @@ knows() { [ "$(redis_at "$1" hlen dlock:job)" -gt 1 ]; }
 
 @test "a server that is slower than the majority to accept the login still records the lock" {
 	local i
-	echo secret >password
+	(umask 077 && echo secret >password)
 	for i in 1 2 3; do redis_at $i config set requirepass secret; done
 	export REDISCLI_AUTH=secret
 	link delay=20 s3 up

@@ -13,7 +13,7 @@ teardown() { dlock_teardown; }
 
 # login_as USER RULE...: creates the user, and makes the tools log in with it.
 login_as() {
-	echo secret >password
+	(umask 077 && echo secret >password)
 	[ "$(redis acl setuser "$1" reset on '>secret' '~*' '&*' "${@:2}")" = OK ]
 	use_url "redis://$1@localhost?socket=$PWD/redis.sock&password-file=$PWD/password"
 }
@@ -50,8 +50,14 @@ other() { redis-cli -s other.sock "$@"; }
 	[ "$(redis get cart)" = other-app ]
 }
 
+@test "a password file that everybody can read is refused" {
+	login_as app +@all
+	chmod o+r password
+	all_fail 77 'use chmod o-r'
+}
+
 @test "no further Redis command is sent after a failed AUTH" {
-	echo secret >password
+	(umask 077 && echo secret >password)
 	redis config resetstat
 	use_url "redis://nobody@localhost/1?socket=$PWD/redis.sock&password-file=$PWD/password"
 	all_fail 77 WRONGPASS

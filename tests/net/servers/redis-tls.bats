@@ -139,16 +139,6 @@ increment_through_pipe() { dcache pipe >replies; }
 	run ! grep hunter2 seen
 }
 
-@test "a world-readable password file is refused for rediss://, but accepted for redis://" {
-	start_tls --requirepass secret
-	redis_tls='' redis_node data r2 --requirepass secret
-	install -m 644 <(echo secret) password
-	use_url "$DLOCK_STORE&password-file=password"
-	all_fail 77 "chmod o-r"
-	use_url "redis://127.0.0.1:$(redis_port r2)?password-file=password"
-	all_work
-}
-
 @test "a password saved for a rediss:// URL is not sent to the same server over redis://" {
 	redis_node data r1 --requirepass secret
 	export DLOCK_STORE
