@@ -276,11 +276,10 @@ void file_unlock(int fd, off_t byte);
 const char *file_remote_type(int fd);
 
 /*
- * Like file_remote_type(), but for types that earlier versions treated as local: network file
- * systems on FUSE ("fuse.sshfs") and some cluster file systems.  New stores should not be created
- * there, but an existing store may be in use by only one machine.
+ * Like file_remote_type(), but also names the other file systems that several machines can mount,
+ * such as "fuse.sshfs" and "virtiofs".  Those machines share no memory through a mapped file.
  */
-const char *file_maybe_remote_type(int fd);
+const char *file_shared_type(int fd);
 
 /*
  * Returns true if syncfs() is as safe as an fsync() of each file.  It does not reach the server of

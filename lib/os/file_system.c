@@ -27,9 +27,6 @@ static const struct magic_type remote_types[] = {
     {0x19830326, "beegfs"}, {0xaad7aaea, "panfs"},
 };
 
-/*
- * Cluster file systems that earlier versions treated as local, so they may already contain stores.
- */
 static const struct magic_type cluster_types[] = {
     {0xbeefdead, "snfs"},
     {0x61636673, "acfs"},
@@ -49,14 +46,17 @@ static uint32_t file_system_magic(int fd)
 	return r < 0 ? 0 : (uint32_t)s.f_type;
 }
 
+static const char *find_magic_type(const struct magic_type *types, size_t count, uint32_t magic)
+{
+	for (size_t i = 0; i < count; i++)
+		if (types[i].magic == magic)
+			return types[i].type;
+	return NULL;
+}
+
 const char *file_remote_type(int fd)
 {
-	uint32_t magic = file_system_magic(fd);
-
-	for (size_t i = 0; i < COUNT(remote_types); i++)
-		if (remote_types[i].magic == magic)
-			return remote_types[i].type;
-	return NULL;
+	return find_magic_type(remote_types, COUNT(remote_types), file_system_magic(fd));
 }
 
 /* FUSE types, as named in /proc/self/mountinfo, whose files are stored on other machines. */
@@ -106,23 +106,21 @@ static const char *find_fuse_type(int fd)
 	return found;
 }
 
-const char *file_maybe_remote_type(int fd)
+const char *file_shared_type(int fd)
 {
-	uint32_t magic = file_system_magic(fd);
+	const uint32_t magic = file_system_magic(fd);
+	const char *cluster = find_magic_type(cluster_types, COUNT(cluster_types), magic);
 
 	if (magic == FUSE_MAGIC)
 		return find_fuse_type(fd);
-	for (size_t i = 0; i < COUNT(cluster_types); i++)
-		if (cluster_types[i].magic == magic)
-			return cluster_types[i].type;
-	return NULL;
+	return cluster != NULL ? cluster
+	                       : find_magic_type(remote_types, COUNT(remote_types), magic);
 }
 
 bool file_has_reliable_syncfs(int fd)
 {
 	struct utsname kernel;
 
-	return file_system_magic(fd) != FUSE_MAGIC && file_remote_type(fd) == NULL &&
-	       file_maybe_remote_type(fd) == NULL && uname(&kernel) == 0 &&
-	       strverscmp(kernel.release, "5.8") >= 0;
+	return file_system_magic(fd) != FUSE_MAGIC && file_shared_type(fd) == NULL &&
+	       uname(&kernel) == 0 && strverscmp(kernel.release, "5.8") >= 0;
 }

@@ -35,10 +35,8 @@ static int store_exists_error(struct err *e)
 
 static int check_local_filesystem(int dir, const char *path, struct err *e)
 {
-	const char *remote = file_remote_type(dir);
+	const char *remote = file_shared_type(dir);
 
-	if (remote == NULL)
-		remote = file_maybe_remote_type(dir);
 	if (remote == NULL)
 		return 0;
 	/*

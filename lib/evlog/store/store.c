@@ -486,15 +486,9 @@ static int open_store_files(struct evlog *s, const char *path, struct err *e)
 	s->dir = file_open_dir(s->io, AT_FDCWD, full, e);
 	if (s->dir < 0)
 		return -1;
-	remote = file_remote_type(s->dir);
+	remote = file_shared_type(s->dir);
 	if (remote != NULL)
 		return err_set(e, EVLOG_FOREIGN, STORE_REMOTE, remote);
-	remote = file_maybe_remote_type(s->dir);
-	if (remote != NULL)
-		store_note(s,
-		           "the store is on %s: events will be lost or damaged if two machines use "
-		           "it; move it to a local disk",
-		           remote);
 	if (read_format(s, &f, e) < 0)
 		return -1;
 	memcpy(s->uuid, f.uuid, sizeof(s->uuid));

@@ -61,7 +61,7 @@ passed_through() {
 	bindfs -o "subtype=$1" there disk 2>/dev/null || skip "by design: no FUSE here"
 }
 
-@test "no store is created on a remote FUSE mount, and an existing store opens with a warning" {
+@test "no store is created or opened on a remote FUSE mount" {
 	needs bindfs
 	passed_through sshfs
 	run -78 --separate-stderr evlog -s disk/s append a -t T <<<1
@@ -69,10 +69,8 @@ passed_through() {
 	run -78 --separate-stderr evlog init disk/s
 	[ -z "$(ls there)" ]
 	evlog -s there/s append a -q -t T <<<1
-	run -0 --separate-stderr evlog -s disk/s append a -t T <<<2
-	[[ $stderr == *"the store is on fuse.sshfs"* && ${#stderr_lines[@]} -eq 1 ]]
-	run -0 --separate-stderr evlog -s disk/s read a -o data
-	[ "$output" = $'1\n2' ]
+	run -78 evlog -s disk/s append a -t T <<<2
+	[ "$(evlog -s there/s read a -o data)" = 1 ]
 	umount disk
 	passed_through local
 	run -0 --separate-stderr evlog -s disk/t append a -q -t T <<<1
