@@ -63,7 +63,7 @@ static void parse_record_options(struct opts *o, struct record_command *w)
 			w->version = o->arg;
 			break;
 		case OPT_ID:
-			w->id = o->arg;
+			w->id = opts_single(o, w->id);
 			break;
 		case OPT_JSON:
 			w->json = true;

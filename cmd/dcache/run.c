@@ -484,10 +484,8 @@ static void parse_cache_run_option(struct cache_run *r, const struct opts *o, in
 		r->state.rules.stale_ns = opts_duration_ns(o);
 		break;
 	case OPT_OK:
-		/* Released versions use only the last list, and scripts may rely on that. */
-		if (r->has_ok_list)
-			tool_warn("only the last --ok counts; write one list, as in --ok 0,1");
-		memset(r->is_ok, false, sizeof(r->is_ok));
+		if (!r->has_ok_list)
+			memset(r->is_ok, false, sizeof(r->is_ok));
 		r->has_ok_list = true;
 		parse_exit_status_set(r->is_ok, true, o);
 		break;

@@ -189,7 +189,7 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	is_final = (!is_last && attempt_output_overflowed(t, ret)) || ret->has_lost_reader ||
 	           (!ret->ran && !ret->refused);
 	if (t->b->rules.on_output && ret->status != 0 && !is_final && !is_last)
-		match = chain_search_output(c, &t->out, &t->b->pattern, ret, e);
+		match = chain_search_output(c, &t->out, &t->b->patterns, ret, e);
 	*ret_end = (struct retry_end){.status = ret->status,
 	                              .by_signal = ret->signal != 0,
 	                              .is_final = is_final || ret->stopped,

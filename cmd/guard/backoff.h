@@ -2,17 +2,16 @@
 #ifndef SHOAL_CMD_GUARD_BACKOFF_H
 #define SHOAL_CMD_GUARD_BACKOFF_H
 
-#include <regex.h>
-
 #include "guard.h"
 #include "guard/retry.h"
+#include "streams.h"
 #include "tool/store/workdir.h"
 
 struct backoff_link {
 	struct chain_link link;
 	struct retry_rules rules;
 	struct budget_option budget;
-	regex_t pattern; /* The compiled pattern of --on-output, valid if rules.on_output is set. */
+	struct line_patterns patterns;
 	const char *between;             /* The shell command of --between, or NULL. */
 	char attempt_id[ID_HEX_LEN + 1]; /* Only with --between; see struct chain. */
 	bool keeps_input, shows_all, reads_retry_after;

@@ -122,14 +122,12 @@ static bool parse_backoff_option(struct backoff_link *b, const struct opts *o, i
 		chain_make_id(b->attempt_id);
 		break;
 	case OPT_ON:
-		/* Released versions use only the last list, and scripts may rely on that. */
-		if (b->rules.has_list)
-			tool_warn("only the last --on counts; write one list, as in --on 7,8");
-		if (retry_parse_list(&b->rules, o->arg, &e) < 0)
+		if (retry_add_list(&b->rules, o->arg, &e) < 0)
 			opts_bad(o, "%s", e.msg);
 		break;
 	case OPT_ON_OUTPUT:
-		parse_on_output_option(&b->pattern, &b->rules.on_output, o);
+		parse_on_output_option(&b->patterns, o);
+		b->rules.on_output = true;
 		break;
 	case OPT_STDIN:
 		b->keeps_input = true;

@@ -39,7 +39,7 @@ struct breaker_link {
 	struct breaker_rules rules;
 	/* The lists of --on and --ok, which have the syntax of backoff --on. */
 	struct retry_rules failures, successes;
-	regex_t pattern; /* The pattern of --on-output, valid if failures.on_output is set. */
+	struct line_patterns patterns;
 	int64_t slow_ns;
 };
 
@@ -324,7 +324,7 @@ static enum output_match search_call_output(const struct guarded_call *call, con
                                             struct guard_result *end)
 {
 	struct err e = r->overflow;
-	const int found = chain_search_output(call->c, r, &call->b->pattern, end, &e);
+	const int found = chain_search_output(call->c, r, &call->b->patterns, end, &e);
 
 	if (found > 0)
 		return OUTPUT_MATCH;
@@ -436,7 +436,8 @@ static void parse_breaker_option(struct breaker_link *b, const struct opts *o, i
 			opts_bad(o, "%s", e.msg);
 		break;
 	case OPT_ON_OUTPUT:
-		parse_on_output_option(&b->pattern, &b->failures.on_output, o);
+		parse_on_output_option(&b->patterns, o);
+		b->failures.on_output = true;
 		b->link.has_relay = true;
 		break;
 	case OPT_SLOW:
@@ -444,7 +445,7 @@ static void parse_breaker_option(struct breaker_link *b, const struct opts *o, i
 		break;
 	case OPT_ELSE:
 		if (b->fallback_command != NULL)
-			tool_warn("only the last --else counts; join the commands with ';'");
+			opts_bad(o, "given more than once; join the commands with ';'");
 		b->fallback_command = o->arg;
 		break;
 	case OPT_ELSE_LAST:

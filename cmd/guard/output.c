@@ -76,21 +76,19 @@ void read_error_tail(const struct relay *r, bool only_held, char ret[ERROR_TAIL_
 
 /* ---- Searching the output */
 
-void parse_on_output_option(regex_t *pattern, bool *has_pattern, const struct opts *o)
+void parse_on_output_option(struct line_patterns *patterns, const struct opts *o)
 {
 	char why[128];
 	int r;
 
-	if (*has_pattern) {
-		tool_warn("only the last --on-output counts; write one pattern, as in 'a|b'");
-		regfree(pattern);
-	}
-	r = regcomp(pattern, o->arg, REG_EXTENDED | REG_NEWLINE);
+	if (patterns->list == NULL)
+		patterns->list = tool_alloc((size_t)o->argc, sizeof(*patterns->list));
+	r = regcomp(&patterns->list[patterns->count], o->arg, REG_EXTENDED | REG_NEWLINE);
 	if (r != 0) {
-		regerror(r, pattern, why, sizeof(why));
+		regerror(r, &patterns->list[patterns->count], why, sizeof(why));
 		opts_bad(o, "'%s': %s", o->arg, why);
 	}
-	*has_pattern = true;
+	patterns->count++;
 }
 
 /*
@@ -118,6 +116,14 @@ static bool text_matches_pattern(const regex_t *pattern, char *text, size_t len)
 	return found;
 }
 
+static bool text_matches_any(const struct line_patterns *patterns, char *text, size_t len)
+{
+	for (size_t i = 0; i < patterns->count; i++)
+		if (text_matches_pattern(&patterns->list[i], text, len))
+			return true;
+	return false;
+}
+
 /*
  * Returns true if a signal or the deadline must end the search for a pattern in the command's
  * output, and records the reason in *end.
@@ -130,8 +136,9 @@ static bool should_stop_output_search(const struct chain *c, struct guard_result
 	return end->stopped || clock_mono_ns() >= chain_deadline_ns(c);
 }
 
-static int search_spool(const struct chain *c, const struct spool *s, const regex_t *pattern,
-                        struct guard_result *end, struct err *e)
+static int search_spool(const struct chain *c, const struct spool *s,
+                        const struct line_patterns *patterns, struct guard_result *end,
+                        struct err *e)
 {
 	char chunk[CHUNK + 1];
 	size_t len = 0;
@@ -146,8 +153,8 @@ static int search_spool(const struct chain *c, const struct spool *s, const rege
 		len += (size_t)n;
 		lf = memrchr(chunk, '\n', len);
 		if ((lf != NULL || n == 0 || len == CHUNK) &&
-		    text_matches_pattern(pattern, chunk,
-		                         lf != NULL && n > 0 ? (size_t)(lf - chunk) : len))
+		    text_matches_any(patterns, chunk,
+		                     lf != NULL && n > 0 ? (size_t)(lf - chunk) : len))
 			return 1;
 		if (n == 0)
 			return 0;
@@ -161,13 +168,14 @@ static int search_spool(const struct chain *c, const struct spool *s, const rege
 	return 0;
 }
 
-int chain_search_output(const struct chain *c, const struct relay *r, const regex_t *pattern,
-                        struct guard_result *end, struct err *e)
+int chain_search_output(const struct chain *c, const struct relay *r,
+                        const struct line_patterns *patterns, struct guard_result *end,
+                        struct err *e)
 {
 	int found = 0;
 
 	for (size_t i = 0; found == 0 && i < RELAY_STREAMS; i++)
 		if (r->stream[i].mode != RELAY_OFF)
-			found = search_spool(c, &r->stream[i].kept, pattern, end, e);
+			found = search_spool(c, &r->stream[i].kept, patterns, end, e);
 	return found;
 }

@@ -115,16 +115,22 @@ void chain_run_with_relay(struct chain *c, const struct chain_link *l, struct re
 /* Writes the remaining output, within the chain's deadline, and closes the relay. */
 void chain_flush_output(const struct chain *c, struct relay *r, struct guard_result *end);
 
-/* Compiles the argument of --on-output into *pattern, which is valid if *has_pattern is set. */
-void parse_on_output_option(regex_t *pattern, bool *has_pattern, const struct opts *o);
+/* The patterns of --on-output, which last as long as the process. */
+struct line_patterns {
+	regex_t *list;
+	size_t count;
+};
+
+void parse_on_output_option(struct line_patterns *patterns, const struct opts *o);
 
 /*
- * Searches the kept output for a pattern that was compiled with REG_NEWLINE.  Returns 1 if a line
- * matches, 0 if not, or -1 on error.  A line over 64 KiB is searched in pieces, and a match cannot
+ * Searches the kept output.  Returns 1 if a line matches any of the patterns, 0 if not, or -1 on
+ * error.  A line over 64 KiB is searched in pieces, and a match cannot
  * contain a NUL.  A signal or the deadline ends the search with 0, and is recorded in *end.
  */
-int chain_search_output(const struct chain *c, const struct relay *r, const regex_t *pattern,
-                        struct guard_result *end, struct err *e);
+int chain_search_output(const struct chain *c, const struct relay *r,
+                        const struct line_patterns *patterns, struct guard_result *end,
+                        struct err *e);
 
 #define ERROR_TAIL_SIZE 400
 

@@ -416,7 +416,7 @@ int raftctl_watch(struct opts *o)
 	for (int id; (id = opts_next(o)) != -1;)
 		switch (id) {
 		case OPT_PREFIX:
-			w.prefix = o->arg;
+			w.prefix = opts_single(o, w.prefix);
 			break;
 		case OPT_SINCE:
 			w.since = opts_u64(o, 0, UINT64_MAX);

@@ -47,7 +47,7 @@ static void parse_metric_option(struct metric_args *w, const struct opts *o, int
 	else if (id == OPT_ABOUT)
 		n = metric_check_description(w->change.about = o->arg, &e);
 	else
-		n = metric_parse_bounds(o->arg, w->bounds, &e);
+		n = metric_add_bounds(o->arg, w->bounds, (int)w->change.bound_count, &e);
 	if (n < 0 && (o->verb->flags & VERB_DASHES) == 0)
 		opts_bad(o, "%s", e.msg);
 	if (n < 0)
@@ -55,7 +55,7 @@ static void parse_metric_option(struct metric_args *w, const struct opts *o, int
 	if (n < 0 && id == OPT_ABOUT)
 		w->change.about = NULL;
 	if (id == OPT_BUCKETS) {
-		w->has_bad_buckets = n < 0;
+		w->has_bad_buckets |= n < 0;
 		w->change.bound_count = n < 0 ? 0 : (size_t)n;
 	}
 }

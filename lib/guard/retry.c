@@ -49,18 +49,6 @@ int retry_add_list(struct retry_rules *rules, const char *text, struct err *e)
 	return 0;
 }
 
-int retry_parse_list(struct retry_rules *rules, const char *text, struct err *e)
-{
-	struct retry_rules read = *rules;
-
-	read.on_signal = false;
-	memset(read.on_status, 0, sizeof(read.on_status));
-	if (retry_add_list(&read, text, e) < 0)
-		return -1;
-	*rules = read;
-	return 0;
-}
-
 static bool is_retryable_end(const struct retry_rules *rules, const struct retry_end *end)
 {
 	if (end->is_final)

@@ -86,12 +86,10 @@ enum retry_decision {
 };
 
 /*
- * Parses the list of failures to retry, such as "7,28,temp,timeout,signal", which replaces any
- * earlier list.  The items are exit statuses from 1 to 255 and the words of retry.on in a saga,
- * where temp is 75 and timeout is 124. Fails with EINVAL or ERANGE.
+ * Adds a list of failures to retry, such as "7,28,temp,timeout,signal", to any earlier list.  The
+ * items are exit statuses from 1 to 255 and the words of retry.on in a saga, where temp is 75 and
+ * timeout is 124.  Fails with EINVAL or ERANGE.
  */
-int retry_parse_list(struct retry_rules *rules, const char *text, struct err *e);
-/* Like retry_parse_list(), but adds the items to any earlier list. */
 int retry_add_list(struct retry_rules *rules, const char *text, struct err *e);
 
 /* Counts an attempt that has ended, and decides whether to retry. */

@@ -183,12 +183,9 @@ int metric_parse_value(const char *text, double *ret, struct err *e)
 	return 0;
 }
 
-int metric_parse_bounds(const char *text, double ret[METRIC_BOUNDS_MAX], struct err *e)
+int metric_add_bounds(const char *text, double ret[METRIC_BOUNDS_MAX], int count, struct err *e)
 {
-	const char *p = text;
-	int count = 0;
-
-	for (;; p++) {
+	for (const char *p = text;; p++) {
 		if (count == METRIC_BOUNDS_MAX)
 			return err_set(e, EINVAL, "there are more than %d buckets",
 			               METRIC_BOUNDS_MAX);

@@ -45,9 +45,9 @@ int metric_parse_labels(char *const *words, size_t count, struct buf *ret, struc
 int metric_parse_value(const char *text, double *ret, struct err *e);
 
 /*
- * Parses the ascending bucket bounds of a histogram, such as "0.1,1,10".  Returns their number, or
- * -1 on error.
+ * Adds the ascending bucket bounds of a histogram, such as "0.1,1,10", to the `count` bounds that
+ * `ret` has already.  Returns the new count, or -1 on error.
  */
-int metric_parse_bounds(const char *text, double ret[METRIC_BOUNDS_MAX], struct err *e);
+int metric_add_bounds(const char *text, double ret[METRIC_BOUNDS_MAX], int count, struct err *e);
 
 #endif

@@ -250,6 +250,12 @@ bool opts_is_program(const char *word);
 void opts_need_command(const struct opts *o);
 
 /*
+ * Returns the argument of an option that selects what a verb acts on.  Exits with status 64 if it
+ * differs from `earlier`, unless that is NULL, because the verb would skip the earlier target.
+ */
+const char *opts_single(const struct opts *o, const char *earlier);
+
+/*
  * These functions parse the argument of the option returned last, and exit with status 64 and the
  * option's name if it is invalid.  A duration looks like 500ms or 1m30s, and a bare number means
  * seconds.  It is at most OPT_DURATION_MAX_NS, so that adding it to a clock cannot overflow.  In a
@@ -257,10 +263,7 @@ void opts_need_command(const struct opts *o);
  */
 uint64_t opts_u64(const struct opts *o, uint64_t min, uint64_t max);
 int64_t opts_duration_ns(const struct opts *o);
-/*
- * Parses the age at which data is removed.  Such ages are usually days, so a bare number causes a
- * warning on a terminal or in CI.
- */
+/* Parses the age at which data is removed.  Such ages are usually days, so it needs a unit. */
 int64_t opts_removal_age_ns(const struct opts *o);
 /*
  * Returns the word after the option returned last if it is a duration with a unit, and otherwise

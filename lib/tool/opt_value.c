@@ -6,7 +6,6 @@
 
 #include "base/text.h"
 #include "os/proc/sig.h"
-#include "tool/ci.h"
 #include "tool/opt.h"
 #include "tool/spelling.h"
 
@@ -28,6 +27,13 @@ void opts_bad(const struct opts *o, const char *fmt, ...)
 	vsnprintf(msg, sizeof(msg), fmt, ap);
 	va_end(ap);
 	tool_usage("option '%s': %s", spelling_of_option(o, room), msg);
+}
+
+const char *opts_single(const struct opts *o, const char *earlier)
+{
+	if (earlier != NULL && strcmp(earlier, o->arg) != 0)
+		opts_bad(o, "it can have only one value; run the command once for each");
+	return o->arg;
 }
 
 uint64_t opts_u64(const struct opts *o, uint64_t min, uint64_t max)
@@ -61,9 +67,9 @@ int64_t opts_removal_age_ns(const struct opts *o)
 {
 	const int64_t age = opts_duration_ns(o);
 
-	if (age > 0 && !has_time_unit(o->arg) && ci_has_log())
-		tool_warn("the age '%s' means %s seconds; for days, write '%sd'", o->arg, o->arg,
-		          o->arg);
+	if (age > 0 && !has_time_unit(o->arg))
+		opts_bad(o, "the age '%s' needs a unit; write '%sd' for days, or '%ss' for seconds",
+		         o->arg, o->arg, o->arg);
 	return age;
 }
 

@@ -137,8 +137,7 @@ teardown() { dcache_teardown; }
 	done
 	run -9 dcache run 0 --key k --stale-on 7 --stale-on 28 -- sh -c 'exit 9'
 	run -1 dcache run 1h --key other --ok 1 --ok 2 -- false
-	[[ $output == *'only the last --ok counts'* ]]
-	run -1 dcache why --key other
+	dcache why --key other
 }
 
 @test "--mtime warns once about a pattern that the shell has not expanded" {

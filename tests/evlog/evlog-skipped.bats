@@ -209,15 +209,16 @@ project_both() {
 	is_silent evlog handle a -e count.jq -- true
 }
 
-@test "in CI, an age without a unit causes a warning if it decides what is removed" {
+@test "an age without a unit is refused if it decides what is removed" {
 	export SAGARUN_STORE=$PWD/sagas SAGARUN_KEYS=$PWD/keys
-	sagarun run first -- true
-	CI=true warns "'90' means 90 seconds" evlog retain a --max-age 90
-	CI=true warns "write '30d'" sagarun gc --older 30
-	CI=true warns "write '7d'" sagarun work --drain --keep 7 queue -- true
-	CI=true is_silent evlog retain a --max-age 90s
-	CI=true is_silent sagarun gc --older 0
-	is_silent evlog retain a --max-age 90
+	sagarun run first -i first -- true
+	run -64 evlog retain a --max-age 90
+	[[ $output == *"write '90d' for days, or '90s' for seconds"* ]]
+	run -64 sagarun gc --older 0.001
+	run -64 sagarun work --drain --keep 7 queue -- true
+	sagarun status first
+	is_silent evlog retain a --max-age 90s
+	is_silent sagarun gc --older 0
 }
 
 @test "handle warns if 'sh SCRIPT' causes the script's name to be taken as command data" {

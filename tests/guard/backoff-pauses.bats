@@ -155,12 +155,14 @@ ask() { echo "echo '$1' >\"\$BACKOFF_RETRY_AFTER\"; exit 3"; }
 	[ "$(xargs <statuses)" = '143 3' ]
 }
 
-@test "a second --between is refused, and a second --on or --on-output gets a warning" {
+@test "a second --between is refused, and a second --on or --on-output adds to the first" {
 	run -64 backoff --between true --between true -- touch ran
 	[ ! -e ran ]
-	run -7 backoff --delay 0 --on 7 --on 28 -- sh -c 'echo >>ran; exit 7'
-	[[ $output == *'only the last --on counts'* ]]
-	[ "$(wc -l <ran)" = 1 ]
-	run -0 backoff --on-output a --on-output b -- true
-	[[ $output == *'only the last --on-output counts'* ]]
+	run -7 backoff -n 2 --delay 0 --on 7 --on 28 -- sh -c 'echo >>ran; exit 7'
+	[ "$(wc -l <ran)" = 2 ]
+	for word in aa bb cc; do
+		run -1 backoff -n 2 --delay 0 --on-output '(a)\1' --on-output '(b)\1' -- \
+		    sh -c "echo $word | tee -a words; false"
+	done
+	[ "$(xargs <words)" = 'aa aa bb bb cc' ]
 }

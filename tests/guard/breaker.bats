@@ -140,13 +140,12 @@ teardown() { guard_teardown; }
 	[ "$(state slow)" = open ]
 }
 
-@test "a repeated --on or --ok adds to the list, and a repeated --else gets a warning" {
+@test "a repeated --on or --ok adds to the list, and a repeated --else is refused" {
 	fail 1 --on 7 --on 28
 	fail 1 --ok 7 --ok 28
 	fail 1 --on 28 --on 7
 	[ "$(counts)" = 'closed 3 2 0' ]
-	run -0 breaker -N api --else 'echo a' --else 'echo b' -- true
-	[[ $output == *'only the last --else counts'* ]]
+	run -64 breaker -N api --else 'echo a' --else 'echo b' -- true
 }
 
 @test "the status 128+N of a script matches the class signal in --on and --ok" {

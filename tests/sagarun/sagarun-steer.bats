@@ -259,14 +259,12 @@ make_ended_jobs() {
 	queue_has t ".due_since > $since"
 }
 
-@test "abort refuses a repeated --name or --state, and list warns and uses the last --state" {
+@test "a repeated --state selects each of the states, and a repeated --name is refused" {
 	submit a t
-	usage_errors abort <<-'END'
-	--name t --name u --why test | only one value
-	--state queued --state stuck --why test | only one value
-	END
-	[ "$(selected --state stuck --state queued 2>warning)" = a ]
-	grep -q 'only the last --state applies' warning
+	usage_errors abort <<<'--name t --name u --why test | only one value'
+	[ "$(selected --state queued --state stuck)" = a ]
+	[ "$(selected --state stuck --state due)" = a ]
+	[ -z "$(selected --state stuck --state committed)" ]
 }
 
 @test "--delay sets the pause before a retry" {

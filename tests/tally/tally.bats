@@ -116,6 +116,7 @@ size_bytes_count{kind="a"} 4' ]
 	tally rm load
 	tally observe load 1 --buckets 1,2
 	tally observe load 1
+	tally observe load 1 --buckets 1 --buckets 2
 	run -78 tally observe load 1 --buckets 1,3
 	run -1 tally rm nosuch
 	run -1 tally show nosuch

@@ -13,38 +13,32 @@
 
 /* ---- The command line. */
 
-static bool is_state_name(const char *text)
-{
-	for (struct span rest = span_str(SELECTION_STATES); rest.len > 0;)
-		if (span_is(span_cut(&rest, ' '), span_str(text)))
-			return true;
-	return false;
-}
+#define STATE_BIT(status) (1u << (status))
+/* A due job is queued, and its time has come. */
+#define DUE_BIT           STATE_BIT(SAGA_STATUS_UNDONE + 1)
 
-/* Scripts may rely on the last --state of `list`, which has always accepted several. */
-static const char *take_single_value(const char *earlier, const struct opts *o, int id)
+static unsigned parse_state_bits(const char *name)
 {
-	const bool is_lenient = id == OPT_SELECT_STATE && strcmp(o->verb->name, "list") == 0;
-
-	if (earlier != NULL && strcmp(earlier, o->arg) != 0 && !is_lenient)
-		opts_bad(o, "it can have only one value; run the command once for each");
-	if (earlier != NULL && strcmp(earlier, o->arg) != 0)
-		tool_warn("only the last --state applies; run the command once for each state");
-	return o->arg;
+	if (strcmp(name, "due") == 0)
+		return DUE_BIT;
+	if (strcmp(name, "failed") == 0)
+		return STATE_BIT(SAGA_STATUS_UNDONE) | STATE_BIT(SAGA_STATUS_STUCK);
+	for (int status = 0; status <= SAGA_STATUS_UNDONE; status++)
+		if (strcmp(name, saga_status_words[status]) == 0)
+			return STATE_BIT(status);
+	tool_usage("'%s' is not a state; use one of: " SELECTION_STATES, name);
 }
 
 bool selection_parse_option(struct saga_selection *s, const struct opts *o, int id)
 {
 	if (id == OPT_SELECT_NAME)
-		s->name = take_single_value(s->name, o, id);
+		s->name = opts_single(o, s->name);
 	else if (id == OPT_SELECT_STATE)
-		s->state = take_single_value(s->state, o, id);
+		s->states |= parse_state_bits(o->arg);
 	else if (id == OPT_SELECT_TAG)
 		add_tag_option(&s->tags, o);
 	else
 		return false;
-	if (id == OPT_SELECT_STATE && !is_state_name(s->state))
-		tool_usage("'%s' is not a state; use one of: " SELECTION_STATES, s->state);
 	return true;
 }
 
@@ -106,14 +100,7 @@ void selection_expand_operands(struct saga_selection *s, const struct opts *o, s
 
 bool selection_has_conditions(const struct saga_selection *s)
 {
-	return s->name != NULL || s->state != NULL || s->tags.len > 0;
-}
-
-static bool selects_status(const struct saga_selection *s, enum saga_status status)
-{
-	if (strcmp(s->state, "failed") == 0)
-		return status == SAGA_STATUS_UNDONE || status == SAGA_STATUS_STUCK;
-	return strcmp(s->state, saga_status_words[status]) == 0;
+	return s->name != NULL || s->states != 0 || s->tags.len > 0;
 }
 
 bool selection_matches(const struct saga_selection *s, const struct saga_journal *j)
@@ -121,15 +108,16 @@ bool selection_matches(const struct saga_selection *s, const struct saga_journal
 	if ((s->name != NULL && strcmp(s->name, j->def->name) != 0) ||
 	    !job_tags_are_met(buf_span(&s->tags), j->job.request.tags))
 		return false;
-	if (s->state != NULL && strcmp(s->state, "due") == 0)
-		return saga_is_queued(j->saga) && j->job.request.at_ns <= evlog_clock_ns(j->store);
-	return s->state == NULL || selects_status(s, saga_status_now(j->saga));
+	if ((s->states & DUE_BIT) != 0 && saga_is_queued(j->saga) &&
+	    j->job.request.at_ns <= evlog_clock_ns(j->store))
+		return true;
+	return s->states == 0 || (s->states & STATE_BIT(saga_status_now(j->saga))) != 0;
 }
 
 bool selection_needs_finished_sagas(const struct saga_selection *s)
 {
-	return s->state != NULL &&
-	       (selects_status(s, SAGA_STATUS_COMMITTED) || selects_status(s, SAGA_STATUS_UNDONE));
+	return (s->states & (STATE_BIT(SAGA_STATUS_COMMITTED) | STATE_BIT(SAGA_STATUS_UNDONE))) !=
+	       0;
 }
 
 /* ---- Visiting the selected sagas. */

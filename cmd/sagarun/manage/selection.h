@@ -18,9 +18,10 @@ enum { OPT_SELECT_NAME = OPT_STEP_ONCE + 1, OPT_SELECT_STATE, OPT_SELECT_TAG };
 
 /* A saga is selected if it meets all conditions.  Zero the struct before use. */
 struct saga_selection {
-	const char *name, *state; /* NULL if any will do. */
-	struct buf tags;          /* A JSON array. */
-	struct buf ids;           /* The ids in the format of list_saga_ids(), if has_ids is set. */
+	const char *name; /* NULL if any will do. */
+	unsigned states;  /* The set of states that --state names, or 0 if any will do. */
+	struct buf tags;  /* A JSON array. */
+	struct buf ids;   /* The ids in the format of list_saga_ids(), if has_ids is set. */
 	bool has_ids;
 };
 

@@ -205,8 +205,8 @@ static void list_one_saga(void *arg, struct saga_journal *j)
 
 static bool needs_finished_sagas(const struct saga_listing *l)
 {
-	return l->selection.state == NULL ? !l->counts_finished
-	                                  : selection_needs_finished_sagas(&l->selection);
+	return l->selection.states == 0 ? !l->counts_finished
+	                                : selection_needs_finished_sagas(&l->selection);
 }
 
 /* Returns the exit status for journals that cannot be read. */

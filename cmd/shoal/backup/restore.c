@@ -496,10 +496,8 @@ static void parse_restore_options(struct host_restore *r, struct opts *o)
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_LIST)
 			r->is_list = true;
-		else if (id == OPT_ONLY && r->only != NULL)
-			tool_usage("option '--only' can be given only once");
 		else if (id == OPT_ONLY)
-			r->only = o->arg;
+			r->only = opts_single(o, r->only);
 		else if (id == OPT_SHARED)
 			r->with_shared = true;
 		else

@@ -145,11 +145,11 @@ int run_verb_mute(struct opts *o)
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_HOST)
-			target.host = o->arg;
+			target.host = opts_single(o, target.host);
 		else if (id == OPT_ALL)
 			is_all = true;
 		else if (id == OPT_PROBLEM)
-			target.problem = o->arg;
+			target.problem = opts_single(o, target.problem);
 		else
 			store = o->arg;
 	if (is_all && target.host != NULL)
@@ -182,7 +182,7 @@ int run_verb_forget(struct opts *o)
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_HOST)
-			target.host = o->arg;
+			target.host = opts_single(o, target.host);
 		else
 			store = o->arg;
 	opts_need(o, target.host == NULL, target.host == NULL, "NAME");

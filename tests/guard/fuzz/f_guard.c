@@ -31,7 +31,7 @@ static void use_texts(const uint8_t *data, size_t size)
 		CHECK(share <= PERCENT_WHOLE);
 	if (deadline_parse(text, &ns, &e) == 0)
 		CHECK(ns >= 0);
-	if (retry_parse_list(&rules, text, &e) == 0)
+	if (retry_add_list(&rules, text, &e) == 0)
 		CHECK(rules.has_list && !rules.on_status[0]);
 }
 

@@ -39,14 +39,14 @@ static void status_list_replaces_the_default_retry_rule(void **state)
 	assert_int_equal(first_answer(&r, (struct retry_end){.status = 127}), RETRY_NOT_RETRYABLE);
 	assert_int_equal(first_answer(&r, (struct retry_end){.status = 1, .is_final = true}),
 	                 RETRY_NOT_RETRYABLE);
-	assert_int_equal(retry_parse_list(&r, "7,temp,timeout", &e), 0);
+	assert_int_equal(retry_add_list(&r, "7,temp,timeout", &e), 0);
 	for (int status = 1; status <= RETRY_STATUS_MAX; status++)
 		assert_int_equal(first_answer(&r, (struct retry_end){.status = status}),
 		                 status == 7 || status == 75 || status == 124
 		                     ? RETRY_AGAIN
 		                     : RETRY_NOT_RETRYABLE);
-	assert_int_equal(retry_parse_list(&r, "signal,127", &e), 0);
-	assert_int_equal(first_answer(&r, (struct retry_end){.status = 7}), RETRY_NOT_RETRYABLE);
+	assert_int_equal(retry_add_list(&r, "signal,127", &e), 0);
+	assert_int_equal(first_answer(&r, (struct retry_end){.status = 7}), RETRY_AGAIN);
 	assert_int_equal(first_answer(&r, (struct retry_end){.status = 127}), RETRY_AGAIN);
 	assert_int_equal(first_answer(&r, (struct retry_end){.status = 137, .by_signal = true}),
 	                 RETRY_AGAIN);
@@ -71,9 +71,9 @@ static void invalid_status_list_leaves_the_rules_unchanged(void **state)
 	struct err e;
 
 	(void)state;
-	assert_int_equal(retry_parse_list(&r, "7", &e), 0);
+	assert_int_equal(retry_add_list(&r, "7", &e), 0);
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-		assert_int_equal(retry_parse_list(&r, bad[i], &e), -1);
+		assert_int_equal(retry_add_list(&r, bad[i], &e), -1);
 		assert_true(e.code == EINVAL || e.code == ERANGE);
 		assert_true(r.on_status[7] && !r.on_status[8] && !r.on_signal);
 	}

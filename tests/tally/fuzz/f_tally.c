@@ -24,7 +24,7 @@ static void use_words(const uint8_t *data, size_t size)
 		CHECK(strlen(text) <= METRIC_NAME_MAX);
 	if (metric_parse_value(text, &v, &e) == 0)
 		CHECK(v - v == 0);
-	if (metric_parse_bounds(text, bounds, &e) > 1)
+	if (metric_add_bounds(text, bounds, 0, &e) > 1)
 		CHECK(bounds[0] < bounds[1]);
 	if (metric_parse_labels(words, 1, &labels, &e) == 0 && labels.len > 0)
 		CHECK(labels.data[labels.len - 1] == '\0');
