@@ -45,18 +45,6 @@ int host_store_share(const char *root, struct err *e);
 /* Sets *ret to the path of this program as seen from inside the system at `root`, as a C string. */
 int host_vigil_path(const char *root, struct buf *ret, struct err *e);
 
-/*
- * Returns true if this host was joined to a server by version 0.1.0, which did not record the runs
- * of other users than root.
- */
-bool host_has_old_join(void);
-
-/*
- * Corrects the permissions that vigil join of version 0.1.0 has left.  Does nothing unless this is
- * root's check of root's usual store.
- */
-void host_repair_old_join(const char *store);
-
 /* The contents of share/cron/shoal. The Makefile generates the definition. */
 extern const char shipped_cron[];
 

@@ -351,7 +351,6 @@ char *store_path_for_check(const char *given, int *ret_shared_dir)
 		path = find_named_or_default_store(given);
 		if (make_vigil_store_dir(path, &e) < 0)
 			tool_die(TOOL_CANTCREAT, &e);
-		host_repair_old_join(path);
 	}
 	buf_done(&shared);
 	return path;

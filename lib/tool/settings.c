@@ -12,17 +12,13 @@
 #include "base/count.h"
 #include "base/env_file.h"
 #include "os/access/writers.h"
-#include "os/clock.h"
 #include "os/file.h"
-#include "os/mount/inode.h"
 #include "tool/store_variable.h"
 #include "tool/tool.h"
 
-#define FILE_MAX    65536
-#define HOST_DIR    "/etc/shoal"
-#define HOST_FILE   HOST_DIR "/env"
-#define JOIN_FILE   "/etc/cron.d/vigil"
-#define JOIN_TOOK_S 60 /* the longest time between the two files that vigil join writes */
+#define FILE_MAX  65536
+#define HOST_DIR  "/etc/shoal"
+#define HOST_FILE HOST_DIR "/env"
 
 /* Variables that a file may set; others describe the process, such as HOME or TRACEPARENT. */
 static struct setting {
@@ -80,8 +76,8 @@ static bool is_fleet_value(struct span value)
 }
 
 /*
- * Of two lines with different values, a shell uses the last and released versions use the first, so
- * neither choice is safe.  *first is the earlier line of this file; its number is 0 for a new name.
+ * Two lines with different values are refused, because either choice could select a store that the
+ * user did not mean.  *first is the earlier line of this file; its number is 0 for a new name.
  */
 static int check_value(const struct env_file_line *line, const struct env_file_line *first,
                        struct err *e)
@@ -215,31 +211,6 @@ enum settings_source {
 	SETTINGS_EXPLICIT, /* The file that SHOAL_ENV names, which must exist. */
 };
 
-/*
- * Returns true if HOST_DIR is inaccessible only because `vigil join` of version 0.1.0 created it
- * with mode 0700 for its key, and nothing was added since.  Such a directory has no settings.  Any
- * other inaccessible directory may have some, and ignoring them could turn the locks of a fleet
- * into local locks.
- */
-static bool is_closed_by_join(void)
-{
-	struct inode_id id = {0};
-	struct stat dir, cron;
-	struct err ignored;
-	int fd = file_open(&io_os, AT_FDCWD, HOST_DIR, O_PATH | O_DIRECTORY, 0, &ignored);
-	bool found = fd >= 0 && fstat(fd, &dir) == 0 && inode_get(fd, &id, &ignored) == 0;
-
-	file_close(&io_os, fd);
-	if (!found || stat(JOIN_FILE, &cron) < 0)
-		return false;
-	if (id.birth_ns != 0 &&
-	    (int64_t)id.birth_ns / CLOCK_NS_PER_SEC < cron.st_mtim.tv_sec - JOIN_TOOK_S)
-		return false;
-	return dir.st_mtim.tv_sec != cron.st_mtim.tv_sec
-	           ? dir.st_mtim.tv_sec < cron.st_mtim.tv_sec
-	           : dir.st_mtim.tv_nsec <= cron.st_mtim.tv_nsec;
-}
-
 static void warn_if_dangling(const char *path)
 {
 	char target[1];
@@ -261,8 +232,8 @@ static bool can_reach(const char *path, enum settings_source source)
 	}
 	if (errno != EACCES || source != SETTINGS_HOST)
 		return true;
-	if (!is_closed_by_join())
-		refuse_file(path, "this user cannot access its directory: run chmod 755 " HOST_DIR);
+	/* Ignoring the settings in that directory could turn a fleet's locks into local locks. */
+	refuse_file(path, "this user cannot access its directory: run chmod 755 " HOST_DIR);
 	return false;
 }
 

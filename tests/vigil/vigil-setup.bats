@@ -107,10 +107,11 @@ checks() {
 	[[ $output == *'chmod 755 /etc/shoal'* ]]
 }
 
-# assert_fallback_yields: the line of the cron file leaves the alerts to a check that runs every
-# five minutes, also after downtime, and takes over when that check stops.
-assert_fallback_yields() {
-	local minute
+# The other check runs every five minutes, also after downtime, and then stops.
+@test "the fallback check in the cron file does nothing while another check runs regularly" {
+	host_setup
+	needs_clock
+	as root vigil setup
 	for minute in 0 5 10; do ahead=+${minute}m mail_of root; done
 	ahead=+10m run -1 as ann vigil run first -- false
 	for minute in 11 13 15 100; do [ -z "$(ahead=+${minute}m checks)" ]; done
@@ -120,21 +121,6 @@ assert_fallback_yields() {
 	[[ $(ahead=+103m checks) == 'second on db1 failed'* ]]
 	ahead=+103m as ann vigil run second -- true
 	[[ $(ahead=+104m checks) == 'second on db1 is well again'* ]]
-}
-
-@test "the fallback check in the cron file does nothing while another check runs regularly" {
-	host_setup
-	needs_clock
-	as root vigil setup
-	assert_fallback_yields
-}
-
-@test "the cron file from version 0.2.0 skips its check while another check runs regularly" {
-	host_setup
-	needs_clock
-	as root vigil setup
-	sed -i 's/VIGIL_FALLBACK=1 //' etc/cron.d/shoal
-	assert_fallback_yields
 }
 
 @test "check finds the job of a wrapped cron line with cd and a log file before its first run" {

@@ -14,7 +14,6 @@
 #include "host_files.h"
 #include "os/clock.h"
 #include "tool/tool.h"
-#include "vigil/cron/shell_words.h"
 
 #define LEASE_FILE     "check.lease"
 #define MARGIN_S       90
@@ -25,19 +24,9 @@ struct check_lease {
 	int64_t renewed_s, interval_s, duration_s;
 };
 
-/* A cron file of 0.2.0 lacks the variable, so its line is recognized in the parent shell. */
 static bool is_fallback_check(void)
 {
-	char path[64];
-	struct buf line = {0};
-	struct err ignored;
-	bool is_old_line;
-
-	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)getppid());
-	(void)file_read(AT_FDCWD, path, HOST_CRON_MAX, &line, &ignored);
-	is_old_line = shell_find_text(buf_span(&line), "/etc/cron.d/vigil && vigil check") != NULL;
-	buf_done(&line);
-	return is_old_line || tool_env("VIGIL_FALLBACK") != NULL;
+	return tool_env("VIGIL_FALLBACK") != NULL;
 }
 
 /* Reads the lease, and returns the descriptor of its file or -1. */

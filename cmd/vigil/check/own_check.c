@@ -13,7 +13,6 @@
 
 #include "check/handover.h"
 #include "check/user_view.h"
-#include "host_files.h"
 #include "os/access/untrusted.h"
 #include "os/file.h"
 #include "schedule_zone.h"
@@ -77,7 +76,7 @@ static int import_jobs_from_root(struct collector *c, enum claim_state before, s
 	file_close(&io_os, store);
 	if (was_adopted && view != NULL)
 		result = handover_forget_jobs(c, geteuid(), e);
-	else if (was_adopted || host_has_old_join())
+	else if (was_adopted)
 		result = postpone_all_due_times(c, e);
 	if (result >= 0)
 		result = handover_import_jobs(c, geteuid(), buf_span(&lines), e);
