@@ -214,32 +214,29 @@ static void log_ping_warning(struct vigild *d, const char *job, const char *text
 	          2);
 }
 
-/*
- * Warns about unknown parameters.  They are not rejected, because scripts may have been sending
- * them for a long time.
- */
-static void warn_about_unknown_params(struct ping_request *q)
+/* Returns false after replying with an error. */
+static bool check_param_names(const struct ping_request *q)
 {
-	static const char *const known[] = {"every", "grace", "tz", "rid", "create", NULL};
-	struct span name = ping_job_unknown_param(q->ping.query, known);
-	char *text = q->waiting.warning;
-	const size_t size = sizeof(q->waiting.warning);
+	static const char *const known[] = {
+	    "every", "grace", "tz", "rid", "create",
+	    /* Other values, such as state=run or status=failed, must not count as a success. */
+	    "status=up", "status=down", "state=complete", "state=fail", "success=true",
+	    "success=false",
+	    /* The clients that report a result in that way send these with it. */
+	    "msg", "ping", "error", NULL};
+	const struct span name = ping_job_unknown_param(q->ping.query, known);
 	char shown[PARAM_SHOWN_MAX + ID_UUID_LEN];
 
-	if (name.p != NULL && !ping_query_says_failed(q->ping.query)) {
-		/*
-		 * Hide the UUID before truncating the name, or a part of the UUID could remain
-		 * visible.
-		 */
-		snprintf(shown, sizeof(shown), "%.*s", (int)name.len, name.p);
-		ping_hide_uuid(shown, strlen(shown), q->secret);
-		snprintf(text, size,
-		         "unknown parameter '%.*s'; expected every, grace, tz, rid or create",
-		         PARAM_SHOWN_MAX, shown);
-	}
-	ping_hide_uuid(text, strlen(text), q->secret);
-	if (text[0] != '\0')
-		log_ping_warning(vigild_of(&q->r), q->name, text);
+	if (name.p == NULL)
+		return true;
+	/* Hide the UUID before truncating the name, or a part of the UUID could remain visible. */
+	snprintf(shown, sizeof(shown), "%.*s", (int)name.len, name.p);
+	ping_hide_uuid(shown, strlen(shown), q->secret);
+	api_reply_textf(q->r.call, 400,
+	                "unknown parameter '%.*s'; expected every, grace, tz, rid, create, "
+	                "status=up|down, state=complete|fail or success=true|false",
+	                PARAM_SHOWN_MAX, shown);
+	return false;
 }
 
 /* ---- The record. */
@@ -358,10 +355,13 @@ static void reply_to_ping(struct vigild *d, struct intake_wait *wait)
 static void submit_ping(struct ping_request *q)
 {
 	struct vigild *d = vigild_of(&q->r);
+	char *warning = q->waiting.warning;
 	struct err e;
 
 	parse_zone_param(q);
-	warn_about_unknown_params(q);
+	ping_hide_uuid(warning, strlen(warning), q->secret);
+	if (warning[0] != '\0')
+		log_ping_warning(d, q->name, warning);
 	if (add_ping_records(q, &e) < 0) {
 		api_reply_store_error(q->r.call, &e);
 		return;
@@ -383,7 +383,7 @@ void api_ping(const struct api_request *r)
 	}
 	q.r.query.text = q.ping.query;
 	set_ping_job_name(&q, form);
-	if (ping_job_find(r, span_str(q.name), &q.context) && parse_rid_param(&q) &&
-	    parse_schedule_params(&q))
+	if (check_param_names(&q) && ping_job_find(r, span_str(q.name), &q.context) &&
+	    parse_rid_param(&q) && parse_schedule_params(&q))
 		submit_ping(&q);
 }

@@ -35,6 +35,13 @@ int ping_job_get_text(const struct api_request *r, const char *name, char *to, s
 	return n > 0 && to[0] == '\0' ? 0 : n;
 }
 
+static bool matches_known_param(struct span name, struct span value, const char *known)
+{
+	struct span rest = span_str(known);
+
+	return span_is(name, span_cut(&rest, '=')) && (rest.p == NULL || span_is(value, rest));
+}
+
 struct span ping_job_unknown_param(struct span query, const char *const *known)
 {
 	struct span name, value;
@@ -42,7 +49,7 @@ struct span ping_job_unknown_param(struct span query, const char *const *known)
 	while (http_query_next(&query, &name, &value)) {
 		const char *const *k = known;
 
-		while (*k != NULL && !span_is(name, span_str(*k)))
+		while (*k != NULL && !matches_known_param(name, value, *k))
 			k++;
 		if (*k == NULL)
 			return name;

@@ -21,7 +21,7 @@ int ping_job_get_text(const struct api_request *r, const char *name, char *to, s
 
 /*
  * Returns the name of the first query parameter that is not in the NULL-terminated list `known`.
- * Returns a NULL span if all are known.
+ * An entry NAME=VALUE allows only that value.  Returns a NULL span if all are known.
  */
 struct span ping_job_unknown_param(struct span query, const char *const *known);
 

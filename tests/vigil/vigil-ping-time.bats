@@ -197,7 +197,7 @@ after() {
 		[ "$(ping "any/${query%%=*}?$query") $(state_of "${query%%=*}")" = '200 FAILED' ]
 	done
 	echo text >upload
-	[ "$(ping 'any/a?status=up' -T upload) $(job a .last.output)" = '200 text' ]
+	[ "$(ping 'any/a?status=up&msg=OK&ping=' -T upload) $(job a .last.output)" = '200 text' ]
 }
 
 @test "a late job whose last run failed is shown as failed after its period is extended" {

@@ -171,22 +171,20 @@ each_action_works() {
 		[ "$(ping "$bad" --path-as-is)" = 404 ]
 	done
 	grep -q '/ping/UUID or /ping/KEY/JOB' body
-	for bad in every=often grace=soon rid=5 every=24h%00x; do
+	for bad in every=often grace=soon rid=5 every=24h%00x state=run 'status=down&evry=1h'; do
 		[ "$(ping "any/a?$bad")" = 400 ]
 	done
+	grep -q "unknown parameter 'evry'" body
 	[ "$(json .jobs)" = 0 ]
 }
 
-@test "an unknown parameter or zone is a warning in the reply, and one line in the log" {
+@test "an unknown zone is a warning in the reply, and one line in the log" {
 	serve
 	for _ in 1 2; do
-		[ "$(ping 'any/a/fail?evry=1h')" = 200 ]
-		[[ $(<body) == OK$'\n'"warning: unknown parameter 'evry'"* ]]
+		[ "$(ping 'any/a?tz=Mars/Olympus')" = 200 ]
+		grep -q '^warning: tz is ignored: .*Mars/Olympus' body
 	done
-	[ "$(state_of a)" = FAILED ]
-	[ "$(grep -c 'level=warn.*job=a.*evry' log)" = 1 ]
-	[ "$(ping 'any/a?tz=Mars/Olympus')" = 200 ]
-	grep -q '^warning: tz is ignored: .*Mars/Olympus' body
+	[ "$(grep -c 'level=warn.*job=a.*Olympus' log)" = 1 ]
 	[ "$(state_of a)" = ok ]
 	[ "$(ping 'any/a?create=1&tz=UTC')" = 200 ]
 	[ "$(<body)" = OK ]
@@ -289,7 +287,9 @@ each_action_works() {
 	serve --token-file tokens --notify 'cat - "$VIGIL_JSON" >>mail'
 	[ "$(call POST '/v1/uuids?job=a' -d $uuid)" = 200 ]
 	[ "$(ping $two/fail)" = 404 ]
-	[ "$(ping "ping/$uuid/start?rid=$uuid&$uuid=1")" = 200 ]
+	[ "$(ping "ping/$uuid/start?$uuid=1")" = 400 ]
+	grep -q "unknown parameter 'xxxxxxxx-" body
+	[ "$(ping "ping/$uuid/start?rid=$uuid&tz=$uuid")" = 200 ]
 	[ "$(ping "$uuid/fail" -d "+ curl $at/ping/${uuid^^}/start" \
 	    -H 'traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01')" = 200 ]
 	wait_for 60 grep -q 'ping/xxxxxxxx-xxxx' mail

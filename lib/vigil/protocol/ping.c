@@ -146,7 +146,8 @@ static void split_action_from_query(struct ping *p)
 		p->query = before;
 }
 
-bool ping_query_says_failed(struct span query)
+/* Returns true if the query reports a failure as Uptime Kuma, Cronitor or Gatus expect it. */
+static bool query_says_failed(struct span query)
 {
 	while (query.len > 0) {
 		const struct span param = span_cut(&query, '&');
@@ -174,7 +175,7 @@ int ping_parse(struct span path, struct span query, enum ping_form form, struct 
 		               "has up to %d letters, digits, '-', '_' and '.'",
 		               PING_SLUG_MAX);
 	if (path.len == 0) {
-		ret->status = ping_query_says_failed(query);
+		ret->status = query_says_failed(query);
 		split_action_from_query(ret);
 		return 0;
 	}

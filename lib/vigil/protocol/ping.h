@@ -64,7 +64,4 @@ void ping_hide_uuid(char *text, size_t len, struct span uuid);
 /* Overwrites KEY in each "/ping/KEY/" of a text with 'x'. */
 void ping_hide_key(char *text, size_t len, struct span key);
 
-/* Returns true if the query reports a failure as Uptime Kuma, Cronitor or Gatus expect it. */
-bool ping_query_says_failed(struct span query);
-
 #endif
