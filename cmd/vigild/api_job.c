@@ -56,10 +56,7 @@ static bool find_target(const struct api_request *r, enum api_scope kind, struct
 	return false;
 }
 
-/*
- * Returns false after replying with an error.  The host is not given as host=, because an older
- * server would then mute the whole host.
- */
+/* Returns false after replying with an error. */
 static bool find_problem_target(const struct api_request *r, struct api_target *t)
 {
 	char host[RECORD_HOST_MAX + 1];

@@ -23,8 +23,8 @@ void api_reply_store_error(struct http_call *c, const struct err *why)
 }
 
 /*
- * Returns true if the server is missing records of this host and needs a resync.  A host that runs
- * a released version sends no source, and could not act on a request to resync.
+ * Returns true if the server is missing records of this host and needs a resync.  The heartbeat of
+ * a peer server and the test report of vigil join have no source, because no store sends them.
  */
 static bool host_needs_resync(struct vigild *d, const struct host_report *report)
 {

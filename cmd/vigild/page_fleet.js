@@ -57,11 +57,7 @@ const labeled = (label, text) => /^[A-Z]/.test(text) ? text : label + ": " + tex
 
 /* Returns the title and the advice of a problem that a job has found. */
 function describeFinding(p) {
-	/* Hosts of 0.3.0 send only the text, "PART: WHAT", with any advice after a colon or semicolon. */
-	const [title, sent] = p.title ? [p.title, p.advice] : p.text.match(/^((?:.*?: )?.*?)(?:[:;] (.*))?$/s).slice(1);
-	/* Hosts of 0.4.0 send this sentence in place of advice. */
-	const advice = sent?.replace(/ ?This command shows the details\.?/, "");
-	return [labeled("Problem", title), advice ? labeled("Advice", advice) :
+	return [labeled("Problem", p.title || p.text), p.advice ? labeled("Advice", p.advice) :
 		"Fix the cause that the output of " + p.job + " reports. The problem ends when a run no longer finds it."];
 }
 

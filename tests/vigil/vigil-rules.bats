@@ -8,7 +8,6 @@ setup() { vigil_setup; }
 	run -75 vigil run sync 1h --ok 75 -- sh -c 'exit 75'
 	[ -z "$(check)" ]
 	[ "$(vigil ls --json | jq -r '"\(.state) \(.status)"')" = 'ok 75' ]
-	# An older server reads only "status".
 	[ "$(last sync '"\(.status) \(.exit)"')" = '0 75' ]
 	run -25 vigil run sync 1h --ok 1,23-24 -- sh -c 'exit 25'
 	[[ $(check) == 'sync on HOST failed: exit 25 '* ]]

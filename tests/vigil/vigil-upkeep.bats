@@ -85,11 +85,11 @@ has_gone_host() { [ "$(json '.gone | length')" = 1 ]; }
 	run -1 vigil forget -s "$at" --host old
 }
 
-@test "a check reaches a server without a proxy even if its URL has a path" {
+@test "check sends reports only to the path in the server's URL" {
 	serve
 	vigil ping backup
-	vigil check --no-host --server "$at/v1/report"
-	[ "$(json .jobs)" = 1 ]
+	vigil check --no-host --server "$at/other"
+	[ "$(json .jobs)" = 0 ]
 }
 
 @test "run -s URL warns once that it bypasses the server if the host runs vigil check" {

@@ -156,10 +156,7 @@ static int write_all_user_views(struct job_store *s, int users, struct err *e)
 	return result;
 }
 
-/*
- * Opens or creates the directory of views, and forces its mode to 0755. A umask, even one that an
- * earlier version applied, must not hide the views.
- */
+/* Opens or creates the directory of views, with mode 0755 so that no umask hides them. */
 static int open_views_dir(int store, struct err *e)
 {
 	struct stat st;

@@ -356,7 +356,7 @@ struct jobs *fetch_job_of_server(const char *given, const char *name, bool is_fa
 		tool_dief(TOOL_IOERR, "the server cannot read its store: %.*s", (int)error.len,
 		          error.p);
 	if (table.type != JSON_STRING)
-		tool_dief(TOOL_CONFIG, "the server is too old for this command: upgrade it");
+		tool_dief(TOOL_CONFIG, "the reply is not from a vigil server; check its URL");
 	if (jobs == NULL || json_unescape(&lines, table.p + 1, table.len - 2, &e) < 0 ||
 	    jobs_load_lines(jobs, buf_span(&lines), &e) < 0)
 		tool_fail(&e);
@@ -418,15 +418,13 @@ static void post_change(const char *given, struct job_target target, const struc
 		tool_usage("several hosts have a problem '%s'; add --host", target.problem);
 	if (status == 404 && target.problem != NULL)
 		tool_dief(TOOL_NO,
-		          "the server has no open problem '%s', or is too old to mute problems; "
-		          "'vigil ls --json' lists the ids",
+		          "the server has no open problem '%s'; 'vigil ls --json' lists the ids",
 		          target.problem);
 	if (status == 404)
-		tool_dief(TOOL_NO, "the server does not know %s%s; see 'vigil ls'",
+		tool_dief(TOOL_NO, "the server does not know %s; see 'vigil ls'",
 		          target.job != NULL    ? target.job
 		          : target.host != NULL ? target.host
-		                                : "--all",
-		          duration != NULL ? ", or is too old to mute hosts" : "");
+		                                : "--all");
 	close_call(&c);
 }
 
@@ -466,7 +464,7 @@ int post_run_to_server(const char *given, const char *id, struct span text, int6
 	r = remote_call(&c.client.remote, &c.request, &reply, e);
 	if (c.client.remote.status == 404 || c.client.remote.status == 405)
 		r = err_set(e, REMOTE_UNSUPPORTED,
-		            "the server does not accept runs; check its URL, or upgrade it");
+		            "the server does not accept runs; check its URL");
 	close_call(&c);
 	return r;
 }

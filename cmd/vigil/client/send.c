@@ -38,7 +38,6 @@ struct sender {
 	struct httpc_config cfg;
 	struct httpc *http;
 	struct buf target;
-	unsigned status; /* The status of the last reply, or 0 if there was no reply. */
 	unsigned char key[CRYPT_KEY_LEN];
 	struct buf bearer; /* Value of the Authorization header, or empty. */
 	int64_t deadline_ns;
@@ -138,9 +137,9 @@ static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
 	struct json_doc doc;
 	struct err ignored;
 	struct span text;
+	unsigned status;
 	uint64_t n;
 
-	x->status = 0;
 	x->cfg.ca = ca;
 	httpc_free(x->http);
 	x->http = httpc_new(&x->cfg, e);
@@ -148,13 +147,13 @@ static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
 	    httpc_call(x->http, &request, &reply, &outcome, e) < 0)
 		return -1;
 	text = http_in_body(reply);
-	x->status = http_in_status(reply);
-	if (x->status != 200) {
+	status = http_in_status(reply);
+	if (status != 200) {
 		text = remote_reply_text(reply);
 		if (text.len > 0 && text.p[0] == '<')
 			text = span_str("an HTML page");
-		return err_set(e, EPROTO, "the server replied %u %s: %.*s", x->status,
-		               http_reason(x->status), (int)text.len, text.p);
+		return err_set(e, EPROTO, "the server replied %u %s: %.*s", status,
+		               http_reason(status), (int)text.len, text.p);
 	}
 	/* Check the reply, because a different service may listen at this address. */
 	if (json_scan(text.p, text.len, &doc, &ignored) < 0 || json_find(&doc, "taken") == NULL)
@@ -171,7 +170,7 @@ static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
  * Trusts the system's certificates first, because SHOAL_CA_FILE replaces them and may be meant for
  * other servers.  EINVAL means that the system has no certificates.
  */
-static int post_body_to_url(struct sender *x, struct err *e)
+static int post_report_body(struct sender *x, struct err *e)
 {
 	const char *ca = x->url.scheme == URL_HTTPS ? tool_env("SHOAL_CA_FILE") : NULL;
 
@@ -182,25 +181,6 @@ static int post_body_to_url(struct sender *x, struct err *e)
 	if (ca == NULL || (e->code != EKEYREJECTED && e->code != EINVAL))
 		return -1;
 	return post_body_with_ca(x, ca, e);
-}
-
-/*
- * Installed crontabs may have a path in the URL of a server that has no proxy, so a failed report
- * is retried without the path.  A proxy that knows the path gets no such retry, because another
- * application may be at its root.
- */
-static int post_report_body(struct sender *x, struct err *e)
-{
-	struct err ignored;
-
-	if (post_body_to_url(x, e) == 0)
-		return 0;
-	if (remote_base_path(&x->url).len == 0 ||
-	    (x->url.host[0].port != 0 && (x->status == 403 || x->status >= 500)))
-		return -1;
-	x->url.path = "";
-	x->deadline_ns = wait_deadline_ms(SEND_MS);
-	return post_body_to_url(x, &ignored);
 }
 
 /* Posts a report with the heartbeat and x->events, and clears x->events. */
@@ -266,15 +246,9 @@ static bool should_send_frame(const struct sender *x, const struct frame *f)
 	if (span_is(f->type, span_str("JobState")) &&
 	    span_has_prefix(f->id, span_str(JOB_STORE_KEPT_ID)))
 		return false;
-	/*
-	 * A server that gives no receipts is version 0.1.0, which would reject these event types.
-	 */
-	if (x->receipt[0] == '\0' &&
-	    (span_is(f->type, span_str("JobScheduled")) || span_is(f->type, span_str("JobState"))))
-		return false;
 	if (span_is(f->stream, x->heartbeat.host))
-		return x->receipt[0] != '\0' && (span_is(f->type, span_str("JobMuted")) ||
-		                                 span_is(f->type, span_str("ProblemMuted")));
+		return span_is(f->type, span_str("JobMuted")) ||
+		       span_is(f->type, span_str("ProblemMuted"));
 	/* A server rejects records that have an earlier name of this host. */
 	return is_frame_of_host(f, x->heartbeat.host);
 }

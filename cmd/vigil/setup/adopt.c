@@ -1,10 +1,10 @@
 /*
  * adopt: moves the jobs of an earlier host name to this host, for example after a restore.
  *
- * The records of each job are copied to its new stream with their original ids.  Older versions can
- * therefore read them, and repeating the command adds no duplicates.  The old name is forgotten
- * last, so the command can be run again after a kill.  Run files in runs/ do not name a host, so
- * the next check collects them for this host.
+ * The records of each job are copied to its new stream with their original ids.  Repeating the
+ * command therefore adds no duplicates.  The old name is forgotten last, so the command can be run
+ * again after a kill.  Run files in runs/ do not name a host, so the next check collects them for
+ * this host.
  */
 #include <errno.h>
 #include <fcntl.h>

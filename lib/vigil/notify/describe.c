@@ -18,8 +18,8 @@ static int put_alert_output(const struct run_record *r, void *arg, struct err *e
 }
 
 /*
- * Older hosts record the arguments too, so any text but "PROGRAM (PLACE)" is reduced.  Advice about
- * a unit may follow.
+ * The records that 0.3.0 has stored contain the command's arguments, which may be secret.  Any text
+ * but "PROGRAM (PLACE)" is therefore reduced to its program.  Advice about a unit may follow.
  */
 static int put_recorded_command(const struct run_record *r, void *b, struct err *e)
 {

@@ -8,7 +8,7 @@
  *	unreported    the indexes of the resolutions whose alerts were never sent
  *	body          the alerts, as the body of a webhook
  *
- * Pure.  Notifications that earlier versions have stored lack created_ns, routed and unreported.
+ * Pure.  Notifications that 0.2.0 has stored lack created_ns, routed and unreported.
  */
 #ifndef SHOAL_VIGIL_NOTIFY_NOTIFICATION_H
 #define SHOAL_VIGIL_NOTIFY_NOTIFICATION_H

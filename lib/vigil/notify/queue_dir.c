@@ -158,7 +158,10 @@ struct queue_status queue_dir_read_status(int queue, struct delivery_queue *q)
 		get_error_member(s.error, &doc.value, "error");
 		get_error_member(s.warning, &doc.value, "warning");
 		q->probe_credit = notification_get_number(&doc.value, "probe_credit");
-		/* The format of version 0.2.0 has the state of one message at the top level. */
+		/*
+		 * A status of 0.2.0 has the state of one message at the top level.  The first round
+		 * of deliveries replaces it with the current format.
+		 */
 		restore_message_state(q, &doc.value);
 		json_each_begin(&it, &messages);
 		for (struct json_member m; json_each_next(&it, &m);)

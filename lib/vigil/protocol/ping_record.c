@@ -54,8 +54,8 @@ int ping_set_grace(struct ping_settings *s, const char *text, struct err *e)
 /* ---- Runs. */
 
 /*
- * Returns true if the run has this client run id.  Earlier versions used the rid as the run's own
- * id, so that is compared too.
+ * Returns true if the run has this client run id.  A run that 0.1.0 has stored has the rid as its
+ * own id, so that is compared too.
  */
 static bool has_rid(const struct job_run *run, const char *rid)
 {

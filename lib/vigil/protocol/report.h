@@ -15,8 +15,8 @@
  * A report of vigil check also has "uid" and "source", which identifies the host's store.  The
  * server's reply has a "receipt", which the host sends with its next report.  A server that does
  * not recognize the receipt has lost records, and replies "resync":true instead.  The host then
- * sends the state of all its jobs, in reports with "resync":true.  Version 0.1.0 does not know
- * any of these members.  "addresses" lets the server find the host of a raftd member or ring node.
+ * sends the state of all its jobs, in reports with "resync":true.  "addresses" lets the server
+ * find the host of a raftd member or ring node.
  */
 #ifndef SHOAL_VIGIL_PROTOCOL_REPORT_H
 #define SHOAL_VIGIL_PROTOCOL_REPORT_H

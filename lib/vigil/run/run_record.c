@@ -204,7 +204,7 @@ void record_put_end(struct buf *b, const struct run_record *r, struct span outpu
 	buf_add_char(b, '{');
 	put_end_members(b, r);
 	json_add_optional(b, "tree", r->tree);
-	/* Older versions have the same RECORD_FILE_MAX, so the overview uses the output's room. */
+	/* The overview shares the output's room, so that the file fits in RECORD_FILE_MAX. */
 	if (output.len + r->overview.len / 6 < RECORD_OUTPUT_MAX)
 		json_add_optional(b, "overview", r->overview);
 	member_put_text(b, "output", output);

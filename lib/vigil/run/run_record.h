@@ -10,8 +10,8 @@
  *	{"end":"2026-11-23T02:04:12.000000Z","took_ms":252000,"status":0,"cpu_ms":9000,
  *	 "memory_kb":30120,"output":"..."}
  *
- * If a rule of vigil/run/success_rules.h has changed the result, "status" is 0 or 1, so that older
- * versions come to the same result, and "exit" is the status of the command.
+ * If a rule of vigil/run/success_rules.h has changed the result, "status" is 0 or 1, and "exit" is
+ * the status of the command.
  *
  * A traced run has "trace":"ID" in the first line, for use with span tree, and the output of that
  * command as "tree":"..."  in the second line.
@@ -80,11 +80,7 @@ enum run_record_kind {
 	RECORD_LOGGED,    /* A job that keeps running has logged `output`.  Only in event stores. */
 	RECORD_SCHEDULED, /* Sets the schedule of a job without a run.  Only in event stores. */
 	RECORD_STATE,     /* The complete state of a job in another table.  Only in event stores. */
-	/*
-	 * Mutes the problem `note` of a job or host.  Older versions would read a RECORD_MUTE with
-	 * a note as a mute of the whole job or host.
-	 */
-	RECORD_PROBLEM_MUTE,
+	RECORD_PROBLEM_MUTE, /* Mutes the problem `note` of a job or host. */
 	RECORD_KINDS
 };
 
@@ -193,8 +189,8 @@ struct run_record {
 	/* When the next run is due, given this end time.  If 0, it is derived from due_ns. */
 	int64_t next_ns;
 	/*
-	 * Why the run was skipped.  RUN_SKIPPED with SKIP_NONE is exit status 75 from a version
-	 * that recorded no reasons.
+	 * Why the run was skipped.  RUN_SKIPPED with SKIP_NONE is exit status 75 in a record of
+	 * 0.1.0, which stored no reasons.
 	 */
 	enum skip_reason skip;
 	/* Details from the wrapper that skipped the run, such as "breaker 'api' is open". */

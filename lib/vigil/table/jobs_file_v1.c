@@ -2,6 +2,9 @@
  * jobs_file_v1: reads the table format of version 0.1.0, which wrote its structs as they were in
  * memory, each followed by its names.  The layout of the structs below must never change.
  *
+ * The table is saved only in the current format, so the first save completes the upgrade, with one
+ * rename.  A verb that only reads the store converts the table in memory.
+ *
  * Replaying the events instead would not be enough, because a job that has not run within their
  * retention period exists only in the table.
  */

@@ -20,8 +20,8 @@
 bool job_is_refused(const struct job_entry *job)
 {
 	/*
-	 * Released versions recorded status 75 without a reason (SKIP_NONE).  It meant that another
-	 * host does the work.
+	 * In the records of 0.1.0, status 75 has no reason (SKIP_NONE), and means that another host
+	 * does the work.
 	 */
 	return job->end == RUN_SKIPPED && job->skip != SKIP_NONE &&
 	       !skip_is_done_elsewhere(job->skip);

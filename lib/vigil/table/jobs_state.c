@@ -385,7 +385,7 @@ static bool job_is_superseded(const struct job_entry *job)
 	return job->incident.notified_ns != 0 && job->other_done_ns > since_ns;
 }
 
-/* Takes over the history in *own, which an older version or an emptied host does not send. */
+/* Takes over the history in *own, which a host with an emptied store does not send. */
 static void merge_job_history(struct job_entry *job, struct job_entry *own)
 {
 	if (job->measured.is_expected == own->measured.is_expected)

@@ -1,17 +1,17 @@
 #!/bin/bash
 # Measures the memory of vigil serve and the load time of its page, for a large fleet with a week
 # of history.  All runs arrive through POST /v1/report.  `make bench BENCH=vigil-dashboard` runs it.
-# It first compares the server with 0.3.0, for 100 hosts that send overviews and have 10,000 jobs.
+# It first measures a server with 100 hosts that send overviews and have 10,000 jobs.
 #
 # HOSTS=1000     hosts, each with 10 hourly jobs; 1,000 hosts need 1 GB of disk space
-# HOSTS=0        only the comparison
+# HOSTS=0        only that first measurement
 # QUICK=1        a smoke run with 2 hosts
 #
 # No figure is asserted: the exit status is 0 unless a step fails.
 set -eu -o pipefail
 
-compared_hosts=100 loads=15
-[ -z "${QUICK-}" ] || HOSTS=${HOSTS:-2} compared_hosts=2 loads=1
+overview_hosts=100 loads=15
+[ -z "${QUICK-}" ] || HOSTS=${HOSTS:-2} overview_hosts=2 loads=1
 : "${HOSTS:=1000}" "${TMPDIR:?is set by scripts/with-build}"
 tests=$(realpath "$(dirname "$0")/../..")
 # shellcheck source=tests/lib/common.bash
@@ -22,17 +22,15 @@ if ! type -P node chromium faketime >/dev/null; then
 	echo 'skipped: node, chromium or faketime is not installed'
 	exit 0
 fi
-released=$tests/../build-released-optimized/4507114/bin
-[ -d "$released" ] || "$tests/../scripts/released" --optimized 4507114
 dir=$TMPDIR/bench-vigil-dashboard
 mkdir -p "$dir"
 cd "$dir"
-server='' old_server=''
-trap 'for pid in $server $old_server; do stop "$pid"; done; rm -rf "$dir"' EXIT
+server=''
+trap '[ -z "$server" ] || stop "$server"; rm -rf "$dir"' EXIT
 
 start_server() {
 	rm -f port
-	vigil serve -s "${store-store}" --listen "127.0.0.1:$(free_port)" --port-file port \
+	vigil serve -s store --listen "127.0.0.1:$(free_port)" --port-file port \
 	    --silence 365d "$@" 2>>log &
 	server=$!
 	wait_for 600 test -s port
@@ -86,57 +84,46 @@ save_table_at() {
 	wait_for 600 has_new_table "$old"
 }
 
-# Prints the median times to paint the job list, with this version and with 0.3.0, and then the time
-# to paint the system view.  The loads alternate, so that other work slows both versions alike.
+# Prints the median times to paint the job list and the system view.
 measure_painting() {
-	old_at=$1 loads=$loads drive <<-'JS'
+	loads=$loads drive <<-'JS'
 		const painted = (selector) => document.querySelector(selector)?.offsetHeight &&
 			new Promise((resolve) => requestAnimationFrame(() =>
 				setTimeout(() => resolve(performance.now()))));
-		const current = [], released = [], system = [];
+		const jobs = [], system = [];
 		for (let i = 0; i < env.loads; i++) {
-			await page.open(env.old_at);
-			released.push(await page.until(painted, ".jobs"));
 			await page.open(env.at);
-			current.push(await page.until(painted, ".jobs"));
+			jobs.push(await page.until(painted, ".jobs"));
 			system.push(await page.until(painted, ".part"));
 		}
 		const median = (times) => times.sort((a, b) => a - b)[times.length >> 1];
-		console.log([current, released, system].map(median).join(" "));
+		console.log([jobs, system].map(median).join(" "));
 	JS
 }
 
 peak_mb() { awk '$1 == "VmHWM:" { print $2 * 1024 / 1e6 }' "/proc/$1/status"; }
 
-# print_comparison WHAT UNIT CURRENT RELEASED: prints a measurement of this version and of 0.3.0
-# with their ratio, and records the current figure.
-print_comparison() {
-	printf '%-30s %6.1f %s, 0.3.0: %6.1f %s, ratio %.2f\n' "$1" "$3" "$2" "$4" "$2" \
-	    "$(jq -n "$3 / $4")"
+print_overview_figure() { # WHAT UNIT VALUE
+	printf '%-30s %6.1f %s\n' "$1" "$3" "$2"
 	figure 'vigil serve' "hosts with overviews: $1" "$2" "$3"
 }
 
-compare_with_release() {
-	local old_at url current old system
-	PATH=$released:$PATH store=old start_server --notify true
-	old_server=$server old_at=$at
-	store=new start_server --notify true
-	for url in "$old_at" "$at"; do
-		node "$tests/vigil/lib/fleet.js" "$url" "$compared_hosts" overviews
-		curl -fsS "$url/v1/jobs?max=0" | jq -r '"\(.jobs) jobs on \(.hosts) hosts"'
-	done
-	measure_painting "$old_at" >medians
-	read -r current old system <medians
-	print_comparison 'Chromium paints the overview' ms "$current" "$old"
+measure_with_overviews() {
+	local jobs system
+	start_server --notify true
+	node "$tests/vigil/lib/fleet.js" "$at" "$overview_hosts" overviews
+	curl -fsS "$at/v1/jobs?max=0" | jq -r '"\(.jobs) jobs on \(.hosts) hosts"'
+	measure_painting >medians
+	read -r jobs system <medians
+	print_overview_figure 'Chromium paints the overview' ms "$jobs"
 	printf '%-30s %6.1f ms\n' 'the system view follows at' "$system"
-	print_comparison 'peak memory' MB "$(peak_mb "$server")" "$(peak_mb "$old_server")"
+	print_overview_figure 'peak memory' MB "$(peak_mb "$server")"
 	stop "$server"
-	stop "$old_server"
-	server='' old_server=''
-	rm -rf old new
+	server=''
+	rm -rf store
 }
 
-if [ -d "$released" ]; then compare_with_release; else echo '0.3.0 is not built: no comparison'; fi
+measure_with_overviews
 [ "$HOSTS" -gt 0 ] || exit 0
 
 start_server --notify true

@@ -106,13 +106,14 @@ doctor() {
 	doctor new -5 'problems: [{id: "a", text: "a long text"}], output: "a long text\n",
 	    overview: {parts: [], problems: [{id: "a", title: "order is stuck",
 		advice: "Fix the step.", command: "sagarun -s \"/a  b\" status 7"}]}'
-	doctor old -90 'problems: [{id: "b", text: "raftd: n3 is down: start it; or remove it"}]'
+	doctor plain -90 'problems: [{id: "b", text: "raftd: n3 is down"}]'
 	drive <<-'JS'
 	await page.open(env.at);
 	await page.shows("2 problems");
 	assert.deepEqual(await page.texts(".problems .name, .advice"),
 		["Problem: order is stuck", "Fix the step.", "Problem: raftd: n3 is down",
-			"Advice: start it; or remove it"]);
+			"Fix the cause that the output of doctor reports. " +
+			"The problem ends when a run no longer finds it."]);
 	/* Over plain http, only a page on loopback has navigator.clipboard. */
 	await page.evaluate(() => delete Navigator.prototype.clipboard);
 	await page.click("button", "Copy");
@@ -169,9 +170,8 @@ report_ten_problems() {
 	doctor web1 -5 'problems: [{id: ("a", "b", "c", "d"), text: "text"}], overview: {problems: [
 	    {id: "a", title: "Saga order is stuck while undoing step charge-card",
 		advice: "Fix the step.", command: "sagarun status order-4711"},
-	    {id: "b", title: "Ring node 10.0.0.13:8600 is unhealthy",
-		advice: "Start the node. This command shows the details."},
-	    {id: "c", title: "the disk is full", advice: "This command shows the details."},
+	    {id: "b", title: "Ring node 10.0.0.13:8600 is unhealthy", advice: "Start the node."},
+	    {id: "c", title: "the disk is full"},
 	    {id: "d", title: "Queue mail has failed jobs", advice: "Retry them."}], parts: [
 	    {kind: "cluster", store: ("http://10.0.0.1:8500,10.0.0.2:8500,10.0.0.3:8500", "b"),
 		rows: [{name: "n1", role: "leader", state: "up"},
@@ -198,7 +198,6 @@ report_ten_problems() {
 		assert(titles.includes(title), title);
 	assert.equal(new Set(advice).size, 10);
 	for (const text of advice) assert.match(text, /^[A-Z].*\.$/);
-	assert.doesNotMatch(await page.text(), /shows the details/);
 	JS
 }
 
