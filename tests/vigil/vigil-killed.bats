@@ -3,6 +3,7 @@
 # shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
+load ../lib/released_stores
 
 setup() {
 	killed_setup
@@ -230,6 +231,34 @@ ping_all() {
 		VIGIL_HOST=new check_all
 		[ ! -s told ]
 		[ "$(vigil ls --json | jq -r '.host + ":" + .job' | xargs)" = "new:a new:b" ]
+	}
+	killed_at_each_call
+}
+
+# The jobs archive and ledger exist only in the table, whose version follows its position and CRC.
+@test "vigil check: a kill while it converts the first format of the table loses no job" {
+	unpack_sample b2da2d5
+	export sample=$PWD/vigil VIGIL_HOST=db1
+	world() { cp -a "$sample" v; }
+	victim() { vigil check --no-host; }
+	promise() {
+		check_all
+		[ "$(od -An -tu4 -j 36 -N 4 v/table)" -eq 2 ]
+		[ "$(vigil ls --json | jq -r .job | grep -cx 'archive\|ledger')" -eq 2 ]
+	}
+	killed_at_each_call
+}
+
+@test "vigil check: a kill while it converts the status of a queue loses no message" {
+	unpack_case vigil-pending
+	export sample=$PWD VIGIL_HOST=db1
+	world() { cp -a "$sample/host" v && cp -p "$sample/receivers" .; }
+	victim() { vigil check --no-host --receivers receivers; }
+	promise() {
+		jq -e '.tries >= 2' v/pending/command-1.*/status
+		touch up
+		victim
+		[ "$(grep -o '^[a-z]* on db1 failed' slow | cut -d ' ' -f 1 | xargs)" = 'one two' ]
 	}
 	killed_at_each_call
 }

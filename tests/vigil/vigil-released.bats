@@ -5,6 +5,7 @@ bats_require_minimum_version 1.5.0
 
 load lib/vigil
 load lib/server
+load lib/samples
 load ../lib/released_stores
 
 setup() {
@@ -12,18 +13,9 @@ setup() {
 	export VIGIL_HOST=db1
 }
 
-# clock_after SECONDS: from now on the clock of each program is that long after the stores were
-# written.
-clock_after() {
-	[ -n "${FAKETIME-}" ] || LD_PRELOAD=$(faketime -f +0 printenv LD_PRELOAD)
-	printf -v FAKETIME %+d $(($(<written) + $1 - EPOCHSECONDS))
-	export LD_PRELOAD FAKETIME
-}
-
-# The stores were written by root.
 use_host_store() {
 	export VIGIL_STORE=$PWD/vigil
-	[ "$(id -u)" -eq 0 ] || mv vigil/runs/0 "vigil/runs/$(id -u)"
+	adopt_root_runs vigil
 }
 
 job_is() { [ "$(vigil ls --json | jq -r "select(.job == \"$1\") | $2")" = "$3" ]; }
