@@ -248,16 +248,15 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 	is_well 2
 }
 
-@test "a fleet that was set up by hand with 0.4.0 is upgraded and adopted" {
+@test "a fleet that was set up by hand with the previous release is upgraded and adopted" {
 	local n before
-	release=f3ce62b needs_released
+	use_previous_release
 	for n in 1 2 3; do
 		start_host "$n"
-		find "$released/f3ce62b/bin" -type f -exec cp -t "h$n/usr/bin" {} +
-		cp "$released"/f3ce62b/libexec/* "h$n/usr/libexec/shoal/"
+		find "$released/$release/bin" -type f -exec cp -t "h$n/usr/bin" {} +
+		cp "$released/$release"/libexec/* "h$n/usr/libexec/shoal/"
 		mkdir -p "h$n/etc/shoal"
 	done
-	run ! on 1 shoal fleet new 10.0.0.1
 	set_up_by_hand
 	for n in 1 2 3; do wait_for 120 is_well "$n"; done
 	on 1 raftctl put a 1

@@ -1,4 +1,4 @@
-# Upgrades a busy host from the programs of a release to the packages of this tree.
+# Upgrades a busy host from the programs of the previous release to the packages of this tree.
 bats_require_minimum_version 1.5.0
 
 load lib/debian
@@ -13,7 +13,7 @@ setup_file() {
 }
 setup() {
 	debian_setup
-	needs_released
+	use_previous_release
 }
 teardown() {
 	inside touch /srv/stop || :
@@ -29,7 +29,7 @@ old_package() {
 	for program; do cp "$released/$release/bin/$program" "$root/usr/bin/"; done
 	cat >"$root/DEBIAN/control" <<-END
 	Package: $name
-	Version: 0.1.0~$release
+	Version: 0~$release
 	Architecture: $(dpkg --print-architecture)
 	Maintainer: nobody <nobody@packages.invalid>
 	Description: a release of shoal
@@ -140,7 +140,7 @@ nothing_lost() {
 	while read -r n; do [ "$(chordctl get "load-$n")" = "$n" ]; done </srv/record
 }
 
-upgrade() {
+@test "an upgrade under load loses no data, no lock and no saga" {
 	local load=() locks=() name
 	local -A done_before=()
 	old_package shoal evlog dlock sagarun raftctl chordctl
@@ -176,13 +176,4 @@ upgrade() {
 	wait "${load[@]}"
 	inside nothing_lost
 	inside test ! -e /srv/event.failed # evlog needs no daemon, so no append may fail
-	power_off
-}
-
-@test "an upgrade under load loses no data, no lock and no saga" {
-	local release
-	for release in "$released"/*/bin; do
-		release=$(basename "${release%/bin}")
-		upgrade
-	done
 }

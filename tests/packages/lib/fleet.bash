@@ -93,7 +93,7 @@ set_up_fleet() {
 	from_laptop 'Set up three hosts' -v -e --client
 }
 
-# set_up_by_hand: sets up hosts 1 to 3 with the commands of the page of 0.4.0.
+# set_up_by_hand: sets up hosts 1 to 3 without shoal fleet.
 set_up_by_hand() {
 	local n
 	on 1 raftctl keygen /etc/shoal/key

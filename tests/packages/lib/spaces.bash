@@ -15,7 +15,7 @@ spaces_begin() {
 	    skip "by design: only root may make hosts of namespaces"
 	needs ip nft socat nsenter setpriv crontab groupadd
 	cd "$BATS_FILE_TMPDIR" || return
-	install_programs
+	install_programs local "$B" "$fleet_lib/../../../share"
 	# The bridge between the hosts also has its own network namespace.
 	unshare -n sh -c 'ip link add lan type bridge && ip link set lan up && : >lan.up &&
 	    exec sleep infinity' 3>&- &
@@ -32,26 +32,29 @@ spaces_end() {
 	done
 }
 
-# Copies the files that `make install` would install, without building.
+# install_programs DIR BUILD SHARE: copies the files that `make install` would install, without
+# building.
 install_programs() {
-	local top=$fleet_lib/../../.. unit
-	mkdir -p local/{sbin,libexec,lib/systemd/system}
-	cp -a "$B/bin" local/bin
-	cp -a "$B/libexec" local/libexec/shoal
-	cp "$top/share/systemd/unit" local/libexec/shoal/
-	cp "$fleet_lib"/stand_in/* local/sbin/
-	for unit in "$top"/share/systemd/*.service; do
-		sed 's,@PREFIX@,/usr/local,g' "$unit" >"local/lib/systemd/system/${unit##*/}"
+	local unit
+	mkdir -p "$1"/{sbin,libexec,lib/systemd/system,share/shoal}
+	cp -a "$2/bin" "$1/bin"
+	cp -a "$2/libexec" "$1/libexec/shoal"
+	cp "$3/systemd/unit" "$1/libexec/shoal/"
+	cp "$3/cron/shoal" "$1/share/shoal/cron"
+	cp "$fleet_lib"/stand_in/* "$1/sbin/"
+	for unit in "$3"/systemd/*.service; do
+		sed 's,@PREFIX@,/usr/local,g' "$unit" >"$1/lib/systemd/system/${unit##*/}"
 	done
 }
 
-# new_disk DIR: creates a host's disk, as if shoal and shoal-server were installed.
+# new_disk DIR [PROGRAMS]: creates a host's disk, as if shoal and shoal-server were installed.
+# PROGRAMS is a directory of install_programs.
 new_disk() {
 	local top=$fleet_lib/../../.. name id
 	mkdir -p "$1"/{etc/default,etc/cron.d,etc/shoal,lib,root,srv}
-	cp -al local "$1/local"
+	cp -al "${2-local}" "$1/local"
 	cp -a /etc/{passwd,group,nsswitch.conf,ld.so.cache,alternatives,nftables.conf} "$1/etc/"
-	cp "$top/share/cron/shoal" "$1/etc/cron.d/"
+	cp "$1/local/share/shoal/cron" "$1/etc/cron.d/shoal"
 	while read -r _ name _; do
 		id=$((61000 + ${#name}))
 		echo "$name:x:$id:" >>"$1/etc/group"

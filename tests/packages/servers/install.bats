@@ -57,7 +57,7 @@ watches_users() {
 	local runs=/var/lib/shoal/vigil/runs
 	install_debs /mnt/shoal_*.deb
 	is_watched first
-	chmod 700 "$runs" "${runs%/*}" # as an earlier version left them
+	chmod 700 "$runs" "${runs%/*}" # The upgrade must open a closed store.
 	install_debs /mnt/shoal_*.deb
 	is_watched second
 	dpkg --no-triggers -P shoal
