@@ -41,7 +41,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	[[ $stderr == *"parked: sequence 2 of stream 'order-2': exit 65; "*"\$parked-ship"* ]]
 	[ "$(shipped)" = "order-1 order-3" ]
 	[ "$(parked)" = order-2 ]
-	[ "$(evlog cursor ls | cut -f 1,7)" = $'ship\t1 parked' ]
+	[ "$(evlog cursor ls | cut -f 1,7)" = $'ship\t1' ]
 	evlog cursor ls --json | jq -e '.parked == 1'
 	evlog read '$parked-ship' | jq -e '.data.stderr | contains("failed and was rolled back")'
 }

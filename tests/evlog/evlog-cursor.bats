@@ -156,7 +156,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	[ -z "$output$stderr" ]
 }
 
-@test "cursor ls prints name, sequence, lag, selector, time and state, sorted by name" {
+@test "cursor ls prints name, sequence, lag, selector, time, state and parked, sorted by name" {
 	fill order-1 1 5
 	evlog ack b 2
 	evlog consume a 'order-*' -- true
@@ -168,6 +168,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 	[ "$(column 4 <<<"$output")" = "order-* -" ]
 	[[ $(cut -f 5 <<<"${lines[0]}") =~ ^20[0-9-]+T[0-9:]+\.[0-9]{6}Z$ ]]
 	[ "$(column 6 <<<"$output")" = "idle idle" ]
+	[ "$(column 7 <<<"$output")" = "0 0" ]
 }
 
 @test "cursor ls --json prints the same fields and additional ones as JSON" {

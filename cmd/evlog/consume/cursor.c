@@ -288,10 +288,7 @@ static void put_cursor_row(struct buf *b, const struct listed_cursor *c, uint64_
 		           (uintmax_t)sequence_lag(end, c->state.sequence), c->state.selector,
 		           TEXT_TIME_LEN, time, word);
 	}
-	/* The seventh column is optional, so that scripts that read six columns keep working. */
-	if (parked > 0)
-		buf_printf(b, "\t%ju parked", (uintmax_t)parked);
-	buf_add_char(b, '\n');
+	buf_printf(b, "\t%ju\n", (uintmax_t)parked);
 }
 
 static int list_cursors(struct evlog *s, bool json)
