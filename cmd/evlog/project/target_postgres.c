@@ -17,7 +17,9 @@
 #include "tool/out.h"
 #include "util.h"
 
-extern const char read_model_sql[], old_model_access_sql[];
+#define KEEPS_ACCESS_REVISION 4
+
+extern const char read_model_sql[];
 
 struct postgres_target {
 	struct pg_model model;
@@ -202,7 +204,7 @@ static int accept_postgres_program(struct project *p)
 
 /*
  * Does the work of `shoal upgrade`, because older functions can widen access in a rebuild.  If the
- * server refuses, the old functions stay in use, and check_old_model_access() guards the rebuild.
+ * server refuses, the old functions stay in use, and check_model_revision() guards the rebuild.
  */
 static int upgrade_model_functions(struct project *p, const char *schema, struct err *e)
 {
@@ -221,26 +223,18 @@ static int upgrade_model_functions(struct project *p, const char *schema, struct
 }
 
 /*
- * Fails if a rebuild with outdated SQL functions could widen access to the model.  `before` is NULL
- * in the call before the model's objects are dropped.  In the call after that, it is the first
- * column of the earlier call's result.
+ * Fails if the model's functions are too old to restore the access to the objects that a rebuild
+ * creates again.  `before` is the result of list_model_attachments().
  */
-static int check_old_model_access(struct project *p, const char *before, struct pg_query *q,
-                                  struct err *e)
+static int check_model_revision(const struct project *p, const struct pg_query *before,
+                                struct err *e)
 {
-	struct postgres_target *own = p->target_state;
-
-	q->sql = old_model_access_sql;
-	pg_add_str(q, p->name);
-	pg_add_str(q, before);
-	if (pg_model_run(&own->model, q, e) < 0)
-		return -1;
-	if (pg_is_null(q, 0, 1))
+	if (pg_int(before, 0, 3) >= KEEPS_ACCESS_REVISION)
 		return 0;
 	return err_set(e, EVLOG_FOREIGN,
 	               "--rebuild could widen access, because the model needs an upgrade; run "
-	               "\"shoal upgrade '%s'\" with the role %s in the URL (affected: %s)",
-	               p->into, pg_text(q, 0, 2).p, pg_text(q, 0, 1).p);
+	               "\"shoal upgrade '%s'\" with the owner of evlog_apply() in the URL",
+	               p->into);
 }
 
 /*
@@ -319,7 +313,8 @@ static int keep_model_rows(struct project *p, struct err *e)
 
 /*
  * Lists the model's indexes, constraints, triggers and publications in the first column.  The
- * second column has the entries of the earlier list `before` that no longer exist.
+ * second column has the entries of the earlier list `before` that no longer exist.  The other
+ * columns have the reason why an object was not dropped, and the revision of the functions.
  */
 static int list_model_attachments(struct project *p, const char *before, struct pg_query *q,
                                   struct err *e)
@@ -333,8 +328,8 @@ static int list_model_attachments(struct project *p, const char *before, struct 
 		 "'{pg_class,pg_constraint,pg_trigger,pg_publication_rel}'::regclass[])) "
 		 "select array(table found), "
 		 "array_to_string(array(select unnest($2::text[]) except table found), ', '), "
-		 "to_regproc('evlog_grants') is null, current_setting('evlog.obstacle', true), "
-		 "to_regproc('evlog_set_access') is null";
+		 "current_setting('evlog.obstacle', true), (select substring(prosrc from '[0-9]+') "
+		 "from pg_proc where oid = to_regproc('evlog_projection_revision'))";
 	pg_add_str(q, p->name);
 	pg_add_str(q, before);
 	return pg_model_run(&own->model, q, e);
@@ -347,20 +342,10 @@ static void warn_of_rebuild_effects(const struct project *p, const struct pg_que
 		tool_warn(
 		    "%s: the rebuild drops these objects, which are not in the schema file: %s",
 		    p->name, pg_text(after, 0, 1).p);
-	if (pg_bool(after, 0, 2))
-		tool_warn("%s: grants that are not in the schema file are lost; grant them again, "
-		          "and run 'shoal upgrade' so that later rebuilds keep them",
-		          p->name);
-	else if (pg_bool(after, 0, 4) && (text_contains(buf_span(&p->schema), "revoke") ||
-	                                  text_contains(buf_span(&p->schema), "REVOKE")))
-		tool_warn("%s: this role cannot upgrade the model, so the file's REVOKE statements "
-		          "do not override other grants; revoke them yourself, and let the owner "
-		          "run 'shoal upgrade'",
-		          p->name);
-	if (pg_text(after, 0, 3).len > 0)
+	if (pg_text(after, 0, 2).len > 0)
 		tool_warn("%s: the rebuild cannot drop an object of the schema file, because %s; "
 		          "alter it yourself if its definition has changed",
-		          p->name, pg_text(after, 0, 3).p);
+		          p->name, pg_text(after, 0, 2).p);
 }
 
 /* Begins the transaction that creates or rebuilds the model, and leaves it open. */
@@ -368,7 +353,7 @@ static int set_up_model(struct project *p, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
 	struct pg_query q = {.sql = "select * from evlog_begin($1, $2, $3, $4, $5, $6)"};
-	struct pg_query before = {0}, after = {0}, old_access = {0}, new_access = {0};
+	struct pg_query before = {0}, after = {0};
 	int r;
 
 	if (install_model_functions(p, e) < 0 || begin_model_transaction(p, e) < 0 ||
@@ -384,20 +369,16 @@ static int set_up_model(struct project *p, struct err *e)
 		pg_add_str(&q, NULL);
 	pg_add_bool(&q, p->rebuild);
 	r = list_model_attachments(p, NULL, &before, e);
-	if (r == 0 && p->rebuild)
-		r = check_old_model_access(p, NULL, &old_access, e);
 	if (r == 0)
 		r = pg_model_run(&own->model, &q, e);
+	if (r == 0 && p->rebuild && pg_bool(&q, 0, 0))
+		r = check_model_revision(p, &before, e);
 	if (r == 0 && pg_bool(&q, 0, 0) && (r = run_model_schema(p, e)) == 0)
 		r = list_model_attachments(p, pg_text(&before, 0, 0).p, &after, e);
-	if (r == 0 && pg_text(&old_access, 0, 0).len > 0)
-		r = check_old_model_access(p, pg_text(&old_access, 0, 0).p, &new_access, e);
 	if (r == 0 && p->rebuild && ci_has_log())
 		warn_of_rebuild_effects(p, &after);
 	pg_query_done(&before);
 	pg_query_done(&after);
-	pg_query_done(&old_access);
-	pg_query_done(&new_access);
 	snprintf(own->build, sizeof(own->build), "%s", pg_text(&q, 0, 1).p);
 	pg_query_done(&q);
 	own->is_set_up = r == 0 && p->rebuild;

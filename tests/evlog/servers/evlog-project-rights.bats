@@ -5,7 +5,7 @@ bats_require_minimum_version 1.5.0
 
 load ../../lib/common
 load ../../lib/postgres
-load ../../lib/released
+load ../../lib/released_stores
 
 setup_file() {
 	postgres_start
@@ -37,15 +37,14 @@ begin_model() {
 }
 
 url_of() { echo "${POSTGRES_URL/shoal@/$1@}?store=$name"; }
-# project [OPTION]...: runs the projection as the role $runner, with the programs of $release.
+# project [OPTION]...: runs the projection as the role $runner.
 project() {
-	${release:+with_old} evlog project "$name" -j "$BATS_TEST_TMPDIR/p.jq" --schema t.sql \
-	    --into "$(url_of "${runner-shoal}")" "$@"
+	evlog project "$name" -j p.jq --schema t.sql --into "$(url_of "${runner-shoal}")" "$@"
 }
-# rebuild [SQL]: appends to the schema file, and rebuilds the model with the current programs.
+# rebuild [SQL]: appends to the schema file, and rebuilds the model.
 rebuild() {
 	echo "${1--- changed}" >>t.sql
-	release='' project --rebuild
+	project --rebuild
 }
 model() { PGOPTIONS="-c search_path=$name" sql -c "$1"; }
 admin() { PGOPTIONS="-c search_path=$name -c client_min_messages=error" admin_sql -c "$1"; }
@@ -59,10 +58,17 @@ owners="select relname, relowner::regrole from pg_class where relname in ('t', '
     and pg_table_is_visible(oid) union select 'f', proowner::regrole from pg_proc
     where oid = 'f'::regproc order by 1"
 
-# Runs the reproductions of widened access on a model that $release has created.
+# restore_model VERSION NAME: loads a model that this release has created, and its schema file.
+restore_model() {
+	name=$2
+	rm -r events
+	unpack_case "models-$1"
+	cp "$name.sql" t.sql
+	admin "drop schema if exists $name cascade"
+	"$POSTGRES_BIN/pg_restore" --single-transaction -d "$POSTGRES_URL" "$name.dump"
+}
+
 keeps_restrictions() {
-	begin_model "${name%_*}_${release-new}"
-	project
 	model "alter default privileges in schema $name grant select on tables to web;
 	    grant select on t to bi, limited; grant select on v to web;
 	    revoke execute on function f from public; grant execute on function f to bi;
@@ -75,19 +81,19 @@ keeps_restrictions() {
 		cannot web 'select f(1)'
 		[ "$(admin 'set role web; select count(*) from v')" = 0 ]
 	done
-	# Older programs use the same functions.
-	echo '-- old' >>t.sql
-	project --rebuild
-	cannot web 'select f(1)'
 	[ "$(evlog query "$name" a | jq -r .k)" = a ]
 }
 
 @test "a rebuild keeps revocations and restricted owners, and applies the file's revocations" {
+	project
 	keeps_restrictions
 }
 
 @test "a rebuild upgrades the model of a past release, and keeps its restrictions" {
-	for revision in 59a4223 4507114 f3ce62b; do with_release $revision keeps_restrictions; done
+	for version in 0.2.0 0.3.0 0.4.0; do
+		restore_model $version plain
+		keeps_restrictions
+	done
 }
 
 @test "the file's revocations win on columns, in DO blocks and over later manual grants" {
@@ -217,61 +223,27 @@ refuses() {
 	refuses 78 'move the REVOKE'
 }
 
-# Creates the functions of $release as the role shoal, and lets the role guest use them.
-share_old_functions() {
-	echo '{upsert: "other", key: {k: .type}}' >other.jq
-	echo 'create table other (k text primary key)' >other.sql
-	with_old evlog project other -j other.jq --schema other.sql --into "$(url_of shoal)"
-	model "grant all on evlog_projection to guest;
+@test "a role that may not upgrade old functions cannot run a changed schema file" {
+	restore_model 0.4.0 plain
+	model "grant all on all tables in schema $name to guest;
 	    grant execute on all functions in schema $name to guest"
-}
-
-@test "a role that may not upgrade the functions of 0.3.0 does not lose row security" {
-	use_release 4507114
-	share_old_functions
-	local runner=guest
-	echo 'grant select on t to shoal;' >>t.sql
-	project
-	rebuild
-	admin 'alter table t enable row level security; create policy p on t to shoal using (true)'
-	refuses 78 'shoal upgrade'
-}
-
-@test "a role that may not upgrade can rebuild, unless the old functions would widen access" {
-	use_release f3ce62b
-	share_old_functions
-	echo 'create policy p on t using (true); grant select on t to shoal;' >>t.sql
-	local runner=guest change
-	project
-	CI=true run -0 rebuild 'grant select on v to web; create policy q on t using (false);'
-	[ -z "$output" ]
-	can web 'select from v'
-	CI=true run -0 rebuild 'revoke all on t from bi;'
-	[[ $output == *'REVOKE statements do not override'* ]]
-	for change in 'revoke all on function f from public|grant all on function f to public' \
-	    'alter function f security invoker|alter function f security definer' \
-	    'alter policy p on t using (false)|alter policy p on t using (true)'; do
-		admin "${change%|*}"
-		refuses 78 "shoal upgrade '$(url_of guest)'\" with the role shoal"
-		admin "${change#*|}"
-		rebuild
-	done
-	admin "alter default privileges for role guest in schema $name grant select on tables to bi;
-	    revoke all on function f from public"
-	refuses 78 'shoal upgrade'
+	runner=guest project --rebuild
+	admin "alter table t owner to guest; alter view v owner to guest;
+	    alter sequence s owner to guest; alter function f owner to guest;
+	    grant select on t to shoal"
+	runner=guest refuses 78 "shoal upgrade '$(url_of guest)'"
 	shoal upgrade "$(url_of shoal)"
-	rebuild
-	cannot bi 'select from t'
-	cannot web 'select f(1)'
+	runner=guest rebuild
+	# The revision of version 0.5.0 is sufficient.
+	model "create or replace function evlog_projection_revision() returns int language sql
+	    as 'select 4'"
+	runner=guest rebuild
 }
 
 policies() { model "select policyname, qual from pg_policies where schemaname = '$name'" | xargs; }
 settings() { model "select prosecdef, proconfig from pg_proc where oid = 'f'::regproc"; }
 
 keeps_manual_changes() {
-	begin_model "${name%_*}_${release-new}"
-	echo 'alter table t enable row level security; create policy p on t using (true);' >>t.sql
-	project
 	model "alter policy p on t using (id > 5);
 	    alter function f security invoker set search_path = public, pg_temp"
 	for _ in first second; do
@@ -293,29 +265,29 @@ keeps_manual_changes() {
 }
 
 @test "a manual change of a policy or of a function's setting stays until the file changes it" {
+	echo 'alter table t enable row level security; create policy p on t using (true);' >>t.sql
+	project
 	keeps_manual_changes
-	with_release f3ce62b keeps_manual_changes
+	restore_model 0.4.0 policy
+	keeps_manual_changes
 }
 
 @test "the file can change the settings of a function that 0.4.0 has created" {
-	use_release f3ce62b
-	sed -i 's/security definer/set work_mem = 100/' t.sql
-	project
+	restore_model 0.4.0 settings
 	sed -i 's/set work_mem = 100/security definer/' t.sql
 	rebuild
 	[ "$(settings)" = 't|' ]
 }
 
 @test "removing a GRANT from the file withdraws it on a function that 0.4.0 has created" {
-	use_release f3ce62b
-	echo 'revoke all on function f from public; grant execute on function f to bi;
-	    grant execute on function f to web;' >>t.sql
-	project
-	release='' project --rebuild
+	restore_model 0.4.0 grants
+	project --rebuild
 	sed -i '$d' t.sql
 	rebuild
 	can bi 'select f(1)'
 	cannot web 'select f(1)'
+	# That release recorded this default privilege as a grant of the file.
+	can web 'select from t'
 }
 
 @test "a function with new arguments gets the rights that all of its predecessors had" {
@@ -475,15 +447,12 @@ check_random_model() {
 	begin_model "${name%_*}_$1"
 	cp t.sql objects.sql
 	add_random_default
-	# Release 0.4.0 recorded default privileges as grants of the file.
-	[ "${release-}" != f3ce62b ] || old_grants=$statement$'\n'
 	for _ in {1..4}; do
 		random_statement
 		echo "$statement"
 	done >rights.sql
 	tee -a t.sql <rights.sql
 	project
-	shoal upgrade "$(url_of shoal)"
 	admin "grant execute on all functions in schema $name to shoal"
 	for _ in first second; do
 		old_grants+=$(sed -n '/^grant/p' rights.sql)$'\n'
@@ -493,13 +462,11 @@ check_random_model() {
 }
 
 @test "with random grants, defaults and owners, a rebuild neither widens nor loses access" {
-	local seed=${SEED-$RANDOM} releases=('' '') round
+	local seed=${SEED-$RANDOM} round
 	echo "SEED=$seed"
 	RANDOM=$seed
-	mapfile -t -O 2 releases < <(built_releases | grep -vx -e cc249fb -e b2da2d5)
 	for ((round = 0; round < ${MODELS-15}; round++)); do
-		release=${releases[round % ${#releases[@]}]}
-		echo "model $round, created by ${release:-this version}"
+		echo "model $round"
 		check_random_model $round
 	done
 }
