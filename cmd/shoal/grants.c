@@ -22,7 +22,7 @@ static const char *const role_words[ROLE_KINDS] = {"worker", "app", "reader"};
 #define READ_LOG                                                                      \
 	"SELECT ON @.events, @.parts, @.store, @.log, @.marks, @.frames, @.cursors, " \
 	"@.lock_holds\n"                                                              \
-	"EXECUTE ON FUNCTION @.log_end, @.read_stream, @.heads, @.lock_is_held\n"
+	"EXECUTE ON FUNCTION @.log_end, @.read_stream, @.lock_is_held\n"
 
 static const struct tool_rights {
 	const char *variable, *default_schema;

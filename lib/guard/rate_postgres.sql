@@ -12,7 +12,7 @@ create table @s.rate_limits (
 
 -- ---- The statements below also run in each upgrade, so they must be repeatable.
 
-create or replace function @s.ratelimit_revision() returns int language sql as 'select 4';
+create or replace function @s.ratelimit_revision() returns int language sql as 'select 5';
 
 create or replace function @s.rate_now_ns() returns numeric language sql as $$
   select round(extract(epoch from clock_timestamp())::numeric * 1000000000)

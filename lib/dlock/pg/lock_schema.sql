@@ -46,7 +46,7 @@ create sequence @s.lock_cleaned_at;
 
 -- ---- The statements below also run in each upgrade, so they must be repeatable.
 
-create or replace function @s.locks_revision() returns int language sql as 'select 4';
+create or replace function @s.locks_revision() returns int language sql as 'select 5';
 
 create or replace function @s.lock_clock_us() returns bigint language sql as $$
   select (extract(epoch from clock_timestamp()) * 1e6)::bigint

@@ -85,4 +85,4 @@ create unlogged table @s.pending (
 -- ---- The statements below also run in each upgrade, so they must be repeatable.
 -- The same applies to the other files of the log, which pg_create.c lists.
 
-create or replace function @s.log_revision() returns int language sql as 'select 4';
+create or replace function @s.log_revision() returns int language sql as 'select 5';

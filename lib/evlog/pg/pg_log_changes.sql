@@ -90,4 +90,8 @@ begin
       add constraint revoke_default_rights check (@s.revoke_default_rights());
     alter table @s.marks replica identity full;
   end if;
+
+  if to_regprocedure('@s.heads(bigint)') is not null then
+    drop function @s.heads(bigint), @s.remove_events(text[], bigint[], bigint[]);
+  end if;
 end $change$;

@@ -86,9 +86,9 @@ declare
 begin
   request := case when strpos(data, ',"signals":[') = 0 then data
                   else split_part(data, ',"signals":[', 1) || '}' end;
-  -- encode_request_tags() in lib/sagarun explains "own_tags".
+  -- Versions 0.3.0 to 0.5.0 stored the real tags of some jobs in "own_tags" or "env_tags".
   return request || jsonb_build_object('tags', coalesce(
-    nullif(coalesce(request->'own_tags', request->'tags'), 'null'), '[]'));
+    nullif(coalesce(request->'env_tags', request->'own_tags', request->'tags'), 'null'), '[]'));
 exception when data_exception then
   return null;
 end $$;
@@ -100,7 +100,7 @@ declare
   is_same boolean;
 begin
   select type = e.type and coalesce(
-      a->'saga' = b->'saga' and a->'params' = b->'params' and not a ? 'command' and
+      a->'saga' = b->'saga' and a->'params' = b->'params' and not a ?| '{command,env}' and
       a->'tags' @> (b->'tags') and b->'tags' @> (a->'tags'), false)
     into is_same
     from (select type, data from @s.log where stream = e.stream and version > deleted

@@ -34,21 +34,7 @@ begin
     order by version limit max_rows;
 end $$;
 
--- Returns the sequence of each stream's newest event, with one probe of the index for each stream.
--- Only the programs of 0.2.0 call this function and remove_events().
-create or replace function @s.heads(at_most bigint) returns table (seq bigint, stream text)
-language sql stable set enable_seqscan = off set jit = off as $$
-  with recursive head as (
-    (select seq, stream from @s.log where seq + 0 <= at_most
-     order by stream desc, version desc limit 1)
-    union all
-    select before.* from head, lateral (
-      select seq, stream from @s.log where stream < head.stream and seq + 0 <= at_most
-      order by stream desc, version desc limit 1) before)
-  select * from head
-$$;
-
-revoke execute on function @s.log_end, @s.read_stream, @s.heads from public;
+revoke execute on function @s.log_end, @s.read_stream from public;
 
 -- ---- Compaction.  Its rules are in the tools too.  Each function takes arrays with an element for
 -- each stream, and `n` is a position in these arrays.
@@ -82,22 +68,4 @@ language sql stable set enable_seqscan = off set enable_bitmapscan = off set jit
              from @s.log where stream = r.stream and version between r.first and r.last offset 0) e
 $$;
 
--- Deletes the events in ranges of versions, durably.  A range that includes the newest event of its
--- stream is ignored, because that event determines the next version and sequence.
-create or replace function @s.remove_events(streams text[], firsts bigint[], lasts bigint[],
-                                 out events bigint, out bytes bigint)
-language plpgsql set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
-declare
-  seqs bigint[];
-begin
-  -- Concurrent compactions take turns here, so each event is counted once.
-  perform from @s.store where @s.commit_durably() for update;
-  select array_agg(m.seq), count(*), coalesce(sum(m.bytes), 0) into seqs, events, bytes
-    from @s.measure_events(streams, firsts, lasts) m where m.n in (
-      select r.n from unnest(streams, lasts) with ordinality r(stream, last, n)
-      where r.last < (select max(version) from @s.log where stream = r.stream));
-  delete from @s.log where seq = any (seqs);
-  update @s.store set removed = removed + events;
-end $$;
-
-revoke execute on function @s.hidden_prefixes, @s.measure_events, @s.remove_events from public;
+revoke execute on function @s.hidden_prefixes, @s.measure_events from public;

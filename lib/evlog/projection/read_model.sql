@@ -23,7 +23,7 @@ create table evlog_projection (
 
 -- ---- The statements below also run in each upgrade, so they must be repeatable.
 
-create or replace function evlog_projection_revision() returns int language sql as 'select 4';
+create or replace function evlog_projection_revision() returns int language sql as 'select 5';
 
 -- Lists the objects that a schema file can create and that DROP TABLE does not remove.
 create or replace function evlog_objects(out kind text, out identity text, out creator xid)

@@ -166,7 +166,7 @@ static int count_pg_cuts(struct compact_plan *p, struct err *e)
 }
 
 /*
- * Concurrent compactions take turns at the row of `store`, as in remove_events() of older releases.
+ * Concurrent compactions take turns at the row of `store`, so each event is counted once.
  *
  * Another compaction may have dropped a stream that has since begun again with the same versions,
  * so only events before the plan's end are removed.  After a failover, sequences may have been

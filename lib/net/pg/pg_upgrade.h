@@ -4,7 +4,7 @@
 
 #include "base/buf.h"
 
-#define PG_REVISION 4
+#define PG_REVISION 5
 
 /* Replaces each occurrence of `name` in the C string in *text. */
 void pg_fill_placeholder(struct buf *text, const char *name, const char *value);

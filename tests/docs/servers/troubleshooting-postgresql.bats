@@ -4,7 +4,6 @@ bats_require_minimum_version 1.5.0
 
 load ../../raftd/lib/raftd
 load ../../lib/postgres
-load ../../lib/released
 load ../../shoal/lib/doctor
 load ../lib/troubleshooting
 load ../lib/repair
@@ -32,17 +31,17 @@ teardown() {
 	remove_user
 }
 
-# create_stores command|with_old: creates the schemas as their owner, with new or old programs.
+# Creates the schemas as their owner.
 create_stores() {
 	local -x SHOAL_STORE=$POSTGRES_URL HOME=$BATS_TEST_TMPDIR SHOAL_ENV=/dev/null
-	"$@" evlog init
-	"$@" evlog init -s "$POSTGRES_URL?store=shoal_sagarun"
-	"$@" dlock setup true
-	"$@" ratelimit -N setup 1/s -- true
+	evlog init
+	evlog init -s "$POSTGRES_URL?store=shoal_sagarun"
+	dlock setup true
+	ratelimit -N setup 1/s -- true
 }
 
 use_database() {
-	create_stores command
+	create_stores
 	shoal grants worker | sql
 	add_other_data
 }
@@ -178,7 +177,7 @@ reports_missing_standby() {
 @test "doctor reports that SHOAL_STORE overrides FLEET=1, and the fix restores raftd's locks" {
 	start_cluster 1
 	the_URL=http://${address[a]}
-	create_stores command
+	create_stores
 	shoal grants worker | sql
 	DLOCK_STORE=$the_URL add_other_data
 	printf '%s\n' FLEET=1 "RAFTD_STORE=$the_URL" >settings
@@ -190,11 +189,8 @@ reports_missing_standby() {
 }
 
 @test "shoal status reports that a schema upgrade is due, and shoal upgrade applies it" {
-	use_release 59a4223
-	create_stores with_old
-	admin_sql -c 'create role reader'
-	sql -f "$BATS_TEST_DIRNAME/../../shoal/servers/grants-0.2.0.sql"
-	add_other_data
+	use_database
+	sql -c 'drop function shoal_evlog.log_revision'
 	[[ $(shoal status) == *'upgrade due'* ]]
 	the_URL=$POSTGRES_URL from_page 'shoal upgrade'
 	[[ $(shoal status) != *'upgrade due'* ]]

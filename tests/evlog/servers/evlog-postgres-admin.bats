@@ -142,8 +142,6 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	for pid in "${compactions[@]}"; do wait "$pid"; done
 	[ "$(jq -s 'map(.events) | add' total.*)" = 9000 ]
 	[ "$(counts)" = '[1,9000,1]' ]
-	# The server protects the newest event by itself.
-	[ "$(sql -c "select events from $schema.remove_events('{a}', '{0}', '{9000}')")" = 0 ]
 }
 
 @test "a role that may only read can run stat, verify, fold and a dry run" {

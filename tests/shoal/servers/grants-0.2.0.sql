@@ -1,4 +1,5 @@
--- The grants of docs/postgresql.md in version 0.2.0, which must stay sufficient.
+-- The grants of docs/postgresql.md in version 0.2.0, which must stay sufficient.  The dropped
+-- function heads() is left out.
 GRANT USAGE ON SCHEMA shoal_evlog, shoal_sagarun, shoal_dlock, shoal_ratelimit TO worker;
 GRANT EXECUTE ON ALL ROUTINES IN SCHEMA shoal_evlog, shoal_sagarun, shoal_dlock, shoal_ratelimit TO worker;
 GRANT SELECT, UPDATE ON ALL SEQUENCES IN SCHEMA shoal_evlog, shoal_sagarun, shoal_dlock TO worker;
@@ -17,4 +18,4 @@ GRANT USAGE ON SCHEMA shoal_evlog TO reader;
 GRANT SELECT ON shoal_evlog.events TO reader;
 GRANT SELECT ON shoal_evlog.parts, shoal_evlog.store, shoal_evlog.log, shoal_evlog.marks, shoal_evlog.frames
   TO reader;
-GRANT EXECUTE ON FUNCTION shoal_evlog.log_end, shoal_evlog.read_stream, shoal_evlog.heads TO reader;
+GRANT EXECUTE ON FUNCTION shoal_evlog.log_end, shoal_evlog.read_stream TO reader;

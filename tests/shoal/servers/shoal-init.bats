@@ -4,7 +4,7 @@ bats_require_minimum_version 1.5.0
 
 load ../../lib/common
 load ../../lib/postgres
-load ../../lib/released
+load ../../lib/released_stores
 
 setup_file() {
 	postgres_start fsync=on
@@ -71,29 +71,6 @@ init_concurrently() {
 	[ "$(sql -c 'select count(*) from shoal_evlog.store, shoal_dlock.lock_floor')" = 1 ]
 }
 
-# check_dump [WRAPPER]: checks that the stores work after a dump without data is reloaded.  WRAPPER
-# selects the version of the programs that create the schemas and use them later.
-check_dump() {
-	cp -n "$BATS_TEST_TMPDIR"/n.* . 2>/dev/null || :
-	"$@" use_stores
-	"$@" project
-	sql -f "$BATS_TEST_DIRNAME/grants-0.2.0.sql" -c 'grant select on sales to app'
-	reload_without_data
-	as_role app sql -c "select shoal_sagarun.submit('greet', id => 'early')"
-	dump --schema-only >before
-	init_concurrently
-	as_role worker "$@" use_stores
-	sagarun wait -w 60 early
-	evlog project n -j n.jq --into "$POSTGRES_URL"
-	has_total 5050
-	dump --schema-only | diff before -
-	evlog project n -j n.jq --into "$POSTGRES_URL" --rebuild
-	has_total 5050
-	shoal upgrade
-}
-
-check_old_dump() { check_dump with_old; }
-
 @test "init creates all schemas, also concurrently and through a pooler" {
 	pgbouncer_start
 	init_concurrently
@@ -111,9 +88,38 @@ check_old_dump() { check_dump with_old; }
 	dump | diff before -
 }
 
+# Checks that the stores work after a dump without data is reloaded.
+check_dump() {
+	use_stores
+	project
+	sql -f "$BATS_TEST_DIRNAME/grants-0.2.0.sql" -c 'grant select on sales to app'
+	reload_without_data
+	as_role app sql -c "select shoal_sagarun.submit('greet', id => 'early')"
+	dump --schema-only >before
+	init_concurrently
+	as_role worker use_stores
+	sagarun wait -w 60 early
+	evlog project n -j n.jq --into "$POSTGRES_URL"
+	has_total 5050
+	dump --schema-only | diff before -
+	evlog project n -j n.jq --into "$POSTGRES_URL" --rebuild
+	has_total 5050
+	shoal upgrade
+}
+
+check_released_dump() {
+	recreate_database
+	pg_restore --schema-only -d "$POSTGRES_URL" postgres/shoal.dump
+	shoal init
+	cp ../n.* .
+	check_dump
+}
+
 @test "init makes a schema-only dump usable, with its grants and read models" { check_dump; }
-@test "init makes a schema-only dump of 0.2.0 usable" { with_release 59a4223 check_old_dump; }
-@test "init makes a schema-only dump of 0.3.0 usable" { with_release 4507114 check_old_dump; }
+
+@test "init makes a schema-only dump of each release usable" {
+	each_release check_released_dump postgres
+}
 
 @test "the tools suggest shoal init if the database was restored without its data" {
 	local command

@@ -4,7 +4,7 @@ bats_require_minimum_version 1.5.0
 
 load ../../lib/common
 load ../../lib/postgres
-load ../../lib/released
+load ../../lib/released_stores
 
 setup_file() {
 	postgres_start fsync=on
@@ -13,15 +13,14 @@ setup_file() {
 teardown_file() { postgres_stop; }
 
 setup() {
-	use_release 59a4223
 	cd "$BATS_TEST_TMPDIR" || return
 	unset EVLOG_STORE SAGARUN_STORE DLOCK_STORE RATELIMIT_STORE
 	export STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys HOME=$PWD
 	SHOAL_STORE=$(url_of worker)
 	export SHOAL_STORE
-	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
-	echo 'create table last (id text primary key, value int)' >last.sql
-	create_stores with_old
+	unpack_case schemas
+	create_stores "$POSTGRES_BIN/pg_restore" --single-transaction \
+	    -d "$POSTGRES_URL" schemas.dump
 }
 
 teardown() { stop_started; }
@@ -29,21 +28,22 @@ teardown() { stop_started; }
 url_of() { echo "${POSTGRES_URL/shoal@/$1@}"; }
 sql_as() { POSTGRES_URL=$(url_of "$1") sql "${@:2}"; }
 
-# project [WRAPPER]: updates the read model "last".  WRAPPER selects the version of evlog.
 project() {
-	"$@" evlog project last 'item-*' -s "$POSTGRES_URL" -j last.jq --schema last.sql \
+	evlog project last 'item-*' -s "$POSTGRES_URL" -j last.jq --schema last.sql \
 	    --into "$POSTGRES_URL?store=model"
 }
 
-# create_stores [WRAPPER]: creates all kinds of schema in an empty database, with the grants of the
+create_new_schemas() {
+	shoal init "$POSTGRES_URL"
+	echo 1 | evlog append item-1 -q -t T -s "$POSTGRES_URL"
+	project
+}
+
+# create_stores COMMAND...: lets the command fill an empty database, and adds the grants of the
 # guide of 0.2.0.
 create_stores() {
 	admin_sql -d postgres -c 'drop database shop (force)' -c 'create database shop owner shoal'
-	echo 1 | "$@" evlog append item-1 -q -t T -s "$POSTGRES_URL"
-	"$@" evlog init -s "$POSTGRES_URL?store=shoal_sagarun" >/dev/null
-	"$@" dlock --store "$POSTGRES_URL" setup true
-	"$@" ratelimit -s "$POSTGRES_URL" -N setup 1/s -- true
-	project "$@"
+	"$@"
 	sql -f "$BATS_TEST_DIRNAME/grants-0.2.0.sql"
 }
 
@@ -56,18 +56,18 @@ is_due() { [[ $(shoal status --json | jq -r .state) == *'upgrade due'* ]]; }
 
 @test "an upgraded database has the definitions, owners and grants of a new database" {
 	run -0 shoal upgrade "$(url_of postgres)"
-	[ "$output" = "model: evlog_projection upgraded to revision 4
-shoal_dlock: locks upgraded to revision 4
-shoal_evlog: locks upgraded to revision 4
-shoal_evlog: log upgraded to revision 4
-shoal_ratelimit: ratelimit upgraded to revision 4
-shoal_sagarun: locks upgraded to revision 4
-shoal_sagarun: log upgraded to revision 4" ]
+	[ "$output" = "model: evlog_projection upgraded to revision 5
+shoal_dlock: locks upgraded to revision 5
+shoal_evlog: locks upgraded to revision 5
+shoal_evlog: log upgraded to revision 5
+shoal_ratelimit: ratelimit upgraded to revision 5
+shoal_sagarun: locks upgraded to revision 5
+shoal_sagarun: log upgraded to revision 5" ]
 	print_definitions >upgraded
-	echo 2 | with_old evlog append item-1 -q -t T
-	project with_old
+	echo 2 | evlog append item-1 -q -t T
+	project
 	[ "$(sql -c 'select value from model.last')" = 2 ]
-	create_stores
+	create_stores create_new_schemas
 	print_definitions | diff -u - upgraded
 	run -0 shoal upgrade
 	[ "$(grep -c 'already has revision' <<<"$output")" -eq 7 ]
@@ -85,7 +85,7 @@ shoal_sagarun: log upgraded to revision 4" ]
 	# A later revision runs the same files again on this revision.
 	sql -c 'drop function shoal_evlog.log_revision, shoal_evlog.locks_revision' -f upgrade.sql
 	print_definitions | diff -u - upgraded
-	create_stores
+	create_stores create_new_schemas
 	print_definitions | diff -u - upgraded
 	sql -c 'drop schema shoal_evlog cascade' -f upgrade.sql 2>/dev/null
 }
@@ -95,9 +95,9 @@ shoal_sagarun: log upgraded to revision 4" ]
 	run -66 shoal upgrade
 	run -0 env DLOCK_STORE="$POSTGRES_URL?store=shoal_dlock" \
 	    EVLOG_STORE="$POSTGRES_URL?store=not_created" shoal upgrade
-	[ "$output" = 'shoal_dlock: locks upgraded to revision 4' ]
+	[ "$output" = 'shoal_dlock: locks upgraded to revision 5' ]
 	run -0 shoal upgrade "$POSTGRES_URL?store=model"
-	[ "$output" = 'model: evlog_projection upgraded to revision 4' ]
+	[ "$output" = 'model: evlog_projection upgraded to revision 5' ]
 	run -66 shoal upgrade "$POSTGRES_URL?store=not_created"
 	run -64 shoal upgrade ./events
 	run -69 shoal upgrade "postgresql:///shop?host=$PWD"
@@ -115,7 +115,7 @@ shoal_sagarun: log upgraded to revision 4" ]
 	sagarun work --drain --log-size 1M t -- echo kept
 	[ "$(sagarun log a --output)" = kept ]
 	run -1 sql_as app -c 'table shoal_sagarun.attachments'
-	with_old sagarun gc --older 0
+	sagarun gc --older 0
 	[ -z "$(sql -c 'table shoal_sagarun.attachments')" ]
 }
 
@@ -214,8 +214,8 @@ repeat_until_stopped() {
 		[ ! -e stop ] || return 0
 	done
 }
-append_old() { echo "$1" | with_old evlog append tool -q -t T; }
-lock_old() { with_old dlock busy ratelimit -N busy 1000/s -- true; }
+append_event() { echo "$1" | evlog append tool -q -t T; }
+take_lock() { dlock busy ratelimit -N busy 1000/s -- true; }
 submit_sql() {
 	sql_as app -c "select shoal_evlog.append('sql', 'T', '$1'),
 	    shoal_sagarun.submit('job', '{\"arg\": $1}')"
@@ -223,19 +223,17 @@ submit_sql() {
 # all_reach COUNT: succeeds if each of the three writers has completed COUNT writes.
 all_reach() {
 	local name
-	for name in append_old lock_old submit_sql; do
+	for name in append_event take_lock submit_sql; do
 		[ "$(wc -l <$name.done)" -ge "$1" ] || return
 	done
 }
 
-upgrades_under_load() {
+@test "workers and writers continue during an upgrade" {
 	local name pids=() command=(sh -c 'echo "$1" >>ran' sh)
-	touch {append_old,lock_old,submit_sql}.done ran
-	"$released/$release/bin/sagarun" work -j 2 job -- "${command[@]}" 2>old.log 3>&- &
+	touch {append_event,take_lock,submit_sql}.done ran
+	sagarun work -j 2 job -- "${command[@]}" 2>worker.log 3>&- &
 	started $!
-	sagarun work -j 2 job -- "${command[@]}" 2>new.log 3>&- &
-	started $!
-	for name in append_old lock_old submit_sql; do
+	for name in append_event take_lock submit_sql; do
 		repeat_until_stopped $name $name 3>&- &
 		pids+=($!)
 		started $!
@@ -245,13 +243,11 @@ upgrades_under_load() {
 	wait_for 120 all_reach $(($(wc -l <submit_sql.done) + 5))
 	touch stop
 	for name in "${pids[@]}"; do wait "$name"; done
-	evlog read tool -o data | diff - append_old.done
+	evlog read tool -o data | diff - append_event.done
 	evlog read sql -o data | diff - submit_sql.done
 	wait_for 120 eval 'sort -n ran | cmp -s - submit_sql.done'
-	run ! grep PostgreSQL old.log new.log
+	run ! grep PostgreSQL worker.log
 }
-
-@test "old and new workers and writers continue during an upgrade" { upgrades_under_load; }
 
 @test "the upgrade works through PgBouncer" {
 	pgbouncer_start
