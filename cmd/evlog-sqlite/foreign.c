@@ -3,11 +3,10 @@
  * rebuild must keep.
  *
  * A new schema may omit a table of the previous schema, so the tables that a schema creates are
- * recorded.  The record for each is an empty index on CHECKPOINT_TABLE, because older releases
- * would mistake an extra table for part of the model, and would fail on an extra column.  The
- * tables that a rebuild has kept are recorded in the same way, so that a query does not mistake
- * them for the model, and so is a checksum of the schema's text.  In a database without these
- * records, a rebuild drops no table.
+ * recorded.  The record for each is an empty index on CHECKPOINT_TABLE.  The tables that a rebuild
+ * has kept are recorded in the same way, so that a query does not mistake them for the model, and
+ * so is a checksum of the schema's text.  In a database without these records, a rebuild drops no
+ * table.
  */
 #include <string.h>
 

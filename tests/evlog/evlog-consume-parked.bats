@@ -2,7 +2,7 @@
 # shellcheck disable=SC2034 # The libraries read these variables.
 
 load lib/evlog
-load ../lib/released
+load ../lib/released_stores
 
 setup() {
 	evlog_setup
@@ -194,16 +194,12 @@ add_removed_events() {
 }
 
 @test "--parked replays events that evlog 0.3.0 has parked" {
-	use_release 4507114
-	remove_store
-	with_old add_orders 1 2 3
-	with_old park_all
+	unpack_case parked
+	local -x EVLOG_STORE=$PWD/store
 	fail_on 2
 	run -65 replay
-	[ "$(with_old evlog cursor ls --json | jq .parked)" = 1 ]
-	with_old evlog compact
-	with_old evlog verify
-	with_old parked_are 2
+	handled_are 1 3
+	parked_are 2
 }
 
 # Saves the manual's command line for a script as `recipe`.

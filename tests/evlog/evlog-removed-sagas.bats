@@ -1,7 +1,6 @@
 # compact drops the old deletion events of removed sagas, and keeps all other deletion events.
 
 load lib/evlog
-load ../lib/released
 
 setup() {
 	evlog_setup
@@ -101,28 +100,4 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 	fill other 1 1
 	[ "$(compact_after 8)" -eq 5000 ]
 	[ "$(cat "$EVLOG_STORE"/index/{heads,ids}.* "$EVLOG_STORE"/log/* | wc -c)" -lt 100000 ]
-}
-
-@test "evlog and sagarun 0.2.0 can use a store after compact has dropped removed jobs" {
-	use_release 59a4223
-	remove_jobs a b
-	PATH=$released/$release/bin:$PATH sagarun work mail -- true 3>&- &
-	worker=$!
-	with_old sagarun submit --wait -q -i first mail x
-	[ "$(compact_after 8)" -eq 2 ]
-	with_old sagarun submit --wait -q -i a mail x
-	[ "$(first_version saga-a)" -eq 0 ]
-	kill "$worker"
-	wait "$worker" || :
-	run -1 with_old evlog read saga-b
-	with_old evlog verify --deep
-	with_old evlog export --move >moved
-	with_old evlog init copy
-	with_old evlog -s copy import -q --move moved
-	on_postgres && return
-	with_old evlog backup saved
-	with_old evlog -s restored restore saved
-	with_old evlog -s restored verify --deep
-	with_old evlog reindex
-	with_old evlog verify --deep
 }

@@ -1,7 +1,7 @@
 # Tests the spellings of times, numbers and text that real data sources use.
 
 load lib/evlog
-load ../lib/released
+load ../lib/released_stores
 
 setup() {
 	evlog_setup
@@ -29,9 +29,8 @@ teardown() { evlog_teardown; }
 }
 
 @test "--id-from recognizes the ids that an earlier release generated" {
-	use_release b2da2d5
-	printf '{"o":%s}\n' 1.0 2e0 3.10 3.1 >orders
-	with_old evlog append -q s -t T --id-from .o orders
+	unpack_case numeric-ids
+	local -x EVLOG_STORE=$PWD/store
 	[ "$(evlog append s -t T --id-from .o orders | jq -c '[.count, .known]')" = '[0,4]' ]
 }
 

@@ -1,12 +1,15 @@
-# Released and current programs use the same event store.  Both write, read and follow it, and
-# continue each other's sagas.
+# The previous release and the current programs use the same event store.  Both write and read it,
+# and continue each other's sagas.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
 load ../evlog/lib/evlog
 load ../lib/released
 
-setup() { evlog_setup; }
+setup() {
+	use_previous_release
+	evlog_setup
+}
 teardown() { evlog_teardown; }
 
 # Appends N single events, each with the expected version that it has just read.  If two writers
@@ -24,7 +27,7 @@ count_up() { # WHOSE N
 	done
 }
 
-write_together() {
+@test "released and current evlog append to one stream with expected versions" {
 	local n writers=()
 	n=$(rounds 40)
 	export EVLOG_STORE=$PWD/s
@@ -42,12 +45,8 @@ write_together() {
 	assert_dense
 }
 
-@test "released and current evlog append to one stream with expected versions" {
-	each_old write_together
-}
-
 # Each version must use the cursors, snapshots and command ids that the other has stored.
-take_over() {
+@test "released and current evlog use each other's cursors, snapshots and idempotency keys" {
 	export EVLOG_STORE=$PWD/s
 	echo 'def init: 0; def evolve($e): . + $e.data.n;' >sum.jq
 	local first=with_old second=env turn
@@ -68,11 +67,7 @@ take_over() {
 	done
 }
 
-@test "released and current evlog use each other's cursors, snapshots and idempotency keys" {
-	each_old take_over
-}
-
-carry_on_sagas() {
+@test "released and current sagarun finish each other's sagas" {
 	export SAGARUN_STORE=$PWD/sagas DID=$PWD/did
 	local first=with_old second=env turn
 	cat >s.json <<-'S'
@@ -95,10 +90,8 @@ carry_on_sagas() {
 	done
 }
 
-@test "released and current sagarun finish each other's sagas" { each_old carry_on_sagas; }
-
 # The two versions take turns running the steps of one script, which fails at its end.
-share_script() {
+@test "a saga script can mix steps run by released and current sagarun" {
 	export SAGARUN_STORE=$PWD/sagas
 	evlog init "$SAGARUN_STORE"
 	printf '#!/bin/sh\nexec %s "$@"\n' "$(with_old sh -c 'command -v sagarun')" >old
@@ -116,5 +109,3 @@ share_script() {
 	[ "$output" = "$(seq 0 23)" ]
 	[ "$(<undone)" = "$(seq 24 -1 1)" ]
 }
-
-@test "a saga script can mix steps run by released and current sagarun" { each_old share_script; }

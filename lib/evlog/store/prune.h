@@ -1,7 +1,7 @@
 /*
  * prune: removes the index entries of events that compaction has removed.
  *
- * An entry for a removed event is harmless, unless it is the head of a stream: all releases then
+ * An entry for a removed event is harmless, unless it is the head of a stream: readers then
  * report damage.  The runs of heads are therefore deleted before a segment loses a head, and are
  * written again afterwards.  After a crash in between, they are rebuilt from the log.
  */
