@@ -1,49 +1,65 @@
-# A release refuses the sagas that it would run with empty data, and handles the others.
-bats_require_minimum_version 1.5.0
+# The previous release and the current programs share a job queue and scripts, in a directory and in
+# PostgreSQL.
+# shellcheck disable=SC2016,SC2030,SC2031 # Inner shells expand variables; each test is a process.
 
+load ../sagarun/lib/wrapper
+load ../lib/postgres
 load ../lib/released
-load ../lib/common
 
-setup() { cd "$BATS_TEST_TMPDIR" || exit; }
-
-job() { sh -ec 'eval "$(sagarun begin -i "$0")"; '"$2" "$1" </dev/null; }
-
-refuses_input() {
-	export SAGARUN_STORE=$PWD/sagas
-	# The first attempt suspends the saga by stopping the `sagarun step` that runs it.
-	cat >step <<-'END'
-	echo $$ >pid
-	exec sagarun step a --stdin -- \
-	    sh -c '[ -e go ] || { kill "$(cat pid)"; exec sleep 600; }; cat >out'
-	END
-	run -4 job one 'echo hello | sh step'
-	touch go
-	run -78 with_old sagarun resume --all
-	run -78 with_old sagarun resume one
-	[[ $output == *SAGA_NEEDS_NEWER_SAGARUN* ]]
-	[ ! -e out ]
-	job one 'echo hello | sh step; sagarun commit'
-	[ "$(cat out)" = hello ]
-	with_old sagarun resume --due
+setup() {
+	use_previous_release
+	jobs_setup
+}
+teardown() {
+	jobs_teardown
+	postgres_stop
 }
 
-@test "an old release refuses to resume a saga whose step needs its saved standard input" {
-	with_release b2da2d5 refuses_input
+# hand_over WRITER RUNNER: one version leaves jobs and a crashed script for the other.
+hand_over() {
+	rm -f did
+	V=staging "$1" sagarun submit -q t env --env V --tag gpu
+	"$1" sagarun submit -q t $'caf\xe9'
+	"$2" sagarun work --drain --trust-store t -- sh -c './note "$1${V-}"' sh
+	did $'caf\xe9'
+	"$2" sagarun work --drain --trust-store --tag gpu t -- sh -c './note "$1${V-}"' sh
+	write_plain 'sagarun on-rollback ./note registered' \
+	    "echo in | sagarun step a --stdin --undo 'grep . \$SAGA_OUT >>did' -- cat" \
+	    "sagarun step b --undo 'grep -c . \$SAGA_OUT >>did' -- seq 200000" "$crash"
+	exits_with 137 "$1" sagarun run site -- ./job >/dev/null
+	"$2" sagarun run site --recover -- true
+	did $'caf\xe9' envstaging 200000 in registered
 }
 
-refuses_long_output() {
-	export SAGARUN_STORE=$PWD/sagas
-	local step='sagarun step a --undo "wc -l <\$SAGA_OUT >$0" -- seq'
-	job long "$step 200001 >/dev/null; sagarun commit"
-	job short "$step 3; sagarun commit"
-	run -78 with_old sagarun undo long --why test
-	[ ! -e long ]
-	with_old sagarun list
-	with_old sagarun undo short --why test
-	sagarun undo long --why test
-	[ "$(cat short long | xargs)" = "2 200000" ]
+hand_over_both_ways() {
+	hand_over with_old env
+	hand_over env with_old
 }
 
-@test "an old release refuses to undo a step with a long output, which current sagarun undoes" {
-	with_release b2da2d5 refuses_long_output
+@test "released and current sagarun finish each other's jobs and scripts" { hand_over_both_ways; }
+
+@test "the release can signal a queued job of a current worker" {
+	submit one t --in 1h
+	start_worker t -- true
+	wait_for 60 worker_is_ready
+	with_old sagarun signal one go
+}
+
+@test "both versions use the release's schemas before and after shoal upgrade" {
+	postgres_start
+	export SAGARUN_STORE=$POSTGRES_URL EVLOG_STORE=$POSTGRES_URL
+	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
+	echo 'create table last (id text primary key, value int);' >last.sql
+	for _ in before after; do
+		for version in with_old env; do
+			echo 1 | $version evlog append -q item -t T
+			$version evlog retain item --max-count 1
+			$version evlog compact
+			echo '-- changed' >>last.sql
+			$version evlog project last item -j last.jq --schema last.sql --rebuild \
+			    --into "$POSTGRES_URL"
+		done
+		hand_over_both_ways
+		shoal upgrade "$POSTGRES_URL"
+	done
 }

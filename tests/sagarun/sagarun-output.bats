@@ -3,7 +3,6 @@
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/jobs"
 load "$tests/../lib/faults"
-load "$tests/../lib/released"
 
 setup() { jobs_setup; }
 teardown() { jobs_teardown; }
@@ -102,11 +101,10 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	has_kept
 }
 
-@test "evlog compact removes the saved output of a job that version 0.2.0 has removed" {
-	remove_with_old() { with_old sagarun gc --older 0; }
+@test "evlog compact removes saved output that has outlived its job" {
 	run_job a 'echo a'
-	with_release 59a4223 remove_with_old
 	run_job b 'echo b'
+	evlog retain saga-a --max-count 1
 	evlog compact
 	has_kept b
 }

@@ -3,7 +3,6 @@
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/wrapper"
-load "$tests/../lib/released"
 
 setup() {
 	jobs_setup
@@ -251,23 +250,6 @@ interrupt_script() {
 	drain --trust-store task -- ./db
 	[[ $(drain task -- ./db 2>&1) != *--env* ]]
 	did two:default one:staging
-}
-
-@test "older releases do not run sagas or jobs that have variables recorded with --env" {
-	use_release 59a4223
-	use_release 4507114
-	define '{"id":"ok","wait":{"signal":"ok"}},{"id":"a","run":"./db a"}'
-	DB=staging exits_with 4 sagarun run s.json -i one --env DB
-	sagarun signal one ok
-	DB=staging submit two task two --env DB
-	# shellcheck disable=SC2034 # with_old uses it.
-	for release in 59a4223 4507114; do
-		exits_with 78 with_old sagarun resume one
-		with_old drain --trust-store task -- ./db
-	done
-	sagarun resume --due
-	drain --trust-store task -- ./db
-	did a:staging two:staging
 }
 
 @test "on a terminal, the first submit explains that jobs run in the worker's environment" {

@@ -4,7 +4,6 @@
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/wrapper"
 load "$tests/../lib/terminal"
-load "$tests/../lib/released"
 
 setup() {
 	jobs_setup
@@ -399,18 +398,6 @@ write_deployment() {
 	sagarun log one | grep 'register true-'
 	grep 'step="on-rollback"' metrics
 	script -qec 'sagarun status one' /dev/null | grep "on rollback: true 'a secret'"
-}
-
-@test "0.4.0 undoes a registration, and either release runs steps for the other" {
-	use_release f3ce62b
-	write_plain "sagarun on-rollback ./note \"O'Brien Labs\"" "$crash"
-	run -137 sagarun run site -- ./job
-	with_old recover
-	new=$(command -v sagarun) old=$released/$release/bin/sagarun
-	write_plain "V=\$2 \"\$1\" step a --undo './note \$V' -- true" false
-	run -1 "$old" run site -- ./job "$new" new
-	run -1 "$new" run site -- ./job "$old" old
-	did "O'Brien Labs" new old
 }
 
 @test "a CI job is warned if its lock is on a server, but its saga only on the runner" {

@@ -3,7 +3,6 @@
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/jobs"
-load "$tests/../lib/released"
 
 setup() { jobs_setup; }
 teardown() { jobs_teardown; }
@@ -230,19 +229,6 @@ make_ended_jobs() {
 	sagarun submit -q --again -i one
 	drain s.json
 	[ "$(selected --state waiting)" = one ]
-}
-
-@test "a worker of version 0.2.0 runs a job that sagarun change has rescheduled" {
-	use_release 59a4223
-	define '{"id":"a","run":"echo s >>did"}'
-	submit one s --in 1h
-	with_old start_worker s.json
-	wait_for 60 queue_has s '.workers != []'
-	fails_with 75 'too old to keep a signal' sagarun signal one paid
-	[[ $(sagarun pause s 2>&1) == *'too old to pause'* ]]
-	sagarun change one --in 0
-	await one
-	with_old sagarun list
 }
 
 @test "sagarun change does not reset the waiting time of a job that stays due" {

@@ -3,7 +3,6 @@
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/wrapper"
 load "$tests/../lib/terminal"
-load "$tests/../lib/released"
 
 setup() { jobs_setup; }
 teardown() { jobs_teardown; }
@@ -263,23 +262,6 @@ teardown() { jobs_teardown; }
 	touch go
 	wait "$wrapper"
 	did b two b.
-}
-
-@test "0.2.0 and 0.3.0 list a saga of sagarun run NAME -- COMMAND, but do not continue it" {
-	use_release 59a4223
-	use_release 4507114
-	write_script "$slow_step"
-	start_run site -i one -- ./job
-	signal_run TERM 4
-	touch go
-	# shellcheck disable=SC2034 # with_old uses it.
-	for release in 59a4223 4507114; do
-		with_old sagarun list | grep -q '^one '
-		exits_with 78 with_old sagarun resume one
-		with_old sagarun resume --due || :
-		exits_with 5 with_old sh -ec 'eval "$(sagarun begin -i one site)"; . ./job'
-	done
-	did a b
 }
 
 @test "a missing command stops a consumer instead of failing every event" {

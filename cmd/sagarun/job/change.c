@@ -1,9 +1,9 @@
 /*
  * change: changes the priority or time of queued jobs, and keeps signals for them.
  *
- * Workers of 0.2.0 accept no further record in the journal of a queued job.  A change therefore
- * replaces the journal by one with the new request, in one commit that fails if a worker has begun
- * the job.  The request keeps the job's place in the queue.
+ * The journal of a queued job has only its request.  A change therefore replaces the journal by one
+ * with the new request, in one commit that fails if a worker has begun the job.  The request keeps
+ * the job's place in the queue.
  *
  * The request also holds any signals that have arrived.  The worker that begins the job copies them
  * into the journal.
@@ -85,7 +85,6 @@ bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
                          const struct saga_record *signal)
 {
 	struct job_signal earlier[JOB_SIGNALS_MAX];
-	char worker[JOB_WORKER_MAX + 1];
 	struct buf signals = {0};
 	struct buf by = {0};
 	bool is_kept = false;
@@ -97,12 +96,6 @@ bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
 		if (r.command.len > 0)
 			tool_dief(TOOL_NOINPUT, "no step waits for %.*s", (int)signal->name.len,
 			          signal->name.p);
-		if (find_old_worker(store, r.name, worker))
-			tool_dief(TOOL_TEMPFAIL,
-			          "the job is still queued, and the worker %s is too old to keep a "
-			          "signal for it; upgrade that worker, or send the signal after a "
-			          "worker has begun the job",
-			          worker);
 		if (job_list_signals(&r, earlier) == JOB_SIGNALS_MAX)
 			tool_dief(TOOL_TEMPFAIL,
 			          "the job is still queued, and already has %u signals; send the "

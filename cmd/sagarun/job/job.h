@@ -84,8 +84,6 @@ void presence_withdraw(struct presence *p, struct saga_store *record_in);
 
 /* Appends the names of the running workers for these jobs, each with a NUL, and counts them. */
 size_t list_worker_names(struct saga_store *store, const char *name, struct buf *ret);
-/* Returns true if a worker for these jobs is of 0.2.0, which ignores pauses and kept signals. */
-bool find_old_worker(struct saga_store *store, const char *name, char ret[JOB_WORKER_MAX + 1]);
 
 /* The running workers for the name that was looked up last.  Zero the struct before use. */
 struct worker_list {

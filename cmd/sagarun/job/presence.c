@@ -27,8 +27,6 @@
 #define SIGNATURE_TYPE "JobDefined"
 #define STOPPED_TYPE   "WorkerStopped"
 #define ANY_PARAMS     "{}"
-/* The description of a worker has this member if the worker heeds pauses and kept signals. */
-#define STEERABLE_KEY  "steerable"
 
 /* Reads the newest event of a stream.  Returns false if there is none. */
 static bool read_newest_event(struct saga_store *store, const char *stream, struct frame *ret)
@@ -65,7 +63,8 @@ struct presence *presence_publish(struct saga_store *store, const struct worker_
 	json_add_optional(&p->holder, "definitions", offer->definitions);
 	if (offer->accepts_env)
 		json_add_bool(&p->holder, "env", true);
-	json_add_bool(&p->holder, STEERABLE_KEY, true);
+	/* Version 0.5.0 refuses to signal a queued job while a worker lacks this member. */
+	json_add_bool(&p->holder, "steerable", true);
 	buf_add_char(&p->holder, '}');
 	out_check_memory(&p->holder);
 	p->lock = saga_store_share_lock(store, p->name, buf_span(&p->holder), &e);
@@ -91,8 +90,7 @@ void presence_withdraw(struct presence *p, struct saga_store *record_in)
 	free(p);
 }
 
-static size_t add_worker_names(struct saga_store *store, const char *name, bool only_old,
-                               struct buf *ret)
+static size_t add_worker_names(struct saga_store *store, const char *name, struct buf *ret)
 {
 	char lock[LOCK_NAME_SIZE];
 	struct buf lines = {0};
@@ -106,8 +104,7 @@ static size_t add_worker_names(struct saga_store *store, const char *name, bool 
 		const struct json_value *worker =
 		    json_scan(line.p, line.len, &d, &ignored) == 0 ? json_find(&d, "worker") : NULL;
 
-		if (worker == NULL || worker->type != JSON_STRING ||
-		    (only_old && json_find(&d, STEERABLE_KEY) != NULL))
+		if (worker == NULL || worker->type != JSON_STRING)
 			continue;
 		buf_printf(ret, "%.*s%c", (int)worker->len - 2, worker->p + 1, '\0');
 		count++;
@@ -118,29 +115,12 @@ static size_t add_worker_names(struct saga_store *store, const char *name, bool 
 }
 
 /* Submitted commands have a lock of their own, but share their name with jobs of that name. */
-static size_t list_workers_of_name(struct saga_store *store, const char *name, bool only_old,
-                                   struct buf *ret)
-{
-	const size_t count = add_worker_names(store, name, only_old, ret);
-
-	return strcmp(name, JOB_COMMAND_NAME) == 0
-	           ? count + add_worker_names(store, NULL, only_old, ret)
-	           : count;
-}
-
 size_t list_worker_names(struct saga_store *store, const char *name, struct buf *ret)
 {
-	return list_workers_of_name(store, name, false, ret);
-}
+	const size_t count = add_worker_names(store, name, ret);
 
-bool find_old_worker(struct saga_store *store, const char *name, char ret[JOB_WORKER_MAX + 1])
-{
-	struct buf names = {0};
-	const bool is_found = list_workers_of_name(store, name, true, &names) > 0;
-
-	snprintf(ret, JOB_WORKER_MAX + 1, "%s", is_found ? names.data : "");
-	buf_done(&names);
-	return is_found;
+	return strcmp(name, JOB_COMMAND_NAME) == 0 ? count + add_worker_names(store, NULL, ret)
+	                                           : count;
 }
 
 static void list_workers(struct worker_list *workers, struct saga_store *store,
@@ -296,8 +276,8 @@ void put_unserved_advice(struct buf *to, const struct worker_list *workers,
 		           r->name, (int)host.len, host.p);
 	else if (r->env.len > 0 && workers->lines.len > 0)
 		buf_printf(to,
-		           "no worker for '%s' accepts a job with --env%s; a worker needs version "
-		           "0.4 or later, and --trust-store in a shared store",
+		           "no worker for '%s' accepts a job with --env%s; a worker needs "
+		           "--trust-store in a shared store",
 		           r->name, r->tags.len > 0 ? " and these tags" : "");
 	else if (r->tags.len > 0)
 		buf_printf(to,

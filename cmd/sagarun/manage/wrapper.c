@@ -40,7 +40,7 @@ static void put_wrapped_definition(struct buf *to, const struct wrapper_request 
 	           "{\"saga\":\"%s\",\"script\":true,\"x-run\":\"%s\",\"x-command\":\"%08x\","
 	           "\"steps\":[]}",
 	           r->name, saga_wrapping_words[wrapping], checksum);
-	require_this_release(to);
+	out_check_memory(to);
 }
 
 static bool is_current_dir(const char *path)
@@ -92,7 +92,7 @@ static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_reque
 	if (is_new)
 		begin_new_saga(s, r, buf_span(&definition), buf_span(&env));
 	saga_store_sync(&s->store);
-	if (!span_is(buf_span(&j->definition), buf_span(&definition)))
+	if (!has_same_definition(j, buf_span(&definition)))
 		tool_dief(STATUS_CONFLICT,
 		          "the saga '%s' was started with a different command line; repeat that "
 		          "line, or use a new id",

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json/json_each.h"
+#include "base/count.h"
 #include "base/json/json_out.h"
 #include "saga/saga.h"
 #include "sagarun/call/missing.h"
@@ -86,30 +86,26 @@ bool needs_new_saga(const struct saga_journal *j, const char *name, bool again)
 	        !journal_is_job(j) && strcmp(j->def->name, name) == 0);
 }
 
-/*
- * Adds a variable to the definition's list of secrets that older releases never set.  They refuse
- * to run a saga while a variable in that list is not set.
- */
-void require_this_release(struct buf *definition)
+static bool is_equal_without(struct span text, const char *part, struct span other)
 {
-	struct buf changed = {0};
-	struct json_value secret;
-	size_t at;
+	const size_t len = strlen(part);
+	const char *at = memmem(text.p, text.len, part, len);
+	const size_t head = at != NULL ? (size_t)(at - text.p) : 0;
 
-	out_check_memory(definition);
-	secret = json_each_find(&(struct json_value){.p = definition->data,
-	                                             .len = definition->len,
-	                                             .type = JSON_OBJECT},
-	                        "secret");
-	at = secret.type == JSON_ARRAY ? (size_t)(secret.p - definition->data) + 1 : 1;
-	buf_add(&changed, definition->data, at);
-	if (secret.type == JSON_ARRAY)
-		buf_printf(&changed, "\"" CALL_RELEASE_0_4_VARIABLE "\"%s",
-		           secret.len > 2 ? "," : "");
-	else
-		buf_add_str(&changed, "\"secret\":[\"" CALL_RELEASE_0_4_VARIABLE "\"],");
-	buf_add(&changed, definition->data + at, definition->len - at);
-	out_check_memory(&changed);
-	buf_done(definition);
-	*definition = changed;
+	return at != NULL && text.len == other.len + len && memcmp(text.p, other.p, head) == 0 &&
+	       memcmp(at + len, other.p + head, other.len - head) == 0;
+}
+
+bool has_same_definition(const struct saga_journal *j, struct span definition)
+{
+	/* Versions 0.4.0 and 0.5.0 inserted one of these texts into some definitions. */
+	static const char *const insertions[] = {"\"secret\":[\"SAGA_NEEDS_SAGARUN_0_4\"],",
+	                                         "\"SAGA_NEEDS_SAGARUN_0_4\",",
+	                                         "\"SAGA_NEEDS_SAGARUN_0_4\""};
+	const struct span stored = buf_span(&j->definition);
+
+	for (size_t i = 0; i < COUNT(insertions); i++)
+		if (is_equal_without(stored, insertions[i], definition))
+			return true;
+	return span_is(stored, definition);
 }

@@ -59,8 +59,8 @@ void add_inherited_keys(struct buf *table, const char *id);
 /* Returns true if a run of this name has to begin a saga, and not to continue or report one. */
 bool needs_new_saga(const struct saga_journal *j, const char *name, bool again);
 
-/* Changes a compact definition, so that older releases can read its saga but refuse to run it. */
-void require_this_release(struct buf *definition);
+/* Returns true if the saga has begun with this compact definition. */
+bool has_same_definition(const struct saga_journal *j, struct span definition);
 
 /* ---- variables.c */
 

@@ -34,7 +34,7 @@ struct channel_header {
 	atomic_int fault; /* An enum run_fault. */
 	atomic_int calls; /* The number of verbs that have joined and not left. */
 	bool is_entered, is_verbose;
-	uint32_t registry_at; /* An offset, or 0 if the wrapper is too old to have a registry. */
+	uint32_t registry_at; /* The offset of the registry. */
 };
 
 static struct channel_header *header;
@@ -43,8 +43,7 @@ static bool has_entered;
 
 static size_t find_mapped_size(const struct channel_header *h)
 {
-	return h->registry_at != 0 ? h->registry_at + sizeof(struct channel_registry)
-	                           : sizeof(*h) + h->environ_size;
+	return h->registry_at + sizeof(struct channel_registry);
 }
 
 static void map_channel(const struct channel_header *copy)
@@ -223,13 +222,12 @@ void channel_join(void)
 	channel_fd = open(path, O_RDWR | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	if (channel_fd < 0 ||
 	    pread(channel_fd, &found, sizeof(found), 0) != (ssize_t)sizeof(found) ||
-	    strncmp(found.id, id, sizeof(found.id)) != 0)
+	    strncmp(found.id, id, sizeof(found.id)) != 0 || found.registry_at < sizeof(found))
 		return;
 	map_channel(&found);
 	lock_channel_byte(BYTE_CALLER, F_RDLCK);
 	header->calls++;
-	if (channel_has_registry())
-		ci_set_signaller(channel_get_registry()->wrapper);
+	ci_set_signaller(channel_get_registry()->wrapper);
 	if (atexit(leave_channel_at_exit) != 0)
 		tool_dief(TOOL_OSERR, "out of memory");
 	if (getenv("SAGA_STEP") != NULL)
@@ -299,7 +297,7 @@ void channel_send_variables(const char *step, struct span entries)
 
 bool channel_has_registry(void)
 {
-	return header != NULL && header->registry_at != 0;
+	return header != NULL;
 }
 
 struct channel_registry *channel_get_registry(void)

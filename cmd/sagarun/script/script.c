@@ -14,6 +14,7 @@
 /* From this number of records on, the context of a script is saved in a file between steps. */
 #define MANY_RECORDS 40u
 
+/* Versions up to 0.5.0 added this empty step after a step with a long output. */
 #define LONG_OUTPUT_STEP "sagarun-long-output"
 
 /* Reads the whole journal from its beginning.  The indexes of the steps may change. */
@@ -204,8 +205,13 @@ uint16_t script_find_unfinished_step(const struct saga_script *s)
 
 void script_await_steps(struct saga_script *s)
 {
+	const uint16_t empty = saga_def_find_step(s->journal.def, span_str(LONG_OUTPUT_STEP));
 	struct saga_todo todo;
 
+	/* No script calls this step, so it would prevent the commit if a crash has left it open. */
+	if (empty != SAGA_NO_STEP && s->journal.saga->state == SAGA_FORWARD &&
+	    !saga_step_is_settled(s->journal.saga, empty))
+		(void)run_script_saga(s, LONG_OUTPUT_STEP);
 	saga_next(s->journal.saga, evlog_clock_ns(s->store.log), &todo);
 	if (todo.active > 0 && s->journal.saga->state == SAGA_FORWARD)
 		(void)run_script_saga(s, "");
@@ -286,30 +292,4 @@ void script_require_room(const struct saga_script *s)
 	if (s->journal.def->count == SAGA_STEPS_MAX)
 		tool_dief(TOOL_DATA, "'%s' has %u steps, which is the limit", s->id,
 		          SAGA_STEPS_MAX);
-}
-
-/*
- * The length of an output is not known when its step is recorded, so an empty step after it carries
- * CALL_RELEASE_PLACEHOLDER.  One such step is enough for a saga.
- */
-void script_mark_long_output(struct saga_script *s)
-{
-	const struct saga_record r = {
-	    .kind = SAGA_ADDED_STEP,
-	    .definition = span_str("{\"id\":\"" LONG_OUTPUT_STEP "\",\"wait\":{\"for\":0},"
-	                           "\"dir\":\"" CALL_RELEASE_PLACEHOLDER "/\"}")};
-	const struct saga_journal *j = &s->journal;
-	uint16_t mark;
-
-	if (j->is_partial)
-		read_whole_journal(s);
-	while ((mark = saga_def_find_step(j->def, span_str(LONG_OUTPUT_STEP))) == SAGA_NO_STEP) {
-		if (!saga_can_roll_back(j->saga) || j->saga->state != SAGA_FORWARD ||
-		    j->def->count == SAGA_STEPS_MAX ||
-		    strcmp(j->def->steps[j->def->count - 1].name, s->step) != 0)
-			return;
-		script_try_to_write(s, r);
-	}
-	if (j->saga->state == SAGA_FORWARD && !saga_step_is_settled(j->saga, mark))
-		(void)run_script_saga(s, LONG_OUTPUT_STEP);
 }

@@ -78,11 +78,6 @@ void script_try_to_add_done_step(struct saga_script *s, const struct saga_def *d
                                  struct span text);
 /* Makes the outputs of earlier steps available to a new step. */
 void script_load_outputs(struct saga_script *s);
-/*
- * Adds a marker step that keeps older releases from undoing s->step, whose output is in a file.
- * The indexes of the steps may change.
- */
-void script_mark_long_output(struct saga_script *s);
 /* Exits unless a step can still be added to the saga. */
 void script_require_open(const struct saga_script *s, const char *name);
 void script_require_room(const struct saga_script *s);

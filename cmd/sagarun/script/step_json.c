@@ -27,8 +27,7 @@ void step_json_put_words(struct buf *to, char *const *words)
 	}
 }
 
-void step_json_put_origin(struct buf *to, const struct saga_script *s, const char *dir_prefix,
-                          struct span checksums)
+void step_json_put_origin(struct buf *to, const struct saga_script *s, struct span checksums)
 {
 	const struct span base = span_str(s->journal.dir.data);
 	char *dir = getcwd(NULL, 0);
@@ -42,7 +41,7 @@ void step_json_put_origin(struct buf *to, const struct saga_script *s, const cha
 	    (dir[base.len] == '/' || dir[base.len] == '\0'))
 		put_literal_string(to, ".", dir + base.len);
 	else
-		put_literal_string(to, dir_prefix, dir != NULL ? dir : "/");
+		put_literal_string(to, "", dir != NULL ? dir : "/");
 	if (checksums.len > 0)
 		json_add_span(to, "x-checksums", checksums);
 	put_recorded_variables(&env);

@@ -67,7 +67,7 @@ static void put_variable_checksum(struct buf *to, struct span name)
 		buf_printf(to, " %.*s=%x", (int)name.len, name.p, checksum_of_variable(name));
 }
 
-/* Older releases ignore this word, because it has no "=". */
+/* This word has "@" instead of "NAME=", because it covers only a part of the variable. */
 static void put_database_checksum(struct buf *to)
 {
 	buf_printf(to, " @%x", checksum_of_database());

@@ -2,7 +2,7 @@
  * failures: the failed jobs that an operator still has to deal with.
  *
  * A worker adds "failed":true to the last record of a job that it rolls back, unless the job was
- * cancelled.  Workers up to 0.2.0 do not, so an upgrade does not report old failures.
+ * cancelled.  A job without that member is not reported.
  *
  * The stream $failed-NAME has an event for each such job that `gc` or `work --keep` has removed.
  * Keeping the job instead would block its id.  `abort --failed` replaces the stream with a single

@@ -1,8 +1,7 @@
 /*
  * on_rollback: the verb `on-rollback`, which registers a command as an undo of the script.
  *
- * A registration is stored as an ordinary step that is already done, so that older releases can
- * undo it too.
+ * A registration is stored as an ordinary step that is already done.
  */
 #include <errno.h>
 #include <limits.h>
@@ -103,7 +102,7 @@ static void try_to_register(struct saga_script *s, const struct registration *r)
 		          r->command[0], s->id, saga_state_name(s->journal.saga));
 	script_require_room(s);
 	put_registration(&text, r);
-	step_json_put_origin(&text, s, "", span_str(r->env.checksums.data));
+	step_json_put_origin(&text, s, span_str(r->env.checksums.data));
 	json_add_str(&text, "x-saved", save_variables(s, r));
 	json_add_u64(&text, "x-umask", r->umask);
 	if (r->has_pipe)

@@ -14,21 +14,6 @@ static bool has_had_worker(struct saga_store *store, const char *name)
 	return has;
 }
 
-static void warn_of_ineffective_pause(struct saga_store *store, const char *name)
-{
-	char worker[JOB_WORKER_MAX + 1];
-
-	if (find_old_worker(store, name, worker))
-		tool_warn(
-		    "the worker %s is too old to pause, and goes on taking jobs of '%s'; stop "
-		    "or upgrade it",
-		    worker, name);
-	if (!has_had_worker(store, name))
-		tool_warn("no worker for '%s' has been started yet; check the name with 'sagarun "
-		          "queues'",
-		          name);
-}
-
 static int set_job_name_paused(struct opts *o, bool pauses)
 {
 	struct saga_store store;
@@ -52,8 +37,10 @@ static int set_job_name_paused(struct opts *o, bool pauses)
 		tool_warn("'%s' is not paused", name);
 	else
 		store_job_name_pause(&store, name, pauses);
-	if (pauses)
-		warn_of_ineffective_pause(&store, name);
+	if (pauses && !has_had_worker(&store, name))
+		tool_warn("no worker for '%s' has been started yet; check the name with 'sagarun "
+		          "queues'",
+		          name);
 	saga_store_done(&store);
 	return TOOL_OK;
 }

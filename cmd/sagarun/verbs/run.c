@@ -281,7 +281,7 @@ static bool is_definition_in_file(const struct saga_journal *j, const char *path
 	const struct span json = text_file_skip_bom(buf_span(&text));
 	const bool is_equal = is_read && json_scan(json.p, json.len, &d, &ignored) == 0 &&
 	                      json_compact(&compact, &d.value) == 0 &&
-	                      span_is(buf_span(&compact), buf_span(&j->definition));
+	                      has_same_definition(j, buf_span(&compact));
 
 	buf_done(&compact);
 	buf_done(&text);
@@ -365,8 +365,8 @@ static int close_job(struct run_job *job, struct saga_lock *l, int status)
 /* ---- run */
 
 /* Stores the variables of --env in *env.  The inner saga of a job gets them from its worker. */
-static void bind_recorded_variables(struct run_job *job, struct saga_def *def,
-                                    struct buf *definition, struct buf *env, bool is_new)
+static void bind_recorded_variables(struct run_job *job, struct saga_def *def, struct buf *env,
+                                    bool is_new)
 {
 	const struct span recorded = is_new ? span_str("") : job->journal.env;
 	struct err e;
@@ -376,8 +376,6 @@ static void bind_recorded_variables(struct run_job *job, struct saga_def *def,
 	put_recorded_variables(env);
 	if (!is_new)
 		check_recorded_variables(&job->journal, buf_span(env));
-	if (env->len > 0 || recorded.len > 0)
-		require_this_release(definition);
 	if (saga_env_add_json(def, &def->env, recorded, &e) < 0)
 		tool_fail(&e);
 }
@@ -403,7 +401,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	/* The inner saga of a job keeps its definition, so that an update does not fail the job. */
 	if (job->worker != NULL && !is_new)
 		def = j->def;
-	bind_recorded_variables(job, def, definition, &env, is_new);
+	bind_recorded_variables(job, def, &env, is_new);
 	check_variables(job, def);
 	build_params_json(job, def, &params);
 	if (buf_ok(&params, &e) == 0 && saga_def_set_params(def, buf_span(&params), &e) < 0)
@@ -433,7 +431,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	 * A changed definition is accepted for a broken saga under a consumer, because the event
 	 * that stopped the consumer is delivered again after the definition was corrected.
 	 */
-	if ((!span_is(buf_span(&j->definition), buf_span(definition)) && job->worker == NULL &&
+	if ((!has_same_definition(j, buf_span(definition)) && job->worker == NULL &&
 	     !consumer_is_saga_broken(j->saga)) ||
 	    !span_is(buf_span(&j->params), buf_span(&params)))
 		tool_dief(STATUS_CONFLICT,

@@ -17,10 +17,7 @@
 
 enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_ENV, OPT_STDIN, OPT_OPTIONAL };
 
-/*
- * The member of a step that holds the checksum of its input.  Older versions ignore keys that begin
- * with "x-".
- */
+/* The member of a step that holds the checksum of its input. */
 #define CHECKSUM_MEMBER ",\"x-input\":\""
 
 const struct opt step_options[] = {
@@ -75,16 +72,11 @@ static void put_step_definition(struct buf *to, const struct opts *o, const stru
 static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
                             const struct buf *text)
 {
-	const char *release = ""; /* This placeholder keeps older releases from running the step. */
 	struct buf whole = {0};
 	struct err e;
 
 	buf_add(&whole, text->data, text->len);
-	if (!script_is_wrapped(s) && getenv(SAGA_ENV_NAMES) != NULL)
-		release = "${env." CALL_RELEASE_0_4_VARIABLE "}";
-	else if (!script_is_wrapped(s) && a->has_input)
-		release = CALL_RELEASE_PLACEHOLDER;
-	step_json_put_origin(&whole, s, release, buf_span(&a->undo_env.checksums));
+	step_json_put_origin(&whole, s, buf_span(&a->undo_env.checksums));
 	json_add_optional(&whole, "x-variables", buf_span(&a->variables));
 	if (a->has_input)
 		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
@@ -433,8 +425,6 @@ int sagarun_step(struct opts *o)
 	if (s.journal.saga->steps[step].state == SAGA_STEP_FAILED)
 		channel_leave(a.is_optional ? RUN_OK : RUN_FAILED);
 	has_input_ended = s.journal.saga->steps[step].has_input_ended;
-	if (a.undo != NULL && text.len > OUTPUT_RECORD_MAX)
-		script_mark_long_output(&s);
 	status = script_close(&s, status);
 	own_input_finish(&input, has_input_ended && !s.was_stopped);
 	if (!s.was_stopped && text.len > 0)

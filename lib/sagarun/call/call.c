@@ -48,8 +48,9 @@ const char *call_get_variable(const struct call_context *x, const char *name)
 	const char *entry = saga_env_find(get_own_variables(x), span_str(name));
 	const size_t len = strlen(name);
 
-	if (strcmp(name, CALL_RELEASE_VARIABLE) == 0 ||
-	    strcmp(name, CALL_RELEASE_0_4_VARIABLE) == 0)
+	/* Journals up to version 0.5.0 use these names in secrets and directories, for no value. */
+	if (strcmp(name, "SAGA_NEEDS_NEWER_SAGARUN") == 0 ||
+	    strcmp(name, "SAGA_NEEDS_SAGARUN_0_4") == 0)
 		return "";
 	if (entry == NULL)
 		return x->variable(name);

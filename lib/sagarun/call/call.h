@@ -48,16 +48,6 @@ struct call_context {
 	const char *signal;   /* For a hook: the signal that the saga waits for, or NULL. */
 };
 
-/*
- * Older releases would run some steps with empty data.  Such a step has this placeholder in its
- * directory, so that they refuse the saga because the variable is not set.  In this release,
- * call_get_variable() returns an empty value for it.
- */
-#define CALL_RELEASE_VARIABLE     "SAGA_NEEDS_NEWER_SAGARUN"
-#define CALL_RELEASE_PLACEHOLDER  "${env." CALL_RELEASE_VARIABLE "}"
-/* The same for sagas that version 0.3.0 has to refuse too. */
-#define CALL_RELEASE_0_4_VARIABLE "SAGA_NEEDS_SAGARUN_0_4"
-
 /* Returns a variable from the definition's `env`, or else from the environment, or NULL. */
 const char *call_get_variable(const struct call_context *x, const char *name);
 

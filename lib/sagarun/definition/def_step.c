@@ -260,10 +260,6 @@ static int parse_step_shell(struct def_reader *r, const struct json_value *v, vo
 	return def_parse_shell_words(r, v, &((struct saga_step_def *)into)->shell_words);
 }
 
-/*
- * Parses `x-stdin`.  Older versions ignore keys that begin with "x-", so they can still read the
- * journal.
- */
 static int parse_step_stdin(struct def_reader *r, const struct json_value *v, void *into)
 {
 	((struct saga_step_def *)into)->has_input = r->d->script && v->type == JSON_BOOL;

@@ -87,14 +87,6 @@ bool saga_params_is_bytes_key(struct span key)
 	return key.len > len && memcmp(key.p + key.len - len, BYTES_SUFFIX, len) == 0;
 }
 
-/* Within a value, the quote would be escaped. */
-bool saga_params_have_bytes(struct span params)
-{
-	static const char key_end[] = BYTES_SUFFIX "\":";
-
-	return memmem(params.p, params.len, key_end, strlen(key_end)) != NULL;
-}
-
 int saga_params_resolve(struct buf *to, const struct saga_def *d, struct span given, struct err *e)
 {
 	const struct json_value object = {.p = given.p, .len = given.len, .type = JSON_OBJECT};

@@ -32,7 +32,5 @@ int saga_params_put_value(struct buf *to, struct span params, struct span name, 
 
 /* Returns true if the key has the form NAME:base64. */
 bool saga_params_is_bytes_key(struct span key);
-/* Returns true if the object has such a key. */
-bool saga_params_have_bytes(struct span params);
 
 #endif

@@ -8,29 +8,6 @@
 #include "base/text.h"
 #include "sagarun/definition/params.h"
 
-/*
- * A worker of version 0.2.0 would run a job with its old keys, or change a value that is not UTF-8.
- * Such a job therefore has a tag that no worker can have, which the member "own_tags" replaces.  If
- * that version could not parse the request, its workers would omit the job from their checkpoints.
- * The member "env_tags" does the same for version 0.3.0, which would ignore recorded variables.
- */
-static void encode_request_tags(struct buf *to, const struct job_request *r)
-{
-	const struct span own = r->tags.len > 0 ? r->tags : span_str("null");
-
-	if (r->env.len > 0) {
-		json_add_optional(to, "tags", span_str("[\"sagarun 0.4 or later\"]"));
-		json_add_optional(to, "env_tags", own);
-		return;
-	}
-	if (r->keys.len == 0 && !saga_params_have_bytes(r->params)) {
-		json_add_optional(to, "tags", r->tags);
-		return;
-	}
-	json_add_optional(to, "tags", span_str("[\"sagarun 0.3 or later\"]"));
-	json_add_optional(to, "own_tags", own);
-}
-
 void job_request_encode(struct buf *to, const struct job_request *r)
 {
 	char time[TEXT_TIME_LEN];
@@ -40,7 +17,7 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 	json_add_optional(to, "params", r->params);
 	if (r->priority != 0)
 		buf_printf(to, ",\"priority\":%d", r->priority);
-	encode_request_tags(to, r);
+	json_add_optional(to, "tags", r->tags);
 	json_add_optional(to, "keys", r->keys);
 	if (r->at_ns != 0) {
 		text_put_time(time, r->at_ns);
@@ -82,7 +59,10 @@ static bool is_string_collection(const struct json_value *v, enum json_type type
 	return count > 0 || type == JSON_OBJECT;
 }
 
-/* Returns false if the member is invalid.  Unknown members are ignored, for later releases. */
+/*
+ * Returns false if the member is invalid.  Unknown members are ignored.  Versions 0.3.0 to 0.5.0
+ * wrote a false "tags" for some jobs, and then the real tags or null in "own_tags" or "env_tags".
+ */
 static bool decode_request_member(const struct json_member *m, struct job_request *r)
 {
 	const struct json_value *v = &m->value;

@@ -18,8 +18,8 @@
  * The records that a worker writes also have its name, as in "worker":"web1:4711".
  * The last record of a commit may begin with the job's new "state", for the view `jobs` in SQL.
  *
- * An attempt that was withheld has "why":"stopped", and its real reason in "cause".  Version 0.2.0
- * then does not count the attempt either, and accepts all records that can follow it.
+ * An attempt that was withheld has "why":"stopped", and its real reason in "cause".  It does not
+ * count towards the limit of attempts.
  *
  * Pure.  The id of a StepEnded event is the id of its attempt.  The store rejects
  * duplicate ids, so an attempt ends only once even if several processes write its end.

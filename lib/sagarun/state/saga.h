@@ -47,10 +47,7 @@
  */
 #define SAGA_LOSSES_MAX 3u
 
-/*
- * With this signal, the wrapper of a script makes its saga stuck after the pivot.  Older releases
- * can read a signal, unlike a new kind of record.
- */
+/* With this signal, the wrapper of a script makes its saga stuck after the pivot. */
 #define SAGA_COMMAND_FAILED "\"command-failed\""
 
 enum saga_record_kind {

@@ -34,6 +34,14 @@ view_matches_list() {
 	done
 }
 
+@test "a job with --env has its own tags, and submit() does not take it for a repetition" {
+	FOO=1 submit tagged t --env FOO --tag gpu
+	FOO=1 submit plain t --env FOO
+	[ "$(app 'select tags from jobs order by id' | xargs)" = '{} {gpu}' ]
+	[ "$(events tagged SagaSubmitted | jq -c .tags)" = '["gpu"]' ]
+	fails_with 1 EV002 app "select submit('t', id => 'plain')"
+}
+
 @test "the SQL view jobs shows each job in the same state as sagarun list" {
 	submit good t 0
 	submit bad t 7

@@ -1,7 +1,6 @@
 # A worker with a store in PostgreSQL: its processes, connections and requests, and outages.
 
 load ../lib/hosts
-load ../../lib/released
 
 # The worker has a role of its own, so that only its sessions are counted and limited.
 setup() {
@@ -166,19 +165,4 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	await j
 	did x
 	[ "$(events j StepEnded | jq -r '.cause // .why' | xargs)" = 'deferred exit' ]
-}
-
-@test "old and new workers share a queue while its schema is upgraded" {
-	use_release 59a4223
-	remove_store
-	with_old evlog init "$SAGARUN_STORE"
-	with_old start_worker -j 2 --once s -- ./note
-	on a start_worker -j 2 --once s -- ./note
-	seq 100 | sagarun submit -q s --lines >ids
-	wait_for 60 has_lines 20
-	shoal upgrade "$SAGARUN_STORE"
-	on b start_worker -j 2 --once s -- ./note
-	seq 101 300 | with_old sagarun submit -q s --lines >>ids
-	with_old sagarun wait -q -w 5m - <ids
-	sort -n did | cmp - <(seq 300)
 }
