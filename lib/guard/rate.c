@@ -1,7 +1,6 @@
 #include "guard/rate.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -49,7 +48,7 @@ static uint32_t rate_crc(const struct rate *r)
 {
 	const size_t from = offsetof(struct rate, boot_id);
 
-	return crc32c(0, (const char *)r + from, RATE_BASE_SIZE - from);
+	return crc32c(0, (const char *)r + from, sizeof(*r) - from);
 }
 
 void rate_update_crc(struct rate *r)
@@ -112,11 +111,6 @@ void rate_reserve(struct rate *r, const struct rate_time *at)
 	r->taken++;
 }
 
-static bool has_rate_rules(const struct rate *r, const struct rate_rules *rules)
-{
-	return r->interval_ns == rules->interval_ns && r->burst == rules->burst;
-}
-
 /* Returns the sum, limited to the range that a stored time may have. */
 static int64_t shift_rate_time(int64_t time_ns, int64_t shift_ns)
 {
@@ -125,49 +119,18 @@ static int64_t shift_rate_time(int64_t time_ns, int64_t shift_ns)
 	return time_ns > 0 ? time_ns : 0;
 }
 
-/* Returns the same state, expressed in other rules. */
-static struct rate convert_rate(struct rate r, const struct rate_rules *rules,
-                                const struct rate_time *at)
+void rate_set_rules(struct rate *r, const struct rate_rules *rules, const struct rate_time *at)
 {
-	int64_t shift_ns = -burst_duration_ns(&r);
+	int64_t shift_ns = -burst_duration_ns(r);
 
-	if (has_rate_rules(&r, rules))
-		return r;
+	if (r->interval_ns == rules->interval_ns && r->burst == rules->burst)
+		return;
 	/* A time before the boot is stored as 0, but still matters for a slower rate. */
-	if (r.next_ns == 0 && r.next_wall_ns < at->wall_ns)
-		r.next_ns = at->boot_ns - (at->wall_ns - r.next_wall_ns);
-	r.interval_ns = rules->interval_ns;
-	r.burst = rules->burst;
-	shift_ns += burst_duration_ns(&r);
-	r.next_ns = shift_rate_time(r.next_ns, shift_ns);
-	r.next_wall_ns = shift_rate_time(r.next_wall_ns, shift_ns);
-	return r;
-}
-
-int64_t rate_wait_with_rules_ns(const struct rate *r, const struct rate_rules *rules,
-                                const struct rate_time *at)
-{
-	const struct rate converted = convert_rate(*r, rules, at);
-
-	return rate_wait_ns(&converted, at->boot_ns);
-}
-
-void rate_reserve_with_rules(struct rate *r, const struct rate_rules *rules,
-                             const struct rate_time *at)
-{
-	struct rate converted = convert_rate(*r, rules, at);
-
-	rate_reserve(&converted, at);
-	*r = convert_rate(converted, &(struct rate_rules){r->interval_ns, r->burst}, at);
-	r->latest.interval_ns = has_rate_rules(r, rules) ? 0 : rules->interval_ns;
-	r->latest.burst = rules->burst;
-	r->latest_taken = r->latest.interval_ns > 0 ? (uint32_t)r->taken : 0;
-}
-
-struct rate_rules rate_latest_rules(const struct rate *r)
-{
-	if (r->latest_taken == (uint32_t)r->taken && r->latest.interval_ns > 0 &&
-	    r->latest.burst > 0)
-		return r->latest;
-	return (struct rate_rules){r->interval_ns, r->burst};
+	if (r->next_ns == 0 && r->next_wall_ns < at->wall_ns)
+		r->next_ns = at->boot_ns - (at->wall_ns - r->next_wall_ns);
+	r->interval_ns = rules->interval_ns;
+	r->burst = rules->burst;
+	shift_ns += burst_duration_ns(r);
+	r->next_ns = shift_rate_time(r->next_ns, shift_ns);
+	r->next_wall_ns = shift_rate_time(r->next_wall_ns, shift_ns);
 }

@@ -9,8 +9,7 @@
  * the future.  Waiting requests therefore keep their order and need not ask again.
  *
  * Each caller applies its own rules.  All rules agree on the time at which no turn was left, which
- * is next_ns minus a full burst of intervals.  The stored rules never change, because shoal 0.2.0
- * refuses a limit whose rules differ from its own; they only define how next_ns encodes that time.
+ * is next_ns minus a full burst of intervals.  A limit stores the rules of its last turn.
  *
  * Pure.  Time is an argument.  A struct rate is a small file that many processes share
  * (os/lock/state_file.h).
@@ -35,21 +34,16 @@ struct rate_rules {
 
 struct rate {
 	uint32_t magic;
-	uint32_t crc; /* CRC-32C of the later bytes up to RATE_BASE_SIZE. */
+	uint32_t crc; /* CRC-32C of the rest of the struct. */
 	unsigned char boot_id[RATE_BOOT_ID];
 	int64_t interval_ns;
 	/* When the next request would arrive at the steady rate, by clock_boot_ns(). */
 	int64_t next_ns;
 	int64_t next_wall_ns; /* next_ns as a wall-clock time, for use after a reboot. */
 	uint32_t burst;
-	uint32_t latest_taken; /* The low bits of `taken` when `latest` was set. */
+	uint32_t unused;
 	uint64_t taken;
-	/* For display: the rules of the last turn.  The interval is 0 for the stored rules. */
-	struct rate_rules latest;
 };
-
-/* The size of a file without the optional member `latest`. */
-#define RATE_BASE_SIZE offsetof(struct rate, latest)
 
 struct rate_time {
 	int64_t boot_ns;
@@ -75,19 +69,13 @@ int rate_validate(struct rate *r, const unsigned char boot_id[RATE_BOOT_ID],
 /* Updates the checksum.  Call this before writing the state to its file. */
 void rate_update_crc(struct rate *r);
 
+/* Changes the rules, and keeps the turns that are already reserved. */
+void rate_set_rules(struct rate *r, const struct rate_rules *rules, const struct rate_time *at);
+
 /* Returns how long a request that arrives at boot_ns must wait, or 0 if it can run immediately. */
 int64_t rate_wait_ns(const struct rate *r, int64_t boot_ns);
 
 /* Reserves the next turn, whose delay rate_wait_ns() has returned. */
 void rate_reserve(struct rate *r, const struct rate_time *at);
-
-/* These two functions are like the previous two, but apply the caller's rules. */
-int64_t rate_wait_with_rules_ns(const struct rate *r, const struct rate_rules *rules,
-                                const struct rate_time *at);
-void rate_reserve_with_rules(struct rate *r, const struct rate_rules *rules,
-                             const struct rate_time *at);
-
-/* Returns the rules with which the last turn was taken. */
-struct rate_rules rate_latest_rules(const struct rate *r);
 
 #endif

@@ -26,14 +26,15 @@ static int reserve_turn_in_state(struct rate *rate, int size, struct rate_turn *
 {
 	const struct rate_time at = rate_time_now();
 
-	if (size < (int)RATE_BASE_SIZE || rate_validate(rate, boot_id, &at, e) < 0) {
+	if (size < (int)sizeof(*rate) || rate_validate(rate, boot_id, &at, e) < 0) {
 		t->was_damaged = size > 0;
 		rate_init(rate, &t->rules, boot_id);
 	}
-	t->wait_ns = rate_wait_with_rules_ns(rate, &t->rules, &at);
+	rate_set_rules(rate, &t->rules, &at);
+	t->wait_ns = rate_wait_ns(rate, at.boot_ns);
 	if (t->wait_ns > t->max_ns)
 		return 0;
-	rate_reserve_with_rules(rate, &t->rules, &at);
+	rate_reserve(rate, &at);
 	rate_update_crc(rate);
 	return 1;
 }
@@ -55,9 +56,7 @@ static int rate_dir_reserve(struct rate_store *s, struct rate_turn *t, int64_t d
 	        : state_file_lock(fd, &rate, sizeof(rate), deadline_ns, e);
 	if (n >= 0) {
 		taken = reserve_turn_in_state(&rate, n, t, boot_id, e);
-		n = state_file_unlock(fd, taken == 1 ? &rate : NULL,
-		                      rate.latest.interval_ns > 0 ? sizeof(rate) : RATE_BASE_SIZE,
-		                      &other);
+		n = state_file_unlock(fd, taken == 1 ? &rate : NULL, sizeof(rate), &other);
 		if (n < 0 && taken >= 0)
 			*e = other;
 	}
@@ -92,12 +91,12 @@ static void rate_dir_show_limit(struct rate_store *s, const char *name, rate_sho
 
 	if (n >= 0)
 		(void)state_file_unlock(fd, NULL, 0, &ignored);
-	if (n >= (int)RATE_BASE_SIZE && clock_boot_id(boot_id, &ignored) == 0) {
+	if (n >= (int)sizeof(rate) && clock_boot_id(boot_id, &ignored) == 0) {
 		const struct rate_time at = rate_time_now();
 
-		t.rules = rate_latest_rules(&rate);
+		t.rules = (struct rate_rules){rate.interval_ns, rate.burst};
 		if (rate_validate(&rate, boot_id, &at, &ignored) == 0) {
-			t.wait_ns = rate_wait_with_rules_ns(&rate, &t.rules, &at);
+			t.wait_ns = rate_wait_ns(&rate, at.boot_ns);
 			show(arg, &t);
 		}
 	}

@@ -14,10 +14,6 @@ void rate_to_json(struct buf *to, const struct rate *r)
 	json_add_u64_string(to, "next_ns", (uint64_t)r->next_ns);
 	json_add_u64_string(to, "next_wall_ns", (uint64_t)r->next_wall_ns);
 	json_add_u64_string(to, "taken", r->taken);
-	if (r->latest.interval_ns > 0) {
-		json_add_u64_string(to, "latest_interval_ns", (uint64_t)r->latest.interval_ns);
-		json_add_u64(to, "latest_burst", r->latest.burst);
-	}
 	if (!id_is_zero(r->boot_id)) {
 		id_put_uuid(id, r->boot_id);
 		json_add_span(to, "clock", (struct span){id, sizeof(id)});
@@ -63,12 +59,6 @@ bool rate_from_json(struct span value, struct rate *ret)
 	    !rate_json_get_number(&d, "taken", INT64_MAX, &taken))
 		return false;
 	ret->taken = (uint64_t)taken;
-	if (rate_json_get_number(&d, "latest_burst", RATE_BURST_MAX, &burst) &&
-	    rate_json_get_number(&d, "latest_interval_ns", INT64_MAX, &ret->latest.interval_ns) &&
-	    ret->latest.interval_ns > 0) {
-		ret->latest.burst = (uint32_t)burst;
-		ret->latest_taken = (uint32_t)taken;
-	}
 	rate_update_crc(ret);
 	return true;
 }

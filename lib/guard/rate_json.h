@@ -4,8 +4,7 @@
  *	{"interval_ns":"2000000000","burst":1,"next_ns":"...","next_wall_ns":"...",
  *	 "taken":"7","clock":"UUID"}
  *
- * Pure.  `clock` is rate.boot_id, and is omitted if that is zero.  `latest_interval_ns` and
- * `latest_burst` are present if the last turn was taken with other rules.
+ * Pure.  `clock` is rate.boot_id, and is omitted if that is zero.
  */
 #ifndef SHOAL_GUARD_RATE_JSON_H
 #define SHOAL_GUARD_RATE_JSON_H

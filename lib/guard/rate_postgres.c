@@ -19,21 +19,17 @@ extern const char rate_postgres_sql[];
 const struct pg_part rate_part = {"ratelimit", 1, rate_postgres_sql, "rate_reserve"};
 
 /*
- * Reserves a turn with rules that the function rate_reserve refuses, and has the same parameters
- * and columns.  `shift` converts between the two sets of rules; see rate.h.  The row NAME/latest,
- * which is not a valid name of a limit, records the caller's rules for display.
+ * Reserves a turn in a limit that has other rules, which the function rate_reserve refuses, and
+ * stores the caller's rules as rate_set_rules() does.  The parameters and columns are the same.
  */
 static const char reserve_with_rules_sql[] =
-    "with locked as (select next_ns, $2::bigint::numeric * $3::bigint"
-    "  - interval_ns::numeric * burst as shift from @s.rate_limits where name = $1 for update),"
+    "with locked as (select next_ns + $2::bigint::numeric * $3::bigint"
+    "  - interval_ns::numeric * burst as next_ns from @s.rate_limits where name = $1 for update),"
     " timed as (select *, @s.rate_now_ns() as now_ns from locked),"
-    " turn as (select *, @s.rate_wait_ns(row($1, $2, $3, next_ns + shift, 0)::@s.rate_limits,"
-    "  now_ns) as wait_ns from timed),"
-    " reserved as (update @s.rate_limits set taken = taken + 1,"
-    "  next_ns = greatest(turn.next_ns, now_ns - shift) + $2"
-    "  from turn where name = $1 and wait_ns <= $4 returning taken),"
-    " latest as (insert into @s.rate_limits select $1 || '/latest', $2, $3, 0, taken from reserved"
-    "  on conflict (name) do update set interval_ns = $2, burst = $3, taken = excluded.taken)"
+    " turn as (select *, @s.rate_wait_ns(row($1, $2, $3, next_ns, 0)::@s.rate_limits, now_ns)"
+    "  as wait_ns from timed),"
+    " reserved as (update @s.rate_limits set interval_ns = $2, burst = $3, taken = taken + 1,"
+    "  next_ns = greatest(turn.next_ns, now_ns) + $2 from turn where name = $1 and wait_ns <= $4)"
     " select $2, $3, wait_ns, wait_ns <= $4 from turn";
 
 static int rate_postgres_open(struct rate_store *s, struct err *e)
@@ -145,6 +141,7 @@ static int rate_postgres_reserve(struct rate_store *s, struct rate_turn *t, int6
 	return r;
 }
 
+/* Releases up to 0.5.0 may have added a row NAME/latest, which is not a limit. */
 static int rate_postgres_remove(struct rate_store *s, const char *name, int64_t deadline_ns,
                                 struct err *e)
 {
@@ -167,11 +164,8 @@ static int rate_postgres_list(struct rate_store *s, rate_show *show, void *arg, 
 {
 	const int64_t allowed_ns = deadline_ns - clock_mono_ns();
 	struct pg_query q = {
-	    .sql = "select l.interval_ns, l.burst, @s.rate_wait_ns(r,"
-		   "  @s.rate_now_ns() + r.interval_ns - l.interval_ns), r.name"
-		   " from @s.rate_limits r, lateral (select * from @s.rate_limits"
-		   "  where name in (r.name, r.name || '/latest') and taken = r.taken"
-		   "  order by name desc limit 1) l"
+	    .sql = "select r.interval_ns, r.burst, @s.rate_wait_ns(r, @s.rate_now_ns()), r.name"
+		   " from @s.rate_limits r"
 		   " where r.name > $1 and octet_length(r.name) <= $2 order by r.name limit $3"};
 	char name[STATE_NAME_MAX + 1] = "";
 	size_t rows;

@@ -202,13 +202,14 @@ static int try_reserve_raftd_turn(struct remote *r, struct rate_turn *t, struct 
 	}
 	if (n == 0)
 		rate_init(&l.rate, &t->rules, l.clock.id);
-	t->wait_ns = rate_wait_with_rules_ns(&l.rate, &t->rules, &l.clock.at);
+	rate_set_rules(&l.rate, &t->rules, &l.clock.at);
+	t->wait_ns = rate_wait_ns(&l.rate, l.clock.at.boot_ns);
 	if (t->wait_ns > t->max_ns)
 		return 0;
 	changes = n == 0 || l.is_old;
 	if (changes && replace_session_clock(r, t->name, &l, e) < 0)
 		return -1;
-	rate_reserve_with_rules(&l.rate, &t->rules, &l.clock.at);
+	rate_reserve(&l.rate, &l.clock.at);
 	n = write_limit_if_unchanged(r, t->name, &l, e);
 	if (n <= 0 && changes)
 		destroy_session_clock(r, &l.clock);
@@ -301,9 +302,9 @@ static int rate_raftd_list(struct rate_store *s, rate_show *show, void *arg, int
 
 		n = fetch_stored_limit(r, &t, &l, e);
 		if (n > 0) {
-			t.rules = rate_latest_rules(&l.rate);
+			t.rules = (struct rate_rules){l.rate.interval_ns, l.rate.burst};
 			if (rate_validate(&l.rate, l.clock.id, &l.clock.at, e) == 0)
-				t.wait_ns = rate_wait_with_rules_ns(&l.rate, &t.rules, &l.clock.at);
+				t.wait_ns = rate_wait_ns(&l.rate, l.clock.at.boot_ns);
 			show(arg, &t);
 			n = 0;
 		}

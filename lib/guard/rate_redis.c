@@ -5,7 +5,6 @@
  *	                 burst
  *	                 next      time of the next turn, in us of the server's clock
  *	                 taken     number of turns so far
- *	                 latest    "TAKEN INTERVAL BURST" of the last turn with other rules
  *
  * A limit that has not been used for 30 days expires.
  */
@@ -31,7 +30,7 @@
 /*
  * Reserves a turn.  The arguments are INTERVAL BURST STEP MAX, where STEP is the interval and MAX
  * the longest wait, both in us.  Returns {1, us to wait} on success, or {0, us to wait} if the wait
- * is too long.  `shift` converts between the stored rules and those of the caller; see rate.h.
+ * is too long.  `shift` converts from the stored rules to those of the caller; see rate.h.
  */
 static const char reserve_script[] =
     NOW "local was = redis.call('HMGET', KEYS[1], 'interval', 'burst', 'next') "
@@ -41,13 +40,9 @@ static const char reserve_script[] =
 	"local wait = math.max(after - now - ARGV[3] * (ARGV[2] - 1), 0) "
 	"if wait > tonumber(ARGV[4]) then return {0, wait} end "
 	"after = after + ARGV[3] "
-	"redis.call('HMSET', KEYS[1], 'interval', interval, 'burst', burst, "
-	"  'next', string.format('%.0f', after - shift)) "
-	"local taken = redis.call('HINCRBY', KEYS[1], 'taken', 1) "
-	"if interval ~= ARGV[1] or burst ~= ARGV[2] then "
-	"  redis.call('HMSET', KEYS[1], 'latest', taken .. ' ' .. ARGV[1] .. ' ' .. ARGV[2]) "
-	"end "
-	"after = math.max(after, after - shift) "
+	"redis.call('HMSET', KEYS[1], 'interval', ARGV[1], 'burst', ARGV[2], "
+	"  'next', string.format('%.0f', after)) "
+	"redis.call('HINCRBY', KEYS[1], 'taken', 1) "
 	"redis.call('PEXPIREAT', KEYS[1], string.format('%.0f', after / 1000 + 2592000000)) "
 	"return {1, wait}";
 
@@ -55,12 +50,9 @@ static const char remove_script[] = "return redis.call('DEL', KEYS[1])";
 
 /* Returns {interval, burst, us to wait}, or {} if the limit does not exist. */
 static const char show_script[] =
-    NOW "local v = redis.call('HMGET', KEYS[1], 'interval', 'burst', 'next', 'taken', 'latest') "
+    NOW "local v = redis.call('HMGET', KEYS[1], 'interval', 'burst', 'next') "
 	"if not v[3] then return {} end "
-	"local empty = v[3] - math.ceil(v[1] / 1000) * v[2] "
-	"local taken, interval, burst = string.match(v[5] or '', '(%d+) (%d+) (%d+)') "
-	"if taken == v[4] then v = {interval, burst} end "
-	"local wait = empty + math.ceil(v[1] / 1000) - now "
+	"local wait = v[3] - now - math.ceil(v[1] / 1000) * (v[2] - 1) "
 	"return {v[1], v[2], string.format('%.0f', math.max(wait, 0))}";
 
 static int rate_redis_open(struct rate_store *s, struct err *e)

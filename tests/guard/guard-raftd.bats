@@ -25,7 +25,7 @@ teardown() { dlock_teardown; }
 	[ ! -e ran ]
 }
 
-@test "ratelimit: each caller applies its own rate to a shared limit, even with version 0.2.0" {
+@test "ratelimit: each caller applies its own rate to a shared limit" {
 	has_limits || return 0
 	each_caller_applies_its_rate
 }

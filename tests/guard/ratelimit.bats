@@ -3,6 +3,8 @@
 load lib/guard
 load lib/rates
 load ../lib/examples
+load ../lib/faults
+load ../lib/released_stores
 
 setup() {
 	guard_setup
@@ -60,8 +62,16 @@ turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
 }
 
 # bats test_tags=quick
-@test "each caller applies its own rate to a shared limit, even if another runs version 0.2.0" {
+@test "each caller applies its own rate to a shared limit" {
 	each_caller_applies_its_rate
+}
+
+# The sample is from another boot, so its turns count only up to a full burst.
+keeps_reserved_turns() { waits_minutes 30 ratelimit check -N api --burst 2 2/h; }
+
+@test "a limit that a release wrote for callers with different rates keeps its turns" {
+	unpack_case rate-of-second-caller
+	soon_after_writing keeps_reserved_turns
 }
 
 # bats test_tags=quick

@@ -79,18 +79,18 @@ static void use_breaker_text(const uint8_t *data, size_t size)
 static void use_rate(const uint8_t *data, size_t size)
 {
 	const struct rate_time at = {.boot_ns = 1000, .wall_ns = 1000};
-	struct rate_rules rules;
 	struct rate r;
 	struct err e;
 
 	rate_init(&r, &(struct rate_rules){1, 1}, boot_id);
 	memcpy(&r, data, size < sizeof(r) ? size : sizeof(r));
 	rate_update_crc(&r);
-	rules = rate_latest_rules(&r);
 	if (rate_validate(&r, boot_id, &at, &e) < 0)
 		return;
-	CHECK(rate_wait_with_rules_ns(&r, &rules, &at) >= 0);
-	rate_reserve_with_rules(&r, &rules, &at);
+	CHECK(rate_wait_ns(&r, at.boot_ns) >= 0);
+	rate_set_rules(&r, &(struct rate_rules){1000, 3}, &at);
+	CHECK(rate_wait_ns(&r, at.boot_ns) >= 0);
+	rate_reserve(&r, &at);
 }
 
 /* Parses the input as the state of a rate limit, which another client may have stored. */
@@ -104,9 +104,7 @@ static void use_value(const uint8_t *data, size_t size)
 		return;
 	rate_to_json(&again, &r);
 	CHECK(rate_from_json((struct span){again.data, again.len}, &same));
-	CHECK(memcmp(&r, &same, offsetof(struct rate, latest)) == 0);
-	CHECK(r.latest.interval_ns == same.latest.interval_ns &&
-	      r.latest.burst == same.latest.burst);
+	CHECK(memcmp(&r, &same, sizeof(r)) == 0);
 	use_rate((const uint8_t *)&r, sizeof(r));
 	buf_done(&again);
 }

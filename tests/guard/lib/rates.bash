@@ -1,9 +1,6 @@
 # Tests of ratelimit that run with a directory and with each server: load lib/rates
 # shellcheck disable=SC2154 # bats sets $output
 
-# shellcheck source=tests/lib/released.bash
-source "${BASH_SOURCE[0]%/*}/../../lib/released.bash"
-
 # waits_minutes N COMMAND...: asserts that the command is refused with status 75, and reports a wait
 # of nearly N minutes.
 waits_minutes() {
@@ -13,16 +10,14 @@ waits_minutes() {
 }
 
 each_caller_applies_its_rate() {
-	local old=$released/59a4223/bin/ratelimit
-	[ -x "$old" ] || old=ratelimit
-	"$old" check -N api 1/h
+	ratelimit check -N api 1/h
 	waits_minutes 30 ratelimit check -N api 2/h
 	waits_minutes 120 ratelimit check -N api --burst 5 1/2h
 	ratelimit check -N api --early 1h 2/h
 	[[ $(ratelimit status api) == *' 3'???.?' s '*'per 1800.0 s'* ]]
 	[ "$(ratelimit status --json | wc -l)" -eq 1 ]
-	waits_minutes 90 "$old" check -N api 1/h
-	"$old" check -N api --early 2h 1/h
+	waits_minutes 90 ratelimit check -N api 1/h
+	ratelimit check -N api --early 2h 1/h
 	[[ $(ratelimit status api) == *'per 3600.0 s'* ]]
 	# A burst at a slow rate does not hold up a faster rate.
 	for _ in 1 2 3; do ratelimit check -N burst --burst 3 1/d; done
