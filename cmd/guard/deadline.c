@@ -210,9 +210,6 @@ static int deadline_main(struct opts *o)
 			status_option(&c->status, o);
 	if (d->kill_after_ns > KILL_AFTER_MAX_NS)
 		d->kill_after_ns = KILL_AFTER_MAX_NS;
-	/* Unlike other verbs, `left` ignores options before it, for compatibility. */
-	if (o->rest != NULL && strcmp(o->rest[0], "left") == 0)
-		return opts_run_verb(o, &deadline_verbs);
 	if (is_guard_verb(o, &deadline_verbs))
 		return run_guard_verb(o, &deadline_verbs, NULL, given);
 	opts_need(o, 1, 1, "DURATION");

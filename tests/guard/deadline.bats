@@ -75,6 +75,11 @@ limit_in_seconds() { echo "$((limit_ms / 1000)).$((limit_ms % 1000 / 100))"; }
 	[[ $output == "deadline: DEADLINE: 'friday'"* ]]
 }
 
+@test "left: an option before the verb is refused" {
+	run -64 deadline -k 5s left 30
+	[[ $output == *"'left' is a verb: put its options after it"* ]]
+}
+
 # bats test_tags=quick
 @test "no command is started after the deadline has passed" {
 	for guard in 'deadline 1h' backoff; do
