@@ -417,19 +417,6 @@ void links_finish_greetings(struct links *l, int64_t deadline_ns)
 
 /* ---- Unsolicited messages from the server. */
 
-void links_send_no_wait(struct links *l, size_t i)
-{
-	struct links_server *k = &l->servers[i];
-	struct err ignored;
-
-	if (k->fd < 0)
-		return;
-	k->sent = l->greeting.len;
-	if (k->greeting_replies_due > 0 || buf_ok(&k->request, &ignored) < 0 ||
-	    send_pending_bytes(l, i, &ignored) < 0 || has_unsent_bytes(l, k))
-		links_disconnect(l, i);
-}
-
 int links_receive(struct links *l, size_t i, int64_t deadline_ns, struct err *e)
 {
 	struct links_server *k = &l->servers[i];

@@ -186,14 +186,10 @@ bool links_poll(struct links *l, int64_t deadline_ns);
 void links_finish_greetings(struct links *l, int64_t deadline_ns);
 
 /*
- * These two functions are for a connection on which the server pushes unsolicited messages.
- * Neither reconnects, because a new connection would lack the subscriptions of the old one.
- *
- * links_send_no_wait() sends the request without waiting, and its replies count as messages.
- * links_receive() waits for messages and discards them.  It returns 1 if any arrived, 0 at the
- * deadline, or -1 if the connection is lost.
+ * Waits for the unsolicited messages that a server pushes, and discards them.  Returns 1 if any
+ * arrived, 0 at the deadline, or -1 if the connection is lost.  It does not reconnect, because a
+ * new connection would lack the subscriptions of the old one.
  */
-void links_send_no_wait(struct links *l, size_t i);
 int links_receive(struct links *l, size_t i, int64_t deadline_ns, struct err *e);
 
 /*

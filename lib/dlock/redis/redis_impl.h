@@ -172,12 +172,6 @@ int redis_unreachable(const struct redis_lock *r, const char *what, struct err *
 int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, struct err *e);
 
 /*
- * Also subscribes to the channel of all releases.  The server's confirmation wakes
- * redis_await_message() like a message.
- */
-void redis_subscribe_releases(struct redis_lock *r);
-
-/*
  * Waits for any message on the subscriber connection.  Returns 1 if a message arrived or the
  * connection failed, or 0 at until_ns.  The contents of the message are ignored.
  */

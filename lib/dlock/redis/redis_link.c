@@ -302,15 +302,6 @@ int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, 
 	return 0;
 }
 
-/* Errors are ignored here, because redis_await_message() detects a closed connection. */
-void redis_subscribe_releases(struct redis_lock *r)
-{
-	redis_links_clear(r->subscriber);
-	redis_links_add(r->subscriber, 0, (struct span[]){span_str("SUBSCRIBE"), span_str(r->key)},
-	                2);
-	redis_links_send_no_wait(r->subscriber);
-}
-
 int redis_await_message(struct redis_lock *r, int64_t until_ns, struct err *e)
 {
 	int n = redis_links_receive(r->subscriber, until_ns, e);

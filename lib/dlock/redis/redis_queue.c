@@ -10,9 +10,8 @@
  *
  * A release notifies only the first waiter of each queue, on that waiter's own channel
  * dlock:NAME,OWNER.  When the first waiter gets the lock or gives up, the next waiter is notified.
- * Many waiters therefore cost a holder no more than a few.  Version 0.1 publishes a release only on
- * the channel dlock:NAME, so the first waiter also subscribes to that channel.  Waiters of that
- * version are in no queue, and receive every release there.
+ * Many waiters therefore cost a holder no more than a few.  A waiter that may not subscribe to its
+ * channel is only in the hash.  It listens on the channel dlock:NAME, like `dlock watch`, or polls.
  *
  * A waiter refreshes its entry every few seconds, and is dropped if it stops doing so.  The reply
  * says whether the lock is free, so a lost message or a stopped first waiter delays the others only
@@ -25,10 +24,10 @@
 #include "os/clock.h"
 #include "os/wait.h"
 
-#define ENTRY_TTL_MS         15000
-#define SCRIPT_TIMEOUT_MS    1000
-/* Polling interval of a waiter that is not allowed to subscribe. */
-#define UNSUBSCRIBED_POLL_MS 500
+#define ENTRY_TTL_MS      15000
+#define SCRIPT_TIMEOUT_MS 1000
+/* Polling interval of a waiter that cannot subscribe or join the queue. */
+#define POLL_MS           500
 
 #define STRING_(x) #x
 #define STRING(x)  STRING_(x)
@@ -74,8 +73,8 @@ char redis_lock_mode(const struct redis_lock *r)
 
 /*
  * Refreshes our entry as a waiter if that is due, and returns the flags IS_FIRST and IS_FREE from
- * the server.  Returns 0 if no refresh is due.  After an error it returns IS_FIRST, so that the
- * caller subscribes to all releases.
+ * the server.  Returns 0 if no refresh is due.  After an error it returns IS_FREE, so that the
+ * caller polls, because a release may not notify us.
  */
 static int refresh_waiter_entry(struct redis_lock *r)
 {
@@ -92,8 +91,8 @@ static int refresh_waiter_entry(struct redis_lock *r)
 	    r, wait_script,
 	    (const char *[]){r->lock.options.owner, STRING(ENTRY_TTL_MS), holder, mode, NULL},
 	    wait_deadline_ms(SCRIPT_TIMEOUT_MS), &ignored);
-	r->queue_refresh_ns = wait_deadline_ms(ENTRY_TTL_MS / 3);
-	return n < 0 ? IS_FIRST : n;
+	r->queue_refresh_ns = wait_deadline_ms(n < 0 ? POLL_MS : ENTRY_TTL_MS / 3);
+	return n < 0 ? IS_FREE : n;
 }
 
 void redis_leave_queue(struct redis_lock *r)
@@ -144,8 +143,7 @@ static int wait_outside_queue(struct redis_lock *r, int64_t until_ns, struct err
 		return 0;
 	if (!is_subscribe_refused(e))
 		return -1;
-	return wait_ready(NULL, 0, lock_min_ns(until_ns, wait_deadline_ms(UNSUBSCRIBED_POLL_MS)),
-	                  e);
+	return wait_ready(NULL, 0, lock_min_ns(until_ns, wait_deadline_ms(POLL_MS)), e);
 }
 
 /*
@@ -165,20 +163,16 @@ static int wait_in_redis_queue(struct redis_lock *r, int64_t until_ns, struct er
 		return 1;
 	if ((flags & IS_FIRST) != 0 && !r->is_first) {
 		r->is_first = true;
-		/* The confirmation arrives like a message, and makes us try the lock. */
-		redis_subscribe_releases(r);
-	} else if ((flags & IS_FREE) != 0) {
 		return 1;
 	}
+	if ((flags & IS_FREE) != 0)
+		return 1;
 	until_ns = lock_min_ns(until_ns, r->is_first ? r->blocker_expiry_ns : r->queue_refresh_ns);
 	n = redis_await_message(r, lock_min_ns(until_ns, r->queue_refresh_ns), e);
 	if (n <= 0)
 		return n < 0 ? -1 : r->is_first && clock_mono_ns() >= r->blocker_expiry_ns;
-	if (r->is_first || r->subscriber == NULL)
-		return 1;
 	r->is_first = true;
-	redis_subscribe_releases(r);
-	return 0;
+	return 1;
 }
 
 /* Subscribes before joining the queue, because a release drops waiters that are not subscribed. */

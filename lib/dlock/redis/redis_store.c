@@ -72,7 +72,7 @@ const char redis_acquire_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
     "  end "
     "end "
     "if mode == 'n' and company >= places then rest = math.max(rest, soonest) end "
-    /* Also check the hash of all waiters, because waiters of version 0.1 are in no queue. */
+    /* Also check the hash of all waiters, because those that cannot subscribe are in no queue. */
     "if rest < 0 and in_order and not mine then "
     "  local word, known = redis.call('HGET', waits, owner), 0 "
     "  local since = word and tonumber(string.match(word, '^%d+ (%d+) ')) or now + 1 "
@@ -122,8 +122,8 @@ const char redis_renew_script[] =
 	      "return 1";
 
 /*
- * Releases the lock and notifies the first waiter of each queue.  The message "free" is for all
- * waiters of version 0.1; see redis_queue.c.
+ * Releases the lock and notifies the first waiter of each queue.  The message "free" is for
+ * `dlock watch` and for the waiters that are in no queue.
  */
 static const char release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
     "local n = redis.call('HDEL', KEYS[1], ARGV[1]) "

@@ -25,8 +25,7 @@ _Static_assert(REDIS_LINKS_REPLIES <= 64, "redis_answer.optional has a bit for e
  *
  * The check is a script with a key because proxies such as twemproxy close the connection on a
  * plain INFO.  Where Redis supports it, the script first checks that INFO is permitted, to keep
- * denials out of the ACL log.  The marker is a hash because `ratelimit status` of earlier releases
- * reads all its keys as hashes.
+ * denials out of the ACL log.
  */
 static const char eviction_script[] =
     "pcall(redis.replicate_commands) "
@@ -399,14 +398,6 @@ int redis_links_convert_error(struct err *e, int unavailable)
 
 	return err_set(e, why.code == REMOTE_UNREACHABLE ? unavailable : why.code, "redis %s",
 	               why.msg);
-}
-
-void redis_links_send_no_wait(struct redis_links *l)
-{
-	if (l->router != NULL)
-		redis_router_send_no_wait(l->router);
-	else
-		links_send_no_wait(&l->all, 0);
 }
 
 int redis_links_receive(struct redis_links *l, int64_t deadline_ns, struct err *e)

@@ -173,8 +173,7 @@ int redis_links_run(struct redis_links *l, int64_t deadline_ns, struct err *e);
 /* Makes an error of redis_links_run() a tool's error, with its code for an outage.  Returns -1. */
 int redis_links_convert_error(struct err *e, int unavailable);
 
-/* Work like links_send_no_wait() and links_receive() on the connection that was used last. */
-void redis_links_send_no_wait(struct redis_links *l);
+/* Works like links_receive() on the connection that was used last. */
 int redis_links_receive(struct redis_links *l, int64_t deadline_ns, struct err *e);
 
 /*

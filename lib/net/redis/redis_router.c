@@ -509,16 +509,6 @@ void redis_router_time_out(struct redis_router *r, struct err *e)
 	abandon_request(r);
 }
 
-void redis_router_send_no_wait(struct redis_router *r)
-{
-	struct links *to = &r->nodes.links.all;
-	const struct buf *request = &owner_link(r)->request;
-
-	redis_pool_begin(&r->nodes, r->owner);
-	buf_add(links_request_buf(to, r->last_link), request->data, request->len);
-	links_send_no_wait(to, r->last_link);
-}
-
 /* ---- Opening and closing. */
 
 static void end_routed_request(struct links *all, size_t i)

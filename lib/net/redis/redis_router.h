@@ -131,7 +131,6 @@ void redis_router_close(struct redis_links *l);
 /* Records command n, which has just been appended to the owner's request. */
 void redis_router_add(struct redis_router *r, unsigned n, const struct span *args, size_t count);
 void redis_router_send(struct redis_router *r);
-void redis_router_send_no_wait(struct redis_router *r);
 /* Gives up the pending request, and sets *e to the reason why it is not finished. */
 void redis_router_time_out(struct redis_router *r, struct err *e);
 

@@ -134,7 +134,7 @@ fault_clock() {
 	with_faulty_disk here two
 	[[ $locker != dlock || $store == s3 ]] || wait_for 60 waits 1
 	set_disk_faults here "wall 3600"
-	[ "$store" != redis ] || redis publish dlock:job free >/dev/null # wakes the waiter
+	[ "$store" != redis ] || wake_redis_waiters
 	second_comes $((chaos_ttl + 1))
 }
 

@@ -214,6 +214,11 @@ redis() {
 	redis-cli "${to[@]}" "$@" 2>&1 | grep -v 'Could not connect'
 }
 
+# Makes the waiters for the lock "job" in Redis try the lock again.
+wake_redis_waiters() {
+	redis pubsub channels 'dlock:job,*' | sed 's/.*/publish & first/' | redis >/dev/null
+}
+
 # lose NAME: deletes the lock on the server, without notifying its holder.
 lose() {
 	case $store in

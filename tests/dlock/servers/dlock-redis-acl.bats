@@ -102,6 +102,24 @@ goes_without_channels() {
 	on_each goes_without_channels
 }
 
+keeps_order_without_channels() {
+	local waiter
+	as silent resetchannels '~dlock:*' +@all
+	hold job
+	dlock --fair job true 3>&- &
+	waiter=$!
+	started $waiter
+	wait_for 60 waits 1
+	kill -STOP $waiter
+	# The stopped waiter cannot refresh its entry, so make the entry last.
+	redis hset dlock:job,waits "$(redis hkeys dlock:job,waits)" '99999999999999 1 {}'
+	stop "$holder"
+	run -75 dlock --fair -n job true
+}
+@test "--fair does not overtake a waiter without access to channels" {
+	on_each keeps_order_without_channels
+}
+
 goes_on_when_full() {
 	local status=0
 	use_short_ttl

@@ -22,7 +22,7 @@ one_more() { [ "$(scripts_run)" -gt "$1" ]; }
 	wait_for 60 waits 1
 	set_disk_faults here "wall 3600"
 	before=$(scripts_run)
-	redis publish dlock:job free
+	wake_redis_waiters
 	wait_for 60 one_more "$before"
 	[ "$(redis hexists dlock:job "$(jq -r .owner job.status)")" -eq 1 ]
 	[ ! -e ran ]
@@ -38,6 +38,6 @@ one_more() { [ "$(scripts_run)" -gt "$1" ]; }
 	wait_for 60 waits 1
 	kill -9 "$holder"
 	set_disk_faults here "wall 3600"
-	redis publish dlock:job free
+	wake_redis_waiters
 	wait_for 60 test -e ran
 }

@@ -6,8 +6,8 @@ load ../lib/dlock
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-# listens N: succeeds if N clients are subscribed to the release of the lock.
-listens() { [ "$(redis pubsub numsub dlock:job | tail -n 1)" = "$1" ]; }
+# listens N: succeeds if N waiters are subscribed to their channels.
+listens() { [ "$(redis pubsub channels 'dlock:job,*' | grep -c .)" = "$1" ]; }
 
 # wait_in_line I [OPTION...]: adds waiter number I to the end of the queue.
 wait_in_line() {
@@ -26,7 +26,8 @@ have_run() { [ "$(sort -u ran 2>/dev/null | wc -l)" -eq "$1" ]; }
 	n=$(rounds 20)
 	hold job
 	for ((i = 1; i <= n; i++)); do wait_in_line $i; done
-	listens 1
+	listens "$n"
+	[ -z "$(redis pubsub channels dlock:job)" ]
 	kill "$holder"
 	wait_for 60 have_run "$n"
 	wait_for 60 listens 0
@@ -54,7 +55,7 @@ have_run() { [ "$(sort -u ran 2>/dev/null | wc -l)" -eq "$1" ]; }
 	wait_for 60 listens 1
 	wait_in_line 3
 	kill -9 "${children[-2]}"
-	wait_for 60 listens 0
+	wait_for 60 listens 1
 	kill "$holder"
 	wait_for 60 have_run 1
 	[ "$(<ran)" = 3 ]
@@ -85,7 +86,7 @@ have_run() { [ "$(sort -u ran 2>/dev/null | wc -l)" -eq "$1" ]; }
 	started $!
 	wait_for 60 is_waiting $!
 	redis set dlock:job text
-	redis publish dlock:job free
+	wake_redis_waiters
 	wait $! || status=$?
 	[[ $status -eq 74 && ! -e ran ]]
 }

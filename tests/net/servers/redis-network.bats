@@ -70,7 +70,7 @@ start_distant() {
 	hold job --ttl 1h
 	dlock job touch ran 3>&- &
 	started $!
-	wait_for 60 redis_says r1 '^1$' pubsub numsub dlock:job
+	wait_for 60 redis_says r1 '^dlock:job,' pubsub channels
 	# shellcheck disable=SC2154 # lib/redis sets it
 	kill -STOP "${redis_pid[r1]}"
 	kill "$holder"
