@@ -5,7 +5,7 @@
  * dlock/file_slot.h.  A page is valid while its process keeps the corresponding byte of
  * NAME.lock locked, through the descriptor with which it waits for or holds the lock.  When that
  * descriptor is closed, even by kill -9, the process disappears from the list and its page can be
- * reused.  An exclusive holder whose token is from a reserved range is also listed in NAME.shares.
+ * reused.  An exclusive holder that reserves a new range of tokens is also listed in NAME.shares.
  *
  * Mutual exclusion does not depend on the lists, so nothing is synced, and a process is not listed
  * if the disk is full or all PRESENCE_MAX pages are in use.

@@ -209,16 +209,12 @@ static int issue_reserved_token(struct dir_lock *f, uint64_t floor, struct err *
 		return 0;
 	grant.token++;
 	grant.holder = f->lock.options.holder;
-	/*
-	 * Earlier versions look for holders in the list of shared holders, and then in the token
-	 * slots.  Without this entry, such a dlock inside our command would wait for us forever, or
-	 * take the limit for our token.
-	 */
-	file_presence_add(&f->sharer_entry, f, grant.token);
-	if (f->sharer_entry.page < 0)
-		return 0;
-	if (grant.token > grant.limit && reserve_range(f, &grant, e) < 0)
-		return -1;
+	if (grant.token > grant.limit) {
+		/* Until the grant is written, `dlock watch` would take the limit for our token. */
+		file_presence_add(&f->sharer_entry, f, grant.token);
+		if (reserve_range(f, &grant, e) < 0)
+			return -1;
+	}
 	if (write_grant_slot(f, &grant, e) < 0)
 		return -1;
 	token_attr_set(f->lock.fd, grant.token);

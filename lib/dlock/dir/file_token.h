@@ -2,8 +2,7 @@
  * file_token: issues the fencing tokens of a lock file.
  *
  * No token is ever greater than the synced number in the file's two token slots.  That number plus
- * one is therefore always a safe token, provided that it is synced in turn.  Earlier versions issue
- * every token in this way.
+ * one is therefore always a safe token, provided that it is synced in turn.
  *
  * To save syncs, a holder can reserve a range of tokens by syncing its upper limit.  The following
  * holders count up to the limit in the grant slot (dlock/dir/file_grant.h), which is not synced.
