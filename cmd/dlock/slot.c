@@ -45,8 +45,8 @@ static int read_run_line(const struct lock_set *set, struct buf *ret, struct err
 }
 
 /*
- * Reads the slot's outcome from the run history, which is the only place where earlier versions of
- * dlock record the exit status.  An error matters only with --rerun-failed.
+ * Reads the slot's outcome from the run history, which is the only place where version 0.1.0
+ * recorded the exit status.  An error matters only with --rerun-failed.
  */
 static int read_old_outcome(struct lock_set *set, struct err *e)
 {

@@ -219,7 +219,7 @@ void once_add_run(struct span lines, const struct once_run *run, struct buf *ret
 	json_add_u64(ret, "status", (uint64_t)run->status);
 	if (run->skip != SKIP_NONE)
 		json_add_str(ret, "skipped", skip_reason_name(run->skip));
-	/* Earlier versions look up a line by "slot", so the start time needs a separate member. */
+	/* Lines are looked up by "slot", so the start time needs a separate member. */
 	if (run->start != run->slot)
 		buf_printf(ret, START_MEMBER "%jd", (intmax_t)run->start);
 	buf_add_str(ret, "}\n");

@@ -11,12 +11,12 @@
  * machine whose clock is years ahead therefore cannot block later runs, and a machine whose clock
  * is slow can still run a slot that no other machine has run.
  *
- * The number of leading zeros of a slot is its enum once_outcome.  Earlier versions read such a
- * number as the same slot and copy it unchanged, and the outcome is as durable as the slot.
+ * The number of leading zeros of a slot is its enum once_outcome.  The outcome is therefore as
+ * durable as the slot.
  *
  * The run history is stored next to the note.  It consists of lines of JSON for display, which
  * record where each run took place and how it ended.  The outcome is read from the history only for
- * a slot that an earlier version recorded.
+ * a slot without leading zeros, as version 0.1.0 wrote them.
  *
  * Pure.
  */

@@ -483,7 +483,7 @@ static int read_breaker_index(struct breaker_store *s, struct buf *ret, struct e
 	return buf_ok(ret, e);
 }
 
-/* Version 0.2.0 does not write the index, so the scan adds the names that it finds. */
+/* The index may be incomplete or have been evicted, so the scan adds the names that it finds. */
 static int scan_breaker_keys(struct breaker_store *s, struct buf *ret, struct err *e)
 {
 	const int64_t timeout_ns = breaker_request_deadline_ns(s) - clock_mono_ns();

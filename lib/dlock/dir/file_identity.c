@@ -57,8 +57,7 @@ void file_identity_unlink_second(const struct dir_lock *f)
 
 /*
  * Raises f->last_token past the tokens of the file that has the second name, when that is a
- * different file.  This happens if an older version created the lock file again after it was
- * removed, or if only one of the two names was restored from a backup.
+ * different file.  This happens if only one of the two names was restored from a backup.
  */
 static int skip_tokens_of_second_file(struct dir_lock *f, const char *second_name, struct err *e)
 {
@@ -126,8 +125,8 @@ static int is_copied_lock_file(const struct dir_lock *f, int fd, bool *ret_has_i
 
 /*
  * Raises f->last_token if the extended attribute shows that a backup was copied over the file.
- * Earlier versions do not update the attribute, so the tokens may have passed it; the current time
- * in ms is used if it is greater.
+ * The attribute is not synced, so the tokens may have passed it; the current time in ms is used if
+ * it is greater.
  */
 static void skip_overwritten_tokens(struct dir_lock *f, uint64_t now)
 {

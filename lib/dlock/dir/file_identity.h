@@ -15,7 +15,7 @@
  * lock on the directory would avoid the search, but every command would inherit a directory
  * descriptor.
  *
- * A file from an older version has no second name and no identity slot.  Its next holder adds both.
+ * If a file has no second name or no identity slot, its next holder adds both.
  */
 #ifndef SHOAL_DLOCK_DIR_FILE_IDENTITY_H
 #define SHOAL_DLOCK_DIR_FILE_IDENTITY_H

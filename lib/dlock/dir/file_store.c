@@ -270,8 +270,8 @@ static int try_lock_current_file(struct dir_lock *f, int64_t deadline_ns, struct
 		f->lock.fd = f->dir = -1;
 	}
 	/*
-	 * The old and the new file both have holders, because an older version of dlock locked the
-	 * copy.  The wait must poll.
+	 * The old and the new file both have holders, because the process that locked the copy
+	 * could not see the holders of the old file in /proc.  The wait must poll.
 	 */
 	f->must_poll = true;
 	return dir_lock_open_or_create(f, e);

@@ -15,9 +15,8 @@
  * deletes its key.
  *
  * The queue determines only the order of the requests.  Other processes can acquire the lock in
- * between, such as versions of dlock that do not use the queue and try at every release.  A waiter
- * with N waiters before it also tries the lock every N seconds, so that a stopped waiter cannot
- * block the queue.
+ * between, such as those that have just arrived.  A waiter with N waiters before it also tries the
+ * lock every N seconds, so that a stopped waiter cannot block the queue.
  */
 #include <errno.h>
 #include <inttypes.h>

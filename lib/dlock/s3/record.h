@@ -5,8 +5,8 @@
  *	 "waiters":[ENTRY...],"note":TEXT,"runs":TEXT}
  *	ENTRY: {"owner":HEX,"seats":N,"token":"N","ttl_ms":N,"beat":N,"at":MS,"holder":{...}}
  *
- * Two members are optional, and version 0.3.0 drops them: "bare_etag":true if the checked endpoint
- * needs If-Match without quotes, and "silent_ms":N in the entry of a holder.
+ * Two members are optional: "bare_etag":true if the checked endpoint needs If-Match without
+ * quotes, and "silent_ms":N in the entry of a holder.
  *
  * Expiry compares no clocks.  The owner of an entry increments its beat to renew it, and counts its
  * lease from before that request.  Another client may remove a holder whose beat has been the same

@@ -280,7 +280,7 @@ static void copied_lock_file_issues_tokens_above_the_current_time(void **state)
 	}
 }
 
-/* Old versions left a lock file with only the two token slots, and no second hard link. */
+/* The first release wrote a lock file with only the two token slots, and no second hard link. */
 static void old_format_file_keeps_its_token_and_gets_a_second_link(void **state)
 {
 	char *dir = tmp_dir_new();
@@ -291,7 +291,7 @@ static void old_format_file_keeps_its_token_and_gets_a_second_link(void **state)
 	assert_int_equal(take_once(dir, "a"), 2);
 	run(dir, "test $(stat -c %s a.lock) -ge 12288 && rm a.lock");
 	assert_int_equal(take_once(dir, "a"), 3);
-	/* If an old version has removed and recreated the file, the greater token counts. */
+	/* If the two names lead to different files, the greater token counts. */
 	run(dir, "cp a.lock x && rm a.lock && head -c 8192 x >a.lock && truncate -s 0 x && rm x");
 	assert_uint_in_range(take_once(dir, "a"), 5, 5 + TOKENS_PER_RANGE);
 	tmp_dir_free(dir);

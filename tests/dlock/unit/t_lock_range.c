@@ -212,22 +212,22 @@ static bool simulate_reboot(const char *dir, int fd, struct err *e)
 static int check_image(const struct record_image *im, void *arg, struct err *e)
 {
 	const uint64_t issued = strtoul(im->marks[im->n_marks - 1], NULL, 10);
-	/* Released versions read only the two token slots. */
-	struct dir_lock released = {
+	/* The two token slots alone must cover every token that was issued. */
+	struct dir_lock slots = {
 	    .io = &io_os, .name = "a.lock", .lock.fd = open_lock_file(im->dir)};
 	const bool is_ready =
-	    simulate_reboot(im->dir, released.lock.fd, e) && dir_lock_read_slots(&released, e) == 0;
+	    simulate_reboot(im->dir, slots.lock.fd, e) && dir_lock_read_slots(&slots, e) == 0;
 	struct io io = io_os;
 	uint64_t next;
 
 	(void)arg;
-	close(released.lock.fd);
+	close(slots.lock.fd);
 	io.fdatasync = io.fsync = count_sync;
 	next = is_ready ? take_token(&io, im->dir) : 0;
-	if (released.last_token >= issued && next > issued && next < issued + 4L * FIRST_LIMIT)
+	if (slots.last_token >= issued && next > issued && next < issued + 4L * FIRST_LIMIT)
 		return 0;
 	return err_set(e, EIO, "%ju was issued, the slots have %ju, and the next token is %ju",
-	               (uintmax_t)issued, (uintmax_t)released.last_token, (uintmax_t)next);
+	               (uintmax_t)issued, (uintmax_t)slots.last_token, (uintmax_t)next);
 }
 
 /* Cuts the power at every point of the five grants after the token `last`. */

@@ -181,9 +181,6 @@ static void prepare_write(struct bucket_world *w, struct client *c)
 	} else {
 		(void)record_beat(&c->record, &c->own, server_ms);
 	}
-	/* The first client writes like version 0.3.0. */
-	for (size_t i = 0; c == w->clients && i < c->record.count; i++)
-		c->record.entries[i].silent_ms = 0;
 	c->sent_ns = w->now_ns;
 	record_encode(&c->write, &c->record, 0);
 }
