@@ -1,166 +1,107 @@
-# Released and current dlock contend for one lock on each kind of store.  They must exclude each
-# other, and neither may starve.
-# shellcheck disable=SC2034 # lib/dlock reads these variables
+# The previous release and the current programs share locks and rate limits on each kind of store.
+# shellcheck disable=SC2034 # lib/dlock reads $store
 
 load ../dlock/lib/dlock
+load ../guard/lib/rates
 load ../lib/released
 
-setup() { cd "$BATS_TEST_TMPDIR" || exit; }
+setup() {
+	cd "$BATS_TEST_TMPDIR" || exit
+	use_previous_release
+	use_noon_zone
+}
 teardown() {
-	touch stop
 	dlock_teardown
-	[ -z "${disk-}" ] || ! mountpoint -q "$disk" || umount "$disk"
+	postgres_stop
 }
 
-# take_turns WHOSE OPTION...: takes the lock repeatedly until the file stop exists.  If two holders
-# overlap, that is recorded in the file both.
-take_turns() {
-	local whose=$1
-	shift
-	until [ -e stop ]; do
-		dlock --ttl 10s "$@" job sh -c 'mkdir inside || echo "$0" >>both
-		    echo "$0" >>turns; rmdir inside' "$whose" 2>>"trouble.$whose" || :
-	done
-}
-has_turns() { [ "$(grep -csx "$1" turns)" -ge "$2" ]; }
-
-# contend OPTION...: runs two contenders of each version, and checks that each gets the lock.
-contend() {
-	local i
-	rm -f stop turns both trouble.*
-	for i in 1 2; do
-		with_old take_turns "old$i" "$@" 3>&- &
-		started $!
-		take_turns "new$i" "$@" 3>&- &
-		started $!
-	done
-	for i in old1 old2 new1 new2; do
-		wait_for 60 has_turns "$i" "$(rounds 5)" || {
-			sort turns | uniq -c
-			tail -n 3 trouble.*
-			return 1
-		}
-	done
-	touch stop
-	wait "${children[@]: -4}"
-	[ ! -e both ]
+with_new() { "$@"; }
+start_file() { export DLOCK_STORE=$PWD/locks; }
+start_postgres() {
+	postgres_start
+	export DLOCK_STORE=$POSTGRES_URL
 }
 
-# A shared lock of either version admits the other version's readers, and excludes its writers.
-share() {
-	with_old hold job -s
-	dlock -n -s job true
-	run -75 dlock -n job true
+# The command of a holder.  It logs its token, and fails if another holder is running.
+log_token=(sh -ec 'mkdir inside; echo "${DLOCK_TOKEN-}" >>tokens; rmdir inside')
+
+# Each check runs in both directions: one of $first and $second is with_old, the other with_new.
+
+hands_over() {
+	$first hold job
+	jq -r 'select(.event == "taken").token' job.status >>tokens
+	run -75 "$second" dlock -n job true
+	run -75 "$second" dlock -n -s job true
+	$second dlock -w 60 --status-fd 4 job "${log_token[@]}" 3>&- 4>"$second.status" &
+	started $!
+	wait_for 60 has_line "$second.status" '"event":"held"'
+	[ "$store" = s3 ] || wait_for 60 waits 1 # A bucket lists only waiters with --fair.
 	stop "$holder"
-	hold job -s
-	run -75 with_old dlock -n job true
-	with_old dlock -n -s job true
+	wait "${children[-1]}"
+}
+
+admits_only_readers() {
+	$first hold job -s
+	$second dlock -n -s job "${log_token[@]}"
+	run -75 "$second" dlock -n job true
 	stop "$holder"
 }
 
-excludes() {
-	contend
-	share
-	! has_order || contend --fair
+recognizes_enclosing_holder() {
+	$first dlock job "$($second type -P dlock)" -n job "${log_token[@]}"
 }
 
-@test "released and current dlock exclude each other on a lock in a directory" {
-	store="file" DLOCK_STORE=$PWD/locks
-	export DLOCK_STORE
-	each_old excludes
+contends() {
+	seq 6 | $first xargs -P 2 -I {} dlock -w 60 "$@" job "${log_token[@]}" 3>&- &
+	started $!
+	seq 6 | $second xargs -P 2 -I {} dlock -w 60 "$@" job "${log_token[@]}"
+	wait "${children[-1]}"
 }
 
-log_token() { dlock --store "$locks" "$@" job printenv DLOCK_TOKEN >>tokens; }
+runs_once() {
+	run -3 "$first" dlock --once=365d "$first" sh -c 'exit 3'
+	$second dlock --once=365d "$first" false
+	$second dlock --once=365d --rerun-failed "$first" touch "$first.ran"
+	$first dlock --once=365d --rerun-failed "$first" false
+	[ -e "$first.ran" ]
+}
 
-shares_tokens() {
-	local option
-	local locks=$PWD/locks
-	for option in -x -s; do
-		log_token $option
-		log_token $option
-		log_token $option
-		with_old log_token $option
+shares_rate_limit() {
+	local -x RATELIMIT_STORE=$DLOCK_STORE
+	$first ratelimit check -N api 1/h
+	waits_minutes 30 "$second" ratelimit check -N api 2/h
+	$second ratelimit check -N api --early 1h 2/h
+	waits_minutes 90 "$first" ratelimit check -N api 1/h
+	$first ratelimit check -N api --early 2h --burst 3 1/h
+	waits_minutes 120 "$second" ratelimit check -N api 2/h
+	$second ratelimit reset api
+}
+
+# shares STORE [CHECK...]: starts the store, and runs the common checks and the given ones.
+shares() {
+	local order first second check
+	store=$1
+	"start_$store"
+	for order in 'with_old with_new' 'with_new with_old'; do
+		read -r first second <<<"$order"
+		for check in hands_over admits_only_readers recognizes_enclosing_holder contends \
+		    "${@:2}"; do
+			echo "$check: first $first, then $second"
+			$check
+		done
 	done
-	log_token
-	log_token
-	# A released dlock must recognize a holder whose token is from a reserved range.
-	DLOCK_STORE=$locks dlock job \
-	    sh -c 'echo $DLOCK_TOKEN >>tokens; "$0" -n job printenv DLOCK_TOKEN >inner' \
-	    "$released/$release/bin/dlock"
-	[ "$(<inner)" = "$(tail -n 1 tokens)" ]
-	log_token
+	[ "$store" != quorum ] || return 0 # A quorum has neither an order nor tokens.
+	contends --fair
 	sort -c -n -u tokens
 }
 
-@test "tokens in a directory increase when released and current dlock take turns" {
-	each_old shares_tokens
-}
-
-# A copy of the device of a mounted file system lacks the unsynced writes, as after a power loss.
-cut_power() {
-	cp --sparse=always image crashed
-	umount "$disk"
-	mv crashed image
-	mount -o loop image "$disk"
-}
-
-survives_power_loss() {
-	local first i
-	disk=$PWD/disk
-	mkdir "$disk"
-	truncate -s 16M image
-	needs mkfs.ext4
-	mkfs.ext4 -q image
-	mount -o loop image "$disk" || skip "by design: no loop devices here"
-	local locks=$disk/locks
-	for first in with_old ''; do
-		for i in 1 2 3; do log_token; done
-		sync "$locks/job.lock" # The later tokens are not synced, and get lost.
-		for i in 1 2 3; do log_token; done
-		cut_power
-		$first log_token
-	done
-	umount "$disk"
-	sort -c -n -u tokens
-}
-
-@test "tokens increase whichever version runs first after a power loss" {
-	each_old survives_power_loss
-}
-
-excludes_in_old_raftd() {
-	with_old start_raftd
-	excludes
-}
-
-@test "released and current dlock exclude each other on a lock in raftd" {
-	store=raftd
-	start_raftd
-	each_old_in_soak excludes
-	each_old_in_soak excludes_in_old_raftd
-}
-
-@test "released and current dlock exclude each other on a lock in Redis" {
-	store=redis
-	start_redis
-	each_old_in_soak excludes
-}
-
-@test "released and current dlock exclude each other on a lock in a majority of Redis servers" {
-	store=quorum
-	start_quorum
-	started "$server"
-	each_old_in_soak excludes
-}
-
-@test "released and current dlock exclude each other on a lock in etcd" {
-	store=etcd
-	start_etcd
-	each_old_in_soak excludes
-}
-
-@test "released and current dlock exclude each other on a lock in Consul" {
-	store=consul
-	start_consul
-	each_old_in_soak excludes
-}
+@test "both releases share a directory" { shares file runs_once shares_rate_limit; }
+@test "both releases share raftd" { shares raftd runs_once shares_rate_limit; }
+@test "both releases share Consul" { shares consul runs_once shares_rate_limit; }
+@test "both releases share Redis" { shares redis runs_once shares_rate_limit; }
+@test "both releases share Redis with Sentinel" { shares sentinel runs_once shares_rate_limit; }
+@test "both releases share a Redis Cluster" { shares cluster runs_once shares_rate_limit; }
+@test "both releases share a quorum of Redis servers" { shares quorum; }
+@test "both releases share etcd" { shares etcd runs_once; }
+@test "both releases share PostgreSQL" { shares postgres runs_once shares_rate_limit; }
+@test "both releases share an S3 bucket" { shares s3 runs_once; }

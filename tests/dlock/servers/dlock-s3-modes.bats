@@ -1,7 +1,6 @@
 # Locks on S3 servers that differ from MinIO, which the modes of s3_proxy.py imitate.
 
 load ../lib/dlock
-load ../../lib/released
 
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
@@ -21,10 +20,6 @@ start_https_proxy() {
 	export AWS_CA_BUNDLE=$PWD/ca.pem
 }
 
-use_release_0_3() {
-	use_release 4507114
-}
-
 @test "locks work whether the server expects quoted or unquoted ETags" {
 	start_s3_proxy
 	for mode in bare-etag quoted-etag bare-etag; do
@@ -39,21 +34,6 @@ use_release_0_3() {
 		[[ $output == *'1 of 8 competing writes succeeded'* ]]
 	done
 	[ "$(wc -l <runs)" -eq 2 ]
-}
-
-@test "a lock whose dlock 0.3.0 holder was killed can be taken over on a Ceph-like server" {
-	use_release_0_3
-	use_short_ttl
-	imitate bare-etag
-	for name in first second; do
-		with_old hold $name --ttl 1h
-		kill -9 "$holder"
-		dlock release --force $name --why stuck
-		dlock -n $name true
-	done
-	with_old hold job --ttl "$ttl"
-	kill -9 "$holder"
-	dlock -w 60 job true
 }
 
 @test "concurrent probes of a server's conditional writes all succeed, and every command runs" {
@@ -198,21 +178,15 @@ use_release_0_3() {
 }
 
 @test "a renewal after a jump of the server's clock removes only the dead holders of a lock" {
-	local old new
-	use_release_0_3
 	use_short_ttl
 	start_s3_proxy
-	with_old hold job --holders 4 --ttl 1m
-	with_old hold job --holders 4 --ttl "$ttl"
-	old=$holder
+	hold job --holders 4 --ttl 1m
 	hold job --holders 4 --ttl "$ttl"
-	new=$holder
 	hold job --holders 4 --ttl "$ttl"
 	kill -9 "$holder"
 	modes clock-ahead
-	wait_for 60 record -e '.holders | length == 3'
-	record -e "[.holders[1:][].holder.pid] == [$old, $new]"
-	with_old dlock -n --holders 4 job true
+	wait_for 60 record -e '.holders | length == 2'
+	record -e ".holders[1].holder.pid == ${children[-2]}"
 }
 
 @test "overdue holders (late with a renewal) are listed, but do not count as holding the lock" {

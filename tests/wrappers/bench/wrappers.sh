@@ -1,16 +1,16 @@
 #!/bin/bash
-# Times each wrapper around `true`, and the same wrapper of a release for comparison.  The two
-# programs alternate, so both see the same load.  `make bench BENCH=wrappers` runs it.
+# Times each wrapper around `true`, and the same wrapper of the previous release for comparison.
+# The two programs alternate, so both see the same load.  `make bench BENCH=wrappers` runs it.
 #
 # RUNS=400         runs of each program
-# RELEASE=COMMIT   a commit in tests/released/RELEASES, by default the last; it is built if needed
 # QUICK=1          a smoke run: 10 runs
 #
 # Times are only printed.  The exit status is 0 unless a command could not run.
 set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${RUNS:=10}"
-: "${RUNS:=400}" "${RELEASE:=$(sed -n '$s/ .*//p' tests/released/RELEASES)}"
+: "${RUNS:=400}"
+RELEASE=$(sed -n '$s/ .*//p' tests/released/RELEASES)
 RELEASED=build-released-optimized
 : "${TMPDIR:?is set by scripts/with-build}"
 [ -d "$RELEASED/$RELEASE/bin" ] || scripts/released --optimized "$RELEASE" || exit
@@ -67,7 +67,7 @@ INPUT=input compare_wrapper 'dcache <file' dcache run 1h -- true input {} </dev/
 # Both programs add steps to one saga, so they read a journal of the same length.
 evlog -s "$SAGARUN_STORE" init || exit
 export -f compare_wrapper
-export old new RUNS RELEASE
+export old new RUNS
 # shellcheck disable=SC2016 # for the inner shell
 bash -c 'eval "$("$old/sagarun" begin -i bench || echo exit 75)"
     compare_wrapper "sagarun step" sagarun step {} -- true && "$old/sagarun" commit' ||

@@ -21,7 +21,6 @@ name = "-".join(sys.argv[1:])
 # The long TTL keeps a lease from expiring on a loaded machine.
 words, nonblock = {
     "flock": ("flock {} lock", "-n -E 75"),
-    "0.3.0": (f"files/0.3.0/dlock --ttl 1h {{}} {name}", "-n -E 75"),
     "dlock": (f"dlock --ttl 1h {{}} {name}", "-n -E 75"),
     "bulkhead": (f"bulkhead --ttl 1h -N {name} -j 1 {{}} --", "-w 0"),
 }[wrapper]

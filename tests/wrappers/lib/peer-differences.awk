@@ -46,7 +46,6 @@ END {
 		sub(/redis$/, "dir", local_cell)
 		if (part[2] == "dlock") {
 			compare("flock", cell, aspect, values[local_cell, "flock", aspect], ours)
-			compare("0.3.0", cell, aspect, values[cell, "0.3.0", aspect], ours)
 			compare("bulkhead", cell, aspect, values[cell, "bulkhead", aspect], ours)
 		}
 	}

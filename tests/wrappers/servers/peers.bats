@@ -1,14 +1,12 @@
-# Compares dlock with flock and with dlock 0.3.0, and bulkhead with dlock, around real programs that
-# leave processes behind.  ../peer-differences describes the table and lists the differences.
+# Compares dlock with flock, and bulkhead with dlock, around real programs that leave processes
+# behind.  ../peer-differences describes the table and lists the differences.
 #
 # CELLS=REGEX runs the matching cells, such as CELLS='^gpg .* redis', instead of a sample.
 # bats file_tags=quick
 
 load ../../lib/postgres
 load ../../lib/redis
-load ../../lib/released
 
-release=4507114
 wrappers=$BATS_TEST_DIRNAME/..
 results=$B/tests/log/wrappers/peers
 
@@ -17,7 +15,6 @@ setup() {
 	needs_cgroup
 	needs_terminal
 	needs flock gpg gpg-agent ssh /usr/sbin/{sshd,nginx} git tmux su sudo "$POSTGRES_BIN/initdb"
-	"$released_top/scripts/released" "$release" 3>&-
 	# The directory of the tests may be closed to the user of initdb and sshd.
 	scratch=$(mktemp -d /tmp/shoal-peers.XXXXXX)
 	umask 022
@@ -34,7 +31,6 @@ teardown() {
 
 install_files() {
 	install -D -t files/bin "$B"/bin/{dlock,bulkhead} "$wrappers"/bin/{job,daemon}
-	install -D -t files/0.3.0 "$released/$release/bin/dlock"
 	install "$wrappers/lib/prelude.bash" files
 	echo 'pid pid; events {}' >files/nginx.conf
 	install -d -o nobody files/data
@@ -85,13 +81,13 @@ sample_cells() {
 # Runs the test cases on standard input under each wrapper, and prints "CASE WRAPPER ASPECT VALUE".
 # flock has no server, so its run in a directory is compared with both stores.
 observe_cells() {
-	awk '{ print $0, "dlock\n" $0, "0.3.0\n" $0, "bulkhead"; print $1, $2, $3, "dir flock" }' |
+	awk '{ print $0, "dlock\n" $0, "bulkhead"; print $1, $2, $3, "dir flock" }' |
 	    sort -u | REDIS_URL=$(redis_url '' '' redis) xargs -L 1 -P $(($(nproc) * 4)) \
 	    setpriv --pdeathsig KILL unshare --pid --ipc --uts --mount-proc --kill-child \
 	    /usr/bin/python3 -IS "$wrappers/lib/observe.py" 3>&-
 }
 
-compare_cells() {
+@test "dlock and bulkhead differ from comparable tools only as listed in peer-differences" {
 	local failed=0 is_whole=0
 	echo "SEED=${SEED:=$RANDOM}; the observations are in $results"
 	if [ -n "${CELLS-}" ]; then
@@ -113,8 +109,4 @@ compare_cells() {
 	    "$wrappers/peer-differences" "$results"
 	echo "# time: $(wc -l <cells) cells of the wrappers' table in $SECONDS s" >&3
 	[ $failed = 0 ]
-}
-
-@test "dlock and bulkhead differ from comparable tools only as listed in peer-differences" {
-	with_release "$release" compare_cells
 }
