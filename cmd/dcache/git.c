@@ -206,12 +206,11 @@ void git_listing_done(struct git_listing *l)
 	buf_done(&l->commits);
 }
 
-/* A file with such a name stays a path, as in older releases. */
 bool git_is_exclusion(const char *argument)
 {
 	struct span rest = span_str(argument), words;
 
-	if (argument[0] != ':' || access(argument, F_OK) == 0)
+	if (argument[0] != ':')
 		return false;
 	if (argument[1] != '(')
 		return strspn(argument + 1, "/!^") > strspn(argument + 1, "/");

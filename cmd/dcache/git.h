@@ -1,9 +1,4 @@
-/*
- * git: asks git(1) for the files of a working tree.
- *
- * :!PATH is an exclusion only if no file has that name.  Users know git's form, and no working path
- * changes its meaning, because a path has to exist.
- */
+/* git: asks git(1) for the files of a working tree. */
 #ifndef SHOAL_CMD_DCACHE_GIT_H
 #define SHOAL_CMD_DCACHE_GIT_H
 

@@ -169,9 +169,10 @@ pin() { git update-index --cacheinfo "160000,$(git -C lib rev-parse "$1"),lib"; 
 	done
 }
 
-@test "a file whose name looks like an exclusion is still a path" {
+@test "an argument that begins with :! is an exclusion even if a file has that name" {
 	echo 1 >':!docs'
-	[ "$(files_of --git docs --git ':!docs')" = ':!docs,docs/a' ]
+	[ "$(files_of --git app --git ':!docs')" = app/a,app/b ]
+	[ "$(files_of --git docs --git './:!docs')" = ':!docs,docs/a' ]
 }
 
 @test "--git lists the same files as git for random paths and exclusions" {
