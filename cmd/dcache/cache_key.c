@@ -94,10 +94,6 @@ static void add_cache_key_part(struct cache_key *k, const char *name, struct spa
 
 	hash_length_prefixed(&k->hash, span_str(name));
 	hash_length_prefixed(&k->hash, value);
-	if (k->has_former_id) {
-		hash_length_prefixed(&k->former_hash, span_str(name));
-		hash_length_prefixed(&k->former_hash, value);
-	}
 	k->parts = tool_grow_array(k->parts, k->part_count, k->part_count + 1, sizeof(*part));
 	part = &k->parts[k->part_count++];
 	*part = (struct cache_key_part){.name_hash = hash_short(span_str(name)),
@@ -159,26 +155,9 @@ static void add_variable_to_key(struct cache_key *k, const char *variable)
 
 static void add_variables_to_key(struct cache_key *k)
 {
-	const struct hash_blake2b before = k->hash;
-	const size_t first = k->part_count;
-	bool is_sorted = true;
-
-	for (size_t i = 0; i < k->env_count; i++) {
-		add_variable_to_key(k, k->env[i]);
-		is_sorted &= i == 0 || strcmp(k->env[i - 1], k->env[i]) <= 0;
-	}
-	if (is_sorted)
-		return;
-	k->former_hash = k->hash;
-	k->hash = before;
-	for (; k->part_count > first; k->part_count--) {
-		buf_done(&k->parts[k->part_count - 1].name);
-		buf_done(&k->parts[k->part_count - 1].value);
-	}
 	qsort((void *)k->env, k->env_count, sizeof(k->env[0]), compare_string_pointers);
 	for (size_t i = 0; i < k->env_count; i++)
 		add_variable_to_key(k, k->env[i]);
-	k->has_former_id = true;
 }
 
 /* ---- Contents of files and standard input. */
@@ -435,7 +414,6 @@ void cache_key_derive_id(struct cache_key *k, const char *text)
 {
 	hash_length_prefixed(&k->hash, span_str(text));
 	hash_to_result_id(k->id, &k->hash);
-	k->has_former_id = false;
 }
 
 /* The outputs of a build are often programs, which run on only one kind of processor. */
@@ -523,7 +501,5 @@ int cache_key_compute(struct cache_key *k, char *const *command, struct err *e)
 	if (k->has_stdin)
 		add_stdin_to_key(k, "standard input", "-");
 	hash_to_result_id(k->id, &k->hash);
-	if (k->has_former_id)
-		hash_to_result_id(k->former_id, &k->former_hash);
 	return 0;
 }

@@ -70,16 +70,13 @@ struct cache_key {
 	struct output_list outputs;
 
 	char id[CACHE_ID_LEN];
-	/* Older releases do not sort the variables, and store the result under this id. */
-	char former_id[CACHE_ID_LEN];
-	bool has_former_id;
 	/* Hash of only the command and its directory in a repository, or of --key. */
 	char command_id[CACHE_ID_LEN];
 	int in; /* The command's input: descriptor 0, or a copy of its data with --stdin. */
 	struct spool stdin_copy;
 	struct cache_key_part *parts;
 	size_t part_count;
-	struct hash_blake2b hash, former_hash;
+	struct hash_blake2b hash;
 	struct source_table sources,
 	    last_sources; /* The files of --git, now and at the last run. */
 

@@ -225,8 +225,6 @@ enum run_event_kind cached_read_result(struct cache_run *r, struct run_event *ev
 	since_ns = clock_boot_ns() - r->began_ns;
 	r->cache->fresh_ns = since_ns > r->state.rules.ttl_ns ? since_ns : r->state.rules.ttl_ns;
 	n = read_usable_result(r, r->cache_key.id, &k);
-	if (n == 0 && r->cache_key.has_former_id)
-		n = read_usable_result(r, r->cache_key.former_id, &k);
 	if (n <= 0) {
 		buf_done(&k.blob);
 		cache_archive_close(&k.archive);

@@ -228,18 +228,6 @@ int dcache_why(struct opts *o)
 	return *s.name == 'n' ? TOOL_NO : TOOL_OK;
 }
 
-static int remove_cached_result(const struct cache_run *r, struct err *e)
-{
-	const struct cache_key *k = &r->cache_key;
-	struct cache *c = r->cache;
-	const int n = c->store->remove(c, k->id, clock_mono_ns() + STORE_TIMEOUT_NS, e);
-	int former = 0;
-
-	if (n >= 0 && k->has_former_id)
-		former = c->store->remove(c, k->former_id, clock_mono_ns() + STORE_TIMEOUT_NS, e);
-	return former != 0 ? former : n;
-}
-
 /* The prefix is hashed into the id of a result, so the results of one prefix cannot be found. */
 static int forget_all_results(void)
 {
@@ -288,7 +276,8 @@ int dcache_forget(struct opts *o)
 		                                   clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0)
 			tool_fail(&e);
 	if (r.tag_count == 0)
-		n = remove_cached_result(&r, &e);
+		n = r.cache->store->remove(r.cache, r.cache_key.id,
+		                           clock_mono_ns() + STORE_TIMEOUT_NS, &e);
 	if (n < 0)
 		tool_fail(&e);
 	cache_close(r.cache);

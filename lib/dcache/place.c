@@ -96,16 +96,16 @@ static void derive_node_seed(unsigned char ret[16], const struct place_node *nod
 
 /*
  * Computes Bob Jenkins' one-at-a-time hash.  libmemcached adds each byte as a char, which is signed
- * on x86.  Older releases of dcache add it as an unsigned number.
+ * on x86.
  */
-static uint32_t hash_jenkins(const char *p, size_t len, bool is_signed)
+static uint32_t hash_jenkins(const char *p, size_t len)
 {
 	uint32_t h = 0;
 
 	for (size_t i = 0; i < len; i++) {
 		const uint32_t byte = (unsigned char)p[i];
 
-		h += is_signed && byte >= 0x80 ? byte | 0xffffff00 : byte;
+		h += byte >= 0x80 ? byte | 0xffffff00 : byte;
 		h += h << 10;
 		h ^= h >> 6;
 	}
@@ -138,7 +138,7 @@ static void add_ketama_points(struct placement *p, const struct place_node *node
 
 		if (p->hash == PLACE_KETAMA_PLAIN) {
 			p->ring[p->points++] =
-			    (struct place_point){hash_jenkins(name, len, true), number};
+			    (struct place_point){hash_jenkins(name, len), number};
 			continue;
 		}
 		md5(name, len, sum);
@@ -248,8 +248,7 @@ void place_done(struct placement *p)
 	*p = (struct placement){0};
 }
 
-static size_t find_nodes(const struct placement *p, struct span key, bool is_signed, size_t copies,
-                         size_t *ret)
+size_t place_find_nodes(const struct placement *p, struct span key, size_t copies, size_t *ret)
 {
 	unsigned char sum[MD5_LEN];
 	uint32_t first;
@@ -261,9 +260,9 @@ static size_t find_nodes(const struct placement *p, struct span key, bool is_sig
 		md5(key.p, key.len, sum);
 		return find_nodes_on_ring(p, le_get32(sum), copies, ret);
 	case PLACE_KETAMA_PLAIN:
-		return find_nodes_on_ring(p, hash_jenkins(key.p, key.len, is_signed), copies, ret);
+		return find_nodes_on_ring(p, hash_jenkins(key.p, key.len), copies, ret);
 	case PLACE_MODULA:
-		first = hash_jenkins(key.p, key.len, is_signed);
+		first = hash_jenkins(key.p, key.len);
 		for (size_t i = 0; i < copies; i++)
 			ret[i] = (first % p->count + i) % p->count;
 		return copies;
@@ -271,24 +270,4 @@ static size_t find_nodes(const struct placement *p, struct span key, bool is_sig
 		break;
 	}
 	return find_nodes_by_rendezvous(p, key, copies, ret);
-}
-
-size_t place_find_nodes(const struct placement *p, struct span key, size_t copies, size_t *ret)
-{
-	return find_nodes(p, key, true, copies, ret);
-}
-
-size_t place_find_former(const struct placement *p, struct span key, size_t copies, size_t *ret)
-{
-	return find_nodes(p, key, false, copies, ret);
-}
-
-bool place_may_have_moved(const struct placement *p, struct span key)
-{
-	if (p->hash != PLACE_MODULA && p->hash != PLACE_KETAMA_PLAIN)
-		return false;
-	for (size_t i = 0; i < key.len; i++)
-		if ((unsigned char)key.p[i] >= 0x80)
-			return true;
-	return false;
 }

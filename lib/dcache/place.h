@@ -16,7 +16,6 @@
 #ifndef SHOAL_DCACHE_PLACE_H
 #define SHOAL_DCACHE_PLACE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -61,13 +60,5 @@ void place_done(struct placement *p);
  * their number, which is `copies`, limited by the number of nodes and by PLACE_COPIES_MAX.
  */
 size_t place_find_nodes(const struct placement *p, struct span key, size_t copies, size_t *ret);
-
-/*
- * Like place_find_nodes(), but places the key as older releases do, which hash non-ASCII bytes
- * differently.
- */
-size_t place_find_former(const struct placement *p, struct span key, size_t copies, size_t *ret);
-/* Returns false if place_find_nodes() and place_find_former() are sure to agree on this key. */
-bool place_may_have_moved(const struct placement *p, struct span key);
 
 #endif

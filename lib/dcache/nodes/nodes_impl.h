@@ -281,20 +281,6 @@ struct span pieces_key(char to[NODES_KEY_MAX], struct span key, const struct cel
 void pieces_delete(struct cache_nodes *n, const struct copies_view *v, unsigned from,
                    const struct cell *c, int64_t deadline_ns);
 
-/* ---- value.c and moved_value.c */
-
-struct value_nodes {
-	size_t count;
-	size_t node[NODES_COPIES_MAX];
-};
-
-/* Executes one request for a plain value on the given nodes. */
-void value_execute_on(struct cache_nodes *n, struct cache_op *op, const struct value_nodes *on,
-                      int64_t deadline_ns);
-/* Returns true if older releases place this key on other nodes. */
-bool value_has_moved(const struct cache_nodes *n, struct span key);
-void value_execute_moved(struct cache_nodes *n, struct cache_op *op, int64_t deadline_ns);
-
 /* ---- The operations of dcache/store.h. */
 
 int nodes_read_result(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,

@@ -19,18 +19,20 @@ static const enum node_verb verbs[] = {
 
 /* The nodes of a request, and its position in the batch of each node. */
 struct placed_value {
-	struct value_nodes on;
+	size_t count;
+	size_t node[NODES_COPIES_MAX];
 	unsigned at[NODES_COPIES_MAX];
 };
 
 static void queue_value_request(struct cache_nodes *n, const struct cache_op *op,
                                 struct placed_value *p)
 {
-	for (size_t i = 0; i < p->on.count; i++) {
+	p->count = place_find_nodes(&n->place, op->key, n->copies, p->node);
+	for (size_t i = 0; i < p->count; i++) {
 		struct node_op *to;
 
-		p->at[i] = n->ops[p->on.node[i]];
-		to = nodes_add_command(n, p->on.node[i], verbs[op->verb], op->key);
+		p->at[i] = n->ops[p->node[i]];
+		to = nodes_add_command(n, p->node[i], verbs[op->verb], op->key);
 		to->data = op->value;
 		to->ttl_ns = op->ttl_ns;
 		to->number = op->add;
@@ -83,11 +85,11 @@ static void combine_value_replies(struct cache_nodes *n, struct cache_op *op,
 	size_t silent = 0, failed_node = 0;
 
 	op->result = 0;
-	for (size_t i = 0; i < p->on.count; i++) {
-		const struct node_op *from = &n->op[p->on.node[i]][p->at[i]];
+	for (size_t i = 0; i < p->count; i++) {
+		const struct node_op *from = &n->op[p->node[i]][p->at[i]];
 
 		if (from->result == NODE_SILENT && silent++ == 0)
-			failed_node = p->on.node[i];
+			failed_node = p->node[i];
 		if (from->result == NODE_REFUSED)
 			refused = from;
 		if (from->result == NODE_YES && op->result == 0)
@@ -95,52 +97,31 @@ static void combine_value_replies(struct cache_nodes *n, struct cache_op *op,
 	}
 	if (refused != NULL && (op->result == 0 || op->verb == CACHE_SET)) {
 		set_value_op_error(op, refused);
-	} else if (silent == p->on.count || (silent > 0 && op->verb == CACHE_DEL)) {
+	} else if (silent == p->count || (silent > 0 && op->verb == CACHE_DEL)) {
 		op->result = -1;
 		(void)nodes_fail_unavailable(n, &op->err);
-		if (silent < p->on.count)
+		if (silent < p->count)
 			describe_failed_removal(n, failed_node, &op->err);
 	}
-}
-
-static void run_value_batch(struct cache_nodes *n, int64_t deadline_ns)
-{
-	/* Allow a slow transfer, because a value cannot be recomputed like a cached result. */
-	n->byte_ns = NODES_SLOW_NS;
-	(void)nodes_run_batch(n, deadline_ns);
-	n->byte_ns = 0;
-}
-
-void value_execute_on(struct cache_nodes *n, struct cache_op *op, const struct value_nodes *on,
-                      int64_t deadline_ns)
-{
-	struct placed_value placed = {.on = *on};
-
-	nodes_begin_batch(n);
-	queue_value_request(n, op, &placed);
-	run_value_batch(n, deadline_ns);
-	combine_value_replies(n, op, &placed);
 }
 
 /* Executes as many requests as fit into one batch, and returns their number. */
 static size_t execute_value_ops_batch(struct cache_nodes *n, struct cache_op *ops, size_t count,
                                       int64_t deadline_ns)
 {
-	struct placed_value placed[BATCH_MAX] = {{.on.count = 0}};
+	struct placed_value placed[BATCH_MAX] = {{.count = 0}};
 	size_t bytes = 0;
 	size_t some = 0;
 
 	nodes_begin_batch(n);
 	for (; some < count && some < BATCH_MAX && bytes < BYTES_MAX; some++) {
-		struct value_nodes *on = &placed[some].on;
-
-		if (value_has_moved(n, ops[some].key))
-			break;
 		bytes += ops[some].value.len;
-		on->count = place_find_nodes(&n->place, ops[some].key, n->copies, on->node);
 		queue_value_request(n, &ops[some], &placed[some]);
 	}
-	run_value_batch(n, deadline_ns);
+	/* Allow a slow transfer, because a value cannot be recomputed like a cached result. */
+	n->byte_ns = NODES_SLOW_NS;
+	(void)nodes_run_batch(n, deadline_ns);
+	n->byte_ns = 0;
 	for (size_t i = 0; i < some; i++)
 		combine_value_replies(n, &ops[i], &placed[i]);
 	return some;
@@ -153,9 +134,6 @@ int nodes_execute_ops(struct cache *cache, struct cache_op *ops, size_t count, i
 
 	(void)e;
 	for (size_t from = 0; from < count;)
-		if (value_has_moved(n, ops[from].key))
-			value_execute_moved(n, &ops[from++], deadline_ns);
-		else
-			from += execute_value_ops_batch(n, ops + from, count - from, deadline_ns);
+		from += execute_value_ops_batch(n, ops + from, count - from, deadline_ns);
 	return 0;
 }

@@ -315,11 +315,12 @@ c.set("c", "four")' "$port"
 	use memcached 3 hash=modula
 	servers=${nodes_store#*//}
 	servers=${servers%%\?*}
-	for number in 1 2 3 4 5 6 7 8; do
-		dcache set "key$number" 10m "value $number"
-		run -0 memccat --servers="$servers" "key$number"
-		[ "$output" = "value $number" ]
+	for key in key{1..8} clé{1..8}; do
+		dcache set "$key" 10m "value of $key"
+		[ "$(memccat --servers="$servers" "$key")" = "value of $key" ]
+		[ "$(dcache incr "n-$key" 7) $(memccat --servers="$servers" "n-$key")" = '7 7' ]
 	done
+	dcache stat --json | jq -se 'map(.items | tonumber) | add == 32'
 }
 
 @test "--hash overrides the hash parameter of the URL" {
