@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -62,36 +63,31 @@ struct own_dir {
 	struct err error;
 };
 
-/*
- * A service keeps its own data in $STATE_DIRECTORY, so the store is a subdirectory.  Older releases
- * use the directory itself, and a store that they have left there stays in use.
- */
-static void choose_subdirectory(struct own_dir *d)
+/* A service keeps its own data in $STATE_DIRECTORY, so the store is a subdirectory. */
+static int use_subdirectory(struct own_dir *d)
 {
-	const char *name = strrchr(d->path.data, '/');
-	struct buf inner = {0};
+	const char *name = strrchr(d->path.data, '/'), *named = getenv(rules.variable);
 
 	if (name != NULL && strcmp(name, SUBDIRECTORY) == 0)
-		return;
-	buf_printf(&inner, "%s" SUBDIRECTORY "%c", d->path.data, '\0');
-	if (inner.failed)
-		tool_dief(TOOL_OSERR, "out of memory");
-	if (access(inner.data, F_OK) < 0 && cache_dir_has_files(d->path.data)) {
-		buf_done(&inner);
-		return;
-	}
+		return 0;
 	d->parent = d->path;
-	d->path = inner;
+	d->path = (struct buf){0};
+	buf_printf(&d->path, "%s" SUBDIRECTORY "%c", d->parent.data, '\0');
+	if (d->path.failed)
+		tool_dief(TOOL_OSERR, "out of memory");
+	/* If the variable names a directory, that may be the parent, whose files must then stay. */
+	if (named != NULL && named[0] == '/')
+		return 0;
+	return cache_dir_move(d->parent.data, d->path.data, &d->error);
 }
 
 static const struct own_dir *find_own_dir(void)
 {
 	static struct own_dir d;
 
-	if (!d.is_found && tool_state_dir(tool_name(), &d.path, &d.error) < 0)
+	if (!d.is_found &&
+	    (tool_state_dir(tool_name(), &d.path, &d.error) < 0 || use_subdirectory(&d) < 0))
 		buf_done(&d.path);
-	else if (!d.is_found)
-		choose_subdirectory(&d);
 	d.is_found = true;
 	return &d;
 }
@@ -172,14 +168,12 @@ struct cache *open_cache(unsigned needs, struct err *e)
 		return NULL;
 	if (target.url.scheme != URL_FILE)
 		options.host_dir = find_own_dir()->path.data;
-	if (target.is_default)
-		options.former_dir = find_own_dir()->parent.data;
 	c = cache_open(&target.url, &options, e);
 	if (c != NULL || e->code != ENOENT || needs == CACHE_NEEDS_KEYS ||
 	    needs == CACHE_NEEDS_LIST || target.url.scheme != URL_FILE)
 		return c;
-	is_expected = !target.is_default ||
-	              (options.former_dir != NULL && access(options.former_dir, F_OK) == 0);
+	is_expected = !target.is_default || (find_own_dir()->parent.data != NULL &&
+	                                     access(find_own_dir()->parent.data, F_OK) == 0);
 	/*
 	 * Create missing parents for `run` too.  It works without its store, so a missing parent
 	 * would disable the cache unnoticed.

@@ -69,8 +69,6 @@ struct cache_options {  /* The strings are borrowed until close(). */
 	 * servers, or NULL.  It may not exist yet.
 	 */
 	const char *host_dir;
-	/* A directory in which older releases store the values of this store, or NULL. */
-	const char *former_dir;
 	struct span prefix; /* Empty, or a text that cache_check_prefix() accepts. */
 };
 
@@ -233,7 +231,10 @@ int cache_execute(struct cache *c, struct cache_op *ops, size_t count, int64_t d
 /* Calls keys() for the keys that begin with `start` after the prefix, and removes the prefix. */
 int cache_list_keys(struct cache *c, struct span start, struct buf *ret, struct err *e);
 
-/* Returns true if a directory contains a cached result, a value or a tag. */
-bool cache_dir_has_files(const char *path);
+/*
+ * Moves a store in `parent` to its subdirectory `path`, unless that exists already.  Completes a
+ * move that another process has begun.  Files that dcache did not write are left in place.
+ */
+int cache_dir_move(const char *parent, const char *path, struct err *e);
 
 #endif

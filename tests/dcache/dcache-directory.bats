@@ -1,7 +1,9 @@
 # Tests the directory store: unrelated files in it, its size limit, and its default location.
-# shellcheck disable=SC2030,SC2031 # each test is a process
+# shellcheck disable=SC2030,SC2031,SC2317 # each test is a process, and may pass a function
 
 load lib/dcache
+load ../lib/faults
+load ../lib/released_stores
 
 setup() { dcache_setup; }
 teardown() { dcache_teardown; }
@@ -34,6 +36,46 @@ teardown() { dcache_teardown; }
 	[ "$output" = hi ]
 	[ "$(ls -A service)" = $'a-records\ndcache' ]
 	dcache -s service/dcache why -- echo hi
+}
+
+use_store_in_state_directory() {
+	unpack_case dcache-state-directory
+	unset DCACHE_STORE
+	export STATE_DIRECTORY=$PWD/service
+}
+
+@test "a store that has moved out of STATE_DIRECTORY keeps its values, results and tags" {
+	check() {
+		[ "$(dcache get greeting)" = hello ]
+		[ "$(dcache run --key rates --tag money 3650d -- echo new)" = 1.09 ]
+	}
+	use_store_in_state_directory
+	soon_after_writing check
+}
+
+@test "concurrent calls move a store out of STATE_DIRECTORY, and leave other files there" {
+	local hex=0123456789abcdef0123456789abcdef01234567
+	use_store_in_state_directory
+	printf 1800000000000 | tee service/{t-started,"v-$hex"}
+	chmod 644 service/t-started
+	seq 300 | sed 's/.*/set k& 0 v/' | dcache -s service pipe >/dev/null
+	seq 20 | xargs -P 20 -I{} dcache incr visits | sort -n | cmp - <(seq 42 61)
+	[ "$(cd service && echo *)" = "dcache lock t-started v-$hex" ]
+}
+
+@test "a store in STATE_DIRECTORY stays there if it is named, or if the subdirectory exists" {
+	use_store_in_state_directory
+	DCACHE_STORE=$PWD/service dcache -s "memcached://localhost?socket=$PWD/none" run 1h -- true
+	[ "$(dcache -s service incr visits)" = 42 ]
+	mkdir -p service/dcache
+	[ "$(dcache incr visits) $(dcache -s service incr visits)" = '1 43' ]
+}
+
+@test "a store is not moved out of a STATE_DIRECTORY that other users can write" {
+	use_store_in_state_directory
+	chmod 777 service
+	run ! dcache incr visits
+	[[ $output == *'could forge'* && ! -e service/dcache ]]
 }
 
 @test "a result or value that is larger than the store evicts nothing" {

@@ -3,6 +3,7 @@
 # shellcheck disable=SC2030,SC2031,SC2034,SC2317 # killed_at_each_call uses these definitions
 
 load ../lib/killed
+load ../lib/released_stores
 
 setup() {
 	killed_setup
@@ -76,5 +77,17 @@ teardown() { killed_teardown; }
 	world() { :; }
 	victim() { dcache keygen key; }
 	promise() { [ "$(dcache keygen key)" = "$(dcache keygen key)" ]; }
+	killed_at_each_call
+}
+
+@test "dcache get: a kill while the store moves out of STATE_DIRECTORY loses nothing" {
+	unset DCACHE_STORE
+	unpack_case dcache-state-directory
+	world() { cp -a ../service .; }
+	victim() { STATE_DIRECTORY=$PWD/service dcache get greeting; }
+	promise() {
+		[ "$(STATE_DIRECTORY=$PWD/service dcache get greeting)" = hello ]
+		diff -r -x lock ../service service/dcache
+	}
 	killed_at_each_call
 }

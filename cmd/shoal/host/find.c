@@ -204,12 +204,12 @@ static bool add_single_file_store(struct store_search *s, enum kind_id kind, con
 }
 
 /*
- * In a StateDirectory that has other files, the event stores are in subdirectories.  They get the
- * same names in a backup as if they were listed themselves.
+ * In a StateDirectory, the stores of these tools can be in subdirectories.  They get the same names
+ * in a backup as if they were listed themselves.
  */
 static bool add_stores_of_state_dir(struct store_search *s, struct candidate c)
 {
-	static const char *const tools[] = {"evlog", "sagarun"};
+	static const char *const tools[] = {"evlog", "sagarun", "dcache"};
 	const char *dir = c.path;
 	bool has_store = add_stores_of_all_kinds(s, c);
 

@@ -1,5 +1,4 @@
 /* dir_file: writes the files of the store, and distinguishes them from other files. */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -152,17 +151,4 @@ bool dir_is_counter(int dir, const char *name)
 
 	return len > VALUE_HEAD_LEN && len < HEAD_MAX &&
 	       is_digits(head + VALUE_HEAD_LEN, (size_t)len - VALUE_HEAD_LEN);
-}
-
-bool cache_dir_has_files(const char *path)
-{
-	DIR *dir = opendir(path);
-	bool found = false;
-
-	if (dir == NULL)
-		return false;
-	for (const struct dirent *entry; !found && (entry = readdir(dir)) != NULL;)
-		found = dir_is_own_file(dirfd(dir), entry->d_name);
-	closedir(dir);
-	return found;
 }

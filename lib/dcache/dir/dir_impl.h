@@ -40,8 +40,6 @@ struct dir_cache {
 	int dir, lock;
 	uint64_t size_max;
 	char *path;
-	const char *former_path;  /* See cache_options.former_dir. */
-	struct dir_cache *former; /* The store at former_path, or NULL until it is needed. */
 	/* The id whose lease we hold.  It begins with NUL if we hold no lease. */
 	char lease[CACHE_ID_LEN];
 };
@@ -49,10 +47,10 @@ struct dir_cache {
 /* ---- dir_store.c */
 
 /*
- * Returns the store of older releases if it has a file of this name, or else NULL.  If `name` is
- * NULL, the store only has to exist.
+ * Rejects a directory that other users can write or replace, since they could plant results or
+ * symbolic links in it.
  */
-struct dir_cache *dir_find_former(struct dir_cache *d, const char *name);
+int dir_check_private(int dir, const char *path, struct err *e);
 
 /* Opens the lock file, and creates it if necessary. */
 int dir_open_lock(struct dir_cache *d, struct err *e);

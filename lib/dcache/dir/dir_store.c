@@ -73,28 +73,24 @@ int64_t dir_expiry_time(int64_t keep_ns)
 
 /* ---- The directory. */
 
-/*
- * Rejects a directory that other users can write, since they could plant results or symbolic links
- * in it.
- */
-static int check_cache_dir_private(const struct dir_cache *d, struct err *e)
+int dir_check_private(int dir, const char *path, struct err *e)
 {
 	struct writers w = {0};
 	struct buf others = {0};
 	struct stat st;
 
-	if (fstat(d->dir, &st) < 0)
-		return err_sys(e, "stat '%s'", d->path);
+	if (fstat(dir, &st) < 0)
+		return err_sys(e, "stat '%s'", path);
 	writers_add(&w, &st);
 	if (w.scope == WRITERS_US)
-		return 0;
+		return untrusted_check_path(path, dir, e);
 	writers_put(&others, &w);
 	buf_add_char(&others, '\0');
 	if (buf_ok(&others, e) == 0)
 		err_set(e, EPERM,
 		        "'%s': %s can write there, and could forge the result of any command: use "
 		        "a directory of your own",
-		        d->path, others.data);
+		        path, others.data);
 	buf_done(&others);
 	return -1;
 }
@@ -118,13 +114,12 @@ static int parse_dir_url_params(struct dir_cache *d, const struct url *url, stru
 
 static void close_dir_cache(struct cache *c)
 {
-	for (struct dir_cache *d = (struct dir_cache *)c, *next; d != NULL; d = next) {
-		next = d->former;
-		file_close(&io_os, d->lock);
-		file_close(&io_os, d->dir);
-		free(d->path);
-		free(d);
-	}
+	struct dir_cache *d = (struct dir_cache *)c;
+
+	file_close(&io_os, d->lock);
+	file_close(&io_os, d->dir);
+	free(d->path);
+	free(d);
 }
 
 static struct cache *open_dir_cache(const struct url *url, const struct cache_options *options,
@@ -132,10 +127,10 @@ static struct cache *open_dir_cache(const struct url *url, const struct cache_op
 {
 	struct dir_cache *d = calloc(1, sizeof(*d));
 
+	(void)options;
 	if (d != NULL) {
 		*d = (struct dir_cache){.cache.renew_at_ns = INT64_MAX, .dir = -1, .lock = -1};
 		d->path = strdup(url->path);
-		d->former_path = options->former_dir;
 	}
 	if (d == NULL || d->path == NULL) {
 		free(d);
@@ -144,31 +139,11 @@ static struct cache *open_dir_cache(const struct url *url, const struct cache_op
 	}
 	if (parse_dir_url_params(d, url, e) == 0) {
 		d->dir = file_open_dir(&io_os, AT_FDCWD, d->path, e);
-		if (d->dir >= 0 && check_cache_dir_private(d, e) == 0 &&
-		    untrusted_check_path(d->path, d->dir, e) == 0)
+		if (d->dir >= 0 && dir_check_private(d->dir, d->path, e) == 0)
 			return &d->cache;
 	}
 	close_dir_cache(&d->cache);
 	return NULL;
-}
-
-struct dir_cache *dir_find_former(struct dir_cache *d, const char *name)
-{
-	const struct url url = {.scheme = URL_FILE, .path = d->former_path};
-	char path[PATH_MAX];
-	struct err ignored;
-	struct stat st;
-
-	if (d->former_path == NULL)
-		return NULL;
-	if (name != NULL &&
-	    (snprintf(path, sizeof(path), "%s/%s", d->former_path, name) >= (int)sizeof(path) ||
-	     lstat(path, &st) < 0))
-		return NULL;
-	if (d->former == NULL)
-		d->former =
-		    (struct dir_cache *)open_dir_cache(&url, &(struct cache_options){0}, &ignored);
-	return d->former;
 }
 
 /* ---- Cached results. */

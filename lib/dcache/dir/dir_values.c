@@ -254,19 +254,9 @@ static int set_value(struct dir_cache *d, struct value_file *f, struct cache_op 
 
 static int execute_dir_op(struct dir_cache *d, struct cache_op *op)
 {
-	struct dir_cache *former;
 	struct value_file f;
 
 	init_value_file(&f, op->key);
-	/*
-	 * A value from an older release stays in the directory where that release uses it, and
-	 * takes precedence over a value in this store.
-	 */
-	former = dir_find_former(d, f.name);
-	if (former != NULL) {
-		(void)io_os.unlinkat(d->dir, f.name);
-		d = former;
-	}
 	switch (op->verb) {
 	case CACHE_GET:
 		return read_value_file(d, &f, &op->value_got, &op->err);
@@ -310,28 +300,18 @@ static void add_key_if_matching(const struct dir_cache *d, const char *name, str
 	buf_add_char(ret, '\0');
 }
 
-static int list_keys_in_dir(struct dir_cache *d, struct span prefix, struct buf *ret, struct err *e)
+int dir_list_keys(struct cache *c, struct span prefix, struct buf *ret, struct err *e)
 {
+	const struct dir_cache *d = (struct dir_cache *)c;
 	struct buf names = {0};
 	int r = file_list(&io_os, d->dir, &names, e);
 
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
 		bool is_temp;
 
-		if (dir_classify_name(name, &is_temp) == DIR_VALUE && !is_temp &&
-		    dir_find_former(d, name) == NULL)
+		if (dir_classify_name(name, &is_temp) == DIR_VALUE && !is_temp)
 			add_key_if_matching(d, name, prefix, ret);
 	}
 	buf_done(&names);
 	return r < 0 ? -1 : buf_ok(ret, e);
-}
-
-int dir_list_keys(struct cache *c, struct span prefix, struct buf *ret, struct err *e)
-{
-	struct dir_cache *d = (struct dir_cache *)c;
-	struct dir_cache *former = dir_find_former(d, NULL);
-
-	if (former != NULL && list_keys_in_dir(former, prefix, ret, e) < 0)
-		return -1;
-	return list_keys_in_dir(d, prefix, ret, e);
 }
