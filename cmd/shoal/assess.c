@@ -18,7 +18,6 @@
 uint64_t max_lag = 1000;
 bool has_max_lag;
 int64_t max_age_ns = STALL_DEFAULT_NS;
-bool reports_hung_steps;
 
 static bool has_waited_for(struct span since, int64_t limit_ns)
 {
@@ -477,7 +476,7 @@ static void assess_saga(struct part_report *r, struct saga_counts *c, const stru
 		add_affected_job(&c->failed_jobs, d, "since");
 	if (has_member_of_type(d, "stalled_since", JSON_STRING))
 		add_affected_job(is_job ? &c->stalled_jobs : &c->stalled_sagas, d, "stalled_since");
-	if (reports_hung_steps && is_member_true(d, "hung"))
+	if (is_member_true(d, "hung"))
 		add_affected_job(&c->hung_sagas, d, "since");
 	if (has_member_of_type(d, "no_worker_since", JSON_STRING))
 		add_affected_job(&c->unserved_jobs, d, "no_worker_since");

@@ -196,7 +196,6 @@ struct part_views examine_all_parts(bool needs_state, bool all_users)
 	const int64_t dir_deadline = wait_deadline_ms(DIR_TIMEOUT_MS);
 	struct disks disks = {.seen = tool_alloc(views.count, sizeof(*disks.seen))};
 
-	reports_hung_steps = all_users;
 	progress_begin("examining the stores", "", 0);
 	for (struct part_view *l = views.at; l < views.at + views.count; l++)
 		if (l->part != NULL)

@@ -26,8 +26,6 @@ extern uint64_t max_lag;
 extern bool has_max_lag;
 /* A consumer whose next event has waited this long is reported too. */
 extern int64_t max_age_ns;
-/* True with --all-users.  Scripts rely on a plain `shoal doctor` accepting a step of any length. */
-extern bool reports_hung_steps;
 
 /* Returns false for the lock of dlock doctor, and for a new holder that has no name yet. */
 bool is_users_lock(const struct json_doc *d);

@@ -134,24 +134,23 @@ fail_job() {
 @test "a saga is not stalled while its step runs, even after its runner was killed" {
 	define slow "\"run\":\"$BLOCK\""
 	start_blocked run slow.json
-	at +9d shoal doctor
+	at +30h shoal doctor
 	kill -KILL $!
 	wait $! || true
-	at +9d shoal doctor
+	at +30h shoal doctor
 	touch go
 	wait_for 60 eval '[ "$(ids_at +1h)" = sagarun/stalled/slow ]'
 }
 
-@test "doctor --all-users reports a step without a timeout that has been running for two days" {
+@test "doctor reports a step without a timeout that has been running for two days" {
 	define slow "\"run\":\"$BLOCK\""
 	define outer '"saga":"slow.json"'
 	define limited "\"run\":\"$BLOCK\",\"timeout\":\"5d\""
 	start_blocked run outer.json
 	rm began
 	start_blocked run limited.json
-	export STATE_DIRECTORY=$PWD/state # This excludes the real users of the machine.
-	at +30h shoal doctor --all-users
-	[ "$(at +2d shoal doctor --all-users --json | jq -r .id)" = sagarun/hung/slow ]
+	at +30h shoal doctor
+	[ "$(at +2d shoal doctor --json | jq -r .id)" = sagarun/hung/slow ]
 }
 
 @test "doctor reports a consumer as stalled only for old events in the streams that it reads" {
