@@ -1,8 +1,7 @@
 # Backups of the cluster and the ring, which several hosts share.
-# shellcheck disable=SC2317 # with_release calls the functions
 
 load ../chordd/lib/chordd
-load ../lib/released
+load ../lib/released_stores
 load ../lib/verdict
 load lib/backup
 load lib/doctor
@@ -98,18 +97,6 @@ before_export() {
 	has_both "$(<name)"
 }
 
-@test "hosts of version 0.3.0 and of this version agree on which host backs up shared stores" {
-	check() {
-		has_both "$(../on h1 shoal backup b)"
-		has_neither "$(with_old ../on h2 shoal backup b)"
-		raftctl del --recurse dlock,
-		CHORDD_STORE=unix:absent run -74 with_old ../on h3 shoal backup b
-		has_both "$(../on h4 shoal backup b)"
-		with_old shoal restore --shared b/h4
-	}
-	with_release 4507114 check
-}
-
 @test "an incomplete export is reported, and does not displace the last complete copy" {
 	local complete
 	back_up --shared --keep 1 b
@@ -145,16 +132,11 @@ before_export() {
 	shoal restore --only chordd empty
 }
 
-@test "the backup that an earlier release made of an empty ring can be restored" {
-	check() {
-		unset RAFTD_STORE
-		chordctl del name
-		with_old shoal backup empty
-		shoal restore --only chordd empty
-		chordctl put name 1
-		with_old shoal backup b
-		truncate -s 0 b/*/*/chordd.jsonl
-		is_version_0_1 || run -65 shoal restore --only chordd b
-	}
-	each_old check shoal
+@test "a backup without sizes restores an empty ring, and its truncated export is refused" {
+	unpack_case backup-empty-ring
+	shoal restore --only chordd backups/db1
+	rm -r backups
+	unpack_sample 4507114 ./backups
+	truncate -s 0 backups/db1/*/chordd.jsonl
+	run -65 shoal restore --only chordd backups/db1
 }

@@ -65,13 +65,6 @@ static const char *get_ring_id(void)
 	    (struct tool_call){.argv = {"chordctl", "ring", "-o", "json"}}, "ring");
 }
 
-/* Errors are ignored, because hosts that fail to coordinate merely save additional copies. */
-static void run_coordination_tool(struct tool_call q)
-{
-	q.env = without_notices;
-	(void)tool_call_checked(&q, &(struct err){0});
-}
-
 /*
  * Waits until a child process holds SAVE_LOCK, or has failed to get it.  `dlock hold` would kill
  * the whole backup if the lock were lost.
@@ -144,7 +137,7 @@ static void save_ring_records(struct host_store *s, int backup)
 	s->size = stat(path, &st) == 0 ? (uint64_t)st.st_size : 0;
 	/*
 	 * A copy never supersedes a copy with a greater `last`.  An empty or incomplete export thus
-	 * cannot displace the last complete copy, even if a released version prunes the backups.
+	 * cannot displace the last complete copy.
 	 */
 	s->last = s->size > 0 && !store_is_incomplete(s);
 }
@@ -176,21 +169,14 @@ void shared_save(struct shared_backup *b, int backup)
 
 void shared_finish(struct shared_backup *b)
 {
-	const char *cluster = tool_env("RAFTD_STORE");
-
 	if (b->prefix == NULL)
 		return;
 	if (store_is_complete(b->keys) && (b->records == NULL || store_is_complete(b->records))) {
-		run_coordination_tool(
-		    (struct tool_call){.argv = {"raftctl", "put", "--ttl", "1h", SAVED_KEY,
-		                                format_permanent("%s%s", b->prefix, b->host)}});
-		/*
-		 * Hosts up to version 0.3.0 skip the cluster once this job has run.  Their own runs
-		 * of it prove nothing, because they record a run before the backup is complete.
-		 */
-		run_coordination_tool(
-		    (struct tool_call){.argv = {"dlock", "--store", cluster, "--once=1h", "-n",
-		                                "shoal-backup", "true"}});
+		struct tool_call put = {.argv = {"raftctl", "put", "--ttl", "1h", SAVED_KEY,
+		                                 format_permanent("%s%s", b->prefix, b->host)}};
+
+		/* If this fails, other hosts merely save additional copies. */
+		(void)tool_call_checked(&put, &(struct err){0});
 	}
 	tool_call_wait(&b->lock, wait_deadline_ms(0));
 	tool_call_done(&b->lock);
