@@ -8,15 +8,13 @@
 
 int local_path_check(const char *path, struct err *e)
 {
-	size_t len = strcspn(path, "/");
+	const size_t len = strcspn(path, "/");
 	char start[PATH_MAX];
 
 	if (len < 2 || strncmp(path + len - 1, ":/", 2) != 0)
 		return 0;
-	if (strncmp(path + len - 1, "://", 3) == 0)
-		len += 2 + strcspn(path + len + 2, "/");
 	snprintf(start, sizeof(start), "%.*s", (int)len, path);
-	if (access(start, F_OK) == 0)
+	if (path[len + 1] != '/' && access(start, F_OK) == 0)
 		return 0;
 	/* The text after the first colon may contain a password. */
 	return err_set(e, EOPNOTSUPP,

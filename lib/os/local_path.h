@@ -5,8 +5,8 @@
 #include "base/err.h"
 
 /*
- * Fails with EOPNOTSUPP if the path has the form SCHEME://HOST/PATH or [USER@]HOST:/PATH, unless
- * the component that names the host exists locally.  Other paths cost no system call.
+ * Fails with EOPNOTSUPP if the path has the form SCHEME://HOST/PATH, or the form [USER@]HOST:/PATH
+ * and its first component does not exist locally.  Other paths cost no system call.
  */
 int local_path_check(const char *path, struct err *e);
 

@@ -86,12 +86,11 @@ is_refused() {
 	run -78 shoal backup s3://bucket/shoal
 	run -78 shoal backup host:/srv
 	mkdir -p s3:/bucket ann@host:
-	for path in s3://bucket/shoal ann@host:/x ./bob@host:/x db@02:30 a:b snap@prod:latest; do
+	for path in ./s3://bucket/shoal ann@host:/x ./bob@host:/x db@02:30 a:b snap@prod:latest; do
 		shoal backup "$path"
 		shoal restore --list "$path"
 	done
-	[[ $(shoal backup s3://bucket/shoal 2>&1) == *"stays on this host, in './s3:'"* ]]
-	run -78 shoal backup s3://other/shoal
+	run -78 shoal backup s3://bucket/shoal
 	evlog init ann@host:/events
 }
 

@@ -249,8 +249,7 @@ static void begin_backup(struct host_backup *b, const char *dir)
 
 	if (generations_open(&b->g, dir, &e) < 0)
 		tool_fail(&e);
-	/* Earlier releases have created such directories for users who meant a server. */
-	if (needs_advice || (strstr(dir, "://") != NULL && dir[0] != '/' && dir[0] != '.'))
+	if (needs_advice)
 		tool_warn("the backup stays on this host, in './%s'; see REMOTE COPIES in shoal(1)",
 		          top);
 	b->name = choose_backup_name(&b->g);
