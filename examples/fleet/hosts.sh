@@ -26,7 +26,7 @@ install() {
 }
 options() { echo "OPTIONS='$3'" >"$LAB/disk/$1/etc/default/$2"; }
 
-# start HOST [rescue]: boots the host. With "rescue", only the daemons start.
+# start HOST [rescue]: boots the host. With "rescue", only raftd and chordd start.
 start() {
 	ip link del "$1" 2>/dev/null || :
 	env -i PATH="$PATH" HOME=/var/lib/root LAB="$LAB" MINUTE="$MINUTE" JOBS="$here/jobs" \

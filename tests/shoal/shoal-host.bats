@@ -188,7 +188,7 @@ show_everything() {
 	[ "$(on bob 'evlog read s -o data; pwd' | xargs)" = "2 /home/robert" ]
 }
 
-@test "a restore warns if vigil's server is running, and works once it has stopped" {
+@test "a restore fails if vigil's server is running, and works once it has stopped" {
 	local server
 	ping_server remote
 	on root 'shoal backup /srv/backup'
@@ -197,9 +197,8 @@ show_everything() {
 	    2>server.log 3>&- &
 	server=$!
 	wait_for 60 curl -fs --unix-socket "$root/srv/vigil.sock" http://localhost/readyz
-	run -0 on root 'shoal restore /srv/backup/web1'
-	[[ $output == *"vigil-server: not restored: vigil serve is using"* ]]
-	run -75 on root 'shoal restore --only vigil-server /srv/backup/web1'
+	run -75 on root 'shoal restore /srv/backup/web1'
+	[[ $output == *"vigil-server: vigil serve is using"* ]]
 	kill "$(<"$root/srv/pid")"
 	wait "$server"
 	on root 'shoal restore /srv/backup/web1
@@ -213,9 +212,8 @@ show_everything() {
 	lose_host
 	on root 'mkdir /etc/shoal; echo VIGIL_HOST=new >/etc/shoal/env; install -d -o ann /home/ann'
 	on ann 'mkdir -p .local/state/shoal/backup.tmp.4194999'
-	run -0 on root 'shoal restore /srv/backup/web1'
-	[[ $output == *"settings: not restored: '/etc/shoal/env' exists and differs"* ]]
-	run -73 on root 'shoal restore --only settings /srv/backup/web1'
+	run -73 on root 'shoal restore /srv/backup/web1'
+	[[ $output == *"settings: '/etc/shoal/env' exists and differs"* ]]
 	[ "$(on root 'cat /etc/shoal/env')" = VIGIL_HOST=new ]
 	[ "$(on ann 'ls .local/state/shoal' | xargs)" = "backup.tmp.4194999 evlog" ]
 }

@@ -137,7 +137,7 @@ setup() {
 	wait_for 10 next_second "$made"
 	run -74 shoal backup b
 	[[ $output == *"SHOAL_BACKUP names it, but there is no store"* ]]
-	shoal restore "$made"
+	run -73 shoal restore "$made" # The event store still exists.
 	[ -k report.fence ]
 	run -77 dlock fence --token 6 report.fence
 	dlock fence --token 7 report.fence
@@ -213,13 +213,14 @@ setup() {
 	tally show | grep -x 'orders_total 41'
 }
 
-@test "restore does not mistake a damaged store for an intact store" {
+@test "restore fails for each store that it leaves unchanged, and says if it is damaged" {
 	export SHOAL_BACKUP=$PWD/shop
 	seq 3 | evlog -s shop append -q s -t T
 	tally inc orders_total
 	back_up b
-	shoal restore b
-	echo garbage >counters/orders_total.tally
+	run -73 shoal restore b
+	[[ $output == *"shop' already contains this store"* ]]
+	tally inc orders_total
 	run -73 shoal restore --only tally b
 	rm -r counters
 	sed -i 's/ 2$/ 4/' shop/log/*.evl
@@ -276,14 +277,24 @@ setup() {
 	done
 }
 
+@test "a backup includes the dcache counters of a state directory in SHOAL_BACKUP" {
+	(unset DCACHE_STORE && STATE_DIRECTORY=$PWD/service dcache incr visits 41)
+	SHOAL_BACKUP=$PWD/service back_up b
+	rm -r service
+	shoal restore b
+	[ "$(dcache -s service/dcache get visits)" = 41 ]
+}
+
 @test "repeating an incomplete restore succeeds, and restores only the remaining stores" {
+	export SHOAL_BACKUP=$PWD/shop
+	echo 1 | evlog -s shop append -q s -t T
 	echo 1 | evlog append -q s -t T
 	vigil run job -- true
 	vigil check --no-host
 	tally inc orders_total 41
 	back_up b
 	mkdir lost
-	mv events jobs counters lost
+	mv events jobs counters shop lost
 	tally inc orders_total
 	run -73 shoal restore b
 	rm -r counters

@@ -33,7 +33,7 @@ struct restore_job {
 enum restore_result {
 	RESTORE_FAILED = -1,
 	RESTORE_DONE,
-	RESTORE_NOT_NEEDED, /* The store still exists, so nothing was restored. */
+	RESTORE_NOT_NEEDED, /* The store needs nothing from the backup. */
 };
 
 int events_save(struct save_job *j, struct err *e);

@@ -239,11 +239,7 @@ static enum restore_result verify_existing_event_store(const struct restore_job 
 		    e, EEXIST,
 		    "'%s' exists, but cannot be verified; move it away, then restore again",
 		    j->target);
-	/*
-	 * Keep the exit status of version 0.1.0 for the stores that it restored; scripts rely on
-	 * it.
-	 */
-	if (store_is_primary(j->store) && !j->is_repeated)
+	if (!j->is_repeated)
 		return err_set(e, EEXIST,
 		               "'%s' already contains this store, and was left unchanged",
 		               j->target);

@@ -332,8 +332,7 @@ enum restore_result files_restore(const struct restore_job *j, struct err *e)
 	file_close(&io_os, r.from);
 	if (done < 0)
 		return RESTORE_FAILED;
-	if (r.differing > 0 && !store_kinds[j->store->kind].is_transient &&
-	    (was_lost || check_tally_store(j->store, &j->to, e) < 0))
+	if (r.differing > 0 && !store_kinds[j->store->kind].is_transient)
 		return err_set(
 		    e, EEXIST,
 		    "'%s/%s'%s exists and differs from the backup; to get the saved "

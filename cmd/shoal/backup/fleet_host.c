@@ -1,5 +1,6 @@
 #include "backup/fleet_host.h"
 
+#include <string.h>
 #include <unistd.h>
 
 #include "base/env_file.h"
@@ -23,6 +24,7 @@ static struct span read_saved_settings(int backup)
 	return span_str(keep_text(&text));
 }
 
+/* Leading empty lines are dropped too, because one separates the two kinds of settings. */
 static const char *without_fleet_settings(struct span rest)
 {
 	struct buf others = {0};
@@ -30,7 +32,7 @@ static const char *without_fleet_settings(struct span rest)
 	for (struct span line; span_next_line(&rest, &line);) {
 		struct span value = line;
 
-		if (!is_fleet_setting(span_cut(&value, '=')))
+		if ((line.len > 0 || others.len > 0) && !is_fleet_setting(span_cut(&value, '=')))
 			buf_printf(&others, "%.*s\n", (int)line.len, line.p);
 	}
 	return keep_text(&others);
@@ -40,10 +42,12 @@ int fleet_host_add_settings(int backup, struct err *e)
 {
 	const char *own, *saved = without_fleet_settings(read_saved_settings(backup));
 
-	if (access(FLEET_RECORD, R_OK) < 0 || *saved == '\0')
+	if (access(FLEET_RECORD, R_OK) < 0)
 		return 0;
 	own = read_text_or_empty(ENV_FILE);
-	if (*without_fleet_settings(span_str(own)) != '\0')
+	if (*own != '\0' && strcmp(without_fleet_settings(span_str(own)), saved) == 0)
+		return 1;
+	if (*saved == '\0' || *without_fleet_settings(span_str(own)) != '\0')
 		return 0;
 	return file_rewrite(ENV_FILE, span_str(format_permanent("%s\n%s", own, saved)), e) < 0 ? -1
 	                                                                                       : 1;

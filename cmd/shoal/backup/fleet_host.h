@@ -14,7 +14,8 @@ int fleet_host_forget_retired(int backup, const char *dir, const struct account 
 
 /*
  * Adds the backup's settings to the settings file, if that file has only the lines that a join has
- * written.  Returns 1 if it did so, 0 if it has not, or -1 on error.
+ * written.  Returns 1 if the file now differs from the backup at most in those lines, 0 if it is
+ * to be restored like any other file, or -1 on error.
  */
 int fleet_host_add_settings(int backup, struct err *e);
 

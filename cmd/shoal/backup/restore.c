@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -26,11 +27,11 @@ const struct opt restore_options[] = {
 };
 
 /*
- * A primary store that this restore, or an earlier attempt at it, has restored.  If the restore
+ * An event store that this restore, or an earlier attempt at it, has restored.  If the restore
  * fails for another store, an empty file marks this store, so that the next attempt accepts it.
  */
-struct restored_primary {
-	const char *marker; /* Path of that file, or NULL if the store was not restored. */
+struct restore_marker {
+	const char *path;
 	const struct account *owner;
 };
 
@@ -46,7 +47,8 @@ struct host_restore {
 	const char *imported[KIND_COUNT];
 	struct job_dirs job_dirs;
 	struct buf targets; /* NUL-terminated paths of the event stores restored so far. */
-	struct restored_primary primaries[KIND_COUNT];
+	struct restore_marker *markers;
+	size_t marker_count;
 	int status;
 };
 
@@ -208,8 +210,11 @@ static enum restore_result restore_local_store(struct host_restore *r, struct re
 	marker = format_permanent("%s/restored-%ju", j->target, (uintmax_t)s->last);
 	j->is_repeated = r->only == NULL && access(marker, F_OK) == 0;
 	result = restore_into_dir(r, j, e);
-	if (result != RESTORE_FAILED && store_is_primary(s))
-		r->primaries[s->kind] = (struct restored_primary){marker, j->to.as};
+	if (result != RESTORE_FAILED && store_form(s) == FORM_EVENTS) {
+		r->markers = tool_grow_array(r->markers, r->marker_count, r->marker_count + 1,
+		                             sizeof(*r->markers));
+		r->markers[r->marker_count++] = (struct restore_marker){marker, j->to.as};
+	}
 	if (result == RESTORE_DONE && store_form(s) == FORM_EVENTS)
 		buf_add(&r->targets, j->target, strlen(j->target) + 1);
 	if (result == RESTORE_DONE && s->path != NULL && !depends_on_event_store(r, s) &&
@@ -217,19 +222,6 @@ static enum restore_result restore_local_store(struct host_restore *r, struct re
 		tool_warn("%s: it was in '%s', and is now in '%s'", s->name, s->path, j->target);
 	file_close(&io_os, j->to.fd);
 	return result;
-}
-
-/*
- * Returns true if a restore failed only because the settings or vigil's server were already set up
- * again, which merits just a warning.  Version 0.1.0 restored neither, so existing scripts write
- * the settings and start the server before they restore.  The new server learns the jobs from its
- * hosts.
- */
-static bool was_set_up_again(const struct host_store *s, const struct err *e)
-{
-	if (s->kind == KIND_SERVER || s->kind == KIND_SERVER_MESSAGES)
-		return e->code == EAGAIN || e->code == EEXIST;
-	return store_kinds[s->kind].is_configuration && e->code == EEXIST;
 }
 
 /* Prints the command that restores the newest complete copy.  Returns false if there is no copy. */
@@ -275,9 +267,7 @@ static void restore_store(struct host_restore *r, const struct host_store *s, in
 	    (!r->with_shared || (store_is_incomplete(s) && !accept_incomplete_copy(r, s))))
 		return;
 	result = is_shared ? shared_restore(&j, &e) : restore_local_store(r, &j, &e);
-	if (result == RESTORE_FAILED && r->only == NULL && was_set_up_again(s, &e))
-		tool_warn("%s: not restored: %s", name, e.msg);
-	else if (result == RESTORE_FAILED)
+	if (result == RESTORE_FAILED)
 		report_restore_failure(r, name, &e);
 	else if (is_shared)
 		r->imported[s->kind] = name;
@@ -478,14 +468,14 @@ static void update_restore_markers(const struct host_restore *r)
 {
 	struct err ignored;
 
-	for (const struct restored_primary *p = r->primaries; p < r->primaries + KIND_COUNT; p++) {
-		if (p->marker == NULL)
-			continue;
+	for (size_t i = 0; i < r->marker_count; i++) {
+		const struct restore_marker *p = &r->markers[i];
+
 		account_enter(p->owner);
 		if (r->status == TOOL_OK)
-			(void)io_os.unlinkat(AT_FDCWD, p->marker);
+			(void)io_os.unlinkat(AT_FDCWD, p->path);
 		else
-			file_close(&io_os, file_open(&io_os, AT_FDCWD, p->marker,
+			file_close(&io_os, file_open(&io_os, AT_FDCWD, p->path,
 			                             O_WRONLY | O_CREAT | O_EXCL, 0600, &ignored));
 		account_leave(p->owner);
 	}
@@ -559,5 +549,6 @@ int shoal_restore(struct opts *o)
 	file_close(&io_os, r.backup);
 	choose_done(&r.chosen);
 	buf_done(&r.targets);
+	free(r.markers);
 	return r.status;
 }

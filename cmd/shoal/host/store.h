@@ -58,8 +58,6 @@ struct store_kind {
 	/* A restore silently keeps existing files that differ from the backup. */
 	bool is_transient;
 	bool is_auxiliary; /* Only supplements an event store, so its last copy is not preserved. */
-	/* A new host may need different contents than those that were saved. */
-	bool is_configuration;
 	/* Holds counters, so a new directory at the same path is a different store. */
 	bool has_counters;
 };

@@ -147,7 +147,10 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	[ "$(on 1 raftctl get a)" = 2 ]
 	[ "$(on 1 shoal status | grep -c '3 of 3')" -eq 1 ]
 	mv saved h1/root/
+	exits_with 75 on 1 shoal restore /root/saved
+	run_lines 1 "Backup" -e 'stop vigil' -e ^mv
 	on 1 shoal restore /root/saved
+	run_lines 1 "Backup" 'start vigil'
 	grep -x EVLOG_STORE=/srv/audit h1/etc/shoal/env
 	[ "$(on 1 evlog -s /srv/audit read deploy -o data)" = '{"version":"1"}' ]
 }
