@@ -47,8 +47,7 @@ struct result_tag {
 
 /*
  * The kind of standard input on which a result may depend, although no read was detected.  It is
- * stored in the signal byte, using values that no signal has, so that older releases can still read
- * the result.
+ * stored in the signal byte, using values that no signal has.
  */
 enum result_input {
 	RESULT_INPUT_ANY = 0,
@@ -76,10 +75,7 @@ struct cached_result {
 	struct result_tag tags[CACHE_TAGS_MAX];
 	size_t tag_count;
 	struct span out, err;
-	/*
-	 * Stored only if there is an archive.  Older releases never compute the id of such a
-	 * result.
-	 */
+	/* Stored only if there is an archive. */
 	struct result_archive archive;
 };
 

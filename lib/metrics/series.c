@@ -16,7 +16,7 @@ struct series_record {
 	uint32_t size; /* Size of the whole record in bytes, a multiple of 8. */
 	uint32_t labels_len;
 	uint32_t check; /* CRC32C of the labels. */
-	/* Unix time of the last update.  Older versions leave this field unchanged, or 0. */
+	/* Unix time of the last update, or 0 if it is unknown. */
 	uint32_t updated_s;
 	double values[];
 };

@@ -13,8 +13,7 @@
  *	{"sent":"OFFSET"}                        spans that end before OFFSET were sent or lost
  *
  * A begin record may also have "resource", "executable", "owner", "flags" and "state", and an end
- * record "labels", "pid" and "exec".  Readers ignore unknown keys, which lets several releases
- * share a store.
+ * record "labels", "pid" and "exec".  Readers ignore unknown keys.
  *
  * Pure.
  */

@@ -168,7 +168,7 @@ static void put_span(struct buf *to, const struct trace_span *s, const char *tra
 	otlp_put_time(to, "endTimeUnixNano", s->end_ns);
 	put_attributes(to, s);
 	put_status(to, s);
-	/* Older releases store no flags, but every stored span is sampled. */
+	/* The flags of a record are optional, but every stored span is sampled. */
 	buf_printf(to, ",\"flags\":%u", s->flags | TRACE_IS_SAMPLED);
 }
 

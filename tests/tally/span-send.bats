@@ -2,7 +2,7 @@
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 
 load lib/collector
-load ../lib/released
+load ../lib/released_stores
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
@@ -301,24 +301,11 @@ service.name=billing host.name=h env=a,b dc=1" ]
 	[[ $(span tree) == a*ok ]]
 }
 
-shares_a_store() {
-	export SPAN_STORE=$PWD/traces TALLY_STORE=$PWD/counts
-	with_old span run old -- true
+@test "send does not repeat a span that version 0.1.0 has sent" {
+	unpack_case span-sent
 	collector '200 {}'
 	span send "$at"
-	with_old span send "$at"
-	OTEL_SERVICE_NAME=billing span run new -- sh -c \
-	    'eval "$(span start part)"; eval "$(span end 3 rows=7)"'
-	[[ $(with_old span tree "$(basename "$(grep -l billing traces/*)" .trace)") == \
-	    new*ok*part*'exit 3' ]]
-	run -0 with_old span send "$at"
-	[ -z "$output" ]
-	span send "$at"
-	[[ $(requests) == 'old|'@(new part|part new) ]]
-}
-
-@test "released versions of span can share a store with this version; each span is sent once" {
-	each_old shares_a_store span
+	[ "$(requests)" = unsent ]
 }
 
 @test "send recreates a missing store.state file with the same owner as the store" {

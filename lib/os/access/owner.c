@@ -63,7 +63,7 @@ static int owner_openat(int dir, const char *name, int flags, mode_t mode)
 	restore_ids(&saved);
 	if (fd >= 0 || errno != EACCES || (flags & O_EXCL) != 0)
 		return fd;
-	/* The file may already exist and belong to root, if an earlier version created it. */
+	/* The file may already exist and belong to root, so that the owner cannot open it. */
 	fd = io_os.openat(dir, name, flags & ~O_CREAT, 0);
 	if (fd < 0 && errno == ENOENT)
 		errno = EACCES;

@@ -140,7 +140,7 @@ int new_span_end(struct new_span *s, int dir, int status, int64_t took_ns, struc
 	s->begin.end_ns = s->begin.begin_ns + took_ns;
 	trace_put_end(&line, &s->begin);
 	r = trace_store(dir, s->place.trace, &line, TRACE_ADD_END, e);
-	/* A user or an older release has removed the trace, so write the begin record again. */
+	/* A user has removed the trace, so write the begin record again. */
 	if (r < 0 && e->code == ENOENT) {
 		buf_clear(&line);
 		trace_put_begin(&line, &s->begin);

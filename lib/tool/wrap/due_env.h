@@ -22,7 +22,7 @@ int64_t tool_due_ns(void);
 
 /*
  * This variable has the form "DEADLINE:SIGNAL", with two numbers.  It repeats the deadline so that
- * it loses its effect if a script or an older release changes only DEADLINE.
+ * it loses its effect if a script changes only DEADLINE.
  */
 #define DUE_SIGNAL_VARIABLE "SHOAL_DEADLINE_SIGNAL"
 
