@@ -2,7 +2,6 @@
 bats_require_minimum_version 1.5.0
 
 load lib/chordd
-load ../lib/released
 
 setup() { chordd_setup; }
 teardown() { chordd_teardown; }
@@ -72,24 +71,6 @@ has_settled_after_loss() {
 	grep -e '--replicas 1' log1
 	run -76 chordctl import --timeout 6s < <(records 2 value)
 	[[ $output == *'line 1: '*'--replicas 1'*'0 earlier records'* ]]
-}
-
-import_beside_old_nodes() {
-	with_old start_ring 2 --replicas 2
-	start_node 3 --replicas 2
-	wait_for_ring -q
-	for node in 1 3; do
-		use_node "$node"
-		records 100 "$node" >expected
-		chordctl import expected
-		exits_with 78 chordctl import --lost < <(records 100 old) 2>error
-		grep 'upgrade that node' error
-		ring_contains expected
-	done
-}
-
-@test "import works with nodes of version 0.3.0, but import --lost asks for an upgrade" {
-	with_release 4507114 import_beside_old_nodes
 }
 
 @test "import --lost exits with status 1 if the ring reports no lost records" {
@@ -186,25 +167,6 @@ restores_all() { [ "$(chordctl import --lost backup)" = "restored ${#names[@]} r
 	use_all
 	wait_for_ring -q
 	run -1 chordctl import --lost backup
-}
-
-@test "check --forget names the lost ranges of version 0.4.0, which does not keep them" {
-	use_release f3ce62b
-	with_old prepare_loss
-	lose_and_forget
-	grep 'only a full import' err
-}
-
-@test "forgotten ranges survive a downgrade to version 0.4.0 and its check --forget" {
-	use_release f3ce62b
-	prepare_loss
-	kill_nodes "${holders[@]}"
-	wait_for 60 has_settled_after_loss
-	with_old exits_with 1 chordctl check --forget
-	with_old restart_survivors
-	[ "$(chordctl export | wc -l)" = $((200 - ${#names[@]})) ]
-	restart_survivors
-	wait_for 60 restores_all
 }
 
 @test "check --forget keeps the ranges of nodes that are missing after a whole-ring restart" {

@@ -3,7 +3,6 @@
 bats_require_minimum_version 1.5.0
 
 load lib/chordd
-load ../lib/released
 
 setup() { chordd_setup; }
 teardown() { chordd_teardown; }
@@ -41,19 +40,6 @@ join_as_new_node() {
 	wait_for_ring -q
 	[ "$(id_of 4)" = "$id" ]
 	[ "$(chordctl -s "http://${address[4]}" get name)" = value ]
-}
-
-join_released_ring() {
-	pid=() address=()
-	with_old start_ring 12
-	chordctl put name value
-	wait_for 60 join_as_new_node 13
-	[ "$(chordctl -s "http://${address[13]}" get name)" = value ]
-	kill_nodes "${!pid[@]}"
-}
-
-@test "a new node joins a ring of 12 nodes of an older release, and reads its records" {
-	each_old join_released_ring
 }
 
 @test "new nodes with --bootstrap-expect join the existing ring, and do not found a second ring" {

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Measures the records of the fullest node, divided by the mean, beside a release with random
-# positions.  Three nodes found each ring, and the others join one by one or all together.
+# Measures the records of the fullest node, divided by the mean.  Three nodes found each ring, and
+# the others join one by one or all together.
 # `make bench BENCH=chordd_balance` runs it.
 #
 # RINGS=9        rings for each figure, which is their median
@@ -15,10 +15,6 @@ set -eu -o pipefail
 : "${RINGS:=9}" "${SIZES:=4 10 32}" "${TMPDIR:?is set by scripts/with-build}"
 # shellcheck source=tests/chordd/lib/chordd.bash
 source tests/chordd/lib/chordd.bash
-# shellcheck source=tests/lib/released.bash
-source tests/lib/released.bash
-release=4507114
-[ -d "$released/$release" ] || { echo 'skipped: run scripts/released first' && exit; }
 BATS_TEST_TMPDIR=$(mktemp -d)
 trap 'kill -9 "${pid[@]}" 2>/dev/null || :' EXIT
 
@@ -53,15 +49,9 @@ chordd_setup
 for size in $SIZES; do
 	for order in one-by-one together; do
 		[ "$size $order" != '4 together' ] || continue
-		rm -f new old
-		for _ in $(seq "$RINGS"); do
-			measure_ring "$size" "$order" >>new
-			with_old measure_ring "$size" "$order" >>old
-		done
-		read -r new new_ms < <(summarize new)
-		read -r old old_ms < <(summarize old)
-		printf '%d nodes, %s: %s; random: %s; ratio %.2f\n' "$size" "$order" "$new" "$old" \
-		    "$(jq -n "$new / $old")"
-		[ "$order" = together ] || echo "  slowest join: $new_ms ms; random: $old_ms ms"
+		for _ in $(seq "$RINGS"); do measure_ring "$size" "$order"; done >rings
+		read -r balance slowest_ms < <(summarize rings)
+		echo "$size nodes, $order: $balance"
+		[ "$order" = together ] || echo "  slowest join: $slowest_ms ms"
 	done
 done

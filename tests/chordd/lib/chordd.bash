@@ -10,9 +10,6 @@
 # shellcheck source=tests/lib/common.bash
 source "${BASH_SOURCE[0]%/*}/../../lib/common.bash"
 
-# The first release has no `check --nodes`, so its rings are also checked with the current program.
-current_chordctl=$(command -v chordctl)
-
 chordd_setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	declare -ga pid=() address=()
@@ -75,7 +72,7 @@ start_ring() {
 
 # Waits until all running nodes are members of a healthy ring.  Without --nodes, the check passes
 # while a node is still joining, as soon as the other nodes can hold all copies.
-wait_for_ring() { "$current_chordctl" check -w 60s --nodes ${#pid[@]} "$@"; }
+wait_for_ring() { chordctl check -w 60s --nodes ${#pid[@]} "$@"; }
 
 # Points clients at the running nodes, up to the 16 that a store's URL may name.
 use_all() {

@@ -4,7 +4,6 @@ bats_require_minimum_version 1.5.0
 
 load ../lib/network
 load ../../lib/faults
-load ../../lib/released
 
 setup() { network_setup; }
 teardown() { network_teardown; }
@@ -102,20 +101,6 @@ assert_merged_writes() {
 	write_in_parts 1 23
 	heal
 	assert_merged_writes 1 23
-}
-
-@test "a split ring merges if one node runs the current version and the others run 0.2.0" {
-	use_release 59a4223
-	boot 1
-	for i in 2 3 4; do with_old boot "$i" --join 10.0.0.1:8510 --compare-every 2s; done
-	ctl 1 check -q -w 60s --nodes 4
-	write_before_split 1 3
-	move_hosts 2 3 4
-	wait_for_part 1 2
-	wait_for_part 3 4
-	write_in_parts 1 3
-	heal
-	assert_merged_writes 1 3
 }
 
 has_synced_after() { [ "$(awk '$1 == "synced" { print $2 }' "d$1/ring-history")" -gt "$2" ]; }

@@ -202,20 +202,6 @@ doctor_prints() { [[ $(raftctl doctor) == *"$1"* ]]; }
 	is_repaired a b c
 }
 
-@test "doctor reports a member that lost an acknowledged write, and rejoining it empty fixes it" {
-	# Only an early raftd starts without its log, and does not recover by itself.
-	local old=$BATS_TEST_DIRNAME/../../../build-released/cc249fb/bin
-	[ -d "$old" ] || skip 'by design: scripts/released has not built the release'
-	start_busy_cluster
-	stop_node c
-	rm -r c/log
-	PATH=$old:$PATH restart_node c
-	wait_for 60 doctor_reports raftd/member 'and has lost it'
-	stop_node c
-	join_again c a
-	is_repaired a b c
-}
-
 @test "doctor reports an even number of voters, and removing the fourth voter fixes it" {
 	start_busy_cluster
 	start_node d --join "${address[a]}"

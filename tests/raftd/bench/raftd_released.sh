@@ -3,7 +3,7 @@
 # new clusters, and the two programs take turns at going first.  A ratio is the median of the
 # rounds' ratios, and is above 1 if the current program is faster.
 #
-# RELEASE=4507114     the revision to compare with, from tests/released/RELEASES
+# RELEASE=REVISION    the release to compare with; default: the last in tests/released/RELEASES
 # ROUNDS=9            the number of rounds
 # SECONDS_EACH=2      the duration of each measurement
 # CONNECTIONS="64 1"  the numbers of client connections
@@ -12,7 +12,8 @@
 set -eu -o pipefail
 
 [ -z "${QUICK-}" ] || : "${ROUNDS:=1}" "${SECONDS_EACH:=1}"
-: "${RELEASE:=4507114}" "${ROUNDS:=9}" "${SECONDS_EACH:=2}" "${CONNECTIONS:=64 1}"
+: "${RELEASE:=$(tail -n 1 tests/released/RELEASES | cut -d ' ' -f 1)}"
+: "${ROUNDS:=9}" "${SECONDS_EACH:=2}" "${CONNECTIONS:=64 1}"
 scripts/released --optimized "$RELEASE"
 declare -A programs=([current]=$B/bin [released]=$PWD/build-released-optimized/$RELEASE/bin)
 "${programs[released]}/raftd" --version
