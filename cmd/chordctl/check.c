@@ -399,27 +399,21 @@ static void wait_for_node(struct ring_check *c, int64_t until)
 	remote_request_done(&a);
 }
 
-/*
- * Names the arcs that a node has forgotten.  Nodes up to 0.4.0 neither keep nor list them, so the
- * arcs of the walk are named instead.
- */
 static void report_forgotten_arcs(const struct walked_node *p, struct span reply)
 {
-	struct chord_arc listed[LOST_MAX];
+	struct chord_arc arcs[LOST_MAX];
 	struct json_doc d;
 	struct err e;
-	const bool are_kept = json_scan(reply.p, reply.len, &d, &e) == 0;
-	const struct chord_arc *arcs = are_kept ? listed : p->lost;
-	const size_t count =
-	    are_kept ? ring_walk_parse_arcs(&d.value, "forgotten", listed) : p->lost_count;
+	size_t count;
 
+	/* The reply is empty if the node had no lost arcs. */
+	if (json_scan(reply.p, reply.len, &d, &e) < 0)
+		return;
+	count = ring_walk_parse_arcs(&d.value, "forgotten", arcs);
 	for (size_t i = 0; i < count; i++)
-		tool_warn("the records from id %s to %s were lost (reported by %s); %s",
-		          short_id(&arcs[i].from).text, short_id(&arcs[i].to).text, p->address,
-		          are_kept
-		              ? "to restore them, run 'chordctl import --lost FILE' within a day"
-		              : "that node has not kept the range for 'import --lost', so only "
-		                "a full import restores them");
+		tool_warn("the records from id %s to %s were lost (reported by %s); to restore "
+		          "them, run 'chordctl import --lost FILE' within a day",
+		          short_id(&arcs[i].from).text, short_id(&arcs[i].to).text, p->address);
 }
 
 /* Clears the lists of lost arcs and absent nodes on all nodes of the last walk. */

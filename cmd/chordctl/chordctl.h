@@ -64,7 +64,6 @@ struct walked_node {
 	/* The ring id, or "" if the node has not joined a ring yet. */
 	char ring[HTTPC_CLUSTER_ID_LEN + 1];
 	bool is_member, settled, merging, is_disk_full;
-	bool restores_lost;        /* True if the node supports `import --lost`. */
 	char waiting[ERR_MSG_MAX]; /* The nodes that this node waits for, or "". */
 	bool has_pred;
 	struct chord_peer pred;

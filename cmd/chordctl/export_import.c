@@ -104,7 +104,6 @@ struct record_import {
 	struct buf name, value;
 	bool only_lost;
 	struct ring_walk walk; /* With --lost, the nodes and their lost arcs. */
-	bool sends_singly;     /* True once a node has refused a batch, as earlier releases do. */
 	struct buf batch;      /* The queued writes, encoded for POST /v1/records. */
 	struct queued_write {
 		struct chord_id id;
@@ -143,10 +142,6 @@ static void write_imported_record(struct record_import *i, const struct chord_re
 	snprintf(ttl, sizeof(ttl), "%lldms", left_ms > 0 ? left_ms : 1);
 	if (r->expires_ms != 0)
 		remote_request_param(&a, "ttl", ttl);
-	/*
-	 * The condition is a header because earlier releases refuse it.  They would ignore a query
-	 * parameter, and overwrite the record.
-	 */
 	if (i->only_lost)
 		a.field = (struct http_field){span_str("If-None-Match"), span_str("lost")};
 	client_restart_timeout(&i->st);
@@ -160,7 +155,7 @@ static void write_imported_record(struct record_import *i, const struct chord_re
 	remote_request_done(&a);
 }
 
-/* Stores the status of each queued write in `ret`, unless the node refuses the batch. */
+/* Stores the status of each queued write in `ret`. */
 static void send_import_batch(struct record_import *i, char ret[CHORD_BATCH_MAX])
 {
 	struct remote_request a = {
@@ -172,12 +167,11 @@ static void send_import_batch(struct record_import *i, char ret[CHORD_BATCH_MAX]
 	remote_request_begin(&a, "POST", "/v1/records", span_str(""));
 	client_restart_timeout(&i->st);
 	status = client_try_request(&i->st, &a, &in, &e);
-	if (status == TOOL_OK && http_in_status(in) == 200 && http_in_body(in).len == i->queued)
-		memcpy(ret, http_in_body(in).p, i->queued);
-	else if (status == TOOL_OK || i->st.remote.status / 100 == 4)
-		i->sends_singly = true;
-	else
+	if (status != TOOL_OK)
 		die_at_record_line(i, i->queue[0].line, status, e.msg);
+	if (http_in_status(in) != 200 || http_in_body(in).len != i->queued)
+		chordd_die_unexpected_reply(&i->st, in);
+	memcpy(ret, http_in_body(in).p, i->queued);
 	remote_request_done(&a);
 }
 
@@ -189,7 +183,7 @@ static void flush_import_queue(struct record_import *i)
 	struct chord_request a;
 	struct err e;
 
-	if (i->queued > 1 && !i->sends_singly)
+	if (i->queued > 1)
 		send_import_batch(i, status);
 	for (size_t k = 0; k < i->queued; k++) {
 		if (chord_request_decode(le_read_span(&in, CHORD_VALUE_MAX), &a, &e) < 0)
@@ -243,11 +237,6 @@ static void find_lost_arcs(struct record_import *i)
 	if (w->problems.len > 0)
 		tool_dief(TOOL_TEMPFAIL, "%s", ring_walk_summary(w));
 	for (size_t k = 0; k < w->count; k++) {
-		if (!w->nodes[k].restores_lost)
-			tool_dief(TOOL_CONFIG,
-			          "%s runs an older chordd that does not support --lost; upgrade "
-			          "that node first",
-			          w->nodes[k].address);
 		if (!ring_walk_node_is_settled(w, k))
 			tool_dief(TOOL_TEMPFAIL,
 			          "%s is still fetching its records, so the losses are not known "

@@ -64,22 +64,6 @@ static void add_name_lines(void *names, struct span lines)
 	}
 }
 
-/* Nodes of version 0.1.0 do not mark a partial list, so their state is checked in advance. */
-static int check_ring_is_settled(struct ring_walk *w, struct err *e)
-{
-	if (w->problems.len > 0)
-		return err_set(e, EAGAIN, "%s", ring_walk_summary(w));
-	for (size_t i = 0; i < w->count; i++) {
-		const struct walked_node *p = &w->nodes[i];
-
-		if (p->is_member && p->waiting[0] != '\0')
-			return err_set(e, EAGAIN, "%s", p->waiting);
-		if (!ring_walk_node_is_settled(w, i))
-			return err_set(e, EAGAIN, "records are moving to or from %s", p->address);
-	}
-	return 0;
-}
-
 static void warn_about_lost_names(const struct ring_walk *w)
 {
 	for (size_t i = 0; i < w->count; i++)
@@ -102,7 +86,7 @@ static int try_collect_ring_names(struct daemon_client *st, const char *prefix,
 {
 	const struct arc_reader reader = {"/v1/names", prefix, add_name_lines, n};
 	struct ring_walk w = {0};
-	int status;
+	int status = TOOL_OK;
 
 	n->count = 0;
 	buf_clear(&n->text);
@@ -111,7 +95,10 @@ static int try_collect_ring_names(struct daemon_client *st, const char *prefix,
 	ring_walk_all(st, &w);
 	if (w.problems.len == 0 && w.nodes[0].ring[0] == '\0')
 		tool_dief(TOOL_TEMPFAIL, "%s has not joined a ring yet", w.nodes[0].address);
-	status = check_ring_is_settled(&w, e) < 0 ? TOOL_TEMPFAIL : TOOL_OK;
+	if (w.problems.len > 0) {
+		err_set(e, EAGAIN, "%s", ring_walk_summary(&w));
+		status = TOOL_TEMPFAIL;
+	}
 	for (size_t i = 0; status == TOOL_OK && i < w.count; i++)
 		status = ring_walk_read_arc(st, &w, i, &reader, e);
 	if (status == TOOL_OK)

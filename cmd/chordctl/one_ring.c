@@ -77,16 +77,9 @@ void one_ring_check_hosts(struct daemon_client *st)
 	size_t count = 0;
 
 	all.count = client_probe_clusters(st, all.host);
-	for (size_t i = 0; i < all.count; i++) {
-		struct httpc_host_cluster *h = &all.host[i];
-		struct walked_node node;
-
-		/* Earlier releases report their ring only in /v1/node, and not in a header. */
-		if (h->replied && h->id[0] == '\0' && fetch_host_node_info(st, i, &node))
-			memcpy(h->id, node.ring, sizeof(h->id));
-		if (h->id[0] != '\0')
+	for (size_t i = 0; i < all.count; i++)
+		if (all.host[i].id[0] != '\0')
 			checked[count++] = i;
-	}
 	refuse_two_rings(&all);
 	if (count == 0)
 		return;

@@ -4,7 +4,6 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "chordctl.h"
-#include "os/wait.h"
 #include "tool/ci.h"
 #include "tool/control_chars.h"
 #include "tool/report/json_row.h"
@@ -265,11 +264,12 @@ static void request_handover(struct daemon_client *st, const char *node)
 	if (status == TOOL_OK && http_in_header(in, "X-Chordd-Alone").len > 0 && ci_has_log())
 		tool_warn("'%s' found no other node, so its records stay in its directory", node);
 	remote_request_done(&a);
-	if (status == TOOL_OK)
+	if (status == TOOL_OK && http_in_status(in) != 202)
 		return;
-	if (e.code != REMOTE_UNKNOWN)
+	if (status != TOOL_OK && e.code != REMOTE_UNKNOWN)
 		(void)client_check(-1, &e);
-	if (clock_mono_ns() >= st->remote.deadline_ns)
+	/* The node replies with 202 at once if another client is already waiting for it. */
+	if (status == TOOL_OK || clock_mono_ns() >= st->remote.deadline_ns)
 		tool_dief(TOOL_TEMPFAIL, "'%s' is still handing over its records", node);
 	tool_dief(TOOL_TEMPFAIL,
 	          "'%s' could not hand over all its records; keep its directory, "
@@ -281,10 +281,7 @@ int chordctl_leave(struct opts *o)
 {
 	struct daemon_client like = {0};
 	struct daemon_client st;
-	struct remote_request a = {0};
 	struct chord_peer at;
-	const struct http_in *in;
-	struct err e;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		client_option(&like, o, id);
@@ -299,15 +296,6 @@ int chordctl_leave(struct opts *o)
 	chordd_open_at(&st, &like, o->operands[0]);
 	st.has_timeout = false; /* Do not retry: a node that no longer replies has left. */
 	request_handover(&st, o->operands[0]);
-	/* Nodes up to 0.3.0 reply before the handover, so poll until the node stops. */
-	remote_request_begin(&a, "GET", "/healthz", span_str(""));
-	while (client_try_request(&st, &a, &in, &e) == TOOL_OK) {
-		if (clock_mono_ns() >= st.remote.deadline_ns)
-			tool_dief(TOOL_TEMPFAIL, "'%s' is still handing over its records",
-			          o->operands[0]);
-		(void)wait_ready(NULL, 0, clock_mono_ns() + 50 * CLOCK_NS_PER_MS, &e);
-	}
-	remote_request_done(&a);
 	client_close(&st);
 	return TOOL_OK;
 }

@@ -109,7 +109,6 @@ size_t ring_walk_parse_arcs(const struct json_value *v, const char *name,
 	return count;
 }
 
-/* Parses the list of absent nodes.  Older versions of chordd do not send this list. */
 static void parse_absent_list(const struct json_value *v, struct walked_node *p)
 {
 	struct json_value list = json_each_find(v, "absent");
@@ -184,7 +183,6 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	p->settled = is_json_member_true(&d.value, "settled");
 	p->merging = is_json_member_true(&d.value, "merging");
 	p->is_disk_full = is_json_member_true(&d.value, "disk_full");
-	p->restores_lost = is_json_member_true(&d.value, "restores_lost");
 	waiting = json_each_find(&d.value, "waiting");
 	/* Escapes are not decoded, so that the text cannot contain control characters. */
 	if (waiting.type == JSON_STRING)
@@ -322,7 +320,7 @@ void ring_walk_put_arc(const struct chord_arc *arc, struct remote_request *a)
 }
 
 static int request_arc_page(struct daemon_client *node, const struct remote_request *a,
-                            const char *path, const struct http_in **ret, struct err *e)
+                            const struct walked_node *p, const struct http_in **ret, struct err *e)
 {
 	int status;
 
@@ -330,14 +328,14 @@ static int request_arc_page(struct daemon_client *node, const struct remote_requ
 	status = client_try_request(node, a, ret, e);
 	if (status != TOOL_OK)
 		return status;
-	if (http_in_status(*ret) == 404)
-		tool_dief(TOOL_CONFIG, "'%s' runs an older chordd that does not support %s",
-		          httpc_host(node->remote.http), path);
 	if (http_in_status(*ret) != 200)
 		chordd_die_unexpected_reply(node, *ret);
 	if (http_in_header(*ret, "X-Chordd-Partial").len == 0)
 		return TOOL_OK;
-	err_set(e, EAGAIN, "records are moving to or from %s", httpc_host(node->remote.http));
+	if (p->is_member && p->waiting[0] != '\0')
+		err_set(e, EAGAIN, "%s", p->waiting);
+	else
+		err_set(e, EAGAIN, "records are moving to or from %s", p->address);
 	return TOOL_TEMPFAIL;
 }
 
@@ -362,7 +360,7 @@ int ring_walk_read_arc(const struct daemon_client *st, const struct ring_walk *w
 		remote_request_param(&a, "to", to);
 		if (reader->prefix != NULL)
 			remote_request_param(&a, "prefix", reader->prefix);
-		status = request_arc_page(&node, &a, reader->path, &in, e);
+		status = request_arc_page(&node, &a, &w->nodes[i], &in, e);
 		if (status != TOOL_OK)
 			break;
 		reader->on_page(reader->arg, http_in_body(in));

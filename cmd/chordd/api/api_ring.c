@@ -107,7 +107,7 @@ void api_node(const struct api_request *r)
 	put_absent_nodes_json(&b, &n->absent);
 	json_add_bool(&b, "merging", n->merge.running);
 	json_add_bool(&b, "disk_full", n->disk.is_full);
-	json_add_bool(&b, "restores_lost", true);
+	json_add_bool(&b, "restores_lost", true); /* chordctl 0.5.0 requires this member. */
 	if (n->duplicate_ns != 0 && alarms_now() - n->duplicate_ns < DUPLICATE_NS)
 		put_peer_member(&b, "duplicate", &n->duplicate);
 	if (v.state != CHORD_MEMBER && !n->ring.leaving) {

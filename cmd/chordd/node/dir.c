@@ -22,10 +22,7 @@
 #define SUCCESSORS "successors"
 #define FILE_MAX   65536
 
-/*
- * A marker on the last line of the PEERS file.  Earlier releases ignore the line and drop it when
- * they rewrite the file, so its absence shows that the node has run without updating its history.
- */
+/* The last line of the PEERS file.  If it is missing, the HISTORY file is outdated. */
 #define KEEPS_HISTORY "#history\n"
 
 #define SEGMENT_HEAD 32 /* Size of a segment that has no records; see chordd/store/store.h. */
@@ -153,10 +150,7 @@ void dir_save_peers(const struct dir *d, const struct chord_peer *peers, size_t 
 	save_optional_file(d, PEERS, &b);
 }
 
-/*
- * Loads the saved peer addresses into d->peers.  Returns false if an earlier release wrote the
- * file.
- */
+/* Loads the saved peer addresses into d->peers.  Returns false if the file lacks KEEPS_HISTORY. */
 static bool load_saved_peers(struct dir *d)
 {
 	const size_t mark_len = strlen(KEEPS_HISTORY);

@@ -19,15 +19,9 @@ static void run_merge_step(struct alarm *a)
 	struct ring_node *n = m->compare.node;
 	const struct chord_entry *next;
 	struct chord_arc own;
-	struct chord_view v;
 
-	ring_get_view(&n->ring, &v);
 	if (!replicator_is_settled(&n->replicator) || !replicator_owned_arc(&n->replicator, &own)) {
 		schedule_merge_step(m, DEBOUNCE_NS);
-		return;
-	}
-	if (m->fetched < v.successor_count) {
-		compare_begin(&m->compare, &v.successors[m->fetched], &own, COMPARE_FETCH);
 		return;
 	}
 	next = chord_index_first(chord_store_index(n->disk.store),
@@ -55,9 +49,7 @@ static void on_merge_comparison_done(struct compare *c, bool ok)
 {
 	struct record_merge *m = container_of(c, struct record_merge, compare);
 
-	if (ok && c->flags == COMPARE_FETCH)
-		m->fetched++;
-	else if (ok)
+	if (ok)
 		m->sent_to = c->arc.to;
 	schedule_merge_step(m, ok ? 0 : RETRY_NS);
 }
@@ -76,7 +68,6 @@ void record_merge_neighbours_changed(struct ring_node *n, bool has_returned)
 	m->compare.done = on_merge_comparison_done;
 	m->lookup.done = on_merge_owner_found;
 	m->running = true;
-	m->fetched = 0;
 	m->sent_to = n->cfg.self.id;
 	schedule_merge_step(m, DEBOUNCE_NS);
 }

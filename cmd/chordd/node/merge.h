@@ -3,8 +3,7 @@
  *
  * Each part has accepted writes for all keys, so the newest version of a record may be on a node
  * that its owner never compares copies with.  When a missing neighbour returns, a node therefore
- * sends the records outside its arc to their owners, with one comparison for each owner.  Nodes of
- * earlier releases do not do that, so the node first fetches its own arc from all its successors.
+ * sends the records outside its arc to their owners, with one comparison for each owner.
  */
 #ifndef SHOAL_CHORDD_MERGE_H
 #define SHOAL_CHORDD_MERGE_H
@@ -17,7 +16,6 @@ struct record_merge {
 	struct compare compare;
 	struct ring_lookup lookup;
 	bool running;
-	size_t fetched;          /* Number of successors from which the arc was fetched. */
 	struct chord_id sent_to; /* The records between this node and this id were sent. */
 	uint64_t restart_until;  /* Until this time, any change of neighbours restarts the merge. */
 };

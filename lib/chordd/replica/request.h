@@ -73,7 +73,7 @@ enum chord_condition {
 	CHORD_IF_EXISTS, /* Write only if the record exists, in any version.  Used for deletions. */
 	/*
 	 * Write only if neither the record nor its deletion is known, and with a version that is
-	 * older than that of any other write.  Earlier releases ignore such a request.
+	 * older than that of any other write.
 	 */
 	CHORD_IF_LOST,
 };
@@ -107,8 +107,7 @@ enum chord_status {
 	CHORD_NOT_OWNER, /* The recipient does not own the key. */
 	/* Too few holders replied.  After CHORD_REQ_SET, some of them may have stored the write. */
 	CHORD_NO_QUORUM,
-	CHORD_DISK_FULL, /* The recipient's disk is full. */
-	/* Earlier releases treat the following statuses like a missing reply, and retry. */
+	CHORD_DISK_FULL,   /* The recipient's disk is full. */
 	CHORD_LOST,        /* The record may exist on nodes that are down.  Nothing was written. */
 	CHORD_HOLDER_FULL, /* Like CHORD_NO_QUORUM, because another holder's disk is full. */
 	CHORD_STATUS_END

@@ -225,8 +225,8 @@ void chord_roster_decode(struct chord_roster *ret, struct span text, const struc
 		n->is_missing = true;
 	}
 	/*
-	 * An earlier release updates only the history.  After a downgrade and another upgrade, all
-	 * neighbours would seem to have been missing in between.
+	 * If the history was saved much later than the roster, all neighbours would wrongly seem to
+	 * have been missing in between.
 	 */
 	if (!ok || text.len > 0 || h->runs == 0 ||
 	    h->synced_ms > get_latest_seen_ms(ret) + SAVE_LAG_MS)

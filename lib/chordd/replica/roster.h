@@ -65,7 +65,7 @@ void chord_roster_find_losses(const struct chord_roster *r, const struct chord_p
 /* Appends the id of this node and of its latest neighbours.  The text fits into an HTTP header. */
 void chord_roster_report(struct buf *to, const struct chord_roster *r, uint64_t node);
 
-/* The reports that another node sends when a link is opened.  Earlier releases omit them. */
+/* The reports that another node sends when a link is opened. */
 struct chord_link_reports {
 	struct chord_peer from; /* Only the address is known. */
 	struct span history, roster;

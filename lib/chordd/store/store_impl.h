@@ -16,10 +16,7 @@
 #define FRAME_ALIGN      8u
 #define FRAME_MAX        (FRAME_HEAD + CHORD_RECORD_BYTES_MAX)
 
-/*
- * A deleted record with this version marks a dropped copy.  Earlier releases ignore the marker,
- * because the version is lower than that of any real record.
- */
+/* A deleted record with this version, which is lower than any real one, marks a dropped copy. */
 #define DROP_MARKER_VERSION ((struct chord_version){1, 0})
 
 struct record_segment {

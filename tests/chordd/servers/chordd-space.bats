@@ -74,7 +74,7 @@ old_values_exist() { [ "$(chordctl ls old | wc -l)" -ge 350 ]; }
 
 is_leaving() { curl -s "http://${address[1]}/readyz" | grep -q leaving; }
 
-@test "leave fails if the node is killed during the handover" {
+@test "leave fails if another leave is waiting, or if the node is killed during the handover" {
 	local client
 	start_node 1 --replicas 1
 	use_all
@@ -86,6 +86,8 @@ is_leaving() { curl -s "http://${address[1]}/readyz" | grep -q leaving; }
 	chordctl leave "${address[1]}" 2>err 3>&- &
 	client=$!
 	wait_for 20 is_leaving
+	run -75 chordctl leave "${address[1]}"
+	[[ $output == *'is still handing over its records' ]]
 	kill_nodes 1
 	exits_with 75 wait "$client"
 	grep 'keep its directory' err
