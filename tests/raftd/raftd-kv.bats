@@ -133,8 +133,6 @@ says() {
 	[ "$(answer GET '/v1/kv/?keys=True' 200 | jq length)" = 6 ]
 	[ "$(answer GET '/v1/kv/?keys&separator=/' 200)" = '["a","a/","b/"]' ]
 	[ "$(answer GET '/v1/kv/a/?keys=true&separator=%2F' 200)" = '["a/b","a/b/","a/d/"]' ]
-	[ "$(answer GET '/v1/kv/a/?keys&seperator=/' 200)" = '["a/b","a/b/","a/d/"]' ]
-	[ "$(answer GET '/v1/kv/a/?keys&seperator=b&separator=/' 200)" = '["a/b","a/b/","a/d/"]' ]
 	[ "$(answer GET '/v1/kv/a/?keys&separator=' 200)" = '["a/b","a/b/c","a/d/e","a/d/f"]' ]
 	[ "$(answer GET '/v1/kv/a/?keys&recurse&raw&separator=d/' 200)" = '["a/b","a/b/c","a/d/"]' ]
 	run -0 answer GET '/v1/kv/none?keys' 404

@@ -72,16 +72,11 @@ static void start_list_stream(struct raftd_api *api, struct http_call *c, const 
 	api_stream_begin(&s->stream);
 }
 
-/*
- * Parses the options of ?keys.  "separator" takes precedence over the old misspelling "seperator".
- * Returns 0, or -1 on error.
- */
+/* Parses the options of ?keys.  Returns 0, or -1 on error. */
 static int parse_keys_params(struct list_reply *l, const struct consul_query *q, struct err *e)
 {
 	int got = consul_query_value(q, "separator", &l->separator, e);
 
-	if (got == 0)
-		got = consul_query_value(q, "seperator", &l->separator, e);
 	l->entries.keys = true;
 	l->entries.base64 = consul_query_has(q, "base64");
 	l->entries.separator = buf_span(&l->separator);
