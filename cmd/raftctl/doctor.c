@@ -276,8 +276,7 @@ static void check_member_health(const struct cluster_view *c, const struct membe
 		print_member_finding(
 		    (struct problem_id){id.kind, id.name, .is_data_loss = true}, m, text,
 		    c->leader_id.len > 0
-			? "its disk lost data, or it runs an older raftd on a directory that lost "
-			  "data: stop it, empty its directory and let it join again"
+			? "its disk lost data: stop it, empty its directory and let it join again"
 			: "its disk lost data; do not change this node until there is a leader");
 	} else if (!member_link_is_up(m)) {
 		snprintf(text, sizeof(text), "cannot be reached: %.*s", (int)m->link.len,

@@ -185,23 +185,8 @@ static void add_to_import_batch(struct import *i)
 }
 
 /*
- * Older servers raise only the fencing tokens, and only to their current time in milliseconds.
- * That is not enough for a backup from a cluster whose clock was ahead.
- */
-static void report_unraised_numbers(const struct import *i)
-{
-	if (i->last_token > (uint64_t)(clock_wall_ns() / CLOCK_NS_PER_MS))
-		tool_dief(TOOL_CONFIG,
-		          "nothing was imported: the store cannot raise its fencing tokens above "
-		          "those of the backup; upgrade all members, then try again");
-	tool_warn("a member runs an older version, so modify indexes may be lower than those in "
-	          "the backup: restart the clients that watch keys");
-}
-
-/*
  * Asks the store to raise its fencing tokens.  A resource that has seen the tokens of the exporting
- * store would refuse lower tokens.  Consul and older versions of raftd cannot do this, which causes
- * only a warning.
+ * store would refuse lower tokens.  Consul cannot do this, which causes only a warning.
  */
 static void raise_fences_for_import(struct import *i)
 {
@@ -217,8 +202,6 @@ static void raise_fences_for_import(struct import *i)
 	remote_request_done(&a);
 	if (status == TOOL_UNAVAILABLE || status == TOOL_TEMPFAIL || status == TOOL_NOPERM)
 		tool_die(status, &e);
-	if (i->is_backup && (status != TOOL_OK || http_in_header(in, "X-Raftd-Numbers").len == 0))
-		report_unraised_numbers(i);
 	if (status != TOOL_OK || http_in_status(in) != 200)
 		tool_warn("'%s' cannot raise the fencing tokens of its locks: 'dlock fence' may "
 		          "refuse new holders wherever it has seen tokens from another store",

@@ -3,16 +3,15 @@
  *
  * A lock whose key is removed is free at once, but its holder notices that only at its next
  * renewal. So raftctl first transfers the locks to its own session, which keeps other clients out
- * until the holders have stopped.  This uses only ordinary transactions, so it works with members
- * and clients of every release, and with Consul.
+ * until the holders have stopped.  This uses only ordinary transactions, so it also works with
+ * Consul.
  *
  * The value of a lock that was taken over names the session of the previous holder, so that another
  * raftctl can wait for that holder as well.
  *
  * raftctl, not the daemon, protects dlock's keys during a deletion or a restore.  Protecting them
- * in the daemon would change the meaning of existing log entries, so old and new versions would
- * disagree during an upgrade.  The cost is that the records of finished `dlock --once` jobs are
- * briefly out of date after a restore.
+ * in the daemon would change the meaning of existing log entries.  The cost is that the records of
+ * finished `dlock --once` jobs are briefly out of date after a restore.
  */
 #ifndef SHOAL_RAFTCTL_LOCK_DRAIN_H
 #define SHOAL_RAFTCTL_LOCK_DRAIN_H

@@ -62,16 +62,12 @@ static int parse_key_reply(const struct newkey *k, const struct daemon_client *s
 	struct span body = http_in_body(in);
 	struct json_doc d;
 
-	if (http_in_status(in) == 404)
-		return err_set(why, ENOSYS,
-		               "the node's version does not support this command: upgrade it, or "
-		               "change its key by hand; see raftd(8)");
-	if (http_in_status(in) != 200) {
+	if (http_in_status(in) == 409) {
 		struct span text = remote_reply_text(in);
 
 		return err_set(why, EBUSY, "%.*s", (int)text.len, text.p);
 	}
-	if (json_scan(body.p, body.len, &d, why) < 0)
+	if (http_in_status(in) != 200 || json_scan(body.p, body.len, &d, why) < 0)
 		return remote_set_reply_error(&st->remote, in, REMOTE_REFUSED, why);
 	if (!parse_node_key_state(&d.value, channel_key_id(k->new), ret))
 		return raftd_unexpected_reply(&st->remote, in, why);

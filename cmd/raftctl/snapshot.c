@@ -391,7 +391,6 @@ static void restore_backup(struct daemon_client *st, const char *path)
 	int fd = open_verified_backup(path, &stat);
 	struct live_keys slots = {.items = {0}};
 	struct lock_drain drain;
-	bool has_raised_numbers;
 	struct err e;
 	int result;
 	void *p;
@@ -412,15 +411,10 @@ static void restore_backup(struct daemon_client *st, const char *path)
 		tool_dief(TOOL_CONFIG, "'%s' does not support restoring a backup",
 		          httpc_host(st->remote.http));
 	}
-	has_raised_numbers = http_in_header(in, "X-Raftd-Numbers").len > 0;
 	/*
 	 * The locks are free again, so the job records must be written back before anything else.
 	 */
 	restore_job_records(st, &slots);
-	if (!has_raised_numbers)
-		tool_warn("the keys were restored, but a member runs an older version, so new "
-		          "fencing tokens and modify indexes may be lower than those in the "
-		          "backup: upgrade all members and restore again");
 	lock_drain_end(&drain);
 	live_keys_done(&slots);
 	munmap(p, (size_t)stat.st_size);

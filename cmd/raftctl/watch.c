@@ -393,8 +393,8 @@ static int watch_keys(struct key_watch *w)
 	w->query.since = (struct raftd_since){.is_known = w->has_since, .index = w->since};
 	if (w->key != NULL || !run_watch_loop(w, "/v1/changes/", &status)) {
 		/*
-		 * For a single key, and for Consul or an older raftd without /v1/changes, compare
-		 * the replies of /v1/kv.  Continue from the index reached so far.
+		 * For a single key, and for Consul, which has no /v1/changes, compare the replies
+		 * of /v1/kv.  Continue from the index reached so far.
 		 */
 		w->query.uses_changes_api = w->query.is_unsupported = false;
 		w->has_since = w->has_since || w->query.since.is_known;

@@ -45,7 +45,7 @@ struct datadir {
 int datadir_open(struct datadir *d, const char *path, struct err *e);
 /*
  * Writes the new start count to disk, after a cluster member has opened its log.  A full disk does
- * not prevent the start: the node then reports no start count, like the first version of raftd.
+ * not prevent the start: the node then reports no start count.
  *
  * datadir_mark_unsure() and datadir_mark_sure() also ignore a full disk, because the node will
  * discover again whatever they could not write.

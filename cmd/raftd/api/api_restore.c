@@ -50,7 +50,6 @@ struct restore_call {
 	struct restore_piece pieces[WINDOW];
 	unsigned in_flight;
 	struct offset_raise offsets;
-	bool is_raised;
 };
 
 /*
@@ -176,8 +175,7 @@ static void send_restore_reply(struct restore_call *r)
 {
 	struct api_head h = {0};
 
-	if (r->is_raised)
-		api_head_add(&h, API_HEADER_NUMBERS, "raised");
+	api_head_add(&h, API_HEADER_NUMBERS, "raised");
 	api_send(api_wait_end(&r->wait), 200, &h, (struct span){"", 0});
 }
 
@@ -276,7 +274,7 @@ static void on_restore_offsets_raised(void *arg, enum node_outcome outcome)
 
 /*
  * Raises our indexes and fencing tokens above those in the backup, and above any that the backup's
- * cluster can have issued later.  They stay unchanged if a member does not support offsets.
+ * cluster can have issued later.
  */
 static void raise_restore_offsets(struct restore_call *r)
 {
@@ -292,11 +290,8 @@ static void raise_restore_offsets(struct restore_call *r)
 	}
 	r->offsets =
 	    (struct offset_raise){.node = api->node, .done = on_restore_offsets_raised, .arg = r};
-	r->is_raised = cluster_supports_offsets(api->cluster);
-	if (r->is_raised) {
-		r->offsets.above.index = index > now ? index : now;
-		r->offsets.above.fence = fence > now ? fence : now;
-	}
+	r->offsets.above.index = index > now ? index : now;
+	r->offsets.above.fence = fence > now ? fence : now;
 	offset_raise_start(&r->offsets);
 }
 

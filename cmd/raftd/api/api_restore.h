@@ -7,10 +7,7 @@
 
 #include "api_route.h"
 
-/*
- * Header of the reply to a restore.  Its value is "raised" if indexes and fencing tokens continue
- * above those of the backup.
- */
+/* Confirms that indexes and fencing tokens continue above those of the backup. */
 #define API_HEADER_NUMBERS "X-Raftd-Numbers"
 
 void api_serve_restore(const struct api_request *r);

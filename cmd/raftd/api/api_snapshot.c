@@ -89,12 +89,6 @@ static void api_serve_fences(const struct api_request *r)
 		api_reply_text(r->call, 400, e.msg);
 		return;
 	}
-	if (!cluster_supports_offsets(raftd_api_of(r)->cluster)) {
-		api_reply_text(
-		    r->call, 409,
-		    "cannot raise the fencing tokens: a member runs an older version of raftd");
-		return;
-	}
 	n = api_wait_new(r, sizeof(*n));
 	if (n == NULL)
 		return;

@@ -136,14 +136,10 @@ static void on_initial_fences_raised(void *arg, enum node_outcome outcome)
 
 /*
  * Raises the fencing tokens of a new cluster before any client can request a lock.  A resource that
- * has seen the tokens of an earlier cluster would refuse lower tokens.  Does nothing if a founding
- * member does not support offsets.
+ * has seen the tokens of an earlier cluster would refuse lower tokens.
  */
 static void raise_initial_fences(struct cluster *cl)
 {
-	for (size_t i = 0; i < RAFT_MEMBERS_MAX; i++)
-		if (cl->joining.node[i].call != NULL && !cl->joining.node[i].hello.has_offsets)
-			return;
 	cl->fence_raise = (struct offset_raise){.node = cl->node,
 	                                        .above = {.fence = offset_raise_now_ms()},
 	                                        .done = on_initial_fences_raised,

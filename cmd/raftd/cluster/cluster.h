@@ -101,12 +101,6 @@ struct rejected_peer {
 const struct rejected_peer *cluster_last_rejected(const struct cluster *cl);
 
 /*
- * Returns true if all members that have a link to us support offsets (raftd/kv/offset.h).  If a
- * member lacks that support, clients would see different indexes and fencing tokens depending on
- * the node that they use.
- */
-bool cluster_supports_offsets(const struct cluster *cl);
-/*
  * Appends the reason why there is no leader, as one sentence without a full stop.  Appends nothing
  * if there is a leader.
  */

@@ -183,20 +183,6 @@ void cluster_maintain(struct cluster *cl)
 	}
 }
 
-bool cluster_supports_offsets(const struct cluster *cl)
-{
-	struct raft_view v;
-
-	raft_get_view(node_raft(cl->node), &v);
-	for (uint32_t i = 0; i < v.conf->count; i++) {
-		const struct hello *hello = cluster_peers_hello(cl->peers, v.conf->member[i].id);
-
-		if (hello != NULL && !hello->has_offsets)
-			return false;
-	}
-	return true;
-}
-
 void cluster_explain_no_leader(struct cluster *cl, struct buf *to)
 {
 	struct raft_view v;

@@ -123,7 +123,7 @@ void cluster_explain_unsure(struct cluster *cl, const struct raft_view *v, struc
 			continue;
 		buf_printf(to, "; %s at %s: %s", info.name, info.address,
 		           link_error == NULL      ? "not connected yet"
-		           : link_error[0] == '\0' ? "no reply (it may run an older raftd)"
+		           : link_error[0] == '\0' ? "no reply"
 		                                   : link_error);
 	}
 }

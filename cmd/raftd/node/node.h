@@ -97,11 +97,7 @@ enum node_outcome {
 	NODE_REFUSED,
 	NODE_UNKNOWN, /* The request may or may not take effect. */
 	NODE_STOPPED, /* The node was closed.  It is unknown whether a proposal took effect. */
-	/*
-	 * The request had no effect, because the disk is full.  Between nodes it is sent as
-	 * NODE_BUSY with a marker, because older nodes do not accept this value.
-	 */
-	NODE_FULL,
+	NODE_FULL,    /* The request had no effect, because the disk is full. */
 };
 
 /* The result of NODE_REFUSED for a membership change that would stop the cluster. */

@@ -20,18 +20,14 @@
 #define REQUEST_HEADER_LEN 9
 #define REPLY_HEADER_LEN   17
 #define REMOVAL_NOTICE_ID  (PROBE_NOT_RECEIVING + 1)
-/* A reply of NODE_BUSY with this index means NODE_FULL.  Older nodes ignore the index. */
+/* On the wire, NODE_FULL is NODE_BUSY with this index. */
 #define DISK_FULL_INDEX    UINT64_MAX
-
-_Static_assert(PROBE_KIND == TICKET_CHANGE, "older nodes must refuse a probe");
 
 /* ---- The follower's side */
 
 bool forward_to_leader(struct raftd_node *n, struct node_ticket *t)
 {
-	const struct hello *leader = cluster_peers_hello(n->cfg.peers, n->leader);
-	const bool has_term =
-	    t->kind == TICKET_COMMAND && leader != NULL && leader->has_forward_terms;
+	const bool has_term = t->kind == TICKET_COMMAND;
 	char head[REQUEST_HEADER_LEN + sizeof(uint64_t)];
 
 	le_put64(head, n->request_id + 1);

@@ -277,10 +277,10 @@ void propose_on_snapshot_installed(struct raftd_node *n, struct raft_point at);
 /* ---- node_parts.c */
 
 /*
- * Starts to send t->long_result to the node that forwarded the request, and completes the ticket
- * afterward.  The ticket must not be in any list.
+ * Sends the next part of t->long_result to the node that forwarded the request.  Completes the
+ * ticket after the last part, and queues it otherwise.  The ticket must not be in any list.
  */
-void result_parts_start(struct node_ticket *t);
+void result_parts_send_next(struct node_ticket *t);
 /* Sends the next part of each long result, if it is time for that. */
 void result_parts_send_due(struct raftd_node *n, uint64_t now);
 /*

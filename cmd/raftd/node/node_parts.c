@@ -10,8 +10,7 @@
 /* These values differ from KV_RESULT_VERSION, with which a whole result begins. */
 enum part_type { PART_MORE = 0x80, PART_LAST = 0x81 };
 
-#define PART_HEADER_LEN          5
-#define FORWARD_REPLY_HEADER_LEN 17 /* See node_forward.c. */
+#define PART_HEADER_LEN 5
 
 /* A result uses at most half of a gigabit link, so that Raft's messages are not queued after it. */
 #define PART_BYTES       (64u << 10)
@@ -22,21 +21,7 @@ struct kv_long_result *node_long_result(const struct node_ticket *t)
 	return t->long_result;
 }
 
-/* Replies to a node of an older version, which cannot receive a result that exceeds one frame. */
-static void send_whole_result(struct node_ticket *t)
-{
-	const size_t max = FRAME_MAX - FORWARD_REPLY_HEADER_LEN;
-	struct buf whole = {0};
-	struct err e;
-
-	if (kv_long_result_encode(t->long_result, &whole, max, &e) == 0 && whole.len <= max)
-		ticket_complete(t, NODE_DONE, t->at.index, buf_span(&whole));
-	else
-		ticket_complete(t, NODE_UNKNOWN, 0, (struct span){NULL, 0});
-	buf_done(&whole);
-}
-
-static void send_result_part(struct node_ticket *t)
+void result_parts_send_next(struct node_ticket *t)
 {
 	struct buf part = {0};
 	struct err e;
@@ -64,23 +49,13 @@ static void send_result_part(struct node_ticket *t)
 	buf_done(&part);
 }
 
-void result_parts_start(struct node_ticket *t)
-{
-	const struct hello *origin = cluster_peers_hello(t->node->cfg.peers, t->origin);
-
-	if (origin != NULL && origin->has_result_parts)
-		send_result_part(t);
-	else
-		send_whole_result(t);
-}
-
 void result_parts_send_due(struct raftd_node *n, uint64_t now)
 {
 	if (now < n->next_part_ns)
 		return;
 	n->next_part_ns = now + PART_INTERVAL_NS;
 	for (uint64_t left = n->sending.count; left > 0; left--) {
-		send_result_part(ticket_list_pop(&n->sending));
+		result_parts_send_next(ticket_list_pop(&n->sending));
 		if (loop_turn_is_over_budget(n->cfg.turn))
 			break;
 	}

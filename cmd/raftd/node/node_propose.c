@@ -263,7 +263,7 @@ static void deliver_command_result(struct node_ticket *t, const struct kv_output
 {
 	t->long_result = kv_long_result_retain(out->long_result);
 	if (t->long_result != NULL && t->origin != 0)
-		result_parts_start(t);
+		result_parts_send_next(t);
 	else
 		ticket_complete(t, NODE_DONE, t->at.index, buf_span(&out->result));
 }

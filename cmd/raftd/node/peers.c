@@ -10,10 +10,7 @@
 #include "net/peer/frame.h"
 #include "net/peer/peer.h"
 
-/*
- * Silence is counted in probe intervals, so that a pause of this process does not count.  An older
- * node without a leader delays its replies to probes by three seconds.
- */
+/* Silence is counted in probe intervals, so that a pause of this process does not count. */
 #define SILENT_INTERVALS 9
 /* A link that delivers nothing for this many further intervals is replaced. */
 #define STUCK_INTERVALS  3
@@ -34,8 +31,7 @@ struct cluster_peer {
 	uint64_t silent_intervals; /* Probe intervals since bytes last arrived from the node. */
 	uint64_t stuck_intervals;  /* Probe intervals for which our link has seemed to be stuck. */
 	size_t partial_len;        /* Bytes of an incomplete inbound frame at the last probe. */
-	bool sends_probes; /* A probe has arrived on the inbound link, so the node is not older. */
-	bool is_not_receiving; /* The node's last probe was PROBE_NOT_RECEIVING. */
+	bool is_not_receiving;     /* The node's last probe was PROBE_NOT_RECEIVING. */
 	/*
 	 * The following members detect two processes with this node id.  All are loop times in
 	 * milliseconds.
@@ -89,13 +85,6 @@ static bool on_peer_hello_reply(void *ctx, const struct http_in *reply, char *wh
 			peer->peers->cfg.duplicate_id(peer->peers->cfg.ctx, NULL, peer->address);
 		else
 			peer->peers->cfg.was_seen(peer->peers->cfg.ctx, id, seen);
-		/*
-		 * The node is reachable again, but its link may still await a retransmission.
-		 * An older node reconnects only if we close that link.
-		 */
-		if (http_in_status(reply) == 101 && !peer_is_up(peer->to) && !peer->sends_probes &&
-		    peer->silent_intervals >= PEER_SILENCE_MS / PROBE_INTERVAL_MS)
-			inbound_close(&peer->from);
 		return true;
 	}
 	if (id != 0 && cluster != 0 && cluster != peer->peers->cfg.self->cluster)
@@ -297,10 +286,8 @@ static void on_inbound_link_frame(void *ctx, uint8_t type, struct span payload)
 	const struct cluster_peers_config *cfg = &peer->peers->cfg;
 
 	peer->silent_intervals = 0;
-	if (frame_is_probe(type, payload)) {
-		peer->sends_probes = true;
+	if (frame_is_probe(type, payload))
 		peer->is_not_receiving = le_get64(payload.p) == PROBE_NOT_RECEIVING;
-	}
 	cfg->receive(cfg->ctx, peer->id, type, payload);
 }
 
@@ -318,7 +305,7 @@ static const struct inbound_calls inbound = {.payload_max = FRAME_MAX,
 
 /*
  * Returns true if the hello comes from a different process than the node's previous hello.  The
- * first version of raftd sends no `life` id, so its processes cannot be told apart.
+ * incarnation is 0 if the process has not recorded its start, for example on a full disk.
  */
 static bool is_different_process(const struct cluster_peer *peer, const struct hello *from)
 {
@@ -405,7 +392,7 @@ void cluster_peers_accept(struct cluster_peers *peers, struct http_call *c,
 	inbound_close(&peer->from);
 	cluster_peers_update(peers, from);
 	peer->silent_intervals = 0;
-	peer->sends_probes = peer->is_not_receiving = false;
+	peer->is_not_receiving = false;
 	inbound_open(&peer->from, c, &inbound, peer, &link);
 	self.seen = peers->cfg.seen(peers->cfg.ctx, peer->id);
 	hello_accept(c, &self, &link);

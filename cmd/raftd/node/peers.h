@@ -49,10 +49,7 @@ enum frame_type {
 /* A peer that has proven to be alive by reconnecting is not tested again for this long. */
 #define CLUSTER_PEERS_PROVEN_MS 10000
 
-/*
- * A probe is a FRAME_FORWARD with an empty membership change and one of these request ids.  Older
- * versions send no probes, but refuse this request with a reply, which serves the same purpose.
- */
+/* A probe is a FRAME_FORWARD with an empty membership change and one of these request ids. */
 enum probe_id {
 	PROBE_RECEIVING,
 	PROBE_NOT_RECEIVING, /* The sender counts the receiver as silent. */

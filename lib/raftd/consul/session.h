@@ -7,7 +7,7 @@
  *
  * The only supported health check is serfHealth, which always passes.  NodeChecks, ServiceChecks
  * and the legacy field Checks are stored in the session's note and returned unchanged.  Any other
- * check is refused, although older versions accepted it, because it could never end the session.
+ * check is refused, because it could never end the session.
  */
 #ifndef SHOAL_RAFTD_CONSUL_SESSION_H
 #define SHOAL_RAFTD_CONSUL_SESSION_H

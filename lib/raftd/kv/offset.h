@@ -10,9 +10,7 @@
  * The state, log, results and snapshots use plain log indexes, and the code that replies to clients
  * translates them.  Each offset is stored in the replicated state as a pseudo-client
  * (raftd/kv/once.h) that never expires, and whose first outstanding command is the offset plus 1.
- * It is thus set by commands that all versions apply alike, is part of every snapshot, and can only
- * increase.  A node of an older version has the same state, but shows the lower, untranslated
- * indexes until it is upgraded.
+ * It is thus set by ordinary commands, is part of every snapshot, and can only increase.
  */
 #ifndef SHOAL_RAFTD_KV_OFFSET_H
 #define SHOAL_RAFTD_KV_OFFSET_H

@@ -61,7 +61,7 @@ uint64_t raft_failover_deadline(const struct raft *r)
 /*
  * A voter ignores a request that arrives before it has seen its own connection close, so requests
  * are repeated at doubling intervals.  The last request is sent after one election timeout, when
- * even a voter that has seen nothing, or that runs an older version, accepts it.
+ * even a voter that has seen nothing accepts it.
  */
 static void schedule_prevote_retry(struct raft *r)
 {

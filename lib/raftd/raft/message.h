@@ -74,8 +74,7 @@ enum raft_message_type {
 	RAFT_READ_REPLY,
 	/*
 	 * The sender may have lost entries that it acknowledged, and requests the receiver's state;
-	 * see recovery.c.  `context` identifies the request.  Nodes of the first version ignore
-	 * this message type and the next two.
+	 * see recovery.c.  `context` identifies the request.
 	 */
 	RAFT_RECOVERY,
 	/*

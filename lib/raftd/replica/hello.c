@@ -91,9 +91,6 @@ int hello_parse_request(const struct http_in *request, struct hello *ret, struct
 	    .cluster = parse_id_header(request, "X-Raftd-Cluster"),
 	    .from = parse_id_header(request, "X-Raftd-From"),
 	    .to = parse_id_header(request, "X-Raftd-To"),
-	    .has_offsets = http_in_header(request, "X-Raftd-Offsets").len > 0,
-	    .has_result_parts = http_in_header(request, "X-Raftd-Result-Parts").len > 0,
-	    .has_forward_terms = http_in_header(request, "X-Raftd-Forward-Terms").len > 0,
 	};
 	(void)hello_set_text(ret->cluster_name, HELLO_NAME_MAX,
 	                     http_in_header(request, "X-Raftd-Cluster-Name"));

@@ -16,9 +16,12 @@
  *	X-Raftd-Expect: 3               nodes needed to bootstrap; 0 disables bootstrapping
  *	X-Raftd-Start: 12 3f1c... 0     the sender's start count and incarnation (others.h)
  *	X-Raftd-Seen: 7 8ab0... 40517   the sender's record of the receiver
- *	X-Raftd-Offsets: 1              the sender supports raftd/kv/offset.h
- *	X-Raftd-Result-Parts: 1         the sender accepts a long result in several frames
- *	X-Raftd-Forward-Terms: 1        the sender accepts commands that are valid in one term
+ *	X-Raftd-Offsets: 1
+ *	X-Raftd-Result-Parts: 1
+ *	X-Raftd-Forward-Terms: 1
+ *
+ * This node ignores the last three headers.  A node of 0.5.0 needs them, or it would not raise the
+ * fencing tokens at a restore, send long results in parts, or retry forwarded commands.
  *
  * The reply is 101 Switching Protocols, or 409 with the reason as text and possibly these headers:
  *
@@ -27,8 +30,8 @@
  *
  * Ids have 16 hex digits.  The reply carries the replying node's X-Raftd-Cluster and X-Raftd-From,
  * and its record of the requester in X-Raftd-Seen.  A node that fails to present a required access
- * token (daemon/peer_auth.h) receives no ids.  Nodes of the first version do not send Start, Seen
- * or Twin.  After a 101 reply, the connection carries frames (net/peer/frame.h).
+ * token (daemon/peer_auth.h) receives no ids.  After a 101 reply, the connection carries frames
+ * (net/peer/frame.h).
  */
 #ifndef SHOAL_RAFTD_REPLICA_HELLO_H
 #define SHOAL_RAFTD_REPLICA_HELLO_H
@@ -56,13 +59,6 @@ struct hello {
 	/* The address at which `to` was dialed, or empty if it was not given. */
 	char at[HELLO_ADDRESS_MAX + 1];
 	uint64_t expect;
-	/*
-	 * Set if the sender supports index offsets.  Only used in received requests, because this
-	 * node always announces support.
-	 */
-	bool has_offsets;
-	bool has_result_parts;  /* Likewise, set if the sender accepts a long result in parts. */
-	bool has_forward_terms; /* Likewise, set if it accepts a forwarded command with a term. */
 	char address[HELLO_ADDRESS_MAX + 1];
 	char name[HELLO_NAME_MAX + 1];
 	/* The sender's start count and incarnation.  The count is 0 if they were not given. */

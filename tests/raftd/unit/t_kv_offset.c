@@ -1,7 +1,4 @@
-/*
- * kv/offset: the offsets that raise the indexes and fences that clients see.  They are set with
- * commands that every version supports.
- */
+/* kv/offset: the offsets that raise the indexes and fences that clients see. */
 #include "raftd/kv/offset.h"
 
 #include <setjmp.h>

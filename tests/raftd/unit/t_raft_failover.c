@@ -118,7 +118,7 @@ static void the_timeout_elects_a_leader_if_the_best_candidate_dies(void **state)
 	net_free(net);
 }
 
-/* Node 3 behaves like a released version, which does not react to a closed connection. */
+/* Node 3 does not notice that its connection to the leader has closed. */
 static void election_is_delayed_if_a_voter_does_not_notice_the_leader_disconnect(void **state)
 {
 	struct raft_net *net = cluster_with_dead_leader(3, 0);
