@@ -13,6 +13,7 @@
 
 #include "backup/contents.h"
 #include "backup/copy.h"
+#include "backup/fleet_host.h"
 #include "backup/place.h"
 #include "dcache/dir/dir_impl.h"
 #include "dlock/dir/file_floor.h"
@@ -280,6 +281,9 @@ static int restore_store_file(struct files_restore *r, const struct json_doc *d,
 			r->needs_syncfs = file_has_reliable_syncfs(r->job->to.fd);
 		return write_restored_file(r, name, d, e);
 	}
+	/* The saved file has the old host's address, so it must not replace this file. */
+	if (r->job->store->kind == KIND_DAEMON_SETTINGS && fleet_host_owns_daemon_settings(name))
+		return 0;
 	if (!file_has_checksum(&r->job->to, name, sum) && r->differing++ == 0)
 		r->first_differing = name;
 	return 0;

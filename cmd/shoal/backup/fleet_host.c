@@ -38,6 +38,13 @@ static const char *without_fleet_settings(struct span rest)
 	return keep_text(&others);
 }
 
+bool fleet_host_owns_daemon_settings(const char *file)
+{
+	return access(FLEET_RECORD, R_OK) == 0 &&
+	       (strcmp(file, "raftd") == 0 || strcmp(file, "chordd") == 0 ||
+	        strcmp(file, "vigil") == 0);
+}
+
 int fleet_host_add_settings(int backup, struct err *e)
 {
 	const char *own, *saved = without_fleet_settings(read_saved_settings(backup));

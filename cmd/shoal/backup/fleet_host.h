@@ -2,6 +2,8 @@
 #ifndef SHOAL_CMD_SHOAL_BACKUP_FLEET_HOST_H
 #define SHOAL_CMD_SHOAL_BACKUP_FLEET_HOST_H
 
+#include <stdbool.h>
+
 #include "base/err.h"
 #include "host/account.h"
 
@@ -18,5 +20,8 @@ int fleet_host_forget_retired(int backup, const char *dir, const struct account 
  * to be restored like any other file, or -1 on error.
  */
 int fleet_host_add_settings(int backup, struct err *e);
+
+/* Returns true for a file of /etc/default that `shoal fleet join` has written for this host. */
+bool fleet_host_owns_daemon_settings(const char *file);
 
 #endif

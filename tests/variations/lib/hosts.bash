@@ -43,8 +43,11 @@ in_own_system() {
 rebuild_host() {
 	echo "root:x:0:0::$CELL:/bin/sh" >etc/passwd
 	echo root:x:0: >etc/group
+	mkdir -p etc/default
+	echo "OPTIONS='--listen 127.0.0.2:8500'" >etc/default/raftd
 	in_own_system shoal backup "$CELL/backup" || return
 	rm -r audit
+	echo "OPTIONS='--listen 127.0.0.1:8500'" >etc/default/raftd
 	echo FLEET=1 >etc/shoal/env
 	printf '%s\n' 'shoal-fleet 1' 'serial 1' 'host 127.0.0.1' end >etc/shoal/fleet
 	in_own_system shoal restore "$CELL/backup"
