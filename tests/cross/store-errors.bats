@@ -134,7 +134,9 @@ answers() {
 	78 | DCACHE_STORE | file:cache?sise=1G | dcache get a | 'sise' is unknown
 	78 | EVLOG_STORE | file:log?size=1G | evlog init | a directory has no parameters
 	78 | TALLY_STORE | file:metrics?a=b | tally inc a_total | a directory has no parameters
+	78 | VIGIL_STORE | http://$at?tls=1 | vigil ls | a user name or parameters
 	LINES
+	run -78 vigil check --server "http://$at?tls=1"
 }
 
 @test "an address without a scheme, or with unexpanded shell syntax, gets a specific error" {

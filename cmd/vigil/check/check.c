@@ -370,6 +370,13 @@ static void read_server_secret(struct host_check *c, const char *path)
 	c->server.secret = buf_span(&c->secret);
 }
 
+static const char *parse_server_option(const struct opts *o)
+{
+	if (strchr(o->arg, '?') != NULL)
+		tool_dief(TOOL_CONFIG, "option '--server': the URL must not have parameters");
+	return o->arg;
+}
+
 static const char *parse_check_options(struct opts *o, struct host_limits *l, struct host_check *c)
 {
 	const char *store = NULL;
@@ -386,7 +393,7 @@ static const char *parse_check_options(struct opts *o, struct host_limits *l, st
 		else if (id == OPT_NO_HOST)
 			l->skip_host_checks = true;
 		else if (id == OPT_SERVER)
-			c->server.url = o->arg;
+			c->server.url = parse_server_option(o);
 		else if (id == OPT_RECEIVERS)
 			c->receivers_file = o->arg;
 		else if (id == OPT_REMIND)
