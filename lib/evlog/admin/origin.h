@@ -1,8 +1,7 @@
 /*
  * origin: the facts that a restored store inherits from the original store.
  *
- * Released programs refuse unknown lines in FORMAT and MANIFEST, so these facts have files of their
- * own, which those programs ignore: ORIGIN in a backup, SOURCE and UNTRUSTED in a store.
+ * They are in files of their own: ORIGIN in a backup, SOURCE and UNTRUSTED in a store.
  * evlog-format(5) describes them.
  */
 #ifndef SHOAL_EVLOG_ADMIN_ORIGIN_H

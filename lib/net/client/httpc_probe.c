@@ -57,7 +57,6 @@ static void read_cluster_headers(struct httpc_host_cluster *to, const struct htt
 {
 	uint64_t id;
 
-	to->replied = true;
 	copy_header_value(to->id, HTTPC_CLUSTER_ID_LEN, reply, kind->id_header);
 	copy_header_value(to->name, HTTPC_CLUSTER_NAME_MAX, reply, "X-Raftd-Cluster-Name");
 	/* Discard anything that is not a valid id.  A node without a cluster sends "none". */

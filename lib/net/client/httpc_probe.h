@@ -23,7 +23,6 @@
 /* The cluster that a host named in its reply. */
 struct httpc_host_cluster {
 	char host[HTTPC_HOST_MAX];
-	bool replied;
 	/* The cluster's id, or "" if the host sent no valid id. */
 	char id[HTTPC_CLUSTER_ID_LEN + 1];
 	/* The cluster's name, or "" if the host sent no name. */
