@@ -289,13 +289,9 @@ check-servers: deps deps-servers	## the tests with real servers and clients; TES
 	    $(MAKE) --no-print-directory static
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,/servers/.*$(TEST))
 
-check-released: deps	## released and current programs together in one cluster or store
+check-released: deps	## the previous release's programs and these in one cluster or store
 	@scripts/released
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,^released/.*$(TEST))
-
-check-compat: deps	## the bats tests of past releases against these programs; RELEASE=VERSION
-	+@$(build_briefly) -s all $(FAULTS) $(PRELOADS)
-	@$(call settings,B TEST RELEASE) scripts/compat
 
 check-packages:	## as root: build, install and upgrade the Debian packages
 	@[ "$$(id -u)" -eq 0 ] || { echo 'make: the package tests need root' >&2; exit 77; }
@@ -456,7 +452,7 @@ help:	## list the targets
 
 FORCE:
 .PHONY: all FORCE completions reference screenshots deps deps-servers check check-all \
-	bench-page check-paper check-programs check-servers check-compat check-packages \
+	bench-page check-paper check-programs check-servers check-packages \
 	demo-programs deps-lint fuzzers soak-gcc soak-redis \
 	check-released soak demo bench fuzz sim bugs lint coverage run-check run-check-paper \
 	run-coverage run-sim run-demo run-bench run-fuzz tests benches clean help

@@ -19,7 +19,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 160
+    timeout-minutes: 120
     container:
       image: debian:12
       # Tests create namespaces and mounts, and need a process 1 that reaps orphans.
@@ -34,7 +34,7 @@ jobs:
           git config --system --add safe.directory '*'
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # CI compares with earlier commits, and builds past releases.
+          fetch-depth: 0 # CI compares with earlier commits, and builds the previous release.
           persist-credentials: false
       - name: Install micromamba, for the programs that Debian lacks
         uses: mamba-org/setup-micromamba@v2

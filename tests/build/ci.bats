@@ -107,8 +107,8 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	commit
 	FAIL='lint-slow*' run -1 .ci/run full
 	[[ $output == *'failed stages: analyzers'* ]]
-	FAIL=check-compat run -1 .ci/run full
-	[[ $output == *'==== threads'*'failed stages: compat'* ]]
+	FAIL=check-released run -1 .ci/run full
+	[[ $output == *'==== threads'*'failed stages: released'* ]]
 	rm build/calls
 	run -0 .ci/run full parser
 	[ "$(<build/calls)" = 'check-parser RETRY=' ]

@@ -59,12 +59,11 @@ names_of() { sed -n '/^\.Sh NAME/,/^\.Nd/s/^\.Nm \([^ ]*\).*/\1/p' "$@"; }
 	done | no_lines
 }
 
-@test "only NEWS.md and the upgrade pages mention earlier releases" {
+@test "only NEWS.md mentions earlier releases" {
 	local number='(^|[^0-9.])0\.[1-5]\.0([^0-9.]|\.( |$)|$)|cc249fb|b2da2d5|9464fe2'
 	local words='(first|second|earlier|older) (shoal )?releases?|released (version|program)'
 	find README.md SECURITY.md man docs -type f \( -name '*.md' -o -name '*.[1-8]' \) \
-	    ! -path 'docs/reference/*' ! -path 'docs/dev/*' ! -name 'upgrading*.md' \
-	    -print0 |
+	    ! -path 'docs/reference/*' ! -path 'docs/dev/*' -print0 |
 	    xargs -0 grep -niE "$number|$words" | no_lines
 }
 

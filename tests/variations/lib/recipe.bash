@@ -21,13 +21,8 @@ saga_store=directory # The alternative is postgres.
 prepare() { :; }
 effect() { cat results; }
 
-# load_recipe NAME: a file in the directory $OLD_RECIPES replaces the current recipe.
-load_recipe() {
-	local file=${OLD_RECIPES:+$OLD_RECIPES/$1.bash}
-	[ -e "$file" ] || file=$variations/recipes/$1.bash
-	# shellcheck disable=SC1090 # The caller chooses the file.
-	source "$file"
-}
+# shellcheck disable=SC1090 # The caller chooses the file.
+load_recipe() { source "$variations/recipes/$1.bash"; }
 
 has() { [[ " $properties " == *" $1 "* ]]; }
 
