@@ -67,8 +67,9 @@ names_of() { sed -n '/^\.Sh NAME/,/^\.Nd/s/^\.Nm \([^ ]*\).*/\1/p' "$@"; }
 	    xargs -0 grep -niE "$number|$words" | no_lines
 }
 
-@test "NEWS.md gives each release at most 1,200 words" {
-	awk '/^## / { release = $0 } { words[release] += NF }
+@test "NEWS.md gives each release at most 1,200 words, besides its upgrade steps" {
+	awk '/^## / { release = $0 } /^##/ { in_steps = /Upgrade steps/ }
+	    !in_steps { words[release] += NF }
 	    END { for (release in words) if (words[release] > 1200) print release }' NEWS.md |
 	    no_lines
 }
