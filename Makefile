@@ -293,6 +293,10 @@ check-released: deps	## the previous release's programs and these in one cluster
 	@scripts/released
 	@$(MAKE) --no-print-directory $(jobs) run-check TEST=$(call quote,^released/.*$(TEST))
 
+check-examples: deps	## the examples in the previous release's pages, with these programs
+	+@$(build_briefly) -s all
+	@$(call settings,B) scripts/released-examples
+
 check-packages:	## as root: build, install and upgrade the Debian packages
 	@[ "$$(id -u)" -eq 0 ] || { echo 'make: the package tests need root' >&2; exit 77; }
 	@$(MAKE) --no-print-directory soak TEST='^packages/(deb|fleet|timers|upgrade)'
@@ -452,7 +456,7 @@ help:	## list the targets
 
 FORCE:
 .PHONY: all FORCE completions reference screenshots deps deps-servers check check-all \
-	bench-page check-paper check-programs check-servers check-packages \
+	bench-page check-paper check-programs check-servers check-examples check-packages \
 	demo-programs deps-lint fuzzers soak-gcc soak-redis \
 	check-released soak demo bench fuzz sim bugs lint coverage run-check run-check-paper \
 	run-coverage run-sim run-demo run-bench run-fuzz tests benches clean help

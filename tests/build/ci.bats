@@ -96,6 +96,7 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	touch tests/dlock/a.bats
 	commit
 	run -0 .ci/run
+	grep -qx 'check-examples RETRY=1' build/calls
 	grep -qx 'check-all TEST=.*|dlock/|dlock/a.bats|.* RETRY=1' build/calls
 	[[ $output == *'==== skipped tests'*' 6  needs a disk'* ]]
 	[ "${lines[-2]}" = 'check:flaky: a.bats: a test' ]

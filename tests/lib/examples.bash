@@ -21,9 +21,18 @@
 #
 # In a Markdown page, a block fenced as ```sh is text to paste.  It runs as a whole, and each of its
 # commands must succeed.  A block fenced as ```text after it holds the expected output.
+#
+# scripts/released-examples puts a line "# example NAME" before each example, and sets
+# EXAMPLE_RESULTS to a directory.  Such an example is compared without the tools' messages, is
+# stopped after EXAMPLE_SECONDS (60), and uses these files in that directory:
+#
+#	NAME            gets the example's failure, and is empty if the example works
+#	NAME.stderr     if it exists, stderr is compared too, because the page shows data on it
+#	NAME.instead    if it exists, its commands run after a failure
 
 # Prints the examples as tagged lines: "B" starts a block, "C text" is a command, "P text" is text
-# to paste, "+ text" is a continuation, "O text" is output, and "X status" is an exit status.
+# to paste, "+ text" is a continuation, "O text" is output, "X status" is an exit status, and
+# "N name" names the next example.
 examples_of() { # FILE
 	awk -v mdoc="$([[ $1 == *.md ]] || echo 1)" -v command="$([[ $1 != *.[18] ]] || echo 1)" '
 	function plain(s) {
@@ -33,6 +42,7 @@ examples_of() { # FILE
 		gsub(/\\\(ti/, "~", s); gsub(/\\e/, "\\", s); gsub(/\\\(rs/, "\\", s)
 		return s
 	}
+	/^# example [^ ]+:[0-9]+$/ { print "N " $3; next }
 	mdoc && /^\.Sh / { wanted = /^\.Sh EXAMPLES/ || command && /^\.Sh DESCRIPTION/ }
 	mdoc && wanted && /^\.Bd .*-literal/ { open = 1; started = 0; next }
 	mdoc && /^\.Ed/ { open = 0 }
@@ -89,7 +99,7 @@ _examples_matches() { # WANT-FILE GOT-FILE
 		return length(text) >= length(parts[n]) &&
 		    substr(text, length(text) - length(parts[n]) + 1) == parts[n]
 	}
-	NR == FNR { want[++wants] = $0; next }
+	FILENAME == ARGV[1] { want[++wants] = $0; next }
 	{ got[++gots] = $0 }
 	END {
 		# may[j] is true if the first i expected lines match the first j actual lines.
@@ -107,34 +117,104 @@ _examples_matches() { # WANT-FILE GOT-FILE
 	}' "$1" "$2"
 }
 
-_examples_run() { # runs $_command; compares with $_want and $_status
-	[ -n "$_command" ] || return 0
-	_wrong=0
-	[ -z "$_paste" ] || trap '_wrong=$?' ERR
-	eval "$_command" >"$_scratch/got" 2>&1 </dev/null
-	_got_status=$?
-	trap - ERR
-	[ "$_wrong" -eq 0 ] || _got_status=$_wrong
+# Prints a file without the tools' messages, which begin with "TOOL: ".  A tool can also print such
+# lines on standard output, so they stay if the file STDOUT has one.
+_examples_omit_messages() { # FILE STDOUT
+	local line
+	while IFS= read -r line || [ -n "$line" ]; do
+		if [[ $line =~ ^([a-z]+):\  && -e $B/bin/${BASH_REMATCH[1]} ]]; then
+			grep -q "^${BASH_REMATCH[0]}" "$2" || continue
+		fi
+		printf '%s\n' "$line"
+	done <"$1"
+}
+
+# Compares the result of $_command with the page.  If they differ, it prints both, and fails.
+_examples_compare() { # WANT-FILE GOT-FILE
 	if [ "$_got_status" -ne "$_status" ]; then
 		printf '$ %s\n' "$_command"
 		cat "$_scratch/got"
 		echo "-- exit status $_got_status, the page says $_status"
-		_failed=1
-	elif [ -s "$_scratch/want" ] && ! _examples_matches "$_scratch/want" "$_scratch/got"; then
+	elif [ -s "$_scratch/want" ] && ! _examples_matches "$1" "$2"; then
 		printf '$ %s\n' "$_command"
 		cat "$_scratch/got"
 		echo "-- but the page says:"
 		cat "$_scratch/want"
-		_failed=1
+	else
+		return 0
 	fi
-	_command='' _status=0 _paste=''
+	return 1
+}
+
+# Records the result of a named example.  Several tests may run it, and each of them must succeed.
+_examples_record() { # RESULT-FILE
+	local stdout=$_scratch/got file
+	[ ! -e "$1.stderr" ] || stdout=/dev/null
+	for file in "$_scratch"/{want,got}; do
+		_examples_omit_messages "$file" "$stdout" >"$file.data"
+	done
+	: >>"$1"
+	_examples_compare "$_scratch"/{want,got}.data >"$_scratch/report" && return
+	[ -e "$1.stderr" ] || sed 's/^/-- stderr: /' "$_scratch/errors" >>"$_scratch/report"
+	cp "$_scratch/report" "$1"
+	return 1
+}
+
+_examples_kill_tree() { # PID
+	local child
+	kill -STOP "$1"
+	for child in $(pgrep -P "$1"); do _examples_kill_tree "$child"; done
+	kill -KILL "$1"
+}
+
+# Starts a timer that stops a hanging example, and prints its pid.  The servers of earlier examples
+# survive.  Run it in a subshell, so that the examples' `wait` and $! do not see the timer.
+_examples_start_timer() {
+	local earlier pid
+	earlier=$(pgrep -P $$)
+	{
+		read -rt "${EXAMPLE_SECONDS:-60}" <>"$_scratch/silent"
+		kill -USR1 $$
+		for pid in $(pgrep -P $$ | grep -vxF "$earlier"); do
+			_examples_kill_tree "$pid"
+		done
+	} >/dev/null 2>&1 &
+	echo $!
+}
+
+_examples_eval() {
+	[ -z "$_paste" ] || trap '_wrong=$?' ERR
+	[ -z "$_timer" ] || trap 'echo "-- stopped at the time limit"; _wrong=124; return' USR1
+	eval "$_command" </dev/null
+}
+
+_examples_run() { # runs $_command; compares with the file want and with $_status
+	[ -n "$_command" ] || return 0
+	_wrong=0 _result=${_name:+$EXAMPLE_RESULTS/$_name}
+	_timer=${_name:+$(_examples_start_timer)}
+	if [[ -z $_result || -e $_result.stderr ]]; then
+		_examples_eval >"$_scratch/got" 2>&1
+	else
+		_examples_eval >"$_scratch/got" 2>"$_scratch/errors"
+	fi
+	_got_status=$?
+	trap - ERR
+	[ -z "$_timer" ] || kill "$_timer" 2>/dev/null
+	[ "$_wrong" -eq 0 ] || _got_status=$_wrong
+	if [ -z "$_result" ]; then
+		_examples_compare "$_scratch"/{want,got} || _failed=1
+	elif ! _examples_record "$_result" && [ -e "$_result.instead" ]; then
+		eval "$(<"$_result.instead")" </dev/null
+	fi
+	_command='' _status=0 _paste='' _name='' _timer=''
 	: >"$_scratch/want"
 }
 
 # _examples_main FILE [first]: runs all examples of the page, or only its first block.
 _examples_main() {
-	_scratch=$(mktemp -d) _failed=0 _blocks=0 _command='' _status=0 _paste=''
-	trap 'rm -rf "$_scratch"' EXIT
+	_scratch=$(mktemp -d) _failed=0 _blocks=0 _command='' _status=0 _paste='' _name=''
+	trap '[ -z "${_timer-}" ] || kill "$_timer"; rm -rf "$_scratch"' EXIT
+	mkfifo "$_scratch/silent"
 	: >"$_scratch/want"
 	mapfile -t _lines < <(examples_of "$1")
 	if [[ $1 == *.[18] ]]; then
@@ -148,6 +228,7 @@ _examples_main() {
 			[ "${2-}" != first ] || [ "$_blocks" -eq 0 ] || break
 			_blocks=$((_blocks + 1))
 			;;
+		"N "*) _examples_run || return; _name=${_line:2} ;;
 		"C "*) _examples_run || return; _command=${_line:2} ;;
 		"P "*) _examples_run || return; _command=${_line:2} _paste=1 ;;
 		"+ "*) _command+=$'\n'${_line:2} ;;
