@@ -208,14 +208,17 @@ static void log_ping_warning(struct vigild *d, const char *job, const char *text
 	if (w->count == PING_WARNINGS_MAX)
 		return;
 	w->sums[w->count++] = sum;
-	log_event(&d->service.serve.log, LOG_WARN, "a part of a ping is ignored",
+	log_event(&d->service.serve.log, LOG_WARN, "a ping has an invalid parameter",
 	          (const struct log_field[]){{.name = "job", .text = job},
 	                                     {.name = "warning", .text = text}},
 	          2);
 }
 
-/* Returns false after replying with an error. */
-static bool check_param_names(const struct ping_request *q)
+/*
+ * Returns false after replying with an error.  A failure is recorded anyway, because refusing it
+ * would leave the job "ok".
+ */
+static bool check_param_names(struct ping_request *q)
 {
 	static const char *const known[] = {
 	    "every", "grace", "tz", "rid", "create",
@@ -232,10 +235,14 @@ static bool check_param_names(const struct ping_request *q)
 	/* Hide the UUID before truncating the name, or a part of the UUID could remain visible. */
 	snprintf(shown, sizeof(shown), "%.*s", (int)name.len, name.p);
 	ping_hide_uuid(shown, strlen(shown), q->secret);
-	api_reply_textf(q->r.call, 400,
-	                "unknown parameter '%.*s'; expected every, grace, tz, rid, create, "
-	                "status=up|down, state=complete|fail or success=true|false",
-	                PARAM_SHOWN_MAX, shown);
+	snprintf(q->waiting.warning, sizeof(q->waiting.warning),
+	         "unknown parameter or value of '%.*s'; expected every, grace, tz, rid, create, "
+	         "status=up|down, state=complete|fail or success=true|false",
+	         PARAM_SHOWN_MAX, shown);
+	if (q->ping.kind == PING_END && q->ping.status != 0)
+		return true;
+	log_ping_warning(vigild_of(&q->r), q->name, q->waiting.warning);
+	api_reply_text(q->r.call, 400, q->waiting.warning);
 	return false;
 }
 

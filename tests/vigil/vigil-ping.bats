@@ -171,11 +171,22 @@ each_action_works() {
 		[ "$(ping "$bad" --path-as-is)" = 404 ]
 	done
 	grep -q '/ping/UUID or /ping/KEY/JOB' body
-	for bad in every=often grace=soon rid=5 every=24h%00x state=run 'status=down&evry=1h'; do
+	for bad in every=often grace=soon rid=5 every=24h%00x state=run 'status=up&evry=1h'; do
 		[ "$(ping "any/a?$bad")" = 400 ]
 	done
-	grep -q "unknown parameter 'evry'" body
+	grep -q "unknown parameter or value of 'evry'" body
+	grep -q 'level=warn.*evry' log
 	[ "$(json .jobs)" = 0 ]
+}
+
+@test "neither an unknown parameter nor a slash in a message changes the result of a failure" {
+	serve
+	for path in 'a/fail?host=db1' 'b?status=down&msg=full:+/var/log' 'c?status=down&msg=5/0'; do
+		[ "$(ping "any/$path")" = 200 ]
+		[ "$(state_of "${path:0:1}")" = FAILED ]
+	done
+	[ "$(ping 'any/d?status=up&msg=5/10')" = 200 ]
+	[ "$(state_of d)" = ok ]
 }
 
 @test "an unknown zone is a warning in the reply, and one line in the log" {
@@ -288,7 +299,7 @@ each_action_works() {
 	[ "$(call POST '/v1/uuids?job=a' -d $uuid)" = 200 ]
 	[ "$(ping $two/fail)" = 404 ]
 	[ "$(ping "ping/$uuid/start?$uuid=1")" = 400 ]
-	grep -q "unknown parameter 'xxxxxxxx-" body
+	grep -q "unknown parameter or value of 'xxxxxxxx-" body
 	[ "$(ping "ping/$uuid/start?rid=$uuid&tz=$uuid")" = 200 ]
 	[ "$(ping "$uuid/fail" -d "+ curl $at/ping/${uuid^^}/start" \
 	    -H 'traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01')" = 200 ]

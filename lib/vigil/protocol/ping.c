@@ -4,6 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "base/count.h"
 #include "base/id.h"
 #include "base/text.h"
 #include "vigil/run/run_record.h"
@@ -146,18 +147,26 @@ static void split_action_from_query(struct ping *p)
 		p->query = before;
 }
 
-/* Returns true if the query reports a failure as Uptime Kuma, Cronitor or Gatus expect it. */
-static bool query_says_failed(struct span query)
+/*
+ * Reads a result as Uptime Kuma, Cronitor or Gatus expect it.  Returns false if the query has no
+ * such result.
+ */
+static bool read_result_params(struct ping *p)
 {
-	while (query.len > 0) {
-		const struct span param = span_cut(&query, '&');
+	static const char *const results[][2] = {{"status=up", "status=down"},
+	                                         {"state=complete", "state=fail"},
+	                                         {"success=true", "success=false"}};
+	bool has_result = false;
 
-		if (span_is(param, span_str("status=down")) ||
-		    span_is(param, span_str("state=fail")) ||
-		    span_is(param, span_str("success=false")))
-			return true;
+	for (struct span rest = p->query; rest.len > 0;) {
+		const struct span param = span_cut(&rest, '&');
+
+		for (size_t i = 0; i < COUNT(results); i++) {
+			p->status |= span_is(param, span_str(results[i][1]));
+			has_result |= span_is(param, span_str(results[i][0]));
+		}
 	}
-	return false;
+	return has_result || p->status != 0;
 }
 
 int ping_parse(struct span path, struct span query, enum ping_form form, struct ping *ret,
@@ -175,8 +184,9 @@ int ping_parse(struct span path, struct span query, enum ping_form form, struct 
 		               "has up to %d letters, digits, '-', '_' and '.'",
 		               PING_SLUG_MAX);
 	if (path.len == 0) {
-		ret->status = query_says_failed(query);
-		split_action_from_query(ret);
+		/* The message that goes with such a result is free text, as in msg=copied+5/10. */
+		if (!read_result_params(ret))
+			split_action_from_query(ret);
 		return 0;
 	}
 	/* This also accepts a trailing '/', which users often type. */
