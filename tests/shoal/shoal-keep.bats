@@ -175,6 +175,31 @@ setup() {
 	[ "$(sh -e script)" = 300000 ]
 }
 
+@test "restore fails if a lost breaker or --once record was created again before it" {
+	export BREAKER_STORE=$PWD/breakers
+	dlock --once=3650d yearly true
+	breaker trip api
+	back_up b
+	breaker reset api
+	shoal restore b
+	mkdir lost
+	mv breakers locks lost
+	breaker -N api -- true
+	run -1 dlock --once=3650d yearly false
+	run -73 shoal restore b
+	[[ $output == *yearly*differs*api.breaker*differs* ]]
+}
+
+@test "backup fails if it cannot open a default store" {
+	[ "$EUID" -ne 0 ] || local as=(setpriv --bounding-set -dac_override,-dac_read_search)
+	unset SAGARUN_STORE
+	sagarun run first -- true
+	tally inc orders_total
+	chmod 0 state
+	run -74 "${as[@]}" shoal backup b
+	[[ $output == *sagarun*'Permission denied'* ]]
+}
+
 @test "a missing store raises one alert, and is restored from the last backup that contains it" {
 	use_noon_zone
 	export BREAKER_STORE=$PWD/breakers

@@ -322,6 +322,15 @@ static int restore_listed_files(struct files_restore *r, struct err *e)
 	return got < 0 ? -1 : file_sync_dir(&io_os, r->job->to.fd, e);
 }
 
+/*
+ * The current state of a guard or a lock continues its saved state, unless the directory was lost.
+ * Files in a new directory know nothing of a saved trip or of a slot that has run.
+ */
+static bool accepts_changed_files(const struct store_kind *kind, bool was_lost)
+{
+	return kind->is_transient && (!was_lost || kind->is_auxiliary || kind->is_secret);
+}
+
 enum restore_result files_restore(const struct restore_job *j, struct err *e)
 {
 	const char *id = candidate_dir_id(j->to.fd, j->store->kind);
@@ -336,7 +345,7 @@ enum restore_result files_restore(const struct restore_job *j, struct err *e)
 	file_close(&io_os, r.from);
 	if (done < 0)
 		return RESTORE_FAILED;
-	if (r.differing > 0 && !store_kinds[j->store->kind].is_transient)
+	if (r.differing > 0 && !accepts_changed_files(&store_kinds[j->store->kind], was_lost))
 		return err_set(
 		    e, EEXIST,
 		    "'%s/%s'%s exists and differs from the backup; to get the saved "

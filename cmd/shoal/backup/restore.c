@@ -431,8 +431,10 @@ static void report_earlier_stores(struct host_restore *r)
 static void report_unrestored_shared(struct host_restore *r)
 {
 	if (r->has_shared && !r->with_shared)
-		tool_warn("the backup also has data of the raftd cluster or chordd ring: --shared "
-		          "restores it, and replaces the current values");
+		tool_warn(
+		    "the backup also has data of the raftd cluster or chordd ring, which needs "
+		    "--shared; to replace the current values now, use --only raftd.snap or "
+		    "--only chordd.jsonl");
 	if (!r->with_shared && (r->has_shared || r->has_own))
 		return;
 	if (!r->has_shared)

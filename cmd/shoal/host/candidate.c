@@ -216,6 +216,12 @@ static int64_t record_store_properties(struct host_store *found, int dir)
 	return st.st_uid;
 }
 
+/* Returns true for the directory that the caller's own tool would use. */
+static bool is_own_store(const struct store_search *s, const struct candidate *c)
+{
+	return s->user == NULL && c->place == PLACE_VARIABLE;
+}
+
 bool candidate_add(struct store_search *s, const struct candidate *c)
 {
 	const struct store_kind *kind = &store_kinds[c->kind];
@@ -230,7 +236,7 @@ bool candidate_add(struct store_search *s, const struct candidate *c)
 		owner = record_store_properties(&found, dir);
 	file_close(&io_os, dir);
 	account_leave(s->user);
-	if (dir < 0 && c->is_named && e.code != ENOENT)
+	if (dir < 0 && (c->is_named ? e.code != ENOENT : is_own_store(s, c) && e.code == EACCES))
 		candidate_reject(s, c, STORE_FAILED, format_permanent("%s", e.msg));
 	if (owner < 0)
 		return false;

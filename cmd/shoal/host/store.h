@@ -55,7 +55,7 @@ struct store_kind {
 	bool (*includes_file)(int dir, const char *file);
 	const char *why_left_out; /* Why this kind is never saved, or NULL if it is saved. */
 	bool is_secret;           /* Saved only with --keys. */
-	/* A restore silently keeps existing files that differ from the backup. */
+	/* A restore keeps files that have changed since the backup, and does not fail. */
 	bool is_transient;
 	bool is_auxiliary; /* Only supplements an event store, so its last copy is not preserved. */
 	/* Holds counters, so a new directory at the same path is a different store. */
