@@ -276,7 +276,7 @@ void file_unlock(int fd, off_t byte);
 const char *file_remote_type(int fd);
 
 /*
- * Like file_remote_type(), but also names the other file systems that several machines can mount,
+ * Like file_remote_type(), but also names the FUSE file systems that several machines can mount,
  * such as "fuse.sshfs" and "virtiofs".  Those machines share no memory through a mapped file.
  */
 const char *file_shared_type(int fd);

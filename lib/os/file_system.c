@@ -20,17 +20,13 @@ struct magic_type {
 };
 
 static const struct magic_type remote_types[] = {
-    {0x00006969, "nfs"},    {0xff534d42, "cifs"},  {0xfe534d42, "smb2"},   {0x0000517b, "smb"},
-    {0x01021997, "9p"},     {0x00c36400, "ceph"},  {0x5346414f, "afs"},    {0x6b414653, "afs"},
-    {0x01161970, "gfs2"},   {0x7461636f, "ocfs2"}, {0x73757245, "coda"},   {0x0000564c, "ncp"},
-    {0x0bd00bd0, "lustre"}, {0x47504653, "gpfs"},  {0x786f4256, "vboxsf"}, {0xbacbacbc, "vmhgfs"},
-    {0x19830326, "beegfs"}, {0xaad7aaea, "panfs"},
-};
-
-static const struct magic_type cluster_types[] = {
-    {0xbeefdead, "snfs"},
-    {0x61636673, "acfs"},
-    {0x7c7c6673, "prl_fs"},
+    {0x00006969, "nfs"},      {0xff534d42, "cifs"},   {0xfe534d42, "smb2"},
+    {0x0000517b, "smb"},      {0x01021997, "9p"},     {0x00c36400, "ceph"},
+    {0x5346414f, "afs"},      {0x6b414653, "afs"},    {0x01161970, "gfs2"},
+    {0x7461636f, "ocfs2"},    {0x73757245, "coda"},   {0x0000564c, "ncp"},
+    {0x0bd00bd0, "lustre"},   {0x47504653, "gpfs"},   {0x786f4256, "vboxsf"},
+    {0xbacbacbc, "vmhgfs"},   {0x19830326, "beegfs"}, {0xaad7aaea, "panfs"},
+    {0xbeefdead, "snfs"},     {0x61636673, "acfs"},   {0x7c7c6673, "prl_fs"},
     {0x20030528, "orangefs"},
 };
 
@@ -46,17 +42,14 @@ static uint32_t file_system_magic(int fd)
 	return r < 0 ? 0 : (uint32_t)s.f_type;
 }
 
-static const char *find_magic_type(const struct magic_type *types, size_t count, uint32_t magic)
-{
-	for (size_t i = 0; i < count; i++)
-		if (types[i].magic == magic)
-			return types[i].type;
-	return NULL;
-}
-
 const char *file_remote_type(int fd)
 {
-	return find_magic_type(remote_types, COUNT(remote_types), file_system_magic(fd));
+	uint32_t magic = file_system_magic(fd);
+
+	for (size_t i = 0; i < COUNT(remote_types); i++)
+		if (remote_types[i].magic == magic)
+			return remote_types[i].type;
+	return NULL;
 }
 
 /* FUSE types, as named in /proc/self/mountinfo, whose files are stored on other machines. */
@@ -108,19 +101,13 @@ static const char *find_fuse_type(int fd)
 
 const char *file_shared_type(int fd)
 {
-	const uint32_t magic = file_system_magic(fd);
-	const char *cluster = find_magic_type(cluster_types, COUNT(cluster_types), magic);
-
-	if (magic == FUSE_MAGIC)
-		return find_fuse_type(fd);
-	return cluster != NULL ? cluster
-	                       : find_magic_type(remote_types, COUNT(remote_types), magic);
+	return file_system_magic(fd) == FUSE_MAGIC ? find_fuse_type(fd) : file_remote_type(fd);
 }
 
 bool file_has_reliable_syncfs(int fd)
 {
 	struct utsname kernel;
 
-	return file_system_magic(fd) != FUSE_MAGIC && file_shared_type(fd) == NULL &&
+	return file_system_magic(fd) != FUSE_MAGIC && file_remote_type(fd) == NULL &&
 	       uname(&kernel) == 0 && strverscmp(kernel.release, "5.8") >= 0;
 }
