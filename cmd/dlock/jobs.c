@@ -130,7 +130,7 @@ int run_jobs(struct opts *o)
 		if (id == VERB_STORE)
 			store = o->arg;
 		else if (id == VERB_OWN)
-			name = o->arg;
+			name = opts_single(o, name[0] != '\0' ? name : NULL);
 		else
 			json = true;
 		if (id == VERB_OWN && name[0] == '\0')

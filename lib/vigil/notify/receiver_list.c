@@ -43,10 +43,11 @@ static int add_receiver_line(struct receiver_list *l, char *line, size_t len, st
 	if (receiver_list_add(l, &r, e) == 0)
 		return 0;
 	/* The parser of URLs may quote a word that it takes for a host name or a port. */
-	return e->code == E2BIG ? -1
-	                        : err_set(e, EINVAL,
-	                                  "the URL must be http:// or https://, without a "
-	                                  "password, and its password-file must be valid");
+	return e->code == E2BIG || e->code == EPERM
+	           ? -1
+	           : err_set(e, EINVAL,
+	                     "the URL must be http:// or https://, without a "
+	                     "password, and its password-file must be valid");
 }
 
 int receiver_list_read(struct receiver_list *l, const char *path, struct err *e)
