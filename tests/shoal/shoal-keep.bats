@@ -191,7 +191,7 @@ setup() {
 }
 
 @test "backup fails if it cannot open a default store" {
-	[ "$EUID" -ne 0 ] || local as=(setpriv --bounding-set -dac_override,-dac_read_search)
+	[ "$EUID" -ne 0 ] || local as=(setpriv --bounding-set "-dac_override,-dac_read_search")
 	unset SAGARUN_STORE
 	sagarun run first -- true
 	tally inc orders_total
