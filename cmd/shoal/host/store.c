@@ -99,7 +99,7 @@ static bool is_cache_counter(int dir, const char *file)
  * table, so the table and the runs are saved before the events.
  */
 const struct store_kind store_kinds[KIND_COUNT] = {
-    [KIND_SETTINGS] = {"settings", FORM_FILES},
+    [KIND_SETTINGS] = {.name = "settings", .form = FORM_FILES},
     [KIND_DAEMON_SETTINGS] = {"daemon-settings", FORM_FILES, .includes_file = is_daemon_settings},
     [KIND_KEYS] = {"keys", FORM_FILES, .includes_file = is_key_dir_file, .is_secret = true},
     [KIND_SAGA_KEYS] = {"sagarun-keys", FORM_FILES, .includes_file = is_key_dir_file,
