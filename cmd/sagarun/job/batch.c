@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "job/environments.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "tool/out.h"
@@ -97,6 +98,21 @@ static bool has_job_in_batch(const struct job_batch *b, const char *id)
 	return false;
 }
 
+/* A job that is submitted again keeps its environment, which a concurrent gc could delete. */
+static void add_job_environment(struct job_batch *b, struct span id)
+{
+	if (!span_has_prefix(buf_span(&b->environment), id)) {
+		buf_clear(&b->environment);
+		environments_read(&b->environment, b->store->log, id);
+		b->has_added_environment = false;
+	}
+	if (b->has_added_environment || b->environment.len == 0)
+		return;
+	environments_add(b->commit, b->store->log, buf_span(&b->environment));
+	b->bytes += b->environment.len;
+	b->has_added_environment = true;
+}
+
 static void add_submission_event(struct job_batch *b, struct batch_job *job,
                                  const struct job_request *r)
 {
@@ -104,6 +120,8 @@ static void add_submission_event(struct job_batch *b, struct batch_job *job,
 	struct job_request request = *r;
 	struct err e;
 
+	if (r->environment.len > 0)
+		add_job_environment(b, r->environment);
 	add_inherited_keys(&b->keys, job->id);
 	request.keys = buf_span(&b->keys);
 	request.signals = buf_span(&b->signals);
@@ -238,11 +256,13 @@ void batch_flush(struct job_batch *b)
 	tool_flush();
 	commit_clear(b->commit);
 	b->count = b->bytes = 0;
+	b->has_added_environment = false;
 }
 
 void batch_done(struct job_batch *b)
 {
 	commit_free(b->commit);
+	buf_done(&b->environment);
 	buf_done(&b->data);
 	buf_done(&b->keys);
 	buf_done(&b->signals);

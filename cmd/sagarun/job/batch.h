@@ -23,7 +23,10 @@ struct job_batch {
 	struct wait_request *wait; /* Collects the ids instead of printing them, or NULL. */
 	size_t accepted, repeated; /* Totals of the jobs that were flushed. */
 	int status;                /* The exit status so far. */
+	/* The encrypted environment of new commands, whose requests have its id. */
+	struct buf environment;
 	/* private: */
+	bool has_added_environment; /* The commit has it. */
 	struct commit *commit;
 	struct buf data;
 	struct buf keys;    /* The generations of the keys of the job that is being added. */

@@ -6,6 +6,7 @@
 #include "manage/report.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
+#include "saga/environment.h"
 #include "script/script.h"
 #include "store/catalog.h"
 #include "tool/helper.h"
@@ -87,6 +88,13 @@ static bool skip_saga_of_job(const struct saga_journal *j, struct skipped_sagas 
 	return is_left;
 }
 
+/* A saga with a saved environment had its required variables when it began. */
+static bool lacks_variables(struct saga_store *p, const struct saga_journal *j)
+{
+	return environment_check_saga(p, j, &(struct err){0}) < 0 ||
+	       (j->environment.len == 0 && find_missing_variable(j->def) != NULL);
+}
+
 /*
  * Returns true if the saga should be resumed.  A stuck saga is skipped.  A saga that needs an unset
  * variable is skipped too, and added to *skipped.  A saga whose script was killed is reported.
@@ -110,7 +118,7 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 	due = owner == SAGA_OWNER_RUNNER && (!only_due || saga_is_due(&todo));
 	if (!j.def->script && skip_saga_of_job(&j, skipped))
 		due = false;
-	if (due && find_missing_variable(j.def) != NULL) {
+	if (due && lacks_variables(p, &j)) {
 		buf_add(&skipped->lacking_variables, id, strlen(id) + 1);
 		due = false;
 	}
@@ -198,7 +206,7 @@ static int report_skipped_sagas(struct saga_store *p, struct skipped_sagas *s,
 		result = worse_saga_status(result, TOOL_NOPERM);
 	if (warn_skipped_sagas_once(p, "told-variables", &s->lacking_variables,
 	                            &s->lacking_variables,
-	                            "a variable that it needs is not set" RESUME_ADVICE))
+	                            "its key or a variable that it needs is missing" RESUME_ADVICE))
 		result = worse_saga_status(result, TOOL_CONFIG);
 	if (warn_skipped_sagas_once(p, "told-jobs", &s->left_by_jobs, &s->left_by_jobs,
 	                            "an interrupted job has left it unfinished; use 'sagarun undo' "

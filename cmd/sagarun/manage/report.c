@@ -4,10 +4,10 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "manage/advice.h"
+#include "manage/later_runs.h"
+#include "saga/environment.h"
 #include "sagarun/definition/step_kind.h"
 #include "script/script.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 
 void report_replay(const struct saga_journal *j)
@@ -54,12 +54,12 @@ static bool report_awaited_signal(const struct run_report *r)
 }
 
 /*
- * Names the failed steps of a script whose undos did not run.  Such a step may have done half of
+ * Names the failed steps whose undos did not run.  Such a step may have done half of
  * its work, but its undo could remove something that existed before and made the step fail.
  */
 static void put_omitted_undos(struct buf *to, const struct saga *s)
 {
-	for (size_t i = 0; s->def->script && i < s->def->count; i++)
+	for (size_t i = 0; i < s->def->count; i++)
 		if (s->steps[i].state == SAGA_STEP_FAILED &&
 		    saga_command_is_set(&s->def->steps[i].undo))
 			buf_printf(to, "; the undo of the failed step '%s' did not run",
@@ -82,7 +82,7 @@ static void report_undone(const struct run_report *r)
 		    !step_needs_no_process(&s->def->steps[i]))
 			buf_printf(&left, "%s%s", left.len > 0 ? ", " : "", s->def->steps[i].name);
 	if (r->is_old)
-		buf_printf(&end, "; use a new id%s", ci_has_log() ? ", or add --again" : "");
+		buf_add_str(&end, "; use a new id, or add --again");
 	else
 		put_omitted_undos(&end, s);
 	buf_add_char(&end, '\0');
@@ -116,10 +116,16 @@ static void put_saga_options(struct buf *to, struct saga_store *p, const char *i
 	out_check_memory(to);
 }
 
+/* A continued script would repeat its plain commands, which only its registrations can undo. */
+bool is_run_continued(const struct saga *s)
+{
+	return s->def->wrapping != SAGA_WRAPPED_WITHOUT_ID &&
+	       (s->pivot_done || !saga_def_has_registrations(s->def));
+}
+
 void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j)
 {
 	const uint16_t stuck = saga_find_stuck_step(j->saga);
-	const bool has_id = j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID;
 	const bool is_superseded =
 	    j->def->wrapping == SAGA_WRAPPED_WITH_ID && report_later_run(j, false);
 	struct buf options = {0};
@@ -129,17 +135,16 @@ void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j
 	    j->def->steps[stuck].once)
 		tool_warn("first find out whether step '%s' has happened: see 'sagarun status %s'",
 		          j->def->steps[stuck].name, j->id);
-	if (j->saga->state == SAGA_FORWARD && has_id)
+	if (j->saga->state == SAGA_FORWARD && is_run_continued(j->saga))
 		tool_warn("to continue it, repeat its command line");
 	else if (j->saga->pivot_done)
 		tool_warn("it is past its pivot; to continue it, repeat its command line as "
 		          "'sagarun run %s -i %s -- COMMAND'",
 		          j->def->name, j->id);
-	if (!j->saga->pivot_done && !has_id && access(j->dir.data, X_OK) < 0)
-		tool_warn(
-		    "to undo it in the current directory: sagarun run %s%s --recover%s -- true",
-		    j->def->name, options.data,
-		    saga_def_has_registrations(j->def) ? " --force" : "");
+	if (!j->saga->pivot_done && !is_run_continued(j->saga) && access(j->dir.data, X_OK) < 0)
+		tool_warn("to undo it in the current directory: sagarun run %s%s --recover --force "
+		          "-- true",
+		          j->def->name, options.data);
 	else if (!j->saga->pivot_done && !is_superseded)
 		tool_warn("to undo it: sagarun undo %s%s --why unfinished", j->id, options.data);
 	tool_warn("to dismiss it and undo nothing: sagarun dismiss %s%s --why repaired", j->id,
@@ -149,6 +154,9 @@ void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j
 
 int report_outcome(const struct run_report *r, enum saga_outcome outcome)
 {
+	if (!journal_is_job(r->journal) &&
+	    (outcome == SAGA_IS_STUCK || (outcome == SAGA_IS_UNDONE && !r->undoes && !r->is_old)))
+		environment_report_replaced(r->journal->id);
 	if (r->journal->def->wrapping != SAGA_UNWRAPPED && !saga_has_ended(r->journal->saga)) {
 		tool_warn("'%s' is %s", r->journal->id,
 		          outcome == SAGA_IS_STUCK ? "stuck" : "unfinished");

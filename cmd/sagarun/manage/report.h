@@ -21,4 +21,7 @@ void report_replay(const struct saga_journal *j);
 /* Prints the commands that continue, undo and dismiss a wrapped saga. */
 void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j);
 
+/* Returns true if an interrupted run is continued by its command line, and not rolled back. */
+bool is_run_continued(const struct saga *s);
+
 #endif

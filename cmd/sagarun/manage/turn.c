@@ -5,16 +5,15 @@
  * that outlives them is found through the journal of its run.
  */
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "manage/advice.h"
+#include "manage/later_runs.h"
 #include "manage/report.h"
 #include "manage/wrapper.h"
 #include "os/clock.h"
 #include "os/wait.h"
-#include "script/undo_env.h"
+#include "saga/environment.h"
 #include "script/undo_files.h"
 #include "store/catalog.h"
 #include "tool/ci.h"
@@ -76,17 +75,17 @@ void turn_release(struct run_turn *t)
 
 /* ---- Rolling back. */
 
-void prepare_undo_environment(struct saga_store *p, const struct saga_journal *j,
-                              struct span accepted)
+/* The rollback of a run of format 1 is refused unless the user accepts this process's variables. */
+void prepare_undo_environment(struct saga_store *p, struct saga_journal *j, uint64_t own_after)
 {
-	if (j->def->wrapping == SAGA_UNWRAPPED || j->saga->state == SAGA_ROLLED_BACK)
+	if (j->saga->state == SAGA_ROLLED_BACK)
 		return;
 	undo_files_export(p, j->id);
 	for (size_t i = 0; i < j->def->count; i++) {
 		const struct saga_step_def *d = &j->def->steps[i];
-		struct buf names = {0};
 
-		if (!saga_has_to_undo(j->saga, i) && j->saga->steps[i].state != SAGA_STEP_ACTIVE)
+		if (!saga_has_to_undo(j->saga, i) &&
+		    (j->saga->steps[i].state != SAGA_STEP_ACTIVE || !saga_command_is_set(&d->undo)))
 			continue;
 		if (d->dir != NULL && d->dir[0] != '/' && access(j->dir.data, X_OK) < 0)
 			tool_dief(
@@ -95,17 +94,13 @@ void prepare_undo_environment(struct saga_store *p, const struct saga_journal *j
 			    "try again; 'sagarun run NAME --recover --force' runs the undos in "
 			    "the current directory instead",
 			    j->id, j->dir.data);
+		if (j->environments[i].len > 0)
+			continue;
+		environment_require_own(j);
 		if (saga_step_is_registration(d))
-			undo_files_load_variables(p, j, i, accepted);
-		undo_env_list_changes(&names, d, accepted);
-		if (names.len > 0)
-			tool_dief(
-			    TOOL_CONFIG,
-			    "cannot undo step '%s' of '%s': it had other values of%.*s; set those "
-			    "values, or accept yours with 'sagarun undo %s --env NAME --why TEXT'. "
-			    "In future, record them with 'sagarun run --env NAME'",
-			    d->name, j->id, (int)names.len - 1, names.data, j->id);
+			undo_files_load_variables(p, j, i);
 	}
+	environment_restore_steps(p, j, own_after);
 }
 
 void retry_stuck_steps(struct saga_journal *j, const char *why)
@@ -123,10 +118,11 @@ void retry_stuck_steps(struct saga_journal *j, const char *why)
 	}
 }
 
-enum saga_outcome roll_back_run(struct saga_script *s, const char *why)
+enum saga_outcome roll_back_run(struct saga_script *s, const char *why, bool is_interrupted,
+                                uint64_t own_after)
 {
-	prepare_undo_environment(&s->store, &s->journal, span_str(""));
-	(void)try_to_abort_saga(&s->journal, why, &(struct err){0});
+	prepare_undo_environment(&s->store, &s->journal, own_after);
+	try_to_abort_run(&s->journal, why, is_interrupted);
 	retry_stuck_steps(&s->journal, why);
 	return s->journal.saga->state == SAGA_FORWARD ? SAGA_IS_STUCK : script_continue_saga(s);
 }
@@ -165,19 +161,21 @@ static void recover_earlier_run(struct saga_script *s, bool forces)
 	enum saga_outcome outcome;
 
 	script_lock(s);
+	if (!forces)
+		check_later_runs(j);
 	tool_warn("rolling back the unfinished run '%s'", s->id);
 	/*
-	 * Another CI runner has its checkout in another place.  Elsewhere, the relative paths of a
-	 * registration could name unrelated files.
+	 * Another CI runner has its checkout in another place.  Elsewhere, the relative paths of an
+	 * undo could name unrelated files.
 	 */
-	if (access(j->dir.data, X_OK) < 0 &&
-	    (forces || may_be_other_runner || !saga_def_has_registrations(j->def))) {
+	if ((forces || may_be_other_runner) && access(j->dir.data, X_OK) < 0) {
 		tool_warn("'%s' is missing, so the undos run in the current directory",
 		          j->dir.data);
 		buf_clear(&j->dir);
 		buf_add(&j->dir, ".", sizeof("."));
 	}
-	outcome = roll_back_run(s, "a later run recovers it");
+	outcome = roll_back_run(s, "a later run recovers it", j->saga->failed_step == SAGA_NO_STEP,
+	                        NO_OWN_STEPS);
 	if (outcome != SAGA_IS_UNDONE)
 		tool_exit(report_outcome(&(struct run_report){.store = &s->store, .journal = j},
 		                         outcome));
@@ -195,12 +193,18 @@ static void settle_earlier_run(struct saga_script *s, const struct wrapper_reque
 	if (!is_own && r->wrapping == SAGA_WRAPPED_PARALLEL && j->def->wrapping == r->wrapping)
 		return;
 	await_surviving_steps(&s->store, j, r);
-	if (is_own || j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID || saga_has_ended(j->saga))
+	if (saga_has_ended(j->saga) || (is_own && j->saga->pivot_done))
+		return;
+	/* A run of steps with an id waits for its own command line, and blocks no other run. */
+	if (!saga_def_has_registrations(j->def) &&
+	    (is_own || j->def->wrapping != SAGA_WRAPPED_WITHOUT_ID))
+		return;
+	if (!is_own && j->def->wrapping == SAGA_WRAPPED_PARALLEL)
 		return;
 	/* A job that is retried recovers the run of its earlier attempt, even without --recover. */
 	if (j->job.parent[0] != '\0')
 		find_enclosing_job(s->store.log, job);
-	if (!(r->recovers || (job[0] != '\0' && strcmp(job, j->job.parent) == 0)) ||
+	if (!(is_own || r->recovers || (job[0] != '\0' && strcmp(job, j->job.parent) == 0)) ||
 	    j->saga->pivot_done) {
 		tool_warn("nothing was started, because the earlier run '%s' is unfinished", j->id);
 		advise_on_unfinished_run(&s->store, j);
@@ -210,53 +214,20 @@ static void settle_earlier_run(struct saga_script *s, const struct wrapper_reque
 	recover_earlier_run(s, r->forces);
 }
 
-/*
- * Handles an earlier run that has an explicit id.  Such a run does not block other runs, and stays
- * unfinished until its own command line is repeated.  --recover rolls it back only if it has
- * registrations, because scripts that have only steps may rely on continuing it.  Returns true if
- * the run has ended.
- */
-static bool settle_run_with_id(struct saga_script *s, const struct wrapper_request *r,
-                               const struct saga_journal *j, bool recovers)
-{
-	if (j == NULL || saga_has_ended(j->saga))
-		return true;
-	if (strcmp(j->id, r->id) == 0 || !saga_def_has_registrations(j->def))
-		return false;
-	if (recovers && !j->saga->pivot_done && !report_later_run(j, true)) {
-		s->id = j->id;
-		recover_earlier_run(s, r->forces);
-		return true;
-	}
-	if (r->recovers || ci_has_log())
-		tool_warn("the run '%s' stays unfinished; continue, undo or dismiss it", j->id);
-	return false;
-}
-
 void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r)
 {
-	bool recovers = r->recovers;
 	struct saga_catalog c;
-	size_t *with_id, count = 0;
 
 	saga_store_sync(&s->store);
 	catalog_open(&c, &s->store, CATALOG_SUMMARY);
 	c.skips_queued_jobs = true;
-	with_id = tool_alloc(c.count + 1, sizeof(*with_id));
 	for (size_t i = 0; i < c.count; i++) {
 		const struct catalog_entry *x = catalog_get(&c, i, CATALOG_SAGA);
 		struct saga_journal *j = x != NULL && !x->facts.is_job ? catalog_read(&c, i) : NULL;
 
-		if (j == NULL || j->def->wrapping == SAGA_UNWRAPPED ||
-		    strcmp(j->def->name, r->name) != 0)
-			continue;
-		if (j->def->wrapping == SAGA_WRAPPED_WITH_ID)
-			with_id[count++] = i;
-		settle_earlier_run(s, r, j);
+		if (j != NULL && j->def->wrapping != SAGA_UNWRAPPED &&
+		    strcmp(j->def->name, r->name) == 0)
+			settle_earlier_run(s, r, j);
 	}
-	/* A run may build on an older run, which is therefore undone only after it. */
-	while (count > 0)
-		recovers &= settle_run_with_id(s, r, catalog_read(&c, with_id[--count]), recovers);
-	free(with_id);
 	catalog_close(&c);
 }

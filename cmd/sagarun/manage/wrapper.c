@@ -1,21 +1,24 @@
 #include "manage/wrapper.h"
 
 #include <errno.h>
-#include <limits.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "manage/advice.h"
+#include "manage/later_runs.h"
 #include "manage/report.h"
+#include "manage/restart.h"
 #include "os/wait.h"
+#include "saga/environment.h"
 #include "script/channel.h"
-#include "script/undo_env.h"
 #include "script/undo_files.h"
+#include "tool/ci.h"
 #include "tool/out.h"
+#include "tool/settings.h"
 #include "tool/wrap/wrapped.h"
 
 #define CALLER_POLL_MS    20
+#define LATE_CALLER_MS    1000
 #define OWN_EXIT_MS       1000
 #define STALLED_READER_MS 2000
 
@@ -24,6 +27,7 @@ struct saga_wrapper {
 	struct saga_script script;
 	struct run_turn turn;
 	struct sig sig;
+	uint64_t own_after; /* The end of the log when the command was started. */
 	enum run_fault fault;
 	struct err why; /* The description of the fault. */
 };
@@ -43,67 +47,93 @@ static void put_wrapped_definition(struct buf *to, const struct wrapper_request 
 	out_check_memory(to);
 }
 
-static bool is_current_dir(const char *path)
+/* A recovery that could never work is refused now, and not after the first crash. */
+static void check_recovery_setup(struct saga_store *p, const struct wrapper_request *r)
 {
-	char here[PATH_MAX];
+	char job[SAGA_ID_MAX + 1] = "";
 
-	return getcwd(here, sizeof(here)) != NULL && strcmp(here, path) == 0;
+	if (r->trusts && tool_env("SAGA_ID") != NULL)
+		find_enclosing_job(p->log, job);
+	if (r->trusts && (r->recovers || job[0] != '\0'))
+		secret_require_if_shared(p, "other runners could not recover this run");
+	if (r->recovers && ci_is_job() && evlog_dir_path(p->log) != NULL &&
+	    !p->is_named_by_option && settings_get("SAGARUN_STORE") == NULL)
+		tool_dief(TOOL_CONFIG,
+		          "nothing was started, because --recover would miss the runs of other "
+		          "runners; set SHOAL_STORE to a PostgreSQL URL, or, with only one runner, "
+		          "SAGARUN_STORE to a directory that outlasts the job");
 }
 
 static void begin_new_saga(struct saga_script *s, const struct wrapper_request *r,
-                           struct span definition, struct span env)
+                           struct span definition, struct span env, bool keeps_steps)
 {
-	struct buf targets = {0};
-	struct buf dir = {0};
+	struct buf dir = {0}, environment = {0};
 
-	if (s->journal.def != NULL)
-		advise_on_kept_key(&s->journal);
 	put_current_dir_json(&dir);
-	buf_add_char(&targets, '"');
-	undo_env_put_targets(&targets);
-	buf_add_char(&targets, '"');
-	out_check_memory(&targets);
-	if (r->wrapping != SAGA_WRAPPED_WITHOUT_ID) {
+	if (keeps_steps && s->journal.environment.len > 0)
+		environment_copy(&environment, &s->store, &s->journal);
+	else
+		environment_encrypt(&environment, &s->store);
+	if (r->wrapping != SAGA_WRAPPED_WITHOUT_ID)
 		consumer_save_event(&s->store, s->id);
+	if (r->wrapping != SAGA_WRAPPED_WITHOUT_ID && !keeps_steps)
 		undo_files_remove(&s->store, s->id); /* An earlier saga may have had this id. */
-	}
 	begin_own_saga(&s->store, &s->journal,
 	               (struct saga_record){.definition = definition,
 	                                    .params = span_str("{}"),
 	                                    .dir = buf_span(&dir),
-	                                    .variables = buf_span(&targets),
-	                                    .env = env});
-	buf_done(&targets);
+	                                    .environment = buf_span(&environment),
+	                                    .env = env,
+	                                    .keeps_steps = keeps_steps});
+	buf_done(&environment);
 	buf_done(&dir);
+}
+
+/* Exits unless the existing saga has the work of this call. */
+static void check_same_run(const struct saga_journal *j, struct span definition, struct span env)
+{
+	if (!has_same_definition(j, definition))
+		tool_dief(STATUS_CONFLICT,
+		          "the saga '%s' was started with a different command line; repeat that "
+		          "line, or use a new id",
+		          j->id);
+	/* Another CI runner may repeat an ended run, and so may a consumer in a new release. */
+	if (!is_current_dir(j->dir.data) &&
+	    (!saga_has_ended(j->saga) ||
+	     (access(j->dir.data, F_OK) == 0 && tool_env("EVLOG_CONSUMER") == NULL)))
+		tool_dief(STATUS_CONFLICT,
+		          "the saga '%s' was started in '%s'; repeat it there, or use a new id",
+		          j->id, j->dir.data);
+	check_recorded_variables(j, env);
 }
 
 static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_request *r)
 {
 	struct saga_journal *j = &s->journal;
-	const bool is_new = needs_new_saga(j, r->name, r->again);
+	const bool is_new = needs_new_saga(j, r->name, r->again || j->was_interrupted);
 	/* A run without an id is continued by adding its generated id to the command line. */
 	const bool is_adopted = !is_new && j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID &&
 	                        r->wrapping == SAGA_WRAPPED_WITH_ID;
-	struct buf definition = {0};
-	struct buf env = {0};
+	struct buf definition = {0}, env = {0};
+	bool keeps_steps = false;
 
 	put_wrapped_definition(&definition, r, is_adopted ? SAGA_WRAPPED_WITHOUT_ID : r->wrapping);
 	put_recorded_variables(&env);
+	if (is_new && j->def != NULL && !r->forces)
+		keeps_steps =
+		    restart_keeps_steps(j, has_same_definition(j, buf_span(&definition)) &&
+		                               is_current_dir(j->dir.data));
+	if (keeps_steps)
+		check_recorded_variables(j, buf_span(&env));
 	if (is_new)
-		begin_new_saga(s, r, buf_span(&definition), buf_span(&env));
+		begin_new_saga(s, r, buf_span(&definition), buf_span(&env), keeps_steps);
 	saga_store_sync(&s->store);
-	if (!has_same_definition(j, buf_span(&definition)))
-		tool_dief(STATUS_CONFLICT,
-		          "the saga '%s' was started with a different command line; repeat that "
-		          "line, or use a new id",
-		          s->id);
-	if (!saga_has_ended(j->saga) && !is_current_dir(j->dir.data))
-		tool_dief(STATUS_CONFLICT, "the saga '%s' was started in '%s'; continue it there",
-		          s->id, j->dir.data);
-	check_recorded_variables(j, buf_span(&env));
-	if (!is_new && !saga_has_ended(j->saga) && !r->forces) {
+	check_same_run(j, buf_span(&definition), buf_span(&env));
+	if (!is_new && !saga_has_ended(j->saga) && !r->forces)
 		check_later_runs(j);
-		check_run_targets(j);
+	if ((!is_new || keeps_steps) && j->saga->state == SAGA_FORWARD) {
+		environment_restore_saga(&s->store, j);
+		environment_report_replaced(j->id);
 	}
 	buf_done(&definition);
 	buf_done(&env);
@@ -122,6 +152,7 @@ static void export_run_variables(struct saga_script *s, const struct wrapper_req
 	undo_files_create(&s->store, s->id);
 	undo_files_export(&s->store, s->id);
 	channel_create(s->id, r->is_verbose);
+	secret_get_own_key(&s->store, &channel_get_registry()->key);
 }
 
 static void await_command_exit(struct command *c)
@@ -158,20 +189,35 @@ static void stop_plain_commands(struct command *c)
 		tool_fail(&e);
 }
 
+/*
+ * A step that the command has left in the background still belongs to the run, even if it has not
+ * begun yet.  A service looks the same, and outlasts this wait.
+ */
+static void await_background_steps(struct saga_wrapper *w, struct command *c)
+{
+	int64_t end_ns = wait_deadline_ms(LATE_CALLER_MS);
+	struct proc all = c->proc;
+
+	all.mark = channel_get_registry()->mark_of_all;
+	while (c->stop_request == 0) {
+		if (channel_has_callers())
+			end_ns = wait_deadline_ms(LATE_CALLER_MS);
+		else if (clock_mono_ns() >= end_ns || !proc_has_descendants(&all))
+			break;
+		(void)wait_readable(w->sig.fd, wait_deadline_ms(CALLER_POLL_MS), &(struct err){0});
+		c->stop_request = sig_next_termination(&w->sig);
+	}
+}
+
 /* The command stays unreaped if it has registered an undo, so that its processes can be stopped. */
 static void await_wrapped_command(struct saga_wrapper *w, struct command *c)
 {
-	struct err e;
-
 	c->defers_end = true;
 	await_command_exit(c);
+	if (c->proc.code == 0)
+		await_background_steps(w, c);
 	if (!channel_has_registrations())
 		reap_wrapped_command(c);
-	/* A step that the command has left in the background still belongs to the run. */
-	while (c->proc.code == 0 && c->stop_request == 0 && channel_has_callers()) {
-		(void)wait_readable(w->sig.fd, wait_deadline_ms(CALLER_POLL_MS), &e);
-		c->stop_request = sig_next_termination(&w->sig);
-	}
 	if (c->proc.code == 0)
 		wrapped_await_cancellation(c);
 	if (c->stop_request != 0 || c->proc.signal != 0)
@@ -199,6 +245,7 @@ static void run_command_of_saga(struct saga_wrapper *w)
 	script_prepare_replay(s);
 	retry_stuck_steps(&s->journal, "the command runs again");
 	export_run_variables(s, w->request);
+	w->own_after = evlog_written(s->store.log);
 	c.keeps_ctrl_c = true;
 	c.spec.env = s->journal.def->env;
 	c.spec.mark = channel_get_registry()->mark;
@@ -233,9 +280,6 @@ static void run_command_of_saga(struct saga_wrapper *w)
 		stop_plain_commands(&c);
 	reap_wrapped_command(&c);
 	command_done(&c);
-	if (w->fault == RUN_OK && !w->request->is_quiet)
-		advise_on_recovery(&s->store, &s->journal);
-	channel_restore_variables(s->journal.def);
 }
 
 /* ---- The end. */
@@ -246,7 +290,8 @@ static enum saga_outcome end_wrapped_saga(struct saga_wrapper *w)
 	const struct saga_record commit = {.kind = SAGA_FINISHED, .committed = true};
 	struct saga_script *s = &w->script;
 	const struct saga *saga = s->journal.saga;
-	const bool has_id = w->request->wrapping != SAGA_WRAPPED_WITHOUT_ID;
+	const bool is_continued = w->request->wrapping != SAGA_WRAPPED_WITHOUT_ID &&
+	                          (saga->pivot_done || !saga_def_has_registrations(saga->def));
 
 	if (saga->failed_step != SAGA_NO_STEP)
 		w->fault = RUN_FAILED;
@@ -258,17 +303,16 @@ static enum saga_outcome end_wrapped_saga(struct saga_wrapper *w)
 		script_try_to_write(s, commit);
 	if (saga->state == SAGA_COMMITTED)
 		return script_continue_saga(s);
-	/* The worker of a cancelled job would roll back too, but lacks the script's variables. */
-	if (saga->state == SAGA_FORWARD && has_id && w->fault != RUN_FAILED &&
+	if (saga->state == SAGA_FORWARD && is_continued && w->fault != RUN_FAILED &&
 	    find_parent_job_state(&s->journal) != SAGA_ROLLING_BACK)
 		return saga_find_stuck_step(saga) != SAGA_NO_STEP ? SAGA_IS_STUCK : SAGA_IS_OPEN;
 	/*
 	 * A closed terminal and CI runners send a second signal, which must not end the rollback.
 	 */
 	(void)sig_next_termination(&w->sig);
-	s->ignores_first_stop = !has_id;
+	s->ignores_first_stop = !is_continued;
 	if (!saga->pivot_done)
-		return roll_back_run(s, w->why.msg);
+		return roll_back_run(s, w->why.msg, w->fault == RUN_INTERRUPTED, w->own_after);
 	script_try_to_write(
 	    s, (struct saga_record){.kind = SAGA_SIGNALLED, .name = span_str(SAGA_COMMAND_FAILED)});
 	saga_store_sync(&s->store);
@@ -278,6 +322,7 @@ static enum saga_outcome end_wrapped_saga(struct saga_wrapper *w)
 int run_wrapped_command(const struct wrapper_request *r)
 {
 	struct saga_wrapper w = {.request = r,
+	                         .own_after = NO_OWN_STEPS,
 	                         .script = {.trusts = r->trusts, .is_verbose = r->is_verbose}};
 	struct saga_script *s = &w.script;
 	struct run_report report = {
@@ -289,6 +334,7 @@ int run_wrapped_command(const struct wrapper_request *r)
 	wrapped_ignore_write_signals();
 	tool_propagate_ctrl_c();
 	saga_store_open(&s->store, r->store_url, true);
+	check_recovery_setup(&s->store, r);
 	if (!turn_take(&w.turn, &s->store, r))
 		tool_dief(
 		    TOOL_USAGE,
@@ -316,7 +362,13 @@ int run_wrapped_command(const struct wrapper_request *r)
 		shell_remove_files(&s->store, s->id);
 	if (s->journal.saga->state == SAGA_FORWARD && w.fault == RUN_CHANGED)
 		status = STATUS_CONFLICT;
-	status = outcome_for_consumer(report.is_old ? NULL : s->journal.saga, outcome, status);
+	/* The same command line starts an interrupted run again, so a consumer keeps the event. */
+	if (outcome == SAGA_IS_UNDONE && s->journal.was_interrupted &&
+	    tool_env("EVLOG_CONSUMER") != NULL)
+		status = STATUS_SUSPENDED;
+	else
+		status =
+		    outcome_for_consumer(report.is_old ? NULL : s->journal.saga, outcome, status);
 	script_unlock(s);
 	turn_release(&w.turn);
 	saga_store_done(&s->store);

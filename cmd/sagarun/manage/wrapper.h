@@ -42,12 +42,13 @@ void await_surviving_steps(struct saga_store *p, struct saga_journal *j,
  */
 void settle_earlier_runs(struct saga_script *s, const struct wrapper_request *r);
 
+#define NO_OWN_STEPS UINT64_MAX /* For `own_after`, if this process has not run the script. */
+
 /*
- * Gives the undos of a wrapped saga their saved variables, except those in the list " A B ".  Exits
- * if this process still lacks their directory or a variable.
+ * Gives the undos of a script their saved variables; see environment_restore_steps().  Exits if
+ * this process lacks their directory or key.
  */
-void prepare_undo_environment(struct saga_store *p, const struct saga_journal *j,
-                              struct span accepted);
+void prepare_undo_environment(struct saga_store *p, struct saga_journal *j, uint64_t own_after);
 
 /*
  * Makes stuck steps, and undos that are waiting for a retry, due now.  A step with `once` stays
@@ -56,6 +57,7 @@ void prepare_undo_environment(struct saga_store *p, const struct saga_journal *j
 void retry_stuck_steps(struct saga_journal *j, const char *why);
 
 /* Rolls back a saga, or finishes its rollback.  The caller has called script_lock(). */
-enum saga_outcome roll_back_run(struct saga_script *s, const char *why);
+enum saga_outcome roll_back_run(struct saga_script *s, const char *why, bool is_interrupted,
+                                uint64_t own_after);
 
 #endif

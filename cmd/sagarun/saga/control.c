@@ -180,3 +180,11 @@ int try_to_abort_saga(struct saga_journal *j, const char *why, struct err *refus
 	cancel_parts_and_warn(j, why);
 	return 0;
 }
+
+void try_to_abort_run(struct saga_journal *j, const char *why, bool is_interrupted)
+{
+	struct saga_record r = undoing;
+
+	r.is_interrupted = is_interrupted;
+	(void)try_operator_record(j, r, why, &(struct err){0});
+}

@@ -1,5 +1,6 @@
 /* origin: the variables, directory and keys that a saga takes from the process that begins it. */
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -7,13 +8,9 @@
 #include "base/count.h"
 #include "base/json/json_out.h"
 #include "saga/saga.h"
-#include "sagarun/call/missing.h"
-#include "sagarun/definition/step_kind.h"
+#include "sagarun/call/call.h"
 #include "sagarun/job/keys.h"
 #include "tool/out.h"
-
-/* The names of variables are passed to an inner saga in one argument, which limits their size. */
-#define VARIABLE_NAMES_MAX 65536u
 
 /*
  * Variables are checked before any step runs.  Otherwise a wrong environment would make a step fail
@@ -29,34 +26,6 @@ const char *find_missing_variable(const struct saga_def *def)
 	return NULL;
 }
 
-void list_saga_variables(struct buf *to, const struct saga_def *def, const char *outer)
-{
-	const struct call_context x = {
-	    .def = def, .variable = tool_env, .variables = span_str(outer != NULL ? outer : "")};
-	struct buf names = {0};
-	bool has_inner = false;
-
-	for (size_t i = 0; i < def->count; i++)
-		has_inner |= def->steps[i].run.kind == &step_saga;
-	if (!has_inner) {
-		missing_list_variables(to, &x, VALUE_ALONE);
-		out_check_memory(to);
-		return;
-	}
-	/* The definition of an inner saga is read later, so any variable may matter. */
-	buf_printf(&names, "%s ", x.variables.p);
-	for (char **v = environ; *v != NULL && names.len < VARIABLE_NAMES_MAX; v++) {
-		const size_t len = strcspn(*v, "=");
-
-		if (strlen(*v) > len + 1)
-			buf_printf(&names, "%.*s ", (int)len, *v);
-	}
-	out_check_memory(&names);
-	json_out_string(to, names.data, names.len);
-	out_check_memory(to);
-	buf_done(&names);
-}
-
 /* The directory is recorded because cron may resume the saga from another directory. */
 void put_current_dir_json(struct buf *to)
 {
@@ -69,6 +38,13 @@ void put_current_dir_json(struct buf *to)
 	free(dir);
 }
 
+bool is_current_dir(const char *path)
+{
+	char here[PATH_MAX];
+
+	return getcwd(here, sizeof(here)) != NULL && strcmp(here, path) == 0;
+}
+
 void add_inherited_keys(struct buf *table, const char *id)
 {
 	const char *inherited = getenv(KEYS_VARIABLE);
@@ -76,14 +52,6 @@ void add_inherited_keys(struct buf *table, const char *id)
 	if (inherited != NULL)
 		keys_select(table, span_str(inherited), span_str(id));
 	out_check_memory(table);
-}
-
-/* The work of a dismissed run was not undone, so it counts like that of a committed run. */
-bool needs_new_saga(const struct saga_journal *j, const char *name, bool again)
-{
-	return j->def == NULL ||
-	       (again && j->saga->state == SAGA_ROLLED_BACK && !j->saga->is_dismissed &&
-	        !journal_is_job(j) && strcmp(j->def->name, name) == 0);
 }
 
 static bool is_equal_without(struct span text, const char *part, struct span other)

@@ -150,6 +150,7 @@ static void undo_saga_of_job(const struct runner *r, const struct saga_journal *
 	                       id,
 	                       "--why",
 	                       "its job is rolling back",
+	                       "--for-job",
 	                       job->trusts ? "--trust-store" : NULL,
 	                       NULL};
 	struct command c = wrapped_command((char *const *)(uintptr_t)words, NULL);

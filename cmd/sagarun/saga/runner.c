@@ -8,9 +8,9 @@
 #include "guard/rate_store.h"
 #include "os/clock.h"
 #include "os/proc/proc.h"
+#include "os/proc/proc_env.h"
 #include "os/wait.h"
 #include "saga/saga.h"
-#include "sagarun/definition/shell_text.h"
 #include "sagarun/job/job_def.h"
 #include "tool/ci.h"
 #include "tool/helper.h"
@@ -86,7 +86,7 @@ static void write_record_status_line(const struct saga_def *def, const struct sa
 	struct saga_record brief = *r;
 	struct buf data = {0};
 
-	brief.definition.len = brief.env.len = 0;
+	brief.definition.len = brief.env.len = brief.environment.len = 0;
 	saga_record_encode(&data, &brief, def);
 	status_begin(lines, saga_record_type(r->kind));
 	if (data.len > 2) {
@@ -95,38 +95,6 @@ static void write_record_status_line(const struct saga_def *def, const struct sa
 	}
 	finish_saga_status_line();
 	buf_done(&data);
-}
-
-static void warn_if_unset(const struct saga_step_def *d, enum saga_phase phase, struct span name)
-{
-	char *text = memcpy(tool_alloc(name.len + 1, 1), name.p, name.len);
-
-	text[name.len] = '\0';
-	if (tool_env(text) == NULL && saga_env_find(d->env, name) == NULL)
-		tool_warn("step '%s': the variable '%s' was set for the step, but its %s lacks it; "
-		          "export it, or write ${%s-} if it is optional",
-		          d->name, text, saga_phase_words[phase], text);
-	free(text);
-}
-
-static void warn_of_lost_variables(const struct saga_def *def, const struct saga_record *r)
-{
-	const struct saga_step_def *d = &def->steps[r->step];
-	const struct saga_command *c = saga_phase_command(d, r->phase);
-	struct span name;
-
-	if (d->variables == NULL || !c->shell)
-		return;
-	for (const char *at = c->argv[0]; shell_text_next_variable(def, &at, &name);) {
-		const char *later = at;
-		struct span other;
-		bool is_last = true;
-
-		while (is_last && shell_text_next_variable(def, &later, &other))
-			is_last = !span_is(name, other);
-		if (is_last && shell_text_lists_name(span_str(d->variables), name))
-			warn_if_unset(d, r->phase, name);
-	}
 }
 
 bool is_plain_failure_on_terminal(const struct saga_journal *j)
@@ -145,8 +113,6 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 
 	metrics_count_record(j->saga, r);
 	trace_attempt(j, r);
-	if (r->kind == SAGA_STARTED)
-		warn_of_lost_variables(j->def, r);
 	if (r->kind == SAGA_ENDED && (r->why == SAGA_EXIT || r->why == SAGA_SIGNAL))
 		ci_note_command_status(r->why == SAGA_EXIT ? r->status : TOOL_SIGNAL + r->status,
 		                       INT64_MAX);
@@ -192,6 +158,26 @@ void write_final_status_line(const char *outcome, int status)
 
 /* ---- Hooks. */
 
+static char **enter_variables(const char *const *changes)
+{
+	struct err e;
+	char **own = proc_env_enter(changes, &e);
+
+	if (own == NULL)
+		tool_fail(&e);
+	return own;
+}
+
+/* The program is looked up in the hook's own PATH. */
+static int start_hook(struct proc *child, const struct proc_spec *spec, struct err *e)
+{
+	char **own_env = enter_variables(spec->env);
+	const int r = proc_start(child, spec, e);
+
+	proc_env_leave(own_env);
+	return r;
+}
+
 /* Runs a hook, which shares our stdout and stderr.  A failing hook does not affect the saga. */
 static void run_hook(const struct attempt_env *p, enum saga_hook hook, const struct sig *sig)
 {
@@ -215,7 +201,7 @@ static void run_hook(const struct attempt_env *p, enum saga_hook hook, const str
 		spec.argv = call.argv;
 		spec.env = call.env;
 	}
-	if (fds[0].from < 0 || fds[1].from < 0 || proc_start(&child, &spec, &e) < 0 ||
+	if (fds[0].from < 0 || fds[1].from < 0 || start_hook(&child, &spec, &e) < 0 ||
 	    proc_wait(&child, sig, WAIT_FOREVER, &e) < 0)
 		tool_warn("hook: %s", e.msg);
 	else if (child.code != 0)
@@ -323,17 +309,22 @@ static void open_step_breakers(struct saga_guards *g)
 	breaker_store_close(&store);
 }
 
+/* The variables of the saga's commands select the stores, as they do for a step's dlock. */
 static void open_guard_stores(struct saga_guards *g, const struct saga_def *d,
                               struct attempt_env *p)
 {
 	bool has_breaker = false;
 	bool has_limit = false;
+	char **own_env;
 
 	*g = (struct saga_guards){.breakers.dir = -1, .limits.dir = -1};
 	for (size_t i = 0; i < d->count; i++) {
 		has_breaker |= d->steps[i].breaker != NULL;
 		has_limit |= d->steps[i].rate_name != NULL;
 	}
+	if (!has_breaker && !has_limit)
+		return;
+	own_env = enter_variables(d->env);
 	if (has_breaker) {
 		open_step_breakers(g);
 		p->breakers = &g->breakers_at;
@@ -343,6 +334,7 @@ static void open_guard_stores(struct saga_guards *g, const struct saga_def *d,
 		g->limits_at = state_store_access(&g->limits);
 		p->limits = &g->limits_at;
 	}
+	proc_env_leave(own_env);
 }
 
 static void close_guard_stores(struct saga_guards *g)

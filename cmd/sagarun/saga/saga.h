@@ -41,23 +41,15 @@ void warn_of_shell_mistakes(const struct saga_store *store, const struct saga_de
 
 /* Appends the current directory as a JSON string. */
 void put_current_dir_json(struct buf *to);
+bool is_current_dir(const char *path);
 
 /*
  * Returns the name of an environment variable that the saga requires and that is not set, or NULL.
  */
 const char *find_missing_variable(const struct saga_def *def);
 
-/*
- * Fills an empty buffer with the member "variables" for a saga that begins now.  `outer` is that
- * member of its outer saga, or NULL.
- */
-void list_saga_variables(struct buf *to, const struct saga_def *def, const char *outer);
-
 /* Adds the generations of keys that a step has passed on for the saga or job with this id. */
 void add_inherited_keys(struct buf *table, const char *id);
-
-/* Returns true if a run of this name has to begin a saga, and not to continue or report one. */
-bool needs_new_saga(const struct saga_journal *j, const char *name, bool again);
 
 /* Returns true if the saga has begun with this compact definition. */
 bool has_same_definition(const struct saga_journal *j, struct span definition);
@@ -73,7 +65,6 @@ void extend_own_variable(const char *name, const char *word);
 bool next_listed_word(const char **at, struct span *ret);
 
 void parse_env_option(const struct opts *o);
-void warn_if_not_exported(const char *name);
 /* Fills an empty buffer with the variables of --env for saga_env_add_json(), if there are any. */
 void put_recorded_variables(struct buf *to);
 /* Exits with status 5 if such an array is not empty and differs from that of the saga. */
@@ -175,6 +166,9 @@ void request_saga_rollback(struct saga_journal *j, const char *why);
 
 /* Like request_saga_rollback(), but fails with the reason, and never undoes a committed saga. */
 int try_to_abort_saga(struct saga_journal *j, const char *why, struct err *refusal);
+
+/* Requests the rollback of a wrapped script, unless that has begun or is not possible. */
+void try_to_abort_run(struct saga_journal *j, const char *why, bool is_interrupted);
 
 /*
  * Writes an operator's record, and retries if another writer was faster.  Each try first checks

@@ -6,7 +6,6 @@
 
 #include "base/json/json_out.h"
 #include "saga/saga.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 
 bool is_variable_name(struct span name)
@@ -55,12 +54,6 @@ void parse_env_option(const struct opts *o)
 	if (!is_variable_name(span_str(o->arg)) || strncmp(o->arg, "SAGA_", 5) == 0)
 		opts_bad(o, "expected the name of one of your variables, without its value");
 	extend_own_variable(SAGA_ENV_NAMES, o->arg);
-}
-
-void warn_if_not_exported(const char *name)
-{
-	if (getenv(name) == NULL && ci_has_log())
-		tool_warn("'%s' is not exported, so it is recorded as unset", name);
 }
 
 void put_recorded_variables(struct buf *to)

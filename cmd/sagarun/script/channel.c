@@ -7,10 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/param.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "os/rand.h"
 #include "tool/ci.h"
 #include "tool/out.h"
@@ -23,44 +21,23 @@
 /* The verbs hold process-owned locks on these bytes, so that the wrapper can look up their pids. */
 enum channel_byte { BYTE_CALLER, BYTE_RUNNING, BYTE_PIPES };
 
-/*
- * The wrapper's environment follows this header, and then the registry.  Each step appends its
- * name, its changes of the environment, and an empty string.  The header must keep its size,
- * because shoal may be upgraded while a script runs.
- */
 struct channel_header {
 	char id[SAGA_ID_MAX + 1];
-	size_t environ_size;
 	atomic_int fault; /* An enum run_fault. */
 	atomic_int calls; /* The number of verbs that have joined and not left. */
 	bool is_entered, is_verbose;
-	uint32_t registry_at; /* The offset of the registry. */
+	struct channel_registry registry;
 };
 
 static struct channel_header *header;
 static int channel_fd = -1;
 static bool has_entered;
 
-static size_t find_mapped_size(const struct channel_header *h)
+static void map_channel(void)
 {
-	return h->registry_at + sizeof(struct channel_registry);
-}
-
-static void map_channel(const struct channel_header *copy)
-{
-	header =
-	    mmap(NULL, find_mapped_size(copy), PROT_READ | PROT_WRITE, MAP_SHARED, channel_fd, 0);
+	header = mmap(NULL, sizeof(*header), PROT_READ | PROT_WRITE, MAP_SHARED, channel_fd, 0);
 	if (header == MAP_FAILED)
 		tool_dief(TOOL_OSERR, "map the state of the run: %s", strerror(errno));
-}
-
-static void append_to_channel(struct span data)
-{
-	const off_t end = lseek(channel_fd, 0, SEEK_END);
-	struct err e;
-
-	if (file_write_all(&io_os, channel_fd, data.p, data.len, end, &e) < 0)
-		tool_dief(TOOL_OSERR, "save the state of the run: %s", e.msg);
 }
 
 static void set_run_fault(enum run_fault fault)
@@ -86,37 +63,27 @@ static void create_process_mark(struct channel_registry *registry)
 	registry->mark[0] = MARK_IN_USE;
 	id_put_hex(registry->mark + 1, random);
 	extend_own_variable(MARKS_VARIABLE, registry->mark);
+	memcpy(registry->mark_of_all, registry->mark, sizeof(registry->mark));
 	registry->mark[0] = MARK_UNUSED;
 }
 
 void channel_create(const char *id, bool is_verbose)
 {
-	struct channel_header first = {.is_verbose = is_verbose};
-	struct buf variables = {0};
 	char pid[16] = "";
 	char path[64];
 
-	for (char **v = environ; *v != NULL; v++)
-		buf_add(&variables, *v, strlen(*v) + 1);
-	out_check_memory(&variables);
-	first.environ_size = variables.len;
-	first.registry_at =
-	    (uint32_t)roundup(sizeof(first) + variables.len, _Alignof(struct channel_registry));
-	snprintf(first.id, sizeof(first.id), "%s", id);
 	channel_fd = memfd_create("sagarun", MFD_CLOEXEC);
 	/* This differs from getpid() if /proc belongs to an outer PID namespace. */
 	if (channel_fd < 0 || readlink("/proc/self", pid, sizeof(pid) - 1) < 0 ||
-	    ftruncate(channel_fd, (off_t)find_mapped_size(&first)) < 0)
+	    ftruncate(channel_fd, sizeof(*header)) < 0)
 		tool_dief(TOOL_OSERR, "create the state of the run: %s", strerror(errno));
-	map_channel(&first);
-	memcpy(header, &first, sizeof(first));
-	if (variables.len > 0)
-		memcpy(header + 1, variables.data, variables.len);
+	map_channel();
+	snprintf(header->id, sizeof(header->id), "%s", id);
+	header->is_verbose = is_verbose;
 	channel_get_registry()->wrapper = (pid_t)strtol(pid, NULL, 10);
 	create_process_mark(channel_get_registry());
 	snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, channel_fd);
 	set_own_variable(CHANNEL_VARIABLE, path);
-	buf_done(&variables);
 }
 
 void channel_stop_steps(enum run_fault why)
@@ -142,30 +109,6 @@ enum run_fault channel_get_fault(void)
 	if (header->calls > 0)
 		set_run_fault(RUN_INTERRUPTED);
 	return (enum run_fault)header->fault;
-}
-
-void channel_restore_variables(struct saga_def *def)
-{
-	const size_t first = find_mapped_size(header);
-	const size_t size = (size_t)lseek(channel_fd, 0, SEEK_END) - first;
-	char *data = tool_alloc(size + 1, 1);
-	struct err e;
-
-	if (file_read_at(&io_os, channel_fd, data, size, (off_t)first, &e) < 0)
-		tool_fail(&e);
-	for (const char *name = data, *end;
-	     (end = memmem(name, size - (size_t)(name - data), "\0", 2)) != NULL; name = end + 2) {
-		const uint16_t i = saga_def_find_step(def, span_str(name));
-		const char *changes = name + strlen(name) + 1;
-
-		if (i == SAGA_NO_STEP)
-			continue;
-		def->steps[i].checksums = NULL;
-		if (saga_env_add(def, &def->steps[i].env,
-		                 (struct span){changes, (size_t)(end + 1 - changes)}, &e) < 0)
-			tool_fail(&e);
-	}
-	free(data);
 }
 
 /* ---- The verbs. */
@@ -220,11 +163,11 @@ void channel_join(void)
 		return;
 	/* The id differs after `sagarun begin`, or if the wrapper's pid has been reused. */
 	channel_fd = open(path, O_RDWR | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
-	if (channel_fd < 0 ||
+	if (channel_fd < 0 || lseek(channel_fd, 0, SEEK_END) != (off_t)sizeof(found) ||
 	    pread(channel_fd, &found, sizeof(found), 0) != (ssize_t)sizeof(found) ||
-	    strncmp(found.id, id, sizeof(found.id)) != 0 || found.registry_at < sizeof(found))
+	    strncmp(found.id, id, sizeof(found.id)) != 0)
 		return;
-	map_channel(&found);
+	map_channel();
 	lock_channel_byte(BYTE_CALLER, F_RDLCK);
 	header->calls++;
 	ci_set_signaller(channel_get_registry()->wrapper);
@@ -276,23 +219,6 @@ void channel_leave(enum run_fault fault)
 	file_close_and_clear(&channel_fd);
 }
 
-struct span channel_get_environment(void)
-{
-	return (struct span){(const char *)(header + 1), header->environ_size};
-}
-
-void channel_send_variables(const char *step, struct span entries)
-{
-	struct buf record = {0};
-
-	buf_add(&record, step, strlen(step) + 1);
-	buf_add(&record, entries.p, entries.len);
-	buf_add_char(&record, '\0');
-	out_check_memory(&record);
-	append_to_channel(buf_span(&record));
-	buf_done(&record);
-}
-
 /* ---- Registrations. */
 
 bool channel_has_registry(void)
@@ -302,7 +228,7 @@ bool channel_has_registry(void)
 
 struct channel_registry *channel_get_registry(void)
 {
-	return (void *)((char *)header + header->registry_at);
+	return &header->registry;
 }
 
 bool channel_has_registrations(void)
@@ -310,24 +236,7 @@ bool channel_has_registrations(void)
 	return channel_get_registry()->mark[0] == MARK_IN_USE;
 }
 
-/*
- * The hash table needs no lock.  Each call claims the first free slot atomically, and counts the
- * equal hashes that it passes on the way.
- */
-unsigned channel_count_registration(uint64_t hash)
+void channel_note_registration(void)
 {
-	struct channel_registry *registry = channel_get_registry();
-	const uint64_t entry = hash | 1; /* A free slot has 0. */
-	unsigned count = 1;
-
-	registry->mark[0] = MARK_IN_USE;
-	for (size_t i = 0; i < COUNT(registry->calls); i++) {
-		_Atomic uint64_t *slot = &registry->calls[(hash + i) % COUNT(registry->calls)];
-		uint64_t found = *slot;
-
-		if (found == 0 && atomic_compare_exchange_strong(slot, &found, entry))
-			break;
-		count += found == entry;
-	}
-	return count;
+	header->registry.mark[0] = MARK_IN_USE;
 }

@@ -1,9 +1,8 @@
 /*
  * channel: the memory that `sagarun run NAME -- COMMAND` shares with the verbs of its command.
  *
- * The journal does not show a call of `step` that was refused or killed, and it must not get the
- * variables that the script has exported, which may be secrets.  The wrapper needs both, in order
- * to decide about the commit and to run the undos.
+ * The journal does not show a call of `step` that was refused or killed, which the wrapper needs to
+ * know before it commits.  The verbs get the wrapper's key, whatever variables the script changes.
  *
  * The memory is a file of the wrapper that the verbs open through /proc.  They thus need no
  * inherited descriptor, and cannot continue a run whose wrapper has died.
@@ -14,9 +13,9 @@
 #ifndef SHOAL_CMD_SAGARUN_CHANNEL_H
 #define SHOAL_CMD_SAGARUN_CHANNEL_H
 
-#include "base/hash.h"
 #include "base/id.h"
 #include "saga/saga.h"
+#include "sagarun/environment/cipher.h"
 
 /* The first reason why the run cannot commit.  Further steps are then refused. */
 enum run_fault { RUN_OK, RUN_FAILED, RUN_INTERRUPTED, RUN_CHANGED };
@@ -31,8 +30,6 @@ void channel_stop_steps(enum run_fault why);
 bool channel_has_callers(void);
 /* Call this after the command has ended, because an unfinished call counts as interrupted. */
 enum run_fault channel_get_fault(void);
-/* Gives each step that this run has called the variables that the script had at that call. */
-void channel_restore_variables(struct saga_def *def);
 
 /* ---- The verbs `step`, `on-rollback` and `pivot`. */
 
@@ -49,11 +46,6 @@ void channel_require_no_fault(void);
 /* Call this before the saga is unlocked.  It does nothing without a wrapper. */
 void channel_leave(enum run_fault fault);
 
-/* Returns the entries of the wrapper's environment, each followed by a NUL. */
-struct span channel_get_environment(void);
-/* Sends entries for saga_env_add() to the wrapper, for the undo of a step. */
-void channel_send_variables(const char *step, struct span entries);
-
 /* ---- Registrations, which are the calls of `on-rollback`. */
 
 struct channel_registry {
@@ -64,17 +56,14 @@ struct channel_registry {
 	 * survival.
 	 */
 	char mark[1 + ID_HEX_LEN + 1];
-	/* The file of variables that was saved last, which later registrations may share. */
-	char saved_name[SAGA_NAME_MAX + 1];
-	unsigned char saved_digest[HASH_BLAKE2B_LEN];
-	_Atomic uint64_t calls[2 * SAGA_STEPS_MAX]; /* A hash table with an entry for each call. */
+	char mark_of_all[1 + ID_HEX_LEN + 1]; /* The same mark, which always matches. */
+	struct cipher_key key;                /* The key for the environments of steps. */
 };
 
 /* Returns false without a wrapper.  The other functions must not be called then. */
 bool channel_has_registry(void);
 struct channel_registry *channel_get_registry(void);
 bool channel_has_registrations(void);
-/* Returns how many registrations of this run have this hash, including the new call. */
-unsigned channel_count_registration(uint64_t hash);
+void channel_note_registration(void);
 
 #endif

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/count.h"
+#include "saga/environment.h"
 #include "script/channel.h"
 #include "script/script.h"
 
@@ -100,6 +101,7 @@ int script_close(struct saga_script *s, int status)
 	channel_leave(status == TOOL_OK ? RUN_OK : RUN_INTERRUPTED);
 	script_unlock(s);
 	saga_store_done(&s->store);
+	buf_done(&s->environment);
 	return status;
 }
 
@@ -110,6 +112,13 @@ int script_close(struct saga_script *s, int status)
 static uint64_t script_fencing_token(const struct saga_script *s)
 {
 	return s->journal.saga != NULL ? s->journal.saga->token : 0;
+}
+
+struct span script_get_environment(struct saga_script *s)
+{
+	if (s->environment.len == 0 && channel_has_registry())
+		environment_encrypt_with(&s->environment, &channel_get_registry()->key);
+	return buf_span(&s->environment);
 }
 
 /*
@@ -125,6 +134,8 @@ static void try_to_write_records(struct saga_script *s, const struct saga_def *d
 
 	for (size_t i = 0; i < count; i++)
 		records[i].token = script_fencing_token(s);
+	if (records[0].kind == SAGA_ADDED_STEP)
+		records[0].environment = script_get_environment(s);
 	n = journal_append_with(&s->journal, def, records, count, &e);
 	if (n < 0 || (n == 0 && journal_read(&s->journal, &e) < 0))
 		tool_fail(&e);

@@ -26,6 +26,7 @@ struct saga_script {
 	const struct attempt_input *input; /* Input of that step, or NULL. */
 	/* The context for commands.  In a long script it is saved for the next step. */
 	struct context_file context;
+	struct buf environment; /* See script_get_environment(). */
 	struct saga_store store;
 	struct saga_lock *lock;
 	struct saga_journal journal; /* The saga may not have begun yet. */
@@ -67,6 +68,9 @@ uint16_t script_find_unfinished_step(const struct saga_script *s);
 void script_await_steps(struct saga_script *s);
 /* Returns true, after a message, if such an unfinished step prevents the pivot or the commit. */
 bool script_report_omitted_step(struct saga_script *s);
+
+/* Returns the encrypted environment of this verb, which each new step gets. */
+struct span script_get_environment(struct saga_script *s);
 
 /*
  * Appends a record.  If another writer was faster, reads its records instead, so the caller must

@@ -27,7 +27,7 @@ void step_json_put_words(struct buf *to, char *const *words)
 	}
 }
 
-void step_json_put_origin(struct buf *to, const struct saga_script *s, struct span checksums)
+void step_json_put_origin(struct buf *to, const struct saga_script *s)
 {
 	const struct span base = span_str(s->journal.dir.data);
 	char *dir = getcwd(NULL, 0);
@@ -42,8 +42,6 @@ void step_json_put_origin(struct buf *to, const struct saga_script *s, struct sp
 		put_literal_string(to, ".", dir + base.len);
 	else
 		put_literal_string(to, "", dir != NULL ? dir : "/");
-	if (checksums.len > 0)
-		json_add_span(to, "x-checksums", checksums);
 	put_recorded_variables(&env);
 	json_add_optional(to, "x-env", buf_span(&env));
 	buf_done(&env);

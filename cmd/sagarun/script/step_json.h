@@ -8,10 +8,10 @@
 void step_json_put_words(struct buf *to, char *const *words);
 
 /*
- * Appends the current directory, the checksums of undo_env.h, and the variables of --env.
- * These members are not compared when the script runs again.
+ * Appends the current directory and the variables of --env.  These members are not compared when
+ * the script runs again.
  */
-void step_json_put_origin(struct buf *to, const struct saga_script *s, struct span checksums);
+void step_json_put_origin(struct buf *to, const struct saga_script *s);
 
 /*
  * Returns a definition with only this step, which lacks its closing brace.  Exits if it is invalid.

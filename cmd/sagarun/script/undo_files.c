@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "os/access/untrusted.h"
-#include "sagarun/definition/shell_text.h"
-#include "script/undo_env.h"
+#include "saga/environment.h"
+#include "tool/out.h"
 
 #define FILES         ".undo-files"
 #define VARIABLES     ".undo-variables"
@@ -26,17 +26,6 @@ static struct undo_dir_name name_undo_dir(const char *id, const char *suffix)
 
 	snprintf(name.text, sizeof(name.text), "%s%s", id, suffix);
 	return name;
-}
-
-static void make_undo_dir(struct saga_store *store, struct undo_dir_name name)
-{
-	struct err e;
-
-	if (saga_store_open_private(store, true, &e) < 0)
-		tool_fail(&e);
-	if (io_os.mkdirat(store->private_dir, name.text, 0700) < 0 && errno != EEXIST)
-		tool_dief(TOOL_IOERR, "create '%s/%s': %s", store->private_path.data, name.text,
-		          strerror(errno));
 }
 
 static int open_undo_dir(struct saga_store *store, struct undo_dir_name name, struct err *e)
@@ -59,7 +48,14 @@ static void remove_undo_dir(struct saga_store *store, struct undo_dir_name name)
 
 void undo_files_create(struct saga_store *store, const char *id)
 {
-	make_undo_dir(store, name_undo_dir(id, FILES));
+	const struct undo_dir_name name = name_undo_dir(id, FILES);
+	struct err e;
+
+	if (saga_store_open_private(store, true, &e) < 0)
+		tool_fail(&e);
+	if (io_os.mkdirat(store->private_dir, name.text, 0700) < 0 && errno != EEXIST)
+		tool_dief(TOOL_IOERR, "create '%s/%s': %s", store->private_path.data, name.text,
+		          strerror(errno));
 }
 
 void undo_files_export(struct saga_store *store, const char *id)
@@ -71,7 +67,7 @@ void undo_files_export(struct saga_store *store, const char *id)
 	set_own_variable("SAGA_UNDO_DIR", path);
 }
 
-bool undo_files_exist(struct saga_store *store, const char *id)
+static bool has_undo_files(struct saga_store *store, const char *id)
 {
 	const int fd = open_undo_dir(store, name_undo_dir(id, FILES), &(struct err){0});
 	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
@@ -88,29 +84,23 @@ bool undo_files_exist(struct saga_store *store, const char *id)
 /* This uses syncfs(), because syncing each file would take longer with each registration. */
 void undo_files_sync(struct saga_store *store, const char *id)
 {
-	if (undo_files_exist(store, id) && syncfs(store->private_dir) < 0)
+	if (has_undo_files(store, id) && syncfs(store->private_dir) < 0)
 		tool_dief(TOOL_IOERR, "sync the files in $SAGA_UNDO_DIR: %s", strerror(errno));
 }
 
-/* ---- Variables. */
+/* ---- The variables of format 1. */
 
-void undo_files_save_variables(struct saga_store *store, const char *id, const char *name,
-                               struct span entries)
+static void put_unset_variables(struct buf *to, const char *checksums)
 {
-	struct err e;
-	int dir;
+	for (struct span word; next_listed_word(&checksums, &word);) {
+		const struct span name = span_cut(&word, '=');
 
-	make_undo_dir(store, name_undo_dir(id, VARIABLES));
-	dir = open_undo_dir(store, name_undo_dir(id, VARIABLES), &e);
-	if (dir < 0 || file_replace(&io_os, dir, name, entries.p, entries.len, 0600, &e) < 0 ||
-	    file_sync_dir(&io_os, store->private_dir, &e) < 0)
-		tool_dief(TOOL_IOERR, "save the variables of the undo: %s", e.msg);
-	file_close(&io_os, dir);
+		if (span_is(word, span_str("0")))
+			buf_printf(to, "%.*s%c", (int)name.len, name.p, '\0');
+	}
 }
 
-/* If the file cannot be read, the checksums still prevent an undo with other values. */
-void undo_files_load_variables(struct saga_store *store, const struct saga_journal *j, size_t step,
-                               struct span accepted)
+void undo_files_load_variables(struct saga_store *store, const struct saga_journal *j, size_t step)
 {
 	struct saga_step_def *d = &j->def->steps[step];
 	const bool has_file = d->saved_variables[0] != '\0';
@@ -127,9 +117,10 @@ void undo_files_load_variables(struct saga_store *store, const struct saga_journ
 		return;
 	if (has_file && untrusted_read(dir, d->saved_variables, VARIABLES_MAX, &saved, &e) < 0)
 		buf_clear(&saved);
-	undo_env_put_unset(&saved, d);
+	put_unset_variables(&saved, d->checksums);
+	out_check_memory(&saved);
 	for (const char *entry = NULL; span_next_name(buf_span(&saved), &entry);)
-		if (!shell_text_lists_name(accepted, saga_env_name(entry)))
+		if (!environment_names_own(saga_env_name(entry)))
 			buf_add(&used, entry, strlen(entry) + 1);
 	if (buf_ok(&used, &e) < 0 || saga_env_add(j->def, &d->env, buf_span(&used), &e) < 0)
 		tool_fail(&e);

@@ -22,8 +22,10 @@ struct saga_log_printer {
 
 static void print_saga_record_json(struct saga_log_printer *p, const struct saga_record *r)
 {
+	struct saga_record shown = *r;
 	struct buf row = {0};
 
+	shown.environment = span_str(""); /* Logs get copied to places that gc does not reach. */
 	buf_clear(&p->line);
 	describe_saga_record(&p->line, p->journal->saga, r);
 	json_row_time(&row, "time", r->time_ns);
@@ -31,7 +33,7 @@ static void print_saga_record_json(struct saga_log_printer *p, const struct saga
 	json_row_str(&row, "type", saga_record_type(r->kind));
 	json_row_text(&row, "text", buf_span(&p->line));
 	json_row_key(&row, "data");
-	saga_record_encode(&row, r, p->journal->saga->def);
+	saga_record_encode(&row, &shown, p->journal->saga->def);
 	json_row_print(&row);
 }
 

@@ -10,13 +10,15 @@
 #include "base/json/json.h"
 #include "base/text_file.h"
 #include "job/job.h"
-#include "manage/advice.h"
 #include "manage/due.h"
+#include "manage/later_runs.h"
 #include "manage/report.h"
+#include "manage/restart.h"
 #include "manage/wrapper.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "saga/environment.h"
 #include "sagarun/definition/params.h"
 #include "script/undo_files.h"
 #include "store/ops.h"
@@ -40,7 +42,7 @@ enum {
 	OPT_METRICS,
 	OPT_TRUST,
 	OPT_FOR_WORKER,
-	OPT_VARIABLES,
+	OPT_FOR_JOB,
 	OPT_DEFINITION,
 	OPT_ENV,
 	OPT_RECOVER,
@@ -65,12 +67,11 @@ enum {
 const struct opt run_options[] = {
     {'i', "id", "ID", NULL, "the id of this saga; the same id never starts twice"},
     {'p', "param", "NAME=VALUE", NULL, "a parameter"},
-    {OPT_ENV, "env", "NAME", NULL, "record this variable for all later attempts and undos"},
+    {OPT_ENV, "env", "NAME", NULL, "also record this variable in clear, for hosts without the key"},
     {OPT_RECOVER, "recover", NULL, NULL, "first roll back an unfinished run of NAME"},
     {OPT_PARALLEL, "parallel", NULL, NULL, "with -i: run beside other such runs of NAME"},
-    {OPT_AGAIN, "again", NULL, NULL, "with -i: start again if the saga was rolled back"},
-    {OPT_FORCE, "force", NULL, NULL, "accept a later run, or another database or directory"},
-    {OPT_VARIABLES, "variables", "NAMES", NULL, NULL},
+    {OPT_AGAIN, "again", NULL, NULL, "with -i: try again after a failure"},
+    {OPT_FORCE, "force", NULL, NULL, "accept a later run, another directory or a repeated step"},
     RUNNER_OPTIONS,
     {0},
 };
@@ -91,18 +92,17 @@ struct run_job {
 	size_t param_count;
 	uint32_t jobs; /* Argument of -j, or 0 to use the definition's value. */
 	int64_t max_wait_ns;
-	const char *worker;    /* For the inner saga of a job, the name of the job's worker. */
-	const char *file;      /* The file with the definition, or NULL. */
-	const char *variables; /* For an inner saga, the member "variables" of its outer saga. */
+	const char *worker; /* For the inner saga of a job, the name of the job's worker. */
+	const char *file;   /* The file with the definition, or NULL. */
 	bool verbose, quiet, has_wait, recovers, again, forces, is_parallel;
-	struct buf recorded; /* The arguments of `run --env`, each followed by a NUL. */
-	struct buf accepted; /* The arguments of `undo --env`, each between spaces. */
+	bool is_for_job; /* The job that has begun the saga is rolling back. */
 	struct run_turn turn;
 	bool is_one_of_many; /* `resume --due` or --all has further sagas to continue. */
 	bool trusts;         /* Also accept the records of other users that can write the store. */
 	struct status status;
-	bool undoes; /* The user has asked for the rollback. */
-	bool is_old; /* The saga had already ended before this run. */
+	bool undoes;              /* The user has asked for the rollback. */
+	bool has_own_environment; /* This process has begun the saga with its own variables. */
+	bool is_old;              /* The saga had already ended before this run. */
 	enum saga_outcome outcome;
 	struct saga_store store;
 	struct saga_journal journal;
@@ -133,8 +133,8 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 	case OPT_FOR_WORKER:
 		job->worker = o->arg;
 		break;
-	case OPT_VARIABLES:
-		job->variables = o->arg;
+	case OPT_FOR_JOB:
+		job->is_for_job = true;
 		break;
 	case OPT_ONE_OF_MANY:
 		job->is_one_of_many = true;
@@ -163,7 +163,6 @@ static void parse_run_option(struct run_job *job, const struct opts *o, int id)
 		break;
 	case OPT_ENV:
 		parse_env_option(o);
-		buf_add(&job->recorded, o->arg, strlen(o->arg) + 1);
 		break;
 	case OPT_RECOVER:
 		job->recovers = true;
@@ -355,7 +354,6 @@ static int close_job(struct run_job *job, struct saga_lock *l, int status)
 	undo_files_release(&job->store, &job->journal);
 	saga_store_close_lock(l);
 	turn_release(&job->turn);
-	buf_done(&job->accepted);
 	journal_done(&job->journal);
 	saga_store_done(&job->store);
 	free(job->params);
@@ -364,20 +362,38 @@ static int close_job(struct run_job *job, struct saga_lock *l, int status)
 
 /* ---- run */
 
-/* Stores the variables of --env in *env.  The inner saga of a job gets them from its worker. */
-static void bind_recorded_variables(struct run_job *job, struct saga_def *def, struct buf *env,
-                                    bool is_new)
+/* The inner saga of a job gets its variables from the worker, on any host and without a key. */
+static void begin_defined_saga(struct run_job *job, const struct saga_lock *l, struct saga_def *def,
+                               struct saga_record begun)
 {
-	const struct span recorded = is_new ? span_str("") : job->journal.env;
-	struct err e;
+	struct saga_journal *j = &job->journal;
+	struct buf dir = {0}, keys = {0}, environment = {0};
 
-	if (job->worker != NULL)
-		return;
-	put_recorded_variables(env);
-	if (!is_new)
-		check_recorded_variables(&job->journal, buf_span(env));
-	if (saga_env_add_json(def, &def->env, recorded, &e) < 0)
-		tool_fail(&e);
+	if (j->def != NULL && !job->forces)
+		begun.keeps_steps = restart_keeps_steps(
+		    j, restart_has_same_steps(j, def) && is_current_dir(j->dir.data) &&
+			   span_is(buf_span(&j->params), begun.params));
+	if (begun.keeps_steps)
+		check_recorded_variables(j, begun.env);
+	check_variables(job, def);
+	consumer_check_commands(def);
+	if (begun.keeps_steps && j->environment.len > 0)
+		environment_copy(&environment, &job->store, j);
+	else if (job->worker == NULL)
+		environment_encrypt(&environment, &job->store);
+	if (job->id != job->new_id)
+		consumer_save_event(&job->store, job->id);
+	put_current_dir_json(&dir);
+	add_inherited_keys(&keys, job->id);
+	begun.token = saga_store_lock_token(l);
+	begun.dir = buf_span(&dir);
+	begun.keys = buf_span(&keys);
+	begun.environment = buf_span(&environment);
+	begin_own_saga(&job->store, j, begun);
+	job->has_own_environment = !begun.keeps_steps;
+	buf_done(&dir);
+	buf_done(&keys);
+	buf_done(&environment);
 }
 
 /*
@@ -389,11 +405,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 {
 	struct saga_journal *j = &job->journal;
 	const bool is_new = needs_new_saga(j, def->name, job->again);
-	struct buf params = {0};
-	struct buf dir = {0};
-	struct buf variables = {0};
-	struct buf keys = {0};
-	struct buf env = {0};
+	struct buf params = {0}, env = {0};
 	struct err e;
 
 	if (is_new && new->code != 0)
@@ -401,32 +413,20 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	/* The inner saga of a job keeps its definition, so that an update does not fail the job. */
 	if (job->worker != NULL && !is_new)
 		def = j->def;
-	bind_recorded_variables(job, def, &env, is_new);
-	check_variables(job, def);
+	if (job->worker == NULL)
+		put_recorded_variables(&env);
 	build_params_json(job, def, &params);
-	if (buf_ok(&params, &e) == 0 && saga_def_set_params(def, buf_span(&params), &e) < 0)
-		tool_usage("%s", e.msg);
-	put_current_dir_json(&dir);
-	add_inherited_keys(&keys, job->id);
-	list_saga_variables(&variables, def, job->variables);
-	if (is_new) {
-		consumer_check_commands(def);
-		warn_of_shell_mistakes(&job->store, def, "run");
-	}
-	if (is_new && job->id != job->new_id)
-		consumer_save_event(&job->store, job->id);
 	out_check_memory(&params);
+	if (saga_def_set_params(def, buf_span(&params), &e) < 0)
+		tool_usage("%s", e.msg);
 	if (is_new)
-		begin_own_saga(&job->store, j,
-		               (struct saga_record){.token = saga_store_lock_token(l),
-		                                    .definition = buf_span(definition),
-		                                    .params = buf_span(&params),
-		                                    .keys = buf_span(&keys),
-		                                    .variables = buf_span(&variables),
-		                                    .env = buf_span(&env),
-		                                    .dir = buf_span(&dir)});
+		begin_defined_saga(job, l, def,
+		                   (struct saga_record){.definition = buf_span(definition),
+		                                        .params = buf_span(&params),
+		                                        .env = buf_span(&env)});
 	if (journal_is_job(j))
 		tool_dief(STATUS_CONFLICT, "the id '%s' belongs to a submitted job", job->id);
+	check_recorded_variables(j, buf_span(&env));
 	/*
 	 * A changed definition is accepted for a broken saga under a consumer, because the event
 	 * that stopped the consumer is delivered again after the definition was corrected.
@@ -439,10 +439,7 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 		          "parameters",
 		          job->id);
 	buf_done(&params);
-	buf_done(&dir);
-	buf_done(&keys);
 	buf_done(&env);
-	buf_done(&variables);
 }
 
 static void generate_saga_id(struct run_job *job)
@@ -524,11 +521,6 @@ int sagarun_run(struct opts *o)
 	if (job.id == NULL)
 		generate_saga_id(&job);
 	check_saga_id(job.id);
-	/* A script may export the variable later, and each of its steps records that value. */
-	for (const char *name = NULL;
-	     o->command == NULL && span_next_name(buf_span(&job.recorded), &name);)
-		warn_if_not_exported(name);
-	buf_done(&job.recorded);
 	if (o->command != NULL)
 		return run_command_as_saga(&job, o);
 	if (job.recovers || job.is_parallel)
@@ -542,6 +534,8 @@ int sagarun_run(struct opts *o)
 	saga_def_free(def);
 	job.is_old = saga_has_ended(job.journal.saga);
 	buf_done(&definition);
+	if (!job.is_old && !job.has_own_environment)
+		environment_restore_saga(&job.store, &job.journal);
 	status = run_saga_and_report(&job, l);
 	status = outcome_for_consumer(job.is_old ? NULL : job.journal.saga, job.outcome, status);
 	return close_job(&job, l, status);
@@ -578,6 +572,21 @@ static struct saga_lock *open_existing_saga(struct run_job *job)
 	l = lock_saga_or_exit(job);
 	open_job_journal(job);
 	return l;
+}
+
+/* A job is left to the workers. */
+static void restore_saved_environments(struct run_job *job, bool undoes)
+{
+	struct saga_journal *j = &job->journal;
+
+	if (journal_is_job(j))
+		return;
+	if (!j->def->script)
+		environment_restore_saga(&job->store, j);
+	else if (undoes)
+		prepare_undo_environment(&job->store, j, NO_OWN_STEPS);
+	else
+		environment_restore_steps(&job->store, j, NO_OWN_STEPS);
 }
 
 /* Reports the pauses before retries, because a silent wait would look like a hang. */
@@ -625,10 +634,10 @@ int sagarun_resume(struct opts *o)
 	own_span_begin(o->spec->name, o->verb->name, true);
 	job.id = o->operands[0];
 	l = open_existing_saga(&job);
-	if (!saga_has_ended(job.journal.saga))
+	if (!saga_has_ended(job.journal.saga) && job.journal.def->wrapping != SAGA_UNWRAPPED)
 		check_later_runs(&job.journal);
-	if (job.journal.saga->state == SAGA_ROLLING_BACK)
-		prepare_undo_environment(&job.store, &job.journal, buf_span(&job.accepted));
+	if (!saga_has_ended(job.journal.saga))
+		restore_saved_environments(&job, job.journal.saga->state == SAGA_ROLLING_BACK);
 	if (!job.quiet)
 		announce_retry_pauses(&job.journal);
 	status = run_saga_and_report(&job, l);
@@ -642,9 +651,10 @@ int sagarun_resume(struct opts *o)
 
 const struct opt undo_options[] = {
     {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
-    {OPT_ENV, "env", "NAME", NULL, "accept that a script had another value of this variable"},
+    {OPT_ENV, "env", "NAME", NULL, "use your value of this variable instead of the saved one"},
     {OPT_FORCE, "force", NULL, NULL, "undo a run although a later run has committed"},
     {OPT_DEFINITION, "definition", "FILE", NULL, NULL},
+    {OPT_FOR_JOB, "for-job", NULL, NULL, NULL},
     RUNNER_OPTIONS,
     {0},
 };
@@ -663,7 +673,7 @@ static const char *parse_reason_and_id(struct run_job *job, struct opts *o)
 		if (id == OPT_WHY)
 			why = o->arg;
 		else if (id == OPT_ENV)
-			buf_printf(&job->accepted, " %s ", o->arg);
+			environment_keep_own(o->arg);
 		else if (id == OPT_DEFINITION)
 			job->file = o->arg;
 		else
@@ -675,6 +685,19 @@ static const char *parse_reason_and_id(struct run_job *job, struct opts *o)
 	return why;
 }
 
+/* Unlike the runs of a script, the sagas of different jobs run side by side by default. */
+static bool could_replace_later_work(const struct run_job *job)
+{
+	const struct saga *s = job->journal.saga;
+
+	if (s->pivot_done || (job->is_for_job && !s->def->script))
+		return false;
+	for (size_t i = 0; i < s->def->count; i++)
+		if (saga_has_to_undo(s, i) || s->steps[i].state == SAGA_STEP_ACTIVE)
+			return true;
+	return false;
+}
+
 /* If the saga is already rolling back or rolled back, no further SagaUndoing record is written. */
 int sagarun_undo(struct opts *o)
 {
@@ -684,9 +707,10 @@ int sagarun_undo(struct opts *o)
 	int status;
 
 	l = open_existing_saga(&job);
-	if (!job.forces && !job.journal.saga->pivot_done)
+	if (!job.forces && could_replace_later_work(&job))
 		check_later_runs(&job.journal);
-	prepare_undo_environment(&job.store, &job.journal, buf_span(&job.accepted));
+	if (job.journal.saga->state != SAGA_ROLLED_BACK)
+		restore_saved_environments(&job, true);
 	if (job.journal.saga->state == SAGA_FORWARD || job.journal.saga->state == SAGA_COMMITTED)
 		request_saga_rollback(&job.journal, why);
 	if (job.journal.def->wrapping != SAGA_UNWRAPPED)

@@ -7,10 +7,8 @@
 
 #include "base/json/json_out.h"
 #include "os/wait.h"
-#include "sagarun/definition/shell_text.h"
 #include "script/channel.h"
 #include "script/step_json.h"
-#include "script/undo_env.h"
 #include "script/undo_files.h"
 #include "tool/ci.h"
 #include "verbs/verbs.h"
@@ -41,9 +39,6 @@ struct step_spec {
 	char name_room[SAGA_NAME_MAX + 1];
 	const char *name, *undo, *check;
 	struct step_settings settings;
-	struct buf variables; /* The variables of its shell code that are set; see missing.h. */
-	struct buf undo_variables; /* The same for only its undo and check. */
-	struct undo_env undo_env;
 	bool has_input, is_optional;
 	char checksum[INPUT_CHECKSUM_SIZE]; /* Checksum of the step's input. */
 };
@@ -76,8 +71,7 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 	struct err e;
 
 	buf_add(&whole, text->data, text->len);
-	step_json_put_origin(&whole, s, buf_span(&a->undo_env.checksums));
-	json_add_optional(&whole, "x-variables", buf_span(&a->variables));
+	step_json_put_origin(&whole, s);
 	if (a->has_input)
 		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
 	else if (s->input != NULL)
@@ -97,42 +91,6 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 	buf_done(&whole);
 }
 
-/* Validates the name and the options before anything is written, and sets a->variables. */
-static void validate_step_definition(const struct buf *text, struct step_spec *a)
-{
-	struct saga_def *def = step_json_parse(text);
-
-	list_saga_variables(&a->variables, def, NULL);
-	def->steps[0].run.argv = NULL;
-	list_saga_variables(&a->undo_variables, def, NULL);
-	saga_def_free(def);
-}
-
-/*
- * Checks the shell code of --undo or --check.  Only new steps are checked, so that a saga that has
- * already begun with faulty code can continue.
- */
-static void check_shell_option(const struct saga_def *d, const char *option, const char *text)
-{
-	struct span argument;
-	struct err e;
-
-	if (text == NULL)
-		return;
-	if (saga_def_check_shell_code(d, text, tool_env, &e) < 0) {
-		if (!shell_text_reads_code(text))
-			tool_usage("%s: %s", option, e.msg);
-		tool_warn("%s: placeholders are not expanded in shell code, so it fails unless the "
-		          "code that it reads sets a variable of that name",
-		          option);
-	}
-	warn_of_unset_variables(d, option, text);
-	if (shell_text_find_argument(text, VALUE_ALONE, &argument) && ci_has_log())
-		tool_warn("%s: $%c is empty when this text runs in its own shell; use 'sagarun "
-		          "on-rollback', or a variable with --env",
-		          option, *argument.p);
-}
-
 /*
  * Returns the index of the step, after adding it if it is new.  Exits if the script has changed the
  * step since an earlier run.
@@ -146,8 +104,6 @@ static uint16_t find_or_add_step(struct saga_script *s, const struct step_spec *
 	while ((step = saga_def_find_step(s->journal.def, span_str(name))) == SAGA_NO_STEP) {
 		script_require_open(s, name);
 		script_require_room(s);
-		check_shell_option(s->journal.def, "--undo", a->undo);
-		check_shell_option(s->journal.def, "--check", a->check);
 		script_load_outputs(s);
 		try_to_add_step(s, a, text);
 	}
@@ -305,15 +261,15 @@ static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, 
 		          s->step);
 	if (a->is_optional || script_is_wrapped(s))
 		json_add_bool(text, "x-optional", a->is_optional);
-	if (script_is_wrapped(s) && (a->undo != NULL || a->check != NULL)) {
-		undo_env_collect(&a->undo_env, buf_span(&a->undo_variables), false);
-		channel_send_variables(s->step, buf_span(&a->undo_env.entries));
+	if (script_is_wrapped(s) && (a->undo != NULL || a->check != NULL))
 		undo_files_sync(&s->store, s->id);
-	}
 	/* The end of a lost attempt is recorded first, so that `sagarun skip` accepts its step. */
 	script_await_steps(s);
 	step = find_or_add_step(s, a, text, s->step);
 	script_run_accept_step();
+	/* The undo has to act on the target of the attempts that follow. */
+	if (is_known && !saga_step_is_settled(s->journal.saga, step))
+		s->journal.repeat_environment = script_get_environment(s);
 	if (is_known)
 		report_known_step(s, step, is_repeated);
 	if (is_known && a->has_input)
@@ -407,7 +363,7 @@ int sagarun_step(struct opts *o)
 		tool_usage("the step's name is empty");
 	a.name = saga_name_for_step(a.name_room, o->operands[0]);
 	put_step_definition(&text, o, &a);
-	validate_step_definition(&text, &a);
+	saga_def_free(step_json_parse(&text)); /* Nothing is written for an invalid step. */
 	s.step = s.own_step = input.step = a.name;
 	/* The input is read before the saga is locked, since its writer may be another step. */
 	if (a.has_input)
@@ -432,9 +388,6 @@ int sagarun_step(struct opts *o)
 	if (s.was_stopped && !print_output_after_stop(buf_span(&text)))
 		status = STATUS_SUSPENDED;
 	buf_done(&text);
-	buf_done(&a.variables);
-	buf_done(&a.undo_variables);
-	undo_env_done(&a.undo_env);
 	spool_done(&spool);
 	return status;
 }

@@ -12,13 +12,11 @@
 #include "base/le.h"
 #include "job/batch.h"
 #include "os/wait.h"
-#include "sagarun/call/missing.h"
+#include "saga/environment.h"
 #include "sagarun/definition/params.h"
-#include "sagarun/job/job_def.h"
 #include "store/catalog.h"
 #include "tool/ci.h"
 #include "tool/out.h"
-#include "tool/warn_once.h"
 #include "verbs/verbs.h"
 
 #define LINE_HASH_LEN     16 /* Hex digits of a line's hash in the id of its job. */
@@ -49,7 +47,7 @@ struct submitter {
 	bool reads_lines, only_failed;
 	char separator;
 	struct job_request request; /* The members that all jobs share. */
-	struct buf tags, command, dir, variables, env, by;
+	struct buf tags, command, dir, env, by;
 	struct saga_def *signature; /* The parameters that the workers accept, or NULL for any. */
 	struct saga_store store;
 	struct job_batch batch;
@@ -116,7 +114,6 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 		break;
 	case OPT_ENV:
 		parse_env_option(o);
-		warn_if_not_exported(o->arg);
 		buf_clear(&s->env);
 		put_recorded_variables(&s->env);
 		break;
@@ -273,26 +270,6 @@ static void submit_lines(struct submitter *s)
 	buf_done(&reader.text);
 }
 
-/* A submitted command gets the worker's environment, which may lack a part of a path. */
-static void list_command_path_variables(struct submitter *s)
-{
-	const struct job_request sample = {.name = JOB_COMMAND_NAME, .params = span_str("{}")};
-	struct buf text = {0};
-	struct saga_def *def;
-	struct err e;
-
-	job_def_put_command(&text, &sample, span_str(""));
-	def = saga_def_parse(buf_span(&text), &e);
-	if (def == NULL || job_def_set_command(def, buf_span(&s->command), &e) < 0)
-		tool_fail(&e);
-	missing_list_variables(
-	    &s->variables, &(struct call_context){.def = def, .variable = tool_env}, VALUE_IN_PATH);
-	out_check_memory(&s->variables);
-	s->request.variables = buf_span(&s->variables);
-	saga_def_free(def);
-	buf_done(&text);
-}
-
 /*
  * CI systems give a whole script an empty pipe, but on a terminal an empty pipe probably has a slow
  * writer.  A partly read file belongs to a loop of the caller.
@@ -317,15 +294,12 @@ static void submit_new_jobs(struct submitter *s)
 	memcpy(s->request.name, s->name, strlen(s->name) + 1);
 	s->request.command = buf_span(&s->command);
 	s->request.dir = buf_span(&s->dir);
-	if (s->command.len > 0)
-		list_command_path_variables(s);
-	if (s->command.len > 0 && s->env.len == 0 && !s->wait.quiet &&
-	    tool_is_terminal(STDERR_FILENO))
-		warn_once(
-		    (struct warning_store){evlog_dir_path(s->store.log), evlog_uuid(s->store.log)},
-		    span_str(""),
-		    "a job runs with its worker's environment, not with yours; pass a variable "
-		    "with --env NAME");
+	if (s->command.len > 0) {
+		secret_require_if_shared(&s->store, "the workers of other users or hosts could not "
+		                                    "decrypt the variables of the command");
+		environment_encrypt(&s->batch.environment, &s->store);
+		s->request.environment = (struct span){s->batch.environment.data, CIPHER_ID_LEN};
+	}
 	if (s->command.len == 0 && !signature_find(&s->store, s->name, &s->signature) &&
 	    !s->wait.quiet)
 		tool_warn(
@@ -430,7 +404,6 @@ static void free_submitter(struct submitter *s)
 	buf_done(&s->tags);
 	buf_done(&s->command);
 	buf_done(&s->dir);
-	buf_done(&s->variables);
 	buf_done(&s->env);
 	buf_done(&s->by);
 	buf_done(&s->wait.ids);

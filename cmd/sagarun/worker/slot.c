@@ -5,8 +5,10 @@
 
 #include "base/count.h"
 #include "base/json/json_out.h"
+#include "job/environments.h"
 #include "manage/report.h"
 #include "os/wait.h"
+#include "saga/environment.h"
 #include "sagarun/definition/params.h"
 #include "sagarun/journal/journal_damage.h"
 #include "tool/out.h"
@@ -20,7 +22,10 @@ struct slot_process {
 	struct supervisor_pool pool;
 	struct lock_keeper keeper;
 	struct saga_journal journal;
-	struct buf definition, params, variables, submission;
+	struct buf definition, params, submission;
+	/* The environment of the last command, which a kept supervisor has inherited. */
+	struct cipher_id environment_id;
+	struct opened_environment environment;
 	enum runner_problem problem;  /* The problem with the current job. */
 	uint32_t released_by;         /* The gate that has released the current job, or 0. */
 	struct queue_refusal refused; /* The last refusal in this slot, of any job. */
@@ -65,12 +70,10 @@ static struct saga_def *prepare_queued_job(struct slot_process *r, struct err *e
 	             : saga_def_set_params(def, buf_span(&r->params), e);
 	if (result < 0 && e->code == ENOMEM)
 		tool_fail(e);
-	buf_clear(&r->variables);
 	if (result < 0) {
 		saga_def_free(def);
 		return NULL;
 	}
-	list_saga_variables(&r->variables, def, NULL);
 	return def;
 }
 
@@ -118,7 +121,6 @@ static bool begin_queued_job(struct slot_process *r)
 	} else {
 		begun.definition = buf_span(&r->definition);
 		begun.params = buf_span(&r->params);
-		begun.variables = buf_span(&r->variables);
 		n = saga_begin_job(&r->journal, def, &begun, &e);
 	}
 	if (n > 0 && def != NULL)
@@ -165,8 +167,9 @@ static bool may_run_definition(const struct worker *w, const struct saga_journal
  * Replaces what the journal says about the job's directory and command by the worker's own values.
  * Any writer of the store could have chosen those in the journal.
  */
-static void bind_job_to_worker(const struct worker *w, struct saga_journal *j)
+static void bind_job_to_worker(const struct slot_process *r, struct saga_journal *j)
 {
+	const struct worker *w = r->worker;
 	const bool is_own = w->kind != WORKER_OF_STORE;
 	const struct span dir = is_own ? buf_span(&w->dir_json) : j->job.request.dir;
 	struct err e;
@@ -183,15 +186,17 @@ static void bind_job_to_worker(const struct worker *w, struct saga_journal *j)
 	    job_def_set_command(j->def, is_own ? buf_span(&w->command) : j->job.request.command,
 	                        &e) < 0)
 		tool_fail(&e);
+	if (!is_own && j->job.request.environment.len > 0)
+		environment_apply_to_step(&r->environment, j->def, 0);
 }
 
 static void bind_job_in_supervisor(void *arg, struct saga_journal *j)
 {
-	const struct worker *w = arg;
+	const struct slot_process *r = arg;
 
-	j->worker = w->name;
-	j->trusts = w->trusts;
-	bind_job_to_worker(w, j);
+	j->worker = r->worker->name;
+	j->trusts = r->worker->trusts;
+	bind_job_to_worker(r, j);
 	trace_set_variable(j->trace);
 }
 
@@ -271,7 +276,7 @@ static struct queue_time continue_job(struct slot_process *r, uint64_t token, bo
 		r->problem = RUNNER_LACKS_VERSION;
 		return PARKED;
 	}
-	bind_job_to_worker(w, j);
+	bind_job_to_worker(r, j);
 	reschedule_deferred_step(r);
 	/* A hook runs under the claim. */
 	j->releases_fence = j->def->hooks[SAGA_ON_COMMITTED].argv == NULL &&
@@ -353,6 +358,32 @@ static void recheck_store_privacy(struct slot_process *r)
 		supervisor_pool_close(&r->pool);
 }
 
+/* Returns false if the job has to stay in the queue. */
+static bool open_job_environment(struct slot_process *r)
+{
+	const struct span id = r->journal.job.request.environment;
+	struct buf encrypted = {0};
+	struct err e;
+	int n;
+
+	if (id.len == 0 || span_is(id, span_str(r->environment_id.text)))
+		return true;
+	supervisor_pool_close(&r->pool);
+	r->environment_id.text[0] = '\0';
+	saga_store_sync(r->runner.store);
+	environments_read(&encrypted, r->runner.store->log, id);
+	n = environment_open(&r->environment, r->runner.store,
+	                     encrypted.len > 0 ? buf_span(&encrypted) : id, true, &e);
+	buf_done(&encrypted);
+	if (n == 0) {
+		memcpy(r->environment_id.text, id.p, CIPHER_ID_LEN);
+		return true;
+	}
+	tool_warn("skipping job '%s': %s", r->journal.id, e.msg);
+	r->problem = RUNNER_CANNOT_READ;
+	return false;
+}
+
 static struct queue_time run_claimed_job(struct slot_process *r)
 {
 	struct saga_journal *j = &r->journal;
@@ -368,7 +399,7 @@ static struct queue_time run_claimed_job(struct slot_process *r)
 		refuse_commands_of_others(r->worker);
 	if ((!is_queued && r->worker->kind == WORKER_OF_FILES) || j->job.request.env.len > 0)
 		recheck_store_privacy(r);
-	if (!worker_takes_job(r->worker, &j->job.request, j->job.seq))
+	if (!worker_takes_job(r->worker, &j->job.request, j->job.seq) || !open_job_environment(r))
 		return PARKED;
 	trace_begin_job(j);
 	report_job_records(j, r->worker->verbose);
@@ -537,7 +568,7 @@ static int run_runner_process(void *arg)
 	runner_open(&r->runner, &w->store, RUNNER_INTERRUPT_SIGNAL);
 	r->runner.sig.before = w->sig.before;
 	r->pool = (struct supervisor_pool){.bind_job = bind_job_in_supervisor,
-	                                   .arg = w,
+	                                   .arg = r,
 	                                   .runs_beside_others = w->slots > 1,
 	                                   .log_size = w->log_size};
 	r->runner.pool = &r->pool;

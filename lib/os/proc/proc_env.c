@@ -1,6 +1,7 @@
 #include "os/proc/proc_env.h"
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -42,4 +43,21 @@ const char **proc_env_make(const char *const *changes, struct err *e)
 		if (strchr(*c, '=') != NULL)
 			env[n++] = *c;
 	return env;
+}
+
+char **proc_env_enter(const char *const *changes, struct err *e)
+{
+	const char **env = proc_env_make(changes != NULL ? changes : (const char *[]){NULL}, e);
+	char **previous = environ;
+
+	if (env == NULL)
+		return NULL;
+	environ = (char **)(uintptr_t)env; /* The cast is safe: getenv() changes no string. */
+	return previous;
+}
+
+void proc_env_leave(char **previous)
+{
+	free(environ);
+	environ = previous;
 }

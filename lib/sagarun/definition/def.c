@@ -360,6 +360,7 @@ static struct saga_def *parse_def(struct span text, bool is_new, struct err *e)
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
 	}
+	d->format = SAGA_FORMAT;
 	d->jobs = SAGA_JOBS;
 	d->pivot = SAGA_NO_STEP;
 	d->inherit =

@@ -39,6 +39,9 @@
 
 #define SAGA_NO_STEP UINT16_MAX
 
+/* Format 1 has no saved environments, and runs shell text without the options -e and -u. */
+#define SAGA_FORMAT 2u
+
 /* Flags for the failures that are retried, in addition to the statuses in `codes`. */
 enum saga_retry_flags {
 	SAGA_ON_TEMP = 1,    /* Exit status 75: a temporary failure without effect. */
@@ -123,19 +126,17 @@ struct saga_step_def {
 	struct rate_rules rate; /* Rate and burst of that limit, if rate_name is set. */
 	/* A jq program that decides whether the step runs, or NULL to always run it. */
 	const char *when;
-	/*
-	 * In a script: the variables used by the undo and check that were set when the step was
-	 * added, in the form " A B ", or NULL.
-	 */
+	/* In format 1: the variables " A B " that were set for the shell code of a step, or NULL. */
 	const char *variables;
-	/* In a wrapped script: a list " A=1f B=0" of the variables that the undo needs, or NULL. */
+	/* In format 1: the checksums " A=1f B=0" of variables, where 0 means unset, or NULL. */
 	const char *checksums;
 	/*
-	 * For a step of `on-rollback`, the name of the file with its saved variables, or "" if it
-	 * has no such file.  NULL for any other step.
+	 * NULL unless the step is a registration.  In format 1 it may name a file of variables, and
+	 * otherwise it is "".
 	 */
 	const char *saved_variables;
-	mode_t umask; /* For a registration, the script's umask. */
+	mode_t umask;
+	bool has_umask; /* Otherwise the commands inherit the umask of their runner. */
 	/*
 	 * The input of `sagarun step` was a pipe that the command does not get, because the pipe
 	 * may belong to an enclosing loop.
@@ -204,6 +205,7 @@ struct saga_def {
 	bool sticky;        /* A job stays on the host on which it has begun. */
 	bool script;        /* A script adds the steps one by one, and also ends the saga. */
 	enum saga_wrapping wrapping;
+	unsigned format; /* The format of its journal, or SAGA_FORMAT if it has none. */
 	/*
 	 * A bit matrix with one row per step, marking the steps that it depends on directly or
 	 * indirectly.  Every step that does not come after the pivot counts as coming before it.

@@ -294,6 +294,7 @@ static int parse_step_umask(struct def_reader *r, const struct json_value *v, vo
 	if (r->d->script && def_parse_number(r, v, 0, 0777, &mask) < 0)
 		return -1;
 	((struct saga_step_def *)into)->umask = (mode_t)mask;
+	((struct saga_step_def *)into)->has_umask = r->d->script;
 	return 0;
 }
 

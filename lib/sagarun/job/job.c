@@ -7,6 +7,7 @@
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "sagarun/definition/params.h"
+#include "sagarun/environment/cipher.h"
 
 void job_request_encode(struct buf *to, const struct job_request *r)
 {
@@ -24,6 +25,8 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 		json_add_span(to, "at", (struct span){time, sizeof(time)});
 	}
 	json_add_optional(to, "command", r->command);
+	if (r->environment.len > 0)
+		json_add_span(to, "saved", r->environment);
 	json_add_optional(to, "variables", r->variables);
 	json_add_optional(to, "env", r->env);
 	json_add_optional(to, "dir", r->dir);
@@ -94,6 +97,9 @@ static bool decode_request_member(const struct json_member *m, struct job_reques
 		if (!json_get_i64(v, &n) || n < -JOB_PRIORITY_MAX || n > JOB_PRIORITY_MAX)
 			return false;
 		r->priority = (int)n;
+	} else if (json_key_is(m, "saved")) {
+		r->environment = text;
+		return text.len == CIPHER_ID_LEN;
 	} else if (json_key_is(m, "variables")) {
 		r->variables = json;
 	} else if (json_key_is(m, "parent")) {

@@ -31,11 +31,11 @@
 /* The spans are borrowed JSON values, and empty if absent. */
 struct job_request {
 	char name[SAGA_NAME_MAX + 1];
-	struct span params; /* An object of strings, which is never absent. */
-	struct span tags;   /* An array of the tags that a worker needs to run the job. */
-	struct span keys;   /* For encoding: the generations of the keys; see keys.h. */
-	struct span
-	    variables;       /* The submitter's variables in the command's paths; see missing.h. */
+	struct span params;      /* An object of strings, which is never absent. */
+	struct span tags;        /* An array of the tags that a worker needs to run the job. */
+	struct span keys;        /* For encoding: the generations of the keys; see keys.h. */
+	struct span environment; /* The id of a command's environment (cipher.h), without quotes. */
+	struct span variables;   /* Written by 0.5.0: the names that were set for a command. */
 	struct span env;     /* An array with the variables of --env; see saga_env_add_json(). */
 	struct span command; /* An array with a command and its arguments. */
 	struct span dir;     /* A string with the working directory of that command. */

@@ -10,6 +10,7 @@
 #include "base/json/json.h"
 #include "evlog/read/read.h"
 #include "sagarun/definition/step_kind.h"
+#include "sagarun/environment/cipher.h"
 #include "sagarun/journal/journal_impl.h"
 
 int journal_init(struct saga_journal *j, struct evlog *store, const char *id, struct err *e)
@@ -30,6 +31,7 @@ void journal_rewind(struct saga_journal *j)
 	free(j->message);
 	free(j->dirs);
 	free(j->texts);
+	free(j->environments);
 	free(j->output_order);
 	arena_done(&j->memory);
 	buf_clear(&j->definition);
@@ -38,15 +40,15 @@ void journal_rewind(struct saga_journal *j)
 	buf_clear(&j->transcript);
 	j->saga = NULL;
 	j->def = NULL;
-	j->outputs = j->printed = j->message = j->dirs = j->texts = NULL;
-	j->variables = j->env = j->keys = span_str("");
+	j->outputs = j->printed = j->message = j->dirs = j->texts = j->environments = NULL;
+	j->variables = j->env = j->keys = j->environment = j->last_environment = span_str("");
 	j->output_order = NULL;
 	j->capacity = j->output_count = 0;
 	j->next = 0;
 	j->last_seq = j->read_through = 0;
 	buf_done(&j->job.text);
 	j->job = (struct journal_job){0};
-	j->is_partial = j->is_outdated = j->has_rollback = false;
+	j->is_partial = j->is_outdated = j->has_rollback = j->was_interrupted = false;
 }
 
 void journal_done(struct saga_journal *j)
@@ -94,6 +96,8 @@ static int reserve_journal_steps(struct saga_journal *j, struct err *e)
 	j->message = array_grow(j->message, j->capacity, room, sizeof(*j->message), &failed);
 	j->dirs = array_grow(j->dirs, j->capacity, room, sizeof(*j->dirs), &failed);
 	j->texts = array_grow(j->texts, j->capacity, room, sizeof(*j->texts), &failed);
+	j->environments =
+	    array_grow(j->environments, j->capacity, room, sizeof(*j->environments), &failed);
 	j->output_order =
 	    array_grow(j->output_order, j->capacity, room, sizeof(*j->output_order), &failed);
 	if (failed)
@@ -130,6 +134,7 @@ static int load_begun_record(struct saga_journal *j, const struct saga_record *r
 	}
 	saga_free(j->saga);
 	saga_def_free(j->def);
+	def->format = r->format;
 	j->def = def;
 	j->saga = saga;
 	saga->is_job = journal_is_job(j);
@@ -152,6 +157,29 @@ static int store_journal_json(struct saga_journal *j, struct span *at, struct sp
 
 	*at = (struct span){copy, copy != NULL && !j->is_brief ? json.len : 0};
 	return copy == NULL ? -1 : 0;
+}
+
+/* A partial read may have missed the environment whose id a record has, and then keeps that id. */
+static int store_record_environment(struct saga_journal *j, const struct saga_record *r,
+                                    struct err *e)
+{
+	struct span text = r->environment;
+
+	if (j->is_brief && text.len > CIPHER_ID_LEN)
+		text.len = CIPHER_ID_LEN;
+	if (!span_has_prefix(j->last_environment, text)) {
+		text.p = arena_copy(&j->memory, text.p, text.len, e);
+		if (text.p == NULL)
+			return -1;
+		j->last_environment = text;
+	}
+	if (r->kind == SAGA_BEGUN)
+		j->environment = j->last_environment;
+	else if (r->kind == SAGA_ADDED_STEP)
+		j->environments[j->def->count - 1] = j->last_environment;
+	else if (r->kind == SAGA_STARTED)
+		j->environments[r->step] = j->last_environment;
+	return 0;
 }
 
 /* Adds a step to the saga of a script. */
@@ -254,12 +282,12 @@ static int fail_untrusted_journal(const struct saga_journal *j, const char *why,
 		    e, EPERM,
 		    "the saga is from a backup of a store that other users may have written, and "
 		    "its commands would run with your rights; review 'sagarun log %s', then pass "
-		    "--trust-store (in a script, to 'sagarun begin')",
+		    "--trust-store",
 		    j->id);
 	return err_set(
 	    e, EPERM,
 	    "%s, and %s can write to the store; the saga's commands would run with your rights, so "
-	    "review 'sagarun log %s', then pass --trust-store (in a script, to 'sagarun begin')",
+	    "review 'sagarun log %s', then pass --trust-store",
 	    why, j->sign->others, j->id);
 }
 
@@ -375,6 +403,9 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 	if (r.kind == SAGA_STARTED && r.phase == SAGA_RUN && r.dir.len > 0 &&
 	    store_journal_json(j, &j->dirs[r.step], r.dir, e) < 0)
 		return -1;
+	if (r.environment.len > 0 && store_record_environment(j, &r, e) < 0)
+		return -1;
+	j->was_interrupted |= r.is_interrupted;
 	journal_note_job_record(j, &r);
 	j->next = f->version + 1;
 	j->last_seq = f->seq;

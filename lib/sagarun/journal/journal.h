@@ -44,6 +44,10 @@ struct saga_journal {        /* Callers may read the members. */
 	struct buf dir; /* Working directory of the commands as a C string, or "" if any will do. */
 	struct span variables, env,
 	    keys; /* These members of the records, which the journal owns. */
+	/* The encrypted environments of the saga and of each step of a script, or empty spans. */
+	struct span environment, *environments;
+	/* For writing: the environment of a script's call that repeats a step, or an empty span. */
+	struct span repeat_environment;
 	/* The output of each step as JSON, or an empty span.  The journal owns the memory. */
 	struct span *outputs;
 	/* For each step of a script, how its exact output differs; see output.h. */
@@ -82,10 +86,12 @@ struct saga_journal {        /* Callers may read the members. */
 	/* Since the partial read, a record has appeared that requires a full read. */
 	bool is_outdated;
 	bool has_rollback;     /* A rollback has begun, even if its record is not applied. */
+	bool was_interrupted;  /* The rollback followed a signal or a crash, and no failure. */
 	bool keeps_transcript; /* Keep the newest events for journal_get_transcript(). */
 	/* The commit that ends the saga also releases the store's fence (evlog_use_fence()). */
 	bool releases_fence;
 	/* private: */
+	struct span last_environment; /* A later record may have only its id. */
 	struct buf transcript;
 	size_t capacity; /* Number of steps for which the arrays are allocated. */
 	struct commit *commit;
@@ -167,7 +173,7 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
 
 /*
  * Appends the first record of the saga, without a sync.  Only the members token, definition
- * (compact JSON), params, dir, variables, env, parent and keys of *begun are used.  Returns 1 on
+ * (compact JSON), params, dir, environment, env, parent, keys and keeps_steps of *begun are used.  Returns 1 on
  * success, 0 if a saga with this id already exists, or -1 on error.
  *
  * If *j has a saga, the same commit removes it, and its undone steps get new idempotency keys.

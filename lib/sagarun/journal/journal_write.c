@@ -6,6 +6,7 @@
 #include "evlog/read/read.h"
 #include "os/clock.h"
 #include "sagarun/definition/step_kind.h"
+#include "sagarun/environment/cipher.h"
 #include "sagarun/journal/journal_impl.h"
 #include "sagarun/state/owner.h"
 
@@ -67,6 +68,13 @@ static int add_record_to_commit(struct saga_journal *j, const struct saga_record
 	if (j->worker != NULL && !is_known_outcome(r))
 		json_out_string(&worker, j->worker, strlen(j->worker));
 	named.worker = buf_span(&worker);
+	if (r->kind == SAGA_BEGUN)
+		named.format = SAGA_FORMAT;
+	if (r->kind == SAGA_STARTED && r->phase == SAGA_RUN)
+		named.environment = j->repeat_environment;
+	if (r->kind != SAGA_BEGUN && named.environment.len > CIPHER_ID_LEN &&
+	    span_has_prefix(j->last_environment, (struct span){named.environment.p, CIPHER_ID_LEN}))
+		named.environment.len = CIPHER_ID_LEN;
 	named.is_failure = r->kind == SAGA_FINISHED && !r->committed && journal_is_job(j) &&
 	                   j->worker != NULL && !j->job.is_cancelled;
 	saga_record_encode(&j->data, &named, def);
@@ -243,42 +251,94 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
 	return r > 0 && journal_sync(j, e) < 0 ? -1 : r;
 }
 
+/* Adds the records that complete a step of the old saga in the new one, after *version. */
+static int add_completed_step(struct saga_journal *j, uint16_t step, uint32_t *version,
+                              struct err *e)
+{
+	const struct saga_step_def *d = &j->def->steps[step];
+	struct saga_record records[3];
+	struct buf signal = {0};
+	size_t count = 0;
+	int r = 0;
+
+	if (j->def->script)
+		records[count++] =
+		    (struct saga_record){.kind = SAGA_ADDED_STEP, .definition = j->texts[step]};
+	records[count++] = (struct saga_record){.kind = SAGA_STARTED, .step = step, .attempt = 1};
+	if (!j->def->script && d->run.signal != NULL) {
+		json_out_string(&signal, d->run.signal, strlen(d->run.signal));
+		records[count++] = (struct saga_record){
+		    .kind = SAGA_SIGNALLED, .name = buf_span(&signal), .output = j->outputs[step]};
+	}
+	records[count++] = (struct saga_record){.kind = SAGA_ENDED,
+	                                        .step = step,
+	                                        .attempt = 1,
+	                                        .output = j->outputs[step],
+	                                        .printed = j->printed[step]};
+	for (size_t i = 0; i < count && r == 0; i++, ++*version)
+		r = add_record_to_commit(j, &records[i], j->def,
+		                         (struct expect){EXPECT_VERSION, *version}, *version + 1,
+		                         e);
+	if (r == 0)
+		r = buf_ok(&signal, e);
+	buf_done(&signal);
+	return r;
+}
+
+/* Prepares the commit of journal_begin(), whose records get the versions from *first to *last. */
+static int add_beginning(struct saga_journal *j, struct saga_record begun,
+                         const struct saga_def *def, uint32_t *first, uint32_t *last, struct err *e)
+{
+	struct saga_stream stream;
+	struct buf keys = {0};
+	int r;
+
+	journal_stream_name(j, &stream);
+	if (j->def != NULL) {
+		*first = j->next + 1; /* The removal of the earlier journal takes a version. */
+		r = journal_add_removal_with_inner(j, j->commit, &keys, e) < 0 ? -1
+		                                                               : buf_ok(&keys, e);
+		begun.keys = buf_span(&keys);
+	} else {
+		/* The version is greater than 0 if a saga with this id was removed earlier. */
+		r = evlog_next_version(j->store, stream.span, first, e);
+	}
+	begun.kind = SAGA_BEGUN;
+	*last = *first;
+	if (r == 0)
+		r = add_record_to_commit(j, &begun, def, (struct expect){EXPECT_NONE, 0}, *first,
+		                         e);
+	for (uint16_t i = 0; r == 0 && begun.keeps_steps && i < j->def->count; i++)
+		if (j->saga->steps[i].state == SAGA_STEP_DONE)
+			r = add_completed_step(j, i, last, e);
+	buf_done(&keys);
+	return r;
+}
+
 int journal_begin(struct saga_journal *j, const struct saga_record *begun, struct err *e)
 {
 	struct saga_def *def = saga_def_parse(begun->definition, e);
-	struct saga_record r = *begun;
-	struct saga_stream stream;
-	uint32_t version = j->next + 1; /* The removal of an earlier journal takes a version. */
-	struct buf keys = {0};
-	int result;
+	uint32_t first = 0, last = 0;
+	int r;
 
 	if (def == NULL)
 		return -1;
-	r.kind = SAGA_BEGUN;
 	commit_clear(j->commit);
-	journal_stream_name(j, &stream);
-	if (j->def != NULL) {
-		result = journal_add_removal_with_inner(j, j->commit, &keys, e) < 0
-		             ? -1
-		             : buf_ok(&keys, e);
-		r.keys = buf_span(&keys);
-		journal_rewind(j);
-	} else {
-		/* The version is greater than 0 if a saga with this id was removed earlier. */
-		result = evlog_next_version(j->store, stream.span, &version, e);
-	}
-	if (result == 0)
-		result =
-		    add_record_to_commit(j, &r, def, (struct expect){EXPECT_NONE, 0}, version, e);
+	r = add_beginning(j, *begun, def, &first, &last, e);
 	saga_def_free(def);
-	buf_done(&keys);
-	if (result == 0)
-		result = commit_journal_events(j, e);
-	if (result > 0) {
-		j->next = version;
-		return apply_written_records(j, 1, e) < 0 ? -1 : 1;
+	if (j->def != NULL)
+		journal_rewind(j);
+	if (r == 0)
+		r = commit_journal_events(j, e);
+	if (r > 0) {
+		j->next = first;
+		/* Only the first record is news. */
+		if (apply_written_records(j, 1, e) < 0)
+			return -1;
+		j->reported_until = last + 1;
+		return apply_written_records(j, last - first, e) < 0 ? -1 : 1;
 	}
-	return result < 0 || journal_read(j, e) < 0 ? -1 : 0;
+	return r < 0 || journal_read(j, e) < 0 ? -1 : 0;
 }
 
 static int commit_attempt_end(struct saga_journal *j, const struct saga_record *r,

@@ -144,6 +144,8 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 		json_add_u64_string(to, "token", r->token);
 	if (r->kind == SAGA_BEGUN)
 		json_add_str(to, "saga", def->name);
+	if (r->format > 1)
+		json_add_u64(to, "format", r->format);
 	if (has_step)
 		json_add_str(to, "step", def->steps[r->step].name);
 	if (r->kind == SAGA_STARTED || r->kind == SAGA_ENDED)
@@ -154,6 +156,8 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 		json_add_str(to, "outcome", outcomes[r->committed]);
 	if (r->is_failure)
 		json_add_bool(to, "failed", true);
+	if (r->is_interrupted)
+		json_add_bool(to, "interrupted", true);
 	json_add_optional(to, "name", r->name);
 	json_add_optional(to, "output", r->output);
 	json_add_optional(to, "printed", r->printed);
@@ -167,6 +171,8 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 	json_add_optional(to, "keys", r->keys);
 	json_add_optional(to, "params", r->params);
 	json_add_optional(to, "definition", r->definition);
+	if (r->environment.len > 0)
+		json_add_span(to, "environment", r->environment);
 	buf_add_char(to, '}');
 }
 
@@ -293,6 +299,7 @@ int saga_record_decode(struct span type, struct span data, const struct saga_def
                        struct saga_record *ret, struct err *e)
 {
 	enum saga_record_kind kind;
+	uint64_t format = 1;
 	struct json_doc d;
 
 	if (!saga_record_find_kind(type, &kind))
@@ -316,6 +323,14 @@ int saga_record_decode(struct span type, struct span data, const struct saga_def
 	ret->parent = find_raw_member(&d, "parent", JSON_STRING);
 	ret->keys = find_raw_member(&d, "keys", JSON_OBJECT);
 	ret->params = find_raw_member(&d, "params", JSON_OBJECT);
+	ret->environment = find_raw_member(&d, "environment", JSON_STRING);
+	if (ret->environment.len > 0)
+		ret->environment = (struct span){ret->environment.p + 1, ret->environment.len - 2};
+	ret->is_interrupted = json_find(&d, "interrupted") != NULL;
+	if (json_find(&d, "format") != NULL &&
+	    decode_number_member(&d, "format", SAGA_FORMAT, &format, e) < 0)
+		return -1;
+	ret->format = (unsigned)format;
 	if (json_find(&d, "token") != NULL &&
 	    decode_number_member(&d, "token", UINT64_MAX, &ret->token, e) < 0)
 		return -1;

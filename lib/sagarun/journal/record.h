@@ -2,8 +2,8 @@
  * record: converts between the records of a saga and the events of the stream saga-ID.
  *
  *	SagaSubmitted  {"saga":"order","params":{"order":"7"}}, only in a job; see job.h
- *	SagaBegun      {"token":"1","saga":"order","dir":"/srv/shop","params":{"order":"7"},
- *	                "definition":{...}}
+ *	SagaBegun      {"token":"1","saga":"order","format":2,"dir":"/srv/shop",
+ *	                "params":{"order":"7"},"definition":{...},"environment":"..."}
  *	StepStarted    {"token":"1","step":"charge","phase":"run","attempt":1}
  *	StepEnded      {"step":"charge","phase":"run","attempt":1,"result":"ok","why":"exit",
  *	                "status":0,"output":{"id":"c-9"}}
@@ -15,6 +15,7 @@
  *	SagaSignalled  {"name":"approved","output":{"by":"ann"},"by":"ann@host"}
  *	SagaEnded      {"token":"1","outcome":"committed"}
  *
+ * In a script, StepAdded has an environment too, and so has the StepStarted of a later call.
  * The records that a worker writes also have its name, as in "worker":"web1:4711".
  * The last record of a commit may begin with the job's new "state", for the view `jobs` in SQL.
  *

@@ -15,6 +15,7 @@
 #include "os/clock.h"
 #include "os/lock/pipe_lock.h"
 #include "os/proc/coproc.h"
+#include "os/proc/proc_env.h"
 #include "os/wait.h"
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/job/job_def.h"
@@ -427,18 +428,23 @@ static int open_command_input(const struct supervisor *w, int *ret, struct err *
 	return *ret < 0 ? -1 : 0;
 }
 
-/* The files that an undo restores must not be more widely readable than the script's files. */
+/* The program is looked up in the command's own PATH, and not in that of the runner. */
 static int start_step_command(const struct supervisor *w, struct coproc *child,
                               const struct coproc_spec *spec, struct err *e)
 {
-	mode_t own;
+	const struct saga_step_def *d = supervisor_step_def(w);
+	const char *const path[] = {saga_env_find(spec->env, span_str("PATH")), NULL};
+	char **own_env = proc_env_enter(path, e);
+	mode_t own_umask;
 	int r;
 
-	if (!saga_step_is_registration(supervisor_step_def(w)))
-		return coproc_start(child, spec, e);
-	own = umask(supervisor_step_def(w)->umask);
+	if (own_env == NULL)
+		return -1;
+	own_umask = d->has_umask ? umask(d->umask) : 0;
 	r = coproc_start(child, spec, e);
-	umask(own);
+	if (d->has_umask)
+		umask(own_umask);
+	proc_env_leave(own_env);
 	return r;
 }
 

@@ -7,6 +7,7 @@
 #include "net/http/http_date.h"
 #include "os/clock.h"
 #include "os/proc/coproc.h"
+#include "os/proc/proc_env.h"
 #include "os/wait.h"
 #include "sagarun/call/request.h"
 #include "sagarun/run/supervisor.h"
@@ -233,7 +234,7 @@ static int send_until_processed(const struct supervisor *w, struct httpc *c,
 }
 
 static void send_step_request(struct supervisor *w, const struct saga_request *r, const char *ca,
-                              int64_t deadline_ns, bool proxied)
+                              int64_t deadline_ns)
 {
 	struct httpc_config cfg = {
 	    .url = &r->server,
@@ -241,7 +242,8 @@ static void send_step_request(struct supervisor *w, const struct saga_request *r
 	    .ca = ca,
 	    .ca_advice = ca == NULL ? "; name its CA certificate in the \"ca\" field" : "",
 	    .redirects = supervisor_http_def(w)->redirects,
-	    .proxied = proxied};
+	    .proxied = w->place->variable("http_proxy") != NULL ||
+	               w->place->variable("all_proxy") != NULL};
 	struct httpc_request request = {.method = supervisor_http_def(w)->method,
 	                                .target = {r->target.data, r->target.len},
 	                                .fields = r->fields,
@@ -265,6 +267,21 @@ static void send_step_request(struct supervisor *w, const struct saga_request *r
 	httpc_free(c);
 }
 
+/* libcurl reads the proxies from this process's variables. */
+static void send_with_saga_variables(struct supervisor *w, const struct saga_request *r,
+                                     const char *ca, int64_t deadline_ns)
+{
+	struct err e;
+	char **own = proc_env_enter(w->place->journal->def->env, &e);
+
+	if (own == NULL) {
+		supervisor_set_not_run(w, &e);
+		return;
+	}
+	send_step_request(w, r, ca, deadline_ns);
+	proc_env_leave(own);
+}
+
 /* The request is sent by this process, so a lost lease has to kill this process. */
 static int attach_lease_watchdog(const struct supervisor *w, struct proc *ret, struct err *e)
 {
@@ -281,7 +298,6 @@ static int attach_lease_watchdog(const struct supervisor *w, struct proc *ret, s
 void supervisor_run_request(struct supervisor *w)
 {
 	struct call_context x = attempt_context(w->place);
-	bool proxied = x.variable("http_proxy") != NULL || x.variable("all_proxy") != NULL;
 	int64_t deadline_ns = supervisor_deadline(w);
 	struct coproc holder = {0};
 	struct proc self = {0};
@@ -296,9 +312,9 @@ void supervisor_run_request(struct supervisor *w)
 	    build_step_ca_path(w, &x, &ca, &e) < 0)
 		supervisor_set_not_run(w, &e);
 	else if (!saga_step_has_lock(supervisor_step_def(w)))
-		send_step_request(w, &r, ca.data, deadline_ns, proxied);
+		send_with_saga_variables(w, &r, ca.data, deadline_ns);
 	else if (acquire_request_locks(w, &x, deadline_ns, &holder)) {
-		send_step_request(w, &r, ca.data, deadline_ns, proxied);
+		send_with_saga_variables(w, &r, ca.data, deadline_ns);
 		release_request_locks(w, &holder);
 	}
 	supervisor_check_refusal(w, w->end.why == SAGA_NOT_RUN ? holder.command.proc.code : 0);

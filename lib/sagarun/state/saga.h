@@ -106,6 +106,9 @@ struct saga_record {
 	enum saga_verdict verdict;
 	bool has_input_ended; /* The writer of the step's pipe has finished before the attempt. */
 	bool committed;
+	bool is_interrupted; /* SAGA_UNDOING: the cause is a signal or a crash, and no failure. */
+	bool keeps_steps;  /* For journal_begin(): the completed steps of the old saga stay done. */
+	unsigned format;   /* SAGA_BEGUN: the format of the journal. */
 	bool is_failure;   /* A worker ends a job that is neither committed nor cancelled. */
 	const char *state; /* For encoding: the state of a job after this record, or NULL. */
 	/*
@@ -121,13 +124,11 @@ struct saga_record {
 	struct span name; /* SAGA_SIGNALLED: the signal's name, a string without escapes. */
 	/* SAGA_BEGUN: the saga's definition.  SAGA_ADDED_STEP: the step's. */
 	struct span definition;
-	struct span params; /* SAGA_BEGUN: the parameters, as an object of strings. */
-	struct span dir;    /* String with the working directory of the saga or the attempt. */
-	/*
-	 * SAGA_BEGUN: string with the variables that are set; see missing.h.  A wrapped script has
-	 * the checksums of the variables that select its database or account instead.
-	 */
-	struct span variables;
+	struct span params;    /* SAGA_BEGUN: the parameters, as an object of strings. */
+	struct span dir;       /* String with the working directory of the saga or the attempt. */
+	struct span variables; /* SAGA_BEGUN in format 1: string with the names that were set. */
+	/* An encrypted environment (cipher.h) without quotes, or the id of the previous one. */
+	struct span environment;
 	struct span
 	    env; /* SAGA_BEGUN: array with the variables of --env; see saga_env_add_json(). */
 	struct span parent;  /* SAGA_BEGUN: string with the job whose command begins the saga. */

@@ -47,25 +47,14 @@ static void command_describe(struct buf *to, const struct saga_command *c)
 		buf_printf(to, " %s", *arg);
 }
 
-static bool is_path_recorded(const struct saga_def *def)
-{
-	const char *at = saga_env_find(def->env, span_str(SAGA_ENV_NAMES));
-
-	while (at != NULL && (at = strchr(at + 1, ' ')) != NULL)
-		if (span_is((struct span){at + 1, strcspn(at + 1, " ")}, span_str("PATH")))
-			return true;
-	return false;
-}
-
 static void command_put_args(struct call_args *a, const struct saga_command *c)
 {
-	/* The program would otherwise be looked up in the PATH of the runner. */
-	if (!c->shell && strpbrk(c->argv[0], "/=") == NULL && is_path_recorded(a->x->def))
-		call_args_add(a, "env");
 	if (c->shell) {
 		if (c->shell_words == NULL) {
 			call_args_add(a, "/bin/sh");
-			call_args_add(a, a->forbids_unset ? "-uc" : "-c");
+			call_args_add(a, a->x->def->format > 1 ? "-euc"
+			                 : a->forbids_unset    ? "-uc"
+			                                       : "-c");
 		}
 		for (char *const *w = c->shell_words; w != NULL && *w != NULL; w++)
 			call_args_add(a, *w);

@@ -43,16 +43,6 @@ static void add_inner_saga_id(struct call_args *a)
 	call_args_add_buf(a, &id);
 }
 
-/* The inner saga may begin under cron, and then has to know which variables are lost. */
-static void add_outer_variables(struct call_args *a)
-{
-	struct buf option = {0};
-
-	buf_add_str(&option, "--variables=");
-	buf_add(&option, a->x->variables.p, a->x->variables.len);
-	call_args_add_buf(a, &option);
-}
-
 static void put_inner_saga_args(struct call_args *a, const struct saga_command *c)
 {
 	call_args_add(a, a->x->sagarun);
@@ -73,12 +63,12 @@ static void put_inner_saga_args(struct call_args *a, const struct saga_command *
 			call_args_add(a, "--definition");
 			call_args_add_expanded(a, c->spec);
 		}
+		call_args_add(a, "--force"); /* Only a later run of the outer saga matters. */
 		call_args_add(a, "--why");
 		call_args_add(a, "the outer saga is rolling back");
 		add_inner_saga_id(a);
 		return;
 	}
-	add_outer_variables(a);
 	call_args_add(a, "-i");
 	add_inner_saga_id(a);
 	for (const char *const *p = c->params; p != NULL && *p != NULL; p++) {

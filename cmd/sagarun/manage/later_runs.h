@@ -1,0 +1,16 @@
+/* later_runs: keeps an older saga from replacing the work of a later saga of its name. */
+#ifndef SHOAL_CMD_SAGARUN_LATER_RUNS_H
+#define SHOAL_CMD_SAGARUN_LATER_RUNS_H
+
+#include "saga/saga.h"
+
+/*
+ * Returns true, after a message, if a later run has committed, or is unfinished and has
+ * registrations.  With `needs_steps`, a run without steps does not count.
+ */
+bool report_later_run(const struct saga_journal *j, bool needs_steps);
+
+/* Exits if continuing or undoing this saga could replace the work of a later run. */
+void check_later_runs(const struct saga_journal *j);
+
+#endif

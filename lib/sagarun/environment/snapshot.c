@@ -1,0 +1,185 @@
+#include "sagarun/environment/snapshot.h"
+
+#include <fnmatch.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "sagarun/definition/def.h"
+
+#define PATTERN_SIZE 256
+#define SEPARATORS   " ,"
+#define PASSWORD     "PASSWORD"
+
+/*
+ * Shells, make, systemd and shoal's wrappers set these variables for one process, or they tell
+ * sagarun where its store and keys are.  They are never saved.
+ */
+static const char process_variables[] =
+    "_ OLDPWD SHLVL MAKEFLAGS MAKELEVEL MAKEOVERRIDES MFLAGS MAKE_TERM* "
+    "NOTIFY_SOCKET LISTEN_FDS LISTEN_FDNAMES LISTEN_PID WATCHDOG_PID WATCHDOG_USEC JOURNAL_STREAM "
+    "SAGA_* SAGARUN_* TRACEPARENT TRACESTATE DEADLINE BACKOFF_TRY BACKOFF_RETRY_AFTER "
+    "BULKHEAD_LOANS DCACHE_ANSWERS DCACHE_NOTICE DLOCK_HELD* DLOCK_OWNER DLOCK_TOKEN "
+    "EVLOG_CONSUMER VIGIL_JOB VIGIL_NOTICE SHOAL_GUARD* SHOAL_BREAKER_PROBES "
+    "SHOAL_DEADLINE_SIGNAL SHOAL_TIMEOUT";
+
+/*
+ * The values of these variables end with a login or a CI job.  The patterns CI_* and SSH_* would
+ * also match variables that select a target, such as CI_ENVIRONMENT_SLUG and SSH_HOST.
+ */
+static const char session_variables[] =
+    "SSH_AUTH_SOCK SSH_AGENT_PID KRB5CCNAME TERM GPG_TTY DISPLAY DBUS_SESSION_BUS_ADDRESS TMPDIR "
+    "CREDENTIALS_DIRECTORY CI_JOB_TOKEN CI_REGISTRY_PASSWORD CI_REPOSITORY_URL GITHUB_TOKEN "
+    "GH_TOKEN ACTIONS_* RUNNER_TEMP RUNNER_TRACKING_ID GITHUB_ENV GITHUB_OUTPUT "
+    "GITHUB_STEP_SUMMARY";
+
+static bool matches_pattern(struct span pattern, struct span name)
+{
+	char pattern_text[PATTERN_SIZE], name_text[PATTERN_SIZE];
+
+	/* Most patterns differ from a name in their first character. */
+	if (name.len == 0 || (*pattern.p != *name.p && strchr("*?[", *pattern.p) == NULL))
+		return false;
+	snprintf(pattern_text, sizeof(pattern_text), "%.*s", (int)pattern.len, pattern.p);
+	snprintf(name_text, sizeof(name_text), "%.*s", (int)name.len, name.p);
+	return fnmatch(pattern_text, name_text, 0) == 0;
+}
+
+bool snapshot_next_pattern(const char **at, struct span *ret)
+{
+	if (*at == NULL)
+		return false;
+	*at += strspn(*at, SEPARATORS);
+	*ret = (struct span){*at, strcspn(*at, SEPARATORS)};
+	*at += ret->len;
+	return ret->len > 0;
+}
+
+static bool is_listed(const char *patterns, struct span name)
+{
+	for (struct span pattern; snapshot_next_pattern(&patterns, &pattern);)
+		if (matches_pattern(pattern, name))
+			return true;
+	return false;
+}
+
+/* ---- Saving. */
+
+/* The commands of a job may begin a saga whose undos use the job's parameters. */
+static bool is_saved_variable(const char *entry)
+{
+	const struct span name = saga_env_name(entry);
+
+	return entry[name.len] == '=' && (span_has_prefix(name, span_str("SAGA_PARAM_")) ||
+	                                  !is_listed(process_variables, name));
+}
+
+static int compare_names(const char *a, const char *b)
+{
+	while (*a == *b && *a != '=' && *a != '\0')
+		a++, b++;
+	return (unsigned char)*a - (unsigned char)*b;
+}
+
+static int compare_entries(const void *a, const void *b)
+{
+	return compare_names(*(char *const *)a, *(char *const *)b);
+}
+
+void snapshot_put(struct buf *to, char *const *variables, mode_t mask)
+{
+	const char **sorted =
+	    calloc(saga_env_count((const char *const *)variables) + 1, sizeof(*sorted));
+	size_t count = 0;
+
+	to->failed |= sorted == NULL;
+	if (sorted == NULL)
+		return;
+	for (char *const *v = variables; *v != NULL; v++)
+		if (is_saved_variable(*v))
+			sorted[count++] = *v;
+	qsort(sorted, count, sizeof(*sorted), compare_entries);
+	buf_printf(to, "%03o%c", (unsigned)mask, '\0');
+	for (size_t i = 0; i < count; i++)
+		buf_add(to, sorted[i], strlen(sorted[i]) + 1);
+	free(sorted);
+}
+
+mode_t snapshot_get_umask(struct span snapshot)
+{
+	return (mode_t)strtoul(snapshot.p, NULL, 8) & 0777;
+}
+
+/* ---- Restoring. */
+
+/* Returns the entry after `entry`, or NULL.  The umask comes before the first entry. */
+static const char *next_entry(struct span snapshot, const char *entry)
+{
+	return span_next_name(snapshot, &entry) ? entry : NULL;
+}
+
+/* Returns the next entry that has the prefix and is not a password, or NULL. */
+static const char *next_setting(struct span snapshot, const char *entry, struct span prefix)
+{
+	do
+		entry = next_entry(snapshot, entry);
+	while (entry != NULL && (!span_has_prefix(saga_env_name(entry), prefix) ||
+	                         is_listed("*" PASSWORD, saga_env_name(entry))));
+	return entry;
+}
+
+/*
+ * Unlike a token, a password selects no account.  A different PGPASSWORD is therefore the newer
+ * password if all other variables with the prefix PG are the saved ones.
+ */
+static bool is_rotated_password(const struct snapshot_restore *r, struct span name)
+{
+	const char *saved = r->saved.p, *own = r->own.p;
+
+	if (!is_listed("*" PASSWORD, name))
+		return false;
+	name.len -= strlen(PASSWORD);
+	do {
+		saved = next_setting(r->saved, saved, name);
+		own = next_setting(r->own, own, name);
+	} while (saved != NULL && own != NULL && strcmp(saved, own) == 0);
+	return saved == NULL && own == NULL;
+}
+
+static bool is_fresh_variable(const struct snapshot_restore *r, struct span name)
+{
+	return r->fresh != NULL &&
+	       (is_listed(session_variables, name) || is_listed(r->fresh, name));
+}
+
+/* Either entry is NULL if its snapshot lacks the variable. */
+static void put_change(struct snapshot_restore *r, const char *saved, const char *own)
+{
+	const struct span name = saga_env_name(saved != NULL ? saved : own);
+
+	if (saved != NULL && own != NULL) {
+		if (strcmp(saved, own) == 0 || is_fresh_variable(r, name) ||
+		    (r->fresh != NULL && is_rotated_password(r, name)))
+			return;
+		buf_printf(&r->replaced, " %.*s", (int)name.len, name.p);
+	}
+	if (saved != NULL)
+		buf_add(&r->changes, saved, strlen(saved) + 1);
+	else if (!is_fresh_variable(r, name))
+		buf_printf(&r->changes, "%.*s%c", (int)name.len, name.p, '\0');
+}
+
+void snapshot_list_changes(struct snapshot_restore *r)
+{
+	const char *saved = next_entry(r->saved, r->saved.p), *own = next_entry(r->own, r->own.p);
+
+	while (saved != NULL || own != NULL) {
+		const int order = saved == NULL ? 1 : own == NULL ? -1 : compare_names(saved, own);
+
+		put_change(r, order <= 0 ? saved : NULL, order >= 0 ? own : NULL);
+		if (order <= 0)
+			saved = next_entry(r->saved, saved);
+		if (order >= 0)
+			own = next_entry(r->own, own);
+	}
+}
