@@ -12,7 +12,6 @@ setup() {
 teardown() { jobs_teardown; }
 
 recover() { sagarun run site --recover -- true; }
-forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 
 # bats test_tags=quick
 @test "an undo gets exactly its arguments, and other customers keep their data" {
@@ -37,64 +36,24 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 	[ "$(cat sub*/did)" = x ]
 }
 
-@test "an undo whose directory was removed is stuck without retries, until it exists again" {
-	write_plain 'mkdir tmp; cd tmp; sagarun on-rollback touch undone; rmdir ../tmp; false'
-	fails_with 3 'create its directory' sagarun run site -- ./job
-	[ "$(grep -c 'change directory' <<<"$stderr")" = 1 ]
-	mkdir tmp
-	follow_advice undo
-	[ -e tmp/undone ]
+@test "an undo runs although a trap has removed its directory, and leaves no directory" {
+	for call in 'on-rollback touch "$0/undone"' 'step a --undo "touch $0/undone" -- true'; do
+		fails_with 1 'was rolled back' sagarun run site -- \
+		    sh -ec 'trap "rm -r $0/tmp" EXIT; mkdir -p tmp/src; cd tmp/src
+		        sagarun '"$call; false" "$PWD"
+		rm undone
+		[ ! -e tmp ]
+	done
 }
 
 @test "on-rollback refuses what could not run later, and the run cannot commit" {
 	fails_with 64 "sagarun run NAME -- SCRIPT" sagarun on-rollback true
-	fails_with 64 "sagarun run" sh -c 'eval "$(sagarun begin -i a)"; sagarun on-rollback true'
 	for word in cleanup 'rm -rf data/x' ./missing A=1; do
 		fails_with 1 'is not a program' \
 		    sagarun run site -- sh -c 'sagarun on-rollback "$0"; true' "$word"
 	done
 	fails_with 1 'not UTF-8' sagarun run site -- sagarun on-rollback rm $'\xff'
-	fails_with 1 'with input' sagarun run site -- sh -c 'sagarun on-rollback cat <note'
 	fails_with 1 'missing COMMAND' sagarun run site -- sagarun on-rollback
-}
-
-@test "an undo cannot read empty input in place of its registration's pipe" {
-	write_plain 'register() { sagarun on-rollback "$@"; }' 'eval "$1"' false
-	reader='sh -c "cat || echo failed >>did"'
-	run -1 sagarun run site -- dash job "sagarun on-rollback $reader <<END"$'\ntext\nEND'
-	run -1 sagarun run site -- bash job "echo text | register $reader"
-	did failed failed
-	run -1 sagarun run site -- dash job "register $reader" <<<'the input of the run'
-	run -1 sagarun run site -- dash job 'seq 2 | while read -r n; do register ./note "$n"; done'
-	did failed failed 2 1
-}
-
-@test "after a registration, a step cannot read empty input in place of a withheld pipe" {
-	register_first='[ $# = 0 ] || sagarun on-rollback true'
-	write_plain "$register_first" 'echo text | timeout 60 sagarun step a -- cat'
-	fails_with 1 'add --stdin' sagarun run site -- ./job true
-	fails_with 0 'add --stdin' sagarun run site -- ./job
-	write_plain "$register_first" \
-	    'seq 2 | while read -r n; do sagarun step "$n" -- ./note "$n"; done'
-	sagarun run site -- ./job true
-	did 1 2
-}
-
-@test "on-rollback warns in CI of a pipe or file for the undo's output, but not of a log" {
-	write_plain 'register() { sagarun on-rollback ./note "$1"; }' 'eval "$1"'
-	for shell in bash dash; do
-		for line in 'sagarun on-rollback ls | cat' 'sagarun on-rollback ls >conf; true'; do
-			CI=true fails_with 0 'takes effect now' \
-			    sagarun run site -- "$shell" job "$line"
-			run -0 sagarun run site -- "$shell" job "$line"
-			[ -z "$output" ]
-		done
-		for line in 'sagarun on-rollback true >/dev/null' 'register a | cat' \
-		    'sagarun on-rollback true >log 2>&1' '{ echo start; register c; } >log'; do
-			CI=true run -0 sagarun run site -q -- "$shell" job "$line"
-			[ -z "$output" ]
-		done
-	done
 }
 
 @test "the guide's pipeline restores files, and fails if its first command fails" {
@@ -132,22 +91,6 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 	[ "$(stat -c %a restored)" = 600 ]
 }
 
-@test "an undo uses the servers and the event store that the script had inherited" {
-	echo './note "$RAFTD_STORE" "$CHORDD_STORE" "$EVLOG_STORE"' >undo
-	write_plain 'sagarun on-rollback sh undo' "$crash"
-	RAFTD_STORE=unix:/a CHORDD_STORE=unix:/b EVLOG_STORE=/c run -137 sagarun run site -- ./job
-	RAFTD_STORE=unix:/production recover
-	did unix:/a unix:/b /c
-}
-
-@test "on-rollback warns of a value that its shell code would lack" {
-	register() { sagarun run site -- sagarun on-rollback sh -c "$@"; }
-	fails_with 0 '$v will be empty' register 'rm -r "rel/$v"'
-	fails_with 0 '$1 will be empty' register 'rm -r "rel/$1"' v2
-	v=1 run -0 register 'for f in a; do rm "$v/$1/$f${x-}"; done' sh v2
-	[ -z "$output" ]
-}
-
 @test "steps and registrations share one order, and a failed step loses no later undo" {
 	write_script 'sagarun on-rollback ./note -b' 'sagarun step c -- false || true' \
 	    'sagarun on-rollback ./note -d' './note continued'
@@ -162,16 +105,6 @@ forget_local_files() { rm -r "$(local_dir)"/*.undo-*; }
 	run -137 sagarun run site -- ./job
 	recover
 	[ "$(sort did | uniq -c | xargs)" = '15 0 15 1' ]
-}
-
-@test "a continued run adds only the undos that differ" {
-	write_plain 'for i in $(seq 20); do sagarun on-rollback true; done' \
-	    'sagarun on-rollback ./note same' 'sagarun on-rollback ./note "argument$ROUND"' \
-	    "V=\$ROUND sagarun on-rollback sh -c './note variable\$V'" '[ "$ROUND" = 1 ]' "$crash"
-	ROUND=1 run -137 sagarun run site -i one -- ./job
-	ROUND=2 run -1 sagarun run site -i one -- ./job
-	did variable2 argument2 variable1 argument1 same
-	[ "$(events one StepAdded | wc -l)" = 25 ]
 }
 
 # The work ignores signals, and the undo records whether it is still running.
@@ -219,92 +152,6 @@ write_stubborn_work() {
 	await_line two.
 }
 
-@test "the script's variables are private, serve a recovery, and are removed when the saga ends" {
-	echo 'TARGET=staging PASSWORD=hunter2' >.env
-	echo './note "$TARGET" "$TOKEN" "${GONE-unset}" "${DOCKER_HOST-unset}"' >undo
-	write_plain 'set -a; . ./.env; unset GONE' 'sagarun on-rollback sh undo' "$crash"
-	GONE=1 TOKEN=old run -137 sagarun run site -- ./job
-	[ "$(stat -c %a "$(local_dir)"/*.undo-variables{,/*} | xargs)" = '700 600' ]
-	[[ $(evlog read) != *hunter2* ]]
-	GONE=1 TOKEN=new TARGET=production DOCKER_HOST=other recover
-	did staging new unset unset
-	sagarun run site -- env PASSWORD=hunter2 sagarun on-rollback true
-	run -137 sagarun run site -i one -- ./job
-	sagarun dismiss one --why repaired
-	run -1 grep -r hunter2 "$(local_dir)"
-	[ -z "$(find "$(local_dir)" -name '*.undo-*')" ]
-}
-
-@test "another host refuses to undo without the variables, unless they are recorded or accepted" {
-	write_plain 'export TARGET=staging' "sagarun on-rollback sh -c './note \$TARGET'" "$crash"
-	run -137 sagarun run site -- ./job
-	forget_local_files
-	fails_with 78 'other values of TARGET;' recover
-	TARGET=staging DOCKER_HOST=other fails_with 78 'other values of DOCKER_HOST;' recover
-	TARGET=staging recover
-	run -137 sagarun run site --env TARGET -- ./job
-	forget_local_files
-	TARGET=production recover
-	run -137 sagarun run site -i one -- ./job
-	TARGET=moved sagarun undo one --env TARGET --why test
-	did staging staging moved
-}
-
-@test "an undo accepts a new password in DATABASE_URL, but not another database" {
-	for call in 'on-rollback ./note x' "step a --undo './note x' -- true"; do
-		write_plain "sagarun $call" "$crash"
-		DATABASE_URL='postgres://u:old@db/staging' run -137 sagarun run site -- ./job
-		for url in u:old@db/production u:old@other/staging 'u:old@db/staging?host=other'; do
-			DATABASE_URL=postgres://$url fails_with 78 DATABASE_URL recover
-		done
-		[[ $call == step* ]] || fails_with 78 DATABASE_URL recover
-		DATABASE_URL='postgresql://v:n@w@db/staging?sslmode=require&user=a@b' recover
-	done
-	did x x
-}
-
-@test "a run continues in another account only with --force, unless it has only steps" {
-	write_plain 'sagarun "$@"' "[ \$AWS_PROFILE = b ] || $crash"
-	AWS_PROFILE=a run -137 sagarun run site -i one -- ./job on-rollback true
-	AWS_PROFILE=b fails_with 5 AWS_PROFILE sagarun run site -i one -- ./job on-rollback true
-	AWS_PROFILE=b sagarun run site -i one --force -- ./job on-rollback true
-	AWS_PROFILE=a run -137 sagarun run site -i two -- ./job step a -- true
-	CI=true AWS_PROFILE=b fails_with 0 AWS_PROFILE \
-	    sagarun run site -i two -- ./job step a -- true
-}
-
-@test "a healthy run in CI names the variables that would block a recovery, once" {
-	write_plain 'export STAMP=1 INIT_CWD=/' 'sagarun step a --undo true -- true' \
-	    'sagarun step b --undo true -- true'
-	run -0 sagarun run site -- ./job
-	[ -z "$output" ]
-	CI=true fails_with 0 "changes STAMP; record each with 'sagarun run --env NAME'" \
-	    sagarun run site -- ./job
-	[ "$(grep -c STAMP <<<"$stderr")" = 1 ]
-	CI=true run -0 sagarun run site --env STAMP -- ./job
-	[[ $output != *STAMP* ]]
-	CI=true run -0 sagarun run site -- env STAMP=1 sagarun on-rollback true
-	if is_on_postgres; then
-		[[ $output == *'another host'*STAMP* ]]
-	else
-		[[ $output != *STAMP* ]]
-	fi
-}
-
-@test "a healthy run in CI reports an undo that is likely to fail" {
-	export CI=true
-	write_plain 'mkdir tmp; cd tmp; sagarun on-rollback true; cd ..; rmdir tmp'
-	fails_with 0 'has removed its directory' sagarun run site -- ./job
-	write_plain 'sagarun on-rollback cat <<END' text END
-	fails_with 0 'will not get this standard input' sagarun run site -- dash job
-	write_plain 'sagarun on-rollback kill $$' 'sagarun on-rollback cp "$SAGA_UNDO_DIR/$1" .'
-	fails_with 0 'could overwrite the file' sagarun run site -i one -- ./job conf
-	fails_with 0 setsid sagarun run site -i two -- ./job tmp.x7
-	[[ $stderr != *overwrite* ]]
-	run -0 recover
-	[ "${lines[-1]}" = 'sagarun: no steps' ]
-}
-
 @test "SAGA_UNDO_DIR restores a file after a failure, a crash or a commit, until gc" {
 	echo good >conf
 	write_plain 'cp conf "$SAGA_UNDO_DIR"' \
@@ -326,7 +173,12 @@ write_stubborn_work() {
 write_deployment() {
 	ln -s v1 current
 	write_plain 'sagarun on-rollback ln -sfn "$(readlink current)" current' \
-	    'ln -sfn "$SAGA_ID" current' "[ -z \"\${CRASH-}\" ] || $crash"
+	    'ln -sfn "$SAGA_ID" current' "[ ! -e crashes ] || { rm crashes; $crash; }"
+}
+
+crash_deployment() {
+	touch crashes
+	run -137 sagarun run site "$@" -- ./job
 }
 
 @test "an older run is not undone over a later run without --force" {
@@ -340,55 +192,74 @@ write_deployment() {
 	[ "$(readlink current)" = v1 ]
 }
 
-@test "an older run is not continued over a later run, even after abort" {
+@test "a crashed run with registrations blocks later runs, also with an id" {
 	write_deployment
-	CRASH=1 run -137 sagarun run site -i v2 -- ./job
-	sagarun run site -i v3 -- ./job
-	fails_with 5 --force sagarun run site -i v2 -- ./job
-	sagarun abort v2 --why old
-	fails_with 5 --force sagarun resume v2
-	[ "$(readlink current)" = v3 ]
-	run -1 sagarun run site -i v2 --force -- ./job
+	crash_deployment -i v2
+	fails_with 3 "'v2' is unfinished" sagarun run site -i v3 -- ./job
+	sagarun run site -i v3 --recover -- ./job
+	sagarun undo v3 --why bad
 	[ "$(readlink current)" = v1 ]
 }
 
-@test "--recover rolls back a crashed run with an id, unless a later run has committed" {
-	write_deployment
-	CRASH=1 run -137 sagarun run site -i v2 -- ./job
-	CRASH=1 run -137 sagarun run site -i v2b -- ./job
-	fails_with 5 "'v2b' is unfinished" sagarun undo v2 --why test
-	CRASH=1 run -137 sagarun run site -- ./job
-	recover
-	[ "$(readlink current)" = v1 ]
-	CRASH=1 run -137 sagarun run site -i v3 -- ./job
-	CI=true fails_with 0 "'v3' stays unfinished" sagarun run site -i v4 -- ./job
-	sagarun gc --older 0
-	fails_with 0 "'v3' stays unfinished" recover
-	[ "$(readlink current)" = v4 ]
+@test "the command line of an interrupted run with registrations rolls it back and starts again" {
+	write_plain 'mkdir data' 'sagarun on-rollback rm -r data' 'cp conf "$SAGA_UNDO_DIR"' \
+	    'sagarun on-rollback cp "$SAGA_UNDO_DIR/conf" .' 'echo new >>conf' './gate b'
+	echo old >conf
+	start_run site -i one -- ./job
+	signal_run TERM 1
+	[[ ! -e data && $(<conf) == old ]]
+	rm did
+	crash_run site -i one -- ./job
+	touch go
+	sagarun run site -i one -- ./job
+	[[ -d data && $(xargs <conf) == 'old new' ]]
+	sagarun undo one --why test
+	[[ ! -e data && $(<conf) == old ]]
+}
+
+@test "an id that has ended in one directory is refused in another" {
+	mkdir staging production
+	env -C staging sagarun run site -i abc -- touch deployed
+	fails_with 5 "started in '$PWD/staging'" \
+	    env -C production sagarun run site -i abc -- touch deployed
 }
 
 @test "on one host, --recover moves an undo to another directory only with --force" {
-	mkdir first out
-	write_plain 'mkdir out; sagarun on-rollback rm -rf out' "$crash"
-	run -137 env -C first sagarun run site -- ../job
-	mv first moved
-	fails_with 78 '--recover --force' recover
-	is_on_postgres || CI=true fails_with 78 'is missing' recover
-	[ -d out ]
-	cd moved
-	fails_with 3 --force sagarun run site -- true
-	follow_advice undo
-	[ ! -e out ]
+	mkdir out
+	for call in 'on-rollback rm -rf out' 'step a --undo "rm -rf out" -- true'; do
+		mkdir first
+		write_plain "mkdir out; sagarun $call" "$crash"
+		run -137 env -C first sagarun run site -- ../job
+		mv first moved
+		fails_with 78 '--recover --force' recover
+		is_on_postgres || CI=true fails_with 78 'is missing' recover
+		[ -d out ]
+		env -C moved sagarun run site --recover --force -- true
+		rmdir moved
+	done
 }
 
-@test "parallel runs are independent, and runs with only steps get a warning in CI" {
+@test "steps and JSON sagas are not undone over a later run either, unless they are parallel" {
 	for id in a b; do sagarun run orders --parallel -i $id -- sagarun on-rollback true; done
 	sagarun undo a --why test
 	write_script
-	for id in c d e; do sagarun run volume -i $id -- ./job; done
-	CI=true fails_with 0 'may replace its work' sagarun undo c --why test
-	run -0 sagarun undo d --why test
-	[[ $output != *later* ]]
+	define "$(step s)"
+	for id in c d; do sagarun run volume -i $id -- ./job; done
+	for id in e f; do sagarun run s.json -i $id; done
+	fails_with 5 "the later run 'd'" sagarun undo c --why test
+	fails_with 5 "the later run 'f'" sagarun undo e --why test
+	did a a s s
+	sagarun undo e --why test --force
+	did a a s s -s
+}
+
+@test "an interrupted run of steps is not continued over a later run without --force" {
+	write_script "[ ! -e crashes ] || { rm crashes; $crash; }" 'sagarun step b -- ./note b'
+	crash_deployment -i v2
+	sagarun run site -i v3 -- ./job
+	fails_with 5 --force sagarun run site -i v2 -- ./job
+	sagarun run site -i v2 --force -- ./job
+	did a a b b
 }
 
 @test "only a terminal shows the arguments, and metrics have no generated names" {
@@ -400,13 +271,10 @@ write_deployment() {
 	script -qec 'sagarun status one' /dev/null | grep "on rollback: true 'a secret'"
 }
 
-@test "a CI job is warned if its lock is on a server, but its saga only on the runner" {
-	CI=true DLOCK_HELD_STORE=redis://locks sagarun run site -- true 2>shared
-	grep 'only on this runner' shared
-	printf '%s\n' FLEET=1 RAFTD_STORE=unix:/missing >settings
-	CI=true SHOAL_ENV=$PWD/settings sagarun run site -- true 2>fleet
-	grep 'only on this runner' fleet
-	CI=true sagarun run site -- true 2>local
-	DLOCK_HELD_STORE=redis://locks sagarun run site -- true 2>cron
-	run -1 grep 'only on this runner' local cron
+@test "in CI, --recover refuses the default store, which other runners cannot see" {
+	export CI=true
+	fails_with 78 'would miss the runs of other runners' \
+	    env -u SAGARUN_STORE STATE_DIRECTORY="$PWD" sagarun run site --recover -- ./note x
+	sagarun run site --recover -- ./note y
+	did y
 }

@@ -81,8 +81,7 @@ exiting_step() {
 		did a b -a
 	done
 	rm did
-	run -124 sh -ec 'eval "$(sagarun begin -i x)"
-	    sagarun step b --undo "./note -b" -- sh -c "exit 124"' </dev/null
+	run -1 sagarun run x -- sagarun step b --undo './note -b' -- sh -c 'exit 124'
 	did -b
 }
 

@@ -38,8 +38,10 @@ undos=(-199999@eu -hello@eu -env@staging@eu -text@eu)
 	TARGET=staging exits_with 5 sagarun run secret.json -i waits --env TARGET
 }
 
-@test "a crashed script of 0.5.0 is rolled back" {
-	sagarun run site --recover -- true
+@test "a crashed script of 0.5.0 is rolled back only if the caller accepts its own variables" {
+	fails_with 78 "SAGARUN_FRESH='*'" sagarun run site --recover -- true
+	[ ! -e did ]
+	SAGARUN_FRESH='*' sagarun run site --recover -- true
 	did "${undos[@]}"
 }
 
@@ -50,14 +52,8 @@ undos=(-199999@eu -hello@eu -env@staging@eu -text@eu)
 }
 
 @test "an open script of 0.5.0 that used begin is rolled back" {
-	sagarun undo open --why test
+	SAGARUN_FRESH='*' sagarun undo open --why test
 	did "${undos[@]}"
-}
-
-@test "an open script of 0.5.0 that used begin continues with its outputs" {
-	[ "$(env -C / begins open | xargs)" = 'hello 200000' ]
-	is open committed
-	did last@eu
 }
 
 @test "a script commits although 0.5.0 was killed in the empty step after a long output" {

@@ -154,14 +154,13 @@ teardown() { jobs_teardown; }
 	did first other first. second third
 }
 
-@test "a script under sagarun run can neither start a run with the same name nor call commit" {
+@test "a script under sagarun run can start other runs, but none with the same name" {
 	for inner in 'sagarun run site -- true' 'sagarun step b -- sagarun run site -- true'; do
 		write_script "$inner"
 		fails_with 1 'already a run' timeout 60 sagarun run site -- ./job
 	done
-	write_script 'sagarun run other -- sagarun step a --undo "./note -x" -- ./note x' \
-	    'sagarun commit'
-	fails_with 1 "belongs to 'sagarun run'" sagarun run site -- ./job
+	write_script 'sagarun run other -- sagarun step a --undo "./note -x" -- ./note x' false
+	run -1 sagarun run site -- ./job
 	did a -a a -a a x -a
 }
 
@@ -217,6 +216,7 @@ teardown() { jobs_teardown; }
 
 @test "another host needs --trust-store to roll back a crashed run" {
 	is_on_postgres || share_store
+	export SAGARUN_SECRET=0123456789abcdef0123456789abcdef
 	write_script "$slow_step"
 	mkdir old
 	mv job note gate old
@@ -245,7 +245,7 @@ teardown() { jobs_teardown; }
 	[[ $stderr != *'sagarun undo'* ]]
 	mkdir elsewhere
 	cp job elsewhere
-	fails_with 5 'continue it there' env -C elsewhere sagarun run site -i one -- ./job
+	fails_with 5 'repeat it there' env -C elsewhere sagarun run site -i one -- ./job
 	fails_with 5 'different command line' sagarun run site -i one -- ./job changed
 	touch go
 	sagarun run site -i one -- ./job

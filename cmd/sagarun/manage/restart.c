@@ -59,11 +59,13 @@ static bool is_same_command(const struct saga_command *a, const struct saga_comm
 	struct buf first = {0}, second = {0};
 	bool is_same;
 
+	if (a->kind != b->kind || a->kind->describe == NULL)
+		return a->kind == b->kind;
 	a->kind->describe(&first, a);
 	b->kind->describe(&second, b);
 	out_check_memory(&first);
 	out_check_memory(&second);
-	is_same = a->kind == b->kind && span_is(buf_span(&first), buf_span(&second));
+	is_same = span_is(buf_span(&first), buf_span(&second));
 	buf_done(&first);
 	buf_done(&second);
 	return is_same;

@@ -87,7 +87,8 @@ void prepare_undo_environment(struct saga_store *p, struct saga_journal *j, uint
 		if (!saga_has_to_undo(j->saga, i) &&
 		    (j->saga->steps[i].state != SAGA_STEP_ACTIVE || !saga_command_is_set(&d->undo)))
 			continue;
-		if (d->dir != NULL && d->dir[0] != '/' && access(j->dir.data, X_OK) < 0)
+		if (d->dir != NULL && d->dir[0] != '/' && j->dir.data[0] != '\0' &&
+		    access(j->dir.data, X_OK) < 0)
 			tool_dief(
 			    TOOL_CONFIG,
 			    "cannot undo '%s': its directory '%s' is missing; create it, and "

@@ -14,7 +14,6 @@
 #include "script/undo_files.h"
 #include "tool/ci.h"
 #include "tool/out.h"
-#include "tool/settings.h"
 #include "tool/wrap/wrapped.h"
 
 #define CALLER_POLL_MS    20
@@ -57,7 +56,7 @@ static void check_recovery_setup(struct saga_store *p, const struct wrapper_requ
 	if (r->trusts && (r->recovers || job[0] != '\0'))
 		secret_require_if_shared(p, "other runners could not recover this run");
 	if (r->recovers && ci_is_job() && evlog_dir_path(p->log) != NULL &&
-	    !p->is_named_by_option && settings_get("SAGARUN_STORE") == NULL)
+	    !p->is_named_by_option && tool_env("SAGARUN_STORE") == NULL)
 		tool_dief(TOOL_CONFIG,
 		          "nothing was started, because --recover would miss the runs of other "
 		          "runners; set SHOAL_STORE to a PostgreSQL URL, or, with only one runner, "

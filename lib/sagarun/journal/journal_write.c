@@ -59,7 +59,9 @@ static int add_record_to_commit(struct saga_journal *j, const struct saga_record
 	int result;
 
 	journal_stream_name(j, &stream);
-	if (r->kind == SAGA_ENDED)
+	/* The id of an attempt would make the copy of its outcome a duplicate. */
+	ev.id_given = r->kind == SAGA_ENDED && !r->keeps_steps;
+	if (ev.id_given)
 		saga_put_attempt_id(&id, span_str(j->id), def->steps[r->step].name, r->phase,
 		                    r->attempt);
 	else
@@ -82,7 +84,6 @@ static int add_record_to_commit(struct saga_journal *j, const struct saga_record
 	buf_done(&worker);
 	ev.stream = stream.span;
 	ev.id = buf_span(&id);
-	ev.id_given = r->kind == SAGA_ENDED;
 	ev.data = buf_span(&j->data);
 	put_record_attributes(j, r, def, &ev, &attributes);
 	result = buf_ok(&id, e) < 0 || buf_ok(&attributes, e) < 0 ? -1 : buf_ok(&j->data, e);
@@ -273,6 +274,7 @@ static int add_completed_step(struct saga_journal *j, uint16_t step, uint32_t *v
 	records[count++] = (struct saga_record){.kind = SAGA_ENDED,
 	                                        .step = step,
 	                                        .attempt = 1,
+	                                        .keeps_steps = true,
 	                                        .output = j->outputs[step],
 	                                        .printed = j->printed[step]};
 	for (size_t i = 0; i < count && r == 0; i++, ++*version)

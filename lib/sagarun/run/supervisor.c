@@ -529,51 +529,6 @@ void supervisor_set_not_run(struct supervisor *w, const struct err *e)
 	}
 }
 
-/*
- * The next worker of a job may have another directory, in which the relative paths of a check or
- * undo would name other files.  If the step's directory is gone, so are its files.
- */
-static bool enter_dir_of_run(const struct supervisor *w)
-{
-	const struct span json = w->place->journal->dirs[w->end.step];
-	struct buf dir = {0};
-	bool is_entered;
-
-	if (w->end.phase == SAGA_RUN || !w->place->journal->trusts_dirs || json.len == 0)
-		return false;
-	is_entered = json_unescape(&dir, json.p + 1, json.len - 2, &(struct err){0}) == 0;
-	buf_add_char(&dir, '\0');
-	is_entered = is_entered && !dir.failed && chdir(dir.data) == 0;
-	buf_done(&dir);
-	return is_entered;
-}
-
-int supervisor_change_dir(const struct supervisor *w, const struct call_context *x, struct err *e)
-{
-	const char *begun = w->place->journal->dir.data;
-	const char *own = supervisor_step_def(w)->dir;
-	struct buf dir = {0};
-	int r = !enter_dir_of_run(w) && begun[0] != '\0' && chdir(begun) < 0
-	            ? err_sys(e, "change directory to '%s'", begun)
-	            : 0;
-
-	if (r == 0 && own != NULL) {
-		r = call_expand_word(&dir, x, w->end.step, own, CALL_PLAIN, e);
-		buf_add_char(&dir, '\0');
-		if (r == 0 && buf_ok(&dir, e) == 0 && chdir(dir.data) < 0)
-			r = err_sys(e, "change directory to '%s'", dir.data);
-		buf_done(&dir);
-	}
-	/* A script's trap often removes its directory, and retries would only delay the report. */
-	if (r < 0 && e->code == ENOENT && saga_step_is_registration(supervisor_step_def(w))) {
-		e->code = CALL_NO_OUTPUT;
-		return err_wrap(e, "create its directory, and undo the run again");
-	}
-	if (r < 0 && e->code == ENOENT)
-		e->code = EIO; /* The directory may exist later, so allow a retry. */
-	return r;
-}
-
 void supervisor_run_command(struct supervisor *w)
 {
 	static const int stops[] = {SIGTERM, 0};
@@ -599,6 +554,7 @@ void supervisor_run_command(struct supervisor *w)
 	if (e.code != 0)
 		supervisor_set_not_run(w, &e);
 	supervisor_check_refusal(w, w->end.why == SAGA_EXIT ? w->end.status : 0);
+	supervisor_remove_created_dirs(w);
 	call_done(&call);
 }
 

@@ -33,9 +33,10 @@ struct supervisor {
 	struct attempt_log *log; /* NULL if the output is not kept. */
 	struct buf output, printed, message, unlogged;
 	struct sig sig;
-	bool is_probe;       /* See struct call_context. */
-	bool is_listening;   /* place->listener is open. */
-	bool is_unreachable; /* With SAGA_NOT_RUN: the server could not be reached. */
+	unsigned created_dirs; /* Levels of the current directory that were missing. */
+	bool is_probe;         /* See struct call_context. */
+	bool is_listening;     /* place->listener is open. */
+	bool is_unreachable;   /* With SAGA_NOT_RUN: the server could not be reached. */
 };
 
 /* Makes the active attempt of this step the attempt to run. */
@@ -104,8 +105,14 @@ const struct saga_step_def *supervisor_step_def(const struct supervisor *w);
  */
 void supervisor_unblock_signals(const struct supervisor *w);
 
-/* Changes to the directory where the saga began, and from there to the step's directory. */
-int supervisor_change_dir(const struct supervisor *w, const struct call_context *x, struct err *e);
+/*
+ * Changes to the directory where the saga began, and from there to the step's directory.  For the
+ * undo of a script, the step's directory is created if it is missing.
+ */
+int supervisor_change_dir(struct supervisor *w, const struct call_context *x, struct err *e);
+
+/* Removes the directories that supervisor_change_dir() has created, if they are empty. */
+void supervisor_remove_created_dirs(struct supervisor *w);
 
 /* Returns the deadline of the attempt, on the clock of clock_mono_ns(). */
 int64_t supervisor_deadline(const struct supervisor *w);

@@ -107,7 +107,8 @@ struct saga_record {
 	bool has_input_ended; /* The writer of the step's pipe has finished before the attempt. */
 	bool committed;
 	bool is_interrupted; /* SAGA_UNDOING: the cause is a signal or a crash, and no failure. */
-	bool keeps_steps;  /* For journal_begin(): the completed steps of the old saga stay done. */
+	/* For journal_begin(): the completed steps of the old saga stay done.  Also marks their copies. */
+	bool keeps_steps;
 	unsigned format;   /* SAGA_BEGUN: the format of the journal. */
 	bool is_failure;   /* A worker ends a job that is neither committed nor cancelled. */
 	const char *state; /* For encoding: the state of a job after this record, or NULL. */
