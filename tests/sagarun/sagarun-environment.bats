@@ -69,6 +69,16 @@ wait_for_approval() {
 	did staging inner staging hook
 }
 
+@test "a resumed step takes its lock in the store of the first run" {
+	define '{"id":"w","wait":{"signal":"go"}},
+	    {"id":"a","lock":"disk","run":"dlock --store first who disk && ./note held"}'
+	DLOCK_STORE=$PWD/first exits_with 4 sagarun run s.json -i one
+	sagarun signal one go
+	DLOCK_STORE=$PWD/second sagarun resume one
+	did held
+	[ ! -e second ]
+}
+
 @test "a continued run keeps its target, its PATH and its umask" {
 	mkdir bin
 	cp teardown bin/private-teardown
