@@ -229,6 +229,20 @@ teardown() { sagarun_teardown; }
 	did b -b
 }
 
+@test "status 64 of an undo or a check is not retried, unless retry.on lists it" {
+	define '{"id":"a","run":"true","undo":"echo undo >>did; exit 64"},{"id":"b","run":"false"}'
+	run -3 sagarun run s.json
+	[[ $output == *'undo a: failed, status 64'* ]]
+	define '{"id":"a","run":"kill -9 $$","check":"echo check >>did; exit 64"}'
+	run -3 sagarun run s.json
+	did undo check
+	rm did
+	define '{"id":"a","run":"true","undo":{"run":"echo undo >>did; exit 64",
+	    "retry":{"on":[64],"max":2,"delay":0}}},{"id":"b","run":"false"}'
+	run -3 sagarun run s.json
+	did undo undo
+}
+
 @test "after a step's outcome is unknown, its check command runs before any retry or undo" {
 	define '{"id":"a","retry":{"delay":0},"run":"echo a >>did; kill -9 $$","output":"text",
 	    "check":"echo ? >>did; echo found"},{"id":"b","run":["sh","-c","echo $1 >>did","sh",

@@ -657,7 +657,9 @@ bool supervisor_run_attempt(struct supervisor *w)
 		w->end.why = SAGA_LOST;
 	supervisor_leave_guards(w, &guards);
 	w->end.message = buf_span(&w->message);
-	w->end.result = saga_classify_end(w->place->journal->def, &w->end);
+	w->end.result = w->place->journal->worker != NULL
+	                    ? saga_classify_job_end(w->place->journal->def, &w->end)
+	                    : saga_classify_end(w->place->journal->def, &w->end);
 	w->end.logged = attempt_log_total(w->log);
 	w->end.output = buf_span(&w->output);
 	w->end.printed = buf_span(&w->printed);

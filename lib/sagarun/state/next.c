@@ -96,10 +96,20 @@ int saga_check_signal(const struct saga *s, struct span name, struct err *e)
 	                     s->def->steps[step].run.signal);
 }
 
+/* Returns the time at which the saga's timeout starts a rollback, or INT64_MAX. */
+static int64_t find_saga_deadline(const struct saga *s)
+{
+	return s->def->timeout_ns > 0 && s->state == SAGA_FORWARD && saga_can_roll_back(s)
+	           ? s->begun_ns + s->def->timeout_ns
+	           : INT64_MAX;
+}
+
 bool saga_signal_is_late(const struct saga *s, struct span name, int64_t now_ns)
 {
 	bool is_late = false;
 
+	if (now_ns >= find_saga_deadline(s))
+		return true;
 	for (size_t i = 0; i < s->def->count; i++) {
 		if (!saga_step_awaits_signal(&s->def->steps[i], name))
 			continue;
@@ -415,9 +425,7 @@ static void plan_own_step(struct saga *s, struct saga_todo *t, int64_t now_ns,
 void saga_next(struct saga *s, int64_t now_ns, struct saga_todo *ret)
 {
 	const struct step_counts counts = count_steps(s);
-	int64_t end_ns = s->def->timeout_ns > 0 && s->state == SAGA_FORWARD && saga_can_roll_back(s)
-	                     ? s->begun_ns + s->def->timeout_ns
-	                     : INT64_MAX;
+	const int64_t end_ns = find_saga_deadline(s);
 
 	*ret = (struct saga_todo){.action = SAGA_WAIT,
 	                          .records = s->next,

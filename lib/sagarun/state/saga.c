@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "sagarun/definition/step_kind.h"
 
+#define STATUS_USAGE       64
 #define STATUS_NO_INPUT    66
 #define STATUS_UNAVAILABLE 69
 #define STATUS_TEMPFAIL    75
@@ -147,6 +148,13 @@ enum saga_result saga_classify(const struct saga_step_def *d, enum saga_phase ph
 	                                                                         status);
 }
 
+/* A wrong command line stays wrong, so it is retried only if retry.on lists its status. */
+static bool is_usage_error(const struct saga_command *c, enum saga_end_reason why, int status)
+{
+	return why == SAGA_EXIT && status == STATUS_USAGE &&
+	       !saga_codes_have(&c->retry.codes, STATUS_USAGE);
+}
+
 enum saga_result saga_classify_command(const struct saga_step_def *d, enum saga_phase phase,
                                        enum saga_end_reason why, int status)
 {
@@ -155,7 +163,8 @@ enum saga_result saga_classify_command(const struct saga_step_def *d, enum saga_
 	if (why == SAGA_EXIT && status == 0)
 		return SAGA_OK;
 	if (phase == SAGA_UNDO) /* A retry does not bring the lost output of the step back. */
-		return why == SAGA_BAD_OUTPUT ? SAGA_FAIL : SAGA_AGAIN;
+		return why == SAGA_BAD_OUTPUT || is_usage_error(&d->undo, why, status) ? SAGA_FAIL
+		                                                                       : SAGA_AGAIN;
 	if (phase == SAGA_CHECK)
 		return why == SAGA_EXIT && status == 1 ? SAGA_FAIL : SAGA_UNKNOWN;
 	if (why == SAGA_NOT_RUN && status == SAGA_NO_RESOURCES)
@@ -221,6 +230,17 @@ enum saga_result saga_classify_end(const struct saga_def *def, const struct saga
 	return is_run_cut_short(d, end) && (d->pivot || (d->once && result == SAGA_FAIL))
 	           ? SAGA_UNKNOWN
 	           : result;
+}
+
+enum saga_result saga_classify_job_end(const struct saga_def *def, const struct saga_record *end)
+{
+	const struct saga_command *run = &def->steps[end->step].run;
+	struct saga_record seen = *end;
+
+	if (end->phase == SAGA_RUN && end->why == SAGA_EXIT && end->status == STATUS_UNAVAILABLE &&
+	    (run->retry.on & SAGA_ON_TEMP) != 0 && !run->kind->undoes_itself)
+		seen.status = STATUS_TEMPFAIL;
+	return saga_classify_end(def, &seen);
 }
 
 /* ---- The end of an attempt. */
@@ -369,7 +389,8 @@ static void apply_check_result(struct saga *s, size_t i, const struct saga_recor
 			give_up_step(s, i);
 	} else if (was_interrupted(r)) {
 		schedule_attempt(s, i, SAGA_CHECK, r->time_ns);
-	} else if (!schedule_step_retry(s, i, SAGA_CHECK)) {
+	} else if (is_usage_error(&s->def->steps[i].check, r->why, r->status) ||
+	           !schedule_step_retry(s, i, SAGA_CHECK)) {
 		set_step_state(s, i, SAGA_STEP_STUCK, st->phase);
 	}
 }

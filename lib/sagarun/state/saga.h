@@ -280,8 +280,8 @@ bool saga_step_awaits_signal(const struct saga_step_def *d, struct span name);
 bool saga_def_awaits_signal(const struct saga_def *def, struct span name);
 int saga_check_signal(const struct saga *s, struct span name, struct err *e);
 /*
- * Returns true if all steps that wait for this signal have timed out.  Such a step counts as failed
- * even if no runner has recorded the timeout yet.
+ * Returns true if the saga has timed out before its pivot, or if all steps that wait for this
+ * signal have timed out.  A timeout counts even if no runner has recorded it yet.
  */
 bool saga_signal_is_late(const struct saga *s, struct span name, int64_t now_ns);
 /* Returns the first step that waits after SAGA_DEFERRED, or NULL. */
@@ -316,6 +316,12 @@ bool saga_exit_means_killed(const struct saga_record *end);
  * `once`, which cannot simply be undone.
  */
 enum saga_result saga_classify_end(const struct saga_def *def, const struct saga_record *end);
+
+/*
+ * Like saga_classify_end(), but status 69 is a temporary failure too.  A service that is
+ * unavailable for a moment would otherwise fail a worker's whole queue.
+ */
+enum saga_result saga_classify_job_end(const struct saga_def *def, const struct saga_record *end);
 
 /* Like saga_classify(), but always applies the rules for exit statuses of commands. */
 enum saga_result saga_classify_command(const struct saga_step_def *d, enum saga_phase phase,
