@@ -145,7 +145,7 @@ static void check_public_routines(struct part_report *r, struct pg *pg)
 	    .sql = "select string_agg(oid::regproc::text, ', ' order by proname) from pg_proc"
 		   " where pronamespace = to_regnamespace('@s') and prosecdef and proname in"
 		   " ('write', 'write_stream', 'mark', 'attach', 'append', 'submit', 'schedule',"
-		   "  'outbox_flush', 'outbox_commit')"
+		   "  'outbox_flush', 'outbox_commit', 'erase_removed_sagas')"
 		   " and has_function_privilege('public', oid, 'execute')"
 		   " and not " PG_IS_ACCEPTED("public-execute"),
 	    .deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS)};

@@ -473,9 +473,8 @@ use_small_disk() {
 	as-user rm disk/other
 	ids_are evlog/disk-space
 	from_page 'evlog compact'
-	from_page 'sagarun gc'
 	as-user grep -rq obsolete disk/sagas
-	the_DIR=$SAGARUN_STORE from_page 'evlog compact -s'
+	from_page 'sagarun gc'
 	run -1 as-user grep -rq obsolete disk/sagas
 	is_repaired
 }

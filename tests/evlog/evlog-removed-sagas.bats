@@ -84,7 +84,10 @@ first_version() { evlog read "$1" -n 1 -o tsv | cut -f 3; }
 @test "a saga's deletion event is dropped one compaction later than its other events" {
 	sagarun submit -q -i a mail x
 	sagarun work --drain mail -- true
+	# The cursor keeps gc from compacting the job.
+	evlog cursor set slow 0
 	sagarun gc --older 0s
+	evlog cursor rm slow
 	fill other 1 1
 	[ "$(compact_after 8)" -eq 5 ]
 	[ "$(compact_after 8)" -eq 1 ]

@@ -8,6 +8,9 @@ teardown() { sagarun_teardown; }
 
 ids() { sagarun list | cut -d' ' -f1 | sort | paste -sd ' '; }
 
+# The files with which the runs of the script `site` take turns belong to no single saga.
+has_no_saga_files() { [ "$(ls -I 'run-site.*' "$(local_dir)")" = steps ]; }
+
 # Starts the saga p, in which s.json calls middle.json, which calls inner.json.  It then waits for
 # the signal go, after which its last step fails.
 nested() {
@@ -48,7 +51,7 @@ nested() {
 	local verb
 	nested
 	evlog -s "$SAGARUN_STORE" rm -q --hard saga-p.pay
-	for verb in 'run inner.json -i' status log resume 'undo --why x' 'begin -i'; do
+	for verb in 'run inner.json -i' status log resume 'undo --why x'; do
 		# shellcheck disable=SC2086 # the words of the verb
 		run -66 sagarun $verb p.pay
 		[[ $output == *"'p.pay' was deleted with 'evlog rm --hard'"*"use another id"* ]]
@@ -69,18 +72,16 @@ nested() {
 	did a
 }
 
-@test "gc keeps a committed saga while its script runs" {
+@test "gc keeps a saga while its script runs" {
 	cat >job <<-'END'
-	eval "$(sagarun begin -i one)"
 	sagarun gc --older 0
 	sagarun step a -- sh -c 'echo a >>did'
-	sagarun commit
 	END
-	sh -e job
-	sh -e job
+	sagarun run site -i one -- sh -e job
+	sagarun run site -i one -- sh -e job
 	did a
 	sagarun gc --older 0
-	[ "$(ls "$(local_dir)")" = steps ]
+	has_no_saga_files
 }
 
 @test "gc keeps a saga until the consumer's cursor has passed the event that started it" {
@@ -95,7 +96,7 @@ nested() {
 	consume 0
 	did a
 	sagarun gc --older 0
-	[ "$(ls "$(local_dir)")" = steps ]
+	has_no_saga_files
 	# gc also keeps the saga if the consumer has a saved cursor, until that cursor is removed.
 	echo 2 | evlog -s events append -q order -t Placed
 	run -7 consume 7
@@ -142,14 +143,13 @@ nested() {
 }
 
 @test "the files of a killed script are removed with its saga" {
-	run -137 sh -c 'eval "$(sagarun begin -i one)"
+	run -137 sagarun run site -i one -- sh -c '
 	    for n in $(seq 15); do sagarun step "s$n" -- echo x; done
-	    sagarun commit
-	    sagarun step late -- true
-	    kill -9 $$' </dev/null
-	ls "$(local_dir)"/one.{shell,run,context,refused5}
+	    kill -9 $PPID $$' </dev/null
+	sagarun undo one --why test
+	run ! has_no_saga_files
 	sagarun gc --older 0
-	[ "$(ls "$(local_dir)")" = steps ]
+	has_no_saga_files
 }
 
 @test "gc in a copy of a shared store keeps the signing keys that the original store needs" {
@@ -180,20 +180,18 @@ nested() {
 	[[ $output == *"'one' is kept"*"a different store"* ]]
 	[ "$(ids)" = one ]
 	sagarun gc --older 0 --lost-store "$PWD/events"
-	[ "$(ls "$(local_dir)")" = steps ]
+	has_no_saga_files
 }
 
 @test "gc removes the files and inner sagas of a permanently deleted saga" {
-	sh -ec 'eval "$(sagarun begin -i a)"
-	    sagarun step big -- head -c 1100000 /dev/zero >/dev/null
-	    sagarun commit' </dev/null
+	sagarun run site -i a -- sagarun step big -- head -c 1100000 /dev/zero >/dev/null </dev/null
 	[ -e "$(local_dir)"/a:big.output ]
 	define "$(step a)"
 	sagarun run s.json -i a.big
 	evlog -s "$SAGARUN_STORE" rm -q --hard saga-a
 	sagarun gc --older 0
 	[ -z "$(ids)" ]
-	[ "$(ls "$(local_dir)")" = steps ]
+	has_no_saga_files
 }
 
 @test "evlog backup warns that it omits the files that link sagas to consumed events" {

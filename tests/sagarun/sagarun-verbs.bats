@@ -197,6 +197,28 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	[ ! -e did ]
 }
 
+@test "a signal after the saga's timeout is too late, unless the pivot has succeeded" {
+	local wait='{"id":"w","wait":{"signal":"go"}},{"id":"b","run":"echo b >>did"}'
+	# Succeeds once both sagas have waited for longer than their timeout.
+	have_timed_out() { [ $(($(date +%s) - begun)) -gt "$1" ]; }
+	begin_both() {
+		id=$1
+		define "$wait" "\"timeout\":\"$1s\""
+		sagarun run s.json -i "plain$id" -w 0 || [ $? -eq 4 ] || return
+		define '{"id":"p","run":"true","pivot":true},'"$wait" "\"timeout\":\"$1s\""
+		sagarun run s.json -i "pivot$id" -w 0 || [ $? -eq 4 ]
+	}
+	# On a slow machine, a short timeout may pass before the sagas wait.
+	for seconds in 1 4 16; do ! begin_both $seconds || break; done
+	begun=$(date +%s)
+	wait_for 60 have_timed_out "$id"
+	run -1 --separate-stderr sagarun signal "plain$id" go
+	[[ $stderr == 'sagarun: too late: '* ]]
+	sagarun signal "pivot$id" go
+	sagarun resume "pivot$id"
+	did b
+}
+
 @test "resume --due is silent about a running saga and about a missing store" {
 	run -0 --separate-stderr sagarun resume --due -s none
 	[ -z "$stderr" ]
@@ -581,7 +603,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	sagarun gc --older 0
 	[ "$(sagarun list | cut -d' ' -f1)" = now ]
 	# In the log, a dot marks the last event of each commit.
-	[ "$(grep -c '^[0-9a-f]* D-\.' sagas/log/*.evl)" = 2 ]
+	[ "$(cat sagas/log/*.evl | grep -c '^[0-9a-f]* D-\.')" = 2 ]
 	[ "$(ls "$(local_dir)")" = "$(printf '%s\n' saga-now.lock steps)" ]
 	touch go
 	wait "$runner"
@@ -599,7 +621,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	sagarun gc --older 0
 	[ "$(sagarun list | wc -l)" = 1199 ]
 	# The two removals took one commit each.
-	[ "$(grep -c '^[0-9a-f]* D-\.' sagas/log/*.evl)" = 2 ]
+	[ "$(cat sagas/log/*.evl | grep -c '^[0-9a-f]* D-\.')" = 2 ]
 }
 
 # bats test_tags=quick

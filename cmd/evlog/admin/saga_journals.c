@@ -57,13 +57,10 @@ int saga_journal_is_needed(struct evlog *s, struct span stream, struct err *e)
 	return r;
 }
 
-/* Users may have streams with the same prefix, but only journal_add_removal() chooses this id. */
 bool saga_journal_is_removal(const struct frame *deletion)
 {
-	char id[sizeof("removed-4294967295")];
-
-	snprintf(id, sizeof(id), "removed-%u", deletion->version);
-	return has_journal_name(deletion->stream) && span_is(deletion->id, span_str(id));
+	return has_journal_name(deletion->stream) &&
+	       saga_is_removal_id(deletion->id, deletion->version);
 }
 
 static int warn_of_journal(const struct frame *head, void *selector, struct err *e)

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "manage/reclaim.h"
 #include "manage/sweep.h"
 #include "os/clock.h"
 #include "sagarun/definition/shell_text.h"
@@ -180,11 +181,6 @@ static int remove_all_old_sagas(struct saga_store *p, int64_t before_ns, const c
 	return status;
 }
 
-/*
- * ---- Leftover files of sagas that no longer exist.  They remain if gc was killed before deleting
- * them, or if the sagas were removed with evlog.
- */
-
 int sagarun_gc(struct opts *o)
 {
 	int64_t older_ns = OLDER_NS;
@@ -204,7 +200,8 @@ int sagarun_gc(struct opts *o)
 	opts_need(o, 0, 0, NULL);
 	saga_store_open(&store, store_url, false);
 	status = remove_all_old_sagas(&store, evlog_clock_ns(store.log) - older_ns, lost_store);
-	if (sweep_saga_files(&store, &(struct file_sweep){.takes_all = true}, INT64_MAX, &e) < 0)
+	if (sweep_saga_files(&store, &(struct file_sweep){.takes_all = true}, INT64_MAX, &e) < 0 ||
+	    reclaim_store_space(&store, UINT64_MAX, false, &e) < 0)
 		tool_fail(&e);
 	saga_store_done(&store);
 	return status;

@@ -1,21 +1,33 @@
 #include "worker/expiry.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "evlog/event/event.h"
+#include "manage/reclaim.h"
 #include "os/clock.h"
+#include "os/wait.h"
 #include "store/cache.h"
 #include "store/failures.h"
 
-#define INTERVAL_MIN_NS CLOCK_NS_PER_SEC
-#define INTERVAL_MAX_NS (3600 * CLOCK_NS_PER_SEC)
+#define INTERVAL_MIN_NS     CLOCK_NS_PER_SEC
+#define INTERVAL_MAX_NS     (3600 * CLOCK_NS_PER_SEC)
 /* The length of a slice, and of the pause after it, in which the worker only starts jobs. */
-#define SLICE_NS        (20 * CLOCK_NS_PER_MS)
-#define BATCH_EVENTS    1000u
-#define FILE_NAME_SIZE  sizeof("expiry-01234567")
+#define SLICE_NS            (20 * CLOCK_NS_PER_MS)
+#define BATCH_EVENTS        1000u
+#define FILE_NAME_SIZE      sizeof("expiry-01234567")
+/*
+ * A compaction looks at every stream and leaves a file behind.  It therefore runs once a day,
+ * unless there are DEAD_MIN dead records, and one for every DEAD_SHARE records that remain.
+ */
+#define RECLAIM_INTERVAL_NS (86400 * CLOCK_NS_PER_SEC)
+#define DEAD_MIN            5000u
+#define DEAD_SHARE          4u
+/* Even with a shorter --keep, `sagarun wait` has this long to read the end of a job. */
+#define RECLAIM_DELAY_NS    CLOCK_NS_PER_SEC
 
 /* Workers share a position only if worker_takes_job() accepts the same jobs for them. */
 static void make_position_file_name(const struct worker *w, char ret[FILE_NAME_SIZE])
@@ -35,13 +47,24 @@ static int begin_expiry_pass(struct job_expiry *x, struct worker *w, struct err 
 	struct buf saved = {0};
 
 	make_position_file_name(w, name);
-	if (cache_read(&w->store, name, &saved) > 0 && saved.len == sizeof(x->position))
-		memcpy(&x->position, saved.data, saved.len);
+	if (cache_read(&w->store, name, &saved) > 0 && saved.len == sizeof(x->done))
+		memcpy(&x->done, saved.data, saved.len);
 	buf_done(&saved);
 	w->has_seen_end = x->has_recent_end = false;
 	x->before_ns = evlog_clock_ns(w->store.log) - w->keep_ns;
-	x->scan = scan_new(w->store.log, x->position + 1, e);
+	x->scan = scan_new(w->store.log, x->done.position + 1, e);
 	return x->scan == NULL ? -1 : 0;
+}
+
+/* The daily compaction does not depend on p->dead, so that it also repeats a failed compaction. */
+static bool is_reclaim_due(const struct expiry_progress *p, const struct worker *w)
+{
+	if (p->dead >= DEAD_MIN &&
+	    p->position + p->dead * DEAD_SHARE >= w->feed.position + w->queue.count)
+		return true;
+	return p->reclaimed_ns == 0
+	           ? p->dead > 0
+	           : evlog_clock_ns(w->store.log) - p->reclaimed_ns >= RECLAIM_INTERVAL_NS;
 }
 
 /* The position stays in memory only if it cannot be saved, since the file detects a failover. */
@@ -51,37 +74,49 @@ static void end_expiry_scan(struct job_expiry *x, struct worker *w)
 	char name[FILE_NAME_SIZE];
 	struct buf data = {0};
 
+	if (is_reclaim_due(&x->done, w)) {
+		x->must_reclaim = true;
+		x->done.dead = 0;
+		x->done.reclaimed_ns = evlog_clock_ns(log);
+	}
 	make_position_file_name(w, name);
-	buf_add(&data, &x->position, sizeof(x->position));
+	buf_add(&data, &x->done, sizeof(x->done));
 	if (cache_write(&w->store, name, log_mark_at(log, evlog_durable(log)), &data))
-		x->position = 0;
+		x->done = (struct expiry_progress){0};
 	scan_free(x->scan);
 	x->scan = NULL;
 }
 
-/* Adds the removal of a saga if it is a job of this worker whose last record has this sequence. */
+/*
+ * Adds the removal of a saga if it is a job of this worker whose last record has this sequence.
+ * Returns 1 if the journal with that record is removed now or has been, 0 if not, or -1 on error.
+ */
 static int add_job_removal(struct worker *w, const char *id, uint64_t seq, struct commit *c,
                            struct err *e)
 {
 	struct saga_journal j;
 	int r = journal_init(&j, w->store.log, id, e);
+	bool is_dead;
 
 	j.is_brief = true;
 	if (r == 0)
 		r = journal_read(&j, e);
+	is_dead = r == 0 || (r > 0 && j.job.seq > seq);
 	if (r > 0 && j.last_seq == seq && journal_is_job(&j) && saga_has_ended(j.saga) &&
-	    worker_takes_job(w, &j.job.request, j.job.seq) && !has_outer_saga(&w->store, id))
+	    worker_takes_job(w, &j.job.request, j.job.seq) && !has_outer_saga(&w->store, id)) {
+		is_dead = true;
 		r = failure_is_open(&j) && failure_record_removal(&j, c, e) < 0
 		        ? -1
 		        : journal_add_removal_with_inner(&j, c, NULL, e);
+	}
 	journal_done(&j);
 	/* A damaged journal must not keep the jobs after it from being removed. */
-	return r < 0 && e->code != EVLOG_DELETED && !journal_error_is_damage(e) ? -1 : 0;
+	return r < 0 && e->code != EVLOG_DELETED && !journal_error_is_damage(e) ? -1 : is_dead;
 }
 
-/* Collects removals, and advances *position.  Returns 1 if the pass has more to read, or 0. */
+/* Collects removals, and advances *done.  Returns 1 if the pass has more to read, or 0. */
 static int collect_job_removals(struct job_expiry *x, struct worker *w, struct commit *c,
-                                uint64_t *position, struct err *e)
+                                struct expiry_progress *done, struct err *e)
 {
 	const int64_t deadline_ns = clock_mono_ns() + SLICE_NS;
 	const struct span end_type = span_str(saga_record_type(SAGA_FINISHED));
@@ -91,6 +126,7 @@ static int collect_job_removals(struct job_expiry *x, struct worker *w, struct c
 		struct damage damage;
 		struct span name;
 		struct frame f;
+		int dead;
 		const enum scan_result r = scan_next(x->scan, w->feed.position, &f, &damage, e);
 
 		if (r == SCAN_ERROR || r == SCAN_END)
@@ -98,16 +134,20 @@ static int collect_job_removals(struct job_expiry *x, struct worker *w, struct c
 		if (r == SCAN_DAMAGE)
 			continue;
 		name = saga_id_of_stream(f.stream);
+		/* Another host may have removed a saga that has files on this host. */
+		x->files.is_due |= name.len > 0 && f.kind == FRAME_DELETED;
 		if (name.len > 0 && span_is(f.type, end_type)) {
 			x->has_recent_end = (int64_t)event_recorded_ns(&f) >= x->before_ns;
 			if (x->has_recent_end)
 				return 0;
 			snprintf(id, sizeof(id), "%.*s", (int)name.len, name.p);
 			x->files.is_due = true;
-			if (add_job_removal(w, id, f.seq, c, e) < 0)
+			dead = add_job_removal(w, id, f.seq, c, e);
+			if (dead < 0)
 				return -1;
+			done->dead += dead > 0 ? f.version + 1 : 0;
 		}
-		*position = f.seq;
+		done->position = f.seq;
 	}
 	return 1;
 }
@@ -120,10 +160,10 @@ static int collect_job_removals(struct job_expiry *x, struct worker *w, struct c
 static int remove_expired_jobs(struct job_expiry *x, struct worker *w, struct err *e)
 {
 	struct commit *c = commit_new();
-	uint64_t position = x->position;
+	struct expiry_progress done = x->done;
 	struct commit_result result;
 	int r = c == NULL ? err_set(e, ENOMEM, "out of memory")
-	                  : collect_job_removals(x, w, c, &position, e);
+	                  : collect_job_removals(x, w, c, &done, e);
 
 	if (r >= 0 && commit_count(c) > 0 &&
 	    (evlog_commit(w->store.log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, e) < 0 ||
@@ -131,12 +171,51 @@ static int remove_expired_jobs(struct job_expiry *x, struct worker *w, struct er
 		r = -1;
 	commit_free(c);
 	if (r >= 0)
-		x->position = position;
+		x->done = done;
 	else if (e->code == EVLOG_FOREIGN) /* The server has lost events. */
-		x->position = 0;
+		x->done.position = 0;
 	if (r <= 0)
 		end_expiry_scan(x, w);
 	return r;
+}
+
+static int run_reclaimer(void *arg)
+{
+	struct worker *w = arg;
+	const uint64_t last_seq = evlog_written(w->store.log);
+	struct err e;
+
+	saga_store_reopen(&w->store);
+	saga_store_set_outage_stop(&w->store, NULL, NULL);
+	if (w->keep_ns < RECLAIM_DELAY_NS)
+		(void)wait_ready(NULL, 0, clock_mono_ns() + RECLAIM_DELAY_NS, &e);
+	if (reclaim_store_space(&w->store, last_seq, true, &e) < 0)
+		tool_warn("%s; the worker will retry later", e.msg);
+	return TOOL_OK;
+}
+
+/* Returns true if the process is still running after wait_ms. */
+static bool await_reclaimer(struct job_expiry *x, int wait_ms)
+{
+	struct err ignored;
+
+	if (x->reclaimer.pid > 0 &&
+	    wait_readable(x->reclaimer.pidfd, wait_deadline_ms(wait_ms), &ignored) != 0) {
+		(void)detached_wait(&x->reclaimer);
+		x->reclaimer = (struct detached){0};
+	}
+	return x->reclaimer.pid > 0;
+}
+
+static int start_reclaimer_if_due(struct job_expiry *x, struct worker *w, struct err *e)
+{
+	const struct detached_spec spec = {
+	    .run = run_reclaimer, .arg = w, .name = "shoal-reclaim", .ends_with_us = true};
+
+	if (!x->must_reclaim || await_reclaimer(x, 0))
+		return 0;
+	x->must_reclaim = false;
+	return detached_fork(&x->reclaimer, &spec, e);
 }
 
 /* Returns true if the pass has more to do. */
@@ -149,6 +228,8 @@ static bool run_expiry_slice(struct job_expiry *x, struct worker *w)
 		r = remove_expired_jobs(x, w, &e);
 	if (r == 0 && x->files.is_due)
 		r = sweep_saga_files(&w->store, &x->files, clock_mono_ns() + SLICE_NS, &e);
+	if (r <= 0 && start_reclaimer_if_due(x, w, &e) < 0)
+		r = -1;
 	if (r < 0 && !commit_error_is_rejection(&e) && !is_stop_signal_pending())
 		tool_warn("remove old jobs: %s; the worker will retry later", e.msg);
 	x->has_recent_end |= r < 0;
@@ -168,21 +249,35 @@ static int64_t expiry_interval_ns(int64_t keep_ns)
 void expiry_update(struct job_expiry *x, struct worker *w)
 {
 	const bool is_due = clock_mono_ns() >= x->next_ns;
-	const int64_t interval_ns = expiry_interval_ns(w->keep_ns);
+	int64_t next_ns;
 
-	if (w->keep_ns < 0)
+	if (w->keep_ns < 0) {
 		x->next_ns = INT64_MAX;
-	else if (is_due && run_expiry_slice(x, w))
-		x->next_ns = clock_mono_ns() + SLICE_NS;
-	else if (is_due || x->next_ns == INT64_MAX)
-		x->next_ns = x->has_recent_end || w->has_seen_end ? clock_mono_ns() + interval_ns
-		                                                  : INT64_MAX;
+		return;
+	}
+	if (is_due && run_expiry_slice(x, w))
+		next_ns = clock_mono_ns() + SLICE_NS;
+	else if (x->has_recent_end || w->has_seen_end || x->must_reclaim || await_reclaimer(x, 0))
+		next_ns = clock_mono_ns() + expiry_interval_ns(w->keep_ns);
+	else
+		next_ns = clock_mono_ns() + INTERVAL_MAX_NS;
+	if (is_due || next_ns < x->next_ns)
+		x->next_ns = next_ns;
 }
 
 void expiry_finish(struct job_expiry *x, struct worker *w)
 {
-	while (w->drains && (x->scan != NULL || x->files.is_due) && !is_stop_signal_pending())
+	while (w->drains && !is_stop_signal_pending()) {
+		if (await_reclaimer(x, STORE_SLICE_MS))
+			continue;
+		if (x->scan == NULL && !x->files.is_due && !x->must_reclaim)
+			break;
 		(void)run_expiry_slice(x, w);
+	}
+	if (x->reclaimer.pid > 0) { /* A compaction can be interrupted at any point. */
+		detached_signal(&x->reclaimer, SIGKILL);
+		(void)detached_wait(&x->reclaimer);
+	}
 	if (x->scan != NULL)
 		end_expiry_scan(x, w);
 	buf_done(&x->files.names);

@@ -309,7 +309,32 @@ begin
     where name = lock_name and owner = lock_owner and request <= lock_request;
 end $$;
 
-revoke execute on function @s.write, @s.write_stream, @s.mark, @s.attach from public;
+-- Like remove_slice_sql in compact_pg.c, for a role that may not delete from the log.  It erases
+-- only the oldest events of sagarun's streams, up to a soft deletion.
+create or replace function @s.erase_removed_sagas(
+  streams text[], firsts bigint[], lasts bigint[], plan_end bigint, out events bigint,
+  out bytes bigint)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+begin
+  perform from @s.store for update;
+  with gone as (
+    delete from @s.log where seq = any (array(
+      select e.seq from unnest(streams, firsts, lasts) r(stream, first, last),
+        lateral (select version from @s.log
+                 where stream = r.stream and version >= r.last and is_deletion
+                   and data = '{"hard":false}' limit 1) d,
+        lateral (select seq from @s.log where stream = r.stream and version <= r.last offset 0) e
+      where r.stream ~ '^(saga-|[$](jobs$|job-|pause-|failed-|worker|env-))'
+        and e.seq < least(plan_end, (select max(seq) from @s.log))))
+    returning octet_length(stream) + octet_length(type) + octet_length(id) + octet_length(attrs)
+              + octet_length(data) as size)
+  select count(*), coalesce(sum(size), 0) into events, bytes from gone;
+  update @s.store set removed = removed + events where @s.commit_durably();
+end $$;
+
+revoke execute on function @s.write, @s.write_stream, @s.mark, @s.attach, @s.erase_removed_sagas
+  from public;
 revoke execute on procedure @s.put from public;
 
 -- A role that was set up before write_stream() existed needs no new grant.

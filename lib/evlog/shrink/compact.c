@@ -55,6 +55,8 @@ static int remove_copies(struct compact_plan *p, struct compact_total *total, st
 {
 	struct compact_hooks hooks = {.arg = p->hooks->arg};
 
+	if (p->hooks->is_own != NULL)
+		return compact_own_copies(p->s, e);
 	for (size_t i = 0; i < p->count; i++)
 		total->has_erased = total->has_erased || p->cuts[i].is_erased;
 	if (total->has_erased)

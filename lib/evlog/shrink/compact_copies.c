@@ -197,16 +197,16 @@ static int remove_abandoned_backups(const struct evlog *s, struct err *e)
 	return r;
 }
 
-int dir_clean_files(struct evlog *s, const struct compact_hooks *hooks, struct err *e)
+int compact_own_copies(struct evlog *s, struct err *e)
 {
-	return clean_lost(s, hooks, e) < 0 ? -1 : remove_abandoned_backups(s, e);
+	if (s->backend->admin->attachments->sweep(s, e) < 0)
+		return -1;
+	return evlog_dir_path(s) == NULL ? 0 : remove_abandoned_backups(s, e);
 }
 
 int compact_copies(struct evlog *s, const struct compact_hooks *hooks, struct err *e)
 {
-	if (snapshot_each(s, remove_stale_snapshot, s, e) < 0 ||
-	    s->backend->admin->attachments->sweep(s, e) < 0)
+	if (snapshot_each(s, remove_stale_snapshot, s, e) < 0 || compact_own_copies(s, e) < 0)
 		return -1;
-	return compaction_of(s)->clean_files == NULL ? 0
-	                                             : compaction_of(s)->clean_files(s, hooks, e);
+	return evlog_dir_path(s) == NULL ? 0 : clean_lost(s, hooks, e);
 }

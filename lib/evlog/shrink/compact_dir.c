@@ -328,5 +328,4 @@ const struct compact_backend dir_compaction = {
     .count = dir_count_cuts,
     .remove = remove_from_segments,
     .mask = mask_in_segments,
-    .clean_files = dir_clean_files,
 };

@@ -56,6 +56,8 @@ int dir_locate_cut(struct compact_plan *p, struct stream_cut *c, struct frame f,
 
 	if (pin_colliding_keys(p, name, c->key, e) < 0)
 		return -1;
+	if (c->is_foreign)
+		return 0;
 	if (f.kind != FRAME_DELETED)
 		r = store_first_visible(p->s, name, p->end, &f, e);
 	c->version = f.version;

@@ -25,6 +25,7 @@ struct stream_cut {
 	uint32_t expired_version;
 	uint64_t expired_seq;
 	bool ends_in_deletion;
+	bool is_foreign;       /* The hook is_own has rejected the stream. */
 	bool is_needed;        /* The result of compact_hooks.is_needed for this stream. */
 	bool follows_deletion; /* True if the newest hidden event is a deletion. */
 	bool is_erased;        /* True if the stream was deleted permanently. */
@@ -98,8 +99,6 @@ struct compact_backend {
 	              struct err *e);
 	/* Overwrites the quoted text in the parked records p->masked. */
 	int (*mask)(struct compact_plan *p, struct err *e);
-	/* Cleans the copies of events that only this kind of store has.  May be NULL. */
-	int (*clean_files)(struct evlog *s, const struct compact_hooks *hooks, struct err *e);
 	void (*unlock)(struct evlog *s); /* NULL if compactions may overlap. */
 };
 
@@ -132,15 +131,15 @@ bool compact_plan_count(struct compact_plan *p, struct stream_cut *c, const stru
 int stream_is_erased(struct evlog *s, struct span stream, struct err *e);
 /* Removes the snapshots and other copies of removed events. */
 int compact_copies(struct evlog *s, const struct compact_hooks *hooks, struct err *e);
+/* Removes only the copies that no user has asked for: attachments and abandoned backups. */
+int compact_own_copies(struct evlog *s, struct err *e);
 
-/* ---- Steps of dir_compaction, in compact_dir_plan.c and compact_copies.c */
+/* ---- Steps of dir_compaction, in compact_dir_plan.c */
 
 int dir_locate_cut(struct compact_plan *p, struct stream_cut *c, struct frame f, struct err *e);
 int dir_resolve_cuts(struct compact_plan *p, struct err *e);
 int dir_count_cuts(struct compact_plan *p, struct err *e);
 /* Replaces the counts of the segments by the numbers of their records to mask. */
 int dir_plan_masking(struct compact_plan *p, struct err *e);
-/* Cleans lost/ and abandoned backups.  The caller holds the compaction lock. */
-int dir_clean_files(struct evlog *s, const struct compact_hooks *hooks, struct err *e);
 
 #endif

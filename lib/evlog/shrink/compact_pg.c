@@ -5,6 +5,8 @@
  * oldest events of its streams, so every stream stays contiguous after an interruption, and also if
  * several compactions run at once.  Writers never wait for a compaction.
  */
+#include <errno.h>
+
 #include "evlog/pg/pg_log.h"
 #include "evlog/shrink/compact_impl.h"
 #include "evlog/shrink/parked.h"
@@ -26,6 +28,8 @@ static int begin_pg_compaction(struct evlog *s, bool dry_run, struct err *e)
 static int locate_pg_cut(struct compact_plan *p, struct stream_cut *c, struct frame head,
                          struct err *e)
 {
+	if (c->is_foreign)
+		return 0;
 	if (rules_find_hidden(p->s, cut_stream_name(p, c), head.version, p->end, &c->hidden, e) < 0)
 		return -1;
 	return head.version > 0 || c->drops_stream;
@@ -184,9 +188,28 @@ static const char remove_slice_sql[] =
     " update @s.store set removed = removed + events from total where @s.commit_durably()"
     " returning total.*";
 
+/* Only the owner may run remove_slice_sql.  Revision 4 lacks the routine for the other roles. */
+static const char erase_slice_sql[] = "select * from @s.erase_removed_sagas($1, $2, $3, $4)";
+
+static int remove_pg_slice(struct compact_plan *p, const struct slice *sl, const char *sql,
+                           struct compact_total *total, struct err *e)
+{
+	struct pg_query q = {.sql = sql};
+	int r;
+
+	add_slice_params(p, sl, &q);
+	pg_add_seq(&q, p->end);
+	r = pg_log_run(p->s, &q, e);
+	total->events += (uint64_t)pg_int(&q, 0, 0);
+	total->bytes += (uint64_t)(pg_int(&q, 0, 1) + pg_int(&q, 0, 0) * FRAME_OVERHEAD);
+	pg_query_done(&q);
+	return r;
+}
+
 static int remove_pg_events(struct compact_plan *p, bool dry_run, struct compact_total *total,
                             struct err *e)
 {
+	const char *sql = p->hooks->is_own != NULL ? erase_slice_sql : remove_slice_sql;
 	struct slice sl = {.only_removed = true};
 	int r = 0;
 
@@ -195,15 +218,16 @@ static int remove_pg_events(struct compact_plan *p, bool dry_run, struct compact
 		return 0;
 	}
 	while (r == 0 && choose_next_slice(p, &sl)) {
-		struct pg_query q = {.sql = remove_slice_sql};
-
-		add_slice_params(p, &sl, &q);
-		pg_add_seq(&q, p->end);
-		r = pg_log_run(p->s, &q, e);
-		total->events += (uint64_t)pg_int(&q, 0, 0);
-		total->bytes += (uint64_t)(pg_int(&q, 0, 1) + pg_int(&q, 0, 0) * FRAME_OVERHEAD);
-		pg_query_done(&q);
+		r = remove_pg_slice(p, &sl, sql, total, e);
+		if (r < 0 && e->code == ENOENT && sql == erase_slice_sql) {
+			sql = remove_slice_sql;
+			r = remove_pg_slice(p, &sl, sql, total, e);
+		}
 	}
+	if (r < 0 && e->code == EPERM && p->hooks->is_own != NULL)
+		err_set(e, EPERM, "the role may not erase events; as the schema's owner, %s",
+		        sql == erase_slice_sql ? "apply 'shoal grants worker'"
+		                               : "run 'shoal upgrade'");
 	/* The cached page may have removed events, which masking would take for kept events. */
 	pg_log_drop_cache(p->s);
 	return r;

@@ -93,6 +93,7 @@ static bool is_disposable_deletion(const struct compact_plan *p, const struct fr
 static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, struct err *e)
 {
 	struct compact_plan *p = arg;
+	const bool is_foreign = p->hooks->is_own != NULL && !p->hooks->is_own(head, p->hooks->arg);
 	struct stream_cut *c = new_cut(p);
 	int r;
 
@@ -103,6 +104,7 @@ static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, str
 	buf_add(&p->names, head->stream.p, head->stream.len);
 	if (buf_ok(&p->names, e) < 0 || note_parked_stream(p, cut_stream_name(p, c), e) < 0)
 		return -1;
+	c->is_foreign = is_foreign;
 	c->head_version = head->version;
 	c->ends_in_deletion = head->kind == FRAME_DELETED;
 	c->is_erased = c->ends_in_deletion && frame_is_hard_delete(head);
@@ -117,6 +119,9 @@ static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, str
 
 static int find_needed_streams(struct compact_plan *p, struct err *e)
 {
+	/* A retention rule may hide events that the program has not deleted. */
+	for (size_t i = 0; p->hooks->is_own != NULL && i < p->count; i++)
+		p->cuts[i].is_needed = !p->cuts[i].follows_deletion && !p->cuts[i].ends_in_deletion;
 	for (size_t i = 0; !p->force && p->hooks->is_needed != NULL && i < p->count; i++) {
 		struct stream_cut *c = &p->cuts[i];
 		const int needed = c->follows_deletion || c->drops_stream

@@ -69,6 +69,12 @@ struct compact_hooks {
 	 * and is older than COMPACT_DELETION_AGE_NS.  The stream then begins again at version 0.
 	 */
 	bool (*is_disposable)(const struct frame *deletion);
+	/*
+	 * For a program that shares the store: returns true if this newest event is of one of the
+	 * program's streams.  The compaction then removes only deleted events of those streams, and
+	 * leaves snapshots, parked records and lost/ alone.
+	 */
+	bool (*is_own)(const struct frame *head, void *arg);
 	void *arg;
 };
 

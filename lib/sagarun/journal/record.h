@@ -28,6 +28,8 @@
 #ifndef SHOAL_SAGARUN_JOURNAL_RECORD_H
 #define SHOAL_SAGARUN_JOURNAL_RECORD_H
 
+#include <stdio.h>
+
 #include "base/buf.h"
 #include "sagarun/state/saga.h"
 
@@ -41,6 +43,18 @@
  * with a letter or digit.
  */
 bool saga_id_is_valid(const char *p, size_t len);
+
+/*
+ * Returns true if a deletion with this id and version has removed a saga.  Users may have streams
+ * named saga-ID, but only journal_add_removal() chooses this id.
+ */
+static inline bool saga_is_removal_id(struct span id, uint32_t version)
+{
+	char text[sizeof("removed-4294967295")];
+
+	snprintf(text, sizeof(text), "removed-%u", version);
+	return span_is(id, span_str(text));
+}
 
 /* Appends the id of an attempt: ID:STEP:ATTEMPT, or ID:STEP:PHASE:ATTEMPT for a check or undo. */
 void saga_put_attempt_id(struct buf *to, struct span id, const char *step, enum saga_phase phase,

@@ -82,6 +82,7 @@ teardown() { stop_started; }
 	echo '{"saga":"one","steps":[{"id":"a","run":["true"]}]}' >one.json
 	sagarun run one.json -i one
 	sagarun gc --older 0s
+	[ "$(sql -c "select count(*) from shoal_sagarun.log where stream = 'saga-one'")" -eq 1 ]
 	dlock busy sh -c 'touch held; until [ -e release ]; do sleep 0.05; done' 3>&- &
 	started $!
 	wait_for 60 test -e held

@@ -38,6 +38,7 @@ the test injects faults into the local disk or clock:
 	--drain exits with status 74 if the disk stays full
 	submit prints no id if the sync fails
 	--in and --at delay a job
+	work --keep compacts once a day
 	after a checkpoint a worker skips the old events
 an idle worker polls the server:
 	an idle worker does not wake up

@@ -72,3 +72,22 @@ view_matches_list() {
 	sagarun retry - --why test <<<$'bad\nstuck'
 	view_matches_list
 }
+
+@test "erase_removed_sagas() erases no live saga, permanent deletion or other stream" {
+	local stream
+	for stream in order saga-live saga-erased saga-removed; do
+		evlog -s "$SAGARUN_STORE" append -q $stream -t T -d n=1
+	done
+	evlog -s "$SAGARUN_STORE" rm -q order
+	evlog -s "$SAGARUN_STORE" rm -q saga-removed
+	evlog -s "$SAGARUN_STORE" rm -q --hard saga-erased
+	evlog -s "$SAGARUN_STORE" append -q newest -t T -d n=1
+	erase() {
+		sql -c "select events from $(postgres_schema).erase_removed_sagas(
+		    '{$1}', '{0}', '{$2}', 1000)"
+	}
+	[ "$(erase order 0)" -eq 0 ]
+	[ "$(erase saga-live 0)" -eq 0 ]
+	[ "$(erase saga-erased 1)" -eq 0 ]
+	[ "$(erase saga-removed 0)" -eq 1 ]
+}

@@ -119,6 +119,15 @@ shoal_sagarun: log upgraded to revision 5" ]
 	[ -z "$(sql -c 'table shoal_sagarun.attachments')" ]
 }
 
+@test "before shoal upgrade, only the owner's gc can erase removed jobs" {
+	sagarun submit -q t -i a erased-text
+	sagarun work --drain t -- true
+	run -77 sagarun gc --older 0
+	[[ $output == *"run 'shoal upgrade'"* ]]
+	sagarun gc -s "$POSTGRES_URL"
+	[ -z "$(sql -c "select seq from shoal_sagarun.log where data ~ 'erased-text'")" ]
+}
+
 @test "only the owner can upgrade, and a newer revision is not downgraded" {
 	print_definitions >before
 	run -77 shoal upgrade
