@@ -9,28 +9,20 @@ setup() {
 	# Like psql, this program reads a variable that no shell code names.
 	printf '%s\n' '#!/bin/sh' './note "$1:${DB-default}"' >db
 	chmod +x db
-	printf '%s\n' 'eval "$(sagarun begin -i "$1" || echo exit 75)"' '. ./job' \
-	    'sagarun commit' >begun
 }
 
 teardown() { jobs_teardown; }
 
-# run_script FORM: runs ./job in the form `begin` or `wrapper`, which is also the id.
-run_script() {
-	case $1 in
-	begin) timeout 60 sh -e begun begin ;;
-	wrapper) timeout 60 sagarun run site -i wrapper -- ./job ;;
-	esac
-}
+run_script() { timeout 60 sagarun run site -i one -- ./job; }
 
-# interrupt_script FORM: stops the script during the step b.
+# Stops the script during the step b.
 interrupt_script() {
 	rm -f did go
-	run_script "$1" 3>&- &
+	run_script 3>&- &
 	await_line b
 	pkill -P $! timeout
 	wait $! || :
-	wait_for 60 is "$1" waiting
+	wait_for 60 is one waiting
 	touch go
 }
 
@@ -38,52 +30,46 @@ interrupt_script() {
 
 # bats test_tags=quick
 @test "a rerun script exits with status 5 if its interrupted step was removed or changed" {
-	for form in begin wrapper; do
-		write_script "$slow_step"
-		interrupt_script $form
-		write_script 'sagarun step b -- ./note corrected'
-		fails_with 5 "sagarun skip $form b" run_script $form
-		write_script 'sagarun step c -- ./note c'
-		fails_with 5 "sagarun skip $form b" run_script $form
-		sagarun skip $form b --why test
-		run_script $form
-		did a b c
-	done
+	write_script "$slow_step"
+	interrupt_script
+	write_script 'sagarun step b -- ./note corrected'
+	fails_with 5 "sagarun skip one b" run_script
+	write_script 'sagarun step c -- ./note c'
+	fails_with 5 "sagarun skip one b" run_script
+	sagarun skip one b --why test
+	run_script
+	did a b c
 }
 
 @test "a rerun script may call its parallel steps in a different order, also after many steps" {
 	many='for i in $(seq 20); do sagarun step "s$i" -- true; done'
 	others='for s in c d; do sagarun step $s -- ./note $s; done'
-	for form in begin wrapper; do
-		write_script "$many" "$slow_step"
-		interrupt_script $form
-		write_script "$many" "$others" "$slow_step" 'sagarun step e -- ./note e'
-		run_script $form
-		run_script $form
-		did a b c d b b. e
-	done
+	write_script "$many" "$slow_step"
+	interrupt_script
+	write_script "$many" "$others" "$slow_step" 'sagarun step e -- ./note e'
+	run_script
+	run_script
+	did a b c d b b. e
 }
 
 @test "a script without set -e runs no further step after one of its steps is interrupted" {
 	write_script "command $slow_step & echo \$! >pid" wait 'sagarun step c -- ./note c'
-	sh begun one 3>&- &
+	sagarun run site -i one -- sh job 3>&- &
 	await_line b
 	wait_for 60 test -s pid
 	kill "$(<pid)"
-	exits_with 5 wait $!
+	exits_with 4 wait $!
 	did a b
 }
 
 @test "resume --due reports a script's interrupted step, but only resume ID runs it again" {
 	write_script "$slow_step"
-	for form in begin wrapper; do
-		interrupt_script $form
-		fails_with 3 "'$form'" sagarun resume --due
-		sagarun resume --all
-		did a b
-		exits_with 4 sagarun resume $form
-		did a b b b.
-	done
+	interrupt_script
+	fails_with 3 "'one'" sagarun resume --due
+	sagarun resume --all
+	did a b
+	exits_with 4 sagarun resume one
+	did a b b b.
 }
 
 # ---- The sagas of jobs.
@@ -96,7 +82,7 @@ interrupt_script() {
 	mv s.json y.json
 	define "$(step a)"',{"id":"b","run":"./gate b","undo":"./note -b"},'"$(step c)"
 	start_worker --trust-store
-	for line in 'sagarun run s.json' 'sh -e begun one' 'sagarun run site -i two -- ./job' \
+	for line in 'sagarun run s.json' 'sagarun run site -i two -- ./job' \
 	    'sagarun run site -- ./job'; do
 		rm -f did
 		id=$(sagarun submit -- sh -c "sagarun run x.json; sagarun run y.json; $line")
@@ -107,7 +93,7 @@ interrupt_script() {
 		sagarun resume --due
 		did x y a b -b -a
 	done
-	[ "$(ids committed | wc -w)" -eq 8 ]
+	[ "$(ids committed | wc -w)" -eq 6 ]
 }
 
 @test "resume --due does not continue a saga that an interrupted job had started" {
