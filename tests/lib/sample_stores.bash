@@ -48,7 +48,7 @@ write_sample_jobs() {
 	sagarun submit -q square 2 -i finished
 	sagarun submit -q square 0 -i failed
 	sagarun submit -q order -i order
-	work_on_squares
+	work_on_squares || [ $? -eq 1 ]
 	sagarun work --drain order.json
 	sagarun submit -q square 3 -i queued
 	sagarun submit -q square 4 -i tagged --tag gpu --priority 5

@@ -71,8 +71,9 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_counts 'mail committed 100' 'mail undone 3'
 	run -1 shoal doctor
 	[[ $output == *"3 jobs of 'mail' have failed"* ]]
-	sagarun wait 2>&1 | grep 'ignores 3 jobs that had already failed'
+	run -1 sagarun wait
 	sagarun abort --failed mail --why test
+	sagarun wait
 	run shoal doctor
 	[[ $output != *"'mail'"* ]]
 	has_counts 'mail committed 100' 'mail undone 3'

@@ -14,10 +14,10 @@ ship='{"id":"ship","run":"test -e ok"}'
 @test "an undone step gets a new idempotency key when its job runs again; other steps do not" {
 	define '{"id":"log","run":"./note $SAGA_KEY"},'"$pay,$ship"
 	submit o s --tag eu
-	drain --tag eu s.json
+	exits_with 1 drain --tag eu s.json
 	sagarun submit --failed
 	job_has o '.tags == ["eu"]'
-	drain --tag eu s.json
+	exits_with 1 drain --tag eu s.json
 	did o:log o:pay -o:pay o:log o:pay:2 -o:pay:2
 	rm did
 	touch ok
@@ -36,7 +36,7 @@ ship='{"id":"ship","run":"test -e ok"}'
 	define '{"id":"in","saga":"inner.json"},'"$ship"
 	for _ in 1 2 3; do
 		submit o s --again
-		drain s.json
+		exits_with 1 drain s.json
 	done
 	did o.in:pay -o.in:pay o.in:pay:2 -o.in:pay:2 o.in:pay:3 -o.in:pay:3
 }
@@ -46,7 +46,7 @@ ship='{"id":"ship","run":"test -e ok"}'
 	define '{"id":"in","run":"sagarun submit inner -i $SAGA_ID.in"}'
 	for _ in 1 2; do
 		submit o s --again
-		drain s.json inner.json
+		exits_with 1 drain s.json inner.json
 	done
 	did o.in:pay -o.in:pay o.in:pay:2 -o.in:pay:2
 }

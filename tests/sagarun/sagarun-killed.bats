@@ -367,7 +367,7 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 	world() {
 		store
 		printf '%s\n' a b | sagarun submit job --lines >ids
-		sagarun work --drain job -- false
+		sagarun work --drain job -- false || [ $? -eq 1 ]
 	}
 	victim() { sagarun submit --failed; }
 	promise() {
@@ -577,6 +577,7 @@ gc_removes_everything() {
 	sound
 }
 use_edit_script() {
+	may_stay+='|^sagas/(log|index)/' # The compaction of gc begins a segment at any sequence.
 	helpers+=(write_edit_script is_edited is_restored gc_removes_everything)
 	may_stay+='|/(saga-)?site-[0-9a-f]*\.[a-z]*$' # Each run has a random id.
 	may_stay+='|^sagas/sagarun/steps$'          # The first undo creates this directory.

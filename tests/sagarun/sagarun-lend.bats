@@ -155,7 +155,7 @@ stop_worker() {
 	define '{"id":"a","run":"sagarun submit c -i $SAGA_ID-part --wait","undo":"rm out"},
 	    {"id":"b","run":"test -e ok"}'
 	submit p s
-	drain jobs s.json
+	exits_with 1 drain jobs s.json
 	touch ok
 	sagarun submit --failed
 	drain jobs s.json

@@ -161,7 +161,7 @@ begin_with_variable() {
 	submit x s
 	V=7 drain s.json
 	sagarun signal x go
-	drain s.json
+	exits_with 3 drain s.json
 	is x stuck
 	V=7 drain s.json
 	is x committed
@@ -171,7 +171,7 @@ begin_with_variable() {
 @test "a job is stuck if a path in its command uses a variable that only the submitter has" {
 	V=7 submit x -- sh -c 'rm -rf "builds/${V}"'
 	V=7 submit y -- sh -c './note by $V'
-	drain --trust-store
+	exits_with 3 drain --trust-store
 	is x stuck
 	V=7 drain --trust-store
 	[ "$(ls builds)" = old ]

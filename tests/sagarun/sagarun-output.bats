@@ -29,7 +29,7 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 @test "the stdout and stderr of each attempt of a job are saved byte for byte" {
 	run_job a 'echo one; echo two >&2; printf "\0\377"'
 	sagarun log a --output | cmp - <(printf 'one\ntwo\n\0\377')
-	run_job b 'printf "try $SAGA_ATTEMPT"; exit 75' --retry 2 --delay 0
+	exits_with 1 run_job b 'printf "try $SAGA_ATTEMPT"; exit 75' --retry 2 --delay 0
 	shows b $'==> run command, attempt 1 <==\ntry 1\n==> run command, attempt 2 <==\ntry 2'
 	sagarun log b --output --json |
 	    jq -se 'map([.attempt, .text]) == [[1, "try 1"], [2, "try 2"]]'

@@ -111,7 +111,7 @@ hold_lock() {
 	run -1 await y
 	define '{"id":"a","lock":"db","retry":{"max":1},"run":"exit 75"}'
 	submit z s
-	drain s.json
+	exits_with 1 drain s.json
 	is z undone
 }
 

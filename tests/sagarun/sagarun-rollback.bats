@@ -38,7 +38,7 @@ exiting_step() {
 
 @test "the attempts of a job with a timeout never overlap" {
 	submit x m
-	drain --timeout 300ms --retry 2 m -- sh -c 'timeout 600 ./linger a; :'
+	exits_with 1 drain --timeout 300ms --retry 2 m -- sh -c 'timeout 600 ./linger a; :'
 	flock -n busy true
 	run ! grep -s overlap did
 }
@@ -50,7 +50,7 @@ exiting_step() {
 	start_worker --drain s.json
 	await_line a
 	kill -KILL "$(<supervisor)"
-	worker_exits_with 0
+	worker_exits_with 1
 	did a undone
 }
 
@@ -61,7 +61,7 @@ exiting_step() {
 	start_worker --drain s.json
 	await_line a
 	kill -KILL "$(<shell)"
-	worker_exits_with 0
+	worker_exits_with 1
 	grep -x undone did
 	touch go-daemon
 	await_line daemon.
@@ -177,7 +177,7 @@ exiting_step() {
 	start_worker --drain s.json inner.json
 	await_line 1
 	kill -KILL "$(<shell)"
-	worker_exits_with 0
+	worker_exits_with 1
 	did 1 undone
 	[ "$(sagarun list --state undone | wc -l)" = 4 ]
 }

@@ -16,10 +16,10 @@ has_lines() { [ "$(wc -l <did)" -ge "$1" ]; }
 make_ended_jobs() {
 	submit good t 0
 	submit bad t 7
-	drain t -- sh -c 'exit "$1"' sh 2>/dev/null
+	exits_with 1 drain t -- sh -c 'exit "$1"' sh 2>/dev/null
 	define '{"id":"a","run":"[ -e go ] || kill -KILL $$","once":true}'
 	submit stuck s
-	drain s.json 2>/dev/null
+	exits_with 3 drain s.json 2>/dev/null
 }
 
 # bats test_tags=quick
@@ -348,10 +348,10 @@ make_ended_jobs() {
 @test "change keeps the new idempotency keys of a retried job" {
 	define '{"id":"a","run":"echo $SAGA_KEY >did","undo":"true"}, {"id":"b","run":"false"}'
 	submit one s
-	drain s.json
+	exits_with 1 drain s.json
 	sagarun retry one --why test
 	sagarun change --name s --priority 3
-	drain s.json
+	exits_with 1 drain s.json
 	[[ $(<did) == *:2 ]]
 }
 
@@ -379,10 +379,10 @@ make_ended_jobs() {
 	sagarun signal late paid 2
 	sagarun signal deep paid "$(printf '[%.0s' {1..63})$(printf ']%.0s' {1..63})"
 	for id in early late deep; do sagarun signal $id ok; done
-	drain s.json
+	exits_with 1 drain s.json
 	touch up
-	CI=true run -0 sagarun submit --failed
-	[[ $output == *'dropping the signal "ok"'* && $output == *"'deep': dropping its signals"* ]]
+	run -0 sagarun submit --failed
+	[[ $output == *"'deep': dropping its signals"* ]]
 	drain s.json
 	[ ! -e did ]
 	for id in early late deep; do sagarun signal $id ok; done
@@ -441,14 +441,13 @@ make_ended_jobs() {
 	define '{"id":"a","run":"kill -KILL $$","once":true}'
 	run -3 sagarun run s.json -i x
 	fails_with 1 'only by its id' sagarun retry --state stuck --why test
-	CI=true fails_with 1 'skipping 1 saga' sagarun retry --state stuck --why test
 	sagarun retry x --why test
 }
 
 @test "on a terminal, status shows why an attempt failed and when the next attempt starts" {
 	needs_terminal
 	submit slow g x
-	drain --timeout 100ms --retry 1 g -- ./gate
+	exits_with 1 drain --timeout 100ms --retry 1 g -- ./gate
 	[[ $(on_terminal 'sagarun status slow') == *'command: run failed 1 time (timeout)'* ]]
 	[[ $(sagarun status slow 2>&1) != *timeout* ]]
 	define '{"id":"a","run":"true","undo":{"run":"exit 7","retry":{"max":8,"delay":"1h"}}},

@@ -122,8 +122,8 @@ teardown() { jobs_teardown; }
 	sagarun abort cancelled --why 'not needed'
 	define '{"id":"a","run":"false"}'
 	run -1 sagarun run s.json -i plain
-	drain --tag gpu t -- sh -c 'exit "$1"' sh
-	drain u -- false
+	exits_with 1 drain --tag gpu t -- sh -c 'exit "$1"' sh
+	exits_with 1 drain u -- false
 	run -0 sagarun submit --failed t
 	[ "$output" = bad ]
 	job_has bad '.state == "queued" and .priority == 2 and .tags == ["gpu"]'
@@ -137,7 +137,7 @@ teardown() { jobs_teardown; }
 
 @test "--failed reports stuck jobs, and leaves them stuck" {
 	submit a t
-	drain --once t -- sh -c 'kill -KILL $$'
+	exits_with 3 drain --once t -- sh -c 'kill -KILL $$'
 	run -0 --separate-stderr sagarun submit --failed
 	[[ -z $output && $stderr == *'1 stuck job is not submitted again'* ]]
 	is a stuck
@@ -352,7 +352,7 @@ teardown() { jobs_teardown; }
 
 @test "list and status show queued, running and failed jobs with their worker" {
 	submit bad u x
-	drain u -- false
+	exits_with 1 drain u -- false
 	submit busy t busy
 	local year=$(($(date +%Y) + 2))
 	submit later t later -p n=1 --priority 5 --tag gpu --at "$year"-01-01T00:00Z

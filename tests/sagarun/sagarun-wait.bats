@@ -17,10 +17,10 @@ start_waiter() {
 make_job_in_each_state() {
 	submit good t 0
 	submit bad t 7
-	drain --output t -- sh -c 'echo "out $1"; exit "$1"' sh
+	exits_with 1 drain --output t -- sh -c 'echo "out $1"; exit "$1"' sh
 	define '{"id":"a","run":"kill -KILL $$","once":true}'
 	submit stuck s
-	drain s.json
+	exits_with 3 drain s.json
 	submit queued t 0
 }
 
@@ -91,7 +91,7 @@ make_job_in_each_state() {
 	define '{"id":"w","wait":{"signal":"go"}}'
 	run -4 sagarun run s.json -i plain -w 0s
 	submit old t
-	drain t -- false
+	drain t -- true
 	await
 	submit a t
 	submit b t
@@ -99,7 +99,7 @@ make_job_in_each_state() {
 	[ "$(jq -sc 'map(.id) | sort' <<<"$output")" = '["a","b"]' ]
 	start_worker t -- true
 	await
-	[ "$(ids committed)" = 'a b' ]
+	[ "$(ids committed)" = 'a b old' ]
 }
 
 @test "wait reports a cancelled job with the reason" {
@@ -127,7 +127,7 @@ make_job_in_each_state() {
 	wait_for 60 test -s out
 	kill -STOP "$waiter"
 	drain t -- true
-	sagarun gc --older 0s
+	evlog rm -q saga-a
 	kill -CONT "$waiter"
 	wait "$waiter"
 	grep -q "'a' was committed, but has been removed" err
@@ -199,15 +199,48 @@ make_job_in_each_state() {
 	[[ ! -s out && ! -s err ]]
 }
 
-@test "wait without ids warns that it ignores jobs that had already failed" {
+@test "wait without ids fails for an earlier failure until it is cleared" {
 	submit cancelled t
 	sagarun abort cancelled --why test
 	run -0 sagarun wait
 	[ -z "$output" ]
-	seq 2 | sagarun submit -q t --lines
-	drain t -- false
-	run -0 sagarun wait
-	[[ ${#lines[@]} -eq 1 && $output == *'ignores 2 jobs that had already failed'* ]]
-	run -0 sagarun wait -q
+	submit bad t 1 --tag gpu
+	submit good u
+	exits_with 1 drain --tag gpu t -- false
+	drain u -- true
+	fails_with 1 "'bad' (t 1) failed" sagarun wait
+	fails_with 1 "'bad' (t 1) failed" sagarun wait --name t
+	fails_with 1 "'bad' (t 1) failed" sagarun wait --tag gpu
+	run -1 sagarun wait -q
 	[ -z "$output" ]
+	sagarun wait --name u
+	sagarun wait --tag eu
+	sagarun abort --failed t --why test
+	sagarun wait
+	run -1 sagarun wait bad
+}
+
+@test "wait fails for a failed job that has been removed, until the failure is cleared" {
+	submit bad t
+	submit good u
+	exits_with 1 drain t -- false
+	drain u -- true
+	sagarun gc --older 0
+	fails_with 1 "1 removed job of 't' had failed" sagarun wait
+	fails_with 1 'sagarun abort --failed t' sagarun wait --name t
+	sagarun wait --name u
+	sagarun abort --failed t --why test
+	sagarun wait
+}
+
+@test "wait in a job fails for a child that has failed before the wait began" {
+	submit other c 1
+	start_worker -j 2 c -- sh -c 'exit "$1"' sh
+	exits_with 1 await other
+	submit good p 0
+	submit bad p 1
+	exits_with 1 drain p -- sh -c \
+	    'sagarun submit -q c "$1" -i "$SAGA_ID-c" --wait; sagarun wait' sh
+	is good committed
+	is bad undone
 }

@@ -165,7 +165,7 @@ begin_and_edit() {
 	fails_with 5 'belongs to a submitted job' sagarun run s.json -i a
 	sagarun resume --due
 	sagarun resume --all
-	run ! sagarun begin -i a
+	run -5 sagarun run s -i a -- touch forged
 	append_success a a
 	append_record a SagaEnded '{"token":"1","outcome":"committed"}'
 	is a committed
@@ -224,7 +224,7 @@ begin_and_edit() {
 	define '{"id":"in","saga":"inner.json"},{"id":"fail","run":"false"}'
 	sagarun run inner.json -i a.in
 	submit a s
-	run -0 drain -w 0s s.json
+	run -1 drain -w 0s s.json
 	[[ $output == *"'a.in' exists, but was not begun by a job"* ]]
 	is a.in committed
 	did i
@@ -257,7 +257,7 @@ begin_and_edit() {
 	append_record nul SagaSubmitted '{"saga":"t","params":{"arg":"a\u0000b"}}'
 	append_record own SagaSubmitted '{"saga":"t","command":["touch","forged"]}'
 	submit good t good
-	run -0 drain t -- ./note
+	run -1 drain t -- ./note
 	[ "$(grep -c 'skipping job .*invalid job' <<<"$output")" -eq 3 ]
 	is key undone
 	is nul undone
@@ -302,13 +302,13 @@ begin_and_edit() {
 
 @test "commands from a backup without an owner need --trust-store, also when submitted again" {
 	submit failed -- false
-	drain
+	exits_with 1 drain
 	submit old -- ./note old
 	evlog backup backup
 	rm -r backup/ORIGIN sagas
 	evlog restore backup
 	submit new -- ./note new
-	run -0 drain
+	run -77 drain
 	[[ $output == *'commands from a backup'*--trust-store* ]]
 	did new
 	fails_with 77 "'failed' has a command from a backup" sagarun submit --failed

@@ -80,11 +80,12 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	is a queued
 }
 
-@test "work warns if sh -c would get the job's argument as \$0" {
-	run -0 drain t -- sh -c 'echo "$1"'
-	[[ $output == *'as $0'* ]]
-	run -0 drain t -- sh -c 'echo "$1"' sh
-	[ -z "$output" ]
+@test "sh -c CODE gets the job's argument as \$1, with or without a word for \$0" {
+	submit a t one
+	drain t -- sh -c './note "$0" "$@"'
+	submit b t two
+	drain t -- sh -c './note "$0" "$@"' sh
+	[ "$(paste -sd , did)" = 'one one,sh two' ]
 }
 
 @test "a job with parameters that the definition lacks fails with that reason" {
@@ -92,7 +93,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	submit unknown s -p n=1 -p m=2
 	submit missing s
 	submit good s -p n=1
-	drain s.json
+	exits_with 1 drain s.json
 	did a
 	fails_with 1 "'s' has no parameter 'm'" sagarun wait unknown
 	fails_with 1 'missing -p n=VALUE' sagarun wait missing
@@ -101,11 +102,11 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 @test "a failed job is rolled back and reported, and -v reports each step" {
 	define "$(step a)"',{"id":"b","run":"false"}'
 	submit one s
-	run -0 drain s.json
+	run -1 drain s.json
 	[[ $output == *'one: run b: '*"'one' failed and was rolled back"* && $output != *'run a'* ]]
 	did a -a
 	submit two s
-	run -0 drain -v --metrics-file metrics s.json
+	run -1 drain -v --metrics-file metrics s.json
 	[[ $output == *'two: s begins on '*'two: run a: ok'*'two: undo a: ok'* ]]
 	grep -qx 'sagarun_sagas_ended_total{saga="s",outcome="undone"} 1' metrics
 	lint_metrics metrics
@@ -114,14 +115,72 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 @test "--retry and --on repeat a plain command, and --drain waits for the retries" {
 	submit a t 7
 	submit b t 8
-	drain --retry 2 --on 7 t -- sh -c './note "$1:$SAGA_ATTEMPT"; exit "$1"' sh
+	exits_with 1 drain --retry 2 --on 7 t -- sh -c './note "$1:$SAGA_ATTEMPT"; exit "$1"' sh
 	[ "$(sort did | paste -sd ' ')" = '7:1 7:2 8:1' ]
 	[ "$(ids undone)" = 'a b' ]
 }
 
+@test "a worker retries status 69 like 75, unless --on lists other statuses" {
+	local code='./note "$SAGA_ID"; [ "$SAGA_ATTEMPT" -gt 1 ] || exit 69'
+	submit plain t
+	drain --delay 0 t -- sh -c "$code"
+	submit listed t
+	exits_with 1 drain --delay 0 --on 75 t -- sh -c "$code"
+	define "$(jq -nc --arg code "$code" '{id: "a", run: $code, retry: {delay: "1ms"}}')"
+	submit file s
+	drain s.json
+	run -1 sagarun run s.json -i direct
+	did plain plain listed file file direct
+}
+
+@test "--drain fails only for the jobs that it has run itself" {
+	submit bad t 1
+	submit good t 0
+	exits_with 1 drain t -- sh -c 'exit "$1"' sh
+	is good committed
+	submit stuck t
+	exits_with 3 drain --once t -- sh -c 'kill -KILL $$'
+	submit cancelled t
+	sagarun abort cancelled --why test
+	submit later t --in 1h
+	submit tagged t --tag gpu
+	submit foreign u
+	submit a t a
+	start_worker --drain t -- ./gate
+	await_line a
+	exits_with 1 drain u -- false
+	touch go
+	worker_exits_with 0
+}
+
+@test "after TERM, --drain exits with status 4 only if it leaves a due job" {
+	local id
+	for id in a b; do submit $id t $id; done
+	submit later t --in 1h
+	for id in a b; do
+		rm -f worker.err
+		start_worker --drain t -- ./gate
+		await_line $id
+		kill "$worker"
+		wait_for 60 grep -q stopping worker.err
+		touch go-$id
+		if [ $id = a ]; then worker_exits_with 4; else worker_exits_with 0; fi
+	done
+	did a a. b b.
+}
+
+@test "--drain exits with status 4 if a second TERM interrupts its last job" {
+	submit a t a
+	start_worker --drain t -- ./gate
+	await_line a
+	wait_for 60 eval 'kill "$worker" 2>/dev/null; gone "$worker"'
+	worker_exits_with 4
+	grep -q 'before it had run all jobs' worker.err
+}
+
 @test "work --once leaves a job stuck after its --timeout expires, and does not retry it" {
 	submit a t
-	run -0 drain --timeout 50ms --once t -- sleep 600
+	run -3 drain --timeout 50ms --once t -- sleep 600
 	[[ $output == *"'a' is stuck"* ]]
 	events a StepEnded | jq -se 'map(.why) == ["timeout"]'
 }
@@ -405,7 +464,7 @@ signal_worker_until_gone() {
 	define_inner '{"id":"a","run":"kill -KILL $$","once":true}'
 	define '{"id":"in","saga":"inner.json"}'
 	submit one s
-	drain s.json
+	exits_with 3 drain s.json
 	[ "$(ids stuck)" = 'one one.in' ]
 }
 
@@ -535,7 +594,7 @@ append_unrelated_events() { seq 4100 | evlog append -q other -t Counted --commit
 	submit foreign t foreign
 	append_record invalid SagaSubmitted '{}'
 	append_unrelated_events
-	run -0 drain s.json
+	run -3 drain s.json
 	[[ $output == *"skipping job 'invalid'"* ]]
 	is stuck stuck
 	touch go
@@ -729,7 +788,7 @@ stoppable='echo "$PPID" >supervisor; trap "./note stopped; exit" TERM; ./gate x 
 
 @test "a job that kills its watcher three times is stuck, and not rolled back" {
 	submit one n
-	drain n -- sh -c 'echo x >>did; kill -KILL $PPID' sh
+	exits_with 3 drain n -- sh -c 'echo x >>did; kill -KILL $PPID' sh
 	did x x x
 	job_has one '.state == "stuck"'
 }
@@ -776,7 +835,7 @@ stoppable='echo "$PPID" >supervisor; trap "./note stopped; exit" TERM; ./gate x 
 @test "retry explains what to do with a job that is queued or has failed" {
 	submit one n
 	fails_with 1 'is still queued' sagarun retry one command --why test
-	drain n -- false
+	exits_with 1 drain n -- false
 	fails_with 1 'submit --again -i one' sagarun retry one command --why test
 }
 

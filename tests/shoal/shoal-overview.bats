@@ -116,7 +116,7 @@ check_lock_rows() {
 	local queue line
 	for queue in mail other charge; do
 		sagarun submit -q $queue
-		sagarun work --drain $queue -- false
+		exits_with 1 sagarun work --drain $queue -- false
 	done
 	examine
 	problem sagarun/failed-jobs/mail advice | grep -o "sagarun [^']*" >commands

@@ -103,7 +103,7 @@ sagarun: 3 jobs of 'thumb' have no worker: sagarun status oldest" ]
 @test "stuck jobs are one alert for each name, and do not hide a missing worker" {
 	needs_faketime
 	seq 12 | sagarun submit -q pay --lines >ids
-	sagarun work --drain -j 4 --once --timeout 20ms pay -- sh -c 'exec sleep 60'
+	exits_with 3 sagarun work --drain -j 4 --once --timeout 20ms pay -- sh -c 'exec sleep 60'
 	run alerts
 	[[ ${#lines[@]} -eq 1 && $output == "db1: sagarun: 12 jobs of 'pay' are stuck: "* ]]
 	grep -x "${output##*: sagarun status }" ids

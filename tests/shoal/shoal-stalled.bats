@@ -29,7 +29,7 @@ start_blocked() {
 
 fail_job() {
 	sagarun submit -q "$1" -i "$2"
-	sagarun work --drain "$1" -- false
+	exits_with 1 sagarun work --drain "$1" -- false
 }
 
 # bats test_tags=quick
@@ -77,7 +77,7 @@ fail_job() {
 @test "doctor reports a job that its worker rejects as a failed job" {
 	define s '"run":"true"'
 	sagarun submit -q s -p unknown=1
-	sagarun work --drain s.json
+	exits_with 1 sagarun work --drain s.json
 	ids_are sagarun/failed-jobs/s
 }
 

@@ -129,13 +129,14 @@ static void note_unused_signal(void *arg, const struct saga_record *r)
 	for (size_t i = 0; i < j->def->count; i++)
 		is_used |= j->saga->steps[i].is_confirmed &&
 		           saga_step_awaits_signal(&j->def->steps[i], r->name);
-	if (!is_used && u->count++ < JOB_SIGNALS_MAX)
+	if (is_used)
+		return;
+	if (u->count++ < JOB_SIGNALS_MAX)
 		add_to_signal_array(u->array, r, r->by);
-	else if (ci_has_log())
-		tool_warn(
-		    "'%s': dropping the signal %.*s, because %s; repeat it with 'sagarun signal'",
-		    j->id, (int)r->name.len, r->name.p,
-		    is_used ? "the earlier run has used it" : "the job has too many signals");
+	else
+		tool_warn("'%s': dropping the signal %.*s, because the job has too many signals; "
+		          "repeat it with 'sagarun signal'",
+		          j->id, (int)r->name.len, r->name.p);
 }
 
 void put_unused_signals(struct buf *to, const struct saga_journal *j)

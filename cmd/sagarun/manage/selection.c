@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "store/catalog.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 
 /* With more ids, reading all open sagas in pages is faster than a request for each id. */
@@ -171,7 +170,6 @@ static void visit_catalog(struct selection_walk *w, struct saga_store *store)
 {
 	const struct saga_selection *s = w->selection;
 	struct saga_catalog c;
-	size_t skipped = 0;
 
 	catalog_open(&c, store,
 	             selection_needs_finished_sagas(s) ? CATALOG_COMPLETE : CATALOG_SUMMARY);
@@ -182,17 +180,9 @@ static void visit_catalog(struct selection_walk *w, struct saga_store *store)
 		if (x == NULL || (s->has_ids && !take_listed_id(w, x->name.p)))
 			continue;
 		j = catalog_read(&c, i);
-		if (j == NULL || !selection_matches(s, j))
-			continue;
-		if (s->has_ids || journal_is_job(j))
+		if (j != NULL && selection_matches(s, j) && (s->has_ids || journal_is_job(j)))
 			w->visit(w->arg, j);
-		else
-			skipped += !saga_has_ended(j->saga);
 	}
-	if (skipped > 0 && ci_has_log())
-		tool_warn("skipping %zu %s", skipped,
-		          skipped == 1 ? "saga that is not a job; give its id"
-		                       : "sagas that are not jobs; give their ids");
 	w->status = c.status;
 	catalog_close(&c);
 }

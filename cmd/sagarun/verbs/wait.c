@@ -5,6 +5,7 @@
 #include "os/clock.h"
 #include "os/wait.h"
 #include "store/catalog.h"
+#include "store/failures.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
@@ -20,10 +21,12 @@ struct job_selection {
 	const struct saga_selection *conditions;
 	const struct span *parent; /* The job that has submitted them, or NULL for all jobs. */
 	uint64_t before_seq;
-	size_t count, failed;
+	uint64_t
+	    failed_after_seq; /* Older failures belong to an earlier job with the parent's id. */
+	size_t count;
 };
 
-static void select_jobs(struct saga_catalog *c, struct job_selection *s, struct buf *ret_unfinished)
+static void select_jobs(struct saga_catalog *c, struct job_selection *s, struct buf *ret_ids)
 {
 	for (size_t i = 0; i < c->count; i++) {
 		struct saga_journal *j = catalog_read(c, i);
@@ -34,9 +37,9 @@ static void select_jobs(struct saga_catalog *c, struct job_selection *s, struct 
 		s->count++;
 		if (!selection_matches(s->conditions, j))
 			continue;
-		if (!saga_has_ended(j->saga))
-			buf_add(ret_unfinished, j->id, strlen(j->id) + 1);
-		s->failed += c->is_open_failure || has_job_failed(j);
+		if (!saga_has_ended(j->saga) ||
+		    (j->last_seq > s->failed_after_seq && c->is_open_failure))
+			buf_add(ret_ids, j->id, strlen(j->id) + 1);
 	}
 }
 
@@ -60,17 +63,43 @@ static bool has_submitted_jobs(const struct saga_journal *j)
 	return has;
 }
 
+/* Only the name of a removed job is known, so a selection by state or tag cannot include it. */
+static bool report_removed_failures(const struct saga_catalog *c, struct evlog *log,
+                                    const struct saga_selection *s, bool quiet)
+{
+	bool has_failures = false;
+
+	for (size_t i = 0; i < c->count && s->states == 0 && s->tags.len == 0; i++) {
+		const struct catalog_entry *x = catalog_get(c, i, CATALOG_FAILURES);
+		uint32_t count;
+
+		if (x == NULL || (s->name != NULL && strcmp(s->name, x->name.p) != 0))
+			continue;
+		count = failures_count_removed(log, x->name.p);
+		has_failures |= count > 0;
+		if (count > 0 && !quiet)
+			tool_warn(
+			    "%u removed job%s of '%s' had failed; to clear that, run 'sagarun "
+			    "abort --failed %s --why TEXT'",
+			    count, count == 1 ? "" : "s", x->name.p, x->name.p);
+	}
+	return has_failures;
+}
+
 /*
- * Lists the jobs that have not ended.  Returns the exit status for journals that cannot be read.
+ * Lists the jobs that are unfinished, or whose failure has not been cleared.  Returns the exit
+ * status for the jobs that cannot be listed, because they are damaged or have been removed.
+ *
  * A job waits only for its children, or else for its older siblings, so these waits form no cycle.
  */
-static int list_unfinished_jobs(struct saga_store *store, const struct saga_selection *conditions,
-                                struct wait_request *r)
+static int list_open_jobs(struct saga_store *store, const struct saga_selection *conditions,
+                          struct wait_request *r)
 {
 	const struct span own = span_str(r->job);
 	struct job_selection s = {.conditions = conditions,
 	                          .parent = own.len > 0 ? &own : NULL,
 	                          .before_seq = UINT64_MAX};
+	bool has_failures = false;
 	struct saga_catalog c;
 	struct saga_journal j;
 
@@ -81,21 +110,23 @@ static int list_unfinished_jobs(struct saga_store *store, const struct saga_sele
 		    "pass their ids, or use 'submit --wait'",
 		    r->job);
 	catalog_open(&c, store, CATALOG_SUMMARY);
-	select_jobs(&c, &s, &r->ids);
-	if (own.len > 0 && s.count == 0) {
+	if (own.len == 0) {
+		select_jobs(&c, &s, &r->ids);
+		has_failures = report_removed_failures(&c, store->log, conditions, r->quiet);
+	} else {
 		read_saga(&j, store->log, r->job);
-		s.parent = &j.job.request.parent;
-		s.before_seq = journal_job_order(&j);
-		if (!has_submitted_jobs(&j))
+		s.failed_after_seq = j.job.seq;
+		select_jobs(&c, &s, &r->ids);
+		if (s.count == 0 && !has_submitted_jobs(&j)) {
+			s = (struct job_selection){.conditions = conditions,
+			                           .parent = &j.job.request.parent,
+			                           .before_seq = journal_job_order(&j)};
 			select_jobs(&c, &s, &r->ids);
+		}
 		journal_done(&j);
 	}
-	if (s.failed > 0 && !r->quiet)
-		tool_warn("the exit status ignores %zu job%s that had already failed (see 'sagarun "
-		          "list --state failed'); pass the ids, or use 'submit --wait'",
-		          s.failed, s.failed == 1 ? "" : "s");
 	catalog_close(&c);
-	return c.status;
+	return c.status == TOOL_OK && has_failures ? TOOL_NO : c.status;
 }
 
 static void add_waited_id(void *arg, struct saga_journal *j)
@@ -121,21 +152,23 @@ static void refuse_unknown_job_name(struct saga_store *store, const char *name)
 	saga_def_free(signature);
 }
 
-/* Sets r->ids.  Returns the exit status for journals that cannot be read. */
+/* Sets r->ids.  Returns the exit status for the jobs that cannot be listed. */
 static int list_waited_jobs(struct saga_store *store, const struct saga_selection *s,
                             struct wait_request *r)
 {
 	int status = TOOL_OK;
 
 	if (!s->has_ids && !selection_needs_finished_sagas(s))
-		status = list_unfinished_jobs(store, s, r);
+		status = list_open_jobs(store, s, r);
 	else if (selection_has_conditions(s))
 		status = selection_each(s, store, add_waited_id, r);
 	else
 		buf_add(&r->ids, s->ids.data, s->ids.len);
-	if (r->ids.len == 0 && s->name != NULL && !s->has_ids)
+	if (r->ids.len > 0 || status != TOOL_OK)
+		return status;
+	if (s->name != NULL && !s->has_ids)
 		refuse_unknown_job_name(store, s->name);
-	if (r->ids.len == 0 && selection_has_conditions(s) && !r->quiet)
+	if (selection_has_conditions(s) && !r->quiet)
 		explain_no("no such job is left to wait for");
 	return status;
 }
@@ -168,5 +201,5 @@ int sagarun_wait(struct opts *o)
 	buf_done(&request.ids);
 	selection_done(&selection);
 	saga_store_done(&store);
-	return listed != TOOL_OK ? listed : status;
+	return listed > TOOL_NO || status == TOOL_OK ? listed : status;
 }

@@ -32,7 +32,7 @@ enum {
 const struct opt work_options[] = {
     {'j', "jobs", "N", NULL, "run at most N jobs at a time; default: 1"},
     {OPT_TAG, "tag", "TAG", NULL, "also take the jobs that need this tag"},
-    {OPT_DRAIN, "drain", NULL, NULL, "exit when no job is due"},
+    {OPT_DRAIN, "drain", NULL, NULL, "exit when no job is due; fail if a job has failed"},
     {'w', "wait", "DURATION", NULL, "with --drain, the longest retry to wait for; default: 1m"},
     {OPT_KEEP, "keep", "DURATION", NULL, "remove jobs that have ended this long ago"},
     {OPT_TTL, "ttl", "DURATION", NULL, "maximum delay until a dead worker's jobs go on"},

@@ -10,7 +10,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "evlog/admin/origin.h"
 #include "sagarun/definition/step_kind.h"
 #include "tool/out.h"
 #include "worker/worker.h"
@@ -121,20 +120,6 @@ static void check_definition_tree(const struct worker_file *file)
 	buf_done(&paths);
 }
 
-/* Warns about `sh -c CODE` as the whole command, whose first argument becomes $0 and not $1. */
-static void warn_of_lost_argument(char *const *argv)
-{
-	size_t count = 0;
-
-	while (argv[count] != NULL)
-		count++;
-	if (count >= 4 && strcmp(argv[count - 3], "-c") == 0 &&
-	    (strstr(argv[count - 2], "$1") != NULL || strstr(argv[count - 2], "$@") != NULL))
-		tool_warn(
-		    "the shell gets the job's argument as $0; to get it as $1, add a word after "
-		    "the code, as in: sh -c CODE sh");
-}
-
 void worker_check_command(struct worker *w)
 {
 	const struct job_request sample = {.name = JOB_COMMAND_NAME,
@@ -152,7 +137,6 @@ void worker_check_command(struct worker *w)
 		if (job_def_set_command(def, buf_span(&w->command), &e) < 0)
 			tool_fail(&e);
 		check_runnable(def, w->job_name);
-		warn_of_lost_argument(def->steps[0].run.argv);
 	}
 	w->command_def = def;
 	w->groups[w->group_count++] = (struct worker_group){
@@ -272,18 +256,4 @@ const struct worker_file *worker_find_file(const struct worker *w, const char *n
 		if (w->files[i].is_current && strcmp(w->files[i].def->name, name) == 0)
 			return &w->files[i];
 	return NULL;
-}
-
-bool worker_takes_job(const struct worker *w, const struct job_request *r, uint64_t seq)
-{
-	if (!job_tags_are_met(r->tags, buf_span(&w->tags)) ||
-	    (r->command.len > 0) != (w->kind == WORKER_OF_STORE))
-		return false;
-	/* A variable such as BASH_ENV or LD_PRELOAD can run any command. */
-	if (r->env.len > 0 && !w->trusts && seq <= w->private_after_seq)
-		return false;
-	if (w->kind == WORKER_OF_STORE)
-		return w->trusts || seq > evlog_untrusted_through(w->store.log);
-	return w->kind == WORKER_OF_COMMAND ? strcmp(r->name, w->job_name) == 0
-	                                    : worker_find_file(w, r->name) != NULL;
 }

@@ -78,7 +78,7 @@ struct work_loop {
 	int64_t wall_ns;         /* The wall clock at the last turn. */
 	unsigned errors;         /* Number of runners in a row that have failed. */
 	bool has_rechecked;      /* The jobs of other workers were looked at since our last job. */
-	int drain_status; /* The exit status for --drain, which says if a due job had to be left. */
+	int drain_status;        /* The exit status for --drain if a runner had to leave a job. */
 	bool was_signalled;
 	bool has_reported_server; /* The current wait for the server has been reported. */
 	struct err cause;         /* The cause of that wait, as of cause_reported_ms. */
@@ -615,7 +615,7 @@ static void stop_if_drained(struct work_loop *l)
 	if (l->busy == 0 && may_start_jobs(l) &&
 	    !queue_expects_open_gate(&w->queue, l->wall_ns, w->drain_wait_ns) &&
 	    !queue_has_paused_job(&w->queue, l->wall_ns + w->drain_wait_ns))
-		begin_stopping(l, l->drain_status);
+		begin_stopping(l, TOOL_OK);
 }
 
 /* Returns the argument for worker_update_queue().  --drain must not miss a job when it decides. */
@@ -742,6 +742,7 @@ int worker_run_jobs(struct worker *w)
 	start_missing_runners(&l);
 	saga_store_set_outage_stop(&w->store, handle_server_wait, &l);
 	worker_publish(w);
+	w->start_seq = evlog_written(w->store.log);
 	worker_open_queue(w);
 	if (w->drains && !w->verbose)
 		progress_begin_lines("work", "runs of jobs", 0);
@@ -755,6 +756,10 @@ int worker_run_jobs(struct worker *w)
 			break;
 		wait_for_worker_events(&l);
 	}
+	if (w->drains && l.status == TOOL_OK)
+		l.status = worker_find_drain_status(w, l.was_signalled);
+	if (w->drains && l.status < l.drain_status)
+		l.status = l.drain_status;
 	expiry_finish(&l.expiry, w);
 	worker_withdraw(w, l.was_signalled && w->queue.count > 0);
 	saga_store_set_outage_stop(&w->store, NULL, NULL);

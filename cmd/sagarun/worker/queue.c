@@ -40,12 +40,6 @@ static void load_pauses(struct worker *w)
 	}
 }
 
-static bool is_refused_for_variables(const struct worker *w, struct job_request r, uint64_t seq)
-{
-	r.env.len = 0;
-	return worker_takes_job(w, &r, seq);
-}
-
 /* Adds the job whose SagaSubmitted is *f.  Does nothing if *f is another event. */
 static void add_submitted_job(struct worker *w, const struct frame *f)
 {
@@ -67,13 +61,11 @@ static void add_submitted_job(struct worker *w, const struct frame *f)
 	job->group = find_job_group(w, r.name);
 	if (r.order != 0 && r.order < job->order)
 		job->order = r.order;
-	if (worker_takes_job(w, &r, f->seq))
+	job->fit = (uint8_t)worker_find_job_fit(w, &r, f->seq);
+	if (job->fit == JOB_FITS)
 		queue_schedule(&w->queue, job, (struct queue_time){r.at_ns, QUEUE_DELAYED});
-	else if (w->kind == WORKER_OF_STORE && r.command.len > 0 &&
-	         job_tags_are_met(r.tags, buf_span(&w->tags)))
-		w->has_untrusted_jobs = true;
-	else if (is_refused_for_variables(w, r, f->seq))
-		snprintf(w->refused_id, sizeof(w->refused_id), "%.*s", (int)id.len, id.p);
+	else
+		w->has_left[job->fit] = true;
 }
 
 /* Adds a job that had committed and is now being undone, unless the saga is not a job. */
@@ -96,6 +88,19 @@ static void add_reopened_job(struct worker *w, const struct job_event *ev)
 		job->may_have_begun = true;
 }
 
+static bool is_own_failure(const struct worker *w, const struct frame *end)
+{
+	const struct json_value *worker;
+	struct err ignored;
+	struct json_doc d;
+
+	if (end->seq <= w->start_seq || json_scan(end->data.p, end->data.len, &d, &ignored) < 0)
+		return false;
+	worker = json_find(&d, "worker");
+	return worker != NULL && json_find(&d, "failed") != NULL &&
+	       span_is((struct span){worker->p, worker->len}, buf_span(&w->name_json));
+}
+
 /* `held` is the time at which to look at a job on which another runner has been working. */
 static void apply_job_event(struct worker *w, const struct job_event *ev, struct queue_time held)
 {
@@ -105,6 +110,7 @@ static void apply_job_event(struct worker *w, const struct job_event *ev, struct
 		job->may_have_begun = true;
 	if (ev->is_removal || ev->kind == SAGA_FINISHED) {
 		w->has_seen_end |= !ev->is_removal;
+		w->has_failed_job |= w->drains && is_own_failure(w, &ev->frame);
 		if (job != NULL)
 			queue_remove(&w->queue, job);
 	} else if (ev->kind == SAGA_SUBMITTED) {
@@ -127,11 +133,7 @@ static void apply_new_events(struct worker *w, struct queue_time held)
 
 	while (job_feed_next(&w->feed, last, &ev))
 		apply_job_event(w, &ev, held);
-	if (!w->has_reported_env && queue_find(&w->queue, span_str(w->refused_id)) != NULL) {
-		tool_warn("jobs with --env are left to a worker with --trust-store, because other "
-		          "users can write to the store");
-		w->has_reported_env = true;
-	}
+	worker_report_left_jobs(w);
 }
 
 /* ---- Checkpoints. */
@@ -225,9 +227,6 @@ void worker_open_queue(struct worker *w)
 	/* The workers that wrote these records may be gone, so all their jobs are looked at. */
 	apply_new_events(w, (struct queue_time){0});
 	load_pauses(w);
-	if (w->has_untrusted_jobs)
-		tool_warn("commands from a backup that other users may have written are not run; "
-		          "review 'sagarun list', then pass --trust-store");
 }
 
 void worker_update_queue(struct worker *w, int64_t gap_ms)

@@ -19,6 +19,19 @@ enum worker_kind {
 	WORKER_OF_STORE    /* From the jobs themselves. */
 };
 
+/*
+ * Whether a worker runs a job.  The values from JOB_LEFT_FIRST on are the reasons why it has to
+ * leave one of its own jobs in the queue.  Each has a message and a status in left.c.
+ */
+enum job_fit {
+	JOB_FITS,
+	JOB_IS_FOREIGN, /* It has another name, or needs a tag that the worker lacks. */
+	JOB_LEFT_FIRST,
+	JOB_LEFT_FROM_BACKUP = JOB_LEFT_FIRST,
+	JOB_LEFT_WITH_ENV,
+	JOB_FIT_COUNT
+};
+
 struct worker_file {
 	char *path;
 	struct buf text;    /* The definition as compact JSON. */
@@ -62,14 +75,15 @@ struct worker {
 	uint64_t private_after_seq;
 	struct saga_store store;
 	struct sig sig;
-	/* The remaining members belong to queue.c. */
+	/* The remaining members belong to queue.c and left.c. */
 	struct job_queue queue;
 	struct job_feed feed;
 	uint64_t checkpoint_seq; /* Sequence of the newest checkpoint that is known. */
 	bool has_seen_end;       /* A job has ended since the caller last cleared this flag. */
-	bool has_untrusted_jobs; /* Jobs are skipped because their commands are from a backup. */
-	char refused_id[SAGA_ID_MAX + 1]; /* The last job that was skipped because of --env. */
-	bool has_reported_env;
+	uint64_t start_seq;      /* The end of the log when the worker started. */
+	bool has_failed_job;     /* This worker has ended a job as failed. */
+	/* For each reason to leave a job: such a job has arrived, and the reason is reported. */
+	bool has_left[JOB_FIT_COUNT], has_reported[JOB_FIT_COUNT];
 	bool is_incomplete; /* An event could not be read, so the table must not be saved. */
 };
 
@@ -112,8 +126,25 @@ bool worker_is_group_blocked(const struct worker *w, const struct worker_group *
 /* Returns the definition with which new jobs of this name begin, or NULL. */
 const struct worker_file *worker_find_file(const struct worker *w, const char *name);
 
-/* Returns true if this worker runs such jobs.  `seq` is the sequence of the request. */
-bool worker_takes_job(const struct worker *w, const struct job_request *r, uint64_t seq);
+/* ---- left.c: the jobs that a worker leaves in the queue. */
+
+/* `seq` is the sequence of the request. */
+enum job_fit worker_find_job_fit(const struct worker *w, const struct job_request *r, uint64_t seq);
+
+static inline bool worker_takes_job(const struct worker *w, const struct job_request *r,
+                                    uint64_t seq)
+{
+	return worker_find_job_fit(w, r, seq) == JOB_FITS;
+}
+
+/* Reports each reason in w->has_left that still applies to a job, unless it has been reported. */
+void worker_report_left_jobs(struct worker *w);
+
+/*
+ * Returns the exit status of --drain for the jobs that have failed or are left, after the runners
+ * have exited.  If several statuses apply, the highest counts.
+ */
+int worker_find_drain_status(struct worker *w, bool was_signalled);
 
 /* ---- queue.c: keeps w->queue in step with the log. */
 

@@ -181,11 +181,19 @@ static char *copy_literal_word(struct saga_def *d, const struct json_value *v, s
 	return copy;
 }
 
+static bool ends_in_shell_code(char *const *argv, size_t count)
+{
+	for (size_t i = 0; i + 1 < count; i++)
+		if (job_def_find_shell_operand(argv + i, false) == argv[count - 1])
+			return true;
+	return false;
+}
+
 int job_def_set_command(struct saga_def *d, struct span command, struct err *e)
 {
 	static const char argument[] = "${params." JOB_ARGUMENT "}";
 	const struct json_value words = {.p = command.p, .len = command.len, .type = JSON_ARRAY};
-	char **argv = arena_alloc(&d->memory, json_each_count(&words) + 2, sizeof(*argv), e);
+	char **argv = arena_alloc(&d->memory, json_each_count(&words) + 3, sizeof(*argv), e);
 	struct json_each it;
 	struct json_member m;
 	size_t count = 0;
@@ -196,9 +204,15 @@ int job_def_set_command(struct saga_def *d, struct span command, struct err *e)
 	while (json_each_next(&it, &m))
 		if ((argv[count++] = copy_literal_word(d, &m.value, e)) == NULL)
 			return -1;
-	if (saga_def_find_param(d, span_str(JOB_ARGUMENT)) != NULL &&
-	    (argv[count] = arena_copy(&d->memory, argument, sizeof(argument) - 1, e)) == NULL)
-		return -1;
+	if (saga_def_find_param(d, span_str(JOB_ARGUMENT)) != NULL) {
+		/* A shell takes the first word after its code as $0, and the second as $1. */
+		const bool needs_two = ends_in_shell_code(argv, count);
+
+		argv[count] = arena_copy(&d->memory, argument, sizeof(argument) - 1, e);
+		if (argv[count] == NULL)
+			return -1;
+		argv[count + 1] = needs_two ? argv[count] : NULL;
+	}
 	d->steps[0].run.argv = argv;
 	return 0;
 }

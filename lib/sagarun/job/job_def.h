@@ -40,7 +40,8 @@ bool job_def_is_command(struct span definition);
 
 /*
  * Sets the command of such a definition, from a JSON array of words that are used literally.  If
- * the definition has the parameter JOB_ARGUMENT, that becomes the last argument.
+ * the definition has the parameter JOB_ARGUMENT, that becomes the last argument.  After
+ * `sh -c CODE`, it becomes both $0 and $1.
  */
 int job_def_set_command(struct saga_def *d, struct span command, struct err *e);
 

@@ -63,6 +63,19 @@ struct queue_job *queue_find(const struct job_queue *q, struct span id)
 	return job;
 }
 
+struct queue_job *queue_next_job(const struct job_queue *q, const struct queue_job *job)
+{
+	size_t i = 0;
+
+	if (job != NULL && job->next != NULL)
+		return job->next;
+	if (job != NULL)
+		i = (size_t)(find_bucket(q, span_str(job->id)) - q->buckets) + 1;
+	while (i < q->bucket_count && q->buckets[i] == NULL)
+		i++;
+	return i < q->bucket_count ? q->buckets[i] : NULL;
+}
+
 struct queue_job *queue_add(struct job_queue *q, struct span id, uint64_t seq, int priority,
                             struct err *e)
 {
@@ -158,11 +171,9 @@ void queue_pause_group(struct job_queue *q, uint8_t group, bool pauses)
 	if (q->is_group_paused[group] == pauses)
 		return;
 	q->is_group_paused[group] = pauses;
-	for (size_t i = 0; i < q->bucket_count; i++)
-		for (struct queue_job *job = q->buckets[i]; job != NULL; job = job->next)
-			if (job->group == group &&
-			    job->place == (pauses ? QUEUE_READY : QUEUE_WITHHELD))
-				queue_schedule(q, job, (struct queue_time){0, job->reason});
+	for (struct queue_job *job = NULL; (job = queue_next_job(q, job)) != NULL;)
+		if (job->group == group && job->place == (pauses ? QUEUE_READY : QUEUE_WITHHELD))
+			queue_schedule(q, job, (struct queue_time){0, job->reason});
 }
 
 void queue_note_record(struct job_queue *q, struct queue_job *job, uint64_t seq,
@@ -286,10 +297,9 @@ bool queue_has_paused_job(const struct job_queue *q, int64_t until_ns)
 
 void queue_recheck_held_jobs(struct job_queue *q)
 {
-	for (size_t i = 0; i < q->bucket_count; i++)
-		for (struct queue_job *job = q->buckets[i]; job != NULL; job = job->next)
-			if (job->place == QUEUE_SCHEDULED && job->reason == QUEUE_HELD)
-				queue_schedule(q, job, (struct queue_time){0});
+	for (struct queue_job *job = NULL; (job = queue_next_job(q, job)) != NULL;)
+		if (job->place == QUEUE_SCHEDULED && job->reason == QUEUE_HELD)
+			queue_schedule(q, job, (struct queue_time){0});
 }
 
 static int compare_job_seqs(const void *a, const void *b)
@@ -303,8 +313,7 @@ void queue_list_seqs(const struct job_queue *q, uint64_t *ret)
 {
 	size_t count = 0;
 
-	for (size_t i = 0; i < q->bucket_count; i++)
-		for (const struct queue_job *job = q->buckets[i]; job != NULL; job = job->next)
-			ret[count++] = job->seq;
+	for (const struct queue_job *job = NULL; (job = queue_next_job(q, job)) != NULL;)
+		ret[count++] = job->seq;
 	qsort(ret, count, sizeof(*ret), compare_job_seqs);
 }

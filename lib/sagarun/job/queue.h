@@ -80,6 +80,7 @@ struct queue_job {
 	enum queue_reason reason;
 	unsigned crashes; /* For the caller: how many runners in a row have died with this job. */
 	unsigned lost_claims; /* For the caller: how often in a row another runner has had it. */
+	uint8_t fit;          /* For the caller: whether it runs the job, or why not. */
 	uint32_t released_by; /* The gate that has made the job ready, or 0. */
 	/* For the caller: the job has further records, or was passed to a runner. */
 	bool may_have_begun;
@@ -110,6 +111,9 @@ struct job_queue {
 void queue_done(struct job_queue *q);
 
 struct queue_job *queue_find(const struct job_queue *q, struct span id);
+
+/* Iterates over all jobs in no particular order.  `job` is NULL at first, and so is the end. */
+struct queue_job *queue_next_job(const struct job_queue *q, const struct queue_job *job);
 
 /*
  * Adds a foreign job, in place of any job with the same id.  queue_schedule() then makes it a job

@@ -37,6 +37,7 @@ ROUND_ORDERS_MAX = 500
 REPAIR_ROUNDS = 2
 DEADLINE_SECONDS = 300
 SAGA_STATUSES = (0, 1, 3, 4, 75)
+JOB_STATUSES = (0, 1, 3)  # The statuses of a worker that has left no job.
 NO_SERVER_STATUSES = (69, 75)
 OUTAGE_GAP_SECONDS = 4
 CRON_GAP_SECONDS = 1
@@ -179,9 +180,10 @@ class Shop:
         while True:
             version = self.version
             files = " ".join(["order.json"] + self.old_versions[-199:])
-            worker = self.run(f"sagarun work --drain -j {SLOTS} --ttl 10s {files}")
+            worker = self.run(f"sagarun work --drain -j {SLOTS} --ttl 10s {files}",
+                              JOB_STATUSES + (4,))
             if not worker.is_signalled and version == self.version:
-                return worker.returncode
+                return worker.returncode not in JOB_STATUSES
 
     def place(self, order):
         arguments = f"-i {order.id} -p order={order.id} -p amount={order.amount}"
