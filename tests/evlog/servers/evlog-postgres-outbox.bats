@@ -191,7 +191,7 @@ rows() { app <<<"select string_agg(concat_ws(':', seq, stream, version), ' ') fr
 	[ "$(sagarun wait "$id")" = 2 ]
 	echo '{"saga":"strict","steps":[{"id":"a","run":["touch","ran"]}]}' >strict.json
 	app <<<"select submit('strict', '{\"unknown\": 1}', 'bad')"
-	sagarun work --drain strict.json
+	exits_with 1 sagarun work --drain strict.json
 	run -1 sagarun wait bad
 	[ ! -e ran ]
 }

@@ -265,10 +265,10 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	did a
 	on a sagarun signal j.in go
 	sagarun retry j in --why test
-	(cd other && on c drain s.json 2>err)
+	(cd other && exits_with 3 on c drain s.json 2>err)
 	grep -q 'not signed by you' other/err
 	sagarun retry j in --why test
-	(cd same && on b drain s.json)
+	(cd same && exits_with 1 on b drain s.json)
 	is j undone
 	did a
 	(cd same && did b -b -a)

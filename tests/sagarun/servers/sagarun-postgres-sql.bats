@@ -46,10 +46,10 @@ view_matches_list() {
 	submit good t 0
 	submit bad t 7
 	submit retrying t 75
-	drain -w 0 --delay 1h t -- sh -c 'printf "\0"; exit "$1"' sh 2>/dev/null
+	exits_with 1 drain -w 0 --delay 1h t -- sh -c 'printf "\0"; exit "$1"' sh 2>/dev/null
 	define '{"id":"a","run":"kill -KILL $$","once":true}'
 	submit stuck s
-	drain s.json 2>/dev/null
+	exits_with 3 drain s.json 2>/dev/null
 	define '{"id":"a","wait":{"signal":"go"}}'
 	submit listening s
 	drain --trust-store s.json

@@ -198,11 +198,11 @@ configure() {
 
 @test "doctor reports failed jobs and stalled consumers in PostgreSQL stores" {
 	sagarun submit -q mail
-	sagarun work --drain mail -- false
+	exits_with 1 sagarun work --drain mail -- false
 	[[ $(ids) == *sagarun/failed-jobs/mail* ]]
 	sagarun gc --older 0s
 	sagarun submit -q mail
-	sagarun work --drain mail -- false
+	exits_with 1 sagarun work --drain mail -- false
 	[[ $(field_of sagarun state) == '1 saga, '*', 2 failed' ]]
 	sagarun abort --failed mail --why seen
 	[[ $(ids) != *sagarun/* ]]
