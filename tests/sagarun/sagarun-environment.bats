@@ -178,7 +178,7 @@ wait_for_approval() {
 	SAGARUN_SECRET=other-$secret TARGET=staging submit a -- ./teardown
 	export SAGARUN_SECRET=$secret
 	TARGET=testing submit b -- ./teardown
-	fails_with 78 "'a'" drain --trust-store
+	fails_with 78 'another key' drain --trust-store
 	did testing
 	is a queued
 	SAGARUN_SECRET=other-$secret drain --trust-store

@@ -2,6 +2,7 @@
 
 #include "base/count.h"
 #include "evlog/shrink/shrink.h"
+#include "job/environments.h"
 #include "sagarun/job/checkpoint.h"
 #include "store/failures.h"
 
@@ -55,6 +56,7 @@ int reclaim_store_space(struct saga_store *store, uint64_t last_seq, bool quiet,
 	                                    .arg = &last_seq};
 	struct compact_total total;
 
+	environments_remove_unused(store);
 	evlog_set_time(store->log, evlog_clock_ns(store->log));
 	return evlog_compact(store->log, false, false, &hooks, &total, e) < 0
 	           ? err_wrap(e, "free the space of removed sagas")

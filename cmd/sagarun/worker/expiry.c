@@ -29,7 +29,15 @@
 /* Even with a shorter --keep, `sagarun wait` has this long to read the end of a job. */
 #define RECLAIM_DELAY_NS    CLOCK_NS_PER_SEC
 
-/* Workers share a position only if worker_takes_job() accepts the same jobs for them. */
+/* The removal of a job needs no key. */
+static bool may_remove_job(struct worker *w, const struct saga_journal *j)
+{
+	const enum job_fit fit = worker_find_job_fit(w, &j->job.request, j->job.seq);
+
+	return fit == JOB_FITS || fit == JOB_LEFT_WITHOUT_KEY;
+}
+
+/* Workers share a position only if may_remove_job() accepts the same jobs for them. */
 static void make_position_file_name(const struct worker *w, char ret[FILE_NAME_SIZE])
 {
 	uint32_t crc = crc32c(2 * (uint32_t)w->kind + w->trusts, w->tags.data, w->tags.len);
@@ -103,7 +111,7 @@ static int add_job_removal(struct worker *w, const char *id, uint64_t seq, struc
 		r = journal_read(&j, e);
 	is_dead = r == 0 || (r > 0 && j.job.seq > seq);
 	if (r > 0 && j.last_seq == seq && journal_is_job(&j) && saga_has_ended(j.saga) &&
-	    worker_takes_job(w, &j.job.request, j.job.seq) && !has_outer_saga(&w->store, id)) {
+	    may_remove_job(w, &j) && !has_outer_saga(&w->store, id)) {
 		is_dead = true;
 		r = failure_is_open(&j) && failure_record_removal(&j, c, e) < 0
 		        ? -1

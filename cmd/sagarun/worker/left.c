@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "evlog/admin/origin.h"
+#include "saga/environment.h"
 #include "worker/worker.h"
 
 static const struct left_reason {
@@ -13,6 +14,10 @@ static const struct left_reason {
                               "run; review 'sagarun list', then pass --trust-store"},
     [JOB_LEFT_WITH_ENV] = {TOOL_NOPERM, "jobs with --env are left to a worker with --trust-store, "
                                         "because other users can write to the store"},
+    [JOB_LEFT_WITHOUT_KEY] = {TOOL_CONFIG,
+                              "some commands stay in the queue, because their variables are "
+                              "encrypted with another key; give the worker the " SECRET_VARIABLE
+                              " of their submitter"},
 };
 
 static bool is_job_for_worker(const struct worker *w, const struct job_request *r)
@@ -25,7 +30,17 @@ static bool is_job_for_worker(const struct worker *w, const struct job_request *
 	return w->kind == WORKER_OF_STORE || strcmp(r->name, w->job_name) == 0;
 }
 
-enum job_fit worker_find_job_fit(const struct worker *w, const struct job_request *r, uint64_t seq)
+/* Most jobs have the key of the job before them, so the key file is not read for each. */
+static bool has_key_for(struct worker *w, struct span environment_id)
+{
+	if (memcmp(w->checked_key, environment_id.p, sizeof(w->checked_key)) != 0) {
+		memcpy(w->checked_key, environment_id.p, sizeof(w->checked_key));
+		w->has_checked_key = environment_can_open(&w->store, environment_id);
+	}
+	return w->has_checked_key;
+}
+
+enum job_fit worker_find_job_fit(struct worker *w, const struct job_request *r, uint64_t seq)
 {
 	if (!is_job_for_worker(w, r))
 		return JOB_IS_FOREIGN;
@@ -34,6 +49,8 @@ enum job_fit worker_find_job_fit(const struct worker *w, const struct job_reques
 	/* A variable such as BASH_ENV or LD_PRELOAD can run any command. */
 	if (r->env.len > 0 && !w->trusts && seq <= w->private_after_seq)
 		return JOB_LEFT_WITH_ENV;
+	if (r->environment.len > 0 && !has_key_for(w, r->environment))
+		return JOB_LEFT_WITHOUT_KEY;
 	return JOB_FITS;
 }
 

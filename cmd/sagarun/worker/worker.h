@@ -9,6 +9,7 @@
 #define SHOAL_CMD_SAGARUN_WORKER_H
 
 #include "job/job.h"
+#include "sagarun/environment/cipher.h"
 #include "sagarun/job/job_def.h"
 #include "sagarun/job/queue.h"
 
@@ -29,6 +30,7 @@ enum job_fit {
 	JOB_LEFT_FIRST,
 	JOB_LEFT_FROM_BACKUP = JOB_LEFT_FIRST,
 	JOB_LEFT_WITH_ENV,
+	JOB_LEFT_WITHOUT_KEY,
 	JOB_FIT_COUNT
 };
 
@@ -84,6 +86,8 @@ struct worker {
 	bool has_failed_job;     /* This worker has ended a job as failed. */
 	/* For each reason to leave a job: such a job has arrived, and the reason is reported. */
 	bool has_left[JOB_FIT_COUNT], has_reported[JOB_FIT_COUNT];
+	char checked_key[CIPHER_KEY_ID_LEN]; /* The id of the key that was last looked for. */
+	bool has_checked_key;
 	bool is_incomplete; /* An event could not be read, so the table must not be saved. */
 };
 
@@ -129,10 +133,9 @@ const struct worker_file *worker_find_file(const struct worker *w, const char *n
 /* ---- left.c: the jobs that a worker leaves in the queue. */
 
 /* `seq` is the sequence of the request. */
-enum job_fit worker_find_job_fit(const struct worker *w, const struct job_request *r, uint64_t seq);
+enum job_fit worker_find_job_fit(struct worker *w, const struct job_request *r, uint64_t seq);
 
-static inline bool worker_takes_job(const struct worker *w, const struct job_request *r,
-                                    uint64_t seq)
+static inline bool worker_takes_job(struct worker *w, const struct job_request *r, uint64_t seq)
 {
 	return worker_find_job_fit(w, r, seq) == JOB_FITS;
 }
