@@ -75,6 +75,8 @@ static const struct problem_help {
      "As the owner, run the 'revoke execute' statement that shoal doctor prints."},
     {"postgresql/blocked", NULL, NULL,
      "Commit or roll back the transaction; see pg_stat_activity and pg_prepared_xacts."},
+    {"postgresql/upgrade-due", "New sagas and commands are refused", NULL,
+     "Upgrade shoal on all hosts, and then run 'shoal upgrade URL' as the owner."},
     {"postgresql/shared-log", "Events and sagas share one log", NULL,
      "Let all jobs finish, and then set SAGARUN_STORE; see docs/evlog/moving.md."},
     {"postgresql/fleet-locks", "This host ignores the locks in raftd", NULL,

@@ -176,6 +176,13 @@ static void check_log_schema(struct part_report *r, const struct host_part *p, c
 		check_log_lock(r, pg);
 		check_public_routines(r, pg);
 	}
+	if (pg != NULL && strcmp(p->name, "sagarun") == 0 &&
+	    has_old_log_format(pg, pg_schema(pg))) {
+		add_server_problem(
+		    r, "upgrade-due", pg_url_text(pg),
+		    "a schema upgrade is due, and new sagas and commands are refused: "
+		    "upgrade all hosts, and then run 'shoal upgrade URL' as the owner");
+	}
 	pg_free(pg);
 	url_done(&url);
 }
@@ -273,20 +280,13 @@ size_t list_postgresql_stores(const char **ret_urls)
 	return count;
 }
 
-/*
- * An old schema still works, so it is not a problem.  Only a terminal gets the notice, because cron
- * would mail it after each run, and scripts treat each line of output as a problem.
- */
+/* An old revision alone is not a problem, because the tools still work with it. */
 static void report_due_upgrade(struct part_report *r, const char *const *stores, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
 		if (!is_upgrade_due(stores[i]))
 			continue;
 		buf_add_str(&r->state, ", upgrade due");
-		if (strcmp(tool_verb(), "doctor") == 0 && tool_is_terminal(STDERR_FILENO))
-			tool_warn("'%s': a schema upgrade is due: run 'shoal upgrade URL' as the "
-			          "role that owns the stores",
-			          stores[i]);
 		return;
 	}
 }

@@ -60,6 +60,10 @@ size_t list_postgresql_stores(const char **ret_urls);
 /* Returns true if `shoal upgrade URL` would change a schema, or false if not or on error. */
 bool is_upgrade_due(const char *url);
 
+struct pg;
+/* Returns true if the schema's log refuses new sagas until it is upgraded, or false on error. */
+bool has_old_log_format(struct pg *pg, const char *schema);
+
 /* Returns true if the URL selects a schema with ?store=. */
 bool has_schema_parameter(const char *text);
 

@@ -109,6 +109,26 @@ bool is_upgrade_due(const char *url)
 	return is_due;
 }
 
+bool has_old_log_format(struct pg *pg, const char *schema)
+{
+	struct pg_query q = {.sql = format_permanent("select from \"%s\".parts where name = 'log'"
+	                                             " and oldest_client < %u",
+	                                             schema, EVLOG_FORMAT),
+	                     .is_literal = true,
+	                     .deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS)};
+	struct err ignored;
+	const bool is_old =
+	    pg_can_upgrade_schema(schema) && pg_run(pg, &q, &ignored) == 0 && pg_rows(&q) > 0;
+
+	pg_query_done(&q);
+	return is_old;
+}
+
+static bool is_log_part(const struct schema_part *part)
+{
+	return part->files == pg_log_sql_files;
+}
+
 /* The statement does nothing the second time, so it is also retried after an unknown outcome. */
 static int run_upgrade_sql(struct pg *pg, const char *sql, int64_t wait_ns, struct err *e)
 {
@@ -137,11 +157,14 @@ static int run_upgrade_sql(struct pg *pg, const char *sql, int64_t wait_ns, stru
 static int init_schema_part(struct pg *pg, const char *schema, const struct schema_part *part,
                             int64_t revision, struct err *e)
 {
+	/* Older programs may still use a log that has not been upgraded. */
+	const unsigned format = is_log_part(part) && revision == PG_REVISION ? EVLOG_FORMAT : 1;
 	struct buf sql = {0};
 	int r;
 
 	buf_add(&sql, pg_init_sql, strlen(pg_init_sql) + 1);
 	pg_fill_placeholder(&sql, "@part", part->name);
+	pg_fill_placeholder(&sql, "@format", format_permanent("%u", format));
 	pg_fill_placeholder(&sql, "@tables", part->tables);
 	pg_fill_placeholder(&sql, "@checksum", part->checksum);
 	pg_fill_placeholder(&sql, "@is_newer", revision > PG_REVISION ? "true" : "false");
@@ -158,7 +181,8 @@ static int upgrade_schema_part(const struct upgrade *u, struct pg *pg, const str
 	const char *schema = pg_text(list, row, COLUMN_SCHEMA).p;
 	const struct schema_part *part =
 	    &schema_parts[(size_t)pg_int(list, row, COLUMN_PART) % COUNT(schema_parts)];
-	const bool is_current = pg_int(list, row, COLUMN_REVISION) == PG_REVISION;
+	const bool is_current = pg_int(list, row, COLUMN_REVISION) == PG_REVISION &&
+	                        !(is_log_part(part) && has_old_log_format(pg, schema));
 	struct buf sql = {0};
 	int r = 0;
 

@@ -101,7 +101,7 @@ forget_boot() { rm -f s/ctl; }
 
 @test "the advice for 'A store of another version' is right that read exits with status 78" {
 	jobs_store
-	sed -i '1s/.*/evlog 2/' s/FORMAT
+	sed -i '1s/.*/evlog 3/' s/FORMAT
 	advice "A store of another version"
 	run_examples advice.1
 }

@@ -1,5 +1,5 @@
-# The previous release and the current programs share a job queue and scripts, in a directory and in
-# PostgreSQL.
+# The previous release and the current programs share a store until its format is raised, in a
+# directory and in PostgreSQL.
 # shellcheck disable=SC2016,SC2030,SC2031 # Inner shells expand variables; each test is a process.
 
 load ../sagarun/lib/wrapper
@@ -15,28 +15,58 @@ teardown() {
 	postgres_stop
 }
 
-# hand_over WRITER RUNNER: one version leaves jobs and a crashed script for the other.
-hand_over() {
+# hand_over_jobs WRITER RUNNER: one version leaves named jobs for the other.
+hand_over_jobs() {
 	rm -f did
 	V=staging "$1" sagarun submit -q t env --env V --tag gpu
 	"$1" sagarun submit -q t $'caf\xe9'
 	"$2" sagarun work --drain --trust-store t -- sh -c './note "$1${V-}"' sh
 	did $'caf\xe9'
 	"$2" sagarun work --drain --trust-store --tag gpu t -- sh -c './note "$1${V-}"' sh
+	did $'caf\xe9' envstaging
+}
+
+finish_released_script() {
+	rm -f did
 	write_plain 'sagarun on-rollback ./note registered' \
 	    "echo in | sagarun step a --stdin --undo 'grep . \$SAGA_OUT >>did' -- cat" \
 	    "sagarun step b --undo 'grep -c . \$SAGA_OUT >>did' -- seq 200000" "$crash"
-	exits_with 137 "$1" sagarun run site -- ./job >/dev/null
-	"$2" sagarun run site --recover -- true
-	did $'caf\xe9' envstaging 200000 in registered
+	exits_with 137 with_old sagarun run site -i crashed -- ./job >/dev/null
+	SAGARUN_FRESH='*' sagarun undo crashed
+	did 200000 in registered
 }
 
-hand_over_both_ways() {
-	hand_over with_old env
-	hand_over env with_old
+# The release can still use the store after each of these calls.
+share_old_format() {
+	hand_over_jobs with_old env
+	finish_released_script
+	hand_over_jobs env with_old
 }
 
-@test "released and current sagarun finish each other's jobs and scripts" { hand_over_both_ways; }
+# release_refuses TEXT: the release neither reads the store nor runs its queued job.
+release_refuses() {
+	rm -f did
+	submit left t a
+	fails_with 78 "$1" with_old sagarun work --drain --trust-store t -- ./note
+	fails_with 78 "$1" with_old sagarun run site -- ./note a
+	fails_with 78 "$1" with_old sagarun list
+	fails_with 78 "$1" with_old evlog -s "$SAGARUN_STORE" export
+	[ ! -e did ]
+}
+
+@test "both versions share a directory until a current saga begins" {
+	share_old_format
+	sagarun run site -- true
+	release_refuses 'another version of evlog'
+}
+
+@test "the release refuses the backup of a raised store, and an imported copy" {
+	sagarun run site -- true
+	evlog backup copy
+	fails_with 78 'another version of evlog' with_old evlog -s restored restore copy
+	evlog export --move | evlog -s moved import -q --move
+	SAGARUN_STORE=moved release_refuses 'another version of evlog'
+}
 
 @test "the release can signal a queued job of a current worker" {
 	submit one t --in 1h
@@ -45,21 +75,31 @@ hand_over_both_ways() {
 	with_old sagarun signal one go
 }
 
-@test "both versions use the release's schemas before and after shoal upgrade" {
+@test "both versions share the release's schemas until shoal upgrade" {
 	postgres_start
-	export SAGARUN_STORE=$POSTGRES_URL EVLOG_STORE=$POSTGRES_URL
+	export SAGARUN_STORE=$POSTGRES_URL?store=sagas EVLOG_STORE=$POSTGRES_URL
 	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
 	echo 'create table last (id text primary key, value int);' >last.sql
-	for _ in before after; do
-		for version in with_old env; do
-			echo 1 | $version evlog append -q item -t T
-			$version evlog retain item --max-count 1
-			$version evlog compact
-			echo '-- changed' >>last.sql
-			$version evlog project last item -j last.jq --schema last.sql --rebuild \
-			    --into "$POSTGRES_URL"
-		done
-		hand_over_both_ways
-		shoal upgrade "$POSTGRES_URL"
+	for version in with_old env with_old; do
+		echo 1 | $version evlog append -q item -t T
+		$version evlog retain item --max-count 1
+		$version evlog compact
+		echo '-- changed' >>last.sql
+		$version evlog project last item -j last.jq --schema last.sql --rebuild \
+		    --into "$POSTGRES_URL"
 	done
+	with_old dlock --store "$POSTGRES_URL" job true
+	share_old_format
+	fails_with 78 "run 'shoal upgrade'" sagarun run site -- true
+	with_old sagarun list
+	shoal upgrade "$POSTGRES_URL"
+	sagarun run site -- true
+	release_refuses 'has format 2, which needs a newer version of shoal'
+	with_old dlock --store "$POSTGRES_URL" job true
+}
+
+@test "the release refuses a log that the current version has created in PostgreSQL" {
+	postgres_start
+	export SAGARUN_STORE=$POSTGRES_URL
+	release_refuses 'has format 2, which needs a newer version of shoal'
 }

@@ -24,11 +24,15 @@ static bool has_journal_name(struct span stream)
  * Recognizes a saga event by the prefix of its type.  Calling sagarun's own code for this would
  * link evlog with the network libraries.
  */
-static bool is_saga_record(const struct frame *f)
+static bool is_saga_record(struct span type)
 {
-	const struct span start = {f->type.p, f->type.len < 4 ? f->type.len : 4};
+	return span_has_prefix(type, span_str("Saga")) || span_has_prefix(type, span_str("Step"));
+}
 
-	return span_is(start, span_str("Saga")) || span_is(start, span_str("Step"));
+int saga_journal_require_format(struct evlog *s, const struct event *ev, struct err *e)
+{
+	return has_journal_name(ev->stream) && is_saga_record(ev->type) ? evlog_require_format(s, e)
+	                                                                : 0;
 }
 
 static int is_unfinished_saga(struct evlog *s, struct span stream, struct err *e)
@@ -38,7 +42,7 @@ static int is_unfinished_saga(struct evlog *s, struct span stream, struct err *e
 
 	if (r <= 0)
 		return r < 0 && e->code != EVLOG_DELETED ? -1 : 0;
-	return is_saga_record(&head) && !span_is(head.type, span_str("SagaEnded"));
+	return is_saga_record(head.type) && !span_is(head.type, span_str("SagaEnded"));
 }
 
 int saga_journal_is_needed(struct evlog *s, struct span stream, struct err *e)
@@ -66,7 +70,7 @@ bool saga_journal_is_removal(const struct frame *deletion)
 static int warn_of_journal(const struct frame *head, void *selector, struct err *e)
 {
 	(void)e;
-	if (!has_journal_name(head->stream) || !is_saga_record(head) ||
+	if (!has_journal_name(head->stream) || !is_saga_record(head->type) ||
 	    !evlog_selector_matches(*(const struct span *)selector, head->stream))
 		return 0;
 	tool_warn(

@@ -1,9 +1,10 @@
-/* saga_journals: recognizes the streams of sagarun(1) for the verbs that delete events. */
+/* saga_journals: recognizes the streams of sagarun(1) for the verbs that copy or delete events. */
 #ifndef SHOAL_EVLOG_CMD_SAGA_JOURNALS_H
 #define SHOAL_EVLOG_CMD_SAGA_JOURNALS_H
 
 #include "base/err.h"
 #include "base/span.h"
+#include "evlog/event/event.h"
 #include "evlog/event/frame.h"
 #include "evlog/store/store.h"
 
@@ -12,6 +13,12 @@
  * sagas, which may still have to be undone; 0 if not; -1 on error.
  */
 int saga_journal_is_needed(struct evlog *s, struct span stream, struct err *e);
+
+/*
+ * Call this before importing an event.  An export does not say which format its store had, so each
+ * record of a saga needs the newest; see evlog_require_format().
+ */
+int saga_journal_require_format(struct evlog *s, const struct event *ev, struct err *e);
 
 /* Returns true if sagarun has written this deletion to remove a saga. */
 bool saga_journal_is_removal(const struct frame *deletion);

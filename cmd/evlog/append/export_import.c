@@ -1,6 +1,7 @@
 /* export_import: the verbs export and import, which copy events from one store to another. */
 #include <stdlib.h>
 
+#include "admin/saga_journals.h"
 #include "append.h"
 #include "append/merge.h"
 #include "append/move.h"
@@ -73,6 +74,8 @@ static void import_event(struct merge *merge, struct journald_parser *j, const s
 		input_explain_error(in, text, &e);
 		writer_fail(w, &e);
 	}
+	if (saga_journal_require_format(w->store, &ev, &e) < 0)
+		writer_fail(w, &e);
 	if (merge_defer_event(merge, &ev, text))
 		return;
 	/*

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "admin/saga_journals.h"
 #include "append/move.h"
 #include "base/text.h"
 #include "evlog/cursor/cursor.h"
@@ -136,7 +137,8 @@ static int import_moved_event(struct importer *m, struct span line, struct err *
 	/* Only an event that both stores have can show that their numbering still agrees. */
 	if (seq != m->end + 1 || (is_first && seq > 1))
 		return fail_different_store(e);
-	if (restore_recorded_time(m, &ev, e) < 0 || commit_add(w->commit, w->store, &ev, e) < 0)
+	if (saga_journal_require_format(w->store, &ev, e) < 0 ||
+	    restore_recorded_time(m, &ev, e) < 0 || commit_add(w->commit, w->store, &ev, e) < 0)
 		return -1;
 	commit_set_recorded_time(w->commit, m->time_ns);
 	m->end++;

@@ -214,6 +214,18 @@ void saga_store_reopen(struct saga_store *p)
 	free(path);
 }
 
+void saga_store_require_format(struct saga_store *p)
+{
+	struct err e;
+
+	if (evlog_require_format(p->log, &e) == 0)
+		return;
+	/* The enclosing saga or job then retries its step, instead of rolling back. */
+	if (e.code == EOPNOTSUPP && tool_env("SAGA_STEP") != NULL)
+		tool_die(TOOL_TEMPFAIL, &e);
+	tool_fail(&e);
+}
+
 bool saga_store_is_in_place(const struct saga_store *p)
 {
 	struct stat st;

@@ -74,6 +74,13 @@ void saga_store_set_outage_stop(struct saga_store *p, evlog_stop_fn *stop, void 
  */
 void saga_store_reopen(struct saga_store *p);
 
+/*
+ * Call this before each write that a program for format 1 would misread; see
+ * evlog_require_format().  If the schema needs `shoal upgrade`, exits with status 78, or with 75
+ * inside a step.
+ */
+void saga_store_require_format(struct saga_store *p);
+
 /* Returns false if the store's path no longer leads to the store that was opened. */
 bool saga_store_is_in_place(const struct saga_store *p);
 

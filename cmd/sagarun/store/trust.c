@@ -282,6 +282,9 @@ void trust_restrict_journal(struct saga_store *p, struct saga_journal *j, bool t
 int trust_begin_saga(struct saga_store *p, struct saga_journal *j, const struct saga_record *begun,
                      struct err *e)
 {
+	/* The inner saga of a job saves no variables, because it runs with the worker's. */
+	if (j->worker == NULL)
+		saga_store_require_format(p);
 	/*
 	 * A saga that replaces another gets a new key too, or the old outcomes could be replayed.
 	 */

@@ -314,20 +314,34 @@ static int back_up_log(struct backup *b, struct evlog *s, uint64_t last, struct 
 	return file_sync_dir(b->io, b->to_log, e);
 }
 
+/*
+ * FORMAT is read after the log, so its number covers all copied events.  It is staged if there is
+ * an old MANIFEST, which may have the hash of a lower number.
+ */
 static int back_up_format_file(struct backup *b, struct evlog *s, struct err *e)
 {
 	unsigned char hash[HASH_BLAKE2B_LEN];
+	const char *name = b->old_manifest.len > 0 ? "FORMAT" STAGED_SUFFIX : "FORMAT";
 	struct buf f = {0};
 	int r = untrusted_read(s->dir, "FORMAT", 4096, &f, e);
 
 	if (r == 0)
-		r = file_replace(b->io, b->to, "FORMAT", f.data, f.len, b->mode, e);
+		r = file_replace(b->io, b->to, name, f.data, f.len, b->mode, e);
 	if (r == 0) {
 		hash_blake2b_256(f.data, f.len, hash);
 		add_manifest_line(&b->manifest, hash, f.len, "FORMAT");
 	}
 	buf_done(&f);
 	return r;
+}
+
+static int rename_staged_format_file(struct backup *b, struct err *e)
+{
+	if (b->old_manifest.len == 0)
+		return 0;
+	if (b->io->renameat(b->to, "FORMAT" STAGED_SUFFIX, b->to, "FORMAT") < 0)
+		return err_sys(e, "rename 'FORMAT" STAGED_SUFFIX "'");
+	return file_sync_dir(b->io, b->to, e);
 }
 
 int backup_parse_manifest(const struct buf *m, char uuid[33], uint64_t *last, struct err *e)
@@ -451,6 +465,8 @@ int evlog_backup(struct evlog *s, const char *to, bool copy, uint64_t *ret_last,
 	r = file_replace(b.io, b.to, MANIFEST, b.manifest.data, b.manifest.len, b.mode, e);
 	if (r == 0)
 		r = rename_staged_segments(&b, e);
+	if (r == 0)
+		r = rename_staged_format_file(&b, e);
 	if (r == 0)
 		r = origin_save(s, b.to, last, e);
 	if (r == 0)

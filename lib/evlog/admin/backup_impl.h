@@ -12,7 +12,7 @@
 
 #define MANIFEST      "MANIFEST"
 #define MANIFEST_MAX  (64u << 20)
-/* Suffix of a staged segment, which gets its final name after the new MANIFEST is written. */
+/* Suffix of a staged file, which gets its final name after the new MANIFEST is written. */
 #define STAGED_SUFFIX ".new"
 #define RESTORING     "FORMAT.restore" /* Name of the FORMAT file until the restore is complete. */
 #define COPY_BLOCK    (1u << 20)

@@ -21,6 +21,8 @@
 #include "evlog/store/store_impl.h"
 #include "os/access/untrusted.h"
 
+#define LISTED_NAME_MAX 32
+
 struct restore {
 	const struct io *io;
 	/*
@@ -40,7 +42,7 @@ struct restore {
 static int restore_checked_file(const struct restore *r, const char *name, uint64_t size,
                                 const char *to, const char *want, struct err *e)
 {
-	bool is_format = strcmp(name, "FORMAT") == 0;
+	bool is_format = strcmp(to, RESTORING) == 0;
 	int from_dir = is_format ? r->from : r->from_log;
 	int to_dir = is_format ? r->to : r->to_log;
 	unsigned char hash[HASH_BLAKE2B_LEN];
@@ -63,6 +65,19 @@ static int restore_checked_file(const struct restore *r, const char *name, uint6
 	return 0;
 }
 
+/* Also tries the staged name, in case the backup was interrupted after it wrote MANIFEST. */
+static int restore_listed_file(const struct restore *r, const char *name, uint64_t size,
+                               const char *to, const char *want, struct err *e)
+{
+	char staged[LISTED_NAME_MAX + sizeof(STAGED_SUFFIX)];
+	struct err ignored;
+
+	if (restore_checked_file(r, name, size, to, want, e) == 0)
+		return 0;
+	snprintf(staged, sizeof(staged), "%s" STAGED_SUFFIX, name);
+	return restore_checked_file(r, staged, size, to, want, &ignored);
+}
+
 /*
  * Copies and checks the file named by a MANIFEST line "HASH LENGTH NAME".  Accepts only FORMAT and
  * segment names.
@@ -70,13 +85,11 @@ static int restore_checked_file(const struct restore *r, const char *name, uint6
 static int restore_manifest_line(const struct restore *r, const char *line, size_t len,
                                  struct err *e)
 {
-	char name[32], staged[32 + sizeof(STAGED_SUFFIX)];
-	struct err ignored;
+	char name[LISTED_NAME_MAX];
 	const char *sp =
 	    len > HEX_LEN + 2 ? memchr(line + HEX_LEN + 1, ' ', len - HEX_LEN - 1) : NULL;
 	uint64_t size, base;
 	size_t n;
-	int done;
 
 	if (sp == NULL || text_get_u64(line + HEX_LEN + 1, (size_t)(sp - line) - HEX_LEN - 1, 0,
 	                               UINT64_MAX, &size, e) < 0)
@@ -87,15 +100,10 @@ static int restore_manifest_line(const struct restore *r, const char *line, size
 	memcpy(name, sp + 1, n);
 	name[n] = '\0';
 	if (strcmp(name, "FORMAT") == 0)
-		return restore_checked_file(r, name, size, RESTORING, line, e);
+		return restore_listed_file(r, name, size, RESTORING, line, e);
 	if (strncmp(name, "log/", 4) != 0 || !segment_parse_name(name + 4, &base))
 		return err_set(e, EVLOG_FOREIGN, "MANIFEST lists an unexpected file: '%s'", name);
-	done = restore_checked_file(r, name + 4, size, name + 4, line, e);
-	snprintf(staged, sizeof(staged), "%s" STAGED_SUFFIX, name + 4);
-	/* Try the staged name, in case the backup was interrupted after it wrote MANIFEST. */
-	if (done < 0 && restore_checked_file(r, staged, size, name + 4, line, &ignored) == 0)
-		done = 0;
-	return done;
+	return restore_listed_file(r, name + 4, size, name + 4, line, e);
 }
 
 /* Restores the MANIFEST line of FORMAT if `format` is set, and otherwise all other lines. */

@@ -7,7 +7,6 @@
 #include "os/wait.h"
 
 #define DEFAULT_SCHEMA "shoal_evlog"
-#define PG_LOG_FORMAT  1
 
 extern const char pg_log_sql[], pg_read_sql[], pg_write_sql[], pg_outbox_sql[],
     pg_log_changes_sql[];
@@ -41,7 +40,7 @@ int pg_log_create(const char *path, const struct evlog_init *init, struct err *e
 	buf_printf(&sql, "insert into @s.store values ('%.*s');%c", ID_HEX_LEN, uuid, '\0');
 	if (client != NULL && buf_ok(&sql, e) == 0 &&
 	    lock_open_schema(client, true, deadline_ns, e) >= 0)
-		r = pg_open_part(client, &(struct pg_part){"log", PG_LOG_FORMAT, sql.data, "write"},
+		r = pg_open_part(client, &(struct pg_part){"log", EVLOG_FORMAT, sql.data, "write"},
 		                 true, deadline_ns, e);
 	if (r == 0)
 		err_set(e, EEXIST, "there is a store already");
@@ -55,7 +54,7 @@ int pg_log_check_part(struct pg *client, int64_t deadline_ns, struct err *e)
 {
 	struct pg_query q = {.sql = "select", .deadline_ns = deadline_ns};
 
-	if (pg_open_part(client, &(struct pg_part){"log", PG_LOG_FORMAT, NULL, "write"}, false,
+	if (pg_open_part(client, &(struct pg_part){"log", EVLOG_FORMAT, NULL, "write"}, false,
 	                 deadline_ns, e) == 0)
 		return 0;
 	if (e->code == ENOENT && pg_run(client, &q, e) == 0)

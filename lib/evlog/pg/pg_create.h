@@ -7,6 +7,9 @@
 
 #define PG_OPEN_MS 60000 /* The longest time for each query that opens or creates a store. */
 
+/* An SQL expression for the oldest format that a program must know to use the log. */
+#define PG_LOG_FORMAT_SQL "(select oldest_client from @s.parts where name = 'log')"
+
 /* The texts of the SQL files that create a log, in their order.  NULL ends the list. */
 extern const char *const pg_log_sql_files[];
 

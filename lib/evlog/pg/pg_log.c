@@ -354,7 +354,7 @@ static int load_pg_identity(struct evlog *s, int64_t deadline_ns, struct err *e)
 	struct pg_query q = {
 	    .sql =
 		"select e.*, uuid, has_function_privilege(to_regproc('@s.write_stream'), 'execute')"
-		" from @s.log_end() e, @s.store",
+		", " PG_LOG_FORMAT_SQL " from @s.log_end() e, @s.store",
 	    .deadline_ns = deadline_ns};
 	int r = pg_run(s->pg->client, &q, e);
 
@@ -365,6 +365,7 @@ static int load_pg_identity(struct evlog *s, int64_t deadline_ns, struct err *e)
 	if (r == 0) {
 		load_pg_end(s, &q);
 		s->pg->has_put_stream = pg_bool(&q, 0, 5);
+		s->format = (unsigned)pg_int(&q, 0, 6);
 	}
 	pg_query_done(&q);
 	return r;
@@ -428,6 +429,20 @@ static void close_pg_log(struct evlog *s)
 	buf_done(&p->recent.text);
 	pg_free(p->client);
 	free(p);
+}
+
+/* The schema may have been upgraded since the store was opened. */
+static int require_pg_format(struct evlog *s, struct err *e)
+{
+	struct pg_query q = {.sql = "select " PG_LOG_FORMAT_SQL};
+	int r = pg_log_run(s, &q, e);
+
+	if (r == 0 && pg_int(&q, 0, 0) < EVLOG_FORMAT)
+		r = err_set(e, EOPNOTSUPP,
+		            "the schema has an older format than this call needs; upgrade shoal on "
+		            "all hosts, and then run 'shoal upgrade' as the schema's owner");
+	pg_query_done(&q);
+	return r;
 }
 
 const char *pg_log_name(const struct evlog *s)
@@ -510,6 +525,7 @@ const struct evlog_backend pg_backend = {
     .create = pg_log_create,
     .attach = open_pg_log,
     .close = close_pg_log,
+    .require_format = require_pg_format,
     .durable = get_pg_durable,
     .written = get_pg_written,
     .wait = wait_for_pg_events,

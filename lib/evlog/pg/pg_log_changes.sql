@@ -94,4 +94,7 @@ begin
   if to_regprocedure('@s.heads(bigint)') is not null then
     drop function @s.heads(bigint), @s.remove_events(text[], bigint[], bigint[]);
   end if;
+
+  -- Programs for format 1 would misread the encrypted variables of sagas and queued commands.
+  update @s.parts set format = 2, oldest_client = 2 where name = 'log' and oldest_client < 2;
 end $change$;

@@ -64,6 +64,14 @@ void evlog_close(struct evlog *s)
 	free(s);
 }
 
+int evlog_require_format(struct evlog *s, struct err *e)
+{
+	if (s->format < EVLOG_FORMAT && s->backend->require_format(s, e) < 0)
+		return err_wrap(e, "'%s'", s->path);
+	s->format = EVLOG_FORMAT;
+	return 0;
+}
+
 int store_require_directory(const struct evlog *s, const char *what, const char *advice,
                             struct err *e)
 {

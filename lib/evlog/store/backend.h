@@ -104,10 +104,11 @@ struct server_backend {
 
 struct evlog_backend {
 	int (*create)(const char *path, const struct evlog_init *init, struct err *e);
-	/* Sets the handle's path and uuid.  close() is also called after attach() has failed. */
+	/* Sets the handle's path, uuid and format.  close() is called even if this fails. */
 	int (*attach)(struct evlog *s, const char *path, const struct evlog_config *cfg,
 	              struct err *e);
 	void (*close)(struct evlog *s);
+	int (*require_format)(struct evlog *s, struct err *e);
 
 	uint64_t (*durable)(const struct evlog *s);
 	uint64_t (*written)(const struct evlog *s);

@@ -164,7 +164,7 @@ static int create_store_files(struct evlog *s, const char *path, const struct ev
 	/* Make everything else durable first, because a process that finds FORMAT relies on it. */
 	if (r < 0 || file_sync_dir(s->io, s->dir, e) < 0 || file_sync_parent(s->io, path, e) < 0)
 		return -1;
-	return format_write(s->io, s->dir, init, e);
+	return format_write(s->io, s->dir, init, 1, e);
 }
 
 /* Only its owner can change the directory.  `evlog init` warns if the group is not inherited. */

@@ -34,6 +34,7 @@ const struct evlog_backend dir_backend = {
     .create = dir_create,
     .attach = dir_open_store,
     .close = dir_close_store,
+    .require_format = dir_require_format,
     .durable = dir_durable,
     .written = dir_written,
     .wait = dir_wait,

@@ -10,6 +10,7 @@ int dir_create(const char *path, const struct evlog_init *init, struct err *e);
 int dir_open_store(struct evlog *s, const char *path, const struct evlog_config *cfg,
                    struct err *e);
 void dir_close_store(struct evlog *s);
+int dir_require_format(struct evlog *s, struct err *e);
 bool dir_wait(struct evlog *s, uint64_t seen, int64_t timeout_ms);
 bool dir_explain_wait(struct evlog *s, struct err *ret);
 int dir_commit(struct evlog *s, struct commit *c, enum commit_mode mode, struct commit_result *r,

@@ -3,6 +3,7 @@
  * (evlog-format(5)).
  */
 #include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 
 #include "base/id.h"
@@ -12,8 +13,10 @@
 
 #define FORMAT_NAME "FORMAT"
 #define FORMAT_MAX  4096u
+#define NUMBER_KEY  "evlog "
 
-int format_write(const struct io *io, int dir, const struct evlog_init *init, struct err *e)
+int format_write(const struct io *io, int dir, const struct evlog_init *init, unsigned number,
+                 struct err *e)
 {
 	struct buf b = {0};
 	char time[TEXT_TIME_LEN];
@@ -21,7 +24,7 @@ int format_write(const struct io *io, int dir, const struct evlog_init *init, st
 	int r;
 
 	text_put_time(time, init->now_ns);
-	buf_add_str(&b, "evlog 1\nuuid ");
+	buf_printf(&b, NUMBER_KEY "%u\nuuid ", number);
 	id_put_hex(uuid, init->uuid);
 	buf_add(&b, uuid, sizeof(uuid));
 	buf_printf(&b, "\ncreated %.*s\nsegment-size %llu\nmode %s\n", TEXT_TIME_LEN, time,
@@ -34,6 +37,23 @@ int format_write(const struct io *io, int dir, const struct evlog_init *init, st
 		                 e);
 	buf_done(&b);
 	return r;
+}
+
+/*
+ * Overwriting a single byte is atomic.  Unlike a rename, it also keeps the file's owner, group and
+ * mode, whichever member of a shared store does it.
+ */
+int format_raise(const struct io *io, int dir, struct err *e)
+{
+	_Static_assert(EVLOG_FORMAT <= 9, "the format number must have one digit");
+	const char digit = '0' + EVLOG_FORMAT;
+	const int fd = untrusted_open(io, dir, FORMAT_NAME, O_RDWR, 0, e);
+	int r = fd < 0 ? -1 : file_write_all(io, fd, &digit, 1, sizeof(NUMBER_KEY) - 1, e);
+
+	if (r == 0 && io->fsync(fd) < 0)
+		r = err_sys(e, "sync '" FORMAT_NAME "'");
+	file_close(io, fd);
+	return r < 0 ? err_wrap(e, "raise the format to %u", EVLOG_FORMAT) : 0;
 }
 
 /*
@@ -65,15 +85,34 @@ static int parse_format_line(struct span line, struct format *f, bool *has_uuid)
 	return span_is(key, span_str("created")) ? 0 : -1;
 }
 
+static int parse_format_number(struct span line, struct format *f, struct err *e)
+{
+	const size_t at = sizeof(NUMBER_KEY) - 1;
+	uint64_t number;
+
+	if (!span_has_prefix(line, span_str(NUMBER_KEY)) ||
+	    text_get_u64(line.p + at, line.len - at, 1, UINT32_MAX, &number, e) < 0 ||
+	    line.p[at] == '0')
+		return err_set(e, EVLOG_FOREIGN,
+		               "FORMAT does not begin with 'evlog' and a number: it is damaged, or "
+		               "belongs to another program");
+	if (number > EVLOG_FORMAT)
+		return err_set(e, EVLOG_FOREIGN,
+		               "FORMAT has the number %ju, which needs a newer version of shoal",
+		               (uintmax_t)number);
+	f->number = (unsigned)number;
+	return 0;
+}
+
 static int parse_format_text(struct span text, struct format *f, struct err *e)
 {
+	struct span line = span_str("");
 	bool has_uuid = false;
 
-	if (text.len < 8 || memcmp(text.p, "evlog 1\n", 8) != 0)
-		return err_set(e, EVLOG_FOREIGN,
-		               "FORMAT does not begin with 'evlog 1': the store was created by "
-		               "another version of evlog; use that version to export it");
-	for (struct span rest = {text.p + 8, text.len - 8}, line; span_next_line(&rest, &line);)
+	(void)span_next_line(&text, &line);
+	if (parse_format_number(line, f, e) < 0)
+		return -1;
+	while (span_next_line(&text, &line))
 		if (parse_format_line(line, f, &has_uuid) < 0)
 			return err_set(e, EVLOG_FOREIGN,
 			               "FORMAT has a line that this version does not know: '%.*s'",

@@ -117,7 +117,9 @@ int format_recover(const struct io *io, int dir, int64_t now_ns, struct format *
 		return err_set(e, EVLOG_NO_STORE,
 		               "there are events in 'log' but no FORMAT file; a restore may have "
 		               "been interrupted");
-	*f = (struct format){.segment_size = EVLOG_SEGMENT_DEFAULT,
+	/* The log does not record the format, and only the newest is safe for all its events. */
+	*f = (struct format){.number = EVLOG_FORMAT,
+	                     .segment_size = EVLOG_SEGMENT_DEFAULT,
 	                     .shared = (st.st_mode & S_IWGRP) != 0};
 	memcpy(f->uuid, head.uuid, sizeof(f->uuid));
 	memcpy(init.uuid, head.uuid, sizeof(init.uuid));
@@ -126,6 +128,6 @@ int format_recover(const struct io *io, int dir, int64_t now_ns, struct format *
 	 * Ignore errors: a process without write permission can still read with the reconstructed
 	 * settings.
 	 */
-	(void)format_write(io, dir, &init, &ignored);
+	(void)format_write(io, dir, &init, f->number, &ignored);
 	return 1;
 }

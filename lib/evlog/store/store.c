@@ -492,6 +492,7 @@ static int open_store_files(struct evlog *s, const char *path, struct err *e)
 	if (read_format(s, &f, e) < 0)
 		return -1;
 	memcpy(s->uuid, f.uuid, sizeof(s->uuid));
+	s->format = f.number;
 	s->salt = frame_salt(s->uuid);
 	s->segment_size = f.segment_size;
 	s->mode = f.shared ? 0660 : 0600;
@@ -507,6 +508,22 @@ int dir_open_store(struct evlog *s, const char *path, const struct evlog_config 
 		return -1;
 	s->epoch = ctl_get32(&s->ctl->epoch);
 	return 0;
+}
+
+/*
+ * A process that opens the store meanwhile sees the new number before it is durable.  The writer
+ * lock holds back that process's commits until then.
+ */
+int dir_require_format(struct evlog *s, struct err *e)
+{
+	struct format f;
+	int r;
+
+	if (store_lock(s, e) < 0)
+		return -1;
+	r = read_format(s, &f, e) < 0 ? -1 : format_raise(s->io, s->dir, e);
+	store_unlock(s);
+	return r;
 }
 
 void evlog_unmap_log(struct evlog *s)

@@ -3,7 +3,7 @@
  *
  * A store is a schema in PostgreSQL if its path is a URL (remote.h), and otherwise a directory:
  *
- *	FORMAT    "evlog 1", the store's uuid and settings; written once
+ *	FORMAT    the format number, the store's uuid and settings
  *	lock      open file description locks, one byte each (enum store_lock)
  *	ctl       the shared control page (ctl.h); can be rebuilt
  *	log/      the events, one text line each, in segments named by their first sequence
@@ -29,6 +29,9 @@
 #include "evlog/event/model.h"
 #include "os/access/writers.h"
 #include "os/file.h"
+
+/* The newest format.  It differs from format 1 only in what the journals of sagas may contain. */
+#define EVLOG_FORMAT 2u
 
 #define EVLOG_SEGMENT_MIN     (16u << 10)
 #define EVLOG_SEGMENT_DEFAULT (64u << 20)
@@ -79,6 +82,13 @@ int evlog_create(const char *path, const struct evlog_init *init, struct err *e)
 struct evlog *evlog_open(const char *path, const struct evlog_config *cfg, struct buf *ret_note,
                          struct err *e);
 void evlog_close(struct evlog *s);
+
+/*
+ * Makes sure that the store has EVLOG_FORMAT, so that programs for an older format refuse it.  A
+ * directory is raised durably.  Other hosts may still use a schema in PostgreSQL, so there the call
+ * fails with EOPNOTSUPP until `shoal upgrade` has run.  It does no I/O once the store has the format.
+ */
+int evlog_require_format(struct evlog *s, struct err *e);
 
 /*
  * Frees the address space that a handle has reserved for the log, in a forked process that opens a

@@ -115,6 +115,7 @@ struct evlog {
 	void *stop_arg;
 	evlog_progress_fn *progress; /* Callback for progress reports, or NULL. */
 	unsigned char uuid[16];
+	unsigned format; /* The format number that this handle has last seen. */
 	uint32_t salt;
 	/* Mask for index keys.  All bits are set, except in tests that force collisions. */
 	uint64_t key_mask;
@@ -284,11 +285,15 @@ void dir_remove_attachments(const struct evlog *s, struct span stream, uint64_t 
 
 /* ---- Defined in format.c */
 struct format {
+	unsigned number;
 	unsigned char uuid[16];
 	uint64_t segment_size;
 	bool shared;
 };
-int format_write(const struct io *io, int dir, const struct evlog_init *init, struct err *e);
+int format_write(const struct io *io, int dir, const struct evlog_init *init, unsigned number,
+                 struct err *e);
+/* Durably changes the number in a valid FORMAT file to EVLOG_FORMAT. */
+int format_raise(const struct io *io, int dir, struct err *e);
 int format_read(int dir, struct format *f, struct err *e);
 
 /* ---- Defined in missing.c */

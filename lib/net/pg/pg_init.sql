@@ -40,7 +40,7 @@ begin
     end if;
   end loop;
 
-  insert into @s.parts values ('@part', 1, 1) on conflict do nothing;
+  insert into @s.parts values ('@part', @format, @format) on conflict do nothing;
   if '@part' = 'log' then
     -- A mark that has survived its event would announce events that do not exist.
     delete from @s.marks where seq > (select coalesce(max(seq), 0) from @s.log);

@@ -7,6 +7,7 @@ declare
   namespace constant oid := to_regnamespace('@s');
   main record;
   revision int;
+  is_due boolean;
   old_routines oid[];
   public_routines oid[];
   script text;
@@ -21,11 +22,16 @@ begin
     where pronamespace = namespace and proname = '@routine';
   revision := coalesce((select substring(prosrc from '[0-9]+')::int from pg_proc
                         where pronamespace = namespace and proname = '@part_revision'), 1);
+  is_due := revision < @revision;
+  -- A dump of only the data brings its older format into a schema that has this revision.
+  if '@part' = 'log' and revision = @revision then
+    is_due := exists (select from @s.parts where name = 'log' and oldest_client < 2);
+  end if;
   if revision > @revision then
     raise feature_not_supported using message = format(
       'it has revision %s, and this version of shoal knows only revision @revision; '
       'use a newer version', revision);
-  elsif revision < @revision and main.proowner is not null then
+  elsif is_due and main.proowner is not null then
     if not pg_has_role(main.proowner, 'member') then
       raise insufficient_privilege using message = format(
         'only its owner can do that; use a URL with the role %s', main.proowner::regrole);

@@ -165,17 +165,61 @@ shoal_sagarun: log upgraded to revision 5" ]
 	sagarun wait one
 }
 
-@test "doctor mentions a pending schema upgrade only on a terminal, and exits with status 0" {
-	needs script
+@test "doctor reports a due upgrade as a problem only if it blocks sagas" {
+	run -1 shoal doctor
+	[[ $output == *'new sagas and commands are refused'*"'shoal upgrade URL'"* ]]
+	shoal upgrade "$POSTGRES_URL?store=shoal_sagarun"
 	is_due
 	run -0 shoal doctor
 	[ -z "$output" ]
-	run -0 script -qec 'shoal doctor --json >json' /dev/null
-	[[ $output == *"upgrade is due: run 'shoal upgrade URL'"* && ! -s json ]]
 	shoal upgrade "$POSTGRES_URL"
-	run -0 script -qec 'shoal doctor' /dev/null
-	[[ $output != *upgrade* ]] # A slow run shows its progress.
 	run ! is_due
+}
+
+print_formats() {
+	sql -c 'select name, format, oldest_client from shoal_sagarun.parts order by 1' | xargs
+}
+
+@test "a new saga is refused until shoal upgrade has raised the format of the log" {
+	run -78 sagarun run site -- touch ran
+	[[ $output == *"run 'shoal upgrade'"* && ! -e ran && -z $(sagarun list) ]]
+	shoal init "$POSTGRES_URL"
+	[ "$(print_formats)" = 'locks|1|1 log|1|1' ]
+	shoal upgrade "$POSTGRES_URL"
+	[ "$(print_formats)" = 'locks|1|1 log|2|2' ]
+	sagarun run site -- touch ran
+	[ -e ran ]
+}
+
+@test "a job that begins a saga is retried until the format has been raised" {
+	sagarun submit -q deploy -i one
+	sagarun work deploy -- sh -c 'sagarun run site -- touch ran; echo $? >>statuses
+	    test -e ran || exit 75' 3>&- &
+	started $!
+	wait_for 60 grep -qsx 75 statuses
+	shoal upgrade "$POSTGRES_URL"
+	sagarun wait -w 60s one
+	[ -e ran ]
+}
+
+@test "the import of a journal is refused until the format has been raised" {
+	sagarun -s local run site -i one -- true
+	evlog -s local export >journal
+	run -78 evlog -s "$POSTGRES_URL?store=shoal_sagarun" import <journal
+	[[ $output == *"run 'shoal upgrade'"* && -z $(sagarun list) ]]
+	shoal upgrade "$POSTGRES_URL"
+	evlog -s "$POSTGRES_URL?store=shoal_sagarun" import <journal
+	sagarun status one
+}
+
+@test "a new log has format 2, and upgrade raises an older format that a dump has brought" {
+	create_stores create_new_schemas
+	[ "$(print_formats)" = 'locks|1|1 log|2|2' ]
+	sql -c 'update shoal_sagarun.parts set format = 1, oldest_client = 1'
+	run -78 sagarun run site -- true
+	run -0 shoal upgrade "$POSTGRES_URL"
+	[[ $output == *'shoal_sagarun: log upgraded'* ]]
+	sagarun run site -- true
 }
 
 # open_session ROLE SQL: runs the SQL in a session that then reads descriptor 7.
