@@ -576,7 +576,7 @@ forget_boot() { rm -f s/ctl; }
 @test "a store of another version exits 78 for every verb and is unchanged" {
 	fill a 1 5
 	evlog backup copy >/dev/null
-	for first in "evlog 2" "evlog 10" "evlog1" "something else" ""; do
+	for first in "evlog 3" "evlog 02" "evlog 10" "evlog1" "something else" ""; do
 		sed -i "1s/.*/$first/" s/FORMAT
 		find s -type f -exec sha256sum {} + >before
 		for words in "append a -t T" "read a" "tail a" "get 1" "version a" head streams \

@@ -32,7 +32,7 @@ finish_released_script() {
 	    "echo in | sagarun step a --stdin --undo 'grep . \$SAGA_OUT >>did' -- cat" \
 	    "sagarun step b --undo 'grep -c . \$SAGA_OUT >>did' -- seq 200000" "$crash"
 	exits_with 137 with_old sagarun run site -i crashed -- ./job >/dev/null
-	SAGARUN_FRESH='*' sagarun undo crashed
+	SAGARUN_FRESH='*' sagarun undo crashed --why crash
 	did 200000 in registered
 }
 
@@ -60,10 +60,11 @@ release_refuses() {
 	release_refuses 'another version of evlog'
 }
 
-@test "the release refuses the backup of a raised store, and an imported copy" {
+@test "the release refuses a restored and an imported copy of a raised store" {
 	sagarun run site -- true
 	evlog backup copy
-	fails_with 78 'another version of evlog' with_old evlog -s restored restore copy
+	with_old evlog -s restored restore copy
+	SAGARUN_STORE=restored release_refuses 'another version of evlog'
 	evlog export --move | evlog -s moved import -q --move
 	SAGARUN_STORE=moved release_refuses 'another version of evlog'
 }
@@ -100,6 +101,6 @@ release_refuses() {
 
 @test "the release refuses a log that the current version has created in PostgreSQL" {
 	postgres_start
-	export SAGARUN_STORE=$POSTGRES_URL
+	export SAGARUN_STORE=$POSTGRES_URL?store=sagas
 	release_refuses 'has format 2, which needs a newer version of shoal'
 }
