@@ -173,7 +173,7 @@ void run_cached_command(const struct command_spec *spec, struct command_end *ret
 	char mark[ID_HEX_LEN + 1] = "";
 	struct sig sig = {.fd = -1};
 	struct command c = wrapped_command(spec->argv, &sig);
-	struct job_listener skips = {.fd = -1, .is_cache = true};
+	struct job_listener skips = {.fd = -1, .direct_variable = JOB_CACHE_VARIABLE};
 
 	*ret = (struct command_end){0};
 	wrapped_ignore_write_signals();

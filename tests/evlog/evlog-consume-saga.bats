@@ -38,7 +38,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	define '{"id":"a","run":"test $SAGA_PARAM_order != order-2"},
 	    {"id":"b","run":"echo $SAGA_PARAM_order >>shipped"}'
 	run -0 --separate-stderr ship
-	[[ $stderr == *"parked: sequence 2 of stream 'order-2': exit 65; "*"\$parked-ship"* ]]
+	[[ $stderr == *"parked: sequence 2 of stream 'order-2': saga exit 1; "*"\$parked-ship"* ]]
 	[ "$(shipped)" = "order-1 order-3" ]
 	[ "$(parked)" = order-2 ]
 	[ "$(evlog cursor ls | cut -f 1,7)" = $'ship\t1' ]

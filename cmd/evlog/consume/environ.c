@@ -88,6 +88,13 @@ int environ_make(struct environ *v, const struct evlog *s, const struct feed_bat
 	return 0;
 }
 
+void environ_add(struct environ *v, const char *entry)
+{
+	assert(v->n < ENVIRON_MAX);
+	v->v[v->n++] = entry;
+	v->v[v->n] = NULL;
+}
+
 void environ_done(struct environ *v)
 {
 	buf_done(&v->text);

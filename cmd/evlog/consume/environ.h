@@ -10,7 +10,7 @@
 
 #include "feed.h"
 
-#define ENVIRON_MAX 8
+#define ENVIRON_MAX 9
 
 /* Must be zero-initialized, and freed with environ_done(). */
 struct environ {
@@ -24,11 +24,13 @@ struct environ {
 
 /*
  * Builds the variables for a batch.  If `consumer` is not NULL, also sets EVLOG_CURSOR to the
- * cursor's name and EVLOG_CONSUMER to our process id.  A program whose parent has that process id
- * knows that it runs under consume, and can use the exit statuses of consume instead of its own.
+ * cursor's name and EVLOG_CONSUMER to our process id.
  */
 int environ_make(struct environ *v, const struct evlog *s, const struct feed_batch *b,
                  const struct cursor_id *consumer, struct err *e);
+
+/* Adds an entry in the format of struct proc_spec, which is borrowed, after environ_make(). */
+void environ_add(struct environ *v, const char *entry);
 void environ_done(struct environ *v);
 
 #endif

@@ -1,4 +1,5 @@
-/* consumer: adapts `sagarun run` to being the command of `evlog consume`. */
+#include "saga/consumer.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,12 +12,7 @@
 #include "saga/saga.h"
 #include "sagarun/definition/step_kind.h"
 #include "tool/out.h"
-
-/*
- * This variable holds the consumer's process id, by which its direct children recognize it as their
- * parent.
- */
-#define CONSUMER_VARIABLE "EVLOG_CONSUMER"
+#include "tool/wrap/job_notice.h"
 
 /*
  * The file ID.event holds these NUL-terminated fields: the sequence of the event, the cursor, the
@@ -36,34 +32,14 @@
 /* Statuses by which shells and wrappers report a command that they could not run. */
 enum { NOT_EXECUTABLE = 126, NOT_FOUND = 127 };
 
-static bool has_consumer(void)
+bool has_consumer(void)
 {
-	return tool_env(CONSUMER_VARIABLE) != NULL;
-}
-
-static bool is_child_of_consumer(void)
-{
-	const char *pid = tool_env(CONSUMER_VARIABLE);
-	uint64_t n;
-	struct err ignored;
-
-	return pid != NULL && text_u64(pid, 1, INT32_MAX, &n, &ignored) == 0 &&
-	       n == (uint64_t)getppid();
+	return tool_env("EVLOG_CONSUMER") != NULL;
 }
 
 int status_for_consumer(int status)
 {
-	switch (status) {
-	/* The saga is undone, stuck or waiting, which does not affect the next event. */
-	case TOOL_NO:
-	case STATUS_STUCK:
-	case STATUS_SUSPENDED:
-		return is_child_of_consumer() ? TOOL_DATA : status;
-	case TOOL_DATA: /* The definition is invalid, which affects all events. */
-		return has_consumer() ? TOOL_CONFIG : status;
-	default:
-		return status;
-	}
+	return status == TOOL_DATA && has_consumer() ? TOOL_CONFIG : status;
 }
 
 /* ---- Commands that cannot be run. */
@@ -140,9 +116,12 @@ int outcome_for_consumer(const struct saga *s, enum saga_outcome outcome, int st
 		return TOOL_CONFIG;
 	}
 	/* An interrupted saga continues when its event is delivered again. */
-	return outcome == SAGA_IS_SUSPENDED || outcome == SAGA_IS_OPEN
-	           ? status
-	           : status_for_consumer(status);
+	if (outcome == SAGA_IS_SUSPENDED || outcome == SAGA_IS_OPEN)
+		return status;
+	/* The saga is undone, stuck or waiting, which does not affect the next event. */
+	if (status == TOOL_NO || status == STATUS_STUCK || status == STATUS_SUSPENDED)
+		job_notice_failed_event(status);
+	return status_for_consumer(status);
 }
 
 /* ---- The event that started a saga. */

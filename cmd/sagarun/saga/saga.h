@@ -4,6 +4,7 @@
 
 #include "guard/retry.h"
 #include "os/clock.h"
+#include "saga/consumer.h"
 #include "sagarun/run/run.h"
 #include "store/store.h"
 #include "tool/report/metrics.h"
@@ -103,43 +104,6 @@ struct step_settings {
 void step_settings_parse(struct step_settings *s, const struct opts *o, int id);
 /* Appends the members "timeout" and "retry" of a step, each after a comma, if they are set. */
 void step_settings_put(struct buf *to, const struct step_settings *s);
-
-/* ---- consumer.c: `sagarun run` as the command of `evlog consume`. */
-
-/*
- * Translates an exit status of `run` for a consumer, which parks the event after status 65 and
- * stops after status 78. An invalid definition becomes 78 under any consumer.  The outcomes of a
- * saga become 65 only if the consumer is the direct parent, since a script between them expects
- * sagarun's own statuses.
- */
-int status_for_consumer(int status);
-/*
- * Like status_for_consumer(), after a saga has run.  `s` is NULL if the saga had ended before this
- * run.
- */
-int outcome_for_consumer(const struct saga *s, enum saga_outcome outcome, int status);
-
-/* Returns a step whose program is certainly not in the PATH, or NULL. */
-const struct saga_step_def *find_step_without_program(const struct saga_def *def);
-
-/* Under a consumer, exits with status 78 if a command of the definition is not in the PATH. */
-void consumer_check_commands(const struct saga_def *def);
-
-/*
- * Under a consumer, returns true if the saga was rolled back for a reason that would affect all
- * events, such as a missing command.
- */
-bool consumer_is_saga_broken(const struct saga *s);
-
-/* Under a consumer, records which event has started a new saga. */
-void consumer_save_event(struct saga_store *p, const char *id);
-
-/*
- * Returns true if the consumer has not yet passed the event that started the saga.  If the event's
- * store cannot be read, returns true unless its path is lost_store.
- */
-bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lost_store);
-void consumer_remove_event(struct saga_store *p, const char *id);
 
 /* ---- describe.c */
 

@@ -23,7 +23,14 @@
 #define LAST_READ_MAX    65536
 #define COMMAND_LINE_MAX ((size_t)8 << 20)
 
-enum recipient { TO_WRAPPER, TO_VIGIL, TO_CACHE, RECIPIENTS };
+enum recipient { TO_WRAPPER, TO_VIGIL, TO_CACHE, TO_CONSUMER, RECIPIENTS };
+
+static const char *const address_variables[RECIPIENTS] = {
+    [TO_WRAPPER] = JOB_NOTICE_VARIABLE,
+    [TO_VIGIL] = JOB_NOTICE_VARIABLE,
+    [TO_CACHE] = JOB_CACHE_VARIABLE,
+    [TO_CONSUMER] = JOB_CONSUMER_VARIABLE,
+};
 
 static bool is_unreachable[RECIPIENTS];
 static uint32_t problem_count;
@@ -34,7 +41,7 @@ static uint32_t problem_count;
  */
 static const char *find_address(enum recipient to)
 {
-	const char *value = tool_env(to == TO_CACHE ? JOB_CACHE_VARIABLE : JOB_NOTICE_VARIABLE);
+	const char *value = tool_env(address_variables[to]);
 
 	if (value != NULL && to == TO_VIGIL && (value = strchr(value, ',')) != NULL)
 		value++;
@@ -147,6 +154,12 @@ void job_notice_verdict(const struct job_verdict *v)
 	send_notice(TO_WRAPPER, &n);
 }
 
+void job_notice_failed_event(int exit_status)
+{
+	send_notice(TO_CONSUMER,
+	            &(struct job_notice){.kind = JOB_FAILED, .number = (uint32_t)exit_status});
+}
+
 bool job_notice_wants_problems(void)
 {
 	return is_listening(TO_VIGIL);
@@ -193,8 +206,8 @@ static void put_variable(struct job_listener *l, const char *name)
 	const char *vigil = l->on_problem != NULL ? own : find_address(TO_VIGIL);
 
 	snprintf(own, sizeof(own), "%s:%s", name, l->secret);
-	if (l->is_cache)
-		snprintf(l->variable, sizeof(l->variable), "%s=%s", JOB_CACHE_VARIABLE, own);
+	if (l->direct_variable != NULL)
+		snprintf(l->variable, sizeof(l->variable), "%s=%s", l->direct_variable, own);
 	else
 		snprintf(l->variable, sizeof(l->variable), "%s=%s%s%.*s", JOB_NOTICE_VARIABLE, own,
 		         vigil != NULL ? "," : "", (int)ADDRESS_LEN, vigil != NULL ? vigil : "");
@@ -207,10 +220,10 @@ void job_listener_open(struct job_listener *l)
 	struct sockaddr_un at;
 	struct err ignored;
 
-	*l = (struct job_listener){.fd = -1,
-	                           .variable = JOB_NOTICE_VARIABLE,
-	                           .on_problem = l->on_problem,
-	                           .is_cache = l->is_cache};
+	*l = (struct job_listener){
+	    .fd = -1, .on_problem = l->on_problem, .direct_variable = l->direct_variable};
+	snprintf(l->variable, sizeof(l->variable), "%s",
+	         l->direct_variable != NULL ? l->direct_variable : JOB_NOTICE_VARIABLE);
 	if (rand_bytes(random, sizeof(random), &ignored) < 0)
 		return;
 	id_put_hex(name, random);

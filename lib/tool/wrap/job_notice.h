@@ -9,7 +9,8 @@
  * Wrappers nest: each one listens to its own command, and reports one verdict
  * (tool/wrap/job_verdict.h) to the next.  Problems go straight to the nearest vigil run, whose
  * address follows after a comma.  A wrapper's own skip also goes straight to the nearest dcache,
- * whose address is in DCACHE_NOTICE, so that dcache takes no notice away from other wrappers.
+ * whose address is in DCACHE_NOTICE, so that dcache takes no notice away from other wrappers.  In the
+ * same way, a failed saga is reported to the nearest `evlog consume` through EVLOG_NOTICE.
  *
  * Sending never fails.  Without a listener it does nothing.  If a listener does not read, a process
  * waits for it once, for at most a second, and then stops sending to it.
@@ -23,10 +24,11 @@
 #include "base/skip_reason.h"
 #include "tool/wrap/job_verdict.h"
 
-#define JOB_NOTICE_VARIABLE "VIGIL_NOTICE"
-#define JOB_CACHE_VARIABLE  "DCACHE_NOTICE"
+#define JOB_NOTICE_VARIABLE   "VIGIL_NOTICE"
+#define JOB_CACHE_VARIABLE    "DCACHE_NOTICE"
+#define JOB_CONSUMER_VARIABLE "EVLOG_NOTICE"
 /* vigil run sets this variable if its command is shoal doctor, and not a script that calls it. */
-#define JOB_DOCTOR_VARIABLE "VIGIL_DOCTOR"
+#define JOB_DOCTOR_VARIABLE   "VIGIL_DOCTOR"
 
 /* ---- Sending. */
 
@@ -50,6 +52,9 @@ void job_notice_not_started(void);
 
 /* Reports how the command of this wrapper ended. */
 void job_notice_verdict(const struct job_verdict *v);
+
+/* Reports to a consumer that exit_status means a failure of only its current event. */
+void job_notice_failed_event(int exit_status);
 
 /* Returns true if a vigil run around this process collects problems. */
 bool job_notice_wants_problems(void);
@@ -79,8 +84,11 @@ struct job_listener {
 	 * an outer wrapper.
 	 */
 	void (*on_problem)(struct job_listener *l, const struct job_notice *n);
-	/* Set before job_listener_open() to get only JOB_OWN_SKIP, through JOB_CACHE_VARIABLE. */
-	bool is_cache;
+	/*
+	 * Set before job_listener_open() to get only the notices of JOB_CACHE_VARIABLE or
+	 * JOB_CONSUMER_VARIABLE.  A wrapper leaves it NULL.
+	 */
+	const char *direct_variable;
 };
 
 /*
