@@ -134,15 +134,32 @@ static bool was_event_store_restored(const struct host_restore *r, const char *t
 	return false;
 }
 
+static const char *find_parent_store(const struct host_store *s, const char *target)
+{
+	const size_t len = strlen(target), below = strlen(store_kinds[s->kind].subpath);
+
+	return format_permanent("%.*s", len > below ? (int)(len - below) : 0, target);
+}
+
 static bool was_parent_store_restored(const struct host_restore *r, const struct host_store *s,
                                       const char *target)
 {
-	const size_t len = strlen(target), below = strlen(store_kinds[KIND_SAGA_FILES].subpath);
-
-	if (s->kind != KIND_SAGA_FILES)
+	if (s->kind != KIND_SAGA_FILES && s->kind != KIND_SAGA_SECRET)
 		return jobs_were_events_restored(&r->job_dirs, s->kind, target);
-	return len > below &&
-	       was_event_store_restored(r, format_permanent("%.*s", (int)(len - below), target));
+	return was_event_store_restored(r, find_parent_store(s, target));
+}
+
+/*
+ * The key of a private saga store is inside that store.  It can be restored on its own, but not
+ * before the store, whose restore needs an empty directory.
+ */
+static int check_store_of_secret(const struct restore_job *j, struct err *e)
+{
+	const char *store = find_parent_store(j->store, j->target);
+
+	if (access(format_permanent("%s/FORMAT", store), F_OK) == 0)
+		return 0;
+	return err_set(e, ENOENT, "its store '%s' is missing; restore that first", store);
 }
 
 /*
@@ -203,6 +220,8 @@ static enum restore_result restore_local_store(struct host_restore *r, struct re
 		return RESTORE_FAILED;
 	if (depends_on_event_store(r, s) && !was_parent_store_restored(r, s, j->target))
 		return RESTORE_NOT_NEEDED;
+	if (s->kind == KIND_SAGA_SECRET && check_store_of_secret(j, e) < 0)
+		return RESTORE_FAILED;
 	j->replaces = s->kind == KIND_VIGIL_TABLE || s->kind == KIND_SERVER_TABLE;
 	j->to.fd = place_open_dir(s, j->target, j->to.as, e);
 	if (j->to.fd < 0)
@@ -309,7 +328,14 @@ static void restore_from_older_backup(struct host_restore *r, const struct host_
 
 static bool is_store_requested(const struct host_restore *r, const struct host_store *s)
 {
-	return r->only == NULL || strcmp(r->only, s->name) == 0 || depends_on_event_store(r, s);
+	const char *target;
+
+	if (r->only == NULL || strcmp(r->only, s->name) == 0 || depends_on_event_store(r, s))
+		return true;
+	/* The unfinished sagas of a restored store need its key. */
+	return s->kind == KIND_SAGA_SECRET &&
+	       (target = place_find_target(s, r->has_settings, &(struct err){0})) != NULL &&
+	       was_parent_store_restored(r, s, target);
 }
 
 static void restore_all_stores(struct host_restore *r)

@@ -35,7 +35,7 @@ const char *candidate_label(const char *path)
 
 int candidate_keep_dir_id(int dir, const struct host_store *s, struct err *e)
 {
-	if (!store_kinds[s->kind].has_counters || s->id == NULL)
+	if (!store_kinds[s->kind].has_dir_identity || s->id == NULL)
 		return 0;
 	return file_replace(&io_os, dir, dir_id_file_name(s->kind), s->id, strlen(s->id), 0644, e);
 }
@@ -47,7 +47,7 @@ const char *candidate_dir_id(int dir, enum kind_id kind)
 	struct inode_id id;
 	struct err ignored;
 
-	if (store_kinds[kind].has_counters &&
+	if (store_kinds[kind].has_dir_identity &&
 	    untrusted_read(dir, dir_id_file_name(kind), ID_MAX, &kept, &ignored) == 0 &&
 	    kept.len > 0)
 		text = format_permanent("%.*s", (int)kept.len, kept.data);

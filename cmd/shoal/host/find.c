@@ -257,7 +257,10 @@ static void add_fences(struct store_search *s, const char *list_dir)
 	buf_done(&names);
 }
 
-/* Adds sagarun's signing keys, which are in a separate subdirectory for each store. */
+/*
+ * Adds sagarun's keys for shared stores, which each have a subdirectory.  Signing keys come and go
+ * with their sagas, but the encryption key must not change, so it is saved like any other key.
+ */
 static void add_saga_keys(struct store_search *s, struct candidate keys)
 {
 	struct buf names = {0};
@@ -267,6 +270,9 @@ static void add_saga_keys(struct store_search *s, struct candidate keys)
 		struct candidate c = child_candidate(keys, format_permanent("/%s", name));
 
 		c.label = candidate_label(name);
+		candidate_add(s, &c);
+		c = child_candidate(c, SAGA_SECRET_DIR);
+		c.kind = KIND_KEYS;
 		candidate_add(s, &c);
 	}
 	buf_done(&names);

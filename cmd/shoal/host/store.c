@@ -49,6 +49,12 @@ static bool is_saga_file(int dir, const char *file)
 	return store_file_has_suffix(file, ".output") || store_file_has_suffix(file, ".event");
 }
 
+static bool is_saga_secret(int dir, const char *file)
+{
+	(void)dir;
+	return strcmp(file, "key") == 0;
+}
+
 static bool is_vigil_table_file(int dir, const char *file)
 {
 	(void)dir;
@@ -108,6 +114,9 @@ const struct store_kind store_kinds[KIND_COUNT] = {
     [KIND_SAGARUN] = {"sagarun", FORM_EVENTS, "sagarun", .variable = "SAGARUN_STORE"},
     [KIND_SAGA_FILES] = {"sagarun-files", FORM_FILES, "sagarun", "SAGARUN_STORE", "/sagarun",
                          .includes_file = is_saga_file, .is_transient = true, .is_auxiliary = true},
+    [KIND_SAGA_SECRET] = {"sagarun-secret", FORM_FILES, "sagarun", "SAGARUN_STORE",
+                          "/sagarun" SAGA_SECRET_DIR, .includes_file = is_saga_secret,
+                          .is_secret = true, .has_dir_identity = true},
     [KIND_VIGIL_TABLE] = {"vigil-table", FORM_FILES, "vigil", "VIGIL_STORE",
                           .includes_file = is_vigil_table_file, .is_transient = true,
                           .is_auxiliary = true},
@@ -115,7 +124,7 @@ const struct store_kind store_kinds[KIND_COUNT] = {
                          .includes_file = is_ended_run, .is_transient = true, .is_auxiliary = true},
     [KIND_VIGIL] = {"vigil", FORM_EVENTS, "vigil", "VIGIL_STORE", .subpath = "/events"},
     [KIND_SERVER_TABLE] = {"vigil-server-table", FORM_FILES, "vigil", "VIGIL_STORE", "/server",
-                           .includes_file = is_vigil_table_file, .has_counters = true},
+                           .includes_file = is_vigil_table_file, .has_dir_identity = true},
     [KIND_SERVER] = {"vigil-server", FORM_EVENTS, "vigil", "VIGIL_STORE",
                      .subpath = "/server/events"},
     [KIND_SERVER_MESSAGES] = {"vigil-server-messages", FORM_EVENTS, "vigil", "VIGIL_STORE",
@@ -127,9 +136,9 @@ const struct store_kind store_kinds[KIND_COUNT] = {
     [KIND_DLOCK] = {"dlock", FORM_FILES, "dlock", "DLOCK_STORE", .includes_file = is_lock_record,
                     .is_transient = true},
     [KIND_TALLY] = {"tally", FORM_FILES, "tally", "TALLY_STORE", .suffix = ".tally",
-                    .has_counters = true},
+                    .has_dir_identity = true},
     [KIND_DCACHE] = {"dcache", FORM_FILES, "dcache", "DCACHE_STORE",
-                     .includes_file = is_cache_counter, .has_counters = true},
+                     .includes_file = is_cache_counter, .has_dir_identity = true},
     [KIND_BREAKER] = {"breaker", FORM_FILES, "breaker", "BREAKER_STORE", .suffix = ".breaker",
                       .is_transient = true},
     [KIND_RATELIMIT] = {"ratelimit", FORM_FILES, "ratelimit", "RATELIMIT_STORE", .suffix = ".rate",
@@ -185,7 +194,7 @@ bool store_supersedes(const struct host_store *newer, const struct host_store *o
 {
 	const bool has_ids = newer->id != NULL && old->id != NULL &&
 	                     (store_form(old) == FORM_EVENTS || store_form(old) == FORM_SHARED ||
-	                      store_kinds[old->kind].has_counters);
+	                      store_kinds[old->kind].has_dir_identity);
 	const bool is_same_name = strcmp(newer->name, old->name) == 0;
 
 	if (newer->state != STORE_SAVED || newer->last < old->last ||

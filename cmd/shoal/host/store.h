@@ -9,6 +9,9 @@
 
 #include "host/account.h"
 
+/* The subdirectory of sagarun's private directory with the key that encrypts variables. */
+#define SAGA_SECRET_DIR "/secret"
+
 enum store_form {
 	FORM_EVENTS, /* An event store, which evlog copies. */
 	FORM_FILES,  /* Selected files of one directory. */
@@ -24,6 +27,7 @@ enum kind_id {
 	KIND_EVLOG,
 	KIND_SAGARUN,
 	KIND_SAGA_FILES,
+	KIND_SAGA_SECRET,
 	KIND_VIGIL_TABLE,
 	KIND_VIGIL_RUNS,
 	KIND_VIGIL,
@@ -58,8 +62,8 @@ struct store_kind {
 	/* A restore keeps files that have changed since the backup, and does not fail. */
 	bool is_transient;
 	bool is_auxiliary; /* Only supplements an event store, so its last copy is not preserved. */
-	/* Holds counters, so a new directory at the same path is a different store. */
-	bool has_counters;
+	/* A new directory at the same path is a different store, with other counters or another key. */
+	bool has_dir_identity;
 };
 
 extern const struct store_kind store_kinds[KIND_COUNT];
