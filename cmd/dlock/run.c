@@ -366,14 +366,12 @@ static void notify_wrapper_of_error(const struct dlock_job *job, const struct er
 /* A missing CI secret becomes an empty variable.  Scripts may use that to choose a local lock. */
 static void check_for_missing_secret(const struct dlock_job *job)
 {
-	const char *name = getenv("DLOCK_STORE") != NULL ? "DLOCK_STORE" : "SHOAL_STORE";
-
-	if (getenv(name) == NULL)
+	if (getenv("DLOCK_STORE") == NULL)
 		return;
 	if (job->job_env_file != NULL)
 		tool_dief(TOOL_CONFIG,
-		          "%s is empty; check its secret, or unset it for a local lock", name);
-	dlock_warn(job, "%s is empty, so this lock does not exclude other runners", name);
+		          "DLOCK_STORE is empty; check its secret, or unset it for a local lock");
+	dlock_warn(job, "DLOCK_STORE is empty, so this lock does not exclude other runners");
 }
 
 /* Checks the options of the lease, and sets their defaults, which depend on the store. */

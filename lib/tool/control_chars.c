@@ -11,6 +11,7 @@
 #include "base/count.h"
 #include "base/url/url.h"
 #include "os/file.h"
+#include "tool/store_variable.h"
 #include "tool/tool.h"
 
 static bool is_ascii_control(char c)
@@ -259,5 +260,7 @@ const char *location_env(const char *name)
 
 	if (value != NULL)
 		refuse_control_chars(name, value);
+	else
+		refuse_empty_store_variable(name);
 	return value;
 }

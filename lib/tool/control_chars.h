@@ -30,7 +30,7 @@ void refuse_control_chars(const char *from, const char *text);
 
 /*
  * Returns the value of a variable that names a location, like tool_env(), after checking it with
- * refuse_control_chars().
+ * refuse_control_chars() and refuse_empty_store_variable().
  */
 const char *location_env(const char *name);
 

@@ -25,10 +25,23 @@ bool variable_follows_shoal_store(const char *name)
 	return false;
 }
 
+void refuse_empty_store_variable(const char *name)
+{
+	const char *value = getenv(name);
+
+	if (value != NULL && *value == '\0' &&
+	    (strcmp(name, "SHOAL_STORE") == 0 || strcmp(name, "SAGARUN_STORE") == 0))
+		tool_dief(TOOL_CONFIG,
+		          "%s is empty, which usually means that a secret is missing; set it to a "
+		          "store, or unset it",
+		          name);
+}
+
 const char *read_shoal_store(void)
 {
 	const char *value = tool_env("SHOAL_STORE");
 
+	refuse_empty_store_variable("SHOAL_STORE");
 	if (value != NULL && !url_is_postgresql(value))
 		tool_dief(TOOL_CONFIG,
 		          "SHOAL_STORE must begin with postgresql://; for other stores, "

@@ -7,6 +7,13 @@
 /* Returns true for the variables of the tools that can keep their data in PostgreSQL. */
 bool variable_follows_shoal_store(const char *name);
 
+/*
+ * Exits with status 78 if `name` is SHOAL_STORE or SAGARUN_STORE, and is empty in the environment.
+ * CI systems expand a missing secret to an empty string, and a local store would be lost with the
+ * runner.  An empty value in a settings file is deliberate, and selects the default.
+ */
+void refuse_empty_store_variable(const char *name);
+
 /* Returns SHOAL_STORE, or NULL if it is not set.  Exits unless it is a URL of PostgreSQL. */
 const char *read_shoal_store(void);
 

@@ -18,7 +18,7 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 	echo "SHOAL_STORE=$url" >settings
 	run ratelimit check -N api 1/h
 	[[ $status != 0 && $output == *PostgreSQL* && ! -e state ]]
-	SHOAL_STORE='' ratelimit check -N api 1/h
+	RATELIMIT_STORE='' ratelimit check -N api 1/h
 	RATELIMIT_STORE='' run -75 ratelimit check -N api 1/h
 	[ -e state/api.rate ]
 	echo "RATELIMIT_STORE=$PWD/own" >settings
@@ -26,8 +26,43 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 	[ -e own/api.rate ]
 }
 
+@test "an empty SHOAL_STORE or SAGARUN_STORE is refused before anything runs" {
+	local words
+	for words in 'dlock job' 'bulkhead -N job -j 1 --' 'ratelimit -N job 1/s --' \
+	    'evlog consume c --' 'sagarun run site --' 'sagarun submit --'; do
+		# shellcheck disable=SC2086 # The command has several words.
+		SHOAL_STORE='' run -78 $words touch ran
+		[[ $output == *'SHOAL_STORE is empty'* ]]
+	done
+	for words in 'sagarun run site -- touch ran' 'sagarun list' 'shoal backup copy'; do
+		# shellcheck disable=SC2086
+		SHOAL_STORE=$url SAGARUN_STORE='' run -78 $words
+		[[ $output == *'SAGARUN_STORE is empty'* ]]
+	done
+	[[ ! -e ran && ! -e state ]]
+}
+
+@test "an empty SHOAL_STORE or SAGARUN_STORE does not stop a call that would not use it" {
+	local words
+	export SHOAL_STORE='' SAGARUN_STORE='' SHOAL_TRACE=1
+	for words in 'vigil run job --' 'span run job --' 'jlog run --' 'tally time t_seconds --' \
+	    'deadline 1h --' 'backoff --' 'breaker -N job --' 'dcache run 1h --' \
+	    'sagarun -s sagas run site --' 'env DLOCK_STORE=locks dlock job'; do
+		# shellcheck disable=SC2086 # The command has several words.
+		$words touch ran
+		rm ran
+	done
+}
+
+@test "an empty store in a settings file selects the default directory" {
+	printf '%s\n' "SHOAL_STORE=$url" SAGARUN_STORE= >settings
+	sagarun run site -- true
+	echo SHOAL_STORE= >settings
+	dlock job true
+}
+
 @test "SHOAL_STORE takes precedence over FLEET=1" {
-	export EVLOG_STORE='' SAGARUN_STORE=''
+	export EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
 	printf '%s\n' FLEET=1 "RAFTD_STORE=unix:$PWD/raftd" >settings
 	store_is "unix:$PWD/raftd"
 	SHOAL_STORE=$url store_is "$url"
@@ -67,7 +102,7 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 		run -78 ratelimit check -N api 1/h
 		[[ $output == *password-file* && $output != *secret* ]]
 		: >settings
-		EVLOG_STORE='' SAGARUN_STORE='' SHOAL_STORE=$secret run -0 shoal status
+		EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas SHOAL_STORE=$secret run -0 shoal status
 		[[ $output == *postgresql://* && $output != *secret* ]]
 	done
 	for secret in '"postgresql://u:secret@/shop"' postgresql://u:secret@/shop?=1 \

@@ -333,8 +333,6 @@ runner_start() {
 
 	run -0 env CI=true DLOCK_STORE= dlock x true
 	[[ $output == *'DLOCK_STORE is empty'* ]]
-	run -0 env -u DLOCK_STORE CI=true SHOAL_STORE= dlock x true
-	[[ $output == *'SHOAL_STORE is empty'* ]]
 }
 
 @test "in CI, dcache run warns if a --file directory contains .git" {
