@@ -6,7 +6,7 @@ bats_require_minimum_version 1.5.0
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
-	export DLOCK_STORE=$PWD/locks SAGARUN_STORE=$PWD/sagas
+	export DLOCK_STORE=$PWD/locks
 }
 teardown() {
 	[ -z "${asker-}" ] || stop "$asker"
@@ -83,16 +83,6 @@ first_part() {
 	first_part text dlock hold 'a b*?$(c)' --pid $$
 	kill "$asker"
 	stop $sleeper
-}
-
-@test "sagarun begin: a script that evals a truncated copy of its output exits" {
-	sagarun begin -i one >text
-	cuts text
-	DLOCK_STORE=sagas/sagarun dlock saga-one sh -c 'touch held; exec sleep 1000' 3>&- &
-	local holder=$!
-	wait_for 60 test -e held
-	first_part text sagarun begin -i one
-	stop $holder
 }
 
 @test "dlock hold: if dlock is killed while it waits, the script does not run without the lock" {

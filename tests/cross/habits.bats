@@ -250,7 +250,7 @@ reports() {
 		[tally]='inc set get observe time rm push'
 		[vigil]='run start end ping top mute forget adopt setup serve join keygen'
 	)
-	silent[sagarun]+=' begin on-rollback step pivot commit work pause continue change dismiss'
+	silent[sagarun]+=' on-rollback step pivot work pause continue change dismiss'
 	while read -r tool verb; do
 		[[ -n $verb && " ${silent[$tool]-} " != *" $verb "* ]] || continue
 		[ "$("$tool" "$verb" --json -h 2>&1)" = "$(<"$found/help/$tool.$verb")" ] &&

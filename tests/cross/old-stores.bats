@@ -53,8 +53,7 @@ opens_sagarun() {
 	sagarun signal waits go
 	sagarun resume waits
 	exits_with 1 sagarun resume undone
-	exits_with 1 sh -ec 'eval "$(sagarun begin -i script)"
-	    sagarun step one --undo "echo -one >>\$DID" -- true; sagarun step two -- false'
+	SAGARUN_FRESH='*' sagarun undo script --why 'its script has ended'
 	[ "$(paste -sd ' ' did)" = "a a b -a -one" ]
 }
 

@@ -356,10 +356,7 @@ into_store() { evlog project "$1" -j a.jq --into "sqlite:s/$1.db" --schema a.sql
 }
 
 @test "compact removes the long outputs of a permanently deleted saga" {
-	saga() {
-		bash -c 'eval "$(sagarun begin -i "$0")"; sagarun step a -- cat long
-		    sagarun commit' "$1"
-	}
+	saga() { sagarun run "$1" -i "$1" -- sagarun step a -- cat long; }
 	{ echo "$secret"; seq 200000; } >long
 	saga gone >/dev/null
 	seq 200000 >long

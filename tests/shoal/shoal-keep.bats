@@ -164,15 +164,16 @@ setup() {
 
 @test "after a restore, a saga script still gets the large saved output of a finished step" {
 	cat >script <<-'END'
-		eval "$(sagarun begin -i big || echo exit 75)"
-		sagarun step dump -- seq 300000 | wc -l
-		sagarun commit
+		sagarun step dump -- sh -c 'echo ran >>runs; seq 300000' | wc -l
+		[ -e restored ] || kill -9 $PPID $$
 	END
-	sh -e script
-	back_up b
+	run -137 sagarun run big -i big -- sh -e script
+	back_up --keys b
 	rm -r sagas
 	shoal restore b
-	[ "$(sh -e script)" = 300000 ]
+	touch restored
+	[ "$(sagarun run big -i big -- sh -e script)" = 300000 ]
+	[ "$(<runs)" = ran ]
 }
 
 @test "restore fails if a lost breaker or --once record was created again before it" {

@@ -167,9 +167,8 @@ stop_with_cont() {
 
 @test "sagarun prints the output of a step that times out" {
 	scenario() {
-		run ! bash -c 'eval "$(sagarun begin -i "$0")"
-		    sagarun step job --timeout "$0" --retry 1 -- \
-		        sh -c "echo volume-\$((6 * 7)); : >printed; exec sleep 60"' "$limit"
+		run ! sagarun run "job$limit" -- sagarun step job --timeout "$limit" --retry 1 -- \
+		    sh -c 'echo volume-$((6 * 7)); : >printed; exec sleep 60'
 	}
 	with_enough_time 500 scenario test -e printed
 	[[ $output == *volume-42* ]]

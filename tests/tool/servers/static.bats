@@ -114,7 +114,7 @@ make_certificate() {
 	dlock -w 1m x bulkhead -N h -j 1 -- ratelimit -N r 5/1s -- true
 	echo 1 | evlog append a -q -t T
 	export HOME=/work TMPDIR=/work
-	eval "$(sagarun begin -i 1 || echo exit 75)"; sagarun step a -- true; sagarun commit'
+	sagarun run site -- sagarun step a -- true'
 	run ! box "SHOAL_STORE=${url/server./other.}" dlock -n x true
 	[[ $output == *certificate* ]]
 }

@@ -69,7 +69,6 @@ evlog -s "$SAGARUN_STORE" init || exit
 export -f compare_wrapper
 export old new RUNS
 # shellcheck disable=SC2016 # for the inner shell
-bash -c 'eval "$("$old/sagarun" begin -i bench || echo exit 75)"
-    compare_wrapper "sagarun step" sagarun step {} -- true && "$old/sagarun" commit' ||
+"$new/sagarun" run bench -- bash -c 'compare_wrapper "sagarun step" sagarun step {} -- true' ||
     failed=1
 exit $failed

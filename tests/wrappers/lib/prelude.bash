@@ -35,11 +35,13 @@ for fd in "/proc/$$/fd"/*; do
 	[ "$fd" -le 2 ] || [ "$fd" -eq 255 ] || exec {fd}>&-
 done
 
-[[ $W != 'sagarun run'* ]] || evlog init "$SAGARUN_STORE"
-if [[ $W == 'sagarun step'* ]]; then
-	eval "$(sagarun begin -i saga 2>/dev/null)"
-	unset -f trap
-	trap - EXIT
+[[ $W != sagarun* || -n ${SAGA_ID-} ]] || evlog init "$SAGARUN_STORE"
+# A step needs a saga.  The messages and the exit status of that saga are not part of the result.
+if [[ $W == 'sagarun step'* && -z ${SAGA_ID-} ]]; then
+	# shellcheck disable=SC2016 # The inner shell expands the variables.
+	sagarun run saga -- sh -c '(exec bash "$@" 2>&5 5>&-); echo $? >script.status' \
+	    sh "$0" "$1" 5>&2 2>/dev/null
+	exit "$(<script.status)"
 fi
 # shellcheck disable=SC1090 # the harness writes the script
 source "$1"
