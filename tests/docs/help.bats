@@ -87,8 +87,6 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 		for verb in '' $(verbs_in_help "$tool"); do
 			text=$("$tool" ${verb:+"$verb"} --help) page=$tool
 			echo "$tool $verb"
-			# `sagarun begin` ends all its output with shell code.
-			text=${text%$'\nexit 0'}
 			[[ -z $verb || ! $tool =~ ^(dlock|evlog|raftctl|sagarun|vigil)$ ]] ||
 			    page+=-$verb
 			[[ $text == *$'\n\nExample:\n  '*$'\n\nManual: man '"$page" ]]
@@ -177,23 +175,25 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 }
 
 @test "the examples in the help of sagarun run successfully" {
+	local verb
 	tool=sagarun
 	run_example - run check plan test graph log status undo submit
 	run_example change pause queues 'continue'
 	start_example work
 	run_example wait
 	stop_example true
-	after='sagarun commit' run_example begin
-	# shellcheck disable=SC2016 # for the example's shell
-	local script='eval "$(sagarun begin -i "$$")"'
-	before=$script after='sagarun commit' run_example step pivot
-	before=$script run_example commit
+	for verb in step pivot; do
+		read_example $verb
+		# The example of a verb for scripts may have its own wrapper.
+		[[ $example == 'sagarun run '* ]] ||
+		    example="sagarun run $verb -- bash -ec ${example@Q}"
+		bash -ec "$example" </dev/null 3>&-
+	done
 	run_example on-rollback
 	run -3 sagarun run site -i v45 -- sh -c 'sagarun pivot; false'
 	run_example dismiss resume list gc
 
 	# Each verb gets a separate saga, in a state to which the verb applies.
-	local verb
 	echo '{"saga": "s", "steps": [{"id": "a", "wait": {"signal": "approved"}}]}' >waits.json
 	echo '{"saga": "s", "steps": [{"id": "upload", "once": true, "run": "kill -9 $$"}]}' \
 	    >stuck.json
