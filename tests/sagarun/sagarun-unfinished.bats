@@ -39,6 +39,7 @@ undos=(-199999@eu -hello@eu -env@staging@eu -text@eu)
 }
 
 @test "a crashed script of 0.5.0 is rolled back only if the caller accepts its own variables" {
+	! is_on_postgres || shoal upgrade "$POSTGRES_URL"
 	fails_with 78 "SAGARUN_FRESH='*'" sagarun run site --recover -- true
 	[ ! -e did ]
 	SAGARUN_FRESH='*' sagarun run site --recover -- true
@@ -46,6 +47,7 @@ undos=(-199999@eu -hello@eu -env@staging@eu -text@eu)
 }
 
 @test "a crashed script of 0.5.0 with an id continues with its outputs" {
+	! is_on_postgres || shoal upgrade "$POSTGRES_URL"
 	[ "$(env -C / sagarun run shop -i crashed -- crashes | xargs)" = 'hello 200000' ]
 	is crashed committed
 	did last@eu

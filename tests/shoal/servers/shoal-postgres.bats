@@ -168,7 +168,8 @@ configure() {
 	run -1 shoal doctor
 	[[ $output == *"SHOAL_STORE hides the store of evlog in '$PWD/state"* ]]
 	EVLOG_STORE=${SHOAL_STORE}_events server_ids_are postgresql/fsync
-	SAGARUN_STORE=$PWD/sagas server_ids_are postgresql/fsync
+	echo SAGARUN_STORE= >settings
+	(unset SAGARUN_STORE && SHOAL_ENV=$PWD/settings server_ids_are postgresql/fsync)
 	mv state state.old
 	server_ids_are postgresql/fsync
 }
