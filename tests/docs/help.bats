@@ -50,6 +50,17 @@ run_example() {
 	done
 }
 
+# run_example_in_saga VERB...: runs each example as the script of a saga, unless it begins its own.
+run_example_in_saga() {
+	local verb wrapper
+	for verb; do
+		read_example "$verb"
+		wrapper=(sagarun run "$verb" --)
+		[[ $example != 'sagarun run '* ]] || wrapper=()
+		"${wrapper[@]}" bash -ec "$example" </dev/null 3>&-
+	done
+}
+
 # start_example VERB: starts an example that runs until it is stopped, with its output in `out`.
 start_example() {
 	read_example "$1"
@@ -182,13 +193,7 @@ stub() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 	start_example work
 	run_example wait
 	stop_example true
-	for verb in step pivot; do
-		read_example $verb
-		# The example of a verb for scripts may have its own wrapper.
-		[[ $example == 'sagarun run '* ]] ||
-		    example="sagarun run $verb -- bash -ec ${example@Q}"
-		bash -ec "$example" </dev/null 3>&-
-	done
+	run_example_in_saga step pivot
 	run_example on-rollback
 	run -3 sagarun run site -i v45 -- sh -c 'sagarun pivot; false'
 	run_example dismiss resume list gc

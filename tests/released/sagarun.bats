@@ -78,7 +78,7 @@ release_refuses() {
 
 @test "both versions share the release's schemas until shoal upgrade" {
 	postgres_start
-	export SAGARUN_STORE=$POSTGRES_URL?store=sagas EVLOG_STORE=$POSTGRES_URL
+	export SAGARUN_STORE="$POSTGRES_URL?store=sagas" EVLOG_STORE=$POSTGRES_URL
 	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
 	echo 'create table last (id text primary key, value int);' >last.sql
 	for version in with_old env with_old; do
@@ -101,6 +101,6 @@ release_refuses() {
 
 @test "the release refuses a log that the current version has created in PostgreSQL" {
 	postgres_start
-	export SAGARUN_STORE=$POSTGRES_URL?store=sagas
+	export SAGARUN_STORE="$POSTGRES_URL?store=sagas"
 	release_refuses 'has format 2, which needs a newer version of shoal'
 }
