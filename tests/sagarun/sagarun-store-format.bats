@@ -49,6 +49,21 @@ has_format() { [ "$(head -n 1 "${2-sagas}/FORMAT")" = "evlog $1" ]; }
 	[[ ! -e did && -z $(ids) ]]
 }
 
+@test "a store stays usable if sagarun is killed while it raises the format" {
+	local call
+	needs strace
+	cp sagas/FORMAT old
+	for call in pwrite64 fsync; do
+		cp old sagas/FORMAT
+		run -137 strace -o /dev/null -P sagas/FORMAT -e "inject=$call:signal=KILL" \
+		    sagarun run s.json -i "$call"
+		evlog verify --deep
+		sagarun run s.json -i "$call"
+		has_format 2
+	done
+	did a a
+}
+
 @test "a backup and its restore keep the format, also if the backup is updated" {
 	evlog backup copy
 	evlog -s first restore copy

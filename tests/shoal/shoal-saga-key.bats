@@ -19,7 +19,7 @@ make_key() { printf "$1%.0s" {1..32}; }
 
 has_key() {
 	[ "$(<"$private/secret/key")" = "$(make_key "${1-1}")" ]
-	[ "$(stat -c %a "$private" "$private/secret" "$private/secret/key" | xargs)" = '700 700 600' ]
+	[ "$(stat -c %a "$private"{,/secret,/secret/key} | xargs)" = '700 700 600' ]
 }
 
 check_backups() {
@@ -92,7 +92,8 @@ check_backups() {
 }
 
 @test "root saves and restores the keys of other users" {
-	local keys='.local/state/shoal/sagarun/sagarun/secret .local/state/shoal/sagarun-keys/1/secret'
+	local state=.local/state/shoal
+	local keys="$state/sagarun/sagarun/secret $state/sagarun-keys/1/secret"
 	full_host_setup
 	on ann "sagarun submit -q job; umask 077
 		for dir in $keys; do mkdir -p \$dir; echo $(make_key 1) >\$dir/key; done"

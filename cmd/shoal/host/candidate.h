@@ -44,8 +44,8 @@ const char *candidate_label(const char *path);
 const char *candidate_dir_id(int dir, enum kind_id kind);
 
 /*
- * Writes the saved id into a restored directory with an identity, so that later backups treat it as the
- * same store as the lost directory.
+ * Writes the saved id into a restored directory of counters or of a key, so that later backups
+ * treat it as the same store as the lost directory.
  */
 int candidate_keep_dir_id(int dir, const struct host_store *s, struct err *e);
 

@@ -62,7 +62,7 @@ struct store_kind {
 	/* A restore keeps files that have changed since the backup, and does not fail. */
 	bool is_transient;
 	bool is_auxiliary; /* Only supplements an event store, so its last copy is not preserved. */
-	/* A new directory at the same path is a different store, with other counters or another key. */
+	/* A new directory at the same path is another store, with new counters or a new key. */
 	bool has_dir_identity;
 };
 

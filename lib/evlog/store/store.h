@@ -86,7 +86,7 @@ void evlog_close(struct evlog *s);
 /*
  * Makes sure that the store has EVLOG_FORMAT, so that programs for an older format refuse it.  A
  * directory is raised durably.  Other hosts may still use a schema in PostgreSQL, so there the call
- * fails with EOPNOTSUPP until `shoal upgrade` has run.  It does no I/O once the store has the format.
+ * fails with EOPNOTSUPP until `shoal upgrade` has run.  A raised store costs no I/O.
  */
 int evlog_require_format(struct evlog *s, struct err *e);
 

@@ -9,8 +9,8 @@
  * Wrappers nest: each one listens to its own command, and reports one verdict
  * (tool/wrap/job_verdict.h) to the next.  Problems go straight to the nearest vigil run, whose
  * address follows after a comma.  A wrapper's own skip also goes straight to the nearest dcache,
- * whose address is in DCACHE_NOTICE, so that dcache takes no notice away from other wrappers.  In the
- * same way, a failed saga is reported to the nearest `evlog consume` through EVLOG_NOTICE.
+ * whose address is in DCACHE_NOTICE, so that dcache takes no notice away from other wrappers.
+ * Likewise, a failed saga is reported to the nearest `evlog consume` through EVLOG_NOTICE.
  *
  * Sending never fails.  Without a listener it does nothing.  If a listener does not read, a process
  * waits for it once, for at most a second, and then stops sending to it.
