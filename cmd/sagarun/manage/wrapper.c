@@ -98,8 +98,7 @@ static void check_same_run(const struct saga_journal *j, struct span definition,
 		          j->id);
 	/* Another CI runner may repeat an ended run, and so may a consumer in a new release. */
 	if (!is_current_dir(j->dir.data) &&
-	    (!saga_has_ended(j->saga) ||
-	     (access(j->dir.data, F_OK) == 0 && tool_env("EVLOG_CONSUMER") == NULL)))
+	    (!saga_has_ended(j->saga) || (access(j->dir.data, F_OK) == 0 && !has_consumer())))
 		tool_dief(STATUS_CONFLICT,
 		          "the saga '%s' was started in '%s'; repeat it there, or use a new id",
 		          j->id, j->dir.data);
@@ -334,6 +333,7 @@ int run_wrapped_command(const struct wrapper_request *r)
 	tool_propagate_ctrl_c();
 	saga_store_open(&s->store, r->store_url, true);
 	check_recovery_setup(&s->store, r);
+	saga_store_require_format(&s->store);
 	if (!turn_take(&w.turn, &s->store, r))
 		tool_dief(
 		    TOOL_USAGE,
@@ -362,8 +362,7 @@ int run_wrapped_command(const struct wrapper_request *r)
 	if (s->journal.saga->state == SAGA_FORWARD && w.fault == RUN_CHANGED)
 		status = STATUS_CONFLICT;
 	/* The same command line starts an interrupted run again, so a consumer keeps the event. */
-	if (outcome == SAGA_IS_UNDONE && s->journal.was_interrupted &&
-	    tool_env("EVLOG_CONSUMER") != NULL)
+	if (outcome == SAGA_IS_UNDONE && s->journal.was_interrupted && has_consumer())
 		status = STATUS_SUSPENDED;
 	else
 		status =

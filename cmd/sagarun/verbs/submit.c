@@ -297,6 +297,7 @@ static void submit_new_jobs(struct submitter *s)
 	if (s->command.len > 0) {
 		secret_require_if_shared(&s->store, "the workers of other users or hosts could not "
 		                                    "decrypt the variables of the command");
+		saga_store_require_format(&s->store);
 		environment_encrypt(&s->batch.environment, &s->store);
 		s->request.environment = (struct span){s->batch.environment.data, CIPHER_ID_LEN};
 	}
