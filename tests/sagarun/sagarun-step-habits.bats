@@ -1,92 +1,20 @@
-# Tests the input, names and values of steps under sagarun run, and starting an id again.
+# Tests the names and values of steps under sagarun run, and starting an id again.
 # shellcheck disable=SC2016 # The scripts expand the variables.
 
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/wrapper"
 
-setup() {
-	jobs_setup
-	seq 3 >rows
-	printf '%s\n' '"$@" >>did' '[ "$SAGA_ATTEMPT" = 2 ] || exit 75' >flaky
-}
+setup() { jobs_setup; }
 teardown() { jobs_teardown; }
 
 run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 
-@test "a step gets its own file, pipe or here-document" {
-	for shell in dash bash; do
-		run -0 run_in $shell \
-		    'sagarun step a -- cat <rows; seq 99999 | sagarun step b -- wc -l'
-		[ "${lines[*]}" = '1 2 3 99999' ]
-	done
-	run -0 run_in bash $'sagarun step a -- cat <<END\nhere\nEND'
-	[ "$output" = here ]
-}
-
-@test "a step gets neither a loop's input nor the run's" {
-	loop='while read -r i; do sagarun step "s$i" -- cat; echo "row$i"; done'
-	for shell in dash bash; do
-		for code in "$loop <rows" "seq 3 | $loop" "$loop"$' <<END\n1\n2\n3\nEND' \
-		    "sagarun step first -- cat; $loop"; do
-			[ "$(run_in $shell "$code" <rows | xargs)" = 'row1 row2 row3' ]
-		done
-	done
-}
-
-@test "a step is retried with its file or an unread pipe, but not with a used pipe" {
-	run_in sh 'sagarun step a --delay 0 -- sh flaky cat <rows'
-	run_in sh 'yes | sagarun step a --delay 0 -- sh flaky echo x'
-	fails_with 1 'add --stdin' run_in sh 'yes | sagarun step a --delay 0 -- sh flaky head -n 1'
-	did 1 2 3 1 2 3 x x y
-	CI=true fails_with 0 'could not be retried' \
-	    run_in sh 'seq 3 | sagarun step a --retry 2 -- cat'
-}
-
-@test "steps in a pipeline do not wait for each other forever" {
-	run -0 run_in sh \
-	    'sagarun step a -- seq 3 | sagarun step b -- tac | cat | sagarun step c -- xargs'
-	[ "$output" = '3 2 1' ]
-	fails_with 1 'add --stdin to that step' run_in sh \
-	    '{ ./gate a; sagarun step a -- true; } | sagarun step b -- sh -c "touch go; cat"'
-}
-
-@test "a step is not done if its writer was killed, although its command has succeeded" {
-	write_plain 'echo $$ >pid' '{ echo b; ./gate w; echo c; } | sagarun step a -- tee out'
-	setsid sagarun run site -i one -- ./job 3>&- &
-	wait_for 60 test -s out
-	kill -KILL -- "-$(<pid)"
-	exits_with 4 wait $!
-	touch go
-	sagarun run site -i one -- ./job
-	[ "$(xargs <out)" = 'b c' ]
-}
-
-@test "a replayed step lets a finite writer finish, and does not wait for an endless writer" {
-	write_plain 'yes | sagarun step a -- head -n 1' 'set -o pipefail' \
-	    'seq 99999 | sagarun step b -- wc -l' "[ -e go ] || $crash"
-	run -137 sagarun run site -i one -- bash job
-	touch go
-	[ "$(timeout 60 sagarun run site -i one -- bash job | xargs)" = 'y 99999' ]
-	is one committed
-}
-
-@test "resume does not repeat a step without its input" {
-	write_plain "sagarun step b -- sh -c './gate b; cat >>did' <rows"
-	start_run site -i one -- ./job
-	signal_run TERM 4
-	touch go
-	run -4 sagarun resume one
-	sagarun run site -i one -- ./job
-	did b b b. 1 2 3
-}
-
 @test "an undo with an argument of the script in a path removes nothing" {
 	mkdir -p data/Acme
 	write_plain "sagarun step a --undo 'rm -rf \"data/\$1\"' -- true"
-	CI=true fails_with 0 on-rollback sagarun run site -i one -- ./job bob
+	sagarun run site -i one -- ./job bob
 	fails_with 4 'undo a: temporary failure' sagarun undo one -w 0 --why test
 	[ -d data/Acme ]
-	fails_with 0 on-rollback sagarun run site -- sagarun step a --undo 'rm data/$unset' -- true
 }
 
 @test "step saves only the variables of --env" {
@@ -106,8 +34,6 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 	sagarun skip one v1.2 --why test
 	sagarun run site -i one -- ./job
 	did x x x x x x
-	sh -c 'eval "$(sagarun begin -i b)"; sagarun step a.b -- false; sagarun commit --failed a.b'
-	is b committed
 }
 
 @test "the last message names a failed step whose undo did not run" {
@@ -147,12 +73,6 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 	did one:a one:a:2 one:a:3 two:a
 	[ "$(ids committed)" = one ]
 	fails_with 64 'needs -i' sagarun run site --again -- ./job
-}
-
-@test "--again warns that a step keeps its key although a registration may have reversed it" {
-	write_plain 'sagarun step charge -- true' 'sagarun on-rollback true' false
-	run -1 sagarun run site -i one -- ./job
-	CI=true fails_with 1 "'charge' keeps its" sagarun run site -i one --again -- ./job
 }
 
 @test "--again takes a corrected definition, and repeats its inner saga" {

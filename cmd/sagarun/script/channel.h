@@ -36,10 +36,14 @@ enum run_fault channel_get_fault(void);
 /* Under a wrapper, makes any exit with an error before channel_leave() a fault of the run. */
 void channel_join(void);
 /*
- * Waits for the verbs that write to this pipe, and makes later such verbs fail.  They would wait
- * for the saga's lock while this step waits for their output.
+ * Lets the earlier verbs of a pipeline lock the saga first.  Fails the run if a later step of the
+ * pipeline has already begun, and would wait forever for this verb.
  */
-void channel_reserve_pipe(const struct stat *pipe);
+void channel_await_pipeline(bool may_read_pipe);
+bool channel_is_run_input(const struct stat *input);
+/* Marks an input of which a replayed step should have consumed an unknown part. */
+void channel_note_unknown_offset(const struct stat *input);
+bool channel_has_unknown_offset(const struct stat *input);
 /* Exits unless the wrapper is still running.  The caller holds the saga's lock. */
 void channel_enter(struct saga_journal *j);
 void channel_require_no_fault(void);

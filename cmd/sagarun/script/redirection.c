@@ -1,107 +1,167 @@
 /*
- * redirection: tells a verb's own input and output from those of the run or of an enclosing loop.
- *
- * A loop has read from its file before it calls a step, and its shell has its pipe as input.  dash
- * also keeps the pipe of a here-document, which therefore looks like that of a loop.  A parent that
- * is not a shell may never close its pipe, so a step that waited for its end would hang.
+ * A loop, a function and a whole script share their input with the shell.  Other parents, such as
+ * cron, sshd and `evlog consume`, give input to every command.  All of these are accepted.
  */
+#include "script/redirection.h"
+
 #include <fcntl.h>
+#include <fnmatch.h>
+#include <limits.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "os/proc/proc_shell.h"
+#include "os/proc/watched_pipe.h"
 #include "os/wait.h"
-#include "script/channel.h"
-#include "script/script.h"
+#include "tool/out.h"
 
+#define SAVED_FD_FIRST  10 /* dash keeps its own descriptors from this number on. */
+#define SAVED_FD_LAST   19
 #define WRITER_START_MS 1000
 
-static bool has_other_file(pid_t pid, int fd, const struct stat *ours)
+/* The first pattern that matches a command line decides.  A '!' marks an exception. */
+static const char *const printers[] = {"!sed* -i*",
+                                       "!sed* -[Enrsz]i*",
+                                       "!sed* --in-place*",
+                                       "cat *",
+                                       "*zcat *",
+                                       "zstdcat *",
+                                       "echo *",
+                                       "printf *",
+                                       "jq *",
+                                       "sed *",
+                                       "grep *",
+                                       "head *",
+                                       "tail *",
+                                       "base64 *",
+                                       "git show *",
+                                       "g*zip -c*",
+                                       "g*zip -[dk]c *",
+                                       "g*zip * -c *",
+                                       "xz -[cd][cd] *",
+                                       NULL};
+static const char *const readers[] = {"!psql* -*[cf] [!-]*",
+                                      "!psql* -[cf][! ]*",
+                                      "!psql* --[cf]*",
+                                      "!mysql* -*e*",
+                                      "psql *",
+                                      "mysql *",
+                                      "cat ",
+                                      "tee *",
+                                      "sh ",
+                                      "bash ",
+                                      "* -f - *",
+                                      NULL};
+
+static bool matches_command(const char *const *patterns, char *const *command)
+{
+	const char *slash = strrchr(command[0], '/');
+	struct buf line = {0};
+
+	buf_printf(&line, "%s ", slash != NULL ? slash + 1 : command[0]);
+	while (*++command != NULL)
+		buf_printf(&line, "%s ", *command);
+	buf_add_char(&line, '\0');
+	out_check_memory(&line);
+	while (*patterns != NULL && fnmatch(*patterns + (**patterns == '!'), line.data, 0) != 0)
+		patterns++;
+	buf_done(&line);
+	return *patterns != NULL && **patterns != '!';
+}
+
+/* Returns the mode of the descriptor's link, which shows how it was opened, or 0. */
+static mode_t stat_parent_fd(int fd, struct stat *ret)
 {
 	char path[64];
-	struct stat st;
+	struct stat link;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)pid, fd);
-	return stat(path, &st) == 0 && (st.st_ino != ours->st_ino || st.st_dev != ours->st_dev);
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)getppid(), fd);
+	return stat(path, ret) == 0 && lstat(path, &link) == 0 ? link.st_mode : 0;
 }
 
-static bool has_other_input(pid_t pid, const struct stat *ours)
-{
-	return has_other_file(pid, STDIN_FILENO, ours);
-}
-
-/* A file or pipe that also receives standard error is a log, and not this verb's own output. */
-bool own_output_is_possible(void)
+static bool is_same_file(int fd, const struct stat *other)
 {
 	struct stat st;
 
-	if (fstat(STDOUT_FILENO, &st) < 0 || !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode)) ||
-	    !has_other_file(channel_get_registry()->wrapper, STDOUT_FILENO, &st) ||
-	    !has_other_file(getpid(), STDERR_FILENO, &st) || !proc_is_shell(getppid()))
-		return false;
-	/* dash redirects its own output to a command's file, so an empty file is the only sign. */
-	return has_other_file(getppid(), STDOUT_FILENO, &st) ||
-	       (S_ISREG(st.st_mode) && st.st_size == 0);
+	return fstat(fd, &st) == 0 && st.st_dev == other->st_dev && st.st_ino == other->st_ino;
 }
 
-static bool is_own_input(struct stat *ret)
-{
-	bool is_own = false;
-
-	if (!channel_has_registry() || fstat(STDIN_FILENO, ret) < 0)
-		return false;
-	if (S_ISREG(ret->st_mode))
-		is_own = ret->st_size > 0 && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
-	else if (S_ISFIFO(ret->st_mode))
-		is_own = has_other_input(getppid(), ret) && proc_is_shell(getppid());
-	return is_own && has_other_input(channel_get_registry()->wrapper, ret);
-}
-
-bool own_input_exists(void)
-{
-	return is_own_input(&(struct stat){0});
-}
-
-bool own_input_is_possible(void)
-{
-	struct pollfd pipe = {.fd = STDIN_FILENO, .events = POLLIN};
-	struct stat st;
-
-	(void)wait_ready(&pipe, 1, 0, &(struct err){0});
-	return pipe.revents != POLLHUP && fstat(STDIN_FILENO, &st) == 0 && S_ISFIFO(st.st_mode) &&
-	       has_other_input(channel_get_registry()->wrapper, &st);
-}
-
-bool own_input_take(struct attempt_input *ret)
+bool redirection_is_inherited(int fd)
 {
 	struct stat st;
-	struct err e;
 
-	if (!is_own_input(&st))
-		return false;
-	if (S_ISREG(st.st_mode)) {
-		ret->fd = file_open(&io_os, AT_FDCWD, "/proc/self/fd/0", O_RDONLY, 0, &e);
-		return ret->fd >= 0;
+	return stat_parent_fd(fd, &st) == 0 || is_same_file(fd, &st);
+}
+
+/* These shells redirect their own descriptors for a simple command, as for a loop or a block. */
+static bool is_parent_dash(void)
+{
+	char link[32], path[PATH_MAX] = "";
+
+	snprintf(link, sizeof(link), "/proc/%d/exe", (int)getppid());
+	return readlink(link, path, sizeof(path) - 1) > 0 &&
+	       (fnmatch("*/dash", path, 0) == 0 || fnmatch("*/busybox", path, 0) == 0);
+}
+
+/*
+ * Returns true if dash will restore the descriptor, which it does not after `exec <FILE` or for the
+ * input of the whole script.  A readable regular file may be the script itself.  A terminal or a
+ * socket was the input only if the outputs still have it.
+ */
+static bool has_dash_saved_fd(int own_fd)
+{
+	for (int fd = SAVED_FD_FIRST; fd <= SAVED_FD_LAST; fd++) {
+		struct stat st;
+		const mode_t mode = stat_parent_fd(fd, &st);
+		const bool is_output = (mode & S_IWUSR) != 0;
+
+		if (mode == 0 || is_same_file(fd, &st)) /* A saved descriptor is not inherited. */
+			continue;
+		if (own_fd == STDOUT_FILENO && is_output)
+			return is_parent_dash();
+		if (own_fd == STDIN_FILENO && (mode & S_IRUSR) != 0 && !S_ISREG(st.st_mode) &&
+		    (!is_output || !(isatty(STDOUT_FILENO) || isatty(STDERR_FILENO)) ||
+		     (is_same_file(STDOUT_FILENO, &st) && is_same_file(STDERR_FILENO, &st))))
+			return is_parent_dash();
 	}
-	/* Steps run one at a time, so an earlier step of the pipeline has to get the lock first. */
-	while (wait_readable(STDIN_FILENO, wait_deadline_ms(WRITER_START_MS), &e) == 0 &&
-	       channel_has_callers())
-		;
-	channel_reserve_pipe(&st);
-	if (watched_pipe_open(&ret->pipe, &e) < 0)
-		tool_fail(&e);
-	ret->is_pipe = true;
-	ret->fd = ret->pipe.fd;
-	return true;
+	return false;
 }
 
-void own_input_finish(struct attempt_input *input, bool drains)
+bool redirection_has_input(char *const *command)
 {
-	char discarded[65536];
+	struct stat st;
 
-	if (!input->is_pipe)
-		return;
-	while (drains && wait_read(input->fd, discarded, sizeof(discarded)) > 0)
-		;
-	watched_pipe_close(&input->pipe);
+	if (fstat(STDIN_FILENO, &st) < 0 || !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode)) ||
+	    !proc_is_shell(getppid()))
+		return false;
+	/* A loop has read from its file before it calls a command. */
+	if (S_ISREG(st.st_mode))
+		return st.st_size > 0 && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0 &&
+		       (!redirection_is_inherited(STDIN_FILENO) || has_dash_saved_fd(STDIN_FILENO));
+	/* In dash, only the command shows whether a here-document is its own or that of a loop. */
+	if (redirection_is_inherited(STDIN_FILENO) &&
+	    (command == NULL || !matches_command(readers, command) ||
+	     !has_dash_saved_fd(STDIN_FILENO)))
+		return false;
+	/* GitLab runs a script as `: | eval SCRIPT`, whose last command may replace the shell. */
+	(void)wait_readable(STDIN_FILENO, wait_deadline_ms(WRITER_START_MS), &(struct err){0});
+	return !pipe_has_ended(STDIN_FILENO);
+}
+
+/*
+ * The last command of a redirected subshell looks like a redirected command, so the program must be
+ * known too.  A file or pipe that also receives standard error is a log.
+ */
+bool redirection_has_output(char *const *command)
+{
+	struct stat st;
+
+	if (!matches_command(printers, command) || fstat(STDOUT_FILENO, &st) < 0 ||
+	    !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode)) || is_same_file(STDERR_FILENO, &st) ||
+	    !proc_is_shell(getppid()))
+		return false;
+	return !redirection_is_inherited(STDOUT_FILENO) ||
+	       (S_ISREG(st.st_mode) && st.st_size == 0 && has_dash_saved_fd(STDOUT_FILENO));
 }

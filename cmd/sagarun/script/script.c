@@ -91,6 +91,7 @@ void script_open_from_env(struct saga_script *s, const char *store_url)
 		tool_usage("there is no saga; run this script with 'sagarun run NAME -- COMMAND', "
 		           "or begin one with: eval \"$(sagarun begin -i ID || echo exit 75)\"");
 	s->trusts = tool_env(SCRIPT_TRUSTS) != NULL;
+	channel_await_pipeline(s->may_read_pipe);
 	script_open(s, store_url, false);
 	if (s->journal.def == NULL)
 		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", s->id);

@@ -3,7 +3,6 @@
 #define SHOAL_CMD_SAGARUN_SCRIPT_H
 
 #include "os/proc/proc_life.h"
-#include "os/spool.h"
 #include "saga/saga.h"
 
 /* ---- script.c */
@@ -24,6 +23,7 @@ struct saga_script {
 	bool was_stopped;     /* A stop signal has arrived while steps were running. */
 	const char *step; /* Read only the records that this step needs, or all records if NULL. */
 	const struct attempt_input *input; /* Input of that step, or NULL. */
+	bool may_read_pipe;                /* The input of that step is a pipe. */
 	/* The context for commands.  In a long script it is saved for the next step. */
 	struct context_file context;
 	struct buf environment; /* See script_get_environment(). */
@@ -106,45 +106,6 @@ bool script_run_has_started(const struct saga_script *s, const struct saga_step 
 void script_run_expect_step(void);
 void script_run_accept_step(void);
 bool script_run_has_rejected_step(const struct saga_script *s);
-
-/*
- * The checksum of a step's input has only 16 bits, since it is stored in the journal and the input
- * may be a password.
- */
-#define INPUT_CHECKSUM_SIZE sizeof("ffff")
-
-/*
- * Reads all of standard input into the spool.  Returns a descriptor of the data, which belongs to
- * the spool.
- */
-int script_input_read(struct spool *spool, char ret_checksum[INPUT_CHECKSUM_SIZE]);
-
-/*
- * Warns if standard input has data that s->step will not receive.  Each input is reported once per
- * run.
- */
-void script_input_warn(const struct saga_script *s);
-
-/* ---- redirection.c */
-
-/*
- * Under a wrapper, returns true and fills in *ret if standard input was redirected for this verb
- * alone.  Call it before the saga is locked.
- */
-bool own_input_take(struct attempt_input *ret);
-/*
- * Set `drains` if the writer could finish when the step ran.  It would otherwise die of SIGPIPE
- * when the step is only replayed, and fail a script with pipefail.
- */
-void own_input_finish(struct attempt_input *input, bool drains);
-bool own_input_exists(void);
-/* Returns true if the script has set up a pipe that is not used up, for this verb or for a loop. */
-bool own_input_is_possible(void);
-/*
- * Returns true if standard output seems to be redirected for this verb alone.  The last command of
- * a redirected subshell looks the same, so the result may only lead to advice.
- */
-bool own_output_is_possible(void);
 
 /* ---- shell.c: which shell runs a script. */
 

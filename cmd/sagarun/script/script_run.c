@@ -1,23 +1,18 @@
 /*
- * script_run: state that the steps of one run of a script share, and their standard input.
+ * script_run: state that the steps of one run of a script share.
  *
  * The file ID.run exists while the script runs.  Its first line has the last sequence of the store
- * and the identity of the script's standard input when the run began.  Each further line marks a
- * step that was replayed, retried or rejected, or an input that was reported.  A new step adds
- * nothing, since its sequence shows that it belongs to this run.  Errors are ignored, because the
- * file only helps to detect mistakes.
+ * when the run began.  Each further line marks a step that was replayed or retried.  A new step
+ * adds nothing, since its sequence shows that it belongs to this run.  Errors are ignored, because
+ * the file only helps to detect mistakes.
  */
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "base/hash.h"
 #include "os/access/untrusted.h"
-#include "os/wait.h"
 #include "script/script.h"
 
 #define SUFFIX    ".run"
@@ -25,37 +20,20 @@
 #define RUN_MAX   (4u << 20) /* Maximum size of the file, in bytes. */
 #define MARK_SIZE 128
 #define REJECTED  "!rejected" /* This mark cannot be confused with the name of a step. */
-#define CHUNK     65536
 
 static void make_run_name(const char *id, char ret[NAME_SIZE])
 {
 	snprintf(ret, NAME_SIZE, "%s" SUFFIX, id);
 }
 
-/*
- * Builds a string that identifies an input.  For a regular file it includes the modification time,
- * because the temporary files of here-documents reuse their inodes.
- */
-static void identify_input(const struct stat *st, char ret[MARK_SIZE])
-{
-	const struct timespec time = S_ISREG(st->st_mode) ? st->st_mtim : (struct timespec){0};
-
-	snprintf(ret, MARK_SIZE, "<%ju:%ju:%jd.%ld", (uintmax_t)st->st_dev, (uintmax_t)st->st_ino,
-	         (intmax_t)time.tv_sec, time.tv_nsec);
-}
-
 void script_run_begin(struct saga_store *p, const char *id)
 {
-	char line[MARK_SIZE + 32];
-	char input[MARK_SIZE] = "<0:0:0";
+	char line[MARK_SIZE];
 	char name[NAME_SIZE];
 	struct err ignored;
-	struct stat st;
 
-	if (fstat(STDIN_FILENO, &st) == 0)
-		identify_input(&st, input);
 	make_run_name(id, name);
-	snprintf(line, sizeof(line), "%ju %s \n", (uintmax_t)evlog_written(p->log), input);
+	snprintf(line, sizeof(line), "%ju \n", (uintmax_t)evlog_written(p->log));
 	(void)file_replace_unsynced(&io_os, p->private_dir, name, line, strlen(line), 0600,
 	                            &ignored);
 }
@@ -65,7 +43,7 @@ void script_run_remove_file(const struct saga_store *p, const char *id)
 	char name[NAME_SIZE];
 
 	make_run_name(id, name);
-	remove_file_if_matches(p->private_dir, name, "[0-9]* <[0-9]*:[0-9]*:* \n*");
+	remove_file_if_matches(p->private_dir, name, "[0-9]* \n*");
 }
 
 /* Reads the file ID.run as a C string.  Returns false if it cannot be read. */
@@ -173,77 +151,4 @@ bool script_run_has_rejected_step(const struct saga_script *s)
 
 	buf_done(&text);
 	return has_mark;
-}
-
-/* ---- Standard input. */
-
-int script_input_read(struct spool *spool, char ret_checksum[INPUT_CHECKSUM_SIZE])
-{
-	unsigned char digest[HASH_BLAKE2B_LEN];
-	struct hash_blake2b hash;
-	char chunk[CHUNK];
-	struct err e;
-	ssize_t n;
-	int fd;
-
-	hash_blake2b_init(&hash);
-	while ((n = read(STDIN_FILENO, chunk, sizeof(chunk))) != 0) {
-		if (n < 0 && errno != EINTR && errno != EAGAIN)
-			tool_dief(TOOL_IOERR, "read standard input: %s", strerror(errno));
-		if (n < 0 && wait_readable(STDIN_FILENO, WAIT_FOREVER, &e) < 0)
-			tool_fail(&e);
-		if (n > 0 && spool_add(spool, (struct span){chunk, (size_t)n}, &e) < 0)
-			tool_dief(TOOL_IOERR, "save standard input: %s", e.msg);
-		if (n > 0)
-			hash_blake2b_update(&hash, chunk, (size_t)n);
-	}
-	hash_blake2b_final(&hash, digest);
-	snprintf(ret_checksum, INPUT_CHECKSUM_SIZE, "%02x%02x", digest[0], digest[1]);
-	fd = spool_descriptor(spool, &e);
-	if (fd < 0)
-		tool_dief(TOOL_IOERR, "save standard input: %s", e.msg);
-	return fd;
-}
-
-static bool has_unread_input(const struct stat *st)
-{
-	int count = 0;
-
-	if (S_ISREG(st->st_mode))
-		return lseek(STDIN_FILENO, 0, SEEK_CUR) < st->st_size;
-	return ioctl(STDIN_FILENO, FIONREAD, &count) == 0 && count > 0;
-}
-
-/*
- * cron, ssh and CI systems give a whole script a pipe that stays empty, which is not reported.  Any
- * other pipe was set up by the script, and is reported even if it is empty, since its writer may
- * just be slow.
- */
-void script_input_warn(const struct saga_script *s)
-{
-	char mark[MARK_SIZE];
-	char word[MARK_SIZE + 2];
-	struct buf text = {0};
-	struct stat st;
-	bool warns;
-
-	if (fstat(STDIN_FILENO, &st) < 0 ||
-	    !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)))
-		return;
-	identify_input(&st, mark);
-	snprintf(word, sizeof(word), " %s ", mark);
-	warns = has_unread_input(&st);
-	if ((warns || !S_ISREG(st.st_mode)) && read_script_run_file(s, &text))
-		warns = (warns || strstr(text.data, word) == NULL) && !add_run_mark(s, &text, mark);
-	buf_done(&text);
-	if (warns && s->is_registration)
-		tool_warn(
-		    "the undo '%s' will not get this standard input, and cannot read any; pass "
-		    "it a file's name, or add </dev/null if the input is that of a loop",
-		    s->step);
-	else if (warns)
-		tool_warn(
-		    "step '%s' does not get the %s on its standard input; add --stdin to pass "
-		    "it on, or </dev/null if it is not meant for the step, as in 'while read'",
-		    s->step, S_ISREG(st.st_mode) ? "file" : "pipe");
 }

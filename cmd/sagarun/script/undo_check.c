@@ -4,7 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "tool/ci.h"
+#include "script/redirection.h"
+#include "script/script.h"
 
 #define SHELL_FORM "sh -euc 'CODE' sh ARGUMENT..."
 
@@ -26,23 +27,15 @@ void undo_check_command(char *const *command, const char *dir)
 		    TOOL_DATA,
 		    "cannot register '%s': an argument or the current directory is not UTF-8 text",
 		    program);
-	if (own_input_exists())
+	if (redirection_has_input(command))
 		tool_dief(TOOL_USAGE,
 		          "cannot register '%s' with input; pass the data as an argument or as a "
 		          "file's name, or add </dev/null if it is not meant for the undo",
 		          program);
-}
-
-void undo_check_advise(const struct saga_script *s, char *const *command)
-{
-	if (!ci_has_log())
-		return;
-	if (own_output_is_possible())
-		tool_warn("a '|' or '>' after the undo '%s' takes effect now, and not at a "
-		          "rollback; put it into " SHELL_FORM ", or add >/dev/null if it is not "
-		          "meant for the undo",
-		          s->step);
-	if (strcmp(command[0], "kill") == 0)
-		tool_warn("a rollback first stops the script's processes, and 'kill' then fails; "
-		          "omit this undo, or start the process with setsid");
+	if (redirection_has_output(command))
+		tool_dief(
+		    TOOL_USAGE,
+		    "cannot register '%s' with '|' or '>', which would take effect now and not "
+		    "at a rollback; put the whole command into: " SHELL_FORM,
+		    program);
 }

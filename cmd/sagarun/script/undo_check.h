@@ -2,12 +2,7 @@
 #ifndef SHOAL_CMD_SAGARUN_UNDO_CHECK_H
 #define SHOAL_CMD_SAGARUN_UNDO_CHECK_H
 
-#include "script/script.h"
-
 /* Exits if the command could not run later as it is written. */
 void undo_check_command(char *const *command, const char *dir);
-
-/* Warns of likely mistakes in the registration s->step. */
-void undo_check_advise(const struct saga_script *s, char *const *command);
 
 #endif

@@ -24,7 +24,6 @@ struct registration {
 	char *const *command;
 	char dir[PATH_MAX];
 	char name[SAGA_NAME_MAX + 1];
-	bool has_pipe;
 };
 
 /* An unset variable in shell code must fail the undo, and not shorten a path. */
@@ -71,8 +70,6 @@ static void try_to_register(struct saga_script *s, const struct registration *r)
 	buf_add_char(&text, ']');
 	step_json_put_origin(&text, s);
 	json_add_str(&text, "x-saved", ""); /* This key makes the step a registration. */
-	if (r->has_pipe)
-		json_add_bool(&text, "x-piped", true);
 	def = step_json_parse(&text);
 	buf_add_char(&text, '}');
 	out_check_memory(&text);
@@ -104,12 +101,6 @@ static void store_registration(const struct registration *r, const char *store_u
 	/* If GitLab is cancelling the job, the script must not go on to its next command. */
 	(void)ci_await_gitlab_term();
 	sig_close(&stops);
-	undo_check_advise(&s, r->command);
-	/*
-	 * This is only a warning, because in dash a here-document looks like the input of a loop.
-	 */
-	if (r->has_pipe && ci_has_log())
-		script_input_warn(&s);
 	channel_require_no_fault();
 	(void)script_close(&s, TOOL_OK);
 }
@@ -132,7 +123,6 @@ int sagarun_on_rollback(struct opts *o)
 	if (getcwd(r.dir, sizeof(r.dir)) == NULL)
 		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
 	undo_check_command(r.command, r.dir);
-	r.has_pipe = own_input_is_possible();
 	name_registration(&r);
 	channel_note_registration();
 	store_registration(&r, store_url);

@@ -8,9 +8,9 @@
 #include "base/json/json_out.h"
 #include "os/wait.h"
 #include "script/channel.h"
+#include "script/step_input.h"
 #include "script/step_json.h"
 #include "script/undo_files.h"
-#include "tool/ci.h"
 #include "verbs/verbs.h"
 
 enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_ENV, OPT_STDIN, OPT_OPTIONAL };
@@ -39,8 +39,8 @@ struct step_spec {
 	char name_room[SAGA_NAME_MAX + 1];
 	const char *name, *undo, *check;
 	struct step_settings settings;
-	bool has_input, is_optional;
-	char checksum[INPUT_CHECKSUM_SIZE]; /* Checksum of the step's input. */
+	bool is_optional;
+	struct step_input input;
 };
 
 /*
@@ -58,7 +58,7 @@ static void put_step_definition(struct buf *to, const struct opts *o, const stru
 	put_optional_step_member(to, "undo", a->undo);
 	put_optional_step_member(to, "check", a->check);
 	step_settings_put(to, &a->settings);
-	if (a->has_input)
+	if (a->input.is_spooled)
 		buf_add_str(to, ",\"x-stdin\":true");
 	if (a->settings.once)
 		buf_add_str(to, ",\"once\":true");
@@ -72,17 +72,10 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 
 	buf_add(&whole, text->data, text->len);
 	step_json_put_origin(&whole, s);
-	if (a->has_input)
-		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->checksum);
-	else if (s->input != NULL)
+	if (a->input.is_spooled)
+		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->input.checksum);
+	else if (step_input_may_have_data(&a->input))
 		json_add_bool(&whole, "x-stdin", true);
-	/*
-	 * "x-piped" makes the command fail if it reads its input.  It is set only in scripts with
-	 * registrations, because scripts that have only steps may rely on an empty input.
-	 */
-	if (s->input == NULL && channel_has_registry() && channel_has_registrations() &&
-	    own_input_is_possible())
-		json_add_bool(&whole, "x-piped", true);
 	buf_add_char(&whole, '}');
 	if (buf_ok(&whole, &e) < 0)
 		tool_fail(&e);
@@ -169,14 +162,10 @@ static int step_exit_status(const struct saga_script *s, uint16_t step)
 	case SAGA_STEP_SKIPPED:
 		return TOOL_OK;
 	case SAGA_STEP_STUCK:
-		if (!script_is_wrapped(s)) /* The wrapper reports it. */
-			tool_warn("'%s' is stuck and needs an operator: see 'sagarun status %s'",
-			          s->id, s->id);
 		return STATUS_STUCK;
 	case SAGA_STEP_FAILED:
 		if (st->why == SAGA_TIMEOUT)
 			return TOOL_TIMEOUT;
-		shell_mark_command_status();
 		return st->status > 0 && st->why != SAGA_SIGNAL ? st->status : TOOL_NO;
 	default: /* The saga was suspended, or an operator has rolled it back. */
 		return STATUS_SUSPENDED;
@@ -199,7 +188,7 @@ static void parse_step_options(struct opts *o, struct step_spec *a, const char *
 				opts_bad(o, "'%s' is not exported; export it first", o->arg);
 			break;
 		case OPT_STDIN:
-			a->has_input = true;
+			a->input.is_spooled = true;
 			break;
 		case OPT_OPTIONAL:
 			a->is_optional = true;
@@ -212,40 +201,22 @@ static void parse_step_options(struct opts *o, struct step_spec *a, const char *
 		}
 }
 
-/* Reports why the command of a step that the saga already has is not run. */
-static void report_known_step(struct saga_script *s, uint16_t step, bool is_repeated)
-{
-	const struct saga_step *st = &s->journal.saga->steps[step];
-
-	if (st->state == SAGA_STEP_FAILED &&
-	    (script_is_wrapped(s) || !saga_can_roll_back(s->journal.saga)))
-		tool_warn("step '%s' has failed before, and is not run again", s->step);
-	else if (st->state == SAGA_STEP_FAILED)
-		tool_warn(
-		    "step '%s' has failed before, and is not run again; 'sagarun undo %s --why "
-		    "TEXT' undoes the other steps",
-		    s->step, s->id);
-	else if (is_repeated && saga_step_is_settled(s->journal.saga, step))
-		tool_warn(
-		    "step '%s' is named twice in this run of the script, and is not run again; "
-		    "give each step a name of its own",
-		    s->step);
-}
-
-static void report_changed_input(const struct saga_script *s, const struct step_spec *a,
-                                 uint16_t step)
+static void check_changed_input(const struct saga_script *s, const struct step_input *in,
+                                uint16_t step)
 {
 	const struct span text = s->journal.texts[step];
 	const char *member = memmem(text.p, text.len, CHECKSUM_MEMBER, strlen(CHECKSUM_MEMBER));
 	const size_t rest = member != NULL ? (size_t)(text.p + text.len - member) : 0;
+	const bool is_settled = saga_step_is_settled(s->journal.saga, step);
 
-	if (rest < strlen(CHECKSUM_MEMBER) + strlen(a->checksum) ||
-	    memcmp(member + strlen(CHECKSUM_MEMBER), a->checksum, strlen(a->checksum)) == 0)
+	if (rest < strlen(CHECKSUM_MEMBER) + strlen(in->checksum) ||
+	    memcmp(member + strlen(CHECKSUM_MEMBER), in->checksum, strlen(in->checksum)) == 0)
 		return;
+	if (!is_settled && !step_input_may_have_data(in))
+		tool_dief(STATUS_SUSPENDED, STEP_INPUT_MISSING, s->step);
 	tool_warn("the input of step '%s' has changed since its first call; %s", s->step,
-	          saga_step_is_settled(s->journal.saga, step)
-	              ? "the step is not run again, so the new input is ignored"
-	              : "further attempts get the new input");
+	          is_settled ? "the step is not run again, so the new input is ignored"
+	                     : "further attempts get the new input");
 }
 
 /* Completes the definition in *text, and returns the index of the step. */
@@ -255,25 +226,23 @@ static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, 
 	const bool is_known = step != SAGA_NO_STEP;
 	const bool is_repeated = is_known && script_run_note_step(s, &s->journal.saga->steps[step]);
 
-	if (is_repeated && script_is_wrapped(s))
+	if (is_repeated)
 		tool_dief(TOOL_USAGE,
 		          "step '%s' is named twice in this run; give each step a name of its own",
 		          s->step);
-	if (a->is_optional || script_is_wrapped(s))
-		json_add_bool(text, "x-optional", a->is_optional);
-	if (script_is_wrapped(s) && (a->undo != NULL || a->check != NULL))
+	json_add_bool(text, "x-optional", a->is_optional);
+	if (a->undo != NULL || a->check != NULL)
 		undo_files_sync(&s->store, s->id);
 	/* The end of a lost attempt is recorded first, so that `sagarun skip` accepts its step. */
 	script_await_steps(s);
 	step = find_or_add_step(s, a, text, s->step);
-	script_run_accept_step();
 	/* The undo has to act on the target of the attempts that follow. */
 	if (is_known && !saga_step_is_settled(s->journal.saga, step))
 		s->journal.repeat_environment = script_get_environment(s);
-	if (is_known)
-		report_known_step(s, step, is_repeated);
-	if (is_known && a->has_input)
-		report_changed_input(s, a, step);
+	if (is_known && s->journal.saga->steps[step].state == SAGA_STEP_FAILED)
+		tool_warn("step '%s' has failed before, and is not run again", s->step);
+	if (is_known && a->input.is_spooled)
+		check_changed_input(s, &a->input, step);
 	return step;
 }
 
@@ -285,43 +254,27 @@ static bool report_blocking_step(const struct saga_script *s, uint16_t step)
 {
 	const uint16_t other = script_find_unfinished_step(s);
 
-	if (other > step)
+	if (other > step || !script_run_has_started(s, &s->journal.saga->steps[other]))
 		return false;
-	if (s->journal.def->steps[other].has_input && !script_is_wrapped(s))
-		tool_warn("step '%s' is not run: an earlier step with --stdin has not ended, and "
-		          "needs its input again",
-		          s->step);
-	else if (script_run_has_started(s, &s->journal.saga->steps[other]))
-		tool_warn(
-		    "step '%s' is not run, because step '%s' was interrupted; run the script again",
-		    s->step, s->journal.def->steps[other].name);
-	else
-		return false;
+	tool_warn("step '%s' is not run, because step '%s' was interrupted; run the script again",
+	          s->step, s->journal.def->steps[other].name);
 	return true;
 }
 
 /* Runs the step, and returns its index, which changes if the whole journal is read meanwhile. */
-static uint16_t run_script_step(struct saga_script *s, const struct step_spec *a, uint16_t step)
+static uint16_t run_script_step(struct saga_script *s, struct step_spec *a, uint16_t step)
 {
-	if (s->was_stopped || report_blocking_step(s, step))
+	if (s->was_stopped || report_blocking_step(s, step) ||
+	    !step_input_begin(&a->input, &s->journal.def->steps[step],
+	                      &s->journal.saga->steps[step]))
 		return step;
-	if (s->input == NULL && s->journal.def->steps[step].has_input)
-		tool_warn(
-		    "step '%s' is not run: it had input in an earlier run, and needs it again",
-		    s->step);
-	else if (s->input == NULL)
-		script_input_warn(s);
+	s->input = &a->input.attempts;
 	(void)script_continue_saga(s);
 	step = saga_def_find_step(s->journal.def, span_str(s->step));
 	if (s->journal.saga->steps[step].attempts[SAGA_RUN] > 1)
 		(void)script_run_note_step(s, &s->journal.saga->steps[step]);
 	if (a->settings.has_retry || a->settings.on.has_list)
 		explain_no_retry(&s->journal, step);
-	if (a->settings.has_retry && a->settings.retry != 1 && s->input != NULL &&
-	    s->input->is_pipe && s->journal.saga->steps[step].state == SAGA_STEP_DONE &&
-	    ci_has_log() && watched_pipe_was_read(&s->input->pipe))
-		tool_warn("step '%s' reads a pipe, so it could not be retried; add --stdin",
-		          s->step);
 	return step;
 }
 
@@ -346,16 +299,13 @@ int sagarun_step(struct opts *o)
 {
 	struct step_spec a = {0};
 	struct saga_script s = {.is_verb = true};
-	struct attempt_input input = {0};
-	struct spool spool = {0};
+	struct saga_input_use use = {0};
 	struct buf text = {0};
 	const char *store_url = NULL;
-	bool has_input_ended;
 	uint16_t step;
 	int status;
 
 	channel_join();
-	script_run_expect_step();
 	parse_step_options(o, &a, &store_url);
 	opts_need(o, 1, 1, "NAME");
 	opts_need_command(o);
@@ -364,30 +314,28 @@ int sagarun_step(struct opts *o)
 	a.name = saga_name_for_step(a.name_room, o->operands[0]);
 	put_step_definition(&text, o, &a);
 	saga_def_free(step_json_parse(&text)); /* Nothing is written for an invalid step. */
-	s.step = s.own_step = input.step = a.name;
-	/* The input is read before the saga is locked, since its writer may be another step. */
-	if (a.has_input)
-		input.fd = script_input_read(&spool, a.checksum);
-	if (a.has_input || own_input_take(&input))
-		s.input = &input;
+	s.step = s.own_step = a.input.attempts.step = a.name;
+	step_input_open(&a.input);
+	s.may_read_pipe = a.input.attempts.kind == INPUT_PIPE;
 	script_open_from_env(&s, store_url);
 	step = prepare_script_step(&s, &a, &text);
-	input.first_attempt = s.journal.saga->steps[step].attempts[SAGA_RUN] + 1;
-	if (s.journal.saga->state == SAGA_FORWARD && !saga_step_is_settled(s.journal.saga, step))
+	if (saga_step_is_settled(s.journal.saga, step))
+		step_input_note_replay(&a.input, s.journal.saga->steps[step].input);
+	else if (s.journal.saga->state == SAGA_FORWARD)
 		step = run_script_step(&s, &a, step);
+	if (saga_step_is_settled(s.journal.saga, step) && !s.was_stopped)
+		use = s.journal.saga->steps[step].input;
 	buf_clear(&text);
 	load_step_output(&s, step, &text);
 	status = step_exit_status(&s, step);
 	if (s.journal.saga->steps[step].state == SAGA_STEP_FAILED)
 		channel_leave(a.is_optional ? RUN_OK : RUN_FAILED);
-	has_input_ended = s.journal.saga->steps[step].has_input_ended;
 	status = script_close(&s, status);
-	own_input_finish(&input, has_input_ended && !s.was_stopped);
+	step_input_close(&a.input, use);
 	if (!s.was_stopped && text.len > 0)
 		tool_write(text.data, text.len);
 	if (s.was_stopped && !print_output_after_stop(buf_span(&text)))
 		status = STATUS_SUSPENDED;
 	buf_done(&text);
-	spool_done(&spool);
 	return status;
 }

@@ -3,8 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/hash.h"
@@ -14,6 +12,7 @@
 #include "os/wait.h"
 #include "saga/environment.h"
 #include "sagarun/definition/params.h"
+#include "script/redirection.h"
 #include "store/catalog.h"
 #include "tool/ci.h"
 #include "tool/out.h"
@@ -270,22 +269,6 @@ static void submit_lines(struct submitter *s)
 	buf_done(&reader.text);
 }
 
-/*
- * CI systems give a whole script an empty pipe, but on a terminal an empty pipe probably has a slow
- * writer.  A partly read file belongs to a loop of the caller.
- */
-static bool has_piped_input(void)
-{
-	struct stat st;
-	int unread = 0;
-
-	if (fstat(STDIN_FILENO, &st) < 0 || ioctl(STDIN_FILENO, FIONREAD, &unread) < 0)
-		return false;
-	if (S_ISFIFO(st.st_mode))
-		return unread > 0 || !ci_is_job();
-	return S_ISREG(st.st_mode) && unread > 0 && unread == st.st_size;
-}
-
 static void submit_new_jobs(struct submitter *s)
 {
 	const struct span argument = {s->argument, s->argument != NULL ? strlen(s->argument) : 0};
@@ -308,10 +291,6 @@ static void submit_new_jobs(struct submitter *s)
 		    s->name);
 	if (!s->wait.quiet)
 		explain_job_pause(s->store.log, s->name);
-	if (!s->wait.quiet && !s->reads_lines && s->argument == NULL && s->pair_count == 0 &&
-	    ci_has_log() && has_piped_input())
-		tool_warn("the job does not get standard input; add --lines to submit a job for "
-		          "each line, or </dev/null if the input is not meant for the job");
 	if (s->reads_lines) {
 		submit_lines(s);
 	} else if (submit_one_job(s, s->id, argument, 0, &e) < 0) {
@@ -423,6 +402,12 @@ int sagarun_submit(struct opts *o)
 		parse_submit_option(&s, o, id);
 	parse_submit_operands(&s, o);
 	check_submit_options(&s);
+	if (!s.reads_lines && redirection_has_input(s.command.len > 0 ? o->command : NULL))
+		tool_dief(
+		    TOOL_USAGE,
+		    "nothing was submitted, because a job gets no standard input; pass a file's "
+		    "name, add --lines for a job per line, or add </dev/null if the input is not "
+		    "meant for the job");
 	put_operator_name(&s.by);
 	s.request.by = buf_span(&s.by);
 	s.request.tags = buf_span(&s.tags);

@@ -145,6 +145,16 @@ bool proc_reads_output_of(pid_t reader, pid_t writer)
 	return false;
 }
 
+bool proc_shell_writes_to(const struct stat *pipe)
+{
+	pid_t pid = getppid();
+
+	for (int i = 0; i < ANCESTORS_MAX && pid > 0; i++, pid = proc_parent(pid))
+		if (proc_is_shell(pid) && find_pipe_use(pid, pipe) == PIPE_WRITES)
+			return true;
+	return false;
+}
+
 pid_t proc_shell_reader(void)
 {
 	pid_t pid = getppid();

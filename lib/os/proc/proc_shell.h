@@ -10,6 +10,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/stat.h>
 #include <sys/types.h>
 
 /* Returns the nearest ancestor that is not a subshell, which is the shell's $$. */
@@ -23,6 +24,9 @@ bool proc_is_shell(pid_t pid);
 
 /* Returns true if a process reads the output of another, as the shell of `$(...)` does. */
 bool proc_reads_output_of(pid_t reader, pid_t writer);
+
+/* Returns true if an ancestor of this process is a shell that has the pipe open for writing. */
+bool proc_shell_writes_to(const struct stat *pipe);
 
 /*
  * The subshells of a script that have the variables which this process prints: those that called

@@ -137,11 +137,7 @@ struct saga_step_def {
 	const char *saved_variables;
 	mode_t umask;
 	bool has_umask; /* Otherwise the commands inherit the umask of their runner. */
-	/*
-	 * The input of `sagarun step` was a pipe that the command does not get, because the pipe
-	 * may belong to an enclosing loop.
-	 */
-	bool had_pipe;
+	bool had_pipe;  /* In format 1: the call had a pipe that the command does not get. */
 	const char *const *env; /* If not NULL, this takes the place of the saga's `env`. */
 	enum saga_necessity necessity;
 	struct saga_command run;

@@ -275,6 +275,7 @@ static int add_completed_step(struct saga_journal *j, uint16_t step, uint32_t *v
 	                                        .step = step,
 	                                        .attempt = 1,
 	                                        .keeps_steps = true,
+	                                        .input = j->saga->steps[step].input,
 	                                        .output = j->outputs[step],
 	                                        .printed = j->printed[step]};
 	for (size_t i = 0; i < count && r == 0; i++, ++*version)

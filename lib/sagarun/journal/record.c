@@ -113,7 +113,11 @@ static void encode_attempt_members(struct buf *to, const struct saga_record *r)
 		json_add_u64(to, "after", r->after_s);
 	if (r->logged > 0)
 		json_add_u64(to, "logged", r->logged);
-	if (r->has_input_ended)
+	if (r->input.pipe_inode != 0)
+		json_add_u64(to, "input_pipe", r->input.pipe_inode);
+	if (r->input.bytes > 0)
+		json_add_u64(to, "input_bytes", r->input.bytes);
+	if (r->input.has_ended)
 		json_add_bool(to, "input_ended", true);
 	if (r->why != SAGA_DEFERRED)
 		return;
@@ -270,7 +274,13 @@ static int decode_attempt_members(const struct json_doc *d, struct saga_record *
 	if (json_find(d, "logged") != NULL &&
 	    decode_number_member(d, "logged", INT64_MAX, &n, e) == 0)
 		r->logged = n;
-	r->has_input_ended = json_find(d, "input_ended") != NULL;
+	if (json_find(d, "input_pipe") != NULL &&
+	    decode_number_member(d, "input_pipe", UINT64_MAX, &n, e) == 0)
+		r->input.pipe_inode = n;
+	if (json_find(d, "input_bytes") != NULL &&
+	    decode_number_member(d, "input_bytes", INT64_MAX, &n, e) == 0)
+		r->input.bytes = n;
+	r->input.has_ended = json_find(d, "input_ended") != NULL;
 	return r->why == SAGA_DEFERRED ? decode_refusal_members(d, &r->refusal, e) : 0;
 }
 

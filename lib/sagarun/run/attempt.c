@@ -74,7 +74,7 @@ static int open_attempt_context(struct supervisor *w)
 static int start_supervisor(struct attempt *a, struct supervisor *w, struct err *e)
 {
 	const struct attempt_input *input = w->place->input;
-	const bool has_pipe = input != NULL && input->is_pipe;
+	const bool has_pipe = input != NULL && input->kind == INPUT_PIPE;
 	const int keep[] = {a->fd,
 	                    open_attempt_context(w),
 	                    w->lease_fd,

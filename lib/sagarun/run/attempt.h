@@ -37,11 +37,19 @@
 
 #define ATTEMPT_LOCK_NAME "steps"
 
+enum attempt_input_kind {
+	INPUT_DEVICE, /* A terminal or /dev/null, for example, which a retry just reads again. */
+	INPUT_FILE,
+	INPUT_PIPE /* A pipe or a socket. */
+};
+
 /* The standard input of one step of a script. */
 struct attempt_input {
 	const char *step;
-	int fd; /* A regular file, which each attempt reads from the beginning, or pipe.fd. */
-	bool is_pipe;
+	enum attempt_input_kind kind;
+	int fd;
+	off_t offset; /* Each attempt reads a file from this offset. */
+	uint64_t pipe_inode;
 	struct watched_pipe pipe;
 	uint32_t first_attempt; /* The number of the first attempt that gets this input. */
 };

@@ -308,17 +308,35 @@ static void print_unused_output(const struct supervisor *w, struct span text)
 	buf_done(&lines);
 }
 
+static const struct attempt_input *get_attempt_input(const struct supervisor *w)
+{
+	return w->end.phase == SAGA_RUN ? w->place->input : NULL;
+}
+
 static void check_end_of_pipe(struct supervisor *w)
 {
-	const struct attempt_input *input = w->place->input;
+	const struct attempt_input *input = get_attempt_input(w);
 
-	if (w->end.phase != SAGA_RUN || input == NULL || !input->is_pipe ||
-	    watched_pipe_has_writer(&input->pipe))
-		return;
-	if (watched_pipe_was_interrupted(&input->pipe))
+	if (input != NULL && input->kind == INPUT_PIPE &&
+	    watched_pipe_was_interrupted(&input->pipe))
 		w->end.why = SAGA_STOPPED;
-	else
-		w->end.has_input_ended = true;
+}
+
+static struct saga_input_use measure_input_use(const struct attempt_input *input)
+{
+	struct saga_input_use use = {0};
+	off_t bytes = 0;
+
+	if (input->kind == INPUT_FILE) {
+		bytes = lseek(input->fd, 0, SEEK_CUR) - input->offset;
+	} else if (input->kind == INPUT_PIPE && watched_pipe_was_read(&input->pipe)) {
+		use.pipe_inode = input->pipe_inode;
+		use.has_ended = pipe_has_ended(input->fd);
+		if (input->pipe.was_complete)
+			bytes = input->pipe.size - pipe_count_unread(input->fd);
+	}
+	use.bytes = bytes > 0 ? (uint64_t)bytes : 0;
+	return use;
 }
 
 static void supervise_step_command(struct supervisor *w, struct coproc *c, bool has_output)
@@ -390,24 +408,20 @@ static int open_output_for_undo(const struct supervisor *w, const struct saga_ca
 	return fd;
 }
 
-/* A file is reopened, so that this attempt has its own offset. */
 static int reopen_step_input(const struct supervisor *w, struct err *e)
 {
 	const struct attempt_input *input = w->place->input;
-	char path[64];
 	int fd;
 
-	if (input->is_pipe && w->end.attempt > input->first_attempt &&
+	if (input->kind == INPUT_PIPE && w->end.attempt > input->first_attempt &&
 	    watched_pipe_was_read(&input->pipe))
 		return err_set(e, EINVAL,
 		               "an earlier attempt has used the input from a pipe; to allow "
 		               "retries, add --stdin");
-	if (input->is_pipe) {
-		fd = fcntl(input->fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
-		return fd < 0 ? err_sys(e, "pass on standard input") : fd;
-	}
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", input->fd);
-	return file_open(&io_os, AT_FDCWD, path, O_RDONLY, 0, e);
+	if (input->kind == INPUT_FILE && lseek(input->fd, input->offset, SEEK_SET) < 0)
+		return err_sys(e, "rewind standard input");
+	fd = fcntl(input->fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+	return fd < 0 ? err_sys(e, "pass on standard input") : fd;
 }
 
 /*
@@ -418,7 +432,7 @@ static int open_command_input(const struct supervisor *w, int *ret, struct err *
 {
 	const struct saga_step_def *d = supervisor_step_def(w);
 
-	if (w->end.phase == SAGA_RUN && w->place->input != NULL)
+	if (get_attempt_input(w) != NULL)
 		*ret = reopen_step_input(w, e);
 	else if (d->had_pipe &&
 	         w->end.phase == (saga_step_is_registration(d) ? SAGA_UNDO : SAGA_RUN))
@@ -505,6 +519,8 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	if (w->end.why == SAGA_SIGNAL || saga_exit_means_killed(&w->end))
 		(void)coproc_stop(&child, &(struct err){0});
 	coproc_done(&child);
+	if (get_attempt_input(w) != NULL)
+		w->end.input = measure_input_use(w->place->input);
 	attempt_log_add(w->log, buf_span(&w->unlogged));
 	buf_done(&w->unlogged);
 	return 0;

@@ -481,7 +481,8 @@ static int apply_ended(struct saga *s, const struct saga_record *r, struct err *
 		st->refused_ns = r->time_ns;
 	st->why = r->why;
 	st->status = r->status;
-	st->has_input_ended |= r->has_input_ended;
+	if (r->phase == SAGA_RUN && (r->result == SAGA_OK || saga_input_was_read(r->input)))
+		st->input = r->input;
 	if (was_interrupted(r))
 		st->tries[r->phase]--;
 	if (saga_was_withheld(r->why))

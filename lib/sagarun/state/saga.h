@@ -88,6 +88,18 @@ struct saga_refusal {
 	uint32_t wait_ms; /* Time until the guard admits a call, or 0 if it has to be polled. */
 };
 
+/* The part of its standard input that an attempt of a script's step has consumed. */
+struct saga_input_use {
+	uint64_t pipe_inode; /* The pipe from which the command has read, or 0. */
+	uint64_t bytes;      /* The number is unknown, and 0, if that pipe still had a writer. */
+	bool has_ended;      /* The command has read that pipe to its end. */
+};
+
+static inline bool saga_input_was_read(struct saga_input_use use)
+{
+	return use.pipe_inode != 0 || use.bytes > 0;
+}
+
 struct saga_record {
 	enum saga_record_kind kind;
 	int64_t time_ns;
@@ -104,7 +116,7 @@ struct saga_record {
 	uint64_t logged;  /* The bytes that the command has printed, if its output is kept. */
 	struct saga_refusal refusal;
 	enum saga_verdict verdict;
-	bool has_input_ended; /* The writer of the step's pipe has finished before the attempt. */
+	struct saga_input_use input;
 	bool committed;
 	bool is_interrupted; /* SAGA_UNDOING: the cause is a signal or a crash, and no failure. */
 	/* For journal_begin(): the completed steps of the old saga stay done.  Also marks their copies. */
@@ -164,11 +176,11 @@ struct saga_step {
 	bool maybe_done; /* The step may have taken effect, although it is not known to be done. */
 	/* A failed attempt was cut short, so it needs an undo like an unknown outcome. */
 	bool was_cut_short;
-	bool has_input_ended; /* An attempt's record had has_input_ended set. */
 	bool is_final;     /* The last attempt is not retried, even if the check finds no effect. */
 	bool is_confirmed; /* An attempt has reported the step as done or in progress. */
 	bool signalled;    /* The signal that the step waits for has arrived. */
 	int64_t signalled_ns; /* If `signalled` is set, the time when the signal first arrived. */
+	struct saga_input_use input; /* Of the last attempt that has read input or succeeded. */
 	int64_t due_ns;
 	int64_t since_ns;   /* Time of the last record about this step. */
 	uint64_t first_seq; /* Sequence of the record that started the first attempt. */

@@ -1,0 +1,16 @@
+/* redirection: finds a '<', '|' or '>' that was meant for a command that only runs later. */
+#ifndef SHOAL_CMD_SAGARUN_REDIRECTION_H
+#define SHOAL_CMD_SAGARUN_REDIRECTION_H
+
+#include <stdbool.h>
+
+/* Returns true if the parent process has the same file on this descriptor. */
+bool redirection_is_inherited(int fd);
+
+/* Returns true if a shell has given input to this call alone.  `command` may be NULL. */
+bool redirection_has_input(char *const *command);
+
+/* Returns true if the command only prints, and a shell has redirected the output of this call. */
+bool redirection_has_output(char *const *command);
+
+#endif

@@ -1,0 +1,193 @@
+#include "script/step_input.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "base/hash.h"
+#include "os/proc/proc_stat.h"
+#include "os/wait.h"
+#include "script/channel.h"
+#include "script/redirection.h"
+
+#define CHUNK 65536
+
+/* Returns 0 at the end of the input. */
+static size_t read_input_chunk(char *to, size_t size)
+{
+	struct err e;
+	ssize_t n;
+
+	while ((n = wait_read(STDIN_FILENO, to, size)) < 0) {
+		if (errno != EAGAIN)
+			tool_dief(TOOL_IOERR, "read standard input: %s", strerror(errno));
+		if (wait_readable(STDIN_FILENO, WAIT_FOREVER, &e) < 0)
+			tool_fail(&e);
+	}
+	return (size_t)n;
+}
+
+/* Returns a descriptor of the data, which belongs to the spool. */
+static int spool_input(struct step_input *in)
+{
+	unsigned char digest[HASH_BLAKE2B_LEN];
+	struct hash_blake2b hash;
+	char chunk[CHUNK];
+	struct err e;
+	int fd;
+
+	hash_blake2b_init(&hash);
+	for (size_t n; (n = read_input_chunk(chunk, sizeof(chunk))) > 0;) {
+		if (spool_add(&in->spool, (struct span){chunk, n}, &e) < 0)
+			tool_dief(TOOL_IOERR, "save standard input: %s", e.msg);
+		hash_blake2b_update(&hash, chunk, n);
+	}
+	hash_blake2b_final(&hash, digest);
+	snprintf(in->checksum, sizeof(in->checksum), "%02x%02x", digest[0], digest[1]);
+	fd = spool_descriptor(&in->spool, &e);
+	if (fd < 0)
+		tool_dief(TOOL_IOERR, "save standard input: %s", e.msg);
+	return fd;
+}
+
+/*
+ * A file is opened again if possible, so that an interrupted attempt consumes nothing, and a retry
+ * does not rewind a loop that goes on meanwhile.
+ */
+static int open_input_copy(const struct step_input *in, int fd)
+{
+	char path[32];
+	int copy = -1;
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
+	if (in->attempts.kind == INPUT_FILE)
+		copy = open(path, O_RDONLY | O_CLOEXEC);
+	if (copy < 0 && (copy = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)) < 0)
+		tool_dief(TOOL_OSERR, "pass on standard input: %s", strerror(errno));
+	return copy;
+}
+
+void step_input_open(struct step_input *in)
+{
+	struct attempt_input *a = &in->attempts;
+
+	if (fstat(STDIN_FILENO, &in->st) < 0)
+		tool_dief(TOOL_IOERR, "examine standard input: %s", strerror(errno));
+	if (in->is_spooled || S_ISREG(in->st.st_mode) || S_ISBLK(in->st.st_mode))
+		a->kind = INPUT_FILE;
+	else if (S_ISFIFO(in->st.st_mode) || S_ISSOCK(in->st.st_mode))
+		a->kind = INPUT_PIPE;
+	a->fd = open_input_copy(in, in->is_spooled ? spool_input(in) : STDIN_FILENO);
+	a->pipe_inode = in->st.st_ino;
+}
+
+bool step_input_may_have_data(const struct step_input *in)
+{
+	char byte;
+
+	if (in->is_spooled)
+		return in->spool.size > 0;
+	if (in->attempts.kind == INPUT_FILE)
+		return pread(STDIN_FILENO, &byte, 1, lseek(STDIN_FILENO, 0, SEEK_CUR)) == 1;
+	return in->attempts.kind == INPUT_PIPE && !pipe_has_ended(STDIN_FILENO);
+}
+
+/* A named pipe keeps its inode for a new writer. */
+static bool is_rest_of_pipe(const struct step_input *in, struct saga_input_use use)
+{
+	struct statfs fs;
+
+	return in->attempts.kind == INPUT_PIPE && use.pipe_inode == in->st.st_ino &&
+	       fstatfs(STDIN_FILENO, &fs) == 0 &&
+	       (fs.f_type == PIPEFS_MAGIC || fs.f_type == SOCKFS_MAGIC);
+}
+
+static bool is_input_missing(const struct step_input *in, const struct saga_step_def *d,
+                             struct saga_input_use use)
+{
+	const bool is_pipe = in->attempts.kind == INPUT_PIPE;
+
+	if (saga_input_was_read(use)) {
+		if (is_rest_of_pipe(in, use))
+			return true;
+		/* The command is known to read, so it would wait for its writer too. */
+		if (is_pipe)
+			(void)wait_readable(STDIN_FILENO, WAIT_FOREVER, &(struct err){0});
+		return !step_input_may_have_data(in);
+	}
+	/*
+	 * The step may have been stopped before it could read.  A pipe that the script makes is
+	 * complete even if it is empty, and on a terminal the command waits for the user.
+	 */
+	return d->has_input && !in->is_spooled && !step_input_may_have_data(in) &&
+	       (is_pipe ? channel_is_run_input(&in->st) : !isatty(STDIN_FILENO));
+}
+
+bool step_input_begin(struct step_input *in, const struct saga_step_def *d,
+                      const struct saga_step *st)
+{
+	struct attempt_input *a = &in->attempts;
+	struct err e;
+
+	if (channel_has_unknown_offset(&in->st)) {
+		tool_warn(
+		    "step '%s' is not run: a completed step has read an unknown part of the "
+		    "same input; add </dev/null to this step if it needs none, or use a new id",
+		    d->name);
+		return false;
+	}
+	if (st->attempts[SAGA_RUN] > 0 && is_input_missing(in, d, st->input)) {
+		tool_warn(STEP_INPUT_MISSING, d->name);
+		return false;
+	}
+	a->first_attempt = st->attempts[SAGA_RUN] + 1;
+	if (a->kind == INPUT_FILE && !in->is_spooled)
+		a->offset = lseek(STDIN_FILENO, 0, SEEK_CUR);
+	if (a->kind == INPUT_PIPE && watched_pipe_open(&a->pipe, a->fd, &e) < 0)
+		tool_fail(&e);
+	return true;
+}
+
+/*
+ * bash gives the pipe of a loop to a step in the background, which ignores INT.  The recorded reads
+ * are then those of the loop.
+ */
+void step_input_note_replay(struct step_input *in, struct saga_input_use use)
+{
+	in->is_read_by_script = use.pipe_inode != 0 && proc_ignores(getpid(), SIGINT) &&
+	                        !proc_ignores(channel_get_registry()->wrapper, SIGINT) &&
+	                        redirection_is_inherited(STDIN_FILENO);
+	if (use.pipe_inode != 0 && use.bytes == 0 && !use.has_ended && !in->is_read_by_script &&
+	    step_input_may_have_data(in))
+		channel_note_unknown_offset(&in->st);
+}
+
+static void discard_pipe_input(uint64_t left)
+{
+	char chunk[CHUNK];
+
+	for (size_t n = 1; left > 0 && n > 0; left -= n)
+		n = read_input_chunk(chunk, left < CHUNK ? (size_t)left : CHUNK);
+}
+
+void step_input_close(struct step_input *in, struct saga_input_use use)
+{
+	struct attempt_input *a = &in->attempts;
+	const bool has_run = a->first_attempt > 0;
+
+	if (a->kind == INPUT_PIPE && has_run)
+		watched_pipe_close(&a->pipe);
+	else if (a->kind == INPUT_PIPE && !in->is_read_by_script)
+		discard_pipe_input(use.has_ended ? UINT64_MAX : use.bytes);
+	else if (a->kind == INPUT_FILE && !in->is_spooled && use.has_ended)
+		(void)lseek(STDIN_FILENO, 0, SEEK_END);
+	else if (a->kind == INPUT_FILE && !in->is_spooled && use.bytes > 0)
+		(void)lseek(STDIN_FILENO, a->offset + (off_t)use.bytes,
+		            has_run ? SEEK_SET : SEEK_CUR);
+	close(a->fd);
+	spool_done(&in->spool);
+}

@@ -1,0 +1,48 @@
+/* step_input: the standard input of `sagarun step`, which its command reads. */
+#ifndef SHOAL_CMD_SAGARUN_STEP_INPUT_H
+#define SHOAL_CMD_SAGARUN_STEP_INPUT_H
+
+#include <sys/stat.h>
+
+#include "os/spool.h"
+#include "sagarun/run/attempt.h"
+
+/* The checksum has only 16 bits, since it is stored in the journal and may be of a password. */
+#define INPUT_CHECKSUM_SIZE sizeof("ffff")
+
+#define STEP_INPUT_MISSING                                                                         \
+	"step '%s' is not run: it had input in an earlier run, and needs all of it again; repeat " \
+	"the command line with its pipe or file"
+
+struct step_input {
+	struct attempt_input attempts;
+	struct stat st;
+	bool is_spooled; /* The caller sets this member for --stdin. */
+	struct spool spool;
+	char checksum[INPUT_CHECKSUM_SIZE]; /* Checksum of the spool. */
+	bool is_read_by_script;             /* The script may be reading the pipe concurrently. */
+};
+
+/* Call this before the saga is locked, because the writer of the input may be another step. */
+void step_input_open(struct step_input *in);
+
+/* Returns true if the input is a file or a pipe that has data, or that may still get data. */
+bool step_input_may_have_data(const struct step_input *in);
+
+/*
+ * Prepares the input for the next attempts of a step, while the saga is locked.  Returns false,
+ * after a message, if the step would not get the input that it had in an earlier run.
+ */
+bool step_input_begin(struct step_input *in, const struct saga_step_def *d,
+                      const struct saga_step *st);
+
+/* Call this for a step that is only replayed, before channel_leave(). */
+void step_input_note_replay(struct step_input *in, struct saga_input_use use);
+
+/*
+ * Consumes the input that a settled step has used, for the sake of later readers and of the writer,
+ * which would otherwise die of SIGPIPE.  The saga must be unlocked.
+ */
+void step_input_close(struct step_input *in, struct saga_input_use use);
+
+#endif

@@ -1,0 +1,1 @@
+../sagarun-input.bats
