@@ -70,8 +70,9 @@ static bool is_saved_variable(const char *entry)
 {
 	const struct span name = saga_env_name(entry);
 
-	return entry[name.len] == '=' && (span_has_prefix(name, span_str("SAGA_PARAM_")) ||
-	                                  !is_listed(process_variables, name));
+	return name.len > 0 && entry[name.len] == '=' &&
+	       (span_has_prefix(name, span_str("SAGA_PARAM_")) ||
+	        !is_listed(process_variables, name));
 }
 
 static int compare_names(const char *a, const char *b)
@@ -81,14 +82,18 @@ static int compare_names(const char *a, const char *b)
 	return (unsigned char)*a - (unsigned char)*b;
 }
 
-static int compare_entries(const void *a, const void *b)
+/* Compares positions in a list of variables.  Entries with the same name keep their order. */
+static int compare_positions(const void *a, const void *b)
 {
-	return compare_names(*(char *const *)a, *(char *const *)b);
+	char *const *x = *(char *const *const *)a, *const *y = *(char *const *const *)b;
+	const int order = compare_names(*x, *y);
+
+	return order != 0 ? order : (x > y) - (x < y);
 }
 
 void snapshot_put(struct buf *to, char *const *variables, mode_t mask)
 {
-	const char **sorted =
+	char *const **sorted =
 	    calloc(saga_env_count((const char *const *)variables) + 1, sizeof(*sorted));
 	size_t count = 0;
 
@@ -97,11 +102,13 @@ void snapshot_put(struct buf *to, char *const *variables, mode_t mask)
 		return;
 	for (char *const *v = variables; *v != NULL; v++)
 		if (is_saved_variable(*v))
-			sorted[count++] = *v;
-	qsort(sorted, count, sizeof(*sorted), compare_entries);
+			sorted[count++] = v;
+	qsort(sorted, count, sizeof(*sorted), compare_positions);
 	buf_printf(to, "%03o%c", (unsigned)mask, '\0');
+	/* If a name occurs several times, getenv(3) returns its first value. */
 	for (size_t i = 0; i < count; i++)
-		buf_add(to, sorted[i], strlen(sorted[i]) + 1);
+		if (i == 0 || compare_names(*sorted[i - 1], *sorted[i]) != 0)
+			buf_add(to, *sorted[i], strlen(*sorted[i]) + 1);
 	free(sorted);
 }
 
@@ -118,14 +125,26 @@ static const char *next_entry(struct span snapshot, const char *entry)
 	return span_next_name(snapshot, &entry) ? entry : NULL;
 }
 
-/* Returns the next entry that has the prefix and is not a password, or NULL. */
+/* Returns the next entry that has the prefix and may select a target, or NULL. */
 static const char *next_setting(struct span snapshot, const char *entry, struct span prefix)
 {
 	do
 		entry = next_entry(snapshot, entry);
 	while (entry != NULL && (!span_has_prefix(saga_env_name(entry), prefix) ||
-	                         is_listed("*" PASSWORD, saga_env_name(entry))));
+	                         is_listed("*" PASSWORD, saga_env_name(entry)) ||
+	                         is_listed(session_variables, saga_env_name(entry))));
 	return entry;
+}
+
+/* Returns the first word of the name, because DB_HOST also selects where DB_ROOT_PASSWORD goes. */
+static struct span find_password_prefix(struct span name)
+{
+	const char *end = memchr(name.p, '_', name.len);
+
+	if (span_has_prefix(name, span_str("PG")))
+		return span_str("PG");
+	return (struct span){name.p,
+	                     end != NULL ? (size_t)(end - name.p) : name.len - strlen(PASSWORD)};
 }
 
 /*
@@ -138,7 +157,7 @@ static bool is_rotated_password(const struct snapshot_restore *r, struct span na
 
 	if (!is_listed("*" PASSWORD, name))
 		return false;
-	name.len -= strlen(PASSWORD);
+	name = find_password_prefix(name);
 	do {
 		saved = next_setting(r->saved, saved, name);
 		own = next_setting(r->own, own, name);

@@ -40,49 +40,61 @@ static void assert_same(const struct saga_record *read, const struct saga_record
 	got.keys = want->keys;
 	got.worker = want->worker;
 	got.request = want->request;
+	assert_true(span_is(got.environment, want->environment));
+	got.environment = want->environment;
+	assert_int_equal(got.format, want->format > 0 ? want->format : 1);
+	got.format = want->format;
 	assert_memory_equal(&got, want, sizeof(got));
 }
 
+static const struct {
+	struct saga_record r;
+	const char *data;
+} cases[] = {
+    {{.kind = SAGA_BEGUN,
+      .token = 3,
+      .dir = {"\"/x\"", 4},
+      .params = {"{\"p\":\"1\"}", 9},
+      .definition = {"{}", 2}},
+     "{\"token\":\"3\",\"saga\":\"s\",\"dir\":\"/"
+     "x\",\"params\":{\"p\":\"1\"},\"definition\":{}}"},
+    {{.kind = SAGA_BEGUN,
+      .format = 2,
+      .params = {"{}", 2},
+      .definition = {"{}", 2},
+      .environment = {"1f", 2}},
+     "{\"saga\":\"s\",\"format\":2,\"params\":{},\"definition\":{},\"environment\":\"1f\"}"},
+    {{.kind = SAGA_UNDOING, .step = SAGA_NO_STEP, .is_interrupted = true},
+     "{\"interrupted\":true}"},
+    {{.kind = SAGA_STARTED, .token = 3, .step = 1, .phase = SAGA_CHECK, .attempt = 2},
+     "{\"token\":\"3\",\"step\":\"b\",\"phase\":\"check\",\"attempt\":2}"},
+    {{.kind = SAGA_ENDED,
+      .phase = SAGA_UNDO,
+      .attempt = 1,
+      .result = SAGA_AGAIN,
+      .why = SAGA_SIGNAL,
+      .status = 9,
+      .output = {"[1]", 3},
+      .message = {"\"no\"", 4}},
+     "{\"step\":\"a\",\"phase\":\"undo\",\"attempt\":1,\"result\":\"again\",\"why\":"
+     "\"signal\","
+     "\"status\":9,\"output\":[1],\"said\":\"no\"}"},
+    {{.kind = SAGA_UNDOING, .token = 3, .step = 0}, "{\"token\":\"3\",\"step\":\"a\"}"},
+    {{.kind = SAGA_UNDOING, .step = SAGA_NO_STEP, .by = {"\"ann\"", 5}}, "{\"by\":\"ann\"}"},
+    {{.kind = SAGA_FINISHED, .token = 3, .committed = true},
+     "{\"token\":\"3\",\"outcome\":\"committed\"}"},
+    {{.kind = SAGA_FINISHED, .worker = {"\"h:7\"", 5}},
+     "{\"outcome\":\"undone\",\"worker\":\"h:7\"}"},
+    {{.kind = SAGA_SUBMITTED, .request = {"{\"saga\":\"s\"}", 12}}, "{\"saga\":\"s\"}"},
+    {{.kind = SAGA_LEFT_OUT, .step = 1}, "{\"step\":\"b\"}"},
+    {{.kind = SAGA_SIGNALLED, .name = {"\"go\"", 4}, .output = {"1", 1}},
+     "{\"name\":\"go\",\"output\":1}"},
+    {{.kind = SAGA_RULED, .step = 1, .verdict = SAGA_VERDICT_SKIP, .message = {"\"x\"", 3}},
+     "{\"step\":\"b\",\"verdict\":\"skip\",\"said\":\"x\"}"},
+};
+
 static void records_are_read_as_they_were_written(void **state)
 {
-	static const struct {
-		struct saga_record r;
-		const char *data;
-	} cases[] = {
-	    {{.kind = SAGA_BEGUN,
-	      .token = 3,
-	      .dir = {"\"/x\"", 4},
-	      .params = {"{\"p\":\"1\"}", 9},
-	      .definition = {"{}", 2}},
-	     "{\"token\":\"3\",\"saga\":\"s\",\"dir\":\"/"
-	     "x\",\"params\":{\"p\":\"1\"},\"definition\":{}}"},
-	    {{.kind = SAGA_STARTED, .token = 3, .step = 1, .phase = SAGA_CHECK, .attempt = 2},
-	     "{\"token\":\"3\",\"step\":\"b\",\"phase\":\"check\",\"attempt\":2}"},
-	    {{.kind = SAGA_ENDED,
-	      .phase = SAGA_UNDO,
-	      .attempt = 1,
-	      .result = SAGA_AGAIN,
-	      .why = SAGA_SIGNAL,
-	      .status = 9,
-	      .output = {"[1]", 3},
-	      .message = {"\"no\"", 4}},
-	     "{\"step\":\"a\",\"phase\":\"undo\",\"attempt\":1,\"result\":\"again\",\"why\":"
-	     "\"signal\","
-	     "\"status\":9,\"output\":[1],\"said\":\"no\"}"},
-	    {{.kind = SAGA_UNDOING, .token = 3, .step = 0}, "{\"token\":\"3\",\"step\":\"a\"}"},
-	    {{.kind = SAGA_UNDOING, .step = SAGA_NO_STEP, .by = {"\"ann\"", 5}},
-	     "{\"by\":\"ann\"}"},
-	    {{.kind = SAGA_FINISHED, .token = 3, .committed = true},
-	     "{\"token\":\"3\",\"outcome\":\"committed\"}"},
-	    {{.kind = SAGA_FINISHED, .worker = {"\"h:7\"", 5}},
-	     "{\"outcome\":\"undone\",\"worker\":\"h:7\"}"},
-	    {{.kind = SAGA_SUBMITTED, .request = {"{\"saga\":\"s\"}", 12}}, "{\"saga\":\"s\"}"},
-	    {{.kind = SAGA_LEFT_OUT, .step = 1}, "{\"step\":\"b\"}"},
-	    {{.kind = SAGA_SIGNALLED, .name = {"\"go\"", 4}, .output = {"1", 1}},
-	     "{\"name\":\"go\",\"output\":1}"},
-	    {{.kind = SAGA_RULED, .step = 1, .verdict = SAGA_VERDICT_SKIP, .message = {"\"x\"", 3}},
-	     "{\"step\":\"b\",\"verdict\":\"skip\",\"said\":\"x\"}"},
-	};
 	struct err e;
 	struct saga_def *def = saga_def_parse(span_str(definition), &e);
 	struct buf b = {0};
@@ -110,6 +122,7 @@ static void invalid_records_are_rejected(void **state)
 	static const char *const bad[][2] = {
 	    {"Placed", "{}"},
 	    {"SagaBegun", "{}"},
+	    {"SagaBegun", "{\"format\":3,\"params\":{},\"definition\":{}}"},
 	    {"StepStarted", "[]"},
 	    {"StepStarted", "{\"step\":\"c\",\"phase\":\"run\",\"attempt\":1}"},
 	    {"StepStarted", "{\"step\":\"a\",\"phase\":\"ran\",\"attempt\":1}"},
