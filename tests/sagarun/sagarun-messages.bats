@@ -27,7 +27,11 @@ teardown() { sagarun_teardown; }
 	define '{"id":"w","wait":{"signal":"go"}},
 	    {"id":"a","run":["sh","-c","echo $0 >>did","${env.DSN}"]},
 	    {"id":"v","wait":{"signal":"on"}},{"id":"b","run":"echo b >>did"}'
-	DSN=x run -4 sagarun run s.json -i one -w 0
+	# A journal of format 1 has no saved variables.
+	evlog -s "$SAGARUN_STORE" append -q saga-one -t SagaBegun <<-END
+	{"token":"1","saga":"s","dir":"$PWD","params":{},"definition":$(jq -c . s.json)}
+	END
+	DSN=x run -4 sagarun resume one -w 0
 	sagarun signal one go
 	run -78 --separate-stderr sagarun resume --due
 	[[ ${#stderr_lines[@]} -eq 1 ]]

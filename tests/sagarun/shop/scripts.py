@@ -23,14 +23,16 @@ def write_script(order, timeout, edited_step=None):
         words = " ".join(f"--{option} {value}" for option, value in options.items())
         return f"sagarun step {name} --retry {ATTEMPTS} --delay 10ms {words} -- sh -c {quote(code)}"
 
-    # The keys belong to this saga, so each undo can be registered before its work.  The undos need
-    # the exported variable, also when another process runs them after a crash.
+    # The keys belong to this saga, so each undo can be registered before its work.  A run that
+    # starts again after a rollback has the same id, but the key of an undone step changes.  The
+    # undos need the exported variable, also when another process runs them after a crash.
     plain_commands = [
         f"export SHOP_ORDER={order.id}",
-        'sagarun on-rollback stock give-back "$SAGA_ID:reserve"',
-        f'stock take "$SAGA_ID:reserve" {order.id}',
-        'sagarun on-rollback pay refund "$SAGA_ID:charge"',
-        f'pay charge "$SAGA_ID:charge" {order.amount}',
+        "key=$(sagarun step key --undo : -- printenv SAGA_KEY)",
+        'sagarun on-rollback stock give-back "$key:reserve"',
+        f'stock take "$key:reserve" {order.id}',
+        'sagarun on-rollback pay refund "$key:charge"',
+        f'pay charge "$key:charge" {order.amount}',
     ]
     steps = [
         step("reserve", f'stock take "$SAGA_KEY" {order.id}', timeout=timeout,

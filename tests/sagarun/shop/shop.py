@@ -29,7 +29,7 @@ from pathlib import Path
 from definitions import make_version
 from faults import Injector
 from orders import FAULTS, INTERRUPTIONS, generate_orders, generate_script_orders
-from scripts import complete_script
+from scripts import CONFLICT, complete_script
 from services import ROUTES, Service, World
 
 WORKERS, SLOTS, PARALLEL_RUNS = 2, 10, 22
@@ -206,7 +206,10 @@ class Shop:
         """The operator does not look at the state first, so sagarun has to refuse if necessary."""
         wait = " -w 0" if verb == "undo" else ""
         command = f"sagarun {verb} {order.saga_id} --why cancelled{wait}"
-        if self.run(command, SAGA_STATUSES, order).returncode in (0, 4):
+        status = self.run(command, SAGA_STATUSES + (CONFLICT,), order).returncode
+        if status == CONFLICT:  # A later order has committed, but orders are independent.
+            status = self.run(f"{command} --force", SAGA_STATUSES, order).returncode
+        if status in (0, 4):
             self.count(verb)
 
     def repair(self, order):
@@ -348,6 +351,7 @@ def main(directory, seed, count, timeout_ms):
     print(f"SEED={seed} ORDERS={count}, timeouts of {timeout_ms} ms", flush=True)
     os.environ["PATH"] = f"{Path(__file__).resolve().parent}/bin:{os.environ['PATH']}"
     os.environ["no_proxy"] = "127.0.0.1"
+    os.environ["SAGARUN_FRESH"] = "SHOP_CALLER"
     os.mkdir(directory)
     os.chdir(directory)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
