@@ -34,7 +34,7 @@ static void put_undo_words(struct buf *to, char *const *command)
 	step_json_put_words(to, (char *const[]){command[0], NULL});
 	for (char *const *word = command + 1; *word != NULL; word++) {
 		/* bash wants its long options first. */
-		if (needs_option && strncmp(*word, "--", 2) != 0) {
+		if (needs_option && (**word == '+' || (**word == '-' && (*word)[1] != '-'))) {
 			buf_add_str(to, ",\"-u\"");
 			needs_option = false;
 		}

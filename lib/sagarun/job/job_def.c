@@ -55,6 +55,8 @@ const char *job_def_find_shell_operand(char *const *argv, bool is_program)
 
 		if (has_value_from_store(option)) /* The value could be the letter c. */
 			return option;
+		if (strcmp(option, "--rcfile") == 0 || strcmp(option, "--init-file") == 0)
+			argv += argv[1] != NULL;
 		if (option[1] == '-')
 			continue;
 		has_code |= strchr(option, 'c') != NULL;
