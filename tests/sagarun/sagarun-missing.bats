@@ -18,9 +18,11 @@ killed_step() {
 # paused_step KEYS: defines a saga that waits for the signal go, and then has a step named del.
 paused_step() { define '{"id":"w","wait":{"signal":"go"}},{"id":"del",'"$1}"; }
 
-# begin_with_variable ID: runs s.json with V=7 up to its signal, and sends that signal.
-begin_with_variable() {
-	V=7 exits_with 4 sagarun run s.json -i "$1"
+# begin_format_1 ID: begins s.json in a journal of format 1, as if V had been set, and sends the
+# signal go.
+begin_format_1() {
+	append_record "$1" SagaBegun "$(jq -c --arg dir "$PWD" \
+	    '{token: "1", saga, $dir, variables: " V ", params: {}, definition: .}' s.json)"
 	sagarun signal "$1" go
 }
 
@@ -76,8 +78,8 @@ begin_with_variable() {
 	define '{"id":"mk","run":"true","output":"text","undo":["./note","b/${steps.mk.output}"]},
 	    {"id":"no","run":"false"}'
 	run -3 sagarun run s.json
-	UNDO='./note "b/$(cat "$SAGA_OUT")"' run sh -ec 'eval "$(sagarun begin -i x)"
-	    sagarun step mk --undo "$UNDO" -- true; false' </dev/null
+	run -3 sagarun run x -i x -- sh -ec 'sagarun step mk --undo "$0" -- true; false' \
+	    './note "b/$(cat "$SAGA_OUT")"' </dev/null
 	is x stuck
 	[ ! -e did ]
 }
@@ -102,9 +104,9 @@ begin_with_variable() {
 }
 
 # bats test_tags=quick
-@test "a saga that cron resumes without its variable is stuck until the variable is back" {
+@test "a saga of format 1 that cron resumes without its variable is stuck until the variable is back" {
 	paused_step '"run":"rm -rf builds/$V && ./note $SAGA_ATTEMPT","retry":{"max":1}'
-	begin_with_variable x
+	begin_format_1 x
 	fails_with 3 "the variable 'V' was set when the saga began" sagarun resume --due
 	is x stuck
 	run -0 sagarun resume --due
@@ -121,18 +123,18 @@ begin_with_variable() {
 	    '"run":"false","undo_on":"started","undo":"./note $V"' '"run":"V=$V/x; ./note $V"' \
 	    '"run":"[ \"$V\" = 1 ] || ./note $V"'; do
 		paused_step "$keys"
-		begin_with_variable "s$((n += 1))"
+		begin_format_1 "s$((n += 1))"
 		fails_with 3 "the variable 'V'" sagarun resume "s$n"
 	done
 	define_inner '{"id":"del","run":"./note $V"}'
 	paused_step '"saga":"inner.json"'
-	begin_with_variable outer
-	run -3 timeout 120 sagarun resume --due
-	is outer.del stuck
-	sagarun retry outer del --why 'poll now'
-	run -0 timeout 120 sagarun resume --due
-	[ -z "$output" ]
+	begin_format_1 outer
+	run timeout 120 sagarun resume --due
+	sagarun log outer | grep "the variable 'V'"
 	[ ! -e did ]
+	sagarun retry outer del --why 'poll now'
+	V=7 sagarun resume outer
+	did 7
 }
 
 @test "a resumed step runs without a missing variable that its shell code tests or sets" {
@@ -142,7 +144,7 @@ begin_with_variable() {
 	    'V=$(echo d); ./note $V' '[ \"$V\" = 1 ] || ./note e' './note f$NEVER_SET' \
 	    '. ./vars; ./note $V'; do
 		paused_step "\"run\":\"$code\""
-		begin_with_variable "s$((n += 1))"
+		begin_format_1 "s$((n += 1))"
 		sagarun resume "s$n"
 	done
 	did a b c d e f file
@@ -150,65 +152,25 @@ begin_with_variable() {
 
 @test "a saga that is stuck because a variable is missing can be rolled back" {
 	define "$(step a)"',{"id":"w","wait":{"signal":"go"}},{"id":"del","run":"./note $V"}'
-	begin_with_variable x
+	begin_format_1 x
 	run -3 sagarun resume x
 	sagarun undo x --why test
 	did a -a
 }
 
-@test "a job is stuck on a worker that lacks a variable, and continues on a worker that has it" {
-	paused_step '"run":"rm -rf builds/$V"'
-	submit x s
-	V=7 drain s.json
-	sagarun signal x go
-	exits_with 3 drain s.json
-	is x stuck
-	V=7 drain s.json
-	is x committed
-	[ "$(ls builds)" = old ]
-}
-
-@test "a job is stuck if a path in its command uses a variable that only the submitter has" {
-	V=7 submit x -- sh -c 'rm -rf "builds/${V}"'
-	V=7 submit y -- sh -c './note by $V'
+@test "a command without a saved environment waits for a worker that has its listed variables" {
+	append_record x SagaSubmitted "$(jq -nc --arg dir "$PWD" '{saga: "command", $dir,
+	    command: ["sh", "-c", "rm -rf builds/$V"], variables: " V "}')"
 	exits_with 3 drain --trust-store
 	is x stuck
 	V=7 drain --trust-store
 	[ "$(ls builds)" = old ]
-	did by
-}
-
-@test "a shell variable named id in an undo command is not mistaken for the id placeholder" {
-	local script='eval "$(sagarun begin -i $0)"
-	    sagarun step a --undo ". ./vars; ./note \${id}" -- true; false'
-	echo id=9 >vars
-	run -1 sh -ec "$script" x </dev/null
-	is x undone
-	: >vars
-	sh -ec "${script%false}" y </dev/null
-	sagarun undo y --why test -w 0 2>&1 | grep 'id: '
-	did 9
 }
 
 @test "sagarun check and test report an undo whose path needs the output of its own step" {
 	killed_step '["rm","-rf","builds/${steps.mk.output}"]'
 	fails_with 0 'undo by the idempotency key' sagarun check s.json
 	sagarun test s.json --json | jq -se 'map(select(.fault == "unknown"))[0].outcome == "stuck"'
-}
-
-@test "run, work and step warn of a variable that was never set" {
-	define '{"id":"a","run":"./note data/$SAGA_PARAM_DIR"}' '"params":{"dir":{"default":"x"}}'
-	fails_with 0 'the parameter is $SAGA_PARAM_dir' sagarun run s.json
-	fails_with 0 'the parameter is $SAGA_PARAM_dir' drain s.json
-	fails_with 0 '$d is not in the environment' sh -ec 'eval "$(sagarun begin -i x)"; d=7
-	    sagarun step a --undo "./note data/\$d" -- true; sagarun commit' </dev/null
-}
-
-@test "run and work warn once that a shell pipeline would hide the failure of its first command" {
-	define '{"id":"a","run":"false | gzip >db.gz"}'
-	fails_with 0 "a failure of 'false' before a pipe" sagarun run s.json
-	fails_with 0 "a failure of 'false' before a pipe" drain s.json
-	[ -z "$(sagarun run s.json 2>&1 && drain s.json 2>&1)" ]
 }
 
 @test "the output of a command is kept if it closes its output long before it exits" {
@@ -236,18 +198,18 @@ begin_with_variable() {
 @test "a saga resumes without a variable that only a shell comment mentions" {
 	local code n=0
 	for code in '"echo ok # was builds/$V"' '["sh","-c","echo ok # was builds/$V"]' \
-	    '"# It\u0027s unused.\ncat <<E\n\"\nE\n# rm -r builds/$V\necho ok"'; do
+	    '"# It\u0027s unused.\n# rm -r builds/$V\necho ok"'; do
 		paused_step '"run":'"$code"
-		begin_with_variable $((++n))
+		begin_format_1 $((++n))
 		sagarun resume $n
 	done
 }
 
-@test "a variable missing on resume is detected after a comment and in a here-document" {
+@test "a variable missing on resume is detected after a comment and after a quoted #" {
 	local code n=0
-	for code in '"# It\u0027s used.\necho $# a#b builds/$V"' '"cat <<E\n# builds/$V\nE"'; do
+	for code in '"# It\u0027s used.\necho $# a#b builds/$V"' '"echo \" # \" builds/$V"'; do
 		paused_step '"run":'"$code"
-		begin_with_variable $((++n))
+		begin_format_1 $((++n))
 		fails_with 3 "the variable 'V' was set when the saga began" sagarun resume $n
 	done
 }
@@ -261,12 +223,4 @@ begin_with_variable() {
 		run -1 sagarun run s.json
 	done
 	did x x x
-}
-
-@test "variables, placeholders and commands in a comment cause no warning or error" {
-	define '{"id":"a","run":"./note x # builds/$V $SAGA_OLD ${params.old} | sort; make | tee"}'
-	run -0 --separate-stderr sagarun run -q s.json
-	[ -z "$stderr" ]
-	run -0 sagarun check s.json
-	[[ $output != *'$V'* ]]
 }

@@ -136,21 +136,6 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	[ "$(count although)" = 1 ]
 }
 
-@test "placeholders in --undo and --check are refused, unless the variable is exported" {
-	script <<-'END'
-	sagarun step a "$2" "$3" -- sh -c 'echo a >>did'
-	false
-	END
-	run -64 ./job one --undo 'echo data/${id} >>did'
-	[[ $output == *'--undo: '*'write $SAGA_ID'* ]]
-	run -64 ./job two --check 'test -e ${params.dir}'
-	id='' run -64 ./job empty --undo 'echo data/${id} >>did'
-	[ ! -e did ]
-	id=7 run -1 ./job three --undo 'echo data/${id}$SAGA_OUTPUT >>did'
-	[[ $output == *'--undo: sagarun does not set $SAGA_OUTPUT'* ]]
-	did a data/7
-}
-
 @test "a literal placeholder can be escaped as the error message suggests" {
 	script <<-'END'
 	sagarun step a --undo "$2" -- true
@@ -210,14 +195,10 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	[ "$(ls "$(local_dir)")" = steps ]
 }
 
-@test "check warns of unknown SAGA_ variables, and of two steps that wait for the same signal" {
-	define '{"id":"a","run":"echo $SAGA_PARAM_DIR $SAGA_PARAM_dir $SAGA_IDS $SAGA_KEY"},
-	    {"id":"b","wait":{"signal":"ok"}},{"id":"c","wait":{"signal":"ok"}}' \
-	    '"params":{"dir":{}}'
+@test "check warns of two steps that wait for the same signal" {
+	define '{"id":"b","wait":{"signal":"ok"}},{"id":"c","wait":{"signal":"ok"}}'
 	run -0 --separate-stderr sagarun check s.json
-	[[ $stderr == *'does not set $SAGA_PARAM_DIR; the parameter is $SAGA_PARAM_dir'* ]]
-	[[ $stderr == *'does not set $SAGA_IDS'*"'b' and 'c' both wait for the signal 'ok'"* ]]
-	[ "$(count sagarun:)" = 3 ]
+	[[ $stderr == *"'b' and 'c' both wait for the signal 'ok'"* ]]
 }
 
 @test "a definition in YAML is refused with a command that converts it" {

@@ -537,15 +537,6 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	cp s.json sub/child.json
 	mv s.json sub/
 	[ -z "$(sagarun check sub/s.json 2>&1)" ]
-	# shellcheck disable=SC2016 # the saga's shell expands it
-	define '{"id":"a","run":"pg_dump $DSN | gzip >x","undo":"cd x; rm y"}'
-	run -0 --separate-stderr sagarun check s.json
-	[[ $stderr == *"step 'a': a failure of 'pg_dump \$DSN' before a pipe would be ignored"* ]]
-	[[ $stderr == *"undo of 'a': a failure of 'cd x' would be ignored;"* ]]
-	[[ $stderr == *"step 'a': \$DSN is not in \"env\""* ]]
-	define '{"id":"a","run":"pg_dump $DSN | gzip >x","undo":"cd x; rm y"}' \
-	    '"env":{"DSN":"x"},"shell":["bash","-eo","pipefail","-c"]'
-	[ -z "$(sagarun check s.json 2>&1)" ]
 }
 
 @test "the shell key sets the shell for the whole saga or for one step" {

@@ -124,22 +124,6 @@ teardown() { sagarun_teardown; }
 	[ ! -e bad ]
 }
 
-@test "a placeholder in a shell string is refused before anything runs" {
-	define "$(step a),"'{"id":"b","run":"echo rm -rf data/${id}"}'
-	local verb
-	for verb in check plan run; do
-		run -65 --separate-stderr sagarun "$verb" s.json
-		[[ $stderr == *"'s.json': line 1, column "*"of \${id} write \$SAGA_ID; "* ]]
-	done
-	[ ! -e did ]
-	# A saga that has already begun with such a definition can still continue.
-	evlog -s "$SAGARUN_STORE" append -q saga-one -t SagaBegun <<-END
-	{"token":"1","saga":"s","dir":"$PWD","params":{},"definition":$(<s.json)}
-	END
-	run -0 sagarun run s.json -i one
-	did a
-}
-
 @test "a command gets the id, idempotency key, attempt and context in its environment" {
 	define '{"id":"a","run":"env | grep ^SAGA_ | sort >env1; cat >stdin; echo [1, 2]",
 	        "output":"json","undo":"env | grep ^SAGA_ | sort >env2; cat \"$SAGA_OUT\" >out"},
@@ -149,7 +133,7 @@ teardown() { sagarun_teardown; }
 	[ ! -s stdin ]
 	[ "$(sed -n 's/^SAGA_TOKEN=//p' env1)" -lt "$(sed -n 's/^SAGA_TOKEN=//p' env2)" ]
 	grep -v '^SAGA_\(CONTEXT\|TOKEN\)=' env1 | cmp - <(printf 'SAGA_%s\n' \
-	    ATTEMPT=1 ID=one KEY=one:a NAME=s PARAM_x=7 STEP=a)
+	    ATTEMPT=1 FAILED_STEP= ID=one KEY=one:a NAME=s PARAM_x=7 STEP=a)
 	grep -v '^SAGA_\(CONTEXT\|OUT\|TOKEN\)=' env2 | cmp - <(printf 'SAGA_%s\n' \
 	    ATTEMPT=1 FAILED_STEP=b ID=one KEY=one:a NAME=s PARAM_x=7 STEP=a)
 	cmp context - <<-'END'
@@ -415,8 +399,9 @@ teardown() { sagarun_teardown; }
 	    "run":["sh","-c","exit 75","${env.TOKEN}"]}'
 	run -78 --separate-stderr sagarun run s.json -i one
 	[ "$stderr" = "sagarun: 'one' needs the variable 'TOKEN', which is not set" ]
+	[ ! -e did ]
 	TOKEN=1 run -4 sagarun run s.json -i one
-	run -78 sagarun resume one
+	run -4 sagarun resume one
 	did a
 }
 

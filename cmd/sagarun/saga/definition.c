@@ -27,9 +27,9 @@ static void add_file_format_hint(struct err *e, const struct buf *text)
 		err_set(e, before.code, "%s; %s", before.msg, hint);
 }
 
-struct saga_def *read_definition(const char *path, struct buf *ret_text, struct err *ret_new)
+struct saga_def *read_definition(const char *path, struct buf *ret_text)
 {
-	int wrong = ret_new != NULL ? status_for_consumer(TOOL_DATA) : TOOL_DATA;
+	const int wrong = status_for_consumer(TOOL_DATA);
 	bool is_stdin = strcmp(path, "-") == 0;
 	struct saga_def *def;
 	struct span text;
@@ -39,12 +39,7 @@ struct saga_def *read_definition(const char *path, struct buf *ret_text, struct 
 		tool_die(e.code == EFBIG ? wrong : TOOL_NOINPUT, &e);
 	text = text_file_skip_bom(buf_span(ret_text));
 	buf_consume(ret_text, ret_text->len - text.len);
-	def = saga_def_parse_new(buf_span(ret_text), &e);
-	if (def == NULL && ret_new != NULL) {
-		*ret_new = e;
-		err_wrap(ret_new, "'%s'", path);
-		def = saga_def_parse(buf_span(ret_text), &e);
-	}
+	def = saga_def_parse(buf_span(ret_text), &e);
 	if (def == NULL)
 		text_file_explain(&e, buf_span(ret_text), TEXT_FILE_JSON, true);
 	if (def == NULL && e.code == EBADMSG)
@@ -62,19 +57,19 @@ struct saga_def *read_definition_operand(struct opts *o)
 	while (opts_next(o) != -1)
 		;
 	opts_need(o, 1, 1, "FILE");
-	def = read_definition(o->operands[0], &text, NULL);
+	def = read_definition(o->operands[0], &text);
 	buf_done(&text);
 	return def;
 }
 
-struct saga_def *read_compact_definition(const char *path, struct buf *ret, struct err *ret_new)
+struct saga_def *read_compact_definition(const char *path, struct buf *ret)
 {
 	struct saga_def *def;
 	struct buf text = {0};
 	struct json_doc d;
 	struct err e;
 
-	def = read_definition(path, &text, ret_new);
+	def = read_definition(path, &text);
 	if (def->script)
 		tool_dief(status_for_consumer(TOOL_DATA),
 		          "'%s': a script saga gets its steps from its script, and cannot be run "

@@ -14,14 +14,12 @@
 
 /*
  * Parses the definition in a file, or on stdin for "-", and stores its text in *ret_text.  Exits
- * with status 65 if it is invalid, or 66 if it cannot be read.  If ret_new is not NULL, a
- * definition that is only valid for an existing saga is accepted too, and *ret_new explains why a
- * new saga cannot use it.
+ * with status 65 if it is invalid, or 66 if it cannot be read.
  */
-struct saga_def *read_definition(const char *path, struct buf *ret_text, struct err *ret_new);
+struct saga_def *read_definition(const char *path, struct buf *ret_text);
 
 /* Like read_definition(), but stores compact JSON in *ret, and refuses the saga of a script. */
-struct saga_def *read_compact_definition(const char *path, struct buf *ret, struct err *ret_new);
+struct saga_def *read_compact_definition(const char *path, struct buf *ret);
 
 /* Parses the definition in the file that is the only operand of a verb. */
 struct saga_def *read_definition_operand(struct opts *o);
@@ -30,13 +28,6 @@ struct saga_def *read_definition_operand(struct opts *o);
 
 /* Prints all warnings of `check`, and exits if the definition in this file has an error. */
 void check_definition(const struct saga_def *d, const char *path, bool json);
-
-/* Warns if shell code uses an unset variable SAGA_..., or any unset variable at a path's end. */
-void warn_of_unset_variables(const struct saga_def *d, const char *where, const char *code);
-
-/* Prints those warnings of `check` that matter to the verb that is about to run a definition. */
-void warn_of_shell_mistakes(const struct saga_store *store, const struct saga_def *d,
-                            const char *verb);
 
 /* ---- origin.c */
 

@@ -278,7 +278,7 @@ int sagarun_graph(struct opts *o)
 	if (format == NULL)
 		format = o->json ? "json" : "text";
 	if (strcmp(o->operands[0], "-") == 0 || access(o->operands[0], F_OK) == 0) {
-		struct saga_def *d = read_definition(o->operands[0], &text, NULL);
+		struct saga_def *d = read_definition(o->operands[0], &text);
 
 		print_graph(format, d, NULL);
 		saga_def_free(d);

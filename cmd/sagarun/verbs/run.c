@@ -19,6 +19,7 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "saga/environment.h"
+#include "sagarun/call/lost.h"
 #include "sagarun/definition/params.h"
 #include "script/undo_files.h"
 #include "store/ops.h"
@@ -401,15 +402,15 @@ static void begin_defined_saga(struct run_job *job, const struct saga_lock *l, s
  * parameters, and is then continued.
  */
 static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
-                                struct saga_def *def, struct buf *definition, const struct err *new)
+                                struct saga_def *def, struct buf *definition)
 {
 	struct saga_journal *j = &job->journal;
 	const bool is_new = needs_new_saga(j, def->name, job->again);
 	struct buf params = {0}, env = {0};
 	struct err e;
 
-	if (is_new && new->code != 0)
-		tool_die(status_for_consumer(TOOL_DATA), new);
+	if (is_new && lost_check_inner_saga(def, tool_env, &e) < 0)
+		tool_die(STATUS_STUCK, &e);
 	/* The inner saga of a job keeps its definition, so that an update does not fail the job. */
 	if (job->worker != NULL && !is_new)
 		def = j->def;
@@ -503,7 +504,6 @@ int sagarun_run(struct opts *o)
 	                      .max_wait_ns = RUNNER_DEFAULT_WAIT_NS,
 	                      .params = tool_alloc((size_t)o->argc, sizeof(*job.params))};
 	struct buf definition = {0};
-	struct err new = {0};
 	struct saga_def *def;
 	struct saga_lock *l;
 	int status;
@@ -526,11 +526,11 @@ int sagarun_run(struct opts *o)
 	if (job.recovers || job.is_parallel)
 		tool_usage("--recover and --parallel need NAME -- COMMAND");
 	job.file = o->operands[0];
-	def = read_compact_definition(job.file, &definition, &new);
+	def = read_compact_definition(job.file, &definition);
 	saga_store_open(&job.store, job.store_url, true);
 	l = lock_saga_or_exit(&job);
 	open_job_journal(&job);
-	begin_or_match_saga(&job, l, def, &definition, &new);
+	begin_or_match_saga(&job, l, def, &definition);
 	saga_def_free(def);
 	job.is_old = saga_has_ended(job.journal.saga);
 	buf_done(&definition);

@@ -208,8 +208,6 @@ int sagarun_work(struct opts *o)
 	refuse_commands_of_others(&w);
 	worker_check_privacy(&w);
 	choose_log_size(&w, &c);
-	for (size_t i = 0; i < w.file_count; i++)
-		warn_of_shell_mistakes(&w.store, w.files[i].def, "work");
 	/* A step that submits further jobs has to reach the same store. */
 	if (c.store_url != NULL && setenv("SAGARUN_STORE", evlog_path(w.store.log), 1) < 0)
 		tool_dief(TOOL_OSERR, "out of memory");

@@ -109,7 +109,7 @@ static void check_definition_tree(const struct worker_file *file)
 			    TOOL_NOINPUT,
 			    "'%s': the inner saga '%s', relative to the worker's directory: %s",
 			    file->path, path, strerror(errno));
-		inner = read_definition(path, &text, NULL);
+		inner = read_definition(path, &text);
 		if (job_def_check(inner, &(struct err){0}) < 0)
 			check_runnable(inner, path);
 		list_inner_files(&paths, inner, path);
@@ -159,7 +159,7 @@ static void load_worker_file(struct worker *w, const char *dir, const char *name
 	w->files = tool_grow_array(w->files, w->file_count, w->file_count + 1, sizeof(*w->files));
 	file = &w->files[w->file_count++];
 	file->path = path.data;
-	file->def = read_compact_definition(file->path, &file->text, NULL);
+	file->def = read_compact_definition(file->path, &file->text);
 	job_def_strip_comments(&file->essence, buf_span(&file->text));
 	out_check_memory(&file->essence);
 	check_definition_tree(file);

@@ -9,13 +9,15 @@
 #include "base/json/json_out.h"
 #include "net/http/http.h"
 #include "sagarun/call/call_args.h"
+#include "sagarun/call/lost.h"
 #include "sagarun/call/missing.h"
 #include "sagarun/definition/params.h"
 #include "sagarun/definition/placeholder.h"
+#include "sagarun/definition/step_kind.h"
 #include "sagarun/job/keys.h"
 #include "sagarun/journal/record.h"
 
-#define ENV_FIXED 14 /* Slots for the variables that sagarun sets, and for the terminating NULL. */
+#define ENV_FIXED 15 /* Slots for the variables that sagarun sets, and for the terminating NULL. */
 
 struct call_builder {
 	struct saga_call *c;
@@ -229,10 +231,11 @@ static int build_call_argv(struct call_builder *m, const struct saga_command *cm
 {
 	struct call_args args = {
 	    .x = m->x, .step = m->step, .phase = m->phase, .memory = &m->c->memory, .e = m->e};
-	const int r = missing_check_command(m->x, m->step, cmd, m->e);
 
-	args.forbids_unset = r > 0;
-	return r < 0 ? -1 : call_args_build(&args, cmd, &m->c->argv);
+	if (missing_check_command(m->x, m->step, cmd, m->e) < 0 ||
+	    lost_check_command(m->x, m->step, cmd, m->e) < 0)
+		return -1;
+	return call_args_build(&args, cmd, &m->c->argv);
 }
 
 /* ---- Environment. */
@@ -309,6 +312,16 @@ static int set_inner_keys_variable(struct call_builder *m)
 	return r;
 }
 
+static int set_outer_variables_list(struct call_builder *m)
+{
+	if (m->x->variables.len == 0 || m->x->def->steps[m->step].run.kind != &step_saga)
+		return 0;
+	buf_clear(&m->scratch);
+	buf_add_str(&m->scratch, LOST_OUTER_VARIABLE "=");
+	buf_add(&m->scratch, m->x->variables.p, m->x->variables.len);
+	return add_call_env_entry(m);
+}
+
 /* Sets the variables that a step gets and a hook does not. */
 static int set_step_variables(struct call_builder *m, uint32_t attempt)
 {
@@ -319,7 +332,7 @@ static int set_step_variables(struct call_builder *m, uint32_t attempt)
 	keys_put_current(&m->scratch, m->x->keys, m->x->id, step);
 	if (add_call_env_entry(m) < 0 || set_inner_keys_variable(m) < 0)
 		return -1;
-	if (set_traceparent_variable(m, attempt) < 0)
+	if (set_traceparent_variable(m, attempt) < 0 || set_outer_variables_list(m) < 0)
 		return -1;
 	buf_clear(&m->scratch);
 	buf_printf(&m->scratch, "SAGA_TOKEN=%ju", (uintmax_t)m->x->token);
@@ -333,6 +346,7 @@ static int set_step_variables(struct call_builder *m, uint32_t attempt)
 	return set_call_variable(m, "SAGA_OUT", m->phase == SAGA_UNDO ? "/dev/fd/9" : NULL);
 }
 
+/* A variable without a value is empty, because `sh -u` would stop at an unset variable. */
 static int build_call_env(struct call_builder *m)
 {
 	const struct saga_def *def = m->x->def;
@@ -355,8 +369,7 @@ static int build_call_env(struct call_builder *m)
 	if (add_call_env_entry(m) < 0 || set_call_variable(m, "SAGA_NAME", def->name) < 0 ||
 	    set_call_variable(m, "SAGA_CONTEXT", "/dev/fd/8") < 0 ||
 	    set_call_variable(m, "SAGA_FAILED_STEP",
-	                      failed_step != SAGA_NO_STEP ? def->steps[failed_step].name : NULL) <
-	        0)
+	                      failed_step != SAGA_NO_STEP ? def->steps[failed_step].name : "") < 0)
 		return -1;
 	return set_param_variables(m);
 }
@@ -435,8 +448,8 @@ int call_build_hook(struct saga_call *c, const struct call_context *x, enum saga
 		r = build_call_env(&m);
 	if (r == 0)
 		r = set_call_variable(&m, "SAGA_OUTCOME", outcomes[hook]);
-	if (r == 0 && x->signal != NULL)
-		r = set_call_variable(&m, "SAGA_SIGNAL", x->signal);
+	if (r == 0)
+		r = set_call_variable(&m, "SAGA_SIGNAL", x->signal != NULL ? x->signal : "");
 	buf_done(&m.scratch);
 	return r;
 }

@@ -16,7 +16,7 @@
 #define CALL_CONTEXT_FD 8
 #define CALL_OUT_FD     9
 
-/* Error codes for a command that must not run; see missing.h. */
+/* Error codes for a command that must not run; see missing.h and lost.h. */
 #define CALL_NO_OUTPUT     ENODATA
 #define CALL_LOST_VARIABLE ENOKEY
 
@@ -33,7 +33,7 @@ struct call_context {
 	const struct span *printed;  /* How the exact outputs differ; see output.h. */
 	const struct saga *saga;
 	struct span keys;      /* The generations of the idempotency keys; see keys.h. */
-	struct span variables; /* The variables that were set when the saga began, as " A B ". */
+	struct span variables; /* The list " A B " of lost.h, or an empty span. */
 	uint16_t failed_step;  /* The step that caused the rollback, or SAGA_NO_STEP. */
 	/* Returns an environment variable, or NULL if it is not set. */
 	const char *(*variable)(const char *name);

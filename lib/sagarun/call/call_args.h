@@ -16,7 +16,6 @@ struct call_args {
 	enum saga_phase phase;
 	struct arena *memory; /* Arena in which the arguments are allocated. */
 	struct err *e;
-	bool forbids_unset; /* Run shell code with /bin/sh -u. */
 	/* private: */
 	char **v;
 	size_t count, room;

@@ -10,10 +10,6 @@
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/job/job_def.h"
 
-#define VARIABLE_NAME_SIZE 256
-
-/* ---- Outputs. */
-
 enum value_place missing_find_place(const char *word, struct span use, enum call_escaping form)
 {
 	const enum value_place place =
@@ -93,7 +89,8 @@ static int check_undo_output(const struct call_context *x, size_t step, const ch
 	           : 0;
 }
 
-const char *missing_find_shell_argument(char *const *argv, unsigned long number)
+/* Returns the word that ["sh", "-c", CODE, ...] passes to its code as $NUMBER, or NULL. */
+static const char *find_shell_argument(char *const *argv, unsigned long number)
 {
 	const char *code = NULL;
 
@@ -112,16 +109,14 @@ static int check_shell_arguments(const struct call_context *x, size_t step, char
 	struct span use, text;
 	struct placeholder p;
 
-	for (const char *at = code; shell_text_next_variable(x->def, &at, &use);) {
-		const char *word = *use.p <= '9'
-		                       ? missing_find_shell_argument(argv, strtoul(use.p, NULL, 10))
-		                       : NULL;
+	for (const char *at = code; shell_text_next_variable(code, &at, &use);) {
+		const char *word =
+		    *use.p <= '9' ? find_shell_argument(argv, strtoul(use.p, NULL, 10)) : NULL;
 		struct span rest = span_str(word != NULL ? word : "");
 		uint16_t of;
 
 		if (placeholder_next_piece(&rest, &text, &p) != PIECE_PLACEHOLDER || rest.len > 0 ||
-		    p.kind != PLACEHOLDER_OUTPUT || p.fallback.p != NULL ||
-		    shell_text_allows_unset(code, use) || shell_text_is_comment(code, use.p))
+		    p.kind != PLACEHOLDER_OUTPUT || p.fallback.p != NULL)
 			continue;
 		of = saga_def_find_step(x->def, p.name);
 		if ((x->outputs[of].len == 0 || span_is(x->outputs[of], span_str("\"\""))) &&
@@ -130,8 +125,6 @@ static int check_shell_arguments(const struct call_context *x, size_t step, char
 	}
 	return 0;
 }
-
-/* ---- Variables. */
 
 const char *missing_get_shell_code(const struct saga_command *c, struct buf *room)
 {
@@ -155,96 +148,16 @@ const char *missing_get_shell_code(const struct saga_command *c, struct buf *roo
 	return room->failed ? code : room->data;
 }
 
-static bool is_variable_set(const struct call_context *x, struct span name)
-{
-	char text[VARIABLE_NAME_SIZE];
-
-	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
-	return call_get_variable(x, text) != NULL;
-}
-
-static bool find_lost_variable(const struct call_context *x, size_t step, const char *code,
-                               struct span *ret)
-{
-	const char *of_step = step != SAGA_NO_STEP ? x->def->steps[step].variables : NULL;
-	const struct span names = of_step != NULL ? span_str(of_step) : x->variables;
-
-	for (const char *at = code; names.len > 0 && shell_text_next_variable(x->def, &at, ret);) {
-		/* A hook is never retried, and its alert matters more than a complete text. */
-		if (step == SAGA_NO_STEP && shell_text_variable_place(code, *ret) == VALUE_ALONE)
-			continue;
-		if (shell_text_lists_name(names, *ret) && !is_variable_set(x, *ret) &&
-		    !shell_text_is_assigned(code, *ret) && !shell_text_allows_unset(code, *ret) &&
-		    !shell_text_is_comment(code, ret->p))
-			return true;
-	}
-	return false;
-}
-
-static int check_shell_variables(const struct call_context *x, size_t step,
-                                 const struct saga_command *c, const char *code, struct err *e)
-{
-	struct span name;
-
-	/* Only the shell knows whether a file that the code reads sets a variable such as ${id}. */
-	if (x->def->script && c->shell && shell_text_reads_code(code) &&
-	    saga_def_check_shell_code(x->def, code, x->variable, &(struct err){0}) < 0)
-		return 1;
-	if (x->def->script && c->shell && shell_text_find_argument(code, VALUE_IN_PATH, &name))
-		return 1;
-	if (!find_lost_variable(x, step, code, &name))
-		return 0;
-	if (c->shell && c->shell_words == NULL && (x->def->script || shell_text_reads_code(code)))
-		return 1;
-	return err_set(
-	    e, CALL_LOST_VARIABLE,
-	    "the variable '%.*s' was set when the saga began, but is unset or empty now; "
-	    "export it, and %s",
-	    (int)name.len, name.p,
-	    step == SAGA_NO_STEP ? "run the hook by hand"
-	    : x->worker != NULL  ? "restart the worker"
-				 : "use 'sagarun resume'");
-}
-
 int missing_check_command(const struct call_context *x, size_t step, const struct saga_command *c,
                           struct err *e)
 {
 	struct buf room = {0};
 	const char *code = missing_get_shell_code(c, &room);
 	const bool is_undo = step != SAGA_NO_STEP && c == &x->def->steps[step].undo;
-	const int r = (is_undo && check_undo_output(x, step, code, e) < 0) ||
-	                      check_shell_arguments(x, step, c->argv, code, e) < 0
-	                  ? -1
-	                  : check_shell_variables(x, step, c, code, e);
+	int r = is_undo ? check_undo_output(x, step, code, e) : 0;
 
+	if (r == 0)
+		r = check_shell_arguments(x, step, c->argv, code, e);
 	buf_done(&room);
 	return r;
-}
-
-static void list_command_variables(struct buf *to, const struct call_context *x,
-                                   const struct saga_command *c, enum value_place least)
-{
-	struct buf room = {0};
-	const char *code = missing_get_shell_code(c, &room);
-	struct span name;
-
-	for (const char *at = code; shell_text_next_variable(x->def, &at, &name);)
-		if ((is_variable_set(x, name) || shell_text_lists_name(x->variables, name)) &&
-		    !shell_text_lists_name(buf_span(to), name) &&
-		    !shell_text_is_assigned(code, name) &&
-		    shell_text_variable_place(code, name) >= least)
-			buf_printf(to, "%s%.*s ", to->len == 0 ? "\" " : "", (int)name.len, name.p);
-	buf_done(&room);
-}
-
-void missing_list_variables(struct buf *to, const struct call_context *x, enum value_place least)
-{
-	for (size_t i = 0; i < x->def->count; i++)
-		for (enum saga_phase phase = SAGA_RUN; phase < SAGA_PHASES; phase++)
-			list_command_variables(to, x, saga_phase_command(&x->def->steps[i], phase),
-			                       least);
-	for (size_t i = 0; i < SAGA_HOOKS; i++)
-		list_command_variables(to, x, &x->def->hooks[i], least);
-	if (to->len > 0)
-		buf_add_char(to, '"');
 }

@@ -350,10 +350,10 @@ static int parse_def_json(struct def_reader *r)
 	return def_error_at(r, doc.value.p);
 }
 
-static struct saga_def *parse_def(struct span text, bool is_new, struct err *e)
+struct saga_def *saga_def_parse(struct span text, struct err *e)
 {
 	struct saga_def *d = calloc(1, sizeof(*d));
-	struct def_reader r = {.text = text, .is_new = is_new, .d = d, .e = e};
+	struct def_reader r = {.text = text, .d = d, .e = e};
 	int result;
 
 	if (d == NULL) {
@@ -375,16 +375,6 @@ static struct saga_def *parse_def(struct span text, bool is_new, struct err *e)
 		return d;
 	saga_def_free(d);
 	return NULL;
-}
-
-struct saga_def *saga_def_parse(struct span text, struct err *e)
-{
-	return parse_def(text, false, e);
-}
-
-struct saga_def *saga_def_parse_new(struct span text, struct err *e)
-{
-	return parse_def(text, true, e);
 }
 
 int saga_def_set_params(struct saga_def *d, struct span params, struct err *e)

@@ -225,19 +225,6 @@ struct saga_def {
 struct saga_def *saga_def_parse(struct span text, struct err *e);
 
 /*
- * Like saga_def_parse(), but stricter, for a saga that has not begun yet.  It also rejects
- * placeholders in shell code, where they would not be expanded.
- */
-struct saga_def *saga_def_parse_new(struct span text, struct err *e);
-
-/*
- * Fails with EBADMSG if shell code contains a placeholder.  A name for which variable() returns a
- * value is not a placeholder.  `variable` may be NULL.
- */
-int saga_def_check_shell_code(const struct saga_def *d, const char *text,
-                              const char *(*variable)(const char *name), struct err *e);
-
-/*
  * Adds a step to the definition of a script, which invalidates pointers to its steps.  Fails with
  * EBADMSG like saga_def_parse(), or with EMSGSIZE beyond SAGA_STEPS_MAX, and then adds nothing.
  */

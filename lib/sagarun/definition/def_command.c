@@ -287,3 +287,26 @@ int def_parse_command(struct def_reader *r, const struct json_value *v, struct s
 	err_set(r->e, EBADMSG, "expected either %.*s", (int)r->room.len, r->room.data);
 	return def_error_at(r, v->p);
 }
+
+int def_parse_shell_words(struct def_reader *r, const struct json_value *v, char *const **ret)
+{
+	size_t count = v->type == JSON_ARRAY ? json_each_count(v) : 0;
+	struct json_each it;
+	struct json_member m;
+	char **words;
+
+	if (count == 0 || count > SAGA_SHELL_WORDS) {
+		err_set(r->e, EBADMSG,
+		        "expected an array such as [\"bash\", \"-euo\", \"pipefail\", \"-c\"]");
+		return def_error_at(r, v->p);
+	}
+	words = arena_alloc(&r->d->memory, count + 1, sizeof(*words), r->e);
+	if (words == NULL)
+		return -1;
+	json_each_begin(&it, v);
+	for (size_t i = 0; json_each_next(&it, &m); i++)
+		if ((words[i] = def_parse_string(r, &m.value)) == NULL)
+			return -1;
+	*ret = words;
+	return 0;
+}

@@ -22,7 +22,6 @@ struct output_reference {
 
 struct def_reader {
 	struct span text;
-	bool is_new; /* No saga has begun with this definition, so stricter checks apply. */
 	struct saga_def *d;
 	struct json_value list; /* The array of steps, which is parsed after all other keys. */
 	struct json_value hooks;
@@ -91,18 +90,8 @@ int def_parse_kind(struct def_reader *r, const struct json_value *v, bool for_un
 bool def_has_one_kind(const struct saga_command *c);
 /* Parses a command, or an object with a command and its retry and timeout settings. */
 int def_parse_command(struct def_reader *r, const struct json_value *v, struct saga_command *c);
-
-/* ---- def_shell.c */
-/*
- * Parses the key `shell`: the words that precede shell code, such as ["bash", "-eo", "pipefail",
- * "-c"].
- */
+/* Parses the key `shell`: the words that precede shell code, such as ["bash", "-euc"]. */
 int def_parse_shell_words(struct def_reader *r, const struct json_value *v, char *const **ret);
-/*
- * Rejects placeholders in shell code.  They are not expanded there, so the shell would replace them
- * with empty strings.
- */
-int def_check_shell_code(struct def_reader *r, const char *text, const char *at);
 
 /* ---- def_step.c */
 int def_parse_undo_on(struct def_reader *r, const struct json_value *v, enum saga_undo_on *ret);

@@ -9,7 +9,7 @@
 #include "os/clock.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
-#include "sagarun/call/missing.h"
+#include "sagarun/call/lost.h"
 #include "sagarun/call/when.h"
 
 /*
@@ -587,8 +587,8 @@ static int retry_steps_with_variables(struct saga_loop *r, struct err *e)
 		if (st->state != SAGA_STEP_STUCK || st->why != SAGA_LOST_VARIABLE)
 			continue;
 		x = attempt_context(&r->place);
-		if (missing_check_command(&x, i, saga_phase_command(&x.def->steps[i], st->phase),
-		                          e) < 0)
+		if (lost_check_command(&x, i, saga_phase_command(&x.def->steps[i], st->phase), e) <
+		    0)
 			continue;
 		n = journal_append(
 		    r->journal,

@@ -4,6 +4,7 @@
 
 #include "base/json/json_each.h"
 #include "sagarun/call/call_args.h"
+#include "sagarun/call/lost.h"
 #include "sagarun/definition/def_impl.h"
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/run/supervisor.h"
@@ -22,9 +23,7 @@ static int command_parse(struct def_reader *r, const struct json_value *v, struc
 	if (c->shell) {
 		c->shell_words = r->d->inherit.shell_words;
 		argv[0] = def_parse_string(r, v);
-		if (argv[0] == NULL)
-			return -1;
-		return r->is_new ? def_check_shell_code(r, argv[0], v->p) : 0;
+		return argv[0] == NULL ? -1 : 0;
 	}
 	if (v->type != JSON_ARRAY || count == 0) {
 		err_set(
@@ -47,14 +46,19 @@ static void command_describe(struct buf *to, const struct saga_command *c)
 		buf_printf(to, " %s", *arg);
 }
 
+static const char *choose_shell_options(const struct call_args *a, const struct saga_command *c)
+{
+	if (a->x->def->format > 1)
+		return "-euc";
+	return lost_is_left_to_shell(a->x, a->step, c) ? "-uc" : "-c";
+}
+
 static void command_put_args(struct call_args *a, const struct saga_command *c)
 {
 	if (c->shell) {
 		if (c->shell_words == NULL) {
 			call_args_add(a, "/bin/sh");
-			call_args_add(a, a->x->def->format > 1 ? "-euc"
-			                 : a->forbids_unset    ? "-uc"
-			                                       : "-c");
+			call_args_add(a, choose_shell_options(a, c));
 		}
 		for (char *const *w = c->shell_words; w != NULL && *w != NULL; w++)
 			call_args_add(a, *w);

@@ -11,19 +11,15 @@
 #include "sagarun/state/saga.h"
 
 /* Checks that each span which shell_text reports lies within the command's text. */
-static void check_text(const struct saga_def *d, const struct saga_command *c)
+static void check_text(const struct saga_command *c)
 {
-	const char *at = c->shell ? c->argv[0] : "";
-	const char *const end = at + strlen(at);
-	struct span found = {at, 0};
+	const char *const text = c->shell ? c->argv[0] : "";
+	const char *const end = text + strlen(text);
+	struct span found;
 
-	if (!c->shell)
-		return;
-	(void)shell_text_find_argument(at, VALUE_ALONE, &found);
-	(void)shell_text_find_unchecked(at, c->shell_words, &found);
-	CHECK(found.p >= c->argv[0] && found.p + found.len <= end);
-	while (shell_text_next_missing(d, c->argv[0], &at, &found))
-		CHECK(found.len > 0 && found.p > c->argv[0] && found.p + found.len <= end);
+	(void)shell_text_find_output(text, "SAGA_OUT", VALUE_IN_PATH);
+	for (const char *at = text; shell_text_next_variable(text, &at, &found);)
+		CHECK(found.len > 0 && found.p > text && found.p + found.len <= end);
 }
 
 static void check_steps(const struct saga_def *d)
@@ -38,8 +34,8 @@ static void check_steps(const struct saga_def *d)
 		CHECK(saga_def_find_step(d, span_str(s->name)) == i &&
 		      saga_command_is_set(&s->run));
 		CHECK(!saga_def_precedes(d, i, i));
-		check_text(d, &s->run);
-		check_text(d, &s->undo);
+		check_text(&s->run);
+		check_text(&s->undo);
 		pivots += s->pivot;
 		for (size_t k = 0; k < s->need_count; k++)
 			CHECK(saga_def_precedes(d, s->needs[k], i));
@@ -110,11 +106,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct err e = {.code = 0};
 	struct span text = {(const char *)data, size};
-	struct saga_def *d = saga_def_parse_new(text, &e);
+	struct saga_def *d = saga_def_parse(text, &e);
 
-	if (d != NULL)
-		saga_def_free(d);
-	d = saga_def_parse(text, &e);
 	if (d == NULL) {
 		CHECK((e.code == EBADMSG || e.code == EMSGSIZE) && e.msg[0] != '\0');
 		return 0;

@@ -195,48 +195,6 @@ static void errors_are_reported_with_line_and_column(void **state)
 	}
 }
 
-/* Shell commands, and the advice in their error messages.  The saga defines a variable `key`. */
-static const struct {
-	const char *text, *instead; /* instead is NULL if the text is valid */
-} texts[] = {
-    {"rm -rf data/${id}", "${id} write $SAGA_ID"},
-    {"echo '${params.x}'", "${params.x} write $SAGA_PARAM_x"},
-    {"a; b ${failed_step}", "${failed_step} write $SAGA_FAILED_STEP"},
-    {"${env.HOME}/x", "${env.HOME} write $HOME"},
-    {"x ${steps.a.output.b}", "${steps.a.output.b} from the file $SAGA_CONTEXT"},
-    {"id ; valid=1; x ${id}", "${id} write"},
-    {"x ${x} ${id:-1} $id ${params} ${idx}", NULL},
-    {"x $${id} \\\\${id} ${key}", NULL},
-    {"id=$(date); x ${id}", NULL},
-    {"for id in 1 2; do x ${id}; done", NULL},
-    {"x | while read -r a id; do x ${id}; done", NULL},
-};
-
-static void placeholders_in_shell_commands_of_a_new_definition_are_rejected(void **state)
-{
-	static const char *const places[][2] = {
-	    {"\"steps\":[{\"id\":\"a\",\"run\":\"", "\"}]"},
-	    {"\"steps\":[{\"id\":\"a\",\"run\":\"x\",\"undo\":{\"run\":\"", "\"}}]"},
-	    {"\"steps\":[{\"id\":\"a\",\"run\":\"x\"}],\"on\":{\"stuck\":\"", "\"}"}};
-
-	(void)state;
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]) * 3; i++) {
-		const char *instead = texts[i / 3].instead;
-		struct saga_def *d;
-		char text[400];
-		struct err e;
-
-		snprintf(text, sizeof(text), "{\"saga\":\"s\",%s%s%s,\"env\":{\"key\":\"1\"}}",
-		         places[i % 3][0], texts[i / 3].text, places[i % 3][1]);
-		saga_def_free(parse(text));
-		d = saga_def_parse_new(span_str(text), &e);
-		if ((d == NULL) != (instead != NULL) ||
-		    (d == NULL && strstr(e.msg, instead) == NULL))
-			fail_msg("%s: %s", text, d == NULL ? e.msg : "accepted");
-		saga_def_free(d);
-	}
-}
-
 static void parsing_fails_with_enomem_if_any_allocation_fails(void **state)
 {
 	struct saga_def *d = NULL;
@@ -335,7 +293,6 @@ int main(void)
 	    cmocka_unit_test(a_valid_definition_is_parsed),
 	    cmocka_unit_test(steps_are_ordered_by_their_dependencies),
 	    cmocka_unit_test(errors_are_reported_with_line_and_column),
-	    cmocka_unit_test(placeholders_in_shell_commands_of_a_new_definition_are_rejected),
 	    cmocka_unit_test(parsing_fails_with_enomem_if_any_allocation_fails),
 	    cmocka_unit_test(a_word_is_split_into_literals_and_placeholders),
 	    cmocka_unit_test(a_dotted_path_selects_a_member_of_a_json_output),

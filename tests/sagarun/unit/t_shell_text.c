@@ -1,4 +1,4 @@
-/* shell_text: tests which shell commands cause a warning, and which do not. */
+/* shell_text: tests which values the shell code is found to need. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,107 +12,41 @@
 #include "sagarun/definition/shell_text.h"
 #include "seeded.h"
 
-static char bash[] = "bash";
-static char options[] = "-eo";
-static char pipefail[] = "pipefail";
-static char *const strict[] = {bash, options, pipefail, NULL};
-
-static void expect_unseen(const char *text, char *const *by, enum shell_text_risk want,
-                          const char *command)
+static void expect_variables(const char *text, const char *want)
 {
-	struct span found = {"", 0};
+	struct buf got = {0};
+	struct span use;
 
-	if (shell_text_find_unchecked(text, by, &found) != want ||
-	    !span_is(found, span_str(command)))
-		fail_msg("%s: '%.*s'", text, (int)found.len, found.p);
+	for (const char *at = text; shell_text_next_variable(text, &at, &use);)
+		buf_add(&got, use.p, use.len);
+	if (!span_is(buf_span(&got), span_str(want)))
+		fail_msg("%s: '%.*s'", text, (int)got.len, got.data);
+	buf_done(&got);
 }
 
-static void failures_that_the_shell_would_ignore_are_found(void **state)
+static void variables_without_a_default_or_a_test_are_found(void **state)
 {
-	static const char *const fine[] = {
-	    "",
-	    "a",
-	    "a && b || c",
-	    "a || exit 1; b",
-	    "set -e\na\nb",
-	    "set -eu; a; b",
-	    "set -o errexit; a; b",
-	    "if a; then b; fi",
-	    "if a; then b; fi; c",
-	    "x=$(a | b); echo $x",
-	    "echo 'a | b; c'",
-	    "echo \"a | $(b; c) d\" \\| e",
-	    "echo x; a",
-	    "a;",
-	    "a\n",
-	    "a # b",
-	    "a\n# b",
-	    "case x in a) b;; esac",
-	};
-
 	(void)state;
-	for (size_t i = 0; i < sizeof(fine) / sizeof(fine[0]); i++)
-		expect_unseen(fine[i], NULL, SHELL_TEXT_FINE, "");
-	expect_unseen("pg_dump 'a b' | gzip >x", NULL, SHELL_TEXT_PIPE, "pg_dump 'a b'");
-	expect_unseen("pg_dump | gzip >x; a", strict, SHELL_TEXT_FINE, "");
-	expect_unseen("set -o pipefail; a | b", NULL, SHELL_TEXT_FINE, "");
-	expect_unseen("set -e; a | b", NULL, SHELL_TEXT_PIPE, "a");
-	expect_unseen("false\necho x", NULL, SHELL_TEXT_LINE, "false");
-	expect_unseen("x=1; cd /x ; rm -r *", NULL, SHELL_TEXT_LINE, "cd /x");
-	expect_unseen("a && b; c", NULL, SHELL_TEXT_LINE, "b");
+	expect_variables("echo $A \"it's $B\" '$C' \\$D ${E} ${F:-x} ${#G} $? $1 $$H $", "ABCEG1");
+	expect_variables("[ -n \"$A\" ] || exit; rm x/$A; echo -n $B", "B");
+	expect_variables(": ${A:?}; rm x/$A", "");
+	expect_variables("[ \"$A\" = 1 ] || rm x/$A", "A");
 }
 
-static void variables_that_would_be_unset_under_cron_are_found_in_shell_code(void **state)
-{
-	static const char text[] =
-	    "echo $A \"it's $B\" '$C' \\$D ${E} ${F:-x} $SAGA_ID $HOME $? $1 $$ "
-	    "$G; G=1; for H in 1; do echo $H; done; $INNER $OUT $";
-	static const char definition[] =
-	    "{\"saga\":\"s\",\"env\":{\"INNER\":\"x\"},\"secret\":[\"OUT\"],"
-	    "\"steps\":[{\"id\":\"a\",\"run\":\"true\"}]}";
-	static const char *const want[] = {"A", "B", "E"};
-	struct err e;
-	struct saga_def *d = saga_def_parse(span_str(definition), &e);
-	const char *at = text;
-	struct span name;
-
-	(void)state;
-	assert_non_null(d);
-	for (size_t i = 0; i < sizeof(want) / sizeof(want[0]); i++) {
-		assert_true(shell_text_next_missing(d, text, &at, &name));
-		assert_true(span_is(name, span_str(want[i])));
-	}
-	assert_false(shell_text_next_missing(d, text, &at, &name));
-	saga_def_free(d);
-}
-
-/* In each text, $C is in a comment and $V is not. */
 static void comments_are_distinguished_from_other_uses_of_the_hash_sign(void **state)
 {
 	static const char *const texts[] = {
 	    "#$C\na $V;#$C",
-	    "a $# ${#X} ${X#x} ${X##*/} a#b $((16#1)) $V # $C",
-	    "a ${X:- #$V} ${X%% #*} $V # $C",
-	    "a \\# \\ #$V ''#$V $(b)#$V c\\\n#$V # $C",
+	    "a $# a#b $((16#1)) $V # $C",
+	    "a \\# \\ #$V ''#b $(b)#c",
 	    "a ' # ' \"it's # $V\" '\\' # $C",
-	    "a \"\n# $V\n\" # $C",
-	    "# it's $C \\\na $V ' # ' $V # \"$C\n# $C",
-	    "a \"$(b \" # $V\")\" `c # d` $V # $C",
-	    "x=$(\n# it's ) $C\na $V\n) # $C",
-	    "case $V in\na) b;; # $C\nesac # $C",
-	    "cat <<E # $C\n# it's $V\nEE\n\tE\n# $V\nE\n# $C",
-	    "cat <<- 'E' | sh\n\t# $V\n\tE\n# $C",
-	    "cat <<A 3<<B <c\n# $V\nA\n# $V\nB\n# $C",
-	    "cat <<<$V '<<E' # <<E\n# $C",
-	    "cat <<E\n# $V",
-	    "(((((((((((((((((((( $V",
+	    "# it's $C\na ' # ' $V # \"$C\n# $C",
+	    "a `c # d` $V # $C",
 	};
 
 	(void)state;
 	for (size_t i = 0; i < COUNT(texts); i++)
-		for (const char *p = strchr(texts[i], '$'); p != NULL; p = strchr(p + 1, '$'))
-			if (shell_text_is_comment(texts[i], p) != (p[1] == 'C'))
-				fail_msg("%s: wrong result at '%s'", texts[i], p);
+		expect_variables(texts[i], "V");
 }
 
 /* The text has its exact size, so that a sanitizer notices a read outside it. */
@@ -136,7 +70,6 @@ static char *make_random_code(uint64_t *rand)
 
 static void scanning_random_shell_code_never_reports_syntax_that_is_absent(void **state)
 {
-	static const struct saga_def none;
 	uint64_t rand = seeded();
 
 	(void)state;
@@ -147,16 +80,11 @@ static void scanning_random_shell_code_never_reports_syntax_that_is_absent(void 
 		if (shell_text_find_output(code, "SAGA_OUT", VALUE_ENDS_PATH))
 			assert_true(strchr(code, '/') != NULL &&
 			            shell_text_find_output(code, "SAGA_OUT", VALUE_IN_PATH));
-		if (shell_text_find_argument(code, VALUE_IN_PATH, &use))
-			assert_true(use.p > code && strchr("123456789", *use.p) != NULL);
 		assert_true(!shell_text_reads_code(code) || strchr(code, '.') != NULL);
-		for (const char *at = code; shell_text_next_variable(&none, &at, &use);) {
-			assert_true(!shell_text_is_comment(code, use.p) ||
-			            strchr(code, '#') != NULL);
+		for (const char *at = code; shell_text_next_variable(code, &at, &use);) {
+			assert_true(use.p > code && use.len > 0 && use.len <= strlen(use.p));
 			assert_true(!shell_text_is_assigned(code, use) ||
 			            strpbrk(code, ";\n") != NULL);
-			assert_true(!shell_text_allows_unset(code, use) ||
-			            strpbrk(code, "[=c") != NULL);
 			assert_true(shell_text_variable_place(code, use) != VALUE_ENDS_PATH ||
 			            strchr(code, '/') != NULL);
 		}
@@ -164,35 +92,11 @@ static void scanning_random_shell_code_never_reports_syntax_that_is_absent(void 
 	}
 }
 
-static void an_argument_in_a_path_is_found_unless_the_code_may_set_it(void **state)
-{
-	static const char *const found[] = {"rm -rf data/$1", "rm -rf \"data/${9}\"",
-	                                    "cd $2 && rm *", "echo \"it's\"; rm $1/*"};
-	static const char *const harmless[] = {"echo $1",
-	                                       "rm data/$0",
-	                                       "rm data/$name",
-	                                       "rm data/${1:-x}",
-	                                       "rm data/\\$1",
-	                                       "sh -c 'rm data/$1' sh x",
-	                                       "f() { rm data/$1; }; f x",
-	                                       "set -- x; rm data/$1",
-	                                       "true # data/$1"};
-	struct span use;
-
-	(void)state;
-	for (size_t i = 0; i < COUNT(found); i++)
-		assert_true(shell_text_find_argument(found[i], VALUE_IN_PATH, &use));
-	for (size_t i = 0; i < COUNT(harmless); i++)
-		assert_false(shell_text_find_argument(harmless[i], VALUE_IN_PATH, &use));
-}
-
 int main(void)
 {
 	static const struct CMUnitTest tests[] = {
-	    cmocka_unit_test(failures_that_the_shell_would_ignore_are_found),
-	    cmocka_unit_test(variables_that_would_be_unset_under_cron_are_found_in_shell_code),
+	    cmocka_unit_test(variables_without_a_default_or_a_test_are_found),
 	    cmocka_unit_test(comments_are_distinguished_from_other_uses_of_the_hash_sign),
-	    cmocka_unit_test(an_argument_in_a_path_is_found_unless_the_code_may_set_it),
 	    cmocka_unit_test(scanning_random_shell_code_never_reports_syntax_that_is_absent),
 	};
 
