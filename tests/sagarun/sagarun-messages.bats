@@ -35,7 +35,7 @@ teardown() { sagarun_teardown; }
 	sagarun signal one go
 	run -78 --separate-stderr sagarun resume --due
 	[[ ${#stderr_lines[@]} -eq 1 ]]
-	[[ $stderr == *"skipping saga 'one': a variable"*"run 'sagarun resume one'"* ]]
+	[[ $stderr == *"skipping saga 'one': its key or a variable"*"run 'sagarun resume one'"* ]]
 	run -0 --separate-stderr sagarun resume --due
 	[ -z "$stderr" ]
 	run -78 --separate-stderr sagarun resume one
@@ -45,7 +45,7 @@ teardown() { sagarun_teardown; }
 	# The variable is reported again if it is missing for a later step.
 	sagarun signal one on
 	run -78 --separate-stderr sagarun resume --due
-	[[ $stderr == *"skipping saga 'one': a variable"*"run 'sagarun resume one'"* ]]
+	[[ $stderr == *"skipping saga 'one': its key or a variable"*"run 'sagarun resume one'"* ]]
 	DSN=x sagarun resume --due
 	did x b
 }

@@ -104,7 +104,7 @@ begin_format_1() {
 }
 
 # bats test_tags=quick
-@test "a saga of format 1 that cron resumes without its variable is stuck until the variable is back" {
+@test "a saga of format 1 that is resumed without its variable is stuck until that is back" {
 	paused_step '"run":"rm -rf builds/$V && ./note $SAGA_ATTEMPT","retry":{"max":1}'
 	begin_format_1 x
 	fails_with 3 "the variable 'V' was set when the saga began" sagarun resume --due

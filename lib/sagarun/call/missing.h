@@ -2,7 +2,7 @@
  * missing: finds the outputs without which a command would act on something else.
  *
  * Pure.  An output is missing if its step was skipped or never reported success.  That would turn
- * `rm -rf builds/OUTPUT` into the removal of all builds, and `sh -u` does not notice an empty value.
+ * `rm -rf builds/OUTPUT` into the removal of all builds, and `sh -u` accepts an empty value.
  */
 #ifndef SHOAL_SAGARUN_CALL_MISSING_H
 #define SHOAL_SAGARUN_CALL_MISSING_H

@@ -126,7 +126,7 @@ struct saga_step_def {
 	struct rate_rules rate; /* Rate and burst of that limit, if rate_name is set. */
 	/* A jq program that decides whether the step runs, or NULL to always run it. */
 	const char *when;
-	/* In format 1: the variables " A B " that were set for the shell code of a step, or NULL. */
+	/* In format 1: the variables " A B " that were set for its shell code, or NULL. */
 	const char *variables;
 	/* In format 1: the checksums " A=1f B=0" of variables, where 0 means unset, or NULL. */
 	const char *checksums;

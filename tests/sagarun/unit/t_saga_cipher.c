@@ -13,7 +13,7 @@
 
 #define MARKER "TOKEN=readable"
 
-struct sample {
+struct cipher_sample {
 	struct cipher_key key;
 	struct buf snapshot, encrypted;
 };
@@ -25,9 +25,9 @@ static void make_random_key(struct cipher_key *ret, uint64_t *rand)
 	cipher_make_key(ret, (struct span){(const char *)&secret, sizeof(secret)});
 }
 
-static void sample_init(struct sample *s, uint64_t *rand)
+static void sample_init(struct cipher_sample *s, uint64_t *rand)
 {
-	*s = (struct sample){0};
+	*s = (struct cipher_sample){0};
 	make_random_key(&s->key, rand);
 	buf_add_str(&s->snapshot, MARKER);
 	for (uint64_t n = seeded_below(rand, 100); n > 0; n--)
@@ -37,7 +37,7 @@ static void sample_init(struct sample *s, uint64_t *rand)
 	assert_false(s->encrypted.failed);
 }
 
-static void sample_done(struct sample *s)
+static void sample_done(struct cipher_sample *s)
 {
 	buf_done(&s->snapshot);
 	buf_done(&s->encrypted);
@@ -63,7 +63,7 @@ static void a_snapshot_is_decrypted_with_its_key_and_with_no_other(void **state)
 	for (unsigned round = seeded_rounds(2000); round > 0; round--) {
 		struct cipher_key other;
 		struct buf got = {0};
-		struct sample s;
+		struct cipher_sample s;
 		struct span text;
 		struct err e;
 
@@ -90,7 +90,7 @@ static void the_id_depends_on_the_key_and_on_each_byte_of_the_snapshot(void **st
 	for (unsigned round = seeded_rounds(2000); round > 0; round--) {
 		struct cipher_key other;
 		struct cipher_id id, changed;
-		struct sample s;
+		struct cipher_sample s;
 
 		sample_init(&s, &rand);
 		id = cipher_identify(&s.key, buf_span(&s.snapshot));
@@ -114,7 +114,7 @@ static void a_truncated_or_extended_text_is_refused(void **state)
 
 	(void)state;
 	for (unsigned round = seeded_rounds(200); round > 0; round--) {
-		struct sample s;
+		struct cipher_sample s;
 
 		sample_init(&s, &rand);
 		for (size_t len = 0; len < s.encrypted.len; len++)
@@ -131,7 +131,7 @@ static void a_text_with_any_changed_byte_is_refused(void **state)
 
 	(void)state;
 	for (unsigned round = seeded_rounds(200); round > 0; round--) {
-		struct sample s;
+		struct cipher_sample s;
 
 		sample_init(&s, &rand);
 		for (char *p = s.encrypted.data; p < s.encrypted.data + s.encrypted.len; p++) {
