@@ -61,6 +61,7 @@ has_failure() { events "$1" StepEnded | jq -r .said | grep -qF -- "$2"; }
 		start_run "s$((n += 1))" -i "s$n" -- sh -euc \
 		    'sagarun on-rollback $0 "rm -rf data/\$UNSET"; false' "$shell" </dev/null
 		await_failure "s$n" UNSET
+		kill -9 "$wrapper" # TERM would not interrupt the retries of the undo.
 	done
 	[ -d data/keep ]
 }
