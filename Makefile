@@ -156,14 +156,6 @@ $(B)/cmd/%/page.html.c: cmd/%/page.html lib/daemon/page.h $(page_html) $(page_pa
 	        od -An -v -tu1 | sed 's/  */,/g; s/^,//; s/$$/,/'; \
 	    echo '}; const struct span page_html = {(const char *)bytes, sizeof(bytes)};'; } >$@
 
-# The shell code that `sagarun begin` prints.  Comments and indentation are removed to shorten it.
-$(B)/cmd/sagarun/script/begin.sh.c: cmd/sagarun/script/begin.sh
-	@mkdir -p $(@D)
-	$(call say,GEN){ echo 'extern const char begin_sh[]; const char begin_sh[] = {'; \
-	    sed -e 's/^[[:blank:]]*//' -e '/^#/d' -e '/^$$/d' $< | \
-	        od -An -v -tu1 | sed 's/  */,/g; s/^,//; s/$$/,/'; \
-	    echo '0};'; } >$@
-
 # A schema for PostgreSQL, NAME.sql, becomes the string NAME_sql.
 $(SQL_OBJS:.o=.c): $(B)/%.sql.c: %.sql
 	@mkdir -p $(@D)
@@ -171,10 +163,8 @@ $(SQL_OBJS:.o=.c): $(B)/%.sql.c: %.sql
 	    od -An -v -td1 $< | sed 's/  */,/g; s/^,//; s/$$/,/'; \
 	    echo '0};'; } >$@
 
-$(SQL_OBJS) $(B)/cmd/sagarun/script/begin.sh.o $(B)/cmd/vigil/shipped_cron.o: %.o: %.c $(B)/.flags
+$(SQL_OBJS) $(B)/cmd/vigil/shipped_cron.o: %.o: %.c $(B)/.flags
 	$(call say,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
-
-$(B)/bin/sagarun: $(B)/cmd/sagarun/script/begin.sh.o
 
 # The file that `vigil setup` writes to /etc/cron.d.
 $(B)/cmd/vigil/shipped_cron.c: share/cron/shoal

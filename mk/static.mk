@@ -31,7 +31,6 @@ $(B)/static/$1.o: $(call obj,$2) $(call page_obj,$1) $(B)/.files
 endef
 $(foreach t,$(TOOLS),$(eval $(call static_part_rule,$t,$(call tool_srcs,$t))))
 $(foreach h,$(HELPERS),$(eval $(call static_part_rule,$h,$(call helper_srcs,$h))))
-$(B)/static/sagarun.o: $(B)/cmd/sagarun/script/begin.sh.o
 $(B)/static/vigil.o: $(B)/cmd/vigil/shipped_cron.o
 
 $(B)/static/programs.c: $(B)/.files

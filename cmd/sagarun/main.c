@@ -5,12 +5,29 @@
 #include "os/proc/proc.h"
 #include "os/proc/sig.h"
 #include "store/store.h"
+#include "tool/out.h"
 #include "verbs/verbs.h"
+
+#define WRAPPER_ADVICE                                                                    \
+	"remove 'begin', 'commit' and 'leave' from the script, and start it with 'sagarun " \
+	"run NAME [-i ID] -- SCRIPT'"
 
 static const struct opt common_options[] = {
     {'s', "store", "STORE", "dir", "a directory or postgresql://; default: $SAGARUN_STORE"},
     {0},
 };
+
+/*
+ * A script evaluates the output of `begin` and ignores its status, so the output has to end the
+ * script.  The semicolon separates it from the words of `|| echo exit 75`.
+ */
+static int refuse_begin(struct opts *o)
+{
+	(void)o;
+	tool_printf("exit %d;\n", TOOL_USAGE);
+	tool_flush();
+	tool_dief(TOOL_USAGE, "this verb no longer exists; " WRAPPER_ADVICE);
+}
 
 static const struct verb verbs[] = {
     {"run", sagarun_run,
@@ -80,20 +97,12 @@ static const struct verb verbs[] = {
      rule_options, 0, "@saga, @step, -", "sagarun done v43 upload --why 'uploaded by hand'"},
     {"fail", sagarun_fail, "ID STEP --why TEXT", "declare that a step did not happen", rule_options,
      0, "@saga, @step, -", "sagarun fail v43 upload --why 'no file has arrived'"},
-    {"begin", sagarun_begin, "-i ID [NAME]",
-     "begin a saga in a script: eval \"$(sagarun begin -i ID || echo exit 75)\"", begin_options, 0,
-     NULL, "eval \"$(sagarun begin -i v44 || echo exit 75)\""},
+    {"begin", refuse_begin, "", "fail, and name the replacement", NULL, VERB_HIDDEN, NULL, NULL},
     {"step", sagarun_step, "NAME [OPTION]... -- COMMAND [ARGUMENT]...",
      "run a step of a script, or print its earlier output", step_options, VERB_DASHES, NULL,
      "sagarun step upload --undo ./remove.sh -- ./upload.sh"},
     {"pivot", sagarun_pivot, "", "mark the point after which the saga cannot roll back", NULL, 0,
      NULL, "sagarun pivot; sagarun step announce -- ./announce.sh"},
-    {"commit", sagarun_commit, "[--failed STEP]...",
-     "declare that all steps of the script are done", commit_options, 0, NULL, "sagarun commit"},
-    {"enter", sagarun_enter, "OPTIONS", "record that the script has started", NULL, VERB_HIDDEN,
-     NULL, NULL},
-    {"leave", sagarun_leave, "STATUS", "record that the script has exited", NULL, VERB_HIDDEN, NULL,
-     NULL},
     {"gc", sagarun_gc, "[OPTION]...", "remove old sagas", gc_options, 0, NULL,
      "sagarun gc --older 7d"},
     {"status", sagarun_status, "ID [--json]", "show the state of a saga", status_options, 0,
@@ -147,6 +156,7 @@ static const struct hint hints[] = {
     {NULL, "worker", "use 'work'"},
     {NULL, "kill|cancel|stop", "use 'abort'"},
     {NULL, "restart|rerun", "use 'submit --failed', or 'submit --again -i ID'"},
+    {NULL, "commit|leave", WRAPPER_ADVICE},
     {NULL, "rollback", "use 'undo'"},
     {NULL, "defer|trap|compensate|on-failure", "use 'on-rollback'"},
     {NULL, "rm|del|remove|clean", "use 'abort' to cancel a job, or 'gc' to remove old ones"},

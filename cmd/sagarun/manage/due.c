@@ -21,26 +21,17 @@
  */
 static void report_killed_script(struct saga_store *p, const struct saga_journal *j, int *status)
 {
-	const char *id = j->id;
-	struct script_shell shell;
+	enum proc_life life;
 	enum saga_state job;
 
-	if (!shell_find(p, id, &shell) || shell.life != PROC_HAS_ENDED)
+	if (!run_files_find_wrapper(p, j->id, &life) || life != PROC_HAS_ENDED)
 		return;
 	/* A worker will run the script again, or roll it back. */
 	job = find_parent_job_state(j);
 	if (job == SAGA_FORWARD || job == SAGA_ROLLING_BACK)
 		return;
-	shell_remove_files(p, id);
-	if (j->def->wrapping != SAGA_UNWRAPPED)
-		(void)report_outcome(&(struct run_report){.store = p, .journal = j}, SAGA_IS_OPEN);
-	else if (!saga_can_roll_back(j->saga))
-		tool_warn(
-		    "'%s' is not committed, and its script is no longer running: run it again", id);
-	else
-		tool_warn("'%s' is not committed, and its script is no longer running: run it "
-		          "again, or roll back with 'sagarun undo %s --why TEXT'",
-		          id, id);
+	run_files_remove(p, j->id);
+	(void)report_outcome(&(struct run_report){.store = p, .journal = j}, SAGA_IS_OPEN);
 	*status = STATUS_STUCK;
 }
 

@@ -7,10 +7,9 @@
 #include "manage/later_runs.h"
 #include "saga/environment.h"
 #include "sagarun/definition/step_kind.h"
-#include "script/script.h"
 #include "tool/out.h"
 
-void report_replay(const struct saga_journal *j)
+static void report_replay(const struct saga_journal *j)
 {
 	char time[TEXT_TIME_LEN + 1] = "";
 
@@ -18,23 +17,6 @@ void report_replay(const struct saga_journal *j)
 	tool_warn("'%s' was already committed at %s; no step is run again. To repeat the work, use "
 	          "a new id",
 	          j->id, time);
-}
-
-/* Reports an open saga, which cannot be resumed because only its script knows the next step. */
-static void report_open_saga(const struct run_report *r)
-{
-	struct script_shell shell;
-
-	if (r->quiet)
-		return;
-	if (shell_find(r->store, r->journal->id, &shell) && shell.life == PROC_LIVES)
-		tool_warn("'%s' is open: its script is still running", r->journal->id);
-	else if (!saga_can_roll_back(r->journal->saga))
-		tool_warn("'%s' is open: run its script again", r->journal->id);
-	else
-		tool_warn("'%s' is open: run its script again, or roll back with 'sagarun undo %s "
-		          "--why TEXT'",
-		          r->journal->id, r->journal->id);
 }
 
 /*
@@ -90,7 +72,7 @@ static void report_undone(const struct run_report *r)
 	if (left.len > 0 && r->undoes)
 		tool_warn("'%s': there is no undo for %.*s", r->journal->id, (int)left.len,
 		          left.data);
-	else if (left.len > 0 && s->def->wrapping != SAGA_UNWRAPPED && !r->is_old)
+	else if (left.len > 0 && s->def->script && !r->is_old)
 		tool_warn("'%s' failed and was rolled back (steps without --undo: %.*s)%s",
 		          r->journal->id, (int)left.len, left.data, end.data);
 	else if (!r->undoes)
@@ -135,7 +117,9 @@ void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j
 	    j->def->steps[stuck].once)
 		tool_warn("first find out whether step '%s' has happened: see 'sagarun status %s'",
 		          j->def->steps[stuck].name, j->id);
-	if (j->saga->state == SAGA_FORWARD && is_run_continued(j->saga))
+	if (j->def->wrapping == SAGA_UNWRAPPED)
+		tool_warn("it cannot be continued, because 'sagarun begin' no longer exists");
+	else if (j->saga->state == SAGA_FORWARD && is_run_continued(j->saga))
 		tool_warn("to continue it, repeat its command line");
 	else if (j->saga->pivot_done)
 		tool_warn("it is past its pivot; to continue it, repeat its command line as "
@@ -157,7 +141,7 @@ int report_outcome(const struct run_report *r, enum saga_outcome outcome)
 	if (!journal_is_job(r->journal) &&
 	    (outcome == SAGA_IS_STUCK || (outcome == SAGA_IS_UNDONE && !r->undoes && !r->is_old)))
 		environment_report_replaced(r->journal->id);
-	if (r->journal->def->wrapping != SAGA_UNWRAPPED && !saga_has_ended(r->journal->saga)) {
+	if (r->journal->def->script && !saga_has_ended(r->journal->saga)) {
 		tool_warn("'%s' is %s", r->journal->id,
 		          outcome == SAGA_IS_STUCK ? "stuck" : "unfinished");
 		advise_on_unfinished_run(r->store, r->journal);
@@ -178,12 +162,10 @@ int report_outcome(const struct run_report *r, enum saga_outcome outcome)
 	case SAGA_IS_TAKEN:
 		tool_warn("'%s' was taken over by another sagarun", r->journal->id);
 		return TOOL_TEMPFAIL;
-	case SAGA_IS_OPEN:
-		report_open_saga(r);
-		return STATUS_SUSPENDED;
 	case SAGA_IS_WAITING:
 	case SAGA_IS_SUSPENDED:
-	case SAGA_IS_OUTDATED: /* Cannot happen here, since only scripts read part of a journal. */
+	case SAGA_IS_OPEN: /* This outcome and the next occur only for scripts. */
+	case SAGA_IS_OUTDATED:
 		break;
 	}
 	if (r->quiet || (outcome == SAGA_IS_WAITING && report_awaited_signal(r)))

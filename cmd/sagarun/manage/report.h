@@ -15,10 +15,7 @@ struct run_report {
 /* Reports the outcome on stderr unless it is a success, and returns its exit status. */
 int report_outcome(const struct run_report *r, enum saga_outcome outcome);
 
-/* Reports that a saga which the user has started is already committed. */
-void report_replay(const struct saga_journal *j);
-
-/* Prints the commands that continue, undo and dismiss a wrapped saga. */
+/* Prints the commands that continue, undo and dismiss the saga of a script. */
 void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j);
 
 /* Returns true if an interrupted run is continued by its command line, and not rolled back. */

@@ -21,7 +21,7 @@ int delete_saga_files(struct saga_store *p, struct saga_lock *l, const char *id,
 	undo_files_remove(p, id);
 	if (saga_store_remove_lock(l, e) < 0)
 		return -1;
-	shell_remove_files(p, id);
+	run_files_remove(p, id);
 	consumer_remove_event(p, id);
 	trust_remove_key(p, id);
 	return 0;

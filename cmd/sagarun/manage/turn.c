@@ -180,7 +180,7 @@ static void recover_earlier_run(struct saga_script *s, bool forces)
 	if (outcome != SAGA_IS_UNDONE)
 		tool_exit(report_outcome(&(struct run_report){.store = &s->store, .journal = j},
 		                         outcome));
-	shell_remove_files(&s->store, s->id);
+	run_files_remove(&s->store, s->id);
 	undo_files_release(&s->store, j);
 	script_unlock(s);
 }

@@ -346,7 +346,7 @@ int run_wrapped_command(const struct wrapper_request *r)
 		tool_fail(&e);
 	s->mask = &w.sig.before;
 	begin_wrapped_saga(s, r);
-	shell_register(&s->store, s->id, getpid(), "e");
+	run_files_note_wrapper(&s->store, s->id);
 	report.is_old = saga_has_ended(s->journal.saga);
 	err_set(&w.why, ECANCELED, "a step has not succeeded");
 	if (s->journal.saga->state == SAGA_FORWARD)
@@ -358,7 +358,7 @@ int run_wrapped_command(const struct wrapper_request *r)
 	status = report_outcome(&report, outcome);
 	/* Any other saga keeps its files, so that `resume --due` reports it. */
 	if (saga_has_ended(s->journal.saga) || outcome == SAGA_IS_STUCK)
-		shell_remove_files(&s->store, s->id);
+		run_files_remove(&s->store, s->id);
 	if (s->journal.saga->state == SAGA_FORWARD && w.fault == RUN_CHANGED)
 		status = STATUS_CONFLICT;
 	/* The same command line starts an interrupted run again, so a consumer keeps the event. */

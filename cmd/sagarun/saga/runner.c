@@ -119,7 +119,7 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 	if (lines != NULL && lines->fd >= 0)
 		write_record_status_line(j->def, r);
 	/* After a cleanup with `--recover -- true`, "committed" would suggest a deployment. */
-	if (reports_all && r->committed && j->def->wrapping != SAGA_UNWRAPPED && j->def->count == 0)
+	if (reports_all && r->committed && j->def->script && j->def->count == 0)
 		buf_add_str(&words, "no steps");
 	else if (reports_all || (r->kind == SAGA_UNDOING && !is_plain_failure_on_terminal(j)) ||
 	         (r->kind == SAGA_ENDED && r->result != SAGA_OK && !is_job_poll))

@@ -204,7 +204,7 @@ void channel_join(void)
 
 	if (path == NULL || id == NULL)
 		return;
-	/* The id differs after `sagarun begin`, or if the wrapper's pid has been reused. */
+	/* The id differs in an inner saga, or if the wrapper's pid has been reused. */
 	channel_fd = open(path, O_RDWR | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
 	if (channel_fd < 0 || lseek(channel_fd, 0, SEEK_END) != (off_t)sizeof(found) ||
 	    pread(channel_fd, &found, sizeof(found), 0) != (ssize_t)sizeof(found) ||
@@ -224,15 +224,21 @@ void channel_join(void)
 		          id);
 }
 
-void channel_enter(struct saga_journal *j)
+void channel_require_wrapper(void)
 {
 	const char *path = getenv(CHANNEL_VARIABLE);
 
-	if (header == NULL || path == NULL || access(path, F_OK) < 0)
-		tool_dief(STATUS_SUSPENDED,
-		          "only the command of its 'sagarun run' can continue '%s'; that run has "
-		          "ended, is another user's, or $" CHANNEL_VARIABLE " was removed",
-		          j->id);
+	if (path != NULL && access(path, F_OK) < 0)
+		tool_dief(STATUS_SUSPENDED, "the 'sagarun run' of this script has ended, or is "
+		                            "another user's; run its command line again");
+	if (header == NULL)
+		tool_dief(TOOL_USAGE, "no 'sagarun run' is running this script; start it with "
+		                      "'sagarun run NAME [-i ID] -- SCRIPT'");
+}
+
+void channel_enter(struct saga_journal *j)
+{
+	channel_require_wrapper();
 	/* The lock comes first, so that we either see a request to stop or get its signal. */
 	lock_channel_byte(BYTE_RUNNING, F_RDLCK);
 	/* The previous verb was killed, so the script has missed its output. */

@@ -6,9 +6,6 @@
  *
  * The memory is a file of the wrapper that the verbs open through /proc.  They thus need no
  * inherited descriptor, and cannot continue a run whose wrapper has died.
- *
- * A script that uses `sagarun begin` has no channel.  Until it calls `sagarun leave`, a file
- * records the shell's process.  If that file outlives the shell, the script was killed.
  */
 #ifndef SHOAL_CMD_SAGARUN_CHANNEL_H
 #define SHOAL_CMD_SAGARUN_CHANNEL_H
@@ -35,6 +32,8 @@ enum run_fault channel_get_fault(void);
 
 /* Under a wrapper, makes any exit with an error before channel_leave() a fault of the run. */
 void channel_join(void);
+/* Exits unless channel_join() has found a wrapper, and that wrapper is still running. */
+void channel_require_wrapper(void);
 /*
  * Lets the earlier verbs of a pipeline lock the saga first.  Fails the run if a later step of the
  * pipeline has already begun, and would wait forever for this verb.

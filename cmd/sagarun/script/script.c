@@ -63,38 +63,22 @@ void script_unlock(struct saga_script *s)
 	journal_done(&s->journal);
 }
 
-void script_open(struct saga_script *s, const char *store_url, bool create)
+void script_open_from_env(struct saga_script *s, const char *store_url)
 {
-	if (!saga_id_is_valid(s->id, strlen(s->id)))
-		tool_usage("'%s' is not a valid id", s->id);
-	saga_store_open(&s->store, store_url, create);
-	/* This must happen before we wait for the lock, which a parallel verb may hold. */
-	if (s->is_verb)
-		shell_track_refusal(&s->store, s->id);
+	struct err e;
+
+	channel_require_wrapper();
+	s->id = tool_env("SAGA_ID");
+	s->trusts = tool_env(SCRIPT_TRUSTS) != NULL;
+	saga_store_open(&s->store, store_url, false);
+	if (saga_store_open_private(&s->store, true, &e) < 0)
+		tool_fail(&e);
 	script_lock(s);
-	if (!script_is_wrapped(s))
-		return;
-	if (s->own_step == NULL)
-		tool_dief(create ? STATUS_CONFLICT : TOOL_USAGE,
-		          "'%s' belongs to 'sagarun run', which begins and commits it; remove "
-		          "'sagarun begin' and 'sagarun commit' from the script",
-		          s->id);
+	if (s->journal.def == NULL)
+		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", s->id);
 	channel_enter(&s->journal);
 	if (!s->is_registration)
 		channel_require_no_fault();
-}
-
-void script_open_from_env(struct saga_script *s, const char *store_url)
-{
-	s->id = tool_env("SAGA_ID");
-	if (s->id == NULL)
-		tool_usage("there is no saga; run this script with 'sagarun run NAME -- COMMAND', "
-		           "or begin one with: eval \"$(sagarun begin -i ID || echo exit 75)\"");
-	s->trusts = tool_env(SCRIPT_TRUSTS) != NULL;
-	channel_await_pipeline(s->may_read_pipe);
-	script_open(s, store_url, false);
-	if (s->journal.def == NULL)
-		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", s->id);
 }
 
 int script_close(struct saga_script *s, int status)
@@ -117,7 +101,7 @@ static uint64_t script_fencing_token(const struct saga_script *s)
 
 struct span script_get_environment(struct saga_script *s)
 {
-	if (s->environment.len == 0 && channel_has_registry())
+	if (s->environment.len == 0)
 		environment_encrypt_with(&s->environment, &channel_get_registry()->key);
 	return buf_span(&s->environment);
 }
@@ -152,7 +136,7 @@ void script_try_to_write(struct saga_script *s, struct saga_record r)
 static bool reuse_context_file(struct saga_script *s)
 {
 	s->context.dir = s->store.private_dir;
-	shell_make_context_name(s->id, s->context.name);
+	run_files_make_context_name(s->id, s->context.name);
 	return context_file_reuse(&s->context, &s->journal);
 }
 
@@ -264,7 +248,7 @@ void script_prepare_replay(struct saga_script *s)
 			          "'%s' cannot be replayed: %s; restore the file to '%s', or use a "
 			          "new id",
 			          s->id, e.msg, place.dir);
-	if (s->journal.saga->state != SAGA_COMMITTED && s->journal.def->count > 0)
+	if (s->journal.def->count > 0)
 		tool_warn("'%s' continues an earlier run; its completed steps are not run again",
 		          s->id);
 }
@@ -283,16 +267,11 @@ void script_load_outputs(struct saga_script *s)
 	s->context.dir = s->store.private_dir;
 }
 
-/* A committed saga is complete, so a new step means that the script has changed. */
 void script_require_open(const struct saga_script *s, const char *name)
 {
-	if (s->journal.saga->state == SAGA_COMMITTED)
-		tool_dief(STATUS_CONFLICT,
-		          "the script has changed: '%s' was committed without step '%s'", s->id,
-		          name);
 	if (s->journal.saga->state != SAGA_FORWARD)
-		tool_dief(TOOL_NO, "'%s' cannot continue: it is rolling back or was rolled back",
-		          s->id);
+		tool_dief(TOOL_NO, "cannot run step '%s', because '%s' is %s", name, s->id,
+		          saga_state_name(s->journal.saga));
 	if (s->journal.saga->failed_step != SAGA_NO_STEP)
 		tool_dief(TOOL_NO,
 		          "'%s' accepts no further steps, because an earlier step has failed",

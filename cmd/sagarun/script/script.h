@@ -10,11 +10,6 @@
 struct saga_script {
 	const char *id;
 	bool trusts; /* Also accept the records of other users that can write the store. */
-	/*
-	 * The verb is `step`, `pivot` or `commit`, whose refusals are recorded by
-	 * shell_track_refusal().
-	 */
-	bool is_verb;
 	bool is_registration; /* The verb is `on-rollback`, which also works after a failed step. */
 	bool is_verbose;
 	bool ignores_first_stop; /* For this member and the next, see struct runner_task. */
@@ -32,32 +27,20 @@ struct saga_script {
 	struct saga_journal journal; /* The saga may not have begun yet. */
 };
 
-/*
- * The variable through which `begin --trust-store` also applies to the later verbs of the script.
- */
+/* The variable through which `run --trust-store` also applies to the verbs of the script. */
 #define SCRIPT_TRUSTS "SAGA_TRUST_STORE"
 
 /*
- * Waits for the saga's lock and reads its journal. Exits if the saga does not belong to a script.
- * The caller has set `id` and `trusts`.
- */
-void script_open(struct saga_script *s, const char *store_url, bool create);
-/*
- * Like script_open(), but uses the variables that `begin` has set.  Exits if the saga does not
- * exist.
+ * Waits for the lock of the wrapper's saga, and reads its journal.  Exits if no wrapper is running
+ * the script.  The caller has called channel_join().
  */
 void script_open_from_env(struct saga_script *s, const char *store_url);
 enum saga_outcome script_continue_saga(struct saga_script *s);
 int script_close(struct saga_script *s, int status); /* Returns `status`. */
 
-/* The parts of script_open() and script_close() for a caller that keeps the store open. */
+/* For the wrapper, which keeps the store open, and has set `id` and `trusts`. */
 void script_lock(struct saga_script *s);
 void script_unlock(struct saga_script *s);
-
-static inline bool script_is_wrapped(const struct saga_script *s)
-{
-	return s->journal.def != NULL && s->journal.def->wrapping != SAGA_UNWRAPPED;
-}
 
 /* Reports that an earlier run is continued.  Exits if the stored output of any step is lost. */
 void script_prepare_replay(struct saga_script *s);
@@ -99,53 +82,15 @@ bool script_run_note_step(const struct saga_script *s, const struct saga_step *s
 /* Returns true if the last attempt of the step has started during this run. */
 bool script_run_has_started(const struct saga_script *s, const struct saga_step *st);
 
-/*
- * Arranges to record a rejected step if this process exits with an error before
- * script_run_accept_step().
- */
-void script_run_expect_step(void);
-void script_run_accept_step(void);
-bool script_run_has_rejected_step(const struct saga_script *s);
+/* ---- run_files.c */
 
-/* ---- shell.c: which shell runs a script. */
+/* Records that this process is the wrapper of the saga. */
+void run_files_note_wrapper(struct saga_store *p, const char *id);
+/* Returns false if no wrapper is recorded, as after a wrapper has reported the outcome. */
+bool run_files_find_wrapper(struct saga_store *p, const char *id, enum proc_life *ret);
+void run_files_remove(struct saga_store *p, const char *id);
 
-struct script_shell {
-	enum proc_life life;
-	bool is_parent;    /* The shell is the parent of this process. */
-	bool is_other_run; /* The shell is alive, and is not an ancestor of this process. */
-	bool has_errexit;  /* The shell had the option -e when the saga began. */
-};
-
-/* Records the shell or wrapper that runs the script, and its options. */
-void shell_register(struct saga_store *p, const char *id, pid_t pid, const char *options);
-
-/*
- * Looks up the shell that runs a script.  Returns false if no shell is recorded, which is also the
- * case after the script has reported its exit.
- */
-bool shell_find(struct saga_store *p, const char *id, struct script_shell *ret);
-void shell_remove_files(struct saga_store *p, const char *id);
-
-/*
- * Builds the name of the context file that the steps of a script pass to each other
- * (context_file.h).
- */
-void shell_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX]);
-
-/*
- * Arranges to record a refusal if this process exits with a status from 3 to 5, which means that
- * the script cannot continue.  `id` is borrowed.
- */
-void shell_track_refusal(struct saga_store *p, const char *id);
-/*
- * Declares that the exit status comes from a step's command, so that it is not recorded as a
- * refusal.
- */
-void shell_mark_command_status(void);
-/*
- * Returns true if a verb has refused to continue with this status, which is the script's exit
- * status, and no other verb has begun since.
- */
-bool shell_was_refused(struct saga_store *p, const char *id, int status);
+/* Builds the name of the file that the steps of a script pass to each other (context_file.h). */
+void run_files_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX]);
 
 #endif

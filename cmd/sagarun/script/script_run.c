@@ -2,9 +2,6 @@
  * script_run: state that the steps of one run of a script share.
  *
  * The file ID.run exists while the script runs.  Its first line has the last sequence of the store
- * when the run began.  Each further line marks a step that was replayed or retried.  A new step
- * adds nothing, since its sequence shows that it belongs to this run.  Errors are ignored, because
- * the file only helps to detect mistakes.
  */
 #include <fcntl.h>
 #include <stdio.h>
@@ -19,7 +16,6 @@
 #define NAME_SIZE (SAGA_ID_MAX + sizeof(SUFFIX))
 #define RUN_MAX   (4u << 20) /* Maximum size of the file, in bytes. */
 #define MARK_SIZE 128
-#define REJECTED  "!rejected" /* This mark cannot be confused with the name of a step. */
 
 static void make_run_name(const char *id, char ret[NAME_SIZE])
 {
@@ -107,48 +103,4 @@ bool script_run_has_started(const struct saga_script *s, const struct saga_step 
 	return has;
 }
 
-/* ---- Calls of `step` that never reach the journal. */
-
-static bool is_step_accepted;
-
-/*
- * Marks the run as having a rejected step, if this process exits with an error.  The options may be
- * invalid, so the directory comes from the variable that `begin` has set.
- */
-static void note_rejected_step(void)
-{
-	struct saga_script s = {.id = getenv("SAGA_ID")};
-	const char *dir = getenv("saga_dir_");
-	struct buf text = {0};
-	struct err ignored;
-
-	if (is_step_accepted || tool_exit_status() == TOOL_OK || dir == NULL || s.id == NULL ||
-	    !saga_id_is_valid(s.id, strlen(s.id)))
-		return;
-	s.store.private_dir = file_open_dir(&io_os, AT_FDCWD, dir, &ignored);
-	if (s.store.private_dir >= 0 && read_script_run_file(&s, &text))
-		(void)add_run_mark(&s, &text, REJECTED);
-	file_close(&io_os, s.store.private_dir);
-	buf_done(&text);
-}
-
-void script_run_expect_step(void)
-{
-	if (atexit(note_rejected_step) != 0)
-		tool_dief(TOOL_OSERR, "out of memory");
-}
-
-void script_run_accept_step(void)
-{
-	is_step_accepted = true;
-}
-
-bool script_run_has_rejected_step(const struct saga_script *s)
-{
-	struct buf text = {0};
-	const bool has_mark =
-	    read_script_run_file(s, &text) && strstr(text.data, "\n" REJECTED "\n") != NULL;
-
-	buf_done(&text);
-	return has_mark;
 }

@@ -81,7 +81,7 @@ static void remove_sagas(struct removals *r)
  */
 static bool is_saga_still_needed(struct removals *r, const struct saga_journal *j)
 {
-	struct script_shell shell;
+	enum proc_life life;
 
 	/*
 	 * An unfinished run of the same name may be older.  This journal is the evidence that
@@ -90,7 +90,8 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 	if (j->saga->state == SAGA_COMMITTED &&
 	    shell_text_lists_name(buf_span(&r->unfinished), span_str(j->def->name)))
 		return true;
-	if (j->def->script && shell_find(r->store, j->id, &shell) && shell.life != PROC_HAS_ENDED)
+	if (j->def->script && run_files_find_wrapper(r->store, j->id, &life) &&
+	    life != PROC_HAS_ENDED)
 		return true;
 	return consumer_may_redeliver(r->store, j->id, r->lost_store);
 }

@@ -713,7 +713,7 @@ int sagarun_undo(struct opts *o)
 		restore_saved_environments(&job, true);
 	if (job.journal.saga->state == SAGA_FORWARD || job.journal.saga->state == SAGA_COMMITTED)
 		request_saga_rollback(&job.journal, why);
-	if (job.journal.def->wrapping != SAGA_UNWRAPPED)
+	if (job.journal.def->script)
 		retry_stuck_steps(&job.journal, why);
 	job.undoes = true;
 	status = run_saga_and_report(&job, l);
@@ -726,7 +726,7 @@ int sagarun_dismiss(struct opts *o)
 	const char *why = parse_reason_and_id(&job, o);
 	struct saga_lock *l = open_existing_saga(&job);
 
-	if (job.journal.def->wrapping == SAGA_UNWRAPPED)
+	if (!job.journal.def->script)
 		tool_dief(TOOL_NO,
 		          "'%s' was not begun by 'sagarun run NAME -- COMMAND'; use 'sagarun skip' "
 		          "or 'sagarun abort'",

@@ -280,8 +280,7 @@ int sagarun_status(struct opts *o)
 	if (!json)
 		print_operator_hints(&j);
 	tool_flush();
-	if (!json && j.def->wrapping != SAGA_UNWRAPPED &&
-	    saga_status_now(j.saga) == SAGA_STATUS_STUCK)
+	if (!json && j.def->script && saga_status_now(j.saga) == SAGA_STATUS_STUCK)
 		advise_on_unfinished_run(&store, &j);
 	buf_done(&b);
 	journal_done(&j);

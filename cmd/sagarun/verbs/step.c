@@ -298,7 +298,7 @@ static bool print_output_after_stop(struct span text)
 int sagarun_step(struct opts *o)
 {
 	struct step_spec a = {0};
-	struct saga_script s = {.is_verb = true};
+	struct saga_script s = {0};
 	struct saga_input_use use = {0};
 	struct buf text = {0};
 	const char *store_url = NULL;

@@ -5,9 +5,7 @@
 #include "sagarun.h"
 
 extern const struct opt abort_options[];
-extern const struct opt begin_options[];
 extern const struct opt change_options[];
-extern const struct opt commit_options[];
 extern const struct opt dismiss_options[];
 extern const struct opt gc_options[];
 extern const struct opt graph_options[];
@@ -27,18 +25,14 @@ extern const struct opt wait_options[];
 extern const struct opt work_options[];
 
 int sagarun_abort(struct opts *o);
-int sagarun_begin(struct opts *o);
 int sagarun_change(struct opts *o);
 int sagarun_check(struct opts *o);
-int sagarun_commit(struct opts *o);
 int sagarun_continue(struct opts *o);
 int sagarun_dismiss(struct opts *o);
 int sagarun_done(struct opts *o);
-int sagarun_enter(struct opts *o);
 int sagarun_fail(struct opts *o);
 int sagarun_gc(struct opts *o);
 int sagarun_graph(struct opts *o);
-int sagarun_leave(struct opts *o);
 int sagarun_list(struct opts *o);
 int sagarun_log(struct opts *o);
 int sagarun_on_rollback(struct opts *o);

@@ -1,0 +1,72 @@
+/*
+ * run_files: the files that a run of a script keeps in the private directory.
+ *
+ * The file ID.shell names the wrapper's process until the wrapper has reported the outcome.  If the
+ * file outlives that process, the run was killed.
+ */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "os/access/untrusted.h"
+#include "script/script.h"
+
+#define SUFFIX   ".shell"
+#define NOTE_MAX 256
+
+#define NAME_SIZE (SAGA_ID_MAX + sizeof(SUFFIX))
+
+void run_files_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX])
+{
+	snprintf(ret, CONTEXT_NAME_MAX, "%s.context", id);
+}
+
+void run_files_note_wrapper(struct saga_store *p, const char *id)
+{
+	char name[NAME_SIZE];
+	char life[PROC_LIFE_MAX];
+	char note[PROC_LIFE_MAX + sizeof(" \n")];
+	struct err e;
+
+	if (proc_life_name(getpid(), life, &e) < 0 || saga_store_open_private(p, true, &e) < 0)
+		tool_fail(&e);
+	snprintf(name, sizeof(name), "%s" SUFFIX, id);
+	snprintf(note, sizeof(note), "%s \n", life);
+	if (file_replace_unsynced(&io_os, p->private_dir, name, note, strlen(note), 0600, &e) < 0)
+		tool_fail(&e);
+	script_run_begin(p, id);
+}
+
+bool run_files_find_wrapper(struct saga_store *p, const char *id, enum proc_life *ret)
+{
+	char name[NAME_SIZE];
+	struct buf note = {0};
+	struct err ignored;
+	char *end = NULL;
+
+	snprintf(name, sizeof(name), "%s" SUFFIX, id);
+	if (saga_store_open_private(p, false, &ignored) == 0 &&
+	    untrusted_read(p->private_dir, name, NOTE_MAX, &note, &ignored) == 0 && note.len > 0)
+		end = memchr(note.data, ' ', note.len);
+	if (end != NULL) {
+		*end = '\0';
+		*ret = proc_life_check(note.data);
+	}
+	buf_done(&note);
+	return end != NULL;
+}
+
+void run_files_remove(struct saga_store *p, const char *id)
+{
+	char context[CONTEXT_NAME_MAX];
+	char name[NAME_SIZE];
+	struct err ignored;
+
+	if (saga_store_open_private(p, false, &ignored) < 0)
+		return;
+	snprintf(name, sizeof(name), "%s" SUFFIX, id);
+	remove_file_if_matches(p->private_dir, name, "*:*:[0-9]*:[0-9]* *\n");
+	run_files_make_context_name(id, context);
+	remove_file_if_matches(p->private_dir, context, "{\"id\":\"*\",\"saga\":*");
+	script_run_remove_file(p, id);
+}
