@@ -6,14 +6,14 @@ load ../shoal/lib/backup
 setup() { full_host_setup; }
 teardown() { host_teardown; }
 
-job='eval "$(sagarun begin -i one || echo exit 75)"
-	sagarun step long -- seq 200000 | cksum
-	sagarun commit'
+# The script is interrupted after its step, unless the saga "pending" exists.
+job='sagarun run site -i one -- sh -c "sagarun step long -- seq 200000 | cksum
+	sagarun status pending >/dev/null 2>&1 || kill \$\$"'
 
 # use_sagas: runs a script and a consumer.  The consumer fails after its saga has run, so its cursor
 # stays before the event of that saga.
 use_sagas() {
-	on root "$job" </dev/null
+	run -4 on root "$job" </dev/null
 	run -7 on root 'echo "{\"saga\":\"s\",\"steps\":[{\"id\":\"a\",\"run\":\"true\"}]}" >s.json
 		echo 1 | evlog append -q order -t Placed
 		evlog consume c order -- sh -c "sagarun run s.json -i pending; exit 7"'
@@ -28,7 +28,7 @@ check_restored_sagas() {
 
 @test "shoal restore recovers long step outputs and the links from sagas to consumed events" {
 	use_sagas
-	made=$(on root 'shoal backup /srv/backup')
+	made=$(on root 'shoal backup --keys /srv/backup')
 	lose_host
 	on root "shoal restore $made"
 	check_restored_sagas
@@ -45,13 +45,13 @@ check_restored_sagas() {
 	check_restored_sagas
 }
 
-@test "a backup has neither the saved variables nor the files of undos" {
+@test "a backup has neither the values of saved variables nor the files of undos" {
 	for init in : 'rm -r /var/lib/shoal/sagarun; evlog init --shared /var/lib/shoal/sagarun
 	    chgrp -R shop /var/lib/shoal/sagarun'; do
 		on root "$init"
-		run -4 on root 'sagarun run site -i one -- sh -c "export PASSWORD=hunter2
-			env >\$SAGA_UNDO_DIR/saved; sagarun on-rollback true; kill \$\$"'
-		[ "$(on root 'grep -rl hunter2 /var/lib/shoal | wc -l')" = 2 ]
+		run -137 on root 'sagarun run site -i one -- sh -c "export PASSWORD=hunter2
+			env >\$SAGA_UNDO_DIR/saved; sagarun on-rollback true; kill -9 \$PPID"'
+		[ "$(on root 'grep -rl hunter2 /var/lib/shoal | wc -l')" = 1 ]
 		on root 'shoal backup --keys /srv/backup'
 		run -1 on root 'grep -r hunter2 /srv/backup'
 		on root 'rm -r /srv/backup/*'

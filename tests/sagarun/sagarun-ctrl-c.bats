@@ -117,18 +117,6 @@ slow_json_step='{"id":"b","run":["./gate","b"]}'
 	is prod committed
 }
 
-# If the step died of INT, bash would give its EXIT trap the status of the command before the step.
-@test "Ctrl-C during a step of a script with sagarun begin gives status 4, and undoes nothing" {
-	printf '%s\n' 'eval "$(sagarun begin -i x || echo exit 75)"' "trap './note \$?' EXIT" \
-	    "sagarun step a --undo './note -a' -- ./note a" "false || $slow_step" >job
-	terminal_start 'bash -e job'
-	await_line b
-	press_ctrl_c
-	script_ends_with 4
-	did a b 4
-	terminal_close
-}
-
 @test "Ctrl-C during a step stops a loop of steps in a bash script without -e" {
 	printf '%s\n' 'for name in b c; do sagarun step $name -- ./gate $name; done' >job
 	interrupt_loop 'sagarun run site -- bash job'

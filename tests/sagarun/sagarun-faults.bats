@@ -105,20 +105,35 @@ killed_unsynced() {
 	did a a
 }
 
-@test "a step does not run again if sagarun was killed before it synced the step's record" {
-	(
-		eval "$(sagarun begin -i x)"
-		trap - EXIT
-		killed_unsynced '"id":"one"' sagarun step one -- sh -c 'echo one >>did'
-		timeout 60 sagarun step one -- sh -c 'echo one >>did'
-		killed_unsynced '"wait":{"for":0}' sagarun pivot
-		timeout 60 sagarun pivot
-		killed_unsynced '"outcome":"committed"' sagarun commit
-		timeout 60 sagarun commit
-	)
+@test "a script continues if a verb was killed before it synced its record" {
+	export -f killed_unsynced set_disk_faults with_faulty_disk wait_for
+	cat >job <<-'END'
+	# The first call with each text is killed, which interrupts the run.
+	call() {
+		grep -q "$1" sagas/log/*.evl || { killed_unsynced "$@"; exit; }
+		"${@:2}"
+	}
+	call '"id":"one"' sagarun step one -- sh -c 'echo one >>did'
+	call '"wait":{"for":0}' sagarun pivot
+	END
+	for code in 4 4 0; do
+		run "-$code" timeout 60 sagarun run site -i x -- bash -e job
+	done
 	did one
 	is x committed
 	[ "$(events x StepAdded | wc -l)" -eq 2 ]
+}
+
+@test "a script does not run again if its wrapper was killed before it synced the commit" {
+	local command=(sagarun run site -i x -- bash -c 'echo x >>did; set_disk_faults sagas hang')
+	export -f set_disk_faults
+	set_disk_faults sagas
+	with_faulty_disk sagas exec env FAULT_DIR="$PWD/sagas/log" "${command[@]}" 3>&- &
+	wait_for 60 sh -c '[ "$(grep -ao SagaEnded sagas/log/*.evl | wc -l)" -ge 2 ]'
+	kill -9 $!
+	exits_with 137 wait $!
+	timeout 60 "${command[@]}"
+	did x
 	[ "$(events x SagaEnded | wc -l)" -eq 1 ]
 }
 

@@ -273,13 +273,10 @@ script() {
 	store
 	cat >job <<-'END'
 	set -e
-	eval "$(sagarun begin -i one || echo exit 75)"
-	[ "${SAGA_ID-}" ] || echo "a script without its saga" >>wrong
 	sagarun step a --undo 'bash work -a' -- bash work a
 	sagarun step b --undo 'bash work -b' -- bash work b
 	sagarun pivot
 	sagarun step c -- bash work c
-	sagarun commit
 	END
 }
 # ends_well COMMAND...: runs the script, and checks that its saga is committed or rolled back.
@@ -302,17 +299,10 @@ ends_well() {
 	sound
 }
 
-@test "sagarun begin, sagarun step, sagarun pivot, sagarun commit: a killed sh script can rerun" {
+@test "sagarun step, sagarun pivot: a killed script with an id can run again" {
 	world() { script; }
-	victim() { sh job; }
-	promise() { ends_well sh job; }
-	killed_at_each_call
-}
-
-@test "sagarun begin, sagarun step, sagarun pivot, sagarun commit: a killed bash script can rerun" {
-	world() { script; }
-	victim() { bash job; }
-	promise() { ends_well bash job; }
+	victim() { sagarun run site -i one -- sh job; }
+	promise() { ends_well victim; }
 	killed_at_each_call
 }
 
@@ -601,7 +591,7 @@ use_edit_script() {
 	killed_at_each_call
 }
 
-@test "sagarun on-rollback: a script that is continued after a kill undoes the work of both runs" {
+@test "sagarun on-rollback: a failing script with an id is fully undone after a kill and a retry" {
 	use_edit_script
 	world() { write_edit_script; }
 	victim() { sagarun run site -i one -- sh edit false; }
@@ -620,7 +610,6 @@ use_edit_script() {
 		write_edit_script
 		sagarun run site -- sh edit 'kill -9 $PPID' || [ $? -eq 137 ]
 		is_edited
-		grep -rq WORD=a sagas/sagarun/*.undo-variables
 	}
 	victim() { sagarun run site --recover -- true; }
 	promise() {

@@ -70,23 +70,22 @@ begin_due() {
 # interrupt_pipeline: leaves the saga "one" open after a step whose output is in a file.
 interrupt_pipeline() {
 	cat >job <<-'END'
-	eval "$(sagarun begin -i one || echo exit 75)"
 	make() { sagarun step make --undo 'wc -l <"$SAGA_OUT" >undone' -- seq 200000; }
-	[ -e go ] || { make >/dev/null; exit; }
+	[ -e go ] || { make >/dev/null; kill $$; }
 	make | sagarun step copy --stdin -- sh -c 'cat >copy'
-	sagarun commit
 	END
-	sh -e job </dev/null
+	run -4 sagarun run site -i one -- sh -e job </dev/null
 	touch go
 }
 
 @test "a restored saga cannot continue or roll back while a step's output file is missing" {
+	export SAGARUN_SECRET=0123456789abcdef0123456789abcdef
 	interrupt_pipeline
 	cp sagas/sagarun/one:make.output kept
 	evlog -s sagas backup backup
 	rm -r sagas
 	evlog restore -s sagas backup
-	run -74 sh -e job </dev/null
+	run -74 sagarun run site -i one -- sh -e job </dev/null
 	[[ $output == *"'one:make.output' is missing"* ]]
 	[ ! -e copy ]
 	is one open
@@ -94,12 +93,10 @@ interrupt_pipeline() {
 	[[ $output == *"'one:make.output' is missing"* ]]
 	[ "$(events one StepEnded | grep -c '"undo"')" = 1 ]
 	: >sagas/sagarun/one:make.output
-	sagarun retry one make --why test
-	run -3 sagarun resume one
+	run -3 sagarun undo one --why test
 	[[ $output == *"'one:make.output' is damaged"* ]]
 	[ ! -e undone ]
 	cp kept sagas/sagarun/one:make.output
-	sagarun retry one make --why test
-	run -1 sagarun resume one
+	sagarun undo one --why test
 	[ "$(<undone)" = 199999 ]
 }

@@ -94,13 +94,12 @@ refused() {
 
 @test "a record that another user adds to a saga is not trusted" {
 	shared
-	printf '%s' 'eval "$(sagarun begin -i a || echo exit 75)"
-	sagarun step one -- true
+	printf '%s' 'sagarun step one -- true
 	printf %s "{\"token\":\"9\",\"definition\":{\"id\":\"x\",\"run\":[\"true\"],' \
 	    '\"undo\":\"touch bad\",\"output\":\"text\"}}" |
 	    evlog -s "$SAGARUN_STORE" append saga-a -q -t StepAdded
 	exit 7' >job
-	run -7 --separate-stderr bash job
+	run -77 --separate-stderr sagarun run site -i a -- bash job
 	[[ $stderr == *--trust-store* && ! -e bad ]]
 	refused undo a --why no
 	# A copy of the user's own signed record at another position is not trusted either.
@@ -178,29 +177,22 @@ again() {
 	refused resume a
 }
 
-@test "begin --trust-store applies to the whole script" {
+@test "run --trust-store applies to the steps of its script" {
+	export SAGARUN_SECRET=0123456789abcdef0123456789abcdef
 	shared
-	rm -rf private
 	evlog init private
 	cat >job <<-'END'
-		eval "$(sagarun begin -i a ${trust-} || echo exit 75)"
 		sagarun step one -- sh -c 'echo one >>did'
-		[ -e go ] || kill -9 $$
-		# The file that the shell executes must be in a directory that other users cannot
-		# write.
-		[[ $saga_dir_ == "$PWD"/keys/* && -e $saga_dir_/a.shell ]]
-		trap 'echo mine >>did' EXIT
+		[ -e go ] || kill $$
 		sagarun step two -- sh -c 'echo two >>did'
-		sagarun commit
 	END
-	SAGARUN_STORE=$PWD/private run -137 bash -e job
+	run -4 sagarun -s private run site -i a -- sh -e job
 	evlog -s private read saga-a | evlog -s "$SAGARUN_STORE" append saga-a -q
 	touch go
-	run -77 --separate-stderr bash -e job
-	[[ $stderr == *"--trust-store (in a script, to 'sagarun begin')"* ]]
-	trust=--trust-store bash -e job
+	refused run site -i a -- sh -e job
+	sagarun run site -i a --trust-store -- sh -e job
 	is a committed
-	[ "$(paste -sd ' ' did)" = 'one two mine' ]
+	did one two
 }
 
 @test "--trust-store also applies to inner sagas" {

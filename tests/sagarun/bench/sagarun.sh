@@ -64,7 +64,6 @@ fi
 
 # Compare the first hundred steps of a long script with the last hundred.
 cat >long.sh <<'END'
-eval "$(sagarun -s sagas begin -i long || echo exit 75)"
 for ((i = 0; i < LONG; i++)); do
 	((i % 100 != 0)) || hundreds+=("${EPOCHREALTIME/[.,]/}")
 	sagarun step "s$i" -- true
@@ -72,9 +71,8 @@ done
 hundreds+=("${EPOCHREALTIME/[.,]/}")
 echo "a step of a script: $(((hundreds[1] - hundreds[0]) / 100)) us at first," \
     "$(((hundreds[-1] - hundreds[-2]) / 100)) us behind $((LONG - 100))"
-sagarun commit
 END
-LONG=$LONG bash long.sh || exit
+LONG=$LONG sagarun -s sagas run long -q -- bash long.sh || exit
 
 chain 3 >three.json
 from=${EPOCHREALTIME/[.,]/}

@@ -16,6 +16,12 @@ write_plain() {
 	chmod +x job
 }
 
+# write_job: writes the program ./job with the lines from standard input.
+write_job() { write_plain "$(cat)"; }
+
+# run_job ID [ARGUMENT]...: runs ./job as the saga with this id.
+run_job() { sagarun run site -i "$1" -- ./job "${@:2}"; }
+
 # A line with which a script kills its wrapper and itself.
 # shellcheck disable=SC2016,SC2034 # The tests use it.
 crash='kill -9 $PPID $$'

@@ -281,17 +281,15 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	did x
 }
 
-@test "a script can use a store URL with a password, and begin does not print the password" {
+@test "a script can use a store URL with a password, which is not stored in clear" {
 	admin_sql -c "create role guarded login password 'hunter2' in role shoal"
 	sed -i '1i host all guarded 127.0.0.1/32 scram-sha-256' "$POSTGRES_DIR/data/pg_hba.conf"
 	postgres_ctl reload
 	local url=${SAGARUN_STORE/shoal@/guarded@}
 	wait_for 60 exits_with 77 sagarun -s "$url" list
-	SAGARUN_STORE=${url/@/:hunter2@} sh -ec '
-	    sagarun begin -i r >code; eval "$(cat code)"
-	    sagarun step a -- ./note a; sagarun commit'
+	SAGARUN_STORE=${url/@/:hunter2@} sagarun run site -i r -- sagarun step a -- ./note a
 	is r committed
-	exits_with 1 grep -q hunter2 code
+	[[ $(sagarun log r --json) != *hunter2* ]]
 }
 
 @test "a worker without a home directory runs jobs if STATE_DIRECTORY is set" {
