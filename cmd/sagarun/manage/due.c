@@ -55,6 +55,7 @@ static bool polls_stuck_inner_saga(const struct saga_journal *j, const struct sa
 
 /* The ids of the sagas that are skipped, for each reason. */
 struct skipped_sagas {
+	bool trusts; /* No saga counts as untrusted. */
 	struct buf untrusted, lacking_variables, left_by_jobs;
 };
 
@@ -87,8 +88,8 @@ static bool lacks_variables(struct saga_store *p, const struct saga_journal *j)
 }
 
 /*
- * Returns true if the saga should be resumed.  A stuck saga is skipped.  A saga that needs an unset
- * variable is skipped too, and added to *skipped.  A saga whose script was killed is reported.
+ * Returns true if the saga should be resumed.  A stuck saga is skipped.  A saga that is untrusted or
+ * lacks its variables is added to *skipped.  A saga whose script was killed is reported.
  */
 static bool should_resume_saga(struct saga_store *p, const char *id, bool only_due,
                                struct skipped_sagas *skipped, int *status)
@@ -109,6 +110,10 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 	due = owner == SAGA_OWNER_RUNNER && (!only_due || saga_is_due(&todo));
 	if (!j.def->script && skip_saga_of_job(&j, skipped))
 		due = false;
+	if (due && !skipped->trusts && !trust_is_own_saga(p, id)) {
+		buf_add(&skipped->untrusted, id, strlen(id) + 1);
+		due = false;
+	}
 	if (due && lacks_variables(p, &j)) {
 		buf_add(&skipped->lacking_variables, id, strlen(id) + 1);
 		due = false;
@@ -214,7 +219,7 @@ int resume_many_sagas(const char *store_url, bool only_due, const struct resume_
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
 	const bool trusts = with->trusts;
 	struct buf ids = {0};
-	struct skipped_sagas skipped = {0};
+	struct skipped_sagas skipped = {.trusts = trusts};
 	struct buf self = {0};
 	struct saga_store store;
 	int result = TOOL_OK;
@@ -242,13 +247,9 @@ int resume_many_sagas(const char *store_url, bool only_due, const struct resume_
 		/* A saga without a local key belongs to another host, which resumes it itself. */
 		if (evlog_dir_path(store.log) == NULL && !trusts && !trust_has_key(&store, id))
 			continue;
-		if (should_resume_saga(&store, id, only_due, &skipped, &status)) {
-			if (trusts || trust_is_own_saga(&store, id))
-				status = resume_saga_in_child(self.data, evlog_path(store.log), id,
-				                              with, &sig);
-			else
-				buf_add(&skipped.untrusted, id, strlen(id) + 1);
-		}
+		if (should_resume_saga(&store, id, only_due, &skipped, &status))
+			status =
+			    resume_saga_in_child(self.data, evlog_path(store.log), id, with, &sig);
 		result = worse_saga_status(result, status);
 	}
 	result = worse_saga_status(result, report_skipped_sagas(&store, &skipped, &ids));
