@@ -7,7 +7,8 @@ setup() { full_host_setup; }
 teardown() { host_teardown; }
 
 # The script is interrupted after its step, unless the saga "pending" exists.
-job='sagarun run site -i one -- sh -c "sagarun step long -- seq 200000 | cksum
+job='export SAGARUN_SECRET=0123456789abcdef0123456789abcdef
+	sagarun run site -i one -- sh -c "sagarun step long -- seq 200000 | cksum
 	sagarun status pending >/dev/null 2>&1 || kill \$\$"'
 
 # use_sagas: runs a script and a consumer.  The consumer fails after its saga has run, so its cursor
@@ -28,7 +29,7 @@ check_restored_sagas() {
 
 @test "shoal restore recovers long step outputs and the links from sagas to consumed events" {
 	use_sagas
-	made=$(on root 'shoal backup --keys /srv/backup')
+	made=$(on root 'shoal backup /srv/backup')
 	lose_host
 	on root "shoal restore $made"
 	check_restored_sagas

@@ -113,7 +113,7 @@ slow_json_step='{"id":"b","run":["./gate","b"]}'
 	define '{"id":"a","run":"true","undo":["./gate","b"]}'
 	sagarun run s.json -i staging
 	sagarun run s.json -i prod
-	interrupt_loop 'sagarun undo $e --why test'
+	interrupt_loop 'sagarun undo $e --force --why test'
 	is prod committed
 }
 

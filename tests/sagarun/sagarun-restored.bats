@@ -3,6 +3,7 @@ load lib/sagarun
 
 setup() {
 	sagarun_setup
+	set_secret
 	define '{"id":"go","wait":{"signal":"go"}},
 	    {"id":"who","run":"echo $SAGA_ID >>ran"}'
 }
@@ -79,7 +80,6 @@ interrupt_pipeline() {
 }
 
 @test "a restored saga cannot continue or roll back while a step's output file is missing" {
-	export SAGARUN_SECRET=0123456789abcdef0123456789abcdef
 	interrupt_pipeline
 	cp sagas/sagarun/one:make.output kept
 	evlog -s sagas backup backup

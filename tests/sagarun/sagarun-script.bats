@@ -129,7 +129,7 @@ teardown() { jobs_teardown; }
 @test "step and pivot refuse invalid arguments" {
 	usage_errors step <<-'END'
 	-- true | missing NAME
-	a | missing
+	a | belongs before the command
 	"" -- true | name is empty
 	a --timeout soon -- true | soon
 	END

@@ -26,6 +26,7 @@ shared() {
 
 # foreign ID: adds a waiting saga without signatures, copied from a private store.
 foreign() {
+	set_secret
 	rm -rf private
 	evlog init private
 	run -4 sagarun -s private run s.json -i "$1" -w 0s
@@ -172,13 +173,14 @@ again() {
 	SAGARUN_KEYS=$PWD/open run -77 --separate-stderr sagarun run s.json -i a -w 0s
 	[[ $stderr == *SAGARUN_KEYS*"everybody can write"* ]]
 	run -66 sagarun status a
+	set_secret
 	SAGARUN_KEYS=$PWD/open run -4 sagarun run s.json -i a -w 0s --trust-store
 	[ -z "$(ls open)" ]
 	refused resume a
 }
 
 @test "run --trust-store applies to the steps of its script" {
-	export SAGARUN_SECRET=0123456789abcdef0123456789abcdef
+	set_secret
 	shared
 	evlog init private
 	cat >job <<-'END'

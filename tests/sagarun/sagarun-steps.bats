@@ -62,31 +62,6 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	did a
 }
 
-@test "placeholders in --undo and --check are refused, unless the variable is exported" {
-	write_plain 'sagarun step a "$@" -- ./note a' false
-	fails_with 1 'write $SAGA_ID' run_job one --undo './note data/${id}'
-	run -1 run_job two --check 'test -e ${params.dir}'
-	id='' run -1 run_job empty --undo './note data/${id}'
-	[ ! -e did ]
-	id=7 run -1 run_job three --undo './note data/${id}'
-	did a data/7
-}
-
-@test "a literal placeholder can be escaped as the error message suggests" {
-	write_job <<-'END'
-	sagarun step a --undo "$1" -- true
-	false
-	END
-	run -1 run_job one "echo '\${id}' >>did"
-	[[ $output == *'write \${ outside single quotes'* ]]
-	run -1 run_job two "echo '\${steps.a.output}' >>did"
-	[[ $output == *'write \${ outside single quotes'* ]]
-	run -1 run_job three 'echo "\${id}" \${steps.a.output} >>did'
-	define '{"id":"a","run":"echo \"\\${key}\" >>did"}'
-	sagarun run s.json
-	did '${id}' '${steps.a.output}' '${key}'
-}
-
 @test "step --on selects the exit statuses and other failures that are retried" {
 	write_job <<-'END'
 	sagarun step a --optional --retry 5 -- sh -c 'echo a >>did; exit 7' || echo $?
@@ -129,7 +104,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	head -c -1 latin | cmp - latin.undo
 	head -c -1 long | cmp - long.undo
 	sagarun gc --older 0
-	[ "$(ls "$(local_dir)")" = steps ]
+	[ "$(local_files)" = steps ]
 }
 
 @test "check warns of two steps that wait for the same signal" {

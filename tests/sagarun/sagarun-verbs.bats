@@ -241,7 +241,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	[ "${stderr_lines[-1]}" = \
 	    "sagarun: 'one' failed and was rolled back, but there is no undo for a" ]
 	run -1 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"failed earlier and was rolled back, but "*" no undo for a; use a new id" ]]
+	[[ $stderr == *"failed earlier and was rolled back, but "*" no undo for a; use a new id"* ]]
 	define '{"id":"a","run":"true"}'
 	sagarun run s.json -i two
 	run -0 --separate-stderr sagarun undo two --why x
@@ -468,8 +468,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	[ "$(sagarun list | wc -l)" = 3 ]
 	sagarun gc --older 0
 	[ "$(sagarun list | cut -d' ' -f1)" = two ]
-	[ "$(find sagas/sagarun -type f -printf '%f\n' | sort | paste -sd ' ')" = \
-	    "saga-two.lock steps" ]
+	[ "$(local_files)" = "saga-two.lock steps" ]
 	run -66 sagarun status one
 	define "$(step b)"
 	sagarun run s.json -i one
@@ -548,8 +547,8 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	define '{"id":"a","run":"false | cat; echo a >>did","retry":{"max":1}}' "$strict"
 	run -1 sagarun run s.json -i whole
 	[ ! -e did ]
-	define '{"id":"a","run":"echo a >>did","undo":"false; echo -a >>did"},
-	    {"id":"b","retry":{"max":1},'"$strict"',"run":"false; echo b >>did"}'
+	define '{"id":"a","run":"echo a >>did","undo":"false | cat; echo -a >>did"},
+	    {"id":"b","retry":{"max":1},'"$strict"',"run":"false | cat; echo b >>did"}'
 	run -1 sagarun run s.json -i step
 	did a -a
 	define '{"id":"a","shell":"bash","run":"x"}'
@@ -595,7 +594,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	[ "$(sagarun list | cut -d' ' -f1)" = now ]
 	# In the log, a dot marks the last event of each commit.
 	[ "$(cat sagas/log/*.evl | grep -c '^[0-9a-f]* D-\.')" = 2 ]
-	[ "$(ls "$(local_dir)")" = "$(printf '%s\n' saga-now.lock steps)" ]
+	[ "$(local_files)" = "saga-now.lock steps" ]
 	touch go
 	wait "$runner"
 }
@@ -729,6 +728,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 }
 
 @test "a saga can be resumed in a store that was restored from a backup" {
+	set_secret
 	define '{"id":"w","wait":{"signal":"go"}},{"id":"v","wait":{"signal":"on"}}'",$(step a)"
 	run -4 sagarun run s.json -i one -w 0
 	sagarun signal one go

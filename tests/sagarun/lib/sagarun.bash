@@ -26,6 +26,12 @@ local_dir() {
 	fi
 }
 
+# Sets the key for saved variables, which a copy of the store then does not need.
+set_secret() { export SAGARUN_SECRET=0123456789abcdef0123456789abcdef; }
+
+# Prints the files in local_dir, other than the key for saved variables.
+local_files() { find "$(local_dir)" -type f ! -path '*/secret/key' -printf '%f\n' | sort | xargs; }
+
 remove_store() {
 	if is_on_postgres; then
 		sql -c "drop schema if exists $(postgres_schema) cascade" 2>/dev/null

@@ -35,13 +35,14 @@ for fd in "/proc/$$/fd"/*; do
 	[ "$fd" -le 2 ] || [ "$fd" -eq 255 ] || exec {fd}>&-
 done
 
-[[ $W != sagarun* || -n ${SAGA_ID-} ]] || evlog init "$SAGARUN_STORE"
-# A step needs a saga.  The messages and the exit status of that saga are not part of the result.
-if [[ $W == 'sagarun step'* && -z ${SAGA_ID-} ]]; then
+[[ $W != 'sagarun run'* ]] || evlog init "$SAGARUN_STORE"
+# A step needs a run.  That run is detached and unmarked, so that a case observes only the step.
+if [[ $W == 'sagarun step'* ]]; then
 	# shellcheck disable=SC2016 # The inner shell expands the variables.
-	sagarun run saga -- sh -c '(exec bash "$@" 2>&5 5>&-); echo $? >script.status' \
-	    sh "$0" "$1" 5>&2 2>/dev/null
-	exit "$(<script.status)"
+	read -r SAGA_ID SAGA_RUN < <(env -u TRANSPARENCY_MARK setsid -f sagarun run saga -- sh -c \
+	    'echo "$SAGA_ID $SAGA_RUN"; tail --pid "$0" -s 0.1 -f /dev/null >/dev/null' \
+	    $$ 2>/dev/null)
+	export SAGA_ID SAGA_RUN
 fi
 # shellcheck disable=SC1090 # the harness writes the script
 source "$1"
