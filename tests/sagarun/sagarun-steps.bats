@@ -104,7 +104,7 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	head -c -1 latin | cmp - latin.undo
 	head -c -1 long | cmp - long.undo
 	sagarun gc --older 0
-	[ "$(local_files)" = steps ]
+	[ "$(local_files)" = "run-site.lock steps" ]
 }
 
 @test "check warns of two steps that wait for the same signal" {

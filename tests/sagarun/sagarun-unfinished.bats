@@ -53,9 +53,24 @@ undos=(-199999@eu -hello@eu -env@staging@eu -text@eu)
 	did last@eu
 }
 
-@test "an open script of 0.5.0 that used begin is rolled back" {
+@test "an open script of 0.5.0 that used begin is listed, rolled back and removed" {
+	[[ " $(ids open) " == *' open '* && $(sagarun log open) == *'run long: ok'* ]]
+	fails_with 4 'cannot be continued' sagarun resume open
+	[[ $stderr == *'to undo it: sagarun undo open '* ]]
+	run -64 begins open
+	fails_with 78 "SAGARUN_FRESH='*'" sagarun undo open --why test
+	[ ! -e did ]
 	SAGARUN_FRESH='*' sagarun undo open --why test
 	did "${undos[@]}"
+	sagarun gc --older 0
+	run -66 sagarun status open
+	[ -z "$(find sagas keys -name 'open[.:]*' -path "*$(local_dir)/*")" ]
+}
+
+@test "an open script of 0.5.0 that used begin can be dismissed" {
+	sagarun dismiss open --why test
+	is open dismissed
+	[ ! -e did ]
 }
 
 @test "a script commits although 0.5.0 was killed in the empty step after a long output" {

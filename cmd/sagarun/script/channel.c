@@ -206,7 +206,7 @@ void channel_join(void)
 		return;
 	/* The id differs in an inner saga, or if the wrapper's pid has been reused. */
 	channel_fd = open(path, O_RDWR | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
-	if (channel_fd < 0 || lseek(channel_fd, 0, SEEK_END) != (off_t)sizeof(found) ||
+	if (channel_fd < 0 || lseek(channel_fd, 0, SEEK_END) < (off_t)sizeof(found) ||
 	    pread(channel_fd, &found, sizeof(found), 0) != (ssize_t)sizeof(found) ||
 	    strncmp(found.id, id, sizeof(found.id)) != 0)
 		return;
@@ -254,6 +254,25 @@ void channel_require_no_fault(void)
 		tool_dief(TOOL_NO, "'%s' accepts no further steps, because %s", header->id,
 		          header->fault == RUN_INTERRUPTED ? "it was interrupted"
 		                                           : "an earlier step has failed");
+}
+
+/* The names of the steps that the run has called follow the header, each between two newlines. */
+void channel_claim_step(const char *name)
+{
+	const off_t end = lseek(channel_fd, 0, SEEK_END);
+	const size_t size = (size_t)end - sizeof(*header);
+	char *names = tool_alloc(size + 1, 1);
+	char line[SAGA_NAME_MAX + sizeof("\n\n")];
+	const size_t len = (size_t)snprintf(line, sizeof(line), "\n%s\n", name);
+
+	if (pread(channel_fd, names, size, sizeof(*header)) != (ssize_t)size ||
+	    pwrite(channel_fd, line, len, end) != (ssize_t)len)
+		tool_dief(TOOL_OSERR, "update the state of the run: %s", strerror(errno));
+	if (strstr(names, line) != NULL)
+		tool_dief(TOOL_USAGE,
+		          "step '%s' is named twice in this run; give each step a name of its own",
+		          name);
+	free(names);
 }
 
 void channel_leave(enum run_fault fault)

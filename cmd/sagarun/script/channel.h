@@ -46,6 +46,8 @@ bool channel_has_unknown_offset(const struct stat *input);
 /* Exits unless the wrapper is still running.  The caller holds the saga's lock. */
 void channel_enter(struct saga_journal *j);
 void channel_require_no_fault(void);
+/* Exits if this run has already called the step.  The caller holds the saga's lock. */
+void channel_claim_step(const char *name);
 /* Call this before the saga is unlocked.  It does nothing without a wrapper. */
 void channel_leave(enum run_fault fault);
 

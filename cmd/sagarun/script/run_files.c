@@ -8,17 +8,19 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/count.h"
 #include "os/access/untrusted.h"
 #include "script/script.h"
 
 #define SUFFIX   ".shell"
+#define CONTEXT  ".context"
 #define NOTE_MAX 256
 
-#define NAME_SIZE (SAGA_ID_MAX + sizeof(SUFFIX))
+#define NAME_SIZE (SAGA_ID_MAX + sizeof(".refused5"))
 
 void run_files_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX])
 {
-	snprintf(ret, CONTEXT_NAME_MAX, "%s.context", id);
+	snprintf(ret, CONTEXT_NAME_MAX, "%s" CONTEXT, id);
 }
 
 void run_files_note_wrapper(struct saga_store *p, const char *id)
@@ -34,7 +36,6 @@ void run_files_note_wrapper(struct saga_store *p, const char *id)
 	snprintf(note, sizeof(note), "%s \n", life);
 	if (file_replace_unsynced(&io_os, p->private_dir, name, note, strlen(note), 0600, &e) < 0)
 		tool_fail(&e);
-	script_run_begin(p, id);
 }
 
 bool run_files_find_wrapper(struct saga_store *p, const char *id, enum proc_life *ret)
@@ -58,15 +59,23 @@ bool run_files_find_wrapper(struct saga_store *p, const char *id, enum proc_life
 
 void run_files_remove(struct saga_store *p, const char *id)
 {
-	char context[CONTEXT_NAME_MAX];
+	static const struct {
+		const char *suffix, *contents;
+	} files[] = {
+	    {SUFFIX, "*:*:[0-9]*:[0-9]* *\n"},
+	    {CONTEXT, "{\"id\":\"*\",\"saga\":*"},
+	    /* Only the sagas of format 1 have the other files. */
+	    {".run", "[0-9]* <[0-9]*:[0-9]*:* \n*"},
+	    {".refused3", "\n"},
+	    {".refused4", "\n"},
+	    {".refused5", "\n"},
+	};
 	char name[NAME_SIZE];
-	struct err ignored;
 
-	if (saga_store_open_private(p, false, &ignored) < 0)
+	if (saga_store_open_private(p, false, &(struct err){0}) < 0)
 		return;
-	snprintf(name, sizeof(name), "%s" SUFFIX, id);
-	remove_file_if_matches(p->private_dir, name, "*:*:[0-9]*:[0-9]* *\n");
-	run_files_make_context_name(id, context);
-	remove_file_if_matches(p->private_dir, context, "{\"id\":\"*\",\"saga\":*");
-	script_run_remove_file(p, id);
+	for (size_t i = 0; i < COUNT(files); i++) {
+		snprintf(name, sizeof(name), "%s%s", id, files[i].suffix);
+		remove_file_if_matches(p->private_dir, name, files[i].contents);
+	}
 }

@@ -188,7 +188,8 @@ enum saga_outcome script_continue_saga(struct saga_script *s)
 	return run_script_saga(s, s->own_step);
 }
 
-uint16_t script_find_unfinished_step(const struct saga_script *s)
+/* Returns a step other than own_step that is neither settled nor stuck, or SAGA_NO_STEP. */
+static uint16_t find_unfinished_step(const struct saga_script *s)
 {
 	const struct saga *saga = s->journal.saga;
 
@@ -219,7 +220,7 @@ bool script_report_omitted_step(struct saga_script *s)
 	uint16_t step;
 
 	script_await_steps(s);
-	step = script_find_unfinished_step(s);
+	step = find_unfinished_step(s);
 	if (step == SAGA_NO_STEP)
 		return false;
 	name = s->journal.def->steps[step].name;

@@ -45,11 +45,9 @@ void script_unlock(struct saga_script *s);
 /* Reports that an earlier run is continued.  Exits if the stored output of any step is lost. */
 void script_prepare_replay(struct saga_script *s);
 
-/* Returns a step other than own_step that is neither settled nor stuck, or SAGA_NO_STEP. */
-uint16_t script_find_unfinished_step(const struct saga_script *s);
 /* Waits for the attempts that have outlived their `sagarun step`. */
 void script_await_steps(struct saga_script *s);
-/* Returns true, after a message, if such an unfinished step prevents the pivot or the commit. */
+/* Returns true, after a message, if an unfinished step prevents the pivot or the commit. */
 bool script_report_omitted_step(struct saga_script *s);
 
 /* Returns the encrypted environment of this verb, which each new step gets. */
@@ -68,19 +66,6 @@ void script_load_outputs(struct saga_script *s);
 /* Exits unless a step can still be added to the saga. */
 void script_require_open(const struct saga_script *s, const char *name);
 void script_require_room(const struct saga_script *s);
-
-/* ---- script_run.c: one run of a script.  The caller has called saga_store_open_private(). */
-
-void script_run_begin(struct saga_store *p, const char *id);
-void script_run_remove_file(const struct saga_store *p, const char *id);
-
-/*
- * Records that this run has called a step that the saga already has.  Returns true if this run has
- * called it before.
- */
-bool script_run_note_step(const struct saga_script *s, const struct saga_step *st);
-/* Returns true if the last attempt of the step has started during this run. */
-bool script_run_has_started(const struct saga_script *s, const struct saga_step *st);
 
 /* ---- run_files.c */
 

@@ -224,12 +224,8 @@ static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, 
 {
 	uint16_t step = saga_def_find_step(s->journal.def, span_str(s->step));
 	const bool is_known = step != SAGA_NO_STEP;
-	const bool is_repeated = is_known && script_run_note_step(s, &s->journal.saga->steps[step]);
 
-	if (is_repeated)
-		tool_dief(TOOL_USAGE,
-		          "step '%s' is named twice in this run; give each step a name of its own",
-		          s->step);
+	channel_claim_step(s->step);
 	json_add_bool(text, "x-optional", a->is_optional);
 	if (a->undo != NULL || a->check != NULL)
 		undo_files_sync(&s->store, s->id);
@@ -246,33 +242,16 @@ static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, 
 	return step;
 }
 
-/*
- * Returns true, after a message, if the script has gone on after an interrupted step.  A step that
- * an earlier run has left may still be called, as by make -j, so it only prevents the commit.
- */
-static bool report_blocking_step(const struct saga_script *s, uint16_t step)
-{
-	const uint16_t other = script_find_unfinished_step(s);
-
-	if (other > step || !script_run_has_started(s, &s->journal.saga->steps[other]))
-		return false;
-	tool_warn("step '%s' is not run, because step '%s' was interrupted; run the script again",
-	          s->step, s->journal.def->steps[other].name);
-	return true;
-}
-
 /* Runs the step, and returns its index, which changes if the whole journal is read meanwhile. */
 static uint16_t run_script_step(struct saga_script *s, struct step_spec *a, uint16_t step)
 {
-	if (s->was_stopped || report_blocking_step(s, step) ||
+	if (s->was_stopped ||
 	    !step_input_begin(&a->input, &s->journal.def->steps[step],
 	                      &s->journal.saga->steps[step]))
 		return step;
 	s->input = &a->input.attempts;
 	(void)script_continue_saga(s);
 	step = saga_def_find_step(s->journal.def, span_str(s->step));
-	if (s->journal.saga->steps[step].attempts[SAGA_RUN] > 1)
-		(void)script_run_note_step(s, &s->journal.saga->steps[step]);
 	if (a->settings.has_retry || a->settings.on.has_list)
 		explain_no_retry(&s->journal, step);
 	return step;
