@@ -8,7 +8,7 @@
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
-#define WRAPPER_ADVICE                                                                    \
+#define WRAPPER_ADVICE                                                                      \
 	"remove 'begin', 'commit' and 'leave' from the script, and start it with 'sagarun " \
 	"run NAME [-i ID] -- SCRIPT'"
 

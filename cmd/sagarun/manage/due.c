@@ -88,8 +88,8 @@ static bool lacks_variables(struct saga_store *p, const struct saga_journal *j)
 }
 
 /*
- * Returns true if the saga should be resumed.  A stuck saga is skipped.  A saga that is untrusted or
- * lacks its variables is added to *skipped.  A saga whose script was killed is reported.
+ * Returns true if the saga should be resumed.  A stuck saga is skipped.  A saga that is untrusted
+ * or lacks its variables is added to *skipped.  A saga whose script was killed is reported.
  */
 static bool should_resume_saga(struct saga_store *p, const char *id, bool only_due,
                                struct skipped_sagas *skipped, int *status)

@@ -9,7 +9,7 @@
 
 struct saga_script {
 	const char *id;
-	bool trusts; /* Also accept the records of other users that can write the store. */
+	bool trusts;          /* Also accept the records of other users that can write the store. */
 	bool is_registration; /* The verb is `on-rollback`, which also works after a failed step. */
 	bool is_verbose;
 	bool ignores_first_stop; /* For this member and the next, see struct runner_task. */

@@ -241,6 +241,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 }
 
 @test "another host resumes a saga begun by sagarun run only with --trust-store" {
+	set_secret
 	define '{"id":"w","wait":{"signal":"go"}},'"$(step a)"
 	exits_with 4 on a sagarun run s.json -i r -w 0
 	on a sagarun signal r go

@@ -1,1 +1,0 @@
-../../sagarun-variables.bats
