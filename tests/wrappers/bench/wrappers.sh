@@ -64,11 +64,8 @@ END
 seq 100 >input
 INPUT=input compare_wrapper 'dcache <file' dcache run 1h -- true input {} </dev/null || failed=1
 
-# Both programs add steps to one saga, so they read a journal of the same length.
-evlog -s "$SAGARUN_STORE" init || exit
-export -f compare_wrapper
-export old new RUNS
+# A step needs the wrapper of its own release, so each measurement has a run in a new store.
 # shellcheck disable=SC2016 # for the inner shell
-"$new/sagarun" run bench -- bash -c 'compare_wrapper "sagarun step" sagarun step {} -- true' ||
-    failed=1
+compare_wrapper 'sagarun run' sagarun -s {} run bench -- \
+    sh -c '"$(readlink /proc/$PPID/exe)" step a -- true' || failed=1
 exit $failed
