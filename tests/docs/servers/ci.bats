@@ -48,18 +48,20 @@ teardown_file() {
 	[ -z "${network_pid-}" ] || stop "$network_pid"
 }
 
-# The host "web" is an unprivileged sshd whose only user has the home directory $web.
+# The host "web" is an unprivileged sshd whose only user has the home directory $web.  The clients
+# have no default key and no known hosts.
 configure_ssh() {
 	local program
 	web=$(mktemp -d /tmp/shoal-web.XXXXXX)
 	ssh-keygen -q -t ed25519 -N '' -f "$web/key"
 	printf '%s\n' 'ListenAddress 127.0.0.1:2222' "HostKey $web/key" 'PidFile none' \
 	    'AuthorizedKeysFile key.pub' 'AuthenticationMethods publickey' 'StrictModes no' \
-	    'DisableForwarding yes' 'Subsystem sftp internal-sftp' >"$web/sshd_config"
+	    'DisableForwarding yes' 'Subsystem sftp internal-sftp' \
+	    "SetEnv PATH=$web/bin:/usr/bin:/bin" >"$web/sshd_config"
 	echo "ann:x:$(id -u nobody):$(id -g nobody)::$web:/bin/sh" >"$web/passwd"
 	chown -R nobody "$web"
 	printf '%s\n' 'HostName 127.0.0.1' 'Port 2222' 'User ann' 'BatchMode yes' \
-	    'IdentityFile ${HOME}/.ssh/id_ed25519' 'UserKnownHostsFile ${HOME}/.ssh/known_hosts' \
+	    'IdentityFile none' 'UserKnownHostsFile none' \
 	    'KexAlgorithms curve25519-sha256' >ssh_config
 	echo "[127.0.0.1]:2222 $(<"$web/key.pub")" >known_hosts
 	mkdir bin
@@ -101,6 +103,7 @@ setup() {
 	top=$PWD database=ci$BATS_TEST_NUMBER
 	admin_sql -c "create database $database owner shoal"
 	store=postgresql://shoal:hunter2@127.0.0.1:$POSTGRES_PORT/$database
+	secret=$(head -c 32 /dev/urandom | base64)
 	configure_ssh
 	start_sshd
 	serve_archive
@@ -151,37 +154,50 @@ start_on_runner() {
 }
 
 # start_github EVENT: starts the GitHub workflow for this event under act.  Unlike GitHub, act
-# would load .env into every step, and so hide the variables that the script sets.
+# would load .env into every step, and so hide the variables that the script sets.  Without --rm,
+# it would keep RUNNER_TEMP after a failure.
 start_github() {
-	install -D -m 600 "$web/key" "$runner/.ssh/id_ed25519"
-	cp "$top/known_hosts" "$runner/.ssh"
 	start_on_runner env ACT_DISABLE_VERSION_CHECK=1 act "$1" -P ubuntu-24.04=-self-hosted \
 	    --no-cache-server --action-offline-mode --container-daemon-socket - \
-	    --env-file /dev/null \
+	    --env-file /dev/null --rm \
 	    --env "GITHUB_RUN_ID=$pipeline" --env "GITHUB_RUN_NUMBER=${run_number-$pipeline}" \
 	    --var "SHOAL_URL=$archive_url" --var "SHOAL_SHA256=$archive_sha256" \
-	    -s GITHUB_TOKEN=unused -s SHOAL_TOKEN=ping ${store:+-s "SHOAL_STORE=$store"}
+	    -s "SSH_KEY=$(<"$web/key")" -s "SSH_HOSTS=$(<"$top/known_hosts")" \
+	    -s GITHUB_TOKEN=unused -s SHOAL_TOKEN=ping ${store:+-s "SHOAL_STORE=$store"} \
+	    ${secret:+-s "SAGARUN_SECRET=$secret"}
+}
+
+# Sets the array $variables.  Like GitLab's runner, it puts the file variables beside the checkout,
+# where all users can read them.
+define_gitlab_variables() {
+	install -D -m 644 "$web/key" "$runner/shop.tmp/SSH_KEY"
+	install -m 644 "$top/known_hosts" "$runner/shop.tmp/SSH_HOSTS"
+	variables=("CI_PIPELINE_ID=$pipeline" SHOAL_TOKEN=ping "SSH_KEY=$runner/shop.tmp/SSH_KEY"
+	    "SSH_HOSTS=$runner/shop.tmp/SSH_HOSTS" ${store:+"SHOAL_STORE=$store"}
+	    ${secret:+"SAGARUN_SECRET=$secret"})
 }
 
 # start_gitlab EVENT: starts the GitLab pipeline for this event under gitlab-ci-local.
 start_gitlab() {
+	local variables
+	define_gitlab_variables
 	start_on_runner env PATH="$top/bin:$PATH" gitlab-ci-local --force-shell-executor \
-	    --no-color --variable "CI_PIPELINE_SOURCE=$1" --variable "CI_PIPELINE_ID=$pipeline" \
-	    --variable "CI_PIPELINE_IID=${run_number-$pipeline}" --variable SHOAL_TOKEN=ping \
-	    --variable "SSH_KEY=$web/key" --variable "SSH_HOSTS=$top/known_hosts" \
-	    --variable "JOB_RUNNER=$runner" ${store:+--variable "SHOAL_STORE=$store"}
+	    --no-color --variable "CI_PIPELINE_SOURCE=$1" --variable "JOB_RUNNER=$runner" \
+	    --variable "CI_PIPELINE_IID=${run_number-$pipeline}" "${variables[@]/#/--variable=}"
 }
 
 # start_gitlab_docker EVENT [KEY]: runs the release job's script, or another key, in a model of the
 # Docker executor.  Each container has a new home directory.
 start_gitlab_docker() {
-	local script
+	local script variables
 	script=$(/usr/bin/python3 -c 'import sys, yaml
-print(*yaml.safe_load(sys.stdin)["release"][sys.argv[1]], sep="\n")' "${2-script}" <.gitlab-ci.yml)
-	rm -rf "$runner"/{.ssh,keys,state}
-	start_on_runner env PATH="$top/bin:$PATH" "CI_PIPELINE_ID=$pipeline" "SHOAL_STORE=$store" \
-	    "CI_JOB_STATUS=${job_status-running}" "SSH_KEY=$web/key" "SSH_HOSTS=$top/known_hosts" \
-	    "${gitlab_container[@]}" "$script"
+job = yaml.safe_load(sys.stdin)["release"]
+print(*(f"export {name}={value!r}" for name, value in job["variables"].items()), sep="\n")
+print(*job[sys.argv[1]], sep="\n")' "${2-script}" <.gitlab-ci.yml)
+	rm -rf "$runner"/{keys,state}
+	define_gitlab_variables
+	start_on_runner env PATH="$top/bin:$PATH" "CI_JOB_STATUS=${job_status-running}" \
+	    "${variables[@]}" "${gitlab_container[@]}" "$script"
 }
 
 # The container's command runs as process 1, with its variables and without a writable store.
@@ -235,7 +251,7 @@ expire_leases() {
 check_lock() {
 	checkout 1
 	write_program deploy "echo \"\$DLOCK_NAME\" >$top/locked"
-	edit_workflows -e '/deploy.sh/d' -e "s|test .* make\$|$(block sh 1 | sed 's/&/\\&/g')|"
+	edit_workflows -e '/deploy.sh/d' -e "s|make\$|$(block sh 1)|"
 	store='' exits_with 1 run_job "$1"
 	[ ! -e "$top/locked" ]
 	run_job "$1"
@@ -271,8 +287,27 @@ check_order() {
 check_missing_secret() {
 	checkout 1
 	store='' exits_with 1 run_job "$1"
-	grep -q 'SHOAL_STORE: parameter' "$runner/log"
+	grep -q 'sagarun.*: .*SHOAL_STORE' "$runner/log"
+	secret='' exits_with 1 run_job "$1"
+	grep -q 'sagarun.*: .*SAGARUN_SECRET' "$runner/log"
 	[ ! -e "$web/shop" ]
+}
+
+# GitLab's runner removes shop.tmp after the job, but gitlab-ci-local does not know that directory.
+has_copy_of_key() { grep -rF --exclude-dir=shop.tmp -e "$(sed -n 5p "$web/key")" "$runner"; }
+
+check_runner_keys() {
+	local health
+	for health in true false; do
+		checkout 1 "$health"
+		mkdir "$runner/.ssh"
+		ssh-keygen -q -t ed25519 -N '' -f "$runner/.ssh/id_ed25519"
+		cp -a "$runner/.ssh" "$runner/ssh-before"
+		run_job "$1" || grep -q 'rolled back' "$runner/log"
+		[ "$(live_version)" = 1 ]
+		diff -r "$runner/ssh-before" "$runner/.ssh"
+		run ! has_copy_of_key
+	done
 }
 
 check_similar_names() {
@@ -350,21 +385,56 @@ check_target_down() {
 	[ "$(live_version) $(release_count)" = '3 2' ]
 }
 
-check_lost_runner() {
-	local lost option workflow_edit extra_setting='export STAGE=production'
-	option=$(grep -o 'sagarun run --env NAME' "$root/docs/ci.md")
-	workflow_edit="/deploy.sh/s/sagarun run/${option/NAME/STAGE}/"
-	start_second_deployment "$1"
-	lost=$runner
-	signal_processes STOP "HOME=$lost"
-	signal_processes KILL "HOME=$lost"
+# Kills all processes of the runner, and deletes its disk with the job's ssh key and programs.
+lose_runner() {
+	signal_processes STOP "HOME=$runner"
+	signal_processes KILL "HOME=$runner"
 	exits_with 137 finish_job
 	expire_leases
+	cd "$top" || return
+	rm -rf "$runner"
+}
+
+# The additional undo needs a variable of the script, and finds a tool through PATH.
+check_lost_runner() {
+	local extra_setting="export STAGE=staging
+	    sagarun on-rollback deadline 5m -- sh -c 'echo \"\$STAGE\" >>$top/undone'"
+	start_second_deployment "$1"
+	lose_runner
 	[ "$(live_version)" = 2 ]
 
-	checkout 3 false
-	rm -rf "$lost"
+	extra_setting='export STAGE=production' checkout 3 false
 	exits_with 1 run_job "$1"
+	[ "$(live_version) $(release_count) $(<"$top/undone")" = '1 1 staging' ]
+	in_network "$POSTGRES_BIN/pg_dump" "$store" >"$top/dump"
+	grep -q shop-production "$top/dump"
+	run ! grep -e staging -e "$(printf staging | od -An -tx1 | tr -d ' ')" "$top/dump"
+}
+
+# delay_remote_command PROGRAM PATTERN: on the target, the next call of the program whose arguments
+# match the pattern waits until finish_remote_command.
+delay_remote_command() {
+	mkdir "$web/bin"
+	write_program "$web/bin/$1" "case \$* in $2) ;; *) exec /bin/$1 \"\$@\" ;; esac
+	    /bin/mkdir delayed 2>/dev/null || exec /bin/$1 \"\$@\"
+	    exec >late.log 2>&1; $pause; /bin/$1 \"\$@\"; : >finished"
+}
+
+finish_remote_command() {
+	rm "$web/paused"
+	wait_for 60 test -e "$web/finished"
+}
+
+# check_late_write SYSTEM PROGRAM PATTERN
+check_late_write() {
+	checkout 1
+	run_job "$1"
+	delay_remote_command "$2" "$3"
+	checkout 2
+	start_until_paused "$1"
+	"cancel_$1"
+	wait_for 180 gone "$job_pid"
+	finish_remote_command
 	[ "$(live_version) $(release_count)" = '1 1' ]
 }
 
@@ -389,14 +459,42 @@ check_schedule() {
 @test "GitHub: an older or failed pipeline keeps the live version in place" { check_order github; }
 @test "GitLab: an older or failed pipeline keeps the live version in place" { check_order gitlab; }
 
-@test "GitHub: nothing is deployed without the secret" { check_missing_secret github; }
-@test "GitLab: nothing is deployed without the secret" { check_missing_secret gitlab; }
+@test "GitHub: nothing is deployed without a secret" { check_missing_secret github; }
+@test "GitLab: nothing is deployed without a secret" { check_missing_secret gitlab; }
+
+@test "GitHub: a job keeps the runner's ssh key, and leaves no other" { check_runner_keys github; }
+@test "GitLab: a job keeps the runner's ssh key, and leaves no other" { check_runner_keys gitlab; }
 
 @test "GitHub: applications with similar names are independent" { check_similar_names github; }
 @test "GitLab: applications with similar names are independent" { check_similar_names gitlab; }
 
 @test "GitHub: a cancelled job rolls back" { check_cancellation github; }
 @test "GitLab: a cancelled job rolls back" { check_cancellation gitlab; }
+
+@test "GitHub: a remote switch that runs after the rollback changes nothing" {
+	check_late_write github mv '*shop/current'
+}
+
+@test "GitLab: a remote switch that runs after the rollback changes nothing" {
+	check_late_write gitlab mv '*shop/current'
+}
+
+@test "a remote preparation that runs after the rollback changes nothing" {
+	check_late_write github ln '*'
+}
+
+@test "a remote undo that runs after the next deployment changes nothing" {
+	checkout 1
+	run_job github
+	delay_remote_command mv '*/old*'
+	checkout 2 false
+	start_until_paused github
+	lose_runner
+	checkout 3
+	run_job github
+	finish_remote_command
+	[ "$(live_version) $(release_count)" = '3 2' ]
+}
 
 @test "GitLab: after_script can log in to complete a rollback" { check_killed_sagarun gitlab; }
 
@@ -411,7 +509,7 @@ check_schedule() {
 	imitate_container_job
 	checkout 1
 	write_program deploy "echo \$\$ >$top/deploy.pid; cd $web; $pause"
-	edit_workflows -e "s|exec sagarun .*|$(block sh 1 | sed 's/&/\\&/g')|" \
+	edit_workflows -e "s|exec sagarun .*|$(block sh 1)|" \
 	    -e "s|sagarun run .* true\$|$wait_command \&\& : >$top/released|"
 	start_until_paused github
 	cancel_github
@@ -446,7 +544,7 @@ check_schedule() {
 	write_program deploy "set -e; cd $web
 	    backoff --delay 1ms -- sh -c '[ -e paused ] || { : >paused; exec sleep infinity; }'
 	    : >went-live"
-	edit_workflows -e '/deploy.sh/d' -e "s|test .* make\$|$(block sh 1 | sed 's/&/\\&/g')|"
+	edit_workflows -e '/deploy.sh/d' -e "s|make\$|$(block sh 1)|"
 	start_until_paused gitlab_docker
 	gitlab_cancel "$job_pid"
 	[ ! -e "$web/went-live" ]
@@ -460,12 +558,6 @@ check_schedule() {
 	exits_with 1 run_job github
 	[ "$(readlink "$web/shop/current") $(release_count)" = "Ann's fix 0" ]
 	grep -q 'rolled back' "$runner/log"
-}
-
-@test "a healthy job names the option that an exported variable needs" {
-	extra_setting='export STAGE=production' checkout 1
-	run_job github
-	[ "$(grep -c 'STAGE.* --env ' "$runner/log")" -eq 1 ]
 }
 
 @test "GitHub: the next job retries a rollback whose target was down" { check_target_down github; }
