@@ -40,7 +40,13 @@ habit_quoted-undo() {
 	job=$(sed -E 's/--undo "([^"]*) ([^ "]*\$1)"/--undo '\''\1 "\2"'\''/' <<<"$job")
 }
 habit_failure() { scenario=failing_call; }
-habit_background() { surround_last_line '{ pause;' '; } &' && is_slow=1; }
+# sagarun waits only a second for a step to begin, which may be too short to open the gate.
+habit_background() {
+	local delay=pause
+	! has steps || delay='sleep 0.1'
+	surround_last_line "{ $delay;" '; } &' && is_slow=1
+}
+habit_late-background() { surround_last_line '{ pause;' '; } &' && scenario=call_with_late_work; }
 habit_process-substitution() { surround_last_line '' '> >(pause; cat)' && is_slow=1; }
 
 # ---- Input
@@ -101,6 +107,12 @@ habit_kill() { scenario=call_after_crash; }
 
 # ---- Hosts
 
+# Each job of a pipeline has the same command line.  A runner without a server has default stores.
+habit_ci() {
+	export CI=true
+	tool=$again
+	has server || before_prepare='unset SAGARUN_STORE'
+}
 habit_other-host() { before_retry='switch_to_host h2'; }
 habit_standby() { before_retry=call_on_standby; }
 habit_restored() {

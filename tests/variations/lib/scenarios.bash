@@ -23,6 +23,14 @@ loop_over_list() {
 	judge v1 v2
 }
 
+call_with_late_work() {
+	start_held_call v1
+	finish_call "$call"
+	open_gate
+	await no_process_is_left
+	judge v1
+}
+
 failing_call() {
 	touch broken
 	run_call "$value"
@@ -106,6 +114,12 @@ call_after_two_terms() {
 
 call_after_crash() {
 	start_held_call v1
+	# A tool may refuse in advance if it could not recover from the crash.
+	if [ ! -e held ]; then
+		finish_call "$call"
+		judge v1
+		return
+	fi
 	kill_processes
 	wait "$call" 2>/dev/null
 	expire_leases

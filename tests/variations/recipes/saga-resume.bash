@@ -10,7 +10,5 @@ sagarun step load -- work "$1"'
 prepare() { touch downloads; }
 effect() {
 	cat results
-	# After a rollback, --again starts from the first step.
-	grep -q 'was rolled back' "$CELL/log" ||
-	    sort downloads | uniq -d | sed 's/$/ was downloaded twice/'
+	sort downloads | uniq -d | sed 's/$/ was downloaded twice/'
 }
