@@ -65,7 +65,8 @@ recovers_saga_run() {
 	export SAGARUN_STORE=$PWD/store TARGET=other
 	[ "$(sagas_in_state committed)" = committed ]
 	exits_with 3 sagarun run site -- true
-	sagarun run site --recover -- true
+	exits_with 78 sagarun run site --recover --force -- true
+	SAGARUN_FRESH='*' sagarun run site --recover --force -- true
 	# The dismissed run is not undone, and the crashed run is undone with its recorded variable.
 	[ "$(<did)" = -copy:staging ]
 }
@@ -76,7 +77,10 @@ recovers_saga_run() {
 
 runs_registered_undo() {
 	cd registrations || return
-	SAGARUN_STORE=$PWD/store sagarun run site --recover --force -- true
+	export SAGARUN_STORE=$PWD/store TARGET=other
+	exits_with 78 sagarun run site --recover --force -- true
+	[ ! -e did ]
+	SAGARUN_FRESH='*' sagarun run site --recover --force -- true
 	[ "$(<did)" = 'staging a b: the old page' ]
 }
 
