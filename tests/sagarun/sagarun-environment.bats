@@ -237,5 +237,6 @@ wait_for_approval() {
 	recover
 	did 120000
 	fails_with 65 'cannot save the variables' env V{1..9}="$large" sagarun run site -- ./note x
+	fails_with 65 'cannot save the variables' env V{1..8001}= sagarun run site -- ./note x
 	did 120000
 }

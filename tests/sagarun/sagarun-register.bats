@@ -56,6 +56,15 @@ recover() { sagarun run site --recover -- true; }
 	fails_with 1 'missing COMMAND' sagarun run site -- sagarun on-rollback
 }
 
+@test "an undo cannot read empty input in place of a pipe that could not be refused" {
+	write_plain 'register() { sagarun on-rollback "$@"; }' 'eval "$1"' false
+	reader='sh -c "cat || echo failed >>did"'
+	run -1 sagarun run site -- dash job "sagarun on-rollback $reader <<END"$'\ntext\nEND'
+	run -1 sagarun run site -- bash job "echo text | register $reader"
+	run -1 sagarun run site -- dash job "register $reader" <<<'the input of the run'
+	did failed failed
+}
+
 @test "the guide's pipeline restores files, and fails if its first command fails" {
 	line=$(grep -o 'sagarun on-rollback bash [^`]*' "$tests/../../docs/sagarun/README.md")
 	echo good >conf

@@ -8,6 +8,9 @@
 #include "sagarun/environment/snapshot.h"
 #include "tool/out.h"
 
+/* SAGA_ENV_MAX also has to cover the variables that the later process must unset. */
+#define VARIABLES_MAX 8000u
+
 #define OWN_ADVICE                                                                  \
 	"; to use your own variables, check that they select the same target, and " \
 	"set " FRESH_VARIABLE "='*'"
@@ -30,12 +33,13 @@ void environment_encrypt_with(struct buf *to, const struct cipher_key *key)
 
 	snapshot_put(&snapshot, environ, get_own_umask());
 	out_check_memory(&snapshot);
-	if (snapshot.len > SNAPSHOT_MAX)
+	if (snapshot.len > SNAPSHOT_MAX ||
+	    saga_env_count((const char *const *)environ) > VARIABLES_MAX)
 		tool_dief(
 		    TOOL_DATA,
-		    "cannot save the variables: they have %zu bytes, and the limit is %u; pass "
-		    "large values in files",
-		    snapshot.len, SNAPSHOT_MAX);
+		    "cannot save the variables: the limit is %u variables with %u bytes in all; "
+		    "unset some, or pass large values in files",
+		    VARIABLES_MAX, SNAPSHOT_MAX);
 	cipher_encrypt(to, key, buf_span(&snapshot));
 	out_check_memory(to);
 	buf_done(&snapshot);

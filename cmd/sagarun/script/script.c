@@ -70,6 +70,7 @@ void script_open_from_env(struct saga_script *s, const char *store_url)
 	channel_require_wrapper();
 	s->id = tool_env("SAGA_ID");
 	s->trusts = tool_env(SCRIPT_TRUSTS) != NULL;
+	channel_await_pipeline(s->may_read_pipe);
 	saga_store_open(&s->store, store_url, false);
 	if (saga_store_open_private(&s->store, true, &e) < 0)
 		tool_fail(&e);

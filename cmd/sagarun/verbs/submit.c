@@ -14,7 +14,6 @@
 #include "sagarun/definition/params.h"
 #include "script/redirection.h"
 #include "store/catalog.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
@@ -73,15 +72,15 @@ static void parse_job_param(struct submitter *s, const struct opts *o)
 }
 
 /* In most other verbs, --wait takes a duration. */
-static void warn_of_wait_duration(const struct opts *o)
+static void refuse_wait_duration(const struct opts *o)
 {
 	const char *word = opts_peek_duration(o);
 
-	if (word != NULL && ci_has_log())
-		tool_warn("'%s' is the job's name or argument here, because --wait takes no "
-		          "duration; to limit the wait, omit --wait and pipe the ids to "
-		          "'sagarun wait -w %s -'",
-		          word, word);
+	if (word != NULL && o->operand_count == 0)
+		tool_usage(
+		    "--wait takes no duration; to limit the wait, omit --wait and pipe the ids "
+		    "to 'sagarun wait -w %s -'",
+		    word);
 }
 
 static void parse_submit_option(struct submitter *s, const struct opts *o, int id)
@@ -122,7 +121,7 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 		s->batch.replaces = true;
 		break;
 	case OPT_WAIT:
-		warn_of_wait_duration(o);
+		refuse_wait_duration(o);
 		s->batch.wait = &s->wait;
 		s->wait.has_hidden_ids = true;
 		break;

@@ -293,7 +293,7 @@ static inline bool saga_command_is_set(const struct saga_command *c)
  * ---- Lists of variables end with NULL.  An entry NAME=VALUE sets a variable, and NAME unsets it.
  */
 
-#define SAGA_ENV_MAX 10000u
+#define SAGA_ENV_MAX 20000u
 
 /* The names of --env, each after a space.  The steps of a script and inner sagas inherit them. */
 #define SAGA_ENV_NAMES "SAGA_RECORDED_NAMES"
