@@ -10,6 +10,7 @@ secret=0123456789abcdef0123456789abcdef
 # ./teardown notes its target, which is production by default.
 setup() {
 	jobs_setup
+	unset SAGARUN_SECRET
 	printf '%s\n' '#!/bin/sh' './note "${TARGET-production}" "$@"' >teardown
 	chmod +x teardown
 }

@@ -8,8 +8,8 @@ teardown() { sagarun_teardown; }
 
 ids() { sagarun list | cut -d' ' -f1 | sort | paste -sd ' '; }
 
-# The files with which the runs of the script `site` take turns belong to no single saga.
-has_no_saga_files() { [ "$(ls -I 'run-site.*' "$(local_dir)")" = steps ]; }
+# The key, and the files with which the runs of `site` take turns, belong to no single saga.
+has_no_saga_files() { [ "$(ls -I 'run-site.*' -I secret "$(local_dir)")" = steps ]; }
 
 # Starts the saga p, in which s.json calls middle.json, which calls inner.json.  It then waits for
 # the signal go, after which its last step fails.
@@ -163,7 +163,7 @@ nested() {
 	sagarun resume one
 	evlog -s "$SAGARUN_STORE" rm -q saga-one
 	sagarun gc
-	[ -z "$(find keys -type f)" ]
+	[ -z "$(find keys -type f ! -path "*/secret/key")" ]
 }
 
 @test "gc keeps a saga that an event started if that event's store is missing or was replaced" {

@@ -671,3 +671,55 @@ use_edit_script() {
 	}
 	killed_at_each_call
 }
+
+@test "sagarun run: with --again, a retry after a kill does not repeat a completed step" {
+	world() {
+		store
+		echo '{"saga":"s","retry":{"delay":0},"steps":[{"id":"a","run":["bash","work","a"]},
+		    {"id":"b","run":"test -e fixed"}]}' >s.json
+		sagarun run s.json -i one || [ $? -eq 1 ]
+		touch fixed
+	}
+	victim() { sagarun run s.json -i one --again; }
+	promise() {
+		victim
+		[ "$(<did)" = a ]
+		is one committed
+		sound
+	}
+	killed_at_each_call
+}
+
+@test "sagarun submit: after a kill, a retry queues a command with its variables" {
+	world() { store; }
+	# shellcheck disable=SC2016 # The job expands the variable.
+	victim() { WORD=a sagarun submit -i one -- sh -c 'bash work "$WORD"'; }
+	promise() {
+		victim
+		sagarun gc --older 0
+		WORD=other sagarun work --drain
+		[ "$(<did)" = a ]
+		sound
+	}
+	killed_at_each_call
+}
+
+@test "sagarun gc: a kill keeps the variables of a queued command, and a retry erases the others" {
+	world() {
+		store
+		for word in a b; do
+			# shellcheck disable=SC2016 # The job expands the variable.
+			WORD=$word sagarun submit -q -- sh -c 'bash work "$WORD"'
+			[ $word = b ] || sagarun work --drain
+		done
+	}
+	victim() { sagarun gc --older 0; }
+	promise() {
+		sagarun work --drain
+		[ "$(paste -sd ' ' did)" = 'a b' ]
+		victim
+		[ -z "$(grep -rl EnvironmentSaved "$SAGARUN_STORE/log")" ]
+		sound
+	}
+	killed_at_each_call
+}

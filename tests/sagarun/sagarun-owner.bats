@@ -168,30 +168,6 @@ interrupt_script() {
 	dump_store | exits_with 1 grep -aq staging
 }
 
-@test "recovery of a crashed script is refused if a variable differs and --env did not record it" {
-	write_script 'export DB=staging' "sagarun step b --undo './db -b' -- ./gate b"
-	export DB=prod
-	crash_run site -- ./job
-	fails_with 78 'other values of DB;' sagarun run site --recover -- ./note x
-	DB=staging sagarun undo "$(ids)" --why test
-	did a b -b:staging -a
-	rm did
-	crash_run site --env DB -- ./job
-	sagarun run site --recover -- ./db new
-	did a b -b:staging -a new:prod
-}
-
-@test "undo exits with status 78 if a variable has changed since the run, unless --env names it" {
-	write_script 'export LC_ALL=POSIX' \
-	    "sagarun step b --undo './note -\$V' -- sh -c './note \$V\$W'"
-	V=v3 W=w AWS_PROFILE=test sagarun run site -i one -- ./job
-	V=v3 fails_with 78 'other values of AWS_PROFILE;' sagarun undo one --why test
-	export AWS_PROFILE=test
-	V=v2 fails_with 78 'other values of V;' sagarun undo one --why test
-	V=v2 sagarun undo one --env V --why test
-	did a v3w -v2 -a
-}
-
 @test "run --env applies to resumed steps, inner sagas and undos" {
 	define_inner '{"id":"ok","wait":{"signal":"ok"}},{"id":"i","run":["./db","i"]}'
 	define '{"id":"a","run":"./db a","undo":"./db -a"},{"id":"in","saga":"inner.json"}' \
@@ -218,7 +194,7 @@ interrupt_script() {
 	fails_with 5 'submitted with --env' submit one --again -- ./db one
 	submit one --again
 	drain --trust-store
-	did one:staging two:default three:worker one:staging
+	did one:staging two:default three:staging one:staging
 	usage_errors submit <<<'--failed --env DB | keeps its variables'
 	usage_errors submit <<<'task --env DB=x | without its value'
 	DB=$'\xff' fails_with 65 UTF-8 sagarun submit task --env DB
@@ -238,9 +214,8 @@ interrupt_script() {
 	did two:default one:staging
 }
 
-@test "on a terminal, the first submit explains that jobs run in the worker's environment" {
+@test "on a terminal, a worker reports a failed command in one line" {
 	needs_terminal
-	[[ $(on_terminal 'sagarun submit -- true') == *"worker's environment"* ]]
 	[ "$(on_terminal 'sagarun submit -i bad -- false')" = bad ]
 	[[ $(on_terminal 'sagarun work --drain --trust-store' | grep bad) =~ ^[^$'\n']*status\ 1 ]]
 	submit bad --again

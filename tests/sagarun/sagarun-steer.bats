@@ -415,16 +415,6 @@ make_ended_jobs() {
 	touch go
 }
 
-@test "submit warns of unread input, but only on a terminal or in CI" {
-	needs_terminal
-	echo a >list
-	[[ $(on_terminal 'echo a | sagarun submit t') == *'add --lines'* ]]
-	[[ $(CI=true sagarun submit -- cat <list 2>&1) == *'add --lines'* ]]
-	[[ $(: | CI=true sagarun submit t 2>&1) != *'add --lines'* ]]
-	[[ $(CI=true sagarun submit t a <list 2>&1) != *'add --lines'* ]]
-	[[ $(sagarun submit t <list 2>&1) != *'add --lines'* ]]
-}
-
 @test "in CI, submit and abort warn that the job's queue is paused" {
 	define '{"id":"w","wait":{"signal":"go"}}'
 	for id in a b c; do submit $id s; done

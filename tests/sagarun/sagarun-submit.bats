@@ -282,19 +282,12 @@ teardown() { jobs_teardown; }
 	[ "$output" = '<d>' ]
 }
 
-@test "on a terminal or in CI, submit warns that a duration after --wait is an operand" {
+@test "submit refuses a duration after --wait that would become the job's name" {
 	start_worker t -- ./note
-	CI=true run -0 timeout 60 sagarun submit t --wait 10m </dev/null
-	[[ $output == *"'10m' is the job's name or argument"*"'sagarun wait -w 10m -'"* ]]
-	CI='' run -0 timeout 60 sagarun submit t --wait 10m
-	[[ $output != *duration* ]]
-	for words in 't --wait 10' 't 10m --wait' 't --wait -- 10m'; do
-		# shellcheck disable=SC2086 # The variable is a list of words.
-		CI=true run -0 timeout 60 sagarun submit $words
-		[[ $output != *duration* ]]
-	done
+	usage_errors submit <<<"--wait 10m t | 'sagarun wait -w 10m -'"
+	timeout 60 sagarun submit t --wait 10m
 	sagarun submit t advised | sagarun wait -w 10m -
-	did 10m 10m 10 10m 10m advised
+	did 10m advised
 }
 
 @test "submit explains each mistake in its command line, and queues nothing" {

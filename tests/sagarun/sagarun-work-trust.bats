@@ -4,7 +4,10 @@
 tests=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
 load "$tests/lib/jobs"
 
-setup() { jobs_setup; }
+setup() {
+	jobs_setup
+	set_secret
+}
 teardown() {
 	jobs_teardown
 	[ -z "${open-}" ] || rm -r "$open"

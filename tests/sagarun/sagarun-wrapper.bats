@@ -216,7 +216,7 @@ teardown() { jobs_teardown; }
 
 @test "another host needs --trust-store to roll back a crashed run" {
 	is_on_postgres || share_store
-	export SAGARUN_SECRET=0123456789abcdef0123456789abcdef
+	set_secret
 	write_script "$slow_step"
 	mkdir old
 	mv job note gate old

@@ -27,7 +27,7 @@ the test uses the files of a directory store:
 	gc holds no saga locks while it reads
 	gc keeps unrelated files that are named like
 	gc in a copy of a shared store
-	a CI job is warned if its lock is on a server, but its saga only on the runner
+	in CI, --recover refuses the default store
 	the examples of the man page run
 the test looks for a process that waits for a file lock:
 	when sagarun is killed its step keeps running, and resume waits for it
