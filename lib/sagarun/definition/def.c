@@ -95,11 +95,9 @@ static int parse_saga_params(struct def_reader *r, const struct json_value *v, v
 	struct json_each it;
 	struct json_member m;
 
-	if (v->type != JSON_OBJECT || count > SAGA_PARAMS_MAX) {
-		err_set(r->e, EBADMSG, "expected an object of at most %u parameters",
-		        SAGA_PARAMS_MAX);
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_OBJECT || count > SAGA_PARAMS_MAX)
+		return def_fail_at(r, v->p, "expected an object of at most %u parameters",
+		                   SAGA_PARAMS_MAX);
 	params = arena_alloc(&d->memory, count, sizeof(*params), r->e);
 	if (params == NULL)
 		return -1;
@@ -110,13 +108,12 @@ static int parse_saga_params(struct def_reader *r, const struct json_value *v, v
 		p->name = def_parse_name(r, &key);
 		if (p->name == NULL || def_parse_object(r, &m.value, param_keys, p) < 0)
 			return -1;
-		if (strchr(p->name, '-') != NULL) {
-			err_set(r->e, EBADMSG,
-			        "'%s': a parameter name cannot contain '-', because it becomes a "
-			        "variable name",
-			        p->name);
-			return def_error_at(r, key.p);
-		}
+		if (strchr(p->name, '-') != NULL)
+			return def_fail_at(
+			    r, key.p,
+			    "'%s': a parameter name cannot contain '-', because it becomes a "
+			    "variable name",
+			    p->name);
 	}
 	d->params = params;
 	d->param_count = count;
@@ -173,10 +170,8 @@ static int parse_saga_env(struct def_reader *r, const struct json_value *v, void
 	struct json_each it;
 	struct json_member m;
 
-	if (v->type != JSON_OBJECT) {
-		err_set(r->e, EBADMSG, "expected an object of variables");
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_OBJECT)
+		return def_fail_at(r, v->p, "expected an object of variables");
 	env = arena_alloc(&d->memory, json_each_count(v) + 1, sizeof(*env), r->e);
 	if (env == NULL)
 		return -1;
@@ -202,10 +197,8 @@ static int parse_saga_secrets(struct def_reader *r, const struct json_value *v, 
 	struct json_each it;
 	struct json_member m;
 
-	if (v->type != JSON_ARRAY) {
-		err_set(r->e, EBADMSG, "expected an array of names of variables");
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_ARRAY)
+		return def_fail_at(r, v->p, "expected an array of names of variables");
 	json_each_begin(&it, v);
 	while (json_each_next(&it, &m)) {
 		const char *name = def_parse_name(r, &m.value);
@@ -295,10 +288,8 @@ static int parse_steps(struct def_reader *r, const struct json_value *v)
 	struct json_each it;
 	struct json_member m;
 
-	if (v->type != JSON_ARRAY || (count == 0 && !r->d->script) || count > SAGA_STEPS_MAX) {
-		err_set(r->e, EBADMSG, "expected an array of 1 to %u steps", SAGA_STEPS_MAX);
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_ARRAY || (count == 0 && !r->d->script) || count > SAGA_STEPS_MAX)
+		return def_fail_at(r, v->p, "expected an array of 1 to %u steps", SAGA_STEPS_MAX);
 	r->needs = arena_alloc(&r->scratch, count, sizeof(*r->needs), r->e);
 	if (r->needs == NULL || def_reserve_steps(r->d, count, r->e) < 0)
 		return -1;
@@ -328,8 +319,7 @@ static int locate_syntax_error(struct def_reader *r)
 	column = strtoul(found.msg + sizeof(prefix) - 1, &end, 10);
 	if (column == 0 || column > r->text.len + 1 || strncmp(end, ": ", 2) != 0)
 		return -1;
-	err_set(r->e, EBADMSG, "%s", end + 2);
-	return def_error_at(r, r->text.p + column - 1);
+	return def_fail_at(r, r->text.p + column - 1, "%s", end + 2);
 }
 
 static int parse_def_json(struct def_reader *r)
@@ -346,8 +336,8 @@ static int parse_def_json(struct def_reader *r)
 		return -1;
 	if (r->d->name != NULL && r->list.type != JSON_NONE)
 		return parse_steps(r, &r->list);
-	err_set(r->e, EBADMSG, "the key '%s' is missing", r->d->name == NULL ? "saga" : "steps");
-	return def_error_at(r, doc.value.p);
+	return def_fail_at(r, doc.value.p, "the key '%s' is missing",
+	                   r->d->name == NULL ? "saga" : "steps");
 }
 
 struct saga_def *saga_def_parse(struct span text, struct err *e)

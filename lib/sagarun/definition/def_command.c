@@ -1,5 +1,4 @@
 /* def_command: parses the commands of a step (run, check and undo) and their retry settings. */
-#include <errno.h>
 #include <string.h>
 
 #include "base/json/json_each.h"
@@ -95,10 +94,8 @@ static int parse_retry_http_status(struct def_reader *r, const struct json_value
 		add_status_range(codes, first, first + 99);
 		return 1;
 	}
-	if (text_get_u64(p, v->len - len - 1, 300, SAGA_CODES_MAX, &code, &ignored) < 0) {
-		err_set(r->e, EBADMSG, "expected a status such as http:429 or http:5xx");
-		return def_error_at(r, v->p);
-	}
+	if (text_get_u64(p, v->len - len - 1, 300, SAGA_CODES_MAX, &code, &ignored) < 0)
+		return def_fail_at(r, v->p, "expected a status such as http:429 or http:5xx");
 	saga_codes_add(codes, (unsigned)code);
 	return 1;
 }
@@ -133,10 +130,8 @@ static int parse_retry_on(struct def_reader *r, const struct json_value *v, void
 	struct json_each it;
 	struct json_member m;
 
-	if (v->type != JSON_ARRAY) {
-		err_set(r->e, EBADMSG, "expected an array");
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_ARRAY)
+		return def_fail_at(r, v->p, "expected an array");
 	retry->on = 0;
 	memset(&retry->codes, 0, sizeof(retry->codes));
 	json_each_begin(&it, v);
@@ -184,10 +179,8 @@ int def_require_variable(struct def_reader *r, struct span name, const char *at)
 	for (size_t i = 0; i < d->variable_count; i++)
 		if (span_is(span_str(d->variables[i]), name))
 			return 0;
-	if (d->variable_count == SAGA_VARIABLES_MAX) {
-		err_set(r->e, EBADMSG, "more than %u variables", SAGA_VARIABLES_MAX);
-		return def_error_at(r, at);
-	}
+	if (d->variable_count == SAGA_VARIABLES_MAX)
+		return def_fail_at(r, at, "more than %u variables", SAGA_VARIABLES_MAX);
 	d->variables[d->variable_count] = arena_copy(&d->memory, name.p, name.len, r->e);
 	return d->variables[d->variable_count++] == NULL ? -1 : 0;
 }
@@ -201,18 +194,14 @@ int def_check_placeholders(struct def_reader *r, const char *word, const char *a
 	struct span text;
 
 	while ((piece = placeholder_next_piece(&rest, &text, &name)) != PIECE_END) {
-		if (piece == PIECE_INVALID) {
-			err_set(r->e, EBADMSG,
-			        "'%.*s' is not a valid placeholder; write $${ for a literal ${",
-			        (int)text.len, text.p);
-			return def_error_at(r, at);
-		}
+		if (piece == PIECE_INVALID)
+			return def_fail_at(
+			    r, at, "'%.*s' is not a valid placeholder; write $${ for a literal ${",
+			    (int)text.len, text.p);
 		if (piece == PIECE_PLACEHOLDER && name.kind == PLACEHOLDER_PARAM &&
-		    saga_def_find_param(r->d, name.name) == NULL) {
-			err_set(r->e, EBADMSG, "'%.*s': there is no such parameter", (int)text.len,
-			        text.p);
-			return def_error_at(r, at);
-		}
+		    saga_def_find_param(r->d, name.name) == NULL)
+			return def_fail_at(r, at, "'%.*s': there is no such parameter",
+			                   (int)text.len, text.p);
 		if (piece == PIECE_PLACEHOLDER && name.kind == PLACEHOLDER_OUTPUT &&
 		    add_output_reference(r, name.name, at) < 0)
 			return -1;
@@ -284,8 +273,7 @@ int def_parse_command(struct def_reader *r, const struct json_value *v, struct s
 		return 0;
 	buf_clear(&r->room);
 	step_kind_put_names(&r->room, true);
-	err_set(r->e, EBADMSG, "expected either %.*s", (int)r->room.len, r->room.data);
-	return def_error_at(r, v->p);
+	return def_fail_at(r, v->p, "expected either %.*s", (int)r->room.len, r->room.data);
 }
 
 int def_parse_shell_words(struct def_reader *r, const struct json_value *v, char *const **ret)
@@ -295,11 +283,10 @@ int def_parse_shell_words(struct def_reader *r, const struct json_value *v, char
 	struct json_member m;
 	char **words;
 
-	if (count == 0 || count > SAGA_SHELL_WORDS) {
-		err_set(r->e, EBADMSG,
-		        "expected an array such as [\"bash\", \"-euo\", \"pipefail\", \"-c\"]");
-		return def_error_at(r, v->p);
-	}
+	if (count == 0 || count > SAGA_SHELL_WORDS)
+		return def_fail_at(
+		    r, v->p,
+		    "expected an array such as [\"bash\", \"-euo\", \"pipefail\", \"-c\"]");
 	words = arena_alloc(&r->d->memory, count + 1, sizeof(*words), r->e);
 	if (words == NULL)
 		return -1;

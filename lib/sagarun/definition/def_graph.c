@@ -49,8 +49,7 @@ static int resolve_dependency(struct def_reader *r, const struct json_value *v, 
 	*ret = saga_def_find_step(r->d, span_str(name));
 	if (*ret != SAGA_NO_STEP)
 		return 0;
-	err_set(r->e, EBADMSG, "there is no step '%s'", name);
-	return def_error_at(r, v->p);
+	return def_fail_at(r, v->p, "there is no step '%s'", name);
 }
 
 static int resolve_dependencies(struct graph *g, size_t step)
@@ -63,10 +62,8 @@ static int resolve_dependencies(struct graph *g, size_t step)
 
 	if (v->type == JSON_NONE)
 		return depend_on_previous_step(g->r, step);
-	if (v->type != JSON_ARRAY) {
-		err_set(g->r->e, EBADMSG, "expected an array of the ids of steps");
-		return def_error_at(g->r, v->p);
-	}
+	if (v->type != JSON_ARRAY)
+		return def_fail_at(g->r, v->p, "expected an array of the ids of steps");
 	needs = arena_alloc(&g->r->d->memory, json_each_count(v), sizeof(*needs), g->r->e);
 	if (needs == NULL)
 		return -1;
@@ -118,9 +115,9 @@ static int order_all_steps(struct graph *g)
 		return 0;
 	while (g->placed[stuck])
 		stuck++;
-	err_set(g->r->e, EBADMSG, "step '%s' depends on itself through a cycle in 'needs'",
-	        g->r->d->steps[stuck].name);
-	return def_error_at(g->r, g->r->needs[stuck].p);
+	return def_fail_at(g->r, g->r->needs[stuck].p,
+	                   "step '%s' depends on itself through a cycle in 'needs'",
+	                   g->r->d->steps[stuck].name);
 }
 
 /*
@@ -153,9 +150,8 @@ static int check_reference(struct def_reader *r, const struct output_reference *
 		why = "that step does not come before this one";
 	if (why == NULL)
 		return 0;
-	err_set(r->e, EBADMSG, "cannot use the output of '%.*s': %s", (int)ref->step.len,
-	        ref->step.p, why);
-	return def_error_at(r, ref->at);
+	return def_fail_at(r, ref->at, "cannot use the output of '%.*s': %s", (int)ref->step.len,
+	                   ref->step.p, why);
 }
 
 static int check_references(struct def_reader *r)

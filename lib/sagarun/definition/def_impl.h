@@ -39,6 +39,9 @@ struct def_reader {
 
 /* Prefixes the error in r->e with the line and column of `at`.  Returns -1. */
 int def_error_at(struct def_reader *r, const char *at);
+/* Sets the error EBADMSG with this message and the position of `at`.  Returns -1. */
+int def_fail_at(struct def_reader *r, const char *at, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 /* Unescapes a JSON string into a C string in the definition's memory.  Returns NULL on error. */
 char *def_parse_string(struct def_reader *r, const struct json_value *v);

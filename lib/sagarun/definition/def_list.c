@@ -70,10 +70,8 @@ int def_add_step(struct def_reader *r, const struct json_value *v)
 	r->needed = (struct json_value){.type = JSON_NONE};
 	if (def_parse_step(r, v, s) < 0)
 		return -1;
-	if (saga_def_find_step(r->d, span_str(s->name)) != SAGA_NO_STEP) {
-		err_set(r->e, EBADMSG, "there are two steps with the id '%s'", s->name);
-		return def_error_at(r, v->p);
-	}
+	if (saga_def_find_step(r->d, span_str(s->name)) != SAGA_NO_STEP)
+		return def_fail_at(r, v->p, "there are two steps with the id '%s'", s->name);
 	if (r->needs != NULL)
 		r->needs[r->step_index] = r->needed;
 	index_step_name(r->d, r->step_index);
@@ -89,9 +87,9 @@ static int parse_added_step(struct def_reader *r)
 		return -1;
 	if (r->needed.type == JSON_NONE && r->d->before == NULL)
 		return def_link_last_step(r);
-	err_set(r->e, EBADMSG,
-	        "a step of a script cannot have 'needs': it always runs after all earlier steps");
-	return def_error_at(r, doc.value.p);
+	return def_fail_at(
+	    r, doc.value.p,
+	    "a step of a script cannot have 'needs': it always runs after all earlier steps");
 }
 
 /* Removes the last step, and rebuilds the hash table. */

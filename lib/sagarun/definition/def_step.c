@@ -1,5 +1,4 @@
 /* def_step: parses one step of a definition. */
-#include <errno.h>
 #include <string.h>
 
 #include "base/json/json_each.h"
@@ -50,10 +49,8 @@ static int parse_step_params(struct def_reader *r, const struct json_value *v, v
 	struct json_each it;
 	struct json_member m;
 
-	if (v->type != JSON_OBJECT) {
-		err_set(r->e, EBADMSG, "expected an object of parameters");
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_OBJECT)
+		return def_fail_at(r, v->p, "expected an object of parameters");
 	params = arena_alloc(&r->d->memory, json_each_count(v) + 1, sizeof(*params), r->e);
 	if (params == NULL)
 		return -1;
@@ -95,16 +92,13 @@ static int parse_limit_holders(struct def_reader *r, const struct json_value *v,
 
 	if (text == NULL)
 		return -1;
-	if (s->limit != NULL) {
-		err_set(r->e, EBADMSG, "a step cannot have both 'limit' and 'bulkhead'");
-		return def_error_at(r, v->p);
-	}
+	if (s->limit != NULL)
+		return def_fail_at(r, v->p, "a step cannot have both 'limit' and 'bulkhead'");
 	if (colon == NULL || colon == text ||
-	    text_get_u64(colon + 1, strlen(colon + 1), 1, max, &n, r->e) < 0) {
-		err_set(r->e, EBADMSG, "expected a name and a number up to %ju, as in \"mail:3\"",
-		        (uintmax_t)max);
-		return def_error_at(r, v->p);
-	}
+	    text_get_u64(colon + 1, strlen(colon + 1), 1, max, &n, r->e) < 0)
+		return def_fail_at(r, v->p,
+		                   "expected a name and a number up to %ju, as in \"mail:3\"",
+		                   (uintmax_t)max);
 	*colon = '\0';
 	s->limit = text;
 	s->limit_holders = (uint32_t)n;
@@ -130,10 +124,8 @@ static int check_step_guard_name(struct def_reader *r, const struct json_value *
 {
 	struct err why;
 
-	if (strstr(name, "${") == NULL && state_name_check(name, &why) < 0) {
-		err_set(r->e, EBADMSG, "%s", why.msg);
-		return def_error_at(r, v->p);
-	}
+	if (strstr(name, "${") == NULL && state_name_check(name, &why) < 0)
+		return def_fail_at(r, v->p, "%s", why.msg);
 	return def_check_placeholders(r, name, v->p);
 }
 
@@ -161,13 +153,11 @@ static int parse_step_ratelimit(struct def_reader *r, const struct json_value *v
 	if (burst != NULL)
 		*burst++ = '\0';
 	if (rate == NULL || rate_parse(rate, &s->rate.interval_ns, r->e) < 0 ||
-	    (burst != NULL &&
-	     text_get_u64(burst, strlen(burst), 1, RATE_BURST_MAX, &n, r->e) < 0)) {
-		err_set(r->e, EBADMSG,
-		        "expected a name and a rate, as in \"mail:30/m\", and optionally a burst, "
-		        "as in \"mail:30/m:5\"");
-		return def_error_at(r, v->p);
-	}
+	    (burst != NULL && text_get_u64(burst, strlen(burst), 1, RATE_BURST_MAX, &n, r->e) < 0))
+		return def_fail_at(
+		    r, v->p,
+		    "expected a name and a rate, as in \"mail:30/m\", and optionally a burst, "
+		    "as in \"mail:30/m:5\"");
 	s->rate.burst = (uint32_t)n;
 	s->rate_name = text;
 	return check_step_guard_name(r, v, text);
@@ -351,11 +341,8 @@ static const struct def_key step_keys[] = {{"id", parse_step_id},
                                            {"on_unknown", parse_step_on_unknown},
                                            {NULL, def_parse_step_kind}};
 
-/*
- * Returns true if the step has exactly one kind and its keys are compatible.  Otherwise r->e has
- * the reason.
- */
-static bool has_compatible_keys(struct def_reader *r, const struct saga_step_def *s)
+/* Fails unless the step has exactly one kind and its keys are compatible. */
+static int check_step_keys(struct def_reader *r, const struct saga_step_def *s, const char *at)
 {
 	const struct step_kind *kind = s->run.kind;
 	const char *why;
@@ -363,16 +350,13 @@ static bool has_compatible_keys(struct def_reader *r, const struct saga_step_def
 	if (!def_has_one_kind(&s->run)) {
 		buf_clear(&r->room);
 		step_kind_put_names(&r->room, false);
-		err_set(r->e, EBADMSG, "a step must have exactly one of %.*s", (int)r->room.len,
-		        r->room.data);
-		return false;
+		return def_fail_at(r, at, "a step must have exactly one of %.*s", (int)r->room.len,
+		                   r->room.data);
 	}
 	why = kind->check != NULL ? kind->check(s) : NULL;
 	if (why == NULL && s->run.params != NULL && !kind->has_params)
 		why = "'params' is allowed only together with 'saga'";
-	if (why != NULL)
-		err_set(r->e, EBADMSG, "%s", why);
-	return why == NULL;
+	return why != NULL ? def_fail_at(r, at, "%s", why) : 0;
 }
 
 int def_parse_step(struct def_reader *r, const struct json_value *v, struct saga_step_def *s)
@@ -387,9 +371,9 @@ int def_parse_step(struct def_reader *r, const struct json_value *v, struct saga
 	if (def_parse_object(r, v, step_keys, s) < 0)
 		return -1;
 	if (s->name == NULL)
-		err_set(r->e, EBADMSG, "a step has no 'id'");
-	if (s->name == NULL || !has_compatible_keys(r, s))
-		return def_error_at(r, v->p);
+		return def_fail_at(r, v->p, "a step has no 'id'");
+	if (check_step_keys(r, s, v->p) < 0)
+		return -1;
 	if (s->shell_words != NULL)
 		s->run.shell_words = s->check.shell_words = s->undo.shell_words = s->shell_words;
 	if (s->run.kind->undoes_itself) {

@@ -1,5 +1,7 @@
 /* def_value: parses the strings, numbers, durations and objects of a definition. */
 #include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/json/json_each.h"
@@ -22,28 +24,35 @@ int def_error_at(struct def_reader *r, const char *at)
 	return err_wrap(r->e, "line %zu, column %zu", line, (size_t)(at - begin) + 1);
 }
 
+int def_fail_at(struct def_reader *r, const char *at, const char *format, ...)
+{
+	char why[ERR_MSG_MAX];
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(why, sizeof(why), format, ap);
+	va_end(ap);
+	err_set(r->e, EBADMSG, "%s", why);
+	return def_error_at(r, at);
+}
+
 /* ---- Values. */
 
 /* A string with a NUL character is rejected, because it could not be passed to a command. */
 char *def_parse_string(struct def_reader *r, const struct json_value *v)
 {
-	char *s = NULL;
-
 	if (v->type != JSON_STRING) {
-		err_set(r->e, EBADMSG, "expected a string");
-		def_error_at(r, v->p);
+		def_fail_at(r, v->p, "expected a string");
 		return NULL;
 	}
 	buf_clear(&r->room);
 	if (json_unescape(&r->room, v->p + 1, v->len - 2, r->e) < 0 || buf_ok(&r->room, r->e) < 0)
 		return NULL;
 	if (r->room.len > 0 && memchr(r->room.data, '\0', r->room.len) != NULL) {
-		err_set(r->e, EBADMSG, "a string cannot contain a NUL character");
-		def_error_at(r, v->p);
+		def_fail_at(r, v->p, "a string cannot contain a NUL character");
 		return NULL;
 	}
-	s = arena_copy(&r->d->memory, r->room.data, r->room.len, r->e);
-	return s;
+	return arena_copy(&r->d->memory, r->room.data, r->room.len, r->e);
 }
 
 /* Names are restricted because they appear in idempotency keys and variables. */
@@ -53,11 +62,11 @@ const char *def_parse_name(struct def_reader *r, const struct json_value *v)
 
 	if (s == NULL || saga_name_is_valid(s, strlen(s)))
 		return s;
-	err_set(r->e, EBADMSG,
-	        "'%s' is not a valid name: use 1 to %u letters, digits, '_' and '-', not starting "
-	        "with '-'",
-	        s, SAGA_NAME_MAX);
-	def_error_at(r, v->p);
+	def_fail_at(
+	    r, v->p,
+	    "'%s' is not a valid name: use 1 to %u letters, digits, '_' and '-', not starting "
+	    "with '-'",
+	    s, SAGA_NAME_MAX);
 	return NULL;
 }
 
@@ -82,10 +91,8 @@ const char *def_parse_assignment(struct def_reader *r, const struct json_value *
 
 int def_parse_bool(struct def_reader *r, const struct json_value *v, bool *ret)
 {
-	if (v->type != JSON_BOOL) {
-		err_set(r->e, EBADMSG, "expected true or false");
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_BOOL)
+		return def_fail_at(r, v->p, "expected true or false");
 	*ret = *v->p == 't';
 	return 0;
 }
@@ -95,8 +102,8 @@ int def_parse_number(struct def_reader *r, const struct json_value *v, uint64_t 
 {
 	if (v->type == JSON_NUMBER && text_get_u64(v->p, v->len, min, max, ret, r->e) == 0)
 		return 0;
-	err_set(r->e, EBADMSG, "expected a number from %ju to %ju", (uintmax_t)min, (uintmax_t)max);
-	return def_error_at(r, v->p);
+	return def_fail_at(r, v->p, "expected a number from %ju to %ju", (uintmax_t)min,
+	                   (uintmax_t)max);
 }
 
 /* Accepts a string such as "1m30s", or a number of seconds. */
@@ -111,10 +118,9 @@ int def_parse_duration(struct def_reader *r, const struct json_value *v, int64_t
 
 		memcpy(text, v->p + quote, v->len - 2 * quote);
 	}
-	if (text_duration_ns(text, &ns, r->e) < 0 || ns > (uint64_t)DELAY_MAX) {
-		err_set(r->e, EBADMSG, "expected a duration such as \"1m30s\", at most 366 days");
-		return def_error_at(r, v->p);
-	}
+	if (text_duration_ns(text, &ns, r->e) < 0 || ns > (uint64_t)DELAY_MAX)
+		return def_fail_at(r, v->p,
+		                   "expected a duration such as \"1m30s\", at most 366 days");
 	*ret = (int64_t)ns;
 	return 0;
 }
@@ -165,10 +171,8 @@ int def_parse_object(struct def_reader *r, const struct json_value *v, const str
 	struct json_each it;
 	struct json_member m;
 
-	if (v->type != JSON_OBJECT) {
-		err_set(r->e, EBADMSG, "expected an object");
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_OBJECT)
+		return def_fail_at(r, v->p, "expected an object");
 	json_each_begin(&it, v);
 	while (json_each_next(&it, &m)) {
 		const struct def_key *k = keys;

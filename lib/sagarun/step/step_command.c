@@ -1,5 +1,4 @@
 /* step_command: the kind of step that runs a command or shell code. */
-#include <errno.h>
 #include <string.h>
 
 #include "base/json/json_each.h"
@@ -25,12 +24,10 @@ static int command_parse(struct def_reader *r, const struct json_value *v, struc
 		argv[0] = def_parse_string(r, v);
 		return argv[0] == NULL ? -1 : 0;
 	}
-	if (v->type != JSON_ARRAY || count == 0) {
-		err_set(
-		    r->e, EBADMSG,
+	if (v->type != JSON_ARRAY || count == 0)
+		return def_fail_at(
+		    r, v->p,
 		    "expected a command: [\"NAME\", \"ARGUMENT\", ...] or a string of shell code");
-		return def_error_at(r, v->p);
-	}
 	json_each_begin(&it, v);
 	for (size_t i = 0; json_each_next(&it, &m); i++) {
 		argv[i] = def_parse_string(r, &m.value);

@@ -1,5 +1,4 @@
 /* step_http: the kind of step that sends an HTTP request. */
-#include <errno.h>
 #include <string.h>
 
 #include "base/json/json_each.h"
@@ -67,10 +66,9 @@ static int parse_http_headers(struct def_reader *r, const struct json_value *v, 
 	struct json_each it;
 	struct json_member m;
 
-	if (v->type != JSON_OBJECT || count > SAGA_FIELDS_MAX) {
-		err_set(r->e, EBADMSG, "expected an object of at most %u headers", SAGA_FIELDS_MAX);
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_OBJECT || count > SAGA_FIELDS_MAX)
+		return def_fail_at(r, v->p, "expected an object of at most %u headers",
+		                   SAGA_FIELDS_MAX);
 	fields = arena_alloc(&r->d->memory, 2 * count + 1, sizeof(*fields), r->e);
 	if (fields == NULL)
 		return -1;
@@ -82,10 +80,8 @@ static int parse_http_headers(struct def_reader *r, const struct json_value *v, 
 		fields[0] = def_parse_string(r, &name);
 		if (fields[0] == NULL || parse_http_template(r, &m.value, &fields[1]) < 0)
 			return -1;
-		if (!is_valid_step_header_name(fields[0])) {
-			err_set(r->e, EBADMSG, "'%s' is not a valid header name", fields[0]);
-			return def_error_at(r, name.p);
-		}
+		if (!is_valid_step_header_name(fields[0]))
+			return def_fail_at(r, name.p, "'%s' is not a valid header name", fields[0]);
 	}
 	return 0;
 }
@@ -116,10 +112,8 @@ static int parse_http_status_list(struct def_reader *r, const struct json_value 
 	struct json_member m;
 	uint64_t code;
 
-	if (v->type != JSON_ARRAY) {
-		err_set(r->e, EBADMSG, "expected an array of statuses");
-		return def_error_at(r, v->p);
-	}
+	if (v->type != JSON_ARRAY)
+		return def_fail_at(r, v->p, "expected an array of statuses");
 	json_each_begin(&it, v);
 	while (json_each_next(&it, &m)) {
 		if (def_parse_number(r, &m.value, 200, SAGA_CODES_MAX, &code) < 0)
@@ -169,8 +163,7 @@ static int parse_http_step(struct def_reader *r, const struct json_value *v, str
 		h->method = h->body != NULL ? "POST" : "GET";
 	if (h->url != NULL)
 		return 0;
-	err_set(r->e, EBADMSG, "the key 'url' is missing");
-	return def_error_at(r, v->p);
+	return def_fail_at(r, v->p, "the key 'url' is missing");
 }
 
 static void describe_http_step(struct buf *to, const struct saga_command *c)

@@ -85,8 +85,7 @@ static int parse_wait_until(struct def_reader *r, const struct json_value *v, vo
 	t->text = NULL;
 	if (v->type == JSON_STRING && parse_time_with_zone(v->p + 1, v->len - 2, &t->ns))
 		return 0;
-	err_set(r->e, EBADMSG, "expected a time such as \"2026-12-24T18:00:00+01:00\"");
-	return def_error_at(r, v->p);
+	return def_fail_at(r, v->p, "expected a time such as \"2026-12-24T18:00:00+01:00\"");
 }
 
 static int wait_set_params(struct saga_command *c, struct span params, struct err *e)
@@ -131,8 +130,7 @@ static int parse_wait_step(struct def_reader *r, const struct json_value *v, str
 		if (c->signal != NULL || c->spec != NULL)
 			return 0;
 	}
-	err_set(r->e, EBADMSG, "expected an object with 'signal', 'for' or 'until'");
-	return def_error_at(r, v->p);
+	return def_fail_at(r, v->p, "expected an object with 'signal', 'for' or 'until'");
 }
 
 static const char *check_wait_step(const struct saga_step_def *s)
