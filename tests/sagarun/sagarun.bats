@@ -67,7 +67,7 @@ teardown() { sagarun_teardown; }
 	local root=$tests/../..
 	jq -r '.. | .properties? // empty | keys[]' "$root/share/saga.schema.json" |
 	    grep -vxE 'comment|version' | sort -u >schema
-	grep -ohE '(\{"[a-z_]+", +[a-z]+_[a-z_]+\}|[.]name = "[a-z_]+")' \
+	grep -ohE '(\{"[a-z_]+", +[a-z]+_[a-z_]+,|[.]name = "[a-z_]+")' \
 	    "$root"/lib/sagarun/*/{def,step}*.c | cut -d'"' -f2 | grep -vx script |
 	    sort -u >understood
 	diff schema understood

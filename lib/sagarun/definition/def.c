@@ -60,14 +60,6 @@ const struct saga_param *saga_def_find_param(const struct saga_def *d, struct sp
 
 /* ---- Top-level keys.  The steps depend on the other keys, so they are parsed last. */
 
-static int parse_saga_name(struct def_reader *r, const struct json_value *v, void *into)
-{
-	struct saga_def *d = into;
-
-	d->name = def_parse_name(r, v);
-	return d->name == NULL ? -1 : 0;
-}
-
 static int parse_param_required(struct def_reader *r, const struct json_value *v, void *into)
 {
 	struct saga_param *p = into;
@@ -76,16 +68,11 @@ static int parse_param_required(struct def_reader *r, const struct json_value *v
 	return def_parse_bool(r, v, &p->required);
 }
 
-static int parse_param_default(struct def_reader *r, const struct json_value *v, void *into)
-{
-	struct saga_param *p = into;
-
-	p->value = def_parse_string(r, v);
-	return p->value == NULL ? -1 : 0;
-}
-
 static const struct def_key param_keys[] = {
-    {"required", parse_param_required}, {"default", parse_param_default}, {0}};
+    {"required", parse_param_required, 0},
+    {"default", def_store_string, offsetof(struct saga_param, value)},
+    {0},
+};
 
 static int parse_saga_params(struct def_reader *r, const struct json_value *v, void *into)
 {
@@ -120,11 +107,6 @@ static int parse_saga_params(struct def_reader *r, const struct json_value *v, v
 	return 0;
 }
 
-static int parse_saga_timeout(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_duration(r, v, &((struct saga_def *)into)->timeout_ns);
-}
-
 static int parse_saga_jobs(struct def_reader *r, const struct json_value *v, void *into)
 {
 	uint64_t n;
@@ -133,18 +115,6 @@ static int parse_saga_jobs(struct def_reader *r, const struct json_value *v, voi
 		return -1;
 	((struct saga_def *)into)->jobs = (uint32_t)n;
 	return 0;
-}
-
-static int parse_saga_retry(struct def_reader *r, const struct json_value *v, void *into)
-{
-	(void)into;
-	return def_parse_retry(r, v, &r->d->inherit.retry);
-}
-
-static int parse_saga_undo_on(struct def_reader *r, const struct json_value *v, void *into)
-{
-	(void)into;
-	return def_parse_undo_on(r, v, &r->d->inherit.undo_on);
 }
 
 static int parse_undo_failure(struct def_reader *r, const struct json_value *v, void *into)
@@ -210,31 +180,13 @@ static int parse_saga_secrets(struct def_reader *r, const struct json_value *v, 
 	return 0;
 }
 
-static int parse_committed_hook(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_argv(r, v, &((struct saga_def *)into)->hooks[SAGA_ON_COMMITTED]);
-}
-
-static int parse_undone_hook(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_argv(r, v, &((struct saga_def *)into)->hooks[SAGA_ON_UNDONE]);
-}
-
-static int parse_stuck_hook(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_argv(r, v, &((struct saga_def *)into)->hooks[SAGA_ON_STUCK]);
-}
-
-static int parse_waiting_hook(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_argv(r, v, &((struct saga_def *)into)->hooks[SAGA_ON_WAITING]);
-}
-
-static const struct def_key hook_keys[] = {{"committed", parse_committed_hook},
-                                           {"undone", parse_undone_hook},
-                                           {"stuck", parse_stuck_hook},
-                                           {"waiting", parse_waiting_hook},
-                                           {0}};
+static const struct def_key hook_keys[] = {
+    {"committed", def_parse_argv, offsetof(struct saga_def, hooks[SAGA_ON_COMMITTED])},
+    {"undone", def_parse_argv, offsetof(struct saga_def, hooks[SAGA_ON_UNDONE])},
+    {"stuck", def_parse_argv, offsetof(struct saga_def, hooks[SAGA_ON_STUCK])},
+    {"waiting", def_parse_argv, offsetof(struct saga_def, hooks[SAGA_ON_WAITING])},
+    {0},
+};
 
 /* Saves the value of `on`.  The hooks are parsed later, when the parameters and steps are known. */
 static int save_hooks_value(struct def_reader *r, const struct json_value *v, void *into)
@@ -242,11 +194,6 @@ static int save_hooks_value(struct def_reader *r, const struct json_value *v, vo
 	(void)into;
 	r->hooks = *v;
 	return 0;
-}
-
-static int parse_script_flag(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_bool(r, v, &((struct saga_def *)into)->script);
 }
 
 const char *const saga_wrapping_words[] = {"begin", "without-id", "with-id", "parallel", NULL};
@@ -259,26 +206,24 @@ static int parse_saga_wrapping(struct def_reader *r, const struct json_value *v,
 	return word < 0 ? -1 : 0;
 }
 
-static int parse_sticky_flag(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_bool(r, v, &((struct saga_def *)into)->sticky);
-}
-
-static int parse_saga_shell(struct def_reader *r, const struct json_value *v, void *into)
-{
-	(void)into;
-	return def_parse_shell_words(r, v, &r->d->inherit.shell_words);
-}
-
 static const struct def_key saga_keys[] = {
-    {"script", parse_script_flag},   {"x-run", parse_saga_wrapping},
-    {"on", save_hooks_value},        {"saga", parse_saga_name},
-    {"env", parse_saga_env},         {"secret", parse_saga_secrets},
-    {"params", parse_saga_params},   {"timeout", parse_saga_timeout},
-    {"jobs", parse_saga_jobs},       {"retry", parse_saga_retry},
-    {"undo_on", parse_saga_undo_on}, {"undo_failure", parse_undo_failure},
-    {"shell", parse_saga_shell},     {"sticky", parse_sticky_flag},
-    {"steps", save_steps_value},     {0}};
+    {"script", def_parse_bool, offsetof(struct saga_def, script)},
+    {"x-run", parse_saga_wrapping, 0},
+    {"on", save_hooks_value, 0},
+    {"saga", def_store_name, offsetof(struct saga_def, name)},
+    {"env", parse_saga_env, 0},
+    {"secret", parse_saga_secrets, 0},
+    {"params", parse_saga_params, 0},
+    {"timeout", def_parse_duration, offsetof(struct saga_def, timeout_ns)},
+    {"jobs", parse_saga_jobs, 0},
+    {"retry", def_parse_retry, offsetof(struct saga_def, inherit.retry)},
+    {"undo_on", def_parse_undo_on, offsetof(struct saga_def, inherit.undo_on)},
+    {"undo_failure", parse_undo_failure, 0},
+    {"shell", def_parse_shell_words, offsetof(struct saga_def, inherit.shell_words)},
+    {"sticky", def_parse_bool, offsetof(struct saga_def, sticky)},
+    {"steps", save_steps_value, 0},
+    {0},
+};
 
 /* ---- The steps. */
 

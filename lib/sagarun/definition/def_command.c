@@ -44,16 +44,6 @@ static int parse_retry_max(struct def_reader *r, const struct json_value *v, voi
 	return 0;
 }
 
-static int parse_retry_delay(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_duration(r, v, &((struct saga_retry *)into)->delay_ns);
-}
-
-static int parse_retry_cap(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_duration(r, v, &((struct saga_retry *)into)->cap_ns);
-}
-
 static int parse_retry_factor(struct def_reader *r, const struct json_value *v, void *into)
 {
 	uint64_t n;
@@ -141,16 +131,20 @@ static int parse_retry_on(struct def_reader *r, const struct json_value *v, void
 	return 0;
 }
 
-static const struct def_key retry_keys[] = {{"max", parse_retry_max},
-                                            {"delay", parse_retry_delay},
-                                            {"factor", parse_retry_factor},
-                                            {"cap", parse_retry_cap},
-                                            {"jitter", parse_retry_jitter},
-                                            {"on", parse_retry_on},
-                                            {0}};
+static const struct def_key retry_keys[] = {
+    {"max", parse_retry_max, 0},
+    {"delay", def_parse_duration, offsetof(struct saga_retry, delay_ns)},
+    {"factor", parse_retry_factor, 0},
+    {"cap", def_parse_duration, offsetof(struct saga_retry, cap_ns)},
+    {"jitter", parse_retry_jitter, 0},
+    {"on", parse_retry_on, 0},
+    {0},
+};
 
-int def_parse_retry(struct def_reader *r, const struct json_value *v, struct saga_retry *retry)
+int def_parse_retry(struct def_reader *r, const struct json_value *v, void *ret_retry)
 {
+	struct saga_retry *retry = ret_retry;
+
 	if (def_parse_object(r, v, retry_keys, retry) < 0)
 		return -1;
 	if (retry->cap_ns < retry->delay_ns)
@@ -231,8 +225,10 @@ int def_parse_kind(struct def_reader *r, const struct json_value *v, bool for_un
 	return kind->parse(r, v, c);
 }
 
-int def_parse_argv(struct def_reader *r, const struct json_value *v, struct saga_command *c)
+int def_parse_argv(struct def_reader *r, const struct json_value *v, void *ret_command)
 {
+	struct saga_command *c = ret_command;
+
 	c->kind = &step_command;
 	return c->kind->parse(r, v, c);
 }
@@ -242,29 +238,18 @@ static int parse_command_kind(struct def_reader *r, const struct json_value *v, 
 	return def_parse_kind(r, v, true, into);
 }
 
-static int parse_command_retry(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_retry(r, v, &((struct saga_command *)into)->retry);
-}
-
-static int parse_command_timeout(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_duration(r, v, &((struct saga_command *)into)->timeout_ns);
-}
-
-static int parse_command_kill_after(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_duration(r, v, &((struct saga_command *)into)->kill_after_ns);
-}
-
-static const struct def_key command_keys[] = {{"retry", parse_command_retry},
-                                              {"timeout", parse_command_timeout},
-                                              {"kill_after", parse_command_kill_after},
-                                              {NULL, parse_command_kind}};
+static const struct def_key command_keys[] = {
+    {"retry", def_parse_retry, offsetof(struct saga_command, retry)},
+    {"timeout", def_parse_duration, offsetof(struct saga_command, timeout_ns)},
+    {"kill_after", def_parse_duration, offsetof(struct saga_command, kill_after_ns)},
+    {NULL, parse_command_kind, 0},
+};
 
 /* Parses an `undo` or `check`, which is a command or an object that contains a command. */
-int def_parse_command(struct def_reader *r, const struct json_value *v, struct saga_command *c)
+int def_parse_command(struct def_reader *r, const struct json_value *v, void *ret_command)
 {
+	struct saga_command *c = ret_command;
+
 	if (v->type != JSON_OBJECT)
 		return def_parse_argv(r, v, c);
 	if (def_parse_object(r, v, command_keys, c) < 0)
@@ -276,7 +261,7 @@ int def_parse_command(struct def_reader *r, const struct json_value *v, struct s
 	return def_fail_at(r, v->p, "expected either %.*s", (int)r->room.len, r->room.data);
 }
 
-int def_parse_shell_words(struct def_reader *r, const struct json_value *v, char *const **ret)
+int def_parse_shell_words(struct def_reader *r, const struct json_value *v, void *ret_words)
 {
 	size_t count = v->type == JSON_ARRAY ? json_each_count(v) : 0;
 	struct json_each it;
@@ -294,6 +279,6 @@ int def_parse_shell_words(struct def_reader *r, const struct json_value *v, char
 	for (size_t i = 0; json_each_next(&it, &m); i++)
 		if ((words[i] = def_parse_string(r, &m.value)) == NULL)
 			return -1;
-	*ret = words;
+	*(char *const **)ret_words = words;
 	return 0;
 }

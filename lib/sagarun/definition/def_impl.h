@@ -52,10 +52,8 @@ const char *def_parse_name(struct def_reader *r, const struct json_value *v);
 const char *def_parse_assignment(struct def_reader *r, const struct json_value *name,
                                  const struct json_value *v);
 
-int def_parse_bool(struct def_reader *r, const struct json_value *v, bool *ret);
 int def_parse_number(struct def_reader *r, const struct json_value *v, uint64_t min, uint64_t max,
                      uint64_t *ret);
-int def_parse_duration(struct def_reader *r, const struct json_value *v, int64_t *ret_ns);
 
 /* Returns the index of a JSON string in a NULL-terminated list of words, or -1 on error. */
 int def_parse_choice(struct def_reader *r, const struct json_value *v, const char *const *words);
@@ -64,13 +62,25 @@ int def_parse_choice(struct def_reader *r, const struct json_value *v, const cha
  * An entry in the table with which def_parse_object() maps each key of an object to its parser.
  * The last entry has the name NULL.  Its parser, if any, receives all other members, and returns 1
  * for a key that it does not know.
+ *
+ * The parser gets the address of the member at `offset` in the caller's struct.  A parser that
+ * needs the whole struct has the offset 0.
  */
 struct def_key {
 	const char *name;
 	int (*parse)(struct def_reader *r, const struct json_value *v, void *into);
+	size_t offset;
 };
 int def_parse_object(struct def_reader *r, const struct json_value *v, const struct def_key *keys,
                      void *into);
+
+/* These parsers suit such a table.  The last parameter names the type of the member. */
+int def_parse_bool(struct def_reader *r, const struct json_value *v, void *ret_bool);
+int def_parse_duration(struct def_reader *r, const struct json_value *v, void *ret_int64_ns);
+int def_store_string(struct def_reader *r, const struct json_value *v, void *ret_string);
+int def_store_name(struct def_reader *r, const struct json_value *v, void *ret_string);
+/* Also checks the string with def_check_placeholders(). */
+int def_store_template(struct def_reader *r, const struct json_value *v, void *ret_string);
 
 /* ---- def_command.c */
 
@@ -81,8 +91,8 @@ int def_check_placeholders(struct def_reader *r, const char *word, const char *a
 /* Adds an environment variable to those that must be set when the saga runs. */
 int def_require_variable(struct def_reader *r, struct span name, const char *at);
 
-int def_parse_retry(struct def_reader *r, const struct json_value *v, struct saga_retry *into);
-int def_parse_argv(struct def_reader *r, const struct json_value *v, struct saga_command *c);
+int def_parse_retry(struct def_reader *r, const struct json_value *v, void *ret_retry);
+int def_parse_argv(struct def_reader *r, const struct json_value *v, void *ret_command);
 /*
  * Parses the value of r->member if its key names a kind of step (step_kind.h).  Returns 0 on
  * success, 1 if the key does not name a kind, or -1 on error.
@@ -92,12 +102,12 @@ int def_parse_kind(struct def_reader *r, const struct json_value *v, bool for_un
 /* Returns false if the command has no kind, or has the keys of several kinds. */
 bool def_has_one_kind(const struct saga_command *c);
 /* Parses a command, or an object with a command and its retry and timeout settings. */
-int def_parse_command(struct def_reader *r, const struct json_value *v, struct saga_command *c);
+int def_parse_command(struct def_reader *r, const struct json_value *v, void *ret_command);
 /* Parses the key `shell`: the words that precede shell code, such as ["bash", "-euc"]. */
-int def_parse_shell_words(struct def_reader *r, const struct json_value *v, char *const **ret);
+int def_parse_shell_words(struct def_reader *r, const struct json_value *v, void *ret_words);
 
 /* ---- def_step.c */
-int def_parse_undo_on(struct def_reader *r, const struct json_value *v, enum saga_undo_on *ret);
+int def_parse_undo_on(struct def_reader *r, const struct json_value *v, void *ret_undo_on);
 /* Calls def_parse_kind() for the command of the struct saga_step_def `into`. */
 int def_parse_step_kind(struct def_reader *r, const struct json_value *v, void *into);
 int def_parse_step(struct def_reader *r, const struct json_value *v, struct saga_step_def *s);

@@ -20,14 +20,6 @@ static const struct saga_retry patient_retry = {
 
 /* ---- Steps. */
 
-static int parse_step_id(struct def_reader *r, const struct json_value *v, void *into)
-{
-	struct saga_step_def *s = into;
-
-	s->name = def_parse_name(r, v);
-	return s->name == NULL ? -1 : 0;
-}
-
 /* Saves the value of `needs`.  Its names are resolved when all steps are known. */
 static int save_needs_value(struct def_reader *r, const struct json_value *v, void *into)
 {
@@ -64,22 +56,6 @@ static int parse_step_params(struct def_reader *r, const struct json_value *v, v
 			return -1;
 	}
 	return 0;
-}
-
-static int parse_step_dir(struct def_reader *r, const struct json_value *v, void *into)
-{
-	struct saga_step_def *s = into;
-
-	s->dir = def_parse_string(r, v);
-	return s->dir == NULL ? -1 : def_check_placeholders(r, s->dir, v->p);
-}
-
-static int parse_step_lock(struct def_reader *r, const struct json_value *v, void *into)
-{
-	struct saga_step_def *s = into;
-
-	s->lock = def_parse_string(r, v);
-	return s->lock == NULL ? -1 : def_check_placeholders(r, s->lock, v->p);
 }
 
 /* Parses "NAME:N", which describes a lock that N processes can hold at once. */
@@ -163,26 +139,6 @@ static int parse_step_ratelimit(struct def_reader *r, const struct json_value *v
 	return check_step_guard_name(r, v, text);
 }
 
-static int parse_step_retry(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_retry(r, v, &((struct saga_step_def *)into)->run.retry);
-}
-
-static int parse_step_timeout(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_duration(r, v, &((struct saga_step_def *)into)->run.timeout_ns);
-}
-
-static int parse_step_kill_after(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_duration(r, v, &((struct saga_step_def *)into)->run.kill_after_ns);
-}
-
-static int parse_step_check(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_command(r, v, &((struct saga_step_def *)into)->check);
-}
-
 static int parse_step_undo(struct def_reader *r, const struct json_value *v, void *into)
 {
 	int result;
@@ -202,30 +158,15 @@ static int parse_step_output(struct def_reader *r, const struct json_value *v, v
 	return word < 0 ? -1 : 0;
 }
 
-int def_parse_undo_on(struct def_reader *r, const struct json_value *v, enum saga_undo_on *ret)
+int def_parse_undo_on(struct def_reader *r, const struct json_value *v, void *ret_undo_on)
 {
 	static const char *const words[] = {"done", "maybe", "started", NULL};
 	int word = def_parse_choice(r, v, words);
 
 	if (word < 0)
 		return -1;
-	*ret = (enum saga_undo_on)word;
+	*(enum saga_undo_on *)ret_undo_on = (enum saga_undo_on)word;
 	return 0;
-}
-
-static int parse_step_undo_on(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_undo_on(r, v, &((struct saga_step_def *)into)->undo_on);
-}
-
-static int parse_step_pivot(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_bool(r, v, &((struct saga_step_def *)into)->pivot);
-}
-
-static int parse_step_once(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_bool(r, v, &((struct saga_step_def *)into)->once);
 }
 
 static int parse_step_on_unknown(struct def_reader *r, const struct json_value *v, void *into)
@@ -235,19 +176,6 @@ static int parse_step_on_unknown(struct def_reader *r, const struct json_value *
 
 	((struct saga_step_def *)into)->undo_if_unknown = word == 1;
 	return word < 0 ? -1 : 0;
-}
-
-static int parse_step_when(struct def_reader *r, const struct json_value *v, void *into)
-{
-	struct saga_step_def *s = into;
-
-	s->when = def_parse_string(r, v);
-	return s->when == NULL ? -1 : 0;
-}
-
-static int parse_step_shell(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return def_parse_shell_words(r, v, &((struct saga_step_def *)into)->shell_words);
 }
 
 static int parse_step_stdin(struct def_reader *r, const struct json_value *v, void *into)
@@ -310,36 +238,38 @@ static int parse_step_optional(struct def_reader *r, const struct json_value *v,
 	return 0;
 }
 
-static const struct def_key step_keys[] = {{"id", parse_step_id},
-                                           {"when", parse_step_when},
-                                           {"needs", save_needs_value},
-                                           {"params", parse_step_params},
-                                           {"dir", parse_step_dir},
-                                           {"shell", parse_step_shell},
-                                           {"lock", parse_step_lock},
-                                           {"limit", parse_step_limit},
-                                           {"breaker", parse_step_breaker},
-                                           {"bulkhead", parse_step_bulkhead},
-                                           {"ratelimit", parse_step_ratelimit},
-                                           {"check", parse_step_check},
-                                           {"undo", parse_step_undo},
-                                           {"retry", parse_step_retry},
-                                           {"timeout", parse_step_timeout},
-                                           {"kill_after", parse_step_kill_after},
-                                           {"output", parse_step_output},
-                                           {"undo_on", parse_step_undo_on},
-                                           {"pivot", parse_step_pivot},
-                                           {"once", parse_step_once},
-                                           {"x-stdin", parse_step_stdin},
-                                           {"x-variables", parse_step_variables},
-                                           {"x-checksums", parse_step_variables},
-                                           {"x-saved", parse_step_saved},
-                                           {"x-umask", parse_step_umask},
-                                           {"x-piped", parse_step_piped},
-                                           {"x-env", parse_step_env},
-                                           {"x-optional", parse_step_optional},
-                                           {"on_unknown", parse_step_on_unknown},
-                                           {NULL, def_parse_step_kind}};
+static const struct def_key step_keys[] = {
+    {"id", def_store_name, offsetof(struct saga_step_def, name)},
+    {"when", def_store_string, offsetof(struct saga_step_def, when)},
+    {"needs", save_needs_value, 0},
+    {"params", parse_step_params, 0},
+    {"dir", def_store_template, offsetof(struct saga_step_def, dir)},
+    {"shell", def_parse_shell_words, offsetof(struct saga_step_def, shell_words)},
+    {"lock", def_store_template, offsetof(struct saga_step_def, lock)},
+    {"limit", parse_step_limit, 0},
+    {"breaker", parse_step_breaker, 0},
+    {"bulkhead", parse_step_bulkhead, 0},
+    {"ratelimit", parse_step_ratelimit, 0},
+    {"check", def_parse_command, offsetof(struct saga_step_def, check)},
+    {"undo", parse_step_undo, 0},
+    {"retry", def_parse_retry, offsetof(struct saga_step_def, run.retry)},
+    {"timeout", def_parse_duration, offsetof(struct saga_step_def, run.timeout_ns)},
+    {"kill_after", def_parse_duration, offsetof(struct saga_step_def, run.kill_after_ns)},
+    {"output", parse_step_output, 0},
+    {"undo_on", def_parse_undo_on, offsetof(struct saga_step_def, undo_on)},
+    {"pivot", def_parse_bool, offsetof(struct saga_step_def, pivot)},
+    {"once", def_parse_bool, offsetof(struct saga_step_def, once)},
+    {"x-stdin", parse_step_stdin, 0},
+    {"x-variables", parse_step_variables, 0},
+    {"x-checksums", parse_step_variables, 0},
+    {"x-saved", parse_step_saved, 0},
+    {"x-umask", parse_step_umask, 0},
+    {"x-piped", parse_step_piped, 0},
+    {"x-env", parse_step_env, 0},
+    {"x-optional", parse_step_optional, 0},
+    {"on_unknown", parse_step_on_unknown, 0},
+    {NULL, def_parse_step_kind, 0},
+};
 
 /* Fails unless the step has exactly one kind and its keys are compatible. */
 static int check_step_keys(struct def_reader *r, const struct saga_step_def *s, const char *at)

@@ -70,6 +70,30 @@ const char *def_parse_name(struct def_reader *r, const struct json_value *v)
 	return NULL;
 }
 
+int def_store_string(struct def_reader *r, const struct json_value *v, void *ret_string)
+{
+	const char **s = ret_string;
+
+	*s = def_parse_string(r, v);
+	return *s == NULL ? -1 : 0;
+}
+
+int def_store_name(struct def_reader *r, const struct json_value *v, void *ret_string)
+{
+	const char **s = ret_string;
+
+	*s = def_parse_name(r, v);
+	return *s == NULL ? -1 : 0;
+}
+
+int def_store_template(struct def_reader *r, const struct json_value *v, void *ret_string)
+{
+	const char **s = ret_string;
+
+	*s = def_parse_string(r, v);
+	return *s == NULL ? -1 : def_check_placeholders(r, *s, v->p);
+}
+
 const char *def_parse_assignment(struct def_reader *r, const struct json_value *name,
                                  const struct json_value *v)
 {
@@ -89,11 +113,11 @@ const char *def_parse_assignment(struct def_reader *r, const struct json_value *
 	return pair;
 }
 
-int def_parse_bool(struct def_reader *r, const struct json_value *v, bool *ret)
+int def_parse_bool(struct def_reader *r, const struct json_value *v, void *ret_bool)
 {
 	if (v->type != JSON_BOOL)
 		return def_fail_at(r, v->p, "expected true or false");
-	*ret = *v->p == 't';
+	*(bool *)ret_bool = *v->p == 't';
 	return 0;
 }
 
@@ -107,7 +131,7 @@ int def_parse_number(struct def_reader *r, const struct json_value *v, uint64_t 
 }
 
 /* Accepts a string such as "1m30s", or a number of seconds. */
-int def_parse_duration(struct def_reader *r, const struct json_value *v, int64_t *ret)
+int def_parse_duration(struct def_reader *r, const struct json_value *v, void *ret_int64_ns)
 {
 	uint64_t ns = 0;
 	char text[64] = "";
@@ -121,7 +145,7 @@ int def_parse_duration(struct def_reader *r, const struct json_value *v, int64_t
 	if (text_duration_ns(text, &ns, r->e) < 0 || ns > (uint64_t)DELAY_MAX)
 		return def_fail_at(r, v->p,
 		                   "expected a duration such as \"1m30s\", at most 366 days");
-	*ret = (int64_t)ns;
+	*(int64_t *)ret_int64_ns = (int64_t)ns;
 	return 0;
 }
 
@@ -181,7 +205,7 @@ int def_parse_object(struct def_reader *r, const struct json_value *v, const str
 		while (k->name != NULL && !json_key_is(&m, k->name))
 			k++;
 		r->member = m;
-		result = k->parse != NULL ? k->parse(r, &m.value, into) : 1;
+		result = k->parse != NULL ? k->parse(r, &m.value, (char *)into + k->offset) : 1;
 		if (result < 0)
 			return -1;
 		if (result > 0 && !is_ignored_key(&m)) {

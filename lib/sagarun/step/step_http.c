@@ -8,12 +8,6 @@
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/run/supervisor.h"
 
-static int parse_http_template(struct def_reader *r, const struct json_value *v, const char **ret)
-{
-	*ret = def_parse_string(r, v);
-	return *ret == NULL ? -1 : def_check_placeholders(r, *ret, v->p);
-}
-
 static int parse_http_method(struct def_reader *r, const struct json_value *v, void *into)
 {
 	static const char *const methods[] = {"GET", "POST", "PUT", "PATCH", "DELETE", NULL};
@@ -23,21 +17,6 @@ static int parse_http_method(struct def_reader *r, const struct json_value *v, v
 		return -1;
 	((struct saga_http *)into)->method = methods[word];
 	return 0;
-}
-
-static int parse_http_url(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return parse_http_template(r, v, &((struct saga_http *)into)->url);
-}
-
-static int parse_http_socket(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return parse_http_template(r, v, &((struct saga_http *)into)->socket);
-}
-
-static int parse_http_ca(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return parse_http_template(r, v, &((struct saga_http *)into)->ca);
 }
 
 static int parse_http_redirects(struct def_reader *r, const struct json_value *v, void *into)
@@ -78,17 +57,12 @@ static int parse_http_headers(struct def_reader *r, const struct json_value *v, 
 		struct json_value name = {m.key - 1, m.key_len + 2, JSON_STRING, false, true};
 
 		fields[0] = def_parse_string(r, &name);
-		if (fields[0] == NULL || parse_http_template(r, &m.value, &fields[1]) < 0)
+		if (fields[0] == NULL || def_store_template(r, &m.value, &fields[1]) < 0)
 			return -1;
 		if (!is_valid_step_header_name(fields[0]))
 			return def_fail_at(r, name.p, "'%s' is not a valid header name", fields[0]);
 	}
 	return 0;
-}
-
-static int parse_http_body(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return parse_http_template(r, v, &((struct saga_http *)into)->body);
 }
 
 /* Parses the key `json`.  The body is kept as JSON text, with placeholders inside its strings. */
@@ -105,8 +79,7 @@ static int parse_http_json_body(struct def_reader *r, const struct json_value *v
 	return h->body == NULL ? -1 : def_check_placeholders(r, h->body, v->p);
 }
 
-static int parse_http_status_list(struct def_reader *r, const struct json_value *v,
-                                  struct saga_codes *codes)
+static int parse_http_status_list(struct def_reader *r, const struct json_value *v, void *ret_codes)
 {
 	struct json_each it;
 	struct json_member m;
@@ -118,7 +91,7 @@ static int parse_http_status_list(struct def_reader *r, const struct json_value 
 	while (json_each_next(&it, &m)) {
 		if (def_parse_number(r, &m.value, 200, SAGA_CODES_MAX, &code) < 0)
 			return -1;
-		saga_codes_add(codes, (unsigned)code);
+		saga_codes_add(ret_codes, (unsigned)code);
 	}
 	return 0;
 }
@@ -131,22 +104,19 @@ static int parse_expected_statuses(struct def_reader *r, const struct json_value
 	return parse_http_status_list(r, v, &h->expect);
 }
 
-static int parse_failure_statuses(struct def_reader *r, const struct json_value *v, void *into)
-{
-	return parse_http_status_list(r, v, &((struct saga_http *)into)->fail);
-}
-
-static const struct def_key http_keys[] = {{"method", parse_http_method},
-                                           {"url", parse_http_url},
-                                           {"socket", parse_http_socket},
-                                           {"headers", parse_http_headers},
-                                           {"body", parse_http_body},
-                                           {"json", parse_http_json_body},
-                                           {"expect", parse_expected_statuses},
-                                           {"fail", parse_failure_statuses},
-                                           {"ca", parse_http_ca},
-                                           {"redirects", parse_http_redirects},
-                                           {0}};
+static const struct def_key http_keys[] = {
+    {"method", parse_http_method, 0},
+    {"url", def_store_template, offsetof(struct saga_http, url)},
+    {"socket", def_store_template, offsetof(struct saga_http, socket)},
+    {"headers", parse_http_headers, 0},
+    {"body", def_store_template, offsetof(struct saga_http, body)},
+    {"json", parse_http_json_body, 0},
+    {"expect", parse_expected_statuses, 0},
+    {"fail", parse_http_status_list, offsetof(struct saga_http, fail)},
+    {"ca", def_store_template, offsetof(struct saga_http, ca)},
+    {"redirects", parse_http_redirects, 0},
+    {0},
+};
 
 static int parse_http_step(struct def_reader *r, const struct json_value *v, struct saga_command *c)
 {

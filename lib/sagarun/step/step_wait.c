@@ -17,14 +17,6 @@ struct wait_time {
 	const char *text;
 };
 
-static int parse_wait_signal(struct def_reader *r, const struct json_value *v, void *into)
-{
-	struct saga_command *c = into;
-
-	c->signal = def_parse_name(r, v);
-	return c->signal == NULL ? -1 : 0;
-}
-
 static struct wait_time *new_wait_time(struct def_reader *r, struct saga_command *c)
 {
 	struct wait_time *t = arena_alloc(&r->d->memory, 1, sizeof(*t), r->e);
@@ -119,7 +111,11 @@ static int wait_set_params(struct saga_command *c, struct span params, struct er
 }
 
 static const struct def_key wait_keys[] = {
-    {"signal", parse_wait_signal}, {"for", parse_wait_duration}, {"until", parse_wait_until}, {0}};
+    {"signal", def_store_name, offsetof(struct saga_command, signal)},
+    {"for", parse_wait_duration, 0},
+    {"until", parse_wait_until, 0},
+    {0},
+};
 
 static int parse_wait_step(struct def_reader *r, const struct json_value *v, struct saga_command *c)
 {
