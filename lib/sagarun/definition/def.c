@@ -200,7 +200,7 @@ const char *const saga_wrapping_words[] = {"begin", "without-id", "with-id", "pa
 
 static int parse_saga_wrapping(struct def_reader *r, const struct json_value *v, void *into)
 {
-	const int word = r->d->script ? def_parse_choice(r, v, saga_wrapping_words) : 0;
+	const int word = def_parse_choice(r, v, saga_wrapping_words);
 
 	((struct saga_def *)into)->wrapping = (enum saga_wrapping)word;
 	return word < 0 ? -1 : 0;

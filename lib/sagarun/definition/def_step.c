@@ -178,30 +178,12 @@ static int parse_step_on_unknown(struct def_reader *r, const struct json_value *
 	return word < 0 ? -1 : 0;
 }
 
-static int parse_step_stdin(struct def_reader *r, const struct json_value *v, void *into)
-{
-	((struct saga_step_def *)into)->has_input = r->d->script && v->type == JSON_BOOL;
-	return 0;
-}
-
-static int parse_step_variables(struct def_reader *r, const struct json_value *v, void *into)
-{
-	struct saga_step_def *s = into;
-	const char **list = json_key_is(&r->member, "x-checksums") ? &s->checksums : &s->variables;
-
-	if (!r->d->script || v->type != JSON_STRING)
-		return 0;
-	*list = def_parse_string(r, v);
-	return *list == NULL ? -1 : 0;
-}
-
 static int parse_step_saved(struct def_reader *r, const struct json_value *v, void *into)
 {
 	struct saga_step_def *s = into;
 
-	if (!r->d->script || v->type != JSON_STRING)
-		return 0;
-	s->saved_variables = json_string_is(v, "") ? "" : def_parse_name(r, v);
+	s->saved_variables =
+	    v->type == JSON_STRING && json_string_is(v, "") ? "" : def_parse_name(r, v);
 	return s->saved_variables == NULL ? -1 : 0;
 }
 
@@ -209,22 +191,16 @@ static int parse_step_umask(struct def_reader *r, const struct json_value *v, vo
 {
 	uint64_t mask = 0;
 
-	if (r->d->script && def_parse_number(r, v, 0, 0777, &mask) < 0)
+	if (def_parse_number(r, v, 0, 0777, &mask) < 0)
 		return -1;
 	((struct saga_step_def *)into)->umask = (mode_t)mask;
-	((struct saga_step_def *)into)->has_umask = r->d->script;
-	return 0;
-}
-
-static int parse_step_piped(struct def_reader *r, const struct json_value *v, void *into)
-{
-	((struct saga_step_def *)into)->had_pipe = r->d->script && v->type == JSON_BOOL;
+	((struct saga_step_def *)into)->has_umask = true;
 	return 0;
 }
 
 static int parse_step_env(struct def_reader *r, const struct json_value *v, void *into)
 {
-	if (!r->d->script || v->type != JSON_ARRAY)
+	if (v->type != JSON_ARRAY)
 		return 0;
 	return saga_env_add_json(r->d, &((struct saga_step_def *)into)->env,
 	                         (struct span){v->p, v->len}, r->e);
@@ -232,7 +208,8 @@ static int parse_step_env(struct def_reader *r, const struct json_value *v, void
 
 static int parse_step_optional(struct def_reader *r, const struct json_value *v, void *into)
 {
-	if (r->d->script && v->type == JSON_BOOL)
+	(void)r;
+	if (v->type == JSON_BOOL)
 		((struct saga_step_def *)into)->necessity =
 		    *v->p == 't' ? SAGA_OPTIONAL : SAGA_REQUIRED;
 	return 0;
@@ -259,12 +236,12 @@ static const struct def_key step_keys[] = {
     {"undo_on", def_parse_undo_on, offsetof(struct saga_step_def, undo_on)},
     {"pivot", def_parse_bool, offsetof(struct saga_step_def, pivot)},
     {"once", def_parse_bool, offsetof(struct saga_step_def, once)},
-    {"x-stdin", parse_step_stdin, 0},
-    {"x-variables", parse_step_variables, 0},
-    {"x-checksums", parse_step_variables, 0},
+    {"x-stdin", def_parse_bool, offsetof(struct saga_step_def, has_input)},
+    {"x-variables", def_store_string, offsetof(struct saga_step_def, variables)},
+    {"x-checksums", def_store_string, offsetof(struct saga_step_def, checksums)},
     {"x-saved", parse_step_saved, 0},
     {"x-umask", parse_step_umask, 0},
-    {"x-piped", parse_step_piped, 0},
+    {"x-piped", def_parse_bool, offsetof(struct saga_step_def, had_pipe)},
     {"x-env", parse_step_env, 0},
     {"x-optional", parse_step_optional, 0},
     {"on_unknown", parse_step_on_unknown, 0},

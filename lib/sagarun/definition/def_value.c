@@ -164,11 +164,15 @@ int def_parse_choice(struct def_reader *r, const struct json_value *v, const cha
 
 /* ---- Objects. */
 
+static bool is_extension_key(const struct json_member *m)
+{
+	return span_has_prefix((struct span){m->key, m->key_len}, span_str("x-"));
+}
+
 /* Returns true for the keys that are meant for human readers or other programs, and are ignored. */
 static bool is_ignored_key(const struct json_member *m)
 {
-	return json_key_is(m, "comment") || json_key_is(m, "version") ||
-	       (m->key_len >= 2 && memcmp(m->key, "x-", 2) == 0);
+	return json_key_is(m, "comment") || json_key_is(m, "version") || is_extension_key(m);
 }
 
 /* Sets the error for an unknown key, with a list of the keys that the object may have. */
@@ -202,6 +206,9 @@ int def_parse_object(struct def_reader *r, const struct json_value *v, const str
 		const struct def_key *k = keys;
 		int result;
 
+		/* sagarun writes its own x- keys only into the definition of a script. */
+		if (is_extension_key(&m) && !r->d->script)
+			continue;
 		while (k->name != NULL && !json_key_is(&m, k->name))
 			k++;
 		r->member = m;
