@@ -109,12 +109,7 @@ static int parse_saga_params(struct def_reader *r, const struct json_value *v, v
 
 static int parse_saga_jobs(struct def_reader *r, const struct json_value *v, void *into)
 {
-	uint64_t n;
-
-	if (def_parse_number(r, v, 1, SAGA_JOBS_MAX, &n) < 0)
-		return -1;
-	((struct saga_def *)into)->jobs = (uint32_t)n;
-	return 0;
+	return def_parse_number(r, v, 1, SAGA_JOBS_MAX, &((struct saga_def *)into)->jobs);
 }
 
 static int parse_undo_failure(struct def_reader *r, const struct json_value *v, void *into)

@@ -35,23 +35,12 @@ struct saga_retry def_default_retry(void)
 
 static int parse_retry_max(struct def_reader *r, const struct json_value *v, void *into)
 {
-	struct saga_retry *retry = into;
-	uint64_t n;
-
-	if (def_parse_number(r, v, 0, 1000000, &n) < 0)
-		return -1;
-	retry->max = (uint32_t)n;
-	return 0;
+	return def_parse_number(r, v, 0, 1000000, &((struct saga_retry *)into)->max);
 }
 
 static int parse_retry_factor(struct def_reader *r, const struct json_value *v, void *into)
 {
-	uint64_t n;
-
-	if (def_parse_number(r, v, 1, SAGA_FACTOR_MAX, &n) < 0)
-		return -1;
-	((struct saga_retry *)into)->factor = (unsigned)n;
-	return 0;
+	return def_parse_number(r, v, 1, SAGA_FACTOR_MAX, &((struct saga_retry *)into)->factor);
 }
 
 static int parse_retry_jitter(struct def_reader *r, const struct json_value *v, void *into)
@@ -95,13 +84,13 @@ static int parse_retry_condition(struct def_reader *r, const struct json_value *
                                  struct saga_retry *retry)
 {
 	static const char *const words[] = {"temp", "timeout", "signal", "conn", NULL};
-	uint64_t code;
+	unsigned code;
 	int n;
 
 	if (v->type == JSON_NUMBER) {
 		if (def_parse_number(r, v, 1, SAGA_EXIT_MAX, &code) < 0)
 			return -1;
-		saga_codes_add(&retry->codes, (unsigned)code);
+		saga_codes_add(&retry->codes, code);
 		return 0;
 	}
 	n = parse_retry_http_status(r, v, &retry->codes);

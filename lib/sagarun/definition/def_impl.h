@@ -52,8 +52,8 @@ const char *def_parse_name(struct def_reader *r, const struct json_value *v);
 const char *def_parse_assignment(struct def_reader *r, const struct json_value *name,
                                  const struct json_value *v);
 
-int def_parse_number(struct def_reader *r, const struct json_value *v, uint64_t min, uint64_t max,
-                     uint64_t *ret);
+int def_parse_number(struct def_reader *r, const struct json_value *v, unsigned min, unsigned max,
+                     unsigned *ret);
 
 /* Returns the index of a JSON string in a NULL-terminated list of words, or -1 on error. */
 int def_parse_choice(struct def_reader *r, const struct json_value *v, const char *const *words);

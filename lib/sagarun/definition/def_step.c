@@ -189,13 +189,10 @@ static int parse_step_saved(struct def_reader *r, const struct json_value *v, vo
 
 static int parse_step_umask(struct def_reader *r, const struct json_value *v, void *into)
 {
-	uint64_t mask = 0;
+	struct saga_step_def *s = into;
 
-	if (def_parse_number(r, v, 0, 0777, &mask) < 0)
-		return -1;
-	((struct saga_step_def *)into)->umask = (mode_t)mask;
-	((struct saga_step_def *)into)->has_umask = true;
-	return 0;
+	s->has_umask = true;
+	return def_parse_number(r, v, 0, 0777, &s->umask);
 }
 
 static int parse_step_env(struct def_reader *r, const struct json_value *v, void *into)

@@ -121,13 +121,15 @@ int def_parse_bool(struct def_reader *r, const struct json_value *v, void *ret_b
 	return 0;
 }
 
-int def_parse_number(struct def_reader *r, const struct json_value *v, uint64_t min, uint64_t max,
-                     uint64_t *ret)
+int def_parse_number(struct def_reader *r, const struct json_value *v, unsigned min, unsigned max,
+                     unsigned *ret)
 {
-	if (v->type == JSON_NUMBER && text_get_u64(v->p, v->len, min, max, ret, r->e) == 0)
-		return 0;
-	return def_fail_at(r, v->p, "expected a number from %ju to %ju", (uintmax_t)min,
-	                   (uintmax_t)max);
+	uint64_t n;
+
+	if (v->type != JSON_NUMBER || text_get_u64(v->p, v->len, min, max, &n, r->e) < 0)
+		return def_fail_at(r, v->p, "expected a number from %u to %u", min, max);
+	*ret = (unsigned)n;
+	return 0;
 }
 
 /* Accepts a string such as "1m30s", or a number of seconds. */

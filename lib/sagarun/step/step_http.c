@@ -21,12 +21,8 @@ static int parse_http_method(struct def_reader *r, const struct json_value *v, v
 
 static int parse_http_redirects(struct def_reader *r, const struct json_value *v, void *into)
 {
-	uint64_t n;
-
-	if (def_parse_number(r, v, 0, SAGA_REDIRECTS_MAX, &n) < 0)
-		return -1;
-	((struct saga_http *)into)->redirects = (unsigned)n;
-	return 0;
+	return def_parse_number(r, v, 0, SAGA_REDIRECTS_MAX,
+	                        &((struct saga_http *)into)->redirects);
 }
 
 static bool is_valid_step_header_name(const char *p)
@@ -83,7 +79,7 @@ static int parse_http_status_list(struct def_reader *r, const struct json_value 
 {
 	struct json_each it;
 	struct json_member m;
-	uint64_t code;
+	unsigned code;
 
 	if (v->type != JSON_ARRAY)
 		return def_fail_at(r, v->p, "expected an array of statuses");
@@ -91,7 +87,7 @@ static int parse_http_status_list(struct def_reader *r, const struct json_value 
 	while (json_each_next(&it, &m)) {
 		if (def_parse_number(r, &m.value, 200, SAGA_CODES_MAX, &code) < 0)
 			return -1;
-		saga_codes_add(ret_codes, (unsigned)code);
+		saga_codes_add(ret_codes, code);
 	}
 	return 0;
 }
