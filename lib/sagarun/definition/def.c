@@ -131,25 +131,11 @@ static int save_steps_value(struct def_reader *r, const struct json_value *v, vo
 static int parse_saga_env(struct def_reader *r, const struct json_value *v, void *into)
 {
 	struct saga_def *d = into;
-	const char **env;
-	struct json_each it;
-	struct json_member m;
 
 	if (v->type != JSON_OBJECT)
 		return def_fail_at(r, v->p, "expected an object of variables");
-	env = arena_alloc(&d->memory, json_each_count(v) + 1, sizeof(*env), r->e);
-	if (env == NULL)
-		return -1;
-	d->env = env;
-	json_each_begin(&it, v);
-	for (; json_each_next(&it, &m); env++) {
-		struct json_value key = {m.key - 1, m.key_len + 2, JSON_STRING, false, true};
-
-		*env = def_parse_assignment(r, &key, &m.value);
-		if (*env == NULL)
-			return -1;
-	}
-	return 0;
+	d->env = def_parse_assignments(r, v, false);
+	return d->env == NULL ? -1 : 0;
 }
 
 /*

@@ -48,9 +48,9 @@ char *def_parse_string(struct def_reader *r, const struct json_value *v);
 /* Also checks the string with saga_name_is_valid(). */
 const char *def_parse_name(struct def_reader *r, const struct json_value *v);
 
-/* Returns "NAME=VALUE" for a member of an object, or NULL on error. */
-const char *def_parse_assignment(struct def_reader *r, const struct json_value *name,
-                                 const struct json_value *v);
+/* Returns "NAME=VALUE" for each member of an object, terminated by NULL, or NULL on error. */
+const char **def_parse_assignments(struct def_reader *r, const struct json_value *object,
+                                   bool has_placeholders);
 
 int def_parse_number(struct def_reader *r, const struct json_value *v, unsigned min, unsigned max,
                      unsigned *ret);

@@ -1,7 +1,6 @@
 /* def_step: parses one step of a definition. */
 #include <string.h>
 
-#include "base/json/json_each.h"
 #include "base/state_name.h"
 #include "base/text.h"
 #include "sagarun/definition/def_impl.h"
@@ -37,25 +36,11 @@ int def_parse_step_kind(struct def_reader *r, const struct json_value *v, void *
 static int parse_step_params(struct def_reader *r, const struct json_value *v, void *into)
 {
 	struct saga_step_def *s = into;
-	const char **params;
-	struct json_each it;
-	struct json_member m;
 
 	if (v->type != JSON_OBJECT)
 		return def_fail_at(r, v->p, "expected an object of parameters");
-	params = arena_alloc(&r->d->memory, json_each_count(v) + 1, sizeof(*params), r->e);
-	if (params == NULL)
-		return -1;
-	s->run.params = params;
-	json_each_begin(&it, v);
-	for (; json_each_next(&it, &m); params++) {
-		struct json_value key = {m.key - 1, m.key_len + 2, JSON_STRING, false, true};
-
-		*params = def_parse_assignment(r, &key, &m.value);
-		if (*params == NULL || def_check_placeholders(r, *params, m.value.p) < 0)
-			return -1;
-	}
-	return 0;
+	s->run.params = def_parse_assignments(r, v, true);
+	return s->run.params == NULL ? -1 : 0;
 }
 
 /* Parses "NAME:N", which describes a lock that N processes can hold at once. */

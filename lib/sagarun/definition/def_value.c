@@ -94,23 +94,37 @@ int def_store_template(struct def_reader *r, const struct json_value *v, void *r
 	return *s == NULL ? -1 : def_check_placeholders(r, *s, v->p);
 }
 
-const char *def_parse_assignment(struct def_reader *r, const struct json_value *name,
-                                 const struct json_value *v)
+static const char *parse_assignment(struct def_reader *r, const struct json_member *m)
 {
-	const char *left = def_parse_name(r, name);
-	const char *right = left != NULL ? def_parse_string(r, v) : NULL;
-	struct buf b = {0};
-	char *pair = NULL;
+	const struct json_value key = {m->key - 1, m->key_len + 2, JSON_STRING, false, true};
+	const char *name = def_parse_name(r, &key);
+	const char *value = name != NULL ? def_parse_string(r, &m->value) : NULL;
 
-	if (right == NULL)
+	if (value == NULL)
 		return NULL;
-	buf_add_str(&b, left);
-	buf_add_char(&b, '=');
-	buf_add_str(&b, right);
-	if (buf_ok(&b, r->e) == 0)
-		pair = arena_copy(&r->d->memory, b.data, b.len, r->e);
-	buf_done(&b);
-	return pair;
+	buf_clear(&r->room);
+	buf_printf(&r->room, "%s=%s", name, value);
+	if (buf_ok(&r->room, r->e) < 0)
+		return NULL;
+	return arena_copy(&r->d->memory, r->room.data, r->room.len, r->e);
+}
+
+const char **def_parse_assignments(struct def_reader *r, const struct json_value *object,
+                                   bool has_placeholders)
+{
+	const char **list =
+	    arena_alloc(&r->d->memory, json_each_count(object) + 1, sizeof(*list), r->e);
+	struct json_each it;
+	struct json_member m;
+
+	json_each_begin(&it, object);
+	for (size_t i = 0; list != NULL && json_each_next(&it, &m); i++) {
+		list[i] = parse_assignment(r, &m);
+		if (list[i] == NULL ||
+		    (has_placeholders && def_check_placeholders(r, list[i], m.value.p) < 0))
+			return NULL;
+	}
+	return list;
 }
 
 int def_parse_bool(struct def_reader *r, const struct json_value *v, void *ret_bool)
