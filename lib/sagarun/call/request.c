@@ -93,20 +93,6 @@ static int add_step_header(struct request_builder *a, const char *name, struct b
 	return value == NULL ? -1 : 0;
 }
 
-/* Returns true if the word has an ${env.NAME} placeholder, which is how secrets are passed. */
-static bool has_env_placeholder(const char *word)
-{
-	struct span rest = span_str(word);
-	enum word_piece piece;
-	struct placeholder name;
-	struct span text;
-
-	while ((piece = placeholder_next_piece(&rest, &text, &name)) != PIECE_END)
-		if (piece == PIECE_PLACEHOLDER && name.kind == PLACEHOLDER_ENV)
-			return true;
-	return false;
-}
-
 static int build_step_headers(struct request_builder *a, enum saga_phase phase)
 {
 	const char *trace = a->x->variable("TRACEPARENT");
@@ -114,7 +100,8 @@ static int build_step_headers(struct request_builder *a, enum saga_phase phase)
 	struct buf b = {0};
 
 	for (const char *const *f = a->http->fields; *f != NULL; f += 2) {
-		if (has_env_placeholder(f[1]))
+		/* Secrets are passed as ${env.NAME}. */
+		if ((placeholder_find_kinds(f[1]) & 1u << PLACEHOLDER_ENV) != 0)
 			a->r->secret |= UINT64_C(1) << a->r->count;
 		if (call_expand_word(&b, a->x, a->step, f[1], CALL_PLAIN, a->e) < 0 ||
 		    add_step_header(a, f[0], &b) < 0) {

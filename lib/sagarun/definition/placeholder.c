@@ -104,6 +104,20 @@ enum word_piece placeholder_next_piece(struct span *word, struct span *ret_text,
 	return PIECE_PLACEHOLDER;
 }
 
+unsigned placeholder_find_kinds(const char *word)
+{
+	struct span rest = span_str(word), text;
+	enum word_piece piece;
+	struct placeholder name;
+	unsigned kinds = 0;
+
+	while ((piece = placeholder_next_piece(&rest, &text, &name)) != PIECE_END &&
+	       piece != PIECE_INVALID)
+		if (piece == PIECE_PLACEHOLDER)
+			kinds |= 1u << name.kind;
+	return kinds;
+}
+
 /* Returns the value of an object's member, or a value of type JSON_NONE if it is missing. */
 static struct json_value find_output_member(const struct json_value *v, struct span name,
                                             struct buf *room)

@@ -46,6 +46,9 @@ enum word_piece { PIECE_END, PIECE_TEXT, PIECE_PLACEHOLDER, PIECE_INVALID };
 enum word_piece placeholder_next_piece(struct span *word, struct span *ret_text,
                                        struct placeholder *ret_name);
 
+/* Returns the kinds of the placeholders in a word, as a set with the bit 1 << kind for each. */
+unsigned placeholder_find_kinds(const char *word);
+
 /* Where a value stands in a text, in the order of the harm that an empty value would do. */
 enum value_place {
 	VALUE_ALONE,    /* As in "VALUE", "--id=VALUE" or "removed VALUE". */

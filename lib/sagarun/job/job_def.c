@@ -21,16 +21,7 @@
 
 static bool has_value_from_store(const char *word)
 {
-	struct span rest = span_str(word);
-	enum word_piece piece;
-	struct placeholder name;
-	struct span text;
-
-	while ((piece = placeholder_next_piece(&rest, &text, &name)) != PIECE_END &&
-	       piece != PIECE_INVALID)
-		if (piece == PIECE_PLACEHOLDER && name.kind != PLACEHOLDER_ENV)
-			return true;
-	return false;
+	return (placeholder_find_kinds(word) & ~(1u << PLACEHOLDER_ENV)) != 0;
 }
 
 static bool is_shell_program(const char *word)

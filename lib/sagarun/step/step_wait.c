@@ -32,24 +32,6 @@ static int parse_wait_duration(struct def_reader *r, const struct json_value *v,
 	return t == NULL ? -1 : def_parse_duration(r, v, &t->ns);
 }
 
-/* Returns true if the text has placeholders, and all of them are parameters. */
-static bool has_only_param_placeholders(const char *text)
-{
-	struct span rest = span_str(text);
-	enum word_piece piece;
-	struct placeholder name;
-	struct span ignored;
-	bool has = false;
-
-	while ((piece = placeholder_next_piece(&rest, &ignored, &name)) != PIECE_END) {
-		if (piece == PIECE_INVALID ||
-		    (piece == PIECE_PLACEHOLDER && name.kind != PLACEHOLDER_PARAM))
-			return false;
-		has |= piece == PIECE_PLACEHOLDER;
-	}
-	return has;
-}
-
 /*
  * Parses a point in time.  A time zone is required, because another process may read the definition
  * with a different TZ.
@@ -72,7 +54,7 @@ static int parse_wait_until(struct def_reader *r, const struct json_value *v, vo
 		return -1;
 	t->is_moment = true;
 	t->text = v->type == JSON_STRING ? def_parse_string(r, v) : NULL;
-	if (t->text != NULL && has_only_param_placeholders(t->text))
+	if (t->text != NULL && placeholder_find_kinds(t->text) == 1u << PLACEHOLDER_PARAM)
 		return def_check_placeholders(r, t->text, v->p);
 	t->text = NULL;
 	if (v->type == JSON_STRING && parse_time_with_zone(v->p + 1, v->len - 2, &t->ns))
