@@ -1,8 +1,6 @@
 #include "sagarun/call/request.h"
 
 #include <errno.h>
-#include <string.h>
-#include <strings.h>
 
 #include "base/trace_state.h"
 #include "sagarun/definition/placeholder.h"
@@ -71,8 +69,7 @@ static int expand_socket_path(struct request_builder *a)
 static bool has_request_header(const struct saga_request *r, const char *name)
 {
 	for (size_t i = 0; i < r->count; i++)
-		if (r->fields[i].name.len == strlen(name) &&
-		    strncasecmp(r->fields[i].name.p, name, strlen(name)) == 0)
+		if (span_is_nocase(r->fields[i].name, span_str(name)))
 			return true;
 	return false;
 }

@@ -15,11 +15,7 @@
 /* Compares the names of two words of the form NAME=VALUE, like strcmp(). */
 static int compare_param_names(const char *a, const char *b)
 {
-	const size_t a_len = strcspn(a, "=");
-	const size_t b_len = strcspn(b, "=");
-	const int order = memcmp(a, b, a_len < b_len ? a_len : b_len);
-
-	return order != 0 ? order : (a_len > b_len) - (a_len < b_len);
+	return span_compare(saga_env_name(a), saga_env_name(b));
 }
 
 /* Returns the last word with the least name after that of `previous`, or NULL. */

@@ -9,24 +9,10 @@
 
 static bool consume_span_prefix(struct span *s, const char *word)
 {
-	size_t n = strlen(word);
-
-	if (s->len < n || memcmp(s->p, word, n) != 0)
+	if (!span_has_prefix(*s, span_str(word)))
 		return false;
-	*s = (struct span){s->p + n, s->len - n};
+	span_take(s, strlen(word));
 	return true;
-}
-
-/* Returns the text up to the next dot or the end, and advances *s past the dot. */
-static struct span next_dotted_part(struct span *s)
-{
-	const char *dot = s->len > 0 ? memchr(s->p, '.', s->len) : NULL;
-	size_t n = dot != NULL ? (size_t)(dot - s->p) : s->len;
-	struct span part = {s->p, n};
-	size_t taken = dot != NULL ? n + 1 : n;
-
-	*s = (struct span){s->p + taken, s->len - taken};
-	return part;
 }
 
 /* Parses the text between the braces of a placeholder.  Returns false if it is invalid. */
@@ -60,7 +46,7 @@ static bool parse_placeholder(struct span in, struct placeholder *ret)
 		ret->fallback = (struct span){dash + 2, (size_t)(in.p + in.len - dash) - 2};
 		in.len = (size_t)(dash - in.p);
 	}
-	ret->name = next_dotted_part(&in);
+	ret->name = span_cut(&in, '.');
 	if (!consume_span_prefix(&in, "output") || (in.len > 0 && !consume_span_prefix(&in, ".")))
 		return false;
 	ret->path = in;
@@ -71,8 +57,7 @@ static bool parse_placeholder(struct span in, struct placeholder *ret)
 static enum word_piece split_literal_piece(struct span *word, const char *end,
                                            struct span *ret_text)
 {
-	*ret_text = (struct span){word->p, (size_t)(end - word->p)};
-	*word = (struct span){end, word->len - ret_text->len};
+	*ret_text = span_take(word, (size_t)(end - word->p));
 	return PIECE_TEXT;
 }
 
@@ -149,7 +134,7 @@ int placeholder_put_member(struct buf *to, struct span json, struct span path, s
 		return -1;
 	v = d.value;
 	while (path.len > 0 && v.type != JSON_NONE)
-		v = find_output_member(&v, next_dotted_part(&path), &room);
+		v = find_output_member(&v, span_cut(&path, '.'), &room);
 	buf_done(&room);
 	if (v.type == JSON_NONE)
 		return err_set(e, ENOENT, "the output has no member '%.*s'", (int)whole.len,

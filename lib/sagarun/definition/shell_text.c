@@ -84,9 +84,8 @@ static bool has_default_expansion(const char *after_name)
 
 bool shell_text_lists_name(struct span list, struct span name)
 {
-	for (size_t at = 1; at + name.len < list.len; at++)
-		if (list.p[at - 1] == ' ' && list.p[at + name.len] == ' ' &&
-		    memcmp(list.p + at, name.p, name.len) == 0)
+	while (list.len > 0)
+		if (span_is(span_cut(&list, ' '), name))
 			return true;
 	return false;
 }
