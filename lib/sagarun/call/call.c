@@ -1,6 +1,7 @@
 #include "sagarun/call/call.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -29,14 +30,6 @@ struct call_builder {
 	size_t env_count;
 	struct err *e;
 };
-
-/* Appends a JSON value as text.  A string is appended unescaped and without quotes. */
-static int put_json_as_text(struct buf *to, struct span json, struct err *e)
-{
-	if (json.len == 0)
-		return 0;
-	return placeholder_put_member(to, json, (struct span){"", 0}, e);
-}
 
 /* ---- Expanding placeholders. */
 
@@ -241,24 +234,21 @@ static int build_call_argv(struct call_builder *m, const struct saga_command *cm
 /* ---- Environment. */
 
 /*
- * Adds the entry in the scratch buffer to the environment.  A name without "=" unsets the variable.
+ * Moves the entry in the scratch buffer to the environment, which leaves the buffer empty for the
+ * next entry.  A name without "=" unsets the variable.
  */
 static int add_call_env_entry(struct call_builder *m)
 {
 	if (buf_ok(&m->scratch, m->e) < 0)
 		return -1;
 	m->env[m->env_count] = arena_copy(&m->c->memory, m->scratch.data, m->scratch.len, m->e);
+	buf_clear(&m->scratch);
 	return m->env[m->env_count++] == NULL ? -1 : 0;
 }
 
 static int set_call_variable(struct call_builder *m, const char *name, const char *value)
 {
-	buf_clear(&m->scratch);
-	buf_add_str(&m->scratch, name);
-	if (value != NULL) {
-		buf_add_char(&m->scratch, '=');
-		buf_add_str(&m->scratch, value);
-	}
+	buf_printf(&m->scratch, "%s=%s", name, value);
 	return add_call_env_entry(m);
 }
 
@@ -267,10 +257,7 @@ static int set_param_variables(struct call_builder *m)
 	for (size_t i = 0; i < m->x->def->param_count; i++) {
 		struct span name = span_str(m->x->def->params[i].name);
 
-		buf_clear(&m->scratch);
-		buf_add_str(&m->scratch, "SAGA_PARAM_");
-		buf_add(&m->scratch, name.p, name.len);
-		buf_add_char(&m->scratch, '=');
+		buf_printf(&m->scratch, "SAGA_PARAM_%s=", name.p);
 		if (saga_params_put_value(&m->scratch, m->x->params, name, m->e) < 0 ||
 		    add_call_env_entry(m) < 0)
 			return -1;
@@ -285,38 +272,35 @@ static int set_traceparent_variable(struct call_builder *m, uint32_t attempt)
 	int r;
 
 	saga_put_attempt_id(&id, m->x->id, m->x->def->steps[m->step].name, m->phase, attempt);
-	buf_clear(&m->scratch);
 	buf_add_str(&m->scratch, name);
 	saga_put_traceparent(&m->scratch, m->x->variable("TRACEPARENT"), buf_span(&id));
 	r = m->scratch.len > sizeof(name) - 1 ? add_call_env_entry(m) : buf_ok(&id, m->e);
+	buf_clear(&m->scratch);
 	buf_done(&id);
 	return r;
 }
 
 static int set_inner_keys_variable(struct call_builder *m)
 {
+	char id[SAGA_ID_MAX + 1 + SAGA_NAME_MAX + 1];
 	struct buf table = {0};
-	int r;
 
 	if (m->x->keys.len == 0)
 		return 0;
-	buf_clear(&m->scratch);
-	buf_printf(&m->scratch, "%.*s.%s", (int)m->x->id.len, m->x->id.p,
-	           m->x->def->steps[m->step].name);
-	keys_select(&table, m->x->keys, buf_span(&m->scratch));
-	buf_add_char(&table, '\0');
-	r = buf_ok(&m->scratch, m->e) < 0 || buf_ok(&table, m->e) < 0
-	        ? -1
-	        : set_call_variable(m, KEYS_VARIABLE, table.data);
+	snprintf(id, sizeof(id), "%.*s.%s", (int)m->x->id.len, m->x->id.p,
+	         m->x->def->steps[m->step].name);
+	keys_select(&table, m->x->keys, span_str(id));
+	buf_add_str(&m->scratch, KEYS_VARIABLE "=");
+	buf_add(&m->scratch, table.data, table.len);
+	m->scratch.failed |= table.failed;
 	buf_done(&table);
-	return r;
+	return add_call_env_entry(m);
 }
 
 static int set_outer_variables_list(struct call_builder *m)
 {
 	if (m->x->variables.len == 0 || m->x->def->steps[m->step].run.kind != &step_saga)
 		return 0;
-	buf_clear(&m->scratch);
 	buf_add_str(&m->scratch, LOST_OUTER_VARIABLE "=");
 	buf_add(&m->scratch, m->x->variables.p, m->x->variables.len);
 	return add_call_env_entry(m);
@@ -327,23 +311,21 @@ static int set_step_variables(struct call_builder *m, uint32_t attempt)
 {
 	const char *step = m->x->def->steps[m->step].name;
 
-	buf_clear(&m->scratch);
 	buf_add_str(&m->scratch, "SAGA_KEY=");
 	keys_put_current(&m->scratch, m->x->keys, m->x->id, step);
 	if (add_call_env_entry(m) < 0 || set_inner_keys_variable(m) < 0)
 		return -1;
 	if (set_traceparent_variable(m, attempt) < 0 || set_outer_variables_list(m) < 0)
 		return -1;
-	buf_clear(&m->scratch);
 	buf_printf(&m->scratch, "SAGA_TOKEN=%ju", (uintmax_t)m->x->token);
 	if (add_call_env_entry(m) < 0)
 		return -1;
-	buf_clear(&m->scratch);
 	buf_printf(&m->scratch, "SAGA_ATTEMPT=%u",
 	           attempt - m->x->saga->steps[m->step].withheld[m->phase]);
 	if (add_call_env_entry(m) < 0 || set_call_variable(m, "SAGA_STEP", step) < 0)
 		return -1;
-	return set_call_variable(m, "SAGA_OUT", m->phase == SAGA_UNDO ? "/dev/fd/9" : NULL);
+	buf_add_str(&m->scratch, m->phase == SAGA_UNDO ? "SAGA_OUT=/dev/fd/9" : "SAGA_OUT");
+	return add_call_env_entry(m);
 }
 
 /* A variable without a value is empty, because `sh -u` would stop at an unset variable. */
@@ -363,7 +345,6 @@ static int build_call_env(struct call_builder *m)
 		m->env[m->env_count++] = env[i];
 	if (m->x->listener != NULL)
 		m->env[m->env_count++] = m->x->listener;
-	buf_clear(&m->scratch);
 	buf_add_str(&m->scratch, "SAGA_ID=");
 	buf_add(&m->scratch, m->x->id.p, m->x->id.len);
 	if (add_call_env_entry(m) < 0 || set_call_variable(m, "SAGA_NAME", def->name) < 0 ||
@@ -427,8 +408,8 @@ int call_build(struct saga_call *c, const struct call_context *x, size_t step,
 		r = build_call_env(&m);
 	if (r == 0)
 		r = set_step_variables(&m, attempt);
-	if (r == 0 && phase == SAGA_UNDO)
-		r = put_json_as_text(&c->out, x->outputs[step], e);
+	if (r == 0 && phase == SAGA_UNDO && x->outputs[step].len > 0)
+		r = placeholder_put_member(&c->out, x->outputs[step], span_str(""), e);
 	if (r == 0)
 		r = buf_ok(&c->out, e);
 	buf_done(&m.scratch);
