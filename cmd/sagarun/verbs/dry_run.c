@@ -79,18 +79,14 @@ int sagarun_test(struct opts *o)
 {
 	struct saga_def *d = read_definition_operand(o);
 	struct dry_run_result *result = tool_alloc(1, sizeof(*result));
-	struct dry_run_baseline *baseline;
 	struct buf b = {0};
 	struct err e;
 
-	baseline = dry_run_baseline_new(d, &e);
-	if (baseline == NULL)
-		tool_fail(&e);
 	for (uint16_t i = 0; i < (uint16_t)d->count; i++)
 		for (int t = 0; t < DRY_RUN_FAULTS; t++) {
 			if (step_needs_no_process(&d->steps[i]))
 				continue;
-			if (dry_run_with_fault(baseline, i, (enum dry_run_fault)t, result, &e) < 0)
+			if (dry_run_with_fault(d, i, (enum dry_run_fault)t, result, &e) < 0)
 				tool_fail(&e);
 			if (o->json) {
 				print_dry_run_json(d, i, t, result);
@@ -102,7 +98,6 @@ int sagarun_test(struct opts *o)
 			            fault_names[t], (int)b.len, b.data);
 		}
 	buf_done(&b);
-	dry_run_baseline_free(baseline);
 	free(result);
 	saga_def_free(d);
 	return TOOL_OK;

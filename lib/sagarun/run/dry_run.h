@@ -3,10 +3,6 @@
  *
  * Pure.  The saga runs through saga_next() as usual, but no command is started.  All other steps
  * succeed at their first attempt, signals arrive, time passes, and checks report the truth.
- *
- * Up to the faulty step, every dry run equals the run without faults.  That baseline is simulated
- * once, and each dry run starts from the point where its step starts.  Callers should therefore go
- * through the steps in order, or the baseline has to be replayed from its beginning.
  */
 #ifndef SHOAL_SAGARUN_RUN_DRY_RUN_H
 #define SHOAL_SAGARUN_RUN_DRY_RUN_H
@@ -29,12 +25,8 @@ struct dry_run_result {
 	bool done[SAGA_STEPS_MAX]; /* Which steps are in effect at the end. */
 };
 
-struct dry_run_baseline;
-
-/* Simulates the run without faults.  The definition is borrowed.  Returns NULL if out of memory. */
-struct dry_run_baseline *dry_run_baseline_new(const struct saga_def *d, struct err *e);
-int dry_run_with_fault(struct dry_run_baseline *c, uint16_t step, enum dry_run_fault fault,
+/* Simulates the whole saga, with a fault in one step.  Fails with ENOMEM. */
+int dry_run_with_fault(const struct saga_def *d, uint16_t step, enum dry_run_fault fault,
                        struct dry_run_result *ret, struct err *e);
-void dry_run_baseline_free(struct dry_run_baseline *c); /* Accepts NULL. */
 
 #endif

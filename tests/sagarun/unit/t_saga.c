@@ -159,18 +159,14 @@ static void steps_are_undone_in_the_reverse_order_of_their_start(void **state)
 	                           "{\"id\":\"c\",\"run\":\"x\",\"undo\":\"x\",\"needs\":[]},"
 	                           "{\"id\":\"d\",\"run\":\"x\",\"needs\":[\"a\",\"b\"]}]}");
 	static const uint16_t order[] = {1, 2, 0};
-	struct dry_run_baseline *course;
 	struct dry_run_result drill;
 	struct err e;
 
 	(void)state;
-	course = dry_run_baseline_new(d, &e);
-	assert_non_null(course);
-	assert_int_equal(dry_run_with_fault(course, 3, DRY_RUN_FAILS, &drill, &e), 0);
+	assert_int_equal(dry_run_with_fault(d, 3, DRY_RUN_FAILS, &drill, &e), 0);
 	assert_int_equal(drill.state, SAGA_ROLLED_BACK);
 	assert_int_equal(drill.undone_count, 3);
 	assert_memory_equal(drill.undone, order, sizeof(order));
-	dry_run_baseline_free(course);
 	saga_def_free(d);
 }
 
@@ -211,18 +207,7 @@ static void a_step_that_an_operator_marks_done_during_a_rollback_is_undone(void 
 	saga_def_free(d);
 }
 
-static void play(struct dry_run_baseline *c, uint16_t step,
-                 struct dry_run_result ret[DRY_RUN_FAULTS])
-{
-	struct err e;
-
-	for (int t = 0; t < DRY_RUN_FAULTS; t++)
-		assert_int_equal(dry_run_with_fault(c, step, (enum dry_run_fault)t, &ret[t], &e),
-		                 0);
-}
-
-/* Dry runs share a baseline that is computed once, so their order must not affect the results. */
-static void a_dry_run_does_not_depend_on_earlier_dry_runs(void **state)
+static void a_dry_run_passes_conditions_and_signals(void **state)
 {
 	struct saga_def *d =
 	    parse("{\"saga\":\"s\",\"jobs\":3,\"steps\":["
@@ -232,31 +217,17 @@ static void a_dry_run_does_not_depend_on_earlier_dry_runs(void **state)
 	          "{\"id\":\"d\",\"run\":\"x\",\"undo\":\"x\",\"check\":\"x\"},"
 	          "{\"id\":\"e\",\"run\":\"x\",\"undo\":\"x\",\"needs\":[\"a\",\"b\"]},"
 	          "{\"id\":\"f\",\"run\":\"x\",\"needs\":[\"d\",\"e\"]}]}");
-	struct dry_run_result *in_order = calloc((size_t)2 * DRY_RUN_FAULTS, sizeof(*in_order));
-	struct dry_run_result *alone = in_order + DRY_RUN_FAULTS;
-	struct dry_run_baseline *course;
+	struct dry_run_result drill;
 	struct err e;
 
 	(void)state;
-	course = dry_run_baseline_new(d, &e);
-	for (size_t i = 0; i < 2 * d->count; i++) { /* forwards, then backwards */
-		size_t step = i < d->count ? i : 2 * d->count - 1 - i;
-		struct dry_run_baseline *own = dry_run_baseline_new(d, &e);
-
-		play(course, (uint16_t)step, in_order);
-		play(own, (uint16_t)step, alone);
-		assert_memory_equal(in_order, alone, DRY_RUN_FAULTS * sizeof(*alone));
-		dry_run_baseline_free(own);
-	}
 	/*
 	 * The condition of step a has to be evaluated first, so b starts earlier and is undone
 	 * last.
 	 */
-	play(course, 5, in_order);
-	assert_int_equal(in_order[DRY_RUN_FAILS].undone_count, 4);
-	assert_int_equal(in_order[DRY_RUN_FAILS].undone[3], 1);
-	dry_run_baseline_free(course);
-	free(in_order);
+	assert_int_equal(dry_run_with_fault(d, 5, DRY_RUN_FAILS, &drill, &e), 0);
+	assert_int_equal(drill.undone_count, 4);
+	assert_int_equal(drill.undone[3], 1);
 	saga_def_free(d);
 }
 
@@ -268,7 +239,7 @@ int main(void)
 	    cmocka_unit_test(retry_delays_double_up_to_the_cap_and_obey_retry_after),
 	    cmocka_unit_test(steps_are_undone_in_the_reverse_order_of_their_start),
 	    cmocka_unit_test(a_step_that_an_operator_marks_done_during_a_rollback_is_undone),
-	    cmocka_unit_test(a_dry_run_does_not_depend_on_earlier_dry_runs),
+	    cmocka_unit_test(a_dry_run_passes_conditions_and_signals),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
