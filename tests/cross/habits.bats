@@ -293,10 +293,10 @@ reports() {
 
 @test "the reporting verbs of sagarun print the expected JSON" {
 	jq -n '{saga: "s", steps: [{id: "a", run: "true", undo: "true"},
-	    {id: "b", run: "false | cat"}]}' >saga.json
+	    {id: "b", run: " "}]}' >saga.json
 	sagarun run saga.json -i one
 	reports '.[0].text == "s begins" and .[-1].data.outcome == "committed"' sagarun log one
-	reports 'length == 1 and (.[0].text | test("pipe"))' sagarun check saga.json
+	reports 'length == 1 and (.[0].text | test("empty"))' sagarun check saga.json
 	reports 'map([.step, .level, .undoable]) == [["a", 1, true], ["b", 2, false]]' \
 	    sagarun plan saga.json
 	reports '.[3] == {step: "b", fault: "failed", outcome: "undone", undone: ["a"], left: []}' \

@@ -32,6 +32,22 @@ run_job() { sagarun run site -i one "$@" -- ./job; }
 	[ "$(uniq -d short | wc -l) $(uniq -d long | cut -d ' ' -f 2)" = '1 2000000' ]
 }
 
+@test "--again refuses to keep a step whose file or --stdin has changed" {
+	n=0
+	for step in 'sagarun step load -- cat <data' 'cat data | sagarun step load --stdin -- cat'; do
+		write_plain "$step >loaded" 'sagarun step publish -- test -e fixed'
+		rm -f fixed
+		echo old >data
+		run -1 sagarun run site -i $((n += 1)) -- ./job
+		echo new >data
+		touch fixed
+		fails_with 1 'completed with other input' sagarun run site -i $n --again -- ./job
+		fails_with 1 'completed with other input' sagarun run site -i $n --again -- ./job
+		sagarun run site -i $n --again --force -- ./job
+		[ "$(<loaded)" = new ]
+	done
+}
+
 @test "--again starts from the beginning if all completed work was undone" {
 	write_script 'sagarun step build --undo : -- ./note build' 'sagarun step b -- test -e fixed'
 	run -1 run_job

@@ -112,7 +112,7 @@ wait_for_approval() {
 		SSH_AUTH_SOCK=old PGHOST=staging PGPASSWORD=old TOKEN=old \
 		    run -137 sagarun run site -- ./job
 	}
-	export SSH_AUTH_SOCK=new PGPASSWORD=new TOKEN=new
+	export SSH_AUTH_SOCK=new PGUSER=app PGPASSWORD=new TOKEN=new
 	crash_run_with_old_values
 	PGHOST=staging recover
 	crash_run_with_old_values
@@ -120,6 +120,20 @@ wait_for_approval() {
 	crash_run_with_old_values
 	sagarun undo "$(ids open)" --env TOKEN --why test
 	did new new old new old new new old new
+}
+
+@test "later work keeps its TMPDIR, its own passwords, and a token that the script has chosen" {
+	export SAGARUN_SECRET=$secret
+	note_values='./note $TMPDIR $GH_TOKEN $DB_PASSWORD $PGPASSWORD'
+	write_plain 'export GH_TOKEN=bot' 'sagarun on-rollback sh -c "$1"' "$crash"
+	mkdir old new
+	export TMPDIR=old GH_TOKEN=old DB_HOST=db DB_PASSWORD=old PGPASSWORD=old
+	run -137 sagarun run site -- ./job "$note_values"
+	submit a -- sh -c "$note_values"
+	export TMPDIR=new GH_TOKEN=new DB_PASSWORD=new PGPASSWORD=new
+	recover
+	drain --trust-store
+	did old bot old old old new old old
 }
 
 @test "a run's own rollback uses the agent that the script has started" {

@@ -262,6 +262,20 @@ crash_deployment() {
 	did a a s s -s
 }
 
+@test "a waiting JSON saga is not aborted over a later run, unless it is parallel" {
+	define "$(step s)"',{"id":"w","wait":{"signal":"go"}}'
+	run -4 sagarun run s.json -i old
+	run -4 sagarun run s.json -i independent --parallel
+	run -4 sagarun run s.json -i new
+	sagarun signal new go
+	sagarun resume new
+	fails_with 5 "the later run 'new'" sagarun abort old --why superseded
+	sagarun abort independent --why cancelled
+	run -1 sagarun resume --due
+	did s s s -s
+	is old waiting
+}
+
 @test "an interrupted run of steps is not continued over a later run without --force" {
 	write_script "[ ! -e crashes ] || { rm crashes; $crash; }" 'sagarun step b -- ./note b'
 	crash_deployment -i v2

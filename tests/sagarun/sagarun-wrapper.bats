@@ -35,7 +35,7 @@ teardown() { jobs_teardown; }
 	site ./note x | run site -- ./note x
 	site --parallel -- ./note x | needs -i
 	site -p a=b -- ./note x | only to a FILE
-	s.json --recover | need NAME -- COMMAND
+	s.json --recover | needs NAME -- COMMAND
 	END
 	run -127 sagarun run site -i one -- ./typo
 	sagarun run site -i one -- ./note x

@@ -47,12 +47,23 @@ bool report_later_run(const struct saga_journal *j, bool needs_steps)
 
 void check_later_runs(const struct saga_journal *j)
 {
-	if (j->def->wrapping == SAGA_WRAPPED_PARALLEL || journal_is_job(j) ||
-	    j->saga->state == SAGA_ROLLED_BACK)
+	if (j->def->is_parallel || journal_is_job(j) || j->saga->state == SAGA_ROLLED_BACK)
 		return;
 	if (report_later_run(j, true))
 		tool_dief(STATUS_CONFLICT,
-		          "'%s' was not changed; undo the later runs first, or, if they are "
-		          "independent, give --force to 'sagarun undo' or 'sagarun run'",
+		          "'%s' was not changed; if the runs are independent, give --force to "
+		          "'sagarun undo' or 'sagarun run', and start such runs with --parallel; "
+		          "otherwise undo the later runs first",
 		          j->id);
+}
+
+void check_undo_over_later_runs(const struct saga_journal *j)
+{
+	const struct saga *s = j->saga;
+	bool has_work = false;
+
+	for (size_t i = 0; i < s->def->count; i++)
+		has_work |= saga_has_to_undo(s, i) || s->steps[i].state == SAGA_STEP_ACTIVE;
+	if (has_work && !s->pivot_done)
+		check_later_runs(j);
 }

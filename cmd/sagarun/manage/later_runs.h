@@ -13,4 +13,7 @@ bool report_later_run(const struct saga_journal *j, bool needs_steps);
 /* Exits if continuing or undoing this saga could replace the work of a later run. */
 void check_later_runs(const struct saga_journal *j);
 
+/* Does the same before a requested rollback, if that would undo anything. */
+void check_undo_over_later_runs(const struct saga_journal *j);
+
 #endif

@@ -88,6 +88,15 @@ static int fail_missing_key(struct err *e)
 	               " that it began with, or use its host and user" OWN_ADVICE);
 }
 
+static int decrypt_environment(struct buf *to, struct saga_store *p, struct span encrypted,
+                               struct err *e)
+{
+	struct cipher_key key;
+
+	return secret_find_key(p, encrypted, &key) ? cipher_decrypt(to, &key, encrypted, e)
+	                                           : fail_missing_key(e);
+}
+
 static void put_fresh_patterns(struct buf *to, const struct saga_store *p)
 {
 	const char *fresh = tool_env(FRESH_VARIABLE);
@@ -112,11 +121,13 @@ static void compare_with_own(struct opened_environment *o, const struct saga_sto
 	put_fresh_patterns(&fresh, p);
 	r = (struct snapshot_restore){.saved = saved,
 	                              .own = buf_span(&own),
+	                              .run = o->run,
 	                              .fresh = is_later ? fresh.data : NULL,
 	                              .changes = o->changes};
 	snapshot_list_changes(&r);
 	out_check_memory(&r.changes);
-	*o = (struct opened_environment){r.changes, snapshot_get_umask(saved)};
+	o->changes = r.changes;
+	o->umask = snapshot_get_umask(saved);
 	if (is_later) {
 		buf_clear(&replaced_names);
 		buf_add(&replaced_names, r.replaced.data, r.replaced.len);
@@ -130,10 +141,7 @@ int environment_open(struct opened_environment *o, struct saga_store *p, struct 
                      bool is_later, struct err *e)
 {
 	struct buf saved = {0};
-	struct cipher_key key;
-	const int r = secret_find_key(p, encrypted, &key)
-	                  ? cipher_decrypt(&saved, &key, encrypted, e)
-	                  : fail_missing_key(e);
+	const int r = decrypt_environment(&saved, p, encrypted, e);
 
 	buf_clear(&o->changes);
 	o->umask = get_own_umask();
@@ -224,8 +232,11 @@ void environment_restore_steps(struct saga_store *p, struct saga_journal *j, uin
 {
 	struct opened_environment o = {0};
 	const char *opened = NULL;
+	struct buf run = {0};
 	struct err e;
 
+	if (j->environment.len > 0 && decrypt_environment(&run, p, j->environment, &e) == 0)
+		o.run = buf_span(&run);
 	for (size_t i = 0; i < j->def->count; i++) {
 		const struct span encrypted = j->environments[i];
 
@@ -239,6 +250,7 @@ void environment_restore_steps(struct saga_store *p, struct saga_journal *j, uin
 		opened = encrypted.p;
 		environment_apply_to_step(&o, j->def, i);
 	}
+	buf_done(&run);
 	buf_done(&o.changes);
 }
 

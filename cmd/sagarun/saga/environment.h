@@ -39,6 +39,7 @@ bool environment_can_open(struct saga_store *p, struct span encrypted);
 struct opened_environment {
 	struct buf changes; /* Entries for saga_env_add(). */
 	mode_t umask;
+	struct span run; /* An input; see struct snapshot_restore. */
 };
 
 /*

@@ -10,6 +10,7 @@
 #include "os/proc/proc.h"
 #include "os/proc/proc_env.h"
 #include "os/wait.h"
+#include "saga/environment.h"
 #include "saga/saga.h"
 #include "sagarun/job/job_def.h"
 #include "tool/ci.h"
@@ -128,6 +129,8 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 		tool_warn("%s: %.*s", j->id, (int)words.len, words.data);
 	else if (words.len > 0)
 		tool_warn("%.*s", (int)words.len, words.data);
+	if (words.len > 0 && r->kind == SAGA_ENDED && r->result != SAGA_OK && !journal_is_job(j))
+		environment_report_replaced(j->id);
 	buf_done(&words);
 }
 

@@ -62,6 +62,7 @@ struct channel_registry {
 	 */
 	char mark[1 + ID_HEX_LEN + 1];
 	char mark_of_all[1 + ID_HEX_LEN + 1]; /* The same mark, which always matches. */
+	bool is_again;                        /* The run has the option --again. */
 	struct cipher_key key;                /* The key for the environments of steps. */
 };
 

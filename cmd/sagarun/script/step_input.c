@@ -34,24 +34,38 @@ static size_t read_input_chunk(char *to, size_t size)
 /* Returns a descriptor of the data, which belongs to the spool. */
 static int spool_input(struct step_input *in)
 {
-	unsigned char digest[HASH_BLAKE2B_LEN];
-	struct hash_blake2b hash;
 	char chunk[CHUNK];
 	struct err e;
 	int fd;
 
-	hash_blake2b_init(&hash);
-	for (size_t n; (n = read_input_chunk(chunk, sizeof(chunk))) > 0;) {
+	for (size_t n; (n = read_input_chunk(chunk, sizeof(chunk))) > 0;)
 		if (spool_add(&in->spool, (struct span){chunk, n}, &e) < 0)
 			tool_dief(TOOL_IOERR, "save standard input: %s", e.msg);
-		hash_blake2b_update(&hash, chunk, n);
-	}
-	hash_blake2b_final(&hash, digest);
-	snprintf(in->checksum, sizeof(in->checksum), "%02x%02x", digest[0], digest[1]);
 	fd = spool_descriptor(&in->spool, &e);
 	if (fd < 0)
 		tool_dief(TOOL_IOERR, "save standard input: %s", e.msg);
 	return fd;
+}
+
+static void compute_checksum(struct step_input *in)
+{
+	unsigned char digest[HASH_BLAKE2B_LEN];
+	struct hash_blake2b hash;
+	char chunk[CHUNK];
+	ssize_t n;
+
+	hash_blake2b_init(&hash);
+	for (off_t at = 0; (n = pread(in->attempts.fd, chunk, sizeof(chunk), at)) > 0; at += n)
+		hash_blake2b_update(&hash, chunk, (size_t)n);
+	hash_blake2b_final(&hash, digest);
+	snprintf(in->checksum, sizeof(in->checksum), "%02x%02x", digest[0], digest[1]);
+}
+
+/* A loop has already read from its file, and the input of the run is not that of one step. */
+static bool is_own_file(const struct step_input *in)
+{
+	return S_ISREG(in->st.st_mode) && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0 &&
+	       channel_has_registry() && !channel_is_run_input(&in->st);
 }
 
 /*
@@ -83,6 +97,8 @@ void step_input_open(struct step_input *in)
 		a->kind = INPUT_PIPE;
 	a->fd = open_input_copy(in, in->is_spooled ? spool_input(in) : STDIN_FILENO);
 	a->pipe_inode = in->st.st_ino;
+	if (in->is_spooled || is_own_file(in))
+		compute_checksum(in);
 }
 
 bool step_input_may_have_data(const struct step_input *in)

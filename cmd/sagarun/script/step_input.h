@@ -19,7 +19,7 @@ struct step_input {
 	struct stat st;
 	bool is_spooled; /* The caller sets this member for --stdin. */
 	struct spool spool;
-	char checksum[INPUT_CHECKSUM_SIZE]; /* Checksum of the spool. */
+	char checksum[INPUT_CHECKSUM_SIZE]; /* Of the spool or of a whole file, or "". */
 	bool is_read_by_script;             /* The script may be reading the pipe concurrently. */
 };
 

@@ -7,6 +7,7 @@
 #include "base/json/json.h"
 #include "base/json/json_out.h"
 #include "manage/bulk.h"
+#include "manage/later_runs.h"
 #include "os/wait.h"
 #include "verbs/verbs.h"
 
@@ -122,6 +123,9 @@ int sagarun_abort(struct opts *o)
 	if (r.journal.saga->state == SAGA_COMMITTED && saga_can_roll_back(r.journal.saga))
 		tool_dief(TOOL_NO, "'%s' is committed; 'sagarun undo %s --why TEXT' undoes it",
 		          r.journal.id, r.journal.id);
+	/* A script's run is checked when it is undone, but cron rolls back any other saga. */
+	if (!r.journal.def->script && r.journal.job.first_worker[0] == '\0')
+		check_undo_over_later_runs(&r.journal);
 	if (try_to_abort_saga(&r.journal, r.why, &e) < 0)
 		exit_after_refusal(&r.journal, &e);
 	explain_job_delay(&r.store, &r.journal);

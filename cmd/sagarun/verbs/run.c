@@ -70,7 +70,7 @@ const struct opt run_options[] = {
     {'p', "param", "NAME=VALUE", NULL, "a parameter"},
     {OPT_ENV, "env", "NAME", NULL, "also record this variable in clear, for hosts without the key"},
     {OPT_RECOVER, "recover", NULL, NULL, "first roll back an unfinished run of NAME"},
-    {OPT_PARALLEL, "parallel", NULL, NULL, "with -i: run beside other such runs of NAME"},
+    {OPT_PARALLEL, "parallel", NULL, NULL, "run independently of other runs of the same name"},
     {OPT_AGAIN, "again", NULL, NULL, "with -i: try again after a failure"},
     {OPT_FORCE, "force", NULL, NULL, "accept a later run, another directory or a repeated step"},
     RUNNER_OPTIONS,
@@ -387,6 +387,7 @@ static void begin_defined_saga(struct run_job *job, const struct saga_lock *l, s
 	put_current_dir_json(&dir);
 	add_inherited_keys(&keys, job->id);
 	begun.token = saga_store_lock_token(l);
+	begun.is_parallel = job->is_parallel;
 	begun.dir = buf_span(&dir);
 	begun.keys = buf_span(&keys);
 	begun.environment = buf_span(&environment);
@@ -523,8 +524,8 @@ int sagarun_run(struct opts *o)
 	check_saga_id(job.id);
 	if (o->command != NULL)
 		return run_command_as_saga(&job, o);
-	if (job.recovers || job.is_parallel)
-		tool_usage("--recover and --parallel need NAME -- COMMAND");
+	if (job.recovers)
+		tool_usage("--recover needs NAME -- COMMAND");
 	job.file = o->operands[0];
 	def = read_compact_definition(job.file, &definition);
 	saga_store_open(&job.store, job.store_url, true);
@@ -685,19 +686,6 @@ static const char *parse_reason_and_id(struct run_job *job, struct opts *o)
 	return why;
 }
 
-/* Unlike the runs of a script, the sagas of different jobs run side by side by default. */
-static bool could_replace_later_work(const struct run_job *job)
-{
-	const struct saga *s = job->journal.saga;
-
-	if (s->pivot_done || (job->is_for_job && !s->def->script))
-		return false;
-	for (size_t i = 0; i < s->def->count; i++)
-		if (saga_has_to_undo(s, i) || s->steps[i].state == SAGA_STEP_ACTIVE)
-			return true;
-	return false;
-}
-
 /* If the saga is already rolling back or rolled back, no further SagaUndoing record is written. */
 int sagarun_undo(struct opts *o)
 {
@@ -707,8 +695,9 @@ int sagarun_undo(struct opts *o)
 	int status;
 
 	l = open_existing_saga(&job);
-	if (!job.forces && could_replace_later_work(&job))
-		check_later_runs(&job.journal);
+	/* Unlike the runs of a script, the sagas of different jobs run side by side by default. */
+	if (!job.forces && (!job.is_for_job || job.journal.def->script))
+		check_undo_over_later_runs(&job.journal);
 	if (job.journal.saga->state != SAGA_ROLLED_BACK)
 		restore_saved_environments(&job, true);
 	if (job.journal.saga->state == SAGA_FORWARD || job.journal.saga->state == SAGA_COMMITTED)

@@ -72,9 +72,9 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 
 	buf_add(&whole, text->data, text->len);
 	step_json_put_origin(&whole, s);
-	if (a->input.is_spooled)
+	if (a->input.checksum[0] != '\0')
 		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->input.checksum);
-	else if (step_input_may_have_data(&a->input))
+	if (!a->input.is_spooled && step_input_may_have_data(&a->input))
 		json_add_bool(&whole, "x-stdin", true);
 	buf_add_char(&whole, '}');
 	if (buf_ok(&whole, &e) < 0)
@@ -214,6 +214,13 @@ static void check_changed_input(const struct saga_script *s, const struct step_i
 		return;
 	if (!is_settled && !step_input_may_have_data(in))
 		tool_dief(STATUS_SUSPENDED, STEP_INPUT_MISSING, s->step);
+	if (is_settled && channel_get_registry()->is_again) {
+		channel_leave(RUN_FAILED);
+		tool_dief(STATUS_CONFLICT,
+		          "step '%s' has completed with other input; restore that input, or add "
+		          "--force to --again to run all steps again",
+		          s->step);
+	}
 	tool_warn("the input of step '%s' has changed since its first call; %s", s->step,
 	          is_settled ? "the step is not run again, so the new input is ignored"
 	                     : "further attempts get the new input");
@@ -237,7 +244,7 @@ static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, 
 		s->journal.repeat_environment = script_get_environment(s);
 	if (is_known && s->journal.saga->steps[step].state == SAGA_STEP_FAILED)
 		tool_warn("step '%s' has failed before, and is not run again", s->step);
-	if (is_known && a->input.is_spooled)
+	if (is_known && a->input.checksum[0] != '\0')
 		check_changed_input(s, &a->input, step);
 	return step;
 }
@@ -245,9 +252,8 @@ static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, 
 /* Runs the step, and returns its index, which changes if the whole journal is read meanwhile. */
 static uint16_t run_script_step(struct saga_script *s, struct step_spec *a, uint16_t step)
 {
-	if (s->was_stopped ||
-	    !step_input_begin(&a->input, &s->journal.def->steps[step],
-	                      &s->journal.saga->steps[step]))
+	if (s->was_stopped || !step_input_begin(&a->input, &s->journal.def->steps[step],
+	                                        &s->journal.saga->steps[step]))
 		return step;
 	s->input = &a->input.attempts;
 	(void)script_continue_saga(s);

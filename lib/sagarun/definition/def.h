@@ -201,7 +201,8 @@ struct saga_def {
 	bool sticky;        /* A job stays on the host on which it has begun. */
 	bool script;        /* A script adds the steps one by one, and also ends the saga. */
 	enum saga_wrapping wrapping;
-	unsigned format; /* The format of its journal, or SAGA_FORMAT if it has none. */
+	bool is_parallel; /* It has begun with --parallel, as its journal says. */
+	unsigned format;  /* The format of its journal, or SAGA_FORMAT if it has none. */
 	/*
 	 * A bit matrix with one row per step, marking the steps that it depends on directly or
 	 * indirectly.  Every step that does not come after the pivot counts as coming before it.

@@ -9,7 +9,7 @@
 
 #define PATTERN_SIZE 256
 #define SEPARATORS   " ,"
-#define PASSWORD     "PASSWORD"
+#define PASSWORD     "PGPASSWORD"
 
 /*
  * Shells, make, systemd and shoal's wrappers set these variables for one process, or they tell
@@ -28,7 +28,7 @@ static const char process_variables[] =
  * also match variables that select a target, such as CI_ENVIRONMENT_SLUG and SSH_HOST.
  */
 static const char session_variables[] =
-    "SSH_AUTH_SOCK SSH_AGENT_PID KRB5CCNAME TERM GPG_TTY DISPLAY DBUS_SESSION_BUS_ADDRESS TMPDIR "
+    "SSH_AUTH_SOCK SSH_AGENT_PID KRB5CCNAME TERM GPG_TTY DISPLAY DBUS_SESSION_BUS_ADDRESS "
     "CREDENTIALS_DIRECTORY CI_JOB_TOKEN CI_REGISTRY_PASSWORD CI_REPOSITORY_URL GITHUB_TOKEN "
     "GH_TOKEN ACTIONS_* RUNNER_TEMP RUNNER_TRACKING_ID GITHUB_ENV GITHUB_OUTPUT "
     "GITHUB_STEP_SUMMARY";
@@ -125,50 +125,55 @@ static const char *next_entry(struct span snapshot, const char *entry)
 	return span_next_name(snapshot, &entry) ? entry : NULL;
 }
 
-/* Returns the next entry that has the prefix and may select a target, or NULL. */
-static const char *next_setting(struct span snapshot, const char *entry, struct span prefix)
+/* Returns the entry of a variable, or "" if the snapshot lacks it. */
+static const char *find_entry(struct span snapshot, struct span name)
+{
+	for (const char *entry = snapshot.p; (entry = next_entry(snapshot, entry)) != NULL;)
+		if (span_is(saga_env_name(entry), name))
+			return entry;
+	return "";
+}
+
+/* Returns the next entry for libpq other than its password, or NULL. */
+static const char *next_pg_setting(struct span snapshot, const char *entry)
 {
 	do
 		entry = next_entry(snapshot, entry);
-	while (entry != NULL && (!span_has_prefix(saga_env_name(entry), prefix) ||
-	                         is_listed("*" PASSWORD, saga_env_name(entry)) ||
-	                         is_listed(session_variables, saga_env_name(entry))));
+	while (entry != NULL &&
+	       (strncmp(entry, "PG", 2) != 0 || span_is(saga_env_name(entry), span_str(PASSWORD))));
 	return entry;
 }
 
-/* Returns the first word of the name, because DB_HOST also selects where DB_ROOT_PASSWORD goes. */
-static struct span find_password_prefix(struct span name)
-{
-	const char *end = memchr(name.p, '_', name.len);
-
-	if (span_has_prefix(name, span_str("PG")))
-		return span_str("PG");
-	return (struct span){name.p,
-	                     end != NULL ? (size_t)(end - name.p) : name.len - strlen(PASSWORD)};
-}
-
 /*
- * Unlike a token, a password selects no account.  A different PGPASSWORD is therefore the newer
- * password if all other variables with the prefix PG are the saved ones.
+ * Another password of the same role on the same server must be the newer one.  For other passwords
+ * the account is unknown, and the password may even be the data that a command writes.
  */
 static bool is_rotated_password(const struct snapshot_restore *r, struct span name)
 {
 	const char *saved = r->saved.p, *own = r->own.p;
 
-	if (!is_listed("*" PASSWORD, name))
+	if (!span_is(name, span_str(PASSWORD)) ||
+	    *find_entry(r->saved, span_str("PGHOST")) == '\0' ||
+	    *find_entry(r->saved, span_str("PGUSER")) == '\0')
 		return false;
-	name = find_password_prefix(name);
 	do {
-		saved = next_setting(r->saved, saved, name);
-		own = next_setting(r->own, own, name);
+		saved = next_pg_setting(r->saved, saved);
+		own = next_pg_setting(r->own, own);
 	} while (saved != NULL && own != NULL && strcmp(saved, own) == 0);
 	return saved == NULL && own == NULL;
 }
 
+/* A value that the script has chosen, such as the token of a bot, is not that of its session. */
+static bool is_session_variable(const struct snapshot_restore *r, struct span name)
+{
+	return is_listed(session_variables, name) &&
+	       (r->run.len == 0 ||
+	        strcmp(find_entry(r->run, name), find_entry(r->saved, name)) == 0);
+}
+
 static bool is_fresh_variable(const struct snapshot_restore *r, struct span name)
 {
-	return r->fresh != NULL &&
-	       (is_listed(session_variables, name) || is_listed(r->fresh, name));
+	return r->fresh != NULL && (is_session_variable(r, name) || is_listed(r->fresh, name));
 }
 
 /* Either entry is NULL if its snapshot lacks the variable. */

@@ -21,6 +21,7 @@ mode_t snapshot_get_umask(struct span snapshot);
 struct snapshot_restore {
 	struct span saved;
 	struct span own; /* The snapshot of the process that runs the work. */
+	struct span run; /* For a call by a script, the snapshot with which the script began. */
 	/*
 	 * NULL if that process belongs to the saved call.  Otherwise it keeps its session
 	 * variables, its rotated passwords, and the variables that match these patterns.

@@ -135,6 +135,7 @@ static int load_begun_record(struct saga_journal *j, const struct saga_record *r
 	saga_free(j->saga);
 	saga_def_free(j->def);
 	def->format = r->format;
+	def->is_parallel = r->is_parallel || def->wrapping == SAGA_WRAPPED_PARALLEL;
 	j->def = def;
 	j->saga = saga;
 	saga->is_job = journal_is_job(j);

@@ -160,6 +160,8 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 		json_add_str(to, "outcome", outcomes[r->committed]);
 	if (r->is_failure)
 		json_add_bool(to, "failed", true);
+	if (r->is_parallel)
+		json_add_bool(to, "parallel", true);
 	if (r->is_interrupted)
 		json_add_bool(to, "interrupted", true);
 	json_add_optional(to, "name", r->name);
@@ -336,6 +338,7 @@ int saga_record_decode(struct span type, struct span data, const struct saga_def
 	ret->environment = find_raw_member(&d, "environment", JSON_STRING);
 	if (ret->environment.len > 0)
 		ret->environment = (struct span){ret->environment.p + 1, ret->environment.len - 2};
+	ret->is_parallel = json_find(&d, "parallel") != NULL;
 	ret->is_interrupted = json_find(&d, "interrupted") != NULL;
 	if (json_find(&d, "format") != NULL &&
 	    decode_number_member(&d, "format", SAGA_FORMAT, &format, e) < 0)

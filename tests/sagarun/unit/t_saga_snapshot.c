@@ -17,8 +17,9 @@
 #define ENTRY_SIZE  64
 
 /* Some names are prefixes of others, and continue with a byte that sorts before or after '='. */
-static const char *const names[] = {"A",  "A1",     "AB",         "A_",   "a.b",          "\xe9",
-                                    "PG", "PGHOST", "PGPASSWORD", "TERM", "SAGA_PARAM_x", "Z"};
+static const char *const names[] = {"A",          "A1",   "AB",           "A_",
+                                    "a.b",        "\xe9", "PGUSER",       "PGHOST",
+                                    "PGPASSWORD", "TERM", "SAGA_PARAM_x", "Z"};
 
 struct variables {
 	char entries[ENTRIES_MAX][ENTRY_SIZE];
@@ -136,8 +137,9 @@ static bool keeps_own_value(const struct variables *saved, const struct variable
 		return false;
 	if (strcmp(name, "PGPASSWORD") != 0)
 		return *name == 'A' || strcmp(name, "TERM") == 0;
-	return *find_entry(saved, name) != '\0' &&
-	       strcmp(find_entry(saved, "PG"), find_entry(own, "PG")) == 0 &&
+	return *find_entry(saved, name) != '\0' && *find_entry(saved, "PGUSER") != '\0' &&
+	       *find_entry(saved, "PGHOST") != '\0' &&
+	       strcmp(find_entry(saved, "PGUSER"), find_entry(own, "PGUSER")) == 0 &&
 	       strcmp(find_entry(saved, "PGHOST"), find_entry(own, "PGHOST")) == 0;
 }
 
@@ -197,20 +199,15 @@ static void expect_changes(const struct restore_case *c)
 static void a_rotated_password_is_used_only_for_the_same_target(void **state)
 {
 	static const struct restore_case cases[] = {
-	    {"PGHOST=a PGPASSWORD=old ", "PGHOST=a PGPASSWORD=new ", "", ""},
-	    {"PGHOST=a PGPASSWORD=old ", "PGHOST=b PGPASSWORD=new ", "PGHOST=a PGPASSWORD=old ",
-	     " PGHOST PGPASSWORD"},
-	    {"PGHOST=a PGPASSWORD=old ", "PGHOST=a PGPASSWORD=new PGUSER=u ",
-	     "PGPASSWORD=old PGUSER ", " PGPASSWORD"},
-	    {"PGHOST=a PGPASSWORD=old ", "PGHOST=a ", "PGPASSWORD=old ", ""},
-	    {"DB_HOST=a DB_PASSWORD=1 DB_ROOT_PASSWORD=1 X=1 ",
-	     "DB_HOST=a DB_PASSWORD=2 DB_ROOT_PASSWORD=2 X=2 ", "X=1 ", " X"},
-	    {"DB_HOST=a DB_ROOT_PASSWORD=1 ", "DB_HOST=b DB_ROOT_PASSWORD=2 ",
-	     "DB_HOST=a DB_ROOT_PASSWORD=1 ", " DB_HOST DB_ROOT_PASSWORD"},
-	    {"PGHOST=a PGSSLPASSWORD=1 ", "PGHOST=b PGSSLPASSWORD=2 ", "PGHOST=a PGSSLPASSWORD=1 ",
-	     " PGHOST PGSSLPASSWORD"},
-	    {"DB_PASSWORD=1 DBUS_SESSION_BUS_ADDRESS=1 ",
-	     "DB_PASSWORD=2 DBUS_SESSION_BUS_ADDRESS=2 ", "", ""},
+	    {"PGHOST=a PGPASSWORD=1 PGUSER=u ", "PGHOST=a PGPASSWORD=2 PGUSER=u ", "", ""},
+	    {"PGHOST=a PGPASSWORD=1 PGUSER=u ", "PGHOST=b PGPASSWORD=2 PGUSER=u ",
+	     "PGHOST=a PGPASSWORD=1 ", " PGHOST PGPASSWORD"},
+	    {"PGHOST=a PGPASSWORD=1 PGUSER=u ", "PGHOST=a PGPASSWORD=2 PGPORT=1 PGUSER=u ",
+	     "PGPASSWORD=1 PGPORT ", " PGPASSWORD"},
+	    {"PGHOST=a PGPASSWORD=1 PGUSER=u ", "PGHOST=a PGUSER=u ", "PGPASSWORD=1 ", ""},
+	    {"PGHOST=a PGPASSWORD=1 ", "PGHOST=a PGPASSWORD=2 ", "PGPASSWORD=1 ", " PGPASSWORD"},
+	    {"DB_HOST=a DB_PASSWORD=1 ", "DB_HOST=a DB_PASSWORD=2 ", "DB_PASSWORD=1 ",
+	     " DB_PASSWORD"},
 	    {"API_TOKEN=old ", "API_TOKEN=new ", "API_TOKEN=old ", " API_TOKEN"},
 	};
 
