@@ -366,8 +366,6 @@ void channel_await_pipeline(bool may_read_pipe)
 	struct stat input;
 	bool is_reader;
 
-	if (header == NULL)
-		return;
 	is_reader =
 	    may_read_pipe && fstat(STDIN_FILENO, &input) == 0 && !channel_is_run_input(&input);
 	if (is_reader)
@@ -381,7 +379,7 @@ void channel_await_pipeline(bool may_read_pipe)
 
 bool channel_is_run_input(const struct stat *input)
 {
-	return header != NULL && has_identity(input, header->run_input);
+	return has_identity(input, header->run_input);
 }
 
 void channel_note_unknown_offset(const struct stat *input)
@@ -391,8 +389,7 @@ void channel_note_unknown_offset(const struct stat *input)
 
 bool channel_has_unknown_offset(const struct stat *input)
 {
-	return header != NULL &&
-	       has_identity(input, header->unknown_offsets[input->st_ino % UNKNOWN_OFFSETS_MAX]);
+	return has_identity(input, header->unknown_offsets[input->st_ino % UNKNOWN_OFFSETS_MAX]);
 }
 
 /* ---- Registrations. */

@@ -91,15 +91,6 @@ int script_close(struct saga_script *s, int status)
 	return status;
 }
 
-/*
- * Returns the fencing token of the previous runner.  A script needs no new token, because a process
- * cannot lose a file lock that it holds, and a server refuses the records of a lost lease.
- */
-static uint64_t script_fencing_token(const struct saga_script *s)
-{
-	return s->journal.saga != NULL ? s->journal.saga->token : 0;
-}
-
 struct span script_get_environment(struct saga_script *s)
 {
 	if (s->environment.len == 0)
@@ -111,6 +102,9 @@ struct span script_get_environment(struct saga_script *s)
  * An operator may write concurrently, so the caller must check afterwards whether its records were
  * written or are still appropriate.  They are durable after the runner has finished, or after
  * journal_sync().
+ *
+ * A script keeps the fencing token of the previous runner, because a process cannot lose a file
+ * lock that it holds, and a server refuses the records of a lost lease.
  */
 static void try_to_write_records(struct saga_script *s, const struct saga_def *def,
                                  struct saga_record *records, size_t count)
@@ -119,7 +113,7 @@ static void try_to_write_records(struct saga_script *s, const struct saga_def *d
 	int n;
 
 	for (size_t i = 0; i < count; i++)
-		records[i].token = script_fencing_token(s);
+		records[i].token = s->journal.saga->token;
 	if (records[0].kind == SAGA_ADDED_STEP)
 		records[0].environment = script_get_environment(s);
 	n = journal_append_with(&s->journal, def, records, count, &e);
@@ -168,7 +162,7 @@ static enum saga_outcome run_script_saga(struct saga_script *s, const char *own_
 			    saga_def_find_step(s->journal.def, span_str(own_step));
 		outcome = runner_continue_saga(
 		    &s->journal, &s->store,
-		    (struct runner_task){.token = script_fencing_token(s),
+		    (struct runner_task){.token = s->journal.saga->token,
 		                         .max_wait_ns = INT64_MAX,
 		                         .context = &s->context,
 		                         .input = s->input,

@@ -30,9 +30,8 @@ const struct opt step_options[] = {
 
 static void put_optional_step_member(struct buf *to, const char *key, const char *value)
 {
-	if (value == NULL)
-		return;
-	json_add_str(to, key, value);
+	if (value != NULL)
+		json_add_str(to, key, value);
 }
 
 struct step_spec {
@@ -229,8 +228,8 @@ static void check_changed_input(const struct saga_script *s, const struct step_i
 /* Completes the definition in *text, and returns the index of the step. */
 static uint16_t prepare_script_step(struct saga_script *s, struct step_spec *a, struct buf *text)
 {
-	uint16_t step = saga_def_find_step(s->journal.def, span_str(s->step));
-	const bool is_known = step != SAGA_NO_STEP;
+	const bool is_known = saga_def_find_step(s->journal.def, span_str(s->step)) != SAGA_NO_STEP;
+	uint16_t step;
 
 	channel_claim_step(s->step);
 	json_add_bool(text, "x-optional", a->is_optional);
