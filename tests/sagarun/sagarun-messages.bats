@@ -59,11 +59,7 @@ teardown() { sagarun_teardown; }
 	[ "$stderr" = "sagarun: 'one' is committed; 'sagarun undo one --why TEXT' undoes it" ]
 }
 
-@test "check warns about empty commands, and recognizes YAML and comments" {
-	define '{"id":"a","run":""},{"id":"b","run":"true","undo":[""]}'
-	run -0 sagarun check s.json
-	[ "$output" = "sagarun: step 'a': its command is empty
-sagarun: undo of 'b': its command is empty" ]
+@test "check recognizes YAML and comments" {
 	printf 'saga: s\nsteps:\n- id: a\n' >s.yaml
 	run -65 sagarun check s.yaml
 	[[ $output == *"; this is YAML, but a definition must be JSON; "* ]]

@@ -84,10 +84,3 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 	sagarun run s.json -i one --again
 	did one.in:a one.in:a:2
 }
-
-@test "check warns if the key required contradicts the default" {
-	define "$(step a)" '"params":{"a":{"required":true},"b":{"required":false},
-	    "c":{"required":true,"default":""}}'
-	run -0 sagarun check s.json
-	[[ $output == *"'b'"*"'c'"* && $output != *"'a'"* ]]
-}

@@ -107,12 +107,6 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	[ "$(local_files)" = "run-site.lock steps" ]
 }
 
-@test "check warns of two steps that wait for the same signal" {
-	define '{"id":"b","wait":{"signal":"ok"}},{"id":"c","wait":{"signal":"ok"}}'
-	run -0 --separate-stderr sagarun check s.json
-	[[ $stderr == *"'b' and 'c' both wait for the signal 'ok'"* ]]
-}
-
 @test "a definition in YAML is refused with a command that converts it" {
 	printf 'saga: s\nsteps:\n' >s.yaml
 	run -65 sagarun run s.yaml

@@ -523,19 +523,10 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	run -66 sagarun check none.json
 }
 
-@test "check rejects definitions that cannot work, and warns about common mistakes" {
+@test "check rejects a condition that jq cannot parse" {
 	define '{"id":"a","run":"true","when":".x = = 1"}'
 	run -65 --separate-stderr sagarun check s.json
 	[[ $stderr == "sagarun: step 'a': when: jq: "* ]]
-	# A missing inner saga is only a warning: an earlier step may create the file, or the saga
-	# may start in another directory.
-	define '{"id":"a","saga":"child.json"}'
-	run -0 --separate-stderr sagarun check s.json
-	[[ $stderr == *"step 'a': the saga 'child.json': No such file"* ]]
-	mkdir sub
-	cp s.json sub/child.json
-	mv s.json sub/
-	[ -z "$(sagarun check sub/s.json 2>&1)" ]
 }
 
 @test "the shell key sets the shell for the whole saga or for one step" {

@@ -26,8 +26,8 @@ struct saga_def *read_definition_operand(struct opts *o);
 
 /* ---- lint.c */
 
-/* Prints all warnings of `check`, and exits if the definition in this file has an error. */
-void check_definition(const struct saga_def *d, const char *path, bool json);
+/* Prints all warnings of `check`, and exits if the definition has an error. */
+void check_definition(const struct saga_def *d, bool json);
 
 /* ---- origin.c */
 

@@ -139,7 +139,7 @@ int sagarun_check(struct opts *o)
 {
 	struct saga_def *d = read_definition_operand(o);
 
-	check_definition(d, o->operands[0], o->json);
+	check_definition(d, o->json);
 	saga_def_free(d);
 	return TOOL_OK;
 }
