@@ -67,16 +67,6 @@ define_job() {
 	await begun new
 }
 
-@test "--drain reports a paused queue in CI, and stays silent under cron" {
-	submit a t
-	sagarun pause t
-	CI=true run -0 drain t -- true
-	[[ $output == *"'t' is paused; 'sagarun continue t'"* ]]
-	unset CI GITHUB_ACTIONS TF_BUILD JENKINS_URL KUBERNETES_SERVICE_HOST
-	run -0 drain t -- true
-	[ -z "$output" ]
-}
-
 has_output() { sagarun log "$1" --output | grep -qx "$2"; }
 has_ended_attempt() { [ "$(events "$1" StepEnded | jq -r .why)" = "$2" ]; }
 

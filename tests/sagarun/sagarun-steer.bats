@@ -303,8 +303,6 @@ make_ended_jobs() {
 	sagarun log stuck --output -f >/dev/null 2>errors 3>&- &
 	started $!
 	wait_for 60 grep -q "'stuck' is stuck" errors
-	sagarun pause t
-	fails_with 66 "use 'sagarun continue t'" sagarun resume t
 }
 
 @test "Ctrl-C on submit --wait says how to cancel the remaining jobs" {
@@ -415,16 +413,13 @@ make_ended_jobs() {
 	touch go
 }
 
-@test "in CI, submit and abort warn that the job's queue is paused" {
+@test "in CI, submit warns that the job's queue is paused" {
 	define '{"id":"w","wait":{"signal":"go"}}'
-	for id in a b c; do submit $id s; done
 	drain s.json
 	sagarun pause s
 	[ "$(sagarun submit s -i d 2>&1)" = d ]
 	export CI=true
 	[[ $(sagarun submit s 2>&1) == *'sagarun continue s'* ]]
-	[[ $(sagarun abort a --why test 2>&1) == *'sagarun continue s'* ]]
-	[ "$(sagarun abort --name s --why test 2>&1 | grep -c 'sagarun continue s')" -eq 1 ]
 }
 
 @test "retry --state skips a saga that is not a job, and reports that it must be retried by id" {

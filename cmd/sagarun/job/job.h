@@ -104,10 +104,6 @@ void put_unserved_advice(struct buf *to, const struct worker_list *workers,
 
 /* If the job's name is paused, appends a text that says so and how to continue. */
 void put_pause_advice(struct buf *to, const struct saga_journal *j);
-/* Reports a pause on a terminal or in CI, once for each name. */
-void explain_job_pause(struct evlog *log, const char *name);
-/* Explains on a terminal or in CI that a job is paused or has no worker. */
-void explain_job_delay(struct saga_store *store, const struct saga_journal *j);
 
 /*
  * Stores which parameters the jobs of this name have, as job_def_put_signature() writes them.  An

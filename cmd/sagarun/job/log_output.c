@@ -242,7 +242,7 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 		evlog_set_outage_policy(store->log, -1, warn_of_server_outage);
 	p.journal.on_record = note_record;
 	p.journal.on_record_arg = &p;
-	for (bool is_first = true, was_stuck = false;; is_first = false) {
+	for (bool was_stuck = false;;) {
 		if (journal_read(&p.journal, &e) < 0)
 			tool_fail(&e);
 		if (p.journal.def == NULL)
@@ -251,8 +251,6 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 		if (!follows || saga_has_ended(p.journal.saga))
 			break;
 		tool_flush();
-		if (is_first)
-			explain_job_delay(store, &p.journal);
 		was_stuck = warn_if_newly_stuck(&p.journal, was_stuck);
 		(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_INTERVAL_MS), &e);
 		if (evlog_refresh(store->log, &e) < 0)

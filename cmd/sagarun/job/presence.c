@@ -20,7 +20,6 @@
 #include "job/job.h"
 #include "sagarun/job/job_def.h"
 #include "store/ops.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 
 #define LOCK_NAME_SIZE (SAGA_NAME_MAX + 16)
@@ -330,30 +329,4 @@ void put_pause_advice(struct buf *to, const struct saga_journal *j)
 	if (journal_is_job(j) && todo.action != SAGA_OVER && todo.active == 0 &&
 	    is_job_name_paused(j->store, name))
 		buf_printf(to, "'%s' is paused; run 'sagarun continue %s'", name, name);
-}
-
-void explain_job_pause(struct evlog *log, const char *name)
-{
-	static struct buf checked;
-
-	for (const char *known = NULL; span_next_name(buf_span(&checked), &known);)
-		if (strcmp(known, name) == 0)
-			return;
-	buf_add(&checked, name, strlen(name) + 1);
-	if (ci_has_log() && is_job_name_paused(log, name))
-		tool_warn("'%s' is paused; its jobs wait for 'sagarun continue %s'", name, name);
-}
-
-void explain_job_delay(struct saga_store *store, const struct saga_journal *j)
-{
-	struct worker_list workers = {0};
-	struct buf advice = {0};
-
-	put_pause_advice(&advice, j);
-	if (advice.len == 0 && job_unserved_since(&workers, store, j) != 0)
-		put_unserved_advice(&advice, &workers, j);
-	if (advice.len > 0 && ci_has_log())
-		tool_warn("'%s' has to wait: %.*s", j->id, (int)advice.len, advice.data);
-	buf_done(&workers.lines);
-	buf_done(&advice);
 }

@@ -149,8 +149,6 @@ static bool abort_one_saga(struct bulk_state *b, struct saga_journal *j)
 		if (journal_read(j, &why) < 0)
 			tool_fail(&why);
 	}
-	if (journal_is_job(j) && !saga_has_ended(j->saga))
-		explain_job_pause(j->store, j->job.request.name);
 	if (j->def == NULL || j->job.is_cancelled ||
 	    try_to_abort_saga(j, b->command->why, &why) == 0)
 		b->count++;
@@ -229,8 +227,6 @@ int retry_selected_jobs(const struct bulk_command *c)
 	for (const char *id = NULL; span_next_name(buf_span(&b.others), &id);) {
 		if (!read_saga_to_change(&b, &j, id))
 			continue;
-		if (journal_is_job(&j))
-			explain_job_pause(j.store, j.job.request.name);
 		/* An id also selects a job that was cancelled, or whose failure was cleared. */
 		if (c->selection->has_ids ? journal_is_job(&j) && j.saga->state == SAGA_ROLLED_BACK
 		                          : has_job_failed(&j)) {

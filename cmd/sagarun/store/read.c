@@ -77,11 +77,6 @@ void exit_for_missing_saga(struct evlog *log, const char *id)
 	if (whole != id)
 		tool_dief(TOOL_NOINPUT, "there is no saga '%s'; this verb needs the whole id, %s",
 		          id, whole);
-	if (saga_name_is_valid(id, strlen(id)) && is_job_name_paused(log, id))
-		tool_dief(TOOL_NOINPUT,
-		          "there is no saga '%s'; to end the pause of these jobs, use "
-		          "'sagarun continue %s'",
-		          id, id);
 	tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
 }
 

@@ -128,7 +128,6 @@ int sagarun_abort(struct opts *o)
 		check_undo_over_later_runs(&r.journal);
 	if (try_to_abort_saga(&r.journal, r.why, &e) < 0)
 		exit_after_refusal(&r.journal, &e);
-	explain_job_delay(&r.store, &r.journal);
 	return close_operator_command(&r);
 }
 

@@ -14,6 +14,7 @@
 #include "sagarun/definition/params.h"
 #include "script/redirection.h"
 #include "store/catalog.h"
+#include "tool/ci.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
@@ -288,8 +289,6 @@ static void submit_new_jobs(struct submitter *s)
 		tool_warn(
 		    "no worker for '%s' has been started yet; its jobs wait for 'sagarun work'",
 		    s->name);
-	if (!s->wait.quiet)
-		explain_job_pause(s->store.log, s->name);
 	if (s->reads_lines) {
 		submit_lines(s);
 	} else if (submit_one_job(s, s->id, argument, 0, &e) < 0) {
@@ -311,8 +310,6 @@ static void resubmit_job(struct submitter *s, const struct saga_journal *j)
 	r.parent = s->request.parent.len > 0 ? s->request.parent : r.parent;
 	r.priority = s->schedule.has_priority ? s->request.priority : r.priority;
 	r.tags = s->tags.len > 0 ? s->request.tags : r.tags;
-	if (!s->wait.quiet)
-		explain_job_pause(j->store, r.name);
 	batch_add_job_again(&s->batch, j, r);
 }
 
@@ -422,6 +419,10 @@ int sagarun_submit(struct opts *o)
 	s.request.priority = s.schedule.priority;
 	if (s.batch.replaces)
 		saga_store_sync(&s.store);
+	if (s.name != NULL && !s.wait.quiet && ci_has_log() &&
+	    is_job_name_paused(s.store.log, s.name))
+		tool_warn("'%s' is paused; its jobs wait for 'sagarun continue %s'", s.name,
+		          s.name);
 	if (s.only_failed)
 		resubmit_failed_jobs(&s);
 	else if (s.name == NULL)

@@ -5,7 +5,6 @@
 
 #include "os/rand.h"
 #include "sagarun/job/checkpoint.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "worker/worker.h"
 
@@ -34,9 +33,6 @@ static void load_pauses(struct worker *w)
 	for (struct worker_group *g = w->groups; g < w->groups + w->group_count; g++) {
 		g->is_paused = is_job_name_paused(w->store.log, g->name);
 		worker_update_group(w, g);
-		if (g->is_paused && ci_has_log())
-			tool_warn("'%s' is paused; 'sagarun continue %s' lets its jobs start",
-			          g->name, g->name);
 	}
 }
 
