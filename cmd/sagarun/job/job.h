@@ -85,25 +85,18 @@ void presence_withdraw(struct presence *p, struct saga_store *record_in);
 /* Appends the names of the running workers for these jobs, each with a NUL, and counts them. */
 size_t list_worker_names(struct saga_store *store, const char *name, struct buf *ret);
 
-/* The running workers for the name that was looked up last.  Zero the struct before use. */
+/* The running workers for one name of jobs.  Zero the struct before use. */
 struct worker_list {
 	char name[SAGA_NAME_MAX + 16];
 	struct buf lines;
 	bool is_unknown; /* The workers could not be listed. */
 };
 
-/*
- * Returns since when a job has been ready to continue without a running worker that would take it.
- * Returns 0 if there is such a worker, or if the job has nothing to do now.
- */
-int64_t job_unserved_since(struct worker_list *workers, struct saga_store *store,
-                           const struct saga_journal *j);
-/* Appends why no worker takes such a job, and what to do about it. */
-void put_unserved_advice(struct buf *to, const struct worker_list *workers,
-                         const struct saga_journal *j);
+void list_job_workers(struct worker_list *ret, struct saga_store *store,
+                      const struct job_request *r);
 
-/* If the job's name is paused, appends a text that says so and how to continue. */
-void put_pause_advice(struct buf *to, const struct saga_journal *j);
+/* If a job is paused, or is ready and has no worker, appends the cause and what to do about it. */
+void put_delay_advice(struct buf *to, struct saga_store *store, const struct saga_journal *j);
 
 /*
  * Stores which parameters the jobs of this name have, as job_def_put_signature() writes them.  An

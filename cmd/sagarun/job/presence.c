@@ -15,7 +15,6 @@
 
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
-#include "base/stall.h"
 #include "evlog/admin/origin.h"
 #include "job/job.h"
 #include "sagarun/job/job_def.h"
@@ -122,18 +121,13 @@ size_t list_worker_names(struct saga_store *store, const char *name, struct buf 
 	                                           : count;
 }
 
-static void list_workers(struct worker_list *workers, struct saga_store *store,
-                         const struct job_request *r)
+void list_job_workers(struct worker_list *ret, struct saga_store *store,
+                      const struct job_request *r)
 {
-	char name[LOCK_NAME_SIZE];
 	struct err e;
 
-	make_worker_lock_name(name, r->command.len > 0 ? NULL : r->name);
-	if (strcmp(workers->name, name) == 0)
-		return;
-	memcpy(workers->name, name, sizeof(name));
-	buf_clear(&workers->lines);
-	workers->is_unknown = saga_store_list_holders(store, name, &workers->lines, &e) < 0;
+	make_worker_lock_name(ret->name, r->command.len > 0 ? NULL : r->name);
+	ret->is_unknown = saga_store_list_holders(store, ret->name, &ret->lines, &e) < 0;
 }
 
 static bool lists_definition_id(const struct json_value *ids, const char *id)
@@ -236,32 +230,16 @@ int64_t find_ready_time(const struct saga_journal *j)
 	return due_ns <= evlog_clock_ns(j->store) ? due_ns : 0;
 }
 
-int64_t job_unserved_since(struct worker_list *workers, struct saga_store *store,
-                           const struct saga_journal *j)
-{
-	const int64_t ready_ns = journal_is_job(j) ? find_ready_time(j) : 0;
-	char stream[LOCK_NAME_SIZE + 1];
-	struct frame stop;
-
-	if (ready_ns == 0)
-		return 0;
-	list_workers(workers, store, &j->job.request);
-	if (find_best_fit(workers, j) == FIT_TAKES_JOB)
-		return 0;
-	/* The restart of a worker with a long queue must not look like an hour without a worker. */
-	snprintf(stream, sizeof(stream), "$%s", workers->name);
-	if (read_newest_event(store, stream, &stop) && would_worker_take_job(stop.data, j))
-		return stall_waiting_since(ready_ns, (int64_t)stop.time_ns);
-	return ready_ns;
-}
-
-void put_unserved_advice(struct buf *to, const struct worker_list *workers,
-                         const struct saga_journal *j)
+/* Appends nothing if a worker would take the job. */
+static void put_unserved_advice(struct buf *to, const struct worker_list *workers,
+                                const struct saga_journal *j)
 {
 	const struct job_request *r = &j->job.request;
 	const struct span host = job_worker_host(j->job.first_worker);
 	const enum worker_fit fit = find_best_fit(workers, j);
 
+	if (fit == FIT_TAKES_JOB)
+		return;
 	if (fit == FIT_LACKS_DEFINITION)
 		buf_printf(
 		    to,
@@ -320,13 +298,20 @@ bool signature_find(struct saga_store *store, const char *name, struct saga_def 
 
 /* ---- Explaining a delay. */
 
-void put_pause_advice(struct buf *to, const struct saga_journal *j)
+void put_delay_advice(struct buf *to, struct saga_store *store, const struct saga_journal *j)
 {
 	const char *name = j->job.request.name;
+	struct worker_list workers = {0};
 	struct saga_todo todo;
 
 	saga_next(j->saga, evlog_clock_ns(j->store), &todo);
-	if (journal_is_job(j) && todo.action != SAGA_OVER && todo.active == 0 &&
-	    is_job_name_paused(j->store, name))
+	if (!journal_is_job(j) || todo.action == SAGA_OVER)
+		return;
+	if (todo.active == 0 && is_job_name_paused(j->store, name)) {
 		buf_printf(to, "'%s' is paused; run 'sagarun continue %s'", name, name);
+	} else if (find_ready_time(j) != 0) {
+		list_job_workers(&workers, store, &j->job.request);
+		put_unserved_advice(to, &workers, j);
+	}
+	buf_done(&workers.lines);
 }

@@ -443,7 +443,6 @@ static void show_wait_progress(const struct waiter *w)
 /* Warns once if no worker takes the first pending job, since the wait might never end. */
 static void check_for_worker(struct waiter *w)
 {
-	struct worker_list workers = {0};
 	struct buf advice = {0};
 	struct saga_journal j;
 	int status;
@@ -455,10 +454,7 @@ static void check_for_worker(struct waiter *w)
 	    !list_read_saga(&j, w->store->log, w->jobs[w->printed].id, &status))
 		return;
 	w->check_ns = clock_mono_ns() + WORKER_CHECK_NS;
-	if (job_unserved_since(&workers, w->store, &j) != 0)
-		put_unserved_advice(&advice, &workers, &j);
-	else
-		put_pause_advice(&advice, &j);
+	put_delay_advice(&advice, w->store, &j);
 	if (advice.len > 0) {
 		if (!w->request->quiet)
 			tool_warn("still waiting for '%s': %.*s", j.id, (int)advice.len,
@@ -467,7 +463,6 @@ static void check_for_worker(struct waiter *w)
 	}
 	journal_done(&j);
 	buf_done(&advice);
-	buf_done(&workers.lines);
 }
 
 /* ---- Ctrl-C. */

@@ -39,7 +39,7 @@ static struct served_queue *find_served_queue(struct stall_view *v, const struct
 		return q;
 	q = tool_alloc(1, sizeof(*q));
 	snprintf(q->name, sizeof(q->name), "%s", name);
-	(void)job_unserved_since(&q->workers, v->store, j);
+	list_job_workers(&q->workers, v->store, &j->job.request);
 	snprintf(stream, sizeof(stream), "$%s", q->workers.name);
 	if (evlog_stream_head(log, span_str(stream), evlog_durable(log), &f, &ignored) > 0) {
 		buf_add(&q->stopped, f.data.p, f.data.len);
@@ -60,6 +60,7 @@ int64_t stall_find_unserved_time(struct stall_view *v, const struct saga_journal
 	for (struct span rest = buf_span(&q->workers.lines), line; span_next_line(&rest, &line);)
 		if (would_worker_take_job(line, j))
 			return 0;
+	/* The restart of a worker with a long queue must not look like an hour without a worker. */
 	return q->stopped.len > 0 && would_worker_take_job(buf_span(&q->stopped), j)
 	           ? stall_waiting_since(ready_ns, q->stopped_ns)
 	           : ready_ns;

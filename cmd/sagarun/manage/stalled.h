@@ -15,7 +15,10 @@ struct stall_view {
 
 void stall_view_done(struct stall_view *v);
 
-/* Like job_unserved_since(), but with queries only for the first job of each name. */
+/*
+ * Returns since when a job has been ready to continue without a running worker that would take it.
+ * Returns 0 if there is such a worker, or if the job has nothing to do now.
+ */
 int64_t stall_find_unserved_time(struct stall_view *v, const struct saga_journal *j);
 
 /* Returns since when a saga or job has been due if it is stalled, or 0 otherwise. */

@@ -196,10 +196,9 @@ static void put_step_status_json(const struct saga_journal *j, size_t i, struct 
 static void print_job_status(struct saga_store *store, const struct saga_journal *j)
 {
 	const struct job_request *r = &j->job.request;
-	struct worker_list workers = {0};
 	struct stall_view stalls = {.store = store};
 	struct job_signal signals[JOB_SIGNALS_MAX];
-	struct buf pause = {0};
+	struct buf advice = {0};
 	char time[TEXT_TIME_LEN + 1] = "";
 	struct buf b = {0};
 
@@ -221,20 +220,15 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 		buf_add_str(&b, "\nkept signal: ");
 		printable_add(&b, signals[i].name.p, signals[i].name.len);
 	}
-	put_pause_advice(&pause, j);
-	if (pause.len > 0) {
-		buf_printf(&b, "\n%.*s", (int)pause.len, pause.data);
-	} else if (job_unserved_since(&workers, store, j) != 0) {
-		buf_add_char(&b, '\n');
-		put_unserved_advice(&b, &workers, j);
-	} else if (saga_stalled_since(&stalls, j) != 0) {
+	put_delay_advice(&advice, store, j);
+	if (advice.len > 0)
+		buf_printf(&b, "\n%.*s", (int)advice.len, advice.data);
+	else if (saga_stalled_since(&stalls, j) != 0)
 		buf_add_str(&b, "\nits workers make no progress; look for a step that hangs with "
 		                "'sagarun list --state running'");
-	}
 	out_line(&b, '\n');
 	buf_done(&b);
-	buf_done(&pause);
-	buf_done(&workers.lines);
+	buf_done(&advice);
 	stall_view_done(&stalls);
 }
 
