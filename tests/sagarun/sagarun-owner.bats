@@ -219,7 +219,7 @@ interrupt_script() {
 	[ "$(on_terminal 'sagarun submit -i bad -- false')" = bad ]
 	[[ $(on_terminal 'sagarun work --drain --trust-store' | grep bad) =~ ^[^$'\n']*status\ 1 ]]
 	submit bad --again
-	[[ $(on_terminal 'sagarun work --drain --trust-store') != *roll* ]]
+	[[ $(on_terminal 'sagarun work --drain --trust-store') == *'failed and was rolled back'* ]]
 }
 
 @test "setting SAGA_ENV in the environment does not record variables in the journal" {

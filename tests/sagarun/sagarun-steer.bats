@@ -447,8 +447,8 @@ make_ended_jobs() {
 	needs_terminal
 	make_ended_jobs
 	run on_terminal 'sagarun wait bad'
-	[[ ${#lines[@]} -eq 1 && $output == *"'bad' (t 7) failed: status 7"* ]]
+	[[ ${#lines[@]} -eq 1 && $output == *"'bad' (t 7) failed: "*'status 7'* ]]
 	submit a t
 	sagarun abort a --why mistake
-	[[ $(on_terminal 'sagarun wait a') == *'was cancelled: mistake; by '* ]]
+	[[ $(on_terminal 'sagarun wait a') == *'was cancelled: '*'mistake; by '* ]]
 }

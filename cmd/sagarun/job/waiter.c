@@ -19,7 +19,6 @@
 #include "job/job.h"
 #include "os/clock.h"
 #include "os/wait.h"
-#include "sagarun/job/job_def.h"
 #include "sagarun/journal/journal_damage.h"
 #include "tool/out.h"
 #include "tool/progress.h"
@@ -199,26 +198,10 @@ static void put_job_result(struct buf *to, const struct job_reading *r, bool jso
 		buf_add_char(to, '\n');
 }
 
-/* A single command has no steps to name and nothing to roll back.  Scripts get the full text. */
-static struct span shorten_job_error(const struct job_reading *r)
-{
-	static const char *const prefixes[] = {"rolling back: ", "run command: ", "failed, ", NULL};
-	const struct span definition = buf_span(&r->journal.definition);
-	struct span error = buf_span(&r->error);
-
-	if (!tool_is_terminal(STDERR_FILENO) ||
-	    (definition.len > 0 && !job_def_is_command(definition)))
-		return error;
-	for (const char *const *p = prefixes; *p != NULL; p++)
-		if (span_has_prefix(error, span_str(*p)))
-			error = (struct span){error.p + strlen(*p), error.len - strlen(*p)};
-	return error;
-}
-
 static void report_failed_job(const struct job_reading *r, enum wait_state state)
 {
 	const struct saga_journal *j = &r->journal;
-	const struct span error = shorten_job_error(r);
+	const struct span error = buf_span(&r->error);
 	struct buf text = {0};
 
 	buf_printf(&text, "'%s' (%s", j->id, j->def->name);

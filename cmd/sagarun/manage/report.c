@@ -54,8 +54,6 @@ static void report_undone(const struct run_report *r)
 	const struct saga *s = r->journal->saga;
 	struct buf left = {0}, end = {0};
 
-	if (is_plain_failure_on_terminal(r->journal))
-		return;
 	if (s->is_dismissed)
 		tool_dief(TOOL_NO, "'%s' was dismissed, so it can be neither continued nor undone",
 		          r->journal->id);

@@ -12,7 +12,6 @@
 #include "os/wait.h"
 #include "saga/environment.h"
 #include "saga/saga.h"
-#include "sagarun/job/job_def.h"
 #include "tool/ci.h"
 #include "tool/helper.h"
 #include "tool/store/state_store.h"
@@ -98,12 +97,6 @@ static void write_record_status_line(const struct saga_def *def, const struct sa
 	buf_done(&data);
 }
 
-bool is_plain_failure_on_terminal(const struct saga_journal *j)
-{
-	return j->worker != NULL && j->saga->failed_step != SAGA_NO_STEP &&
-	       job_def_is_command(buf_span(&j->definition)) && tool_is_terminal(STDERR_FILENO);
-}
-
 static void report_saga_record(void *arg, const struct saga_record *r)
 {
 	const struct saga_journal *j = arg;
@@ -122,7 +115,7 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 	/* After a cleanup with `--recover -- true`, "committed" would suggest a deployment. */
 	if (reports_all && r->committed && j->def->script && j->def->count == 0)
 		buf_add_str(&words, "no steps");
-	else if (reports_all || (r->kind == SAGA_UNDOING && !is_plain_failure_on_terminal(j)) ||
+	else if (reports_all || r->kind == SAGA_UNDOING ||
 	         (r->kind == SAGA_ENDED && r->result != SAGA_OK && !is_job_poll))
 		describe_saga_record(&words, j->saga, r);
 	if (words.len > 0 && journal_is_job(j))

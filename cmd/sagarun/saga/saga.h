@@ -158,11 +158,6 @@ struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why)
 void report_saga_records(struct saga_journal *j, bool all, struct status *st);
 /* Like report_saga_records(), for a worker, whose messages have to name the job. */
 void report_job_records(struct saga_journal *j, bool all);
-/*
- * Returns true if the job is a single command that has failed, and the worker's stderr is a
- * terminal.  The worker has already reported the failure, so it does not report the rollback.
- */
-bool is_plain_failure_on_terminal(const struct saga_journal *j);
 /* Writes the final status line, with the outcome of the saga. */
 void write_final_status_line(const char *outcome, int status);
 
