@@ -151,12 +151,6 @@ interrupt_script() {
 	did a b -b -x -a
 }
 
-@test "resume shows the command that ends the delay before a step's retry" {
-	define '{"id":"a","run":"exit 75","retry":{"max":2,"delay":"1h","cap":"1h"}}'
-	exits_with 4 sagarun run s.json -i one -w 0
-	CI=true fails_with 4 "'sagarun retry one a --why TEXT' ends" sagarun resume one -w 0
-}
-
 # ---- Variables.
 
 # bats test_tags=quick

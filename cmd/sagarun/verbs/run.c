@@ -590,25 +590,6 @@ static void restore_saved_environments(struct run_job *job, bool undoes)
 		environment_restore_steps(&job->store, j, NO_OWN_STEPS);
 }
 
-/* Reports the pauses before retries, because a silent wait would look like a hang. */
-static void announce_retry_pauses(const struct saga_journal *j)
-{
-	const int64_t now_ns = evlog_clock_ns(j->store);
-
-	for (size_t i = 0; i < j->def->count && !journal_is_job(j) && !saga_has_ended(j->saga);
-	     i++) {
-		const struct saga_step *st = &j->saga->steps[i];
-
-		if (st->state == SAGA_STEP_SCHEDULED && st->tries[st->phase] > 0 &&
-		    st->due_ns > now_ns && ci_has_log())
-			tool_warn("%s %s: attempt %u has failed, and the next is in %s; 'sagarun "
-			          "retry %s %s --why TEXT' ends the pause",
-			          saga_phase_words[st->phase], j->def->steps[i].name,
-			          st->tries[st->phase], format_job_age(st->due_ns - now_ns).text,
-			          j->id, j->def->steps[i].name);
-	}
-}
-
 int sagarun_resume(struct opts *o)
 {
 	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = RUNNER_DEFAULT_WAIT_NS};
@@ -639,8 +620,6 @@ int sagarun_resume(struct opts *o)
 		check_later_runs(&job.journal);
 	if (!saga_has_ended(job.journal.saga))
 		restore_saved_environments(&job, job.journal.saga->state == SAGA_ROLLING_BACK);
-	if (!job.quiet)
-		announce_retry_pauses(&job.journal);
 	status = run_saga_and_report(&job, l);
 	if (job.is_one_of_many && job.outcome == SAGA_IS_WAITING &&
 	    saga_find_stuck_inner_step(job.journal.saga) != SAGA_NO_STEP)
