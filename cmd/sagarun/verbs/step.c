@@ -128,28 +128,18 @@ static void load_step_output(const struct saga_script *s, uint16_t step, struct 
 		tool_fail(&e);
 }
 
-/* Explains why a failed step was not retried further, for a user that has asked for retries. */
+/* A user that has asked for retries may expect them after any exit status. */
 static void explain_no_retry(const struct saga_journal *j, uint16_t step)
 {
 	const struct saga_step_def *d = &j->def->steps[step];
 	const struct saga_step *st = &j->saga->steps[step];
 	const uint32_t max = d->run.retry.max;
 
-	if (st->state != SAGA_STEP_FAILED || max == 1)
-		return;
-	if (max > 0 && st->tries[SAGA_RUN] >= max)
-		tool_warn("step '%s' has failed in all %u attempts", d->name, max);
-	else if (st->why == SAGA_EXIT)
+	if (st->state == SAGA_STEP_FAILED && st->why == SAGA_EXIT &&
+	    (max == 0 || st->tries[SAGA_RUN] < max))
 		tool_warn(
 		    "step '%s' is not retried: status %d is a final failure unless --on lists it",
 		    d->name, st->status);
-	else if (st->why == SAGA_TIMEOUT || st->why == SAGA_SIGNAL)
-		tool_warn("step '%s' is not retried: --on does not list '%s'", d->name,
-		          saga_why_words[st->why]);
-	else if (st->why == SAGA_NOT_RUN)
-		tool_warn("step '%s' is not retried: its command could not be started", d->name);
-	else if (st->why == SAGA_BAD_OUTPUT)
-		tool_warn("step '%s' is not retried: its output could not be saved", d->name);
 }
 
 static int step_exit_status(const struct saga_script *s, uint16_t step)
