@@ -197,27 +197,6 @@ static void print_new_output(struct output_printer *p)
 	}
 }
 
-static void explain_missing_output(const struct output_printer *p)
-{
-	const struct saga_journal *j = &p->journal;
-
-	tool_flush();
-	if (p->lacks_output)
-		tool_warn(
-		    "the output of '%s' was not kept, except for the end that its journal has; "
-		    "%s",
-		    j->id,
-		    journal_is_job(j) ? "see --log-size in 'sagarun work --help'"
-				      : "only workers keep output");
-	else if (saga_is_queued(j->saga))
-		explain_no("'%s' is still queued", j->id);
-	else if (p->last_seq == 0 && !p->json && !saga_has_ended(j->saga))
-		explain_no("'%s' has no output so far%s", j->id,
-		           keeps_output_by_default(p->store)
-		               ? ""
-		               : "; in this store, workers keep output only with --log-size");
-}
-
 /* Returns true if the saga is stuck. */
 static bool warn_if_newly_stuck(const struct saga_journal *j, bool was_stuck)
 {
@@ -256,7 +235,13 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 		if (evlog_refresh(store->log, &e) < 0)
 			tool_fail(&e);
 	}
-	explain_missing_output(&p);
+	tool_flush();
+	if (p.lacks_output)
+		tool_warn(
+		    "the output of '%s' was not kept, except for the end that its journal has; %s",
+		    id,
+		    journal_is_job(&p.journal) ? "see --log-size in 'sagarun work --help'"
+					       : "only workers keep output");
 	for (size_t i = 0; i < count_attempts(&p); i++)
 		buf_done(&attempts_begin(&p)[i].message);
 	buf_done(&p.attempts);

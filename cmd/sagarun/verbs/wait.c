@@ -164,12 +164,8 @@ static int list_waited_jobs(struct saga_store *store, const struct saga_selectio
 		status = selection_each(s, store, add_waited_id, r);
 	else
 		buf_add(&r->ids, s->ids.data, s->ids.len);
-	if (r->ids.len > 0 || status != TOOL_OK)
-		return status;
-	if (s->name != NULL && !s->has_ids)
+	if (r->ids.len == 0 && status == TOOL_OK && s->name != NULL && !s->has_ids)
 		refuse_unknown_job_name(store, s->name);
-	if (selection_has_conditions(s) && !r->quiet)
-		explain_no("no such job is left to wait for");
 	return status;
 }
 
