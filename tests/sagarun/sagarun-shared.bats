@@ -231,7 +231,7 @@ again() {
 	done
 }
 
-@test "root does not run a saga that a group member wrote, and names its owner" {
+@test "root does not run a saga that a group member wrote, and names the group" {
 	[ "$(id -u)" -eq 0 ] || skip 'by design: only root can be two users'
 	open=$(mktemp -d /tmp/shoal-shared.XXXXXX) # other users can enter this directory
 	cp -r "${B:?}/bin" "$B/libexec" "$open"
@@ -249,7 +249,7 @@ again() {
 	run -4 as_member bin/sagarun run s.json -i evil -w 0s
 	as_member bin/sagarun signal evil go
 	run -77 --separate-stderr sagarun resume evil
-	[[ $stderr == *"user '$(id -un 65534)'"* ]]
+	[[ $stderr == *"group '$(id -gn 65534)'"* ]]
 	run -77 sagarun resume --due
 	[ ! -e "$open/who" ]
 	# A store that another user owns is not trusted, whatever its mode.

@@ -161,34 +161,12 @@ void trust_remove_key(struct saga_store *p, const char *id)
 
 /* ---- Restricting journals to trusted records. */
 
-/*
- * Narrows *w to the owner of the saga's lock file, if that is another user.  The file belongs to
- * the first user that worked on the saga.
- */
-static void find_saga_lock_owner(int dir, const char *id, struct writers *w)
+static void describe_other_writers(struct saga_store *p)
 {
-	char name[sizeof(SAGA_STREAM_PREFIX ".lock") + SAGA_ID_MAX];
-	struct writers user = {.scope = WRITERS_US};
-	struct stat st;
-
-	snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s.lock", id);
-	if (dir < 0 || fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		return;
-	st.st_mode = 0;
-	writers_add(&user, &st);
-	if (user.scope == WRITERS_USER)
-		*w = user;
-}
-
-static void describe_other_writers(struct saga_store *p, const char *id)
-{
-	struct writers w = *saga_store_writers(p);
 	struct err e;
 
-	(void)saga_store_open_locks(p, false, &e);
-	find_saga_lock_owner(p->dir, id, &w);
 	buf_clear(&p->others);
-	saga_store_put_writers(&p->others, &w);
+	saga_store_put_writers(&p->others, saga_store_writers(p));
 	buf_add_char(&p->others, '\0');
 	if (buf_ok(&p->others, &e) < 0)
 		tool_fail(&e);
@@ -273,7 +251,7 @@ void trust_restrict_journal(struct saga_store *p, struct saga_journal *j, bool t
 			err_wrap(&e, "'%s'", p->private_path.data);
 		tool_fail(&e);
 	}
-	describe_other_writers(p, j->id);
+	describe_other_writers(p);
 	/* With --trust-store and no key, records are neither signed nor verified. */
 	if (p->sign.has_key || !trusts)
 		j->sign = &p->sign;
