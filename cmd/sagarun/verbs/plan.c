@@ -48,18 +48,10 @@ static unsigned compute_step_levels(const struct saga_def *d, unsigned *levels)
 }
 
 /* The pivot and the steps after it are never undone. */
-static bool can_be_undone(const struct saga_def *d, size_t step, size_t pivot)
+static bool can_be_undone(const struct saga_def *d, size_t step)
 {
-	return saga_command_is_set(&d->steps[step].undo) && step != pivot &&
-	       (pivot == SAGA_NO_STEP || !saga_def_precedes(d, pivot, step));
-}
-
-static size_t find_pivot_step(const struct saga_def *d)
-{
-	for (size_t i = 0; i < d->count; i++)
-		if (d->steps[i].pivot)
-			return i;
-	return SAGA_NO_STEP;
+	return saga_command_is_set(&d->steps[step].undo) && step != d->pivot &&
+	       (d->pivot == SAGA_NO_STEP || !saga_def_precedes(d, d->pivot, step));
 }
 
 static void put_plan_command_json(struct buf *row, const char *key, const struct saga_command *c)
@@ -84,27 +76,26 @@ static void print_step_json(const struct saga_def *d, size_t step, unsigned leve
 	put_plan_command_json(&row, "check", &s->check);
 	put_plan_command_json(&row, "undo", &s->undo);
 	json_row_bool(&row, "pivot", s->pivot);
-	json_row_bool(&row, "undoable", can_be_undone(d, step, find_pivot_step(d)));
+	json_row_bool(&row, "undoable", can_be_undone(d, step));
 	json_row_print(&row);
 }
 
 static void print_undos(const struct saga_def *d, const unsigned *levels, unsigned last)
 {
 	const char *before = "if a step fails, undone in this order:";
-	const size_t pivot = find_pivot_step(d);
 
 	for (unsigned level = last; level > 0; level--)
 		for (size_t i = d->count; i > 0; i--) {
 			const struct saga_step_def *s = &d->steps[i - 1];
 
-			if (levels[i - 1] != level || !can_be_undone(d, i - 1, pivot))
+			if (levels[i - 1] != level || !can_be_undone(d, i - 1))
 				continue;
 			tool_printf("%s %s", before, s->name);
 			before = "";
 		}
 	tool_print(*before == '\0' ? "\n" : "nothing is undone\n");
-	if (pivot != SAGA_NO_STEP)
-		tool_printf("no rollback is possible after %s\n", d->steps[pivot].name);
+	if (d->pivot != SAGA_NO_STEP)
+		tool_printf("no rollback is possible after %s\n", d->steps[d->pivot].name);
 }
 
 int sagarun_plan(struct opts *o)
