@@ -238,7 +238,7 @@ int resume_many_sagas(const char *store_url, bool only_due, const struct resume_
 	/*
 	 * Each saga is read only when its turn comes, because the sagas before it may run for long.
 	 */
-	list_saga_ids(&store, false, &ids);
+	list_saga_ids(&store, &ids);
 	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
 		int status = TOOL_OK;
 

@@ -510,7 +510,7 @@ void catalog_close(struct saga_catalog *c)
 	free(c->entries);
 }
 
-void list_saga_ids(struct saga_store *store, bool are_jobs, struct buf *ret)
+void list_saga_ids(struct saga_store *store, struct buf *ret)
 {
 	struct saga_catalog c;
 
@@ -518,7 +518,7 @@ void list_saga_ids(struct saga_store *store, bool are_jobs, struct buf *ret)
 	for (size_t i = 0; i < c.count; i++) {
 		const struct catalog_entry *x = catalog_get(&c, i, CATALOG_SAGA);
 
-		if (x != NULL && x->facts.is_job == are_jobs)
+		if (x != NULL && !x->facts.is_job)
 			buf_add(ret, x->name.p, x->name.len + 1);
 	}
 	catalog_close(&c);

@@ -94,10 +94,7 @@ bool catalog_has_seen(const struct saga_catalog *c, struct span id);
  */
 struct saga_journal *catalog_read(struct saga_catalog *c, size_t i);
 
-/*
- * Appends the ids of either the jobs or the other sagas, each terminated by NUL.  Those that have
- * ended are left out, except for failed jobs that have not been cleared.
- */
-void list_saga_ids(struct saga_store *store, bool are_jobs, struct buf *ret);
+/* Appends the ids of the unfinished sagas that are not jobs, each terminated by NUL. */
+void list_saga_ids(struct saga_store *store, struct buf *ret);
 
 #endif

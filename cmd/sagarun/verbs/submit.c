@@ -9,11 +9,11 @@
 #include "base/json/json_each.h"
 #include "base/le.h"
 #include "job/batch.h"
+#include "manage/selection.h"
 #include "os/wait.h"
 #include "saga/environment.h"
 #include "sagarun/definition/params.h"
 #include "script/redirection.h"
-#include "store/catalog.h"
 #include "tool/ci.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
@@ -43,6 +43,7 @@ struct submitter {
 	const char *store_url, *id, *name, *argument;
 	const char **pairs; /* The arguments of -p, with room for the job's argument. */
 	size_t pair_count;
+	size_t stuck; /* The number of stuck jobs that --failed has left out. */
 	bool reads_lines, only_failed;
 	char separator;
 	struct job_request request; /* The members that all jobs share. */
@@ -324,32 +325,26 @@ static void resubmit_job_by_id(struct submitter *s)
 	journal_done(&j);
 }
 
+static void resubmit_job_if_failed(void *arg, struct saga_journal *j)
+{
+	struct submitter *s = arg;
+
+	s->stuck += saga_status_now(j->saga) == SAGA_STATUS_STUCK;
+	if (has_job_failed(j))
+		resubmit_job(s, j);
+}
+
 static void resubmit_failed_jobs(struct submitter *s)
 {
-	struct buf ids = {0};
-	size_t stuck = 0;
+	const struct saga_selection selection = {.name = s->name};
+	const int listed = selection_each(&selection, &s->store, resubmit_job_if_failed, s);
 
-	list_saga_ids(&s->store, true, &ids);
-	for (const char *id = NULL; span_next_name(buf_span(&ids), &id);) {
-		struct saga_journal j;
-
-		if (!list_read_saga(&j, s->store.log, id, &s->batch.status))
-			continue;
-		if (!journal_is_job(&j) ||
-		    (s->name != NULL && strcmp(s->name, j.job.request.name) != 0)) {
-			journal_done(&j);
-			continue;
-		}
-		stuck += saga_status_now(j.saga) == SAGA_STATUS_STUCK;
-		if (has_job_failed(&j))
-			resubmit_job(s, &j);
-		journal_done(&j);
-	}
-	if (stuck > 0 && !s->wait.quiet)
+	if (listed != TOOL_OK)
+		s->batch.status = listed;
+	if (s->stuck > 0 && !s->wait.quiet)
 		tool_warn("%zu stuck job%s not submitted again; see 'sagarun list --state stuck' "
 		          "and 'sagarun retry'",
-		          stuck, stuck == 1 ? " is" : "s are");
-	buf_done(&ids);
+		          s->stuck, s->stuck == 1 ? " is" : "s are");
 }
 
 /* ---- The verb. */
