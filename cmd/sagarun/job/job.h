@@ -110,6 +110,9 @@ void signature_publish(struct saga_store *store, const char *name, struct span s
  */
 bool signature_find(struct saga_store *store, const char *name, struct saga_def **ret);
 
+/* Returns false if the name is probably mistyped.  The name of submitted commands always counts. */
+bool has_had_worker(struct saga_store *store, const char *name);
+
 /* Returns when a saga can continue, or INT64_MAX if that does not depend on the time. */
 int64_t find_due_time(const struct saga_journal *j);
 

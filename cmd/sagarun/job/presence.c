@@ -296,6 +296,16 @@ bool signature_find(struct saga_store *store, const char *name, struct saga_def 
 	return true;
 }
 
+bool has_had_worker(struct saga_store *store, const char *name)
+{
+	struct saga_def *signature = NULL;
+	const bool has =
+	    strcmp(name, JOB_COMMAND_NAME) == 0 || signature_find(store, name, &signature);
+
+	saga_def_free(signature);
+	return has;
+}
+
 /* ---- Explaining a delay. */
 
 void put_delay_advice(struct buf *to, struct saga_store *store, const struct saga_journal *j)

@@ -4,16 +4,6 @@
 #include "job/job.h"
 #include "verbs/verbs.h"
 
-static bool has_had_worker(struct saga_store *store, const char *name)
-{
-	struct saga_def *signature = NULL;
-	const bool has =
-	    strcmp(name, JOB_COMMAND_NAME) == 0 || signature_find(store, name, &signature);
-
-	saga_def_free(signature);
-	return has;
-}
-
 static int set_job_name_paused(struct opts *o, bool pauses)
 {
 	struct saga_store store;

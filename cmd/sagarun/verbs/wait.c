@@ -137,21 +137,6 @@ static void add_waited_id(void *arg, struct saga_journal *j)
 		buf_add(&r->ids, j->id, strlen(j->id) + 1);
 }
 
-/* A name that has never had a worker has no finished jobs either, so it is probably mistyped. */
-static void refuse_unknown_job_name(struct saga_store *store, const char *name)
-{
-	struct saga_def *signature;
-
-	if (strcmp(name, JOB_COMMAND_NAME) == 0)
-		return;
-	if (!signature_find(store, name, &signature))
-		tool_dief(TOOL_NOINPUT,
-		          "no job named '%s' is selected, and that name has never had a worker; "
-		          "see 'sagarun queues'",
-		          name);
-	saga_def_free(signature);
-}
-
 /* Sets r->ids.  Returns the exit status for the jobs that cannot be listed. */
 static int list_waited_jobs(struct saga_store *store, const struct saga_selection *s,
                             struct wait_request *r)
@@ -164,8 +149,13 @@ static int list_waited_jobs(struct saga_store *store, const struct saga_selectio
 		status = selection_each(s, store, add_waited_id, r);
 	else
 		buf_add(&r->ids, s->ids.data, s->ids.len);
-	if (r->ids.len == 0 && status == TOOL_OK && s->name != NULL && !s->has_ids)
-		refuse_unknown_job_name(store, s->name);
+	/* A name that has never had a worker has no finished jobs either. */
+	if (r->ids.len == 0 && status == TOOL_OK && s->name != NULL && !s->has_ids &&
+	    !has_had_worker(store, s->name))
+		tool_dief(TOOL_NOINPUT,
+		          "no job named '%s' is selected, and that name has never had a worker; "
+		          "see 'sagarun queues'",
+		          s->name);
 	return status;
 }
 
