@@ -131,12 +131,16 @@ int sagarun_abort(struct opts *o)
 	return close_operator_command(&r);
 }
 
-static int run_verdict_verb(struct opts *o, enum saga_verdict verdict)
+/* Each of these verbs has the name of the verdict that it records. */
+int sagarun_rule(struct opts *o)
 {
+	enum saga_verdict verdict = 0;
 	struct operator_command r = {0};
 	char name[SAGA_NAME_MAX + 1];
 	uint16_t step;
 
+	while (strcmp(saga_verdict_words[verdict], o->verb->name) != 0)
+		verdict++;
 	open_operator_command(&r, o, 2, "ID and STEP");
 	if (r.is_bulk)
 		return run_bulk_command(&r, retry_selected_jobs);
@@ -155,26 +159,6 @@ static int run_verdict_verb(struct opts *o, enum saga_verdict verdict)
 	    &r.journal, (struct saga_record){.kind = SAGA_RULED, .step = step, .verdict = verdict},
 	    r.why);
 	return close_operator_command(&r);
-}
-
-int sagarun_retry(struct opts *o)
-{
-	return run_verdict_verb(o, SAGA_VERDICT_RETRY);
-}
-
-int sagarun_skip(struct opts *o)
-{
-	return run_verdict_verb(o, SAGA_VERDICT_SKIP);
-}
-
-int sagarun_done(struct opts *o)
-{
-	return run_verdict_verb(o, SAGA_VERDICT_DONE);
-}
-
-int sagarun_fail(struct opts *o)
-{
-	return run_verdict_verb(o, SAGA_VERDICT_FAIL);
 }
 
 /* ---- signal */

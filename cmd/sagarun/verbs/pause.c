@@ -4,8 +4,9 @@
 #include "job/job.h"
 #include "verbs/verbs.h"
 
-static int set_job_name_paused(struct opts *o, bool pauses)
+int sagarun_pause(struct opts *o)
 {
+	const bool pauses = strcmp(o->verb->name, "pause") == 0;
 	struct saga_store store;
 	const char *store_url = parse_saga_store_option(o);
 	const char *name;
@@ -33,14 +34,4 @@ static int set_job_name_paused(struct opts *o, bool pauses)
 		          name);
 	saga_store_done(&store);
 	return TOOL_OK;
-}
-
-int sagarun_pause(struct opts *o)
-{
-	return set_job_name_paused(o, true);
-}
-
-int sagarun_continue(struct opts *o)
-{
-	return set_job_name_paused(o, false);
 }

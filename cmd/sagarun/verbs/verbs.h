@@ -27,24 +27,20 @@ extern const struct opt work_options[];
 int sagarun_abort(struct opts *o);
 int sagarun_change(struct opts *o);
 int sagarun_check(struct opts *o);
-int sagarun_continue(struct opts *o);
 int sagarun_dismiss(struct opts *o);
-int sagarun_done(struct opts *o);
-int sagarun_fail(struct opts *o);
 int sagarun_gc(struct opts *o);
 int sagarun_graph(struct opts *o);
 int sagarun_list(struct opts *o);
 int sagarun_log(struct opts *o);
 int sagarun_on_rollback(struct opts *o);
-int sagarun_pause(struct opts *o);
+int sagarun_pause(struct opts *o); /* pause and continue */
 int sagarun_pivot(struct opts *o);
 int sagarun_plan(struct opts *o);
 int sagarun_queues(struct opts *o);
 int sagarun_resume(struct opts *o);
-int sagarun_retry(struct opts *o);
+int sagarun_rule(struct opts *o); /* retry, skip, done and fail */
 int sagarun_run(struct opts *o);
 int sagarun_signal(struct opts *o);
-int sagarun_skip(struct opts *o);
 int sagarun_status(struct opts *o);
 int sagarun_step(struct opts *o);
 int sagarun_submit(struct opts *o);
