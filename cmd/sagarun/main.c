@@ -105,7 +105,7 @@ static const struct verb verbs[] = {
      NULL, "sagarun pivot; sagarun step announce -- ./announce.sh"},
     {"gc", sagarun_gc, "[OPTION]...", "remove old sagas", gc_options, 0, NULL,
      "sagarun gc --older 7d"},
-    {"status", sagarun_status, "ID [--json]", "show the state of a saga", status_options, 0,
+    {"status", sagarun_status, "ID [--json]", "show the state of a saga", NULL, VERB_REPORTS,
      "@saga, -", "sagarun status v42"},
     {0},
 };

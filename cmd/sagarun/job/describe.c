@@ -9,6 +9,7 @@
 #include "job/job.h"
 #include "store/failures.h"
 #include "tool/out.h"
+#include "tool/report/json_row.h"
 
 #define SUMMARY_MAX 200u
 
@@ -48,17 +49,14 @@ void put_job_summary(struct buf *to, const struct job_request *r)
 void put_job_members(struct buf *to, const struct saga_journal *j)
 {
 	const struct job_request *r = &j->job.request;
-	char time[TEXT_TIME_LEN];
 
 	json_add_optional(to, "params", r->params);
 	json_add_optional(to, "command", r->command);
 	json_out_key(to, "priority");
 	buf_printf(to, "%d", r->priority);
 	json_add_optional(to, "tags", r->tags);
-	if (r->at_ns != 0) {
-		text_put_time(time, r->at_ns);
-		json_add_span(to, "at", (struct span){time, sizeof(time)});
-	}
+	if (r->at_ns != 0)
+		json_row_time(to, "at", r->at_ns);
 	if (j->job.worker[0] != '\0')
 		json_add_str(to, "worker", j->job.worker);
 }

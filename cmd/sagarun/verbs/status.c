@@ -11,15 +11,9 @@
 #include "manage/stalled.h"
 #include "tool/ci.h"
 #include "tool/out.h"
+#include "tool/report/json_row.h"
 #include "tool/report/table.h"
 #include "verbs/verbs.h"
-
-enum { OPT_JSON = OPT_LONG };
-
-const struct opt status_options[] = {
-    {OPT_JSON, "json", NULL, NULL, "print a JSON object for each step"},
-    {0},
-};
 
 static const char *step_state_name(const struct saga_step *st)
 {
@@ -166,30 +160,21 @@ static void put_step_failure(struct buf *to, const struct saga_journal *j, size_
 	buf_add_char(to, '\n');
 }
 
-static void put_step_status_json(const struct saga_journal *j, size_t i, struct buf *b)
+static void print_step_status_json(const struct saga_journal *j, size_t i)
 {
 	const struct saga_step *st = &j->saga->steps[i];
-	char time[TEXT_TIME_LEN];
+	struct buf row = {0};
 
-	buf_add_char(b, '{');
-	json_add_str(b, "step", j->def->steps[i].name);
-	json_add_str(b, "state", step_state_name(st));
-	json_add_u64(b, "attempts", st->attempts[SAGA_RUN] - st->withheld[SAGA_RUN]);
-	if (st->since_ns > 0) {
-		text_put_time(time, st->since_ns);
-		json_add_span(b, "since", (struct span){time, sizeof(time)});
-	}
+	json_row_str(&row, "step", j->def->steps[i].name);
+	json_row_str(&row, "state", step_state_name(st));
+	json_row_number(&row, "attempts", st->attempts[SAGA_RUN] - st->withheld[SAGA_RUN]);
+	if (st->since_ns > 0)
+		json_row_time(&row, "since", st->since_ns);
 	if (awaits_signal(j, i))
-		json_add_str(b, "signal", j->def->steps[i].run.signal);
-	if (j->outputs[i].len > 0) {
-		json_out_key(b, "output");
-		buf_add(b, j->outputs[i].p, j->outputs[i].len);
-	}
-	if (j->message[i].len > 0) {
-		json_out_key(b, "said");
-		buf_add(b, j->message[i].p, j->message[i].len);
-	}
-	buf_add_str(b, "}\n");
+		json_row_str(&row, "signal", j->def->steps[i].run.signal);
+	json_add_optional(&row, "output", j->outputs[i]);
+	json_add_optional(&row, "said", j->message[i]);
+	json_row_print(&row);
 }
 
 /* Prints what a job was submitted with, its worker, and why it does not continue. */
@@ -232,51 +217,49 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 	stall_view_done(&stalls);
 }
 
+static void print_saga_status(struct saga_store *store, const struct saga_journal *j)
+{
+	const bool has_table = tool_is_terminal(STDOUT_FILENO);
+	struct buf failures = {0};
+
+	tool_printf("%s %s: %s\n", j->def->name, j->id,
+	            j->saga->is_dismissed ? "dismissed" : saga_state_name(j->saga));
+	if (journal_is_job(j))
+		print_job_status(store, j);
+	if (has_table && (j->def->count > 0 || !journal_is_job(j)))
+		print_step_table(j);
+	for (size_t i = 0; i < j->def->count; i++) {
+		if (!has_table)
+			print_step_status_line(j, i);
+		put_step_failure(&failures, j, i);
+	}
+	/* Scripts parse the lines of the steps, so a pipe does not get the failures. */
+	if (has_table) {
+		tool_show(failures.data, failures.len);
+	} else if (failures.len > 0 && ci_has_log()) {
+		tool_flush();
+		fprintf(stderr, "%.*s", (int)failures.len, failures.data);
+	}
+	print_operator_hints(j);
+	tool_flush();
+	if (j->def->script && saga_status_now(j->saga) == SAGA_STATUS_STUCK)
+		advise_on_unfinished_run(store, j);
+	buf_done(&failures);
+}
+
 int sagarun_status(struct opts *o)
 {
-	const char *store_url = NULL;
+	const char *store_url = parse_saga_store_option(o);
 	struct saga_journal j;
-	struct buf b = {0};
 	struct saga_store store;
-	bool json = false;
-	bool shows;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == 's')
-			store_url = o->arg;
-		else
-			json = true;
 	opts_need(o, 1, 1, "ID");
 	saga_store_open(&store, store_url, false);
 	read_saga(&j, store.log, expand_saga_id(store.log, o->operands[0]));
-	if (!json)
-		tool_printf("%s %s: %s\n", j.def->name, j.id,
-		            j.saga->is_dismissed ? "dismissed" : saga_state_name(j.saga));
-	if (!json && journal_is_job(&j))
-		print_job_status(&store, &j);
-	shows = !json && tool_is_terminal(STDOUT_FILENO);
-	if (shows && (j.def->count > 0 || !journal_is_job(&j)))
-		print_step_table(&j);
-	for (size_t i = 0; i < j.def->count && !shows; i++)
-		if (json)
-			put_step_status_json(&j, i, &b);
-		else
-			print_step_status_line(&j, i);
-	for (size_t i = 0; i < j.def->count && !json; i++)
-		put_step_failure(&b, &j, i);
-	/* Scripts parse the lines of the steps, so a pipe does not get the failures. */
-	if (json || shows) {
-		tool_show(b.data, b.len);
-	} else if (b.len > 0 && ci_has_log()) {
-		tool_flush();
-		fprintf(stderr, "%.*s", (int)b.len, b.data);
-	}
-	if (!json)
-		print_operator_hints(&j);
-	tool_flush();
-	if (!json && j.def->script && saga_status_now(j.saga) == SAGA_STATUS_STUCK)
-		advise_on_unfinished_run(&store, &j);
-	buf_done(&b);
+	for (size_t i = 0; o->json && i < j.def->count; i++)
+		print_step_status_json(&j, i);
+	if (!o->json)
+		print_saga_status(&store, &j);
 	journal_done(&j);
 	saga_store_done(&store);
 	return TOOL_OK;

@@ -17,7 +17,6 @@ extern const struct opt retry_options[];
 extern const struct opt rule_options[];
 extern const struct opt run_options[];
 extern const struct opt signal_options[];
-extern const struct opt status_options[];
 extern const struct opt step_options[];
 extern const struct opt submit_options[];
 extern const struct opt undo_options[];
