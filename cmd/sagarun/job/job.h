@@ -176,8 +176,7 @@ struct wait_request {
 	int64_t deadline_ns;       /* A time of clock_mono_ns(). */
 	char job[SAGA_ID_MAX + 1]; /* The result of find_enclosing_job(). */
 	bool json, quiet;
-	const char *store_url; /* The argument of -s, or NULL. */
-	bool has_hidden_ids;   /* The user has not seen the ids, so Ctrl-C has to name them. */
+	bool has_hidden_ids; /* The user has not seen the ids, so Ctrl-C has to name them. */
 };
 
 /* Returns true if Ctrl-C was pressed since the first call.  wait_for_jobs() then exits. */

@@ -506,8 +506,8 @@ static void exit_after_interrupt(const struct waiter *w)
 			buf_printf(&ids, "%s%s", ids.len > 0 ? " " : "", job->id);
 	if (pending > 1)
 		move_ids_to_file(&ids);
-	if (w->request->store_url != NULL)
-		buf_printf(&ids, " -s '%s'", w->request->store_url);
+	if (saga_store_option() != NULL)
+		buf_printf(&ids, " -s '%s'", saga_store_option());
 	out_check_memory(&ids);
 	progress_clear();
 	if (pending > 0) {

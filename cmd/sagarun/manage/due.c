@@ -214,7 +214,7 @@ static int report_skipped_sagas(struct saga_store *p, struct skipped_sagas *s,
 	return result;
 }
 
-int resume_many_sagas(const char *store_url, bool only_due, const struct resume_settings *with)
+int resume_many_sagas(bool only_due, const struct resume_settings *with)
 {
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
 	const bool trusts = with->trusts;
@@ -227,10 +227,10 @@ int resume_many_sagas(const char *store_url, bool only_due, const struct resume_
 	struct err e;
 
 	/* A crontab may call this before the first saga has created the store. */
-	if (only_due && !saga_store_open_if_exists(&store, store_url))
+	if (only_due && !saga_store_open_if_exists(&store))
 		return TOOL_OK;
 	if (!only_due)
-		saga_store_open(&store, store_url, false);
+		saga_store_open(&store, false);
 	tool_propagate_ctrl_c();
 	if (sig_open(&sig, stops, &e) < 0 || tool_sibling_path("sagarun", &self, &e) < 0)
 		tool_fail(&e);

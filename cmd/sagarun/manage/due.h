@@ -13,6 +13,6 @@ struct resume_settings {
 	const char *jobs, *wait;
 };
 
-int resume_many_sagas(const char *store_url, bool only_due, const struct resume_settings *with);
+int resume_many_sagas(bool only_due, const struct resume_settings *with);
 
 #endif

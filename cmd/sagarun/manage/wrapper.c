@@ -332,7 +332,7 @@ int run_wrapped_command(const struct wrapper_request *r)
 
 	wrapped_ignore_write_signals();
 	tool_propagate_ctrl_c();
-	saga_store_open(&s->store, r->store_url, true);
+	saga_store_open(&s->store, true);
 	check_recovery_setup(&s->store, r);
 	saga_store_require_format(&s->store);
 	if (!turn_take(&w.turn, &s->store, r))

@@ -5,7 +5,7 @@
 #include "script/script.h"
 
 struct wrapper_request {
-	const char *store_url, *name, *id;
+	const char *name, *id;
 	char *const *command;
 	enum saga_wrapping wrapping;
 	int64_t deadline_ns; /* The end of the wait for other runs, on clock_mono_ns(). */

@@ -63,7 +63,7 @@ void script_unlock(struct saga_script *s)
 	journal_done(&s->journal);
 }
 
-void script_open_from_env(struct saga_script *s, const char *store_url)
+void script_open_from_env(struct saga_script *s)
 {
 	struct err e;
 
@@ -71,7 +71,7 @@ void script_open_from_env(struct saga_script *s, const char *store_url)
 	s->id = tool_env("SAGA_ID");
 	s->trusts = tool_env(SCRIPT_TRUSTS) != NULL;
 	channel_await_pipeline(s->may_read_pipe);
-	saga_store_open(&s->store, store_url, false);
+	saga_store_open(&s->store, false);
 	if (saga_store_open_private(&s->store, true, &e) < 0)
 		tool_fail(&e);
 	script_lock(s);

@@ -34,7 +34,7 @@ struct saga_script {
  * Waits for the lock of the wrapper's saga, and reads its journal.  Exits if no wrapper is running
  * the script.  The caller has called channel_join().
  */
-void script_open_from_env(struct saga_script *s, const char *store_url);
+void script_open_from_env(struct saga_script *s);
 enum saga_outcome script_continue_saga(struct saga_script *s);
 int script_close(struct saga_script *s, int status); /* Returns `status`. */
 

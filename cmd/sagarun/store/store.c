@@ -20,6 +20,24 @@
 #define DEFAULT_SCHEMA  "shoal_sagarun"
 #define REOPEN_PAUSE_MS 1000
 
+/* ---- The option -s. */
+
+static const char *store_option;
+
+int next_verb_option(struct opts *o)
+{
+	int id;
+
+	while ((id = opts_next(o)) == 's')
+		store_option = o->arg;
+	return id;
+}
+
+const char *saga_store_option(void)
+{
+	return store_option;
+}
+
 /* ---- The store. */
 
 /* Returns -1 only if a server has failed, and exits after other errors. */
@@ -57,7 +75,7 @@ static struct evlog *open_saga_log(const char *path, int64_t retry_ms, struct er
 }
 
 /* Sets *p to a store that is not open.  Returns the path or URL, which the caller frees. */
-static char *locate_saga_store(struct saga_store *p, const char *url, bool *ret_default)
+static char *locate_saga_store(struct saga_store *p, bool *ret_default)
 {
 	static const struct store_rules rules = {.variable = "SAGARUN_STORE",
 	                                         .kinds = STORE_DIR | STORE_POSTGRESQL};
@@ -66,9 +84,9 @@ static char *locate_saga_store(struct saga_store *p, const char *url, bool *ret_
 	                         .claims = -1,
 	                         .private_dir = -1,
 	                         .key = -1,
-	                         .is_named_by_option = url != NULL,
+	                         .is_named_by_option = store_option != NULL,
 	                         .ttl_ns = EVLOG_LEASE_DEFAULT_NS};
-	return find_store_dir(&rules, url, ret_default);
+	return find_store_dir(&rules, store_option, ret_default);
 }
 
 static void open_or_create_store(struct saga_store *p, const char *path, bool is_default,
@@ -93,11 +111,10 @@ static void save_store_identity(struct saga_store *p)
 }
 
 /* Opens the store.  Returns false if it does not exist and may_lack is set. */
-static bool try_open_saga_store(struct saga_store *p, const char *url, bool create, bool may_lack,
-                                int64_t limit_ms)
+static bool try_open_saga_store(struct saga_store *p, bool create, bool may_lack, int64_t limit_ms)
 {
 	bool is_default;
-	char *path = locate_saga_store(p, url, &is_default);
+	char *path = locate_saga_store(p, &is_default);
 	/* A request to a server is retried until the leases are lost anyway. */
 	const int64_t retry_ms = lock_min_ns(limit_ms, p->ttl_ns / CLOCK_NS_PER_MS);
 	struct err e;
@@ -118,21 +135,21 @@ static bool try_open_saga_store(struct saga_store *p, const char *url, bool crea
 	return p->log != NULL;
 }
 
-void saga_store_open(struct saga_store *p, const char *url, bool create)
+void saga_store_open(struct saga_store *p, bool create)
 {
-	(void)try_open_saga_store(p, url, create, false, INT64_MAX);
+	(void)try_open_saga_store(p, create, false, INT64_MAX);
 }
 
-void saga_store_open_until(struct saga_store *p, const char *url, int64_t deadline_ns)
+void saga_store_open_until(struct saga_store *p, int64_t deadline_ns)
 {
 	const int64_t left_ms = (deadline_ns - clock_mono_ns()) / CLOCK_NS_PER_MS;
 
-	(void)try_open_saga_store(p, url, false, false, left_ms > 0 ? left_ms : 0);
+	(void)try_open_saga_store(p, false, false, left_ms > 0 ? left_ms : 0);
 }
 
-bool saga_store_open_if_exists(struct saga_store *p, const char *url)
+bool saga_store_open_if_exists(struct saga_store *p)
 {
-	return try_open_saga_store(p, url, false, true, INT64_MAX);
+	return try_open_saga_store(p, false, true, INT64_MAX);
 }
 
 /* Opens a store on a server as soon as that is possible.  A stop signal exits with status 0. */
@@ -160,10 +177,10 @@ static void open_store_when_reachable(struct saga_store *p, const char *url, int
 	evlog_set_lease_ttl(p->log, ttl_ns);
 }
 
-void saga_store_open_for_worker(struct saga_store *p, const char *url, int64_t ttl_ns)
+void saga_store_open_for_worker(struct saga_store *p, int64_t ttl_ns)
 {
 	bool is_default;
-	char *path = locate_saga_store(p, url, &is_default);
+	char *path = locate_saga_store(p, &is_default);
 	struct err e;
 
 	if (!url_is_postgresql(path))
@@ -300,13 +317,4 @@ void put_operator_name(struct buf *to)
 	buf_add_str(&name, host);
 	json_out_string(to, name.data, name.len);
 	buf_done(&name);
-}
-
-const char *parse_saga_store_option(struct opts *o)
-{
-	const char *store_url = NULL;
-
-	while (opts_next(o) != -1)
-		store_url = o->arg;
-	return store_url;
 }

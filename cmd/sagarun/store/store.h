@@ -38,19 +38,19 @@ struct saga_store {
 };
 
 /* Opens the store.  If it is missing, creates it when `create` is set, and exits otherwise. */
-void saga_store_open(struct saga_store *p, const char *url, bool create);
+void saga_store_open(struct saga_store *p, bool create);
 /* Opens an existing store, for a caller that waits for a server only until the deadline. */
-void saga_store_open_until(struct saga_store *p, const char *url, int64_t deadline_ns);
+void saga_store_open_until(struct saga_store *p, int64_t deadline_ns);
 /*
  * Like saga_store_open(), but returns false if the store does not exist.  This is for verbs that
  * may run before the first saga.
  */
-bool saga_store_open_if_exists(struct saga_store *p, const char *url);
+bool saga_store_open_if_exists(struct saga_store *p);
 /*
  * Like saga_store_open() with `create`, but waits for a server that is unavailable, both now and in
  * all later calls on this handle.  Those calls then fail only after a stop signal.
  */
-void saga_store_open_for_worker(struct saga_store *p, const char *url, int64_t ttl_ns);
+void saga_store_open_for_worker(struct saga_store *p, int64_t ttl_ns);
 void saga_store_done(struct saga_store *p);
 
 /*
@@ -121,8 +121,12 @@ void saga_store_sync(struct saga_store *p);
 /* Appends "NAME@HOST" of the calling user as a JSON string. */
 void put_operator_name(struct buf *to);
 
-/* Returns the argument of -s, for a verb that has no other options. */
-const char *parse_saga_store_option(struct opts *o);
+/*
+ * Like opts_next(), but handles -s, which chooses the store that this process opens.  A verb
+ * without options of its own calls it once.
+ */
+int next_verb_option(struct opts *o);
+const char *saga_store_option(void); /* Returns the argument of -s, or NULL. */
 
 /* ---- read.c */
 

@@ -82,18 +82,15 @@ static void change_selected_jobs(struct job_change *c)
 int sagarun_change(struct opts *o)
 {
 	struct job_change c = {0};
-	const char *store_url = NULL;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == 's')
-			store_url = o->arg;
-		else if (!selection_parse_option(&c.selection, o, id))
+	for (int id; (id = next_verb_option(o)) != -1;)
+		if (!selection_parse_option(&c.selection, o, id))
 			schedule_parse_option(&c.schedule, o, id);
 	opts_need(o, !selection_has_conditions(&c.selection), -1, "ID");
 	if (!c.schedule.has_priority && c.schedule.at_ns == 0)
 		tool_usage("missing --priority, --in or --at");
 	selection_add_operands(&c.selection, o, WAIT_FOREVER);
-	saga_store_open(&c.store, store_url, false);
+	saga_store_open(&c.store, false);
 	saga_store_sync(&c.store);
 	schedule_use_store_clock(&c.schedule, c.store.log);
 	c.commit = commit_new();

@@ -185,21 +185,18 @@ static int remove_all_old_sagas(struct saga_store *p, int64_t before_ns, const c
 int sagarun_gc(struct opts *o)
 {
 	int64_t older_ns = OLDER_NS;
-	const char *store_url = NULL;
 	const char *lost_store = NULL;
 	struct saga_store store;
 	struct err e;
 	int status;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == 's')
-			store_url = o->arg;
-		else if (id == OPT_LOST_STORE)
+	for (int id; (id = next_verb_option(o)) != -1;)
+		if (id == OPT_LOST_STORE)
 			lost_store = o->arg;
 		else
 			older_ns = opts_removal_age_ns(o);
 	opts_need(o, 0, 0, NULL);
-	saga_store_open(&store, store_url, false);
+	saga_store_open(&store, false);
 	status = remove_all_old_sagas(&store, evlog_clock_ns(store.log) - older_ns, lost_store);
 	if (sweep_saga_files(&store, &(struct file_sweep){.takes_all = true}, INT64_MAX, &e) < 0 ||
 	    reclaim_store_space(&store, UINT64_MAX, false, &e) < 0)

@@ -267,13 +267,12 @@ static void print_graph(const char *format, const struct saga_def *d, const stru
 int sagarun_graph(struct opts *o)
 {
 	const char *format = NULL;
-	const char *store_url = NULL;
 	struct saga_journal j;
 	struct buf text = {0};
 	struct saga_store store;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		*(id == 'o' ? &format : &store_url) = o->arg;
+	while (next_verb_option(o) != -1)
+		format = o->arg;
 	opts_need(o, 1, 1, "ID or FILE");
 	if (format == NULL)
 		format = o->json ? "json" : "text";
@@ -285,7 +284,7 @@ int sagarun_graph(struct opts *o)
 		buf_done(&text);
 		return TOOL_OK;
 	}
-	saga_store_open(&store, store_url, false);
+	saga_store_open(&store, false);
 	read_saga(&j, store.log, expand_saga_id(store.log, o->operands[0]));
 	print_graph(format, j.def, j.saga->steps);
 	journal_done(&j);

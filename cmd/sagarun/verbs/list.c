@@ -238,13 +238,10 @@ static int list_catalog(struct saga_listing *l)
 int sagarun_list(struct opts *o)
 {
 	struct saga_listing l = {.sagas.columns = 4, .jobs.columns = 4, .stalls.store = &l.store};
-	const char *store_url = NULL;
 	int status;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == 's')
-			store_url = o->arg;
-		else if (id == OPT_REMOVED)
+	for (int id; (id = next_verb_option(o)) != -1;)
+		if (id == OPT_REMOVED)
 			l.counts_removed = true;
 		else if (id == OPT_SUMMARY)
 			l.json = l.counts_finished = true;
@@ -254,7 +251,7 @@ int sagarun_list(struct opts *o)
 	if (l.counts_removed && !l.json)
 		tool_usage("--removed needs --json");
 	l.has_tables = tool_is_terminal(STDOUT_FILENO);
-	saga_store_open(&l.store, store_url, false);
+	saga_store_open(&l.store, false);
 	selection_expand_operands(&l.selection, o, l.store.log);
 	status = l.selection.has_ids ? selection_each(&l.selection, &l.store, list_one_saga, &l)
 	                             : list_catalog(&l);

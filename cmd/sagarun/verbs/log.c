@@ -62,21 +62,19 @@ int sagarun_log(struct opts *o)
 {
 	struct saga_journal j;
 	struct saga_log_printer p = {.journal = &j};
-	const char *store_url = NULL, *saga_id;
+	const char *saga_id;
 	struct saga_store store;
 	bool follow = false, shows_output = false;
 	struct err e;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == 's')
-			store_url = o->arg;
-		else if (id == OPT_OUTPUT)
+	for (int id; (id = next_verb_option(o)) != -1;)
+		if (id == OPT_OUTPUT)
 			shows_output = true;
 		else
 			follow = true;
 	opts_need(o, 1, 1, "ID");
 	p.json = o->json;
-	saga_store_open(&store, store_url, false);
+	saga_store_open(&store, false);
 	saga_id = expand_saga_id(store.log, o->operands[0]);
 	if (shows_output) {
 		const int status = print_job_output(&store, saga_id, follow, o->json);

@@ -96,7 +96,7 @@ static void try_to_register(struct saga_script *s, const struct registration *r)
 /*
  * The script may have done the work already, so neither a failed step nor a signal prevents this.
  */
-static void store_registration(const struct registration *r, const char *store_url)
+static void store_registration(const struct registration *r)
 {
 	struct saga_script s = {.is_registration = true, .step = r->name, .own_step = r->name};
 	struct sig stops;
@@ -104,7 +104,7 @@ static void store_registration(const struct registration *r, const char *store_u
 
 	if (sig_open(&stops, (const int[]){SIGINT, SIGTERM, SIGHUP, 0}, &e) < 0)
 		tool_fail(&e);
-	script_open_from_env(&s, store_url);
+	script_open_from_env(&s);
 	/* A lost attempt must have its end recorded before another step follows it. */
 	script_await_steps(&s);
 	s.journal.on_record = NULL;
@@ -123,10 +123,9 @@ static void store_registration(const struct registration *r, const char *store_u
 int sagarun_on_rollback(struct opts *o)
 {
 	struct registration r = {0};
-	const char *store_url;
 
 	channel_join();
-	store_url = parse_saga_store_option(o);
+	(void)next_verb_option(o);
 	if (o->rest == NULL)
 		tool_usage("missing COMMAND");
 	r.command = o->rest;
@@ -140,6 +139,6 @@ int sagarun_on_rollback(struct opts *o)
 	undo_check_command(r.command, r.dir);
 	name_registration(&r);
 	channel_note_registration();
-	store_registration(&r, store_url);
+	store_registration(&r);
 	return TOOL_OK;
 }

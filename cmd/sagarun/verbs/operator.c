@@ -67,15 +67,13 @@ static bool names_many_sagas(const struct operator_command *r, const struct opts
 static void open_operator_command(struct operator_command *r, struct opts *o, int operands,
                                   const char *what)
 {
-	const char *store_url = NULL;
-
-	for (int id; (id = opts_next(o)) != -1;)
+	for (int id; (id = next_verb_option(o)) != -1;)
 		if (id == OPT_TRUST)
 			r->trusts = true;
 		else if (id == OPT_FAILED)
 			r->selects_failed = true;
 		else if (!selection_parse_option(&r->selection, o, id))
-			*(id == 's' ? &store_url : &r->why) = o->arg;
+			r->why = o->arg;
 	if (r->selects_failed && selection_has_conditions(&r->selection))
 		tool_usage("--failed takes only a name, and no other selection");
 	r->is_bulk = o->verb->options != rule_options && !r->selects_failed &&
@@ -86,7 +84,7 @@ static void open_operator_command(struct operator_command *r, struct opts *o, in
 		tool_usage("missing --why TEXT");
 	if (r->is_bulk)
 		selection_add_operands(&r->selection, o, WAIT_FOREVER);
-	saga_store_open(&r->store, store_url, false);
+	saga_store_open(&r->store, false);
 	saga_store_sync(&r->store);
 	if (!r->selects_failed && !r->is_bulk)
 		trust_read_journal(&r->store, &r->journal, o->operands[0], r->trusts);
@@ -169,22 +167,18 @@ int sagarun_signal(struct opts *o)
 	struct buf name = {0};
 	struct buf output = {0};
 	struct operator_command to = {0};
-	const char *store_url = NULL;
 	bool trusts = false;
 	struct json_doc d;
 	struct err e;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_TRUST)
-			trusts = true;
-		else
-			store_url = o->arg;
+	while (next_verb_option(o) != -1)
+		trusts = true;
 	opts_need(o, 2, 3, "ID and NAME");
 	if (o->operand_count == 3 &&
 	    (json_scan(o->operands[2], strlen(o->operands[2]), &d, &e) < 0 ||
 	     json_compact(&output, &d.value) < 0))
 		tool_usage("'%s' is not valid JSON: %s", o->operands[2], e.msg);
-	saga_store_open(&to.store, store_url, false);
+	saga_store_open(&to.store, false);
 	saga_store_sync(&to.store);
 	trust_read_journal(&to.store, &to.journal, o->operands[0], trusts);
 	json_out_string(&name, o->operands[1], strlen(o->operands[1]));

@@ -8,15 +8,15 @@ int sagarun_pause(struct opts *o)
 {
 	const bool pauses = strcmp(o->verb->name, "pause") == 0;
 	struct saga_store store;
-	const char *store_url = parse_saga_store_option(o);
 	const char *name;
 
+	(void)next_verb_option(o);
 	opts_need(o, 1, 1, "NAME");
 	name = o->operands[0];
 	if (!saga_name_is_valid(name, strlen(name)))
 		tool_usage("'%s' is not the name of a job: use up to %u letters, digits, _ and -",
 		           name, SAGA_NAME_MAX);
-	saga_store_open(&store, store_url, false);
+	saga_store_open(&store, false);
 	saga_store_sync(&store);
 	/* A mistyped name would leave the intended name paused. */
 	if (!pauses && !is_job_name_paused(store.log, name) && !has_had_worker(&store, name))

@@ -9,12 +9,11 @@ int sagarun_pivot(struct opts *o)
 	    .kind = SAGA_ADDED_STEP,
 	    .definition = span_str("{\"id\":\"pivot\",\"wait\":{\"for\":0},\"pivot\":true}")};
 	struct saga_script s = {.own_step = "pivot"};
-	const char *store_url;
 
 	channel_join();
-	store_url = parse_saga_store_option(o);
+	(void)next_verb_option(o);
 	opts_need(o, 0, 0, NULL);
-	script_open_from_env(&s, store_url);
+	script_open_from_env(&s);
 	if (!s.journal.saga->pivot_done && script_report_omitted_step(&s))
 		tool_exit(STATUS_CONFLICT);
 	while (saga_def_find_step(s.journal.def, span_str("pivot")) == SAGA_NO_STEP) {

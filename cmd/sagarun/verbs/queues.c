@@ -277,19 +277,15 @@ static int put_queue_overview(struct queue_overview *v)
 int sagarun_queues(struct opts *o)
 {
 	struct queue_overview v = {0};
-	const char *store_url = NULL;
 	bool follows = false;
 	struct err e;
 	int status;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == 's')
-			store_url = o->arg;
-		else
-			follows = true;
+	while (next_verb_option(o) != -1)
+		follows = true;
 	opts_need(o, 0, 0, NULL);
 	v.json = o->json;
-	saga_store_open(&v.store, store_url, false);
+	saga_store_open(&v.store, false);
 	if (follows)
 		evlog_set_outage_policy(v.store.log, -1, warn_of_server_outage);
 	for (;;) {

@@ -86,7 +86,6 @@ const struct opt resume_options[] = {
 };
 
 struct run_job {
-	const char *store_url;
 	const char *id;
 	char new_id[ID_UUID_LEN + 1];
 	const char **params; /* The NAME=VALUE arguments of -p. */
@@ -112,9 +111,6 @@ struct run_job {
 static void parse_runner_option(struct run_job *job, const struct opts *o, int id)
 {
 	switch (id) {
-	case 's':
-		job->store_url = o->arg;
-		break;
 	case 'i':
 		job->id = o->arg;
 		break;
@@ -460,8 +456,7 @@ static int64_t find_turn_deadline(const struct run_job *job, int64_t default_ms)
 
 static int run_command_as_saga(struct run_job *job, const struct opts *o)
 {
-	struct wrapper_request r = {.store_url = job->store_url,
-	                            .name = o->operands[0],
+	struct wrapper_request r = {.name = o->operands[0],
 	                            .id = job->id,
 	                            .command = o->command,
 	                            .wrapping = job->is_parallel ? SAGA_WRAPPED_PARALLEL
@@ -509,7 +504,7 @@ int sagarun_run(struct opts *o)
 	struct saga_lock *l;
 	int status;
 
-	for (int id; (id = opts_next(o)) != -1;)
+	for (int id; (id = next_verb_option(o)) != -1;)
 		parse_run_option(&job, o, id);
 	/* In `run -- FILE`, the dashes only end the options. */
 	if (o->operand_count == 0 && o->command_count == 1) {
@@ -528,7 +523,7 @@ int sagarun_run(struct opts *o)
 		tool_usage("--recover needs NAME -- COMMAND");
 	job.file = o->operands[0];
 	def = read_compact_definition(job.file, &definition);
-	saga_store_open(&job.store, job.store_url, true);
+	saga_store_open(&job.store, true);
 	l = lock_saga_or_exit(&job);
 	open_job_journal(&job);
 	begin_or_match_saga(&job, l, def, &definition);
@@ -564,7 +559,7 @@ static struct saga_lock *open_existing_saga(struct run_job *job)
 	struct saga_lock *l;
 
 	check_saga_id(job->id);
-	saga_store_open(&job->store, job->store_url, false);
+	saga_store_open(&job->store, false);
 	saga_store_sync(&job->store);
 	read_saga(&job->journal, job->store.log, job->id);
 	if (job->journal.def->wrapping != SAGA_UNWRAPPED)
@@ -598,7 +593,7 @@ int sagarun_resume(struct opts *o)
 	struct saga_lock *l;
 	int status;
 
-	for (int id; (id = opts_next(o)) != -1;)
+	for (int id; (id = next_verb_option(o)) != -1;)
 		if (id == OPT_DUE || id == OPT_ALL) {
 			many = true;
 			due |= id == OPT_DUE;
@@ -611,7 +606,7 @@ int sagarun_resume(struct opts *o)
 	opts_need(o, !many, !many, "ID");
 	with.trusts = job.trusts;
 	if (many)
-		return resume_many_sagas(job.store_url, due, &with);
+		return resume_many_sagas(due, &with);
 	/* The span begins only here, so that the periodic runs of --due create no traces. */
 	own_span_begin(o->spec->name, o->verb->name, true);
 	job.id = o->operands[0];
@@ -649,7 +644,7 @@ static const char *parse_reason_and_id(struct run_job *job, struct opts *o)
 {
 	const char *why = NULL;
 
-	for (int id; (id = opts_next(o)) != -1;)
+	for (int id; (id = next_verb_option(o)) != -1;)
 		if (id == OPT_WHY)
 			why = o->arg;
 		else if (id == OPT_ENV)

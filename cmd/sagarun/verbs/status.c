@@ -249,12 +249,12 @@ static void print_saga_status(struct saga_store *store, const struct saga_journa
 
 int sagarun_status(struct opts *o)
 {
-	const char *store_url = parse_saga_store_option(o);
 	struct saga_journal j;
 	struct saga_store store;
 
+	(void)next_verb_option(o);
 	opts_need(o, 1, 1, "ID");
-	saga_store_open(&store, store_url, false);
+	saga_store_open(&store, false);
 	read_saga(&j, store.log, expand_saga_id(store.log, o->operands[0]));
 	for (size_t i = 0; o->json && i < j.def->count; i++)
 		print_step_status_json(&j, i);

@@ -161,9 +161,9 @@ static int step_exit_status(const struct saga_script *s, uint16_t step)
 	}
 }
 
-static void parse_step_options(struct opts *o, struct step_spec *a, const char **store_url)
+static void parse_step_options(struct opts *o, struct step_spec *a)
 {
-	for (int id; (id = opts_next(o)) != -1;)
+	for (int id; (id = next_verb_option(o)) != -1;)
 		switch (id) {
 		case OPT_UNDO:
 			a->undo = o->arg;
@@ -181,9 +181,6 @@ static void parse_step_options(struct opts *o, struct step_spec *a, const char *
 			break;
 		case OPT_OPTIONAL:
 			a->is_optional = true;
-			break;
-		case 's':
-			*store_url = o->arg;
 			break;
 		default:
 			step_settings_parse(&a->settings, o, id);
@@ -275,12 +272,11 @@ int sagarun_step(struct opts *o)
 	struct saga_script s = {0};
 	struct saga_input_use use = {0};
 	struct buf text = {0};
-	const char *store_url = NULL;
 	uint16_t step;
 	int status;
 
 	channel_join();
-	parse_step_options(o, &a, &store_url);
+	parse_step_options(o, &a);
 	opts_need(o, 1, 1, "NAME");
 	opts_need_command(o);
 	if (*o->operands[0] == '\0')
@@ -291,7 +287,7 @@ int sagarun_step(struct opts *o)
 	s.step = s.own_step = a.input.attempts.step = a.name;
 	step_input_open(&a.input);
 	s.may_read_pipe = a.input.attempts.kind == INPUT_PIPE;
-	script_open_from_env(&s, store_url);
+	script_open_from_env(&s);
 	step = prepare_script_step(&s, &a, &text);
 	if (saga_step_is_settled(s.journal.saga, step))
 		step_input_note_replay(&a.input, s.journal.saga->steps[step].input);

@@ -40,7 +40,7 @@ const struct opt submit_options[] = {
 
 struct submitter {
 	struct job_schedule schedule;
-	const char *store_url, *id, *name, *argument;
+	const char *id, *name, *argument;
 	const char **pairs; /* The arguments of -p, with room for the job's argument. */
 	size_t pair_count;
 	size_t stuck; /* The number of stuck jobs that --failed has left out. */
@@ -88,9 +88,6 @@ static void refuse_wait_duration(const struct opts *o)
 static void parse_submit_option(struct submitter *s, const struct opts *o, int id)
 {
 	switch (id) {
-	case 's':
-		s->store_url = s->wait.store_url = o->arg;
-		break;
 	case 'i':
 		s->id = o->arg;
 		break;
@@ -389,7 +386,7 @@ int sagarun_submit(struct opts *o)
 	                      .wait.deadline_ns = WAIT_FOREVER};
 	int status;
 
-	for (int id; (id = opts_next(o)) != -1;)
+	for (int id; (id = next_verb_option(o)) != -1;)
 		parse_submit_option(&s, o, id);
 	parse_submit_operands(&s, o);
 	check_submit_options(&s);
@@ -405,7 +402,7 @@ int sagarun_submit(struct opts *o)
 	s.request.env = buf_span(&s.env);
 	s.batch.store = &s.store;
 	s.batch.json = s.wait.json = o->json;
-	saga_store_open(&s.store, s.store_url, s.name != NULL && !s.only_failed);
+	saga_store_open(&s.store, s.name != NULL && !s.only_failed);
 	if (s.batch.wait != NULL || tool_env("SAGA_ID") != NULL)
 		find_enclosing_job(s.store.log, s.wait.job);
 	s.request.parent = span_str(s.wait.job);

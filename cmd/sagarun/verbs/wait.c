@@ -163,14 +163,11 @@ int sagarun_wait(struct opts *o)
 {
 	struct saga_selection selection = {0};
 	struct wait_request request = {.deadline_ns = WAIT_FOREVER};
-	const char *store_url = NULL;
 	struct saga_store store;
 	int listed, status;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == 's')
-			store_url = o->arg;
-		else if (id == 'w')
+	for (int id; (id = next_verb_option(o)) != -1;)
+		if (id == 'w')
 			request.deadline_ns = clock_mono_ns() + opts_duration_ns(o);
 		else if (!selection_parse_option(&selection, o, id))
 			request.quiet = true;
@@ -179,7 +176,7 @@ int sagarun_wait(struct opts *o)
 	if (selection.has_ids && selection.ids.len == 0 && !request.quiet)
 		tool_warn("there are no ids on standard input, so there is nothing to wait for");
 	/* The store is opened last, because the `submit` that prints the ids may create it. */
-	saga_store_open_until(&store, store_url, request.deadline_ns);
+	saga_store_open_until(&store, request.deadline_ns);
 	find_enclosing_job(store.log, request.job);
 	selection_expand_operands(&selection, o, store.log);
 	listed = list_waited_jobs(&store, &selection, &request);

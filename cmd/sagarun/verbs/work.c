@@ -47,7 +47,6 @@ const struct opt work_options[] = {
 };
 
 struct work_command_line {
-	const char *store_url;
 	struct step_settings settings;
 	bool keeps_output, has_wait, has_log_size;
 };
@@ -65,9 +64,6 @@ static void parse_work_option(struct worker *w, struct work_command_line *c, con
                               int id)
 {
 	switch (id) {
-	case 's':
-		c->store_url = o->arg;
-		break;
 	case 'j':
 		w->slots = opts_u64(o, 1, SLOTS_MAX);
 		break;
@@ -195,7 +191,7 @@ int sagarun_work(struct opts *o)
 	struct err e;
 	int status;
 
-	for (int id; (id = opts_next(o)) != -1;)
+	for (int id; (id = next_verb_option(o)) != -1;)
 		parse_work_option(&w, &c, o, id);
 	if (c.has_wait && !w.drains)
 		tool_usage("-w applies only to --drain");
@@ -204,12 +200,12 @@ int sagarun_work(struct opts *o)
 	buf_add_str(&w.settings, c.keeps_output ? ",\"output\":\"text\"" : "");
 	parse_work_operands(&w, o);
 	name_worker(&w);
-	saga_store_open_for_worker(&w.store, c.store_url, w.ttl_ns);
+	saga_store_open_for_worker(&w.store, w.ttl_ns);
 	refuse_commands_of_others(&w);
 	worker_check_privacy(&w);
 	choose_log_size(&w, &c);
 	/* A step that submits further jobs has to reach the same store. */
-	if (c.store_url != NULL && setenv("SAGARUN_STORE", evlog_path(w.store.log), 1) < 0)
+	if (w.store.is_named_by_option && setenv("SAGARUN_STORE", evlog_path(w.store.log), 1) < 0)
 		tool_dief(TOOL_OSERR, "out of memory");
 	/* The signals stay blocked until the exit, so a late signal cannot change the status. */
 	if (sig_open(&w.sig, stops, &e) < 0)
