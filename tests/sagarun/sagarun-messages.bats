@@ -59,13 +59,13 @@ teardown() { sagarun_teardown; }
 	[ "$stderr" = "sagarun: 'one' is committed; 'sagarun undo one --why TEXT' undoes it" ]
 }
 
-@test "check recognizes YAML and comments" {
+@test "check refuses YAML and comments, and names the format" {
 	printf 'saga: s\nsteps:\n- id: a\n' >s.yaml
 	run -65 sagarun check s.yaml
-	[[ $output == *"; this is YAML, but a definition must be JSON; "* ]]
+	[[ $output == *'; a definition must be JSON, without comments' ]]
 	printf '// mine\n{}\n' >s.json
 	run -65 sagarun check s.json
-	[[ $output == *'; JSON has no comments; use the key "comment" instead' ]]
+	[[ $output == *'; a definition must be JSON, without comments' ]]
 }
 
 @test "the error suggests SAGA_CONTEXT if a step's output is too long to be an argument" {

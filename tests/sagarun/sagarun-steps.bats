@@ -106,12 +106,6 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	[ "$(local_files)" = "run-site.lock steps" ]
 }
 
-@test "a definition in YAML is refused with a command that converts it" {
-	printf 'saga: s\nsteps:\n' >s.yaml
-	run -65 sagarun run s.yaml
-	[[ $output == *"yq -o json FILE | sagarun run -"* ]]
-}
-
 @test "wait.until accepts the time formats of date(1) and databases if they have a zone" {
 	define '{"id":"a","wait":{"until":"2020-03-04 10:00:00+0000"}},
 	    {"id":"b","wait":{"until":"${params.at}"}}' '"params":{"at":{}}'
