@@ -1,5 +1,4 @@
 /* status: the verb `status`, which shows the state of a saga and its steps. */
-#include <stdio.h>
 #include <unistd.h>
 
 #include "base/json/json.h"
@@ -9,7 +8,6 @@
 #include "manage/report.h"
 #include "manage/selection.h"
 #include "manage/stalled.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/report/json_row.h"
 #include "tool/report/table.h"
@@ -234,12 +232,8 @@ static void print_saga_status(struct saga_store *store, const struct saga_journa
 		put_step_failure(&failures, j, i);
 	}
 	/* Scripts parse the lines of the steps, so a pipe does not get the failures. */
-	if (has_table) {
+	if (has_table)
 		tool_show(failures.data, failures.len);
-	} else if (failures.len > 0 && ci_has_log()) {
-		tool_flush();
-		fprintf(stderr, "%.*s", (int)failures.len, failures.data);
-	}
 	print_operator_hints(j);
 	tool_flush();
 	if (j->def->script && saga_status_now(j->saga) == SAGA_STATUS_STUCK)
