@@ -76,13 +76,11 @@ struct presence *presence_publish(struct saga_store *store, const struct worker_
 
 void presence_withdraw(struct presence *p, struct saga_store *record_in)
 {
-	char stream[LOCK_NAME_SIZE + 1];
 	struct err ignored;
 
-	snprintf(stream, sizeof(stream), "$%s", p->name);
 	if (record_in != NULL)
-		(void)saga_store_replace_stream(record_in, stream, STOPPED_TYPE,
-		                                buf_span(&p->holder), &ignored);
+		(void)saga_store_replace_stream(record_in, join_store_name("$", p->name).text,
+		                                STOPPED_TYPE, buf_span(&p->holder), &ignored);
 	saga_store_close_lock(p->lock);
 	buf_done(&p->holder);
 	free(p);
@@ -269,28 +267,25 @@ static void put_unserved_advice(struct buf *to, const struct worker_list *worker
 
 void signature_publish(struct saga_store *store, const char *name, struct span signature)
 {
-	char stream[sizeof(SIGNATURE_PREFIX) + SAGA_NAME_MAX];
+	const struct store_name stream = join_store_name(SIGNATURE_PREFIX, name);
 	struct frame f;
 	struct err e;
 
 	if (signature.len == 0)
 		signature = span_str(ANY_PARAMS);
-	snprintf(stream, sizeof(stream), SIGNATURE_PREFIX "%s", name);
-	if (read_newest_event(store, stream, &f) && span_is(f.data, signature))
+	if (read_newest_event(store, stream.text, &f) && span_is(f.data, signature))
 		return;
-	if (saga_store_replace_stream(store, stream, SIGNATURE_TYPE, signature, &e) < 0)
+	if (saga_store_replace_stream(store, stream.text, SIGNATURE_TYPE, signature, &e) < 0)
 		fail_unless_stopping(store->log, &e);
 }
 
 bool signature_find(struct saga_store *store, const char *name, struct saga_def **ret)
 {
-	char stream[sizeof(SIGNATURE_PREFIX) + SAGA_NAME_MAX];
 	struct err ignored;
 	struct frame f;
 
 	*ret = NULL;
-	snprintf(stream, sizeof(stream), SIGNATURE_PREFIX "%s", name);
-	if (!read_newest_event(store, stream, &f))
+	if (!read_newest_event(store, join_store_name(SIGNATURE_PREFIX, name).text, &f))
 		return false;
 	*ret = saga_def_parse(f.data, &ignored); /* ANY_PARAMS is not a definition. */
 	return true;

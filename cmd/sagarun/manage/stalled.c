@@ -29,7 +29,6 @@ static struct served_queue *find_served_queue(struct stall_view *v, const struct
 	const char *name = j->job.request.command.len > 0 ? "" : j->job.request.name;
 	struct evlog *log = v->store->log;
 	struct served_queue *q = v->queues;
-	char stream[sizeof(q->workers.name) + 1];
 	struct err ignored;
 	struct frame f;
 
@@ -40,8 +39,8 @@ static struct served_queue *find_served_queue(struct stall_view *v, const struct
 	q = tool_alloc(1, sizeof(*q));
 	snprintf(q->name, sizeof(q->name), "%s", name);
 	list_job_workers(&q->workers, v->store, &j->job.request);
-	snprintf(stream, sizeof(stream), "$%s", q->workers.name);
-	if (evlog_stream_head(log, span_str(stream), evlog_durable(log), &f, &ignored) > 0) {
+	if (evlog_stream_head(log, span_str(join_store_name("$", q->workers.name).text),
+	                      evlog_durable(log), &f, &ignored) > 0) {
 		buf_add(&q->stopped, f.data.p, f.data.len);
 		q->stopped_ns = (int64_t)f.time_ns;
 	}
@@ -158,16 +157,14 @@ static bool is_backlog_moving(struct stall_view *v, const struct saga_journal *j
 /* Returns true if the saga has a runner, or a step that has outlived its runner. */
 static bool has_saga_process(struct saga_store *store, const struct saga_journal *j)
 {
-	char name[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
+	const struct store_name name = j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID
+	                                   ? join_store_name(TURN_LOCK_PREFIX, j->def->name)
+	                                   : join_store_name(SAGA_STREAM_PREFIX, j->id);
 	struct buf holders = {0};
 	struct err ignored;
 	bool has;
 
-	if (j->def->wrapping == SAGA_WRAPPED_WITHOUT_ID)
-		snprintf(name, sizeof(name), TURN_LOCK_PREFIX "%s", j->def->name);
-	else
-		snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s", j->id);
-	has = saga_store_list_holders(store, name, &holders, &ignored) != 0;
+	has = saga_store_list_holders(store, name.text, &holders, &ignored) != 0;
 	buf_done(&holders);
 	return has || (store->dir >= 0 && attempt_is_any_running(store->dir, j->saga));
 }

@@ -52,16 +52,15 @@ static bool extract_saga_id(const char *name, const char *prefix, const char *su
  */
 static int was_saga_removed(struct saga_store *p, const char *id, struct err *e)
 {
-	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
+	const struct store_name stream = join_store_name(SAGA_STREAM_PREFIX, id);
 	uint32_t next = 0;
 	struct frame f;
 	int n;
 
-	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", id);
-	n = evlog_stream_head(p->log, span_str(stream), evlog_written(p->log), &f, e);
+	n = evlog_stream_head(p->log, span_str(stream.text), evlog_written(p->log), &f, e);
 	if (n > 0 || (n < 0 && e->code != EVLOG_DELETED))
 		return n > 0 ? 0 : -1;
-	return evlog_next_version(p->log, span_str(stream), &next, e) < 0 ? -1 : next > 0;
+	return evlog_next_version(p->log, span_str(stream.text), &next, e) < 0 ? -1 : next > 0;
 }
 
 /*

@@ -27,7 +27,6 @@
 #define UUID_SIZE    (2 * UUID_BYTES + 1)
 #define NUMBERS_MAX  (TEXT_U64_LEN + UUID_SIZE)
 #define EVENT_MAX    (PATH_MAX + CURSOR_TEXT_MAX + NUMBERS_MAX + sizeof(NEW_CURSOR) + 1)
-#define NAME_SIZE    (SAGA_ID_MAX + sizeof(EVENT_SUFFIX))
 
 /* Statuses by which shells and wrappers report a command that they could not run. */
 enum { NOT_EXECUTABLE = 126, NOT_FOUND = 127 };
@@ -126,11 +125,6 @@ int outcome_for_consumer(const struct saga *s, enum saga_outcome outcome, int st
 
 /* ---- The event that started a saga. */
 
-static void make_event_name(const char *id, char ret[NAME_SIZE])
-{
-	snprintf(ret, NAME_SIZE, "%s" EVENT_SUFFIX, id);
-}
-
 static struct evlog *open_consumer_store(const char *path, char ret_uuid[UUID_SIZE], struct err *e)
 {
 	const struct evlog_config cfg = {.no_recover = true, .now_ns = clock_wall_ns()};
@@ -167,7 +161,6 @@ void consumer_save_event(struct saga_store *p, const char *id)
 	const char *last = tool_env("EVLOG_LAST");
 	const char *cursor = tool_env("EVLOG_CURSOR");
 	const char *store = cursor != NULL ? tool_env("EVLOG_STORE") : NULL;
-	char name[NAME_SIZE];
 	char uuid[UUID_SIZE];
 	struct evlog *events;
 	bool is_new;
@@ -176,7 +169,6 @@ void consumer_save_event(struct saga_store *p, const char *id)
 
 	if (last == NULL || store == NULL)
 		return;
-	make_event_name(id, name);
 	events = open_consumer_store(store, uuid, &e);
 	is_new = is_cursor_new(events, store, cursor);
 	if (events != NULL)
@@ -185,7 +177,8 @@ void consumer_save_event(struct saga_store *p, const char *id)
 	buf_printf(&note, "%s%c", is_new ? NEW_CURSOR : "", '\0');
 	out_check_memory(&note);
 	if (saga_store_open_private(p, true, &e) < 0 ||
-	    file_replace_unsynced(&io_os, p->private_dir, name, note.data, note.len, 0600, &e) < 0)
+	    file_replace_unsynced(&io_os, p->private_dir, join_store_name(id, EVENT_SUFFIX).text,
+	                          note.data, note.len, 0600, &e) < 0)
 		tool_warn("cannot record which event started '%s', so gc may remove the saga too "
 		          "early: %s",
 		          id, e.msg);
@@ -209,15 +202,14 @@ struct event_note {
 static bool read_event_note(struct saga_store *p, const char *id, struct event_note *ret)
 {
 	const struct buf *text = &ret->text;
-	char name[NAME_SIZE];
 	const char *cursor;
 	struct err ignored;
 	size_t fields = 0;
 
 	*ret = (struct event_note){0};
-	make_event_name(id, name);
 	if (saga_store_open_private(p, false, &ignored) < 0 ||
-	    untrusted_read(p->private_dir, name, EVENT_MAX, &ret->text, &ignored) < 0)
+	    untrusted_read(p->private_dir, join_store_name(id, EVENT_SUFFIX).text, EVENT_MAX,
+	                   &ret->text, &ignored) < 0)
 		return false;
 	for (size_t i = 0; i < text->len; i++)
 		fields += text->data[i] == '\0';
@@ -274,10 +266,8 @@ bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lo
 void consumer_remove_event(struct saga_store *p, const char *id)
 {
 	struct event_note note;
-	char name[NAME_SIZE];
 
-	make_event_name(id, name);
 	if (read_event_note(p, id, &note))
-		(void)io_os.unlinkat(p->private_dir, name);
+		(void)io_os.unlinkat(p->private_dir, join_store_name(id, EVENT_SUFFIX).text);
 	buf_done(&note.text);
 }

@@ -16,8 +16,6 @@
 #define CONTEXT  ".context"
 #define NOTE_MAX 256
 
-#define NAME_SIZE (SAGA_ID_MAX + sizeof(".refused5"))
-
 void run_files_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX])
 {
 	snprintf(ret, CONTEXT_NAME_MAX, "%s" CONTEXT, id);
@@ -25,29 +23,28 @@ void run_files_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX])
 
 void run_files_note_wrapper(struct saga_store *p, const char *id)
 {
-	char name[NAME_SIZE];
 	char life[PROC_LIFE_MAX];
 	char note[PROC_LIFE_MAX + sizeof(" \n")];
 	struct err e;
 
 	if (proc_life_name(getpid(), life, &e) < 0 || saga_store_open_private(p, true, &e) < 0)
 		tool_fail(&e);
-	snprintf(name, sizeof(name), "%s" SUFFIX, id);
 	snprintf(note, sizeof(note), "%s \n", life);
-	if (file_replace_unsynced(&io_os, p->private_dir, name, note, strlen(note), 0600, &e) < 0)
+	if (file_replace_unsynced(&io_os, p->private_dir, join_store_name(id, SUFFIX).text, note,
+	                          strlen(note), 0600, &e) < 0)
 		tool_fail(&e);
 }
 
 bool run_files_find_wrapper(struct saga_store *p, const char *id, enum proc_life *ret)
 {
-	char name[NAME_SIZE];
 	struct buf note = {0};
 	struct err ignored;
 	char *end = NULL;
 
-	snprintf(name, sizeof(name), "%s" SUFFIX, id);
 	if (saga_store_open_private(p, false, &ignored) == 0 &&
-	    untrusted_read(p->private_dir, name, NOTE_MAX, &note, &ignored) == 0 && note.len > 0)
+	    untrusted_read(p->private_dir, join_store_name(id, SUFFIX).text, NOTE_MAX, &note,
+	                   &ignored) == 0 &&
+	    note.len > 0)
 		end = memchr(note.data, ' ', note.len);
 	if (end != NULL) {
 		*end = '\0';
@@ -70,12 +67,10 @@ void run_files_remove(struct saga_store *p, const char *id)
 	    {".refused4", "\n"},
 	    {".refused5", "\n"},
 	};
-	char name[NAME_SIZE];
 
 	if (saga_store_open_private(p, false, &(struct err){0}) < 0)
 		return;
-	for (size_t i = 0; i < COUNT(files); i++) {
-		snprintf(name, sizeof(name), "%s%s", id, files[i].suffix);
-		remove_file_if_matches(p->private_dir, name, files[i].contents);
-	}
+	for (size_t i = 0; i < COUNT(files); i++)
+		remove_file_if_matches(p->private_dir, join_store_name(id, files[i].suffix).text,
+		                       files[i].contents);
 }

@@ -16,26 +16,14 @@
 #define VARIABLES     ".undo-variables"
 #define VARIABLES_MAX (8u << 20) /* Linux allows no environment of this size. */
 
-struct undo_dir_name {
-	char text[SAGA_ID_MAX + sizeof(VARIABLES)];
-};
-
-static struct undo_dir_name name_undo_dir(const char *id, const char *suffix)
-{
-	struct undo_dir_name name;
-
-	snprintf(name.text, sizeof(name.text), "%s%s", id, suffix);
-	return name;
-}
-
-static int open_undo_dir(struct saga_store *store, struct undo_dir_name name, struct err *e)
+static int open_undo_dir(struct saga_store *store, struct store_name name, struct err *e)
 {
 	if (saga_store_open_private(store, false, e) < 0)
 		return -1;
 	return untrusted_open_dir(&io_os, store->private_dir, name.text, e);
 }
 
-static void remove_undo_dir(struct saga_store *store, struct undo_dir_name name)
+static void remove_undo_dir(struct saga_store *store, struct store_name name)
 {
 	struct err e;
 
@@ -48,7 +36,7 @@ static void remove_undo_dir(struct saga_store *store, struct undo_dir_name name)
 
 void undo_files_create(struct saga_store *store, const char *id)
 {
-	const struct undo_dir_name name = name_undo_dir(id, FILES);
+	const struct store_name name = join_store_name(id, FILES);
 	struct err e;
 
 	if (saga_store_open_private(store, true, &e) < 0)
@@ -69,7 +57,7 @@ void undo_files_export(struct saga_store *store, const char *id)
 
 static bool has_undo_files(struct saga_store *store, const char *id)
 {
-	const int fd = open_undo_dir(store, name_undo_dir(id, FILES), &(struct err){0});
+	const int fd = open_undo_dir(store, join_store_name(id, FILES), &(struct err){0});
 	DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
 	int count = 0;
 
@@ -111,7 +99,7 @@ void undo_files_load_variables(struct saga_store *store, const struct saga_journ
 	 * variable such as PGHOST select the same server as it did for the script.
 	 */
 	const int dir =
-	    open_undo_dir(store, name_undo_dir(j->id, has_file ? VARIABLES : FILES), &e);
+	    open_undo_dir(store, join_store_name(j->id, has_file ? VARIABLES : FILES), &e);
 
 	if (dir < 0)
 		return;
@@ -135,13 +123,13 @@ void undo_files_release(struct saga_store *store, const struct saga_journal *j)
 {
 	if (j->def->wrapping == SAGA_UNWRAPPED || !saga_has_ended(j->saga))
 		return;
-	remove_undo_dir(store, name_undo_dir(j->id, VARIABLES));
+	remove_undo_dir(store, join_store_name(j->id, VARIABLES));
 	/* This removes only an empty directory. */
-	(void)unlinkat(store->private_dir, name_undo_dir(j->id, FILES).text, AT_REMOVEDIR);
+	(void)unlinkat(store->private_dir, join_store_name(j->id, FILES).text, AT_REMOVEDIR);
 }
 
 void undo_files_remove(struct saga_store *store, const char *id)
 {
-	remove_undo_dir(store, name_undo_dir(id, VARIABLES));
-	remove_undo_dir(store, name_undo_dir(id, FILES));
+	remove_undo_dir(store, join_store_name(id, VARIABLES));
+	remove_undo_dir(store, join_store_name(id, FILES));
 }

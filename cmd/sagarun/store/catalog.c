@@ -252,15 +252,14 @@ static void count_finished_sagas(struct saga_catalog *c)
 static bool uncount_saga(struct saga_catalog *c, struct catalog_entry *x, uint64_t seq,
                          bool may_be_new)
 {
-	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
 	struct seqs seqs = {0};
 	struct err ignored;
 	bool is_read;
 
-	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", x->name.p);
-	is_read = c->lookups++ < c->lookups_max &&
-	          evlog_stream_seqs(c->log, span_str(stream), 0, UINT32_MAX, seq - 1, &seqs,
-	                            &ignored) >= 0;
+	is_read =
+	    c->lookups++ < c->lookups_max &&
+	    evlog_stream_seqs(c->log, span_str(join_store_name(SAGA_STREAM_PREFIX, x->name.p).text),
+	                      0, UINT32_MAX, seq - 1, &seqs, &ignored) >= 0;
 	for (size_t i = 0; is_read && i < seqs.len; i++)
 		add_entry_seq(c, x, seqs.v[i]);
 	seqs_done(&seqs);

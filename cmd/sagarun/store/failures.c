@@ -9,7 +9,6 @@
 #include "evlog/read/read.h"
 #include "tool/out.h"
 
-#define STREAM_SIZE  (sizeof(FAILURES_PREFIX) + SAGA_NAME_MAX)
 #define REMOVED_TYPE "FailedJobRemoved"
 #define CLEARED_TYPE "FailuresCleared"
 #define CACHED_NAMES 256u
@@ -18,12 +17,6 @@ struct failure_history {
 	uint64_t cleared_seq;
 	uint32_t removed;
 };
-
-static struct span make_failure_stream(char ret[STREAM_SIZE], const char *name)
-{
-	snprintf(ret, STREAM_SIZE, FAILURES_PREFIX "%s", name);
-	return span_str(ret);
-}
 
 struct span failures_name_of_stream(struct span stream)
 {
@@ -38,8 +31,8 @@ struct span failures_name_of_stream(struct span stream)
 /* An unreadable stream counts as empty, so that damage in it does not prevent listing the jobs. */
 static struct failure_history read_failure_history(struct evlog *log, const char *name)
 {
-	char text[STREAM_SIZE];
-	const struct span stream = make_failure_stream(text, name);
+	const struct store_name full = join_store_name(FAILURES_PREFIX, name);
+	const struct span stream = span_str(full.text);
 	const uint64_t end = evlog_durable(log);
 	struct frame head, first;
 	struct err ignored;
@@ -86,12 +79,13 @@ bool failure_is_open(const struct saga_journal *j)
 
 int failure_record_removal(const struct saga_journal *j, struct commit *c, struct err *e)
 {
-	char stream[STREAM_SIZE], data[SAGA_ID_MAX + 16], id[32];
+	const struct store_name stream = join_store_name(FAILURES_PREFIX, j->job.request.name);
+	char data[SAGA_ID_MAX + 16], id[32];
 	struct event ev = {.type = span_str(REMOVED_TYPE), .attrs = span_str("-")};
 
 	snprintf(id, sizeof(id), "failed-%ju", (uintmax_t)j->last_seq);
 	snprintf(data, sizeof(data), "{\"id\":\"%s\"}", j->id);
-	ev.stream = make_failure_stream(stream, j->job.request.name);
+	ev.stream = span_str(stream.text);
 	ev.id = span_str(id);
 	ev.data = span_str(data);
 	return commit_add(c, j->store, &ev, e);
@@ -111,7 +105,6 @@ bool failures_have_history(struct evlog *log, const char *name)
 
 void failures_clear(struct saga_store *store, const char *name, const char *why)
 {
-	char stream[STREAM_SIZE];
 	struct buf data = {0};
 	struct err e;
 
@@ -120,8 +113,8 @@ void failures_clear(struct saga_store *store, const char *name, const char *why)
 	json_add_str(&data, "said", why);
 	buf_add_char(&data, '}');
 	out_check_memory(&data);
-	make_failure_stream(stream, name);
-	if (saga_store_replace_stream(store, stream, CLEARED_TYPE, buf_span(&data), &e) < 0)
+	if (saga_store_replace_stream(store, join_store_name(FAILURES_PREFIX, name).text,
+	                              CLEARED_TYPE, buf_span(&data), &e) < 0)
 		tool_fail(&e);
 	buf_done(&data);
 }

@@ -52,15 +52,14 @@ static int note_id_with_prefix(const struct frame *head, void *arg, struct err *
 const char *expand_saga_id(struct evlog *log, const char *text)
 {
 	static struct id_search search;
-	char stream[sizeof(SAGA_STREAM_PREFIX) + GENERATED_ID_LEN];
 	struct frame head;
 	struct err e;
 
 	search = (struct id_search){.prefix = span_str(text)};
 	if (!may_begin_generated_id(search.prefix) || search.prefix.len == GENERATED_ID_LEN)
 		return text;
-	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%.36s", text);
-	if (evlog_stream_head(log, span_str(stream), evlog_durable(log), &head, &e) != 0)
+	if (evlog_stream_head(log, span_str(join_store_name(SAGA_STREAM_PREFIX, text).text),
+	                      evlog_durable(log), &head, &e) != 0)
 		return text;
 	if (evlog_each_stream(log, evlog_durable(log), note_id_with_prefix, &search, &e) < 0)
 		tool_fail(&e);

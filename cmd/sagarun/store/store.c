@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <pwd.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -252,6 +253,14 @@ bool saga_store_is_in_place(const struct saga_store *p)
 	if (stat(evlog_dir_path(p->log), &st) < 0)
 		return errno != ENOENT;
 	return st.st_dev == p->device && st.st_ino == p->inode;
+}
+
+struct store_name join_store_name(const char *head, const char *tail)
+{
+	struct store_name name;
+
+	snprintf(name.text, sizeof(name.text), "%s%s", head, tail);
+	return name;
 }
 
 int saga_store_replace_stream(struct saga_store *p, const char *stream, const char *type,

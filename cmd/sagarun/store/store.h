@@ -118,6 +118,12 @@ int saga_store_open_old_keys(const struct saga_store *p, struct err *e);
  */
 void saga_store_sync(struct saga_store *p);
 
+/* The name of a stream, lock or file, which is an id or a job name with a prefix or suffix. */
+struct store_name {
+	char text[SAGA_ID_MAX + 32];
+};
+struct store_name join_store_name(const char *head, const char *tail);
+
 /* Appends "NAME@HOST" of the calling user as a JSON string. */
 void put_operator_name(struct buf *to);
 

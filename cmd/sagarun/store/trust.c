@@ -51,11 +51,6 @@ void remove_file_if_matches(int dir, const char *name, const char *pattern)
 
 /* ---- The signing key. */
 
-static void make_key_file_name(char to[SAGA_ID_MAX + sizeof(KEY_FILE_SUFFIX)], const char *id)
-{
-	snprintf(to, SAGA_ID_MAX + sizeof(KEY_FILE_SUFFIX), "%s" KEY_FILE_SUFFIX, id);
-}
-
 /*
  * Saves the journal's length in the key file.  The write is not synced: after a crash the file may
  * have an older length, which only weakens the check for removed records.
@@ -89,20 +84,20 @@ static void set_signing_key_file(struct saga_store *p, int fd)
  */
 static int load_signing_key(struct saga_store *p, int dir, const char *id, struct err *e)
 {
-	char name[SAGA_ID_MAX + sizeof(KEY_FILE_SUFFIX)];
+	const struct store_name name = join_store_name(id, KEY_FILE_SUFFIX);
 	unsigned char file[KEY_SIZE];
 	ssize_t n;
 	int fd;
 
 	set_signing_key_file(p, -1);
-	make_key_file_name(name, id);
-	fd = dir < 0 ? -1 : file_open(&io_os, dir, name, O_RDWR, 0, e);
+	fd = dir < 0 ? -1 : file_open(&io_os, dir, name.text, O_RDWR, 0, e);
 	if (fd < 0)
 		return e->code == ENOENT ? 0 : -1;
 	n = file_read_at(&io_os, fd, file, sizeof(file), 0, e);
 	if (n != (ssize_t)sizeof(file) || memcmp(file, KEY_HEADER, sizeof(KEY_HEADER) - 1) != 0) {
 		file_close(&io_os, fd);
-		return n < 0 ? -1 : err_set(e, EBADMSG, "'%s' is not a valid signing key", name);
+		return n < 0 ? -1
+		             : err_set(e, EBADMSG, "'%s' is not a valid signing key", name.text);
 	}
 	memcpy(p->sign.key, file + sizeof(KEY_HEADER) - 1, SIGN_KEY_LEN);
 	p->sign.next = (uint32_t)le_get64(file + NEXT_AT);
@@ -116,20 +111,19 @@ static int load_signing_key(struct saga_store *p, int dir, const char *id, struc
  */
 static int create_signing_key(struct saga_store *p, const char *id, struct err *e)
 {
-	char name[SAGA_ID_MAX + sizeof(KEY_FILE_SUFFIX)];
+	const struct store_name name = join_store_name(id, KEY_FILE_SUFFIX);
 	unsigned char file[KEY_SIZE] = KEY_HEADER;
 	int fd;
 
 	set_signing_key_file(p, -1);
-	make_key_file_name(name, id);
 	if (saga_store_open_private(p, true, e) < 0 || rand_bytes(p->sign.key, SIGN_KEY_LEN, e) < 0)
 		return -1;
 	p->sign.next = 0;
 	memcpy(file + sizeof(KEY_HEADER) - 1, p->sign.key, SIGN_KEY_LEN);
 	memset(file + NEXT_AT, 0, KEY_SIZE - NEXT_AT);
-	if (file_replace(&io_os, p->private_dir, name, file, sizeof(file), 0600, e) < 0)
+	if (file_replace(&io_os, p->private_dir, name.text, file, sizeof(file), 0600, e) < 0)
 		return -1;
-	fd = file_open(&io_os, p->private_dir, name, O_RDWR, 0, e);
+	fd = file_open(&io_os, p->private_dir, name.text, O_RDWR, 0, e);
 	set_signing_key_file(p, fd);
 	return fd < 0 ? -1 : 0;
 }
@@ -144,17 +138,16 @@ bool trust_has_key(struct saga_store *p, const char *id)
 
 void trust_remove_key(struct saga_store *p, const char *id)
 {
-	char name[SAGA_ID_MAX + sizeof(KEY_FILE_SUFFIX)];
+	const struct store_name name = join_store_name(id, KEY_FILE_SUFFIX);
 	struct err ignored;
 
-	make_key_file_name(name, id);
 	if (trust_has_key(p, id))
-		(void)io_os.unlinkat(p->private_dir, name);
+		(void)io_os.unlinkat(p->private_dir, name.text);
 	if (saga_store_writers(p)->scope == WRITERS_US && evlog_untrusted_through(p->log) > 0) {
 		int keys = saga_store_open_old_keys(p, &ignored);
 
 		if (keys >= 0)
-			remove_file_if_matches(keys, name, KEY_HEADER "*");
+			remove_file_if_matches(keys, name.text, KEY_HEADER "*");
 		file_close(&io_os, keys);
 	}
 }
@@ -181,18 +174,18 @@ static bool is_from_untrusted_backup(struct saga_store *p, const char *id)
 {
 	const uint64_t through = evlog_untrusted_through(p->log);
 	const uint64_t last = evlog_durable(p->log);
-	char name[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
+	const struct store_name name = join_store_name(SAGA_STREAM_PREFIX, id);
 	struct seqs seqs = {0};
 	struct frame f;
 	struct err e;
 	bool is_old;
 
-	snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s", id);
-	if (through == 0 ||
-	    evlog_stream_head(p->log, span_str(name), through < last ? through : last, &f, &e) == 0)
+	if (through == 0 || evlog_stream_head(p->log, span_str(name.text),
+	                                      through < last ? through : last, &f, &e) == 0)
 		return false;
-	is_old = evlog_stream_seqs(p->log, span_str(name), 0, UINT32_MAX, last, &seqs, &e) < 0 ||
-	         (seqs.len > 0 && seqs.v[0] <= through);
+	is_old =
+	    evlog_stream_seqs(p->log, span_str(name.text), 0, UINT32_MAX, last, &seqs, &e) < 0 ||
+	    (seqs.len > 0 && seqs.v[0] <= through);
 	seqs_done(&seqs);
 	return is_old;
 }

@@ -69,15 +69,14 @@ static void add_reopened_job(struct worker *w, const struct job_event *ev)
 {
 	struct evlog *log = w->store.log;
 	const uint64_t seq = ev->frame.seq;
-	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
+	const struct store_name stream = join_store_name(SAGA_STREAM_PREFIX, ev->id);
 	struct err ignored;
 	struct queue_job *job;
 	struct frame f;
 	uint32_t first;
 
-	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", ev->id);
-	if (evlog_first_version(log, span_str(stream), seq, &first, &ignored) > 0 &&
-	    evlog_get_version(log, span_str(stream), first, seq, &f, &ignored) > 0)
+	if (evlog_first_version(log, span_str(stream.text), seq, &first, &ignored) > 0 &&
+	    evlog_get_version(log, span_str(stream.text), first, seq, &f, &ignored) > 0)
 		add_submitted_job(w, &f);
 	job = queue_find(&w->queue, span_str(ev->id));
 	if (job != NULL)
