@@ -61,8 +61,8 @@ void environments_add(struct commit *c, const struct evlog *log, struct span enc
 	buf_done(&data);
 }
 
-static bool read_newest_event(struct evlog *log, const struct environment_stream *stream,
-                              uint64_t end, struct frame *ret)
+static bool read_saved_environment(struct evlog *log, const struct environment_stream *stream,
+                                   uint64_t end, struct frame *ret)
 {
 	struct err e;
 	const int n = evlog_stream_head(log, span_str(stream->name), end, ret, &e);
@@ -77,7 +77,7 @@ void environments_read(struct buf *to, struct evlog *log, struct span id)
 	const struct environment_stream stream = name_stream(id);
 	struct frame f;
 
-	if (read_newest_event(log, &stream, evlog_durable(log), &f))
+	if (read_saved_environment(log, &stream, evlog_durable(log), &f))
 		buf_add(to, f.data.p + 1, f.data.len - 2);
 	out_check_memory(to);
 }
@@ -163,7 +163,7 @@ static bool mark_or_delete(const struct unused_environments *u, struct commit *c
 	struct err e;
 	bool marks;
 
-	if (!read_newest_event(u->log, stream, u->end, &f))
+	if (!read_saved_environment(u->log, stream, u->end, &f))
 		return false;
 	marks = !span_is(f.id, span_str(ID_UNUSED));
 	ev.expect = (struct expect){EXPECT_VERSION, f.version};

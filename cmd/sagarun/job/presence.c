@@ -26,15 +26,6 @@
 #define STOPPED_TYPE   "WorkerStopped"
 #define ANY_PARAMS     "{}"
 
-/* Reads the newest event of a stream.  Returns false if there is none. */
-static bool read_newest_event(struct saga_store *store, const char *stream, struct frame *ret)
-{
-	struct err ignored;
-
-	return evlog_stream_head(store->log, span_str(stream), evlog_durable(store->log), ret,
-	                         &ignored) > 0;
-}
-
 /* ---- Running workers. */
 
 struct presence {
@@ -273,7 +264,7 @@ void signature_publish(struct saga_store *store, const char *name, struct span s
 
 	if (signature.len == 0)
 		signature = span_str(ANY_PARAMS);
-	if (read_newest_event(store, stream.text, &f) && span_is(f.data, signature))
+	if (read_newest_event(store->log, stream.text, &f) && span_is(f.data, signature))
 		return;
 	if (saga_store_replace_stream(store, stream.text, SIGNATURE_TYPE, signature, &e) < 0)
 		fail_unless_stopping(store->log, &e);
@@ -285,7 +276,7 @@ bool signature_find(struct saga_store *store, const char *name, struct saga_def 
 	struct frame f;
 
 	*ret = NULL;
-	if (!read_newest_event(store, join_store_name(SIGNATURE_PREFIX, name).text, &f))
+	if (!read_newest_event(store->log, join_store_name(SIGNATURE_PREFIX, name).text, &f))
 		return false;
 	*ret = saga_def_parse(f.data, &ignored); /* ANY_PARAMS is not a definition. */
 	return true;

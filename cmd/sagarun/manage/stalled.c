@@ -29,7 +29,6 @@ static struct served_queue *find_served_queue(struct stall_view *v, const struct
 	const char *name = j->job.request.command.len > 0 ? "" : j->job.request.name;
 	struct evlog *log = v->store->log;
 	struct served_queue *q = v->queues;
-	struct err ignored;
 	struct frame f;
 
 	while (q != NULL && strcmp(q->name, name) != 0)
@@ -39,8 +38,7 @@ static struct served_queue *find_served_queue(struct stall_view *v, const struct
 	q = tool_alloc(1, sizeof(*q));
 	snprintf(q->name, sizeof(q->name), "%s", name);
 	list_job_workers(&q->workers, v->store, &j->job.request);
-	if (evlog_stream_head(log, span_str(join_store_name("$", q->workers.name).text),
-	                      evlog_durable(log), &f, &ignored) > 0) {
+	if (read_newest_event(log, join_store_name("$", q->workers.name).text, &f)) {
 		buf_add(&q->stopped, f.data.p, f.data.len);
 		q->stopped_ns = (int64_t)f.time_ns;
 	}

@@ -3,7 +3,6 @@
  * workers may take jobs of that name.
  */
 
-#include "evlog/read/read.h"
 #include "store/store.h"
 #include "tool/out.h"
 
@@ -12,11 +11,9 @@
 
 bool is_job_name_paused(struct evlog *log, const char *name)
 {
-	struct err ignored;
 	struct frame f;
 
-	return evlog_stream_head(log, span_str(join_store_name(PAUSE_PREFIX, name).text),
-	                         evlog_durable(log), &f, &ignored) > 0 &&
+	return read_newest_event(log, join_store_name(PAUSE_PREFIX, name).text, &f) &&
 	       span_is(f.type, span_str(PAUSED_TYPE));
 }
 

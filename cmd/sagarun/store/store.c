@@ -9,6 +9,7 @@
 
 #include "base/json/json_out.h"
 #include "dlock/lease.h"
+#include "evlog/read/read.h"
 #include "net/pg/pg.h"
 #include "os/clock.h"
 #include "os/proc/sig.h"
@@ -261,6 +262,12 @@ struct store_name join_store_name(const char *head, const char *tail)
 
 	snprintf(name.text, sizeof(name.text), "%s%s", head, tail);
 	return name;
+}
+
+bool read_newest_event(struct evlog *log, const char *stream, struct frame *ret)
+{
+	return evlog_stream_head(log, span_str(stream), evlog_durable(log), ret, &(struct err){0}) >
+	       0;
 }
 
 int saga_store_replace_stream(struct saga_store *p, const char *stream, const char *type,

@@ -87,6 +87,8 @@ bool saga_store_is_in_place(const struct saga_store *p);
 /* Makes one durable event the only event of a stream, for data of which only the newest counts. */
 int saga_store_replace_stream(struct saga_store *p, const char *stream, const char *type,
                               struct span data, struct err *e);
+/* Returns false if the stream has no event, or if that event cannot be read. */
+bool read_newest_event(struct evlog *log, const char *stream, struct frame *ret);
 
 /*
  * Opens the directory of the locks, which must not be a symbolic link.  If it is missing, creates

@@ -137,11 +137,9 @@ static void apply_new_events(struct worker *w, struct queue_time held)
 static bool read_checkpoint(struct worker *w, struct job_checkpoint *ret)
 {
 	struct evlog *log = w->store.log;
-	struct err ignored;
 	struct frame f;
 
-	if (evlog_stream_head(log, span_str(JOB_CHECKPOINT_STREAM), evlog_durable(log), &f,
-	                      &ignored) <= 0 ||
+	if (!read_newest_event(log, JOB_CHECKPOINT_STREAM, &f) ||
 	    !job_checkpoint_decode(f.data, f.seq, ret))
 		return false;
 	if (memcmp(ret->store, evlog_uuid(log), ID_LEN) == 0) {
