@@ -100,11 +100,8 @@ void put_command_json(struct buf *to, char *const *words)
 			tool_usage("word %zu of the command: it is not UTF-8 text; encode it, for "
 			           "example with base64",
 			           i + 1);
-		buf_add_char(to, i == 0 ? '[' : ',');
-		json_out_string(to, words[i], strlen(words[i]));
+		add_to_string_array(to, words[i]);
 	}
-	buf_add_char(to, ']');
-	out_check_memory(to);
 }
 
 void add_to_string_array(struct buf *array, const char *text)

@@ -36,7 +36,7 @@ enum line_result stdin_lines_next(struct stdin_lines *r, int64_t deadline_ns, st
 /* Fails with EINVAL unless a job can store this text and pass it to a command unchanged. */
 int check_job_value(struct span value, struct err *e);
 
-/* Appends words as a JSON array.  Exits if a word is not UTF-8 or fails check_job_value(). */
+/* Fills an empty buffer with a JSON array.  Exits if a word is not UTF-8 or too long. */
 void put_command_json(struct buf *to, char *const *words);
 
 /* Adds a string to a JSON array.  The buffer is empty before the first string. */

@@ -93,12 +93,9 @@ static int64_t find_progress_time(const struct saga_journal *j, int64_t now_ns)
 
 static void note_worker_progress(struct stall_view *v, const char *worker, int64_t time_ns)
 {
-	if (worker[0] == '\0' ||
+	if (worker[0] == '\0' || id_list_contains(&v->moving, worker) ||
 	    stall_is_overdue(time_ns, STALL_DEFAULT_NS, evlog_clock_ns(v->store->log)))
 		return;
-	for (const char *known = NULL; span_next_name(buf_span(&v->moving), &known);)
-		if (strcmp(known, worker) == 0)
-			return;
 	buf_add(&v->moving, worker, strlen(worker) + 1);
 	out_check_memory(&v->moving);
 }

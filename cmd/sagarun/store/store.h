@@ -302,6 +302,9 @@ void trust_read_journal(struct saga_store *p, struct saga_journal *j, const char
 /* Returns true if all records of the saga are trusted as the caller's own. */
 bool trust_is_own_saga(struct saga_store *p, const char *id);
 
+/* Searches a list of ids or names, each of which ends in a NUL. */
+bool id_list_contains(const struct buf *ids, const char *id);
+
 /*
  * Warns that the sagas in `ids` are skipped for the reason `what`, but only once for each saga.
  * `what` ends within a quoted command, to which the id is added.  Returns true if it printed a

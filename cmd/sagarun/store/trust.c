@@ -319,7 +319,7 @@ bool trust_is_own_saga(struct saga_store *p, const char *id)
 
 /* ---- Reporting skipped sagas. */
 
-static bool id_list_contains(const struct buf *ids, const char *id)
+bool id_list_contains(const struct buf *ids, const char *id)
 {
 	for (const char *listed = NULL; span_next_name(buf_span(ids), &listed);)
 		if (strcmp(listed, id) == 0)

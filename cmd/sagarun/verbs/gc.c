@@ -5,7 +5,6 @@
 #include "manage/reclaim.h"
 #include "manage/sweep.h"
 #include "os/clock.h"
-#include "sagarun/definition/shell_text.h"
 #include "script/script.h"
 #include "store/catalog.h"
 #include "store/failures.h"
@@ -47,7 +46,7 @@ struct removals {
 	size_t removed;            /* Number of sagas removed in this pass. */
 	struct saga_catalog sagas; /* After a pass, only the inner sagas that it has kept. */
 	size_t first;              /* Position in the scan of the first saga of this batch. */
-	struct buf unfinished; /* The names of unfinished runs with registrations, as " A B ". */
+	struct buf unfinished;     /* The names of unfinished runs with registrations. */
 };
 
 /*
@@ -87,8 +86,7 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 	 * An unfinished run of the same name may be older.  This journal is the evidence that
 	 * undoing that run would destroy newer work.
 	 */
-	if (j->saga->state == SAGA_COMMITTED &&
-	    shell_text_lists_name(buf_span(&r->unfinished), span_str(j->def->name)))
+	if (j->saga->state == SAGA_COMMITTED && id_list_contains(&r->unfinished, j->def->name))
 		return true;
 	if (j->def->script && run_files_find_wrapper(r->store, j->id, &life) &&
 	    life != PROC_HAS_ENDED)
@@ -148,7 +146,7 @@ static void remove_old_sagas_once(struct removals *r, int64_t before_ns)
 			remove_sagas(r);
 		if (j != NULL && j->def->wrapping == SAGA_WRAPPED_WITH_ID &&
 		    !saga_has_ended(j->saga) && saga_def_has_registrations(j->def))
-			buf_printf(&r->unfinished, " %s ", j->def->name);
+			buf_add(&r->unfinished, j->def->name, strlen(j->def->name) + 1);
 		if (j == NULL || !saga_has_ended(j->saga) || j->saga->last_ns >= before_ns ||
 		    !queue_saga_removal(r, j, i))
 			r->sagas.entries[i]->facts.count = 0;

@@ -71,7 +71,6 @@ static void list_inner_files(struct buf *paths, const struct saga_def *def, cons
 {
 	for (const struct saga_step_def *s = def->steps; s < def->steps + def->count; s++) {
 		const char *path = s->run.kind == &step_saga ? s->run.spec : NULL;
-		bool is_listed = false;
 
 		if (path == NULL)
 			continue;
@@ -81,9 +80,7 @@ static void list_inner_files(struct buf *paths, const struct saga_def *def, cons
 			    "'%s': step '%s': with 'dir', a worker needs the absolute path of the "
 			    "inner saga",
 			    where, s->name);
-		for (const char *p = NULL; span_next_name(buf_span(paths), &p);)
-			is_listed |= strcmp(p, path) == 0;
-		if (!is_listed)
+		if (!id_list_contains(paths, path))
 			buf_add(paths, path, strlen(path) + 1);
 	}
 	out_check_memory(paths);
