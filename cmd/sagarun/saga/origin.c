@@ -26,13 +26,20 @@ const char *find_missing_variable(const struct saga_def *def)
 	return NULL;
 }
 
-/* The directory is recorded because cron may resume the saga from another directory. */
-void put_current_dir_json(struct buf *to)
+char *copy_current_dir(void)
 {
 	char *dir = getcwd(NULL, 0);
 
 	if (dir == NULL)
 		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
+	return dir;
+}
+
+/* The directory is recorded because cron may resume the saga from another directory. */
+void put_current_dir_json(struct buf *to)
+{
+	char *dir = copy_current_dir();
+
 	json_out_string(to, dir, strlen(dir));
 	out_check_memory(to);
 	free(dir);

@@ -31,6 +31,8 @@ void check_definition(const struct saga_def *d, bool json);
 
 /* ---- origin.c */
 
+/* Returns the path, which the caller frees.  Exits if the directory no longer exists. */
+char *copy_current_dir(void);
 /* Appends the current directory as a JSON string. */
 void put_current_dir_json(struct buf *to);
 bool is_current_dir(const char *path);

@@ -9,11 +9,13 @@
 
 #define SHELL_FORM "sh -euc 'CODE' sh ARGUMENT..."
 
-void undo_check_command(char *const *command, const char *dir)
+void undo_check_command(char *const *command)
 {
 	const char *program = command[0];
+	char *dir = copy_current_dir();
 	bool is_text = output_is_text(span_str(dir));
 
+	free(dir);
 	if (!opts_is_program(program) ||
 	    (strchr(program, '/') == NULL && (strchr(program, '=') != NULL || *program == '-')))
 		tool_dief(TOOL_USAGE,

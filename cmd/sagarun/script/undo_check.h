@@ -3,6 +3,6 @@
 #define SHOAL_CMD_SAGARUN_UNDO_CHECK_H
 
 /* Exits if the command could not run later as it is written. */
-void undo_check_command(char *const *command, const char *dir);
+void undo_check_command(char *const *command);
 
 #endif

@@ -3,8 +3,6 @@
  *
  * A registration is stored as an ordinary step that is already done.
  */
-#include <errno.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -23,7 +21,6 @@
 
 struct registration {
 	char *const *command;
-	char dir[PATH_MAX];
 	char name[SAGA_NAME_MAX + 1];
 };
 
@@ -134,9 +131,7 @@ int sagarun_on_rollback(struct opts *o)
 		          "cannot register '%s', because no 'sagarun run' of this user is running "
 		          "the script; start it with 'sagarun run NAME -- SCRIPT'",
 		          r.command[0]);
-	if (getcwd(r.dir, sizeof(r.dir)) == NULL)
-		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
-	undo_check_command(r.command, r.dir);
+	undo_check_command(r.command);
 	name_registration(&r);
 	channel_note_registration();
 	store_registration(&r);

@@ -1,5 +1,4 @@
 /* run: the verbs `run`, `resume`, `undo` and `dismiss`, which lock a saga and try to end it. */
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -305,9 +304,7 @@ static void read_inner_saga_of_any_host(struct run_job *job)
 	}
 	if (!job->store.sign.has_key)
 		j->sign = NULL;
-	dir = getcwd(NULL, 0);
-	if (dir == NULL)
-		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
+	dir = copy_current_dir();
 	buf_clear(&j->dir);
 	buf_add(&j->dir, dir, strlen(dir) + 1);
 	free(dir);

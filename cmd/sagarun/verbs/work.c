@@ -1,5 +1,4 @@
 /* work: the verb `work`, which sets up a worker from its command line. */
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -140,9 +139,7 @@ static void name_worker(struct worker *w)
 	add_to_string_array(&w->tags, host);
 	snprintf(w->name, sizeof(w->name), "%s:%jd", host, (intmax_t)getpid());
 	json_out_string(&w->name_json, w->name, strlen(w->name));
-	w->dir = getcwd(NULL, 0);
-	if (w->dir == NULL)
-		tool_dief(TOOL_OSERR, "get the current directory: %s", strerror(errno));
+	w->dir = copy_current_dir();
 	json_out_string(&w->dir_json, w->dir, strlen(w->dir));
 	out_check_memory(&w->name_json);
 	out_check_memory(&w->dir_json);
@@ -205,8 +202,8 @@ int sagarun_work(struct opts *o)
 	worker_check_privacy(&w);
 	choose_log_size(&w, &c);
 	/* A step that submits further jobs has to reach the same store. */
-	if (w.store.is_named_by_option && setenv("SAGARUN_STORE", evlog_path(w.store.log), 1) < 0)
-		tool_dief(TOOL_OSERR, "out of memory");
+	if (w.store.is_named_by_option)
+		set_own_variable("SAGARUN_STORE", evlog_path(w.store.log));
 	/* The signals stay blocked until the exit, so a late signal cannot change the status. */
 	if (sig_open(&w.sig, stops, &e) < 0)
 		tool_fail(&e);
