@@ -113,6 +113,23 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 	case 'i':
 		job->id = o->arg;
 		break;
+	case 'p':
+		if (strchr(o->arg, '=') == NULL)
+			opts_bad(o, "'%s' is not of the form NAME=VALUE", o->arg);
+		job->params[job->param_count++] = o->arg;
+		break;
+	case OPT_ENV:
+		parse_env_option(o);
+		break;
+	case OPT_RECOVER:
+		job->recovers = true;
+		break;
+	case OPT_AGAIN:
+		job->again = true;
+		break;
+	case OPT_PARALLEL:
+		job->is_parallel = true;
+		break;
 	case 'j':
 		job->jobs = (uint32_t)opts_u64(o, 1, SAGA_JOBS_MAX);
 		break;
@@ -146,31 +163,6 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 		break;
 	default:
 		job->verbose = true;
-	}
-}
-
-static void parse_run_option(struct run_job *job, const struct opts *o, int id)
-{
-	switch (id) {
-	case 'p':
-		if (strchr(o->arg, '=') == NULL)
-			opts_bad(o, "'%s' is not of the form NAME=VALUE", o->arg);
-		job->params[job->param_count++] = o->arg;
-		break;
-	case OPT_ENV:
-		parse_env_option(o);
-		break;
-	case OPT_RECOVER:
-		job->recovers = true;
-		break;
-	case OPT_AGAIN:
-		job->again = true;
-		break;
-	case OPT_PARALLEL:
-		job->is_parallel = true;
-		break;
-	default:
-		parse_runner_option(job, o, id);
 	}
 }
 
@@ -502,7 +494,7 @@ int sagarun_run(struct opts *o)
 	int status;
 
 	for (int id; (id = next_verb_option(o)) != -1;)
-		parse_run_option(&job, o, id);
+		parse_runner_option(&job, o, id);
 	/* In `run -- FILE`, the dashes only end the options. */
 	if (o->operand_count == 0 && o->command_count == 1) {
 		o->operands[o->operand_count++] = o->command[0];
