@@ -65,11 +65,9 @@ static enum id_use examine_job_id(struct job_batch *b, const char *id, const str
 	struct saga_journal j;
 	struct err e;
 
-	if (journal_init(&j, b->store->log, id, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(&j, b->store->log, id);
 	j.is_brief = !replaces && r->parent.len == 0;
-	if (journal_read(&j, &e) < 0)
-		tool_fail(&e);
+	read_saga_journal(&j);
 	if (j.def != NULL && !journal_is_job(&j)) {
 		/* Only gc knows whether a script, a consumer or an outer saga still needs it. */
 		use = ID_IS_NOT_A_JOB;

@@ -59,9 +59,7 @@ static bool replace_queued_job(struct saga_store *store, struct saga_journal *j,
 	if (n < 0)
 		tool_die(e.code == EINVAL ? TOOL_DATA : tool_status_of(&e), &e);
 	saga_store_sync(store);
-	journal_rewind(j);
-	if (journal_read(j, &e) < 0)
-		tool_fail(&e);
+	reread_saga_journal(j);
 	if (n == 0 && j->def == NULL)
 		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", j->id);
 	return n > 0;
@@ -144,7 +142,6 @@ void put_unused_signals(struct buf *to, const struct saga_journal *j)
 	struct unused_signals unused = {.ended = j, .array = to};
 	struct saga_journal replay;
 	bool has_signals = false;
-	struct err e;
 
 	if (j->saga->begun_ns == 0)
 		buf_add(to, j->job.request.signals.p, j->job.request.signals.len);
@@ -153,12 +150,10 @@ void put_unused_signals(struct buf *to, const struct saga_journal *j)
 		has_signals |= j->saga->steps[i].signalled;
 	if (!has_signals)
 		return;
-	if (journal_init(&replay, j->store, j->id, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(&replay, j->store, j->id);
 	replay.on_record = note_unused_signal;
 	replay.on_record_arg = &unused;
-	if (journal_read(&replay, &e) < 0)
-		tool_fail(&e);
+	read_saga_journal(&replay);
 	journal_done(&replay);
 }
 

@@ -77,12 +77,8 @@ struct job_age format_job_age(int64_t ns)
 
 bool has_job_failed(struct saga_journal *j)
 {
-	struct err e;
-
 	if (j->saga->state != SAGA_ROLLED_BACK || failure_is_cleared(j))
 		return false;
-	journal_rewind(j);
-	if (journal_read(j, &e) < 0)
-		tool_fail(&e);
+	reread_saga_journal(j);
 	return journal_is_job(j) && j->saga->state == SAGA_ROLLED_BACK && !j->job.is_cancelled;
 }

@@ -215,15 +215,13 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 	    .store = store, .json = json, .is_terminal = tool_is_terminal(STDOUT_FILENO)};
 	struct err e;
 
-	if (journal_init(&p.journal, store->log, id, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(&p.journal, store->log, id);
 	if (follows)
 		evlog_set_outage_policy(store->log, -1, warn_of_server_outage);
 	p.journal.on_record = note_record;
 	p.journal.on_record_arg = &p;
 	for (bool was_stuck = false;;) {
-		if (journal_read(&p.journal, &e) < 0)
-			tool_fail(&e);
+		read_saga_journal(&p.journal);
 		if (p.journal.def == NULL)
 			tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
 		print_new_output(&p);

@@ -144,11 +144,8 @@ static bool abort_one_saga(struct bulk_state *b, struct saga_journal *j)
 		return true;
 	if (saga_is_queued(j->saga))
 		return cancel_queued_jobs(b, &job, 1);
-	if (j->saga->state == SAGA_ROLLED_BACK) { /* Only its last record has been read. */
-		journal_rewind(j);
-		if (journal_read(j, &why) < 0)
-			tool_fail(&why);
-	}
+	if (j->saga->state == SAGA_ROLLED_BACK) /* Only its last record has been read. */
+		reread_saga_journal(j);
 	if (j->def == NULL || j->job.is_cancelled ||
 	    try_to_abort_saga(j, b->command->why, &why) == 0)
 		b->count++;

@@ -21,13 +21,9 @@
 /* Reads the whole journal from its beginning.  The indexes of the steps may change. */
 static void read_whole_journal(struct saga_script *s)
 {
-	struct err e;
-
 	context_file_close(&s->context);
 	s->context.dir = -1;
-	journal_rewind(&s->journal);
-	if (journal_read(&s->journal, &e) < 0)
-		tool_fail(&e);
+	reread_saga_journal(&s->journal);
 }
 
 static void read_script_journal(struct saga_script *s)
@@ -43,12 +39,9 @@ static void read_script_journal(struct saga_script *s)
 
 void script_lock(struct saga_script *s)
 {
-	struct err e;
-
 	s->context = CONTEXT_FILE_NONE;
 	s->lock = lock_script_saga(&s->store, s->id);
-	if (journal_init(&s->journal, s->store.log, s->id, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(&s->journal, s->store.log, s->id);
 	trust_restrict_journal(&s->store, &s->journal, s->trusts);
 	read_script_journal(s);
 	if (s->journal.def != NULL && !s->journal.def->script)

@@ -165,8 +165,7 @@ static bool apply_entry_records(struct saga_catalog *c, const struct catalog_ent
 	struct err e;
 
 	journal_done(j);
-	if (journal_init(j, c->log, x->name.p, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(j, c->log, x->name.p);
 	j->is_brief = true;
 	for (uint32_t i = 0; i < x->facts.count; i = next_needed_record(x, i)) {
 		const size_t at = seqs_position(&c->batch, x->seqs[i]);

@@ -79,12 +79,32 @@ void exit_for_missing_saga(struct evlog *log, const char *id)
 	tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
 }
 
-void read_saga(struct saga_journal *j, struct evlog *s, const char *id)
+void open_saga_journal(struct saga_journal *j, struct evlog *s, const char *id)
 {
 	struct err e;
 
-	if (journal_init(j, s, id, &e) < 0 || journal_read(j, &e) < 0)
+	if (journal_init(j, s, id, &e) < 0)
 		tool_fail(&e);
+}
+
+void read_saga_journal(struct saga_journal *j)
+{
+	struct err e;
+
+	if (journal_read(j, &e) < 0)
+		tool_fail(&e);
+}
+
+void reread_saga_journal(struct saga_journal *j)
+{
+	journal_rewind(j);
+	read_saga_journal(j);
+}
+
+void read_saga(struct saga_journal *j, struct evlog *s, const char *id)
+{
+	open_saga_journal(j, s, id);
+	read_saga_journal(j);
 	if (j->def == NULL)
 		exit_for_missing_saga(s, id);
 }
@@ -132,8 +152,7 @@ bool has_outer_saga(struct saga_store *p, const char *id)
 	if (dot == NULL)
 		return false;
 	snprintf(outer, sizeof(outer), "%.*s", (int)(dot - id), id);
-	if (journal_init(&j, p->log, outer, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(&j, p->log, outer);
 	j.is_brief = true;
 	if (journal_read(&j, &e) < 0)
 		has = e.code != EVLOG_DELETED;

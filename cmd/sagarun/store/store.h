@@ -141,6 +141,11 @@ const char *saga_store_option(void); /* Returns the argument of -s, or NULL. */
 /* Exits with status 64 unless this is a valid id. */
 void check_saga_id(const char *id);
 
+/* These three call journal_init() or journal_read(), and exit after an error. */
+void open_saga_journal(struct saga_journal *j, struct evlog *s, const char *id);
+void read_saga_journal(struct saga_journal *j);
+void reread_saga_journal(struct saga_journal *j); /* Starts again at the first record. */
+
 /* Reads the journal of a saga, and exits with status 66 if it does not exist. */
 void read_saga(struct saga_journal *j, struct evlog *s, const char *id);
 

@@ -216,8 +216,7 @@ static enum saga_origin find_saga_origin(struct saga_store *p, const char *id)
 	struct saga_journal j;
 	struct err e;
 
-	if (journal_init(&j, p->log, id, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(&j, p->log, id);
 	j.is_brief = true;
 	if (journal_read(&j, &e) >= 0 && journal_is_job(&j))
 		origin = ORIGIN_JOB;
@@ -283,18 +282,14 @@ static bool is_unsigned_nested_saga(struct saga_store *p, const char *id)
 
 void trust_read_journal(struct saga_store *p, struct saga_journal *j, const char *id, bool trusts)
 {
-	struct err e;
-
-	if (journal_init(j, p->log, id, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(j, p->log, id);
 	if (is_unsigned_nested_saga(p, id))
 		j->trusts = true;
 	else
 		trust_restrict_journal(p, j, trusts);
 	if (p->sign.has_key) /* The key file may count records that are not visible yet. */
 		saga_store_sync(p);
-	if (journal_read(j, &e) < 0)
-		tool_fail(&e);
+	read_saga_journal(j);
 	if (j->def == NULL)
 		exit_for_missing_saga(p->log, id);
 }
@@ -305,8 +300,7 @@ bool trust_is_own_saga(struct saga_store *p, const char *id)
 	struct err e;
 	bool holds;
 
-	if (journal_init(&j, p->log, id, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(&j, p->log, id);
 	trust_restrict_journal(p, &j, false);
 	/* The key file counts the records that a running saga has added since the last sync. */
 	saga_store_sync(p);

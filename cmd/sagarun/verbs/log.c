@@ -65,7 +65,6 @@ int sagarun_log(struct opts *o)
 	const char *saga_id;
 	struct saga_store store;
 	bool follow = false, shows_output = false;
-	struct err e;
 
 	for (int id; (id = next_verb_option(o)) != -1;)
 		if (id == OPT_OUTPUT)
@@ -84,15 +83,13 @@ int sagarun_log(struct opts *o)
 	}
 	read_saga(&j, store.log, saga_id);
 	journal_done(&j);
-	if (journal_init(&j, store.log, saga_id, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(&j, store.log, saga_id);
 	j.on_record = print_record;
 	j.on_record_arg = &p;
 	for (;;) {
 		uint64_t seen = evlog_durable(store.log);
 
-		if (journal_read(&j, &e) < 0)
-			tool_fail(&e);
+		read_saga_journal(&j);
 		if (!follow || saga_has_ended(j.saga))
 			break;
 		tool_flush();

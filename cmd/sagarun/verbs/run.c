@@ -283,12 +283,10 @@ static bool is_definition_in_file(const struct saga_journal *j, const char *path
 static void read_inner_saga_of_any_host(struct run_job *job)
 {
 	struct saga_journal *j = &job->journal;
-	struct err e;
 	char *dir;
 
 	j->is_checked_by_caller = true;
-	if (journal_read(j, &e) < 0)
-		tool_fail(&e);
+	read_saga_journal(j);
 	if (j->def == NULL || j->def->script || !is_definition_in_file(j, job->file)) {
 		j->is_checked_by_caller = false;
 		journal_rewind(j);
@@ -305,18 +303,14 @@ static void read_inner_saga_of_any_host(struct run_job *job)
 
 static void open_job_journal(struct run_job *job)
 {
-	struct err e;
-
-	if (journal_init(&job->journal, job->store.log, job->id, &e) < 0)
-		tool_fail(&e);
+	open_saga_journal(&job->journal, job->store.log, job->id);
 	trust_restrict_journal(&job->store, &job->journal, job->trusts);
 	if (job->worker != NULL && job->file != NULL &&
 	    (saga_store_writers(&job->store)->scope == WRITERS_DATABASE ||
 	     (job->journal.sign != NULL && !job->trusts &&
 	      !trust_is_own_saga(&job->store, job->id))))
 		read_inner_saga_of_any_host(job);
-	if (journal_read(&job->journal, &e) < 0)
-		tool_fail(&e);
+	read_saga_journal(&job->journal);
 	/*
 	 * Any writer of the store chooses the ids and records of jobs.  It could otherwise make a
 	 * worker undo any saga of its user that has an id of the form ID.STEP.
