@@ -14,7 +14,6 @@
 #include "base/json/json_out.h"
 #include "evlog/admin/origin.h"
 #include "job/job.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 
 static void keep_queue_position(const struct saga_journal *j, struct job_request *r)

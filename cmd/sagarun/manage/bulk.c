@@ -1,7 +1,6 @@
 #include "manage/bulk.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/json/json_out.h"

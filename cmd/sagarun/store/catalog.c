@@ -1,7 +1,6 @@
 #include "store/catalog.h"
 
 #include <search.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

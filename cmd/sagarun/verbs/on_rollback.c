@@ -3,7 +3,6 @@
  *
  * A registration is stored as an ordinary step that is already done.
  */
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -1,6 +1,5 @@
 /* step: the verb `step`, which runs a step of a script or prints its earlier output. */
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>

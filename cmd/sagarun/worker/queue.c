@@ -1,5 +1,4 @@
 /* queue: applies the log to a worker's table of jobs, and saves checkpoints of that table. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
