@@ -15,7 +15,8 @@
 	"; to use your own variables, check that they select the same target, and " \
 	"set " FRESH_VARIABLE "='*'"
 
-static struct buf replaced_names; /* Those of the last environment that was opened later. */
+/* The variables of this process that the last opened environment has replaced. */
+static struct buf replaced_names;
 
 static mode_t get_own_umask(void)
 {

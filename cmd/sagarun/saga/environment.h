@@ -35,7 +35,7 @@ bool environment_accepts_own(void);
 /* Returns true if environment_open() would not fail for lack of a key.  An id is enough. */
 bool environment_can_open(struct saga_store *p, struct span encrypted);
 
-/* What this process has to change for a command.  Free `changes` with buf_done(). */
+/* The changes that a command needs.  Free `changes` with buf_done(). */
 struct opened_environment {
 	struct buf changes; /* Entries for saga_env_add(). */
 	mode_t umask;

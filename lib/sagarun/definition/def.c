@@ -60,12 +60,11 @@ const struct saga_param *saga_def_find_param(const struct saga_def *d, struct sp
 
 /* ---- Top-level keys.  The steps depend on the other keys, so they are parsed last. */
 
+/* The key has no effect, because a parameter is required unless it has a default. */
 static int parse_param_required(struct def_reader *r, const struct json_value *v, void *into)
 {
-	struct saga_param *p = into;
-
-	p->has_required = true;
-	return def_parse_bool(r, v, &p->required);
+	(void)into;
+	return def_parse_bool(r, v, &(bool){false});
 }
 
 static const struct def_key param_keys[] = {

@@ -158,8 +158,6 @@ struct saga_step_def {
 struct saga_param {
 	const char *name;
 	const char *value; /* The default value, or NULL if the parameter is required. */
-	/* The key `required` has no effect, and is kept only for a warning. */
-	bool has_required, required;
 };
 
 /* Settings that apply to each step that does not override them. */

@@ -16,7 +16,8 @@ set_secret() { export SAGARUN_SECRET=0123456789abcdef0123456789abcdef; }
 sagarun_setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	export SAGARUN_STORE=$PWD/sagas SAGARUN_KEYS=$PWD/keys
-	! is_on_postgres || { choose_postgres_store && set_secret; }
+	! is_on_postgres || choose_postgres_store
+	! is_on_postgres || set_secret
 	evlog init "$SAGARUN_STORE"
 }
 
