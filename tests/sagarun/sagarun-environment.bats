@@ -107,7 +107,8 @@ wait_for_approval() {
 }
 
 @test "a recovery takes the caller's agent, its rotated password and the names in SAGARUN_FRESH" {
-	write_plain 'sagarun on-rollback sh -c "./note \$SSH_AUTH_SOCK \$PGPASSWORD \$TOKEN"' "$crash"
+	write_plain 'sagarun on-rollback sh -c "./note \$SSH_AUTH_SOCK \$PGPASSWORD \$TOKEN"' \
+	    "$crash"
 	crash_run_with_old_values() {
 		SSH_AUTH_SOCK=old PGHOST=staging PGPASSWORD=old TOKEN=old \
 		    run -137 sagarun run site -- ./job
@@ -163,7 +164,8 @@ wait_for_approval() {
 	evlog read >>shown
 	dump_store >>shown
 	# The three encodings are those of base64 at each offset.
-	run -1 grep -ar -e hunter2 -e aHVudGVy -e h1bnRlcj -e odW50ZXIy -e "$secret" shown "$(local_dir)"
+	run -1 grep -ar -e hunter2 -e aHVudGVy -e h1bnRlcj -e odW50ZXIy -e "$secret" \
+	    shown "$(local_dir)"
 }
 
 @test "a runner with another key runs nothing, unless it accepts its own variables" {

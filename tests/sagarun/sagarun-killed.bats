@@ -718,7 +718,7 @@ use_edit_script() {
 		sagarun work --drain
 		[ "$(paste -sd ' ' did)" = 'a b' ]
 		victim
-		[ -z "$(grep -rl EnvironmentSaved "$SAGARUN_STORE/log")" ]
+		if grep -rq EnvironmentSaved "$SAGARUN_STORE/log"; then false; fi
 		sound
 	}
 	killed_at_each_call

@@ -10,9 +10,6 @@ is_on_postgres() { [[ ${BATS_TEST_FILENAME##*/} == sagarun-postgres-* ]]; }
 # shellcheck disable=SC1091
 ! is_on_postgres || source "${BASH_SOURCE[0]%/*}/on_postgres.bash"
 
-# A shared store needs this key for queued commands.
-set_secret() { export SAGARUN_SECRET=0123456789abcdef0123456789abcdef; }
-
 sagarun_setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	export SAGARUN_STORE=$PWD/sagas SAGARUN_KEYS=$PWD/keys
