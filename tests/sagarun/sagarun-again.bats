@@ -34,7 +34,8 @@ run_job() { sagarun run site -i one "$@" -- ./job; }
 
 @test "--again refuses to keep a step whose file or --stdin has changed" {
 	n=0
-	for step in 'sagarun step load -- cat <data' 'cat data | sagarun step load --stdin -- cat'; do
+	for step in 'sagarun step load -- cat <data' \
+	    'cat data | sagarun step load --stdin -- cat'; do
 		write_plain "$step >loaded" 'sagarun step publish -- test -e fixed'
 		rm -f fixed
 		echo old >data

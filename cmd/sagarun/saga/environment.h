@@ -14,7 +14,9 @@
 
 /* ---- Saving. */
 
-/* These two fill an empty buffer with the environment of this process, or exit if it is too large. */
+/*
+ * These two fill an empty buffer with the environment of this process, or exit if it is too large.
+ */
 void environment_encrypt(struct buf *to, struct saga_store *p);
 void environment_encrypt_with(struct buf *to, const struct cipher_key *key);
 

@@ -14,9 +14,9 @@
 const char **proc_env_make(const char *const *changes, struct err *e);
 
 /*
- * Applies the changes, which may be NULL, to this process until proc_env_leave(), for libraries that
- * read variables.  Returns the argument for that function, or NULL if out of memory.  The process
- * must have one thread, and must not call setenv(3) in the meantime.
+ * Applies the changes, which may be NULL, to this process until proc_env_leave(), for libraries
+ * that read variables.  Returns the argument for that function, or NULL if out of memory.  The
+ * process must have one thread, and must not call setenv(3) in the meantime.
  */
 char **proc_env_enter(const char *const *changes, struct err *e);
 void proc_env_leave(char **previous);

@@ -120,7 +120,10 @@ struct saga_record {
 	bool committed;
 	bool is_parallel;    /* SAGA_BEGUN: the saga is independent of others with its name. */
 	bool is_interrupted; /* SAGA_UNDOING: the cause is a signal or a crash, and no failure. */
-	/* For journal_begin(): the completed steps of the old saga stay done.  Also marks their copies. */
+	/*
+	 * For journal_begin(): the completed steps of the old saga stay done.  Also marks their
+	 * copies.
+	 */
 	bool keeps_steps;
 	unsigned format;   /* SAGA_BEGUN: the format of the journal. */
 	bool is_failure;   /* A worker ends a job that is neither committed nor cancelled. */
