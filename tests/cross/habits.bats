@@ -293,11 +293,12 @@ reports() {
 
 @test "the reporting verbs of sagarun print the expected JSON" {
 	jq -n '{saga: "s", steps: [{id: "a", run: "true", undo: "true"},
-	    {id: "b", run: " "}]}' >saga.json
+	    {id: "b", run: "echo x", output: "text",
+	        undo: ["rm", "-f", "data/${steps.b.output}"]}]}' >saga.json
 	sagarun run saga.json -i one
 	reports '.[0].text == "s begins" and .[-1].data.outcome == "committed"' sagarun log one
-	reports 'length == 1 and (.[0].text | test("empty"))' sagarun check saga.json
-	reports 'map([.step, .level, .undoable]) == [["a", 1, true], ["b", 2, false]]' \
+	reports 'length == 1 and (.[0].text | test("output"))' sagarun check saga.json
+	reports 'map([.step, .level, .undoable]) == [["a", 1, true], ["b", 2, true]]' \
 	    sagarun plan saga.json
 	reports '.[3] == {step: "b", fault: "failed", outcome: "undone", undone: ["a"], left: []}' \
 	    sagarun test saga.json

@@ -105,7 +105,7 @@ other() { (cd "$open" && setpriv --reuid 65534 --regid 65534 --clear-groups "$@"
 	[ "$(<own)" = mine ]
 	more "a member of the store's group cannot access another member's files" \
 	    "another user's saga is refused with status 77 unless --trust-store is given" \
-	    'root does not run a saga that a group member wrote, and names its owner' \
+	    'root does not run a saga that a group member wrote, and names the group' \
 	    'a removed saga cannot be restarted by replaying its signed records' \
 	    'symlinks inside a store are never followed, and their targets stay unchanged'
 }

@@ -49,6 +49,16 @@ run_job() { sagarun run site -i one "$@" -- ./job; }
 	done
 }
 
+@test "--again keeps no step over a later run, unless the runs are declared independent" {
+	write_plain 'sagarun step build -- ./note "$SAGA_ID"' 'sagarun step upload -- test -e fixed'
+	run -1 run_job
+	touch fixed
+	sagarun run site -i two -- ./job
+	fails_with 5 "the later run 'two'" run_job --again
+	run_job --again --parallel
+	did one two
+}
+
 @test "--again starts from the beginning if all completed work was undone" {
 	write_script 'sagarun step build --undo : -- ./note build' 'sagarun step b -- test -e fixed'
 	run -1 run_job
@@ -78,7 +88,7 @@ run_job() { sagarun run site -i one "$@" -- ./job; }
 	define '{"id":"a","run":"./note changed"},'"$steps"
 	fails_with 5 --force sagarun run s.json -i one --again
 	define '{"id":"a","run":"./note a"},'"$steps"
-	sagarun run s.json -i one --again
+	HOME=/other fails_with 0 'saved values of HOME;' sagarun run s.json -i one --again
 	did a
 }
 

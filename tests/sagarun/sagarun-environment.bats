@@ -124,6 +124,7 @@ wait_for_approval() {
 }
 
 @test "later work keeps its TMPDIR, its own passwords, and a token that the script has chosen" {
+	! is_on_postgres || skip 'by design: PGPASSWORD is then the password of the store'
 	export SAGARUN_SECRET=$secret
 	note_values='./note $TMPDIR $GH_TOKEN $DB_PASSWORD $PGPASSWORD'
 	write_plain 'export GH_TOKEN=bot' 'sagarun on-rollback sh -c "$1"' "$crash"
@@ -135,6 +136,15 @@ wait_for_approval() {
 	recover
 	drain --trust-store
 	did old bot old old old new old old
+}
+
+@test "a resumed saga gets the new PGPASSWORD if that is the password of the store" {
+	is_on_postgres || skip 'by design: a directory has no password'
+	define '{"id":"w","wait":{"signal":"go"}},{"id":"a","run":"./note $PGPASSWORD"}'
+	PGPASSWORD=old exits_with 4 sagarun run s.json -i one
+	sagarun signal one go
+	PGPASSWORD=new sagarun resume one
+	did new
 }
 
 @test "a run's own rollback uses the agent that the script has started" {

@@ -20,7 +20,7 @@ nested() {
 	mv s.json middle.json
 	define '{"id":"pay","saga":"middle.json"},{"id":"ok","wait":{"signal":"go"}},
 	    {"id":"ship","run":"false"}'
-	run -4 sagarun run s.json -i p -w 0
+	run -4 sagarun run s.json -i p -w 0 --parallel
 }
 
 # bats test_tags=quick

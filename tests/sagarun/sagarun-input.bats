@@ -223,7 +223,8 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 @test "submit and on-rollback refuse input that they would drop" {
 	for shell in dash bash; do
 		for code in 'echo data | @ ./note x' 'yes | @ ./note x' '@ ./note x <rows' \
-		    "@ cat$here" "@ tee copy$here"; do
+		    "@ cat$here" "@ tee copy$here" 'echo data | timeout 60 @ ./note x' \
+		    'dlock --store locks a @ ./note x <rows'; do
 			fails_with 64 'no standard input' \
 			    $shell -ec "${code/@/sagarun submit --}"$'\n:'
 			fails_with 1 'with input' run_in $shell "${code/@/sagarun on-rollback}"
@@ -231,6 +232,9 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 	done
 	fails_with 64 'no standard input' bash -ec "sagarun submit name$here"$'\n:'
 	fails_with 1 'with input' run_in bash "sagarun on-rollback ./note x$here"
+	echo 1 | evlog append -q -s events orders -t Placed
+	run ! evlog consume -s events queue orders -- sagarun submit -- cat
+	[[ $output == *'no standard input'* ]]
 	[ -z "$(ids queued)" ]
 	[ ! -e did ]
 }
@@ -262,9 +266,10 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 	done
 	printf '%s\n' "$submit" "$submit" | bash
 	echo 1 | evlog append -q -s events orders -t Placed
-	evlog consume -s events direct orders -n 1 -- sagarun submit -q -- true
+	evlog consume -s events direct orders -n 1 -- sagarun submit -q name
 	evlog consume -s events shell orders -n 1 -- sh -c "$submit; :"
-	[ "$(ids queued | wc -w)" = 15 ]
+	seq 2 | while read -r _; do timeout 60 sagarun submit -q -- true; done
+	[ "$(ids queued | wc -w)" = 17 ]
 }
 
 @test "on-rollback refuses a pipe or file after a program that only prints" {

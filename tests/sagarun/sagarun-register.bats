@@ -273,7 +273,11 @@ crash_deployment() {
 	sagarun abort independent --why cancelled
 	run -1 sagarun resume --due
 	did s s s -s
-	is old waiting
+	sagarun gc --older 0
+	fails_with 5 "the later run 'new'" sagarun undo old --why superseded
+	sagarun dismiss old --why superseded
+	fails_with 1 dismissed sagarun run s.json -i old --again
+	did s s s -s
 }
 
 @test "an interrupted run of steps is not continued over a later run without --force" {

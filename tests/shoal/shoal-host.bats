@@ -82,7 +82,7 @@ show_everything() {
 	for user in root ann bob; do on "$user" "$use_all_tools"; done
 	on root 'vigil check --no-host' | grep -c 'certs .*failed' | grep -x 3
 	on ann 'vigil mute certs 7d; vigil run uncollected -- true'
-	run -0 --separate-stderr on root 'shoal backup /srv/backup'
+	run -0 --separate-stderr on root 'shoal backup --keys /srv/backup'
 	[[ $output == /srv/backup/web1/2*Z && -z $stderr ]]
 	on root 'vigil check --no-host; find /srv/backup ! -user root' >after-backup
 	[ ! -s after-backup ]
@@ -151,7 +151,7 @@ show_everything() {
 }
 
 @test "a user's saga never runs as root after a restore" {
-	local start='export SAGARUN_STORE=/srv/sagas;'
+	local start='export SAGARUN_STORE=/srv/sagas SAGARUN_SECRET=$(seq -s . 20);'
 	on root 'install -d -o ann -m 700 /srv/sagas; install -d -o ann /srv/own'
 	on ann "$start"'echo "{\"saga\":\"s\",\"steps\":[
 	    {\"id\":\"ok\",\"wait\":{\"signal\":\"go\"}},

@@ -50,20 +50,27 @@ void check_later_runs(const struct saga_journal *j)
 	if (j->def->is_parallel || journal_is_job(j) || j->saga->state == SAGA_ROLLED_BACK)
 		return;
 	if (report_later_run(j, true))
-		tool_dief(STATUS_CONFLICT,
-		          "'%s' was not changed; if the runs are independent, give --force to "
-		          "'sagarun undo' or 'sagarun run', and start such runs with --parallel; "
-		          "otherwise undo the later runs first",
-		          j->id);
+		tool_dief(
+		    STATUS_CONFLICT,
+		    "'%s' was not changed; if the runs are independent, give --force to "
+		    "'sagarun undo' or 'sagarun run', and start such runs with --parallel; "
+		    "otherwise undo the later runs first, or end this run with 'sagarun dismiss'",
+		    j->id);
 }
 
-void check_undo_over_later_runs(const struct saga_journal *j)
+bool could_replace_later_runs(const struct saga_journal *j)
 {
 	const struct saga *s = j->saga;
 	bool has_work = false;
 
 	for (size_t i = 0; i < s->def->count; i++)
-		has_work |= saga_has_to_undo(s, i) || s->steps[i].state == SAGA_STEP_ACTIVE;
-	if (has_work && !s->pivot_done)
+		has_work |= saga_has_to_undo(s, i) || (s->steps[i].state == SAGA_STEP_ACTIVE &&
+		                                       saga_command_is_set(&s->def->steps[i].undo));
+	return has_work && !s->pivot_done && !j->def->is_parallel && !journal_is_job(j);
+}
+
+void check_undo_over_later_runs(const struct saga_journal *j)
+{
+	if (could_replace_later_runs(j))
 		check_later_runs(j);
 }

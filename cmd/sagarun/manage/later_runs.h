@@ -13,7 +13,10 @@ bool report_later_run(const struct saga_journal *j, bool needs_steps);
 /* Exits if continuing or undoing this saga could replace the work of a later run. */
 void check_later_runs(const struct saga_journal *j);
 
-/* Does the same before a requested rollback, if that would undo anything. */
+/* Returns true if a rollback would undo anything, and the saga is not independent of others. */
+bool could_replace_later_runs(const struct saga_journal *j);
+
+/* Calls check_later_runs() before a requested rollback, if that would undo anything. */
 void check_undo_over_later_runs(const struct saga_journal *j);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "manage/later_runs.h"
 #include "sagarun/definition/step_kind.h"
 #include "tool/out.h"
 
@@ -23,7 +24,7 @@ static bool has_remaining_work(const struct saga *s, size_t step)
  * A definition shows all undos at once, so a step without an undo is meant to be repeatable unless
  * it has `once`.  In a script, a later registration may have undone the step.
  */
-bool restart_keeps_steps(const struct saga_journal *j, bool is_same_work)
+bool restart_keeps_steps(const struct saga_journal *j, bool is_same_work, bool is_parallel)
 {
 	const char *remaining = NULL, *unrepeatable = NULL;
 	bool has_undone = false;
@@ -51,7 +52,14 @@ bool restart_keeps_steps(const struct saga_journal *j, bool is_same_work)
 		    "commands, parameters or directories; repeat those, or add --force to run "
 		    "all steps again",
 		    j->id, remaining);
-	return !has_undone && remaining != NULL;
+	if (has_undone || remaining == NULL)
+		return false;
+	if (!is_parallel && report_later_run(j, true))
+		tool_dief(STATUS_CONFLICT,
+		          "'%s' was not started again; to keep its completed steps if the runs are "
+		          "independent, add --parallel; to run all steps again, add --force",
+		          j->id);
+	return true;
 }
 
 static bool is_same_command(const struct saga_command *a, const struct saga_command *b)

@@ -12,7 +12,7 @@ bool needs_new_saga(const struct saga_journal *j, const char *name, bool again);
  * remains, and can be neither kept nor repeated.  `is_same_work` says that the new call would run
  * those steps as they ran.
  */
-bool restart_keeps_steps(const struct saga_journal *j, bool is_same_work);
+bool restart_keeps_steps(const struct saga_journal *j, bool is_same_work, bool is_parallel);
 
 /* Returns true if a new definition has the same commands for the steps that *j has completed. */
 bool restart_has_same_steps(const struct saga_journal *j, const struct saga_def *def);

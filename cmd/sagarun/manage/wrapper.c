@@ -105,6 +105,18 @@ static void check_same_run(const struct saga_journal *j, struct span definition,
 	check_recorded_variables(j, env);
 }
 
+/* The option --parallel may have been added. */
+static bool is_same_command_line(const struct saga_journal *j, const struct wrapper_request *r)
+{
+	struct buf definition = {0};
+	bool is_same;
+
+	put_wrapped_definition(&definition, r, j->def->wrapping);
+	is_same = has_same_definition(j, buf_span(&definition)) && is_current_dir(j->dir.data);
+	buf_done(&definition);
+	return is_same;
+}
+
 static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_request *r)
 {
 	struct saga_journal *j = &s->journal;
@@ -118,9 +130,8 @@ static void begin_wrapped_saga(struct saga_script *s, const struct wrapper_reque
 	put_wrapped_definition(&definition, r, is_adopted ? SAGA_WRAPPED_WITHOUT_ID : r->wrapping);
 	put_recorded_variables(&env);
 	if (is_new && j->def != NULL && !r->forces)
-		keeps_steps =
-		    restart_keeps_steps(j, has_same_definition(j, buf_span(&definition)) &&
-		                               is_current_dir(j->dir.data));
+		keeps_steps = restart_keeps_steps(j, is_same_command_line(j, r),
+		                                  r->wrapping == SAGA_WRAPPED_PARALLEL);
 	if (keeps_steps)
 		check_recorded_variables(j, buf_span(&env));
 	if (is_new)

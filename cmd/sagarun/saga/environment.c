@@ -1,10 +1,12 @@
 #include "saga/environment.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "os/access/secret.h"
 #include "sagarun/environment/snapshot.h"
 #include "tool/out.h"
 
@@ -125,6 +127,8 @@ static void compare_with_own(struct opened_environment *o, const struct saga_sto
 	                              .run = o->run,
 	                              .fresh = is_later ? fresh.data : NULL,
 	                              .changes = o->changes};
+	r.has_store_password = evlog_dir_path(p->log) == NULL && !p->is_named_by_option &&
+	                       getenv(SECRET_PASSWORDS) == NULL;
 	snapshot_list_changes(&r);
 	out_check_memory(&r.changes);
 	o->changes = r.changes;

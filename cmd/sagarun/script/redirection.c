@@ -1,6 +1,6 @@
 /*
  * A loop, a function and a whole script share their input with the shell.  Other parents, such as
- * cron, sshd and `evlog consume`, give input to every command.  All of these are accepted.
+ * cron and sshd, give input to every command.  All of these are accepted.
  */
 #include "script/redirection.h"
 
@@ -12,14 +12,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "os/file.h"
 #include "os/proc/proc_shell.h"
+#include "os/proc/proc_stat.h"
 #include "os/proc/watched_pipe.h"
 #include "os/wait.h"
 #include "tool/out.h"
 
-#define SAVED_FD_FIRST  10 /* dash keeps its own descriptors from this number on. */
-#define SAVED_FD_LAST   19
-#define WRITER_START_MS 1000
+#define SAVED_FD_FIRST   10 /* dash keeps its own descriptors from this number on. */
+#define SAVED_FD_LAST    19
+#define WRITER_START_MS  1000
+#define COMMAND_LINE_MAX (8u << 20)
 
 /* The first pattern that matches a command line decides.  A '!' marks an exception. */
 static const char *const printers[] = {"!sed* -i*",
@@ -71,21 +74,48 @@ static bool matches_command(const char *const *patterns, char *const *command)
 	return *patterns != NULL && **patterns != '!';
 }
 
+static bool is_same_file(int fd, const struct stat *other)
+{
+	struct stat st;
+
+	return fstat(fd, &st) == 0 && st.st_dev == other->st_dev && st.st_ino == other->st_ino;
+}
+
+/* A wrapper such as timeout or dlock passes on its input, and has this program as an argument. */
+static bool is_wrapper(pid_t pid)
+{
+	struct buf words = {0};
+	bool has_program = false;
+	struct stat st;
+	char path[64];
+
+	snprintf(path, sizeof(path), "/proc/%d/fd/0", (int)pid);
+	if (proc_is_shell(pid) || stat(path, &st) < 0 || !is_same_file(STDIN_FILENO, &st))
+		return false;
+	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
+	if (file_read(AT_FDCWD, path, COMMAND_LINE_MAX, &words, &(struct err){0}) == 0)
+		has_program = memmem(words.data, words.len, "\0sagarun", sizeof("\0sagarun"));
+	buf_done(&words);
+	return has_program;
+}
+
+static pid_t find_caller(void)
+{
+	pid_t pid = getppid();
+
+	while (is_wrapper(pid))
+		pid = proc_parent(pid);
+	return pid;
+}
+
 /* Returns the mode of the descriptor's link, which shows how it was opened, or 0. */
 static mode_t stat_parent_fd(int fd, struct stat *ret)
 {
 	char path[64];
 	struct stat link;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)getppid(), fd);
+	snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)find_caller(), fd);
 	return stat(path, ret) == 0 && lstat(path, &link) == 0 ? link.st_mode : 0;
-}
-
-static bool is_same_file(int fd, const struct stat *other)
-{
-	struct stat st;
-
-	return fstat(fd, &st) == 0 && st.st_dev == other->st_dev && st.st_ino == other->st_ino;
 }
 
 bool redirection_is_inherited(int fd)
@@ -100,7 +130,7 @@ static bool is_parent_dash(void)
 {
 	char link[32], path[PATH_MAX] = "";
 
-	snprintf(link, sizeof(link), "/proc/%d/exe", (int)getppid());
+	snprintf(link, sizeof(link), "/proc/%d/exe", (int)find_caller());
 	return readlink(link, path, sizeof(path) - 1) > 0 &&
 	       (fnmatch("*/dash", path, 0) == 0 || fnmatch("*/busybox", path, 0) == 0);
 }
@@ -133,9 +163,11 @@ bool redirection_has_input(char *const *command)
 {
 	struct stat st;
 
-	if (fstat(STDIN_FILENO, &st) < 0 || !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode)) ||
-	    !proc_is_shell(getppid()))
+	if (fstat(STDIN_FILENO, &st) < 0 || !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode)))
 		return false;
+	/* A command that a consumer queues would never get its events. */
+	if (!proc_is_shell(find_caller()))
+		return command != NULL && proc_has_name(find_caller(), "evlog");
 	/* A loop has read from its file before it calls a command. */
 	if (S_ISREG(st.st_mode))
 		return st.st_size > 0 && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0 &&
@@ -160,7 +192,7 @@ bool redirection_has_output(char *const *command)
 
 	if (!matches_command(printers, command) || fstat(STDOUT_FILENO, &st) < 0 ||
 	    !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode)) || is_same_file(STDERR_FILENO, &st) ||
-	    !proc_is_shell(getppid()))
+	    !proc_is_shell(find_caller()))
 		return false;
 	return !redirection_is_inherited(STDOUT_FILENO) ||
 	       (S_ISREG(st.st_mode) && st.st_size == 0 && has_dash_saved_fd(STDOUT_FILENO));

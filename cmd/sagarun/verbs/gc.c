@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "manage/later_runs.h"
 #include "manage/reclaim.h"
 #include "manage/sweep.h"
 #include "os/clock.h"
@@ -46,7 +47,7 @@ struct removals {
 	size_t removed;            /* Number of sagas removed in this pass. */
 	struct saga_catalog sagas; /* After a pass, only the inner sagas that it has kept. */
 	size_t first;              /* Position in the scan of the first saga of this batch. */
-	struct buf unfinished;     /* The names of unfinished runs with registrations. */
+	struct buf unfinished;     /* The names of unfinished runs that have undos. */
 };
 
 /*
@@ -144,8 +145,7 @@ static void remove_old_sagas_once(struct removals *r, int64_t before_ns)
 		progress_step(i + 1);
 		if (r->count > 0 && i - r->first >= LOCKED_MAX)
 			remove_sagas(r);
-		if (j != NULL && j->def->wrapping == SAGA_WRAPPED_WITH_ID &&
-		    !saga_has_ended(j->saga) && saga_def_has_registrations(j->def))
+		if (j != NULL && !saga_has_ended(j->saga) && could_replace_later_runs(j))
 			buf_add(&r->unfinished, j->def->name, strlen(j->def->name) + 1);
 		if (j == NULL || !saga_has_ended(j->saga) || j->saga->last_ns >= before_ns ||
 		    !queue_saga_removal(r, j, i))

@@ -351,8 +351,10 @@ static void begin_defined_saga(struct run_job *job, const struct saga_lock *l, s
 
 	if (j->def != NULL && !job->forces)
 		begun.keeps_steps = restart_keeps_steps(
-		    j, restart_has_same_steps(j, def) && is_current_dir(j->dir.data) &&
-			   span_is(buf_span(&j->params), begun.params));
+		    j,
+		    restart_has_same_steps(j, def) && is_current_dir(j->dir.data) &&
+			span_is(buf_span(&j->params), begun.params),
+		    job->is_parallel);
 	if (begun.keeps_steps)
 		check_recorded_variables(j, begun.env);
 	check_variables(job, def);
@@ -515,6 +517,8 @@ int sagarun_run(struct opts *o)
 	buf_done(&definition);
 	if (!job.is_old && !job.has_own_environment)
 		environment_restore_saga(&job.store, &job.journal);
+	if (job.again)
+		environment_report_replaced(job.id);
 	status = run_saga_and_report(&job, l);
 	status = outcome_for_consumer(job.is_old ? NULL : job.journal.saga, job.outcome, status);
 	return close_job(&job, l, status);
@@ -672,11 +676,13 @@ int sagarun_dismiss(struct opts *o)
 	const char *why = parse_reason_and_id(&job, o);
 	struct saga_lock *l = open_existing_saga(&job);
 
-	if (!job.journal.def->script)
+	if (journal_is_job(&job.journal) || job.journal.job.first_worker[0] != '\0')
 		tool_dief(TOOL_NO,
-		          "'%s' was not begun by 'sagarun run NAME -- COMMAND'; use 'sagarun skip' "
-		          "or 'sagarun abort'",
+		          "'%s' belongs to the job queue; use 'sagarun skip' or 'sagarun abort'",
 		          job.id);
+	if (attempt_is_any_running(job.store.dir, job.journal.saga))
+		tool_dief(TOOL_TEMPFAIL,
+		          "a step of '%s' is still running; try again when it has ended", job.id);
 	/* An earlier call may have been killed before it removed the saved variables. */
 	undo_files_release(&job.store, &job.journal);
 	write_operator_record(&job.journal, (struct saga_record){.kind = SAGA_FINISHED}, why);

@@ -144,6 +144,18 @@ static const char *next_pg_setting(struct span snapshot, const char *entry)
 	return entry;
 }
 
+static bool is_inherited_by_script(const struct snapshot_restore *r, struct span name)
+{
+	return r->run.len == 0 || strcmp(find_entry(r->run, name), find_entry(r->saved, name)) == 0;
+}
+
+static bool has_known_role(const struct snapshot_restore *r)
+{
+	return (r->has_store_password && is_inherited_by_script(r, span_str(PASSWORD))) ||
+	       (*find_entry(r->saved, span_str("PGHOST")) != '\0' &&
+	        *find_entry(r->saved, span_str("PGUSER")) != '\0');
+}
+
 /*
  * Another password of the same role on the same server must be the newer one.  For other passwords
  * the account is unknown, and the password may even be the data that a command writes.
@@ -152,9 +164,7 @@ static bool is_rotated_password(const struct snapshot_restore *r, struct span na
 {
 	const char *saved = r->saved.p, *own = r->own.p;
 
-	if (!span_is(name, span_str(PASSWORD)) ||
-	    *find_entry(r->saved, span_str("PGHOST")) == '\0' ||
-	    *find_entry(r->saved, span_str("PGUSER")) == '\0')
+	if (!span_is(name, span_str(PASSWORD)) || !has_known_role(r))
 		return false;
 	do {
 		saved = next_pg_setting(r->saved, saved);
@@ -166,9 +176,7 @@ static bool is_rotated_password(const struct snapshot_restore *r, struct span na
 /* A value that the script has chosen, such as the token of a bot, is not that of its session. */
 static bool is_session_variable(const struct snapshot_restore *r, struct span name)
 {
-	return is_listed(session_variables, name) &&
-	       (r->run.len == 0 ||
-	        strcmp(find_entry(r->run, name), find_entry(r->saved, name)) == 0);
+	return is_listed(session_variables, name) && is_inherited_by_script(r, name);
 }
 
 static bool is_fresh_variable(const struct snapshot_restore *r, struct span name)
@@ -185,7 +193,8 @@ static void put_change(struct snapshot_restore *r, const char *saved, const char
 		if (strcmp(saved, own) == 0 || is_fresh_variable(r, name) ||
 		    (r->fresh != NULL && is_rotated_password(r, name)))
 			return;
-		buf_printf(&r->replaced, " %.*s", (int)name.len, name.p);
+		if (!is_listed("PWD SHOAL_PASSWORDS", name))
+			buf_printf(&r->replaced, " %.*s", (int)name.len, name.p);
 	}
 	if (saved != NULL)
 		buf_add(&r->changes, saved, strlen(saved) + 1);

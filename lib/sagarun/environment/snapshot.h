@@ -27,7 +27,8 @@ struct snapshot_restore {
 	 * variables, its rotated passwords, and the variables that match these patterns.
 	 */
 	const char *fresh;
-	struct buf changes;  /* The result: NAME=VALUE sets a variable, and NAME unsets it. */
+	bool has_store_password; /* PGPASSWORD is the password of the store. */
+	struct buf changes;      /* The result: NAME=VALUE sets a variable, and NAME unsets it. */
 	struct buf replaced; /* Gets " NAME" for each variable that both have with other values. */
 };
 

@@ -607,7 +607,7 @@ int saga_apply(struct saga *s, const struct saga_record *r, struct err *e)
 		apply_rollback(s, r);
 	} else if (r->kind == SAGA_FINISHED) {
 		s->state = r->committed ? SAGA_COMMITTED : SAGA_ROLLED_BACK;
-		s->is_dismissed = s->def->script && r->by.len > 0;
+		s->is_dismissed = !s->is_job && r->by.len > 0;
 	} else if (r->kind == SAGA_ADDED_STEP) {
 		if (!s->def->script || s->state != SAGA_FORWARD)
 			return fail_inconsistent(

@@ -208,7 +208,8 @@ class Shop:
         command = f"sagarun {verb} {order.saga_id} --why cancelled{wait}"
         status = self.run(command, SAGA_STATUSES + (CONFLICT,), order).returncode
         if status == CONFLICT:  # A later order has committed, but orders are independent.
-            status = self.run(f"{command} --force", SAGA_STATUSES, order).returncode
+            command = f"sagarun undo {order.saga_id} --why cancelled -w 0 --force"
+            status = self.run(command, SAGA_STATUSES, order).returncode
         if status in (0, 4):
             self.count(verb)
 
