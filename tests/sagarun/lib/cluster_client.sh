@@ -35,7 +35,8 @@ repeat_until_acknowledged() {
 	until [ -e stop ]; do
 		us=$((SRANDOM % 4 > 0 ? SRANDOM % kill_within_us + 1 : 0)) # 0 disables the timeout.
 		printf -v seconds %d.%06d $((us / 1000000)) $((us % 1000000))
-		reply=$(timeout --foreground --preserve-status -s KILL "$seconds" "$@" <<<"$input")
+		reply=$(timeout --foreground --preserve-status -s KILL "$seconds" "$@" \
+		    < <(printf %s "${input:+$input$'\n'}"))
 		status=$?
 		case $status in
 		0)
