@@ -160,6 +160,7 @@ consume_once() {
 
 @test "unfinished jobs and sagas continue after the store is moved to PostgreSQL and back" {
 	local store n=0
+	local -x SAGARUN_SECRET=0123456789abcdef0123456789abcdef
 	cat >ship.json <<-'END'
 	{"saga": "ship", "steps": [
 	  {"id": "pack", "run": ["sh", "-c", "echo $SAGA_ID >>packed"]},
