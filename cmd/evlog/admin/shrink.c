@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "admin.h"
-#include "admin/saga_journals.h"
 #include "append/append.h"
 #include "base/json/json_out.h"
 #include "evlog.h"
@@ -14,6 +13,7 @@
 #include "evlog/shrink/shrink.h"
 #include "handle/handled.h"
 #include "read/read.h"
+#include "saga_journals.h"
 #include "store_option.h"
 #include "tool/ci.h"
 #include "tool/out.h"

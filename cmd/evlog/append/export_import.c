@@ -1,7 +1,6 @@
 /* export_import: the verbs export and import, which copy events from one store to another. */
 #include <stdlib.h>
 
-#include "admin/saga_journals.h"
 #include "append.h"
 #include "append/merge.h"
 #include "append/move.h"
@@ -9,6 +8,7 @@
 #include "evlog/shrink/parked.h"
 #include "interrupt.h"
 #include "read/read.h"
+#include "saga_journals.h"
 #include "store_option.h"
 #include "tool/progress.h"
 #include "tool/report/json_row.h"

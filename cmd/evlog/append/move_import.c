@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "admin/saga_journals.h"
 #include "append/move.h"
 #include "base/text.h"
 #include "evlog/cursor/cursor.h"
@@ -11,6 +10,7 @@
 #include "evlog/write/commit_time.h"
 #include "interrupt.h"
 #include "os/clock.h"
+#include "saga_journals.h"
 #include "tool/exit_status.h"
 #include "tool/out.h"
 #include "tool/progress.h"

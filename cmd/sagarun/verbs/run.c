@@ -113,11 +113,6 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 	case 'i':
 		job->id = o->arg;
 		break;
-	case 'p':
-		if (strchr(o->arg, '=') == NULL)
-			opts_bad(o, "'%s' is not of the form NAME=VALUE", o->arg);
-		job->params[job->param_count++] = o->arg;
-		break;
 	case OPT_ENV:
 		parse_env_option(o);
 		break;
@@ -164,6 +159,13 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 	default:
 		job->verbose = true;
 	}
+}
+
+static void parse_param_option(struct run_job *job, const struct opts *o)
+{
+	if (strchr(o->arg, '=') == NULL)
+		opts_bad(o, "'%s' is not of the form NAME=VALUE", o->arg);
+	job->params[job->param_count++] = o->arg;
 }
 
 static void build_params_json(const struct run_job *job, const struct saga_def *def,
@@ -490,7 +492,10 @@ int sagarun_run(struct opts *o)
 	int status;
 
 	for (int id; (id = next_verb_option(o)) != -1;)
-		parse_runner_option(&job, o, id);
+		if (id == 'p')
+			parse_param_option(&job, o);
+		else
+			parse_runner_option(&job, o, id);
 	/* In `run -- FILE`, the dashes only end the options. */
 	if (o->operand_count == 0 && o->command_count == 1) {
 		o->operands[o->operand_count++] = o->command[0];

@@ -1,4 +1,4 @@
-#include "admin/saga_journals.h"
+#include "saga_journals.h"
 
 #include <errno.h>
 #include <fcntl.h>
