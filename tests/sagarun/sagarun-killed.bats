@@ -600,7 +600,9 @@ use_edit_script() {
 	promise() {
 		if victim; then false; else [ $? -eq 1 ]; fi
 		is one undone
-		is_restored
+		# The retry first rolls back the killed run, and then fails and rolls back again.
+		[[ ! -e wrong && $(<app.conf) == old ]]
+		[[ $(uniq did | paste -sd ' ') =~ ^(-a )?(a -a ?){0,2}$|^-a$ ]]
 		gc_removes_everything
 	}
 	killed_at_each_call
