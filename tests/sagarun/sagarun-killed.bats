@@ -9,7 +9,7 @@ setup() {
 	helpers=(store defined did_once is sound stuck script ends_well)
 	may_stay+='|^busy|^sagas/sagarun/.*\.waits$' # created when a runner has had to wait
 	# These names depend on how much was written before each compaction.
-	may_stay+='|^sagas/log/[0-9a-f]+\.evl$|^sagas/index/(heads|ids)\.[0-9a-f-]+$'
+	may_stay+='|^sagas/log/[0-9a-f]+\.evl$|^sagas/index/(heads|ids|offsets)\.[0-9a-f-]+$'
 }
 teardown() { killed_teardown; }
 
