@@ -159,23 +159,34 @@ static bool has_dash_saved_fd(int own_fd)
 	return false;
 }
 
+/* A loop has read from its file before it calls a command. */
+bool redirection_may_have_input(void)
+{
+	struct stat st;
+
+	if (fstat(STDIN_FILENO, &st) < 0)
+		return false;
+	if (S_ISREG(st.st_mode))
+		return st.st_size > 0 && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
+	return S_ISFIFO(st.st_mode) && !pipe_has_ended(STDIN_FILENO);
+}
+
 bool redirection_has_input(char *const *command)
 {
 	struct stat st;
+	bool is_own;
 
 	if (fstat(STDIN_FILENO, &st) < 0 || !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode)))
 		return false;
 	/* A command that a consumer queues would never get its events. */
 	if (!proc_is_shell(find_caller()))
 		return command != NULL && proc_has_name(find_caller(), "evlog");
-	/* A loop has read from its file before it calls a command. */
+	/* Only the command shows whether the input of a function is its own or that of a loop. */
+	is_own = !redirection_is_inherited(STDIN_FILENO) ||
+	         (command != NULL && matches_command(readers, command));
 	if (S_ISREG(st.st_mode))
-		return st.st_size > 0 && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0 &&
-		       (!redirection_is_inherited(STDIN_FILENO) || has_dash_saved_fd(STDIN_FILENO));
-	/* In dash, only the command shows whether a here-document is its own or that of a loop. */
-	if (redirection_is_inherited(STDIN_FILENO) &&
-	    (command == NULL || !matches_command(readers, command) ||
-	     !has_dash_saved_fd(STDIN_FILENO)))
+		return redirection_may_have_input() && (is_own || has_dash_saved_fd(STDIN_FILENO));
+	if (!is_own)
 		return false;
 	/* GitLab runs a script as `: | eval SCRIPT`, whose last command may replace the shell. */
 	(void)wait_readable(STDIN_FILENO, wait_deadline_ms(WRITER_START_MS), &(struct err){0});

@@ -7,6 +7,13 @@
 /* Returns true if the parent process has the same file on this descriptor. */
 bool redirection_is_inherited(int fd);
 
+/*
+ * Returns true if the input is an unread file, or a pipe that has not ended.  It may be that of a
+ * loop, or be meant for the command.  The command then gets an error if it reads, instead of
+ * succeeding with empty input.
+ */
+bool redirection_may_have_input(void);
+
 /* Returns true if a shell has given input to this call alone.  `command` may be NULL. */
 bool redirection_has_input(char *const *command);
 

@@ -7,10 +7,10 @@
 #include <unistd.h>
 
 #include "base/json/json_out.h"
-#include "os/proc/watched_pipe.h"
 #include "os/rand.h"
 #include "sagarun/job/job_def.h"
 #include "script/channel.h"
+#include "script/redirection.h"
 #include "script/step_json.h"
 #include "script/undo_check.h"
 #include "script/undo_files.h"
@@ -51,16 +51,12 @@ static void name_registration(struct registration *r)
 	saga_name_make(r->name, slash != NULL ? slash + 1 : r->command[0], random);
 }
 
-/*
- * Such a pipe may belong to a loop, or be a here-document of dash that was meant for the undo.  The
- * undo then gets an error if it reads, instead of succeeding with empty input.
- */
-static bool has_pipe_of_script(void)
+static bool has_input_of_script(void)
 {
 	struct stat st;
 
-	return fstat(STDIN_FILENO, &st) == 0 && S_ISFIFO(st.st_mode) &&
-	       !channel_is_run_input(&st) && !pipe_has_ended(STDIN_FILENO);
+	return redirection_may_have_input() && fstat(STDIN_FILENO, &st) == 0 &&
+	       !channel_is_run_input(&st);
 }
 
 static void try_to_register(struct saga_script *s, const struct registration *r)
@@ -79,7 +75,7 @@ static void try_to_register(struct saga_script *s, const struct registration *r)
 	buf_add_char(&text, ']');
 	step_json_put_origin(&text, s);
 	json_add_str(&text, "x-saved", ""); /* This key makes the step a registration. */
-	if (has_pipe_of_script())
+	if (has_input_of_script())
 		json_add_bool(&text, "x-piped", true);
 	def = step_json_parse(&text);
 	buf_add_char(&text, '}');

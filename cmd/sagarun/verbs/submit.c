@@ -397,6 +397,7 @@ int sagarun_submit(struct opts *o)
 		    "name, add --lines for a job per line, or add </dev/null if the input is not "
 		    "meant for the job");
 	put_operator_name(&s.by);
+	s.request.had_pipe = !s.reads_lines && redirection_may_have_input();
 	s.request.by = buf_span(&s.by);
 	s.request.tags = buf_span(&s.tags);
 	s.request.env = buf_span(&s.env);

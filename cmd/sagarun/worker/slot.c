@@ -186,6 +186,8 @@ static void bind_job_to_worker(const struct slot_process *r, struct saga_journal
 	    job_def_set_command(j->def, is_own ? buf_span(&w->command) : j->job.request.command,
 	                        &e) < 0)
 		tool_fail(&e);
+	if (w->kind != WORKER_OF_FILES)
+		j->def->steps[0].had_pipe = j->job.request.had_pipe;
 	if (!is_own && j->job.request.environment.len > 0)
 		environment_apply_to_step(&r->environment, j->def, 0);
 }

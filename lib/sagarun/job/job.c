@@ -30,6 +30,8 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 	json_add_optional(to, "variables", r->variables);
 	json_add_optional(to, "env", r->env);
 	json_add_optional(to, "dir", r->dir);
+	if (r->had_pipe)
+		json_add_bool(to, "piped", true);
 	json_add_optional(to, "by", r->by);
 	json_add_optional(to, "said", r->why);
 	if (r->parent.len > 0)
@@ -102,6 +104,8 @@ static bool decode_request_member(const struct json_member *m, struct job_reques
 		return text.len == CIPHER_ID_LEN;
 	} else if (json_key_is(m, "variables")) {
 		r->variables = json;
+	} else if (json_key_is(m, "piped")) {
+		r->had_pipe = true;
 	} else if (json_key_is(m, "parent")) {
 		r->parent = text;
 	} else if (json_key_is(m, "signals") && v->type == JSON_ARRAY) {

@@ -45,6 +45,7 @@ struct job_request {
 	struct span signals; /* An array of the signals that arrived while the job was queued. */
 	/* After a change, the sequence of the first request, which keeps the job's place. */
 	uint64_t order;
+	bool had_pipe; /* The submitting call had input, which the job does not get. */
 	int priority;  /* Jobs with a higher priority start first. */
 	int64_t at_ns; /* The job does not start before this time, or 0 for no delay. */
 };
