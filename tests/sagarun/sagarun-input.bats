@@ -239,6 +239,42 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 	[ ! -e did ]
 }
 
+@test "input that passes through a function is refused, or fails the job that reads it" {
+	queue='queue() { sagarun submit -q -- "$@"; :; }'
+	for shell in dash bash; do
+		for code in 'echo data | queue @' 'queue @ <rows' "queue @$here"; do
+			run -0 $shell -c "$queue; ${code/@/tee copy}"
+			[[ $output == *'no standard input'* ]]
+		done
+		$shell -c "$queue; echo data | queue sort -o sorted"
+		$shell -c "$queue; queue sort -o sorted$here"
+	done
+	[ "$(ids queued | wc -w)" = 4 ]
+	seq 2 | while read -r _; do sagarun submit -q -- ./note loop; done
+	sagarun submit -q -- sh -ec 'cat; ./note empty' </dev/null
+	run -1 sagarun work --drain --retry 1
+	did loop loop empty
+	[ "$(ids committed | wc -w)" = 3 ]
+}
+
+@test "a continued script refuses an edited input of a completed step, but may make its own again" {
+	write_plain 'sagarun step load -- ./note load <rows' 'date +%N >dump' \
+	    'sagarun step copy -- ./note copy <dump' "[ ! -e crashes ] || { rm crashes; $crash; }" \
+	    'sagarun step publish -- ./note publish'
+	for id in same edited; do
+		touch crashes
+		run sagarun run site -i $id -- ./job
+		[ $id = edited ] || sagarun run site -i $id -- ./job
+	done
+	echo 4 >>rows
+	is_past() { touch now && [ now -nt rows ]; }
+	wait_for is_past
+	fails_with 5 'completed with other input' sagarun run site -i edited -- ./job
+	did load copy publish load copy
+	sagarun run site -i edited --force -- ./job
+	did load copy publish load copy publish
+}
+
 @test "submit and on-rollback work in loops, and with the input of the whole script" {
 	loop='while read -r i; do @ ./note "$i"; done'
 	for shell in dash bash; do

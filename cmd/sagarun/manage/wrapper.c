@@ -162,6 +162,7 @@ static void export_run_variables(struct saga_script *s, const struct wrapper_req
 	undo_files_export(&s->store, s->id);
 	channel_create(s->id, r->is_verbose);
 	channel_get_registry()->is_again = r->again;
+	channel_get_registry()->is_forced = r->forces;
 	secret_get_own_key(&s->store, &channel_get_registry()->key);
 }
 

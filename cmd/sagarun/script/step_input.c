@@ -112,6 +112,14 @@ bool step_input_may_have_data(const struct step_input *in)
 	return in->attempts.kind == INPUT_PIPE && !pipe_has_ended(STDIN_FILENO);
 }
 
+bool step_input_is_newer(const struct step_input *in, struct timespec time)
+{
+	const struct timespec changed = in->st.st_ctim;
+
+	return !S_ISREG(in->st.st_mode) || changed.tv_sec > time.tv_sec ||
+	       (changed.tv_sec == time.tv_sec && changed.tv_nsec >= time.tv_nsec);
+}
+
 /* A named pipe keeps its inode for a new writer. */
 static bool is_rest_of_pipe(const struct step_input *in, struct saga_input_use use)
 {

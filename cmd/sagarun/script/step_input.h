@@ -29,6 +29,9 @@ void step_input_open(struct step_input *in);
 /* Returns true if the input is a file or a pipe that has data, or that may still get data. */
 bool step_input_may_have_data(const struct step_input *in);
 
+/* Returns true unless the input is a file that was last changed before this time. */
+bool step_input_is_newer(const struct step_input *in, struct timespec time);
+
 /*
  * Prepares the input for the next attempts of a step, while the saga is locked.  Returns false,
  * after a message, if the step would not get the input that it had in an earlier run.

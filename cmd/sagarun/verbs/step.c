@@ -186,9 +186,14 @@ static void parse_step_options(struct opts *o, struct step_spec *a)
 		}
 }
 
+/*
+ * A continued script runs its plain commands again, so input that it has just made, such as a dump,
+ * may differ.  Any other change is a correction, which must not be ignored.
+ */
 static void check_changed_input(const struct saga_script *s, const struct step_input *in,
                                 uint16_t step)
 {
+	const struct channel_registry *run = channel_get_registry();
 	const struct span text = s->journal.texts[step];
 	const char *member = memmem(text.p, text.len, CHECKSUM_MEMBER, strlen(CHECKSUM_MEMBER));
 	const size_t rest = member != NULL ? (size_t)(text.p + text.len - member) : 0;
@@ -199,16 +204,19 @@ static void check_changed_input(const struct saga_script *s, const struct step_i
 		return;
 	if (!is_settled && !step_input_may_have_data(in))
 		tool_dief(STATUS_SUSPENDED, STEP_INPUT_MISSING, s->step);
-	if (is_settled && channel_get_registry()->is_again) {
-		channel_leave(RUN_FAILED);
-		tool_dief(STATUS_CONFLICT,
-		          "step '%s' has completed with other input; restore that input, or add "
-		          "--force to --again to run all steps again",
+	if (!is_settled)
+		return;
+	if (run->is_forced || (!run->is_again && step_input_is_newer(in, run->begun))) {
+		tool_warn("step '%s' has completed with other input, and is not run again",
 		          s->step);
+		return;
 	}
-	tool_warn("the input of step '%s' has changed since its first call; %s", s->step,
-	          is_settled ? "the step is not run again, so the new input is ignored"
-	                     : "further attempts get the new input");
+	channel_leave(run->is_again ? RUN_FAILED : RUN_CHANGED);
+	tool_dief(STATUS_CONFLICT,
+	          "step '%s' has completed with other input; restore that input, or add --force %s",
+	          s->step,
+	          run->is_again ? "to --again to run all steps again"
+	                        : "to continue without the new input");
 }
 
 /* Completes the definition in *text, and returns the index of the step. */
