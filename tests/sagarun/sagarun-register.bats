@@ -61,8 +61,9 @@ recover() { sagarun run site --recover -- true; }
 	reader='sh -c "cat || echo failed >>did"'
 	run -1 sagarun run site -- dash job "sagarun on-rollback $reader <<END"$'\ntext\nEND'
 	run -1 sagarun run site -- bash job "echo text | register $reader"
+	run -1 sagarun run site -- bash job "register $reader <job"
 	run -1 sagarun run site -- dash job "register $reader" <<<'the input of the run'
-	did failed failed
+	did failed failed failed
 }
 
 @test "the guide's pipeline restores files, and fails if its first command fails" {
@@ -278,6 +279,40 @@ crash_deployment() {
 	sagarun dismiss old --why superseded
 	fails_with 1 dismissed sagarun run s.json -i old --again
 	did s s s -s
+}
+
+@test "a resumed JSON saga does not roll back over a later run, unless it is independent" {
+	define "$(step s)"',{"id":"w","wait":{"signal":"go"}},{"id":"p","run":"test -e fixed"}'
+	run -4 sagarun run s.json -i old
+	run -4 sagarun run s.json -i independent --parallel
+	echo 1 | evlog append -q -s events orders -t Placed
+	run evlog consume -s events c orders -n 1 -- sagarun run s.json -i event
+	run -4 sagarun run s.json -i new
+	touch fixed
+	sagarun signal new go
+	sagarun resume new
+	rm fixed
+	for id in old independent event; do sagarun signal $id go; done
+	fails_with 3 "saga 'old': its rollback could replace" sagarun resume --due
+	did s s s s -s -s
+	[ -z "$(sagarun resume --due 2>&1)" ]
+	fails_with 3 'undo --force' sagarun resume old
+	fails_with 3 'undo --force' sagarun run s.json -i old
+	did s s s s -s -s
+	sagarun undo --force --why test old
+	did s s s s -s -s -s
+}
+
+@test "a release that times out does not roll back over the release that superseded it" {
+	needs faketime
+	define "$(step s)"',{"id":"w","wait":{"signal":"go"},"timeout":"1h"}'
+	for id in old new; do run -4 sagarun run s.json -i $id; done
+	sagarun signal new go
+	sagarun resume new
+	fails_with 3 "saga 'old'" faketime -f +2h sagarun resume --due
+	sagarun dismiss old --why superseded
+	faketime -f +2h sagarun resume --due
+	did s s
 }
 
 @test "an interrupted run of steps is not continued over a later run without --force" {

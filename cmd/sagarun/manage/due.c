@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "manage/later_runs.h"
 #include "manage/report.h"
 #include "os/proc/proc.h"
 #include "os/wait.h"
@@ -56,7 +57,7 @@ static bool polls_stuck_inner_saga(const struct saga_journal *j, const struct sa
 /* The ids of the sagas that are skipped, for each reason. */
 struct skipped_sagas {
 	bool trusts; /* No saga counts as untrusted. */
-	struct buf untrusted, lacking_variables, left_by_jobs;
+	struct buf untrusted, lacking_variables, left_by_jobs, superseded;
 };
 
 /*
@@ -116,6 +117,10 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 	}
 	if (due && lacks_variables(p, &j)) {
 		buf_add(&skipped->lacking_variables, id, strlen(id) + 1);
+		due = false;
+	}
+	if (due && is_rollback_superseded(p, &j)) {
+		buf_add(&skipped->superseded, id, strlen(id) + 1);
 		due = false;
 	}
 	if (owner == SAGA_OWNER_SCRIPT)
@@ -208,6 +213,10 @@ static int report_skipped_sagas(struct saga_store *p, struct skipped_sagas *s,
 	                            "an interrupted job has left it unfinished; use 'sagarun undo' "
 	                            "or 'sagarun resume' after 'sagarun status"))
 		result = STATUS_STUCK;
+	if (warn_skipped_sagas_once(p, "told-superseded", &s->superseded, &s->superseded,
+	                            SUPERSEDED_ADVICE))
+		result = STATUS_STUCK;
+	buf_done(&s->superseded);
 	buf_done(&s->left_by_jobs);
 	buf_done(&s->untrusted);
 	buf_done(&s->lacking_variables);
@@ -250,6 +259,9 @@ int resume_many_sagas(bool only_due, const struct resume_settings *with)
 		if (should_resume_saga(&store, id, only_due, &skipped, &status))
 			status =
 			    resume_saga_in_child(self.data, evlog_path(store.log), id, with, &sig);
+		/* If the saga has just failed, it may have to be reported as superseded. */
+		if (status == STATUS_SUSPENDED)
+			(void)should_resume_saga(&store, id, only_due, &skipped, &status);
 		result = worse_saga_status(result, status);
 	}
 	result = worse_saga_status(result, report_skipped_sagas(&store, &skipped, &ids));

@@ -12,20 +12,32 @@ static bool may_be_run_of(const struct frame *begun, const struct saga_def *def)
 	return memmem(begun->data.p, begun->data.len, def->name, strlen(def->name)) != NULL;
 }
 
-/* The search begins at the last step, because an operator's record does not make a run newer. */
-bool report_later_run(const struct saga_journal *j, bool needs_steps)
+/*
+ * An operator's record does not make a run newer, so only steps count.  A script has had its turn
+ * at its last step, but a JSON saga may have been overtaken at any time after its first step.
+ */
+static uint64_t find_search_start(const struct saga_journal *j)
 {
-	uint64_t last_step = 0;
+	uint64_t start = 0;
+
+	for (size_t i = 0; i < j->def->count; i++) {
+		const uint64_t seq = j->saga->steps[i].first_seq;
+
+		if (seq != 0 && (start == 0 || (j->def->script ? seq > start : seq < start)))
+			start = seq;
+	}
+	return start != 0 ? start : j->last_seq;
+}
+
+static bool find_later_run(const struct saga_journal *j, bool needs_steps, bool reports)
+{
 	struct saga_journal later;
 	struct job_feed feed;
 	struct job_event ev;
 	bool exists = false, is_unfinished = false;
 	int ignored;
 
-	for (size_t i = 0; i < j->def->count; i++)
-		if (j->saga->steps[i].first_seq > last_step)
-			last_step = j->saga->steps[i].first_seq;
-	job_feed_open(&feed, j->store, last_step != 0 ? last_step : j->last_seq);
+	job_feed_open(&feed, j->store, find_search_start(j));
 	while (!exists && job_feed_next(&feed, evlog_durable(j->store), &ev)) {
 		if (ev.is_removal || ev.kind != SAGA_BEGUN || !may_be_run_of(&ev.frame, j->def) ||
 		    !list_read_saga(&later, j->store, ev.id, &ignored))
@@ -38,11 +50,16 @@ bool report_later_run(const struct saga_journal *j, bool needs_steps)
 		journal_done(&later);
 	}
 	job_feed_close(&feed);
-	if (exists)
+	if (exists && reports)
 		tool_warn("the later run '%s' %s, so continuing or undoing this run may "
 		          "replace its work",
 		          ev.id, is_unfinished ? "is unfinished" : "has committed");
 	return exists;
+}
+
+bool report_later_run(const struct saga_journal *j, bool needs_steps)
+{
+	return find_later_run(j, needs_steps, true);
 }
 
 void check_later_runs(const struct saga_journal *j)
@@ -73,4 +90,20 @@ void check_undo_over_later_runs(const struct saga_journal *j)
 {
 	if (could_replace_later_runs(j))
 		check_later_runs(j);
+}
+
+/*
+ * The sagas of events and of jobs run side by side, and an inner saga follows its outer saga.  A
+ * saga without an environment was begun before --parallel existed for definitions.
+ */
+bool is_rollback_superseded(struct saga_store *p, const struct saga_journal *j)
+{
+	struct saga_todo todo;
+
+	if (j->def->script || j->def->has_consumer || j->environment.len == 0)
+		return false;
+	saga_next(j->saga, evlog_clock_ns(j->store), &todo);
+	return todo.action == SAGA_WRITE && todo.records[todo.count - 1].phase == SAGA_UNDO &&
+	       could_replace_later_runs(j) && !has_outer_saga(p, j->id) &&
+	       find_later_run(j, true, false);
 }

@@ -369,8 +369,12 @@ void runner_fail(const struct runner *r, const struct err *e)
 }
 
 /* Like the processes of an interrupted step, its jobs and sagas have to end before its undo. */
-static bool end_job_parts(void *runner, const struct saga_journal *j)
+static bool must_undo_wait(void *runner, const struct saga_journal *j)
 {
+	const struct runner *r = runner;
+
+	if (r->task->holds_undo != NULL && r->task->holds_undo(r->store, j))
+		return true;
 	if (cancel_job_parts(j, "the job that submitted it is rolling back").running > 0)
 		return true;
 	undo_sagas_of_job(runner, j);
@@ -393,7 +397,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	                                  .pool = r->pool},
 	                        .sig = &r->sig,
 	                        .max_wait_ns = task.max_wait_ns,
-	                        .holds_undo = end_job_parts,
+	                        .holds_undo = must_undo_wait,
 	                        .arg = r,
 	                        .parent_fd = r->worker_fd,
 	                        .starts_active_steps = task.starts_active_steps,
@@ -411,8 +415,10 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	if (j->def->script && saga_store_open_private(r->store, false, &e) == 0)
 		run.place.outputs = r->store->private_path.data;
 	open_guard_stores(&guards, j->def, &run.place);
+	r->task = &task;
 	if (saga_run(&run, &outcome, &e) < 0)
 		runner_fail(r, &e);
+	r->task = NULL;
 	r->was_stopped = run.stopping;
 	r->is_undo_held = run.is_undo_held;
 	if (run.stopping && task.ret_was_stopped != NULL)

@@ -173,9 +173,10 @@ struct runner {
 	struct saga_store *store;
 	int interrupt_signal; /* See struct saga_loop. */
 	struct sig sig;
-	struct buf sagarun, dlock;    /* Paths of these two programs. */
-	struct supervisor_pool *pool; /* See struct attempt_env. */
-	int worker_fd;                /* The socket to the worker, or 0. */
+	struct buf sagarun, dlock;      /* Paths of these two programs. */
+	struct supervisor_pool *pool;   /* See struct attempt_env. */
+	int worker_fd;                  /* The socket to the worker, or 0. */
+	const struct runner_task *task; /* It is valid during runner_run(). */
 	/* These three describe the last runner_run(). */
 	bool was_stopped, has_written, is_undo_held;
 };
@@ -187,7 +188,9 @@ struct runner_task {
 	    ignores_first_stop;            /* See struct saga_loop. */
 	struct context_file *context;      /* The file that the commands read. */
 	const struct attempt_input *input; /* NULL unless a step of a script has input. */
-	const sigset_t *mask;  /* The signal mask for commands, or NULL for that of the caller. */
+	const sigset_t *mask; /* The signal mask for commands, or NULL for that of the caller. */
+	/* If not NULL, it is asked before each undo, and returns true to leave the saga waiting. */
+	bool (*holds_undo)(struct saga_store *p, const struct saga_journal *j);
 	bool *ret_was_stopped; /* If not NULL, it is set to true if a stop signal has arrived. */
 };
 

@@ -100,6 +100,7 @@ struct run_job {
 	bool trusts;         /* Also accept the records of other users that can write the store. */
 	struct status status;
 	bool undoes;              /* The user has asked for the rollback. */
+	bool has_begun;           /* This process has begun the saga. */
 	bool has_own_environment; /* This process has begun the saga with its own variables. */
 	bool is_old;              /* The saga had already ended before this run. */
 	enum saga_outcome outcome;
@@ -221,6 +222,7 @@ static uint64_t choose_runner_token(const struct saga *s, const struct saga_lock
 static enum saga_outcome continue_or_await_saga(struct run_job *job, const struct saga_lock *l)
 {
 	const struct saga *s = job->journal.saga;
+	const bool is_checked = !job->has_begun && !job->undoes && !job->forces;
 	struct context_file context = CONTEXT_FILE_NONE;
 	enum saga_outcome outcome;
 
@@ -231,13 +233,18 @@ static enum saga_outcome continue_or_await_saga(struct run_job *job, const struc
 	if (job->jobs > 0)
 		job->journal.saga->jobs = job->jobs;
 	tool_propagate_ctrl_c();
-	outcome =
-	    runner_continue_saga(&job->journal, &job->store,
-	                         (struct runner_task){.token = choose_runner_token(s, l),
-	                                              .max_wait_ns = job->max_wait_ns,
-	                                              .leaves_stuck_inner = job->is_one_of_many,
-	                                              .context = &context});
+	outcome = runner_continue_saga(
+	    &job->journal, &job->store,
+	    (struct runner_task){.token = choose_runner_token(s, l),
+	                         .max_wait_ns = job->max_wait_ns,
+	                         .leaves_stuck_inner = job->is_one_of_many,
+	                         .holds_undo = is_checked ? is_rollback_superseded : NULL,
+	                         .context = &context});
 	context_file_close(&context);
+	if (is_checked && !job->is_one_of_many && outcome == SAGA_IS_WAITING &&
+	    is_rollback_superseded(&job->store, &job->journal))
+		tool_dief(STATUS_STUCK, "'%s' has failed, but " SUPERSEDED_ADVICE " %s'", job->id,
+		          job->id);
 	return outcome;
 }
 
@@ -371,10 +378,12 @@ static void begin_defined_saga(struct run_job *job, const struct saga_lock *l, s
 	add_inherited_keys(&keys, job->id);
 	begun.token = saga_store_lock_token(l);
 	begun.is_parallel = job->is_parallel;
+	begun.has_consumer = has_consumer();
 	begun.dir = buf_span(&dir);
 	begun.keys = buf_span(&keys);
 	begun.environment = buf_span(&environment);
 	begin_own_saga(&job->store, j, begun);
+	job->has_begun = true;
 	job->has_own_environment = !begun.keeps_steps;
 	buf_done(&dir);
 	buf_done(&keys);

@@ -136,8 +136,8 @@ struct saga_step_def {
 	 */
 	const char *saved_variables;
 	mode_t umask;
-	bool has_umask; /* Otherwise the commands inherit the umask of their runner. */
-	bool had_pipe;  /* In format 1: the call had a pipe that the command does not get. */
+	bool has_umask;         /* Otherwise the commands inherit the umask of their runner. */
+	bool had_pipe;          /* The call had input that the command does not get. */
 	const char *const *env; /* If not NULL, this takes the place of the saga's `env`. */
 	enum saga_necessity necessity;
 	struct saga_command run;
@@ -199,8 +199,9 @@ struct saga_def {
 	bool sticky;        /* A job stays on the host on which it has begun. */
 	bool script;        /* A script adds the steps one by one, and also ends the saga. */
 	enum saga_wrapping wrapping;
-	bool is_parallel; /* It has begun with --parallel, as its journal says. */
-	unsigned format;  /* The format of its journal, or SAGA_FORMAT if it has none. */
+	bool is_parallel;  /* It has begun with --parallel, as its journal says. */
+	bool has_consumer; /* It has begun for an event, as its journal says. */
+	unsigned format;   /* The format of its journal, or SAGA_FORMAT if it has none. */
 	/*
 	 * A bit matrix with one row per step, marking the steps that it depends on directly or
 	 * indirectly.  Every step that does not come after the pivot counts as coming before it.

@@ -136,6 +136,7 @@ static int load_begun_record(struct saga_journal *j, const struct saga_record *r
 	saga_def_free(j->def);
 	def->format = r->format;
 	def->is_parallel = r->is_parallel || def->wrapping == SAGA_WRAPPED_PARALLEL;
+	def->has_consumer = r->has_consumer;
 	j->def = def;
 	j->saga = saga;
 	saga->is_job = journal_is_job(j);

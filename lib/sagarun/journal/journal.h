@@ -173,8 +173,9 @@ int journal_append_and_sync(struct saga_journal *j, const struct saga_record *re
 
 /*
  * Appends the first record of the saga, without a sync.  Only the members token, definition
- * (compact JSON), params, dir, environment, env, parent, keys, is_parallel and keeps_steps of
- * *begun are used.  Returns 1 on success, 0 if a saga with this id already exists, or -1 on error.
+ * (compact JSON), params, dir, environment, env, parent, keys, is_parallel, has_consumer and
+ * keeps_steps of *begun are used.  Returns 1 on success, 0 if a saga with this id already exists,
+ * or -1 on error.
  *
  * If *j has a saga, the same commit removes it, and its undone steps get new idempotency keys.
  */
