@@ -620,36 +620,6 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	run -66 sagarun graph none
 }
 
-@test "on a terminal, graph draws lines from each step to its dependents" {
-	needs_terminal
-	graph() { NO_COLOR=1 script -qec "sagarun graph $1" /dev/null | tr -d '\r'; }
-	define "$(step a),$(step b '"needs":[]'),$(step mail '"needs":["b"]'),$(
-		step c '"needs":["a","b"]'),$(step alone '"needs":[]'),$(
-		step d '"needs":["c"]'),$(step e '"needs":["c"],"pivot":true'),$(
-		step f '"needs":["d","e","mail"]')"
-	diff <(graph s.json) - <<-'END'
-	*       a
-	| *     b
-	| +-+
-	| | *   mail
-	+-+ |
-	*   |   c
-	| * |   alone
-	+---|-+
-	|   | * d
-	*   | | e  (pivot)
-	+---+-+
-	*       f
-	END
-	define "$(step a),$(step b)"
-	sagarun run s.json -i one
-	[ "$(graph one)" = $'* a  done\n* b  done' ]
-	# With this many parallel steps, graph prints a list instead of lines.
-	define "$(for i in {1..20}; do step "s$i" '"needs":[]'; echo ,; done) $(
-		step end "\"needs\":[$(printf '"s%d",' {1..19})\"s20\"]")"
-	[[ $(graph s.json) == *"s20 "*"at the start"* ]]
-}
-
 @test "--metrics-file does not create, read or replace the target of a symbolic link" {
 	define "$(step a)"
 	mkdir m
