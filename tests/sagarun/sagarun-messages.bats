@@ -86,13 +86,12 @@ teardown() { sagarun_teardown; }
 	run -4 sagarun run s.json -i one -w 0
 	run -4 sagarun run s.json -i "$long" -w 0
 	run -0 script -qec 'sagarun list; sagarun status one' /dev/null
-	output=$(sed -E 's/[0-9-]{10}T[0-9:]{5}/TIME/; s/\r//' <<<"$output")
+	output=$(sed -E 's/[0-9-]{10}T[0-9:.Z]+/TIME/; s/\r//' <<<"$output")
 	[ "$output" = "STATE           SINCE             SAGA  ID
 waiting for go  TIME  s     one
 waiting for go  TIME  s     $long
 s one: waiting
-STATE  ATTEMPTS  SINCE             STEP
-waits  1         TIME  ok
--      0         -                 a
-ok: sagarun signal one go" ]
+STEP                 STATE             ATTEMPTS  SINCE
+ok                   waits                    1  TIME  sagarun signal one go
+a                    -                        0" ]
 }

@@ -10,7 +10,6 @@
 #include "manage/stalled.h"
 #include "tool/out.h"
 #include "tool/report/json_row.h"
-#include "tool/report/table.h"
 #include "verbs/verbs.h"
 
 static const char *step_state_name(const struct saga_step *st)
@@ -64,42 +63,6 @@ static struct buf step_status_message(const struct saga_journal *j, size_t i)
 	if (message.len == 0 && awaits_signal(j, i))
 		buf_printf(&message, "sagarun signal %s %s", j->id, j->def->steps[i].run.signal);
 	return message;
-}
-
-/*
- * Prints the steps as a table for a terminal. The names come last, because they may be long, and
- * messages follow on separate lines.
- */
-static void print_step_table(const struct saga_journal *j)
-{
-	static const char *const headings[] = {"STATE", "ATTEMPTS", "SINCE", "STEP"};
-	struct table t = {.columns = 4};
-	struct buf b = {0};
-
-	for (size_t i = 0; i < t.columns; i++)
-		table_add_str(&t, headings[i]);
-	for (size_t i = 0; i < j->def->count; i++) {
-		const struct saga_step *st = &j->saga->steps[i];
-		char time[MINUTE_LEN + 1];
-
-		format_saga_minute(time, st->since_ns);
-		buf_clear(&b);
-		buf_printf(&b, "%u", st->attempts[SAGA_RUN] - st->withheld[SAGA_RUN]);
-		table_add_str(&t, step_state_name(st));
-		table_add(&t, b.data, b.len);
-		table_add_str(&t, time);
-		table_add_str(&t, j->def->steps[i].name);
-	}
-	table_print(&t);
-	for (size_t i = 0; i < j->def->count; i++) {
-		struct buf message = step_status_message(j, i);
-
-		if (message.len > 0)
-			tool_printf("%s: %.*s\n", j->def->steps[i].name, (int)message.len,
-			            message.data);
-		buf_done(&message);
-	}
-	buf_done(&b);
 }
 
 static void print_step_status_line(const struct saga_journal *j, size_t i)
@@ -217,22 +180,21 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 
 static void print_saga_status(struct saga_store *store, const struct saga_journal *j)
 {
-	const bool has_table = tool_is_terminal(STDOUT_FILENO);
+	const bool is_terminal = tool_is_terminal(STDOUT_FILENO);
 	struct buf failures = {0};
 
 	tool_printf("%s %s: %s\n", j->def->name, j->id,
 	            j->saga->is_dismissed ? "dismissed" : saga_state_name(j->saga));
 	if (journal_is_job(j))
 		print_job_status(store, j);
-	if (has_table && (j->def->count > 0 || !journal_is_job(j)))
-		print_step_table(j);
+	if (is_terminal && j->def->count > 0)
+		tool_printf("%-20s %-17s %s  %s\n", "STEP", "STATE", "ATTEMPTS", "SINCE");
 	for (size_t i = 0; i < j->def->count; i++) {
-		if (!has_table)
-			print_step_status_line(j, i);
+		print_step_status_line(j, i);
 		put_step_failure(&failures, j, i);
 	}
 	/* Scripts parse the lines of the steps, so a pipe does not get the failures. */
-	if (has_table)
+	if (is_terminal)
 		tool_show(failures.data, failures.len);
 	print_operator_hints(j);
 	tool_flush();
