@@ -78,7 +78,7 @@ teardown() { sagarun_teardown; }
 	sagarun run s.json -i two
 }
 
-@test "on a terminal, lists have headings and a long id does not misalign the columns" {
+@test "on a terminal, list and status have headings, and a long id is printed whole" {
 	needs_terminal
 	local long
 	long=$(printf 'x%.0s' {1..128})
@@ -86,12 +86,12 @@ teardown() { sagarun_teardown; }
 	run -4 sagarun run s.json -i one -w 0
 	run -4 sagarun run s.json -i "$long" -w 0
 	run -0 script -qec 'sagarun list; sagarun status one' /dev/null
-	output=$(sed -E 's/[0-9-]{10}T[0-9:.Z]+/TIME/; s/\r//' <<<"$output")
-	[ "$output" = "STATE           SINCE             SAGA  ID
-waiting for go  TIME  s     one
-waiting for go  TIME  s     $long
+	output=$(sed -E 's/[0-9-]{10}T[0-9:.Z]+/TIME/; s/ [0-9]+[sm] ago +/ AGE  /; s/\r//' <<<"$output")
+	[[ $output == "STATE           WHEN "*" ID "*" NAME
+waiting for go  AGE  one "*" s
+waiting for go  AGE  $long"*" s
 s one: waiting
 STEP                 STATE             ATTEMPTS  SINCE
 ok                   waits                    1  TIME  sagarun signal one go
-a                    -                        0" ]
+a                    -                        0" ]]
 }

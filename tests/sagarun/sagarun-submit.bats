@@ -381,7 +381,7 @@ teardown() { jobs_teardown; }
 	submit a t $'\e[31mred\nline'
 	submit b t "$(printf %0300d 0)"
 	run -0 on_terminal 'sagarun list'
-	[[ ${lines[0]} == *STATE*WHEN*ID*JOB* && $output != *$'\e[31mred'* ]]
+	[[ ${lines[0]} == *STATE*WHEN*ID*NAME* && $output != *$'\e[31mred'* ]]
 	run -0 sagarun list
 	[[ ${#lines[@]} -eq 2 && $output == *red*line* && $output == *0...* && $output != *$'\e'* ]]
 }

@@ -1,9 +1,6 @@
 /* describe: describes the records of a saga for people. */
-#include <string.h>
-
 #include "base/json/json.h"
 #include "base/printable.h"
-#include "base/text.h"
 #include "os/clock.h"
 #include "saga/saga.h"
 
@@ -105,16 +102,4 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 		put_printable_json_string(to, "; by ", r->by);
 		break;
 	}
-}
-
-void format_saga_minute(char ret[MINUTE_LEN + 1], int64_t time_ns)
-{
-	char time[TEXT_TIME_LEN];
-
-	ret[0] = '\0';
-	if (time_ns == 0)
-		return;
-	text_put_time(time, time_ns);
-	memcpy(ret, time, MINUTE_LEN);
-	ret[MINUTE_LEN] = '\0';
 }

@@ -106,13 +106,6 @@ void step_settings_put(struct buf *to, const struct step_settings *s);
  */
 void describe_saga_record(struct buf *to, const struct saga *s, const struct saga_record *r);
 
-/*
- * format_saga_minute() formats a time to the minute, for a table on a terminal. The time 0 becomes
- * "".
- */
-#define MINUTE_LEN 16 /* Length of "2026-11-23T10:00". */
-void format_saga_minute(char ret[MINUTE_LEN + 1], int64_t time_ns);
-
 /* ---- control.c: the records of an operator. */
 
 /*

@@ -32,8 +32,8 @@ const struct opt list_options[] = {
 
 struct saga_listing {
 	struct saga_selection selection;
-	bool json, has_tables, counts_removed, counts_finished;
-	struct table sagas, jobs;
+	bool json, has_table, counts_removed, counts_finished;
+	struct table table;
 	struct saga_store store;
 	struct saga_catalog catalog;
 	struct stall_view stalls;
@@ -46,45 +46,22 @@ static const char *find_awaited_signal(const struct saga_journal *j)
 	return step != SAGA_NO_STEP ? j->def->steps[step].run.signal : NULL;
 }
 
-/* Adds the headings if the table is empty, and the first cell of a row. */
-static void begin_table_row(struct table *t, const char *const *headings,
-                            const struct saga_journal *j, const char *state)
-{
-	const char *signal = find_awaited_signal(j);
-	const bool is_first = t->cells.len == 0;
-	struct buf b = {0};
-
-	for (size_t i = 0; is_first && i < t->columns; i++)
-		table_add_str(t, headings[i]);
-	buf_printf(&b, "%s%s%s", state, signal != NULL ? " for " : "",
-	           signal != NULL ? signal : "");
-	table_add(t, b.data, b.len);
-	buf_done(&b);
-}
-
-/* The names come last, because they may be long. */
+/* Shows when the saga is due, or else when it last changed.  A job's arguments are cut to fit. */
 static void add_saga_table_row(struct table *t, const struct saga_journal *j, const char *state)
 {
-	static const char *const headings[] = {"STATE", "SINCE", "SAGA", "ID"};
-	char time[MINUTE_LEN + 1];
-
-	begin_table_row(t, headings, j, state);
-	format_saga_minute(time, j->saga->last_ns);
-	table_add_str(t, time);
-	table_add_str(t, j->def->name);
-	table_add_str(t, j->id);
-}
-
-/* Shows when the job is due, or else when it last changed.  Its arguments are cut to fit. */
-static void add_job_table_row(struct table *t, const struct saga_journal *j, const char *state)
-{
-	static const char *const headings[] = {"STATE", "WHEN", "ID", "JOB"};
+	static const char *const headings[] = {"STATE", "WHEN", "ID", "NAME"};
+	const char *signal = find_awaited_signal(j);
 	const int64_t now_ns = evlog_clock_ns(j->store), due_ns = find_due_time(j);
 	const size_t used = JOB_ROW_WIDTH + strlen(j->id), width = table_terminal_width();
 	const size_t room = width > used + JOB_SUMMARY_MIN ? width - used : JOB_SUMMARY_MIN;
 	struct buf b = {0};
 
-	begin_table_row(t, headings, j, state);
+	for (size_t i = 0, count = t->cells.len == 0 ? t->columns : 0; i < count; i++)
+		table_add_str(t, headings[i]);
+	buf_printf(&b, "%s%s%s", state, signal != NULL ? " for " : "",
+	           signal != NULL ? signal : "");
+	table_add(t, b.data, b.len);
+	buf_clear(&b);
 	if (due_ns > now_ns && due_ns != INT64_MAX)
 		buf_printf(&b, "in %s", format_job_age(due_ns - now_ns).text);
 	else
@@ -92,9 +69,9 @@ static void add_job_table_row(struct table *t, const struct saga_journal *j, con
 	table_add(t, b.data, b.len);
 	table_add_str(t, j->id);
 	buf_clear(&b);
-	buf_printf(&b, "%s ", j->def->name);
+	buf_printf(&b, "%s%s", j->def->name, journal_is_job(j) ? " " : "");
 	put_job_summary(&b, &j->job.request);
-	if (b.len > room) {
+	if (journal_is_job(j) && b.len > room) {
 		/* Paths and URLs usually differ at their ends. */
 		const size_t wanted = strlen(j->def->name) + 1 + (room - JOB_SUMMARY_MIN) / 6;
 		const size_t head =
@@ -195,12 +172,10 @@ static void list_one_saga(void *arg, struct saga_journal *j)
 
 	if (l->json)
 		print_saga_json(l, j, state);
-	else if (!l->has_tables)
-		print_saga_line(j, state);
-	else if (journal_is_job(j))
-		add_job_table_row(&l->jobs, j, state);
+	else if (l->has_table)
+		add_saga_table_row(&l->table, j, state);
 	else
-		add_saga_table_row(&l->sagas, j, state);
+		print_saga_line(j, state);
 }
 
 static bool needs_finished_sagas(const struct saga_listing *l)
@@ -237,7 +212,7 @@ static int list_catalog(struct saga_listing *l)
 
 int sagarun_list(struct opts *o)
 {
-	struct saga_listing l = {.sagas.columns = 4, .jobs.columns = 4, .stalls.store = &l.store};
+	struct saga_listing l = {.table.columns = 4, .stalls.store = &l.store};
 	int status;
 
 	for (int id; (id = next_verb_option(o)) != -1;)
@@ -250,17 +225,13 @@ int sagarun_list(struct opts *o)
 	selection_add_operands(&l.selection, o, WAIT_FOREVER);
 	if (l.counts_removed && !l.json)
 		tool_usage("--removed needs --json");
-	l.has_tables = tool_is_terminal(STDOUT_FILENO);
+	l.has_table = tool_is_terminal(STDOUT_FILENO);
 	saga_store_open(&l.store, false);
 	selection_expand_operands(&l.selection, o, l.store.log);
 	status = l.selection.has_ids ? selection_each(&l.selection, &l.store, list_one_saga, &l)
 	                             : list_catalog(&l);
-	if (l.sagas.cells.len > 0) {
-		table_print(&l.sagas);
-		tool_print(l.jobs.cells.len > 0 ? "\n" : "");
-	}
-	if (l.jobs.cells.len > 0)
-		table_print(&l.jobs);
+	if (l.table.cells.len > 0)
+		table_print(&l.table);
 	stall_view_done(&l.stalls);
 	selection_done(&l.selection);
 	saga_store_done(&l.store);
