@@ -188,13 +188,13 @@ make_job_in_each_state() {
 	script -qefc 'sagarun wait -q -w 120s good bad slow last' seen </dev/null >/dev/null 3>&- &
 	terminal=$!
 	started "$terminal"
-	wait_for 60 grep -qs '0 of 4 done, 0 running, 0 failed' seen
+	wait_for 60 grep -qs '0 of 4 jobs, 0%' seen
 	touch go-good
 	start_worker t -- sh -c '[ "$1" != bad ] && ./gate "$1"' sh
-	wait_for 60 grep -qE '1 of 4 done, 1 running, 1 failed, [0-9]+:[0-9]{2}:[0-9]{2} left' seen
+	wait_for 60 grep -q '2 of 4 jobs, 50%' seen
 	touch go
 	exits_with 1 wait "$terminal"
-	[[ $(<seen) == *$'left\r\e[K\n'* ]]
+	[[ $(<seen) == *$'%\r\e[K\n'* ]]
 	exits_with 1 wait "$waiter"
 	[[ ! -s out && ! -s err ]]
 }

@@ -34,8 +34,7 @@ enum wait_state {
 	WAIT_COMMITTED,
 	WAIT_UNDONE,
 	WAIT_STUCK,
-	WAIT_IDLE,
-	WAIT_RUNNING,
+	WAIT_PENDING,
 	WAIT_DAMAGED,
 	WAIT_MISSING
 };
@@ -66,18 +65,7 @@ struct waiter {
 	struct job_feed feed;
 	struct lend_request lend;
 	int64_t began_ns, check_ns;
-	size_t pending_at_first;
 };
-
-static bool is_pending(enum wait_state state)
-{
-	return state == WAIT_IDLE || state == WAIT_RUNNING;
-}
-
-static size_t count_pending(const struct waiter *w)
-{
-	return w->totals[WAIT_IDLE] + w->totals[WAIT_RUNNING];
-}
 
 static void set_wait_state(struct waiter *w, struct waited_job *job, enum wait_state state)
 {
@@ -94,9 +82,7 @@ static enum wait_state find_wait_state(const struct saga_journal *j)
 	saga_next(s, evlog_clock_ns(j->store), &todo);
 	if (todo.action == SAGA_OVER)
 		return s->state == SAGA_COMMITTED ? WAIT_COMMITTED : WAIT_UNDONE;
-	if (todo.action == SAGA_STUCK && todo.active == 0)
-		return WAIT_STUCK;
-	return todo.active > 0 ? WAIT_RUNNING : WAIT_IDLE;
+	return todo.action == SAGA_STUCK && todo.active == 0 ? WAIT_STUCK : WAIT_PENDING;
 }
 
 enum saga_outcome await_job_outcome(struct saga_journal *j, int64_t wait_ns)
@@ -108,7 +94,7 @@ enum saga_outcome await_job_outcome(struct saga_journal *j, int64_t wait_ns)
 	struct err e;
 
 	find_enclosing_job(j->store, enclosing);
-	while (is_pending(state = find_wait_state(j)) && clock_mono_ns() < deadline_ns) {
+	while ((state = find_wait_state(j)) == WAIT_PENDING && clock_mono_ns() < deadline_ns) {
 		const uint64_t seen = evlog_durable(j->store);
 		const int n = journal_read(j, &e);
 
@@ -121,7 +107,7 @@ enum saga_outcome await_job_outcome(struct saga_journal *j, int64_t wait_ns)
 			(void)evlog_wait(j->store, seen, POLL_MS);
 	}
 	file_close_and_clear(&lend.fd);
-	if (is_pending(state))
+	if (state == WAIT_PENDING)
 		return SAGA_IS_WAITING;
 	return state == WAIT_STUCK    ? SAGA_IS_STUCK
 	       : state == WAIT_UNDONE ? SAGA_IS_UNDONE
@@ -292,7 +278,7 @@ static void read_waited_job(struct waiter *w, struct waited_job *job, bool is_la
 	} else {
 		set_wait_state(w, job, find_wait_state(&r.journal));
 		job->is_silent = !w->request->json && r.journal.output_count == 0;
-		if (!is_pending(job->state) || is_last)
+		if (job->state != WAIT_PENDING || is_last)
 			put_job_result(&result, &r, w->request->json);
 		if ((job->state == WAIT_UNDONE || job->state == WAIT_STUCK) && !w->request->quiet)
 			report_failed_job(&r, job->state);
@@ -308,9 +294,9 @@ static void print_ready_results(struct waiter *w, bool is_last)
 	for (; w->printed < w->count; w->printed++) {
 		struct waited_job *job = &w->jobs[w->printed];
 
-		if (is_pending(job->state) && !is_last)
+		if (job->state == WAIT_PENDING && !is_last)
 			break;
-		if (is_pending(job->state))
+		if (job->state == WAIT_PENDING)
 			read_waited_job(w, job, true);
 		if (job->result == NULL)
 			continue;
@@ -350,8 +336,6 @@ static void note_job_event(struct waiter *w, struct waited_job *job, const struc
 	struct err ignored;
 	struct json_doc d;
 
-	if (!ev->is_removal && ev->kind == SAGA_STARTED)
-		set_wait_state(w, job, WAIT_RUNNING);
 	if (!ev->is_removal && ev->kind == SAGA_FINISHED &&
 	    saga_record_decode(ev->frame.type, ev->frame.data, NULL, &r, &ignored) == 0)
 		job->logged = r.committed ? WAIT_COMMITTED : WAIT_UNDONE;
@@ -374,7 +358,7 @@ static void reread_pending_jobs(struct waiter *w)
 	job_feed_close(&w->feed);
 	job_feed_open(&w->feed, w->store->log, evlog_durable(w->store->log));
 	for (size_t i = 0; i < w->count; i++)
-		if (is_pending(w->jobs[i].state))
+		if (w->jobs[i].state == WAIT_PENDING)
 			read_waited_job(w, &w->jobs[i], false);
 }
 
@@ -386,7 +370,7 @@ static void read_new_records(struct waiter *w)
 	while (job_feed_next(&w->feed, last, &ev))
 		for (size_t i = find_waited_job(w, ev.id);
 		     i < w->count && strcmp(w->by_id[i]->id, ev.id) == 0; i++)
-			if (is_pending(w->by_id[i]->state))
+			if (w->by_id[i]->state == WAIT_PENDING)
 				note_job_event(w, w->by_id[i], &ev);
 	for (size_t i = 0; i < w->unread_count; i++) {
 		w->unread[i]->must_read = false;
@@ -398,29 +382,6 @@ static void read_new_records(struct waiter *w)
 	w->unread_count = 0;
 	if (w->feed.has_lost_events)
 		reread_pending_jobs(w);
-}
-
-/* ---- Reporting progress. */
-
-static void show_wait_progress(const struct waiter *w)
-{
-	const size_t pending = count_pending(w);
-	const size_t ended = w->pending_at_first - pending;
-	const double seconds = (double)(clock_mono_ns() - w->began_ns) / CLOCK_NS_PER_SEC;
-	struct buf text = {0};
-
-	buf_printf(&text, "%zu of %zu done, %zu running, %zu failed", w->totals[WAIT_COMMITTED],
-	           w->count, w->totals[WAIT_RUNNING],
-	           w->count - pending - w->totals[WAIT_COMMITTED]);
-	if (ended > 0) {
-		const uintmax_t left = (uintmax_t)(seconds / (double)ended * (double)pending) + 1;
-
-		buf_printf(&text, ", %ju:%02ju:%02ju left", left / 3600, left / 60 % 60, left % 60);
-	}
-	buf_add_char(&text, '\0');
-	if (!text.failed)
-		progress_show(text.data);
-	buf_done(&text);
 }
 
 /* Warns once if no worker takes the first pending job, since the wait might never end. */
@@ -498,11 +459,11 @@ static void move_ids_to_file(struct buf *ids)
 
 static void exit_after_interrupt(const struct waiter *w)
 {
-	const size_t pending = count_pending(w);
+	const size_t pending = w->totals[WAIT_PENDING];
 	struct buf ids = {0};
 
 	for (const struct waited_job *job = w->jobs; job < w->jobs + w->count; job++)
-		if (is_pending(job->state))
+		if (job->state == WAIT_PENDING)
 			buf_printf(&ids, "%s%s", ids.len > 0 ? " " : "", job->id);
 	if (pending > 1)
 		move_ids_to_file(&ids);
@@ -534,33 +495,31 @@ static void open_waiter(struct waiter *w)
 	w->by_id = tool_alloc(w->count + 1, sizeof(struct waited_job *));
 	w->unread = tool_alloc(w->count + 1, sizeof(struct waited_job *));
 	job_feed_open(&w->feed, w->store->log, evlog_durable(w->store->log));
-	for (const char *id = NULL; span_next_name(ids, &id); w->totals[WAIT_IDLE]++) {
-		struct waited_job *job = &w->jobs[w->totals[WAIT_IDLE]];
+	for (const char *id = NULL; span_next_name(ids, &id); w->totals[WAIT_PENDING]++) {
+		struct waited_job *job = &w->jobs[w->totals[WAIT_PENDING]];
 
-		*job = (struct waited_job){.id = id, .state = WAIT_IDLE, .logged = WAIT_MISSING};
-		w->by_id[w->totals[WAIT_IDLE]] = job;
+		*job = (struct waited_job){.id = id, .state = WAIT_PENDING, .logged = WAIT_MISSING};
+		w->by_id[w->totals[WAIT_PENDING]] = job;
 	}
 	qsort(w->by_id, w->count, sizeof(struct waited_job *), compare_waited_jobs);
 	for (size_t i = 0; i < w->count; i++)
 		read_waited_job(w, &w->jobs[i], false);
 	w->began_ns = clock_mono_ns();
 	w->check_ns = w->began_ns + WORKER_CHECK_NS;
-	w->pending_at_first = count_pending(w);
 }
 
 static int close_waiter(struct waiter *w)
 {
 	static const int statuses[WAIT_STATES] = {
-	    [WAIT_COMMITTED] = TOOL_OK,        [WAIT_UNDONE] = TOOL_NO,
-	    [WAIT_STUCK] = STATUS_STUCK,       [WAIT_IDLE] = STATUS_SUSPENDED,
-	    [WAIT_RUNNING] = STATUS_SUSPENDED, [WAIT_DAMAGED] = TOOL_IOERR,
-	    [WAIT_MISSING] = TOOL_NOINPUT};
+	    [WAIT_COMMITTED] = TOOL_OK,  [WAIT_UNDONE] = TOOL_NO,
+	    [WAIT_STUCK] = STATUS_STUCK, [WAIT_PENDING] = STATUS_SUSPENDED,
+	    [WAIT_DAMAGED] = TOOL_IOERR, [WAIT_MISSING] = TOOL_NOINPUT};
 	enum wait_state worst = WAIT_MISSING;
 
 	progress_clear();
-	if (count_pending(w) > 0 && !w->request->quiet)
+	if (w->totals[WAIT_PENDING] > 0 && !w->request->quiet)
 		tool_warn("%zu of %zu jobs have not ended in time; they stay in the queue",
-		          count_pending(w), w->count);
+		          w->totals[WAIT_PENDING], w->count);
 	while (worst > WAIT_COMMITTED && w->totals[worst] == 0)
 		worst--;
 	job_feed_close(&w->feed);
@@ -599,11 +558,10 @@ int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 			exit_after_interrupt(&w);
 		if (w.printed == w.count)
 			return close_waiter(&w);
-		if (progress_is_due())
-			show_wait_progress(&w);
+		progress_step(w.count - w.totals[WAIT_PENDING]);
 		check_for_worker(&w);
 		poll_ms = offer_own_slot(&w);
-		if (count_pending(&w) >= GATHER_JOBS_MIN)
+		if (w.totals[WAIT_PENDING] >= GATHER_JOBS_MIN)
 			(void)wait_ready(NULL, 0, wait_deadline_ms(GATHER_MS), &ignored);
 		(void)evlog_wait(store->log, w.feed.position,
 		                 left_ms < poll_ms ? left_ms : poll_ms);
