@@ -11,7 +11,7 @@ teardown() { jobs_teardown; }
 	start_run site -i one -- ./job
 	await_line b
 	fails_with 75 'still running' sagarun run site -i one -w 0 -- ./job
-	CI=true start_run site -i one -- ./job
+	start_run site -i one -v -- ./job
 	wait_for 60 grep -q 'waiting for another run' run.err
 	touch go
 	wait "$wrapper"

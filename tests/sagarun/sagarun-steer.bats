@@ -413,12 +413,11 @@ make_ended_jobs() {
 	touch go
 }
 
-@test "in CI, submit warns that the job's queue is paused" {
+@test "submit warns that the job's queue is paused, unless it has -q" {
 	define '{"id":"w","wait":{"signal":"go"}}'
 	drain s.json
 	sagarun pause s
-	[ "$(sagarun submit s -i d 2>&1)" = d ]
-	export CI=true
+	[ "$(sagarun submit s -q -i d 2>&1)" = d ]
 	[[ $(sagarun submit s 2>&1) == *'sagarun continue s'* ]]
 }
 

@@ -28,7 +28,7 @@ static void announce_wait(const struct wrapper_request *r, const char *subject)
 	if (clock_mono_ns() >= r->deadline_ns)
 		tool_dief(TOOL_TEMPFAIL, "%s of '%s' is still running; try again when it has ended",
 		          subject, r->name);
-	if (announced != subject && !r->is_quiet && ci_has_log())
+	if (announced != subject && r->is_verbose)
 		tool_warn("waiting for %s of '%s'", subject, r->name);
 	announced = subject;
 }

@@ -547,7 +547,7 @@ static void take_turn_of_saga(struct run_job *job)
 	                                  .id = job->id,
 	                                  .wrapping = job->journal.def->wrapping,
 	                                  .deadline_ns = find_turn_deadline(job, LOCK_WAIT_MS),
-	                                  .is_quiet = job->quiet};
+	                                  .is_verbose = !job->quiet};
 
 	(void)turn_take(&job->turn, &job->store, &r);
 	await_surviving_steps(&job->store, &job->journal, &r);

@@ -14,7 +14,6 @@
 #include "saga/environment.h"
 #include "sagarun/definition/params.h"
 #include "script/redirection.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
@@ -412,8 +411,7 @@ int sagarun_submit(struct opts *o)
 	s.request.priority = s.schedule.priority;
 	if (s.batch.replaces)
 		saga_store_sync(&s.store);
-	if (s.name != NULL && !s.wait.quiet && ci_has_log() &&
-	    is_job_name_paused(s.store.log, s.name))
+	if (s.name != NULL && !s.wait.quiet && is_job_name_paused(s.store.log, s.name))
 		tool_warn("'%s' is paused; its jobs wait for 'sagarun continue %s'", s.name,
 		          s.name);
 	if (s.only_failed)
