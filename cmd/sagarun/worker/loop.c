@@ -80,10 +80,9 @@ struct work_loop {
 	bool has_rechecked;      /* The jobs of other workers were looked at since our last job. */
 	int drain_status;        /* The exit status for --drain if a runner had to leave a job. */
 	bool was_signalled;
-	bool has_reported_server; /* The current wait for the server has been reported. */
-	struct err cause;         /* The cause of that wait, as of cause_reported_ms. */
-	int64_t cause_reported_ms;
-	size_t offline; /* Number of slots with is_offline. */
+	struct err cause;      /* The reported cause of the wait for the server, or the code 0. */
+	int64_t next_cause_ns; /* When another cause may be reported, on clock_mono_ns(). */
+	size_t offline;        /* Number of slots with is_offline. */
 	/* The last job was still queued, so the next job probably is too, and need not be read. */
 	bool expects_queued_job;
 	bool is_table_stale; /* A runner has found that the table lacks records. */
@@ -204,20 +203,6 @@ static bool retry_blocked_groups(struct work_loop *l)
 
 /* ---- A store on a server. */
 
-/* A restart needs no explanation, but a refused password does not end by itself. */
-static void report_outage_cause(struct work_loop *l, int64_t waited_ms)
-{
-	struct err cause;
-
-	if (waited_ms < l->cause_reported_ms + EVLOG_WARN_AGAIN_MS)
-		return;
-	(void)evlog_explain_wait(l->worker->store.log, &cause);
-	if (l->cause_reported_ms == 0 || strcmp(cause.msg, l->cause.msg) != 0)
-		tool_warn("%s; still waiting", cause.msg);
-	l->cause = cause;
-	l->cause_reported_ms = waited_ms;
-}
-
 /* Called by the store while a request waits for the server.  Returns true to abandon it. */
 static bool handle_server_wait(void *arg, int64_t waited_ms)
 {
@@ -229,14 +214,14 @@ static bool handle_server_wait(void *arg, int64_t waited_ms)
 	if ((l->stopping_ns != 0 && !has_waiting_step(l)) || is_stop_signal_pending())
 		return true;
 	(void)evlog_explain_wait(l->worker->store.log, &cause);
-	if (!l->has_reported_server && cause.code == EAGAIN)
-		tool_warn("the server of '%s' refuses requests (%s); the worker waits for it",
+	/* The cause may change, for example from a restart to a refused password. */
+	if (l->cause.code == 0 ||
+	    (strcmp(cause.msg, l->cause.msg) != 0 && clock_mono_ns() >= l->next_cause_ns)) {
+		tool_warn("the server of '%s' is unavailable (%s); the worker waits for it",
 		          evlog_path(l->worker->store.log), cause.msg);
-	else if (!l->has_reported_server)
-		tool_warn("the server of '%s' does not reply; the worker waits for it",
-		          evlog_path(l->worker->store.log));
-	l->has_reported_server = true;
-	report_outage_cause(l, waited_ms);
+		l->cause = cause;
+		l->next_cause_ns = wait_deadline_ms(EVLOG_WARN_AGAIN_MS);
+	}
 	return false;
 }
 
@@ -634,8 +619,7 @@ static void start_due_work(struct work_loop *l)
 	int64_t now_ns;
 	bool awaits_retry;
 
-	l->has_reported_server = false;
-	l->cause_reported_ms = 0;
+	l->cause.code = 0;
 	worker_update_queue(w, choose_poll_gap(l));
 	l->is_table_stale = false;
 	if (is_stop_signal_pending())

@@ -235,7 +235,7 @@ has_leases() { [ "$(leases "$1")" = "$2" ]; }
 	submit j s x
 	await j
 	postgres_ctl stop
-	wait_for 60 grep -q 'does not reply; the worker waits for it' worker.err
+	wait_for 60 grep -q 'is unavailable (.*); the worker waits for it' worker.err
 	kill "$worker"
 	worker_exits_with 0
 }

@@ -61,7 +61,7 @@ has_processes() { [ "$(count_processes)" = "$1" ]; }
 	postgres_ctl restart
 	seq 21 40 | sagarun submit -q s --lines >ids
 	wait_for 60 grep -q 'the worker waits for it' worker.err
-	wait_for 90 grep -q 'not permitted to log in.*still waiting' worker.err
+	wait_for 90 grep -q 'not permitted to log in.*the worker waits for it' worker.err
 	admin_sql -c "alter role $role login"
 	await - <ids
 	sort -n did | cmp - <(seq 40)
