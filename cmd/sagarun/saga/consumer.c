@@ -138,21 +138,16 @@ static struct evlog *open_consumer_store(const char *path, char ret_uuid[UUID_SI
 	return s;
 }
 
-/* Returns true if the cursor has no saved position yet.  `events` is NULL if it is unreadable. */
-static bool is_cursor_new(struct evlog *events, const char *store, const char *cursor)
+/* Returns true unless the cursor has a saved position.  `events` is NULL if it is unreadable. */
+static bool is_cursor_new(struct evlog *events, const char *cursor)
 {
 	char name[CURSOR_NAME_MAX + 1];
-	char path[PATH_MAX];
 	struct cursor_state state;
 	struct cursor_id id;
 	struct err ignored;
-	struct stat st;
 
-	if (events != NULL && evlog_dir_path(events) == NULL)
-		return cursor_parse_id(cursor, name, &id, &ignored) < 0 ||
-		       cursor_read(events, &id, &state, &ignored) <= 0;
-	snprintf(path, sizeof(path), "%s/cursors/%s", store, cursor);
-	return stat(path, &st) < 0 || st.st_size == 0;
+	return events == NULL || cursor_parse_id(cursor, name, &id, &ignored) < 0 ||
+	       cursor_read(events, &id, &state, &ignored) <= 0;
 }
 
 /* The saga can run without the file ID.event, so a failure to write it is only a warning. */
@@ -170,7 +165,7 @@ void consumer_save_event(struct saga_store *p, const char *id)
 	if (last == NULL || store == NULL)
 		return;
 	events = open_consumer_store(store, uuid, &e);
-	is_new = is_cursor_new(events, store, cursor);
+	is_new = is_cursor_new(events, cursor);
 	if (events != NULL)
 		evlog_close(events);
 	buf_printf(&note, "%s%c%s%c%s%c%s%c", last, '\0', cursor, '\0', store, '\0', uuid, '\0');
