@@ -12,7 +12,6 @@
 #include "os/wait.h"
 #include "store/catalog.h"
 #include "store/failures.h"
-#include "tool/out.h"
 #include "tool/report/json_row.h"
 #include "tool/report/table.h"
 #include "verbs/verbs.h"
@@ -32,9 +31,13 @@ enum job_count { COUNT_QUEUED, COUNT_RUNNING, COUNT_WAITING, COUNT_FAILED, JOB_C
 struct queue_row {
 	char name[SAGA_NAME_MAX + 1];
 	size_t counts[JOB_COUNTS];
-	size_t due;     /* Number of queued or waiting jobs that could run now. */
-	size_t begun;   /* Number of jobs that began in the period of the rate. */
-	int64_t due_ns; /* Since when the oldest job has been due, or 0 if no job is due. */
+	size_t due;         /* Number of queued or waiting jobs that could run now. */
+	size_t begun;       /* Number of jobs that began in the period of the rate. */
+	int64_t due_ns;     /* Since when the oldest job has been due, or 0 if no job is due. */
+	struct buf workers; /* Their names, each followed by a NUL. */
+	size_t worker_count;
+	double per_minute;
+	bool is_paused;
 };
 
 struct queue_overview {
@@ -43,7 +46,6 @@ struct queue_overview {
 	void *rows; /* The rows by name, for tsearch(3). */
 	int64_t now_ns, period_ns;
 	struct table table;
-	struct buf lines;
 };
 
 static int compare_queue_rows(const void *a, const void *b)
@@ -172,25 +174,17 @@ static void count_recent_jobs(struct queue_overview *v)
 
 /* ---- Printing. */
 
-struct queue_facts {
-	const struct queue_row *row;
-	struct buf workers; /* Their names, each followed by a NUL. */
-	size_t worker_count;
-	double per_minute;
-	bool is_paused;
-};
-
-static void put_queue_json(struct queue_overview *v, const struct queue_facts *q)
+static void print_queue_json(const struct queue_row *q)
 {
 	static const char *const keys[JOB_COUNTS] = {"queued", "running", "waiting", "failed"};
 	struct buf row = {0};
 
-	json_row_str(&row, "name", q->row->name);
+	json_row_str(&row, "name", q->name);
 	json_row_bool(&row, "paused", q->is_paused);
 	for (size_t i = 0; i < JOB_COUNTS; i++)
-		json_row_number(&row, keys[i], q->row->counts[i]);
-	if (q->row->due_ns != 0)
-		json_row_time(&row, "due_since", q->row->due_ns);
+		json_row_number(&row, keys[i], q->counts[i]);
+	if (q->due_ns != 0)
+		json_row_time(&row, "due_since", q->due_ns);
 	json_row_key(&row, "per_minute");
 	buf_printf(&row, "%.1f", q->per_minute);
 	json_row_key(&row, "workers");
@@ -198,24 +192,20 @@ static void put_queue_json(struct queue_overview *v, const struct queue_facts *q
 	for (const char *worker = NULL; span_next_name(buf_span(&q->workers), &worker);)
 		json_row_element(&row, worker);
 	buf_add_char(&row, ']');
-	json_row_number(&row, "due", q->row->due);
-	json_row_end(&row);
-	out_check_memory(&row);
-	buf_add(&v->lines, row.data, row.len);
-	buf_done(&row);
+	json_row_number(&row, "due", q->due);
+	json_row_print(&row);
 }
 
-static void put_queue_cells(struct queue_overview *v, const struct queue_facts *q)
+static void put_queue_cells(struct queue_overview *v, const struct queue_row *q)
 {
 	char text[32];
 
-	table_add_str(&v->table, q->row->name);
+	table_add_str(&v->table, q->name);
 	for (size_t i = 0; i < JOB_COUNTS; i++) {
-		snprintf(text, sizeof(text), "%zu", q->row->counts[i]);
+		snprintf(text, sizeof(text), "%zu", q->counts[i]);
 		table_add_str(&v->table, text);
 	}
-	table_add_str(&v->table,
-	              q->row->due_ns != 0 ? format_job_age(v->now_ns - q->row->due_ns).text : "");
+	table_add_str(&v->table, q->due_ns != 0 ? format_job_age(v->now_ns - q->due_ns).text : "");
 	snprintf(text, sizeof(text), "%.*f", q->per_minute > 0 && q->per_minute < 10,
 	         q->per_minute);
 	table_add_str(&v->table, text);
@@ -224,20 +214,21 @@ static void put_queue_cells(struct queue_overview *v, const struct queue_facts *
 }
 
 /* A name that is no longer used has no row, although the store remembers its last worker. */
-static void put_queue_row(struct queue_overview *v, const struct queue_row *row)
+static void put_queue_row(struct queue_overview *v, struct queue_row *row)
 {
-	struct queue_facts q = {.row = row,
-	                        .per_minute = (double)row->begun * 60 * CLOCK_NS_PER_SEC /
-	                                      (double)v->period_ns,
-	                        .is_paused = is_job_name_paused(v->store.log, row->name)};
-	bool is_used = q.is_paused || row->begun > 0;
+	bool is_used;
 
-	q.worker_count = list_worker_names(&v->store, row->name, &q.workers);
+	row->per_minute = (double)row->begun * 60 * CLOCK_NS_PER_SEC / (double)v->period_ns;
+	row->is_paused = is_job_name_paused(v->store.log, row->name);
+	row->worker_count = list_worker_names(&v->store, row->name, &row->workers);
+	is_used = row->is_paused || row->begun > 0 || row->worker_count > 0;
 	for (size_t i = 0; i < JOB_COUNTS; i++)
 		is_used |= row->counts[i] > 0;
-	if (is_used || q.worker_count > 0)
-		(v->json ? put_queue_json : put_queue_cells)(v, &q);
-	buf_done(&q.workers);
+	if (is_used && v->json)
+		print_queue_json(row);
+	else if (is_used)
+		put_queue_cells(v, row);
+	buf_done(&row->workers);
 }
 
 /* twalk(3) passes no argument to its callback. */
@@ -250,7 +241,7 @@ static void visit_queue_row(const void *node, VISIT visit, int depth)
 		put_queue_row(walked_overview, *(struct queue_row *const *)node);
 }
 
-/* Sets v->lines.  Returns the exit status for journals that cannot be read. */
+/* Fills v->table, or prints JSON.  Returns the exit status for journals that cannot be read. */
 static int put_queue_overview(struct queue_overview *v)
 {
 	static const char *const headings[] = {"NAME",   "QUEUED", "RUNNING", "WAITING",
@@ -259,16 +250,12 @@ static int put_queue_overview(struct queue_overview *v)
 
 	(void)find_queue_row(v, span_str(JOB_COMMAND_NAME));
 	count_recent_jobs(v);
-	buf_clear(&v->lines);
 	v->table.columns = COUNT(headings);
 	for (size_t i = 0; !v->json && i < COUNT(headings); i++)
 		table_add_str(&v->table, headings[i]);
 	walked_overview = v;
 	twalk(v->rows, visit_queue_row);
 	walked_overview = NULL;
-	if (!v->json)
-		table_put(&v->table, &v->lines);
-	out_check_memory(&v->lines);
 	tdestroy(v->rows, free);
 	v->rows = NULL;
 	return status;
@@ -292,7 +279,8 @@ int sagarun_queues(struct opts *o)
 		status = put_queue_overview(&v);
 		if (follows && !v.json && tool_is_terminal(STDOUT_FILENO))
 			tool_print("\033[H\033[2J");
-		tool_show(v.lines.data, v.lines.len);
+		if (!v.json)
+			table_print(&v.table);
 		tool_flush();
 		if (!follows)
 			break;
@@ -300,8 +288,6 @@ int sagarun_queues(struct opts *o)
 		    evlog_refresh(v.store.log, &e) < 0)
 			tool_fail(&e);
 	}
-	buf_done(&v.lines);
-	buf_done(&v.table.cells);
 	saga_store_done(&v.store);
 	return status;
 }
