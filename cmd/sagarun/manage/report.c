@@ -70,9 +70,6 @@ static void report_undone(const struct run_report *r)
 	if (left.len > 0 && r->undoes)
 		tool_warn("'%s': there is no undo for %.*s", r->journal->id, (int)left.len,
 		          left.data);
-	else if (left.len > 0 && s->def->script && !r->is_old)
-		tool_warn("'%s' failed and was rolled back (steps without --undo: %.*s)%s",
-		          r->journal->id, (int)left.len, left.data, end.data);
 	else if (!r->undoes)
 		tool_warn("'%s' %s%s and was rolled back%s%.*s%s", r->journal->id,
 		          r->journal->job.is_cancelled ? "was cancelled" : "failed",
