@@ -87,7 +87,7 @@ size_t list_worker_names(struct saga_store *store, const char *name, struct buf 
 
 /* The running workers for one name of jobs.  Zero the struct before use. */
 struct worker_list {
-	char name[SAGA_NAME_MAX + 16];
+	struct store_name name;
 	struct buf lines;
 	bool is_unknown; /* The workers could not be listed. */
 };

@@ -1,5 +1,4 @@
 /* log_output: `sagarun log --output`, which prints the output that workers have kept. */
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -181,16 +180,15 @@ static void finish_attempt(struct output_printer *p, struct shown_attempt *a)
 
 static void print_new_output(struct output_printer *p)
 {
-	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
+	const struct store_name stream = join_store_name(SAGA_STREAM_PREFIX, p->journal.id);
 	struct err e;
 
-	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", p->journal.id);
 	for (size_t i = 0; i < count_attempts(p); i++) {
 		struct shown_attempt *a = p->current = attempts_begin(p) + i;
 
 		if (!a->is_printed &&
-		    attachment_read(p->store->log, (struct attachment){stream, a->seq}, a->position,
-		                    print_piece, p, &e) < 0)
+		    attachment_read(p->store->log, (struct attachment){stream.text, a->seq},
+		                    a->position, print_piece, p, &e) < 0)
 			tool_fail(&e);
 		if (a->has_ended && !a->is_printed)
 			finish_attempt(p, a);

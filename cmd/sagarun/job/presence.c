@@ -21,7 +21,6 @@
 #include "store/ops.h"
 #include "tool/out.h"
 
-#define LOCK_NAME_SIZE (SAGA_NAME_MAX + 16)
 #define SIGNATURE_TYPE "JobDefined"
 #define STOPPED_TYPE   "WorkerStopped"
 #define ANY_PARAMS     "{}"
@@ -29,15 +28,14 @@
 /* ---- Running workers. */
 
 struct presence {
-	char name[LOCK_NAME_SIZE];
+	struct store_name name;
 	struct buf holder;
 	struct saga_lock *lock;
 };
 
-static void make_worker_lock_name(char ret[LOCK_NAME_SIZE], const char *name)
+static struct store_name name_worker_lock(const char *name)
 {
-	snprintf(ret, LOCK_NAME_SIZE, "worker%s%s", name != NULL ? "-" : "",
-	         name != NULL ? name : "");
+	return name != NULL ? join_store_name("worker-", name) : join_store_name("worker", "");
 }
 
 struct presence *presence_publish(struct saga_store *store, const struct worker_offer *offer)
@@ -45,7 +43,7 @@ struct presence *presence_publish(struct saga_store *store, const struct worker_
 	struct presence *p = tool_alloc(1, sizeof(*p));
 	struct err e;
 
-	make_worker_lock_name(p->name, offer->name);
+	p->name = name_worker_lock(offer->name);
 	buf_add_char(&p->holder, '{');
 	json_add_optional(&p->holder, "worker", offer->worker);
 	json_add_optional(&p->holder, "tags", offer->tags);
@@ -56,7 +54,7 @@ struct presence *presence_publish(struct saga_store *store, const struct worker_
 	json_add_bool(&p->holder, "steerable", true);
 	buf_add_char(&p->holder, '}');
 	out_check_memory(&p->holder);
-	p->lock = saga_store_share_lock(store, p->name, buf_span(&p->holder), &e);
+	p->lock = saga_store_share_lock(store, p->name.text, buf_span(&p->holder), &e);
 	if (p->lock != NULL)
 		return p;
 	if (e.code != EVLOG_LEASE_LOST)
@@ -70,7 +68,7 @@ void presence_withdraw(struct presence *p, struct saga_store *record_in)
 	struct err ignored;
 
 	if (record_in != NULL)
-		(void)saga_store_replace_stream(record_in, join_store_name("$", p->name).text,
+		(void)saga_store_replace_stream(record_in, join_store_name("$", p->name.text).text,
 		                                STOPPED_TYPE, buf_span(&p->holder), &ignored);
 	saga_store_close_lock(p->lock);
 	buf_done(&p->holder);
@@ -79,14 +77,12 @@ void presence_withdraw(struct presence *p, struct saga_store *record_in)
 
 static size_t add_worker_names(struct saga_store *store, const char *name, struct buf *ret)
 {
-	char lock[LOCK_NAME_SIZE];
 	struct buf lines = {0};
 	struct err ignored;
 	struct json_doc d;
 	size_t count = 0;
 
-	make_worker_lock_name(lock, name);
-	(void)saga_store_list_holders(store, lock, &lines, &ignored);
+	(void)saga_store_list_holders(store, name_worker_lock(name).text, &lines, &ignored);
 	for (struct span rest = buf_span(&lines), line; span_next_line(&rest, &line);) {
 		const struct json_value *worker =
 		    json_scan(line.p, line.len, &d, &ignored) == 0 ? json_find(&d, "worker") : NULL;
@@ -115,8 +111,8 @@ void list_job_workers(struct worker_list *ret, struct saga_store *store,
 {
 	struct err e;
 
-	make_worker_lock_name(ret->name, r->command.len > 0 ? NULL : r->name);
-	ret->is_unknown = saga_store_list_holders(store, ret->name, &ret->lines, &e) < 0;
+	ret->name = name_worker_lock(r->command.len > 0 ? NULL : r->name);
+	ret->is_unknown = saga_store_list_holders(store, ret->name.text, &ret->lines, &e) < 0;
 }
 
 static bool lists_definition_id(const struct json_value *ids, const char *id)
@@ -284,12 +280,10 @@ bool signature_find(struct saga_store *store, const char *name, struct saga_def 
 
 bool has_had_worker(struct saga_store *store, const char *name)
 {
-	struct saga_def *signature = NULL;
-	const bool has =
-	    strcmp(name, JOB_COMMAND_NAME) == 0 || signature_find(store, name, &signature);
+	struct frame f;
 
-	saga_def_free(signature);
-	return has;
+	return strcmp(name, JOB_COMMAND_NAME) == 0 ||
+	       read_newest_event(store->log, join_store_name(SIGNATURE_PREFIX, name).text, &f);
 }
 
 /* ---- Explaining a delay. */

@@ -38,7 +38,7 @@ static struct served_queue *find_served_queue(struct stall_view *v, const struct
 	q = tool_alloc(1, sizeof(*q));
 	snprintf(q->name, sizeof(q->name), "%s", name);
 	list_job_workers(&q->workers, v->store, &j->job.request);
-	if (read_newest_event(log, join_store_name("$", q->workers.name).text, &f)) {
+	if (read_newest_event(log, join_store_name("$", q->workers.name.text).text, &f)) {
 		buf_add(&q->stopped, f.data.p, f.data.len);
 		q->stopped_ns = (int64_t)f.time_ns;
 	}
