@@ -86,7 +86,8 @@ teardown() { sagarun_teardown; }
 	run -4 sagarun run s.json -i one -w 0
 	run -4 sagarun run s.json -i "$long" -w 0
 	run -0 script -qec 'sagarun list; sagarun status one' /dev/null
-	output=$(sed -E 's/[0-9-]{10}T[0-9:.Z]+/TIME/; s/ [0-9]+[sm] ago +/ AGE  /; s/\r//' <<<"$output")
+	output=$(sed -E 's/[0-9-]{10}T[0-9:.Z]+/TIME/; s/ [0-9]+[sm] ago +/ AGE  /; s/\r//' \
+	    <<<"$output")
 	[[ $output == "STATE           WHEN "*" ID "*" NAME
 waiting for go  AGE  one "*" s
 waiting for go  AGE  $long"*" s
