@@ -41,14 +41,14 @@ static struct write_extent measure_new_frames(const struct commit *c, uint32_t e
 }
 
 /*
- * Preallocates disk blocks for the commit and, beyond that, for a quarter of the segment's current
- * size.  Each sync then has fewer metadata changes to write.
+ * Preallocates disk blocks for the commit and, beyond that, for a sixteenth of the segment's
+ * current size.  Each sync then has fewer metadata changes to write.
  */
 static int preallocate_log(struct evlog *s, size_t bytes, struct err *e)
 {
 	struct ctl *c = s->ctl;
 	uint64_t end = c->size + bytes;
-	uint64_t ahead = c->size / 4;
+	uint64_t ahead = c->size / 16;
 
 	if (end <= c->allocated)
 		return 0;
@@ -88,10 +88,7 @@ static int reserve_commit_space(struct evlog *s, const struct write_extent *x, s
 	if (c->written + x->count > FRAME_SEQ_MAX)
 		return err_set(e, EVLOG_BAD_EVENT, "the store is full: it has 2^48 - 1 events");
 	if (events + x->count > s->active.capacity) {
-		uint64_t twice = (events + x->count) * 2;
-
-		if (active_enlarge(&s->active, s->index_dir, s->mode,
-		                   twice < ACTIVE_EVENTS_MAX ? (uint32_t)twice : ACTIVE_EVENTS_MAX,
+		if (active_enlarge(&s->active, s->index_dir, s->mode, (uint32_t)events + x->count,
 		                   e) < 0)
 			return err_wrap(e, "nothing was written");
 		s->active.gen = __atomic_add_fetch(&c->active_gen, 1, __ATOMIC_ACQ_REL);

@@ -461,6 +461,33 @@ static void the_size_of_a_commit_in_bytes_is_limited(void **state)
 	close_place(&p);
 }
 
+static void reserved_space_stays_in_proportion_to_the_events(void **state)
+{
+	struct append_place p = open_place();
+	struct event ev = {
+	    .stream = {"a", 1}, .type = {"T", 1}, .attrs = {"-", 1}, .data = {"1", 1}};
+
+	(void)state;
+	while (p.r.sequence < 40000) {
+		uint64_t size;
+		char id[24];
+
+		commit_clear(p.c);
+		for (uint64_t n = p.r.sequence; n < p.r.sequence + 500; n++) {
+			snprintf(id, sizeof(id), "%ju", (uintmax_t)n);
+			ev.id = span_str(id);
+			assert_int_equal(commit_add(p.c, p.s, &ev, &p.e), 0);
+		}
+		assert_int_equal(evlog_commit(p.s, p.c, COMMIT_ATOMIC, 1, &p.r, &p.e), 0);
+		size = ctl_get(&p.s->ctl->size);
+		assert_in_range(p.s->active.capacity, p.r.sequence, 2 * p.r.sequence - 1);
+		assert_in_range(ctl_get(&p.s->ctl->allocated), size,
+		                size + size / 16 + (64u << 10));
+	}
+	assert_int_equal(evlog_sync(p.s, p.r.sequence, &p.e), 0);
+	close_place(&p);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -481,6 +508,7 @@ int main(void)
 	    cmocka_unit_test(a_stream_can_be_checked_without_being_written),
 	    cmocka_unit_test(exceeding_a_limit_fails_and_leaves_the_commit_usable),
 	    cmocka_unit_test(the_size_of_a_commit_in_bytes_is_limited),
+	    cmocka_unit_test(reserved_space_stays_in_proportion_to_the_events),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
