@@ -188,6 +188,11 @@ int active_enlarge(struct active *a, int dir, mode_t mode, uint32_t events, stru
 	if (active_prepare(&now, dir, mode, old.base, events, e) < 0)
 		return -1;
 	assert(now.offset != NULL);
+	/* The copy touches nearly every page, and this one call is faster than their faults. */
+	if (file_check_mapped(now.map, now.size, e) < 0) {
+		active_close(&now);
+		return -1;
+	}
 	memcpy(now.offset, old.offset, (size_t)old.capacity * sizeof(*old.offset));
 	for (size_t i = 0; i < active_slot_count(&old); i++) {
 		if (old.heads[i].key != 0)
