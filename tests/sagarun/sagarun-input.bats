@@ -242,14 +242,17 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 @test "input that passes through a function is refused, or fails the job that reads it" {
 	queue='queue() { sagarun submit -q -- "$@"; :; }'
 	for shell in dash bash; do
-		for code in 'echo data | queue @' 'queue @ <rows' "queue @$here"; do
-			run -0 $shell -c "$queue; ${code/@/tee copy}"
+		for code in 'echo data | queue tee copy' 'queue ./note x <rows' \
+		    "queue sqlite3 db$here" "queue python3 -$here"; do
+			run -0 $shell -c "$queue; $code"
 			[[ $output == *'no standard input'* ]]
 		done
 		$shell -c "$queue; echo data | queue sort -o sorted"
 		$shell -c "$queue; queue sort -o sorted$here"
 	done
-	[ "$(ids queued | wc -w)" = 4 ]
+	bash -c "$queue; { read -r _; queue sort -o sorted; } <rows"
+	with_open socket '' sagarun submit -q -- sort -o sorted
+	[ "$(ids queued | wc -w)" = 6 ]
 	seq 2 | while read -r _; do sagarun submit -q -- ./note loop; done
 	sagarun submit -q -- sh -ec 'cat; ./note empty' </dev/null
 	run -1 sagarun work --drain --retry 1
@@ -257,22 +260,29 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 	[ "$(ids committed | wc -w)" = 3 ]
 }
 
-@test "a continued script refuses an edited input of a completed step, but may make its own again" {
-	write_plain 'sagarun step load -- ./note load <rows' 'date +%N >dump' \
-	    'sagarun step copy -- ./note copy <dump' "[ ! -e crashes ] || { rm crashes; $crash; }" \
-	    'sagarun step publish -- ./note publish'
-	for id in same edited; do
+@test "a continued script refuses other input for a completed step, unless it is forced" {
+	for load in '@ <rows' '@' $'@ <<END\n$(cat rows)\nEND' 'cat rows | @'; do
+		[[ $load == cat* ]] && option=--stdin || option=
+		write_plain "${load/@/sagarun step load $option -- wc -l >/dev/null}" \
+		    "[ ! -e crashes ] || { rm crashes; $crash; }" 'sagarun step publish -- ./note p'
 		touch crashes
-		run sagarun run site -i $id -- ./job
-		[ $id = edited ] || sagarun run site -i $id -- ./job
+		run sagarun run site -i $((n += 1)) -- ./job <rows
+		echo 4 >>rows
+		fails_with 5 'completed with other input' sagarun run site -i $n -- ./job <rows
+		[ ! -e did ]
+		sagarun run site -i $n --force -- ./job <rows
+		rm did
 	done
+}
+
+@test "a loop over a longer list is continued, since its steps have not read that list" {
+	write_plain 'while read -r i; do sagarun step "s$i" -- ./note "$i"; done <<END' \
+	    '$(cat rows)' END "[ ! -e crashes ] || { rm crashes; $crash; }"
+	touch crashes
+	run run_one ./job
 	echo 4 >>rows
-	is_past() { touch now && [ now -nt rows ]; }
-	wait_for is_past
-	fails_with 5 'completed with other input' sagarun run site -i edited -- ./job
-	did load copy publish load copy
-	sagarun run site -i edited --force -- ./job
-	did load copy publish load copy publish
+	run_one ./job
+	did 1 2 3 4
 }
 
 @test "submit and on-rollback work in loops, and with the input of the whole script" {

@@ -61,9 +61,9 @@ recover() { sagarun run site --recover -- true; }
 	reader='sh -c "cat || echo failed >>did"'
 	run -1 sagarun run site -- dash job "sagarun on-rollback $reader <<END"$'\ntext\nEND'
 	run -1 sagarun run site -- bash job "echo text | register $reader"
-	run -1 sagarun run site -- bash job "register $reader <job"
+	fails_with 1 'with input' sagarun run site -- bash job "register $reader <job"
 	run -1 sagarun run site -- dash job "register $reader" <<<'the input of the run'
-	did failed failed failed
+	did failed failed
 }
 
 @test "the guide's pipeline restores files, and fails if its first command fails" {
@@ -270,7 +270,7 @@ crash_deployment() {
 	run -4 sagarun run s.json -i new
 	sagarun signal new go
 	sagarun resume new
-	fails_with 5 "the later run 'new'" sagarun abort old --why superseded
+	fails_with 5 "the later run" sagarun abort old --why superseded
 	sagarun abort independent --why cancelled
 	run -1 sagarun resume --due
 	did s s s -s
@@ -307,6 +307,7 @@ crash_deployment() {
 	needs faketime
 	define "$(step s)"',{"id":"w","wait":{"signal":"go"},"timeout":"1h"}'
 	for id in old new; do run -4 sagarun run s.json -i $id; done
+	fails_with 5 "'new' is unfinished" sagarun undo old --why superseded
 	sagarun signal new go
 	sagarun resume new
 	fails_with 3 "saga 'old'" faketime -f +2h sagarun resume --due

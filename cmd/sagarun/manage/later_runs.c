@@ -42,9 +42,8 @@ static bool find_later_run(const struct saga_journal *j, bool needs_steps, bool 
 		if (ev.is_removal || ev.kind != SAGA_BEGUN || !may_be_run_of(&ev.frame, j->def) ||
 		    !list_read_saga(&later, j->store, ev.id, &ignored))
 			continue;
-		is_unfinished =
-		    !saga_has_ended(later.saga) && saga_def_has_registrations(later.def);
-		exists = (later.saga->state == SAGA_COMMITTED || is_unfinished) &&
+		is_unfinished = !saga_has_ended(later.saga);
+		exists = later.saga->state != SAGA_ROLLED_BACK &&
 		         (!needs_steps || later.next - later.first > EMPTY_RUN_RECORDS) &&
 		         strcmp(later.def->name, j->def->name) == 0 && !journal_is_job(&later);
 		journal_done(&later);

@@ -5,8 +5,8 @@
 #include "saga/saga.h"
 
 /*
- * Returns true, after a message, if a later run has committed, or is unfinished and has
- * registrations.  With `needs_steps`, a run without steps does not count.
+ * Returns true, after a message, if a later run has committed or is unfinished.  With
+ * `needs_steps`, a run without steps does not count.
  */
 bool report_later_run(const struct saga_journal *j, bool needs_steps);
 

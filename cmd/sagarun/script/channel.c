@@ -129,8 +129,6 @@ void channel_create(const char *id, bool is_verbose)
 		header->run_input = identify_file(&st);
 	if (fstat(STDOUT_FILENO, &st) == 0)
 		header->run_output = identify_file(&st);
-	if (fstat(channel_fd, &st) == 0)
-		channel_get_registry()->begun = st.st_ctim;
 	channel_get_registry()->wrapper = (pid_t)strtol(pid, NULL, 10);
 	create_process_mark(channel_get_registry());
 	snprintf(path, sizeof(path), "/proc/%s/fd/%d", pid, channel_fd);

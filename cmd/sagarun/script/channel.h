@@ -63,7 +63,6 @@ struct channel_registry {
 	char mark[1 + ID_HEX_LEN + 1];
 	char mark_of_all[1 + ID_HEX_LEN + 1]; /* The same mark, which always matches. */
 	bool is_again, is_forced;             /* The run has the option --again or --force. */
-	struct timespec begun;                /* The start of this run, by the clock of files. */
 	struct cipher_key key;                /* The key for the environments of steps. */
 };
 

@@ -19,7 +19,7 @@
 #include "os/wait.h"
 #include "tool/out.h"
 
-#define SAVED_FD_FIRST   10 /* dash keeps its own descriptors from this number on. */
+#define SAVED_FD_FIRST   10 /* A shell keeps its own descriptors from this number on. */
 #define SAVED_FD_LAST    19
 #define WRITER_START_MS  1000
 #define COMMAND_LINE_MAX (8u << 20)
@@ -49,6 +49,10 @@ static const char *const readers[] = {"!psql* -*[cf] [!-]*",
                                       "!psql* -[cf][! ]*",
                                       "!psql* --[cf]*",
                                       "!mysql* -*e*",
+                                      "!sqlite3 [!-]* ?*",
+                                      "!sqlite3 -* * ?*",
+                                      "sqlite3 *",
+                                      "python* - *",
                                       "psql *",
                                       "mysql *",
                                       "cat ",
@@ -136,11 +140,11 @@ static bool is_parent_dash(void)
 }
 
 /*
- * Returns true if dash will restore the descriptor, which it does not after `exec <FILE` or for the
- * input of the whole script.  A readable regular file may be the script itself.  A terminal or a
- * socket was the input only if the outputs still have it.
+ * Returns true if the shell will restore the descriptor, which it does not after `exec <FILE` or
+ * for the input of the whole script.  A readable regular file may be the script itself.  A terminal
+ * or a socket was the input only if the outputs still have it.
  */
-static bool has_dash_saved_fd(int own_fd)
+static bool has_saved_fd(int own_fd)
 {
 	for (int fd = SAVED_FD_FIRST; fd <= SAVED_FD_LAST; fd++) {
 		struct stat st;
@@ -154,12 +158,11 @@ static bool has_dash_saved_fd(int own_fd)
 		if (own_fd == STDIN_FILENO && (mode & S_IRUSR) != 0 && !S_ISREG(st.st_mode) &&
 		    (!is_output || !(isatty(STDOUT_FILENO) || isatty(STDERR_FILENO)) ||
 		     (is_same_file(STDOUT_FILENO, &st) && is_same_file(STDERR_FILENO, &st))))
-			return is_parent_dash();
+			return true;
 	}
 	return false;
 }
 
-/* A loop has read from its file before it calls a command. */
 bool redirection_may_have_input(void)
 {
 	struct stat st;
@@ -167,8 +170,8 @@ bool redirection_may_have_input(void)
 	if (fstat(STDIN_FILENO, &st) < 0)
 		return false;
 	if (S_ISREG(st.st_mode))
-		return st.st_size > 0 && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0;
-	return S_ISFIFO(st.st_mode) && !pipe_has_ended(STDIN_FILENO);
+		return lseek(STDIN_FILENO, 0, SEEK_CUR) < st.st_size;
+	return (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)) && !pipe_has_ended(STDIN_FILENO);
 }
 
 bool redirection_has_input(char *const *command)
@@ -184,8 +187,10 @@ bool redirection_has_input(char *const *command)
 	/* Only the command shows whether the input of a function is its own or that of a loop. */
 	is_own = !redirection_is_inherited(STDIN_FILENO) ||
 	         (command != NULL && matches_command(readers, command));
+	/* A loop has read from its file before it calls a command. */
 	if (S_ISREG(st.st_mode))
-		return redirection_may_have_input() && (is_own || has_dash_saved_fd(STDIN_FILENO));
+		return st.st_size > 0 && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0 &&
+		       (is_own || has_saved_fd(STDIN_FILENO));
 	if (!is_own)
 		return false;
 	/* GitLab runs a script as `: | eval SCRIPT`, whose last command may replace the shell. */
@@ -206,5 +211,5 @@ bool redirection_has_output(char *const *command)
 	    !proc_is_shell(find_caller()))
 		return false;
 	return !redirection_is_inherited(STDOUT_FILENO) ||
-	       (S_ISREG(st.st_mode) && st.st_size == 0 && has_dash_saved_fd(STDOUT_FILENO));
+	       (S_ISREG(st.st_mode) && st.st_size == 0 && has_saved_fd(STDOUT_FILENO));
 }

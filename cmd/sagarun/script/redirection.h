@@ -8,7 +8,7 @@
 bool redirection_is_inherited(int fd);
 
 /*
- * Returns true if the input is an unread file, or a pipe that has not ended.  It may be that of a
+ * Returns true if the input is a file, pipe or socket that has not ended.  It may be that of a
  * loop, or be meant for the command.  The command then gets an error if it reads, instead of
  * succeeding with empty input.
  */

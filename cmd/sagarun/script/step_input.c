@@ -47,25 +47,27 @@ static int spool_input(struct step_input *in)
 	return fd;
 }
 
+/* A pipe is copied, since nothing may be consumed from it. */
 static void compute_checksum(struct step_input *in)
 {
 	unsigned char digest[HASH_BLAKE2B_LEN];
 	struct hash_blake2b hash;
 	char chunk[CHUNK];
+	int copy[2];
 	ssize_t n;
 
 	hash_blake2b_init(&hash);
+	if (in->attempts.kind == INPUT_PIPE && pipe2(copy, O_CLOEXEC | O_NONBLOCK) == 0) {
+		if (tee(STDIN_FILENO, copy[1], CHUNK, SPLICE_F_NONBLOCK) > 0 &&
+		    (n = read(copy[0], chunk, CHUNK)) > 0)
+			hash_blake2b_update(&hash, chunk, (size_t)n);
+		close(copy[0]);
+		close(copy[1]);
+	}
 	for (off_t at = 0; (n = pread(in->attempts.fd, chunk, sizeof(chunk), at)) > 0; at += n)
 		hash_blake2b_update(&hash, chunk, (size_t)n);
 	hash_blake2b_final(&hash, digest);
 	snprintf(in->checksum, sizeof(in->checksum), "%02x%02x", digest[0], digest[1]);
-}
-
-/* A loop has already read from its file, and the input of the run is not that of one step. */
-static bool is_own_file(const struct step_input *in)
-{
-	return S_ISREG(in->st.st_mode) && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0 &&
-	       channel_has_registry() && !channel_is_run_input(&in->st);
 }
 
 /*
@@ -97,7 +99,12 @@ void step_input_open(struct step_input *in)
 		a->kind = INPUT_PIPE;
 	a->fd = open_input_copy(in, in->is_spooled ? spool_input(in) : STDIN_FILENO);
 	a->pipe_inode = in->st.st_ino;
-	if (in->is_spooled || is_own_file(in))
+	in->may_be_shared =
+	    !in->is_spooled &&
+	    (a->kind == INPUT_PIPE || (channel_has_registry() && channel_is_run_input(&in->st)));
+	/* A loop has read from its file.  A here-document is a pipe without a writer. */
+	if (in->is_spooled || (S_ISREG(in->st.st_mode) && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0) ||
+	    (S_ISFIFO(in->st.st_mode) && !pipe_has_writer(STDIN_FILENO)))
 		compute_checksum(in);
 }
 
@@ -110,14 +117,6 @@ bool step_input_may_have_data(const struct step_input *in)
 	if (in->attempts.kind == INPUT_FILE)
 		return pread(STDIN_FILENO, &byte, 1, lseek(STDIN_FILENO, 0, SEEK_CUR)) == 1;
 	return in->attempts.kind == INPUT_PIPE && !pipe_has_ended(STDIN_FILENO);
-}
-
-bool step_input_is_newer(const struct step_input *in, struct timespec time)
-{
-	const struct timespec changed = in->st.st_ctim;
-
-	return !S_ISREG(in->st.st_mode) || changed.tv_sec > time.tv_sec ||
-	       (changed.tv_sec == time.tv_sec && changed.tv_nsec >= time.tv_nsec);
 }
 
 /* A named pipe keeps its inode for a new writer. */

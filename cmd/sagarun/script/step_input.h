@@ -19,7 +19,8 @@ struct step_input {
 	struct stat st;
 	bool is_spooled; /* The caller sets this member for --stdin. */
 	struct spool spool;
-	char checksum[INPUT_CHECKSUM_SIZE]; /* Of the spool or of a whole file, or "". */
+	char checksum[INPUT_CHECKSUM_SIZE]; /* Of input that was complete, or "". */
+	bool may_be_shared;                 /* The input may be that of a loop or of the run. */
 	bool is_read_by_script;             /* The script may be reading the pipe concurrently. */
 };
 
@@ -28,9 +29,6 @@ void step_input_open(struct step_input *in);
 
 /* Returns true if the input is a file or a pipe that has data, or that may still get data. */
 bool step_input_may_have_data(const struct step_input *in);
-
-/* Returns true unless the input is a file that was last changed before this time. */
-bool step_input_is_newer(const struct step_input *in, struct timespec time);
 
 /*
  * Prepares the input for the next attempts of a step, while the saga is locked.  Returns false,

@@ -186,10 +186,7 @@ static void parse_step_options(struct opts *o, struct step_spec *a)
 		}
 }
 
-/*
- * A continued script runs its plain commands again, so input that it has just made, such as a dump,
- * may differ.  Any other change is a correction, which must not be ignored.
- */
+/* A correction of the input must not be ignored, as that of the command is not. */
 static void check_changed_input(const struct saga_script *s, const struct step_input *in,
                                 uint16_t step)
 {
@@ -202,15 +199,11 @@ static void check_changed_input(const struct saga_script *s, const struct step_i
 	if (rest < strlen(CHECKSUM_MEMBER) + strlen(in->checksum) ||
 	    memcmp(member + strlen(CHECKSUM_MEMBER), in->checksum, strlen(in->checksum)) == 0)
 		return;
-	if (!is_settled && !step_input_may_have_data(in))
+	if (!is_settled && !in->may_be_shared && !step_input_may_have_data(in))
 		tool_dief(STATUS_SUSPENDED, STEP_INPUT_MISSING, s->step);
-	if (!is_settled)
+	if (!is_settled || run->is_forced ||
+	    (in->may_be_shared && !saga_input_was_read(s->journal.saga->steps[step].input)))
 		return;
-	if (run->is_forced || (!run->is_again && step_input_is_newer(in, run->begun))) {
-		tool_warn("step '%s' has completed with other input, and is not run again",
-		          s->step);
-		return;
-	}
 	channel_leave(run->is_again ? RUN_FAILED : RUN_CHANGED);
 	tool_dief(STATUS_CONFLICT,
 	          "step '%s' has completed with other input; restore that input, or add --force %s",
