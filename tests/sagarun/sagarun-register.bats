@@ -281,7 +281,7 @@ crash_deployment() {
 	did s s s -s
 }
 
-@test "a resumed JSON saga does not roll back over a later run, unless it is independent" {
+@test "a saga that waits for a signal does not roll back over a later run, unless independent" {
 	define "$(step s)"',{"id":"w","wait":{"signal":"go"}},{"id":"p","run":"test -e fixed"}'
 	run -4 sagarun run s.json -i old
 	run -4 sagarun run s.json -i independent --parallel

@@ -25,7 +25,7 @@ undos=(-199999@eu -hello@eu -env@staging@eu -text@eu)
 	sagarun signal waits go
 	TARGET=other sagarun resume plain
 	TARGET=other sagarun resume waits
-	sagarun undo secret --why test
+	sagarun undo secret --why test --force # A later saga of its name still waits.
 	did b@other@eu b@staging@eu -a@staging@eu
 }
 

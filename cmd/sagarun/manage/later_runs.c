@@ -6,10 +6,16 @@
 
 #define EMPTY_RUN_RECORDS 2 /* A run such as `--recover -- true` only begins and ends. */
 
-/* This search in the record SagaBegun saves reading the journals of other names. */
-static bool may_be_run_of(const struct frame *begun, const struct saga_def *def)
+/* This saves reading the journals of other names.  An id ID.STEP is that of an inner saga. */
+static bool may_be_other_run(const struct job_event *begun, const struct saga_journal *j)
 {
-	return memmem(begun->data.p, begun->data.len, def->name, strlen(def->name)) != NULL;
+	const struct span data = begun->frame.data;
+	const struct span id = span_str(begun->id);
+
+	if (span_has_prefix(id, span_str(j->id)) && id.p[strlen(j->id)] == '.' &&
+	    saga_def_find_step(j->def, span_str(id.p + strlen(j->id) + 1)) != SAGA_NO_STEP)
+		return false;
+	return memmem(data.p, data.len, j->def->name, strlen(j->def->name)) != NULL;
 }
 
 /*
@@ -39,7 +45,7 @@ static bool find_later_run(const struct saga_journal *j, bool needs_steps, bool 
 
 	job_feed_open(&feed, j->store, find_search_start(j));
 	while (!exists && job_feed_next(&feed, evlog_durable(j->store), &ev)) {
-		if (ev.is_removal || ev.kind != SAGA_BEGUN || !may_be_run_of(&ev.frame, j->def) ||
+		if (ev.is_removal || ev.kind != SAGA_BEGUN || !may_be_other_run(&ev, j) ||
 		    !list_read_saga(&later, j->store, ev.id, &ignored))
 			continue;
 		is_unfinished = !saga_has_ended(later.saga);
@@ -92,14 +98,18 @@ void check_undo_over_later_runs(const struct saga_journal *j)
 }
 
 /*
- * The sagas of events and of jobs run side by side, and an inner saga follows its outer saga.  A
- * saga without an environment was begun before --parallel existed for definitions.
+ * Only a saga that waits for a signal is likely to be overtaken.  Others are mostly orders, whose
+ * refunds must not wait, as are the sagas of events and jobs.  An inner saga follows its outer
+ * saga.  A saga without an environment was begun before definitions had --parallel.
  */
 bool is_rollback_superseded(struct saga_store *p, const struct saga_journal *j)
 {
+	bool waits = false;
 	struct saga_todo todo;
 
-	if (j->def->script || j->def->has_consumer || j->environment.len == 0)
+	for (size_t i = 0; i < j->def->count; i++)
+		waits |= j->def->steps[i].run.signal != NULL;
+	if (!waits || j->def->has_consumer || j->environment.len == 0)
 		return false;
 	saga_next(j->saga, evlog_clock_ns(j->store), &todo);
 	return todo.action == SAGA_WRITE && todo.records[todo.count - 1].phase == SAGA_UNDO &&

@@ -19,7 +19,7 @@ bool could_replace_later_runs(const struct saga_journal *j);
 /* Calls check_later_runs() before a requested rollback, if that would undo anything. */
 void check_undo_over_later_runs(const struct saga_journal *j);
 
-/* Returns true if the rollback of a JSON saga that is continued has to wait for an operator. */
+/* Returns true if the rollback of a JSON saga has to wait for an operator. */
 bool is_rollback_superseded(struct saga_store *p, const struct saga_journal *j);
 
 /* The saga's id and a quote follow this text. */

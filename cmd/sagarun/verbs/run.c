@@ -100,7 +100,6 @@ struct run_job {
 	bool trusts;         /* Also accept the records of other users that can write the store. */
 	struct status status;
 	bool undoes;              /* The user has asked for the rollback. */
-	bool has_begun;           /* This process has begun the saga. */
 	bool has_own_environment; /* This process has begun the saga with its own variables. */
 	bool is_old;              /* The saga had already ended before this run. */
 	enum saga_outcome outcome;
@@ -222,7 +221,7 @@ static uint64_t choose_runner_token(const struct saga *s, const struct saga_lock
 static enum saga_outcome continue_or_await_saga(struct run_job *job, const struct saga_lock *l)
 {
 	const struct saga *s = job->journal.saga;
-	const bool is_checked = !job->has_begun && !job->undoes && !job->forces;
+	const bool is_checked = !job->undoes && !job->forces;
 	struct context_file context = CONTEXT_FILE_NONE;
 	enum saga_outcome outcome;
 
@@ -383,7 +382,6 @@ static void begin_defined_saga(struct run_job *job, const struct saga_lock *l, s
 	begun.keys = buf_span(&keys);
 	begun.environment = buf_span(&environment);
 	begin_own_saga(&job->store, j, begun);
-	job->has_begun = true;
 	job->has_own_environment = !begun.keeps_steps;
 	buf_done(&dir);
 	buf_done(&keys);
