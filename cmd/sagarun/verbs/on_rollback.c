@@ -3,6 +3,7 @@
  *
  * A registration is stored as an ordinary step that is already done.
  */
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -12,16 +13,51 @@
 #include "script/channel.h"
 #include "script/redirection.h"
 #include "script/step_json.h"
-#include "script/undo_check.h"
 #include "script/undo_files.h"
 #include "tool/ci.h"
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
+#define SHELL_FORM "sh -euc 'CODE' sh ARGUMENT..."
+
 struct registration {
 	char *const *command;
 	char name[SAGA_NAME_MAX + 1];
 };
+
+/* Exits if the command could not run later as it is written. */
+static void check_undo_command(char *const *command)
+{
+	const char *program = command[0];
+	char *dir = copy_current_dir();
+	bool is_text = output_is_text(span_str(dir));
+
+	free(dir);
+	if (!opts_is_program(program) ||
+	    (strchr(program, '/') == NULL && (strchr(program, '=') != NULL || *program == '-')))
+		tool_dief(TOOL_USAGE,
+		          "'%s' is not a program; give a program and its arguments as separate "
+		          "words, or shell code as: " SHELL_FORM,
+		          program);
+	for (char *const *word = command; *word != NULL; word++)
+		is_text &= output_is_text(span_str(*word));
+	if (!is_text)
+		tool_dief(
+		    TOOL_DATA,
+		    "cannot register '%s': an argument or the current directory is not UTF-8 text",
+		    program);
+	if (redirection_has_input(command))
+		tool_dief(TOOL_USAGE,
+		          "cannot register '%s' with input; pass the data as an argument or as a "
+		          "file's name, or add </dev/null if it is not meant for the undo",
+		          program);
+	if (redirection_has_output(command))
+		tool_dief(
+		    TOOL_USAGE,
+		    "cannot register '%s' with '|' or '>', which would take effect now and not "
+		    "at a rollback; put the whole command into: " SHELL_FORM,
+		    program);
+}
 
 /* An unset variable in shell code must fail the undo, and not shorten a path. */
 static void put_undo_words(struct buf *to, char *const *command)
@@ -126,7 +162,7 @@ int sagarun_on_rollback(struct opts *o)
 		          "cannot register '%s', because no 'sagarun run' of this user is running "
 		          "the script; start it with 'sagarun run NAME -- SCRIPT'",
 		          r.command[0]);
-	undo_check_command(r.command);
+	check_undo_command(r.command);
 	name_registration(&r);
 	channel_note_registration();
 	store_registration(&r);
