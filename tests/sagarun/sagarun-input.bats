@@ -255,7 +255,7 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 	[ "$(ids queued | wc -w)" = 6 ]
 	seq 2 | while read -r _; do sagarun submit -q -- ./note loop; done
 	sagarun submit -q -- sh -ec 'cat; ./note empty' </dev/null
-	run -1 sagarun work --drain --retry 1
+	run -1 sagarun work --drain --retry 1 --trust-store
 	did loop loop empty
 	[ "$(ids committed | wc -w)" = 3 ]
 }

@@ -304,6 +304,7 @@ crash_deployment() {
 }
 
 @test "a release that times out does not roll back over the release that superseded it" {
+	! is_on_postgres || skip 'by design: the server has its own clock'
 	needs faketime
 	define "$(step s)"',{"id":"w","wait":{"signal":"go"},"timeout":"1h"}'
 	for id in old new; do run -4 sagarun run s.json -i $id; done

@@ -260,8 +260,10 @@ int resume_many_sagas(bool only_due, const struct resume_settings *with)
 			status =
 			    resume_saga_in_child(self.data, evlog_path(store.log), id, with, &sig);
 		/* If the saga has just failed, it may have to be reported as superseded. */
-		if (status == STATUS_SUSPENDED)
+		if (status == STATUS_SUSPENDED) {
+			saga_store_sync(&store);
 			(void)should_resume_saga(&store, id, only_due, &skipped, &status);
+		}
 		result = worse_saga_status(result, status);
 	}
 	result = worse_saga_status(result, report_skipped_sagas(&store, &skipped, &ids));
