@@ -2,9 +2,11 @@
  * jobs: the verb `dlock jobs`, which lists where and when the jobs of --once ran, and how they
  * ended.
  */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/count.h"
+#include "base/text.h"
 #include "dlock/once.h"
 #include "holder.h"
 #include "os/clock.h"
@@ -20,7 +22,7 @@
 struct past_run {
 	struct span line; /* The line of the run history, without its newline. */
 	struct buf name;
-	struct buf began; /* The start time as text, which sorts chronologically. */
+	int64_t began_ns;
 };
 
 struct past_runs {
@@ -34,7 +36,7 @@ static int compare_runs(const void *a, const void *b)
 	const struct past_run *y = b;
 	int c = span_compare(buf_span(&x->name), buf_span(&y->name));
 
-	return c != 0 ? c : span_compare(buf_span(&x->began), buf_span(&y->began));
+	return c != 0 ? c : (x->began_ns > y->began_ns) - (x->began_ns < y->began_ns);
 }
 
 /* Parses the lines of the run history, and sorts the runs by name and then by start time. */
@@ -55,7 +57,7 @@ static struct past_runs sort_runs(const struct buf *lines)
 		if (json_scan(run->line.p, run->line.len, &doc, &ignored) < 0)
 			continue;
 		holder_member_text(&doc, "name", &run->name);
-		holder_member_text(&doc, "began", &run->began);
+		run->began_ns = holder_member_time(&doc, "began");
 		runs.count++;
 	}
 	qsort(runs.v, runs.count, sizeof(*runs.v), compare_runs);
@@ -64,26 +66,21 @@ static struct past_runs sort_runs(const struct buf *lines)
 
 static void add_past_run_row(struct table *table, const struct past_run *run)
 {
+	char began[TEXT_TIME_LEN], took[32];
 	struct json_doc doc;
-	struct buf text = {0};
 	struct err ignored;
 
-	if (json_scan(run->line.p, run->line.len, &doc, &ignored) == 0) {
-		table_add(table, run->name.data, run->name.len);
-		holder_add_cell(table, &doc, "host");
-		buf_printf(&text, "%.*sZ",
-		           (int)(run->began.len < SECONDS_LEN ? run->began.len : SECONDS_LEN),
-		           run->began.len > 0 ? run->began.data : "");
-		table_add(table, text.data, text.len);
-		buf_clear(&text);
-		buf_printf(&text, "%.1fs",
-		           (double)(holder_member_time(&doc, "ended") -
-		                    holder_member_time(&doc, "began")) /
-		               CLOCK_NS_PER_SEC);
-		table_add(table, text.data, text.len);
-		holder_add_cell(table, &doc, "status");
-	}
-	buf_done(&text);
+	if (json_scan(run->line.p, run->line.len, &doc, &ignored) < 0)
+		return;
+	text_put_time(began, run->began_ns);
+	began[SECONDS_LEN] = 'Z';
+	snprintf(took, sizeof(took), "%.1fs",
+	         (double)(holder_member_time(&doc, "ended") - run->began_ns) / CLOCK_NS_PER_SEC);
+	table_add(table, run->name.data, run->name.len);
+	holder_add_cell(table, &doc, "host");
+	table_add(table, began, SECONDS_LEN + 1);
+	table_add_str(table, took);
+	holder_add_cell(table, &doc, "status");
 }
 
 /* Prints the runs.  Unless `all` is set, only the last run of each job is printed. */
@@ -144,10 +141,8 @@ int run_jobs(struct opts *o)
 	lock_query_close(&query);
 	runs = sort_runs(&lines);
 	show_runs(&runs, name[0] != '\0', json);
-	for (size_t i = 0; i < runs.count; i++) {
+	for (size_t i = 0; i < runs.count; i++)
 		buf_done(&runs.v[i].name);
-		buf_done(&runs.v[i].began);
-	}
 	free(runs.v);
 	buf_done(&lines);
 	return name[0] != '\0' && runs.count == 0 ? TOOL_NO : TOOL_OK;

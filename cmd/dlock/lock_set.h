@@ -41,12 +41,9 @@ struct lock_set {
 	unsigned late;
 	/* The time slot of --once, as numbered by once_slot(), or 0 without that option. */
 	int64_t slot;
-	enum once_outcome outcome; /* Outcome of the time slot, if it has already been run. */
-	/* The slot's outcome is unknown because reading it from the store failed. */
-	bool is_outcome_unread;
-	bool has_slot_run;      /* The store records a run in this time slot, with any outcome. */
-	bool has_early_success; /* slot_record_early_success() has recorded our run. */
-	int64_t began_ns;       /* The wall-clock time at which the command was started. */
+	struct once_call call;        /* Our call of --once. */
+	char host[HOST_MAX + 1];      /* Our host name, with --once. */
+	bool has_early_success;       /* slot_record_early_success() has recorded our run. */
 	struct job_verdict refusal;   /* Why lock_set_acquire() did not get a lock. */
 	struct job_listener listener; /* Receives notices from the wrappers inside the command. */
 	/* Our random owner id, which is the same for all locks of the set. */

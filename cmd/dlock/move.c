@@ -259,12 +259,11 @@ static void merge_run_histories(struct span a, struct span b, struct buf *ret)
 {
 	struct dated_run *runs = tool_alloc(a.len + b.len + 1, sizeof(*runs));
 	size_t count = 0, kept = 0, bytes = 0, first;
-	struct json_doc doc;
-	struct err ignored;
+	struct once_run run;
 
 	for (struct span line; next_complete_line(&a, &line) || next_complete_line(&b, &line);)
-		if (json_scan(line.p, line.len, &doc, &ignored) == 0)
-			runs[count++] = (struct dated_run){line, holder_member_time(&doc, "began")};
+		if (once_parse_run(line, &run))
+			runs[count++] = (struct dated_run){line, run.call.began_ns};
 	qsort(runs, count, sizeof(*runs), compare_dated_runs);
 	for (size_t i = 0; i < count; i++)
 		if (kept == 0 || !span_is(runs[i].line, runs[kept - 1].line))

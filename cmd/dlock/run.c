@@ -128,37 +128,19 @@ static struct job_verdict make_verdict(const struct lock_set *set, bool has_fail
 	return job_verdict_of(&set->listener.evidence, status);
 }
 
-static void record_time_slot(struct lock_set *set, const struct round_decision *decision,
-                             bool may_have_worked)
-{
-	/* Recording the outcome may have to wait for the end of an outage. */
-	const int64_t ended_ns = clock_wall_ns();
-	const bool has_failed = decision->record == ROUND_RECORD_FAILURE;
-	/* Any status but 0 lets --rerun-failed repeat the job. */
-	const struct job_verdict verdict =
-	    make_verdict(set, has_failed, has_failed ? TOOL_NO : decision->status);
-
-	if (may_have_worked)
-		slot_record_outcome(set, &verdict);
-	slot_record_history(set, &verdict, ended_ns, decision->recorded_status);
-}
-
 /* Records the time slot, waits until min_hold_end_ns, and releases the locks.  Updates *facts. */
 static void finish_locks(struct lock_set *set, const struct sig *sig, struct round_facts *facts,
                          int64_t min_hold_end_ns, bool may_have_worked)
 {
 	const struct round_decision decision = round_decide(facts);
+	const struct job_verdict verdict =
+	    make_verdict(set, decision.record == ROUND_RECORD_FAILURE, decision.recorded_status);
 	struct err e;
 
 	set->has_reported_outage = false;
 	set->finish_sig = decision.may_wait ? sig : NULL;
 	if (set->slot != 0 && decision.record != ROUND_RECORD_NOTHING)
-		record_time_slot(set, &decision, may_have_worked);
-	else if (set->slot != 0 && facts->is_stopped && decision.status == TOOL_OK && ci_has_log())
-		dlock_warn(set->job,
-		           "'%s' may have stopped early because of a signal, so this run is not "
-		           "recorded, and the job can run again in its slot",
-		           set->locks[0].name);
+		slot_record_run(set, &verdict, may_have_worked);
 	if (set->job->min_hold_ns > 0 && decision.may_wait &&
 	    keep_locks_until(set, sig, min_hold_end_ns, &e) < 0)
 		dlock_warn(set->job, "%s", e.msg);
@@ -181,7 +163,7 @@ static void run_with_locks_held(struct lock_set *set, const struct sig *sig,
 	bool may_have_worked;
 	struct err e;
 
-	set->began_ns = clock_wall_ns();
+	set->call.began_ns = clock_wall_ns();
 	if (supervise_and_listen(set, sig, &facts, &e) < 0) {
 		set_round_error(end, &e);
 		end->may_have_worked = !is_exec_error(&e);
@@ -229,6 +211,7 @@ static bool acquire_unless_slot_done(struct lock_set *set, struct round_result *
 	struct err e;
 	enum lock_set_result locks;
 	enum slot_state state;
+	struct job_verdict skip = {0};
 
 	store_retry_begin(&set->retry, now,
 	                  wait_ns > WAIT_FOREVER - now ? WAIT_FOREVER : now + wait_ns);
@@ -236,32 +219,27 @@ static bool acquire_unless_slot_done(struct lock_set *set, struct round_result *
 	if (set->job->accepted_names > 0)
 		store_retry_succeeded(&set->retry);
 	do {
-		state = set->slot != 0 ? slot_read_state(set, &e) : SLOT_DUE;
+		state = set->slot != 0 ? slot_read_state(set, &skip, &e) : SLOT_DUE;
 		locks = state == SLOT_DUE ? lock_set_acquire(set, &e) : LOCK_SET_REFUSED;
 		/* Check again, because another host may have run the slot while we waited. */
 		if (locks == LOCK_SET_HELD && set->slot != 0)
-			state = slot_read_state(set, &e);
+			state = slot_read_state(set, &skip, &e);
 		if (state == SLOT_LOCK_LOST)
 			(void)lock_set_release(set, &e);
 		if (locks == LOCK_SET_HELD && state == SLOT_DUE) {
-			slot_warn_about_rerun(set);
 			exit_if_step_cancelled(set);
 			locks = lock_set_confirm(set, &e);
 		}
 	} while (state == SLOT_LOCK_LOST || locks == LOCK_SET_LOST);
-	if (state == SLOT_DONE && slot_fails_retry(set)) {
-		*end = (struct round_result){.outcome = ROUND_FAILED, .status = TOOL_NO};
-		return false;
-	}
 	if (state == SLOT_DONE)
-		slot_report_skip(set);
+		slot_report_skip(set, &skip);
 	else if (locks == LOCK_SET_REFUSED && state == SLOT_DUE)
 		job_notice_skipped(set->refusal.reason, set->job->conflict_status,
 		                   set->refusal.detail);
 	if (locks == LOCK_SET_ERROR || state == SLOT_ERROR)
 		set_round_error(end, &e);
 	else if (state == SLOT_DONE)
-		*end = (struct round_result){.outcome = ROUND_DONE, .status = TOOL_OK};
+		*end = (struct round_result){.outcome = ROUND_DONE, .status = skip.status};
 	else if (locks == LOCK_SET_REFUSED)
 		*end = (struct round_result){.outcome = ROUND_HELD,
 		                             .status = set->job->conflict_status};
@@ -293,7 +271,8 @@ static void run_lock_round(struct dlock_job *job, const struct store_target *tar
 	struct sig sig = {.fd = -1};
 	struct err e;
 
-	set->slot = job->slot_ns != 0 ? current_time_slot(job) : 0;
+	if (job->slot_ns != 0)
+		slot_begin_call(set, job->slot_ns, job->command);
 	if (check_command_position(job, &e) < 0 || lock_set_open(set, job, target, &e) < 0) {
 		set_round_error(end, &e);
 	} else if (acquire_unless_slot_done(set, end)) {

@@ -1,8 +1,11 @@
 #include "slot.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <unistd.h>
 
+#include "base/hash.h"
+#include "base/le.h"
 #include "holder.h"
 #include "lock_set.h"
 #include "os/clock.h"
@@ -10,16 +13,49 @@
 #include "report.h"
 #include "target.h"
 #include "tool/ci.h"
+#include "tool/out.h"
 
-#define DAY_NS (86400 * CLOCK_NS_PER_SEC)
+#define MACHINE_ID_MAX 64
 
-int64_t current_time_slot(const struct dlock_job *job)
+/*
+ * The checksums are keyed with the machine's id, which the store does not know, so that its readers
+ * cannot test guesses of a secret argument.  For local users, who know the id, the checksum of the
+ * command is too short to confirm a guess.
+ */
+static void identify_call(const char *host, char *const *command, struct once_call *ret)
 {
-	int64_t now = clock_wall_ns();
-	int64_t slot = once_slot(now, job->slot_ns, clock_utc_offset_s(now));
+	unsigned char digest[HASH_BLAKE2B_LEN], boot_id[CLOCK_BOOT_ID_SIZE];
+	struct buf text = {0};
+	struct err ignored;
 
+	if ((file_read(AT_FDCWD, "/etc/machine-id", MACHINE_ID_MAX, &text, &ignored) < 0 ||
+	     text.len == 0) &&
+	    clock_boot_id(boot_id, &ignored) == 0)
+		buf_add(&text, boot_id, sizeof(boot_id));
+	buf_printf(&text, "dlock --once %s %ju", host, (uintmax_t)geteuid());
+	hash_blake2b_256(text.data, text.len, digest);
+	ret->caller_id = le_get32(digest) | 1;
+	for (; *command != NULL; command++) {
+		buf_add_char(&text, '\0');
+		buf_add_str(&text, *command);
+	}
+	out_check_memory(&text);
+	hash_blake2b_256(text.data, text.len, digest);
+	ret->command_id = le_get16(digest);
+	buf_done(&text);
+}
+
+void slot_begin_call(struct lock_set *set, int64_t length_ns, char *const *command)
+{
+	struct once_call *call = &set->call;
+
+	call->began_ns = clock_wall_ns();
+	call->east_s = clock_utc_offset_s(call->began_ns);
+	call->slot = once_slot(call->began_ns, length_ns, call->east_s);
 	/* A slot that is longer than the time since 1970 would get 0, which means no --once. */
-	return slot != 0 ? slot : 1;
+	set->slot = call->slot = call->slot != 0 ? call->slot : 1;
+	(void)gethostname(set->host, HOST_MAX);
+	identify_call(set->host, command, call);
 }
 
 int64_t slot_start(const struct lock_set *set)
@@ -29,156 +65,119 @@ int64_t slot_start(const struct lock_set *set)
 
 /* ---- Before the run */
 
-/*
- * Appends the history line of the last run in the time slot to *ret, if the store has such a line.
- */
-static int read_run_line(const struct lock_set *set, struct buf *ret, struct err *e)
-{
-	struct buf lines = {0};
-	struct span line;
-	int r = lock_read_runs(set->locks[0].lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+struct slot_records {
+	enum once_outcome outcome; /* The outcome in the note, if the slot is done. */
+	struct buf history;
+};
 
-	if (r == 0 && once_find_run(buf_span(&lines), set->slot, &line))
-		buf_add(ret, line.p, line.len);
-	buf_done(&lines);
-	return r;
+/* A different UTC offset in our own time zone is only a change of daylight saving time. */
+static int check_time_zone(const struct lock_set *set, struct span history, struct err *e)
+{
+	struct once_run last;
+
+	(void)once_find_run(history, ONCE_ANY_SLOT, &last);
+	if (last.call.caller_id == 0 ||
+	    last.call.east_s == clock_utc_offset_s(last.call.began_ns) ||
+	    !once_zones_conflict(&last.call, &set->call, set->job->slot_ns))
+		return 0;
+	return err_set(e, LOCK_UNSUPPORTED,
+	               "cannot tell whether '%s' is due: it last ran in the time zone UTC%+g, "
+	               "which has another date now; give dlock the same TZ on all hosts",
+	               set->locks[0].name, (double)last.call.east_s / 3600);
 }
 
-/*
- * Reads the slot's outcome from the run history, which is the only place where version 0.1.0
- * recorded the exit status.  An error matters only with --rerun-failed.
- */
-static int read_old_outcome(struct lock_set *set, struct err *e)
-{
-	struct buf line = {0};
-	int r = read_run_line(set, &line, e);
-
-	set->outcome = once_outcome_of_line(buf_span(&line));
-	set->is_outcome_unread = r < 0;
-	buf_done(&line);
-	return set->job->rerun_failed ? r : 0;
-}
-
-static int read_slot_is_done(struct lock_set *set, struct err *e)
-{
-	struct buf note = {0};
-	int r = lock_read_note(set->locks[0].lock, &note, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
-
-	set->is_outcome_unread = false;
-	if (r == 0)
-		r = once_is_done(buf_span(&note), set->slot, &set->outcome, e);
-	buf_done(&note);
-	set->has_slot_run = r == 1;
-	if (r == 1 && set->outcome == ONCE_UNKNOWN && read_old_outcome(set, e) < 0)
-		return -1;
-	return r == 1 && set->job->rerun_failed && once_can_rerun(set->outcome) ? 0 : r;
-}
-
-enum slot_state slot_read_state(struct lock_set *set, struct err *e)
-{
-	int done;
-
-	while ((done = read_slot_is_done(set, e)) < 0) {
-		const enum lock_set_result r = lock_set_await_retry(set, e);
-
-		if (r != LOCK_SET_RETRY)
-			return r == LOCK_SET_LOST ? SLOT_LOCK_LOST : SLOT_ERROR;
-	}
-	return done > 0 ? SLOT_DONE : SLOT_DUE;
-}
-
-static void describe_run(const struct lock_set *set, struct buf *ret)
+static void describe_run(const char *name, struct span line, char ret[JOB_DETAIL_MAX + 1])
 {
 	struct json_doc doc;
-	struct buf line = {0};
-	struct err ignored;
-
-	buf_printf(ret, "'%s' was run already", set->locks[0].name);
-	if (read_run_line(set, &line, &ignored) == 0 && line.len > 0 &&
-	    json_scan(line.data, line.len, &doc, &ignored) == 0) {
-		buf_add_str(ret, " on ");
-		holder_member_text(&doc, "host", ret);
-		buf_add_str(ret, " at ");
-		holder_member_text(&doc, "began", ret);
-		buf_add_str(ret, SKIP_SLOT_STATUS);
-		holder_member_text(&doc, "status", ret);
-	}
-	buf_done(&line);
-}
-
-/*
- * Returns true if the run is skipped because of a daylight saving change.  cron uses local time,
- * while slots that are not whole days use UTC.  After the clocks go forward, two runs that are a
- * whole slot apart in the crontab can therefore fall into the same slot.
- */
-static bool is_skipped_by_clock_change(const struct lock_set *set)
-{
-	const int64_t now_ns = clock_wall_ns();
-	const int64_t east_s = clock_utc_offset_s(now_ns);
-	struct buf line = {0};
-	struct json_doc doc;
-	struct err ignored;
-	int64_t began_ns = 0;
-
-	if (set->job->slot_ns % DAY_NS == 0 ||
-	    clock_utc_offset_s(set->slot * CLOCK_NS_PER_SEC) >= east_s)
-		return false;
-	if (read_run_line(set, &line, &ignored) == 0 && line.len > 0 &&
-	    json_scan(line.data, line.len, &doc, &ignored) == 0)
-		began_ns = holder_member_time(&doc, "began");
-	buf_done(&line);
-	return began_ns != 0 && clock_utc_offset_s(began_ns) < east_s;
-}
-
-bool slot_fails_retry(const struct lock_set *set)
-{
-	const char *attempt = tool_env("BACKOFF_TRY");
-
-	if (!once_can_rerun(set->outcome) || attempt == NULL || strcmp(attempt, "1") == 0)
-		return false;
-	dlock_warn(
-	    set->job,
-	    "'%s' has already failed in this slot; add --rerun-failed so that backoff can retry it",
-	    set->locks[0].name);
-	return true;
-}
-
-void slot_report_skip(const struct lock_set *set)
-{
-	const bool has_hint = once_can_rerun(set->outcome) && ci_has_log();
-	const bool is_shown = set->job->verbose || ci_is_job();
 	struct buf text = {0};
+	struct err ignored;
 
-	if (is_skipped_by_clock_change(set))
-		dlock_warn(set->job,
-		           "'%s' is skipped because it ran in the same slot before the clocks went "
-		           "forward; if this run was due, use a shorter slot such as --once=1h",
-		           set->locks[0].name);
-	if (!is_shown && !has_hint && !job_notice_has_listener())
-		return;
-	describe_run(set, &text);
-	if (has_hint)
-		dlock_warn(set->job,
-		           "%.*s; to run this failed slot again, add --rerun-failed before the "
-		           "slot ends, or leave out --once at any time",
-		           (int)text.len, text.data);
-	else if (is_shown)
-		dlock_warn(set->job, "%.*s", (int)text.len, text.data);
-	buf_add_char(&text, '\0');
-	job_notice_skipped(set->is_outcome_unread ? SKIP_REFUSED : once_skip_reason(set->outcome),
-	                   TOOL_OK, text.failed ? "" : text.data);
+	buf_printf(&text, "'%s' was run already", name);
+	if (line.len > 0 && json_scan(line.p, line.len, &doc, &ignored) == 0) {
+		buf_add_str(&text, " on ");
+		holder_member_text(&doc, "host", &text);
+		buf_add_str(&text, " at ");
+		holder_member_text(&doc, "began", &text);
+		buf_add_str(&text, ", and ended with status ");
+		holder_member_text(&doc, "status", &text);
+	}
+	job_detail_printf(ret, "%.*s", (int)text.len, text.data);
 	buf_done(&text);
 }
 
-/* A crontab may pass --rerun-failed on every run, so the warning appears only on a terminal. */
-void slot_warn_about_rerun(const struct lock_set *set)
+/*
+ * Decides about a slot that has been run.  After a failure the commands are not compared: the call
+ * fails anyway, and --rerun-failed may bring a corrected command.
+ */
+static enum slot_state decide_skip(const struct lock_set *set, const struct slot_records *records,
+                                   struct job_verdict *ret, struct err *e)
 {
-	if (set->job->rerun_failed && !set->has_slot_run && isatty(STDERR_FILENO))
-		dlock_warn(
-		    set->job,
-		    "'%s' has not run in the current slot, so this run counts for it, and a "
-		    "later run in it is skipped; to repeat an earlier slot, leave out --once",
-		    set->locks[0].name);
+	struct once_run run;
+	const struct span line = once_find_run(buf_span(&records->history), set->slot, &run);
+	const enum once_outcome outcome = records->outcome == ONCE_UNKNOWN && line.len > 0
+	                                      ? once_outcome_of_status(run.status)
+	                                      : records->outcome;
+
+	*ret = (struct job_verdict){.kind = JOB_SKIPPED, .reason = once_skip_reason(outcome)};
+	describe_run(set->locks[0].name, line, ret->detail);
+	if (once_can_rerun(outcome)) {
+		/* The history is less durable than the outcome, so it may lack the status. */
+		ret->status = run.status != 0 ? run.status : TOOL_NO;
+		return set->job->rerun_failed ? SLOT_DUE : SLOT_DONE;
+	}
+	if (run.call.caller_id != set->call.caller_id ||
+	    run.call.command_id == set->call.command_id)
+		return SLOT_DONE;
+	err_set(e, LOCK_UNSUPPORTED,
+	        "'%s' has already run in this slot with a different command; give each job its own "
+	        "name, or move arguments that vary into a script",
+	        set->locks[0].name);
+	return SLOT_ERROR;
+}
+
+/* A history that can never be read, such as another program's file, must not stop the job. */
+static int read_slot_records(const struct lock_set *set, struct slot_records *ret, struct err *e)
+{
+	struct lock *lock = set->locks[0].lock;
+	struct buf note = {0};
+	int r = lock_read_note(lock, &note, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+
+	if (r == 0)
+		r = once_is_done(buf_span(&note), set->slot, &ret->outcome, e);
+	buf_done(&note);
+	buf_clear(&ret->history);
+	if (r < 0 ||
+	    lock_read_runs(lock, &ret->history, wait_deadline_ms(REPLY_TIMEOUT_MS), e) == 0)
+		return r;
+	return lock_error_is_transient(e) || (r > 0 && ret->outcome == ONCE_UNKNOWN) ? -1 : r;
+}
+
+enum slot_state slot_read_state(struct lock_set *set, struct job_verdict *ret_skip, struct err *e)
+{
+	enum lock_set_result retry = LOCK_SET_RETRY;
+	struct slot_records records = {0};
+	enum slot_state state = SLOT_DUE;
+	int done;
+
+	do
+		done = read_slot_records(set, &records, e);
+	while (done < 0 && (retry = lock_set_await_retry(set, e)) == LOCK_SET_RETRY);
+	if (done < 0 || check_time_zone(set, buf_span(&records.history), e) < 0)
+		state = retry == LOCK_SET_LOST ? SLOT_LOCK_LOST : SLOT_ERROR;
+	else if (done > 0)
+		state = decide_skip(set, &records, ret_skip, e);
+	buf_done(&records.history);
+	return state;
+}
+
+void slot_report_skip(const struct lock_set *set, const struct job_verdict *skip)
+{
+	if (skip->status != TOOL_OK)
+		dlock_warn(set->job, "%s; to run it again in this slot, add --rerun-failed",
+		           skip->detail);
+	else if (set->job->verbose || ci_is_job())
+		dlock_warn(set->job, "%s", skip->detail);
+	job_notice_skipped(skip->reason, skip->status, skip->detail);
 }
 
 /* ---- After the run */
@@ -195,16 +194,42 @@ static enum once_outcome outcome_of_verdict(const struct job_verdict *verdict)
 	return verdict->reason == SKIP_TEMPFAIL ? ONCE_TEMPFAIL : ONCE_REFUSED;
 }
 
-/* Adds the time slot and its outcome to the lock's note.  The result is that of the write. */
-static int write_slot_outcome(struct lock_set *set, enum once_outcome outcome, int64_t timeout_ms,
-                              struct err *e)
+/* Returns -1 only for an error that a retry can fix, because the job also works without history. */
+static int write_run_history(struct lock_set *set, const struct once_run *run, int64_t timeout_ms,
+                             struct err *e)
 {
 	struct lock *lock = set->locks[0].lock;
 	int64_t deadline_ns = wait_deadline_ms(timeout_ms);
 	struct buf old = {0};
 	struct buf new = {0};
-	int n = lock_read_note(lock, &old, deadline_ns, e);
+	int r = lock_read_runs(lock, &old, deadline_ns, e);
 
+	if (r == 0 &&
+	    (set->target->url.scheme != URL_FILE || once_is_run_history(buf_span(&old)))) {
+		once_add_run(buf_span(&old), run, &new);
+		r = buf_ok(&new, e) < 0 ? -1
+		                        : lock_write_runs(lock, buf_span(&new), deadline_ns, e);
+	}
+	buf_done(&old);
+	buf_done(&new);
+	return r < 0 && lock_error_is_transient(e) ? -1 : 0;
+}
+
+/*
+ * Adds the run to the history, and then its slot and outcome to the lock's note, so that a caller
+ * that finds the slot done also finds the run's status.  The result is that of the note's write.
+ */
+static int write_slot_records(struct lock_set *set, const struct once_run *run,
+                              enum once_outcome outcome, int64_t timeout_ms, struct err *e)
+{
+	struct lock *lock = set->locks[0].lock;
+	int n = write_run_history(set, run, timeout_ms, e);
+	const int64_t deadline_ns = wait_deadline_ms(timeout_ms);
+	struct buf old = {0};
+	struct buf new = {0};
+
+	if (n == 0)
+		n = lock_read_note(lock, &old, deadline_ns, e);
 	/* once_add() keeps a success, so remove ours if the work has since been stopped. */
 	if (set->has_early_success && !set->has_delayed_finish && !set->job->shared &&
 	    set->job->holders <= 1)
@@ -223,21 +248,39 @@ static int write_slot_outcome(struct lock_set *set, enum once_outcome outcome, i
 	return n;
 }
 
+static struct once_run make_ended_run(const struct lock_set *set, const struct job_verdict *verdict)
+{
+	const enum skip_reason skip = verdict->kind == JOB_SKIPPED ? verdict->reason : SKIP_NONE;
+
+	return (struct once_run){.call = set->call,
+	                         .name = set->locks[0].name,
+	                         .host = set->host,
+	                         .start = slot_start(set),
+	                         .ended_ns = clock_wall_ns(),
+	                         .status = verdict->status,
+	                         .skip = skip};
+}
+
 /*
  * Without the record, the next dlock would run the slot again, so an outage of any length is waited
  * out.  Only the holder may write the note, so a lock that has expired is acquired again.
  */
-void slot_record_outcome(struct lock_set *set, const struct job_verdict *verdict)
+void slot_record_run(struct lock_set *set, const struct job_verdict *verdict, bool is_done)
 {
+	const struct once_run run = make_ended_run(set, verdict);
 	const enum once_outcome outcome = outcome_of_verdict(verdict);
 	struct err e;
 	int n;
 
+	if (!is_done) {
+		(void)write_run_history(set, &run, REPLY_TIMEOUT_MS, &e);
+		return;
+	}
 	do {
-		n = write_slot_outcome(set, outcome, REPLY_TIMEOUT_MS, &e);
+		n = write_slot_records(set, &run, outcome, REPLY_TIMEOUT_MS, &e);
 		if (n == 0 && set->has_delayed_finish &&
 		    (n = lock_set_reacquire(set, &set->locks[0], &e)) > 0)
-			n = write_slot_outcome(set, outcome, REPLY_TIMEOUT_MS, &e);
+			n = write_slot_records(set, &run, outcome, REPLY_TIMEOUT_MS, &e);
 	} while (n < 0 && lock_set_await_finish_retry(set, &e));
 	if (n == 0)
 		err_set(&e, ESTALE, "the lock was lost");
@@ -246,56 +289,14 @@ void slot_record_outcome(struct lock_set *set, const struct job_verdict *verdict
 		           set->locks[0].name, e.msg);
 }
 
-/*
- * Appends the run to the run history.  The history is only for `dlock jobs` and for messages, so
- * errors are ignored.
- */
-static void record_run_in_history(struct lock_set *set, const struct once_run *run)
-{
-	struct lock *lock = set->locks[0].lock;
-	int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
-	struct buf old = {0};
-	struct buf new = {0};
-	struct err ignored;
-
-	if (lock_read_runs(lock, &old, deadline_ns, &ignored) == 0 &&
-	    (set->target->url.scheme != URL_FILE || once_is_run_history(buf_span(&old)))) {
-		once_add_run(buf_span(&old), run, &new);
-		if (buf_ok(&new, &ignored) == 0)
-			(void)lock_write_runs(lock, buf_span(&new), deadline_ns, &ignored);
-	}
-	buf_done(&old);
-	buf_done(&new);
-}
-
-void slot_record_history(struct lock_set *set, const struct job_verdict *verdict, int64_t ended_ns,
-                         int status)
-{
-	char host[HOST_MAX + 1] = "";
-	const struct once_run run = {.name = set->locks[0].name,
-	                             .host = host,
-	                             .slot = set->slot,
-	                             .start = slot_start(set),
-	                             .began_ns = set->began_ns,
-	                             .ended_ns = ended_ns,
-	                             .status = status,
-	                             .is_correction = set->has_early_success,
-	                             .skip = verdict->kind == JOB_SKIPPED ? verdict->reason
-	                                                                  : SKIP_NONE};
-
-	(void)gethostname(host, HOST_MAX);
-	record_run_in_history(set, &run);
-}
-
 void slot_record_early_success(struct lock_set *set)
 {
 	const struct job_verdict verdict = job_verdict_of(&set->listener.evidence, TOOL_OK);
+	const struct once_run run = make_ended_run(set, &verdict);
 	/* A store that does not reply must not delay the next renewal for long. */
 	const int64_t timeout_ms = set->job->ttl_ns / 10 / CLOCK_NS_PER_MS;
 	struct err ignored;
 
-	if (write_slot_outcome(set, outcome_of_verdict(&verdict), timeout_ms, &ignored) <= 0)
-		return;
-	slot_record_history(set, &verdict, clock_wall_ns(), TOOL_OK);
-	set->has_early_success = true;
+	set->has_early_success =
+	    write_slot_records(set, &run, outcome_of_verdict(&verdict), timeout_ms, &ignored) > 0;
 }

@@ -6,7 +6,8 @@
 
 #include "lock_set.h"
 
-int64_t current_time_slot(const struct dlock_job *job);
+/* Sets set->slot and set->call for a call of `command` at the current time. */
+void slot_begin_call(struct lock_set *set, int64_t length_ns, char *const *command);
 
 /* Returns the start of the time slot set->slot in seconds since 1970. */
 int64_t slot_start(const struct lock_set *set);
@@ -20,34 +21,19 @@ enum slot_state {
 
 /*
  * Checks whether the time slot set->slot has already been run, retrying for as long as set->retry
- * allows.
+ * allows.  With SLOT_DONE, *ret_skip has the status and the explanation of the skip.  A call that
+ * can be neither run nor skipped safely is an error.
  */
-enum slot_state slot_read_state(struct lock_set *set, struct err *e);
+enum slot_state slot_read_state(struct lock_set *set, struct job_verdict *ret_skip, struct err *e);
+
+/* Reports a skip to an enclosing wrapper, and on stderr if it fails, with -v or in a CI job. */
+void slot_report_skip(const struct lock_set *set, const struct job_verdict *skip);
 
 /*
- * Reports why the time slot is skipped: to an enclosing wrapper, and on stderr with -v or on a
- * terminal.
+ * Adds the run to the history of `dlock jobs`.  If `is_done` is set, the time
+ * slot is recorded as done too.  The lock must be held.
  */
-void slot_report_skip(const struct lock_set *set);
-
-/*
- * Prints an error and returns true if backoff(1) is retrying a slot that has failed.  A skip with
- * status 0 would turn that failure into a success.
- */
-bool slot_fails_retry(const struct lock_set *set);
-
-/*
- * Warns on a terminal, before the run, if --rerun-failed finds no run to repeat in the current time
- * slot.
- */
-void slot_warn_about_rerun(const struct lock_set *set);
-
-/* Records that the time slot has been run.  The lock must be held. */
-void slot_record_outcome(struct lock_set *set, const struct job_verdict *verdict);
-
-/* Adds the run to the history of `dlock jobs`.  `status` is the exit status of the command. */
-void slot_record_history(struct lock_set *set, const struct job_verdict *verdict, int64_t ended_ns,
-                         int status);
+void slot_record_run(struct lock_set *set, const struct job_verdict *verdict, bool is_done);
 
 /*
  * Tries to record that the command has exited with status 0, while the daemons that it has started

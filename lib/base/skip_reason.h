@@ -43,7 +43,4 @@ const char *skip_reason_text(enum skip_reason reason);
 /* Returns true if the reason means that the work is being done, or was done, elsewhere. */
 bool skip_is_done_elsewhere(enum skip_reason reason);
 
-/* In the detail of a SKIP_SLOT_FAILED, these words precede the status of the run in that slot. */
-#define SKIP_SLOT_STATUS ", and ended with status "
-
 #endif

@@ -1,6 +1,7 @@
 #include "dlock/once.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json.h"
@@ -37,22 +38,32 @@ int64_t once_slot_start(int64_t slot, int64_t length_ns, int64_t (*east_s_at)(in
 	return before < after ? after : before;
 }
 
-/*
- * Moves the next space-separated slot number of a note from *rest to *ret.  Returns false at the
- * end of the note.
- */
+/* Returns the distance from a duration to the nearest whole number of days. */
+static int64_t distance_to_whole_days(int64_t ns)
+{
+	const int64_t rest = llabs(ns % DAY_NS);
+
+	return rest < DAY_NS - rest ? rest : DAY_NS - rest;
+}
+
+bool once_zones_conflict(const struct once_call *last, const struct once_call *call,
+                         int64_t length_ns)
+{
+	const int64_t other_slot = once_slot(call->began_ns, length_ns, last->east_s);
+	const int64_t utc_gap_ns = call->began_ns - last->began_ns;
+	const int64_t local_gap_ns = utc_gap_ns + (call->east_s - last->east_s) * NS_PER_SEC;
+
+	if (other_slot == call->slot || (last->slot != call->slot && last->slot != other_slot))
+		return false;
+	return distance_to_whole_days(utc_gap_ns) < distance_to_whole_days(local_gap_ns);
+}
+
+/* Moves the next slot number of a note from *rest to *ret.  Returns false at the note's end. */
 static bool next_note_word(struct span *rest, struct span *ret)
 {
-	const char *space;
-	size_t len;
-
 	if (rest->len == 0)
 		return false;
-	space = memchr(rest->p, ' ', rest->len);
-	len = space != NULL ? (size_t)(space - rest->p) : rest->len;
-	*ret = (struct span){rest->p, len};
-	rest->p += len + (space != NULL);
-	rest->len -= len + (space != NULL);
+	*ret = span_cut(rest, ' ');
 	return true;
 }
 
@@ -71,18 +82,13 @@ enum skip_reason once_skip_reason(enum once_outcome outcome)
 	return reasons[outcome];
 }
 
-/*
- * Returns 1 if the word is the number of `slot`, 0 if it is another number, or -1 if it is not a
- * number.
- */
-static int match_slot(struct span word, int64_t slot)
+/* Returns the number of the slot, or -1 if the word is not a number. */
+static int64_t slot_of_word(struct span word)
 {
 	struct err ignored;
 	uint64_t n;
 
-	if (text_get_u64(word.p, word.len, 0, INT64_MAX, &n, &ignored) < 0)
-		return -1;
-	return n == (uint64_t)slot;
+	return text_get_u64(word.p, word.len, 0, INT64_MAX, &n, &ignored) < 0 ? -1 : (int64_t)n;
 }
 
 static enum once_outcome outcome_of_word(struct span word)
@@ -100,13 +106,12 @@ int once_is_done(struct span note, int64_t slot, enum once_outcome *ret_outcome,
 	bool done = false;
 
 	while (next_note_word(&note, &word)) {
-		const int match = match_slot(word, slot);
-
-		if (match < 0)
+		if (slot_of_word(word) < 0)
 			return err_set(e, EBADMSG, "the record of finished slots cannot be read");
-		if (match == 1)
+		if (slot_of_word(word) == slot) {
 			*ret_outcome = outcome_of_word(word);
-		done |= match == 1;
+			done = true;
+		}
 	}
 	return done;
 }
@@ -118,14 +123,14 @@ void once_add(struct span note, int64_t slot, enum once_outcome outcome, struct 
 	int excess = 1 - ONCE_KEPT;
 
 	while (next_note_word(&rest, &word))
-		if (match_slot(word, slot) != 1)
+		if (slot_of_word(word) != slot)
 			excess++;
 		/* Keep a success that another holder of the shared lock has recorded. */
 		else if (outcome_of_word(word) == ONCE_SUCCEEDED)
 			outcome = ONCE_SUCCEEDED;
 	rest = note;
 	while (next_note_word(&rest, &word))
-		if (match_slot(word, slot) != 1 && excess-- <= 0) {
+		if (slot_of_word(word) != slot && excess-- <= 0) {
 			buf_add(ret, word.p, word.len);
 			buf_add_char(ret, ' ');
 		}
@@ -134,37 +139,31 @@ void once_add(struct span note, int64_t slot, enum once_outcome outcome, struct 
 	buf_printf(ret, "%jd", (intmax_t)slot);
 }
 
-static int parse_slot_number(struct span word, uint64_t *ret, struct err *e)
-{
-	if (text_get_u64(word.p, word.len, 0, INT64_MAX, ret, e) == 0)
-		return 0;
-	return err_set(e, EBADMSG, "the record of finished slots is damaged");
-}
-
 int once_merge(struct span kept, struct span other, struct buf *ret, struct err *e)
 {
+	enum once_outcome ignored;
 	struct buf note = {0};
 	struct span word;
-	uint64_t last = 0, slot;
-	int r = 0;
+	int64_t last = 0;
 
+	if (once_is_done(kept, 0, &ignored, e) < 0 || once_is_done(other, 0, &ignored, e) < 0)
+		return -1;
 	buf_add(&note, kept.p, kept.len);
-	while (r == 0 && next_note_word(&kept, &word))
-		r = parse_slot_number(word, &last, e);
-	while (r == 0 && next_note_word(&other, &word) &&
-	       (r = parse_slot_number(word, &slot, e)) == 0) {
+	while (next_note_word(&kept, &word))
+		last = slot_of_word(word);
+	while (next_note_word(&other, &word)) {
 		struct buf longer = {.failed = note.failed};
 
-		if (slot <= last)
+		if (slot_of_word(word) <= last)
 			continue;
-		once_add(buf_span(&note), (int64_t)slot, outcome_of_word(word), &longer);
+		once_add(buf_span(&note), slot_of_word(word), outcome_of_word(word), &longer);
 		buf_done(&note);
 		note = longer;
 	}
 	buf_add(ret, note.data, note.len);
 	ret->failed |= note.failed;
 	buf_done(&note);
-	return r < 0 ? -1 : buf_ok(ret, e);
+	return buf_ok(ret, e);
 }
 
 /* ---- The run history */
@@ -182,9 +181,9 @@ static void add_run_identity(struct buf *ret, const struct once_run *run)
 {
 	buf_add_char(ret, '{');
 	json_add_str(ret, "name", run->name);
-	json_add_u64(ret, "slot", (uint64_t)run->slot);
+	json_add_u64(ret, "slot", (uint64_t)run->call.slot);
 	json_add_str(ret, "host", run->host);
-	add_run_time_member(ret, "began", run->began_ns);
+	add_run_time_member(ret, "began", run->call.began_ns);
 }
 
 static struct span drop_corrected_line(struct span lines, const struct once_run *run)
@@ -205,8 +204,7 @@ void once_add_run(struct span lines, const struct once_run *run, struct buf *ret
 {
 	int excess = 1 - ONCE_KEPT;
 
-	if (run->is_correction)
-		lines = drop_corrected_line(lines, run);
+	lines = drop_corrected_line(lines, run);
 	for (size_t i = 0; i < lines.len; i++)
 		excess += lines.p[i] == '\n';
 	for (struct span dropped; excess > 0; excess--)
@@ -220,8 +218,10 @@ void once_add_run(struct span lines, const struct once_run *run, struct buf *ret
 	if (run->skip != SKIP_NONE)
 		json_add_str(ret, "skipped", skip_reason_name(run->skip));
 	/* Lines are looked up by "slot", so the start time needs a separate member. */
-	if (run->start != run->slot)
-		buf_printf(ret, START_MEMBER "%jd", (intmax_t)run->start);
+	buf_printf(ret, START_MEMBER "%jd,\"east\":%jd", (intmax_t)run->start,
+	           (intmax_t)run->call.east_s);
+	json_add_u64(ret, "caller", run->call.caller_id);
+	json_add_u64(ret, "command", run->call.command_id);
 	buf_add_str(ret, "}\n");
 }
 
@@ -234,56 +234,69 @@ void once_show_run(struct span line, struct buf *ret)
 
 	if (member == NULL || json_scan(line.p, line.len, &d, &ignored) < 0 ||
 	    (slot = json_find(&d, "slot")) == NULL || (start = json_find(&d, "start")) == NULL ||
-	    slot->p + slot->len > member || start->p != member + strlen(START_MEMBER)) {
+	    slot->p + slot->len > member) {
 		buf_add(ret, line.p, line.len);
 		return;
 	}
 	buf_add(ret, line.p, (size_t)(slot->p - line.p));
 	buf_add(ret, start->p, start->len);
 	buf_add(ret, slot->p + slot->len, (size_t)(member - (slot->p + slot->len)));
-	buf_add(ret, start->p + start->len, (size_t)(line.p + line.len - (start->p + start->len)));
+	buf_add_char(ret, '}');
 }
 
-static bool get_run_number_member(struct span line, const char *key, uint64_t *ret)
+/* Returns 0 for a member that is missing or whose magnitude exceeds `max`. */
+static int64_t get_run_number(const struct json_doc *d, const char *key, int64_t max)
 {
-	const struct json_value *v;
+	const struct json_value *v = json_find(d, key);
+	int64_t n;
+
+	return v != NULL && json_get_i64(v, &n) && n >= -max && n <= max ? n : 0;
+}
+
+bool once_parse_run(struct span line, struct once_run *ret)
+{
+	const struct json_value *began;
 	struct json_doc d;
 	struct err ignored;
 
-	return line.len > 0 && json_scan(line.p, line.len, &d, &ignored) == 0 &&
-	       (v = json_find(&d, key)) != NULL && json_get_u64(v, ret, &ignored) == 0;
+	if (json_scan(line.p, line.len, &d, &ignored) < 0)
+		return false;
+	*ret = (struct once_run){
+	    .call = {.slot = get_run_number(&d, "slot", INT64_MAX),
+	             .east_s = get_run_number(&d, "east", DAY_NS / NS_PER_SEC),
+	             .caller_id = (uint64_t)get_run_number(&d, "caller", INT64_MAX),
+	             .command_id = (uint64_t)get_run_number(&d, "command", INT64_MAX)},
+	    .status = (uint8_t)get_run_number(&d, "status", UINT8_MAX)};
+	if ((began = json_find(&d, "began")) != NULL && began->type == JSON_STRING)
+		(void)text_get_time(began->p + 1, began->len - 2, &ret->call.began_ns, &ignored);
+	return ret->call.slot > 0;
 }
 
 bool once_is_run_history(struct span lines)
 {
+	struct once_run run;
 	struct span line;
-	uint64_t slot;
 
-	return lines.len == 0 ||
-	       (next_complete_line(&lines, &line) && get_run_number_member(line, "slot", &slot));
+	return lines.len == 0 || (next_complete_line(&lines, &line) && once_parse_run(line, &run));
 }
 
-bool once_find_run(struct span lines, int64_t slot, struct span *ret)
+struct span once_find_run(struct span lines, int64_t slot, struct once_run *ret)
 {
-	bool is_found = false;
+	struct span found = {0};
+	struct once_run run;
 
-	for (struct span line; next_complete_line(&lines, &line);) {
-		uint64_t found;
-
-		if (get_run_number_member(line, "slot", &found) && found == (uint64_t)slot) {
-			*ret = line;
-			is_found = true;
+	*ret = (struct once_run){0};
+	for (struct span line; next_complete_line(&lines, &line);)
+		if (once_parse_run(line, &run) &&
+		    (slot == ONCE_ANY_SLOT || run.call.slot == slot)) {
+			*ret = run;
+			found = line;
 		}
-	}
-	return is_found;
+	return found;
 }
 
-enum once_outcome once_outcome_of_line(struct span line)
+enum once_outcome once_outcome_of_status(int status)
 {
-	uint64_t status;
-
-	if (!get_run_number_member(line, "status", &status))
-		return ONCE_UNKNOWN;
 	if (status == STATUS_TEMPFAIL)
 		return ONCE_TEMPFAIL;
 	return status == 0 ? ONCE_SUCCEEDED : ONCE_FAILED;

@@ -14,9 +14,9 @@
  * The number of leading zeros of a slot is its enum once_outcome.  The outcome is therefore as
  * durable as the slot.
  *
- * The run history is stored next to the note.  It consists of lines of JSON for display, which
- * record where each run took place and how it ended.  The outcome is read from the history only for
- * a slot without leading zeros, as version 0.1.0 wrote them.
+ * The run history is stored next to the note.  It consists of lines of JSON, which record where
+ * each run took place, for which caller, and with which status it ended.  The outcome is read from
+ * the history only for a slot without leading zeros, as version 0.1.0 wrote them.
  *
  * Pure.
  */
@@ -87,13 +87,30 @@ void once_add(struct span note, int64_t slot, enum once_outcome outcome, struct 
  */
 int once_merge(struct span kept, struct span other, struct buf *ret, struct err *e);
 
+/* A call of dlock --once.  The ids are 0 if they are unknown. */
+struct once_call {
+	int64_t slot;
+	int64_t began_ns;   /* The wall-clock time of the call, and later of its command's start. */
+	int64_t east_s;     /* The UTC offset from which the slot was computed. */
+	uint64_t caller_id; /* A checksum of the host and the user. */
+	uint64_t command_id; /* A checksum of the command, comparable only for the same caller. */
+};
+
+/*
+ * Returns true if `call` cannot know whether the run `last` has done its work, because their time
+ * zones put the call into different slots, of which `last` has used one.  Callers that start at the
+ * same local time do not conflict: each of them means its own date.
+ */
+bool once_zones_conflict(const struct once_call *last, const struct once_call *call,
+                         int64_t length_ns);
+
 struct once_run {
+	struct once_call call;
 	const char *name, *host;
-	int64_t slot, start;
-	int64_t began_ns, ended_ns; /* Wall-clock times of the start and end of the run. */
-	int status;                 /* the exit status of the command */
-	enum skip_reason skip;      /* Why the command did no work, or SKIP_NONE. */
-	bool is_correction;         /* The history may already have a line for this run. */
+	int64_t start;         /* The start of the slot in seconds since 1970. */
+	int64_t ended_ns;      /* The wall-clock time of the run's end. */
+	int status;            /* The exit status of the run. */
+	enum skip_reason skip; /* Why the command did no work, or SKIP_NONE. */
 };
 
 /*
@@ -104,27 +121,33 @@ bool once_is_run_history(struct span lines);
 
 /*
  * Appends to *ret the last ONCE_KEPT - 1 lines of the run history and a new line for `run`.  Each
- * line ends with a newline.  A correction replaces the last line if that describes the same run.
+ * line ends with a newline.  The last line is replaced if it describes the same run.
  */
 void once_add_run(struct span lines, const struct once_run *run, struct buf *ret);
 
 /*
  * Appends a line of the run history, given without its newline, in the form that `dlock jobs`
- * prints: the value of "slot" is replaced by the start of the slot.
+ * prints: "slot" becomes the start of the slot, and the members that only dlock needs are left out.
  */
 void once_show_run(struct span line, struct buf *ret);
 
 /*
- * Finds the last run of `slot` in the run history, and sets *ret to its line without the newline.
- * Returns false if there is no such run.
+ * Reads the call and the status from a line of the run history; a member that the line lacks
+ * becomes 0.  Returns false if the line does not describe a run.
  */
-bool once_find_run(struct span lines, int64_t slot, struct span *ret);
+bool once_parse_run(struct span line, struct once_run *ret);
+
+/* Matches every slot in once_find_run(). */
+#define ONCE_ANY_SLOT 0
 
 /*
- * Returns the outcome that corresponds to the exit status in a line of the run history, or
- * ONCE_UNKNOWN if the line has no status.
+ * Finds the last run of `slot` in the run history, and returns its line without the newline, or an
+ * empty span.  *ret is the parsed line, or zero.
  */
-enum once_outcome once_outcome_of_line(struct span line);
+struct span once_find_run(struct span lines, int64_t slot, struct once_run *ret);
+
+/* Returns the outcome that corresponds to the exit status of a run. */
+enum once_outcome once_outcome_of_status(int status);
 
 /* Works like span_next_line(), but returns false for a last line that lacks its newline. */
 static inline bool next_complete_line(struct span *rest, struct span *ret)

@@ -27,10 +27,10 @@ static enum round_record choose_record(const struct round_facts *facts)
 	return facts->is_late ? ROUND_RECORD_FAILURE : ROUND_RECORD_RESULT;
 }
 
-/* The history must not show status 0 for work that was stopped. */
+/* Later calls in the slot exit with this status, so it is never 0 for work that was stopped. */
 static int choose_recorded_status(const struct round_facts *facts)
 {
-	if (facts->is_late && facts->code == 0)
+	if (facts->is_late)
 		return STATUS_LATE;
 	return facts->has_early_success ? STATUS_SIGNAL + facts->stop_request : facts->code;
 }

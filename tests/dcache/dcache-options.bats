@@ -161,7 +161,7 @@ teardown() { dcache_teardown; }
 	vigil run r 1h -- backoff -- sh -c 'dcache run 0 -- cat f; backoff -- true'
 	[ "$(vigil ls --json | jq -r .skipped)" = stale ]
 	dlock --store locks --once=365d r dcache run 0 -- cat f
-	vigil run r 1h -- dlock --store locks --once=365d r true
+	vigil run r 1h -- dlock --store locks --once=365d r dcache run 0 -- cat f
 	[ "$(vigil ls --json | jq -r .skipped)" = refused ]
 	run vigil run r 1h --max 5 -- sh -c 'dcache run 0 -- cat f; echo 99'
 	[[ $(vigil check --no-host) == *'99 is above the maximum 5'* ]]

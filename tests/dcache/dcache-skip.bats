@@ -58,7 +58,7 @@ release() {
 	release
 	prints 1 dcache run 1h -- dlock -n -E 0 job sh count
 
-	dlock --once=1000d daily true
+	(mkdir empty && cd empty && touch count && dlock --once=1000d daily sh count)
 	prints '' dcache run 1h -- dlock --once=1000d daily sh count
 	DLOCK_STORE=$PWD/other prints 2 dcache run 1h -- dlock --once=1000d daily sh count
 

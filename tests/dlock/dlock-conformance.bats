@@ -552,17 +552,19 @@ teardown() { dlock_teardown; }
 
 # --- once ---
 
-@test "--once runs a job once per time slot, and later callers in that slot exit with status 0" {
+@test "--once runs a job once per time slot, and later callers in that slot exit with its status" {
+	local job=(sh -c 'echo "$n" >>runs; echo "$DLOCK_SLOT" >slot; [ "$n" != 1 ] || exit 7')
 	needs_faketime
-	run -7 at 1797000000 dlock --once job sh -c 'echo 1 >>runs; exit 7'
-	at 1797000059 dlock --once --status-fd 4 job sh -c 'echo 2 >>runs' 4>status
-	jq -s -e '. == [{event: "ended", outcome: "done", status: 0}]' status
-	at 1797000100 dlock --once job sh -c 'echo 3 >>runs; [ "$DLOCK_SLOT" = 1797000060 ]'
-	at 1796999999 dlock --once job sh -c 'echo 4 >>runs'
-	at 1797000030 dlock --once job sh -c 'echo 5 >>runs'
-	at 1797000030 dlock --once=1h other sh -c 'echo 6 >>runs'
-	at 1797001199 dlock --once=1h other sh -c 'echo 7 >>runs'
-	at 1797001200 dlock --once=1h other sh -c 'echo 8 >>runs'
+	n=1 run -7 at 1797000000 dlock --once job "${job[@]}"
+	n=2 exits_with 7 at 1797000059 dlock --once --status-fd 4 job "${job[@]}" 4>status
+	jq -s -e '. == [{event: "ended", outcome: "done", status: 7}]' status
+	n=3 at 1797000100 dlock --once job "${job[@]}"
+	[ "$(<slot)" = 1797000060 ]
+	n=4 at 1796999999 dlock --once job "${job[@]}"
+	n=5 run -7 at 1797000030 dlock --once job "${job[@]}"
+	n=6 at 1797000030 dlock --once=1h other "${job[@]}"
+	n=7 at 1797001199 dlock --once=1h other "${job[@]}"
+	n=8 at 1797001200 dlock --once=1h other "${job[@]}"
 	[ "$(paste -sd '' runs)" = 13468 ]
 }
 
@@ -573,10 +575,8 @@ teardown() { dlock_teardown; }
 	[ -z "$output" ]
 	run -3 dlock --once=365d job sh -c 'exit 3'
 	dlock --once=365d 'a "b"' true
-	run -0 --separate-stderr dlock -v --once=365d job touch ran
-	[ ! -e ran ]
-	[[ $stderr == \
-	    "dlock: 'job' was run already on $(hostname) at 20"*", and ended with status 3" ]]
+	run -0 --separate-stderr dlock -v --once=365d 'a "b"' true
+	[[ $stderr == "dlock: 'a "*" was run already on $(hostname) at 20"*" with status 0" ]]
 	[[ $(dlock jobs) == NAME*'a "b"  '*job*3 ]]
 	dlock jobs --json | jq -s -e --arg host "$(hostname)" 'map(.name) == ["a \"b\"", "job"] and
 	    .[1].status == 3 and .[1].host == $host and .[1].began <= .[1].ended'

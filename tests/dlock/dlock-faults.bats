@@ -178,7 +178,7 @@ tell() {
 			together=()
 		fi
 		last=$true_s
-		at "$own" dlock --once job sh -c "echo $slot $host >>runs" 3>&- &
+		line="$slot $host" at "$own" dlock --once job sh -c 'echo "$line" >>runs' 3>&- &
 		together+=($!)
 	done <cron
 	wait "${together[@]}"

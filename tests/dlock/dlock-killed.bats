@@ -157,8 +157,8 @@ goes_on() {
 	victim() { dlock import <exported; }
 	promise() {
 		victim
-		dlock --once=365d job touch again
-		[ ! -e again ]
+		dlock -v --once=365d job sh -c 'echo "$DLOCK_TOKEN" >token' 2>skip
+		grep -q 'was run already' skip
 		[ "$(dlock job printenv DLOCK_TOKEN)" -gt "$(<token)" ]
 		[ "$(dlock jobs --name job --json | wc -l)" -eq 1 ]
 	}

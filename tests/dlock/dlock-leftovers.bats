@@ -226,8 +226,8 @@ holder_ends_with() {
 	wait_for 60 dlock jobs --name job
 	dlock release --force job --why test
 	holder_ends_with 70
-	dlock --once=1d --rerun-failed job touch again
-	[ ! -e again ]
+	run -0 dlock -v --once=1d --rerun-failed job sh -c 'setsid ./linger left &'
+	[[ $output == *'was run already'* ]]
 	[ "$(dlock jobs --name job --json | jq .status)" = 0 ]
 }
 
@@ -263,15 +263,13 @@ holder_ends_with() {
 	[ -e again ]
 }
 
-@test "a --once job that survives a signal is not recorded, which dlock says only to a reader" {
-	for ci in '' true; do
-		rm -f job.pid
-		CI=$ci start_dlock 'exec ./linger job "trap \"exit 0\" HUP"' --once=1d
-		wait_for 60 test -s job.pid
-		kill -HUP "$holder"
-		holder_ends_with 0
-		[ "$(grep -c 'this run is not recorded' err)" = $((${#ci} > 0)) ]
-	done
+@test "a --once job that survives a signal is not recorded" {
+	start_dlock 'exec ./linger job "trap \"exit 0\" HUP"' --once=1d
+	wait_for 60 test -s job.pid
+	kill -HUP "$holder"
+	holder_ends_with 0
+	dlock --once=1d job touch again
+	[ -e again ]
 }
 
 # has_lines FILE COUNT: succeeds if the file has exactly COUNT lines.

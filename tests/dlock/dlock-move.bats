@@ -11,7 +11,8 @@ once=--once=365d
 # bats test_tags=quick
 @test "export and import copy --once records and fencing tokens to another store" {
 	local name last
-	for name in plain 'a b/"c"'; do dlock $once "$name" true; done
+	for name in plain 'a b/"c"'; do dlock $once "$name" touch ran; done
+	rm ran
 	run -3 dlock $once failed sh -c 'exit 3'
 	echo 5000000000000000 >locks/.floor
 	last=$(dlock other printenv DLOCK_TOKEN)
@@ -21,7 +22,9 @@ once=--once=365d
 	diff <(dlock jobs --json) <(dlock jobs --json --store new)
 	export DLOCK_STORE=$PWD/new
 	[ "$(dlock jobs --name plain --json | wc -l)" -eq 1 ]
-	for name in plain 'a b/"c"' failed; do dlock $once "$name" touch ran; done
+	for name in plain 'a b/"c"'; do dlock $once "$name" touch ran; done
+	run -78 dlock $once plain touch ran other
+	run -3 dlock $once failed touch ran
 	[ ! -e ran ]
 	dlock $once --rerun-failed failed touch ran
 	[ -e ran ]

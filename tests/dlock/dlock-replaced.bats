@@ -53,7 +53,7 @@ is_awaited() { [ "$(grep -c -e "-> OFDLCK .*:$1 " /proc/locks)" -ge "${2-1}" ]; 
 
 @test "a slot of --once is recorded as done even if the command replaces the lock directory" {
 	dlock --once=21000d job sh -c 'cp -a locks copy && rm -r locks && mv copy locks'
-	dlock --once=21000d job false
+	run -78 dlock --once=21000d job false
 }
 
 @test "waiters from before and after a replacement of the lock file run one at a time" {

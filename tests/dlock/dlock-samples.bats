@@ -19,7 +19,7 @@ counts_as_success() { verdict_is '0 slot-done' dlock --once=365d --rerun-failed 
 
 uses_history() {
 	verdict_is '0 slot-done' dlock --once=365d --rerun-failed good false
-	verdict_is '0 slot-failed' dlock --once=365d bad false
+	verdict_is '3 slot-failed' dlock --once=365d bad false
 	run -4 dlock --once=365d --rerun-failed bad sh -c 'exit 4'
 }
 

@@ -51,15 +51,15 @@ once=--once=365d
 @test "--once reports the earlier run's outcome when it skips a time slot that has already run" {
 	has_notes || return 0
 	verdict_is '0 -' dlock $once good true
-	verdict_is '0 slot-done' dlock $once good touch ran
+	verdict_is '0 slot-done' dlock $once good true
 	verdict_is '3 -' dlock $once bad sh -c 'exit 3'
-	verdict_is '0 slot-failed' dlock $once bad touch ran
+	verdict_is '3 slot-failed' dlock $once bad touch ran
 	[[ $(jq -r .skip_detail record) == \
 	    "'bad' was run already on "*', and ended with status 3' ]]
 	verdict_is '75 tempfail' dlock $once temp sh -c 'exit 75'
-	verdict_is '0 tempfail' dlock $once temp touch ran
+	verdict_is '75 tempfail' dlock $once temp touch ran
 	verdict_is '124 -' dlock $once --max-hold 100ms slow sleep 1000
-	verdict_is '0 slot-failed' dlock $once slow touch ran
+	verdict_is '124 slot-failed' dlock $once slow touch ran
 	[ ! -e ran ]
 }
 
@@ -68,12 +68,12 @@ once=--once=365d
 	breaker -N api -- true
 	breaker trip api
 	verdict_is '75 breaker-open' dlock $once open sh -c 'exec breaker -N api -- true'
-	verdict_is '0 refused' dlock $once open touch ran
+	verdict_is '75 refused' dlock $once open touch ran
 	dlock $once hidden breaker -N api --else true -- true
-	verdict_is '0 refused' dlock $once hidden touch ran
+	verdict_is '0 refused' dlock $once hidden breaker -N api --else true -- true
 	[ "$(dlock jobs --json --name hidden | jq -r .skipped)" = breaker-open ]
 	# The earlier run exited with status 0, so it is not repeated.
-	dlock $once --rerun-failed hidden touch ran
+	run -78 dlock $once --rerun-failed hidden touch ran
 	[ ! -e ran ]
 	dlock $once --rerun-failed open touch ran
 	[ -e ran ]
@@ -106,26 +106,24 @@ once=--once=365d
 	run -1 dlock $once fallback breaker -N api --else false -- true
 	run -75 dlock $once script deadline 1h -- sh -c 'exec breaker -N api -- true'
 	run -127 dlock $once status deadline 1h -- sh -c ./missing
-	for name in retried fallback script status; do dlock $once $name touch ran; done
+	for name in retried fallback script status; do run ! dlock $once $name touch ran; done
 	[ ! -e ran ]
 }
 
 @test "a retry by backoff of a failed --once job still fails, and does not rerun the job" {
 	has_notes || return 0
-	run -1 backoff -n 3 --delay 0 -- dlock $once job \
+	run -3 backoff -n 3 --delay 0 -- dlock $once job \
 	    sh -c 'echo 1 >>runs; echo broken >&2; exit 3'
 	[[ $output == *--rerun-failed*broken* && $(<runs) == 1 ]]
-	backoff -- dlock $once job false
 }
 
 @test "--rerun-failed runs a failed slot again until it has succeeded" {
 	has_notes || return 0
 	run -3 dlock $once --rerun-failed job sh -c 'echo 1 >>runs; exit 3'
 	run -4 dlock $once --rerun-failed job sh -c 'echo 2 >>runs; exit 4'
-	run -0 --separate-stderr dlock $once job sh -c 'echo never >>runs'
-	[ -z "$stderr" ]
+	run -4 dlock $once job sh -c 'echo never >>runs'
 	verdict_is '0 -' dlock $once --rerun-failed job sh -c 'echo 3 >>runs'
-	verdict_is '0 slot-done' dlock $once --rerun-failed job sh -c 'echo never >>runs'
+	verdict_is '0 slot-done' dlock $once --rerun-failed job sh -c 'echo 3 >>runs'
 	[ "$(paste -sd '' runs)" = 123 ]
 	[ "$(dlock jobs --json --name job | jq .status | paste -sd '')" = 340 ]
 	run -64 dlock --rerun-failed job true
@@ -149,24 +147,33 @@ once=--once=365d
 	[ "$(cat runs)" = ran ]
 }
 
-@test "on a terminal, dlock suggests --rerun-failed when it skips a --once job that has failed" {
+@test "a skip after a failed run exits with that run's status and one message, even with -E 0" {
 	has_notes || return 0
-	needs_terminal
-	run -1 dlock $once bad false
-	dlock $once good true
-	run -0 script -qec "dlock $once bad true" /dev/null </dev/null
-	[[ $output == "dlock: 'bad' was run already on "*'again, add --rerun-failed'* ]]
-	run -0 script -qec "dlock $once good true" /dev/null </dev/null
-	[ -z "$output" ]
+	run -3 dlock $once job sh -c 'echo ran; exit 3'
+	run -3 dlock $once -n -E 0 job sh -c 'echo ran; exit 3'
+	[[ $output == "dlock: 'job' was run already on $(uname -n) at "*' 3; '*--rerun-failed ]]
+	[ "${#lines[@]}" -eq 1 ]
+	# The failure belongs to the first run, even if this script has done other work.
+	verdict_is '3 slot-failed' sh -ec "dlock other true; dlock $once job true"
+	verdict_is '3 slot-failed' backoff -n 2 --delay 0 -- dlock $once job true
 }
 
-@test "on a terminal, --rerun-failed warns if the job has not yet run in the current time slot" {
+@test "all concurrent callers of a failing --once job exit with its status" {
 	has_notes || return 0
-	needs_terminal
-	run -1 script -qec "dlock $once --rerun-failed job false" /dev/null </dev/null
-	[[ $output == "dlock: 'job' has not run in the current slot"* ]]
-	run -0 script -qec "dlock $once --rerun-failed job true" /dev/null </dev/null
-	[ -z "$output" ]
-	run -0 dlock $once --rerun-failed other true
-	[ -z "$output" ]
+	seq 8 | xargs -P 8 -I % sh -c \
+	    'dlock "$0" job sh -c "echo >>runs; exit 3"; echo $? >>statuses' $once
+	[ "$(paste -sd '' statuses) $(wc -l <runs)" = '33333333 1' ]
+}
+
+@test "a different command in a slot that has succeeded fails only for the same host" {
+	has_notes || return 0
+	dlock $once backup touch shop
+	run -78 dlock $once backup touch crm
+	[[ $output == *'different command; give each job its own name'* ]]
+	run -78 dlock $once backup touch sh op
+	verdict_is '78 -' dlock $once -n -E 0 backup touch crm
+	dlock $once -w 1m backup touch shop
+	needs_host_names
+	./on other dlock $once backup touch crm
+	[ ! -e crm ]
 }

@@ -30,12 +30,42 @@ starts_at() {
 	starts_at CST5CDT,M3.2.0/0,M11.1.0/1 '2027-11-07 09:00:00' '2027-11-07 00:00 CDT'
 }
 
-@test "a run that is skipped because the clocks went forward gets a warning" {
-	export TZ=CET-1CEST,M3.5.0,M10.5.0/3
-	local_at '2027-03-28 01:00:00' dlock --once=12h job true
-	run -0 local_at '2027-03-28 13:00:00' dlock --once=12h job false
-	[[ $output == *"before the clocks went forward"* ]]
-	local_at '2027-03-28 13:00:00' dlock --once=12h other true
-	run -0 local_at '2027-03-28 13:00:05' dlock --once=12h other false
-	[ -z "$output" ]
+berlin=CET-1CEST,M3.5.0,M10.5.0/3 new_york=EST5EDT,M3.2.0,M11.1.0 tokyo=JST-9
+
+# daily TZ 'DATE TIME': starts a daily job at that local time.  A run adds its date to `runs`.
+daily() { TZ=$1 day=${2% *} local_at "$2:00" dlock --once=1d job sh -c 'echo "$day" >>runs'; }
+ran_on_days() { [ "$(cut -d - -f 3 runs | paste -sd ' ')" = "$1" ]; }
+
+@test "a host that starts at the same moment on another date neither repeats nor skips a day" {
+	daily UTC0 '2027-01-10 02:00'
+	run -78 daily $new_york '2027-01-09 21:00'
+	[[ $output == *'time zone UTC+0'*'the same TZ on all hosts' ]]
+	run -78 daily $new_york '2027-01-10 21:00'
+	daily UTC0 '2027-01-11 02:00'
+	ran_on_days '10 11'
+	# After a day without the first host, the job moves to the other time zone.
+	run -78 daily $new_york '2027-01-11 21:00'
+	daily $new_york '2027-01-12 21:00'
+	run -78 daily UTC0 '2027-01-13 02:00'
+	ran_on_days '10 11 12'
+}
+
+@test "hosts that each start at their own 02:00 run the job once a day, and replace each other" {
+	daily $tokyo '2027-03-12 02:00'
+	daily $berlin '2027-03-12 02:00'
+	daily $new_york '2027-03-12 02:00'
+	daily $new_york '2027-03-13 02:00'
+	daily $new_york '2027-03-14 03:00'
+	daily $tokyo '2027-03-15 02:00'
+	daily $new_york '2027-03-15 02:00'
+	ran_on_days '12 13 14 15'
+}
+
+@test "a change of daylight saving time is not a different time zone" {
+	daily $berlin '2027-03-28 01:50'
+	daily $berlin '2027-03-29 00:10'
+	daily $berlin '2027-10-30 22:10'
+	daily $berlin '2027-10-31 00:40'
+	daily $berlin '2027-10-31 23:50'
+	ran_on_days '28 29 30 31'
 }

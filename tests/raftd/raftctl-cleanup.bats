@@ -159,21 +159,21 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	use_noon_zone
 	start_raftd
 	export DLOCK_STORE=$RAFTD_STORE
-	dlock --once=21000d early true
+	dlock --once=21000d early mkdir early
 	raftctl snapshot save backup
-	dlock --once=21000d bill true
+	dlock --once=21000d bill mkdir bill
 	raftctl export dlock,note/bill >finished
 	run -0 raftctl import <<<'{"key":"dlock,note/bill","value":""}'
 	[[ $output == *"skipped 'dlock,note/bill'"* ]]
-	dlock --once=21000d bill false
+	dlock --once=21000d bill mkdir bill
 	run -0 raftctl snapshot restore backup
 	[[ $output == *"job 'bill' of dlock --once has run since"* && $output != *early* ]]
-	dlock --once=21000d bill false
+	dlock --once=21000d bill mkdir bill
 	[ "$(dlock jobs --json | jq -r .name | paste -sd ' ')" = "bill early" ]
 	raftctl del dlock,note/ --recurse
 	raftctl snapshot restore backup
-	dlock --once=21000d early false
+	dlock --once=21000d early mkdir early
 	run -1 raftctl get dlock,note/bill
 	raftctl import finished
-	dlock --once=21000d bill false
+	dlock --once=21000d bill mkdir bill
 }

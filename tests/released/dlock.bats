@@ -59,11 +59,15 @@ contends() {
 }
 
 runs_once() {
-	run -3 "$first" dlock --once=365d "$first" sh -c 'exit 3'
-	$second dlock --once=365d "$first" false
-	$second dlock --once=365d --rerun-failed "$first" touch "$first.ran"
-	$first dlock --once=365d --rerun-failed "$first" false
-	[ -e "$first.ran" ]
+	local job=(sh -c 'echo >>"$0.runs"; [ -e "$0.fixed" ] || exit 3' "$first")
+	run -3 "$first" dlock --once=365d "$first" "${job[@]}"
+	run "$second" dlock --once=365d "$first" "${job[@]}"
+	[ "$second" = with_old ] || [ "$status" -eq 3 ]
+	touch "$first.fixed"
+	$second dlock --once=365d --rerun-failed "$first" "${job[@]}"
+	$first dlock --once=365d --rerun-failed "$first" "${job[@]}"
+	[ "$(wc -l <"$first.runs")" -eq 2 ]
+	[ "$($first dlock jobs --json --name "$first" | jq .status | paste -sd '')" = 30 ]
 }
 
 shares_rate_limit() {

@@ -16,7 +16,7 @@ use_all_tools='
 		[ $? -eq 4 ]
 	tally inc orders_total 41
 	dcache incr visits 7 >/dev/null
-	TZ='$noon_zone' dlock --once=3650d yearly true
+	TZ='$noon_zone' dlock --once=3650d yearly echo ran >/dev/null
 	dlock report true
 	dlock report dlock fence report.fence true
 	breaker -N api -- true
@@ -32,7 +32,7 @@ show_all_tools='
 	tally show orders_total
 	dcache get visits
 	dcache ls | grep -o visits
-	TZ='$noon_zone' dlock --once=3650d yearly echo ran again
+	TZ='$noon_zone' dlock --once=3650d yearly echo ran
 	dlock fence --token 1 report.fence 2>/dev/null || echo "fence: $?"
 	breaker check api || echo "breaker: $?"
 	ratelimit check -N mails 1/d || echo "ratelimit: $?"

@@ -224,7 +224,7 @@ setup() {
 	[ "$(find b -maxdepth 2 -name '2*Z')" = "$made" ]
 	rm -r locks
 	shoal restore --only dlock b
-	dlock --once=3650d yearly false
+	run -78 dlock --once=3650d yearly false
 }
 
 @test "a damaged metric does not replace its last good copy" {

@@ -412,7 +412,7 @@ leaves_cluster_out() {
 	raftctl put old 2
 	raftctl put newer 1
 	raftctl del temporary
-	dlock --once=1d nightly true
+	dlock --once=1d nightly mkdir nightly
 	mkfifo go
 	dlock --ttl 2m held sh -c 'echo $DLOCK_TOKEN >token; timeout 60 cat go' 3>&- &
 	holder=$!
@@ -422,7 +422,7 @@ leaves_cluster_out() {
 	[ "$(raftctl get old) $(raftctl get newer)" = '1 1' ]
 	run -1 raftctl get temporary
 	run ! dlock -n held true
-	[ -z "$(dlock --once=1d nightly echo again)" ]
+	dlock --once=1d nightly mkdir nightly
 	echo >go
 	wait "$holder"
 	[ "$(dlock held printenv DLOCK_TOKEN)" -gt "$(<token)" ]

@@ -320,9 +320,9 @@ runner_start() {
 
 @test "notices about skipped jobs, retries and an empty DLOCK_STORE are printed in CI" {
 	use_noon_zone
-	run -1 dlock --once=1d report false
+	dlock --once=1d report true
 	run -0 env CI=true dlock --once=1d report true
-	[[ $output == *--rerun-failed* ]]
+	[[ $output == *'was run already'* ]]
 	run -0 dlock --once=1d report true
 	[ -z "$output" ]
 

@@ -118,7 +118,7 @@ start_run() {
 	use_noon_zone
 	export DLOCK_STORE=$PWD/locks
 	run -1 pod vigil run report 1d -- dlock --once=1d report false
-	pod vigil run report 1d -- dlock --once=1d report true
+	run -1 pod vigil run report 1d -- dlock --once=1d report true
 	[ "$(json '[.problems[].kind] | join(" ")' /v1/problems)" = failed ]
 }
 

@@ -88,8 +88,8 @@ check_at() { later "$1" vigil check --no-host; }
 
 @test "--ok also applies to the earlier run's exit status when dlock --once skips a job" {
 	run -24 dlock --once=3650d r sh -c 'exit 24'
-	vigil run a 24h --ok 24 -- dlock --once=3650d r true
-	vigil run b 24h --ok 2 -- dlock --once=3650d r true
+	run -24 vigil run a 24h --ok 24 -- dlock --once=3650d r true
+	run -24 vigil run b 24h --ok 2 -- dlock --once=3650d r true
 	[ "$(last a .skipped) $(last b .skipped)" = 'slot-done slot-failed' ]
 }
 

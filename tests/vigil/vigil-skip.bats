@@ -66,8 +66,8 @@ open_breaker() {
 	[ "$(last a '[.timeout, .skipped] | tojson')" = '[true,null]' ]
 }
 
-@test "a failure is reported even if a later dlock in the same run skips and exits with 0" {
-	vigil run a 24h -- sh -c 'dlock "$@" || dlock "$@"' - $once job sh -c 'exit 3'
+@test "a failure is reported even if a later dlock skips and the script exits with 0" {
+	vigil run a 24h -- sh -c 'dlock "$@" || dlock "$@" || :' - $once job sh -c 'exit 3'
 	[ "$(state a)" = FAILED ]
 	[[ $(check) == 'a on HOST failed'* ]]
 }
@@ -103,7 +103,7 @@ make_list_sender() {
 @test "a failed job stays failed when dlock --once skips its next run" {
 	run -1 vigil run nb 24h -- dlock $once nb false
 	[[ $(check) == 'nb on HOST failed'* ]]
-	vigil run nb 24h -- dlock $once nb touch ran
+	run -1 vigil run nb 24h -- dlock $once nb touch ran
 	[ ! -e ran ]
 	[ -z "$(check)" ]
 	[ "$(state nb)" = FAILED ]

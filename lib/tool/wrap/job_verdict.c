@@ -120,9 +120,9 @@ static void add_skip(struct job_evidence *ev, const struct job_notice *n)
 {
 	const enum skip_reason reason = skip_reason_parse(n->label);
 	const uint8_t status = (uint8_t)n->number;
-	/* A script may handle a command's own status 75, like any other status. */
-	const bool is_own_status =
-	    n->kind == JOB_SKIPPED && reason == SKIP_TEMPFAIL && status == STATUS_TEMPFAIL;
+	/* A script may handle a command's own status 75, which has no detail, like any other. */
+	const bool is_own_status = n->kind == JOB_SKIPPED && reason == SKIP_TEMPFAIL &&
+	                           status == STATUS_TEMPFAIL && n->text.len == 0;
 
 	ev->has_tempfail |= is_own_status;
 	if (reason == SKIP_NONE || is_own_status)
@@ -176,6 +176,9 @@ static bool is_skip_status(const struct job_evidence *ev, int status)
 struct job_verdict job_verdict_of(const struct job_evidence *ev, int status)
 {
 	struct job_verdict v = {.kind = status == 0 ? JOB_WORKED : JOB_FAILED, .status = status};
+	/* The run that failed in a slot has reported its failure, so a skip must not repeat it. */
+	const bool repeats_failure =
+	    status != 0 && ev->reason == SKIP_SLOT_FAILED && !ev->has_failed;
 
 	if (status == STATUS_TEMPFAIL) {
 		v.kind = ev->has_given_up ? JOB_FAILED : JOB_SKIPPED;
@@ -187,7 +190,7 @@ struct job_verdict job_verdict_of(const struct job_evidence *ev, int status)
 		memcpy(v.detail, ev->stale_detail, sizeof(v.detail));
 	}
 	if (ev->reason == SKIP_NONE || !is_skip_status(ev, status) ||
-	    (ev->has_worked && status != STATUS_TEMPFAIL))
+	    (ev->has_worked && status != STATUS_TEMPFAIL && !repeats_failure))
 		return v;
 	v.kind = ev->has_failed && !ev->has_worked ? JOB_FAILED : JOB_SKIPPED;
 	/* A lock that is held elsewhere does not excuse another command's status 75. */

@@ -101,6 +101,7 @@ void job_evidence_add(struct job_evidence *ev, const struct job_notice *n);
  *    Status 75 is a failure too if backoff has given up on it.
  *  - A status other than 0, 75 and that of a skipping wrapper is a failure.
  *  - If a wrapped command succeeded, the status decides, and 75 keeps the reason of the skip.
+ *    The status of a failed slot that was skipped remains a skip.
  *  - If a wrapped command failed, the run failed, even with status 0 or 75.
  *  - Otherwise the run was skipped.
  */

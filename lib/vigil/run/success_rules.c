@@ -1,7 +1,6 @@
 #include "vigil/run/success_rules.h"
 
 #include <errno.h>
-#include <string.h>
 
 #include "base/prometheus.h"
 #include "base/text.h"
@@ -46,19 +45,11 @@ static bool is_listed_as_ok(const struct success_rules *rules, const struct run_
 }
 
 /* dlock does not know the list, so it reports a slot with a listed status as failed. */
-static bool is_slot_listed_as_ok(const struct success_rules *rules, struct span detail)
+static bool is_slot_listed_as_ok(const struct success_rules *rules, const struct run_record *r)
 {
-	const char *words =
-	    memmem(detail.p, detail.len, SKIP_SLOT_STATUS, strlen(SKIP_SLOT_STATUS));
-	struct err ignored;
-	uint64_t status;
-
-	if (words == NULL)
-		return false;
-	span_take(&detail, (size_t)(words - detail.p) + strlen(SKIP_SLOT_STATUS));
-	return text_get_u64(detail.p, detail.len, 1, STATUS_CANNOT_EXECUTE - 1, &status,
-	                    &ignored) == 0 &&
-	       rules->is_ok[status];
+	return (r->skip == SKIP_SLOT_FAILED || r->skip == SKIP_TEMPFAIL) &&
+	       r->skip_detail.len > 0 && r->status > 0 && r->status < STATUS_CANNOT_EXECUTE &&
+	       rules->is_ok[r->status];
 }
 
 static void put_broken_bound(struct buf *b, double value, const char *words, double bound)
@@ -90,8 +81,7 @@ void success_rules_apply(const struct success_rules *rules, struct run_record *r
                          struct buf *text)
 {
 	r->measured = rules->bounds;
-	if ((r->skip == SKIP_SLOT_FAILED || r->skip == SKIP_TEMPFAIL) && r->skip_detail.len > 0 &&
-	    is_slot_listed_as_ok(rules, r->skip_detail))
+	if (is_slot_listed_as_ok(rules, r))
 		r->skip = SKIP_SLOT_DONE;
 	if (is_listed_as_ok(rules, r)) {
 		r->is_status_ok = true;

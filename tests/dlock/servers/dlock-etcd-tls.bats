@@ -50,7 +50,7 @@ fails_with() {
 	kill "$holder"
 	wait $!
 	[ -e ran ]
-	dlock --once=365d job false
+	run -78 dlock --once=365d job false
 	bulkhead -s "$DLOCK_STORE" -N disk -j 2 -- dlock who disk
 	SHOAL_CA_FILE=ca.pem dlock --store "etcds://$address?$client&server-name=etcd.example" \
 	    job dlock assert

@@ -64,7 +64,8 @@ expire_leases() { sql -c "update $schema.lock_holds set until = clock_timestamp(
 @test "a crash loses no grant and no --once record, although synchronous_commit is off" {
 	local token
 	configure wal_writer_delay 10s
-	dlock $once daily true
+	dlock $once daily touch ran
+	rm ran
 	postgres_ctl restart
 	dlock $once daily touch ran
 	[ ! -e ran ]
@@ -204,7 +205,8 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 
 @test "locks move from a directory to PostgreSQL and back, and their tokens keep rising" {
 	local name
-	dlock --store dir $once "it's done" true
+	dlock --store dir $once "it's done" touch ran
+	rm ran
 	run -3 dlock --store dir $once failed sh -c 'exit 3'
 	# The minimum makes these tokens greater than the current time in microseconds.
 	echo 5000000000000000 >dir/.floor
@@ -213,8 +215,10 @@ has_standby() { [ "$(admin_sql -c 'select count(*) from pg_stat_replication')" -
 	dlock export --store dir | dlock import
 	diff <(dlock jobs --json --store dir) <(dlock jobs --json)
 	dlock $once "it's done" touch ran
-	dlock $once --rerun-failed failed true
-	dlock $once new true
+	[ ! -e ran ]
+	dlock $once --rerun-failed failed touch ran
+	dlock $once new touch ran
+	rm ran
 	dlock job dlock fence state true
 	dlock job dlock fence state true
 

@@ -129,7 +129,7 @@ goes_on_when_full() {
 	exits_with 75 dlock -w $((ttl + 1)) job true
 	kill -0 "$holder"
 	dlock --once=365d other touch noted
-	dlock --once=365d other touch again
+	run -78 dlock --once=365d other touch again
 	[[ -e noted && ! -e again ]]
 	dlock job touch ran 3>&- &
 	started $!

@@ -29,7 +29,7 @@ clean() {
 	clean tmp/locks
 	run -75 dlock -n job true
 	run -75 dlock -n pool true
-	dlock --once=21000d daily false
+	run -78 dlock --once=21000d daily false
 }
 
 @test "systemd-tmpfiles leaves the store of a running saga" {

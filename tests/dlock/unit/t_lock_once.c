@@ -161,7 +161,8 @@ static void machines_with_skewed_clocks_run_each_minute_once(void **state)
 static void history_keeps_the_last_runs_and_their_outcomes(void **state)
 {
 	struct buf lines = {0};
-	struct span line;
+	struct buf shown = {0};
+	struct once_run found;
 	size_t count = 0;
 
 	(void)state;
@@ -169,9 +170,8 @@ static void history_keeps_the_last_runs_and_their_outcomes(void **state)
 	for (int64_t slot = 60; slot <= INT64_C(60) * (ONCE_KEPT + 8); slot += 60) {
 		const struct once_run run = {.name = "a \"b\"",
 		                             .host = "h1",
-		                             .slot = slot,
+		                             .call = {slot, slot * S, -3600, 7, 8},
 		                             .start = slot,
-		                             .began_ns = slot * S,
 		                             .ended_ns = (slot + 1) * S,
 		                             .status = (int)(slot / 60)};
 		struct buf next = {0};
@@ -183,12 +183,17 @@ static void history_keeps_the_last_runs_and_their_outcomes(void **state)
 	for (size_t i = 0; i < lines.len; i++)
 		count += lines.data[i] == '\n';
 	assert_int_equal(count, ONCE_KEPT);
-	assert_false(once_find_run(text_of(&lines), 60, &line));
-	assert_true(once_find_run(text_of(&lines), 540, &line));
-	assert_true(span_is(line, span_str("{\"name\":\"a \\\"b\\\"\",\"slot\":540,\"host\":\"h1\","
-	                                   "\"began\":\"1970-01-01T00:09:00.000000Z\","
-	                                   "\"ended\":\"1970-01-01T00:09:01.000000Z\","
-	                                   "\"status\":9}")));
+	assert_int_equal(once_find_run(text_of(&lines), 60, &found).len, 0);
+	once_show_run(once_find_run(text_of(&lines), 540, &found), &shown);
+	assert_memory_equal(&found.call, (&(struct once_call){540, 540 * S, -3600, 7, 8}),
+	                    sizeof(found.call));
+	assert_int_equal(found.status, 9);
+	assert_true(span_is(text_of(&shown),
+	                    span_str("{\"name\":\"a \\\"b\\\"\",\"slot\":540,\"host\":\"h1\","
+	                             "\"began\":\"1970-01-01T00:09:00.000000Z\","
+	                             "\"ended\":\"1970-01-01T00:09:01.000000Z\","
+	                             "\"status\":9}")));
+	buf_done(&shown);
 	buf_done(&lines);
 }
 

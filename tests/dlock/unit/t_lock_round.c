@@ -36,7 +36,7 @@ static const struct {
      {.outcome = ROUND_LATE,
       .status = 124,
       .record = ROUND_RECORD_FAILURE,
-      .recorded_status = 143,
+      .recorded_status = 124,
       .may_wait = true,
       .restarts = true}},
     {"--max-hold ends the background work",

@@ -26,7 +26,7 @@ use_every_verb() {
 	use_noon_zone
 	all_work
 	dlock --once=1d daily true
-	dlock --once=1d daily false
+	run -78 dlock --once=1d daily false
 	dlock jobs | grep daily
 	dlock watch job >changes 3>&- &
 	started $!

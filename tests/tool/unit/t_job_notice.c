@@ -22,12 +22,18 @@ static struct job_notice skipped(enum skip_reason reason, uint32_t status)
 /* Returns the verdict for an exit status and a sequence of notices, with one letter per notice. */
 static struct job_verdict judge_script(const char *script, int status)
 {
-	static const char letters[] = "wfabdest";
+	static const char letters[] = "wfabdestpx";
 	const struct job_notice notices[] = {
-	    {.kind = JOB_WORKED},       {.kind = JOB_FAILED, .number = 3},
-	    {.kind = JOB_ADMITTED},     skipped(SKIP_BREAKER_OPEN, 75),
-	    skipped(SKIP_SLOT_DONE, 0), skipped(SKIP_LOCKED_ELSEWHERE, 9),
-	    skipped(SKIP_TEMPFAIL, 0),  skipped(SKIP_TEMPFAIL, 75)};
+	    {.kind = JOB_WORKED},
+	    {.kind = JOB_FAILED, .number = 3},
+	    {.kind = JOB_ADMITTED},
+	    skipped(SKIP_BREAKER_OPEN, 75),
+	    skipped(SKIP_SLOT_DONE, 0),
+	    skipped(SKIP_LOCKED_ELSEWHERE, 9),
+	    skipped(SKIP_TEMPFAIL, 0),
+	    {.kind = JOB_SKIPPED, .number = 75, .label = span_str("tempfail")},
+	    skipped(SKIP_TEMPFAIL, 75),
+	    skipped(SKIP_SLOT_FAILED, 3)};
 	struct job_evidence ev = {0};
 
 	for (; *script != '\0'; script++)
@@ -48,6 +54,10 @@ static const struct {
     {"t", 0, JOB_WORKED, SKIP_NONE},
     {"d", 0, JOB_SKIPPED, SKIP_SLOT_DONE},
     {"s", 0, JOB_SKIPPED, SKIP_TEMPFAIL},
+    {"p", 0, JOB_SKIPPED, SKIP_TEMPFAIL},
+    {"wx", 3, JOB_SKIPPED, SKIP_SLOT_FAILED},
+    {"wx", 4, JOB_FAILED, SKIP_NONE},
+    {"wfx", 3, JOB_FAILED, SKIP_NONE},
     {"d", 1, JOB_FAILED, SKIP_NONE},
     {"b", 0, JOB_SKIPPED, SKIP_BREAKER_OPEN},
     {"b", 75, JOB_SKIPPED, SKIP_BREAKER_OPEN},
