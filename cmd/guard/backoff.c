@@ -29,8 +29,8 @@ struct retry_loop {
 	const struct backoff_link *b;
 	struct retry_state state;
 	struct retry_input in;
-	const struct input_pipe *exhausted; /* The reason for RETRY_NO_INPUT. */
-	struct relay out; /* Holds the output of the current attempt while it is open. */
+	struct err input_loss; /* The reason for RETRY_NO_INPUT. */
+	struct relay out;      /* Holds the output of the current attempt while it is open. */
 	/*
 	 * The output of the last attempt that ran, which is shown if guards refuse all later
 	 * attempts.
@@ -129,13 +129,7 @@ static int keep_error_output(struct relay *r, struct err *e)
 
 static int prepare_attempt_streams(struct retry_loop *t, struct err *e)
 {
-	/*
-	 * Rewind before the first attempt too, because --stdin leaves its copy positioned at the
-	 * end.
-	 */
-	if (retry_input_rewind(&t->in, e) < 0)
-		return -1;
-	if (t->state.tries > 0 && retry_input_prepare_retry(&t->in, e) < 0)
+	if (retry_input_begin(&t->in, t->state.tries > 0, e) < 0)
 		return -1;
 	t->out = chain_new_relay(t->c);
 	if (retry_is_last(&t->state, &t->b->rules))
@@ -176,7 +170,8 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	if (t->b->between != NULL)
 		c->attempt_id = t->b->attempt_id;
 	c->in = t->in.fd;
-	c->input_arrival = t->in.pipe_count > 0 ? &t->in.pipes[0].arrival : NULL;
+	c->pipes = t->in.pipes;
+	c->pipe_count = t->in.pipe_count;
 	if (t->b->reads_retry_after)
 		retry_after_open(&t->after);
 	chain_run_with_relay(c, &t->b->link, &t->out, ret);
@@ -185,7 +180,8 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	c->attempt = saved.attempt;
 	c->attempt_id = saved.attempt_id;
 	c->in = saved.in;
-	c->input_arrival = saved.input_arrival;
+	c->pipe_count = 0;
+	retry_input_end(&t->in);
 	is_final = (!is_last && attempt_output_overflowed(t, ret)) || ret->has_lost_reader ||
 	           (!ret->ran && !ret->refused);
 	if (t->b->rules.on_output && ret->status != 0 && !is_final && !is_last)
@@ -234,7 +230,7 @@ static enum retry_decision decide_on_retry(struct retry_loop *t, const struct re
 	if (end->status != 0) /* If this fails, the delay merely has no jitter. */
 		(void)rand_bytes(&at.random, sizeof(at.random), &ignored);
 	decision = retry_decide(&t->state, &t->b->rules, end, &at, ret_pause_ns);
-	if (decision == RETRY_AGAIN && (t->exhausted = retry_input_find_exhausted(&t->in)) != NULL)
+	if (decision == RETRY_AGAIN && retry_input_check(&t->in, &t->input_loss) < 0)
 		decision = RETRY_NO_INPUT;
 	if (decision == RETRY_AGAIN && has_budget && !use_budget(t->c, &t->b->budget, false))
 		decision = RETRY_NO_BUDGET;
@@ -247,7 +243,8 @@ static enum retry_decision decide_on_retry(struct retry_loop *t, const struct re
 
 /*
  * A command that got KILL, as for lack of memory, could not stop its workers, which would then run
- * beside the retry.  Daemons in other sessions, such as a shared ssh connection, are spared.
+ * beside the retry.  A process that still reads the input of a failed attempt would wait forever.
+ * Daemons in other sessions, such as a shared ssh connection, are spared.
  */
 static void stop_leftover_processes(const struct chain *c)
 {
@@ -269,7 +266,8 @@ static enum retry_decision prepare_retry(const struct retry_loop *t, int64_t pau
 	struct retry_time at = {0};
 
 	/* The command of --between may have started helpers that the retries need. */
-	if (t->b->between == NULL && !ret->timed_out && ret->signal == SIGKILL)
+	if (t->b->between == NULL && !ret->timed_out &&
+	    (ret->signal == SIGKILL || t->in.has_readers))
 		stop_leftover_processes(t->c);
 	if (t->b->between == NULL || !ret->ran)
 		return RETRY_AGAIN;
@@ -304,13 +302,6 @@ static const char *innermost_command_name(char *const *words)
 	return name;
 }
 
-static const char *advice_for_pipe(const struct retry_loop *t, const struct input_pipe *p)
-{
-	return p->fd == t->in.fd
-	           ? "add </dev/null if that input is not meant for it, or use --stdin"
-	           : "use a file";
-}
-
 /*
  * Counts the final decision, and sets the message that explains why backoff gave up.  If only one
  * attempt was allowed, the exit status is explanation enough.
@@ -334,8 +325,8 @@ static void record_final_decision(const struct retry_loop *t, enum retry_decisio
 		guard_result_set_message(
 		    ret, name,
 		    "'%s' has failed with exit status %d on attempt %u, and is not retried "
-		    "because it has consumed its input from a pipe; %s",
-		    command, ret->status, tries, advice_for_pipe(t, t->exhausted));
+		    "because its input could not be kept: %s",
+		    command, ret->status, tries, t->input_loss.msg);
 	if (decision == RETRY_NO_BUDGET)
 		guard_result_set_message(ret, name,
 		                         "'%s' has failed with exit status %d on attempt %u, and "
@@ -413,22 +404,6 @@ static void print_first_error(const struct retry_loop *t)
 	}
 }
 
-/* Without this warning, the user would learn only from a failure that a retry lacks its input. */
-static void warn_about_unrepeatable_input(const struct retry_loop *t)
-{
-	const struct retry_rules *rules = &t->b->rules;
-	const bool can_retry = rules->tries_max != 1 && rules->for_ns > rules->min_ns;
-	const struct input_pipe *p;
-
-	if (!can_retry || t->c->status.fd == STDERR_FILENO || !ci_has_log() ||
-	    (p = retry_input_find_exhausted(&t->in)) == NULL)
-		return;
-	tool_set_name(t->b->link.name);
-	tool_warn("'%s' has succeeded, but a retry could not have read its input from a pipe "
-	          "again; %s",
-	          innermost_command_name(t->c->command), advice_for_pipe(t, p));
-}
-
 static int retry_until_done(struct retry_loop *t, struct guard_result *ret, struct err *e)
 {
 	for (;;) {
@@ -462,11 +437,6 @@ static int retry_until_done(struct retry_loop *t, struct guard_result *ret, stru
 			guard_result_set_stopped(ret, signal);
 		if (signal != 0)
 			return signal < 0 ? -1 : 0;
-		/* The writer of a pipe may have closed it during the pause. */
-		if ((t->exhausted = retry_input_find_exhausted(&t->in)) != NULL) {
-			record_final_decision(t, RETRY_NO_INPUT, ret);
-			return 0;
-		}
 		if (ret->ran) {
 			t->earlier = t->out;
 			t->out = (struct relay){0};
@@ -484,7 +454,7 @@ void run_backoff(struct chain *c, struct chain_link *l, struct guard_result *ret
 	tool_set_name(l->name);
 	if (b->budget.name[0] != '\0')
 		(void)use_budget(c, &b->budget, true);
-	if (retry_input_open(&t.in, c, b->keeps_input, ret)) {
+	if (retry_input_open(&t.in, c, b->input, ret)) {
 		t.state.from_ns = clock_boot_ns();
 		if (retry_until_done(&t, ret, &e) < 0)
 			guard_result_set_error(ret, l->name, &e);
@@ -498,7 +468,5 @@ void run_backoff(struct chain *c, struct chain_link *l, struct guard_result *ret
 		chain_flush_output(c, &t.out, ret);
 	if (t.has_other_error && ret->status != TOOL_OK && !ret->stopped)
 		print_first_error(&t);
-	if (t.state.tries == 1 && ret->status == TOOL_OK && !ret->stopped)
-		warn_about_unrepeatable_input(&t);
 	retry_input_close(&t.in);
 }

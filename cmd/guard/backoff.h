@@ -14,7 +14,8 @@ struct backoff_link {
 	struct line_patterns patterns;
 	const char *between;             /* The shell command of --between, or NULL. */
 	char attempt_id[ID_HEX_LEN + 1]; /* Only with --between; see struct chain. */
-	bool keeps_input, shows_all, reads_retry_after;
+	struct input_options input;
+	bool shows_all, reads_retry_after;
 };
 
 /* ---- backoff.c */

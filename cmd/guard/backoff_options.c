@@ -18,6 +18,7 @@ enum {
 	OPT_ON,
 	OPT_ON_OUTPUT,
 	OPT_STDIN,
+	OPT_STREAM,
 	OPT_ALL_OUTPUT,
 	OPT_BUDGET,
 	OPT_METRICS,
@@ -37,6 +38,7 @@ static const struct opt options[] = {
      "retry only these: exit statuses, temp, timeout, signal"},
     {OPT_ON_OUTPUT, "on-output", "REGEX", NULL, "retry only if a line of the output matches"},
     {OPT_STDIN, "stdin", NULL, NULL, "read standard input first, and give it to each attempt"},
+    {OPT_STREAM, "stream", NULL, NULL, "let a retry continue a pipe instead of repeating it"},
     {OPT_ALL_OUTPUT, "all-output", NULL, NULL, "show the output of all attempts"},
     {OPT_BUDGET, "budget", "NAME:SHARE", NULL, "limit retries to this share of all calls"},
     {'s', "store", "DIR", "dir", "where budgets are kept; default: $BACKOFF_STORE"},
@@ -130,7 +132,10 @@ static bool parse_backoff_option(struct backoff_link *b, const struct opts *o, i
 		b->rules.on_output = true;
 		break;
 	case OPT_STDIN:
-		b->keeps_input = true;
+		b->input.reads_first = true;
+		break;
+	case OPT_STREAM:
+		b->input.is_stream = true;
 		break;
 	case OPT_ALL_OUTPUT:
 		b->shows_all = true;
@@ -177,6 +182,7 @@ static int backoff_main(struct opts *o)
 		return run_guard_verb(o, &backoff_verbs, NULL, given);
 	if (!has_count && b->rules.for_ns != INT64_MAX)
 		b->rules.tries_max = 0;
+	b->input.is_stream |= b->rules.tries_max == 1; /* No retry needs a copy of the input. */
 	set_pause_rules(&b->rules, &pauses);
 	opts_need_command(o);
 	return chain_add(current_chain(), &b->link, o->command, o->command_count);

@@ -201,8 +201,6 @@ void chain_run_inner(struct chain *c, const struct chain_link *l, struct guard_r
  */
 static const char *problem_before_backoff(const char *guard)
 {
-	if (strcmp(guard, backoff_spec.name) == 0)
-		return "multiplies the number of attempts: use only one backoff";
 	if (strcmp(guard, ratelimit_spec.name) == 0)
 		return "does not limit the retries: put it after the backoff";
 	if (strcmp(guard, breaker_spec.name) == 0)
@@ -311,6 +309,10 @@ int chain_add(struct chain *c, struct chain_link *l, char **command, int count)
 	*c->end = l;
 	c->end = &l->inner;
 	inner = l->ends_chain || !has_room_for_relay(c) ? NULL : inner_guard(command);
+	/* A second backoff needs its own process, because it reads the input that we serve. */
+	for (const struct chain_link *outer = c->first; outer != NULL; outer = outer->inner)
+		if (inner == &backoff_spec && outer->name == backoff_spec.name)
+			inner = NULL;
 	if (inner != NULL)
 		return tool_run_as(inner, count, command);
 	c->command = command;

@@ -3,16 +3,20 @@
 
 #include "base/buf.h"
 #include "base/deadline.h"
-#include "guard.h"
 #include "os/clock.h"
 #include "os/proc/proc_stat.h"
+#include "os/proc/proc_watchdog.h"
 #include "os/wait.h"
+#include "streams.h"
 #include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/wrap/due_env.h"
 #include "tool/wrap/wrapped.h"
 
 #define VARIABLES 6
+
+_Static_assert(INPUT_PIPES_MAX + CHAIN_KEEP_MAX <= PROC_FDS_MAX, "the watchdog holds all feeds");
+_Static_assert(1 + INPUT_PIPES_MAX <= COMMAND_FDS_MAX, "all pipes are polled");
 
 struct supervised {
 	struct chain *c;
@@ -61,12 +65,34 @@ static void build_guarded_environ(const struct supervised *s, struct buf *b,
 
 /* ---- Running the command */
 
+/*
+ * Serves the input pipes.  The watchdog holds each feed open until the input has really ended, so
+ * that the command sees no end of file if we are killed.
+ */
+static int serve_input_pipes(struct supervised *s, struct pollfd *fds, int64_t *wake_ns,
+                             struct err *e)
+{
+	int *held = s->command.spec.watchdog_fds + CHAIN_KEEP_MAX;
+
+	for (size_t i = 0; i < s->c->pipe_count; i++) {
+		struct input_pipe *p = &s->c->pipes[i];
+
+		if (input_pipe_serve(p, &fds[i], wake_ns, e) < 0)
+			return -1;
+		if (p->feed < 0 && held[i] != 0)
+			proc_watchdog_close_fd(&s->command.proc, held[i]);
+		held[i] = p->feed < 0 ? 0 : p->feed;
+	}
+	return 0;
+}
+
 static int start_guarded_command(struct supervised *s, struct err *e)
 {
 	const struct chain *c = s->c;
 	struct proc_spec *spec = &s->command.spec;
 	struct proc_fd fds[1 + CHAIN_KEEP_MAX];
 	const char *env[VARIABLES + 1];
+	struct pollfd unused[INPUT_PIPES_MAX];
 	struct buf text = {0};
 	int r;
 
@@ -83,6 +109,8 @@ static int start_guarded_command(struct supervised *s, struct err *e)
 		if (!c->is_hidden[i])
 			fds[spec->fd_count++] = (struct proc_fd){c->keep[i], c->keep[i]};
 	}
+	if (serve_input_pipes(s, unused, &(int64_t){0}, e) < 0)
+		return -1;
 	build_guarded_environ(s, &text, env);
 	spec->fds = fds;
 	spec->env = env;
@@ -126,17 +154,17 @@ void chain_check_outer_timeout(const struct chain *c)
 
 static int await_guarded_command(struct supervised *s, struct err *e)
 {
-	struct pollfd fds[2] = {{.fd = s->listener.fd, .events = POLLIN}};
-	struct pollfd *input = s->c->input_arrival;
+	struct pollfd fds[1 + INPUT_PIPES_MAX] = {{.fd = s->listener.fd, .events = POLLIN}};
 	const int64_t began_ns = clock_boot_ns();
 	enum command_event event;
 
 	do {
+		int64_t wake_ns = WAIT_FOREVER;
+
 		s->command.alarm_ns = fire_due_alarms(s->c, began_ns);
-		fds[1] = input != NULL && input->revents == 0 ? *input : (struct pollfd){.fd = -1};
-		event = command_wait(&s->command, fds, 2, WAIT_FOREVER, e);
-		if (input != NULL && fds[1].revents != 0)
-			*input = fds[1];
+		if (serve_input_pipes(s, fds + 1, &wake_ns, e) < 0)
+			return -1;
+		event = command_wait(&s->command, fds, 1 + s->c->pipe_count, wake_ns, e);
 		job_listener_read(&s->listener);
 		/*
 		 * After a stop request no retry can follow, and SIGKILL may hit us before the
@@ -147,7 +175,7 @@ static int await_guarded_command(struct supervised *s, struct err *e)
 			s->c->term_sender = s->command.proc.term_sender;
 			chain_check_outer_timeout(s->c);
 		}
-	} while (event == COMMAND_READY);
+	} while (event == COMMAND_READY || event == COMMAND_TIMEOUT);
 	return event == COMMAND_ENDED ? 0 : -1;
 }
 

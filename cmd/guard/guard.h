@@ -117,8 +117,9 @@ struct chain {
 	bool is_hidden[CHAIN_KEEP_MAX];
 	uint32_t attempt; /* Number of the attempt, or 0 if the chain has no backoff. */
 	int in;           /* Descriptor of the command's standard input. */
-	/* An input pipe that is polled until its first event, or NULL. */
-	struct pollfd *input_arrival;
+	/* The input pipes that must be served while the command runs. */
+	struct input_pipe *pipes;
+	size_t pipe_count;
 	/* Provides the command's stdout and stderr, or NULL if it uses ours. */
 	struct relay *relay;
 	/*

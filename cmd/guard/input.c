@@ -3,7 +3,9 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -18,67 +20,89 @@
 
 /* ---- Pipes, which can be read only once */
 
-static void track_input_pipe(struct retry_input *in, int fd, const char *name)
+/* Listening sockets and datagram sockets have no stream of bytes that a pipe could replace. */
+static bool is_connected_stream(int fd)
 {
-	for (size_t i = 0; i < in->pipe_count; i++)
-		if (in->pipes[i].fd == fd)
-			return;
-	if (in->pipe_count < INPUT_PIPES_MAX &&
-	    input_pipe_open(&in->pipes[in->pipe_count], fd, name))
+	struct sockaddr peer;
+	socklen_t size = sizeof(int);
+	int type;
+
+	return getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) == 0 && type == SOCK_STREAM &&
+	       getpeername(fd, &peer, &size) == 0;
+}
+
+/* A pipe that the command can also write, such as the jobserver of make, is not its input. */
+static bool is_written_by_command(const struct stat *pipe)
+{
+	struct stat st;
+
+	for (int fd = STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++)
+		if (fstat(fd, &st) == 0 && st.st_ino == pipe->st_ino && st.st_dev == pipe->st_dev &&
+		    (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY)
+			return true;
+	return false;
+}
+
+static int track_input_pipe(struct retry_input *in, int fd, struct err *e)
+{
+	struct input_pipe *p;
+	struct stat st;
+	int saved;
+
+	if (fstat(fd, &st) < 0 ||
+	    !(S_ISFIFO(st.st_mode) || (S_ISSOCK(st.st_mode) && is_connected_stream(fd))) ||
+	    fcntl(fd, F_GETFD) != 0 || (fcntl(fd, F_GETFL) & O_ACCMODE) == O_WRONLY ||
+	    (fd != STDIN_FILENO && (S_ISSOCK(st.st_mode) || is_written_by_command(&st))) ||
+	    ++in->pipe_fd_count > INPUT_PIPES_MAX)
+		return 0;
+	if ((saved = fcntl(fd, F_DUPFD_CLOEXEC, INPUT_FD_LAST + 1)) < 0)
+		return err_sys(e, "duplicate descriptor %d", fd);
+	if (in->pipes == NULL)
+		in->pipes = tool_alloc(INPUT_PIPES_MAX, sizeof(*in->pipes));
+	for (p = in->pipes; p->fd_count > 0 && p->inode != st.st_ino;)
+		p++;
+	if (p->fd_count == 0) {
+		*p = (struct input_pipe){.inode = st.st_ino,
+		                         .is_socket = S_ISSOCK(st.st_mode),
+		                         .source = saved,
+		                         .feed = -1,
+		                         .scratch = {-1, -1}};
+		snprintf(p->name, sizeof(p->name), fd == 0 ? "/dev/stdin" : "/dev/fd/%d", fd);
 		in->pipe_count++;
+	}
+	p->fds[p->fd_count++] = (struct proc_fd){saved, fd};
+	return 0;
 }
 
 /*
- * Records the pipes that appear in the command's arguments.  Shells pass <(...)  as /dev/fd/N or
- * /proc/self/fd/N, possibly after an option's '=' or '@'.
+ * Records the pipes on standard input, on descriptors 3 to 9, and in the command's arguments.
+ * Shells pass <(...) as /dev/fd/N or /proc/self/fd/N, possibly after an option's '=' or '@'.
  */
-static void track_argument_pipes(struct retry_input *in, char *const *command)
+static int track_input_pipes(struct retry_input *in, char *const *command, bool has_stdin,
+                             struct err *e)
 {
+	for (int fd = has_stdin ? STDIN_FILENO : STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++)
+		if (fd != STDOUT_FILENO && fd != STDERR_FILENO && track_input_pipe(in, fd, e) < 0)
+			return -1;
 	for (; *command != NULL; command++) {
 		const char *path = strstr(*command, "/fd/");
-		struct err ignored;
 		uint64_t fd;
 
-		if (path != NULL && text_u64(path + 4, 3, INT_MAX, &fd, &ignored) == 0 &&
-		    fcntl((int)fd, F_GETFD) == 0)
-			track_input_pipe(in, (int)fd, *command);
-	}
-}
-
-const struct input_pipe *retry_input_find_exhausted(const struct retry_input *in)
-{
-	for (size_t i = 0; i < in->pipe_count; i++)
-		if (input_pipe_loss(&in->pipes[i]) == PIPE_EXHAUSTED)
-			return &in->pipes[i];
-	return NULL;
-}
-
-int retry_input_prepare_retry(struct retry_input *in, struct err *e)
-{
-	for (int fd = STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++)
-		if (in->is_rewound[fd])
-			(void)lseek(fd, 0, SEEK_SET);
-	for (size_t i = 0; i < in->pipe_count; i++) {
-		struct input_pipe *p = &in->pipes[i];
-		const enum pipe_loss loss = input_pipe_loss(p);
-		char path[32];
-
-		if (input_pipe_replay(p, e) < 0)
+		if (path != NULL && text_u64(path + 4, INPUT_FD_LAST + 1, INT_MAX, &fd, e) == 0 &&
+		    track_input_pipe(in, (int)fd, e) < 0)
 			return -1;
-		if (p->has_warned || loss == PIPE_INTACT ||
-		    (loss == PIPE_MAYBE_READ && !p->warns_in_doubt))
-			continue;
-		snprintf(path, sizeof(path), "/dev/fd/%d", p->fd);
-		if (p->fd == STDIN_FILENO)
-			tool_warn("the retry may get incomplete input: standard input is a pipe, "
-			          "which can be read only once; use --stdin, or </dev/null");
-		else
-			tool_warn(
-			    "the retry may get incomplete input: '%s' is a pipe, which can be "
-			    "read only once; use a file",
-			    p->name != NULL ? p->name : path);
-		p->has_warned = true;
 	}
+	return 0;
+}
+
+int retry_input_check(const struct retry_input *in, struct err *e)
+{
+	if (in->pipe_fd_count > INPUT_PIPES_MAX)
+		return err_set(e, EMFILE, "it has more than %d pipes; use files", INPUT_PIPES_MAX);
+	for (size_t i = 0; i < in->pipe_count; i++)
+		if (in->pipes[i].consumed > in->pipes[i].kept.size)
+			return err_set(e, EIO, "'%s': %s", in->pipes[i].name,
+			               in->pipes[i].loss.msg);
 	return 0;
 }
 
@@ -126,38 +150,35 @@ static int copy_input(struct retry_input *in, const struct chain *c, struct guar
 /*
  * Marks the inherited descriptors that are safe to rewind: read-only files at offset 0. A writable
  * file may be a log or a lock.  A partly read file may be the input of a shell loop that runs us in
- * the background, and rewinding it would make the loop repeat lines.  Also records the pipes.
+ * the background, and rewinding it would make the loop repeat lines.
  */
-static void track_other_input_fds(struct retry_input *in)
+static void track_input_files(struct retry_input *in)
 {
-	for (int fd = STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++) {
-		if (fcntl(fd, F_GETFD) != 0 || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY)
-			continue;
-		in->is_rewound[fd] = lseek(fd, 0, SEEK_CUR) == 0;
-		track_input_pipe(in, fd, NULL);
-	}
+	for (int fd = STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++)
+		in->is_rewound[fd] = fcntl(fd, F_GETFD) == 0 &&
+		                     (fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDONLY &&
+		                     lseek(fd, 0, SEEK_CUR) == 0;
 }
 
-bool retry_input_open(struct retry_input *in, const struct chain *c, bool keep,
+bool retry_input_open(struct retry_input *in, const struct chain *c, struct input_options options,
                       struct guard_result *end)
 {
 	struct stat st;
 	struct err e;
-	int n;
+	int n = 1;
 
 	*in = (struct retry_input){.fd = c->in, .start = -1};
-	if (fstat(c->in, &st) == 0 && S_ISREG(st.st_mode))
+	if (fstat(c->in, &st) == 0 && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)))
 		in->start = lseek(c->in, 0, SEEK_CUR);
-	else if (!keep)
-		track_input_pipe(in, c->in, NULL);
-	track_argument_pipes(in, c->command);
-	track_other_input_fds(in);
-	if (!keep)
-		return true;
-	in->start = 0;
-	n = copy_input(in, c, end, &e);
-	if (n > 0 && (in->fd = spool_descriptor(&in->copy, &e)) < 0)
+	track_input_files(in);
+	if (!options.is_stream && track_input_pipes(in, c->command, !options.reads_first, &e) < 0)
 		n = -1;
+	if (n > 0 && options.reads_first) {
+		in->start = 0;
+		n = copy_input(in, c, end, &e);
+		if (n > 0 && (in->fd = spool_descriptor(&in->copy, &e)) < 0)
+			n = -1;
+	}
 	if (n < 0)
 		guard_result_set_error(end, tool_name(), &e);
 	return n > 0;
@@ -192,7 +213,7 @@ static void restore_standard_input(struct retry_input *in)
 	in->inherited = 0;
 }
 
-int retry_input_rewind(struct retry_input *in, struct err *e)
+static int rewind_standard_input(struct retry_input *in, struct err *e)
 {
 	if (in->start < 0 || lseek(in->fd, 0, SEEK_CUR) == in->start)
 		return 0;
@@ -203,11 +224,34 @@ int retry_input_rewind(struct retry_input *in, struct err *e)
 	return 0;
 }
 
+int retry_input_begin(struct retry_input *in, bool is_retry, struct err *e)
+{
+	for (int fd = STDERR_FILENO + 1; is_retry && fd <= INPUT_FD_LAST; fd++)
+		if (in->is_rewound[fd])
+			(void)lseek(fd, 0, SEEK_SET);
+	for (size_t i = 0; i < in->pipe_count; i++) {
+		input_pipe_release(&in->pipes[i], false);
+		if (input_pipe_begin(&in->pipes[i], e) < 0)
+			return -1;
+	}
+	/* The first attempt needs this too, because --stdin leaves its copy positioned at the end. */
+	return rewind_standard_input(in, e);
+}
+
+void retry_input_end(struct retry_input *in)
+{
+	in->has_readers = false;
+	for (size_t i = 0; i < in->pipe_count; i++)
+		in->has_readers |= input_pipe_end(&in->pipes[i]);
+}
+
 void retry_input_close(struct retry_input *in)
 {
 	if (in->inherited > 0)
 		restore_standard_input(in);
+	retry_input_end(in);
 	while (in->pipe_count > 0)
 		input_pipe_close(&in->pipes[--in->pipe_count]);
+	free(in->pipes);
 	spool_done(&in->copy);
 }

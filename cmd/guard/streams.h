@@ -15,54 +15,50 @@
 
 /* ---- input_pipe.c */
 
-#define PIPE_HEAD_LEN   256
-#define PIPE_SHELLS_MAX 8
+#define INPUT_FD_LAST   9  /* The highest descriptor that a POSIX shell can redirect. */
+#define INPUT_PIPES_MAX 20 /* The limit counts descriptors, even if they share a pipe. */
 
-/* An enclosing shell that also has the pipe, and how much it had read before the first attempt. */
-struct pipe_shell {
-	pid_t pid;
-	pid_t child; /* The child of that shell from which we descend. */
-	uint64_t read_bytes;
-};
-
-/* A pipe that the command inherits.  Descriptors that are not needed are -1. */
+/* A pipe or socket that the command inherits.  Offsets count from the first attempt's first byte. */
 struct input_pipe {
-	int fd;
-	const char *name; /* The argument of the command that names the pipe, or NULL. */
-	/* These three members describe the pipe before the first attempt. */
-	bool is_complete; /* All writers have closed the pipe. */
-	int size;
-	char head[PIPE_HEAD_LEN];
-	int copy;     /* Holds all data of a complete pipe. */
-	int original; /* A duplicate of fd, which keeps the pipe open while fd is a replay. */
-	int watch;    /* An epoll instance that records whether data has arrived. */
-	/* The chain polls this while the command runs, because `watch` misses splice(2). */
-	struct pollfd arrival;
-	int async; /* The pipe, opened again with O_ASYNC. */
-	struct pipe_shell shells[PIPE_SHELLS_MAX];
-	size_t shell_count;
-	bool warns_in_doubt; /* The pipe is standard input, or an argument names it. */
-	bool is_replaced, has_warned;
+	char name[24];
+	ino_t inode;
+	bool is_socket;
+	/* The command's descriptors of this pipe (`to`), each with a saved duplicate (`from`). */
+	struct proc_fd fds[INPUT_PIPES_MAX];
+	size_t fd_count;
+	int source;     /* The first of the duplicates. */
+	int feed;       /* The write end of the attempt's pipe, or -1 after the end of the input. */
+	int scratch[2]; /* A pipe through which we read the source, since tee(2) needs one. */
+	bool is_large;  /* The feed has more than one page. */
+	char *window;   /* The latest data of the source, from window_start to window_end. */
+	uint64_t window_start, window_end;
+	uint64_t consumed; /* How far any attempt has read, which is within the window. */
+	uint64_t sent;     /* How much the current attempt's feed has received. */
+	int64_t sent_ns;
+	struct spool kept; /* All data up to window_end, unless `loss` is set. */
+	struct err loss;
 };
 
-enum pipe_loss {
-	PIPE_INTACT,      /* A retry gets all data. */
-	PIPE_MAYBE_READ,  /* A retry may miss some data. */
-	PIPE_PARTLY_READ, /* A retry misses some data. */
-	PIPE_EXHAUSTED    /* The pipe had data, but a retry would read nothing. */
-};
+/* Replaces the command's descriptors with a new feed, until input_pipe_end(). */
+int input_pipe_begin(struct input_pipe *p, struct err *e);
 
-/* Returns false if fd is neither a readable pipe nor a socket on standard input. */
-bool input_pipe_open(struct input_pipe *p, int fd, const char *name);
-enum pipe_loss input_pipe_loss(const struct input_pipe *p);
-/* Replaces p->fd with a new copy of the data, if the pipe was complete and has been read. */
-int input_pipe_replay(struct input_pipe *p, struct err *e);
+/*
+ * Moves data without blocking.  Call it again when *ret is ready, or at *wake_ns, which it may
+ * lower.  After an error, the command must be killed before the feed is closed.
+ */
+int input_pipe_serve(struct input_pipe *p, struct pollfd *ret, int64_t *wake_ns, struct err *e);
+
+/* Returns true if the attempt has left a process that could still read the feed. */
+bool input_pipe_end(struct input_pipe *p);
+
+/*
+ * Closes the feed.  A remaining reader would take that for the end of the input, so a background
+ * process then holds the feed open, and with `feeds` passes on the rest of the input.
+ */
+void input_pipe_release(struct input_pipe *p, bool feeds);
 void input_pipe_close(struct input_pipe *p);
 
 /* ---- input.c */
-
-#define INPUT_FD_LAST   9 /* The highest descriptor that a POSIX shell can redirect. */
-#define INPUT_PIPES_MAX 16
 
 struct retry_input {
 	int fd;
@@ -73,27 +69,31 @@ struct retry_input {
 	/* Marks the descriptors above 2 that are rewound before a retry. */
 	bool is_rewound[INPUT_FD_LAST + 1];
 	struct spool copy;
-	struct input_pipe pipes[INPUT_PIPES_MAX];
+	struct input_pipe *pipes;
 	size_t pipe_count;
+	size_t pipe_fd_count; /* Includes the descriptors that exceed INPUT_PIPES_MAX. */
+	bool has_readers;     /* The last attempt has left processes that can read a pipe. */
+};
+
+struct input_options {
+	bool reads_first; /* Read all of standard input before the first attempt (--stdin). */
+	bool is_stream;   /* The attempts read pipes directly, and nothing is kept. */
 };
 
 /*
- * Prepares the input for repeated attempts.  With `keep`, all of standard input is read first.
- * Returns false if that fails or is interrupted by a signal or the deadline, and then records the
- * reason in *end.  Call retry_input_close() in either case.
+ * Prepares the input for repeated attempts.  Returns false if that fails or is interrupted by a
+ * signal or the deadline, and then records the reason in *end.  Call retry_input_close() in either
+ * case.
  */
-bool retry_input_open(struct retry_input *in, const struct chain *c, bool keep,
+bool retry_input_open(struct retry_input *in, const struct chain *c, struct input_options options,
                       struct guard_result *end);
-int retry_input_rewind(struct retry_input *in, struct err *e);
 
-/*
- * Rewinds, before a retry, the input files above descriptor 2 that were at offset 0 when we
- * started, and replays complete pipes.  Warns once for each other pipe that may have been read.
- */
-int retry_input_prepare_retry(struct retry_input *in, struct err *e);
+/* Call these around each attempt.  The first rewinds the files, and gives each pipe a new feed. */
+int retry_input_begin(struct retry_input *in, bool is_retry, struct err *e);
+void retry_input_end(struct retry_input *in);
 
-/* Returns a pipe that the attempts have read to its end and that cannot be replayed, or NULL. */
-const struct input_pipe *retry_input_find_exhausted(const struct retry_input *in);
+/* Fails if a retry would miss some of the input that an attempt has read. */
+int retry_input_check(const struct retry_input *in, struct err *e);
 
 void retry_input_close(struct retry_input *in);
 

@@ -1,9 +1,7 @@
 # Tests the input that the retries of backoff(1) get from pipes and here-documents.
 # shellcheck disable=SC2016 # the inner shells expand the variables
-# shellcheck disable=SC2030,SC2031 # each test sets CI for itself
 
 load lib/guard
-load ../lib/terminal
 
 setup() {
 	guard_setup
@@ -38,9 +36,7 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 		seq 30000
 		echo END
 	} >job
-	# On a busy machine, dash can be too slow to write the here-document, and backoff then gives
-	# up.
-	wait_for 60 eval 'dash job >got'
+	dash job >got
 	seq 30000 | cmp - got
 }
 
@@ -53,39 +49,147 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	[ "$(paste -sd ' ' got)" = 'got1 got2 got3 4 5' ]
 }
 
-@test "a complete process substitution, whose writer has exited, can be read again by each retry" {
-	exec {fd}< <(seq 3)
-	wait $!
-	run -0 third_succeeds 'cat "$0"' "/dev/fd/$fd"
-	[ "$output" = "$(seq 3)" ]
+# bats test_tags=quick
+@test "each attempt gets all of a pipe, however much the earlier attempts have read" {
+	local script='[ $BACKOFF_TRY = 3 ] && cat || head -c $((size / BACKOFF_TRY)) >/dev/null'
+	for size in 0 1 4097 300000 6000000 9000000; do
+		seq 1000000 | size=$size third_succeeds "$script" 2>err | cmp - <(seq 1000000)
+		[ ! -s err ]
+	done
 }
 
-@test "an attempt that read from a still open pipe is not retried, and its error is shown" {
-	local script='[ $BACKOFF_TRY != 1 ] || echo >go; cat >got; echo cause >&2; exit 7'
-	run -7 third_succeeds "$script" < <(read -r _ <go; echo data)
-	[[ $output == cause*'on attempt 1, and is not retried'*'use --stdin' && $(<got) == data ]]
-	run -7 third_succeeds "exec <\$0; $script" <(echo data; read -r _ <go)
-	[[ $output == cause*'on attempt 1, and is not retried'*'use a file' ]]
+@test "an upload that the server cuts off is repeated in full" {
+	cat >server.py <<-'END'
+	import http.server, os
+	class Upload(http.server.BaseHTTPRequestHandler):
+	    protocol_version = 'HTTP/1.1'
+	    def do_PUT(self):
+	        body = b''
+	        while size := int(self.rfile.readline(), 16):
+	            body += self.rfile.read(size + 2)[:-2]
+	            if len(body) > 200000 and not os.path.exists('cut'):
+	                self.close_connection = True
+	                return open('cut', 'w').close()
+	        self.rfile.readline()
+	        with open('stored', 'wb') as f:
+	            f.write(body)
+	        self.send_response(204)
+	        self.end_headers()
+	server = http.server.HTTPServer(('127.0.0.1', 0), Upload)
+	server.timeout = 60
+	print(server.server_port, flush=True)
+	server.handle_request()
+	server.handle_request()
+	END
+	read -r port < <(python3 server.py 3>&-)
+	seq 1000000 | gzip -1 |
+	    backoff --delay 0 -- curl -fsS --noproxy '*' -T - "http://127.0.0.1:$port/dump"
+	[ -e cut ]
+	gzip -d <stored | cmp - <(seq 1000000)
 }
 
-@test "consumed data from a pipe prevents a retry, even if it was read before backoff noticed it" {
-	run -1 third_succeeds '[ $BACKOFF_TRY = 1 ] || exit 0
-	    kill -STOP $PPID; echo >go; cat; kill -CONT $PPID' < <(read -r _ <go; echo data)
-	[[ $output == data*'is not retried'* ]]
+@test "the rest of a large pipe stays for the next reader" {
+	seq 1000000 | {
+		third_succeeds 'head -c 1000001'
+		third_succeeds 'dd bs=1 count=3 status=none'
+		cat
+	} | cmp - <(seq 1000000)
 }
 
-@test "there is no retry after an attempt has read from a pipe, even if the writer then exits" {
-	run -7 backoff -n 2 --delay 0 --between 'echo >go; cat <&6' -- \
-	    sh -c 'read -r _ && exit 7' < <(echo data; read -r _ <go) 6<&0
-	[[ $output == *'on attempt 1, and is not retried'* ]]
+@test "process substitutions, descriptors 3 to 9 and duplicates of a pipe are repeated" {
+	third_succeeds 'cat "$0" - /dev/fd/7' <(seq 50000) < <(seq 50001 90000) \
+	    7< <(seq 90001 200000) | cmp - <(seq 200000)
+	seq 9 | third_succeeds 'read -r a; read -r b <&6; echo "$a$b"' 6<&0 >got
+	[ "$(<got)" = 12 ]
 }
 
-@test "a pipe that ends without data, or never ends, does not prevent a retry" {
+@test "a socket on standard input is repeated, and its rest stays" {
+	cat >feed.py <<-'END'
+	import socket, subprocess, sys
+	ours, theirs = socket.socketpair()
+	child = subprocess.Popen(sys.argv[1:], stdin=theirs)
+	ours.sendall(sys.stdin.buffer.read())
+	ours.close()
+	sys.exit(child.wait())
+	END
+	export -f third_succeeds
+	seq 300000 | python3 feed.py bash -c 'third_succeeds "head -c 999999"; cat' |
+	    cmp - <(seq 300000)
+}
+
+@test "a pipe that the command also writes, such as a jobserver, is left alone" {
+	exec 7<>go
+	third_succeeds '[ /dev/fd/6 -ef go ]' 6<go
+}
+
+@test "an attempt gets input as it arrives, and need not wait for its end" {
 	third_succeeds '[ $BACKOFF_TRY != 1 ] || echo >go; cat' < <(read -r _ <go)
-	run -0 third_succeeds 'head -n 1' < <(yes)
-	[ "${lines[-1]}" = y ]
-	run -0 third_succeeds 'read -r _' < <(seq 1000000)
-	[[ $output == *'may get incomplete input'*--stdin* && ${#lines[@]} == 1 ]]
+	[ "$(third_succeeds 'head -n 1' < <(yes))" = y ]
+	third_succeeds 'read -r a; [ $BACKOFF_TRY != 2 ] || echo >go
+	    [ $BACKOFF_TRY = 1 ] || read -r b; echo "$a$b"' < <(echo 1; read -r _ <go; echo 2) >got
+	[ "$(<got)" = 12 ]
+}
+
+@test "nested backoffs give each attempt the whole input" {
+	for option in --stdin --all-output; do
+		seq 100000 | backoff --delay 0 -- backoff -n 2 $option --delay 0 -- \
+		    sh -c 'wc -l >>counts; [ $(($(wc -l <counts) % 4)) = 0 ]'
+	done
+	[ "$(uniq counts)" = 100000 ]
+}
+
+@test "input that cannot be kept reaches the attempt in full, but prevents a retry" {
+	TMPDIR=$PWD/missing run -1 third_succeeds 'wc -l' < <(seq 1000000)
+	[[ $output == 1000000*'on attempt 1, and is not retried'*'could not be kept'*missing* ]]
+	TMPDIR=$PWD/missing run -0 backoff -- wc -l < <(seq 1000000)
+	[ "$output" = 1000000 ]
+}
+
+@test "an attempt that has read more than 1 GiB is not retried" {
+	run -1 third_succeeds 'wc -c' < <(head -c 1025M /dev/zero)
+	[[ $output == $((1025 << 20))*'on attempt 1, and is not retried'*'larger than 1 GiB'* ]]
+}
+
+@test "a command with more than 20 pipes runs, but is not retried" {
+	run -1 bash -c "backoff -- sh -c 'cat \"\$@\" | wc -l; false' sh $(
+		printf '<(echo) %.0s' {1..21})" </dev/null
+	[[ $output == 21*'is not retried'*'more than 20 pipes'* ]]
+}
+
+@test "--stream lets a retry continue where the failed attempt has stopped" {
+	seq 9 | backoff --stream --delay 0 -- sh -c 'read -r x; echo "$x" >>got; [ "$x" = 3 ]'
+	seq 3 | cmp - got
+}
+
+@test "the command sees no end of its input when backoff is killed" {
+	local signal pid
+	# The reader survives TERM, and the shell above it does not.
+	echo 'trap "" TERM; read -r _; echo >started; cat >rest; echo >ended' >reader
+	for signal in KILL TERM; do
+		rm -f started ended
+		backoff -- sh -c 'sh reader; true' 3>&- < <(echo 1; read -r _ <go; echo 2) &
+		pid=$!
+		wait_for 60 test -e started
+		reader=$(pgrep -xf 'sh reader' -g "$(pgrep -P "$pid" -x sh)")
+		kill -"$signal" "$pid"
+		wait "$pid" || true
+		if [ "$signal" = KILL ]; then
+			wait_for 60 has_ended "$reader"
+			[ ! -e ended ]
+		fi
+		echo >go
+	done
+	wait_for 60 test -e ended
+	[ "$(<rest)" = 2 ]
+}
+
+@test "a reader that a failed attempt leaves behind is stopped, and sees no end of its input" {
+	third_succeeds '[ $BACKOFF_TRY = 3 ] && { echo >go; cat; exit; }
+	    exec 4<&0; { cat <&4; touch ended; } >/dev/null 2>&1 & echo $! >>pids' \
+	    < <(echo 1; read -r _ <go; echo 2) >got
+	seq 2 | cmp - got
+	while read -r pid; do wait_for 60 has_ended "$pid"; done <pids
+	[ ! -e ended ]
 }
 
 @test "a background command is retried even if the enclosing read loop drains the input pipe" {
@@ -102,37 +206,22 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 		wait $!
 	}
 	END
-	env --default-signal bash job
-	env --default-signal bash job in_function
-	env --ignore-signal=INT,QUIT bash job
-	run -0 bash job 'timeout 60'
-	[[ $output == *'may get incomplete input'*'</dev/null' ]]
-	needs_terminal
-	script -qec 'bash --norc -i job' /dev/null </dev/null
-}
-
-@test "a retry is refused after piped input was consumed, also if backoff runs inside a wrapper" {
-	echo '[ $BACKOFF_TRY != 1 ] || exit 1; [ $BACKOFF_TRY = 2 ] || exit 0
-	    echo >go; cat >got; exit 7' >load
-	export CI=true VIGIL_STORE=$PWD/runs retry='backoff --delay 0 -- sh load'
-	for line in '$retry' 'timeout 60 $retry' 'vigil run job -- $retry' 'x=$($retry 2>&1)' \
-	    'x=$($retry 2>&1 >out)' 'set -o pipefail; x=$($retry 2>&1 | cat)'; do
-		run -7 bash -c "$line"'; status=$?; echo "$x"; exit $status' \
-		    < <(read -r _ <go; echo data)
-		[[ $output == *'is not retried'*'</dev/null'*--stdin* ]]
-	done
-}
-
-@test "a retry prints a warning if the failed attempt has read part of a FIFO" {
-	local script='[ $BACKOFF_TRY = 1 ] || exit 0
-	    kill -STOP $PPID; echo a >go; read -r _ <&$0; kill -CONT $PPID'
-	run -0 third_succeeds "$script" 0 <>go
-	[[ $output == *'may get incomplete input: standard input'* ]]
-	exec 7<>go
-	run -0 third_succeeds "$script" 6 6<go
-	[[ $output == *"may get incomplete input: '/dev/fd/6'"* ]]
-	run -0 third_succeeds : <>go
+	run -0 bash job
 	[ -z "$output" ]
+	bash job in_function
+}
+
+@test "data that no attempt has seen stays in a pipe that another process also reads" {
+	mkfifo started
+	{
+		backoff -- sh -c 'echo >started; read -r _ <go; read -r _' <&0 &
+		read -r _ <started
+		read -r _
+		echo >go
+		wait $!
+		cat
+	} <<<$'1\n2\n3' >got
+	[ "$(paste -sd ' ' got)" = '2 3' ]
 }
 
 @test "a retry in the background does not rewind the file of the enclosing loop" {
@@ -148,64 +237,4 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 		[ "$(cat)" = 3 ]
 	} <ids
 	[ "$({ third_succeeds 'read x; echo $x' && cat; } <ids | paste -sd ' ')" = '1 2 3' ]
-}
-
-# bats test_tags=quick
-@test "in CI, a first attempt that succeeds after reading an open pipe gets one line of advice" {
-	export CI=true
-	# This input exceeds 1 MiB, because backoff may be able to replay a shorter input.
-	run -0 --separate-stderr backoff -- wc -l < <(seq 500000)
-	[[ $output == 500000 && ${#stderr_lines[@]} == 1 ]]
-	[[ $stderr == "backoff: 'wc' has succeeded, but "*'use --stdin' ]]
-	run -0 backoff -- sh -c 'echo >go; cat' < <(read -r _ <go; echo late)
-	[[ $output == late*'use --stdin' ]]
-	run -0 backoff -- wc -l <(seq 500000)
-	[[ $output == 500000*'use a file' ]]
-}
-
-@test "the advice for an open pipe appears on a terminal, but not under cron" {
-	run -0 env -i PATH="$PATH" sh -c 'seq 500000 | backoff -- wc -l'
-	[ "$output" = 500000 ]
-	terminal_start 'seq 500000 | env -i PATH="$PATH" backoff -- wc -l'
-	script_ends_with 0
-	terminal_close
-	grep -q 'use --stdin' screen
-}
-
-@test "there is no advice if a retry would get the whole input, or if there can be no retry" {
-	export CI=true
-	for options in --stdin '-n 1' '--for 0' '--for 1s --fixed-delay 2s'; do
-		# shellcheck disable=SC2086 # a list of words
-		run -0 backoff $options -- wc -l < <(seq 500000)
-		[ "$output" = 500000 ]
-	done
-	seq 3 >file
-	exec {fd}< <(seq 3)
-	wait $!
-	{
-		backoff -- cat <file
-		backoff -- cat <&"$fd"
-		backoff -- cat <<<"$(seq 3)"
-		backoff -- sh -c 'echo >go; cat' < <(read -r _ <go)
-		backoff -- true < <(seq 500000)
-	} >/dev/null 2>err
-	[ ! -s err ]
-}
-
-@test "there is no advice for a pipe that an enclosing loop reads" {
-	mkfifo ended
-	cat >job <<-'END'
-	seq 20 | while read -r _; do backoff -- true; done
-	{ echo 1; read -r _ <go; } | while read -r _; do backoff -- sh -c 'echo >go'; done
-	{ echo 1; read -r _ <go; echo 2; } | {
-		while read -r n; do
-			[ "$n" = 1 ] || continue
-			backoff -- sh -c 'echo >go; read -r _ <ended' <&0 &
-		done
-		echo >ended
-		wait
-	}
-	END
-	run -0 env CI=true bash job
-	[ -z "$output" ]
 }

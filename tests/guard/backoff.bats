@@ -325,7 +325,7 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 }
 
 @test "a chain of guards runs as one process, plus the command and its watchdog" {
-	backoff -n 2 -- deadline 1h -- backoff -n 2 -- deadline 1h -- \
+	deadline 2h -- backoff -n 2 -- deadline 1h -- \
 	    sh -c 'ps -o pid= --ppid $PPID >children; echo $PPID >parent' 2>/dev/null 3>&- &
 	pid=$!
 	wait "$pid"
@@ -333,9 +333,8 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	[ "$(wc -l <children)" -eq 2 ]
 }
 
-@test "nested backoffs get a warning, and both retry" {
+@test "nested backoffs both retry" {
 	run -1 backoff -n 2 --delay 0 -- backoff -n 3 --delay 0 -- sh -c 'echo >>tries; exit 1'
-	[ "$(grep -c 'multiplies the number of attempts' <<<"$output")" -eq 1 ]
 	[ "$(wc -l <tries)" -eq 6 ]
 }
 

@@ -25,7 +25,7 @@
 #include "os/proc/relay.h"
 
 #define COMMAND_KILL_AFTER_MS 5000 /* the usual time between TERM and KILL */
-#define COMMAND_FDS_MAX       4    /* Most descriptors that a caller may pass to command_wait(). */
+#define COMMAND_FDS_MAX       24   /* Most descriptors that a caller may pass to command_wait(). */
 
 enum command_kind {
 	COMMAND_WRAPPED, /* A wrapper's command; command_wait() forwards signals to it. */

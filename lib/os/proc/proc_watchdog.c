@@ -30,11 +30,12 @@
  * the wrapper has died.  A spare watchdog gets RELEASE in place of GOODBYE, and then waits for a
  * struct watchdog_reuse.
  */
-enum { READY, COMMAND, ATTACHED, TIME_LIMIT, GOODBYE, RELEASE, DETACH };
+enum { READY, COMMAND, ATTACHED, TIME_LIMIT, GOODBYE, RELEASE, DETACH, CLOSE_FD };
 
 struct watchdog_message {
 	int type;
 	pid_t pid;       /* The command's pid.  With ATTACHED, it is not the wrapper's child. */
+	int fd;          /* With CLOSE_FD, the descriptor to close. */
 	int64_t stop_ns; /* When to send the stop signal, or 0 to keep the current time limit. */
 	int64_t kill_ns;
 	struct leftover_rule leftovers; /* With DETACH, the descendants to wait for. */
@@ -244,6 +245,8 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 			await_descendants_and_exit(&r, cgroup, spec, &w.leftovers);
 		if (w.type == RELEASE)
 			return;
+		if (w.type == CLOSE_FD)
+			close(w.fd);
 		if (w.type == COMMAND || w.type == ATTACHED)
 			record_watched_command(&r, &w);
 		if (w.stop_ns == 0)
@@ -528,6 +531,11 @@ void proc_watchdog_set_limit(const struct proc *p, int64_t stop_ns, int64_t kill
 		send_message(p->watchdog_socket, (struct watchdog_message){.type = TIME_LIMIT,
 		                                                           .stop_ns = stop_ns,
 		                                                           .kill_ns = kill_ns});
+}
+
+void proc_watchdog_close_fd(const struct proc *p, int fd)
+{
+	send_message(p->watchdog_socket, (struct watchdog_message){.type = CLOSE_FD, .fd = fd});
 }
 
 void proc_watchdog_dismiss(struct proc *p)
