@@ -274,10 +274,10 @@ void verdict_send(struct chain *c, const struct guard_result *end);
 
 /* ---- store.c */
 
-#define ON_AWAY_OPTION(id)                                           \
-	{                                                            \
-		id, "on-away", "ACTION", "refuse run",               \
-		    "if the server is down: refuse (default) or run" \
+#define ON_AWAY_OPTION(id)                                        \
+	{                                                         \
+		id, "on-away", "ACTION", "refuse run",            \
+		    "if the store fails: refuse (default) or run" \
 	}
 
 /*

@@ -1,14 +1,15 @@
 /*
  * ratelimit: the guard that limits how often a command runs, and its verbs.
  *
- * A command reserves a turn in a shared limit (guard/rate_store.h), sleeps until that turn is due,
- * and then runs.
+ * A command sleeps until a turn of the shared limit (guard/rate_store.h) is due or nearly due, and
+ * only then takes it.  A cancelled command therefore leaves the turn to others, even after KILL.
  */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -22,6 +23,7 @@
 #include "tool/wrap/due_env.h"
 
 #define OUTAGE_PAUSE_NS   CLOCK_NS_PER_SEC
+#define RESERVE_AHEAD_NS  CLOCK_NS_PER_SEC
 #define CHECK_WAIT_MIN_MS 500
 
 enum { OPT_BURST = OPT_LONG, OPT_NO_RESERVE, OPT_EARLY, OPT_ON_AWAY, OPT_METRICS, OPT_STATUS_FD };
@@ -172,19 +174,6 @@ static int reserve_turn_and_close(const struct ratelimit_link *l, struct state_s
 	return n;
 }
 
-/*
- * Returns true if the command should run despite the store's error.  A problem with a local file
- * does not block the command.  An unavailable or unsuitable server and a denied access do, unless
- * --on-away run is given.
- */
-static bool runs_despite_store_error(const struct ratelimit_link *l, const struct err *e)
-{
-	return l->runs_without_store ||
-	       (e->code != RATE_UNAVAILABLE && e->code != EPERM && e->code != EOPNOTSUPP &&
-	        e->code != RATE_BUSY && e->code != RATE_NO_DATABASE &&
-	        e->code != RATE_SERVER_ERROR);
-}
-
 /* ---- Running a command */
 
 static void count_ratelimit_outcome(const struct ratelimit_link *r, const char *outcome,
@@ -258,11 +247,6 @@ static bool await_rate_turn(const struct chain *c, const struct ratelimit_link *
 		guard_result_set_error(ret, r->link.name, &e);
 	if (signal > 0)
 		guard_result_set_stopped(ret, signal);
-	if (signal > 0 && !r->takes_when_due)
-		guard_result_set_message(ret, r->link.name,
-		                         "'%s' was not run, but its turn in the rate limit '%s' "
-		                         "stays reserved; --no-reserve avoids that",
-		                         c->command[0], r->name);
 	return signal == 0;
 }
 
@@ -273,7 +257,7 @@ static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link
 	count_ratelimit_outcome(r, "away", 0);
 	if (chain_deadline_passed(c, ret))
 		return false;
-	if (!runs_despite_store_error(r, e)) {
+	if (!r->runs_without_store) {
 		refuse_on_store_error(c, r, e, ret);
 		return false;
 	}
@@ -299,15 +283,17 @@ static bool waits_out_store_error(const struct ratelimit_link *r, int64_t waited
 static bool obtain_rate_turn(struct chain *c, const struct ratelimit_link *r,
                              struct guard_result *ret)
 {
+	/* At a fast rate, reservations keep the waiters from all asking again for every turn. */
+	const int64_t ahead_ns =
+	    r->takes_when_due || r->rules.interval_ns > RESERVE_AHEAD_NS ? 0 : RESERVE_AHEAD_NS;
 	bool has_reported_outage = false;
 
 	for (int64_t waited_ns = 0, wait_ns = 0; !chain_deadline_passed(c, ret);
 	     waited_ns += wait_ns) {
 		const int64_t left_ns = chain_left_ns(c);
-		const int64_t max_ns =
-		    left_ns < r->wait_ns - waited_ns ? left_ns : r->wait_ns - waited_ns;
+		const int64_t max_ns = MIN(left_ns, r->wait_ns - waited_ns);
 		struct err e;
-		const int n = request_rate_turn(c, r, r->takes_when_due ? 0 : max_ns, &wait_ns, &e);
+		const int n = request_rate_turn(c, r, MIN(ahead_ns, max_ns), &wait_ns, &e);
 
 		if (n < 0 && !waits_out_store_error(r, waited_ns, &e))
 			return handle_rate_store_error(c, r, &e, ret);
@@ -320,10 +306,12 @@ static bool obtain_rate_turn(struct chain *c, const struct ratelimit_link *r,
 			count_ratelimit_outcome(r, "taken", waited_ns + wait_ns);
 			return await_rate_turn(c, r, wait_ns, ret);
 		}
-		if (n == 0 && (!r->takes_when_due || wait_ns > max_ns)) {
+		if (n == 0 && wait_ns > max_ns) {
 			refuse_rate_limited_call(c, r, wait_ns, ret);
 			return false;
 		}
+		if (n == 0) /* Ask again before the reserved turns run out. */
+			wait_ns -= ahead_ns / 2;
 		if (!await_rate_turn(c, r, wait_ns, ret))
 			return false;
 	}

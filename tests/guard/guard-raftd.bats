@@ -30,6 +30,11 @@ teardown() { dlock_teardown; }
 	each_caller_applies_its_rate
 }
 
+@test "ratelimit: a cancelled waiter leaves its turn to the next call" {
+	has_limits || return 0
+	cancelled_waiters_use_no_turn
+}
+
 @test "ratelimit: concurrent callers are admitted exactly up to the --burst limit" {
 	local i pids=()
 	has_limits || return 0

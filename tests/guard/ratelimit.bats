@@ -36,19 +36,28 @@ teardown() { guard_teardown; }
 	[ ! -e ran ]
 }
 
-@test "waiters run in arrival order" {
-	local i pids=()
-	# The rate is low, so that each command writes its line before the next command starts, even
-	# on a busy machine.
-	ratelimit -N api 1/s -- true
-	for i in 1 2 3; do
-		ratelimit -N api --status-fd 4 1/s -- sh -c "echo $i >>order" 4>"status.$i" 3>&- &
-		pids+=($!)
-		wait_for 60 eval '[ "$(turns api)" -gt '"$i ]"
-	done
-	wait "${pids[@]}"
-	[ "$(paste -sd ' ' order)" = "1 2 3" ]
+@test "waiters whose turns are too far away to reserve all run, each with one turn" {
+	seq 30 | xargs -P 30 -n 1 ratelimit -N api 10/s -- echo >got
+	sort -n got | cmp - <(seq 30)
+	[ "$(turns api)" -eq 30 ]
 }
+
+@test "a cancelled waiter leaves its turn to the next call" {
+	cancelled_waiters_use_no_turn
+}
+
+@test "a store that cannot be written refuses the command, unless --on-away run is given" {
+	mkdir -p limits/api.rate
+	touch file
+	for store in limits file/limits; do
+		run ! ratelimit -s $store -N api 1/h -- touch ran
+		[[ $output == *"'touch' was not run"*'--on-away run'* && ! -e ran ]]
+		ratelimit -s $store -N api --on-away run 1/h -- true
+	done
+	run -74 sh -c 'ulimit -f 0; exec ratelimit -N sms 1/h -- touch ran'
+	[ ! -e ran ]
+}
+
 # turns NAME: prints how many calls the rate limit has admitted or scheduled.  The number is read
 # from the state file (lib/guard/rate.h).
 turns() { od -An -j 56 -N 8 -t u8 "limits/$1.rate" | tr -d ' '; }
@@ -114,7 +123,7 @@ keeps_reserved_turns() { waits_minutes 30 ratelimit check -N api --burst 2 2/h; 
 	ratelimit -N api 1/h -- true
 	ratelimit -N api --status-fd 4 1/h -- touch ran 4>status 3>&- &
 	waiter=$!
-	wait_for 60 eval '[ "$(turns api)" -eq 2 ]'
+	wait_for 60 is_waiting_for_turn "$waiter"
 	kill "$waiter"
 	exits_with 143 wait "$waiter"
 	[ "$(<status)" = '{"event":"ended","outcome":"stopped","status":143}' ]

@@ -26,3 +26,23 @@ each_caller_applies_its_rate() {
 	ratelimit reset burst
 	run -1 ratelimit reset burst
 }
+
+# is_waiting_for_turn PID: succeeds if ratelimit sleeps and has no connection to its store.
+is_waiting_for_turn() {
+	local files
+	files=$(readlink "/proc/$1/fd/"*)
+	[[ $files == *signalfd* && $files != *socket:* && $(<"/proc/$1/stat") == *') S '* ]]
+}
+
+cancelled_waiters_use_no_turn() {
+	local signal
+	ratelimit -N api 1/h -- true
+	for signal in TERM KILL; do
+		ratelimit -N api 1/h -- touch ran </dev/null >log 2>&1 3>&- &
+		wait_for 60 is_waiting_for_turn $!
+		kill -$signal $!
+		wait $! || true
+	done
+	waits_minutes 60 ratelimit check -N api 1/h
+	[ ! -e ran ]
+}
