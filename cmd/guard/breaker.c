@@ -358,7 +358,7 @@ static enum output_match run_and_keep_output(const struct guarded_call *call,
 	}
 	chain_run_with_relay(call->c, &b->link, &r, ret);
 	if (ret->ran && ret->status == 0 && b->last_output_path != NULL)
-		save_last_output(b->last_output_path, &r);
+		save_last_output(b->last_output_path, call->c->command, &r);
 	if (ret->ran && ret->status != 0 && b->failures.on_output)
 		match = search_call_output(call, &r, ret);
 	chain_flush_output(call->c, &r, ret);

@@ -1,35 +1,91 @@
 /*
  * last_output: saves the last successful output of a command, and prints it when the command is
  * refused (--else-last).
+ *
+ * The file holds only the output.  A second file holds a digest of the command and that output, so
+ * that the output of another command is never printed, even if several commands save at once.
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 
+#include "base/hash.h"
 #include "os/access/untrusted.h"
 #include "os/outfile.h"
 #include "os/wait.h"
 #include "streams.h"
 
 #define FILE_MODE 0600 /* The saved output may be confidential. */
-#define CHUNK     65536
 
-static int write_spool_to_fd(const struct spool *s, int to, struct err *e)
+/* The previous digest stays valid in case we are killed before the output is replaced. */
+struct saved_digests {
+	char path[PATH_MAX + sizeof(".command")];
+	unsigned char list[2][HASH_BLAKE2B_LEN]; /* The newest digest comes first. */
+};
+
+static void hash_call(char *const *command, struct span output, unsigned char ret[HASH_BLAKE2B_LEN])
 {
-	char chunk[CHUNK];
-	ssize_t n;
+	struct hash_blake2b h;
 
-	for (uint64_t at = 0; (n = spool_read(s, at, chunk, sizeof(chunk), e)) > 0;
-	     at += (uint64_t)n)
-		if (wait_write(to, chunk, (size_t)n) < 0)
-			return err_sys(e, "write");
-	return (int)n;
+	hash_blake2b_256(output.p, output.len, ret);
+	hash_blake2b_init(&h);
+	hash_blake2b_update(&h, ret, HASH_BLAKE2B_LEN);
+	for (; *command != NULL; command++)
+		hash_blake2b_update(&h, *command, strlen(*command) + 1);
+	hash_blake2b_final(&h, ret);
+}
+
+/* Returns false if the output has no digests, as with a file that the user has written. */
+static bool read_digests(const char *output_path, struct saved_digests *ret)
+{
+	struct err e;
+	int fd;
+
+	*ret = (struct saved_digests){0};
+	snprintf(ret->path, sizeof(ret->path), "%s.command", output_path);
+	fd = file_open(&io_os, AT_FDCWD, ret->path, O_RDONLY | O_NONBLOCK, 0, &e);
+	if (fd < 0)
+		return e.code != ENOENT;
+	(void)file_read_at(&io_os, fd, ret->list, sizeof(ret->list), 0, &e);
+	file_close(&io_os, fd);
+	return true;
+}
+
+static int save_digest(const char *path, char *const *command, struct span output, struct err *e)
+{
+	struct saved_digests d;
+
+	(void)read_digests(path, &d);
+	memcpy(d.list[1], d.list[0], HASH_BLAKE2B_LEN);
+	hash_call(command, output, d.list[0]);
+	return outfile_put(d.path, (struct span){(const char *)d.list, sizeof(d.list)}, FILE_MODE,
+	                   e);
+}
+
+static bool is_output_of_command(const char *path, struct spool *saved, char *const *command)
+{
+	unsigned char digest[HASH_BLAKE2B_LEN];
+	struct saved_digests d;
+	struct span output;
+	struct err ignored;
+
+	if (!read_digests(path, &d))
+		return true;
+	if (spool_view(saved, &output, &ignored) < 0)
+		return false;
+	hash_call(command, output, digest);
+	return memcmp(digest, d.list[0], sizeof(digest)) == 0 ||
+	       memcmp(digest, d.list[1], sizeof(digest)) == 0;
 }
 
 /* Replaces the saved output atomically, so that the file is complete even if we are killed. */
-static int replace_saved_output(const char *path, const struct relay *r, struct err *e)
+static int replace_saved_output(const char *path, char *const *command, struct relay *r,
+                                struct err *e)
 {
-	const struct relay_stream *out = &r->stream[RELAY_OUT];
+	struct relay_stream *out = &r->stream[RELAY_OUT];
+	struct span output;
 	struct outfile f;
 	struct stat st;
 
@@ -44,18 +100,19 @@ static int replace_saved_output(const char *path, const struct relay *r, struct 
 		    "a process that the command has started can still write to its output");
 	if (untrusted_check_path(path, -1, e) < 0 || outfile_open(&f, path, FILE_MODE, e) < 0)
 		return -1;
-	if (write_spool_to_fd(&out->kept, f.fd, e) == 0)
+	if (spool_view(&out->kept, &output, e) == 0 && outfile_write(&f, output, e) == 0 &&
+	    (f.is_direct || save_digest(path, command, output, e) == 0))
 		return outfile_publish(&f, e);
 	outfile_abandon(&f);
 	return -1;
 }
 
-void save_last_output(const char *path, struct relay *r)
+void save_last_output(const char *path, char *const *command, struct relay *r)
 {
 	struct err e;
 
 	(void)relay_collect(r, NULL, wait_deadline_ms(RELAY_RESULT_LINGER_MS - RELAY_LINGER_MS));
-	if (replace_saved_output(path, r, &e) < 0)
+	if (replace_saved_output(path, command, r, &e) < 0)
 		tool_warn("the output is not saved for --else-last: %s", e.msg);
 }
 
@@ -66,6 +123,7 @@ bool print_saved_output(struct chain *c, const struct chain_link *l, const char 
 	struct relay_stream *out = &r.stream[RELAY_OUT];
 	struct err e;
 	int fd = file_open(&io_os, AT_FDCWD, path, O_RDONLY | O_NONBLOCK, 0, &e);
+	int n;
 
 	if (fd < 0) {
 		if (e.code != ENOENT)
@@ -79,7 +137,12 @@ bool print_saved_output(struct chain *c, const struct chain_link *l, const char 
 		return true;
 	}
 	out->mode = RELAY_HOLD;
-	if (spool_from_file(&out->kept, fd, &e) < 0 || relay_open(&r, &e) < 0) {
+	n = spool_from_file(&out->kept, fd, &e);
+	if (n == 0 && !is_output_of_command(path, &out->kept, c->command)) {
+		spool_done(&out->kept);
+		return false;
+	}
+	if (n < 0 || relay_open(&r, &e) < 0) {
 		spool_done(&out->kept);
 		err_wrap(&e, "'%s'", path);
 		guard_result_set_error(ret, l->name, &e);

@@ -140,11 +140,11 @@ void read_error_tail(const struct relay *r, bool only_held, char ret[ERROR_TAIL_
 /* ---- last_output.c */
 
 /* Saves the standard output that the relay has kept in the file `path`, or warns. */
-void save_last_output(const char *path, struct relay *r);
+void save_last_output(const char *path, char *const *command, struct relay *r);
 
 /*
  * Prints the output that was saved in `path`, instead of running the command.  Returns false if the
- * file cannot be opened.
+ * file cannot be opened, or holds the output of another command.
  */
 bool print_saved_output(struct chain *c, const struct chain_link *l, const char *path,
                         struct guard_result *ret);

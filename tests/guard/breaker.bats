@@ -230,7 +230,7 @@ teardown() { guard_teardown; }
 	run -7 breaker -N api --else-last last -- sh -c 'echo two; exit 7'
 	[ "$output" = two ]
 	breaker trip api
-	run -0 --separate-stderr breaker -N api --else-last last --else 'echo none' -- echo three
+	run -0 --separate-stderr breaker -N api --else-last last --else 'echo none' -- echo one
 	[ "$output" = one ]
 	[ "$stderr" = \
 	    "breaker: 'echo' was not run: 'api' is open until you run 'breaker reset api'" ]
@@ -238,7 +238,17 @@ teardown() { guard_teardown; }
 	breaker reset api
 	run -0 breaker -N api --else-last nosuch/last -- echo four
 	[[ $output == four*"breaker: the output is not saved for --else-last: "* ]]
-	[ "$(echo last*)" = last ]
+	[ "$(echo last*)" = 'last last.command' ]
+}
+
+@test "--else-last prints no output of another command" {
+	breaker -N api --else-last last -- echo one
+	breaker -N api --else-last last -- echo two
+	breaker trip api
+	run -75 --separate-stderr breaker -N api --else-last last -- echo one
+	[ -z "$output" ]
+	[ "$(breaker -N api --else-last last --else 'echo none' -- echo t wo)" = none ]
+	[ "$(breaker -N api --else-last last -- deadline 1h -- echo two)" = two ]
 }
 
 @test "backoff waits for an open breaker, but gives up if it was opened by breaker trip" {

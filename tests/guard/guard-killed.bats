@@ -66,11 +66,11 @@ breaker_goes_on() {
 
 @test "breaker: the output that --else-last saves is never partial after breaker is killed" {
 	export BREAKER_STORE=breakers
-	world() { breaker -N api --else-last last -- seq 1000; }
-	victim() { breaker -N api --else-last last -- seq 2000; }
+	world() { n=1000 breaker -N api --else-last last -- sh -c 'seq $n'; }
+	victim() { n=2000 breaker -N api --else-last last -- sh -c 'seq $n'; }
 	promise() {
 		breaker trip api
-		breaker -N api --else-last last -- false >now
+		breaker -N api --else-last last -- sh -c 'seq $n' >now
 		seq 1000 | cmp -s - now || seq 2000 | cmp - now
 	}
 	killed_at_each_call
