@@ -183,7 +183,7 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	c->pipe_count = 0;
 	retry_input_end(&t->in);
 	is_final = (!is_last && attempt_output_overflowed(t, ret)) || ret->has_lost_reader ||
-	           (!ret->ran && !ret->refused);
+	           ret->has_survivors || (!ret->ran && !ret->refused);
 	if (t->b->rules.on_output && ret->status != 0 && !is_final && !is_last)
 		match = chain_search_output(c, &t->out, &t->b->patterns, ret, e);
 	*ret_end = (struct retry_end){.status = ret->status,
@@ -361,13 +361,11 @@ static void write_retry_status(const struct retry_loop *t, const struct guard_re
 /* A log that shows only the last attempt would hide a flaky command. */
 static void explain_retry(const struct retry_loop *t, const struct guard_result *end)
 {
-	if (!end->ran || t->c->status.fd == STDERR_FILENO ||
-	    !(end->has_survivors ? ci_has_log() : ci_is_job()))
+	if (!end->ran || t->c->status.fd == STDERR_FILENO || !ci_is_job())
 		return;
 	tool_set_name(t->b->link.name);
-	tool_warn("attempt %u of '%s' has failed with exit status %d%s; retrying", t->state.tries,
-	          innermost_command_name(t->c->command), end->status,
-	          end->has_survivors ? ", and processes of another user have survived it" : "");
+	tool_warn("attempt %u of '%s' has failed with exit status %d; retrying", t->state.tries,
+	          innermost_command_name(t->c->command), end->status);
 }
 
 static void discard_attempt_output(struct relay *r)

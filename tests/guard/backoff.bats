@@ -73,6 +73,8 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	for on in 7 6,7,8 temp,7; do
 		run -0 backoff --on "$on" --delay 0 -- sh -c "$(again 2) || exit 7"
 	done
+	run -0 backoff --on 7 --on 22 --delay 0 -- \
+	    sh -c "$(again 3) || exit \$((BACKOFF_TRY * 15 - 8))"
 	run -0 backoff --on temp --delay 0 -- sh -c "$(again 2) || exit 75"
 	run -0 backoff --on timeout --delay 0 -- sh -c "$(again 2) || exit 124"
 	run -0 backoff --on signal --delay 0 -- sh -c "$(again 2) || kill -9 \$\$"

@@ -74,6 +74,14 @@ all_run() {
 	release_survivor() { in_host timeout 10 sh -c ': >/home/release'; }
 	for grace in 0 16; do with_enough_time 3000 scenario release_survivor; done
 	grep -q 'its processes belong to another user and are still running' err
+	# A retry would run beside the survivor.
+	scenario() {
+		exits_with 124 as ann timeout -s KILL 90 backoff -n 2 --delay 0 --status-fd 2 -- \
+		    deadline -k 16 "$limit" -- sh -c \
+		    'become --reuid 61002 cat /home/release >/dev/null 2>&1; true' 2>err 3>&-
+	}
+	with_enough_time 3000 scenario release_survivor
+	run ! grep -q '"again"' err
 }
 
 @test "breaker --else-last does not follow the link of another user" {
