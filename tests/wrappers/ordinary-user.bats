@@ -16,8 +16,9 @@ teardown() { host_teardown; }
 all_run() {
 	local words
 	for words in "${wrappers[@]}" 'backoff --on 99 --budget job:0.2 --' \
-	    'breaker -N job --else-last /home/ann/last --'; do
-		case $words in dlock* | raftctl* | sagarun* | bulkhead*) continue ;; esac
+	    'breaker -N job --else-last /home/ann/last --' \
+	    'env ratelimit -N job --on-away run 1000/s --'; do
+		case $words in dlock* | raftctl* | sagarun* | bulkhead* | ratelimit*) continue ;; esac
 		# shellcheck disable=SC2086 # several words
 		as ann env "$@" $words sh -c 'echo "has" "run"; exit 7' >out 2>&1 ||
 		    echo "exit $?" >>out
@@ -47,6 +48,7 @@ all_run() {
 	in_host mount -o remount,size=8m /home
 	fill
 	all_run TMPDIR=/home/ann
+	run -74 as ann ratelimit -N new 1/h -- echo ran
 	run -74 as ann bulkhead -N job -j 1 -- echo ran
 	[[ $output == *"'--on-away run' runs the command without a place" ]]
 	[ "$(as ann bulkhead -N job -j 1 --on-away run -- echo ran 2>err)" = ran ]
