@@ -234,7 +234,7 @@ int retry_input_begin(struct retry_input *in, bool is_retry, struct err *e)
 		if (input_pipe_begin(&in->pipes[i], e) < 0)
 			return -1;
 	}
-	/* The first attempt needs this too, because --stdin leaves its copy positioned at the end. */
+	/* The first attempt needs this too, because --stdin leaves its copy at the end. */
 	return rewind_standard_input(in, e);
 }
 

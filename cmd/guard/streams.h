@@ -18,7 +18,7 @@
 #define INPUT_FD_LAST   9  /* The highest descriptor that a POSIX shell can redirect. */
 #define INPUT_PIPES_MAX 20 /* The limit counts descriptors, even if they share a pipe. */
 
-/* A pipe or socket that the command inherits.  Offsets count from the first attempt's first byte. */
+/* A pipe or socket that the command inherits.  Offsets count from the start of the input. */
 struct input_pipe {
 	char name[24];
 	ino_t inode;

@@ -18,7 +18,7 @@ all_run() {
 	for words in "${wrappers[@]}" 'backoff --on 99 --budget job:0.2 --' \
 	    'breaker -N job --else-last /home/ann/last --' \
 	    'env ratelimit -N job --on-away run 1000/s --'; do
-		case $words in dlock* | raftctl* | sagarun* | bulkhead* | ratelimit*) continue ;; esac
+		case $words in dlock* | raftctl* | sagarun* | bulkhead* | rate*) continue ;; esac
 		# shellcheck disable=SC2086 # several words
 		as ann env "$@" $words sh -c 'echo "has" "run"; exit 7' >out 2>&1 ||
 		    echo "exit $?" >>out
@@ -77,12 +77,12 @@ all_run() {
 	for grace in 0 16; do with_enough_time 3000 scenario release_survivor; done
 	grep -q 'its processes belong to another user and are still running' err
 	# A retry would run beside the survivor.
-	scenario() {
+	retried() {
 		exits_with 124 as ann timeout -s KILL 90 backoff -n 2 --delay 0 --status-fd 2 -- \
 		    deadline -k 16 "$limit" -- sh -c \
 		    'become --reuid 61002 cat /home/release >/dev/null 2>&1; true' 2>err 3>&-
 	}
-	with_enough_time 3000 scenario release_survivor
+	with_enough_time 3000 retried release_survivor
 	run ! grep -q '"again"' err
 }
 
