@@ -12,7 +12,6 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
-#include "command_line.h"
 #include "dlock/admin.h"
 #include "holder.h"
 #include "os/clock.h"
@@ -153,7 +152,12 @@ int run_audit(struct opts *o)
 	size_t count;
 
 	opts_need(o, 0, 1, "NAME");
-	warn_if_name_is_path(o);
+	/* The user may mean a lock named "audit", and status 0 would hide that nothing has run. */
+	if (!json && o->operand_count > 0 && strchr(o->operands[0], '/') != NULL &&
+	    opts_is_program(o->operands[0]))
+		tool_usage("'audit' is a verb, so '%s' would not run: write 'dlock -- audit "
+		           "COMMAND' to run it, or add --json to list its forced releases",
+		           o->operands[0]);
 	lock_query_open(store, o->operand_count > 0 ? o->operands[0] : "", &query);
 	if (lock_forced_releases(query.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0)
 		tool_fail(&e);

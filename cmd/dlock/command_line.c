@@ -3,13 +3,12 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/count.h"
 #include "dlock/lease.h"
+#include "dlock/lock.h"
 #include "os/clock.h"
-#include "report.h"
 #include "run.h"
 #include "tool/opt.h"
 #include "tool/opt_command.h"
@@ -188,10 +187,6 @@ static int run_dlock_verb(const struct dlock_job *job, const struct opts *o, int
 		tool_usage("'%s' is a verb, so its options must come after it; to use a lock of "
 		           "that name, write 'dlock -- %s COMMAND'",
 		           o->operands[0], o->operands[0]);
-	/*
-	 * The store is passed on in DLOCK_STORE, where an empty value would select the default
-	 * store.
-	 */
 	if (job->store != NULL && job->store[0] == '\0')
 		tool_usage("the name of the store is empty");
 	/*
@@ -245,13 +240,9 @@ void dlock_job_validate(struct dlock_job *job)
 		tool_usage("option '--once' cannot be used with more than one lock");
 	if (job->rerun_failed && job->slot_ns == 0)
 		tool_usage("option '--rerun-failed' needs --once");
-	if (job->rerun_failed && (job->shared || job->holders > 1))
-		tool_usage(
-		    "option '--rerun-failed' needs an exclusive lock: remove -s and --holders");
-	if (job->slot_ns != 0 && (job->shared || job->holders > 1) &&
-	    tool_is_terminal(STDERR_FILENO))
-		tool_warn("with -s or --holders, simultaneous callers all run the job despite "
-		          "--once; remove that option to run it once");
+	if (job->slot_ns != 0 && (job->shared || job->holders > 1))
+		tool_usage("option '--once' needs an exclusive lock, or simultaneous callers would "
+		           "all run the job: remove -s and --holders");
 	if (job->json && job->status.fd >= 0)
 		tool_usage("option '--json' cannot be used with --status-fd, because it means "
 		           "--status-fd 2");
@@ -336,68 +327,13 @@ static bool set_job_flag(struct dlock_job *job, int id)
 	return false;
 }
 
-static bool looks_like_path(const char *name)
+/* In the other tools -s selects the store, so a URL after it is not meant as a lock's name. */
+static void refuse_store_as_name(const char *name)
 {
-	return name[strspn(name, ".")] == '/';
-}
-
-void warn_if_name_is_path(const struct opts *o)
-{
-	const char *name = o->operand_count > 0 ? o->operands[0] : "";
-	const char *verb = tool_verb();
-
-	if (!looks_like_path(name) || !tool_is_terminal(STDERR_FILENO))
-		return;
-	if (*verb != '\0')
-		tool_warn(
-		    "'%s' is taken as a verb, and '%s' is used as the name of a lock; to run it "
-		    "as a command, write 'dlock -- %s %s'",
-		    verb, name, verb, name);
-	else if (!o->dashes)
-		tool_warn(
-		    "'%s' is used as the name of a lock, not as a file, a store or a command; "
-		    "if that is intended, write '--' before it",
-		    name);
-}
-
-/* A path that does not exist looks like a directory if it is absolute and does not end in .lock. */
-static bool looks_like_directory(const char *name)
-{
-	const char *suffix = strrchr(name, '.');
-	struct stat st;
-
-	if (stat(name, &st) == 0)
-		return looks_like_path(name) && S_ISDIR(st.st_mode);
-	return *name == '/' && (suffix == NULL || strcmp(suffix, ".lock") != 0);
-}
-
-/*
- * Warns if the lock name after -s looks like a store, because -s selects the store in the other
- * tools.
- */
-static void warn_if_name_is_store(const struct dlock_job *job, const struct opts *o)
-{
-	const char *name = job->names.name[0];
-	bool is_store = strstr(name, "://") != NULL || strncmp(name, "file:", 5) == 0 ||
-	                strncmp(name, "unix:", 5) == 0 ||
-	                (!o->dashes && looks_like_directory(name));
-
-	/* A URL with several hosts has been split at its commas into several names. */
-	for (size_t i = 1; i < job->names.count; i++)
-		is_store |= strstr(job->names.name[i], "://") != NULL;
-	if (is_store)
-		dlock_warn(job,
-		           "-s means --shared, so the path or URL after it is the name of the "
-		           "lock; write --store for a store, or --shared to avoid this warning");
-}
-
-/* The argument of --once is optional, so `--once 1d job` takes "1d" as the lock's name. */
-static void warn_that_name_is_slot(const struct dlock_job *job, const char *name)
-{
-	dlock_warn(job,
-	           "'%s' is the name of the lock here, and the slot is one minute; for a slot of "
-	           "that length, write --once=%s",
-	           name, name);
+	if (strstr(name, "://") != NULL || strncmp(name, "file:", 5) == 0 ||
+	    strncmp(name, "unix:", 5) == 0)
+		tool_usage("-s means --shared, so the URL after it would be the name of the lock; "
+		           "write --store for a store, or --shared for a lock of that name");
 }
 
 int dlock_run_command_line(struct opts *o)
@@ -445,11 +381,11 @@ int dlock_run_command_line(struct opts *o)
 		return run_dlock_verb(&job, o, given);
 	parse_lock_operands(&job, o, names, string);
 	dlock_job_validate(&job);
-	if (names == NULL && !job.json)
-		warn_if_name_is_path(o);
-	if (has_letter_s && names == NULL)
-		warn_if_name_is_store(&job, o);
+	if (names == NULL && has_letter_s)
+		refuse_store_as_name(o->operands[0]);
 	if (names == NULL && slot_word != NULL)
-		warn_that_name_is_slot(&job, slot_word);
+		tool_usage("'%s' would be the name of the lock: write --once=%s for a slot of that "
+		           "length, or put '--' before the name",
+		           slot_word, slot_word);
 	return run_dlock_job(&job);
 }

@@ -10,13 +10,6 @@ extern const struct opt dlock_options[];
 /* Runs the command or the verb that the command line names.  Returns the exit status. */
 int dlock_run_command_line(struct opts *o);
 
-/*
- * Warns on a terminal if the first operand, the lock's name, looks like a path.  The user may
- * expect a lock on that file as with flock(1), or may have named a lock like a verb, as in
- * `dlock audit ./audit.sh`.
- */
-void warn_if_name_is_path(const struct opts *o);
-
 /* Initializes *job with the defaults of all options. */
 void dlock_job_init(struct dlock_job *job);
 

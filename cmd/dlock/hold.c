@@ -152,7 +152,6 @@ static int hold_for_script(struct opts *o, pid_t caller)
 		else
 			(void)dlock_job_parse_option(&job, o, id);
 	opts_need(o, 1, 1, "NAME");
-	warn_if_name_is_path(o);
 	if (job.pid != 0 && job.job_env_file != NULL)
 		tool_usage("--job and --pid cannot be used together");
 	if (job.job_env_file != NULL && job.conflict_status == TOOL_OK)

@@ -8,7 +8,6 @@
 
 #include "audit.h"
 #include "base/text.h"
-#include "command_line.h"
 #include "dlock/admin.h"
 #include "holder.h"
 #include "os/clock.h"
@@ -173,7 +172,6 @@ int run_release(struct opts *o)
 				         WHY_MAX);
 		}
 	opts_need(o, 1, 1, "NAME");
-	warn_if_name_is_path(o);
 	if (forced != (why != NULL && *why != '\0'))
 		tool_usage("'--force' and '--why TEXT' must be used together");
 	lock_query_open(store, o->operands[0], &query);

@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "command_line.h"
 #include "dlock/admin.h"
 #include "holder.h"
 #include "os/clock.h"
@@ -165,7 +164,6 @@ int run_who(struct opts *o)
 	int waiting, n;
 
 	opts_need(o, 1, 1, "NAME");
-	warn_if_name_is_path(o);
 	if (o->operands[0][0] == '\0')
 		tool_usage("the name of a lock is empty");
 	lock_query_open(store, o->operands[0], &query);

@@ -50,7 +50,6 @@ static int run_assert(struct opts *o)
 
 	(void)lock_query_parse_options(o, &store);
 	opts_need(o, 0, 1, "NAME");
-	warn_if_name_is_path(o);
 	if (store == NULL && list != NULL &&
 	    (o->operand_count == 0 || strcmp(o->operands[0], list) == 0))
 		store = read_held_store();

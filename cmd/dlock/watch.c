@@ -1,6 +1,5 @@
 /* watch: the verb `dlock watch`, which prints a line whenever a lock is acquired or released. */
 #include "base/json/json_each.h"
-#include "command_line.h"
 #include "dlock/admin.h"
 #include "holder.h"
 #include "os/wait.h"
@@ -140,7 +139,6 @@ int run_dlock_watch(struct opts *o)
 
 	(void)lock_query_parse_options(o, &store);
 	opts_need(o, 1, 1, "NAME");
-	warn_if_name_is_path(o);
 	if (o->operands[0][0] == '\0')
 		tool_usage("the name of a lock is empty");
 	lock_query_open(store, o->operands[0], &watch.query);

@@ -70,7 +70,9 @@ const struct host_part parts[] = {
     {.name = "ratelimit",
      .variable = "RATELIMIT_STORE",
      .commands = {{"ratelimit", "status", "--json", "shoal-doctor"}},
-     .env = (const char *const[]){"BACKOFF_STORE=", "BREAKER_STORE=", "DLOCK_STORE=", NULL},
+     /* `ratelimit status` would otherwise also query the stores of the other guards. */
+     .env = (const char *const[]){"BACKOFF_STORE=/nonexistent", "BREAKER_STORE=/nonexistent",
+                                  "DLOCK_STORE=/nonexistent", NULL},
      .assess = assess_ratelimit,
      .needs_redis = true},
     {0},

@@ -27,14 +27,16 @@ bool variable_follows_shoal_store(const char *name)
 
 void refuse_empty_store_variable(const char *name)
 {
+	static const char *const names[] = {"BACKOFF_STORE",   "BREAKER_STORE", "DLOCK_STORE",
+	                                    "RATELIMIT_STORE", "SAGARUN_STORE", "SHOAL_STORE"};
 	const char *value = getenv(name);
 
-	if (value != NULL && *value == '\0' &&
-	    (strcmp(name, "SHOAL_STORE") == 0 || strcmp(name, "SAGARUN_STORE") == 0))
-		tool_dief(TOOL_CONFIG,
-		          "%s is empty, which usually means that a secret is missing; set it to a "
-		          "store, or unset it",
-		          name);
+	for (size_t i = 0; value != NULL && *value == '\0' && i < COUNT(names); i++)
+		if (strcmp(name, names[i]) == 0)
+			tool_dief(TOOL_CONFIG,
+			          "%s is empty, which usually means that a secret is missing; "
+			          "set it to a store, or unset it",
+			          name);
 }
 
 const char *read_shoal_store(void)

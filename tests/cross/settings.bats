@@ -25,9 +25,9 @@ set_lines() {
 
 # bats test_tags=quick
 @test "a variable that is set to the empty string overrides the settings file" {
-	set_lines "DLOCK_STORE=http://127.0.0.1:1"
-	DLOCK_STORE='' run dlock -n job echo here
-	[[ $status -eq 0 && $output == *here ]]
+	set_lines "EVLOG_STORE=http://127.0.0.1:1"
+	EVLOG_STORE='' STATE_DIRECTORY=$PWD/here evlog append s -q -t T <<<1
+	[ -e here/FORMAT ]
 }
 
 # bats test_tags=quick

@@ -18,8 +18,8 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 	echo "SHOAL_STORE=$url" >settings
 	run ratelimit check -N api 1/h
 	[[ $status != 0 && $output == *PostgreSQL* && ! -e state ]]
-	RATELIMIT_STORE='' ratelimit check -N api 1/h
-	RATELIMIT_STORE='' run -75 ratelimit check -N api 1/h
+	RATELIMIT_STORE=$PWD/state ratelimit check -N api 1/h
+	RATELIMIT_STORE=$PWD/state run -75 ratelimit check -N api 1/h
 	[ -e state/api.rate ]
 	echo "RATELIMIT_STORE=$PWD/own" >settings
 	SHOAL_STORE=$url ratelimit check -N api 1/h

@@ -10,54 +10,12 @@ teardown() { dlock_teardown; }
 # --- the lock ---
 
 # bats test_tags=quick
-@test "-s before a store path or URL prints a warning that --store was probably meant" {
-	mkdir dir
-	for name in /srv/locks ./dir http://a:1,b:1 unix:raftd.sock; do
-		run -0 dlock -s "$name" true
-		[[ $output == *"write --store for a store"* ]]
-	done
-	run -0 sh -ec 'dlock --shared /srv/locks true; dlock --shared unix:raftd.sock true
-	    dlock -s /run/job.lock true; dlock -s dir true; dlock -s -- ./dir true'
-	[ -z "$output" ]
-}
-
-@test "a lock name that looks like a path gets a warning only on a terminal" {
-	local line
-	needs_terminal
-	for line in '-n /tmp/a true' '/tmp/a -- true' {audit,who,assert,release}' ./job'; do
-		run script -qc "dlock $line" /dev/null </dev/null
-		[[ $output == *"is used as the name of a lock"* ]]
-		run env CI=true sh -c "dlock $line"
-		[[ $output != *"is used as the name of a lock"* ]]
-	done
-	run -0 script -qec 'dlock audit -- ./scan' /dev/null </dev/null
-	[[ $output == *"'audit' is taken as a verb"*"'dlock -- audit ./scan'"* ]]
-	run -0 script -qec 'dlock -- /tmp/a true; dlock --lock ./a true; dlock a/b true' \
-	    /dev/null </dev/null
-	[ -z "$output" ]
-}
-
-@test "--once with several holders warns on a terminal, and is silent under cron" {
-	needs_terminal
-	run -0 script -qec 'dlock --once=1d --holders 2 a true' /dev/null </dev/null
-	[[ $output == *'despite --once'* ]]
-	run -0 dlock --once=1d --holders 2 b true
-	[ -z "$output" ]
-}
-
 @test "--timeout limits the wait, as in flock" {
 	dlock --timeout 1 job touch ran
 	[ -e ran ]
 	hold job
 	run -75 dlock --timeout 0.1 job true
 	run -75 dlock hold --timeout=0.1 --pid $$ job
-}
-
-@test "a duration separated from --once by a space gets a warning" {
-	run -0 dlock --once 1d true
-	[[ $output == *"write --once=1d" ]]
-	run -0 sh -ec 'dlock --once=1d 2d true; dlock --once 42 true; dlock --once daily true'
-	[ -z "$output" ]
 }
 
 # bats test_tags=quick

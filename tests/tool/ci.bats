@@ -330,9 +330,6 @@ runner_start() {
 	[ "$output" = "backoff: attempt 1 of 'sh' has failed with exit status 1; retrying" ]
 	run -0 backoff --delay 1ms -- sh -c 'rm flaky 2>/dev/null || ! touch flaky'
 	[ -z "$output" ]
-
-	run -0 env CI=true DLOCK_STORE= dlock x true
-	[[ $output == *'DLOCK_STORE is empty'* ]]
 }
 
 @test "in CI, dcache run warns if a --file directory contains .git" {

@@ -66,7 +66,7 @@ start_standby() {
 
 # Doctor's test of a lock would wait for the standby until its timeout.
 reports_missing_standby() {
-	DLOCK_STORE='' wait_for 60 doctor_reports postgresql/no-standby "$1"
+	DLOCK_STORE=$PWD/locks wait_for 60 doctor_reports postgresql/no-standby "$1"
 }
 
 @test "doctor reports that fsync and full_page_writes are off, and the documented fix works" {

@@ -62,7 +62,7 @@ configure() {
 	[[ $(field_of postgresql state) == *', 1 standby, asynchronous' ]]
 	sql -c 'comment on database shop is null'
 	configure fsync off
-	export DLOCK_STORE='' EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
+	export DLOCK_STORE=$PWD/state EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
 	configure synchronous_standby_names '*'
 	[[ $(field_of postgresql state) == *', 1 standby, synchronous, '* ]]
 	server_ids_are postgresql/fsync
@@ -73,7 +73,7 @@ configure() {
 
 @test "only the standbys that synchronous_standby_names lists count as synchronous" {
 	local name names
-	export DLOCK_STORE='' EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
+	export DLOCK_STORE=$PWD/state EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
 	for name in 15/main DB3 'a, "b" 2 (c)'; do
 		PGAPPNAME=$name "$POSTGRES_BIN/pg_receivewal" -h 127.0.0.1 -p "$POSTGRES_PORT" \
 		    -U postgres -D "$(mktemp -d wal.XXXXXX)" --synchronous --no-loop 3>&- &
@@ -110,7 +110,7 @@ configure() {
 }
 
 @test "a server that cannot be used is a problem" {
-	export DLOCK_STORE='' EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
+	export DLOCK_STORE=$PWD/state EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
 	SHOAL_STORE="postgresql:///shop?host=$PWD" ids_are postgresql/unavailable
 	SHOAL_STORE=${POSTGRES_URL/shoal@/nobody@} ids_are postgresql/denied
 	SHOAL_STORE=${POSTGRES_URL%shop}missing ids_are postgresql/config
