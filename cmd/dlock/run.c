@@ -342,17 +342,6 @@ static void notify_wrapper_of_error(const struct dlock_job *job, const struct er
 	job_notice_verdict(&verdict);
 }
 
-/* A missing CI secret becomes an empty variable.  Scripts may use that to choose a local lock. */
-static void check_for_missing_secret(const struct dlock_job *job)
-{
-	if (getenv("DLOCK_STORE") == NULL)
-		return;
-	if (job->job_env_file != NULL)
-		tool_dief(TOOL_CONFIG,
-		          "DLOCK_STORE is empty; check its secret, or unset it for a local lock");
-	dlock_warn(job, "DLOCK_STORE is empty, so this lock does not exclude other runners");
-}
-
 /* Checks the options of the lease, and sets their defaults, which depend on the store. */
 static void choose_lease(struct dlock_job *job, const struct url *store)
 {
@@ -384,8 +373,6 @@ int run_dlock_job(struct dlock_job *job)
 	if (target.is_default && tool_env("DLOCK_HELD_STORE") != NULL)
 		dlock_warn(job, "this lock is local, although the enclosing lock is on a server; "
 		                "name its store with --store or DLOCK_STORE");
-	if (target.is_default && ci_is_job())
-		check_for_missing_secret(job);
 	if (job->store == NULL && !job->json)
 		warn_if_lock_store_inherited();
 	create_lock_store_parents(&target);
