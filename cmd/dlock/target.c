@@ -4,23 +4,26 @@
 #include <unistd.h>
 
 #include "dlock/admin.h"
+#include "dlock/dir/file_floor.h"
 #include "tool/control_chars.h"
+#include "tool/service_dir.h"
 #include "tool/store/key.h"
 
 void create_lock_store_parents(const struct store_target *target)
 {
 	const char *path = target->url.path;
+	/* The parents of a store that the user named must already exist. */
+	const bool is_missing = target->is_default && access(path, F_OK) < 0 && errno == ENOENT;
 	struct err e;
 
-	/*
-	 * Only the default store gets its parents created.  Those of a store that the user named
-	 * must already exist.
-	 */
-	if (!target->is_default || access(path, F_OK) == 0 || errno != ENOENT)
-		return;
-	if (tool_make_parents(path, &e) < 0)
+	if (is_missing && tool_make_parents(path, &e) < 0)
 		tool_die(TOOL_CANTCREAT, &e);
-	tool_warn("locks are in '%s' from now on", path);
+	/* The service may have received tokens from the user's directory while it was writable. */
+	if (target->is_default && service_dir_is_new_lock_store(path) &&
+	    file_floor_start_at_clock(path, &e) < 0)
+		tool_fail(&e);
+	if (is_missing)
+		tool_warn("locks are in '%s' from now on", path);
 }
 
 void find_lock_store(const char *given, struct store_target *ret)

@@ -11,7 +11,8 @@
  */
 void find_lock_store(const char *given, struct store_target *ret);
 /*
- * Creates the missing parent directories of the default store, before its first lock is acquired.
+ * Prepares the default store for its first lock: creates its parent directories, and in
+ * $STATE_DIRECTORY a floor for its tokens.
  */
 void create_lock_store_parents(const struct store_target *target);
 

@@ -10,9 +10,11 @@
 #include "base/text.h"
 #include "bulkhead.h"
 #include "dlock/admin.h"
+#include "dlock/dir/file_floor.h"
 #include "dlock/lease.h"
 #include "os/clock.h"
 #include "tool/control_chars.h"
+#include "tool/service_dir.h"
 #include "tool/store/inherited_store.h"
 #include "tool/store/key.h"
 
@@ -94,6 +96,9 @@ static int open_bulkhead_place(struct bulkhead_place *p, const struct chain *c, 
 
 	p->c = c;
 	if (b->store.is_default && tool_make_parents(b->store.url.path, e) < 0)
+		return -1;
+	if (b->store.is_default && service_dir_is_new_lock_store(b->store.url.path) &&
+	    file_floor_start_at_clock(b->store.url.path, e) < 0)
 		return -1;
 	describe_bulkhead_holder(c, b, &p->holder);
 	if (buf_ok(&p->holder, e) < 0)

@@ -8,6 +8,7 @@ set -u
 . "$(dirname "$0")/show.sh"
 part 'Three workers and one PostgreSQL server'
 export SHOAL_LOG_FORMAT=human NO_COLOR=1 STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys
+unset DLOCK_STORE
 unset SAGARUN_STORE
 bin=${POSTGRES_BIN:-$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)}
 [ -x "$bin/initdb" ] || fail 'PostgreSQL is not installed; set POSTGRES_BIN to its programs'

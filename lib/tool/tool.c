@@ -430,14 +430,10 @@ static const char *absolute_env(const char *name)
 	return value != NULL && *value == '/' ? value : NULL;
 }
 
-int tool_state_dir(const char *tool, struct buf *b, struct err *e)
+static int find_user_state_dir(const char *tool, struct buf *b, struct err *e)
 {
 	const char *dir;
 
-	if (service_dir_get(b)) {
-		service_dir_choose_store(b, tool);
-		return buf_ok(b, e);
-	}
 	if (geteuid() == 0)
 		buf_printf(b, "/var/lib/shoal/%s", tool);
 	else if ((dir = absolute_env("XDG_STATE_HOME")) != NULL)
@@ -449,6 +445,23 @@ int tool_state_dir(const char *tool, struct buf *b, struct err *e)
 		               "no default state directory: HOME is not set; name a directory, or "
 		               "set STATE_DIRECTORY");
 	buf_add_char(b, '\0');
+	return buf_ok(b, e);
+}
+
+int tool_state_dir(const char *tool, struct buf *b, struct err *e)
+{
+	struct buf user = {0};
+
+	if (!service_dir_get(b))
+		return find_user_state_dir(tool, b, e);
+	if (strcmp(tool, "dlock") == 0 && !b->failed && find_user_state_dir(tool, &user, e) == 0 &&
+	    !service_dir_gets_locks(b->data, user.data)) {
+		buf_done(b);
+		*b = user;
+		return 0;
+	}
+	buf_done(&user);
+	service_dir_choose_store(b, tool);
 	return buf_ok(b, e);
 }
 

@@ -177,6 +177,7 @@ void *tool_grow_array(void *array, size_t from, size_t to, size_t size);
  * Stores the path of a tool's default state directory as a C string in *b, which the caller frees
  * with buf_done().  The first that applies is used: $STATE_DIRECTORY (see service_dir.h),
  * /var/lib/shoal/TOOL for root, $XDG_STATE_HOME/shoal/TOOL, or $HOME/.local/state/shoal/TOOL.
+ * For dlock, service_dir_gets_locks() decides whether $STATE_DIRECTORY applies.
  * Nothing is created.  Fails with ENOENT if none of them yields an absolute path.
  */
 int tool_state_dir(const char *tool, struct buf *b, struct err *e);

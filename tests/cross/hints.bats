@@ -7,6 +7,7 @@ setup() {
 	raftd_setup
 	mkdir state
 	export STATE_DIRECTORY=$PWD/state RAFTD_STORE=unix:none CHORDD_STORE=unix:none
+	export DLOCK_STORE=$STATE_DIRECTORY
 }
 teardown() { raftd_teardown; }
 

@@ -38,7 +38,7 @@ refused() {
 	SHOAL_TOKEN_FILE raftctl get a
 	SHOAL_KEY_FILE raftd --dev --listen unix:s
 	STATE_DIRECTORY evlog append s -t a
-	STATE_DIRECTORY dlock -n job true
+	STATE_DIRECTORY env -u DLOCK_STORE dlock -n job true
 	TMPDIR raftd --dev --listen unix:s
 	SHOAL_LOG raftd --dev --listen unix:s
 	LINES

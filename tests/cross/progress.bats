@@ -7,6 +7,7 @@ setup() {
 	needs_terminal
 	raftd_setup
 	export STATE_DIRECTORY=$PWD/state EVLOG_STORE=$PWD/events SAGARUN_STORE=$PWD/sagas
+	export DLOCK_STORE=$STATE_DIRECTORY
 }
 teardown() {
 	stop_started

@@ -4,6 +4,7 @@ bats_require_minimum_version 1.5.0
 setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	export STATE_DIRECTORY=$PWD/state EVLOG_STORE=$PWD/events
+	export DLOCK_STORE=$STATE_DIRECTORY
 	echo 1 | evlog append -q s -t T
 	evlog backup copy
 	shoal backup copies

@@ -1,10 +1,12 @@
 # Settings that would send two commands to different stores.
 # shellcheck disable=SC2154 # stderr is set by run
 bats_require_minimum_version 1.5.0
+load ../lib/common
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	export SHOAL_ENV=$PWD/env
+	use_state_dir_for_locks
 	umask 022
 }
 

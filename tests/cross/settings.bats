@@ -1,10 +1,12 @@
 # The settings file gives the tools the same variables under cron, systemd and a terminal.
 # shellcheck disable=SC2154 # stderr is set by run
 bats_require_minimum_version 1.5.0
+load ../lib/common
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	export SHOAL_ENV=$PWD/env
+	use_state_dir_for_locks
 }
 
 # set_lines LINE...: writes the settings file.
@@ -54,8 +56,8 @@ set_lines() {
 	[[ -d locks && ! -e other ]]
 	# An empty value counts as set.
 	set_lines "RAFTD_STORE=http://127.0.0.1:1" "DLOCK_STORE=" "FLEET=1"
-	STATE_DIRECTORY=$PWD/here dlock -n job true
-	[ -d here ]
+	dlock -n here true
+	[ -e "$STATE_DIRECTORY/here.lock" ]
 }
 
 @test "with FLEET=1, a nested lock warns if it inherits a local store from the outer dlock" {
@@ -118,8 +120,8 @@ set_lines() {
 	mkdir -p .config/shoal
 	echo "DLOCK_STORE=$PWD/theirs" >.config/shoal/env
 	chown 65534 .config/shoal/env
-	env -u SHOAL_ENV -u XDG_CONFIG_HOME HOME="$PWD" STATE_DIRECTORY="$PWD/mine" dlock job true
-	[[ -d mine && ! -e theirs ]]
+	env -u SHOAL_ENV -u XDG_CONFIG_HOME HOME="$PWD" dlock mine true
+	[[ -e $STATE_DIRECTORY/mine.lock && ! -e theirs ]]
 	chown 0 .config/shoal/env
 	chmod 700 .config
 	mkdir -m 777 shared

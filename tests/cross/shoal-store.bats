@@ -1,10 +1,12 @@
 # SHOAL_STORE, and the rules of shoal-postgresql(7) that need no server.
 # shellcheck disable=SC2030,SC2031 # each test is a process
 bats_require_minimum_version 1.5.0
+load ../lib/common
 
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	export SHOAL_ENV=$PWD/settings STATE_DIRECTORY=$PWD/state
+	unset DLOCK_STORE
 	umask 022
 	: >settings
 	# This directory has no socket, so no server replies.
@@ -58,6 +60,7 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 	printf '%s\n' "SHOAL_STORE=$url" SAGARUN_STORE= >settings
 	sagarun run site -- true
 	echo SHOAL_STORE= >settings
+	use_state_dir_for_locks
 	dlock job true
 }
 

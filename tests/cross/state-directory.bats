@@ -5,6 +5,7 @@ bats_require_minimum_version 1.5.0
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	export STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys
+	export DLOCK_STORE=$STATE_DIRECTORY
 	mkdir state
 }
 
@@ -32,7 +33,7 @@ setup() {
 	dlock a sagarun submit x y
 	echo 1 | evlog append s -t T
 	shoal backup b
-	export STATE_DIRECTORY=$PWD/new
+	export STATE_DIRECTORY=$PWD/new DLOCK_STORE=$PWD/new
 	shoal restore b
 	[ "$(evlog read s -o data)" = 1 ]
 	[ "$(sagarun list --json | wc -l)" = 1 ]
@@ -41,7 +42,7 @@ setup() {
 @test "a combined evlog and sagarun store is not restored into a non-empty state directory" {
 	sagarun submit x y
 	shoal backup b
-	export STATE_DIRECTORY=$PWD/new
+	export STATE_DIRECTORY=$PWD/new DLOCK_STORE=$PWD/new
 	dlock a true
 	run -73 shoal restore b
 	[[ $output == *"is not empty"* ]]

@@ -259,8 +259,6 @@ answers() {
 	[[ $output == *"no store at '$PWD/state'"* ]]
 	run -66 sagarun list
 	[[ $output == *"no sagas at '$PWD/state'"* ]]
-	run -0 dlock job true
-	[[ $output == *"locks are in '$PWD/state' from now on"* ]]
 }
 
 @test "another user's private directory causes exit status 77" {

@@ -241,20 +241,9 @@ teardown() { dlock_teardown; }
 
 # --- stores ---
 
-@test "the default store is the state directory, and its path is reported once" {
-	unset DLOCK_STORE
-	export STATE_DIRECTORY=$PWD/state/dlock
-	run -0 --separate-stderr dlock job true
-	[ "$stderr" = "dlock: locks are in '$PWD/state/dlock' from now on" ]
-	run -0 --separate-stderr dlock job true
-	[ -z "$stderr" ]
-	[ -s state/dlock/job.lock ]
-}
-
 @test "read-only verbs do not create the store directory" {
 	local store verb
-	unset DLOCK_STORE
-	export STATE_DIRECTORY=$PWD/state/dlock
+	export DLOCK_STORE=$PWD/state
 	for store in '' --store=new; do
 		for verb in ls jobs audit 'who job' 'assert job'; do
 			# shellcheck disable=SC2086 # These are split into words, and may be empty.

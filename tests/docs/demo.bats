@@ -9,6 +9,7 @@ setup() {
 	# It is noon in this zone, so the day of --once=1d cannot end during a test.
 	TZ=XXX$(($(date -u +%-H) - 12))
 	export TZ STATE_DIRECTORY=$PWD/state
+	export DLOCK_STORE=$STATE_DIRECTORY
 }
 
 teardown() {

@@ -11,6 +11,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	mkdir bin tmp
 	export PATH=$PWD/bin:$PATH TMPDIR=$PWD/tmp STATE_DIRECTORY=$PWD/state
+	export DLOCK_STORE=$STATE_DIRECTORY
 	# Local time is about noon, so that the day of dlock --once=1d cannot end during a test.
 	TZ=UTC$(($(date -u +%-H) - 12))
 	export TZ

@@ -11,6 +11,7 @@ setup() {
 	raftd_setup
 	mkdir state bin
 	export STATE_DIRECTORY=$PWD/state PATH=$PWD/bin:$PATH
+	export DLOCK_STORE=$STATE_DIRECTORY
 	# The keys are hosts, ports and paths in the examples, and the values are the test's own.
 	declare -gA local_name=() has_run=()
 }

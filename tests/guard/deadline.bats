@@ -336,6 +336,7 @@ recording_command() {
 @test "a daemon's commands ignore an inherited deadline after its grace period has ended" {
 	local inherited line
 	export STATE_DIRECTORY=$PWD/state
+	export DLOCK_STORE=$STATE_DIRECTORY
 	wait_for 60 eval 'deadline -k 10ms 200ms -- env >variables'
 	mapfile -t inherited < <(grep -E '^(DEADLINE|SHOAL_TIMEOUT)=' variables)
 	wait_for 60 exits_with 1 env "${inherited[@]}" deadline left

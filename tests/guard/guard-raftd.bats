@@ -222,7 +222,8 @@ teardown() { dlock_teardown; }
 }
 
 @test "assert uses the server that the enclosing dlock was given with --store" {
-	local -a outer=(env -u DLOCK_STORE STATE_DIRECTORY="$PWD" dlock --store "$DLOCK_STORE" job)
+	local -a outer=(dlock --store "$DLOCK_STORE" job)
+	use_state_dir_for_locks
 	"${outer[@]}" dlock assert
 	run -0 "${outer[@]}" dlock inner true
 	[[ $output == 'dlock: this lock is local, although'* ]]

@@ -235,3 +235,11 @@ flip_bit() {
 	printf "\\x$(printf %02x $((byte ^ (1 << ${3-0}))))" |
 	    dd of="$1" bs=1 seek="$2" conv=notrunc status=none
 }
+
+# use_state_dir_for_locks: makes $STATE_DIRECTORY the default store for locks, for a test that needs
+# DLOCK_STORE to be unset.  Root would otherwise use the machine's /var/lib/shoal.
+use_state_dir_for_locks() {
+	unset DLOCK_STORE
+	mkdir -p "$STATE_DIRECTORY"
+	echo 0 >"$STATE_DIRECTORY/.floor"
+}

@@ -24,6 +24,7 @@ each_release() {
 			cd "$release" || exit
 			# A restore writes to the default stores, which all suites would share.
 			export STATE_DIRECTORY=$PWD/state
+			export DLOCK_STORE=$STATE_DIRECTORY
 			"$1"
 		)
 		ran=$((ran + 1))

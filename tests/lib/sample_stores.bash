@@ -80,6 +80,7 @@ check_sample_jobs() {
 use_sample_database() {
 	unset {EVLOG,SAGARUN,DLOCK,BULKHEAD,RATELIMIT}_STORE
 	export SHOAL_STORE=$POSTGRES_URL SAGARUN_KEYS=$PWD/keys
+	unset DLOCK_STORE
 }
 
 project_totals() {

@@ -8,6 +8,7 @@ source "${BASH_SOURCE[0]%/*}/examples.bash"
 walkthrough_setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	export TMPDIR=$BATS_TEST_TMPDIR STATE_DIRECTORY=$BATS_TEST_TMPDIR/state
+	export DLOCK_STORE=$STATE_DIRECTORY
 	# A slot of `dlock --once=1d` ends at local midnight, so choose a zone in which it is noon.
 	# The zone has a name from tzdata, because Miller refuses other forms.
 	printf -v TZ Etc/GMT%+d $(($(date -u +%-H) - 12))

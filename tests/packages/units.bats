@@ -188,6 +188,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 @test "the cron lines print nothing on a healthy host that uses no stores" {
 	local line
 	export STATE_DIRECTORY=$PWD/state VIGIL_STORE=$PWD/jobs SAGARUN_STORE=$PWD/sagas
+	export DLOCK_STORE=$STATE_DIRECTORY
 	while read -r _ _ _ _ _ _ line; do
 		run bash -c "$line"
 		[[ $status -eq 0 && -z $output ]] || {

@@ -53,7 +53,8 @@ teardown() { raftd_teardown; }
 	[ "$(shoal doctor --json | jq .partial | xargs)" = 'true true true' ]
 	run -69 dlock doctor -q --json
 	[ "$(jq -r '"\(.id) \(.partial)"' <<<"$output")" = 'unavailable true' ]
-	unset DLOCK_STORE CHORDD_STORE
+	unset CHORDD_STORE
+	use_state_dir_for_locks
 	RAFTD_STORE=redis://127.0.0.1:1 ids_are raftd/config
 }
 
@@ -84,7 +85,8 @@ teardown() { raftd_teardown; }
 }
 
 @test "status omits breakers while the default store contains only locks" {
-	unset BREAKER_STORE DLOCK_STORE
+	unset BREAKER_STORE
+	use_state_dir_for_locks
 	dlock job true
 	[[ $(shoal status --json) != *breaker* ]]
 	breaker trip api

@@ -7,6 +7,7 @@ load ../lib/killed
 setup() {
 	killed_setup
 	export STATE_DIRECTORY=$PWD/state
+	export DLOCK_STORE=$STATE_DIRECTORY
 }
 teardown() { killed_teardown; }
 

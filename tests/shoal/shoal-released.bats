@@ -9,6 +9,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || return; }
 @test "a saga from a backup without owners and keys continues with --trust-store" {
 	unpack_sample b2da2d5 ./backups
 	export STATE_DIRECTORY=$PWD/state SAGARUN_STORE=$PWD/sagas DID=$PWD/did
+	export DLOCK_STORE=$STATE_DIRECTORY
 	shoal restore --only sagarun backups/db1
 	run -77 sagarun resume waits
 	[[ $output == *--trust-store* ]]

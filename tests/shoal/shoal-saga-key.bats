@@ -6,6 +6,7 @@ load lib/backup
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	export HOME=$PWD STATE_DIRECTORY=$PWD/state SAGARUN_STORE=$PWD/sagas SAGARUN_KEYS=$PWD/keys
+	export DLOCK_STORE=$STATE_DIRECTORY
 	private=sagas/sagarun
 }
 teardown() { [ -z "${host_pid-}" ] || host_teardown; }

@@ -7,6 +7,7 @@ setup() {
 	needs_pid_namespace
 	cd "$BATS_TEST_TMPDIR" || return
 	export STATE_DIRECTORY=$PWD/state
+	export DLOCK_STORE=$STATE_DIRECTORY
 	# The first attempt runs until it is stopped, and any further attempt succeeds.  As with
 	# make and ssh, the exit status does not show the signal.
 	cat >work <<-'END'

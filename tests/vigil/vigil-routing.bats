@@ -7,6 +7,7 @@ load lib/server
 setup() {
 	server_setup
 	export VIGIL_HOST=db1 SHOAL_ENV=$PWD/env STATE_DIRECTORY=$PWD/state
+	export DLOCK_STORE=$STATE_DIRECTORY
 	touch env
 }
 teardown() { server_teardown; }

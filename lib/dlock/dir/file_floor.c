@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "dlock/error.h"
 #include "os/access/untrusted.h"
+#include "os/clock.h"
 #include "os/mount/tmpfiles.h"
 
 #define FLOOR_SIZE_MAX 64
@@ -77,4 +78,18 @@ int file_floor_raise(const struct io *io, int dir, uint64_t floor, struct err *e
 	}
 	file_close(io, fd);
 	return r;
+}
+
+int file_floor_start_at_clock(const char *path, struct err *e)
+{
+	int dir, r;
+
+	if (io_os.mkdirat(AT_FDCWD, path, 0700) < 0 && errno != EEXIST)
+		return err_sys(e, "make directory '%s'", path);
+	dir = file_open_dir(&io_os, AT_FDCWD, path, e);
+	if (dir < 0)
+		return -1;
+	r = file_floor_raise(&io_os, dir, (uint64_t)(clock_wall_ns() / CLOCK_NS_PER_MS), e);
+	file_close(&io_os, dir);
+	return r < 0 ? err_wrap(e, "'%s'", path) : 0;
 }

@@ -27,4 +27,11 @@ int file_floor_read(int dir, uint64_t *ret, struct err *e);
  */
 int file_floor_raise(const struct io *io, int dir, uint64_t floor, struct err *e);
 
+/*
+ * Creates the directory if it is missing, and raises its floor to the time in milliseconds.  Call
+ * it for a store that takes over from a directory that cannot be read: that directory's tokens are
+ * below the time (dlock/dir/file_token.h).
+ */
+int file_floor_start_at_clock(const char *path, struct err *e);
+
 #endif

@@ -8,6 +8,7 @@ setup() {
 	top=$BATS_TEST_DIRNAME/../../..
 	cd "$BATS_TEST_TMPDIR" || return
 	export STATE_DIRECTORY=$PWD/state EVLOG_STORE=$PWD/events
+	export DLOCK_STORE=$STATE_DIRECTORY
 	start_servers raftd chordd
 	seq 3 | evlog append -q orders -t Placed
 	tally inc orders_total 3

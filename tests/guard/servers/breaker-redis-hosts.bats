@@ -214,7 +214,7 @@ saved=0 until=24 probed=64
 
 @test "shoal and vigil report an open shared breaker, a skipped run and an outage" {
 	export VIGIL_STORE=$PWD/jobs
-	unset DLOCK_STORE
+	use_state_dir_for_locks
 	on_host a breaker trip api
 	run -75 vigil run job -- breaker -N api -- true
 	vigil ls --json | grep -q breaker-open

@@ -28,6 +28,7 @@ teardown_file() { postgres_stop; }
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	export HOME=$PWD STATE_DIRECTORY=$PWD/state
+	unset DLOCK_STORE
 	export SAGARUN_KEYS=$PWD/keys
 	host=127.0.0.1:$POSTGRES_PORT
 	schema=$(postgres_schema)

@@ -1,6 +1,7 @@
 # A dump of each kind of schema at revision 1, with one event and no grants.  Written by 59a4223
 # (0.2.0).
 export SHOAL_STORE=$POSTGRES_URL
+unset DLOCK_STORE
 echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
 echo 'create table last (id text primary key, value int)' >last.sql
 echo 1 | evlog append item-1 -q -t T

@@ -21,6 +21,7 @@ fleet_setup() {
 	raftd_setup
 	mkdir "${hosts[@]}"
 	export HOME=$PWD STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys
+	export DLOCK_STORE=$STATE_DIRECTORY
 	# SHOAL_STORE is not used, because it would also put the locks in PostgreSQL, and doctor's
 	# checks of locks depend on timing.
 	EVLOG_STORE=$(POSTGRES_URL=${POSTGRES_URL/127.0.0.1/127.0.0.2} postgres_store all)

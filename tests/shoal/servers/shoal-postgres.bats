@@ -12,6 +12,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	SHOAL_STORE=$(postgres_store all)
 	export SHOAL_STORE SAGARUN_STORE=${SHOAL_STORE}_sagas STATE_DIRECTORY=$PWD/state HOME=$PWD
+	unset DLOCK_STORE
 	export SAGARUN_KEYS=$PWD/keys
 }
 teardown() { stop_started; }

@@ -6,6 +6,7 @@ load ../../lib/redis
 setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	export STATE_DIRECTORY=$PWD/state SAGARUN_KEYS=$PWD/keys
+	export DLOCK_STORE=$STATE_DIRECTORY
 }
 teardown() {
 	stop_started

@@ -4,6 +4,7 @@
 switch_to_host() {
 	export VIGIL_HOST=$1 STATE_DIRECTORY=$CELL/state-$1
 	export SAGARUN_KEYS=$CELL/saga-keys-$1
+	[[ ${DLOCK_STORE-} != "$CELL"/state* ]] || export DLOCK_STORE=$STATE_DIRECTORY
 	[ "$saga_store" != directory ] || export SAGARUN_STORE=$CELL/sagas-$1
 }
 on_host() (switch_to_host "$1" && "${@:2}")
@@ -36,7 +37,7 @@ use_settings_file() {
 # Backup and restore use fixed paths, so they get a private /etc and /var/lib.
 in_own_system() {
 	unshare -m sh -ec 'mount --bind "$CELL/etc" /etc; mount -t tmpfs none /var/lib; "$@"' - \
-	    env -u SHOAL_ENV -u STATE_DIRECTORY HOME="$CELL" "$@"
+	    env -u SHOAL_ENV -u STATE_DIRECTORY -u DLOCK_STORE HOME="$CELL" "$@"
 }
 
 # Replaces the host by a new machine, which joins its fleet before it is restored.
