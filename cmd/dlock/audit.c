@@ -224,7 +224,9 @@ bool audit_find_forced_release(struct lock *lock, const char *name, const char *
 		    json_scan(line.p, line.len, &doc, &ignored) < 0)
 			continue;
 		lock_name = json_each_find(&doc.value, "name");
-		if (!json_string_is(&lock_name, name) || !record_lists_owner(&doc.value, owner))
+		/* The release may have spelled a path differently. */
+		if ((!lock_name_is_path(name) && !json_string_is(&lock_name, name)) ||
+		    !record_lists_owner(&doc.value, owner))
 			continue;
 		found = true;
 		by = json_each_find(&doc.value, "by");

@@ -42,6 +42,7 @@ struct lock *open_lock_at(const struct store_target *target, const struct lock_o
 	struct lock_options all = *options;
 
 	all.restores_file = true;
+	all.locks_path = true;
 	all.bearer = buf_span(&target->bearer);
 	all.key = target->has_key ? target->key : NULL;
 	all.read_key = tool_reread_key;

@@ -30,6 +30,11 @@ int lock_check_name(const char *name, struct err *e)
 	return 0;
 }
 
+bool lock_name_is_path(const char *name)
+{
+	return name[0] == '/' || strncmp(name, "./", 2) == 0;
+}
+
 static bool is_safe_as_file_name(const char *name)
 {
 	size_t len = strlen(name);
@@ -165,4 +170,19 @@ uint64_t lock_token(const struct lock *l)
 int lock_fd(const struct lock *l)
 {
 	return l->fd;
+}
+
+int lock_path_fd(const struct lock *l)
+{
+	return l->real_path != NULL ? l->path_fd : -1;
+}
+
+const char *lock_absolute_name(const struct lock *l)
+{
+	struct err ignored;
+
+	if (l->real_path != NULL && l->options.name[0] != '/' &&
+	    lock_check_name(l->real_path, &ignored) == 0)
+		return l->real_path;
+	return l->options.name;
 }

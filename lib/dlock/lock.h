@@ -73,6 +73,8 @@ struct lock_options {
 	bool no_token;
 	/* Restore the lock file if it is removed; see dlock/dir/file_identity.h. */
 	bool restores_file;
+	/* In a directory, a name that is a path also locks that file; see dlock/dir/file_path.h. */
+	bool locks_path;
 	int64_t ttl_ns; /* Requested duration of the lease, in stores whose locks expire. */
 	/* The last part of ttl_ns, during which the caller does not rely on holding the lock. */
 	int64_t takeover_ns;
@@ -110,6 +112,9 @@ struct lock_options {
  * reason.
  */
 int lock_check_name(const char *name, struct err *e);
+
+/* Returns true if a directory store takes the name as a path; see lock_options.locks_path. */
+bool lock_name_is_path(const char *name);
 
 /* Returns the duration of a lease that suits a store, for users that have not chosen any. */
 int64_t lock_default_ttl_ns(const struct url *url);
@@ -219,6 +224,12 @@ uint64_t lock_token(const struct lock *l);
  * if the store does not use descriptors.
  */
 int lock_fd(const struct lock *l);
+
+/* Like lock_fd(), for the second descriptor of a held lock whose name is a path. */
+int lock_path_fd(const struct lock *l);
+
+/* Returns a name that selects this lock from every working directory. */
+const char *lock_absolute_name(const struct lock *l);
 
 /* Returns the earlier of two times, or the shorter of two durations. */
 static inline int64_t lock_min_ns(int64_t a, int64_t b)

@@ -96,6 +96,8 @@ struct lock {
 	bool includes_overdue;
 	int64_t takeover_ns; /* The value of lock_takeover_ns(). */
 	int fd;              /* The value of lock_fd(), or -1 if there is no descriptor. */
+	char *real_path;     /* The file that the name refers to, or NULL if the name is no path. */
+	int path_fd;         /* The descriptor of that file, or -1 if it is not open. */
 };
 
 /*

@@ -228,6 +228,12 @@ void file_close_and_clear(int *fd);
 enum file_lock { FILE_LOCK_SHARED, FILE_LOCK_EXCLUSIVE };
 
 /*
+ * In place of a byte to lock or unlock, this selects the whole file's flock(2).  That lock is
+ * independent of the byte locks, and needs no particular access mode.
+ */
+#define FILE_FLOCK ((off_t)(-1))
+
+/*
  * Waits for a lock.  Signals do not end the wait.
  *
  * If timeout_ms is negative, waits forever in the kernel, which serves waiters roughly in order of

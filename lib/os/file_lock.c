@@ -1,6 +1,7 @@
 /* file_lock: the byte locks of os/file.h. */
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/file.h>
 #include <time.h>
 
 #include "os/clock.h"
@@ -17,7 +18,10 @@ static int lock_once(int fd, int op, short type, off_t byte)
 	    .l_start = byte,
 	    .l_len = 1,
 	};
+	const int kind = type == F_UNLCK ? LOCK_UN : type == F_RDLCK ? LOCK_SH : LOCK_EX;
 
+	if (byte == FILE_FLOCK)
+		return flock(fd, op == F_OFD_SETLK ? kind | LOCK_NB : kind);
 	return fcntl(fd, op, &l);
 }
 

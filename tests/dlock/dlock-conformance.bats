@@ -19,6 +19,12 @@ teardown() { dlock_teardown; }
 	wait_for 60 test -s order
 }
 
+@test "a name is a path only in a directory store" {
+	local status=0
+	dlock ./file flock -n -E 9 file true || status=$?
+	if [ "$store" = file ]; then [ $status = 9 ]; else [ $status = 0 ]; fi
+}
+
 @test "the command inherits no connection to the store, also after a wait" {
 	local sockets='find /proc/self/fd/ -lname "socket:*" -printf "%f\n"'
 	sh -c "$sockets" >bare 3>&-
@@ -147,7 +153,7 @@ teardown() { dlock_teardown; }
 	    3>&- 4>status 2>job.err &
 	started $!
 	pid_in pid >/dev/null
-	dlock -n /var/lock/b true
+	dlock -n ./b true
 	run -75 dlock -w $((ttl + 1)) "$name" true
 	dlock who "$name" | grep -q holds
 	dlock "$name" touch came 3>&- &

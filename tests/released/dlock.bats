@@ -109,3 +109,16 @@ shares() {
 @test "both releases share etcd" { shares etcd runs_once; }
 @test "both releases share PostgreSQL" { shares postgres runs_once shares_rate_limit; }
 @test "both releases share an S3 bucket" { shares s3 runs_once; }
+
+@test "a name that is a path keeps its --once record and its rising tokens" {
+	local name
+	start_file
+	for name in ./job "$PWD/other"; do
+		rm -f tokens
+		with_old dlock --once=1d "$name" "${log_token[@]}"
+		dlock --once=1d "$name" "${log_token[@]}"
+		dlock "$name" "${log_token[@]}"
+		[ "$(wc -l <tokens)" = 2 ]
+		sort -c -n -u tokens
+	done
+}

@@ -42,6 +42,7 @@ struct dir_lock {
 	struct file_queue poll_queue;
 	unsigned seat;         /* Index of the seat that was tried last. */
 	bool must_poll;        /* The last attempt found all seats taken, so the wait must poll. */
+	bool is_path_busy;     /* The last attempt failed at the flock(2) of file_path.h. */
 	int64_t poll_since_ns; /* When we started to poll for a free seat, or 0 if we have not. */
 	char name[FILE_NAME_SIZE];
 	char bytes[FILE_SIZE];  /* Contents of both slots when they were last read. */

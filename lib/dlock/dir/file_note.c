@@ -1,5 +1,6 @@
 /* file_note: stores the note and the run history of a lock in the files NAME.note and NAME.runs. */
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "dlock/dir/file_identity.h"
@@ -19,6 +20,15 @@ static int read_optional_store_file(const struct dir_lock *f, const char *name, 
 	return untrusted_read(f->dir, name, max, ret, e) == 0 || e->code == ENOENT ? 0 : -1;
 }
 
+/* The records of a job belong to its name as written, even if a symbolic link in it changes. */
+static void format_record_name(char to[SIDE_NAME_SIZE], const struct lock *l, const char *suffix)
+{
+	char stem[LOCK_STEM_SIZE];
+
+	lock_name_stem(stem, l->options.name);
+	snprintf(to, SIDE_NAME_SIZE, "%s%s", stem, suffix);
+}
+
 static int read_lock_side_file(struct lock *l, const char *suffix, size_t max, struct buf *ret,
                                struct err *e)
 {
@@ -26,7 +36,7 @@ static int read_lock_side_file(struct lock *l, const char *suffix, size_t max, s
 	char name[SIDE_NAME_SIZE];
 
 	file_identity_follow_dir(f);
-	dir_lock_side_name(name, f, suffix);
+	format_record_name(name, l, suffix);
 	return read_optional_store_file(f, name, max, ret, e);
 }
 
@@ -36,7 +46,7 @@ static int write_lock_side_file(struct lock *l, const char *suffix, struct span 
 	char name[SIDE_NAME_SIZE];
 
 	file_identity_follow_dir(f);
-	dir_lock_side_name(name, f, suffix);
+	format_record_name(name, l, suffix);
 	return file_replace(f->io, f->dir, name, text.p, text.len, FILE_MODE | TMPFILES_KEEP, e) < 0
 	           ? -1
 	           : 1;

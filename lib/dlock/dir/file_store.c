@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "dlock/dir/file_identity.h"
+#include "dlock/dir/file_path.h"
 #include "dlock/dir/file_token.h"
 #include "os/access/owner.h"
 #include "os/clock.h"
@@ -311,22 +312,41 @@ static int issue_holder_token(struct dir_lock *f, int64_t deadline_ns, struct er
 	return r;
 }
 
+/*
+ * Locks the file that the name refers to, and issues a token.  Returns 1 on success.  Otherwise
+ * unlocks the lock file again, and returns 0 if the lock is busy or -1 on error.
+ */
+static int complete_grant(struct dir_lock *f, int64_t deadline_ns, struct err *e)
+{
+	struct lock *l = &f->lock;
+	int r = file_path_try_lock(f, required_file_lock_mode(f), e);
+
+	if (r > 0 && l->options.no_token)
+		adopt_copied_lock_file(f);
+	else if (r > 0)
+		r = issue_holder_token(f, deadline_ns, e);
+	if (r > 0)
+		return 1;
+	file_presence_remove(&f->sharer_entry, l->fd);
+	if (l->options.seats > 0)
+		file_unlock(l->fd, SEAT_BYTE + f->seat);
+	file_unlock(l->fd, LOCK_BYTE);
+	return r;
+}
+
 static int dir_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct dir_lock *f = (struct dir_lock *)l;
-	int r = try_lock_current_file(f, deadline_ns, e);
+	int r;
 
-	if (r <= 0)
-		return r;
-	if (l->options.no_token)
-		adopt_copied_lock_file(f);
-	else
-		r = issue_holder_token(f, deadline_ns, e);
+	f->is_path_busy = false;
+	r = try_lock_current_file(f, deadline_ns, e);
+	if (r > 0)
+		r = complete_grant(f, deadline_ns, e);
 	if (r <= 0) {
-		file_presence_remove(&f->sharer_entry, l->fd);
-		if (l->options.seats > 0)
-			file_unlock(l->fd, SEAT_BYTE + f->seat);
-		file_unlock(l->fd, LOCK_BYTE);
+		/* dir_lock_wait() may have locked the file. */
+		if (l->path_fd >= 0)
+			file_unlock(l->path_fd, FILE_FLOCK);
 		return r;
 	}
 	file_queue_leave(&f->queue, l->fd);
@@ -373,6 +393,11 @@ static int dir_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 	int n;
 
 	file_presence_add(&f->waiter_entry, f, file_queue_arrival_ns(&f->queue));
+	if (f->is_path_busy) {
+		n = file_lock_until(l->path_fd, FILE_FLOCK, required_file_lock_mode(f), deadline_ns,
+		                    e);
+		return n < 0 ? -1 : 0;
+	}
 	if (f->must_poll) {
 		n = l->options.in_order ? 1 : wait_for_turn_to_poll(f, deadline_ns, e);
 		if (n <= 0)
@@ -393,6 +418,7 @@ static int dir_lock_release(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	(void)deadline_ns;
 	(void)e;
+	file_close_and_clear(&l->path_fd);
 	file_close(((struct dir_lock *)l)->io, l->fd);
 	l->fd = -1;
 	return 1;
@@ -404,8 +430,10 @@ static void dir_lock_close(struct lock *l)
 
 	if (f->inotify_fd >= 0)
 		close(f->inotify_fd);
+	file_close_and_clear(&l->path_fd);
 	file_close(f->io, l->fd);
 	file_close(f->io, f->dir);
+	free(l->real_path);
 	free(f);
 }
 
@@ -418,7 +446,7 @@ static struct lock *dir_lock_new(const struct url *store, const struct lock_opti
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
 	}
-	f->lock = (struct lock){.store = &file_store, .options = *options, .fd = -1};
+	f->lock = (struct lock){.store = &file_store, .options = *options, .fd = -1, .path_fd = -1};
 	f->waiter_entry = PRESENCE_OF(PRESENCE_WAITS);
 	f->sharer_entry = PRESENCE_OF(PRESENCE_SHARES);
 	f->queue.base = QUEUE_BYTE;
@@ -426,12 +454,13 @@ static struct lock *dir_lock_new(const struct url *store, const struct lock_opti
 	f->inotify_fd = -1;
 	f->path = store->path;
 	f->io = options->io != NULL ? options->io : &io_store;
-	dir_lock_file_name(f->name, options->name);
 	f->dir = -1;
-	if (open_lock_dir(f, e) >= 0)
-		return &f->lock;
-	dir_lock_close(&f->lock);
-	return NULL;
+	if (open_lock_dir(f, e) < 0 || file_path_resolve(f, e) < 0) {
+		dir_lock_close(&f->lock);
+		return NULL;
+	}
+	dir_lock_file_name(f->name, f->lock.real_path != NULL ? f->lock.real_path : options->name);
+	return &f->lock;
 }
 
 const struct lock_store file_store = {

@@ -231,6 +231,9 @@ int dir_lock_issue_token(struct dir_lock *f, struct err *e)
 		return -1;
 	if (file_floor_read(f->dir, &floor, e) < 0)
 		return err_wrap(e, "'%s'", f->path);
+	/* The same path may have led to another file before, which had tokens of its own. */
+	if (f->lock.real_path != NULL && floor < wall_time_ms())
+		floor = wall_time_ms();
 	issued = issue_reserved_token(f, floor, e);
 	if (issued != 0)
 		return issued < 0 ? -1 : 0;
