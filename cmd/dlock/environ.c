@@ -45,7 +45,8 @@ static char *env_dlock_name(const struct lock_set *set)
 	struct buf out = {0};
 
 	for (size_t i = 0; i < set->count; i++)
-		buf_printf(&out, "%s%s", i == 0 ? "DLOCK_NAME=" : ",", set->locks[i].name);
+		buf_printf(&out, "%s%s", i == 0 ? "DLOCK_NAME=" : ",",
+		           lock_absolute_name(set->locks[i].lock));
 	return finish_env_string(&out);
 }
 

@@ -18,7 +18,7 @@
 /* How often to look for the end of a CI runner, and for adopted processes that must be reaped. */
 #define POLL_NS (500 * CLOCK_NS_PER_MS)
 
-_Static_assert(LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
+_Static_assert(2 * LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
 
 struct lock_supervisor {
 	struct lock_set *set;
@@ -26,7 +26,8 @@ struct lock_supervisor {
 	/* Receives SIGURG, which `dlock release --force` sends after revoking a lock. */
 	struct sig revocation;
 	struct command command;
-	struct proc_fd keep[LOCK_NAMES_MAX]; /* The lock descriptors that the command inherits. */
+	/* The lock descriptors that the command inherits. */
+	struct proc_fd keep[2 * LOCK_NAMES_MAX];
 	int64_t orphan_report_ns; /* 0 while the command runs, and INT64_MAX after the report. */
 	struct proc hook;         /* The process of --on-lost=exec:. */
 	/* Adoption lets us stop a process that its own user may not inspect, such as ssh-agent. */
@@ -51,6 +52,9 @@ static size_t collect_lock_fds(struct lock_supervisor *supervisor)
 		if (fd < 0)
 			continue;
 		supervisor->keep[count++] = (struct proc_fd){fd, fd};
+		fd = lock_path_fd(set->locks[i].lock);
+		if (fd >= 0)
+			supervisor->keep[count++] = (struct proc_fd){fd, fd};
 	}
 	return count;
 }

@@ -37,7 +37,7 @@
 #define PROC_NOT_FOUND      1127
 #define PROC_LEASE_LOST     ENOLCK
 
-#define PROC_FDS_MAX 32
+#define PROC_FDS_MAX 36
 
 struct proc_fd {
 	int from; /* a descriptor of this process */
