@@ -148,12 +148,13 @@ teardown() { dlock_teardown; }
 
 @test "a name that looks like a path is used literally, without normalization" {
 	local name=/var/lock//a/../b
+	[ "$store" != file ] || name=${name#/} # A directory store would lock that file.
 	use_short_ttl
 	dlock --ttl "$ttl" --status-fd 4 "$name" sh -c 'echo $$ >pid; exec sleep 1000' \
 	    3>&- 4>status 2>job.err &
 	started $!
 	pid_in pid >/dev/null
-	dlock -n ./b true
+	dlock -n "${name%/a/../b}b" true
 	run -75 dlock -w $((ttl + 1)) "$name" true
 	dlock who "$name" | grep -q holds
 	dlock "$name" touch came 3>&- &
