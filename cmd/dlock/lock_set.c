@@ -522,6 +522,7 @@ bool lock_set_renew(struct lock_set *set, struct err *why)
 		if (holds_lease(entry) &&
 		    lease_due_action(&entry->lease, clock_boot_ns()) == LEASE_RENEW &&
 		    renew_entry_lease(set, entry, why) == 0) {
+			entry->is_revoked = true;
 			mark_lock_lost(entry, REVOKED_REASON, why);
 			return false;
 		}
@@ -607,6 +608,9 @@ bool lock_set_release(struct lock_set *set, struct err *why)
 
 		if (entry->state == LOCK_STATE_HELD)
 			n = release_entry(set, entry, &deadline_ns, &e);
+		else if (entry->is_revoked)
+			(void)lock_release(entry->lock, deadline_ns, &e);
+		entry->is_revoked = false;
 		if (n < 0)
 			dlock_warn(
 			    set->job,

@@ -19,6 +19,8 @@ struct lock_entry {
 	uint64_t token;
 	int64_t took_ns; /* Time that it took to acquire the lock. */
 	bool needs_sync; /* The lock was acquired, but its token is not yet synced and reported. */
+	/* A renewal was refused, but the grant may block the next holder until we release it. */
+	bool is_revoked;
 	struct err renew_error; /* Error of the last renewal, with code 0 if it succeeded. */
 	/* LOCK_STATE_INHERITED means that an enclosing dlock holds the lock. */
 	enum { LOCK_STATE_NONE, LOCK_STATE_HELD, LOCK_STATE_INHERITED } state;
