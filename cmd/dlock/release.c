@@ -21,6 +21,7 @@
  * How long to wait for the holders in a directory store to exit.  Their -k delay is not recorded.
  */
 #define EXIT_TIMEOUT_MS 30000
+#define POLL_MS         100 /* For a store that cannot be watched. */
 
 /* ---- Forced release */
 
@@ -46,12 +47,28 @@ static void notify_local_holder(const struct lock_query *query, const char *name
 }
 
 /*
- * Waits until all holders with a token up to last_token are gone, and returns false on timeout.  A
- * lock in a directory becomes free only when the processes that hold it have exited.
+ * Returns true if the holder is among the revoked holders, whose greatest token is last_token.  In
+ * a store without tokens, the owner and the time in the description identify a grant.
  */
-static bool wait_for_holders_to_exit(struct lock_query *query, uint64_t last_token)
+static bool is_revoked_holder(const struct holder *holder, struct span revoked, uint64_t last_token)
 {
-	int64_t deadline_ns = wait_deadline_ms(EXIT_TIMEOUT_MS);
+	const char *grant = memmem(holder->line.p, holder->line.len, holder->owner, ID_HEX_LEN);
+
+	if (holder->token > 0 || grant == NULL)
+		return holder->token <= last_token && !holder->is_overdue;
+	return memmem(revoked.p, revoked.len, grant,
+	              (size_t)(holder->line.p + holder->line.len - grant)) != NULL;
+}
+
+/*
+ * Waits until the revoked holders have released the lock or their leases have expired.  A lock in a
+ * directory does not expire, so that wait has a timeout, after which the result is false.
+ */
+static bool wait_for_holders_to_exit(struct lock_query *query, struct span revoked,
+                                     uint64_t last_token)
+{
+	const int64_t deadline_ns =
+	    query->target.url.scheme == URL_FILE ? wait_deadline_ms(EXIT_TIMEOUT_MS) : WAIT_FOREVER;
 	struct err e;
 
 	for (;;) {
@@ -61,11 +78,13 @@ static bool wait_for_holders_to_exit(struct lock_query *query, uint64_t last_tok
 
 		(void)lock_query_holders(query, &now);
 		for (struct span rest = buf_span(&now); holder_parse_next(&rest, &holder);)
-			still_held |= holder.token <= last_token;
+			still_held |= is_revoked_holder(&holder, revoked, last_token);
 		buf_done(&now);
 		if (!still_held || clock_mono_ns() >= deadline_ns)
 			return !still_held;
-		if (lock_watch(query->lock, deadline_ns, &e) < 0)
+		if (lock_watch(query->lock, deadline_ns, &e) < 0 &&
+		    (e.code != LOCK_UNSUPPORTED ||
+		     wait_ready(NULL, 0, wait_deadline_ms(POLL_MS), &e) < 0))
 			tool_fail(&e);
 	}
 }
@@ -93,13 +112,13 @@ static int force_release_lock(struct lock_query *query, const char *name, const 
 		notify_local_holder(query, name, &holder);
 		last = holder.token > last ? holder.token : last;
 	}
-	buf_done(&holders);
 	buf_done(&record);
-	if (n > 0 && query->target.url.scheme == URL_FILE && !wait_for_holders_to_exit(query, last))
+	if (n > 0 && !wait_for_holders_to_exit(query, buf_span(&holders), last))
 		tool_dief(TOOL_TEMPFAIL,
 		          "'%s' is still held: its processes were asked to end, and have not yet; "
 		          "'dlock who' as root shows them",
 		          name);
+	buf_done(&holders);
 	return n > 0 ? TOOL_OK : TOOL_NO;
 }
 

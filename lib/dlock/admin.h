@@ -50,8 +50,9 @@ void lock_include_overdue(struct lock *l);
  * object of at most LOCK_RECORD_MAX bytes, without a newline.  Returns 1 on success, 0 if the lock
  * was not held, or -1 on error.
  *
- * With a server, the holders notice the loss at their next renewal. A lock in a directory cannot be
- * revoked: the caller must send SIGURG to the holders, which then release it.
+ * A revoked grant cannot be renewed, but it stays in the store and blocks other clients until its
+ * holder calls lock_release(), or for at most one more TTL.  The holders notice the loss at their
+ * next renewal.  A lock in a directory has no renewals, so the caller must send them SIGURG.
  */
 int lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
 

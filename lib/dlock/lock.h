@@ -154,7 +154,8 @@ int lock_renew(struct lock *l, int64_t deadline_ns, struct err *e);
 
 /*
  * Releases the lock.  Returns 1 on success, 0 if we had already lost it, or -1 if the outcome is
- * unknown, in which case the lock expires by itself.
+ * unknown, in which case the lock expires by itself.  It also removes a revoked grant, which counts
+ * as lost (see lock_force_release()).
  */
 int lock_release(struct lock *l, int64_t deadline_ns, struct err *e);
 

@@ -25,6 +25,42 @@ teardown() { dlock_teardown; }
 	if [ "$store" = file ]; then [ $status = 9 ]; else [ $status = 0 ]; fi
 }
 
+@test "release --force returns, and a waiter starts, only after the old command has ended" {
+	local status=0 forcer waiter
+	dlock --ttl 60 -k 20 job sh -c 'trap "touch stopping
+	    until [ -e proceed ]; do sleep 0.05; done; echo v1 >>live; exit" TERM
+	    touch running; sleep 1000 & wait' 3>&- &
+	holder=$!
+	started $holder
+	wait_for 60 test -e running
+	dlock --status-fd 4 job sh -c 'echo v3 >>live' 4>status 3>&- &
+	waiter=$!
+	started $waiter
+	wait_for 60 has_line status '"event":"held"'
+	(dlock release --force job --why stuck && cp live seen) 3>&- &
+	forcer=$!
+	started $forcer
+	wait_for 60 test -e stopping
+	run -75 dlock -w 0.2 job true
+	touch proceed
+	wait "$holder" || status=$?
+	[ "$status" -eq 70 ]
+	wait "$forcer"
+	wait "$waiter"
+	[ "$(head -n 1 seen)" = v1 ]
+	[ "$(xargs <live)" = "v1 v3" ]
+	dlock -n job true
+}
+
+@test "after release --force, a holder with --on-lost warn blocks only until its lease expires" {
+	[ "$store" != file ] || return 0
+	use_short_ttl
+	hold job --ttl "$ttl" --on-lost warn
+	timeout 60 dlock release --force job --why stuck
+	dlock -n job kill -0 "$(<job.pid)"
+	dlock audit job | grep -q stuck
+}
+
 @test "the command inherits no connection to the store, also after a wait" {
 	local sockets='find /proc/self/fd/ -lname "socket:*" -printf "%f\n"'
 	sh -c "$sockets" >bare 3>&-

@@ -2,8 +2,8 @@
  * etcd_admin: lists, watches and forcibly releases the locks in etcd (dlock/admin.h).
  *
  * The holders of a lock are the keys at the front of its queue, as many as the modes of all those
- * keys allow.  The record of a forced release is the key dlock-forced/TOKEN, which is written in
- * the same transaction as the release.
+ * keys allow.  The record of a forced release is the key dlock-forced/TOKEN, which is written
+ * before the grants are revoked.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -14,21 +14,19 @@
 #include "base/base64.h"
 #include "base/json/json_each.h"
 #include "dlock/etcd/etcd_impl.h"
+#include "os/clock.h"
 
 #define RECORDS            "dlock-forced/"
 #define RECORDS_END        "dlock-forced0" /* End of the key range: '0' follows '/' in ASCII. */
 #define LOCKS_END          "dlock0"
-/* Maximum number of keys that are read from a queue, which keeps the reply within 1 MiB. */
-#define QUEUE_LISTED_MAX   150
 #define RECORDS_LISTED_MAX 100
 #define PAGE               1000 /* Number of keys per reply when all locks are listed. */
-/* Maximum number of operations in a transaction (etcd's --max-txn-ops). */
-#define TXN_MAX            128
 
 struct etcd_queue_entry {
 	uint64_t token, lease;
 	size_t at, len; /* Offset and length of the holder's description in the queue's `text`. */
 	unsigned max_holders;
+	bool is_revoked;
 	char key[ETCD_KEY_SIZE];
 };
 
@@ -36,7 +34,7 @@ struct etcd_queue {
 	size_t count;
 	size_t holders; /* Number of entries at the front that hold the lock. */
 	struct buf text;
-	struct etcd_queue_entry entries[QUEUE_LISTED_MAX];
+	struct etcd_queue_entry *entries;
 };
 
 /* ---- Reading a queue */
@@ -52,6 +50,7 @@ static int etcd_add_queue_entry(struct etcd_lock *c, struct etcd_queue *q,
 		return etcd_link_bad_reply(&c->link, e);
 	*p = (struct etcd_queue_entry){.token = etcd_json_number(entry, "create_revision"),
 	                               .lease = etcd_json_number(entry, "lease"),
+	                               .is_revoked = etcd_json_number(entry, "version") > 1,
 	                               .at = q->text.len,
 	                               .max_holders = etcd_key_max_holders(&key)};
 	snprintf(p->key, sizeof(p->key), "%.*s", (int)key.len - 2, key.p + 1);
@@ -80,8 +79,9 @@ static size_t etcd_count_holders(const struct etcd_queue *q)
 	return n;
 }
 
-static int etcd_read_queue_entries(struct etcd_lock *c, struct etcd_queue *q, int64_t deadline_ns,
-                                   struct err *e)
+/* Reads the whole queue.  The caller must call etcd_queue_done() even after a failure. */
+static int etcd_read_queue(struct etcd_lock *c, struct etcd_queue *q, int64_t deadline_ns,
+                           struct err *e)
 {
 	struct json_value entries;
 	struct json_value header;
@@ -90,7 +90,7 @@ static int etcd_read_queue_entries(struct etcd_lock *c, struct etcd_queue *q, in
 	struct json_each it;
 	struct json_doc d;
 
-	etcd_add_queue_range(&body, c, QUEUE_LISTED_MAX, false);
+	etcd_add_queue_range(&body, c, 0, false);
 	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, false, deadline_ns, &d, e) < 0)
 		return -1;
 	header = json_each_find(&d.value, "header");
@@ -98,83 +98,64 @@ static int etcd_read_queue_entries(struct etcd_lock *c, struct etcd_queue *q, in
 	entries = json_each_find(&d.value, "kvs");
 	if (entries.type != JSON_ARRAY)
 		return 0;
+	q->entries = calloc(json_each_count(&entries) + 1, sizeof(*q->entries));
+	if (q->entries == NULL)
+		return err_set(e, ENOMEM, "out of memory");
 	json_each_begin(&it, &entries);
-	while (q->count < QUEUE_LISTED_MAX && json_each_next(&it, &m))
+	while (json_each_next(&it, &m))
 		if (etcd_add_queue_entry(c, q, &m.value, e) < 0)
 			return -1;
 	q->holders = etcd_count_holders(q);
 	return buf_ok(&q->text, e);
 }
 
-static void etcd_free_queue(struct etcd_queue *q)
+static void etcd_queue_done(struct etcd_queue *q)
 {
-	if (q != NULL)
-		buf_done(&q->text);
-	free(q);
+	buf_done(&q->text);
+	free(q->entries);
 }
 
-/*
- * Reads the lock's queue.  Returns a result that the caller frees with etcd_free_queue(), or NULL
- * on failure.
- */
-static struct etcd_queue *etcd_read_queue(struct etcd_lock *c, int64_t deadline_ns, struct err *e)
-{
-	struct etcd_queue *q = calloc(1, sizeof(*q));
-
-	if (q == NULL)
-		err_set(e, ENOMEM, "out of memory");
-	if (q != NULL && etcd_read_queue_entries(c, q, deadline_ns, e) == 0)
-		return q;
-	etcd_free_queue(q);
-	return NULL;
-}
-
-/* Returns the remaining time of a lease in ms, or -1 if the request fails. */
-static int64_t etcd_lease_left_ms(struct etcd_lock *c, uint64_t lease, int64_t deadline_ns)
+/* Returns the member "TTL" (remaining) or "grantedTTL" of a lease in ms, or -1 on error. */
+static int64_t etcd_lease_ms(struct etcd_lock *c, uint64_t lease, const char *member,
+                             int64_t deadline_ns, struct err *e)
 {
 	struct buf body = {0};
 	struct json_doc d;
-	struct err ignored;
+	int n;
 
 	buf_printf(&body, "{\"ID\":\"%" PRIu64 "\"}", lease);
-	if (etcd_link_call(&c->link, "/v3/lease/timetolive", &body, false, deadline_ns, &d,
-	                   &ignored) <= 0)
-		return -1;
-	return (int64_t)etcd_json_number(&d.value, "TTL") * 1000;
+	n = etcd_link_call(&c->link, "/v3/lease/timetolive", &body, false, deadline_ns, &d, e);
+	return n <= 0 ? n : (int64_t)etcd_json_number(&d.value, member) * 1000;
 }
 
 int etcd_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
 	struct etcd_lock *c = (struct etcd_lock *)l;
-	struct etcd_queue *q = etcd_read_queue(c, deadline_ns, e);
-	size_t holders;
+	struct etcd_queue q = {0};
+	const int r = etcd_read_queue(c, &q, deadline_ns, e);
+	struct err ignored;
 
-	if (q == NULL)
-		return -1;
-	holders = q->holders;
-	for (size_t i = holders; i-- > 0;) {
-		const struct etcd_queue_entry *p = &q->entries[i];
+	for (size_t i = q.holders; r == 0 && i-- > 0;) {
+		const struct etcd_queue_entry *p = &q.entries[i];
 
-		lock_format_holder(ret, p->token, etcd_lease_left_ms(c, p->lease, deadline_ns),
-		                   (struct span){q->text.data + p->at, p->len});
+		lock_format_holder(ret, p->token,
+		                   etcd_lease_ms(c, p->lease, "TTL", deadline_ns, &ignored),
+		                   (struct span){q.text.data + p->at, p->len});
 	}
-	etcd_free_queue(q);
-	return buf_ok(ret, e) < 0 ? -1 : (int)holders;
+	etcd_queue_done(&q);
+	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)q.holders;
 }
 
 int etcd_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	struct etcd_queue *q = etcd_read_queue((struct etcd_lock *)l, deadline_ns, e);
-	int count;
+	struct etcd_queue q = {0};
+	const int r = etcd_read_queue((struct etcd_lock *)l, &q, deadline_ns, e);
 
-	if (q == NULL)
-		return -1;
-	count = (int)(q->count - q->holders);
-	for (size_t i = q->holders; i < q->count; i++)
-		lock_format_holder(
-		    ret, 0, -1, (struct span){q->text.data + q->entries[i].at, q->entries[i].len});
-	etcd_free_queue(q);
-	return buf_ok(ret, e) < 0 ? -1 : count;
+	for (size_t i = q.holders; r == 0 && i < q.count; i++)
+		lock_format_holder(ret, 0, -1,
+		                   (struct span){q.text.data + q.entries[i].at, q.entries[i].len});
+	etcd_queue_done(&q);
+	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)(q.count - q.holders);
 }
 
 /* ---- Listing all locks */
@@ -266,33 +247,71 @@ int etcd_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 	return etcd_watch_keys(c, keys, deadline_ns, e);
 }
 
-int etcd_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
+/*
+ * Moves a holder's key to a new lease that nobody renews, which keeps the key's place in the queue,
+ * and ends the holder's own lease.  The new lease is then restarted, because the holder may have
+ * renewed in between.
+ */
+static int etcd_revoke_grant(struct etcd_lock *c, const struct etcd_queue_entry *p,
+                             int64_t deadline_ns, struct err *e)
 {
-	struct etcd_lock *c = (struct etcd_lock *)l;
-	struct etcd_queue *q = etcd_read_queue(c, deadline_ns, e);
+	const int64_t ttl_ms = etcd_lease_ms(c, p->lease, "grantedTTL", deadline_ns, e);
 	struct buf body = {0};
+	struct json_doc d;
+	int n;
+
+	if (ttl_ms <= 0)
+		return (int)ttl_ms;
+	c->link.ttl_ns = ttl_ms * CLOCK_NS_PER_MS;
+	if (etcd_link_ensure_lease(&c->link, deadline_ns, e) < 0)
+		return -1;
+	buf_printf(&body,
+	           "{\"compare\":[{\"target\":\"VERSION\",\"version\":\"1\",\"key\":\"%s\"}],"
+	           "\"success\":[{\"request_put\":"
+	           "{\"key\":\"%s\",\"ignore_value\":true,\"lease\":\"%" PRIu64 "\"}}]}",
+	           p->key, p->key, c->link.lease);
+	n = etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e);
+	if (n >= 0) {
+		buf_printf(&body, "{\"ID\":\"%" PRIu64 "\"}", p->lease);
+		n = etcd_link_call(&c->link, "/v3/lease/revoke", &body, false, deadline_ns, &d, e);
+	}
+	if (n >= 0)
+		n = etcd_link_renew(&c->link, deadline_ns, e);
+	c->link.lease = 0; /* Closing the link would otherwise revoke the new lease. */
+	return n;
+}
+
+static int etcd_store_record(struct etcd_lock *c, uint64_t token, struct span record,
+                             int64_t deadline_ns, struct err *e)
+{
 	char key[sizeof(RECORDS) + 20];
+	struct buf body = {0};
 	struct json_doc d;
 
-	if (q == NULL)
-		return -1;
-	if (q->holders == 0) {
-		etcd_free_queue(q);
-		return 0;
-	}
-	snprintf(key, sizeof(key), RECORDS "%020" PRIu64, q->entries[q->holders - 1].token);
-	buf_add_str(&body, "{\"success\":[{\"request_put\":{\"key\":\"");
+	snprintf(key, sizeof(key), RECORDS "%020" PRIu64, token);
+	buf_add_str(&body, "{\"key\":\"");
 	base64_encode(&body, key, strlen(key));
 	buf_add_str(&body, "\",\"value\":\"");
 	base64_encode(&body, record.p, record.len);
-	buf_add_str(&body, "\"}}");
-	/* The transaction has no condition, so it always succeeds. */
-	for (size_t i = 0; i < q->holders && i < TXN_MAX - 1; i++)
-		buf_printf(&body, ",{\"request_delete_range\":{\"key\":\"%s\"}}",
-		           q->entries[i].key);
-	buf_add_str(&body, "]}");
-	etcd_free_queue(q);
-	return etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e);
+	buf_add_str(&body, "\"}");
+	return etcd_link_call_ok(&c->link, "/v3/kv/put", &body, false, deadline_ns, &d, e);
+}
+
+/* Each holder costs several requests, so each gets the time that the caller has allowed. */
+int etcd_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
+{
+	const int64_t timeout_ns = deadline_ns - clock_mono_ns();
+	struct etcd_lock *c = (struct etcd_lock *)l;
+	struct etcd_queue q = {0};
+	int n = etcd_read_queue(c, &q, deadline_ns, e);
+
+	if (n == 0 && q.holders > 0 && !q.entries[q.holders - 1].is_revoked)
+		n = etcd_store_record(c, q.entries[q.holders - 1].token, record, deadline_ns, e);
+	for (size_t i = 0; n >= 0 && i < q.holders; i++)
+		if (!q.entries[i].is_revoked)
+			n = etcd_revoke_grant(c, &q.entries[i], clock_mono_ns() + timeout_ns, e);
+	etcd_queue_done(&q);
+	return n < 0 ? -1 : q.holders > 0;
 }
 
 /*

@@ -35,7 +35,7 @@ struct etcd_lock {
 /* Encodes the key "dlock/NAME", followed by `tail`, in base64. */
 int etcd_encode_key(char to[ETCD_KEY_SIZE], const char *name, const char *tail, struct err *e);
 
-/* Appends a range request for the keys of the lock's queue, sorted by their creation. */
+/* Appends a range request for the lock's queue, oldest key first.  A limit of 0 means all keys. */
 void etcd_add_queue_range(struct buf *b, const struct etcd_lock *c, unsigned limit, bool keys_only);
 
 /*

@@ -303,10 +303,18 @@ static int etcd_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 	return n < 0 && e->code == NOT_QUEUED ? 0 : n;
 }
 
-/*
- * Renews the lease and also checks our key, because a forced release deletes the key but leaves the
- * lease.
- */
+/* Returns true if a list in the reply has our key, and no forced release has rewritten the key. */
+static bool etcd_lists_valid_grant(const struct json_value *reply, const char *list)
+{
+	const struct json_value keys = json_each_find(reply, list);
+	struct json_member m;
+	struct json_each it;
+
+	json_each_begin(&it, &keys);
+	return json_each_next(&it, &m) && etcd_json_number(&m.value, "version") == 1;
+}
+
+/* Renews the lease and also checks our key, which can be deleted or revoked by itself. */
 static int etcd_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct etcd_lock *c = (struct etcd_lock *)l;
@@ -322,7 +330,7 @@ static int etcd_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 		return -1;
 	if (!etcd_link_confirms_renewal(&c->link, &d.value))
 		return err_set(e, LOCK_UNREACHABLE, "etcd has a new leader");
-	return etcd_json_number(&d.value, "count") == 1;
+	return etcd_lists_valid_grant(&d.value, "kvs");
 }
 
 /*
@@ -337,11 +345,11 @@ static int etcd_release(struct lock *l, int64_t deadline_ns, struct err *e)
 	struct json_doc d;
 	int n;
 
-	buf_printf(&body, "{\"key\":\"%s\"}", c->own_key);
+	buf_printf(&body, "{\"key\":\"%s\",\"prev_kv\":true}", c->own_key);
 	if (etcd_link_call_ok(&c->link, "/v3/kv/deleterange", &body, true, deadline_ns - reserve_ns,
 	                      &d, e) < 0)
 		return reserve_ns > 0 && etcd_link_revoke(&c->link, deadline_ns) ? 1 : -1;
-	n = etcd_json_number(&d.value, "deleted") == 1;
+	n = etcd_lists_valid_grant(&d.value, "prev_kvs");
 	etcd_link_revoke(&c->link, deadline_ns);
 	return n;
 }

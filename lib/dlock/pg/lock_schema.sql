@@ -244,6 +244,11 @@ begin
   delete from @s.lock_holds
     where name = lock_name and owner = lock_owner and request <= lock_request
     returning until > clock_timestamp(), token > 0 into was_held, has_token;
+  if not found then
+    delete from @s.lock_holds
+      where name = lock_name and owner = lock_owner || ',' || token and request <= lock_request
+      returning false, token > 0 into was_held, has_token;
+  end if;
   if found then
     perform @s.lock_announce(lock_name, has_token);
   end if;
@@ -300,17 +305,18 @@ begin
   delete from @s.lock_names where name = lock_name and is_held;
 end $$;
 
+-- Changing the owner to OWNER,TOKEN makes its renewals fail, while its lease still blocks others.
 create or replace procedure @s.lock_force_release(lock_name text, audit_record text,
   records_max int, inout was_held boolean default null) language plpgsql as $$
 begin
   call @s.lock_begin(lock_name, true);
-  delete from @s.lock_holds where name = lock_name and until > clock_timestamp();
+  update @s.lock_holds set owner = split_part(owner, ',', 1) || ',' || token
+    where name = lock_name and until > clock_timestamp();
   was_held := found;
   if was_held then
     insert into @s.lock_forced (record) values (audit_record);
     delete from @s.lock_forced
       where id <= (select id from @s.lock_forced order by id desc offset records_max limit 1);
-    perform @s.lock_announce(lock_name, true);
   end if;
 end $$;
 

@@ -136,9 +136,21 @@ int pg_lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, s
 
 int pg_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
 {
+	/* Before revision 5, the procedure frees the lock while its command still runs. */
+	struct pg_query check = {.sql =
+	                             "select substring(prosrc from '[0-9]+')::int >= 5 from pg_proc"
+	                             " where oid = to_regproc('@s.locks_revision')",
+	                         .deadline_ns = deadline_ns};
 	struct pg_query q = {.sql = "call @s.lock_force_release($1, $2, $3)",
 	                     .deadline_ns = deadline_ns};
+	const int is_current = pg_lock_run_bool((struct pg_lock *)l, &check, e);
 
+	if (is_current == 0)
+		err_set(e, LOCK_UNSUPPORTED,
+		        "the schema is too old for a forced release; run 'shoal upgrade URL' as "
+		        "its owner");
+	if (is_current <= 0)
+		return -1;
 	pg_add_str(&q, l->options.name);
 	pg_add_text(&q, record);
 	pg_add_int(&q, LOCK_RECORDS_MAX);

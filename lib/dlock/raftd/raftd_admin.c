@@ -282,15 +282,9 @@ static int64_t find_session_left_ms(const struct json_value *sessions, struct sp
 	return -1;
 }
 
-/*
- * Reads the list of all sessions and copies it into *copy, so that *d stays valid after the next
- * request.
- */
-static int fetch_and_copy_sessions(struct raftd_lock *h, int64_t deadline_ns, struct buf *copy,
-                                   struct json_doc *d, struct err *e)
+/* Copies a reply into *copy, so that *d stays valid after the next request. */
+static int copy_reply(struct json_doc *d, struct buf *copy, struct err *e)
 {
-	if (fetch_lock_sessions(h, (struct span){NULL, 0}, deadline_ns, d, e) < 0)
-		return -1;
 	buf_add(copy, d->value.p, d->value.len);
 	return buf_ok(copy, e) < 0 ? -1 : json_scan(copy->data, copy->len, d, e);
 }
@@ -305,9 +299,9 @@ int raftd_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct
 	struct json_member m;
 	struct json_each it;
 	int count = 0;
-	int r = fetch_and_copy_sessions(h, deadline_ns, &copy, &sessions, e);
+	int r = fetch_lock_sessions(h, (struct span){NULL, 0}, deadline_ns, &sessions, e);
 
-	if (r == 0)
+	if (r == 0 && (r = copy_reply(&sessions, &copy, e)) == 0)
 		r = raftd_lock_read(h, RAFTD_LOCK_KEYS, "?recurse", deadline_ns, &keys, e);
 	if (r == 0)
 		json_each_begin(&it, &keys.value);
@@ -358,75 +352,120 @@ int raftd_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 }
 
 static int store_forced_release_record(struct raftd_lock *h, uint64_t fence, struct span record,
-                                       int64_t deadline_ns, struct err *e)
+                                       struct err *e)
 {
 	char key[sizeof(RECORDS) + TEXT_U64_LEN];
 	int n;
 
 	snprintf(key, sizeof(key), RECORDS "%020" PRIu64, fence);
-	h->remote.deadline_ns = deadline_ns;
 	n = raftd_put(&h->remote, span_str(key), record, &(struct raftd_write){.repeats = true}, e);
 	return n < 0 ? raftd_lock_map_error(h, e) : 0;
 }
 
-/*
- * Appends the session ids of all holders to *ret, each followed by a space, and sets *ret_fence to
- * the fencing token of one holder.  Returns the number of holders, or -1 on error.
- */
-static int find_sessions_to_revoke(struct raftd_lock *h, struct buf *ret, uint64_t *ret_fence,
-                                   int64_t deadline_ns, struct err *e)
+/* Creates a session with the same TTL as another.  Returns 0 if the other session has ended. */
+static int create_session_like(struct raftd_lock *h, struct span other, struct buf *ret_id,
+                               struct err *e)
 {
-	static const char first[] = "{\"token\":\"";
-	struct buf lines = {0};
-	struct raftd_entry entry;
+	struct raftd_session s = {
+	    .name = span_str("revoked by dlock"), .has_lock_delay = true, .no_checks = true};
+	struct json_value ttl;
+	struct json_member m;
+	struct json_each it;
 	struct json_doc d;
-	struct err ignored;
-	int n;
+	char text[32] = "";
 
-	if (raftd_lock_get(h, "", "", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_session_list(&h->remote, other, &d, e) < 0)
 		return -1;
-	*ret_fence = entry.fence;
-	if (entry.session.p != NULL) {
-		buf_add(ret, entry.session.p, entry.session.len);
-		buf_add_char(ret, ' ');
-		return buf_ok(ret, e) < 0 ? -1 : 1;
-	}
-	n = raftd_seat_holders(h, &lines, ret, deadline_ns, e);
-	if (n > 0 && lines.len > sizeof(first) &&
-	    memcmp(lines.data, first, sizeof(first) - 1) == 0) {
-		const char *number = lines.data + sizeof(first) - 1;
-
-		(void)text_get_u64(number, strcspn(number, "\""), 1, UINT64_MAX, ret_fence,
-		                   &ignored);
-	}
-	buf_done(&lines);
-	return n;
+	json_each_begin(&it, &d.value);
+	if (!json_each_next(&it, &m))
+		return 0;
+	ttl = json_each_find(&m.value, "TTL");
+	if (ttl.type == JSON_STRING)
+		snprintf(text, sizeof(text), "%.*s", (int)ttl.len - 2, ttl.p + 1);
+	if (text_duration_ns(text, &s.ttl_ns, e) < 0)
+		s.ttl_ns = LOCK_TTL_NS;
+	return raftd_session_create(&h->remote, &s, true, ret_id, e) < 0 ? -1 : 1;
 }
 
 /*
- * Revokes the lock by destroying the sessions of its holders.  That is safe because each session
- * belongs to one dlock process and serves only this lock.
+ * Moves a holder's key to a new session that nobody renews, and ends the holder's own session.  The
+ * key's flags keep the holder's token.  The new session is then restarted, because the holder may
+ * have renewed in between.
  */
+static int revoke_grant(struct raftd_lock *h, const struct raftd_entry *entry, struct span key,
+                        struct err *e)
+{
+	struct raftd_txn t = {.repeats = true};
+	struct buf session = {0};
+	struct buf holder = {0};
+	struct json_doc d;
+	int n = create_session_like(h, entry->session, &session, e);
+
+	if (n > 0) {
+		raftd_lock_decode_value(entry, &holder);
+		raftd_txn_add(&t, &(struct raftd_operation){
+				      .verb = "unlock", .key = key, .session = entry->session});
+		raftd_txn_add(&t, &(struct raftd_operation){.verb = "lock",
+		                                            .key = key,
+		                                            .has_value = true,
+		                                            .value = buf_span(&holder),
+		                                            .has_flags = true,
+		                                            .flags = entry->fence,
+		                                            .session = buf_span(&session)});
+		if (raftd_txn_commit(&h->remote, &t, &d, e) < 0 ||
+		    raftd_session_renew(&h->remote, buf_span(&session), e) < 0 ||
+		    raftd_session_destroy(&h->remote, entry->session, e) < 0)
+			n = -1;
+	}
+	buf_done(&session);
+	buf_done(&holder);
+	return n < 0 ? raftd_lock_map_error(h, e) : 0;
+}
+
+/* Returns true if the entry is the lock's key or a seat, and is held.  Stores its key in *ret. */
+static bool is_grant_of_lock(const struct raftd_lock *h, const struct raftd_entry *entry,
+                             struct buf *ret)
+{
+	const size_t len = strlen(h->key.data);
+	struct err ignored;
+
+	buf_clear(ret);
+	return entry->session.p != NULL && raftd_entry_key(entry, ret, &ignored) == 0 &&
+	       (ret->len == len || (ret->len > len && ret->data[len] == *RAFTD_SEATS));
+}
+
+/* Each holder costs several requests, so each gets the time that the caller has allowed. */
 int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
 {
+	const int64_t timeout_ns = deadline_ns - clock_mono_ns();
 	struct raftd_lock *h = (struct raftd_lock *)l;
-	struct buf sessions = {0};
-	struct span rest;
-	uint64_t fence;
-	int n = find_sessions_to_revoke(h, &sessions, &fence, deadline_ns, e);
+	bool is_held = false, is_recorded = false;
+	struct buf copy = {0}, key = {0};
+	struct raftd_entry entry;
+	struct json_member m;
+	struct json_each it;
+	struct json_doc d;
+	int r = raftd_lock_read(h, h->key.data, "?recurse", deadline_ns, &d, e);
 
-	if (n > 0 && store_forced_release_record(h, fence, record, deadline_ns, e) < 0)
-		n = -1;
-	rest = buf_span(&sessions);
-	while (n > 0 && rest.len > 0) {
-		size_t len = (size_t)((const char *)memchr(rest.p, ' ', rest.len) - rest.p);
-
-		if (raftd_session_destroy(&h->remote, (struct span){rest.p, len}, e) < 0)
-			n = raftd_lock_map_error(h, e);
-		rest = (struct span){rest.p + len + 1, rest.len - len - 1};
+	if (r == 0 && (r = copy_reply(&d, &copy, e)) == 0)
+		json_each_begin(&it, &d.value);
+	while (r == 0 && json_each_next(&it, &m)) {
+		r = raftd_lock_parse_entry(&m.value, &entry, e);
+		if (r < 0 || !is_grant_of_lock(h, &entry, &key))
+			continue;
+		is_held = true;
+		if (entry.flags != 0)
+			continue;
+		h->remote.deadline_ns = clock_mono_ns() + timeout_ns;
+		if (!is_recorded)
+			r = store_forced_release_record(h, entry.fence, record, e);
+		is_recorded = true;
+		if (r == 0)
+			r = revoke_grant(h, &entry, buf_span(&key), e);
 	}
-	buf_done(&sessions);
-	return n > 0 ? 1 : n;
+	buf_done(&copy);
+	buf_done(&key);
+	return r < 0 ? -1 : is_held;
 }
 
 int raftd_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)

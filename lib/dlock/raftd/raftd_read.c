@@ -161,10 +161,14 @@ int raftd_lock_read(struct raftd_lock *h, const char *key, const char *query, in
 
 int raftd_lock_parse_entry(const struct json_value *v, struct raftd_entry *ret, struct err *e)
 {
-	if (raftd_entry_read(v, ret, e) == 0)
-		return 0;
-	e->code = LOCK_DAMAGED;
-	return -1;
+	if (raftd_entry_read(v, ret, e) < 0) {
+		e->code = LOCK_DAMAGED;
+		return -1;
+	}
+	/* A forced release gives the key a new fence, and saves the holder's token in the flags. */
+	if (ret->flags != 0)
+		ret->fence = ret->flags;
+	return 0;
 }
 
 int raftd_lock_get_key(struct raftd_lock *h, const char *key, const char *query,

@@ -39,7 +39,7 @@ static bool next_occupied_seat(struct json_each *it, struct raftd_entry *ret, ui
 		const struct json_value *key = &ret->key;
 		const char *comma;
 
-		if (raftd_entry_read(&m.value, ret, &ignored) < 0 || ret->session.p == NULL ||
+		if (raftd_lock_parse_entry(&m.value, ret, &ignored) < 0 || ret->session.p == NULL ||
 		    key->type != JSON_STRING)
 			continue;
 		*ret_number = 0;

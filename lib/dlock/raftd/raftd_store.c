@@ -12,6 +12,7 @@
  * and replies.
  */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -150,35 +151,44 @@ static int raftd_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct er
 
 /*
  * Returns 1 if our session holds the lock's key or our seat, 0 if not, or -1 on error.  A session
- * can still exist after its key was taken away.
+ * can still exist after its key was taken away.  *ret is borrowed until the next request.
  */
-static int session_holds_lock(struct raftd_lock *h, int64_t deadline_ns, struct err *e)
+static int session_holds_lock(struct raftd_lock *h, struct raftd_entry *ret, int64_t deadline_ns,
+                              struct err *e)
 {
-	struct raftd_entry entry;
 	struct json_doc d;
 
-	if (raftd_lock_get(h, h->seat, "?consistent", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->seat, "?consistent", deadline_ns, ret, &d, e) < 0)
 		return -1;
-	return entry.session.p != NULL && span_is(entry.session, raftd_lock_session(h));
+	return ret->session.p != NULL && span_is(ret->session, raftd_lock_session(h));
 }
 
 static int raftd_lock_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct raftd_lock *h = (struct raftd_lock *)l;
+	struct raftd_entry entry;
 	int n = renew_lock_session(h, deadline_ns, e);
 
-	return n <= 0 ? n : session_holds_lock(h, deadline_ns, e);
+	return n <= 0 ? n : session_holds_lock(h, &entry, deadline_ns, e);
 }
 
 /*
  * Releases the lock by destroying the session, which takes one read and one write.  Releasing the
- * key first would take two writes.
+ * key first would take two writes.  After a forced release, another session keeps our grant.
  */
 static int raftd_lock_release(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct raftd_lock *h = (struct raftd_lock *)l;
-	int n = session_holds_lock(h, deadline_ns, e);
+	struct raftd_entry entry;
+	int n = session_holds_lock(h, &entry, deadline_ns, e);
 
+	if (n == 0 && entry.session.p != NULL && entry.flags == l->token) {
+		char id[RAFTD_SESSION_MAX + 1];
+
+		snprintf(id, sizeof(id), "%.*s", (int)entry.session.len, entry.session.p);
+		if (raftd_session_destroy(&h->remote, span_str(id), e) < 0)
+			return raftd_lock_map_error(h, e);
+	}
 	return n < 0 || destroy_lock_session(h, deadline_ns, e) < 0 ? -1 : n;
 }
 

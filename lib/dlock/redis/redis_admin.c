@@ -57,20 +57,20 @@ const char redis_waiters_script[] = REDIS_NOW REDIS_BASE
 	"redis.call('LTRIM', ARGV[2], " OLD_RECORDS ", -1) " \
 	"redis.call('RPUSH', ARGV[2], ARGV[1]) "
 
-/* Stores a record, if one is given, and removes all holders.  The last token is kept. */
-static const char force_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
-    "local all, found = redis.call('HGETALL', KEYS[1]), {} "
-    "for i = 1, #all, 2 do "
-    "  local till = string.match(all[i + 1], '^(%d+) %a ') "
-    "  if till and tonumber(till) > now then found[#found + 1] = all[i] end "
-    "end "
-    "if #found == 0 then return 0 end "
-    "if ARGV[1] then " STORE_RECORD "end "
-    "for _, who in ipairs(found) do redis.call('HDEL', KEYS[1], who) end "
-    "redis.call('PEXPIRE', KEYS[1], 86400000) "
-    "redis.pcall('PUBLISH', KEYS[1], 'free') "
-    "for _, line in ipairs(lines) do call_first(line) end "
-    "return #found";
+/* Renaming a holder's field makes its renewals fail, while its lease still blocks others. */
+const char redis_force_script[] =
+    REDIS_NOW "local all, found = redis.call('HGETALL', KEYS[1]), {} "
+	      "for i = 1, #all, 2 do "
+	      "  local till = string.match(all[i + 1], '^(%d+) %a ') "
+	      "  if till and tonumber(till) > now then found[all[i]] = all[i + 1] end "
+	      "end "
+	      "if not next(found) then return 0 end "
+	      "if ARGV[1] then " STORE_RECORD "end "
+	      "for who, grant in pairs(found) do "
+	      "  redis.call('HDEL', KEYS[1], who) "
+	      "  redis.call('HSET', KEYS[1], string.match(who, '^[^,]*') .. ',revoked', grant) "
+	      "end "
+	      "return 1";
 
 /* ---- Holders and waiters */
 
@@ -183,7 +183,7 @@ static int force_release_in_cluster(struct redis_lock *r, const char *record, in
 	if (reply == NULL)
 		return -1;
 	freeReplyObject(reply);
-	return redis_run_int_script(r, force_script, (const char *[]){NULL}, deadline_ns, e);
+	return redis_run_int_script(r, redis_force_script, (const char *[]){NULL}, deadline_ns, e);
 }
 
 int redis_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
@@ -195,8 +195,21 @@ int redis_force_release(struct lock *l, struct span record, int64_t deadline_ns,
 	text[record.len] = '\0';
 	if (redis_is_cluster(r))
 		return force_release_in_cluster(r, text, deadline_ns, e);
-	return redis_run_int_script(r, force_script, (const char *[]){text, r->records_key, NULL},
-	                            deadline_ns, e);
+	return redis_run_int_script(r, redis_force_script,
+	                            (const char *[]){text, r->records_key, NULL}, deadline_ns, e);
+}
+
+int redis_format_records(const redisReply *reply, struct buf *ret, struct err *e)
+{
+	if (reply->type != REDIS_REPLY_ARRAY)
+		return redis_bad_reply(NULL, e);
+	for (size_t i = 0; i < reply->elements; i++) {
+		if (reply->element[i]->type != REDIS_REPLY_STRING)
+			return redis_bad_reply(NULL, e);
+		buf_add(ret, reply->element[i]->str, (size_t)reply->element[i]->len);
+		buf_add_char(ret, '\n');
+	}
+	return buf_ok(ret, e) < 0 ? -1 : (int)reply->elements;
 }
 
 int redis_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
@@ -204,21 +217,10 @@ int redis_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, 
 	struct redis_lock *r = (struct redis_lock *)l;
 	const char *argv[] = {"LRANGE", r->records_key, "0", "-1"};
 	redisReply *reply = redis_command(r, 4, argv, deadline_ns, e);
-	int count;
+	const int count = reply == NULL ? -1 : redis_format_records(reply, ret, e);
 
-	if (reply == NULL)
-		return -1;
-	if (reply->type != REDIS_REPLY_ARRAY)
-		return redis_bad_reply(reply, e);
-	for (size_t i = 0; i < reply->elements; i++) {
-		if (reply->element[i]->type != REDIS_REPLY_STRING)
-			return redis_bad_reply(reply, e);
-		buf_add(ret, reply->element[i]->str, (size_t)reply->element[i]->len);
-		buf_add_char(ret, '\n');
-	}
-	count = (int)reply->elements;
 	freeReplyObject(reply);
-	return buf_ok(ret, e) < 0 ? -1 : count;
+	return count;
 }
 
 /* ---- Health check */

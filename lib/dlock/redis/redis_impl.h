@@ -22,6 +22,7 @@
 #include "os/proc/on_death.h"
 
 #define REDIS_PREFIX           "dlock:"
+#define REDIS_RECORDS          "dlock,forced"
 /*
  * Margin after the end of a lease before the next attempt, because the server counts whole
  * milliseconds.
@@ -108,6 +109,12 @@ struct redis_lock {
 	"  end "                                                                          \
 	"end "
 
+/* Removes the grant of the owner ARGV[1].  Sets `n` to 1 if it was valid, and `revoked` if not. */
+#define REDIS_REMOVE_GRANT                                                                    \
+	"local n = redis.call('HDEL', KEYS[1], ARGV[1]) "                                     \
+	"local revoked = n == 0 and redis.call('HDEL', KEYS[1], ARGV[1] .. ',revoked') == 1 " \
+	"if redis.call('HLEN', KEYS[1]) == 1 then redis.call('PEXPIRE', KEYS[1], 86400000) end "
+
 /*
  * redis_acquire_script takes the arguments OWNER MODE TTL HOLDER SEATS NOW.  MODE is x, s or n,
  * followed by '+' for options.in_order, and times are in ms.  It returns {1, token} or {0, ms until
@@ -124,6 +131,12 @@ extern const char redis_renew_script[];
  */
 extern const char redis_holders_script[];
 extern const char redis_waiters_script[];
+
+/*
+ * Revokes all grants, and returns 1, or 0 if there are none.  Its optional arguments are an audit
+ * record and the key of the records.
+ */
+extern const char redis_force_script[];
 
 /* Returns the server's time in ms, as a string. */
 extern const char redis_time_script[];
@@ -157,6 +170,9 @@ redisReply *redis_command(struct redis_lock *r, int argc, const char **argv, int
 /* Runs a script that returns a non-negative integer.  Returns that integer, or -1 on error. */
 int redis_run_int_script(struct redis_lock *r, const char *script, const char *const *args,
                          int64_t deadline_ns, struct err *e);
+
+/* Appends the audit records in a reply to *ret as lines.  Returns their number, or -1 on error. */
+int redis_format_records(const redisReply *reply, struct buf *ret, struct err *e);
 
 /* Frees a reply that has an unexpected form, sets LOCK_DAMAGED, and returns -1. */
 int redis_bad_reply(redisReply *reply, struct err *e);

@@ -30,13 +30,11 @@
 #define SERVER_WAIT_DIVISOR 20
 
 /* Releases the lock on one server.  Waiters are notified only if we held the lock there. */
-static const char release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
-    "local n = redis.call('HDEL', KEYS[1], ARGV[1]) "
-    "if redis.call('HLEN', KEYS[1]) == 1 then redis.call('PEXPIRE', KEYS[1], 86400000) end "
-    "if n == 0 then return 0 end "
+static const char release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS REDIS_REMOVE_GRANT
+    "if n == 0 and not revoked then return 0 end "
     "redis.pcall('PUBLISH', KEYS[1], 'free') "
     "for _, line in ipairs(lines) do call_first(line) end "
-    "return 1";
+    "return n";
 
 /* Returns true if so many servers have failed with this code that no majority is left. */
 static bool rules_out_majority(const struct quorum_lock *q, int code)
@@ -374,6 +372,8 @@ static struct lock *quorum_lock_new(const struct url *store, const struct lock_o
 	q->majority = (unsigned)store->hosts / 2 + 1;
 	snprintf(q->key, sizeof(q->key), "%s" REDIS_PREFIX "%s", redis_key_prefix(store),
 	         options->name);
+	snprintf(q->records_key, sizeof(q->records_key), "%s" REDIS_RECORDS,
+	         redis_key_prefix(store));
 	q->ttl[text_put_u64(q->ttl, (uint64_t)(q->lock.ttl_ns / CLOCK_NS_PER_MS))] = '\0';
 	if (redis_links_open(&q->links, store, e) == 0)
 		return &q->lock;
@@ -391,5 +391,7 @@ const struct lock_store quorum_store = {
     .holders = quorum_holders,
     .close = quorum_close,
     .waiters = quorum_waiters,
+    .force_release = quorum_force_release,
+    .forced_releases = quorum_forced_releases,
     .check_health = quorum_check_health,
 };

@@ -31,7 +31,7 @@ struct quorum_lock {
 	int64_t blocker_expiry_ns; /* When the other holder's lease on that server ends. */
 	/* A lock on that server alone, through which we wait for the release, or NULL. */
 	struct lock *waiter;
-	char key[REDIS_KEY_SIZE];
+	char key[REDIS_KEY_SIZE], records_key[REDIS_KEY_SIZE];
 	char ttl[TEXT_U64_LEN + 1];
 	char holder[LOCK_HOLDER_MAX + 1];
 };
@@ -51,6 +51,8 @@ int quorum_unreachable(const struct quorum_lock *q, struct err *e);
 /* These functions implement the operations of struct lock_store (dlock/store.h) for a quorum. */
 int quorum_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int quorum_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int quorum_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
+int quorum_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int quorum_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
                         struct err *e);
 

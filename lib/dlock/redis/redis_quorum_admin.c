@@ -1,6 +1,6 @@
 /*
- * redis_quorum_admin: lists the holders and waiters of a lock on several Redis servers, and checks
- * the health of the servers.
+ * redis_quorum_admin: lists and forcibly releases a lock on several Redis servers, and checks the
+ * health of the servers.
  */
 #include <errno.h>
 #include <stdio.h>
@@ -10,6 +10,8 @@
 #include "base/text.h"
 #include "dlock/redis/redis_quorum.h"
 #include "os/clock.h"
+
+static const char *const no_args[] = {NULL};
 
 struct seen_holder {
 	const char *holder;
@@ -90,12 +92,12 @@ static int format_seen_holders(const struct quorum_lock *q, unsigned min_servers
 }
 
 /* Runs a script on all servers.  Returns how many replied, or -1 without a majority. */
-static int quorum_query(struct quorum_lock *q, const char *script, int64_t deadline_ns,
-                        struct err *e)
+static int quorum_query(struct quorum_lock *q, const char *script, const char *const *args,
+                        int64_t deadline_ns, struct err *e)
 {
 	struct redis_count n;
 
-	redis_links_begin_script(&q->links, script, q->key, (const char *[]){NULL});
+	redis_links_begin_script(&q->links, script, q->key, args);
 	redis_links_send_all(&q->links);
 	n = quorum_await_replies(q, deadline_ns);
 	return n.yes + n.no < q->majority ? quorum_unreachable(q, e) : (int)(n.yes + n.no);
@@ -105,7 +107,7 @@ int quorum_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct 
 {
 	struct quorum_lock *q = (struct quorum_lock *)l;
 
-	if (quorum_query(q, redis_holders_script, deadline_ns, e) < 0)
+	if (quorum_query(q, redis_holders_script, no_args, deadline_ns, e) < 0)
 		return -1;
 	return format_seen_holders(q, q->majority, ret, e);
 }
@@ -115,9 +117,40 @@ int quorum_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct 
 {
 	struct quorum_lock *q = (struct quorum_lock *)l;
 
-	if (quorum_query(q, redis_waiters_script, deadline_ns, e) < 0)
+	if (quorum_query(q, redis_waiters_script, no_args, deadline_ns, e) < 0)
 		return -1;
 	return format_seen_holders(q, 1, ret, e);
+}
+
+/* The holder needs a majority for a renewal, so it loses the lock if a majority has replied. */
+int quorum_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
+{
+	struct quorum_lock *q = (struct quorum_lock *)l;
+	char text[LOCK_RECORD_MAX + 1];
+
+	snprintf(text, sizeof(text), "%.*s", (int)record.len, record.p);
+	if (quorum_query(q, redis_force_script, (const char *[]){text, q->records_key, NULL},
+	                 deadline_ns, e) < 0)
+		return -1;
+	return redis_links_count(&q->links).yes > 0;
+}
+
+/* A server lacks the records from the times when it was down, so the longest list is used. */
+int quorum_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+{
+	struct quorum_lock *q = (struct quorum_lock *)l;
+	const redisReply *longest = &(redisReply){.type = REDIS_REPLY_ARRAY};
+
+	if (quorum_query(q, "return redis.call('LRANGE', ARGV[1], 0, -1)",
+	                 (const char *[]){q->records_key, NULL}, deadline_ns, e) < 0)
+		return -1;
+	for (size_t i = 0; i < q->links.all.count; i++) {
+		const redisReply *reply = redis_links_reply(&q->links, i, 0);
+
+		if (reply != NULL && reply->elements > longest->elements)
+			longest = reply;
+	}
+	return redis_format_records(longest, ret, e);
 }
 
 /* Reports the server clock that differs most from ours. */
@@ -125,7 +158,7 @@ int quorum_check_health(struct lock *l, struct lock_health *ret, int64_t deadlin
 {
 	struct quorum_lock *q = (struct quorum_lock *)l;
 	int64_t now = clock_wall_ns();
-	const int replied = quorum_query(q, redis_time_script, deadline_ns, e);
+	const int replied = quorum_query(q, redis_time_script, no_args, deadline_ns, e);
 
 	if (replied < 0)
 		return -1;

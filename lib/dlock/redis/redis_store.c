@@ -5,7 +5,7 @@
  *	             OWNER   UNTIL MODE TOKEN HOLDER (one field per holder)
  *
  * UNTIL is the end of the lease in ms of the server's clock.  MODE is x for an exclusive lock, s
- * for a shared lock, and n for a semaphore.
+ * for a shared lock, and n for a semaphore.  A forced release renames the field to OWNER,revoked.
  *
  * A release notifies the first waiter (redis_queue.c), which also tries the lock when the holder's
  * lease ends.
@@ -125,9 +125,7 @@ const char redis_renew_script[] =
  * Releases the lock and notifies the first waiter of each queue.  The message "free" is for
  * `dlock watch` and for the waiters that are in no queue.
  */
-static const char release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
-    "local n = redis.call('HDEL', KEYS[1], ARGV[1]) "
-    "if redis.call('HLEN', KEYS[1]) == 1 then redis.call('PEXPIRE', KEYS[1], 86400000) end "
+static const char release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS REDIS_REMOVE_GRANT
     "redis.pcall('PUBLISH', KEYS[1], 'free') "
     "for _, line in ipairs(lines) do call_first(line) end "
     "return n";
@@ -281,7 +279,7 @@ static struct lock *redis_lock_new(const struct url *store, const struct lock_op
 	r->prefix = redis_key_prefix(store);
 	snprintf(r->key, sizeof(r->key), "%s" REDIS_PREFIX "%s", r->prefix, options->name);
 	snprintf(r->runs_key, sizeof(r->runs_key), "%sdlock:,runs", r->prefix);
-	snprintf(r->records_key, sizeof(r->records_key), "%sdlock,forced", r->prefix);
+	snprintf(r->records_key, sizeof(r->records_key), "%s" REDIS_RECORDS, r->prefix);
 	return &r->lock;
 }
 

@@ -214,7 +214,8 @@ int64_t record_expire(struct lock_record *r, int64_t now_ns, uint64_t server_ms)
 		struct lock_record_entry *entry = &r->entries[i];
 
 		if (now_ns >= entry_expiry_ns(entry) ||
-		    (entry->token == 0 && record_left_ms(entry, server_ms) < 0))
+		    ((entry->token == 0 || entry->owner[0] == RECORD_REVOKED) &&
+		     record_left_ms(entry, server_ms) < 0))
 			record_remove(r, entry);
 		else if (entry_expiry_ns(entry) < next_ns)
 			next_ns = entry_expiry_ns(entry);

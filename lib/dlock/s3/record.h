@@ -12,7 +12,7 @@
  * lease from before that request.  Another client may remove a holder whose beat has been the same
  * for the entry's TTL.  Each writer stores in "silent_ms" how much of that time has been observed,
  * and a reader continues from there.  "at" is the server's time of the last beat.  It is only a
- * hint, which never ends a holder's lease.
+ * hint, which ends a holder's lease only after a forced release.
  *
  * Pure.  Times that end in _ns are those of one monotonic clock, and server_ms is the server's.
  *
@@ -28,7 +28,8 @@
 #include "base/id.h"
 
 #define RECORD_ENTRIES_MAX 2000
-#define RECORD_SHARED      0 /* The number of seats of a shared lock. */
+#define RECORD_SHARED      0   /* The number of seats of a shared lock. */
+#define RECORD_REVOKED     '!' /* A forced release puts this in place of an owner's first digit. */
 
 struct lock_record_entry {
 	char owner[ID_HEX_LEN + 1];
@@ -70,8 +71,8 @@ void record_remove(struct lock_record *r, struct lock_record_entry *entry);
 int64_t record_left_ms(const struct lock_record_entry *entry, uint64_t server_ms);
 
 /*
- * Removes the holders whose lease has certainly ended, and the waiters that seem dead.  Returns the
- * time when the next entry can expire, or INT64_MAX.
+ * Removes the holders whose lease has certainly ended, and the waiters and revoked holders that are
+ * overdue.  Returns the time when the next entry can expire, or INT64_MAX.
  */
 int64_t record_expire(struct lock_record *r, int64_t now_ns, uint64_t server_ms);
 

@@ -170,16 +170,14 @@ static int append_forced_record(void *arg, struct buf *ret, struct err *e)
 }
 
 /* A holder that got the lock while we retried is not the one that the user meant. */
-static int remove_holders_up_to(struct s3_lock *c, void *last_token, struct err *e)
+static int revoke_holders_up_to(struct s3_lock *c, void *last_token, struct err *e)
 {
-	const size_t before = c->record.count;
-
 	(void)e;
-	for (size_t i = before; i-- > 0;)
+	for (size_t i = 0; i < c->record.count; i++)
 		if (c->record.entries[i].token > 0 &&
 		    c->record.entries[i].token <= *(const uint64_t *)last_token)
-			record_remove(&c->record, &c->record.entries[i]);
-	return c->record.count < before;
+			c->record.entries[i].owner[0] = RECORD_REVOKED;
+	return 1;
 }
 
 int s3_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
@@ -196,7 +194,7 @@ int s3_lock_force_release(struct lock *l, struct span record, int64_t deadline_n
 	last_token = c->record.token;
 	n = s3_copy_update(c, &log.object, append_forced_record, &log, deadline_ns, e);
 	buf_done(&log.object.text);
-	return n < 0 || s3_lock_update(c, remove_holders_up_to, &last_token, deadline_ns, e) < 0
+	return n < 0 || s3_lock_update(c, revoke_holders_up_to, &last_token, deadline_ns, e) < 0
 	           ? -1
 	           : 1;
 }

@@ -107,12 +107,21 @@ static int s3_lock_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 	return s3_lock_update((struct s3_lock *)l, renew_holder, NULL, deadline_ns, e);
 }
 
-static int remove_own_entry(struct s3_lock *c, void *arg, struct err *e)
+static struct lock_record_entry *find_revoked_entry(const struct s3_lock *c)
+{
+	struct lock_record_entry revoked = c->own;
+
+	revoked.owner[0] = RECORD_REVOKED;
+	return record_find(&c->record, revoked.owner);
+}
+
+static int remove_own_entry(struct s3_lock *c, void *is_revoked, struct err *e)
 {
 	struct lock_record_entry *entry = record_find(&c->record, c->own.owner);
 
-	(void)arg;
 	(void)e;
+	if (entry == NULL && is_revoked != NULL && (entry = find_revoked_entry(c)) != NULL)
+		*(bool *)is_revoked = true;
 	if (entry != NULL)
 		record_remove(&c->record, entry);
 	return entry != NULL;
@@ -122,12 +131,13 @@ static int remove_own_entry(struct s3_lock *c, void *arg, struct err *e)
 static int s3_lock_release(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct s3_lock *c = (struct s3_lock *)l;
+	bool is_revoked = false;
 	int n;
 
 	c->object.has_unsure_write &= c->is_releasing;
-	n = s3_lock_update(c, remove_own_entry, NULL, deadline_ns, e);
+	n = s3_lock_update(c, remove_own_entry, &is_revoked, deadline_ns, e);
 	c->is_releasing = n < 0;
-	return n == 0 ? c->object.has_unsure_write : n;
+	return n < 0 ? -1 : !is_revoked && (n > 0 || c->object.has_unsure_write);
 }
 
 struct text_change {

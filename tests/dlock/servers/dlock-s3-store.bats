@@ -45,7 +45,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 	[[ $output == "dlock: the holder of 'job' has stopped renewing it; waiting "* ]]
 }
 
-@test "release --force frees the lock of a dead holder at once" {
+@test "release --force frees the lock of an overdue holder at once" {
 	hold job --ttl 1h
 	kill -9 "$holder"
 	record -c '.holders[0].at = 1' | s3_curl locks/job.dlock -X PUT --data-binary @-
