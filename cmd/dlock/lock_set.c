@@ -37,11 +37,6 @@
 
 #define REVOKED_REASON "the store has lost it or given it to another holder"
 
-static void warn_about_store(const struct err *warning)
-{
-	tool_warn("%s", warning->msg);
-}
-
 /*
  * The lease that we request is longer by --takeover-delay than the lease that we rely on.  If we
  * die without releasing a lock, the next holder therefore has to wait that much longer.
@@ -81,7 +76,6 @@ int lock_set_open(struct lock_set *set, struct dlock_job *job, const struct stor
 		                           .defers_token_sync = true,
 		                           .ttl_ns = job->ttl_ns + job->takeover_ns,
 		                           .takeover_ns = job->takeover_ns,
-		                           .warn = job->json ? NULL : warn_about_store,
 		                           .holder = {entry->holder.data, entry->holder.len}},
 		    e);
 		if (entry->lock == NULL)

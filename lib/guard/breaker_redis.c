@@ -221,7 +221,6 @@ static const redisReply *run_breaker_script(struct breaker_store *s, const char 
 		redis_links_check_eviction(
 		    l, key,
 		    &(struct redis_eviction){.marker = KEYS ",eviction-warning",
-		                             .has_ttl = true,
 		                             .what = "breakers",
 		                             .warn = s->location.access.warn});
 	l->all.resolve_deadline_ns = deadline_ns;

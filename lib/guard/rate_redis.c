@@ -97,7 +97,6 @@ static const redisReply *run_rate_script(struct rate_store *s, const char *scrip
 		redis_links_check_eviction(
 		    l, key,
 		    &(struct redis_eviction){.marker = KEYS ",eviction-warning",
-		                             .has_ttl = true,
 		                             .what = "rate limits",
 		                             .warn = s->options.warn});
 	l->all.resolve_deadline_ns = deadline_ns;
