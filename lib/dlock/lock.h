@@ -97,11 +97,6 @@ struct lock_options {
 	struct pg *pg;
 	/* File of trusted certificates for https://, or NULL to use those of the system. */
 	const char *ca;
-	/*
-	 * Called by lock_try_acquire() if the server's settings make locks unsafe.  If NULL, the
-	 * settings are not checked.
-	 */
-	void (*warn)(const struct err *warning);
 	void (*on_lock_read)(
 	    void); /* Called if a listing needs a request for each lock, or NULL. */
 };

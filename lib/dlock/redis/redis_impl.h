@@ -145,16 +145,10 @@ extern const char redis_time_script[];
 
 /*
  * Runs a script with the lock's key and a NULL-terminated list of up to six arguments.  Returns the
- * reply, which the caller frees with freeReplyObject(), or NULL on failure.  redis_acquire_script
- * also warns if the server can evict locks.
+ * reply, which the caller frees with freeReplyObject(), or NULL on failure.
  */
 redisReply *redis_run_script(struct redis_lock *r, const char *script, const char *const *args,
                              int64_t deadline_ns, struct err *e);
-
-/*
- * Adds to the current request a check that warns if the server's eviction policy can remove locks.
- */
-void redis_check_eviction(struct redis_links *links, const struct lock *l, const char *key);
 
 /* Returns true if a script can use only keys in the slot of its lock. */
 bool redis_is_cluster(const struct redis_lock *r);

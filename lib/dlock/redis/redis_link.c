@@ -23,7 +23,6 @@
 struct lock_request {
 	struct span args[ARGS_MAX];
 	size_t count;
-	bool checks_eviction;
 };
 
 /* ---- Errors */
@@ -146,19 +145,6 @@ void redis_disconnect(struct redis_lock *r)
 
 /* ---- Commands */
 
-void redis_check_eviction(struct redis_links *links, const struct lock *l, const char *key)
-{
-	/*
-	 * The marker key cannot be a lock, because lock names contain no comma.  The key of a held
-	 * lock has no expiry.
-	 */
-	redis_links_check_eviction(
-	    links, key,
-	    &(struct redis_eviction){.marker = REDIS_PREFIX ",eviction-warning",
-	                             .what = "locks",
-	                             .warn = l->options.warn});
-}
-
 /*
  * Sends a request, connecting first if necessary.  Returns the reply, or NULL after closing the
  * connection.  The next call then reads the password file and resolves the host name again, either
@@ -177,8 +163,6 @@ static redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_li
 		(*links)->keyless_slot = redis_slot(span_str(r->key));
 	redis_links_clear(*links);
 	redis_links_add(*links, 0, q->args, q->count);
-	if (q->checks_eviction)
-		redis_check_eviction(*links, &r->lock, r->key);
 	redis_links_send(*links, 0);
 	/* A slow name lookup may have used up the time; a nearby server can still reply. */
 	if (clock_mono_ns() >= deadline_ns)
@@ -220,8 +204,7 @@ redisReply *redis_run_script(struct redis_lock *r, const char *script, const cha
 {
 	struct lock_request q = {
 	    .args = {span_str("EVAL"), span_str(script), span_str("1"), span_str(r->key)},
-	    .count = 4,
-	    .checks_eviction = script == redis_acquire_script};
+	    .count = 4};
 	redisReply *reply = NULL;
 	struct buf base = {0};
 

@@ -226,7 +226,6 @@ static int quorum_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e
 
 	memcpy(q->holder, l->options.holder.p, l->options.holder.len);
 	quorum_prepare_acquire(q);
-	redis_check_eviction(&q->links, l, q->key);
 	if (quorum_try_first_server(q, deadline_ns)) {
 		redis_links_send_all(&q->links);
 		n = quorum_await_majority(q, deadline_ns);

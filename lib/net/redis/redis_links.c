@@ -19,9 +19,8 @@
 _Static_assert(REDIS_LINKS_REPLIES <= 64, "redis_answer.optional has a bit for each reply");
 
 /*
- * Lua script that checks the server's eviction policy.  Its arguments are the marker key and a
- * pattern of harmful policies.  The status reply is EVICTION_REPLY, followed by the policy if a
- * warning is due.
+ * Lua script that checks the server's eviction policy.  Its argument is the marker key.  The status
+ * reply is EVICTION_REPLY, followed by the policy if a warning is due.
  *
  * The check is a script with a key because proxies such as twemproxy close the connection on a
  * plain INFO.  Where Redis supports it, the script first checks that INFO is permitted, to keep
@@ -36,7 +35,7 @@ static const char eviction_script[] =
     "  return reply('') "
     "end "
     "local policy = string.match(info, '\\nmaxmemory_policy:([%w-]+)') or '' "
-    "if not string.find(policy, ARGV[2]) then return reply('') end "
+    "if policy == '' or policy == 'noeviction' then return reply('') end "
     "local is_new = redis.pcall('HSETNX', ARGV[1], 'policy', policy) "
     "if is_new == 1 then redis.pcall('PEXPIRE', ARGV[1], " WARN_EVERY_MS ") end "
     "return reply(is_new == 0 and '' or policy)";
@@ -325,11 +324,8 @@ void redis_links_check_eviction(struct redis_links *l, const char *key,
 	buf_printf(&marker, "%s%s", l->settings.key_prefix, eviction->marker);
 	if (l->all.url->topology == URL_CLUSTER)
 		redis_put_slot_tag(&marker, span_str(key));
-	/* The patterns rely on the fact that every policy name except "noeviction" has a hyphen. */
-	const struct span args[] = {
-	    span_str("EVAL"),  span_str(eviction_script),
-	    span_str("1"),     span_str(key),
-	    buf_span(&marker), span_str(eviction->has_ttl ? "%-" : "^allkeys%-")};
+	const struct span args[] = {span_str("EVAL"), span_str(eviction_script), span_str("1"),
+	                            span_str(key), buf_span(&marker)};
 
 	for (size_t i = 0; eviction->warn != NULL && !marker.failed && i < l->all.count; i++)
 		if (!l->replies[i].eviction_checked)

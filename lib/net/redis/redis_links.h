@@ -59,8 +59,7 @@ struct redis_replies {
 /* Describes the data that a tool would lose if Redis evicted keys. */
 struct redis_eviction {
 	const char *marker; /* The key, after the URL's prefix, that records a recent warning. */
-	bool has_ttl;     /* The tool's keys expire, so the "volatile-" policies evict them too. */
-	const char *what; /* Name of the data in the warning, such as "locks". */
+	const char *what;   /* Name of the data in the warning, such as "breakers". */
 	/* Receives the warning.  If NULL, the eviction policy is not checked. */
 	void (*warn)(const struct err *warning);
 };

@@ -54,6 +54,7 @@ static const struct error_pattern {
     {"CROSSSLOT ", REDIS_ERROR_CLUSTER},
     {"access a non local key", REDIS_ERROR_CLUSTER},
     {"not allowed in cluster mode", REDIS_ERROR_CLUSTER},
+    {"EVICTING ", REDIS_ERROR_EVICTING},
     {"WRONGTYPE ", REDIS_ERROR_DATA},
     {"user_script:1: attempt to ", REDIS_ERROR_DATA},
 };
@@ -112,6 +113,8 @@ int redis_set_error(const char *error, struct err *e)
 		    "it is a Redis Sentinel, which needs redis+sentinel://HOST/NAME, or has "
 		    "disabled a command: %.*s",
 		    len, error);
+	case REDIS_ERROR_EVICTING:
+		return err_set(e, EOPNOTSUPP, "%s", strchr(error, ' ') + 1);
 	default:
 		return err_set(e, EPROTO, "%.*s", len, error);
 	}

@@ -33,6 +33,7 @@ enum redis_error {
 	REDIS_ERROR_DATA,      /* The key holds data that a script does not expect. */
 	REDIS_ERROR_CLUSTER,   /* The key is on another node of a Redis Cluster. */
 	REDIS_ERROR_COMMAND,   /* The command is disabled, or the server is a Sentinel. */
+	REDIS_ERROR_EVICTING,  /* A script has refused a server that evicts its keys. */
 	REDIS_ERROR_NONE       /* A password was given, but the server does not require a login. */
 };
 

@@ -156,6 +156,27 @@ knows_its_settings() {
 	on_each knows_its_settings
 }
 
+refuses_evictions() {
+	redis config set maxmemory 1gb
+	redis config set maxmemory-policy allkeys-lru
+	[ -z "$(dlock job true 2>&1)" ]
+	redis config set maxmemory 1
+	wait_for 60 eval 'redis info stats | grep -q "^evicted_keys:[1-9]"'
+	redis config set maxmemory 1gb
+	exits_with 78 dlock --once job touch refused 2>err
+	has_line err 'has evicted keys.*allkeys-lru.*noeviction'
+	exits_with 78 bulkhead -N job -j 2 --store "$DLOCK_STORE" -- touch refused
+	[ ! -e refused ]
+	redis config set maxmemory-policy volatile-lru
+	dlock job true
+	redis config set maxmemory-policy allkeys-lru
+	redis acl setuser default -info -config
+	dlock job true
+}
+@test "a server that has evicted keys and may evict locks is refused, unless it forbids INFO" {
+	on_each refuses_evictions
+}
+
 takes_a_password() {
 	(umask 077 && echo secret >password)
 	DLOCK_STORE+="&password-file=$PWD/password"

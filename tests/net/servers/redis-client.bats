@@ -163,7 +163,7 @@ other() { redis-cli -s other.sock "$@"; }
 	[ -e ran ]
 }
 
-@test "an eviction policy that can drop locks or limits is reported once an hour" {
+@test "an eviction policy that can drop rate limits is reported once an hour" {
 	use_all() {
 		dlock job true
 		bulkhead -N disk -j 1 -- true
@@ -181,14 +181,12 @@ other() { redis-cli -s other.sock "$@"; }
 	[[ ${#lines[@]} -eq 1 && $output == "ratelimit: "*"evict rate limits"*volatile-lru* ]]
 	redis config set maxmemory-policy allkeys-lru
 	run -0 use_all
-	[[ ${#lines[@]} -eq 1 && $output == "dlock: "*"evict locks"*allkeys-lru* ]]
-	run -0 use_all
 	[ -z "$output" ]
-	[ "$(redis ttl dlock:,eviction-warning)" -gt 0 ]
+	[ "$(redis ttl ratelimit:,eviction-warning)" -gt 0 ]
 	[ "$(ratelimit status --json | jq -r .name)" = job ]
-	redis del dlock:,eviction-warning ratelimit:,eviction-warning
+	redis del ratelimit:,eviction-warning
 	run -0 use_all
-	[ "${#lines[@]}" -eq 2 ]
+	[ "${#lines[@]}" -eq 1 ]
 }
 
 @test "an ACL user without @dangerous commands can use the tools, and list all rate limits" {

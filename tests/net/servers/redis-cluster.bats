@@ -166,10 +166,11 @@ end_move() {
 	redis_cli r3 config set maxmemory 1gb maxmemory-policy allkeys-lru
 	run -1 dlock doctor
 	[[ $output == *"may evict locks"* ]]
-	run -0 dlock '{a}' true
+	redis_cli r3 set '{a}filler' 1
+	redis_cli r3 config set maxmemory 1
+	redis_cli r3 config set maxmemory 1gb
+	run -78 dlock '{a}' true
 	[[ $output == *"can evict locks"* ]]
-	run -0 dlock '{a}' true
-	[ -z "$output" ]
 }
 
 @test "errors say whether the Cluster is unreachable, or the server is not a Cluster" {

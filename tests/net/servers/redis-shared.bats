@@ -66,7 +66,8 @@ nothing_was_denied() {
 	use_team "$url/2/team:" r1
 	use_every_verb
 	redis_cli r1 config set maxmemory 1gb maxmemory-policy allkeys-lru
-	dlock other true 2>&1 | grep "can evict"
+	dlock other true
+	ratelimit -N other 1/s -- true 2>&1 | grep "can evict"
 	nothing_was_denied r1
 }
 
