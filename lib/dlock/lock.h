@@ -75,7 +75,8 @@ struct lock_options {
 	bool restores_file;
 	/* In a directory, a name that is a path also locks that file; see dlock/dir/file_path.h. */
 	bool locks_path;
-	int64_t ttl_ns; /* Requested duration of the lease, in stores whose locks expire. */
+	int64_t ttl_ns;       /* Requested duration of the lease, in stores whose locks expire. */
+	bool has_default_ttl; /* The user has not chosen ttl_ns, so the store may extend it. */
 	/* The last part of ttl_ns, during which the caller does not rely on holding the lock. */
 	int64_t takeover_ns;
 	mode_t mode; /* Permissions of a new lock file, or 0 for 0600. */

@@ -23,8 +23,14 @@
 #include "os/clock.h"
 #include "os/wait.h"
 
-#define EXPIRY_MARGIN_MS  2
-#define REMOVE_TIMEOUT_MS 10000
+#define EXPIRY_MARGIN_MS    2
+#define REMOVE_TIMEOUT_MS   10000
+/*
+ * After one failed login, PgBouncer by default serves no client of the pool for 15 seconds
+ * (server_login_retry), however soon the server is back.  With this addition, a default lease
+ * outlasts that pause (dlock/lease.h).
+ */
+#define POOLER_EXTRA_TTL_NS (20 * CLOCK_NS_PER_SEC)
 
 /* The columns of the reply of lock_acquire. */
 enum { COLUMN_TOKEN, COLUMN_BLOCKED_MS, COLUMN_AHEAD, COLUMN_IS_WATCHED, COLUMN_NEXT_OWNER };
@@ -131,6 +137,20 @@ static void accept_pg_refusal(struct pg_lock *p, const struct pg_query *q)
 	p->ahead = ahead;
 }
 
+static int extend_default_ttl(struct pg_lock *p, int64_t deadline_ns, struct err *e)
+{
+	int is_direct;
+
+	if (pg_lock_check_schema(p, true, deadline_ns, e) < 0)
+		return -1;
+	is_direct = pg_connects_directly(p->pg, deadline_ns, e);
+	if (is_direct < 0)
+		return pg_lock_map_error(e);
+	p->lock.ttl_ns += is_direct ? 0 : POOLER_EXTRA_TTL_NS;
+	p->lock.options.has_default_ttl = false;
+	return 0;
+}
+
 static int pg_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct pg_lock *p = (struct pg_lock *)l;
@@ -139,6 +159,8 @@ static int pg_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *
 	                     .deadline_ns = deadline_ns};
 	int r;
 
+	if (l->options.has_default_ttl && extend_default_ttl(p, deadline_ns, e) < 0)
+		return -1;
 	pg_lock_add_key(&q, p);
 	pg_add_int(&q, clock_mono_ns());
 	pg_add_str(&q, pg_lock_mode(p));

@@ -27,17 +27,21 @@
 /* Preparing costs round trips, which a process that makes only a few requests would not regain. */
 #define RUNS_BEFORE_PREPARING 4
 
+/* A pooler makes up the process id that it reports at login. */
+void pg_set_route(struct pg *pg, int64_t backend_pid)
+{
+	pg->route = backend_pid == pg->lib.backendPID(pg->conn) ? PG_ROUTE_DIRECT : PG_ROUTE_POOLED;
+}
+
 /* Returns 1 if the connection goes directly to the server, 0 for a pooler, or -1 on error. */
 static int pg_is_direct(struct pg *pg, struct pg_waiting w, struct err *e)
 {
 	struct pg_query q = {0};
 
-	/* A pooler makes up the process id that it reports at login. */
 	if (pg->route == PG_ROUTE_UNKNOWN &&
 	    pg_await_own_request(pg, pg->lib.sendQuery(pg->conn, "select pg_backend_pid()"), &q, w,
 	                         e) == 0)
-		pg->route = pg_int(&q, 0, 0) == pg->lib.backendPID(pg->conn) ? PG_ROUTE_DIRECT
-		                                                             : PG_ROUTE_POOLED;
+		pg_set_route(pg, pg_int(&q, 0, 0));
 	pg_query_done(&q);
 	return pg->route == PG_ROUTE_UNKNOWN ? -1 : pg->route == PG_ROUTE_DIRECT;
 }
@@ -535,9 +539,18 @@ int pg_run(struct pg *pg, struct pg_query *q, struct err *e)
 
 /* ---- Notifications. */
 
-int pg_listen(struct pg *pg, int64_t deadline_ns, struct err *e)
+int pg_connects_directly(struct pg *pg, int64_t deadline_ns, struct err *e)
 {
 	const struct pg_waiting w = begin_pg_waiting(deadline_ns);
+	const int r = ensure_pg_connection(pg, w.deadline_ns, e) < 0 ? -1 : pg_is_direct(pg, w, e);
+
+	if (r < 0)
+		pg_disconnect(pg);
+	return r;
+}
+
+int pg_listen(struct pg *pg, int64_t deadline_ns, struct err *e)
+{
 	/* The advisory lock is how has_listeners() sees this connection. */
 	struct pg_query q = {
 	    .sql = "listen @s; select pg_advisory_lock_shared(hashtext('shoal'), hashtext('@s'))",
@@ -547,9 +560,7 @@ int pg_listen(struct pg *pg, int64_t deadline_ns, struct err *e)
 	if (pg_is_connected(pg) && (pg->is_listening || pg->route == PG_ROUTE_POOLED))
 		return pg->is_listening;
 	/* A pooler accepts LISTEN but delivers nothing. */
-	r = ensure_pg_connection(pg, w.deadline_ns, e) < 0 ? -1 : pg_is_direct(pg, w, e);
-	if (r < 0)
-		pg_disconnect(pg);
+	r = pg_connects_directly(pg, deadline_ns, e);
 	if (r > 0 && pg_run(pg, &q, e) < 0)
 		r = -1;
 	pg_query_done(&q);

@@ -132,6 +132,12 @@ int64_t pg_int(const struct pg_query *q, size_t row, int column);
 bool pg_bool(const struct pg_query *q, size_t row, int column);
 bool pg_is_null(const struct pg_query *q, size_t row, int column);
 
+/*
+ * Returns 1 if the connection goes directly to the server, 0 for a pooler, or -1 on error.  After
+ * pg_open_part() has found its part, this needs no request.
+ */
+int pg_connects_directly(struct pg *pg, int64_t deadline_ns, struct err *e);
+
 /* ---- Waiting for changes.  A notification is only a hint, so callers must also poll. */
 
 /*

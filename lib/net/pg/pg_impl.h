@@ -83,4 +83,7 @@ int pg_set_error(struct err *e, int code, const char *message);
 /* Sets an error from libpq's verbose message about a failed connection, and returns -1. */
 int pg_set_connect_error(struct err *e, const char *message);
 
+/* Sets pg->route from a result of pg_backend_pid(). */
+void pg_set_route(struct pg *pg, int64_t backend_pid);
+
 #endif

@@ -37,12 +37,15 @@ static int check_part_is_absent(struct pg *pg, const struct pg_part *part, struc
 static int check_schema_part(struct pg *pg, const struct pg_part *part, int64_t deadline_ns,
                              struct err *e)
 {
-	struct pg_query q = {.sql = "select format, oldest_client from @s.parts where name = $1",
+	struct pg_query q = {.sql = "select format, oldest_client, pg_backend_pid()"
+	                            " from @s.parts where name = $1",
 	                     .deadline_ns = deadline_ns};
 	int r;
 
 	pg_add_str(&q, part->name);
 	r = pg_run(pg, &q, e);
+	if (r == 0 && pg_rows(&q) > 0)
+		pg_set_route(pg, pg_int(&q, 0, 2));
 	if (r < 0 && (strcmp(q.sqlstate, "42P01") == 0 || strcmp(q.sqlstate, "3F000") == 0))
 		r = 0;
 	else if (r < 0 && strcmp(q.sqlstate, "42703") == 0)
