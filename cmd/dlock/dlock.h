@@ -55,6 +55,7 @@ struct dlock_job {
 	bool show_command;
 	int64_t wait_ns; /* How long to wait for the locks, or INT64_MAX to wait forever. */
 	int64_t ttl_ns, kill_after_ns, takeover_ns;
+	bool has_default_ttl;
 	int64_t min_hold_ns, max_hold_ns;
 	int64_t slot_ns; /* Length of a time slot of --once, or 0 without that option. */
 	bool rerun_failed;

@@ -75,6 +75,7 @@ int lock_set_open(struct lock_set *set, struct dlock_job *job, const struct stor
 		                           .in_order = job->fair,
 		                           .defers_token_sync = true,
 		                           .ttl_ns = job->ttl_ns + job->takeover_ns,
+		                           .has_default_ttl = job->has_default_ttl,
 		                           .takeover_ns = job->takeover_ns,
 		                           .holder = {entry->holder.data, entry->holder.len}},
 		    e);

@@ -347,7 +347,8 @@ static void choose_lease(struct dlock_job *job, const struct url *store)
 {
 	int64_t max;
 
-	if (job->ttl_ns == 0)
+	job->has_default_ttl = job->ttl_ns == 0;
+	if (job->has_default_ttl)
 		job->ttl_ns = lock_default_ttl_ns(store);
 	max = lease_kill_after_max(job->ttl_ns);
 	if (job->ttl_ns + job->takeover_ns > LEASE_TTL_MAX_NS)
