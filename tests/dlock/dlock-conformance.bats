@@ -26,12 +26,12 @@ teardown() { dlock_teardown; }
 }
 
 @test "release --force returns, and a waiter starts, only after the old command has ended" {
-	local status=0 forcer waiter
+	local status=0 old forcer waiter
 	dlock --ttl 60 -k 20 job sh -c 'trap "touch stopping
 	    until [ -e proceed ]; do sleep 0.05; done; echo v1 >>live; exit" TERM
 	    touch running; sleep 1000 & wait' 3>&- &
-	holder=$!
-	started $holder
+	old=$!
+	started $old
 	wait_for 60 test -e running
 	dlock --status-fd 4 job sh -c 'echo v3 >>live' 4>status 3>&- &
 	waiter=$!
@@ -43,7 +43,7 @@ teardown() { dlock_teardown; }
 	wait_for 60 test -e stopping
 	run -75 dlock -w 0.2 job true
 	touch proceed
-	wait "$holder" || status=$?
+	wait "$old" || status=$?
 	[ "$status" -eq 70 ]
 	wait "$forcer"
 	wait "$waiter"
