@@ -231,8 +231,7 @@ static int write_slot_records(struct lock_set *set, const struct once_run *run,
 	if (n == 0)
 		n = lock_read_note(lock, &old, deadline_ns, e);
 	/* once_add() keeps a success, so remove ours if the work has since been stopped. */
-	if (set->has_early_success && !set->has_delayed_finish && !set->job->shared &&
-	    set->job->holders <= 1)
+	if (set->has_early_success && !set->has_delayed_finish)
 		while (old.len > 0 && old.data[--old.len] != ' ')
 			;
 	if (n == 0) {
