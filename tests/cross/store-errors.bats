@@ -315,6 +315,6 @@ answers() {
 	subset true || skip 'by design: /proc cannot be mounted here'
 	run -66 subset evlog -s log append a -t T -d n:=1
 	[[ $output == *ProcSubset=pid* ]]
-	run -0 subset ratelimit -N a 1/h -- true
+	run -66 subset ratelimit -N a 1/h -- true
 	[[ $output == *ProcSubset=pid* ]]
 }
