@@ -89,6 +89,7 @@ killed_unsynced() {
 	with_faulty_disk sagas exec env FAULT_DIR="$PWD/sagas/log" "$@" >/dev/null 2>&1 3>&- &
 	victim=$!
 	wait_for 60 grep -q "$text" sagas/log/*.evl
+	wait_for 60 grep -q '^State:.S' "/proc/$victim/status" # It has reached the sync.
 	kill -9 "$victim"
 	wait "$victim" || [ $? -eq 137 ]
 	set_disk_faults sagas
@@ -130,6 +131,7 @@ killed_unsynced() {
 	set_disk_faults sagas
 	with_faulty_disk sagas exec env FAULT_DIR="$PWD/sagas/log" "${command[@]}" 3>&- &
 	wait_for 60 sh -c '[ "$(grep -ao SagaEnded sagas/log/*.evl | wc -l)" -ge 2 ]'
+	wait_for 60 grep -q '^State:.S' "/proc/$!/status" # It has reached the sync.
 	kill -9 $!
 	exits_with 137 wait $!
 	timeout 60 "${command[@]}"
