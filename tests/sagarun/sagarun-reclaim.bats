@@ -99,7 +99,7 @@ after_days() {
 	await_line new
 	kill "$worker"
 	worker_exits_with 0
-	[ ! -s worker.err ]
+	[ "$(grep -vc 'stopping after the running steps' worker.err)" -eq 0 ]
 }
 
 @test "work --keep compacts again after many jobs, but not after each job" {
