@@ -8,6 +8,11 @@ setup() {
 }
 teardown() { jobs_teardown; }
 
+needs_strace() {
+	needs strace
+	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 # The leak check fails under strace.
+}
+
 # has_format NUMBER [STORE]
 has_format() { [ "$(head -n 1 "${2-sagas}/FORMAT")" = "evlog $1" ]; }
 
@@ -43,8 +48,7 @@ has_format() { [ "$(head -n 1 "${2-sagas}/FORMAT")" = "evlog $1" ]; }
 }
 
 @test "no saga begins if the format cannot be raised" {
-	needs strace
-	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 # The leak check fails under strace.
+	needs_strace
 	run -74 strace -f -o /dev/null -P sagas/FORMAT -e inject=fsync:error=EIO sagarun run s.json
 	[[ $output == *'raise the format to 2'* ]]
 	[[ ! -e did && -z $(ids) ]]
@@ -52,8 +56,7 @@ has_format() { [ "$(head -n 1 "${2-sagas}/FORMAT")" = "evlog $1" ]; }
 
 @test "a store stays usable if sagarun is killed while it raises the format" {
 	local call
-	needs strace
-	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 # The leak check fails under strace.
+	needs_strace
 	cp sagas/FORMAT old
 	for call in pwrite64 fsync; do
 		cp old sagas/FORMAT
@@ -82,8 +85,7 @@ has_format() { [ "$(head -n 1 "${2-sagas}/FORMAT")" = "evlog $1" ]; }
 
 @test "a backup can be restored if its update is killed at any rename" {
 	local call=0 code=137
-	needs strace
-	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 # The leak check fails under strace.
+	needs_strace
 	evlog backup old
 	sagarun run s.json -i one
 	while [ "$code" -eq 137 ]; do
