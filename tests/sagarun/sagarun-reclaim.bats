@@ -97,9 +97,10 @@ after_days() {
 	wait_for 60 lacks old-secret
 	submit new t new
 	await_line new
+	wait_for 60 has_ids
 	kill "$worker"
 	worker_exits_with 0
-	[ "$(grep -vc 'stopping after the running steps' worker.err)" -eq 0 ]
+	[ ! -s worker.err ]
 }
 
 @test "work --keep compacts again after many jobs, but not after each job" {
