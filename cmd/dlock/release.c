@@ -76,7 +76,9 @@ static bool wait_for_holders_to_exit(struct lock_query *query, struct span revok
 		struct holder holder;
 		bool still_held = false;
 
-		(void)lock_query_holders(query, &now);
+		/* Many holders that stop at once can delay a reply beyond the usual timeout. */
+		if (lock_holders(query->lock, &now, wait_deadline_ms(EXIT_TIMEOUT_MS), &e) < 0)
+			tool_fail(&e);
 		for (struct span rest = buf_span(&now); holder_parse_next(&rest, &holder);)
 			still_held |= is_revoked_holder(&holder, revoked, last_token);
 		buf_done(&now);
