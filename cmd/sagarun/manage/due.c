@@ -119,7 +119,7 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 		buf_add(&skipped->lacking_variables, id, strlen(id) + 1);
 		due = false;
 	}
-	if (due && is_rollback_superseded(p, &j)) {
+	if (due && is_rollback_superseded(&j)) {
 		buf_add(&skipped->superseded, id, strlen(id) + 1);
 		due = false;
 	}

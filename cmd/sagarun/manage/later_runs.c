@@ -102,7 +102,7 @@ void check_undo_over_later_runs(const struct saga_journal *j)
  * refunds must not wait, as are the sagas of events and jobs.  An inner saga follows its outer
  * saga.  A saga without an environment was begun before definitions had --parallel.
  */
-bool is_rollback_superseded(struct saga_store *p, const struct saga_journal *j)
+bool is_rollback_superseded(const struct saga_journal *j)
 {
 	bool waits = false;
 	struct saga_todo todo;
@@ -113,6 +113,11 @@ bool is_rollback_superseded(struct saga_store *p, const struct saga_journal *j)
 		return false;
 	saga_next(j->saga, evlog_clock_ns(j->store), &todo);
 	return todo.action == SAGA_WRITE && todo.records[todo.count - 1].phase == SAGA_UNDO &&
-	       could_replace_later_runs(j) && !has_outer_saga(p, j->id) &&
+	       could_replace_later_runs(j) && !has_outer_saga(j->store, j->id) &&
 	       find_later_run(j, true, false);
+}
+
+enum saga_status find_listed_status(const struct saga_journal *j)
+{
+	return is_rollback_superseded(j) ? SAGA_STATUS_STUCK : saga_status_now(j->saga);
 }

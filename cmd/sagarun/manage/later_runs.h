@@ -20,7 +20,10 @@ bool could_replace_later_runs(const struct saga_journal *j);
 void check_undo_over_later_runs(const struct saga_journal *j);
 
 /* Returns true if the rollback of a JSON saga has to wait for an operator. */
-bool is_rollback_superseded(struct saga_store *p, const struct saga_journal *j);
+bool is_rollback_superseded(const struct saga_journal *j);
+
+/* Like saga_status_now(), but a saga whose rollback is superseded is stuck too. */
+enum saga_status find_listed_status(const struct saga_journal *j);
 
 /* The saga's id and a quote follow this text. */
 #define SUPERSEDED_ADVICE                                                                      \

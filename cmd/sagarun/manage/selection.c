@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "manage/later_runs.h"
 #include "store/catalog.h"
 #include "tool/out.h"
 
@@ -110,7 +111,7 @@ bool selection_matches(const struct saga_selection *s, const struct saga_journal
 	if ((s->states & DUE_BIT) != 0 && saga_is_queued(j->saga) &&
 	    j->job.request.at_ns <= evlog_clock_ns(j->store))
 		return true;
-	return s->states == 0 || (s->states & STATE_BIT(saga_status_now(j->saga))) != 0;
+	return s->states == 0 || (s->states & STATE_BIT(find_listed_status(j))) != 0;
 }
 
 bool selection_needs_finished_sagas(const struct saga_selection *s)

@@ -7,6 +7,7 @@
 
 #include "base/json/json.h"
 #include "base/stall.h"
+#include "manage/later_runs.h"
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/run/attempt.h"
 #include "store/catalog.h"
@@ -186,7 +187,7 @@ int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)
 	if (!stall_is_overdue(due_ns, STALL_NO_RUNNER_NS, now_ns))
 		return 0;
 	saga_next(j->saga, now_ns, &todo);
-	if (saga_awaits_script(j->saga, &todo))
+	if (saga_awaits_script(j->saga, &todo) || is_rollback_superseded(j))
 		return 0;
 	/* Progress in the worker's other slots must not hide a job that hangs. */
 	if (journal_is_job(j) && todo.active > 0) {
@@ -200,7 +201,7 @@ int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)
 		    is_stalled && stall_find_unserved_time(v, j) == 0 && !is_backlog_moving(v, j);
 	else /* An inner saga continues with its outer saga, which is reported instead. */
 		is_stalled =
-		    !has_outer_saga(store, j->id) && (is_stalled || !has_saga_process(store, j));
+		    !has_outer_saga(store->log, j->id) && (is_stalled || !has_saga_process(store, j));
 	return is_stalled ? due_ns : 0;
 }
 

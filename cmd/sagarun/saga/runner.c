@@ -373,7 +373,7 @@ static bool must_undo_wait(void *runner, const struct saga_journal *j)
 {
 	const struct runner *r = runner;
 
-	if (r->task->holds_undo != NULL && r->task->holds_undo(r->store, j))
+	if (r->task->holds_undo != NULL && r->task->holds_undo(j))
 		return true;
 	if (cancel_job_parts(j, "the job that submitted it is rolling back").running > 0)
 		return true;
@@ -410,6 +410,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	const uint32_t before = task.starts_active_steps ? 0 : j->next;
 	struct saga_guards guards;
 	enum saga_outcome outcome;
+	bool is_stuck;
 	struct err e;
 
 	if (j->def->script && saga_store_open_private(r->store, false, &e) == 0)
@@ -425,11 +426,12 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 		*task.ret_was_stopped = true;
 	r->has_written = j->next != before;
 	/* Metrics and hooks are only updated if this run has added records. */
-	if (r->has_written && outcome == SAGA_IS_STUCK)
+	is_stuck = outcome == SAGA_IS_STUCK || (run.is_undo_held && task.holds_undo != NULL);
+	if (r->has_written && is_stuck)
 		metrics_count_stuck(j->saga);
 	metrics_write();
 	if (r->has_written)
-		run_hook_for_outcome(r, &run.place, outcome, before_seq);
+		run_hook_for_outcome(r, &run.place, is_stuck ? SAGA_IS_STUCK : outcome, before_seq);
 	close_guard_stores(&guards);
 	return outcome;
 }

@@ -183,7 +183,7 @@ struct runner_task {
 	const struct attempt_input *input; /* NULL unless a step of a script has input. */
 	const sigset_t *mask; /* The signal mask for commands, or NULL for that of the caller. */
 	/* If not NULL, it is asked before each undo, and returns true to leave the saga waiting. */
-	bool (*holds_undo)(struct saga_store *p, const struct saga_journal *j);
+	bool (*holds_undo)(const struct saga_journal *j);
 	bool *ret_was_stopped; /* If not NULL, it is set to true if a stop signal has arrived. */
 };
 

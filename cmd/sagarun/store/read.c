@@ -141,7 +141,7 @@ bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int
 	return false;
 }
 
-bool has_outer_saga(struct saga_store *p, const char *id)
+bool has_outer_saga(struct evlog *log, const char *id)
 {
 	const char *dot = strrchr(id, '.');
 	char outer[SAGA_ID_MAX + 1];
@@ -152,7 +152,7 @@ bool has_outer_saga(struct saga_store *p, const char *id)
 	if (dot == NULL)
 		return false;
 	snprintf(outer, sizeof(outer), "%.*s", (int)(dot - id), id);
-	open_saga_journal(&j, p->log, outer);
+	open_saga_journal(&j, log, outer);
 	j.is_brief = true;
 	if (journal_read(&j, &e) < 0)
 		has = e.code != EVLOG_DELETED;

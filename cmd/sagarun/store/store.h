@@ -166,7 +166,7 @@ const char *saga_state_name(struct saga *s);
  * It is needed even if OUTER has committed, since OUTER can still be undone.  An outer saga that
  * cannot be read is assumed to have the step.
  */
-bool has_outer_saga(struct saga_store *p, const char *id);
+bool has_outer_saga(struct evlog *log, const char *id);
 
 /*
  * Returns the only generated id that begins with `text`, if that has at least 8 characters and is

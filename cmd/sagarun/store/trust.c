@@ -219,7 +219,7 @@ static enum saga_origin find_saga_origin(struct saga_store *p, const char *id)
 	j.is_brief = true;
 	if (journal_read(&j, &e) >= 0 && journal_is_job(&j))
 		origin = ORIGIN_JOB;
-	else if (j.job.first_worker[0] != '\0' && has_outer_saga(p, id))
+	else if (j.job.first_worker[0] != '\0' && has_outer_saga(p->log, id))
 		origin = ORIGIN_NESTED_IN_JOB;
 	journal_done(&j);
 	return origin;

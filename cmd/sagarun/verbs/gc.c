@@ -10,6 +10,7 @@
 #include "store/catalog.h"
 #include "store/failures.h"
 #include "store/ops.h"
+#include "tool/out.h"
 #include "tool/progress.h"
 #include "verbs/verbs.h"
 
@@ -103,7 +104,7 @@ static bool is_inner_saga(struct removals *r, const struct saga_journal *j)
 	if (dot != NULL && journal_is_job(j) &&
 	    !catalog_has_seen(&r->sagas, (struct span){j->id, (size_t)(dot - j->id)}))
 		return false;
-	return has_outer_saga(r->store, j->id);
+	return has_outer_saga(r->store->log, j->id);
 }
 
 /* Returns true if the saga is kept because its outer saga exists. */
@@ -136,6 +137,23 @@ static bool queue_saga_removal(struct removals *r, const struct saga_journal *j,
 	return false;
 }
 
+/* The catalog is sorted by last records, so an unfinished run may follow a run that began later. */
+static void list_unfinished_names(struct removals *r)
+{
+	for (size_t i = 0; i < r->sagas.count; i++) {
+		struct catalog_entry *x = catalog_get(&r->sagas, i, CATALOG_SAGA);
+		const struct saga_journal *j;
+
+		if (x == NULL || x->facts.has_ended || x->facts.is_job)
+			continue;
+		j = catalog_read(&r->sagas, i);
+		if (j != NULL && could_replace_later_runs(j))
+			buf_add(&r->unfinished, j->def->name, strlen(j->def->name) + 1);
+		x->facts.count = 0;
+	}
+	out_check_memory(&r->unfinished);
+}
+
 static void remove_old_sagas_once(struct removals *r, int64_t before_ns)
 {
 	r->removed = 0;
@@ -145,8 +163,6 @@ static void remove_old_sagas_once(struct removals *r, int64_t before_ns)
 		progress_step(i + 1);
 		if (r->count > 0 && i - r->first >= LOCKED_MAX)
 			remove_sagas(r);
-		if (j != NULL && !saga_has_ended(j->saga) && could_replace_later_runs(j))
-			buf_add(&r->unfinished, j->def->name, strlen(j->def->name) + 1);
 		if (j == NULL || !saga_has_ended(j->saga) || j->saga->last_ns >= before_ns ||
 		    !queue_saga_removal(r, j, i))
 			r->sagas.entries[i]->facts.count = 0;
@@ -167,6 +183,7 @@ static int remove_all_old_sagas(struct saga_store *p, int64_t before_ns, const c
 	if (r->commit == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
 	catalog_open(&r->sagas, p, CATALOG_COMPLETE);
+	list_unfinished_names(r);
 	progress_begin("gc", "sagas", 0);
 	do
 		remove_old_sagas_once(r, before_ns);

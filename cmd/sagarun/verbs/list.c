@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "base/utf8_cut.h"
+#include "manage/later_runs.h"
 #include "manage/selection.h"
 #include "manage/stalled.h"
 #include "os/wait.h"
@@ -167,7 +168,7 @@ static void print_count_json(const struct catalog_entry *x, const char *key, int
 
 static void list_one_saga(void *arg, struct saga_journal *j)
 {
-	const char *state = saga_state_name(j->saga);
+	const char *state = saga_status_words[find_listed_status(j)];
 	struct saga_listing *l = arg;
 
 	if (l->json)

@@ -241,7 +241,7 @@ static enum saga_outcome continue_or_await_saga(struct run_job *job, const struc
 	                         .context = &context});
 	context_file_close(&context);
 	if (is_checked && !job->is_one_of_many && outcome == SAGA_IS_WAITING &&
-	    is_rollback_superseded(&job->store, &job->journal))
+	    is_rollback_superseded(&job->journal))
 		tool_dief(STATUS_STUCK, "'%s' has failed, but " SUPERSEDED_ADVICE " %s'", job->id,
 		          job->id);
 	return outcome;

@@ -5,6 +5,7 @@
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "base/text.h"
+#include "manage/later_runs.h"
 #include "manage/report.h"
 #include "manage/selection.h"
 #include "manage/stalled.h"
@@ -184,7 +185,7 @@ static void print_saga_status(struct saga_store *store, const struct saga_journa
 	struct buf failures = {0};
 
 	tool_printf("%s %s: %s\n", j->def->name, j->id,
-	            j->saga->is_dismissed ? "dismissed" : saga_state_name(j->saga));
+	            j->saga->is_dismissed ? "dismissed" : saga_status_words[find_listed_status(j)]);
 	if (journal_is_job(j))
 		print_job_status(store, j);
 	if (is_terminal && j->def->count > 0)
@@ -197,6 +198,8 @@ static void print_saga_status(struct saga_store *store, const struct saga_journa
 	if (is_terminal)
 		tool_show(failures.data, failures.len);
 	print_operator_hints(j);
+	if (is_rollback_superseded(j))
+		tool_printf(SUPERSEDED_ADVICE " %s'\n", j->id);
 	tool_flush();
 	if (j->def->script && saga_status_now(j->saga) == SAGA_STATUS_STUCK)
 		advise_on_unfinished_run(store, j);

@@ -111,7 +111,7 @@ static int add_job_removal(struct worker *w, const char *id, uint64_t seq, struc
 		r = journal_read(&j, e);
 	is_dead = r == 0 || (r > 0 && j.job.seq > seq);
 	if (r > 0 && j.last_seq == seq && journal_is_job(&j) && saga_has_ended(j.saga) &&
-	    may_remove_job(w, &j) && !has_outer_saga(&w->store, id)) {
+	    may_remove_job(w, &j) && !has_outer_saga(w->store.log, id)) {
 		is_dead = true;
 		r = failure_is_open(&j) && failure_record_removal(&j, c, e) < 0
 		        ? -1

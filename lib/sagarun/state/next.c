@@ -83,7 +83,7 @@ int saga_check_signal(const struct saga *s, struct span name, struct err *e)
 {
 	uint16_t step;
 
-	if (s->state != SAGA_FORWARD)
+	if (s->state != SAGA_FORWARD || s->failed_step != SAGA_NO_STEP)
 		return err_set(e, EINVAL, "the saga no longer accepts signals");
 	if (saga_def_awaits_signal(s->def, name))
 		return 0;

@@ -1,0 +1,1 @@
+../sagarun-superseded.bats
