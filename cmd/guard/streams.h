@@ -12,53 +12,11 @@
 #include <sys/types.h>
 
 #include "guard.h"
-
-/* ---- input_pipe.c */
-
-#define INPUT_FD_LAST   9  /* The highest descriptor that a POSIX shell can redirect. */
-#define INPUT_PIPES_MAX 20 /* The limit counts descriptors, even if they share a pipe. */
-
-/* A pipe or socket that the command inherits.  Offsets count from the start of the input. */
-struct input_pipe {
-	char name[24];
-	ino_t inode;
-	bool is_socket;
-	/* The command's descriptors of this pipe (`to`), each with a saved duplicate (`from`). */
-	struct proc_fd fds[INPUT_PIPES_MAX];
-	size_t fd_count;
-	int source;     /* The first of the duplicates. */
-	int feed;       /* The write end of the attempt's pipe, or -1 after the end of the input. */
-	int scratch[2]; /* A pipe through which we read the source, since tee(2) needs one. */
-	bool is_large;  /* The feed has more than one page. */
-	char *window;   /* The latest data of the source, from window_start to window_end. */
-	uint64_t window_start, window_end;
-	uint64_t consumed; /* How far any attempt has read, which is within the window. */
-	uint64_t sent;     /* How much the current attempt's feed has received. */
-	int64_t sent_ns;
-	struct spool kept; /* All data up to window_end, unless `loss` is set. */
-	struct err loss;
-};
-
-/* Replaces the command's descriptors with a new feed, until input_pipe_end(). */
-int input_pipe_begin(struct input_pipe *p, struct err *e);
-
-/*
- * Moves data without blocking.  Call it again when *ret is ready, or at *wake_ns, which it may
- * lower.  After an error, the command must be killed before the feed is closed.
- */
-int input_pipe_serve(struct input_pipe *p, struct pollfd *ret, int64_t *wake_ns, struct err *e);
-
-/* Returns true if the attempt has left a process that could still read the feed. */
-bool input_pipe_end(struct input_pipe *p);
-
-/*
- * Closes the feed.  A remaining reader would take that for the end of the input, so a background
- * process then holds the feed open, and with `feeds` passes on the rest of the input.
- */
-void input_pipe_release(struct input_pipe *p, bool feeds);
-void input_pipe_close(struct input_pipe *p);
+#include "os/proc/input_pipe.h"
 
 /* ---- input.c */
+
+#define INPUT_FD_LAST 9 /* The highest descriptor that a POSIX shell can redirect. */
 
 struct retry_input {
 	int fd;

@@ -1,10 +1,5 @@
-/*
- * input_pipe: gives each attempt the whole content of a pipe or socket.
- *
- * An attempt reads from a pipe of ours, called the feed.  We copy data from the source into the
- * feed without consuming it, and consume it only after the attempt has read it, because the rest
- * may belong to an enclosing loop.
- */
+#include "os/proc/input_pipe.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -15,11 +10,11 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/linux.h"
 #include "os/wait.h"
-#include "streams.h"
 
 #define WINDOW_SIZE  (256 << 10)
 #define KEPT_MAX     (UINT64_C(1) << 30)
@@ -48,11 +43,13 @@ static ssize_t read_source(const struct input_pipe *p, char *to, size_t size, bo
 static void consume_source(struct input_pipe *p, uint64_t end)
 {
 	const size_t size = (size_t)(end - p->consumed);
+	const char *data = p->window + (p->consumed - p->window_start);
 	const size_t head = MIN(size, PIPE_BUF);
 
 	if (read_source(p, chunk, head, true) == (ssize_t)head &&
-	    memcmp(chunk, p->window + (p->consumed - p->window_start), head) == 0)
+	    memcmp(chunk, data, head) == 0)
 		(void)read_source(p, chunk, size, false);
+	p->crc = crc32c(p->crc, data, size);
 	p->consumed = end;
 	if (p->consumed > p->kept.size) /* No retry can follow, so free the disk space. */
 		spool_done(&p->kept);
@@ -174,7 +171,9 @@ int input_pipe_begin(struct input_pipe *p, struct err *e)
 	int feed[2];
 
 	if (p->window == NULL) {
-		p->window = tool_alloc(1, WINDOW_SIZE);
+		p->window = malloc(WINDOW_SIZE);
+		if (p->window == NULL)
+			return err_set(e, ENOMEM, "out of memory");
 		if (proc_pipe(p->scratch, e) < 0)
 			return -1;
 	}
