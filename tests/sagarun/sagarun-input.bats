@@ -169,13 +169,13 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 	did a1 2 a4 5 3 6
 }
 
-@test "a continued run refuses a step whose place in a shared pipe is unknown" {
+@test "a continued run finds its place in a shared pipe that still had a writer" {
 	write_plain "sagarun step a -- sh -c 'touch wants; read -r i'" "[ -e go ] || $crash" \
 	    'sagarun step b -- cat >copy'
-	run ! with_open pipe header sagarun run site -i one -- ./job
+	run ! with_open pipe 1 sagarun run site -i one -- ./job
 	touch go
-	fails_with 4 'unknown part' run_one ./job <rows
-	[ ! -s copy ]
+	run_one ./job <rows
+	[ "$(xargs <copy)" = '2 3' ]
 }
 
 @test "an interrupted step is not repeated without all of its input" {
@@ -273,6 +273,78 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 		sagarun run site -i $n --force -- ./job <rows
 		rm did
 	done
+}
+
+@test "--again refuses a changed pipe of any size and speed, and accepts the same data" {
+	for load in 'cat rows | @' 'gzip <rows | gunzip | @' '@ < <(cat rows)' '@' \
+	    '{ cat rows; ./gate w; } | @'; do
+		for count in 3 99999; do
+			seq $count >rows
+			rm -f fixed go
+			write_plain "${load/@/sagarun step l -- sh -c \'touch go; wc -l >>loaded\'}" \
+			    'sagarun step check -- test -e fixed'
+			again=(timeout 60 sagarun run site -i $((n += 1)) --again -- bash -e job)
+			run -1 "${again[@]}" < <(cat rows)
+			touch fixed
+			for change in '$s/.$/x/' '$ax'; do
+				seq $count | sed "$change" >rows
+				fails_with 1 'with other input' "${again[@]}" < <(cat rows)
+			done
+			seq $count >rows
+			"${again[@]}" < <(cat rows)
+			[ "$(<loaded)" = $count ]
+			rm loaded
+		done
+	done
+}
+
+@test "a step does not run after a replayed step of its pipeline was refused" {
+	write_plain 'cat rows | sagarun step a -- cat | {' '[ -e go ] || { cat; exit 1; }' \
+	    'sagarun step b -- ./note b; }'
+	run -1 run_one ./job
+	touch go
+	echo 4 >>rows
+	fails_with 1 'with other input' sagarun run site -i one --again -- ./job
+	[ ! -e did ]
+}
+
+@test "--again refuses input for a step that has completed without any" {
+	write_plain 'sagarun step l -- cat' 'sagarun step check -- test -e fixed'
+	run -1 run_one ./job </dev/null
+	again='sagarun run site -i one --again -- ./job'
+	for code in "$again <rows" "cat rows | $again"; do
+		fails_with 1 'with other input' bash -ec "$code"$'\n:'
+	done
+	for load in '@ </dev/null' ': | @'; do
+		for later in '@ <rows' 'cat rows | @'; do
+			write_plain "${load/@/sagarun step l -- cat}" false
+			run -1 sagarun run site -i $((n += 1)) -- ./job
+			write_plain "${later/@/sagarun step l -- cat}"
+			fails_with 1 'with other input' sagarun run site -i $n --again -- ./job
+		done
+	done
+}
+
+@test "a run without input is continued on a terminal, with an idle pipe, and in a loop" {
+	write_plain 'sagarun step a -- ./note a' 'sagarun step b -- sh -c "./note b; false"'
+	again='timeout 60 sagarun run site -i one --again -- ./job'
+	run -1 $again </dev/null
+	for kind in pipe socket terminal; do
+		run -1 with_open $kind '' $again
+	done
+	for shell in dash bash; do
+		run -1 $shell -c "while read -r _; do $again; done <rows"
+		run -1 $shell -c "seq 3 | while read -r _; do $again; done"
+	done
+	[ "$(sort did | uniq -c | xargs)" = '1 a 16 b' ]
+}
+
+@test "a piped loop over a longer list is continued" {
+	write_plain 'while read -r i; do sagarun step "s$i" -- ./note "$i"; done' 'test -e fixed'
+	run -1 bash -c 'seq 2 | sagarun run site -i one -- ./job'
+	touch fixed
+	seq 3 | sagarun run site -i one --again -- ./job
+	did 1 2 3
 }
 
 @test "a loop over a longer list is continued, since its steps have not read that list" {

@@ -200,8 +200,8 @@ int64_t saga_stalled_since(struct stall_view *v, const struct saga_journal *j)
 		is_stalled =
 		    is_stalled && stall_find_unserved_time(v, j) == 0 && !is_backlog_moving(v, j);
 	else /* An inner saga continues with its outer saga, which is reported instead. */
-		is_stalled =
-		    !has_outer_saga(store->log, j->id) && (is_stalled || !has_saga_process(store, j));
+		is_stalled = !has_outer_saga(store->log, j->id) &&
+		             (is_stalled || !has_saga_process(store, j));
 	return is_stalled ? due_ns : 0;
 }
 

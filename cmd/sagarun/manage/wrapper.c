@@ -11,6 +11,7 @@
 #include "os/wait.h"
 #include "saga/environment.h"
 #include "script/channel.h"
+#include "script/redirection.h"
 #include "script/undo_files.h"
 #include "tool/ci.h"
 #include "tool/out.h"
@@ -163,6 +164,8 @@ static void export_run_variables(struct saga_script *s, const struct wrapper_req
 	channel_create(s->id, r->is_verbose);
 	channel_get_registry()->is_again = r->again;
 	channel_get_registry()->is_forced = r->forces;
+	channel_get_registry()->has_own_input =
+	    s->journal.def->count > 0 && redirection_has_input(NULL);
 	secret_get_own_key(&s->store, &channel_get_registry()->key);
 }
 

@@ -22,11 +22,10 @@
 #define MARK_IN_USE      '+'
 #define MARK_UNUSED      '-'
 
-#define UNKNOWN_OFFSETS_MAX 61
-#define PIPE_POLL_MS        10
-#define PIPE_QUIET_MS       1000 /* The time in which the writer of a pipe may still call a step. */
-#define PIPE_STALL_MS       5000
-#define PIPE_FULL           (32 << 10) /* From this many bytes on, the writer may be blocked. */
+#define PIPE_POLL_MS  10
+#define PIPE_QUIET_MS 1000 /* The time in which the writer of a pipe may still call a step. */
+#define PIPE_STALL_MS 5000
+#define PIPE_FULL     (32 << 10) /* From this many bytes on, the writer may be blocked. */
 
 /* The verbs hold process-owned locks on these bytes, so that others can look up their pids. */
 enum channel_byte {
@@ -49,7 +48,6 @@ struct channel_header {
 	bool is_entered, is_verbose;
 	struct file_identity run_input, run_output;
 	struct file_identity quiet_pipe; /* The last pipe whose writer was awaited in vain. */
-	struct file_identity unknown_offsets[UNKNOWN_OFFSETS_MAX]; /* A hash table. */
 	struct channel_registry registry;
 };
 
@@ -275,13 +273,22 @@ void channel_claim_step(const char *name)
 	free(names);
 }
 
-void channel_leave(enum run_fault fault)
+void channel_end_turn(enum run_fault fault)
 {
 	if (header == NULL)
 		return;
 	set_run_fault(fault);
 	if (has_entered)
-		header->is_entered = false;
+		header->is_entered = has_entered = false;
+	lock_channel_byte(BYTE_RUNNING, F_UNLCK);
+	lock_channel_byte(BYTE_READER, F_UNLCK);
+}
+
+void channel_leave(enum run_fault fault)
+{
+	if (header == NULL)
+		return;
+	channel_end_turn(fault);
 	header->calls--;
 	header = NULL;
 	file_close_and_clear(&channel_fd);
@@ -380,16 +387,6 @@ void channel_await_pipeline(bool may_read_pipe)
 bool channel_is_run_input(const struct stat *input)
 {
 	return has_identity(input, header->run_input);
-}
-
-void channel_note_unknown_offset(const struct stat *input)
-{
-	header->unknown_offsets[input->st_ino % UNKNOWN_OFFSETS_MAX] = identify_file(input);
-}
-
-bool channel_has_unknown_offset(const struct stat *input)
-{
-	return has_identity(input, header->unknown_offsets[input->st_ino % UNKNOWN_OFFSETS_MAX]);
 }
 
 /* ---- Registrations. */

@@ -40,15 +40,14 @@ void channel_require_wrapper(void);
  */
 void channel_await_pipeline(bool may_read_pipe);
 bool channel_is_run_input(const struct stat *input);
-/* Marks an input of which a replayed step should have consumed an unknown part. */
-void channel_note_unknown_offset(const struct stat *input);
-bool channel_has_unknown_offset(const struct stat *input);
 /* Exits unless the wrapper is still running.  The caller holds the saga's lock. */
 void channel_enter(struct saga_journal *j);
 void channel_require_no_fault(void);
 /* Exits if this run has already called the step.  The caller holds the saga's lock. */
 void channel_claim_step(const char *name);
-/* Call this before the saga is unlocked.  It does nothing without a wrapper. */
+/* Lets other verbs run.  Call this before the saga is unlocked. */
+void channel_end_turn(enum run_fault fault);
+/* Like channel_end_turn(), but also releases a step that waits for this verb's output. */
 void channel_leave(enum run_fault fault);
 
 /* ---- Registrations, which are the calls of `on-rollback`. */
@@ -63,7 +62,8 @@ struct channel_registry {
 	char mark[1 + ID_HEX_LEN + 1];
 	char mark_of_all[1 + ID_HEX_LEN + 1]; /* The same mark, which always matches. */
 	bool is_again, is_forced;             /* The run has the option --again or --force. */
-	struct cipher_key key;                /* The key for the environments of steps. */
+	bool has_own_input;    /* A shell has redirected the input of a continued run. */
+	struct cipher_key key; /* The key for the environments of steps. */
 };
 
 /* Returns false without a wrapper.  The other functions must not be called then. */

@@ -122,7 +122,8 @@ static mode_t stat_parent_fd(int fd, struct stat *ret)
 	return stat(path, ret) == 0 && lstat(path, &link) == 0 ? link.st_mode : 0;
 }
 
-bool redirection_is_inherited(int fd)
+/* Returns true if the parent process has the same file on this descriptor. */
+static bool is_inherited(int fd)
 {
 	struct stat st;
 
@@ -185,8 +186,8 @@ bool redirection_has_input(char *const *command)
 	if (!proc_is_shell(find_caller()))
 		return command != NULL && proc_has_name(find_caller(), "evlog");
 	/* Only the command shows whether the input of a function is its own or that of a loop. */
-	is_own = !redirection_is_inherited(STDIN_FILENO) ||
-	         (command != NULL && matches_command(readers, command));
+	is_own =
+	    !is_inherited(STDIN_FILENO) || (command != NULL && matches_command(readers, command));
 	/* A loop has read from its file before it calls a command. */
 	if (S_ISREG(st.st_mode))
 		return st.st_size > 0 && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0 &&
@@ -210,6 +211,6 @@ bool redirection_has_output(char *const *command)
 	    !(S_ISREG(st.st_mode) || S_ISFIFO(st.st_mode)) || is_same_file(STDERR_FILENO, &st) ||
 	    !proc_is_shell(find_caller()))
 		return false;
-	return !redirection_is_inherited(STDOUT_FILENO) ||
+	return !is_inherited(STDOUT_FILENO) ||
 	       (S_ISREG(st.st_mode) && st.st_size == 0 && has_saved_fd(STDOUT_FILENO));
 }

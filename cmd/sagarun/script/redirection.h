@@ -4,9 +4,6 @@
 
 #include <stdbool.h>
 
-/* Returns true if the parent process has the same file on this descriptor. */
-bool redirection_is_inherited(int fd);
-
 /*
  * Returns true if the input is a file, pipe or socket that has not ended.  It may be that of a
  * loop, or be meant for the command.  The command then gets an error if it reads, instead of

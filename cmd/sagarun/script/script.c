@@ -77,7 +77,7 @@ void script_open_from_env(struct saga_script *s)
 
 int script_close(struct saga_script *s, int status)
 {
-	channel_leave(status == TOOL_OK ? RUN_OK : RUN_INTERRUPTED);
+	channel_end_turn(status == TOOL_OK ? RUN_OK : RUN_INTERRUPTED);
 	script_unlock(s);
 	saga_store_done(&s->store);
 	buf_done(&s->environment);

@@ -9,12 +9,9 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "script/channel.h"
 #include "script/redirection.h"
-
-#define CHUNK 65536
 
 /* Returns 0 at the end of the input. */
 static size_t read_input_chunk(char *to, size_t size)
@@ -34,7 +31,7 @@ static size_t read_input_chunk(char *to, size_t size)
 /* Returns a descriptor of the data, which belongs to the spool. */
 static int spool_input(struct step_input *in)
 {
-	char chunk[CHUNK];
+	char chunk[INPUT_CHUNK];
 	struct err e;
 	int fd;
 
@@ -45,29 +42,6 @@ static int spool_input(struct step_input *in)
 	if (fd < 0)
 		tool_dief(TOOL_IOERR, "save standard input: %s", e.msg);
 	return fd;
-}
-
-/* A pipe is copied, since nothing may be consumed from it. */
-static void compute_checksum(struct step_input *in)
-{
-	unsigned char digest[HASH_BLAKE2B_LEN];
-	struct hash_blake2b hash;
-	char chunk[CHUNK];
-	int copy[2];
-	ssize_t n;
-
-	hash_blake2b_init(&hash);
-	if (in->attempts.kind == INPUT_PIPE && pipe2(copy, O_CLOEXEC | O_NONBLOCK) == 0) {
-		if (tee(STDIN_FILENO, copy[1], CHUNK, SPLICE_F_NONBLOCK) > 0 &&
-		    (n = read(copy[0], chunk, CHUNK)) > 0)
-			hash_blake2b_update(&hash, chunk, (size_t)n);
-		close(copy[0]);
-		close(copy[1]);
-	}
-	for (off_t at = 0; (n = pread(in->attempts.fd, chunk, sizeof(chunk), at)) > 0; at += n)
-		hash_blake2b_update(&hash, chunk, (size_t)n);
-	hash_blake2b_final(&hash, digest);
-	snprintf(in->checksum, sizeof(in->checksum), "%02x%02x", digest[0], digest[1]);
 }
 
 /*
@@ -100,12 +74,11 @@ void step_input_open(struct step_input *in)
 	a->fd = open_input_copy(in, in->is_spooled ? spool_input(in) : STDIN_FILENO);
 	a->pipe_inode = in->st.st_ino;
 	in->may_be_shared =
-	    !in->is_spooled &&
-	    (a->kind == INPUT_PIPE || (channel_has_registry() && channel_is_run_input(&in->st)));
-	/* A loop has read from its file.  A here-document is a pipe without a writer. */
-	if (in->is_spooled || (S_ISREG(in->st.st_mode) && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0) ||
-	    (S_ISFIFO(in->st.st_mode) && !pipe_has_writer(STDIN_FILENO)))
-		compute_checksum(in);
+	    !in->is_spooled && channel_has_registry() && channel_is_run_input(&in->st);
+	/* A loop has read from its file. */
+	if (in->is_spooled || (S_ISREG(in->st.st_mode) && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0))
+		snprintf(in->checksum, sizeof(in->checksum), "%04x",
+		         input_checksum(input_crc_of_file(a->fd, 0, INT64_MAX)));
 }
 
 bool step_input_may_have_data(const struct step_input *in)
@@ -156,13 +129,6 @@ bool step_input_begin(struct step_input *in, const struct saga_step_def *d,
 	struct attempt_input *a = &in->attempts;
 	struct err e;
 
-	if (channel_has_unknown_offset(&in->st)) {
-		tool_warn(
-		    "step '%s' is not run: a completed step has read an unknown part of the "
-		    "same input; add </dev/null to this step if it needs none, or use a new id",
-		    d->name);
-		return false;
-	}
 	if (st->attempts[SAGA_RUN] > 0 && is_input_missing(in, d, st->input)) {
 		tool_warn(STEP_INPUT_MISSING, d->name);
 		return false;
@@ -175,42 +141,55 @@ bool step_input_begin(struct step_input *in, const struct saga_step_def *d,
 	return true;
 }
 
-/*
- * bash gives the pipe of a loop to a step in the background, which ignores INT.  The recorded reads
- * are then those of the loop.
- */
-void step_input_note_replay(struct step_input *in, struct saga_input_use use)
+/* Returns false if the data differs.  A run may be continued without any input. */
+static bool consume_same_input(struct saga_input_use use)
 {
-	in->is_read_by_script = use.pipe_inode != 0 && proc_ignores(getpid(), SIGINT) &&
-	                        !proc_ignores(channel_get_registry()->wrapper, SIGINT) &&
-	                        redirection_is_inherited(STDIN_FILENO);
-	if (use.pipe_inode != 0 && use.bytes == 0 && !use.has_ended && !in->is_read_by_script &&
-	    step_input_may_have_data(in))
-		channel_note_unknown_offset(&in->st);
+	uint64_t left = use.has_ended ? UINT64_MAX : use.bytes, total = 0;
+	char chunk[INPUT_CHUNK];
+	uint32_t crc = 0;
+
+	for (size_t n = 1; left > 0 && n > 0; left -= n, total += n) {
+		n = read_input_chunk(chunk, left < INPUT_CHUNK ? (size_t)left : INPUT_CHUNK);
+		crc = crc32c(crc, chunk, n);
+	}
+	return total == 0 || use.checksum == 0 ||
+	       (total == use.bytes && input_checksum(crc) == use.checksum);
 }
 
-static void discard_pipe_input(uint64_t left)
+/*
+ * The read of an empty input cannot be observed, so any data that is meant for this step or run
+ * counts as new.  A pipe that was given to the run may be idle, or may feed a loop whose last step
+ * has found it empty.
+ */
+static bool has_new_input(const struct step_input *in, struct saga_input_use use)
 {
-	char chunk[CHUNK];
+	if (in->attempts.kind == INPUT_FILE)
+		return in->checksum[0] != '\0' && step_input_may_have_data(in);
+	if (in->may_be_shared)
+		return !use.has_ended && channel_get_registry()->has_own_input &&
+		       pipe_count_unread(STDIN_FILENO) > 0;
+	return redirection_has_input(NULL) &&
+	       wait_readable(STDIN_FILENO, WAIT_FOREVER, &(struct err){0}) > 0 &&
+	       step_input_may_have_data(in);
+}
 
-	for (size_t n = 1; left > 0 && n > 0; left -= n)
-		n = read_input_chunk(chunk, left < CHUNK ? (size_t)left : CHUNK);
+bool step_input_replay(const struct step_input *in, struct saga_input_use use, bool was_empty)
+{
+	if (in->is_spooled || in->attempts.kind == INPUT_DEVICE)
+		return true;
+	if (saga_input_was_read(use))
+		return consume_same_input(use);
+	return !was_empty || !has_new_input(in, use);
 }
 
 void step_input_close(struct step_input *in, struct saga_input_use use)
 {
 	struct attempt_input *a = &in->attempts;
-	const bool has_run = a->first_attempt > 0;
 
-	if (a->kind == INPUT_PIPE && has_run)
-		watched_pipe_close(&a->pipe);
-	else if (a->kind == INPUT_PIPE && !in->is_read_by_script)
-		discard_pipe_input(use.has_ended ? UINT64_MAX : use.bytes);
-	else if (a->kind == INPUT_FILE && !in->is_spooled && use.has_ended)
-		(void)lseek(STDIN_FILENO, 0, SEEK_END);
-	else if (a->kind == INPUT_FILE && !in->is_spooled && use.bytes > 0)
-		(void)lseek(STDIN_FILENO, a->offset + (off_t)use.bytes,
-		            has_run ? SEEK_SET : SEEK_CUR);
 	close(a->fd);
+	if (a->first_attempt > 0 && a->kind == INPUT_PIPE)
+		watched_pipe_close(&a->pipe);
+	if (a->first_attempt > 0 && a->kind == INPUT_FILE && !in->is_spooled && use.bytes > 0)
+		(void)lseek(STDIN_FILENO, a->offset + (off_t)use.bytes, SEEK_SET);
 	spool_done(&in->spool);
 }

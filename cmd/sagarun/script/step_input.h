@@ -7,7 +7,6 @@
 #include "os/spool.h"
 #include "sagarun/run/attempt.h"
 
-/* The checksum has only 16 bits, since it is stored in the journal and may be of a password. */
 #define INPUT_CHECKSUM_SIZE sizeof("ffff")
 
 #define STEP_INPUT_MISSING                                                                         \
@@ -19,9 +18,8 @@ struct step_input {
 	struct stat st;
 	bool is_spooled; /* The caller sets this member for --stdin. */
 	struct spool spool;
-	char checksum[INPUT_CHECKSUM_SIZE]; /* Of input that was complete, or "". */
-	bool may_be_shared;                 /* The input may be that of a loop or of the run. */
-	bool is_read_by_script;             /* The script may be reading the pipe concurrently. */
+	char checksum[INPUT_CHECKSUM_SIZE]; /* Of a whole file or of --stdin, or "". */
+	bool may_be_shared;                 /* The input is that of the run. */
 };
 
 /* Call this before the saga is locked, because the writer of the input may be another step. */
@@ -37,13 +35,14 @@ bool step_input_may_have_data(const struct step_input *in);
 bool step_input_begin(struct step_input *in, const struct saga_step_def *d,
                       const struct saga_step *st);
 
-/* Call this for a step that is only replayed, before channel_leave(). */
-void step_input_note_replay(struct step_input *in, struct saga_input_use use);
-
 /*
- * Consumes the input that a settled step has used, for the sake of later readers and of the writer,
- * which would otherwise die of SIGPIPE.  The saga must be unlocked.
+ * Consumes the input that a settled step has used in an earlier run, for the sake of later readers
+ * and of the writer, which would otherwise die of SIGPIPE.  Returns false if the input has changed.
+ * The saga must be unlocked.
  */
+bool step_input_replay(const struct step_input *in, struct saga_input_use use, bool was_empty);
+
+/* Leaves a file at the end of the part that this call's command has used. */
 void step_input_close(struct step_input *in, struct saga_input_use use);
 
 #endif

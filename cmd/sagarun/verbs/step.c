@@ -187,10 +187,24 @@ static void parse_step_options(struct opts *o, struct step_spec *a)
 }
 
 /* A correction of the input must not be ignored, as that of the command is not. */
+static void refuse_changed_input(const char *step)
+{
+	const struct channel_registry *run = channel_get_registry();
+
+	if (run->is_forced)
+		return;
+	channel_leave(run->is_again ? RUN_FAILED : RUN_CHANGED);
+	tool_dief(STATUS_CONFLICT,
+	          "step '%s' has completed with other input; restore that input, or add --force %s",
+	          step,
+	          run->is_again ? "to --again to run all steps again"
+	                        : "to continue without the new input");
+}
+
+/* The checksum of a whole file also covers a command that reopens or maps its input. */
 static void check_changed_input(const struct saga_script *s, const struct step_input *in,
                                 uint16_t step)
 {
-	const struct channel_registry *run = channel_get_registry();
 	const struct span text = s->journal.texts[step];
 	const char *member = memmem(text.p, text.len, CHECKSUM_MEMBER, strlen(CHECKSUM_MEMBER));
 	const size_t rest = member != NULL ? (size_t)(text.p + text.len - member) : 0;
@@ -201,15 +215,9 @@ static void check_changed_input(const struct saga_script *s, const struct step_i
 		return;
 	if (!is_settled && !in->may_be_shared && !step_input_may_have_data(in))
 		tool_dief(STATUS_SUSPENDED, STEP_INPUT_MISSING, s->step);
-	if (!is_settled || run->is_forced ||
-	    (in->may_be_shared && !saga_input_was_read(s->journal.saga->steps[step].input)))
-		return;
-	channel_leave(run->is_again ? RUN_FAILED : RUN_CHANGED);
-	tool_dief(STATUS_CONFLICT,
-	          "step '%s' has completed with other input; restore that input, or add --force %s",
-	          s->step,
-	          run->is_again ? "to --again to run all steps again"
-	                        : "to continue without the new input");
+	if (is_settled &&
+	    (!in->may_be_shared || saga_input_was_read(s->journal.saga->steps[step].input)))
+		refuse_changed_input(s->step);
 }
 
 /* Completes the definition in *text, and returns the index of the step. */
@@ -272,6 +280,7 @@ int sagarun_step(struct opts *o)
 	struct saga_script s = {0};
 	struct saga_input_use use = {0};
 	struct buf text = {0};
+	bool is_replay, is_done, was_empty;
 	uint16_t step;
 	int status;
 
@@ -289,9 +298,8 @@ int sagarun_step(struct opts *o)
 	s.may_read_pipe = a.input.attempts.kind == INPUT_PIPE;
 	script_open_from_env(&s);
 	step = prepare_script_step(&s, &a, &text);
-	if (saga_step_is_settled(s.journal.saga, step))
-		step_input_note_replay(&a.input, s.journal.saga->steps[step].input);
-	else if (s.journal.saga->state == SAGA_FORWARD)
+	is_replay = saga_step_is_settled(s.journal.saga, step);
+	if (!is_replay && s.journal.saga->state == SAGA_FORWARD)
 		step = run_script_step(&s, &a, step);
 	if (saga_step_is_settled(s.journal.saga, step) && !s.was_stopped)
 		use = s.journal.saga->steps[step].input;
@@ -300,7 +308,14 @@ int sagarun_step(struct opts *o)
 	status = step_exit_status(&s, step);
 	if (s.journal.saga->steps[step].state == SAGA_STEP_FAILED)
 		channel_leave(a.is_optional ? RUN_OK : RUN_FAILED);
+	is_done = s.journal.saga->steps[step].state == SAGA_STEP_DONE;
+	/* A journal without an environment is from before steps got the input of their run. */
+	was_empty = is_done && s.journal.environment.len > 0 &&
+	            (use.has_ended || !s.journal.def->steps[step].has_input);
 	status = script_close(&s, status);
+	if (is_replay && !step_input_replay(&a.input, use, was_empty) && is_done)
+		refuse_changed_input(a.name);
+	channel_leave(RUN_OK);
 	step_input_close(&a.input, use);
 	if (!s.was_stopped && text.len > 0)
 		tool_write(text.data, text.len);

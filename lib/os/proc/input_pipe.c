@@ -46,8 +46,7 @@ static void consume_source(struct input_pipe *p, uint64_t end)
 	const char *data = p->window + (p->consumed - p->window_start);
 	const size_t head = MIN(size, PIPE_BUF);
 
-	if (read_source(p, chunk, head, true) == (ssize_t)head &&
-	    memcmp(chunk, data, head) == 0)
+	if (read_source(p, chunk, head, true) == (ssize_t)head && memcmp(chunk, data, head) == 0)
 		(void)read_source(p, chunk, size, false);
 	p->crc = crc32c(p->crc, data, size);
 	p->consumed = end;

@@ -1,9 +1,7 @@
 #include "os/proc/watched_pipe.h"
 
+#include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
-#include <sys/epoll.h>
-#include <sys/inotify.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -12,9 +10,13 @@
 
 #include "os/file.h"
 #include "os/linux.h"
+#include "os/proc/input_pipe.h"
 #include "os/wait.h"
 
-enum probe_reply { PROBE_DEAD, PROBE_IDLE, PROBE_SAW_WRITE };
+struct feeder {
+	struct input_pipe pipe;
+	int socket;
+};
 
 bool pipe_has_writer(int fd)
 {
@@ -38,105 +40,123 @@ bool pipe_has_ended(int fd)
 /* A process with a pending fatal signal cannot reply, however late it is scheduled. */
 static _Noreturn void run_probe(int socket)
 {
-	sigset_t signals;
 	char byte;
 
-	sigemptyset(&signals);
-	sigaddset(&signals, SIGIO);
-	if (sigprocmask(SIG_BLOCK, &signals, NULL) < 0 || dup2(socket, 0) < 0)
+	if (dup2(socket, 0) < 0)
 		_exit(1);
 	linux_close_from(1);
-	while (wait_read(0, &byte, 1) == 1 && sigpending(&signals) == 0) {
-		byte = sigismember(&signals, SIGIO) ? PROBE_SAW_WRITE : PROBE_IDLE;
+	while (wait_read(0, &byte, 1) == 1)
 		(void)send(0, &byte, 1, MSG_NOSIGNAL);
-	}
 	_exit(0);
 }
 
-static enum probe_reply query_probe(const struct watched_pipe *p)
+static bool query_process(int socket, void *reply, size_t size)
 {
-	char byte = PROBE_DEAD;
-
-	if (send(p->probe_socket, &byte, 1, MSG_NOSIGNAL) == 1)
-		(void)wait_read(p->probe_socket, &byte, 1);
-	return (enum probe_reply)byte;
+	return send(socket, "", 1, MSG_NOSIGNAL) == 1 &&
+	       wait_read(socket, reply, size) == (ssize_t)size;
 }
 
-/*
- * Only the arrival of data can be observed on a socket.  Since the socket is always writable, epoll
- * keeps that event even after the data has been read.
- */
-static int watch_socket(int fd)
+static int start_probe(struct watched_pipe *p, struct err *e)
 {
-	struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET};
-	int watch = epoll_create1(EPOLL_CLOEXEC);
+	int pair[2];
 
-	if (epoll_ctl(watch, EPOLL_CTL_ADD, fd, &event) < 0 || epoll_wait(watch, &event, 1, 0) < 1)
-		file_close_and_clear(&watch);
-	return watch;
+	if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0 || (p->probe = fork()) < 0)
+		return err_sys(e, "pass on standard input");
+	if (p->probe == 0)
+		run_probe(pair[1]);
+	close(pair[1]);
+	p->probe_socket = pair[0];
+	return 0;
 }
 
-/* inotify refuses a pipe of another user, as under sudo.  The probe then notes each write. */
-static int watch_pipe(const struct watched_pipe *p)
+/* Stop signals are blocked, because the command would take our exit for the end of its input. */
+static int run_feeder(void *arg)
 {
-	int watch = inotify_init1(IN_CLOEXEC);
+	struct feeder *f = arg;
+	sigset_t all;
+	struct err e;
 
-	if (inotify_add_watch(watch, "/proc/self/fd/0", IN_ACCESS | IN_ONESHOT) >= 0)
-		return watch;
-	file_close(&io_os, watch);
-	if (query_probe(p) == PROBE_IDLE && fcntl(p->fd, F_SETOWN, p->probe) == 0)
-		(void)ioctl(p->fd, FIOASYNC, &(int){1});
-	return -1;
+	sigfillset(&all);
+	sigprocmask(SIG_BLOCK, &all, NULL);
+	(void)detached_drop_stream(STDOUT_FILENO);
+	(void)detached_drop_stream(STDERR_FILENO);
+	f->pipe.fd_count = 0;
+	for (;;) {
+		struct pollfd fds[2] = {{.fd = f->socket, .events = POLLIN}};
+		int64_t wake_ns = WAIT_FOREVER;
+		char byte;
+
+		if (input_pipe_serve(&f->pipe, &fds[1], &wake_ns, &e) < 0 ||
+		    wait_ready(fds, 2, wake_ns, &e) < 0)
+			return 1;
+		if (fds[0].revents == 0)
+			continue;
+		if (wait_read(f->socket, &byte, 1) != 1)
+			break;
+		(void)input_pipe_end(&f->pipe);
+		(void)send(f->socket, &(struct pipe_use){f->pipe.consumed, f->pipe.crc, false},
+		           sizeof(struct pipe_use), MSG_NOSIGNAL);
+	}
+	input_pipe_close(&f->pipe);
+	return 0;
+}
+
+static int start_feeder(struct watched_pipe *p, int fd, struct err *e)
+{
+	struct feeder f = {.pipe = {.source = STDIN_FILENO, .fds[0].to = fd, .fd_count = 1}};
+	struct input_pipe *in = &f.pipe;
+	struct stat st;
+
+	in->is_socket = fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode);
+	err_set(&in->loss, ECANCELED, "no copy is kept");
+	if (input_pipe_begin(in, e) < 0)
+		return -1;
+	(void)fcntl(fd, F_SETFD, FD_CLOEXEC);
+	p->feeder_socket = detached_fork_with_socket(
+	    &p->feeder,
+	    (struct detached_spec){.run = run_feeder,
+	                           .arg = &f,
+	                           .keep = (const int[]){in->feed, in->scratch[0], in->scratch[1]},
+	                           .keep_count = 3},
+	    &f.socket, e);
+	file_close_and_clear(&in->feed);
+	in->fd_count = 0;
+	input_pipe_close(in);
+	return p->feeder_socket < 0 ? -1 : 0;
 }
 
 int watched_pipe_open(struct watched_pipe *p, int fd, struct err *e)
 {
-	struct stat st;
-	int pair[2];
-
-	*p = (struct watched_pipe){
-	    .fd = fd, .was_complete = !pipe_has_writer(fd), .watch = -1, .probe_socket = -1};
-	if (fstat(fd, &st) < 0)
-		return err_sys(e, "pass on standard input");
-	if (!p->was_complete) {
-		if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) < 0 ||
-		    (p->probe = fork()) < 0)
-			return err_sys(e, "pass on standard input");
-		if (p->probe == 0)
-			run_probe(pair[1]);
-		close(pair[1]);
-		p->probe_socket = pair[0];
-		p->watch = S_ISSOCK(st.st_mode) ? watch_socket(p->fd) : watch_pipe(p);
-	}
-	p->size = pipe_count_unread(p->fd);
-	return 0;
+	*p = (struct watched_pipe){.feeder_socket = -1, .probe_socket = -1};
+	if (pipe_has_writer(fd) && start_probe(p, e) < 0)
+		return -1;
+	return pipe_has_ended(fd) ? 0 : start_feeder(p, fd, e);
 }
 
 void watched_pipe_close(struct watched_pipe *p)
 {
-	if (p->probe > 0) {
-		if (fcntl(p->fd, F_GETOWN) == p->probe)
-			(void)ioctl(p->fd, FIOASYNC, &(int){0});
-		(void)shutdown(p->probe_socket, SHUT_WR);
+	(void)shutdown(p->probe_socket, SHUT_WR);
+	(void)shutdown(p->feeder_socket, SHUT_WR);
+	if (p->probe > 0)
 		(void)waitpid(p->probe, NULL, 0);
-	}
+	if (p->feeder.pid > 0)
+		(void)detached_wait(&p->feeder);
 	file_close_and_clear(&p->probe_socket);
-	file_close_and_clear(&p->watch);
+	file_close_and_clear(&p->feeder_socket);
 }
 
-/* Before Linux 6.5, inotify does not report splice(2), so the size is always compared. */
-bool watched_pipe_was_read(const struct watched_pipe *p)
+struct pipe_use watched_pipe_measure(const struct watched_pipe *p)
 {
-	if (pipe_count_unread(p->fd) < p->size)
-		return true;
-	if (p->was_complete)
-		return false;
-	if (p->watch >= 0)
-		return wait_readable(p->watch, 0, &(struct err){0}) != 0;
-	return fcntl(p->fd, F_GETOWN) != p->probe || query_probe(p) != PROBE_IDLE;
+	struct pipe_use use = {0};
+
+	if (p->feeder.pid > 0 && !query_process(p->feeder_socket, &use, sizeof(use)))
+		return (struct pipe_use){.is_unknown = true};
+	return use;
 }
 
 bool watched_pipe_was_interrupted(const struct watched_pipe *p)
 {
-	return !p->was_complete && !pipe_has_writer(p->fd) && query_probe(p) == PROBE_DEAD;
+	return watched_pipe_measure(p).is_unknown ||
+	       (p->probe > 0 && !pipe_has_writer(STDIN_FILENO) &&
+	        !query_process(p->probe_socket, &(char){0}, 1));
 }

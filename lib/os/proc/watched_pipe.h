@@ -1,32 +1,36 @@
 /*
- * watched_pipe: observes standard input while the attempts of a command read it directly, without a
- * copy.  It must be a pipe or a socket.
+ * watched_pipe: measures how much of standard input the attempts of a command read.  That input
+ * must be a pipe or a socket.
  */
 #ifndef SHOAL_OS_PROC_WATCHED_PIPE_H
 #define SHOAL_OS_PROC_WATCHED_PIPE_H
 
-#include <stdbool.h>
-#include <sys/types.h>
+#include <stdint.h>
 
-#include "base/err.h"
+#include "os/proc/detached.h"
 
 struct watched_pipe {
-	int fd;   /* A borrowed copy of standard input. */
-	int size; /* The unread bytes before the first attempt. */
-	/* The writer had finished before then, so the size shows every read, without a probe. */
-	bool was_complete;
-	int watch; /* A descriptor that becomes readable when data may have been read, or -1. */
-	/* The probe is a process in the writer's process group, which replies on this socket. */
-	int probe_socket;
-	pid_t probe;
+	struct detached
+	    feeder;  /* It serves the command's pipe (input_pipe.h), and may outlive us. */
+	pid_t probe; /* A process in the writer's process group. */
+	int feeder_socket, probe_socket; /* The two processes reply on these sockets. */
 };
 
-/* Begins to observe standard input.  No signal may be blocked yet. */
+struct pipe_use {
+	uint64_t bytes;
+	uint32_t crc;
+	bool is_unknown; /* The feeder has failed, or was killed. */
+};
+
+/*
+ * Replaces `fd`, a copy of standard input, with the pipe for the command.  No signal may be blocked
+ * yet.  Close `fd` before watched_pipe_close().
+ */
 int watched_pipe_open(struct watched_pipe *p, int fd, struct err *e);
 void watched_pipe_close(struct watched_pipe *p);
 
-/* Returns true unless it is certain that no attempt has read from the pipe. */
-bool watched_pipe_was_read(const struct watched_pipe *p);
+/* Describes the data that the attempts have read so far. */
+struct pipe_use watched_pipe_measure(const struct watched_pipe *p);
 
 /*
  * Returns true if a signal has killed the script's processes, and has thus closed the pipe.  The

@@ -117,6 +117,8 @@ static void encode_attempt_members(struct buf *to, const struct saga_record *r)
 		json_add_u64(to, "input_pipe", r->input.pipe_inode);
 	if (r->input.bytes > 0)
 		json_add_u64(to, "input_bytes", r->input.bytes);
+	if (r->input.checksum != 0)
+		json_add_u64(to, "input_checksum", r->input.checksum);
 	if (r->input.has_ended)
 		json_add_bool(to, "input_ended", true);
 	if (r->why != SAGA_DEFERRED)
@@ -213,6 +215,17 @@ static int decode_number_member(const struct json_doc *d, const char *key, uint6
 	return 0;
 }
 
+/* Returns 0 if the member is missing or invalid. */
+static uint64_t decode_optional_number(const struct json_doc *d, const char *key, uint64_t max)
+{
+	uint64_t n;
+
+	if (json_find(d, key) == NULL ||
+	    decode_number_member(d, key, max, &n, &(struct err){0}) < 0)
+		return 0;
+	return n;
+}
+
 static struct span find_raw_member(const struct json_doc *d, const char *key, enum json_type type)
 {
 	const struct json_value *v = json_find(d, key);
@@ -272,18 +285,11 @@ static int decode_attempt_members(const struct json_doc *d, struct saga_record *
 	r->result = (enum saga_result)result;
 	r->why = (enum saga_end_reason)why;
 	r->status = (int)n;
-	if (json_find(d, "after") != NULL &&
-	    decode_number_member(d, "after", SAGA_AFTER_MAX, &n, e) == 0)
-		r->after_s = (uint32_t)n;
-	if (json_find(d, "logged") != NULL &&
-	    decode_number_member(d, "logged", INT64_MAX, &n, e) == 0)
-		r->logged = n;
-	if (json_find(d, "input_pipe") != NULL &&
-	    decode_number_member(d, "input_pipe", UINT64_MAX, &n, e) == 0)
-		r->input.pipe_inode = n;
-	if (json_find(d, "input_bytes") != NULL &&
-	    decode_number_member(d, "input_bytes", INT64_MAX, &n, e) == 0)
-		r->input.bytes = n;
+	r->after_s = (uint32_t)decode_optional_number(d, "after", SAGA_AFTER_MAX);
+	r->logged = decode_optional_number(d, "logged", INT64_MAX);
+	r->input.pipe_inode = decode_optional_number(d, "input_pipe", UINT64_MAX);
+	r->input.bytes = decode_optional_number(d, "input_bytes", INT64_MAX);
+	r->input.checksum = (uint16_t)decode_optional_number(d, "input_checksum", UINT16_MAX);
 	r->input.has_ended = json_find(d, "input_ended") != NULL;
 	return r->why == SAGA_DEFERRED ? decode_refusal_members(d, &r->refusal, e) : 0;
 }

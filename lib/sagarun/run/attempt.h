@@ -54,6 +54,17 @@ struct attempt_input {
 	uint32_t first_attempt; /* The number of the first attempt that gets this input. */
 };
 
+#define INPUT_CHUNK 65536
+
+/* Returns the CRC-32C of a file between two offsets. */
+uint32_t input_crc_of_file(int fd, off_t at, off_t end);
+
+/* A checksum has only 16 bits, since it is stored and may be of a password.  It is never 0. */
+static inline uint16_t input_checksum(uint32_t crc)
+{
+	return (uint16_t)(crc % UINT16_MAX + 1);
+}
+
 /* Receives the notices with which dlock(1) and the guards report that they ran no command. */
 struct refusal_listener {
 	const char *(*open)(void); /* Returns an entry for the command's environment, or NULL. */

@@ -325,17 +325,23 @@ static void check_end_of_pipe(struct supervisor *w)
 static struct saga_input_use measure_input_use(const struct attempt_input *input)
 {
 	struct saga_input_use use = {0};
-	off_t bytes = 0;
 
 	if (input->kind == INPUT_FILE) {
-		bytes = lseek(input->fd, 0, SEEK_CUR) - input->offset;
-	} else if (input->kind == INPUT_PIPE && watched_pipe_was_read(&input->pipe)) {
-		use.pipe_inode = input->pipe_inode;
-		use.has_ended = pipe_has_ended(input->fd);
-		if (input->pipe.was_complete)
-			bytes = input->pipe.size - pipe_count_unread(input->fd);
+		const off_t end = lseek(input->fd, 0, SEEK_CUR);
+
+		use.bytes = end > input->offset ? (uint64_t)(end - input->offset) : 0;
+		use.has_ended = use.bytes > 0 && pread(input->fd, &(char){0}, 1, end) == 0;
+		if (use.bytes > 0)
+			use.checksum =
+			    input_checksum(input_crc_of_file(input->fd, input->offset, end));
+	} else if (input->kind == INPUT_PIPE) {
+		const struct pipe_use pipe = watched_pipe_measure(&input->pipe);
+
+		use.pipe_inode = pipe.bytes > 0 || pipe.is_unknown ? input->pipe_inode : 0;
+		use.bytes = pipe.bytes;
+		use.has_ended = pipe_has_ended(STDIN_FILENO);
+		use.checksum = pipe.bytes > 0 ? input_checksum(pipe.crc) : 0;
 	}
-	use.bytes = bytes > 0 ? (uint64_t)bytes : 0;
 	return use;
 }
 
@@ -414,7 +420,7 @@ static int reopen_step_input(const struct supervisor *w, struct err *e)
 	int fd;
 
 	if (input->kind == INPUT_PIPE && w->end.attempt > input->first_attempt &&
-	    watched_pipe_was_read(&input->pipe))
+	    saga_input_was_read(measure_input_use(input)))
 		return err_set(e, EINVAL,
 		               "an earlier attempt has used the input from a pipe; to allow "
 		               "retries, add --stdin");

@@ -91,8 +91,9 @@ struct saga_refusal {
 /* The part of its standard input that an attempt of a script's step has consumed. */
 struct saga_input_use {
 	uint64_t pipe_inode; /* The pipe from which the command has read, or 0. */
-	uint64_t bytes;      /* The number is unknown, and 0, if that pipe still had a writer. */
-	bool has_ended;      /* The command has read that pipe to its end. */
+	uint64_t bytes;
+	uint16_t checksum; /* The input_checksum() of those bytes, or 0 if it is unknown. */
+	bool has_ended;    /* Nothing of the input was left after the command. */
 };
 
 static inline bool saga_input_was_read(struct saga_input_use use)
