@@ -5,7 +5,6 @@
 #include "os/proc/proc.h"
 #include "os/proc/sig.h"
 #include "store/store.h"
-#include "tool/out.h"
 #include "verbs/verbs.h"
 
 #define WRAPPER_ADVICE                                                                      \

@@ -187,12 +187,6 @@ int wait_for_jobs(struct saga_store *store, const struct wait_request *request);
 
 /* ---- log_output.c */
 
-/* Output may contain secrets, so by default it is kept only where no other user can read it. */
-static inline bool keeps_output_by_default(struct saga_store *store)
-{
-	return saga_store_writers(store)->scope == WRITERS_US;
-}
-
 /* Returns the exit status. */
 int print_job_output(struct saga_store *store, const char *id, bool follows, bool json);
 

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -11,7 +10,6 @@
 #include <unistd.h>
 
 #include "os/linux.h"
-#include "tool/out.h"
 
 #define READ_SIZE 4096u
 

@@ -13,7 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "evlog/admin/origin.h"
 #include "job/job.h"

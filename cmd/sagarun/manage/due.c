@@ -11,7 +11,6 @@
 #include "script/script.h"
 #include "store/catalog.h"
 #include "tool/helper.h"
-#include "tool/out.h"
 #include "tool/store/store_timeout.h"
 
 #define RESUME_ADVICE "; for details, run 'sagarun resume"

@@ -1,6 +1,5 @@
 #include "manage/report.h"
 
-#include <string.h>
 #include <unistd.h>
 
 #include "base/text.h"

@@ -1,6 +1,5 @@
 #include "manage/selection.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 

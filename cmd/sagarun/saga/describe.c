@@ -77,13 +77,9 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 		break;
 	case SAGA_UNDOING:
 		buf_printf(to, "rolling back%s%s", *step != '\0' ? " because of " : "", step);
-		put_printable_json_string(to, ": ", r->message);
-		put_printable_json_string(to, "; by ", r->by);
 		break;
 	case SAGA_RULED:
 		buf_printf(to, "%s %s", saga_verdict_words[r->verdict], step);
-		put_printable_json_string(to, ": ", r->message);
-		put_printable_json_string(to, "; by ", r->by);
 		break;
 	case SAGA_ADDED_STEP:
 		break;
@@ -98,8 +94,10 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 		buf_add_str(to, r->committed      ? "committed"
 		                : s->is_dismissed ? "dismissed"
 		                                  : "undone");
+		break;
+	}
+	if (r->kind == SAGA_UNDOING || r->kind == SAGA_RULED || r->kind == SAGA_FINISHED) {
 		put_printable_json_string(to, ": ", r->message);
 		put_printable_json_string(to, "; by ", r->by);
-		break;
 	}
 }

@@ -2,10 +2,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "guard/rate_store.h"
 #include "os/clock.h"
 #include "os/proc/proc.h"
 #include "os/proc/proc_env.h"

@@ -15,7 +15,6 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "tool/ci.h"
-#include "tool/out.h"
 
 #define CHANNEL_VARIABLE "SAGA_RUN"
 #define MARKS_VARIABLE   "SAGA_MARKS" /* A list, because runs can be nested. */

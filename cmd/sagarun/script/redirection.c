@@ -170,8 +170,8 @@ bool redirection_may_have_input(void)
 
 	if (fstat(STDIN_FILENO, &st) < 0)
 		return false;
-	if (S_ISREG(st.st_mode))
-		return lseek(STDIN_FILENO, 0, SEEK_CUR) < st.st_size;
+	if (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode))
+		return pread(STDIN_FILENO, &(char){0}, 1, lseek(STDIN_FILENO, 0, SEEK_CUR)) == 1;
 	return (S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)) && !pipe_has_ended(STDIN_FILENO);
 }
 

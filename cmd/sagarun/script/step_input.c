@@ -83,13 +83,7 @@ void step_input_open(struct step_input *in)
 
 bool step_input_may_have_data(const struct step_input *in)
 {
-	char byte;
-
-	if (in->is_spooled)
-		return in->spool.size > 0;
-	if (in->attempts.kind == INPUT_FILE)
-		return pread(STDIN_FILENO, &byte, 1, lseek(STDIN_FILENO, 0, SEEK_CUR)) == 1;
-	return in->attempts.kind == INPUT_PIPE && !pipe_has_ended(STDIN_FILENO);
+	return in->is_spooled ? in->spool.size > 0 : redirection_may_have_input();
 }
 
 /* A named pipe keeps its inode for a new writer. */

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "evlog/read/read.h"
 #include "tool/out.h"

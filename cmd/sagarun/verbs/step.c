@@ -14,9 +14,6 @@
 
 enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_ENV, OPT_STDIN, OPT_OPTIONAL };
 
-/* The member of a step that holds the checksum of its input. */
-#define CHECKSUM_MEMBER ",\"x-input\":\""
-
 const struct opt step_options[] = {
     {OPT_UNDO, "undo", "TEXT", NULL, "shell code to undo the step; $SAGA_OUT has its output"},
     {OPT_CHECK, "check", "TEXT", NULL, "shell code that exits 0 if the step happened, 1 if not"},
@@ -71,7 +68,7 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 	buf_add(&whole, text->data, text->len);
 	step_json_put_origin(&whole, s);
 	if (a->input.checksum[0] != '\0')
-		buf_printf(&whole, CHECKSUM_MEMBER "%s\"", a->input.checksum);
+		json_add_str(&whole, "x-input", a->input.checksum);
 	if (!a->input.is_spooled && step_input_may_have_data(&a->input))
 		json_add_bool(&whole, "x-stdin", true);
 	buf_add_char(&whole, '}');
@@ -205,13 +202,10 @@ static void refuse_changed_input(const char *step)
 static void check_changed_input(const struct saga_script *s, const struct step_input *in,
                                 uint16_t step)
 {
-	const struct span text = s->journal.texts[step];
-	const char *member = memmem(text.p, text.len, CHECKSUM_MEMBER, strlen(CHECKSUM_MEMBER));
-	const size_t rest = member != NULL ? (size_t)(text.p + text.len - member) : 0;
+	const char *earlier = s->journal.def->steps[step].file_checksum;
 	const bool is_settled = saga_step_is_settled(s->journal.saga, step);
 
-	if (rest < strlen(CHECKSUM_MEMBER) + strlen(in->checksum) ||
-	    memcmp(member + strlen(CHECKSUM_MEMBER), in->checksum, strlen(in->checksum)) == 0)
+	if (earlier == NULL || strcmp(earlier, in->checksum) == 0)
 		return;
 	if (!is_settled && !in->may_be_shared && !step_input_may_have_data(in))
 		tool_dief(STATUS_SUSPENDED, STEP_INPUT_MISSING, s->step);

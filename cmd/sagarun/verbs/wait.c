@@ -6,7 +6,6 @@
 #include "os/wait.h"
 #include "store/catalog.h"
 #include "store/failures.h"
-#include "tool/out.h"
 #include "verbs/verbs.h"
 
 const struct opt wait_options[] = {

@@ -149,8 +149,10 @@ static void choose_log_size(struct worker *w, const struct work_command_line *c)
 {
 	struct err e;
 
+	/* Output may contain secrets, so by default it is kept only in a private store. */
 	if (!c->has_log_size)
-		w->log_size = keeps_output_by_default(&w->store) ? ATTEMPT_LOG_DEFAULT : 0;
+		w->log_size =
+		    saga_store_writers(&w->store)->scope == WRITERS_US ? ATTEMPT_LOG_DEFAULT : 0;
 	if (w->log_size > 0 && attachment_check_store(w->store.log, &e) < 0) {
 		err_wrap(&e, "--log-size cannot be used");
 		tool_fail(&e);

@@ -4,7 +4,6 @@
 
 #include "os/rand.h"
 #include "sagarun/job/checkpoint.h"
-#include "tool/out.h"
 #include "worker/worker.h"
 
 /*

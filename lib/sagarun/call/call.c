@@ -5,8 +5,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "base/json/json.h"
-#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "net/http/http.h"
 #include "sagarun/call/call_args.h"

@@ -135,6 +135,7 @@ struct saga_step_def {
 	 * otherwise it is "".
 	 */
 	const char *saved_variables;
+	const char *file_checksum; /* Of the whole file that was the input, or NULL. */
 	mode_t umask;
 	bool has_umask;         /* Otherwise the commands inherit the umask of their runner. */
 	bool had_pipe;          /* The call had input that the command does not get. */
@@ -275,12 +276,6 @@ bool saga_def_has_registrations(const struct saga_def *def);
 static inline bool saga_step_has_lock(const struct saga_step_def *d)
 {
 	return d->lock != NULL || d->limit != NULL;
-}
-
-/* Returns true if the step has a breaker or a rate limit. */
-static inline bool saga_step_has_guard(const struct saga_step_def *d)
-{
-	return d->breaker != NULL || d->rate_name != NULL;
 }
 
 /* Returns true if the definition has this command. */

@@ -219,6 +219,7 @@ static const struct def_key step_keys[] = {
     {"pivot", def_parse_bool, offsetof(struct saga_step_def, pivot)},
     {"once", def_parse_bool, offsetof(struct saga_step_def, once)},
     {"x-stdin", def_parse_bool, offsetof(struct saga_step_def, has_input)},
+    {"x-input", def_store_string, offsetof(struct saga_step_def, file_checksum)},
     {"x-variables", def_store_string, offsetof(struct saga_step_def, variables)},
     {"x-checksums", def_store_string, offsetof(struct saga_step_def, checksums)},
     {"x-saved", parse_step_saved, 0},

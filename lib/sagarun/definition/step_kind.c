@@ -35,5 +35,5 @@ void step_kind_put_names(struct buf *to, bool for_undo)
 bool step_has_command_keys(const struct saga_step_def *s)
 {
 	return saga_command_is_set(&s->check) || saga_command_is_set(&s->undo) ||
-	       saga_step_has_lock(s) || saga_step_has_guard(s);
+	       saga_step_has_lock(s) || s->breaker != NULL || s->rate_name != NULL;
 }

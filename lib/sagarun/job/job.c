@@ -6,7 +6,6 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
-#include "sagarun/definition/params.h"
 #include "sagarun/environment/cipher.h"
 
 void job_request_encode(struct buf *to, const struct job_request *r)

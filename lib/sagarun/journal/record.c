@@ -218,12 +218,10 @@ static int decode_number_member(const struct json_doc *d, const char *key, uint6
 /* Returns 0 if the member is missing or invalid. */
 static uint64_t decode_optional_number(const struct json_doc *d, const char *key, uint64_t max)
 {
+	const struct json_value *v = json_find(d, key);
 	uint64_t n;
 
-	if (json_find(d, key) == NULL ||
-	    decode_number_member(d, key, max, &n, &(struct err){0}) < 0)
-		return 0;
-	return n;
+	return v != NULL && json_get_u64(v, &n, &(struct err){0}) == 0 && n <= max ? n : 0;
 }
 
 static struct span find_raw_member(const struct json_doc *d, const char *key, enum json_type type)

@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "base/text.h"
 #include "net/client/httpc.h"
 #include "net/http/http_date.h"
 #include "os/clock.h"

@@ -1,5 +1,4 @@
 /* step_command: the kind of step that runs a command or shell code. */
-#include <string.h>
 
 #include "base/json/json_each.h"
 #include "sagarun/call/call_args.h"
