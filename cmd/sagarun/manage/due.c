@@ -225,9 +225,8 @@ static int report_skipped_sagas(struct saga_store *p, struct skipped_sagas *s,
 int resume_many_sagas(bool only_due, const struct resume_settings *with)
 {
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
-	const bool trusts = with->trusts;
 	struct buf ids = {0};
-	struct skipped_sagas skipped = {.trusts = trusts};
+	struct skipped_sagas skipped = {.trusts = with->trusts};
 	struct buf self = {0};
 	struct saga_store store;
 	int result = TOOL_OK;
@@ -253,7 +252,8 @@ int resume_many_sagas(bool only_due, const struct resume_settings *with)
 		if (wait_readable(sig.fd, 0, &e) > 0)
 			break;
 		/* A saga without a local key belongs to another host, which resumes it itself. */
-		if (evlog_dir_path(store.log) == NULL && !trusts && !trust_has_key(&store, id))
+		if (evlog_dir_path(store.log) == NULL && !with->trusts &&
+		    !trust_has_key(&store, id))
 			continue;
 		if (should_resume_saga(&store, id, only_due, &skipped, &status))
 			status =

@@ -22,7 +22,7 @@ static bool may_be_other_run(const struct job_event *begun, const struct saga_jo
  * An operator's record does not make a run newer, so only steps count.  A script has had its turn
  * at its last step, but a JSON saga may have been overtaken at any time after its first step.
  */
-static uint64_t find_search_start(const struct saga_journal *j)
+uint64_t find_search_start(const struct saga_journal *j)
 {
 	uint64_t start = 0;
 

@@ -4,6 +4,9 @@
 
 #include "saga/saga.h"
 
+/* Returns the sequence after which another run counts as later. */
+uint64_t find_search_start(const struct saga_journal *j);
+
 /*
  * Returns true, after a message, if a later run has committed or is unfinished.  With
  * `needs_steps`, a run without steps does not count.

@@ -93,7 +93,7 @@ static void put_saga_options(struct buf *to, struct saga_store *p, const char *i
 }
 
 /* A continued script would repeat its plain commands, which only its registrations can undo. */
-bool is_run_continued(const struct saga *s)
+static bool is_run_continued(const struct saga *s)
 {
 	return s->def->wrapping != SAGA_WRAPPED_WITHOUT_ID &&
 	       (s->pivot_done || !saga_def_has_registrations(s->def));

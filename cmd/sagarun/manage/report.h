@@ -18,7 +18,4 @@ int report_outcome(const struct run_report *r, enum saga_outcome outcome);
 /* Prints the commands that continue, undo and dismiss the saga of a script. */
 void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j);
 
-/* Returns true if an interrupted run is continued by its command line, and not rolled back. */
-bool is_run_continued(const struct saga *s);
-
 #endif

@@ -73,7 +73,8 @@ bool environment_names_own(struct span name)
 	return false;
 }
 
-bool environment_accepts_own(void)
+/* Returns true if the user has chosen to run later work with the variables of this process. */
+static bool environment_accepts_own(void)
 {
 	return environment_names_own(span_str("*"));
 }

@@ -31,9 +31,6 @@ void environment_keep_own(const char *name);
 /* Returns true if the user has named this very variable as one to keep. */
 bool environment_names_own(struct span name);
 
-/* Returns true if the user has chosen to run later work with the variables of this process. */
-bool environment_accepts_own(void);
-
 /* Returns true if environment_open() would not fail for lack of a key.  An id is enough. */
 bool environment_can_open(struct saga_store *p, struct span encrypted);
 

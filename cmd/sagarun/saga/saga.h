@@ -50,9 +50,6 @@ bool has_same_definition(const struct saga_journal *j, struct span definition);
 
 /* ---- variables.c */
 
-bool is_variable_name(struct span name);
-/* Returns the entry NAME=VALUE of this process's environment, or NULL. */
-const char *find_own_variable(struct span name);
 void set_own_variable(const char *name, const char *value); /* NULL unsets the variable. */
 /* These two functions extend and step through a list of words, each of which follows a space. */
 void extend_own_variable(const char *name, const char *word);

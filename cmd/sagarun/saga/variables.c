@@ -8,7 +8,7 @@
 #include "saga/saga.h"
 #include "tool/out.h"
 
-bool is_variable_name(struct span name)
+static bool is_variable_name(struct span name)
 {
 	for (size_t i = 0; i < name.len; i++)
 		if (!isalnum((unsigned char)name.p[i]) && name.p[i] != '_')
@@ -16,7 +16,8 @@ bool is_variable_name(struct span name)
 	return name.len > 0 && !isdigit((unsigned char)name.p[0]);
 }
 
-const char *find_own_variable(struct span name)
+/* Returns the entry NAME=VALUE of this process's environment, or NULL. */
+static const char *find_own_variable(struct span name)
 {
 	return saga_env_find((const char *const *)environ, name);
 }

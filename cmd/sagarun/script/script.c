@@ -56,14 +56,14 @@ void script_unlock(struct saga_script *s)
 	journal_done(&s->journal);
 }
 
-void script_open_from_env(struct saga_script *s)
+void script_open_from_env(struct saga_script *s, bool may_read_pipe)
 {
 	struct err e;
 
 	channel_require_wrapper();
 	s->id = tool_env("SAGA_ID");
 	s->trusts = tool_env(SCRIPT_TRUSTS) != NULL;
-	channel_await_pipeline(s->may_read_pipe);
+	channel_await_pipeline(may_read_pipe);
 	saga_store_open(&s->store, false);
 	if (saga_store_open_private(&s->store, true, &e) < 0)
 		tool_fail(&e);

@@ -18,7 +18,6 @@ struct saga_script {
 	bool was_stopped;     /* A stop signal has arrived while steps were running. */
 	const char *step; /* Read only the records that this step needs, or all records if NULL. */
 	const struct attempt_input *input; /* Input of that step, or NULL. */
-	bool may_read_pipe;                /* The input of that step is a pipe. */
 	/* The context for commands.  In a long script it is saved for the next step. */
 	struct context_file context;
 	struct buf environment; /* See script_get_environment(). */
@@ -34,7 +33,7 @@ struct saga_script {
  * Waits for the lock of the wrapper's saga, and reads its journal.  Exits if no wrapper is running
  * the script.  The caller has called channel_join().
  */
-void script_open_from_env(struct saga_script *s);
+void script_open_from_env(struct saga_script *s, bool may_read_pipe);
 enum saga_outcome script_continue_saga(struct saga_script *s);
 int script_close(struct saga_script *s, int status); /* Returns `status`. */
 

@@ -44,6 +44,20 @@ static int spool_input(struct step_input *in)
 	return fd;
 }
 
+static void compute_checksum(struct step_input *in)
+{
+	unsigned char digest[HASH_BLAKE2B_LEN];
+	struct hash_blake2b hash;
+	char chunk[INPUT_CHUNK];
+	ssize_t n;
+
+	hash_blake2b_init(&hash);
+	for (off_t at = 0; (n = pread(in->attempts.fd, chunk, sizeof(chunk), at)) > 0; at += n)
+		hash_blake2b_update(&hash, chunk, (size_t)n);
+	hash_blake2b_final(&hash, digest);
+	snprintf(in->checksum, sizeof(in->checksum), "%02x%02x", digest[0], digest[1]);
+}
+
 /*
  * A file is opened again if possible, so that an interrupted attempt consumes nothing, and a retry
  * does not rewind a loop that goes on meanwhile.
@@ -77,8 +91,7 @@ void step_input_open(struct step_input *in)
 	    !in->is_spooled && channel_has_registry() && channel_is_run_input(&in->st);
 	/* A loop has read from its file. */
 	if (in->is_spooled || (S_ISREG(in->st.st_mode) && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0))
-		snprintf(in->checksum, sizeof(in->checksum), "%04x",
-		         input_checksum(input_crc_of_file(a->fd, 0, INT64_MAX)));
+		compute_checksum(in);
 }
 
 bool step_input_may_have_data(const struct step_input *in)

@@ -7,6 +7,7 @@
 #include "os/spool.h"
 #include "sagarun/run/attempt.h"
 
+/* This checksum has only 16 bits too; see input_checksum(). */
 #define INPUT_CHECKSUM_SIZE sizeof("ffff")
 
 #define STEP_INPUT_MISSING                                                                         \

@@ -1,6 +1,7 @@
 /* gc: the verb `gc`, which removes old sagas and their files, unless they are still needed. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "manage/later_runs.h"
 #include "manage/reclaim.h"
@@ -49,6 +50,7 @@ struct removals {
 	struct saga_catalog sagas; /* After a pass, only the inner sagas that it has kept. */
 	size_t first;              /* Position in the scan of the first saga of this batch. */
 	struct buf unfinished;     /* The names of unfinished runs that have undos. */
+	uint64_t later_from; /* A run that has ended before this sequence is older than those. */
 };
 
 /*
@@ -88,7 +90,8 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 	 * An unfinished run of the same name may be older.  This journal is the evidence that
 	 * undoing that run would destroy newer work.
 	 */
-	if (j->saga->state == SAGA_COMMITTED && id_list_contains(&r->unfinished, j->def->name))
+	if (j->saga->state == SAGA_COMMITTED && j->last_seq > r->later_from &&
+	    id_list_contains(&r->unfinished, j->def->name))
 		return true;
 	if (j->def->script && run_files_find_wrapper(r->store, j->id, &life) &&
 	    life != PROC_HAS_ENDED)
@@ -147,8 +150,10 @@ static void list_unfinished_names(struct removals *r)
 		if (x == NULL || x->facts.has_ended || x->facts.is_job)
 			continue;
 		j = catalog_read(&r->sagas, i);
-		if (j != NULL && could_replace_later_runs(j))
+		if (j != NULL && could_replace_later_runs(j)) {
 			buf_add(&r->unfinished, j->def->name, strlen(j->def->name) + 1);
+			r->later_from = MIN(r->later_from, find_search_start(j));
+		}
 		x->facts.count = 0;
 	}
 	out_check_memory(&r->unfinished);
@@ -177,9 +182,8 @@ static int remove_all_old_sagas(struct saga_store *p, int64_t before_ns, const c
 	struct removals *r = tool_alloc(1, sizeof(*r));
 	int status;
 
-	r->store = p;
-	r->lost_store = lost_store;
-	r->commit = commit_new();
+	*r = (struct removals){
+	    .store = p, .lost_store = lost_store, .commit = commit_new(), .later_from = UINT64_MAX};
 	if (r->commit == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
 	catalog_open(&r->sagas, p, CATALOG_COMPLETE);

@@ -132,7 +132,7 @@ static void store_registration(const struct registration *r)
 
 	if (sig_open(&stops, (const int[]){SIGINT, SIGTERM, SIGHUP, 0}, &e) < 0)
 		tool_fail(&e);
-	script_open_from_env(&s);
+	script_open_from_env(&s, false);
 	/* A lost attempt must have its end recorded before another step follows it. */
 	script_await_steps(&s);
 	s.journal.on_record = NULL;

@@ -167,12 +167,11 @@ int sagarun_signal(struct opts *o)
 	struct buf name = {0};
 	struct buf output = {0};
 	struct operator_command to = {0};
-	bool trusts = false;
 	struct json_doc d;
 	struct err e;
 
 	while (next_verb_option(o) != -1)
-		trusts = true;
+		to.trusts = true;
 	opts_need(o, 2, 3, "ID and NAME");
 	if (o->operand_count == 3 &&
 	    (json_scan(o->operands[2], strlen(o->operands[2]), &d, &e) < 0 ||
@@ -180,7 +179,7 @@ int sagarun_signal(struct opts *o)
 		tool_usage("'%s' is not valid JSON: %s", o->operands[2], e.msg);
 	saga_store_open(&to.store, false);
 	saga_store_sync(&to.store);
-	trust_read_journal(&to.store, &to.journal, o->operands[0], trusts);
+	trust_read_journal(&to.store, &to.journal, o->operands[0], to.trusts);
 	json_out_string(&name, o->operands[1], strlen(o->operands[1]));
 	r.name = buf_span(&name);
 	r.output = buf_span(&output);

@@ -13,7 +13,7 @@ int sagarun_pivot(struct opts *o)
 	channel_join();
 	(void)next_verb_option(o);
 	opts_need(o, 0, 0, NULL);
-	script_open_from_env(&s);
+	script_open_from_env(&s, false);
 	if (!s.journal.saga->pivot_done && script_report_omitted_step(&s))
 		tool_exit(STATUS_CONFLICT);
 	while (saga_def_find_step(s.journal.def, span_str("pivot")) == SAGA_NO_STEP) {

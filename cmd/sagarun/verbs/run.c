@@ -175,8 +175,7 @@ static void build_params_json(const struct run_job *job, const struct saga_def *
 	struct err e;
 
 	saga_params_encode(&given, job->params, job->param_count);
-	if (buf_ok(&given, &e) < 0)
-		tool_fail(&e);
+	out_check_memory(&given);
 	if (saga_params_resolve(ret, def, buf_span(&given), &e) < 0)
 		tool_usage("%s", e.msg);
 	buf_done(&given);

@@ -10,6 +10,7 @@
 #include "script/step_input.h"
 #include "script/step_json.h"
 #include "script/undo_files.h"
+#include "tool/out.h"
 #include "verbs/verbs.h"
 
 enum { OPT_UNDO = OPT_LONG, OPT_CHECK, OPT_ENV, OPT_STDIN, OPT_OPTIONAL };
@@ -63,7 +64,6 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
                             const struct buf *text)
 {
 	struct buf whole = {0};
-	struct err e;
 
 	buf_add(&whole, text->data, text->len);
 	step_json_put_origin(&whole, s);
@@ -72,8 +72,7 @@ static void try_to_add_step(struct saga_script *s, const struct step_spec *a,
 	if (!a->input.is_spooled && step_input_may_have_data(&a->input))
 		json_add_bool(&whole, "x-stdin", true);
 	buf_add_char(&whole, '}');
-	if (buf_ok(&whole, &e) < 0)
-		tool_fail(&e);
+	out_check_memory(&whole);
 	script_try_to_write(
 	    s, (struct saga_record){.kind = SAGA_ADDED_STEP, .definition = buf_span(&whole)});
 	buf_done(&whole);
@@ -289,8 +288,7 @@ int sagarun_step(struct opts *o)
 	saga_def_free(step_json_parse(&text)); /* Nothing is written for an invalid step. */
 	s.step = s.own_step = a.input.attempts.step = a.name;
 	step_input_open(&a.input);
-	s.may_read_pipe = a.input.attempts.kind == INPUT_PIPE;
-	script_open_from_env(&s);
+	script_open_from_env(&s, a.input.attempts.kind == INPUT_PIPE);
 	step = prepare_script_step(&s, &a, &text);
 	is_replay = saga_step_is_settled(s.journal.saga, step);
 	if (!is_replay && s.journal.saga->state == SAGA_FORWARD)

@@ -115,10 +115,10 @@ static void encode_attempt_members(struct buf *to, const struct saga_record *r)
 		json_add_u64(to, "logged", r->logged);
 	if (r->input.pipe_inode != 0)
 		json_add_u64(to, "input_pipe", r->input.pipe_inode);
-	if (r->input.bytes > 0)
+	if (r->input.bytes > 0) {
 		json_add_u64(to, "input_bytes", r->input.bytes);
-	if (r->input.checksum != 0)
 		json_add_u64(to, "input_checksum", r->input.checksum);
+	}
 	if (r->input.has_ended)
 		json_add_bool(to, "input_ended", true);
 	if (r->why != SAGA_DEFERRED)

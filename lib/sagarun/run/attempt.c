@@ -2,10 +2,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <sys/param.h>
 #include <unistd.h>
 
-#include "base/hash.h"
 #include "os/access/owner.h"
 #include "os/file.h"
 #include "sagarun/definition/step_kind.h"
@@ -30,16 +28,6 @@ struct call_context attempt_context(const struct attempt_env *p)
 	                             .trusts = j->trusts,
 	                             .worker = j->worker,
 	                             .store = evlog_path(j->store)};
-}
-
-uint32_t input_crc_of_file(int fd, off_t at, off_t end)
-{
-	char chunk[INPUT_CHUNK];
-	uint32_t crc = 0;
-
-	for (ssize_t n; (n = pread(fd, chunk, (size_t)MIN(end - at, INPUT_CHUNK), at)) > 0; at += n)
-		crc = crc32c(crc, chunk, (size_t)n);
-	return crc;
 }
 
 int attempt_open_lock_file(int dir, struct err *e)

@@ -56,9 +56,6 @@ struct attempt_input {
 
 #define INPUT_CHUNK 65536
 
-/* Returns the CRC-32C of a file between two offsets. */
-uint32_t input_crc_of_file(int fd, off_t at, off_t end);
-
 /* A checksum has only 16 bits, since it is stored and may be of a password.  It is never 0. */
 static inline uint16_t input_checksum(uint32_t crc)
 {

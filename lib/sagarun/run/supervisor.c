@@ -5,8 +5,10 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "base/json/json.h"
 #include "base/json/json_out.h"
 #include "base/mask.h"
@@ -322,27 +324,30 @@ static void check_end_of_pipe(struct supervisor *w)
 		w->end.why = SAGA_STOPPED;
 }
 
-static struct saga_input_use measure_input_use(const struct attempt_input *input)
+static struct saga_input_use measure_file_use(const struct attempt_input *input)
 {
-	struct saga_input_use use = {0};
+	const off_t end = MAX(lseek(input->fd, 0, SEEK_CUR), input->offset);
+	char chunk[INPUT_CHUNK];
+	off_t at = input->offset;
+	uint32_t crc = 0;
 
-	if (input->kind == INPUT_FILE) {
-		const off_t end = lseek(input->fd, 0, SEEK_CUR);
+	for (ssize_t n; (n = pread(input->fd, chunk, (size_t)MIN(end - at, INPUT_CHUNK), at)) > 0;
+	     at += n)
+		crc = crc32c(crc, chunk, (size_t)n);
+	return (struct saga_input_use){.bytes = (uint64_t)(end - input->offset),
+	                               .checksum = input_checksum(crc),
+	                               .has_ended = pread(input->fd, chunk, 1, end) == 0};
+}
 
-		use.bytes = end > input->offset ? (uint64_t)(end - input->offset) : 0;
-		use.has_ended = use.bytes > 0 && pread(input->fd, &(char){0}, 1, end) == 0;
-		if (use.bytes > 0)
-			use.checksum =
-			    input_checksum(input_crc_of_file(input->fd, input->offset, end));
-	} else if (input->kind == INPUT_PIPE) {
-		const struct pipe_use pipe = watched_pipe_measure(&input->pipe);
+static struct saga_input_use measure_pipe_use(const struct attempt_input *input)
+{
+	const struct pipe_use use = watched_pipe_measure(&input->pipe);
 
-		use.pipe_inode = pipe.bytes > 0 || pipe.is_unknown ? input->pipe_inode : 0;
-		use.bytes = pipe.bytes;
-		use.has_ended = pipe_has_ended(STDIN_FILENO);
-		use.checksum = pipe.bytes > 0 ? input_checksum(pipe.crc) : 0;
-	}
-	return use;
+	return (struct saga_input_use){.pipe_inode =
+	                                   use.bytes > 0 || use.is_unknown ? input->pipe_inode : 0,
+	                               .bytes = use.bytes,
+	                               .checksum = input_checksum(use.crc),
+	                               .has_ended = pipe_has_ended(STDIN_FILENO)};
 }
 
 static void supervise_step_command(struct supervisor *w, struct coproc *c, bool has_output)
@@ -420,7 +425,7 @@ static int reopen_step_input(const struct supervisor *w, struct err *e)
 	int fd;
 
 	if (input->kind == INPUT_PIPE && w->end.attempt > input->first_attempt &&
-	    saga_input_was_read(measure_input_use(input)))
+	    saga_input_was_read(measure_pipe_use(input)))
 		return err_set(e, EINVAL,
 		               "an earlier attempt has used the input from a pipe; to allow "
 		               "retries, add --stdin");
@@ -525,8 +530,10 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	if (w->end.why == SAGA_SIGNAL || saga_exit_means_killed(&w->end))
 		(void)coproc_stop(&child, &(struct err){0});
 	coproc_done(&child);
-	if (get_attempt_input(w) != NULL)
-		w->end.input = measure_input_use(w->place->input);
+	if (get_attempt_input(w) != NULL && w->place->input->kind != INPUT_DEVICE)
+		w->end.input = w->place->input->kind == INPUT_PIPE
+		                   ? measure_pipe_use(w->place->input)
+		                   : measure_file_use(w->place->input);
 	attempt_log_add(w->log, buf_span(&w->unlogged));
 	buf_done(&w->unlogged);
 	return 0;
