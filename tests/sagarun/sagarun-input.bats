@@ -276,14 +276,16 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 }
 
 @test "--again refuses a changed pipe of any size and speed, and accepts the same data" {
+	echo 'touch go; wc -l >>loaded' >count
 	for load in 'cat rows | @' 'gzip <rows | gunzip | @' '@ < <(cat rows)' '@' \
 	    '{ cat rows; ./gate w; } | @'; do
 		for count in 3 99999; do
 			seq $count >rows
 			rm -f fixed go
-			write_plain "${load/@/sagarun step l -- sh -c \'touch go; wc -l >>loaded\'}" \
+			write_plain "${load/@/sagarun step l -- sh count}" \
 			    'sagarun step check -- test -e fixed'
-			again=(timeout 60 sagarun run site -i $((n += 1)) --again -- bash -e job)
+			id=$((round += 1))
+			again=(timeout 60 sagarun run site -i "$id" --again -- bash -e job)
 			run -1 "${again[@]}" < <(cat rows)
 			touch fixed
 			for change in '$s/.$/x/' '$ax'; do
@@ -311,30 +313,31 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 @test "--again refuses input for a step that has completed without any" {
 	write_plain 'sagarun step l -- cat' 'sagarun step check -- test -e fixed'
 	run -1 run_one ./job </dev/null
-	again='sagarun run site -i one --again -- ./job'
-	for code in "$again <rows" "cat rows | $again"; do
+	line='sagarun run site -i one --again -- ./job'
+	for code in "$line <rows" "cat rows | $line"; do
 		fails_with 1 'with other input' bash -ec "$code"$'\n:'
 	done
 	for load in '@ </dev/null' ': | @'; do
 		for later in '@ <rows' 'cat rows | @'; do
 			write_plain "${load/@/sagarun step l -- cat}" false
-			run -1 sagarun run site -i $((n += 1)) -- ./job
+			run -1 sagarun run site -i $((id_number += 1)) -- ./job
 			write_plain "${later/@/sagarun step l -- cat}"
-			fails_with 1 'with other input' sagarun run site -i $n --again -- ./job
+			fails_with 1 'with other input' \
+			    sagarun run site -i $id_number --again -- ./job
 		done
 	done
 }
 
 @test "a run without input is continued on a terminal, with an idle pipe, and in a loop" {
 	write_plain 'sagarun step a -- ./note a' 'sagarun step b -- sh -c "./note b; false"'
-	again='timeout 60 sagarun run site -i one --again -- ./job'
-	run -1 $again </dev/null
+	again=(timeout 60 sagarun run site -i one --again -- ./job)
+	run -1 "${again[@]}" </dev/null
 	for kind in pipe socket terminal; do
-		run -1 with_open $kind '' $again
+		run -1 with_open $kind '' "${again[@]}"
 	done
 	for shell in dash bash; do
-		run -1 $shell -c "while read -r _; do $again; done <rows"
-		run -1 $shell -c "seq 3 | while read -r _; do $again; done"
+		run -1 $shell -c "while read -r _; do ${again[*]}; done <rows"
+		run -1 $shell -c "seq 3 | while read -r _; do ${again[*]}; done"
 	done
 	[ "$(sort did | uniq -c | xargs)" = '1 a 16 b' ]
 }

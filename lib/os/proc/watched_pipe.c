@@ -94,8 +94,8 @@ static int run_feeder(void *arg)
 		if (wait_read(f->socket, &byte, 1) != 1)
 			break;
 		(void)input_pipe_end(&f->pipe);
-		(void)send(f->socket, &(struct pipe_use){f->pipe.consumed, f->pipe.crc, false},
-		           sizeof(struct pipe_use), MSG_NOSIGNAL);
+		(void)send(f->socket, &(struct pipe_reads){f->pipe.consumed, f->pipe.crc, false},
+		           sizeof(struct pipe_reads), MSG_NOSIGNAL);
 	}
 	input_pipe_close(&f->pipe);
 	return 0;
@@ -145,12 +145,12 @@ void watched_pipe_close(struct watched_pipe *p)
 	file_close_and_clear(&p->feeder_socket);
 }
 
-struct pipe_use watched_pipe_measure(const struct watched_pipe *p)
+struct pipe_reads watched_pipe_measure(const struct watched_pipe *p)
 {
-	struct pipe_use use = {0};
+	struct pipe_reads use = {0};
 
 	if (p->feeder.pid > 0 && !query_process(p->feeder_socket, &use, sizeof(use)))
-		return (struct pipe_use){.is_unknown = true};
+		return (struct pipe_reads){.is_unknown = true};
 	return use;
 }
 

@@ -16,7 +16,7 @@ struct watched_pipe {
 	int feeder_socket, probe_socket; /* The two processes reply on these sockets. */
 };
 
-struct pipe_use {
+struct pipe_reads {
 	uint64_t bytes;
 	uint32_t crc;
 	bool is_unknown; /* The feeder has failed, or was killed. */
@@ -30,7 +30,7 @@ int watched_pipe_open(struct watched_pipe *p, int fd, struct err *e);
 void watched_pipe_close(struct watched_pipe *p);
 
 /* Describes the data that the attempts have read so far. */
-struct pipe_use watched_pipe_measure(const struct watched_pipe *p);
+struct pipe_reads watched_pipe_measure(const struct watched_pipe *p);
 
 /*
  * Returns true if a signal has killed the script's processes, and has thus closed the pipe.  The

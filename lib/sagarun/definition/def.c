@@ -27,7 +27,7 @@ void saga_name_make(char ret[SAGA_NAME_MAX + 1], const char *text, uint64_t hash
 			ret[i] = '_';
 }
 
-uint64_t saga_name_hash(struct span text)
+static uint64_t saga_name_hash(struct span text)
 {
 	static const unsigned char key[HASH_SIP_KEY_LEN];
 

@@ -257,7 +257,6 @@ bool saga_name_is_valid(const char *p, size_t len);
 
 /* Makes a valid name from the beginning of any text, and from a hash that keeps it unique. */
 void saga_name_make(char ret[SAGA_NAME_MAX + 1], const char *text, uint64_t hash);
-uint64_t saga_name_hash(struct span text);
 /* Returns the name that is stored for a script's step, which is `text` itself if that is valid. */
 const char *saga_name_for_step(char room[SAGA_NAME_MAX + 1], const char *text);
 

@@ -37,8 +37,6 @@ struct def_reader {
 	struct err *e;
 };
 
-/* Prefixes the error in r->e with the line and column of `at`.  Returns -1. */
-int def_error_at(struct def_reader *r, const char *at);
 /* Sets the error EBADMSG with this message and the position of `at`.  Returns -1. */
 int def_fail_at(struct def_reader *r, const char *at, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

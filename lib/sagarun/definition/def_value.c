@@ -11,7 +11,8 @@
 
 #define DELAY_MAX (INT64_C(366) * 86400 * TEXT_NS_PER_S)
 
-int def_error_at(struct def_reader *r, const char *at)
+/* Prefixes the error in r->e with the line and column of `at`.  Returns -1. */
+static int def_error_at(struct def_reader *r, const char *at)
 {
 	size_t line = 1;
 	const char *begin = r->text.p;

@@ -339,15 +339,19 @@ static struct saga_input_use measure_file_use(const struct attempt_input *input)
 	                               .has_ended = pread(input->fd, chunk, 1, end) == 0};
 }
 
-static struct saga_input_use measure_pipe_use(const struct attempt_input *input)
+static struct saga_input_use measure_input_use(const struct attempt_input *input)
 {
-	const struct pipe_use use = watched_pipe_measure(&input->pipe);
+	struct pipe_reads reads;
 
-	return (struct saga_input_use){.pipe_inode =
-	                                   use.bytes > 0 || use.is_unknown ? input->pipe_inode : 0,
-	                               .bytes = use.bytes,
-	                               .checksum = input_checksum(use.crc),
-	                               .has_ended = pipe_has_ended(STDIN_FILENO)};
+	if (input->kind != INPUT_PIPE)
+		return input->kind == INPUT_FILE ? measure_file_use(input)
+		                                 : (struct saga_input_use){0};
+	reads = watched_pipe_measure(&input->pipe);
+	return (struct saga_input_use){
+	    .pipe_inode = reads.bytes > 0 || reads.is_unknown ? input->pipe_inode : 0,
+	    .bytes = reads.bytes,
+	    .checksum = input_checksum(reads.crc),
+	    .has_ended = pipe_has_ended(STDIN_FILENO)};
 }
 
 static void supervise_step_command(struct supervisor *w, struct coproc *c, bool has_output)
@@ -425,7 +429,7 @@ static int reopen_step_input(const struct supervisor *w, struct err *e)
 	int fd;
 
 	if (input->kind == INPUT_PIPE && w->end.attempt > input->first_attempt &&
-	    saga_input_was_read(measure_pipe_use(input)))
+	    saga_input_was_read(measure_input_use(input)))
 		return err_set(e, EINVAL,
 		               "an earlier attempt has used the input from a pipe; to allow "
 		               "retries, add --stdin");
@@ -530,10 +534,8 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	if (w->end.why == SAGA_SIGNAL || saga_exit_means_killed(&w->end))
 		(void)coproc_stop(&child, &(struct err){0});
 	coproc_done(&child);
-	if (get_attempt_input(w) != NULL && w->place->input->kind != INPUT_DEVICE)
-		w->end.input = w->place->input->kind == INPUT_PIPE
-		                   ? measure_pipe_use(w->place->input)
-		                   : measure_file_use(w->place->input);
+	if (get_attempt_input(w) != NULL)
+		w->end.input = measure_input_use(w->place->input);
 	attempt_log_add(w->log, buf_span(&w->unlogged));
 	buf_done(&w->unlogged);
 	return 0;
