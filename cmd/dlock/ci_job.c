@@ -10,7 +10,6 @@
 #include "os/file.h"
 #include "os/proc/background.h"
 #include "os/proc/detached.h"
-#include "os/proc/leftover.h"
 #include "os/proc/proc_descendants.h"
 #include "os/proc/proc_group.h"
 #include "os/proc/proc_stat.h"
@@ -121,12 +120,17 @@ void ci_job_start(struct dlock_job *job)
 	job->step_session = getsid(0);
 }
 
+/* Each step has its own standard error, so only /dev/null can identify a daemon here. */
+static bool is_step_work(pid_t pid, const void *session)
+{
+	return getsid(pid) == *(const pid_t *)session || !proc_fd_is_null(pid, STDERR_FILENO);
+}
+
 bool ci_job_has_ended(const struct lock_set *set)
 {
 	const struct dlock_job *job = set->job;
-	const struct leftover_rule rule = {.session = job->step_session, .skips_daemons = true};
 	const struct proc_descendants steps = {
-	    .mark = set->mark, .accepts = leftover_counts, .arg = &rule};
+	    .mark = set->mark, .accepts = is_step_work, .arg = &job->step_session};
 
 	/* A step can outlive a runner that was killed, and its work still needs the lock. */
 	return job->runner != 0 && !proc_is_alive(job->runner) && !proc_is_alive(job->first_step) &&

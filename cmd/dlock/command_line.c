@@ -27,6 +27,7 @@ enum {
 	OPT_FAIR,
 	OPT_NO_REENTER,
 	OPT_NO_EXPORT,
+	OPT_KEEP_STORE,
 	OPT_ONCE,
 	OPT_MIN_HOLD,
 	OPT_MAX_HOLD,
@@ -56,6 +57,7 @@ const struct opt dlock_options[] = {
     {OPT_FAIR, "fair", NULL, NULL, "serve waiting commands in order"},
     {OPT_NO_REENTER, "no-reenter", NULL, NULL, "wait even if an enclosing command holds the lock"},
     {OPT_NO_EXPORT, "no-export", NULL, NULL, "keep the environment variables of an enclosing lock"},
+    {OPT_KEEP_STORE, "keep-store", NULL, NULL, NULL}, /* Only for bulkhead. */
     {OPT_ONCE, "once", "[SLOT]", NULL, "run on only one machine per SLOT; default: one minute"},
     {OPT_RERUN_FAILED, "rerun-failed", NULL, NULL,
      "with --once: run a slot again if it has failed"},
@@ -317,6 +319,7 @@ static bool set_job_flag(struct dlock_job *job, int id)
 	             {OPT_SHOW_COMMAND, &job->show_command},
 	             {OPT_NO_REENTER, &job->no_reenter},
 	             {OPT_NO_EXPORT, &job->no_export},
+	             {OPT_KEEP_STORE, &job->keeps_store},
 	             {OPT_RERUN_FAILED, &job->rerun_failed}};
 
 	for (size_t i = 0; i < COUNT(flags); i++)

@@ -44,6 +44,7 @@ struct dlock_job {
 	/* The runner's process or 0, and the shell and session of the step that runs dlock. */
 	pid_t runner, first_step, step_session;
 	bool shared, close_fd, verbose, restart, fair, no_reenter, no_export;
+	bool keeps_store; /* Inner locks do not inherit the store, as for a bulkhead. */
 	/* --restart=always: status 0 and a command that cannot be executed are failures too. */
 	bool restarts_always;
 	/*
@@ -68,5 +69,16 @@ struct dlock_job {
 	/* The store has accepted a request for this many of the names, in any round. */
 	size_t accepted_names;
 };
+
+/*
+ * Returns the process for which a nested `dlock hold` takes its turn.  A subshell's variables end
+ * with it, so no process could release a turn that it took for the whole script.
+ */
+static inline pid_t dlock_job_inner_pid(const struct dlock_job *job)
+{
+	return proc_subshells_include(&job->subshells, job->subshells.caller)
+	           ? job->subshells.caller
+	           : job->pid;
+}
 
 #endif

@@ -5,13 +5,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "os/clock.h"
 #include "slot.h"
 #include "tool/out.h"
+#include "tool/settings.h"
 #include "tool/wrap/due_env.h"
 
-#define VARIABLES 10
+#define VARIABLES 11
 
 /*
  * Terminates the buffer with a NUL and returns its data, which the caller frees.  Exits if memory
@@ -65,32 +67,59 @@ static char *env_dlock_token(const struct lock_set *set)
 	return finish_env_string(&out);
 }
 
-/*
- * Builds DLOCK_HELD, the owner ids of all locks that enclose the command, by which the processes of
- * each holder are found.  When it re-enters a lock, --max-hold adds a separate id, so that it stops
- * only the inner command.
- */
+/* Builds DLOCK_HELD, the owner ids of all locks that enclose the command. */
 static char *env_dlock_held(const struct lock_set *set)
 {
 	const char *inherited = tool_env("DLOCK_HELD");
-	const char *id = set->job->max_hold_ns != INT64_MAX ? set->mark : set->owner;
 
 	if (inherited == NULL)
-		return format_env_entry("DLOCK_HELD=%s", id);
-	if (strstr(inherited, id) != NULL)
+		return format_env_entry("DLOCK_HELD=%s", set->owner);
+	if (strstr(inherited, set->owner) != NULL)
 		return format_env_entry("DLOCK_HELD=%s", inherited);
-	return format_env_entry("DLOCK_HELD=%s %s", inherited, id);
+	return format_env_entry("DLOCK_HELD=%s %s", inherited, set->owner);
+}
+
+/* Returns NULL if we inherit no lock.  The variable also has our mark, if DLOCK_HELD lacks it. */
+static char *env_dlock_turns(const struct lock_set *set)
+{
+	struct buf own = {0};
+	struct buf out = {0};
+
+	for (size_t i = 0; i < set->count; i++)
+		if (set->locks[i].state == LOCK_STATE_INHERITED)
+			turn_put(&own, &set->locks[i].turn, set->job->pid > 0 ? getpid() : 0,
+			         set->mark);
+	out_check_memory(&own);
+	if (own.len == 0)
+		return NULL;
+	buf_add_str(&out, TURN_VARIABLE "=");
+	turn_put_variable(&out, buf_span(&own));
+	buf_done(&own);
+	return finish_env_string(&out);
 }
 
 /*
- * For a directory store, DLOCK_STORE is set to its absolute path, so that an inner dlock finds the
- * same locks from any working directory.
+ * Inner locks inherit our store through DLOCK_STORE.  A store in the settings takes precedence, or
+ * a local lock would make the locks of the whole fleet local, too.
+ */
+static bool exports_store(const struct lock_set *set)
+{
+	if (set->target->url.scheme != URL_FILE &&
+	    (set->job->store == NULL || set->job->keeps_store))
+		return false;
+	return set->job->store == NULL || getenv("DLOCK_STORE") != NULL ||
+	       settings_get("DLOCK_STORE") == NULL;
+}
+
+/*
+ * A directory gets its absolute path, so that an inner dlock finds it from any working directory.
  */
 char **lock_environ_make(const struct lock_set *set, int64_t end_ns)
 {
 	const struct url *url = &set->target->url;
 	char *dir =
 	    url->scheme == URL_FILE && !set->job->no_export ? realpath(url->path, NULL) : NULL;
+	const char *store = dir != NULL ? dir : set->target->text;
 	char **env = tool_alloc(VARIABLES + 1, sizeof(*env));
 	struct buf timeout = {0};
 	size_t n = 0;
@@ -105,22 +134,17 @@ char **lock_environ_make(const struct lock_set *set, int64_t end_ns)
 		env[n++] = format_env_entry("DLOCK_OWNER=%s", set->owner);
 		env[n++] = format_env_entry("DLOCK_TTL_MS=%jd",
 		                            (intmax_t)(set->job->ttl_ns / CLOCK_NS_PER_MS));
-		/*
-		 * DLOCK_HELD_STORE names the server that has the lock, and is removed for a
-		 * directory.  Setting DLOCK_STORE instead would move the inner locks of existing
-		 * scripts to that server.
-		 */
-		if (url->scheme != URL_FILE)
-			env[n++] = format_env_entry("DLOCK_HELD_STORE=%s", set->target->text);
-		else if (tool_env("DLOCK_HELD_STORE") != NULL)
-			env[n++] = format_env_entry("DLOCK_HELD_STORE");
+		if (store != NULL)
+			env[n++] = format_env_entry("DLOCK_HELD_STORE=%s", store);
+		if (store != NULL && exports_store(set))
+			env[n++] = format_env_entry("DLOCK_STORE=%s", store);
 	}
 	env[n++] = env_dlock_held(set);
 	if (set->slot != 0)
 		env[n++] = format_env_entry("DLOCK_SLOT=%jd", (intmax_t)slot_start(set));
 	if (set->listener.variable[0] != '\0')
 		env[n++] = format_env_entry("%s", set->listener.variable);
-	env[n] = dir != NULL ? format_env_entry("DLOCK_STORE=%s", dir) : NULL;
+	env[n] = env_dlock_turns(set);
 	free(dir);
 	return env;
 }

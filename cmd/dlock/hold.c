@@ -118,7 +118,7 @@ static char **read_process_argv(pid_t pid, struct buf *text)
 static void begin_hold_output(const struct dlock_job *job)
 {
 	struct buf code = {0};
-	char check[256] = "";
+	char check[384] = "";
 
 	if (proc_reads_output_of(proc_parent(job->pid), job->pid))
 		snprintf(check, sizeof(check),
@@ -126,6 +126,8 @@ static void begin_hold_output(const struct dlock_job *job)
 		         "lock is not held; set p=$BASHPID before the substitution, and use "
 		         "--pid $p'>&2;exit %d;}",
 		         (int)job->pid, TOOL_USAGE);
+	else if (job->subshells.script != 0)
+		snprintf(check, sizeof(check), PROC_SHELL_STOP_TRAP, job->stop_signal);
 	buf_add_char(&code, '\0');
 	if (job->job_env_file == NULL)
 		eval_put_begin(&code, "dlock_hold", check);
@@ -143,7 +145,6 @@ static int hold_for_script(struct opts *o, pid_t caller)
 	int pidfd, status;
 
 	dlock_job_init(&job);
-	job.close_fd = true;
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_JOB && (job.job_env_file = tool_env("GITHUB_ENV")) == NULL)
 			tool_usage("--job works only in GitHub Actions; elsewhere, use --pid");
@@ -156,6 +157,7 @@ static int hold_for_script(struct opts *o, pid_t caller)
 		tool_usage("--job and --pid cannot be used together");
 	if (job.job_env_file != NULL && job.conflict_status == TOOL_OK)
 		tool_usage("with --job, '-E 0' would let the later steps run without the lock");
+	job.close_fd = job.job_env_file != NULL;
 	if (job.job_env_file != NULL)
 		ci_job_start(&job);
 	if (job.pid == 0)

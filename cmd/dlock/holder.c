@@ -10,6 +10,7 @@
 #include "dlock/once.h"
 #include "os/clock.h"
 #include "os/proc/proc_descendants.h"
+#include "os/proc/proc_group.h"
 #include "os/proc/proc_life.h"
 #include "tool/ci.h"
 
@@ -136,6 +137,14 @@ bool holder_is_abandoned(const struct holder *holder, pid_t script)
 	       check_member_life(&doc, "script") == PROC_LIVES &&
 	       check_member_life(&doc, "subshell") == PROC_HAS_ENDED &&
 	       !proc_descendants_alive(&(struct proc_descendants){.mark = holder->owner});
+}
+
+bool holder_script_has_ended(const struct holder *holder)
+{
+	struct json_doc doc;
+
+	return holder_is_on_this_host(holder, &doc) && holder_member_pid(&doc, "for") > 0 &&
+	       !proc_is_alive(holder_member_pid(&doc, "for"));
 }
 
 bool holder_parse_next(struct span *lines, struct holder *ret)

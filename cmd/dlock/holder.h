@@ -46,6 +46,9 @@ bool holder_is_listed(const char *owner, const char *held);
  */
 bool holder_is_abandoned(const struct holder *holder, pid_t script);
 
+/* Returns true if the holder is a `dlock hold` on this host whose script has ended. */
+bool holder_script_has_ended(const struct holder *holder);
+
 /* Parses the next line of *lines into *ret and advances *lines.  Returns false at the end. */
 bool holder_parse_next(struct span *lines, struct holder *ret);
 

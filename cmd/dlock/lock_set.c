@@ -11,15 +11,17 @@
  * renewal.
  *
  * A lock that an enclosing dlock already holds is not acquired again, but is inherited with its
- * fencing token.
+ * fencing token, in turn with other inner calls (tool/wrap/turn.h).
  */
 #include "lock_set.h"
 
 #include <errno.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "audit.h"
 #include "dlock/admin.h"
+#include "dlock/blockers.h"
 #include "holder.h"
 #include "os/clock.h"
 #include "os/rand.h"
@@ -35,12 +37,38 @@
 /* The store does not report the end of a subshell, so a waiting `dlock hold` looks for it. */
 #define DEADLOCK_CHECK_MS 2000
 
+/* `dlock hold` needs a moment after its script's end, which must not make the next `-n` fail. */
+#define ENDING_NS      (2 * CLOCK_NS_PER_SEC)
+#define ENDING_POLL_MS 10
+
 #define REVOKED_REASON "the store has lost it or given it to another holder"
 
 /*
  * The lease that we request is longer by --takeover-delay than the lease that we rely on.  If we
  * die without releasing a lock, the next holder therefore has to wait that much longer.
  */
+static int open_entry(const struct lock_set *set, struct lock_entry *entry, struct err *e)
+{
+	const struct dlock_job *job = set->job;
+	const struct lock_options options = {.name = entry->name,
+	                                     .owner = set->mark,
+	                                     .shared = job->shared,
+	                                     .seats = job->holders,
+	                                     .in_order = job->fair,
+	                                     .defers_token_sync = true,
+	                                     .ttl_ns = job->ttl_ns + job->takeover_ns,
+	                                     .has_default_ttl = job->has_default_ttl,
+	                                     .takeover_ns = job->takeover_ns,
+	                                     .holder = {entry->holder.data, entry->holder.len}};
+	struct lock *lock = open_lock_at(set->target, &options, e);
+
+	if (lock == NULL)
+		return -1;
+	lock_close(entry->lock);
+	entry->lock = lock;
+	return 0;
+}
+
 int lock_set_open(struct lock_set *set, struct dlock_job *job, const struct store_target *target,
                   struct err *e)
 {
@@ -64,25 +92,18 @@ int lock_set_open(struct lock_set *set, struct dlock_job *job, const struct stor
 		holder_describe(job, entry->name, set->owner,
 		                job->show_command || target->url.scheme == URL_FILE,
 		                &entry->holder);
-		if (buf_ok(&entry->holder, e) < 0)
-			return -1;
-		entry->lock = open_lock_at(
-		    target,
-		    &(struct lock_options){.name = entry->name,
-		                           .owner = set->owner,
-		                           .shared = job->shared,
-		                           .seats = job->holders,
-		                           .in_order = job->fair,
-		                           .defers_token_sync = true,
-		                           .ttl_ns = job->ttl_ns + job->takeover_ns,
-		                           .has_default_ttl = job->has_default_ttl,
-		                           .takeover_ns = job->takeover_ns,
-		                           .holder = {entry->holder.data, entry->holder.len}},
-		    e);
-		if (entry->lock == NULL)
+		if (buf_ok(&entry->holder, e) < 0 || open_entry(set, entry, e) < 0)
 			return -1;
 	}
 	return 0;
+}
+
+bool lock_set_is_inherited(const struct lock_set *set)
+{
+	for (size_t i = 0; i < set->count; i++)
+		if (set->locks[i].state != LOCK_STATE_INHERITED)
+			return false;
+	return true;
 }
 
 void lock_set_close(struct lock_set *set)
@@ -111,13 +132,15 @@ static void start_entry_lease(const struct lock_set *set, struct lock_entry *ent
 
 /*
  * Re-enters a lock that an enclosing dlock holds, so that a script can request the same lock again.
- * Returns LOCK_SET_HELD, or LOCK_SET_REFUSED after a warning if the request is incompatible with
- * the enclosing lock.
+ * Returns LOCK_SET_BUSY if another inner call has the turn, or LOCK_SET_REFUSED after a warning if
+ * the request is incompatible with the enclosing lock.
  */
 static enum lock_set_result reenter_enclosing_lock(struct lock_set *set, struct lock_entry *entry,
-                                                   const struct holder *holder)
+                                                   const struct holder *holder, struct err *e)
 {
+	const pid_t user = set->job->pid > 0 ? dlock_job_inner_pid(set->job) : getpid();
 	const char *why = NULL;
+	int n = 1;
 
 	if (holder->shared && !set->job->shared)
 		why = "is held in shared mode by an enclosing command, so waiting for it would "
@@ -132,6 +155,13 @@ static enum lock_set_result reenter_enclosing_lock(struct lock_set *set, struct 
 		dlock_warn(set->job, "'%s' %s", entry->name, why);
 		return LOCK_SET_REFUSED;
 	}
+	if (!holder->shared)
+		n = turn_try_take(&entry->turn, holder->owner, lock_absolute_name(entry->lock),
+		                  user, e);
+	entry->is_nested = n == 0;
+	/* A new handle takes us out of the store's queue. */
+	if (n <= 0 || open_entry(set, entry, e) < 0)
+		return n == 0 ? LOCK_SET_BUSY : LOCK_SET_ERROR;
 	entry->state = LOCK_STATE_INHERITED;
 	entry->token = holder->token;
 	if (set->count == 1)
@@ -148,14 +178,23 @@ static void record_lock_refusal(struct lock_set *set, const struct lock_entry *e
                                 const struct buf *lines)
 {
 	const bool is_directory = set->target->url.scheme == URL_FILE;
+	struct buf names = {0};
 
-	if (count > 0 && (lines->len > 0 || !is_directory)) {
+	set->refusal = (struct job_verdict){.kind = JOB_SKIPPED};
+	if (!entry->is_nested && lock_is_kept_by_leftovers(buf_span(lines), &names)) {
+		set->refusal.kind = JOB_FAILED;
+		job_detail_printf(
+		    set->refusal.detail,
+		    "'%s' is held only by processes that an ended command has left: %.*s",
+		    entry->name, (int)names.len, names.data);
+	} else if (count > 0 && (lines->len > 0 || !is_directory)) {
 		holder_explain_refusal(entry->name, buf_span(lines), &set->refusal);
-		return;
+	} else {
+		set->refusal.reason = is_directory ? SKIP_LOCKED_HERE : SKIP_REFUSED;
+		job_detail_printf(set->refusal.detail,
+		                  "'%s' is not free, and its holder is unknown", entry->name);
 	}
-	set->refusal.reason = is_directory ? SKIP_LOCKED_HERE : SKIP_REFUSED;
-	job_detail_printf(set->refusal.detail, "'%s' is not free, and its holder is unknown",
-	                  entry->name);
+	buf_done(&names);
 }
 
 /* Updates set->refusal after a wait, during which the lock may have passed to another host. */
@@ -165,7 +204,7 @@ static void update_lock_refusal(struct lock_set *set, const struct lock_entry *e
 	struct err ignored;
 	int n;
 
-	if (set->job->wait_ns == 0 || !job_notice_has_listener())
+	if (set->job->wait_ns == 0)
 		return;
 	n = lock_holders(entry->lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
 	if (n != 0)
@@ -174,13 +213,13 @@ static void update_lock_refusal(struct lock_set *set, const struct lock_entry *e
 }
 
 /*
- * Reads and reports the holders of a lock that was refused.  Returns LOCK_SET_HELD if we have
+ * Reads the holders of a lock that was refused.  Returns LOCK_SET_HELD if we have
  * inherited the lock from an enclosing dlock, LOCK_SET_REFUSED if we can never get it, or
  * LOCK_SET_BUSY.  Returns LOCK_SET_ERROR if the holders cannot be read and an enclosing dlock may
  * be among them, because waiting could then deadlock.
  */
 static enum lock_set_result inspect_lock_holders(struct lock_set *set, struct lock_entry *entry,
-                                                 struct err *e)
+                                                 bool is_first, struct err *e)
 {
 	struct buf lines = {0};
 	struct holder holder;
@@ -188,16 +227,22 @@ static enum lock_set_result inspect_lock_holders(struct lock_set *set, struct lo
 	enum lock_set_result r = LOCK_SET_BUSY;
 	int n = lock_holders(entry->lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
-	record_lock_refusal(set, entry, n, &lines);
-	if (n > 0) {
-		rest = buf_span(&lines);
-		while (r == LOCK_SET_BUSY && holder_parse_next(&rest, &holder))
-			if (holder.is_enclosing && !set->job->no_reenter)
-				r = reenter_enclosing_lock(set, entry, &holder);
-		rest = buf_span(&lines);
-		if (r == LOCK_SET_BUSY && holder_parse_next(&rest, &holder))
-			report_lock_holder(set->job, entry->name, &holder);
+	entry->is_nested = false;
+	entry->extra_tries = is_first ? n == 0 : entry->extra_tries - (entry->extra_tries > 0);
+	rest = n > 0 ? buf_span(&lines) : span_str("");
+	while (r == LOCK_SET_BUSY && holder_parse_next(&rest, &holder)) {
+		if (holder.is_enclosing && !set->job->no_reenter)
+			r = reenter_enclosing_lock(set, entry, &holder, e);
+		if (holder_script_has_ended(&holder))
+			entry->extra_tries = 2;
 	}
+	if (r != LOCK_SET_HELD)
+		record_lock_refusal(set, entry, n, &lines);
+	if (set->refusal.kind == JOB_FAILED)
+		entry->extra_tries = 0;
+	rest = buf_span(&lines);
+	if (r == LOCK_SET_BUSY && is_first && n > 0 && holder_parse_next(&rest, &holder))
+		report_lock_holder(set, entry->name, &holder);
 	buf_done(&lines);
 	return n < 0 && tool_env("DLOCK_HELD") != NULL ? LOCK_SET_ERROR : r;
 }
@@ -246,6 +291,10 @@ static enum lock_set_result wait_for_lock_and_renew(struct lock_set *set,
 {
 	if (set->job->subshells.script != 0)
 		until_ns = lock_min_ns(until_ns, wait_deadline_ms(DEADLOCK_CHECK_MS));
+	if (entry->is_nested)
+		until_ns = lock_min_ns(until_ns, turn_next_attempt_ns(&entry->turn));
+	if (entry->extra_tries > 0)
+		until_ns = lock_min_ns(until_ns, wait_deadline_ms(ENDING_POLL_MS));
 	if (lock_wait(entry->lock, lock_min_ns(until_ns, next_renewal_ns(set)), e) < 0)
 		return LOCK_SET_ERROR;
 	set->has_reported_outage = false;
@@ -352,11 +401,16 @@ static enum lock_set_result acquire_entry(struct lock_set *set, struct lock_entr
 			entry->needs_sync = true;
 			return LOCK_SET_HELD;
 		}
-		if (r == LOCK_SET_BUSY && !inspected)
-			r = inspect_lock_holders(set, entry, e);
+		if (r == LOCK_SET_BUSY &&
+		    (!inspected || entry->is_nested || entry->extra_tries > 0))
+			r = inspect_lock_holders(set, entry, !inspected, e);
 		if (r == LOCK_SET_BUSY) {
-			const int64_t until_ns = find_wait_limit(set, entry, &extended_ns);
+			int64_t until_ns = find_wait_limit(set, entry, &extended_ns);
 
+			if (clock_mono_ns() >= from_ns + ENDING_NS)
+				entry->extra_tries = 0;
+			if (entry->extra_tries > 0 && until_ns < from_ns + ENDING_NS)
+				until_ns = from_ns + ENDING_NS;
 			inspected = true;
 			if (clock_mono_ns() >= until_ns || would_wait_for_own_script(set, entry)) {
 				update_lock_refusal(set, entry);
@@ -540,6 +594,7 @@ bool lock_set_recheck(struct lock_set *set, struct err *why)
 			                                 &description);
 		buf_done(&description);
 		if (gone) {
+			entry->is_revoked = true;
 			mark_lock_lost(entry, REVOKED_REASON, why);
 			return false;
 		}
@@ -591,6 +646,15 @@ static int release_entry(struct lock_set *set, const struct lock_entry *entry, i
 	return n == 0 && set->has_delayed_finish ? 1 : n;
 }
 
+void lock_set_hand_over(struct lock_set *set)
+{
+	set->slot = 0;
+	for (size_t i = 0; i < set->count; i++) {
+		set->locks[i].state = LOCK_STATE_NONE;
+		set->locks[i].is_revoked = false;
+	}
+}
+
 bool lock_set_release(struct lock_set *set, struct err *why)
 {
 	int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
@@ -605,6 +669,7 @@ bool lock_set_release(struct lock_set *set, struct err *why)
 			n = release_entry(set, entry, &deadline_ns, &e);
 		else if (entry->is_revoked)
 			(void)lock_release(entry->lock, deadline_ns, &e);
+		turn_done(&entry->turn);
 		entry->is_revoked = false;
 		if (n < 0)
 			dlock_warn(

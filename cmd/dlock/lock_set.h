@@ -10,6 +10,7 @@
 #include "os/proc/sig.h"
 #include "target.h"
 #include "tool/wrap/job_notice.h"
+#include "tool/wrap/turn.h"
 
 struct lock_entry {
 	const char *name;
@@ -22,6 +23,9 @@ struct lock_entry {
 	/* A renewal was refused, but the grant may block the next holder until we release it. */
 	bool is_revoked;
 	struct err renew_error; /* Error of the last renewal, with code 0 if it succeeded. */
+	struct turn turn;       /* Our turn in the lock, if an enclosing dlock holds it. */
+	bool is_nested;         /* We wait for that turn. */
+	unsigned extra_tries;   /* Attempts that even -n makes, because the holder is leaving. */
 	/* LOCK_STATE_INHERITED means that an enclosing dlock holds the lock. */
 	enum { LOCK_STATE_NONE, LOCK_STATE_HELD, LOCK_STATE_INHERITED } state;
 };
@@ -43,10 +47,12 @@ struct lock_set {
 	unsigned late;
 	/* The time slot of --once, as numbered by once_slot(), or 0 without that option. */
 	int64_t slot;
-	struct once_call call;        /* Our call of --once. */
-	char host[HOST_MAX + 1];      /* Our host name, with --once. */
-	bool has_early_success;       /* slot_record_early_success() has recorded our run. */
-	struct job_verdict refusal;   /* Why lock_set_acquire() did not get a lock. */
+	struct once_call call;   /* Our call of --once. */
+	char host[HOST_MAX + 1]; /* Our host name, with --once. */
+	bool has_early_success;  /* slot_record_early_success() has recorded our run. */
+	/* Why lock_set_acquire() did not get a lock.  It is a failure if only leftovers hold it. */
+	struct job_verdict refusal;
+	bool is_keeper; /* We were forked to keep the locks for the command's leftovers. */
 	struct job_listener listener; /* Receives notices from the wrappers inside the command. */
 	/* Our random owner id, which is the same for all locks of the set. */
 	char owner[ID_HEX_LEN + 1];
@@ -66,6 +72,9 @@ struct lock_set {
 int lock_set_open(struct lock_set *set, struct dlock_job *job, const struct store_target *target,
                   struct err *e);
 void lock_set_close(struct lock_set *set);
+
+/* Returns true if enclosing dlock processes hold all locks of the set. */
+bool lock_set_is_inherited(const struct lock_set *set);
 
 /* The result of a step in acquiring the locks. */
 enum lock_set_result {
@@ -141,6 +150,9 @@ int64_t lock_set_next_action_ns(const struct lock_set *set);
  * renewal succeeds.  Both times are INT64_MAX if no lock expires.
  */
 void lock_set_stop_times(const struct lock_set *set, int64_t *ret_stop_ns, int64_t *ret_kill_ns);
+
+/* Forgets the locks and the time slot without releasing them, because a keeper has them now. */
+void lock_set_hand_over(struct lock_set *set);
 
 /*
  * Releases all locks in reverse order.  Returns false and sets *why if a lock had already been

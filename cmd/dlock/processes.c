@@ -12,10 +12,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "dlock/dir/file_impl.h"
 #include "holder.h"
 #include "os/clock.h"
+#include "os/proc/leftover_query.h"
 #include "os/proc/lock_holder.h"
 #include "os/proc/proc_descendants.h"
 #include "os/proc/proc_stat.h"
@@ -23,7 +23,6 @@
 
 #define PROC_FILE_MAX ((size_t)16 << 20)
 #define PATH_SIZE     40
-#define WATCHDOG_NAME "shoal-guard"
 #define HELD_PREFIX   "DLOCK_HELD="
 #define KILL_AFTER_MS 5000
 
@@ -68,13 +67,16 @@ static bool command_line_has_name(pid_t pid, const char *name)
 	return found;
 }
 
+bool is_dlock_for_name(const char *name, pid_t pid)
+{
+	return proc_has_name(pid, "dlock") && command_line_has_name(pid, name);
+}
+
 bool is_dlock_of(const struct lock_query *query, const char *name, pid_t pid)
 {
-	if (!proc_has_name(pid, "dlock"))
-		return false;
-	if (query->target.url.scheme == URL_FILE)
-		return lock_is_held_by(pid, lock_fd(query->lock), LOCK_BYTE);
-	return command_line_has_name(pid, name);
+	if (query->target.url.scheme != URL_FILE)
+		return is_dlock_for_name(name, pid);
+	return proc_has_name(pid, "dlock") && lock_is_held_by(pid, lock_fd(query->lock), LOCK_BYTE);
 }
 
 /* ---- Processes whose dlock has died */
@@ -124,11 +126,11 @@ static bool is_orphan(pid_t pid, const void *arg)
 	return is_holding_orphan(pid, arg);
 }
 
-static bool is_holding_watchdog(pid_t pid, const void *arg)
+static bool is_holding_keeper(pid_t pid, const void *arg)
 {
 	const struct orphans *orphans = arg;
 
-	return proc_has_name(pid, WATCHDOG_NAME) &&
+	return proc_has_name(pid, LEFTOVER_HELPER_NAME) &&
 	       lock_is_held_by(pid, orphans->lock_fd, LOCK_BYTE);
 }
 
@@ -137,13 +139,16 @@ void terminate_orphans(const struct lock_query *query, const char *owner)
 	struct orphans orphans = {.owner = owner, .lock_fd = lock_fd(query->lock)};
 	struct proc_descendants processes = {
 	    .mark = owner, .accepts = is_holding_orphan, .arg = &orphans};
-	const struct proc_descendants watchdogs = {.accepts = is_holding_watchdog, .arg = &orphans};
+	const struct proc_descendants keepers = {.accepts = is_holding_keeper, .arg = &orphans};
 	const int64_t kill_ns = wait_deadline_ms(KILL_AFTER_MS);
 	struct err ignored;
 	struct stat st;
 
-	/* A watchdog that holds the lock for the children of a killed command stops them itself. */
-	proc_descendants_signal(&watchdogs, SIGURG);
+	/* A keeper stops the leftovers itself, and spares the daemons. */
+	if (leftover_query(owner, &(struct leftover_list){0})) {
+		proc_descendants_signal(&keepers, SIGURG);
+		return;
+	}
 	/*
 	 * If no process with this owner id holds the lock, the id belongs to some other lock, so
 	 * send no signals.
@@ -171,38 +176,28 @@ static bool is_holding_program(pid_t pid, const void *arg)
 {
 	const struct orphans *orphans = arg;
 
-	return orphans->is_exclusive && !proc_has_name(pid, WATCHDOG_NAME) &&
+	return (orphans->is_exclusive || runs_under_owner(pid, orphans->owner)) &&
+	       !proc_has_name(pid, LEFTOVER_HELPER_NAME) &&
 	       lock_is_held_by(pid, orphans->lock_fd, LOCK_BYTE);
-}
-
-static bool is_working_orphan(pid_t pid, const void *arg)
-{
-	const struct orphans *orphans = arg;
-
-	return !proc_fd_is_null(pid, STDERR_FILENO) && runs_under_owner(pid, orphans->owner);
 }
 
 pid_t find_lock_keeper(const struct lock_query *query, const struct holder *holder)
 {
-	/* If no program has the lock's descriptor, the watchdog holds it for an orphan. */
-	static bool (*const filters[])(pid_t, const void *) = {
-	    is_holding_orphan, is_holding_program, is_working_orphan, is_orphan,
-	    is_holding_watchdog};
 	struct orphans orphans = {.owner = holder->owner,
 	                          .lock_fd = lock_fd(query->lock),
 	                          .is_exclusive = !holder->shared && holder->holders <= 1};
 	struct json_doc doc;
-	struct stat st;
-	pid_t pid = 0;
+	struct leftover_list left;
+	pid_t pid;
 
+	if (leftover_query(holder->owner, &left))
+		return left.pid[0];
+	/* If dlock and its watchdog were killed, the inherited descriptor keeps the lock. */
 	if (query->target.url.scheme != URL_FILE || !holder_is_on_this_host(holder, &doc) ||
-	    lock_is_held_by(holder_member_pid(&doc, "pid"), orphans.lock_fd, LOCK_BYTE) ||
-	    fstat(orphans.lock_fd, &st) < 0)
+	    lock_is_held_by(holder_member_pid(&doc, "pid"), orphans.lock_fd, LOCK_BYTE))
 		return 0;
-	orphans.user = st.st_uid;
-	for (size_t i = 0; pid == 0 && i < COUNT(filters); i++)
-		pid = proc_descendants_find(
-		    &(struct proc_descendants){.accepts = filters[i], .arg = &orphans});
+	pid = proc_descendants_find(
+	    &(struct proc_descendants){.accepts = is_holding_program, .arg = &orphans});
 	/* A service's main process is more useful than one of its workers. */
 	while (pid != 0 && is_holding_program(proc_parent(pid), &orphans))
 		pid = proc_parent(pid);

@@ -14,6 +14,7 @@
 #include "os/wait.h"
 #include "processes.h"
 #include "query.h"
+#include "tool/wrap/turn.h"
 #include "verbs.h"
 
 #define WHY_MAX         1024
@@ -128,26 +129,28 @@ static int force_release_lock(struct lock_query *query, const char *name, const 
 
 /*
  * Terminates the background process that holds the lock for the script, and waits for it to exit,
- * which it does after releasing the lock.
+ * which it does after releasing the lock.  With nested holds, that is the innermost process.
  */
 static void stop_hold_process(const struct lock_query *query, const char *name,
                               const struct holder *holder)
 {
 	struct json_doc doc;
-	pid_t pid = 0;
+	pid_t pid = turn_find_hold(holder->owner, lock_absolute_name(query->lock));
+	const bool is_nested = pid >= 0;
 	struct err e;
 	int pidfd;
 
-	if (json_scan(holder->line.p, holder->line.len, &doc, &e) == 0 &&
+	if (!is_nested && json_scan(holder->line.p, holder->line.len, &doc, &e) == 0 &&
 	    holder_member_pid(&doc, "for") > 0)
 		pid = holder_member_pid(&doc, "pid");
-	if (pid == 0)
+	if (pid <= 0)
 		tool_dief(TOOL_NOPERM,
 		          "'%s' is held by an enclosing command, and is released only when that "
 		          "command ends",
 		          name);
 	pidfd = wait_open_pid(pid, &e);
-	if (pidfd < 0 || !is_dlock_of(query, name, pid))
+	if (pidfd < 0 ||
+	    !(is_nested ? is_dlock_for_name(name, pid) : is_dlock_of(query, name, pid)))
 		tool_dief(TOOL_UNAVAILABLE,
 		          "'%s' is held by process %d, which cannot be found on this machine", name,
 		          (int)pid);
@@ -195,6 +198,8 @@ int run_release(struct opts *o)
 	opts_need(o, 1, 1, "NAME");
 	if (forced != (why != NULL && *why != '\0'))
 		tool_usage("'--force' and '--why TEXT' must be used together");
+	if (store == NULL && !forced)
+		store = find_held_store(o->operands[0]);
 	lock_query_open(store, o->operands[0], &query);
 	status = forced ? force_release_lock(&query, o->operands[0], why)
 	                : release_own_lock(&query, o->operands[0]);

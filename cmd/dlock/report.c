@@ -36,18 +36,20 @@ static void finish_dlock_status_line(struct status *st)
 	st->fd = -1;
 }
 
-void report_lock_holder(struct dlock_job *job, const char *name, const struct holder *holder)
+void report_lock_holder(const struct lock_set *set, const char *name, const struct holder *holder)
 {
+	struct dlock_job *job = set->job;
 	struct status *st = &job->status;
+	const bool waits = job->wait_ns > 0 && !job->verbose;
 	struct buf text = {0};
 
-	if (job->verbose) {
-		holder_format_message(holder, &text);
-		dlock_warn(job, "'%s' is held by %.*s", name, (int)text.len, text.data);
-	} else if (job->wait_ns > 0 ? ci_has_log() : ci_is_job()) {
-		holder_format_message(holder, &text);
-		dlock_warn(job, "%s'%s'%s is held by %.*s", job->wait_ns > 0 ? "waiting for " : "",
-		           name, job->wait_ns > 0 ? ", which" : "", (int)text.len, text.data);
+	holder_format_message(holder, &text);
+	if (set->refusal.kind == JOB_FAILED) {
+		if (job->wait_ns > 0 && (job->verbose || ci_has_log()))
+			dlock_warn(job, "waiting, because %s", set->refusal.detail);
+	} else if (job->verbose || (waits ? ci_has_log() : ci_is_job())) {
+		dlock_warn(job, "%s'%s'%s is held by %.*s", waits ? "waiting for " : "", name,
+		           waits ? ", which" : "", (int)text.len, text.data);
 	}
 	status_begin(st, "held");
 	status_json(st, "holder", holder->line.p, holder->line.len);

@@ -10,7 +10,7 @@
 void dlock_warn(const struct dlock_job *job, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 
-void report_lock_holder(struct dlock_job *job, const char *name, const struct holder *holder);
+void report_lock_holder(const struct lock_set *set, const char *name, const struct holder *holder);
 void report_lock_acquired(const struct lock_set *set, const struct lock_entry *entry);
 void report_lock_inherited(struct dlock_job *job, const struct lock_entry *entry);
 void report_lock_lost(struct dlock_job *job, const struct err *why);

@@ -9,11 +9,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/backoff.h"
 #include "crashes.h"
 #include "dlock/round.h"
-#include "environ.h"
 #include "lock_set.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
@@ -21,14 +21,12 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "report.h"
-#include "script.h"
 #include "slot.h"
 #include "supervise.h"
 #include "target.h"
 #include "tool/ci.h"
 #include "tool/opt.h"
 #include "tool/out.h"
-#include "tool/store/inherited_store.h"
 
 #define KILL_AFTER_NS (5 * CLOCK_NS_PER_SEC)
 
@@ -73,36 +71,6 @@ static void explain_missing_command(const struct err *e)
 }
 
 /* ---- One round */
-
-/*
- * Returns true if enclosing dlock processes hold all our locks and there is no --max-hold, so that
- * the command needs no supervision.
- */
-static bool all_held_by_parent(const struct lock_set *set)
-{
-	for (size_t i = 0; i < set->count; i++)
-		if (set->locks[i].state != LOCK_STATE_INHERITED)
-			return false;
-	return set->job->max_hold_ns == INT64_MAX;
-}
-
-static void exec_under_inherited_locks(struct lock_set *set, struct round_result *end)
-{
-	char **env = lock_environ_make(set, 0);
-	struct proc_spec spec = {.argv = set->job->command, .env = (const char *const *)env};
-	struct err e;
-
-	if (set->job->pid > 0) {
-		script_report_acquired(set->job, env);
-		lock_environ_free(env);
-		*end = (struct round_result){.outcome = ROUND_INSIDE};
-		return;
-	}
-	lock_set_close(set);
-	(void)proc_exec(&spec, &e);
-	lock_environ_free(env);
-	set_round_error(end, &e);
-}
 
 /*
  * Runs the command while listening for its notices.  With --once we listen even without an
@@ -169,11 +137,15 @@ static void run_with_locks_held(struct lock_set *set, const struct sig *sig,
 		end->may_have_worked = !is_exec_error(&e);
 		end->restarts |= set->job->restarts_always && is_exec_error(&e);
 		(void)lock_set_release(set, &e);
+		if (set->is_keeper)
+			_exit(end->status);
 		return;
 	}
 	may_have_worked = facts.code == TOOL_OK ||
 	                  !job_started_nothing(&set->listener.evidence, set->job->command);
 	finish_locks(set, sig, &facts, min_hold_end_ns, may_have_worked);
+	if (set->is_keeper)
+		_exit(TOOL_OK);
 	decision = round_decide(&facts);
 	if (decision.outcome == ROUND_LOST)
 		report_forced_releases(set);
@@ -198,6 +170,25 @@ static void exit_if_step_cancelled(struct lock_set *set)
 	(void)lock_set_release(set, &ignored);
 	lock_set_close(set);
 	tool_die_by_signal(SIGTERM);
+}
+
+/*
+ * Returns the exit status for a lock that is not free.  Leftovers may run forever, so `-E 0` would
+ * skip every later run without a sign.
+ */
+static int report_refusal(struct lock_set *set)
+{
+	const int status = set->job->conflict_status;
+
+	if (set->refusal.kind != JOB_FAILED) {
+		job_notice_skipped(set->refusal.reason, status, set->refusal.detail);
+		return status;
+	}
+	set->refusal.status = status != TOOL_OK ? status : CONFLICT_STATUS;
+	dlock_warn(set->job, "%s; end them, or give --close to a command that starts a service",
+	           set->refusal.detail);
+	job_notice_verdict(&set->refusal);
+	return set->refusal.status;
 }
 
 /*
@@ -233,16 +224,12 @@ static bool acquire_unless_slot_done(struct lock_set *set, struct round_result *
 	} while (state == SLOT_LOCK_LOST || locks == LOCK_SET_LOST);
 	if (state == SLOT_DONE)
 		slot_report_skip(set, &skip);
-	else if (locks == LOCK_SET_REFUSED && state == SLOT_DUE)
-		job_notice_skipped(set->refusal.reason, set->job->conflict_status,
-		                   set->refusal.detail);
 	if (locks == LOCK_SET_ERROR || state == SLOT_ERROR)
 		set_round_error(end, &e);
 	else if (state == SLOT_DONE)
 		*end = (struct round_result){.outcome = ROUND_DONE, .status = skip.status};
 	else if (locks == LOCK_SET_REFUSED)
-		*end = (struct round_result){.outcome = ROUND_HELD,
-		                             .status = set->job->conflict_status};
+		*end = (struct round_result){.outcome = ROUND_HELD, .status = report_refusal(set)};
 	return locks == LOCK_SET_HELD && state == SLOT_DUE;
 }
 
@@ -276,9 +263,7 @@ static void run_lock_round(struct dlock_job *job, const struct store_target *tar
 	if (check_command_position(job, &e) < 0 || lock_set_open(set, job, target, &e) < 0) {
 		set_round_error(end, &e);
 	} else if (acquire_unless_slot_done(set, end)) {
-		if (all_held_by_parent(set))
-			exec_under_inherited_locks(set, end);
-		else if (command_open_signals(&sig, &e) < 0)
+		if (command_open_signals(&sig, &e) < 0)
 			set_round_error(end, &e);
 		else
 			run_with_locks_held(set, &sig, end);
@@ -371,11 +356,6 @@ int run_dlock_job(struct dlock_job *job)
 
 	find_lock_store(job->store, &target);
 	choose_lease(job, &target.url);
-	if (target.is_default && tool_env("DLOCK_HELD_STORE") != NULL)
-		dlock_warn(job, "this lock is local, although the enclosing lock is on a server; "
-		                "name its store with --store or DLOCK_STORE");
-	if (job->store == NULL && !job->json)
-		warn_if_lock_store_inherited();
 	create_lock_store_parents(&target);
 	for (;;) {
 		int64_t from_ns = clock_mono_ns();

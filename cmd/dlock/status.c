@@ -128,7 +128,7 @@ static void explain_ci_jobs(struct span lines)
 	}
 }
 
-/* Adds the member "kept_by" to the holders whose dlock has exited. */
+/* Adds the member "kept_by" to the holders whose command has ended. */
 static void add_lock_keepers(const struct lock_query *query, struct buf *lines, bool explains)
 {
 	char label[PROC_LABEL_SIZE];
@@ -169,7 +169,7 @@ int run_who(struct opts *o)
 	lock_query_open(store, o->operands[0], &query);
 	lock_include_overdue(query.lock);
 	n = lock_query_holders(&query, &holders);
-	add_lock_keepers(&query, &holders, !json && ci_has_log());
+	add_lock_keepers(&query, &holders, !json);
 	waiting = lock_waiters(query.lock, &queue, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (waiting < 0 && e.code != LOCK_UNSUPPORTED)
 		tool_fail(&e);

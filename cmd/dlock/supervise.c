@@ -7,15 +7,15 @@
 #include "lock_set.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
+#include "os/proc/leftover_query.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
 #include "report.h"
 #include "script.h"
 #include "slot.h"
-#include "tool/ci.h"
 #include "tool/wrap/wrapped.h"
 
-/* How often to look for the end of a CI runner, and for adopted processes that must be reaped. */
+/* How often to look for the end of a CI runner. */
 #define POLL_NS (500 * CLOCK_NS_PER_MS)
 
 _Static_assert(2 * LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
@@ -28,10 +28,8 @@ struct lock_supervisor {
 	struct command command;
 	/* The lock descriptors that the command inherits. */
 	struct proc_fd keep[2 * LOCK_NAMES_MAX];
-	int64_t orphan_report_ns; /* 0 while the command runs, and INT64_MAX after the report. */
-	struct proc hook;         /* The process of --on-lost=exec:. */
-	/* Adoption lets us stop a process that its own user may not inspect, such as ssh-agent. */
-	bool adopts;
+	int64_t leftover_report_ns; /* 0 while the command runs, and INT64_MAX after the report. */
+	struct proc hook;           /* The process of --on-lost=exec:. */
 	struct round_facts *facts;
 };
 
@@ -94,21 +92,26 @@ static int start_locked_command(struct lock_supervisor *supervisor, struct err *
 	char **env = lock_environ_make(supervisor->set, supervisor->command.end_ns);
 	int r;
 
-	supervisor->command.spec = (struct proc_spec){
-	    .argv = job->command,
-	    .fds = supervisor->keep,
-	    .fd_count = job->close_fd ? 0 : count,
-	    .env = (const char *const *)env,
-	    .mark = supervisor->set->mark,
-	    .subshells = &job->subshells,
-	    .own_cgroup = true,
-	    .is_only_child =
-		supervisor->adopts && job->on_lost_command == NULL && !proc_has_children(),
-	    .may_share_cgroup = job->on_lost_command == NULL,
-	    .stop_signal = job->stop_signal,
-	    .kill_after_ms = (int)(job->kill_after_ns / CLOCK_NS_PER_MS)};
+	supervisor->command.spec =
+	    (struct proc_spec){.argv = job->command,
+	                       .fds = supervisor->keep,
+	                       .fd_count = job->close_fd ? 0 : count,
+	                       .env = (const char *const *)env,
+	                       .mark = supervisor->set->mark,
+	                       .subshells = &job->subshells,
+	                       .own_cgroup = true,
+	                       .tracks_leftovers = !job->close_fd,
+	                       .signals_all = !job->close_fd,
+	                       .leaves_survivors = !job->close_fd,
+	                       .may_share_cgroup = job->on_lost_command == NULL,
+	                       .stop_signal = job->stop_signal,
+	                       .kill_after_ms = (int)(job->kill_after_ns / CLOCK_NS_PER_MS)};
 	for (size_t i = 0; i < count; i++)
 		supervisor->command.spec.watchdog_fds[i] = supervisor->keep[i].from;
+	for (size_t i = 0; i < supervisor->set->count; i++)
+		if (supervisor->set->locks[i].turn.fd > 0)
+			supervisor->command.spec.watchdog_fds[count++] =
+			    supervisor->set->locks[i].turn.fd;
 	/*
 	 * Give the watchdog the lease first, because dlock may be suspended as soon as the command
 	 * runs.
@@ -143,6 +146,7 @@ static void start_on_lost_hook(struct lock_supervisor *supervisor, const struct 
 	                                   .mask = &supervisor->sig->before},
 	               &e) < 0)
 		dlock_warn(job, "%s", e.msg);
+	supervisor->command.proc.leftovers.spared = supervisor->hook.pid;
 	buf_done(&lost);
 }
 
@@ -152,7 +156,8 @@ static void handle_lost_lock(struct lock_supervisor *supervisor, const struct er
 	if (!supervisor->facts->is_lost && supervisor->set->job->on_lost_command != NULL)
 		start_on_lost_hook(supervisor, why);
 	supervisor->facts->is_lost = true;
-	supervisor->command.awaits_descendants = false;
+	if (supervisor->set->job->continues_if_lost)
+		supervisor->command.awaits_descendants = false;
 }
 
 /*
@@ -170,42 +175,40 @@ static bool handle_revocation_signal(struct lock_supervisor *supervisor, struct 
 }
 
 /* Explains the wait if background processes have outlived the command by a second. */
-static void report_awaited_orphan(struct lock_supervisor *supervisor)
+static void report_awaited_leftovers(struct lock_supervisor *supervisor)
 {
-	char label[PROC_LABEL_SIZE];
-	pid_t orphan;
+	struct buf names = {0};
 
-	if (supervisor->orphan_report_ns == 0)
-		supervisor->orphan_report_ns = clock_boot_ns() + CLOCK_NS_PER_SEC;
-	if (clock_boot_ns() < supervisor->orphan_report_ns ||
-	    (orphan = proc_find_orphan(&supervisor->command.proc)) == 0)
+	if (supervisor->leftover_report_ns == 0)
+		supervisor->leftover_report_ns = clock_boot_ns() + CLOCK_NS_PER_SEC;
+	if (clock_boot_ns() < supervisor->leftover_report_ns || supervisor->set->job->pid > 0)
 		return;
-	supervisor->orphan_report_ns = INT64_MAX;
+	supervisor->leftover_report_ns = INT64_MAX;
+	leftover_put_labels(&names, &supervisor->command.proc.leftovers.found);
 	dlock_warn(supervisor->set->job,
-	           "waiting for %s, which the command has left running; use --close to exit with "
-	           "the command (Ctrl-C or TERM may terminate that process)",
-	           proc_stat_label(orphan, label));
-	if (supervisor->set->slot != 0 && supervisor->command.proc.code == 0 &&
-	    supervisor->command.stop_request == 0 && command_has_jobs(&supervisor->command, NULL) &&
-	    ci_has_log())
-		dlock_warn(supervisor->set->job,
-		           "until then the job is not done, so other hosts wait and may repeat it; "
-		           "start a service with setsid");
+	           "waiting for %.*s, which the command has left running; use --close to exit with "
+	           "the command",
+	           (int)names.len, names.data);
+	buf_done(&names);
 }
 
 /*
- * Returns true if a --once job has succeeded and has left only detached daemons, which may run
+ * Returns true if a --once job has succeeded and has left only processes under nohup, which may run
  * forever.  Any other background process may still be doing the job's work.
  */
 static bool is_early_success(const struct lock_supervisor *supervisor)
 {
 	const struct command *command = &supervisor->command;
+	const struct leftover_list *left = &command->proc.leftovers.found;
 
 	if (supervisor->set->slot == 0 || supervisor->set->has_early_success ||
-	    supervisor->facts->is_lost)
+	    supervisor->facts->is_lost || command->timed_out || command->proc.code != 0 ||
+	    command->stop_request != 0 || left->count == LEFTOVER_LIST_MAX)
 		return false;
-	return command->has_exited && command->proc.code == 0 && command->stop_request == 0 &&
-	       !command_has_jobs(command, NULL);
+	for (unsigned i = 0; i < left->count; i++)
+		if (!proc_ignores(left->pid[i], SIGHUP))
+			return false;
+	return !proc_ignores(getpid(), SIGHUP);
 }
 
 static enum command_event wait_for_event(struct lock_supervisor *supervisor, struct err *e)
@@ -214,14 +217,15 @@ static enum command_event wait_for_event(struct lock_supervisor *supervisor, str
 	                       {.fd = supervisor->set->listener.fd, .events = POLLIN}};
 	enum command_event event;
 
-	if (supervisor->command.has_exited)
-		report_awaited_orphan(supervisor);
-	if (is_early_success(supervisor))
-		slot_record_early_success(supervisor->set);
+	if (supervisor->command.has_exited && supervisor->command.proc.leftovers.found.count > 0) {
+		report_awaited_leftovers(supervisor);
+		if (is_early_success(supervisor))
+			slot_record_early_success(supervisor->set);
+	}
 	if (ci_job_has_ended(supervisor->set))
 		return COMMAND_ENDED;
 	supervisor->command.alarm_ns = lock_set_next_action_ns(supervisor->set);
-	if (supervisor->set->job->runner != 0 || supervisor->adopts)
+	if (supervisor->set->job->runner != 0)
 		supervisor->command.alarm_ns =
 		    lock_min_ns(supervisor->command.alarm_ns, clock_boot_ns() + POLL_NS);
 	event = command_wait(&supervisor->command, fds, 2, WAIT_FOREVER, e);
@@ -247,12 +251,12 @@ static int renew_until_command_ends(struct lock_supervisor *supervisor, struct e
 			if (supervisor->set->job->job_env_file != NULL)
 				ci_job_terminate_step(supervisor->set, supervisor->sig);
 			handle_lost_lock(supervisor, &why);
-			if (!supervisor->set->job->continues_if_lost)
-				return command_stop(&supervisor->command, e);
+			supervisor->command.needs_stop |= !supervisor->set->job->continues_if_lost;
 		}
-		update_watchdog_lease(supervisor);
-		if (supervisor->command.needs_stop)
-			return command_stop(&supervisor->command, e);
+		if (!supervisor->command.needs_stop)
+			update_watchdog_lease(supervisor);
+		else if (command_stop(&supervisor->command, e) < 0)
+			return -1;
 	}
 	if (event == COMMAND_FAILED)
 		return -1;
@@ -261,7 +265,8 @@ static int renew_until_command_ends(struct lock_supervisor *supervisor, struct e
 	 * dlock may have been suspended while the lease expired and the watchdog stopped the
 	 * command.
 	 */
-	if (!supervisor->facts->is_late && !lock_set_check_leases(supervisor->set, &why))
+	if (!supervisor->facts->is_late && !supervisor->facts->is_lost &&
+	    !lock_set_check_leases(supervisor->set, &why))
 		handle_lost_lock(supervisor, &why);
 	return 0;
 }
@@ -274,11 +279,7 @@ static void record_command_result(struct lock_supervisor *supervisor)
 {
 	const struct command *command = &supervisor->command;
 	struct round_facts *facts = supervisor->facts;
-	char label[PROC_LABEL_SIZE];
 
-	if (command->abandoned != 0)
-		dlock_warn(supervisor->set->job, "no longer waiting for %s, which keeps running",
-		           proc_stat_label(command->abandoned, label));
 	facts->code = command->wait_interrupt != 0 ? TOOL_SIGNAL + command->wait_interrupt
 	                                           : command->proc.code;
 	facts->signal = command->proc.signal;
@@ -292,43 +293,61 @@ static void record_command_result(struct lock_supervisor *supervisor)
 	facts->was_killed = command->stop_request == 0 && command->proc.signal == SIGKILL;
 }
 
+/*
+ * Lets dlock exit with its command, although leftovers still hold the locks.  A keeper process
+ * continues as their supervisor, and so also records the slot and obeys a forced release.
+ */
+static int leave_locks_to_keeper(struct lock_supervisor *supervisor, struct err *e)
+{
+	const pid_t pid = command_fork_keeper(&supervisor->command);
+
+	if (pid > 0) {
+		lock_set_hand_over(supervisor->set);
+		return 0;
+	}
+	supervisor->set->is_keeper = pid == 0;
+	if (pid == 0)
+		supervisor->set->job->status.fd = -1;
+	return renew_until_command_ends(supervisor, e);
+}
+
 int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct round_facts *ret,
                              struct err *e)
 {
 	static const int signals[] = {SIGURG, 0};
-	const struct dlock_job *job = set->job;
-	const bool has_time_limit =
-	    lock_min_ns(lock_set_next_action_ns(set), job->max_hold_ns) != INT64_MAX;
-	/* After status 0, a restart must not add a second copy of a service that has forked. */
-	const bool must_wait = has_time_limit || job->restarts_always;
+	struct dlock_job *job = set->job;
+	/* A keeper has no watchdog to enforce a lease, and could not report --max-hold. */
+	const bool must_wait =
+	    lock_min_ns(lock_set_next_action_ns(set), job->max_hold_ns) != INT64_MAX ||
+	    job->restarts_always || job->pid > 0;
 	struct lock_supervisor supervisor = {.set = set, .sig = sig, .facts = ret};
 	int r;
 
-	/*
-	 * Without -o, a lock lasts as long as any process of the command runs.  A lock file stays
-	 * locked through the inherited descriptor, so we need to wait for those processes only if
-	 * there is a lease or --max-hold.  Some programs do not pass the descriptor on, so if the
-	 * command is killed while its children work, the watchdog keeps the file locked for them.
-	 */
+	if (job->pid > 0 && lock_set_is_inherited(set)) {
+		job->pid = dlock_job_inner_pid(job);
+		job->subshells = proc_subshells_of(job->pid, job->pid);
+	}
 	supervisor.command = (struct command){
 	    .kind = job->pid > 0 ? COMMAND_ATTACHED : COMMAND_WRAPPED,
 	    .attach_pid = job->pid,
 	    .sig = sig,
 	    .end_ns = job->max_hold_ns != INT64_MAX ? clock_boot_ns() + job->max_hold_ns : 0,
 	    .awaits_descendants = must_wait && !job->close_fd,
-	    .keeps_watchdog_after_signal = !must_wait && !job->close_fd,
 	    .stops_after_failure = job->restart,
+	    /* After status 0, a restart must not add a second copy of a service that has forked. */
+	    .stops_daemons = job->restarts_always,
+	    .owner = set->mark,
 	    .before = sync_tokens,
 	    .warn = report_command_warning,
 	    .arg = &supervisor};
-	supervisor.adopts = (has_time_limit || job->restart) && !job->close_fd;
-	if ((supervisor.adopts && proc_adopt(e) < 0) ||
-	    sig_open(&supervisor.revocation, signals, e) < 0)
+	if (sig_open(&supervisor.revocation, signals, e) < 0)
 		return -1;
 	r = start_locked_command(&supervisor, e) < 0 ? -1
 	                                             : renew_until_command_ends(&supervisor, e);
 	if (r >= 0 && set->slot != 0)
 		wrapped_await_cancellation(&supervisor.command);
+	if (r >= 0 && !must_wait && command_has_leftovers(&supervisor.command))
+		r = leave_locks_to_keeper(&supervisor, e);
 	if (r >= 0)
 		record_command_result(&supervisor);
 	command_done(&supervisor.command);

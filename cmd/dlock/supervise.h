@@ -1,9 +1,6 @@
 /*
  * supervise: runs the command while renewing its locks, and stops the command in time if a lock is
- * lost.
- *
- * A signal ends the wait for background processes without KILL.  A slow shutdown would otherwise be
- * cut short, and Ctrl-C would kill a deployed service.
+ * lost.  os/proc/leftover.h says which processes hold the locks.
  */
 #ifndef SHOAL_CMD_DLOCK_SUPERVISE_H
 #define SHOAL_CMD_DLOCK_SUPERVISE_H
@@ -14,7 +11,8 @@
 /*
  * Starts the command and renews the locks while it runs.  If a lease cannot be renewed, the command
  * is stopped before another process can get the lock.  Returns -1 on error; a code such as
- * PROC_NOT_FOUND means that the command never started.
+ * PROC_NOT_FOUND means that the command never started.  This function can also return in a
+ * forked process, which has set->is_keeper, and must exit after it has released the locks.
  */
 int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct round_facts *ret,
                              struct err *e);

@@ -30,10 +30,13 @@ static bool is_held_by_enclosing_dlock(const char *store, const char *name)
 }
 
 /* `dlock hold` cannot pass the store's password on, so it is taken from the variable again. */
-static const char *read_held_store(void)
+const char *find_held_store(const char *name)
 {
 	static const char *const names[] = {"SHOAL_STORE", "DLOCK_STORE"};
+	const char *held = tool_env("DLOCK_NAME");
 
+	if (held == NULL || (name != NULL && strcmp(name, held) != 0))
+		return NULL;
 	for (size_t i = 0; i < COUNT(names); i++)
 		if (tool_env(names[i]) != NULL)
 			(void)hide_store_password(tool_env(names[i]));
@@ -50,9 +53,8 @@ static int run_assert(struct opts *o)
 
 	(void)lock_query_parse_options(o, &store);
 	opts_need(o, 0, 1, "NAME");
-	if (store == NULL && list != NULL &&
-	    (o->operand_count == 0 || strcmp(o->operands[0], list) == 0))
-		store = read_held_store();
+	if (store == NULL)
+		store = find_held_store(o->operands[0]);
 	if (o->operand_count > 0)
 		list = o->operands[0];
 	if (list == NULL)

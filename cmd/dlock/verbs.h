@@ -18,4 +18,7 @@ int run_jobs(struct opts *o);
 int run_dlock_export(struct opts *o);
 int run_dlock_import(struct opts *o);
 
+/* Returns the store of the innermost enclosing lock, unless that lock has another name, or NULL. */
+const char *find_held_store(const char *name);
+
 #endif

@@ -15,12 +15,13 @@
 #include "base/count.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
-#include "os/proc/proc_descendants.h"
 #include "os/rand.h"
 #include "os/wait.h"
 #include "streams.h"
 #include "tool/ci.h"
 #include "tool/out.h"
+
+#define LEFTOVER_POLL_NS (20 * CLOCK_NS_PER_MS)
 
 #define LAST_ERROR_MAX (1 << 20)
 
@@ -183,7 +184,7 @@ static int run_backoff_attempt(struct retry_loop *t, struct guard_result *ret,
 	c->pipe_count = 0;
 	retry_input_end(&t->in);
 	is_final = (!is_last && attempt_output_overflowed(t, ret)) || ret->has_lost_reader ||
-	           ret->has_survivors || (!ret->ran && !ret->refused);
+	           (!ret->ran && !ret->refused);
 	if (t->b->rules.on_output && ret->status != 0 && !is_final && !is_last)
 		match = chain_search_output(c, &t->out, &t->b->patterns, ret, e);
 	*ret_end = (struct retry_end){.status = ret->status,
@@ -242,21 +243,26 @@ static enum retry_decision decide_on_retry(struct retry_loop *t, const struct re
 }
 
 /*
- * A command that got KILL, as for lack of memory, could not stop its workers, which would then run
- * beside the retry.  A process that still reads the input of a failed attempt would wait forever.
- * Daemons in other sessions, such as a shared ssh connection, are spared.
+ * Stops the processes that a failed attempt has left, which would run beside the retry, and waits
+ * for those of another user.  Returns false if the deadline ends that wait.
  */
-static void stop_leftover_processes(const struct chain *c)
+static bool stop_leftover_processes(struct chain *c, struct guard_result *ret)
 {
-	const struct proc_descendants left = {
-	    .mark = c->id, .is_one_session = true, .session = getsid(0)};
-	const int64_t kill_ns = wait_deadline_ms(COMMAND_KILL_AFTER_MS);
 	struct err ignored;
+	int signal = 0;
 
-	proc_descendants_signal(&left, SIGTERM);
-	while (proc_descendants_alive(&left) && clock_mono_ns() < kill_ns)
-		(void)wait_ready(NULL, 0, wait_deadline_ms(10), &ignored);
-	proc_descendants_signal(&left, SIGKILL);
+	if (!ret->ran || !command_has_leftovers(&c->last))
+		return true;
+	if (!ret->timed_out)
+		(void)command_stop(&c->last, &ignored);
+	while (signal <= 0 && proc_find_leftovers(&c->last.proc)) {
+		if (chain_left_ns(c) <= 0)
+			return false;
+		signal = chain_pause(c, LEFTOVER_POLL_NS, &ignored);
+	}
+	if (signal > 0 || (signal = c->last.stop_request) != 0)
+		guard_result_set_stopped(ret, signal);
+	return true;
 }
 
 /* Runs the command of --between, which may use up the time for the retry. */
@@ -265,10 +271,11 @@ static enum retry_decision prepare_retry(const struct retry_loop *t, int64_t pau
 {
 	struct retry_time at = {0};
 
-	/* The command of --between may have started helpers that the retries need. */
-	if (t->b->between == NULL && !ret->timed_out &&
-	    (ret->signal == SIGKILL || t->in.has_readers))
-		stop_leftover_processes(t->c);
+	/* A service that --between has started has the chain's mark too, and must be spared. */
+	if (t->b->between != NULL)
+		t->c->last.proc.mark = NULL;
+	if (!stop_leftover_processes(t->c, ret))
+		return RETRY_NO_TIME;
 	if (t->b->between == NULL || !ret->ran)
 		return RETRY_AGAIN;
 	if (!run_between_command(t->c, t->b, t->state.tries, ret))

@@ -1,22 +1,28 @@
 /* bulkhead: the guard that limits how many commands run at once. */
 #include <errno.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/container_of.h"
+#include "base/count.h"
 #include "base/deadline.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "bulkhead.h"
 #include "dlock/admin.h"
+#include "dlock/blockers.h"
 #include "dlock/dir/file_floor.h"
 #include "dlock/lease.h"
 #include "os/clock.h"
+#include "os/file.h"
+#include "os/wait.h"
 #include "tool/control_chars.h"
+#include "tool/out.h"
 #include "tool/service_dir.h"
-#include "tool/store/inherited_store.h"
 #include "tool/store/key.h"
+#include "tool/wrap/turn.h"
 
 #define TTL_NS   (10 * CLOCK_NS_PER_SEC) /* A directory store ignores the TTL. */
 #define HOST_MAX 64
@@ -37,7 +43,7 @@ static const struct opt options[] = {
     {'w', "wait", "DURATION", NULL, "wait no longer than this for a place"},
     {OPT_QUEUE, "queue", "N", NULL, "wait only if fewer than N commands are waiting"},
     {OPT_CLOSE, "close", NULL, NULL, "free the place when the command ends"},
-    {OPT_STRICT, "strict", NULL, NULL, "enforce the limit on nested commands, too"},
+    {OPT_STRICT, "strict", NULL, NULL, "has no effect; nested commands always keep the limit"},
     {OPT_TTL, "ttl", "DURATION", NULL, "the lease of a place on a server (10s, S3: 1m)"},
     ON_AWAY_OPTION(OPT_ON_AWAY),
     {'s', "store", "URL", "dir", "where places are kept; default: $DLOCK_STORE"},
@@ -52,7 +58,7 @@ struct bulkhead_place {
 	const struct bulkhead_link *b;
 	const struct chain *c;
 	struct lock *lock;
-	struct place_loan loan;
+	struct turn turn;
 	struct buf holder; /* Our JSON description, which `dlock who` shows. */
 };
 
@@ -135,62 +141,64 @@ static bool waiters_reach_limit(const struct bulkhead_place *p)
 	return n >= 0 && (uint32_t)n >= p->b->queue_max;
 }
 
+/* Returns the id of the innermost command around us that holds a place, or NULL. */
+static const char *find_enclosing_holder(const struct bulkhead_place *p)
+{
+	const char *const lists[] = {tool_env("DLOCK_HELD"), tool_env("SHOAL_GUARDS"),
+	                             p->c->first != &p->b->link ? p->c->id : NULL};
+	const char *found = NULL;
+	struct buf holders = {0};
+	struct err ignored;
+
+	if (lists[0] != NULL || lists[1] != NULL || lists[2] != NULL)
+		(void)lock_holders(p->lock, &holders, chain_request_deadline_ns(p->c), &ignored);
+	for (size_t i = 0; i < COUNT(lists) && holders.len > 0; i++)
+		for (struct span rest = span_str(lists[i] != NULL ? lists[i] : ""); rest.len > 0;) {
+			const struct span id = span_cut(&rest, ' ');
+
+			if (id.len == ID_HEX_LEN &&
+			    memmem(holders.data, holders.len, id.p, id.len) != NULL)
+				found = id.p;
+		}
+	buf_done(&holders);
+	return found;
+}
+
 bool bulkhead_queue_is_full(struct chain *c, const struct bulkhead_link *b)
 {
 	struct bulkhead_place p = {.b = b};
 	struct err ignored;
 	bool is_full = b->queue_max != UINT32_MAX && open_bulkhead_place(&p, c, &ignored) == 0 &&
-	               waiters_reach_limit(&p);
+	               waiters_reach_limit(&p) && find_enclosing_holder(&p) == NULL;
 
 	close_bulkhead_place(&p);
 	return is_full;
 }
 
-bool find_enclosing_place(struct chain *c, const struct bulkhead_link *b, struct place_loan *ret)
-{
-	struct bulkhead_place p = {.b = b};
-	struct err ignored;
-	const bool is_inside = may_have_enclosing_holder(c, b) &&
-	                       open_bulkhead_place(&p, c, &ignored) == 0 &&
-	                       loan_find(ret, c, b, p.lock);
-
-	close_bulkhead_place(&p);
-	return is_inside;
-}
-
 enum place_result { PLACE_FAILED, PLACE_TAKEN, PLACE_LENT, PLACE_NONE_FREE, PLACE_QUEUE_FULL };
 
-bool may_exceed_bulkhead(const struct bulkhead_link *b)
-{
-	if (!b->is_strict)
-		tool_warn(
-		    "'%s' is running more than %u commands, because several nested commands share "
-		    "the place of their enclosing command; use --strict to make them wait",
-		    b->name, b->jobs);
-	return !b->is_strict;
-}
-
+/* A call inside a holder takes a free place or its turn in the holder's place, whichever comes. */
 static enum place_result acquire_bulkhead_place(struct bulkhead_place *p, int64_t until_ns,
                                                 struct err *e)
 {
-	const int64_t from_ns = clock_mono_ns();
-	bool is_inside = false;
+	const char *outer = NULL;
 
 	for (bool first = true;; first = false) {
-		const int n = lock_try_acquire(p->lock, chain_request_deadline_ns(p->c), e);
+		int n = lock_try_acquire(p->lock, chain_request_deadline_ns(p->c), e);
 		int64_t next_ns;
 
 		if (n != 0)
 			return n > 0 ? PLACE_TAKEN : PLACE_FAILED;
-		if (first)
-			is_inside = loan_find(&p->loan, p->c, p->b, p->lock);
-		if (is_inside && (loan_try_borrow(&p->loan) || may_exceed_bulkhead(p->b)))
-			return PLACE_LENT;
+		if (first || outer != NULL)
+			outer = find_enclosing_holder(p);
+		if (outer != NULL &&
+		    (n = turn_try_take(&p->turn, outer, p->b->name, getpid(), e)) != 0)
+			return n > 0 ? PLACE_LENT : PLACE_FAILED;
 		if (clock_mono_ns() >= until_ns)
 			return PLACE_NONE_FREE;
-		if (first && waiters_reach_limit(p))
+		if (first && outer == NULL && waiters_reach_limit(p))
 			return PLACE_QUEUE_FULL;
-		next_ns = is_inside ? clock_mono_ns() + loan_pause_ns(from_ns) : until_ns;
+		next_ns = outer != NULL ? turn_next_attempt_ns(&p->turn) : until_ns;
 		if (lock_wait(p->lock, next_ns < until_ns ? next_ns : until_ns, e) < 0)
 			return PLACE_FAILED;
 	}
@@ -216,19 +224,81 @@ static enum place_result await_bulkhead_place(const struct chain *c, struct bulk
 	return result;
 }
 
+static void export_turn(const struct turn *turn)
+{
+	struct buf own = {0};
+	struct buf turns = {0};
+
+	turn_put(&own, turn, 0, "");
+	out_check_memory(&own);
+	turn_put_variable(&turns, buf_span(&own));
+	buf_done(&own);
+	buf_add_char(&turns, '\0');
+	out_check_memory(&turns);
+	if (setenv(TURN_VARIABLE, turns.data, 1) < 0)
+		tool_dief(TOOL_OSERR, "out of memory");
+	buf_done(&turns);
+}
+
+/* Frees the place, or leaves it to a keeper process until the command's leftovers have ended. */
+static void release_place(struct chain *c, const struct bulkhead_place *p)
+{
+	struct command last = c->last;
+	pid_t keeper = -1;
+	struct err e;
+
+	last.owner = c->id;
+	if (!p->b->closes_fd && command_has_leftovers(&last)) {
+		keeper = command_fork_keeper(&last);
+		while (keeper <= 0 &&
+		       command_wait(&last, NULL, 0, WAIT_FOREVER, &e) == COMMAND_READY)
+			;
+		file_close(&io_os, last.listener > 0 ? last.listener : -1);
+	}
+	if (keeper <= 0 && p->lock != NULL)
+		(void)lock_release(p->lock, WAIT_FOREVER, &e);
+	if (keeper == 0)
+		_exit(TOOL_OK);
+}
+
 static void run_holding_place(struct chain *c, const struct bulkhead_place *p,
                               struct guard_result *ret)
 {
-	int fd = lock_fd(p->lock);
+	const bool is_lent = p->lock == NULL;
+	const bool held_place = c->holds_place;
 	size_t at = 0;
 
 	while (c->keep[at] != 0)
 		at++;
-	c->keep[at] = fd > 0 ? fd : 0;
-	c->is_hidden[at] = p->b->closes_fd;
+	if (is_lent)
+		export_turn(&p->turn);
+	c->keep[at] = is_lent ? p->turn.fd : lock_fd(p->lock);
+	c->is_hidden[at] = p->b->closes_fd || is_lent;
+	c->holds_place |= !p->b->closes_fd;
 	chain_run_inner(c, &p->b->link, ret);
 	c->keep[at] = 0;
 	c->is_hidden[at] = false;
+	c->holds_place = held_place;
+	release_place(c, p);
+}
+
+static void refuse_for_lack_of_place(struct chain *c, const struct bulkhead_place *p,
+                                     const char *why, struct guard_result *ret)
+{
+	struct buf holders = {0};
+	struct buf names = {0};
+	struct err ignored;
+
+	refuse_bulkhead_call(c, p->b, why, ret);
+	(void)lock_holders(p->lock, &holders, chain_request_deadline_ns(c), &ignored);
+	if (lock_is_kept_by_leftovers(buf_span(&holders), &names))
+		guard_result_set_message(
+		    ret, p->b->link.name,
+		    "'%s' was not run: '%s' is held only by processes that ended "
+		    "commands have left: %.*s",
+		    c->command[0], p->b->name, (int)names.len, names.data);
+	buf_done(&holders);
+	buf_done(&names);
 }
 
 void count_bulkhead_outcome(const struct bulkhead_link *b, const char *outcome, int64_t wait_ns)
@@ -292,21 +362,20 @@ static void run_bulkhead(struct chain *c, struct chain_link *l, struct guard_res
 	}
 	result =
 	    open_bulkhead_place(&p, c, &e) < 0 ? PLACE_FAILED : await_bulkhead_place(c, &p, &e);
+	if (result == PLACE_NONE_FREE || result == PLACE_QUEUE_FULL)
+		refuse_for_lack_of_place(c, &p, result == PLACE_QUEUE_FULL ? QUEUE_FULL : NONE_FREE,
+		                         ret);
 	/* Closing the lock leaves the queue, where other commands would wait for us. */
 	if (result != PLACE_TAKEN)
 		close_bulkhead_place(&p);
-	if (result == PLACE_TAKEN || result == PLACE_LENT)
+	if (result == PLACE_TAKEN || result == PLACE_LENT) {
 		count_bulkhead_outcome(p.b, "run", clock_mono_ns() - from_ns);
-	if (result == PLACE_TAKEN)
 		run_holding_place(c, &p, ret);
-	else if (result == PLACE_LENT)
-		loan_run(&p.loan, c, p.b, ret);
-	else if (result == PLACE_FAILED)
+	} else if (result == PLACE_FAILED) {
 		handle_bulkhead_dir_error(c, p.b, &e, ret);
-	else
-		refuse_bulkhead_call(c, p.b, result == PLACE_QUEUE_FULL ? QUEUE_FULL : NONE_FREE,
-		                     ret);
+	}
 	close_bulkhead_place(&p);
+	turn_done(&p.turn);
 }
 
 /* ---- The command line */
@@ -334,7 +403,6 @@ static void parse_bulkhead_option(struct bulkhead_link *b, const struct opts *o,
 		b->closes_fd = true;
 		break;
 	case OPT_STRICT:
-		b->is_strict = true;
 		break;
 	case OPT_TTL:
 		b->ttl_ns = opts_duration_ns(o);
@@ -404,8 +472,6 @@ static int bulkhead_main(struct opts *o)
 	opts_need_command(o);
 	check_bulkhead_count(current_chain());
 	find_bulkhead_store(b->store_option, &b->store);
-	if (b->store_option == NULL)
-		warn_if_lock_store_inherited();
 	b->link.ends_chain = b->store.url.scheme != URL_FILE;
 	return chain_add(current_chain(), &b->link, o->command, o->command_count);
 }

@@ -25,51 +25,7 @@ struct bulkhead_link {
 	 * (--close).
 	 */
 	bool closes_fd;
-	/* Lend the place of an enclosing command to only one inner command at a time (--strict). */
-	bool is_strict;
 };
-
-/* ---- bulkhead_loan.c: lending the place of an enclosing command to a command inside it */
-
-struct place_loan {
-	/*
-	 * Identifies the enclosing holder and the bulkhead.  It is empty if no enclosing command
-	 * holds a place.
-	 */
-	char key[ID_HEX_LEN + 10];
-	int fd; /* The socket that represents the loan, or -1 if we do not have the loan. */
-};
-
-#define PLACE_LOAN_NONE ((struct place_loan){.fd = -1})
-
-/*
- * Returns false if this process has no enclosing guard or dlock that could hold a place in the
- * bulkhead.
- */
-bool may_have_enclosing_holder(const struct chain *c, const struct bulkhead_link *b);
-
-/*
- * Returns true, and sets loan->key, if a command that encloses this process holds a place in the
- * bulkhead's lock.
- */
-bool loan_find(struct place_loan *loan, const struct chain *c, const struct bulkhead_link *b,
-               struct lock *lock);
-
-/*
- * Tries to borrow the place of the enclosing command.  Returns false if another command has
- * borrowed it.
- */
-bool loan_try_borrow(struct place_loan *loan);
-
-/*
- * Returns how long a command that has been waiting for the loan since from_ns should pause before
- * it tries again.
- */
-int64_t loan_pause_ns(int64_t from_ns);
-
-/* Runs the rest of the chain in the borrowed place, and then ends the loan. */
-void loan_run(struct place_loan *loan, struct chain *c, const struct bulkhead_link *b,
-              struct guard_result *ret);
 
 /* ---- bulkhead.c */
 
@@ -78,14 +34,8 @@ void find_bulkhead_store(const char *given, struct store_target *ret);
 struct lock *open_bulkhead_lock(const struct store_target *t, const struct lock_options *requested,
                                 struct err *e);
 
-/* Returns true if the number of waiting commands has reached the limit of --queue. */
+/* Returns true if --queue refuses us.  A call inside a holder waits for its turn instead. */
 bool bulkhead_queue_is_full(struct chain *c, const struct bulkhead_link *b);
-
-/* Opens the bulkhead's lock just to call loan_find(), and returns its result. */
-bool find_enclosing_place(struct chain *c, const struct bulkhead_link *b, struct place_loan *ret);
-
-/* Returns true, and warns, if a nested command may run although it has no place. */
-bool may_exceed_bulkhead(const struct bulkhead_link *b);
 
 #define NONE_FREE  "no place was free"
 #define NO_REPLY   "the server has not replied before the deadline, so no place was taken"
@@ -100,8 +50,5 @@ void count_bulkhead_outcome(const struct bulkhead_link *b, const char *outcome, 
 
 /* Runs the rest of the chain in a bulkhead on a server, by wrapping it in dlock(1). */
 void run_server_bulkhead(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret);
-
-/* Starts that dlock.  Without --strict, it re-enters the place of an enclosing command. */
-void run_in_server_place(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret);
 
 #endif

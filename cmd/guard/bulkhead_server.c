@@ -20,8 +20,6 @@
 #include "os/file.h"
 #include "tool/helper.h"
 
-/* Minimum time between attempts, because each attempt starts a dlock process. */
-#define RETRY_MIN_NS   (100 * CLOCK_NS_PER_MS)
 /* Maximum number of arguments that are added to those of the command. */
 #define DLOCK_ARGS_MAX 18
 #define STATUS_MAX     (1u << 20)
@@ -107,8 +105,7 @@ static size_t add_dlock_arguments(struct dlock_command *p, const struct bulkhead
 		p->argv[at++] = p->ttl;
 	if (b->closes_fd)
 		p->argv[at++] = "--close";
-	if (b->is_strict)
-		p->argv[at++] = "--no-reenter";
+	p->argv[at++] = "--keep-store";
 	/*
 	 * Keep the variables of an enclosing lock, to which `dlock fence` and `dlock assert` in the
 	 * command must refer.
@@ -249,37 +246,6 @@ static bool run_through_dlock(struct chain *c, const struct bulkhead_link *b, in
 	return report->had_place;
 }
 
-/*
- * Runs a command with --strict whose enclosing command holds a place.  It alternates between trying
- * to borrow that place and waiting for a place of its own.
- */
-static void run_nested_strict(struct chain *c, const struct bulkhead_link *b,
-                              struct place_loan *loan, struct guard_result *ret)
-{
-	const int64_t wait_ns = dlock_wait_limit_ns(c, b);
-	const int64_t from_ns = clock_mono_ns();
-	struct dlock_report report;
-	int64_t waited_ns = 0;
-
-	while (!loan_try_borrow(loan)) {
-		const int64_t left_ns = deadline_left_ns(wait_ns, waited_ns);
-		const int64_t pause_ns = RETRY_MIN_NS + loan_pause_ns(from_ns);
-
-		if (run_through_dlock(c, b, left_ns < pause_ns ? left_ns : pause_ns, &report,
-		                      ret)) {
-			count_bulkhead_outcome(b, "run", waited_ns + report.wait_ns);
-			return;
-		}
-		if (left_ns <= pause_ns || ret->status != TOOL_TEMPFAIL || ret->stopped) {
-			handle_no_server_place(c, b, &report, ret);
-			return;
-		}
-		waited_ns = clock_mono_ns() - from_ns;
-	}
-	count_bulkhead_outcome(b, "run", waited_ns);
-	loan_run(loan, c, b, ret);
-}
-
 static bool may_try_again(const struct guard_result *r)
 {
 	return !r->stopped && (r->status == TOOL_TEMPFAIL || r->status == TOOL_UNAVAILABLE);
@@ -302,50 +268,17 @@ static bool run_unless_server_fails(struct chain *c, const struct bulkhead_link 
 	return had_place;
 }
 
-void run_in_server_place(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret)
+void run_server_bulkhead(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret)
 {
 	const int64_t wait_ns = dlock_wait_limit_ns(c, b);
 	struct dlock_report report;
 
-	if (b->runs_without_store && wait_ns > OPT_DURATION_MAX_NS
-	        ? run_unless_server_fails(c, b, &report, ret)
-	        : run_through_dlock(c, b, wait_ns, &report, ret))
-		count_bulkhead_outcome(b, "run", report.wait_ns);
-	else
-		handle_no_server_place(c, b, &report, ret);
-}
-
-/*
- * Runs a command without --strict whose enclosing command holds a place.  As in a directory, it
- * exceeds the limit only if it can neither get a free place at once nor borrow that place.
- */
-static void run_nested_at_once(struct chain *c, const struct bulkhead_link *b,
-                               struct place_loan *loan, struct guard_result *ret)
-{
-	struct bulkhead_link strict = *b;
-	struct dlock_report report;
-
-	strict.is_strict = true;
-	if (run_through_dlock(c, &strict, 0, &report, ret))
-		count_bulkhead_outcome(b, "run", report.wait_ns);
-	else if (!ret->stopped && !ret->timed_out &&
-	         (loan_try_borrow(loan) || may_exceed_bulkhead(b)))
-		loan_run(loan, c, b, ret);
-	else
-		handle_no_server_place(c, b, &report, ret);
-}
-
-void run_server_bulkhead(struct chain *c, const struct bulkhead_link *b, struct guard_result *ret)
-{
-	struct place_loan loan;
-
-	if (b->is_strict && find_enclosing_place(c, b, &loan))
-		run_nested_strict(c, b, &loan, ret);
-	else if (!b->is_strict && tool_env("DLOCK_HELD") != NULL &&
-	         find_enclosing_place(c, b, &loan))
-		run_nested_at_once(c, b, &loan, ret);
-	else if (dlock_wait_limit_ns(c, b) > 0 && bulkhead_queue_is_full(c, b))
+	if (wait_ns > 0 && bulkhead_queue_is_full(c, b))
 		refuse_bulkhead_call(c, b, QUEUE_FULL, ret);
+	else if (b->runs_without_store && wait_ns > OPT_DURATION_MAX_NS
+	             ? run_unless_server_fails(c, b, &report, ret)
+	             : run_through_dlock(c, b, wait_ns, &report, ret))
+		count_bulkhead_outcome(b, "run", report.wait_ns);
 	else
-		run_in_server_place(c, b, ret);
+		handle_no_server_place(c, b, &report, ret);
 }

@@ -195,46 +195,6 @@ void chain_run_inner(struct chain *c, const struct chain_link *l, struct guard_r
 	span_part_end(&part, ret->status);
 }
 
-/*
- * Returns why `guard` is ineffective when it comes before a backoff, as text for a warning, or NULL
- * if that order is fine.
- */
-static const char *problem_before_backoff(const char *guard)
-{
-	if (strcmp(guard, ratelimit_spec.name) == 0)
-		return "does not limit the retries: put it after the backoff";
-	if (strcmp(guard, breaker_spec.name) == 0)
-		return "is not checked before retries: put it after the backoff";
-	return NULL;
-}
-
-static bool link_precedes_guard(const struct chain_link *l, const struct tool_spec *guard)
-{
-	while ((l = l->inner) != NULL)
-		if (strcmp(l->name, guard->name) == 0)
-			return true;
-	return false;
-}
-
-static void warn_about_guard_order(const struct chain *c)
-{
-	for (const struct chain_link *l = c->first; l != NULL; l = l->inner) {
-		const char *why = problem_before_backoff(l->name);
-
-		if (why != NULL && link_precedes_guard(l, &backoff_spec)) {
-			tool_warn("a %s before a backoff %s", l->name, why);
-			return;
-		}
-		if (strcmp(l->name, ratelimit_spec.name) == 0 &&
-		    link_precedes_guard(l, &bulkhead_spec)) {
-			tool_warn(
-			    "a ratelimit before a bulkhead lets waiting commands start together: "
-			    "put it after the bulkhead");
-			return;
-		}
-	}
-}
-
 void chain_make_id(char ret[ID_HEX_LEN + 1])
 {
 	unsigned char id[ID_LEN];
@@ -274,7 +234,6 @@ static int run_whole_chain(struct chain *c)
 {
 	struct guard_result end = {0};
 
-	warn_about_guard_order(c);
 	open_chain(c);
 	c->first->run(c, c->first, &end);
 	/* After a time limit or a signal, a reader that has stalled must not delay the exit. */

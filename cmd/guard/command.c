@@ -117,6 +117,8 @@ static int start_guarded_command(struct supervised *s, struct err *e)
 	spec->mark = c->limit.mark != NULL ? c->limit.mark : c->id;
 	spec->spares_daemons = c->spares_daemons;
 	spec->leaves_survivors = true;
+	spec->tracks_leftovers = true;
+	spec->signals_all = c->holds_place;
 	r = command_start(&s->command, e);
 	buf_done(&text);
 	return r;
@@ -214,7 +216,6 @@ static void record_guarded_result(struct supervised *s, struct guard_result *end
 	end->signal = result.signal;
 	end->stopped = command->stop_request != 0;
 	end->timed_out = command->timed_out;
-	end->has_survivors = command->has_survivors;
 	end->has_lost_reader = has_lost_reader(s, result.status);
 }
 
@@ -241,7 +242,13 @@ void chain_run_command(struct chain *c, struct guard_result *ret)
 		c->has_started = true;
 	if (ret->ran)
 		verdict_add_command(c, &s.listener.evidence, ret);
-	command_done(&s.command);
+	command_done(&c->last);
+	c->last = s.command;
+	c->last.relay = NULL;
+	c->last.end_ns = c->last.alarm_ns = 0;
+	/* A command that still runs after an error is killed. */
+	if (!s.command.proc.ended)
+		command_done(&c->last);
 }
 
 void chain_run_fallback(struct chain *c, const char *string, struct guard_result *ret)

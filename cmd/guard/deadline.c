@@ -15,6 +15,7 @@
 #include "base/text.h"
 #include "guard.h"
 #include "os/clock.h"
+#include "os/proc/leftover_query.h"
 #include "tool/wrap/due_env.h"
 
 enum {
@@ -28,10 +29,6 @@ enum {
 
 /* The longest grace period that os/proc/proc.h supports: 24 days. */
 #define KILL_AFTER_MAX_NS (INT_MAX * CLOCK_NS_PER_MS)
-
-#define SURVIVORS_ADVICE                                                                          \
-	", but some of its processes belong to another user and are still running; run deadline " \
-	"as that user"
 
 struct deadline {
 	struct chain_link link;
@@ -75,6 +72,7 @@ static void run_deadline(struct chain *c, struct chain_link *l, struct guard_res
 	int64_t due_ns = deadline_after(clock_wall_ns(), d->limit_ns);
 	int64_t end_ns = deadline_after(clock_boot_ns(), d->limit_ns);
 	bool is_tightest = end_ns < outer.end_ns;
+	struct buf survivors = {0};
 
 	if (is_tightest) {
 		c->limit.end_ns = end_ns;
@@ -100,11 +98,14 @@ static void run_deadline(struct chain *c, struct chain_link *l, struct guard_res
 	if (ret->timed_out && ret->ran && is_tightest && !ret->is_output_late) {
 		if (d->preserves_status)
 			ret->status = ret->command_status;
-		guard_result_set_message(ret, l->name, "'%s' was ended after %s%s%s",
-		                         ret->skip == SKIP_BREAKER_OPEN ? "--else" : c->command[0],
-		                         d->text, d->unit,
-		                         ret->has_survivors ? SURVIVORS_ADVICE : "");
+		leftover_put_labels(&survivors, &c->last.proc.leftovers.found);
+		guard_result_set_message(
+		    ret, l->name, "'%s' was ended after %s%s%s%.*s",
+		    ret->skip == SKIP_BREAKER_OPEN ? "--else" : c->command[0], d->text, d->unit,
+		    survivors.len > 0 ? ", but only another user can end " : "", (int)survivors.len,
+		    survivors.len > 0 ? survivors.data : "");
 	}
+	buf_done(&survivors);
 }
 
 static bool is_infinite_duration(const char *text)

@@ -47,8 +47,6 @@ struct guard_result {
 	bool stopped; /* A signal has asked the chain to stop. */
 	/* The time limit passed while the command's output was still waiting for its reader. */
 	bool is_output_late;
-	/* Some of the command's processes could not be killed at the time limit. */
-	bool has_survivors;
 	/* The command has failed because the reader of our output has exited. */
 	bool has_lost_reader;
 	/* A guard refused to run the command.  wait_ns is how long it expects to keep refusing. */
@@ -127,6 +125,9 @@ struct chain {
 	 * for each attempt uses it, and so spares a service that --between has restarted.
 	 */
 	const char *attempt_id;
+	/* The command that ran last, whose leftovers can still be stopped or awaited. */
+	struct command last;
+	bool holds_place; /* The command's descendants hold a bulkhead's place in a directory. */
 	bool spares_daemons;
 	bool hides_deadline; /* Do not set DEADLINE in the command's environment. */
 };

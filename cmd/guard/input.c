@@ -240,9 +240,8 @@ int retry_input_begin(struct retry_input *in, bool is_retry, struct err *e)
 
 void retry_input_end(struct retry_input *in)
 {
-	in->has_readers = false;
 	for (size_t i = 0; i < in->pipe_count; i++)
-		in->has_readers |= input_pipe_end(&in->pipes[i]);
+		input_pipe_end(&in->pipes[i]);
 }
 
 void retry_input_close(struct retry_input *in)

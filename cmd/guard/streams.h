@@ -30,7 +30,6 @@ struct retry_input {
 	struct input_pipe *pipes;
 	size_t pipe_count;
 	size_t pipe_fd_count; /* Includes the descriptors that exceed INPUT_PIPES_MAX. */
-	bool has_readers;     /* The last attempt has left processes that can read a pipe. */
 };
 
 struct input_options {

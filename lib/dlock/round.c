@@ -6,8 +6,7 @@ const char *round_outcome_name(enum round_outcome outcome)
 {
 	static const char *const names[] = {
 	    [ROUND_COMMAND] = "command", [ROUND_LATE] = "late", [ROUND_LOST] = "lost",
-	    [ROUND_HELD] = "held",       [ROUND_DONE] = "done", [ROUND_INSIDE] = "inside",
-	    [ROUND_FAILED] = "failed"};
+	    [ROUND_HELD] = "held",       [ROUND_DONE] = "done", [ROUND_FAILED] = "failed"};
 
 	return names[outcome];
 }

@@ -17,7 +17,6 @@ enum round_outcome {
 	ROUND_LOST,    /* A lock was lost while the command ran. */
 	ROUND_HELD,    /* Another process holds a lock. */
 	ROUND_DONE,    /* The job has already run in its time slot. */
-	ROUND_INSIDE,  /* An enclosing dlock holds all locks. */
 	ROUND_FAILED   /* An error occurred. */
 };
 

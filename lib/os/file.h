@@ -274,6 +274,8 @@ off_t file_find_locked_exclusively(int fd, off_t from, off_t to);
 
 /* Releases a lock.  Does nothing if the lock is not held. */
 void file_unlock(int fd, off_t byte);
+/* Releases the locks on all bytes, although other processes may have copies of the fd. */
+void file_unlock_all(int fd);
 
 /*
  * Returns the type name ("nfs", "cifs", ...)  if the file is on a network file system, where locks,

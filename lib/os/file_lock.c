@@ -133,3 +133,8 @@ void file_unlock(int fd, off_t byte)
 {
 	(void)lock_retrying_eintr(fd, F_OFD_SETLK, F_UNLCK, byte);
 }
+
+void file_unlock_all(int fd)
+{
+	(void)fcntl(fd, F_OFD_SETLK, &(struct flock){.l_type = F_UNLCK, .l_whence = SEEK_SET});
+}

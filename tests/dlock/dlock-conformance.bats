@@ -259,7 +259,7 @@ teardown() { dlock_teardown; }
 }
 
 @test "a process that the command leaves running keeps the lock, except with -o" {
-	dlock job sh -c 'setsid sleep 1000 >/dev/null 2>&1 3>&- &
+	dlock job sh -c 'sleep 1000 >/dev/null 2>&1 3>&- &
 	    echo $! >left; echo $$ >pid' 3>&- &
 	started $!
 	wait_for 60 test -s pid
@@ -272,6 +272,19 @@ teardown() { dlock_teardown; }
 	kill "$(cat left)"
 }
 
+@test "a nested call inherits the store, unless the settings name a store" {
+	local outer=$DLOCK_STORE
+	unset DLOCK_STORE
+	use_state_dir_for_locks
+	dlock --store "$outer" job dlock inner dlock --store "$outer" assert inner
+	DLOCK_STORE=$PWD/other dlock --store "$outer" job \
+	    dlock inner dlock --store "$outer" assert inner
+	export SHOAL_ENV=$PWD/settings
+	echo "DLOCK_STORE=$PWD/fleet" >settings
+	dlock --store "$outer" job \
+	    sh -c 'dlock assert && dlock inner dlock --store fleet assert inner'
+}
+
 @test "a command can take its own lock again without waiting" {
 	local show='echo $DLOCK_NAME $DLOCK_TOKEN'
 	dlock job sh -c "$show; dlock job sh -c '$show'" >got
@@ -279,7 +292,7 @@ teardown() { dlock_teardown; }
 	dlock a sh -c "$show; dlock b dlock -n a sh -c '$show'" >got
 	[ "$(uniq got | wc -l)" -eq 1 ]
 	dlock job dlock --status-fd 4 job true 4>status
-	[ "$(jq -r .event status)" = inside ]
+	[ "$(jq -r .event status)" = $'inside\nended' ]
 	run -7 dlock job dlock job sh -c 'exit 7'
 	dlock job dlock -n -s job true
 	run -75 --separate-stderr dlock -s job dlock job true

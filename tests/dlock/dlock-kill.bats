@@ -41,21 +41,6 @@ leave_worker() {
 	[ -z "$(find /sys/fs/cgroup -name "shoal-$(<owner)")" ]
 }
 
-@test "if a shell exits with 128+N for a signal, the lock is held until its descendants end" {
-	run -137 leave_worker 'sh -c "kill -9 \$\$" || exit'
-	run -75 dlock -n job true
-	kill "$(<worker)"
-	dlock -w 60 job true
-}
-
-@test "TERM reaches a background process of the command while dlock waits for it to exit" {
-	leave_worker 'echo $PPID >dlock.pid' --max-hold 1h 2>messages 3>&- &
-	wait_for 60 grep -q 'waiting for' messages
-	kill "$(<dlock.pid)"
-	dlock -w 60 job true
-	ended worker
-}
-
 @test "a forced release stops the descendants of a killed command" {
 	run -143 leave_worker 'kill $$'
 	dlock release --force job --why test
@@ -63,9 +48,7 @@ leave_worker() {
 	dlock -n job true
 }
 
-@test "after a normal exit or with -o, a child without the descriptor does not hold the lock" {
-	run -1 leave_worker 'exit 1'
-	dlock -n job kill "$(<worker)"
+@test "with -o, a child does not hold the lock" {
 	run -137 leave_worker 'kill -9 $$' -o
 	dlock -n job kill "$(<worker)"
 }

@@ -1,5 +1,5 @@
-# Tests whether the processes that a command leaves running keep its lock.  With --max-hold, dlock
-# waits for those processes even with a directory store, as it always does with a server.
+# Tests which processes hold a lock after its command has ended.  With --max-hold, dlock waits for
+# those processes even with a directory store, as it always does with a server.
 # shellcheck disable=SC2016 # The inner shells expand the variables.
 
 load lib/dlock
@@ -46,72 +46,139 @@ holder_ends_with() {
 	exits_with "$1" wait "$holder"
 }
 
-@test "after TERM, a background process keeps the lock unless it has detached as a daemon" {
-	needs_directory
-	start_dlock 'setsid ./linger daemon 2>/dev/null & setsid ./linger worker & wait'
-	wait_for 60 test -s daemon.pid -a -s worker.pid
-	kill "$holder"
-	holder_ends_with 143
+# A daemon that has kept the lock's descriptor, unlike linger.
+DAEMON='setsid sh -c "echo \$\$ >daemon.pid; read -r _ <>gate" 2>/dev/null &'
+
+# bats test_tags=quick
+@test "a background process holds the lock without its descriptor, and a daemon does not" {
+	start_dlock "$DAEMON ./linger job & env -i setsid ./linger worker &"
+	wait_for 60 test -s daemon.pid -a -s job.pid -a -s worker.pid
+	[ "$store" != file ] || holder_ends_with 0
+	wait_for 60 kept_by
+	kill "$(<job.pid)"
+	wait_for 60 eval '[ "$(kept_by)" = "$(<worker.pid)" ]'
 	run -75 is_free
 	kill "$(<worker.pid)"
-	wait_for 60 is_free
+	dlock -w 60 job true
 	run ! ended daemon.pid
 }
 
-@test "a dlock with --max-hold keeps the lock after TERM while a detached child process runs" {
-	start_dlock 'setsid ./linger worker 2>/dev/null & wait' --max-hold 1h
-	wait_for 60 test -s worker.pid
-	kill "$holder"
-	wait_for 60 has_line err 'dlock: waiting for process'
-	run -75 is_free
-	kill "$holder"
-	holder_ends_with 143
-	ended worker.pid
+@test "a lock is free when dlock returns, if the command has left only daemons" {
+	local errors
+	for errors in err /dev/null; do
+		start_dlock "$DAEMON until [ -s daemon.pid ]; do sleep 0.01; done"
+		holder_ends_with 0
+		is_free
+		kill "$(<daemon.pid)"
+		rm daemon.pid
+	done
+	[ ! -s err ]
 }
 
-@test "a worker process keeps the lock after TERM even if dlock's own stderr is /dev/null" {
-	needs_directory
-	errors=/dev/null start_dlock 'setsid ./linger worker & wait'
-	wait_for 60 test -s worker.pid
-	kill "$holder"
-	holder_ends_with 143
-	[ "$(kept_by)" = "$(<worker.pid)" ]
-}
-
-@test "who names the background process that keeps a lock after dlock has exited" {
-	needs_directory
-	start_dlock 'setsid ./linger daemon 2>/dev/null & setsid ./linger worker & wait'
-	wait_for 60 test -s daemon.pid -a -s worker.pid
-	run -1 kept_by
-	kill "$holder"
-	holder_ends_with 143
-	[ "$(kept_by)" = "$(<worker.pid)" ]
-	[ "$(dlock who job --json | jq .pid)" = "$holder" ]
-	[ "$(dlock who job 2>&1 | awk 'NR > 1 { print $4 }')" = "$(<worker.pid)" ]
-	dlock release --force job --why test
-	ended worker.pid
-	run ! ended daemon.pid
-}
-
-@test "who names a background process that keeps the lock but has cleared its environment" {
-	needs_directory
-	dlock job env -i sh -c 'cat gate & echo $! >cat.pid' >/dev/null 2>&1 3>&-
-	run -0 env CI=true dlock who job
-	[[ $output == *"process $(<cat.pid) ("*") keeps the lock"* ]]
-}
-
-@test "dlock waits for a gpg-agent that it runs directly, but not for an agent that gpg starts" {
-	needs gpg gpg-agent
+@test "the agents of ssh and gpg and a Redis server hold no lock" {
+	needs gpg gpg-agent ssh-agent redis-server
 	GNUPGHOME=$(mktemp -d /tmp/gpg.XXXXXX) # The path of the agent's socket has to be short.
 	export GNUPGHOME
-	start_dlock 'echo data | gpg -q --batch --passphrase x -c >backup.gpg' --max-hold 1h
+	errors=/dev/null start_dlock 'echo data | gpg -q --batch --passphrase x -c >backup.gpg
+	    eval "$(ssh-agent -s)"; echo "$SSH_AGENT_PID" >agent.pid
+	    redis-server --port 0 --unixsocket own.sock --daemonize yes --pidfile own.pid'
 	holder_ends_with 0
-	[ -s backup.gpg ]
-	is_free
+	wait_for 60 is_free
+	wait_for 60 redis_serves own.sock
+	run ! ended agent.pid
 	[ "$(gpg-connect-agent --no-autostart killagent /bye)" = 'OK closing connection' ]
-	wait_for 60 test ! -e "$(gpgconf --list-dirs agent-socket)"
-	start_waiting_dlock 'exec gpg-agent --daemon'
+}
+
+@test "a worker in another session holds the lock even if its inherited stderr is /dev/null" {
+	errors=/dev/null start_dlock 'setsid ./linger worker &'
+	wait_for 60 test -s worker.pid
+	wait_for 60 kept_by
 	run -75 is_free
+}
+
+@test "the reader of dlock's output does not wait for a background process that keeps the lock" {
+	needs_directory
+	run -0 timeout 60 sh -c 'x=$(dlock job sh -c "./linger job >/dev/null 2>&1 & echo out" 2>&1)
+	    echo "$x"' 3>&-
+	[ "$output" = out ]
+	run -75 is_free
+}
+
+@test "a caller that only leftovers block fails with their names, even with -E 0" {
+	start_dlock './linger job & read -r _ <>gate'
+	wait_for 60 test -s job.pid
+	dlock -n -E 0 job false
+	kill "$(pgrep -P "$holder" -x sh)"
+	wait_for 60 kept_by
+	for wait in -n -w100ms; do
+		run -75 dlock "$wait" -E 0 job true
+		[[ $output == *"held only by"*"process $(<job.pid) (linger)"* ]]
+	done
+	run -1 dlock -n -E 1 job true
+	run -0 dlock who job
+	[[ $output == *"process $(<job.pid) (linger) keeps the lock"* ]]
+}
+
+@test "until the command has exited, TERM reaches every descendant" {
+	start_dlock "$DAEMON"' env -i setsid ./linger worker 2>/dev/null &
+	    trap "" TERM; : >ready; until [ -e end ]; do sleep 0.01; done'
+	wait_for 60 test -s daemon.pid -a -s worker.pid -a -e ready
+	kill "$holder"
+	wait_for 60 ended daemon.pid
+	wait_for 60 ended worker.pid
+	touch end
+	holder_ends_with 0
+}
+
+@test "after TERM or KILL has ended the command, a detached process still holds the lock" {
+	for target in holder command; do
+		rm -f ./*.pid
+		start_dlock 'echo $$ >command.pid
+		    setsid ./linger worker "trap \"\" TERM" 2>/dev/null & wait'
+		wait_for 60 test -s worker.pid
+		if [ $target = holder ]; then kill "$holder"; else kill -KILL "$(<command.pid)"; fi
+		wait_for 60 kept_by
+		run -75 is_free
+		kill -KILL "$(<worker.pid)"
+		dlock -w 60 job true
+	done
+}
+
+@test "a daemon that survives the HUP which has ended the command gets TERM" {
+	start_dlock 'setsid ./linger agent "trap \"\" HUP" 2>/dev/null & wait'
+	wait_for 60 test -s agent.pid
+	kill -HUP "$holder"
+	holder_ends_with 129
+	dlock -w 60 job true
+	ended agent.pid
+}
+
+@test "a daemon gets no signal when its lock's other leftovers are stopped" {
+	for how in TERM KILL force; do
+		rm -f ./*.pid
+		start_waiting_dlock "$DAEMON ./linger job &" --ttl 5s
+		wait_for 60 test -s daemon.pid -a -s job.pid
+		case $how in
+		force) dlock release --force job --why test ;;
+		*) kill -$how "$holder" ;;
+		esac
+		wait_for 60 ended job.pid
+		wait_for 60 gone "$holder"
+		run ! ended daemon.pid
+		kill "$(<daemon.pid)"
+		dlock -w 60 job true
+	done
+}
+
+@test "a forced release stops the leftovers after dlock has returned, and spares a daemon" {
+	needs_directory
+	start_dlock "$DAEMON env -i ./linger job &"
+	holder_ends_with 0
+	wait_for 60 test -s daemon.pid -a -s job.pid
+	timeout 25 dlock release --force job --why test
+	ended job.pid
+	run ! ended daemon.pid
+	is_free
 }
 
 @test "dlock does not wait for a child that it has inherited from the shell" {
@@ -125,9 +192,7 @@ holder_ends_with() {
 		start_waiting_dlock 'env -i setsid ./linger left &'
 		wait_for 60 test -s left.pid
 		kill -"$signal" "$holder"
-		holder_ends_with 0
-		has_line err 'Ctrl-C or TERM may terminate that process'
-		has_line err "terminating process $(<left.pid) "
+		holder_ends_with $((128 + $(kill -l "$signal")))
 		ended left.pid
 		is_free
 	done
@@ -158,38 +223,16 @@ holder_ends_with() {
 	[ -e cleaned ]
 }
 
-@test "TERM ends dlock's wait for a detached process, even if that process ignores TERM" {
-	start_waiting_dlock 'trap "" TERM; setsid ./linger left &'
-	wait_for 60 test -s left.pid
-	kill "$holder"
-	holder_ends_with 0
-	has_line err "no longer waiting for process $(<left.pid) "
-}
-
-@test "TERM ends the wait for a daemon that dlock may not signal, as after sudo" {
-	((EUID == 0)) || skip 'by design: only root can start a process of another user'
-	setpriv --bounding-set -kill --inh-caps -kill dlock --max-hold 1h job sh -c \
-	    'setsid setpriv --reuid 61001 tail -f /dev/null & echo $! >left.pid' \
-	    >/dev/null 2>err 3>&- &
-	local pid=$!
-	started $pid
-	wait_for 60 has_line err 'waiting for process'
-	wait_for 60 has_line "/proc/$(<left.pid)/comm" tail
-	kill "$pid"
-	wait_for 60 gone "$pid"
-	has_line err "no longer waiting for process $(<left.pid) "
-}
-
-@test "Ctrl-C ends dlock's wait for background processes, and stops those in the same session" {
-	terminal_start 'dlock --max-hold 1h job sh -c "./linger job & setsid ./linger service &"; :'
+@test "Ctrl-C stops the background processes that dlock waits for, but not a daemon" {
+	terminal_start 'dlock --max-hold 1h job sh -c "./linger job & setsid ./linger worker &
+	    setsid ./linger service 2>/dev/null &"; :'
 	wait_for 60 has_line screen 'waiting for process'
-	wait_for 60 test -s job.pid -a -s service.pid
+	wait_for 60 test -s job.pid -a -s worker.pid -a -s service.pid
 	press_ctrl_c
 	script_ends_with 130
 	is_free
 	ended job.pid
-	has_line screen "terminating process $(<job.pid) "
-	run ! has_line screen "terminating .*process $(<service.pid) "
+	ended worker.pid
 	run ! ended service.pid
 	terminal_close
 }
@@ -205,13 +248,21 @@ holder_ends_with() {
 }
 
 @test "a --once job is not done until its background work has finished" {
-	CI=true start_waiting_dlock './linger left &' --once=1d
-	wait_for 60 has_line err 'other hosts wait and may repeat it'
-	run -75 dlock --once=1d -n job touch again
+	start_dlock './linger left &' --once=1d
+	wait_for 60 kept_by
+	run -75 dlock --once=1d -n job sh -c './linger left &'
 	dlock release --force job --why test
-	holder_ends_with 70
 	dlock --once=1d job touch again
 	[ -e again ]
+}
+
+@test "a --once job is done when its background work ends, also after dlock has returned" {
+	start_dlock './linger left &' --once=1d
+	wait_for 60 kept_by
+	run -1 dlock jobs --name job
+	echo >gate
+	run -0 dlock -v --once=1d -w 60 job sh -c './linger left &'
+	[[ $output == *'was run already'* ]]
 }
 
 @test "a --once job is run again if dlock is killed during its background work" {
@@ -221,12 +272,12 @@ holder_ends_with() {
 	[ -e again ]
 }
 
-@test "a --once job that has left only a daemon is not repeated after a forced release" {
-	start_waiting_dlock 'setsid ./linger left &' --once=1d
+@test "a --once job that has left only a nohup process is not repeated after a forced release" {
+	start_waiting_dlock 'nohup ./linger left &' --once=1d
 	wait_for 60 dlock jobs --name job
 	dlock release --force job --why test
 	holder_ends_with 70
-	run -0 dlock -v --once=1d --rerun-failed job sh -c 'setsid ./linger left &'
+	run -0 dlock -v --once=1d --rerun-failed job sh -c 'nohup ./linger left &'
 	[[ $output == *'was run already'* ]]
 	[ "$(dlock jobs --name job --json | jq .status)" = 0 ]
 }
@@ -253,11 +304,11 @@ holder_ends_with() {
 	[ -e again ]
 }
 
-@test "a --once job is listed as one failed run if TERM stops its detached process" {
-	start_waiting_dlock 'setsid ./linger left &' --once=1d
+@test "a --once job is listed as one failed run if TERM stops its nohup process" {
+	start_waiting_dlock 'nohup ./linger left &' --once=1d
 	wait_for 60 dlock jobs --name job
 	kill "$holder"
-	holder_ends_with 0
+	holder_ends_with 143
 	[ "$(dlock jobs --name job --json | jq .status)" = 143 ]
 	dlock --once=1d --rerun-failed job touch again
 	[ -e again ]
@@ -306,4 +357,13 @@ has_lines() { [ "$(wc -l <"$1")" -eq "$2" ]; }
 	wait_for 60 test -s service.pid
 	kill -HUP "$holder"
 	holder_ends_with 129
+}
+
+@test "--restart=always stops a service that has forked, before it starts the next" {
+	start_dlock '[ ! -s daemon.pid ] ||
+	    { kill -0 "$(cat daemon.pid)" && touch twice; touch again; }
+	    rm -f daemon.pid; '"$DAEMON"' until [ -s daemon.pid ]; do sleep 0.01; done' \
+	    --restart=always
+	wait_for 60 test -e again
+	[ ! -e twice ]
 }

@@ -37,3 +37,24 @@ teardown() { dlock_teardown; }
 	run -75 dlock a dlock --once a true
 	[[ $output == *"so --once cannot be used here"* ]]
 }
+
+@test "calls that share a turn with their producer still exclude each other" {
+	echo 'mkdir busy || touch overlap; seq 10000 >/dev/null; echo >>ran; rmdir busy' >work
+	timeout 120 dlock job sh -c 'dlock job seq 200000 | xargs -P4 -n 10000 dlock job sh work'
+	[[ ! -e overlap && $(wc -l <ran) -eq 20 ]]
+}
+
+@test "the jobs of make take turns, although they share its pipe" {
+	needs make
+	echo 'mkdir busy || touch overlap; seq 100000 >/dev/null; rmdir busy' >work
+	printf 'all: a b c d e f\na b c d e f:\n\t+@dlock job sh work\n' >Makefile
+	MAKEFLAGS='' timeout 120 dlock job make -s -j 4
+	[ ! -e overlap ]
+}
+
+@test "the background process of an inner call keeps its turn" {
+	mkfifo gate
+	run -0 timeout 120 dlock job sh -c 'dlock job sh -c "cat gate &"
+	    dlock -n job echo second; echo "status $?"; : >gate; dlock job echo third'
+	[ "$output" = $'status 75\nthird' ]
+}

@@ -169,10 +169,9 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 @test "a script that loses its lock gets a signal, and KILL if it does not exit" {
 	local status=0
 	run_script <<-'END'
-	trap 'echo lost >>got' TERM
+	trap 'echo lost >>got; while :; do sleep 0.01; done' TERM
 	eval "$(dlock hold -k 3 job --pid $$)"
 	sh -c 'echo $$ >child; exec sleep 1000'
-	while :; do sleep 0.01; done
 	END
 	wait_for 60 test -s child
 	dlock release --force job --why 'it is stuck'
@@ -181,6 +180,102 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	has_line got lost
 	wait_for 60 ended child
 	wait_for 60 has_line err "dlock: 'job' was released by .* at $(hostname): it is stuck"
+}
+
+@test "a script that loses its lock stops, even if its TERM trap returns" {
+	local shell call
+	for shell in dash bash; do
+		for call in main 'main 2>&1 | cat'; do
+			rm -f child traps
+			$shell -c 'main() {
+				trap "echo TERM >>traps" TERM; trap "echo EXIT >>traps" EXIT
+				eval "$(dlock hold job --pid $$)"
+				sh -c "echo \$\$ >child; exec sleep 1000"
+				touch continued
+			}; '"$call" >/dev/null 2>&1 3>&- &
+			wait_for 60 test -s child
+			dlock release --force job --why test
+			[ "$call" != main ] || exits_with 70 wait $!
+			[ ! -e continued ]
+			[[ $call != main || $(paste -sd, traps) == TERM,EXIT ]]
+		done
+	done
+}
+
+@test "the lock of hold lasts until the script's commands have ended, except for daemons" {
+	local ending
+	for ending in TERM HUP KILL exit; do
+		rm -f ./*.pid
+		run_script <<-END
+		eval "\$(dlock hold job --pid \$\$)"
+		setsid sh -c 'echo \$\$ >daemon.pid; exec sleep 1000' 2>/dev/null &
+		sh -c 'echo \$\$ >copy.pid; exec sleep 1000' &
+		[ $ending = exit ] || wait
+		END
+		started "$(pid_in daemon.pid)"
+		started "$(pid_in copy.pid)"
+		[ $ending = exit ] || kill -$ending $script
+		wait_for 60 ended_pid $script
+		wait_for 60 eval '[ "$(dlock who job --json | jq .kept_by)" = "$(<copy.pid)" ]'
+		run -75 dlock -n -E 0 job true
+		[[ $output == *"process $(<copy.pid) "* ]]
+		kill "$(<copy.pid)"
+		dlock -w 60 job true
+		run ! ended daemon.pid
+	done
+}
+
+@test "a script that follows the previous run at once gets the lock with -n" {
+	for _ in 1 2 3 4 5; do sh -c 'eval "$(dlock hold -n job --pid $$)"'; done
+}
+
+@test "nested holds are counted, also under a wrapping dlock" {
+	cat >script <<-'END'
+	set -e
+	hold() { eval "$(dlock hold job --pid $$)"; }
+	is_taken() { env -u DLOCK_HELD dlock -n job true && exit 9; dlock assert job; }
+	hold
+	hold
+	hold
+	dlock release job
+	dlock release job
+	is_taken
+	hold
+	dlock release job
+	is_taken
+	dlock release job
+	END
+	sh -c '. ./script; env -u DLOCK_HELD dlock -n job true'
+	run -77 dlock job sh -c '. ./script; is_taken; dlock release job'
+}
+
+@test "a nested hold in a subshell gives its turn back when the subshell ends" {
+	run -0 timeout 60 dlock job sh -c 'main() { eval "$(dlock hold job --pid $$)"; echo $1; }
+	    main a | cat; (main b); dlock job echo c'
+	[ "$output" = $'a\nb\nc' ]
+}
+
+# bats test_tags=quick
+@test "parallel inner calls take turns, and each can lend its turn again" {
+	echo 'mkdir busy || touch overlap; dlock job echo >>ran; rmdir busy' >work
+	timeout 120 dlock job sh -c 'seq 8 | xargs -P4 -I{} dlock job sh work | cat'
+	[[ ! -e overlap && $(wc -l <ran) -eq 8 ]]
+	mkfifo gate
+	run -0 timeout 120 dlock job sh -c 'dlock job sh -c "echo >gate; read -r _ <gate" &
+	    read -r _ <gate; dlock -n job echo second; echo "status $?"; echo >gate; wait'
+	[ "$output" = 'status 75' ]
+}
+
+@test "inner calls that a pipe joins share a turn" {
+	local line
+	for line in 'dlock job seq 100000 | dlock job tail -n 1' \
+	    'dlock job seq 100000 | gzip | dlock job gunzip | cat | dlock job tail -n 1' \
+	    'dlock job tail -n 1 <(dlock job seq 100000)' \
+	    'x() { y=$(dlock job echo 100000); echo $y; }; x | dlock job cat' \
+	    'dlock job seq 100000 | { read -r _; dlock job true </dev/null; tail -n 1; }'; do
+		run -0 timeout 120 dlock job bash -o pipefail -c "$line"
+		[ "$output" = 100000 ]
+	done
 }
 
 @test "kill -9 of the background process of hold also stops the script" {

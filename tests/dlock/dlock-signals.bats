@@ -5,12 +5,15 @@ load lib/dlock
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
-# orphan: starts a process that still holds the lock "job" after its dlock has exited.  The process
-# writes its pid to job.pid.
+# orphan: starts a process that still holds the lock "job" after dlock and its keeper process are
+# gone.  The process writes its pid to job.pid.
 orphan() {
 	dlock job sh -c 'echo "$DLOCK_OWNER" >owner
 	    sh -c "echo \$\$ >job.pid; exec sleep 1000" >/dev/null 2>&1 &' 3>&-
 	started "$(pid_in job.pid)"
+	for pid in $(pgrep -x shoal-guard); do
+		[[ $(readlink "/proc/$pid"/fd/*) != *"$PWD/locks/job.lock"* ]] || kill -KILL "$pid"
+	done
 }
 
 # bystander NAME VARIABLE=VALUE: starts an unrelated process with that variable in its environment.

@@ -61,6 +61,7 @@ teardown() { dlock_teardown; }
 	[[ $owner =~ ^[0-9a-f]{32}$ ]]
 	cmp - env1 <<-END
 	DLOCK_HELD=$owner
+	DLOCK_HELD_STORE=$PWD/locks
 	DLOCK_NAME=job
 	DLOCK_OWNER=$owner
 	DLOCK_STORE=$PWD/locks

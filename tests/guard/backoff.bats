@@ -340,17 +340,6 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	[ "$(wc -l <tries)" -eq 6 ]
 }
 
-@test "a ratelimit or breaker placed outside backoff gets a warning that retries bypass it" {
-	export RATELIMIT_STORE=$PWD/limits BREAKER_STORE=$PWD/breakers
-	run -0 ratelimit -N api 1000/s -- breaker -N api -- backoff -- true
-	[[ $output == "backoff: a ratelimit before a backoff does not limit the retries"* ]]
-	[ "${#lines[@]}" -eq 1 ]
-	run -0 breaker -N api -- backoff -- true
-	[[ $output == "backoff: a breaker before a backoff is not checked before retries"* ]]
-	run -0 deadline 100 -- backoff -- breaker -N api -- ratelimit -N api 1000/s -- true
-	[ -z "$output" ]
-}
-
 @test "a retry in the background does not rewind the input of the enclosing loop" {
 	seq 3 >list
 	mkfifo go
@@ -384,26 +373,36 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	breaker check -s b api
 }
 
-@test "the worker processes that a killed command left running are stopped before the retry" {
+@test "the processes that a failed attempt has left are stopped before the retry, except daemons" {
 	cat >job <<-'END'
 	[ "$BACKOFF_TRY" = 1 ] || exec flock -n busy true
+	setsid sh -c 'echo $$ >daemon; exec sleep 100' >/dev/null 2>&1 3>&- &
+	until [ -s daemon ]; do sleep 0.01; done
 	exec 9>busy
 	flock 9
+	env -i setsid sleep 100 3>&- &
 	sleep 100 >/dev/null 2>&1 3>&- &
-	kill -9 $$
+	exit 1
 	END
 	backoff -n 2 --delay 0 -- sh job
+	kill "$(<daemon)"
+	rm daemon
+	backoff -n 2 --delay 0 --between 'flock -n busy true' -- sh job
+	kill "$(<daemon)"
 }
 
-@test "an attempt that exits with status 137 without being killed keeps its background process" {
-	mkfifo gate
-	cat >job <<-'END'
-	[ "$BACKOFF_TRY" = 1 ] || exec timeout 60 tee gate </dev/null
-	nohup cat gate >/dev/null 2>&1 3>&- &
-	timeout -s KILL 0.01 tail -f /dev/null
-	exit
-	END
-	backoff -n 2 --on 137 --delay 0 -- sh job
+@test "a service that --between has started is not stopped with the leftovers of an attempt" {
+	backoff -n 3 --delay 0 --between '[ -e service ] ||
+	    { sleep 100 >/dev/null 2>&1 3>&- & echo $! >service; }' -- \
+	    sh -c '[ "$BACKOFF_TRY" != 3 ] || exit 0; sleep 100 >/dev/null 2>&1 3>&- & exit 1'
+	run ! gone "$(<service)"
+	kill "$(<service)"
+}
+
+@test "the last attempt keeps its background process" {
+	run -1 backoff -n 2 --delay 0 -- \
+	    sh -c 'sleep 100 >/dev/null 2>&1 3>&- & echo $! >left; exit 1'
+	kill "$(<left)"
 }
 
 @test "with two attempts that fail with the same error message, the message is shown once" {

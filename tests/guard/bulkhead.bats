@@ -140,26 +140,27 @@ waiting() { [ "$(dlock who "$1" | grep -c ^waits)" -eq "$2" ]; }
 	both_ended pid
 }
 
+@test "a daemon keeps no place, and a refusal names the leftovers that do" {
+	mkfifo go
+	bulkhead -N disk -j 1 -- sh -c 'setsid sh -c "echo \$\$ >daemon; exec cat go" 2>/dev/null &
+	    until [ -s daemon ]; do sleep 0.01; done' >/dev/null 3>&-
+	started "$(<daemon)"
+	bulkhead -N disk -j 1 -w 0 -- python3 -c 'import subprocess
+print(subprocess.Popen(["cat", "go"], start_new_session=True).pid)' >worker 2>err 3>&-
+	started "$(<worker)"
+	run -75 bulkhead -N disk -j 1 -w 0 -- true
+	[[ $output == *"process $(<worker) (cat)" ]]
+	kill "$(<worker)"
+	bulkhead -N disk -j 1 -w 60 -- kill "$(<daemon)"
+}
+
 @test "a nested bulkhead with the same name runs without waiting, even at a limit of 1" {
 	[ "$(bulkhead -N disk -j 1 -- sh -c 'bulkhead -N disk -j 1 -- echo in')" = in ]
 	[ "$(bulkhead -N disk -j 1 -- bulkhead -N other -j 1 -- echo in)" = in ]
 	[ "$(bulkhead -N disk -j 1 -- bulkhead -N disk -j 1 -w 60 -- echo in)" = in ]
 }
 
-@test "a second concurrent nested command runs, with a warning that the limit is exceeded" {
-	mkfifo go
-	cat >outer <<-'END'
-	bulkhead -N disk -j 1 -- sh -c 'echo >go; read -r _ <go' &
-	read -r _ <go
-	bulkhead -N disk -j 1 -- echo second
-	echo >go
-	wait
-	END
-	run -0 bulkhead -N disk -j 1 -- sh outer
-	[[ $output == "bulkhead: 'disk' is running more than 1 commands"*--strict*second ]]
-}
-
-@test "--strict keeps nested commands within the outer limit" { strict_keeps_the_limit; }
+@test "nested commands stay within the outer limit" { nested_calls_keep_the_limit; }
 
 @test "--close frees the place although a daemon still runs" { close_frees_the_place; }
 

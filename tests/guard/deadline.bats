@@ -349,3 +349,14 @@ recording_command() {
 	done
 	run -124 env "$(grep ^DEADLINE= variables)" backoff -- touch ran
 }
+
+@test "a child with a new session and a new environment is ended too" {
+	scenario() {
+		rm -f pid
+		exits_with 124 deadline "$limit" -- sh -c \
+		    '(env -i setsid sh -c "echo \$\$ >pid; exec sleep 100" 2>/dev/null 3>&- &)
+		    sleep 100'
+	}
+	with_enough_time 300 scenario test -s pid
+	gone "$(<pid)"
+}

@@ -184,7 +184,7 @@ teardown() { dlock_teardown; }
 	bulkhead -N disk -j 1 -- true
 }
 
-@test "bulkhead: --strict keeps nested commands in the limit" { strict_keeps_the_limit; }
+@test "bulkhead: nested commands stay in the limit" { nested_calls_keep_the_limit; }
 
 @test "bulkhead: --close frees the place although a daemon still runs" { close_frees_the_place; }
 
@@ -225,8 +225,12 @@ teardown() { dlock_teardown; }
 	local -a outer=(dlock --store "$DLOCK_STORE" job)
 	use_state_dir_for_locks
 	"${outer[@]}" dlock assert
-	run -0 "${outer[@]}" dlock inner true
-	[[ $output == 'dlock: this lock is local, although'* ]]
+}
+
+@test "bulkhead: the store of -s does not become the store of the command's locks" {
+	local server=$DLOCK_STORE
+	DLOCK_STORE=$PWD/own bulkhead -s "$server" -N disk -j 1 -- dlock inner true
+	[ -e own/inner.lock ]
 }
 
 @test "bulkhead: without an enclosing lock, it sets DLOCK_NAME and DLOCK_TOKEN for the command" {
@@ -237,18 +241,6 @@ teardown() { dlock_teardown; }
 @test "--store before assert overrides the store of the enclosing lock" {
 	mkdir other
 	run -1 dlock job dlock --store ./other assert
-}
-
-@test "bulkhead: nested commands use the free places, and warn if they exceed the limit" {
-	cat >outer <<-'END'
-	for i in 1 2 3; do
-		bulkhead -N disk -j 2 -- sh -c ": >$i; until [ -e 3 ]; do sleep 0.01; done" &
-		until [ -e $i ]; do sleep 0.01; done
-	done
-	wait
-	END
-	run -0 timeout 120 bulkhead -N disk -j 2 -- sh outer
-	[[ $output == *"'disk' is running more than 2 commands"* && ${#lines[@]} == 1 ]]
 }
 
 @test "bulkhead: the wait for a background process prints one message that suggests --close" {

@@ -160,14 +160,6 @@ keeps_reserved_turns() { waits_minutes 30 ratelimit check -N api --burst 2 2/h; 
 	cmp rest <(seq 2 50)
 }
 
-@test "a ratelimit that wraps a bulkhead gets a warning to reverse the order" {
-	export DLOCK_STORE=$PWD/places
-	run -0 ratelimit -N api 1000/s -- bulkhead -N api -j 1 -- true
-	[[ $output == *'put it after the bulkhead' ]]
-	run -0 bulkhead -N api -j 1 -- ratelimit -N api 1000/s -- true
-	[ -z "$output" ]
-}
-
 @test "a damaged state file is reset" {
 	ratelimit -N api 1/h -- true
 	flip_bit limits/api.rate 30

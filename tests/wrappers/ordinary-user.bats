@@ -65,25 +65,15 @@ all_run() {
 	in_host install -m 4755 "$(command -v setpriv)" /usr/local/bin/become
 	in_host mkfifo /home/release
 	as ann become --reuid 61002 true || skip 'by design: set-user-ID programs are disabled here'
-	# With -k 0 the watchdog acts at the same time as deadline, and must not delay the exit.  If
-	# the watchdog acts first, deadline cannot see the surviving processes, so the message is
-	# tested with -k 16.
+	# With -k 0 the watchdog acts at the same time as deadline, and must not delay the exit.
 	scenario() {
 		exits_with 124 as ann timeout -s KILL 90 deadline -k "$grace" "$limit" -- sh -c \
 		    'become --reuid 61002 cat /home/release >/dev/null 2>&1; true' 2>err 3>&-
 	}
 	# The FIFO has a reader only if the command had changed its user before the deadline.
 	release_survivor() { in_host timeout 10 sh -c ': >/home/release'; }
-	for grace in 0 16; do with_enough_time 3000 scenario release_survivor; done
-	grep -q 'its processes belong to another user and are still running' err
-	# A retry would run beside the survivor.
-	retried() {
-		exits_with 124 as ann timeout -s KILL 90 backoff -n 2 --delay 0 --status-fd 2 -- \
-		    deadline -k 16 "$limit" -- sh -c \
-		    'become --reuid 61002 cat /home/release >/dev/null 2>&1; true' 2>err 3>&-
-	}
-	with_enough_time 3000 retried release_survivor
-	run ! grep -q '"again"' err
+	for grace in 0 1; do with_enough_time 3000 scenario release_survivor; done
+	grep -q 'only another user can end process .* (cat)' err
 }
 
 @test "breaker --else-last does not follow the link of another user" {
@@ -106,7 +96,7 @@ all_run() {
 # following parent pids.
 @test "dlock --max-hold and --restart stop a daemon that has cleared its environment" {
 	local daemon='env -i setsid -f sh -c "echo; exec sleep 1000" 2>&- | read -r _'
-	run -124 as ann dlock --max-hold 1s job sh -c "$daemon" 3>&-
+	run -124 as ann dlock --max-hold 1s job sh -c "$daemon; sleep 1000" 3>&-
 	as ann dlock -n job true
 	as ann dlock -w 60 --restart job sh -c "cd; rm ran && exit; : >ran; $daemon; false" 3>&-
 }

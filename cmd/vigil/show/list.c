@@ -227,7 +227,7 @@ static bool wait_for_top_refresh(const struct sig *sig)
 	if (fds[0].revents != 0 && (read(0, &key, 1) != 1 || key == 'q' || key == END_OF_INPUT))
 		return false;
 	while (fds[1].revents != 0 && sig_next(sig, &got) == 1)
-		if (got.signal != SIGWINCH && got.signal != SIGCONT)
+		if (got.signal != SIGWINCH && got.signal != SIGCONT && got.signal != SIGCHLD)
 			return false;
 	return true;
 }

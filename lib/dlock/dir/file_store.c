@@ -7,8 +7,8 @@
  * and that of the directory are synced before the first token is issued.
  *
  * Holding the lock means holding an open file description lock on byte 0 (LOCK_BYTE).  The command
- * inherits the descriptor, so the kernel keeps other processes out until the last process of the
- * command has exited, even if dlock itself dies.  Byte 1 (SLOT_BYTE) is locked briefly while a
+ * inherits the descriptor, so the kernel keeps other processes out even if dlock and its watchdog
+ * are killed.  Byte 1 (SLOT_BYTE) is locked briefly while a
  * shared holder writes its slot, because several of them may arrive at the same time.
  */
 #include <errno.h>
@@ -411,16 +411,21 @@ static int dir_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 }
 
 /*
- * Closes our descriptor without unlocking it, so that processes that the command left running keep
- * the lock.
+ * Closing would not be enough, because a daemon may have inherited the descriptors.  inotify(7)
+ * then reports no close to lock_watch() either, so the file is opened and closed once more.
  */
 static int dir_lock_release(struct lock *l, int64_t deadline_ns, struct err *e)
 {
+	const struct dir_lock *f = (struct dir_lock *)l;
+
 	(void)deadline_ns;
-	(void)e;
+	if (l->path_fd >= 0)
+		file_unlock(l->path_fd, FILE_FLOCK);
+	file_unlock_all(l->fd);
 	file_close_and_clear(&l->path_fd);
-	file_close(((struct dir_lock *)l)->io, l->fd);
+	file_close(f->io, l->fd);
 	l->fd = -1;
+	file_close(f->io, file_open(f->io, f->dir, f->name, O_RDWR | O_NOFOLLOW, 0, e));
 	return 1;
 }
 

@@ -7,11 +7,13 @@
 #include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "os/file.h"
 #include "os/linux.h"
 #include "os/proc/detached.h"
+#include "os/proc/open_fds.h"
 #include "os/wait.h"
 
 /* The parent may have died before prctl() asked for a signal at its death. */
@@ -53,6 +55,27 @@ int background_detach(struct err *e)
 	prctl(PR_SET_PDEATHSIG, 0);
 	(void)setsid();
 	return dup2(0, 1) < 0 ? err_sys(e, "close stdout") : 0;
+}
+
+/* The number stays in use, because other modules may still write to it or close it. */
+static void drop_stream(int fd, bool is_cloexec, void *arg)
+{
+	struct stat st;
+
+	(void)arg;
+	if (fstat(fd, &st) == 0 && (!is_cloexec || S_ISFIFO(st.st_mode)) &&
+	    st.st_rdev != makedev(1, 3))
+		(void)detached_drop_stream(fd);
+}
+
+void background_drop_streams(const char *name)
+{
+	prctl(PR_SET_NAME, name);
+	(void)setsid();
+	(void)!chdir("/");
+	for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+		drop_stream(fd, false, NULL);
+	(void)open_fds_visit(drop_stream, NULL);
 }
 
 bool background_borrow_stderr(pid_t pid)

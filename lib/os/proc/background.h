@@ -31,6 +31,12 @@ pid_t background_fork(int *ret_fd, struct err *e);
  */
 int background_detach(struct err *e);
 
+/*
+ * Turns a child of fork(2) into a background process with this name.  Its pipes and inherited
+ * descriptors then lead to /dev/null, so that no reader waits for it.
+ */
+void background_drop_streams(const char *name);
+
 /* Replaces standard error by that of another process.  Returns false if we may not use it. */
 bool background_borrow_stderr(pid_t pid);
 

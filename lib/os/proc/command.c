@@ -4,14 +4,23 @@
 #include <unistd.h>
 
 #include "os/clock.h"
-#include "os/proc/proc_descendants.h"
+#include "os/proc/background.h"
+#include "os/proc/leftover_query.h"
 #include "os/proc/proc_stat.h"
+#include "os/proc/proc_watchdog.h"
 #include "os/wait.h"
 
-#define DESCENDANTS_POLL_MS 50
-#define HUP_EXIT_NS         (COMMAND_KILL_AFTER_MS * CLOCK_NS_PER_MS)
+/* The pause between two looks at the leftovers grows with their age, between these limits. */
+#define POLL_MIN_NS  (2 * CLOCK_NS_PER_MS)
+#define POLL_MAX_NS  (200 * CLOCK_NS_PER_MS)
+#define POLL_DIVISOR 8
+/*
+ * A process that the command has only just started or signalled needs a moment to detach or exit.
+ */
+#define SETTLE_NS    (100 * CLOCK_NS_PER_MS)
+#define HUP_EXIT_NS  (COMMAND_KILL_AFTER_MS * CLOCK_NS_PER_MS)
 
-enum { FD_END, FD_SIGNAL, FD_WATCHDOG, FD_TIMER, OWN_FDS };
+enum { FD_END, FD_SIGNAL, FD_WATCHDOG, FD_TIMER, FD_QUERY, OWN_FDS };
 
 static int64_t earlier(int64_t a, int64_t b)
 {
@@ -37,7 +46,7 @@ static int64_t grace_ns(const struct command *c)
 
 int command_open_signals(struct sig *sig, struct err *e)
 {
-	return sig_open(sig, proc_has_terminal() ? sig_at_terminal : sig_forwarded, e);
+	return sig_open(sig, sig_forwarded, e);
 }
 
 /*
@@ -204,7 +213,8 @@ int command_stop(struct command *c, struct err *e)
 	const int64_t deadline_ns = clock_mono_ns() + (kill_ns - now_ns);
 	const struct proc_pause pause = {serve_descendants, c->relay};
 
-	if (c->proc.ended)
+	c->needs_stop = false;
+	if (c->proc.ended && !proc_find_leftovers(&c->proc))
 		return 0;
 	/* A service that is still running has survived its HUP, so that was not a stop request. */
 	if (c->stops_after_failure && c->stop_request == SIGHUP && !c->has_exited)
@@ -214,49 +224,37 @@ int command_stop(struct command *c, struct err *e)
 	c->proc.spare_watchdog = NULL;
 	proc_set_time_limit(&c->proc, kill_ns, kill_ns);
 	proc_begin_stop(&c->proc);
-	if (serve_until_exit(c->relay, c->proc.pidfd, deadline_ns, e) < 0 ||
+	if ((!c->proc.ended && serve_until_exit(c->relay, c->proc.pidfd, deadline_ns, e) < 0) ||
 	    proc_finish_stop(&c->proc, deadline_ns, &pause, e) < 0)
 		return -1;
-	if (c->awaits_descendants || c->stops_after_failure)
-		(void)proc_find_orphan(&c->proc); /* This reaps the adopted processes. */
+	(void)proc_find_leftovers(&c->proc);
+	c->exit_ns = clock_mono_ns();
 	record_command_exit(c);
 	return 0;
 }
 
-/*
- * Stops a command that has reached its time limit.  We adopt its orphans meanwhile, in order to
- * detect processes of another user, which we cannot kill.
- */
 static enum command_event stop_at_limit(struct command *c, struct err *e)
 {
-	struct err ignored;
-
 	c->timed_out = true;
-	(void)proc_adopt(&ignored);
+	c->end_ns = 0;
+	/* The caller has to go on renewing its leases beside a command that we may not signal. */
+	if (kill(c->proc.pid, 0) < 0 && errno == EPERM && !c->has_exited) {
+		proc_begin_stop(&c->proc);
+		return COMMAND_READY;
+	}
 	if (command_stop(c, e) < 0)
 		return COMMAND_FAILED;
-	c->has_survivors = proc_has_foreign_children();
-	proc_stop_adopting();
-	return COMMAND_ENDED;
-}
-
-static void reset_leftover_rule(struct proc *p)
-{
-	p->leftovers = (struct leftover_rule){.command = p->pid, .session = getsid(0)};
+	return c->awaits_descendants ? COMMAND_READY : COMMAND_ENDED;
 }
 
 static enum command_event reap_command(struct command *c, struct err *e)
 {
-	if (c->awaits_descendants && c->stop_request != 0) {
-		reset_leftover_rule(&c->proc);
-		c->abandoned = proc_find_orphan(&c->proc);
-	}
 	if (c->kind != COMMAND_ATTACHED && proc_wait(&c->proc, NULL, WAIT_FOREVER, e) < 0)
 		return COMMAND_FAILED;
 	record_command_exit(c);
 	/* If we were suspended at the time limit, the watchdog has stopped the command for us. */
-	c->timed_out = c->proc.signal != 0 && c->stop_request == 0 &&
-	               clock_boot_ns() >= never_if_zero(c->end_ns);
+	c->timed_out |= c->proc.signal != 0 && c->stop_request == 0 &&
+	                clock_boot_ns() >= never_if_zero(c->end_ns);
 	return COMMAND_ENDED;
 }
 
@@ -271,7 +269,9 @@ void command_done(struct command *c)
 	c->proc.signal = ended.signal;
 	if (c->timer > 0)
 		close(c->timer);
-	c->timer = 0;
+	if (c->listener > 0)
+		close(c->listener);
+	c->timer = c->listener = 0;
 	c->former_pid = ended.pid;
 }
 
@@ -303,16 +303,6 @@ static void replace_watchdog(struct command *c)
 	}
 }
 
-/* The search for descendants also reaps those that have ended, so it runs after every wait. */
-static bool is_finished(const struct command *c)
-{
-	const bool has_descendants =
-	    (c->awaits_descendants || c->stops_after_failure) && proc_find_orphan(&c->proc) != 0;
-
-	return c->has_exited && !c->defers_end &&
-	       (!has_descendants || !c->awaits_descendants || c->kind == COMMAND_ATTACHED);
-}
-
 bool command_was_killed(const struct command *c)
 {
 	const struct proc *p = &c->proc;
@@ -328,105 +318,123 @@ static bool has_survived_hup(const struct command *c)
 	       (command_was_killed(c) || clock_boot_ns() - c->stop_request_ns > HUP_EXIT_NS);
 }
 
+/* A command that has handled HUP or Ctrl-C, and then succeeds, was not stopped by it. */
+static bool has_exited_by_itself(const struct command *c)
+{
+	if (c->needs_stop || c->timed_out || sig_is_termination(c->proc.signal) ||
+	    c->proc.signal == SIGKILL)
+		return false;
+	return c->stop_request == 0 || has_survived_hup(c) ||
+	       (c->proc.code == 0 && c->stop_request != SIGTERM);
+}
+
+/*
+ * Daemons take HUP as a request to reload.  A shell's background jobs ignore INT, and Ctrl-C
+ * reaches only our process group.
+ */
+static bool has_missed_request(pid_t pid, const void *arg)
+{
+	const struct command *c = arg;
+
+	return leftover_is_detached(&c->proc.leftovers, pid) ||
+	       (c->stop_request == SIGINT &&
+	        (proc_ignores(pid, SIGINT) || (sig_has_ctrl_c() && getpgid(pid) != getpgrp())));
+}
+
+/* Sends TERM to the leftovers that a stop request has not stopped, as they would keep the lock. */
+static void repeat_stop_request(const struct command *c)
+{
+	struct proc_descendants r = proc_get_descendants(&c->proc);
+
+	r.pid = 0;
+	r.own_group = false;
+	r.accepts = has_missed_request;
+	r.arg = c;
+	if (c->spec.signals_all && c->stop_request != 0 && c->stop_request != SIGTERM)
+		proc_descendants_signal(&r, SIGTERM);
+}
+
 /* Decides what happens to the descendants of a command that has just exited. */
 static void examine_command_exit(struct command *c)
 {
+	struct leftovers *leftovers = &c->proc.leftovers;
+
+	c->exit_ns = clock_mono_ns();
 	proc_peek_status(&c->proc);
 	if (c->stops_after_failure && has_survived_hup(c))
 		c->stop_request = 0;
 	c->needs_stop = c->stops_after_failure && c->proc.code != 0 && c->stop_request == 0 &&
 	                clock_boot_ns() < never_if_zero(c->end_ns);
-	reset_leftover_rule(&c->proc);
-	if (!c->needs_stop && c->keeps_watchdog_after_signal && command_was_killed(c)) {
-		leftover_skip_daemons(&c->proc.leftovers);
-		proc_leave_to_watchdog(&c->proc);
-	}
+	if (c->kind == COMMAND_ATTACHED)
+		leftovers->parent = 0;
+	leftovers->spares_daemons = c->spec.tracks_leftovers && has_exited_by_itself(c);
+	if (!leftovers->spares_daemons)
+		repeat_stop_request(c);
 }
 
-bool command_has_jobs(const struct command *c, struct buf *labels)
+/* Forwards the pending signals, and reaps the adopted processes that have ended. */
+static void handle_signals(struct command *c, bool is_exiting)
 {
-	struct leftover_rule rule = c->proc.leftovers;
+	const int signal = forward_signals(c);
 
-	rule.skips_other_sessions = true;
-	return proc_list_orphans(&c->proc, &rule, labels) != 0;
-}
-
-/* A shell's background jobs ignore INT, and Ctrl-C reaches only our process group. */
-static bool has_missed_int(pid_t pid, const void *rule)
-{
-	return leftover_counts(pid, rule) &&
-	       (proc_ignores(pid, SIGINT) || (sig_has_ctrl_c() && getpgid(pid) != getpgrp()));
-}
-
-static void report_signalled(const struct command *c, const struct buf *labels)
-{
-	struct err e;
-
-	if (labels->len == 0 || c->warn == NULL)
+	if (!is_exiting)
+		(void)proc_find_leftovers(&c->proc);
+	if (!c->has_exited || !sig_is_termination(signal))
 		return;
-	err_set(&e, EINTR, "terminating %.*s", (int)labels->len, labels->data);
-	c->warn(c->arg, &e);
+	if (c->proc.code == 0 && c->awaits_descendants)
+		c->wait_interrupt = c->stop_request;
+	if (signal != SIGTERM)
+		repeat_stop_request(c);
 }
 
-/*
- * Handles signals after the command has exited.  After INT or TERM we wait for a detached process
- * only if the signal stops it, so that it keeps the lock while it cleans up.  Ctrl-C spares other
- * sessions, where a service that the command has deployed would be.
- */
-static void signal_leftovers(struct command *c)
+static bool is_finished(struct command *c)
 {
-	struct leftover_rule *rule = &c->proc.leftovers;
-	struct proc_descendants below = {.adopter = getpid(),
-	                                 .watchdog = c->proc.watchdog_pid,
-	                                 .mark = c->proc.mark,
-	                                 .accepts = leftover_is_unstoppable,
-	                                 .arg = rule};
-	struct buf jobs = {0};
-	struct buf orphans = {0};
-	/* Look first, because the signal makes programs exit, or ignore a further TERM. */
-	const bool has_jobs = command_has_jobs(c, &jobs);
-	const bool has_unstoppable = proc_descendants_alive(&below);
-	int signal;
-
-	(void)proc_list_orphans(&c->proc, rule, &orphans);
-	signal = forward_signals(c);
-	if (signal == SIGINT || signal == SIGTERM) {
-		rule->skips_other_users = true;
-		rule->skips_unstoppable |= has_unstoppable;
-		rule->skips_other_sessions |= signal == SIGINT && sig_has_ctrl_c();
-		if (rule->skips_other_sessions || (has_jobs && c->proc.code == 0))
-			c->wait_interrupt = signal;
-		below.accepts = has_missed_int;
-		if (signal == SIGINT)
-			proc_descendants_signal(&below, SIGTERM);
-		report_signalled(c, rule->skips_other_sessions ? &jobs : &orphans);
+	if (!c->has_exited || c->defers_end || c->needs_stop ||
+	    (c->awaits_descendants && proc_find_leftovers(&c->proc)))
+		return false;
+	if (c->stops_daemons && c->proc.leftovers.spares_daemons && c->stop_request == 0) {
+		c->proc.leftovers.spares_daemons = false;
+		c->needs_stop = true;
 	}
-	buf_done(&jobs);
-	buf_done(&orphans);
+	return !c->needs_stop;
+}
+
+static void listen_for_queries(struct command *c)
+{
+	if (c->owner != NULL && c->listener == 0)
+		c->listener = leftover_listen(c->owner);
 }
 
 static enum command_event handle_events(struct command *c, const struct pollfd *own, struct err *e)
 {
 	if (own[FD_SIGNAL].revents != 0 && c->kind != COMMAND_WRAPPED)
 		return COMMAND_SIGNAL;
-	if (own[FD_SIGNAL].revents != 0 && c->proc.has_only_orphans)
-		signal_leftovers(c);
-	else if (own[FD_SIGNAL].revents != 0)
-		(void)forward_signals(c);
+	if (own[FD_SIGNAL].revents != 0)
+		handle_signals(c, own[FD_END].revents != 0);
 	c->has_exited |= own[FD_END].revents != 0;
-	c->proc.has_only_orphans = c->has_exited && c->awaits_descendants;
-	if (own[FD_END].revents != 0 && (c->stops_after_failure || c->keeps_watchdog_after_signal ||
-	                                 c->awaits_descendants || c->defers_end))
+	if (own[FD_END].revents != 0 &&
+	    (c->spec.tracks_leftovers || c->stops_after_failure || c->defers_end))
 		examine_command_exit(c);
-	if (c->needs_stop)
-		return COMMAND_READY;
 	if (is_finished(c))
 		return reap_command(c, e);
-	if (clock_boot_ns() >= never_if_zero(c->end_ns))
+	if (own[FD_END].revents != 0 && c->proc.leftovers.spares_daemons)
+		proc_watchdog_spare_daemons(&c->proc);
+	if (c->has_exited && clock_mono_ns() - c->exit_ns >= SETTLE_NS)
+		listen_for_queries(c);
+	if (own[FD_QUERY].revents != 0)
+		leftover_reply(c->listener, &c->proc.leftovers.found);
+	if (!c->needs_stop && clock_boot_ns() >= never_if_zero(c->end_ns))
 		return stop_at_limit(c, e);
 	if (own[FD_WATCHDOG].revents != 0 && !c->has_exited)
 		replace_watchdog(c);
 	return COMMAND_READY;
+}
+
+static int64_t next_poll_ns(const struct command *c)
+{
+	const int64_t now_ns = clock_mono_ns();
+
+	return now_ns + earlier(POLL_MIN_NS + (now_ns - c->exit_ns) / POLL_DIVISOR, POLL_MAX_NS);
 }
 
 enum command_event command_wait(struct command *c, struct pollfd *fds, size_t count,
@@ -434,9 +442,8 @@ enum command_event command_wait(struct command *c, struct pollfd *fds, size_t co
 {
 	struct pollfd all[OWN_FDS + COMMAND_FDS_MAX + RELAY_FDS_MAX];
 	struct pollfd *relayed = all + OWN_FDS + count;
-	const bool is_polling = c->has_exited && !c->proc.ended;
-	const int64_t wake_ns =
-	    is_polling ? earlier(deadline_ns, wait_deadline_ms(DESCENDANTS_POLL_MS)) : deadline_ns;
+	const bool is_polling = c->has_exited && (!c->proc.ended || c->kind != COMMAND_WORKER);
+	const int64_t wake_ns = is_polling ? earlier(deadline_ns, next_poll_ns(c)) : deadline_ns;
 	enum command_event event;
 	int n;
 
@@ -447,6 +454,7 @@ enum command_event command_wait(struct command *c, struct pollfd *fds, size_t co
 	all[FD_SIGNAL] = (struct pollfd){.fd = c->sig != NULL ? c->sig->fd : -1, .events = POLLIN};
 	all[FD_WATCHDOG] = (struct pollfd){.fd = c->has_exited ? -1 : c->proc.watchdog_socket};
 	all[FD_TIMER] = (struct pollfd){.fd = c->timer > 0 ? c->timer : -1, .events = POLLIN};
+	all[FD_QUERY] = (struct pollfd){.fd = c->listener > 0 ? c->listener : -1, .events = POLLIN};
 	for (size_t i = 0; i < count; i++)
 		all[OWN_FDS + i] = fds[i];
 	n = wait_ready(all, OWN_FDS + count + relay_poll_fds(c->relay, relayed), wake_ns, e);
@@ -468,4 +476,38 @@ int command_run(struct command *c, struct err *e)
 	while (event == COMMAND_READY)
 		event = command_wait(c, NULL, 0, WAIT_FOREVER, e);
 	return event == COMMAND_ENDED ? 0 : -1;
+}
+
+/* ---- Leftovers of a command that has ended. */
+
+bool command_has_leftovers(struct command *c)
+{
+	struct err ignored;
+
+	while (proc_find_leftovers(&c->proc)) {
+		if (clock_mono_ns() - c->exit_ns >= SETTLE_NS)
+			return true;
+		(void)wait_ready(NULL, 0, next_poll_ns(c), &ignored);
+	}
+	return false;
+}
+
+pid_t command_fork_keeper(struct command *c)
+{
+	struct leftovers distant = c->proc.leftovers;
+	pid_t pid;
+
+	leftover_disown(&distant);
+	listen_for_queries(c);
+	c->end_ns = c->alarm_ns = 0;
+	c->awaits_descendants = true;
+	pid = fork();
+	if (pid == 0) {
+		background_drop_streams(LEFTOVER_HELPER_NAME);
+		c->proc.leftovers = distant;
+		c->sig = NULL;
+	} else if (pid > 0) {
+		cgroup_detach(&c->proc.cgroup);
+	}
+	return pid;
 }

@@ -57,21 +57,23 @@ struct command {
 	 * survives is not such a request.
 	 */
 	bool stops_after_failure;
-	/* If the command dies of a signal, the watchdog stays until its descendants have ended. */
-	bool keeps_watchdog_after_signal;
+	/* With awaits_descendants: needs_stop is also set if daemons remain in the end. */
+	bool stops_daemons;
 	/* Ctrl-C cancels the wrapper's own work, so it counts even if the command handles it. */
 	bool keeps_ctrl_c;
 	/* Called just before the command starts.  If it fails, the command does not run. */
 	int (*before)(void *arg, struct err *e);
-	/* Called if the watchdog cannot be replaced, or if a signal stops descendants. */
+	/* Called if the watchdog cannot be replaced. */
 	void (*warn)(void *arg, const struct err *e);
 	void *arg;
+	/* The id under which the awaited leftovers can be queried (leftover_query.h), or NULL. */
+	const char *owner;
 
 	/* The caller may change these three between calls of command_wait(). */
 	int64_t alarm_ns; /* command_wait() returns at this time; 0 or INT64_MAX means never */
 	/*
-	 * The command counts as running until its descendants have ended (leftover.h), or until INT
-	 * or TERM ends that wait.  It needs proc_adopt().
+	 * The command counts as running until its leftovers have ended.  It needs
+	 * spec.tracks_leftovers, and may also be set after COMMAND_ENDED, for a further wait.
 	 */
 	bool awaits_descendants;
 	/*
@@ -81,22 +83,19 @@ struct command {
 	bool defers_end;
 
 	/* Results: */
-	struct proc proc; /* The command's process; `code` and `signal` hold its exit status. */
-	int stop_request; /* The signal that asked the wrapper to exit, or 0. */
-	bool timed_out;   /* The command was stopped because end_ns was reached. */
-	/* After the timeout, some of the command's processes could not be killed. */
-	bool has_survivors;
-	bool has_exited; /* The command itself has exited, but its descendants may still run. */
-	bool needs_stop; /* See stops_after_failure. */
-	/* The signal that ended the wait for descendants, unless it only stopped a service. */
-	int wait_interrupt;
-	pid_t abandoned; /* A descendant that was no longer awaited after a signal, or 0. */
+	struct proc proc;   /* The command's process; `code` and `signal` hold its exit status. */
+	int stop_request;   /* The signal that asked the wrapper to exit, or 0. */
+	bool timed_out;     /* The command was stopped because end_ns was reached. */
+	bool has_exited;    /* The command itself has exited, but its descendants may still run. */
+	bool needs_stop;    /* See stops_after_failure. */
+	int wait_interrupt; /* The signal that has stopped the leftovers of a success, or 0. */
 	int64_t took_ns;
 	pid_t former_pid; /* set by command_done(), which clears proc.pid */
 
 	/* Private: */
-	int64_t began_ns, stop_request_ns, lease_stop_ns, lease_kill_ns, timer_ns;
-	int timer; /* A timerfd, or 0 until it is first needed. */
+	int64_t began_ns, exit_ns, stop_request_ns, lease_stop_ns, lease_kill_ns, timer_ns;
+	int timer;    /* A timerfd, or 0 until it is first needed. */
+	int listener; /* The socket for queries about leftovers, or 0 until it is needed. */
 };
 
 enum command_event {
@@ -132,15 +131,24 @@ int command_run(struct command *c, struct err *e);
 
 /*
  * Sends the stop signal to the command and its descendants, and KILL after spec.kill_after_ms or at
- * the end of the lease.  Returns when they have ended.  The relay is served meanwhile.
+ * the end of the lease.  Returns when they have ended, but see spec.leaves_survivors.  The relay is
+ * served meanwhile.  After COMMAND_ENDED it stops the leftovers.
  */
 int command_stop(struct command *c, struct err *e);
 
 /*
- * With awaits_descendants, returns true if the command has exited and left processes that have not
- * detached from its session.  Names them in *labels, unless it is NULL.
+ * After COMMAND_ENDED, returns true if there are leftovers.  It gives them a moment to exit or to
+ * become daemons.
  */
-bool command_has_jobs(const struct command *c, struct buf *labels);
+bool command_has_leftovers(struct command *c);
+
+/*
+ * After command_has_leftovers(), forks a keeper: a background process that inherits our locks, so
+ * that we can exit.  Returns 0 in the keeper, which has no standard streams and ignores signals,
+ * and its pid in the caller.  Returns -1 if there is no keeper.  Unless the result is a pid, call
+ * command_wait() until COMMAND_ENDED, and then release the locks.
+ */
+pid_t command_fork_keeper(struct command *c);
 
 /* Also counts the status 128 + N of a shell whose child was killed, except by SIGPIPE. */
 bool command_was_killed(const struct command *c);

@@ -195,13 +195,12 @@ static bool has_feed_reader(const struct input_pipe *p)
 	return p->feed >= 0 && poll(&(struct pollfd){.fd = p->feed}, 1, 0) == 0;
 }
 
-bool input_pipe_end(struct input_pipe *p)
+void input_pipe_end(struct input_pipe *p)
 {
 	for (size_t i = 0; i < p->fd_count; i++)
 		(void)dup2(p->fds[i].from, p->fds[i].to);
 	if (p->feed >= 0)
 		(void)follow_reader(p);
-	return has_feed_reader(p);
 }
 
 static bool is_feeder_fd(int fd, const void *arg)

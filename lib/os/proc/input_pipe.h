@@ -46,8 +46,8 @@ int input_pipe_begin(struct input_pipe *p, struct err *e);
  */
 int input_pipe_serve(struct input_pipe *p, struct pollfd *ret, int64_t *wake_ns, struct err *e);
 
-/* Returns true if the attempt has left a process that could still read the feed. */
-bool input_pipe_end(struct input_pipe *p);
+/* Restores the descriptors, and consumes what the attempt has read. */
+void input_pipe_end(struct input_pipe *p);
 
 /*
  * Closes the feed.  A remaining reader would take that for the end of the input, so a background

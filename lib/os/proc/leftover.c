@@ -1,59 +1,107 @@
 #include "os/proc/leftover.h"
 
-#include <signal.h>
+#include <errno.h>
+#include <linux/kcmp.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "os/proc/proc_stat.h"
 
-void leftover_skip_daemons(struct leftover_rule *rule)
+/* Pids can be reused during a walk through the parents, so the chain could form a loop. */
+#define DEPTH_MAX 4096
+
+void leftover_set_stderr(struct leftovers *l, int fd)
 {
-	rule->skips_daemons = !proc_fd_is_null(getpid(), STDERR_FILENO);
+	struct stat st = {0};
+
+	(void)fstat(fd, &st);
+	l->stderr_device = st.st_dev;
+	l->stderr_inode = st.st_ino;
+	l->is_stderr_null = S_ISCHR(st.st_mode) && st.st_rdev == makedev(1, 3);
+}
+
+void leftover_disown(struct leftovers *l)
+{
+	l->parent = 0;
+	if (l->first_tick == 0)
+		l->first_tick = proc_stat_read_number(getpid(), PROC_STAT_START);
+}
+
+static int stat_stderr_of(pid_t pid, struct stat *ret)
+{
+	char path[32];
+
+	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)pid);
+	return stat(path, ret);
 }
 
 /*
- * gpg starts these programs by itself, and they never exit.  They are recognized by name, because
- * even their own user may not inspect their descriptors.
+ * Daemons open /dev/null, and cron jobs often inherit it, so there the open file has to be the
+ * same. A process that we may not inspect, such as gpg-agent, has not kept our standard error.
  */
-static bool is_implicit_agent(pid_t pid, pid_t command)
+bool leftover_is_detached(const struct leftovers *l, pid_t pid)
 {
-	static const char *const names[] = {"gpg-agent", "dirmngr", "keyboxd"};
+	struct stat st;
 
-	for (size_t i = 0; i < COUNT(names); i++)
-		if (proc_has_name(pid, names[i]))
-			return !proc_has_name(command, names[i]);
+	if (getsid(pid) == l->session)
+		return false;
+	if (stat_stderr_of(pid, &st) < 0 || st.st_dev != l->stderr_device ||
+	    st.st_ino != l->stderr_inode)
+		return true;
+	return l->is_stderr_null &&
+	       syscall(SYS_kcmp, getpid(), pid, KCMP_FILE, STDERR_FILENO, STDERR_FILENO) != 0;
+}
+
+bool leftover_is_daemon(const struct leftovers *l, pid_t pid)
+{
+	return l->spares_daemons && leftover_is_detached(l, pid);
+}
+
+/*
+ * Recognizes an orphan that we could not adopt by the command's process group.  Other scripts can
+ * share that group, unless the command leads it.  The group then decides only for a process whose
+ * mark we may not read, such as sudo.
+ */
+static bool is_orphan_in_group(const struct leftovers *l, pid_t pid, pid_t parent)
+{
+	struct stat st;
+
+	if (l->parent == getpid() || pid == l->group || getpgid(pid) != l->group ||
+	    getsid(pid) != l->session || getpgid(parent) == l->group)
+		return false;
+	return l->group == l->first || (stat_stderr_of(pid, &st) < 0 && errno == EACCES);
+}
+
+static bool is_known(const struct leftovers *l, pid_t pid)
+{
+	for (unsigned i = 0; i < l->found.count; i++)
+		if (l->found.pid[i] == pid)
+			return true;
 	return false;
 }
 
-/* A wrapper can inherit children from a shell, such as the tee of `> >(tee log)`. */
-static bool is_older_than(pid_t pid, pid_t command)
+bool leftover_includes(const struct leftovers *l, pid_t pid)
 {
-	const uint64_t ticks = proc_stat_read_number(pid, PROC_STAT_START);
-	const uint64_t command_ticks = proc_stat_read_number(command, PROC_STAT_START);
+	for (int i = 0; i < DEPTH_MAX && pid > 1 && pid != l->spared && pid != getpid(); i++) {
+		char stat[PROC_STAT_MAX];
+		uint64_t tick;
+		pid_t parent;
 
-	return ticks != 0 && (ticks < command_ticks || (ticks == command_ticks && pid < command));
-}
-
-bool leftover_counts(pid_t pid, const void *rule)
-{
-	const struct leftover_rule *r = rule;
-
-	if (is_older_than(pid, r->command))
-		return false;
-	/*
-	 * A process in the command's session always counts.  It may ignore TERM, or use sudo, for
-	 * work that must not be interrupted.
-	 */
-	if (getsid(pid) == r->session)
-		return true;
-	if ((r->skips_unstoppable && proc_ignores(pid, SIGTERM)) ||
-	    (r->skips_other_users && kill(pid, 0) < 0))
-		return false;
-	return !r->skips_other_sessions && !is_implicit_agent(pid, r->command) &&
-	       !(r->skips_daemons && proc_fd_is_null(pid, STDERR_FILENO));
-}
-
-bool leftover_is_unstoppable(pid_t pid, const void *rule)
-{
-	return leftover_counts(pid, rule) && proc_ignores(pid, SIGTERM);
+		proc_stat_read_pid(pid, stat);
+		tick = proc_stat_number(stat, PROC_STAT_START);
+		parent = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
+		if (tick < l->first_tick || (tick == l->first_tick && pid < l->first) ||
+		    *proc_stat_field(stat, PROC_STAT_STATE) == 'Z' ||
+		    strstr(stat, " (" LEFTOVER_HELPER_NAME ") ") != NULL)
+			return false;
+		if ((parent != 0 && parent == l->parent) || is_known(l, pid) ||
+		    is_orphan_in_group(l, pid, parent))
+			return true;
+		pid = parent;
+	}
+	return false;
 }

@@ -1,40 +1,57 @@
 /*
- * leftover: decides which processes of a command that has exited still keep the command's lock.
+ * leftover: the rule that says which processes belong to a command, and so hold its locks.
  *
- * Every descendant may be doing the work that the lock protects, so it counts unless a rule here
- * excludes it.  A separate session alone is not enough, because su(1) gives one to its command.
+ * These are the command and all of its descendants, of any user, except daemons.  A daemon is a
+ * process in another session whose standard error is not the command's.  A session alone is not
+ * enough, because su(1) and Python's start_new_session put real work into another session.  No
+ * process is a daemon until the command has exited by itself, because a command that was stopped
+ * may have been waiting for that process.
  *
- * After a signal, a process in another session counts as a daemon only if its standard error is
- * /dev/null.  `su -c` and Python's start_new_session put real work into another session, which
- * would otherwise lose its lock.
+ * A wrapper adopts orphans, so it finds every descendant among its children.  A process that cannot
+ * adopt them relies on the processes that are already known, and on proc_descendants.h.
  */
 #ifndef SHOAL_OS_PROC_LEFTOVER_H
 #define SHOAL_OS_PROC_LEFTOVER_H
 
 #include <stdbool.h>
+#include <stdint.h>
 #include <sys/types.h>
 
-/* The exclusions apply only to processes outside the command's session. */
-struct leftover_rule {
-	pid_t command;             /* The command, or 0 if it may have been reaped. */
-	pid_t session;             /* The session in which the command was started. */
-	bool skips_daemons;        /* See leftover_skip_daemons(). */
-	bool skips_other_sessions; /* A terminal's signals do not reach those processes. */
-	bool skips_other_users;    /* We may not signal those processes. */
-	bool skips_unstoppable;    /* See leftover_is_unstoppable(). */
+/* The name of the processes that only watch a command or keep its locks.  They never count. */
+#define LEFTOVER_HELPER_NAME "shoal-guard"
+#define LEFTOVER_LIST_MAX    16
+
+/* The processes that a command has left running, or the first of them. */
+struct leftover_list {
+	unsigned count;
+	pid_t pid[LEFTOVER_LIST_MAX];
 };
 
-/*
- * Excludes the processes in other sessions whose standard error is /dev/null.  Does nothing if our
- * own standard error is /dev/null, because the command's workers have then inherited it.
- */
-void leftover_skip_daemons(struct leftover_rule *rule);
+struct leftovers {
+	/* Processes that started before this process are excluded.  0 turns the rule off. */
+	pid_t first;
+	uint64_t first_tick; /* Its start time, or 0 if `parent` had no older children. */
+	pid_t parent; /* Its children belong to the command; 0 if there is no such process. */
+	pid_t spared; /* A child of `parent` that does not belong to the command, or 0. */
+	pid_t group, session;
+	dev_t stderr_device;
+	ino_t stderr_inode;
+	bool is_stderr_null;
+	bool spares_daemons; /* The command has exited by itself. */
+	struct leftover_list found;
+};
 
-/*
- * These are filters for proc_descendants.h, whose argument is a struct leftover_rule.  The second
- * accepts a process that counts, but that ignores TERM.
- */
-bool leftover_counts(pid_t pid, const void *rule);
-bool leftover_is_unstoppable(pid_t pid, const void *rule);
+/* Records the command's standard error, which is our descriptor `fd`. */
+void leftover_set_stderr(struct leftovers *l, int fd);
+
+/* Prepares a copy of the rule for a process that does not adopt the orphans. */
+void leftover_disown(struct leftovers *l);
+
+/* Returns true if the process is alive and descends from the command. */
+bool leftover_includes(const struct leftovers *l, pid_t pid);
+
+/* Returns true if the process looks like a daemon, whether or not the command has exited. */
+bool leftover_is_detached(const struct leftovers *l, pid_t pid);
+bool leftover_is_daemon(const struct leftovers *l, pid_t pid);
 
 #endif

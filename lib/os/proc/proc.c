@@ -11,8 +11,8 @@
 
 #include "os/file.h"
 #include "os/proc/proc_child.h"
-#include "os/proc/proc_descendants.h"
 #include "os/proc/proc_env.h"
+#include "os/proc/proc_stat.h"
 #include "os/proc/proc_watchdog.h"
 #include "os/wait.h"
 
@@ -22,9 +22,6 @@
  */
 #define POLL_MS 10
 
-/* A signal to a process group ends its members at slightly different times. */
-#define SETTLE_MS 100
-
 #define SURVIVORS_NS INT64_C(1000000000) /* how long a killed process may take to end */
 
 static void assert_valid_spec(const struct proc_spec *spec)
@@ -33,7 +30,8 @@ static void assert_valid_spec(const struct proc_spec *spec)
 
 	assert(spec->fd_count <= PROC_FDS_MAX && spec->argv[0] != NULL);
 	assert(spec->user == NULL || spec->own_group);
-	assert(spec->mark != NULL || (!spec->own_cgroup && !spec->is_only_child));
+	assert(spec->mark != NULL ||
+	       (!spec->own_cgroup && !spec->is_only_child && !spec->tracks_leftovers));
 	assert(spec->own_cgroup || !spec->may_share_cgroup);
 	/* A watchdog that outlives its child could signal a reused pid at the time limit. */
 	assert(!has_time_limit || (!spec->leaves_watchdog && spec->spare_watchdog == NULL));
@@ -51,6 +49,7 @@ static struct proc new_proc(const struct proc_spec *spec)
 	                     .reaps_group =
 	                         spec->own_group && (spec->reaps_group || spec->mark == NULL),
 	                     .is_only_child = spec->is_only_child,
+	                     .signals_all = spec->signals_all,
 	                     .spares_daemons = spec->spares_daemons,
 	                     .leaves_survivors = spec->leaves_survivors,
 	                     .leaves_watchdog = spec->leaves_watchdog,
@@ -92,6 +91,9 @@ int proc_prepare(struct proc *p, const struct proc_spec *spec, struct err *e)
 		return -1;
 	/* Some parents leave SIGCHLD ignored, and then we could not get the child's exit status. */
 	signal(SIGCHLD, SIG_DFL);
+	if (spec->tracks_leftovers && proc_adopt(e) < 0)
+		return -1;
+	p->has_older_children = spec->tracks_leftovers && proc_has_children();
 	if (spec->watchdog && !spec->own_group)
 		terminal_save_modes(&p->modes);
 	if (spec->own_cgroup && cgroup_find(&p->cgroup, spec->mark, &ignored) == 0 &&
@@ -107,6 +109,34 @@ int proc_prepare(struct proc *p, const struct proc_spec *spec, struct err *e)
 	return 0;
 }
 
+static void track_child(struct proc *p, const struct proc_spec *spec)
+{
+	int error_fd = STDERR_FILENO;
+
+	for (size_t i = 0; i < spec->fd_count; i++)
+		if (spec->fds[i].to == STDERR_FILENO)
+			error_fd = spec->fds[i].from;
+	p->leftovers = (struct leftovers){.first = p->pid,
+	                                  .parent = getpid(),
+	                                  .group = p->own_group ? p->pid : getpgrp(),
+	                                  .session = getsid(0)};
+	if (p->has_older_children)
+		p->leftovers.first_tick = proc_stat_read_number(p->pid, PROC_STAT_START);
+	leftover_set_stderr(&p->leftovers, error_fd);
+}
+
+/* Only the processes that an attached process starts after us belong to its work. */
+static void track_attached(struct proc *p)
+{
+	p->leftovers =
+	    (struct leftovers){.first = getpid(),
+	                       .first_tick = proc_stat_read_number(getpid(), PROC_STAT_START),
+	                       .parent = p->pid,
+	                       .group = getpgid(p->pid),
+	                       .session = getsid(p->pid)};
+	leftover_set_stderr(&p->leftovers, STDERR_FILENO);
+}
+
 int proc_launch(struct proc *p, const struct proc_spec *spec, struct err *e)
 {
 	const char **env = spec->env != NULL ? proc_env_make(spec->env, e) : NULL;
@@ -120,6 +150,8 @@ int proc_launch(struct proc *p, const struct proc_spec *spec, struct err *e)
 		return -1;
 	}
 	p->prepared = false;
+	if (spec->tracks_leftovers)
+		track_child(p, spec);
 	if (p->modes.known)
 		p->defers_stop = sig_hold_stop();
 	p->pidfd = wait_open_pid(p->pid, e);
@@ -146,6 +178,8 @@ int proc_attach(struct proc *p, const struct proc_spec *spec, pid_t pid, struct 
 		return -1;
 	}
 	p->pid = pid;
+	if (spec->tracks_leftovers)
+		track_attached(p);
 	proc_watchdog_watch(p, spec, p->pid);
 	return 0;
 }
@@ -195,11 +229,15 @@ bool proc_has_terminal(void)
 	return fd >= 0;
 }
 
-static struct proc_descendants descendants_of(const struct proc *p)
+struct proc_descendants proc_get_descendants(const struct proc *p)
 {
-	return (struct proc_descendants){.pid = p->pid,
+	const bool is_tracked = p->leftovers.first != 0;
+
+	/* Leftovers can run for long, and the pid of a reaped child may be reused meanwhile. */
+	return (struct proc_descendants){.pid = is_tracked && p->ended ? 0 : p->pid,
+	                                 .leftovers = is_tracked ? &p->leftovers : NULL,
 	                                 .pidfd = p->attached ? p->pidfd : 0,
-	                                 .own_group = p->own_group,
+	                                 .own_group = p->own_group && !(is_tracked && p->ended),
 	                                 .mark = p->mark,
 	                                 .subshells = p->subshells,
 	                                 .adopter = p->is_only_child && !p->ended ? getpid() : 0,
@@ -211,26 +249,21 @@ static struct proc_descendants descendants_of(const struct proc *p)
 
 bool proc_has_descendants(const struct proc *p)
 {
-	const struct proc_descendants r = descendants_of(p);
+	const struct proc_descendants r = proc_get_descendants(p);
 
 	return proc_descendants_alive(&r);
 }
 
 void proc_signal(const struct proc *p, int signal)
 {
-	struct proc_descendants r = descendants_of(p);
+	struct proc_descendants r = proc_get_descendants(p);
 
-	if (p->own_group && !(p->has_only_orphans && sig_is_termination(signal))) {
+	if (p->own_group && !(p->signals_all && sig_is_termination(signal))) {
 		r.mark = NULL;
 		r.cgroup = NULL;
+		r.leftovers = NULL;
 	}
-	/* An orphan can hide its mark, as nginx and ssh-agent do. */
-	if (p->has_only_orphans && sig_is_termination(signal)) {
-		r.adopter = getpid();
-		r.accepts = leftover_counts;
-		r.arg = &p->leftovers;
-	}
-	if (p->pid > 0 && !p->ended)
+	if (p->pid > 0 && (!p->ended || p->signals_all))
 		proc_descendants_signal(&r, signal);
 }
 
@@ -242,26 +275,6 @@ void proc_peek_status(struct proc *p)
 		return;
 	p->signal = info.si_code == CLD_EXITED ? 0 : info.si_status;
 	p->code = p->signal != 0 ? 128 + p->signal : info.si_status;
-}
-
-void proc_leave_to_watchdog(struct proc *p)
-{
-	struct proc_descendants r = descendants_of(p);
-	const int64_t deadline_ns = wait_deadline_ms(SETTLE_MS);
-	struct err ignored;
-
-	r.accepts = leftover_counts;
-	r.arg = &p->leftovers;
-	while (p->watchdog_socket >= 0 && proc_descendants_alive(&r)) {
-		const int64_t next_ns = wait_deadline_ms(POLL_MS);
-
-		if (next_ns > deadline_ns) {
-			proc_watchdog_detach(p);
-			cgroup_detach(&p->cgroup);
-			return;
-		}
-		(void)wait_ready(NULL, 0, next_ns, &ignored);
-	}
 }
 
 /*
@@ -346,61 +359,20 @@ int proc_wait(struct proc *p, const struct sig *s, int64_t deadline_ns, struct e
 	return 1;
 }
 
-/* Reap processes of the group that became our children; flags as for waitpid(2). */
-static void reap_group(const struct proc *p, int flags)
+/*
+ * Reaps the processes of the group that have become our children, because the init process of a
+ * container often reaps nothing.
+ */
+static void reap_group(const struct proc *p)
 {
-	pid_t pid;
-
-	do
-		pid = waitpid(-p->pid, NULL, flags);
-	while (pid > 0 || (pid < 0 && errno == EINTR));
+	while (p->reaps_group && waitpid(-p->pid, NULL, WNOHANG) > 0)
+		;
 }
 
 static int pause_until(const struct proc_pause *pause, int64_t deadline_ns, struct err *e)
 {
 	return pause != NULL ? pause->wait(pause->arg, deadline_ns, e)
 	                     : wait_ready(NULL, 0, deadline_ns, e);
-}
-
-/*
- * Waits for the rest of the process group after the child has exited.  Returns 1 if the group is
- * gone, 0 at the deadline, or -1 on error.
- */
-static int wait_for_group(const struct proc *p, int64_t deadline_ns, const struct proc_pause *pause,
-                          struct err *e)
-{
-	for (;;) {
-		int64_t next = wait_deadline_ms(POLL_MS);
-
-		reap_group(p, WNOHANG);
-		if (kill(-p->pid, 0) < 0)
-			return 1;
-		if (next > deadline_ns)
-			return 0;
-		if (pause_until(pause, next, e) < 0)
-			return -1;
-	}
-}
-
-/*
- * Waits for the child's process group, and kills it at the deadline.  We adopt and reap its orphans
- * meanwhile, because a zombie stays in its group and the init process of a container often reaps
- * nothing.
- */
-static int stop_group(struct proc *p, int64_t deadline_ns, const struct proc_pause *pause,
-                      struct err *e)
-{
-	int n = proc_wait(p, NULL, deadline_ns, e);
-
-	if (n == 1)
-		n = wait_for_group(p, deadline_ns, pause, e);
-	if (n == 0) {
-		kill(-p->pid, SIGKILL);
-		n = proc_wait(p, NULL, WAIT_FOREVER, e);
-		reap_group(p, 0);
-	}
-	proc_stop_adopting();
-	return n < 0 ? -1 : 0;
 }
 
 /* Stop the child without its group. */
@@ -416,9 +388,10 @@ static int stop_child_only(struct proc *p, int64_t deadline_ns, struct err *e)
 }
 
 /* Stops the child and then all descendants that can be found, with one deadline for all of them. */
-static int stop_descendants(struct proc *p, struct proc_descendants r, int64_t deadline_ns,
-                            const struct proc_pause *pause, struct err *e)
+int proc_finish_stop(struct proc *p, int64_t deadline_ns, const struct proc_pause *pause,
+                     struct err *e)
 {
+	struct proc_descendants r = proc_get_descendants(p);
 	/* Process 1 is immune to signals, so its commands are killed for as long as it lives. */
 	const bool is_immune = p->attached && p->pid == 1;
 
@@ -426,7 +399,7 @@ static int stop_descendants(struct proc *p, struct proc_descendants r, int64_t d
 		return -1;
 	if (!p->own_group && !is_immune)
 		r.pid = r.pidfd = 0; /* The child has been reaped, so its pid may be reused. */
-	while (proc_descendants_alive(&r)) {
+	for (reap_group(p); proc_descendants_alive(&r); reap_group(p)) {
 		int64_t next = wait_deadline_ms(POLL_MS);
 
 		if (p->leaves_survivors && next - SURVIVORS_NS > deadline_ns)
@@ -436,31 +409,21 @@ static int stop_descendants(struct proc *p, struct proc_descendants r, int64_t d
 		if (pause_until(pause, next, e) < 0)
 			return -1;
 	}
-	if (p->reaps_group) {
-		reap_group(p, WNOHANG);
+	reap_group(p);
+	if (p->reaps_group)
 		proc_stop_adopting();
-	}
 	return 0;
 }
 
 void proc_begin_stop(const struct proc *p)
 {
-	const struct proc_descendants r = descendants_of(p);
+	const struct proc_descendants r = proc_get_descendants(p);
 
 	/* Adopt orphans, so that they stay below us and can be reaped. */
 	if (p->own_group && p->reaps_group)
 		prctl(PR_SET_CHILD_SUBREAPER, 1);
 	proc_descendants_signal(&r, p->stop_signal);
 	proc_descendants_signal(&r, SIGCONT);
-}
-
-int proc_finish_stop(struct proc *p, int64_t deadline_ns, const struct proc_pause *pause,
-                     struct err *e)
-{
-	if (p->mark != NULL)
-		return stop_descendants(p, descendants_of(p), deadline_ns, pause, e);
-	return p->own_group ? stop_group(p, deadline_ns, pause, e)
-	                    : stop_child_only(p, deadline_ns, e);
 }
 
 int proc_stop(struct proc *p, struct err *e)

@@ -28,6 +28,7 @@
 #include "base/err.h"
 #include "os/proc/cgroup.h"
 #include "os/proc/leftover.h"
+#include "os/proc/proc_descendants.h"
 #include "os/proc/proc_shell.h"
 #include "os/proc/sig.h"
 #include "os/proc/terminal.h"
@@ -91,6 +92,12 @@ struct proc_spec {
 	 * if they have cleared their environment.  Requires reaps_group or proc_adopt().
 	 */
 	bool is_only_child;
+	/*
+	 * Follow all descendants by the rule of leftover.h.  We become their reaper.  Needs a mark.
+	 */
+	bool tracks_leftovers;
+	/* With tracks_leftovers: they hold a lock, so all of them get the termination signals. */
+	bool signals_all;
 	/* proc_stop() reaps the orphans in the child's group, as it always does without a mark. */
 	bool reaps_group;
 	/*
@@ -140,16 +147,16 @@ struct proc {
 	pid_t pid;
 	int pidfd;  /* for wait_ready(): readable when the child has ended; -1 once it is reaped */
 	bool ended; /* The child has exited, so `code` and `signal` are valid. */
-	/* The child has exited, so it cannot pass a request to stop on to its descendants. */
-	bool has_only_orphans;
-	struct leftover_rule leftovers; /* Selects the descendants that count after that exit. */
-	pid_t term_sender;              /* The sender of the first TERM that was forwarded, or 0. */
-	int code;                       /* the exit status, or 128 + signal */
-	int signal;                     /* the signal that ended it, or 0 */
+	struct leftovers leftovers;
+	pid_t term_sender; /* The sender of the first TERM that was forwarded, or 0. */
+	int code;          /* the exit status, or 128 + signal */
+	int signal;        /* the signal that ended it, or 0 */
 
 	bool own_group;
 	bool attached; /* The process is not our child; see proc_attach(). */
 	bool spares_daemons, leaves_survivors, leaves_watchdog, is_only_child, reaps_group;
+	bool signals_all;
+	bool has_older_children; /* Such as the tee of a shell's `> >(tee log)`. */
 	int stop_signal;
 	int kill_after_ms;
 	const char *mark;
@@ -230,36 +237,25 @@ void proc_set_time_limit(const struct proc *p, int64_t stop_ns, int64_t kill_ns)
  */
 void proc_peek_status(struct proc *p);
 
-/*
- * If the child, which has exited but is not reaped, has left descendants that count by
- * p->leftovers, makes the watchdog outlive us and keep its descriptors until they have ended.
- * SIGURG makes it stop them.
- */
-void proc_leave_to_watchdog(struct proc *p);
-
-/*
- * These functions detect processes that the child has left running.  Call proc_adopt() before
- * proc_start(), so that orphans become our children.  Call proc_find_orphan() when p->pidfd is
- * readable but before the child is reaped.  It returns an orphan that counts by p->leftovers, or
- * 0.  Calling it earlier from time to time reaps orphans that have exited.
- */
+/* Makes orphans below us our children, or ends that. */
 int proc_adopt(struct err *e);
-pid_t proc_find_orphan(const struct proc *p);
 void proc_stop_adopting(void);
 bool proc_has_children(void);
 
-/* Returns true if any process that proc_stop() would wait for is alive. */
+/*
+ * Updates p->leftovers.found after the child has exited, and returns true if it is not empty.  Also
+ * reaps the adopted processes that have ended.  Returns false without tracks_leftovers.
+ */
+bool proc_find_leftovers(struct proc *p);
+
+/* Returns the processes that proc_stop() would stop.  The result borrows from *p. */
+struct proc_descendants proc_get_descendants(const struct proc *p);
+/* Returns true if any of them is alive. */
 bool proc_has_descendants(const struct proc *p);
-
-/* Like proc_find_orphan(), for any rule.  Also names the orphans in *labels, unless it is NULL. */
-pid_t proc_list_orphans(const struct proc *p, const struct leftover_rule *rule, struct buf *labels);
-
-/* Returns true if we have a child that we may not signal, because it belongs to another user. */
-bool proc_has_foreign_children(void);
 
 /*
  * Returns true if we have a controlling terminal. A child that uses the terminal has to stay in our
- * process group, to get its input, signals and job control; open sig_at_terminal for such a child.
+ * process group, to get its input, signals and job control; open sig_forwarded for such a child.
  * If the child has a watchdog and is killed by a signal, the terminal's previous modes are
  * restored.
  */

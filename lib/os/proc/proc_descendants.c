@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -103,8 +104,22 @@ static bool is_tracked(const struct proc_descendants *r, const struct buf *membe
                        const char *name)
 {
 	return cgroup_has(members, name) || is_below_adopter(r, pid) ||
+	       (r->leftovers != NULL && pid != r->watchdog &&
+	        leftover_includes(r->leftovers, pid)) ||
 	       (r->subshells != NULL && proc_subshells_include(r->subshells, pid)) ||
 	       (r->mark != NULL ? is_marked(name, r->mark) : r->accepts != NULL);
+}
+
+static bool is_excluded(const struct proc_descendants *r, pid_t pid)
+{
+	return (r->accepts != NULL && !r->accepts(pid, r->arg)) ||
+	       (r->leftovers != NULL && leftover_is_daemon(r->leftovers, pid));
+}
+
+static bool takes_whole_cgroup(const struct proc_descendants *r)
+{
+	return r->cgroup != NULL && r->accepts == NULL &&
+	       (r->leftovers == NULL || !r->leftovers->spares_daemons);
 }
 
 /* ---- Commands of inner wrappers. */
@@ -120,7 +135,7 @@ static bool has_watchdog(pid_t parent)
 		if (d->d_name[0] < '1' || d->d_name[0] > '9')
 			continue;
 		proc_stat_read(d->d_name, stat);
-		found = strstr(stat, " (shoal-guard) ") != NULL &&
+		found = strstr(stat, " (" LEFTOVER_HELPER_NAME ") ") != NULL &&
 		        (pid_t)proc_stat_number(stat, PROC_STAT_PARENT) == parent;
 	}
 	if (dir != NULL)
@@ -154,12 +169,14 @@ static bool is_forwarded_to(const struct proc_descendants *r, pid_t group, int s
 
 /*
  * Signals the descendants that a signal to the command's pid or process group does not reach, and
- * returns the last of them, or 0.  Signal 0 only searches.
+ * returns the last of them, or 0.  Signal 0 only searches.  `list` may be NULL.
  */
-static pid_t signal_others(const struct proc_descendants *r, int signal)
+static pid_t signal_others(const struct proc_descendants *r, int signal, struct leftover_list *list)
 {
 	DIR *dir =
-	    r->mark != NULL || r->cgroup != NULL || r->accepts != NULL ? opendir("/proc") : NULL;
+	    r->mark != NULL || r->cgroup != NULL || r->leftovers != NULL || r->accepts != NULL
+		? opendir("/proc")
+		: NULL;
 	const bool is_stop_request =
 	    signal > 0 && (sig_is_termination(signal) || signal == SIGUSR1 || signal == SIGUSR2);
 	/* Skipping older processes saves most of the work on a busy host. */
@@ -183,15 +200,19 @@ static pid_t signal_others(const struct proc_descendants *r, int signal)
 		    (first_tick != 0 &&
 		     proc_stat_read_number((pid_t)pid, PROC_STAT_START) < first_tick) ||
 		    (r->is_one_session && getsid((pid_t)pid) != r->session) ||
-		    !is_tracked(r, &members, (pid_t)pid, d->d_name) ||
-		    (r->accepts != NULL && !r->accepts((pid_t)pid, r->arg)))
+		    !is_tracked(r, &members, (pid_t)pid, d->d_name) || is_excluded(r, (pid_t)pid))
 			continue;
 		if (is_stop_request && getpgid((pid_t)pid) != last_group) {
 			last_group = getpgid((pid_t)pid);
 			is_forwarded = is_forwarded_to(r, last_group, signal);
 		}
-		if (!is_forwarded && kill((pid_t)pid, signal) == 0)
-			last = (pid_t)pid;
+		if (is_forwarded || (kill((pid_t)pid, proc_subshells_signal(
+							  r->subshells, (pid_t)pid, signal)) < 0 &&
+		                     errno == ESRCH))
+			continue;
+		last = (pid_t)pid;
+		if (list != NULL && list->count < LEFTOVER_LIST_MAX)
+			list->pid[list->count++] = last;
 	}
 	if (dir != NULL)
 		closedir(dir);
@@ -202,11 +223,12 @@ static pid_t signal_others(const struct proc_descendants *r, int signal)
 void proc_descendants_signal(const struct proc_descendants *r, int signal)
 {
 	if (r->pidfd > 0)
-		(void)syscall(SYS_pidfd_send_signal, r->pidfd, signal, NULL, 0);
+		(void)syscall(SYS_pidfd_send_signal, r->pidfd,
+		              proc_subshells_signal(r->subshells, r->pid, signal), NULL, 0);
 	else if (r->pid > 0)
 		kill(r->own_group ? -r->pid : r->pid, signal);
-	(void)signal_others(r, signal);
-	if (signal == SIGKILL && r->cgroup != NULL && r->accepts == NULL)
+	(void)signal_others(r, signal, NULL);
+	if (signal == SIGKILL && takes_whole_cgroup(r))
 		cgroup_kill(r->cgroup);
 }
 
@@ -219,12 +241,17 @@ bool proc_descendants_alive(const struct proc_descendants *r)
 	if (r->pidfd <= 0 && r->pid > 0 &&
 	    (r->own_group ? proc_group_is_alive(r->pid) : proc_is_alive(r->pid)))
 		return true;
-	if (r->cgroup != NULL && r->accepts == NULL && cgroup_is_populated(r->cgroup))
+	if (takes_whole_cgroup(r) && cgroup_is_populated(r->cgroup))
 		return true;
-	return signal_others(r, 0) > 0;
+	return proc_descendants_find(r) > 0;
 }
 
 pid_t proc_descendants_find(const struct proc_descendants *r)
 {
-	return signal_others(r, 0);
+	return signal_others(r, 0, NULL);
+}
+
+void proc_descendants_list(const struct proc_descendants *r, struct leftover_list *ret)
+{
+	(void)signal_others(r, 0, ret);
 }

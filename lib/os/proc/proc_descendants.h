@@ -15,6 +15,7 @@
 #include <sys/types.h>
 
 #include "os/proc/cgroup.h"
+#include "os/proc/leftover.h"
 #include "os/proc/proc_shell.h"
 
 #define PROC_MARK_MAX      64
@@ -32,6 +33,8 @@ struct proc_descendants {
 	const char *mark; /* A unique string in the environment of the descendants, or NULL. */
 	const struct proc_subshells *subshells; /* Also counted, unless it is NULL. */
 	const struct cgroup *cgroup;            /* The command's control group, or NULL. */
+	/* Adds the processes that this rule includes, and excludes its daemons; or NULL. */
+	const struct leftovers *leftovers;
 	/* All processes below `adopter` count too, except for `watchdog`.  0 means no adopter. */
 	pid_t adopter, watchdog;
 	bool is_one_session; /* only the processes of `session` count */
@@ -47,10 +50,12 @@ struct proc_descendants {
  */
 void proc_descendants_signal(const struct proc_descendants *r, int signal);
 
-/* Returns true if any descendant is still alive and not a zombie. */
+/* Returns true if any descendant, even of another user, is still alive and not a zombie. */
 bool proc_descendants_alive(const struct proc_descendants *r);
 
 /* Returns the highest pid of a descendant outside r->pid and its group, or 0. */
 pid_t proc_descendants_find(const struct proc_descendants *r);
+/* Appends those descendants to *ret. */
+void proc_descendants_list(const struct proc_descendants *r, struct leftover_list *ret);
 
 #endif

@@ -45,7 +45,7 @@ bool proc_group_is_alive(pid_t group)
 	bool runs = false;
 	DIR *dir;
 
-	if (kill(-group, 0) < 0)
+	if (kill(-group, 0) < 0 && errno == ESRCH)
 		return false;
 	dir = opendir("/proc");
 	if (dir == NULL)

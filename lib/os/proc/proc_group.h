@@ -11,8 +11,8 @@
 #include <sys/types.h>
 
 /*
- * Returns true if the group has a process that is not a zombie.  Zombies count, too, if /proc is
- * not available.
+ * Returns true if the group has a process, of any user, that is not a zombie.  Zombies count, too,
+ * if /proc is not available.
  */
 bool proc_group_is_alive(pid_t group);
 

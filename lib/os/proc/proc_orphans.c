@@ -1,13 +1,13 @@
 /* proc_orphans: finds the processes that a command has left running. */
-#include <errno.h>
 #include <fcntl.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include "base/text.h"
 #include "os/file.h"
 #include "os/proc/proc.h"
-#include "os/proc/proc_stat.h"
+#include "os/proc/proc_group.h"
 
 #define CHILDREN_MAX ((size_t)1 << 20) /* bytes of the list of pids */
 
@@ -28,77 +28,64 @@ bool proc_has_children(void)
 	return waitid(P_ALL, 0, &(siginfo_t){0}, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
-/* Calls test() for each of our children, and returns the last child that passed, or 0. */
-static pid_t test_children(bool (*test)(pid_t child, void *arg), void *arg)
+/* Lists our children that are leftovers, and returns true if it has reaped any child. */
+static bool list_adopted_leftovers(struct proc *p)
 {
-	struct buf b = {0};
+	struct leftover_list *found = &p->leftovers.found;
+	struct buf children = {0};
 	struct err ignored;
-	pid_t found = 0;
+	bool has_reaped = false;
 
-	if (file_read(AT_FDCWD, "/proc/thread-self/children", CHILDREN_MAX, &b, &ignored) < 0)
-		return 0;
-	for (struct span rest = buf_span(&b); rest.len > 0;) {
+	(void)file_read(AT_FDCWD, "/proc/thread-self/children", CHILDREN_MAX, &children, &ignored);
+	for (struct span rest = buf_span(&children); rest.len > 0;) {
 		const struct span word = span_cut(&rest, ' ');
-		uint64_t pid = 0;
+		uint64_t number = 0;
+		pid_t child;
 
-		if (text_get_u64(word.p, word.len, 1, INT32_MAX, &pid, &ignored) == 0 &&
-		    test((pid_t)pid, arg))
-			found = (pid_t)pid;
+		(void)text_get_u64(word.p, word.len, 1, INT32_MAX, &number, &ignored);
+		child = (pid_t)number;
+		if (child == 0 || (child == p->pid && !p->ended) || child == p->watchdog_pid)
+			continue;
+		if (found->count < LEFTOVER_LIST_MAX && leftover_includes(&p->leftovers, child) &&
+		    !leftover_is_daemon(&p->leftovers, child) &&
+		    (!p->spares_daemons || getsid(child) == p->leftovers.session))
+			found->pid[found->count++] = child;
+		else
+			has_reaped |= waitpid(child, NULL, WNOHANG) > 0;
 	}
-	buf_done(&b);
-	return found;
+	buf_done(&children);
+	return has_reaped;
 }
 
-struct orphan_search {
-	const struct proc *proc;
-	const struct leftover_rule *rule;
-	struct buf *labels;
-	bool has_reaped;
-};
-
-static bool is_running_orphan(pid_t child, void *arg)
+/* A search of all processes is slow, so it is needed only when the known leftovers have ended. */
+static void list_distant_leftovers(struct proc *p)
 {
-	struct orphan_search *search = arg;
-	char label[PROC_LABEL_SIZE];
-	pid_t reaped;
+	struct leftover_list *found = &p->leftovers.found;
+	struct leftover_list next = {0};
+	const struct proc_descendants all = proc_get_descendants(p);
 
-	if (child == search->proc->pid || child == search->proc->watchdog_pid)
+	for (unsigned i = 0; i < found->count; i++)
+		if (proc_is_alive(found->pid[i]) &&
+		    !leftover_is_daemon(&p->leftovers, found->pid[i]))
+			next.pid[next.count++] = found->pid[i];
+	if (next.count == 0)
+		proc_descendants_list(&all, &next);
+	*found = next;
+}
+
+bool proc_find_leftovers(struct proc *p)
+{
+	struct leftovers *l = &p->leftovers;
+
+	if (l->first == 0)
 		return false;
-	reaped = waitpid(child, NULL, WNOHANG);
-	search->has_reaped |= reaped > 0;
-	if (reaped != 0 || !leftover_counts(child, search->rule))
-		return false;
-	if (search->labels != NULL)
-		buf_printf(search->labels, "%s%s", search->labels->len > 0 ? ", " : "",
-		           proc_stat_label(child, label));
-	return true;
-}
-
-pid_t proc_list_orphans(const struct proc *p, const struct leftover_rule *rule, struct buf *labels)
-{
-	struct orphan_search search = {.proc = p, .rule = rule, .labels = labels};
-	pid_t orphan = 0;
-
-	/* A process that exits during the search leaves us children that were not in the list. */
-	do {
-		search.has_reaped = false;
-		orphan = test_children(is_running_orphan, &search);
-	} while (orphan == 0 && search.has_reaped);
-	return orphan;
-}
-
-pid_t proc_find_orphan(const struct proc *p)
-{
-	return proc_list_orphans(p, &p->leftovers, NULL);
-}
-
-static bool is_foreign(pid_t child, void *arg)
-{
-	(void)arg;
-	return kill(child, 0) < 0 && errno == EPERM && waitpid(child, NULL, WNOHANG) == 0;
-}
-
-bool proc_has_foreign_children(void)
-{
-	return test_children(is_foreign, NULL) != 0;
+	if (l->parent == getpid()) {
+		/* A process that exits during the search leaves us children that are not listed. */
+		l->found.count = 0;
+		while (proc_has_children() && list_adopted_leftovers(p) && l->found.count == 0)
+			;
+	} else {
+		list_distant_leftovers(p);
+	}
+	return l->found.count > 0;
 }

@@ -1,14 +1,14 @@
 #include "os/proc/proc_shell.h"
 
-#include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/count.h"
-#include "os/file.h"
+#include "os/proc/proc_pipes.h"
 #include "os/proc/proc_stat.h"
 
 #define ANCESTORS_MAX 32
@@ -78,6 +78,15 @@ bool proc_subshells_include(const struct proc_subshells *subshells, pid_t pid)
 	       proc_descends_from(subshells->caller, pid);
 }
 
+int proc_subshells_signal(const struct proc_subshells *subshells, pid_t pid, int signal)
+{
+	if (subshells == NULL || signal == 0 || signal == SIGKILL || signal == SIGCONT ||
+	    (pid != subshells->script && !proc_subshells_include(subshells, pid)) ||
+	    (proc_stat_read_number(pid, PROC_STAT_CAUGHT) >> (SIGVTALRM - 1) & 1) == 0)
+		return signal;
+	return proc_is_shell(pid) ? SIGVTALRM : signal;
+}
+
 /*
  * The executable is checked, because a shell that runs a script has the script's process name.  A
  * version suffix, as in "ksh93", is ignored.
@@ -99,38 +108,6 @@ bool proc_is_shell(pid_t pid)
 	return false;
 }
 
-enum pipe_use { PIPE_UNUSED, PIPE_WRITES, PIPE_READS };
-
-/*
- * Finds out whether a process has the pipe open for reading, for writing, or not at all.  The mode
- * of a link in /proc/PID/fd shows how the file was opened.
- */
-static enum pipe_use find_pipe_use(pid_t pid, const struct stat *pipe)
-{
-	enum pipe_use use = PIPE_UNUSED;
-	struct buf names = {0};
-	struct err ignored;
-	char path[32];
-	int dir;
-
-	snprintf(path, sizeof(path), "/proc/%d/fd", (int)pid);
-	dir = file_open_dir(&io_os, AT_FDCWD, path, &ignored);
-	if (dir >= 0)
-		(void)file_list(&io_os, dir, &names, &ignored);
-	for (const char *name = NULL;
-	     use != PIPE_READS && span_next_name(buf_span(&names), &name);) {
-		struct stat file, link;
-
-		if (fstatat(dir, name, &file, 0) == 0 && file.st_dev == pipe->st_dev &&
-		    file.st_ino == pipe->st_ino &&
-		    fstatat(dir, name, &link, AT_SYMLINK_NOFOLLOW) == 0)
-			use = (link.st_mode & S_IRUSR) != 0 ? PIPE_READS : PIPE_WRITES;
-	}
-	buf_done(&names);
-	file_close(&io_os, dir);
-	return use;
-}
-
 bool proc_reads_output_of(pid_t reader, pid_t writer)
 {
 	for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++) {
@@ -139,7 +116,7 @@ bool proc_reads_output_of(pid_t reader, pid_t writer)
 
 		snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)writer, fd);
 		if (stat(path, &pipe) == 0 && S_ISFIFO(pipe.st_mode) &&
-		    find_pipe_use(reader, &pipe) == PIPE_READS)
+		    proc_pipes_find_use(reader, &pipe) == PIPE_READS)
 			return true;
 	}
 	return false;
@@ -150,7 +127,7 @@ bool proc_shell_writes_to(const struct stat *pipe)
 	pid_t pid = getppid();
 
 	for (int i = 0; i < ANCESTORS_MAX && pid > 0; i++, pid = proc_parent(pid))
-		if (proc_is_shell(pid) && find_pipe_use(pid, pipe) == PIPE_WRITES)
+		if (proc_is_shell(pid) && proc_pipes_find_use(pid, pipe) == PIPE_WRITES)
 			return true;
 	return false;
 }
@@ -163,7 +140,7 @@ pid_t proc_shell_reader(void)
 	if (fstat(STDOUT_FILENO, &pipe) < 0 || !S_ISFIFO(pipe.st_mode))
 		return proc_shell_script();
 	for (int i = 0; i < ANCESTORS_MAX && pid > 0; i++, pid = proc_parent(pid)) {
-		enum pipe_use use = find_pipe_use(pid, &pipe);
+		enum pipe_role use = proc_pipes_find_use(pid, &pipe);
 
 		if (use == PIPE_READS)
 			return pid;

@@ -46,4 +46,19 @@ struct proc_subshells {
 struct proc_subshells proc_subshells_of(pid_t script, pid_t caller);
 bool proc_subshells_include(const struct proc_subshells *subshells, pid_t pid);
 
+/*
+ * A script goes on if its trap for TERM returns.  This shell code, whose %d is the number of the
+ * stop signal, makes VTALRM raise that signal and then exit with the status of a lost lock.  Every
+ * shell knows VTALRM, and scripts have no use for it.  $$ would be wrong in a subshell.
+ */
+#define PROC_SHELL_STOP_TRAP                                             \
+	"trap 'IFS=\" \" read -r shoal_pid shoal_rest </proc/self/stat;" \
+	"kill -%d $shoal_pid;exit 70' VTALRM"
+
+/*
+ * Returns VTALRM in place of a stop signal if the process is one of these shells and catches
+ * VTALRM.  Otherwise returns `signal`.  `subshells` may be NULL.
+ */
+int proc_subshells_signal(const struct proc_subshells *subshells, pid_t pid, int signal);
+
 #endif

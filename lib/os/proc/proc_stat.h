@@ -18,7 +18,8 @@ enum proc_stat_index {
 	PROC_STAT_START = 22,        /* In ticks since the boot. */
 	PROC_STAT_STACK = 28,
 	PROC_STAT_BLOCKED = 32,
-	PROC_STAT_IGNORED = 33
+	PROC_STAT_IGNORED = 33,
+	PROC_STAT_CAUGHT = 34
 };
 
 /* Reads /proc/PID/stat into `ret`, or stores an empty string if there is no such process. */

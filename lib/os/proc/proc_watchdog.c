@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -16,21 +17,18 @@
 #include "os/file.h"
 #include "os/linux.h"
 #include "os/proc/proc_descendants.h"
-#include "os/proc/proc_group.h"
 #include "os/proc/proc_standby.h"
 #include "os/wait.h"
 
 /* How often to check whether the command has ended. */
-#define LOOK_MS               10
-/* The longest pause between two searches for descendants, which may run for days. */
-#define DETACHED_PAUSE_MAX_MS 500
+#define LOOK_MS 10
 
 /*
  * Types of the messages on the socket pair, one per packet.  End of file without GOODBYE means that
  * the wrapper has died.  A spare watchdog gets RELEASE in place of GOODBYE, and then waits for a
  * struct watchdog_reuse.
  */
-enum { READY, COMMAND, ATTACHED, TIME_LIMIT, GOODBYE, RELEASE, DETACH, CLOSE_FD };
+enum { READY, COMMAND, ATTACHED, TIME_LIMIT, GOODBYE, RELEASE, SPARE_DAEMONS, CLOSE_FD };
 
 struct watchdog_message {
 	int type;
@@ -38,7 +36,7 @@ struct watchdog_message {
 	int fd;          /* With CLOSE_FD, the descriptor to close. */
 	int64_t stop_ns; /* When to send the stop signal, or 0 to keep the current time limit. */
 	int64_t kill_ns;
-	struct leftover_rule leftovers; /* With DETACH, the descendants to wait for. */
+	struct leftovers leftovers; /* With SPARE_DAEMONS, the rule for the descendants. */
 };
 
 static void send_message(int fd, struct watchdog_message w)
@@ -142,33 +140,6 @@ static _Noreturn void stop_command_and_exit(struct proc_descendants *r, struct c
 	_exit(0);
 }
 
-/* Exits when the descendants that count have ended.  SIGURG is a request to stop them. */
-static _Noreturn void await_descendants_and_exit(struct proc_descendants *r, struct cgroup *cgroup,
-                                                 const struct proc_spec *spec,
-                                                 struct leftover_rule *rule)
-{
-	struct timespec pause = {0};
-	sigset_t request;
-
-	rule->command = 0;
-	r->accepts = leftover_counts;
-	r->arg = rule;
-	sigemptyset(&request);
-	sigaddset(&request, SIGURG);
-	cgroup_reopen(cgroup);
-	r->cgroup = cgroup->dir >= 0 ? cgroup : NULL;
-	do {
-		/* The command's pid may be reused as soon as its process group is empty. */
-		r->own_group = r->own_group && proc_group_is_alive(r->pid);
-		if (!r->own_group)
-			r->pid = 0;
-		if (pause.tv_nsec < DETACHED_PAUSE_MAX_MS * CLOCK_NS_PER_MS)
-			pause.tv_nsec += LOOK_MS * CLOCK_NS_PER_MS;
-	} while (proc_descendants_alive(r) && sigtimedwait(&request, NULL, &pause) < 0);
-	stop_command_and_exit(r, cgroup, spec,
-	                      clock_boot_ns() + spec->kill_after_ms * CLOCK_NS_PER_MS, NULL);
-}
-
 /*
  * Records the command that has just started.  The wrapper may have made us a process group leader,
  * and setsid() fails for a leader, so we first move to the command's group.
@@ -210,6 +181,7 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 	                       {.fd = -1, .events = POLLRDHUP}};
 	int64_t reopen_ns = spec->output_pipes != NULL ? wait_deadline_ms(LOOK_MS) : WAIT_FOREVER;
 	int64_t kill_ns = INT64_MAX;
+	struct leftovers leftovers = {0};
 	struct watchdog_message w;
 	struct err e;
 
@@ -230,19 +202,18 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 		if (fds[0].revents == 0)
 			stop_command_and_exit(&r, cgroup, spec, kill_ns, NULL);
 		if (!receive_message(0, &w)) {
-			int64_t soon_ns = clock_boot_ns() + grace_ns;
-
 			if (r.pid == 0)
 				_exit(0); /* no command was ever started */
 			reopen_pipes(spec->output_pipes, O_RDONLY | O_NONBLOCK);
 			stop_command_and_exit(&r, cgroup, spec,
-			                      soon_ns < kill_ns ? soon_ns : kill_ns,
+			                      MIN(clock_boot_ns() + grace_ns, kill_ns),
 			                      spec->output_pipes);
 		}
 		if (w.type == GOODBYE)
 			_exit(0);
-		if (w.type == DETACH)
-			await_descendants_and_exit(&r, cgroup, spec, &w.leftovers);
+		if (w.type == SPARE_DAEMONS)
+			leftovers = w.leftovers;
+		r.leftovers = leftovers.first != 0 ? &leftovers : NULL;
 		if (w.type == RELEASE)
 			return;
 		if (w.type == CLOSE_FD)
@@ -340,7 +311,7 @@ static void become_watchdog(int fd, const struct proc_spec *spec)
 	sigfillset(&all);
 	sigprocmask(SIG_SETMASK, &all, NULL);
 	setsid();
-	prctl(PR_SET_NAME, "shoal-guard");
+	prctl(PR_SET_NAME, LEFTOVER_HELPER_NAME);
 	if (dup2(fd, 0) < 0 || chdir("/") < 0)
 		_exit(1);
 	close_others(spec);
@@ -556,13 +527,13 @@ void proc_watchdog_dismiss(struct proc *p)
 	file_close_and_clear(&p->watchdog_socket);
 }
 
-void proc_watchdog_detach(struct proc *p)
+void proc_watchdog_spare_daemons(const struct proc *p)
 {
-	send_message(p->watchdog_socket,
-	             (struct watchdog_message){.type = DETACH, .leftovers = p->leftovers});
-	kill(p->watchdog_pid, SIGCONT);
-	file_close_and_clear(&p->watchdog_socket);
-	p->watchdog_pid = 0;
+	struct watchdog_message w = {.type = SPARE_DAEMONS, .leftovers = p->leftovers};
+
+	leftover_disown(&w.leftovers);
+	if (p->watchdog_socket >= 0)
+		send_message(p->watchdog_socket, w);
 }
 
 void proc_spare_watchdog_close(struct proc_spare_watchdog *spare)

@@ -34,8 +34,8 @@ void proc_watchdog_close_fd(const struct proc *p, int fd);
 /* Asks the watchdog to exit, or to become the spare watchdog, without signalling the command. */
 void proc_watchdog_dismiss(struct proc *p);
 
-/* Asks the watchdog to exit when all descendants of the command have ended, and forgets it. */
-void proc_watchdog_detach(struct proc *p);
+/* Sends p->leftovers to the watchdog, after the command has exited by itself. */
+void proc_watchdog_spare_daemons(const struct proc *p);
 
 /* Dismisses the watchdog and waits until it has exited. */
 void proc_watchdog_stop(struct proc *p);

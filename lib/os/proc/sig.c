@@ -11,10 +11,7 @@
 #include "os/wait.h"
 
 const int sig_forwarded[] = {SIGHUP,  SIGINT,   SIGQUIT, SIGTERM, SIGUSR1,
-                             SIGUSR2, SIGWINCH, SIGCONT, 0};
-
-const int sig_at_terminal[] = {SIGHUP,  SIGINT,   SIGQUIT, SIGTERM, SIGUSR1,
-                               SIGUSR2, SIGWINCH, SIGCONT, SIGCHLD, 0};
+                             SIGUSR2, SIGWINCH, SIGCONT, SIGCHLD, 0};
 
 /* Like the signal mask, this is a property of the whole process. */
 static volatile sig_atomic_t got_ctrl_c;

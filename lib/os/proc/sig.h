@@ -25,15 +25,12 @@ struct sig_received {
 	pid_t sender;
 };
 
-/* Forwarded by wrappers to their command: HUP INT QUIT TERM USR1 USR2 WINCH CONT.  Ends with 0. */
-extern const int sig_forwarded[];
-
 /*
- * The signals of sig_forwarded plus CHLD, for a command that shares our terminal. CHLD lets
- * proc_forward() see that the command has stopped, and stop us, too, so that the shell regains
- * control.
+ * The signals that wrappers forward to their command: HUP INT QUIT TERM USR1 USR2 WINCH CONT.  The
+ * list also has CHLD, by which a wrapper notices that the command has stopped or that an adopted
+ * process has ended.  It ends with 0.
  */
-extern const int sig_at_terminal[];
+extern const int sig_forwarded[];
 
 /*
  * Blocks the signals in a 0-terminated list and opens a descriptor that reports them.  Call
@@ -62,7 +59,7 @@ int sig_next_termination(const struct sig *s);
 
 /*
  * Between these two calls Ctrl-Z does not stop us, and a TSTP that arrives is discarded.
- * sig_hold_stop() returns false, and needs no release, if sig_at_terminal is not open or TSTP is
+ * sig_hold_stop() returns false, and needs no release, if sig_forwarded is not open or TSTP is
  * ignored.
  */
 bool sig_hold_stop(void);

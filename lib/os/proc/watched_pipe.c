@@ -93,7 +93,7 @@ static int run_feeder(void *arg)
 			continue;
 		if (wait_read(f->socket, &byte, 1) != 1)
 			break;
-		(void)input_pipe_end(&f->pipe);
+		input_pipe_end(&f->pipe);
 		(void)send(f->socket, &(struct pipe_reads){f->pipe.consumed, f->pipe.crc, false},
 		           sizeof(struct pipe_reads), MSG_NOSIGNAL);
 	}

@@ -4,7 +4,7 @@
 source "${BASH_SOURCE[0]%/*}/../../lib/faults.bash"
 
 # The first two inner commands wait for each other, so both places are in use at once.
-strict_keeps_the_limit() {
+nested_calls_keep_the_limit() {
 	cat >work <<-'END'
 	mkdir "run.$$"
 	set -- run.*
@@ -15,21 +15,23 @@ strict_keeps_the_limit() {
 	rmdir "run.$$"
 	END
 	timeout 120 bulkhead -N disk -j 2 -- sh -c \
-	    'for i in 1 2 3 4 5 6; do bulkhead -N disk -j 2 --strict -- sh work & done; wait' 2>err
+	    'for i in 1 2 3 4 5 6; do bulkhead -N disk -j 2 -- sh work & done; wait' 2>err
 	[ "$(wc -l <ended)" -eq 6 ]
 	[ ! -e wrong ]
 	[ ! -s err ]
 	# A nested command cannot borrow the outer place while another nested command is using it.
 	mkfifo go
 	cat >outer <<-'END'
-	bulkhead -N one -j 1 --strict -- sh -c 'echo >go; read -r _ <go' &
+	bulkhead -N one -j 1 -- sh -c 'echo >go; read -r _ <go' &
 	read -r _ <go
-	bulkhead -N one -j 1 --strict -w 0 -- echo second
+	bulkhead -N one -j 1 -w 0 -- echo second
 	echo "status $?"
 	echo >go
 	wait
 	END
 	[ "$(timeout 120 bulkhead -N one -j 1 -- sh outer 2>err)" = 'status 75' ]
+	[ "$(timeout 120 bulkhead -N one -j 1 -- sh -c \
+	    'bulkhead -N one -j 1 -- seq 100000 | bulkhead -N one -j 1 -- tail -n 1')" = 100000 ]
 }
 
 close_frees_the_place() {

@@ -165,8 +165,7 @@ def check_current_wrapper(holder):
     if holder == "wrapper":
         interrupt_wrapper()
         wait_until(lambda: not running("script"), "a signal ends the wait")
-        # Ctrl-C spares the processes of other sessions.
-        wait_until(lambda: ending == "ctrl-c" or not processes(), "TERM stops the leftovers")
+        wait_until(lambda: not processes(), "the signal stops the leftovers")
 
 
 def has_cleaned_up():

@@ -1,0 +1,159 @@
+#include "os/proc/proc_pipes.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "os/file.h"
+#include "os/proc/proc_stat.h"
+
+/* The use of a pipe by a process. */
+struct pipe_use {
+	pid_t pid;
+	dev_t device;
+	ino_t inode;
+	bool reads, writes;
+	bool is_standard; /* The pipe is the process's standard input or output. */
+	bool is_reached;  /* The data of the search passes here. */
+};
+
+struct pipe_uses {
+	struct pipe_use *at;
+	size_t count;
+};
+
+static struct pipe_uses get_uses(const struct buf *all)
+{
+	return (struct pipe_uses){(void *)all->data, all->len / sizeof(struct pipe_use)};
+}
+
+/* The mode of a link in /proc/PID/fd shows how the file was opened. */
+static void add_uses_of(pid_t pid, struct buf *all)
+{
+	struct buf names = {0};
+	struct err ignored;
+	char path[32];
+	int dir;
+
+	snprintf(path, sizeof(path), "/proc/%d/fd", (int)pid);
+	dir = file_open_dir(&io_os, AT_FDCWD, path, &ignored);
+	if (dir >= 0)
+		(void)file_list(&io_os, dir, &names, &ignored);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		struct stat file, link;
+
+		if (fstatat(dir, name, &file, 0) == 0 && S_ISFIFO(file.st_mode) &&
+		    fstatat(dir, name, &link, AT_SYMLINK_NOFOLLOW) == 0) {
+			const struct pipe_use use = {.pid = pid,
+			                             .device = file.st_dev,
+			                             .inode = file.st_ino,
+			                             .reads = (link.st_mode & S_IRUSR) != 0,
+			                             .writes = (link.st_mode & S_IWUSR) != 0,
+			                             .is_standard =
+			                                 strtol(name, NULL, 10) <= STDOUT_FILENO};
+
+			buf_add(all, &use, sizeof(use));
+		}
+	}
+	buf_done(&names);
+	file_close(&io_os, dir);
+}
+
+enum pipe_role proc_pipes_find_use(pid_t pid, const struct stat *pipe)
+{
+	enum pipe_role role = PIPE_UNUSED;
+	struct buf all = {0};
+	struct pipe_uses uses;
+
+	add_uses_of(pid, &all);
+	uses = get_uses(&all);
+	for (size_t i = 0; i < uses.count && role != PIPE_READS; i++)
+		if (uses.at[i].device == pipe->st_dev && uses.at[i].inode == pipe->st_ino)
+			role = uses.at[i].reads ? PIPE_READS : PIPE_WRITES;
+	buf_done(&all);
+	return role;
+}
+
+static void list_uses_in_session(struct buf *ret)
+{
+	struct buf names = {0};
+	struct err ignored;
+	const int dir = file_open_dir(&io_os, AT_FDCWD, "/proc", &ignored);
+	const pid_t session = getsid(0);
+
+	if (dir >= 0)
+		(void)file_list(&io_os, dir, &names, &ignored);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		const pid_t pid = (pid_t)strtol(name, NULL, 10);
+
+		if (pid > 0 && getsid(pid) == session)
+			add_uses_of(pid, ret);
+	}
+	buf_done(&names);
+	file_close(&io_os, dir);
+}
+
+static bool is_use_by(const struct pipe_use *use, pid_t pid)
+{
+	return use->pid == pid || (use->is_standard && proc_descends_from(pid, use->pid));
+}
+
+/*
+ * A process with both ends of a pipe does not depend on the other side, as with make's job slots.
+ */
+static bool has_both_ends(struct pipe_uses uses, const struct pipe_use *use)
+{
+	for (size_t i = 0; i < uses.count; i++)
+		if (uses.at[i].pid == use->pid && uses.at[i].inode == use->inode &&
+		    (use->reads ? uses.at[i].writes : uses.at[i].reads))
+			return true;
+	return false;
+}
+
+/*
+ * Returns true if `to` gets the data that has reached `from`.  The writer's ancestors pass nothing
+ * on, because a program that runs commands in parallel has pipes to all of them.
+ */
+static bool passes_data(const struct pipe_use *from, const struct pipe_use *to, pid_t writer)
+{
+	if (from->writes)
+		return to->reads && to->inode == from->inode && to->device == from->device;
+	return to->writes && to->pid == from->pid && !proc_descends_from(writer, from->pid);
+}
+
+static bool is_upstream(struct pipe_uses uses, pid_t writer, pid_t reader)
+{
+	struct pipe_use *const end = uses.at + uses.count;
+	bool has_grown = true;
+
+	for (struct pipe_use *use = uses.at; use < end; use++)
+		use->is_reached =
+		    use->writes && is_use_by(use, writer) && !has_both_ends(uses, use);
+	while (has_grown) {
+		has_grown = false;
+		for (const struct pipe_use *from = uses.at; from < end; from++)
+			for (struct pipe_use *to = uses.at; from->is_reached && to < end; to++) {
+				if (to->is_reached || !passes_data(from, to, writer) ||
+				    has_both_ends(uses, to))
+					continue;
+				if (to->reads && is_use_by(to, reader))
+					return true;
+				to->is_reached = has_grown = true;
+			}
+	}
+	return false;
+}
+
+bool proc_pipes_join(pid_t a, pid_t b)
+{
+	struct buf all = {0};
+	bool is_joined;
+
+	list_uses_in_session(&all);
+	is_joined =
+	    all.len > 0 && (is_upstream(get_uses(&all), a, b) || is_upstream(get_uses(&all), b, a));
+	buf_done(&all);
+	return is_joined;
+}
