@@ -4,10 +4,14 @@
  * An attempt reads from a pipe of ours, called the feed.  We copy data from the source into the
  * feed without consuming it, and consume it only after the attempt has read it, because the rest
  * may belong to an enclosing loop.
+ *
+ * Two backoffs would copy the same data, so they take turns.  A backoff whose attempt is not
+ * reading takes its data back out of the feed, and leaves the turn to a waiting backoff.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -24,7 +28,10 @@
 #define WINDOW_SIZE  (256 << 10)
 #define KEPT_MAX     (UINT64_C(1) << 30)
 #define PAUSE_MIN_NS (CLOCK_NS_PER_MS / 50)
-#define PAUSE_MAX_NS (100 * CLOCK_NS_PER_MS)
+#define TURN_NS      (50 * CLOCK_NS_PER_MS)
+
+/* The bytes of the source that backoffs lock.  Lower bytes belong to os/lock/pipe_lock.h. */
+enum source_byte { BYTE_TURN = 2, BYTE_WAITING };
 
 /* Holds data only within one function call. */
 static char chunk[WINDOW_SIZE];
@@ -42,7 +49,7 @@ static ssize_t read_source(const struct input_pipe *p, char *to, size_t size, bo
 }
 
 /*
- * Removes the data before the offset `end` from the source.  If another reader has taken that data
+ * Removes the data before the offset `end` from the source.  If another program has taken that data
  * meanwhile, the source now begins with data that no attempt has seen, which must stay.
  */
 static void consume_source(struct input_pipe *p, uint64_t end)
@@ -54,6 +61,7 @@ static void consume_source(struct input_pipe *p, uint64_t end)
 	    memcmp(chunk, p->window + (p->consumed - p->window_start), head) == 0)
 		(void)read_source(p, chunk, size, false);
 	p->consumed = end;
+	p->moved_ns = clock_mono_ns();
 	if (p->consumed > p->kept.size) /* No retry can follow, so free the disk space. */
 		spool_done(&p->kept);
 }
@@ -75,6 +83,52 @@ static int follow_reader(struct input_pipe *p)
 	return unread;
 }
 
+/* A read-only descriptor allows only shared locks, so exclusion needs is_locked_by_other(). */
+static void set_source_lock(const struct input_pipe *p, enum source_byte byte, short type)
+{
+	(void)fcntl(p->source, F_SETLK,
+	            &(struct flock){.l_type = type, .l_start = byte, .l_len = 1});
+}
+
+static bool is_locked_by_other(const struct input_pipe *p, enum source_byte byte)
+{
+	struct flock lock = {.l_type = F_WRLCK, .l_start = byte, .l_len = 1};
+
+	return fcntl(p->source, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+/* Each backoff locks before it checks, so at least one of two competitors sees the other. */
+static bool try_take_turn(struct input_pipe *p)
+{
+	set_source_lock(p, BYTE_TURN, F_RDLCK);
+	p->has_turn = !is_locked_by_other(p, BYTE_TURN);
+	set_source_lock(p, BYTE_WAITING, F_RDLCK);
+	set_source_lock(p, p->has_turn ? BYTE_WAITING : BYTE_TURN, F_UNLCK);
+	return p->has_turn;
+}
+
+/* Empties the feed, and forgets the data that no attempt has read.  It is still in the source. */
+static void end_turn(struct input_pipe *p)
+{
+	char path[32];
+	int reader;
+
+	snprintf(path, sizeof(path), "/proc/self/fd/%d", p->feed);
+	reader = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (reader >= 0) {
+		const ssize_t unread = read(reader, chunk, sizeof(chunk));
+
+		close(reader);
+		p->sent -= (uint64_t)MAX(unread, 0);
+		(void)follow_reader(p);
+		p->window_end = p->consumed;
+		spool_truncate(&p->kept, p->consumed);
+	}
+	set_source_lock(p, BYTE_TURN, F_UNLCK);
+	set_source_lock(p, BYTE_WAITING, F_UNLCK);
+	p->has_turn = false;
+}
+
 /* Moves the window to the next data of the source.  Returns the result of read_source(). */
 static ssize_t advance_window(struct input_pipe *p)
 {
@@ -92,7 +146,7 @@ static ssize_t advance_window(struct input_pipe *p)
 	}
 	if (n <= 0)
 		return n;
-	p->sent_ns = clock_mono_ns();
+	p->moved_ns = clock_mono_ns();
 	p->window_start = p->window_end;
 	p->window_end += (uint64_t)n;
 	if (p->loss.code == 0 && p->window_start >= KEPT_MAX)
@@ -128,19 +182,52 @@ static int fill_feed(struct input_pipe *p, struct err *e)
 	n = write(p->feed, is_replay ? chunk : p->window + (p->sent - p->window_start), (size_t)n);
 	if (n > 0) {
 		p->sent += (uint64_t)n;
-		p->sent_ns = clock_mono_ns();
+		p->moved_ns = clock_mono_ns();
 	}
 	return 0;
 }
 
+/* Returns true if we may copy new data from the source, and otherwise lowers *wake_ns. */
+static bool await_turn(struct input_pipe *p, int64_t *wake_ns)
+{
+	const int64_t now_ns = clock_mono_ns();
+
+	if (p->has_turn || (now_ns >= p->next_turn_ns && try_take_turn(p)))
+		return true;
+	/* The varying pause separates two backoffs that have blocked each other. */
+	*wake_ns = MIN(*wake_ns, now_ns + TURN_NS / 8 + now_ns % (TURN_NS / 8));
+	return false;
+}
+
+/* Schedules the next check of whether the attempt has read the data in the feed. */
+static void watch_reader(const struct input_pipe *p, struct pollfd *feed, int64_t *wake_ns)
+{
+	const int64_t now_ns = clock_mono_ns();
+	int64_t pause_ns = TURN_NS;
+
+	/* The kernel has no event for a pipe that becomes empty without having been full. */
+	if (p->sent == p->window_end && poll(feed, 1, 0) > 0 && count_unread_bytes(p) > 0) {
+		feed->events = 0;
+		pause_ns = MIN(pause_ns, PAUSE_MIN_NS + (now_ns - p->moved_ns) / 8);
+	}
+	*wake_ns = MIN(*wake_ns, now_ns + pause_ns);
+}
+
 int input_pipe_serve(struct input_pipe *p, struct pollfd *ret, int64_t *wake_ns, struct err *e)
 {
+	bool is_drained;
+
 	*ret = (struct pollfd){.fd = p->feed, .events = POLLOUT};
 	if (p->feed < 0)
 		return 0;
 	if (!p->is_large && p->sent >= WINDOW_SIZE)
 		enlarge_pipes(p);
-	if (follow_reader(p) == 0 && p->sent == p->window_end) {
+	is_drained = follow_reader(p) == 0 && p->sent == p->window_end;
+	if (is_drained && !await_turn(p, wake_ns)) {
+		ret->fd = -1;
+		return 0;
+	}
+	if (is_drained) {
 		const ssize_t n = advance_window(p);
 
 		if (n < 0 && errno == EAGAIN) {
@@ -152,20 +239,18 @@ int input_pipe_serve(struct input_pipe *p, struct pollfd *ret, int64_t *wake_ns,
 			return err_sys(e, "read '%s'", p->name);
 		if (n <= 0) {
 			file_close_and_clear(&p->feed);
+			end_turn(p);
 			ret->fd = -1;
 			return 0;
 		}
+	} else if (p->has_turn && clock_mono_ns() - p->moved_ns >= TURN_NS &&
+	           is_locked_by_other(p, BYTE_WAITING)) {
+		end_turn(p);
+		p->next_turn_ns = clock_mono_ns() + TURN_NS;
 	}
 	if (p->sent < p->window_end && fill_feed(p, e) < 0)
 		return -1;
-	/* The kernel has no event for a pipe that becomes empty without having been full. */
-	if (p->sent == p->window_end && poll(ret, 1, 0) > 0 && count_unread_bytes(p) > 0) {
-		const int64_t now_ns = clock_mono_ns();
-		const int64_t pause_ns = PAUSE_MIN_NS + (now_ns - p->sent_ns) / 8;
-
-		ret->events = 0;
-		*wake_ns = MIN(*wake_ns, now_ns + MIN(pause_ns, PAUSE_MAX_NS));
-	}
+	watch_reader(p, ret, wake_ns);
 	return 0;
 }
 
@@ -203,6 +288,7 @@ bool input_pipe_end(struct input_pipe *p)
 		(void)dup2(p->fds[i].from, p->fds[i].to);
 	if (p->feed >= 0)
 		(void)follow_reader(p);
+	end_turn(p);
 	return has_feed_reader(p);
 }
 

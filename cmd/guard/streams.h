@@ -32,10 +32,12 @@ struct input_pipe {
 	bool is_large;  /* The feed has more than one page. */
 	char *window;   /* The latest data of the source, from window_start to window_end. */
 	uint64_t window_start, window_end;
-	uint64_t consumed; /* How far any attempt has read, which is within the window. */
-	uint64_t sent;     /* How much the current attempt's feed has received. */
-	int64_t sent_ns;
-	struct spool kept; /* All data up to window_end, unless `loss` is set. */
+	uint64_t consumed;    /* How far any attempt has read, which is within the window. */
+	uint64_t sent;        /* How much the current attempt's feed has received. */
+	int64_t moved_ns;     /* When the feed last received data, or the attempt last read some. */
+	bool has_turn;        /* No other backoff copies data from the source. */
+	int64_t next_turn_ns; /* After giving up a turn, we take none before this time. */
+	struct spool kept;    /* All data up to window_end, unless `loss` is set. */
 	struct err loss;
 };
 

@@ -75,6 +75,14 @@ int spool_add(struct spool *s, struct span data, struct err *e)
 	return 0;
 }
 
+void spool_truncate(struct spool *s, uint64_t size)
+{
+	if (size < s->size)
+		s->size = size;
+	if (!s->has_file)
+		s->memory.len = (size_t)s->size;
+}
+
 ssize_t spool_read(const struct spool *s, uint64_t at, char *p, size_t n, struct err *e)
 {
 	ssize_t got;

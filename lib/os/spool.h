@@ -35,6 +35,9 @@ int spool_from_file(struct spool *s, int fd, struct err *e);
  */
 int spool_add(struct spool *s, struct span data, struct err *e);
 
+/* Forgets the bytes after the first `size`.  The file of spool_descriptor() does not shrink. */
+void spool_truncate(struct spool *s, uint64_t size);
+
 /* Copies up to n bytes from the offset `at`.  Returns their number, which is 0 at the end. */
 ssize_t spool_read(const struct spool *s, uint64_t at, char *p, size_t n, struct err *e);
 

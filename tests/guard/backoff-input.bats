@@ -238,3 +238,25 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	} <ids
 	[ "$({ third_succeeds 'read x; echo $x' && cat; } <ids | paste -sd ' ')" = '1 2 3' ]
 }
+
+@test "backoffs that read one pipe at the same time get each byte once" {
+	seq 200000 | {
+		for i in 1 2 3; do backoff -- sh -c 'sleep 0.1; exec cat' <&0 >"part$i" & done
+		wait
+	}
+	[ "$(cat part? | wc -c)" = "$(seq 200000 | wc -c)" ]
+	[ "$(cat part? | tr -cd 7 | wc -c)" = "$(seq 200000 | tr -cd 7 | wc -c)" ]
+}
+
+@test "a backoff whose command does not read leaves a shared pipe to another backoff" {
+	mkfifo started
+	seq 200000 | {
+		backoff -- sh -c 'echo >started; read -r _ <go; exec cat' <&0 >idle &
+		read -r _ <started
+		third_succeeds cat >got
+		echo >go
+		wait $!
+	}
+	seq 200000 | cmp - got
+	[ ! -s idle ]
+}
