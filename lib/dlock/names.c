@@ -1,10 +1,15 @@
 #include "dlock/names.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "dlock/lock.h"
+#include "os/file.h"
 
 static int compare_lock_names(const void *a, const void *b)
 {
@@ -43,6 +48,58 @@ int lock_names_parse(struct lock_names *n, const char *list, struct err *e)
 	qsort(n->name, n->count, sizeof(n->name[0]), compare_lock_names);
 	remove_duplicate_names(n);
 	return 0;
+}
+
+/* A missing file is created, as its lock would do, because only existing files have a real path. */
+static bool resolve_lock_path(const char *name, char ret_path[PATH_MAX], struct stat *ret_file)
+{
+	if (!lock_name_is_path(name))
+		return false;
+	if (stat(name, ret_file) < 0)
+		file_close(&io_os, open(name, O_RDONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0666));
+	return stat(name, ret_file) == 0 && realpath(name, ret_path) != NULL;
+}
+
+struct resolved_name {
+	const char *name;
+	char key[PATH_MAX]; /* The real path, or the name if it is no path. */
+	bool is_file;
+	struct stat file;
+};
+
+static int compare_resolved_names(const void *a, const void *b)
+{
+	return strcmp(((const struct resolved_name *)a)->key,
+	              ((const struct resolved_name *)b)->key);
+}
+
+static bool repeats_earlier_file(const struct resolved_name *all, const struct resolved_name *r)
+{
+	for (; r->is_file && all < r; all++)
+		if (all->is_file && all->file.st_dev == r->file.st_dev &&
+		    all->file.st_ino == r->file.st_ino)
+			return true;
+	return false;
+}
+
+void lock_names_order_paths(struct lock_names *n)
+{
+	struct resolved_name all[LOCK_NAMES_MAX];
+	const size_t count = n->count;
+
+	if (count < 2)
+		return;
+	for (size_t i = 0; i < count; i++) {
+		all[i].name = n->name[i];
+		all[i].is_file = resolve_lock_path(n->name[i], all[i].key, &all[i].file);
+		if (!all[i].is_file)
+			snprintf(all[i].key, PATH_MAX, "%s", n->name[i]);
+	}
+	qsort(all, count, sizeof(all[0]), compare_resolved_names);
+	n->count = 0;
+	for (size_t i = 0; i < count; i++)
+		if (!repeats_earlier_file(all, &all[i]))
+			n->name[n->count++] = all[i].name;
 }
 
 void lock_names_done(struct lock_names *n)

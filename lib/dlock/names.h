@@ -28,4 +28,10 @@ struct lock_names {
 int lock_names_parse(struct lock_names *n, const char *list, struct err *e);
 void lock_names_done(struct lock_names *n);
 
+/*
+ * For a directory store, where a name can be a path: sorts such names by their real paths, and
+ * keeps one name for each file.
+ */
+void lock_names_order_paths(struct lock_names *n);
+
 #endif

@@ -145,3 +145,20 @@ waits_in_flock() { grep -qE "> FLOCK +ADVISORY +[A-Z]+ +$1 " /proc/locks; }
 	done
 	[ "$(wc -l <runs)" = 1 ]
 }
+
+@test "a list takes each file once, however it is spelled" {
+	ln -s a.lock symbolic
+	dlock -n "./a.lock,$PWD/a.lock,./symbolic,plain" true
+	ln a.lock hard
+	run -9 dlock -n ./a.lock,./hard flock -n -E 9 a.lock true
+}
+
+@test "lists take their files in one order, however they are spelled" {
+	start_holder flock a.lock
+	dlock "./b.lock,$PWD/a.lock" true 3>&- &
+	started $!
+	wait_for 60 waits_in_flock $!
+	flock -n b.lock true
+	open_gate
+	wait $!
+}
