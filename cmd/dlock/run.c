@@ -371,6 +371,8 @@ int run_dlock_job(struct dlock_job *job)
 
 	find_lock_store(job->store, &target);
 	choose_lease(job, &target.url);
+	if (target.url.scheme == URL_FILE)
+		lock_names_order_paths(&job->names);
 	if (target.is_default && tool_env("DLOCK_HELD_STORE") != NULL)
 		dlock_warn(job, "this lock is local, although the enclosing lock is on a server; "
 		                "name its store with --store or DLOCK_STORE");
