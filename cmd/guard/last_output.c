@@ -37,27 +37,25 @@ static void hash_call(char *const *command, struct span output, unsigned char re
 	hash_blake2b_final(&h, ret);
 }
 
-/* Returns false if the output has no digests, as with a file that the user has written. */
-static bool read_digests(const char *output_path, struct saved_digests *ret)
+/* Digests that cannot be read are zero, and match no command. */
+static void read_digests(const char *output_path, struct saved_digests *ret)
 {
-	struct err e;
+	struct err ignored;
 	int fd;
 
 	*ret = (struct saved_digests){0};
 	snprintf(ret->path, sizeof(ret->path), "%s.command", output_path);
-	fd = file_open(&io_os, AT_FDCWD, ret->path, O_RDONLY | O_NONBLOCK, 0, &e);
-	if (fd < 0)
-		return e.code != ENOENT;
-	(void)file_read_at(&io_os, fd, ret->list, sizeof(ret->list), 0, &e);
+	fd = file_open(&io_os, AT_FDCWD, ret->path, O_RDONLY | O_NONBLOCK, 0, &ignored);
+	if (fd >= 0)
+		(void)file_read_at(&io_os, fd, ret->list, sizeof(ret->list), 0, &ignored);
 	file_close(&io_os, fd);
-	return true;
 }
 
 static int save_digest(const char *path, char *const *command, struct span output, struct err *e)
 {
 	struct saved_digests d;
 
-	(void)read_digests(path, &d);
+	read_digests(path, &d);
 	memcpy(d.list[1], d.list[0], HASH_BLAKE2B_LEN);
 	hash_call(command, output, d.list[0]);
 	return outfile_put(d.path, (struct span){(const char *)d.list, sizeof(d.list)}, FILE_MODE,
@@ -71,8 +69,7 @@ static bool is_output_of_command(const char *path, struct spool *saved, char *co
 	struct span output;
 	struct err ignored;
 
-	if (!read_digests(path, &d))
-		return true;
+	read_digests(path, &d);
 	if (spool_view(saved, &output, &ignored) < 0)
 		return false;
 	hash_call(command, output, digest);

@@ -249,6 +249,13 @@ teardown() { guard_teardown; }
 	[ -z "$output" ]
 	[ "$(breaker -N api --else-last last --else 'echo none' -- echo t wo)" = none ]
 	[ "$(breaker -N api --else-last last -- deadline 1h -- echo two)" = two ]
+	rm last.command
+	run -75 breaker -N api --else-last last -- echo one
+	[ "$(breaker -N api --else-last last --else 'cat last' -- echo one)" = two ]
+	breaker reset api
+	breaker -N api --else-last last -- echo one
+	breaker trip api
+	[ "$(breaker -N api --else-last last -- echo one)" = one ]
 }
 
 @test "backoff waits for an open breaker, but gives up if it was opened by breaker trip" {
