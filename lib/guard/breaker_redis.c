@@ -82,20 +82,27 @@ enum load_field {
 
 /*
  * Returns the strings of enum load_field, where a missing field is "".  Unless ARGV[1] is empty, a
- * missing breaker is created with that version and the lifetime ARGV[2].
+ * missing breaker is created with that version and the lifetime ARGV[2].  It is refused if it may
+ * be a tripped breaker that was evicted; ARGV[3] is that of redis_eviction_argument().
  *
  * HSETNX also makes the script fail on a server that is read-only or full.  Otherwise each call
  * would replace the local copy with a state that cannot change, and the breaker would never open.
  */
 static const char load_script[] = REDIS_READ_TIME
-    "if ARGV[1] ~= '' and redis.call('HSETNX', KEYS[1], 'version', ARGV[1]) == 1 then "
-    "  redis.call('PEXPIRE', KEYS[1], ARGV[2]) "
-    "end "
-    "local v = redis.call('HMGET', KEYS[1], 'version', 'state', 'refused', 'indexed', 'queued') "
-    "local minute = tostring(math.floor(t[1] / 60)) "
-    "local is_due = ARGV[1] ~= '' and v[4] ~= minute "
-    "if is_due then redis.pcall('HSET', KEYS[1], 'indexed', minute) end "
-    "return {t[1], t[2], v[1] or '', v[2] or '', v[3] or '', is_due and '1' or '', v[5] or ''}";
+    "if ARGV[1] ~= '' and ARGV[3] ~= 'off' and redis.call('HEXISTS', KEYS[1], 'version') == 0 "
+    "then " REDIS_REFUSE_EVICTION(
+	"allkeys", "breakers") "end "
+			       "if ARGV[1] ~= '' and redis.call('HSETNX', KEYS[1], 'version', "
+                               "ARGV[1]) == 1 then "
+			       "  redis.call('PEXPIRE', KEYS[1], ARGV[2]) "
+			       "end "
+			       "local v = redis.call('HMGET', KEYS[1], 'version', 'state', "
+                               "'refused', 'indexed', 'queued') "
+			       "local minute = tostring(math.floor(t[1] / 60)) "
+			       "local is_due = ARGV[1] ~= '' and v[4] ~= minute "
+			       "if is_due then redis.pcall('HSET', KEYS[1], 'indexed', minute) end "
+			       "return {t[1], t[2], v[1] or '', v[2] or '', v[3] or '', is_due and "
+                               "'1' or '', v[5] or ''}";
 
 /*
  * The arguments are ID VERSION STATE TTL REFUSALS COUNTED SUCCESS.  An empty STATE only adds
@@ -181,7 +188,6 @@ static int prepare_connection(struct breaker_store *s, struct err *e)
 	r->used_ns = now_ns;
 	if (!is_idle)
 		return 0;
-	s->location.access.warn = NULL; /* The eviction policy has been checked. */
 	redis_links_close(&r->links);
 	return redis_links_open(&r->links, s->location.access.url, e);
 }
@@ -217,12 +223,6 @@ static const redisReply *run_breaker_script(struct breaker_store *s, const char 
 		return NULL;
 	format_breaker_key(key, s, name);
 	redis_links_begin_script(l, script, key, args);
-	if (script == save_script)
-		redis_links_check_eviction(
-		    l, key,
-		    &(struct redis_eviction){.marker = KEYS ",eviction-warning",
-		                             .what = "breakers",
-		                             .warn = s->location.access.warn});
 	l->all.resolve_deadline_ns = deadline_ns;
 	if (redis_links_run(l, deadline_ns, e) == 0)
 		return redis_links_reply(l, 0, 0);
@@ -347,7 +347,9 @@ static int breaker_redis_load(struct breaker_store *s, enum breaker_mode mode, s
 	if (mode == BREAKER_CREATE && make_write_id(id, e) < 0)
 		return -1;
 	snprintf(ttl, sizeof(ttl), "%jd", (intmax_t)UNUSED_TTL_MS);
-	r = run_breaker_script(s, load_script, s->name, (const char *[]){id, ttl, NULL}, e);
+	r = run_breaker_script(
+	    s, load_script, s->name,
+	    (const char *[]){id, ttl, redis_eviction_argument(s->location.access.url), NULL}, e);
 	n = r == NULL ? -1 : read_load_reply(s, r, mode, e);
 	if (n > 0 && r->element[LOAD_INDEX_IS_DUE]->len > 0)
 		(void)change_breaker_index(s, index_add_script, s->name);

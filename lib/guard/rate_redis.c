@@ -31,20 +31,27 @@
  * Reserves a turn.  The arguments are INTERVAL BURST STEP MAX, where STEP is the interval and MAX
  * the longest wait, both in us.  Returns {1, us to wait} on success, or {0, us to wait} if the wait
  * is too long.  `shift` converts from the stored rules to those of the caller; see rate.h.
+ *
+ * A missing limit may have been evicted, by any policy except noeviction, since the key expires.
+ * The fifth argument is that of redis_eviction_argument().
  */
 static const char reserve_script[] =
     NOW "local was = redis.call('HMGET', KEYS[1], 'interval', 'burst', 'next') "
-	"local interval, burst = was[1] or ARGV[1], was[2] or ARGV[2] "
-	"local shift = ARGV[3] * ARGV[2] - math.ceil(interval / 1000) * burst "
-	"local after = math.max((was[3] or 0) + shift, now) "
-	"local wait = math.max(after - now - ARGV[3] * (ARGV[2] - 1), 0) "
-	"if wait > tonumber(ARGV[4]) then return {0, wait} end "
-	"after = after + ARGV[3] "
-	"redis.call('HMSET', KEYS[1], 'interval', ARGV[1], 'burst', ARGV[2], "
-	"  'next', string.format('%.0f', after)) "
-	"redis.call('HINCRBY', KEYS[1], 'taken', 1) "
-	"redis.call('PEXPIREAT', KEYS[1], string.format('%.0f', after / 1000 + 2592000000)) "
-	"return {1, wait}";
+	"if not was[3] and ARGV[5] ~= 'off' then " REDIS_REFUSE_EVICTION(
+	    "%a+%-",
+	    "rate limits") "end "
+			   "local interval, burst = was[1] or ARGV[1], was[2] or ARGV[2] "
+			   "local shift = ARGV[3] * ARGV[2] - math.ceil(interval / 1000) * burst "
+			   "local after = math.max((was[3] or 0) + shift, now) "
+			   "local wait = math.max(after - now - ARGV[3] * (ARGV[2] - 1), 0) "
+			   "if wait > tonumber(ARGV[4]) then return {0, wait} end "
+			   "after = after + ARGV[3] "
+			   "redis.call('HMSET', KEYS[1], 'interval', ARGV[1], 'burst', ARGV[2], "
+			   "  'next', string.format('%.0f', after)) "
+			   "redis.call('HINCRBY', KEYS[1], 'taken', 1) "
+			   "redis.call('PEXPIREAT', KEYS[1], string.format('%.0f', after / 1000 + "
+                           "2592000000)) "
+			   "return {1, wait}";
 
 static const char remove_script[] = "return redis.call('DEL', KEYS[1])";
 
@@ -93,12 +100,6 @@ static const redisReply *run_rate_script(struct rate_store *s, const char *scrip
 
 	snprintf(key, sizeof(key), "%s" KEYS "%s", redis_key_prefix(s->options.url), name);
 	redis_links_begin_script(l, script, key, args);
-	if (script == reserve_script)
-		redis_links_check_eviction(
-		    l, key,
-		    &(struct redis_eviction){.marker = KEYS ",eviction-warning",
-		                             .what = "rate limits",
-		                             .warn = s->options.warn});
 	l->all.resolve_deadline_ns = deadline_ns;
 	if (redis_links_run(l, deadline_ns, e) == 0)
 		return redis_links_reply(l, 0, 0);
@@ -146,7 +147,9 @@ static int rate_redis_reserve(struct rate_store *s, struct rate_turn *t, int64_t
 	format_script_number(step, (t->rules.interval_ns + NS_PER_US - 1) / NS_PER_US);
 	format_script_number(max, t->max_ns / NS_PER_US);
 	r = run_rate_script(s, reserve_script, t->name,
-	                    (const char *[]){interval, burst, step, max, NULL}, deadline_ns, e);
+	                    (const char *[]){interval, burst, step, max,
+	                                     redis_eviction_argument(s->options.url), NULL},
+	                    deadline_ns, e);
 	if (r == NULL)
 		return -1;
 	if (r->type != REDIS_REPLY_ARRAY || r->elements < 2 ||

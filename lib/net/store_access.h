@@ -18,11 +18,6 @@ struct store_access {
 	/* Reads the cluster key again, so that the client survives a key rotation. */
 	bool (*read_key)(unsigned char ret[CRYPT_KEY_LEN]);
 	const char *ca; /* Path of the file with trusted certificates, or NULL. */
-	/*
-	 * Called if the server's settings can lose data, as an eviction policy of Redis can.  If
-	 * NULL, the settings are not checked.
-	 */
-	void (*warn)(const struct err *warning);
 };
 
 #endif

@@ -40,24 +40,6 @@
 #define FAR_AHEAD     UINT64_C(100000000000000000)
 
 /*
- * Fails if the server may evict locks and has evicted keys.  Held locks and notes do not expire, so
- * only the allkeys-* policies endanger them.  A server that forbids INFO passes.  Asking for that
- * permission first keeps denials out of the ACL log.
- */
-#define REFUSE_EVICTION                                                                          \
-	"local function info(section, pattern) "                                                 \
-	"  if redis.acl_check_cmd and not select(2, pcall(redis.acl_check_cmd, 'INFO')) then "   \
-	"return end "                                                                            \
-	"  local text = redis.pcall('INFO', section) "                                           \
-	"  return type(text) == 'string' and string.match(text, pattern) "                       \
-	"end "                                                                                   \
-	"local policy = info('memory', '\\nmaxmemory:[1-9].*\\nmaxmemory_policy:(allkeys%S*)') " \
-	"if policy and info('stats', '\\nevicted_keys:[1-9]') then "                             \
-	"  return {err = 'EVICTING the server has evicted keys, and its maxmemory-policy ' .. "  \
-	"    policy .. ' can evict locks; set it to noeviction, or use another server'} "        \
-	"end "
-
-/*
  * Tries to acquire the lock.  Returns {1, token} on success.  Otherwise it returns {0, ms until the
  * lock may be free, the server's time, ms for which the server's clock is in doubt}.  A repeated
  * request returns the same token.  With options.in_order, an earlier waiter also blocks the
@@ -111,7 +93,9 @@ const char redis_acquire_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
     "    end "
     "  end "
     "end "
-    "if rest >= 0 then return {0, rest, now, doubt} end " REFUSE_EVICTION
+    "if rest >= 0 then return {0, rest, now, doubt} end "
+    /* Held locks and notes do not expire, so only the allkeys-* policies endanger them. */
+    REDIS_REFUSE_EVICTION("allkeys", "locks")
     /*
      * Touch several keys, so that the script fails if the URL names a node of a Cluster as a single
      * server, because some of them are then on other nodes.

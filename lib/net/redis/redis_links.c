@@ -13,32 +13,7 @@
 
 #define GREETING_MAX 8192
 
-#define EVICTION_REPLY "EVICTION "
-#define WARN_EVERY_MS  "3600000"
-
 _Static_assert(REDIS_LINKS_REPLIES <= 64, "redis_answer.optional has a bit for each reply");
-
-/*
- * Lua script that checks the server's eviction policy.  Its argument is the marker key.  The status
- * reply is EVICTION_REPLY, followed by the policy if a warning is due.
- *
- * The check is a script with a key because proxies such as twemproxy close the connection on a
- * plain INFO.  Where Redis supports it, the script first checks that INFO is permitted, to keep
- * denials out of the ACL log.
- */
-static const char eviction_script[] =
-    "pcall(redis.replicate_commands) "
-    "local function reply(policy) return {ok = '" EVICTION_REPLY "' .. policy} end "
-    "if redis.acl_check_cmd and not redis.acl_check_cmd('INFO') then return reply('') end "
-    "local info = redis.pcall('INFO', 'memory') "
-    "if type(info) ~= 'string' or string.find(info, '\\nmaxmemory:0\\r', 1, true) then "
-    "  return reply('') "
-    "end "
-    "local policy = string.match(info, '\\nmaxmemory_policy:([%w-]+)') or '' "
-    "if policy == '' or policy == 'noeviction' then return reply('') end "
-    "local is_new = redis.pcall('HSETNX', ARGV[1], 'policy', policy) "
-    "if is_new == 1 then redis.pcall('PEXPIRE', ARGV[1], " WARN_EVERY_MS ") end "
-    "return reply(is_new == 0 and '' or policy)";
 
 /* ---- Encoding commands in RESP, the Redis protocol. */
 
@@ -112,30 +87,6 @@ static bool error_fails_link(const struct redis_links *l, const struct redis_rep
 	       kind == REDIS_ERROR_COMMAND;
 }
 
-/*
- * Handles the reply to the eviction check, and warns if necessary.  The reply is recognized by its
- * text and not by its position, so that the warning is also given if a slow server replies after
- * the request has ended.
- */
-static void read_eviction_reply(struct redis_links *l, struct redis_replies *a, const char *status)
-{
-	const size_t prefix = strlen(EVICTION_REPLY);
-	struct err warning;
-
-	if (l->eviction.warn == NULL || strncmp(status, EVICTION_REPLY, prefix) != 0)
-		return;
-	a->eviction_checked = true;
-	if (status[prefix] == '\0')
-		return;
-	err_set(
-	    &warning, ENOSPC,
-	    "redis at '%s' can evict %s when its memory is full, because its maxmemory-policy is "
-	    "%.40s; set it to noeviction, or use another server (?eviction-warning=off hides this "
-	    "warning)",
-	    redis_links_address(l, (size_t)(a - l->replies)), l->eviction.what, status + prefix);
-	l->eviction.warn(&warning);
-}
-
 static bool is_reply_text(const redisReply *reply, const char *text)
 {
 	return reply->type == REDIS_REPLY_STRING && strcmp(reply->str, text) == 0;
@@ -159,8 +110,6 @@ static int check_greeting_reply(const redisReply *reply, struct err *e)
 int redis_check_reply(struct redis_links *l, size_t i, unsigned n, const redisReply *reply,
                       struct err *e)
 {
-	if (reply->type == REDIS_REPLY_STATUS)
-		read_eviction_reply(l, &l->replies[i], reply->str);
 	if (reply->type == REDIS_REPLY_ERROR && error_fails_link(l, &l->replies[i], n, reply->str))
 		return redis_set_error(reply->str, e);
 	return 0;
@@ -199,8 +148,6 @@ static int read_redis_reply(struct links *all, size_t i, enum links_reply what, 
 		r = check_greeting_reply(reply, e);
 	else if (what == LINKS_WANTED)
 		r = redis_check_reply(l, i, a->count, reply, e);
-	else if (reply->type == REDIS_REPLY_STATUS)
-		read_eviction_reply(l, a, reply->str);
 	if (r == 0 && what == LINKS_WANTED)
 		a->reply[a->count++] = reply;
 	else
@@ -312,25 +259,11 @@ void redis_links_add_optional(struct redis_links *l, size_t i, const struct span
 	l->replies[i].optional |= UINT64_C(1) << (l->commands[i] - 1);
 }
 
-void redis_links_check_eviction(struct redis_links *l, const char *key,
-                                const struct redis_eviction *eviction)
+const char *redis_eviction_argument(const struct url *url)
 {
-	const char *setting = url_param(l->all.url, "eviction-warning");
-	struct buf marker = {0};
+	const char *setting = url_param(url, "eviction-warning");
 
-	if (setting != NULL && strcmp(setting, "off") == 0)
-		return;
-	l->eviction = *eviction;
-	buf_printf(&marker, "%s%s", l->settings.key_prefix, eviction->marker);
-	if (l->all.url->topology == URL_CLUSTER)
-		redis_put_slot_tag(&marker, span_str(key));
-	const struct span args[] = {span_str("EVAL"), span_str(eviction_script), span_str("1"),
-	                            span_str(key), buf_span(&marker)};
-
-	for (size_t i = 0; eviction->warn != NULL && !marker.failed && i < l->all.count; i++)
-		if (!l->replies[i].eviction_checked)
-			redis_links_add_optional(l, i, args, COUNT(args));
-	buf_done(&marker);
+	return setting != NULL ? setting : "";
 }
 
 void redis_links_begin_script(struct redis_links *l, const char *script, const char *key,

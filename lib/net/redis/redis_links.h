@@ -46,6 +46,25 @@
 	"local t = redis.pcall('TIME') "   \
 	"if t.err then return {err = t.err .. ' (TIME, which needs +time)'} end "
 
+/*
+ * A part of a script that fails with EOPNOTSUPP if the server has evicted keys, and its policy
+ * begins with the Lua pattern `policies`.  `what` names the data at risk.  A server that forbids
+ * INFO passes.  Asking for that permission first keeps denials out of the ACL log.
+ */
+#define REDIS_REFUSE_EVICTION(policies, what)                                                   \
+	"local function info(section, pattern) "                                                \
+	"  if redis.acl_check_cmd and not select(2, pcall(redis.acl_check_cmd, 'INFO')) then "  \
+	"return end "                                                                           \
+	"  local text = redis.pcall('INFO', section) "                                          \
+	"  return type(text) == 'string' and string.match(text, pattern) "                      \
+	"end "                                                                                  \
+	"local policy = info('memory', '\\nmaxmemory:[1-9].*\\nmaxmemory_policy:(" policies     \
+	"%S*)') "                                                                               \
+	"if policy and info('stats', '\\nevicted_keys:[1-9]') then "                            \
+	"  return {err = 'EVICTING the server has evicted keys, and its maxmemory-policy ' .. " \
+	"    policy .. ' can evict " what "; set it to noeviction, or use another server'} "    \
+	"end "
+
 struct redis_replies {
 	redisReader *reader;
 	size_t fed; /* Number of bytes given to the reader since its last complete reply. */
@@ -53,15 +72,6 @@ struct redis_replies {
 	unsigned count;
 	/* Bit i is set if command i of the request may fail without failing the link. */
 	uint64_t optional;
-	bool eviction_checked; /* The server has replied to the check of its eviction policy. */
-};
-
-/* Describes the data that a tool would lose if Redis evicted keys. */
-struct redis_eviction {
-	const char *marker; /* The key, after the URL's prefix, that records a recent warning. */
-	const char *what;   /* Name of the data in the warning, such as "breakers". */
-	/* Receives the warning.  If NULL, the eviction policy is not checked. */
-	void (*warn)(const struct err *warning);
 };
 
 /* The Sentinels or Cluster nodes to ask for the primaries, in the order in which they are tried. */
@@ -94,7 +104,6 @@ struct redis_links {
 	struct redis_settings settings;
 	struct redis_router *router; /* NULL unless the URL names Sentinels or a Cluster. */
 	bool is_pool;                /* These links belong to a router, which handles errors. */
-	struct redis_eviction eviction;
 	unsigned commands[URL_HOSTS_MAX];
 	struct redis_replies replies[URL_HOSTS_MAX];
 };
@@ -141,13 +150,8 @@ void redis_links_add(struct redis_links *l, size_t i, const struct span *args, s
 void redis_links_add_optional(struct redis_links *l, size_t i, const struct span *args,
                               size_t count);
 
-/*
- * Appends a check of the eviction policy to the request for `key`, so that it needs no round trip
- * of its own.  Each server is checked once.  If maxmemory is set and the policy can evict the data,
- * warn() is called when the reply arrives, unless the server has caused a warning in the last hour.
- */
-void redis_links_check_eviction(struct redis_links *l, const char *key,
-                                const struct redis_eviction *eviction);
+/* Returns the argument for a script: "off" if the URL accepts that the server evicts keys. */
+const char *redis_eviction_argument(const struct url *url);
 
 /*
  * Sends the current request to server i.  redis_links_send_all() sends it to all servers that were

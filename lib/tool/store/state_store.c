@@ -148,11 +148,6 @@ int state_store_try_dir(const char *tool, const char *given, struct err *e)
 	return dir;
 }
 
-static void warn_about_limits(const struct err *warning)
-{
-	tool_warn("%s", warning->msg);
-}
-
 struct store_access state_store_access(const struct state_store *s)
 {
 	const struct store_target *t = &s->target;
@@ -162,6 +157,5 @@ struct store_access state_store_access(const struct state_store *s)
 	                             .bearer = {t->bearer.data, t->bearer.len},
 	                             .key = t->has_key ? t->key : NULL,
 	                             .read_key = tool_reread_key,
-	                             .ca = location_env("SHOAL_CA_FILE"),
-	                             .warn = warn_about_limits};
+	                             .ca = location_env("SHOAL_CA_FILE")};
 }

@@ -176,11 +176,6 @@ saved=0 until=24 probed=64
 	[ "$(redis ttl breaker:api)" -eq -1 ]
 	breaker reset api
 	[ "$(days)" -eq 30 ]
-	redis config set maxmemory 1gb maxmemory-policy volatile-lru
-	run -0 breaker -N api -- true
-	[[ $output == *" can evict breakers "* ]]
-	run -0 breaker -N api -- true
-	[ -z "$output" ]
 	[ "$(breaker status --json | jq -r .name)" = api ]
 	# A call that began before the state was lost does not open the new breaker.
 	run -7 breaker -N api --in-a-row 1 -- sh -c 'redis-cli -s redis.sock flushall; exit 7'

@@ -163,32 +163,6 @@ other() { redis-cli -s other.sock "$@"; }
 	[ -e ran ]
 }
 
-@test "an eviction policy that can drop rate limits is reported once an hour" {
-	use_all() {
-		dlock job true
-		bulkhead -N disk -j 1 -- true
-		ratelimit -N job --burst 100 1/h -- true
-	}
-	redis config set maxmemory-policy allkeys-lru
-	run -0 use_all
-	[ -z "$output" ] # There is no maxmemory.
-	redis config set maxmemory-policy noeviction
-	redis config set maxmemory 1gb
-	run -0 use_all
-	[ -z "$output" ]
-	redis config set maxmemory-policy volatile-lru
-	run -0 use_all
-	[[ ${#lines[@]} -eq 1 && $output == "ratelimit: "*"evict rate limits"*volatile-lru* ]]
-	redis config set maxmemory-policy allkeys-lru
-	run -0 use_all
-	[ -z "$output" ]
-	[ "$(redis ttl ratelimit:,eviction-warning)" -gt 0 ]
-	[ "$(ratelimit status --json | jq -r .name)" = job ]
-	redis del ratelimit:,eviction-warning
-	run -0 use_all
-	[ "${#lines[@]}" -eq 1 ]
-}
-
 @test "an ACL user without @dangerous commands can use the tools, and list all rate limits" {
 	local i
 	login_as app +@all -@dangerous

@@ -22,8 +22,8 @@ start_distant() {
 	link delay=20 r1
 	use_url "redis://$address"
 	seq 40 | xargs -P 20 -n 1 breaker -N api -- true
-	# A call has two reads, a write and the eviction check.  A few calls write the index.
-	redis_says r1 'cmdstat_eval:calls=16[0-9],' info commandstats
+	# A call has two reads and a write.  A few calls write the index.
+	redis_says r1 'cmdstat_eval:calls=12[0-9],' info commandstats
 	breaker status --json api | jq -e '.calls == "40"'
 	breaker record api failed
 	breaker status --json api | jq -e '.calls == "41" and .failures == "1"'

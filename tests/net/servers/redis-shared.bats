@@ -67,7 +67,7 @@ nothing_was_denied() {
 	use_every_verb
 	redis_cli r1 config set maxmemory 1gb maxmemory-policy allkeys-lru
 	dlock other true
-	ratelimit -N other 1/s -- true 2>&1 | grep "can evict"
+	ratelimit -N other 1/s -- true
 	nothing_was_denied r1
 }
 
@@ -122,11 +122,25 @@ nothing_was_denied() {
 	redis_says r1 '^0$' dbsize
 }
 
-@test "the eviction warning can be turned off" {
+@test "an evicted rate limit or tripped breaker is refused, unless the URL accepts eviction" {
 	start_single
-	redis_cli r1 config set maxmemory 1gb maxmemory-policy allkeys-lru
+	ratelimit -N api 1/h -- true
+	breaker trip api
+	redis_cli r1 config set maxmemory-policy allkeys-lru maxmemory 1
+	redis_cli r1 config set maxmemory 1gb
+	run -78 ratelimit -N api 1/h -- touch ran
+	[[ $output == *allkeys-lru*"can evict rate limits"* ]]
+	run -78 breaker -N api -- touch ran
+	[[ $output == *"can evict breakers"* && ! -e ran ]]
+	redis_cli r1 config set maxmemory-policy volatile-lru
+	run -78 ratelimit -N api 1/h -- true
+	breaker -N other -- true
+	redis_cli r1 config set maxmemory-policy noeviction
+	ratelimit -N other 1/h -- true
+	redis_cli r1 config set maxmemory-policy allkeys-lru
 	use_url "$url?eviction-warning=off"
-	all_work
+	ratelimit -N api 1/h -- true
+	breaker -N api -- true
 }
 
 has_scanned() { redis_says r1 'cmdstat_(scan|keys):' info commandstats; }
