@@ -12,7 +12,6 @@
 #include "os/wait.h"
 #include "report.h"
 #include "target.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 
 #define MACHINE_ID_MAX 64
@@ -130,7 +129,8 @@ static enum slot_state decide_skip(const struct lock_set *set, const struct slot
 		return SLOT_DONE;
 	err_set(e, LOCK_UNSUPPORTED,
 	        "'%s' has already run in this slot with a different command; give each job its own "
-	        "name, or move arguments that vary into a script",
+	        "name, or compute arguments that vary, "
+	        "such as $(date), inside \"sh -c '...'\"",
 	        set->locks[0].name);
 	return SLOT_ERROR;
 }
@@ -175,7 +175,7 @@ void slot_report_skip(const struct lock_set *set, const struct job_verdict *skip
 	if (skip->status != TOOL_OK)
 		dlock_warn(set->job, "%s; to run it again in this slot, add --rerun-failed",
 		           skip->detail);
-	else if (set->job->verbose || ci_is_job())
+	else if (set->job->verbose)
 		dlock_warn(set->job, "%s", skip->detail);
 	job_notice_skipped(skip->reason, skip->status, skip->detail);
 }

@@ -318,14 +318,7 @@ runner_start() {
 	done
 }
 
-@test "notices about skipped jobs, retries and an empty DLOCK_STORE are printed in CI" {
-	use_noon_zone
-	dlock --once=1d report true
-	run -0 env CI=true dlock --once=1d report true
-	[[ $output == *'was run already'* ]]
-	run -0 dlock --once=1d report true
-	[ -z "$output" ]
-
+@test "notices about retries and an empty DLOCK_STORE are printed in CI" {
 	run -0 env CI=true backoff --delay 1ms -- sh -c 'rm flaky 2>/dev/null || ! touch flaky'
 	[ "$output" = "backoff: attempt 1 of 'sh' has failed with exit status 1; retrying" ]
 	run -0 backoff --delay 1ms -- sh -c 'rm flaky 2>/dev/null || ! touch flaky'
