@@ -22,8 +22,6 @@ void create_lock_store_parents(const struct store_target *target)
 	if (target->is_default && service_dir_is_new_lock_store(path) &&
 	    file_floor_start_at_clock(path, &e) < 0)
 		tool_fail(&e);
-	if (is_missing)
-		tool_warn("locks are in '%s' from now on", path);
 }
 
 void find_lock_store(const char *given, struct store_target *ret)

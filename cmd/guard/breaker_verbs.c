@@ -108,9 +108,6 @@ static int run_breaker_check(struct opts *o)
 	update_named_breaker(o, store, &u, &b);
 	report_breaker_fallback(&b.store, u.name);
 	decision = breaker_decide(&b.store.b, b.store.now.boot_ns, &ignored, &wait_ns);
-	if (decision != BREAKER_REFUSED && b.store.b.calls == 0)
-		explain_no("'%s' has recorded no calls yet; 'breaker status' lists all names",
-		           u.name);
 	close_breakers(&b);
 	if (decision != BREAKER_REFUSED)
 		return TOOL_OK;

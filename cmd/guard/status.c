@@ -30,7 +30,6 @@ struct status_view {
 	bool json;
 	struct table table;
 	size_t shown;
-	size_t own; /* How many of the lines shown belong to the running tool. */
 	int status; /* The exit status. */
 };
 
@@ -97,7 +96,6 @@ static void emit_guard_status_line(struct status_view *v, struct status_line *l)
 	char text[DEADLINE_TEXT_SIZE];
 
 	v->shown++;
-	v->own += strcmp(l->guard, tool_name()) == 0;
 	if (v->json) {
 		print_guard_json_line(&l->members);
 	} else {
@@ -373,11 +371,6 @@ int show_guards(const struct opts *o, bool json)
 	show_all_budgets(&v);
 	if (!json && v.shown > 0)
 		table_print(&v.table);
-	if (!json && v.shown > 0 && v.own == 0 && o->operand_count == 0) {
-		tool_flush();
-		explain_no("'status' lists the guards of all tools; none of these belongs to %s",
-		           tool_name());
-	}
 	buf_done(&v.table.cells);
 	for (int i = 0; i < o->operand_count; i++)
 		if (!v.found[i] && v.status == TOOL_OK)

@@ -130,7 +130,6 @@ no_hint_on_terminal() {
 
 @test "on a terminal, breaker check, bulkhead status and dcache ls print explanatory hints" {
 	needs_terminal
-	hints_on_terminal 0 'no calls yet' 'breaker check typo'
 	hints_on_terminal 0 'guards of all tools' 'bulkhead status'
 	breaker -N api -- true
 	no_hint_on_terminal 'breaker check api'

@@ -24,12 +24,10 @@ token() { "${as[@]}" dlock "$1" printenv DLOCK_TOKEN; }
 	[[ -e $own/db.lock && -e $own/disk.lock && $(ls -A one) == yarn.lock && -z $(ls -A two) ]]
 }
 
-@test "the default store is reported once, and read-only verbs do not create it" {
+@test "the default store is created silently, and read-only verbs do not create it" {
 	"${as[@]}" dlock ls
 	run -1 "${as[@]}" dlock who job
 	[ -z "$(find home one -mindepth 1)" ]
-	run -0 "${as[@]}" dlock job true
-	[ "$output" = "dlock: locks are in '$own' from now on" ]
 	run -0 "${as[@]}" dlock job true
 	[ -z "$output" ]
 }

@@ -136,7 +136,7 @@ size_bytes_count{kind="a"} 4' ]
 
 @test "series beyond the limit of 1000 are merged into one, with a single warning" {
 	for ((i = 0; i < 1000; i++)); do tally inc hits_total "n=$i"; done 2>err
-	[ "$(grep -vc 'created the state directory' err)" = 0 ]
+	[ ! -s err ]
 	run -0 --separate-stderr tally inc hits_total n=more
 	[ "$stderr" = "tally: 'hits_total' has reached the limit of 1000 series: \
 further series are merged into one, overflow=\"true\"" ]

@@ -23,11 +23,10 @@ const char *state_store_variable(const char *tool)
 }
 
 /* Returns the descriptor of a directory, which is created if it is missing. */
-static int open_or_create(const char *path, bool is_default, bool *ret_is_new, struct err *e)
+static int open_or_create(const char *path, bool is_default, struct err *e)
 {
 	const int dir = file_open_dir(&io_os, AT_FDCWD, path, e);
 
-	*ret_is_new = false;
 	if (dir >= 0 || (e->code != ENOENT && access(path, F_OK) == 0))
 		return dir;
 	if (local_path_check(path, e) < 0)
@@ -37,8 +36,7 @@ static int open_or_create(const char *path, bool is_default, bool *ret_is_new, s
 		e->code = ENOENT;
 		return -1;
 	}
-	*ret_is_new = io_os.mkdirat(AT_FDCWD, path, 0700) == 0;
-	if (!*ret_is_new && errno != EEXIST)
+	if (io_os.mkdirat(AT_FDCWD, path, 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "make directory '%s'", path);
 	return file_open_dir(&io_os, AT_FDCWD, path, e);
 }
@@ -55,16 +53,9 @@ static int open_store(struct state_store *ret, const char *tool, const char *giv
 	store_target_find(&ret->target, &rules, given);
 	if (ret->target.url.scheme == URL_FILE) {
 		const char *path = ret->target.url.path;
-		bool is_new = false;
 
-		ret->dir = creates ? open_or_create(path, ret->target.is_default, &is_new, e)
+		ret->dir = creates ? open_or_create(path, ret->target.is_default, e)
 		                   : file_open_dir(&io_os, AT_FDCWD, path, e);
-		/*
-		 * Print this only on a terminal: cron would mail it for a job that is otherwise
-		 * silent.
-		 */
-		if (is_new && ret->target.is_default && isatty(STDERR_FILENO))
-			tool_warn("created the state directory '%s'", path);
 		r = ret->dir < 0 && (creates || e->code != ENOENT) ? -1 : 0;
 	}
 	tool_set_name(saved_name);
@@ -129,19 +120,18 @@ int state_store_try_dir(const char *tool, const char *given, struct err *e)
 	const char *named = given != NULL ? given : tool_env(from);
 	struct buf path = {0};
 	struct url url = {0};
-	bool is_new;
 	int dir = -1;
 
 	if (named == NULL) {
 		if (tool_state_dir(tool, &path, e) == 0)
-			dir = open_or_create(path.data, true, &is_new, e);
+			dir = open_or_create(path.data, true, e);
 		buf_done(&path);
 		return dir;
 	}
 	if (location_check(from, named, e) < 0 || url_parse(&url, named, e) < 0)
 		return -1;
 	if (url.scheme == URL_FILE)
-		dir = open_or_create(url.path, false, &is_new, e);
+		dir = open_or_create(url.path, false, e);
 	else
 		err_set(e, EPROTONOSUPPORT, "the store must be a directory (a path or file:DIR)");
 	url_done(&url);
