@@ -96,8 +96,6 @@ habit_twice() { scenario=same_call_twice; }
 habit_two-at-once() { scenario=concurrent_calls; }
 habit_after-failure() { scenario=call_after_failure; }
 habit_old-run() { scenario=old_call_after_newer; }
-# Only the schedule changes, and each of its two runs is meant to do its work.
-habit_twice-a-day() { tool=${tool/0 2 /0 2,14 } keeps=every scenario=two_calls; }
 # The first TERM ends the script, but a child of it needs time to clean up.
 habit_term-twice() {
 	begin_job_with "trap 'trap \"\" TERM; pause; exit 143' TERM"

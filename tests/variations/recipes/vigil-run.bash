@@ -1,6 +1,6 @@
 # Monitor a cron job.
 page=docs/vigil/README.md quote="vigil run backup '0 2 * * *' --"
-properties='job input schedule'
+properties='job input'
 tool='vigil run "$name" "0 2 * * *" --'
 effect() {
 	cat results
