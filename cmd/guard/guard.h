@@ -96,9 +96,10 @@ struct chain {
 	struct sig sig;
 	/* Random id in the command's environment, by which its processes are found. */
 	char id[ID_HEX_LEN + 1];
-	pid_t term_sender;            /* The process whose TERM has stopped the command, or 0. */
-	bool has_listener;            /* A wrapper around the chain listens for its verdict. */
-	bool has_started;             /* A command, a fallback or a hook may have done work. */
+	pid_t term_sender; /* The process whose TERM has stopped the command, or 0. */
+	bool has_listener; /* A wrapper around the chain listens for its verdict. */
+	bool has_started;  /* A command, a fallback or a hook may have done work. */
+	bool has_tempfail; /* The job of an attempt has run, and has exited with status 75. */
 	struct job_evidence evidence; /* The notices and results of the attempts so far. */
 	/*
 	 * Descriptor of the handoff file (handoff.c), or 0 unless we continue the chain of another

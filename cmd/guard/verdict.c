@@ -17,10 +17,14 @@ void verdict_add_command(struct chain *c, const struct job_evidence *inside,
                          const struct guard_result *end)
 {
 	struct job_verdict v = {.kind = JOB_FAILED, .status = end->status};
+	bool is_tempfail;
 
 	if (!end->timed_out && end->signal == 0)
 		v = job_verdict_of(inside, end->status);
-	if (c->attempt > 1 && v.reason == SKIP_TEMPFAIL && v.status == TOOL_TEMPFAIL)
+	is_tempfail = v.reason == SKIP_TEMPFAIL && v.status == TOOL_TEMPFAIL;
+	/* A skip by `dlock --once` has a detail, and only repeats the status of an earlier run. */
+	c->has_tempfail |= is_tempfail && v.detail[0] == '\0';
+	if (c->attempt > 1 && is_tempfail && c->has_tempfail)
 		v.kind = JOB_FAILED;
 	add_attempt(c, &v);
 }

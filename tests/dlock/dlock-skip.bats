@@ -117,6 +117,15 @@ once=--once=365d
 	[[ $output == *--rerun-failed*broken* && $(<runs) == 1 ]]
 }
 
+@test "a retried --once job that exits with status 75 counts as one failure" {
+	local retry=(backoff -n 3 --delay 0 --) job=(sh -c 'exit 75')
+	has_notes || return 0
+	verdict_is '75 failed' "${retry[@]}" dlock $once inner "${job[@]}"
+	verdict_is '75 tempfail' "${retry[@]}" dlock $once inner "${job[@]}"
+	verdict_is '75 failed' dlock $once outer "${retry[@]}" "${job[@]}"
+	verdict_is '75 slot-failed' dlock $once outer "${retry[@]}" "${job[@]}"
+}
+
 @test "--rerun-failed runs a failed slot again until it has succeeded" {
 	has_notes || return 0
 	run -3 dlock $once --rerun-failed job sh -c 'echo 1 >>runs; exit 3'
