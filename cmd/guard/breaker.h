@@ -93,7 +93,7 @@ void add_breaker_json_members(struct buf *line, const char *name, const struct b
  * These functions implement the verbs `status` and `watch` for the breakers that the operands name,
  * and return the exit status.
  */
-int show_breakers(const struct opts *o, const char *store, bool json, bool no_scan);
+int show_breakers(const struct opts *o, const char *store, bool json);
 int watch_breakers(const struct opts *o, const char *store, bool json);
 
 #endif

@@ -112,7 +112,7 @@ static int list_breakers(const struct opts *o, struct breaker_store *s, struct b
 	return o->operand_count == 0 ? breaker_store_list(s, names, e) : 0;
 }
 
-int show_breakers(const struct opts *o, const char *store, bool json, bool no_scan)
+int show_breakers(const struct opts *o, const char *store, bool json)
 {
 	static const char *const heads[] = {"NAME", "STATE", "AGAIN", "CALLS", "FAILED", "REFUSED"};
 	struct table t = {.columns = COUNT(heads)};
@@ -124,7 +124,6 @@ int show_breakers(const struct opts *o, const char *store, bool json, bool no_sc
 
 	state_store_open(&b.place, "breaker", store, STORE_ANY);
 	open_breakers(&b, false);
-	b.store.lists_index = no_scan;
 	if (list_breakers(o, &b.store, &names, &e) < 0)
 		tool_fail(&e);
 	for (size_t i = 0; i < t.columns; i++)
@@ -233,8 +232,6 @@ static int poll_watched_breakers(struct breaker_watch *w, struct err *e)
 	struct buf names = {0};
 	int r = list_breakers(w->o, &w->breakers.store, &names, e);
 
-	if (r == 0 && w->o->operand_count == 0) /* Only the first poll scans a server. */
-		w->breakers.store.lists_index = true;
 	w->next_ns = DEADLINE_NEVER;
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
 		r = poll_watched_breaker(w, find_or_add_watched_breaker(w, name), e);

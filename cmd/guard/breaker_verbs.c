@@ -174,23 +174,18 @@ static int run_breaker_record(struct opts *o)
 static int inspect_breakers(struct opts *o, bool watches)
 {
 	const char *store = NULL;
-	bool json = false, all = false, no_scan = false;
+	bool json = false, all = false;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_JSON)
 			json = true;
 		else if (id == OPT_ALL)
 			all = true;
-		else if (id == OPT_NO_SCAN)
-			no_scan = true;
-		else
+		else if (id != OPT_NO_SCAN)
 			store = o->arg;
-	if (all && no_scan)
-		tool_usage(
-		    "--no-scan cannot be used with --all, because only breakers have an index");
 	if (watches)
 		return watch_breakers(o, store, json);
-	return all ? show_guards(o, json) : show_breakers(o, store, json, no_scan);
+	return all ? show_guards(o, json) : show_breakers(o, store, json);
 }
 
 static int run_breaker_status(struct opts *o)
@@ -211,7 +206,7 @@ static const struct opt store_options[] = {
 static const struct opt status_options[] = {
     {OPT_JSON, "json", NULL, NULL, "print JSON, one object per line"},
     {OPT_ALL, "all", NULL, NULL, "include the other guards"},
-    {OPT_NO_SCAN, "no-scan", NULL, NULL, "on Redis, read an index instead of all keys"},
+    {OPT_NO_SCAN, "no-scan", NULL, NULL, "has no effect"},
     {0},
 };
 

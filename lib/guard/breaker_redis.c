@@ -35,7 +35,6 @@
 #include "guard/breaker_impl.h"
 #include "guard/breaker_text.h"
 #include "net/redis/redis_links.h"
-#include "net/redis/redis_scan.h"
 #include "net/redis/redis_text.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -93,16 +92,16 @@ static const char load_script[] = REDIS_READ_TIME
     "then " REDIS_REFUSE_EVICTION(
 	"allkeys", "breakers") "end "
 			       "if ARGV[1] ~= '' and redis.call('HSETNX', KEYS[1], 'version', "
-                               "ARGV[1]) == 1 then "
+			       "ARGV[1]) == 1 then "
 			       "  redis.call('PEXPIRE', KEYS[1], ARGV[2]) "
 			       "end "
 			       "local v = redis.call('HMGET', KEYS[1], 'version', 'state', "
-                               "'refused', 'indexed', 'queued') "
+			       "'refused', 'indexed', 'queued') "
 			       "local minute = tostring(math.floor(t[1] / 60)) "
 			       "local is_due = ARGV[1] ~= '' and v[4] ~= minute "
 			       "if is_due then redis.pcall('HSET', KEYS[1], 'indexed', minute) end "
 			       "return {t[1], t[2], v[1] or '', v[2] or '', v[3] or '', is_due and "
-                               "'1' or '', v[5] or ''}";
+			       "'1' or '', v[5] or ''}";
 
 /*
  * The arguments are ID VERSION STATE TTL REFUSALS COUNTED SUCCESS.  An empty STATE only adds
@@ -256,13 +255,12 @@ static int make_write_id(char ret[WRITE_ID_LEN + 1], struct err *e)
 	return 0;
 }
 
-/* Returns false if the request has failed. */
-static bool change_breaker_index(struct breaker_store *s, const char *script, const char *name)
+/* Errors are ignored, because calls do not depend on the index. */
+static void change_breaker_index(struct breaker_store *s, const char *script, const char *name)
 {
 	struct err ignored;
 
-	return run_breaker_script(s, script, INDEX_NAME, (const char *[]){name, NULL}, &ignored) !=
-	       NULL;
+	(void)run_breaker_script(s, script, INDEX_NAME, (const char *[]){name, NULL}, &ignored);
 }
 
 /* ---- Loading and saving */
@@ -352,9 +350,9 @@ static int breaker_redis_load(struct breaker_store *s, enum breaker_mode mode, s
 	    (const char *[]){id, ttl, redis_eviction_argument(s->location.access.url), NULL}, e);
 	n = r == NULL ? -1 : read_load_reply(s, r, mode, e);
 	if (n > 0 && r->element[LOAD_INDEX_IS_DUE]->len > 0)
-		(void)change_breaker_index(s, index_add_script, s->name);
-	if (n == 0 && s->lists_index) /* The breaker has expired. */
-		(void)change_breaker_index(s, index_remove_script, s->name);
+		change_breaker_index(s, index_add_script, s->name);
+	if (n == 0 && mode == BREAKER_INSPECT) /* The breaker has expired. */
+		change_breaker_index(s, index_remove_script, s->name);
 	return n;
 }
 
@@ -468,7 +466,7 @@ static int compare_reply_strings(const void *a, const void *b)
 	return strcmp((*(redisReply *const *)a)->str, (*(redisReply *const *)b)->str);
 }
 
-static int read_breaker_index(struct breaker_store *s, struct buf *ret, struct err *e)
+static int breaker_redis_list(struct breaker_store *s, struct buf *ret, struct err *e)
 {
 	const redisReply *r =
 	    run_breaker_script(s, index_read_script, INDEX_NAME, (const char *[]){NULL}, e);
@@ -482,38 +480,6 @@ static int read_breaker_index(struct breaker_store *s, struct buf *ret, struct e
 		if (state_name_check(r->element[i]->str, &ignored) == 0)
 			buf_add(ret, r->element[i]->str, strlen(r->element[i]->str) + 1);
 	return buf_ok(ret, e);
-}
-
-/* The index may be incomplete or have been evicted, so the scan adds the names that it finds. */
-static int scan_breaker_keys(struct breaker_store *s, struct buf *ret, struct err *e)
-{
-	const int64_t timeout_ns = breaker_request_deadline_ns(s) - clock_mono_ns();
-	struct redis_keys keys;
-	bool can_index = true;
-	struct err ignored;
-	int r;
-
-	if (prepare_connection(s, e) < 0)
-		return -1;
-	r = redis_scan(&s->server->links, KEYS, timeout_ns, &keys, e);
-	for (size_t i = 0; i < keys.count; i++) {
-		const char *name = keys.key[i] + strlen(keys.prefix);
-
-		if (state_name_check(name, &ignored) < 0)
-			continue;
-		buf_add(ret, name, strlen(name) + 1);
-		can_index = can_index && change_breaker_index(s, index_add_script, name);
-	}
-	redis_keys_done(&keys);
-	return r < 0 ? redis_links_convert_error(e, BREAKER_UNAVAILABLE) : buf_ok(ret, e);
-}
-
-/* A user whose ACL excludes the index can only scan. */
-static int breaker_redis_list(struct breaker_store *s, struct buf *ret, struct err *e)
-{
-	if (s->lists_index && read_breaker_index(s, ret, e) == 0)
-		return 0;
-	return s->lists_index && e->code != EPERM ? -1 : scan_breaker_keys(s, ret, e);
 }
 
 const struct breaker_backend breaker_redis = {.load = breaker_redis_load,

@@ -43,8 +43,6 @@ struct breaker_store {
 	int64_t deadline_ns;
 	/* The ids of the probes that enclose this process (breaker_call.h), or NULL. */
 	const char *enclosing_probes;
-	/* Makes breaker_store_list() read the index of a server instead of scanning its keys. */
-	bool lists_index;
 	/*
 	 * apply() sets this if it has only counted a success that cannot close the breaker.  After
 	 * a conflict, a server queues the success, so that the update need not be repeated.

@@ -162,35 +162,33 @@ has_scanned() { redis_says r1 'cmdstat_(scan|keys):' info commandstats; }
 	dlock job shoal status | grep ' [1-9] held'
 }
 
-@test "breaker watch scans only once, and still finds new breakers" {
+@test "breaker watch finds new breakers without a scan" {
 	start_single
 	breaker trip a
 	breaker watch >changes 3>&- &
 	started $!
 	wait_for 60 grep -q 'a: tripped' changes
-	redis_cli r1 config resetstat
 	breaker trip b
 	wait_for 60 grep -q 'b: tripped' changes
 	run ! has_scanned
 }
 
-@test "breaker status repairs a missing or outdated index of breaker names" {
+@test "calls repair a missing index of breaker names, and breaker status an outdated index" {
 	indexed() { breaker status --no-scan --json | jq -r .name | xargs; }
 	start_single
 	breaker trip a
-	breaker trip b
 	redis_cli r1 del breaker:,index
+	breaker trip b
 	redis_cli r1 hincrby breaker:a indexed -1
 	run -75 breaker check a
-	[ "$(indexed)" = a ]
-	breaker status
 	[ "$(indexed)" = "a b" ]
 	redis_cli r1 del breaker:a
-	breaker status --no-scan
+	breaker status
 	[ "$(redis_cli r1 hkeys breaker:,index)" = b ]
 	redis_cli r1 acl setuser default resetkeys '~breaker:' '~breaker:[a-z]'
 	run -0 breaker -N c -- true
-	[[ -z $output && $(indexed) == "b c" ]]
+	[ -z "$output" ]
+	run -77 breaker status
 }
 
 @test "shoal doctor reports a server that ratelimit cannot use" {
