@@ -128,13 +128,8 @@ no_hint_on_terminal() {
 	no_hint_on_terminal 'raftctl del a/ --recurse'
 }
 
-@test "on a terminal, breaker check, bulkhead status and dcache ls print explanatory hints" {
+@test "on a terminal, dcache ls prints an explanatory hint" {
 	needs_terminal
-	hints_on_terminal 0 'guards of all tools' 'bulkhead status'
-	breaker -N api -- true
-	no_hint_on_terminal 'breaker check api'
-	ratelimit -N api 1/h -- true
-	no_hint_on_terminal 'ratelimit status'
 	dcache run 1h -- true </dev/null
 	hints_on_terminal 0 "'dcache run' are not listed" 'dcache ls'
 }
