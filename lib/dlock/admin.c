@@ -4,8 +4,6 @@
 
 int lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	if (l->store->waiters == NULL)
-		return lock_error_unsupported("cannot list the waiters of a lock", e);
 	return l->store->waiters(l, ret, deadline_ns, e);
 }
 
@@ -35,15 +33,11 @@ void lock_include_overdue(struct lock *l)
 
 int lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
 {
-	if (l->store->force_release == NULL)
-		return lock_error_unsupported("cannot release another holder's lock", e);
 	return l->store->force_release(l, record, deadline_ns, e);
 }
 
 int lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	if (l->store->forced_releases == NULL)
-		return lock_error_unsupported("cannot keep records of forced releases", e);
 	return l->store->forced_releases(l, ret, deadline_ns, e);
 }
 

@@ -1,6 +1,7 @@
 #include "dlock/lock.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
@@ -8,6 +9,7 @@
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "dlock/store.h"
+#include "os/clock.h"
 
 int lock_check_name(const char *name, struct err *e)
 {
@@ -61,10 +63,35 @@ void lock_name_stem(char to[LOCK_STEM_SIZE], const char *name)
 	*to = '\0';
 }
 
+int lock_error_unsupported(const char *lacks, struct err *e)
+{
+	return err_set(e, LOCK_UNSUPPORTED, "this store %s, but " LOCK_STORE_NAMES("and") " can",
+	               lacks);
+}
+
+struct lock *lock_new(const struct lock_store *store, const struct url *url,
+                      const struct lock_options *options, struct err *e)
+{
+	struct lock *l = calloc(1, store->size);
+
+	if (l == NULL) {
+		err_set(e, ENOMEM, "out of memory");
+		return NULL;
+	}
+	*l = (struct lock){.store = store, .options = *options, .fd = -1, .path_fd = -1};
+	if (store->renew != NULL)
+		l->ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS;
+	if (store->open(l, url, e) == 0)
+		return l;
+	lock_close(l);
+	return NULL;
+}
+
 void lock_close(struct lock *l)
 {
 	if (l != NULL)
 		l->store->close(l);
+	free(l);
 }
 
 int lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
@@ -103,6 +130,13 @@ int lock_remove(struct lock *l, struct err *e)
 		return err_set(e, LOCK_UNSUPPORTED,
 		               "only a directory or PostgreSQL can remove a lock");
 	return l->store->remove(l, e);
+}
+
+int lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+{
+	if (l->store->read_note == NULL)
+		return lock_error_unsupported("cannot record finished runs", e);
+	return l->store->read_note(l, ret, deadline_ns, e);
 }
 
 int lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e)

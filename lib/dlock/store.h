@@ -1,7 +1,7 @@
 /*
  * store: the operations that a store must implement to keep the locks of dlock/lock.h.
  *
- * To add a store, create a folder that defines a struct lock_store, and add a line to LOCK_STORES.
+ * To add a store, create a folder that defines a struct lock_store, and list it in stores.c.
  * docs/dev/adding.md lists the other places to update.
  */
 #ifndef SHOAL_DLOCK_STORE_H
@@ -23,16 +23,11 @@
 struct lock_store {
 	/* Bit mask of the URL schemes that select this store: 1u << URL_... | ... */
 	unsigned schemes;
-	/*
-	 * Name under which error messages recommend this store, or NULL if the store lacks some
-	 * features and must not be recommended.
-	 */
-	const char *name;
 	int64_t default_ttl_ns; /* The value of lock_default_ttl_ns(), or 0 for LOCK_TTL_NS. */
 
-	/* Allocates a lock and sets all members of its struct lock.  Returns NULL on failure. */
-	struct lock *(*open_lock)(const struct url *url, const struct lock_options *options,
-	                          struct err *e);
+	size_t size; /* The size of the store's own struct, which begins with a struct lock. */
+	/* Initializes the rest of that struct, which is zeroed.  close() also follows a failure. */
+	int (*open)(struct lock *l, const struct url *url, struct err *e);
 	void (*close)(struct lock *l);
 
 	int (*try_acquire)(struct lock *l, int64_t deadline_ns, struct err *e);
@@ -45,8 +40,6 @@ struct lock_store {
 	int (*holders)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 	/* NULL if the store cannot remove a lock. */
 	int (*remove)(struct lock *l, struct err *e);
-	bool seats;    /* The store supports semaphores (options.seats > 0). */
-	bool in_order; /* The store supports options.in_order. */
 
 	int (*read_note)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 	int (*write_note)(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
@@ -70,18 +63,12 @@ struct lock_store {
 	                    struct err *e);
 };
 
-/* All stores, in the order in which error messages list them. */
-#define LOCK_STORES(ROW)   \
-	ROW(file_store)    \
-	ROW(raftd_store)   \
-	ROW(etcd_store)    \
-	ROW(redis_store)   \
-	ROW(quorum_store)  \
-	ROW(pg_lock_store) \
-	ROW(s3_lock_store)
+extern const struct lock_store file_store, raftd_store, etcd_store, redis_store, quorum_store,
+    pg_lock_store, s3_lock_store;
 
-#define LOCK_STORE_DECLARE(store) extern const struct lock_store store;
-LOCK_STORES(LOCK_STORE_DECLARE)
+/* The stores that error messages recommend. */
+#define LOCK_STORE_NAMES(conjunction) \
+	"a directory, http:// (raftd), etcd://, redis://, postgresql:// " conjunction " s3://"
 
 /*
  * The state that all locks have in common.  Each store embeds it as the first member of its own
@@ -99,6 +86,10 @@ struct lock {
 	char *real_path;     /* The file that the name refers to, or NULL if the name is no path. */
 	int path_fd;         /* The descriptor of that file, or -1 if it is not open. */
 };
+
+/* Works like lock_open() for a given store. */
+struct lock *lock_new(const struct lock_store *store, const struct url *url,
+                      const struct lock_options *options, struct err *e);
 
 /*
  * Sets LOCK_UNSUPPORTED and returns -1.  The message is "this store LACKS, but a directory, ... and

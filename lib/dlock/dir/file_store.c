@@ -434,39 +434,30 @@ static void dir_lock_close(struct lock *l)
 	file_close(f->io, l->fd);
 	file_close(f->io, f->dir);
 	free(l->real_path);
-	free(f);
 }
 
-static struct lock *dir_lock_new(const struct url *store, const struct lock_options *options,
-                                 struct err *e)
+static int dir_lock_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct dir_lock *f = calloc(1, sizeof(*f));
+	struct dir_lock *f = (struct dir_lock *)l;
 
-	if (f == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	f->lock = (struct lock){.store = &file_store, .options = *options, .fd = -1, .path_fd = -1};
 	f->waiter_entry = PRESENCE_OF(PRESENCE_WAITS);
 	f->sharer_entry = PRESENCE_OF(PRESENCE_SHARES);
 	f->queue.base = QUEUE_BYTE;
 	f->poll_queue.base = POLL_QUEUE_BYTE;
 	f->inotify_fd = -1;
-	f->path = store->path;
-	f->io = options->io != NULL ? options->io : &io_store;
+	f->path = url->path;
+	f->io = l->options.io != NULL ? l->options.io : &io_store;
 	f->dir = -1;
-	if (open_lock_dir(f, e) < 0 || file_path_resolve(f, e) < 0) {
-		dir_lock_close(&f->lock);
-		return NULL;
-	}
-	dir_lock_file_name(f->name, f->lock.real_path != NULL ? f->lock.real_path : options->name);
-	return &f->lock;
+	if (open_lock_dir(f, e) < 0 || file_path_resolve(f, e) < 0)
+		return -1;
+	dir_lock_file_name(f->name, l->real_path != NULL ? l->real_path : l->options.name);
+	return 0;
 }
 
 const struct lock_store file_store = {
     .schemes = 1u << URL_FILE,
-    .name = "a directory",
-    .open_lock = dir_lock_new,
+    .size = sizeof(struct dir_lock),
+    .open = dir_lock_open,
     .try_acquire = dir_lock_try_acquire,
     .sync_token = dir_lock_sync_token,
     .release = dir_lock_release,
@@ -474,8 +465,6 @@ const struct lock_store file_store = {
     .holders = dir_lock_holders,
     .close = dir_lock_close,
     .remove = dir_lock_remove,
-    .seats = true,
-    .in_order = true,
     .waiters = dir_lock_waiters,
     .may_have_waiters = dir_lock_may_have_waiters,
     .list = dir_lock_list_all,

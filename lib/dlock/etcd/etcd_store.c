@@ -23,7 +23,6 @@
  */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/base64.h"
@@ -446,36 +445,26 @@ static void etcd_close(struct lock *l)
 
 	on_death_cancel(&c->on_death);
 	etcd_link_close(&c->link);
-	free(c);
 }
 
-static struct lock *etcd_lock_new(const struct url *store, const struct lock_options *options,
-                                  struct err *e)
+static int etcd_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct etcd_lock *c = calloc(1, sizeof(*c));
-	const char *name = options->name;
+	struct etcd_lock *c = (struct etcd_lock *)l;
+	const struct lock_options *o = &l->options;
 
-	if (c == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	c->lock = (struct lock){
-	    .store = &etcd_store, .options = *options, .ttl_ns = options->ttl_ns, .fd = -1};
 	/* The ranges end at '-', which follows ',' in ASCII, and at 'y', which follows 'x'. */
-	if (etcd_encode_key(c->from, name, ",", e) == 0 &&
-	    etcd_encode_key(c->to, name, "-", e) == 0 &&
-	    etcd_encode_key(c->conflict_from, name, options->shared ? ",x" : ",", e) == 0 &&
-	    etcd_encode_key(c->conflict_to, name, options->shared ? ",y" : "-", e) == 0 &&
-	    etcd_link_open(&c->link, store, options, e) == 0)
-		return &c->lock;
-	etcd_close(&c->lock);
-	return NULL;
+	if (etcd_encode_key(c->from, o->name, ",", e) < 0 ||
+	    etcd_encode_key(c->to, o->name, "-", e) < 0 ||
+	    etcd_encode_key(c->conflict_from, o->name, o->shared ? ",x" : ",", e) < 0 ||
+	    etcd_encode_key(c->conflict_to, o->name, o->shared ? ",y" : "-", e) < 0)
+		return -1;
+	return etcd_link_open(&c->link, url, o, e);
 }
 
 const struct lock_store etcd_store = {
     .schemes = 1u << URL_ETCD,
-    .name = "etcd://",
-    .open_lock = etcd_lock_new,
+    .size = sizeof(struct etcd_lock),
+    .open = etcd_open,
     .try_acquire = etcd_try_acquire,
     .renew = etcd_renew,
     .release = etcd_release,
@@ -486,8 +475,6 @@ const struct lock_store etcd_store = {
     .read_runs = etcd_read_runs,
     .write_runs = etcd_write_runs,
     .close = etcd_close,
-    .seats = true,
-    .in_order = true,
     .waiters = etcd_waiters,
     .list = etcd_list,
     .watch = etcd_watch,

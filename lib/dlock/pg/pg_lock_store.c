@@ -232,36 +232,22 @@ static void pg_lock_close(struct lock *l)
 	on_death_cancel(&p->on_death);
 	if (l->options.pg == NULL)
 		pg_free(p->pg);
-	free(p);
 }
 
-static struct lock *pg_lock_new(const struct url *url, const struct lock_options *options,
-                                struct err *e)
+static int pg_lock_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct pg_lock *p = calloc(1, sizeof(*p));
+	struct pg_lock *p = (struct pg_lock *)l;
 
-	if (p == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	p->lock = (struct lock){.store = &pg_lock_store,
-	                        .options = *options,
-	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
-	                        .fd = -1};
 	p->expiry_ns = WAIT_FOREVER;
-	p->has_schema = options->pg != NULL;
-	p->pg = options->pg != NULL ? options->pg : pg_new(url, LOCK_DEFAULT_SCHEMA, e);
-	if (p->pg != NULL)
-		return &p->lock;
-	pg_lock_map_error(e);
-	free(p);
-	return NULL;
+	p->has_schema = l->options.pg != NULL;
+	p->pg = l->options.pg != NULL ? l->options.pg : pg_new(url, LOCK_DEFAULT_SCHEMA, e);
+	return p->pg != NULL ? 0 : pg_lock_map_error(e);
 }
 
 const struct lock_store pg_lock_store = {
     .schemes = 1u << URL_POSTGRESQL,
-    .name = "postgresql://",
-    .open_lock = pg_lock_new,
+    .size = sizeof(struct pg_lock),
+    .open = pg_lock_open,
     .close = pg_lock_close,
     .try_acquire = pg_lock_try_acquire,
     .renew = pg_lock_renew,
@@ -269,8 +255,6 @@ const struct lock_store pg_lock_store = {
     .wait = pg_lock_wait,
     .holders = pg_lock_holders,
     .remove = pg_lock_remove,
-    .seats = true,
-    .in_order = true,
     .read_note = pg_lock_read_note,
     .write_note = pg_lock_write_note,
     .read_runs = pg_lock_read_runs,
@@ -287,5 +271,5 @@ const struct lock_store pg_lock_store = {
 
 struct lock *lock_open_with_client(const struct lock_options *options, struct err *e)
 {
-	return pg_lock_store.open_lock(pg_url(options->pg), options, e);
+	return lock_new(&pg_lock_store, pg_url(options->pg), options, e);
 }

@@ -13,7 +13,6 @@
  */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -300,57 +299,42 @@ static void raftd_lock_close(struct lock *l)
 	buf_done(&h->key);
 	buf_done(&h->session);
 	buf_done(&h->txn_entries);
-	free(h);
 }
 
-static struct lock *raftd_lock_new(const struct url *url, const struct lock_options *options,
-                                   struct err *e)
+static int raftd_lock_open(struct lock *l, const struct url *url, struct err *e)
 {
+	struct raftd_lock *h = (struct raftd_lock *)l;
+	const struct lock_options *options = &l->options;
 	struct httpc_config cfg = {.url = url,
 	                           .limits = {.body_max = LOCK_REPLY_MAX},
 	                           .key = options->key,
 	                           .read_key = options->read_key,
 	                           .ca = options->ca};
-	struct raftd_lock *h = calloc(1, sizeof(*h));
 	uint64_t random;
 
-	if (h == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	h->lock = (struct lock){.store = &raftd_store,
-	                        .options = *options,
-	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
-	                        .fd = -1};
 	h->remote = (struct remote){.bearer = options->bearer, .caller_retries = true};
-	/*
-	 * Use the random owner id to choose the first host, which spreads the clients over the
-	 * hosts.
-	 */
+	/* The random owner id chooses the first host, which spreads the clients over the hosts. */
 	if (strlen(options->owner) >= 8 && text_get_hex(options->owner, 8, &random) == 0)
 		cfg.start = (uint32_t)random;
 	buf_add_str(&h->key, RAFTD_LOCK_KEYS);
 	buf_add(&h->key, options->name, strlen(options->name) + 1);
-	if (raftd_client_open(&h->remote, &cfg, e) == 0 && buf_ok(&h->key, e) == 0)
-		return &h->lock;
+	if (raftd_client_open(&h->remote, &cfg, e) == 0)
+		return buf_ok(&h->key, e);
 	if (e->code == EINVAL)
 		e->code = LOCK_UNSUPPORTED;
-	raftd_lock_close(&h->lock);
-	return NULL;
+	return -1;
 }
 
 const struct lock_store raftd_store = {
     .schemes = 1u << URL_HTTP | 1u << URL_HTTPS | 1u << URL_UNIX,
-    .name = "http:// (raftd)",
-    .open_lock = raftd_lock_new,
+    .size = sizeof(struct raftd_lock),
+    .open = raftd_lock_open,
     .try_acquire = raftd_lock_try_acquire,
     .renew = raftd_lock_renew,
     .release = raftd_lock_release,
     .wait = raftd_lock_wait,
     .holders = raftd_lock_holders,
     .close = raftd_lock_close,
-    .seats = true,
-    .in_order = true,
     .waiters = raftd_lock_waiters,
     .list = raftd_lock_list,
     .watch = raftd_lock_watch,

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -304,7 +303,7 @@ static int quorum_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 	if (q->refused.hosts == 0)
 		return 0;
 	if (q->waiter == NULL)
-		q->waiter = redis_store.open_lock(&q->refused, &l->options, e);
+		q->waiter = lock_new(&redis_store, &q->refused, &l->options, e);
 	if (q->waiter == NULL)
 		return -1;
 	((struct redis_lock *)q->waiter)->blocker_expiry_ns = q->blocker_expiry_ns;
@@ -327,7 +326,6 @@ static void quorum_close(struct lock *l)
 
 	quorum_close_waiter(q, false);
 	redis_links_close(&q->links);
-	free(q);
 }
 
 /* ---- Opening */
@@ -352,37 +350,29 @@ static int check_quorum_url(const struct url *store, struct err *e)
 	return 0;
 }
 
-static struct lock *quorum_lock_new(const struct url *store, const struct lock_options *options,
-                                    struct err *e)
+static int quorum_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct quorum_lock *q;
+	struct quorum_lock *q = (struct quorum_lock *)l;
+	const char *prefix = redis_key_prefix(url);
 
-	if (check_quorum_url(store, e) < 0)
-		return NULL;
-	q = calloc(1, sizeof(*q));
-	if (q == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	q->lock = (struct lock){.store = &quorum_store,
-	                        .options = *options,
-	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
-	                        .fd = -1};
-	q->majority = (unsigned)store->hosts / 2 + 1;
-	snprintf(q->key, sizeof(q->key), "%s" REDIS_PREFIX "%s", redis_key_prefix(store),
-	         options->name);
-	snprintf(q->records_key, sizeof(q->records_key), "%s" REDIS_RECORDS,
-	         redis_key_prefix(store));
-	q->ttl[text_put_u64(q->ttl, (uint64_t)(q->lock.ttl_ns / CLOCK_NS_PER_MS))] = '\0';
-	if (redis_links_open(&q->links, store, e) == 0)
-		return &q->lock;
-	quorum_close(&q->lock);
-	return NULL;
+	if (check_quorum_url(url, e) < 0)
+		return -1;
+	if (l->options.seats > 0)
+		return lock_error_unsupported("cannot give a lock to a limited number of holders",
+		                              e);
+	if (l->options.in_order)
+		return lock_error_unsupported("cannot serve waiters in order", e);
+	q->majority = (unsigned)url->hosts / 2 + 1;
+	snprintf(q->key, sizeof(q->key), "%s" REDIS_PREFIX "%s", prefix, l->options.name);
+	snprintf(q->records_key, sizeof(q->records_key), "%s" REDIS_RECORDS, prefix);
+	q->ttl[text_put_u64(q->ttl, (uint64_t)(l->ttl_ns / CLOCK_NS_PER_MS))] = '\0';
+	return redis_links_open(&q->links, url, e);
 }
 
 const struct lock_store quorum_store = {
     .schemes = 1u << URL_REDIS_QUORUM,
-    .open_lock = quorum_lock_new,
+    .size = sizeof(struct quorum_lock),
+    .open = quorum_open,
     .try_acquire = quorum_try_acquire,
     .renew = quorum_renew,
     .release = quorum_release,

@@ -27,7 +27,6 @@
  */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -253,50 +252,35 @@ static void redis_close(struct lock *l)
 	redis_leave_queue(r);
 	on_death_cancel(&r->on_death);
 	redis_disconnect(r);
-	free(r);
 }
 
-static struct lock *redis_lock_new(const struct url *store, const struct lock_options *options,
-                                   struct err *e)
+static int redis_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct redis_lock *r;
+	struct redis_lock *r = (struct redis_lock *)l;
 
-	if (url_server_count(store) != 1) {
-		err_set(e, LOCK_UNSUPPORTED,
-		        "redis:// takes one server, but %zu were given: for several, use "
-		        "redis+sentinel://, redis+cluster:// or redis+quorum://",
-		        store->hosts);
-		return NULL;
-	}
-	r = calloc(1, sizeof(*r));
-	if (r == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	r->lock = (struct lock){.store = &redis_store,
-	                        .options = *options,
-	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
-	                        .fd = -1};
-	r->url = store;
-	r->prefix = redis_key_prefix(store);
-	snprintf(r->key, sizeof(r->key), "%s" REDIS_PREFIX "%s", r->prefix, options->name);
+	if (url_server_count(url) != 1)
+		return err_set(e, LOCK_UNSUPPORTED,
+		               "redis:// takes one server, but %zu were given: for several, use "
+		               "redis+sentinel://, redis+cluster:// or redis+quorum://",
+		               url->hosts);
+	r->url = url;
+	r->prefix = redis_key_prefix(url);
+	snprintf(r->key, sizeof(r->key), "%s" REDIS_PREFIX "%s", r->prefix, l->options.name);
 	snprintf(r->runs_key, sizeof(r->runs_key), "%sdlock:,runs", r->prefix);
 	snprintf(r->records_key, sizeof(r->records_key), "%s" REDIS_RECORDS, r->prefix);
-	return &r->lock;
+	return 0;
 }
 
 const struct lock_store redis_store = {
     .schemes = 1u << URL_REDIS,
-    .name = "redis://",
-    .open_lock = redis_lock_new,
+    .size = sizeof(struct redis_lock),
+    .open = redis_open,
     .try_acquire = redis_try_acquire,
     .renew = redis_renew,
     .release = redis_release,
     .wait = redis_wait,
     .holders = redis_holders,
     .close = redis_close,
-    .seats = true,
-    .in_order = true,
     .waiters = redis_waiters,
     .list = redis_list,
     .watch = redis_watch,

@@ -1,7 +1,6 @@
 /* s3_store: acquires, renews and releases a lock in an S3 bucket. */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "base/backoff.h"
 #include "base/json/json_out.h"
@@ -291,53 +290,40 @@ static void s3_lock_close(struct lock *l)
 	record_done(&c->record);
 	buf_done(&c->object.text);
 	buf_done(&c->endpoint);
-	free(c);
 }
 
-static struct lock *s3_lock_open(const struct url *url, const struct lock_options *options,
-                                 struct err *e)
+static int s3_lock_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct s3_lock *c = calloc(1, sizeof(*c));
+	struct s3_lock *c = (struct s3_lock *)l;
+	const struct lock_options *options = &l->options;
 	char stem[LOCK_STEM_SIZE];
 
-	if (c == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	c->lock = (struct lock){
-	    .store = &s3_lock_store, .options = *options, .ttl_ns = options->ttl_ns, .fd = -1};
-	c->own = (struct lock_record_entry){
-	    .seats = options->shared      ? RECORD_SHARED
-	             : options->seats > 0 ? options->seats
-	                                  : 1,
-	    .ttl_ms = (uint64_t)((options->ttl_ns + CLOCK_NS_PER_MS - 1) / CLOCK_NS_PER_MS),
-	    .holder = options->holder};
+	c->own = (struct lock_record_entry){.seats = options->shared      ? RECORD_SHARED
+	                                             : options->seats > 0 ? options->seats
+	                                                                  : 1,
+	                                    .ttl_ms = (uint64_t)(l->ttl_ns / CLOCK_NS_PER_MS),
+	                                    .holder = options->holder};
 	snprintf(c->own.owner, sizeof(c->own.owner), "%s", options->owner);
 	lock_name_stem(stem, options->name);
 	snprintf(c->object.name, sizeof(c->object.name), "%s" S3_LOCK_SUFFIX, stem);
 	c->s3 = s3_open(url, e);
-	if (c->s3 != NULL)
-		json_out_string(&c->endpoint, s3_endpoint(c->s3), strlen(s3_endpoint(c->s3)));
-	if (c->s3 != NULL && buf_ok(&c->endpoint, e) == 0)
-		return &c->lock;
-	s3_lock_fail(e);
-	s3_lock_close(&c->lock);
-	return NULL;
+	if (c->s3 == NULL)
+		return s3_lock_fail(e);
+	json_out_string(&c->endpoint, s3_endpoint(c->s3), strlen(s3_endpoint(c->s3)));
+	return buf_ok(&c->endpoint, e);
 }
 
 const struct lock_store s3_lock_store = {
     .schemes = 1u << URL_S3,
-    .name = "s3://",
     .default_ttl_ns = 60 * CLOCK_NS_PER_SEC,
-    .open_lock = s3_lock_open,
+    .size = sizeof(struct s3_lock),
+    .open = s3_lock_open,
     .close = s3_lock_close,
     .try_acquire = s3_lock_try_acquire,
     .renew = s3_lock_renew,
     .release = s3_lock_release,
     .wait = s3_lock_wait,
     .holders = s3_lock_holders,
-    .seats = true,
-    .in_order = true,
     .read_note = s3_lock_read_note,
     .write_note = s3_lock_write_note,
     .read_runs = s3_lock_read_runs,
