@@ -135,7 +135,8 @@ int run_jobs(struct opts *o)
 	}
 	opts_need(o, 0, 0, NULL);
 	lock_query_open(store, name, &query);
-	if (lock_read_runs(query.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0)
+	if (lock_read_text(query.lock, LOCK_RUNS, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) <
+	    0)
 		tool_fail(&e);
 	progress_clear();
 	lock_query_close(&query);

@@ -48,9 +48,9 @@ static int read_job_records(struct lock *lock, struct moved_job *ret, struct err
 {
 	const int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
 
-	if (lock_read_note(lock, &ret->slots, deadline_ns, e) < 0)
+	if (lock_read_text(lock, LOCK_NOTE, &ret->slots, deadline_ns, e) < 0)
 		return -1;
-	return lock_read_runs(lock, &ret->runs, deadline_ns, e);
+	return lock_read_text(lock, LOCK_RUNS, &ret->runs, deadline_ns, e);
 }
 
 /* ---- Export */
@@ -110,7 +110,8 @@ static int add_names_from_histories(struct lock *lock, struct buf *names, struct
 	struct buf lines = {0};
 	struct json_doc doc;
 	struct err ignored;
-	const int r = lock_read_runs(lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	const int r =
+	    lock_read_text(lock, LOCK_RUNS, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
 	for (struct span rest = buf_span(&lines), line; next_complete_line(&rest, &line);) {
 		if (json_scan(line.p, line.len, &doc, &ignored) < 0)
@@ -292,11 +293,11 @@ static int merge_job_records(struct lock *lock, const struct moved_job *job, str
 		n = -1;
 	/* The history comes first, so that the durable write of the slots also flushes it. */
 	if (n > 0 && new.runs.len > 0 && once_is_run_history(buf_span(&old.runs)))
-		n = lock_write_runs(lock, buf_span(&new.runs), wait_deadline_ms(REPLY_TIMEOUT_MS),
-		                    e);
+		n = lock_write_text(lock, LOCK_RUNS, buf_span(&new.runs),
+		                    wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n > 0 && new.slots.len > 0)
-		n = lock_write_note(lock, buf_span(&new.slots), wait_deadline_ms(REPLY_TIMEOUT_MS),
-		                    e);
+		n = lock_write_text(lock, LOCK_NOTE, buf_span(&new.slots),
+		                    wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	moved_job_done(&old);
 	moved_job_done(&new);
 	return n == 0 ? err_set(e, LOCK_BUSY, "the lock was lost; repeat the import") : n;

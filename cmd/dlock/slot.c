@@ -140,14 +140,14 @@ static int read_slot_records(const struct lock_set *set, struct slot_records *re
 {
 	struct lock *lock = set->locks[0].lock;
 	struct buf note = {0};
-	int r = lock_read_note(lock, &note, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	int r = lock_read_text(lock, LOCK_NOTE, &note, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
 	if (r == 0)
 		r = once_is_done(buf_span(&note), set->slot, &ret->outcome, e);
 	buf_done(&note);
 	buf_clear(&ret->history);
-	if (r < 0 ||
-	    lock_read_runs(lock, &ret->history, wait_deadline_ms(REPLY_TIMEOUT_MS), e) == 0)
+	if (r < 0 || lock_read_text(lock, LOCK_RUNS, &ret->history,
+	                            wait_deadline_ms(REPLY_TIMEOUT_MS), e) == 0)
 		return r;
 	return lock_error_is_transient(e) || (r > 0 && ret->outcome == ONCE_UNKNOWN) ? -1 : r;
 }
@@ -202,13 +202,14 @@ static int write_run_history(struct lock_set *set, const struct once_run *run, i
 	int64_t deadline_ns = wait_deadline_ms(timeout_ms);
 	struct buf old = {0};
 	struct buf new = {0};
-	int r = lock_read_runs(lock, &old, deadline_ns, e);
+	int r = lock_read_text(lock, LOCK_RUNS, &old, deadline_ns, e);
 
 	if (r == 0 &&
 	    (set->target->url.scheme != URL_FILE || once_is_run_history(buf_span(&old)))) {
 		once_add_run(buf_span(&old), run, &new);
-		r = buf_ok(&new, e) < 0 ? -1
-		                        : lock_write_runs(lock, buf_span(&new), deadline_ns, e);
+		r = buf_ok(&new, e) < 0
+		        ? -1
+		        : lock_write_text(lock, LOCK_RUNS, buf_span(&new), deadline_ns, e);
 	}
 	buf_done(&old);
 	buf_done(&new);
@@ -229,7 +230,7 @@ static int write_slot_records(struct lock_set *set, const struct once_run *run,
 	struct buf new = {0};
 
 	if (n == 0)
-		n = lock_read_note(lock, &old, deadline_ns, e);
+		n = lock_read_text(lock, LOCK_NOTE, &old, deadline_ns, e);
 	/* once_add() keeps a success, so remove ours if the work has since been stopped. */
 	if (set->has_early_success && !set->has_delayed_finish)
 		while (old.len > 0 && old.data[--old.len] != ' ')
@@ -241,7 +242,7 @@ static int write_slot_records(struct lock_set *set, const struct once_run *run,
 		treat_refusal_as_outage(e);
 	}
 	if (n == 0)
-		n = lock_write_note(lock, buf_span(&new), deadline_ns, e);
+		n = lock_write_text(lock, LOCK_NOTE, buf_span(&new), deadline_ns, e);
 	buf_done(&old);
 	buf_done(&new);
 	return n;

@@ -132,30 +132,18 @@ int lock_remove(struct lock *l, struct err *e)
 	return l->store->remove(l, e);
 }
 
-int lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                   struct err *e)
 {
-	if (l->store->read_note == NULL)
+	if (l->store->read_text == NULL)
 		return lock_error_unsupported("cannot record finished runs", e);
-	return l->store->read_note(l, ret, deadline_ns, e);
+	return l->store->read_text(l, kind, ret, deadline_ns, e);
 }
 
-int lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e)
+int lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                    struct err *e)
 {
-	return l->store->write_note(l, note, deadline_ns, e);
-}
-
-int lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	if (l->store->read_runs == NULL)
-		return err_set(e, LOCK_UNSUPPORTED, "this store keeps no record of runs");
-	return l->store->read_runs(l, ret, deadline_ns, e);
-}
-
-int lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e)
-{
-	if (l->store->write_runs == NULL)
-		return err_set(e, LOCK_UNSUPPORTED, "this store keeps no record of runs");
-	return l->store->write_runs(l, lines, deadline_ns, e);
+	return l->store->write_text(l, kind, text, deadline_ns, e);
 }
 
 /*

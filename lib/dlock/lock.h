@@ -173,25 +173,25 @@ int lock_wait(struct lock *l, int64_t deadline_ns, struct err *e);
  */
 int lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 
-/*
- * Appends the lock's note to *ret.  The note is a line of text that is stored with the lock's name
- * and outlives its holders.  Fails with LOCK_UNSUPPORTED if the store cannot keep notes.
- */
-int lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+/* The texts that are stored with a lock's name, and outlive its holders. */
+enum lock_text {
+	LOCK_NOTE, /* One line, which is written durably. */
+	LOCK_RUNS, /* The run history of a job: lines of JSON (dlock/once.h), which may be lost. */
+};
 
 /*
- * Replaces the lock's note durably, which only the holder may do.  Returns 1 on success, 0 if we
- * have lost the lock, or -1 on error.
+ * Appends a text to *ret.  If the lock's name is "", LOCK_RUNS gives the histories of all names, in
+ * no particular order.  Fails with LOCK_UNSUPPORTED if the store cannot keep texts.
  */
-int lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
+int lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                   struct err *e);
 
 /*
- * These work like lock_read_note() and lock_write_note() for the run history of a job: lines of
- * JSON (dlock/once.h) that need not be durable.  If the lock's name is "", lock_read_runs() appends
- * the histories of all names, in no particular order.
+ * Replaces a text, which only the holder may do.  Returns 1 on success, 0 if we have lost the lock,
+ * or -1 on error.
  */
-int lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
+int lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                    struct err *e);
 
 /*
  * Removes the lock from the store, so that its fencing tokens start at 1 again.  The caller must

@@ -41,12 +41,10 @@ struct lock_store {
 	/* NULL if the store cannot remove a lock. */
 	int (*remove)(struct lock *l, struct err *e);
 
-	int (*read_note)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-	int (*write_note)(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
-
-	/* Both are NULL if the store keeps no run history. */
-	int (*read_runs)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-	int (*write_runs)(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
+	int (*read_text)(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+	                 struct err *e);
+	int (*write_text)(struct lock *l, enum lock_text kind, struct span text,
+	                  int64_t deadline_ns, struct err *e);
 
 	int (*waiters)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 	bool (*may_have_waiters)(struct lock *l, uint32_t count);

@@ -96,10 +96,10 @@ int dir_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_n
 int dir_lock_inventory(struct lock *l, uint64_t *ret_token, struct buf *ret_names,
                        int64_t deadline_ns, struct err *e);
 int dir_lock_raise_tokens(struct lock *l, uint64_t token, int64_t deadline_ns, struct err *e);
-int dir_lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int dir_lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
-int dir_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int dir_lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
+int dir_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                       struct err *e);
+int dir_lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                        struct err *e);
 int dir_lock_remove(struct lock *l, struct err *e);
 
 #endif

@@ -21,50 +21,13 @@ static int read_optional_store_file(const struct dir_lock *f, const char *name, 
 }
 
 /* The records of a job belong to its name as written, even if a symbolic link in it changes. */
-static void format_record_name(char to[SIDE_NAME_SIZE], const struct lock *l, const char *suffix)
+static void format_record_name(char to[SIDE_NAME_SIZE], const struct lock *l, enum lock_text kind)
 {
 	char stem[LOCK_STEM_SIZE];
 
 	lock_name_stem(stem, l->options.name);
-	snprintf(to, SIDE_NAME_SIZE, "%s%s", stem, suffix);
+	snprintf(to, SIDE_NAME_SIZE, "%s%s", stem, kind == LOCK_NOTE ? NOTE_SUFFIX : RUNS);
 }
-
-static int read_lock_side_file(struct lock *l, const char *suffix, size_t max, struct buf *ret,
-                               struct err *e)
-{
-	struct dir_lock *f = (struct dir_lock *)l;
-	char name[SIDE_NAME_SIZE];
-
-	file_identity_follow_dir(f);
-	format_record_name(name, l, suffix);
-	return read_optional_store_file(f, name, max, ret, e);
-}
-
-static int write_lock_side_file(struct lock *l, const char *suffix, struct span text, struct err *e)
-{
-	struct dir_lock *f = (struct dir_lock *)l;
-	char name[SIDE_NAME_SIZE];
-
-	file_identity_follow_dir(f);
-	format_record_name(name, l, suffix);
-	return file_replace(f->io, f->dir, name, text.p, text.len, FILE_MODE | TMPFILES_KEEP, e) < 0
-	           ? -1
-	           : 1;
-}
-
-int dir_lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	(void)deadline_ns;
-	return read_lock_side_file(l, NOTE_SUFFIX, LOCK_NOTE_MAX, ret, e);
-}
-
-int dir_lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e)
-{
-	(void)deadline_ns;
-	return write_lock_side_file(l, NOTE_SUFFIX, note, e);
-}
-
-/* ---- The run history */
 
 static int read_all_run_files(const struct dir_lock *f, struct buf *ret, struct err *e)
 {
@@ -79,16 +42,31 @@ static int read_all_run_files(const struct dir_lock *f, struct buf *ret, struct 
 	return r < 0 ? -1 : 0;
 }
 
-int dir_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int dir_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                       struct err *e)
 {
+	struct dir_lock *f = (struct dir_lock *)l;
+	char name[SIDE_NAME_SIZE];
+
 	(void)deadline_ns;
+	file_identity_follow_dir(f);
 	if (l->options.name[0] == '\0')
-		return read_all_run_files((struct dir_lock *)l, ret, e);
-	return read_lock_side_file(l, RUNS, LOCK_RUNS_MAX, ret, e);
+		return read_all_run_files(f, ret, e);
+	format_record_name(name, l, kind);
+	return read_optional_store_file(f, name, kind == LOCK_NOTE ? LOCK_NOTE_MAX : LOCK_RUNS_MAX,
+	                                ret, e);
 }
 
-int dir_lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e)
+int dir_lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                        struct err *e)
 {
+	struct dir_lock *f = (struct dir_lock *)l;
+	char name[SIDE_NAME_SIZE];
+
 	(void)deadline_ns;
-	return write_lock_side_file(l, RUNS, lines, e);
+	file_identity_follow_dir(f);
+	format_record_name(name, l, kind);
+	return file_replace(f->io, f->dir, name, text.p, text.len, FILE_MODE | TMPFILES_KEEP, e) < 0
+	           ? -1
+	           : 1;
 }

@@ -473,8 +473,6 @@ const struct lock_store file_store = {
     .forced_releases = dir_lock_forced_releases,
     .inventory = dir_lock_inventory,
     .raise_tokens = dir_lock_raise_tokens,
-    .read_note = dir_lock_read_note,
-    .write_note = dir_lock_write_note,
-    .read_runs = dir_lock_read_runs,
-    .write_runs = dir_lock_write_runs,
+    .read_text = dir_lock_read_text,
+    .write_text = dir_lock_write_text,
 };

@@ -61,9 +61,9 @@ int etcd_watch(struct lock *l, int64_t deadline_ns, struct err *e);
 int etcd_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
 int etcd_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int etcd_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns, struct err *e);
-int etcd_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int etcd_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
-int etcd_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int etcd_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
+int etcd_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                   struct err *e);
+int etcd_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                    struct err *e);
 
 #endif

@@ -14,29 +14,34 @@
 #define RUNS     "dlock-runs/"
 #define RUNS_END "dlock-runs0" /* The first key that sorts after all keys with the prefix RUNS. */
 
-static void add_note_key(struct buf *b, const struct etcd_lock *c, const char *prefix)
+static void add_note_key(struct buf *b, const struct etcd_lock *c, enum lock_text kind)
 {
 	char key[sizeof(NOTE) + LOCK_NAME_MAX];
-	int len = snprintf(key, sizeof(key), "%s%s", prefix, c->lock.options.name);
+	int len = snprintf(key, sizeof(key), "%s%s", kind == LOCK_NOTE ? NOTE : RUNS,
+	                   c->lock.options.name);
 
 	buf_add_str(b, "{\"key\":\"");
 	base64_encode(b, key, (size_t)len);
 	buf_add_char(b, '"');
 }
 
-/*
- * Sends the range request in `body`, a JSON object that still lacks its closing brace, and appends
- * the values of all its keys to *ret.
- */
-static int etcd_read_values(struct etcd_lock *c, struct buf *body, struct buf *ret,
-                            int64_t deadline_ns, struct err *e)
+int etcd_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                   struct err *e)
 {
+	struct etcd_lock *c = (struct etcd_lock *)l;
+	struct buf body = {0};
 	struct json_member m;
 	struct json_each it;
 	int n;
 
-	buf_add_char(body, '}');
-	n = etcd_link_get_range(&c->link, body, deadline_ns, &it, e);
+	add_note_key(&body, c, kind);
+	if (l->options.name[0] == '\0') {
+		buf_add_str(&body, ",\"range_end\":\"");
+		base64_encode(&body, RUNS_END, strlen(RUNS_END));
+		buf_add_char(&body, '"');
+	}
+	buf_add_char(&body, '}');
+	n = etcd_link_get_range(&c->link, &body, deadline_ns, &it, e);
 	while (n > 0 && json_each_next(&it, &m)) {
 		struct json_value value = json_each_find(&m.value, "value");
 
@@ -47,36 +52,11 @@ static int etcd_read_values(struct etcd_lock *c, struct buf *body, struct buf *r
 	return n < 0 ? -1 : buf_ok(ret, e);
 }
 
-int etcd_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+/* The transaction first checks that our key in the queue still exists. */
+int etcd_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                    struct err *e)
 {
 	struct etcd_lock *c = (struct etcd_lock *)l;
-	struct buf body = {0};
-
-	add_note_key(&body, c, NOTE);
-	return etcd_read_values(c, &body, ret, deadline_ns, e);
-}
-
-int etcd_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct etcd_lock *c = (struct etcd_lock *)l;
-	struct buf body = {0};
-
-	add_note_key(&body, c, RUNS);
-	if (l->options.name[0] == '\0') {
-		buf_add_str(&body, ",\"range_end\":\"");
-		base64_encode(&body, RUNS_END, strlen(RUNS_END));
-		buf_add_char(&body, '"');
-	}
-	return etcd_read_values(c, &body, ret, deadline_ns, e);
-}
-
-/*
- * Writes a value in a transaction that first checks that our key in the queue still exists.
- * Returns 1 on success, 0 if we have lost the lock, or -1 on error.
- */
-static int etcd_write_if_holder(struct etcd_lock *c, const char *prefix, struct span value,
-                                int64_t deadline_ns, struct err *e)
-{
 	struct buf body = {0};
 	struct json_doc d;
 
@@ -84,21 +64,11 @@ static int etcd_write_if_holder(struct etcd_lock *c, const char *prefix, struct 
 	           "{\"compare\":[{\"target\":\"CREATE\",\"result\":\"GREATER\",\"key\":\"%s\","
 	           "\"create_revision\":\"0\"}],\"success\":[{\"request_put\":",
 	           c->own_key);
-	add_note_key(&body, c, prefix);
+	add_note_key(&body, c, kind);
 	buf_add_str(&body, ",\"value\":\"");
-	base64_encode(&body, value.p, value.len);
+	base64_encode(&body, text.p, text.len);
 	buf_add_str(&body, "\"}}]}");
 	if (etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e) < 0)
 		return -1;
 	return json_each_find(&d.value, "succeeded").type != JSON_NONE;
-}
-
-int etcd_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e)
-{
-	return etcd_write_if_holder((struct etcd_lock *)l, NOTE, note, deadline_ns, e);
-}
-
-int etcd_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e)
-{
-	return etcd_write_if_holder((struct etcd_lock *)l, RUNS, lines, deadline_ns, e);
 }

@@ -92,44 +92,31 @@ static int read_pg_texts(struct lock *l, struct pg_query *q, size_t max, struct 
 	return count < 0 || buf_ok(ret, e) < 0 ? -1 : count;
 }
 
-int pg_lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int pg_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                      struct err *e)
 {
-	struct pg_query q = {.sql = "select note from @s.lock_names where name = $1",
+	struct pg_query q = {.sql = kind == LOCK_NOTE
+	                                ? "select note from @s.lock_names where name = $1"
+	                                : "select runs from @s.lock_names where runs is not null"
+	                                  " and (name = $1 or $1 = '' and name not like ',%')",
 	                     .deadline_ns = deadline_ns};
+	const size_t max = kind == LOCK_NOTE ? LOCK_NOTE_MAX : LOCK_REPLY_MAX;
 
 	pg_add_str(&q, l->options.name);
-	return read_pg_texts(l, &q, LOCK_NOTE_MAX, ret, e) < 0 ? -1 : 0;
+	return read_pg_texts(l, &q, max, ret, e) < 0 ? -1 : 0;
 }
 
-int pg_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct pg_query q = {.sql = "select runs from @s.lock_names where runs is not null"
-	                            " and (name = $1 or $1 = '' and name not like ',%')",
-	                     .deadline_ns = deadline_ns};
-
-	pg_add_str(&q, l->options.name);
-	return read_pg_texts(l, &q, LOCK_REPLY_MAX, ret, e) < 0 ? -1 : 0;
-}
-
-static int write_pg_text(struct lock *l, const char *sql, struct span text, int64_t deadline_ns,
-                         struct err *e)
+int pg_lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                       struct err *e)
 {
 	struct pg_lock *p = (struct pg_lock *)l;
-	struct pg_query q = {.sql = sql, .deadline_ns = deadline_ns};
+	struct pg_query q = {.sql = kind == LOCK_NOTE ? "call @s.lock_write($1, $2, $3, null)"
+	                                              : "call @s.lock_write($1, $2, null, $3)",
+	                     .deadline_ns = deadline_ns};
 
 	pg_lock_add_key(&q, p);
 	pg_add_text(&q, text);
 	return pg_lock_run_bool(p, &q, e);
-}
-
-int pg_lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e)
-{
-	return write_pg_text(l, "call @s.lock_write($1, $2, $3, null)", note, deadline_ns, e);
-}
-
-int pg_lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e)
-{
-	return write_pg_text(l, "call @s.lock_write($1, $2, null, $3)", lines, deadline_ns, e);
 }
 
 /* ---- Forced releases */

@@ -64,10 +64,10 @@ int pg_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadli
 int pg_lock_inventory(struct lock *l, uint64_t *ret_token, struct buf *ret_names,
                       int64_t deadline_ns, struct err *e);
 int pg_lock_raise_tokens(struct lock *l, uint64_t token, int64_t deadline_ns, struct err *e);
-int pg_lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int pg_lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
-int pg_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int pg_lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
+int pg_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                      struct err *e);
+int pg_lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                       struct err *e);
 
 /* Converts an error of net/pg/pg.h into that of a lock store, and returns -1. */
 int pg_lock_map_error(struct err *e);

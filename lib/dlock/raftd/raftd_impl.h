@@ -7,7 +7,8 @@
 #include "raftd/client/client.h"
 
 #define RAFTD_LOCK_KEYS     "dlock/"
-#define RAFTD_QUEUE_KEY_LEN 66 /* Length of a waiter's key in the queue. */
+#define RAFTD_LOCK_KEY_SIZE (LOCK_NAME_MAX + 32) /* A name with any prefix or suffix. */
+#define RAFTD_QUEUE_KEY_LEN 66                   /* Length of a waiter's key in the queue. */
 /* Maximum duration of a blocking query.  A hung member is noticed only after this time. */
 #define RAFTD_LOCK_WAIT_MS  5000
 
@@ -183,9 +184,9 @@ int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadlin
 int raftd_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int raftd_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
                             struct err *e);
-int raftd_lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int raftd_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int raftd_lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
-int raftd_lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
+int raftd_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                         struct err *e);
+int raftd_lock_write_text(struct lock *l, enum lock_text kind, struct span text,
+                          int64_t deadline_ns, struct err *e);
 
 #endif

@@ -341,8 +341,6 @@ const struct lock_store raftd_store = {
     .force_release = raftd_lock_force_release,
     .forced_releases = raftd_lock_forced_releases,
     .check_health = raftd_lock_check_health,
-    .read_note = raftd_lock_read_note,
-    .write_note = raftd_lock_write_note,
-    .read_runs = raftd_lock_read_runs,
-    .write_runs = raftd_lock_write_runs,
+    .read_text = raftd_lock_read_text,
+    .write_text = raftd_lock_write_text,
 };

@@ -212,9 +212,9 @@ int redis_watch(struct lock *l, int64_t deadline_ns, struct err *e);
 int redis_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
 int redis_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int redis_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns, struct err *e);
-int redis_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int redis_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
-int redis_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int redis_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
+int redis_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                    struct err *e);
+int redis_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                     struct err *e);
 
 #endif

@@ -287,8 +287,6 @@ const struct lock_store redis_store = {
     .force_release = redis_force_release,
     .forced_releases = redis_forced_releases,
     .check_health = redis_check_health,
-    .read_note = redis_read_note,
-    .write_note = redis_write_note,
-    .read_runs = redis_read_runs,
-    .write_runs = redis_write_runs,
+    .read_text = redis_read_text,
+    .write_text = redis_write_text,
 };

@@ -65,13 +65,6 @@ static int put_record_text(struct buf *to, struct span json, struct err *e)
 	return json.len > 0 ? json_unescape(to, json.p + 1, json.len - 2, e) : 0;
 }
 
-int s3_lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct s3_lock *c = (struct s3_lock *)l;
-
-	return s3_lock_read(c, deadline_ns, e) < 0 ? -1 : put_record_text(ret, c->record.note, e);
-}
-
 /* ---- All locks. */
 
 static int put_record_runs(const struct s3_lock *c, struct buf *ret, struct err *e)
@@ -124,7 +117,8 @@ int s3_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct er
 	                       deadline_ns, e);
 }
 
-int s3_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int s3_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                      struct err *e)
 {
 	struct s3_lock *c = (struct s3_lock *)l;
 
@@ -133,7 +127,9 @@ int s3_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, stru
 		    (struct lock_visit){
 			.c = c, .put = put_record_runs, .ret = ret, .max_age_ns = INT64_MAX},
 		    deadline_ns, e);
-	return s3_lock_read(c, deadline_ns, e) < 0 ? -1 : put_record_runs(c, ret, e);
+	if (s3_lock_read(c, deadline_ns, e) < 0)
+		return -1;
+	return put_record_text(ret, kind == LOCK_NOTE ? c->record.note : c->record.runs, e);
 }
 
 /* ---- Forced releases. */

@@ -89,8 +89,8 @@ int s3_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadli
 int s3_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int s3_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int s3_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int s3_lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int s3_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int s3_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                      struct err *e);
 int s3_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
 int s3_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 

@@ -152,30 +152,18 @@ static int replace_text_member(struct s3_lock *c, void *arg, struct err *e)
 	return buf_ok(&change->json, e) < 0 ? -1 : is_still_holder(c);
 }
 
-static int write_text_member(struct s3_lock *c, struct span *member, struct span text,
-                             int64_t deadline_ns, struct err *e)
+static int s3_lock_write_text(struct lock *l, enum lock_text kind, struct span text,
+                              int64_t deadline_ns, struct err *e)
 {
-	struct text_change change = {.member = member};
+	struct s3_lock *c = (struct s3_lock *)l;
+	struct text_change change = {.member =
+	                                 kind == LOCK_NOTE ? &c->record.note : &c->record.runs};
 	int n;
 
 	json_out_string(&change.json, text.p, text.len);
 	n = s3_lock_update(c, replace_text_member, &change, deadline_ns, e);
 	buf_done(&change.json);
 	return n;
-}
-
-static int s3_lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e)
-{
-	struct s3_lock *c = (struct s3_lock *)l;
-
-	return write_text_member(c, &c->record.note, note, deadline_ns, e);
-}
-
-static int s3_lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e)
-{
-	struct s3_lock *c = (struct s3_lock *)l;
-
-	return write_text_member(c, &c->record.runs, lines, deadline_ns, e);
 }
 
 /* ---- Waiting. */
@@ -324,10 +312,8 @@ const struct lock_store s3_lock_store = {
     .release = s3_lock_release,
     .wait = s3_lock_wait,
     .holders = s3_lock_holders,
-    .read_note = s3_lock_read_note,
-    .write_note = s3_lock_write_note,
-    .read_runs = s3_lock_read_runs,
-    .write_runs = s3_lock_write_runs,
+    .read_text = s3_lock_read_text,
+    .write_text = s3_lock_write_text,
     .waiters = s3_lock_waiters,
     .list = s3_lock_list,
     .watch = s3_lock_watch,

@@ -394,8 +394,8 @@ static void data_attached_to_a_lock_is_written_only_while_it_is_held(void **stat
 	(void)state;
 	begin(&w, &script);
 	assert_int_equal(lock_try_acquire(w.lock, WAIT_FOREVER, &w.e), 1);
-	assert_int_equal(lock_write_note(w.lock, span_str("1"), WAIT_FOREVER, &w.e), 1);
-	assert_int_equal(lock_write_note(w.lock, span_str("2"), WAIT_FOREVER, &w.e), 0);
+	assert_int_equal(lock_write_text(w.lock, LOCK_NOTE, span_str("1"), WAIT_FOREVER, &w.e), 1);
+	assert_int_equal(lock_write_text(w.lock, LOCK_NOTE, span_str("2"), WAIT_FOREVER, &w.e), 0);
 	end(&w);
 	script_server_done(&w.server);
 }
