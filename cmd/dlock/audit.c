@@ -78,11 +78,8 @@ static void audit_add_cell(struct table *table, const struct json_value *object,
 {
 	struct json_value value = json_each_find(object, key);
 	struct buf text = {0};
-	struct err ignored;
 
-	if (value.type == JSON_STRING)
-		(void)json_unescape(&text, value.p + 1, value.len - 2, &ignored);
-	else if (value.type != JSON_NONE)
+	if (!json_each_text(object, key, &text) && value.type != JSON_NONE)
 		(void)json_compact(&text, &value);
 	table_add(table, text.data, text.len);
 	buf_done(&text);
@@ -95,10 +92,8 @@ static void audit_add_row(struct table *table, const struct json_value *record)
 	struct json_member first = {0};
 	struct json_each it;
 
-	if (from.type == JSON_ARRAY) {
-		json_each_begin(&it, &from);
-		(void)json_each_next(&it, &first);
-	}
+	json_each_begin(&it, &from);
+	(void)json_each_next(&it, &first);
 	audit_add_cell(table, record, "time");
 	audit_add_cell(table, record, "name");
 	audit_add_cell(table, &by, "user");
@@ -181,8 +176,6 @@ static bool record_lists_owner(const struct json_value *record, const char *owne
 	struct json_member member;
 	struct json_each it;
 
-	if (from.type != JSON_ARRAY)
-		return false;
 	json_each_begin(&it, &from);
 	while (json_each_next(&it, &member)) {
 		struct json_value value = json_each_find(&member.value, "owner");
@@ -191,15 +184,6 @@ static bool record_lists_owner(const struct json_value *record, const char *owne
 			return true;
 	}
 	return false;
-}
-
-static void audit_append_member(struct buf *to, const struct json_value *object, const char *key)
-{
-	struct json_value value = json_each_find(object, key);
-	struct err ignored;
-
-	if (value.type == JSON_STRING)
-		(void)json_unescape(to, value.p + 1, value.len - 2, &ignored);
 }
 
 bool audit_find_forced_release(struct lock *lock, const char *name, const char *owner,
@@ -230,11 +214,11 @@ bool audit_find_forced_release(struct lock *lock, const char *name, const char *
 			continue;
 		found = true;
 		by = json_each_find(&doc.value, "by");
-		audit_append_member(ret, &by, "user");
+		(void)json_each_text(&by, "user", ret);
 		buf_add_str(ret, " at ");
-		audit_append_member(ret, &by, "host");
+		(void)json_each_text(&by, "host", ret);
 		buf_add_str(ret, ": ");
-		audit_append_member(ret, &doc.value, "why");
+		(void)json_each_text(&doc.value, "why", ret);
 	}
 	buf_done(&lines);
 	return found;

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "dlock/admin.h"
@@ -165,12 +166,8 @@ int run_dlock_export(struct opts *o)
 static int get_export_text(const struct json_doc *doc, const char *key, size_t max, struct buf *ret,
                            struct err *e)
 {
-	const struct json_value *value = json_find(doc, key);
-
-	if (value == NULL || value->type != JSON_STRING)
+	if (!json_each_text(&doc->value, key, ret))
 		return err_set(e, EINVAL, "the string '%s' is missing", key);
-	if (json_unescape(ret, value->p + 1, value->len - 2, e) < 0 || buf_ok(ret, e) < 0)
-		return -1;
 	if (ret->len > max || (ret->len > 0 && memchr(ret->data, '\0', ret->len) != NULL))
 		return err_set(e, EINVAL, "'%s' contains a NUL or has more than %zu bytes", key,
 		               max);
@@ -198,17 +195,12 @@ static int parse_moved_job(struct span line, struct moved_job *ret, struct err *
 
 static int parse_export_token(struct span line, uint64_t *ret, struct err *e)
 {
-	struct buf text = {0};
 	struct json_doc doc;
-	int r = json_scan(line.p, line.len, &doc, e);
 
-	if (r == 0)
-		r = get_export_text(&doc, "token", TEXT_U64_LEN, &text, e);
-	if (r == 0)
-		r = text_get_u64(text.len > 0 ? text.data : "", text.len, 0, LOCK_FLOOR_MAX, ret,
-		                 e);
-	buf_done(&text);
-	return r;
+	if (json_scan(line.p, line.len, &doc, e) < 0)
+		return -1;
+	*ret = json_each_u64(&doc.value, "token", UINT64_MAX);
+	return *ret <= LOCK_FLOOR_MAX ? 0 : err_set(e, EINVAL, "'token' is missing or invalid");
 }
 
 /* Checks every line before anything is written, and removes the last line from *input. */

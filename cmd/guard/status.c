@@ -9,6 +9,7 @@
 #include "base/count.h"
 #include "base/deadline.h"
 #include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/url/percent.h"
 #include "breaker.h"
@@ -248,16 +249,14 @@ struct bulkhead_usage {
 static void count_bulkhead_holder(struct bulkhead_usage **list, size_t *count, const char *p,
                                   size_t len)
 {
-	const struct json_value *name;
-	const struct json_value *all;
 	struct bulkhead_usage usage = {.taken = 1};
 	struct json_doc d;
 	struct err e;
 
-	if (json_scan(p, len, &d, &e) < 0 || (name = json_find(&d, "name")) == NULL ||
-	    name->type != JSON_STRING || (all = json_find(&d, "holders")) == NULL ||
-	    json_get_u64(all, &usage.capacity, &e) < 0 ||
-	    json_unescape(&usage.name, name->p + 1, name->len - 2, &e) < 0)
+	if (json_scan(p, len, &d, &e) < 0)
+		return;
+	usage.capacity = json_each_u64(&d.value, "holders", 0);
+	if (usage.capacity == 0 || !json_each_text(&d.value, "name", &usage.name))
 		return;
 	buf_add_char(&usage.name, '\0');
 	out_check_memory(&usage.name);

@@ -1,7 +1,7 @@
 #include "guard/rate_json.h"
 
 #include "base/id.h"
-#include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 
 void rate_to_json(struct buf *to, const struct rate *r)
@@ -21,44 +21,33 @@ void rate_to_json(struct buf *to, const struct rate *r)
 	buf_add_char(to, '}');
 }
 
-static bool rate_json_get_number(const struct json_doc *d, const char *key, uint64_t max,
-                                 int64_t *ret)
+/* A member that is missing or too large becomes negative. */
+static int64_t get_rate_number(const struct json_doc *d, const char *key)
 {
-	const struct json_value *v = json_find(d, key);
-	struct err ignored;
-	uint64_t n;
-
-	if (v == NULL || json_get_u64(v, &n, &ignored) < 0 || n > max)
-		return false;
-	*ret = (int64_t)n;
-	return true;
+	return (int64_t)json_each_u64(&d->value, key, UINT64_MAX);
 }
 
 bool rate_from_json(struct span value, struct rate *ret)
 {
-	struct rate_rules rules;
+	unsigned char clock[RATE_BOOT_ID] = {0};
 	const struct json_value *id;
-	int64_t burst;
-	int64_t taken;
 	struct json_doc d;
 	struct err ignored;
-	unsigned char clock[RATE_BOOT_ID] = {0};
+	int64_t burst;
 
-	if (json_scan(value.p, value.len, &d, &ignored) < 0 ||
-	    !rate_json_get_number(&d, "interval_ns", INT64_MAX, &rules.interval_ns) ||
-	    !rate_json_get_number(&d, "burst", RATE_BURST_MAX, &burst))
+	if (json_scan(value.p, value.len, &d, &ignored) < 0)
 		return false;
-	rules.burst = (uint32_t)burst;
 	id = json_find(&d, "clock");
 	if (id != NULL &&
 	    (id->type != JSON_STRING || id_parse(id->p + 1, id->len - 2, clock, &ignored) < 0))
 		return false;
-	rate_init(ret, &rules, clock);
-	if (!rate_json_get_number(&d, "next_ns", INT64_MAX, &ret->next_ns) ||
-	    !rate_json_get_number(&d, "next_wall_ns", INT64_MAX, &ret->next_wall_ns) ||
-	    !rate_json_get_number(&d, "taken", INT64_MAX, &taken))
-		return false;
-	ret->taken = (uint64_t)taken;
+	burst = get_rate_number(&d, "burst");
+	rate_init(ret, &(struct rate_rules){get_rate_number(&d, "interval_ns"), (uint32_t)burst},
+	          clock);
+	ret->next_ns = get_rate_number(&d, "next_ns");
+	ret->next_wall_ns = get_rate_number(&d, "next_wall_ns");
+	ret->taken = (uint64_t)get_rate_number(&d, "taken");
 	rate_update_crc(ret);
-	return true;
+	return burst >= 0 && burst <= RATE_BURST_MAX && ret->interval_ns >= 0 &&
+	       ret->next_ns >= 0 && ret->next_wall_ns >= 0 && ret->taken <= INT64_MAX;
 }

@@ -48,11 +48,9 @@ static int map_rate_raftd_error(struct err *e)
 static int read_session_clock(struct remote *r, struct rate_clock *c, struct err *e)
 {
 	char id[ID_UUID_LEN];
-	struct json_value left;
 	struct json_member m;
 	struct json_each it;
 	struct json_doc d;
-	struct err ignored;
 	uint64_t left_ms;
 
 	c->at = (struct rate_time){clock_wall_ns(), clock_wall_ns()};
@@ -62,10 +60,9 @@ static int read_session_clock(struct remote *r, struct rate_clock *c, struct err
 	if (raftd_session_list(r, (struct span){id, sizeof(id)}, &d, e) < 0)
 		return -1;
 	json_each_begin(&it, &d.value);
-	left = json_each_next(&it, &m) ? json_each_find(&m.value, "LeftMs")
-	                               : (struct json_value){.type = JSON_NONE};
-	if (left.type == JSON_NONE || json_get_u64(&left, &left_ms, &ignored) < 0 ||
-	    left_ms > SESSION_NS / CLOCK_NS_PER_MS)
+	left_ms =
+	    json_each_next(&it, &m) ? json_each_u64(&m.value, "LeftMs", UINT64_MAX) : UINT64_MAX;
+	if (left_ms > SESSION_NS / CLOCK_NS_PER_MS)
 		memset(c->id, 0, sizeof(c->id));
 	else
 		c->at.boot_ns = SESSION_NS - (int64_t)left_ms * CLOCK_NS_PER_MS;

@@ -152,3 +152,21 @@ int json_key_compare(const struct json_member *a, const struct json_member *b)
 {
 	return json_string_compare(a->key, a->key_len, b->key, b->key_len);
 }
+
+uint64_t json_each_u64(const struct json_value *v, const char *key, uint64_t otherwise)
+{
+	const struct json_value member = json_each_find(v, key);
+	struct err ignored;
+	uint64_t n;
+
+	return json_get_u64(&member, &n, &ignored) == 0 ? n : otherwise;
+}
+
+bool json_each_text(const struct json_value *v, const char *key, struct buf *ret)
+{
+	const struct json_value member = json_each_find(v, key);
+	struct err ignored;
+
+	return member.type == JSON_STRING &&
+	       json_unescape(ret, member.p + 1, member.len - 2, &ignored) == 0;
+}

@@ -41,6 +41,12 @@ size_t json_each_count(const struct json_value *v);
  */
 struct json_value json_each_find(const struct json_value *v, const char *key);
 
+/* Returns the member's value as json_get_u64() reads it, or `otherwise` if that fails. */
+uint64_t json_each_u64(const struct json_value *v, const char *key, uint64_t otherwise);
+
+/* Appends the unescaped text of a member.  Returns false if there is no such string. */
+bool json_each_text(const struct json_value *v, const char *key, struct buf *ret);
+
 /* Compares the keys of two members after unescaping.  Returns <0, 0 or >0, like strcmp(). */
 int json_key_compare(const struct json_member *a, const struct json_member *b);
 

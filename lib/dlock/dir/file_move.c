@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "dlock/dir/file_floor.h"
 #include "dlock/dir/file_token.h"
 #include "os/clock.h"
@@ -21,13 +21,10 @@ static void add_holder_lock_name(struct span holder, struct buf *names)
 {
 	struct json_doc d;
 	struct err ignored;
-	const struct json_value *name =
-	    json_scan(holder.p, holder.len, &d, &ignored) == 0 ? json_find(&d, "name") : NULL;
 
-	if (name == NULL || name->type != JSON_STRING)
-		return;
-	(void)json_unescape(names, name->p + 1, name->len - 2, &ignored);
-	buf_add_char(names, '\0');
+	if (json_scan(holder.p, holder.len, &d, &ignored) == 0 &&
+	    json_each_text(&d.value, "name", names))
+		buf_add_char(names, '\0');
 }
 
 /*

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/xattr.h>
 
-#include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "dlock/dir/file_impl.h"
 #include "os/mount/tmpfiles.h"
 
@@ -157,17 +157,14 @@ static bool read_presence_page(const struct dir_lock *f, int fd, int page, struc
 
 static pid_t pid_of_presence_page(const struct presence_page *p)
 {
-	const struct json_value *member;
 	struct json_doc d;
 	struct err ignored;
 	uint64_t pid;
 
-	if (json_scan(p->holder.p, p->holder.len, &d, &ignored) < 0 || d.value.type != JSON_OBJECT)
+	if (json_scan(p->holder.p, p->holder.len, &d, &ignored) < 0)
 		return 0;
-	member = json_find(&d, "pid");
-	if (member == NULL || json_get_u64(member, &pid, &ignored) < 0 || pid > INT32_MAX)
-		return 0;
-	return (pid_t)pid;
+	pid = json_each_u64(&d.value, "pid", 0);
+	return pid <= INT32_MAX ? (pid_t)pid : 0;
 }
 
 /* The search runs backwards from our page or the newest page, so it usually reads one page. */

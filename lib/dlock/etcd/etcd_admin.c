@@ -48,9 +48,9 @@ static int etcd_add_queue_entry(struct etcd_lock *c, struct etcd_queue *q,
 
 	if (key.type != JSON_STRING || key.escaped || key.len - 2 >= ETCD_KEY_SIZE)
 		return etcd_link_bad_reply(&c->link, e);
-	*p = (struct etcd_queue_entry){.token = etcd_json_number(entry, "create_revision"),
-	                               .lease = etcd_json_number(entry, "lease"),
-	                               .is_revoked = etcd_json_number(entry, "version") > 1,
+	*p = (struct etcd_queue_entry){.token = json_each_u64(entry, "create_revision", 0),
+	                               .lease = json_each_u64(entry, "lease", 0),
+	                               .is_revoked = json_each_u64(entry, "version", 0) > 1,
 	                               .at = q->text.len,
 	                               .max_holders = etcd_key_max_holders(&key)};
 	snprintf(p->key, sizeof(p->key), "%.*s", (int)key.len - 2, key.p + 1);
@@ -94,7 +94,7 @@ static int etcd_read_queue(struct etcd_lock *c, struct etcd_queue *q, int64_t de
 	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, false, deadline_ns, &d, e) < 0)
 		return -1;
 	header = json_each_find(&d.value, "header");
-	c->revision = etcd_json_number(&header, "revision");
+	c->revision = json_each_u64(&header, "revision", 0);
 	entries = json_each_find(&d.value, "kvs");
 	if (entries.type != JSON_ARRAY)
 		return 0;
@@ -125,7 +125,7 @@ static int64_t etcd_lease_ms(struct etcd_lock *c, uint64_t lease, const char *me
 
 	buf_printf(&body, "{\"ID\":\"%" PRIu64 "\"}", lease);
 	n = etcd_link_call(&c->link, "/v3/lease/timetolive", &body, false, deadline_ns, &d, e);
-	return n <= 0 ? n : (int64_t)etcd_json_number(&d.value, member) * 1000;
+	return n <= 0 ? n : (int64_t)json_each_u64(&d.value, member, 0) * 1000;
 }
 
 int etcd_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)

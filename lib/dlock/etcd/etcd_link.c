@@ -338,22 +338,12 @@ int etcd_link_bad_reply(const struct etcd_link *l, struct err *e)
 	               httpc_host(l->http));
 }
 
-uint64_t etcd_json_number(const struct json_value *object, const char *key)
-{
-	struct json_value v = json_each_find(object, key);
-	struct err ignored;
-	uint64_t n = 0;
-
-	(void)json_get_u64(&v, &n, &ignored);
-	return n;
-}
-
 /* ---- The lease */
 
 static bool etcd_apply_lease_ttl(struct etcd_link *l, const struct json_value *reply,
                                  int64_t sent_ns)
 {
-	uint64_t seconds = etcd_json_number(reply, "TTL");
+	uint64_t seconds = json_each_u64(reply, "TTL", 0);
 
 	if (seconds == 0 || seconds > INT32_MAX)
 		return false;
@@ -378,7 +368,7 @@ static int etcd_grant_lease(struct etcd_link *l, int64_t deadline_ns, struct err
 	if (n < 0)
 		return -1;
 	l->term = 0;
-	l->lease = n > 0 ? etcd_json_number(&d.value, "ID") : 0;
+	l->lease = n > 0 ? json_each_u64(&d.value, "ID", 0) : 0;
 	return l->lease != 0 && etcd_apply_lease_ttl(l, &d.value, sent_ns)
 	           ? 0
 	           : etcd_link_bad_reply(l, e);
@@ -409,7 +399,7 @@ int etcd_link_renew(struct etcd_link *l, int64_t deadline_ns, struct err *e)
 		return 0;
 	}
 	header = json_each_find(&result, "header");
-	l->term = etcd_json_number(&header, "raft_term");
+	l->term = json_each_u64(&header, "raft_term", 0);
 	return 1;
 }
 
@@ -439,5 +429,5 @@ bool etcd_link_confirms_renewal(const struct etcd_link *l, const struct json_val
 {
 	struct json_value header = json_each_find(reply, "header");
 
-	return l->term == 0 || l->term == etcd_json_number(&header, "raft_term");
+	return l->term == 0 || l->term == json_each_u64(&header, "raft_term", 0);
 }

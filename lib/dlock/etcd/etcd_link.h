@@ -78,12 +78,6 @@ int etcd_link_get_range(struct etcd_link *l, struct buf *body, int64_t deadline_
 int etcd_link_bad_reply(const struct etcd_link *l, struct err *e);
 
 /*
- * Returns a numeric member of a JSON object, or 0 if it is missing.  etcd encodes numbers as
- * strings and omits members that are 0.
- */
-uint64_t etcd_json_number(const struct json_value *object, const char *key);
-
-/*
  * Renews the lease, or creates a new lease if we have none or it has expired.  Returns 1 if it was
  * renewed, 0 if it was created, or -1 on error.
  */

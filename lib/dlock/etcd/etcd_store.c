@@ -140,7 +140,7 @@ static int etcd_find_own_key(struct etcd_lock *c, const struct json_value *entri
 		if (key.type != JSON_STRING || key.escaped || key.len - 2 >= ETCD_KEY_SIZE)
 			return etcd_link_bad_reply(&c->link, e);
 		if (span_is((struct span){key.p + 1, key.len - 2}, span_str(c->own_key))) {
-			c->lock.token = etcd_json_number(&m.value, "create_revision");
+			c->lock.token = json_each_u64(&m.value, "create_revision", 0);
 			return c->blocker[0] == '\0';
 		}
 		if (max_holders > etcd_key_max_holders(&key))
@@ -164,7 +164,7 @@ static int etcd_parse_queue_reply(struct etcd_lock *c, const struct json_value *
 
 	if (!etcd_link_confirms_renewal(&c->link, reply))
 		return err_set(e, NOT_QUEUED, "the cluster has a new leader");
-	c->revision = etcd_json_number(&header, "revision");
+	c->revision = json_each_u64(&header, "revision", 0);
 	return etcd_find_own_key(c, &entries, e);
 }
 
@@ -310,7 +310,7 @@ static bool etcd_lists_valid_grant(const struct json_value *reply, const char *l
 	struct json_each it;
 
 	json_each_begin(&it, &keys);
-	return json_each_next(&it, &m) && etcd_json_number(&m.value, "version") == 1;
+	return json_each_next(&it, &m) && json_each_u64(&m.value, "version", 0) == 1;
 }
 
 /* Renews the lease and also checks our key, which can be deleted or revoked by itself. */

@@ -74,13 +74,11 @@ static int parse_txn_fencing_token(struct raftd_lock *h, const struct json_doc *
 	struct json_each it;
 	struct err ignored;
 
-	if (results.type == JSON_ARRAY) {
-		json_each_begin(&it, &results);
-		while (json_each_next(&it, &m)) {
-			struct json_value kv = json_each_find(&m.value, "KV");
+	json_each_begin(&it, &results);
+	while (json_each_next(&it, &m)) {
+		struct json_value kv = json_each_find(&m.value, "KV");
 
-			(void)raftd_entry_read(&kv, &entry, &ignored);
-		}
+		(void)raftd_entry_read(&kv, &entry, &ignored);
 	}
 	h->lock.token = entry.fence;
 	if (h->lock.token == 0)
@@ -100,7 +98,6 @@ static enum lock_txn_result commit_lock_txn(struct raftd_lock *h, struct raftd_t
 	struct json_member m;
 	struct json_each it;
 	struct json_doc d;
-	struct err ignored;
 	int n;
 
 	t->repeats = true;
@@ -119,13 +116,9 @@ static enum lock_txn_result commit_lock_txn(struct raftd_lock *h, struct raftd_t
 		return LOCK_TXN_ERROR;
 	}
 	json_each_begin(&it, &errors);
-	while (json_each_next(&it, &m)) {
-		struct json_value op = json_each_find(&m.value, "OpIndex");
-		uint64_t index = 0;
-
-		if (json_get_u64(&op, &index, &ignored) == 0 && index < last)
+	while (json_each_next(&it, &m))
+		if (json_each_u64(&m.value, "OpIndex", last) < last)
 			return LOCK_TXN_CHANGED;
-	}
 	h->session_suspect = true;
 	return LOCK_TXN_REFUSED;
 }

@@ -107,15 +107,6 @@ static int sorted_lines_finish(struct sorted_lines *s, struct buf *ret, struct e
 
 /* ---- Sessions and holders */
 
-static uint64_t json_member_u64_or(const struct json_value *v, const char *key, uint64_t otherwise)
-{
-	struct json_value n = json_each_find(v, key);
-	struct err ignored;
-	uint64_t ret;
-
-	return json_get_u64(&n, &ret, &ignored) == 0 ? ret : otherwise;
-}
-
 /* Reads the list of all sessions, or only the session `id` if that is not empty. */
 static int fetch_lock_sessions(struct raftd_lock *h, struct span id, int64_t deadline_ns,
                                struct json_doc *d, struct err *e)
@@ -134,7 +125,7 @@ int raftd_lock_session_index(struct raftd_lock *h, uint64_t *ret, int64_t deadli
 	if (fetch_lock_sessions(h, raftd_lock_session(h), deadline_ns, &d, e) < 0)
 		return -1;
 	json_each_begin(&it, &d.value);
-	*ret = json_each_next(&it, &m) ? json_member_u64_or(&m.value, "CreateIndex", 0) : 0;
+	*ret = json_each_next(&it, &m) ? json_each_u64(&m.value, "CreateIndex", 0) : 0;
 	if (*ret == 0)
 		buf_clear(&h->session);
 	return *ret > 0;
@@ -153,7 +144,7 @@ static int64_t fetch_session_left_ms(struct raftd_lock *h, const char *session, 
 	json_each_begin(&it, &d.value);
 	if (!json_each_next(&it, &m))
 		return -1;
-	return (int64_t)json_member_u64_or(&m.value, "LeftMs", UINT64_MAX);
+	return (int64_t)json_each_u64(&m.value, "LeftMs", UINT64_MAX);
 }
 
 int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
@@ -190,15 +181,13 @@ int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, str
 static bool session_is_for_lock(const struct raftd_lock *h, const struct json_value *session,
                                 struct buf *ret)
 {
-	struct json_value name = json_each_find(session, "Name");
 	const size_t prefix = strlen(NAME_PREFIX);
 	const struct json_value *lock;
 	struct json_doc d;
 	struct err ignored;
 
 	buf_clear(ret);
-	if (name.type != JSON_STRING ||
-	    json_unescape(ret, name.p + 1, name.len - 2, &ignored) < 0 || ret->len <= prefix ||
+	if (!json_each_text(session, "Name", ret) || ret->len <= prefix ||
 	    memcmp(ret->data, NAME_PREFIX, prefix) != 0)
 		return false;
 	buf_consume(ret, prefix);
@@ -258,7 +247,7 @@ int raftd_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, str
 		    !session_is_for_lock(h, &m.value, &holder))
 			continue;
 		lock_format_holder(&s.text, 0, -1, buf_span(&holder));
-		sorted_lines_add(&s, json_member_u64_or(&m.value, "CreateIndex", 0), from);
+		sorted_lines_add(&s, json_each_u64(&m.value, "CreateIndex", 0), from);
 	}
 	buf_done(&holders);
 	buf_done(&holder);
@@ -277,7 +266,7 @@ static int64_t find_session_left_ms(const struct json_value *sessions, struct sp
 		struct json_value v = json_each_find(&m.value, "ID");
 
 		if (v.type == JSON_STRING && span_is((struct span){v.p + 1, v.len - 2}, id))
-			return (int64_t)json_member_u64_or(&m.value, "LeftMs", UINT64_MAX);
+			return (int64_t)json_each_u64(&m.value, "LeftMs", UINT64_MAX);
 	}
 	return -1;
 }
@@ -486,7 +475,7 @@ int raftd_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline
 
 		raftd_lock_decode_value(&entry, &s.text);
 		buf_add_char(&s.text, '\n');
-		sorted_lines_add(&s, json_member_u64_or(&m.value, "ModifyIndex", 0), from);
+		sorted_lines_add(&s, json_each_u64(&m.value, "ModifyIndex", 0), from);
 	}
 	return sorted_lines_finish(&s, ret, e);
 }
