@@ -9,10 +9,12 @@
  * remaining time, so there a limit has no session and uses the wall clocks of the clients.
  */
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/id.h"
+#include "base/state_name.h"
 #include "guard/rate_impl.h"
 #include "guard/rate_json.h"
 #include "os/clock.h"
@@ -83,14 +85,14 @@ static int create_session_clock(struct remote *r, const char *name, struct rate_
                                 struct err *e)
 {
 	struct rate_clock begun = {.at = {0, 0}};
-	struct buf words = {0};
+	char words[sizeof("ratelimit ") + STATE_NAME_MAX];
 	struct buf id = {0};
 	struct raftd_session s = {.ttl_ns = SESSION_NS, .has_lock_delay = true, .no_checks = true};
 	int n;
 
-	buf_printf(&words, "ratelimit %s", name);
-	s.name = buf_span(&words);
-	n = buf_ok(&words, e) < 0 ? -1 : raftd_session_create(r, &s, true, &id, e);
+	snprintf(words, sizeof(words), "ratelimit %s", name);
+	s.name = span_str(words);
+	n = raftd_session_create(r, &s, true, &id, e);
 	if (n == 0)
 		n = id_parse(id.data, id.len, begun.id, e);
 	if (n == 0) {
@@ -100,7 +102,6 @@ static int create_session_clock(struct remote *r, const char *name, struct rate_
 		if (n < 0 || id_is_zero(ret->id))
 			destroy_session_clock(r, &begun);
 	}
-	buf_done(&words);
 	buf_done(&id);
 	return n;
 }
@@ -109,11 +110,11 @@ static int create_session_clock(struct remote *r, const char *name, struct rate_
 
 /* A rate limit as it was read from the store, with the current time of its clock. */
 struct stored_limit {
+	char key[sizeof(PREFIX) + STATE_NAME_MAX];
 	struct rate rate;
 	uint64_t index; /* Modify index of the key, or 0 if the key does not exist. */
 	struct rate_clock clock;
-	bool has_session; /* The limit's clock is a session, which is always so except in Consul. */
-	bool is_old;      /* The session is about to expire or has expired, and must be replaced. */
+	bool is_old; /* The session is about to expire or has expired, and must be replaced. */
 };
 
 /*
@@ -123,22 +124,21 @@ struct stored_limit {
 static int fetch_stored_limit(struct remote *r, struct rate_turn *t, struct stored_limit *l,
                               struct err *e)
 {
-	struct buf key = {0};
 	struct buf value = {0};
+	bool has_session; /* Only Consul has limits without a session. */
 	int n;
 
 	*l = (struct stored_limit){.index = 0};
-	buf_printf(&key, PREFIX "%s%c", t->name, '\0');
-	n = buf_ok(&key, e) < 0 ? -1 : raftd_get(r, key.data, &value, &l->index, e);
+	snprintf(l->key, sizeof(l->key), PREFIX "%s", t->name);
+	n = raftd_get(r, l->key, &value, &l->index, e);
 	t->was_damaged = n > 0 && !rate_from_json(buf_span(&value), &l->rate);
-	buf_done(&key);
 	buf_done(&value);
 	if (n > 0 && !t->was_damaged)
 		memcpy(l->clock.id, l->rate.boot_id, RATE_BOOT_ID);
-	l->has_session = !id_is_zero(l->clock.id);
+	has_session = !id_is_zero(l->clock.id);
 	if (n < 0 || read_session_clock(r, &l->clock, e) < 0)
 		return -1;
-	l->is_old = l->has_session && l->clock.at.boot_ns > SESSION_NS / SESSION_DIVISOR;
+	l->is_old = has_session && l->clock.at.boot_ns > SESSION_NS / SESSION_DIVISOR;
 	return n > 0 && !t->was_damaged;
 }
 
@@ -165,19 +165,15 @@ static int replace_session_clock(struct remote *r, const char *name, struct stor
  * Writes the limit back if its key is unchanged.  Returns 1 on success, 0 if another client has
  * changed the key, or -1 on error.
  */
-static int write_limit_if_unchanged(struct remote *r, const char *name,
-                                    const struct stored_limit *l, struct err *e)
+static int write_limit_if_unchanged(struct remote *r, const struct stored_limit *l, struct err *e)
 {
 	const struct raftd_write unchanged = {RAFTD_IF_INDEX(l->index)};
-	struct buf key = {0};
 	struct buf value = {0};
 	int n = -1;
 
-	buf_printf(&key, PREFIX "%s", name);
 	rate_to_json(&value, &l->rate);
-	if (buf_ok(&key, e) == 0 && buf_ok(&value, e) == 0)
-		n = raftd_put(r, buf_span(&key), buf_span(&value), &unchanged, e);
-	buf_done(&key);
+	if (buf_ok(&value, e) == 0)
+		n = raftd_put(r, span_str(l->key), buf_span(&value), &unchanged, e);
 	buf_done(&value);
 	return n;
 }
@@ -207,7 +203,7 @@ static int try_reserve_raftd_turn(struct remote *r, struct rate_turn *t, struct 
 	if (changes && replace_session_clock(r, t->name, &l, e) < 0)
 		return -1;
 	rate_reserve(&l.rate, &l.clock.at);
-	n = write_limit_if_unchanged(r, t->name, &l, e);
+	n = write_limit_if_unchanged(r, &l, e);
 	if (n <= 0 && changes)
 		destroy_session_clock(r, &l.clock);
 	return n == 0 ? CAS_CONFLICT : n;
@@ -236,7 +232,6 @@ static int rate_raftd_remove(struct rate_store *s, const char *name, int64_t dea
 {
 	struct rate_turn t = {.name = name};
 	struct remote *r = s->link;
-	struct buf key = {0};
 	struct stored_limit l;
 	int n;
 
@@ -245,9 +240,7 @@ static int rate_raftd_remove(struct rate_store *s, const char *name, int64_t dea
 		return map_rate_raftd_error(e);
 	if (l.index == 0)
 		return 0;
-	buf_printf(&key, PREFIX "%s", name);
-	n = buf_ok(&key, e) < 0 ? -1 : raftd_delete(r, buf_span(&key), NULL, e);
-	buf_done(&key);
+	n = raftd_delete(r, span_str(l.key), NULL, e);
 	destroy_session_clock(r, &l.clock);
 	return n < 0 ? map_rate_raftd_error(e) : 1;
 }

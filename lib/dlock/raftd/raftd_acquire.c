@@ -19,47 +19,32 @@ enum lock_txn_result {
 	LOCK_TXN_CHANGED  /* An earlier check failed, because a key has changed since we read it. */
 };
 
-/* Adds an operation on the key that consists of the lock's key and `tail`. */
-static void txn_add_lock_key_operation(const struct raftd_lock *h, struct raftd_txn *t,
-                                       const char *tail, struct raftd_operation o)
-{
-	struct buf key = {0};
-
-	buf_add_str(&key, h->key.data);
-	buf_add_str(&key, tail);
-	o.key = buf_span(&key);
-	raftd_txn_add(t, &o);
-	t->body.failed |= key.failed;
-	buf_done(&key);
-}
-
 /*
  * Adds a check that the key was last modified at `index`, or that it does not exist if index is 0.
  */
-static void txn_add_index_check(const struct raftd_lock *h, struct raftd_txn *t, const char *tail,
-                                uint64_t index)
+static void txn_add_index_check(struct raftd_txn *t, const char *key, uint64_t index)
 {
-	txn_add_lock_key_operation(
-	    h, t, tail,
-	    (struct raftd_operation){.verb = index > 0 ? "check-index" : "check-not-exists",
-	                             .has_index = index > 0,
-	                             .index = index});
+	raftd_txn_add(
+	    t, &(struct raftd_operation){.verb = index > 0 ? "check-index" : "check-not-exists",
+	                                 .key = span_str(key),
+	                                 .has_index = index > 0,
+	                                 .index = index});
 }
 
 /*
  * Adds the operation that acquires the key, and deletes our key from the queue in the same
  * transaction.
  */
-static void txn_add_acquire(const struct raftd_lock *h, struct raftd_txn *t, const char *tail)
+static void txn_add_acquire(const struct raftd_lock *h, struct raftd_txn *t)
 {
 	if (h->queue_key[0] != '\0')
 		raftd_txn_add(
 		    t, &(struct raftd_operation){.verb = "delete", .key = span_str(h->queue_key)});
-	txn_add_lock_key_operation(h, t, tail,
-	                           (struct raftd_operation){.verb = "lock",
-	                                                    .has_value = true,
-	                                                    .value = h->lock.options.holder,
-	                                                    .session = raftd_lock_session(h)});
+	raftd_txn_add(t, &(struct raftd_operation){.verb = "lock",
+	                                           .key = span_str(h->own_key),
+	                                           .has_value = true,
+	                                           .value = h->lock.options.holder,
+	                                           .session = raftd_lock_session(h)});
 }
 
 /*
@@ -132,7 +117,7 @@ static int is_lock_key_free(struct raftd_lock *h, int64_t deadline_ns, struct er
 	struct raftd_entry entry;
 	struct json_doc d;
 
-	if (raftd_lock_get(h, "", "?consistent", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "?consistent", deadline_ns, &entry, &d, e) < 0)
 		return -1;
 	h->blocked_by_seats = false;
 	return entry.session.p == NULL || span_is(entry.session, raftd_lock_session(h));
@@ -158,12 +143,12 @@ static int raftd_acquire_exclusive(struct raftd_lock *h, int64_t deadline_ns, st
 
 		if (i > 0 && raftd_seat_find(h, &changed, &taken, deadline_ns, e) < 0)
 			return -1;
-		h->seat[0] = '\0';
+		memcpy(h->own_key, h->key, sizeof(h->key));
 		h->blocked_by_seats = i > 0 && taken > 0;
 		if (h->blocked_by_seats)
 			return 0;
-		txn_add_index_check(h, &t, RAFTD_SEATS, changed);
-		txn_add_acquire(h, &t, "");
+		txn_add_index_check(&t, h->seats_key, changed);
+		txn_add_acquire(h, &t);
 		r = commit_lock_txn(h, &t, e);
 	}
 	return r == LOCK_TXN_ERROR ? -1 : r == LOCK_TXN_ACQUIRED;
@@ -185,7 +170,7 @@ static int raftd_acquire_seat(struct raftd_lock *h, int64_t deadline_ns, struct 
 		unsigned taken;
 		int seat;
 
-		if (raftd_lock_get(h, "", "?consistent", deadline_ns, &key, &d, e) < 0)
+		if (raftd_lock_get(h, h->key, "?consistent", deadline_ns, &key, &d, e) < 0)
 			return -1;
 		h->blocked_by_seats = key.session.p == NULL;
 		if (!h->blocked_by_seats)
@@ -195,13 +180,13 @@ static int raftd_acquire_seat(struct raftd_lock *h, int64_t deadline_ns, struct 
 			return seat;
 		if (raftd_lock_ensure_session(h, raftd_lock_max_session_age(h), deadline_ns, e) < 0)
 			return -1;
-		txn_add_index_check(h, &t, "", key.index);
-		txn_add_lock_key_operation(
-		    h, &t, RAFTD_SEATS,
-		    (struct raftd_operation){.verb = "set",
-		                             .has_value = true,
-		                             .value = span_str(h->lock.options.owner)});
-		txn_add_acquire(h, &t, h->seat);
+		txn_add_index_check(&t, h->key, key.index);
+		raftd_txn_add(&t,
+		              &(struct raftd_operation){.verb = "set",
+		                                        .key = span_str(h->seats_key),
+		                                        .has_value = true,
+		                                        .value = span_str(h->lock.options.owner)});
+		txn_add_acquire(h, &t);
 		r = commit_lock_txn(h, &t, e);
 	}
 	return r == LOCK_TXN_ERROR ? -1 : r == LOCK_TXN_ACQUIRED;

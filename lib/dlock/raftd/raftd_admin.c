@@ -132,19 +132,19 @@ int raftd_lock_session_index(struct raftd_lock *h, uint64_t *ret, int64_t deadli
 }
 
 /* Returns the time in ms until a session expires, or -1 if the server does not report it. */
-static int64_t fetch_session_left_ms(struct raftd_lock *h, const char *session, int64_t deadline_ns)
+static int64_t find_session_left_ms(const struct json_value *sessions, struct span id)
 {
 	struct json_member m;
 	struct json_each it;
-	struct json_doc d;
-	struct err ignored;
 
-	if (fetch_lock_sessions(h, span_str(session), deadline_ns, &d, &ignored) < 0)
-		return -1;
-	json_each_begin(&it, &d.value);
-	if (!json_each_next(&it, &m))
-		return -1;
-	return (int64_t)json_each_u64(&m.value, "LeftMs", UINT64_MAX);
+	json_each_begin(&it, sessions);
+	while (json_each_next(&it, &m)) {
+		struct json_value v = json_each_find(&m.value, "ID");
+
+		if (v.type == JSON_STRING && span_is((struct span){v.p + 1, v.len - 2}, id))
+			return (int64_t)json_each_u64(&m.value, "LeftMs", UINT64_MAX);
+	}
+	return -1;
 }
 
 int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
@@ -155,7 +155,7 @@ int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, str
 	struct raftd_entry entry;
 	struct json_doc d;
 
-	if (raftd_lock_get(h, "", "", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", deadline_ns, &entry, &d, e) < 0)
 		return -1;
 	if (entry.session.p == NULL) {
 		struct buf ignored = {0};
@@ -166,7 +166,9 @@ int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, str
 	}
 	raftd_lock_decode_value(&entry, &holder);
 	snprintf(session, sizeof(session), "%.*s", (int)entry.session.len, entry.session.p);
-	lock_format_holder(ret, entry.fence, fetch_session_left_ms(h, session, deadline_ns),
+	if (fetch_lock_sessions(h, span_str(session), deadline_ns, &d, e) < 0)
+		d.value.type = JSON_NONE;
+	lock_format_holder(ret, entry.fence, find_session_left_ms(&d.value, span_str(session)),
 	                   buf_span(&holder));
 	buf_done(&holder);
 	return buf_ok(ret, e) < 0 ? -1 : 1;
@@ -206,7 +208,7 @@ static int get_holder_session_ids(struct raftd_lock *h, struct buf *ret, int64_t
 	struct json_doc d;
 	int n;
 
-	if (raftd_lock_get(h, "", "", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", deadline_ns, &entry, &d, e) < 0)
 		return -1;
 	if (entry.session.p != NULL)
 		buf_add(ret, entry.session.p, entry.session.len);
@@ -255,21 +257,6 @@ int raftd_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, str
 }
 
 /* ---- Listing all locks */
-
-static int64_t find_session_left_ms(const struct json_value *sessions, struct span id)
-{
-	struct json_member m;
-	struct json_each it;
-
-	json_each_begin(&it, sessions);
-	while (json_each_next(&it, &m)) {
-		struct json_value v = json_each_find(&m.value, "ID");
-
-		if (v.type == JSON_STRING && span_is((struct span){v.p + 1, v.len - 2}, id))
-			return (int64_t)json_each_u64(&m.value, "LeftMs", UINT64_MAX);
-	}
-	return -1;
-}
 
 /* Copies a reply into *copy, so that *d stays valid after the next request. */
 static int copy_reply(struct json_doc *d, struct buf *copy, struct err *e)
@@ -333,8 +320,8 @@ int raftd_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 		return 0;
 	snprintf(query, sizeof(query), "?recurse&index=%" PRIu64 "&wait=%" PRId64 "ms",
 	         h->watch_index, left_ms);
-	r = raftd_lock_get(h, "", query, until_ns + WATCH_SLACK_MS * CLOCK_NS_PER_MS, &entry, &d,
-	                   e);
+	r = raftd_lock_get(h, h->key, query, until_ns + WATCH_SLACK_MS * CLOCK_NS_PER_MS, &entry,
+	                   &d, e);
 	if (r == 0)
 		h->watch_index = h->index;
 	return r;
@@ -415,7 +402,7 @@ static int revoke_grant(struct raftd_lock *h, const struct raftd_entry *entry, s
 static bool is_grant_of_lock(const struct raftd_lock *h, const struct raftd_entry *entry,
                              struct buf *ret)
 {
-	const size_t len = strlen(h->key.data);
+	const size_t len = strlen(h->key);
 	struct err ignored;
 
 	buf_clear(ret);
@@ -434,7 +421,7 @@ int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadlin
 	struct json_member m;
 	struct json_each it;
 	struct json_doc d;
-	int r = raftd_lock_read(h, h->key.data, "?recurse", deadline_ns, &d, e);
+	int r = raftd_lock_read(h, h->key, "?recurse", deadline_ns, &d, e);
 
 	if (r == 0 && (r = copy_reply(&d, &copy, e)) == 0)
 		json_each_begin(&it, &d.value);

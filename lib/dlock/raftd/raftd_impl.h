@@ -15,11 +15,10 @@
 struct raftd_lock {
 	struct lock lock;
 	struct remote remote;
-	struct buf key; /* The lock's key, dlock/NAME, as a C string. */
-	/*
-	 * Suffix that turns the lock's key into the key of our seat, or "" for an exclusive lock.
-	 */
-	char seat[16];
+	char key[RAFTD_LOCK_KEY_SIZE];       /* The lock's key, dlock/NAME. */
+	char seats_key[RAFTD_LOCK_KEY_SIZE]; /* That key with the suffix RAFTD_SEATS. */
+	char
+	    own_key[RAFTD_LOCK_KEY_SIZE]; /* The key of our seat, or `key` for an exclusive lock. */
 	/* The lock's key is free, so only the holders of seats can block us. */
 	bool blocked_by_seats;
 	struct buf session; /* Id of our session, or empty if we have none. */
@@ -90,20 +89,12 @@ int raftd_lock_read(struct raftd_lock *h, const char *key, const char *query, in
 /* Parses one element of a list of entries.  *ret borrows from the element. */
 int raftd_lock_parse_entry(const struct json_value *v, struct raftd_entry *ret, struct err *e);
 
-/*
- * Reads the entry of the key that consists of the lock's key and `tail`.  *ret is zeroed if there
- * is no such key.  *d holds the parsed reply.
- */
-int raftd_lock_get(struct raftd_lock *h, const char *tail, const char *query, int64_t deadline_ns,
+/* Reads the entry of a key.  *ret is zeroed if there is no such key.  *d holds the reply. */
+int raftd_lock_get(struct raftd_lock *h, const char *key, const char *query, int64_t deadline_ns,
                    struct raftd_entry *ret, struct json_doc *d, struct err *e);
 
-/* Works like raftd_lock_get() for an arbitrary key. */
-int raftd_lock_get_key(struct raftd_lock *h, const char *key, const char *query,
-                       int64_t deadline_ns, struct raftd_entry *ret, struct json_doc *d,
-                       struct err *e);
-
 /*
- * Works like raftd_lock_get_key(), but as a blocking query: the server replies when something has
+ * Works like raftd_lock_get(), but as a blocking query: the server replies when something has
  * changed since the last read, or at until_ns.  With `all`, it watches every key with that prefix
  * and returns the first.  If the host does not reply in time, the call succeeds with a zeroed *ret,
  * and the next call uses another host.
@@ -146,15 +137,12 @@ void raftd_queue_leave(struct raftd_lock *h, int64_t deadline_ns);
 #define RAFTD_SEATS ","
 
 /*
- * Finds a free seat and stores its suffix in h->seat.  Returns its number, 0 if no seat is free, or
+ * Finds a free seat and stores its key in h->own_key.  Returns its number, 0 if no seat is free, or
  * -1 on error.  Sets *ret_changed to the index at which a seat was last acquired (0 if never), and
  * *ret_taken to the number of occupied seats.
  */
 int raftd_seat_find(struct raftd_lock *h, uint64_t *ret_changed, unsigned *ret_taken,
                     int64_t deadline_ns, struct err *e);
-
-/* Waits until a seat may have become free, or until until_ns. */
-int raftd_seat_wait(struct raftd_lock *h, int64_t until_ns, struct err *e);
 
 /*
  * Lists the holders of seats.  Appends a line for each to *lines, and its session id followed by a

@@ -153,8 +153,8 @@ static int wait_for_previous_waiter(struct raftd_lock *h, int64_t until_ns, stru
 	struct raftd_entry entry;
 	struct json_doc d;
 
-	if (raftd_lock_get_key(h, h->previous_key, "", wait_deadline_ms(QUEUE_TIMEOUT_MS), &entry,
-	                       &d, e) < 0)
+	if (raftd_lock_get(h, h->previous_key, "", wait_deadline_ms(QUEUE_TIMEOUT_MS), &entry, &d,
+	                   e) < 0)
 		return -1;
 	if (entry.session.p != NULL &&
 	    raftd_lock_await_change(h, h->previous_key, false, until_ns, &entry, &d, e) < 0)

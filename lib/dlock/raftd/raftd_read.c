@@ -171,9 +171,8 @@ int raftd_lock_parse_entry(const struct json_value *v, struct raftd_entry *ret, 
 	return 0;
 }
 
-int raftd_lock_get_key(struct raftd_lock *h, const char *key, const char *query,
-                       int64_t deadline_ns, struct raftd_entry *ret, struct json_doc *d,
-                       struct err *e)
+int raftd_lock_get(struct raftd_lock *h, const char *key, const char *query, int64_t deadline_ns,
+                   struct raftd_entry *ret, struct json_doc *d, struct err *e)
 {
 	struct json_member m;
 	struct json_each it;
@@ -183,20 +182,6 @@ int raftd_lock_get_key(struct raftd_lock *h, const char *key, const char *query,
 		return -1;
 	json_each_begin(&it, &d->value);
 	return json_each_next(&it, &m) ? raftd_lock_parse_entry(&m.value, ret, e) : 0;
-}
-
-int raftd_lock_get(struct raftd_lock *h, const char *tail, const char *query, int64_t deadline_ns,
-                   struct raftd_entry *ret, struct json_doc *d, struct err *e)
-{
-	struct buf key = {0};
-	int n;
-
-	buf_add_str(&key, h->key.data);
-	buf_add(&key, tail, strlen(tail) + 1);
-	n = buf_ok(&key, e) < 0 ? -1
-	                        : raftd_lock_get_key(h, key.data, query, deadline_ns, ret, d, e);
-	buf_done(&key);
-	return n;
 }
 
 int raftd_lock_await_change(struct raftd_lock *h, const char *key, bool all, int64_t until_ns,
@@ -214,7 +199,7 @@ int raftd_lock_await_change(struct raftd_lock *h, const char *key, bool all, int
 	late_ns = clock_mono_ns() + left_ms * CLOCK_NS_PER_MS + slack_ns;
 	snprintf(query, sizeof(query), "?%sindex=%ju&wait=%jdms", all ? "recurse&" : "",
 	         (uintmax_t)h->index, (intmax_t)left_ms + 1);
-	if (raftd_lock_get_key(h, key, query, late_ns, ret, d, e) == 0)
+	if (raftd_lock_get(h, key, query, late_ns, ret, d, e) == 0)
 		return 0;
 	return e->code == LOCK_UNREACHABLE && clock_mono_ns() >= late_ns ? 0 : -1;
 }

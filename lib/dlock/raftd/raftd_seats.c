@@ -13,19 +13,6 @@
 #include "base/text.h"
 #include "dlock/raftd/raftd_impl.h"
 
-/* Reads all seats of the lock, and the key that ends in RAFTD_SEATS. */
-static int list_seats(struct raftd_lock *h, int64_t deadline_ns, struct json_doc *d, struct err *e)
-{
-	struct buf key = {0};
-	int r;
-
-	buf_add_str(&key, h->key.data);
-	buf_add(&key, RAFTD_SEATS, sizeof(RAFTD_SEATS));
-	r = buf_ok(&key, e) < 0 ? -1 : raftd_lock_read(h, key.data, "?recurse", deadline_ns, d, e);
-	buf_done(&key);
-	return r;
-}
-
 /*
  * Advances the iterator to the next occupied seat, and returns false at the end.  *ret_number is
  * the number of the seat, or 0 if the key is not a valid seat.
@@ -83,7 +70,7 @@ int raftd_seat_find(struct raftd_lock *h, uint64_t *ret_changed, unsigned *ret_t
 	unsigned i = 1;
 
 	*ret_changed = *ret_taken = 0;
-	if (list_seats(h, deadline_ns, &d, e) < 0)
+	if (raftd_lock_read(h, h->seats_key, "?recurse", deadline_ns, &d, e) < 0)
 		return -1;
 	*ret_changed = last_seat_change_index(&d.value);
 	json_each_begin(&it, &d.value);
@@ -101,24 +88,9 @@ int raftd_seat_find(struct raftd_lock *h, uint64_t *ret_changed, unsigned *ret_t
 		i++;
 	if (i > seats)
 		return 0;
-	snprintf(h->seat, sizeof(h->seat), RAFTD_SEATS "%u", i);
+	snprintf(h->own_key, sizeof(h->own_key), RAFTD_LOCK_KEYS "%s" RAFTD_SEATS "%u",
+	         h->lock.options.name, i);
 	return (int)i;
-}
-
-int raftd_seat_wait(struct raftd_lock *h, int64_t until_ns, struct err *e)
-{
-	struct buf key = {0};
-	struct raftd_entry first;
-	struct json_doc d;
-	int r;
-
-	buf_add_str(&key, h->key.data);
-	buf_add(&key, RAFTD_SEATS, sizeof(RAFTD_SEATS));
-	r = buf_ok(&key, e) < 0
-	        ? -1
-	        : raftd_lock_await_change(h, key.data, true, until_ns, &first, &d, e);
-	buf_done(&key);
-	return r;
 }
 
 int raftd_seat_holders(struct raftd_lock *h, struct buf *lines, struct buf *sessions,
@@ -131,7 +103,7 @@ int raftd_seat_holders(struct raftd_lock *h, struct buf *lines, struct buf *sess
 	uint64_t number;
 	int count = 0;
 
-	if (list_seats(h, deadline_ns, &d, e) < 0)
+	if (raftd_lock_read(h, h->seats_key, "?recurse", deadline_ns, &d, e) < 0)
 		return -1;
 	json_each_begin(&it, &d.value);
 	for (; next_occupied_seat(&it, &entry, &number); count++) {

@@ -157,7 +157,7 @@ static int session_holds_lock(struct raftd_lock *h, struct raftd_entry *ret, int
 {
 	struct json_doc d;
 
-	if (raftd_lock_get(h, h->seat, "?consistent", deadline_ns, ret, &d, e) < 0)
+	if (raftd_lock_get(h, h->own_key, "?consistent", deadline_ns, ret, &d, e) < 0)
 		return -1;
 	return ret->session.p != NULL && span_is(ret->session, raftd_lock_session(h));
 }
@@ -207,13 +207,15 @@ static int64_t session_age_deadline(const struct raftd_lock *h, int64_t age_ns, 
 static int wait_for_seats(struct raftd_lock *h, int64_t until_ns, struct err *e)
 {
 	const bool is_exclusive = !h->lock.options.shared && h->lock.options.seats == 0;
+	struct raftd_entry first;
+	struct json_doc d;
 	uint64_t changed;
 	unsigned taken;
 	int n = raftd_seat_find(h, &changed, &taken, wait_deadline_ms(REQUEST_TIMEOUT_MS), e);
 
 	if (n < 0 || (is_exclusive ? taken == 0 : n > 0))
 		return n < 0 ? -1 : 0;
-	return raftd_seat_wait(h, until_ns, e);
+	return raftd_lock_await_change(h, h->seats_key, true, until_ns, &first, &d, e);
 }
 
 static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err *e)
@@ -225,7 +227,7 @@ static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err 
 	 * Read the key again first.  The index from an earlier read, when the key was free, is of
 	 * no use for the blocking query.
 	 */
-	if (raftd_lock_get(h, "", "", wait_deadline_ms(REQUEST_TIMEOUT_MS), &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", wait_deadline_ms(REQUEST_TIMEOUT_MS), &entry, &d, e) < 0)
 		return -1;
 	if (entry.session.p == NULL) {
 		int64_t next_ns = wait_deadline_ms(h->free_polls++ > 0 ? POLL_MS : 0);
@@ -234,7 +236,7 @@ static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err 
 		return wait_ready(NULL, 0, lock_min_ns(next_ns, until_ns), e);
 	}
 	h->free_polls = 0;
-	if (raftd_lock_await_change(h, h->key.data, false, until_ns, &entry, &d, e) < 0)
+	if (raftd_lock_await_change(h, h->key, false, until_ns, &entry, &d, e) < 0)
 		return -1;
 	h->seen_free = entry.key.type != JSON_NONE && entry.session.p == NULL;
 	return 0;
@@ -296,7 +298,6 @@ static void raftd_lock_close(struct lock *l)
 	(void)destroy_lock_session(h, wait_deadline_ms(CLEANUP_TIMEOUT_MS), &ignored);
 	on_death_cancel(&h->on_death);
 	raftd_client_close(&h->remote);
-	buf_done(&h->key);
 	buf_done(&h->session);
 	buf_done(&h->txn_entries);
 }
@@ -316,10 +317,12 @@ static int raftd_lock_open(struct lock *l, const struct url *url, struct err *e)
 	/* The random owner id chooses the first host, which spreads the clients over the hosts. */
 	if (strlen(options->owner) >= 8 && text_get_hex(options->owner, 8, &random) == 0)
 		cfg.start = (uint32_t)random;
-	buf_add_str(&h->key, RAFTD_LOCK_KEYS);
-	buf_add(&h->key, options->name, strlen(options->name) + 1);
+	snprintf(h->key, sizeof(h->key), RAFTD_LOCK_KEYS "%s", options->name);
+	snprintf(h->seats_key, sizeof(h->seats_key), RAFTD_LOCK_KEYS "%s" RAFTD_SEATS,
+	         options->name);
+	memcpy(h->own_key, h->key, sizeof(h->key));
 	if (raftd_client_open(&h->remote, &cfg, e) == 0)
-		return buf_ok(&h->key, e);
+		return 0;
 	if (e->code == EINVAL)
 		e->code = LOCK_UNSUPPORTED;
 	return -1;
