@@ -96,8 +96,6 @@ static int etcd_read_queue(struct etcd_lock *c, struct etcd_queue *q, int64_t de
 	header = json_each_find(&d.value, "header");
 	c->revision = json_each_u64(&header, "revision", 0);
 	entries = json_each_find(&d.value, "kvs");
-	if (entries.type != JSON_ARRAY)
-		return 0;
 	q->entries = calloc(json_each_count(&entries) + 1, sizeof(*q->entries));
 	if (q->entries == NULL)
 		return err_set(e, ENOMEM, "out of memory");
@@ -119,12 +117,10 @@ static void etcd_queue_done(struct etcd_queue *q)
 static int64_t etcd_lease_ms(struct etcd_lock *c, uint64_t lease, const char *member,
                              int64_t deadline_ns, struct err *e)
 {
-	struct buf body = {0};
 	struct json_doc d;
-	int n;
+	const int n =
+	    etcd_link_call_lease(&c->link, "/v3/lease/timetolive", lease, deadline_ns, &d, e);
 
-	buf_printf(&body, "{\"ID\":\"%" PRIu64 "\"}", lease);
-	n = etcd_link_call(&c->link, "/v3/lease/timetolive", &body, false, deadline_ns, &d, e);
 	return n <= 0 ? n : (int64_t)json_each_u64(&d.value, member, 0) * 1000;
 }
 
@@ -176,11 +172,10 @@ static int etcd_read_lock_names(struct etcd_lock *c, struct buf *from, struct bu
 	int count = 0;
 	int n;
 
-	buf_add_str(&body, "{\"key\":\"");
-	base64_encode(&body, from->data, from->len);
-	buf_add_str(&body, "\",\"range_end\":\"");
-	base64_encode(&body, LOCKS_END, strlen(LOCKS_END));
-	buf_printf(&body, "\",\"limit\":\"%d\",\"keys_only\":true}", PAGE);
+	buf_add_char(&body, '{');
+	etcd_add_bytes(&body, "key", buf_span(from));
+	etcd_add_bytes(&body, "range_end", span_str(LOCKS_END));
+	buf_printf(&body, ",\"limit\":\"%d\",\"keys_only\":true}", PAGE);
 	n = etcd_link_get_range(&c->link, &body, deadline_ns, &it, e);
 	if (n <= 0)
 		return n;
@@ -271,10 +266,9 @@ static int etcd_revoke_grant(struct etcd_lock *c, const struct etcd_queue_entry 
 	           "{\"key\":\"%s\",\"ignore_value\":true,\"lease\":\"%" PRIu64 "\"}}]}",
 	           p->key, p->key, c->link.lease);
 	n = etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e);
-	if (n >= 0) {
-		buf_printf(&body, "{\"ID\":\"%" PRIu64 "\"}", p->lease);
-		n = etcd_link_call(&c->link, "/v3/lease/revoke", &body, false, deadline_ns, &d, e);
-	}
+	if (n >= 0)
+		n = etcd_link_call_lease(&c->link, "/v3/lease/revoke", p->lease, deadline_ns, &d,
+		                         e);
 	if (n >= 0)
 		n = etcd_link_renew(&c->link, deadline_ns, e);
 	c->link.lease = 0; /* Closing the link would otherwise revoke the new lease. */
@@ -289,11 +283,10 @@ static int etcd_store_record(struct etcd_lock *c, uint64_t token, struct span re
 	struct json_doc d;
 
 	snprintf(key, sizeof(key), RECORDS "%020" PRIu64, token);
-	buf_add_str(&body, "{\"key\":\"");
-	base64_encode(&body, key, strlen(key));
-	buf_add_str(&body, "\",\"value\":\"");
-	base64_encode(&body, record.p, record.len);
-	buf_add_str(&body, "\"}");
+	buf_add_char(&body, '{');
+	etcd_add_bytes(&body, "key", span_str(key));
+	etcd_add_bytes(&body, "value", record);
+	buf_add_char(&body, '}');
 	return etcd_link_call_ok(&c->link, "/v3/kv/put", &body, false, deadline_ns, &d, e);
 }
 
@@ -328,11 +321,10 @@ int etcd_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, s
 	int count = 0;
 	int n;
 
-	buf_add_str(&body, "{\"key\":\"");
-	base64_encode(&body, RECORDS, strlen(RECORDS));
-	buf_add_str(&body, "\",\"range_end\":\"");
-	base64_encode(&body, RECORDS_END, strlen(RECORDS_END));
-	buf_printf(&body, "\",\"limit\":\"%d\",\"sort_order\":\"DESCEND\",\"sort_target\":\"MOD\"}",
+	buf_add_char(&body, '{');
+	etcd_add_bytes(&body, "key", span_str(RECORDS));
+	etcd_add_bytes(&body, "range_end", span_str(RECORDS_END));
+	buf_printf(&body, ",\"limit\":\"%d\",\"sort_order\":\"DESCEND\",\"sort_target\":\"MOD\"}",
 	           RECORDS_LISTED_MAX);
 	n = etcd_link_get_range(&c->link, &body, deadline_ns, &it, e);
 	if (n <= 0)

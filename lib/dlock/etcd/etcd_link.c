@@ -326,10 +326,8 @@ int etcd_link_get_range(struct etcd_link *l, struct buf *body, int64_t deadline_
 	if (etcd_link_call_ok(l, "/v3/kv/range", body, false, deadline_ns, &d, e) < 0)
 		return -1;
 	keys = json_each_find(&d.value, "kvs");
-	if (keys.type != JSON_ARRAY)
-		return 0;
 	json_each_begin(ret, &keys);
-	return 1;
+	return keys.type == JSON_ARRAY;
 }
 
 int etcd_link_bad_reply(const struct etcd_link *l, struct err *e)
@@ -338,7 +336,24 @@ int etcd_link_bad_reply(const struct etcd_link *l, struct err *e)
 	               httpc_host(l->http));
 }
 
+void etcd_add_bytes(struct buf *to, const char *member, struct span bytes)
+{
+	json_out_key(to, member);
+	buf_add_char(to, '"');
+	base64_encode(to, bytes.p, bytes.len);
+	buf_add_char(to, '"');
+}
+
 /* ---- The lease */
+
+int etcd_link_call_lease(struct etcd_link *l, const char *path, uint64_t lease, int64_t deadline_ns,
+                         struct json_doc *d, struct err *e)
+{
+	struct buf body = {0};
+
+	buf_printf(&body, "{\"ID\":\"%ju\"}", (uintmax_t)lease);
+	return etcd_link_call(l, path, &body, false, deadline_ns, d, e);
+}
 
 static bool etcd_apply_lease_ttl(struct etcd_link *l, const struct json_value *reply,
                                  int64_t sent_ns)
@@ -377,7 +392,6 @@ static int etcd_grant_lease(struct etcd_link *l, int64_t deadline_ns, struct err
 int etcd_link_renew(struct etcd_link *l, int64_t deadline_ns, struct err *e)
 {
 	int64_t sent_ns = clock_mono_ns();
-	struct buf body = {0};
 	struct json_value result = {0};
 	struct json_value header;
 	struct json_doc d;
@@ -385,8 +399,7 @@ int etcd_link_renew(struct etcd_link *l, int64_t deadline_ns, struct err *e)
 
 	if (l->lease == 0)
 		return 0;
-	buf_printf(&body, "{\"ID\":\"%ju\"}", (uintmax_t)l->lease);
-	n = etcd_link_call(l, "/v3/lease/keepalive", &body, false, deadline_ns, &d, e);
+	n = etcd_link_call_lease(l, "/v3/lease/keepalive", l->lease, deadline_ns, &d, e);
 	if (n < 0)
 		return -1;
 	if (n > 0)
@@ -412,15 +425,13 @@ int etcd_link_ensure_lease(struct etcd_link *l, int64_t deadline_ns, struct err 
 
 bool etcd_link_revoke(struct etcd_link *l, int64_t deadline_ns)
 {
-	struct buf body = {0};
 	struct json_doc d;
 	struct err ignored;
 	int n;
 
 	if (l->lease == 0)
 		return true;
-	buf_printf(&body, "{\"ID\":\"%ju\"}", (uintmax_t)l->lease);
-	n = etcd_link_call(l, "/v3/lease/revoke", &body, false, deadline_ns, &d, &ignored);
+	n = etcd_link_call_lease(l, "/v3/lease/revoke", l->lease, deadline_ns, &d, &ignored);
 	l->lease = 0;
 	return n >= 0;
 }

@@ -77,6 +77,13 @@ int etcd_link_get_range(struct etcd_link *l, struct buf *body, int64_t deadline_
 /* Sets LOCK_DAMAGED for a reply that is not in etcd's format, and returns -1. */
 int etcd_link_bad_reply(const struct etcd_link *l, struct err *e);
 
+/* Works like etcd_link_call() for a request that consists of the id of a lease. */
+int etcd_link_call_lease(struct etcd_link *l, const char *path, uint64_t lease, int64_t deadline_ns,
+                         struct json_doc *d, struct err *e);
+
+/* Appends a member with a key or a value, which etcd expects in base64. */
+void etcd_add_bytes(struct buf *to, const char *member, struct span bytes);
+
 /*
  * Renews the lease, or creates a new lease if we have none or it has expired.  Returns 1 if it was
  * renewed, 0 if it was created, or -1 on error.

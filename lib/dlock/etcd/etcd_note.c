@@ -17,12 +17,10 @@
 static void add_note_key(struct buf *b, const struct etcd_lock *c, enum lock_text kind)
 {
 	char key[sizeof(NOTE) + LOCK_NAME_MAX];
-	int len = snprintf(key, sizeof(key), "%s%s", kind == LOCK_NOTE ? NOTE : RUNS,
-	                   c->lock.options.name);
 
-	buf_add_str(b, "{\"key\":\"");
-	base64_encode(b, key, (size_t)len);
-	buf_add_char(b, '"');
+	snprintf(key, sizeof(key), "%s%s", kind == LOCK_NOTE ? NOTE : RUNS, c->lock.options.name);
+	buf_add_char(b, '{');
+	etcd_add_bytes(b, "key", span_str(key));
 }
 
 int etcd_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
@@ -35,11 +33,8 @@ int etcd_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t
 	int n;
 
 	add_note_key(&body, c, kind);
-	if (l->options.name[0] == '\0') {
-		buf_add_str(&body, ",\"range_end\":\"");
-		base64_encode(&body, RUNS_END, strlen(RUNS_END));
-		buf_add_char(&body, '"');
-	}
+	if (l->options.name[0] == '\0')
+		etcd_add_bytes(&body, "range_end", span_str(RUNS_END));
 	buf_add_char(&body, '}');
 	n = etcd_link_get_range(&c->link, &body, deadline_ns, &it, e);
 	while (n > 0 && json_each_next(&it, &m)) {
@@ -65,9 +60,8 @@ int etcd_write_text(struct lock *l, enum lock_text kind, struct span text, int64
 	           "\"create_revision\":\"0\"}],\"success\":[{\"request_put\":",
 	           c->own_key);
 	add_note_key(&body, c, kind);
-	buf_add_str(&body, ",\"value\":\"");
-	base64_encode(&body, text.p, text.len);
-	buf_add_str(&body, "\"}}]}");
+	etcd_add_bytes(&body, "value", text);
+	buf_add_str(&body, "}}]}");
 	if (etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e) < 0)
 		return -1;
 	return json_each_find(&d.value, "succeeded").type != JSON_NONE;

@@ -131,8 +131,6 @@ static int etcd_find_own_key(struct etcd_lock *c, const struct json_value *entri
 	unsigned n = 0;
 
 	c->blocker[0] = '\0';
-	if (entries->type != JSON_ARRAY)
-		return err_set(e, NOT_QUEUED, "the lock's queue is empty");
 	json_each_begin(&it, entries);
 	while (json_each_next(&it, &m)) {
 		struct json_value key = json_each_find(&m.value, "key");
@@ -221,11 +219,10 @@ static int etcd_enqueue(struct etcd_lock *c, bool even_if_blocked, int64_t deadl
 
 	buf_add_str(&body, "{\"compare\":[{");
 	etcd_add_enqueue_condition(&body, c, even_if_blocked);
-	buf_printf(&body, "}],\"success\":[{\"request_put\":{\"key\":\"%s\",\"lease\":\"%ju\",",
+	buf_printf(&body, "}],\"success\":[{\"request_put\":{\"key\":\"%s\",\"lease\":\"%ju\"",
 	           c->own_key, (uintmax_t)c->link.lease);
-	buf_add_str(&body, "\"value\":\"");
-	base64_encode(&body, c->lock.options.holder.p, c->lock.options.holder.len);
-	buf_add_str(&body, "\"}},{\"request_range\":");
+	etcd_add_bytes(&body, "value", c->lock.options.holder);
+	buf_add_str(&body, "}},{\"request_range\":");
 	etcd_add_queue_range(&body, c, QUEUE_MAX, true);
 	buf_add_str(&body, "}],\"failure\":[{\"request_range\":");
 	etcd_add_queue_range(&body, c, QUEUE_MAX, true);
