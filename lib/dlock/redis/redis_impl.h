@@ -39,10 +39,7 @@ struct redis_lock {
 	struct redis_links *subscriber;
 	/* The last script was sent again after a failure, so it may have run twice. */
 	bool repeated;
-	/*
-	 * We may not subscribe to our own channel, so we wait outside the queue and react to every
-	 * release.
-	 */
+	/* We may not subscribe to our own channel, so we poll outside the queue. */
 	bool bypasses_queue;
 	/* A request has failed since we subscribed, so the subscriber may be cut off too. */
 	bool must_resubscribe;
@@ -109,12 +106,6 @@ struct redis_lock {
 	"  end "                                                                          \
 	"end "
 
-/* Removes the grant of the owner ARGV[1].  Sets `n` to 1 if it was valid, and `revoked` if not. */
-#define REDIS_REMOVE_GRANT                                                                    \
-	"local n = redis.call('HDEL', KEYS[1], ARGV[1]) "                                     \
-	"local revoked = n == 0 and redis.call('HDEL', KEYS[1], ARGV[1] .. ',revoked') == 1 " \
-	"if redis.call('HLEN', KEYS[1]) == 1 then redis.call('PEXPIRE', KEYS[1], 86400000) end "
-
 /*
  * redis_acquire_script takes the arguments OWNER MODE TTL HOLDER SEATS NOW.  MODE is x, s or n,
  * followed by '+' for options.in_order, and times are in ms.  It returns {1, token} or {0, ms until
@@ -124,6 +115,9 @@ struct redis_lock {
  */
 extern const char redis_acquire_script[];
 extern const char redis_renew_script[];
+
+/* Takes OWNER, and returns 1, or 0 if the lock was lost. */
+extern const char redis_release_script[];
 
 /*
  * These scripts list the holders and the waiters as {token, ms left, description, ...}.  For a
@@ -175,9 +169,8 @@ int redis_bad_reply(redisReply *reply, struct err *e);
 int redis_unreachable(const struct redis_lock *r, const char *what, struct err *e);
 
 /*
- * Opens or replaces the subscriber connection.  With `to_releases`, it subscribes to the lock's
- * channel, on which every release is published.  Unless `suffix` is NULL, it subscribes to the
- * channel dlock:NAME,SUFFIX.
+ * Opens or replaces the subscriber connection, and subscribes to the channel dlock:NAME,SUFFIX.
+ * With `to_releases`, it also subscribes to the lock's channel, which reports every release.
  */
 int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, struct err *e);
 

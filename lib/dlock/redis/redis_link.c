@@ -270,10 +270,8 @@ int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, 
 
 	if (to_releases)
 		q.args[q.count++] = span_str(r->key);
-	if (suffix != NULL) {
-		snprintf(other, sizeof(other), "%s,%s", r->key, suffix);
-		q.args[q.count++] = span_str(other);
-	}
+	snprintf(other, sizeof(other), "%s,%s", r->key, suffix);
+	q.args[q.count++] = span_str(other);
 	reply = redis_send_lock_request(r, &fresh, &q, wait_deadline_ms(SUBSCRIBE_MS), e);
 	/* Closing the old connection first could cost a waiter its place in the queue. */
 	redis_close_subscriber(r);

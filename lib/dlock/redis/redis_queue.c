@@ -11,7 +11,7 @@
  * A release notifies only the first waiter of each queue, on that waiter's own channel
  * dlock:NAME,OWNER.  When the first waiter gets the lock or gives up, the next waiter is notified.
  * Many waiters therefore cost a holder no more than a few.  A waiter that may not subscribe to its
- * channel is only in the hash.  It listens on the channel dlock:NAME, like `dlock watch`, or polls.
+ * channel is only in the hash.  It polls.
  *
  * A waiter refreshes its entry every few seconds, and is dropped if it stops doing so.  The reply
  * says whether the lock is free, so a lost message or a stopped first waiter delays the others only
@@ -130,23 +130,6 @@ static bool is_subscribe_refused(const struct err *e)
 }
 
 /*
- * Waits for a release without using the queue, or polls if we cannot subscribe.  Right after
- * subscribing it returns at once, so that the caller's next attempt detects a release that came
- * before the subscription.
- */
-static int wait_outside_queue(struct redis_lock *r, int64_t until_ns, struct err *e)
-{
-	until_ns = lock_min_ns(until_ns, r->blocker_expiry_ns);
-	if (r->subscriber != NULL && !r->must_resubscribe)
-		return redis_await_message(r, lock_min_ns(until_ns, r->queue_refresh_ns), e);
-	if (redis_subscribe(r, true, NULL, e) == 0)
-		return 0;
-	if (!is_subscribe_refused(e))
-		return -1;
-	return wait_ready(NULL, 0, lock_min_ns(until_ns, wait_deadline_ms(POLL_MS)), e);
-}
-
-/*
  * Performs one step of waiting in the queue.  Returns 1 if the caller should try the lock now, 0 to
  * keep waiting, or -1 on error.
  */
@@ -198,8 +181,11 @@ int redis_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 		}
 	}
 	if (r->bypasses_queue) {
+		const int64_t poll_ns =
+		    lock_min_ns(r->blocker_expiry_ns, wait_deadline_ms(POLL_MS));
+
 		(void)refresh_waiter_entry(r);
-		return wait_outside_queue(r, deadline_ns, e) < 0 ? -1 : 0;
+		return wait_ready(NULL, 0, lock_min_ns(deadline_ns, poll_ns), e);
 	}
 	while (n == 0 && clock_mono_ns() < deadline_ns)
 		n = wait_in_redis_queue(r, deadline_ns, e);

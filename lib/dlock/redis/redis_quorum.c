@@ -28,13 +28,6 @@
  */
 #define SERVER_WAIT_DIVISOR 20
 
-/* Releases the lock on one server.  Waiters are notified only if we held the lock there. */
-static const char release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS REDIS_REMOVE_GRANT
-    "if n == 0 and not revoked then return 0 end "
-    "redis.pcall('PUBLISH', KEYS[1], 'free') "
-    "for _, line in ipairs(lines) do call_first(line) end "
-    "return n";
-
 /* Returns true if so many servers have failed with this code that no majority is left. */
 static bool rules_out_majority(const struct quorum_lock *q, int code)
 {
@@ -134,7 +127,7 @@ static int quorum_release(struct lock *l, int64_t deadline_ns, struct err *e)
 	struct quorum_lock *q = (struct quorum_lock *)l;
 	struct redis_count n;
 
-	redis_links_begin_script(&q->links, release_script, q->key,
+	redis_links_begin_script(&q->links, redis_release_script, q->key,
 	                         (const char *[]){q->lock.options.owner, NULL});
 	redis_links_send_all(&q->links);
 	n = quorum_await_replies(q, deadline_ns);

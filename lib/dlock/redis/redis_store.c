@@ -123,10 +123,14 @@ const char redis_renew_script[] =
 	      "return 1";
 
 /*
- * Releases the lock and notifies the first waiter of each queue.  The message "free" is for
- * `dlock watch` and for the waiters that are in no queue.
+ * Removes a grant, even a revoked one, and then notifies the first waiter of each queue.  The
+ * message "free" is for `dlock watch`.
  */
-static const char release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS REDIS_REMOVE_GRANT
+const char redis_release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
+    "local n = redis.call('HDEL', KEYS[1], ARGV[1]) "
+    "local revoked = n == 0 and redis.call('HDEL', KEYS[1], ARGV[1] .. ',revoked') == 1 "
+    "if redis.call('HLEN', KEYS[1]) == 1 then redis.call('PEXPIRE', KEYS[1], 86400000) end "
+    "if n == 0 and not revoked then return 0 end "
     "redis.pcall('PUBLISH', KEYS[1], 'free') "
     "for _, line in ipairs(lines) do call_first(line) end "
     "return n";
@@ -239,8 +243,8 @@ static int redis_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 static int redis_release(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct redis_lock *r = (struct redis_lock *)l;
-	int n = redis_run_int_script(r, release_script, (const char *[]){l->options.owner, NULL},
-	                             deadline_ns, e);
+	int n = redis_run_int_script(r, redis_release_script,
+	                             (const char *[]){l->options.owner, NULL}, deadline_ns, e);
 
 	return n == 0 && r->repeated ? redis_unreachable(r, "the connection was lost", e) : n;
 }
