@@ -82,27 +82,15 @@ static int export_job(const struct store_target *target, const char *name, struc
 	return r < 0 ? err_wrap(e, "export '%s'", name) : 0;
 }
 
-static int compare_job_names(const void *a, const void *b)
+static int export_jobs(const struct store_target *target, struct buf *names, struct err *e)
 {
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-static int export_jobs(const struct store_target *target, struct span names, struct err *e)
-{
-	const char **sorted = tool_alloc(names.len / 2 + 1, sizeof(*sorted));
 	struct err ignored;
-	size_t count = 0;
-	int r = 0;
 
-	for (const char *name = NULL; span_next_name(names, &name);)
-		if (lock_check_name(name, &ignored) == 0)
-			sorted[count++] = name;
-	qsort(sorted, count, sizeof(*sorted), compare_job_names);
-	for (size_t i = 0; r == 0 && i < count; i++)
-		if (i == 0 || strcmp(sorted[i], sorted[i - 1]) != 0)
-			r = export_job(target, sorted[i], e);
-	free(sorted);
-	return r;
+	buf_sort_names(names);
+	for (const char *name = NULL; span_next_name(buf_span(names), &name);)
+		if (lock_check_name(name, &ignored) == 0 && export_job(target, name, e) < 0)
+			return -1;
+	return buf_ok(names, e);
 }
 
 /* The histories also name the jobs whose lock files have been removed. */
@@ -153,7 +141,7 @@ int run_dlock_export(struct opts *o)
 	        0 ||
 	    check_no_lock_is_held(query.lock, &e) < 0 ||
 	    add_names_from_histories(query.lock, &names, &e) < 0 ||
-	    export_jobs(&query.target, buf_span(&names), &e) < 0)
+	    export_jobs(&query.target, &names, &e) < 0)
 		tool_fail(&e);
 	tool_printf("{\"token\":\"%ju\"}\n", (uintmax_t)token);
 	buf_done(&names);

@@ -44,23 +44,6 @@ static bool is_requested_guard(struct status_view *v, const char *name)
 	return wanted;
 }
 
-static void sort_wanted_names(struct status_view *v)
-{
-	for (const char *last = NULL;;) {
-		const char *next = NULL;
-
-		for (int i = 0; i < v->o->operand_count; i++)
-			if ((last == NULL || strcmp(v->o->operands[i], last) > 0) &&
-			    (next == NULL || strcmp(v->o->operands[i], next) < 0))
-				next = v->o->operands[i];
-		if (next == NULL)
-			break;
-		buf_add(&v->wanted, next, strlen(next) + 1);
-		last = next;
-	}
-	out_check_memory(&v->wanted);
-}
-
 /*
  * Warns that a store cannot be read and sets the exit status.  The guards in other stores are still
  * listed.
@@ -363,7 +346,10 @@ int show_guards(const struct opts *o, bool json)
 	v.found = tool_alloc((size_t)o->operand_count + 1, sizeof(*v.found));
 	for (size_t i = 0; i < v.table.columns; i++)
 		table_add_str(&v.table, heads[i]);
-	sort_wanted_names(&v);
+	for (int i = 0; i < o->operand_count; i++)
+		buf_add(&v.wanted, o->operands[i], strlen(o->operands[i]) + 1);
+	buf_sort_names(&v.wanted);
+	out_check_memory(&v.wanted);
 	show_all_breakers(&v);
 	show_all_bulkheads(&v);
 	show_all_limits(&v);

@@ -67,3 +67,29 @@ void buf_consume(struct buf *b, size_t n)
 	memmove(b->data, b->data + n, b->len - n);
 	b->len -= n;
 }
+
+static int compare_names(const void *a, const void *b)
+{
+	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+void buf_sort_names(struct buf *b)
+{
+	struct buf index = {0}, sorted = {0};
+	const char **names;
+	size_t count;
+
+	for (const char *name = NULL; !b->failed && span_next_name(buf_span(b), &name);)
+		buf_add(&index, (const void *)&name, sizeof(name));
+	names = (const char **)(void *)index.data;
+	count = index.len / sizeof(*names);
+	if (count > 1)
+		qsort((void *)names, count, sizeof(*names), compare_names);
+	for (size_t i = 0; i < count; i++)
+		if (i == 0 || strcmp(names[i], names[i - 1]) != 0)
+			buf_add(&sorted, names[i], strlen(names[i]) + 1);
+	sorted.failed |= b->failed || index.failed;
+	buf_done(&index);
+	buf_done(b);
+	*b = sorted;
+}

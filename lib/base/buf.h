@@ -40,6 +40,9 @@ int buf_ok(const struct buf *b, struct err *e);
 
 void buf_printf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
+/* Sorts a list of names that each end in a NUL, and removes duplicates.  It may set b->failed. */
+void buf_sort_names(struct buf *b);
+
 /* Removes the first n bytes and moves the remaining bytes to the front. */
 void buf_consume(struct buf *b, size_t n);
 

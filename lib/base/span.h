@@ -52,6 +52,12 @@ static inline bool span_has_prefix(struct span s, struct span prefix)
 	return s.len >= prefix.len && span_is((struct span){s.p, prefix.len}, prefix);
 }
 
+static inline bool span_has_suffix(struct span s, struct span suffix)
+{
+	return s.len >= suffix.len &&
+	       span_is((struct span){span_offset(s.p, s.len - suffix.len), suffix.len}, suffix);
+}
+
 /* Removes the first n bytes from *rest and returns them.  n must not exceed rest->len. */
 static inline struct span span_take(struct span *rest, size_t n)
 {

@@ -11,43 +11,28 @@
 #include "dlock/lock.h"
 #include "os/file.h"
 
-static int compare_lock_names(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-static void remove_duplicate_names(struct lock_names *n)
-{
-	size_t kept = 1;
-
-	for (size_t i = 1; i < n->count; i++)
-		if (strcmp(n->name[i], n->name[kept - 1]) != 0)
-			n->name[kept++] = n->name[i];
-	n->count = kept;
-}
-
 int lock_names_parse(struct lock_names *n, const char *list, struct err *e)
 {
-	char *rest;
+	int r = 0;
 
-	*n = (struct lock_names){.text = strdup(list)};
-	if (n->text == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	rest = n->text;
-	for (char *name; (name = strsep(&rest, ",")) != NULL;) {
-		if (n->count == LOCK_NAMES_MAX) {
-			lock_names_done(n);
-			return err_set(e, EINVAL, "more than %d locks at once", LOCK_NAMES_MAX);
-		}
-		if (lock_check_name(name, e) < 0) {
-			lock_names_done(n);
-			return -1;
-		}
-		n->name[n->count++] = name;
+	*n = (struct lock_names){0};
+	for (struct span rest = span_str(list); rest.p != NULL;) {
+		const struct span name = span_cut(&rest, ',');
+
+		buf_printf(&n->text, "%.*s%c", (int)name.len, name.p, '\0');
 	}
-	qsort(n->name, n->count, sizeof(n->name[0]), compare_lock_names);
-	remove_duplicate_names(n);
-	return 0;
+	buf_sort_names(&n->text);
+	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&n->text), &name);) {
+		r = n->count < LOCK_NAMES_MAX
+		        ? lock_check_name(name, e)
+		        : err_set(e, EINVAL, "more than %d locks at once", LOCK_NAMES_MAX);
+		if (r == 0)
+			n->name[n->count++] = name;
+	}
+	if (r == 0 && buf_ok(&n->text, e) == 0)
+		return 0;
+	lock_names_done(n);
+	return -1;
 }
 
 /* A missing file is created, as its lock would do, because only existing files have a real path. */
@@ -104,6 +89,6 @@ void lock_names_order_paths(struct lock_names *n)
 
 void lock_names_done(struct lock_names *n)
 {
-	free(n->text);
+	buf_done(&n->text);
 	*n = (struct lock_names){0};
 }

@@ -10,6 +10,7 @@
 
 #include <stddef.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 
 #define LOCK_NAMES_MAX 16
@@ -18,7 +19,7 @@ struct lock_names {
 	size_t count;
 	/* Sorted names without duplicates, each validated by lock_check_name(). */
 	const char *name[LOCK_NAMES_MAX];
-	char *text;
+	struct buf text;
 };
 
 /*

@@ -461,11 +461,6 @@ static int breaker_redis_claim_probe(struct breaker_store *s, struct err *e)
 
 /* ---- Listing */
 
-static int compare_reply_strings(const void *a, const void *b)
-{
-	return strcmp((*(redisReply *const *)a)->str, (*(redisReply *const *)b)->str);
-}
-
 static int breaker_redis_list(struct breaker_store *s, struct buf *ret, struct err *e)
 {
 	const redisReply *r =
@@ -474,11 +469,10 @@ static int breaker_redis_list(struct breaker_store *s, struct buf *ret, struct e
 
 	if (r == NULL || !is_array_of_strings(r))
 		return r == NULL ? -1 : breaker_redis_bad_reply(e);
-	if (r->elements > 0)
-		qsort(r->element, r->elements, sizeof(redisReply *), compare_reply_strings);
 	for (size_t i = 0; i < r->elements; i++)
 		if (state_name_check(r->element[i]->str, &ignored) == 0)
 			buf_add(ret, r->element[i]->str, strlen(r->element[i]->str) + 1);
+	buf_sort_names(ret);
 	return buf_ok(ret, e);
 }
 

@@ -90,15 +90,6 @@ bool dir_lock_may_have_waiters(struct lock *l, uint32_t count)
 
 /* ---- Listing all locks */
 
-static bool is_lock_file_name(const char *name)
-{
-	size_t len = strlen(name);
-	size_t suffix = strlen(FILE_SUFFIX);
-
-	return len > suffix && len < FILE_NAME_SIZE &&
-	       strcmp(name + len - suffix, FILE_SUFFIX) == 0;
-}
-
 /*
  * Returns true if any process holds a removed or replaced lock file of this directory.  This is
  * checked once for a whole listing: after a restore every file is a copy, and a separate search for
@@ -116,31 +107,28 @@ static bool has_held_replaced_file(const struct dir_lock *f)
 int dir_lock_list_all(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
 	const struct dir_lock *f = (struct dir_lock *)l;
-	struct dir_lock *entry = calloc(1, sizeof(*entry));
 	const bool skips_search = f->dir < 0 || !has_held_replaced_file(f);
 	struct buf names = {0};
 	int count = 0;
 	int n = 0;
 
-	if (entry == NULL)
-		return err_set(e, ENOMEM, "out of memory");
 	if (f->dir >= 0 && file_list(f->io, f->dir, &names, e) < 0)
 		n = -1;
 	for (const char *name = NULL; n >= 0 && span_next_name(buf_span(&names), &name);) {
-		if (!is_lock_file_name(name))
-			continue;
-		*entry = (struct dir_lock){
+		struct dir_lock entry = {
 		    .lock = {.fd = -1, .options.restores_file = l->options.restores_file},
 		    .io = f->io,
 		    .dir = f->dir,
 		    .skips_search = skips_search};
-		snprintf(entry->name, sizeof(entry->name), "%s", name);
-		n = dir_lock_holders(&entry->lock, ret, deadline_ns, e);
+
+		if (!dir_lock_is_file_of(name, FILE_SUFFIX))
+			continue;
+		snprintf(entry.name, sizeof(entry.name), "%s", name);
+		n = dir_lock_holders(&entry.lock, ret, deadline_ns, e);
 		count += n;
-		file_close(f->io, entry->lock.fd);
+		file_close(f->io, entry.lock.fd);
 	}
 	buf_done(&names);
-	free(entry);
 	return n < 0 ? -1 : count;
 }
 

@@ -77,6 +77,9 @@ void dir_lock_file_name(char to[FILE_NAME_SIZE], const char *name);
 /* Builds the name of a file that belongs to the lock, by replacing FILE_SUFFIX with `suffix`. */
 void dir_lock_side_name(char to[SIDE_NAME_SIZE], const struct dir_lock *f, const char *suffix);
 
+/* Returns true if a file name consists of the stem of a lock and this suffix. */
+bool dir_lock_is_file_of(const char *file, const char *suffix);
+
 /*
  * Opens the lock file if it exists.  Returns 1 if it is open, 0 if it does not exist, or -1 on
  * error.

@@ -9,14 +9,6 @@
 #include "dlock/dir/file_token.h"
 #include "os/clock.h"
 
-static bool has_file_suffix(const char *file, const char *suffix)
-{
-	const size_t len = strlen(file);
-
-	return len > strlen(suffix) && len < FILE_NAME_SIZE &&
-	       strcmp(file + len - strlen(suffix), suffix) == 0;
-}
-
 static void add_holder_lock_name(struct span holder, struct buf *names)
 {
 	struct json_doc d;
@@ -34,23 +26,19 @@ static void add_holder_lock_name(struct span holder, struct buf *names)
 static int inspect_lock_file(const struct dir_lock *f, const char *file, uint64_t *token,
                              struct buf *names, struct err *e)
 {
-	struct dir_lock *entry = calloc(1, sizeof(*entry));
+	struct dir_lock entry = {
+	    .lock.fd = -1, .io = f->io, .dir = f->dir, .path = f->path, .skips_search = true};
 	int r;
 
-	if (entry == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	*entry = (struct dir_lock){
-	    .lock.fd = -1, .io = f->io, .dir = f->dir, .path = f->path, .skips_search = true};
-	snprintf(entry->name, sizeof(entry->name), "%s", file);
-	r = dir_lock_open_existing(entry, e);
+	snprintf(entry.name, sizeof(entry.name), "%s", file);
+	r = dir_lock_open_existing(&entry, e);
 	if (r > 0)
-		r = dir_lock_read_slots(entry, e);
-	if (r == 0 && entry->last_token > *token)
-		*token = entry->last_token;
-	if (r == 0 && file[0] == '%' && entry->holder.len > 0)
-		add_holder_lock_name(entry->holder, names);
-	file_close(f->io, entry->lock.fd);
-	free(entry);
+		r = dir_lock_read_slots(&entry, e);
+	if (r == 0 && entry.last_token > *token)
+		*token = entry.last_token;
+	if (r == 0 && file[0] == '%' && entry.holder.len > 0)
+		add_holder_lock_name(entry.holder, names);
+	file_close(f->io, entry.lock.fd);
 	return r;
 }
 
@@ -72,9 +60,9 @@ int dir_lock_inventory(struct lock *l, uint64_t *ret_token, struct buf *ret_name
 		*ret_token = now_ms;
 	r = file_list(f->io, f->dir, &files, e);
 	for (const char *file = NULL; r >= 0 && span_next_name(buf_span(&files), &file);) {
-		if (has_file_suffix(file, FILE_SUFFIX))
+		if (dir_lock_is_file_of(file, FILE_SUFFIX))
 			r = inspect_lock_file(f, file, ret_token, ret_names, e);
-		else if (has_file_suffix(file, NOTE_SUFFIX) && file[0] != '%')
+		else if (dir_lock_is_file_of(file, NOTE_SUFFIX) && file[0] != '%')
 			buf_printf(ret_names, "%.*s%c", (int)(strlen(file) - strlen(NOTE_SUFFIX)),
 			           file, '\0');
 	}

@@ -17,3 +17,9 @@ void dir_lock_side_name(char to[SIDE_NAME_SIZE], const struct dir_lock *f, const
 
 	snprintf(to, SIDE_NAME_SIZE, "%.*s%s", stem, f->name, suffix);
 }
+
+bool dir_lock_is_file_of(const char *file, const char *suffix)
+{
+	return strlen(file) > strlen(suffix) && strlen(file) < FILE_NAME_SIZE &&
+	       span_has_suffix(span_str(file), span_str(suffix));
+}

@@ -35,8 +35,7 @@ static int read_all_run_files(const struct dir_lock *f, struct buf *ret, struct 
 	int r = f->dir >= 0 ? file_list(f->io, f->dir, &names, e) : 0;
 
 	for (const char *name = NULL; r >= 0 && span_next_name(buf_span(&names), &name);)
-		if (strlen(name) > strlen(RUNS) &&
-		    strcmp(strchr(name, '\0') - strlen(RUNS), RUNS) == 0)
+		if (dir_lock_is_file_of(name, RUNS))
 			r = read_optional_store_file(f, name, LOCK_RUNS_MAX, ret, e);
 	buf_done(&names);
 	return r < 0 ? -1 : 0;

@@ -157,7 +157,7 @@ int etcd_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct er
 /* ---- Listing all locks */
 
 /*
- * Reads one page of keys, starting at *from, and appends their distinct lock names to *names, each
+ * Reads one page of keys, starting at *from, and appends their lock names to *names, each
  * followed by a NUL.  Sets *from to the start of the next page.  Returns the number of keys, or -1
  * on error.
  */
@@ -168,7 +168,6 @@ static int etcd_read_lock_names(struct etcd_lock *c, struct buf *from, struct bu
 	struct buf key = {0};
 	struct json_member m;
 	struct json_each it;
-	size_t last = 0; /* Offset of the last name in *names. */
 	int count = 0;
 	int n;
 
@@ -192,10 +191,6 @@ static int etcd_read_lock_names(struct etcd_lock *c, struct buf *from, struct bu
 		if (len <= strlen(ETCD_PREFIX) || len - strlen(ETCD_PREFIX) > LOCK_NAME_MAX)
 			continue;
 		len -= strlen(ETCD_PREFIX);
-		if (names->len - last == len + 1 &&
-		    memcmp(names->data + last, key.data + strlen(ETCD_PREFIX), len) == 0)
-			continue;
-		last = names->len;
 		buf_add(names, key.data + strlen(ETCD_PREFIX), len);
 		buf_add_char(names, '\0');
 	}
@@ -218,6 +213,9 @@ int etcd_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *
 	do
 		n = etcd_read_lock_names(c, &from, &names, deadline_ns, e);
 	while (n == PAGE);
+	buf_sort_names(&names);
+	if (n >= 0)
+		n = buf_ok(&names, e);
 	for (const char *name = NULL; n >= 0 && span_next_name(buf_span(&names), &name);) {
 		if (etcd_encode_key(c->from, name, ",", e) < 0 ||
 		    etcd_encode_key(c->to, name, "-", e) < 0)

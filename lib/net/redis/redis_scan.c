@@ -61,28 +61,17 @@ static int read_scan_page(const redisReply *page, char cursor[CURSOR_SIZE], stru
 	return buf_ok(&ret->text, e);
 }
 
-static int compare_keys(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* SCAN can return a key more than once. */
 static int sort_distinct_keys(struct redis_keys *keys, struct err *e)
 {
-	const size_t total = keys->count;
-	size_t n = 0;
-
+	keys->key = calloc(keys->count + 1, sizeof(*keys->key));
 	keys->count = 0;
-	keys->key = calloc(total + 1, sizeof(*keys->key));
 	if (keys->key == NULL)
 		return err_set(e, ENOMEM, "out of memory");
+	buf_sort_names(&keys->text);
 	for (const char *key = NULL; span_next_name(buf_span(&keys->text), &key);)
-		keys->key[n++] = key;
-	qsort(keys->key, total, sizeof(*keys->key), compare_keys);
-	for (size_t i = 0; i < total; i++)
-		if (keys->count == 0 || strcmp(keys->key[i], keys->key[keys->count - 1]) != 0)
-			keys->key[keys->count++] = keys->key[i];
-	return 0;
+		keys->key[keys->count++] = key;
+	return buf_ok(&keys->text, e);
 }
 
 static int run_scan_request(struct redis_links *l, const struct redis_keys *keys, struct err *e)

@@ -35,52 +35,25 @@ int state_file_open(int dir, const char *name, const char *ending, bool create, 
 	               remote);
 }
 
-static int compare_names(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
-/*
- * Removes the ending from a file name.  Returns false if the name has another ending or is not a
- * valid state name.
- */
-static bool cut_ending(char *name, size_t len, const char *ending)
-{
-	size_t tail = strlen(ending);
-	struct err ignored;
-
-	if (len <= tail || strcmp(name + len - tail, ending) != 0)
-		return false;
-	name[len - tail] = '\0';
-	return state_name_check(name, &ignored) == 0;
-}
-
 int state_file_list(int dir, const char *ending, struct buf *ret, struct err *e)
 {
 	struct buf all = {0};
-	size_t count = 0;
-	char **names;
+	struct err ignored;
+	const int r = file_list(&io_os, dir, &all, e);
 
-	if (file_list(&io_os, dir, &all, e) < 0)
-		return -1;
-	for (const char *name = NULL; span_next_name(buf_span(&all), &name);)
-		count++;
-	names = calloc(count + 1, sizeof(*names));
-	count = 0;
-	for (size_t at = 0, len; names != NULL && at < all.len; at += len + 1) {
-		len = strlen(all.data + at);
-		if (cut_ending(all.data + at, len, ending))
-			names[count++] = all.data + at;
+	for (size_t at = 0, len; r == 0 && at < all.len; at += len + 1) {
+		char *name = all.data + at;
+
+		len = strlen(name);
+		if (!span_has_suffix(span_str(name), span_str(ending)))
+			continue;
+		name[len - strlen(ending)] = '\0';
+		if (state_name_check(name, &ignored) == 0)
+			buf_add(ret, name, strlen(name) + 1);
 	}
-	if (count > 1)
-		qsort(names, count, sizeof(*names), compare_names);
-	for (size_t i = 0; i < count; i++)
-		buf_add(ret, names[i], strlen(names[i]) + 1);
 	buf_done(&all);
-	if (names == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	free(names);
-	return buf_ok(ret, e);
+	buf_sort_names(ret);
+	return r < 0 ? -1 : buf_ok(ret, e);
 }
 
 int state_file_lock(int fd, void *p, size_t size, int64_t deadline_ns, struct err *e)
