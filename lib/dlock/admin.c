@@ -4,7 +4,7 @@
 
 int lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	return l->store->waiters(l, ret, deadline_ns, e);
+	return l->store->processes(l, LOCK_WAITERS, ret, deadline_ns, e);
 }
 
 bool lock_may_have_waiters(struct lock *l, uint32_t count)

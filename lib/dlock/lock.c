@@ -121,7 +121,7 @@ int lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 
 int lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	return l->store->holders(l, ret, deadline_ns, e);
+	return l->store->processes(l, LOCK_HOLDERS, ret, deadline_ns, e);
 }
 
 int lock_remove(struct lock *l, struct err *e)
@@ -167,6 +167,13 @@ void lock_format_holder(struct buf *to, uint64_t token, int64_t left_ms, struct 
 		buf_add(to, d.value.p + 1, d.value.len - 2);
 	}
 	buf_add_str(to, "}\n");
+}
+
+const char *lock_mode_letter(const struct lock *l)
+{
+	if (l->options.seats > 0)
+		return "n";
+	return l->options.shared ? "s" : "x";
 }
 
 int64_t lock_ttl_ns(const struct lock *l)

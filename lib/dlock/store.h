@@ -16,6 +16,8 @@
  */
 #define LOCK_REPLY_MAX (UINT64_C(64) << 20)
 
+enum lock_role { LOCK_HOLDERS, LOCK_WAITERS };
+
 /*
  * The operations of a store.  Each function implements the corresponding lock_*() function of
  * dlock/lock.h or dlock/admin.h, and is NULL if the store does not support it.
@@ -37,7 +39,9 @@ struct lock_store {
 	int (*renew)(struct lock *l, int64_t deadline_ns, struct err *e);
 	int (*release)(struct lock *l, int64_t deadline_ns, struct err *e);
 	int (*wait)(struct lock *l, int64_t deadline_ns, struct err *e);
-	int (*holders)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+	/* Implements lock_holders() and lock_waiters(). */
+	int (*processes)(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+	                 struct err *e);
 	/* NULL if the store cannot remove a lock. */
 	int (*remove)(struct lock *l, struct err *e);
 
@@ -46,7 +50,6 @@ struct lock_store {
 	int (*write_text)(struct lock *l, enum lock_text kind, struct span text,
 	                  int64_t deadline_ns, struct err *e);
 
-	int (*waiters)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 	bool (*may_have_waiters)(struct lock *l, uint32_t count);
 	int (*list)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 	int (*watch)(struct lock *l, int64_t deadline_ns, struct err *e);
@@ -94,6 +97,9 @@ struct lock *lock_new(const struct lock_store *store, const struct url *url,
  * postgresql:// can", which lists the stores that support every feature.
  */
 int lock_error_unsupported(const char *lacks, struct err *e);
+
+/* Returns "x" for an exclusive lock, "s" for a shared lock, or "n" for a semaphore. */
+const char *lock_mode_letter(const struct lock *l);
 
 #define LOCK_STEM_SIZE 201
 

@@ -58,7 +58,8 @@ static int list_current_holders(struct dir_lock *f, struct buf *ret, struct err 
 	return buf_ok(ret, e) < 0 ? -1 : 1;
 }
 
-int dir_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int dir_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                       struct err *e)
 {
 	struct dir_lock *f = (struct dir_lock *)l;
 	int n = dir_lock_open_existing(f, e);
@@ -66,21 +67,9 @@ int dir_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struc
 	(void)deadline_ns;
 	if (n <= 0)
 		return n;
-	if (!file_is_locked(l->fd, LOCK_BYTE))
-		return 0;
-	return list_current_holders(f, ret, e);
-}
-
-int dir_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct dir_lock *f = (struct dir_lock *)l;
-
-	int n = dir_lock_open_existing(f, e);
-
-	(void)deadline_ns;
-	if (n <= 0)
-		return n;
-	return file_presence_list(PRESENCE_WAITS, f, ret, e);
+	if (role == LOCK_WAITERS)
+		return file_presence_list(PRESENCE_WAITS, f, ret, e);
+	return file_is_locked(l->fd, LOCK_BYTE) ? list_current_holders(f, ret, e) : 0;
 }
 
 bool dir_lock_may_have_waiters(struct lock *l, uint32_t count)
@@ -124,7 +113,7 @@ int dir_lock_list_all(struct lock *l, struct buf *ret, int64_t deadline_ns, stru
 		if (!dir_lock_is_file_of(name, FILE_SUFFIX))
 			continue;
 		snprintf(entry.name, sizeof(entry.name), "%s", name);
-		n = dir_lock_holders(&entry.lock, ret, deadline_ns, e);
+		n = dir_lock_processes(&entry.lock, LOCK_HOLDERS, ret, deadline_ns, e);
 		count += n;
 		file_close(f->io, entry.lock.fd);
 	}
@@ -208,7 +197,7 @@ int dir_lock_force_release(struct lock *l, struct span record, int64_t deadline_
 {
 	const struct dir_lock *f = (struct dir_lock *)l;
 	struct buf lines = {0};
-	int n = dir_lock_holders(l, &lines, deadline_ns, e);
+	int n = dir_lock_processes(l, LOCK_HOLDERS, &lines, deadline_ns, e);
 	int fd;
 	int r;
 

@@ -89,8 +89,8 @@ int dir_lock_open_existing(struct dir_lock *f, struct err *e);
 int dir_lock_open_or_create(struct dir_lock *f, struct err *e);
 
 /* These functions implement the operations of struct lock_store (dlock/store.h) for a directory. */
-int dir_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int dir_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int dir_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                       struct err *e);
 bool dir_lock_may_have_waiters(struct lock *l, uint32_t count);
 int dir_lock_list_all(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int dir_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);

@@ -124,34 +124,27 @@ static int64_t etcd_lease_ms(struct etcd_lock *c, uint64_t lease, const char *me
 	return n <= 0 ? n : (int64_t)json_each_u64(&d.value, member, 0) * 1000;
 }
 
-int etcd_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int etcd_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                   struct err *e)
 {
 	struct etcd_lock *c = (struct etcd_lock *)l;
 	struct etcd_queue q = {0};
 	const int r = etcd_read_queue(c, &q, deadline_ns, e);
+	const bool is_holder = role == LOCK_HOLDERS;
+	const size_t count = is_holder ? q.holders : q.count - q.holders;
 	struct err ignored;
 
-	for (size_t i = q.holders; r == 0 && i-- > 0;) {
-		const struct etcd_queue_entry *p = &q.entries[i];
+	for (size_t i = 0; r == 0 && i < count; i++) {
+		const struct etcd_queue_entry *p =
+		    &q.entries[is_holder ? count - 1 - i : q.holders + i];
+		const int64_t left_ms =
+		    is_holder ? etcd_lease_ms(c, p->lease, "TTL", deadline_ns, &ignored) : -1;
 
-		lock_format_holder(ret, p->token,
-		                   etcd_lease_ms(c, p->lease, "TTL", deadline_ns, &ignored),
+		lock_format_holder(ret, is_holder ? p->token : 0, left_ms,
 		                   (struct span){q.text.data + p->at, p->len});
 	}
 	etcd_queue_done(&q);
-	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)q.holders;
-}
-
-int etcd_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct etcd_queue q = {0};
-	const int r = etcd_read_queue((struct etcd_lock *)l, &q, deadline_ns, e);
-
-	for (size_t i = q.holders; r == 0 && i < q.count; i++)
-		lock_format_holder(ret, 0, -1,
-		                   (struct span){q.text.data + q.entries[i].at, q.entries[i].len});
-	etcd_queue_done(&q);
-	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)(q.count - q.holders);
+	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)count;
 }
 
 /* ---- Listing all locks */
@@ -221,7 +214,7 @@ int etcd_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *
 		    etcd_encode_key(c->to, name, "-", e) < 0)
 			n = -1;
 		else
-			n = etcd_holders(l, ret, deadline_ns, e);
+			n = etcd_processes(l, LOCK_HOLDERS, ret, deadline_ns, e);
 		count += n;
 	}
 	buf_done(&names);

@@ -54,8 +54,8 @@ unsigned etcd_key_max_holders(const struct json_value *key);
 int etcd_watch_keys(struct etcd_lock *c, const char *keys, int64_t deadline_ns, struct err *e);
 
 /* These functions implement the operations of struct lock_store (dlock/store.h) for etcd. */
-int etcd_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int etcd_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int etcd_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                   struct err *e);
 int etcd_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int etcd_watch(struct lock *l, int64_t deadline_ns, struct err *e);
 int etcd_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);

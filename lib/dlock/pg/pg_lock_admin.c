@@ -36,27 +36,22 @@ static int list_pg_processes(struct pg_lock *p, struct pg_query *q, struct buf *
 	return count < 0 || buf_ok(ret, e) < 0 ? -1 : count;
 }
 
-int pg_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int pg_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                      struct err *e)
 {
+	static const char *const sql[] = {
+	    [LOCK_HOLDERS] =
+		SELECT_HOLDERS " and name = $1 and owner <> $2 order by token desc, since desc",
+	    [LOCK_WAITERS] =
+		"select 0, -1, holder from @s.lock_waits"
+		" where name = $1 and until > clock_timestamp() order by since, owner"};
 	struct pg_lock *p = (struct pg_lock *)l;
-	struct pg_query q = {.sql = SELECT_HOLDERS
-	                     " and name = $1 and owner <> $2 order by token desc, since desc",
-	                     .deadline_ns = deadline_ns};
+	struct pg_query q = {.sql = sql[role], .deadline_ns = deadline_ns};
 
 	pg_add_str(&q, l->options.name);
-	pg_add_str(&q, p->is_held ? l->options.owner : "");
+	if (role == LOCK_HOLDERS)
+		pg_add_str(&q, p->is_held ? l->options.owner : "");
 	return list_pg_processes(p, &q, ret, e);
-}
-
-int pg_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct pg_query q = {.sql = "select 0, -1, holder from @s.lock_waits"
-	                            " where name = $1 and until > clock_timestamp()"
-	                            " order by since, owner",
-	                     .deadline_ns = deadline_ns};
-
-	pg_add_str(&q, l->options.name);
-	return list_pg_processes((struct pg_lock *)l, &q, ret, e);
 }
 
 int pg_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)

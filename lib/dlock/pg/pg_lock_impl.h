@@ -39,9 +39,6 @@ int pg_lock_run_bool(struct pg_lock *p, struct pg_query *q, struct err *e);
 /* Adds the lock's name and owner, which are the first two parameters of most procedures. */
 void pg_lock_add_key(struct pg_query *q, const struct pg_lock *p);
 
-/* Returns "x" for an exclusive lock, "s" for a shared lock, or "n" for a semaphore. */
-const char *pg_lock_mode(const struct pg_lock *p);
-
 /* Notifies another waiter of this lock. */
 void pg_lock_wake_waiter(struct pg_lock *p, const char *owner);
 
@@ -54,8 +51,8 @@ void pg_lock_leave_queue(struct pg_lock *p);
 /* ---- The operations of struct lock_store (dlock/store.h) */
 int pg_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e);
 int pg_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);
-int pg_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int pg_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int pg_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                      struct err *e);
 int pg_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int pg_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
 int pg_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);

@@ -94,13 +94,6 @@ void pg_lock_add_key(struct pg_query *q, const struct pg_lock *p)
 	pg_add_str(q, p->lock.options.owner);
 }
 
-const char *pg_lock_mode(const struct pg_lock *p)
-{
-	if (p->lock.options.seats > 0)
-		return "n";
-	return p->lock.options.shared ? "s" : "x";
-}
-
 void pg_lock_set_expiry(struct pg_lock *p, int64_t left_ms)
 {
 	p->expiry_ns = left_ms < 0 || left_ms > INT32_MAX
@@ -163,7 +156,7 @@ static int pg_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *
 		return -1;
 	pg_lock_add_key(&q, p);
 	pg_add_int(&q, clock_mono_ns());
-	pg_add_str(&q, pg_lock_mode(p));
+	pg_add_str(&q, lock_mode_letter(&p->lock));
 	pg_add_int(&q, l->options.seats);
 	pg_add_bool(&q, l->options.in_order);
 	pg_add_bool(&q, !l->options.no_token);
@@ -253,11 +246,10 @@ const struct lock_store pg_lock_store = {
     .renew = pg_lock_renew,
     .release = pg_lock_release,
     .wait = pg_lock_wait,
-    .holders = pg_lock_holders,
+    .processes = pg_lock_processes,
     .remove = pg_lock_remove,
     .read_text = pg_lock_read_text,
     .write_text = pg_lock_write_text,
-    .waiters = pg_lock_waiters,
     .list = pg_lock_list,
     .watch = pg_lock_watch,
     .force_release = pg_lock_force_release,

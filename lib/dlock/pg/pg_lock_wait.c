@@ -37,7 +37,7 @@ static int refresh_pg_waiter(struct pg_lock *p, struct err *e)
 	int r;
 
 	pg_lock_add_key(&q, p);
-	pg_add_str(&q, pg_lock_mode(p));
+	pg_add_str(&q, lock_mode_letter(&p->lock));
 	pg_add_bool(&q, p->lock.options.in_order);
 	pg_add_int(&q, ENTRY_TTL_MS);
 	pg_add_text(&q, p->lock.options.holder);

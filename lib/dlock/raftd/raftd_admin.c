@@ -147,9 +147,9 @@ static int64_t find_session_left_ms(const struct json_value *sessions, struct sp
 	return -1;
 }
 
-int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+static int list_raftd_holders(struct raftd_lock *h, struct buf *ret, int64_t deadline_ns,
+                              struct err *e)
 {
-	struct raftd_lock *h = (struct raftd_lock *)l;
 	char session[RAFTD_SESSION_MAX + 1];
 	struct buf holder = {0};
 	struct raftd_entry entry;
@@ -224,9 +224,9 @@ static bool session_id_is_listed(const struct buf *sessions, const struct json_v
 	       memmem(sessions->data, sessions->len, id->p + 1, id->len - 2) != NULL;
 }
 
-int raftd_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+static int list_raftd_waiters(struct raftd_lock *h, struct buf *ret, int64_t deadline_ns,
+                              struct err *e)
 {
-	struct raftd_lock *h = (struct raftd_lock *)l;
 	struct buf holders = {0};
 	struct buf holder = {0};
 	struct json_member m;
@@ -254,6 +254,15 @@ int raftd_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, str
 	buf_done(&holders);
 	buf_done(&holder);
 	return sorted_lines_finish(&s, ret, e);
+}
+
+int raftd_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                         struct err *e)
+{
+	struct raftd_lock *h = (struct raftd_lock *)l;
+
+	return role == LOCK_HOLDERS ? list_raftd_holders(h, ret, deadline_ns, e)
+	                            : list_raftd_waiters(h, ret, deadline_ns, e);
 }
 
 /* ---- Listing all locks */

@@ -163,8 +163,8 @@ int raftd_lock_is_first_waiter(struct raftd_lock *h, int64_t deadline_ns, struct
 int raftd_lock_acquire_key(struct raftd_lock *h, int64_t deadline_ns, struct err *e);
 
 /* These functions implement the operations of struct lock_store (dlock/store.h) for raftd. */
-int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int raftd_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int raftd_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                         struct err *e);
 int raftd_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int raftd_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);
 int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns,

@@ -121,7 +121,7 @@ int raftd_lock_is_first_waiter(struct raftd_lock *h, int64_t deadline_ns, struct
 {
 	const char *owner = h->lock.options.owner;
 	struct buf lines = {0};
-	int n = raftd_lock_waiters(&h->lock, &lines, deadline_ns, e);
+	int n = raftd_lock_processes(&h->lock, LOCK_WAITERS, &lines, deadline_ns, e);
 
 	if (n > 0)
 		n = memmem(lines.data, strcspn(lines.data, "\n"), owner, strlen(owner)) != NULL;

@@ -104,9 +104,11 @@ static int redis_format_process_list(redisReply *reply, struct buf *ret, int64_t
 	return buf_ok(ret, e) < 0 ? -1 : count;
 }
 
-static int redis_list_processes(struct redis_lock *r, const char *script, struct buf *ret,
-                                int64_t deadline_ns, struct err *e)
+int redis_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                    struct err *e)
 {
+	struct redis_lock *r = (struct redis_lock *)l;
+	const char *script = role == LOCK_HOLDERS ? redis_holders_script : redis_waiters_script;
 	redisReply *reply = redis_run_script(r, script, (const char *[]){NULL}, deadline_ns, e);
 	int64_t least_ms = INT64_MAX;
 	int n = reply == NULL ? -1 : redis_format_process_list(reply, ret, &least_ms, e);
@@ -115,18 +117,6 @@ static int redis_list_processes(struct redis_lock *r, const char *script, struct
 	                          ? WAIT_FOREVER
 	                          : wait_deadline_ms(least_ms + REDIS_EXPIRY_MARGIN_MS);
 	return n;
-}
-
-int redis_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	return redis_list_processes((struct redis_lock *)l, redis_holders_script, ret, deadline_ns,
-	                            e);
-}
-
-int redis_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	return redis_list_processes((struct redis_lock *)l, redis_waiters_script, ret, deadline_ns,
-	                            e);
 }
 
 /* ---- Listing all locks */
@@ -142,7 +132,7 @@ int redis_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err 
 		if (strlen(keys.key[i]) >= sizeof(r->key))
 			continue;
 		snprintf(r->key, sizeof(r->key), "%s", keys.key[i]);
-		n = redis_holders(l, ret, deadline_ns, e);
+		n = redis_processes(l, LOCK_HOLDERS, ret, deadline_ns, e);
 		count += n;
 	}
 	redis_keys_done(&keys);
@@ -173,7 +163,7 @@ static int force_release_in_cluster(struct redis_lock *r, const char *record, in
 	const char *argv[] = {"EVAL", STORE_RECORD "return 1", "1", r->records_key,
 	                      record, r->records_key};
 	struct buf holders = {0};
-	const int n = redis_holders(&r->lock, &holders, deadline_ns, e);
+	const int n = redis_processes(&r->lock, LOCK_HOLDERS, &holders, deadline_ns, e);
 	redisReply *reply;
 
 	buf_done(&holders);

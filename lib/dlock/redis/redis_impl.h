@@ -190,16 +190,13 @@ void redis_disconnect(struct redis_lock *r);
 
 /* ---- Waiting (redis_queue.c) */
 
-/* Returns the requested lock mode: 'x' for exclusive, 's' for shared, or 'n' for a semaphore. */
-char redis_lock_mode(const struct redis_lock *r);
-
 /* Removes us from the queue of waiters.  Errors are ignored, because our entry expires anyway. */
 void redis_leave_queue(struct redis_lock *r);
 
 /* ---- The operations of struct lock_store (dlock/store.h) */
 int redis_wait(struct lock *l, int64_t deadline_ns, struct err *e);
-int redis_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int redis_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int redis_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                    struct err *e);
 int redis_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int redis_watch(struct lock *l, int64_t deadline_ns, struct err *e);
 int redis_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);

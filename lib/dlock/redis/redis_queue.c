@@ -64,13 +64,6 @@ static const char leave_script[] =
 				    "if was_first then call_first(line) end "
 				    "return 1";
 
-char redis_lock_mode(const struct redis_lock *r)
-{
-	if (r->lock.options.seats > 0)
-		return 'n';
-	return r->lock.options.shared ? 's' : 'x';
-}
-
 /*
  * Refreshes our entry as a waiter if that is due, and returns the flags IS_FIRST and IS_FREE from
  * the server.  Returns 0 if no refresh is due.  After an error it returns IS_FREE, so that the
@@ -79,7 +72,7 @@ char redis_lock_mode(const struct redis_lock *r)
 static int refresh_waiter_entry(struct redis_lock *r)
 {
 	char holder[LOCK_HOLDER_MAX + 1];
-	char mode[2] = {r->bypasses_queue ? '\0' : redis_lock_mode(r)};
+	const char *mode = r->bypasses_queue ? "" : lock_mode_letter(&r->lock);
 	struct err ignored;
 	int n;
 
@@ -97,7 +90,7 @@ static int refresh_waiter_entry(struct redis_lock *r)
 
 void redis_leave_queue(struct redis_lock *r)
 {
-	const char mode[2] = {redis_lock_mode(r)};
+	const char *mode = lock_mode_letter(&r->lock);
 	struct err ignored;
 
 	if (r->queue_refresh_ns != 0)

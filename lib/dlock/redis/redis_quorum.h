@@ -49,8 +49,8 @@ struct redis_count quorum_await_replies(struct quorum_lock *q, int64_t deadline_
 int quorum_unreachable(const struct quorum_lock *q, struct err *e);
 
 /* These functions implement the operations of struct lock_store (dlock/store.h) for a quorum. */
-int quorum_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int quorum_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int quorum_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                     struct err *e);
 int quorum_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
 int quorum_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int quorum_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,

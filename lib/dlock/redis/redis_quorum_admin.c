@@ -103,23 +103,16 @@ static int quorum_query(struct quorum_lock *q, const char *script, const char *c
 	return n.yes + n.no < q->majority ? quorum_unreachable(q, e) : (int)(n.yes + n.no);
 }
 
-int quorum_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int quorum_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                     struct err *e)
 {
 	struct quorum_lock *q = (struct quorum_lock *)l;
+	const char *script = role == LOCK_HOLDERS ? redis_holders_script : redis_waiters_script;
 
-	if (quorum_query(q, redis_holders_script, no_args, deadline_ns, e) < 0)
+	if (quorum_query(q, script, no_args, deadline_ns, e) < 0)
 		return -1;
-	return format_seen_holders(q, q->majority, ret, e);
-}
-
-/* Each waiter is registered on only one server, so one server that lists it is enough. */
-int quorum_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct quorum_lock *q = (struct quorum_lock *)l;
-
-	if (quorum_query(q, redis_waiters_script, no_args, deadline_ns, e) < 0)
-		return -1;
-	return format_seen_holders(q, 1, ret, e);
+	/* Each waiter is registered on only one server, so one server that lists it is enough. */
+	return format_seen_holders(q, role == LOCK_HOLDERS ? q->majority : 1, ret, e);
 }
 
 /* The holder needs a majority for a renewal, so it loses the lock if a majority has replied. */

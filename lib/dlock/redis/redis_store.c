@@ -214,7 +214,7 @@ static int redis_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 	char ttl[TEXT_U64_LEN + 1];
 	char seats[TEXT_U64_LEN + 1];
 	char estimate[TEXT_U64_LEN + 1];
-	char mode[3] = {redis_lock_mode(r), l->options.in_order ? '+' : '\0'};
+	char mode[3] = {*lock_mode_letter(l), l->options.in_order ? '+' : '\0'};
 	int64_t now_ns = clock_mono_ns();
 	redisReply *reply;
 
@@ -283,9 +283,8 @@ const struct lock_store redis_store = {
     .renew = redis_renew,
     .release = redis_release,
     .wait = redis_wait,
-    .holders = redis_holders,
+    .processes = redis_processes,
     .close = redis_close,
-    .waiters = redis_waiters,
     .list = redis_list,
     .watch = redis_watch,
     .force_release = redis_force_release,

@@ -35,20 +35,16 @@ static int put_record_holders(const struct s3_lock *c, struct buf *ret, struct e
 	return buf_ok(ret, e) < 0 ? -1 : count;
 }
 
-int s3_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct s3_lock *c = (struct s3_lock *)l;
-
-	return s3_lock_read(c, deadline_ns, e) < 0 ? -1 : put_record_holders(c, ret, e);
-}
-
-int s3_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int s3_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                      struct err *e)
 {
 	struct s3_lock *c = (struct s3_lock *)l;
 	int count = 0;
 
 	if (s3_lock_read(c, deadline_ns, e) < 0)
 		return -1;
+	if (role == LOCK_HOLDERS)
+		return put_record_holders(c, ret, e);
 	for (size_t i = 0; i < c->record.count; i++) {
 		const struct lock_record_entry *entry = &c->record.entries[i];
 

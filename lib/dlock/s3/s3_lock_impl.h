@@ -86,8 +86,8 @@ int s3_lock_probe(struct s3_lock *c, int64_t deadline_ns, struct err *e);
 
 int s3_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
                          struct err *e);
-int s3_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int s3_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int s3_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                      struct err *e);
 int s3_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int s3_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
                       struct err *e);
