@@ -13,7 +13,6 @@
 #include "dlock/admin.h"
 #include "os/clock.h"
 #include "os/proc/cgroup.h"
-#include "os/rand.h"
 #include "os/wait.h"
 #include "query.h"
 #include "target.h"
@@ -123,22 +122,6 @@ __attribute__((format(printf, 4, 5))) static void print_dlock_finding(struct doc
 
 /* ---- Checks of the store */
 
-static struct lock *open_probe_lock(const struct doctor *doctor, struct err *e)
-{
-	static char owner[ID_HEX_LEN + 1];
-	unsigned char id[ID_LEN];
-
-	if (rand_bytes(id, sizeof(id), e) < 0)
-		return NULL;
-	id_put_hex(owner, id);
-	return open_lock_at(&doctor->target,
-	                    &(struct lock_options){.name = PROBE,
-	                                           .owner = owner,
-	                                           .ttl_ns = LOCK_TTL_NS,
-	                                           .holder = span_str("{\"name\":\"" PROBE "\"}")},
-	                    e);
-}
-
 /*
  * Acquires and releases the test lock.  Returns the time that this took in ns, 0 if another process
  * holds the lock, or -1 on error.
@@ -146,7 +129,7 @@ static struct lock *open_probe_lock(const struct doctor *doctor, struct err *e)
 static int64_t time_probe_lock(const struct doctor *doctor, struct err *e)
 {
 	int64_t from_ns = clock_mono_ns();
-	struct lock *lock = open_probe_lock(doctor, e);
+	struct lock *lock = open_own_lock(&doctor->target, PROBE, e);
 	int n = lock == NULL ? -1 : lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
 	/* An earlier doctor was killed, and its lock would otherwise never expire. */
@@ -302,7 +285,7 @@ static void check_server(struct doctor *doctor)
 {
 	struct lock_health health;
 	struct err e;
-	struct lock *lock = open_probe_lock(doctor, &e);
+	struct lock *lock = open_own_lock(&doctor->target, PROBE, &e);
 	const int64_t from_ns = clock_wall_ns();
 	int n = lock == NULL
 	            ? -1
@@ -341,7 +324,7 @@ static void check_etcd_member(struct doctor *doctor, const struct url_host *host
 
 	single.target.url.host[0] = *host;
 	single.target.url.hosts = 1;
-	lock = open_probe_lock(&single, &e);
+	lock = open_own_lock(&single.target, PROBE, &e);
 	snprintf(id, sizeof(id), host->port != 0 ? "member/%s:%u" : "member/%s", host->name,
 	         host->port);
 	if (lock == NULL ||

@@ -22,7 +22,6 @@
 #include "dlock/once.h"
 #include "holder.h"
 #include "os/clock.h"
-#include "os/rand.h"
 #include "os/wait.h"
 #include "query.h"
 #include "target.h"
@@ -287,24 +286,11 @@ static int merge_job_records(struct lock *lock, const struct moved_job *job, str
 static int import_under_lock(const struct store_target *target, const struct moved_job *job,
                              uint64_t token, struct err *e)
 {
-	char owner[ID_HEX_LEN + 1] = "";
-	struct lock_options options = {.name = job != NULL ? job->name.data : IMPORT_LOCK,
-	                               .owner = owner,
-	                               .ttl_ns = LOCK_TTL_NS};
-	unsigned char id[ID_LEN];
-	struct buf holder = {0};
+	const char *name = job != NULL ? job->name.data : IMPORT_LOCK;
+	struct lock *lock = open_own_lock(target, name, e);
 	struct err ignored;
-	struct lock *lock;
 	int n;
 
-	if (rand_bytes(id, sizeof(id), e) < 0)
-		return -1;
-	id_put_hex(owner, id);
-	buf_add_char(&holder, '{');
-	json_add_str(&holder, "name", options.name);
-	buf_add_char(&holder, '}');
-	options.holder = buf_span(&holder);
-	lock = buf_ok(&holder, e) < 0 ? NULL : open_lock_at(target, &options, e);
 	n = lock == NULL ? -1 : lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n == 0)
 		n = err_set(e, LOCK_BUSY,
@@ -316,8 +302,7 @@ static int import_under_lock(const struct store_target *target, const struct mov
 		(void)lock_release(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
 	}
 	lock_close(lock);
-	buf_done(&holder);
-	return n < 0 ? err_wrap(e, "import '%s'", job != NULL ? options.name : "token") : 0;
+	return n < 0 ? err_wrap(e, "import '%s'", job != NULL ? name : "token") : 0;
 }
 
 static int import_jobs(const struct store_target *target, struct span lines, struct err *e)

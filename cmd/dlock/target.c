@@ -3,8 +3,10 @@
 #include <errno.h>
 #include <unistd.h>
 
+#include "base/json/json_out.h"
 #include "dlock/admin.h"
 #include "dlock/dir/file_floor.h"
+#include "os/rand.h"
 #include "tool/control_chars.h"
 #include "tool/service_dir.h"
 #include "tool/store/key.h"
@@ -46,6 +48,26 @@ struct lock *open_lock_at(const struct store_target *target, const struct lock_o
 	all.read_key = tool_reread_key;
 	all.ca = location_env("SHOAL_CA_FILE");
 	return lock_open(&target->url, &all, e);
+}
+
+struct lock *open_own_lock(const struct store_target *target, const char *name, struct err *e)
+{
+	static char owner[ID_HEX_LEN + 1];
+	static struct buf holder;
+	unsigned char id[ID_LEN];
+
+	buf_clear(&holder);
+	buf_add_char(&holder, '{');
+	json_add_str(&holder, "name", name);
+	buf_add_char(&holder, '}');
+	if (buf_ok(&holder, e) < 0 || rand_bytes(id, sizeof(id), e) < 0)
+		return NULL;
+	id_put_hex(owner, id);
+	return open_lock_at(
+	    target,
+	    &(struct lock_options){
+		.name = name, .owner = owner, .ttl_ns = LOCK_TTL_NS, .holder = buf_span(&holder)},
+	    e);
 }
 
 void treat_refusal_as_outage(struct err *e)

@@ -20,6 +20,9 @@ void create_lock_store_parents(const struct store_target *target);
 struct lock *open_lock_at(const struct store_target *target, const struct lock_options *options,
                           struct err *e);
 
+/* Opens a lock that a verb takes for its own work.  Only one such lock may be open at a time. */
+struct lock *open_own_lock(const struct store_target *target, const char *name, struct err *e);
+
 /*
  * Makes a refused login or an unknown host a transient error.  Call it only if the store has
  * granted this access before, so that the cause is a new password or a failover, and not a typo.
