@@ -312,6 +312,7 @@ static void record_final_decision(const struct retry_loop *t, enum retry_decisio
 	const char *command = innermost_command_name(t->c->command);
 	const char *name = t->b->link.name;
 	uint32_t tries = t->state.tries;
+	struct err why = {0};
 
 	count_giving_up(decision);
 	/* The refusing guard has already set a message with the reason and the time to wait. */
@@ -322,28 +323,19 @@ static void record_final_decision(const struct retry_loop *t, enum retry_decisio
 		    ret, name, "'%s' has failed %u times, the last time with exit status %d",
 		    command, tries, ret->status);
 	if (decision == RETRY_NO_INPUT)
-		guard_result_set_message(
-		    ret, name,
-		    "'%s' has failed with exit status %d on attempt %u, and is not retried "
-		    "because its input could not be kept: %s",
-		    command, ret->status, tries, t->input_loss.msg);
+		err_set(&why, EIO, "is not retried because its input could not be kept: %s",
+		        t->input_loss.msg);
 	if (decision == RETRY_NO_BUDGET)
-		guard_result_set_message(ret, name,
-		                         "'%s' has failed with exit status %d on attempt %u, and "
-		                         "the budget '%s' has no retries left",
-		                         command, ret->status, tries, t->b->budget.name);
+		err_set(&why, EBUSY, "the budget '%s' has no retries left", t->b->budget.name);
 	if (decision == RETRY_ASKED_TOO_LONG)
-		guard_result_set_message(
-		    ret, name,
-		    "'%s' has failed with exit status %d on attempt %u, and "
-		    "asks for a pause of %jd s, more than --retry-after allows",
-		    command, ret->status, tries,
-		    (intmax_t)((t->asked_ns - 1) / CLOCK_NS_PER_SEC + 1));
+		err_set(&why, ETIME, "asks for a pause of %jd s, more than --retry-after allows",
+		        (intmax_t)((t->asked_ns - 1) / CLOCK_NS_PER_SEC + 1));
 	if (decision == RETRY_NO_TIME)
-		guard_result_set_message(ret, name,
-		                         "'%s' has failed with exit status %d on attempt %u, and "
-		                         "there is no time for a retry",
-		                         command, ret->status, tries);
+		err_set(&why, ETIME, "there is no time for a retry");
+	if (why.code != 0)
+		guard_result_set_message(
+		    ret, name, "'%s' has failed with exit status %d on attempt %u, and %s", command,
+		    ret->status, tries, why.msg);
 }
 
 static void write_retry_status(const struct retry_loop *t, const struct guard_result *end,

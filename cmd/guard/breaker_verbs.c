@@ -32,24 +32,10 @@ static void update_named_breaker(const struct opts *o, const char *store, struct
 	}
 }
 
-/* Parses the arguments of `trip` or `reset`, and returns the store. */
-static const char *parse_manual_change(struct opts *o)
-{
-	const char *store = NULL;
-
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_METRICS)
-			metrics_option(o);
-		else
-			store = o->arg;
-	opts_need(o, 1, 1, "NAME");
-	return store;
-}
-
 /* Runs `trip` or `reset`.  A change that other hosts cannot see is reported as a failure. */
 static int change_breaker_manually(struct opts *o, struct breaker_update *u)
 {
-	const char *store = parse_manual_change(o);
+	const char *store = parse_store_and_name(o);
 	struct breakers b;
 	struct err e;
 

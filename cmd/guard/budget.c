@@ -61,19 +61,3 @@ bool use_budget(const struct chain *c, const struct budget_option *b, bool is_fi
 	file_close(&io_os, fd);
 	return may_retry || n < 0;
 }
-
-bool read_budget_balance(int dir, const char *name, uint32_t *ret)
-{
-	struct budget now;
-	struct err ignored;
-	int fd = state_file_open(dir, name, BUDGET_SUFFIX, false, &ignored);
-	int n = fd < 0 ? -1 : state_file_lock(fd, &now, sizeof(now), WAIT_FOREVER, &ignored);
-
-	if (n >= 0)
-		(void)state_file_unlock(fd, NULL, 0, &ignored);
-	file_close(&io_os, fd);
-	if (n != (int)sizeof(now) || !budget_is_valid(&now))
-		return false;
-	*ret = now.left;
-	return true;
-}

@@ -287,7 +287,7 @@ void verdict_send(struct chain *c, const struct guard_result *end);
  */
 bool parse_on_away_option(const struct opts *o);
 
-/* Parses the arguments of a verb that takes only --store and NAME.  Returns the store, or NULL. */
+/* Parses NAME, --store and, if the verb has it, --metrics-file.  Returns the store, or NULL. */
 const char *parse_store_and_name(struct opts *o);
 
 /*
@@ -335,11 +335,6 @@ struct budget_option {
 
 /* Parses an argument of --budget such as "api:20%". */
 void parse_budget_option(struct budget_option *b, const struct opts *o);
-/*
- * Reads the number of retries that a budget has left, in millionths.  Returns false if the budget
- * is missing or unreadable.
- */
-bool read_budget_balance(int dir, const char *name, uint32_t *ret);
 /*
  * Credits the budget for a first attempt, or deducts a retry from it.  Returns false if no retry is
  * left.

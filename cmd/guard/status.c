@@ -4,6 +4,7 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/count.h"
@@ -15,6 +16,7 @@
 #include "breaker.h"
 #include "bulkhead.h"
 #include "dlock/admin.h"
+#include "guard/budget.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "tool/out.h"
@@ -149,14 +151,14 @@ static void show_all_breakers(struct status_view *v)
 static void show_budget_status(struct status_view *v, int dir, const char *name)
 {
 	struct status_line l = {.guard = "backoff", .name = name};
-	uint32_t left;
+	struct budget b;
 
-	if (!read_budget_balance(dir, name, &left))
+	if (!state_file_read(dir, name, BUDGET_SUFFIX, &b, sizeof(b)) || !budget_is_valid(&b))
 		return;
-	l.state = left < PERCENT_WHOLE ? "empty" : "free";
-	buf_printf(&l.details, "%u retries left", left / PERCENT_WHOLE);
+	l.state = b.left < PERCENT_WHOLE ? "empty" : "free";
+	buf_printf(&l.details, "%u retries left", b.left / PERCENT_WHOLE);
 	add_common_guard_json(&l);
-	json_add_u64(&l.members, "tries", left / PERCENT_WHOLE);
+	json_add_u64(&l.members, "tries", b.left / PERCENT_WHOLE);
 	emit_guard_status_line(v, &l);
 }
 
@@ -253,18 +255,21 @@ static void count_bulkhead_holder(struct bulkhead_usage **list, size_t *count, c
 	(*list)[(*count)++] = usage;
 }
 
-static int count_bulkhead_waiters(const struct store_target *t, const char *name)
-{
-	struct buf lines = {0};
-	struct err ignored;
-	struct lock *l = open_bulkhead_lock(
-	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")},
-	    &ignored);
-	int n = l == NULL ? 0 : lock_waiters(l, &lines, wait_deadline_ms(STORE_REPLY_MS), &ignored);
+typedef int lock_query_fn(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 
+static int query_bulkhead(const struct store_target *t, const char *name, lock_query_fn *query,
+                          struct buf *ret, struct err *e)
+{
+	struct lock *l = open_bulkhead_lock(
+	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")}, e);
+	int n;
+
+	if (l == NULL)
+		return -1;
+	lock_include_overdue(l);
+	n = query(l, ret, wait_deadline_ms(STORE_REPLY_MS), e);
 	lock_close(l);
-	buf_done(&lines);
-	return n > 0 ? n : 0;
+	return n;
 }
 
 static void show_bulkhead_status(struct status_view *v, const struct store_target *t,
@@ -273,11 +278,15 @@ static void show_bulkhead_status(struct status_view *v, const struct store_targe
 	struct status_line l = {.guard = "bulkhead",
 	                        .name = p->name.data,
 	                        .state = p->taken < p->capacity ? "free" : "full"};
+	struct buf lines = {0};
+	struct err ignored;
 	int waiters;
 
 	if (!is_requested_guard(v, l.name))
 		return;
-	waiters = count_bulkhead_waiters(t, l.name);
+	waiters = query_bulkhead(t, l.name, lock_waiters, &lines, &ignored);
+	waiters = MAX(waiters, 0);
+	buf_done(&lines);
 	buf_printf(&l.details, "%ju of %ju taken, %d waiting", (uintmax_t)p->taken,
 	           (uintmax_t)p->capacity, waiters);
 	add_common_guard_json(&l);
@@ -285,24 +294,6 @@ static void show_bulkhead_status(struct status_view *v, const struct store_targe
 	json_add_u64(&l.members, "taken", p->taken);
 	json_add_u64(&l.members, "waiting", (uint64_t)waiters);
 	emit_guard_status_line(v, &l);
-}
-
-/* Appends the holders of a lock, or of all locks if the name is empty. */
-static int read_bulkhead_holders(const struct store_target *t, const char *name, struct buf *ret,
-                                 struct err *e)
-{
-	struct lock *l = open_bulkhead_lock(
-	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")}, e);
-	const int64_t deadline_ns = wait_deadline_ms(STORE_REPLY_MS);
-	int n;
-
-	if (l == NULL)
-		return -1;
-	lock_include_overdue(l);
-	n = *name == '\0' ? lock_list(l, ret, deadline_ns, e)
-	                  : lock_holders(l, ret, deadline_ns, e);
-	lock_close(l);
-	return n;
 }
 
 static void show_all_bulkheads(struct status_view *v)
@@ -319,9 +310,9 @@ static void show_all_bulkheads(struct status_view *v)
 		for (const char *name = NULL;
 		     n >= 0 && span_next_name(buf_span(&v->wanted), &name);)
 			if (lock_check_name(name, &e) == 0)
-				n = read_bulkhead_holders(&t, name, &lines, &e);
+				n = query_bulkhead(&t, name, lock_holders, &lines, &e);
 	} else if (t.url.scheme != URL_FILE || access(t.url.path, F_OK) == 0) {
-		n = read_bulkhead_holders(&t, "", &lines, &e);
+		n = query_bulkhead(&t, "", lock_list, &lines, &e);
 	}
 	if (n < 0)
 		report_unreadable_store(v, "bulkhead", &e);

@@ -59,8 +59,11 @@ const char *parse_store_and_name(struct opts *o)
 {
 	const char *store = NULL;
 
-	while (opts_next(o) != -1)
-		store = o->arg;
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == 's')
+			store = o->arg;
+		else
+			metrics_option(o);
 	opts_need(o, 1, 1, "NAME");
 	return store;
 }

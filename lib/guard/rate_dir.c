@@ -82,25 +82,17 @@ static int rate_dir_remove(struct rate_store *s, const char *name, int64_t deadl
  */
 static void rate_dir_show_limit(struct rate_store *s, const char *name, rate_show *show, void *arg)
 {
+	const struct rate_time at = rate_time_now();
 	unsigned char boot_id[RATE_BOOT_ID];
-	struct rate_turn t = {.name = name};
-	struct rate rate = {0};
+	struct rate rate;
 	struct err ignored;
-	int fd = state_file_open(s->options.dir, name, RATE_SUFFIX, false, &ignored);
-	int n = fd < 0 ? -1 : state_file_lock(fd, &rate, sizeof(rate), WAIT_FOREVER, &ignored);
 
-	if (n >= 0)
-		(void)state_file_unlock(fd, NULL, 0, &ignored);
-	if (n >= (int)sizeof(rate) && clock_boot_id(boot_id, &ignored) == 0) {
-		const struct rate_time at = rate_time_now();
-
-		t.rules = (struct rate_rules){rate.interval_ns, rate.burst};
-		if (rate_validate(&rate, boot_id, &at, &ignored) == 0) {
-			t.wait_ns = rate_wait_ns(&rate, at.boot_ns);
-			show(arg, &t);
-		}
-	}
-	file_close(&io_os, fd);
+	if (state_file_read(s->options.dir, name, RATE_SUFFIX, &rate, sizeof(rate)) &&
+	    clock_boot_id(boot_id, &ignored) == 0 &&
+	    rate_validate(&rate, boot_id, &at, &ignored) == 0)
+		show(arg, &(struct rate_turn){.name = name,
+		                              .rules = {rate.interval_ns, rate.burst},
+		                              .wait_ns = rate_wait_ns(&rate, at.boot_ns)});
 }
 
 static int rate_dir_list(struct rate_store *s, rate_show *show, void *arg, int64_t deadline_ns,

@@ -10,6 +10,7 @@
 #include "os/access/owner.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/wait.h"
 
 #define STATE_BYTE  0
 #define WAIT_MIN_MS 100
@@ -80,4 +81,14 @@ int state_file_unlock(int fd, const void *p, size_t size, struct err *e)
 
 	file_unlock(fd, STATE_BYTE);
 	return r;
+}
+
+bool state_file_read(int dir, const char *name, const char *ending, void *p, size_t size)
+{
+	struct err ignored;
+	const int fd = state_file_open(dir, name, ending, false, &ignored);
+	const int n = fd < 0 ? -1 : state_file_lock(fd, p, size, WAIT_FOREVER, &ignored);
+
+	file_close(&io_os, fd); /* This also releases the lock. */
+	return n == (int)size;
 }

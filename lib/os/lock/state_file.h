@@ -39,4 +39,7 @@ int state_file_lock(int fd, void *p, size_t size, int64_t deadline_ns, struct er
 /* Writes the new contents, unless p is NULL, and unlocks the file even if the write fails. */
 int state_file_unlock(int fd, const void *p, size_t size, struct err *e);
 
+/* Reads a state file under its lock.  Returns false if it is missing, unreadable or too short. */
+bool state_file_read(int dir, const char *name, const char *ending, void *p, size_t size);
+
 #endif
