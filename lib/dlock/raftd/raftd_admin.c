@@ -56,53 +56,36 @@ void raftd_lock_session_name(struct buf *to, struct span holder)
 	buf_add_char(to, '}');
 }
 
-/* ---- Sorting lines by a number */
+/* ---- Sorting a list by an index */
 
-struct sorted_line {
-	uint64_t number;
-	size_t at, len; /* Offset and length of the line in `text`. */
+struct indexed_value {
+	uint64_t index;
+	struct json_value value;
 };
 
-struct sorted_lines {
-	struct sorted_line *v;
-	size_t count;
-	struct buf text;
-};
-
-static int compare_sorted_lines(const void *a, const void *b)
+static int compare_indexes(const void *a, const void *b)
 {
-	const struct sorted_line *x = a;
-	const struct sorted_line *y = b;
+	const struct indexed_value *x = a;
+	const struct indexed_value *y = b;
 
-	return x->number < y->number ? -1 : x->number > y->number;
+	return x->index < y->index ? -1 : x->index > y->index;
 }
 
-/* Initializes *s with room for one line per element of a JSON array. */
-static int sorted_lines_init(struct sorted_lines *s, const struct json_value *list, struct err *e)
+/* Sorts the elements of an array by a member.  Returns their number, or -1.  Free *ret. */
+static int sort_by_index(const struct json_value *list, const char *key, struct indexed_value **ret,
+                         struct err *e)
 {
-	*s = (struct sorted_lines){.v = calloc(json_each_count(list) + 1, sizeof(*s->v))};
-	return s->v != NULL ? 0 : err_set(e, ENOMEM, "out of memory");
-}
+	struct json_member m;
+	struct json_each it;
+	int count = 0;
 
-static void sorted_lines_add(struct sorted_lines *s, uint64_t number, size_t from)
-{
-	s->v[s->count++] = (struct sorted_line){number, from, s->text.len - from};
-}
-
-/*
- * Appends the lines to *ret in the order of their numbers, and frees *s.  Returns the number of
- * lines, or -1 on error.
- */
-static int sorted_lines_finish(struct sorted_lines *s, struct buf *ret, struct err *e)
-{
-	int r = buf_ok(&s->text, e);
-
-	qsort(s->v, s->count, sizeof(*s->v), compare_sorted_lines);
-	for (size_t i = 0; r == 0 && i < s->count; i++)
-		buf_add(ret, s->text.data + s->v[i].at, s->v[i].len);
-	buf_done(&s->text);
-	free(s->v);
-	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)s->count;
+	*ret = calloc(json_each_count(list) + 1, sizeof(**ret));
+	if (*ret == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	for (json_each_begin(&it, list); json_each_next(&it, &m);)
+		(*ret)[count++] = (struct indexed_value){json_each_u64(&m.value, key, 0), m.value};
+	qsort(*ret, (size_t)count, sizeof(**ret), compare_indexes);
+	return count;
 }
 
 /* ---- Sessions and holders */
@@ -227,33 +210,28 @@ static bool session_id_is_listed(const struct buf *sessions, const struct json_v
 static int list_raftd_waiters(struct raftd_lock *h, struct buf *ret, int64_t deadline_ns,
                               struct err *e)
 {
+	struct indexed_value *sessions = NULL;
 	struct buf holders = {0};
-	struct buf holder = {0};
-	struct json_member m;
-	struct json_each it;
+	struct buf waiter = {0};
 	struct json_doc d;
-	struct sorted_lines s;
+	int n = -1, count = 0;
 
-	if (get_holder_session_ids(h, &holders, deadline_ns, e) < 0 ||
-	    fetch_lock_sessions(h, (struct span){NULL, 0}, deadline_ns, &d, e) < 0 ||
-	    sorted_lines_init(&s, &d.value, e) < 0) {
-		buf_done(&holders);
-		return -1;
-	}
-	json_each_begin(&it, &d.value);
-	while (json_each_next(&it, &m)) {
-		struct json_value id = json_each_find(&m.value, "ID");
-		size_t from = s.text.len;
+	if (get_holder_session_ids(h, &holders, deadline_ns, e) == 0 &&
+	    fetch_lock_sessions(h, (struct span){NULL, 0}, deadline_ns, &d, e) == 0)
+		n = sort_by_index(&d.value, "CreateIndex", &sessions, e);
+	for (int i = 0; i < n; i++) {
+		const struct json_value id = json_each_find(&sessions[i].value, "ID");
 
 		if (session_id_is_listed(&holders, &id) ||
-		    !session_is_for_lock(h, &m.value, &holder))
+		    !session_is_for_lock(h, &sessions[i].value, &waiter))
 			continue;
-		lock_format_holder(&s.text, 0, -1, buf_span(&holder));
-		sorted_lines_add(&s, json_each_u64(&m.value, "CreateIndex", 0), from);
+		lock_format_holder(ret, 0, -1, buf_span(&waiter));
+		count++;
 	}
+	free(sessions);
 	buf_done(&holders);
-	buf_done(&holder);
-	return sorted_lines_finish(&s, ret, e);
+	buf_done(&waiter);
+	return n < 0 || buf_ok(ret, e) < 0 ? -1 : count;
 }
 
 int raftd_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
@@ -455,25 +433,22 @@ int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadlin
 
 int raftd_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	struct raftd_lock *h = (struct raftd_lock *)l;
-	struct json_member m;
-	struct json_each it;
+	struct indexed_value *records = NULL;
 	struct json_doc d;
-	struct sorted_lines s;
+	int count;
 
-	if (raftd_lock_read(h, RECORDS, "?recurse", deadline_ns, &d, e) < 0 ||
-	    sorted_lines_init(&s, &d.value, e) < 0)
+	if (raftd_lock_read((struct raftd_lock *)l, RECORDS, "?recurse", deadline_ns, &d, e) < 0)
 		return -1;
-	json_each_begin(&it, &d.value);
-	while (json_each_next(&it, &m)) {
-		const struct raftd_entry entry = {.value = json_each_find(&m.value, "Value")};
-		size_t from = s.text.len;
+	count = sort_by_index(&d.value, "ModifyIndex", &records, e);
+	for (int i = 0; i < count; i++) {
+		const struct raftd_entry entry = {.value =
+		                                      json_each_find(&records[i].value, "Value")};
 
-		raftd_lock_decode_value(&entry, &s.text);
-		buf_add_char(&s.text, '\n');
-		sorted_lines_add(&s, json_each_u64(&m.value, "ModifyIndex", 0), from);
+		raftd_lock_decode_value(&entry, ret);
+		buf_add_char(ret, '\n');
 	}
-	return sorted_lines_finish(&s, ret, e);
+	free(records);
+	return buf_ok(ret, e) < 0 ? -1 : count;
 }
 
 int raftd_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
