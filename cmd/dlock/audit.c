@@ -5,6 +5,7 @@
 #include "audit.h"
 
 #include <pwd.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -169,48 +170,29 @@ int run_audit(struct opts *o)
 
 /* ---- Searching for a record */
 
-/* Returns true if the record lists `owner` among the holders that lost the lock. */
-static bool record_lists_owner(const struct json_value *record, const char *owner)
-{
-	struct json_value from = json_each_find(record, "from");
-	struct json_member member;
-	struct json_each it;
-
-	json_each_begin(&it, &from);
-	while (json_each_next(&it, &member)) {
-		struct json_value value = json_each_find(&member.value, "owner");
-
-		if (json_string_is(&value, owner))
-			return true;
-	}
-	return false;
-}
-
 bool audit_find_forced_release(struct lock *lock, const char *name, const char *owner,
                                struct buf *ret)
 {
 	struct json_doc doc;
 	struct buf lines = {0};
+	char member[sizeof("\"owner\":\"\"") + ID_HEX_LEN];
 	struct err ignored;
 	bool found = false;
 
+	snprintf(member, sizeof(member), "\"owner\":\"%s\"", owner);
 	if (lock_forced_releases(lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored) < 0)
 		lines.len = 0;
 	for (struct span rest = buf_span(&lines), line; !found && span_next_line(&rest, &line);) {
 		struct json_value by;
 		struct json_value lock_name;
 
-		/*
-		 * Search for the owner id before parsing, because there can be many records and
-		 * most are about other holders.
-		 */
-		if (memmem(line.p, line.len, owner, ID_HEX_LEN) == NULL ||
+		/* Only the holders that have lost the lock have this member. */
+		if (memmem(line.p, line.len, member, strlen(member)) == NULL ||
 		    json_scan(line.p, line.len, &doc, &ignored) < 0)
 			continue;
 		lock_name = json_each_find(&doc.value, "name");
 		/* The release may have spelled a path differently. */
-		if ((!lock_name_is_path(name) && !json_string_is(&lock_name, name)) ||
-		    !record_lists_owner(&doc.value, owner))
+		if (!lock_name_is_path(name) && !json_string_is(&lock_name, name))
 			continue;
 		found = true;
 		by = json_each_find(&doc.value, "by");
