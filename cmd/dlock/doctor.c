@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/count.h"
 #include "base/json/json_out.h"
 #include "base/printable.h"
 #include "crashes.h"
@@ -149,61 +150,47 @@ static int compare_probe_times(const void *a, const void *b)
 	return (*x > *y) - (*x < *y);
 }
 
-/* Returns advice for an error of a directory store. */
-static const char *remedy_for_directory(const struct err *e)
-{
-	switch (e->code) {
-	case ENOENT:
-		return "create the parent directory, or check that the path is correct";
-	case EACCES:
-	case EPERM:
-		return "use a directory of your own, or a server for several users";
-	case EROFS:
-		return "use a directory on a writable file system";
-	case ENOSPC:
-	case EDQUOT:
-		return "free some space on the disk that holds the store";
-	default:
-		return "check the system's error message, and see EXIT STATUS in dlock(1)";
-	}
-}
+#define ON(scheme) (1u << URL_##scheme)
+#define ANY_STORE  (~0u)
+
+/* An entry applies to an error with its code, or if that is 0, with its exit status. */
+static const struct remedy {
+	unsigned schemes;
+	int code, status;
+	const char *text;
+} remedies[] = {
+    {ANY_STORE, LOCK_WRONG_STORE, 0,
+     "repair the node that lost its data directory (see raftd(8)), or correct the URL"},
+    {ANY_STORE, 0, TOOL_CONFIG, "use another store; dlock-stores(7) has a table of them"},
+    {ON(FILE), ENOENT, 0, "create the parent directory, or check that the path is correct"},
+    {ON(FILE), EROFS, 0, "use a directory on a writable file system"},
+    {ON(FILE), 0, TOOL_NOPERM, "use a directory of your own, or a server for several users"},
+    {ON(FILE), ENOSPC, 0, "free some space on the disk that holds the store"},
+    {ON(FILE), EDQUOT, 0, "free some space on the disk that holds the store"},
+    {ON(POSTGRESQL), 0, TOOL_UNAVAILABLE,
+     "start the server, or check the URL and the network; writes also wait while a synchronous "
+     "standby is missing"},
+    {~ON(FILE), 0, TOOL_UNAVAILABLE, "start the server, or check the URL and the network"},
+    {ON(POSTGRESQL) | ON(S3), 0, TOOL_TEMPFAIL,
+     "try again; check that the server accepts writes and more connections"},
+    {~ON(FILE), 0, TOOL_TEMPFAIL,
+     "try again; in a cluster, check that a majority of the servers is running"},
+    {ON(S3), 0, TOOL_NOPERM, "check the credentials, and the rights listed in shoal-s3(7)"},
+    {ON(REDIS) | ON(REDIS_QUORUM), 0, TOOL_NOPERM,
+     "check the password and certificates (see shoal-redis(7)), and that the Redis user has the "
+     "rights listed in shoal-redis(7)"},
+    {ON(POSTGRESQL) | ON(ETCD), 0, TOOL_NOPERM,
+     "check the password, and that the role has the rights listed in dlock-stores(7)"},
+    {ANY_STORE, 0, TOOL_NOPERM, "check SHOAL_TOKEN_FILE, SHOAL_KEY_FILE or ?password-file="},
+};
 
 static const char *remedy_for_lock_error(const struct doctor *doctor, const struct err *e)
 {
-	if (e->code == LOCK_WRONG_STORE)
-		return "repair the node that lost its data directory (see raftd(8)), or correct "
-		       "the URL";
-	if (doctor->target.url.scheme == URL_FILE && tool_status_of(e) != TOOL_CONFIG)
-		return remedy_for_directory(e);
-	switch (tool_status_of(e)) {
-	case TOOL_UNAVAILABLE:
-		if (doctor->target.url.scheme == URL_POSTGRESQL)
-			return "start the server, or check the URL and the network; writes also "
-			       "wait while a synchronous standby is missing";
-		return "start the server, or check the URL and the network";
-	case TOOL_TEMPFAIL:
-		if (doctor->target.url.scheme == URL_POSTGRESQL ||
-		    doctor->target.url.scheme == URL_S3)
-			return "try again; check that the server accepts writes and more "
-			       "connections";
-		return "try again; in a cluster, check that a majority of the servers is running";
-	case TOOL_NOPERM:
-		if (doctor->target.url.scheme == URL_S3)
-			return "check the credentials, and the rights listed in shoal-s3(7)";
-		if (doctor->target.url.scheme == URL_REDIS ||
-		    doctor->target.url.scheme == URL_REDIS_QUORUM)
-			return "check the password and certificates (see shoal-redis(7)), and that "
-			       "the Redis user has the rights listed in shoal-redis(7)";
-		if (doctor->target.url.scheme == URL_POSTGRESQL ||
-		    doctor->target.url.scheme == URL_ETCD)
-			return "check the password, and that the role has the rights listed in "
-			       "dlock-stores(7)";
-		return "check SHOAL_TOKEN_FILE, SHOAL_KEY_FILE or ?password-file=";
-	case TOOL_CONFIG:
-		return "use another store; dlock-stores(7) has a table of them";
-	default:
-		return "check the system's error message, and see EXIT STATUS in dlock(1)";
-	}
+	for (const struct remedy *r = remedies; r < remedies + COUNT(remedies); r++)
+		if ((r->schemes >> doctor->target.url.scheme & 1) != 0 &&
+		    (r->code != 0 ? r->code == e->code : r->status == tool_status_of(e)))
+			return r->text;
+	return "check the system's error message, and see EXIT STATUS in dlock(1)";
 }
 
 /*
