@@ -239,7 +239,7 @@ static bool is_redis_memory_full(const redisReply *info)
 	       strtoll(redis_info_field(info, "\nused_memory:").p, NULL, 10) > limit;
 }
 
-const char redis_time_script[] = REDIS_NOW "return string.format('%.0f', now)";
+const char redis_time_script[] = REDIS_NOW "return now";
 
 static void read_redis_info(const redisReply *reply, struct lock_health *ret)
 {
@@ -351,16 +351,13 @@ int redis_check_health(struct lock *l, struct lock_health *ret, int64_t deadline
 	struct redis_lock *r = (struct redis_lock *)l;
 	redisReply *reply =
 	    redis_run_script(r, redis_time_script, (const char *[]){NULL}, deadline_ns, e);
-	struct err ignored;
-	uint64_t ms;
 
 	if (reply == NULL)
 		return -1;
-	if (reply->type != REDIS_REPLY_STRING ||
-	    text_u64(reply->str, 1, INT64_MAX / CLOCK_NS_PER_MS, &ms, &ignored) < 0)
+	if (reply->type != REDIS_REPLY_INTEGER ||
+	    __builtin_mul_overflow(reply->integer, CLOCK_NS_PER_MS, &ret->lease_clock_ns))
 		return redis_bad_reply(reply, e);
 	freeReplyObject(reply);
-	ret->lease_clock_ns = (int64_t)ms * CLOCK_NS_PER_MS;
 	ret->has_async_failover = r->url->topology != URL_DIRECT;
 	check_redis_info(r->conn, ret, deadline_ns);
 	if (ret->problem == NULL)

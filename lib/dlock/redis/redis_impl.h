@@ -132,7 +132,7 @@ extern const char redis_waiters_script[];
  */
 extern const char redis_force_script[];
 
-/* Returns the server's time in ms, as a string. */
+/* Returns the server's time in ms. */
 extern const char redis_time_script[];
 
 /* ---- Connections (redis_link.c) */

@@ -41,18 +41,15 @@ int redis_unreachable(const struct redis_lock *r, const char *what, struct err *
 	return err_set(e, LOCK_UNREACHABLE, "redis at '%s': %s", redis_server_address(r), what);
 }
 
-static int lock_code_of_link_error(int code)
+static int lock_code_of_failure(enum redis_error kind, int code)
 {
-	switch (code) {
-	case EPERM:
-		return EPERM;
-	case EOPNOTSUPP:
+	if (code == ENXIO)
+		return LOCK_NO_SERVER;
+	if (kind == REDIS_ERROR_CLUSTER || kind == REDIS_ERROR_COMMAND || code == EOPNOTSUPP)
 		return LOCK_UNSUPPORTED;
-	case EAGAIN:
-		return LOCK_BUSY;
-	default:
-		return LOCK_UNREACHABLE;
-	}
+	if (kind == REDIS_ERROR_PASSWORD || code == EPERM)
+		return EPERM;
+	return kind == REDIS_ERROR_TEMPORARY || code == EAGAIN ? LOCK_BUSY : LOCK_UNREACHABLE;
 }
 
 /*
@@ -65,30 +62,19 @@ static int redis_map_failure(const struct redis_lock *r, const struct redis_link
 	const char *server = redis_links_address(links, 0);
 	const struct err *cause = &links->all.servers[0].cause;
 	const char *error = cause->msg;
+	const enum redis_error kind = redis_classify_error(error);
 
-	if (cause->code == ENXIO)
-		return err_set(e, LOCK_NO_SERVER, "redis at '%s': %s", server, error);
-	switch (redis_classify_error(error)) {
-	case REDIS_ERROR_RIGHTS:
+	if (kind == REDIS_ERROR_RIGHTS)
 		return err_set(e, EPERM,
 		               "redis at '%s': the user '%s' needs the rights ~%sdlock:* "
 		               "~%sdlock,forced &%sdlock:* +@all -@dangerous +info: %s",
 		               server, r->url->user != NULL ? r->url->user : "default", r->prefix,
 		               r->prefix, r->prefix, error);
-	case REDIS_ERROR_PASSWORD:
-		return err_set(e, EPERM, "redis at '%s': %s", server, error);
-	case REDIS_ERROR_CLUSTER:
-	case REDIS_ERROR_COMMAND:
-		return err_set(e, LOCK_UNSUPPORTED, "redis at '%s': %s", server, error);
-	case REDIS_ERROR_DATA:
+	if (kind == REDIS_ERROR_DATA)
 		return err_set(e, LOCK_DAMAGED, "redis at '%s': the key '%s' is not a lock: %s",
 		               server, r->key, error);
-	case REDIS_ERROR_TEMPORARY:
-		return err_set(e, LOCK_BUSY, "redis at '%s': %s", server, error);
-	default:
-		return err_set(e, lock_code_of_link_error(cause->code), "redis at '%s': %s", server,
-		               error);
-	}
+	return err_set(e, lock_code_of_failure(kind, cause->code), "redis at '%s': %s", server,
+	               error);
 }
 
 int redis_bad_reply(redisReply *reply, struct err *e)

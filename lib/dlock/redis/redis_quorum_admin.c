@@ -159,14 +159,11 @@ int quorum_check_health(struct lock *l, struct lock_health *ret, int64_t deadlin
 	         q->links.all.count);
 	for (size_t i = 0; i < q->links.all.count; i++) {
 		const redisReply *reply = redis_links_reply(&q->links, i, 0);
-		struct err ignored;
-		uint64_t ms;
 		int64_t at;
 
-		if (reply == NULL || reply->type != REDIS_REPLY_STRING ||
-		    text_u64(reply->str, 1, INT64_MAX / CLOCK_NS_PER_MS, &ms, &ignored) < 0)
+		if (reply == NULL || reply->type != REDIS_REPLY_INTEGER ||
+		    __builtin_mul_overflow(reply->integer, CLOCK_NS_PER_MS, &at))
 			continue;
-		at = (int64_t)ms * CLOCK_NS_PER_MS;
 		if (ret->lease_clock_ns == 0 || llabs(at - now) > llabs(ret->lease_clock_ns - now))
 			ret->lease_clock_ns = at;
 	}

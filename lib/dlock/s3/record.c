@@ -19,10 +19,8 @@
 static bool get_record_number(const struct json_value *object, const char *key, uint64_t max,
                               uint64_t *ret)
 {
-	const struct json_value v = json_each_find(object, key);
-	struct err ignored;
-
-	return v.type != JSON_NONE && json_get_u64(&v, ret, &ignored) == 0 && *ret <= max;
+	*ret = json_each_u64(object, key, UINT64_MAX);
+	return *ret <= max;
 }
 
 static struct span get_record_member(const struct json_value *object, const char *key,
@@ -71,9 +69,9 @@ static int decode_record_members(struct lock_record *r, const struct json_value 
 	const struct json_value holders = json_each_find(v, "holders");
 	const struct json_value waiters = json_each_find(v, "waiters");
 	const size_t count = json_each_count(&holders) + json_each_count(&waiters);
-	uint64_t format = 0;
+	const uint64_t format = json_each_u64(v, "format", 0);
 
-	if (get_record_number(v, "format", NUMBER_MAX, &format) && format > FORMAT)
+	if (format > FORMAT)
 		return err_set(e, LOCK_UNSUPPORTED,
 		               "a newer version of shoal has written the lock's object");
 	if (count <= RECORD_ENTRIES_MAX &&
