@@ -35,22 +35,22 @@ int lock_names_parse(struct lock_names *n, const char *list, struct err *e)
 	return -1;
 }
 
-/* A missing file is created, as its lock would do, because only existing files have a real path. */
-static bool resolve_lock_path(const char *name, char ret_path[PATH_MAX], struct stat *ret_file)
-{
-	if (!lock_name_is_path(name))
-		return false;
-	if (stat(name, ret_file) < 0)
-		file_close(&io_os, open(name, O_RDONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0666));
-	return stat(name, ret_file) == 0 && realpath(name, ret_path) != NULL;
-}
-
 struct resolved_name {
 	const char *name;
 	char key[PATH_MAX]; /* The real path, or the name if it is no path. */
-	bool is_file;
-	struct stat file;
+	struct stat file;   /* Zeroed if the name is no path. */
 };
+
+/* A missing file is created, as its lock would do, because only existing files have a real path. */
+static void resolve_lock_name(const char *name, struct resolved_name *ret)
+{
+	*ret = (struct resolved_name){.name = name};
+	if (lock_name_is_path(name) && stat(name, &ret->file) < 0)
+		file_close(&io_os, open(name, O_RDONLY | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0666));
+	if (!lock_name_is_path(name) || stat(name, &ret->file) < 0 ||
+	    realpath(name, ret->key) == NULL)
+		snprintf(ret->key, sizeof(ret->key), "%s", name);
+}
 
 static int compare_resolved_names(const void *a, const void *b)
 {
@@ -60,9 +60,8 @@ static int compare_resolved_names(const void *a, const void *b)
 
 static bool repeats_earlier_file(const struct resolved_name *all, const struct resolved_name *r)
 {
-	for (; r->is_file && all < r; all++)
-		if (all->is_file && all->file.st_dev == r->file.st_dev &&
-		    all->file.st_ino == r->file.st_ino)
+	for (; r->file.st_mode != 0 && all < r; all++)
+		if (all->file.st_dev == r->file.st_dev && all->file.st_ino == r->file.st_ino)
 			return true;
 	return false;
 }
@@ -74,12 +73,8 @@ void lock_names_order_paths(struct lock_names *n)
 
 	if (count < 2)
 		return;
-	for (size_t i = 0; i < count; i++) {
-		all[i].name = n->name[i];
-		all[i].is_file = resolve_lock_path(n->name[i], all[i].key, &all[i].file);
-		if (!all[i].is_file)
-			snprintf(all[i].key, PATH_MAX, "%s", n->name[i]);
-	}
+	for (size_t i = 0; i < count; i++)
+		resolve_lock_name(n->name[i], &all[i]);
 	qsort(all, count, sizeof(all[0]), compare_resolved_names);
 	n->count = 0;
 	for (size_t i = 0; i < count; i++)
