@@ -32,53 +32,46 @@ static void update_named_breaker(const struct opts *o, const char *store, struct
 	}
 }
 
-/* Runs `trip` or `reset`.  A change that other hosts cannot see is reported as a failure. */
-static int change_breaker_manually(struct opts *o, struct breaker_update *u)
+static int apply_manual_change(struct breaker_store *s, void *trips, struct err *e)
 {
+	(void)e;
+	if (*(const bool *)trips)
+		breaker_trip(&s->b, &s->now);
+	else
+		breaker_reset(&s->b, &s->now);
+	return BREAKER_WRITE_STATE;
+}
+
+/* Runs `trip` or `reset`.  A change that other hosts cannot see is reported as a failure. */
+static int change_breaker_manually(struct opts *o, bool trips)
+{
+	struct breaker_update u = {.mode = trips ? BREAKER_CREATE : BREAKER_EXISTING,
+	                           .apply = apply_manual_change,
+	                           .arg = &trips};
 	const char *store = parse_store_and_name(o);
 	struct breakers b;
 	struct err e;
 
-	update_named_breaker(o, store, u, &b);
-	set_breaker_metrics(u->name, &b.store.b, BREAKER_SAME);
+	update_named_breaker(o, store, &u, &b);
+	set_breaker_metrics(u.name, &b.store.b, BREAKER_SAME);
 	metrics_write();
 	e = b.store.server_error;
 	close_breakers(&b);
 	if (e.code == 0)
 		return TOOL_OK;
 	err_wrap(&e, "'%s' was changed only on this host, and only until the server is back",
-	         u->name);
+	         u.name);
 	tool_fail(&e);
-}
-
-static int apply_breaker_trip(struct breaker_store *s, void *arg, struct err *e)
-{
-	(void)arg;
-	(void)e;
-	breaker_trip(&s->b, &s->now);
-	return BREAKER_WRITE_STATE;
 }
 
 static int run_breaker_trip(struct opts *o)
 {
-	struct breaker_update u = {.mode = BREAKER_CREATE, .apply = apply_breaker_trip};
-
-	return change_breaker_manually(o, &u);
-}
-
-static int apply_breaker_reset(struct breaker_store *s, void *arg, struct err *e)
-{
-	(void)arg;
-	(void)e;
-	breaker_reset(&s->b, &s->now);
-	return BREAKER_WRITE_STATE;
+	return change_breaker_manually(o, true);
 }
 
 static int run_breaker_reset(struct opts *o)
 {
-	struct breaker_update u = {.mode = BREAKER_EXISTING, .apply = apply_breaker_reset};
-
-	return change_breaker_manually(o, &u);
+	return change_breaker_manually(o, false);
 }
 
 static int run_breaker_check(struct opts *o)

@@ -204,23 +204,6 @@ static void refuse_rate_limited_call(struct chain *c, const struct ratelimit_lin
 	guard_result_set_message(ret, r->link.name, "'%s' was not run: %s", c->command[0], why.msg);
 }
 
-/*
- * Refuses the command because the store has failed.  If the store is only unavailable, this counts
- * as a refusal, so an enclosing backoff may retry.
- */
-static void refuse_on_store_error(struct chain *c, const struct ratelimit_link *r,
-                                  const struct err *e, struct guard_result *ret)
-{
-	write_refusal_status(c, r->name, -1, e->msg);
-	*ret =
-	    (struct guard_result){.status = tool_status_of(e),
-	                          .refused = e->code == RATE_UNAVAILABLE || e->code == RATE_BUSY};
-	guard_result_set_message(ret, r->link.name,
-	                         "'%s' was not run, because the rate limit '%s' cannot be checked: "
-	                         "%s; use '--on-away run' to run the command anyway",
-	                         c->command[0], r->name, e->msg);
-}
-
 static int request_rate_turn(const struct chain *c, const struct ratelimit_link *r, int64_t max_ns,
                              int64_t *ret_wait_ns, struct err *e)
 {
@@ -250,19 +233,29 @@ static bool await_rate_turn(const struct chain *c, const struct ratelimit_link *
 	return signal == 0;
 }
 
-/* Handles an error of the store.  Returns true if the command may run anyway. */
+/*
+ * Handles an error of the store.  Returns true if the command may run anyway.  If the store is only
+ * unavailable, this counts as a refusal, so an enclosing backoff may retry.
+ */
 static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link *r,
                                     const struct err *e, struct guard_result *ret)
 {
 	count_ratelimit_outcome(r, "away", 0);
 	if (chain_deadline_passed(c, ret))
 		return false;
-	if (!r->runs_without_store) {
-		refuse_on_store_error(c, r, e, ret);
-		return false;
+	if (r->runs_without_store) {
+		tool_warn("continuing without the rate limit '%s': %s", r->name, e->msg);
+		return true;
 	}
-	tool_warn("continuing without the rate limit '%s': %s", r->name, e->msg);
-	return true;
+	write_refusal_status(c, r->name, -1, e->msg);
+	*ret =
+	    (struct guard_result){.status = tool_status_of(e),
+	                          .refused = e->code == RATE_UNAVAILABLE || e->code == RATE_BUSY};
+	guard_result_set_message(ret, r->link.name,
+	                         "'%s' was not run, because the rate limit '%s' cannot be checked: "
+	                         "%s; use '--on-away run' to run the command anyway",
+	                         c->command[0], r->name, e->msg);
+	return false;
 }
 
 /*

@@ -141,12 +141,10 @@ static int rate_postgres_reserve(struct rate_store *s, struct rate_turn *t, int6
 	return r;
 }
 
-/* Releases up to 0.5.0 may have added a row NAME/latest, which is not a limit. */
 static int rate_postgres_remove(struct rate_store *s, const char *name, int64_t deadline_ns,
                                 struct err *e)
 {
-	struct pg_query q = {.sql =
-	                         "delete from @s.rate_limits where name in ($1, $1 || '/latest')",
+	struct pg_query q = {.sql = "delete from @s.rate_limits where name = $1",
 	                     .deadline_ns = deadline_ns};
 	int r;
 

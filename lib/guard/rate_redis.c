@@ -50,7 +50,7 @@ static const char reserve_script[] =
 			   "  'next', string.format('%.0f', after)) "
 			   "redis.call('HINCRBY', KEYS[1], 'taken', 1) "
 			   "redis.call('PEXPIREAT', KEYS[1], string.format('%.0f', after / 1000 + "
-                           "2592000000)) "
+			   "2592000000)) "
 			   "return {1, wait}";
 
 static const char remove_script[] = "return redis.call('DEL', KEYS[1])";
@@ -112,25 +112,6 @@ static int rate_redis_bad_reply(struct err *e)
 	return err_set(e, EBADMSG, "redis: unexpected reply to the rate limit script");
 }
 
-static int parse_redis_number(const redisReply *v, uint64_t *ret, struct err *e)
-{
-	if (v->type != REDIS_REPLY_STRING || text_u64(v->str, 0, INT64_MAX, ret, e) < 0)
-		return rate_redis_bad_reply(e);
-	return 0;
-}
-
-static int parse_redis_rate_rules(redisReply *const *at, struct rate_rules *ret, struct err *e)
-{
-	uint64_t interval_ns;
-	uint64_t burst;
-
-	if (parse_redis_number(at[0], &interval_ns, e) < 0 ||
-	    parse_redis_number(at[1], &burst, e) < 0)
-		return -1;
-	*ret = (struct rate_rules){(int64_t)interval_ns, (uint32_t)burst};
-	return 0;
-}
-
 static void format_script_number(char to[NUMBER], int64_t v)
 {
 	to[text_put_u64(to, (uint64_t)v)] = '\0';
@@ -176,16 +157,20 @@ static int rate_redis_remove(struct rate_store *s, const char *name, int64_t dea
 static int show_redis_limit(const redisReply *r, const char *name, rate_show *show, void *arg,
                             struct err *e)
 {
+	enum { INTERVAL_NS, BURST, WAIT_US, FIELDS };
 	struct rate_turn turn = {.name = name};
-	uint64_t wait_us;
+	uint64_t v[FIELDS];
 
 	if (r->type == REDIS_REPLY_ARRAY && r->elements == 0)
 		return 0;
-	if (r->type != REDIS_REPLY_ARRAY || r->elements != 3 ||
-	    parse_redis_rate_rules(r->element, &turn.rules, e) < 0 ||
-	    parse_redis_number(r->element[2], &wait_us, e) < 0)
+	if (r->type != REDIS_REPLY_ARRAY || r->elements != FIELDS)
 		return rate_redis_bad_reply(e);
-	if (__builtin_mul_overflow((int64_t)wait_us, NS_PER_US, &turn.wait_ns))
+	for (size_t i = 0; i < FIELDS; i++)
+		if (r->element[i]->type != REDIS_REPLY_STRING ||
+		    text_u64(r->element[i]->str, 0, INT64_MAX, &v[i], e) < 0)
+			return rate_redis_bad_reply(e);
+	turn.rules = (struct rate_rules){(int64_t)v[INTERVAL_NS], (uint32_t)v[BURST]};
+	if (__builtin_mul_overflow((int64_t)v[WAIT_US], NS_PER_US, &turn.wait_ns))
 		turn.wait_ns = INT64_MAX;
 	show(arg, &turn);
 	return 0;
