@@ -90,18 +90,15 @@ static void audit_add_row(struct table *table, const struct json_value *record)
 {
 	struct json_value by = json_each_find(record, "by");
 	struct json_value from = json_each_find(record, "from");
-	struct json_member first = {0};
-	struct json_each it;
+	struct json_value first = json_each_first(&from);
 
-	json_each_begin(&it, &from);
-	(void)json_each_next(&it, &first);
 	audit_add_cell(table, record, "time");
 	audit_add_cell(table, record, "name");
 	audit_add_cell(table, &by, "user");
 	audit_add_cell(table, &by, "host");
-	audit_add_cell(table, &first.value, "host");
-	audit_add_cell(table, &first.value, "pid");
-	audit_add_cell(table, &first.value, "token");
+	audit_add_cell(table, &first, "host");
+	audit_add_cell(table, &first, "pid");
+	audit_add_cell(table, &first, "token");
 	audit_add_cell(table, record, "why");
 }
 

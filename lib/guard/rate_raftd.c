@@ -50,8 +50,7 @@ static int map_rate_raftd_error(struct err *e)
 static int read_session_clock(struct remote *r, struct rate_clock *c, struct err *e)
 {
 	char id[ID_UUID_LEN];
-	struct json_member m;
-	struct json_each it;
+	struct json_value session;
 	struct json_doc d;
 	uint64_t left_ms;
 
@@ -61,9 +60,8 @@ static int read_session_clock(struct remote *r, struct rate_clock *c, struct err
 	id_put_uuid(id, c->id);
 	if (raftd_session_list(r, (struct span){id, sizeof(id)}, &d, e) < 0)
 		return -1;
-	json_each_begin(&it, &d.value);
-	left_ms =
-	    json_each_next(&it, &m) ? json_each_u64(&m.value, "LeftMs", UINT64_MAX) : UINT64_MAX;
+	session = json_each_first(&d.value);
+	left_ms = json_each_u64(&session, "LeftMs", UINT64_MAX);
 	if (left_ms > SESSION_NS / CLOCK_NS_PER_MS)
 		memset(c->id, 0, sizeof(c->id));
 	else

@@ -153,6 +153,15 @@ int json_key_compare(const struct json_member *a, const struct json_member *b)
 	return json_string_compare(a->key, a->key_len, b->key, b->key_len);
 }
 
+struct json_value json_each_first(const struct json_value *v)
+{
+	struct json_member m;
+	struct json_each it;
+
+	json_each_begin(&it, v);
+	return json_each_next(&it, &m) ? m.value : (struct json_value){.type = JSON_NONE};
+}
+
 uint64_t json_each_u64(const struct json_value *v, const char *key, uint64_t otherwise)
 {
 	const struct json_value member = json_each_find(v, key);

@@ -41,6 +41,9 @@ size_t json_each_count(const struct json_value *v);
  */
 struct json_value json_each_find(const struct json_value *v, const char *key);
 
+/* Returns the first element or member's value, which has the type JSON_NONE if there is none. */
+struct json_value json_each_first(const struct json_value *v);
+
 /* Returns the member's value as json_get_u64() reads it, or `otherwise` if that fails. */
 uint64_t json_each_u64(const struct json_value *v, const char *key, uint64_t otherwise);
 

@@ -303,11 +303,9 @@ static int etcd_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 static bool etcd_lists_valid_grant(const struct json_value *reply, const char *list)
 {
 	const struct json_value keys = json_each_find(reply, list);
-	struct json_member m;
-	struct json_each it;
+	const struct json_value key = json_each_first(&keys);
 
-	json_each_begin(&it, &keys);
-	return json_each_next(&it, &m) && json_each_u64(&m.value, "version", 0) == 1;
+	return json_each_u64(&key, "version", 0) == 1;
 }
 
 /* Renews the lease and also checks our key, which can be deleted or revoked by itself. */

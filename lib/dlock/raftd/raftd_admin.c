@@ -101,14 +101,13 @@ static int fetch_lock_sessions(struct raftd_lock *h, struct span id, int64_t dea
 int raftd_lock_session_index(struct raftd_lock *h, uint64_t *ret, int64_t deadline_ns,
                              struct err *e)
 {
-	struct json_member m;
-	struct json_each it;
+	struct json_value session;
 	struct json_doc d;
 
 	if (fetch_lock_sessions(h, raftd_lock_session(h), deadline_ns, &d, e) < 0)
 		return -1;
-	json_each_begin(&it, &d.value);
-	*ret = json_each_next(&it, &m) ? json_each_u64(&m.value, "CreateIndex", 0) : 0;
+	session = json_each_first(&d.value);
+	*ret = json_each_u64(&session, "CreateIndex", 0);
 	if (*ret == 0)
 		buf_clear(&h->session);
 	return *ret > 0;
@@ -331,18 +330,16 @@ static int create_session_like(struct raftd_lock *h, struct span other, struct b
 {
 	struct raftd_session s = {
 	    .name = span_str("revoked by dlock"), .has_lock_delay = true, .no_checks = true};
-	struct json_value ttl;
-	struct json_member m;
-	struct json_each it;
+	struct json_value session, ttl;
 	struct json_doc d;
 	char text[32] = "";
 
 	if (raftd_session_list(&h->remote, other, &d, e) < 0)
 		return -1;
-	json_each_begin(&it, &d.value);
-	if (!json_each_next(&it, &m))
+	session = json_each_first(&d.value);
+	if (session.type == JSON_NONE)
 		return 0;
-	ttl = json_each_find(&m.value, "TTL");
+	ttl = json_each_find(&session, "TTL");
 	if (ttl.type == JSON_STRING)
 		snprintf(text, sizeof(text), "%.*s", (int)ttl.len - 2, ttl.p + 1);
 	if (text_duration_ns(text, &s.ttl_ns, e) < 0)

@@ -174,14 +174,13 @@ int raftd_lock_parse_entry(const struct json_value *v, struct raftd_entry *ret, 
 int raftd_lock_get(struct raftd_lock *h, const char *key, const char *query, int64_t deadline_ns,
                    struct raftd_entry *ret, struct json_doc *d, struct err *e)
 {
-	struct json_member m;
-	struct json_each it;
+	struct json_value first;
 
 	*ret = (struct raftd_entry){0};
 	if (raftd_lock_read(h, key, query, deadline_ns, d, e) < 0)
 		return -1;
-	json_each_begin(&it, &d->value);
-	return json_each_next(&it, &m) ? raftd_lock_parse_entry(&m.value, ret, e) : 0;
+	first = json_each_first(&d->value);
+	return first.type != JSON_NONE ? raftd_lock_parse_entry(&first, ret, e) : 0;
 }
 
 int raftd_lock_await_change(struct raftd_lock *h, const char *key, bool all, int64_t until_ns,

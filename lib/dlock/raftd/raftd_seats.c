@@ -45,17 +45,12 @@ static bool next_occupied_seat(struct json_each *it, struct raftd_entry *ret, ui
  */
 static uint64_t last_seat_change_index(const struct json_value *keys)
 {
-	struct raftd_entry entry;
-	struct json_member m;
-	struct json_each it;
-	struct err ignored;
+	const struct json_value first = json_each_first(keys);
+	const struct json_value key = json_each_find(&first, "Key");
 
-	json_each_begin(&it, keys);
-	if (!json_each_next(&it, &m) || raftd_entry_read(&m.value, &entry, &ignored) < 0 ||
-	    entry.key.type != JSON_STRING || entry.key.len <= 2 ||
-	    entry.key.p[entry.key.len - 2] != *RAFTD_SEATS)
+	if (key.type != JSON_STRING || key.p[key.len - 2] != *RAFTD_SEATS)
 		return 0;
-	return entry.index;
+	return json_each_u64(&first, "ModifyIndex", 0);
 }
 
 int raftd_seat_find(struct raftd_lock *h, uint64_t *ret_changed, unsigned *ret_taken,
