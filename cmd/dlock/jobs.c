@@ -21,7 +21,7 @@
 
 struct past_run {
 	struct span line; /* The line of the run history, without its newline. */
-	struct buf name;
+	struct span name; /* The JSON string, without its quotes. */
 	int64_t began_ns;
 };
 
@@ -34,7 +34,7 @@ static int compare_runs(const void *a, const void *b)
 {
 	const struct past_run *x = a;
 	const struct past_run *y = b;
-	int c = span_compare(buf_span(&x->name), buf_span(&y->name));
+	int c = span_compare(x->name, y->name);
 
 	return c != 0 ? c : (x->began_ns > y->began_ns) - (x->began_ns < y->began_ns);
 }
@@ -51,14 +51,12 @@ static struct past_runs sort_runs(const struct buf *lines)
 		capacity += lines->data[i] == '\n';
 	runs.v = tool_alloc(capacity, sizeof(*runs.v));
 	for (struct span rest = buf_span(lines), line; next_complete_line(&rest, &line);) {
-		struct past_run *run = &runs.v[runs.count];
+		const struct json_value *name;
 
-		run->line = line;
-		if (json_scan(run->line.p, run->line.len, &doc, &ignored) < 0)
-			continue;
-		holder_member_text(&doc, "name", &run->name);
-		run->began_ns = holder_member_time(&doc, "began");
-		runs.count++;
+		if (json_scan(line.p, line.len, &doc, &ignored) == 0 &&
+		    (name = json_find(&doc, "name")) != NULL && name->type == JSON_STRING)
+			runs.v[runs.count++] = (struct past_run){
+			    line, {name->p + 1, name->len - 2}, holder_member_time(&doc, "began")};
 	}
 	qsort(runs.v, runs.count, sizeof(*runs.v), compare_runs);
 	return runs;
@@ -76,7 +74,7 @@ static void add_past_run_row(struct table *table, const struct past_run *run)
 	began[SECONDS_LEN] = 'Z';
 	snprintf(took, sizeof(took), "%.1fs",
 	         (double)(holder_member_time(&doc, "ended") - run->began_ns) / CLOCK_NS_PER_SEC);
-	table_add(table, run->name.data, run->name.len);
+	holder_add_cell(table, &doc, "name");
 	holder_add_cell(table, &doc, "host");
 	table_add(table, began, SECONDS_LEN + 1);
 	table_add_str(table, took);
@@ -95,8 +93,7 @@ static void show_runs(const struct past_runs *runs, bool all, bool json)
 	for (size_t i = 0; i < runs->count; i++) {
 		const struct past_run *run = &runs->v[i];
 
-		if (!all && i + 1 < runs->count &&
-		    span_compare(buf_span(&run->name), buf_span(&run[1].name)) == 0)
+		if (!all && i + 1 < runs->count && span_compare(run->name, run[1].name) == 0)
 			continue;
 		if (json) {
 			buf_clear(&line);
@@ -142,8 +139,6 @@ int run_jobs(struct opts *o)
 	lock_query_close(&query);
 	runs = sort_runs(&lines);
 	show_runs(&runs, name[0] != '\0', json);
-	for (size_t i = 0; i < runs.count; i++)
-		buf_done(&runs.v[i].name);
 	free(runs.v);
 	buf_done(&lines);
 	return name[0] != '\0' && runs.count == 0 ? TOOL_NO : TOOL_OK;
