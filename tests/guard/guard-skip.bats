@@ -16,7 +16,8 @@ teardown() { guard_teardown; }
 	verdict_is '75 breaker-open' breaker -N open -- touch ran
 	[[ $(jq -r .skip_detail record) == "breaker: 'touch' was not run: 'open' is open"* ]]
 	verdict_is '0 breaker-open' breaker -N open --else 'deadline 1m -- true' -- touch ran
-	echo old >last
+	breaker -N closed --else-last last -- touch ran
+	rm ran
 	verdict_is '0 breaker-open' breaker -N open --else-last last -- touch ran
 	verdict_is '75 breaker-open' deadline 1m -- backoff -n 2 --delay 1ms -- \
 	    breaker -N open -- touch ran
