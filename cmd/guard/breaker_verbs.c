@@ -3,6 +3,7 @@
 
 #include "base/deadline.h"
 #include "breaker.h"
+#include "guard/breaker_call.h"
 #include "tool/out.h"
 #include "tool/report/metrics.h"
 
@@ -78,23 +79,19 @@ static int run_breaker_check(struct opts *o)
 {
 	const char *store = parse_store_and_name(o);
 	struct breaker_update u = {.mode = BREAKER_CREATE};
-	struct breaker_ticket ignored;
+	struct breaker_call call = {.name = o->operands[0]};
 	enum breaker_decision decision;
 	struct breakers b;
-	int64_t wait_ns;
-	char text[32];
+	struct err why;
 
 	update_named_breaker(o, store, &u, &b);
 	report_breaker_fallback(&b.store, u.name);
-	decision = breaker_decide(&b.store.b, b.store.now.boot_ns, &ignored, &wait_ns);
+	decision = breaker_decide(&b.store.b, b.store.now.boot_ns, &call.ticket, &call.wait_ns);
 	close_breakers(&b);
 	if (decision != BREAKER_REFUSED)
 		return TOOL_OK;
-	if (wait_ns < 0)
-		tool_dief(TOOL_TEMPFAIL, "'%s' is open until you run 'breaker reset %s'",
-		          o->operands[0], o->operands[0]);
-	tool_dief(TOOL_TEMPFAIL, "'%s' is open; try again in %s", o->operands[0],
-	          deadline_format_wait(wait_ns, text));
+	breaker_explain_refusal(&call, &why);
+	tool_die(TOOL_TEMPFAIL, &why);
 }
 
 /* The result of a call that ran without the breaker. */

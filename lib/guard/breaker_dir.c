@@ -14,10 +14,6 @@
 
 static int create_and_open_dir(int parent, const char *path, struct err *e)
 {
-	const int dir = file_open_dir(&io_os, parent, path, e);
-
-	if (dir >= 0 || e->code != ENOENT)
-		return dir;
 	if (io_os.mkdirat(parent, path, 0700) < 0 && errno != EEXIST)
 		return err_sys(e, "make directory '%s'", path);
 	return file_open_dir(&io_os, parent, path, e);
