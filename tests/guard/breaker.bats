@@ -280,7 +280,7 @@ teardown() { guard_teardown; }
 	breaker check api
 	fail 5
 	run -75 breaker check api
-	[[ $output == "breaker: 'api' is open; try again in "*" s" ]]
+	[[ $output == "breaker: 'api' is open because calls have failed; try again in "*" s" ]]
 	run -1 breaker reset nosuch
 	[ "$output" = "breaker: there is no breaker 'nosuch'" ]
 }
