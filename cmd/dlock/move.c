@@ -17,7 +17,6 @@
 
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
-#include "base/text.h"
 #include "dlock/admin.h"
 #include "dlock/once.h"
 #include "holder.h"
@@ -229,9 +228,7 @@ static int compare_dated_runs(const void *a, const void *b)
 
 	if (x->began_ns != y->began_ns)
 		return x->began_ns < y->began_ns ? -1 : 1;
-	if (x->line.len != y->line.len)
-		return x->line.len < y->line.len ? -1 : 1;
-	return memcmp(x->line.p, y->line.p, x->line.len);
+	return span_compare(x->line, y->line);
 }
 
 /* Appends the newest distinct runs of two histories to *ret, oldest first. */

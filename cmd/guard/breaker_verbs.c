@@ -1,10 +1,8 @@
 /* breaker_verbs: the verbs that inspect breakers and change them manually. */
 #include <string.h>
 
-#include "base/deadline.h"
 #include "breaker.h"
 #include "guard/breaker_call.h"
-#include "tool/out.h"
 #include "tool/report/metrics.h"
 
 enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL, OPT_METRICS, OPT_NO_SCAN };

@@ -7,7 +7,6 @@
 #include "guard.h"
 #include "os/file.h"
 #include "os/lock/state_file.h"
-#include "os/wait.h"
 
 void parse_budget_option(struct budget_option *b, const struct opts *o)
 {

@@ -41,24 +41,20 @@ int lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, s
 	return l->store->forced_releases(l, ret, deadline_ns, e);
 }
 
-static int refuse_lock_move(struct err *e)
-{
-	return err_set(e, LOCK_UNSUPPORTED,
-	               "locks can be exported and imported only with a directory or postgresql://");
-}
+#define CANNOT_MOVE "locks can be exported and imported only with a directory or postgresql://"
 
 int lock_inventory(struct lock *l, uint64_t *ret_token, struct buf *ret_names, int64_t deadline_ns,
                    struct err *e)
 {
 	if (l->store->inventory == NULL)
-		return refuse_lock_move(e);
+		return err_set(e, LOCK_UNSUPPORTED, CANNOT_MOVE);
 	return l->store->inventory(l, ret_token, ret_names, deadline_ns, e);
 }
 
 int lock_raise_tokens(struct lock *l, uint64_t token, int64_t deadline_ns, struct err *e)
 {
 	if (l->store->raise_tokens == NULL)
-		return refuse_lock_move(e);
+		return err_set(e, LOCK_UNSUPPORTED, CANNOT_MOVE);
 	return l->store->raise_tokens(l, token, deadline_ns, e);
 }
 

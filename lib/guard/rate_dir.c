@@ -8,7 +8,6 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/lock/state_file.h"
-#include "os/wait.h"
 
 #define RATE_SUFFIX ".rate"
 

@@ -1,7 +1,6 @@
 /* file_move: what a directory contributes to moving its locks to or from another store. */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json_each.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/container_of.h"
-#include "base/count.h"
 #include "net/client/remote.h"
 #include "net/redis/redis_router.h"
 #include "net/redis/redis_text.h"
