@@ -81,7 +81,7 @@ struct lock *lock_new(const struct lock_store *store, const struct url *url,
 	*l = (struct lock){.store = store, .options = *options, .fd = -1, .path_fd = -1};
 	if (store->renew != NULL)
 		l->ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS;
-	if (store->open(l, url, e) == 0)
+	if (store->init(l, url, e) == 0)
 		return l;
 	lock_close(l);
 	return NULL;

@@ -175,7 +175,7 @@ int lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct er
 
 /* The texts that are stored with a lock's name, and outlive its holders. */
 enum lock_text {
-	LOCK_NOTE, /* One line, which is written durably. */
+	LOCK_NOTE, /* The note is a single line, which is written durably. */
 	LOCK_RUNS, /* The run history of a job: lines of JSON (dlock/once.h), which may be lost. */
 };
 

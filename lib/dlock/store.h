@@ -29,7 +29,7 @@ struct lock_store {
 
 	size_t size; /* The size of the store's own struct, which begins with a struct lock. */
 	/* Initializes the rest of that struct, which is zeroed.  close() also follows a failure. */
-	int (*open)(struct lock *l, const struct url *url, struct err *e);
+	int (*init)(struct lock *l, const struct url *url, struct err *e);
 	void (*close)(struct lock *l);
 
 	int (*try_acquire)(struct lock *l, int64_t deadline_ns, struct err *e);

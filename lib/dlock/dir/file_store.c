@@ -457,7 +457,7 @@ static int dir_lock_open(struct lock *l, const struct url *url, struct err *e)
 const struct lock_store file_store = {
     .schemes = 1u << URL_FILE,
     .size = sizeof(struct dir_lock),
-    .open = dir_lock_open,
+    .init = dir_lock_open,
     .try_acquire = dir_lock_try_acquire,
     .sync_token = dir_lock_sync_token,
     .release = dir_lock_release,

@@ -459,7 +459,7 @@ static int etcd_open(struct lock *l, const struct url *url, struct err *e)
 const struct lock_store etcd_store = {
     .schemes = 1u << URL_ETCD,
     .size = sizeof(struct etcd_lock),
-    .open = etcd_open,
+    .init = etcd_open,
     .try_acquire = etcd_try_acquire,
     .renew = etcd_renew,
     .release = etcd_release,

@@ -240,7 +240,7 @@ static int pg_lock_open(struct lock *l, const struct url *url, struct err *e)
 const struct lock_store pg_lock_store = {
     .schemes = 1u << URL_POSTGRESQL,
     .size = sizeof(struct pg_lock),
-    .open = pg_lock_open,
+    .init = pg_lock_open,
     .close = pg_lock_close,
     .try_acquire = pg_lock_try_acquire,
     .renew = pg_lock_renew,

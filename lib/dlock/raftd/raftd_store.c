@@ -331,7 +331,7 @@ static int raftd_lock_open(struct lock *l, const struct url *url, struct err *e)
 const struct lock_store raftd_store = {
     .schemes = 1u << URL_HTTP | 1u << URL_HTTPS | 1u << URL_UNIX,
     .size = sizeof(struct raftd_lock),
-    .open = raftd_lock_open,
+    .init = raftd_lock_open,
     .try_acquire = raftd_lock_try_acquire,
     .renew = raftd_lock_renew,
     .release = raftd_lock_release,

@@ -365,7 +365,7 @@ static int quorum_open(struct lock *l, const struct url *url, struct err *e)
 const struct lock_store quorum_store = {
     .schemes = 1u << URL_REDIS_QUORUM,
     .size = sizeof(struct quorum_lock),
-    .open = quorum_open,
+    .init = quorum_open,
     .try_acquire = quorum_try_acquire,
     .renew = quorum_renew,
     .release = quorum_release,

@@ -278,7 +278,7 @@ static int redis_open(struct lock *l, const struct url *url, struct err *e)
 const struct lock_store redis_store = {
     .schemes = 1u << URL_REDIS,
     .size = sizeof(struct redis_lock),
-    .open = redis_open,
+    .init = redis_open,
     .try_acquire = redis_try_acquire,
     .renew = redis_renew,
     .release = redis_release,
