@@ -5,6 +5,7 @@
 #include "audit.h"
 
 #include <pwd.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -78,11 +79,8 @@ static void audit_add_cell(struct table *table, const struct json_value *object,
 {
 	struct json_value value = json_each_find(object, key);
 	struct buf text = {0};
-	struct err ignored;
 
-	if (value.type == JSON_STRING)
-		(void)json_unescape(&text, value.p + 1, value.len - 2, &ignored);
-	else if (value.type != JSON_NONE)
+	if (!json_each_text(object, key, &text) && value.type != JSON_NONE)
 		(void)json_compact(&text, &value);
 	table_add(table, text.data, text.len);
 	buf_done(&text);
@@ -92,20 +90,15 @@ static void audit_add_row(struct table *table, const struct json_value *record)
 {
 	struct json_value by = json_each_find(record, "by");
 	struct json_value from = json_each_find(record, "from");
-	struct json_member first = {0};
-	struct json_each it;
+	struct json_value first = json_each_first(&from);
 
-	if (from.type == JSON_ARRAY) {
-		json_each_begin(&it, &from);
-		(void)json_each_next(&it, &first);
-	}
 	audit_add_cell(table, record, "time");
 	audit_add_cell(table, record, "name");
 	audit_add_cell(table, &by, "user");
 	audit_add_cell(table, &by, "host");
-	audit_add_cell(table, &first.value, "host");
-	audit_add_cell(table, &first.value, "pid");
-	audit_add_cell(table, &first.value, "token");
+	audit_add_cell(table, &first, "host");
+	audit_add_cell(table, &first, "pid");
+	audit_add_cell(table, &first, "token");
 	audit_add_cell(table, record, "why");
 }
 
@@ -174,67 +167,37 @@ int run_audit(struct opts *o)
 
 /* ---- Searching for a record */
 
-/* Returns true if the record lists `owner` among the holders that lost the lock. */
-static bool record_lists_owner(const struct json_value *record, const char *owner)
-{
-	struct json_value from = json_each_find(record, "from");
-	struct json_member member;
-	struct json_each it;
-
-	if (from.type != JSON_ARRAY)
-		return false;
-	json_each_begin(&it, &from);
-	while (json_each_next(&it, &member)) {
-		struct json_value value = json_each_find(&member.value, "owner");
-
-		if (json_string_is(&value, owner))
-			return true;
-	}
-	return false;
-}
-
-static void audit_append_member(struct buf *to, const struct json_value *object, const char *key)
-{
-	struct json_value value = json_each_find(object, key);
-	struct err ignored;
-
-	if (value.type == JSON_STRING)
-		(void)json_unescape(to, value.p + 1, value.len - 2, &ignored);
-}
-
 bool audit_find_forced_release(struct lock *lock, const char *name, const char *owner,
                                struct buf *ret)
 {
 	struct json_doc doc;
 	struct buf lines = {0};
+	char member[sizeof("\"owner\":\"\"") + ID_HEX_LEN];
 	struct err ignored;
 	bool found = false;
 
+	snprintf(member, sizeof(member), "\"owner\":\"%s\"", owner);
 	if (lock_forced_releases(lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored) < 0)
 		lines.len = 0;
 	for (struct span rest = buf_span(&lines), line; !found && span_next_line(&rest, &line);) {
 		struct json_value by;
 		struct json_value lock_name;
 
-		/*
-		 * Search for the owner id before parsing, because there can be many records and
-		 * most are about other holders.
-		 */
-		if (memmem(line.p, line.len, owner, ID_HEX_LEN) == NULL ||
+		/* Only the holders that have lost the lock have this member. */
+		if (memmem(line.p, line.len, member, strlen(member)) == NULL ||
 		    json_scan(line.p, line.len, &doc, &ignored) < 0)
 			continue;
 		lock_name = json_each_find(&doc.value, "name");
 		/* The release may have spelled a path differently. */
-		if ((!lock_name_is_path(name) && !json_string_is(&lock_name, name)) ||
-		    !record_lists_owner(&doc.value, owner))
+		if (!lock_name_is_path(name) && !json_string_is(&lock_name, name))
 			continue;
 		found = true;
 		by = json_each_find(&doc.value, "by");
-		audit_append_member(ret, &by, "user");
+		(void)json_each_text(&by, "user", ret);
 		buf_add_str(ret, " at ");
-		audit_append_member(ret, &by, "host");
+		(void)json_each_text(&by, "host", ret);
 		buf_add_str(ret, ": ");
-		audit_append_member(ret, &doc.value, "why");
+		(void)json_each_text(&doc.value, "why", ret);
 	}
 	buf_done(&lines);
 	return found;

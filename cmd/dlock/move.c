@@ -15,13 +15,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
-#include "base/text.h"
 #include "dlock/admin.h"
 #include "dlock/once.h"
 #include "holder.h"
 #include "os/clock.h"
-#include "os/rand.h"
 #include "os/wait.h"
 #include "query.h"
 #include "target.h"
@@ -48,9 +47,9 @@ static int read_job_records(struct lock *lock, struct moved_job *ret, struct err
 {
 	const int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
 
-	if (lock_read_note(lock, &ret->slots, deadline_ns, e) < 0)
+	if (lock_read_text(lock, LOCK_NOTE, &ret->slots, deadline_ns, e) < 0)
 		return -1;
-	return lock_read_runs(lock, &ret->runs, deadline_ns, e);
+	return lock_read_text(lock, LOCK_RUNS, &ret->runs, deadline_ns, e);
 }
 
 /* ---- Export */
@@ -81,27 +80,15 @@ static int export_job(const struct store_target *target, const char *name, struc
 	return r < 0 ? err_wrap(e, "export '%s'", name) : 0;
 }
 
-static int compare_job_names(const void *a, const void *b)
+static int export_jobs(const struct store_target *target, struct buf *names, struct err *e)
 {
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
-static int export_jobs(const struct store_target *target, struct span names, struct err *e)
-{
-	const char **sorted = tool_alloc(names.len / 2 + 1, sizeof(*sorted));
 	struct err ignored;
-	size_t count = 0;
-	int r = 0;
 
-	for (const char *name = NULL; span_next_name(names, &name);)
-		if (lock_check_name(name, &ignored) == 0)
-			sorted[count++] = name;
-	qsort(sorted, count, sizeof(*sorted), compare_job_names);
-	for (size_t i = 0; r == 0 && i < count; i++)
-		if (i == 0 || strcmp(sorted[i], sorted[i - 1]) != 0)
-			r = export_job(target, sorted[i], e);
-	free(sorted);
-	return r;
+	buf_sort_names(names);
+	for (const char *name = NULL; span_next_name(buf_span(names), &name);)
+		if (lock_check_name(name, &ignored) == 0 && export_job(target, name, e) < 0)
+			return -1;
+	return buf_ok(names, e);
 }
 
 /* The histories also name the jobs whose lock files have been removed. */
@@ -110,7 +97,8 @@ static int add_names_from_histories(struct lock *lock, struct buf *names, struct
 	struct buf lines = {0};
 	struct json_doc doc;
 	struct err ignored;
-	const int r = lock_read_runs(lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	const int r =
+	    lock_read_text(lock, LOCK_RUNS, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
 	for (struct span rest = buf_span(&lines), line; next_complete_line(&rest, &line);) {
 		if (json_scan(line.p, line.len, &doc, &ignored) < 0)
@@ -151,7 +139,7 @@ int run_dlock_export(struct opts *o)
 	        0 ||
 	    check_no_lock_is_held(query.lock, &e) < 0 ||
 	    add_names_from_histories(query.lock, &names, &e) < 0 ||
-	    export_jobs(&query.target, buf_span(&names), &e) < 0)
+	    export_jobs(&query.target, &names, &e) < 0)
 		tool_fail(&e);
 	tool_printf("{\"token\":\"%ju\"}\n", (uintmax_t)token);
 	buf_done(&names);
@@ -164,12 +152,8 @@ int run_dlock_export(struct opts *o)
 static int get_export_text(const struct json_doc *doc, const char *key, size_t max, struct buf *ret,
                            struct err *e)
 {
-	const struct json_value *value = json_find(doc, key);
-
-	if (value == NULL || value->type != JSON_STRING)
+	if (!json_each_text(&doc->value, key, ret))
 		return err_set(e, EINVAL, "the string '%s' is missing", key);
-	if (json_unescape(ret, value->p + 1, value->len - 2, e) < 0 || buf_ok(ret, e) < 0)
-		return -1;
 	if (ret->len > max || (ret->len > 0 && memchr(ret->data, '\0', ret->len) != NULL))
 		return err_set(e, EINVAL, "'%s' contains a NUL or has more than %zu bytes", key,
 		               max);
@@ -197,17 +181,12 @@ static int parse_moved_job(struct span line, struct moved_job *ret, struct err *
 
 static int parse_export_token(struct span line, uint64_t *ret, struct err *e)
 {
-	struct buf text = {0};
 	struct json_doc doc;
-	int r = json_scan(line.p, line.len, &doc, e);
 
-	if (r == 0)
-		r = get_export_text(&doc, "token", TEXT_U64_LEN, &text, e);
-	if (r == 0)
-		r = text_get_u64(text.len > 0 ? text.data : "", text.len, 0, LOCK_FLOOR_MAX, ret,
-		                 e);
-	buf_done(&text);
-	return r;
+	if (json_scan(line.p, line.len, &doc, e) < 0)
+		return -1;
+	*ret = json_each_u64(&doc.value, "token", UINT64_MAX);
+	return *ret <= LOCK_FLOOR_MAX ? 0 : err_set(e, EINVAL, "'token' is missing or invalid");
 }
 
 /* Checks every line before anything is written, and removes the last line from *input. */
@@ -249,9 +228,7 @@ static int compare_dated_runs(const void *a, const void *b)
 
 	if (x->began_ns != y->began_ns)
 		return x->began_ns < y->began_ns ? -1 : 1;
-	if (x->line.len != y->line.len)
-		return x->line.len < y->line.len ? -1 : 1;
-	return memcmp(x->line.p, y->line.p, x->line.len);
+	return span_compare(x->line, y->line);
 }
 
 /* Appends the newest distinct runs of two histories to *ret, oldest first. */
@@ -292,11 +269,11 @@ static int merge_job_records(struct lock *lock, const struct moved_job *job, str
 		n = -1;
 	/* The history comes first, so that the durable write of the slots also flushes it. */
 	if (n > 0 && new.runs.len > 0 && once_is_run_history(buf_span(&old.runs)))
-		n = lock_write_runs(lock, buf_span(&new.runs), wait_deadline_ms(REPLY_TIMEOUT_MS),
-		                    e);
+		n = lock_write_text(lock, LOCK_RUNS, buf_span(&new.runs),
+		                    wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n > 0 && new.slots.len > 0)
-		n = lock_write_note(lock, buf_span(&new.slots), wait_deadline_ms(REPLY_TIMEOUT_MS),
-		                    e);
+		n = lock_write_text(lock, LOCK_NOTE, buf_span(&new.slots),
+		                    wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	moved_job_done(&old);
 	moved_job_done(&new);
 	return n == 0 ? err_set(e, LOCK_BUSY, "the lock was lost; repeat the import") : n;
@@ -306,24 +283,11 @@ static int merge_job_records(struct lock *lock, const struct moved_job *job, str
 static int import_under_lock(const struct store_target *target, const struct moved_job *job,
                              uint64_t token, struct err *e)
 {
-	char owner[ID_HEX_LEN + 1] = "";
-	struct lock_options options = {.name = job != NULL ? job->name.data : IMPORT_LOCK,
-	                               .owner = owner,
-	                               .ttl_ns = LOCK_TTL_NS};
-	unsigned char id[ID_LEN];
-	struct buf holder = {0};
+	const char *name = job != NULL ? job->name.data : IMPORT_LOCK;
+	struct lock *lock = open_own_lock(target, name, e);
 	struct err ignored;
-	struct lock *lock;
 	int n;
 
-	if (rand_bytes(id, sizeof(id), e) < 0)
-		return -1;
-	id_put_hex(owner, id);
-	buf_add_char(&holder, '{');
-	json_add_str(&holder, "name", options.name);
-	buf_add_char(&holder, '}');
-	options.holder = buf_span(&holder);
-	lock = buf_ok(&holder, e) < 0 ? NULL : open_lock_at(target, &options, e);
 	n = lock == NULL ? -1 : lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n == 0)
 		n = err_set(e, LOCK_BUSY,
@@ -335,8 +299,7 @@ static int import_under_lock(const struct store_target *target, const struct mov
 		(void)lock_release(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
 	}
 	lock_close(lock);
-	buf_done(&holder);
-	return n < 0 ? err_wrap(e, "import '%s'", job != NULL ? options.name : "token") : 0;
+	return n < 0 ? err_wrap(e, "import '%s'", job != NULL ? name : "token") : 0;
 }
 
 static int import_jobs(const struct store_target *target, struct span lines, struct err *e)

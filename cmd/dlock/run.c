@@ -356,6 +356,8 @@ int run_dlock_job(struct dlock_job *job)
 
 	find_lock_store(job->store, &target);
 	choose_lease(job, &target.url);
+	if (target.url.scheme == URL_FILE)
+		lock_names_order_paths(&job->names);
 	create_lock_store_parents(&target);
 	for (;;) {
 		int64_t from_ns = clock_mono_ns();

@@ -1,9 +1,8 @@
 /* breaker_verbs: the verbs that inspect breakers and change them manually. */
 #include <string.h>
 
-#include "base/deadline.h"
 #include "breaker.h"
-#include "tool/out.h"
+#include "guard/breaker_call.h"
 #include "tool/report/metrics.h"
 
 enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL, OPT_METRICS, OPT_NO_SCAN };
@@ -32,93 +31,65 @@ static void update_named_breaker(const struct opts *o, const char *store, struct
 	}
 }
 
-/* Parses the arguments of `trip` or `reset`, and returns the store. */
-static const char *parse_manual_change(struct opts *o)
+static int apply_manual_change(struct breaker_store *s, void *trips, struct err *e)
 {
-	const char *store = NULL;
-
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_METRICS)
-			metrics_option(o);
-		else
-			store = o->arg;
-	opts_need(o, 1, 1, "NAME");
-	return store;
+	(void)e;
+	if (*(const bool *)trips)
+		breaker_trip(&s->b, &s->now);
+	else
+		breaker_reset(&s->b, &s->now);
+	return BREAKER_WRITE_STATE;
 }
 
 /* Runs `trip` or `reset`.  A change that other hosts cannot see is reported as a failure. */
-static int change_breaker_manually(struct opts *o, struct breaker_update *u)
+static int change_breaker_manually(struct opts *o, bool trips)
 {
-	const char *store = parse_manual_change(o);
+	struct breaker_update u = {.mode = trips ? BREAKER_CREATE : BREAKER_EXISTING,
+	                           .apply = apply_manual_change,
+	                           .arg = &trips};
+	const char *store = parse_store_and_name(o);
 	struct breakers b;
 	struct err e;
 
-	update_named_breaker(o, store, u, &b);
-	set_breaker_metrics(u->name, &b.store.b, BREAKER_SAME);
+	update_named_breaker(o, store, &u, &b);
+	set_breaker_metrics(u.name, &b.store.b, BREAKER_SAME);
 	metrics_write();
 	e = b.store.server_error;
 	close_breakers(&b);
 	if (e.code == 0)
 		return TOOL_OK;
 	err_wrap(&e, "'%s' was changed only on this host, and only until the server is back",
-	         u->name);
+	         u.name);
 	tool_fail(&e);
-}
-
-static int apply_breaker_trip(struct breaker_store *s, void *arg, struct err *e)
-{
-	(void)arg;
-	(void)e;
-	breaker_trip(&s->b, &s->now);
-	return BREAKER_WRITE_STATE;
 }
 
 static int run_breaker_trip(struct opts *o)
 {
-	struct breaker_update u = {.mode = BREAKER_CREATE, .apply = apply_breaker_trip};
-
-	return change_breaker_manually(o, &u);
-}
-
-static int apply_breaker_reset(struct breaker_store *s, void *arg, struct err *e)
-{
-	(void)arg;
-	(void)e;
-	breaker_reset(&s->b, &s->now);
-	return BREAKER_WRITE_STATE;
+	return change_breaker_manually(o, true);
 }
 
 static int run_breaker_reset(struct opts *o)
 {
-	struct breaker_update u = {.mode = BREAKER_EXISTING, .apply = apply_breaker_reset};
-
-	return change_breaker_manually(o, &u);
+	return change_breaker_manually(o, false);
 }
 
 static int run_breaker_check(struct opts *o)
 {
 	const char *store = parse_store_and_name(o);
 	struct breaker_update u = {.mode = BREAKER_CREATE};
-	struct breaker_ticket ignored;
+	struct breaker_call call = {.name = o->operands[0]};
 	enum breaker_decision decision;
 	struct breakers b;
-	int64_t wait_ns;
-	char text[32];
+	struct err why;
 
 	update_named_breaker(o, store, &u, &b);
 	report_breaker_fallback(&b.store, u.name);
-	decision = breaker_decide(&b.store.b, b.store.now.boot_ns, &ignored, &wait_ns);
-	if (decision != BREAKER_REFUSED && b.store.b.calls == 0)
-		explain_no("'%s' has recorded no calls yet; 'breaker status' lists all names",
-		           u.name);
+	decision = breaker_decide(&b.store.b, b.store.now.boot_ns, &call.ticket, &call.wait_ns);
 	close_breakers(&b);
 	if (decision != BREAKER_REFUSED)
 		return TOOL_OK;
-	if (wait_ns < 0)
-		tool_dief(TOOL_TEMPFAIL, "'%s' is open until you run 'breaker reset %s'",
-		          o->operands[0], o->operands[0]);
-	tool_dief(TOOL_TEMPFAIL, "'%s' is open; try again in %s", o->operands[0],
-	          deadline_format_wait(wait_ns, text));
+	breaker_explain_refusal(&call, &why);
+	tool_die(TOOL_TEMPFAIL, &why);
 }
 
 /* The result of a call that ran without the breaker. */
@@ -177,23 +148,18 @@ static int run_breaker_record(struct opts *o)
 static int inspect_breakers(struct opts *o, bool watches)
 {
 	const char *store = NULL;
-	bool json = false, all = false, no_scan = false;
+	bool json = false, all = false;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_JSON)
 			json = true;
 		else if (id == OPT_ALL)
 			all = true;
-		else if (id == OPT_NO_SCAN)
-			no_scan = true;
-		else
+		else if (id != OPT_NO_SCAN)
 			store = o->arg;
-	if (all && no_scan)
-		tool_usage(
-		    "--no-scan cannot be used with --all, because only breakers have an index");
 	if (watches)
 		return watch_breakers(o, store, json);
-	return all ? show_guards(o, json) : show_breakers(o, store, json, no_scan);
+	return all ? show_guards(o, json) : show_breakers(o, store, json);
 }
 
 static int run_breaker_status(struct opts *o)
@@ -214,7 +180,7 @@ static const struct opt store_options[] = {
 static const struct opt status_options[] = {
     {OPT_JSON, "json", NULL, NULL, "print JSON, one object per line"},
     {OPT_ALL, "all", NULL, NULL, "include the other guards"},
-    {OPT_NO_SCAN, "no-scan", NULL, NULL, "on Redis, read an index instead of all keys"},
+    {OPT_NO_SCAN, "no-scan", NULL, NULL, "has no effect"},
     {0},
 };
 

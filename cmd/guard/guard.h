@@ -94,9 +94,10 @@ struct chain {
 	struct sig sig;
 	/* Random id in the command's environment, by which its processes are found. */
 	char id[ID_HEX_LEN + 1];
-	pid_t term_sender;            /* The process whose TERM has stopped the command, or 0. */
-	bool has_listener;            /* A wrapper around the chain listens for its verdict. */
-	bool has_started;             /* A command, a fallback or a hook may have done work. */
+	pid_t term_sender; /* The process whose TERM has stopped the command, or 0. */
+	bool has_listener; /* A wrapper around the chain listens for its verdict. */
+	bool has_started;  /* A command, a fallback or a hook may have done work. */
+	bool has_tempfail; /* The job of an attempt has run, and has exited with status 75. */
 	struct job_evidence evidence; /* The notices and results of the attempts so far. */
 	/*
 	 * Descriptor of the handoff file (handoff.c), or 0 unless we continue the chain of another
@@ -287,7 +288,7 @@ void verdict_send(struct chain *c, const struct guard_result *end);
  */
 bool parse_on_away_option(const struct opts *o);
 
-/* Parses the arguments of a verb that takes only --store and NAME.  Returns the store, or NULL. */
+/* Parses NAME, --store and, if the verb has it, --metrics-file.  Returns the store, or NULL. */
 const char *parse_store_and_name(struct opts *o);
 
 /*
@@ -335,11 +336,6 @@ struct budget_option {
 
 /* Parses an argument of --budget such as "api:20%". */
 void parse_budget_option(struct budget_option *b, const struct opts *o);
-/*
- * Reads the number of retries that a budget has left, in millionths.  Returns false if the budget
- * is missing or unreadable.
- */
-bool read_budget_balance(int dir, const char *name, uint32_t *ret);
 /*
  * Credits the budget for a first attempt, or deducts a retry from it.  Returns false if no retry is
  * left.

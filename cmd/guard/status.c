@@ -4,16 +4,19 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/count.h"
 #include "base/deadline.h"
 #include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/url/percent.h"
 #include "breaker.h"
 #include "bulkhead.h"
 #include "dlock/admin.h"
+#include "guard/budget.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "tool/out.h"
@@ -30,7 +33,6 @@ struct status_view {
 	bool json;
 	struct table table;
 	size_t shown;
-	size_t own; /* How many of the lines shown belong to the running tool. */
 	int status; /* The exit status. */
 };
 
@@ -42,23 +44,6 @@ static bool is_requested_guard(struct status_view *v, const char *name)
 		if (strcmp(v->o->operands[i], name) == 0)
 			wanted = v->found[i] = true;
 	return wanted;
-}
-
-static void sort_wanted_names(struct status_view *v)
-{
-	for (const char *last = NULL;;) {
-		const char *next = NULL;
-
-		for (int i = 0; i < v->o->operand_count; i++)
-			if ((last == NULL || strcmp(v->o->operands[i], last) > 0) &&
-			    (next == NULL || strcmp(v->o->operands[i], next) < 0))
-				next = v->o->operands[i];
-		if (next == NULL)
-			break;
-		buf_add(&v->wanted, next, strlen(next) + 1);
-		last = next;
-	}
-	out_check_memory(&v->wanted);
 }
 
 /*
@@ -97,7 +82,6 @@ static void emit_guard_status_line(struct status_view *v, struct status_line *l)
 	char text[DEADLINE_TEXT_SIZE];
 
 	v->shown++;
-	v->own += strcmp(l->guard, tool_name()) == 0;
 	if (v->json) {
 		print_guard_json_line(&l->members);
 	} else {
@@ -167,14 +151,14 @@ static void show_all_breakers(struct status_view *v)
 static void show_budget_status(struct status_view *v, int dir, const char *name)
 {
 	struct status_line l = {.guard = "backoff", .name = name};
-	uint32_t left;
+	struct budget b;
 
-	if (!read_budget_balance(dir, name, &left))
+	if (!state_file_read(dir, name, BUDGET_SUFFIX, &b, sizeof(b)) || !budget_is_valid(&b))
 		return;
-	l.state = left < PERCENT_WHOLE ? "empty" : "free";
-	buf_printf(&l.details, "%u retries left", left / PERCENT_WHOLE);
+	l.state = b.left < PERCENT_WHOLE ? "empty" : "free";
+	buf_printf(&l.details, "%u retries left", b.left / PERCENT_WHOLE);
 	add_common_guard_json(&l);
-	json_add_u64(&l.members, "tries", left / PERCENT_WHOLE);
+	json_add_u64(&l.members, "tries", b.left / PERCENT_WHOLE);
 	emit_guard_status_line(v, &l);
 }
 
@@ -250,16 +234,14 @@ struct bulkhead_usage {
 static void count_bulkhead_holder(struct bulkhead_usage **list, size_t *count, const char *p,
                                   size_t len)
 {
-	const struct json_value *name;
-	const struct json_value *all;
 	struct bulkhead_usage usage = {.taken = 1};
 	struct json_doc d;
 	struct err e;
 
-	if (json_scan(p, len, &d, &e) < 0 || (name = json_find(&d, "name")) == NULL ||
-	    name->type != JSON_STRING || (all = json_find(&d, "holders")) == NULL ||
-	    json_get_u64(all, &usage.capacity, &e) < 0 ||
-	    json_unescape(&usage.name, name->p + 1, name->len - 2, &e) < 0)
+	if (json_scan(p, len, &d, &e) < 0)
+		return;
+	usage.capacity = json_each_u64(&d.value, "holders", 0);
+	if (usage.capacity == 0 || !json_each_text(&d.value, "name", &usage.name))
 		return;
 	buf_add_char(&usage.name, '\0');
 	out_check_memory(&usage.name);
@@ -273,18 +255,21 @@ static void count_bulkhead_holder(struct bulkhead_usage **list, size_t *count, c
 	(*list)[(*count)++] = usage;
 }
 
-static int count_bulkhead_waiters(const struct store_target *t, const char *name)
-{
-	struct buf lines = {0};
-	struct err ignored;
-	struct lock *l = open_bulkhead_lock(
-	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")},
-	    &ignored);
-	int n = l == NULL ? 0 : lock_waiters(l, &lines, wait_deadline_ms(STORE_REPLY_MS), &ignored);
+typedef int lock_query_fn(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 
+static int query_bulkhead(const struct store_target *t, const char *name, lock_query_fn *query,
+                          struct buf *ret, struct err *e)
+{
+	struct lock *l = open_bulkhead_lock(
+	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")}, e);
+	int n;
+
+	if (l == NULL)
+		return -1;
+	lock_include_overdue(l);
+	n = query(l, ret, wait_deadline_ms(STORE_REPLY_MS), e);
 	lock_close(l);
-	buf_done(&lines);
-	return n > 0 ? n : 0;
+	return n;
 }
 
 static void show_bulkhead_status(struct status_view *v, const struct store_target *t,
@@ -293,11 +278,15 @@ static void show_bulkhead_status(struct status_view *v, const struct store_targe
 	struct status_line l = {.guard = "bulkhead",
 	                        .name = p->name.data,
 	                        .state = p->taken < p->capacity ? "free" : "full"};
+	struct buf lines = {0};
+	struct err ignored;
 	int waiters;
 
 	if (!is_requested_guard(v, l.name))
 		return;
-	waiters = count_bulkhead_waiters(t, l.name);
+	waiters = query_bulkhead(t, l.name, lock_waiters, &lines, &ignored);
+	waiters = MAX(waiters, 0);
+	buf_done(&lines);
 	buf_printf(&l.details, "%ju of %ju taken, %d waiting", (uintmax_t)p->taken,
 	           (uintmax_t)p->capacity, waiters);
 	add_common_guard_json(&l);
@@ -305,24 +294,6 @@ static void show_bulkhead_status(struct status_view *v, const struct store_targe
 	json_add_u64(&l.members, "taken", p->taken);
 	json_add_u64(&l.members, "waiting", (uint64_t)waiters);
 	emit_guard_status_line(v, &l);
-}
-
-/* Appends the holders of a lock, or of all locks if the name is empty. */
-static int read_bulkhead_holders(const struct store_target *t, const char *name, struct buf *ret,
-                                 struct err *e)
-{
-	struct lock *l = open_bulkhead_lock(
-	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")}, e);
-	const int64_t deadline_ns = wait_deadline_ms(STORE_REPLY_MS);
-	int n;
-
-	if (l == NULL)
-		return -1;
-	lock_include_overdue(l);
-	n = *name == '\0' ? lock_list(l, ret, deadline_ns, e)
-	                  : lock_holders(l, ret, deadline_ns, e);
-	lock_close(l);
-	return n;
 }
 
 static void show_all_bulkheads(struct status_view *v)
@@ -339,9 +310,9 @@ static void show_all_bulkheads(struct status_view *v)
 		for (const char *name = NULL;
 		     n >= 0 && span_next_name(buf_span(&v->wanted), &name);)
 			if (lock_check_name(name, &e) == 0)
-				n = read_bulkhead_holders(&t, name, &lines, &e);
+				n = query_bulkhead(&t, name, lock_holders, &lines, &e);
 	} else if (t.url.scheme != URL_FILE || access(t.url.path, F_OK) == 0) {
-		n = read_bulkhead_holders(&t, "", &lines, &e);
+		n = query_bulkhead(&t, "", lock_list, &lines, &e);
 	}
 	if (n < 0)
 		report_unreadable_store(v, "bulkhead", &e);
@@ -366,18 +337,16 @@ int show_guards(const struct opts *o, bool json)
 	v.found = tool_alloc((size_t)o->operand_count + 1, sizeof(*v.found));
 	for (size_t i = 0; i < v.table.columns; i++)
 		table_add_str(&v.table, heads[i]);
-	sort_wanted_names(&v);
+	for (int i = 0; i < o->operand_count; i++)
+		buf_add(&v.wanted, o->operands[i], strlen(o->operands[i]) + 1);
+	buf_sort_names(&v.wanted);
+	out_check_memory(&v.wanted);
 	show_all_breakers(&v);
 	show_all_bulkheads(&v);
 	show_all_limits(&v);
 	show_all_budgets(&v);
 	if (!json && v.shown > 0)
 		table_print(&v.table);
-	if (!json && v.shown > 0 && v.own == 0 && o->operand_count == 0) {
-		tool_flush();
-		explain_no("'status' lists the guards of all tools; none of these belongs to %s",
-		           tool_name());
-	}
 	buf_done(&v.table.cells);
 	for (int i = 0; i < o->operand_count; i++)
 		if (!v.found[i] && v.status == TOOL_OK)

@@ -4,9 +4,7 @@
 
 int lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	if (l->store->waiters == NULL)
-		return lock_error_unsupported("cannot list the waiters of a lock", e);
-	return l->store->waiters(l, ret, deadline_ns, e);
+	return l->store->processes(l, LOCK_WAITERS, ret, deadline_ns, e);
 }
 
 bool lock_may_have_waiters(struct lock *l, uint32_t count)
@@ -35,36 +33,28 @@ void lock_include_overdue(struct lock *l)
 
 int lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
 {
-	if (l->store->force_release == NULL)
-		return lock_error_unsupported("cannot release another holder's lock", e);
 	return l->store->force_release(l, record, deadline_ns, e);
 }
 
 int lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	if (l->store->forced_releases == NULL)
-		return lock_error_unsupported("cannot keep records of forced releases", e);
 	return l->store->forced_releases(l, ret, deadline_ns, e);
 }
 
-static int refuse_lock_move(struct err *e)
-{
-	return err_set(e, LOCK_UNSUPPORTED,
-	               "locks can be exported and imported only with a directory or postgresql://");
-}
+#define CANNOT_MOVE "locks can be exported and imported only with a directory or postgresql://"
 
 int lock_inventory(struct lock *l, uint64_t *ret_token, struct buf *ret_names, int64_t deadline_ns,
                    struct err *e)
 {
 	if (l->store->inventory == NULL)
-		return refuse_lock_move(e);
+		return err_set(e, LOCK_UNSUPPORTED, CANNOT_MOVE);
 	return l->store->inventory(l, ret_token, ret_names, deadline_ns, e);
 }
 
 int lock_raise_tokens(struct lock *l, uint64_t token, int64_t deadline_ns, struct err *e)
 {
 	if (l->store->raise_tokens == NULL)
-		return refuse_lock_move(e);
+		return err_set(e, LOCK_UNSUPPORTED, CANNOT_MOVE);
 	return l->store->raise_tokens(l, token, deadline_ns, e);
 }
 

@@ -1,6 +1,7 @@
 #include "dlock/lock.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
@@ -8,6 +9,7 @@
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "dlock/store.h"
+#include "os/clock.h"
 
 int lock_check_name(const char *name, struct err *e)
 {
@@ -61,10 +63,35 @@ void lock_name_stem(char to[LOCK_STEM_SIZE], const char *name)
 	*to = '\0';
 }
 
+int lock_error_unsupported(const char *lacks, struct err *e)
+{
+	return err_set(e, LOCK_UNSUPPORTED, "this store %s, but " LOCK_STORE_NAMES("and") " can",
+	               lacks);
+}
+
+struct lock *lock_new(const struct lock_store *store, const struct url *url,
+                      const struct lock_options *options, struct err *e)
+{
+	struct lock *l = calloc(1, store->size);
+
+	if (l == NULL) {
+		err_set(e, ENOMEM, "out of memory");
+		return NULL;
+	}
+	*l = (struct lock){.store = store, .options = *options, .fd = -1, .path_fd = -1};
+	if (store->renew != NULL)
+		l->ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS;
+	if (store->init(l, url, e) == 0)
+		return l;
+	lock_close(l);
+	return NULL;
+}
+
 void lock_close(struct lock *l)
 {
 	if (l != NULL)
 		l->store->close(l);
+	free(l);
 }
 
 int lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
@@ -94,7 +121,7 @@ int lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 
 int lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	return l->store->holders(l, ret, deadline_ns, e);
+	return l->store->processes(l, LOCK_HOLDERS, ret, deadline_ns, e);
 }
 
 int lock_remove(struct lock *l, struct err *e)
@@ -105,23 +132,18 @@ int lock_remove(struct lock *l, struct err *e)
 	return l->store->remove(l, e);
 }
 
-int lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e)
+int lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                   struct err *e)
 {
-	return l->store->write_note(l, note, deadline_ns, e);
+	if (l->store->read_text == NULL)
+		return lock_error_unsupported("cannot record finished runs", e);
+	return l->store->read_text(l, kind, ret, deadline_ns, e);
 }
 
-int lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                    struct err *e)
 {
-	if (l->store->read_runs == NULL)
-		return err_set(e, LOCK_UNSUPPORTED, "this store keeps no record of runs");
-	return l->store->read_runs(l, ret, deadline_ns, e);
-}
-
-int lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e)
-{
-	if (l->store->write_runs == NULL)
-		return err_set(e, LOCK_UNSUPPORTED, "this store keeps no record of runs");
-	return l->store->write_runs(l, lines, deadline_ns, e);
+	return l->store->write_text(l, kind, text, deadline_ns, e);
 }
 
 /*
@@ -145,6 +167,13 @@ void lock_format_holder(struct buf *to, uint64_t token, int64_t left_ms, struct 
 		buf_add(to, d.value.p + 1, d.value.len - 2);
 	}
 	buf_add_str(to, "}\n");
+}
+
+const char *lock_mode_letter(const struct lock *l)
+{
+	if (l->options.seats > 0)
+		return "n";
+	return l->options.shared ? "s" : "x";
 }
 
 int64_t lock_ttl_ns(const struct lock *l)

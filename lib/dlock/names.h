@@ -10,6 +10,7 @@
 
 #include <stddef.h>
 
+#include "base/buf.h"
 #include "base/err.h"
 
 #define LOCK_NAMES_MAX 16
@@ -18,7 +19,7 @@ struct lock_names {
 	size_t count;
 	/* Sorted names without duplicates, each validated by lock_check_name(). */
 	const char *name[LOCK_NAMES_MAX];
-	char *text;
+	struct buf text;
 };
 
 /*
@@ -27,5 +28,11 @@ struct lock_names {
  */
 int lock_names_parse(struct lock_names *n, const char *list, struct err *e);
 void lock_names_done(struct lock_names *n);
+
+/*
+ * For a directory store, where a name can be a path: sorts such names by their real paths, and
+ * keeps one name for each file.
+ */
+void lock_names_order_paths(struct lock_names *n);
 
 #endif

@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/inotify.h>
 #include <unistd.h>
@@ -58,7 +57,8 @@ static int list_current_holders(struct dir_lock *f, struct buf *ret, struct err 
 	return buf_ok(ret, e) < 0 ? -1 : 1;
 }
 
-int dir_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int dir_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                       struct err *e)
 {
 	struct dir_lock *f = (struct dir_lock *)l;
 	int n = dir_lock_open_existing(f, e);
@@ -66,21 +66,9 @@ int dir_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struc
 	(void)deadline_ns;
 	if (n <= 0)
 		return n;
-	if (!file_is_locked(l->fd, LOCK_BYTE))
-		return 0;
-	return list_current_holders(f, ret, e);
-}
-
-int dir_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct dir_lock *f = (struct dir_lock *)l;
-
-	int n = dir_lock_open_existing(f, e);
-
-	(void)deadline_ns;
-	if (n <= 0)
-		return n;
-	return file_presence_list(PRESENCE_WAITS, f, ret, e);
+	if (role == LOCK_WAITERS)
+		return file_presence_list(PRESENCE_WAITS, f, ret, e);
+	return file_is_locked(l->fd, LOCK_BYTE) ? list_current_holders(f, ret, e) : 0;
 }
 
 bool dir_lock_may_have_waiters(struct lock *l, uint32_t count)
@@ -89,15 +77,6 @@ bool dir_lock_may_have_waiters(struct lock *l, uint32_t count)
 }
 
 /* ---- Listing all locks */
-
-static bool is_lock_file_name(const char *name)
-{
-	size_t len = strlen(name);
-	size_t suffix = strlen(FILE_SUFFIX);
-
-	return len > suffix && len < FILE_NAME_SIZE &&
-	       strcmp(name + len - suffix, FILE_SUFFIX) == 0;
-}
 
 /*
  * Returns true if any process holds a removed or replaced lock file of this directory.  This is
@@ -116,31 +95,28 @@ static bool has_held_replaced_file(const struct dir_lock *f)
 int dir_lock_list_all(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
 	const struct dir_lock *f = (struct dir_lock *)l;
-	struct dir_lock *entry = calloc(1, sizeof(*entry));
 	const bool skips_search = f->dir < 0 || !has_held_replaced_file(f);
 	struct buf names = {0};
 	int count = 0;
 	int n = 0;
 
-	if (entry == NULL)
-		return err_set(e, ENOMEM, "out of memory");
 	if (f->dir >= 0 && file_list(f->io, f->dir, &names, e) < 0)
 		n = -1;
 	for (const char *name = NULL; n >= 0 && span_next_name(buf_span(&names), &name);) {
-		if (!is_lock_file_name(name))
-			continue;
-		*entry = (struct dir_lock){
+		struct dir_lock entry = {
 		    .lock = {.fd = -1, .options.restores_file = l->options.restores_file},
 		    .io = f->io,
 		    .dir = f->dir,
 		    .skips_search = skips_search};
-		snprintf(entry->name, sizeof(entry->name), "%s", name);
-		n = dir_lock_holders(&entry->lock, ret, deadline_ns, e);
+
+		if (!dir_lock_is_file_of(name, FILE_SUFFIX))
+			continue;
+		snprintf(entry.name, sizeof(entry.name), "%s", name);
+		n = dir_lock_processes(&entry.lock, LOCK_HOLDERS, ret, deadline_ns, e);
 		count += n;
-		file_close(f->io, entry->lock.fd);
+		file_close(f->io, entry.lock.fd);
 	}
 	buf_done(&names);
-	free(entry);
 	return n < 0 ? -1 : count;
 }
 
@@ -220,7 +196,7 @@ int dir_lock_force_release(struct lock *l, struct span record, int64_t deadline_
 {
 	const struct dir_lock *f = (struct dir_lock *)l;
 	struct buf lines = {0};
-	int n = dir_lock_holders(l, &lines, deadline_ns, e);
+	int n = dir_lock_processes(l, LOCK_HOLDERS, &lines, deadline_ns, e);
 	int fd;
 	int r;
 

@@ -77,6 +77,9 @@ void dir_lock_file_name(char to[FILE_NAME_SIZE], const char *name);
 /* Builds the name of a file that belongs to the lock, by replacing FILE_SUFFIX with `suffix`. */
 void dir_lock_side_name(char to[SIDE_NAME_SIZE], const struct dir_lock *f, const char *suffix);
 
+/* Returns true if a file name consists of the stem of a lock and this suffix. */
+bool dir_lock_is_file_of(const char *file, const char *suffix);
+
 /*
  * Opens the lock file if it exists.  Returns 1 if it is open, 0 if it does not exist, or -1 on
  * error.
@@ -86,8 +89,8 @@ int dir_lock_open_existing(struct dir_lock *f, struct err *e);
 int dir_lock_open_or_create(struct dir_lock *f, struct err *e);
 
 /* These functions implement the operations of struct lock_store (dlock/store.h) for a directory. */
-int dir_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int dir_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int dir_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                       struct err *e);
 bool dir_lock_may_have_waiters(struct lock *l, uint32_t count);
 int dir_lock_list_all(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int dir_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);
@@ -96,10 +99,10 @@ int dir_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_n
 int dir_lock_inventory(struct lock *l, uint64_t *ret_token, struct buf *ret_names,
                        int64_t deadline_ns, struct err *e);
 int dir_lock_raise_tokens(struct lock *l, uint64_t token, int64_t deadline_ns, struct err *e);
-int dir_lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int dir_lock_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
-int dir_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int dir_lock_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
+int dir_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                       struct err *e);
+int dir_lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                        struct err *e);
 int dir_lock_remove(struct lock *l, struct err *e);
 
 #endif

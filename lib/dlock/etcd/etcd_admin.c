@@ -48,9 +48,9 @@ static int etcd_add_queue_entry(struct etcd_lock *c, struct etcd_queue *q,
 
 	if (key.type != JSON_STRING || key.escaped || key.len - 2 >= ETCD_KEY_SIZE)
 		return etcd_link_bad_reply(&c->link, e);
-	*p = (struct etcd_queue_entry){.token = etcd_json_number(entry, "create_revision"),
-	                               .lease = etcd_json_number(entry, "lease"),
-	                               .is_revoked = etcd_json_number(entry, "version") > 1,
+	*p = (struct etcd_queue_entry){.token = json_each_u64(entry, "create_revision", 0),
+	                               .lease = json_each_u64(entry, "lease", 0),
+	                               .is_revoked = json_each_u64(entry, "version", 0) > 1,
 	                               .at = q->text.len,
 	                               .max_holders = etcd_key_max_holders(&key)};
 	snprintf(p->key, sizeof(p->key), "%.*s", (int)key.len - 2, key.p + 1);
@@ -94,10 +94,8 @@ static int etcd_read_queue(struct etcd_lock *c, struct etcd_queue *q, int64_t de
 	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, false, deadline_ns, &d, e) < 0)
 		return -1;
 	header = json_each_find(&d.value, "header");
-	c->revision = etcd_json_number(&header, "revision");
+	c->revision = json_each_u64(&header, "revision", 0);
 	entries = json_each_find(&d.value, "kvs");
-	if (entries.type != JSON_ARRAY)
-		return 0;
 	q->entries = calloc(json_each_count(&entries) + 1, sizeof(*q->entries));
 	if (q->entries == NULL)
 		return err_set(e, ENOMEM, "out of memory");
@@ -119,49 +117,40 @@ static void etcd_queue_done(struct etcd_queue *q)
 static int64_t etcd_lease_ms(struct etcd_lock *c, uint64_t lease, const char *member,
                              int64_t deadline_ns, struct err *e)
 {
-	struct buf body = {0};
 	struct json_doc d;
-	int n;
+	const int n =
+	    etcd_link_call_lease(&c->link, "/v3/lease/timetolive", lease, deadline_ns, &d, e);
 
-	buf_printf(&body, "{\"ID\":\"%" PRIu64 "\"}", lease);
-	n = etcd_link_call(&c->link, "/v3/lease/timetolive", &body, false, deadline_ns, &d, e);
-	return n <= 0 ? n : (int64_t)etcd_json_number(&d.value, member) * 1000;
+	return n <= 0 ? n : (int64_t)json_each_u64(&d.value, member, 0) * 1000;
 }
 
-int etcd_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int etcd_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                   struct err *e)
 {
 	struct etcd_lock *c = (struct etcd_lock *)l;
 	struct etcd_queue q = {0};
 	const int r = etcd_read_queue(c, &q, deadline_ns, e);
+	const bool is_holder = role == LOCK_HOLDERS;
+	const size_t count = is_holder ? q.holders : q.count - q.holders;
 	struct err ignored;
 
-	for (size_t i = q.holders; r == 0 && i-- > 0;) {
-		const struct etcd_queue_entry *p = &q.entries[i];
+	for (size_t i = 0; r == 0 && i < count; i++) {
+		const struct etcd_queue_entry *p =
+		    &q.entries[is_holder ? count - 1 - i : q.holders + i];
+		const int64_t left_ms =
+		    is_holder ? etcd_lease_ms(c, p->lease, "TTL", deadline_ns, &ignored) : -1;
 
-		lock_format_holder(ret, p->token,
-		                   etcd_lease_ms(c, p->lease, "TTL", deadline_ns, &ignored),
+		lock_format_holder(ret, is_holder ? p->token : 0, left_ms,
 		                   (struct span){q.text.data + p->at, p->len});
 	}
 	etcd_queue_done(&q);
-	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)q.holders;
-}
-
-int etcd_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct etcd_queue q = {0};
-	const int r = etcd_read_queue((struct etcd_lock *)l, &q, deadline_ns, e);
-
-	for (size_t i = q.holders; r == 0 && i < q.count; i++)
-		lock_format_holder(ret, 0, -1,
-		                   (struct span){q.text.data + q.entries[i].at, q.entries[i].len});
-	etcd_queue_done(&q);
-	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)(q.count - q.holders);
+	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)count;
 }
 
 /* ---- Listing all locks */
 
 /*
- * Reads one page of keys, starting at *from, and appends their distinct lock names to *names, each
+ * Reads one page of keys, starting at *from, and appends their lock names to *names, each
  * followed by a NUL.  Sets *from to the start of the next page.  Returns the number of keys, or -1
  * on error.
  */
@@ -172,15 +161,13 @@ static int etcd_read_lock_names(struct etcd_lock *c, struct buf *from, struct bu
 	struct buf key = {0};
 	struct json_member m;
 	struct json_each it;
-	size_t last = 0; /* Offset of the last name in *names. */
 	int count = 0;
 	int n;
 
-	buf_add_str(&body, "{\"key\":\"");
-	base64_encode(&body, from->data, from->len);
-	buf_add_str(&body, "\",\"range_end\":\"");
-	base64_encode(&body, LOCKS_END, strlen(LOCKS_END));
-	buf_printf(&body, "\",\"limit\":\"%d\",\"keys_only\":true}", PAGE);
+	buf_add_char(&body, '{');
+	etcd_add_bytes(&body, "key", buf_span(from));
+	etcd_add_bytes(&body, "range_end", span_str(LOCKS_END));
+	buf_printf(&body, ",\"limit\":\"%d\",\"keys_only\":true}", PAGE);
 	n = etcd_link_get_range(&c->link, &body, deadline_ns, &it, e);
 	if (n <= 0)
 		return n;
@@ -197,10 +184,6 @@ static int etcd_read_lock_names(struct etcd_lock *c, struct buf *from, struct bu
 		if (len <= strlen(ETCD_PREFIX) || len - strlen(ETCD_PREFIX) > LOCK_NAME_MAX)
 			continue;
 		len -= strlen(ETCD_PREFIX);
-		if (names->len - last == len + 1 &&
-		    memcmp(names->data + last, key.data + strlen(ETCD_PREFIX), len) == 0)
-			continue;
-		last = names->len;
 		buf_add(names, key.data + strlen(ETCD_PREFIX), len);
 		buf_add_char(names, '\0');
 	}
@@ -223,12 +206,15 @@ int etcd_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *
 	do
 		n = etcd_read_lock_names(c, &from, &names, deadline_ns, e);
 	while (n == PAGE);
+	buf_sort_names(&names);
+	if (n >= 0)
+		n = buf_ok(&names, e);
 	for (const char *name = NULL; n >= 0 && span_next_name(buf_span(&names), &name);) {
 		if (etcd_encode_key(c->from, name, ",", e) < 0 ||
 		    etcd_encode_key(c->to, name, "-", e) < 0)
 			n = -1;
 		else
-			n = etcd_holders(l, ret, deadline_ns, e);
+			n = etcd_processes(l, LOCK_HOLDERS, ret, deadline_ns, e);
 		count += n;
 	}
 	buf_done(&names);
@@ -271,10 +257,9 @@ static int etcd_revoke_grant(struct etcd_lock *c, const struct etcd_queue_entry 
 	           "{\"key\":\"%s\",\"ignore_value\":true,\"lease\":\"%" PRIu64 "\"}}]}",
 	           p->key, p->key, c->link.lease);
 	n = etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e);
-	if (n >= 0) {
-		buf_printf(&body, "{\"ID\":\"%" PRIu64 "\"}", p->lease);
-		n = etcd_link_call(&c->link, "/v3/lease/revoke", &body, false, deadline_ns, &d, e);
-	}
+	if (n >= 0)
+		n = etcd_link_call_lease(&c->link, "/v3/lease/revoke", p->lease, deadline_ns, &d,
+		                         e);
 	if (n >= 0)
 		n = etcd_link_renew(&c->link, deadline_ns, e);
 	c->link.lease = 0; /* Closing the link would otherwise revoke the new lease. */
@@ -289,11 +274,10 @@ static int etcd_store_record(struct etcd_lock *c, uint64_t token, struct span re
 	struct json_doc d;
 
 	snprintf(key, sizeof(key), RECORDS "%020" PRIu64, token);
-	buf_add_str(&body, "{\"key\":\"");
-	base64_encode(&body, key, strlen(key));
-	buf_add_str(&body, "\",\"value\":\"");
-	base64_encode(&body, record.p, record.len);
-	buf_add_str(&body, "\"}");
+	buf_add_char(&body, '{');
+	etcd_add_bytes(&body, "key", span_str(key));
+	etcd_add_bytes(&body, "value", record);
+	buf_add_char(&body, '}');
 	return etcd_link_call_ok(&c->link, "/v3/kv/put", &body, false, deadline_ns, &d, e);
 }
 
@@ -328,11 +312,10 @@ int etcd_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, s
 	int count = 0;
 	int n;
 
-	buf_add_str(&body, "{\"key\":\"");
-	base64_encode(&body, RECORDS, strlen(RECORDS));
-	buf_add_str(&body, "\",\"range_end\":\"");
-	base64_encode(&body, RECORDS_END, strlen(RECORDS_END));
-	buf_printf(&body, "\",\"limit\":\"%d\",\"sort_order\":\"DESCEND\",\"sort_target\":\"MOD\"}",
+	buf_add_char(&body, '{');
+	etcd_add_bytes(&body, "key", span_str(RECORDS));
+	etcd_add_bytes(&body, "range_end", span_str(RECORDS_END));
+	buf_printf(&body, ",\"limit\":\"%d\",\"sort_order\":\"DESCEND\",\"sort_target\":\"MOD\"}",
 	           RECORDS_LISTED_MAX);
 	n = etcd_link_get_range(&c->link, &body, deadline_ns, &it, e);
 	if (n <= 0)

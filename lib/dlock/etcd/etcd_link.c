@@ -326,10 +326,8 @@ int etcd_link_get_range(struct etcd_link *l, struct buf *body, int64_t deadline_
 	if (etcd_link_call_ok(l, "/v3/kv/range", body, false, deadline_ns, &d, e) < 0)
 		return -1;
 	keys = json_each_find(&d.value, "kvs");
-	if (keys.type != JSON_ARRAY)
-		return 0;
 	json_each_begin(ret, &keys);
-	return 1;
+	return keys.type == JSON_ARRAY;
 }
 
 int etcd_link_bad_reply(const struct etcd_link *l, struct err *e)
@@ -338,22 +336,29 @@ int etcd_link_bad_reply(const struct etcd_link *l, struct err *e)
 	               httpc_host(l->http));
 }
 
-uint64_t etcd_json_number(const struct json_value *object, const char *key)
+void etcd_add_bytes(struct buf *to, const char *member, struct span bytes)
 {
-	struct json_value v = json_each_find(object, key);
-	struct err ignored;
-	uint64_t n = 0;
-
-	(void)json_get_u64(&v, &n, &ignored);
-	return n;
+	json_out_key(to, member);
+	buf_add_char(to, '"');
+	base64_encode(to, bytes.p, bytes.len);
+	buf_add_char(to, '"');
 }
 
 /* ---- The lease */
 
+int etcd_link_call_lease(struct etcd_link *l, const char *path, uint64_t lease, int64_t deadline_ns,
+                         struct json_doc *d, struct err *e)
+{
+	struct buf body = {0};
+
+	buf_printf(&body, "{\"ID\":\"%ju\"}", (uintmax_t)lease);
+	return etcd_link_call(l, path, &body, false, deadline_ns, d, e);
+}
+
 static bool etcd_apply_lease_ttl(struct etcd_link *l, const struct json_value *reply,
                                  int64_t sent_ns)
 {
-	uint64_t seconds = etcd_json_number(reply, "TTL");
+	uint64_t seconds = json_each_u64(reply, "TTL", 0);
 
 	if (seconds == 0 || seconds > INT32_MAX)
 		return false;
@@ -378,7 +383,7 @@ static int etcd_grant_lease(struct etcd_link *l, int64_t deadline_ns, struct err
 	if (n < 0)
 		return -1;
 	l->term = 0;
-	l->lease = n > 0 ? etcd_json_number(&d.value, "ID") : 0;
+	l->lease = n > 0 ? json_each_u64(&d.value, "ID", 0) : 0;
 	return l->lease != 0 && etcd_apply_lease_ttl(l, &d.value, sent_ns)
 	           ? 0
 	           : etcd_link_bad_reply(l, e);
@@ -387,7 +392,6 @@ static int etcd_grant_lease(struct etcd_link *l, int64_t deadline_ns, struct err
 int etcd_link_renew(struct etcd_link *l, int64_t deadline_ns, struct err *e)
 {
 	int64_t sent_ns = clock_mono_ns();
-	struct buf body = {0};
 	struct json_value result = {0};
 	struct json_value header;
 	struct json_doc d;
@@ -395,8 +399,7 @@ int etcd_link_renew(struct etcd_link *l, int64_t deadline_ns, struct err *e)
 
 	if (l->lease == 0)
 		return 0;
-	buf_printf(&body, "{\"ID\":\"%ju\"}", (uintmax_t)l->lease);
-	n = etcd_link_call(l, "/v3/lease/keepalive", &body, false, deadline_ns, &d, e);
+	n = etcd_link_call_lease(l, "/v3/lease/keepalive", l->lease, deadline_ns, &d, e);
 	if (n < 0)
 		return -1;
 	if (n > 0)
@@ -409,7 +412,7 @@ int etcd_link_renew(struct etcd_link *l, int64_t deadline_ns, struct err *e)
 		return 0;
 	}
 	header = json_each_find(&result, "header");
-	l->term = etcd_json_number(&header, "raft_term");
+	l->term = json_each_u64(&header, "raft_term", 0);
 	return 1;
 }
 
@@ -422,15 +425,13 @@ int etcd_link_ensure_lease(struct etcd_link *l, int64_t deadline_ns, struct err 
 
 bool etcd_link_revoke(struct etcd_link *l, int64_t deadline_ns)
 {
-	struct buf body = {0};
 	struct json_doc d;
 	struct err ignored;
 	int n;
 
 	if (l->lease == 0)
 		return true;
-	buf_printf(&body, "{\"ID\":\"%ju\"}", (uintmax_t)l->lease);
-	n = etcd_link_call(l, "/v3/lease/revoke", &body, false, deadline_ns, &d, &ignored);
+	n = etcd_link_call_lease(l, "/v3/lease/revoke", l->lease, deadline_ns, &d, &ignored);
 	l->lease = 0;
 	return n >= 0;
 }
@@ -439,5 +440,5 @@ bool etcd_link_confirms_renewal(const struct etcd_link *l, const struct json_val
 {
 	struct json_value header = json_each_find(reply, "header");
 
-	return l->term == 0 || l->term == etcd_json_number(&header, "raft_term");
+	return l->term == 0 || l->term == json_each_u64(&header, "raft_term", 0);
 }

@@ -23,7 +23,6 @@
  */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/base64.h"
@@ -132,8 +131,6 @@ static int etcd_find_own_key(struct etcd_lock *c, const struct json_value *entri
 	unsigned n = 0;
 
 	c->blocker[0] = '\0';
-	if (entries->type != JSON_ARRAY)
-		return err_set(e, NOT_QUEUED, "the lock's queue is empty");
 	json_each_begin(&it, entries);
 	while (json_each_next(&it, &m)) {
 		struct json_value key = json_each_find(&m.value, "key");
@@ -141,7 +138,7 @@ static int etcd_find_own_key(struct etcd_lock *c, const struct json_value *entri
 		if (key.type != JSON_STRING || key.escaped || key.len - 2 >= ETCD_KEY_SIZE)
 			return etcd_link_bad_reply(&c->link, e);
 		if (span_is((struct span){key.p + 1, key.len - 2}, span_str(c->own_key))) {
-			c->lock.token = etcd_json_number(&m.value, "create_revision");
+			c->lock.token = json_each_u64(&m.value, "create_revision", 0);
 			return c->blocker[0] == '\0';
 		}
 		if (max_holders > etcd_key_max_holders(&key))
@@ -165,7 +162,7 @@ static int etcd_parse_queue_reply(struct etcd_lock *c, const struct json_value *
 
 	if (!etcd_link_confirms_renewal(&c->link, reply))
 		return err_set(e, NOT_QUEUED, "the cluster has a new leader");
-	c->revision = etcd_json_number(&header, "revision");
+	c->revision = json_each_u64(&header, "revision", 0);
 	return etcd_find_own_key(c, &entries, e);
 }
 
@@ -222,11 +219,10 @@ static int etcd_enqueue(struct etcd_lock *c, bool even_if_blocked, int64_t deadl
 
 	buf_add_str(&body, "{\"compare\":[{");
 	etcd_add_enqueue_condition(&body, c, even_if_blocked);
-	buf_printf(&body, "}],\"success\":[{\"request_put\":{\"key\":\"%s\",\"lease\":\"%ju\",",
+	buf_printf(&body, "}],\"success\":[{\"request_put\":{\"key\":\"%s\",\"lease\":\"%ju\"",
 	           c->own_key, (uintmax_t)c->link.lease);
-	buf_add_str(&body, "\"value\":\"");
-	base64_encode(&body, c->lock.options.holder.p, c->lock.options.holder.len);
-	buf_add_str(&body, "\"}},{\"request_range\":");
+	etcd_add_bytes(&body, "value", c->lock.options.holder);
+	buf_add_str(&body, "}},{\"request_range\":");
 	etcd_add_queue_range(&body, c, QUEUE_MAX, true);
 	buf_add_str(&body, "}],\"failure\":[{\"request_range\":");
 	etcd_add_queue_range(&body, c, QUEUE_MAX, true);
@@ -307,11 +303,9 @@ static int etcd_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 static bool etcd_lists_valid_grant(const struct json_value *reply, const char *list)
 {
 	const struct json_value keys = json_each_find(reply, list);
-	struct json_member m;
-	struct json_each it;
+	const struct json_value key = json_each_first(&keys);
 
-	json_each_begin(&it, &keys);
-	return json_each_next(&it, &m) && etcd_json_number(&m.value, "version") == 1;
+	return json_each_u64(&key, "version", 0) == 1;
 }
 
 /* Renews the lease and also checks our key, which can be deleted or revoked by itself. */
@@ -446,49 +440,34 @@ static void etcd_close(struct lock *l)
 
 	on_death_cancel(&c->on_death);
 	etcd_link_close(&c->link);
-	free(c);
 }
 
-static struct lock *etcd_lock_new(const struct url *store, const struct lock_options *options,
-                                  struct err *e)
+static int etcd_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct etcd_lock *c = calloc(1, sizeof(*c));
-	const char *name = options->name;
+	struct etcd_lock *c = (struct etcd_lock *)l;
+	const struct lock_options *o = &l->options;
 
-	if (c == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	c->lock = (struct lock){
-	    .store = &etcd_store, .options = *options, .ttl_ns = options->ttl_ns, .fd = -1};
 	/* The ranges end at '-', which follows ',' in ASCII, and at 'y', which follows 'x'. */
-	if (etcd_encode_key(c->from, name, ",", e) == 0 &&
-	    etcd_encode_key(c->to, name, "-", e) == 0 &&
-	    etcd_encode_key(c->conflict_from, name, options->shared ? ",x" : ",", e) == 0 &&
-	    etcd_encode_key(c->conflict_to, name, options->shared ? ",y" : "-", e) == 0 &&
-	    etcd_link_open(&c->link, store, options, e) == 0)
-		return &c->lock;
-	etcd_close(&c->lock);
-	return NULL;
+	if (etcd_encode_key(c->from, o->name, ",", e) < 0 ||
+	    etcd_encode_key(c->to, o->name, "-", e) < 0 ||
+	    etcd_encode_key(c->conflict_from, o->name, o->shared ? ",x" : ",", e) < 0 ||
+	    etcd_encode_key(c->conflict_to, o->name, o->shared ? ",y" : "-", e) < 0)
+		return -1;
+	return etcd_link_open(&c->link, url, o, e);
 }
 
 const struct lock_store etcd_store = {
     .schemes = 1u << URL_ETCD,
-    .name = "etcd://",
-    .open_lock = etcd_lock_new,
+    .size = sizeof(struct etcd_lock),
+    .init = etcd_open,
     .try_acquire = etcd_try_acquire,
     .renew = etcd_renew,
     .release = etcd_release,
     .wait = etcd_wait,
-    .holders = etcd_holders,
-    .read_note = etcd_read_note,
-    .write_note = etcd_write_note,
-    .read_runs = etcd_read_runs,
-    .write_runs = etcd_write_runs,
+    .processes = etcd_processes,
+    .read_text = etcd_read_text,
+    .write_text = etcd_write_text,
     .close = etcd_close,
-    .seats = true,
-    .in_order = true,
-    .waiters = etcd_waiters,
     .list = etcd_list,
     .watch = etcd_watch,
     .force_release = etcd_force_release,

@@ -94,13 +94,6 @@ void pg_lock_add_key(struct pg_query *q, const struct pg_lock *p)
 	pg_add_str(q, p->lock.options.owner);
 }
 
-const char *pg_lock_mode(const struct pg_lock *p)
-{
-	if (p->lock.options.seats > 0)
-		return "n";
-	return p->lock.options.shared ? "s" : "x";
-}
-
 void pg_lock_set_expiry(struct pg_lock *p, int64_t left_ms)
 {
 	p->expiry_ns = left_ms < 0 || left_ms > INT32_MAX
@@ -163,7 +156,7 @@ static int pg_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *
 		return -1;
 	pg_lock_add_key(&q, p);
 	pg_add_int(&q, clock_mono_ns());
-	pg_add_str(&q, pg_lock_mode(p));
+	pg_add_str(&q, lock_mode_letter(&p->lock));
 	pg_add_int(&q, l->options.seats);
 	pg_add_bool(&q, l->options.in_order);
 	pg_add_bool(&q, !l->options.no_token);
@@ -232,50 +225,31 @@ static void pg_lock_close(struct lock *l)
 	on_death_cancel(&p->on_death);
 	if (l->options.pg == NULL)
 		pg_free(p->pg);
-	free(p);
 }
 
-static struct lock *pg_lock_new(const struct url *url, const struct lock_options *options,
-                                struct err *e)
+static int pg_lock_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct pg_lock *p = calloc(1, sizeof(*p));
+	struct pg_lock *p = (struct pg_lock *)l;
 
-	if (p == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	p->lock = (struct lock){.store = &pg_lock_store,
-	                        .options = *options,
-	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
-	                        .fd = -1};
 	p->expiry_ns = WAIT_FOREVER;
-	p->has_schema = options->pg != NULL;
-	p->pg = options->pg != NULL ? options->pg : pg_new(url, LOCK_DEFAULT_SCHEMA, e);
-	if (p->pg != NULL)
-		return &p->lock;
-	pg_lock_map_error(e);
-	free(p);
-	return NULL;
+	p->has_schema = l->options.pg != NULL;
+	p->pg = l->options.pg != NULL ? l->options.pg : pg_new(url, LOCK_DEFAULT_SCHEMA, e);
+	return p->pg != NULL ? 0 : pg_lock_map_error(e);
 }
 
 const struct lock_store pg_lock_store = {
     .schemes = 1u << URL_POSTGRESQL,
-    .name = "postgresql://",
-    .open_lock = pg_lock_new,
+    .size = sizeof(struct pg_lock),
+    .init = pg_lock_open,
     .close = pg_lock_close,
     .try_acquire = pg_lock_try_acquire,
     .renew = pg_lock_renew,
     .release = pg_lock_release,
     .wait = pg_lock_wait,
-    .holders = pg_lock_holders,
+    .processes = pg_lock_processes,
     .remove = pg_lock_remove,
-    .seats = true,
-    .in_order = true,
-    .read_note = pg_lock_read_note,
-    .write_note = pg_lock_write_note,
-    .read_runs = pg_lock_read_runs,
-    .write_runs = pg_lock_write_runs,
-    .waiters = pg_lock_waiters,
+    .read_text = pg_lock_read_text,
+    .write_text = pg_lock_write_text,
     .list = pg_lock_list,
     .watch = pg_lock_watch,
     .force_release = pg_lock_force_release,
@@ -287,5 +261,5 @@ const struct lock_store pg_lock_store = {
 
 struct lock *lock_open_with_client(const struct lock_options *options, struct err *e)
 {
-	return pg_lock_store.open_lock(pg_url(options->pg), options, e);
+	return lock_new(&pg_lock_store, pg_url(options->pg), options, e);
 }

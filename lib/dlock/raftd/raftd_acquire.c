@@ -19,47 +19,32 @@ enum lock_txn_result {
 	LOCK_TXN_CHANGED  /* An earlier check failed, because a key has changed since we read it. */
 };
 
-/* Adds an operation on the key that consists of the lock's key and `tail`. */
-static void txn_add_lock_key_operation(const struct raftd_lock *h, struct raftd_txn *t,
-                                       const char *tail, struct raftd_operation o)
-{
-	struct buf key = {0};
-
-	buf_add_str(&key, h->key.data);
-	buf_add_str(&key, tail);
-	o.key = buf_span(&key);
-	raftd_txn_add(t, &o);
-	t->body.failed |= key.failed;
-	buf_done(&key);
-}
-
 /*
  * Adds a check that the key was last modified at `index`, or that it does not exist if index is 0.
  */
-static void txn_add_index_check(const struct raftd_lock *h, struct raftd_txn *t, const char *tail,
-                                uint64_t index)
+static void txn_add_index_check(struct raftd_txn *t, const char *key, uint64_t index)
 {
-	txn_add_lock_key_operation(
-	    h, t, tail,
-	    (struct raftd_operation){.verb = index > 0 ? "check-index" : "check-not-exists",
-	                             .has_index = index > 0,
-	                             .index = index});
+	raftd_txn_add(
+	    t, &(struct raftd_operation){.verb = index > 0 ? "check-index" : "check-not-exists",
+	                                 .key = span_str(key),
+	                                 .has_index = index > 0,
+	                                 .index = index});
 }
 
 /*
  * Adds the operation that acquires the key, and deletes our key from the queue in the same
  * transaction.
  */
-static void txn_add_acquire(const struct raftd_lock *h, struct raftd_txn *t, const char *tail)
+static void txn_add_acquire(const struct raftd_lock *h, struct raftd_txn *t)
 {
 	if (h->queue_key[0] != '\0')
 		raftd_txn_add(
 		    t, &(struct raftd_operation){.verb = "delete", .key = span_str(h->queue_key)});
-	txn_add_lock_key_operation(h, t, tail,
-	                           (struct raftd_operation){.verb = "lock",
-	                                                    .has_value = true,
-	                                                    .value = h->lock.options.holder,
-	                                                    .session = raftd_lock_session(h)});
+	raftd_txn_add(t, &(struct raftd_operation){.verb = "lock",
+	                                           .key = span_str(h->own_key),
+	                                           .has_value = true,
+	                                           .value = h->lock.options.holder,
+	                                           .session = raftd_lock_session(h)});
 }
 
 /*
@@ -74,13 +59,11 @@ static int parse_txn_fencing_token(struct raftd_lock *h, const struct json_doc *
 	struct json_each it;
 	struct err ignored;
 
-	if (results.type == JSON_ARRAY) {
-		json_each_begin(&it, &results);
-		while (json_each_next(&it, &m)) {
-			struct json_value kv = json_each_find(&m.value, "KV");
+	json_each_begin(&it, &results);
+	while (json_each_next(&it, &m)) {
+		struct json_value kv = json_each_find(&m.value, "KV");
 
-			(void)raftd_entry_read(&kv, &entry, &ignored);
-		}
+		(void)raftd_entry_read(&kv, &entry, &ignored);
 	}
 	h->lock.token = entry.fence;
 	if (h->lock.token == 0)
@@ -100,7 +83,6 @@ static enum lock_txn_result commit_lock_txn(struct raftd_lock *h, struct raftd_t
 	struct json_member m;
 	struct json_each it;
 	struct json_doc d;
-	struct err ignored;
 	int n;
 
 	t->repeats = true;
@@ -119,13 +101,9 @@ static enum lock_txn_result commit_lock_txn(struct raftd_lock *h, struct raftd_t
 		return LOCK_TXN_ERROR;
 	}
 	json_each_begin(&it, &errors);
-	while (json_each_next(&it, &m)) {
-		struct json_value op = json_each_find(&m.value, "OpIndex");
-		uint64_t index = 0;
-
-		if (json_get_u64(&op, &index, &ignored) == 0 && index < last)
+	while (json_each_next(&it, &m))
+		if (json_each_u64(&m.value, "OpIndex", last) < last)
 			return LOCK_TXN_CHANGED;
-	}
 	h->session_suspect = true;
 	return LOCK_TXN_REFUSED;
 }
@@ -139,7 +117,7 @@ static int is_lock_key_free(struct raftd_lock *h, int64_t deadline_ns, struct er
 	struct raftd_entry entry;
 	struct json_doc d;
 
-	if (raftd_lock_get(h, "", "?consistent", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "?consistent", deadline_ns, &entry, &d, e) < 0)
 		return -1;
 	h->blocked_by_seats = false;
 	return entry.session.p == NULL || span_is(entry.session, raftd_lock_session(h));
@@ -165,12 +143,12 @@ static int raftd_acquire_exclusive(struct raftd_lock *h, int64_t deadline_ns, st
 
 		if (i > 0 && raftd_seat_find(h, &changed, &taken, deadline_ns, e) < 0)
 			return -1;
-		h->seat[0] = '\0';
+		memcpy(h->own_key, h->key, sizeof(h->key));
 		h->blocked_by_seats = i > 0 && taken > 0;
 		if (h->blocked_by_seats)
 			return 0;
-		txn_add_index_check(h, &t, RAFTD_SEATS, changed);
-		txn_add_acquire(h, &t, "");
+		txn_add_index_check(&t, h->seats_key, changed);
+		txn_add_acquire(h, &t);
 		r = commit_lock_txn(h, &t, e);
 	}
 	return r == LOCK_TXN_ERROR ? -1 : r == LOCK_TXN_ACQUIRED;
@@ -192,7 +170,7 @@ static int raftd_acquire_seat(struct raftd_lock *h, int64_t deadline_ns, struct 
 		unsigned taken;
 		int seat;
 
-		if (raftd_lock_get(h, "", "?consistent", deadline_ns, &key, &d, e) < 0)
+		if (raftd_lock_get(h, h->key, "?consistent", deadline_ns, &key, &d, e) < 0)
 			return -1;
 		h->blocked_by_seats = key.session.p == NULL;
 		if (!h->blocked_by_seats)
@@ -202,13 +180,13 @@ static int raftd_acquire_seat(struct raftd_lock *h, int64_t deadline_ns, struct 
 			return seat;
 		if (raftd_lock_ensure_session(h, raftd_lock_max_session_age(h), deadline_ns, e) < 0)
 			return -1;
-		txn_add_index_check(h, &t, "", key.index);
-		txn_add_lock_key_operation(
-		    h, &t, RAFTD_SEATS,
-		    (struct raftd_operation){.verb = "set",
-		                             .has_value = true,
-		                             .value = span_str(h->lock.options.owner)});
-		txn_add_acquire(h, &t, h->seat);
+		txn_add_index_check(&t, h->key, key.index);
+		raftd_txn_add(&t,
+		              &(struct raftd_operation){.verb = "set",
+		                                        .key = span_str(h->seats_key),
+		                                        .has_value = true,
+		                                        .value = span_str(h->lock.options.owner)});
+		txn_add_acquire(h, &t);
 		r = commit_lock_txn(h, &t, e);
 	}
 	return r == LOCK_TXN_ERROR ? -1 : r == LOCK_TXN_ACQUIRED;

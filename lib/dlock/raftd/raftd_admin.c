@@ -56,65 +56,39 @@ void raftd_lock_session_name(struct buf *to, struct span holder)
 	buf_add_char(to, '}');
 }
 
-/* ---- Sorting lines by a number */
+/* ---- Sorting a list by an index */
 
-struct sorted_line {
-	uint64_t number;
-	size_t at, len; /* Offset and length of the line in `text`. */
+struct indexed_value {
+	uint64_t index;
+	struct json_value value;
 };
 
-struct sorted_lines {
-	struct sorted_line *v;
-	size_t count;
-	struct buf text;
-};
-
-static int compare_sorted_lines(const void *a, const void *b)
+static int compare_indexes(const void *a, const void *b)
 {
-	const struct sorted_line *x = a;
-	const struct sorted_line *y = b;
+	const struct indexed_value *x = a;
+	const struct indexed_value *y = b;
 
-	return x->number < y->number ? -1 : x->number > y->number;
+	return x->index < y->index ? -1 : x->index > y->index;
 }
 
-/* Initializes *s with room for one line per element of a JSON array. */
-static int sorted_lines_init(struct sorted_lines *s, const struct json_value *list, struct err *e)
+/* Sorts the elements of an array by a member.  Returns their number, or -1.  Free *ret. */
+static int sort_by_index(const struct json_value *list, const char *key, struct indexed_value **ret,
+                         struct err *e)
 {
-	*s = (struct sorted_lines){.v = calloc(json_each_count(list) + 1, sizeof(*s->v))};
-	return s->v != NULL ? 0 : err_set(e, ENOMEM, "out of memory");
-}
+	struct json_member m;
+	struct json_each it;
+	int count = 0;
 
-static void sorted_lines_add(struct sorted_lines *s, uint64_t number, size_t from)
-{
-	s->v[s->count++] = (struct sorted_line){number, from, s->text.len - from};
-}
-
-/*
- * Appends the lines to *ret in the order of their numbers, and frees *s.  Returns the number of
- * lines, or -1 on error.
- */
-static int sorted_lines_finish(struct sorted_lines *s, struct buf *ret, struct err *e)
-{
-	int r = buf_ok(&s->text, e);
-
-	qsort(s->v, s->count, sizeof(*s->v), compare_sorted_lines);
-	for (size_t i = 0; r == 0 && i < s->count; i++)
-		buf_add(ret, s->text.data + s->v[i].at, s->v[i].len);
-	buf_done(&s->text);
-	free(s->v);
-	return r < 0 || buf_ok(ret, e) < 0 ? -1 : (int)s->count;
+	*ret = calloc(json_each_count(list) + 1, sizeof(**ret));
+	if (*ret == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	for (json_each_begin(&it, list); json_each_next(&it, &m);)
+		(*ret)[count++] = (struct indexed_value){json_each_u64(&m.value, key, 0), m.value};
+	qsort(*ret, (size_t)count, sizeof(**ret), compare_indexes);
+	return count;
 }
 
 /* ---- Sessions and holders */
-
-static uint64_t json_member_u64_or(const struct json_value *v, const char *key, uint64_t otherwise)
-{
-	struct json_value n = json_each_find(v, key);
-	struct err ignored;
-	uint64_t ret;
-
-	return json_get_u64(&n, &ret, &ignored) == 0 ? ret : otherwise;
-}
 
 /* Reads the list of all sessions, or only the session `id` if that is not empty. */
 static int fetch_lock_sessions(struct raftd_lock *h, struct span id, int64_t deadline_ns,
@@ -127,44 +101,43 @@ static int fetch_lock_sessions(struct raftd_lock *h, struct span id, int64_t dea
 int raftd_lock_session_index(struct raftd_lock *h, uint64_t *ret, int64_t deadline_ns,
                              struct err *e)
 {
-	struct json_member m;
-	struct json_each it;
+	struct json_value session;
 	struct json_doc d;
 
 	if (fetch_lock_sessions(h, raftd_lock_session(h), deadline_ns, &d, e) < 0)
 		return -1;
-	json_each_begin(&it, &d.value);
-	*ret = json_each_next(&it, &m) ? json_member_u64_or(&m.value, "CreateIndex", 0) : 0;
+	session = json_each_first(&d.value);
+	*ret = json_each_u64(&session, "CreateIndex", 0);
 	if (*ret == 0)
 		buf_clear(&h->session);
 	return *ret > 0;
 }
 
 /* Returns the time in ms until a session expires, or -1 if the server does not report it. */
-static int64_t fetch_session_left_ms(struct raftd_lock *h, const char *session, int64_t deadline_ns)
+static int64_t find_session_left_ms(const struct json_value *sessions, struct span id)
 {
 	struct json_member m;
 	struct json_each it;
-	struct json_doc d;
-	struct err ignored;
 
-	if (fetch_lock_sessions(h, span_str(session), deadline_ns, &d, &ignored) < 0)
-		return -1;
-	json_each_begin(&it, &d.value);
-	if (!json_each_next(&it, &m))
-		return -1;
-	return (int64_t)json_member_u64_or(&m.value, "LeftMs", UINT64_MAX);
+	json_each_begin(&it, sessions);
+	while (json_each_next(&it, &m)) {
+		struct json_value v = json_each_find(&m.value, "ID");
+
+		if (v.type == JSON_STRING && span_is((struct span){v.p + 1, v.len - 2}, id))
+			return (int64_t)json_each_u64(&m.value, "LeftMs", UINT64_MAX);
+	}
+	return -1;
 }
 
-int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+static int list_raftd_holders(struct raftd_lock *h, struct buf *ret, int64_t deadline_ns,
+                              struct err *e)
 {
-	struct raftd_lock *h = (struct raftd_lock *)l;
 	char session[RAFTD_SESSION_MAX + 1];
 	struct buf holder = {0};
 	struct raftd_entry entry;
 	struct json_doc d;
 
-	if (raftd_lock_get(h, "", "", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", deadline_ns, &entry, &d, e) < 0)
 		return -1;
 	if (entry.session.p == NULL) {
 		struct buf ignored = {0};
@@ -175,7 +148,9 @@ int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, str
 	}
 	raftd_lock_decode_value(&entry, &holder);
 	snprintf(session, sizeof(session), "%.*s", (int)entry.session.len, entry.session.p);
-	lock_format_holder(ret, entry.fence, fetch_session_left_ms(h, session, deadline_ns),
+	if (fetch_lock_sessions(h, span_str(session), deadline_ns, &d, e) < 0)
+		d.value.type = JSON_NONE;
+	lock_format_holder(ret, entry.fence, find_session_left_ms(&d.value, span_str(session)),
 	                   buf_span(&holder));
 	buf_done(&holder);
 	return buf_ok(ret, e) < 0 ? -1 : 1;
@@ -190,15 +165,13 @@ int raftd_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, str
 static bool session_is_for_lock(const struct raftd_lock *h, const struct json_value *session,
                                 struct buf *ret)
 {
-	struct json_value name = json_each_find(session, "Name");
 	const size_t prefix = strlen(NAME_PREFIX);
 	const struct json_value *lock;
 	struct json_doc d;
 	struct err ignored;
 
 	buf_clear(ret);
-	if (name.type != JSON_STRING ||
-	    json_unescape(ret, name.p + 1, name.len - 2, &ignored) < 0 || ret->len <= prefix ||
+	if (!json_each_text(session, "Name", ret) || ret->len <= prefix ||
 	    memcmp(ret->data, NAME_PREFIX, prefix) != 0)
 		return false;
 	buf_consume(ret, prefix);
@@ -217,7 +190,7 @@ static int get_holder_session_ids(struct raftd_lock *h, struct buf *ret, int64_t
 	struct json_doc d;
 	int n;
 
-	if (raftd_lock_get(h, "", "", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", deadline_ns, &entry, &d, e) < 0)
 		return -1;
 	if (entry.session.p != NULL)
 		buf_add(ret, entry.session.p, entry.session.len);
@@ -233,54 +206,43 @@ static bool session_id_is_listed(const struct buf *sessions, const struct json_v
 	       memmem(sessions->data, sessions->len, id->p + 1, id->len - 2) != NULL;
 }
 
-int raftd_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+static int list_raftd_waiters(struct raftd_lock *h, struct buf *ret, int64_t deadline_ns,
+                              struct err *e)
 {
-	struct raftd_lock *h = (struct raftd_lock *)l;
+	struct indexed_value *sessions = NULL;
 	struct buf holders = {0};
-	struct buf holder = {0};
-	struct json_member m;
-	struct json_each it;
+	struct buf waiter = {0};
 	struct json_doc d;
-	struct sorted_lines s;
+	int n = -1, count = 0;
 
-	if (get_holder_session_ids(h, &holders, deadline_ns, e) < 0 ||
-	    fetch_lock_sessions(h, (struct span){NULL, 0}, deadline_ns, &d, e) < 0 ||
-	    sorted_lines_init(&s, &d.value, e) < 0) {
-		buf_done(&holders);
-		return -1;
-	}
-	json_each_begin(&it, &d.value);
-	while (json_each_next(&it, &m)) {
-		struct json_value id = json_each_find(&m.value, "ID");
-		size_t from = s.text.len;
+	if (get_holder_session_ids(h, &holders, deadline_ns, e) == 0 &&
+	    fetch_lock_sessions(h, (struct span){NULL, 0}, deadline_ns, &d, e) == 0)
+		n = sort_by_index(&d.value, "CreateIndex", &sessions, e);
+	for (int i = 0; i < n; i++) {
+		const struct json_value id = json_each_find(&sessions[i].value, "ID");
 
 		if (session_id_is_listed(&holders, &id) ||
-		    !session_is_for_lock(h, &m.value, &holder))
+		    !session_is_for_lock(h, &sessions[i].value, &waiter))
 			continue;
-		lock_format_holder(&s.text, 0, -1, buf_span(&holder));
-		sorted_lines_add(&s, json_member_u64_or(&m.value, "CreateIndex", 0), from);
+		lock_format_holder(ret, 0, -1, buf_span(&waiter));
+		count++;
 	}
+	free(sessions);
 	buf_done(&holders);
-	buf_done(&holder);
-	return sorted_lines_finish(&s, ret, e);
+	buf_done(&waiter);
+	return n < 0 || buf_ok(ret, e) < 0 ? -1 : count;
+}
+
+int raftd_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                         struct err *e)
+{
+	struct raftd_lock *h = (struct raftd_lock *)l;
+
+	return role == LOCK_HOLDERS ? list_raftd_holders(h, ret, deadline_ns, e)
+	                            : list_raftd_waiters(h, ret, deadline_ns, e);
 }
 
 /* ---- Listing all locks */
-
-static int64_t find_session_left_ms(const struct json_value *sessions, struct span id)
-{
-	struct json_member m;
-	struct json_each it;
-
-	json_each_begin(&it, sessions);
-	while (json_each_next(&it, &m)) {
-		struct json_value v = json_each_find(&m.value, "ID");
-
-		if (v.type == JSON_STRING && span_is((struct span){v.p + 1, v.len - 2}, id))
-			return (int64_t)json_member_u64_or(&m.value, "LeftMs", UINT64_MAX);
-	}
-	return -1;
-}
 
 /* Copies a reply into *copy, so that *d stays valid after the next request. */
 static int copy_reply(struct json_doc *d, struct buf *copy, struct err *e)
@@ -344,8 +306,8 @@ int raftd_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 		return 0;
 	snprintf(query, sizeof(query), "?recurse&index=%" PRIu64 "&wait=%" PRId64 "ms",
 	         h->watch_index, left_ms);
-	r = raftd_lock_get(h, "", query, until_ns + WATCH_SLACK_MS * CLOCK_NS_PER_MS, &entry, &d,
-	                   e);
+	r = raftd_lock_get(h, h->key, query, until_ns + WATCH_SLACK_MS * CLOCK_NS_PER_MS, &entry,
+	                   &d, e);
 	if (r == 0)
 		h->watch_index = h->index;
 	return r;
@@ -368,18 +330,16 @@ static int create_session_like(struct raftd_lock *h, struct span other, struct b
 {
 	struct raftd_session s = {
 	    .name = span_str("revoked by dlock"), .has_lock_delay = true, .no_checks = true};
-	struct json_value ttl;
-	struct json_member m;
-	struct json_each it;
+	struct json_value session, ttl;
 	struct json_doc d;
 	char text[32] = "";
 
 	if (raftd_session_list(&h->remote, other, &d, e) < 0)
 		return -1;
-	json_each_begin(&it, &d.value);
-	if (!json_each_next(&it, &m))
+	session = json_each_first(&d.value);
+	if (session.type == JSON_NONE)
 		return 0;
-	ttl = json_each_find(&m.value, "TTL");
+	ttl = json_each_find(&session, "TTL");
 	if (ttl.type == JSON_STRING)
 		snprintf(text, sizeof(text), "%.*s", (int)ttl.len - 2, ttl.p + 1);
 	if (text_duration_ns(text, &s.ttl_ns, e) < 0)
@@ -426,7 +386,7 @@ static int revoke_grant(struct raftd_lock *h, const struct raftd_entry *entry, s
 static bool is_grant_of_lock(const struct raftd_lock *h, const struct raftd_entry *entry,
                              struct buf *ret)
 {
-	const size_t len = strlen(h->key.data);
+	const size_t len = strlen(h->key);
 	struct err ignored;
 
 	buf_clear(ret);
@@ -445,7 +405,7 @@ int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadlin
 	struct json_member m;
 	struct json_each it;
 	struct json_doc d;
-	int r = raftd_lock_read(h, h->key.data, "?recurse", deadline_ns, &d, e);
+	int r = raftd_lock_read(h, h->key, "?recurse", deadline_ns, &d, e);
 
 	if (r == 0 && (r = copy_reply(&d, &copy, e)) == 0)
 		json_each_begin(&it, &d.value);
@@ -470,25 +430,22 @@ int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadlin
 
 int raftd_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
-	struct raftd_lock *h = (struct raftd_lock *)l;
-	struct json_member m;
-	struct json_each it;
+	struct indexed_value *records = NULL;
 	struct json_doc d;
-	struct sorted_lines s;
+	int count;
 
-	if (raftd_lock_read(h, RECORDS, "?recurse", deadline_ns, &d, e) < 0 ||
-	    sorted_lines_init(&s, &d.value, e) < 0)
+	if (raftd_lock_read((struct raftd_lock *)l, RECORDS, "?recurse", deadline_ns, &d, e) < 0)
 		return -1;
-	json_each_begin(&it, &d.value);
-	while (json_each_next(&it, &m)) {
-		const struct raftd_entry entry = {.value = json_each_find(&m.value, "Value")};
-		size_t from = s.text.len;
+	count = sort_by_index(&d.value, "ModifyIndex", &records, e);
+	for (int i = 0; i < count; i++) {
+		const struct raftd_entry entry = {.value =
+		                                      json_each_find(&records[i].value, "Value")};
 
-		raftd_lock_decode_value(&entry, &s.text);
-		buf_add_char(&s.text, '\n');
-		sorted_lines_add(&s, json_member_u64_or(&m.value, "ModifyIndex", 0), from);
+		raftd_lock_decode_value(&entry, ret);
+		buf_add_char(ret, '\n');
 	}
-	return sorted_lines_finish(&s, ret, e);
+	free(records);
+	return buf_ok(ret, e) < 0 ? -1 : count;
 }
 
 int raftd_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,

@@ -13,7 +13,6 @@
  */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -158,7 +157,7 @@ static int session_holds_lock(struct raftd_lock *h, struct raftd_entry *ret, int
 {
 	struct json_doc d;
 
-	if (raftd_lock_get(h, h->seat, "?consistent", deadline_ns, ret, &d, e) < 0)
+	if (raftd_lock_get(h, h->own_key, "?consistent", deadline_ns, ret, &d, e) < 0)
 		return -1;
 	return ret->session.p != NULL && span_is(ret->session, raftd_lock_session(h));
 }
@@ -208,13 +207,15 @@ static int64_t session_age_deadline(const struct raftd_lock *h, int64_t age_ns, 
 static int wait_for_seats(struct raftd_lock *h, int64_t until_ns, struct err *e)
 {
 	const bool is_exclusive = !h->lock.options.shared && h->lock.options.seats == 0;
+	struct raftd_entry first;
+	struct json_doc d;
 	uint64_t changed;
 	unsigned taken;
 	int n = raftd_seat_find(h, &changed, &taken, wait_deadline_ms(REQUEST_TIMEOUT_MS), e);
 
 	if (n < 0 || (is_exclusive ? taken == 0 : n > 0))
 		return n < 0 ? -1 : 0;
-	return raftd_seat_wait(h, until_ns, e);
+	return raftd_lock_await_change(h, h->seats_key, true, until_ns, &first, &d, e);
 }
 
 static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err *e)
@@ -226,7 +227,7 @@ static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err 
 	 * Read the key again first.  The index from an earlier read, when the key was free, is of
 	 * no use for the blocking query.
 	 */
-	if (raftd_lock_get(h, "", "", wait_deadline_ms(REQUEST_TIMEOUT_MS), &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", wait_deadline_ms(REQUEST_TIMEOUT_MS), &entry, &d, e) < 0)
 		return -1;
 	if (entry.session.p == NULL) {
 		int64_t next_ns = wait_deadline_ms(h->free_polls++ > 0 ? POLL_MS : 0);
@@ -235,7 +236,7 @@ static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err 
 		return wait_ready(NULL, 0, lock_min_ns(next_ns, until_ns), e);
 	}
 	h->free_polls = 0;
-	if (raftd_lock_await_change(h, h->key.data, false, until_ns, &entry, &d, e) < 0)
+	if (raftd_lock_await_change(h, h->key, false, until_ns, &entry, &d, e) < 0)
 		return -1;
 	h->seen_free = entry.key.type != JSON_NONE && entry.session.p == NULL;
 	return 0;
@@ -297,68 +298,51 @@ static void raftd_lock_close(struct lock *l)
 	(void)destroy_lock_session(h, wait_deadline_ms(CLEANUP_TIMEOUT_MS), &ignored);
 	on_death_cancel(&h->on_death);
 	raftd_client_close(&h->remote);
-	buf_done(&h->key);
 	buf_done(&h->session);
 	buf_done(&h->txn_entries);
-	free(h);
 }
 
-static struct lock *raftd_lock_new(const struct url *url, const struct lock_options *options,
-                                   struct err *e)
+static int raftd_lock_open(struct lock *l, const struct url *url, struct err *e)
 {
+	struct raftd_lock *h = (struct raftd_lock *)l;
+	const struct lock_options *options = &l->options;
 	struct httpc_config cfg = {.url = url,
 	                           .limits = {.body_max = LOCK_REPLY_MAX},
 	                           .key = options->key,
 	                           .read_key = options->read_key,
 	                           .ca = options->ca};
-	struct raftd_lock *h = calloc(1, sizeof(*h));
 	uint64_t random;
 
-	if (h == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	h->lock = (struct lock){.store = &raftd_store,
-	                        .options = *options,
-	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
-	                        .fd = -1};
 	h->remote = (struct remote){.bearer = options->bearer, .caller_retries = true};
-	/*
-	 * Use the random owner id to choose the first host, which spreads the clients over the
-	 * hosts.
-	 */
+	/* The random owner id chooses the first host, which spreads the clients over the hosts. */
 	if (strlen(options->owner) >= 8 && text_get_hex(options->owner, 8, &random) == 0)
 		cfg.start = (uint32_t)random;
-	buf_add_str(&h->key, RAFTD_LOCK_KEYS);
-	buf_add(&h->key, options->name, strlen(options->name) + 1);
-	if (raftd_client_open(&h->remote, &cfg, e) == 0 && buf_ok(&h->key, e) == 0)
-		return &h->lock;
+	snprintf(h->key, sizeof(h->key), RAFTD_LOCK_KEYS "%s", options->name);
+	snprintf(h->seats_key, sizeof(h->seats_key), RAFTD_LOCK_KEYS "%s" RAFTD_SEATS,
+	         options->name);
+	memcpy(h->own_key, h->key, sizeof(h->key));
+	if (raftd_client_open(&h->remote, &cfg, e) == 0)
+		return 0;
 	if (e->code == EINVAL)
 		e->code = LOCK_UNSUPPORTED;
-	raftd_lock_close(&h->lock);
-	return NULL;
+	return -1;
 }
 
 const struct lock_store raftd_store = {
     .schemes = 1u << URL_HTTP | 1u << URL_HTTPS | 1u << URL_UNIX,
-    .name = "http:// (raftd)",
-    .open_lock = raftd_lock_new,
+    .size = sizeof(struct raftd_lock),
+    .init = raftd_lock_open,
     .try_acquire = raftd_lock_try_acquire,
     .renew = raftd_lock_renew,
     .release = raftd_lock_release,
     .wait = raftd_lock_wait,
-    .holders = raftd_lock_holders,
+    .processes = raftd_lock_processes,
     .close = raftd_lock_close,
-    .seats = true,
-    .in_order = true,
-    .waiters = raftd_lock_waiters,
     .list = raftd_lock_list,
     .watch = raftd_lock_watch,
     .force_release = raftd_lock_force_release,
     .forced_releases = raftd_lock_forced_releases,
     .check_health = raftd_lock_check_health,
-    .read_note = raftd_lock_read_note,
-    .write_note = raftd_lock_write_note,
-    .read_runs = raftd_lock_read_runs,
-    .write_runs = raftd_lock_write_runs,
+    .read_text = raftd_lock_read_text,
+    .write_text = raftd_lock_write_text,
 };

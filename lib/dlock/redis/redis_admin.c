@@ -104,9 +104,11 @@ static int redis_format_process_list(redisReply *reply, struct buf *ret, int64_t
 	return buf_ok(ret, e) < 0 ? -1 : count;
 }
 
-static int redis_list_processes(struct redis_lock *r, const char *script, struct buf *ret,
-                                int64_t deadline_ns, struct err *e)
+int redis_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                    struct err *e)
 {
+	struct redis_lock *r = (struct redis_lock *)l;
+	const char *script = role == LOCK_HOLDERS ? redis_holders_script : redis_waiters_script;
 	redisReply *reply = redis_run_script(r, script, (const char *[]){NULL}, deadline_ns, e);
 	int64_t least_ms = INT64_MAX;
 	int n = reply == NULL ? -1 : redis_format_process_list(reply, ret, &least_ms, e);
@@ -115,18 +117,6 @@ static int redis_list_processes(struct redis_lock *r, const char *script, struct
 	                          ? WAIT_FOREVER
 	                          : wait_deadline_ms(least_ms + REDIS_EXPIRY_MARGIN_MS);
 	return n;
-}
-
-int redis_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	return redis_list_processes((struct redis_lock *)l, redis_holders_script, ret, deadline_ns,
-	                            e);
-}
-
-int redis_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	return redis_list_processes((struct redis_lock *)l, redis_waiters_script, ret, deadline_ns,
-	                            e);
 }
 
 /* ---- Listing all locks */
@@ -142,7 +132,7 @@ int redis_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err 
 		if (strlen(keys.key[i]) >= sizeof(r->key))
 			continue;
 		snprintf(r->key, sizeof(r->key), "%s", keys.key[i]);
-		n = redis_holders(l, ret, deadline_ns, e);
+		n = redis_processes(l, LOCK_HOLDERS, ret, deadline_ns, e);
 		count += n;
 	}
 	redis_keys_done(&keys);
@@ -173,7 +163,7 @@ static int force_release_in_cluster(struct redis_lock *r, const char *record, in
 	const char *argv[] = {"EVAL", STORE_RECORD "return 1", "1", r->records_key,
 	                      record, r->records_key};
 	struct buf holders = {0};
-	const int n = redis_holders(&r->lock, &holders, deadline_ns, e);
+	const int n = redis_processes(&r->lock, LOCK_HOLDERS, &holders, deadline_ns, e);
 	redisReply *reply;
 
 	buf_done(&holders);
@@ -249,7 +239,7 @@ static bool is_redis_memory_full(const redisReply *info)
 	       strtoll(redis_info_field(info, "\nused_memory:").p, NULL, 10) > limit;
 }
 
-const char redis_time_script[] = REDIS_NOW "return string.format('%.0f', now)";
+const char redis_time_script[] = REDIS_NOW "return now";
 
 static void read_redis_info(const redisReply *reply, struct lock_health *ret)
 {
@@ -361,16 +351,13 @@ int redis_check_health(struct lock *l, struct lock_health *ret, int64_t deadline
 	struct redis_lock *r = (struct redis_lock *)l;
 	redisReply *reply =
 	    redis_run_script(r, redis_time_script, (const char *[]){NULL}, deadline_ns, e);
-	struct err ignored;
-	uint64_t ms;
 
 	if (reply == NULL)
 		return -1;
-	if (reply->type != REDIS_REPLY_STRING ||
-	    text_u64(reply->str, 1, INT64_MAX / CLOCK_NS_PER_MS, &ms, &ignored) < 0)
+	if (reply->type != REDIS_REPLY_INTEGER ||
+	    __builtin_mul_overflow(reply->integer, CLOCK_NS_PER_MS, &ret->lease_clock_ns))
 		return redis_bad_reply(reply, e);
 	freeReplyObject(reply);
-	ret->lease_clock_ns = (int64_t)ms * CLOCK_NS_PER_MS;
 	ret->has_async_failover = r->url->topology != URL_DIRECT;
 	check_redis_info(r->conn, ret, deadline_ns);
 	if (ret->problem == NULL)

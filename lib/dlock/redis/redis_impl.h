@@ -39,10 +39,7 @@ struct redis_lock {
 	struct redis_links *subscriber;
 	/* The last script was sent again after a failure, so it may have run twice. */
 	bool repeated;
-	/*
-	 * We may not subscribe to our own channel, so we wait outside the queue and react to every
-	 * release.
-	 */
+	/* We may not subscribe to our own channel, so we poll outside the queue. */
 	bool bypasses_queue;
 	/* A request has failed since we subscribed, so the subscriber may be cut off too. */
 	bool must_resubscribe;
@@ -109,12 +106,6 @@ struct redis_lock {
 	"  end "                                                                          \
 	"end "
 
-/* Removes the grant of the owner ARGV[1].  Sets `n` to 1 if it was valid, and `revoked` if not. */
-#define REDIS_REMOVE_GRANT                                                                    \
-	"local n = redis.call('HDEL', KEYS[1], ARGV[1]) "                                     \
-	"local revoked = n == 0 and redis.call('HDEL', KEYS[1], ARGV[1] .. ',revoked') == 1 " \
-	"if redis.call('HLEN', KEYS[1]) == 1 then redis.call('PEXPIRE', KEYS[1], 86400000) end "
-
 /*
  * redis_acquire_script takes the arguments OWNER MODE TTL HOLDER SEATS NOW.  MODE is x, s or n,
  * followed by '+' for options.in_order, and times are in ms.  It returns {1, token} or {0, ms until
@@ -124,6 +115,9 @@ struct redis_lock {
  */
 extern const char redis_acquire_script[];
 extern const char redis_renew_script[];
+
+/* Takes OWNER, and returns 1, or 0 if the lock was lost. */
+extern const char redis_release_script[];
 
 /*
  * These scripts list the holders and the waiters as {token, ms left, description, ...}.  For a
@@ -138,7 +132,7 @@ extern const char redis_waiters_script[];
  */
 extern const char redis_force_script[];
 
-/* Returns the server's time in ms, as a string. */
+/* Returns the server's time in ms. */
 extern const char redis_time_script[];
 
 /* ---- Connections (redis_link.c) */
@@ -175,9 +169,8 @@ int redis_bad_reply(redisReply *reply, struct err *e);
 int redis_unreachable(const struct redis_lock *r, const char *what, struct err *e);
 
 /*
- * Opens or replaces the subscriber connection.  With `to_releases`, it subscribes to the lock's
- * channel, on which every release is published.  Unless `suffix` is NULL, it subscribes to the
- * channel dlock:NAME,SUFFIX.
+ * Opens or replaces the subscriber connection, and subscribes to the channel dlock:NAME,SUFFIX.
+ * With `to_releases`, it also subscribes to the lock's channel, which reports every release.
  */
 int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, struct err *e);
 
@@ -197,24 +190,21 @@ void redis_disconnect(struct redis_lock *r);
 
 /* ---- Waiting (redis_queue.c) */
 
-/* Returns the requested lock mode: 'x' for exclusive, 's' for shared, or 'n' for a semaphore. */
-char redis_lock_mode(const struct redis_lock *r);
-
 /* Removes us from the queue of waiters.  Errors are ignored, because our entry expires anyway. */
 void redis_leave_queue(struct redis_lock *r);
 
 /* ---- The operations of struct lock_store (dlock/store.h) */
 int redis_wait(struct lock *l, int64_t deadline_ns, struct err *e);
-int redis_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int redis_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+int redis_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                    struct err *e);
 int redis_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int redis_watch(struct lock *l, int64_t deadline_ns, struct err *e);
 int redis_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
 int redis_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int redis_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns, struct err *e);
-int redis_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int redis_write_note(struct lock *l, struct span note, int64_t deadline_ns, struct err *e);
-int redis_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int redis_write_runs(struct lock *l, struct span lines, int64_t deadline_ns, struct err *e);
+int redis_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                    struct err *e);
+int redis_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
+                     struct err *e);
 
 #endif

@@ -11,7 +11,7 @@
  * A release notifies only the first waiter of each queue, on that waiter's own channel
  * dlock:NAME,OWNER.  When the first waiter gets the lock or gives up, the next waiter is notified.
  * Many waiters therefore cost a holder no more than a few.  A waiter that may not subscribe to its
- * channel is only in the hash.  It listens on the channel dlock:NAME, like `dlock watch`, or polls.
+ * channel is only in the hash.  It polls.
  *
  * A waiter refreshes its entry every few seconds, and is dropped if it stops doing so.  The reply
  * says whether the lock is free, so a lost message or a stopped first waiter delays the others only
@@ -64,13 +64,6 @@ static const char leave_script[] =
 				    "if was_first then call_first(line) end "
 				    "return 1";
 
-char redis_lock_mode(const struct redis_lock *r)
-{
-	if (r->lock.options.seats > 0)
-		return 'n';
-	return r->lock.options.shared ? 's' : 'x';
-}
-
 /*
  * Refreshes our entry as a waiter if that is due, and returns the flags IS_FIRST and IS_FREE from
  * the server.  Returns 0 if no refresh is due.  After an error it returns IS_FREE, so that the
@@ -79,7 +72,7 @@ char redis_lock_mode(const struct redis_lock *r)
 static int refresh_waiter_entry(struct redis_lock *r)
 {
 	char holder[LOCK_HOLDER_MAX + 1];
-	char mode[2] = {r->bypasses_queue ? '\0' : redis_lock_mode(r)};
+	const char *mode = r->bypasses_queue ? "" : lock_mode_letter(&r->lock);
 	struct err ignored;
 	int n;
 
@@ -97,7 +90,7 @@ static int refresh_waiter_entry(struct redis_lock *r)
 
 void redis_leave_queue(struct redis_lock *r)
 {
-	const char mode[2] = {redis_lock_mode(r)};
+	const char *mode = lock_mode_letter(&r->lock);
 	struct err ignored;
 
 	if (r->queue_refresh_ns != 0)
@@ -127,23 +120,6 @@ static void redis_leave_queue_on_death(void *arg)
 static bool is_subscribe_refused(const struct err *e)
 {
 	return e->code == EPERM || e->code == LOCK_BUSY || e->code == LOCK_UNSUPPORTED;
-}
-
-/*
- * Waits for a release without using the queue, or polls if we cannot subscribe.  Right after
- * subscribing it returns at once, so that the caller's next attempt detects a release that came
- * before the subscription.
- */
-static int wait_outside_queue(struct redis_lock *r, int64_t until_ns, struct err *e)
-{
-	until_ns = lock_min_ns(until_ns, r->blocker_expiry_ns);
-	if (r->subscriber != NULL && !r->must_resubscribe)
-		return redis_await_message(r, lock_min_ns(until_ns, r->queue_refresh_ns), e);
-	if (redis_subscribe(r, true, NULL, e) == 0)
-		return 0;
-	if (!is_subscribe_refused(e))
-		return -1;
-	return wait_ready(NULL, 0, lock_min_ns(until_ns, wait_deadline_ms(POLL_MS)), e);
 }
 
 /*
@@ -198,8 +174,11 @@ int redis_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 		}
 	}
 	if (r->bypasses_queue) {
+		const int64_t poll_ns =
+		    lock_min_ns(r->blocker_expiry_ns, wait_deadline_ms(POLL_MS));
+
 		(void)refresh_waiter_entry(r);
-		return wait_outside_queue(r, deadline_ns, e) < 0 ? -1 : 0;
+		return wait_ready(NULL, 0, lock_min_ns(deadline_ns, poll_ns), e);
 	}
 	while (n == 0 && clock_mono_ns() < deadline_ns)
 		n = wait_in_redis_queue(r, deadline_ns, e);

@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -28,13 +27,6 @@
  * reply instead.
  */
 #define SERVER_WAIT_DIVISOR 20
-
-/* Releases the lock on one server.  Waiters are notified only if we held the lock there. */
-static const char release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS REDIS_REMOVE_GRANT
-    "if n == 0 and not revoked then return 0 end "
-    "redis.pcall('PUBLISH', KEYS[1], 'free') "
-    "for _, line in ipairs(lines) do call_first(line) end "
-    "return n";
 
 /* Returns true if so many servers have failed with this code that no majority is left. */
 static bool rules_out_majority(const struct quorum_lock *q, int code)
@@ -135,7 +127,7 @@ static int quorum_release(struct lock *l, int64_t deadline_ns, struct err *e)
 	struct quorum_lock *q = (struct quorum_lock *)l;
 	struct redis_count n;
 
-	redis_links_begin_script(&q->links, release_script, q->key,
+	redis_links_begin_script(&q->links, redis_release_script, q->key,
 	                         (const char *[]){q->lock.options.owner, NULL});
 	redis_links_send_all(&q->links);
 	n = quorum_await_replies(q, deadline_ns);
@@ -304,7 +296,7 @@ static int quorum_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 	if (q->refused.hosts == 0)
 		return 0;
 	if (q->waiter == NULL)
-		q->waiter = redis_store.open_lock(&q->refused, &l->options, e);
+		q->waiter = lock_new(&redis_store, &q->refused, &l->options, e);
 	if (q->waiter == NULL)
 		return -1;
 	((struct redis_lock *)q->waiter)->blocker_expiry_ns = q->blocker_expiry_ns;
@@ -327,7 +319,6 @@ static void quorum_close(struct lock *l)
 
 	quorum_close_waiter(q, false);
 	redis_links_close(&q->links);
-	free(q);
 }
 
 /* ---- Opening */
@@ -352,44 +343,35 @@ static int check_quorum_url(const struct url *store, struct err *e)
 	return 0;
 }
 
-static struct lock *quorum_lock_new(const struct url *store, const struct lock_options *options,
-                                    struct err *e)
+static int quorum_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct quorum_lock *q;
+	struct quorum_lock *q = (struct quorum_lock *)l;
+	const char *prefix = redis_key_prefix(url);
 
-	if (check_quorum_url(store, e) < 0)
-		return NULL;
-	q = calloc(1, sizeof(*q));
-	if (q == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	q->lock = (struct lock){.store = &quorum_store,
-	                        .options = *options,
-	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
-	                        .fd = -1};
-	q->majority = (unsigned)store->hosts / 2 + 1;
-	snprintf(q->key, sizeof(q->key), "%s" REDIS_PREFIX "%s", redis_key_prefix(store),
-	         options->name);
-	snprintf(q->records_key, sizeof(q->records_key), "%s" REDIS_RECORDS,
-	         redis_key_prefix(store));
-	q->ttl[text_put_u64(q->ttl, (uint64_t)(q->lock.ttl_ns / CLOCK_NS_PER_MS))] = '\0';
-	if (redis_links_open(&q->links, store, e) == 0)
-		return &q->lock;
-	quorum_close(&q->lock);
-	return NULL;
+	if (check_quorum_url(url, e) < 0)
+		return -1;
+	if (l->options.seats > 0)
+		return lock_error_unsupported("cannot give a lock to a limited number of holders",
+		                              e);
+	if (l->options.in_order)
+		return lock_error_unsupported("cannot serve waiters in order", e);
+	q->majority = (unsigned)url->hosts / 2 + 1;
+	snprintf(q->key, sizeof(q->key), "%s" REDIS_PREFIX "%s", prefix, l->options.name);
+	snprintf(q->records_key, sizeof(q->records_key), "%s" REDIS_RECORDS, prefix);
+	q->ttl[text_put_u64(q->ttl, (uint64_t)(l->ttl_ns / CLOCK_NS_PER_MS))] = '\0';
+	return redis_links_open(&q->links, url, e);
 }
 
 const struct lock_store quorum_store = {
     .schemes = 1u << URL_REDIS_QUORUM,
-    .open_lock = quorum_lock_new,
+    .size = sizeof(struct quorum_lock),
+    .init = quorum_open,
     .try_acquire = quorum_try_acquire,
     .renew = quorum_renew,
     .release = quorum_release,
     .wait = quorum_wait,
-    .holders = quorum_holders,
+    .processes = quorum_processes,
     .close = quorum_close,
-    .waiters = quorum_waiters,
     .force_release = quorum_force_release,
     .forced_releases = quorum_forced_releases,
     .check_health = quorum_check_health,

@@ -103,23 +103,16 @@ static int quorum_query(struct quorum_lock *q, const char *script, const char *c
 	return n.yes + n.no < q->majority ? quorum_unreachable(q, e) : (int)(n.yes + n.no);
 }
 
-int quorum_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int quorum_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                     struct err *e)
 {
 	struct quorum_lock *q = (struct quorum_lock *)l;
+	const char *script = role == LOCK_HOLDERS ? redis_holders_script : redis_waiters_script;
 
-	if (quorum_query(q, redis_holders_script, no_args, deadline_ns, e) < 0)
+	if (quorum_query(q, script, no_args, deadline_ns, e) < 0)
 		return -1;
-	return format_seen_holders(q, q->majority, ret, e);
-}
-
-/* Each waiter is registered on only one server, so one server that lists it is enough. */
-int quorum_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct quorum_lock *q = (struct quorum_lock *)l;
-
-	if (quorum_query(q, redis_waiters_script, no_args, deadline_ns, e) < 0)
-		return -1;
-	return format_seen_holders(q, 1, ret, e);
+	/* Each waiter is registered on only one server, so one server that lists it is enough. */
+	return format_seen_holders(q, role == LOCK_HOLDERS ? q->majority : 1, ret, e);
 }
 
 /* The holder needs a majority for a renewal, so it loses the lock if a majority has replied. */
@@ -166,14 +159,11 @@ int quorum_check_health(struct lock *l, struct lock_health *ret, int64_t deadlin
 	         q->links.all.count);
 	for (size_t i = 0; i < q->links.all.count; i++) {
 		const redisReply *reply = redis_links_reply(&q->links, i, 0);
-		struct err ignored;
-		uint64_t ms;
 		int64_t at;
 
-		if (reply == NULL || reply->type != REDIS_REPLY_STRING ||
-		    text_u64(reply->str, 1, INT64_MAX / CLOCK_NS_PER_MS, &ms, &ignored) < 0)
+		if (reply == NULL || reply->type != REDIS_REPLY_INTEGER ||
+		    __builtin_mul_overflow(reply->integer, CLOCK_NS_PER_MS, &at))
 			continue;
-		at = (int64_t)ms * CLOCK_NS_PER_MS;
 		if (ret->lease_clock_ns == 0 || llabs(at - now) > llabs(ret->lease_clock_ns - now))
 			ret->lease_clock_ns = at;
 	}

@@ -27,7 +27,6 @@
  */
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -38,24 +37,6 @@
 #define SOON_MS       "50"
 #define DRIFT_DIVISOR 100 /* Margin for two clocks whose rates differ by 1%. */
 #define FAR_AHEAD     UINT64_C(100000000000000000)
-
-/*
- * Fails if the server may evict locks and has evicted keys.  Held locks and notes do not expire, so
- * only the allkeys-* policies endanger them.  A server that forbids INFO passes.  Asking for that
- * permission first keeps denials out of the ACL log.
- */
-#define REFUSE_EVICTION                                                                          \
-	"local function info(section, pattern) "                                                 \
-	"  if redis.acl_check_cmd and not select(2, pcall(redis.acl_check_cmd, 'INFO')) then "   \
-	"return end "                                                                            \
-	"  local text = redis.pcall('INFO', section) "                                           \
-	"  return type(text) == 'string' and string.match(text, pattern) "                       \
-	"end "                                                                                   \
-	"local policy = info('memory', '\\nmaxmemory:[1-9].*\\nmaxmemory_policy:(allkeys%S*)') " \
-	"if policy and info('stats', '\\nevicted_keys:[1-9]') then "                             \
-	"  return {err = 'EVICTING the server has evicted keys, and its maxmemory-policy ' .. "  \
-	"    policy .. ' can evict locks; set it to noeviction, or use another server'} "        \
-	"end "
 
 /*
  * Tries to acquire the lock.  Returns {1, token} on success.  Otherwise it returns {0, ms until the
@@ -111,7 +92,9 @@ const char redis_acquire_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
     "    end "
     "  end "
     "end "
-    "if rest >= 0 then return {0, rest, now, doubt} end " REFUSE_EVICTION
+    "if rest >= 0 then return {0, rest, now, doubt} end "
+    /* Held locks and notes do not expire, so only the allkeys-* policies endanger them. */
+    REDIS_REFUSE_EVICTION("allkeys", "locks")
     /*
      * Touch several keys, so that the script fails if the URL names a node of a Cluster as a single
      * server, because some of them are then on other nodes.
@@ -140,10 +123,14 @@ const char redis_renew_script[] =
 	      "return 1";
 
 /*
- * Releases the lock and notifies the first waiter of each queue.  The message "free" is for
- * `dlock watch` and for the waiters that are in no queue.
+ * Removes a grant, even a revoked one, and then notifies the first waiter of each queue.  The
+ * message "free" is for `dlock watch`.
  */
-static const char release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS REDIS_REMOVE_GRANT
+const char redis_release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
+    "local n = redis.call('HDEL', KEYS[1], ARGV[1]) "
+    "local revoked = n == 0 and redis.call('HDEL', KEYS[1], ARGV[1] .. ',revoked') == 1 "
+    "if redis.call('HLEN', KEYS[1]) == 1 then redis.call('PEXPIRE', KEYS[1], 86400000) end "
+    "if n == 0 and not revoked then return 0 end "
     "redis.pcall('PUBLISH', KEYS[1], 'free') "
     "for _, line in ipairs(lines) do call_first(line) end "
     "return n";
@@ -227,7 +214,7 @@ static int redis_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 	char ttl[TEXT_U64_LEN + 1];
 	char seats[TEXT_U64_LEN + 1];
 	char estimate[TEXT_U64_LEN + 1];
-	char mode[3] = {redis_lock_mode(r), l->options.in_order ? '+' : '\0'};
+	char mode[3] = {*lock_mode_letter(l), l->options.in_order ? '+' : '\0'};
 	int64_t now_ns = clock_mono_ns();
 	redisReply *reply;
 
@@ -256,8 +243,8 @@ static int redis_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 static int redis_release(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct redis_lock *r = (struct redis_lock *)l;
-	int n = redis_run_int_script(r, release_script, (const char *[]){l->options.owner, NULL},
-	                             deadline_ns, e);
+	int n = redis_run_int_script(r, redis_release_script,
+	                             (const char *[]){l->options.owner, NULL}, deadline_ns, e);
 
 	return n == 0 && r->repeated ? redis_unreachable(r, "the connection was lost", e) : n;
 }
@@ -269,58 +256,40 @@ static void redis_close(struct lock *l)
 	redis_leave_queue(r);
 	on_death_cancel(&r->on_death);
 	redis_disconnect(r);
-	free(r);
 }
 
-static struct lock *redis_lock_new(const struct url *store, const struct lock_options *options,
-                                   struct err *e)
+static int redis_open(struct lock *l, const struct url *url, struct err *e)
 {
-	struct redis_lock *r;
+	struct redis_lock *r = (struct redis_lock *)l;
 
-	if (url_server_count(store) != 1) {
-		err_set(e, LOCK_UNSUPPORTED,
-		        "redis:// takes one server, but %zu were given: for several, use "
-		        "redis+sentinel://, redis+cluster:// or redis+quorum://",
-		        store->hosts);
-		return NULL;
-	}
-	r = calloc(1, sizeof(*r));
-	if (r == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	r->lock = (struct lock){.store = &redis_store,
-	                        .options = *options,
-	                        .ttl_ns = options->ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS,
-	                        .fd = -1};
-	r->url = store;
-	r->prefix = redis_key_prefix(store);
-	snprintf(r->key, sizeof(r->key), "%s" REDIS_PREFIX "%s", r->prefix, options->name);
+	if (url_server_count(url) != 1)
+		return err_set(e, LOCK_UNSUPPORTED,
+		               "redis:// takes one server, but %zu were given: for several, use "
+		               "redis+sentinel://, redis+cluster:// or redis+quorum://",
+		               url->hosts);
+	r->url = url;
+	r->prefix = redis_key_prefix(url);
+	snprintf(r->key, sizeof(r->key), "%s" REDIS_PREFIX "%s", r->prefix, l->options.name);
 	snprintf(r->runs_key, sizeof(r->runs_key), "%sdlock:,runs", r->prefix);
 	snprintf(r->records_key, sizeof(r->records_key), "%s" REDIS_RECORDS, r->prefix);
-	return &r->lock;
+	return 0;
 }
 
 const struct lock_store redis_store = {
     .schemes = 1u << URL_REDIS,
-    .name = "redis://",
-    .open_lock = redis_lock_new,
+    .size = sizeof(struct redis_lock),
+    .init = redis_open,
     .try_acquire = redis_try_acquire,
     .renew = redis_renew,
     .release = redis_release,
     .wait = redis_wait,
-    .holders = redis_holders,
+    .processes = redis_processes,
     .close = redis_close,
-    .seats = true,
-    .in_order = true,
-    .waiters = redis_waiters,
     .list = redis_list,
     .watch = redis_watch,
     .force_release = redis_force_release,
     .forced_releases = redis_forced_releases,
     .check_health = redis_check_health,
-    .read_note = redis_read_note,
-    .write_note = redis_write_note,
-    .read_runs = redis_read_runs,
-    .write_runs = redis_write_runs,
+    .read_text = redis_read_text,
+    .write_text = redis_write_text,
 };

@@ -35,20 +35,16 @@ static int put_record_holders(const struct s3_lock *c, struct buf *ret, struct e
 	return buf_ok(ret, e) < 0 ? -1 : count;
 }
 
-int s3_lock_holders(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct s3_lock *c = (struct s3_lock *)l;
-
-	return s3_lock_read(c, deadline_ns, e) < 0 ? -1 : put_record_holders(c, ret, e);
-}
-
-int s3_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int s3_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
+                      struct err *e)
 {
 	struct s3_lock *c = (struct s3_lock *)l;
 	int count = 0;
 
 	if (s3_lock_read(c, deadline_ns, e) < 0)
 		return -1;
+	if (role == LOCK_HOLDERS)
+		return put_record_holders(c, ret, e);
 	for (size_t i = 0; i < c->record.count; i++) {
 		const struct lock_record_entry *entry = &c->record.entries[i];
 
@@ -63,13 +59,6 @@ int s3_lock_waiters(struct lock *l, struct buf *ret, int64_t deadline_ns, struct
 static int put_record_text(struct buf *to, struct span json, struct err *e)
 {
 	return json.len > 0 ? json_unescape(to, json.p + 1, json.len - 2, e) : 0;
-}
-
-int s3_lock_read_note(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
-{
-	struct s3_lock *c = (struct s3_lock *)l;
-
-	return s3_lock_read(c, deadline_ns, e) < 0 ? -1 : put_record_text(ret, c->record.note, e);
 }
 
 /* ---- All locks. */
@@ -124,7 +113,8 @@ int s3_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct er
 	                       deadline_ns, e);
 }
 
-int s3_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+int s3_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
+                      struct err *e)
 {
 	struct s3_lock *c = (struct s3_lock *)l;
 
@@ -133,7 +123,9 @@ int s3_lock_read_runs(struct lock *l, struct buf *ret, int64_t deadline_ns, stru
 		    (struct lock_visit){
 			.c = c, .put = put_record_runs, .ret = ret, .max_age_ns = INT64_MAX},
 		    deadline_ns, e);
-	return s3_lock_read(c, deadline_ns, e) < 0 ? -1 : put_record_runs(c, ret, e);
+	if (s3_lock_read(c, deadline_ns, e) < 0)
+		return -1;
+	return put_record_text(ret, kind == LOCK_NOTE ? c->record.note : c->record.runs, e);
 }
 
 /* ---- Forced releases. */

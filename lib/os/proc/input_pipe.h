@@ -4,6 +4,9 @@
  * An attempt reads from a pipe of ours, called the feed.  We copy data from the source into the
  * feed without consuming it, and consume it only after the attempt has read it, because the rest
  * may belong to an enclosing loop.
+ *
+ * Two processes would copy the same data, so they take turns.  A process whose attempt is not
+ * reading takes its data back out of the feed, and leaves the turn to a waiting process.
  */
 #ifndef SHOAL_OS_PROC_INPUT_PIPE_H
 #define SHOAL_OS_PROC_INPUT_PIPE_H
@@ -29,11 +32,13 @@ struct input_pipe {
 	bool is_large;  /* The feed has more than one page. */
 	char *window;   /* The latest data of the source, from window_start to window_end. */
 	uint64_t window_start, window_end;
-	uint64_t consumed; /* How far any attempt has read, which is within the window. */
-	uint32_t crc;      /* The CRC-32C of the consumed data. */
-	uint64_t sent;     /* How much the current attempt's feed has received. */
-	int64_t sent_ns;
-	struct spool kept; /* All data up to window_end, unless `loss` is set. */
+	uint64_t consumed;    /* How far any attempt has read, which is within the window. */
+	uint32_t crc;         /* The CRC-32C of the consumed data. */
+	uint64_t sent;        /* How much the current attempt's feed has received. */
+	int64_t moved_ns;     /* When the feed last received data, or the attempt last read some. */
+	bool has_turn;        /* No other process copies data from the source in this way. */
+	int64_t next_turn_ns; /* After giving up a turn, we take none before this time. */
+	struct spool kept;    /* All data up to window_end, unless `loss` is set. */
 	struct err loss;
 };
 

@@ -67,7 +67,7 @@ nothing_was_denied() {
 	use_every_verb
 	redis_cli r1 config set maxmemory 1gb maxmemory-policy allkeys-lru
 	dlock other true
-	ratelimit -N other 1/s -- true 2>&1 | grep "can evict"
+	ratelimit -N other 1/s -- true
 	nothing_was_denied r1
 }
 
@@ -122,11 +122,25 @@ nothing_was_denied() {
 	redis_says r1 '^0$' dbsize
 }
 
-@test "the eviction warning can be turned off" {
+@test "an evicted rate limit or tripped breaker is refused, unless the URL accepts eviction" {
 	start_single
-	redis_cli r1 config set maxmemory 1gb maxmemory-policy allkeys-lru
+	ratelimit -N api 1/h -- true
+	breaker trip api
+	redis_cli r1 config set maxmemory-policy allkeys-lru maxmemory 1
+	redis_cli r1 config set maxmemory 1gb
+	run -78 ratelimit -N api 1/h -- touch ran
+	[[ $output == *allkeys-lru*"can evict rate limits"* ]]
+	run -78 breaker -N api -- touch ran
+	[[ $output == *"can evict breakers"* && ! -e ran ]]
+	redis_cli r1 config set maxmemory-policy volatile-lru
+	run -78 ratelimit -N api 1/h -- true
+	breaker -N other -- true
+	redis_cli r1 config set maxmemory-policy noeviction
+	ratelimit -N other 1/h -- true
+	redis_cli r1 config set maxmemory-policy allkeys-lru
 	use_url "$url?eviction-warning=off"
-	all_work
+	ratelimit -N api 1/h -- true
+	breaker -N api -- true
 }
 
 has_scanned() { redis_says r1 'cmdstat_(scan|keys):' info commandstats; }
@@ -148,35 +162,33 @@ has_scanned() { redis_says r1 'cmdstat_(scan|keys):' info commandstats; }
 	dlock job shoal status | grep ' [1-9] held'
 }
 
-@test "breaker watch scans only once, and still finds new breakers" {
+@test "breaker watch finds new breakers without a scan" {
 	start_single
 	breaker trip a
 	breaker watch >changes 3>&- &
 	started $!
 	wait_for 60 grep -q 'a: tripped' changes
-	redis_cli r1 config resetstat
 	breaker trip b
 	wait_for 60 grep -q 'b: tripped' changes
 	run ! has_scanned
 }
 
-@test "breaker status repairs a missing or outdated index of breaker names" {
+@test "calls repair a missing index of breaker names, and breaker status an outdated index" {
 	indexed() { breaker status --no-scan --json | jq -r .name | xargs; }
 	start_single
 	breaker trip a
-	breaker trip b
 	redis_cli r1 del breaker:,index
+	breaker trip b
 	redis_cli r1 hincrby breaker:a indexed -1
 	run -75 breaker check a
-	[ "$(indexed)" = a ]
-	breaker status
 	[ "$(indexed)" = "a b" ]
 	redis_cli r1 del breaker:a
-	breaker status --no-scan
+	breaker status
 	[ "$(redis_cli r1 hkeys breaker:,index)" = b ]
 	redis_cli r1 acl setuser default resetkeys '~breaker:' '~breaker:[a-z]'
 	run -0 breaker -N c -- true
-	[[ -z $output && $(indexed) == "b c" ]]
+	[ -z "$output" ]
+	run -77 breaker status
 }
 
 @test "shoal doctor reports a server that ratelimit cannot use" {
