@@ -22,7 +22,7 @@
 #define PAUSE_MIN_NS (CLOCK_NS_PER_MS / 50)
 #define TURN_NS      (50 * CLOCK_NS_PER_MS)
 
-/* The bytes of the source that backoffs lock.  Lower bytes belong to os/lock/pipe_lock.h. */
+/* The bytes of the source that its readers lock.  Lower bytes belong to os/lock/pipe_lock.h. */
 enum source_byte { BYTE_TURN = 2, BYTE_WAITING };
 
 /* Holds data only within one function call. */
@@ -90,7 +90,7 @@ static bool is_locked_by_other(const struct input_pipe *p, enum source_byte byte
 	return fcntl(p->source, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
 }
 
-/* Each backoff locks before it checks, so at least one of two competitors sees the other. */
+/* Each reader locks before it checks, so at least one of two competitors sees the other. */
 static bool try_take_turn(struct input_pipe *p)
 {
 	set_source_lock(p, BYTE_TURN, F_RDLCK);
@@ -187,7 +187,7 @@ static bool await_turn(struct input_pipe *p, int64_t *wake_ns)
 
 	if (p->has_turn || (now_ns >= p->next_turn_ns && try_take_turn(p)))
 		return true;
-	/* The varying pause separates two backoffs that have blocked each other. */
+	/* The varying pause separates two readers that have blocked each other. */
 	*wake_ns = MIN(*wake_ns, now_ns + TURN_NS / 8 + now_ns % (TURN_NS / 8));
 	return false;
 }
