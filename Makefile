@@ -44,7 +44,8 @@ HARD := -fstack-protector-strong -fstack-clash-protection -fno-strict-aliasing -
 coverage_flags := -fprofile-instr-generate=$(call quote,$(abspath $(B))/counters/%c%m.profraw) \
 	-fcoverage-mapping -fprofile-update=atomic -mllvm -runtime-counter-relocation \
 	-Qunused-arguments
-INSTRUMENT := $(if $(SAN),-fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all) \
+INSTRUMENT := $(if $(SAN),-fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitize-recover=all \
+	-DSHOAL_SANITIZED) \
 	$(if $(COV),$(coverage_flags)) $(if $(FUZZ),-fsanitize=fuzzer-no-link)
 
 # Include paths are relative to lib, or to cmd/TOOL for a tool's own headers.

@@ -62,7 +62,7 @@ struct lock_set {
 	 */
 	char mark[ID_HEX_LEN + 1];
 	size_t count;
-	struct lock_entry locks[LOCK_NAMES_MAX];
+	struct lock_entry locks[]; /* There is an entry for each name of the job. */
 };
 
 /*

@@ -254,7 +254,8 @@ static int check_command_position(const struct dlock_job *job, struct err *e)
 static void run_lock_round(struct dlock_job *job, const struct store_target *target,
                            struct round_result *end)
 {
-	struct lock_set *set = tool_alloc(1, sizeof(*set));
+	struct lock_set *set =
+	    tool_alloc(1, sizeof(*set) + job->names.count * sizeof(set->locks[0]));
 	struct sig sig = {.fd = -1};
 	struct err e;
 
@@ -356,7 +357,7 @@ int run_dlock_job(struct dlock_job *job)
 
 	find_lock_store(job->store, &target);
 	choose_lease(job, &target.url);
-	if (target.url.scheme == URL_FILE)
+	if (target.url.scheme == URL_FILE && job->names.count > 1)
 		lock_names_order_paths(&job->names);
 	create_lock_store_parents(&target);
 	for (;;) {

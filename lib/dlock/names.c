@@ -71,8 +71,6 @@ void lock_names_order_paths(struct lock_names *n)
 	struct resolved_name all[LOCK_NAMES_MAX];
 	const size_t count = n->count;
 
-	if (count < 2)
-		return;
 	for (size_t i = 0; i < count; i++)
 		resolve_lock_name(n->name[i], &all[i]);
 	qsort(all, count, sizeof(all[0]), compare_resolved_names);

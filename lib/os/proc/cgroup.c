@@ -155,12 +155,31 @@ void cgroup_reopen(struct cgroup *c)
 	c->dir = c->parent < 0 ? -1 : file_open_dir(&io_os, c->parent, c->name, &ignored);
 }
 
-static long clone_into(int dir)
+/*
+ * The C library cannot combine vfork(2) with a group, and a child that shares our stack must not
+ * return from syscall(2).  AddressSanitizer would not know that the child has left its frames.
+ */
+static long clone_into(int dir, void (*run)(const void *), const void *arg, bool may_vfork)
 {
 	struct clone_args args = {.flags = CLONE_INTO_CGROUP, .exit_signal = SIGCHLD};
+	long pid = SYS_clone3;
 
 	args.cgroup = (uint64_t)dir;
-	return syscall(SYS_clone3, &args, sizeof(args));
+#if defined(__x86_64__) && !defined(SHOAL_SANITIZED)
+	args.flags |= may_vfork ? CLONE_VM | CLONE_VFORK : 0;
+	__asm__ volatile("syscall; test %%rax, %%rax; jnz 1f;"
+	                 "sub $128, %%rsp; and $-16, %%rsp; mov %%rdx, %%rdi; call *%%rbx; 1:"
+	                 : "+a"(pid)
+	                 : "D"(&args), "S"(sizeof(args)), "b"(run), "d"(arg)
+	                 : "rcx", "r11", "cc", "memory");
+	errno = pid < 0 ? (int)-pid : errno;
+#else
+	(void)may_vfork;
+	pid = syscall(pid, &args, sizeof(args));
+	if (pid == 0)
+		run(arg);
+#endif
+	return pid;
 }
 
 /*
@@ -178,14 +197,19 @@ static bool recreate_cgroup(struct cgroup *c)
 }
 
 /* Falls back to fork(2) if clone3(2) is missing or the container forbids it. */
-pid_t cgroup_fork(struct cgroup *c)
+pid_t cgroup_spawn(struct cgroup *c, void (*run)(const void *), const void *arg, bool may_vfork)
 {
 	const bool has_group = c->dir >= 0 && !c->is_shared;
-	long pid = has_group ? clone_into(c->dir) : -1;
+	long pid = has_group ? clone_into(c->dir, run, arg, may_vfork) : -1;
 
 	if (pid < 0 && has_group && (errno == ENODEV || errno == ENOENT) && recreate_cgroup(c))
-		pid = clone_into(c->dir);
-	return pid >= 0 ? (pid_t)pid : fork();
+		pid = clone_into(c->dir, run, arg, may_vfork);
+	if (pid < 0)
+		pid = may_vfork ? vfork()
+		                : fork(); /* NOLINT(clang-analyzer-*): run() changes nothing */
+	if (pid == 0)
+		run(arg); /* NOLINT(clang-analyzer-unix.Vfork) */
+	return (pid_t)pid;
 }
 
 static bool write_cgroup_file(int dir, const char *name, const char *text)

@@ -61,8 +61,12 @@ void cgroup_sweep(const struct cgroup *c);
  */
 void cgroup_reopen(struct cgroup *c);
 
-/* Works like fork(2), but creates the child in the group. */
-pid_t cgroup_fork(struct cgroup *c);
+/*
+ * Creates a child, in the group if there is one, that calls run(arg), which must not return.
+ * Returns its pid, or -1 with errno set.  With may_vfork, the child may share our memory and block
+ * us until its exec, as with vfork(2).
+ */
+pid_t cgroup_spawn(struct cgroup *c, void (*run)(const void *), const void *arg, bool may_vfork);
 
 /*
  * cgroup_members() appends the pids in the group as text, such as "\n12\n345\n", and appends

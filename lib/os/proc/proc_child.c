@@ -106,14 +106,23 @@ static void exec_command(const struct proc_spec *spec, const char *const *env)
 		execvp(program, spec->argv);
 }
 
+struct child_start {
+	const struct proc *proc;
+	const struct proc_spec *spec;
+	const char *const *env;
+	int error_fd;
+};
+
 /*
  * Runs in the child.  The command is executed only after the watchdog knows its pid and has left
  * our process group, where it could be killed together with us.  On failure, errno is written to
- * fd, which a successful execve(2) closes.
+ * error_fd, which a successful execve(2) closes.
  */
-static _Noreturn void run_child(const struct proc *p, const struct proc_spec *spec,
-                                const char *const *env, int fd)
+static _Noreturn void run_child(const void *arg)
 {
+	const struct child_start *start = arg;
+	const struct proc_spec *spec = start->spec;
+	int fd = start->error_fd;
 	struct err ignored;
 	int code = ECHILD;
 
@@ -121,37 +130,17 @@ static _Noreturn void run_child(const struct proc *p, const struct proc_spec *sp
 		setsid();
 	else if (spec->own_group)
 		setpgid(0, 0);
-	if (proc_watchdog_await_ready(p, &ignored) == 0) {
-		proc_watchdog_watch(p, spec, getpid());
+	if (proc_watchdog_await_ready(start->proc, &ignored) == 0) {
+		proc_watchdog_watch(start->proc, spec, getpid());
 		if (proc_is_lease_lost(spec->lease_fd))
 			errno = PROC_LEASE_LOST;
 		else if ((spec->user == NULL || become_user(spec->user) == 0) &&
 		         map_fds(spec->fds, spec->fd_count, &fd) == 0)
-			exec_command(spec, env);
+			exec_command(spec, start->env);
 		code = errno;
 	}
 	(void)!write(fd, &code, sizeof(code));
 	_exit(1);
-}
-
-/*
- * Forks the child, with vfork(2) if possible because that copies no memory.  vfork() blocks us
- * until the exec, so it is not used if Ctrl-Z can reach the child: the child could stop before the
- * exec, and the shell would wait for us forever.  vfork() also cannot create a child in a cgroup.
- */
-static pid_t fork_child(struct proc *p, const struct proc_spec *spec, const char *const *env,
-                        int fd)
-{
-	const bool may_vfork = spec->own_group && spec->user == NULL && p->cgroup.dir < 0;
-	pid_t pid;
-
-	if (may_vfork)
-		pid = vfork(); /* NOLINT(clang-analyzer-*): run_child() changes nothing of ours */
-	else
-		pid = cgroup_fork(&p->cgroup);
-	if (pid == 0)
-		run_child(p, spec, env, fd); /* NOLINT(clang-analyzer-unix.Vfork) */
-	return pid;
 }
 
 /*
@@ -209,7 +198,13 @@ int proc_child_start(struct proc *p, const struct proc_spec *spec, const char *c
 
 	if (proc_pipe(error_pipe, e) < 0)
 		return -1;
-	pid = fork_child(p, spec, env, error_pipe[1]);
+	/*
+	 * vfork(2) copies no memory, but blocks us until the exec.  If Ctrl-Z stopped the child
+	 * before that, the shell would wait for us forever.
+	 */
+	pid =
+	    cgroup_spawn(&p->cgroup, run_child, &(struct child_start){p, spec, env, error_pipe[1]},
+	                 spec->own_group && spec->user == NULL);
 	if (pid < 0)
 		err_sys(e, "start a process");
 	close(error_pipe[1]);

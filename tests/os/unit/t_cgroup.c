@@ -62,22 +62,32 @@ static void no_path_is_found_without_a_usable_cgroup2_mount(void **state)
 	check("0::/a\n", " - cgroup2 \n1 2 - cgroup2 x", NULL);
 }
 
+static void run_strays(const void *told)
+{
+	setsid();
+	if (fork() == 0) {
+		prctl(PR_SET_PDEATHSIG, SIGKILL);
+		setsid();
+	}
+	if (write(*(const int *)told, "x", 1) == 1)
+		for (;;)
+			pause();
+	_exit(1);
+}
+
+static void pause_forever(const void *arg)
+{
+	(void)arg;
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
+	for (;;)
+		pause();
+}
+
 /* Starts a child and a grandchild in the group.  Each starts its own session. */
 static pid_t start_strays(struct cgroup *c, int told[2])
 {
-	pid_t pid = cgroup_fork(c);
+	pid_t pid = cgroup_spawn(c, run_strays, &told[1], false);
 
-	if (pid == 0) {
-		setsid();
-		if (fork() == 0) {
-			prctl(PR_SET_PDEATHSIG, SIGKILL);
-			setsid();
-		}
-		if (write(told[1], "x", 1) == 1)
-			for (;;)
-				pause();
-		_exit(1);
-	}
 	return pid;
 }
 
@@ -126,7 +136,7 @@ static void all_processes_forked_in_the_group_are_signalled_and_killed(void **st
 	close(told[1]);
 }
 
-static void cgroup_fork_recreates_an_empty_cgroup_that_a_cleanup_has_removed(void **state)
+static void cgroup_spawn_recreates_an_empty_cgroup_that_a_cleanup_has_removed(void **state)
 {
 	struct cgroup used, other;
 	struct err e;
@@ -141,12 +151,7 @@ static void cgroup_fork_recreates_an_empty_cgroup_that_a_cleanup_has_removed(voi
 	assert_int_equal(cgroup_make(&other, &e), 0);
 	cgroup_sweep(&other);
 	cgroup_close(&other);
-	pid = cgroup_fork(&used);
-	if (pid == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
-		for (;;)
-			pause();
-	}
+	pid = cgroup_spawn(&used, pause_forever, NULL, false);
 	assert_true(pid > 0);
 	check_members(&used, pid);
 	cgroup_kill(&used);
@@ -189,7 +194,7 @@ int main(void)
 	    cmocka_unit_test(a_cgroup_mount_is_used_only_if_its_root_contains_our_cgroup),
 	    cmocka_unit_test(no_path_is_found_without_a_usable_cgroup2_mount),
 	    cmocka_unit_test(all_processes_forked_in_the_group_are_signalled_and_killed),
-	    cmocka_unit_test(cgroup_fork_recreates_an_empty_cgroup_that_a_cleanup_has_removed),
+	    cmocka_unit_test(cgroup_spawn_recreates_an_empty_cgroup_that_a_cleanup_has_removed),
 	    cmocka_unit_test(remaining_processes_survive_closing_the_group),
 	};
 

@@ -29,6 +29,18 @@ static _Noreturn void hold_byte(int dir, off_t byte, int told)
 		pause();
 }
 
+struct holder_start {
+	int dir, told;
+	off_t byte;
+};
+
+static void run_holder(const void *arg)
+{
+	const struct holder_start *start = arg;
+
+	hold_byte(start->dir, start->byte, start->told);
+}
+
 static pid_t start_holder(struct cgroup *c, int dir, off_t byte)
 {
 	int told[2];
@@ -36,10 +48,9 @@ static pid_t start_holder(struct cgroup *c, int dir, off_t byte)
 	char x;
 
 	assert_int_equal(pipe(told), 0);
-	pid = c != NULL ? cgroup_fork(c) : fork();
+	pid = cgroup_spawn(c != NULL ? c : &CGROUP_NONE, run_holder,
+	                   &(struct holder_start){dir, told[1], byte}, false);
 	assert_true(pid >= 0);
-	if (pid == 0)
-		hold_byte(dir, byte, told[1]);
 	close(told[1]);
 	assert_int_equal(read(told[0], &x, 1), 1);
 	close(told[0]);
