@@ -10,10 +10,9 @@
 #include "os/clock.h"
 #include "slot.h"
 #include "tool/out.h"
-#include "tool/settings.h"
 #include "tool/wrap/due_env.h"
 
-#define VARIABLES 11
+#define VARIABLES 12
 
 /*
  * Terminates the buffer with a NUL and returns its data, which the caller frees.  Exits if memory
@@ -99,20 +98,9 @@ static char *env_dlock_turns(const struct lock_set *set)
 }
 
 /*
- * Inner locks inherit our store through DLOCK_STORE.  A store in the settings takes precedence, or
- * a local lock would make the locks of the whole fleet local, too.
- */
-static bool exports_store(const struct lock_set *set)
-{
-	if (set->target->url.scheme != URL_FILE &&
-	    (set->job->store == NULL || set->job->keeps_store))
-		return false;
-	return set->job->store == NULL || getenv("DLOCK_STORE") != NULL ||
-	       settings_get("DLOCK_STORE") == NULL;
-}
-
-/*
- * A directory gets its absolute path, so that an inner dlock finds it from any working directory.
+ * Inner locks inherit our store only if no store is configured.  They would otherwise stop
+ * excluding the callers that use the configured store.  A directory gets its absolute path, so that
+ * an inner dlock finds it from any working directory.
  */
 char **lock_environ_make(const struct lock_set *set, int64_t end_ns)
 {
@@ -136,8 +124,10 @@ char **lock_environ_make(const struct lock_set *set, int64_t end_ns)
 		                            (intmax_t)(set->job->ttl_ns / CLOCK_NS_PER_MS));
 		if (store != NULL)
 			env[n++] = format_env_entry("DLOCK_HELD_STORE=%s", store);
-		if (store != NULL && exports_store(set))
-			env[n++] = format_env_entry("DLOCK_STORE=%s", store);
+		if (store != NULL && !set->job->keeps_store)
+			env[n++] = format_env_entry("DLOCK_OUTER_STORE=%s", store);
+		if (dir != NULL && set->job->store == NULL && tool_env("DLOCK_STORE") != NULL)
+			env[n++] = format_env_entry("DLOCK_STORE=%s", dir);
 	}
 	env[n++] = env_dlock_held(set);
 	if (set->slot != 0)

@@ -347,6 +347,17 @@ static void choose_lease(struct dlock_job *job, const struct url *store)
 		           (double)max / CLOCK_NS_PER_SEC, (double)job->ttl_ns / CLOCK_NS_PER_SEC);
 }
 
+/* A path locks its file only in a directory store, and an inherited directory is absolute. */
+static void ignore_outer_server_for_paths(const struct lock_names *names)
+{
+	const char *outer = tool_env("DLOCK_OUTER_STORE");
+	const bool is_server = outer != NULL && *outer != '/';
+
+	for (size_t i = 0; is_server && i < names->count; i++)
+		if (lock_name_is_path(names->name[i]))
+			(void)unsetenv("DLOCK_OUTER_STORE");
+}
+
 int run_dlock_job(struct dlock_job *job)
 {
 	struct round_result end = {0};
@@ -355,6 +366,7 @@ int run_dlock_job(struct dlock_job *job)
 	uint32_t rounds = 0;
 	struct store_target target;
 
+	ignore_outer_server_for_paths(&job->names);
 	find_lock_store(job->store, &target);
 	choose_lease(job, &target.url);
 	if (target.url.scheme == URL_FILE && job->names.count > 1)

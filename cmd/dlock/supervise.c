@@ -192,23 +192,26 @@ static void report_awaited_leftovers(struct lock_supervisor *supervisor)
 	buf_done(&names);
 }
 
-/*
- * Returns true if a --once job has succeeded and has left only processes under nohup, which may run
- * forever.  Any other background process may still be doing the job's work.
- */
-static bool is_early_success(const struct lock_supervisor *supervisor)
+/* Processes under nohup may run forever.  Any other leftover may still be doing the work. */
+static bool has_only_nohup_leftovers(const struct command *command)
 {
-	const struct command *command = &supervisor->command;
 	const struct leftover_list *left = &command->proc.leftovers.found;
 
-	if (supervisor->set->slot == 0 || supervisor->set->has_early_success ||
-	    supervisor->facts->is_lost || command->timed_out || command->proc.code != 0 ||
-	    command->stop_request != 0 || left->count == LEFTOVER_LIST_MAX)
-		return false;
 	for (unsigned i = 0; i < left->count; i++)
 		if (!proc_ignores(left->pid[i], SIGHUP))
 			return false;
-	return !proc_ignores(getpid(), SIGHUP);
+	return left->count < LEFTOVER_LIST_MAX && !proc_ignores(getpid(), SIGHUP);
+}
+
+static bool is_early_success(const struct lock_supervisor *supervisor)
+{
+	const struct command *command = &supervisor->command;
+
+	if (supervisor->set->slot == 0 || supervisor->set->has_early_success ||
+	    supervisor->facts->is_lost)
+		return false;
+	return !command->timed_out && command->proc.code == 0 && command->stop_request == 0 &&
+	       has_only_nohup_leftovers(command);
 }
 
 static enum command_event wait_for_event(struct lock_supervisor *supervisor, struct err *e)
@@ -320,10 +323,11 @@ int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct
 	const bool must_wait =
 	    lock_min_ns(lock_set_next_action_ns(set), job->max_hold_ns) != INT64_MAX ||
 	    job->restarts_always || job->pid > 0;
+	const bool is_nested = lock_set_is_inherited(set);
 	struct lock_supervisor supervisor = {.set = set, .sig = sig, .facts = ret};
 	int r;
 
-	if (job->pid > 0 && lock_set_is_inherited(set)) {
+	if (job->pid > 0 && is_nested) {
 		job->pid = dlock_job_inner_pid(job);
 		job->subshells = proc_subshells_of(job->pid, job->pid);
 	}
@@ -336,7 +340,7 @@ int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct
 	    .stops_after_failure = job->restart,
 	    /* After status 0, a restart must not add a second copy of a service that has forked. */
 	    .stops_daemons = job->restarts_always,
-	    .owner = set->mark,
+	    .owner = is_nested && set->locks[0].turn.fd > 0 ? set->locks[0].turn.id : set->mark,
 	    .before = sync_tokens,
 	    .warn = report_command_warning,
 	    .arg = &supervisor};
@@ -346,7 +350,9 @@ int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct
 	                                             : renew_until_command_ends(&supervisor, e);
 	if (r >= 0 && set->slot != 0)
 		wrapped_await_cancellation(&supervisor.command);
-	if (r >= 0 && !must_wait && command_has_leftovers(&supervisor.command))
+	/* A service must not block the later inner calls, and the outer lock still covers it. */
+	if (r >= 0 && !must_wait && command_has_leftovers(&supervisor.command) &&
+	    !(is_nested && has_only_nohup_leftovers(&supervisor.command)))
 		r = leave_locks_to_keeper(&supervisor, e);
 	if (r >= 0)
 		record_command_result(&supervisor);

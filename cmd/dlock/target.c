@@ -28,8 +28,10 @@ void create_lock_store_parents(const struct store_target *target)
 
 void find_lock_store(const char *given, struct store_target *ret)
 {
-	static const struct store_rules rules = {
-	    .variable = "DLOCK_STORE", .kinds = STORE_ANY, .has_no_letter = true};
+	static const struct store_rules rules = {.variable = "DLOCK_STORE",
+	                                         .inherited = "DLOCK_OUTER_STORE",
+	                                         .kinds = STORE_ANY,
+	                                         .has_no_letter = true};
 
 	store_target_find(ret, &rules, given);
 	if (ret->is_default)

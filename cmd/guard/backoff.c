@@ -15,6 +15,7 @@
 #include "base/count.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
+#include "os/proc/leftover_query.h"
 #include "os/rand.h"
 #include "os/wait.h"
 #include "streams.h"
@@ -248,11 +249,15 @@ static enum retry_decision decide_on_retry(struct retry_loop *t, const struct re
  */
 static bool stop_leftover_processes(struct chain *c, struct guard_result *ret)
 {
+	struct buf names = {0};
 	struct err ignored;
 	int signal = 0;
 
 	if (!ret->ran || !command_has_leftovers(&c->last))
 		return true;
+	leftover_put_labels(&names, &c->last.proc.leftovers.found);
+	tool_warn("stopping %.*s before the retry", (int)names.len, names.data);
+	buf_done(&names);
 	if (!ret->timed_out)
 		(void)command_stop(&c->last, &ignored);
 	while (signal <= 0 && proc_find_leftovers(&c->last.proc)) {

@@ -435,7 +435,8 @@ static void check_bulkhead_count(const struct chain *c)
 
 void find_bulkhead_store(const char *given, struct store_target *ret)
 {
-	static const struct store_rules rules = {.variable = "DLOCK_STORE", .kinds = STORE_ANY};
+	static const struct store_rules rules = {
+	    .variable = "DLOCK_STORE", .inherited = "DLOCK_OUTER_STORE", .kinds = STORE_ANY};
 	const char *own_name = tool_name();
 
 	/* Use dlock's name, so that the default store is dlock's directory. */

@@ -80,8 +80,12 @@ first_part() {
 	# shellcheck disable=SC2016 # for the shell that is tested
 	in_each_shell -c 'eval "$(cat text)"; [ "$DLOCK_NAME $DLOCK_TOKEN" = "a b*?\$(c) 1" ]'
 	cuts text
-	first_part text dlock hold 'a b*?$(c)' --pid $$
+	first_part text dlock hold 'a b*?$(c)' --pid $sleeper
 	kill "$asker"
+	dlock hold shell --pid $$ >text
+	cuts text
+	in_each_shell -c 'eval "$(cat text)"; dlock assert'
+	sh -c 'eval "$(cat text)"; dlock release shell'
 	stop $sleeper
 }
 

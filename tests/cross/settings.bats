@@ -60,18 +60,10 @@ set_lines() {
 	[ -e "$STATE_DIRECTORY/here.lock" ]
 }
 
-@test "with FLEET=1, a nested lock warns if it inherits a local store from the outer dlock" {
+@test "with FLEET=1, a nested lock uses the fleet's store inside a local lock" {
 	set_lines "RAFTD_STORE=$PWD/fleet" "FLEET=1"
-	run -0 dlock --store here a dlock b true
-	[[ $output == *"/here', like the enclosing lock"*"env -u DLOCK_STORE"* ]]
-	run -0 dlock --store here a bulkhead -N b -j 1 -- true
-	[[ $output == *"like the enclosing lock"* ]]
-	run -0 dlock --store here a env -u DLOCK_STORE dlock b true
-	[[ -z $output && -e fleet/b.lock ]]
-	run -0 dlock --store here a dlock --store here b true
-	[ -z "$output" ]
-	run -0 dlock a dlock b true
-	[ -z "$output" ]
+	run -0 dlock --store here a dlock b bulkhead -N c -j 1 -- true
+	[[ -z $output && -e fleet/b.lock && -e fleet/c.lock ]]
 }
 
 @test "a link to a missing settings file causes a warning" {

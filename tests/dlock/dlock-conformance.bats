@@ -272,17 +272,17 @@ teardown() { dlock_teardown; }
 	kill "$(cat left)"
 }
 
-@test "a nested call inherits the store, unless the settings name a store" {
+@test "a nested call inherits the store, unless a store is configured" {
 	local outer=$DLOCK_STORE
 	unset DLOCK_STORE
 	use_state_dir_for_locks
 	dlock --store "$outer" job dlock inner dlock --store "$outer" assert inner
-	DLOCK_STORE=$PWD/other dlock --store "$outer" job \
-	    dlock inner dlock --store "$outer" assert inner
-	export SHOAL_ENV=$PWD/settings
+	run -75 flock file dlock --store "$outer" job dlock -n ./file true
 	echo "DLOCK_STORE=$PWD/fleet" >settings
-	dlock --store "$outer" job \
-	    sh -c 'dlock assert && dlock inner dlock --store fleet assert inner'
+	for variable in "DLOCK_STORE=$PWD/fleet" "SHOAL_ENV=$PWD/settings"; do
+		env "$variable" dlock --store "$outer" job \
+		    sh -c 'dlock assert && dlock inner dlock --store fleet assert inner'
+	done
 }
 
 @test "a command can take its own lock again without waiting" {

@@ -52,9 +52,12 @@ teardown() { dlock_teardown; }
 	[ ! -e overlap ]
 }
 
-@test "the background process of an inner call keeps its turn" {
+@test "the background process of an inner call keeps its turn, unless it runs under nohup" {
 	mkfifo gate
 	run -0 timeout 120 dlock job sh -c 'dlock job sh -c "cat gate &"
-	    dlock -n job echo second; echo "status $?"; : >gate; dlock job echo third'
-	[ "$output" = $'status 75\nthird' ]
+	    dlock -n -E 0 job echo second; echo "status $?"; : >gate; dlock job echo third'
+	[[ $output == *'held only by'*'(cat)'*$'\nstatus 75\nthird' ]]
+	run -0 timeout 120 dlock job sh -c 'dlock job sh -c "nohup cat gate >/dev/null 2>&1 &"
+	    dlock job echo second; : >gate'
+	[ "$output" = second ]
 }

@@ -270,6 +270,7 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	local line
 	for line in 'dlock job seq 100000 | dlock job tail -n 1' \
 	    'dlock job seq 100000 | gzip | dlock job gunzip | cat | dlock job tail -n 1' \
+	    'dlock job seq 100000 | backoff -- dlock job tail -n 1' \
 	    'dlock job tail -n 1 <(dlock job seq 100000)' \
 	    'x() { y=$(dlock job echo 100000); echo $y; }; x | dlock job cat' \
 	    'dlock job seq 100000 | { read -r _; dlock job true </dev/null; tail -n 1; }'; do
@@ -352,12 +353,12 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	done'
 }
 
-@test "with the manual's line that locks a whole script, TERM to the script also stops its child" {
-	{
-		echo '#!/bin/sh'
-		grep -o 'dlock assert nightly .*' "$BATS_CWD/docs/reference/dlock.1.md"
-		echo 'sh -c '\''echo $$ >"$0"; exec sleep 1000'\'' "$1"; :'
-	} >script
+@test "a script can run itself under a lock, and TERM to the script also stops its child" {
+	cat >script <<-'END'
+	#!/bin/sh
+	dlock assert nightly 2>/dev/null || exec dlock -n nightly "$0" "$@"
+	sh -c 'echo $$ >"$0"; exec sleep 1000' "$1"; :
+	END
 	chmod +x script
 	./script 'the work.pid' 3>&- &
 	started $!

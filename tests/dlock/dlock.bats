@@ -63,6 +63,7 @@ teardown() { dlock_teardown; }
 	DLOCK_HELD=$owner
 	DLOCK_HELD_STORE=$PWD/locks
 	DLOCK_NAME=job
+	DLOCK_OUTER_STORE=$PWD/locks
 	DLOCK_OWNER=$owner
 	DLOCK_STORE=$PWD/locks
 	DLOCK_TOKEN=1

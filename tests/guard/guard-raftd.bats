@@ -229,8 +229,8 @@ teardown() { dlock_teardown; }
 
 @test "bulkhead: the store of -s does not become the store of the command's locks" {
 	local server=$DLOCK_STORE
-	DLOCK_STORE=$PWD/own bulkhead -s "$server" -N disk -j 1 -- dlock inner true
-	[ -e own/inner.lock ]
+	use_state_dir_for_locks
+	bulkhead -s "$server" -N disk -j 1 -- dlock inner sh -c 'test -d "$DLOCK_HELD_STORE"'
 }
 
 @test "bulkhead: without an enclosing lock, it sets DLOCK_NAME and DLOCK_TOKEN for the command" {

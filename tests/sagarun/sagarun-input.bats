@@ -342,6 +342,24 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 	[ "$(sort did | uniq -c | xargs)" = '1 a 16 b' ]
 }
 
+@test "a step whose pipe was empty is refused if the pipe of its function or run now has data" {
+	cat >script <<-'END'
+	set -e
+	load() { sagarun step load -- tee out; }
+	if [ "$1" = run ]; then load; else cat rows | load; fi
+	sagarun step check -- test -e ok
+	END
+	for form in function run; do
+		rm -f ok
+		: >rows
+		run -1 sh -c 'cat rows | sagarun run "$0" -i "$0" -- sh script "$0"' "$form"
+		touch ok
+		echo row >rows
+		run -1 sh -c 'cat rows | sagarun run "$0" -i "$0" --again -- sh script "$0"' "$form"
+		[[ $output == *'other input'* ]]
+	done
+}
+
 @test "a piped loop over a longer list is continued" {
 	write_plain 'while read -r i; do sagarun step "s$i" -- ./note "$i"; done' 'test -e fixed'
 	run -1 bash -c 'seq 2 | sagarun run site -i one -- ./job'

@@ -176,7 +176,8 @@ stop_with_cont() {
 
 @test "backoff drops the late output of a failed attempt" {
 	# shellcheck disable=SC2016 # the inner shell expands it
-	backoff --delay 0 -- sh -c '[ $BACKOFF_TRY = 2 ] || { start-daemon; exit 1; }
+	backoff --delay 0 -- sh -c '[ $BACKOFF_TRY = 2 ] ||
+	    { start-daemon setsid sh -c "exec \$0 2>/dev/null"; exit 1; }
 	    echo ok' 3>&- | cat >out
 	echo >release
 	[ "$(<out)" = ok ]

@@ -63,6 +63,7 @@ struct channel_registry {
 	char mark_of_all[1 + ID_HEX_LEN + 1]; /* The same mark, which always matches. */
 	bool is_again, is_forced;             /* The run has the option --again or --force. */
 	bool has_own_input;    /* A shell has redirected the input of a continued run. */
+	ino_t loop_pipe;       /* The last pipe with data that a replayed step has not read. */
 	struct cipher_key key; /* The key for the environments of steps. */
 };
 

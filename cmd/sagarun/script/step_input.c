@@ -165,17 +165,18 @@ static bool consume_same_input(struct saga_input_use use)
 
 /*
  * The read of an empty input cannot be observed, so any data that is meant for this step or run
- * counts as new.  A pipe that was given to the run may be idle, or may feed a loop whose last step
- * has found it empty.
+ * counts as new.  A pipe may also be idle, or may feed a loop whose last step has found it empty.
+ * An earlier step of that loop has seen the same pipe.
  */
 static bool has_new_input(const struct step_input *in, struct saga_input_use use)
 {
+	const struct channel_registry *run = channel_get_registry();
+
 	if (in->attempts.kind == INPUT_FILE)
 		return in->checksum[0] != '\0' && step_input_may_have_data(in);
-	if (in->may_be_shared)
-		return !use.has_ended && channel_get_registry()->has_own_input &&
-		       pipe_count_unread(STDIN_FILENO) > 0;
-	return redirection_has_input(NULL) &&
+	if (in->may_be_shared && (!use.has_ended || !run->has_own_input))
+		return run->has_own_input && pipe_count_unread(STDIN_FILENO) > 0;
+	return (use.has_ended ? run->loop_pipe != in->st.st_ino : redirection_has_input(NULL)) &&
 	       wait_readable(STDIN_FILENO, WAIT_FOREVER, &(struct err){0}) > 0 &&
 	       step_input_may_have_data(in);
 }
@@ -186,6 +187,8 @@ bool step_input_replay(const struct step_input *in, struct saga_input_use use, b
 		return true;
 	if (saga_input_was_read(use))
 		return consume_same_input(use);
+	if (!was_empty)
+		channel_get_registry()->loop_pipe = in->st.st_ino;
 	return !was_empty || !has_new_input(in, use);
 }
 

@@ -101,15 +101,22 @@ static bool is_use_by(const struct pipe_use *use, pid_t pid)
 }
 
 /*
- * A process with both ends of a pipe does not depend on the other side, as with make's job slots.
+ * Recognizes a pipe of tokens, such as make's job slots: a process has both of its ends, and no
+ * process has it as a standard stream.  backoff has both ends of its command's input.
  */
-static bool has_both_ends(struct pipe_uses uses, const struct pipe_use *use)
+static bool is_token_pipe(struct pipe_uses uses, const struct pipe_use *use)
 {
-	for (size_t i = 0; i < uses.count; i++)
-		if (uses.at[i].pid == use->pid && uses.at[i].inode == use->inode &&
-		    (use->reads ? uses.at[i].writes : uses.at[i].reads))
-			return true;
-	return false;
+	bool has_both_ends = false;
+
+	for (const struct pipe_use *other = uses.at; other < uses.at + uses.count; other++) {
+		if (other->inode != use->inode)
+			continue;
+		if (other->is_standard)
+			return false;
+		has_both_ends |=
+		    other->pid == use->pid && (use->reads ? other->writes : other->reads);
+	}
+	return has_both_ends;
 }
 
 /*
@@ -130,13 +137,13 @@ static bool is_upstream(struct pipe_uses uses, pid_t writer, pid_t reader)
 
 	for (struct pipe_use *use = uses.at; use < end; use++)
 		use->is_reached =
-		    use->writes && is_use_by(use, writer) && !has_both_ends(uses, use);
+		    use->writes && is_use_by(use, writer) && !is_token_pipe(uses, use);
 	while (has_grown) {
 		has_grown = false;
 		for (const struct pipe_use *from = uses.at; from < end; from++)
 			for (struct pipe_use *to = uses.at; from->is_reached && to < end; to++) {
 				if (to->is_reached || !passes_data(from, to, writer) ||
-				    has_both_ends(uses, to))
+				    is_token_pipe(uses, to))
 					continue;
 				if (to->reads && is_use_by(to, reader))
 					return true;

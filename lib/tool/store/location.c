@@ -321,6 +321,8 @@ void store_target_find(struct store_target *ret, const struct store_rules *rules
 	*ret = (struct store_target){.text = given};
 	if (ret->text == NULL)
 		ret->text = location_env(rules->variable);
+	if (ret->text == NULL && rules->inherited != NULL)
+		ret->text = tool_env(rules->inherited);
 	ret->is_default = ret->text == NULL;
 	if (ret->text == NULL)
 		ret->text = rules->url;

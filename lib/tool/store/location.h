@@ -29,6 +29,7 @@ enum store_kinds {
 /* Describes which stores a tool accepts. */
 struct store_rules {
 	const char *variable;   /* the environment variable: "EVLOG_STORE" */
+	const char *inherited;  /* The variable with an enclosing call's store, or NULL. */
 	const char *url;        /* The default store, or NULL for the tool's state directory. */
 	enum store_kinds kinds; /* The accepted kinds, ORed together. */
 	const char *param;      /* The only parameter allowed in a daemon's URL, or NULL. */

@@ -371,8 +371,9 @@ static void the_wait_times_out_even_if_only_descendants_still_run(void **state)
 	struct err e;
 
 	(void)state;
-	assert_int_equal(proc_adopt(&e), 0);
-	c = start_script("sleep 600 &", (struct command){.awaits_descendants = true});
+	c = start_script("sleep 600 &",
+	                 (struct command){.spec = {.mark = "unused-mark", .tracks_leftovers = true},
+	                                  .awaits_descendants = true});
 	assert_int_equal(command_wait(&c, NULL, 0, wait_deadline_ms(LONG_MS), &e), COMMAND_READY);
 	assert_true(c.has_exited);
 	idle.revents = POLLIN;

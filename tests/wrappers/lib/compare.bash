@@ -39,7 +39,7 @@ processes() {
 # daemon, shoal-output is about to exit.
 only_daemons_left() {
 	running=$(processes "$1")
-	[ -z "$running" ] || [ "$(grep -vx shoal-output <<<"$running" | uniq)" = daemon ]
+	[ -z "$running" ] || [ "$(grep -vxE 'shoal-(output|guard)' <<<"$running" | uniq)" = daemon ]
 }
 nothing_left() { [ -z "$(processes "$1")" ]; }
 
