@@ -14,14 +14,7 @@
 #include "dlock/file_slot.h"
 #include "os/proc/detached.h"
 #include "os/proc/open_fds.h"
-
-#define FD_PATH_SIZE 32
-
-static const char *fd_path(char path[FD_PATH_SIZE], int fd)
-{
-	snprintf(path, FD_PATH_SIZE, "/proc/self/fd/%d", fd);
-	return path;
-}
+#include "os/proc/proc_fs.h"
 
 /* Returns the number at the start of a text, or -1. */
 static int parse_fd(const char *text)
@@ -225,7 +218,6 @@ void inputs_list(struct command_inputs *in, const struct cache_key *k)
  */
 void inputs_watch(struct command_inputs *in)
 {
-	char path[FD_PATH_SIZE];
 
 	for (size_t i = 0; i < in->count; i++) {
 		struct command_input *input = &in->list[i];
@@ -237,7 +229,7 @@ void inputs_watch(struct command_inputs *in)
 			in->notifier = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
 		if (!input->is_socket)
 			input->watch =
-			    inotify_add_watch(in->notifier, fd_path(path, input->fd),
+			    inotify_add_watch(in->notifier, proc_own_fd_path(input->fd).text,
 			                      IN_ACCESS | IN_ONESHOT | IN_MASK_ADD | opens);
 		if (input->watch < 0 && !input->is_file)
 			arrivals_watch(&in->arrivals, input->fd);
@@ -322,12 +314,11 @@ void inputs_drop_read_write(struct command_inputs *in)
  */
 bool inputs_can_repeat(const struct command_inputs *in, const struct cache_key *k)
 {
-	char path[FD_PATH_SIZE];
 
 	for (size_t i = 0; i < in->count; i++) {
 		const struct command_input *input = &in->list[i];
 
-		if (input->is_file ? access(fd_path(path, input->fd), R_OK) < 0
+		if (input->is_file ? access(proc_own_fd_path(input->fd).text, R_OK) < 0
 		                   : input->position > 0 || (input->has_writer && k->key != NULL))
 			return false;
 	}
@@ -336,8 +327,7 @@ bool inputs_can_repeat(const struct command_inputs *in, const struct cache_key *
 
 static bool reopen_input_file(const struct command_input *input)
 {
-	char path[FD_PATH_SIZE];
-	const int fd = open(fd_path(path, input->fd), O_RDONLY | O_CLOEXEC);
+	const int fd = proc_reopen(input->fd, O_RDONLY);
 	const bool is_done =
 	    fd >= 0 && lseek(fd, input->position, SEEK_SET) >= 0 && dup2(fd, input->fd) >= 0;
 

@@ -48,17 +48,14 @@ static bool is_same_process(pid_t pid, const void *other)
 /* Returns false if the process exits first.  A process that is stopped cannot escape a signal. */
 static bool suspend_process(pid_t pid)
 {
-	char stat[PROC_STAT_MAX];
 	struct err ignored;
 
 	for (int i = 0; i < SUSPEND_MS && kill(pid, SIGSTOP) == 0; i++) {
-		const char *state;
+		const char state = proc_state(pid);
 
-		proc_stat_read_pid(pid, stat);
-		state = proc_stat_field(stat, PROC_STAT_STATE);
-		if (*state == '\0' || *state == 'Z')
+		if (state == '\0' || state == 'Z')
 			return false;
-		if (*state == 'T')
+		if (state == 'T')
 			return true;
 		(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
 	}

@@ -26,6 +26,7 @@
 #include "os/file.h"
 #include "os/proc/background.h"
 #include "os/proc/proc.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_shell.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
@@ -34,10 +35,9 @@
 #include "tool/report/eval.h"
 #include "verbs.h"
 
-#define COMMAND_LINE_MAX ((size_t)1 << 22)
 /* Maximum number of the script's arguments that are used to describe the holder. */
-#define ARGS_MAX         64
-#define READ_SIZE        4096
+#define ARGS_MAX  64
+#define READ_SIZE 4096
 
 /* ---- The foreground process */
 
@@ -98,14 +98,9 @@ static int relay_hold_output(pid_t pid, int fd, bool prints_code)
 static char **read_process_argv(pid_t pid, struct buf *text)
 {
 	char **args = tool_alloc(ARGS_MAX + 1, sizeof(*args));
-	char path[32];
-	struct err ignored;
 	size_t count = 0;
 
-	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
-	if (file_read(AT_FDCWD, path, COMMAND_LINE_MAX, text, &ignored) < 0 || text->len == 0)
-		return args;
-	text->data[text->len - 1] = '\0';
+	(void)proc_read_file(pid, "cmdline", text);
 	for (size_t at = 0; at < text->len && count < ARGS_MAX; at += strlen(text->data + at) + 1)
 		args[count++] = text->data + at;
 	return args;

@@ -18,26 +18,12 @@
 #include "os/proc/leftover_query.h"
 #include "os/proc/lock_holder.h"
 #include "os/proc/proc_descendants.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
 
-#define PROC_FILE_MAX ((size_t)16 << 20)
-#define PATH_SIZE     40
 #define HELD_PREFIX   "DLOCK_HELD="
 #define KILL_AFTER_MS 5000
-
-/* Appends the contents of /proc/PID/FILE and a NUL to *ret.  Returns false on error. */
-static bool read_proc_file(pid_t pid, const char *file, struct buf *ret)
-{
-	char path[PATH_SIZE];
-	struct err ignored;
-
-	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, file);
-	if (file_read(AT_FDCWD, path, PROC_FILE_MAX, ret, &ignored) < 0)
-		return false;
-	buf_add_char(ret, '\0');
-	return buf_ok(ret, &ignored) == 0;
-}
 
 /*
  * Returns true if a command-line argument contains the lock name: as the whole argument, as an item
@@ -54,15 +40,15 @@ static bool argument_has_name(const char *argument, const char *name)
 	return false;
 }
 
+/* The search starts after the name of the program. */
 static bool command_line_has_name(pid_t pid, const char *name)
 {
 	struct buf text = {0};
 	bool found = false;
 
-	if (read_proc_file(pid, "cmdline", &text))
-		for (size_t at = strlen(text.data) + 1; !found && at < text.len;
-		     at += strlen(text.data + at) + 1)
-			found = argument_has_name(text.data + at, name);
+	for (size_t at = strlen(proc_read_file(pid, "cmdline", &text)) + 1; !found && at < text.len;
+	     at += strlen(text.data + at) + 1)
+		found = argument_has_name(text.data + at, name);
 	buf_done(&text);
 	return found;
 }
@@ -93,11 +79,10 @@ static bool runs_under_owner(pid_t pid, const char *owner)
 	struct buf text = {0};
 	bool found = false;
 
-	if (read_proc_file(pid, "environ", &text))
-		for (const char *variable = NULL;
-		     !found && span_next_name(buf_span(&text), &variable);)
-			found = strncmp(variable, HELD_PREFIX, strlen(HELD_PREFIX)) == 0 &&
-			        holder_is_listed(owner, variable + strlen(HELD_PREFIX));
+	(void)proc_read_file(pid, "environ", &text);
+	for (const char *variable = NULL; !found && span_next_name(buf_span(&text), &variable);)
+		found = strncmp(variable, HELD_PREFIX, strlen(HELD_PREFIX)) == 0 &&
+		        holder_is_listed(owner, variable + strlen(HELD_PREFIX));
 	buf_done(&text);
 	return found;
 }
@@ -117,11 +102,9 @@ static bool is_holding_orphan(pid_t pid, const void *arg)
 static bool is_orphan(pid_t pid, const void *arg)
 {
 	const struct orphans *orphans = arg;
-	char path[PATH_SIZE];
 	struct stat st;
 
-	snprintf(path, sizeof(path), "/proc/%d", (int)pid);
-	if (stat(path, &st) == 0 && st.st_uid == orphans->user)
+	if (stat(proc_path(pid, "").text, &st) == 0 && st.st_uid == orphans->user)
 		return runs_under_owner(pid, orphans->owner);
 	return is_holding_orphan(pid, arg);
 }

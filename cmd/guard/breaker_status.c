@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "breaker.h"
 #include "os/clock.h"
+#include "os/proc/proc_fs.h"
 #include "os/wait.h"
 #include "tool/out.h"
 #include "tool/report/table.h"
@@ -262,11 +263,10 @@ static void poll_breaker_server(struct breaker_watch *w)
 static int watch_breaker_dir(int dir)
 {
 	const int fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
-	char path[32];
 	struct err e;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", dir);
-	if (fd < 0 || inotify_add_watch(fd, path, IN_MODIFY | IN_DELETE) < 0) {
+	if (fd < 0 ||
+	    inotify_add_watch(fd, proc_own_fd_path(dir).text, IN_MODIFY | IN_DELETE) < 0) {
 		err_sys(&e, "watch the directory of breakers");
 		tool_fail(&e);
 	}

@@ -16,6 +16,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/lock/pipe_lock.h"
+#include "os/proc/proc_fs.h"
 #include "os/wait.h"
 #include "tool/control_chars.h"
 
@@ -175,12 +176,10 @@ static bool terminate_partial_line(int fd)
 {
 	const off_t end = lseek(fd, 0, SEEK_CUR);
 	struct err ignored;
-	char path[32];
 	bool is_done;
 	int copy;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	copy = file_open(&io_os, AT_FDCWD, path, O_WRONLY, 0, &ignored);
+	copy = file_open(&io_os, AT_FDCWD, proc_own_fd_path(fd).text, O_WRONLY, 0, &ignored);
 	is_done = copy >= 0 && end > 0 && pwrite(copy, "\n", 1, end - 1) == 1;
 	file_close(&io_os, copy);
 	return is_done;

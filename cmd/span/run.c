@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "os/proc/proc_fs.h"
 #include "span.h"
 #include "tool/store/state_store.h"
 #include "tool/trace/otlp_self.h"
@@ -86,12 +87,10 @@ struct trace_env {
 static bool format_span_store_variable(struct trace_env *env, int dir)
 {
 	char *path = env->store + strlen(STORE_VARIABLE);
-	char link[32];
 	ssize_t len;
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", dir);
 	memcpy(env->store, STORE_VARIABLE, sizeof(STORE_VARIABLE));
-	len = readlink(link, path, PATH_MAX);
+	len = readlink(proc_own_fd_path(dir).text, path, PATH_MAX);
 	if (len > 0)
 		path[len] = '\0';
 	return len > 0 && len < PATH_MAX && *path == '/';

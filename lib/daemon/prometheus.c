@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "os/file.h"
+#include "os/proc/proc_fs.h"
 
 void prometheus_put_seconds(struct buf *to, uint64_t ns)
 {
@@ -122,21 +123,17 @@ static void put_memory_metrics(struct buf *to)
 
 static void put_fd_metrics(struct buf *to)
 {
-	struct buf names = {0};
+	struct proc_scan fds = proc_scan_open("/proc/self/fd");
 	struct rlimit limit;
 	unsigned long long count = 0;
-	struct err e;
-	int dir = file_open_dir(&io_os, AT_FDCWD, "/proc/self/fd", &e);
 
-	if (dir >= 0 && file_list(&io_os, dir, &names, &e) == 0) {
-		for (size_t i = 0; i < names.len; i++)
-			count += names.data[i] == '\0';
-		/* Do not count the two descriptors that are open only to list this directory. */
+	/* Do not count the descriptor that is open only to list this directory. */
+	while (proc_scan_next(&fds))
+		count += fds.number != fds.dir;
+	if (fds.stream != NULL)
 		put_process_gauge(to, "process_open_fds", "Number of open file descriptors.",
-		                  count - 2);
-	}
-	file_close(&io_os, dir);
-	buf_done(&names);
+		                  count);
+	proc_scan_close(&fds);
 	if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
 		put_process_gauge(to, "process_max_fds", "Maximum number of open file descriptors.",
 		                  limit.rlim_cur);

@@ -8,10 +8,10 @@
 #include <unistd.h>
 
 #include "os/file.h"
+#include "os/proc/proc_fs.h"
 
 /* The kernel appends this suffix to the former path of a removed file. */
-#define DELETED   " (deleted)"
-#define LINK_SIZE 48
+#define DELETED " (deleted)"
 
 struct replaced_scan {
 	const struct replaced_search *search;
@@ -53,15 +53,14 @@ static bool is_trusted_replaced_file(const struct replaced_scan *s, const struct
 static int open_if_locked(const struct replaced_scan *s, int fds, const char *link)
 {
 	const int pinned = openat(fds, link, O_PATH | O_CLOEXEC);
-	char own_link[LINK_SIZE];
+	const struct proc_path own_link = proc_own_fd_path(pinned);
 	struct err ignored;
 	struct stat st;
 	int fd = -1;
 
-	snprintf(own_link, sizeof(own_link), "/proc/self/fd/%d", pinned);
-	if (pinned >= 0 && has_former_path(s, AT_FDCWD, own_link) && fstat(pinned, &st) == 0 &&
+	if (pinned >= 0 && has_former_path(s, AT_FDCWD, own_link.text) && fstat(pinned, &st) == 0 &&
 	    is_trusted_replaced_file(s, &st) && st.st_ino != s->search->except)
-		fd = file_open(&io_os, AT_FDCWD, own_link, O_RDWR, 0, &ignored);
+		fd = file_open(&io_os, AT_FDCWD, own_link.text, O_RDWR, 0, &ignored);
 	file_close(&io_os, pinned);
 	if (fd >= 0 && file_is_locked(fd, s->search->byte))
 		return fd;
@@ -69,33 +68,23 @@ static int open_if_locked(const struct replaced_scan *s, int fds, const char *li
 	return -1;
 }
 
-static int replaced_scan_process(const struct replaced_scan *s, const char *pid)
+static int replaced_scan_process(const struct replaced_scan *s, pid_t pid)
 {
-	char path[LINK_SIZE];
-	struct buf links = {0};
-	struct err ignored;
+	struct proc_scan fds = proc_scan_open(proc_path(pid, "fd").text);
 	int fd = -1;
-	int fds;
 
-	snprintf(path, sizeof(path), "/proc/%.20s/fd", pid);
-	fds = file_open_dir(&io_os, AT_FDCWD, path, &ignored);
-	if (fds >= 0 && file_list(&io_os, fds, &links, &ignored) == 0)
-		for (const char *link_name = NULL;
-		     fd < 0 && span_next_name(buf_span(&links), &link_name);)
-			if (has_former_path(s, fds, link_name))
-				fd = open_if_locked(s, fds, link_name);
-	file_close(&io_os, fds);
-	buf_done(&links);
+	while (fd < 0 && proc_scan_next(&fds))
+		if (has_former_path(s, fds.dir, fds.name))
+			fd = open_if_locked(s, fds.dir, fds.name);
+	proc_scan_close(&fds);
 	return fd;
 }
 
 static bool replaced_scan_init(struct replaced_scan *s)
 {
-	char link[LINK_SIZE];
-	ssize_t len;
+	ssize_t len =
+	    readlink(proc_own_fd_path(s->search->current).text, s->path, sizeof(s->path) - 2);
 
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", s->search->current);
-	len = readlink(link, s->path, sizeof(s->path) - 2);
 	if (len <= 0 || s->path[0] != '/' || fstat(s->search->current, &s->current) < 0)
 		return false;
 	if (S_ISDIR(s->current.st_mode) && len > 1)
@@ -108,17 +97,14 @@ static bool replaced_scan_init(struct replaced_scan *s)
 int replaced_file_find_and_open(const struct replaced_search *search)
 {
 	struct replaced_scan s = {.search = search};
-	struct buf pids = {0};
-	struct err ignored;
-	const int proc =
-	    replaced_scan_init(&s) ? file_open_dir(&io_os, AT_FDCWD, "/proc", &ignored) : -1;
+	struct proc_scan pids;
 	int fd = -1;
 
-	if (proc >= 0 && file_list(&io_os, proc, &pids, &ignored) == 0)
-		for (const char *pid = NULL; fd < 0 && span_next_name(buf_span(&pids), &pid);)
-			if (pid[0] >= '1' && pid[0] <= '9')
-				fd = replaced_scan_process(&s, pid);
-	file_close(&io_os, proc);
-	buf_done(&pids);
+	if (!replaced_scan_init(&s))
+		return -1;
+	pids = proc_scan_open("/proc");
+	while (fd < 0 && proc_scan_next(&pids))
+		fd = replaced_scan_process(&s, pids.number);
+	proc_scan_close(&pids);
 	return fd;
 }

@@ -5,6 +5,7 @@
 #include <sys/ioctl.h>
 
 #include "os/file.h"
+#include "os/proc/proc_fs.h"
 #include "util.h"
 
 /* Returns true if a line begins after the byte at `offset`. */
@@ -15,11 +16,9 @@ static bool has_line_after(struct span batch, size_t offset)
 
 int unread_send_batch(struct coproc *child, struct span batch)
 {
-	char path[32];
-	int fd;
+	const int fd =
+	    has_line_after(batch, 0) ? proc_reopen(child->to, O_RDONLY | O_NONBLOCK) : -1;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", child->to);
-	fd = has_line_after(batch, 0) ? open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC) : -1;
 	coproc_send(child, batch.p, batch.len);
 	coproc_end_input(child);
 	return fd;

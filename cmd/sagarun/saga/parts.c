@@ -6,13 +6,13 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_stat.h"
 #include "saga/saga.h"
 #include "tool/out.h"
 #include "tool/wrap/wrapped.h"
 
-#define ID_ENTRY    "SAGA_ID="
-#define ENVIRON_MAX (8u << 20)
+#define ID_ENTRY "SAGA_ID="
 
 /*
  * Returns true if this process works for the job: either the job is running, or it has ended and
@@ -36,25 +36,17 @@ static bool is_active_job(struct evlog *log, const char *id)
 /* A saga within the job replaces SAGA_ID, and a wrapper may remove it, so ancestors count too. */
 void find_enclosing_job(struct evlog *log, char ret[SAGA_ID_MAX + 1])
 {
-	char stat[PROC_STAT_MAX];
-
 	ret[0] = '\0';
-	for (pid_t pid = getpid(); pid > 0 && ret[0] == '\0';
-	     pid = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT)) {
+	for (pid_t pid = getpid(); pid > 0 && ret[0] == '\0'; pid = proc_parent(pid)) {
 		struct buf entries = {0};
-		struct err ignored;
-		char path[48];
 
-		snprintf(path, sizeof(path), "/proc/%jd/environ", (intmax_t)pid);
-		(void)file_read(AT_FDCWD, path, ENVIRON_MAX, &entries, &ignored);
-		buf_add_char(&entries, '\0');
+		(void)proc_read_file(pid, "environ", &entries);
 		out_check_memory(&entries);
 		for (const char *p = NULL; span_next_name(buf_span(&entries), &p);)
 			if (span_has_prefix(span_str(p), span_str(ID_ENTRY)) &&
 			    is_active_job(log, p + strlen(ID_ENTRY)))
 				snprintf(ret, SAGA_ID_MAX + 1, "%s", p + strlen(ID_ENTRY));
 		buf_done(&entries);
-		proc_stat_read_pid(pid, stat);
 	}
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "os/clock.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_shell.h"
 #include "os/proc/watched_pipe.h"
 #include "os/rand.h"
@@ -333,14 +334,12 @@ static bool is_reader_waiting(void)
 {
 	struct flock reader = {.l_type = F_RDLCK, .l_start = BYTE_READER, .l_len = 1};
 	struct stat pipe;
-	char path[64];
 	bool is_waiting;
 	int fd;
 
 	if (fcntl(channel_fd, F_GETLK, &reader) < 0 || reader.l_type == F_UNLCK)
 		return false;
-	snprintf(path, sizeof(path), "/proc/%d/fd/0", (int)reader.l_pid);
-	fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	fd = open(proc_fd_path(reader.l_pid, STDIN_FILENO).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	is_waiting = fstat(fd, &pipe) == 0 && wait_readable(fd, 0, &(struct err){0}) == 0 &&
 	             (is_pipe_writer || proc_shell_writes_to(&pipe));
 	file_close(&io_os, fd);

@@ -13,16 +13,16 @@
 #include <unistd.h>
 
 #include "os/file.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_shell.h"
 #include "os/proc/proc_stat.h"
 #include "os/proc/watched_pipe.h"
 #include "os/wait.h"
 #include "tool/out.h"
 
-#define SAVED_FD_FIRST   10 /* A shell keeps its own descriptors from this number on. */
-#define SAVED_FD_LAST    19
-#define WRITER_START_MS  1000
-#define COMMAND_LINE_MAX (8u << 20)
+#define SAVED_FD_FIRST  10 /* A shell keeps its own descriptors from this number on. */
+#define SAVED_FD_LAST   19
+#define WRITER_START_MS 1000
 
 /* The first pattern that matches a command line decides.  A '!' marks an exception. */
 static const char *const printers[] = {"!sed* -i*",
@@ -91,13 +91,12 @@ static bool is_wrapper(pid_t pid)
 	struct buf words = {0};
 	bool has_program = false;
 	struct stat st;
-	char path[64];
 
-	snprintf(path, sizeof(path), "/proc/%d/fd/0", (int)pid);
-	if (proc_is_shell(pid) || stat(path, &st) < 0 || !is_same_file(STDIN_FILENO, &st))
+	if (proc_is_shell(pid) || stat(proc_fd_path(pid, STDIN_FILENO).text, &st) < 0 ||
+	    !is_same_file(STDIN_FILENO, &st))
 		return false;
-	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
-	if (file_read(AT_FDCWD, path, COMMAND_LINE_MAX, &words, &(struct err){0}) == 0)
+	(void)proc_read_file(pid, "cmdline", &words);
+	if (words.len > 0)
 		has_program = memmem(words.data, words.len, "\0sagarun", sizeof("\0sagarun"));
 	buf_done(&words);
 	return has_program;
@@ -115,11 +114,10 @@ static pid_t find_caller(void)
 /* Returns the mode of the descriptor's link, which shows how it was opened, or 0. */
 static mode_t stat_parent_fd(int fd, struct stat *ret)
 {
-	char path[64];
+	const struct proc_path path = proc_fd_path(find_caller(), fd);
 	struct stat link;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)find_caller(), fd);
-	return stat(path, ret) == 0 && lstat(path, &link) == 0 ? link.st_mode : 0;
+	return stat(path.text, ret) == 0 && lstat(path.text, &link) == 0 ? link.st_mode : 0;
 }
 
 /* Returns true if the parent process has the same file on this descriptor. */
@@ -133,10 +131,9 @@ static bool is_inherited(int fd)
 /* These shells redirect their own descriptors for a simple command, as for a loop or a block. */
 static bool is_parent_dash(void)
 {
-	char link[32], path[PATH_MAX] = "";
+	char path[PATH_MAX] = "";
 
-	snprintf(link, sizeof(link), "/proc/%d/exe", (int)find_caller());
-	return readlink(link, path, sizeof(path) - 1) > 0 &&
+	return readlink(proc_path(find_caller(), "exe").text, path, sizeof(path) - 1) > 0 &&
 	       (fnmatch("*/dash", path, 0) == 0 || fnmatch("*/busybox", path, 0) == 0);
 }
 

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "os/proc/proc_fs.h"
 #include "os/wait.h"
 #include "script/channel.h"
 #include "script/redirection.h"
@@ -64,12 +65,10 @@ static void compute_checksum(struct step_input *in)
  */
 static int open_input_copy(const struct step_input *in, int fd)
 {
-	char path[32];
 	int copy = -1;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
 	if (in->attempts.kind == INPUT_FILE)
-		copy = open(path, O_RDONLY | O_CLOEXEC);
+		copy = proc_reopen(fd, O_RDONLY);
 	if (copy < 0 && (copy = fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1)) < 0)
 		tool_dief(TOOL_OSERR, "pass on standard input: %s", strerror(errno));
 	return copy;

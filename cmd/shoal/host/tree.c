@@ -11,6 +11,7 @@
 #include "evlog/store/store.h"
 #include "os/access/untrusted.h"
 #include "os/fast_hash.h"
+#include "os/proc/proc_fs.h"
 #include "tool/progress.h"
 #include "tool/tool.h"
 
@@ -261,10 +262,7 @@ static const char *read_proc_link(const char *link)
 
 const char *tree_real_path(int fd)
 {
-	char link[32];
-
-	snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
-	return read_proc_link(link);
+	return read_proc_link(proc_own_fd_path(fd).text);
 }
 
 const char *tree_safe_path(int dir)

@@ -10,6 +10,7 @@
 #include "base/utf8_cut.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_group.h"
 #include "os/wait.h"
 #include "vigil/run/run_record.h"
@@ -85,7 +86,6 @@ int job_output_open(struct job_output *o, bool keep, bool needs_number, struct e
 static void read_output_file_tail(struct buf *tail, int to, off_t start)
 {
 	struct err ignored;
-	char path[32];
 	struct stat st;
 	off_t from;
 	ssize_t got;
@@ -95,8 +95,7 @@ static void read_output_file_tail(struct buf *tail, int to, off_t start)
 	/* Check the size before opening the file, because the first access to /proc is slow. */
 	if (fstat(to, &st) < 0 || st.st_size <= start)
 		return;
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", to);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
+	fd = proc_reopen(to, O_RDONLY);
 	/*
 	 * The output file that cron gives to a user's job belongs to root, so it cannot be
 	 * reopened.  However, the inherited descriptor is open for reading too.

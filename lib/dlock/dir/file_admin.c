@@ -18,6 +18,7 @@
 #include "dlock/replaced.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
+#include "os/proc/proc_fs.h"
 #include "os/wait.h"
 
 #define RECORDS          "forced.log"
@@ -124,15 +125,13 @@ int dir_lock_list_all(struct lock *l, struct buf *ret, int64_t deadline_ns, stru
 
 static int start_lock_file_watch(struct dir_lock *f, struct err *e)
 {
-	char path[64];
-
 	if (dir_lock_open_or_create(f, e) < 0)
 		return -1;
 	f->inotify_fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
 	if (f->inotify_fd < 0)
 		return err_sys(e, "watch files");
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", f->lock.fd);
-	if (inotify_add_watch(f->inotify_fd, path, IN_MODIFY | IN_CLOSE_WRITE) < 0)
+	if (inotify_add_watch(f->inotify_fd, proc_own_fd_path(f->lock.fd).text,
+	                      IN_MODIFY | IN_CLOSE_WRITE) < 0)
 		return err_sys(e, "watch '%s'", f->name);
 	return 0;
 }

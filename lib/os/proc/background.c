@@ -14,6 +14,7 @@
 #include "os/linux.h"
 #include "os/proc/detached.h"
 #include "os/proc/open_fds.h"
+#include "os/proc/proc_fs.h"
 #include "os/wait.h"
 
 /* The parent may have died before prctl() asked for a signal at its death. */
@@ -80,7 +81,6 @@ void background_drop_streams(const char *name)
 
 bool background_borrow_stderr(pid_t pid)
 {
-	char path[32];
 	struct err ignored;
 	const int pidfd = wait_open_pid(pid, &ignored);
 	/* A shared offset keeps the process from overwriting our messages in a file. */
@@ -89,9 +89,9 @@ bool background_borrow_stderr(pid_t pid)
 
 	file_close(&io_os, pidfd);
 	/* That call needs the right to trace the process, which some systems give only to root. */
-	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)pid);
 	if (fd < 0)
-		fd = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
+		fd = open(proc_fd_path(pid, STDERR_FILENO).text,
+		          O_WRONLY | O_APPEND | O_NONBLOCK | O_NOCTTY | O_CLOEXEC);
 	is_done = fd >= 0 && dup2(fd, STDERR_FILENO) >= 0;
 	file_close(&io_os, fd);
 	return is_done;
@@ -99,13 +99,11 @@ bool background_borrow_stderr(pid_t pid)
 
 void background_leave_stderr_pipe(pid_t script)
 {
-	char path[32];
 	struct stat ours, theirs = {0};
 
 	if (fstat(STDERR_FILENO, &ours) < 0 || !(S_ISFIFO(ours.st_mode) || S_ISSOCK(ours.st_mode)))
 		return;
-	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)script);
-	if (stat(path, &theirs) < 0 && errno == EACCES)
+	if (stat(proc_fd_path(script, STDERR_FILENO).text, &theirs) < 0 && errno == EACCES)
 		return;
 	if ((theirs.st_dev != ours.st_dev || theirs.st_ino != ours.st_ino) &&
 	    !background_borrow_stderr(script))

@@ -260,10 +260,10 @@ void cgroup_members(const struct cgroup *c, struct buf *ret)
 		(void)file_read(c->dir, "cgroup.procs", FILE_MAX, ret, &ignored);
 }
 
-bool cgroup_has(const struct buf *members, const char *pid)
+bool cgroup_has(const struct buf *members, pid_t pid)
 {
 	char line[32];
-	int len = snprintf(line, sizeof(line), "\n%.20s\n", pid);
+	int len = snprintf(line, sizeof(line), "\n%d\n", (int)pid);
 
 	return members->len > 0 && memmem(members->data, members->len, line, (size_t)len) != NULL;
 }

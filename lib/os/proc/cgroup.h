@@ -73,7 +73,7 @@ pid_t cgroup_spawn(struct cgroup *c, void (*run)(const void *), const void *arg,
  * nothing if there is no group.  cgroup_has() returns true if `pid` is in such a list.
  */
 void cgroup_members(const struct cgroup *c, struct buf *ret);
-bool cgroup_has(const struct buf *members, const char *pid);
+bool cgroup_has(const struct buf *members, pid_t pid);
 
 /*
  * Kills all processes in the group, including those that are just being started.  In a shared group

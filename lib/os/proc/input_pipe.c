@@ -15,6 +15,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/linux.h"
+#include "os/proc/proc_fs.h"
 #include "os/wait.h"
 
 #define WINDOW_SIZE  (256 << 10)
@@ -103,11 +104,8 @@ static bool try_take_turn(struct input_pipe *p)
 /* Empties the feed, and forgets the data that no attempt has read.  It is still in the source. */
 static void end_turn(struct input_pipe *p)
 {
-	char path[32];
-	int reader;
+	const int reader = proc_reopen(p->feed, O_RDONLY | O_NONBLOCK);
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", p->feed);
-	reader = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	if (reader >= 0) {
 		const ssize_t unread = read(reader, chunk, sizeof(chunk));
 

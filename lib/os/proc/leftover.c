@@ -9,6 +9,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_stat.h"
 
 /* Pids can be reused during a walk through the parents, so the chain could form a loop. */
@@ -31,14 +32,6 @@ void leftover_disown(struct leftovers *l)
 		l->first_tick = proc_stat_read_number(getpid(), PROC_STAT_START);
 }
 
-static int stat_stderr_of(pid_t pid, struct stat *ret)
-{
-	char path[32];
-
-	snprintf(path, sizeof(path), "/proc/%d/fd/2", (int)pid);
-	return stat(path, ret);
-}
-
 /*
  * Daemons open /dev/null, and cron jobs often inherit it, so there the open file has to be the
  * same. A process that we may not inspect, such as gpg-agent, has not kept our standard error.
@@ -49,7 +42,7 @@ bool leftover_is_detached(const struct leftovers *l, pid_t pid)
 
 	if (getsid(pid) == l->session)
 		return false;
-	if (stat_stderr_of(pid, &st) < 0 || st.st_dev != l->stderr_device ||
+	if (stat(proc_fd_path(pid, STDERR_FILENO).text, &st) < 0 || st.st_dev != l->stderr_device ||
 	    st.st_ino != l->stderr_inode)
 		return true;
 	return l->is_stderr_null &&
@@ -73,7 +66,8 @@ static bool is_orphan_in_group(const struct leftovers *l, pid_t pid, pid_t paren
 	if (l->parent == getpid() || pid == l->group || getpgid(pid) != l->group ||
 	    getsid(pid) != l->session || getpgid(parent) == l->group)
 		return false;
-	return l->group == l->first || (stat_stderr_of(pid, &st) < 0 && errno == EACCES);
+	return l->group == l->first ||
+	       (stat(proc_fd_path(pid, STDERR_FILENO).text, &st) < 0 && errno == EACCES);
 }
 
 static bool is_known(const struct leftovers *l, pid_t pid)
@@ -91,7 +85,7 @@ bool leftover_includes(const struct leftovers *l, pid_t pid)
 		uint64_t tick;
 		pid_t parent;
 
-		proc_stat_read_pid(pid, stat);
+		proc_stat_read(pid, stat);
 		tick = proc_stat_number(stat, PROC_STAT_START);
 		parent = (pid_t)proc_stat_number(stat, PROC_STAT_PARENT);
 		if (tick < l->first_tick || (tick == l->first_tick && pid < l->first) ||

@@ -12,6 +12,7 @@
 #include "base/buf.h"
 #include "os/file.h"
 #include "os/proc/cgroup_path.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_stat.h"
 
 #define PROC_FILE_MAX (1u << 20) /* Maximum size of a file read from /proc. */
@@ -36,20 +37,16 @@ static bool fdinfo_line_has_lock(const char *line, ino_t ino, off_t byte)
 	return inode == ino && from <= (unsigned long long)byte && (unsigned long long)byte <= to;
 }
 
-static bool fdinfo_has_lock(const char *pid, const char *fd, ino_t ino, off_t byte)
+static bool fdinfo_has_lock(pid_t pid, int fd, ino_t ino, off_t byte)
 {
-	char path[64 + sizeof("/proc//fdinfo/")];
+	char name[32];
 	struct buf text = {0};
-	struct err ignored;
 	bool found = false;
 
-	snprintf(path, sizeof(path), "/proc/%.20s/fdinfo/%.20s", pid, fd);
-	if (file_read(AT_FDCWD, path, PROC_FILE_MAX, &text, &ignored) == 0)
-		buf_add_char(&text, '\0');
-	if (text.len > 0 && buf_ok(&text, &ignored) == 0)
-		for (const char *line = text.data; !found && (line = strstr(line, "lock:")) != NULL;
-		     line++)
-			found = fdinfo_line_has_lock(line, ino, byte);
+	snprintf(name, sizeof(name), "fdinfo/%d", fd);
+	for (const char *line = proc_read_file(pid, name, &text);
+	     !found && (line = strstr(line, "lock:")) != NULL; line++)
+		found = fdinfo_line_has_lock(line, ino, byte);
 	buf_done(&text);
 	return found;
 }
@@ -78,14 +75,14 @@ static void read_name(int dir, const char *link, char ret[NAME_MAX + 1])
 	ret[len] = '\0';
 }
 
-static bool is_file(int dir, const char *link, const struct locked_byte *b)
+static bool is_file(const struct proc_scan *fd, const struct locked_byte *b)
 {
 	char name[NAME_MAX + 1];
 	struct stat st;
 
-	read_name(dir, link, name);
+	read_name(fd->dir, fd->name, name);
 	return (b->name[0] == '\0' || strcmp(name, b->name) == 0) &&
-	       fstatat(dir, link, &st, 0) == 0 && st.st_ino == b->file.st_ino &&
+	       fstatat(fd->dir, fd->name, &st, 0) == 0 && st.st_ino == b->file.st_ino &&
 	       st.st_dev == b->file.st_dev;
 }
 
@@ -93,43 +90,34 @@ static bool is_file(int dir, const char *link, const struct locked_byte *b)
  * Returns true if the process holds the lock through this fd.  If no file name is known, fdinfo is
  * checked first, to avoid stat(2) on files of a hung server.
  */
-static bool is_locked_by(const char *pid, int dir, const char *fd, const struct locked_byte *b)
+static bool is_locked_by(pid_t pid, const struct proc_scan *fd, const struct locked_byte *b)
 {
 	if (b->name[0] == '\0')
-		return fdinfo_has_lock(pid, fd, b->file.st_ino, b->at) && is_file(dir, fd, b);
-	return is_file(dir, fd, b) && fdinfo_has_lock(pid, fd, b->file.st_ino, b->at);
+		return fdinfo_has_lock(pid, fd->number, b->file.st_ino, b->at) && is_file(fd, b);
+	return is_file(fd, b) && fdinfo_has_lock(pid, fd->number, b->file.st_ino, b->at);
 }
 
-static bool has_lock(const char *pid, const struct locked_byte *b)
+static bool has_lock(pid_t pid, const struct locked_byte *b)
 {
-	char path[32 + sizeof("/proc//fd")];
-	struct buf names = {0};
-	struct err ignored;
+	struct proc_scan fds = proc_scan_open(proc_path(pid, "fd").text);
 	bool found = false;
-	int dir;
 
-	snprintf(path, sizeof(path), "/proc/%.20s/fd", pid);
-	dir = file_open_dir(&io_os, AT_FDCWD, path, &ignored);
-	if (dir >= 0 && file_list(&io_os, dir, &names, &ignored) == 0)
-		for (const char *name = NULL; !found && span_next_name(buf_span(&names), &name);)
-			found = is_locked_by(pid, dir, name, b);
-	file_close(&io_os, dir);
-	buf_done(&names);
+	while (!found && proc_scan_next(&fds))
+		found = is_locked_by(pid, &fds, b);
+	proc_scan_close(&fds);
 	return found;
 }
 
 /* Appends the path of the cgroup.events file of a process's control group (version 2). */
-static bool find_cgroup_events_path(const char *pid, struct buf *ret)
+static bool find_cgroup_events_path(pid_t pid, struct buf *ret)
 {
-	char path[32 + sizeof("/proc//cgroup")];
 	struct buf group = {0};
 	struct buf mounts = {0};
 	struct err ignored;
 	bool found;
 
-	snprintf(path, sizeof(path), "/proc/%.20s/cgroup", pid);
 	found =
-	    file_read(AT_FDCWD, path, PROC_FILE_MAX, &group, &ignored) == 0 &&
+	    *proc_read_file(pid, "cgroup", &group) != '\0' &&
 	    file_read(AT_FDCWD, "/proc/self/mountinfo", PROC_FILE_MAX, &mounts, &ignored) == 0 &&
 	    cgroup_path_find(buf_span(&group), buf_span(&mounts), ret);
 	if (found && buf_ok(ret, &ignored) == 0) {
@@ -141,7 +129,7 @@ static bool find_cgroup_events_path(const char *pid, struct buf *ret)
 	return found && buf_ok(ret, &ignored) == 0;
 }
 
-static bool is_frozen(const char *pid)
+static bool is_frozen(pid_t pid)
 {
 	struct buf path = {0};
 	struct buf events = {0};
@@ -155,7 +143,7 @@ static bool is_frozen(const char *pid)
 	return frozen;
 }
 
-static void describe_holder(const char *pid, struct lock_holder *ret)
+static void describe_holder(pid_t pid, struct lock_holder *ret)
 {
 	char stat[PROC_STAT_MAX];
 	const char *from, *to;
@@ -165,9 +153,9 @@ static void describe_holder(const char *pid, struct lock_holder *ret)
 	to = strrchr(stat, ')');
 	if (from == NULL || to == NULL)
 		return;
-	ret->pid = (pid_t)strtol(pid, NULL, 10);
+	ret->pid = pid;
 	snprintf(ret->name, sizeof(ret->name), "%.*s", (int)(to - from - 1), from + 1);
-	if (strchr("Tt", *proc_stat_field(stat, 3)) != NULL)
+	if (strchr("Tt", *proc_stat_field(stat, PROC_STAT_STATE)) != NULL)
 		ret->state = HOLDER_STOPPED;
 	else if (is_frozen(pid))
 		ret->state = HOLDER_FROZEN;
@@ -176,41 +164,26 @@ static void describe_holder(const char *pid, struct lock_holder *ret)
 void lock_holder_find(int fd, off_t byte, struct lock_holder *ret)
 {
 	struct locked_byte wanted = {.at = byte};
-	struct buf names = {0};
-	struct err ignored;
-	char link[32];
-	char own[24];
-	int proc = file_open_dir(&io_os, AT_FDCWD, "/proc", &ignored);
+	struct proc_scan pids = proc_scan_open("/proc");
+	const pid_t own = getpid();
 
 	*ret = (struct lock_holder){.pid = 0};
-	snprintf(own, sizeof(own), "%d", (int)getpid());
-	snprintf(link, sizeof(link), "self/fd/%d", fd);
-	read_name(proc, link, wanted.name);
-	if (proc >= 0 && fstat(fd, &wanted.file) == 0 &&
-	    file_list(&io_os, proc, &names, &ignored) == 0)
-		for (const char *pid = NULL;
-		     ret->pid == 0 && span_next_name(buf_span(&names), &pid);) {
-			if (*pid >= '1' && *pid <= '9' && strcmp(pid, own) != 0 &&
-			    has_lock(pid, &wanted))
-				describe_holder(pid, ret);
-		}
-	file_close(&io_os, proc);
-	buf_done(&names);
+	read_name(AT_FDCWD, proc_own_fd_path(fd).text, wanted.name);
+	if (fstat(fd, &wanted.file) == 0)
+		while (ret->pid == 0 && proc_scan_next(&pids))
+			if (pids.number != own && has_lock(pids.number, &wanted))
+				describe_holder(pids.number, ret);
+	proc_scan_close(&pids);
 }
 
 bool lock_is_held_by(pid_t pid, int fd, off_t byte)
 {
 	struct locked_byte wanted = {.at = byte};
-	char name[24];
 
-	snprintf(name, sizeof(name), "%d", (int)pid);
-	return fstat(fd, &wanted.file) == 0 && has_lock(name, &wanted);
+	return fstat(fd, &wanted.file) == 0 && has_lock(pid, &wanted);
 }
 
 bool lock_is_held_by_stopped(pid_t pid, int fd, off_t byte)
 {
-	char stat[PROC_STAT_MAX];
-
-	proc_stat_read_pid(pid, stat);
-	return *proc_stat_field(stat, 3) == 'T' && lock_is_held_by(pid, fd, byte);
+	return proc_state(pid) == 'T' && lock_is_held_by(pid, fd, byte);
 }

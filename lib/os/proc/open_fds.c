@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "os/proc/proc_fs.h"
 
 /* The size of the kernel's descriptor table after bash has used descriptor 255. */
 #define SMALL_TABLE 256
@@ -36,19 +37,14 @@ static void visit_if_open(int fd, void (*visit)(int, bool, void *), void *arg)
 
 static bool visit_from_proc(void (*visit)(int, bool, void *), void *arg)
 {
-	DIR *dir = opendir("/proc/self/fd");
+	struct proc_scan fds = proc_scan_open("/proc/self/fd");
 
-	if (dir == NULL)
+	if (fds.stream == NULL)
 		return false;
-	for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
-		struct err ignored;
-		uint64_t fd;
-
-		if (text_u64(entry->d_name, STDERR_FILENO + 1, INT_MAX, &fd, &ignored) == 0 &&
-		    (int)fd != dirfd(dir))
-			visit_if_open((int)fd, visit, arg);
-	}
-	closedir(dir);
+	while (proc_scan_next(&fds))
+		if (fds.number > STDERR_FILENO && fds.number != fds.dir)
+			visit_if_open(fds.number, visit, arg);
+	proc_scan_close(&fds);
 	return true;
 }
 

@@ -11,31 +11,28 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_group.h"
 #include "os/proc/proc_stat.h"
 #include "os/proc/sig.h"
 #include "os/wait.h"
 
-#define PID_TEXT_SIZE 16
-#define CHUNK         16384
-#define EXEC_RETRIES  100 /* Attempts, 1 ms apart, to read an environment during execve(2). */
+#define CHUNK        16384
+#define EXEC_RETRIES 100 /* Attempts, 1 ms apart, to read an environment during execve(2). */
 
 /*
  * Searches the environment of a process for the mark.  Returns 1 if it is found, 0 if not, or -1 if
  * the environment reads as empty.
  */
-static int find_mark(const char *pid, const char *mark)
+static int find_mark(pid_t pid, const char *mark)
 {
-	char path[32 + sizeof("/proc//environ")];
 	char bytes[PROC_MARK_MAX + CHUNK];
 	size_t mark_len = strlen(mark);
 	size_t kept = 0; /* the end of the previous chunk, where a mark may begin */
 	int found = -1;
 	ssize_t n;
-	int fd;
+	const int fd = open(proc_path(pid, "environ").text, O_RDONLY | O_CLOEXEC);
 
-	snprintf(path, sizeof(path), "/proc/%.20s/environ", pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return false;
 	while (found <= 0 && (n = wait_read(fd, bytes + kept, CHUNK)) > 0) {
@@ -53,7 +50,7 @@ static int find_mark(const char *pid, const char *mark)
  * Returns true if the process really has an empty environment: its exec is complete (startcode,
  * field 26, is set last), and env_start equals env_end.
  */
-static bool has_empty_environ(const char *pid)
+static bool has_empty_environ(pid_t pid)
 {
 	char stat[PROC_STAT_MAX];
 	const char *start, *end;
@@ -67,20 +64,18 @@ static bool has_empty_environ(const char *pid)
 }
 
 /* Returns true if the process has an executable, which zombies and kernel threads do not. */
-static bool has_program(const char *pid)
+static bool has_program(pid_t pid)
 {
-	char path[32 + sizeof("/proc//exe")];
 	char to[1];
 
-	snprintf(path, sizeof(path), "/proc/%.20s/exe", pid);
-	return readlink(path, to, sizeof(to)) > 0;
+	return readlink(proc_path(pid, "exe").text, to, sizeof(to)) > 0;
 }
 
 /*
  * Returns true if the environment of the process contains the mark.  The environment reads as empty
  * during execve(2), so this retries in that case.
  */
-static bool is_marked(const char *pid, const char *mark)
+static bool is_marked(pid_t pid, const char *mark)
 {
 	struct err ignored;
 	int found = find_mark(pid, mark);
@@ -100,14 +95,13 @@ static bool is_below_adopter(const struct proc_descendants *r, pid_t pid)
 }
 
 /* Returns true if the process is a descendant by any of the means that *r has. */
-static bool is_tracked(const struct proc_descendants *r, const struct buf *members, pid_t pid,
-                       const char *name)
+static bool is_tracked(const struct proc_descendants *r, const struct buf *members, pid_t pid)
 {
-	return cgroup_has(members, name) || is_below_adopter(r, pid) ||
+	return cgroup_has(members, pid) || is_below_adopter(r, pid) ||
 	       (r->leftovers != NULL && pid != r->watchdog &&
 	        leftover_includes(r->leftovers, pid)) ||
 	       (r->subshells != NULL && proc_subshells_include(r->subshells, pid)) ||
-	       (r->mark != NULL ? is_marked(name, r->mark) : r->accepts != NULL);
+	       (r->mark != NULL ? is_marked(pid, r->mark) : r->accepts != NULL);
 }
 
 static bool is_excluded(const struct proc_descendants *r, pid_t pid)
@@ -126,20 +120,16 @@ static bool takes_whole_cgroup(const struct proc_descendants *r)
 
 static bool has_watchdog(pid_t parent)
 {
-	DIR *dir = opendir("/proc");
+	struct proc_scan pids = proc_scan_open("/proc");
 	char stat[PROC_STAT_MAX];
-	const struct dirent *d;
 	bool found = false;
 
-	while (!found && dir != NULL && (d = readdir(dir)) != NULL) {
-		if (d->d_name[0] < '1' || d->d_name[0] > '9')
-			continue;
-		proc_stat_read(d->d_name, stat);
+	while (!found && proc_scan_next(&pids)) {
+		proc_stat_read(pids.number, stat);
 		found = strstr(stat, " (" LEFTOVER_HELPER_NAME ") ") != NULL &&
 		        (pid_t)proc_stat_number(stat, PROC_STAT_PARENT) == parent;
 	}
-	if (dir != NULL)
-		closedir(dir);
+	proc_scan_close(&pids);
 	return found;
 }
 
@@ -152,15 +142,14 @@ static bool has_watchdog(pid_t parent)
 static bool is_forwarded_to(const struct proc_descendants *r, pid_t group, int signal)
 {
 	const unsigned long long forwarded = 1ULL << (signal - 1) | 1ULL << (SIGWINCH - 1);
-	char name[PID_TEXT_SIZE], stat[PROC_STAT_MAX];
+	char stat[PROC_STAT_MAX];
 	const pid_t wrapper = proc_parent(group);
 
 	if (wrapper <= 0 || getpgid(wrapper) == group)
 		return false;
-	snprintf(name, sizeof(name), "%d", (int)wrapper);
-	proc_stat_read(name, stat);
+	proc_stat_read(wrapper, stat);
 	return (proc_stat_number(stat, PROC_STAT_BLOCKED) & forwarded) == forwarded &&
-	       r->mark != NULL && is_marked(name, r->mark) && kill(wrapper, 0) == 0 &&
+	       r->mark != NULL && is_marked(wrapper, r->mark) && kill(wrapper, 0) == 0 &&
 	       (!r->is_one_session || getsid(wrapper) == r->session) &&
 	       (strstr(stat, " (shoal-step) ") != NULL || has_watchdog(wrapper));
 }
@@ -173,17 +162,16 @@ static bool is_forwarded_to(const struct proc_descendants *r, pid_t group, int s
  */
 static pid_t signal_others(const struct proc_descendants *r, int signal, struct leftover_list *list)
 {
-	DIR *dir =
+	struct proc_scan pids =
 	    r->mark != NULL || r->cgroup != NULL || r->leftovers != NULL || r->accepts != NULL
-		? opendir("/proc")
-		: NULL;
+		? proc_scan_open("/proc")
+		: (struct proc_scan){0};
 	const bool is_stop_request =
 	    signal > 0 && (sig_is_termination(signal) || signal == SIGUSR1 || signal == SIGUSR2);
 	/* Skipping older processes saves most of the work on a busy host. */
 	const uint64_t first_tick =
 	    r->adopter != 0 ? proc_stat_read_number(r->adopter, PROC_STAT_START) : 0;
 	struct buf members = {0};
-	const struct dirent *d;
 	pid_t last = 0, last_group = 0;
 	bool is_forwarded = false;
 
@@ -191,31 +179,27 @@ static pid_t signal_others(const struct proc_descendants *r, int signal, struct 
 		cgroup_members(r->cgroup, &members);
 
 	assert(r->mark == NULL || strlen(r->mark) <= PROC_MARK_MAX);
-	while (dir != NULL && (d = readdir(dir)) != NULL) {
-		struct err ignored;
-		uint64_t pid;
+	while (proc_scan_next(&pids)) {
+		const pid_t pid = pids.number;
 
-		if (text_u64(d->d_name, 1, INT32_MAX, &pid, &ignored) < 0 || (pid_t)pid == r->pid ||
-		    (r->own_group && getpgid((pid_t)pid) == r->pid) ||
-		    (first_tick != 0 &&
-		     proc_stat_read_number((pid_t)pid, PROC_STAT_START) < first_tick) ||
-		    (r->is_one_session && getsid((pid_t)pid) != r->session) ||
-		    !is_tracked(r, &members, (pid_t)pid, d->d_name) || is_excluded(r, (pid_t)pid))
+		if (pid == r->pid || (r->own_group && getpgid(pid) == r->pid) ||
+		    (first_tick != 0 && proc_stat_read_number(pid, PROC_STAT_START) < first_tick) ||
+		    (r->is_one_session && getsid(pid) != r->session) ||
+		    !is_tracked(r, &members, pid) || is_excluded(r, pid))
 			continue;
-		if (is_stop_request && getpgid((pid_t)pid) != last_group) {
-			last_group = getpgid((pid_t)pid);
+		if (is_stop_request && getpgid(pid) != last_group) {
+			last_group = getpgid(pid);
 			is_forwarded = is_forwarded_to(r, last_group, signal);
 		}
-		if (is_forwarded || (kill((pid_t)pid, proc_subshells_signal(
-							  r->subshells, (pid_t)pid, signal)) < 0 &&
-		                     errno == ESRCH))
+		if (is_forwarded ||
+		    (kill(pid, proc_subshells_signal(r->subshells, pid, signal)) < 0 &&
+		     errno == ESRCH))
 			continue;
-		last = (pid_t)pid;
+		last = pid;
 		if (list != NULL && list->count < LEFTOVER_LIST_MAX)
 			list->pid[list->count++] = last;
 	}
-	if (dir != NULL)
-		closedir(dir);
+	proc_scan_close(&pids);
 	buf_done(&members);
 	return last;
 }

@@ -10,8 +10,6 @@
 #include "os/clock.h"
 #include "os/proc/proc_stat.h"
 
-#define FIELD_STATE 3
-
 /*
  * Writes the prefix "BOOT:NAMESPACE:", which identifies where a pid is valid.  Returns its length,
  * or -1 on error.
@@ -39,12 +37,12 @@ int proc_life_name(pid_t pid, char ret[PROC_LIFE_MAX], struct err *e)
 
 	if (at < 0)
 		return -1;
-	proc_stat_read_pid(pid, stat);
+	proc_stat_read(pid, stat);
 	if (*proc_stat_field(stat, PROC_STAT_START) == '\0' ||
-	    *proc_stat_field(stat, FIELD_STATE) == 'Z')
+	    *proc_stat_field(stat, PROC_STAT_STATE) == 'Z')
 		return err_set(e, ESRCH, "there is no process %d", (int)pid);
 	snprintf(ret + at, PROC_LIFE_MAX - (size_t)at, "%d:%ju", (int)pid,
-	         (uintmax_t)strtoumax(proc_stat_field(stat, PROC_STAT_START), NULL, 10));
+	         (uintmax_t)proc_stat_number(stat, PROC_STAT_START));
 	return 0;
 }
 

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "os/file.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_stat.h"
 
 /* The use of a pipe by a process. */
@@ -32,33 +33,24 @@ static struct pipe_uses get_uses(const struct buf *all)
 /* The mode of a link in /proc/PID/fd shows how the file was opened. */
 static void add_uses_of(pid_t pid, struct buf *all)
 {
-	struct buf names = {0};
-	struct err ignored;
-	char path[32];
-	int dir;
+	struct proc_scan fds = proc_scan_open(proc_path(pid, "fd").text);
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", (int)pid);
-	dir = file_open_dir(&io_os, AT_FDCWD, path, &ignored);
-	if (dir >= 0)
-		(void)file_list(&io_os, dir, &names, &ignored);
-	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+	while (proc_scan_next(&fds)) {
 		struct stat file, link;
 
-		if (fstatat(dir, name, &file, 0) == 0 && S_ISFIFO(file.st_mode) &&
-		    fstatat(dir, name, &link, AT_SYMLINK_NOFOLLOW) == 0) {
+		if (fstatat(fds.dir, fds.name, &file, 0) == 0 && S_ISFIFO(file.st_mode) &&
+		    fstatat(fds.dir, fds.name, &link, AT_SYMLINK_NOFOLLOW) == 0) {
 			const struct pipe_use use = {.pid = pid,
 			                             .device = file.st_dev,
 			                             .inode = file.st_ino,
 			                             .reads = (link.st_mode & S_IRUSR) != 0,
 			                             .writes = (link.st_mode & S_IWUSR) != 0,
-			                             .is_standard =
-			                                 strtol(name, NULL, 10) <= STDOUT_FILENO};
+			                             .is_standard = fds.number <= STDOUT_FILENO};
 
 			buf_add(all, &use, sizeof(use));
 		}
 	}
-	buf_done(&names);
-	file_close(&io_os, dir);
+	proc_scan_close(&fds);
 }
 
 enum pipe_role proc_pipes_find_use(pid_t pid, const struct stat *pipe)
@@ -78,21 +70,13 @@ enum pipe_role proc_pipes_find_use(pid_t pid, const struct stat *pipe)
 
 static void list_uses_in_session(struct buf *ret)
 {
-	struct buf names = {0};
-	struct err ignored;
-	const int dir = file_open_dir(&io_os, AT_FDCWD, "/proc", &ignored);
+	struct proc_scan pids = proc_scan_open("/proc");
 	const pid_t session = getsid(0);
 
-	if (dir >= 0)
-		(void)file_list(&io_os, dir, &names, &ignored);
-	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		const pid_t pid = (pid_t)strtol(name, NULL, 10);
-
-		if (pid > 0 && getsid(pid) == session)
-			add_uses_of(pid, ret);
-	}
-	buf_done(&names);
-	file_close(&io_os, dir);
+	while (proc_scan_next(&pids))
+		if (getsid(pids.number) == session)
+			add_uses_of(pids.number, ret);
+	proc_scan_close(&pids);
 }
 
 static bool is_use_by(const struct pipe_use *use, pid_t pid)

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/count.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_pipes.h"
 #include "os/proc/proc_stat.h"
 
@@ -95,11 +96,11 @@ bool proc_is_shell(pid_t pid)
 {
 	static const char *const shells[] = {"sh",  "ash",  "bash", "busybox", "dash", "fish",
 	                                     "ksh", "mksh", "pwsh", "yash",    "zsh"};
-	char link[32], path[PATH_MAX] = "";
+	char path[PATH_MAX] = "";
 	char *name;
 
-	snprintf(link, sizeof(link), "/proc/%d/exe", (int)pid);
-	if (readlink(link, path, sizeof(path) - 1) < 0 || (name = strrchr(path, '/')) == NULL)
+	if (readlink(proc_path(pid, "exe").text, path, sizeof(path) - 1) < 0 ||
+	    (name = strrchr(path, '/')) == NULL)
 		return false;
 	name[strcspn(name, " -.0123456789")] = '\0';
 	for (size_t i = 0; i < COUNT(shells); i++)
@@ -110,15 +111,12 @@ bool proc_is_shell(pid_t pid)
 
 bool proc_reads_output_of(pid_t reader, pid_t writer)
 {
-	for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++) {
-		char path[48];
-		struct stat pipe;
+	struct stat pipe;
 
-		snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)writer, fd);
-		if (stat(path, &pipe) == 0 && S_ISFIFO(pipe.st_mode) &&
+	for (int fd = STDOUT_FILENO; fd <= STDERR_FILENO; fd++)
+		if (stat(proc_fd_path(writer, fd).text, &pipe) == 0 && S_ISFIFO(pipe.st_mode) &&
 		    proc_pipes_find_use(reader, &pipe) == PIPE_READS)
 			return true;
-	}
 	return false;
 }
 

@@ -7,30 +7,20 @@
 #include <unistd.h>
 
 #include "base/span.h"
+#include "os/proc/proc_fs.h"
 #include "os/wait.h"
 
-void proc_stat_read(const char *pid, char ret[PROC_STAT_MAX])
+void proc_stat_read(pid_t pid, char ret[PROC_STAT_MAX])
 {
-	char path[32 + sizeof("/proc//stat")];
+	const int fd = open(proc_path(pid, "stat").text, O_RDONLY | O_CLOEXEC);
 	ssize_t n;
-	int fd;
 
 	ret[0] = '\0';
-	snprintf(path, sizeof(path), "/proc/%.20s/stat", pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return;
 	n = wait_read(fd, ret, PROC_STAT_MAX - 1);
 	close(fd);
 	ret[n > 0 ? n : 0] = '\0';
-}
-
-void proc_stat_read_pid(pid_t pid, char ret[PROC_STAT_MAX])
-{
-	char number[16];
-
-	snprintf(number, sizeof(number), "%d", (int)pid);
-	proc_stat_read(number, ret);
 }
 
 const char *proc_stat_field(const char *stat, int n)
@@ -53,8 +43,16 @@ uint64_t proc_stat_read_number(pid_t pid, enum proc_stat_index n)
 {
 	char stat[PROC_STAT_MAX];
 
-	proc_stat_read_pid(pid, stat);
+	proc_stat_read(pid, stat);
 	return proc_stat_number(stat, n);
+}
+
+char proc_state(pid_t pid)
+{
+	char stat[PROC_STAT_MAX];
+
+	proc_stat_read(pid, stat);
+	return *proc_stat_field(stat, PROC_STAT_STATE);
 }
 
 pid_t proc_parent(pid_t pid)
@@ -77,7 +75,7 @@ bool proc_has_name(pid_t pid, const char *name)
 	char stat[PROC_STAT_MAX];
 	const char *from, *to;
 
-	proc_stat_read_pid(pid, stat);
+	proc_stat_read(pid, stat);
 	from = strchr(stat, '(');
 	to = strrchr(stat, ')');
 	return from != NULL && to != NULL &&
@@ -91,10 +89,9 @@ bool proc_ignores(pid_t pid, int signal)
 
 bool proc_fd_is_null(pid_t pid, int fd)
 {
-	char path[48], target[sizeof("/dev/null")] = "";
+	char target[sizeof("/dev/null")] = "";
 
-	snprintf(path, sizeof(path), "/proc/%d/fd/%d", (int)pid, fd);
-	return readlink(path, target, sizeof(target)) == sizeof(target) - 1 &&
+	return readlink(proc_fd_path(pid, fd).text, target, sizeof(target)) == sizeof(target) - 1 &&
 	       strcmp(target, "/dev/null") == 0;
 }
 
@@ -103,7 +100,7 @@ const char *proc_stat_label(pid_t pid, char ret[PROC_LABEL_SIZE])
 	char stat[PROC_STAT_MAX];
 	const char *end;
 
-	proc_stat_read_pid(pid, stat);
+	proc_stat_read(pid, stat);
 	end = strrchr(stat, ')');
 	if (end == NULL ||
 	    snprintf(ret, PROC_LABEL_SIZE, "process %.*s", (int)(end + 1 - stat), stat) < 0)

@@ -13,6 +13,7 @@
 enum proc_stat_index {
 	PROC_STAT_STATE = 3,
 	PROC_STAT_PARENT = 4,
+	PROC_STAT_GROUP = 5,
 	PROC_STAT_FLAGS = 9,
 	PROC_STAT_CHILD_FAULTS = 11, /* The page faults of the children that were reaped. */
 	PROC_STAT_START = 22,        /* In ticks since the boot. */
@@ -23,8 +24,7 @@ enum proc_stat_index {
 };
 
 /* Reads /proc/PID/stat into `ret`, or stores an empty string if there is no such process. */
-void proc_stat_read(const char *pid, char ret[PROC_STAT_MAX]);
-void proc_stat_read_pid(pid_t pid, char ret[PROC_STAT_MAX]);
+void proc_stat_read(pid_t pid, char ret[PROC_STAT_MAX]);
 
 /*
  * Returns a pointer to field n, which must be above 2, or "" if the field is missing.  The field
@@ -37,6 +37,7 @@ uint64_t proc_stat_number(const char *stat, enum proc_stat_index n);
 uint64_t proc_stat_read_number(pid_t pid, enum proc_stat_index n);
 
 /* These functions return 0 or false if the process is gone, or if we may not inspect it. */
+char proc_state(pid_t pid); /* A letter, such as 'T' for a stopped process. */
 pid_t proc_parent(pid_t pid);
 bool proc_descends_from(pid_t pid, pid_t ancestor); /* Also true if both are the same. */
 bool proc_has_name(pid_t pid, const char *name);

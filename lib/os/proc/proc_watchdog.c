@@ -17,6 +17,7 @@
 #include "os/file.h"
 #include "os/linux.h"
 #include "os/proc/proc_descendants.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_standby.h"
 #include "os/wait.h"
 
@@ -83,11 +84,8 @@ bool proc_is_lease_lost(int lease_fd)
 static void reopen_pipes(const int *pipes, int flags)
 {
 	for (; pipes != NULL && *pipes != 0; pipes++) {
-		char path[32];
-		int fd;
+		const int fd = proc_reopen(*pipes, flags);
 
-		snprintf(path, sizeof(path), "/proc/self/fd/%d", *pipes);
-		fd = open(path, flags | O_CLOEXEC);
 		if (fd < 0 || dup2(fd, *pipes) < 0)
 			(void)dup2(0, *pipes); /* This keeps the number in use. */
 		file_close(&io_os, fd);

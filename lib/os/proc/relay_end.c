@@ -12,6 +12,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/detached.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/relay_impl.h"
 #include "os/wait.h"
 
@@ -97,13 +98,11 @@ int relay_flush(struct relay *r, const struct sig *sig, int64_t deadline_ns)
 /* Unlike stat(2), reading the links cannot hang on an unreachable file server. */
 pid_t relay_find_writer(const struct relay_stream *s)
 {
-	char path[32], own[32], other[32];
+	char own[32], other[32];
 	pid_t pid = 0;
 	glob_t links;
-	ssize_t len;
+	const ssize_t len = readlink(proc_own_fd_path(s->from).text, own, sizeof(own));
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", s->from);
-	len = readlink(path, own, sizeof(own));
 	if (len < 0 || glob("/proc/[0-9]*/fd/[12]", 0, NULL, &links) != 0)
 		return 0;
 	for (size_t i = 0; pid == 0 && i < links.gl_pathc; i++)
@@ -123,21 +122,13 @@ void relay_discard(struct relay *r)
 
 /* ---- The forwarding process. */
 
-static int open_stderr_pipe(int fd, int flags)
-{
-	char path[32];
-
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	return open(path, flags | O_CLOEXEC);
-}
-
 void relay_warn(struct relay *r, const struct err *e)
 {
 	int fd;
 
 	if (r->warn == NULL)
 		return;
-	fd = r->stderr_path > 0 ? open_stderr_pipe(r->stderr_path, O_WRONLY | O_NONBLOCK) : -1;
+	fd = r->stderr_path > 0 ? proc_reopen(r->stderr_path, O_WRONLY | O_NONBLOCK) : -1;
 	if (fd >= 0) {
 		(void)dup2(fd, STDERR_FILENO);
 		close(fd);
@@ -169,7 +160,7 @@ static bool keeps_stderr(struct relay *r)
 	if (r->warn == NULL)
 		return false;
 	if (target == RELAY_TO_PIPE)
-		r->stderr_path = open_stderr_pipe(STDERR_FILENO, O_PATH);
+		r->stderr_path = proc_reopen(STDERR_FILENO, O_PATH);
 	return target == RELAY_TO_FILE || target == RELAY_TO_TERMINAL;
 }
 

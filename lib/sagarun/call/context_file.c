@@ -11,6 +11,7 @@
 
 #include "os/access/untrusted.h"
 #include "os/file.h"
+#include "os/proc/proc_fs.h"
 #include "sagarun/call/call.h"
 
 /*
@@ -37,10 +38,7 @@ static struct call_context journal_call_context(const struct saga_journal *j)
 
 static int reopen_context_fd(int fd, int flags, struct err *e)
 {
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);
-	return file_open(&io_os, AT_FDCWD, path, flags, 0, e);
+	return file_open(&io_os, AT_FDCWD, proc_own_fd_path(fd).text, flags, 0, e);
 }
 
 /*

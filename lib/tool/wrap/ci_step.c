@@ -30,6 +30,7 @@
 #include "os/file.h"
 #include "os/proc/detached.h"
 #include "os/proc/proc_descendants.h"
+#include "os/proc/proc_fs.h"
 #include "os/proc/proc_shell.h"
 #include "os/proc/proc_stat.h"
 #include "os/wait.h"
@@ -38,7 +39,6 @@
 #include "tool/wrap/due_env.h"
 
 #define ANCESTORS_MAX    32
-#define ENVIRON_MAX      (4u << 20)
 #define POLL_MS          100
 #define SETTLE_MS        1000
 #define SUSPICION_MS     9000
@@ -71,19 +71,6 @@ static struct {
 
 /* ---- Finding the step's shell. */
 
-/* Reads a file of /proc/PID as a C string, which is empty after an error. */
-static const char *read_process_file(pid_t pid, const char *name, struct buf *text)
-{
-	char path[64];
-	struct err ignored;
-
-	snprintf(path, sizeof(path), "/proc/%d/%s", (int)pid, name);
-	buf_clear(text);
-	(void)file_read(AT_FDCWD, path, ENVIRON_MAX, text, &ignored);
-	buf_add_char(text, '\0');
-	return text->failed ? "" : text->data;
-}
-
 /* The runner itself has GITHUB_ACTIONS, but GITHUB_ENV names another file in each step. */
 static bool belongs_to_step(pid_t pid)
 {
@@ -92,8 +79,8 @@ static bool belongs_to_step(pid_t pid)
 	struct buf text = {0};
 	bool belongs = false;
 
-	(void)read_process_file(pid, "environ", &text);
-	for (const char *entry = NULL; !text.failed && span_next_name(buf_span(&text), &entry);)
+	(void)proc_read_file(pid, "environ", &text);
+	for (const char *entry = NULL; span_next_name(buf_span(&text), &entry);)
 		belongs |= strncmp(entry, name, len) == 0 && entry[len] == '=' &&
 		           strcmp(entry + len + 1, tool_env(name)) == 0;
 	buf_done(&text);
@@ -161,8 +148,8 @@ static uint64_t count_shell_wakeups(void)
 {
 	static const char key[] = "\nvoluntary_ctxt_switches:";
 	struct buf text = {0};
-	const char *at = strcmp(read_process_file(step.shell, "wchan", &text), "do_wait") == 0
-	                     ? strstr(read_process_file(step.shell, "status", &text), key)
+	const char *at = strcmp(proc_read_file(step.shell, "wchan", &text), "do_wait") == 0
+	                     ? strstr(proc_read_file(step.shell, "status", &text), key)
 	                     : NULL;
 	const uint64_t count = at != NULL ? strtoull(at + strlen(key), NULL, 10) : 0;
 
@@ -184,7 +171,7 @@ static pid_t read_newest_child(void)
 	char name[48], *end;
 
 	snprintf(name, sizeof(name), "task/%d/children", (int)step.shell);
-	for (const char *at = read_process_file(step.shell, name, &text);; at = end) {
+	for (const char *at = proc_read_file(step.shell, name, &text);; at = end) {
 		const long pid = strtol(at, &end, 10);
 
 		if (pid <= 0)
@@ -198,15 +185,12 @@ static pid_t read_newest_child(void)
 /* Between two commands, the newest child is a background job, so the shell must be asleep. */
 static pid_t find_awaited_child(void)
 {
-	char stat[PROC_STAT_MAX];
 	struct err ignored;
 
 	for (int i = 0; i < SETTLE_MS; i++) {
 		const pid_t newest = read_newest_child();
-		char state;
+		const char state = proc_state(step.shell);
 
-		proc_stat_read_pid(step.shell, stat);
-		state = *proc_stat_field(stat, PROC_STAT_STATE);
 		if (state != 'R' && state != 'D' && read_newest_child() == newest)
 			return i > 0 && has_shell_exited() ? 0 : newest;
 		(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
@@ -315,7 +299,7 @@ static bool is_gitlab_stop_script(pid_t pid, const void *unused)
 
 	(void)unused;
 	if (pid > (step.signaller != 0 ? step.signaller : step.wrapper) && proc_parent(pid) == 0)
-		(void)read_process_file(pid, "cmdline", &words);
+		(void)proc_read_file(pid, "cmdline", &words);
 	is_script = words.len > 0 && memmem(words.data, words.len, "kill -TERM", 10) != NULL;
 	buf_done(&words);
 	return is_script;

@@ -94,14 +94,11 @@ static pid_t start_strays(struct cgroup *c, int told[2])
 static void check_members(const struct cgroup *c, pid_t pid)
 {
 	struct buf members = {0};
-	char text[16];
 
 	cgroup_members(c, &members);
-	snprintf(text, sizeof(text), "%d", (int)pid);
-	assert_true(cgroup_has(&members, text));
-	snprintf(text, sizeof(text), "%d", (int)getpid());
-	assert_false(cgroup_has(&members, text));
-	assert_false(cgroup_has(&members, ""));
+	assert_true(cgroup_has(&members, pid));
+	assert_false(cgroup_has(&members, getpid()));
+	assert_false(cgroup_has(&members, 0));
 	buf_done(&members);
 }
 
