@@ -14,7 +14,6 @@
  * the lock is stopped too.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +22,6 @@
 
 #include "ci_job.h"
 #include "command_line.h"
-#include "os/file.h"
 #include "os/proc/background.h"
 #include "os/proc/proc.h"
 #include "os/proc/proc_fs.h"

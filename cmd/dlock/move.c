@@ -20,7 +20,6 @@
 #include "dlock/admin.h"
 #include "dlock/once.h"
 #include "holder.h"
-#include "os/clock.h"
 #include "os/wait.h"
 #include "query.h"
 #include "target.h"

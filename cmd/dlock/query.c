@@ -1,6 +1,5 @@
 #include "query.h"
 
-#include "dlock/admin.h"
 #include "holder.h"
 #include "os/wait.h"
 #include "target.h"

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "base/json/json_out.h"
-#include "dlock/admin.h"
 #include "dlock/dir/file_floor.h"
 #include "os/rand.h"
 #include "tool/control_chars.h"

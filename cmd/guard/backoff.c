@@ -16,7 +16,6 @@
 #include "os/clock.h"
 #include "os/proc/command.h"
 #include "os/rand.h"
-#include "os/wait.h"
 #include "streams.h"
 #include "tool/ci.h"
 #include "tool/out.h"

@@ -3,7 +3,6 @@
  * and each change of it.
  */
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/inotify.h>
 #include <unistd.h>

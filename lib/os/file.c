@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "base/span.h"
-#include "os/clock.h"
 #include "os/linux.h"
 #include "os/local_path.h"
 #include "os/wait.h"

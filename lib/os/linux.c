@@ -1,7 +1,5 @@
 #include "os/linux.h"
 
-#include <dirent.h>
-#include <limits.h>
 #include <linux/fs.h>
 #include <linux/mman.h>
 #include <stdarg.h>
@@ -11,7 +9,6 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/text.h"
 #include "os/proc/proc_fs.h"
 
 int linux_rename_new(int from_dir, const char *from, int to_dir, const char *to)

@@ -1,7 +1,6 @@
 #include "unread.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <sys/ioctl.h>
 
 #include "os/file.h"

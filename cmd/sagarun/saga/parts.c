@@ -1,6 +1,5 @@
 /* parts: the sagas that the command of a job begins, and that an interruption leaves running. */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -12,7 +12,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "os/file.h"
 #include "os/proc/proc_fs.h"
 #include "os/proc/proc_shell.h"
 #include "os/proc/proc_stat.h"

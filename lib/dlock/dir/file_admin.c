@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
-#include <string.h>
 #include <sys/inotify.h>
 #include <unistd.h>
 
@@ -17,7 +16,6 @@
 #include "dlock/dir/file_token.h"
 #include "dlock/replaced.h"
 #include "os/access/untrusted.h"
-#include "os/clock.h"
 #include "os/proc/proc_fs.h"
 #include "os/wait.h"
 

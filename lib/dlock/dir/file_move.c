@@ -1,5 +1,4 @@
 /* file_move: what a directory contributes to moving its locks to or from another store. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -1,7 +1,6 @@
 /* file_note: stores the note and the run history of a lock in the files NAME.note and NAME.runs. */
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "dlock/dir/file_identity.h"
 #include "os/access/untrusted.h"

@@ -25,7 +25,6 @@
  * and a lease counts as expired only if it has ended by both the estimate and the server's clock.
  * A process's first request has no estimate, and so can get a lock that is still held.
  */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 

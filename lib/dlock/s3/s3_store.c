@@ -1,5 +1,4 @@
 /* s3_store: acquires, renews and releases a lock in an S3 bucket. */
-#include <errno.h>
 #include <stdio.h>
 
 #include "base/backoff.h"

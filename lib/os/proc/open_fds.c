@@ -1,13 +1,10 @@
 #include "os/proc/open_fds.h"
 
-#include <dirent.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <sys/select.h>
 #include <unistd.h>
 
-#include "base/text.h"
 #include "os/proc/proc_fs.h"
 
 /* The size of the kernel's descriptor table after bash has used descriptor 255. */

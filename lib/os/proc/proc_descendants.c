@@ -1,16 +1,13 @@
 #include "os/proc/proc_descendants.h"
 
 #include <assert.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "base/text.h"
 #include "os/proc/proc_fs.h"
 #include "os/proc/proc_group.h"
 #include "os/proc/proc_stat.h"

@@ -1,13 +1,10 @@
 #include "os/proc/proc_group.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/text.h"
 #include "os/proc/proc_fs.h"
 #include "os/proc/proc_stat.h"
 

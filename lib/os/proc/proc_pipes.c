@@ -1,12 +1,9 @@
 #include "os/proc/proc_pipes.h"
 
 #include <fcntl.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "os/file.h"
 #include "os/proc/proc_fs.h"
 #include "os/proc/proc_stat.h"
 

@@ -1,7 +1,6 @@
 /* relay_end: the output that is left when the command has ended, or that comes later. */
 #include <fcntl.h>
 #include <glob.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>

@@ -14,7 +14,6 @@
  * wrapper's signal by six seconds.  The runner's stop script only causes a wait, and the pause
  * remains in case the runner changes that script.
  */
-#include <fcntl.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
