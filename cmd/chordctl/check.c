@@ -143,14 +143,13 @@ static bool is_copy_stuck(struct copy_comparison *p, const struct chord_arc *arc
                           const struct chord_id *before)
 {
 	const int64_t until = clock_mono_ns() + (p->check->has_difference ? 0 : COPY_LAG_NS);
-	struct err e;
 
 	do {
 		const struct arc_checksum now = request_arc_checksum(p, arc, p->holder);
 
 		if (p->has_failed || !chord_id_equal(&now.digest, before))
 			return false;
-		(void)wait_ready(NULL, 0, clock_mono_ns() + COPY_LAG_NS / 100, &e);
+		wait_pause(clock_mono_ns() + COPY_LAG_NS / 100);
 	} while (clock_mono_ns() < until);
 	return true;
 }
@@ -393,7 +392,7 @@ static void wait_for_node(struct ring_check *c, int64_t until)
 	remote_request_begin(&a, "GET", "/v1/node", span_str(""));
 	while (clock_mono_ns() + POLL_NS < until &&
 	       client_try_request(&c->st, &a, &in, &e) != TOOL_OK) {
-		(void)wait_ready(NULL, 0, clock_mono_ns() + POLL_NS, &e);
+		wait_pause(clock_mono_ns() + POLL_NS);
 		client_restart_timeout(&c->st);
 	}
 	remote_request_done(&a);
@@ -438,7 +437,6 @@ int chordctl_check(struct opts *o)
 	int64_t wait_ns = 0;
 	int64_t until;
 	bool is_healthy;
-	struct err e;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 'w')
@@ -472,7 +470,7 @@ int chordctl_check(struct opts *o)
 		if (is_healthy || clock_mono_ns() + POLL_NS > until)
 			break;
 		ring_walk_done(&c.w);
-		(void)wait_ready(NULL, 0, clock_mono_ns() + POLL_NS, &e);
+		wait_pause(clock_mono_ns() + POLL_NS);
 	}
 	print_ring_check_result(&c);
 	ring_walk_done(&c.w);

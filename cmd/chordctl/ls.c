@@ -127,7 +127,7 @@ static void collect_ring_names(struct daemon_client *st, const char *prefix, str
 			tool_dief(status,
 			          "cannot list all names: %s; try again, or raise --timeout",
 			          e.msg);
-		(void)wait_ready(NULL, 0, next_ns, &e);
+		wait_pause(next_ns);
 	}
 }
 

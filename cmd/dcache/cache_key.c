@@ -361,7 +361,6 @@ static void add_mtime_to_key(struct cache_key *k, size_t i, struct contents_walk
 static void add_mtimes_to_key(struct cache_key *k)
 {
 	struct contents_walk w = {.mode = CONTENTS_MTIMES};
-	struct err ignored;
 	int64_t left_ns;
 
 	if (k->mtime_count == 0)
@@ -372,7 +371,7 @@ static void add_mtimes_to_key(struct cache_key *k)
 		add_mtime_to_key(k, i, &w);
 	left_ns = w.settled_ns - clock_wall_ns();
 	if (left_ns > 0)
-		(void)wait_ready(NULL, 0, clock_mono_ns() + left_ns, &ignored);
+		wait_pause(clock_mono_ns() + left_ns);
 }
 
 bool cache_key_has_new_mtime(const struct cache_key *k)

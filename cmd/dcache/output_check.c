@@ -140,7 +140,7 @@ void outputs_note_start(struct output_list *list)
 			list->started = st.st_ctim;
 			if (is_earlier(first.st_ctim, st.st_ctim))
 				break;
-			(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
+			wait_pause(wait_deadline_ms(1));
 		}
 	file_close(&io_os, fd);
 }

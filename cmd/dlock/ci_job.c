@@ -48,8 +48,6 @@ static bool is_same_process(pid_t pid, const void *other)
 /* Returns false if the process exits first.  A process that is stopped cannot escape a signal. */
 static bool suspend_process(pid_t pid)
 {
-	struct err ignored;
-
 	for (int i = 0; i < SUSPEND_MS && kill(pid, SIGSTOP) == 0; i++) {
 		const char state = proc_state(pid);
 
@@ -57,7 +55,7 @@ static bool suspend_process(pid_t pid)
 			return false;
 		if (state == 'T')
 			return true;
-		(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
+		wait_pause(wait_deadline_ms(1));
 	}
 	return kill(pid, 0) == 0;
 }
@@ -78,12 +76,11 @@ void ci_job_terminate_step(const struct lock_set *set, const struct sig *sig)
 	const struct proc_descendants steps = {
 	    .mark = set->mark, .accepts = is_step_shell, .arg = set->mark};
 	pid_t shell;
-	struct err ignored;
 
 	while ((shell = proc_descendants_find(&steps)) == 0 || !suspend_process(shell)) {
 		if (sig_next_termination(sig) != 0 || clock_mono_ns() >= deadline_ns)
 			return;
-		(void)wait_ready(NULL, 0, wait_deadline_ms(STEP_POLL_MS), &ignored);
+		wait_pause(wait_deadline_ms(STEP_POLL_MS));
 	}
 	(void)background_borrow_stderr(shell);
 	(void)kill(shell, set->job->stop_signal != 0 ? set->job->stop_signal : SIGTERM);

@@ -122,7 +122,6 @@ void terminate_orphans(const struct lock_query *query, const char *owner)
 	    .mark = owner, .accepts = is_holding_orphan, .arg = &orphans};
 	const struct proc_descendants keepers = {.accepts = is_holding_keeper, .arg = &orphans};
 	const int64_t kill_ns = wait_deadline_ms(KILL_AFTER_MS);
-	struct err ignored;
 	struct stat st;
 
 	/* A keeper stops the leftovers itself, and spares the daemons. */
@@ -143,7 +142,7 @@ void terminate_orphans(const struct lock_query *query, const char *owner)
 	while (proc_descendants_alive(&processes)) {
 		if (clock_mono_ns() >= kill_ns)
 			proc_descendants_signal(&processes, SIGKILL);
-		(void)wait_ready(NULL, 0, wait_deadline_ms(10), &ignored);
+		wait_pause(wait_deadline_ms(10));
 	}
 }
 

@@ -101,14 +101,12 @@ static void print_holder_changes(struct lock_watch *watch, const struct buf *now
  */
 static void wait_for_store(struct lock_watch *watch, const struct err *e)
 {
-	struct err ignored;
-
 	if (!watch->has_read || !lock_error_is_transient(e))
 		tool_fail(e);
 	if (!watch->has_reported_outage)
 		tool_warn("%s; trying again", e->msg);
 	watch->has_reported_outage = true;
-	(void)wait_ready(NULL, 0, wait_deadline_ms(RETRY_MS), &ignored);
+	wait_pause(wait_deadline_ms(RETRY_MS));
 }
 
 /* Returns false if the store is unavailable. */

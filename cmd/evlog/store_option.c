@@ -128,7 +128,7 @@ struct evlog *open_event_store_to_follow(const struct store_option *p)
 		if (!has_warned)
 			tool_warn("no store at '%s' yet; waiting for it", path);
 		has_warned = true;
-		(void)wait_ready(NULL, 0, wait_deadline_ms(STORE_POLL_MS), &e);
+		wait_pause(wait_deadline_ms(STORE_POLL_MS));
 	}
 	if (s == NULL)
 		fail_to_open_event_store(path, &e);

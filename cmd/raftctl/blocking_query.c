@@ -64,7 +64,6 @@ static bool is_temporarily_unreachable(const struct remote *r, const struct err 
 static void retry_or_die(struct daemon_client *st, struct blocking_query *b, const struct err *e)
 {
 	struct err why = *e;
-	struct err unused;
 	int64_t next_ns;
 
 	if (e->code == REMOTE_BUSY)
@@ -81,7 +80,7 @@ static void retry_or_die(struct daemon_client *st, struct blocking_query *b, con
 		tool_warn("%s; trying again", e->msg);
 	b->is_unreachable = true;
 	b->since.waits = false;
-	(void)wait_ready(NULL, 0, next_ns, &unused);
+	wait_pause(next_ns);
 }
 
 /*

@@ -590,7 +590,6 @@ static void examine_cluster(struct daemon_client *st)
 static void wait_until_healthy(struct daemon_client *st, int64_t wait_ns)
 {
 	const int64_t end_ns = clock_mono_ns() + wait_ns;
-	struct err ignored;
 
 	/* A client with a timeout also retries while no node is listening yet. */
 	st->has_timeout = true;
@@ -600,7 +599,7 @@ static void wait_until_healthy(struct daemon_client *st, int64_t wait_ns)
 		examine_cluster(st);
 		if (finding_count == 0 || !will_retry)
 			return;
-		(void)wait_ready(NULL, 0, wait_deadline_ms(RECHECK_MS), &ignored);
+		wait_pause(wait_deadline_ms(RECHECK_MS));
 	}
 }
 

@@ -232,7 +232,7 @@ static void wait_for_old_keys(struct key_change *g)
 		while (!is_excluded_member(g, &g->c.members[i]) && clock_mono_ns() < deadline_ns &&
 		       newkey_request(&g->k, &g->c.members[i], NEWKEY_NONE, &n, &e) &&
 		       n.old_connections > g->without_count)
-			(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_MS), &e);
+			wait_pause(wait_deadline_ms(POLL_MS));
 	}
 }
 

@@ -180,7 +180,7 @@ static void pause_and_renew(struct lock_drain *d)
 	if (d->session.len > 0)
 		(void)client_check(raftd_session_renew(&d->st->remote, buf_span(&d->session), &e),
 		                   &e);
-	(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_MS), &e);
+	wait_pause(wait_deadline_ms(POLL_MS));
 }
 
 /*

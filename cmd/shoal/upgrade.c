@@ -134,7 +134,6 @@ static int run_upgrade_sql(struct pg *pg, const char *sql, int64_t wait_ns, stru
 {
 	const int64_t give_up_ns = clock_mono_ns() + wait_ns;
 	struct pg_query q = {.sql = sql, .is_literal = true};
-	struct err ignored;
 	int r;
 
 	for (bool is_first = true;; is_first = false) {
@@ -144,7 +143,7 @@ static int run_upgrade_sql(struct pg *pg, const char *sql, int64_t wait_ns, stru
 			break;
 		if (is_first)
 			tool_warn("%s; retrying", e->msg);
-		(void)wait_ready(NULL, 0, wait_deadline_ms(RETRY_PAUSE_MS), &ignored);
+		wait_pause(wait_deadline_ms(RETRY_PAUSE_MS));
 	}
 	if (r < 0 && strcmp(q.sqlstate, "55P03") == 0)
 		err_set(e, EAGAIN,

@@ -43,6 +43,13 @@ int wait_ready(struct pollfd *fds, size_t count, int64_t deadline_ns, struct err
 	}
 }
 
+void wait_pause(int64_t deadline_ns)
+{
+	struct err ignored;
+
+	(void)wait_ready(NULL, 0, deadline_ns, &ignored);
+}
+
 int wait_readable(int fd, int64_t deadline_ns, struct err *e)
 {
 	return wait_ready(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, deadline_ns, e);

@@ -29,6 +29,9 @@ int64_t wait_deadline_ms(int64_t timeout_ms);
  */
 int wait_ready(struct pollfd *fds, size_t count, int64_t deadline_ns, struct err *e);
 
+/* Pauses until the deadline, for callers that have no use for an error of wait_ready(). */
+void wait_pause(int64_t deadline_ns);
+
 /*
  * Waits for a descriptor to become readable.  Returns 1 if it is readable, 0 at the deadline, or -1
  * on error.

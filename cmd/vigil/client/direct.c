@@ -45,10 +45,8 @@ static int send_run_request(void *arg)
 /* The server records the run as killed when these repetitions stop. */
 static int repeat_run_beginning(void *arg)
 {
-	struct err ignored;
-
 	while (send_run_request(arg) != TOOL_OSERR)
-		(void)wait_ready(NULL, 0, wait_deadline_ms(REPEAT_MS), &ignored);
+		wait_pause(wait_deadline_ms(REPEAT_MS));
 	return TOOL_OSERR;
 }
 

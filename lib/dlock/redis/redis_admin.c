@@ -291,11 +291,10 @@ static void check_redis_resharding(struct redis_links *l, struct lock_health *re
                                    int64_t deadline_ns)
 {
 	const long slot = find_moving_slot(l, deadline_ns);
-	struct err ignored;
 
 	if (slot < 0 || ret->problem != NULL)
 		return;
-	(void)wait_ready(NULL, 0, wait_deadline_ms(SLOT_MOVE_MS), &ignored);
+	wait_pause(wait_deadline_ms(SLOT_MOVE_MS));
 	if (find_moving_slot(l, deadline_ns) != slot)
 		return;
 	ret->problem_id = "resharding";

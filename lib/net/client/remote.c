@@ -288,14 +288,12 @@ static int64_t min_time_for_retry(const struct remote_attempts *t, const struct 
 static void sleep_before_retry(const struct remote *r, struct remote_attempts *t, int64_t ns,
                                const struct err *e)
 {
-	struct err ignored;
-
 	if (r->waits != NULL && !t->wait_reported &&
 	    clock_mono_ns() - t->began_ns >= REMOTE_LONG_NS) {
 		r->waits(e);
 		t->wait_reported = true;
 	}
-	(void)wait_ready(NULL, 0, clock_mono_ns() + ns, &ignored);
+	wait_pause(clock_mono_ns() + ns);
 }
 
 int remote_call(struct remote *r, const struct remote_request *q, const struct http_in **ret,

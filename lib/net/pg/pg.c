@@ -583,7 +583,7 @@ bool pg_wait(struct pg *pg, const char *topic, int64_t deadline_ns)
 
 	pg_read_pending_reply(pg, wait_deadline_ms(LAST_REPLY_MS));
 	if (!pg_is_connected(pg) || !pg->is_listening) {
-		(void)wait_ready(NULL, 0, deadline_ns, &ignored);
+		wait_pause(deadline_ns);
 		return false;
 	}
 	while (!take_pg_notifications(pg, topic)) {

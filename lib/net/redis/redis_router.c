@@ -465,7 +465,6 @@ static bool poll_router(struct links *all, int64_t deadline_ns)
 	struct redis_router *r = router_of(all);
 	int64_t wake_ns = r->phase == REDIS_SENDING ? WAIT_FOREVER : r->until_ns;
 	bool has_progress = false;
-	struct err ignored;
 
 	if (owner_link(r)->state != LINK_PENDING)
 		return false;
@@ -474,7 +473,7 @@ static bool poll_router(struct links *all, int64_t deadline_ns)
 	if (wake_ns < deadline_ns)
 		deadline_ns = wake_ns;
 	if (r->phase == REDIS_PAUSED)
-		(void)wait_ready(NULL, 0, deadline_ns, &ignored);
+		wait_pause(deadline_ns);
 	else if (r->phase == REDIS_SENDING)
 		has_progress = redis_recheck_poll(r, deadline_ns);
 	else

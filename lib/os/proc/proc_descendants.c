@@ -74,12 +74,11 @@ static bool has_program(pid_t pid)
  */
 static bool is_marked(pid_t pid, const char *mark)
 {
-	struct err ignored;
 	int found = find_mark(pid, mark);
 
 	for (int i = 0;
 	     i < EXEC_RETRIES && found < 0 && has_program(pid) && !has_empty_environ(pid); i++) {
-		(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
+		wait_pause(wait_deadline_ms(1));
 		found = find_mark(pid, mark);
 	}
 	return found > 0;

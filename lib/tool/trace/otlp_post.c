@@ -192,7 +192,7 @@ static bool wait_before_retry(struct otlp_sender *s, uint32_t attempt, int64_t r
 	if (delay_ns > s->retry_for_ns)
 		delay_ns = s->retry_for_ns;
 	s->retry_for_ns -= delay_ns;
-	(void)wait_ready(NULL, 0, clock_mono_ns() + delay_ns, &ignored);
+	wait_pause(clock_mono_ns() + delay_ns);
 	return true;
 }
 

@@ -184,15 +184,13 @@ static pid_t read_newest_child(void)
 /* Between two commands, the newest child is a background job, so the shell must be asleep. */
 static pid_t find_awaited_child(void)
 {
-	struct err ignored;
-
 	for (int i = 0; i < SETTLE_MS; i++) {
 		const pid_t newest = read_newest_child();
 		const char state = proc_state(step.shell);
 
 		if (state != 'R' && state != 'D' && read_newest_child() == newest)
 			return i > 0 && has_shell_exited() ? 0 : newest;
-		(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
+		wait_pause(wait_deadline_ms(1));
 	}
 	return 0;
 }
@@ -338,7 +336,7 @@ bool ci_await_gitlab_term(void)
 	while (sigpending(&pending) == 0 && !sigismember(&pending, SIGTERM)) {
 		if (clock_mono_ns() >= end_ns)
 			return false;
-		(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_MS), &(struct err){0});
+		wait_pause(wait_deadline_ms(POLL_MS));
 	}
 	return true;
 }
@@ -346,7 +344,6 @@ bool ci_await_gitlab_term(void)
 bool ci_is_step_cancelled(void)
 {
 	const struct shell_activity *a = step.activity;
-	struct err ignored;
 
 	if (ci_await_gitlab_term())
 		return true;
@@ -355,11 +352,11 @@ bool ci_is_step_cancelled(void)
 		return false;
 	/* The shell may be handling the INT right now. */
 	for (int i = 0; i < SETTLE_MS && count_shell_wakeups() == 0 && !has_shell_exited(); i++)
-		(void)wait_ready(NULL, 0, wait_deadline_ms(1), &ignored);
+		wait_pause(wait_deadline_ms(1));
 	examine_shell();
 	while (!a->is_cancelled && !a->has_left_foreground &&
 	       clock_mono_ns() < a->suspected_until_ns) {
-		(void)wait_ready(NULL, 0, wait_deadline_ms(POLL_MS), &ignored);
+		wait_pause(wait_deadline_ms(POLL_MS));
 		examine_shell();
 	}
 	return a->is_cancelled;
