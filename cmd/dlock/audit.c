@@ -52,12 +52,10 @@ void audit_format_record(const char *name, const char *why, const struct buf *ho
                          struct buf *ret)
 {
 	struct span rest = buf_span(holders);
-	char time[TEXT_TIME_LEN];
 	struct holder holder;
 
-	text_put_time(time, clock_wall_ns());
 	buf_add_char(ret, '{');
-	json_add_span(ret, "time", (struct span){time, sizeof(time)});
+	json_add_time(ret, "time", clock_wall_ns());
 	json_add_str(ret, "name", name);
 	json_add_str(ret, "why", why);
 	audit_add_current_user(ret);

@@ -68,11 +68,9 @@ void holder_describe(const struct dlock_job *job, const char *name,
                      const char owner[ID_HEX_LEN + 1], bool with_arguments, struct buf *ret)
 {
 	char *const name_only[] = {job->command[0], NULL};
-	char time[TEXT_TIME_LEN];
 	char host[HOST_MAX + 1] = "";
 
 	(void)gethostname(host, HOST_MAX); /* A longer name is truncated. */
-	text_put_time(time, clock_wall_ns());
 	buf_add_char(ret, '{');
 	json_add_str(ret, "name", name);
 	json_add_span(ret, "owner", (struct span){owner, ID_HEX_LEN});
@@ -80,7 +78,7 @@ void holder_describe(const struct dlock_job *job, const char *name,
 	json_add_u64(ret, "pid", (uint64_t)getpid());
 	if (job->pid > 0)
 		json_add_u64(ret, "for", (uint64_t)job->pid);
-	json_add_span(ret, "since", (struct span){time, sizeof(time)});
+	json_add_time(ret, "since", clock_wall_ns());
 	json_add_bool(ret, "shared", job->shared);
 	if (job->holders > 0)
 		json_add_u64(ret, "holders", job->holders);

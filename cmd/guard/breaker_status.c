@@ -53,7 +53,6 @@ enum breaker_read read_breaker_state(struct breaker_store *s, const char *name, 
 void add_breaker_json_members(struct buf *line, const char *name, const struct breaker_store *s)
 {
 	const struct breaker *b = &s->b;
-	char time[TEXT_TIME_LEN];
 	int64_t wait_ns;
 	const char *state = breaker_state_name(s, &wait_ns);
 
@@ -65,8 +64,7 @@ void add_breaker_json_members(struct buf *line, const char *name, const struct b
 	json_add_u64_string(line, "failures", b->failures);
 	json_add_u64_string(line, "refused", b->refused);
 	if (b->changed_wall_ns != 0) {
-		text_put_time(time, b->changed_wall_ns);
-		json_add_span(line, "changed", (struct span){time, sizeof(time)});
+		json_add_time(line, "changed", b->changed_wall_ns);
 	}
 }
 

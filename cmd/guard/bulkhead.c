@@ -65,17 +65,15 @@ struct bulkhead_place {
 static void describe_bulkhead_holder(const struct chain *c, const struct bulkhead_link *b,
                                      struct buf *to)
 {
-	char time[TEXT_TIME_LEN];
 	char host[HOST_MAX + 1] = "";
 
 	(void)gethostname(host, HOST_MAX);
-	text_put_time(time, clock_wall_ns());
 	buf_add_char(to, '{');
 	json_add_str(to, "name", b->name);
 	json_add_span(to, "owner", (struct span){c->id, ID_HEX_LEN});
 	json_add_str(to, "host", host);
 	json_add_u64(to, "pid", (uint64_t)getpid());
-	json_add_span(to, "since", (struct span){time, sizeof(time)});
+	json_add_time(to, "since", clock_wall_ns());
 	json_add_bool(to, "shared", false);
 	json_add_u64(to, "holders", b->jobs);
 	json_add_span(to, "command",

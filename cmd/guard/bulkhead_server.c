@@ -14,6 +14,7 @@
 
 #include "base/deadline.h"
 #include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "bulkhead.h"
 #include "dlock/store_retry.h"
 #include "os/clock.h"
@@ -33,15 +34,6 @@ struct dlock_report {
 	bool has_failed; /* dlock has printed an error. */
 };
 
-static uint64_t dlock_status_number(const struct json_doc *d, const char *key)
-{
-	const struct json_value *v = json_find(d, key);
-	struct err ignored;
-	uint64_t number;
-
-	return v != NULL && json_get_u64(v, &number, &ignored) == 0 ? number : 0;
-}
-
 static void parse_dlock_status_line(const struct json_doc *d, struct dlock_report *report)
 {
 	const struct json_value *event = json_find(d, "event");
@@ -50,11 +42,12 @@ static void parse_dlock_status_line(const struct json_doc *d, struct dlock_repor
 		return;
 	if (json_string_is(event, "taken") || json_string_is(event, "inside")) {
 		report->had_place = true;
-		report->wait_ns = (int64_t)dlock_status_number(d, "waited_ms") * CLOCK_NS_PER_MS;
+		report->wait_ns =
+		    (int64_t)json_each_u64(&d->value, "waited_ms", 0) * CLOCK_NS_PER_MS;
 	} else if (json_string_is(event, "held")) {
 		report->was_held = true;
 	} else if (json_string_is(event, "ended")) {
-		report->signal = (int)dlock_status_number(d, "signal");
+		report->signal = (int)json_each_u64(&d->value, "signal", 0);
 		report->has_failed = json_find(d, "why") != NULL;
 	}
 }

@@ -16,9 +16,9 @@ static void parse_member_view(const struct json_value *v, struct member_view *m)
 	m->is_voter = is_json_true_value(json_each_find(v, "Voter"));
 	m->is_leader = is_json_true_value(json_each_find(v, "Leader"));
 	m->is_self = is_json_true_value(json_each_find(v, "Self"));
-	m->match = read_u64_field(v, "Match", 0);
-	m->lost_index = read_u64_field(v, "Had", 0);
-	m->last_contact_ms = read_u64_field(v, "HeardMs", UINT64_MAX);
+	m->match = json_each_u64(v, "Match", 0);
+	m->lost_index = json_each_u64(v, "Had", 0);
+	m->last_contact_ms = json_each_u64(v, "HeardMs", UINT64_MAX);
 }
 
 static void parse_member_views(const struct json_value *list, struct cluster_view *c)
@@ -42,7 +42,7 @@ static void parse_rejected_peer(const struct json_value *v, struct cluster_view 
 	struct json_value from = json_each_find(v, "Refused");
 
 	if (from.type != JSON_OBJECT ||
-	    read_u64_field(&from, "AgoMs", UINT64_MAX) > REJECTION_MAX_AGE_MS)
+	    json_each_u64(&from, "AgoMs", UINT64_MAX) > REJECTION_MAX_AGE_MS)
 		return;
 	read_text_field(&from, "Address", &c->refused_address);
 	read_text_field(&from, "Name", &c->refused);
@@ -83,13 +83,13 @@ static void parse_node_status(const struct json_value *v, struct cluster_view *c
 	read_text_field(v, "LeaderName", &c->leader);
 	read_text_field(v, "Leader", &c->leader_id);
 	read_text_field(v, "LeaderAddress", &c->leader_address);
-	c->term = read_u64_field(v, "Term", 0);
-	c->last = read_u64_field(v, "LastIndex", 0);
-	c->commit = read_u64_field(v, "Commit", 0);
-	c->applied = read_u64_field(v, "Applied", 0);
-	c->snapshot = read_u64_field(v, "Snapshot", 0);
-	c->log_bytes = read_u64_field(v, "LogBytes", 0);
-	c->stalled_ms = read_u64_field(v, "StalledMs", 0);
+	c->term = json_each_u64(v, "Term", 0);
+	c->last = json_each_u64(v, "LastIndex", 0);
+	c->commit = json_each_u64(v, "Commit", 0);
+	c->applied = json_each_u64(v, "Applied", 0);
+	c->snapshot = json_each_u64(v, "Snapshot", 0);
+	c->log_bytes = json_each_u64(v, "LogBytes", 0);
+	c->stalled_ms = json_each_u64(v, "StalledMs", 0);
 }
 
 void cluster_view_open(struct daemon_client *st)

@@ -128,7 +128,7 @@ static _Noreturn void die_import_txn_refused(const struct import *i, const struc
 	read_text_field(&m.value, "What", &why);
 	buf_add_char(&why, '\0');
 	out_check_memory(&why);
-	n = read_u64_field(&m.value, "OpIndex", 0);
+	n = json_each_u64(&m.value, "OpIndex", 0);
 	die_at_import_line(i, i->lines[n < operations ? n : 0], why.data);
 }
 

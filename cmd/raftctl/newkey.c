@@ -36,11 +36,11 @@ static bool parse_node_key_state(const struct json_value *v, uint64_t new, struc
 	struct json_each it;
 	size_t count = 0;
 
-	*ret = (struct newkey_node){.old_connections = read_u64_field(v, "Leaving", 0)};
+	*ret = (struct newkey_node){.old_connections = json_each_u64(v, "Leaving", 0)};
 	json_each_begin(&it, &list);
 	while (json_each_next(&it, &m)) {
 		uint64_t number = read_key_number(&m.value);
-		uint64_t links = read_u64_field(&m.value, "Links", 0);
+		uint64_t links = json_each_u64(&m.value, "Links", 0);
 
 		if (count++ == 0)
 			ret->number = number;
@@ -49,7 +49,7 @@ static bool parse_node_key_state(const struct json_value *v, uint64_t new, struc
 		if (number == ret->number)
 			continue;
 		ret->old_connections += links;
-		ret->clients += read_u64_field(&m.value, "Connections", 0) - links;
+		ret->clients += json_each_u64(&m.value, "Connections", 0) - links;
 	}
 	if (count == 1 && ret->step == NEWKEY_FIRST)
 		ret->step = NEWKEY_ONLY;

@@ -74,11 +74,6 @@ void begin_reply_array(const struct daemon_client *st, const struct http_in *in,
                        struct json_each *it);
 /* Appends the text of the object's string field `name`, or nothing if there is no such field. */
 void read_text_field(const struct json_value *v, const char *name, struct buf *to);
-/*
- * Returns the object's field `name`, which may be a JSON number or a number in a string.  Returns
- * `fallback` if the field is missing or invalid.
- */
-uint64_t read_u64_field(const struct json_value *v, const char *name, uint64_t fallback);
 
 /* ---- blocking_query.c */
 

@@ -58,12 +58,3 @@ void read_text_field(const struct json_value *v, const char *name, struct buf *t
 
 	out_add_json_text(to, &text);
 }
-
-uint64_t read_u64_field(const struct json_value *v, const char *name, uint64_t fallback)
-{
-	struct json_value number = json_each_find(v, name);
-	struct err ignored;
-	uint64_t n;
-
-	return json_get_u64(&number, &n, &ignored) == 0 ? n : fallback;
-}

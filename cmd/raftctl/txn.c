@@ -65,7 +65,7 @@ static void print_txn_errors(const struct json_value *errors)
 
 		read_text_field(&m.value, "What", &what);
 		buf_add_char(&line, '{');
-		json_add_u64(&line, "operation", read_u64_field(&m.value, "OpIndex", 0));
+		json_add_u64(&line, "operation", json_each_u64(&m.value, "OpIndex", 0));
 		json_add_span(&line, "error", buf_span(&what));
 		buf_add_char(&line, '}');
 		out_check_memory(&line);

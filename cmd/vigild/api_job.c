@@ -174,7 +174,7 @@ void api_problems(const struct api_request *r)
 	q.host = t.host_entry;
 	q.job = t.job;
 	buf_add_char(&b, '{');
-	api_put_time(&b, "now", q.now_ns);
+	json_add_time(&b, "now", q.now_ns);
 	json_add_str(&b, "version", SHOAL_VERSION);
 	json_add_u64(&b, "receivers", d->targets.count + d->managers.count);
 	json_add_u64(&b, "pending", targets_waiting(&d->targets));

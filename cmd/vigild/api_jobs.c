@@ -289,7 +289,7 @@ static void put_job_list_json(struct buf *b, const struct vigild *d, const struc
 	const struct jobs *jobs = d->store.jobs;
 
 	buf_add_char(b, '{');
-	api_put_time(b, "now", clock_wall_ns());
+	json_add_time(b, "now", clock_wall_ns());
 	json_add_str(b, "url", d->url);
 	json_add_str(b, "version", SHOAL_VERSION);
 	json_add_u64(b, "hosts", jobs_host_count(jobs));

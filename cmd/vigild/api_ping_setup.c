@@ -139,7 +139,7 @@ static void reply_to_ping_setup(struct vigild *d, struct intake_wait *wait)
 		json_add_str(&b, "tz", job->zone);
 	}
 	if (job != NULL && job->due_ns != 0)
-		api_put_time(&b, "due", job->due_ns);
+		json_add_time(&b, "due", job->due_ns);
 	if (w->entry.hash[0] != '\0')
 		put_public_uuid_id(&b, &w->entry);
 	if (w->uuid[0] != '\0')

@@ -161,7 +161,7 @@ static void put_system_view(struct buf *b, const struct system_view *v)
 	const size_t shown = count < SHOWN_PARTS_MAX ? count : SHOWN_PARTS_MAX;
 
 	buf_add_char(b, '{');
-	api_put_time(b, "now", v->now_ns);
+	json_add_time(b, "now", v->now_ns);
 	json_add_u64(b, "omitted", v->omitted + count - shown);
 	member_begin_array(b, "parts");
 	for (size_t i = 0; i < shown; i++) {

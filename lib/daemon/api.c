@@ -147,14 +147,6 @@ void api_put_hex(struct buf *to, const char *name, uint64_t v)
 	json_add_span(to, name, (struct span){text, sizeof(text)});
 }
 
-void api_put_time(struct buf *to, const char *name, int64_t unix_ns)
-{
-	char text[TEXT_TIME_LEN];
-
-	text_put_time(text, unix_ns);
-	json_add_span(to, name, (struct span){text, sizeof(text)});
-}
-
 /* ---- Health checks */
 
 static bool run_health_checks(const struct api_check *check, const struct api_request *r,

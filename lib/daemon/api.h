@@ -71,8 +71,6 @@ struct span api_bearer_token(const struct http_in *in);
 
 /* Appends a field whose value is a string of 16 hex digits. */
 void api_put_hex(struct buf *to, const char *name, uint64_t v);
-/* Appends a field whose value is a timestamp such as "2026-11-23T10:00:00.123456Z". */
-void api_put_time(struct buf *to, const char *name, int64_t unix_ns);
 
 /* ---- /healthz and /readyz */
 

@@ -168,14 +168,6 @@ int once_merge(struct span kept, struct span other, struct buf *ret, struct err 
 
 /* ---- The run history */
 
-static void add_run_time_member(struct buf *to, const char *key, int64_t wall_ns)
-{
-	char time[TEXT_TIME_LEN];
-
-	text_put_time(time, wall_ns);
-	json_add_span(to, key, (struct span){time, sizeof(time)});
-}
-
 /* Appends the beginning of a run's line, which identifies the run. */
 static void add_run_identity(struct buf *ret, const struct once_run *run)
 {
@@ -183,7 +175,7 @@ static void add_run_identity(struct buf *ret, const struct once_run *run)
 	json_add_str(ret, "name", run->name);
 	json_add_u64(ret, "slot", (uint64_t)run->call.slot);
 	json_add_str(ret, "host", run->host);
-	add_run_time_member(ret, "began", run->call.began_ns);
+	json_add_time(ret, "began", run->call.began_ns);
 }
 
 static struct span drop_corrected_line(struct span lines, const struct once_run *run)
@@ -213,7 +205,7 @@ void once_add_run(struct span lines, const struct once_run *run, struct buf *ret
 	if (lines.len > 0 && lines.p[lines.len - 1] != '\n')
 		buf_add_char(ret, '\n');
 	add_run_identity(ret, run);
-	add_run_time_member(ret, "ended", run->ended_ns);
+	json_add_time(ret, "ended", run->ended_ns);
 	json_add_u64(ret, "status", (uint64_t)run->status);
 	if (run->skip != SKIP_NONE)
 		json_add_str(ret, "skipped", skip_reason_name(run->skip));

@@ -27,7 +27,7 @@ static void put_exported_record(struct buf *b, const struct chord_record *record
 	else
 		api_put_id(b, "id", &record->id);
 	if (record->expires_ms != 0 && record->expires_ms < INT64_MAX / 1000000)
-		api_put_time(b, "expires", (int64_t)record->expires_ms * 1000000);
+		json_add_time(b, "expires", (int64_t)record->expires_ms * 1000000);
 	if (is_exportable_as_text(record->value)) {
 		json_add_span(b, "value", record->value);
 	} else {

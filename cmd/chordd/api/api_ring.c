@@ -75,7 +75,7 @@ static void put_absent_nodes_json(struct buf *b, struct absent_nodes *a)
 	for (size_t i = 0; i < a->count; i++) {
 		buf_add_str(b, i > 0 ? ",{" : "{");
 		put_peer_member(b, "node", &a->node[i].at);
-		api_put_time(b, "since", (int64_t)a->node[i].since_ms * 1000000);
+		json_add_time(b, "since", (int64_t)a->node[i].since_ms * 1000000);
 		buf_add_char(b, '}');
 	}
 	buf_add_char(b, ']');
@@ -263,7 +263,7 @@ static void put_name_line(struct buf *b, const struct chord_record *record)
 	json_add_span(b, "version", (struct span){version, sizeof(version)});
 	json_add_u64(b, "size", record->value.len);
 	if (record->expires_ms != 0 && record->expires_ms < INT64_MAX / 1000000)
-		api_put_time(b, "expires", (int64_t)record->expires_ms * 1000000);
+		json_add_time(b, "expires", (int64_t)record->expires_ms * 1000000);
 	buf_add_str(b, "}\n");
 }
 

@@ -98,7 +98,7 @@ static void put_server_health(struct buf *to, const struct member *m)
 	json_add_u64(to, "LastIndex", m->last_index);
 	json_add_bool(to, "Healthy", m->is_healthy);
 	json_add_bool(to, "Voter", m->is_voter);
-	api_put_time(to, "StableSince", m->started_ns);
+	json_add_time(to, "StableSince", m->started_ns);
 	buf_add_char(to, '}');
 }
 

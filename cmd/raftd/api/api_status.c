@@ -147,7 +147,7 @@ static void serve_status_raft(const struct api_request *r)
 	api_put_hex(&json, "Cluster", api->self->cluster);
 	json_add_str(&json, "ClusterName", api->self->cluster_name);
 	json_add_str(&json, "Version", SHOAL_VERSION);
-	api_put_time(&json, "Time", clock_wall_ns());
+	json_add_time(&json, "Time", clock_wall_ns());
 	json_add_str(&json, "State", raft_state_name(&m));
 	put_no_leader_reason(&json, api->cluster);
 	json_add_str(&json, "Leader", current_leader == NULL ? "" : current_leader->id);

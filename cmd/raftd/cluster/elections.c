@@ -31,7 +31,7 @@ void elections_put_json(struct buf *to, const struct elections *all, const struc
 		char uuid[37] = "";
 
 		buf_add_str(to, i + 1 < all->count ? ",{" : "{");
-		api_put_time(to, "Time", e->at_ns);
+		json_add_time(to, "Time", e->at_ns);
 		json_add_u64_string(to, "Term", e->term);
 		if (e->leader != 0)
 			members_put_uuid(uuid, e->leader);

@@ -123,3 +123,11 @@ void json_out_seq(struct buf *b, uint64_t v)
 	text[1 + TEXT_U64_LEN] = '"';
 	buf_add(b, text, sizeof(text));
 }
+
+void json_add_time(struct buf *b, const char *key, int64_t unix_ns)
+{
+	char text[TEXT_TIME_LEN];
+
+	text_put_time(text, unix_ns);
+	json_add_span(b, key, (struct span){text, sizeof(text)});
+}

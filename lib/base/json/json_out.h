@@ -70,6 +70,9 @@ static inline void json_add_u64_string(struct buf *b, const char *key, uint64_t 
 	json_out_u64_string(b, v);
 }
 
+/* Appends a time in the format of text_put_time(). */
+void json_add_time(struct buf *b, const char *key, int64_t unix_ns);
+
 /* Appends a member whose value is JSON text already, or nothing if that text is empty. */
 static inline void json_add_optional(struct buf *b, const char *key, struct span json)
 {
