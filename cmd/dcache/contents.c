@@ -19,20 +19,6 @@
 /* Timestamps with fractions of a second come from a clock that ticks at least every 10 ms. */
 #define FINE_TICK_NS (20 * CLOCK_NS_PER_MS)
 
-void hash_length_prefixed(struct hash_blake2b *h, struct span text)
-{
-	unsigned char len[8];
-
-	le_put64(len, text.len);
-	hash_blake2b_update(h, len, sizeof(len));
-	hash_blake2b_update(h, text.p, text.len);
-}
-
-int compare_string_pointers(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 const char **sort_name_list(struct span list, size_t *ret_count)
 {
 	const char **sorted;

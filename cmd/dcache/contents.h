@@ -54,15 +54,6 @@ int contents_hash_mtimes(struct contents_walk *w, const char *path, struct stat 
 void contents_stamp_link(struct contents_walk *w, const char *path);
 
 /*
- * Hashes a text together with its length, so that different lists of texts never hash the same
- * bytes.
- */
-void hash_length_prefixed(struct hash_blake2b *h, struct span text);
-
-/* Compares two pointers to strings, for qsort(). */
-int compare_string_pointers(const void *a, const void *b);
-
-/*
  * Returns a sorted array of pointers to the names in a list, each of which ends in a NUL.  The
  * caller frees the array.
  */

@@ -394,14 +394,6 @@ static void check_cgroup(struct doctor *doctor)
 	cgroup_close(&cgroup);
 }
 
-static bool is_service_listed(const struct buf *names, const char *wanted)
-{
-	for (const char *name = NULL; span_next_name(buf_span(names), &name);)
-		if (strcmp(name, wanted) == 0)
-			return true;
-	return false;
-}
-
 /*
  * A failing service does not change the exit status, because a script may start that service only
  * if this verb succeeds.
@@ -430,7 +422,7 @@ static void check_restarted_services(struct doctor *doctor)
 		    "dlock@%s has failed repeatedly or cannot start", name);
 	}
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		if (is_service_listed(&units, name))
+		if (buf_has_name(&units, name))
 			continue;
 		snprintf(id, sizeof(id), "service/%s", name);
 		print_dlock_finding(doctor, outcome_bad("service", id),

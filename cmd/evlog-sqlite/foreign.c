@@ -58,14 +58,6 @@ void tables_list(struct db *d, struct buf *names)
 	require_memory(!names->failed);
 }
 
-static bool is_table_listed(const struct buf *names, const char *name)
-{
-	for (const char *entry = NULL; span_next_name(buf_span(names), &entry);)
-		if (strcmp(entry, name) == 0)
-			return true;
-	return false;
-}
-
 /* Executes SQL that sqlite3_mprintf() has returned, and frees it. */
 static void exec_and_free(struct db *d, char *sql)
 {
@@ -87,7 +79,7 @@ void tables_record_new(struct db *d, const struct buf *before)
 
 	tables_list(d, &now);
 	for (const char *table = NULL; span_next_name(buf_span(&now), &table);)
-		if (!is_table_listed(before, table))
+		if (!buf_has_name(before, table))
 			record_table(d, OWNS_PREFIX, table);
 	buf_done(&now);
 }

@@ -186,21 +186,13 @@ static void put_metric(struct push *p, const struct series_file *f, const char *
 	buf_done(&text);
 }
 
-static bool has_metric_name(const struct buf *names, const char *wanted)
-{
-	for (const char *name = NULL; span_next_name(buf_span(names), &name);)
-		if (strcmp(name, wanted) == 0)
-			return true;
-	return false;
-}
-
 /* Exits if the store has never had any of the named metrics, since the push would erase a group. */
 static void check_named_metrics(struct push *p, const struct buf *stored)
 {
 	bool has_any = false;
 
 	for (const char *name = NULL; span_next_name(buf_span(&p->names), &name);) {
-		const bool exists = has_metric_name(stored, name);
+		const bool exists = buf_has_name(stored, name);
 
 		if (!exists)
 			tool_warn("there is no metric '%s'", name);
@@ -227,7 +219,7 @@ static bool put_metrics(struct push *p, int dir)
 	check_named_metrics(p, &names);
 	is_used = names.len > 0;
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
-		if (p->names.len > 0 && !has_metric_name(&p->names, name))
+		if (p->names.len > 0 && !buf_has_name(&p->names, name))
 			continue;
 		if (series_file_open(&f, dir, name, false, &e) < 0) {
 			tool_warn("'%s' is skipped: %s", name, e.msg);

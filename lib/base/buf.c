@@ -68,9 +68,17 @@ void buf_consume(struct buf *b, size_t n)
 	b->len -= n;
 }
 
-static int compare_names(const void *a, const void *b)
+int compare_string_pointers(const void *a, const void *b)
 {
 	return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+bool buf_has_name(const struct buf *b, const char *name)
+{
+	for (const char *entry = NULL; span_next_name(buf_span(b), &entry);)
+		if (strcmp(entry, name) == 0)
+			return true;
+	return false;
 }
 
 void buf_sort_names(struct buf *b)
@@ -84,7 +92,7 @@ void buf_sort_names(struct buf *b)
 	names = (const char **)(void *)index.data;
 	count = index.len / sizeof(*names);
 	if (count > 1)
-		qsort((void *)names, count, sizeof(*names), compare_names);
+		qsort((void *)names, count, sizeof(*names), compare_string_pointers);
 	for (size_t i = 0; i < count; i++)
 		if (i == 0 || strcmp(names[i], names[i - 1]) != 0)
 			buf_add(&sorted, names[i], strlen(names[i]) + 1);

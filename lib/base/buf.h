@@ -42,6 +42,10 @@ void buf_printf(struct buf *b, const char *fmt, ...) __attribute__((format(print
 
 /* Sorts a list of names that each end in a NUL, and removes duplicates.  It may set b->failed. */
 void buf_sort_names(struct buf *b);
+/* Returns true if such a list, sorted or not, contains the name. */
+bool buf_has_name(const struct buf *b, const char *name);
+/* Compares two pointers to C strings, for qsort(3) and bsearch(3). */
+int compare_string_pointers(const void *a, const void *b);
 
 /* Removes the first n bytes and moves the remaining bytes to the front. */
 void buf_consume(struct buf *b, size_t n);

@@ -144,6 +144,15 @@ void hash_blake2b_update(struct hash_blake2b *h, const void *p, size_t len)
 	(void)crypto_generichash_update(blake2b_state(h), p, len);
 }
 
+void hash_length_prefixed(struct hash_blake2b *h, struct span text)
+{
+	unsigned char len[8];
+
+	le_put64(len, text.len);
+	hash_blake2b_update(h, len, sizeof(len));
+	hash_blake2b_update(h, text.p, text.len);
+}
+
 void hash_blake2b_final(struct hash_blake2b *h, unsigned char ret[HASH_BLAKE2B_LEN])
 {
 	(void)crypto_generichash_final(blake2b_state(h), ret, HASH_BLAKE2B_LEN);

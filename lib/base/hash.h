@@ -16,6 +16,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/span.h"
+
 #define HASH_SIP_KEY_LEN 16
 #define HASH_BLAKE2B_LEN 32
 #define HASH_SHA256_LEN  32
@@ -47,6 +49,8 @@ struct hash_blake2b {
 
 void hash_blake2b_init(struct hash_blake2b *h);
 void hash_blake2b_update(struct hash_blake2b *h, const void *p, size_t len);
+/* Hashes a text after its length, so that different lists of texts never give the same input. */
+void hash_length_prefixed(struct hash_blake2b *h, struct span text);
 /*
  * Finishes the hash and stores the digest in `ret`.  Call hash_blake2b_init() before using h again.
  */

@@ -67,6 +67,15 @@ static inline struct span span_take(struct span *rest, size_t n)
 	return taken;
 }
 
+/* Removes a prefix from *rest.  Returns false, and changes nothing, if *rest lacks it. */
+static inline bool span_take_prefix(struct span *rest, const char *prefix)
+{
+	if (!span_has_prefix(*rest, span_str(prefix)))
+		return false;
+	span_take(rest, __builtin_strlen(prefix));
+	return true;
+}
+
 /*
  * Returns the bytes before the first separator, and leaves the bytes after it in *rest.  Without a
  * separator, returns all bytes and sets *rest to {NULL, 0}.

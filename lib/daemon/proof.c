@@ -35,19 +35,6 @@ bool proof_new_nonce(char ret[PROOF_DIGITS + 1])
 	return true;
 }
 
-/*
- * Hashes a text together with its length, so that different lists of texts never give the same
- * input.
- */
-static void hash_with_length(struct hash_blake2b *h, struct span text)
-{
-	unsigned char len[8];
-
-	le_put64(len, text.len);
-	hash_blake2b_update(h, len, sizeof(len));
-	hash_blake2b_update(h, text.p, text.len);
-}
-
 static bool header_has_prefix(struct span name, const char *prefix)
 {
 	size_t n = strlen(prefix);
@@ -61,16 +48,16 @@ void proof_hash_transcript(unsigned char ret[HASH_BLAKE2B_LEN], struct span serv
 	struct hash_blake2b h;
 
 	hash_blake2b_init(&h);
-	hash_with_length(&h, server_nonce);
-	hash_with_length(&h, caller_nonce);
-	hash_with_length(&h, http_in_target(request));
+	hash_length_prefixed(&h, server_nonce);
+	hash_length_prefixed(&h, caller_nonce);
+	hash_length_prefixed(&h, http_in_target(request));
 	for (size_t i = 0; i < http_in_header_count(request); i++) {
 		struct http_field f = http_in_header_at(request, i);
 
 		if (!header_has_prefix(f.name, "X-") || header_has_prefix(f.name, "X-Shoal-"))
 			continue;
-		hash_with_length(&h, f.name);
-		hash_with_length(&h, f.value);
+		hash_length_prefixed(&h, f.name);
+		hash_length_prefixed(&h, f.value);
 	}
 	hash_blake2b_final(&h, ret);
 }

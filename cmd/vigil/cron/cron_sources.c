@@ -27,11 +27,6 @@ const char *sources_own_user(void)
 	return user != NULL ? user->pw_name : "";
 }
 
-static int compare_dir_names(const void *a, const void *b)
-{
-	return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 void dir_names_read(struct dir_names *n, const char *path)
 {
 	struct err e;
@@ -42,7 +37,7 @@ void dir_names_read(struct dir_names *n, const char *path)
 	n->name = tool_alloc(n->text.len + 1, sizeof(*n->name));
 	for (size_t at = 0; at < n->text.len; at += strlen(n->text.data + at) + 1)
 		n->name[n->count++] = n->text.data + at;
-	qsort(n->name, n->count, sizeof(*n->name), compare_dir_names);
+	qsort(n->name, n->count, sizeof(*n->name), compare_string_pointers);
 }
 
 void dir_names_done(struct dir_names *n)

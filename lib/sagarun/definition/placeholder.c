@@ -7,14 +7,6 @@
 #include "base/json/json.h"
 #include "base/json/json_each.h"
 
-static bool consume_span_prefix(struct span *s, const char *word)
-{
-	if (!span_has_prefix(*s, span_str(word)))
-		return false;
-	span_take(s, strlen(word));
-	return true;
-}
-
 /* Parses the text between the braces of a placeholder.  Returns false if it is invalid. */
 static bool parse_placeholder(struct span in, struct placeholder *ret)
 {
@@ -30,24 +22,24 @@ static bool parse_placeholder(struct span in, struct placeholder *ret)
 	if (span_is(in, span_str("failed_step")))
 		return true;
 	ret->kind = PLACEHOLDER_PARAM;
-	if (consume_span_prefix(&in, "params.")) {
+	if (span_take_prefix(&in, "params.")) {
 		ret->name = in;
 		return in.len > 0;
 	}
 	ret->kind = PLACEHOLDER_ENV;
-	if (consume_span_prefix(&in, "env.")) {
+	if (span_take_prefix(&in, "env.")) {
 		ret->name = in;
 		return in.len > 0 && memchr(in.p, '=', in.len) == NULL;
 	}
 	ret->kind = PLACEHOLDER_OUTPUT;
-	if (!consume_span_prefix(&in, "steps."))
+	if (!span_take_prefix(&in, "steps."))
 		return false;
 	if (dash != NULL) {
 		ret->fallback = (struct span){dash + 2, (size_t)(in.p + in.len - dash) - 2};
 		in.len = (size_t)(dash - in.p);
 	}
 	ret->name = span_cut(&in, '.');
-	if (!consume_span_prefix(&in, "output") || (in.len > 0 && !consume_span_prefix(&in, ".")))
+	if (!span_take_prefix(&in, "output") || (in.len > 0 && !span_take_prefix(&in, ".")))
 		return false;
 	ret->path = in;
 	return ret->name.len > 0;

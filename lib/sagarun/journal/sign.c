@@ -10,16 +10,6 @@
 #define MAC_PREFIX "\"mac\":\""
 #define SIZE       (sizeof(MAC_PREFIX) - 1 + (size_t)2 * MAC_LEN + 1)
 
-/* Hashes a field preceded by its length, so that different records never hash the same bytes. */
-static void hash_signed_field(struct hash_blake2b *h, struct span part)
-{
-	unsigned char len[8];
-
-	le_put64(len, part.len);
-	hash_blake2b_update(h, len, sizeof(len));
-	hash_blake2b_update(h, part.p, part.len);
-}
-
 static void make_signature(char to[SIZE], const struct saga_sign *s, const struct sign_record *r)
 {
 	unsigned char mac[HASH_BLAKE2B_LEN];
@@ -28,10 +18,10 @@ static void make_signature(char to[SIZE], const struct saga_sign *s, const struc
 
 	hash_blake2b_init(&h);
 	hash_blake2b_update(&h, s->key, sizeof(s->key));
-	hash_signed_field(&h, r->stream);
-	hash_signed_field(&h, r->id);
-	hash_signed_field(&h, r->type);
-	hash_signed_field(&h, r->data);
+	hash_length_prefixed(&h, r->stream);
+	hash_length_prefixed(&h, r->id);
+	hash_length_prefixed(&h, r->type);
+	hash_length_prefixed(&h, r->data);
 	hash_blake2b_final(&h, mac);
 	memcpy(to, MAC_PREFIX, sizeof(MAC_PREFIX) - 1);
 	for (size_t i = 0; i < MAC_LEN; i++, at += 2)

@@ -217,11 +217,6 @@ static int read_run_file(struct run_reader *r, struct run_found *found, struct e
 	return result < 0 ? -1 : 1;
 }
 
-static int compare_run_names(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 static void report_bad_run_file(const struct run_reader *r, const char *name, const struct err *why)
 {
 	if (r->visitor->bad != NULL)
@@ -272,7 +267,7 @@ static const char **list_run_names(struct run_reader *r, struct err *e)
 	}
 	for (size_t i = 0; span_next_name(buf_span(&r->names), &p); i++)
 		names[i] = p;
-	qsort(names, r->name_count, sizeof(*names), compare_run_names);
+	qsort(names, r->name_count, sizeof(*names), compare_string_pointers);
 	return names;
 }
 

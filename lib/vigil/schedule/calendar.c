@@ -60,14 +60,6 @@ static bool contains_char(struct span s, char c)
 	return s.len > 0 && memchr(s.p, c, s.len) != NULL;
 }
 
-static bool take_prefix(struct span *s, const char *prefix)
-{
-	if (!span_has_prefix(*s, span_str(prefix)))
-		return false;
-	span_take(s, strlen(prefix));
-	return true;
-}
-
 /* Splits text at blanks.  Returns the number of words, of which only PARTS_MAX are stored. */
 static size_t split_words(struct span text, struct span ret[PARTS_MAX])
 {
@@ -108,7 +100,7 @@ static bool take_number(struct span *s, enum calendar_field kind, int64_t *ret)
 			return false;
 	}
 	*ret *= field_unit(kind);
-	if (kind != SECOND || (s->len > 1 && s->p[1] == '.') || !take_prefix(s, "."))
+	if (kind != SECOND || (s->len > 1 && s->p[1] == '.') || !span_take_prefix(s, "."))
 		return true;
 	if (!starts_with_digit(*s))
 		return false;
@@ -131,10 +123,10 @@ static bool parse_range(struct span s, enum calendar_field kind, struct calendar
 	if (!take_number(&s, kind, &ret->first))
 		return false;
 	ret->last = ret->first;
-	ret->has_last = take_prefix(&s, "..");
+	ret->has_last = span_take_prefix(&s, "..");
 	if (ret->has_last && !take_number(&s, kind, &ret->last))
 		return false;
-	ret->has_step = take_prefix(&s, "/");
+	ret->has_step = span_take_prefix(&s, "/");
 	if (ret->has_step && !take_number(&s, kind, &ret->step))
 		return false;
 	if (kind == YEAR) {
@@ -251,7 +243,7 @@ static int parse_weekdays(struct span text, struct calendar_rule *r, struct err 
 	for (struct span rest = text; rest.len > 0;) {
 		struct span item = span_cut(&rest, ',');
 		const int first = take_weekday(&item);
-		const bool is_range = take_prefix(&item, "..") || take_prefix(&item, "-");
+		const bool is_range = span_take_prefix(&item, "..") || span_take_prefix(&item, "-");
 		const int last = is_range ? take_weekday(&item) : first;
 
 		if (first < 0 || last < 0 || item.len > 0)
@@ -441,7 +433,7 @@ bool calendar_has_syntax(const char *text)
 	if (starts_with_letter(first))
 		return count > 1 || starts_with_weekday(first) ||
 		       expand_shorthand(first).p != first.p;
-	if (take_prefix(&first, "@"))
+	if (span_take_prefix(&first, "@"))
 		return starts_with_digit(first);
 	/* A leading '-' is the sign of a duration. */
 	span_take(&first, 1);
