@@ -7,7 +7,6 @@
 #include "base/le.h"
 #include "base/le_buf.h"
 #include "cached.h"
-#include "os/clock.h"
 #include "tool/wrap/job_notice.h"
 
 #define QUOTED_LINE_MAX 1000

@@ -1,6 +1,5 @@
 /* tar: packs and unpacks the outputs with tar(1), and with zstd(1) or else gzip(1). */
 #include <errno.h>
-#include <fcntl.h>
 #include <unistd.h>
 
 #include "command.h"

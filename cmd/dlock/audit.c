@@ -12,7 +12,6 @@
 #include "base/count.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
-#include "base/text.h"
 #include "dlock/admin.h"
 #include "holder.h"
 #include "os/clock.h"

@@ -1,14 +1,11 @@
 /* evlog-sqlite: reads and dispatches requests.  helper.h describes the protocol. */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json/json_out.h"
 #include "base/text.h"
 #include "helper.h"
-#include "tool/out.h"
 #include "tool/tool.h"
 
 #define CHUNK (256u << 10)

@@ -9,7 +9,6 @@
 #include "base/count.h"
 #include "base/deadline.h"
 #include "base/json/json_out.h"
-#include "base/text.h"
 #include "bulkhead.h"
 #include "dlock/admin.h"
 #include "dlock/blockers.h"

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/text.h"
 #include "raftd/replica/hello.h"
 
 #define ELECTION_MIN_NS UINT64_C(100000000)

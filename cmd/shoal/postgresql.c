@@ -1,7 +1,6 @@
 /* postgresql: examines the PostgreSQL servers that hold stores of this host. */
 #include <errno.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/printable.h"
 #include "host/store.h"

@@ -1,5 +1,4 @@
 /* api_ping_setup: sets the schedules of ping jobs, and registers, lists and revokes their UUIDs. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -5,7 +5,6 @@
 
 #include "admin.h"
 #include "append/append.h"
-#include "base/json/json_out.h"
 #include "evlog.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/cursor/modelref.h"

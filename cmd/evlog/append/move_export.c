@@ -1,11 +1,9 @@
 /* move_export: prints a store for `import --move`, with consecutive sequences. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "append/move.h"
 #include "base/json/json_out.h"
-#include "base/text.h"
 #include "evlog.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/shrink/parked.h"

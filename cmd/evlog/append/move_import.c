@@ -12,7 +12,6 @@
 #include "os/clock.h"
 #include "saga_journals.h"
 #include "tool/exit_status.h"
-#include "tool/out.h"
 #include "tool/progress.h"
 #include "tool/tool.h"
 

@@ -4,7 +4,6 @@
  * A rebuild leaves the projection's parked records, and names the command that deletes them.
  * `evlog rm` fails for a missing stream, and scripts run it after the rebuild.
  */
-#include <stdio.h>
 #include <time.h>
 
 #include "evlog/read/removed.h"

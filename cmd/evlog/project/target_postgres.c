@@ -15,7 +15,6 @@
 #include "postgres.h"
 #include "tool/ci.h"
 #include "tool/out.h"
-#include "util.h"
 
 #define KEEPS_ACCESS_REVISION 4
 

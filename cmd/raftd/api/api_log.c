@@ -5,7 +5,6 @@
  * ready for it.  If the client's next entry has already been compacted, the client gets an error
  * line and the stream ends.
  */
-#include <errno.h>
 #include <inttypes.h>
 
 #include "api_stream.h"

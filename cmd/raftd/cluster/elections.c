@@ -1,6 +1,5 @@
 #include "elections.h"
 
-#include "api/api_route.h"
 #include "base/json/json_out.h"
 #include "members.h"
 

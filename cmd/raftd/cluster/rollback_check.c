@@ -3,7 +3,6 @@
  * copy, or was restored from a backup, cannot always detect that by itself.  So the members
  * remember the latest state of each other that they have seen, and compare it when they connect.
  */
-#include <errno.h>
 #include <stdio.h>
 
 #include "cluster_impl.h"

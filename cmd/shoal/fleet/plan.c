@@ -12,7 +12,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "base/env_file.h"
 #include "fleet/fleet.h"
 #include "host/find.h"

@@ -10,7 +10,6 @@
  * which notifications were sent.  If even the table cannot be saved, each notification is repeated
  * at growing intervals.
  */
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,6 @@
  * job: parses NAME, EVERY and the options that register a job, and implements the verbs start, end
  * and ping for jobs that cannot be wrapped.
  */
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

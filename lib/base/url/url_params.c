@@ -1,7 +1,6 @@
 #include "base/url/url_params.h"
 
 #include <errno.h>
-#include <string.h>
 
 #include "base/count.h"
 

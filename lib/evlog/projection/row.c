@@ -8,7 +8,6 @@
 
 #include "base/hash.h"
 #include "base/json/json_out.h"
-#include "base/text.h"
 #include "base/utf8_cut.h"
 
 #define CUT_AT  150 /* Number of leading bytes that are kept of a name that is too long. */

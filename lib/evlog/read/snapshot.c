@@ -1,6 +1,5 @@
 #include "evlog/read/snapshot.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>

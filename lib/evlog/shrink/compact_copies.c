@@ -5,7 +5,6 @@
  * a run also finishes the work of an interrupted one, or of an older release.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>

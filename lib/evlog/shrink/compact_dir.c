@@ -7,7 +7,6 @@
  * before the next.  A stream therefore never lacks a newer event while an older one remains.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

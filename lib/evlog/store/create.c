@@ -5,7 +5,6 @@
  * continues where it stopped.  If two processes create the same store, one waits for the other and
  * then finds that the store exists.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>

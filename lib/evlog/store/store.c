@@ -17,7 +17,6 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "base/text.h"
 #include "evlog/store/store_impl.h"
 #include "os/access/owner.h"
 #include "os/access/untrusted.h"

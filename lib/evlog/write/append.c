@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/text.h"
 #include "evlog/write/commit_impl.h"
 #include "evlog/write/commit_time.h"
 

@@ -10,7 +10,6 @@
  * is released, so that other writers can proceed and share the sync (sync.c).
  */
 #include <errno.h>
-#include <stdlib.h>
 
 #include "evlog/write/commit_impl.h"
 

@@ -21,7 +21,6 @@
  * A failed sync is never retried.  It poisons the store, and all writers fail until a repair.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 

@@ -9,7 +9,6 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "base/text.h"
 #include "net/client/httpc_curl_impl.h"
 #include "net/client/httpc_dial.h"
 #include "os/clock.h"

@@ -1,7 +1,6 @@
 #include "net/s3/s3.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"

@@ -1,5 +1,4 @@
 /* read: lookups, cursors and statistics on the state. */
-#include <assert.h>
 #include <string.h>
 
 #include "raftd/kv/deferred.h"

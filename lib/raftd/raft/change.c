@@ -10,7 +10,6 @@
  * may still campaign until it knows that this change is committed, because the cluster may need it
  * as leader to commit the change.
  */
-#include <errno.h>
 #include <string.h>
 
 #include "raftd/raft/raft_impl.h"

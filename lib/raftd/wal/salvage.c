@@ -1,5 +1,4 @@
 /* salvage: reads the intact part of a damaged log. */
-#include <errno.h>
 
 #include "raftd/wal/wal_impl.h"
 

@@ -1,5 +1,4 @@
 /* segment: creates zero-filled segment files before they are needed. */
-#include <errno.h>
 #include <fcntl.h>
 #include <string.h>
 

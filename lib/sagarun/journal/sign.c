@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/le.h"
 #include "base/text.h"
 
 #define MAC_LEN    16
