@@ -7,7 +7,7 @@
  * The kernel grants a write lease only if the file is not open elsewhere.  A broken lease raises
  * SIGIO, which would end the process, so SIGURG is selected, which is ignored by default.
  */
-static bool is_only_open_here(int fd)
+bool file_is_only_open_here(int fd)
 {
 	return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
 	       fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
@@ -28,7 +28,7 @@ static int shrink_unlinked_file(const struct io *io, int dir, int fd)
 	int r;
 
 	if (fstat(fd, &st) < 0 || st.st_nlink > 0 || st.st_size <= 2 * FILE_GRADUAL_STEP ||
-	    !is_only_open_here(fd))
+	    !file_is_only_open_here(fd))
 		return 0;
 	/*
 	 * Without this sync, a power loss could bring back the name with a truncated file.  The

@@ -18,4 +18,7 @@
  */
 int file_unlink_gradually(const struct io *io, int dir, const char *name);
 
+/* Returns true if no other descriptor, in any process, has the file open. */
+bool file_is_only_open_here(int fd);
+
 #endif

@@ -12,7 +12,8 @@
 
 #define NUMBER_SHOWN 40 /* digits of a number that a message shows */
 
-enum version { ROUNDED, SMALLER, GREATER, MIXED, VERSIONS };
+/* EXACT keeps the text of a number.  It is not one of the VERSIONS that are compared. */
+enum version { ROUNDED, SMALLER, GREATER, MIXED, VERSIONS, EXACT };
 
 bool jq_would_round(struct span json)
 {
@@ -82,7 +83,10 @@ static void put_version(struct buf *out, struct span json, enum version v)
 
 	while ((number = json_number_find_inexact(p, (size_t)(end - p), &len)) != NULL) {
 		buf_add(out, p, (size_t)(number - p));
-		put_number_version(out, number, len, v);
+		if (v == EXACT)
+			buf_printf(out, "{\"number\":\"%.*s\"}", (int)len, number);
+		else
+			put_number_version(out, number, len, v);
 		p = number + len;
 	}
 	buf_add(out, p, (size_t)(end - p));
@@ -99,17 +103,7 @@ void jq_put_versions(struct buf *out, struct span json)
 
 void jq_put_exact(struct buf *out, struct span json)
 {
-	const char *end = json.p + json.len;
-	const char *p = json.p;
-	const char *number;
-	size_t len;
-
-	while ((number = json_number_find_inexact(p, (size_t)(end - p), &len)) != NULL) {
-		buf_add(out, p, (size_t)(number - p));
-		buf_printf(out, "{\"number\":\"%.*s\"}", (int)len, number);
-		p = number + len;
-	}
-	buf_add(out, p, (size_t)(end - p));
+	put_version(out, json, EXACT);
 }
 
 /* Append the path to the value at `at`, such as .a.b[3]. */

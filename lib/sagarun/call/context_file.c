@@ -2,13 +2,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "os/access/untrusted.h"
 #include "os/file.h"
+#include "os/file_gradual.h"
 #include "os/proc/proc_fs.h"
 #include "sagarun/call/call.h"
 
@@ -53,17 +53,6 @@ static int create_memory_context(struct err *e)
 	fd = reopen_context_fd(first, O_RDWR, e);
 	close(first);
 	return fd;
-}
-
-/*
- * Returns true if no other descriptor has the file open, since the kernel grants a write lease only
- * in that case.  An open() during the lease would send us SIGIO, which is fatal, so the signal is
- * changed to SIGURG.
- */
-static bool has_no_other_readers(int fd)
-{
-	return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
-	       fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
 }
 
 void context_file_close(struct context_file *c)
@@ -222,7 +211,7 @@ int context_file_open(struct context_file *c, const struct saga_journal *j, size
 	if (c->fd < 0 || c->replaced_count != j->outputs_replaced) {
 		r = rebuild_context_file(c, j, e);
 	} else if (c->count < j->output_count) {
-		bool alone = has_no_other_readers(c->fd);
+		bool alone = file_is_only_open_here(c->fd);
 
 		if (!alone && !needs_newer_outputs(c, j, step))
 			return reopen_context_fd(c->fd, O_RDONLY, e);
@@ -275,7 +264,7 @@ void context_file_save(struct context_file *c, const struct saga_journal *j)
 
 	if (c->fd < 0)
 		return;
-	if (c->count < j->output_count && !has_no_other_readers(c->fd))
+	if (c->count < j->output_count && !file_is_only_open_here(c->fd))
 		r = switch_to_context_copy(c, &ignored);
 	if (r == 0 && c->count < j->output_count)
 		r = append_new_outputs(c, j, &ignored);
