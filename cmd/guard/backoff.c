@@ -17,7 +17,6 @@
 #include "os/proc/command.h"
 #include "os/proc/leftover_query.h"
 #include "os/rand.h"
-#include "os/wait.h"
 #include "streams.h"
 #include "tool/ci.h"
 #include "tool/out.h"

@@ -3,7 +3,6 @@
  * and each change of it.
  */
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/inotify.h>
 #include <unistd.h>
@@ -14,6 +13,7 @@
 #include "base/text.h"
 #include "breaker.h"
 #include "os/clock.h"
+#include "os/proc/proc_fs.h"
 #include "os/wait.h"
 #include "tool/out.h"
 #include "tool/report/table.h"
@@ -53,7 +53,6 @@ enum breaker_read read_breaker_state(struct breaker_store *s, const char *name, 
 void add_breaker_json_members(struct buf *line, const char *name, const struct breaker_store *s)
 {
 	const struct breaker *b = &s->b;
-	char time[TEXT_TIME_LEN];
 	int64_t wait_ns;
 	const char *state = breaker_state_name(s, &wait_ns);
 
@@ -65,8 +64,7 @@ void add_breaker_json_members(struct buf *line, const char *name, const struct b
 	json_add_u64_string(line, "failures", b->failures);
 	json_add_u64_string(line, "refused", b->refused);
 	if (b->changed_wall_ns != 0) {
-		text_put_time(time, b->changed_wall_ns);
-		json_add_span(line, "changed", (struct span){time, sizeof(time)});
+		json_add_time(line, "changed", b->changed_wall_ns);
 	}
 }
 
@@ -262,11 +260,10 @@ static void poll_breaker_server(struct breaker_watch *w)
 static int watch_breaker_dir(int dir)
 {
 	const int fd = inotify_init1(IN_CLOEXEC | IN_NONBLOCK);
-	char path[32];
 	struct err e;
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", dir);
-	if (fd < 0 || inotify_add_watch(fd, path, IN_MODIFY | IN_DELETE) < 0) {
+	if (fd < 0 ||
+	    inotify_add_watch(fd, proc_own_fd_path(dir).text, IN_MODIFY | IN_DELETE) < 0) {
 		err_sys(&e, "watch the directory of breakers");
 		tool_fail(&e);
 	}
