@@ -90,6 +90,7 @@ struct lock *open_bulkhead_lock(const struct store_target *t, const struct lock_
 	all.read_key = tool_reread_key;
 	all.ca = location_env("SHOAL_CA_FILE");
 	all.ttl_ns = TTL_NS;
+	all.locks_path = true;
 	return lock_open(&t->url, &all, e);
 }
 
@@ -189,7 +190,8 @@ static enum place_result acquire_bulkhead_place(struct bulkhead_place *p, int64_
 		if (first || outer != NULL)
 			outer = find_enclosing_holder(p);
 		if (outer != NULL &&
-		    (n = turn_try_take(&p->turn, outer, p->b->name, getpid(), e)) != 0)
+		    (n = turn_try_take(&p->turn, outer, lock_absolute_name(p->lock), getpid(),
+		                       e)) != 0)
 			return n > 0 ? PLACE_LENT : PLACE_FAILED;
 		if (clock_mono_ns() >= until_ns)
 			return PLACE_NONE_FREE;

@@ -271,6 +271,7 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	for line in 'dlock job seq 100000 | dlock job tail -n 1' \
 	    'dlock job seq 100000 | gzip | dlock job gunzip | cat | dlock job tail -n 1' \
 	    'dlock job seq 100000 | backoff -- dlock job tail -n 1' \
+	    'seq 100000 | tee >(dlock job cat >/dev/null) | dlock job tail -n 1' \
 	    'dlock job tail -n 1 <(dlock job seq 100000)' \
 	    'x() { y=$(dlock job echo 100000); echo $y; }; x | dlock job cat' \
 	    'dlock job seq 100000 | { read -r _; dlock job true </dev/null; tail -n 1; }'; do

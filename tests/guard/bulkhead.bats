@@ -154,6 +154,13 @@ print(subprocess.Popen(["cat", "go"], start_new_session=True).pid)' >worker 2>er
 	bulkhead -N disk -j 1 -w 60 -- kill "$(<daemon)"
 }
 
+@test "a name that is a path locks that file, as in dlock" {
+	run -75 flock file bulkhead -N ./file -j 1 -w 0 -- true
+	run -75 bulkhead -N ./file -j 1 -- flock -n -E 75 file true
+	run -75 dlock "$PWD/file" env -u DLOCK_HELD bulkhead -N ./file -j 1 -w 0 -- true
+	bulkhead -N ./file -j 1 -- bulkhead -N "$PWD/file" -j 1 -w 60 -- true
+}
+
 @test "a nested bulkhead with the same name runs without waiting, even at a limit of 1" {
 	[ "$(bulkhead -N disk -j 1 -- sh -c 'bulkhead -N disk -j 1 -- echo in')" = in ]
 	[ "$(bulkhead -N disk -j 1 -- bulkhead -N other -j 1 -- echo in)" = in ]

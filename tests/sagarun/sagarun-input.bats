@@ -360,6 +360,12 @@ subprocess.run("sagarun step a -- cat".split(), input=b"data", check=True)'
 	done
 }
 
+@test "two steps that tee feeds fail instead of waiting for each other" {
+	run -1 timeout 60 sagarun run site -- bash -c \
+	    'seq 100000 | tee >(sagarun step a -- wc -l >/dev/null) | sagarun step b -- wc -l'
+	[[ $output == *'add --stdin to that step'* ]]
+}
+
 @test "a piped loop over a longer list is continued" {
 	write_plain 'while read -r i; do sagarun step "s$i" -- ./note "$i"; done' 'test -e fixed'
 	run -1 bash -c 'seq 2 | sagarun run site -i one -- ./job'

@@ -11,6 +11,7 @@
 
 #include "os/clock.h"
 #include "os/proc/proc_fs.h"
+#include "os/proc/proc_pipes.h"
 #include "os/proc/proc_shell.h"
 #include "os/proc/watched_pipe.h"
 #include "os/rand.h"
@@ -341,7 +342,9 @@ static bool is_reader_waiting(void)
 		return false;
 	fd = open(proc_fd_path(reader.l_pid, STDIN_FILENO).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 	is_waiting = fstat(fd, &pipe) == 0 && wait_readable(fd, 0, &(struct err){0}) == 0 &&
-	             (is_pipe_writer || proc_shell_writes_to(&pipe));
+	             (is_pipe_writer || proc_shell_writes_to(&pipe) ||
+	              (pipe_count_unread(STDIN_FILENO) >= PIPE_FULL &&
+	               proc_pipes_share_writer(getpid(), reader.l_pid)));
 	file_close(&io_os, fd);
 	return is_waiting;
 }

@@ -111,14 +111,17 @@ static bool passes_data(const struct pipe_use *from, const struct pipe_use *to, 
 	return to->writes && to->pid == from->pid && !proc_descends_from(writer, from->pid);
 }
 
-static bool is_upstream(struct pipe_uses uses, pid_t writer, pid_t reader)
+/* Follows the pipe `first` of the writer, or all of its pipes if that is NULL. */
+static bool is_upstream(struct pipe_uses uses, pid_t writer, const struct pipe_use *first,
+                        pid_t reader)
 {
 	struct pipe_use *const end = uses.at + uses.count;
 	bool has_grown = true;
 
 	for (struct pipe_use *use = uses.at; use < end; use++)
-		use->is_reached =
-		    use->writes && is_use_by(use, writer) && !is_token_pipe(uses, use);
+		use->is_reached = use->writes &&
+		                  (first != NULL ? use == first : is_use_by(use, writer)) &&
+		                  !is_token_pipe(uses, use);
 	while (has_grown) {
 		has_grown = false;
 		for (const struct pipe_use *from = uses.at; from < end; from++)
@@ -134,14 +137,42 @@ static bool is_upstream(struct pipe_uses uses, pid_t writer, pid_t reader)
 	return false;
 }
 
-bool proc_pipes_join(pid_t a, pid_t b)
+/* Returns true if a program such as tee(1) feeds the two processes through separate pipes. */
+static bool has_splitter(struct pipe_uses uses, pid_t a, pid_t b)
+{
+	for (const struct pipe_use *use = uses.at; use < uses.at + uses.count; use++) {
+		if (!use->writes || !is_upstream(uses, use->pid, use, a) ||
+		    is_upstream(uses, use->pid, use, b) ||
+		    (proc_descends_from(a, use->pid) && proc_descends_from(b, use->pid)))
+			continue;
+		for (const struct pipe_use *other = uses.at; other < uses.at + uses.count; other++)
+			if (other->pid == use->pid && is_upstream(uses, use->pid, other, b))
+				return true;
+	}
+	return false;
+}
+
+static bool search_session(pid_t a, pid_t b, bool follows_pipeline)
 {
 	struct buf all = {0};
+	struct pipe_uses uses;
 	bool is_joined;
 
 	list_uses_in_session(&all);
-	is_joined =
-	    all.len > 0 && (is_upstream(get_uses(&all), a, b) || is_upstream(get_uses(&all), b, a));
+	uses = get_uses(&all);
+	is_joined = uses.count > 0 && ((follows_pipeline && (is_upstream(uses, a, NULL, b) ||
+	                                                     is_upstream(uses, b, NULL, a))) ||
+	                               has_splitter(uses, a, b));
 	buf_done(&all);
 	return is_joined;
+}
+
+bool proc_pipes_join(pid_t a, pid_t b)
+{
+	return search_session(a, b, true);
+}
+
+bool proc_pipes_share_writer(pid_t a, pid_t b)
+{
+	return search_session(a, b, false);
 }

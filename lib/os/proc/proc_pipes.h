@@ -12,10 +12,13 @@ enum pipe_role { PIPE_UNUSED, PIPE_WRITES, PIPE_READS };
 enum pipe_role proc_pipes_find_use(pid_t pid, const struct stat *pipe);
 
 /*
- * Returns true if pipes lead from either process to the other, directly or through other programs
- * of our session.  The standard streams of a process's ancestors count as its own, as in a `while
- * read` loop.
+ * Returns true if a program of our session, such as tee(1), feeds both processes through separate
+ * pipes.  The standard streams of a process's ancestors count as its own, as in a `while read`
+ * loop.
  */
+bool proc_pipes_share_writer(pid_t a, pid_t b);
+
+/* Also returns true if pipes lead from either process to the other, even through other programs. */
 bool proc_pipes_join(pid_t a, pid_t b);
 
 #endif
