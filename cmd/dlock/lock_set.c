@@ -24,7 +24,6 @@
 #include "dlock/blockers.h"
 #include "holder.h"
 #include "os/clock.h"
-#include "os/proc/leftover_query.h"
 #include "os/rand.h"
 #include "os/wait.h"
 #include "report.h"
@@ -179,13 +178,10 @@ static void record_lock_refusal(struct lock_set *set, const struct lock_entry *e
                                 const struct buf *lines)
 {
 	const bool is_directory = set->target->url.scheme == URL_FILE;
-	struct leftover_list left;
 	struct buf names = {0};
 
 	set->refusal = (struct job_verdict){.kind = JOB_SKIPPED};
-	if (entry->is_nested && leftover_query(entry->turn.id, &left))
-		leftover_put_labels(&names, &left);
-	if (entry->is_nested ? names.len > 0 : lock_is_kept_by_leftovers(buf_span(lines), &names)) {
+	if (!entry->is_nested && lock_is_kept_by_leftovers(buf_span(lines), &names)) {
 		set->refusal.kind = JOB_FAILED;
 		job_detail_printf(
 		    set->refusal.detail,

@@ -336,11 +336,11 @@ int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct
 	    .attach_pid = job->pid,
 	    .sig = sig,
 	    .end_ns = job->max_hold_ns != INT64_MAX ? clock_boot_ns() + job->max_hold_ns : 0,
-	    .awaits_descendants = must_wait && !job->close_fd,
+	    .awaits_descendants = must_wait && !job->close_fd && !(is_nested && job->pid > 0),
 	    .stops_after_failure = job->restart,
 	    /* After status 0, a restart must not add a second copy of a service that has forked. */
 	    .stops_daemons = job->restarts_always,
-	    .owner = is_nested && set->locks[0].turn.fd > 0 ? set->locks[0].turn.id : set->mark,
+	    .owner = set->mark,
 	    .before = sync_tokens,
 	    .warn = report_command_warning,
 	    .arg = &supervisor};
@@ -350,9 +350,10 @@ int supervise_locked_command(struct lock_set *set, const struct sig *sig, struct
 	                                             : renew_until_command_ends(&supervisor, e);
 	if (r >= 0 && set->slot != 0)
 		wrapped_await_cancellation(&supervisor.command);
-	/* A service must not block the later inner calls, and the outer lock still covers it. */
-	if (r >= 0 && !must_wait && command_has_leftovers(&supervisor.command) &&
-	    !(is_nested && has_only_nohup_leftovers(&supervisor.command)))
+	/* A turn ends when its command exits, or a service would block all later inner calls. */
+	if (r >= 0 && !must_wait &&
+	    !(is_nested && supervisor.command.proc.leftovers.spares_daemons) &&
+	    command_has_leftovers(&supervisor.command))
 		r = leave_locks_to_keeper(&supervisor, e);
 	if (r >= 0)
 		record_command_result(&supervisor);

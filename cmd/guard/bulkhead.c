@@ -247,7 +247,9 @@ static void release_place(struct chain *c, const struct bulkhead_place *p)
 	struct err e;
 
 	last.owner = c->id;
-	if (!p->b->closes_fd && command_has_leftovers(&last)) {
+	/* As in dlock, a borrowed place is returned when its command exits by itself. */
+	if (!p->b->closes_fd && (p->lock != NULL || !last.proc.leftovers.spares_daemons) &&
+	    command_has_leftovers(&last)) {
 		keeper = command_fork_keeper(&last);
 		while (keeper <= 0 &&
 		       command_wait(&last, NULL, 0, WAIT_FOREVER, &e) == COMMAND_READY)

@@ -10,9 +10,9 @@
 #include <unistd.h>
 
 #include "base/deadline.h"
-#include "base/text.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/proc/open_fds.h"
 #include "os/wait.h"
 #include "streams.h"
 
@@ -31,16 +31,28 @@ static bool is_connected_stream(int fd)
 	       getpeername(fd, &peer, &size) == 0;
 }
 
+struct pipe_search {
+	const struct stat *pipe;
+	bool is_written;
+};
+
+static void check_pipe_writer(int fd, bool is_cloexec, void *arg)
+{
+	struct pipe_search *search = arg;
+	struct stat st;
+
+	search->is_written |=
+	    !is_cloexec && fstat(fd, &st) == 0 && st.st_ino == search->pipe->st_ino &&
+	    st.st_dev == search->pipe->st_dev && (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY;
+}
+
 /* A pipe that the command can also write, such as the jobserver of make, is not its input. */
 static bool is_written_by_command(const struct stat *pipe)
 {
-	struct stat st;
+	struct pipe_search search = {.pipe = pipe};
 
-	for (int fd = STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++)
-		if (fstat(fd, &st) == 0 && st.st_ino == pipe->st_ino && st.st_dev == pipe->st_dev &&
-		    (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY)
-			return true;
-	return false;
+	(void)open_fds_visit(check_pipe_writer, &search);
+	return search.is_written;
 }
 
 static int track_input_pipe(struct retry_input *in, int fd, struct err *e)
@@ -74,25 +86,25 @@ static int track_input_pipe(struct retry_input *in, int fd, struct err *e)
 	return 0;
 }
 
-/*
- * Records the pipes on standard input, on descriptors 3 to 9, and in the command's arguments.
- * Shells pass <(...) as /dev/fd/N or /proc/self/fd/N, possibly after an option's '=' or '@'.
- */
-static int track_input_pipes(struct retry_input *in, char *const *command, bool has_stdin,
-                             struct err *e)
+static void add_descriptor(int fd, bool is_cloexec, void *list)
 {
-	for (int fd = has_stdin ? STDIN_FILENO : STDERR_FILENO + 1; fd <= INPUT_FD_LAST; fd++)
-		if (fd != STDOUT_FILENO && fd != STDERR_FILENO && track_input_pipe(in, fd, e) < 0)
-			return -1;
-	for (; *command != NULL; command++) {
-		const char *path = strstr(*command, "/fd/");
-		uint64_t fd;
+	if (!is_cloexec)
+		buf_add(list, &fd, sizeof(fd));
+}
 
-		if (path != NULL && text_u64(path + 4, INPUT_FD_LAST + 1, INT_MAX, &fd, e) == 0 &&
-		    track_input_pipe(in, (int)fd, e) < 0)
-			return -1;
-	}
-	return 0;
+/* Records all pipes that the command inherits, since any argument or variable can name them. */
+static int track_input_pipes(struct retry_input *in, bool has_stdin, struct err *e)
+{
+	struct buf fds = {0};
+	int r = has_stdin ? track_input_pipe(in, STDIN_FILENO, e) : 0;
+
+	(void)open_fds_visit(add_descriptor, &fds);
+	for (size_t at = 0; r == 0 && at < fds.len; at += sizeof(int))
+		r = track_input_pipe(in, *(const int *)(const void *)(fds.data + at), e);
+	if (r == 0)
+		r = buf_ok(&fds, e);
+	buf_done(&fds);
+	return r;
 }
 
 int retry_input_check(const struct retry_input *in, struct err *e)
@@ -171,7 +183,7 @@ bool retry_input_open(struct retry_input *in, const struct chain *c, struct inpu
 	if (fstat(c->in, &st) == 0 && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)))
 		in->start = lseek(c->in, 0, SEEK_CUR);
 	track_input_files(in);
-	if (!options.is_stream && track_input_pipes(in, c->command, !options.reads_first, &e) < 0)
+	if (!options.is_stream && track_input_pipes(in, !options.reads_first, &e) < 0)
 		n = -1;
 	if (n > 0 && options.reads_first) {
 		in->start = 0;

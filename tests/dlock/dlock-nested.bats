@@ -52,12 +52,14 @@ teardown() { dlock_teardown; }
 	[ ! -e overlap ]
 }
 
-@test "the background process of an inner call keeps its turn, unless it runs under nohup" {
+@test "a service that an inner call starts keeps the outer lock, but blocks no later inner call" {
+	local inner
 	mkfifo gate
-	run -0 timeout 120 dlock job sh -c 'dlock job sh -c "cat gate &"
-	    dlock -n -E 0 job echo second; echo "status $?"; : >gate; dlock job echo third'
-	[[ $output == *'held only by'*'(cat)'*$'\nstatus 75\nthird' ]]
-	run -0 timeout 120 dlock job sh -c 'dlock job sh -c "nohup cat gate >/dev/null 2>&1 &"
-	    dlock job echo second; : >gate'
-	[ "$output" = second ]
+	for inner in 'dlock job' 'bulkhead -N job -j 1 --'; do
+		timeout 120 dlock job sh -c "$inner sh -c 'cat gate &'; $inner touch second" 3>&-
+		rm second
+		run -75 dlock -n job true
+		: >gate
+		dlock -w 60 job true
+	done
 }

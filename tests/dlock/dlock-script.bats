@@ -202,6 +202,19 @@ is_free() { exits_with 1 dlock who job >/dev/null; }
 	done
 }
 
+@test "a script with a TERM trap stops if the lock that its subshell has acquired is lost" {
+	run_script <<-'END'
+	trap : TERM
+	main() { eval "$(dlock hold job --pid $$)"; sh -c 'echo $$ >child; exec sleep 1000'; }
+	main 2>&1 | cat
+	touch continued
+	END
+	wait_for 60 test -s child
+	dlock release --force job --why test
+	wait_for 60 ended_pid $script
+	[ ! -e continued ]
+}
+
 @test "the lock of hold lasts until the script's commands have ended, except for daemons" {
 	local ending
 	for ending in TERM HUP KILL exit; do

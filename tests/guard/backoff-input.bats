@@ -260,3 +260,11 @@ third_succeeds() { backoff --delay 0 -- sh -c "$1; [ \$BACKOFF_TRY = 3 ]" "${@:2
 	seq 200000 | cmp - got
 	[ ! -s idle ]
 }
+
+@test "a retry gets the whole of a pipe that no argument names" {
+	local fd
+	exec {fd}< <(seq 5)
+	[ "$(backoff --delay 0 -- bash -c "wc -l <&$fd; [ \$BACKOFF_TRY = 2 ]")" = 5 ]
+	count() { backoff --delay 0 -- sh -c "wc -l <$1; [ \$BACKOFF_TRY = 2 ]"; }
+	[ "$(count <(seq 7))" = 7 ]
+}

@@ -80,9 +80,14 @@ bool proc_subshells_include(const struct proc_subshells *subshells, pid_t pid)
 
 int proc_subshells_signal(const struct proc_subshells *subshells, pid_t pid, int signal)
 {
+	uint64_t handled;
+
 	if (subshells == NULL || signal == 0 || signal == SIGKILL || signal == SIGCONT ||
-	    (pid != subshells->script && !proc_subshells_include(subshells, pid)) ||
-	    (proc_stat_read_number(pid, PROC_STAT_CAUGHT) >> (SIGVTALRM - 1) & 1) == 0)
+	    (pid != subshells->script && !proc_subshells_include(subshells, pid)))
+		return signal;
+	handled = proc_stat_read_number(pid, PROC_STAT_CAUGHT);
+	if ((handled >> (SIGVTALRM - 1) & 1) == 0 &&
+	    (pid != subshells->script || (handled >> (signal - 1) & 1) == 0))
 		return signal;
 	return proc_is_shell(pid) ? SIGVTALRM : signal;
 }

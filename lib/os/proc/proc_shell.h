@@ -57,7 +57,9 @@ bool proc_subshells_include(const struct proc_subshells *subshells, pid_t pid);
 
 /*
  * Returns VTALRM in place of a stop signal if the process is one of these shells and catches
- * VTALRM.  Otherwise returns `signal`.  `subshells` may be NULL.
+ * VTALRM.  The script also gets it if it catches only the stop signal, because a subshell has
+ * evaluated the code above; VTALRM then ends the script.  Otherwise returns `signal`.  `subshells`
+ * may be NULL.
  */
 int proc_subshells_signal(const struct proc_subshells *subshells, pid_t pid, int signal);
 

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -113,8 +112,6 @@ int turn_try_take(struct turn *t, const char owner[ID_HEX_LEN], const char *name
 	range = find_lender(root, owner, name, &(pid_t){0});
 	t->byte = range + user % PID_RANGE;
 	n = lock_unless_rival(t, root, range, user, e);
-	snprintf(t->id, sizeof(t->id), "%032jx",
-	         (uintmax_t)(n > 0 ? t->byte : file_find_locked(root, range, range + PID_RANGE)));
 	if (n > 0)
 		t->fd = root;
 	else

@@ -27,8 +27,6 @@
 struct turn {
 	int fd; /* The descriptor that holds the turn, or 0. */
 	off_t byte;
-	/* Identifies our turn, or after a failed attempt the other call's, for leftover_query(). */
-	char id[ID_HEX_LEN + 1];
 	int64_t since_ns;  /* The time of the first attempt. */
 	int64_t search_ns; /* The earliest time for the next search for pipes, which is slow. */
 };
