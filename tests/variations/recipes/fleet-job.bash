@@ -16,5 +16,7 @@ prepare() {
 effect() {
 	cat results
 	[ -s results ] || return 0
+	# A host's second call with other arguments is refused, and that failure deserves its alert.
+	! grep -qs 'with a different command' "$CELL/log" || return 0
 	check 'the job has succeeded, but an alert remains' has_no_alerts
 }
