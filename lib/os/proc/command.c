@@ -494,17 +494,15 @@ bool command_has_leftovers(struct command *c)
 
 pid_t command_fork_keeper(struct command *c)
 {
-	struct leftovers distant = c->proc.leftovers;
 	pid_t pid;
 
-	leftover_disown(&distant);
 	listen_for_queries(c);
 	c->end_ns = c->alarm_ns = 0;
 	c->awaits_descendants = true;
 	pid = fork();
 	if (pid == 0) {
 		background_drop_streams(LEFTOVER_HELPER_NAME);
-		c->proc.leftovers = distant;
+		c->proc.leftovers.parent = 0;
 		c->sig = NULL;
 	} else if (pid > 0) {
 		cgroup_detach(&c->proc.cgroup);

@@ -24,13 +24,6 @@ void leftover_set_stderr(struct leftovers *l, int fd)
 	l->is_stderr_null = S_ISCHR(st.st_mode) && st.st_rdev == makedev(1, 3);
 }
 
-void leftover_disown(struct leftovers *l)
-{
-	l->parent = 0;
-	if (l->first_tick == 0)
-		l->first_tick = proc_stat_read_number(getpid(), PROC_STAT_START);
-}
-
 /*
  * Daemons open /dev/null, and cron jobs often inherit it, so there the open file has to be the
  * same. A process that we may not inspect, such as gpg-agent, has not kept our standard error.

@@ -30,7 +30,7 @@ struct leftover_list {
 struct leftovers {
 	/* Processes that started before this process are excluded.  0 turns the rule off. */
 	pid_t first;
-	uint64_t first_tick; /* Its start time, or 0 if `parent` had no older children. */
+	uint64_t first_tick; /* Its start time. */
 	pid_t parent; /* Its children belong to the command; 0 if there is no such process. */
 	pid_t spared; /* A child of `parent` that does not belong to the command, or 0. */
 	pid_t group, session;
@@ -43,9 +43,6 @@ struct leftovers {
 
 /* Records the command's standard error, which is our descriptor `fd`. */
 void leftover_set_stderr(struct leftovers *l, int fd);
-
-/* Prepares a copy of the rule for a process that does not adopt the orphans. */
-void leftover_disown(struct leftovers *l);
 
 /* Returns true if the process is alive and descends from the command. */
 bool leftover_includes(const struct leftovers *l, pid_t pid);

@@ -93,7 +93,6 @@ int proc_prepare(struct proc *p, const struct proc_spec *spec, struct err *e)
 	signal(SIGCHLD, SIG_DFL);
 	if (spec->tracks_leftovers && proc_adopt(e) < 0)
 		return -1;
-	p->has_older_children = spec->tracks_leftovers && proc_has_children();
 	if (spec->watchdog && !spec->own_group)
 		terminal_save_modes(&p->modes);
 	if (spec->own_cgroup && cgroup_find(&p->cgroup, spec->mark, &ignored) == 0 &&
@@ -116,12 +115,12 @@ static void track_child(struct proc *p, const struct proc_spec *spec)
 	for (size_t i = 0; i < spec->fd_count; i++)
 		if (spec->fds[i].to == STDERR_FILENO)
 			error_fd = spec->fds[i].from;
-	p->leftovers = (struct leftovers){.first = p->pid,
-	                                  .parent = getpid(),
-	                                  .group = p->own_group ? p->pid : getpgrp(),
-	                                  .session = getsid(0)};
-	if (p->has_older_children)
-		p->leftovers.first_tick = proc_stat_read_number(p->pid, PROC_STAT_START);
+	p->leftovers =
+	    (struct leftovers){.first = p->pid,
+	                       .first_tick = proc_stat_read_number(p->pid, PROC_STAT_START),
+	                       .parent = getpid(),
+	                       .group = p->own_group ? p->pid : getpgrp(),
+	                       .session = getsid(0)};
 	leftover_set_stderr(&p->leftovers, error_fd);
 }
 

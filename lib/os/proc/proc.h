@@ -156,7 +156,6 @@ struct proc {
 	bool attached; /* The process is not our child; see proc_attach(). */
 	bool spares_daemons, leaves_survivors, leaves_watchdog, is_only_child, reaps_group;
 	bool signals_all;
-	bool has_older_children; /* Such as the tee of a shell's `> >(tee log)`. */
 	int stop_signal;
 	int kill_after_ms;
 	const char *mark;

@@ -529,7 +529,7 @@ void proc_watchdog_spare_daemons(const struct proc *p)
 {
 	struct watchdog_message w = {.type = SPARE_DAEMONS, .leftovers = p->leftovers};
 
-	leftover_disown(&w.leftovers);
+	w.leftovers.parent = 0;
 	if (p->watchdog_socket >= 0)
 		send_message(p->watchdog_socket, w);
 }
