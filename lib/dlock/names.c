@@ -68,7 +68,7 @@ static bool repeats_earlier_file(const struct resolved_name *all, const struct r
 
 void lock_names_order_paths(struct lock_names *n)
 {
-	struct resolved_name all[LOCK_NAMES_MAX];
+	struct resolved_name all[LOCK_NAMES_MAX] = {{0}};
 	const size_t count = n->count;
 
 	for (size_t i = 0; i < count; i++)

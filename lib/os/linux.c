@@ -1,5 +1,7 @@
 #include "os/linux.h"
 
+#include <dirent.h>
+#include <limits.h>
 #include <linux/fs.h>
 #include <linux/mman.h>
 #include <stdarg.h>
@@ -9,7 +11,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "os/proc/proc_fs.h"
+#include "base/text.h"
 
 int linux_rename_new(int from_dir, const char *from, int to_dir, const char *to)
 {
@@ -32,16 +34,25 @@ int linux_prepare_writes(void *map, size_t size)
  */
 static void close_each(int first)
 {
-	struct proc_scan fds = proc_scan_open("/proc/self/fd");
+	DIR *d = opendir("/proc/self/fd");
 	struct rlimit limit;
+	struct dirent *entry;
 
-	if (fds.stream == NULL && getrlimit(RLIMIT_NOFILE, &limit) == 0)
-		for (int fd = first; (rlim_t)fd < limit.rlim_cur && fd < 1 << 20; fd++)
-			close(fd);
-	while (proc_scan_next(&fds))
-		if (fds.number >= first && fds.number != fds.dir)
-			close(fds.number);
-	proc_scan_close(&fds);
+	if (d == NULL) {
+		if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
+			for (int fd = first; (rlim_t)fd < limit.rlim_cur && fd < 1 << 20; fd++)
+				close(fd);
+		return;
+	}
+	while ((entry = readdir(d)) != NULL) {
+		struct err ignored;
+		uint64_t fd;
+
+		if (text_u64(entry->d_name, (uint64_t)first, INT_MAX, &fd, &ignored) == 0 &&
+		    (int)fd != dirfd(d))
+			close((int)fd);
+	}
+	closedir(d);
 }
 
 /* close_range(2) needs Linux 5.9, and a container's seccomp filter may refuse it. */

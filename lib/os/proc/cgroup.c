@@ -204,9 +204,10 @@ pid_t cgroup_spawn(struct cgroup *c, void (*run)(const void *), const void *arg,
 
 	if (pid < 0 && has_group && (errno == ENODEV || errno == ENOENT) && recreate_cgroup(c))
 		pid = clone_into(c->dir, run, arg, may_vfork);
-	if (pid < 0)
-		pid = may_vfork ? vfork()
-		                : fork(); /* NOLINT(clang-analyzer-*): run() changes nothing */
+	if (pid < 0 && may_vfork)
+		pid = vfork(); /* NOLINT(clang-analyzer-*): run() changes nothing of ours */
+	else if (pid < 0)
+		pid = fork();
 	if (pid == 0)
 		run(arg); /* NOLINT(clang-analyzer-unix.Vfork) */
 	return (pid_t)pid;

@@ -92,7 +92,8 @@ static int lock_unless_rival(struct turn *t, int root, off_t range, pid_t user, 
 		if (!has_rival(root, range, range + PID_RANGE, joiner))
 			return 1;
 		file_unlock(root, t->byte);
-		if (wait_ready(NULL, 0, clock_mono_ns() + user % 64 * 50 * CLOCK_NS_PER_US, e) < 0)
+		if (wait_ready(NULL, 0, clock_mono_ns() + user % 64 * (50 * CLOCK_NS_PER_US), e) <
+		    0)
 			return -1;
 	}
 	return 0;
