@@ -37,25 +37,26 @@ static void hash_call(char *const *command, struct span output, unsigned char re
 	hash_blake2b_final(&h, ret);
 }
 
-/* Digests that cannot be read are zero, and match no command. */
-static void read_digests(const char *output_path, struct saved_digests *ret)
+/* Returns false if there is no such file.  Digests that cannot be read match no command. */
+static bool read_digests(const char *output_path, struct saved_digests *ret)
 {
-	struct err ignored;
+	struct err e;
 	int fd;
 
 	*ret = (struct saved_digests){0};
 	snprintf(ret->path, sizeof(ret->path), "%s.command", output_path);
-	fd = file_open(&io_os, AT_FDCWD, ret->path, O_RDONLY | O_NONBLOCK, 0, &ignored);
+	fd = file_open(&io_os, AT_FDCWD, ret->path, O_RDONLY | O_NONBLOCK, 0, &e);
 	if (fd >= 0)
-		(void)file_read_at(&io_os, fd, ret->list, sizeof(ret->list), 0, &ignored);
+		(void)file_read_at(&io_os, fd, ret->list, sizeof(ret->list), 0, &e);
 	file_close(&io_os, fd);
+	return fd >= 0 || e.code != ENOENT;
 }
 
 static int save_digest(const char *path, char *const *command, struct span output, struct err *e)
 {
 	struct saved_digests d;
 
-	read_digests(path, &d);
+	(void)read_digests(path, &d);
 	memcpy(d.list[1], d.list[0], HASH_BLAKE2B_LEN);
 	hash_call(command, output, d.list[0]);
 	return outfile_put(d.path, (struct span){(const char *)d.list, sizeof(d.list)}, FILE_MODE,
@@ -69,7 +70,9 @@ static bool is_output_of_command(const char *path, struct spool *saved, char *co
 	struct span output;
 	struct err ignored;
 
-	read_digests(path, &d);
+	/* An output without digests is an initial fallback, which the user has provided. */
+	if (!read_digests(path, &d))
+		return true;
 	if (spool_view(saved, &output, &ignored) < 0)
 		return false;
 	hash_call(command, output, digest);

@@ -241,6 +241,12 @@ teardown() { guard_teardown; }
 	[ "$(echo last*)" = 'last last.command' ]
 }
 
+@test "--else-last prints a file that no call has replaced yet" {
+	echo initial >last
+	breaker trip api
+	[ "$(breaker -N api --else-last last -- echo one)" = initial ]
+}
+
 @test "--else-last prints no output of another command" {
 	breaker -N api --else-last last -- echo one
 	breaker -N api --else-last last -- echo two
@@ -249,9 +255,6 @@ teardown() { guard_teardown; }
 	[ -z "$output" ]
 	[ "$(breaker -N api --else-last last --else 'echo none' -- echo t wo)" = none ]
 	[ "$(breaker -N api --else-last last -- deadline 1h -- echo two)" = two ]
-	rm last.command
-	run -75 breaker -N api --else-last last -- echo one
-	[ "$(breaker -N api --else-last last --else 'cat last' -- echo one)" = two ]
 	breaker reset api
 	breaker -N api --else-last last -- echo one
 	breaker trip api
