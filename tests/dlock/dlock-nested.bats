@@ -44,6 +44,12 @@ teardown() { dlock_teardown; }
 	[[ ! -e overlap && $(wc -l <ran) -eq 20 ]]
 }
 
+@test "an inner call shares the turn of a command that has opened its FIFO" {
+	mkfifo fifo
+	timeout 120 dlock job sh -c 'dlock job seq 3 >fifo & dlock job cat fifo >got; wait'
+	seq 3 | cmp - got
+}
+
 @test "the jobs of make take turns, although they share its pipe" {
 	needs make
 	echo 'mkdir busy || touch overlap; seq 100000 >/dev/null; rmdir busy' >work

@@ -78,7 +78,8 @@ static void list_uses_in_session(struct buf *ret)
 
 static bool is_use_by(const struct pipe_use *use, pid_t pid)
 {
-	return use->pid == pid || (use->is_standard && proc_descends_from(pid, use->pid));
+	return proc_descends_from(use->pid, pid) ||
+	       (use->is_standard && proc_descends_from(pid, use->pid));
 }
 
 /*
