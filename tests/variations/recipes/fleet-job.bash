@@ -13,10 +13,15 @@ prepare() {
 	switch_to_host h1
 }
 
+has_alerts() { ! has_no_alerts; }
+
 effect() {
 	cat results
 	[ -s results ] || return 0
 	# A host's second call with other arguments is refused, and that failure deserves its alert.
-	! grep -qs 'with a different command' "$CELL/log" || return 0
-	check 'the job has succeeded, but an alert remains' has_no_alerts
+	if grep -qs 'with a different command' "$CELL/log"; then
+		check 'a call was refused, but there is no alert' has_alerts
+	else
+		check 'the job has succeeded, but an alert remains' has_no_alerts
+	fi
 }
