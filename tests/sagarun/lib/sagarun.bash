@@ -31,7 +31,11 @@ local_dir() {
 set_secret() { export SAGARUN_SECRET=0123456789abcdef0123456789abcdef; }
 
 # Prints the files in local_dir, other than the key for saved variables.
-local_files() { find "$(local_dir)" -type f ! -path '*/secret/key' -printf '%f\n' | sort | xargs; }
+# A name's list of waiters exists only if a run was quicker than the exit of a killed run.
+local_files() {
+	find "$(local_dir)" -type f ! -path '*/secret/key' ! -name 'run-*.waits' -printf '%f\n' |
+	    sort | xargs
+}
 
 remove_store() {
 	if is_on_postgres; then
