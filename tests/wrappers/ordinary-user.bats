@@ -49,6 +49,8 @@ all_run() {
 	fill
 	all_run TMPDIR=/home/ann
 	run -74 as ann ratelimit -N new 1/h -- echo ran
+	run -74 as ann dlock new echo ran
+	[[ $output == *"/new.lock' for the fencing tokens: "*'No space left on device' ]]
 	run -74 as ann bulkhead -N job -j 1 -- echo ran
 	[[ $output == *"'--on-away run' runs the command without a place" ]]
 	[ "$(as ann bulkhead -N job -j 1 --on-away run -- echo ran 2>err)" = ran ]

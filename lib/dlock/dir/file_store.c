@@ -100,8 +100,7 @@ static int create_lock_file(const struct dir_lock *f, struct err *e)
 	char bytes[FILE_SIZE + SLOT_SIZE];
 	char temp[FILE_TEMP_MAX];
 	mode_t mode = f->lock.options.mode != 0 ? f->lock.options.mode : FILE_MODE;
-	int r;
-	int fd;
+	int fd, r;
 
 	for (unsigned i = 0; i < SLOTS; i++)
 		slot_encode(bytes + (size_t)i * SLOT_SIZE, 0, span_str("{}"));
@@ -119,9 +118,10 @@ static int create_lock_file(const struct dir_lock *f, struct err *e)
 	if (r == 0 && f->io->linkat(f->dir, temp, f->dir, f->name) < 0 && errno != EEXIST)
 		r = err_sys(e, "link '%s' to '%s'", temp, f->name);
 	(void)f->io->unlinkat(f->dir, temp);
-	if (r == 0)
-		file_identity_link_second(f);
-	return r;
+	if (r < 0)
+		return err_wrap(e, "create '%s/%s' for the fencing tokens", f->path, f->name);
+	file_identity_link_second(f);
+	return 0;
 }
 
 /*
