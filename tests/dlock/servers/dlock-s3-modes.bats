@@ -138,7 +138,8 @@ start_https_proxy() {
 	hold job --ttl 12s
 	kill -9 "$holder"
 	imitate clock-ahead
-	wait_for 120 timeout -s KILL 6 dlock -n job touch ran
+	# A waiter can be killed just after it has taken the lock, and becomes the next dead holder.
+	wait_for 120 timeout -s KILL 6 dlock -n --ttl 12s job touch ran
 	[ -e ran ]
 }
 
