@@ -13,14 +13,17 @@ prepare() {
 	switch_to_host h1
 }
 
-has_alerts() { ! has_no_alerts; }
+has_job_alert() {
+	has_no_alerts >&2 && return 1
+	curl -fsS "$SERVER/v1/problems" | jq -e 'any(.problems[]; tostring | contains("failed"))'
+}
 
 effect() {
 	cat results
 	[ -s results ] || return 0
 	# A host's second call with other arguments is refused, and that failure deserves its alert.
 	if grep -qs 'with a different command' "$CELL/log"; then
-		check 'a call was refused, but there is no alert' has_alerts
+		check 'a call was refused, but there is no alert' has_job_alert
 	else
 		check 'the job has succeeded, but an alert remains' has_no_alerts
 	fi
