@@ -1,5 +1,6 @@
 /* kv: implements the verbs get, put, cas, del and ls. */
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/base64.h"
@@ -180,6 +181,20 @@ int raftctl_get(struct opts *o)
 
 /* ---- put and cas */
 
+/* Consul's users write @FILE for a file's content, and must not store the file's name instead. */
+static struct span read_key_value(const struct opts *o, struct buf *storage)
+{
+	const char *word = o->operands[opts_value_position(o)];
+	struct stat st;
+
+	if (*word == '@' && !opts_value_is_literal(o) && stat(word + 1, &st) == 0 &&
+	    S_ISREG(st.st_mode))
+		tool_usage("'%s' names a file; to store the file, write '- <FILE', and to store "
+		           "the text, put '--' before it",
+		           word);
+	return opts_value(o, RAFTCTL_INPUT_MAX, storage);
+}
+
 static bool put_key_or_die(struct daemon_client *st, const char *key, struct span value,
                            const struct raftd_write *w)
 {
@@ -222,7 +237,7 @@ int raftctl_put(struct opts *o)
 	int status;
 
 	parse_put_verb_options(&p, o);
-	p.value = read_value_operand(o->operands[1], RAFTCTL_INPUT_MAX, &input);
+	p.value = read_key_value(o, &input);
 	raftd_open(&st);
 	if (p.ttl_ns > 0)
 		status = ttl_put(&p);
@@ -232,9 +247,6 @@ int raftctl_put(struct opts *o)
 			     &(struct raftd_write){.has_flags = p.has_flags, .flags = p.flags})
 		             ? TOOL_OK
 		             : TOOL_NO;
-	if (status == TOOL_OK && *o->operands[1] == '@' && access(o->operands[1] + 1, F_OK) == 0)
-		explain_no("stored the text '%s'; to store the file, use 'raftctl put KEY - <FILE'",
-		           o->operands[1]);
 	buf_done(&input);
 	client_close(&st);
 	return status;
@@ -260,7 +272,7 @@ int raftctl_cas(struct opts *o)
 	require_nonempty_key(o->operands[0]);
 	if (text_u64(o->operands[1], 0, UINT64_MAX, &w.index, &e) < 0)
 		tool_usage("INDEX: %s", e.msg);
-	value = read_value_operand(o->operands[2], RAFTCTL_INPUT_MAX, &input);
+	value = read_key_value(o, &input);
 	raftd_open(&st);
 	done = put_key_or_die(&st, o->operands[0], value, &w);
 	if (!done && w.index == 0)

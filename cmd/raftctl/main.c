@@ -16,9 +16,9 @@ static const struct verb verbs[] = {
     {"get", raftctl_get, "KEY [--wait[=DURATION] | -w DURATION] [--json]",
      "print the value of a key", get_options, 0, "@key, -", "raftctl get config/motd"},
     {"put", raftctl_put, "KEY VALUE|- [--ttl DURATION] [--flags N]", "set the value of a key",
-     put_options, 0, "@key, -", "raftctl put config/motd hello"},
+     put_options, VERB_VALUE_SECOND, "@key, -", "raftctl put config/motd hello"},
     {"cas", raftctl_cas, "KEY INDEX VALUE|- [--flags N]",
-     "set the value only if the index is INDEX", cas_options, 0, "@key, -",
+     "set the value only if the index is INDEX", cas_options, VERB_VALUE_THIRD, "@key, -",
      "raftctl cas setup/owner 0 \"$(hostname)\" && ./setup.sh"},
     {"del", raftctl_del,
      "KEY...\n"

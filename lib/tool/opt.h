@@ -44,6 +44,8 @@
 
 #include <stdint.h>
 
+#include "base/buf.h"
+#include "base/span.h"
 #include "tool/exit_status.h"
 #include "tool/hint.h"
 #include "tool/tool.h"
@@ -97,6 +99,12 @@ enum verb_flags {
 	VERB_REPORTS = 128,
 	VERB_PRINTS_JSON = 256, /* Like VERB_REPORTS, for a verb that always prints JSON. */
 	VERB_RUNS_STEPS = 512,  /* The verb runs commands that are not on its command line. */
+	/*
+	 * The second or third operand is a value, which opts_value() returns.  Any word in that
+	 * position that is not one of the verb's options is the value, even with a leading dash.
+	 */
+	VERB_VALUE_SECOND = 1024,
+	VERB_VALUE_THIRD = 2048,
 };
 
 struct opts;
@@ -202,6 +210,7 @@ struct opts {
 	const struct verb *verb;
 	const struct opt *now; /* the option returned last */
 	int now_long;          /* Whether that option was given by its long name. */
+	int operands_before_dashes;
 	int argc;
 	char **argv;
 	struct opt_table *table; /* for getopt_long() */
@@ -236,6 +245,17 @@ int opts_next(struct opts *o);
  * limit.  `what` names the missing operand for the message, as in "missing STREAM".
  */
 void opts_need(const struct opts *o, int min, int max, const char *what);
+
+/* Returns the position of the verb's value among its operands, or -1 if it takes no value. */
+int opts_value_position(const struct opts *o);
+/* Returns true if the value follows "--", so that it has no special meaning. */
+bool opts_value_is_literal(const struct opts *o);
+/*
+ * Returns the value operand, or all of stdin if that operand is absent or is a "-" before any "--".
+ * Exits with status 65 if stdin is empty or has more than `max` bytes.  The result is borrowed from
+ * the operand or from *storage.
+ */
+struct span opts_value(const struct opts *o, size_t max, struct buf *storage);
 
 /*
  * Appends a shell-quoted word to the suggested command line.  Returns false if the word is

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "os/proc/sig.h"
 #include "tool/opt.h"
+#include "tool/out.h"
 #include "tool/spelling.h"
 
 void opts_need(const struct opts *o, int min, int max, const char *what)
@@ -107,4 +108,29 @@ uint64_t opts_size(const struct opts *o, uint64_t min, uint64_t max)
 		opts_bad(o, "'%s' is not between %ju and %ju bytes", o->arg, (uintmax_t)min,
 		         (uintmax_t)max);
 	return value;
+}
+
+int opts_value_position(const struct opts *o)
+{
+	if ((o->verb->flags & VERB_VALUE_SECOND) != 0)
+		return 1;
+	return (o->verb->flags & VERB_VALUE_THIRD) != 0 ? 2 : -1;
+}
+
+bool opts_value_is_literal(const struct opts *o)
+{
+	return opts_value_position(o) >= o->operands_before_dashes;
+}
+
+struct span opts_value(const struct opts *o, size_t max, struct buf *storage)
+{
+	const char *word = o->operands[opts_value_position(o)];
+
+	if (word != NULL && (strcmp(word, "-") != 0 || opts_value_is_literal(o)))
+		return span_str(word);
+	/* Empty input usually means that the command before the pipe has failed. */
+	if (read_value_operand("-", max, storage).len == 0)
+		tool_dief(TOOL_DATA, "nothing was written, because standard input is empty; to "
+		                     "store an empty value, give '' as the value");
+	return buf_span(storage);
 }

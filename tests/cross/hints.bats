@@ -122,8 +122,6 @@ no_hint_on_terminal() {
 	hints_on_terminal 0 'add --recurse' 'raftctl del a/'
 	hints_on_terminal 0 'not a wildcard' "raftctl del 'a/*'"
 	hints_on_terminal 0 'not a wildcard' "raftctl ls 'a/*'"
-	hints_on_terminal 0 'put KEY - <FILE' 'raftctl put k @file'
-	[ "$(raftctl get a/b)$(raftctl get k)" = 1@file ]
 	no_hint_on_terminal 'raftctl put k @ann'
 	no_hint_on_terminal 'raftctl del a/ --recurse'
 }

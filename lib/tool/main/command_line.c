@@ -1,5 +1,6 @@
 /* command_line: parses the options that tool/opt.h describes, and runs the verb. */
 #include <assert.h>
+#include <ctype.h>
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -167,6 +168,37 @@ static bool is_negative_number(const struct opt_table *t, const char *word)
 	       strchr(t->letters, *digit) == NULL;
 }
 
+/*
+ * Returns true if a word that begins with a dash spells an option.  A letter with an attached
+ * argument counts only if the argument is an address, because "-server" is a plausible value.
+ */
+static bool is_option_word(const struct opt_table *t, const char *word)
+{
+	const size_t len = strcspn(word, "=");
+
+	if (word[1] != '-')
+		return isalnum((unsigned char)word[1]) && strchr(t->letters, word[1]) != NULL &&
+		       (word[2] == '\0' || (word[1] == 's' && strchr(word, ':') != NULL));
+	for (int i = 0; i < t->long_count; i++)
+		if (span_is((struct span){word + 2, len - 2}, span_str(t->longs[i].name)))
+			return true;
+	return false;
+}
+
+static bool is_at_value(const struct opts *o)
+{
+	return o->verb != NULL && o->operand_count == opts_value_position(o);
+}
+
+/* Returns true for an operand that getopt_long() would mistake for an option. */
+static bool is_dashed_operand(const struct opts *o, const char *word)
+{
+	if (word[0] != '-' || strcmp(word, "--") == 0 || o->table->letters[0] != '-')
+		return false;
+	return is_negative_number(o->table, word) ||
+	       (is_at_value(o) && !is_option_word(o->table, word));
+}
+
 /* Calls getopt_long() once and returns its result.  Exits if the option is invalid. */
 static int next_option(const struct opts *o, int *ret_long)
 {
@@ -176,12 +208,8 @@ static int next_option(const struct opts *o, int *ret_long)
 	int index = -1;
 	int got;
 
-	/*
-	 * A negative number is an operand.  While optind is 0, getopt_long() has not been
-	 * initialized yet and must be called.
-	 */
-	if (optind > 0 && optind < o->argc && t->letters[0] == '-' &&
-	    is_negative_number(t, argv[optind])) {
+	/* While optind is 0, getopt_long() has not been initialized yet and must be called. */
+	if (optind > 0 && optind < o->argc && is_dashed_operand(o, argv[optind])) {
 		*ret_long = 0;
 		optarg = argv[optind++];
 		return GOT_OPERAND;
@@ -194,6 +222,10 @@ static int next_option(const struct opts *o, int *ret_long)
 		tool_usage(
 		    "option '-h' cannot be combined with other letters; a long option has two "
 		    "dashes, and a value that begins with '-' comes after '--'");
+	if ((got == GOT_VERSION || (got == GOT_HELP && index >= 0)) && is_at_value(o))
+		tool_usage("nothing was written, because '%s' is an option; to store it as the "
+		           "value, put '--' before it",
+		           argv[at]);
 	if (got != -1 && got != GOT_OPERAND && index >= 0)
 		refuse_abbreviation(o, at, &t->longs[index]);
 	*ret_long = index >= 0;
@@ -206,6 +238,7 @@ static void end_of_options(struct opts *o, int at)
 	int flags = o->verb->flags;
 
 	o->dashes = dashes;
+	o->operands_before_dashes = o->operand_count;
 	if (flags & VERB_DASHES && dashes) {
 		o->command = o->argv + optind;
 	} else if (flags & VERB_COMMAND && optind < o->argc) {
