@@ -11,7 +11,8 @@ static const struct opt common_options[] = {
 
 static const struct verb verbs[] = {
     {"put", chordctl_put, "NAME [VALUE|-] [--ttl DURATION] [--w N] [--if-version VERSION|none]",
-     "write the value of a name", put_options, 0, "@name, -", "chordctl put motd hello --ttl 1d"},
+     "write the value of a name", put_options, VERB_VALUE_SECOND, "@name, -",
+     "chordctl put motd hello --ttl 1d"},
     {"get", chordctl_get, "NAME [--json]", "print the value of a name", get_options, 0, "@name, -",
      "chordctl get motd"},
     {"add", chordctl_add, "[VALUE|-] [--ttl DURATION] [--w N]", "store a value, and print its id",

@@ -133,8 +133,7 @@ int chordctl_put(struct opts *o)
 	opts_need(o, 1, 2, "NAME");
 	if (*o->operands[0] == '\0')
 		tool_usage("the name is empty");
-	w.request.body = read_value_operand(o->operand_count == 2 ? o->operands[1] : "-",
-	                                    CHORD_VALUE_MAX, &w.value);
+	w.request.body = opts_value(o, CHORD_VALUE_MAX, &w.value);
 	chordd_open(&w.st);
 	remote_request_begin(&w.request, "PUT", "/v1/kv/", span_str(o->operands[0]));
 	return finish_record_command(
