@@ -271,15 +271,25 @@ int api_decode_path(const struct api_request *r, struct span text, struct buf *r
 	return 0;
 }
 
-static bool names_other_datacenter(const struct consul_query *q)
+/* Returns true if the query parameter `name` is neither absent, nor empty, nor equal to `own`. */
+static bool param_names_other(const struct consul_query *q, const char *name, const char *own)
 {
-	struct buf dc = {0};
+	struct buf value = {0};
 	struct err e;
-	bool is = q->text.len > 0 && consul_query_value(q, "dc", &dc, &e) != 0 &&
-	          (dc.len > 0 || dc.failed) && !span_is(buf_span(&dc), span_str(API_DATACENTER));
+	bool is = q->text.len > 0 && consul_query_value(q, name, &value, &e) != 0 &&
+	          (value.len > 0 || value.failed) && !span_is(buf_span(&value), span_str(own));
 
-	buf_done(&dc);
+	buf_done(&value);
 	return is;
+}
+
+/* Consul's clients select a namespace or a partition with either a parameter or a header. */
+static bool names_other_scope(const struct api_request *r, const char *param, const char *header)
+{
+	const struct span value = http_in_header(http_call_request(r->call), header);
+
+	return param_names_other(&r->query, param, "default") ||
+	       (value.len > 0 && !span_is(value, span_str("default")));
 }
 
 static bool admit_raftd_request(struct api_request *r, const struct route_found *to)
@@ -298,8 +308,19 @@ static bool can_serve_raftd_request(const struct api_request *r, const struct ro
 {
 	bool has_node = raftd_api_of(r)->node != NULL || (to->group->flags & NEEDS_NODE) == 0;
 
-	if (names_other_datacenter(&r->query))
+	if (param_names_other(&r->query, "dc", API_DATACENTER) ||
+	    param_names_other(&r->query, "datacenter", API_DATACENTER))
 		api_reply_text(r->call, 500, "No path to datacenter");
+	else if (names_other_scope(r, "ns", "X-Consul-Namespace") ||
+	         names_other_scope(r, "partition", "X-Consul-Partition"))
+		api_reply_text(
+		    r->call, 400,
+		    "raftd has only the namespace and the partition 'default'; remove the "
+		    "setting from the client, and use a prefix in the keys instead");
+	else if (span_is(r->method, span_str("PUT")) && consul_query_has(&r->query, "ttl"))
+		api_reply_text(r->call, 400,
+		               "raftd does not support ?ttl; use 'raftctl put --ttl', or ?acquire "
+		               "with a session that has a TTL and the behavior 'delete'");
 	else if (!has_node)
 		api_reply_outcome(r->call, NODE_NO_LEADER);
 	else

@@ -309,10 +309,10 @@ static int parse_release_param(const struct api_request *r, struct kv_op *op)
 }
 
 /*
- * Replies with status 400 and returns true if a write has a condition or expiry in the form that
- * chordd accepts on the same path.  Ignoring it would overwrite a key, or keep the key forever.
+ * Replies with status 400 and returns true if a write has a condition in the form that chordd
+ * accepts on the same path.  Ignoring the condition would overwrite a key.
  */
-static bool reject_chordd_options(const struct api_request *r, const struct kv_op *op)
+static bool reject_chordd_conditions(const struct api_request *r, const struct kv_op *op)
 {
 	const struct http_in *in = http_call_request(r->call);
 	const struct span none = http_in_header(in, "If-None-Match");
@@ -320,16 +320,11 @@ static bool reject_chordd_options(const struct api_request *r, const struct kv_o
 	const bool is_repeated =
 	    op->verb == KV_CAS && op->index == 0 && span_is(none, span_str("*"));
 
-	if (http_in_header(in, "If-Match").p != NULL || (none.p != NULL && !is_repeated))
-		api_reply_text(r->call, 400,
-		               "raftd does not support If-Match or If-None-Match; use ?cas=INDEX, "
-		               "or ?cas=0 to create a key");
-	else if (span_is(r->method, span_str("PUT")) && consul_query_has(&r->query, "ttl"))
-		api_reply_text(r->call, 400,
-		               "raftd does not support ?ttl; use 'raftctl put --ttl', or ?acquire "
-		               "with a session that has a TTL and the behavior 'delete'");
-	else
+	if (http_in_header(in, "If-Match").p == NULL && (none.p == NULL || is_repeated))
 		return false;
+	api_reply_text(r->call, 400,
+	               "raftd does not support If-Match or If-None-Match; use ?cas=INDEX, "
+	               "or ?cas=0 to create a key");
 	return true;
 }
 
@@ -368,7 +363,7 @@ static void serve_kv_put(const struct api_request *r)
 
 	if (api_decode_path(r, r->rest, &room, &op.key) == 0 &&
 	    check_kv_key_length(r, op.key, false) && parse_put_params(r, &op) == 0 &&
-	    !reject_chordd_options(r, &op)) {
+	    !reject_chordd_conditions(r, &op)) {
 		if (r->body.len > KV_VALUE_MAX)
 			api_reply_textf(
 			    r->call, 413,
@@ -408,7 +403,7 @@ static void serve_kv_delete(const struct api_request *r)
 
 	if (api_decode_path(r, r->rest, &room, &op.key) == 0 && parse_delete_params(r, &op) == 0 &&
 	    check_kv_key_length(r, op.key, op.verb == KV_DELETE_TREE) &&
-	    !reject_chordd_options(r, &op))
+	    !reject_chordd_conditions(r, &op))
 		propose_kv_op(r, &op);
 	buf_done(&room);
 }

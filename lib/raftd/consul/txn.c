@@ -18,11 +18,25 @@
 #define TEXT_OF(number)  TEXT_OF_(number)
 #define TEXT_OF_(number) #number
 
-enum txn_field { F_VERB, F_KEY, F_VALUE, F_FLAGS, F_INDEX, F_SESSION, F_KEY_BASE64, F_COUNT };
+enum txn_field {
+	F_VERB,
+	F_KEY,
+	F_VALUE,
+	F_FLAGS,
+	F_INDEX,
+	F_SESSION,
+	F_KEY_BASE64,
+	F_NAMESPACE,
+	F_PARTITION,
+	F_COUNT
+};
 
 static const char *const field_names[F_COUNT] = {
-    "Verb", "Key", "Value", "Flags", "Index", "Session", "KeyBase64",
+    "Verb", "Key", "Value", "Flags", "Index", "Session", "KeyBase64", "Namespace", "Partition",
 };
+
+/* Maximum number of bytes of an unknown field's name that are quoted in the error message. */
+#define NAME_SHOWN_MAX 80
 
 struct txn_parser {
 	struct consul_txn *t;
@@ -38,6 +52,16 @@ static int invalid_txn_field_error(const struct txn_parser *r, const char *name,
 {
 	return err_set(e, BAD_REQUEST, "Failed to parse body: operation %u: %s %s", r->n, name,
 	               what);
+}
+
+static int unknown_txn_field_error(const struct txn_parser *r, const struct json_member *m,
+                                   struct err *e)
+{
+	return err_set(
+	    e, BAD_REQUEST,
+	    "Failed to parse body: operation %u: unknown field \"%.*s\"; an operation is "
+	    "{\"KV\":{...}} with Verb, Key, Value, Flags, Index and Session",
+	    r->n, (int)(m->key_len < NAME_SHOWN_MAX ? m->key_len : NAME_SHOWN_MAX), m->key);
 }
 
 static void put_txn_op_error(struct buf *to, unsigned op, const struct buf *what)
@@ -163,6 +187,32 @@ static int parse_txn_value(struct txn_parser *r, struct kv_op *op, struct err *e
 	return -1;
 }
 
+/*
+ * Refuses an operation that would do more than its author wrote.  Clients in Go send every field,
+ * so an Index of 0 and an empty Key must pass.
+ */
+static int check_txn_op_scope(struct txn_parser *r, const struct kv_op *op, struct err *e)
+{
+	struct span name;
+
+	if (op->verb == KV_DELETE_TREE && !txn_field_is_present(r, F_KEY) &&
+	    !txn_field_is_present(r, F_KEY_BASE64))
+		return invalid_txn_field_error(r, "Key", "is missing; delete-tree needs a prefix",
+		                               e);
+	if (op->index != 0 && !kv_verb_has(op->verb, KV_HAS_INDEX | KV_READ_ONLY))
+		return invalid_txn_field_error(
+		    r, "Index", "is not checked by this verb; use cas, delete-cas or check-index",
+		    e);
+	for (enum txn_field f = F_NAMESPACE; f <= F_PARTITION; f++) {
+		if (parse_txn_string(r, f, &name, e) < 0)
+			return -1;
+		if (name.len > 0 && !span_is(name, span_str("default")))
+			return invalid_txn_field_error(r, field_names[f],
+			                               "must be \"default\" or left out", e);
+	}
+	return 0;
+}
+
 static int parse_txn_op(struct txn_parser *r, struct kv_op *op, struct err *e)
 {
 	struct span verb;
@@ -181,33 +231,45 @@ static int parse_txn_op(struct txn_parser *r, struct kv_op *op, struct err *e)
 	    parse_txn_number(r, F_INDEX, &op->index, e) < 0)
 		return -1;
 	op->index = kv_offset_from_client(r->t->offset.index, op->index);
-	return 0;
+	return check_txn_op_scope(r, op, e);
 }
 
 /* ---- The request body */
 
-/* Collects the fields of an operation, which must have the form {"KV":{...}}. */
+/*
+ * Collects the fields of an operation, which must have the form {"KV":{...}}.  Clients in Go add
+ * the other kinds of operations as null.
+ */
 static int find_txn_op_fields(struct txn_parser *r, const struct json_value *v, struct err *e)
 {
+	struct json_member m, other = {.key = NULL};
 	struct json_value kv = {0};
 	struct json_each it;
-	struct json_member m;
 
 	memset(r->field, 0, sizeof(r->field));
 	if (v->type == JSON_OBJECT) {
 		json_each_begin(&it, v);
 		while (json_each_next(&it, &m))
-			if (json_key_is_nocase(&m, "KV"))
+			if (json_key_is_nocase(&m, "KV") && kv.type == JSON_NONE)
 				kv = m.value;
+			else if (m.value.type != JSON_NULL)
+				other = m;
 	}
 	if (kv.type != JSON_OBJECT)
 		return err_set(e, BAD_REQUEST,
 		               "Failed to parse body: operation %u is not a KV operation", r->n);
+	if (other.key != NULL)
+		return unknown_txn_field_error(r, &other, e);
 	json_each_begin(&it, &kv);
-	while (json_each_next(&it, &m))
-		for (unsigned f = 0; f < F_COUNT; f++)
-			if (json_key_is_nocase(&m, field_names[f]))
-				r->field[f] = m.value;
+	while (json_each_next(&it, &m)) {
+		unsigned f = 0;
+
+		while (f < F_COUNT && !json_key_is_nocase(&m, field_names[f]))
+			f++;
+		if (f == F_COUNT)
+			return unknown_txn_field_error(r, &m, e);
+		r->field[f] = m.value;
+	}
 	return 0;
 }
 

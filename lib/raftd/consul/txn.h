@@ -5,7 +5,8 @@
  *
  * Pure.  Field names are case-insensitive.  Flags and Index may be strings of digits, for clients
  * that cannot write 64-bit numbers.  A key that is not UTF-8 is given as KeyBase64 (see
- * raftd/consul/entry.h), which takes precedence over Key.  Operations other than KV are refused.
+ * raftd/consul/entry.h), which takes precedence over Key.  Operations other than KV, and unknown
+ * fields, are refused.
  */
 #ifndef SHOAL_RAFTD_CONSUL_TXN_H
 #define SHOAL_RAFTD_CONSUL_TXN_H
