@@ -1,4 +1,4 @@
-/* entry: parses an entry in Consul's JSON format, and prints it in raftctl's JSON format. */
+/* entry: reads an entry in Consul's JSON format, and prints it in raftctl's JSON format. */
 
 #include "base/json/json_out.h"
 #include "raftctl.h"
@@ -50,4 +50,35 @@ void key_entry_done(struct key_entry *e)
 	buf_done(&e->key);
 	buf_done(&e->value);
 	buf_done(&e->session);
+}
+
+int fetch_key_entry(struct daemon_client *st, struct span key, struct key_entry *ret, struct err *e)
+{
+	struct remote_request a = {.writes = false};
+	const struct http_in *in;
+	struct json_member m;
+	struct json_each it;
+	int result;
+
+	key_entry_done(ret);
+	*ret = (struct key_entry){.index = 0};
+	remote_request_begin(&a, "GET", RAFTD_KV, key);
+	result = remote_call(&st->remote, &a, &in, e);
+	remote_request_done(&a);
+	if (result < 0)
+		return -1;
+	if (!reply_has_data(st, in))
+		return 0;
+	begin_reply_array(st, in, &it);
+	if (!json_each_next(&it, &m))
+		return 0;
+	key_entry_parse(st, &m.value, ret);
+	return 1;
+}
+
+bool fetch_key_or_die(struct daemon_client *st, struct span key, struct key_entry *ret)
+{
+	struct err e;
+
+	return client_check(fetch_key_entry(st, key, ret, &e), &e) == 1;
 }

@@ -84,6 +84,7 @@ struct import {
 	uint64_t skipped;        /* Number of temporary entries that were skipped. */
 	struct live_keys held;   /* The keys that were locked by a session when the import began. */
 	bool has_reported_text, has_reported_base64;
+	bool has_locked_key; /* A key was not written, because a client has locked it. */
 	struct raftd_txn batch;
 	uint64_t lines[BATCH_OPS]; /* The input line number of each operation in `batch`. */
 };
@@ -135,28 +136,44 @@ static _Noreturn void die_import_txn_refused(const struct import *i, const struc
 static void flush_import_batch(struct import *i)
 {
 	const size_t operations = i->batch.operations;
+	struct buf body = {0};
 	struct json_doc d;
 	struct err e;
 	int n;
 
 	if (operations == 0)
 		return;
+	buf_add(&body, i->batch.body.data, i->batch.body.len);
+	buf_add_char(&body, ']');
+	out_check_memory(&body);
 	client_restart_timeout(&i->st);
 	n = raftd_txn_commit(&i->st.remote, &i->batch, &d, &e);
 	if (check_import_result(i, i->lines[0], n, &e) == 0)
 		die_import_txn_refused(i, &d, operations);
+	txn_remove_late_ttls(&i->st, buf_span(&body), &d);
+	buf_done(&body);
 	i->done += operations;
+}
+
+static struct key_write imported_key_write(struct import *i)
+{
+	return (struct key_write){.st = &i->st,
+	                          .key = buf_span(&i->entry.key),
+	                          .value = buf_span(&i->entry.value),
+	                          .flags = i->entry.flags};
 }
 
 static void import_unbatched_entry(struct import *i)
 {
 	const struct raftd_write w = {.has_flags = true, .flags = i->entry.flags, .repeats = true};
+	const struct key_write p = imported_key_write(i);
 	struct err e;
 	int n;
 
 	client_restart_timeout(&i->st);
-	n = raftd_put(&i->st.remote, buf_span(&i->entry.key), buf_span(&i->entry.value), &w, &e);
+	n = raftd_put(&i->st.remote, p.key, p.value, &w, &e);
 	(void)check_import_result(i, i->in.line, n, &e);
+	key_remove_late_ttl(&p);
 	i->done++;
 }
 
@@ -262,6 +279,7 @@ static void import_dlock_entry(struct import *i)
 	struct err e;
 
 	flush_import_batch(i);
+	client_restart_timeout(&i->st);
 	for (;;) {
 		const bool exists =
 		    check_import_result(i, i->in.line, fetch_key_entry(&i->st, key, &live, &e),
@@ -278,12 +296,31 @@ static void import_dlock_entry(struct import *i)
 				       "--once run again; delete the key first to import it");
 			break;
 		}
-		w.index = exists ? live.index : 0;
+		w.index = live.index;
 		if (check_import_result(i, i->in.line, raftd_put(&i->st.remote, key, value, &w, &e),
 		                        &e) > 0) {
 			i->done++;
 			break;
 		}
+	}
+	key_entry_done(&live);
+}
+
+/* Imports a key that a session held when the import began.  A client's own lock is left alone. */
+static void import_held_entry(struct import *i)
+{
+	const struct key_write p = imported_key_write(i);
+	struct key_entry live = {.index = 0};
+
+	flush_import_batch(i);
+	client_restart_timeout(&i->st);
+	(void)fetch_key_or_die(&i->st, p.key, &live);
+	if (live.session.len == 0 || key_has_ttl(&i->st, &live)) {
+		(void)key_put(&p);
+		i->done++;
+	} else if (!span_is(buf_span(&live.value), p.value) || live.flags != p.flags) {
+		warn_import_skipped(i, "a session holds it; import it again when it is unlocked");
+		i->has_locked_key = true;
 	}
 	key_entry_done(&live);
 }
@@ -298,8 +335,7 @@ static void import_current_entry(struct import *i)
 	if (key_belongs_to_dlock(buf_span(&i->entry.key))) {
 		import_dlock_entry(i);
 	} else if (live_keys_has(&i->held, buf_span(&i->entry.key))) {
-		warn_import_skipped(i, "a session holds it");
-		ttl_explain_kept_expiry(&i->st, buf_span(&i->entry.key));
+		import_held_entry(i);
 	} else {
 		add_to_import_batch(i);
 	}
@@ -358,5 +394,5 @@ int raftctl_import(struct opts *o)
 	dump_entry_done(&i.entry);
 	buf_done(&i.batch.body);
 	client_close(&i.st);
-	return TOOL_OK;
+	return i.has_locked_key ? TOOL_NO : TOOL_OK;
 }

@@ -16,8 +16,7 @@ const struct opt get_options[] = {
     {0},
 };
 const struct opt put_options[] = {
-    {OPT_TTL, "ttl", "DURATION", NULL,
-     "delete the key unless it is renewed in this time; 'never' keeps it"},
+    {OPT_TTL, "ttl", "DURATION", NULL, "delete the key unless it is renewed in this time"},
     {OPT_FLAGS, "flags", "N", NULL, "a number to store with the value"},
     {0},
 };
@@ -195,18 +194,7 @@ static struct span read_key_value(const struct opts *o, struct buf *storage)
 	return opts_value(o, RAFTCTL_INPUT_MAX, storage);
 }
 
-static bool put_key_or_die(struct daemon_client *st, const char *key, struct span value,
-                           const struct raftd_write *w)
-{
-	struct err e;
-
-	if (client_check(raftd_put(&st->remote, span_str(key), value, w, &e), &e) == 0)
-		return false;
-	ttl_explain_kept_expiry(st, span_str(key));
-	return true;
-}
-
-static void parse_put_verb_options(struct ttl_put *p, struct opts *o)
+static void parse_put_verb_options(struct key_write *p, struct opts *o)
 {
 	for (int id; (id = opts_next(o)) != -1;)
 		switch (id) {
@@ -215,67 +203,58 @@ static void parse_put_verb_options(struct ttl_put *p, struct opts *o)
 			                                         : (uint64_t)opts_duration_ns(o);
 			if (p->ttl_ns == 0)
 				opts_bad(o, "the time to live must be greater than 0; "
-				            "use 'never' to make the key permanent");
+				            "leave out --ttl for a permanent key");
 			break;
 		case OPT_FLAGS:
 			p->flags = opts_u64(o, 0, UINT64_MAX);
-			p->has_flags = true;
 			break;
 		default:
 			client_option(p->st, o, id);
 		}
 	opts_need(o, 2, 2, o->operand_count == 0 ? "KEY" : "VALUE, or - for stdin");
-	p->key = o->operands[0];
-	require_nonempty_key(p->key);
+	require_nonempty_key(o->operands[0]);
+	p->key = span_str(o->operands[0]);
 }
 
 int raftctl_put(struct opts *o)
 {
 	struct daemon_client st = {.given = NULL};
-	struct ttl_put p = {.st = &st};
+	struct key_write p = {.st = &st};
 	struct buf input = {0};
-	int status;
+	bool done;
 
 	parse_put_verb_options(&p, o);
 	p.value = read_key_value(o, &input);
 	raftd_open(&st);
-	if (p.ttl_ns > 0)
-		status = ttl_put(&p);
-	else
-		status = put_key_or_die(
-			     &st, p.key, p.value,
-			     &(struct raftd_write){.has_flags = p.has_flags, .flags = p.flags})
-		             ? TOOL_OK
-		             : TOOL_NO;
+	done = key_put(&p);
 	buf_done(&input);
 	client_close(&st);
-	return status;
+	return done ? TOOL_OK : TOOL_NO;
 }
 
 int raftctl_cas(struct opts *o)
 {
 	struct daemon_client st = {.given = NULL};
-	struct raftd_write w = {.has_index = true};
+	struct key_write p = {.st = &st};
 	struct buf input = {0};
-	struct span value;
+	uint64_t index;
 	struct err e;
 	bool done;
 
 	for (int id; (id = opts_next(o)) != -1;)
-		if (id != OPT_FLAGS) {
+		if (id == OPT_FLAGS)
+			p.flags = opts_u64(o, 0, UINT64_MAX);
+		else
 			client_option(&st, o, id);
-		} else {
-			w.flags = opts_u64(o, 0, UINT64_MAX);
-			w.has_flags = true;
-		}
 	opts_need(o, 3, 3, "KEY INDEX VALUE");
 	require_nonempty_key(o->operands[0]);
-	if (text_u64(o->operands[1], 0, UINT64_MAX, &w.index, &e) < 0)
+	if (text_u64(o->operands[1], 0, UINT64_MAX, &index, &e) < 0)
 		tool_usage("INDEX: %s", e.msg);
-	value = read_key_value(o, &input);
+	p.key = span_str(o->operands[0]);
+	p.value = read_key_value(o, &input);
 	raftd_open(&st);
-	done = put_key_or_die(&st, o->operands[0], value, &w);
-	if (!done && w.index == 0)
+	done = key_cas(&p, index);
+	if (!done && index == 0)
 		explain_no("key '%s' already exists", o->operands[0]);
 	else if (!done)
 		explain_no("key '%s' has a different modify index, or does not exist",

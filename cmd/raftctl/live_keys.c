@@ -90,29 +90,6 @@ void live_keys_done(struct live_keys *list)
 	buf_done(&list->items);
 }
 
-int fetch_key_entry(struct daemon_client *st, struct span key, struct key_entry *ret, struct err *e)
-{
-	struct remote_request a = {.writes = false};
-	const struct http_in *in;
-	struct json_member m;
-	struct json_each it;
-	int result;
-
-	client_restart_timeout(st);
-	remote_request_begin(&a, "GET", RAFTD_KV, key);
-	result = remote_call(&st->remote, &a, &in, e);
-	remote_request_done(&a);
-	if (result < 0)
-		return -1;
-	if (!reply_has_data(st, in))
-		return 0;
-	begin_reply_array(st, in, &it);
-	if (!json_each_next(&it, &m))
-		return 0;
-	key_entry_parse(st, &m.value, ret);
-	return 1;
-}
-
 /*
  * Writes one job record back, merged with the key's current value.  Returns 1 if the key now has
  * the record, 0 if a job changed the key concurrently, or -1 on error.
@@ -123,7 +100,7 @@ static int restore_job_record(struct daemon_client *st, const struct key_entry *
 	struct key_entry now = {.has_value = false};
 	struct buf value = {0};
 	int result = fetch_key_entry(st, key, &now, e);
-	const struct raftd_write w = {RAFTD_IF_INDEX(result > 0 ? now.index : 0), .repeats = true};
+	const struct raftd_write w = {RAFTD_IF_INDEX(now.index), .repeats = true};
 	struct err ignored;
 
 	/*
@@ -160,6 +137,7 @@ void restore_job_records(struct daemon_client *st, const struct live_keys *befor
 	for (size_t i = 0; i < live_key_count(before); i++) {
 		const struct key_entry *old = live_key_at(before, i);
 
+		client_restart_timeout(st);
 		while (result >= 0 && (result = restore_job_record(st, old, &e)) == 0)
 			;
 		if (result < 0 && span_has_prefix(buf_span(&old->key), span_str(NOTE_KEYS)))

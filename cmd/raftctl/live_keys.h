@@ -29,8 +29,4 @@ void live_keys_done(struct live_keys *list);
 /* Writes the job records from live_keys_slots() back after a restore, and warns if that fails. */
 void restore_job_records(struct daemon_client *st, const struct live_keys *before);
 
-/* Reads a key.  Returns 1 if it exists, 0 if it does not, and -1 on error. */
-int fetch_key_entry(struct daemon_client *st, struct span key, struct key_entry *ret,
-                    struct err *e);
-
 #endif

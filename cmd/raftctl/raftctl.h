@@ -72,6 +72,8 @@ _Noreturn void die_unexpected_reply(const struct daemon_client *st, const struct
 /* Starts iterating over the elements of a reply.  Exits if the reply is not a JSON array. */
 void begin_reply_array(const struct daemon_client *st, const struct http_in *in,
                        struct json_each *it);
+/* Exits if the store, which must have replied before, cannot take this key in a transaction. */
+void require_txn_key(const struct daemon_client *st, struct span key);
 /* Appends the text of the object's string field `name`, or nothing if there is no such field. */
 void read_text_field(const struct json_value *v, const char *name, struct buf *to);
 
@@ -141,6 +143,11 @@ void key_entry_parse(const struct daemon_client *st, const struct json_value *v,
 /* Appends the entry as one JSON object.  Includes an "event" field unless `event` is NULL. */
 void key_entry_put_json(struct buf *b, const struct key_entry *e, const char *event);
 void key_entry_done(struct key_entry *e);
+/* Reads a key.  Returns 1 if it exists, 0 with an emptied *ret if it does not, or -1 on error. */
+int fetch_key_entry(struct daemon_client *st, struct span key, struct key_entry *ret,
+                    struct err *e);
+/* Like fetch_key_entry(), but exits on an error. */
+bool fetch_key_or_die(struct daemon_client *st, struct span key, struct key_entry *ret);
 
 /* ---- entries.c */
 
@@ -153,28 +160,38 @@ typedef void each_entry_fn(void *arg, struct key_entry *e);
 void for_each_store_entry(struct daemon_client *st, const char *prefix, each_entry_fn *each,
                           void *arg);
 
-/* ---- ttl.c: put --ttl */
+/* ---- ttl.c: writes that set or remove the time to live of a key */
 
-/*
- * The arguments of ttl_put(), which writes a key with a time to live and returns the exit status.
- */
-struct ttl_put {
+struct key_write {
 	struct daemon_client *st;
-	const char *key;
-	struct span value;
+	struct span key, value;
 	uint64_t flags;
-	bool has_flags;
-	uint64_t ttl_ns; /* The time to live, or TTL_NEVER to make the key permanent. */
+	/* The time to live, or 0 or TTL_NEVER to make the key permanent. */
+	uint64_t ttl_ns;
 };
 
+/* Unlike a write without --ttl, `--ttl never` refuses a key that another client has locked. */
 #define TTL_NEVER UINT64_MAX
 
-int ttl_put(const struct ttl_put *p);
+/* Writes the key.  Returns false if ttl_ns is not 0 and another client has locked the key. */
+bool key_put(const struct key_write *p);
+/* Writes a permanent key.  Returns false if the key does not have the modify index `index`. */
+bool key_cas(const struct key_write *p, uint64_t index);
+/* Returns true if the entry is held by a session of `put --ttl`, and not by a client's own. */
+bool key_has_ttl(struct daemon_client *st, const struct key_entry *entry);
 /*
- * On a terminal, reports that the key still has a time to live from `put --ttl`, if it does.  Sends
- * no request otherwise, and ignores a request that fails.
+ * Removes the time to live from a key that still has the value that was just written.  Another
+ * client may have set a time to live between the check before that write and the write itself.
  */
-void ttl_explain_kept_expiry(struct daemon_client *st, struct span key);
+void key_remove_late_ttl(const struct key_write *written);
+
+/* ---- txn.c */
+
+/*
+ * Calls key_remove_late_ttl() for the keys that the committed transaction `body` has set, if the
+ * last reply shows that a session holds any key.  Invalidates that reply.
+ */
+void txn_remove_late_ttls(struct daemon_client *st, struct span body, const struct json_doc *reply);
 
 /* ---- session.c */
 

@@ -2,6 +2,7 @@
  * reply: connects to the raftd that -s names, and checks its replies.  An unexpected reply ends the
  * program.
  */
+#include "base/text.h"
 #include "raftctl.h"
 
 void raftd_open(struct daemon_client *st)
@@ -50,6 +51,16 @@ void begin_reply_array(const struct daemon_client *st, const struct http_in *in,
 	if (d.value.type != JSON_ARRAY)
 		die_unexpected_reply(st, in);
 	json_each_begin(it, &d.value);
+}
+
+void require_txn_key(const struct daemon_client *st, struct span key)
+{
+	if (httpc_cluster(st->remote.http)[0] == '\0' && !text_is_utf8(key.p, key.len))
+		tool_dief(
+		    TOOL_CONFIG,
+		    "key '%.*s': this change needs a transaction, in which only raftd accepts a "
+		    "key that is not UTF-8; delete the key by its exact name instead",
+		    (int)key.len, key.p);
 }
 
 void read_text_field(const struct json_value *v, const char *name, struct buf *to)

@@ -1,15 +1,15 @@
 /*
- * ttl: implements `put --ttl`, which writes a key with a time to live.
+ * ttl: writes a key with or without a time to live.
  *
- * The key is locked by a session named SESSION_NAME, which deletes the key when it expires.
- * Another put with the same TTL renews the session.  A put with a different TTL moves the key to a
- * new session in one transaction.  `--ttl never` releases the key from its session.  A key that is
- * locked by any other session is not written.
+ * A key with a time to live is locked by a session named SESSION_NAME, which deletes the key when
+ * it expires.  Another put with the same TTL renews the session.  A put with a different TTL moves
+ * the key to a new session in one transaction.  A write without a TTL also unlocks the key, and
+ * leaves the session to expire: a concurrent `put --ttl` may lock the key with that session again,
+ * and destroying the session would then delete the key.
+ *
+ * The client does this with ordinary operations, so that it works with Consul, and so that the
+ * meaning of a log entry does not depend on the release of the node that applies it.
  */
-#include <unistd.h>
-
-#include "base/text.h"
-#include "live_keys.h"
 #include "raftctl.h"
 
 #define SESSION_NAME "raftctl put --ttl"
@@ -21,44 +21,52 @@
 
 enum ttl_result { TTL_DONE, TTL_AGAIN, TTL_NOT_OURS };
 
-/*
- * Appends the id of the session that holds the key.  Appends nothing if the key is missing or not
- * locked.
- */
-static void get_ttl_key_holder(const struct ttl_put *p, struct buf *session)
+/* Writes the value under the conditions in `w`.  Returns false if a condition is not met. */
+static bool send_value(const struct key_write *p, struct raftd_write w)
 {
-	struct remote_request a = {.writes = false};
-	const struct http_in *in;
-	struct key_entry e = {.index = 0};
-	struct json_member m;
-	struct json_each it;
-
-	remote_request_begin(&a, "GET", RAFTD_KV, span_str(p->key));
-	in = client_request_or_die(p->st, &a);
-	if (reply_has_data(p->st, in)) {
-		begin_reply_array(p->st, in, &it);
-		if (json_each_next(&it, &m))
-			key_entry_parse(p->st, &m.value, &e);
-		buf_add(session, e.session.data, e.session.len);
-		out_check_memory(session);
-	}
-	key_entry_done(&e);
-	remote_request_done(&a);
-}
-
-/*
- * Sets the value and locks the key with `session`.  Returns false if another session holds the key.
- */
-static bool acquire_ttl_key(const struct ttl_put *p, const struct buf *session)
-{
-	struct raftd_write w = {
-	    .acquire = buf_span(session), .has_flags = p->has_flags, .flags = p->flags};
 	struct err e;
 
-	return client_check(raftd_put(&p->st->remote, span_str(p->key), p->value, &w, &e), &e) == 1;
+	w.has_flags = p->flags != 0;
+	w.flags = p->flags;
+	return client_check(raftd_put(&p->st->remote, p->key, p->value, &w, &e), &e) == 1;
 }
 
-static void create_ttl_session(const struct ttl_put *p, struct buf *id)
+/* Sets the value and locks the key.  Returns false if another session holds the key. */
+static bool acquire_ttl_key(const struct key_write *p, const struct buf *session)
+{
+	return send_value(p, (struct raftd_write){.acquire = buf_span(session)});
+}
+
+/* Sets the value and unlocks the key.  Returns false if `session` no longer holds the key. */
+static bool release_ttl_key(const struct key_write *p, const struct buf *session)
+{
+	return send_value(p, (struct raftd_write){.release = buf_span(session)});
+}
+
+enum key_holder { HOLDER_NONE, HOLDER_TTL, HOLDER_CLIENT, HOLDER_ENDED };
+
+static enum key_holder classify_key_holder(struct daemon_client *st, const struct key_entry *entry)
+{
+	enum key_holder holder = HOLDER_ENDED;
+	struct buf name = {0};
+
+	if (entry->session.len == 0)
+		return HOLDER_NONE;
+	if (get_session_field(st, buf_span(&entry->session), "Name", &name))
+		holder =
+		    span_is(buf_span(&name), span_str(SESSION_NAME)) ? HOLDER_TTL : HOLDER_CLIENT;
+	buf_done(&name);
+	return holder;
+}
+
+bool key_has_ttl(struct daemon_client *st, const struct key_entry *entry)
+{
+	return classify_key_holder(st, entry) == HOLDER_TTL;
+}
+
+/* ---- Writes with a time to live */
+
+static void create_ttl_session(const struct key_write *p, struct buf *id)
 {
 	struct raftd_session s = {.name = span_str(SESSION_NAME),
 	                          .behavior = "delete",
@@ -69,14 +77,14 @@ static void create_ttl_session(const struct ttl_put *p, struct buf *id)
 	(void)client_check(raftd_session_create(&p->st->remote, &s, false, id, &e), &e);
 }
 
-static void destroy_ttl_session(const struct ttl_put *p, const struct buf *id)
+static void destroy_ttl_session(const struct key_write *p, const struct buf *id)
 {
 	struct err e;
 
 	(void)client_check(raftd_session_destroy(&p->st->remote, buf_span(id), &e), &e);
 }
 
-static enum ttl_result put_unlocked_ttl_key(const struct ttl_put *p)
+static enum ttl_result put_unlocked_ttl_key(const struct key_write *p)
 {
 	enum ttl_result result = TTL_DONE;
 	struct buf id = {0};
@@ -90,11 +98,11 @@ static enum ttl_result put_unlocked_ttl_key(const struct ttl_put *p)
 	return result;
 }
 
-static void add_ttl_operation(struct raftd_txn *t, const struct ttl_put *p, const char *verb,
+static void add_ttl_operation(struct raftd_txn *t, const struct key_write *p, const char *verb,
                               const struct buf *session)
 {
 	raftd_txn_add(t, &(struct raftd_operation){.verb = verb,
-	                                           .key = span_str(p->key),
+	                                           .key = p->key,
 	                                           .has_value = true,
 	                                           .value = p->value,
 	                                           .has_flags = true,
@@ -103,7 +111,7 @@ static void add_ttl_operation(struct raftd_txn *t, const struct ttl_put *p, cons
 }
 
 /* Moves the key from the session `from` to a new session with the requested TTL. */
-static enum ttl_result move_to_new_ttl_session(const struct ttl_put *p, const struct buf *from)
+static enum ttl_result move_to_new_ttl_session(const struct key_write *p, const struct buf *from)
 {
 	enum ttl_result result;
 	struct raftd_txn t = {0};
@@ -111,10 +119,7 @@ static enum ttl_result move_to_new_ttl_session(const struct ttl_put *p, const st
 	struct json_doc d;
 	struct err e;
 
-	if (!text_is_utf8(p->key, span_str(p->key).len))
-		tool_dief(TOOL_CONFIG,
-		          "key '%s': cannot change its time to live, because the key is not UTF-8",
-		          p->key);
+	require_txn_key(p->st, p->key);
 	create_ttl_session(p, &id);
 	add_ttl_operation(&t, p, "unlock", from);
 	add_ttl_operation(&t, p, "lock", &id);
@@ -125,42 +130,10 @@ static enum ttl_result move_to_new_ttl_session(const struct ttl_put *p, const st
 	return result;
 }
 
-/*
- * Writes the key and releases it from `holder`, which may be empty.  The session is left to expire:
- * a concurrent `put --ttl` may lock the key with it again, and destroying it would delete that key.
- */
-static enum ttl_result put_permanent_key(const struct ttl_put *p, const struct buf *holder)
+static enum ttl_result renew_ttl_key(const struct key_write *p, const struct buf *holder)
 {
-	struct raftd_write w = {
-	    .release = buf_span(holder), .has_flags = p->has_flags, .flags = p->flags};
-	struct buf new_holder = {0};
 	struct err e;
-	bool is_done;
 
-	if (client_check(raftd_put(&p->st->remote, span_str(p->key), p->value, &w, &e), &e) == 0)
-		return TTL_AGAIN;
-	/* A plain write keeps a time to live that another client has set since the key was read. */
-	if (holder->len == 0)
-		get_ttl_key_holder(p, &new_holder);
-	is_done = new_holder.len == 0;
-	buf_done(&new_holder);
-	return is_done ? TTL_DONE : TTL_AGAIN;
-}
-
-static enum ttl_result put_locked_ttl_key(const struct ttl_put *p, const struct buf *holder)
-{
-	struct buf name = {0};
-	struct err e;
-	bool exists = get_session_field(p->st, buf_span(holder), "Name", &name);
-	bool ours = exists && span_is(buf_span(&name), span_str(SESSION_NAME));
-
-	buf_done(&name);
-	if (!exists)
-		return TTL_AGAIN;
-	if (!ours)
-		return TTL_NOT_OURS;
-	if (p->ttl_ns == TTL_NEVER)
-		return put_permanent_key(p, holder);
 	if (get_session_ttl_ns(p->st, buf_span(holder)) != p->ttl_ns)
 		return move_to_new_ttl_session(p, holder);
 	if (client_check(raftd_session_renew(&p->st->remote, buf_span(holder), &e), &e) == 0)
@@ -168,57 +141,88 @@ static enum ttl_result put_locked_ttl_key(const struct ttl_put *p, const struct 
 	return acquire_ttl_key(p, holder) ? TTL_DONE : TTL_AGAIN;
 }
 
-int ttl_put(const struct ttl_put *p)
+/* ---- Permanent writes */
+
+void key_remove_late_ttl(const struct key_write *written)
+{
+	struct key_entry now = {.index = 0};
+
+	if (fetch_key_or_die(written->st, written->key, &now) &&
+	    span_is(buf_span(&now.value), written->value) && key_has_ttl(written->st, &now))
+		(void)release_ttl_key(written, &now.session);
+	key_entry_done(&now);
+}
+
+/*
+ * The index proves that the key has no time to live at the moment of the write.  If another client
+ * was faster, the second write has no condition, so that a busy key cannot starve this client.
+ */
+static void put_key_without_ttl(const struct key_write *p, const struct key_entry *old)
+{
+	if (send_value(p, (struct raftd_write){RAFTD_IF_INDEX(old->index)}))
+		return;
+	(void)send_value(p, (struct raftd_write){0});
+	key_remove_late_ttl(p);
+}
+
+static bool cas_key_with_ttl(const struct key_write *p, const struct key_entry *old)
+{
+	struct raftd_txn t = {0};
+	struct json_doc d;
+	struct err e;
+
+	require_txn_key(p->st, p->key);
+	raftd_txn_add(&t, &(struct raftd_operation){
+			      .verb = "check-index", .key = p->key, RAFTD_IF_INDEX(old->index)});
+	add_ttl_operation(&t, p, "unlock", &old->session);
+	return client_check(raftd_txn_commit(&p->st->remote, &t, &d, &e), &e) == 1;
+}
+
+bool key_cas(const struct key_write *p, uint64_t index)
+{
+	struct key_entry old = {.index = 0};
+	const bool has_ttl = index != 0 && fetch_key_or_die(p->st, p->key, &old) &&
+	                     old.index == index && key_has_ttl(p->st, &old);
+	const bool is_done = has_ttl ? cas_key_with_ttl(p, &old)
+	                             : send_value(p, (struct raftd_write){RAFTD_IF_INDEX(index)});
+
+	key_entry_done(&old);
+	return is_done;
+}
+
+/* ---- Choosing the write */
+
+static enum ttl_result try_key_put(const struct key_write *p, const struct key_entry *old)
+{
+	const enum key_holder holder = classify_key_holder(p->st, old);
+
+	if (holder == HOLDER_ENDED)
+		return TTL_AGAIN;
+	if (holder == HOLDER_CLIENT && p->ttl_ns != 0)
+		return TTL_NOT_OURS;
+	if (p->ttl_ns != 0 && p->ttl_ns != TTL_NEVER)
+		return holder == HOLDER_TTL ? renew_ttl_key(p, &old->session)
+		                            : put_unlocked_ttl_key(p);
+	if (holder != HOLDER_TTL || !release_ttl_key(p, &old->session))
+		put_key_without_ttl(p, old);
+	return TTL_DONE;
+}
+
+bool key_put(const struct key_write *p)
 {
 	enum ttl_result result = TTL_AGAIN;
-	struct buf holder = {0};
+	struct key_entry old = {.index = 0};
 
 	for (int i = 0; i < TRIES && result == TTL_AGAIN; i++) {
-		buf_clear(&holder);
-		get_ttl_key_holder(p, &holder);
-		if (holder.len > 0)
-			result = put_locked_ttl_key(p, &holder);
-		else if (p->ttl_ns == TTL_NEVER)
-			result = put_permanent_key(p, &holder);
-		else
-			result = put_unlocked_ttl_key(p);
+		(void)fetch_key_or_die(p->st, p->key, &old);
+		result = try_key_put(p, &old);
 	}
 	if (result == TTL_NOT_OURS)
-		explain_no("key '%s' is locked by session %.*s", p->key, (int)holder.len,
-		           holder.data);
-	buf_done(&holder);
+		explain_no("key '%.*s' is locked by session %.*s", (int)p->key.len, p->key.p,
+		           (int)old.session.len, old.session.data);
+	key_entry_done(&old);
 	if (result == TTL_AGAIN)
-		tool_dief(TOOL_TEMPFAIL, "key '%s' keeps being changed by other clients", p->key);
-	return result == TTL_DONE ? TOOL_OK : TOOL_NO;
-}
-
-static bool is_ttl_session(struct daemon_client *st, struct span id)
-{
-	struct json_member session;
-	struct json_value name;
-	struct json_each it;
-	struct json_doc d;
-	struct err ignored;
-
-	if (raftd_session_list(&st->remote, id, &d, &ignored) < 0)
-		return false;
-	json_each_begin(&it, &d.value);
-	if (!json_each_next(&it, &session))
-		return false;
-	name = json_each_find(&session.value, "Name");
-	return json_string_is(&name, SESSION_NAME);
-}
-
-void ttl_explain_kept_expiry(struct daemon_client *st, struct span key)
-{
-	struct key_entry entry = {.index = 0};
-	struct err ignored;
-
-	if (tool_is_terminal(STDERR_FILENO) && fetch_key_entry(st, key, &entry, &ignored) > 0 &&
-	    entry.session.len > 0 && is_ttl_session(st, buf_span(&entry.session)))
-		tool_warn(
-		    "key '%.*s' keeps its time to live and will expire; to make it permanent, "
-		    "use 'raftctl put KEY VALUE --ttl never'",
-		    (int)key.len, key.p);
-	key_entry_done(&entry);
+		tool_dief(TOOL_TEMPFAIL, "key '%.*s' keeps being changed by other clients",
+		          (int)p->key.len, p->key.p);
+	return result == TTL_DONE;
 }

@@ -147,9 +147,9 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	export DLOCK_STORE=$RAFTD_STORE
 	dlock v true
 	raftctl export dlock/v >lines
-	raftctl put --ttl 1h alive new
+	answer PUT "/v1/kv/alive?acquire=$(raftctl session create)" 200 -d new
 	printf '{"key":"%s","value":"old"}\n' alive plain dlock/free >>lines
-	run -0 dlock --ttl 10m v sh -c 'raftctl import lines && dlock assert'
+	run -0 dlock --ttl 10m v sh -c 'raftctl import lines; [ $? = 1 ] && dlock assert'
 	[[ $output == *"skipped 'dlock/v': a session holds it"*"skipped 'alive'"* ]]
 	[[ $(raftctl get alive) == new && $(raftctl get plain) == old ]]
 	[ "$(raftctl get dlock/free)" = old ]

@@ -523,8 +523,6 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	[ "$(raftctl get k)" = 3 ]
 	[ "$(raftctl get k --json | jq -r .session)" != "$session" ]
 	[ "$(raftctl session ls | wc -l)" = 1 ]
-	# A plain put keeps the session, so destroying the session deletes the key.
-	raftctl put k 4
 	raftctl session destroy "$(raftctl session ls)"
 	run -1 raftctl get k
 }
@@ -540,7 +538,7 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	[ "$(raftctl session ls)" = "$id" ]
 }
 
-@test "put --ttl never makes a key permanent, and --ttl 0 is an error that names it" {
+@test "put --ttl never makes a key permanent, and --ttl 0 is an error" {
 	start_raftd
 	raftctl put k 1 --ttl 60s
 	raftctl put k 2 --ttl never --flags 3
@@ -550,35 +548,7 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	raftctl put $'new\xff' 4 --ttl never
 	[[ $(raftctl get k) == 3 && $(raftctl get $'new\xff') == 4 && -z $(raftctl session ls) ]]
 	run -64 raftctl put k 5 --ttl 0
-	[[ $output == *"use 'never'"* ]]
-}
-
-@test "put, cas and import report a kept time to live on a terminal" {
-	local command
-	needs_terminal
-	start_raftd
-	raftctl put k 1
-	raftctl export >keys
-	run -0 script -qec 'raftctl put k 1' /dev/null
-	[ -z "$output" ]
-	raftctl put k 1 --ttl 60s
-	for command in "cas k $(raftctl get k --json | jq -r .index) 2" 'put k 3' 'import keys'; do
-		run -0 script -qec "raftctl $command" /dev/null
-		[[ $output == *"key 'k' keeps its time to live"*"--ttl never"* ]]
-	done
-	answer PUT "/v1/kv/lock?acquire=$(raftctl session create)" 200
-	run -0 script -qec 'raftctl put lock 1' /dev/null
-	[ -z "$output" ]
-}
-
-@test "without a terminal, a put that keeps a time to live is silent and reads nothing" {
-	local before
-	start_raftd
-	count_reads() { answer GET /metrics 200 | grep '^raftd_reads_total '; }
-	raftctl put k 1 --ttl 60s
-	before=$(count_reads)
-	run -0 raftctl put k 2
-	[[ -z $output && $(count_reads) == "$before" ]]
+	[[ $output == *"leave out --ttl"* ]]
 }
 
 @test "a TTL that the store refuses exits 65 with the store's message" {
@@ -645,18 +615,19 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 		# Nothing is sent before a host has said which cluster it belongs to.
 		run -69 raftctl put k w --timeout 200ms
 	else
-		run -76 --separate-stderr raftctl put k w --timeout 200ms
+		run -76 --separate-stderr raftctl cas k 0 w --timeout 200ms
 		[[ $stderr == *"not known"* ]]
+		run -75 raftctl put k w --timeout 200ms # The read before the write gets no reply.
 	fi
 	run -75 raftctl get k --timeout 200ms
 	kill -CONT "$raftd"
 }
 
-@test "a put whose reply was lost is retried, and applied once" {
+@test "a write whose reply was lost is retried, and applied once" {
 	start_raftd
 	start_proxy "a=${url#http://}"
 	link drop a down
-	raftctl -s "http://127.0.0.1:$(link_port a)" put k v --timeout 60s 3>&- &
+	raftctl -s "http://127.0.0.1:$(link_port a)" cas k 0 v --timeout 60s 3>&- &
 	put=$!
 	arrived() { [ "$(raftctl get k)" = v ]; }
 	wait_for 30 arrived

@@ -238,7 +238,7 @@ static int send_key_write(struct remote *r, struct remote_request *q, const stru
 		remote_request_param_u64(q, "flags", w->flags);
 	q->writes = true;
 	q->idempotent = w->repeats;
-	q->has_idempotency_key = !w->repeats && w->acquire.len == 0 && w->release.len == 0;
+	q->has_idempotency_key = !w->repeats && w->acquire.len == 0;
 	n = remote_call(r, q, &reply, e);
 	remote_request_done(q);
 	return n < 0 ? -1 : raftd_reply_is_true(r, reply, e);

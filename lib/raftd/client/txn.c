@@ -1,6 +1,7 @@
 /* txn: builds and sends a transaction, whose operations take effect together or not at all. */
 #include "base/base64.h"
 #include "base/json/json_out.h"
+#include "base/text.h"
 #include "raftd/client/client.h"
 
 void raftd_txn_add(struct raftd_txn *t, const struct raftd_operation *o)
@@ -10,6 +11,11 @@ void raftd_txn_add(struct raftd_txn *t, const struct raftd_operation *o)
 	buf_printf(body, "%s{\"KV\":{\"Verb\":\"%s\",\"Key\":", t->operations++ > 0 ? "," : "[",
 	           o->verb);
 	json_out_string(body, o->key.p, o->key.len);
+	if (!text_is_utf8(o->key.p, o->key.len)) {
+		buf_add_str(body, ",\"KeyBase64\":\"");
+		base64_encode(body, o->key.p, o->key.len);
+		buf_add_char(body, '"');
+	}
 	if (o->has_value) {
 		buf_add_str(body, ",\"Value\":\"");
 		base64_encode(body, o->value.p, o->value.len);

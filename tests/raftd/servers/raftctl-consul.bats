@@ -64,3 +64,19 @@ teardown() { dlock_teardown; }
 	run ! raftctl snapshot save file
 	[ ! -e file ]
 }
+
+@test "writes on a Consul server remove a time to live, and deletions stay below their key" {
+	local key
+	for key in put cas txn import; do raftctl put "$key" old --ttl 1h; done
+	raftctl put put new
+	raftctl cas cas "$(raftctl get cas --json | jq -r .index)" new
+	raftctl txn <<<'[{"KV":{"Verb":"set","Key":"txn","Value":"bmV3"}}]' |
+	    jq -se 'length == 1 and .[0].session == null'
+	raftctl import <<<'{"key":"import","value":"new"}'
+	raftctl session ls | xargs -n1 raftctl session destroy
+	for key in pu pu/a; do raftctl put "$key" v; done
+	raftctl del --recurse pu
+	run -1 raftctl del --recurse pu
+	run -65 raftctl txn <<<'[{"KV":{"Verb":"delete-tree","Prefix":"env/"}}]'
+	[ "$(raftctl export | jq -r .value | xargs)" = 'new new new new' ]
+}
