@@ -26,7 +26,7 @@ const struct opt cas_options[] = {
 };
 const struct opt del_options[] = {
     {'x', "expect", "INDEX", NULL, "only if the key has this modify index"},
-    {OPT_RECURSE, "recurse", NULL, NULL, "all keys with this prefix"},
+    {OPT_RECURSE, "recurse", NULL, NULL, "also the keys below KEY/"},
     {OPT_ALL, "all", NULL, NULL, "all keys"},
     {0},
 };
@@ -53,11 +53,30 @@ static bool ends_with(const char *text, char c)
 	return *text != '\0' && text[strlen(text) - 1] == c;
 }
 
-static void explain_wildcard(const char *key)
+/* Returns true if any key begins with `prefix`. */
+static bool has_keys_with_prefix(struct daemon_client *st, struct span prefix)
 {
-	if (ends_with(key, '*'))
-		explain_no(
-		    "'*' is not a wildcard; a prefix such as 'a/' selects all keys below it");
+	struct remote_request a = {.writes = false};
+	bool has_keys;
+
+	remote_request_begin(&a, "GET", RAFTD_KV, prefix);
+	remote_request_param(&a, "keys", NULL);
+	remote_request_param(&a, "separator", "/");
+	has_keys = reply_has_data(st, client_request_or_die(st, &a));
+	remote_request_done(&a);
+	return has_keys;
+}
+
+/* Exits if `pattern` ends with a '*' that matches no key literally, but would as a wildcard. */
+static void refuse_wildcard(struct daemon_client *st, const char *pattern)
+{
+	if (ends_with(pattern, '*') && !has_keys_with_prefix(st, span_str(pattern)) &&
+	    has_keys_with_prefix(st, (struct span){pattern, strlen(pattern) - 1}))
+		tool_dief(
+		    TOOL_NO,
+		    "no key '%s': '*' is not a wildcard; use 'ls PREFIX' to list keys, and 'del "
+		    "--recurse KEY' to delete the keys below KEY/",
+		    pattern);
 }
 
 /* ---- get */
@@ -291,40 +310,102 @@ static void parse_del_verb_options(struct del_command *d, struct opts *o)
 		}
 	opts_need(o, d->all ? 0 : 1, d->all ? 0 : -1, "KEY");
 	if (o->operand_count > 1 && (d->w.has_index || d->w.recurse))
-		tool_usage("unexpected operand '%s': -x and --recurse apply to one key or prefix",
+		tool_usage("unexpected operand '%s': -x and --recurse apply to one key",
 		           o->operands[1]);
 	if (d->w.has_index && (d->w.recurse || d->all))
 		tool_usage("-x applies to one key and cannot be used with --recurse or --all");
 	/* Prevent an unset variable in a script from deleting the whole store. */
 	if (!d->all && d->w.recurse && *o->operands[0] == '\0')
-		tool_usage("an empty prefix matches all keys: use --all to delete them");
+		tool_usage("an empty key would match all keys: use --all to delete them");
 	for (int i = 0; i < o->operand_count; i++)
 		require_nonempty_key(o->operands[i]);
 }
 
-/* Returns false if the key does not have the expected index. */
-static bool delete_key_or_prefix(struct del_command *d, const char *key)
+/* Exits if the key names nothing, but similar keys exist that the caller may have meant. */
+static void refuse_partial_name(struct del_command *d, const char *key, struct span below)
 {
-	struct lock_drain drain = {.st = NULL};
-	struct err e;
-	bool done;
+	struct key_entry entry = {.index = 0};
+	const bool is_directory = ends_with(key, '/');
+
+	refuse_wildcard(&d->st, key);
+	/* Only `del KEY/` and `del --recurse KEY` can be mistaken for a wider deletion. */
+	if (d->all || d->w.recurse == is_directory)
+		return;
+	if (fetch_key_or_die(&d->st, span_str(key), &entry)) {
+		key_entry_done(&entry);
+		return;
+	}
+	if (is_directory && has_keys_with_prefix(&d->st, below))
+		tool_dief(TOOL_NO, "no key '%s'; to delete the keys below it, add --recurse", key);
+	if (!is_directory && !has_keys_with_prefix(&d->st, below) &&
+	    has_keys_with_prefix(&d->st, span_str(key)))
+		tool_dief(
+		    TOOL_NO,
+		    "nothing was deleted: there is no key '%s' and none below '%s/', but other "
+		    "keys begin with that text; 'raftctl ls' lists them",
+		    key, key);
+}
+
+/*
+ * Exits if -x would delete a held lock, whose holder would then run beside the next holder.  The
+ * lock cannot be drained, because taking it over would change the index that -x compares.
+ */
+static void refuse_held_lock(struct del_command *d, const char *key)
+{
+	struct key_entry entry = {.index = 0};
+
+	if (fetch_key_or_die(&d->st, span_str(key), &entry) && entry.index == d->w.index &&
+	    entry.session.len > 0 && !key_has_ttl(&d->st, &entry))
+		tool_dief(TOOL_NO,
+		          "key '%s' was not deleted, because session %.*s holds its lock; wait for "
+		          "the holder, or leave out -x",
+		          key, (int)entry.session.len, entry.session.data);
+	key_entry_done(&entry);
+}
+
+/* Deletes a key and the keys below it in one transaction.  Returns 1, or -1 on error. */
+static int delete_key_tree(struct daemon_client *st, struct span key, struct span below,
+                           struct err *e)
+{
+	struct raftd_txn t = {.has_idempotency_key = true};
+	struct json_doc reply;
 	int result;
 
-	/*
-	 * Do not drain locks with -x, because taking over a lock would change the index that -x
-	 * compares.
-	 */
-	if (!d->w.has_index)
+	raftd_txn_add(&t, &(struct raftd_operation){.verb = "delete", .key = key});
+	raftd_txn_add(&t, &(struct raftd_operation){.verb = "delete-tree", .key = below});
+	result = raftd_txn_commit(&st->remote, &t, &reply, e);
+	return result != 0 ? result
+	                   : err_set(e, REMOTE_REFUSED, "the store refused to delete '%.*s'",
+	                             (int)key.len, key.p);
+}
+
+/* Returns false if the key does not have the expected index. */
+static bool delete_named_keys(struct del_command *d, const char *key)
+{
+	const bool needs_slash = !d->all && !ends_with(key, '/');
+	struct lock_drain drain = {.st = NULL};
+	struct buf below = {0};
+	struct err e;
+	int result;
+
+	buf_printf(&below, "%s%s", key, needs_slash ? "/" : "");
+	out_check_memory(&below);
+	refuse_partial_name(d, key, buf_span(&below));
+	if (d->w.recurse && needs_slash)
+		require_txn_key(&d->st, span_str(key));
+	if (d->w.has_index)
+		refuse_held_lock(d, key);
+	else
 		lock_drain_begin(&drain, &d->st, key, d->w.recurse);
-	result = raftd_delete(&d->st.remote, span_str(key), &d->w, &e);
+	if (d->w.recurse && needs_slash)
+		result = delete_key_tree(&d->st, span_str(key), buf_span(&below), &e);
+	else
+		result = raftd_delete(&d->st.remote, span_str(key), &d->w, &e);
 	lock_drain_end(&drain);
-	done = client_check(result, &e) == 1;
-	if (!done)
+	buf_done(&below);
+	if (client_check(result, &e) == 0)
 		explain_no("key '%s' has a different modify index", key);
-	else if (!d->w.recurse && ends_with(key, '/'))
-		explain_no("the keys below '%s' were kept; to delete them, add --recurse", key);
-	explain_wildcard(key);
-	return done;
+	return result > 0;
 }
 
 int raftctl_del(struct opts *o)
@@ -335,10 +416,10 @@ int raftctl_del(struct opts *o)
 	parse_del_verb_options(&d, o);
 	raftd_open(&d.st);
 	d.w.recurse |= d.all;
-	done = delete_key_or_prefix(&d, d.all ? "" : o->operands[0]);
+	done = delete_named_keys(&d, d.all ? "" : o->operands[0]);
 	for (int i = 1; done && i < o->operand_count; i++) {
 		client_restart_timeout(&d.st);
-		done = delete_key_or_prefix(&d, o->operands[i]);
+		done = delete_named_keys(&d, o->operands[i]);
 	}
 	client_close(&d.st);
 	return done ? TOOL_OK : TOOL_NO;
@@ -476,11 +557,11 @@ int raftctl_ls(struct opts *o)
 
 	parse_ls_verb_options(&l, o);
 	raftd_open(&l.st);
+	refuse_wildcard(&l.st, l.prefix);
 	if (l.json)
 		for_each_store_entry(&l.st, l.prefix, print_listed_entry, &l);
 	else
 		fetch_and_print_keys(&l);
-	explain_wildcard(l.prefix);
 	client_close(&l.st);
 	return TOOL_OK;
 }

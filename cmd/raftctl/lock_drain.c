@@ -1,6 +1,5 @@
 #include "lock_drain.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,8 +46,7 @@ struct lock_key {
 struct drain_round {
 	struct lock_drain *drain;
 	const char *key;
-	bool is_prefix;
-	unsigned number;
+	bool recurse;
 	bool acquires_free;
 	/*
 	 * True if this round has waited for another raftctl, so the locks that it found are out of
@@ -91,13 +89,22 @@ static bool is_our_enclosing_lock(uint64_t fence)
 	return false;
 }
 
+static bool is_below_key(struct span key, const char *parent)
+{
+	const size_t len = strlen(parent);
+
+	return len == 0 || (span_has_prefix(key, span_str(parent)) &&
+	                    (parent[len - 1] == '/' || (key.len > len && key.p[len] == '/')));
+}
+
 static void collect_lock(void *arg, struct key_entry *e)
 {
 	struct drain_round *r = arg;
+	const bool is_named = span_is(buf_span(&e->key), span_str(r->key)) ||
+	                      (r->recurse && is_below_key(buf_span(&e->key), r->key));
 	struct lock_key k = {.ends_ns = 0};
 
-	if ((!r->is_prefix && !span_is(buf_span(&e->key), span_str(r->key))) ||
-	    !text_is_utf8(e->key.data, e->key.len))
+	if (!is_named || !text_is_utf8(e->key.data, e->key.len))
 		return;
 	if (e->session.len == 0) {
 		if (!r->acquires_free || memchr(e->key.data, ',', e->key.len) != NULL ||
@@ -106,11 +113,11 @@ static void collect_lock(void *arg, struct key_entry *e)
 	} else if (span_is(buf_span(&e->session), buf_span(&r->drain->session))) {
 		return;
 	} else if (is_our_enclosing_lock(e->fence)) {
-		if (r->number == 0)
-			tool_warn("this command runs under the lock '%.*s', which will be released "
-			          "before its holder has exited",
-			          (int)e->key.len, e->key.data);
-		return;
+		tool_dief(
+		    TOOL_CONFIG,
+		    "nothing was changed: this command runs under the lock '%.*s' and would "
+		    "remove it; run the command without that lock, or with a lock in another store",
+		    (int)e->key.len, e->key.data);
 	}
 	buf_add(&k.key, e->key.data, e->key.len);
 	buf_add(&k.value, e->value.data, e->value.len);
@@ -411,33 +418,30 @@ static int run_drain_round(struct drain_round *r, struct err *e)
 	return result;
 }
 
-void lock_drain_begin(struct lock_drain *d, struct daemon_client *st, const char *key,
-                      bool is_prefix)
+void lock_drain_begin(struct lock_drain *d, struct daemon_client *st, const char *key, bool recurse)
 {
-	const size_t len = strlen(LOCK_KEYS);
 	struct err e;
 	int result = 0;
 
 	*d = (struct lock_drain){.st = st};
-	if (strncmp(key, LOCK_KEYS, is_prefix && strlen(key) < len ? strlen(key) : len) != 0)
+	if (!span_has_prefix(span_str(key), span_str(LOCK_KEYS)) &&
+	    !(recurse && is_below_key(span_str(LOCK_KEYS), key)))
 		return;
 	for (unsigned i = 0, free_until = FREE_ROUNDS; result == 0 && i < ROUNDS; i++) {
-		struct drain_round r = {.drain = d,
-		                        .key = key,
-		                        .is_prefix = is_prefix,
-		                        .number = i,
-		                        .acquires_free = i < free_until};
+		struct drain_round r = {
+		    .drain = d, .key = key, .recurse = recurse, .acquires_free = i < free_until};
 
 		result = run_drain_round(&r, &e);
 		if (r.has_waited)
 			free_until = i + 1 + FREE_ROUNDS;
 	}
-	if (result == 0)
-		err_set(&e, EBUSY, "new locks keep being acquired");
-	if (result <= 0)
-		tool_warn("cannot block all locks of dlock and wait for their holders (%s); "
-		          "continuing, so a lock may have two holders until the first one notices",
-		          e.msg);
+	if (result > 0)
+		return;
+	lock_drain_end(d);
+	tool_dief(result == 0 ? TOOL_TEMPFAIL : client_exit_status(&e),
+	          "no key was removed, because the holders of dlock's locks cannot be stopped: %s; "
+	          "stop the jobs that use the locks, and retry",
+	          result == 0 ? "new locks keep being acquired" : e.msg);
 }
 
 void lock_drain_end(struct lock_drain *d)

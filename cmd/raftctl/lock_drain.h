@@ -32,12 +32,12 @@ struct lock_drain {
 };
 
 /*
- * Takes over the lock `key`, or all locks whose keys start with `key` if is_prefix is true, and
- * waits until their holders have stopped.  Sends no request if the key cannot be a lock.  If the
- * store does not allow the takeover, prints a warning and returns.
+ * Takes over the lock `key` and, with `recurse`, the locks below it, and waits until their holders
+ * have stopped.  Every lock is below the empty key.  Sends no request if no lock can match.  Exits
+ * if a holder cannot be stopped.
  */
 void lock_drain_begin(struct lock_drain *d, struct daemon_client *st, const char *key,
-                      bool is_prefix);
+                      bool recurse);
 /* Releases the locks whose keys still exist.  Invalidates the client's last reply. */
 void lock_drain_end(struct lock_drain *d);
 

@@ -23,7 +23,7 @@ static const struct verb verbs[] = {
     {"del", raftctl_del,
      "KEY...\n"
      "KEY -x INDEX\n"
-     "PREFIX --recurse\n"
+     "KEY --recurse\n"
      "--all",
      "delete keys", del_options, 0, "@key, -", "raftctl del config/ --recurse"},
     {"ls", raftctl_ls, "[PREFIX] [--separator TEXT | --json] [-0]", "list keys", ls_options, 0,

@@ -114,18 +114,6 @@ no_hint_on_terminal() {
 	hints_on_terminal 10 'use -x none' 'evlog append new -t T -x 0 -d a=1'
 }
 
-@test "raftctl explains on a terminal that it has no wildcards, directories or @FILE" {
-	needs_terminal
-	start_raftd
-	raftctl put a/b 1
-	touch file
-	hints_on_terminal 0 'add --recurse' 'raftctl del a/'
-	hints_on_terminal 0 'not a wildcard' "raftctl del 'a/*'"
-	hints_on_terminal 0 'not a wildcard' "raftctl ls 'a/*'"
-	no_hint_on_terminal 'raftctl put k @ann'
-	no_hint_on_terminal 'raftctl del a/ --recurse'
-}
-
 @test "on a terminal, dcache ls prints an explanatory hint" {
 	needs_terminal
 	dcache run 1h -- true </dev/null

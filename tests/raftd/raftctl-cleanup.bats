@@ -87,10 +87,10 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	kill -0 "$holder"
 }
 
-@test "del --all warns if it runs under a dlock lock that it deletes" {
-	dlock --ttl 10m job raftctl del --all 2>err || :
-	grep -q "this command runs under the lock 'dlock/job'" err
-	run -1 raftctl get a
+@test "del --all refuses to run under a dlock lock that it would delete" {
+	run -78 dlock --ttl 10m job raftctl del --all
+	[[ $output == *"this command runs under the lock 'dlock/job'"* ]]
+	[ "$(raftctl get a)" = b ]
 }
 
 @test "export and import do not make a key with a time to live permanent" {

@@ -225,12 +225,8 @@ static void on_kv_write_applied(void *arg, enum node_outcome outcome, uint64_t i
 	}
 }
 
-/*
- * Makes the command idempotent if the request has an Idempotency-Key.  The hash of that key becomes
- * the id of a client that sends only one command, so a repeated request is not applied again and
- * gets the original result.
- */
-static void apply_idempotency_key(const struct api_request *r, struct kv_command *c)
+/* The hash of the header becomes the id of a client that sends only one command. */
+void api_apply_idempotency_key(const struct api_request *r, struct kv_command *c)
 {
 	struct span name = http_in_header(http_call_request(r->call), "Idempotency-Key");
 	unsigned char hash[HASH_BLAKE2B_LEN];
@@ -263,7 +259,7 @@ static void propose_kv_op(const struct api_request *r, const struct kv_op *op)
 	c.want_entry = false;
 	c.op_count = 1;
 	c.ops[0] = *op;
-	apply_idempotency_key(r, &c);
+	api_apply_idempotency_key(r, &c);
 	api_propose(&w->wait, &c, on_kv_write_applied);
 }
 

@@ -50,6 +50,11 @@ void api_wait_for(struct api_wait *w, struct node_ticket *t);
  * command cannot be proposed, ends the wait and replies with status 500.
  */
 void api_propose(struct api_wait *w, const struct kv_command *c, node_done_fn *done);
+/*
+ * Makes the command idempotent if the request has an Idempotency-Key: a repeated request is then
+ * not applied again, and gets the original result.
+ */
+void api_apply_idempotency_key(const struct api_request *r, struct kv_command *c);
 
 /* The checks that /readyz runs. */
 extern const struct api_check api_ready_checks[];

@@ -172,6 +172,7 @@ static void serve_txn(const struct api_request *r)
 	} else if (t->parsed.reads) {
 		start_read_only_txn(t);
 	} else {
+		api_apply_idempotency_key(r, &t->parsed.command);
 		api_propose(&t->read.wait, &t->parsed.command, on_txn_applied);
 	}
 }

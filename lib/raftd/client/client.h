@@ -187,6 +187,8 @@ struct raftd_txn {
 	size_t operations;
 	/* Set if the transaction is idempotent, so that it may be retried after a lost reply. */
 	bool repeats;
+	/* Set to let raftd recognize a retry after a lost reply.  The results must be small. */
+	bool has_idempotency_key;
 	/*
 	 * Set for a read-only transaction for which the leader must confirm its leadership with a
 	 * quorum.

@@ -34,7 +34,9 @@ void raftd_txn_add(struct raftd_txn *t, const struct raftd_operation *o)
 
 int raftd_txn_commit(struct remote *r, struct raftd_txn *t, struct json_doc *d, struct err *e)
 {
-	struct remote_request q = {.writes = !t->consistent, .idempotent = t->repeats};
+	struct remote_request q = {.writes = !t->consistent,
+	                           .idempotent = t->repeats,
+	                           .has_idempotency_key = t->has_idempotency_key};
 	const struct http_in *reply;
 	int n = -1;
 
