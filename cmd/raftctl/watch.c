@@ -45,37 +45,31 @@ static void add_change_event(struct key_watch *w, const struct json_value *v, st
 }
 
 /*
- * Returns true if changes were missed and the watch must list all keys again.  Prints a warning if
- * changes were missed but the watch continues.  X-Raftd-Missed says which changes raftd has
- * forgotten.  X-Raftd-Removed says that the keys removed by a restore are included in the
- * deletions.
+ * Returns true if changes were missed and the watch must list all keys again.  Exits if deletions
+ * were missed without --synced, because nothing else could report them.  X-Raftd-Missed says which
+ * changes raftd has forgotten.  X-Raftd-Removed says that the keys removed by a restore are
+ * included in the deletions.
  */
 static bool needs_full_resync(struct key_watch *w, const struct http_in *in)
 {
-	struct span missed = http_in_header(in, "X-Raftd-Missed");
-	uint64_t since = w->query.requested_since.index;
+	const struct span missed = http_in_header(in, "X-Raftd-Missed");
+	const uint64_t since = w->query.requested_since.index;
+	const bool lists_all = span_is(missed, span_str("all"));
 
-	if (span_is(missed, span_str("all"))) {
-		w->is_all = true;
-		if (since > raftd_reply_index(in))
-			tool_warn("the store has not reached index %ju, which must be from another "
-			          "cluster; reporting all current keys",
-			          (uintmax_t)since);
-		else if (!w->prints_markers && http_in_header(in, "X-Raftd-Removed").len == 0)
-			tool_warn(
-			    "the store was restored after index %ju: reporting all current keys, "
-			    "but not deleted keys; use --synced to see where the full list ends",
-			    (uintmax_t)since);
-		return false;
-	}
+	w->is_all |= lists_all;
 	if (missed.len == 0 || since == 0)
 		return false;
-	if (w->prints_markers)
-		return true;
-	tool_warn("more keys were deleted after index %ju than the store remembers; use --synced "
-	          "to get the full list of current keys",
-	          (uintmax_t)since);
-	return false;
+	if (lists_all && since > raftd_reply_index(in))
+		tool_warn("the store has not reached index %ju, which must be from another "
+		          "cluster; reporting all current keys",
+		          (uintmax_t)since);
+	else if (!w->prints_markers && http_in_header(in, "X-Raftd-Removed").len == 0)
+		tool_dief(
+		    TOOL_UNAVAILABLE,
+		    "the store no longer knows which keys were deleted after index %ju; start "
+		    "again with --since 0, or add --synced to get a full list in this case",
+		    (uintmax_t)since);
+	return !lists_all;
 }
 
 /*
@@ -253,7 +247,8 @@ static int report_watch_lines(struct key_watch *w, struct span lines)
 	}
 	status = run_watch_command(w, lines);
 	if (status != 0 && !w->once)
-		tool_warn("the command '%s' exited with status %d", w->command[0], status);
+		tool_warn("the command '%s' exited with status %d, and will be retried",
+		          w->command[0], status);
 	return status;
 }
 
@@ -266,45 +261,59 @@ static void put_sync_marker(struct buf *to, const char *event, uint64_t index)
 	buf_printf(to, "{\"event\":\"%s\",\"index\":\"%ju\"}\n", event, (uintmax_t)index);
 }
 
-static void report_sync_marker(struct key_watch *w, const char *event, uint64_t index)
-{
-	struct buf line = {0};
-
-	put_sync_marker(&line, event, index);
-	out_check_memory(&line);
-	(void)report_watch_lines(w, buf_span(&line));
-	buf_done(&line);
-}
-
-static bool needs_synced_marker(const struct key_watch *w)
-{
-	return w->prints_markers && (w->is_all || !w->has_reported_reply);
-}
-
 static int64_t next_watch_retry_ns(uint32_t failures)
 {
 	return clock_mono_ns() + backoff_delay_ns(&retry_delays, failures, remote_random());
 }
 
+/*
+ * Reports a marker unless its retry is not due yet.  Returns true if the command has accepted it.
+ */
+static bool report_sync_marker(struct key_watch *w, const char *event, uint64_t index, int *status)
+{
+	struct watch_batch *b = &w->batch;
+	struct buf line = {0};
+
+	if (b->due_ns > clock_mono_ns())
+		return false;
+	put_sync_marker(&line, event, index);
+	out_check_memory(&line);
+	*status = report_watch_lines(w, buf_span(&line));
+	buf_done(&line);
+	b->failures = *status == TOOL_OK ? 0 : b->failures + 1;
+	b->due_ns = *status == TOOL_OK ? 0 : next_watch_retry_ns(b->failures);
+	w->has_reported_event |= *status != TOOL_OK;
+	return *status == TOOL_OK;
+}
+
+/*
+ * A command that keeps a copy removes the keys that it has not seen between the two markers.  The
+ * events therefore wait for "syncing" to succeed, and "synced" waits for all events.
+ */
 static void report_each_watch_event(struct key_watch *w, uint64_t index, int *status)
 {
-	if (w->prints_markers && w->is_all)
-		report_sync_marker(w, "syncing", index);
+	struct watch_batch *b = &w->batch;
+	bool is_complete = true;
+
+	if (b->has_syncing && !report_sync_marker(w, "syncing", index, status))
+		return;
+	b->has_syncing = false;
 	for (size_t i = 0; i < w->event_count; i++) {
 		struct key_event *event = &w->events[i];
 
-		if (event->due_ns > clock_mono_ns())
-			continue;
-		w->has_reported_event = true;
-		*status =
-		    report_watch_lines(w, (struct span){w->text.data + event->at, event->len});
-		event->due_ns = *status == TOOL_TEMPFAIL ? next_watch_retry_ns(++event->failures)
-		                                         : EVENT_FINISHED;
-		if (w->once)
-			return;
+		if (event->due_ns <= clock_mono_ns()) {
+			w->has_reported_event = true;
+			*status = report_watch_lines(
+			    w, (struct span){w->text.data + event->at, event->len});
+			event->due_ns = *status != TOOL_OK ? next_watch_retry_ns(++event->failures)
+			                                   : EVENT_FINISHED;
+			if (w->once)
+				return;
+		}
+		is_complete &= event->due_ns == EVENT_FINISHED;
 	}
-	if (needs_synced_marker(w))
-		report_sync_marker(w, "synced", index);
+	if (b->has_synced && is_complete && report_sync_marker(w, "synced", index, status))
+		b->has_synced = false;
 }
 
 /*
@@ -316,8 +325,6 @@ static void report_watch_batch(struct key_watch *w, uint64_t index, int *status)
 	struct watch_batch *b = &w->batch;
 	struct buf lines = {0};
 
-	b->has_syncing |= w->prints_markers && w->is_all;
-	b->has_synced |= needs_synced_marker(w);
 	if (w->event_count == w->retry_count && b->due_ns > clock_mono_ns())
 		return;
 	if (b->has_syncing)
@@ -332,7 +339,7 @@ static void report_watch_batch(struct key_watch *w, uint64_t index, int *status)
 	out_check_memory(&lines);
 	*status = lines.len > 0 ? report_watch_lines(w, buf_span(&lines)) : TOOL_OK;
 	buf_done(&lines);
-	if (*status == TOOL_TEMPFAIL) {
+	if (*status != TOOL_OK) {
 		b->due_ns = next_watch_retry_ns(++b->failures);
 		return;
 	}
@@ -353,6 +360,8 @@ static void report_watch_events(struct key_watch *w, uint64_t index, int *status
 			w->events[i].due_ns = EVENT_FINISHED;
 	if (w->event_count > 0)
 		qsort(w->events, w->event_count, sizeof(*w->events), compare_watch_events);
+	w->batch.has_syncing |= w->prints_markers && w->is_all;
+	w->batch.has_synced |= w->prints_markers && (w->is_all || !w->has_reported_reply);
 	if (w->is_batched)
 		report_watch_batch(w, index, status);
 	else

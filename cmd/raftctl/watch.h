@@ -32,17 +32,17 @@ struct key_event {
 	size_t at, len;
 	size_t key_len; /* The key follows the line in the text. */
 	bool is_deletion;
-	uint32_t failures; /* Number of times that the command has exited with status 75. */
+	uint32_t failures; /* Number of times that the command has failed. */
 	int64_t due_ns;    /* Time of the next attempt, 0 for a new event, or EVENT_FINISHED. */
 };
 
 #define EVENT_FINISHED INT64_MAX
 
-/* The state of --batch that lasts until the command has accepted the batch. */
+/* The markers, and with --batch the whole batch, that the command has not accepted yet. */
 struct watch_batch {
 	bool has_syncing, has_synced; /* The markers that enclose the events. */
-	uint32_t failures; /* Number of times that the command has exited with status 75. */
-	int64_t due_ns;    /* Time of the next attempt, or 0 if no retry is pending. */
+	uint32_t failures;            /* Number of times that the command has failed. */
+	int64_t due_ns;               /* Time of the next attempt, or 0 if no retry is pending. */
 };
 
 struct key_watch {

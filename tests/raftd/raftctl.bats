@@ -390,7 +390,7 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	[ "$(raftctl watch k --since 0 --once -- jq -r .value)" = v ]
 	run -7 raftctl watch k --since 0 --once -- sh -c 'cat >/dev/null; exit 7'
 	run -127 raftctl watch k --since 0 --once -- ./nosuchcommand
-	run -0 --separate-stderr raftctl watch k --since 0 --timeout 300ms -- sh -c 'exit 3'
+	run -75 --separate-stderr raftctl watch k --since 0 --timeout 300ms -- sh -c 'exit 3'
 	[[ $stderr == *"exited with status 3"* ]]
 	# A command that does not read its stdin is not an error.
 	run -0 raftctl watch k --since 0 --once -- true
@@ -457,8 +457,8 @@ while True: c = s.accept()[0]; c.recv(9999); c.sendall(open("answer", "rb").read
 	[ -z "$stderr" ]
 	[ "$(raftctl watch --prefix p/n --since "$at" --once | events)" = 'delete p/new' ]
 	# The store never had this index, so it cannot know which keys the client has seen.
-	run -0 --separate-stderr raftctl watch --prefix p/ --since 1000 --timeout 50ms
-	[[ $stderr == *'was restored after index'* ]]
+	run -69 --separate-stderr raftctl watch --prefix p/ --since 1000 --timeout 50ms
+	[[ $stderr == *'no longer knows which keys were deleted'* ]]
 }
 
 @test "watch --synced marks the start and the end of the initial listing" {
