@@ -28,6 +28,15 @@
 
 #define BACKUP_MAGIC "\x1f\x8b" /* The first bytes of a gzip file. */
 
+/*
+ * `snapshot save` replaces the server's gzip header with a header whose comment names the cluster.
+ * Every reader of gzip skips the comment, and raftctl can read it without loading zlib.
+ */
+#define GZIP_HEADER_LEN 10
+#define LABEL           BACKUP_MAGIC "\x08\x10\0\0\0\0\0\x03raftd cluster "
+#define LABEL_LEN       (sizeof(LABEL) - 1)
+#define CLUSTER_ID_LEN  16
+
 const struct opt snapshot_options[] = {
     {OPT_KEEP, "keep", "N", NULL, "save: keep N backups: FILE, FILE.1, ..."},
     {0},
@@ -45,7 +54,7 @@ struct backup_save {
 	uint64_t keep;
 	struct outfile file;
 	struct coproc verifier;
-	bool received_data;
+	size_t header_len; /* Number of bytes of the server's gzip header that have arrived. */
 	/* Error from writing to the file or the verifier.  Its code is 0 if there was none. */
 	struct err e;
 };
@@ -71,15 +80,25 @@ static _Noreturn void abort_backup_save(struct backup_save *s, int status, const
 	tool_dief(status, "%s: %s", s->path, e->msg);
 }
 
-static int on_backup_chunk(void *ctx, struct span data)
+static int write_backup_bytes(struct backup_save *s, struct span data)
 {
-	struct backup_save *s = ctx;
-
-	s->received_data = true;
 	coproc_send(&s->verifier, data.p, data.len);
 	if (coproc_flush(&s->verifier, WAIT_FOREVER, &s->e) == COPROC_FAILED)
 		return -1;
 	return outfile_write(&s->file, data, &s->e);
+}
+
+static int on_backup_chunk(void *ctx, struct span data)
+{
+	struct backup_save *s = ctx;
+	const char *cluster = httpc_cluster(s->st->remote.http);
+
+	for (; data.len > 0 && s->header_len < GZIP_HEADER_LEN; data.p++, data.len--)
+		if (++s->header_len == GZIP_HEADER_LEN &&
+		    (write_backup_bytes(s, (struct span){LABEL, LABEL_LEN}) < 0 ||
+		     write_backup_bytes(s, (struct span){cluster, strlen(cluster) + 1}) < 0))
+			return -1;
+	return write_backup_bytes(s, data);
 }
 
 static void download_backup(struct backup_save *s)
@@ -95,7 +114,7 @@ static void download_backup(struct backup_save *s)
 		abort_backup_save(s, TOOL_IOERR, &s->e);
 	if (status != TOOL_OK)
 		abort_backup_save(s, status, &e);
-	if (http_in_status(in) != 200 || !s->received_data) {
+	if (http_in_status(in) != 200 || s->header_len == 0) {
 		outfile_abandon(&s->file);
 		die_unexpected_reply(s->st, in);
 	}
@@ -155,65 +174,86 @@ static bool is_already_rotated(int dir, const char *name, const char *first)
 }
 
 /*
- * Returns true if `name` is a regular file that is not a backup.  Every backup starts with the gzip
- * magic number.  An empty file counts as a placeholder, such as mktemp creates, and may be
- * overwritten.
+ * Returns true if `name` is a regular file without the label of a backup.  An empty file counts as
+ * a placeholder, such as mktemp creates, and may be overwritten.  Exits if the file is the backup
+ * of another cluster, because a node that has lost its data starts a new, empty cluster.
  */
-static bool is_foreign_file(int dir, const char *name)
+static bool is_foreign_file(struct backup_save *s, const char *name)
 {
-	char magic[2] = "";
-	struct err ignored;
+	const char *cluster = httpc_cluster(s->st->remote.http);
+	char label[LABEL_LEN + CLUSTER_ID_LEN + 1] = "";
 	struct stat st;
-	ssize_t n;
+	struct err e;
 	int fd;
 
-	if (fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode) ||
-	    (fd = file_open(&io_os, dir, name, O_RDONLY | O_NONBLOCK, 0, &ignored)) < 0)
+	if (fstatat(s->file.dir, name, &st, AT_SYMLINK_NOFOLLOW) < 0 || !S_ISREG(st.st_mode) ||
+	    st.st_size == 0)
 		return false;
-	n = file_read_at(&io_os, fd, magic, sizeof(magic), 0, &ignored);
+	fd = file_open(&io_os, s->file.dir, name, O_RDONLY | O_NONBLOCK, 0, &e);
+	if (fd < 0 || file_read_at(&io_os, fd, label, sizeof(label) - 1, 0, &e) < 0)
+		abort_backup_save(s, TOOL_CANTCREAT, &e);
 	file_close(&io_os, fd);
-	return n > 0 && memcmp(magic, BACKUP_MAGIC, sizeof(magic)) != 0;
+	if (memcmp(label, LABEL, LABEL_LEN) != 0)
+		return true;
+	if (strcmp(label + LABEL_LEN, cluster) == 0)
+		return false;
+	err_set(
+	    &e, EXDEV,
+	    "nothing was saved: '%s' is a backup of cluster %s, but the store is cluster %s; if "
+	    "the store has lost its data, restore that backup; then move the old backups away",
+	    name, label + LABEL_LEN, cluster);
+	abort_backup_save(s, TOOL_CONFIG, &e);
 }
 
-/*
- * Renames the file `name`, which the save is about to replace, to NAME.kept-N if it is not a
- * backup.
- */
-static void keep_if_foreign(struct backup_save *s, const char *name)
+/* Renames the file `name`, which the save is about to replace, to NAME.kept-N. */
+static void keep_foreign_file(struct backup_save *s, const char *name)
 {
-	char aside[NAME_MAX + 32];
+	char aside[NAME_MAX + 64];
 	struct err e;
 
-	if (!is_foreign_file(s->file.dir, name))
-		return;
 	for (unsigned n = 1;; n++) {
 		snprintf(aside, sizeof(aside), "%s.kept-%u", name, n);
 		if (linux_rename_new(s->file.dir, name, s->file.dir, aside) == 0)
 			break;
 		if (errno != EEXIST) {
-			err_sys(&e, "'%s' is not a backup, and cannot be renamed", name);
+			err_sys(
+			    &e,
+			    "'%s' is not known as a backup of this cluster, and cannot be renamed",
+			    name);
 			abort_backup_save(s, TOOL_CANTCREAT, &e);
 		}
 	}
-	tool_warn("'%s' is not a backup: it is kept as '%s'", name, aside);
+	tool_warn("'%s' is not known as a backup of this cluster: it is kept as '%s'", name, aside);
 }
 
-static void keep_foreign_files(struct backup_save *s)
+/* Checks every file that the save would replace, and renames the foreign files if `renames`. */
+static void check_replaced_files(struct backup_save *s, bool renames)
 {
 	char name[NAME_MAX + 32];
 
-	keep_if_foreign(s, s->file.name);
-	for (uint64_t i = 1; i < s->keep; i++) {
-		snprintf(name, sizeof(name), "%s.%ju", s->file.name, (uintmax_t)i);
-		keep_if_foreign(s, name);
+	for (uint64_t i = 0; i == 0 || i < s->keep; i++) {
+		if (i == 0)
+			snprintf(name, sizeof(name), "%s", s->file.name);
+		else
+			snprintf(name, sizeof(name), "%s.%ju", s->file.name, (uintmax_t)i);
+		if (is_foreign_file(s, name) && renames)
+			keep_foreign_file(s, name);
 	}
+}
+
+static _Noreturn void abort_backup_rotation(struct backup_save *s, const char *from, const char *to)
+{
+	struct err e;
+
+	err_sys(&e, "nothing was saved: rename '%s' to '%s'", from, to);
+	abort_backup_save(s, TOOL_CANTCREAT, &e);
 }
 
 /*
  * Rotates the old backups: FILE becomes FILE.1, FILE.1 becomes FILE.2, and so on.  FILE itself
  * keeps existing throughout.
  */
-static void rotate_backup_files(const struct backup_save *s)
+static void rotate_backup_files(struct backup_save *s)
 {
 	char from[NAME_MAX + 32], to[NAME_MAX + 32];
 	const char *name = s->file.name;
@@ -226,7 +266,7 @@ static void rotate_backup_files(const struct backup_save *s)
 		snprintf(from, sizeof(from), "%s.%ju", name, (uintmax_t)(i - 1));
 		snprintf(to, sizeof(to), "%s.%ju", name, (uintmax_t)i);
 		if (io_os.renameat(dir, from, dir, to) < 0 && errno != ENOENT)
-			tool_warn("rename '%s' to '%s': %s", from, to, strerror(errno));
+			abort_backup_rotation(s, from, to);
 	}
 	snprintf(to, sizeof(to), "%s.1", name);
 	(void)io_os.unlinkat(dir, to);
@@ -236,7 +276,7 @@ static void rotate_backup_files(const struct backup_save *s)
 	 */
 	if (io_os.linkat(dir, name, dir, to) < 0 && errno != ENOENT &&
 	    io_os.renameat(dir, name, dir, to) < 0)
-		tool_warn("rename '%s' to '%s': %s", name, to, strerror(errno));
+		abort_backup_rotation(s, name, to);
 }
 
 static void save_backup(struct daemon_client *st, const char *path, uint64_t keep)
@@ -253,8 +293,11 @@ static void save_backup(struct daemon_client *st, const char *path, uint64_t kee
 	start_backup_verifier(&s);
 	download_backup(&s);
 	finish_backup_verifier(&s);
-	if (!s.file.is_direct)
-		keep_foreign_files(&s);
+	if (!s.file.is_direct) {
+		/* The first pass may refuse the save, and must come before any file is renamed. */
+		check_replaced_files(&s, false);
+		check_replaced_files(&s, true);
+	}
 	if (s.keep > 1)
 		rotate_backup_files(&s);
 	if (outfile_publish_synced(&s.file, &e) < 0)

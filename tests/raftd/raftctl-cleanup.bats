@@ -118,7 +118,7 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	echo notes >s
 	echo more >s.1
 	run -0 raftctl snapshot save s --keep 2
-	[[ $output == *"'s' is not a backup"* ]]
+	[[ $output == *"'s' is not known as a backup"* ]]
 	run -0 raftctl snapshot save s --keep 2
 	[ -z "$output" ]
 	[ "$(cat s.kept-1 s.1.kept-1)" = $'notes\nmore' ]

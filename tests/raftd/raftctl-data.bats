@@ -164,12 +164,13 @@ assert all == {member(e, "key"): (member(e, "value"), int(e["flags"])) for e in 
 	start_raftd
 	raftctl put k v
 	mkdir nas
-	echo old | gzip >nas/kv
+	raftctl snapshot save nas/kv
+	cp nas/kv old
 	ln -s nas/kv backup
 	raftctl snapshot save backup --keep 2
 	[ -L backup ]
 	[ "$(raftctl snapshot verify nas/kv | jq -r .keys)" = 1 ]
-	[ "$(gzip -d <nas/kv.1)" = old ]
+	cmp nas/kv.1 old
 	raftctl snapshot save - >piped
 	mkfifo fifo
 	raftctl snapshot save fifo 3>&- &
