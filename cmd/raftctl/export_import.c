@@ -83,8 +83,7 @@ struct import {
 	uint64_t done;           /* Number of entries that have been written to the store. */
 	uint64_t skipped;        /* Number of temporary entries that were skipped. */
 	struct live_keys held;   /* The keys that were locked by a session when the import began. */
-	bool has_reported_text, has_reported_base64;
-	bool has_locked_key; /* A key was not written, because a client has locked it. */
+	bool has_locked_key;     /* A key was not written, because a client has locked it. */
 	struct raftd_txn batch;
 	uint64_t lines[BATCH_OPS]; /* The input line number of each operation in `batch`. */
 };
@@ -203,7 +202,7 @@ static void add_to_import_batch(struct import *i)
 
 /*
  * Asks the store to raise its fencing tokens.  A resource that has seen the tokens of the exporting
- * store would refuse lower tokens.  Consul cannot do this, which causes only a warning.
+ * store would refuse lower tokens.  Consul lacks the route, and its tokens stay as they are.
  */
 static void raise_fences_for_import(struct import *i)
 {
@@ -217,12 +216,8 @@ static void raise_fences_for_import(struct import *i)
 		remote_request_param_u64(&a, "above", i->last_token);
 	status = client_try_request(&i->st, &a, &in, &e);
 	remote_request_done(&a);
-	if (status == TOOL_UNAVAILABLE || status == TOOL_TEMPFAIL || status == TOOL_NOPERM)
+	if (status != TOOL_OK && e.code != REMOTE_UNSUPPORTED && e.code != REMOTE_REFUSED)
 		tool_die(status, &e);
-	if (status != TOOL_OK || http_in_status(in) != 200)
-		tool_warn("'%s' cannot raise the fencing tokens of its locks: 'dlock fence' may "
-		          "refuse new holders wherever it has seen tokens from another store",
-		          httpc_host(i->st.remote.http));
 }
 
 /* Reads more input.  Returns false at the end of the input. */
@@ -240,25 +235,6 @@ static bool read_import_input(struct import *i)
 		          strerror(errno));
 	i->in.text.len += (size_t)n;
 	return n > 0;
-}
-
-/*
- * Warns, once per encoding, if the encoding of values had to be guessed.  Input is often valid both
- * as text and as base64, and a wrong guess stores different bytes without an error.
- */
-static void warn_guessed_encoding(struct import *i)
-{
-	if (i->entry.guess == DUMP_GUESSED_TEXT && !i->has_reported_text) {
-		i->has_reported_text = true;
-		tool_warn("%s: line %ju: values are read as text because \"flags\" is a string; if "
-		          "they are base64, rename \"value\" to \"value_base64\" and import again",
-		          i->path, (uintmax_t)i->in.line);
-	} else if (i->entry.guess == DUMP_GUESSED_BASE64 && !i->has_reported_base64) {
-		i->has_reported_base64 = true;
-		tool_warn("%s: line %ju: values in an array are read as base64, as Consul writes "
-		          "them; if they are text, add \"flags\":\"0\" to each and import again",
-		          i->path, (uintmax_t)i->in.line);
-	}
 }
 
 static void warn_import_skipped(const struct import *i, const char *why)
@@ -331,7 +307,6 @@ static void import_current_entry(struct import *i)
 		i->skipped++;
 		return;
 	}
-	warn_guessed_encoding(i);
 	if (key_belongs_to_dlock(buf_span(&i->entry.key))) {
 		import_dlock_entry(i);
 	} else if (live_keys_has(&i->held, buf_span(&i->entry.key))) {

@@ -103,15 +103,12 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	[ "$(raftctl ls)" = a ]
 }
 
-@test "import reports whether it decoded ambiguous JSON values as text or as base64" {
-	run -0 raftctl import <<<'[{"key":"x","flags":"3","value":"Yg=="}]'
-	[[ $output == *"read as text"* ]]
-	run -0 raftctl import <<<'[{"key":"x","value":"test"},{"key":"y","value":"test"}]'
-	[[ $output == *"read as base64"*'add "flags":"0"'* && ${#lines[@]} = 1 ]]
-	raftctl import <<<'[{"key":"x","flags":"0","value":"test"}]'
-	[ "$(raftctl get x)" = test ]
-	run -0 raftctl import <<<'[{"key":"x","flags":0,"value":"Yg=="}]'
-	[ -z "$output" ]
+@test "import refuses an array that is not Consul's" {
+	run -65 raftctl import <<<'[{"key":"a","flags":"3","value":"Yg=="}]'
+	run -65 raftctl import <<<'[{"key":"a","value":"blue"}]'
+	[[ $output == *"jq -c '.[]'"* && $(raftctl get a) == b ]]
+	raftctl import <<<'[{"key":"x","flags":0,"value":"Yg=="}]'
+	[ "$(raftctl get x)" = b ]
 }
 
 @test "snapshot save keeps files that are not backups" {

@@ -94,40 +94,25 @@ static int parse_dump_flags(const struct json_value *v, uint64_t *ret, struct er
 static int decode_dump_value(const struct json_value field[FIELDS], bool is_array, struct buf *ret,
                              struct err *e)
 {
-	bool is_base64 = is_array && field[FLAGS].type != JSON_STRING;
-
+	/* Many words are valid base64, so only Consul's numeric flags reveal the encoding. */
+	if (is_array && field[FLAGS].type != JSON_NUMBER)
+		return err_set(
+		    e, EBADMSG,
+		    "the array is not from Consul, whose \"flags\" are numbers; if the values "
+		    "are text, convert it with jq -c '.[]', and if they are base64, add "
+		    "\"flags\":0 to each entry");
 	if (field[VALUE_BASE64].type != JSON_NONE)
 		return decode_dump_string(&field[VALUE_BASE64], true, ret, e);
 	/* Consul's API uses null for an empty value. */
-	if (is_base64 && field[VALUE].type == JSON_NULL) {
+	if (is_array && field[VALUE].type == JSON_NULL) {
 		buf_clear(ret);
 		return 0;
 	}
-	if (decode_dump_string(&field[VALUE], is_base64, ret, e) == 0)
+	if (decode_dump_string(&field[VALUE], is_array, ret, e) == 0)
 		return 0;
-	return is_base64 && e->code == EBADMSG
+	return is_array && e->code == EBADMSG
 	           ? err_wrap(e, "the value of an array element is not valid base64")
 	           : -1;
-}
-
-/*
- * Returns whether the encoding of an array element's value had to be guessed.  Numeric flags
- * identify Consul's own export, whose values are certainly base64.
- */
-static enum dump_guess classify_value_encoding(const struct json_value field[FIELDS],
-                                               const struct buf *value)
-{
-	struct buf decoded = {0};
-	struct err ignored;
-	bool may_be_base64;
-
-	if (field[VALUE_BASE64].type != JSON_NONE || value->len == 0)
-		return DUMP_CERTAIN;
-	if (field[FLAGS].type != JSON_STRING)
-		return field[FLAGS].type == JSON_NONE ? DUMP_GUESSED_BASE64 : DUMP_CERTAIN;
-	may_be_base64 = base64_decode(&decoded, value->data, value->len, &ignored) == 0;
-	buf_done(&decoded);
-	return may_be_base64 ? DUMP_GUESSED_TEXT : DUMP_CERTAIN;
 }
 
 static int parse_dump_entry(const struct dump_in *d, struct span text, struct dump_entry *ret,
@@ -151,7 +136,6 @@ static int parse_dump_entry(const struct dump_in *d, struct span text, struct du
 	    decode_dump_value(field, d->is_array, &ret->value, e) < 0)
 		return -1;
 	ret->is_temporary = field[TEMPORARY].type == JSON_BOOL && *field[TEMPORARY].p == 't';
-	ret->guess = d->is_array ? classify_value_encoding(field, &ret->value) : DUMP_CERTAIN;
 	return ret->key.len > 0 ? 0 : err_set(e, EBADMSG, "the key is empty");
 }
 

@@ -5,10 +5,9 @@
  *	[{"key": "a", "flags": 0, "value": "aGVsbG8="}, ...]    `consul kv export`
  *
  * Pure.  In the line format, a key or value that is not UTF-8 is written as key_base64 or
- * value_base64.  In an array, values are base64, as Consul writes them, unless the flags are a
- * string, as in an array that jq has built from our lines.  Field names in an array are
- * case-insensitive, so the reply to GET /v1/kv/?recurse is accepted too.  Unknown fields are
- * ignored.
+ * value_base64.  An array must be Consul's, with values in base64 and numeric flags.  Field names
+ * in an array are case-insensitive, so the reply to GET /v1/kv/?recurse is accepted too.  Unknown
+ * fields are ignored.
  *
  * The reader accepts everything that the writer produces, up to raftd's largest key and value.
  */
@@ -32,16 +31,10 @@ void dump_put(struct buf *to, struct span key, struct span value, uint64_t flags
 /* Adds "temporary":true to the object that dump_put() has just appended. */
 void dump_mark_temporary(struct buf *to);
 
-/*
- * Whether a value in an array was ambiguous, and if so, whether it was read as text or as base64.
- */
-enum dump_guess { DUMP_CERTAIN, DUMP_GUESSED_TEXT, DUMP_GUESSED_BASE64 };
-
 struct dump_entry {
 	struct buf key, value;
 	uint64_t flags;
 	bool is_temporary; /* Set if the key would have been deleted when its session ended. */
-	enum dump_guess guess;
 };
 
 /*

@@ -79,7 +79,7 @@ static void values_in_consul_arrays_are_base64(void **state)
 	    "[\n\t{\n\t\t\"key\": \"a\",\n\t\t\"flags\": 42,\n\t\t\"value\": \"Yg==\"\n\t},\n\t{"
 	    "\n\t\t\"key\": \"c/\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"\"\n\t}\n]\n",
 	    "a=b 42;c/= 0;");
-	expect_entries("\xef\xbb\xbf [{\"key\":\"a\",\"value\":\"Yg==\"}]", "a=b 0;");
+	expect_entries("\xef\xbb\xbf [{\"key\":\"a\",\"flags\":0,\"value\":\"Yg==\"}]", "a=b 0;");
 	expect_entries("[]", "");
 	/* The format of the HTTP API's reply. */
 	expect_entries(
@@ -89,7 +89,8 @@ static void values_in_consul_arrays_are_base64(void **state)
 	    "[{\"Key\":\"\xef\xbf\xbd\",\"KeyBase64\":\"/w==\",\"Flags\":0,\"Value\":\"Yg==\"}]",
 	    "\xff=b 0;");
 	/* The lines of raftctl export, joined into an array by jq -s. */
-	expect_entries("[{\"key\":\"a\",\"value\":\"Yg==\",\"flags\":\"0\"}]", "a=Yg== 0;");
+	expect_entries("[{\"key\":\"a\",\"value\":\"Yg==\",\"flags\":\"0\"}]",
+	               "line 1: the array is not from Consul");
 }
 
 static void errors_include_the_line_number(void **state)
@@ -107,13 +108,14 @@ static void errors_include_the_line_number(void **state)
 	expect_entries("{\"key\":\"a\"}", "line 1: the entry has no key or no value");
 	expect_entries("{\"key\":\"a\",\"value\":\"1\",\"flags\":-1}",
 	               "line 1: the flags are not a number");
-	expect_entries(
-	    "[\n{\"key\":\"a\",\n\"value\":\"Yg==\"},\n\n{\"key\":\"b\",\"value\":\"Y\"}]",
-	    "a=b 0;line 5: the value of an array element is not valid base64");
-	expect_entries("[\n{\"key\":\"a\",\n\"value\":\"Yg==\"},\n",
+	expect_entries("[\n{\"key\":\"a\",\n\"flags\":0,\"value\":\"Yg==\"},\n\n{\"key\":\"b\","
+	               "\"flags\":0,\"value\":\"Y\"}]",
+	               "a=b 0;line 5: the value of an array element is not valid base64");
+	expect_entries("[\n{\"key\":\"a\",\n\"flags\":0,\"value\":\"Yg==\"},\n",
 	               "a=b 0;line 4: the array is not closed");
-	expect_entries("[{\"key\":\"a\",\"value\":\"Yg==\"}]\n{\"key\":\"b\",\"value\":\"1\"}",
-	               "a=b 0;line 2: unexpected text after the end of the array");
+	expect_entries(
+	    "[{\"key\":\"a\",\"flags\":0,\"value\":\"Yg==\"}]\n{\"key\":\"b\",\"value\":\"1\"}",
+	    "a=b 0;line 2: unexpected text after the end of the array");
 }
 
 static void oversized_entry_is_refused_before_it_is_fully_buffered(void **state)
