@@ -21,7 +21,6 @@
 #include "os/file.h"
 #include "os/rand.h"
 #include "os/wait.h"
-#include "tool/ci.h"
 #include "tool/control_chars.h"
 #include "tool/store/key.h"
 
@@ -332,9 +331,6 @@ static int rotate_key_on_all_nodes(struct key_change *g, bool keep_old)
 	}
 	if (!keep_old)
 		finish_key_rotation(g);
-	if (ci_has_log() && tool_env("CHORDD_STORE") != NULL)
-		tool_warn("chordd has not loaded the new key; if it uses the same key file, send "
-		          "SIGHUP to all its nodes");
 	return TOOL_OK;
 }
 

@@ -117,19 +117,14 @@ static int restore_job_record(struct daemon_client *st, const struct key_entry *
 		result = 1;
 	} else if (result >= 0) {
 		result = raftd_put(&st->remote, key, buf_span(&value), &w, e);
-		if (result > 0 && span_has_prefix(key, span_str(NOTE_KEYS)))
-			tool_warn(
-			    "job '%.*s' of dlock --once has run since the backup; its slots remain "
-			    "finished, but a run that started during the restore is not stopped",
-			    (int)(key.len - strlen(NOTE_KEYS)), key.p + strlen(NOTE_KEYS));
 	}
 	buf_done(&value);
 	key_entry_done(&now);
 	return result;
 }
 
-/* After the first error, no more records are written, and each remaining job gets a warning. */
-void restore_job_records(struct daemon_client *st, const struct live_keys *before)
+/* After the first error, no more records are written, and each remaining job is named. */
+bool restore_job_records(struct daemon_client *st, const struct live_keys *before)
 {
 	struct err e;
 	int result = 0;
@@ -148,4 +143,5 @@ void restore_job_records(struct daemon_client *st, const struct live_keys *befor
 			    (int)(old->key.len - strlen(NOTE_KEYS)),
 			    old->key.data + strlen(NOTE_KEYS), e.msg);
 	}
+	return result >= 0;
 }

@@ -26,7 +26,7 @@ void live_keys_slots(struct daemon_client *st, struct live_keys *ret);
 bool live_keys_has(const struct live_keys *list, struct span key);
 void live_keys_done(struct live_keys *list);
 
-/* Writes the job records from live_keys_slots() back after a restore, and warns if that fails. */
-void restore_job_records(struct daemon_client *st, const struct live_keys *before);
+/* Writes the job records from live_keys_slots() back after a restore.  Returns false on error. */
+bool restore_job_records(struct daemon_client *st, const struct live_keys *before);
 
 #endif

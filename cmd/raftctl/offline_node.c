@@ -204,9 +204,11 @@ static void chown_new_dir(const struct dir_swap *s)
 
 	if (dir < 0 || fstat(s->old->dir.fd, &owner) < 0 || chown_dir_and_files(dir, &owner) < 0 ||
 	    (log >= 0 && chown_dir_and_files(log, &owner) < 0))
-		tool_warn("cannot change the owner of '%s' to that of the old directory: fix this "
-		          "before you start raftd",
-		          s->old->dir.path);
+		tool_dief(
+		    TOOL_CANTCREAT,
+		    "nothing was changed: the new files cannot be given to the owner of '%s'; run "
+		    "this command as that owner or as root",
+		    s->old->dir.path);
 	file_close(&io_os, log);
 	file_close(&io_os, dir);
 }

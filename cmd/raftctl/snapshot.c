@@ -434,6 +434,7 @@ static void restore_backup(struct daemon_client *st, const char *path)
 	int fd = open_verified_backup(path, &stat);
 	struct live_keys slots = {.items = {0}};
 	struct lock_drain drain;
+	bool has_job_records;
 	struct err e;
 	int result;
 	void *p;
@@ -457,8 +458,11 @@ static void restore_backup(struct daemon_client *st, const char *path)
 	/*
 	 * The locks are free again, so the job records must be written back before anything else.
 	 */
-	restore_job_records(st, &slots);
+	has_job_records = restore_job_records(st, &slots);
 	lock_drain_end(&drain);
+	if (!has_job_records)
+		tool_dief(TOOL_UNAVAILABLE, "the keys were restored, but the records of dlock "
+		                            "--once jobs are those of the backup");
 	live_keys_done(&slots);
 	munmap(p, (size_t)stat.st_size);
 	file_close(&io_os, fd);

@@ -164,7 +164,6 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	[[ $output == *"skipped 'dlock,note/bill'"* ]]
 	dlock --once=21000d bill mkdir bill
 	run -0 raftctl snapshot restore backup
-	[[ $output == *"job 'bill' of dlock --once has run since"* && $output != *early* ]]
 	dlock --once=21000d bill mkdir bill
 	[ "$(dlock jobs --json | jq -r .name | paste -sd ' ')" = "bill early" ]
 	raftctl del dlock,note/ --recurse

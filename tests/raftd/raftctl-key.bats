@@ -318,7 +318,7 @@ is_over() { ! raftctl session info "$1" >/dev/null; }
 	[ ! -e own.key.new ]
 }
 
-@test "key change advises sending SIGHUP to a chordd that shares the key file" {
+@test "after key change, SIGHUP makes a chordd that shares the key file use the new key" {
 	start_raftd --key-file own.key
 	CHORDD_STORE=http://127.0.0.1:$(free_port)
 	export CHORDD_STORE
@@ -326,8 +326,7 @@ is_over() { ! raftctl session info "$1" >/dev/null; }
 	    --key-file own.key 2>log.ring 3>&- &
 	nodes+=("$!")
 	chordctl put k v --timeout 1m
-	CI=true run -0 raftctl key change
-	[[ $output == *chordd*SIGHUP* ]]
+	raftctl key change
 	kill -HUP "${nodes[-1]}"
 	wait_for 60 chordctl get k
 }
