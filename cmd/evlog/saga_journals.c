@@ -11,7 +11,6 @@
 #include "evlog/read/read.h"
 #include "os/access/untrusted.h"
 #include "sagarun/journal/record.h"
-#include "tool/tool.h"
 
 #define PREFIX_LEN (sizeof(SAGA_STREAM_PREFIX) - 1)
 
@@ -35,59 +34,10 @@ int saga_journal_require_format(struct evlog *s, const struct event *ev, struct 
 	                                                                : 0;
 }
 
-static int is_unfinished_saga(struct evlog *s, struct span stream, struct err *e)
-{
-	struct frame head;
-	int r = evlog_stream_head(s, stream, evlog_durable(s), &head, e);
-
-	if (r <= 0)
-		return r < 0 && e->code != EVLOG_DELETED ? -1 : 0;
-	return is_saga_record(head.type) && !span_is(head.type, span_str("SagaEnded"));
-}
-
-int saga_journal_is_needed(struct evlog *s, struct span stream, struct err *e)
-{
-	int r = 0;
-
-	if (!has_journal_name(stream))
-		return 0;
-	/*
-	 * Also check the outer sagas.  The id of an inner saga is the id of its outer saga, a dot,
-	 * and the name of the step.
-	 */
-	for (size_t len = PREFIX_LEN + 1; r == 0 && len <= stream.len; len++)
-		if (len == stream.len || stream.p[len] == '.')
-			r = is_unfinished_saga(s, (struct span){stream.p, len}, e);
-	return r;
-}
-
 bool saga_journal_is_removal(const struct frame *deletion)
 {
 	return has_journal_name(deletion->stream) &&
 	       saga_is_removal_id(deletion->id, deletion->version);
-}
-
-static int warn_of_journal(const struct frame *head, void *selector, struct err *e)
-{
-	(void)e;
-	if (!has_journal_name(head->stream) || !is_saga_record(head->type) ||
-	    !evlog_selector_matches(*(const struct span *)selector, head->stream))
-		return 0;
-	tool_warn(
-	    "the rule applies to journals of sagas, such as '%.*s', and sagarun cannot read a "
-	    "journal whose first events are hidden; remove the rule with --none, and use "
-	    "'sagarun gc' for old sagas",
-	    (int)head->stream.len, head->stream.p);
-	return 1;
-}
-
-void saga_journals_warn_of_rule(struct evlog *s, struct span selector)
-{
-	const size_t fixed = selector.len - (selector.p[selector.len - 1] == '*');
-	struct err ignored;
-
-	if (memcmp(selector.p, SAGA_STREAM_PREFIX, fixed < PREFIX_LEN ? fixed : PREFIX_LEN) == 0)
-		(void)evlog_each_stream(s, evlog_durable(s), warn_of_journal, &selector, &ignored);
 }
 
 /*

@@ -9,12 +9,6 @@
 #include "evlog/store/store.h"
 
 /*
- * Returns 1 if the stream is the journal of a saga that has not ended, or of one of its inner
- * sagas, which may still have to be undone; 0 if not; -1 on error.
- */
-int saga_journal_is_needed(struct evlog *s, struct span stream, struct err *e);
-
-/*
  * Call this before importing an event.  An export does not say which format its store had, so each
  * record of a saga needs the newest; see evlog_require_format().
  */
@@ -22,9 +16,6 @@ int saga_journal_require_format(struct evlog *s, const struct event *ev, struct 
 
 /* Returns true if sagarun has written this deletion to remove a saga. */
 bool saga_journal_is_removal(const struct frame *deletion);
-
-/* Warns if a retention rule with this selector applies to a journal. */
-void saga_journals_warn_of_rule(struct evlog *s, struct span selector);
 
 /* Removes the files with the long outputs of sagas whose journals were deleted permanently. */
 int saga_journals_remove_erased_outputs(struct evlog *s, struct err *e);

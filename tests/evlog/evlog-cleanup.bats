@@ -144,20 +144,6 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	[ "$(stat -c '%a %u %g' m m/a)" = "$before" ]
 }
 
-@test "a rebuild warns if compact has removed events of its streams" {
-	sum_model
-	fill other 1 3
-	evlog retain other --max-count 1
-	evlog compact -q
-	run -0 --separate-stderr into_db s --rebuild
-	[ -z "$stderr" ]
-	evlog retain s --max-count 2
-	evlog compact -q
-	run -0 --separate-stderr into_db s --rebuild
-	[[ $stderr == *"compact has removed events from 1 of its streams, such as 's'"* ]]
-	[ "$(sqlite3 app.db 'select n from a')" = 9 ]
-}
-
 # --- Data that compact keeps ---
 
 # bats test_tags=quick
@@ -168,31 +154,10 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	run -0 --separate-stderr evlog compact -q
 	[[ $stderr == *"2 events"*"parked"* ]]
 	[ "$(numbers 's*')" = '3 4 5' ]
-	run -0 --separate-stderr evlog compact --force --dry-run
-	[[ $stderr == *"--force removes 2 events that are parked"* ]]
+	[ "$(evlog compact --force --dry-run | tail -n 1 | jq .events)" = 2 ]
 	evlog rm -q '$parked-c'
 	evlog compact -q
 	[ "$(numbers 's*')" = 5 ]
-}
-
-@test "compact --force names the consumer that loses events" {
-	fill s 1 3
-	evlog cursor set c 0
-	evlog retain s --max-count 1
-	run -0 --separate-stderr evlog compact -q --force
-	[[ $stderr == *"--force removes 2 events that consumer 'c' has not seen" ]]
-}
-
-@test "cursor rm warns if the consumer has not yet read some expired events" {
-	fill s 1 3
-	evlog cursor set c 0
-	evlog cursor set c2 0
-	evlog cursor set current 3
-	evlog retain s --max-count 1
-	run -0 --separate-stderr evlog cursor rm current
-	[ -z "$stderr" ]
-	run -0 --separate-stderr evlog cursor rm c
-	[[ ${#stderr_lines[@]} -eq 1 && $stderr == *"'c' has not seen 2 hidden events"* ]]
 }
 
 @test "a retention rule keeps the journals of an unfinished saga and its nested saga" {
@@ -201,19 +166,11 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	    {"id":"ship","run":"false"}]}' >p.json
 	run sagarun run p.json -i p1 -w 0
 	run -0 --separate-stderr evlog retain '*' --max-count 1
-	[[ $stderr == *"applies to journals of sagas"* ]]
 	run -0 --separate-stderr evlog compact
-	[[ $stderr == *"of unfinished sagas stay"* ]]
 	[ "$(jq .events <<<"$output")" = 0 ]
-	evlog retain '*' --none
 	sagarun signal p1 go
 	run -1 sagarun resume p1
 	[ -f refunded ]
-	run -0 --separate-stderr evlog rm -q saga-p1
-	[ -z "$stderr" ]
-	run sagarun run p.json -i p2 -w 0
-	run -0 --separate-stderr evlog rm -q saga-p2
-	[[ $stderr == *"journal of an unfinished saga"* ]]
 }
 
 # --- Data that compact erases completely ---
@@ -278,8 +235,8 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 
 	echo "a fragment" >s/lost/0000000000000001-00000100.0
 	evlog rm --hard -q v
-	run -0 --separate-stderr evlog compact -q
-	[[ $stderr == *"'lost/0000000000000001-00000100.0'"*"may contain deleted data"* ]]
+	run -8 --separate-stderr evlog compact -q
+	[[ $stderr == *"cannot erase 'lost/0000000000000001-00000100.0'"* ]]
 }
 
 @test "compact removes temporary files of a killed backup or repair, but not of a running backup" {
@@ -338,21 +295,6 @@ into_store() { evlog project "$1" -j a.jq --into "sqlite:s/$1.db" --schema a.sql
 	evlog rm --hard -q u
 	wait_for 60 grep -q 'applied.*03"' status
 	run -1 grep -laF "$secret" app.db*
-}
-
-@test "compact warns if a read model in the store's directory may still hold erased data" {
-	copy_model
-	into_store inside
-	into_db
-	evlog rm --hard -q u
-	into_store inside
-	into_db
-	run -0 --separate-stderr evlog compact -q
-	[[ ${#stderr_lines[@]} -eq 1 && $stderr == *"/s/inside.db' is inside the store"* ]]
-	into_store inside --rebuild
-	is_nowhere "$secret"
-	run -0 --separate-stderr evlog compact -q
-	[ -z "$stderr" ]
 }
 
 @test "compact removes the long outputs of a permanently deleted saga" {

@@ -89,7 +89,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	define '{type: "A", data: [1, 2 | reject(. == 1)]}' 'def reject(f): select(f | not);'
 	exits_with 0 --dry-run
 	[ "$output" = '{"type":"A","data":[2]}' ]
-	define '"no" | reject' 'def reject: halt_error(1);'
+	define '"no" | reject' 'def reject: halt_error(13);'
 	exits_with 13
 	echo 'def why: "no";' >m.jq
 	define 'reject(m::why)' $'# a; "\nmodule {a: "#\\";"}; \nimport "m" as m;'
@@ -134,7 +134,7 @@ store_is_empty() { [ "$(evlog head)" -eq 0 ]; }
 	run -1 evlog test spec -e a.jq
 	[[ $output == *'cannot be added'* ]]
 	# A program takes precedence over the function.
-	evlog test spec -e a.jq -- false
+	evlog test spec -e a.jq -- sh -c 'exit 13'
 }
 
 # bats test_tags=quick

@@ -272,6 +272,7 @@ folds() {
 }
 
 @test "events hidden by a retention rule are not folded, not even through a snapshot" {
+	echo 'def partial: true;' >>sum.jq
 	fill a 1 40
 	evlog fold a -e sum.jq --snapshot-every 10
 	evlog retain a --before 30

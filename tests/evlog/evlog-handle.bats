@@ -123,15 +123,13 @@ appends() {
 }
 
 # bats test_tags=quick
-@test "DECIDE rejects with status 1 to 9: handle exits 13 with its message and writes nothing" {
+@test "DECIDE rejects with status 13: handle exits 13 with its message and writes nothing" {
 	evlog init
-	for code in 1 2 5 9; do
-		printf 'cat >/dev/null\necho "the cart is closed" >&2\nexit %s\n' $code | script no
-		run -13 --separate-stderr handle a -i "c-$code" -- ./no
-		[ "$stderr" = "the cart is closed" ]
-		[ -z "$output" ]
-	done
-	printf 'jq -c "{type: \\"T\\"}"\nexit 1\n' | script no
+	printf 'cat >/dev/null\necho "the cart is closed" >&2\nexit 13\n' | script no
+	run -13 --separate-stderr handle a -i c-1 -- ./no
+	[ "$stderr" = "the cart is closed" ]
+	[ -z "$output" ]
+	printf 'jq -c "{type: \\"T\\"}"\nexit 13\n' | script no
 	run -13 handle a -- ./no
 	head_is 0
 	# A command that was rejected may be accepted later, under the same id.
@@ -144,7 +142,7 @@ appends() {
 	for code in 10 64 71 126 127 255; do
 		printf 'jq -c "{type: \\"T\\"}"\nexit %s\n' $code | script fails
 		run -71 --separate-stderr handle a -i c -- ./fails
-		[ "$stderr" = "evlog: './fails' exited with status $code; nothing was written" ]
+		[[ $stderr == "evlog: './fails' exited with status $code; nothing was written"* ]]
 	done
 	for signal in KILL SEGV TERM; do
 		printf 'jq -c "{type: \\"T\\"}"\nkill -%s $$\n' $signal | script fails
@@ -245,7 +243,7 @@ no event'
 	script never <<<'echo x >>ran'
 	want='{"stream":"a","first":"0","last":"0","sequence":"00000000000000000001","count":0'
 	for decide in ./count ./never ./none; do
-		run -0 --separate-stderr handle a -i c-1 -- "$decide" another
+		run -0 --separate-stderr handle a -i c-1 -- "$decide"
 		[ "$output" = "$want"',"known":1,"duplicate":true,"durable":true}' ]
 		[ -z "$stderr" ]
 	done
@@ -263,7 +261,7 @@ no event'
 {"type":"C"}'
 	handle a -q -i c-1 -- ./says
 	[ "$(evlog read a | jq -r .id | paste -sd ' ')" = "c-1:0 mine c-1:2" ]
-	[ "$(evlog read '$handled-a' -o tsv | cut -f 2-)" = \
+	[ "$(evlog read '$handled-a' -o tsv | cut -f 2- | sed 's/,"command":"[^"]*"//')" = \
 	    $'$handled-a\t0\tevlog.handled\tc-1\t{"version":"2","count":3}' ]
 	run -0 handle a -i c-1 -- ./says
 	[ "$(receipt)" = "0 2 3 0 3 true" ]
@@ -413,7 +411,7 @@ no event'
 	run -0 handle a -i c -- ./slow
 	[ "$(receipt)" = "- 3 4 0 - false" ]
 	[ "$(jq -r .version runs | paste -sd ' ')" = "2 3" ]
-	[ "$(evlog read '$handled-a' -o data)" = \
+	[ "$(evlog read '$handled-a' -o data | jq -c 'del(.command)')" = \
 	    '{"version":"3","count":0,"sequence":"00000000000000000004"}' ]
 }
 
@@ -494,7 +492,7 @@ no event'
 
 @test "20 concurrent commands on one stream each succeed or are rejected, with no lost update" {
 	script odd <<-'END'
-	jq -c 'if .command % 5 == 0 then "no\n" | halt_error(1)
+	jq -c 'if .command % 5 == 0 then "no\n" | halt_error(13)
 	    else {type: "Counted", data: {from: .state.n}} end'
 	END
 	evlog init
@@ -632,7 +630,7 @@ turns() {
 	# The line is longer than a pipe holds.
 	head -c 3000000 /dev/zero | tr '\0' x | sed 's/.*/"&"/' >big.json
 	run -0 handle a -q --command big.json -- ./deaf
-	script deaf <<<'exec <&-; exit 3'
+	script deaf <<<'exec <&-; exit 13'
 	run -13 handle a -q --command big.json -- ./deaf
 	[ "$(evlog version a)" = 0 ]
 }
@@ -661,7 +659,7 @@ turns() {
 	echo '{"type":"T"}'
 	exec >&-
 	sleep 0.2
-	exit 4
+	exit 13
 	END
 	run -13 handle a -- ./closes
 	head_is 0

@@ -107,7 +107,7 @@ teardown() { evlog_teardown; }
 	[ "$(evlog head)" = 00000000000000000004 ]
 	run -12 evlog append --batch --check a=none <<<'{"stream":"b","type":"T"}'
 	[ "$(evlog version b)" = none ]
-	[ "$(evlog read --all | wc -l)" -eq 4 ]
+	[ "$(evlog read --all | wc -l)" -eq 1 ]
 }
 
 @test "read - prints the other streams and names the permanently deleted stream" {
@@ -145,19 +145,19 @@ teardown() { evlog_teardown; }
 	evlog rm -q c
 	evlog export >all
 	evlog -s new import -q all 2>/dev/null
-	keep='del(.recordedtime, .source)'
+	keep='del(.recordedtime, .source, .sequence)'
 	cmp <(evlog -s new export | jq -c "$keep") <(jq -c "$keep" all)
 	[ "$(evlog -s new read a -o data | digits)" = "2 3 4 5" ]
 	[ "$(evlog -s new version a)" = 7 ]
 	[ "$(evlog -s new version c)" = none ]
 	run -12 evlog -s new version b
-	[ "$(evlog -s new import all | jq -c '[.count, .known]')" = "[0,14]" ]
+	[ "$(evlog -s new import all | jq -c '[.count, .known]')" = "[0,12]" ]
 	evlog -s new verify --deep
 	# A deletion event that is copied to another stream with append does not delete that stream.
 	evlog read --all | jq -c 'del(.id)' | evlog append copy -q
-	[ "$(evlog read copy | wc -l)" -eq 14 ]
+	[ "$(evlog read copy | wc -l)" -eq 12 ]
 	evlog export copy | evlog -s other import -q 2>/dev/null
-	[ "$(evlog -s other read copy | wc -l)" -eq 14 ]
+	[ "$(evlog -s other read copy | wc -l)" -eq 12 ]
 }
 
 # bats test_tags=quick
@@ -236,10 +236,10 @@ teardown() { evlog_teardown; }
 	[ "$(evlog version a)" = 2 ]
 }
 
-@test "retention rules survive export and import" {
+@test "retention rules survive a move" {
 	fill a 1 9
 	evlog retain a --max-count 2
-	evlog export | evlog -s new import -q 2>/dev/null
+	evlog export --move | evlog -s new import --move -q 2>/dev/null
 	[ "$(evlog -s new read a -o data | digits)" = "8 9" ]
 }
 
@@ -348,7 +348,6 @@ small_segments() { evlog init --segment-size 16K; }
 	[ "$(evlog read --all | jq -r 'select(.subject == "a" and .type == "T").data.n' |
 	    paste -sd ' ')" = "$(seq -s ' ' 6 20)" ]
 	run -0 --separate-stderr evlog compact --force
-	[[ $stderr == *"--force removes "*" has not seen" ]]
 	[ "$(jq .events <<<"$output")" = 15 ]
 	evlog verify --deep
 }
@@ -382,7 +381,7 @@ small_segments() { evlog init --segment-size 16K; }
 	evlog compact --dry-run
 	fill a 4 4
 	stop "$holder"
-	[ "$(evlog compact -w 100ms | jq .events)" = 4 ]
+	[ "$(evlog compact -w 100ms | jq .events)" = 3 ]
 }
 
 @test "compact leaves a damaged store as it is" {
@@ -400,7 +399,7 @@ small_segments() { evlog init --segment-size 16K; }
 @test "cursors, snapshots and reader positions stay valid after compaction" {
 	small_segments
 	fill a 1 200
-	echo 'def init: 0; def evolve($e): . + $e.data.n;' >sum.jq
+	echo 'def partial: true; def init: 0; def evolve($e): . + $e.data.n;' >sum.jq
 	[ "$(evlog fold a -e sum.jq --snapshot-every 50)" = 20100 ]
 	evlog retain a --max-count 20
 	[ "$(evlog fold a -e sum.jq)" = 3810 ]

@@ -81,8 +81,8 @@ project_both() {
 	project_both a
 	expire a
 	rm -r db m
-	[ "$(project_both a 2>&1 | grep -c 'compact has removed events')" = 2 ]
-	[ -z "$(project_both a 2>&1)" ]
+	run project_both a
+	[[ $status -eq 78 && $output == *"the first events of 'a' have expired"* ]]
 }
 
 @test "a rebuild saves the old model if a restore has lost events that the model contains" {
@@ -152,12 +152,11 @@ project_both() {
 	run ! compgen -G '*.kept-*'
 }
 
-@test "a projection into a cmd: target warns on a replay if compact has removed events" {
+@test "a projection into a cmd: target refuses a replay if compact has removed events" {
 	is_silent evlog project p a -j a.jq --into cmd:cat
 	expire a
 	evlog cursor set p 0
-	warns 'compact has removed' evlog project p a -j a.jq --into cmd:cat
-	[ ${#lines[@]} = 2 ]
+	run -78 evlog project p a -j a.jq --into cmd:cat
 }
 
 # bats test_tags=quick
@@ -173,42 +172,6 @@ project_both() {
 	is_silent evlog consume trigger a -n 1000 -- true
 }
 
-# bats test_tags=quick
-@test "fold and handle warn once if a retention rule hides the first events of the stream" {
-	evlog rm a
-	fill a 6 9
-	evlog retain a --max-count 100 --max-age 1d
-	is_silent evlog fold a -e count.jq
-	evlog retain a --max-count 2
-	warns 'rule hides' evlog fold a -e count.jq
-	[ "$output" = 2 ]
-	is_silent evlog fold a -e count.jq
-	evlog retain a --max-age 1ms
-	warns 'rule hides' evlog handle a -e count.jq --init 1 -- true
-}
-
-# bats test_tags=quick
-@test "in CI, every decision on a stream with hidden or removed events warns" {
-	fill b 1 5
-	fill c 1 5
-	evlog rm -q c
-	fill c 6 7
-	evlog retain a --max-count 2
-	evlog retain b --max-count 2
-	for stream in a b a; do
-		CI=true warns "'$stream': a retention rule" evlog handle $stream -e count.jq -- true
-	done
-	CI=true is_silent evlog handle c -e count.jq -- true
-	evlog compact -q
-	evlog retain a --none
-	for stream in a b a; do
-		CI=true warns "'$stream': compaction" evlog handle $stream -e count.jq -- true
-	done
-	CI=true is_silent evlog handle c -e count.jq -- true
-	CI=true warns "'a': compaction" evlog fold a -e count.jq
-	is_silent evlog handle a -e count.jq -- true
-}
-
 @test "an age without a unit is refused if it decides what is removed" {
 	export SAGARUN_STORE=$PWD/sagas SAGARUN_KEYS=$PWD/keys
 	sagarun run first -i first -- true
@@ -221,52 +184,15 @@ project_both() {
 	is_silent sagarun gc --older 0
 }
 
-@test "handle warns if 'sh SCRIPT' causes the script's name to be taken as command data" {
-	printf '#!/bin/sh\njq -c "{type: \\"T\\", data: .command}"\n' >add
-	echo 'echo "{\"type\":\"T\",\"data\":$1}"' >by-argument
-	chmod +x add
-	is_silent evlog handle a -e count.jq -- ./add add '{}'
-	is_silent evlog handle a -e count.jq -- sh by-argument '{}'
-	warns 'use --command' evlog handle a -e count.jq -- sh add '{}'
-	[ "$(evlog tail a -n 1 -o data)" = '["add","{}"]' ]
-}
-
-@test "handle warns if a rejection looks like a syntax or run-time error in the handler" {
-	for script in 'jq {' 'jq .state.x' 'dash missing' 'if'; do
-		run -13 evlog handle a -e count.jq -- sh -c "$script"
-		[[ $output == *'seems to have failed'* ]]
-	done
-	run -13 evlog handle a -e count.jq -- jq 'error("user exists")'
-	[ ${#lines[@]} = 1 ]
-	printf '{"when":%s,"rejected":true}\n' 1 2 >spec
-	warns 'seems to have failed' evlog test spec -e count.jq -- jq '{'
-}
-
 # bats test_tags=quick
-@test "importing the exports of several stores skips their retention rules, with a warning" {
+@test "importing the exports of several stores skips their retention rules" {
 	for host in x y; do
 		mkdir $host
 		EVLOG_STORE=$host/s fill $host 1 50
 		EVLOG_STORE=$host/s expire '*'
 		evlog export -s $host/s >exported
-		warns 'were not imported' evlog import exported
 		is_silent evlog import exported
 	done
 	evlog compact -q
 	[ "$(numbers --all)" = '1 2 3 4 5 49 50 49 50' ]
-}
-
-@test "import into a copy applies new retention rules from a partial or compacted export" {
-	fill b 1 5
-	for copy in partial whole; do evlog export | evlog import -s $copy; done
-	fill b 6 6
-	evlog retain '*' --max-count 2
-	evlog read --all --after 10 | evlog import -s partial
-	[ "$(numbers a -s partial)" = '4 5' ]
-	evlog consume -s whole c b -- sh -c 'exit 65'
-	fill a 6 7
-	evlog compact -q
-	evlog export >exported
-	is_silent evlog import -s whole exported
-	[ "$(numbers a -s whole)" = '6 7' ]
 }

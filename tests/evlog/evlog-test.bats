@@ -14,7 +14,7 @@ setup() {
 	END
 	script add <<-'END'
 	jq -c 'if .state.open then {type: "Added", data: .command}
-	    else "the cart is closed\n" | halt_error(1) end'
+	    else "the cart is closed\n" | halt_error(13) end'
 	END
 }
 
@@ -184,7 +184,7 @@ shows() {
 }
 
 @test "a setting in a specification file, including init, applies from its line onward" {
-	script no <<<'echo never >&2; exit 1'
+	script no <<<'echo never >&2; exit 13'
 	spec <<-'END'
 	{"given":[OPEN],"when":{},"then":[{"type":"Added"}]}
 	{"decide":["./no"]}
@@ -226,7 +226,7 @@ shows() {
 	spec <<<'{"name":"a # skip\nok 7 - b","state":{"open":false,"total":0}}'
 	run -0 evlog test cart.spec
 	[ "$output" = "ok 1 - a   skip ok 7 - b"$'\n'1..1 ]
-	script add <<<'printf "first\nnot ok 2 - second\n" >&2; exit 1'
+	script add <<<'printf "first\nnot ok 2 - second\n" >&2; exit 13'
 	shows '#   got: a rejection: first
 #   not ok 2 - second' <<<'{"when":{}}'
 }

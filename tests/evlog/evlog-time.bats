@@ -136,12 +136,12 @@ kept_at() { faketime -f "$1" evlog read s -o data | digits; }
 	local age stream guide=$BATS_TEST_DIRNAME/../../docs/evlog/README.md
 	needs_clock
 	for age in 3000 100 10 0; do
-		for stream in log-web audit-login; do
+		for stream in log-web log-audit; do
 			faketime -f "-${age}d" evlog append "$stream" -q -t T -d "n:=$age"
 		done
 	done
 	CI=true run -0 sh -ec "$(sed -n '/^## Remove old events/,/^## /{/^evlog /p}' "$guide")"
 	[ -z "$output" ]
-	[ "$(numbers 'log-*')" = '10 0' ]
-	[ "$(numbers 'audit-*')" = '100 10 0' ]
+	[ "$(numbers 'log-web*')" = '10 0' ]
+	[ "$(numbers 'log-audit*')" = '100 10 0' ]
 }

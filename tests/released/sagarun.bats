@@ -79,7 +79,8 @@ release_refuses() {
 @test "both versions share the release's schemas until shoal upgrade" {
 	postgres_start
 	export SAGARUN_STORE="$POSTGRES_URL?store=sagas" EVLOG_STORE=$POSTGRES_URL
-	echo '{upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
+	echo 'def partial: true;
+	    {upsert: "last", key: {id: .subject}, set: {value: .data}}' >last.jq
 	echo 'create table last (id text primary key, value int);' >last.sql
 	for version in with_old env with_old; do
 		echo 1 | $version evlog append -q item -t T

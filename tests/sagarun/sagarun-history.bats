@@ -129,13 +129,6 @@ has_summary() { [ -s "$(local_dir)/summary" ]; }
 	has_summary
 }
 
-@test "list reports journals that a retention rule has truncated, despite cached job counts" {
-	has_counts 'mail committed 100'
-	evlog retain -s "$SAGARUN_STORE" 'saga-*' --max-count 2
-	fails_with 74 'skipping saga' sagarun list --state stuck
-	fails_with 74 'skipping saga' sagarun list
-}
-
 @test "after list has found a damaged journal, list --state also fails despite cached job counts" {
 	local segment
 	! is_on_postgres || skip 'by design: a server has no segment files'

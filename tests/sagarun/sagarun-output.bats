@@ -101,14 +101,6 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	has_kept
 }
 
-@test "evlog compact removes saved output that has outlived its job" {
-	run_job a 'echo a'
-	run_job b 'echo b'
-	evlog retain saga-a --max-count 1
-	evlog compact
-	has_kept b
-}
-
 # bats test_tags=quick
 @test "by default, a worker saves job output in a private store but not in a shared store" {
 	submit a t

@@ -47,22 +47,19 @@ after_days() {
 	evlog verify --deep
 }
 
-@test "gc erases no other stream, and no event that only a retention rule hides" {
+@test "gc erases no other stream, even if a retention rule selects all streams" {
 	local stream
 	for stream in order saga-mine; do
 		evlog append -q $stream -t Mine -d "text=$stream-secret"
 		evlog rm -q $stream
 	done
-	submit hidden t hidden-secret
-	drain t -- true
 	submit old u old-secret
 	drain u -- true
-	evlog retain saga-hidden --max-count 1
+	evlog retain '*' --max-count 1
 	run sagarun gc --older 0
 	lacks old-secret
 	stores order-secret
 	stores saga-mine-secret
-	stores hidden-secret
 }
 
 @test "gc keeps the records that a consumer has not read, and says so" {

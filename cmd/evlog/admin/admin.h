@@ -30,6 +30,5 @@ extern const struct opt compact_options[];
 int rm_run(struct opts *o);
 int retain_run(struct opts *o);
 int compact_run(struct opts *o);
-void warn_of_released_events(struct evlog *s, const char *cursor, bool with_members);
 
 #endif

@@ -6,15 +6,13 @@
 #include "admin.h"
 #include "append/append.h"
 #include "evlog.h"
-#include "evlog/cursor/cursor.h"
-#include "evlog/cursor/modelref.h"
 #include "evlog/read/retain.h"
+#include "evlog/read/snapshot.h"
 #include "evlog/shrink/shrink.h"
 #include "handle/handled.h"
 #include "read/read.h"
 #include "saga_journals.h"
 #include "store_option.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/report/json_row.h"
 #include "util.h"
@@ -36,7 +34,7 @@ const struct opt retain_options[] = {
 
 const struct opt compact_options[] = {
     {OPT_DRY_RUN, "dry-run", NULL, NULL, "only print what would be removed"},
-    {OPT_FORCE, "force", NULL, NULL, "also remove events that consumers or sagas still need"},
+    {OPT_FORCE, "force", NULL, NULL, "also remove events that consumers still need"},
     {'q', "quiet", NULL, NULL, "print no total"},
     {0},
 };
@@ -96,20 +94,25 @@ static void delete_handled_ids(struct evlog *s, struct span stream)
 	free(w);
 }
 
+static int remove_stream_snapshot(const struct snapshot_info *info, void *writer, struct err *e)
+{
+	const struct writer *w = writer;
+
+	return span_is(info->stream, w->parser.stream) ? snapshot_remove(w->store, info->name, e)
+	                                               : 0;
+}
+
 static void delete_stream(struct writer *w, enum deletion how)
 {
 	const struct span stream = w->parser.stream;
 	struct err ignored;
-	const bool is_journal = saga_journal_is_needed(w->store, stream, &ignored) > 0;
 
 	write_system_event(w, FRAME_DELETED_TYPE, span_str("null"), how);
-	if (is_journal)
-		tool_warn(
-		    "'%.*s' was the journal of an unfinished saga, whose steps can no longer be "
-		    "continued or undone",
-		    (int)stream.len, stream.p);
-	if (how == DELETES_HARD)
-		delete_handled_ids(w->store, stream);
+	if (how != DELETES_HARD)
+		return;
+	delete_handled_ids(w->store, stream);
+	/* A role without the right to remove snapshots leaves them to the next compaction. */
+	(void)snapshot_each(w->store, remove_stream_snapshot, w, &ignored);
 }
 
 int rm_run(struct opts *o)
@@ -152,7 +155,6 @@ int rm_run(struct opts *o)
 /* ---- retain */
 
 struct retain {
-	struct evlog *store;
 	struct retain_rule rule; /* The rule given on the command line. */
 	bool sets, none;
 	struct buf data, current; /* JSON of the new rule, and of the rule that is in effect. */
@@ -181,49 +183,12 @@ static void parse_retention_selector(struct retain *r, const char *operand)
 	query_init(&q);
 	query_parse_selector(&q, operand);
 	query_done(&q);
-	if (strcmp(operand, RETAIN_STREAM) == 0)
-		tool_usage("stream '%s' holds the retention rules, so no rule can apply to it",
-		           operand);
 	r->rule.selector = span_str(operand);
-}
-
-static void print_rule_conflict(const struct retain_rule *wide, const struct retain_rule *narrow,
-                                bool is_new)
-{
-	const enum retain_conflict conflict = retain_find_conflict(wide, narrow);
-	const bool says_to_keep = narrow->max_age.len > 0 || narrow->max_count > 0;
-	struct buf json = {0};
-
-	if (conflict == RETAIN_NO_CONFLICT)
-		return;
-	/*
-	 * The user may want limits of different kinds to apply together.  Outside a terminal or CI,
-	 * the warning therefore appears only when the narrower rule is added.
-	 */
-	if (conflict == RETAIN_OTHER_LIMIT && !(is_new && says_to_keep) && !ci_has_log())
-		return;
-	retain_rule_put_json(&json, wide);
-	out_check_memory(&json);
-	tool_warn("'%.*s' also loses the events that the rule %.*s expires, because all matching "
-	          "rules apply; to keep them, replace that rule by rules for the other streams",
-	          (int)narrow->selector.len, narrow->selector.p, (int)json.len, json.data);
-	buf_done(&json);
-}
-
-static void warn_of_rule_conflict(const struct retain_rule *wide, const struct retain_rule *narrow)
-{
-	print_rule_conflict(wide, narrow, false);
-}
-
-static int warn_of_overlapping_rule(const struct retain_rule *other, void *arg, struct err *e)
-{
-	const struct retain *r = arg;
-	const bool is_new = !span_is(buf_span(&r->current), buf_span(&r->data));
-
-	(void)e;
-	print_rule_conflict(&r->rule, other, is_new);
-	print_rule_conflict(other, &r->rule, is_new);
-	return 0;
+	if (r->sets && retain_is_exempt(r->rule.selector) && strcmp(operand, "$*") != 0)
+		tool_usage(
+		    "no rule can apply to '%s', because sagas and internal streams need all their "
+		    "events; use 'sagarun gc' for old sagas, or select '$handled-*'",
+		    operand);
 }
 
 /* Prints a retention rule, unless the command line asks for the rule of a different selector. */
@@ -240,7 +205,6 @@ static int print_retention_rule(const struct retain_rule *rule, void *arg, struc
 		return -1;
 	tool_write(r->data.data, r->data.len);
 	r->none = false;
-	evlog_each_wider_rule(r->store, rule, warn_of_rule_conflict);
 	return 0;
 }
 
@@ -300,19 +264,15 @@ int retain_run(struct opts *o)
 		tool_usage("--none removes a rule and cannot be combined with limits");
 	if (o->operand_count > 0)
 		parse_retention_selector(&r, o->operands[0]);
-	r.store = s = open_event_store(&store);
+	s = open_event_store(&store);
 	if (r.sets || r.none) {
 		status = set_retention_rule(&r, s);
-		if (r.sets)
-			saga_journals_warn_of_rule(s, r.rule.selector);
 	} else {
 		r.none = r.rule.selector.len > 0;
 		if (evlog_each_rule(s, print_retention_rule, &r, &e) < 0)
 			tool_fail(&e);
 		status = r.none ? TOOL_NO : TOOL_OK;
 	}
-	if (r.sets || r.none)
-		(void)evlog_each_rule(s, warn_of_overlapping_rule, &r, &e);
 	evlog_close(s);
 	buf_done(&r.data);
 	buf_done(&r.current);
@@ -321,7 +281,7 @@ int retain_run(struct opts *o)
 
 /* ---- compact */
 
-static int warn_of_retained_events(const struct compact_held *h, void *arg, struct err *e)
+static int report_kept_events(const struct compact_held *h, void *arg, struct err *e)
 {
 	const uintmax_t events = h->events, bytes = h->bytes;
 
@@ -331,83 +291,22 @@ static int warn_of_retained_events(const struct compact_held *h, void *arg, stru
 		tool_warn("consumer '%s' is at %020ju: %ju events (%ju bytes) that it has not seen "
 		          "stay; --force removes them",
 		          h->cursor, (uintmax_t)h->sequence, events, bytes);
-	else if (h->reason == HELD_BY_PARKING)
+	else
 		tool_warn(
 		    "%ju events (%ju bytes) stay because they are parked or follow a parked "
 		    "event; 'evlog cursor ls' shows the consumers, and --force removes the events",
 		    events, bytes);
-	else
-		tool_warn(
-		    "%ju events (%ju bytes) of unfinished sagas stay; remove the retention rule "
-		    "that hides them, so that the sagas can continue",
-		    events, bytes);
 	return 0;
 }
 
-static int warn_of_forced_removal(const struct compact_held *h, void *arg, struct err *e)
+static int report_unreadable_file(const char *file, void *status, struct err *e)
 {
-	(void)arg;
 	(void)e;
-	if (h->reason == HELD_BY_CURSOR)
-		tool_warn("--force removes %ju events that consumer '%s' has not seen",
-		          (uintmax_t)h->events, h->cursor);
-	else
-		tool_warn("--force removes %ju events %s", (uintmax_t)h->events,
-		          h->reason == HELD_BY_PARKING ? "that are parked or follow a parked event"
-		                                       : "of unfinished sagas");
-	return 0;
-}
-
-static void preview_forced_compaction(struct evlog *s)
-{
-	const struct compact_hooks hooks = {.held = warn_of_forced_removal,
-	                                    .is_needed = saga_journal_is_needed};
-	struct compact_total total;
-	struct err ignored; /* --force must work even if the cursors cannot be read. */
-
-	(void)evlog_compact(s, true, false, &hooks, &total, &ignored);
-}
-
-struct removed_cursor {
-	const char *name;
-	bool with_members;
-};
-
-static int warn_of_released_by_cursor(const struct compact_held *h, void *arg, struct err *e)
-{
-	const struct removed_cursor *c = arg;
-	const size_t len = strlen(c->name);
-
-	(void)e;
-	if (h->reason == HELD_BY_CURSOR && strncmp(h->cursor, c->name, len) == 0 &&
-	    (h->cursor[len] == '\0' || (c->with_members && h->cursor[len] == '@')))
-		tool_warn("consumer '%s' has not seen %ju hidden events; without its cursor, "
-		          "compact will remove them",
-		          h->cursor, (uintmax_t)h->events);
-	return 0;
-}
-
-/*
- * Warns if removing a cursor will let compaction delete hidden events that its consumer has not
- * seen.  Called before the cursor is removed.
- */
-void warn_of_released_events(struct evlog *s, const char *cursor, bool with_members)
-{
-	struct removed_cursor c = {.name = cursor, .with_members = with_members};
-	const struct compact_hooks hooks = {.held = warn_of_released_by_cursor, .arg = &c};
-	struct compact_total total;
-	struct err ignored; /* Removing a cursor must also work in a damaged store. */
-
-	(void)evlog_compact(s, true, false, &hooks, &total, &ignored);
-}
-
-static int warn_of_unreadable(const char *file, void *arg, struct err *e)
-{
-	(void)arg;
-	(void)e;
-	tool_warn("'lost/%s' in the store has damaged lines that may contain deleted data; remove "
-	          "the file if you do not need it for recovery",
-	          file);
+	tool_warn(
+	    "cannot erase 'lost/%s' in the store, because its damaged lines may belong to any "
+	    "stream; remove the file if you do not need it for recovery",
+	    file);
+	*(int *)status = STATUS_DAMAGED;
 	return 0;
 }
 
@@ -437,54 +336,14 @@ static int print_segment_counts(const struct compact_part *p, void *arg, struct 
 	return 0;
 }
 
-/*
- * Warns if a read model inside the store may still hold data of permanently deleted streams.  evlog
- * cannot remove that data, because only the projection's program knows which rows came from a
- * stream.
- */
-static int warn_of_erased_data_in_model(const struct cursor_id *id,
-                                        const struct cursor_state *state, bool held, void *store,
-                                        struct err *e)
-{
-	const char *dir = evlog_dir_path(store);
-	struct buf target = {0};
-	const char *colon =
-	    modelref_read(store, id->name, &target, e) > 0 ? strchr(target.data, ':') : NULL;
-
-	(void)state;
-	(void)held;
-	if (colon != NULL && strncmp(target.data, "cmd:", 4) != 0 &&
-	    strncmp(colon + 1, dir, strlen(dir)) == 0 && colon[1 + strlen(dir)] == '/')
-		tool_warn(
-		    "the model '%s' is inside the store and may hold data of permanently deleted "
-		    "streams; unless it was built after the deletion, run 'evlog project %s' with "
-		    "--rebuild",
-		    colon + 1, id->name);
-	buf_done(&target);
-	return 0;
-}
-
-static void clean_up_after_erasure(struct evlog *s, const struct compact_total *total)
-{
-	struct err e;
-
-	if (evlog_dir_path(s) == NULL) /* These copies are files in the store's directory. */
-		return;
-	if (saga_journals_remove_erased_outputs(s, &e) < 0)
-		tool_warn("outputs of permanently deleted sagas may remain in the store: %s",
-		          e.msg);
-	if (total->has_erased)
-		(void)cursor_each(s, warn_of_erased_data_in_model, s, &e);
-}
-
 int compact_run(struct opts *o)
 {
 	struct store_option store = {0};
-	struct compact_hooks hooks = {.held = warn_of_retained_events,
-	                              .conflict = warn_of_rule_conflict,
-	                              .unreadable = warn_of_unreadable,
-	                              .is_needed = saga_journal_is_needed,
-	                              .is_disposable = saga_journal_is_removal};
+	int status = TOOL_OK;
+	struct compact_hooks hooks = {.held = report_kept_events,
+	                              .unreadable = report_unreadable_file,
+	                              .is_disposable = saga_journal_is_removal,
+	                              .arg = &status};
 	struct compact_total total;
 	bool dry_run = false, force = false, quiet = false;
 	struct evlog *s;
@@ -508,11 +367,9 @@ int compact_run(struct opts *o)
 		}
 	opts_need(o, 0, 0, NULL);
 	s = open_event_store(&store);
-	if (force)
-		preview_forced_compaction(s);
 	r = evlog_compact(s, dry_run, force, &hooks, &total, &e);
-	if (r == 0 && !dry_run)
-		clean_up_after_erasure(s, &total);
+	if (r == 0 && !dry_run && evlog_dir_path(s) != NULL)
+		r = saga_journals_remove_erased_outputs(s, &e);
 	if (!quiet && (r == 0 || total.events > 0))
 		print_compaction_counts(NULL, total.events, total.bytes, total.segments);
 	if (r < 0 && e.code == EPERM)
@@ -520,5 +377,5 @@ int compact_run(struct opts *o)
 	if (r < 0)
 		tool_fail(&e);
 	evlog_close(s);
-	return TOOL_OK;
+	return status;
 }

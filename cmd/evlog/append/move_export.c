@@ -1,4 +1,5 @@
 /* move_export: prints a store for `import --move`, with consecutive sequences. */
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +11,6 @@
 #include "handle/handled.h"
 #include "read/read.h"
 #include "store_option.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/report/json_row.h"
 #include "util.h"
@@ -27,6 +27,7 @@ struct exporter {
 	struct sequence_run *runs;
 	size_t run_count, run_cap;
 	uint64_t events, cursors;
+	bool is_final; /* The export completes an earlier copy, with --from. */
 	struct buf id, data, cursor_lines;
 };
 
@@ -147,9 +148,12 @@ static int add_cursor_line(const struct cursor_id *id, const struct cursor_state
 		    "cursor '%s' is damaged, or the store has lost its event; run 'evlog "
 		    "cursor set' or 'evlog cursor rm' first",
 		    name);
-	if (held)
-		tool_warn("cursor '%s' is in use; repeat the move after its process has stopped",
-		          name);
+	if (held && x->is_final)
+		return err_set(
+		    e, EAGAIN,
+		    "cursor '%s' is in use, so its position is not final; stop its process, "
+		    "and repeat the export",
+		    name);
 	buf_add_char(b, '{');
 	json_add_str(b, "cursor", name);
 	json_out_key(b, "sequence");
@@ -178,17 +182,13 @@ static void export_summary_and_cursors(struct exporter *x)
 
 int move_export(struct evlog *s, uint64_t first)
 {
-	struct exporter x = {.s = s};
+	struct exporter x = {.s = s, .is_final = first > 0};
 	bool is_intact;
 
 	sync_other_writers(s);
 	is_intact = export_renumbered_events(&x, first);
 	if (is_intact)
 		export_summary_and_cursors(&x);
-	if (is_intact && x.events < evlog_durable(s) && ci_has_log())
-		tool_warn("the store was compacted, so the move renumbers its events and reuses "
-		          "sequences; ids that are derived from sequences will repeat, so derive "
-		          "them from the event's stream and id");
 	free(x.runs);
 	buf_done(&x.id);
 	buf_done(&x.data);

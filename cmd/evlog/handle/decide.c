@@ -3,9 +3,9 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/count.h"
 #include "base/json/json_out.h"
 #include "base/text_file.h"
+#include "evlog.h"
 #include "evolve.h"
 #include "os/wait.h"
 #include "tool/tool.h"
@@ -94,55 +94,16 @@ static enum coproc_result wait_for_decide(const struct decide_spec *spec, struct
 	return buf_ok(&d->lines, &d->e) < 0 ? COPROC_FAILED : COPROC_READY;
 }
 
-/*
- * Interpreters fail with the same statuses that reject a command, so only their messages show the
- * difference.  `evlog test` runs DECIDE many times, and warns only for the first failure.
- */
-static void warn_of_broken_decide(const struct decide_spec *spec, const struct coproc *c)
-{
-	static const char *const messages[] = {" compile error",
-	                                       "): Cannot i",
-	                                       ") cannot be ",
-	                                       "jq: Could not open", /* jq */
-	                                       ": Syntax error: ",
-	                                       ": syntax error",
-	                                       ": 0: cannot open ",
-	                                       ": 0: Can't open ", /* sh */
-	                                       ": parameter not set",
-	                                       ": unbound variable",
-	                                       "Traceback (most recent",
-	                                       "\nSyntaxError: ",
-	                                       "\nIndentationError: ", /* Python */
-	                                       ": can't open file '",
-	                                       "Can't open perl script",
-	                                       " in @INC",
-	                                       "\nNode.js v"};
-	static bool has_warned;
-
-	for (size_t i = 0; i < COUNT(messages) && !has_warned; i++) {
-		has_warned = text_contains(buf_span(&c->err), messages[i]);
-		if (has_warned)
-			tool_warn(
-			    "'%s' seems to have failed, but its status %d counts as a rejection; "
-			    "fix the handler, and let it exit with status 70 on errors",
-			    spec->name, c->command.proc.code);
-	}
-}
-
-/* jq's own errors have the statuses 2, 3 and 5, so only status 1 is a rejection. */
 static void classify_jq_exit(const struct decide_spec *spec, struct decide_result *d)
 {
 	const size_t end_len = strlen(DECIDE_JQ_END "\n");
 
-	if (d->status == 1) {
-		d->what = DECIDE_REJECTED;
-	} else if (d->status == 0 && d->lines.len >= end_len) {
+	if (d->status == 0 && d->lines.len >= end_len) {
 		d->what = DECIDE_ACCEPTED;
 		d->lines.len -= end_len;
 	} else {
 		err_set(&d->e, EBADMSG, "'%s': decide %s; nothing was written", spec->name,
 		        d->status == 0 ? "halted without a result" : "failed");
-		/* A reader of --status-fd would take jq's status for a rejection. */
 		d->status = TOOL_DATA;
 		mark_decide_failed(d, TOOL_DATA);
 	}
@@ -156,16 +117,19 @@ static void classify_decide_exit(const struct decide_spec *spec, const struct co
 		err_set(&d->e, ECHILD, "'%s' was killed by signal %d (%s); nothing was written",
 		        spec->name, c->command.proc.signal, sig_name(c->command.proc.signal));
 		mark_decide_failed(d, TOOL_OSERR);
+	} else if (d->status == STATUS_REJECTED) {
+		d->what = DECIDE_REJECTED;
 	} else if (spec->program != NULL) {
 		classify_jq_exit(spec, d);
-	} else if (d->status > DECIDE_REJECT_MAX) {
-		err_set(&d->e, ECHILD, "'%s' exited with status %d; nothing was written",
-		        spec->name, d->status);
+	} else if (d->status != 0) {
+		err_set(
+		    &d->e, ECHILD,
+		    "'%s' exited with status %d; nothing was written; to reject a command, exit "
+		    "with status 13",
+		    spec->name, d->status);
 		mark_decide_failed(d, TOOL_OSERR);
 	} else {
-		d->what = d->status == 0 ? DECIDE_ACCEPTED : DECIDE_REJECTED;
-		if (d->what == DECIDE_REJECTED)
-			warn_of_broken_decide(spec, c);
+		d->what = DECIDE_ACCEPTED;
 	}
 }
 
@@ -203,7 +167,6 @@ void decide_run(const struct decide_spec *spec, struct span line, struct decide_
 	                          .env = spec->env,
 	                          .sig = spec->sig,
 	                          .keep_stderr = spec->keep_stderr,
-	                          .tee_stderr = !spec->keep_stderr,
 	                          .kill_after_ms = DECIDE_KILL_MS};
 	struct coproc c = {0};
 	struct err ignored;

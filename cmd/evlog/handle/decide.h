@@ -20,7 +20,6 @@
 #define DECIDE_BYTES_MAX  COMMIT_BYTES_MAX
 /* The commit reserves one event for the record that the command was handled. */
 #define DECIDE_EVENTS_MAX (COMMIT_EVENTS_MAX - 1)
-#define DECIDE_REJECT_MAX 9      /* Exit statuses from 1 to this value reject the command. */
 #define DECIDE_KILL_MS    5000   /* Time between SIGTERM and SIGKILL. */
 #define DECIDE_JQ_END     "true" /* The line that follows the events of the jq function. */
 
@@ -42,7 +41,7 @@ struct decide_spec {
 
 enum decision {
 	DECIDE_ACCEPTED, /* DECIDE exited with status 0, and its output lines are the events. */
-	DECIDE_REJECTED, /* DECIDE exited with a status from 1 to DECIDE_REJECT_MAX. */
+	DECIDE_REJECTED, /* DECIDE exited with STATUS_REJECTED. */
 	DECIDE_FAILED,   /* DECIDE ended in any other way; see `e` and `exit` in the result. */
 	DECIDE_SIGNAL    /* evlog received a signal, and DECIDE has ended. */
 };

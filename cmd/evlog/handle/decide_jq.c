@@ -27,7 +27,7 @@
  * error(null) like `empty`, which would accept the command.
  */
 static const char prelude[] =
-    "def reject(f): [f | tostring] | join(\"; \") + \"\\n\" | halt_error(1); "
+    "def reject(f): [f | tostring] | join(\"; \") + \"\\n\" | halt_error(13); "
     "def _evlog_error: error; def error: if . == null then \"null\" else . end | _evlog_error; "
     "def error(f): f | error; ";
 

@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
+#include "evlog/projection/jq_lint.h"
 #include "os/proc/jq_round.h"
 #include "os/wait.h"
 #include "tool/exit_status.h"
@@ -126,7 +127,7 @@ bool evolve_hash(const struct evolve *v, unsigned char ret[SNAPSHOT_PROGRAM_LEN]
 	hash_blake2b_update(&h, init, strlen(init));
 	hash_blake2b_final(&h, sum);
 	memcpy(ret, sum, SNAPSHOT_PROGRAM_LEN);
-	return !v->program.imports;
+	return !v->program.imports && jq_lint_is_fold_repeatable(program_span(&v->program));
 }
 
 /* ---- The process. */

@@ -44,7 +44,8 @@ const struct program *evolve_program(const struct evolve *v);
 
 /*
  * Computes a hash of the program and its initial state, which identifies compatible snapshots.
- * Returns false if the program imports modules, because the hash does not cover them.
+ * Returns false if the program imports modules or reads the time or the environment, because the
+ * hash does not cover them.
  */
 bool evolve_hash(const struct evolve *v, unsigned char ret[SNAPSHOT_PROGRAM_LEN]);
 

@@ -5,12 +5,10 @@
 
 #include "evlog.h"
 #include "evlog/read/removed.h"
-#include "evlog/read/retain.h"
 #include "handle.h"
 #include "os/clock.h"
 #include "read/read.h"
 #include "store_option.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "util.h"
@@ -227,45 +225,22 @@ static bool fold_events_up_to(struct fold *f, uint32_t last, uint64_t end)
 	return true;
 }
 
-#define HIDDEN_START_WARNING                                                                   \
-	"stream '%.*s': a retention rule hides the versions before %u, so the state does not " \
-	"include them; remove the rule if '%s' needs all events"
-
-/*
- * A stream that starts after a deletion is complete, but a stream that a rule has cut is not.  The
- * state of such a stream may be wrong, so its warning is repeated on a terminal or in CI.
- */
-static void warn_of_missing_start(struct fold *f, uint64_t end)
+static void require_whole_stream(const struct fold *f, uint64_t end)
 {
-	const bool always_warns = ci_has_log();
-	const char *file = f->spec->evolve.file;
-	struct hidden hidden;
-	struct frame oldest;
-	struct err ignored;
-	int is_compacted;
-	bool is_hidden;
+	struct err e;
+	const int r = evolve_program(f->evolve)->accepts_partial
+	                  ? 0
+	                  : evlog_is_stream_cut(f->s, f->stream, f->key.first, end, &e);
 
-	if (f->key.first == 0 || f->has_warned ||
-	    evlog_get_hidden(f->s, f->stream, end, &hidden, &ignored) < 0 ||
-	    evlog_get(f->s, f->seq, &oldest, &ignored) <= 0)
-		return;
-	is_compacted = evlog_seek_oldest(f->s, &oldest, &ignored);
-	is_hidden = hidden.below >= f->key.first ||
-	            (hidden.old > 0 && (is_compacted > 0 || oldest.seq <= hidden.old));
-	f->has_warned = true;
-	/* Compaction also removes the deletion that precedes a stream which was created again. */
-	if (always_warns && oldest.version == f->key.first && evlog_ever_had_rule(f->s, f->stream))
-		tool_warn("stream '%.*s': compaction has removed the versions before %u, so the "
-		          "state does not include them; check that '%s' does not need them",
-		          (int)f->stream.len, f->stream.p, f->key.first, file);
-	else if (always_warns && is_hidden)
-		tool_warn(HIDDEN_START_WARNING, (int)f->stream.len, f->stream.p, f->key.first,
-		          file);
-	else if (is_hidden)
-		warn_once(warning_store_of(f->s),
-		          (struct span){(const char *)f->key.program, sizeof(f->key.program)},
-		          HIDDEN_START_WARNING, (int)f->stream.len, f->stream.p, f->key.first,
-		          file);
+	if (r < 0)
+		tool_fail(&e);
+	if (r > 0)
+		tool_dief(
+		    TOOL_CONFIG,
+		    "cannot compute the state of '%.*s', because its versions before %u have "
+		    "expired; remove the retention rule if they are not compacted yet, or add "
+		    "'def partial: true;' to '%s' if the remaining events are enough",
+		    (int)f->stream.len, f->stream.p, f->key.first, f->spec->evolve.file);
 }
 
 void fold_update(struct fold *f, uint32_t up_to)
@@ -293,10 +268,10 @@ void fold_update(struct fold *f, uint32_t up_to)
 
 		if (!f->begun || first != f->key.first || last + 1 < f->next) {
 			f->key.first = first;
+			require_whole_stream(f, end);
 			restart_fold(f, last, end);
 		}
 	} while (!fold_events_up_to(f, last, end));
-	warn_of_missing_start(f, end);
 }
 
 /*

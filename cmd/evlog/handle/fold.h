@@ -6,7 +6,8 @@
  *
  * Errors exit the process, because a state that lacks some events would be worse than no state.
  * The exit status is 8 for damage and gaps, 65 for an error in the program, 12 for a permanently
- * deleted stream, 124 for a timeout, and 128+N for a signal.
+ * deleted stream, 78 for a stream that retention has cut, 124 for a timeout, and 128+N for a
+ * signal.
  */
 #ifndef SHOAL_EVLOG_CMD_FOLD_H
 #define SHOAL_EVLOG_CMD_FOLD_H
@@ -54,9 +55,8 @@ struct fold {
 	struct snapshot_key key;
 	bool uses_snapshots; /* Snapshots may be loaded and saved. */
 	bool begun;
-	bool has_warned; /* A warning about removed events has been printed. */
-	uint32_t next;   /* The next version to fold. */
-	uint32_t base;   /* The first version folded since the start or the last snapshot. */
+	uint32_t next; /* The next version to fold. */
+	uint32_t base; /* The first version folded since the start or the last snapshot. */
 	struct seqs seqs;
 };
 

@@ -14,13 +14,10 @@
  */
 #include "handle_impl.h"
 
-#include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "append/append.h"
-#include "base/count.h"
 #include "base/text_file.h"
 #include "evlog.h"
 #include "handle.h"
@@ -29,7 +26,6 @@
 #include "util.h"
 
 #define RETRY_FOR_NS (30 * CLOCK_NS_PER_SEC)
-#define SCRIPT_MAX   (1u << 20) /* Larger handlers are not examined for a warning. */
 
 const struct opt handle_options[] = {
     {'e', "evolve", "FILE", "file", "the jq program that defines init, evolve and decide"},
@@ -164,43 +160,6 @@ static void parse_handle_command_line(struct handle *h, struct opts *o)
 	}
 }
 
-static bool is_interpreter(const char *path)
-{
-	static const char *const names[] = {"sh",     "bash", "dash", "ksh",  "zsh", "env",
-	                                    "python", "perl", "ruby", "node", "php", "lua"};
-	const char *slash = strrchr(path, '/'), *name = slash != NULL ? slash + 1 : path;
-
-	for (size_t i = 0; i < COUNT(names); i++)
-		if (span_is((struct span){name, strcspn(name, "0123456789")}, span_str(names[i])))
-			return true;
-	return false;
-}
-
-/*
- * Warns of `sh SCRIPT JSON`, which makes the command an array.  A script that never mentions the
- * command, or that indexes the array, is not affected.
- */
-static void warn_of_script_in_command(const struct handle *h, char *const *argv, int count)
-{
-	const char *script = count >= 3 ? argv[count - 2] : NULL;
-	struct buf text = {0};
-	struct json_doc doc;
-	struct err ignored;
-	struct stat st;
-
-	if (script != NULL && h->command_file == NULL && is_interpreter(argv[0]) &&
-	    json_scan(argv[count - 1], strlen(argv[count - 1]), &doc, &ignored) == 0 &&
-	    stat(script, &st) == 0 && S_ISREG(st.st_mode) &&
-	    file_read(AT_FDCWD, script, SCRIPT_MAX, &text, &ignored) == 0 &&
-	    text_contains(buf_span(&text), "command") &&
-	    !text_contains(buf_span(&text), "command[1]"))
-		warn_once(warning_store_of(h->s), span_str(script),
-		          "the command is an array of strings, because '%s' counts as an argument; "
-		          "run the script without '%s', or use --command",
-		          script, argv[0]);
-	buf_done(&text);
-}
-
 /* ---- Attempts. */
 
 static int print_dry_run_events(struct handle *h)
@@ -310,7 +269,7 @@ static void open_store_and_init_handle(struct handle *h)
 	h->parser.stream = h->stream;
 	meta_add_from_env(&h->parser);
 	if (h->id.len > 0) {
-		handled_init(&h->handled, h->stream, h->id);
+		handled_init(&h->handled, h->stream, h->id, buf_span(&h->command));
 		meta_add_from_env(&h->handled.parser);
 	}
 	h->retry.has_no_lock = !retry_lock_init(&h->retry_lock, h->s, h->stream);
@@ -353,7 +312,6 @@ int handle_run(struct opts *o)
 	h->spec.evolve.sig = &h->sig;
 	parse_handle_command_line(h, o);
 	open_store_and_init_handle(h);
-	warn_of_script_in_command(h, o->command, o->command_count);
 	status = execute_command_with_retries(h);
 	close_command_handler(h);
 	return status;

@@ -1,5 +1,6 @@
 #include "handled.h"
 
+#include "base/hash.h"
 #include "base/json/json_out.h"
 #include "evlog/read/read.h"
 #include "tool/exit_status.h"
@@ -8,9 +9,13 @@
 
 static const struct span type = {"evlog.handled", 13};
 
-void handled_init(struct handled *h, struct span stream, struct span id)
+void handled_init(struct handled *h, struct span stream, struct span id, struct span command)
 {
+	unsigned char sum[HASH_BLAKE2B_LEN];
+
 	*h = (struct handled){.id = id};
+	hash_blake2b_256(command.p, command.len, sum);
+	id_put_hex(h->command, sum);
 	buf_add_str(&h->stream, HANDLED_PREFIX);
 	buf_add(&h->stream, stream.p, stream.len);
 	out_check_memory(&h->stream);
@@ -89,6 +94,23 @@ static void correct_outcome_from_event(const struct handled *h, struct evlog *s,
 	}
 }
 
+static void require_same_command(const struct handled *h, const struct frame *f)
+{
+	const struct json_value *v;
+	struct json_doc doc;
+	struct err e;
+
+	if (json_scan(f->data.p, f->data.len, &doc, &e) < 0 ||
+	    (v = json_find(&doc, "command")) == NULL || json_string_is(v, h->command))
+		return;
+	err_set(
+	    &e, EVLOG_ID_REUSED,
+	    "the id '%.*s' was already used for another command; nothing was written; give this "
+	    "command a new id",
+	    (int)h->id.len, h->id.p);
+	tool_fail(&e);
+}
+
 bool handled_find(struct handled *h, struct evlog *s, struct command_outcome *ret)
 {
 	struct frame f;
@@ -97,14 +119,16 @@ bool handled_find(struct handled *h, struct evlog *s, struct command_outcome *re
 
 	if (r < 0)
 		tool_fail(&e);
-	if (r > 0 && !parse_handled_record(&f, ret))
+	if (r == 0)
+		return false;
+	if (!parse_handled_record(&f, ret))
 		tool_dief(
 		    TOOL_DATA,
 		    "event '%.*s' of stream '%.*s' is not a valid record of a handled command",
 		    (int)h->id.len, h->id.p, (int)h->stream.len, h->stream.data);
-	if (r > 0)
-		correct_outcome_from_event(h, s, ret);
-	return r > 0;
+	require_same_command(h, &f);
+	correct_outcome_from_event(h, s, ret);
+	return true;
 }
 
 static void put_last_version(struct buf *b, const char *key, const struct command_outcome *o)
@@ -129,6 +153,7 @@ int handled_add(struct handled *h, struct evlog *s, struct commit *c,
 		json_out_key(&data, "sequence");
 		json_out_seq(&data, o->seq);
 	}
+	json_add_str(&data, "command", h->command);
 	buf_add_char(&data, '}');
 	r = buf_ok(&data, e);
 	if (r == 0)

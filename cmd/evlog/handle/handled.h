@@ -10,7 +10,8 @@
  *	{"version":"none","count":0}
  *
  * "version" is the stream's last version after the command, and "count" is the number of events
- * written.  If no event was written, "sequence" is the sequence of that version.
+ * written.  If no event was written, "sequence" is the sequence of that version.  The member
+ * "command", which older records lack, is a hash that shows whether an id was reused.
  */
 #ifndef SHOAL_EVLOG_CMD_HANDLED_H
 #define SHOAL_EVLOG_CMD_HANDLED_H
@@ -20,6 +21,7 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/id.h"
 #include "base/span.h"
 #include "evlog/event/event.h"
 #include "evlog/event/frame.h"
@@ -45,7 +47,8 @@ struct command_outcome {
 
 struct handled {
 	struct span id;
-	struct buf stream; /* The name "$handled-STREAM". */
+	char command[ID_HEX_LEN + 1]; /* The hash of the command. */
+	struct buf stream;            /* The name "$handled-STREAM". */
 	struct event_parser parser;
 };
 
@@ -53,10 +56,13 @@ struct handled {
  * Prepares the record for a command id, which is borrowed.  The caller sets the parser's
  * attributes.
  */
-void handled_init(struct handled *h, struct span stream, struct span id);
+void handled_init(struct handled *h, struct span stream, struct span id, struct span command);
 void handled_done(struct handled *h);
 
-/* Returns true if the command was already executed, and stores its original outcome in *ret. */
+/*
+ * Returns true if the command was already executed, and stores its original outcome in *ret.  Exits
+ * if another command has used the id.
+ */
 bool handled_find(struct handled *h, struct evlog *s, struct command_outcome *ret);
 
 /* Adds the event that records the command as handled to a commit. */

@@ -9,19 +9,32 @@
 #include "evlog/read/removed.h"
 #include "project_impl.h"
 #include "tool/out.h"
+#include "util.h"
 
-void rebuild_warn_of_compacted_events(const struct project *p)
+int rebuild_require_whole_streams(const struct project *p)
 {
-	struct removed_events removed;
-	struct err ignored; /* The rebuild itself reports damage. */
+	/*
+	 * A projection also reads hidden events, but only the cursor of a first run keeps them from
+	 * compaction.  The cursor of a rebuild stays at the end of the old model.
+	 */
+	const uint64_t after = p->rebuild ? CUT_INCLUDES_HIDDEN : p->checkpoint.sequence;
+	/* A move closes the gaps between sequences, so only the old store shows what is missing. */
+	const bool has_moved = p->sequence_before_move > 0;
+	char stream[FRAME_NAME_MAX + 1];
+	struct err e;
+	int r;
 
-	(void)evlog_count_removed(p->s, span_str(p->selector), &removed, &ignored);
-	if (removed.streams > 0)
-		tool_warn(
-		    "%s: compact has removed events from %ju of its streams, such as '%s'; the "
-		    "%s model will not include them, so sums and counts may change",
-		    p->name, (uintmax_t)removed.streams, removed.example,
-		    p->rebuild || p->checkpoint.sequence > 0 ? "rebuilt" : "new");
+	if (p->map.program.accepts_partial)
+		return PROJECT_CONTINUE;
+	r = evlog_find_cut_stream(has_moved ? p->old : p->s, span_str(p->selector),
+	                          has_moved ? p->sequence_before_move : after, stream, &e);
+	if (r <= 0)
+		return r < 0 ? report_error_status(&e) : PROJECT_CONTINUE;
+	tool_warn(
+	    "%s: cannot build the model, because the first events of '%s' have expired; begin "
+	    "'%s' with 'def partial: true;' if the remaining events are enough",
+	    p->name, stream, p->map.file);
+	return TOOL_CONFIG;
 }
 
 bool rebuild_must_keep_model(struct project *p)
@@ -30,7 +43,7 @@ bool rebuild_must_keep_model(struct project *p)
 	const time_t now = (time_t)(now_ns / CLOCK_NS_PER_SEC);
 	const struct cursor_state old = {.sequence = p->replaced.sequence,
 	                                 .event_ns = p->replaced.event_ns};
-	struct removed_events removed;
+	char stream[FRAME_NAME_MAX + 1];
 	struct err ignored;
 	char date[32];
 	struct tm tm;
@@ -38,8 +51,8 @@ bool rebuild_must_keep_model(struct project *p)
 	if (p->kept.len > 0 || p->replaced.sequence == 0)
 		return p->kept.len > 0;
 	/* If the log cannot be examined, keeping the model is the safe choice. */
-	if (evlog_count_removed(p->s, span_str(p->replaced.selector), &removed, &ignored) == 0 &&
-	    !removed.has_expired && cursor_matches_log(p->s, &old))
+	if (evlog_find_cut_stream(p->s, span_str(p->replaced.selector), 0, stream, &ignored) == 0 &&
+	    cursor_matches_log(p->s, &old))
 		return false;
 	strftime(date, sizeof(date), "%Y%m%d_%H%M%S", gmtime_r(&now, &tm));
 	if (p->kind == TARGET_POSTGRES)

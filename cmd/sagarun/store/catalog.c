@@ -6,7 +6,6 @@
 
 #include "base/count.h"
 #include "base/stall.h"
-#include "evlog/read/retain.h"
 #include "sagarun/journal/journal_damage.h"
 #include "sagarun/journal/journal_impl.h"
 #include "store/cache.h"
@@ -446,18 +445,6 @@ static void sort_entries(struct saga_catalog *c)
 		qsort(c->entries, c->count, sizeof(struct catalog_entry *), compare_entry_seqs);
 }
 
-/* A scan returns the events that a rule hides from every other reader of a journal. */
-static int note_retention_rule(const struct retain_rule *rule, void *arg, struct err *e)
-{
-	const struct span prefix = span_str(SAGA_STREAM_PREFIX);
-	struct saga_catalog *c = arg;
-
-	(void)e;
-	c->reads_by_id |= span_has_prefix(rule->selector, prefix) ||
-	                  evlog_selector_matches(rule->selector, prefix);
-	return 0;
-}
-
 void catalog_open(struct saga_catalog *c, struct saga_store *store, enum catalog_scope scope)
 {
 	struct log_mark mark;
@@ -465,9 +452,7 @@ void catalog_open(struct saga_catalog *c, struct saga_store *store, enum catalog
 	struct err e;
 
 	*c = (struct saga_catalog){.log = store->log};
-	if (evlog_each_rule(c->log, note_retention_rule, c, &e) < 0)
-		c->reads_by_id = true;
-	if (scope == CATALOG_SUMMARY && !c->reads_by_id)
+	if (scope == CATALOG_SUMMARY)
 		load_summary(c, store);
 	last = evlog_durable(c->log);
 	/* The mark is read first, so that a failover during the scan makes the summary invalid. */

@@ -62,7 +62,7 @@ struct saga_catalog {
 	int64_t
 	    lookups_max; /* The number of counted sagas that may be read instead of a rebuild. */
 	int64_t lookups;
-	bool reads_by_id; /* A scan is not enough, because of damage or a retention rule. */
+	bool reads_by_id; /* A scan is not enough, because of damage. */
 	/* Copies of the records that the entries from batch_begin to before batch_end need. */
 	size_t batch_begin, batch_end;
 	struct seqs batch;

@@ -154,6 +154,7 @@ void pg_log_drop_cache(struct evlog *s)
 	pg_page_done(&s->pg->page);
 	s->pg->scan = NULL;
 	rules_drop(&s->rules);
+	s->erasures.after = s->erasures.last = 0;
 	s->pg->rules_seen = 0;
 }
 

@@ -60,18 +60,6 @@ create view @s.frames as
     case when octet_length(attrs) + octet_length(data) <= 16384 then data end as data
   from @s.log;
 
--- Events as applications read them; see docs/evlog/sql.md.
-create view @s.events as
-  select seq,
-    coalesce(substring(attrs from '"recordedtime":"([-0-9T:.Z]+)"}$')::timestamptz,
-             timestamptz 'epoch' + time_us * interval '1 microsecond') as at,
-    stream, version, type, id, nullif(attrs, '-')::json as attrs,
-    case when data <> '-' and left(data, 1) <> '=' then data::json end as data,
-    case when left(data, 1) = '=' then decode(substr(data, 2), 'base64') end as bytes,
-    case when is_deletion and data = '{"hard":true}' then 'hard'
-         when is_deletion then 'soft' end as deletion
-  from @s.log where seq <= (select max(seq) from @s.marks);
-
 -- The type of an event in the table `outbox`.  Only revision 1 adds rows to this table.
 create unlogged table @s.pending (
   stream text collate "C" not null,

@@ -25,7 +25,6 @@
 
 struct pg_scan {
 	struct scan common;
-	struct evlog *s;
 	struct pg_page page;
 	size_t row;      /* The next row of the page. */
 	uint64_t loaded; /* All events up to this sequence have been in a page. */
@@ -200,6 +199,28 @@ static int has_removed_pg_events(struct evlog *s, struct err *e)
 	    .sql = "select from @s.log group by stream having min(version) > 0 limit 1"};
 	const int r = pg_log_run(s, &q, e) < 0 ? -1 : pg_rows(&q) > 0;
 
+	pg_query_done(&q);
+	return r;
+}
+
+static int find_pg_erasures(struct evlog *s, uint64_t *after, uint64_t last, struct err *e)
+{
+	static const char narrow[] = "select stream from @s.log where is_deletion and data = $1"
+				     " and seq > $2 and seq <= $3";
+	/* The order and "seq + 0" keep the planner on the index of deletions. */
+	static const char wide[] = "select stream from @s.log where is_deletion and data = $1"
+				   " and seq + 0 > $2 and seq + 0 <= $3 order by stream, version";
+	struct pg_query q = {.sql = last - *after <= PG_PAGE_ROWS ? narrow : wide};
+	int r;
+
+	if (q.sql == wide)
+		*after = 0;
+	pg_add_str(&q, FRAME_DELETED_HARD);
+	pg_add_seq(&q, *after);
+	pg_add_seq(&q, last);
+	r = pg_log_run(s, &q, e);
+	for (size_t row = 0; r == 0 && row < pg_rows(&q); row++)
+		r = erasures_add(s, pg_text(&q, row, 0), e);
 	pg_query_done(&q);
 	return r;
 }
@@ -496,7 +517,7 @@ static struct scan *new_pg_scan(struct evlog *s, uint64_t first, struct err *e)
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
 	}
-	*sc = (struct pg_scan){.common.reader = &pg_reader, .s = s, .loaded = first - 1};
+	*sc = (struct pg_scan){.common = {&pg_reader, s}, .loaded = first - 1};
 	/* If the server is away, the first page reports that. */
 	if (first > 1 && sc->loaded <= s->pg->durable &&
 	    pg_page_load_range(s, &sc->page, sc->loaded, sc->loaded, &ignored) == 0)
@@ -507,7 +528,7 @@ static struct scan *new_pg_scan(struct evlog *s, uint64_t first, struct err *e)
 
 static int fail_lost_events(struct pg_scan *sc, struct err *e)
 {
-	pg_log_drop_cache(sc->s);
+	pg_log_drop_cache(sc->common.s);
 	return err_set(e, EVLOG_FOREIGN,
 	               "the store has lost events up to sequence %ju that were already read, as "
 	               "happens in an asynchronous failover; run the command again",
@@ -525,10 +546,10 @@ static int replace_scan_page(struct pg_scan *sc, struct err *e)
 {
 	struct pg_query *old = &sc->page.rows;
 
-	if (pg_log_run(sc->s, &sc->next, e) < 0)
+	if (pg_log_run(sc->common.s, &sc->next, e) < 0)
 		return -1;
 	/* The handle forgets its scan when the server has lost events. */
-	if (sc->s->pg->scan != sc)
+	if (sc->common.s->pg->scan != sc)
 		drop_kept_scan_pages(sc);
 	else if (pg_rows(old) <= KEPT_PAGE_ROWS)
 		old = &sc->kept[sc->kept_count++ % KEPT_PAGES];
@@ -536,7 +557,7 @@ static int replace_scan_page(struct pg_scan *sc, struct err *e)
 	*old = sc->page.rows;
 	sc->page.rows = sc->next;
 	sc->next = (struct pg_query){0};
-	sc->s->pg->scan = sc;
+	sc->common.s->pg->scan = sc;
 	return 0;
 }
 
@@ -549,7 +570,7 @@ static void choose_next_scan_page(struct pg_scan *sc, uint64_t last)
 	    (uint64_t)pg_int(&sc->page.rows, 0, PG_SEQ) + PG_PAGE_ROWS - 1 == first)
 		last = first + PG_PAGE_ROWS - 1;
 	pg_query_done(&sc->next);
-	pg_page_query_range(sc->s, &sc->next, first, last);
+	pg_page_query_range(sc->common.s, &sc->next, first, last);
 	sc->next_last = last;
 }
 
@@ -563,7 +584,7 @@ static void request_next_scan_page(struct pg_scan *sc, uint64_t last)
 	if (sc->loaded < last && sc->page_bytes <= AHEAD_PAGE_BYTES &&
 	    clock_mono_ns() < sc->fast_until_ns) {
 		choose_next_scan_page(sc, last);
-		pg_send_ahead(sc->s->pg->client, &sc->next);
+		pg_send_ahead(sc->common.s->pg->client, &sc->next);
 	}
 	sc->page_bytes = 0;
 	sc->fast_until_ns = sc->loaded < last ? wait_deadline_ms(AHEAD_PAGE_MS) : 0;
@@ -602,16 +623,16 @@ static enum scan_result read_pg_scan(struct scan *base, uint64_t last, struct fr
 	int r = 0;
 
 	(void)d;
-	if (last > sc->s->pg->durable)
-		last = sc->s->pg->durable;
-	if (sc->newest_seq > sc->s->pg->durable)
+	if (last > sc->common.s->pg->durable)
+		last = sc->common.s->pg->durable;
+	if (sc->newest_seq > sc->common.s->pg->durable)
 		r = fail_lost_events(sc, e);
 	while (r == 0) {
 		if (sc->row < pg_rows(&sc->page.rows)) {
 			if (sc->loaded > last &&
 			    (uint64_t)pg_int(&sc->page.rows, sc->row, PG_SEQ) > last)
 				return SCAN_END;
-			r = pg_page_get(sc->s, &sc->page, sc->row, f, e);
+			r = pg_page_get(sc->common.s, &sc->page, sc->row, f, e);
 			sc->row += r >= 0;
 			sc->page_bytes += r > 0 ? f->len : 0;
 		} else if (sc->loaded >= last) {
@@ -627,8 +648,8 @@ static void free_pg_scan(struct scan *base)
 {
 	struct pg_scan *sc = container_of(base, struct pg_scan, common);
 
-	if (sc->s->pg->scan == sc)
-		sc->s->pg->scan = NULL;
+	if (sc->common.s->pg->scan == sc)
+		sc->common.s->pg->scan = NULL;
 	drop_kept_scan_pages(sc);
 	pg_query_done(&sc->next);
 	pg_page_done(&sc->page);
@@ -656,6 +677,7 @@ const struct evlog_reader pg_reader = {
     .find_by_id = find_pg_event_by_id,
     .selected_seqs = list_selected_pg_seqs,
     .each_head = visit_pg_heads,
+    .find_erasures = find_pg_erasures,
     .prefetch_seqs = set_wanted_pg_seqs,
     .scan_new = new_pg_scan,
     .scan_next = read_pg_scan,

@@ -36,6 +36,24 @@ end $$;
 
 revoke execute on function @s.log_end, @s.read_stream from public;
 
+-- Events as applications read them; see docs/evlog/sql.md.
+create or replace view @s.events as
+  select seq,
+    coalesce(substring(attrs from '"recordedtime":"([-0-9T:.Z]+)"}$')::timestamptz,
+             timestamptz 'epoch' + time_us * interval '1 microsecond') as at,
+    stream, version, type, id, nullif(attrs, '-')::json as attrs,
+    case when data <> '-' and left(data, 1) <> '=' then data::json end as data,
+    case when left(data, 1) = '=' then decode(substr(data, 2), 'base64') end as bytes,
+    case when is_deletion and data = '{"hard":true}' then 'hard'
+         when is_deletion then 'soft' end as deletion
+  from @s.log e where seq <= (select max(seq) from @s.marks)
+    -- The record of a parked event quotes a command's output, which may repeat erased data.
+    and not exists (
+      select from @s.log d where d.is_deletion and d.data = '{"hard":true}' and d.seq <> e.seq
+        and d.stream = case when e.type = 'evlog.parked' and starts_with(e.stream, '$parked-')
+          then substring(e.data from '"stream":("(?:[^"\\]|\\.)*")')::json #>> '{}'
+          else e.stream end);
+
 -- ---- Compaction.  Its rules are in the tools too.  Each function takes arrays with an element for
 -- each stream, and `n` is a position in these arrays.
 

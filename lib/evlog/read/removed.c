@@ -1,8 +1,6 @@
 #include "evlog/read/removed.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "evlog/store/store_impl.h"
@@ -43,91 +41,87 @@ int dir_seek_oldest(struct evlog *s, struct frame *f, struct err *e)
 	return step == STEP_FAILED ? -1 : step == STEP_REMOVED;
 }
 
-struct removed_count {
-	struct evlog *s;
-	struct span selector;
-	struct removed_events *result;
-};
-
-static int count_if_compacted(const struct frame *head, uint64_t key, void *arg, struct err *e)
-{
-	struct removed_count *c = arg;
-	struct frame f = *head;
-	const bool is_deleted = head->kind == FRAME_DELETED;
-	int r;
-
-	(void)key;
-	if (head->version == 0 || !evlog_selector_matches(c->selector, head->stream))
-		return 0;
-	if (c->result->streams == 0)
-		snprintf(c->result->example, sizeof(c->result->example), "%.*s",
-		         (int)head->stream.len, head->stream.p);
-	r = evlog_seek_oldest(c->s, &f, e);
-	/* A moved or imported stream has no pointer to its removed events. */
-	if (r == 0)
-		r = f.version > 0;
-	c->result->streams += r > 0;
-	c->result->has_expired |= r > 0 && !is_deleted && f.kind != FRAME_DELETED;
-	return r < 0 ? -1 : 0;
-}
-
-int evlog_count_removed(struct evlog *s, struct span selector, struct removed_events *ret,
+int evlog_is_stream_cut(struct evlog *s, struct span stream, uint32_t first, uint64_t at_most,
                         struct err *e)
 {
-	struct removed_count c = {.s = s, .selector = selector, .result = ret};
+	struct frame f, before;
+	int r;
 
-	*ret = (struct removed_events){0};
-	if (s->backend->reader->has_removed != NULL && s->backend->reader->has_removed(s, e) == 0)
+	if (first == 0)
 		return 0;
-	return s->backend->reader->each_head(s, evlog_durable(s), count_if_compacted, &c, e);
+	/* If the first event has just disappeared, a rule or a compaction has moved the start. */
+	r = evlog_get_version(s, stream, first, at_most, &f, e);
+	if (r <= 0)
+		return r < 0 ? -1 : 1;
+	f.stream = stream;
+	before = f;
+	r = s->backend->reader->previous_frame(s, &before, e);
+	if (r != 0)
+		return r < 0 ? -1 : before.kind != FRAME_DELETED;
+	/*
+	 * In older stores, compaction has also removed the deletion, so only the absence of rules
+	 * shows that there was one.  An import omits the rules, so its streams count as cut.
+	 */
+	r = evlog_seek_oldest(s, &f, e);
+	return r < 0 ? -1 : r == 0 ? 1 : rules_ever_selected(s, stream, e);
 }
 
-static int add_if_erased(const struct frame *head, uint64_t key, void *arg, struct err *e)
+struct cut_search {
+	struct evlog *s;
+	struct span selector;
+	uint64_t end, after;
+	bool has_removed;
+	char *name;
+};
+
+/* Returns 1 if the log may have lost events of the stream that follow the sequence `after`. */
+static int lacks_later_events(struct cut_search *c, struct frame *f, struct err *e)
 {
-	struct erased_streams *set = arg;
-
-	(void)key;
-	if (!frame_is_hard_delete(head))
-		return 0;
-	buf_add(&set->names, head->stream.p, head->stream.len);
-	buf_add_char(&set->names, '\0');
-	set->count++;
-	return buf_ok(&set->names, e);
-}
-
-static int compare_erased_names(const void *left, const void *right)
-{
-	const struct span *a = left, *b = right;
-
-	return a->len != b->len ? (a->len > b->len) - (a->len < b->len)
-	                        : memcmp(a->p, b->p, a->len);
-}
-
-int erased_streams_find(struct evlog *s, struct erased_streams *ret, struct err *e)
-{
-	if (s->backend->reader->each_head(s, evlog_durable(s), add_if_erased, ret, e) < 0 &&
-	    e->code != EVLOG_DAMAGED)
+	if (evlog_seek_oldest(c->s, f, e) < 0)
 		return -1;
-	if (ret->count == 0)
+	if (f->version == 0 || f->kind == FRAME_DELETED)
 		return 0;
-	ret->sorted = calloc(ret->count, sizeof(*ret->sorted));
-	if (ret->sorted == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	for (size_t i = 0, at = 0; i < ret->count; at += ret->sorted[i++].len + 1)
-		ret->sorted[i] = span_str(ret->names.data + at);
-	qsort(ret->sorted, ret->count, sizeof(*ret->sorted), compare_erased_names);
-	return 0;
+	/* Without a pointer to the last removed event, it may directly precede the oldest event. */
+	return c->after == 0 || (f->prev != 0 ? f->prev : f->seq - 1) > c->after;
 }
 
-bool erased_streams_has(const struct erased_streams *set, struct span stream)
+static int stop_at_cut_stream(const struct frame *head, void *arg, struct err *e)
 {
-	return set->sorted != NULL && bsearch(&stream, set->sorted, set->count, sizeof(stream),
-	                                      compare_erased_names) != NULL;
+	struct cut_search *c = arg;
+	const struct span stream = {c->name, head->stream.len};
+	struct frame f = *head;
+	uint32_t first;
+	int r = 1;
+
+	if (head->version == 0 || !evlog_selector_matches(c->selector, head->stream))
+		return 0;
+	snprintf(c->name, FRAME_NAME_MAX + 1, "%.*s", (int)head->stream.len, head->stream.p);
+	f.stream = stream;
+	if (!c->has_removed)
+		r = rules_ever_selected(c->s, stream, e);
+	if (r > 0 && c->after != CUT_INCLUDES_HIDDEN)
+		r = lacks_later_events(c, &f, e);
+	if (r > 0)
+		r = evlog_first_version(c->s, stream, c->end, &first, e);
+	if (r > 0)
+		r = evlog_is_stream_cut(c->s, stream, first, c->end, e);
+	if (r <= 0)
+		c->name[0] = '\0';
+	/* The reader of the events reports damage, and may have been told to skip it. */
+	return r < 0 && (e->code == EVLOG_DAMAGED || e->code == EVLOG_GAP) ? 0 : r;
 }
 
-void erased_streams_done(struct erased_streams *set)
+int evlog_find_cut_stream(struct evlog *s, struct span selector, uint64_t after,
+                          char ret_name[FRAME_NAME_MAX + 1], struct err *e)
 {
-	buf_done(&set->names);
-	free(set->sorted);
-	*set = (struct erased_streams){0};
+	const struct evlog_reader *reader = s->backend->reader;
+	struct cut_search c = {s, selector, evlog_durable(s), after, true, ret_name};
+
+	ret_name[0] = '\0';
+	c.has_removed = reader->has_removed == NULL || reader->has_removed(s, e) != 0;
+	if (!c.has_removed && (after != CUT_INCLUDES_HIDDEN || rules_count(s, c.end, e) == 0))
+		return 0;
+	if (evlog_each_stream(s, c.end, stop_at_cut_stream, &c, e) < 0 && e->code != EVLOG_DAMAGED)
+		return -1;
+	return ret_name[0] != '\0';
 }

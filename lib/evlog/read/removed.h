@@ -1,10 +1,9 @@
-/* removed: finds the streams that have lost events by compaction or permanent deletion. */
+/* removed: finds the streams that have lost their first events. */
 #ifndef SHOAL_EVLOG_READ_REMOVED_H
 #define SHOAL_EVLOG_READ_REMOVED_H
 
 #include <stdint.h>
 
-#include "base/buf.h"
 #include "base/err.h"
 #include "evlog/read/read.h"
 
@@ -15,29 +14,21 @@
  */
 int evlog_seek_oldest(struct evlog *s, struct frame *f, struct err *e);
 
-struct removed_events {
-	uint64_t streams;                 /* The number of streams that have lost events. */
-	char example[FRAME_NAME_MAX + 1]; /* The name of one stream that has lost events. */
-	bool has_expired;                 /* Deletions do not explain all of the removed events. */
-};
-
-/* Counts the selected streams, including deleted ones, from which events were removed. */
-int evlog_count_removed(struct evlog *s, struct span selector, struct removed_events *ret,
+/*
+ * Returns 1 if retention has cut a stream whose first visible version is `first`, 0 if the stream
+ * is whole, or -1 on error.  A stream that begins after a deletion is whole.
+ */
+int evlog_is_stream_cut(struct evlog *s, struct span stream, uint32_t first, uint64_t at_most,
                         struct err *e);
 
-/* The names of the permanently deleted streams.  Starts zeroed. */
-struct erased_streams {
-	struct buf names; /* The stream names, each terminated by a NUL. */
-	struct span *sorted;
-	size_t count;
-};
+#define CUT_INCLUDES_HIDDEN UINT64_MAX
 
 /*
- * Collects the names of the permanently deleted streams.  Streams whose newest event is damaged are
- * left out.
+ * Finds a selected stream that is cut, and from which compaction may have removed events after the
+ * sequence `after`.  With CUT_INCLUDES_HIDDEN, every cut stream counts.  Returns 1 if found, 0 if
+ * not, or -1 on error.
  */
-int erased_streams_find(struct evlog *s, struct erased_streams *ret, struct err *e);
-bool erased_streams_has(const struct erased_streams *set, struct span stream);
-void erased_streams_done(struct erased_streams *set);
+int evlog_find_cut_stream(struct evlog *s, struct span selector, uint64_t after,
+                          char ret_name[FRAME_NAME_MAX + 1], struct err *e);
 
 #endif

@@ -1,6 +1,8 @@
 #include "evlog/read/retain.h"
 
+#include <ctype.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -13,10 +15,18 @@
 
 void retain_rule_put_json(struct buf *data, const struct retain_rule *rule)
 {
+	const struct span age = rule->max_age;
+
 	buf_add_char(data, '{');
 	json_add_span(data, "selector", rule->selector);
-	if (rule->max_age.len > 0)
-		json_add_span(data, "max_age", rule->max_age);
+	if (age.len > 0) {
+		char text[AGE_TEXT_MAX + 1];
+		/* A stored age without a unit is in seconds. */
+		const bool has_unit = !isdigit((unsigned char)age.p[age.len - 1]);
+
+		snprintf(text, sizeof(text), "%.*s%s", (int)age.len, age.p, has_unit ? "" : "s");
+		json_add_str(data, "max_age", text);
+	}
 	if (rule->max_count > 0)
 		json_add_u64(data, "max_count", rule->max_count);
 	if (rule->before > 0)
@@ -180,44 +190,51 @@ static int refresh_retain_rules(struct evlog *s, uint64_t at_most, struct err *e
 	return 0;
 }
 
+bool retain_is_exempt(struct span stream)
+{
+	if (stream.p[0] == '$')
+		return !span_has_prefix(stream, span_str("$handled-")) &&
+		       !span_has_prefix(stream, span_str("$parked-"));
+	return span_has_prefix(stream, span_str("saga-"));
+}
+
 /*
- * Returns true if a rule's selector matches a stream.  Unlike other selectors, a prefix that begins
- * with '$' matches internal streams, so that "$handled-*" can limit the records of handled
- * commands.  No rule applies to RETAIN_STREAM itself.
+ * Returns how specifically a rule selects a stream, or 0 if it does not.  Unlike other selectors, a
+ * prefix that begins with '$' matches internal streams, so that "$handled-*" can limit the records
+ * of handled commands.
  */
-bool retain_rule_matches(const struct retain_rule *rule, struct span stream)
+static size_t rank_rule(const struct retain_rule *rule, struct span stream)
 {
-	const struct span selector = rule->selector;
+	const struct span prefix = {rule->selector.p, rule->selector.len - 1};
 
-	if (span_is(stream, (struct span){RETAIN_STREAM, sizeof(RETAIN_STREAM) - 1}))
-		return false;
-	if (selector.len > 1 && selector.p[0] == '$' && selector.p[selector.len - 1] == '*')
-		return stream.len >= selector.len - 1 &&
-		       memcmp(stream.p, selector.p, selector.len - 1) == 0;
-	return evlog_selector_matches(selector, stream);
+	if (retain_is_exempt(stream))
+		return 0;
+	if (prefix.p[prefix.len] != '*')
+		return span_is(rule->selector, stream) ? SIZE_MAX : 0;
+	if (stream.p[0] == '$' && prefix.len == 0)
+		return 0;
+	return span_has_prefix(stream, prefix) ? prefix.len + 1 : 0;
 }
 
-enum retain_conflict retain_find_conflict(const struct retain_rule *wide,
-                                          const struct retain_rule *narrow)
+/* Returns the most specific of the first `count` cached rules that selects a stream, or NULL. */
+static struct cached_rule *find_rule(const struct rules *r, size_t count, struct span stream)
 {
-	const bool has_age = narrow->max_age.len > 0;
-	const bool by_age =
-	    wide->max_age.len > 0 && (!has_age || wide->max_age_ns < narrow->max_age_ns);
-	const bool by_count =
-	    wide->max_count > 0 && (narrow->max_count == 0 || wide->max_count < narrow->max_count);
-	const bool by_version = wide->before > narrow->before;
+	struct cached_rule *best = NULL;
+	size_t best_rank = 0;
 
-	if (span_is(wide->selector, narrow->selector) ||
-	    !retain_rule_matches(wide, narrow->selector))
-		return RETAIN_NO_CONFLICT;
-	if ((by_age && has_age) || (by_count && narrow->max_count > 0) ||
-	    (by_version && narrow->before > 0))
-		return RETAIN_STRICTER_LIMIT;
-	return by_age || by_count || by_version ? RETAIN_OTHER_LIMIT : RETAIN_NO_CONFLICT;
+	for (size_t i = 0; i < count; i++) {
+		const size_t rank = rank_rule(&r->v[i].rule, stream);
+
+		if (rank > best_rank) {
+			best_rank = rank;
+			best = &r->v[i];
+		}
+	}
+	return best;
 }
 
 /*
- * Raises *ret to the last sequence that is older than the rule's max_age.  That sequence is the
+ * Sets *ret to the last sequence that is older than the rule's max_age.  That sequence is the
  * same for all streams, so it is cached in the rule.
  */
 static int find_last_expired(struct evlog *s, struct cached_rule *r, uint64_t *ret, struct err *e)
@@ -230,8 +247,7 @@ static int find_last_expired(struct evlog *s, struct cached_rule *r, uint64_t *r
 	if (r->old_ns != old_ns && store_last_older_than(s, old_ns, &r->old, e) < 0)
 		return -1;
 	r->old_ns = old_ns;
-	if (*ret < r->old)
-		*ret = r->old;
+	*ret = r->old;
 	return 0;
 }
 
@@ -240,28 +256,22 @@ int rules_count(struct evlog *s, uint64_t at_most, struct err *e)
 	return refresh_retain_rules(s, at_most, e) < 0 ? -1 : (int)s->rules.count;
 }
 
-int rule_add_hidden(struct evlog *s, struct cached_rule *cached, struct hidden *h, struct err *e)
-{
-	const struct retain_rule *r = &cached->rule;
-
-	if (r->max_count > 0 && h->last >= r->max_count && h->below < h->last + 1 - r->max_count)
-		h->below = h->last + 1 - r->max_count;
-	if (h->below < r->before)
-		h->below = r->before;
-	return find_last_expired(s, cached, &h->old, e);
-}
-
 int rules_find_hidden(struct evlog *s, struct span stream, uint32_t last, uint64_t at_most,
                       struct hidden *ret, struct err *e)
 {
+	struct cached_rule *r;
+
 	*ret = (struct hidden){.last = last};
 	if (refresh_retain_rules(s, at_most, e) < 0)
 		return -1;
-	for (size_t i = 0; i < s->rules.count; i++)
-		if (retain_rule_matches(&s->rules.v[i].rule, stream) &&
-		    rule_add_hidden(s, &s->rules.v[i], ret, e) < 0)
-			return -1;
-	return 0;
+	r = find_rule(&s->rules, s->rules.count, stream);
+	if (r == NULL)
+		return 0;
+	if (r->rule.max_count > 0 && last >= r->rule.max_count)
+		ret->below = last + 1 - r->rule.max_count;
+	if (ret->below < r->rule.before)
+		ret->below = r->rule.before;
+	return find_last_expired(s, r, &ret->old, e);
 }
 
 int evlog_each_rule(struct evlog *s, retain_fn *fn, void *arg, struct err *e)
@@ -273,21 +283,9 @@ int evlog_each_rule(struct evlog *s, retain_fn *fn, void *arg, struct err *e)
 	return r < 0 ? -1 : 0;
 }
 
-bool evlog_ever_had_rule(struct evlog *s, struct span stream)
+int rules_ever_selected(struct evlog *s, struct span stream, struct err *e)
 {
-	struct err ignored;
-
-	if (refresh_retain_rules(s, UINT64_MAX, &ignored) == 0)
-		for (size_t i = 0; i < s->rules.count + s->rules.cancelled; i++)
-			if (retain_rule_matches(&s->rules.v[i].rule, stream))
-				return true;
-	return false;
-}
-
-void evlog_each_wider_rule(const struct evlog *s, const struct retain_rule *narrow,
-                           retain_pair_fn *fn)
-{
-	for (size_t i = 0; i < s->rules.count; i++)
-		if (retain_rule_matches(&s->rules.v[i].rule, narrow->selector))
-			fn(&s->rules.v[i].rule, narrow);
+	if (refresh_retain_rules(s, UINT64_MAX, e) < 0)
+		return -1;
+	return find_rule(&s->rules, s->rules.count + s->rules.cancelled, stream) != NULL;
 }

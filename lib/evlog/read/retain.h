@@ -2,7 +2,7 @@
  * retain: retention rules, which limit how much of a stream is kept.
  *
  * A rule is an event of type RETAIN_TYPE in the stream RETAIN_STREAM.  For each selector, the
- * newest rule is in force.  If several selectors match a stream, all their rules apply.  The events
+ * newest rule is in force.  Only the most specific selector applies to a stream.  The events
  * that a rule excludes are hidden at once when the stream is read by name (read.h), and are removed
  * from the log by evlog_compact() (shrink.h).  The newest event of a stream is always kept.
  *
@@ -40,16 +40,8 @@ struct retain_rule {
 /* Appends a rule as JSON, in the form that its event stores as data. */
 void retain_rule_put_json(struct buf *data, const struct retain_rule *rule);
 
-bool retain_rule_matches(const struct retain_rule *rule, struct span stream);
-
-/* How a rule for a prefix can hide events that a rule for some of its streams would keep. */
-enum retain_conflict {
-	RETAIN_NO_CONFLICT,
-	RETAIN_OTHER_LIMIT,   /* It has another kind of limit, and both may be intended. */
-	RETAIN_STRICTER_LIMIT /* A limit of the narrower rule can never have an effect. */
-};
-enum retain_conflict retain_find_conflict(const struct retain_rule *wide,
-                                          const struct retain_rule *narrow);
+/* Returns true for the streams to which no rule applies: sagas, and most internal streams. */
+bool retain_is_exempt(struct span stream);
 
 /*
  * Callback for evlog_each_rule(), which visits the rules in force, newest first, until the callback
@@ -57,13 +49,5 @@ enum retain_conflict retain_find_conflict(const struct retain_rule *wide,
  */
 typedef int retain_fn(const struct retain_rule *rule, void *arg, struct err *e);
 int evlog_each_rule(struct evlog *s, retain_fn *fn, void *arg, struct err *e);
-
-/* Returns true if a rule matches the stream, even if that rule has been cancelled. */
-bool evlog_ever_had_rule(struct evlog *s, struct span stream);
-
-/* Visits the rules that cover a rule's streams.  It is for callbacks of evlog_each_rule(). */
-typedef void retain_pair_fn(const struct retain_rule *wide, const struct retain_rule *narrow);
-void evlog_each_wider_rule(const struct evlog *s, const struct retain_rule *narrow,
-                           retain_pair_fn *fn);
 
 #endif

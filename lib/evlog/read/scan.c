@@ -28,7 +28,6 @@ enum scan_step_result {
 
 struct dir_scan {
 	struct scan common;
-	struct evlog *s;
 	uint64_t seq;  /* The next sequence to return. */
 	bool open;     /* True if a segment is open. */
 	uint64_t base; /* First sequence of the open segment. */
@@ -56,7 +55,7 @@ struct scan *dir_scan_new(struct evlog *s, uint64_t first, struct err *e)
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
 	}
-	sc->s = s;
+	sc->common.s = s;
 	sc->seq = first;
 	sc->fd = -1;
 	sc->common.reader = &dir_reader;
@@ -93,7 +92,7 @@ void dir_scan_free(struct scan *base)
 
 static int scan_open_active(struct dir_scan *sc, struct err *e)
 {
-	struct evlog *s = sc->s;
+	struct evlog *s = sc->common.s;
 	struct stat st;
 	uint32_t at = 0;
 
@@ -118,7 +117,7 @@ static int scan_open_sealed(struct dir_scan *sc, struct segment *g, struct err *
 	struct frame f;
 	int r;
 
-	if (segment_map(sc->s, g, e) < 0)
+	if (segment_map(sc->common.s, g, e) < 0)
 		return -1;
 	sc->map = g->map;
 	sc->map->refs++;
@@ -137,11 +136,11 @@ static int scan_open_sealed(struct dir_scan *sc, struct segment *g, struct err *
 	 */
 	if (sc->seq == g->base)
 		return 0;
-	r = store_read_frame(sc->s, sc->seq, &f, e);
+	r = store_read_frame(sc->common.s, sc->seq, &f, e);
 	if (r == 0) {
-		uint64_t next = segments_skip_removed(sc->s, sc->seq);
+		uint64_t next = segments_skip_removed(sc->common.s, sc->seq);
 
-		r = next > g->last ? 0 : store_read_frame(sc->s, next, &f, e);
+		r = next > g->last ? 0 : store_read_frame(sc->common.s, next, &f, e);
 	}
 	if (r > 0)
 		sc->at = (size_t)(f.stream.p - FRAME_FIXED - sc->p);
@@ -160,7 +159,7 @@ static enum scan_step_result scan_report_damage(struct dir_scan *sc, uint64_t la
 	 * torn tail, which recovery decides.
 	 */
 	if (sc->end != UINT64_MAX)
-		store_mark_damaged(sc->s, sc->base, sc->ino);
+		store_mark_damaged(sc->common.s, sc->base, sc->ino);
 	return STEP_DAMAGE;
 }
 
@@ -171,7 +170,7 @@ static enum scan_step_result scan_report_damage(struct dir_scan *sc, uint64_t la
 static enum scan_step_result scan_open_segment(struct dir_scan *sc, uint64_t last, struct damage *d,
                                                struct err *e)
 {
-	struct evlog *s = sc->s;
+	struct evlog *s = sc->common.s;
 	struct segment *g;
 
 	if (store_refresh(s, e) < 0)
@@ -236,7 +235,7 @@ static enum scan_step_result scan_skip_damage(struct dir_scan *sc, uint64_t last
 	}
 	if (r < 0)
 		return STEP_ERROR;
-	next = find_next_valid_frame(sc->p, sc->n, from, sc->seq - 1, sc->s->salt, &f);
+	next = find_next_valid_frame(sc->p, sc->n, from, sc->seq - 1, sc->common.s->salt, &f);
 	if (next < sc->n && f.seq - 1 < until)
 		until = f.seq - 1;
 	sc->at = next;
@@ -253,7 +252,7 @@ static enum scan_step_result scan_skip_damage(struct dir_scan *sc, uint64_t last
  */
 static void scan_drop_unsynced(struct dir_scan *sc, uint64_t last)
 {
-	uint64_t durable = evlog_durable(sc->s);
+	uint64_t durable = evlog_durable(sc->common.s);
 
 	sc->off += sc->at;
 	sc->n = sc->at = 0;
@@ -264,7 +263,7 @@ static void scan_drop_unsynced(struct dir_scan *sc, uint64_t last)
 static bool scan_is_at_seal(const struct dir_scan *sc, struct frame_seal *seal)
 {
 	return sc->at < sc->n && sc->p[sc->at] == '#' &&
-	       frame_get_seal(sc->p + sc->at, sc->n - sc->at, sc->s->salt, seal) == FRAME_OK;
+	       frame_get_seal(sc->p + sc->at, sc->n - sc->at, sc->common.s->salt, seal) == FRAME_OK;
 }
 
 /*
@@ -275,7 +274,8 @@ static bool has_successor(struct dir_scan *sc)
 {
 	struct err ignored;
 
-	return sc->fd < 0 || (store_refresh(sc->s, &ignored) == 0 && sc->s->log_base != sc->base);
+	return sc->fd < 0 ||
+	       (store_refresh(sc->common.s, &ignored) == 0 && sc->common.s->log_base != sc->base);
 }
 
 /*
@@ -328,7 +328,7 @@ static enum scan_step_result scan_step(struct dir_scan *sc, uint64_t last, struc
 		return scan_open_segment(sc, last, d, e);
 	if (sc->fd >= 0 && sc->seq > sc->durable_through)
 		scan_drop_unsynced(sc, last);
-	r = frame_parse(sc->p + sc->at, sc->n - sc->at, sc->s->salt, f);
+	r = frame_parse(sc->p + sc->at, sc->n - sc->at, sc->common.s->salt, f);
 	if (r == FRAME_OK && (f->seq <= sc->seq || (sc->gaps && f->seq <= sc->end)))
 		return scan_consume_frame(sc, last, f);
 	if (r == FRAME_SHORT && sc->fd >= 0) {

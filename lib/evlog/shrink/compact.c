@@ -12,55 +12,19 @@ static int report_held(const struct compact_held *held, const struct compact_hoo
 	return hooks->held != NULL && held->events > 0 ? hooks->held(held, hooks->arg, e) : 0;
 }
 
-static int report_rule_conflict(struct compact_plan *p, struct cached_rule *wide,
-                                struct cached_rule *narrow, struct err *e)
-{
-	for (size_t i = 0; i < p->count; i++) {
-		const struct stream_cut *c = &p->cuts[i];
-		struct hidden by_wide = {.last = c->head_version}, by_narrow = by_wide;
-
-		if (c->expired_seq == 0 ||
-		    !retain_rule_matches(&narrow->rule, cut_stream_name(p, c)))
-			continue;
-		if (rule_add_hidden(p->s, wide, &by_wide, e) < 0 ||
-		    rule_add_hidden(p->s, narrow, &by_narrow, e) < 0)
-			return -1;
-		if (is_event_hidden(&by_wide, c->expired_version, c->expired_seq) &&
-		    !is_event_hidden(&by_narrow, c->expired_version, c->expired_seq)) {
-			p->hooks->conflict(&wide->rule, &narrow->rule);
-			break;
-		}
-	}
-	return 0;
-}
-
-static int report_rule_conflicts(struct compact_plan *p, struct err *e)
-{
-	const struct rules *r = &p->s->rules;
-
-	for (size_t i = 0; p->hooks->conflict != NULL && i < r->count; i++)
-		for (size_t k = 0; k < r->count; k++)
-			if (retain_find_conflict(&r->v[i].rule, &r->v[k].rule) !=
-			        RETAIN_NO_CONFLICT &&
-			    report_rule_conflict(p, &r->v[i], &r->v[k], e) < 0)
-				return -1;
-	return 0;
-}
-
 /*
  * Masks parked records and removes other copies of removed events.  Unreadable bytes in lost/ are
  * reported only by a compaction that erases a stream, not by every compaction.
  */
-static int remove_copies(struct compact_plan *p, struct compact_total *total, struct err *e)
+static int remove_copies(struct compact_plan *p, struct err *e)
 {
 	struct compact_hooks hooks = {.arg = p->hooks->arg};
 
 	if (p->hooks->is_own != NULL)
 		return compact_own_copies(p->s, e);
 	for (size_t i = 0; i < p->count; i++)
-		total->has_erased = total->has_erased || p->cuts[i].is_erased;
-	if (total->has_erased)
-		hooks.unreadable = p->hooks->unreadable;
+		if (p->cuts[i].is_erased)
+			hooks.unreadable = p->hooks->unreadable;
 	return compact_mask_parked(p, e) < 0 ? -1 : compact_copies(p->s, &hooks, e);
 }
 
@@ -72,10 +36,9 @@ static int run_compaction(struct compact_plan *p, bool dry_run, struct compact_t
 	for (size_t i = 0; r == 0 && i < p->holder_count; i++)
 		r = report_held(&p->holders[i].held, p->hooks, e);
 	if (r < 0 || report_held(&p->for_parking, p->hooks, e) < 0 ||
-	    report_held(&p->for_caller, p->hooks, e) < 0 || report_rule_conflicts(p, e) < 0 ||
 	    compaction_of(p->s)->remove(p, dry_run, total, e) < 0)
 		return -1;
-	return dry_run ? 0 : remove_copies(p, total, e);
+	return dry_run ? 0 : remove_copies(p, e);
 }
 
 int evlog_compact(struct evlog *s, bool dry_run, bool force, const struct compact_hooks *hooks,

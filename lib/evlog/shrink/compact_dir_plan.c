@@ -64,7 +64,11 @@ int dir_locate_cut(struct compact_plan *p, struct stream_cut *c, struct frame f,
 	c->newest = f.prev;
 	if (r > 0)
 		r = f.prev == 0 ? 0 : store_read_header(p->s, f.prev, &f, e);
-	c->follows_deletion = r > 0 && f.kind == FRAME_DELETED;
+	if (r > 0 && f.kind == FRAME_DELETED && c->keeps_deletion) {
+		c->version = f.version;
+		c->newest = f.prev;
+		r = f.prev == 0 ? 0 : store_read_header(p->s, f.prev, &f, e);
+	}
 	c->drops_stream &= r == 0;
 	if (c->drops_stream) {
 		c->version++;

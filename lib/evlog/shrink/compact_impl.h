@@ -14,21 +14,12 @@ struct stream_cut {
 	uint64_t key; /* The stream's key in the index of heads. */
 	/* Events with a lower version are hidden, and are candidates for removal. */
 	uint32_t version;
-	uint64_t newest; /* Sequence of the newest hidden event. */
-	uint64_t hold;   /* Events above this sequence are still needed and must be kept. */
-	uint64_t parked; /* Sequence of the stream's oldest parked event, or 0. */
-	uint32_t head_version;
-	/*
-	 * The newest event that is removed because it has expired, and not because of a deletion.
-	 * expired_seq is 0 if there is no such event.
-	 */
-	uint32_t expired_version;
-	uint64_t expired_seq;
-	bool ends_in_deletion;
-	bool is_foreign;       /* The hook is_own has rejected the stream. */
-	bool is_needed;        /* The result of compact_hooks.is_needed for this stream. */
-	bool follows_deletion; /* True if the newest hidden event is a deletion. */
-	bool is_erased;        /* True if the stream was deleted permanently. */
+	uint64_t newest;     /* Sequence of the newest hidden event. */
+	uint64_t hold;       /* Events above this sequence are still needed and must be kept. */
+	uint64_t parked;     /* Sequence of the stream's oldest parked event, or 0. */
+	bool is_foreign;     /* The hook is_own has rejected the stream. */
+	bool keeps_deletion; /* If the newest hidden event is a deletion, it stays. */
+	bool is_erased;      /* True if the stream was deleted permanently. */
 	/*
 	 * The cut consists of a disposable deletion, which is the stream's only event.  The backend
 	 * clears this flag if it finds an earlier event.
@@ -60,7 +51,7 @@ struct compact_plan {
 	const struct compact_hooks *hooks;
 	bool force;
 	struct buf parked_streams; /* Names of the $parked-* streams, each terminated by a NUL. */
-	struct compact_held for_parking, for_caller;
+	struct compact_held for_parking;
 	/* Sorted sequences of the parked records whose quoted text is to be overwritten. */
 	struct seqs masked;
 	struct buf names;

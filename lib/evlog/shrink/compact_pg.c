@@ -66,7 +66,8 @@ static int resolve_cut_page(struct compact_plan *p, size_t at, size_t *kept, str
 		if (pg_int(&q, row, 0) == (int64_t)i + 1) {
 			c.oldest = c.kept = (uint32_t)pg_int(&q, row, 1);
 			c.version = (uint32_t)pg_int(&q, row, 2);
-			c.follows_deletion = pg_bool(&q, row++, 3);
+			if (pg_bool(&q, row++, 3) && c.keeps_deletion)
+				c.version--;
 			c.drops_stream = false;
 		} else if (c.drops_stream) {
 			c.oldest = c.kept = c.hidden.last;

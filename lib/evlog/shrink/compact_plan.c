@@ -3,7 +3,7 @@
  *
  * For each stream with hidden events, the plan has a cut: the version below which events are
  * hidden.  The cut is then limited by the events that are still needed, because a cursor has not
- * passed them, they are parked, or the caller wants them.  Finally the events and bytes to remove
+ * passed them or they are parked.  Finally the events and bytes to remove
  * are counted.
  *
  * The deletion of a saga's stream is dropped, and with it the whole stream, if all of these
@@ -105,9 +105,8 @@ static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, str
 	if (buf_ok(&p->names, e) < 0 || note_parked_stream(p, cut_stream_name(p, c), e) < 0)
 		return -1;
 	c->is_foreign = is_foreign;
-	c->head_version = head->version;
-	c->ends_in_deletion = head->kind == FRAME_DELETED;
-	c->is_erased = c->ends_in_deletion && frame_is_hard_delete(head);
+	c->keeps_deletion = head->kind != FRAME_DELETED && !retain_is_exempt(head->stream);
+	c->is_erased = frame_is_hard_delete(head);
 	c->drops_stream = !c->is_erased && is_disposable_deletion(p, head);
 	r = compaction_of(p->s)->locate_cut(p, c, *head, e);
 	if (r > 0)
@@ -115,24 +114,6 @@ static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, str
 	else
 		p->names.len = c->at;
 	return r < 0 ? -1 : 0;
-}
-
-static int find_needed_streams(struct compact_plan *p, struct err *e)
-{
-	/* A retention rule may hide events that the program has not deleted. */
-	for (size_t i = 0; p->hooks->is_own != NULL && i < p->count; i++)
-		p->cuts[i].is_needed = !p->cuts[i].follows_deletion && !p->cuts[i].ends_in_deletion;
-	for (size_t i = 0; !p->force && p->hooks->is_needed != NULL && i < p->count; i++) {
-		struct stream_cut *c = &p->cuts[i];
-		const int needed = c->follows_deletion || c->drops_stream
-		                       ? 0
-		                       : p->hooks->is_needed(p->s, cut_stream_name(p, c), e);
-
-		if (needed < 0)
-			return -1;
-		c->is_needed = needed > 0;
-	}
-	return 0;
 }
 
 static uint64_t cut_hash(const struct compact_plan *p, struct span stream)
@@ -280,12 +261,12 @@ static int find_parked(struct compact_plan *p, struct err *e)
 }
 
 /*
- * Sets c->hold to the highest sequence that may be removed from the stream, given the caller's
- * is_needed hook, parked events and all cursors that select the stream.
+ * Sets c->hold to the highest sequence that may be removed from the stream, given parked
+ * events and all cursors that select the stream.
  */
 static void compute_cut_hold(struct compact_plan *p, struct stream_cut *c)
 {
-	c->hold = c->is_needed ? 0 : c->parked > 0 ? c->parked - 1 : UINT64_MAX;
+	c->hold = c->parked > 0 ? c->parked - 1 : UINT64_MAX;
 	for (size_t i = 0; i < p->holder_count; i++)
 		if (holder_selects(&p->holders[i], cut_stream_name(p, c)) &&
 		    p->holders[i].held.sequence < c->hold)
@@ -302,15 +283,8 @@ static void count_held(struct compact_held *held, const struct frame *f)
 
 bool compact_plan_count(struct compact_plan *p, struct stream_cut *c, const struct frame *f)
 {
-	if (cut_removes_frame(c, f)) {
-		if (f->seq > c->expired_seq && !c->follows_deletion && !c->ends_in_deletion) {
-			c->expired_seq = f->seq;
-			c->expired_version = f->version;
-		}
+	if (cut_removes_frame(c, f))
 		return true;
-	}
-	if (c->is_needed)
-		count_held(&p->for_caller, f);
 	if (c->parked > 0 && f->seq >= c->parked)
 		count_held(&p->for_parking, f);
 	for (size_t i = 0; i < p->holder_count; i++) {
@@ -328,13 +302,12 @@ int compact_plan_make(struct compact_plan *p, struct err *e)
 	struct evlog *s = p->s;
 
 	p->for_parking.reason = HELD_BY_PARKING;
-	p->for_caller.reason = HELD_BY_CALLER;
 	p->end = evlog_durable(s);
 	if ((!p->force && cursor_each(s, add_cursor_holder, p, e) < 0) ||
 	    add_absent_member_holders(p, e) < 0 ||
 	    s->backend->reader->each_head(s, p->end, add_stream_cut, p, e) < 0 ||
-	    compaction_of(s)->resolve_cuts(p, e) < 0 || find_needed_streams(p, e) < 0 ||
-	    build_cut_table(p, e) < 0 || (!p->force && p->count > 0 && find_parked(p, e) < 0))
+	    compaction_of(s)->resolve_cuts(p, e) < 0 || build_cut_table(p, e) < 0 ||
+	    (!p->force && p->count > 0 && find_parked(p, e) < 0))
 		return -1;
 	for (size_t i = 0; i < p->holder_count; i++)
 		p->holders[i].held.cursor = p->holders[i].name;

@@ -170,6 +170,25 @@ void parked_mask_data(char *data, const struct frame *f)
 		memset(data + (r.output.p - data), MASK, r.output.len);
 }
 
+int parked_mask_if(struct frame *f, stream_selects_fn *selects, void *arg, struct buf *copy,
+                   struct err *e)
+{
+	struct park_record r;
+
+	if (!span_has_prefix(f->stream, span_str(PARK_PREFIX)) || !parse_record(f, &r))
+		return 0;
+	buf_clear(copy);
+	if (json_unescape(copy, r.stream.p, r.stream.len, e) < 0 || !selects(buf_span(copy), arg))
+		return buf_ok(copy, e);
+	buf_clear(copy);
+	buf_add(copy, f->data.p, f->data.len);
+	if (buf_ok(copy, e) < 0)
+		return -1;
+	parked_mask_data(copy->data, f);
+	f->data = buf_span(copy);
+	return 0;
+}
+
 void parked_mask(char *line, const struct frame *f, uint32_t salt)
 {
 	const size_t data_at = f->len - 1 - f->data.len;

@@ -29,4 +29,8 @@ void parked_mask_data(char *data, const struct frame *f);
 /* Does the same in a copy of the record's line, and updates its checksums. */
 void parked_mask(char *line, const struct frame *f, uint32_t salt);
 
+/* If *f is the record of an event in a selected stream, points it to a masked copy of its data. */
+int parked_mask_if(struct frame *f, stream_selects_fn *selects, void *arg, struct buf *copy,
+                   struct err *e);
+
 #endif

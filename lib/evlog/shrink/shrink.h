@@ -3,9 +3,10 @@
  *
  * An event is hidden from readers of its stream if it precedes a deletion, or if a retention rule
  * excludes it (retain.h).  Compaction removes only a prefix of each stream, and keeps its newest
- * event unless that is a disposable deletion.  The remaining events stay the same byte for byte,
- * with their sequences and versions; the exception is a parked record that quotes a removed event
- * (parked.h).  Copies of removed events outside the log are removed too.
+ * event unless that is a disposable deletion.  It also keeps a deletion that directly precedes the
+ * visible events, as proof that retention has not cut them (removed.h).  The remaining events stay
+ * the same byte for byte, with their sequences and versions; the exception is a parked record that
+ * quotes a removed event (parked.h).  Copies of removed events outside the log are removed too.
  */
 #ifndef SHOAL_EVLOG_SHRINK_SHRINK_H
 #define SHOAL_EVLOG_SHRINK_SHRINK_H
@@ -15,7 +16,6 @@
 
 #include "base/err.h"
 #include "evlog/event/frame.h"
-#include "evlog/read/retain.h"
 #include "evlog/store/store.h"
 
 /* Followers without a cursor have this long to see a disposable deletion. */
@@ -29,9 +29,8 @@ struct compact_part {
 };
 
 enum compact_reason {
-	HELD_BY_CURSOR,  /* A consumer or projection has not processed the events yet. */
-	HELD_BY_PARKING, /* The events are parked, or follow a parked event in their stream. */
-	HELD_BY_CALLER   /* The callback compact_hooks.is_needed asked to keep the events. */
+	HELD_BY_CURSOR, /* A consumer or projection has not processed the events yet. */
+	HELD_BY_PARKING /* The events are parked, or follow a parked event in their stream. */
 };
 
 /* Hidden events that are kept because they are still needed. */
@@ -44,7 +43,6 @@ struct compact_held {
 
 struct compact_total {
 	uint64_t events, bytes, segments;
-	bool has_erased; /* True if the log had events of permanently deleted streams. */
 };
 
 /*
@@ -56,14 +54,10 @@ struct compact_hooks {
 	 * Reports hidden events that must be kept.  All calls come before the first call of part().
 	 */
 	int (*held)(const struct compact_held *h, void *arg, struct err *e);
-	/* Reports that a wider rule removes events which a narrower rule would keep. */
-	retain_pair_fn *conflict;
 	/* Reports a segment that was compacted, or would be in a dry run. */
 	int (*part)(const struct compact_part *p, void *arg, struct err *e);
 	/* Reports a file in lost/ with lines that are too damaged to be assigned to a stream. */
 	int (*unreadable)(const char *file, void *arg, struct err *e);
-	/* Returns 1 to keep the events that retention hides in a stream, 0 not to. */
-	int (*is_needed)(struct evlog *s, struct span stream, struct err *e);
 	/*
 	 * Returns true if a soft deletion may be removed once it is all that remains of its stream,
 	 * and is older than COMPACT_DELETION_AGE_NS.  The stream then begins again at version 0.

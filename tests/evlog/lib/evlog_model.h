@@ -47,7 +47,7 @@ struct model model_small(void);
  * b is deleted permanently, and a and c get further events.
  */
 struct model model_shrinkable(void);
-#define MODEL_SHRINKS 25
+#define MODEL_SHRINKS 24
 
 void model_must(struct model *m, int r);
 struct evlog *model_open(struct model *m, const char *dir);

@@ -87,7 +87,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	done
 	evlog consume c --all -n 1 -- sh -c 'cat >&2; exit 65' 2>/dev/null
 	evlog rm --hard -q u
-	[ "$(store_contains u@example.org | wc -l)" -eq 3 ]
+	[ "$(store_contains u@example.org | wc -l)" -eq 2 ]
 	evlog compact -q
 	run -1 store_contains u@example.org
 	[ "$(store_contains v@example.org | wc -l)" -eq 3 ]
@@ -106,15 +106,15 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 		evlog -s "$store" rm -q s-7
 		evlog -s "$store" retain 's-*' --max-count 2
 		evlog -s "$store" retain long --before 8990
-		evlog -s "$store" cursor set slow 12303
+		evlog -s "$store" cursor set slow 12302
 	done
 	run -0 --separate-stderr evlog compact --dry-run
 	[[ $stderr == *"consumer 'slow'"*": 1 events"* ]]
-	[ "$(jq .events <<<"$output")" = 10095 ]
+	[ "$(jq .events <<<"$output")" = 10094 ]
 	[ "$(evlog compact)" = "$output" ]
-	[ "$(evlog -s dir compact | jq .events)" = 10095 ]
+	[ "$(evlog -s dir compact | jq .events)" = 10094 ]
 	cmp <(without_times) <(without_times -s dir)
-	[ "$(counts)" = '[2214,10095,1103]' ]
+	[ "$(counts)" = '[2215,10094,1103]' ]
 	[ "$(evlog compact)" = '{"events":0,"bytes":0,"segments":0}' ]
 	evlog verify --deep
 }
@@ -153,7 +153,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	    -c "grant execute on all functions in schema $schema to reader"
 	EVLOG_STORE=${EVLOG_STORE/shoal@/reader@}
 	evlog verify --deep
-	evlog fold a -e last.jq 2>&1 | grep 'printed only once'
+	echo 'def partial: true;' >>last.jq
 	run -0 evlog fold a -e last.jq --snapshot-every 1
 	[ "$output" = '{"n":3}' ]
 	[ "$(evlog compact --dry-run | jq .events)" = 2 ]

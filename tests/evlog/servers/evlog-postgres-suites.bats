@@ -15,7 +15,7 @@ teardown() { tail -n 3 "$BATS_TEST_TMPDIR"/log.? 2>/dev/null || :; }
 
 # Suites are omitted if they test files, use no store, or fake the clock (the server has its own).
 suites=(admin append array cleanup consume consume-parked consume-saga consume-stream cursor data
-    decide fold handle project project-trouble query read removed-sagas rule-conflicts shrink
+    decide erased fold handle history project project-trouble query read removed-sagas shrink
     skipped spellings tail)
 
 # run_suite PREFIX TAGS SUITE: runs the tests of a suite that have these tags, in schemas whose

@@ -49,8 +49,7 @@ move_there_and_back() {
 		run -78 project -s "$old"
 		old=$new
 	done
-	run -0 project --rebuild "$@"
-	[[ $output == *'compact has removed events'*'the old model is kept'* ]]
+	run -78 project --rebuild "$@"
 }
 
 @test "a model in SQLite stays correct when the store moves to PostgreSQL and back" {
@@ -77,6 +76,19 @@ move_there_and_back() {
 	copy_events
 	switch_model
 	[ "$(EVLOG_STORE=$new total)" -eq 5105 ]
+}
+
+@test "--moved-from refuses a restored model that lacks compacted events" {
+	into=file:sales
+	project
+	cp -a sales backup
+	seq 11 | evlog append -q till-1 -t Sold
+	project
+	expire
+	rm -r sales
+	mv backup sales
+	copy_events
+	run -78 switch_model
 }
 
 @test "--moved-from switches projections that share an SQLite database one at a time" {
@@ -109,20 +121,13 @@ move_there_and_back() {
 	run -78 switch_model
 }
 
-@test "a new projection warns once that compact has removed events, also in a moved store" {
+@test "a new projection refuses a compacted stream, also in a moved store" {
 	expire
 	copy_events
 	for EVLOG_STORE in "$old" "$new"; do
 		into=file:$(mktemp -d -p .)
-		[[ $(project 2>&1) == *'compact has removed events'* ]]
-		[ -z "$(project 2>&1)" ]
+		run -78 project
 	done
-}
-
-@test "export --move warns in CI if it renumbers events" {
-	[ -z "$(CI=true GITLAB_CI=true evlog export --move 2>&1 >/dev/null)" ]
-	expire
-	[[ $(CI=true GITLAB_CI=true evlog export --move 2>&1 >/dev/null) == *renumbers* ]]
 }
 
 @test "after a failed first run, a projection accepts a different target" {

@@ -93,7 +93,7 @@ static void the_active_segment_is_sealed_only_if_events_are_removed_from_it(void
 	assert_int_equal(model_compact(&m, s), 2);
 	assert_int_equal(ctl_get(&s->ctl->rolls), 1);
 	model_put(&m, s, "a b", true);
-	assert_int_equal(model_compact(&m, s), 1);
+	assert_int_equal(model_compact(&m, s), 0);
 	assert_int_equal(ctl_get(&s->ctl->rolls), 1);
 	evlog_close(s);
 	model_check(&m, m.from, CHECK_ALL);

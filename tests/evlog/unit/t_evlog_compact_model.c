@@ -261,7 +261,9 @@ static uint64_t take_out(struct compact_model *m)
 		first[x] = first_shown(m, x);
 	for (; i < m->n; i++) {
 		struct one *x = &m->v[i];
-		bool hidden = x->version < first[x->stream];
+		const bool is_kept_deletion = x->deletes && x->version + 1 == first[x->stream] &&
+		                              !newest(m, x->stream)->deletes;
+		const bool hidden = x->version < first[x->stream] && !is_kept_deletion;
 
 		if (r == 1 && (i == 0 || f.seq <= i))
 			r = scan_next(sc, evlog_durable(m->s[0]), &f, &d, &m->e);
@@ -286,8 +288,8 @@ static void compact(struct compact_model *m)
 
 	must(m, evlog_compact(m->s[1], true, false, &count, &would, &m->e));
 	must(m, evlog_compact(m->s[0], false, false, &none, &did, &m->e));
-	assert_memory_equal(&would, &did, offsetof(struct compact_total, has_erased));
-	assert_memory_equal(&would, &parts, offsetof(struct compact_total, has_erased));
+	assert_memory_equal(&would, &did, sizeof(would));
+	assert_memory_equal(&would, &parts, sizeof(would));
 	assert_int_equal(take_out(m), did.events);
 }
 

@@ -99,7 +99,7 @@ static void compact(struct power *p)
 	struct compact_total t;
 
 	power_must(p, evlog_compact(p->s, false, false, &no_hooks, &t, &p->e));
-	assert_int_equal(t.events, 10);
+	assert_int_equal(t.events, 9);
 	record_io_mark(p->r, "compacted");
 }
 

@@ -143,7 +143,7 @@ static void max_age_is_measured_from_the_time_set_on_the_store_handle(void **sta
 	evlog_place_end(&p);
 }
 
-static void all_matching_rules_apply_and_the_latest_rule_of_a_selector_wins(void **state)
+static void the_most_specific_rule_applies_and_the_latest_rule_of_a_selector_wins(void **state)
 {
 	struct evlog_place p = evlog_place_new(0);
 
@@ -151,9 +151,9 @@ static void all_matching_rules_apply_and_the_latest_rule_of_a_selector_wins(void
 	for (int i = 0; i < 10; i++)
 		put(&p, "a-1");
 	rule(&p, "{\"selector\":\"a*\",\"max_count\":2}");
+	rule(&p, "{\"selector\":\"a-*\",\"max_count\":3}");
+	assert_string_equal(evlog_place_versions(&p, "a-1", 0, UINT32_MAX), "7 8 9");
 	rule(&p, "{\"selector\":\"a-*\",\"max_count\":7}");
-	assert_string_equal(evlog_place_versions(&p, "a-1", 0, UINT32_MAX), "8 9");
-	rule(&p, "{\"selector\":\"a*\",\"max_count\":8}");
 	assert_string_equal(evlog_place_versions(&p, "a-1", 0, UINT32_MAX), "3 4 5 6 7 8 9");
 	rule(&p, "{\"selector\":\"a-1\",\"before\":\"5\"}");
 	assert_string_equal(evlog_place_versions(&p, "a-1", 0, UINT32_MAX), "5 6 7 8 9");
@@ -276,7 +276,7 @@ int main(void)
 	    cmocka_unit_test(a_rule_hides_events_immediately),
 	    cmocka_unit_test(retention_rules_never_hide_the_newest_event_of_a_stream),
 	    cmocka_unit_test(max_age_is_measured_from_the_time_set_on_the_store_handle),
-	    cmocka_unit_test(all_matching_rules_apply_and_the_latest_rule_of_a_selector_wins),
+	    cmocka_unit_test(the_most_specific_rule_applies_and_the_latest_rule_of_a_selector_wins),
 	    cmocka_unit_test(an_invalid_rule_hides_nothing),
 	    cmocka_unit_test(a_second_handle_sees_a_new_rule),
 	    cmocka_unit_test(random_rules_hide_the_same_events_as_a_model),
