@@ -63,6 +63,7 @@ void program_read(struct program *p, const char *file)
 	buf_add_char(&p->text, '\0');
 	out_check_memory(&p->text);
 	p->imports = jq_lint_has_import(program_span(p));
+	p->accepts_partial = jq_lint_declares_partial(program_span(p));
 }
 
 void program_done(struct program *p)

@@ -14,6 +14,7 @@
 struct program {
 	struct buf text; /* The program text, NUL-terminated. */
 	bool imports; /* The program imports other files, so its text alone does not define it. */
+	bool accepts_partial; /* The program has "def partial: true;". */
 };
 
 /* Returns the program text without the terminating NUL. */

@@ -68,6 +68,7 @@ struct writer {
 	unsigned consecutive_commits; /* Number of commits since the input last paused. */
 	/* Totals over all commits: new events, duplicate events, and the highest sequence. */
 	uint64_t count, known, last_sequence;
+	uint64_t skipped_rules; /* The retention rules that an import has left out. */
 };
 
 /* Initializes a writer.  The caller must first set store, mode, receipts and parser.form. */

@@ -2,9 +2,9 @@
 #include <stdlib.h>
 
 #include "append.h"
-#include "append/merge.h"
 #include "append/move.h"
 #include "evlog.h"
+#include "evlog/read/retain.h"
 #include "evlog/shrink/parked.h"
 #include "interrupt.h"
 #include "read/read.h"
@@ -60,10 +60,20 @@ int export_run(struct opts *o)
 	return status;
 }
 
-static void import_event(struct merge *merge, struct journald_parser *j, const struct input *in,
+/* A copy that lacks the last events of an erased stream has to erase it at another version. */
+static bool is_known_erasure(struct writer *w, const struct event *ev)
+{
+	struct frame head;
+	struct err e;
+
+	return ev->kind == FRAME_DELETED && span_is(ev->data, span_str(FRAME_DELETED_HARD)) &&
+	       evlog_stream_head(w->store, ev->stream, evlog_durable(w->store), &head, &e) < 0 &&
+	       e.code == EVLOG_DELETED;
+}
+
+static void import_event(struct writer *w, struct journald_parser *j, const struct input *in,
                          struct span text)
 {
-	struct writer *w = merge->w;
 	struct event ev;
 	struct err e;
 	int r = journald_parse_entry(j, text.p, text.len, &ev, &e);
@@ -76,8 +86,15 @@ static void import_event(struct merge *merge, struct journald_parser *j, const s
 	}
 	if (saga_journal_require_format(w->store, &ev, &e) < 0)
 		writer_fail(w, &e);
-	if (merge_defer_event(merge, &ev, text))
+	/* The rules of another store would expire this store's own events. */
+	if (span_is(ev.stream, span_str(RETAIN_STREAM))) {
+		w->skipped_rules++;
 		return;
+	}
+	if (is_known_erasure(w, &ev)) {
+		w->known++;
+		return;
+	}
 	/*
 	 * Compare parked events by id only, because compaction may have masked the data in just one
 	 * of the two stores.
@@ -90,8 +107,8 @@ static void import_event(struct merge *merge, struct journald_parser *j, const s
 		writer_commit(w);
 }
 
-static void import_event_line(struct merge *merge, struct journald_parser *j,
-                              const struct input *in, struct span line)
+static void import_event_line(struct writer *w, struct journald_parser *j, const struct input *in,
+                              struct span line)
 {
 	struct json_each events;
 	struct json_member m;
@@ -100,30 +117,28 @@ static void import_event_line(struct merge *merge, struct journald_parser *j,
 
 	if (r < 0) {
 		input_explain_error(in, line, &e);
-		writer_fail(merge->w, &e);
+		writer_fail(w, &e);
 	}
 	if (r == 0)
-		import_event(merge, j, in, line);
+		import_event(w, j, in, line);
 	while (r > 0 && json_each_next(&events, &m))
-		import_event(merge, j, in, (struct span){m.value.p, m.value.len});
+		import_event(w, j, in, (struct span){m.value.p, m.value.len});
 }
 
 static int import_event_lines(struct writer *w, struct journald_parser *j, struct input *in)
 {
-	struct merge merge = {.w = w};
 	enum input_step step;
 	struct span line;
 	struct err e;
 
 	do {
 		while ((step = input_next(in, &line, &e)) == INPUT_LINE)
-			import_event_line(&merge, j, in, line);
+			import_event_line(w, j, in, line);
 		if (step == INPUT_BAD)
 			writer_fail(w, &e);
 		writer_commit(w);
 		writer_flush(w);
 	} while (step == INPUT_PAUSE);
-	merge_finish(&merge, in);
 	return step == INPUT_END ? TOOL_OK : TOOL_SIGNAL + input_signal();
 }
 
@@ -135,10 +150,12 @@ static void print_import_summary(const struct writer *w)
 {
 	struct buf b = {0};
 
-	if (w->count + w->known == 0)
+	if (w->count + w->known + w->skipped_rules == 0)
 		return;
 	json_row_number(&b, "count", w->count);
 	json_row_number(&b, "known", w->known);
+	if (w->skipped_rules > 0)
+		json_row_number(&b, "skipped_rules", w->skipped_rules);
 	json_row_sequence(&b, "sequence", w->last_sequence);
 	json_row_bool(&b, "durable", true);
 	json_row_print(&b);

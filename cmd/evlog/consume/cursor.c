@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/admin.h"
 #include "base/stall.h"
 #include "base/text.h"
 #include "consume.h"
@@ -405,26 +404,12 @@ static int set_cursor_position(struct evlog *s, const struct store_option *p, st
 	return TOOL_OK;
 }
 
-static bool has_other_members(struct evlog *s, const struct cursor_id *id)
-{
-	struct group g = {0};
-
-	cursor_group_load(s, id->name, &g);
-	g.has[id->member - 1] = false;
-	return count_present_members(&g) > 0;
-}
-
 static int remove_cursor_and_members(struct evlog *s, struct cursor_id *id)
 {
-	char name[CURSOR_TEXT_MAX];
 	bool found;
 	struct err e;
 
 	check_no_member_in_use(s, id);
-	cursor_id_text(name, id);
-	/* The events of a removed member stay protected as long as its group exists. */
-	if (id->members == 0 || !has_other_members(s, id))
-		warn_of_released_events(s, name, id->members == 0);
 	found = remove_members(s, id);
 	if (cursor_remove(s, id, &e) == 0)
 		return TOOL_OK;

@@ -4,7 +4,7 @@
 #include <poll.h>
 #include <stdlib.h>
 
-#include "evlog/read/removed.h"
+#include "evlog/read/erased.h"
 #include "os/clock.h"
 #include "util.h"
 
@@ -18,7 +18,6 @@ struct feed {
 	struct event_writer writer;
 	struct buf source;
 	struct damage_report damages;
-	struct erased_streams erased;
 	uint64_t end;    /* The last sequence to read. */
 	uint64_t passed; /* The last sequence that has been read. */
 	size_t listed;   /* The number of sequences in spec.only that have been read. */
@@ -77,8 +76,8 @@ struct feed *feed_open(struct evlog *s, const struct feed_spec *spec)
 	f->end = evlog_durable(s);
 	f->passed = spec->after;
 	f->stop_reason = FEED_END;
-	if (spec->skip_erased && erased_streams_find(s, &f->erased, &f->why) < 0)
-		f->stop_reason = FEED_FAILED;
+	if (spec->skip_erased)
+		evlog_assume_erasures(s);
 	return f;
 }
 
@@ -87,7 +86,6 @@ void feed_close(struct feed *f)
 	if (f == NULL)
 		return;
 	scan_free(f->sc);
-	erased_streams_done(&f->erased);
 	buf_done(&f->source);
 	free(f);
 }
@@ -111,8 +109,6 @@ static bool feed_selects_event(const struct feed *f, const struct frame *fr)
 	 * input for other consumers, which could park them again without end.
 	 */
 	if (spec->query->kind != SELECT_STREAM && fr->stream.p[0] == '$')
-		return false;
-	if (erased_streams_has(&f->erased, fr->stream) && !frame_is_hard_delete(fr))
 		return false;
 	return query_matches_event(spec->query, fr) &&
 	       (spec->members == 0 ||
@@ -144,7 +140,7 @@ static enum scan_result read_listed_event(struct feed *f, struct frame *fr)
 	int found = 0;
 
 	while (found == 0 && f->listed < f->spec.only->len)
-		found = evlog_get(f->s, f->spec.only->v[f->listed++], fr, &f->why);
+		found = evlog_get_unerased(f->s, f->spec.only->v[f->listed++], fr, &f->why);
 	return found < 0 ? SCAN_ERROR : found > 0 ? SCAN_EVENT : SCAN_END;
 }
 
@@ -159,7 +155,7 @@ static void fill_feed_batch(struct feed *f, struct feed_batch *b)
 	       b->text.len < FEED_BATCH_BYTES) {
 		enum scan_result r = f->spec.only != NULL
 		                         ? read_listed_event(f, &fr)
-		                         : scan_next(f->sc, f->end, &fr, &d, &f->why);
+		                         : scan_next_unerased(f->sc, f->end, &fr, &d, &f->why);
 
 		if (r == SCAN_END) {
 			/* Also move past events that were removed at the end of the log. */

@@ -168,7 +168,7 @@ struct feed_spec {
 	/* Wait for new events.  Otherwise stop at the events that were durable at feed_open(). */
 	bool follow;
 	bool skip_damaged;
-	/* For streams that are permanently deleted by now, deliver only the deletion event. */
+	/* Also skip the erased events of older stores; see evlog_assume_erasures(). */
 	bool skip_erased;
 	/* Signals that end a wait, or NULL.  The caller must read the pending signal. */
 	const struct sig *sig;

@@ -364,6 +364,7 @@ static bool translate_moved_checkpoint(struct project *p)
 		applied += last <= p->checkpoint.sequence;
 	}
 	scan_free(sc);
+	p->sequence_before_move = p->checkpoint.sequence;
 	p->checkpoint = project_checkpoint_at(p, applied);
 	/*
 	 * The last event shows whether the copy is complete and the numbering still agrees.  A move
@@ -482,13 +483,14 @@ static int update_read_model(struct project *p, bool is_new)
 	const uint64_t reached = cursor_state(p->cursor)->sequence;
 	int status = open_model(p, is_new);
 
+	/* A model that was restored from a copy misses compacted events too. */
+	if (status == PROJECT_CONTINUE &&
+	    (p->checkpoint.sequence == 0 || p->checkpoint.sequence < reached))
+		status = rebuild_require_whole_streams(p);
 	if (status == PROJECT_CONTINUE && !p->rebuild)
 		status = project_register_model(p);
 	if (status != PROJECT_CONTINUE)
 		return status;
-	/* A model that was restored from a copy misses compacted events too. */
-	if (p->checkpoint.sequence == 0 || p->checkpoint.sequence < reached)
-		rebuild_warn_of_compacted_events(p);
 	status_begin(&p->status, "taken");
 	status_seq(&p->status, "last", p->checkpoint.sequence);
 	status = project_write_status(p);

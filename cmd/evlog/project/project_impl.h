@@ -155,7 +155,8 @@ struct project {
 	bool follow, rebuild, accept, park, skip_damaged, check, json;
 	int64_t timeout_ns; /* Time limit for one batch, or 0 for no limit. */
 	/* Runtime state: */
-	struct evlog *s, *old; /* `old` is the store of --moved-from, or NULL. */
+	struct evlog *s, *old;         /* `old` is the store of --moved-from, or NULL. */
+	uint64_t sequence_before_move; /* The checkpoint in `old`, if this run has moved it. */
 	struct query q;
 	struct status status;
 	struct cursor *cursor;
@@ -208,7 +209,8 @@ int project_check_wait_result(struct project *p, enum coproc_result r, const cha
 
 /* ---- rebuild.c */
 
-void rebuild_warn_of_compacted_events(const struct project *p);
+/* Returns PROJECT_CONTINUE, or an exit status if the model would lack expired events. */
+int rebuild_require_whole_streams(const struct project *p);
 /*
  * Returns true, with a name in p->kept, if the old model must be kept.  Compaction can run during a
  * rebuild, so a result of false is final only after the last event has been read.

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "evlog.h"
+#include "evlog/read/erased.h"
 #include "read.h"
 
 static bool is_same_damage(const struct damage *a, const struct damage *b)
@@ -84,8 +85,13 @@ static void diagnose_sequence_gap(struct damage_report *d, struct evlog *s, uint
 bool get_event_or_report_damage(struct damage_report *d, struct evlog *s, uint64_t seq,
                                 struct frame *f)
 {
-	if (get_intact_event(s, seq, f))
-		return true;
+	struct err e;
+	const int r = evlog_get_unerased(s, seq, f, &e);
+
+	if (r < 0 && !is_missing_events_error(&e))
+		tool_fail(&e);
+	if (r > 0 || get_intact_event(s, seq, f))
+		return r > 0;
 	if (seq > 0 && seq <= evlog_durable(s) && (seq < d->gap_first || seq > d->gap_last))
 		diagnose_sequence_gap(d, s, seq);
 	return false;
@@ -108,7 +114,7 @@ bool scan_next_skipping_damage(struct damage_report *d, struct scan *sc, uint64_
 	struct err e;
 	enum scan_result r;
 
-	while ((r = scan_next(sc, last, f, &where, &e)) == SCAN_DAMAGE)
+	while ((r = scan_next_unerased(sc, last, f, &where, &e)) == SCAN_DAMAGE)
 		damage_report_add(d, &where);
 	if (r == SCAN_ERROR)
 		tool_fail(&e);

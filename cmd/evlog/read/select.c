@@ -147,13 +147,17 @@ static struct version_range pop_version_chunk(struct version_range *v, uint64_t 
 static void emit_gathered_events(struct event_search *n, struct scan_options *w)
 {
 	const struct seqs *seqs = &n->seqs;
+	/* A stream that was found by name is not erased, but parked records may quote such data. */
+	const bool is_unerased = n->q->kind == SELECT_STREAM && n->q->name.p[0] != '$';
+	struct err ignored;
 	struct frame f;
 
 	for (size_t i = 0; i < seqs->len && w->limit > 0; i++) {
 		uint64_t seq = seqs->v[w->reverse ? seqs->len - 1 - i : i];
 
 		if (seq >= n->begin && seq <= n->last &&
-		    get_event_or_report_damage(n->damages, n->s, seq, &f))
+		    ((is_unerased && evlog_get(n->s, seq, &f, &ignored) > 0) ||
+		     get_event_or_report_damage(n->damages, n->s, seq, &f)))
 			emit_if_matching(n, &f, w);
 	}
 }

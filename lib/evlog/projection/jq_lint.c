@@ -304,3 +304,41 @@ bool jq_lint_has_import(struct span text)
 	                            jq_token_is(&s.word, JQ_TOKEN_NAME, "include") ||
 	                            jq_token_is(&s.word, JQ_TOKEN_NAME, "module"));
 }
+
+static bool is_definition_of(const struct lint_state *s, const char *name)
+{
+	return jq_token_is(&s->before, JQ_TOKEN_NAME, "def") &&
+	       jq_token_is(&s->word, JQ_TOKEN_NAME, name);
+}
+
+bool jq_lint_declares_partial(struct span text)
+{
+	struct lint_state s;
+
+	lint_begin(&s, text);
+	while (lint_advance(&s))
+		if (is_definition_of(&s, "partial") && lint_advance(&s) && lint_advance(&s))
+			return jq_token_is(&s.word, JQ_TOKEN_NAME, "true") &&
+			       jq_token_is(&s.after, JQ_TOKEN_OPERATOR, ";");
+	return false;
+}
+
+bool jq_lint_is_fold_repeatable(struct span text)
+{
+	bool varies = false, fold_varies = false, is_after_fold = false;
+	struct lint_state s;
+
+	lint_begin(&s, text);
+	while (lint_advance(&s)) {
+		const char *what = is_jq_object_key(&s) ? NULL : lint_message_for(&s.word);
+
+		varies = varies || what == of_time || what == of_environment;
+		if (is_definition_of(&s, "decide"))
+			is_after_fold = true;
+		if (is_definition_of(&s, "init") || is_definition_of(&s, "evolve"))
+			is_after_fold = false;
+		if (!is_after_fold)
+			fold_varies = varies;
+	}
+	return !fold_varies;
+}

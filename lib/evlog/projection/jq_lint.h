@@ -28,4 +28,13 @@ void jq_lint_each(struct span text, jq_lint_fn *fn, void *arg);
  */
 bool jq_lint_has_import(struct span text);
 
+/* Returns true if the program has the definition "def partial: true;". */
+bool jq_lint_declares_partial(struct span text);
+
+/*
+ * Returns false if `init` or `evolve` may depend on the time or the environment.  A function can
+ * call only earlier functions, so the text from a later `def decide` on does not count.
+ */
+bool jq_lint_is_fold_repeatable(struct span text);
+
 #endif

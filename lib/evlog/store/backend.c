@@ -60,6 +60,8 @@ void evlog_close(struct evlog *s)
 		return;
 	s->backend->close(s);
 	rules_drop(&s->rules);
+	seqs_done(&s->erasures.streams);
+	buf_done(&s->erasures.masked);
 	free(s->path);
 	free(s);
 }

@@ -37,6 +37,7 @@ typedef int head_fn(const struct frame *head, uint64_t key, void *arg, struct er
 /* The first member of each backend's own state of a scan. */
 struct scan {
 	const struct evlog_reader *reader;
+	struct evlog *s;
 };
 
 struct evlog_reader {
@@ -64,6 +65,11 @@ struct evlog_reader {
 	/* Returns 0 if each stream has its first event.  NULL if seek_oldest() is cheap. */
 	int (*has_removed)(struct evlog *s, struct err *e);
 	int (*each_head)(struct evlog *s, uint64_t at_most, head_fn *fn, void *arg, struct err *e);
+	/*
+	 * Calls erasures_add() for the permanent deletions from *after + 1 to `last`.  Lowers
+	 * *after if the search has covered more.
+	 */
+	int (*find_erasures)(struct evlog *s, uint64_t *after, uint64_t last, struct err *e);
 	void (*prefetch)(struct evlog *s, const struct span *streams, size_t n); /* May be NULL. */
 	void (*prefetch_seqs)(struct evlog *s, const struct seqs *sorted);       /* May be NULL. */
 

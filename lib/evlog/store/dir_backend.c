@@ -25,6 +25,7 @@ const struct evlog_reader dir_reader = {
     .selected_seqs = dir_selected_seqs,
     .each_head = dir_each_head,
     .prefetch = dir_prefetch,
+    .find_erasures = dir_find_erasures,
     .scan_new = dir_scan_new,
     .scan_next = dir_scan_next,
     .scan_free = dir_scan_free,

@@ -35,6 +35,7 @@ int dir_find_by_id(struct evlog *s, const struct stream_range *in, struct span i
                    struct err *e);
 int dir_selected_seqs(struct evlog *s, const struct stream_selection *which, struct seqs *seqs,
                       struct err *e);
+int dir_find_erasures(struct evlog *s, uint64_t *after, uint64_t last, struct err *e);
 int dir_each_head(struct evlog *s, uint64_t at_most, head_fn *fn, void *arg, struct err *e);
 void dir_prefetch(struct evlog *s, const struct span *streams, size_t n);
 

@@ -2,6 +2,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include <unistd.h>
+
 #include "evlog/store/index_impl.h"
 
 static void index_event_id(const struct evlog *s, struct active *a, const struct frame *f)
@@ -26,6 +28,11 @@ int index_add(struct evlog *s, struct active *a, const struct frame *f, struct e
 	 */
 	if (f->kind == FRAME_STUB && f->flag != FRAME_REDACTED)
 		return 0;
+	/* A reader that cannot write the index keeps the marker in memory, like the tables. */
+	if (frame_is_hard_delete(f)) {
+		s->erasures.may_exist = true;
+		(void)index_mark_erasure(s, e);
+	}
 	index_event_id(s, a, f);
 	for (uint32_t k = 0;; k++) {
 		uint64_t key = index_key(s, f->stream, (struct span){"", 0}, k);
@@ -49,6 +56,13 @@ int index_add(struct evlog *s, struct active *a, const struct frame *f, struct e
 			return 0;
 		}
 	}
+}
+
+int index_mark_erasure(struct evlog *s, struct err *e)
+{
+	if (!s->writable || s->index_dir < 0 || faccessat(s->index_dir, ERASED_NAME, F_OK, 0) == 0)
+		return 0;
+	return file_replace_unsynced(s->io, s->index_dir, ERASED_NAME, "", 0, s->mode, e);
 }
 
 int index_write_run(struct evlog *s, enum run_family family, const struct active *a, uint64_t last,

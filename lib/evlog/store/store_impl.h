@@ -51,6 +51,8 @@ enum store_lock { LOCK_WRITER = 0, LOCK_MAINTAIN = 1, LOCK_SYNC = 2, LOCK_COMPAC
 /* Buffer size for a segment's file name, such as 0000000000000001.evl. */
 #define SEGMENT_NAME_MAX 24
 #define POISON_NAME      "poisoned"
+/* This empty file in index/ exists if the log has a permanent deletion. */
+#define ERASED_NAME      "erased"
 #define CURSOR_DIR       "cursors"
 /* Error message for a store on a network file system. */
 #define STORE_REMOTE     "a store cannot be on %s: its processes share memory; use a local disk"
@@ -106,6 +108,14 @@ struct rules {
 	uint64_t head;
 };
 
+/* The permanent deletions that a handle has found, including all from after + 1 to last. */
+struct erasures {
+	struct seqs streams; /* The sorted hashes of the names of their streams. */
+	uint64_t after, last;
+	bool may_exist;
+	struct buf masked; /* The data of the last parked record that was masked. */
+};
+
 struct evlog {
 	const struct evlog_backend *backend;
 	char *path;
@@ -122,6 +132,7 @@ struct evlog {
 	/* Current time for retention by age.  If 0, the time is unknown and no event expires. */
 	int64_t now_ns;
 	struct rules rules;
+	struct erasures erasures;
 	/* Collects messages for the user while the store is being opened.  NULL afterwards. */
 	struct buf *ret_note;
 	void (*on_empty_stray)(const char *name); /* NULL after the first call. */
@@ -478,11 +489,16 @@ int store_last_older_than(struct evlog *s, uint64_t time_ns, uint64_t *ret, stru
  */
 int rules_find_hidden(struct evlog *s, struct span stream, uint32_t last, uint64_t at_most,
                       struct hidden *ret, struct err *e);
-/* Adds the events that one rule hides in a stream whose newest version is h->last. */
-int rule_add_hidden(struct evlog *s, struct cached_rule *cached, struct hidden *h, struct err *e);
+/* Returns 1 if a rule, even a cancelled rule, selects the stream, 0 if not, or -1 on error. */
+int rules_ever_selected(struct evlog *s, struct span stream, struct err *e);
 /* Returns the number of rules in force, or -1 on error. */
 int rules_count(struct evlog *s, uint64_t at_most, struct err *e);
 void rules_drop(struct rules *r); /* Empties the cache of rules (backend.c). */
+
+/* Records a permanently deleted stream for a backend's find_erasures() (erased.c). */
+int erasures_add(struct evlog *s, struct span stream, struct err *e);
+/* Creates the file ERASED_NAME.  Recovery repeats this after a power cut, so it needs no sync. */
+int index_mark_erasure(struct evlog *s, struct err *e);
 
 /*
  * Takes the lock for replacing segment files.  Without it, two processes could undo each other's

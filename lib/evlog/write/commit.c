@@ -222,6 +222,9 @@ static int write_commit(struct evlog *s, struct commit *c, uint32_t end, int64_t
 	}
 	if (reserve_commit_space(s, &x, e) < 0)
 		return -1;
+	for (uint32_t i = 0; i < c->state_count; i++)
+		if (c->states[i].is.hard && index_mark_erasure(s, e) < 0)
+			return -1;
 	if (now_ns > 0 && (uint64_t)now_ns > ctl->time_ns)
 		ctl_set(&ctl->time_ns, (uint64_t)now_ns);
 	lines = finish_frames(s, c, end, &x, e);
