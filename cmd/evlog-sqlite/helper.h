@@ -19,9 +19,8 @@
  *	    a stream permanently. Replies {"sequence":TO} once the batch is durable. If
  *	    events cannot be applied, changes nothing and replies {"poison":N} and N lines
  *	    "SEQ REASON". Without "park", only the first such event is reported.
- *	{"do":"publish","keep":SUFFIX}
+ *	{"do":"publish"}
  *	    After a rebuild, replaces the content of DB with the rebuilt model.
- *	    With "keep", first copies DB to a new file whose name has that suffix.
  *	{"do":"query","name":N,"store":UUID,"table":T,"key":[...]}
  *	    Replies {"sequence":SEQ,"row":{...}}, without "row" if there is no such row.
  *	    "table" and "key" are optional.
@@ -179,7 +178,7 @@ struct projection_model {
  */
 void projection_model_open(struct projection_model *m, bool rebuild, struct buf *members);
 void projection_model_accept(struct projection_model *m, uint64_t sequence, uint64_t recorded);
-void projection_model_publish(struct projection_model *m, const char *keep_suffix);
+void projection_model_publish(struct projection_model *m);
 /*
  * Appends the members of the reply to a query: the checkpoint and, if `keys` is not NULL, the
  * matching row.  `table` may be NULL if the model has only one table.

@@ -227,10 +227,7 @@ static void dispatch_helper_request(struct projection_model *m, const struct jso
 		                        require_request_number(d, "recorded"));
 		reply_with_sequence(0);
 	} else if (json_string_is(what, "publish") && m->built != NULL) {
-		char *keep_suffix = get_request_string(d, "keep");
-
-		projection_model_publish(m, keep_suffix);
-		free(keep_suffix);
+		projection_model_publish(m);
 		reply_with_sequence(0);
 	} else {
 		bad_request("do");

@@ -3,7 +3,6 @@
  * position.
  */
 #include <dirent.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,7 +10,6 @@
 #include "base/json/json_out.h"
 #include "evlog/projection/checkpoint.h"
 #include "helper.h"
-#include "os/file.h"
 #include "tool/tool.h"
 
 /*
@@ -351,27 +349,7 @@ static void replace_live(struct projection_model *m)
 	buf_done(&foreign);
 }
 
-/* Makes a durable copy of the live database, which only the caller can read. */
-static void keep_live_copy(struct projection_model *m, const char *suffix)
-{
-	char *path = sqlite3_mprintf("%s%s", m->path, suffix);
-	struct db *copy;
-	struct err e;
-	int fd;
-
-	require_memory(path != NULL);
-	fd = file_open(&io_os, AT_FDCWD, path, O_WRONLY | O_CREAT | O_EXCL, 0600, &e);
-	file_close(&io_os, fd);
-	if (fd < 0 || file_sync_parent(&io_os, path, &e) < 0)
-		reply_error_and_exit(TOOL_CANTCREAT, "keep the old model: %s", e.msg);
-	copy = db_open_to_build(path, db_query_number(m->live, "PRAGMA page_size"));
-	db_exec(copy, "PRAGMA synchronous=FULL");
-	db_copy_end(db_copy_begin(m->live, copy), copy);
-	db_close(copy);
-	sqlite3_free(path);
-}
-
-void projection_model_publish(struct projection_model *m, const char *keep_suffix)
+void projection_model_publish(struct projection_model *m)
 {
 	struct buf ignored = {0};
 
@@ -381,8 +359,6 @@ void projection_model_publish(struct projection_model *m, const char *keep_suffi
 		db_commit(m->built);
 	}
 	rows_free(m->rows);
-	if (keep_suffix != NULL)
-		keep_live_copy(m, keep_suffix);
 	replace_live(m);
 	db_close(m->built);
 	unlink(m->build_path);

@@ -65,43 +65,12 @@ project_both() {
 	[ "$(evlog project p a -j a.jq --into cmd:cat | wc -l)" = 5 ]
 }
 
-# bats test_tags=quick
-@test "a rebuild keeps a copy of the old model if the events of that model have expired" {
-	project_both a
-	expire a
-	project_both b --rebuild
-	project_both b --rebuild
-	[ "$(sqlite3 db.kept-* 'select n from a')" = 15 ]
-	[ "$(jq .n m.kept-*/a/a.json)" = 15 ]
-	run -1 evlog query p a
-	run -1 evlog query f a
-}
-
 @test "a model that was removed is not silently built again from a compacted log" {
 	project_both a
 	expire a
 	rm -r db m
 	run project_both a
 	[[ $status -eq 78 && $output == *"the first events of 'a' have expired"* ]]
-}
-
-@test "a rebuild saves the old model if a restore has lost events that the model contains" {
-	export EVLOG_STORE=$PWD/original
-	fill a 1 2
-	evlog backup copy
-	for added in 1 9; do
-		fill a 3 7
-		project_both
-		rm -r original
-		evlog restore copy
-		fill b 1 $added
-		run -78 project_both
-		project_both --rebuild
-		project_both --rebuild
-		[ "$(sqlite3 db.kept-* "select n from a where id = 'a'")" = 28 ]
-		[ "$(jq .n m.kept-*/a/a.json)" = 28 ]
-		rm -r ./*.kept-*
-	done
 }
 
 @test "a rebuild refuses the model of another store" {
@@ -140,16 +109,6 @@ project_both() {
 	evlog cursor ls --json | jq -e .waiting_since
 	evlog consume c a --status-fd 4 -- true 4>status
 	grep '"try":1' status
-}
-
-@test "a rebuild keeps no copy of the old model if compact removed only deleted streams" {
-	project_both
-	evlog rm --hard a
-	sed -i "s,^,select(.streamdeleted | not) | ," a.jq
-	project_both --accept
-	evlog compact -q
-	project_both --rebuild
-	run ! compgen -G '*.kept-*'
 }
 
 @test "a projection into a cmd: target refuses a replay if compact has removed events" {

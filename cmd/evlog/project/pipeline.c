@@ -6,13 +6,11 @@
  * in its own process, so jq, the slowest stage, never has to wait.
  */
 #include <errno.h>
-#include <stdio.h>
 
 #include "consume/park.h"
 #include "evlog.h"
 #include "os/clock.h"
 #include "project_impl.h"
-#include "tool/ci.h"
 #include "util.h"
 
 #define FLUSH_EVERY_LINES 32 /* Flush the target after reading this many lines from jq. */
@@ -113,7 +111,7 @@ static int park_poison_events(struct project *p, struct pipeline_slot *r, size_t
 		if (park_events(p->s, &how, &r->batch, i, 1, &e) < 0)
 			return report_error_status(&e);
 		report_poison_event(p, r, i);
-		ev->parked = p->has_parked = true;
+		ev->parked = true;
 		++*parked;
 		status_begin(&p->status, "parked");
 		status_seq(&p->status, "last", ev->seq);
@@ -248,21 +246,6 @@ static int skip_checkpoint_past_unselected(struct project *p)
 	return status == PROJECT_CONTINUE ? project_record_progress(p, &c) : status;
 }
 
-/* The records are not deleted here, because a script's own `evlog rm` would then fail. */
-static void warn_of_obsolete_parked_records(const struct project *p)
-{
-	char name[FRAME_NAME_MAX + 1];
-	struct frame head;
-	struct err ignored;
-
-	snprintf(name, sizeof(name), PARK_PREFIX "%s", p->name);
-	if (!p->has_parked && ci_has_log() &&
-	    evlog_stream_head(p->s, span_str(name), evlog_durable(p->s), &head, &ignored) > 0)
-		tool_warn("%s: the rebuild parked no events; to clear the earlier ones, run: evlog "
-		          "rm -x %u '%s'",
-		          p->name, head.version, name);
-}
-
 static int publish_rebuilt_model(struct project *p)
 {
 	int status = skip_checkpoint_past_unselected(p);
@@ -274,13 +257,6 @@ static int publish_rebuilt_model(struct project *p)
 	if (status != PROJECT_CONTINUE)
 		return status;
 	p->rebuild = false;
-	warn_of_obsolete_parked_records(p);
-	if (p->kept.len > 0)
-		tool_warn(
-		    "%s: the old model is kept as '%s', because the log no longer has all of its "
-		    "events; remove it if you do not need it, or if it holds data that must be "
-		    "erased",
-		    p->name, p->kept.data);
 	status_begin(&p->status, "rebuilt");
 	status_seq(&p->status, "last", p->checkpoint.sequence);
 	status = project_register_model(p);

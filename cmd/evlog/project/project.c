@@ -587,7 +587,6 @@ static int resume_projection(struct project *p)
 	known = claim_close_lost(p->s, p->cursor);
 	p->checkpoint = p->replaced = (struct checkpoint){.sequence = 0};
 	p->is_registered = p->accept = false;
-	buf_clear(&p->kept);
 	return claim_and_update_model(p, &known);
 }
 
@@ -667,7 +666,6 @@ int project_run(struct opts *o)
 	query_done(&p.q);
 	status_done(&p.status);
 	buf_done(&p.path);
-	buf_done(&p.kept);
 	buf_done(&p.schema);
 	return status;
 }

@@ -171,9 +171,7 @@ struct project {
 	bool is_registered;            /* The saved cursor belongs to this model. */
 	int64_t saved_ns;              /* Monotonic time at which the cursor was last saved. */
 	char store[33], old_store[33]; /* The UUIDs of these stores in hex. */
-	bool has_parked;               /* This process has parked an event. */
 	struct checkpoint replaced;    /* The checkpoint of the model before a rebuild. */
-	struct buf kept;               /* The path or table that keeps that model, or empty. */
 	/* The target: */
 	const struct target *target;
 	enum target_kind kind;
@@ -211,11 +209,6 @@ int project_check_wait_result(struct project *p, enum coproc_result r, const cha
 
 /* Returns PROJECT_CONTINUE, or an exit status if the model would lack expired events. */
 int rebuild_require_whole_streams(const struct project *p);
-/*
- * Returns true, with a name in p->kept, if the old model must be kept.  Compaction can run during a
- * rebuild, so a result of false is final only after the last event has been read.
- */
-bool rebuild_must_keep_model(struct project *p);
 
 /* ---- pipeline.c */
 

@@ -416,8 +416,7 @@ static int publish_file_model(struct project *p)
 {
 	struct file_target *own = p->target_state;
 	const char *live;
-	const bool keeps_old = rebuild_must_keep_model(p);
-	const char *built = strrchr(keeps_old ? p->kept.data : own->built, '/') + 1;
+	const char *built = strrchr(own->built, '/') + 1;
 	struct err e;
 	int r = rowdir_finish(own->d, &p->checkpoint, &e);
 	int dir;
@@ -428,12 +427,10 @@ static int publish_file_model(struct project *p)
 	    copy_model_permissions(p->path.data, own->built, &e) < 0)
 		return report_error_status(&e);
 	dir = open_model_parent(p->path.data, &live);
-	/* Rename first, because the next rebuild would remove an old model at DIR.rebuild-PID. */
 	if (dir < 0 || sync_model_file_system(own->built) < 0 ||
-	    (keeps_old && rename(own->built, p->kept.data) < 0) ||
 	    exchange_model_dirs(dir, built, live) < 0 || fsync(dir) < 0)
 		r = err_sys(&e, "replace '%s' with the new model", p->path.data);
-	else if (!keeps_old)
+	else
 		remove_model(dir, built);
 	file_close(&io_os, dir);
 	if (r < 0)

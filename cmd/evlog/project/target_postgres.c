@@ -277,40 +277,6 @@ static int run_model_schema(struct project *p, struct err *e)
 }
 
 /*
- * Copies the rows of the old model into the table p->kept.  They are stored as JSON, so that the
- * copy does not depend on types that the rebuild has to drop.  Default privileges must not show
- * the copy to a role that cannot read all rows of the model.
- */
-static int keep_model_rows(struct project *p, struct err *e)
-{
-	struct postgres_target *own = p->target_state;
-	struct pg_query q = {
-	    .sql = "select format('create table %I (table_name text, data json); %s; %s; %s', "
-		   "$2::text, string_agg(format("
-		   "'insert into %I select %L, to_json(r.*) from %s r', "
-		   "$2, t, to_regclass(t)), ';'), case when bool_or(relrowsecurity) "
-		   "then format('alter table %I enable row level security', $2) end, string_agg(("
-		   "select string_agg(format('revoke all on %I from %s', $2, "
-		   "coalesce(nullif(grantee, 0)::regrole::text, 'public')), ';') "
-		   "from pg_default_acl, aclexplode(defaclacl) where defaclobjtype = 'r' "
-		   "and defaclnamespace in (0, relnamespace) and grantee <> defaclrole "
-		   "and defaclrole = quote_ident(current_user)::regrole "
-		   "and not has_table_privilege(grantee, c.oid, 'select')), ';')) "
-		   "from evlog_projection, unnest(tables) t, pg_class c "
-		   "where name = $1 and c.oid = to_regclass(t)"};
-	int r;
-
-	pg_add_str(&q, p->name);
-	pg_add_str(&q, p->kept.data);
-	r = pg_model_run(&own->model, &q, e);
-	if (r == 0)
-		r = run_and_free(
-		    p, &(struct pg_query){.sql = pg_text(&q, 0, 0).p, .is_literal = true}, e);
-	pg_query_done(&q);
-	return r < 0 ? err_wrap(e, "keep the old model") : 0;
-}
-
-/*
  * Lists the model's indexes, constraints, triggers and publications in the first column.  The
  * second column has the entries of the earlier list `before` that no longer exist.  The other
  * columns have the reason why an object was not dropped, and the revision of the functions.
@@ -355,8 +321,7 @@ static int set_up_model(struct project *p, struct err *e)
 	struct pg_query before = {0}, after = {0};
 	int r;
 
-	if (install_model_functions(p, e) < 0 || begin_model_transaction(p, e) < 0 ||
-	    (p->rebuild && rebuild_must_keep_model(p) && keep_model_rows(p, e) < 0))
+	if (install_model_functions(p, e) < 0 || begin_model_transaction(p, e) < 0)
 		return -1;
 	pg_add_str(&q, p->name);
 	pg_add_str(&q, p->map.hash);
@@ -506,16 +471,8 @@ static int try_to_commit_rebuild(struct project *p, struct err *e)
 static int publish_postgres_model(struct project *p)
 {
 	struct postgres_target *own = p->target_state;
-	int status;
+	const int status = run_with_retries(p, try_to_commit_rebuild);
 
-	/* This transaction has already deleted the old rows, so it is too late to copy them. */
-	if (own->is_set_up && p->kept.len == 0 && rebuild_must_keep_model(p)) {
-		tool_warn("%s: the rebuild was rolled back, because compact has removed events in "
-		          "the meantime; try again",
-		          p->name);
-		return TOOL_TEMPFAIL;
-	}
-	status = run_with_retries(p, try_to_commit_rebuild);
 	own->is_set_up = true;
 	return status;
 }

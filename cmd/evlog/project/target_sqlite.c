@@ -211,7 +211,7 @@ static int open_sqlite_target(struct project *p)
 	return status;
 }
 
-static int call_sqlite_helper(struct project *p, const char *action, const char *keep)
+static int call_sqlite_helper(struct project *p, const char *action)
 {
 	struct sqlite_target *own = p->target_state;
 	struct json_doc d;
@@ -222,8 +222,6 @@ static int call_sqlite_helper(struct project *p, const char *action, const char 
 	json_add_str(&own->request, "do", action);
 	json_add_u64_string(&own->request, "to", p->checkpoint.sequence);
 	json_add_u64_string(&own->request, "recorded", p->checkpoint.event_ns);
-	if (keep != NULL)
-		json_add_str(&own->request, "keep", keep);
 	buf_add_char(&own->request, '}');
 	status = send_sqlite_request(p, &own->request);
 	return status == PROJECT_CONTINUE ? await_sqlite_reply(p, &d) : status;
@@ -231,13 +229,12 @@ static int call_sqlite_helper(struct project *p, const char *action, const char 
 
 static int accept_sqlite_program(struct project *p)
 {
-	return call_sqlite_helper(p, "accept", NULL);
+	return call_sqlite_helper(p, "accept");
 }
 
 static int publish_sqlite_model(struct project *p)
 {
-	return call_sqlite_helper(p, "publish",
-	                          rebuild_must_keep_model(p) ? strrchr(p->kept.data, '.') : NULL);
+	return call_sqlite_helper(p, "publish");
 }
 
 static int begin_sqlite_change(struct project *p, const struct target_change *c)

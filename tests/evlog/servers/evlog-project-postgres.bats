@@ -417,25 +417,7 @@ release_locks() { rm -f held; }
 	[ "$(schema=$(postgres_schema r) rows)" = 'a 3 3' ]
 }
 
-@test "a rebuild keeps the old rows if retention has removed events" {
-	kept() { model "select tablename from pg_tables
-	    where schemaname = '$schema' and tablename like 'evlog_kept%'"; }
-	fill a 1 5
-	project
-	project --rebuild
-	[ -z "$(kept)" ]
-	evlog retain a --max-count 2
-	evlog compact -q
-	echo 'CREATE INDEX ON t(n);' >>t.sql
-	run -0 project --rebuild
-	[[ $output == *"kept as '$(kept)'"* ]]
-	[ "$(model "select data from $(kept)")" = '{"id":"a","last":5,"n":5}' ]
-	[ "$(evlog query m a | jq .n)" = 2 ]
-	project --rebuild
-	[ "$(kept | wc -l)" = 2 ]
-}
-
-@test "a rebuild keeps the old rows if a restore has lost events" {
+@test "a rebuild replaces the old rows if a restore has lost events" {
 	export EVLOG_STORE=$PWD/original
 	fill a 1 2
 	evlog backup copy
@@ -445,8 +427,8 @@ release_locks() { rm -f held; }
 	evlog restore copy
 	fill a 11 19
 	run -0 project --rebuild
-	[[ $output =~ evlog_kept_[0-9_]+ ]]
-	[ "$(model "select data from ${BASH_REMATCH[0]}")" = '{"id":"a","last":7,"n":7}' ]
+	[ "$(evlog query m a | jq .n)" = 11 ]
+	[ -z "$(model "select 1 from pg_tables where tablename like 'evlog_kept%'")" ]
 	EVLOG_STORE=other fill a 1 1
 	run -78 project -s other --rebuild
 }

@@ -146,15 +146,9 @@ rebuild_equals_first_build() {
 	model 'revoke all on t from guest'
 	table 'n bigint'
 	project --rebuild
-	evlog retain s --max-count 1
-	evlog compact
 	table 'n numeric'
 	project --rebuild
 	[ "$(model "select has_table_privilege('guest', 't', 'select')")" = f ]
-	kept=$(model "select tablename from pg_tables
-	    where schemaname = '$name' and tablename like 'evlog_kept%'")
-	[ "$(model "select count(*) from \"$kept\"")" = 2 ]
-	[ "$(model "select has_table_privilege('guest', '\"$kept\"', 'select')")" = f ]
 }
 
 @test "a rebuild by an administrator keeps the table's owner and row security settings" {
@@ -184,18 +178,6 @@ rebuild_equals_first_build() {
 	table 'n int'
 	project --rebuild
 	[ "$(model "select has_table_privilege('public', 't', 'select')")" = f ]
-}
-
-@test "a rebuild that applies the parked events prints the command that clears them" {
-	export CI=true GITLAB_CI=true
-	append 40000
-	table 'n smallint'
-	run -0 project --park --rebuild
-	[[ $output != *'evlog rm'* ]]
-	table 'n int'
-	run -0 project --park --rebuild
-	eval "${output##*run: }"
-	run -1 evlog read "\$parked-$name"
 }
 
 @test "a rebuild of 500 events needs fewer than 50 table scans, even if it cannot merge upserts" {
