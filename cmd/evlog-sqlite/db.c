@@ -281,6 +281,7 @@ static struct db *open_with_flags(const char *path, int flags, int64_t wait_ms)
 	sqlite3_set_authorizer(d->handle, authorize_statement, d);
 	/* Deleted rows must not stay in free pages; the default depends on SQLite's build. */
 	db_exec(d, "PRAGMA secure_delete=ON");
+	db_exec(d, "PRAGMA foreign_keys=ON");
 	return d;
 }
 

@@ -1,26 +1,33 @@
 /*
- * foreign: handles the tables of a database that do not belong to the read model, and that a
- * rebuild must keep.
+ * foreign: handles the objects of a database that do not belong to the read model, and that a
+ * rebuild must not lose.
  *
- * A new schema may omit a table of the previous schema, so the tables that a schema creates are
- * recorded.  The record for each is an empty index on CHECKPOINT_TABLE.  The tables that a rebuild
- * has kept are recorded in the same way, so that a query does not mistake them for the model, and
- * so is a checksum of the schema's text.  In a database without these records, a rebuild drops no
- * table.
+ * A new schema may omit an object of the previous schema, so the objects that a schema creates are
+ * recorded.  Each record is the name of an empty index on CHECKPOINT_TABLE:
+ *
+ *	owns TABLE		the schema has created this table
+ *	defines NAME CHECKSUM	the schema has created this object with this SQL
+ *	schema NAME CHECKSUM	this schema has created the projection's tables
+ *	keeps TABLE		a rebuild has copied this table, so a query must ignore it
+ *
+ * In a database without these records, a rebuild drops no table.
  */
 #include <string.h>
 
 #include "base/hash.h"
 #include "evlog/projection/sql.h"
+#include "evlog/projection/sql_params.h"
 #include "helper.h"
 #include "tool/tool.h"
 
-#define OWNS_PREFIX   CHECKPOINT_TABLE " owns "
-#define KEPT_PREFIX   CHECKPOINT_TABLE " keeps "
-#define SCHEMA_PREFIX CHECKPOINT_TABLE " schema "
+#define OWNS_PREFIX    CHECKPOINT_TABLE " owns "
+#define KEPT_PREFIX    CHECKPOINT_TABLE " keeps "
+#define DEFINES_PREFIX CHECKPOINT_TABLE " defines "
+#define SCHEMA_PREFIX  CHECKPOINT_TABLE " schema "
 
-#define USER_OBJECTS                                                                               \
-	"SELECT type,name,tbl_name FROM sqlite_master WHERE tbl_name<>'" CHECKPOINT_TABLE "' AND " \
+#define USER_OBJECTS                                                                          \
+	"SELECT type,name,tbl_name,sql FROM sqlite_master WHERE tbl_name<>'" CHECKPOINT_TABLE \
+	"' AND "                                                                              \
 	"name NOT LIKE 'sqlite\\_%' ESCAPE '\\'"
 
 static const char *column_text_or_empty(sqlite3_stmt *s, int at)
@@ -48,9 +55,9 @@ static bool has_object(struct db *d, const char *prefix, const char *name)
 	return found;
 }
 
-void tables_list(struct db *d, struct buf *names)
+void objects_list(struct db *d, struct buf *names)
 {
-	sqlite3_stmt *s = db_prepare(d, USER_OBJECTS " AND type='table'");
+	sqlite3_stmt *s = db_prepare(d, USER_OBJECTS);
 
 	while (step_to_next_row(d, s))
 		buf_add(names, column_text_or_empty(s, 1), strlen(column_text_or_empty(s, 1)) + 1);
@@ -66,22 +73,11 @@ static void exec_and_free(struct db *d, char *sql)
 	sqlite3_free(sql);
 }
 
-static void record_table(struct db *d, const char *prefix, const char *table)
+static void add_record(struct db *d, const char *prefix, const char *text)
 {
 	exec_and_free(d, sqlite3_mprintf("CREATE INDEX IF NOT EXISTS \"%w%w\" ON " CHECKPOINT_TABLE
 	                                 "(name) WHERE 0",
-	                                 prefix, table));
-}
-
-void tables_record_new(struct db *d, const struct buf *before)
-{
-	struct buf now = {0};
-
-	tables_list(d, &now);
-	for (const char *table = NULL; span_next_name(buf_span(&now), &table);)
-		if (!buf_has_name(before, table))
-			record_table(d, OWNS_PREFIX, table);
-	buf_done(&now);
+	                                 prefix, text));
 }
 
 bool table_was_kept(struct db *d, const char *table)
@@ -97,34 +93,77 @@ static sqlite3_stmt *prepare_for_table(struct db *d, const char *sql, const char
 	return s;
 }
 
-/* The caller frees the result with sqlite3_free(). */
-static char *format_schema_record(const char *projection, const char *schema)
+/* Returns "NAME CHECKSUM", which the caller frees with sqlite3_free(). */
+static char *format_record(const char *name, struct span text)
 {
-	char *text = sqlite3_mprintf("%s %08x", projection, crc32c(0, schema, strlen(schema)));
+	char *record = sqlite3_mprintf("%s %08x", name, crc32c(0, text.p, text.len));
 
-	require_memory(text != NULL);
-	return text;
+	require_memory(record != NULL);
+	return record;
 }
 
-void schema_record(struct db *d, const char *projection, const char *schema)
+static char *format_sql_record(const char *name, const char *sql)
 {
-	char *record = format_schema_record(projection, schema);
+	struct buf tokens = {0};
+	char *record;
 
-	record_table(d, SCHEMA_PREFIX, record);
+	sql_put_tokens(&tokens, span_str(sql), SQL_SQLITE);
+	require_memory(!tokens.failed);
+	record = format_record(name, buf_span(&tokens));
+	buf_done(&tokens);
+	return record;
+}
+
+static bool has_record_and_free(struct db *d, const char *prefix, char *record)
+{
+	const bool found = has_object(d, prefix, record);
+
 	sqlite3_free(record);
+	return found;
 }
 
-bool schema_has_changed(struct db *d, const char *projection, const char *schema)
+static bool has_any_record(struct db *d, const char *prefix, const char *name)
 {
-	char *record = format_schema_record(projection, schema);
 	sqlite3_stmt *s = prepare_for_table(
-	    d, "SELECT 1 FROM sqlite_master WHERE instr(name,'" SCHEMA_PREFIX "'||?1||' ')=1",
-	    projection);
-	const bool has_changed = step_to_next_row(d, s) && !has_object(d, SCHEMA_PREFIX, record);
+	    d, "SELECT 1 FROM sqlite_master WHERE instr(name,?2||?1||' ')=1", name);
+	bool found;
 
+	db_bind_text(d, s, 2, prefix, "list the tables");
+	found = step_to_next_row(d, s);
 	sqlite3_finalize(s);
+	return found;
+}
+
+void schema_record(struct db *d, const struct projection_model *m, struct db *created,
+                   const struct buf *before)
+{
+	sqlite3_stmt *s = db_prepare(created, USER_OBJECTS);
+	char *record;
+
+	while (step_to_next_row(created, s)) {
+		const char *name = column_text_or_empty(s, 1);
+
+		if (buf_has_name(before, name))
+			continue;
+		if (created == d && strcmp(column_text_or_empty(s, 0), "table") == 0)
+			add_record(d, OWNS_PREFIX, name);
+		record = format_sql_record(name, column_text_or_empty(s, 3));
+		add_record(d, DEFINES_PREFIX, record);
+		sqlite3_free(record);
+	}
+	sqlite3_finalize(s);
+	record = format_sql_record(m->name, m->schema);
+	add_record(d, SCHEMA_PREFIX, record);
 	sqlite3_free(record);
-	return has_changed;
+}
+
+enum schema_match schema_compare(struct db *d, const char *projection, const char *schema)
+{
+	if (has_record_and_free(d, SCHEMA_PREFIX, format_sql_record(projection, schema)))
+		return SCHEMA_SAME;
+	if (has_record_and_free(d, SCHEMA_PREFIX, format_record(projection, span_str(schema))))
+		return SCHEMA_SAME_TEXT;
+	return has_any_record(d, SCHEMA_PREFIX, projection) ? SCHEMA_CHANGED : SCHEMA_UNKNOWN;
 }
 
 static sqlite3_stmt *prepare_and_free(struct db *d, char *sql)
@@ -242,7 +281,7 @@ static void copy_table(struct db *from, struct db *to, const char *table)
 	sqlite3_finalize(s);
 	copy_autoincrement(from, to, table);
 	copy_indexes_and_triggers(from, to, table);
-	record_table(to, KEPT_PREFIX, table);
+	add_record(to, KEPT_PREFIX, table);
 }
 
 void tables_refuse_overwrite(struct db *live, struct db *built)
@@ -271,41 +310,115 @@ void tables_refuse_overwrite(struct db *live, struct db *built)
 	sqlite3_finalize(s);
 }
 
-void tables_list_foreign(struct db *live, struct db *built, struct buf *names)
+/*
+ * Returns true if the schema has created the object in the current row of `s`, and nobody has
+ * altered it since.
+ */
+static bool is_defined_by_schema(struct db *d, sqlite3_stmt *s)
+{
+	return has_record_and_free(
+	    d, DEFINES_PREFIX,
+	    format_sql_record(column_text_or_empty(s, 1), column_text_or_empty(s, 3)));
+}
+
+static _Noreturn void refuse_to_drop(const struct db *live, const char *kind, const char *name,
+                                     const char *table)
+{
+	reply_error_and_exit(
+	    TOOL_CONFIG,
+	    "--rebuild would drop the %s '%s' of the table '%s' in '%s', because it "
+	    "is not in the schema file; add it to that file, or drop it first",
+	    kind, name, table, live->path);
+}
+
+/* Exits if the rebuild would undo a change to a table that was made outside the schema file. */
+static void check_altered_table(struct db *live, struct db *built, const char *table,
+                                const char *sql)
+{
+	sqlite3_stmt *column =
+	    prepare_for_table(live, "SELECT name FROM pragma_table_xinfo(?1)", table);
+	sqlite3_stmt *rebuilt = prepare_for_table(built, USER_OBJECTS " AND name=?1", table);
+
+	while (step_to_next_row(live, column))
+		if (sqlite3_table_column_metadata(built->handle, "main", table,
+		                                  column_text_or_empty(column, 0), NULL, NULL, NULL,
+		                                  NULL, NULL) != SQLITE_OK)
+			refuse_to_drop(live, "column", column_text_or_empty(column, 0), table);
+	if (step_to_next_row(built, rebuilt) && is_defined_by_schema(live, rebuilt))
+		reply_error_and_exit(
+		    TOOL_CONFIG,
+		    "--rebuild would undo a change to the table '%s' in '%s'; put its "
+		    "definition into the schema file: %s",
+		    table, live->path, sql);
+	sqlite3_finalize(column);
+	sqlite3_finalize(rebuilt);
+}
+
+static void keep_tables(struct db *live, struct db *built)
 {
 	/* Virtual tables come first, because they create their shadow tables. */
 	sqlite3_stmt *s = db_prepare(live, USER_OBJECTS " AND type='table' ORDER BY rootpage");
+	struct buf rebuilt = {0};
 
-	while (step_to_next_row(live, s))
-		if (!has_object(built, "", column_text_or_empty(s, 1)) &&
-		    !has_object(live, OWNS_PREFIX, column_text_or_empty(s, 1)))
-			buf_add(names, column_text_or_empty(s, 1),
-			        strlen(column_text_or_empty(s, 1)) + 1);
-	sqlite3_finalize(s);
-	require_memory(!names->failed);
-}
+	objects_list(built, &rebuilt);
+	while (step_to_next_row(live, s)) {
+		const char *table = column_text_or_empty(s, 1);
+		const bool is_rebuilt =
+		    buf_has_name(&rebuilt, table) || has_object(built, OWNS_PREFIX, table);
 
-void tables_copy_foreign(struct db *live, struct db *built, const struct buf *names)
-{
-	db_begin(built);
-	for (const char *name = NULL; span_next_name(buf_span(names), &name);) {
-		tool_warn(
-		    "--rebuild keeps the table '%s' of '%s' unchanged, because --schema does not "
-		    "create it; drop the table if you do not need it",
-		    name, live->path);
-		copy_table(live, built, name);
+		if (!is_rebuilt && !has_object(live, OWNS_PREFIX, table))
+			copy_table(live, built, table);
+		else if (!is_defined_by_schema(live, s) &&
+		         (is_rebuilt || has_any_record(live, DEFINES_PREFIX, table)))
+			check_altered_table(live, built, table, column_text_or_empty(s, 3));
 	}
-	db_commit(built);
+	sqlite3_finalize(s);
+	buf_done(&rebuilt);
 }
 
-void tables_warn_of_dropped(struct db *live, struct db *built)
+/*
+ * Creates the views and indexes that others have added.  A trigger on a table of the model is
+ * refused, because it has not run for the new rows.
+ *
+ * A model may lack the records "defines".  The objects of its schema are then those that were
+ * created between CHECKPOINT_TABLE and the first record.
+ */
+static void keep_other_objects(struct db *live, struct db *built)
 {
-	sqlite3_stmt *s = db_prepare(live, USER_OBJECTS " AND type<>'table'");
+	sqlite3_stmt *s = db_prepare(
+	    live, USER_OBJECTS
+	    " AND type<>'table' AND rowid NOT BETWEEN "
+	    "coalesce((SELECT rowid FROM sqlite_master WHERE name='" CHECKPOINT_TABLE "'),0) AND "
+	    "(SELECT CASE total(name GLOB '" DEFINES_PREFIX
+	    "*') WHEN 0 THEN coalesce(min(rowid),0) ELSE 0 END FROM sqlite_master "
+	    "WHERE name GLOB '" CHECKPOINT_TABLE " *') ORDER BY type='trigger'");
 
-	while (step_to_next_row(live, s))
-		if (!has_object(built, "", column_text_or_empty(s, 1)))
-			tool_warn(
-			    "--rebuild drops the %s '%s' of '%s'; add it to --schema to keep it",
-			    column_text_or_empty(s, 0), column_text_or_empty(s, 1), live->path);
+	while (step_to_next_row(live, s)) {
+		const char *kind = column_text_or_empty(s, 0), *name = column_text_or_empty(s, 1);
+		const char *table = column_text_or_empty(s, 2);
+
+		if (has_object(built, "", name) || is_defined_by_schema(live, s))
+			continue;
+		if (strcmp(kind, "trigger") == 0 && has_object(built, OWNS_PREFIX, table))
+			refuse_to_drop(live, kind, name, table);
+		if (sqlite3_exec(built->handle, column_text_or_empty(s, 3), NULL, NULL, NULL) ==
+		    SQLITE_OK)
+			continue;
+		if (!db_is_statement_error(sqlite3_extended_errcode(built->handle)))
+			db_fail(built, name);
+		reply_error_and_exit(TOOL_CONFIG,
+		                     "--rebuild cannot keep the %s '%s' of '%s': %s; drop it first",
+		                     kind, name, live->path, sqlite3_errmsg(built->handle));
+	}
 	sqlite3_finalize(s);
+}
+
+void objects_keep_foreign(struct db *live, struct db *built)
+{
+	/* The tables are copied in any order, so a row may arrive before the row that it refers to. */
+	db_exec(built, "PRAGMA foreign_keys=OFF");
+	db_begin(built);
+	keep_tables(live, built);
+	keep_other_objects(live, built);
+	db_commit(built);
 }

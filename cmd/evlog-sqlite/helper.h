@@ -135,26 +135,29 @@ void rows_free(struct rows *r);
  */
 int rows_apply(struct rows *r, struct span outputs, struct err *why);
 
-/* ---- foreign.c: which tables belong to the model. */
+/* ---- foreign.c: which objects belong to the model. */
 
-/* Appends the names of the tables, each with a NUL. */
-void tables_list(struct db *d, struct buf *names);
-/* Records that the tables which are not in the earlier list were created by the schema. */
-void tables_record_new(struct db *d, const struct buf *before);
+struct projection_model;
+
+enum schema_match {
+	SCHEMA_SAME,
+	SCHEMA_SAME_TEXT, /* The model has only a checksum of the exact text, which matches. */
+	SCHEMA_CHANGED,
+	SCHEMA_UNKNOWN /* The model has no record of a schema. */
+};
+
+/* Appends the names of the tables, views, indexes and triggers, each with a NUL. */
+void objects_list(struct db *d, struct buf *names);
+/* Records in `d` the projection's schema, and the objects of `created` that are not in `before`. */
+void schema_record(struct db *d, const struct projection_model *m, struct db *created,
+                   const struct buf *before);
+enum schema_match schema_compare(struct db *d, const char *projection, const char *schema);
 /* For a database without a projection: exits if `built` would replace a table that has rows. */
 void tables_refuse_overwrite(struct db *live, struct db *built);
-/* Records the text of the schema that has created a projection's tables. */
-void schema_record(struct db *d, const char *projection, const char *schema);
-/* Returns true if another text was recorded.  Releases before 0.5.0 recorded no text. */
-bool schema_has_changed(struct db *d, const char *projection, const char *schema);
-/* Appends the names of the tables that `built` lacks and that no known schema has created. */
-void tables_list_foreign(struct db *live, struct db *built, struct buf *names);
-/* Copies the listed tables to `built`, with a warning for each. */
-void tables_copy_foreign(struct db *live, struct db *built, const struct buf *names);
+/* Copies to `built` all that others have added to `live`, or exits if that is not possible. */
+void objects_keep_foreign(struct db *live, struct db *built);
 /* Returns true if a rebuild has copied the table instead of computing it from the events. */
 bool table_was_kept(struct db *d, const char *table);
-/* Warns of the views, indexes and triggers that only `live` has. */
-void tables_warn_of_dropped(struct db *live, struct db *built);
 
 /* ---- model.c: the tables of a projection, and its row in CHECKPOINT_TABLE */
 

@@ -161,10 +161,33 @@ static void open_to_build(struct projection_model *m)
 	m->built = db_open_to_build(m->build_path, db_query_number(m->live, "PRAGMA page_size"));
 }
 
+/*
+ * Gives a model the records that run_schema() would have written.  A scratch database shows which
+ * objects the schema creates.  If the schema fails there, its remaining objects count as foreign.
+ */
+static void complete_schema_records(struct projection_model *m)
+{
+	struct db *scratch = db_open_to_build(":memory:", 0);
+
+	scratch->author = AUTHOR_SCHEMA;
+	(void)sqlite3_exec(scratch->handle, m->schema, NULL, NULL, NULL);
+	scratch->author = AUTHOR_HELPER;
+	db_begin(m->live);
+	schema_record(m->live, m, scratch, &(struct buf){0});
+	db_commit(m->live);
+	db_close(scratch);
+}
+
 void projection_model_open(struct projection_model *m, bool rebuild, struct buf *members)
 {
+	enum schema_match match = SCHEMA_SAME;
+
 	m->live = db_open(m->path, m->wait_ms);
 	m->has_checkpoint = put_checkpoint_members(m->live, m, members);
+	if (m->schema != NULL && m->has_checkpoint && db_has_tables(m->live))
+		match = schema_compare(m->live, m->name, m->schema);
+	if (match == SCHEMA_SAME_TEXT || (match == SCHEMA_UNKNOWN && !rebuild))
+		complete_schema_records(m);
 	if (rebuild) {
 		open_to_build(m);
 		m->has_checkpoint = false;
@@ -175,8 +198,7 @@ void projection_model_open(struct projection_model *m, bool rebuild, struct buf 
 	 */
 	m->needs_schema =
 	    m->schema != NULL && (!m->has_checkpoint || !db_has_tables(db_being_written(m)));
-	if (m->schema != NULL && !m->needs_schema &&
-	    schema_has_changed(m->live, m->name, m->schema))
+	if (match == SCHEMA_CHANGED)
 		json_add_bool(members, "other_schema", true);
 	m->rows = rows_new(db_being_written(m));
 }
@@ -206,7 +228,7 @@ static void run_schema(struct projection_model *m)
 	struct buf before = {0};
 	const char *why;
 
-	tables_list(d, &before);
+	objects_list(d, &before);
 	d->author = AUTHOR_SCHEMA;
 	if (sqlite3_exec(d->handle, m->schema, NULL, NULL, NULL) != SQLITE_OK) {
 		if (!db_is_statement_error(sqlite3_extended_errcode(d->handle)))
@@ -215,8 +237,7 @@ static void run_schema(struct projection_model *m)
 		reply_error_and_exit(TOOL_DATA, "--schema: %s", why);
 	}
 	d->author = AUTHOR_HELPER;
-	tables_record_new(d, &before);
-	schema_record(d, m->name, m->schema);
+	schema_record(d, m, d, &before);
 	buf_done(&before);
 }
 
@@ -324,29 +345,21 @@ void projection_model_apply(struct projection_model *m, struct batch *b)
 }
 
 /*
- * Replaces the live database with the rebuilt one.  Tables outside the model are copied while other
+ * Replaces the live database with the rebuilt one.  Objects outside the model are copied while other
  * writers are locked out, so that no change to them is lost.
  */
 static void replace_live(struct projection_model *m)
 {
-	struct buf foreign = {0};
 	sqlite3_backup *copy;
 	struct db *reader;
 
 	if (!has_checkpoint_table(m->live))
 		tables_refuse_overwrite(m->live, m->built);
-	tables_list_foreign(m->live, m->built, &foreign);
-	if (foreign.len == 0)
-		tables_warn_of_dropped(m->live, m->built);
 	copy = db_copy_begin(m->built, m->live);
-	if (foreign.len > 0) {
-		reader = db_open_to_read(m->path);
-		tables_copy_foreign(reader, m->built, &foreign);
-		tables_warn_of_dropped(reader, m->built);
-		db_close(reader);
-	}
+	reader = db_open_to_read(m->path);
+	objects_keep_foreign(reader, m->built);
+	db_close(reader);
 	db_copy_end(copy, m->live);
-	buf_done(&foreign);
 }
 
 void projection_model_publish(struct projection_model *m)

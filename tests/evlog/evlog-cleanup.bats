@@ -47,14 +47,14 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	before=$(foreign)
 	into_db --once
 	run -0 --separate-stderr into_db --rebuild
-	[[ $stderr == *"keeps the table 'users'"* && $stderr != *drops* ]]
+	[ -z "$stderr" ]
 	[ "$(foreign)" = "$before" ]
 	[ "$(sqlite3 app.db 'select n from a')" = 15 ]
 	[ -z "$(compgen -G '*.rebuild-*')" ]
 	sqlite3 app.db 'create index mine on a(n)'
 	cp app.db app.db.rebuild-20261224
 	run -0 --separate-stderr into_db --rebuild
-	[[ $stderr == *"drops the index 'mine'"* ]]
+	[ "$(sqlite3 app.db '.indexes a' | grep -c mine)" = 1 ]
 	[ "$(foreign)" = "$before" ]
 	[ -f app.db.rebuild-20261224 ]
 }
@@ -66,7 +66,6 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 	sed -i 's/"a"/"b"/' a.jq
 	sed -i 's/table a/table b/' a.sql
 	run -0 --separate-stderr into_db --rebuild
-	[[ $stderr == *"keeps the table 'a'"* ]]
 	[ "$(sqlite3 app.db 'select a.n, b.n from a, b')" = '15|15' ]
 	[ "$(evlog query p s | jq .n)" = 15 ]
 	run -78 evlog query p a/s

@@ -480,23 +480,3 @@ teardown() { evlog_teardown; }
 	[ "$(evlog read '$parked-m' | wc -l)" -eq 1 ]
 	[ "$(rows)" = "a 5 12 4" ]
 }
-
-@test "without --rebuild, a changed schema file is reported in CI, and nowhere else" {
-	fill a 1 2
-	p
-	echo 'CREATE TABLE u(id TEXT)' >u.sql
-	echo empty >u.jq
-	evlog project other -j u.jq --into sqlite:m.db --schema u.sql
-	CI=true run -0 p
-	[ -z "$output" ]
-	echo 'CREATE INDEX by_sum ON t(sum);' >>t.sql
-	run -0 p
-	[ -z "$output" ]
-	CI=true run -0 p
-	[[ $output == *"'t.sql' has changed"*--rebuild* ]]
-	sqlite3 m.db "DELETE FROM evlog_projection WHERE name = 'other'"
-	CI=true run -0 p --rebuild
-	[ -z "$output" ]
-	CI=true run -0 p
-	[ -z "$output" ]
-}

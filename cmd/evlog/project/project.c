@@ -21,7 +21,6 @@
 #include "postgres.h"
 #include "project.h"
 #include "read/read.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "tool/report/json_row.h"
@@ -458,10 +457,12 @@ static int open_model(struct project *p, bool is_new)
 		status = check_model_location(p);
 	if (status != PROJECT_CONTINUE)
 		return status;
-	if (p->has_other_schema && !p->rebuild && ci_has_log())
-		tool_warn("%s: '%s' has changed since it created the model, and is ignored; use "
-		          "--rebuild to apply it, or omit --schema",
+	if (p->has_other_schema && !p->rebuild) {
+		tool_warn("%s: '%s' has changed since it created the model; use --rebuild to apply "
+		          "it, or omit --schema if you have altered the tables yourself",
 		          p->name, p->schema_file);
+		return TOOL_CONFIG;
+	}
 	if (p->checkpoint.program[0] != '\0')
 		return check_model_checkpoint(p);
 	if (p->old != NULL) {

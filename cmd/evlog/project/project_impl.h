@@ -178,7 +178,7 @@ struct project {
 	/* Absolute path or recorded URL of the model, or the command of a cmd: target. */
 	struct buf path;
 	struct buf schema;     /* The SQL text of --schema, or empty. */
-	bool has_other_schema; /* The model was created with another text of --schema. */
+	bool has_other_schema; /* The model was created with other statements in --schema. */
 	void *target_state;    /* Private state of the target. */
 };
 

@@ -10,13 +10,33 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "evlog/projection/sql_params.h"
 #include "net/pg/pg_upgrade.h"
 #include "os/wait.h"
 #include "postgres.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 
 #define KEEPS_ACCESS_REVISION 4
+
+/*
+ * The common table `parts` describes all that DROP TABLE would silently remove with the tables of
+ * the projection $1, except for policies, which evlog_run_schema() restores.  `creator` is the
+ * transaction that has created a part, and `table_creator` is that of its table.
+ */
+#define WITH_TABLE_PARTS                                                                         \
+	"with parts as (select part, creator, objects, (select min(xmin::text) from pg_depend "  \
+	"where refobjid = tab and classid = 'pg_type'::regclass and deptype = 'i') as "          \
+	"table_creator "                                                                         \
+	"from evlog_projection, unnest(tables) t, to_regclass(t) tab, lateral ("                 \
+	"select concat_ws(' as ', pg_describe_object(classid, objid, 0), case classid "          \
+	"when 'pg_class'::regclass then pg_get_indexdef(objid) "                                 \
+	"when 'pg_constraint'::regclass then pg_get_constraintdef(objid) "                       \
+	"when 'pg_trigger'::regclass then pg_get_triggerdef(objid) end), xmin from pg_depend "   \
+	"where refobjid = tab and deptype = 'a' and classid <> 'pg_policy'::regclass union all " \
+	"select format('%s %I of table %s', kind, attname, t), xmin "                            \
+	"from pg_attribute, unnest('{column,NOT NULL on column}'::text[]) kind "                 \
+	"where attrelid = tab and attnum > 0 and not attisdropped "                              \
+	"and (attnotnull or kind = 'column')) p(part, creator) where name = $1) "
 
 extern const char read_model_sql[];
 
@@ -27,9 +47,12 @@ struct postgres_target {
 	bool is_poison;                     /* The server has rejected an event of that change. */
 	bool is_open;                       /* The checkpoint has been read. */
 	bool is_set_up;                     /* evlog_begin() has run, and was not rolled back. */
-	bool may_have_committed; /* An attempt of this operation had an unknown outcome. */
-	bool has_sent_commit;    /* The COMMIT of the rebuild has been sent. */
-	char build[32];          /* Identifies this rebuild in the column `built`. */
+	bool may_have_committed;  /* An attempt of this operation had an unknown outcome. */
+	bool has_sent_commit;     /* The COMMIT of the rebuild has been sent. */
+	char build[32];           /* Identifies this rebuild in the column `built`. */
+	struct buf schema_tokens; /* The schema file without comments and white space. */
+	/* The parts of the old tables that the schema file has not created, as an SQL array. */
+	struct buf added_parts;
 };
 
 /* Makes an attempt at an operation.  After an error, its transaction is rolled back. */
@@ -140,6 +163,24 @@ static bool should_stop_waiting(void *project, int64_t waited_ms)
 	return project_read_signals(project);
 }
 
+/*
+ * evlog_run_schema() records the hash of the schema file's exact text.  This replaces it by the hash
+ * of the tokens, so that a new comment is not a change.
+ */
+static int record_schema_tokens(struct project *p, struct err *e)
+{
+	const struct postgres_target *own = p->target_state;
+	struct pg_query q = {
+	    .sql = "update @mevlog_projection "
+		   "set schema_hash = sha256(convert_to($3, 'UTF8')) "
+		   "where name = $1 and schema_hash = sha256(convert_to($2, 'UTF8'))"};
+
+	pg_add_str(&q, p->name);
+	pg_add_text(&q, buf_span(&p->schema));
+	pg_add_str(&q, own->schema_tokens.data);
+	return run_and_free(p, &q, e);
+}
+
 static int try_to_read_checkpoint(struct project *p, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
@@ -150,8 +191,8 @@ static int try_to_read_checkpoint(struct project *p, struct err *e)
 	if (r < 0 || p->checkpoint.program[0] == '\0' || p->schema.len == 0)
 		return r;
 	pg_add_str(&q, p->name);
-	pg_add_text(&q, buf_span(&p->schema));
-	r = pg_model_run(&own->model, &q, e);
+	pg_add_str(&q, own->schema_tokens.data);
+	r = record_schema_tokens(p, e) < 0 ? -1 : pg_model_run(&own->model, &q, e);
 	p->has_other_schema = r == 0 && pg_rows(&q) > 0;
 	pg_query_done(&q);
 	return r;
@@ -166,6 +207,9 @@ static int open_postgres_target(struct project *p)
 	p->target_state = own;
 	if (pg_model_init(&own->model, p->into, &e) < 0)
 		return pg_model_report(&e);
+	sql_put_tokens(&own->schema_tokens, buf_span(&p->schema), SQL_POSTGRES);
+	buf_add_char(&own->schema_tokens, '\0');
+	out_check_memory(&own->schema_tokens);
 	own->model.old_store = p->old_store;
 	pg_set_stop(own->model.pg, should_stop_waiting, p);
 	status = run_with_retries(p, try_to_read_checkpoint);
@@ -223,12 +267,12 @@ static int upgrade_model_functions(struct project *p, const char *schema, struct
 
 /*
  * Fails if the model's functions are too old to restore the access to the objects that a rebuild
- * creates again.  `before` is the result of list_model_attachments().
+ * creates again.  `before` is the result of list_added_parts().
  */
 static int check_model_revision(const struct project *p, const struct pg_query *before,
                                 struct err *e)
 {
-	if (pg_int(before, 0, 3) >= KEEPS_ACCESS_REVISION)
+	if (pg_int(before, 0, 1) >= KEEPS_ACCESS_REVISION)
 		return 0;
 	return err_set(e, EVLOG_FOREIGN,
 	               "--rebuild could widen access, because the model needs an upgrade; run "
@@ -263,6 +307,18 @@ static int install_model_functions(struct project *p, struct err *e)
 	return run_model_sql(p, "commit", e);
 }
 
+/* Records the parts that the schema file has just created, which a later file may omit. */
+static int record_schema_parts(struct project *p, struct err *e)
+{
+	struct pg_query q = {.sql = WITH_TABLE_PARTS
+	                     "update evlog_projection set objects = objects || array("
+	                     "select 'part ' || part from parts where age(creator) <= 0) "
+	                     "where name = $1"};
+
+	pg_add_str(&q, p->name);
+	return run_and_free(p, &q, e);
+}
+
 static int run_model_schema(struct project *p, struct err *e)
 {
 	struct pg_query q = {.sql = "select evlog_run_schema($1, $2)"};
@@ -270,47 +326,59 @@ static int run_model_schema(struct project *p, struct err *e)
 	pg_add_str(&q, p->name);
 	pg_add_text(&q, buf_span(&p->schema));
 	if (run_and_free(p, &q, e) == 0)
-		return 0;
+		return record_schema_tokens(p, e) < 0 ? -1 : record_schema_parts(p, e);
 	if (e->code == EIO || e->code == ENOENT || e->code == EOPNOTSUPP)
 		e->code = EBADMSG;
 	return err_wrap(e, "--schema");
 }
 
 /*
- * Lists the model's indexes, constraints, triggers and publications in the first column.  The
- * second column has the entries of the earlier list `before` that no longer exist.  The other
- * columns have the reason why an object was not dropped, and the revision of the functions.
+ * Selects the parts of the tables that the schema file has not created, and the revision of the
+ * functions.  If a model has no record of its parts, those that are as old as their table count as
+ * the file's.
  */
-static int list_model_attachments(struct project *p, const char *before, struct pg_query *q,
-                                  struct err *e)
+static int list_added_parts(struct project *p, struct pg_query *q, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
 
-	q->sql = "with found as (select pg_describe_object(classid, objid, 0) as name "
-		 "from evlog_projection, unnest(tables) t, pg_depend where name = $1 "
-		 "and refobjid = to_regclass(t) and deptype = 'a' "
-		 "and classid = any ("
-		 "'{pg_class,pg_constraint,pg_trigger,pg_publication_rel}'::regclass[])) "
-		 "select array(table found), "
-		 "array_to_string(array(select unnest($2::text[]) except table found), ', '), "
-		 "current_setting('evlog.obstacle', true), (select substring(prosrc from '[0-9]+') "
-		 "from pg_proc where oid = to_regproc('evlog_projection_revision'))";
+	q->sql = WITH_TABLE_PARTS
+	    "select array(select part from parts where 'part ' || part <> all (objects) and ("
+	    "creator::text <> table_creator "
+	    "or exists (select from unnest(objects) o where o like 'part %'))), "
+	    "(select substring(prosrc from '[0-9]+') from pg_proc "
+	    "where oid = to_regproc('evlog_projection_revision'))";
 	pg_add_str(q, p->name);
-	pg_add_str(q, before);
-	return pg_model_run(&own->model, q, e);
+	if (pg_model_run(&own->model, q, e) < 0)
+		return -1;
+	buf_clear(&own->added_parts);
+	buf_add(&own->added_parts, pg_text(q, 0, 0).p, pg_text(q, 0, 0).len);
+	return buf_ok(&own->added_parts, e);
 }
 
-/* `after` is the result of list_model_attachments(), or empty if the schema file has not run. */
-static void warn_of_rebuild_effects(const struct project *p, const struct pg_query *after)
+/*
+ * Fails if the rebuild has lost a part that others had added.  This runs after the last event,
+ * because the program's own SQL statements may create such parts.
+ */
+static int check_added_parts(struct project *p, struct err *e)
 {
-	if (pg_text(after, 0, 1).len > 0)
-		tool_warn(
-		    "%s: the rebuild drops these objects, which are not in the schema file: %s",
-		    p->name, pg_text(after, 0, 1).p);
-	if (pg_text(after, 0, 2).len > 0)
-		tool_warn("%s: the rebuild cannot drop an object of the schema file, because %s; "
-		          "alter it yourself if its definition has changed",
-		          p->name, pg_text(after, 0, 2).p);
+	struct postgres_target *own = p->target_state;
+	struct pg_query q = {
+	    .sql = WITH_TABLE_PARTS
+	    "select count(*), string_agg(part, '; ' order by part) from "
+	    "(select unnest($2::text[]) except select part from parts) lost(part)"};
+	int r;
+
+	pg_add_str(&q, p->name);
+	pg_add_text(&q, buf_span(&own->added_parts));
+	r = pg_model_run(&own->model, &q, e);
+	if (r == 0 && pg_int(&q, 0, 0) > 0)
+		r = err_set(
+		    e, EVLOG_FOREIGN,
+		    "--rebuild would drop objects that are not in '%s'; add them to that file, "
+		    "or drop them first: %s",
+		    p->schema_file, pg_text(&q, 0, 1).p);
+	pg_query_done(&q);
+	return r;
 }
 
 /* Begins the transaction that creates or rebuilds the model, and leaves it open. */
@@ -318,7 +386,7 @@ static int set_up_model(struct project *p, struct err *e)
 {
 	struct postgres_target *own = p->target_state;
 	struct pg_query q = {.sql = "select * from evlog_begin($1, $2, $3, $4, $5, $6)"};
-	struct pg_query before = {0}, after = {0};
+	struct pg_query before = {0};
 	int r;
 
 	if (install_model_functions(p, e) < 0 || begin_model_transaction(p, e) < 0)
@@ -327,22 +395,18 @@ static int set_up_model(struct project *p, struct err *e)
 	pg_add_str(&q, p->map.hash);
 	pg_add_str(&q, p->selector);
 	pg_add_str(&q, p->store);
-	if (p->schema.len > 0)
-		pg_add_text(&q, buf_span(&p->schema));
-	else
-		pg_add_str(&q, NULL);
+	pg_add_str(&q, p->schema.len > 0 ? own->schema_tokens.data : NULL);
 	pg_add_bool(&q, p->rebuild);
-	r = list_model_attachments(p, NULL, &before, e);
+	r = p->rebuild ? list_added_parts(p, &before, e) : 0;
 	if (r == 0)
 		r = pg_model_run(&own->model, &q, e);
 	if (r == 0 && p->rebuild && pg_bool(&q, 0, 0))
 		r = check_model_revision(p, &before, e);
-	if (r == 0 && pg_bool(&q, 0, 0) && (r = run_model_schema(p, e)) == 0)
-		r = list_model_attachments(p, pg_text(&before, 0, 0).p, &after, e);
-	if (r == 0 && p->rebuild && ci_has_log())
-		warn_of_rebuild_effects(p, &after);
+	if (r == 0 && pg_bool(&q, 0, 0))
+		r = run_model_schema(p, e);
+	else
+		buf_clear(&own->added_parts);
 	pg_query_done(&before);
-	pg_query_done(&after);
 	snprintf(own->build, sizeof(own->build), "%s", pg_text(&q, 0, 1).p);
 	pg_query_done(&q);
 	own->is_set_up = r == 0 && p->rebuild;
@@ -464,6 +528,8 @@ static int try_to_commit_rebuild(struct project *p, struct err *e)
 		return check_rebuild_committed(p, e);
 	if (!own->is_set_up && set_up_model(p, e) < 0)
 		return -1;
+	if (own->added_parts.len > 0 && check_added_parts(p, e) < 0)
+		return -1;
 	own->has_sent_commit = true;
 	return run_model_sql(p, "commit", e);
 }
@@ -485,6 +551,8 @@ static void close_postgres_target(struct project *p)
 		return;
 	pg_model_done(&own->model);
 	pg_batch_done(&own->batch);
+	buf_done(&own->schema_tokens);
+	buf_done(&own->added_parts);
 	free(own);
 	p->target_state = NULL;
 }

@@ -15,8 +15,8 @@ create table evlog_projection (
   built timestamptz not null default clock_timestamp(),
   -- The tables that a rebuild empties.  Names, unlike oids, survive a dump and a restore.
   tables text[] not null default '{}',
-  -- What --schema has created, as "[optional] KIND NAME" or a statement of evlog_grants(), and the
-  -- hash of its text.
+  -- What --schema has created, as "[optional] KIND NAME", "part DESCRIPTION" or a statement of
+  -- evlog_grants(), and the hash of its tokens.
   objects text[] not null default '{}',
   schema_hash bytea,
   schema_has_rows boolean not null default false);
@@ -313,7 +313,7 @@ language plpgsql as $$
 declare
   before text[] := array(select kind || ' ' || identity from evlog_objects());
   settings text[] := array[current_setting('search_path'), current_setting('lock_timeout'),
-    current_setting('synchronous_commit'), current_setting('evlog.obstacle', true)];
+    current_setting('synchronous_commit')];
   runner regrole := quote_ident(current_user);
   owners jsonb := nullif(current_setting('evlog.owners', true), '');
   names text[] := array(select jsonb_object_keys(owners));
@@ -363,8 +363,7 @@ begin
   reset all;
   perform set_config('search_path', settings[1], true),
           set_config('lock_timeout', settings[2], true),
-          set_config('synchronous_commit', settings[3], true),
-          set_config('evlog.obstacle', settings[4], true);
+          set_config('synchronous_commit', settings[3], true);
   select coalesce(array_agg(identity), '{}'), array_agg(identity) filter (where kind = 'table')
     into created, new_tables from evlog_new_objects(before);
   update evlog_projection
@@ -432,8 +431,8 @@ end $$;
 -- kinds of object on which nothing depends any more.
 --
 -- A schema file catches errors to share a type or function with other models.  Such an object is
--- optional: it stays if it is still in use, and evlog.obstacle gives the reason.  A partitioned
--- table is optional too, and also stays if it has partitions that are not in the file.
+-- optional: it stays if it is still in use.  A partitioned table is optional too, and also stays if
+-- it has partitions that are not in the file.
 create or replace function evlog_drop_objects(objects text[]) returns void language plpgsql as $$
 declare
   command text;
@@ -471,7 +470,6 @@ begin
     end if;
     exit;
   end loop;
-  perform set_config('evlog.obstacle', split_part(obstacle, e'\n', 1), true);
 end $$;
 
 -- Empties the tables of a projection.  DELETE, unlike TRUNCATE, lets readers see the old rows.
@@ -498,7 +496,7 @@ begin
 end $$;
 
 -- Creates the row of a projection, and for a rebuild resets the model.  The caller must run the
--- text of --schema next if needs_schema is set.
+-- text of --schema next if needs_schema is set.  `script` has only the tokens of that text.
 create or replace function evlog_begin(projection text, new_program text, new_selector text,
   new_store text, script text, is_rebuild boolean, out needs_schema boolean, out build text)
 language plpgsql as $$

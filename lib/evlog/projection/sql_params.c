@@ -90,6 +90,19 @@ static size_t measure_sql_token(struct span s)
 	return n;
 }
 
+/* SQLite has further quotes for names, and its comments do not nest. */
+static size_t measure_sqlite_token(struct span s)
+{
+	const char *closer = s.p[0] == '[' ? "]" : s.p[0] == '`' ? "`" : "*/";
+	const size_t len = strlen(closer);
+	const char *end;
+
+	if (len > 1 && !has_pair_at(s, 0, "/*"))
+		return measure_sql_token(s);
+	end = memmem(s.p + len, s.len - len, closer, len);
+	return end != NULL ? (size_t)(end - s.p) + len : s.len;
+}
+
 /* ---- Statements. */
 
 static bool is_blank_token(struct span token)
@@ -144,4 +157,23 @@ int sql_put_dollar_params(struct buf *out, struct span sql, bool has_args, struc
 		buf_printf(out, " $%u ", number);
 	}
 	return 0;
+}
+
+void sql_put_tokens(struct buf *out, struct span sql, enum sql_dialect dialect)
+{
+	const char *separator = ";";
+
+	while (sql.len > 0) {
+		const struct span token =
+		    span_take(&sql, dialect == SQL_SQLITE ? measure_sqlite_token(sql)
+		                                          : measure_sql_token(sql));
+
+		if (token.p[0] == ';') {
+			separator = ";";
+		} else if (!is_blank_token(token)) {
+			buf_add_str(out, separator);
+			buf_add(out, token.p, token.len);
+			separator = " ";
+		}
+	}
 }

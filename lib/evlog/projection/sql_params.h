@@ -1,5 +1,6 @@
 /*
- * sql_params: rewrites the placeholders of an SQL statement from SQLite's form to PostgreSQL's.
+ * sql_params: rewrites the placeholders of an SQL statement from SQLite's form to PostgreSQL's, and
+ * reduces a script to its tokens.
  *
  * Pure.  "?" becomes "$N" with the next number, and "?N" becomes "$N".  Strings, quoted names and
  * comments are recognized by PostgreSQL's rules, and copied unchanged.
@@ -15,5 +16,13 @@
  * with EBADMSG unless the text is exactly one statement.
  */
 int sql_put_dollar_params(struct buf *out, struct span sql, bool has_args, struct err *e);
+
+enum sql_dialect { SQL_POSTGRES, SQL_SQLITE };
+
+/*
+ * Appends a form of a script that does not depend on comments, white space and empty statements.
+ * It serves only to compare scripts.  Models store its hash, so the form must not change.
+ */
+void sql_put_tokens(struct buf *out, struct span sql, enum sql_dialect dialect);
 
 #endif

@@ -156,13 +156,9 @@ rebuild_equals_first_build() {
 	table 'n int, id serial'
 	project
 	model "alter table t enable row level security, force row level security;
-	    create policy everything on t using (true); create index extra on t (id);
-	    create trigger quiet before update on t
-	        for each row execute function suppress_redundant_updates_trigger();
-	    create publication feed for table t"
+	    create policy everything on t using (true)"
 	table 'n bigint, id serial'
-	CI=true POSTGRES_URL=${POSTGRES_URL/shoal@/postgres@} run -0 project --rebuild
-	[[ $output == *'index extra'* && $output == *'trigger quiet'* && $output == *feed* ]]
+	POSTGRES_URL=${POSTGRES_URL/shoal@/postgres@} project --rebuild
 	[ "$(model "select relowner::regrole, relrowsecurity, relforcerowsecurity
 	    from pg_class where oid = 't'::regclass")" = 'shoal|t|t' ]
 	append 1
@@ -190,24 +186,6 @@ rebuild_equals_first_build() {
 	table 'n float check (n > 0), scans int'
 	project --rebuild
 	[ "$(model 'select max(scans) from t')" -lt 50 ]
-}
-
-@test "a rebuild names the indexes, constraints and publications that it drops, but only in CI" {
-	local extras="create index by_n on t (n); alter table t add constraint small check (n < 9),
-	    add constraint single unique (k, n); create publication $name for table t"
-	append 1
-	table 'n int check (n > 0)'
-	project
-	model "$extras"
-	echo '-- first' >>t.sql
-	run -0 project --rebuild
-	[ -z "$output" ]
-	model "drop publication $name; $extras"
-	echo '-- second' >>t.sql
-	CI=true run -0 project --rebuild
-	[[ $output == *'index'*by_n* && $output == *"publication $name"* ]]
-	[[ $output == *'constraint small'* && $output == *'constraint single'* ]]
-	[[ $output != *t_pkey* && $output != *t_n_check* ]]
 }
 
 # guarded_schema VALUE: writes a file that creates each kind of object in a subtransaction.
@@ -240,28 +218,10 @@ guarded_values() { model 'select distinct enum_first(m), t.c, f(), v.c, e from t
 	model 'create table other (m mood)'
 	guarded_schema new
 	CI=true run -0 project --rebuild
-	[[ $output == *'table other depends on type mood'* ]]
 	[ "$(guarded_values)" = 'old|new|new|new|new' ]
 	model 'drop table other'
 	guarded_schema newer
 	CI=true run -0 project --rebuild
 	[ -z "$output" ]
 	[ "$(guarded_values)" = 'newer|newer|newer|newer|newer' ]
-}
-
-@test "without --rebuild, a changed schema file is reported in CI, and nowhere else" {
-	append 1
-	table 'n int'
-	project
-	CI=true run -0 project
-	[ -z "$output" ]
-	table 'n bigint'
-	run -0 project
-	[ -z "$output" ]
-	CI=true run -0 project
-	[[ $output == *"'t.sql' has changed"*--rebuild* ]]
-	CI=true run -0 project --rebuild
-	[ -z "$output" ]
-	CI=true run -0 project
-	[ -z "$output" ]
 }

@@ -43,7 +43,7 @@ project() {
 }
 # rebuild [SQL]: appends to the schema file, and rebuilds the model.
 rebuild() {
-	echo "${1--- changed}" >>t.sql
+	echo "${1-reset application_name;}" >>t.sql
 	project --rebuild
 }
 model() { PGOPTIONS="-c search_path=$name" sql -c "$1"; }
