@@ -5,13 +5,16 @@
  * a string with the error.  Each batch is followed by a number, which jq echoes to show that both
  * sides are still in step.  The jq builtins that would consume our input or exit are redefined
  * before the user's program.
+ *
+ * jq 1.6 prints 42.0 as 42, while later versions keep the spelling, also in `tostring`.  Numbers are
+ * therefore normalized both in the events and in the outputs.
  */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/json/json_number.h"
 #include "base/text.h"
 #include "os/proc/jq_round.h"
 #include "project_impl.h"
@@ -70,10 +73,12 @@ void mapped_done(struct mapped *m)
 
 static void add_mapped_event(struct mapped *m, uint64_t seq, struct span line)
 {
+	const size_t at = m->text.len;
+
+	json_number_normalize_all(&m->text, line);
 	m->events = reserve_element_or_die(m->events, m->count, &m->cap, sizeof(*m->events));
 	m->events[m->count++] =
-	    (struct mapped_event){.seq = seq, .at = m->text.len, .len = line.len};
-	buf_add(&m->text, line.p, line.len);
+	    (struct mapped_event){.seq = seq, .at = at, .len = m->text.len - at};
 }
 
 /* Records an event as poison.  `line` is the program's error message as a JSON string. */
@@ -144,43 +149,35 @@ void mapper_done(struct mapper *m)
 	program_done(&m->program);
 }
 
-/*
- * Sends a batch line by line.  Each event with numbers that jq rounds is replaced by an array of
- * its versions.
- */
-static void send_batch_with_rounding_versions(struct mapper *m, const struct feed_batch *b)
+/* An event with numbers that jq rounds is replaced by an array of its versions. */
+static void put_program_input(struct buf *out, struct span event)
 {
-	struct buf versions = {0};
+	struct buf normalized = {0};
 
-	for (size_t i = 0; i < b->count; i++) {
-		struct span line = feed_line(b, i);
-
-		if (!jq_would_round(line)) {
-			jq_put(&m->jq, line.p, line.len);
-			continue;
-		}
-		buf_clear(&versions);
-		buf_add_char(&versions, '[');
-		jq_put_rounding_error(&versions, line);
-		buf_add_char(&versions, ',');
-		jq_put_versions(&versions, line);
-		buf_add_char(&versions, ']');
-		out_check_memory(&versions);
-		jq_put(&m->jq, versions.data, versions.len);
+	if (!jq_would_round(event)) {
+		json_number_normalize_all(out, event);
+		return;
 	}
-	buf_done(&versions);
+	json_number_normalize_all(&normalized, event);
+	out_check_memory(&normalized);
+	buf_add_char(out, '[');
+	jq_put_rounding_error(out, event);
+	buf_add_char(out, ',');
+	jq_put_versions(out, buf_span(&normalized));
+	buf_add_str(out, "]\n");
+	buf_done(&normalized);
 }
 
 void mapper_send_batch(struct mapper *m, const struct feed_batch *b)
 {
-	char number[24];
-	int n = snprintf(number, sizeof(number), "%ju", (uintmax_t)++m->batches_sent);
+	struct buf input = {0};
 
-	if (jq_would_round(buf_span(&b->text)))
-		send_batch_with_rounding_versions(m, b);
-	else
-		coproc_send(&m->jq.child, b->text.data, b->text.len);
-	jq_put(&m->jq, number, (size_t)n);
+	for (size_t i = 0; i < b->count; i++)
+		put_program_input(&input, feed_line(b, i));
+	buf_printf(&input, "\n%ju", (uintmax_t)++m->batches_sent);
+	out_check_memory(&input);
+	jq_put(&m->jq, input.data, input.len);
+	buf_done(&input);
 }
 
 enum coproc_result mapper_receive_line(struct mapper *m, const struct feed_batch *b,

@@ -162,28 +162,65 @@ bool json_number_is_exact(const char *p, size_t len)
 	return survives_double_round_trip(digits, n, x.magnitude);
 }
 
+/* Finds the next number in the valid JSON text from p to `end`.  Returns NULL if there is none. */
+static const char *find_number(const char *p, const char *end, size_t *ret_len)
+{
+	const char *from;
+
+	while (p < end && !text_is_digit(*p) && *p != '-')
+		p = *p == '"' ? json_string_skip(p, end) : p + 1;
+	from = p;
+	while (p < end && (text_is_digit(*p) || memchr("-+.eE", *p, 5) != NULL))
+		p++;
+	*ret_len = (size_t)(p - from);
+	return from < end ? from : NULL;
+}
+
 const char *json_number_find_inexact(const char *p, size_t len, size_t *ret_len)
 {
 	const char *end = span_offset(p, len);
 
-	while (p < end) {
-		const char *from = p;
-
-		if (*p == '"') {
-			p = json_string_skip(p, end);
-			continue;
-		}
-		if (!text_is_digit(*p) && *p != '-') {
-			p++;
-			continue;
-		}
-		while (p < end && (text_is_digit(*p) || memchr("-+.eE", *p, 5) != NULL))
-			p++;
-		*ret_len = (size_t)(p - from);
-		if ((*ret_len > DIGITS_SAFE || memchr(from, 'e', *ret_len) != NULL ||
-		     memchr(from, 'E', *ret_len) != NULL) &&
-		    !json_number_is_exact(from, *ret_len))
-			return from;
-	}
+	for (; (p = find_number(p, end, ret_len)) != NULL; p += *ret_len)
+		if ((*ret_len > DIGITS_SAFE || memchr(p, 'e', *ret_len) != NULL ||
+		     memchr(p, 'E', *ret_len) != NULL) &&
+		    !json_number_is_exact(p, *ret_len))
+			return p;
 	return NULL;
+}
+
+void json_number_put_double(struct buf *out, double d)
+{
+	char text[32], plain[JSON_NUMBER_CANONICAL_MAX];
+
+	for (int digits = DIGITS_SAFE; digits <= DIGITS_MAX; digits++) {
+		snprintf(text, sizeof(text), "%.*g", digits, d);
+		if (strtod(text, NULL) == d)
+			break;
+	}
+	buf_add_str(out, json_number_canonical(plain, text, strlen(text)) > 0 ? plain : text);
+}
+
+static void put_normalized_number(struct buf *out, const char *p, size_t len)
+{
+	char plain[JSON_NUMBER_CANONICAL_MAX];
+	const size_t plain_len = json_number_canonical(plain, p, len);
+	const bool is_long_fraction = plain_len > DIGITS_SAFE && strchr(plain, '.') != NULL;
+
+	/* A double has several spellings, such as 0.1 and 0.10000000000000001. */
+	if ((plain_len == 0 || is_long_fraction) && json_number_is_exact(p, len))
+		json_number_put_double(out, strtod(p, NULL));
+	else
+		buf_add(out, plain_len > 0 ? plain : p, plain_len > 0 ? plain_len : len);
+}
+
+void json_number_normalize_all(struct buf *out, struct span json)
+{
+	const char *p = json.p, *end = span_offset(json.p, json.len);
+	size_t len;
+
+	for (const char *number; (number = find_number(p, end, &len)) != NULL; p = number + len) {
+		buf_add(out, p, (size_t)(number - p));
+		put_normalized_number(out, number, len);
+	}
+	buf_add(out, p, (size_t)(end - p));
 }

@@ -40,4 +40,13 @@ bool json_number_is_exact(const char *p, size_t len);
  */
 const char *json_number_find_inexact(const char *p, size_t len, size_t *ret_len);
 
+/* Appends the shortest number that parses back to the finite double d, in its canonical form. */
+void json_number_put_double(struct buf *out, double d);
+
+/*
+ * Appends a valid JSON array or object with each number in its canonical form.  A fraction for which
+ * json_number_is_exact() is true gets the fewest digits that identify its double.
+ */
+void json_number_normalize_all(struct buf *out, struct span json);
+
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/json/json_number.h"
 #include "base/json/json_out.h"
 #include "base/utf8_cut.h"
 
@@ -150,22 +151,6 @@ static double as_double(const struct json_value *v)
 	return d;
 }
 
-/* Appends a double with the fewest digits (15 to 17) that parse back to the same value. */
-static void put_shortest_double(struct buf *out, double d)
-{
-	size_t from = out->len;
-
-	for (int digits = 15; digits <= 17; digits++) {
-		out->len = from;
-		buf_printf(out, "%.*g", digits, d);
-		buf_add_char(out, '\0');
-		if (out->failed || strtod(out->data + from, NULL) == d)
-			break;
-	}
-	if (!out->failed)
-		out->len--;
-}
-
 static int put_sum(struct buf *out, const struct json_member *old, const struct json_value *add,
                    struct err *e)
 {
@@ -189,7 +174,7 @@ static int put_sum(struct buf *out, const struct json_member *old, const struct 
 	d = as_double(&old->value) + as_double(add);
 	if (!isfinite(d))
 		return err_set(e, EBADMSG, "\"add\": the sum is out of range");
-	put_shortest_double(out, d);
+	json_number_put_double(out, d);
 	return 0;
 }
 
