@@ -22,7 +22,7 @@
  *	{"do":"publish"}
  *	    After a rebuild, replaces the content of DB with the rebuilt model.
  *	{"do":"query","name":N,"store":UUID,"table":T,"key":[...]}
- *	    Replies {"sequence":SEQ,"row":{...}}, without "row" if there is no such row.
+ *	    Replies {"sequence":SEQ,"rows":LINES}, without "rows" if no row matches.
  *	    "table" and "key" are optional.
  *
  * Any request can get the reply {"error":STATUS,"message":TEXT}, after which the helper exits.
@@ -184,7 +184,7 @@ void projection_model_accept(struct projection_model *m, uint64_t sequence, uint
 void projection_model_publish(struct projection_model *m);
 /*
  * Appends the members of the reply to a query: the checkpoint and, if `keys` is not NULL, the
- * matching row.  `table` may be NULL if the model has only one table.
+ * matching rows.  `table` may be NULL if the model has only one table.
  */
 void projection_model_query(struct projection_model *m, const char *table,
                             const struct json_value *keys, struct buf *members);
@@ -219,9 +219,9 @@ void projection_model_apply(struct projection_model *m, struct batch *b);
 /* ---- query.c */
 
 /*
- * Appends the row with the given primary key as a JSON object, or nothing if there is no such row.
+ * Appends the rows whose primary key begins with the given values, as lines of JSON.
  * If `table` is NULL, uses the model's only table.
  */
-void query_row(struct db *d, const char *table, const struct json_value *keys, struct buf *out);
+void query_rows(struct db *d, const char *table, const struct json_value *keys, struct buf *out);
 
 #endif

@@ -393,18 +393,16 @@ void projection_model_publish(struct projection_model *m)
 void projection_model_query(struct projection_model *m, const char *table,
                             const struct json_value *keys, struct buf *members)
 {
-	struct buf row = {0};
+	struct buf rows = {0};
 
 	if (m->live == NULL)
 		m->live = db_open_to_read(m->path);
-	db_exec(m->live, "BEGIN"); /* Read the checkpoint and the row from the same snapshot. */
+	db_exec(m->live, "BEGIN"); /* Read the checkpoint and the rows from the same snapshot. */
 	put_checkpoint_members(m->live, m, members);
 	if (keys != NULL)
-		query_row(m->live, table, keys, &row);
-	if (row.len > 0) {
-		json_out_key(members, "row");
-		buf_add(members, row.data, row.len);
-	}
+		query_rows(m->live, table, keys, &rows);
+	if (rows.len > 0)
+		json_add_span(members, "rows", buf_span(&rows));
 	db_exec(m->live, "COMMIT");
-	buf_done(&row);
+	buf_done(&rows);
 }

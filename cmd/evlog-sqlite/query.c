@@ -1,4 +1,4 @@
-/* query: looks up one row by its primary key and formats it as JSON. */
+/* query: looks up rows by the first columns of their primary key, and formats them as JSON. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,28 +40,35 @@ static void find_only_sqlite_table(struct db *d, struct buf *name)
 }
 
 /*
- * Appends SELECT * FROM t WHERE k1=?1 AND ..., with the primary key's columns sorted by name.
- * Returns the number of key columns.
+ * Appends SELECT * FROM t WHERE k1 IN(?,?) AND ... for the first `given` columns of the primary key,
+ * sorted by name.  Returns the number of key columns.
  */
-static int put_select(struct db *d, struct span table, struct buf *sql)
+static size_t put_select(struct db *d, struct span table, size_t given, struct buf *sql)
 {
 	sqlite3_stmt *s = db_prepare(d, "SELECT name FROM pragma_table_info(?1) WHERE pk>0 "
 	                                "ORDER BY name");
-	int n = 0;
+	struct buf order = {0};
+	size_t n = 0;
 
 	sqlite3_bind_text64(s, 1, table.p, table.len, SQLITE_STATIC, SQLITE_UTF8);
 	buf_add_str(sql, "SELECT * FROM ");
 	sql_put_name(sql, table.p, table.len);
-	while (db_step(d, s, "read the table's primary key")) {
+	for (; db_step(d, s, "read the table's primary key"); n++) {
+		const char *column = (const char *)sqlite3_column_text(s, 0);
+
+		buf_add_str(&order, n == 0 ? " ORDER BY " : ",");
+		sql_put_name(&order, column, strlen(column));
+		if (n >= given)
+			continue;
 		buf_add_str(sql, n == 0 ? " WHERE " : " AND ");
-		sql_put_name(sql, table.p, table.len);
-		buf_add_char(sql, '.');
-		sql_put_name(sql, (const char *)sqlite3_column_text(s, 0),
-		             (size_t)sqlite3_column_bytes(s, 0));
-		buf_printf(sql, "=?%d", ++n);
+		sql_put_name(sql, column, strlen(column));
+		buf_add_str(sql, " IN(?,?)");
 	}
 	sqlite3_finalize(s);
+	buf_add(sql, order.data, order.len);
 	buf_add_char(sql, '\0');
+	require_memory(!order.failed && !sql->failed);
+	buf_done(&order);
 	return n;
 }
 
@@ -132,11 +139,12 @@ static void put_row_as_json(struct buf *out, sqlite3_stmt *s)
 }
 
 /*
- * Binds the key values, which arrive as strings.  With as_numbers, values that look like integers
- * are bound as integers, because a column without a type may store them that way.
+ * Binds two parameters for each value of the key: its text, and its number if it is an integer,
+ * because a column without a type may store either.
  */
-static void bind_keys(struct db *d, sqlite3_stmt *s, const struct json_value *keys, bool as_numbers)
+static void bind_keys(struct db *d, sqlite3_stmt *s, const struct json_value *keys)
 {
+	char digits[24];
 	struct json_each it;
 	struct json_member m;
 	struct buf plain = {0};
@@ -144,27 +152,27 @@ static void bind_keys(struct db *d, sqlite3_stmt *s, const struct json_value *ke
 	int at = 1;
 
 	json_each_begin(&it, keys);
-	for (; json_each_next(&it, &m); at++) {
+	for (; json_each_next(&it, &m); at += 2) {
 		buf_clear(&plain);
 		if (json_unescape(&plain, m.value.p + 1, m.value.len - 2, &e) < 0)
 			reply_error_and_exit(TOOL_OSERR, "%s", e.msg);
 		buf_add_char(&plain, '\0');
-		if (as_numbers && strspn(plain.data, "-0123456789") == plain.len - 1)
-			sqlite3_bind_int64(s, at, strtoll(plain.data, NULL, 10));
-		else if (sqlite3_bind_text64(s, at, plain.data, plain.len - 1, SQLITE_TRANSIENT,
-		                             SQLITE_UTF8) != SQLITE_OK)
+		snprintf(digits, sizeof(digits), "%lld", strtoll(plain.data, NULL, 10));
+		if (strcmp(digits, plain.data) == 0)
+			sqlite3_bind_int64(s, at + 1, strtoll(digits, NULL, 10));
+		if (sqlite3_bind_text64(s, at, plain.data, plain.len - 1, SQLITE_TRANSIENT,
+		                        SQLITE_UTF8) != SQLITE_OK)
 			db_fail(d, "look for a row");
 	}
 	buf_done(&plain);
 }
 
-void query_row(struct db *d, const char *table, const struct json_value *keys, struct buf *out)
+void query_rows(struct db *d, const char *table, const struct json_value *keys, struct buf *out)
 {
 	struct buf name = {0};
 	struct buf sql = {0};
 	sqlite3_stmt *s;
-	bool found;
-	int n;
+	size_t n;
 
 	if (table != NULL && table_was_kept(d, table))
 		reply_error_and_exit(
@@ -174,23 +182,20 @@ void query_row(struct db *d, const char *table, const struct json_value *keys, s
 		buf_add_str(&name, table);
 	else
 		find_only_sqlite_table(d, &name);
-	n = put_select(d, buf_span(&name), &sql);
+	n = put_select(d, buf_span(&name), json_each_count(keys), &sql);
 	if (n == 0)
 		reply_error_and_exit(TOOL_CONFIG, "there is no table '%.*s' with a primary key",
 		                     (int)name.len, name.data);
-	if ((size_t)n != json_each_count(keys))
-		reply_error_and_exit(TOOL_USAGE, "the key of table '%.*s' has %d columns",
+	if (n < json_each_count(keys))
+		reply_error_and_exit(TOOL_USAGE, "the key of table '%.*s' has %zu columns",
 		                     (int)name.len, name.data, n);
 	s = db_prepare(d, sql.data);
-	bind_keys(d, s, keys, false);
-	found = db_step(d, s, "look for a row");
-	if (!found) {
-		sqlite3_reset(s);
-		bind_keys(d, s, keys, true);
-		found = db_step(d, s, "look for a row");
-	}
-	if (found)
+	bind_keys(d, s, keys);
+	while (db_step(d, s, "look for a row")) {
 		put_row_as_json(out, s);
+		buf_add_char(out, '\n');
+	}
+	require_memory(!out->failed);
 	sqlite3_finalize(s);
 	buf_done(&sql);
 	buf_done(&name);

@@ -468,7 +468,7 @@ release_db() {
 	fi
 	run -78 --separate-stderr p
 	[[ $stderr == *"the store has lost events that are in the model"*"--rebuild"* ]]
-	run -0 --separate-stderr evlog query files a
+	run -78 --separate-stderr evlog query files a
 	[[ $stderr == *"the model has events that the store lacks"* ]]
 	fill a 10 19
 	run -78 evlog query files a --min-seq 7

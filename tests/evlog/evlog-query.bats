@@ -90,9 +90,8 @@ teardown() { evlog_teardown; }
 		run -1 evlog query $name a 4
 		run -1 evlog query $name 2 a
 	done
-	run -64 --separate-stderr evlog query d a
+	run -64 --separate-stderr evlog query d a 1 2
 	[[ $stderr == *"the key of table 'lines' has 2 columns"* ]]
-	run -64 evlog query d a 1 2
 }
 
 @test "keys with slashes, spaces, commas and numbers are found" {

@@ -1,6 +1,6 @@
 /*
  * model: parses and locates the target of a projection, and implements the verb query, which reads
- * a row of a model.
+ * rows of a model.
  *
  * The position of a moved model is converted with the old store and not taken from the moved
  * cursor, which can differ from the model after a crash or a restore.
@@ -163,19 +163,19 @@ struct row_query {
 	const char *path;
 	struct helper helper;
 	struct pg_model postgres;
-	struct buf row;
+	struct buf rows; /* The matching rows, as lines of JSON. */
 	struct checkpoint checkpoint;
 };
 
 /*
- * Reads the checkpoint of an SQLite model and, if `want_row` is set, the requested row if it
- * exists.  Returns PROJECT_CONTINUE on success, or an exit status.
+ * Reads the checkpoint of an SQLite model and, if `want_row` is set, the matching rows.
+ *  Returns PROJECT_CONTINUE on success, or an exit status.
  */
 static int query_sqlite_model(struct row_query *q, bool want_row)
 {
 	struct buf b = {0};
 	struct json_doc d;
-	const struct json_value *row;
+	const struct json_value *rows;
 	struct err e;
 	int status;
 
@@ -202,63 +202,69 @@ static int query_sqlite_model(struct row_query *q, bool want_row)
 		return report_error_status(&e);
 	if (status == PROJECT_CONTINUE)
 		status = helper_parse_checkpoint(&d, &q->checkpoint);
-	row = json_find(&d, "row");
-	if (status == PROJECT_CONTINUE && row != NULL)
-		buf_add(&q->row, row->p, row->len);
+	rows = json_find(&d, "rows");
+	if (status == PROJECT_CONTINUE && rows != NULL &&
+	    json_unescape(&q->rows, rows->p + 1, rows->len - 2, &e) < 0)
+		return report_error_status(&e);
 	return status;
 }
 
-/*
- * Sets q->table to the directory name of the model's only table.  Fails if there are several
- * tables.
- */
-static int find_only_table(struct row_query *q)
+/* Appends the directory name of the model's only table as a C string, or nothing if it has none. */
+static int find_only_table(const struct row_query *q, struct buf *names)
 {
-	struct buf names = {0};
 	struct buf list = {0};
 	struct err e;
 	size_t n = 0;
-	int status = PROJECT_CONTINUE;
 
-	if (rowdir_list_tables(q->path, &names, &e) < 0)
+	if (rowdir_list_tables(q->path, names, &e) < 0)
 		return report_error_status(&e);
-	for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1, n++)
-		buf_printf(&list, "%s%s", n > 0 ? ", " : "", names.data + at);
+	for (size_t at = 0; at < names->len; at += strlen(names->data + at) + 1, n++)
+		buf_printf(&list, "%s%s", n > 0 ? ", " : "", names->data + at);
 	buf_add_char(&list, '\0');
-	if (n == 1)
-		q->table = strdup(names.data);
-	else if (n > 1)
+	if (n > 1)
 		tool_warn("the model has several tables, so use TABLE/KEY; the tables are %s",
 		          list.data);
-	if (n > 1 || (n == 1 && q->table == NULL))
-		status = n > 1 ? TOOL_USAGE : TOOL_OSERR;
-	buf_done(&names);
 	buf_done(&list);
-	return status;
+	return n > 1 ? TOOL_USAGE : PROJECT_CONTINUE;
 }
 
-static int read_file_row(struct row_query *q)
+/* A whole key names its file, so the directory is searched only if that file is missing. */
+static int read_file_rows(struct row_query *q, const char *table)
 {
-	struct buf path = {0};
-	bool named = q->table != NULL;
+	struct buf path = {0}, prefix = {0};
 	struct err e;
-	int status = named ? PROJECT_CONTINUE : find_only_table(q);
+	int r;
 
-	if (status != PROJECT_CONTINUE || q->table == NULL)
-		return status;
-	if (named) {
-		row_put_path_of(&path, span_str(q->table), q->keys, q->key_count);
-	} else { /* The table name is already escaped as a file name. */
-		struct buf whole = {0};
-
-		row_put_path_of(&whole, (struct span){"x", 1}, q->keys, q->key_count);
-		buf_add_str(&path, q->table);
-		buf_add(&path, whole.data + 1, whole.len - 1);
-		buf_done(&whole);
-	}
-	if (buf_ok(&path, &e) < 0 || rowdir_read_row(q->path, buf_span(&path), &q->row, &e) < 0)
-		status = report_error_status(&e);
+	buf_printf(&path, "%s/", table);
+	row_put_key(&path, q->keys, q->key_count);
+	row_finish_file_name(&path, strlen(table) + 1);
+	row_put_key(&prefix, q->keys, q->key_count);
+	buf_add_char(&prefix, ',');
+	out_check_memory(&path);
+	out_check_memory(&prefix);
+	r = rowdir_read_row(q->path, buf_span(&path), &q->rows, &e);
+	if (r > 0)
+		buf_add_char(&q->rows, '\n');
+	else if (r == 0)
+		r = rowdir_read_rows(q->path, table, buf_span(&prefix), &q->rows, &e);
 	buf_done(&path);
+	buf_done(&prefix);
+	return r < 0 ? report_error_status(&e) : PROJECT_CONTINUE;
+}
+
+static int query_file_table(struct row_query *q)
+{
+	struct buf table = {0};
+	int status = q->table != NULL ? PROJECT_CONTINUE : find_only_table(q, &table);
+
+	if (q->table != NULL) {
+		row_put_name(&table, q->table, strlen(q->table));
+		buf_add_char(&table, '\0');
+		out_check_memory(&table);
+	}
+	if (status == PROJECT_CONTINUE && table.len > 0)
+		status = read_file_rows(q, table.data);
+	buf_done(&table);
 	return status;
 }
 
@@ -279,7 +285,7 @@ static int query_file_model(struct row_query *q, bool want_row)
 	 */
 	if (q->key_count == 0 && in_files != q->checkpoint.sequence)
 		q->checkpoint = (struct checkpoint){.sequence = in_files};
-	return want_row && r > 0 && q->key_count > 0 ? read_file_row(q) : PROJECT_CONTINUE;
+	return want_row && r > 0 && q->key_count > 0 ? query_file_table(q) : PROJECT_CONTINUE;
 }
 
 static int query_cmd_target_position(struct row_query *q)
@@ -316,7 +322,7 @@ static int query_postgres_model(struct row_query *q, bool want_row)
 	if (!want_row || q->key_count == 0)
 		return PROJECT_CONTINUE;
 	if (q->checkpoint.program[0] != '\0')
-		return pg_model_read_row(&q->postgres, &key, &q->row);
+		return pg_model_read_rows(&q->postgres, &key, &q->rows);
 	/* The first batch creates the tables, so they are not expected while the store is empty. */
 	if (evlog_durable(q->s) == 0)
 		return PROJECT_CONTINUE;
@@ -352,7 +358,7 @@ static int query_model_if_present(struct row_query *q)
 {
 	bool want_row = has_reached_min_seq(q);
 
-	buf_clear(&q->row);
+	buf_clear(&q->rows);
 	if (q->has_min && q->kind == TARGET_SQLITE && access(q->path, F_OK) < 0)
 		return PROJECT_CONTINUE;
 	return query_model(q, want_row);
@@ -387,9 +393,8 @@ static int poll_model_until_min_seq(struct row_query *q, int64_t deadline)
 }
 
 /*
- * A model that is only ahead of the store gets a warning, because the store may be a replica, and
- * the model may be the last copy of its rows.  After a loss, new events reuse the sequences, so
- * --min-seq would accept a model that lacks the caller's event.
+ * After a loss, new events reuse the sequences.  The model then has rows of events that no longer
+ * exist, and --min-seq would accept it although it lacks the caller's event.
  */
 static int check_for_lost_events(const struct row_query *q)
 {
@@ -404,7 +409,7 @@ static int check_for_lost_events(const struct row_query *q)
 	tool_warn("%s: the model has events that the store lacks; if the store has lost them, run "
 	          "'evlog project' with --rebuild",
 	          q->name);
-	return q->has_min && at.sequence <= evlog_durable(q->s) ? TOOL_CONFIG : PROJECT_CONTINUE;
+	return TOOL_CONFIG;
 }
 
 static void parse_row_query_operands(struct row_query *q, const struct opts *o)
@@ -486,18 +491,17 @@ int query_run(struct opts *o)
 	status = poll_model_until_min_seq(&q, deadline);
 	if (status == PROJECT_CONTINUE)
 		status = check_for_lost_events(&q);
-	if (status == PROJECT_CONTINUE && q.row.len > 0) {
-		tool_show(q.row.data, q.row.len);
-		tool_print("\n");
-	}
+	out_check_memory(&q.rows);
+	if (status == PROJECT_CONTINUE && q.rows.len > 0)
+		tool_show(q.rows.data, q.rows.len);
 	if (status == PROJECT_CONTINUE)
-		status = q.key_count > 0 && q.row.len == 0 ? TOOL_NO : TOOL_OK;
+		status = q.key_count > 0 && q.rows.len == 0 ? TOOL_NO : TOOL_OK;
 	if (status == TOOL_NO)
 		explain_no("no row has this key; query takes the key of a row, not SQL");
 	helper_done(&q.helper);
 	pg_model_done(&q.postgres);
 	buf_done(&target);
-	buf_done(&q.row);
+	buf_done(&q.rows);
 	free(q.keys);
 	free(q.table);
 	evlog_close(q.s);

@@ -218,7 +218,7 @@ int pg_model_read_checkpoint(struct pg_model *m, const char *name, const char *s
 	return r;
 }
 
-/* ---- Reading a row. */
+/* ---- Reading rows. */
 
 static int put_only_pg_table(struct pg_model *m, const char *projection, struct buf *ret)
 {
@@ -243,7 +243,7 @@ static int put_only_pg_table(struct pg_model *m, const char *projection, struct 
 	return status;
 }
 
-/* Appends the query for a row.  The server quotes the names, so they are safe in its text. */
+/* Appends the query for the rows.  The server quotes the names, so they are safe in its text. */
 static int put_pg_select(struct pg_model *m, struct span table, size_t keys, struct buf *ret)
 {
 	struct pg_query q = {
@@ -259,22 +259,24 @@ static int put_pg_select(struct pg_model *m, struct span table, size_t keys, str
 	} else if (pg_rows(&q) == 0) {
 		tool_warn("there is no table %.*s with a primary key", (int)table.len, table.p);
 		status = TOOL_CONFIG;
-	} else if (pg_rows(&q) != keys) {
+	} else if (pg_rows(&q) < keys) {
 		tool_warn("the key of table %s has %zu columns", pg_text(&q, 0, 0).p, pg_rows(&q));
 		status = TOOL_USAGE;
 	}
 	buf_printf(ret, "select row_to_json(t.*) from %s t", pg_text(&q, 0, 0).p);
-	for (size_t i = 0; i < pg_rows(&q); i++)
+	for (size_t i = 0; i < keys; i++)
 		buf_printf(ret, " %s t.%s = $%zu", i == 0 ? "where" : "and", pg_text(&q, i, 1).p,
 		           i + 1);
+	for (size_t i = 0; i < pg_rows(&q); i++)
+		buf_printf(ret, "%s t.%s", i == 0 ? " order by" : ",", pg_text(&q, i, 1).p);
 	buf_add_char(ret, '\0');
 	out_check_memory(ret);
 	pg_query_done(&q);
 	return status;
 }
 
-static int select_pg_row(struct pg_model *m, const char *sql, const struct row_key *key,
-                         struct buf *ret)
+static int select_pg_rows(struct pg_model *m, const char *sql, const struct row_key *key,
+                          struct buf *ret)
 {
 	struct pg_query q = {.sql = sql, .is_literal = true};
 	struct json_doc row;
@@ -287,15 +289,18 @@ static int select_pg_row(struct pg_model *m, const char *sql, const struct row_k
 	if (r < 0 && e.code == EBADMSG) /* No row has a key that its column's type cannot hold. */
 		r = 0;
 	/* A column of type json may contain line breaks. */
-	if (r == 0 && pg_rows(&q) > 0 &&
-	    (r = json_scan(pg_text(&q, 0, 0).p, pg_text(&q, 0, 0).len, &row, &e)) == 0)
-		(void)json_compact(ret, &row.value);
+	for (size_t i = 0; r == 0 && i < pg_rows(&q); i++) {
+		r = json_scan(pg_text(&q, i, 0).p, pg_text(&q, i, 0).len, &row, &e);
+		if (r == 0)
+			(void)json_compact(ret, &row.value);
+		buf_add_char(ret, '\n');
+	}
 	out_check_memory(ret);
 	pg_query_done(&q);
 	return r < 0 ? pg_model_report(&e) : PROJECT_CONTINUE;
 }
 
-int pg_model_read_row(struct pg_model *m, const struct row_key *key, struct buf *ret)
+int pg_model_read_rows(struct pg_model *m, const struct row_key *key, struct buf *ret)
 {
 	struct buf table = {0}, sql = {0};
 	int status = PROJECT_CONTINUE;
@@ -310,7 +315,7 @@ int pg_model_read_row(struct pg_model *m, const struct row_key *key, struct buf 
 	if (status == PROJECT_CONTINUE)
 		status = put_pg_select(m, buf_span(&table), key->count, &sql);
 	if (status == PROJECT_CONTINUE)
-		status = select_pg_row(m, sql.data, key, ret);
+		status = select_pg_rows(m, sql.data, key, ret);
 	buf_done(&table);
 	buf_done(&sql);
 	return status;

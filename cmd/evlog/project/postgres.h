@@ -57,12 +57,12 @@ int pg_model_read_checkpoint(struct pg_model *m, const char *name, const char *s
 struct row_key {
 	const char *projection;
 	const char *table;         /* NULL means the model's only table. */
-	const struct span *values; /* The primary key, sorted by column name. */
+	const struct span *values; /* The first columns of the primary key, by name. */
 	size_t count;
 };
 
-/* Appends a row as JSON, or nothing if it is missing.  Returns PROJECT_CONTINUE or a status. */
-int pg_model_read_row(struct pg_model *m, const struct row_key *key, struct buf *ret);
+/* Appends the matching rows as lines of JSON.  Returns PROJECT_CONTINUE or a status. */
+int pg_model_read_rows(struct pg_model *m, const struct row_key *key, struct buf *ret);
 
 /* ---- pg_batch.c: turns the outputs of a batch into parameters of evlog_apply(). */
 

@@ -11,8 +11,10 @@
 #include "base/json/json_out.h"
 #include "base/utf8_cut.h"
 
-#define CUT_AT  150 /* Number of leading bytes that are kept of a name that is too long. */
-#define SUM_LEN 16  /* Number of hash bytes that are appended, in hex, to a shortened name. */
+#define CUT_AT 150 /* Number of leading bytes that are kept of a name that is too long. */
+#define KEPT_MIN \
+	140        /* At least this many are kept, even if the cut moves to a character's start. */
+#define SUM_LEN 16 /* Number of hash bytes that are appended, in hex, to a shortened name. */
 
 /* ---- Names. */
 
@@ -75,6 +77,21 @@ void row_put_name(struct buf *out, const char *p, size_t len)
 	shorten_long_name(out, from);
 }
 
+void row_put_key(struct buf *out, const struct span *keys, size_t n)
+{
+	for (size_t i = 0; i < n; i++) {
+		if (i > 0)
+			buf_add_char(out, ',');
+		put_filename_part(out, keys[i], i == 0);
+	}
+}
+
+void row_finish_file_name(struct buf *out, size_t from)
+{
+	shorten_long_name(out, from);
+	buf_add_str(out, ".json");
+}
+
 void row_put_path_of(struct buf *out, struct span table, const struct span *keys, size_t n)
 {
 	size_t from;
@@ -82,13 +99,8 @@ void row_put_path_of(struct buf *out, struct span table, const struct span *keys
 	row_put_name(out, table.p, table.len);
 	buf_add_char(out, '/');
 	from = out->len;
-	for (size_t i = 0; i < n; i++) {
-		if (i > 0)
-			buf_add_char(out, ',');
-		put_filename_part(out, keys[i], i == 0);
-	}
-	shorten_long_name(out, from);
-	buf_add_str(out, ".json");
+	row_put_key(out, keys, n);
+	row_finish_file_name(out, from);
 }
 
 /* Appends the unescaped content of a JSON string to *plain, or the JSON text of any other value. */
@@ -107,34 +119,69 @@ static int compare_key_columns(const void *left, const void *right)
 	return json_key_compare(left, right);
 }
 
-void row_put_path(struct buf *out, const struct output *o)
+/* Works like row_put_key() for the first `count` members of an object. */
+static void put_key_of_members(struct buf *out, const struct json_value *object, size_t count)
 {
 	struct json_member keys[OUTPUT_KEYS_MAX];
-	struct span spans[OUTPUT_KEYS_MAX + 1];
-	size_t ends[OUTPUT_KEYS_MAX + 1];
 	struct buf plain = {0};
 	struct json_each it;
 	size_t n = 0;
 
-	json_each_begin(&it, &o->key);
-	while (n < OUTPUT_KEYS_MAX && json_each_next(&it, &keys[n]))
+	json_each_begin(&it, object);
+	while (n < count && json_each_next(&it, &keys[n]))
 		n++;
 	qsort(keys, n, sizeof(*keys), compare_key_columns);
-	put_unescaped_value(&plain, &o->name);
-	ends[0] = plain.len;
 	for (size_t i = 0; i < n; i++) {
+		buf_clear(&plain);
 		put_unescaped_value(&plain, &keys[i].value);
-		ends[i + 1] = plain.len;
+		buf_add_str(out, i > 0 ? "," : "");
+		put_filename_part(out, buf_span(&plain), i == 0);
+		out->failed |= plain.failed;
 	}
-	if (plain.failed) {
-		out->failed = true;
-		buf_done(&plain);
-		return;
-	}
-	for (size_t i = 0, at = 0; i <= n; at = ends[i++])
-		spans[i] = (struct span){plain.data + at, ends[i] - at};
-	row_put_path_of(out, spans[0], spans + 1, n);
 	buf_done(&plain);
+}
+
+void row_put_path(struct buf *out, const struct output *o)
+{
+	struct buf table = {0};
+	size_t from;
+
+	put_unescaped_value(&table, &o->name);
+	row_put_name(out, table.data, table.len);
+	out->failed |= table.failed;
+	buf_done(&table);
+	buf_add_char(out, '/');
+	from = out->len;
+	put_key_of_members(out, &o->key, OUTPUT_KEYS_MAX);
+	row_finish_file_name(out, from);
+}
+
+bool row_name_may_have_prefix(struct span name, struct span prefix)
+{
+	return span_has_prefix(
+	    name, (struct span){prefix.p, prefix.len < KEPT_MIN ? prefix.len : KEPT_MIN});
+}
+
+/* A row begins with its key, but only the file's name shows how many columns that key has. */
+bool row_has_key_prefix(struct span name, struct span row, struct span prefix)
+{
+	bool has_prefix = span_has_prefix(name, prefix);
+	struct buf key = {0};
+	struct json_doc d;
+	struct err ignored;
+
+	if (has_prefix || json_scan(row.p, row.len, &d, &ignored) < 0 ||
+	    d.value.type != JSON_OBJECT)
+		return has_prefix;
+	for (size_t count = 2; count <= OUTPUT_KEYS_MAX && !has_prefix; count++) {
+		buf_clear(&key);
+		put_key_of_members(&key, &d.value, count);
+		has_prefix = span_has_prefix(buf_span(&key), prefix);
+		row_finish_file_name(&key, 0);
+		has_prefix = has_prefix && span_is(buf_span(&key), name);
+	}
+	buf_done(&key);
+	return has_prefix;
 }
 
 /* ---- Numbers. */

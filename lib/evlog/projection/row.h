@@ -39,6 +39,18 @@ void row_put_path(struct buf *out, const struct output *o);
  */
 void row_put_path_of(struct buf *out, struct span table, const struct span *keys, size_t n);
 
+/* Appends the escaped values of a key, joined by commas. */
+void row_put_key(struct buf *out, const struct span *keys, size_t n);
+/* Turns the key that was appended since offset `from` into the name of its file. */
+void row_finish_file_name(struct buf *out, size_t from);
+
+/*
+ * These functions test whether the key of a row begins with `prefix`, a result of row_put_key() with
+ * a final comma.  The file's name alone cannot decide that, because it may have been shortened.
+ */
+bool row_name_may_have_prefix(struct span name, struct span prefix);
+bool row_has_key_prefix(struct span name, struct span row, struct span prefix);
+
 /*
  * Checks that the text is a valid row, and sets *ret_seq to its "_sequence".  Fails with EBADMSG
  * otherwise.
