@@ -227,23 +227,37 @@ static bool is_pipeline_busy(const struct pipeline *l)
 	return l->mapping != NULL || l->applying != NULL;
 }
 
-/*
- * Advances the checkpoint past events that were read but not selected.  No batch may be in
- * progress.
- */
-static int skip_checkpoint_past_unselected(struct project *p)
+/* Commits the checkpoint at a sequence, with all buffered batches.  No batch may be in progress. */
+static int commit_checkpoint(struct project *p, uint64_t sequence)
 {
 	static struct mapped nothing;
-	struct target_change c = {.events = &nothing};
-	uint64_t passed = feed_scanned_sequence(p->feed);
+	const struct target_change c = {.events = &nothing,
+	                                .to = project_checkpoint_at(p, sequence)};
 	bool poison;
 	int status;
 
-	if (passed <= p->checkpoint.sequence)
-		return PROJECT_CONTINUE;
-	c.to = project_checkpoint_at(p, passed);
+	p->buffers_until = 0;
 	status = apply_change(p, &c, &poison);
 	return status == PROJECT_CONTINUE ? project_record_progress(p, &c) : status;
+}
+
+/* Advances the checkpoint past events that were read but not selected. */
+static int skip_checkpoint_past_unselected(struct project *p)
+{
+	const uint64_t passed = feed_scanned_sequence(p->feed);
+
+	return passed > p->checkpoint.sequence ? commit_checkpoint(p, passed) : PROJECT_CONTINUE;
+}
+
+/* Keeps the progress of a run that stops early, unless the model itself has failed. */
+static int commit_buffered_batches(struct project *p, int status)
+{
+	int committed;
+
+	if (!p->has_buffered_batches || status == TOOL_IOERR)
+		return status;
+	committed = commit_checkpoint(p, p->checkpoint.sequence);
+	return status == PROJECT_CONTINUE ? committed : status;
 }
 
 static int publish_rebuilt_model(struct project *p)
@@ -348,6 +362,7 @@ int pipeline_run(struct project *p)
 		feed_batch_done(&l.slots[i].batch);
 		mapped_done(&l.slots[i].mapped);
 	}
+	status = commit_buffered_batches(p, status);
 	if (status != PROJECT_CONTINUE)
 		return status;
 	if (p->signal != 0)

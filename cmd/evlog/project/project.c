@@ -243,7 +243,7 @@ int project_write_status(struct project *p)
 
 int project_update_cursor(struct project *p)
 {
-	if (p->checkpoint.sequence == cursor_state(p->cursor)->sequence)
+	if (p->has_buffered_batches || p->checkpoint.sequence == cursor_state(p->cursor)->sequence)
 		return PROJECT_CONTINUE;
 	return project_save_cursor(p);
 }
@@ -257,13 +257,18 @@ int project_record_progress(struct project *p, const struct target_change *c)
 	progress_step(c->to.sequence);
 	if (p->rebuild)
 		return PROJECT_CONTINUE;
+	p->unreported_count += c->count;
+	p->has_buffered_batches = c->to.sequence < p->buffers_until;
+	if (p->has_buffered_batches)
+		return PROJECT_CONTINUE;
 	if (p->kind == TARGET_CMD || clock_mono_ns() - p->saved_ns >= PROJECT_CURSOR_SAVE_NS)
 		status = project_save_cursor(p);
 	if (status != PROJECT_CONTINUE)
 		return status;
 	status_begin(&p->status, "applied");
 	status_seq(&p->status, "last", p->checkpoint.sequence);
-	status_u64(&p->status, "count", c->count);
+	status_u64(&p->status, "count", p->unreported_count);
+	p->unreported_count = 0;
 	return project_write_status(p);
 }
 
@@ -477,7 +482,7 @@ static int open_model(struct project *p, bool is_new)
 static int update_read_model(struct project *p, bool is_new)
 {
 	struct feed_spec spec = {.query = &p->q,
-	                         .count_max = p->count,
+	                         .count_max = p->count > 0 ? p->count : COUNT_DEFAULT,
 	                         .follow = p->follow,
 	                         .skip_damaged = p->skip_damaged,
 	                         .sig = &p->sig};
@@ -500,6 +505,9 @@ static int update_read_model(struct project *p, bool is_new)
 	spec.after = p->checkpoint.sequence;
 	/* A model that starts empty must not get data that compaction is about to erase. */
 	spec.skip_erased = spec.after == 0;
+	/* Replacing a file for each change would make a first run far slower than a rebuild. */
+	if (p->kind == TARGET_FILE && spec.after == 0 && p->count == 0 && !p->rebuild)
+		p->buffers_until = evlog_durable(p->s);
 	p->feed = feed_open(p->s, &spec);
 	if (!p->follow && p->kind == TARGET_CMD)
 		progress_begin_lines("project", "events", evlog_durable(p->s));
@@ -587,7 +595,8 @@ static int resume_projection(struct project *p)
 	sig_close(&p->sig); /* As at the start, a signal ends the wait for the cursor at once. */
 	known = claim_close_lost(p->s, p->cursor);
 	p->checkpoint = p->replaced = (struct checkpoint){.sequence = 0};
-	p->is_registered = p->accept = false;
+	p->is_registered = p->accept = p->has_buffered_batches = false;
+	p->buffers_until = p->unreported_count = 0;
 	return claim_and_update_model(p, &known);
 }
 
@@ -656,7 +665,7 @@ static int lint_projection_program(struct project *p)
 
 int project_run(struct opts *o)
 {
-	struct project p = {.count = COUNT_DEFAULT, .status = STATUS_NONE, .sig = {.fd = -1}};
+	struct project p = {.status = STATUS_NONE, .sig = {.fd = -1}};
 	int status;
 
 	query_init(&p.q);

@@ -109,7 +109,7 @@ struct target {
 	/*
 	 * begin() starts applying a change, and does not block for long.  flush() sends any
 	 * remaining data without blocking.  end() completes the change.  If it returns
-	 * PROJECT_CONTINUE, either the whole change is durable, or *ret_poison is set and nothing
+	 * PROJECT_CONTINUE, either the whole change is durable or buffered, or *ret_poison is set and nothing
 	 * was applied because of events that now have a `why`.
 	 */
 	int (*begin)(struct project *p, const struct target_change *c);
@@ -151,7 +151,7 @@ void target_absolute_path(const char *path, struct buf *ret);
 struct project {
 	struct store_option option, moved_from;
 	const char *name, *operand, *selector, *into, *schema_file;
-	size_t count;
+	size_t count; /* The value of -n, or 0. */
 	bool follow, rebuild, accept, park, skip_damaged, check, json;
 	int64_t timeout_ns; /* Time limit for one batch, or 0 for no limit. */
 	/* Runtime state: */
@@ -167,7 +167,11 @@ struct project {
 	bool must_exit_now;
 	int status_of_check;
 	struct mapper map;
-	struct checkpoint checkpoint;  /* The model's durable checkpoint. */
+	struct checkpoint checkpoint; /* The model's checkpoint. */
+	/* The target keeps the batches before this sequence in memory, and commits them together. */
+	uint64_t buffers_until;
+	bool has_buffered_batches;     /* The checkpoint is ahead of the durable model. */
+	size_t unreported_count;       /* Events that --status-fd has not reported yet. */
 	bool is_registered;            /* The saved cursor belongs to this model. */
 	int64_t saved_ns;              /* Monotonic time at which the cursor was last saved. */
 	char store[33], old_store[33]; /* The UUIDs of these stores in hex. */

@@ -49,6 +49,14 @@ static bool has_file_type(int dir, const char *name, mode_t type)
 	return fstatat(dir, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && (st.st_mode & S_IFMT) == type;
 }
 
+static bool is_temporary_row_name(const char *name)
+{
+	const size_t len = strlen(ROWDIR_NEW_NAME);
+
+	return strncmp(name, ROWDIR_NEW_NAME, len) == 0 &&
+	       name[len + strspn(name + len, "0123456789")] == '\0';
+}
+
 /*
  * Returns true if the file is a row of the model.  A file that also exists in the new model counts
  * as a row even if it is damaged, because the rebuild repairs it.
@@ -60,7 +68,7 @@ static bool is_row_file(struct model_search *s, int table, const char *name)
 	struct err ignored;
 	uint64_t seq;
 
-	if (strcmp(name, ROWDIR_NEW_NAME) == 0)
+	if (is_temporary_row_name(name))
 		return true;
 	if (len < suffix || strcmp(name + len - suffix, ROW_SUFFIX) != 0)
 		return false;
@@ -369,8 +377,10 @@ static int apply_file_change(struct project *p, const struct target_change *c, b
 	struct file_target *own = p->target_state;
 	size_t n = collect_non_poison_events(own, c);
 	struct err e;
-	int r = rowdir_apply(own->d, own->events, n, p->park, &c->to, &e);
+	int r;
 
+	rowdir_buffer_until(own->d, p->buffers_until);
+	r = rowdir_apply(own->d, own->events, n, p->park, &c->to, &e);
 	for (size_t i = 0; i < n; i++)
 		if (own->events[i].why != NULL) {
 			mapped_mark_poison(c->events, own->index[i], own->events[i].why);

@@ -202,7 +202,7 @@ static int apply_batch_in_memory(struct rowdir *d, struct rowdir_event *events, 
 /* ---- Committing a batch */
 
 /*
- * Writes the state file with the new checkpoint and the changed rows.  Returns 1 if there are row
+ * Writes the state file with the new checkpoint and the buffered rows.  Returns 1 if there are row
  * files to replace, 0 if not, or -1 on error.
  */
 static int write_rowdir_state(struct rowdir *d, const struct checkpoint *to, struct err *e)
@@ -212,14 +212,14 @@ static int write_rowdir_state(struct rowdir *d, const struct checkpoint *to, str
 	                         .name = {d->name, strlen(d->name)},
 	                         .store = {d->store, strlen(d->store)}};
 
-	s.row_count = d->changed_count;
+	for (size_t i = 0; i < d->row_count; i++)
+		s.row_count += d->rows[i].held;
 	s.applied = s.row_count == 0;
 	rowdir_state_begin(&d->state, &s);
-	for (size_t i = 0; i < d->changed_count; i++) {
-		const struct row *r = &d->rows[d->changed[i]];
-
-		rowdir_state_put_row(&d->state, buf_span(&r->path), buf_span(&r->now));
-	}
+	for (size_t i = 0; i < d->row_count; i++)
+		if (d->rows[i].held)
+			rowdir_state_put_row(&d->state, buf_span(&d->rows[i].path),
+			                     buf_span(&d->rows[i].old));
 	rowdir_state_finish(&d->state);
 	if (buf_ok(&d->state, e) < 0 || file_replace(d->io, d->own_dir, STATE_NAME, d->state.data,
 	                                             d->state.len, d->mode, e) < 0)
@@ -227,11 +227,8 @@ static int write_rowdir_state(struct rowdir *d, const struct checkpoint *to, str
 	return s.row_count > 0 ? 1 : 0;
 }
 
-/*
- * Ends a batch during a rebuild.  The changed rows stay in memory as the basis for the next batch,
- * and are written out once they reach ROWDIR_HOLD_MAX bytes.
- */
-static int buffer_rebuilt_rows(struct rowdir *d, const struct checkpoint *to, struct err *e)
+/* Makes the changed rows of a batch the basis for the next batch. */
+static void buffer_changed_rows(struct rowdir *d)
 {
 	for (size_t i = 0; i < d->changed_count; i++) {
 		struct row *r = &d->rows[d->changed[i]];
@@ -244,13 +241,11 @@ static int buffer_rebuilt_rows(struct rowdir *d, const struct checkpoint *to, st
 		r->changed = false;
 	}
 	d->changed_count = 0;
-	d->sequence = to->sequence;
-	if (d->held < ROWDIR_HOLD_MAX)
-		return 0;
-	if (rowdir_write_buffered(d, e) < 0)
-		return -1;
-	drop_rows(d);
-	return 0;
+}
+
+void rowdir_buffer_until(struct rowdir *d, uint64_t sequence)
+{
+	d->buffers_until = sequence;
 }
 
 int rowdir_finish(struct rowdir *d, const struct checkpoint *to, struct err *e)
@@ -285,12 +280,14 @@ int rowdir_apply(struct rowdir *d, struct rowdir_event *events, size_t count, bo
 	if (d->failed)
 		return err_set(e, EIO, "'%s': an earlier write has failed", d->path);
 	discard_batch_changes(d);
-	if (!d->building)
-		drop_rows(d);
 	r = apply_batch_in_memory(d, events, count, all, e);
 	if (r != 0)
 		return r;
-	r = d->building ? buffer_rebuilt_rows(d, to, e) : write_batch(d, to, e);
+	buffer_changed_rows(d);
+	if ((d->building || to->sequence < d->buffers_until) && d->held < ROWDIR_HOLD_MAX)
+		return 0;
+	r = d->building ? rowdir_write_buffered(d, e) : write_batch(d, to, e);
+	drop_rows(d);
 	/*
 	 * After a failure the state on disk is unknown, so refuse further batches.  The next open
 	 * recovers it.

@@ -27,8 +27,9 @@
 #include "evlog/projection/checkpoint.h"
 #include "os/file.h"
 
-#define ROWDIR_OWN_DIR  ".evlog"
-#define ROWDIR_NEW_NAME ".new" /* The temporary name of a row that is being written. */
+#define ROWDIR_OWN_DIR ".evlog"
+#define ROWDIR_NEW_NAME \
+	".new" /* With a number, the temporary name of a row that is being written. */
 
 struct rowdir;
 
@@ -62,7 +63,13 @@ void rowdir_close(struct rowdir *d);
  */
 int rowdir_limit_sequences(struct rowdir *d, uint64_t limit, struct err *e);
 
-/* Most bytes of rows that a rebuild buffers in memory before it writes them to their files. */
+/*
+ * Lets rowdir_apply() buffer the batches before this sequence in memory, so that a row that changes
+ * often is written only once.  The first batch that is not buffered makes them all durable.
+ */
+void rowdir_buffer_until(struct rowdir *d, uint64_t sequence);
+
+/* Most bytes of rows that are buffered in memory before they are written to their files. */
 #define ROWDIR_HOLD_MAX (256u << 20)
 /*
  * Completes a rebuild by writing the buffered rows and the checkpoint.  A rebuild does not sync the
@@ -80,7 +87,7 @@ struct rowdir_event {
 
 /*
  * Applies the outputs of a batch of events in order, and advances the checkpoint to *to.  Returns 0
- * once everything is durable (except during a rebuild), or -1 on error.  Returns 1 and changes
+ * once everything is durable (or buffered), or -1 on error.  Returns 1 and changes
  * nothing if some events cannot be applied; their `why` is then set.  Unless `all` is set, only the
  * first such event is identified.  An event has no effect on a row whose "_sequence" is already at
  * or beyond it.

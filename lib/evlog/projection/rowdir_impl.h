@@ -20,7 +20,7 @@ struct row {
 	/* If `changed` is set, the row's new text, or empty if the batch deletes the row. */
 	struct buf now;
 	bool changed;
-	bool held; /* During a rebuild: true if `old` has not been written to the row's file yet. */
+	bool held; /* True if `old` has not been written to the row's file yet. */
 };
 
 struct rowdir {
@@ -30,11 +30,11 @@ struct rowdir {
 	mode_t mode;
 	bool building;
 	bool failed;
-	uint64_t sequence; /* The sequence of the model's checkpoint. */
+	uint64_t sequence;      /* The sequence of the model's checkpoint. */
+	uint64_t buffers_until; /* See rowdir_buffer_until(). */
 
 	/*
-	 * The rows of the current batch.  During a rebuild, also the buffered rows of earlier
-	 * batches.
+	 * The rows of the current batch.  This includes the buffered rows of earlier batches.
 	 */
 	struct row *rows;
 	size_t row_count;

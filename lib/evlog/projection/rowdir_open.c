@@ -3,14 +3,19 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/count.h"
 #include "evlog/event/model.h"
 #include "evlog/projection/row.h"
 #include "evlog/projection/rowdir_impl.h"
 #include "os/access/untrusted.h"
+
+/* A larger batch is synced with syncfs(), which also waits for the writes of other programs. */
+#define FSYNC_ROWS_MAX 32
 
 /* ---- Replacing files. */
 
@@ -33,65 +38,71 @@ static int open_table(struct rowdir *d, const char *table, struct err *e)
 	return untrusted_open_dir(d->io, d->dir, table, e);
 }
 
-static int write_row(struct rowdir *d, int table, const char *name, struct span row, struct err *e)
-{
-	const char *as = d->building ? name : ROWDIR_NEW_NAME;
-	/*
-	 * Readers of a live model may have mapped the file, so it is replaced by a rename and never
-	 * truncated.
-	 */
-	int fd = d->building
-	             ? untrusted_open(d->io, table, as, O_WRONLY | O_CREAT | O_TRUNC, d->mode, e)
-	             : file_open_new(d->io, table, as, d->mode, e);
-	int r;
-
-	if (fd < 0)
-		return -1;
-	r = file_write_all(d->io, fd, row.p, row.len, 0, e);
-	if (r == 0)
-		r = file_write_all(d->io, fd, "\n", 1, (off_t)row.len, e);
-	if (r == 0 && !d->building && d->io->fsync(fd) < 0)
-		r = err_sys(e, "sync");
-	file_close(d->io, fd);
-	if (d->building)
-		return r;
-	if (r == 0 && d->io->renameat(table, ROWDIR_NEW_NAME, table, name) < 0)
-		r = err_sys(e, "rename");
-	if (r < 0)
-		(void)d->io->unlinkat(table, ROWDIR_NEW_NAME);
-	return r;
-}
-
-static int write_or_remove_row(struct rowdir *d, int table, const char *name, struct span row,
-                               struct err *e)
-{
-	if (row.len > 0)
-		return write_row(d, table, name, row, e);
-	if (d->io->unlinkat(table, name) < 0 && errno != ENOENT)
-		return err_sys(e, "remove");
-	return 0;
-}
-
 /*
- * The table directory that is currently open.  It is kept open because most rows of a batch belong
- * to the same table.
+ * Readers of a live model may have mapped a row's file, so it is replaced by a rename and never
+ * truncated.  All new files of a batch are synced before the first rename, so that a power cut
+ * cannot leave an empty row.
  */
-struct open_tables {
+enum row_step {
+	ROW_WRITE_IN_PLACE, /* For a rebuild, which has no readers. */
+	ROW_WRITE,
+	ROW_WRITE_AND_SYNC,
+	ROW_RENAME
+};
+
+/* A pass over rows.  A table's directory stays open, because most rows belong to the same table. */
+struct row_pass {
+	enum row_step step;
+	bool syncs_dirs;
+	size_t
+	    position; /* The position of the current row, which makes its temporary name unique. */
 	char name[ROW_NAME_MAX + 1];
 	int fd; /* The directory's descriptor, or -1 if none is open. */
 };
 
-static int close_table_dir(struct rowdir *d, struct open_tables *t, struct err *e)
+static int write_row(struct rowdir *d, const struct row_pass *t, const char *name, struct span row,
+                     struct err *e)
 {
-	int r = t->fd < 0 || d->building ? 0 : file_sync_dir(d->io, t->fd, e);
+	const int fd = file_open_new(d->io, t->fd, name, d->mode, e);
+	int r = fd < 0 ? -1 : file_write_all(d->io, fd, row.p, row.len, 0, e);
+
+	if (r == 0)
+		r = file_write_all(d->io, fd, "\n", 1, (off_t)row.len, e);
+	if (r == 0 && t->step == ROW_WRITE_AND_SYNC && d->io->fsync(fd) < 0)
+		r = err_sys(e, "sync");
+	file_close(d->io, fd);
+	if (r < 0)
+		(void)d->io->unlinkat(t->fd, name);
+	return r;
+}
+
+/* Does the step of a pass for the row `name`.  An empty row is to be removed. */
+static int do_row_step(struct rowdir *d, const struct row_pass *t, const char *name,
+                       struct span row, struct err *e)
+{
+	char temp[32];
+
+	snprintf(temp, sizeof(temp), ROWDIR_NEW_NAME "%.0zu", t->position);
+	if (t->step == ROW_WRITE || t->step == ROW_WRITE_AND_SYNC)
+		return row.len > 0 ? write_row(d, t, temp, row, e) : 0;
+	if (row.len == 0)
+		return d->io->unlinkat(t->fd, name) < 0 && errno != ENOENT ? err_sys(e, "remove")
+		                                                           : 0;
+	if (t->step == ROW_WRITE_IN_PLACE)
+		return write_row(d, t, name, row, e);
+	return d->io->renameat(t->fd, temp, t->fd, name) < 0 ? err_sys(e, "rename") : 0;
+}
+
+static int close_table_dir(struct rowdir *d, struct row_pass *t, struct err *e)
+{
+	int r = t->fd >= 0 && t->syncs_dirs ? file_sync_dir(d->io, t->fd, e) : 0;
 
 	file_close(d->io, t->fd);
 	t->fd = -1;
 	return r;
 }
 
-static int switch_table_dir(struct rowdir *d, struct open_tables *t, struct span name,
-                            struct err *e)
+static int switch_table_dir(struct rowdir *d, struct row_pass *t, struct span name, struct err *e)
 {
 	if (t->fd >= 0 && span_is(span_str(t->name), name))
 		return 0;
@@ -105,8 +116,8 @@ static int switch_table_dir(struct rowdir *d, struct open_tables *t, struct span
 	return t->fd < 0 ? -1 : 0;
 }
 
-static int update_row_file(struct rowdir *d, struct open_tables *t, struct span path,
-                           struct span row, struct err *e)
+static int update_row_file(struct rowdir *d, struct row_pass *t, struct span path, struct span row,
+                           struct err *e)
 {
 	const char *slash = memchr(path.p, '/', path.len);
 	char name[NAME_MAX + 1];
@@ -119,7 +130,7 @@ static int update_row_file(struct rowdir *d, struct open_tables *t, struct span 
 	name[len] = '\0';
 	if (switch_table_dir(d, t, (struct span){path.p, (size_t)(slash - path.p)}, e) < 0)
 		return -1;
-	if (write_or_remove_row(d, t->fd, name, row, e) < 0)
+	if (do_row_step(d, t, name, row, e) < 0)
 		return err_wrap(e, "'%s/%.*s'", d->path, (int)path.len, path.p);
 	return 0;
 }
@@ -140,27 +151,40 @@ static int mark_applied(struct rowdir *d, struct err *e)
 	return r;
 }
 
-int rowdir_apply_pending(struct rowdir *d, const struct rowdir_state *s, struct err *e)
+static int pass_over_pending(struct rowdir *d, const struct rowdir_state *s, struct row_pass t,
+                             struct err *e)
 {
-	struct open_tables t = {.fd = -1};
 	struct span rest = s->rows;
 	struct span path;
 	struct span row;
 	struct err ignored;
 
-	while (rowdir_state_next_row(&rest, &path, &row))
+	for (t.fd = -1; rowdir_state_next_row(&rest, &path, &row); t.position++)
 		if (update_row_file(d, &t, path, row, e) < 0) {
 			(void)close_table_dir(d, &t, &ignored);
 			return -1;
 		}
-	if (close_table_dir(d, &t, e) < 0)
-		return -1;
+	return close_table_dir(d, &t, e);
+}
+
+int rowdir_apply_pending(struct rowdir *d, const struct rowdir_state *s, struct err *e)
+{
+	const bool uses_syncfs = s->row_count > FSYNC_ROWS_MAX && file_has_reliable_syncfs(d->dir);
+	const struct row_pass passes[] = {{.step = uses_syncfs ? ROW_WRITE : ROW_WRITE_AND_SYNC},
+	                                  {.step = ROW_RENAME, .syncs_dirs = !uses_syncfs}};
+
+	for (size_t i = 0; i < COUNT(passes); i++) {
+		if (pass_over_pending(d, s, passes[i], e) < 0)
+			return -1;
+		if (uses_syncfs && syncfs(d->dir) < 0)
+			return err_sys(e, "sync '%s'", d->path);
+	}
 	return mark_applied(d, e);
 }
 
 int rowdir_write_buffered(struct rowdir *d, struct err *e)
 {
-	struct open_tables t = {.fd = -1};
+	struct row_pass t = {.step = ROW_WRITE_IN_PLACE, .fd = -1};
 	struct err ignored;
 	int r = 0;
 
@@ -178,7 +202,7 @@ int rowdir_write_buffered(struct rowdir *d, struct err *e)
 static int limit_table_sequences(struct rowdir *d, const char *table, uint64_t limit, struct err *e)
 {
 	static const struct output no_change = {.kind = OUTPUT_UPSERT};
-	struct open_tables t = {.fd = open_table(d, table, e)};
+	struct row_pass t = {.syncs_dirs = true, .fd = open_table(d, table, e)};
 	struct buf files = {0}, row = {0};
 	int r = t.fd < 0 ? -1 : file_list(d->io, t.fd, &files, e);
 	uint64_t seq;
@@ -194,8 +218,8 @@ static int limit_table_sequences(struct rowdir *d, const char *table, uint64_t l
 		if (r < 0 || row_check(buf_span(&row), &seq, e) < 0 || seq <= limit)
 			continue;
 		r = row_merge(&d->merged, buf_span(&row), &no_change, limit, e);
-		if (r == 0)
-			r = write_row(d, t.fd, file, buf_span(&d->merged), e);
+		for (t.step = ROW_WRITE_AND_SYNC; r == 0 && t.step <= ROW_RENAME; t.step++)
+			r = do_row_step(d, &t, file, buf_span(&d->merged), e);
 	}
 	buf_done(&files);
 	buf_done(&row);
