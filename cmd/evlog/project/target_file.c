@@ -17,6 +17,7 @@
 #include "base/json/json.h"
 #include "evlog/projection/row.h"
 #include "evlog/projection/rowdir.h"
+#include "os/access/owner.h"
 #include "os/access/untrusted.h"
 #include "os/linux.h"
 #include "project_impl.h"
@@ -256,11 +257,19 @@ static int open_model_dir(struct project *p, const char *path, bool building)
 {
 	struct file_target *own = p->target_state;
 	mode_t mask = umask(0);
-	struct rowdir_config cfg = {
-	    .mode = 0666 & ~mask, .building = building, .owner = {p->name, p->store, p->old_store}};
+	struct rowdir_config cfg = {.io = &io_store,
+	                            .mode = 0666 & ~mask,
+	                            .building = building,
+	                            .owner = {p->name, p->store, p->old_store}};
+	struct stat live;
 	struct err e;
 
 	umask(mask);
+	/* Root's umask must not hide the rows of another user's model from their readers. */
+	if (geteuid() == 0 && stat(p->path.data, &live) == 0 && live.st_uid != 0) {
+		cfg.mode = live.st_mode & 0666;
+		umask(mask & ~live.st_mode);
+	}
 	own->d = rowdir_open(path, &cfg, &p->checkpoint, &e);
 	return own->d == NULL ? report_error_status(&e) : PROJECT_CONTINUE;
 }
