@@ -92,17 +92,6 @@ void row_finish_file_name(struct buf *out, size_t from)
 	buf_add_str(out, ".json");
 }
 
-void row_put_path_of(struct buf *out, struct span table, const struct span *keys, size_t n)
-{
-	size_t from;
-
-	row_put_name(out, table.p, table.len);
-	buf_add_char(out, '/');
-	from = out->len;
-	row_put_key(out, keys, n);
-	row_finish_file_name(out, from);
-}
-
 /* Appends the unescaped content of a JSON string to *plain, or the JSON text of any other value. */
 static void put_unescaped_value(struct buf *plain, const struct json_value *v)
 {

@@ -33,13 +33,7 @@ void row_put_name(struct buf *out, const char *p, size_t len);
  */
 void row_put_path(struct buf *out, const struct output *o);
 
-/*
- * Like row_put_path(), but takes the table and the key's values, which must be sorted by column
- * name.
- */
-void row_put_path_of(struct buf *out, struct span table, const struct span *keys, size_t n);
-
-/* Appends the escaped values of a key, joined by commas. */
+/* Appends the escaped values of a key, which must be sorted by column name. */
 void row_put_key(struct buf *out, const struct span *keys, size_t n);
 /* Turns the key that was appended since offset `from` into the name of its file. */
 void row_finish_file_name(struct buf *out, size_t from);

@@ -104,7 +104,7 @@ int rowdir_read_checkpoint(const char *path, const struct rowdir_owner *owner,
                            struct checkpoint *ret, uint64_t *ret_in_files, struct err *e);
 
 /*
- * Appends a row, without its LF, to *ret.  `row` is a path from row_put_path_of().  The row is at
+ * Appends a row, without its LF, to *ret.  `row` is a path like TABLE/KEY.json.  The row is at
  * least as new as the checkpoint.  Returns 1 on success, 0 if there is no such row, or -1 on error.
  */
 int rowdir_read_row(const char *path, struct span row, struct buf *ret, struct err *e);

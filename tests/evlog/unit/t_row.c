@@ -16,6 +16,17 @@
 
 #define SEQ "00000000000000000007"
 
+static void put_path_of(struct buf *out, struct span table, const struct span *keys, size_t n)
+{
+	size_t from;
+
+	row_put_name(out, table.p, table.len);
+	buf_add_char(out, '/');
+	from = out->len;
+	row_put_key(out, keys, n);
+	row_finish_file_name(out, from);
+}
+
 static struct output parse(const char *line)
 {
 	struct outputs all;
@@ -121,7 +132,7 @@ static void a_path_has_the_table_and_the_key_values_sorted_by_column(void **stat
 	expect_path("[{\"delete\":\"t\",\"key\":{\"a\":true,\"b\":\"\",\"c\":-1.5}}]",
 	            "t/true,%,-1.5.json");
 	expect_path("[{\"delete\":\"\\u002e\",\"key\":{\"a\":\"\\\"\\u0000\"}}]", "%2E/\"%00.json");
-	row_put_path_of(&b, (struct span){"a/b", 3}, keys, 2);
+	put_path_of(&b, (struct span){"a/b", 3}, keys, 2);
 	assert_int_equal(b.len, strlen("a%2Fb/2,x%2Cy.json"));
 	assert_memory_equal(b.data, "a%2Fb/2,x%2Cy.json", b.len);
 	buf_done(&b);
@@ -148,7 +159,7 @@ static void different_keys_have_different_names(void **state)
 			n[k] = 1 + seeded_below(&rand, 2);
 			spans[k][0] = (struct span){key[k], n[k] == 1 ? len : len / 2};
 			spans[k][1] = (struct span){key[k] + len / 2, len - len / 2};
-			row_put_path_of(&name[k], (struct span){"t", 1}, spans[k], n[k]);
+			put_path_of(&name[k], (struct span){"t", 1}, spans[k], n[k]);
 			assert_null(memchr(name[k].data + 2, '/', name[k].len - 2));
 		}
 		if (name[0].len == name[1].len &&
