@@ -1,7 +1,11 @@
 #include "os/proc/jq.h"
 
 #include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/count.h"
 
@@ -13,12 +17,26 @@
 
 static const char jq_missing[] = "jq is not installed (Debian: apt-get install jq)";
 
+const char *jq_home_setting(void)
+{
+	const char *home = getenv("HOME");
+	char path[PATH_MAX];
+	struct stat st;
+
+	/* Without HOME, jq takes the directory from the password database. */
+	if (home == NULL)
+		return "HOME=/dev/null";
+	snprintf(path, sizeof(path), "%s/.jq", home);
+	return stat(path, &st) == 0 && !S_ISDIR(st.st_mode) ? "HOME=/dev/null" : NULL;
+}
+
 int jq_start(struct jq *j, const struct jq_spec *spec, struct err *e)
 {
 	char flush[FLUSH_LEN + 1];
 	const char *words[FIXED_WORDS + 3 * JQ_ARGS_MAX] = {"jq", "-n", "-c"};
 	size_t n = 3;
-	struct coproc_spec child = {.sig = spec->sig, .keep_stderr = true};
+	const char *const env[] = {jq_home_setting(), NULL};
+	struct coproc_spec child = {.env = env, .sig = spec->sig, .keep_stderr = true};
 
 	*j = (struct jq){0};
 	if (spec->arg_count > JQ_ARGS_MAX || strlen(spec->program) > JQ_PROGRAM_MAX)

@@ -38,6 +38,13 @@ struct jq {
 };
 
 /*
+ * jq loads the file ~/.jq before every program, and has no option against that.  Returns the change
+ * to jq's environment that hides this file, or NULL if there is no such file.  HOME is otherwise
+ * left alone, because a version manager's wrapper for jq may need it.
+ */
+const char *jq_home_setting(void);
+
+/*
  * Starts jq.  Fails with PROC_NOT_FOUND and installation advice if jq is missing, or with E2BIG if
  * the program is too long.  A compile error is reported by the first jq_line().
  */
