@@ -11,11 +11,13 @@
  * times with nearby numbers.  The command fails if the results show that rounding affects the
  * decision.
  */
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
 #include "base/json/json_each.h"
 #include "decide.h"
+#include "os/proc/jq.h"
 #include "os/proc/jq_round.h"
 #include "tool/out.h"
 #include "tool/tool.h"
@@ -99,8 +101,11 @@ void decide_run_jq(struct decide_spec spec, struct span line, struct decide_resu
 	char *dir = directory_of_path(spec.name);
 	const char *source = spec.program->text.data;
 	int header = (int)program_header_len(spec.program);
+	const char *const env[] = {spec.env[0], jq_home_setting(), NULL};
 	struct buf text = {0};
 
+	assert(spec.env[1] == NULL);
+	spec.env = env;
 	buf_printf(&text, "%.*s%s%s", header, source, prelude, source + header);
 	buf_add(&text, main_program, sizeof(main_program));
 	out_check_memory(&text);
