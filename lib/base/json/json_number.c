@@ -142,6 +142,18 @@ static bool survives_double_round_trip(const char *digits, int n, int64_t magnit
 	return again[0] != 'i' && json_number_equal(text, (size_t)len, again, (size_t)again_len);
 }
 
+/* Returns true if fewer than DIGITS_MAX digits identify the double of 0.DIGITS * 10^magnitude. */
+static bool has_shorter_spelling(const char *digits, int64_t magnitude)
+{
+	char text[64];
+	double d;
+
+	snprintf(text, sizeof(text), "0.%se%lld", digits, (long long)magnitude);
+	d = strtod(text, NULL);
+	snprintf(text, sizeof(text), "%.*g", DIGITS_MAX - 1, d);
+	return strtod(text, NULL) == d;
+}
+
 bool json_number_is_exact(const char *p, size_t len)
 {
 	struct number x = decompose_number(p, len);
@@ -159,6 +171,9 @@ bool json_number_is_exact(const char *p, size_t len)
 		return false;
 	if (n <= DIGITS_SAFE && x.magnitude < MAGNITUDE_SAFE && x.magnitude > -MAGNITUDE_SAFE)
 		return true;
+	/* A double is printed with as few digits as possible, so an integer could end in a 0. */
+	if (n == DIGITS_MAX && x.magnitude == n && has_shorter_spelling(digits, x.magnitude))
+		return false;
 	return survives_double_round_trip(digits, n, x.magnitude);
 }
 
