@@ -6,6 +6,7 @@
 
 #include "base/base64.h"
 #include "base/json/json_each.h"
+#include "base/json/json_number.h"
 #include "base/json/json_out.h"
 #include "evlog/projection/sql.h"
 #include "helper.h"
@@ -78,18 +79,13 @@ static size_t put_select(struct db *d, struct span table, size_t given, struct b
  */
 static void put_real(struct buf *out, double d)
 {
-	char text[40];
+	char text[JSON_NUMBER_CANONICAL_MAX];
 
 	if (!isfinite(d)) {
 		buf_add_str(out, "null");
 		return;
 	}
-	for (int digits = 15; digits <= 17; digits++) {
-		snprintf(text, sizeof(text), "%.*g", digits, d);
-		if (strtod(text, NULL) == d)
-			break;
-	}
-	buf_add_str(out, text);
+	buf_add(out, text, json_number_format(text, d));
 	if (strpbrk(text, ".e") == NULL)
 		buf_add_str(out, ".0");
 }

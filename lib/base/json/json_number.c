@@ -203,29 +203,29 @@ const char *json_number_find_inexact(const char *p, size_t len, size_t *ret_len)
 	return NULL;
 }
 
-void json_number_put_double(struct buf *out, double d)
+size_t json_number_format(char to[JSON_NUMBER_CANONICAL_MAX], double d)
 {
-	char text[32], plain[JSON_NUMBER_CANONICAL_MAX];
-
 	for (int digits = DIGITS_SAFE; digits <= DIGITS_MAX; digits++) {
-		snprintf(text, sizeof(text), "%.*g", digits, d);
-		if (strtod(text, NULL) == d)
+		snprintf(to, JSON_NUMBER_CANONICAL_MAX, "%.*g", digits, d);
+		if (strtod(to, NULL) == d)
 			break;
 	}
-	buf_add_str(out, json_number_canonical(plain, text, strlen(text)) > 0 ? plain : text);
+	return strlen(to);
 }
 
 static void put_normalized_number(struct buf *out, const char *p, size_t len)
 {
-	char plain[JSON_NUMBER_CANONICAL_MAX];
-	const size_t plain_len = json_number_canonical(plain, p, len);
+	char plain[JSON_NUMBER_CANONICAL_MAX], shortest[JSON_NUMBER_CANONICAL_MAX];
+	size_t plain_len = json_number_canonical(plain, p, len);
 	const bool is_long_fraction = plain_len > DIGITS_SAFE && strchr(plain, '.') != NULL;
 
 	/* A double has several spellings, such as 0.1 and 0.10000000000000001. */
-	if ((plain_len == 0 || is_long_fraction) && json_number_is_exact(p, len))
-		json_number_put_double(out, strtod(p, NULL));
-	else
-		buf_add(out, plain_len > 0 ? plain : p, plain_len > 0 ? plain_len : len);
+	if ((plain_len == 0 || is_long_fraction) && json_number_is_exact(p, len)) {
+		len = json_number_format(shortest, strtod(p, NULL));
+		p = shortest;
+		plain_len = json_number_canonical(plain, p, len);
+	}
+	buf_add(out, plain_len > 0 ? plain : p, plain_len > 0 ? plain_len : len);
 }
 
 void json_number_normalize_all(struct buf *out, struct span json)

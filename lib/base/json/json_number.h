@@ -40,8 +40,8 @@ bool json_number_is_exact(const char *p, size_t len);
  */
 const char *json_number_find_inexact(const char *p, size_t len, size_t *ret_len);
 
-/* Appends the shortest number that parses back to the finite double d, in its canonical form. */
-void json_number_put_double(struct buf *out, double d);
+/* Writes a finite double with the fewest digits that parse back to it, and returns the length. */
+size_t json_number_format(char to[JSON_NUMBER_CANONICAL_MAX], double d);
 
 /*
  * Appends a valid JSON array or object with each number in its canonical form.  A fraction for which

@@ -190,6 +190,7 @@ static double as_double(const struct json_value *v)
 static int put_sum(struct buf *out, const struct json_member *old, const struct json_value *add,
                    struct err *e)
 {
+	char text[JSON_NUMBER_CANONICAL_MAX];
 	int64_t a;
 	int64_t b;
 	int64_t sum;
@@ -210,7 +211,7 @@ static int put_sum(struct buf *out, const struct json_member *old, const struct 
 	d = as_double(&old->value) + as_double(add);
 	if (!isfinite(d))
 		return err_set(e, EBADMSG, "\"add\": the sum is out of range");
-	json_number_put_double(out, d);
+	buf_add(out, text, json_number_format(text, d));
 	return 0;
 }
 
