@@ -198,6 +198,14 @@ void db_bind_text(struct db *d, sqlite3_stmt *s, int at, const char *text, const
 	require_sqlite_ok(d, sqlite3_bind_text(s, at, text, -1, SQLITE_STATIC), what);
 }
 
+sqlite3_stmt *db_prepare_for(struct db *d, const char *sql, const char *name)
+{
+	sqlite3_stmt *s = db_prepare(d, sql);
+
+	db_bind_text(d, s, 1, name, sql);
+	return s;
+}
+
 bool db_step(struct db *d, sqlite3_stmt *s, const char *what)
 {
 	int code = sqlite3_step(s);
@@ -285,21 +293,18 @@ static struct db *open_with_flags(const char *path, int flags, int64_t wait_ms)
 	return d;
 }
 
-/*
- * Switches the database to WAL mode.  If readers block the switch for more than READERS_MS, the
- * database keeps its current mode.
- */
-static void switch_to_wal(struct db *d)
+/* Runs a statement that may be skipped if readers block it for more than READERS_MS. */
+static int exec_unless_blocked(struct db *d, const char *sql)
 {
-	int64_t wait_ms = d->wait_ms;
+	const int64_t wait_ms = d->wait_ms;
+	int code;
 
 	d->wait_ms = wait_ms < READERS_MS ? wait_ms : READERS_MS;
 	d->warned_of_wait = true;
-	if (sqlite3_exec(d->handle, "PRAGMA journal_mode=WAL", NULL, NULL, NULL) != SQLITE_OK &&
-	    (sqlite3_errcode(d->handle) & 0xff) != SQLITE_BUSY)
-		db_fail(d, "open");
+	code = sqlite3_exec(d->handle, sql, NULL, NULL, NULL);
 	d->wait_ms = wait_ms;
 	d->warned_of_wait = false;
+	return (code & 0xff) == SQLITE_BUSY ? SQLITE_OK : code;
 }
 
 struct db *db_open(const char *path, int64_t wait_ms)
@@ -309,7 +314,7 @@ struct db *db_open(const char *path, int64_t wait_ms)
 
 	if (sqlite3_db_readonly(d->handle, "main") == 1)
 		reply_error_and_exit(TOOL_NOPERM, "'%s' is read-only", path);
-	switch_to_wal(d);
+	require_sqlite_ok(d, exec_unless_blocked(d, "PRAGMA journal_mode=WAL"), "open");
 	/*
 	 * Keep the -wal and -shm files on close, because a user with read-only access could not
 	 * recreate them.
@@ -393,11 +398,5 @@ void db_copy_end(sqlite3_backup *copy, struct db *to)
 
 void db_empty_wal(struct db *d)
 {
-	const int64_t wait_ms = d->wait_ms;
-
-	d->wait_ms = wait_ms < READERS_MS ? wait_ms : READERS_MS;
-	d->warned_of_wait = true;
-	(void)sqlite3_exec(d->handle, "PRAGMA wal_checkpoint(TRUNCATE)", NULL, NULL, NULL);
-	d->wait_ms = wait_ms;
-	d->warned_of_wait = false;
+	(void)exec_unless_blocked(d, "PRAGMA wal_checkpoint(TRUNCATE)");
 }

@@ -42,17 +42,21 @@ static bool step_to_next_row(struct db *d, sqlite3_stmt *s)
 	return db_step(d, s, "list the tables");
 }
 
-static bool has_object(struct db *d, const char *prefix, const char *name)
+static bool has_row(struct db *d, const char *sql, const char *prefix, const char *name)
 {
-	sqlite3_stmt *s =
-	    db_prepare(d, "SELECT 1 FROM sqlite_master WHERE name=(?1||?2) COLLATE NOCASE");
+	sqlite3_stmt *s = db_prepare_for(d, sql, prefix);
 	bool found;
 
-	db_bind_text(d, s, 1, prefix, "list the tables");
 	db_bind_text(d, s, 2, name, "list the tables");
 	found = step_to_next_row(d, s);
 	sqlite3_finalize(s);
 	return found;
+}
+
+static bool has_object(struct db *d, const char *prefix, const char *name)
+{
+	return has_row(d, "SELECT 1 FROM sqlite_master WHERE name=(?1||?2) COLLATE NOCASE", prefix,
+	               name);
 }
 
 void objects_list(struct db *d, struct buf *names)
@@ -83,14 +87,6 @@ static void add_record(struct db *d, const char *prefix, const char *text)
 bool table_was_kept(struct db *d, const char *table)
 {
 	return has_object(d, KEPT_PREFIX, table) && !has_object(d, OWNS_PREFIX, table);
-}
-
-static sqlite3_stmt *prepare_for_table(struct db *d, const char *sql, const char *table)
-{
-	sqlite3_stmt *s = db_prepare(d, sql);
-
-	db_bind_text(d, s, 1, table, "list the tables");
-	return s;
 }
 
 /* Returns "NAME CHECKSUM", which the caller frees with sqlite3_free(). */
@@ -124,14 +120,8 @@ static bool has_record_and_free(struct db *d, const char *prefix, char *record)
 
 static bool has_any_record(struct db *d, const char *prefix, const char *name)
 {
-	sqlite3_stmt *s = prepare_for_table(
-	    d, "SELECT 1 FROM sqlite_master WHERE instr(name,?2||?1||' ')=1", name);
-	bool found;
-
-	db_bind_text(d, s, 2, prefix, "list the tables");
-	found = step_to_next_row(d, s);
-	sqlite3_finalize(s);
-	return found;
+	return has_row(d, "SELECT 1 FROM sqlite_master WHERE instr(name,?1||?2||' ')=1", prefix,
+	               name);
 }
 
 void schema_record(struct db *d, const struct projection_model *m, struct db *created,
@@ -182,7 +172,7 @@ static sqlite3_stmt *prepare_and_free(struct db *d, char *sql)
  */
 static void list_columns(struct db *d, const char *table, struct buf *names, struct buf *marks)
 {
-	sqlite3_stmt *s = prepare_for_table(d, "SELECT name FROM pragma_table_info(?1)", table);
+	sqlite3_stmt *s = db_prepare_for(d, "SELECT name FROM pragma_table_info(?1)", table);
 	const bool has_rowid =
 	    sqlite3_table_column_metadata(d->handle, "main", table, "_rowid_", NULL, NULL, NULL,
 	                                  NULL, NULL) == SQLITE_OK;
@@ -246,18 +236,16 @@ static void copy_autoincrement(struct db *from, struct db *to, const char *table
 		return;
 	exec_and_free(to, sqlite3_mprintf("DELETE FROM sqlite_sequence WHERE name=%Q", table));
 	insert_selected_rows(
-	    from,
-	    prepare_for_table(from, "SELECT name,seq FROM sqlite_sequence WHERE name=?1", table),
+	    from, db_prepare_for(from, "SELECT name,seq FROM sqlite_sequence WHERE name=?1", table),
 	    to, db_prepare(to, "INSERT INTO sqlite_sequence VALUES(?,?)"));
 }
 
 static void copy_indexes_and_triggers(struct db *from, struct db *to, const char *table)
 {
-	sqlite3_stmt *s =
-	    prepare_for_table(from,
-	                      "SELECT name,sql FROM sqlite_master WHERE type<>'table' "
-	                      "AND tbl_name=?1 COLLATE NOCASE AND sql NOT NULL",
-	                      table);
+	sqlite3_stmt *s = db_prepare_for(from,
+	                                 "SELECT name,sql FROM sqlite_master WHERE type<>'table' "
+	                                 "AND tbl_name=?1 COLLATE NOCASE AND sql NOT NULL",
+	                                 table);
 
 	while (step_to_next_row(from, s))
 		if (!has_object(to, "", column_text_or_empty(s, 0)))
@@ -267,7 +255,7 @@ static void copy_indexes_and_triggers(struct db *from, struct db *to, const char
 
 static void copy_table(struct db *from, struct db *to, const char *table)
 {
-	sqlite3_stmt *s = prepare_for_table(
+	sqlite3_stmt *s = db_prepare_for(
 	    from, "SELECT sql,rootpage FROM sqlite_master WHERE type='table' AND name=?1", table);
 
 	if (step_to_next_row(from, s)) {
@@ -336,8 +324,8 @@ static void check_altered_table(struct db *live, struct db *built, const char *t
                                 const char *sql)
 {
 	sqlite3_stmt *column =
-	    prepare_for_table(live, "SELECT name FROM pragma_table_xinfo(?1)", table);
-	sqlite3_stmt *rebuilt = prepare_for_table(built, USER_OBJECTS " AND name=?1", table);
+	    db_prepare_for(live, "SELECT name FROM pragma_table_xinfo(?1)", table);
+	sqlite3_stmt *rebuilt = db_prepare_for(built, USER_OBJECTS " AND name=?1", table);
 
 	while (step_to_next_row(live, column))
 		if (sqlite3_table_column_metadata(built->handle, "main", table,

@@ -97,6 +97,8 @@ _Noreturn void db_fail(struct db *d, const char *what);
 
 /* Prepares one of the helper's own statements, and exits on error. */
 sqlite3_stmt *db_prepare(struct db *d, const char *sql);
+/* Also binds a name, which must outlive the statement, to the parameter ?1. */
+sqlite3_stmt *db_prepare_for(struct db *d, const char *sql, const char *name);
 /* Binds a string that outlives the statement.  `what` names the operation in an error. */
 void db_bind_text(struct db *d, sqlite3_stmt *s, int at, const char *text, const char *what);
 /* Steps a statement, and returns true if it produced a row.  `what` is as for db_bind_text(). */

@@ -2,20 +2,15 @@
  * model: manages the tables of a projection, and its row in CHECKPOINT_TABLE, which records its
  * position.
  */
-#include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/json/json_out.h"
 #include "evlog/projection/checkpoint.h"
+#include "evlog/projection/leftovers.h"
 #include "helper.h"
 #include "tool/tool.h"
-
-/*
- * Most digits of a process id.  A longer number in a file name is something else, such as a date.
- */
-#define PID_DIGITS_MAX 7
 
 static const char *temp_db_path;
 
@@ -35,16 +30,6 @@ static bool has_checkpoint_table(struct db *d)
 {
 	return db_query_number(d, "SELECT count(*) FROM sqlite_master WHERE type='table' AND "
 	                          "name='" CHECKPOINT_TABLE "'") > 0;
-}
-
-/* Prepares a statement and binds the projection's name to its parameter ?1. */
-static sqlite3_stmt *prepare_for_projection(struct db *d, const struct projection_model *m,
-                                            const char *sql)
-{
-	sqlite3_stmt *s = db_prepare(d, sql);
-
-	db_bind_text(d, s, 1, m->name, "position");
-	return s;
 }
 
 /*
@@ -89,10 +74,10 @@ static bool put_checkpoint_members(struct db *d, const struct projection_model *
 		return false;
 	}
 	check_same_store(d, m);
-	s = prepare_for_projection(
-	    d, m,
-	    "SELECT sequence,program,selector,recorded,store FROM " CHECKPOINT_TABLE
-	    " WHERE name=?1");
+	s = db_prepare_for(d,
+	                   "SELECT sequence,program,selector,recorded,store FROM " CHECKPOINT_TABLE
+	                   " WHERE name=?1",
+	                   m->name);
 	found = db_step(d, s, "position");
 	json_out_seq(members, found ? (uint64_t)sqlite3_column_int64(s, 0) : 0);
 	if (found) {
@@ -108,34 +93,9 @@ static bool put_checkpoint_members(struct db *d, const struct projection_model *
 
 /* ---- Opening. */
 
-/*
- * Removes the files DB.rebuild-PID that interrupted rebuilds have left.  The caller holds the
- * projection's cursor, so no other rebuild can be running.
- */
-static void remove_stale_rebuild_dbs(const char *path)
+static void remove_stale_rebuild_db(int dir, const char *name)
 {
-	const char *slash = strrchr(path, '/');
-	const char *base = slash != NULL ? slash + 1 : path;
-	struct buf dir = {0};
-	struct buf prefix = {0};
-	struct dirent *entry;
-	DIR *list;
-
-	buf_add(&dir, path, (size_t)(base - path));
-	buf_add(&dir, ".", 2);
-	buf_printf(&prefix, "%s.rebuild-", base);
-	list = opendir(dir.data);
-	while (list != NULL && (entry = readdir(list)) != NULL)
-		if (strlen(entry->d_name) > prefix.len &&
-		    strlen(entry->d_name) <= prefix.len + PID_DIGITS_MAX &&
-		    memcmp(entry->d_name, prefix.data, prefix.len) == 0 &&
-		    strspn(entry->d_name + prefix.len, "0123456789") ==
-		        strlen(entry->d_name + prefix.len))
-			unlinkat(dirfd(list), entry->d_name, 0);
-	if (list != NULL)
-		closedir(list);
-	buf_done(&prefix);
-	buf_done(&dir);
+	(void)unlinkat(dir, name, 0);
 }
 
 static void open_to_build(struct projection_model *m)
@@ -143,8 +103,8 @@ static void open_to_build(struct projection_model *m)
 	struct buf name = {0};
 
 	if (has_checkpoint_table(m->live)) {
-		sqlite3_stmt *s = prepare_for_projection(
-		    m->live, m, "SELECT name FROM " CHECKPOINT_TABLE " WHERE name<>?1");
+		sqlite3_stmt *s = db_prepare_for(
+		    m->live, "SELECT name FROM " CHECKPOINT_TABLE " WHERE name<>?1", m->name);
 
 		if (db_step(m->live, s, "position"))
 			reply_error_and_exit(
@@ -153,7 +113,7 @@ static void open_to_build(struct projection_model *m)
 			    m->path, (const char *)sqlite3_column_text(s, 0));
 		sqlite3_finalize(s);
 	}
-	remove_stale_rebuild_dbs(m->path);
+	leftovers_remove(m->path, remove_stale_rebuild_db);
 	buf_printf(&name, "%s.rebuild-%d", m->path, (int)getpid());
 	buf_add_char(&name, '\0');
 	m->build_path = name.data;
@@ -253,8 +213,8 @@ static void create_tables(struct projection_model *m)
 	db_exec(d, "CREATE TABLE IF NOT EXISTS " CHECKPOINT_TABLE "(name TEXT PRIMARY KEY, "
 	           "sequence INTEGER NOT NULL, recorded INTEGER NOT NULL, program TEXT NOT NULL, "
 	           "selector TEXT NOT NULL, store TEXT NOT NULL)");
-	s = prepare_for_projection(
-	    d, m, "INSERT OR IGNORE INTO " CHECKPOINT_TABLE " VALUES(?1,0,0,?2,?3,?4)");
+	s = db_prepare_for(d, "INSERT OR IGNORE INTO " CHECKPOINT_TABLE " VALUES(?1,0,0,?2,?3,?4)",
+	                   m->name);
 	db_bind_text(d, s, 2, m->program, "position");
 	db_bind_text(d, s, 3, m->selector, "position");
 	db_bind_text(d, s, 4, m->store, "position");
@@ -267,10 +227,11 @@ static void create_tables(struct projection_model *m)
 void projection_model_accept(struct projection_model *m, uint64_t sequence, uint64_t recorded)
 {
 	struct db *d = db_being_written(m);
-	sqlite3_stmt *s = prepare_for_projection(d, m,
-	                                         "UPDATE " CHECKPOINT_TABLE
-	                                         " SET program=?2,store=?3,sequence=?4,recorded=?5 "
-	                                         "WHERE name=?1 AND (store<>?3 OR sequence=?4)");
+	sqlite3_stmt *s = db_prepare_for(d,
+	                                 "UPDATE " CHECKPOINT_TABLE
+	                                 " SET program=?2,store=?3,sequence=?4,recorded=?5 "
+	                                 "WHERE name=?1 AND (store<>?3 OR sequence=?4)",
+	                                 m->name);
 
 	db_bind_text(d, s, 2, m->program, "position");
 	db_bind_text(d, s, 3, m->store, "position");
@@ -287,10 +248,10 @@ void projection_model_accept(struct projection_model *m, uint64_t sequence, uint
 static void advance_checkpoint(struct projection_model *m, const struct batch *b)
 {
 	struct db *d = db_being_written(m);
-	sqlite3_stmt *s =
-	    prepare_for_projection(d, m,
-	                           "UPDATE " CHECKPOINT_TABLE " SET sequence=?2,recorded=?4 "
-	                           "WHERE name=?1 AND sequence=?3");
+	sqlite3_stmt *s = db_prepare_for(d,
+	                                 "UPDATE " CHECKPOINT_TABLE " SET sequence=?2,recorded=?4 "
+	                                 "WHERE name=?1 AND sequence=?3",
+	                                 m->name);
 
 	sqlite3_bind_int64(s, 2, (int64_t)b->to);
 	sqlite3_bind_int64(s, 3, (int64_t)b->from);

@@ -594,7 +594,7 @@ static int resume_projection(struct project *p)
 	mapper_stop(&p->map);
 	sig_close(&p->sig); /* As at the start, a signal ends the wait for the cursor at once. */
 	known = claim_close_lost(p->s, p->cursor);
-	p->checkpoint = p->replaced = (struct checkpoint){.sequence = 0};
+	p->checkpoint = (struct checkpoint){.sequence = 0};
 	p->is_registered = p->accept = p->has_buffered_batches = false;
 	p->buffers_until = p->unreported_count = 0;
 	return claim_and_update_model(p, &known);

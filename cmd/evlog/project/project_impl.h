@@ -101,7 +101,7 @@ struct project;
 struct target {
 	/*
 	 * Opens the model and sets p->checkpoint.  A new model, or a model that is being rebuilt,
-	 * has sequence 0 and no program hash.  A rebuild also sets p->replaced.
+	 * has sequence 0 and no program hash.
 	 */
 	int (*open)(struct project *p);
 	/* Stores p->checkpoint after --accept or --moved-from has changed it. */
@@ -175,7 +175,6 @@ struct project {
 	bool is_registered;            /* The saved cursor belongs to this model. */
 	int64_t saved_ns;              /* Monotonic time at which the cursor was last saved. */
 	char store[33], old_store[33]; /* The UUIDs of these stores in hex. */
-	struct checkpoint replaced;    /* The checkpoint of the model before a rebuild. */
 	/* The target: */
 	const struct target *target;
 	enum target_kind kind;

@@ -5,7 +5,6 @@
  * A rebuild creates the new model in a sibling directory, and then exchanges the two directories
  * atomically.
  */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -15,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/json/json.h"
+#include "evlog/projection/leftovers.h"
 #include "evlog/projection/row.h"
 #include "evlog/projection/rowdir.h"
 #include "os/access/owner.h"
@@ -22,8 +22,6 @@
 #include "os/linux.h"
 #include "project_impl.h"
 #include "util.h"
-
-#define PID_DIGITS_MAX 7 /* A longer number is not a process id, but for example a date. */
 
 struct file_target {
 	struct rowdir *d;
@@ -144,37 +142,27 @@ static int model_check_files(int parent, const char *path, const char *built, st
 
 /* ---- Removing directories. */
 
-static DIR *open_dir_stream_at(int dir, const char *name)
+/* Opens a directory, and appends its names if they can be read.  Returns the descriptor, or -1. */
+static int open_and_list_dir(int parent, const char *name, struct buf *names)
 {
-	int fd = openat(dir, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
-	DIR *list = fd < 0 ? NULL : fdopendir(fd);
+	struct err ignored;
+	const int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 
-	if (list == NULL && fd >= 0)
-		close(fd);
-	return list;
-}
-
-static const char *next_dir_entry_name(DIR *list)
-{
-	struct dirent *entry;
-
-	do
-		entry = readdir(list);
-	while (entry != NULL &&
-	       (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0));
-	return entry != NULL ? entry->d_name : NULL;
+	if (fd >= 0)
+		(void)file_list(&io_os, fd, names, &ignored);
+	return fd;
 }
 
 /* Removes a directory and the files in it.  Subdirectories are not removed. */
 static void remove_table(int dir, const char *name)
 {
-	DIR *list = open_dir_stream_at(dir, name);
-	const char *file;
+	struct buf files = {0};
+	const int table = open_and_list_dir(dir, name, &files);
 
-	while (list != NULL && (file = next_dir_entry_name(list)) != NULL)
-		(void)unlinkat(dirfd(list), file, 0);
-	if (list != NULL)
-		closedir(list);
+	for (const char *file = NULL; span_next_name(buf_span(&files), &file);)
+		(void)unlinkat(table, file, 0);
+	file_close(&io_os, table);
+	buf_done(&files);
 	(void)unlinkat(dir, name, AT_REMOVEDIR);
 }
 
@@ -184,17 +172,17 @@ static void remove_table(int dir, const char *name)
  */
 static void remove_model(int dir, const char *name)
 {
-	DIR *list = open_dir_stream_at(dir, name);
-	const char *table;
+	struct buf tables = {0};
+	const int model = open_and_list_dir(dir, name, &tables);
 
-	while (list != NULL && (table = next_dir_entry_name(list)) != NULL)
+	for (const char *table = NULL; span_next_name(buf_span(&tables), &table);)
 		if (strcmp(table, ROWDIR_OWN_DIR) != 0)
-			remove_table(dirfd(list), table);
-	if (list != NULL) {
-		/* Remove this last, so that the next rebuild recognizes a partial removal. */
-		remove_table(dirfd(list), ROWDIR_OWN_DIR);
-		closedir(list);
-	}
+			remove_table(model, table);
+	/* Remove this last, so that the next rebuild recognizes a partial removal. */
+	if (model >= 0)
+		remove_table(model, ROWDIR_OWN_DIR);
+	file_close(&io_os, model);
+	buf_done(&tables);
 	(void)unlinkat(dir, name, AT_REMOVEDIR);
 }
 
@@ -208,20 +196,6 @@ static int open_model_parent(const char *path, const char **ret_base)
 	return fd;
 }
 
-/*
- * Returns true if the name has the form BASE.rebuild-PID.  We hold the projection's lock, so such a
- * directory is left over from an earlier rebuild.
- */
-static bool is_rebuild_dir_name(const char *name, const char *base)
-{
-	size_t n = strlen(base);
-	const char *pid = name + n + strlen(".rebuild-");
-
-	return strncmp(name, base, n) == 0 && strncmp(name + n, ".rebuild-", 9) == 0 &&
-	       *pid != '\0' && strlen(pid) <= PID_DIGITS_MAX &&
-	       strspn(pid, "0123456789") == strlen(pid);
-}
-
 static void remove_stale_rebuild(int dir, const char *name)
 {
 	char own[NAME_MAX + sizeof("/" ROWDIR_OWN_DIR)];
@@ -233,22 +207,6 @@ static void remove_stale_rebuild(int dir, const char *name)
 	else
 		/* Succeeds only if the directory is empty. */
 		(void)unlinkat(dir, name, AT_REMOVEDIR);
-}
-
-static void remove_stale_rebuilds(const char *path)
-{
-	const char *base;
-	int dir = open_model_parent(path, &base);
-	int copy = dir < 0 ? -1 : fcntl(dir, F_DUPFD_CLOEXEC, 0);
-	DIR *list = copy < 0 ? NULL : fdopendir(copy);
-	struct dirent *entry;
-
-	while (list != NULL && (entry = readdir(list)) != NULL)
-		if (is_rebuild_dir_name(entry->d_name, base))
-			remove_stale_rebuild(dir, entry->d_name);
-	if (list != NULL)
-		closedir(list);
-	file_close(&io_os, dir);
 }
 
 /* ---- The target. */
@@ -329,12 +287,11 @@ static int open_file_target(struct project *p)
 	status = open_model_dir(p, p->path.data, false);
 	if (status != PROJECT_CONTINUE || !p->rebuild)
 		return status;
-	p->replaced = p->checkpoint;
 	rowdir_close(own->d);
 	own->d = NULL;
 	if (model_check_files(AT_FDCWD, p->path.data, NULL, &e) < 0)
 		return report_error_status(&e);
-	remove_stale_rebuilds(p->path.data);
+	leftovers_remove(p->path.data, remove_stale_rebuild);
 	buf_printf(&name, "%s.rebuild-%d", p->path.data, (int)getpid());
 	buf_add_char(&name, '\0');
 	if (buf_ok(&name, &e) < 0)
@@ -401,15 +358,6 @@ static int apply_file_change(struct project *p, const struct target_change *c, b
 
 /* ---- Replacing the old model with the rebuilt model. */
 
-static int sync_model_file_system(const char *path)
-{
-	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	int r = fd < 0 ? -1 : syncfs(fd);
-
-	file_close(&io_os, fd);
-	return r;
-}
-
 /*
  * Exchanges the names of the rebuilt and the live model.  If the file system cannot do that
  * atomically, three renames are used, and the model is missing for a moment.
@@ -446,8 +394,8 @@ static int publish_file_model(struct project *p)
 	    copy_model_permissions(p->path.data, own->built, &e) < 0)
 		return report_error_status(&e);
 	dir = open_model_parent(p->path.data, &live);
-	if (dir < 0 || sync_model_file_system(own->built) < 0 ||
-	    exchange_model_dirs(dir, built, live) < 0 || fsync(dir) < 0)
+	if (dir < 0 || syncfs(dir) < 0 || exchange_model_dirs(dir, built, live) < 0 ||
+	    fsync(dir) < 0)
 		r = err_sys(&e, "replace '%s' with the new model", p->path.data);
 	else
 		remove_model(dir, built);

@@ -214,7 +214,6 @@ static int open_postgres_target(struct project *p)
 	pg_set_stop(own->model.pg, should_stop_waiting, p);
 	status = run_with_retries(p, try_to_read_checkpoint);
 	own->is_open = true;
-	p->replaced = p->checkpoint;
 	if (p->rebuild)
 		p->checkpoint = (struct checkpoint){.sequence = 0};
 	/* An earlier run without --schema may have left a checkpoint and no tables. */

@@ -205,7 +205,6 @@ static int open_sqlite_target(struct project *p)
 	if (status == PROJECT_CONTINUE)
 		status = helper_parse_checkpoint(&d, &p->checkpoint);
 	p->has_other_schema = status == PROJECT_CONTINUE && json_find(&d, "other_schema") != NULL;
-	p->replaced = p->checkpoint;
 	if (status == PROJECT_CONTINUE && p->rebuild)
 		p->checkpoint = (struct checkpoint){.sequence = 0};
 	return status;

@@ -96,7 +96,7 @@ static struct row *get_cached_row(struct rowdir *d, struct span path, struct err
 	return r;
 }
 
-static void drop_rows(struct rowdir *d)
+void rowdir_drop_rows(struct rowdir *d)
 {
 	for (size_t i = 0; i < d->row_count; i++) {
 		buf_done(&d->rows[i].path);
@@ -253,7 +253,7 @@ int rowdir_finish(struct rowdir *d, const struct checkpoint *to, struct err *e)
 	assert(d->building);
 	if (rowdir_write_buffered(d, e) < 0)
 		return -1;
-	drop_rows(d);
+	rowdir_drop_rows(d);
 	d->sequence = to->sequence;
 	return write_rowdir_state(d, to, e);
 }
@@ -287,7 +287,7 @@ int rowdir_apply(struct rowdir *d, struct rowdir_event *events, size_t count, bo
 	if ((d->building || to->sequence < d->buffers_until) && d->held < ROWDIR_HOLD_MAX)
 		return 0;
 	r = d->building ? rowdir_write_buffered(d, e) : write_batch(d, to, e);
-	drop_rows(d);
+	rowdir_drop_rows(d);
 	/*
 	 * After a failure the state on disk is unknown, so refuse further batches.  The next open
 	 * recovers it.

@@ -51,6 +51,9 @@ struct rowdir {
 	struct buf path_buf, merged, state;
 };
 
+/* Empties the cache of rows, including the buffered rows. */
+void rowdir_drop_rows(struct rowdir *d);
+
 /* Writes the rows of a pending state to their files, and then marks the state as applied. */
 int rowdir_apply_pending(struct rowdir *d, const struct rowdir_state *s, struct err *e);
 

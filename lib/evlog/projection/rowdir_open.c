@@ -1,5 +1,4 @@
 /* rowdir_open: opens a read model's directory, and writes and reads the files of its rows. */
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -273,23 +272,16 @@ int rowdir_check_owner(const char *path, const struct rowdir_owner *o, const str
  */
 static int check_rowdir_empty(struct rowdir *d, struct err *e)
 {
-	int fd = untrusted_open_dir(&io_os, d->dir, ".", e);
-	DIR *list = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *entry;
-	int r = 0;
+	struct buf names = {0};
+	int r = file_list(&io_os, d->dir, &names, e);
 
-	if (list == NULL) {
-		file_close(&io_os, fd);
-		return fd < 0 ? -1 : err_sys(e, "list '%s'", d->path);
-	}
-	while (r == 0 && (entry = readdir(list)) != NULL)
-		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
-		    strcmp(entry->d_name, ROWDIR_OWN_DIR) != 0)
+	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
+		if (strcmp(name, ROWDIR_OWN_DIR) != 0)
 			r = err_set(e, EVLOG_FOREIGN,
 			            "'%s' holds '%s', which is not part of a model; use an empty "
 			            "or new directory",
-			            d->path, entry->d_name);
-	closedir(list);
+			            d->path, name);
+	buf_done(&names);
 	return r;
 }
 
@@ -370,11 +362,7 @@ void rowdir_close(struct rowdir *d)
 		return;
 	file_close(d->io, d->own_dir);
 	file_close(d->io, d->dir);
-	for (size_t i = 0; i < d->row_count; i++) {
-		buf_done(&d->rows[i].path);
-		buf_done(&d->rows[i].old);
-		buf_done(&d->rows[i].now);
-	}
+	rowdir_drop_rows(d);
 	free(d->rows);
 	free(d->slots);
 	free(d->changed);

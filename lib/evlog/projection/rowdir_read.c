@@ -1,5 +1,4 @@
 /* rowdir_read: reads a model on behalf of processes other than the one that updates it. */
-#include <dirent.h>
 #include <errno.h>
 #include <fnmatch.h>
 #include <string.h>
@@ -153,19 +152,15 @@ int rowdir_read_rows(const char *path, const char *table, struct span prefix, st
 int rowdir_list_tables(const char *path, struct buf *names, struct err *e)
 {
 	int fd = file_open_dir(&io_os, AT_FDCWD, path, e);
-	DIR *list = fd < 0 ? NULL : fdopendir(fd);
-	struct dirent *entry;
+	struct buf all = {0};
+	const int r = fd < 0 ? -1 : file_list(&io_os, fd, &all, e);
 	struct stat st;
 
-	if (list == NULL) {
-		file_close(&io_os, fd);
-		return fd < 0 ? -1 : err_sys(e, "list '%s'", path);
-	}
-	while ((entry = readdir(list)) != NULL)
-		if (entry->d_name[0] != '.' &&
-		    fstatat(dirfd(list), entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	for (const char *name = NULL; span_next_name(buf_span(&all), &name);)
+		if (name[0] != '.' && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
 		    S_ISDIR(st.st_mode))
-			buf_add(names, entry->d_name, strlen(entry->d_name) + 1);
-	closedir(list);
-	return buf_ok(names, e);
+			buf_add(names, name, strlen(name) + 1);
+	file_close(&io_os, fd);
+	buf_done(&all);
+	return r < 0 ? -1 : buf_ok(names, e);
 }
