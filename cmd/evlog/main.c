@@ -93,7 +93,7 @@ static const struct verb verbs[] = {
      "echo '{upsert: \"orders\", key: {id: .subject}, set: .data}' >orders.jq\n"
      "evlog project orders 'order-*' -j orders.jq --into file:model"},
     {"query", query_run, "NAME [[TABLE/]KEY...] [--min-seq SEQ] [--timeout D]",
-     "print a row of a projection", query_options, VERB_PRINTS_JSON, "@cursor, -",
+     "print rows of a projection", query_options, VERB_PRINTS_JSON, "@cursor, -",
      "evlog query orders order-42"},
     {"init", init_run, "[--shared] [DIR]", "create a store", init_options, 0, "dir",
      "evlog init events"},
