@@ -403,7 +403,9 @@ static void keep_other_objects(struct db *live, struct db *built)
 
 void objects_keep_foreign(struct db *live, struct db *built)
 {
-	/* The tables are copied in any order, so a row may arrive before the row that it refers to. */
+	/*
+	 * The tables are copied in any order, so a row may arrive before the row that it refers to.
+	 */
 	db_exec(built, "PRAGMA foreign_keys=OFF");
 	db_begin(built);
 	keep_tables(live, built);

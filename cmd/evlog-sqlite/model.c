@@ -306,8 +306,8 @@ void projection_model_apply(struct projection_model *m, struct batch *b)
 }
 
 /*
- * Replaces the live database with the rebuilt one.  Objects outside the model are copied while other
- * writers are locked out, so that no change to them is lost.
+ * Replaces the live database with the rebuilt one.  Objects outside the model are copied while
+ * other writers are locked out, so that no change to them is lost.
  */
 static void replace_live(struct projection_model *m)
 {

@@ -41,8 +41,8 @@ static void find_only_sqlite_table(struct db *d, struct buf *name)
 }
 
 /*
- * Appends SELECT * FROM t WHERE k1 IN(?,?) AND ... for the first `given` columns of the primary key,
- * sorted by name.  Returns the number of key columns.
+ * Appends SELECT * FROM t WHERE k1 IN(?,?) AND ... for the first `given` columns of the primary
+ * key, sorted by name.  Returns the number of key columns.
  */
 static size_t put_select(struct db *d, struct span table, size_t given, struct buf *sql)
 {

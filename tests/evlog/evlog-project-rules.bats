@@ -6,7 +6,7 @@ load lib/model_rules
 setup() {
 	evlog_setup
 	model_setup
-	into=sqlite:m.db
+	export into=sqlite:m.db
 }
 teardown() { evlog_teardown; }
 
@@ -119,17 +119,20 @@ total() { jq -s 'map(.n) | add' m/t/*.json; }
 
 @test "a first run into files writes each row once, and syncs the rows before it renames them" {
 	count_events 3000
-	strace -o calls -e trace=fsync,syncfs,renameat,renameat2 evlog project m -j p.jq --into file:m
+	strace -o calls -e trace=fsync,syncfs,renameat,renameat2 \
+	    evlog project m -j p.jq --into file:m
 	[ "$(total)" = 3000 ]
 	[ "$(grep -c '^rename.*\.json' calls)" = 100 ]
 	grep -q ^syncfs calls || skip 'this file system has no reliable syncfs'
 	(($(grep -c ^fsync calls) < 30))
-	[ "$(grep -oE '^syncfs|"state"|\.json' calls | uniq | xargs)" = 'state syncfs .json syncfs' ]
+	order=$(grep -oE '^syncfs|"state"|\.json' calls | uniq | xargs)
+	[ "$order" = 'state syncfs .json syncfs' ]
 }
 
 @test "a first run into files that fails to sync shows no row, and the next run completes it" {
 	count_events 3000
-	run strace -o calls -e inject=syncfs:error=EIO evlog project m -j p.jq --into file:m
+	run strace -o calls -e inject=syncfs:error=EIO \
+	    evlog project m -j p.jq --into file:m
 	grep -q ^syncfs calls || skip 'this file system has no reliable syncfs'
 	[ "$status" = 74 ]
 	[ -z "$(ls m/t)" ]

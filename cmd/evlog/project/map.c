@@ -6,8 +6,8 @@
  * sides are still in step.  The jq builtins that would consume our input or exit are redefined
  * before the user's program.
  *
- * jq 1.6 prints 42.0 as 42, while later versions keep the spelling, also in `tostring`.  Numbers are
- * therefore normalized both in the events and in the outputs.
+ * jq 1.6 prints 42.0 as 42, while later versions keep the spelling, also in `tostring`.  Numbers
+ * are therefore normalized both in the events and in the outputs.
  */
 #include <errno.h>
 #include <stdlib.h>

@@ -168,8 +168,8 @@ struct row_query {
 };
 
 /*
- * Reads the checkpoint of an SQLite model and, if `want_row` is set, the matching rows.
- *  Returns PROJECT_CONTINUE on success, or an exit status.
+ * Reads the checkpoint of an SQLite model and, if `want_row` is set, the matching rows.  Returns
+ * PROJECT_CONTINUE on success, or an exit status.
  */
 static int query_sqlite_model(struct row_query *q, bool want_row)
 {

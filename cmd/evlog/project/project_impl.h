@@ -109,8 +109,8 @@ struct target {
 	/*
 	 * begin() starts applying a change, and does not block for long.  flush() sends any
 	 * remaining data without blocking.  end() completes the change.  If it returns
-	 * PROJECT_CONTINUE, either the whole change is durable or buffered, or *ret_poison is set and nothing
-	 * was applied because of events that now have a `why`.
+	 * PROJECT_CONTINUE, either the whole change is durable or buffered, or *ret_poison is set
+	 * and nothing was applied because of events that now have a `why`.
 	 */
 	int (*begin)(struct project *p, const struct target_change *c);
 	void (*flush)(struct project *p);
@@ -168,7 +168,9 @@ struct project {
 	int status_of_check;
 	struct mapper map;
 	struct checkpoint checkpoint; /* The model's checkpoint. */
-	/* The target keeps the batches before this sequence in memory, and commits them together. */
+	/*
+	 * The target keeps the batches before this sequence in memory, and commits them together.
+	 */
 	uint64_t buffers_until;
 	bool has_buffered_batches;     /* The checkpoint is ahead of the durable model. */
 	size_t unreported_count;       /* Events that --status-fd has not reported yet. */

@@ -164,8 +164,8 @@ static bool should_stop_waiting(void *project, int64_t waited_ms)
 }
 
 /*
- * evlog_run_schema() records the hash of the schema file's exact text.  This replaces it by the hash
- * of the tokens, so that a new comment is not a change.
+ * evlog_run_schema() records the hash of the schema file's exact text.  This replaces it by the
+ * hash of the tokens, so that a new comment is not a change.
  */
 static int record_schema_tokens(struct project *p, struct err *e)
 {

@@ -44,8 +44,8 @@ const char *json_number_find_inexact(const char *p, size_t len, size_t *ret_len)
 size_t json_number_format(char to[JSON_NUMBER_CANONICAL_MAX], double d);
 
 /*
- * Appends a valid JSON array or object with each number in its canonical form.  A fraction for which
- * json_number_is_exact() is true gets the fewest digits that identify its double.
+ * Appends a valid JSON array or object with each number in its canonical form.  A fraction for
+ * which json_number_is_exact() is true gets the fewest digits that identify its double.
  */
 void json_number_normalize_all(struct buf *out, struct span json);
 

@@ -39,8 +39,9 @@ void row_put_key(struct buf *out, const struct span *keys, size_t n);
 void row_finish_file_name(struct buf *out, size_t from);
 
 /*
- * These functions test whether the key of a row begins with `prefix`, a result of row_put_key() with
- * a final comma.  The file's name alone cannot decide that, because it may have been shortened.
+ * These functions test whether the key of a row begins with `prefix`, a result of row_put_key()
+ * with a final comma.  The file's name alone cannot decide that, because it may have been
+ * shortened.
  */
 bool row_name_may_have_prefix(struct span name, struct span prefix);
 bool row_has_key_prefix(struct span name, struct span row, struct span prefix);

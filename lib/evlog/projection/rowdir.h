@@ -110,8 +110,8 @@ int rowdir_read_checkpoint(const char *path, const struct rowdir_owner *owner,
 int rowdir_read_row(const char *path, struct span row, struct buf *ret, struct err *e);
 
 /*
- * Appends, as lines in any order, the rows whose key begins with `prefix` (see row_has_key_prefix()).
- * `table` is the name of the table's directory.
+ * Appends, as lines in any order, the rows whose key begins with `prefix` (see
+ * row_has_key_prefix()). `table` is the name of the table's directory.
  */
 int rowdir_read_rows(const char *path, const char *table, struct span prefix, struct buf *ret,
                      struct err *e);

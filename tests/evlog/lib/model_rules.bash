@@ -14,7 +14,8 @@ model_setup() {
 check_changed_schema() {
 	upsert t a '{"n":1}'
 	project
-	printf '%s\n' '-- Orders.' 'create  table t(' ' k text primary key, /* key */ n int )' ';;' >t.sql
+	printf '%s\n' '-- Orders.' 'create  table t(' \
+	    ' k text primary key, /* key */ n int )' ';;' >t.sql
 	run -0 project
 	[ -z "$output" ]
 	echo "create unique index by_n on t (n) where k <> 'a  b';" >>t.sql
@@ -30,7 +31,8 @@ check_changed_schema() {
 
 check_own_objects_can_go() {
 	cat >t.sql <<-'END'
-	create table t (k text primary key, n int not null unique check (n > 0), old text default 'x');
+	create table t (k text primary key, n int not null unique check (n > 0),
+	  old text default 'x');
 	create index by_old on t (old);
 	create table gone (k text primary key);
 	END
@@ -101,7 +103,8 @@ check_constraints() {
 }
 
 check_deferred_constraint() {
-	echo 'create table c (k text primary key, t text references t deferrable initially deferred)' >>t.sql
+	echo 'create table c (k text primary key, t text references t
+	    deferrable initially deferred)' >>t.sql
 	upsert c early '{"t":"a"}'
 	upsert t a
 	project

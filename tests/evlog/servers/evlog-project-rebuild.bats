@@ -136,7 +136,6 @@ rebuild_equals_first_build() {
 }
 
 @test "a rebuild does not grant a default privilege again after it was revoked" {
-	local kept
 	admin_sql -c 'create role guest'
 	model "create schema $name; grant usage on schema $name to guest;
 	    alter default privileges in schema $name grant select on tables to guest"

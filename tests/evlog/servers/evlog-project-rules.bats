@@ -12,7 +12,7 @@ setup() {
 	cd "$BATS_TEST_TMPDIR" || return
 	export EVLOG_STORE=$PWD/events
 	name=$(postgres_schema)
-	into="$POSTGRES_URL?store=$name"
+	export into="$POSTGRES_URL?store=$name"
 	model_setup
 }
 
@@ -60,7 +60,8 @@ model() { PGOPTIONS="-c search_path=$name" sql -c "$1"; }
 	echo '-- A comment.' >>t.sql
 	project --rebuild
 	echo 'create table u (k text);' >>t.sql
-	for object in 'index mine' "publication $name" t_n_key small 'NOT NULL on column n' quiet; do
+	for object in 'index mine' "publication $name" t_n_key small \
+	    'NOT NULL on column n' quiet; do
 		refuses_rebuild "$object"
 	done
 	model 'drop index mine; drop trigger quiet on t'
