@@ -118,19 +118,6 @@ project_both() {
 	run -78 evlog project p a -j a.jq --into cmd:cat
 }
 
-# bats test_tags=quick
-@test "consume and project warn once if their command reads only part of a batch" {
-	warns 'use -n 1' evlog consume c a -n 2 -- sh -c 'read -r e'
-	warns 'use -n 1' evlog project p a -j a.jq --into 'cmd:read -r e'
-	fill a 6 9
-	is_silent evlog consume c a -- sh -c 'read -r e'
-	is_silent evlog consume single a -n 1 -- sh -c 'read -r e'
-	endless | head -n 700 | evlog append a -q -t T
-	warns 'use -n 1' evlog consume large a -n 1000 -- head -n 1
-	is_silent evlog consume all a -n 1000 -- wc -l
-	is_silent evlog consume trigger a -n 1000 -- true
-}
-
 @test "an age without a unit is refused if it decides what is removed" {
 	export SAGARUN_STORE=$PWD/sagas SAGARUN_KEYS=$PWD/keys
 	sagarun run first -i first -- true

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "consume/environ.h"
-#include "consume/unread.h"
 #include "evlog/store/remote.h"
 #include "os/wait.h"
 #include "project_impl.h"
@@ -111,7 +110,7 @@ static int run_target_command(struct project *p, const struct target_change *c, 
 	                           .lease_fd = evlog_lease_fd(p->s)};
 	struct coproc child;
 	struct err e;
-	int unread, status;
+	int status;
 
 	if (environ_make(&own->env, p->s, c->batch, NULL, &e) < 0)
 		return report_error_status(&e);
@@ -121,9 +120,9 @@ static int run_target_command(struct project *p, const struct target_change *c, 
 		tool_warn("%s", e.msg);
 		return proc_start_error_status(&e);
 	}
-	unread = unread_send_batch(&child, buf_span(&own->lines));
+	coproc_send(&child, own->lines.data, own->lines.len);
+	coproc_end_input(&child);
 	status = wait_for_target_command(p, &child);
-	unread_check_batch(unread, &child, buf_span(&own->lines), p->s, p->name);
 	*ret_code = child.command.proc.code;
 	coproc_done(&child);
 	/* The end of a lease stops the command, whose own status would then be misleading. */
