@@ -9,7 +9,6 @@
 #include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "tool/wrap/job_notice.h"
-#include "unread.h"
 #include "util.h"
 
 /* The socket holds only a few notices, and a sender waits at most a second for room. */
@@ -53,7 +52,7 @@ static int wait_for_batch_command(struct consumer *c, struct coproc *child,
 static int run_batch_command(struct consumer *c, const struct feed_batch *b, struct environ *v,
                              struct coproc *child, struct job_listener *sagas)
 {
-	int unread, status;
+	int status;
 	struct coproc_spec spec = {.argv = c->command,
 	                           .reach = COPROC_SESSION,
 	                           .sig = &c->sig,
@@ -75,9 +74,9 @@ static int run_batch_command(struct consumer *c, const struct feed_batch *b, str
 		tool_warn("%s", e.msg);
 		return proc_start_error_status(&e);
 	}
-	unread = unread_send_batch(child, buf_span(&b->text));
+	coproc_send(child, b->text.data, b->text.len);
+	coproc_end_input(child);
 	status = wait_for_batch_command(c, child, sagas);
-	unread_check_batch(unread, child, buf_span(&b->text), c->s, c->claim.id.name);
 	/* The end of a lease stops the command, whose own status would then be misleading. */
 	return status == CONSUME_CONTINUE && claim_is_lost(c->s) ? CLAIM_LOST : status;
 }

@@ -33,7 +33,7 @@ const struct opt consume_options[] = {
     {OPT_ALL, "all", NULL, NULL, "events of all streams (the default)"},
     {'f', "follow", NULL, NULL, "continue with new events"},
     {OPT_ONCE, "once", NULL, NULL, "exit when all present events are processed (the default)"},
-    {'n', "count", "N", NULL, "maximum number of events in a batch (100)"},
+    {'n', "count", "N", NULL, "pass up to N events at a time (1, or 100 with --stream)"},
     {OPT_GROUP, "group", "K/N", NULL, "run as member K of a consumer group of N"},
     {OPT_STREAM, "stream", NULL, NULL,
      "use one command for all batches; it replies on descriptor 3"},
@@ -50,6 +50,7 @@ const struct opt consume_options[] = {
 };
 
 #define REASON_MAX      64
+#define STREAM_COUNT    100
 /* The consumer is paused during a replay, so a replay must not retry for ever by default. */
 #define REPLAY_TRIES    3
 #define REPLAY_WAIT_MS  5000
@@ -102,6 +103,9 @@ static void parse_consume_options(struct consumer *c, struct opts *o)
 		}
 	if (once && c->follow)
 		tool_usage("--once and -f exclude each other");
+	/* A command that reads one event and exits with 0 would lose the rest of a larger batch. */
+	if (c->count == 0)
+		c->count = c->stream ? STREAM_COUNT : 1;
 	opts_need(o, 1, all ? 1 : 2, "NAME");
 	c->claim.id.name = o->operands[0];
 	c->claim.operand = o->operands[1];
@@ -557,7 +561,6 @@ int consume_run(struct opts *o)
 	struct consumer *c = tool_alloc(1, sizeof(*c));
 	int status;
 
-	c->count = FEED_BATCH_DEFAULT;
 	c->status = STATUS_NONE;
 	query_init(&c->q);
 	parse_consume_options(c, o);

@@ -20,10 +20,9 @@
 #include "read/read.h"
 #include "store_option.h"
 
-#define FEED_BATCH_DEFAULT 100u
-#define FEED_BATCH_MAX     65536u /* Maximum number of events in a batch. */
+#define FEED_BATCH_MAX   65536u /* Maximum number of events in a batch. */
 /* A batch ends when it reaches this size.  A single event may be larger. */
-#define FEED_BATCH_BYTES   (1u << 20)
+#define FEED_BATCH_BYTES (1u << 20)
 
 /* ---- claim.c: locks and checks the cursor of a consumer or projection. */
 

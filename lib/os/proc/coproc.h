@@ -73,7 +73,7 @@ enum coproc_result {
 
 /*
  * A running child.  The members command.proc (pid, ended, code) and err are public.  coproc_done()
- * accepts a zeroed struct.  Callers may read `to` and `sent` to measure the unread input.
+ * accepts a zeroed struct.
  */
 struct coproc {
 	struct command command;
