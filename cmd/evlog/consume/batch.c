@@ -60,6 +60,7 @@ static int run_batch_command(struct consumer *c, const struct feed_batch *b, str
 	                           .tee_stderr = true,
 	                           .kill_after_ms = CONSUME_KILL_AFTER_MS,
 	                           .watchdog_fd = cursor_lock_fd(c->cursor),
+	                           .spare_watchdog = &c->spare_watchdog,
 	                           .lease_fd = evlog_lease_fd(c->s)};
 	struct err e;
 
@@ -133,6 +134,7 @@ int consume_in_batch_mode(struct consumer *c)
 		                         : consume_handle_no_batch(c, r, &e);
 		status = consume_check_interruption(c, status);
 	}
+	proc_spare_watchdog_close(&c->spare_watchdog);
 	feed_batch_done(&b);
 	environ_done(&v);
 	return status;

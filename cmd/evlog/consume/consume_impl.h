@@ -37,6 +37,7 @@ struct consumer {
 	struct cursor *cursor;
 	struct feed *feed;
 	struct sig sig;
+	struct proc_spare_watchdog spare_watchdog; /* Watches the command of each batch in turn. */
 	/* The first signal received, or 0. The consumer exits after the current batch. */
 	int signal;
 	bool is_parking;

@@ -18,6 +18,7 @@ struct watchdog_reuse {
 	int kill_after_ms;
 	int pipe_count; /* The first descriptors are the output pipes. */
 	bool has_lease; /* The last descriptor is the lease_fd. */
+	bool spares_daemons;
 	char mark[PROC_MARK_MAX + 1];
 };
 

@@ -235,6 +235,7 @@ static struct proc_spec make_reused_spec(const struct watchdog_reuse *next, stru
 	m->fds[next->pipe_count] = 0;
 	return (struct proc_spec){.own_group = true,
 	                          .kill_after_ms = next->kill_after_ms,
+	                          .spares_daemons = next->spares_daemons,
 	                          .mark = next->mark[0] != '\0' ? next->mark : NULL,
 	                          .watchdog_fds = {other_fd},
 	                          .lease_fd = lease_fd,
@@ -424,7 +425,7 @@ static bool take_spare_watchdog(struct proc *p, const struct proc_spec *spec)
 	if (spare == NULL || spare->pid == 0)
 		return false;
 	/* The message to a spare watchdog has no room for other settings. */
-	assert(spec->own_group && !spec->spares_daemons && spec->watchdog_fds[1] == 0);
+	assert(spec->own_group && spec->watchdog_fds[1] == 0);
 	assert(p->stop_signal == SIGTERM);
 	for (const int *fd = spec->output_pipes; fd != NULL && *fd != 0; fd++) {
 		assert(m.fd_count + 2 < FD_MESSAGE_FDS_MAX);
@@ -432,6 +433,7 @@ static bool take_spare_watchdog(struct proc *p, const struct proc_spec *spec)
 	}
 	snprintf(next.mark, sizeof(next.mark), "%s", spec->mark != NULL ? spec->mark : "");
 	next.kill_after_ms = spec->kill_after_ms;
+	next.spares_daemons = spec->spares_daemons;
 	next.pipe_count = (int)m.fd_count;
 	next.has_lease = spec->lease_fd != 0;
 	if (spec->watchdog_fds[0] != 0)
