@@ -246,9 +246,8 @@ static bool consumer_should_stop_waiting(void *arg, int64_t waited_ms)
 	return c->signal != 0;
 }
 
-/* Warns that a batch was parked, because the exit status does not show it. */
-static void warn_of_parked_batch(const struct consumer *c, const struct feed_batch *b,
-                                 const char *reason)
+static void report_parked_batch(const struct consumer *c, const struct feed_batch *b,
+                                const char *reason)
 {
 	const char *name = c->claim.id.name;
 	uintmax_t first = b->events[0].seq;
@@ -274,7 +273,8 @@ static int park_batch(struct consumer *c, const struct feed_batch *b, const char
 	c->is_parking = false;
 	if (status < 0)
 		return e.code == EINTR ? TOOL_SIGNAL + c->signal : report_error_status(&e);
-	warn_of_parked_batch(c, b, reason);
+	c->has_parked = true;
+	report_parked_batch(c, b, reason);
 	status_begin(&c->status, "parked");
 	status_seq(&c->status, "first", b->events[0].seq);
 	status_seq(&c->status, "last", b->events[b->count - 1].seq);
@@ -543,6 +543,8 @@ static int close_consumer(struct consumer *c, int status)
 
 	if (feed_has_skipped_damage(c->feed) && status == TOOL_OK)
 		status = STATUS_DAMAGED;
+	if (c->has_parked && status == TOOL_OK)
+		status = TOOL_DATA;
 	status_begin(&c->status, "ended");
 	status_u64(&c->status, "status", (uint64_t)status);
 	status_seq(&c->status, "last", cursor_state(c->cursor)->sequence);

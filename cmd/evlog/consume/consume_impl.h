@@ -40,7 +40,7 @@ struct consumer {
 	struct proc_spare_watchdog spare_watchdog; /* Watches the command of each batch in turn. */
 	/* The first signal received, or 0. The consumer exits after the current batch. */
 	int signal;
-	bool is_parking;
+	bool is_parking, has_parked;
 	struct status status;
 	int64_t saved_ns; /* Monotonic time at which the cursor was last saved. */
 	struct parked_replay replay;
