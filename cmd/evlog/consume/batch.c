@@ -56,11 +56,11 @@ static int run_batch_command(struct consumer *c, const struct feed_batch *b, str
 	struct coproc_spec spec = {.argv = c->command,
 	                           .reach = COPROC_SESSION,
 	                           .sig = &c->sig,
+	                           .spare_watchdog = &c->spare_watchdog,
 	                           .no_replies = true,
 	                           .tee_stderr = true,
 	                           .kill_after_ms = CONSUME_KILL_AFTER_MS,
 	                           .watchdog_fd = cursor_lock_fd(c->cursor),
-	                           .spare_watchdog = &c->spare_watchdog,
 	                           .lease_fd = evlog_lease_fd(c->s)};
 	struct err e;
 

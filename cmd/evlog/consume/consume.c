@@ -38,6 +38,8 @@ const struct opt consume_options[] = {
     {OPT_STREAM, "stream", NULL, NULL,
      "use one command for all batches; it replies on descriptor 3"},
     {OPT_PARK, "parked", NULL, NULL, "retry the parked events, one at a time, and exit"},
+    {OPT_FORCE, "force", NULL, NULL,
+     "with --parked: also after a later event or the deletion of the stream"},
     {OPT_MAX_TRIES, "max-tries", "N", NULL, "park a batch that has failed N times"},
     {OPT_TIMEOUT, "timeout", "DURATION", NULL,
      "time limit for a batch; exit with 124 if it is exceeded"},
@@ -57,6 +59,17 @@ const struct opt consume_options[] = {
 #define REPLAY_CHECK_NS CLOCK_NS_PER_SEC
 
 /* ---- The command line. */
+
+static void parse_consume_operands(struct consumer *c, struct opts *o, bool all)
+{
+	opts_need(o, 1, all ? 1 : 2, "NAME");
+	c->claim.id.name = o->operands[0];
+	c->claim.operand = o->operands[1];
+	opts_need_command(o);
+	c->command = o->command;
+	require_cursor_name(c->claim.id.name);
+	claim_parse_selector(c->claim.operand, &c->q);
+}
 
 static void parse_consume_options(struct consumer *c, struct opts *o)
 {
@@ -86,6 +99,9 @@ static void parse_consume_options(struct consumer *c, struct opts *o)
 		case OPT_PARK:
 			c->is_replay = true;
 			break;
+		case OPT_FORCE:
+			c->force = true;
+			break;
 		case OPT_MAX_TRIES:
 			c->max_tries = opts_u64(o, 1, UINT32_MAX);
 			break;
@@ -103,16 +119,12 @@ static void parse_consume_options(struct consumer *c, struct opts *o)
 		}
 	if (once && c->follow)
 		tool_usage("--once and -f exclude each other");
+	if (c->force && !c->is_replay)
+		tool_usage("--force applies only to --parked");
 	/* A command that reads one event and exits with 0 would lose the rest of a larger batch. */
 	if (c->count == 0)
 		c->count = c->stream ? STREAM_COUNT : 1;
-	opts_need(o, 1, all ? 1 : 2, "NAME");
-	c->claim.id.name = o->operands[0];
-	c->claim.operand = o->operands[1];
-	opts_need_command(o);
-	c->command = o->command;
-	require_cursor_name(c->claim.id.name);
-	claim_parse_selector(c->claim.operand, &c->q);
+	parse_consume_operands(c, o, all);
 }
 
 /* ---- Code shared by batch mode and stream mode. */
@@ -340,8 +352,6 @@ int consume_handle_reply(struct consumer *c, const struct feed_batch *b,
 	struct err e;
 
 	*ret_again = false;
-	if (c->is_replay && cursor_state(c->cursor)->tries == 0)
-		replay_warn_if_overtaken(&c->replay, b);
 	switch (a->verdict) {
 	case VERDICT_OK:
 		if (c->is_replay && replay_note_success(&c->replay, b, &e) < 0)
@@ -406,8 +416,7 @@ static int consume_from_cursor(struct consumer *c)
 	                         .member = c->claim.id.member,
 	                         .members = c->claim.id.members,
 	                         .count_max = c->count,
-	                         .only = c->is_replay ? &c->replay.events : NULL,
-	                         .skip_erased = c->is_replay,
+	                         .only = c->is_replay ? &c->replay.selected : NULL,
 	                         .follow = c->follow,
 	                         .skip_damaged = c->skip_damaged,
 	                         .sig = &c->sig};
@@ -453,6 +462,7 @@ static int replay_with_cursor(struct consumer *c)
 	 */
 	struct store_option wait = {.has_wait = c->store.has_wait, .wait_ms = c->store.wait_ms};
 	bool is_new;
+	struct err e;
 
 	if (wait.wait_ms < REPLAY_WAIT_MS)
 		wait.wait_ms = REPLAY_WAIT_MS;
@@ -460,7 +470,9 @@ static int replay_with_cursor(struct consumer *c)
 		restore_default_signals(c);
 	cursor_close(c->cursor);
 	c->cursor = claim_lock_cursor(c->s, &wait, &c->claim.id, &is_new);
-	c->replay.position = cursor_state(c->cursor)->sequence;
+	if (replay_select_events(&c->replay, &c->claim.id, cursor_state(c->cursor)->sequence, &e) <
+	    0)
+		tool_fail(&e);
 	*cursor_state(c->cursor) = (struct cursor_state){0};
 	return consume_from_cursor(c);
 }
@@ -473,7 +485,7 @@ static int replay_parked_events(struct consumer *c)
 	struct err e;
 	int status = TOOL_OK;
 
-	c->replay = (struct parked_replay){.s = c->s, .id = *id};
+	c->replay = (struct parked_replay){.s = c->s, .id = *id, .query = &c->q, .force = c->force};
 	c->follow = false;
 	c->count = 1; /* An event that fails again must not keep others parked. */
 	c->max_tries = c->max_tries > 0 ? c->max_tries : REPLAY_TRIES;
@@ -494,6 +506,7 @@ static int replay_parked_events(struct consumer *c)
 	if (status == TOOL_OK && (c->replay.events.len > 0 || c->replay.has_lost_events))
 		status = TOOL_DATA;
 	seqs_done(&c->replay.events);
+	seqs_done(&c->replay.selected);
 	return status;
 }
 

@@ -28,7 +28,7 @@ struct consumer {
 	struct query q;
 	char **command;
 	size_t count;
-	bool follow, stream, skip_damaged;
+	bool follow, stream, skip_damaged, force;
 	bool is_replay;     /* --parked: the cursor is locked, but never saved. */
 	uint64_t max_tries; /* Park a batch after this many failures; 0 means no limit. */
 	int64_t timeout_ns; /* Time limit for one batch, or 0 for no limit. */

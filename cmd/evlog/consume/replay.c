@@ -2,17 +2,17 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 
 #include "base/text.h"
 #include "evlog/write/append.h"
 #include "os/clock.h"
 #include "park.h"
-#include "tool/ci.h"
 #include "tool/tool.h"
 
-#define DONE_SUFFIX      "@done"
-/* Without this limit, the warnings for one stream's parked events would take quadratic time. */
-#define LATER_EVENTS_MAX 1000u
+#define DONE_SUFFIX "@done"
 
 struct rewrite {
 	struct parked_replay *replay;
@@ -32,50 +32,120 @@ int replay_note_success(const struct parked_replay *r, const struct feed_batch *
 	return park_events(r->s, &note, b, 0, b->count, e);
 }
 
-/* Returns the sequence of the stream's newest event that the consumer has processed, or 0. */
-static uint64_t find_last_processed(const struct parked_replay *r, struct span stream,
-                                    uint32_t from, uint32_t to)
-{
-	struct seqs later = {0};
-	struct err ignored;
-	uint64_t found = 0;
+/* ---- The events that may be delivered. */
 
-	if (to - from >= LATER_EVENTS_MAX)
-		from = to - LATER_EVENTS_MAX + 1;
-	if (evlog_stream_seqs(r->s, stream, from, to, r->position, &later, &ignored) == 0)
-		for (size_t i = later.len; found == 0 && i-- > 0;)
-			if (!seqs_has(&r->events, later.v[i]))
-				found = later.v[i];
-	seqs_done(&later);
-	return found;
+struct parked_event {
+	char stream[FRAME_NAME_MAX + 1];
+	uint64_t seq;
+	uint32_t version;
+	bool is_deletion;
+};
+
+struct stream_progress {
+	bool is_deleted, is_erased;
+	uint32_t handled; /* No event with a higher version has been handled. */
+};
+
+/* Sorts by stream, and within a stream from the newest event to the oldest. */
+static int compare_parked_events(const void *left, const void *right)
+{
+	const struct parked_event *a = left, *b = right;
+	const int order = strcmp(a->stream, b->stream);
+
+	return order != 0 ? order : (a->seq < b->seq) - (a->seq > b->seq);
 }
 
-void replay_warn_if_overtaken(const struct parked_replay *r, const struct feed_batch *b)
+static int read_stream_progress(struct evlog *s, const char *stream, uint64_t position,
+                                struct stream_progress *ret, struct err *e)
 {
-	const struct span stream = feed_stream(b, 0);
-	const uint64_t seq = b->events[0].seq;
-	struct frame ev, head;
-	struct err ignored;
-	uint64_t later = 0;
-	int exists;
+	struct frame head;
+	int found = evlog_stream_head(s, span_str(stream), evlog_durable(s), &head, e);
 
-	if (!ci_has_log() || evlog_get(r->s, seq, &ev, &ignored) <= 0)
-		return;
-	exists = evlog_stream_head(r->s, stream, evlog_durable(r->s), &head, &ignored);
-	if (exists > 0 && r->position > seq) {
-		exists = evlog_stream_head(r->s, stream, r->position, &head, &ignored);
-		if (exists > 0 && head.version > ev.version)
-			later = find_last_processed(r, stream, ev.version + 1, head.version);
+	/* The consumer may have handled a deletion, even if the stream exists again. */
+	if (found > 0 && head.seq > position)
+		found = evlog_stream_head(s, span_str(stream), position, &head, e);
+	*ret = (struct stream_progress){.is_deleted = found <= 0,
+	                                .is_erased = found < 0 && e->code == EVLOG_DELETED,
+	                                .handled = found > 0 ? head.version : 0};
+	return found < 0 && !ret->is_erased ? -1 : 0;
+}
+
+/*
+ * Returns why an event must stay parked, or NULL.  It must be called for the events of a stream
+ * from the newest to the oldest, because a later event that is itself parked has not been handled.
+ */
+static const char *find_obstacle(const struct parked_event *ev, struct stream_progress *stream,
+                                 bool force)
+{
+	if (stream->is_erased && !ev->is_deletion)
+		return "the stream was deleted permanently; 'evlog compact' removes the event";
+	if (force || (stream->is_deleted && ev->is_deletion))
+		return NULL;
+	if (stream->is_deleted)
+		return "the stream was deleted; add --force to deliver the event";
+	if (ev->version < stream->handled)
+		return "a later event of the stream has been handled; add --force to deliver it";
+	if (ev->version == stream->handled && stream->handled > 0)
+		stream->handled--;
+	return NULL;
+}
+
+static int select_sorted_events(struct parked_replay *r, const struct parked_event *events,
+                                size_t count, uint64_t position, struct err *e)
+{
+	struct stream_progress stream = {0};
+
+	for (size_t i = 0; i < count; i++) {
+		const struct parked_event *ev = &events[i];
+		const char *obstacle;
+
+		/* After `cursor set`, the cursor can be before a parked event. */
+		if ((i == 0 || strcmp(ev->stream, events[i - 1].stream) != 0) &&
+		    read_stream_progress(r->s, ev->stream, MAX(position, ev->seq), &stream, e) < 0)
+			return -1;
+		obstacle = find_obstacle(ev, &stream, r->force);
+		if (obstacle != NULL)
+			tool_warn("sequence %ju of stream '%s' stays parked: %s",
+			          (uintmax_t)ev->seq, ev->stream, obstacle);
+		else if (seqs_add(&r->selected, ev->seq, e) < 0)
+			return -1;
 	}
-	if (exists == 0 && ev.kind != FRAME_DELETED)
-		tool_warn("sequence %ju was retried after the deletion of its stream '%.*s'; check "
-		          "that it has not restored deleted data",
-		          (uintmax_t)seq, (int)stream.len, stream.p);
-	else if (later > 0)
-		tool_warn("sequence %ju of stream '%.*s' was retried after the later sequence %ju; "
-		          "check that it has not overwritten newer data",
-		          (uintmax_t)seq, (int)stream.len, stream.p, (uintmax_t)later);
+	return 0;
 }
+
+static bool is_in_share(const struct cursor_id *id, struct span stream)
+{
+	return id->members == 0 ||
+	       cursor_member_of(stream.p, stream.len, id->members) == id->member;
+}
+
+int replay_select_events(struct parked_replay *r, const struct cursor_id *cursor, uint64_t position,
+                         struct err *e)
+{
+	struct parked_event *events = tool_alloc(r->events.len + 1, sizeof(*events));
+	size_t count = 0;
+	struct frame f;
+	int result = 0;
+
+	for (size_t i = 0; result >= 0 && i < r->events.len; i++) {
+		result = evlog_get(r->s, r->events.v[i], &f, e);
+		if (result <= 0 || !query_matches_event(r->query, &f) ||
+		    !is_in_share(cursor, f.stream))
+			continue;
+		events[count] = (struct parked_event){
+		    .seq = f.seq, .version = f.version, .is_deletion = f.kind == FRAME_DELETED};
+		memcpy(events[count++].stream, f.stream.p, f.stream.len);
+	}
+	qsort(events, count, sizeof(*events), compare_parked_events);
+	r->selected.len = 0;
+	if (result >= 0)
+		result = select_sorted_events(r, events, count, position, e);
+	seqs_sort(&r->selected);
+	free(events);
+	return result;
+}
+
+/* ---- The records. */
 
 /* Deletes the stream if it exists.  The commit will fail if the stream has grown meanwhile. */
 static int add_stream_deletion(struct rewrite *w, const char *stream, struct err *e)
@@ -134,8 +204,7 @@ static int list_event_if_pending(struct rewrite *w, uint64_t record, struct err 
 		          (uintmax_t)record);
 		r->has_lost_events = w->has_changes = true;
 	}
-	if (found <= 0 || (r->id.members > 0 && cursor_member_of(f.stream.p, f.stream.len,
-	                                                         r->id.members) != r->id.member))
+	if (found <= 0 || !is_in_share(&r->id, f.stream))
 		return found;
 	return seqs_add(&r->events, seq, e) < 0 ? -1 : 1;
 }

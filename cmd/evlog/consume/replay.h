@@ -22,9 +22,11 @@
 struct parked_replay {
 	struct evlog *s;
 	struct cursor_id id;
+	const struct query *query;
+	bool force; /* Also deliver events that a later event or a deletion has overtaken. */
 	/* The sorted sequences of the parked events, or of the member's share of them. */
 	struct seqs events;
-	uint64_t position;    /* The sequence up to which the consumer has processed events. */
+	struct seqs selected; /* The sorted sequences that replay_select_events() has chosen. */
 	bool has_lost_events; /* A record referred to an event that is no longer in the store. */
 };
 
@@ -32,10 +34,11 @@ struct parked_replay {
 int replay_note_success(const struct parked_replay *r, const struct feed_batch *b, struct err *e);
 
 /*
- * Warns, on a terminal or in CI, if the consumer has processed a later event of the same stream
- * before this parked event, or if the stream has been deleted.
+ * Lists in r->selected the parked events that may be delivered for this cursor, which is at
+ * `position`.  Prints the reason for each event that has to stay parked.
  */
-void replay_warn_if_overtaken(const struct parked_replay *r, const struct feed_batch *b);
+int replay_select_events(struct parked_replay *r, const struct cursor_id *cursor, uint64_t position,
+                         struct err *e);
 
 /* Clears the records of processed and removed events, and lists the other events in r->events. */
 int replay_update_records(struct parked_replay *r, struct err *e);
