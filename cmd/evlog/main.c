@@ -39,7 +39,7 @@ static const struct verb verbs[] = {
      NULL, "evlog get order-42@0"},
     {"consume", consume_run,
      "NAME [" SELECTOR "] [-f] [-n N] [--group K/N] [--stream] [OPTION]... -- CMD [ARGUMENT]...",
-     "pass events to a command in batches", consume_options, VERB_DASHES, "@cursor, @stream",
+     "run a command for each new event", consume_options, VERB_DASHES, "@cursor, @stream",
      "evlog consume mail 'order-*' -- ./send-mail.sh"},
     {"next", next_run, "NAME [" SELECTOR "] [-n N] [--group K/N]",
      "print the next events for a consumer", next_options, VERB_PRINTS_JSON, "@cursor, @stream",
