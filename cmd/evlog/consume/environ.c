@@ -32,11 +32,8 @@ static void begin_variable(struct environ *v, const char *name)
 	buf_add_str(&v->text, name);
 }
 
-/*
- * Sets EVLOG_CORRELATION, EVLOG_CAUSATION and EVLOG_HASH from an event.  Used only for batches of
- * one event, since a larger batch has no single cause.
- */
-static void add_causation_variables(struct environ *v, struct span stream, struct span line)
+/* Sets the variables that describe the only event of a batch. */
+static void add_event_variables(struct environ *v, struct span stream, struct span line)
 {
 	unsigned char key[HASH_BLAKE2B_LEN];
 	const struct json_value *id;
@@ -49,6 +46,9 @@ static void add_causation_variables(struct environ *v, struct span stream, struc
 	hash_blake2b_256(stream.p, stream.len, key);
 	begin_variable(v, "EVLOG_HASH=");
 	buf_printf(&v->text, "%016jx%c", (uintmax_t)hash_sip(key, id->p, id->len), '\0');
+	begin_variable(v, "EVLOG_TYPE=");
+	(void)put_event_attribute(&v->text, &d, "type");
+	buf_add_char(&v->text, '\0');
 	begin_variable(v, "EVLOG_CORRELATION=");
 	if (!put_event_attribute(&v->text, &d, "correlationid"))
 		(void)put_event_attribute(&v->text, &d, "id");
@@ -79,7 +79,7 @@ int environ_make(struct environ *v, const struct evlog *s, const struct feed_bat
 		buf_printf(&v->text, "%jd%c", (intmax_t)getpid(), '\0');
 	}
 	if (b->count == 1)
-		add_causation_variables(v, feed_stream(b, 0), feed_line(b, 0));
+		add_event_variables(v, feed_stream(b, 0), feed_line(b, 0));
 	if (buf_ok(&v->text, e) < 0)
 		return -1;
 	for (size_t i = 0; i < v->n; i++)

@@ -3,14 +3,15 @@
  *
  * The variables are EVLOG_STORE, and the sequences EVLOG_FIRST and EVLOG_LAST.  A batch of one
  * event also gets EVLOG_CORRELATION and EVLOG_CAUSATION, so that events that the command appends
- * refer to their cause, and EVLOG_HASH, which identifies the event by its stream and id.
+ * refer to their cause, EVLOG_HASH, which identifies the event by its stream and id, and
+ * EVLOG_TYPE.
  */
 #ifndef SHOAL_EVLOG_CMD_ENVIRON_H
 #define SHOAL_EVLOG_CMD_ENVIRON_H
 
 #include "feed.h"
 
-#define ENVIRON_MAX 9
+#define ENVIRON_MAX 10
 
 /* Must be zero-initialized, and freed with environ_done(). */
 struct environ {
