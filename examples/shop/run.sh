@@ -33,11 +33,11 @@ fi
 
 # The consumers run twice to show that repeating them, as cron does, adds no events.
 for _ in 1 2; do
-	evlog consume place-orders 'cart-*' -- ./place-orders
+	evlog consume place-orders 'cart-*' -n 100 -- ./place-orders
 done
 evlog handle order-1 -e order.jq -i bank-77 -d amount:=1800
 for _ in 1 2; do
-	evlog consume book 'order-*' -- ./book
+	evlog consume book 'order-*' -n 100 -- ./book
 done
 
 # Build the read models. --min-seq makes the query wait until the model has the latest event.
