@@ -57,7 +57,8 @@ nodes_have_stopped() {
 }
 
 # Prints the README's examples as a transcript that also saves the scripts.  It then repeats the
-# pipeline, which must print nothing and start no saga, deploys a new build, and stops the nodes.
+# pipeline, which must print nothing and start no saga, deploys a new build, deletes the stream,
+# which must deploy nothing, and stops the nodes.
 readme_transcript() {
 	local pipeline
 	pipeline=$(grep '^\$ .* evlog consume ' "$root/README.md")
@@ -65,7 +66,8 @@ readme_transcript() {
 	/Save this as/ { name = $(NF - 1) }
 	/^```bash/ { print "```\n$ cat >" name " <<\\END"; in_script = 1; next }
 	in_script && /^```/ { print "> END"; in_script = 0 }
-	{ print (in_script ? "> " : "") $0 }' "$root/README.md"
+	{ print (in_script ? "> " : "") $0 }
+	/^evlog: parked:/ { print "# exit 65" }' "$root/README.md"
 	cat <<-END
 	\`\`\`
 	$pipeline && raftctl get version
@@ -74,6 +76,10 @@ readme_transcript() {
 	$pipeline
 	$ echo "\$(raftctl get version) after \$(sagarun list | grep -c site-) deployments"
 	v4 after 3 deployments
+	$ evlog rm -q builds
+	$pipeline && raftctl get version
+	...
+	v4
 	$ $(grep -o 'kill %[^`]*' "$root/README.md"); wait
 	\`\`\`
 	END

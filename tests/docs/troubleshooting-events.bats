@@ -35,34 +35,34 @@ setup() {
 }
 teardown() { stop_started; }
 
-park_all() { evlog consume mail 'order-*' "$@" -- sh -c 'echo no route >&2; exit 65'; }
+park_all() { exits_with 65 evlog consume mail 'order-*' "$@" -- sh -c 'echo no route >&2; exit 65'; }
 last_version() { from_page 'evlog read' | jq -rs 'last.streamversion'; }
 discard_up_to() { section=${section//VERSION/$1} from_page 'evlog rm'; }
 
 @test "doctor reports lagging consumers, until they are run or removed" {
-	for the_NAME in active retired; do evlog consume $the_NAME -- true; done
+	for the_NAME in active retired; do evlog consume $the_NAME -n 100 -- true; done
 	seq 1100 | evlog append orders -q -t T
 	doctor_reports evlog/lag 'events behind'
 	from_page 'shoal doctor --max-lag'
 	[[ $(from_page 'evlog cursor ls') == *retired*idle* ]]
 	from_page 'evlog cursor rm'
-	evlog consume active -- jq .data | diff - <(seq 1100)
+	evlog consume active -n 100 -- jq .data | diff - <(seq 1100)
 	doctor_is_silent
 }
 
 @test "doctor reports group members that are stalled or have never run, until they run" {
-	evlog consume mail --group 1/2 -- true
+	evlog consume mail --group 1/2 -n 100 -- true
 	for n in {1..6}; do evlog append "order-$n" -q -t T <<<"$n"; done
 	shoal() { command shoal "$@" --max-age 1ms; }
 	wait_for 60 doctor_reports evlog/lag 'is stalled'
 	wait_for 60 doctor_reports evlog/lag 'has never run'
-	for k in 1 2; do evlog consume mail --group $k/2 -- true; done
+	for k in 1 2; do evlog consume mail --group $k/2 -n 100 -- true; done
 	doctor_is_silent
 }
 
 @test "parked events are retried while the consumer runs" {
 	park_all
-	evlog consume mail 'order-*' -f --status-fd 4 -- true 3>&- 4>status &
+	evlog consume mail 'order-*' -f --status-fd 4 -n 100 -- true 3>&- 4>status &
 	started $!
 	wait_for 60 grep -q taken status
 	doctor_reports evlog/parked 'has parked'

@@ -414,13 +414,13 @@ runs_once() {
 @test "doctor reports lagging consumers, until they have caught up or are removed" {
 	begin_repair 'Events are not processed'
 	echo 0 | evlog append orders -q -t T
-	for the_NAME in active retired; do evlog consume $the_NAME orders -- true; done
+	for the_NAME in active retired; do evlog consume $the_NAME orders -n 100 -- true; done
 	seq 1100 | evlog append orders -q -t T
 	doctor_reports evlog/lag 'events behind'
 	run -0 from_page 'evlog cursor ls'
 	[[ $output == *retired* ]]
 	from_page 'evlog cursor rm'
-	evlog consume active orders -- cat | jq .data | diff - <(seq 1100)
+	evlog consume active orders -n 100 -- cat | jq .data | diff - <(seq 1100)
 	is_repaired
 }
 

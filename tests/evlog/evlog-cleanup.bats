@@ -25,7 +25,7 @@ into_db() { evlog project p -j a.jq --into sqlite:app.db --schema a.sql "$@"; }
 into_files() { evlog project f -j a.jq --into file:m "$@"; }
 
 # park NAME [OPTION...]: parks all events, with their data as the error output.
-park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/null; }
+park() { exits_with 65 evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/null; }
 
 # --- project --rebuild ---
 
@@ -148,7 +148,7 @@ park() { evlog consume "$1" --all "${@:2}" -- sh -c 'cat >&2; exit 65' 2>/dev/nu
 # bats test_tags=quick
 @test "compact keeps an expired event while a consumer has it parked" {
 	fill s 1 5
-	evlog consume c s -n 1 -- sh -c '! grep -q e-3 || exit 65' 2>/dev/null
+	exits_with 65 evlog consume c s -n 1 -- sh -c '! grep -q e-3 || exit 65' 2>/dev/null
 	evlog retain s --max-count 1
 	run -0 --separate-stderr evlog compact -q
 	[[ $stderr == *"2 events"*"parked"* ]]

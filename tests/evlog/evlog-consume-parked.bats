@@ -18,8 +18,8 @@ setup() {
 }
 teardown() { evlog_teardown; }
 
-add_orders() { for n; do evlog append "order-$n" -q -t T -i 'same/id' <<<"$n"; done; }
-park_all() { evlog consume mail "$@" -- sh -c 'exit 65'; }
+add_orders() { for n; do evlog append "order-$n" -q -t Placed -i 'same/id' <<<"$n"; done; }
+park_all() { exits_with 65 evlog consume mail "$@" -- sh -c 'exit 65'; }
 replay() { evlog consume mail --parked "$@" -- ./handler; }
 handled_are() { [ "$(xargs <handled)" = "$*" ]; }
 parked_are() { [ "$(evlog read '$parked-mail' | jq -r .data.stream | digits)" = "$*" ]; }
@@ -114,17 +114,14 @@ add_removed_events() {
 	parked_are 1 2 3 4
 }
 
-@test "--parked retries an event of a deleted stream, unless the deletion was permanent" {
+@test "compaction keeps a parked event of a deleted stream, unless the deletion was permanent" {
 	park_all
 	evlog rm -q order-1
 	evlog rm -q --hard order-2
-	fail_on 1
 	run -65 replay
-	parked_are 1 2
+	handled_are 3 4
 	evlog compact -q
-	rm hook-1
-	run -65 replay
-	[[ $output == *'removed from the store'* ]]
+	run replay --force
 	handled_are 3 4 1
 	parked_are
 	replay
@@ -228,9 +225,9 @@ use_saga_recipe() {
 @test "replaying the event of a rolled-back saga succeeds only with a new saga id" {
 	use_saga_recipe
 	fail_on 2 1
-	sh recipe
+	run -65 sh recipe
 	rm hook-2
-	sed -i 's/-n 1/--parked/' recipe
+	sed -i 's/ -- sh / --parked&/' recipe
 	run -65 sh recipe
 	sed -i 's/"ship-/"reship-/' recipe
 	sh recipe
@@ -297,35 +294,4 @@ use_saga_recipe() {
 	wait_for 60 parked_are 1 2 3 4
 	wait_for 60 replay -w 0 -E 0
 	handled_are 1 2 3 4
-}
-
-# bats test_tags=quick
-@test "--parked: in CI, a warning names each event that a later event or a deletion has overtaken" {
-	echo 5 | evlog append order-1 -q -t T
-	echo 6 | evlog append order-4 -q -t T
-	park_all
-	echo 7 | evlog append order-1 -q -t T
-	evlog rm -q order-2
-	evlog consume mail -- ./handler
-	echo 9 | evlog append order-3 -q -t T
-	rm handled
-	CI=true run -0 --separate-stderr replay
-	handled_are 1 2 3 4 5 6
-	[ ${#stderr_lines[@]} = 3 ]
-	[[ ${stderr_lines[0]} == *"sequence 1 of stream 'order-1'"*'later sequence '[1-9]* ]]
-	[[ ${stderr_lines[1]} == *"sequence 2 "*"deletion of its stream 'order-2'"* ]]
-	[[ ${stderr_lines[2]} == *"sequence 5 of stream 'order-1'"* ]]
-}
-
-@test "--parked: an event is overtaken by a successful retry, and cron gets no warning" {
-	echo 5 | evlog append order-1 -q -t T
-	park_all
-	fail_on 1
-	CI=true run -65 replay
-	[[ $output != *'later sequence'* ]]
-	run -65 replay
-	[[ $output != *'later sequence'* ]]
-	fail_on 1 75
-	CI=true run -65 replay --max-tries 2
-	[ "$(grep -c 'sequence 1 .* later sequence 5;' <<<"$output")" = 1 ]
 }

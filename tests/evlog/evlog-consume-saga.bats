@@ -37,7 +37,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 @test "the event of a rolled-back saga is parked with a message, and later sagas run" {
 	define '{"id":"a","run":"test $SAGA_PARAM_order != order-2"},
 	    {"id":"b","run":"echo $SAGA_PARAM_order >>shipped"}'
-	run -0 --separate-stderr ship
+	run -65 --separate-stderr ship
 	[[ $stderr == *"parked: sequence 2 of stream 'order-2': saga exit 1; "*"\$parked-ship"* ]]
 	[ "$(shipped)" = "order-1 order-3" ]
 	[ "$(parked)" = order-2 ]
@@ -50,7 +50,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	define '{"id":"a","once":true,"run":"[ $SAGA_PARAM_order != order-1 ] || kill -9 $$"},
 	    {"id":"paid","wait":{"signal":"paid"}}'
 	export patience=0
-	run -0 --separate-stderr ship
+	run -65 --separate-stderr ship
 	[ "$(parked)" = "order-1 order-2 order-3" ]
 	[[ $stderr == \
 	    *"'ship-order-1' is stuck and needs an operator"*"'ship-order-2' is waiting"* ]]
@@ -70,7 +70,7 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	echo $s >>statuses
 	case $s in 0) ;; 1 | 3) exit 65 ;; *) exit 7 ;; esac
 	END
-	evlog consume one order-1 -- sh script ship
+	exits_with 65 evlog consume one order-1 -- sh script ship
 	[ "$(evlog read '$parked-one' | wc -l)" -eq 1 ]
 	echo '{' >wrong.json
 	run -7 evlog consume two order-1 -- sh script wrong
@@ -88,10 +88,10 @@ parked() { evlog read '$parked-ship' -o data | jq -r .stream | paste -sd ' '; }
 	sagarun step send -- sh -c "echo $order >>shipped"
 	END
 	chmod +x ship
-	sh recipe
+	exits_with 65 sh recipe
 	[ "$(parked)" = order-2 ]
 	[ "$(echo order-*)" = "order-1 order-3" ]
 	evlog cursor set ship 0
-	sh recipe
+	exits_with 65 sh recipe
 	[ "$(shipped)" = "order-1 order-3" ]
 }

@@ -40,12 +40,12 @@ begin() {
 }
 
 # bats test_tags=quick
-@test "a batch has at most -n events, 100 by default" {
+@test "a batch has at most -n events, and one event by default" {
 	data 1 250 | evlog append a -q -t T 2>/dev/null
-	[ "$(evlog consume one -- wc -l | paste -sd ' ')" = "100 100 50" ]
+	[ "$(evlog consume one -n 100 -- wc -l | paste -sd ' ')" = "100 100 50" ]
 	[ "$(evlog consume two -n 99 -- wc -l | paste -sd ' ')" = "99 99 52" ]
 	[ "$(evlog consume three -n 65536 -- wc -l)" = 250 ]
-	[ "$(evlog consume four -n 1 -- wc -l | wc -l)" -eq 250 ]
+	[ "$(evlog consume four -- wc -l | wc -l)" -eq 250 ]
 }
 
 @test "a batch ends at 1 MiB, and an event of 8 MiB forms its own batch" {
@@ -94,12 +94,12 @@ begin() {
 
 @test "internal streams are skipped unless the selector names such a stream" {
 	fill a 1 2
-	evlog consume one -- sh -c 'exit 65'
+	exits_with 65 evlog consume one -- sh -c 'exit 65'
 	[ "$(evlog consume two -- cat | sequences)" = "1 2" ]
 	[ "$(evlog consume three '*' -- cat | sequences)" = "1 2" ]
 	[ "$(evlog consume four '$parked-one' -- cat | sequences)" = "3 4" ]
 	# Two consumers that park events do not consume each other's parked records.
-	evlog consume five -- sh -c 'exit 65'
+	exits_with 65 evlog consume five -- sh -c 'exit 65'
 	evlog consume one -- sh -c 'exit 65'
 	evlog consume five -- sh -c 'exit 65'
 	[ "$(evlog head)" = 00000000000000000006 ]
@@ -157,16 +157,16 @@ batch 3-4,acked 4,batch 5-5,acked 5,ended 0" ]
 	stop "${children[0]}"
 	tries=$(evlog cursor ls --json | jq .tries)
 	[ "$tries" -ge 2 ]
-	evlog consume mail --status-fd 4 -- true 4>status
+	evlog consume mail --status-fd 4 -n 100 -- true 4>status
 	[ "$(jq 'select(.event == "batch") | .try' status)" = $((tries + 1)) ]
 	[ "$(evlog cursor ls --json | jq .tries)" = 0 ]
 }
 
 @test "--max-tries parks a batch that has failed that many times" {
 	fill a 1 5
-	evlog consume mail --max-tries 3 -n 5 --status-fd 4 -- sh -c 'exit 75' 4>status
+	exits_with 65 evlog consume mail --max-tries 3 -n 5 --status-fd 4 -- sh -c 'exit 75' 4>status
 	[ "$(steps status)" = "taken 0,batch 1-5,retry 1,batch 1-5,retry 2,batch 1-5,parked 1-5,\
-acked 5,ended 0" ]
+acked 5,ended 65" ]
 	[ "$(evlog read '$parked-mail' | jq -r .data.reason | sort -u)" = "exit 75, 3 tries" ]
 }
 
@@ -174,7 +174,7 @@ acked 5,ended 0" ]
 	fill a 1 2
 	evlog append b -q -t Paid <<<3
 	echo 'echo "bad \"thing\"" >&2; exit 65' >refuse
-	run -0 --separate-stderr evlog consume mail -n 3 -- sh refuse
+	run -65 --separate-stderr evlog consume mail -n 3 -- sh refuse
 	[ "$stderr" = 'bad "thing"'$'\n'"evlog: parked: 3 events, sequences 1 to 3: exit 65; they \
 are in '\$parked-mail'" ]
 	evlog read '$parked-mail' >parked
@@ -188,7 +188,7 @@ are in '\$parked-mail'" ]
 
 @test "parked events keep the last kilobyte of stderr, in whole characters" {
 	fill a 1 1
-	evlog consume mail -- sh -c 'yes "0123456789 äöü" | head -n 1000 >&2; exit 65' 2>all
+	exits_with 65 evlog consume mail -- sh -c 'yes "0123456789 äöü" | head -n 1000 >&2; exit 65' 2>all
 	[ "$(grep -vc '^evlog: parked: ' all)" -eq 1000 ]
 	evlog read '$parked-mail' | jq -r .data.stderr >kept
 	[ "$(wc -c <kept)" -le 1025 ]
@@ -199,14 +199,14 @@ are in '\$parked-mail'" ]
 
 @test "parking an event twice writes one record, even if stderr differs" {
 	data 1 600 | evlog append a -q -t T 2>/dev/null
-	evlog consume mail -n 100 -- sh -c 'echo one >&2; exit 65' 2>/dev/null
+	exits_with 65 evlog consume mail -n 100 -- sh -c 'echo one >&2; exit 65' 2>/dev/null
 	evlog cursor set mail 0
-	evlog consume mail -n 600 -- sh -c 'echo two >&2; exit 65' 2>/dev/null
+	exits_with 65 evlog consume mail -n 600 -- sh -c 'echo two >&2; exit 65' 2>/dev/null
 	[ "$(evlog version '$parked-mail')" = 599 ]
 	[ "$(evlog read '$parked-mail' | jq -r .data.stderr | sort -u | grep .)" = one ]
 	evlog cursor set mail 300
 	fill a 601 610
-	evlog consume mail -n 1000 -- sh -c 'echo three >&2; exit 65' 2>/dev/null
+	exits_with 65 evlog consume mail -n 1000 -- sh -c 'echo three >&2; exit 65' 2>/dev/null
 	[ "$(evlog version '$parked-mail')" = 609 ]
 	evlog verify --deep
 }
@@ -388,7 +388,7 @@ ended $code" ]
 	fill a 1 1
 	evlog ack mail 0
 	strace -f -s 300 -o trace -e trace=fdatasync,write,pwrite64 \
-	    evlog consume mail --status-fd 4 -- sh -c 'exit 65' 4>status ||
+	    evlog consume mail --status-fd 4 -- sh -c 'exit 65' 4>status || [ $? = 65 ] ||
 	    skip "by design: tracing is not permitted here"
 	awk '/pwrite64\(.*evlog.parked/ { parked = NR } /fdatasync\(.* = 0$/ { synced[++n] = NR }
 	    /write\(4, .*parked/ { told = NR } /pwrite64\(.*evcur1/ { moved = NR }
@@ -471,7 +471,7 @@ ended $code" ]
 	begin mail --status-fd 4 -- bash -c 'trap "sleep 0.3; echo end >>log; exit 1" TERM
 	    echo begin >>log; sleep 1000 & wait'
 	wait_for 20 grep -qs begin log
-	evlog consume mail -- sh -c 'echo next >>log' 3>&- &
+	evlog consume mail -n 100 -- sh -c 'echo next >>log' 3>&- &
 	started $!
 	kill -9 "${children[0]}"
 	wait "${children[1]}"
@@ -628,7 +628,7 @@ ended $code" ]
 	started $!
 	wait_for 20 grep -q batch status
 	stop "$holder"
-	wait "${children[1]}"
+	exits_with 65 wait "${children[1]}"
 	[ "$(at)" = 1 ]
 	[ "$(evlog version '$parked-mail')" = 0 ]
 }
@@ -653,7 +653,7 @@ ended $code" ]
 	done
 	stop "$holder"
 	[ "$(evlog version '$parked-mail')" = none ]
-	evlog consume mail -- sh -c 'exit 65'
+	exits_with 65 evlog consume mail -- sh -c 'exit 65'
 	[ "$(evlog version '$parked-mail')" = 0 ]
 }
 
@@ -684,12 +684,12 @@ ended $code" ]
 	evlog ack mail 1
 	cat /dev/zero >filler 2>/dev/null || :
 	got=0
-	evlog consume mail -- sh -c "yes | head -c 9999 >&2; exit 65" 2>../err || got=$?
+	evlog consume mail -n 8 -- sh -c "yes | head -c 9999 >&2; exit 65" 2>../err || got=$?
 	cp -r s ../after
 	exit $got' || got=$?
 	# Parking succeeds if the log has preallocated space. No event is lost in either case.
 	export EVLOG_STORE=$PWD/after
-	if [ "${got-0}" -ne 0 ]; then
+	if [ "${got-0}" -ne 65 ]; then
 		[ "$got" -eq 74 ]
 		[ "$(at)" = 1 ]
 	else
@@ -750,7 +750,7 @@ ended $code" ]
 		 "steps":[{"id":"send","run":"echo $SAGA_PARAM_order >>shipped"}]}
 	END
 	evlog append -q order-1 -t Placed <<<1
-	evlog consume mail 'order-*' -- sh -c 'exit 65'
+	exits_with 65 evlog consume mail 'order-*' -- sh -c 'exit 65'
 	evlog append -q order-2 -t Placed <<<2
 	run_examples "$BATS_TEST_DIRNAME/../../man/evlog-consume.1"
 	[ "$(xargs <sent)" = "order-2 order-1" ]

@@ -62,7 +62,7 @@ column() { cut -f "$1" | paste -sd ' '; }
 
 @test "next skips internal streams unless the selector names such a stream" {
 	fill a 1 1
-	evlog consume bad -- sh -c 'exit 65'
+	exits_with 65 evlog consume bad -- sh -c 'exit 65'
 	[ "$(evlog next mail -n 9 | sequences)" = 1 ]
 	[ "$(evlog next mail '*' -n 9 | sequences)" = 1 ]
 	[ "$(evlog next mail '$parked-bad' -n 9 | sequences)" = 2 ]

@@ -277,7 +277,7 @@ verified() { evlog verify --deep; }
 
 @test "evlog consume: a retry after a kill parks each rejected event exactly once" {
 	world() { store 2; }
-	victim() { evlog consume mail -- sh -c 'exit 65'; }
+	victim() { evlog consume mail -- sh -c 'exit 65' || [ $? -eq 65 ]; }
 	promise() {
 		victim
 		[ "$(evlog read '$parked-mail' | jq '.data.sequence | tonumber' |

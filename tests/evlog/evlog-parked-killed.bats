@@ -11,7 +11,7 @@ teardown() { killed_teardown; }
 	world() {
 		evlog init --segment-size 64K
 		seq 3 | evlog append s -q -t T
-		evlog consume mail -- sh -c 'exit 65'
+		evlog consume mail -- sh -c 'exit 65' || [ $? -eq 65 ]
 	}
 	victim() {
 		evlog consume mail --parked -- sh -c 'read -r event || exit

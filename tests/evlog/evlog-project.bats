@@ -78,7 +78,7 @@ teardown() { evlog_teardown; }
 	[ "$(position)" -eq 5 ]
 	run -78 p
 	p 'order-*' -n 1
-	evlog consume parker -- sh -c 'exit 65' 2>/dev/null
+	exits_with 65 evlog consume parker -- sh -c 'exit 65' 2>/dev/null
 	[ "$(evlog version '$parked-parker')" != none ]
 	evlog project all -j p.jq --into file:all
 	[ "$(files all)" = "$(wanted)" ]

@@ -37,7 +37,7 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 	run -78 ship
 	did a -a
 	define "$(step a),"'{"id":"b","run":"true"}'
-	ship
+	exits_with 65 ship
 	did a -a a
 	[ "$(parked)" = 1 ]
 }
@@ -57,7 +57,7 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 	sed -n '/^evlog consume ship/,/^\.Ed/{/^\.Ed/d; s/\\(aq/'\''/g; s/\\-/-/g; s/\\e/\\/; p}' \
 	    "$tests/../../man/evlog-consume.1" >example
 	grep -q 'dlock stock' example
-	sh example
+	exits_with 65 sh example
 	did a -a a -a
 	[ "$(evlog read '$parked-ship' | wc -l)" = 2 ]
 }
@@ -73,7 +73,7 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 	    'vigil run ship -- dlock ship timeout 600 sh pass'; do
 		echo "$wrapper"
 		# shellcheck disable=SC2086 # The wrapper has several words.
-		evlog consume "c$((++n))" order -n 1 -- $wrapper sagarun run s.json
+		exits_with 65 evlog consume "c$((++n))" order -n 1 -- $wrapper sagarun run s.json
 		[ "$(evlog read "\$parked-c$n" | wc -l)" = 2 ]
 	done
 }
@@ -81,7 +81,7 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 @test "a failed script, a stuck saga and a waiting saga park their events through a wrapper" {
 	define '{"id":"a","wait":{"signal":"go"}}'
 	echo 3 | evlog append -q order -t Placed
-	consume dlock ship sh -c 'case $EVLOG_LAST in
+	exits_with 65 consume dlock ship sh -c 'case $EVLOG_LAST in
 	    *1) sagarun run failed -- false ;;
 	    *2) sagarun run stuck -- sh -c "sagarun pivot; false" ;;
 	    *3) sagarun run s.json -w 0 ;;
@@ -105,13 +105,13 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 	local count=$(($(</proc/sys/net/unix/max_dgram_qlen) + 2))
 	define '{"id":"a","wait":{"signal":"go"}}'
 	evlog cursor set c 1
-	consume sh -c 'for _ in $(seq "$0"); do sagarun run s.json -i one -q -w 0; done
+	exits_with 65 consume sh -c 'for _ in $(seq "$0"); do sagarun run s.json -i one -q -w 0; done
 	    sagarun run site -- false' "$count" 2>/dev/null
 	[ "$(parked)" = 1 ]
 }
 
 @test "a consumer inside a step parks the event of a failed saga" {
-	sagarun run outer -- sagarun step events -- \
+	run -1 sagarun run outer -- sagarun step events -- \
 	    evlog consume c order -n 1 -- dlock ship sagarun run site -- false
 	[ "$(parked)" = 2 ]
 }

@@ -17,14 +17,14 @@ teardown() { raftd_teardown; }
 	seq 1002 | evlog append -q s -t T
 	evlog cursor set slow 1
 	echo 1 | evlog append -q other -t T
-	evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
+	exits_with 65 evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
 	stuck_saga x
 	stuck_saga y
 	vigil run broken -- false || :
 	ids_are "$all"
 	shoal doctor >before || :
 	echo 2 | evlog append -q other -t T
-	evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
+	exits_with 65 evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
 	vigil run broken -- sh -c 'exit 2' || :
 	ids_are "$all"
 	run -1 shoal doctor

@@ -67,7 +67,7 @@ samples() { shoal metrics | grep -E "^($1)[{ ]" | sed -E 's/store="[^"]*",?//'; 
 	seq 20 | evlog append -q s -t T
 	evlog cursor set slow 5
 	echo 1 | evlog append -q other -t T
-	evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
+	exits_with 65 evlog consume bad other -- sh -c 'exit 65' 2>/dev/null
 	breaker trip api
 	# The count includes the event that recorded the parking of the rejected event.
 	diff <(samples 'evlog_[a-z_]*|shoal_breaker_open') - <<-'END'

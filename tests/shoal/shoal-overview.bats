@@ -160,7 +160,7 @@ check_lock_rows() {
 
 @test "consumers and projections show their lag and parked events" {
 	echo '"SECRET"' | evlog append -q s -t T
-	evlog consume mail --group 1/1 -- sh -c 'cat >&2; exit 65'
+	exits_with 65 evlog consume mail --group 1/1 -- sh -c 'cat >&2; exit 65'
 	echo '{upsert: "t", key: {id: .subject}, set: {n: 1}}' >model.jq
 	evlog project all -j model.jq --into file:model
 	echo 2 | evlog append -q s -t T

@@ -62,7 +62,7 @@ hour_has_time_left() { ((EPOCHSECONDS % 3600 < 3540)); }
 	evlog consume good s -n 1 -- cat >/dev/null
 	vigil run fine -- true
 	shoal doctor
-	evlog consume bad s -n 1 -- sh -c 'exit 65' 2>/dev/null
+	exits_with 65 evlog consume bad s -n 1 -- sh -c 'exit 65' 2>/dev/null
 	vigil run broken -- false || :
 	run --separate-stderr shoal doctor
 	[[ $status -eq 1 && -z $stderr ]]
@@ -330,7 +330,7 @@ is_begun() { compgen -G 'copies/*/*.part' >/dev/null; }
 @test "doctor needs no free disk space" {
 	echo 1 | evlog append -q s -t T
 	TMPDIR=/dev/null shoal doctor
-	evlog consume bad s -n 1 -- sh -c 'exit 65' 2>/dev/null
+	exits_with 65 evlog consume bad s -n 1 -- sh -c 'exit 65' 2>/dev/null
 	TMPDIR=/dev/null run shoal doctor
 	[[ $status -eq 1 && $output == "evlog: consumer bad "* ]]
 }

@@ -180,7 +180,7 @@ check_tail() { check_follower tail; }
 
 # The first batch ends during the fault, and must not be delivered again.
 start_consume() {
-	launch consume evlog consume batches numbers -f -- sh -c 'jq .data; ./work consume during'
+	launch consume evlog consume batches numbers -f -n 100 -- sh -c 'jq .data; ./work consume during'
 }
 ready_consume() { has_run consume; }
 check_consume() { check_follower consume; }
@@ -188,7 +188,7 @@ check_consume() { check_follower consume; }
 # A consumer without -f waits for a cursor that another consumer holds.
 start_successor() {
 	wait_for 60 ready_append
-	launch predecessor evlog consume shared numbers -- ./work predecessor after
+	launch predecessor evlog consume shared numbers -n 100 -- ./work predecessor after
 	wait_for 60 has_run predecessor
 	launch successor evlog consume shared numbers -- true
 }

@@ -85,7 +85,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 		evlog append -q $stream -t T <<<"\"$stream@example.org\""
 		evlog fold $stream -e last.jq --snapshot-every 1
 	done
-	evlog consume c --all -n 1 -- sh -c 'cat >&2; exit 65' 2>/dev/null
+	exits_with 65 evlog consume c --all -n 1 -- sh -c 'cat >&2; exit 65' 2>/dev/null
 	evlog rm --hard -q u
 	[ "$(store_contains u@example.org | wc -l)" -eq 2 ]
 	evlog compact -q

@@ -14,7 +14,8 @@ teardown_file() { postgres_stop; }
 teardown() { tail -n 3 "$BATS_TEST_TMPDIR"/log.? 2>/dev/null || :; }
 
 # Suites are omitted if they test files, use no store, or fake the clock (the server has its own).
-suites=(admin append array cleanup consume consume-parked consume-saga consume-stream cursor data
+suites=(admin append array cleanup consume consume-defaults consume-parked consume-saga
+    consume-stream cursor data
     decide erased fold handle history project project-trouble query read removed-sagas shrink
     skipped spellings tail)
 
