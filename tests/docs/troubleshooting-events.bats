@@ -35,7 +35,9 @@ setup() {
 }
 teardown() { stop_started; }
 
-park_all() { exits_with 65 evlog consume mail 'order-*' "$@" -- sh -c 'echo no route >&2; exit 65'; }
+park_all() {
+	exits_with 65 evlog consume mail 'order-*' "$@" -- sh -c 'echo no route >&2; exit 65'
+}
 last_version() { from_page 'evlog read' | jq -rs 'last.streamversion'; }
 discard_up_to() { section=${section//VERSION/$1} from_page 'evlog rm'; }
 

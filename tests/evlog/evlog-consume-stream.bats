@@ -88,7 +88,8 @@ begin() {
 
 @test "a batch is parked if the command replies 'park' or reaches --max-tries" {
 	fill a 1 6
-	exits_with 65 evlog consume mail --stream -n 2 --max-tries 2 --status-fd 4 -- bash ./worker \
+	exits_with 65 evlog consume mail --stream -n 2 --max-tries 2 --status-fd 4 -- \
+	    bash ./worker \
 	    'echo "batch $n" >&2; answer=ok; case $n in 2|3) answer=retry;; 4) answer=park; esac' \
 	    4>status >got 2>err
 	[ "$(sequences <got)" = "1 2 3 4 3 4 5 6" ]
@@ -107,7 +108,8 @@ begin() {
 		run -$code evlog consume mail --stream -n 3 -- bash ./worker "exit $code"
 		[ "$(at)" = 0 ]
 	done
-	exits_with 65 evlog consume mail --stream -n 3 --status-fd 4 -- bash -c 'echo $$ >>pids; . ./worker' - \
+	exits_with 65 evlog consume mail --stream -n 3 --status-fd 4 -- \
+	    bash -c 'echo $$ >>pids; . ./worker' - \
 	    '[ -e once ] || { : >once; exit 75; }
 	     [ $(wc -l <pids) -ne 2 ] || [ $n -lt 2 ] || { echo bad >&2; exit 65; }' \
 	    4>status >got 2>/dev/null

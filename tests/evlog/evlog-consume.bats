@@ -164,7 +164,8 @@ batch 3-4,acked 4,batch 5-5,acked 5,ended 0" ]
 
 @test "--max-tries parks a batch that has failed that many times" {
 	fill a 1 5
-	exits_with 65 evlog consume mail --max-tries 3 -n 5 --status-fd 4 -- sh -c 'exit 75' 4>status
+	exits_with 65 evlog consume mail --max-tries 3 -n 5 --status-fd 4 -- \
+	    sh -c 'exit 75' 4>status
 	[ "$(steps status)" = "taken 0,batch 1-5,retry 1,batch 1-5,retry 2,batch 1-5,parked 1-5,\
 acked 5,ended 65" ]
 	[ "$(evlog read '$parked-mail' | jq -r .data.reason | sort -u)" = "exit 75, 3 tries" ]
@@ -188,7 +189,8 @@ are in '\$parked-mail'" ]
 
 @test "parked events keep the last kilobyte of stderr, in whole characters" {
 	fill a 1 1
-	exits_with 65 evlog consume mail -- sh -c 'yes "0123456789 äöü" | head -n 1000 >&2; exit 65' 2>all
+	exits_with 65 evlog consume mail -- \
+	    sh -c 'yes "0123456789 äöü" | head -n 1000 >&2; exit 65' 2>all
 	[ "$(grep -vc '^evlog: parked: ' all)" -eq 1000 ]
 	evlog read '$parked-mail' | jq -r .data.stderr >kept
 	[ "$(wc -c <kept)" -le 1025 ]

@@ -105,7 +105,8 @@ parked() { evlog read '$parked-c' 2>/dev/null | wc -l; }
 	local count=$(($(</proc/sys/net/unix/max_dgram_qlen) + 2))
 	define '{"id":"a","wait":{"signal":"go"}}'
 	evlog cursor set c 1
-	exits_with 65 consume sh -c 'for _ in $(seq "$0"); do sagarun run s.json -i one -q -w 0; done
+	exits_with 65 consume sh -c \
+	    'for _ in $(seq "$0"); do sagarun run s.json -i one -q -w 0; done
 	    sagarun run site -- false' "$count" 2>/dev/null
 	[ "$(parked)" = 1 ]
 }

@@ -180,7 +180,8 @@ check_tail() { check_follower tail; }
 
 # The first batch ends during the fault, and must not be delivered again.
 start_consume() {
-	launch consume evlog consume batches numbers -f -n 100 -- sh -c 'jq .data; ./work consume during'
+	launch consume evlog consume batches numbers -f -n 100 -- \
+	    sh -c 'jq .data; ./work consume during'
 }
 ready_consume() { has_run consume; }
 check_consume() { check_follower consume; }

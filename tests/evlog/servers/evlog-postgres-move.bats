@@ -43,7 +43,8 @@ consume_once() {
 	local store
 	seq 5 | evlog append gone -t T -q
 	seq 3 | evlog append order-1 -t T -q -m 'note=two words'
-	exits_with 65 evlog consume mail 'order-*' -n 1 --max-tries 1 -- sh -c '[ "$(jq .data)" != 2 ] || exit 65'
+	exits_with 65 evlog consume mail 'order-*' -n 1 --max-tries 1 -- \
+	    sh -c '[ "$(jq .data)" != 2 ] || exit 65'
 	seq 4 | evlog append short -t T -q
 	evlog retain short --max-count 2
 	echo '{"type":"T","id":"same","time":"2020-01-02T03:04:05Z"}' | evlog append again -q
