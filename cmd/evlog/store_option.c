@@ -64,11 +64,6 @@ static void warn_of_absent_server(const struct err *why)
 	note_reported_wait();
 }
 
-static void warn_of_empty_stray(const char *name)
-{
-	tool_warn("ignoring 'log/%s': the file is empty and not part of the log; remove it", name);
-}
-
 static struct evlog *open_event_store_at(const struct store_option *p, const char *path,
                                          enum open_mode mode, struct err *e)
 {
@@ -76,7 +71,6 @@ static struct evlog *open_event_store_at(const struct store_option *p, const cha
 	                           .no_recover = mode == OPEN_WITHOUT_RECOVERY,
 	                           .now_ns = clock_wall_ns(),
 	                           .warn = warn_of_absent_server,
-	                           .on_empty_stray = warn_of_empty_stray,
 	                           .retries_open = p->has_wait || mode == OPEN_TO_FOLLOW};
 	struct buf note = {0};
 	struct evlog *s = evlog_open(path, &cfg, &note, e);

@@ -57,7 +57,7 @@ try_as_stray_file() { # FILE
 	done
 }
 
-@test "an empty file that is named like a segment is ignored with a warning" {
+@test "an empty file that is named like a segment is ignored" {
 	write_store
 	mv s original
 	for base in 2 205 402 404 200000; do
@@ -67,7 +67,7 @@ try_as_stray_file() { # FILE
 		rm s/ctl
 		run -0 --separate-stderr evlog read a -o data
 		[ "$output" = "$(seq 403)" ]
-		[[ $stderr == *"ignoring '$(segment "$base")'"* && ${#stderr_lines[@]} = 1 ]]
+		[ -z "$stderr" ]
 		append_numbers 404 700 -x 402
 		append_numbers 701 701
 		for verb in verify repair compact reindex stat; do evlog "$verb"; done

@@ -326,7 +326,7 @@ static int read_active_frame(struct evlog *s, uint64_t seq, parse_fn *parse, str
 	    parse(s->copy.bytes.data + at, s->copy.bytes.len - at, s->salt, f) == FRAME_OK &&
 	    f->seq == seq)
 		return 1;
-	if (s->locked && s->log_map != NULL && at < ctl_get(&s->ctl->size)) {
+	if (s->locked && at < ctl_get(&s->ctl->size) && ctl_get(&s->ctl->size) <= s->log_map_size) {
 		if (parse(s->log_map + at, ctl_get(&s->ctl->size) - at, s->salt, f) == FRAME_OK &&
 		    f->seq == seq)
 			return 1;

@@ -129,19 +129,12 @@ static bool diagnose_file(const struct evlog *s, uint64_t previous_base, struct 
 }
 
 /* An empty stray file holds no events, so the log is complete without it. */
-static bool ignore_if_empty_stray(struct evlog *s, uint64_t previous_base, uint64_t base)
+static bool is_empty_stray(struct evlog *s, uint64_t previous_base, uint64_t base)
 {
-	char name[SEGMENT_NAME_MAX];
 	struct stat st;
 
-	if (!segment_stat(s, base, &st) || !S_ISREG(st.st_mode) || st.st_size > 0 ||
-	    !conflicts_with_previous(s, previous_base, base, false))
-		return false;
-	segment_name(name, base);
-	if (s->on_empty_stray != NULL)
-		s->on_empty_stray(name);
-	s->on_empty_stray = NULL;
-	return true;
+	return segment_stat(s, base, &st) && S_ISREG(st.st_mode) && st.st_size == 0 &&
+	       conflicts_with_previous(s, previous_base, base, false);
 }
 
 ssize_t stray_list_segments(struct evlog *s, uint64_t last, uint64_t **ret, struct err *e)
@@ -149,7 +142,7 @@ ssize_t stray_list_segments(struct evlog *s, uint64_t last, uint64_t **ret, stru
 	ssize_t n = segment_list_bases(s->log_dir, ret, e), kept = 0;
 
 	for (ssize_t i = 0; i < n && (*ret)[i] <= last; i++)
-		if (kept == 0 || !ignore_if_empty_stray(s, (*ret)[kept - 1], (*ret)[i]))
+		if (kept == 0 || !is_empty_stray(s, (*ret)[kept - 1], (*ret)[i]))
 			(*ret)[kept++] = (*ret)[i];
 	return n < 0 ? -1 : kept;
 }

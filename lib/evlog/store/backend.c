@@ -36,7 +36,6 @@ struct evlog *evlog_open(const char *path, const struct evlog_config *cfg, struc
 	s->now_ns = cfg->now_ns;
 	s->key_mask = UINT64_MAX;
 	s->ret_note = ret_note;
-	s->on_empty_stray = cfg->on_empty_stray;
 	if (s->backend->attach(s, path, cfg, e) < 0) {
 		err_wrap(e, "'%s'", path);
 		evlog_close(s);

@@ -80,7 +80,30 @@ int index_write_run(struct evlog *s, enum run_family family, const struct active
 	return r;
 }
 
-/* Builds the run for one sealed segment by scanning the segment. */
+/*
+ * Saves the tables as a run and loads that run.  On a full disk, a reader keeps the run in memory.
+ * The holder of the writer lock fails instead, so that reindex does not report a false success.
+ */
+static int push_new_run(struct evlog *s, enum run_family family, const struct active *a,
+                        uint64_t last, struct err *e)
+{
+	struct active_slot *sorted = NULL;
+	struct run *run;
+	ssize_t n;
+
+	if (s->index_dir >= 0 && index_write_run(s, family, a, last, e) == 0)
+		return index_push_run(s, family, (struct run_range){a->base, last}, e);
+	if ((s->index_dir >= 0 && (s->locked || !file_is_full(e))) ||
+	    (run = index_reserve_run(s, family, e)) == NULL)
+		return -1;
+	n = active_sorted_entries(a, family == RUN_HEADS ? a->heads : a->ids, &sorted, e);
+	if (n >= 0 && (n = run_create_in_memory(run, a->base, last, sorted, (size_t)n, e)) == 0)
+		s->run_count[family]++;
+	free(sorted);
+	return (int)n;
+}
+
+/* Builds and loads the run for one sealed segment by scanning the segment. */
 static int rebuild_run(struct evlog *s, enum run_family family, uint64_t base, struct err *e)
 {
 	struct segment *g;
@@ -131,7 +154,7 @@ static int rebuild_run(struct evlog *s, enum run_family family, uint64_t base, s
 	 * Write the run only if no event is missing.  An incomplete index would let streams reuse
 	 * old versions.
 	 */
-	r = found + m->gone == g->last - g->base + 1 ? index_write_run(s, family, &a, g->last, e)
+	r = found + m->gone == g->last - g->base + 1 ? push_new_run(s, family, &a, g->last, e)
 	                                             : segment_damage_error(s, g, e);
 out:
 	mapping_unref(m);
@@ -147,19 +170,13 @@ static int fill_runs(struct evlog *s, enum run_family family, uint64_t gap, stru
 {
 	struct run_range *v = NULL;
 	ssize_t n = index_list_runs(s, family, &v, e);
-	bool merges = true;
+	bool merges = s->index_dir >= 0;
 	int r = n < 0 ? -1 : 1;
 
 	while (r > 0 && gap < s->log_base) {
 		r = index_open_widest_run(s, family, v, (size_t)n, gap, e);
-		if (r == 0 && rebuild_run(s, family, gap, e) == 0) {
-			const struct segment *g = store_find_segment(s, gap);
-			struct run_range made = {gap, g->last};
-
-			r = index_push_run(s, family, made, e) < 0 ? -1 : 1;
-		} else if (r == 0) {
-			r = -1;
-		}
+		if (r == 0)
+			r = rebuild_run(s, family, gap, e) < 0 ? -1 : 1;
 		if (r > 0)
 			gap = s->runs[family][s->run_count[family] - 1].last + 1;
 		if (r > 0 && merges)

@@ -93,20 +93,30 @@ ssize_t index_list_runs(struct evlog *s, enum run_family family, struct run_rang
 	return (ssize_t)n;
 }
 
+struct run *index_reserve_run(struct evlog *s, enum run_family family, struct err *e)
+{
+	struct run *v = reallocarray(s->runs[family], s->run_count[family] + 1, sizeof(*v));
+
+	if (v == NULL) {
+		err_set(e, ENOMEM, "out of memory");
+		return NULL;
+	}
+	s->runs[family] = v;
+	return &v[s->run_count[family]];
+}
+
 int index_push_run(struct evlog *s, enum run_family family, struct run_range want, struct err *e)
 {
-	size_t n = s->run_count[family];
-	struct run *v = reallocarray(s->runs[family], n + 1, sizeof(*v));
+	struct run *run = index_reserve_run(s, family, e);
 	char name[RUN_NAME_MAX];
 
-	if (v == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	s->runs[family] = v;
-	run_name(name, family, want.first, want.last);
-	if ((s->is_low_memory ? run_open_unmapped : run_open)(&v[n], s->index_dir, name, e) < 0)
+	if (run == NULL)
 		return -1;
-	if (v[n].first != want.first || v[n].last != want.last) {
-		run_close(&v[n]);
+	run_name(name, family, want.first, want.last);
+	if ((s->is_low_memory ? run_open_unmapped : run_open)(run, s->index_dir, name, e) < 0)
+		return -1;
+	if (run->first != want.first || run->last != want.last) {
+		run_close(run);
 		return err_set(
 		    e, EBADMSG,
 		    "'index/%s' covers a different range of sequences than its name says", name);

@@ -26,6 +26,9 @@ ssize_t index_list_runs(struct evlog *s, enum run_family family, struct run_rang
  */
 int index_load_runs(struct evlog *s, enum run_family family, uint64_t *ret_gap, struct err *e);
 
+/* Returns room for a run after the loaded runs.  The caller fills it and increments run_count. */
+struct run *index_reserve_run(struct evlog *s, enum run_family family, struct err *e);
+
 /* Opens a run and appends it to the family's loaded runs. */
 int index_push_run(struct evlog *s, enum run_family family, struct run_range want, struct err *e);
 

@@ -111,12 +111,12 @@ static int attach_run_file(struct run *r, int fd, bool is_mapped)
 	return 0;
 }
 
-static int open_run_file(struct run *r, int dir, const char *name, size_t map_max, struct err *e)
+/* Takes over the descriptor, also on error. */
+static int load_run_file(struct run *r, int fd, const char *name, size_t map_max, struct err *e)
 {
 	const unsigned char *block;
 	struct run_head h;
 	struct stat st;
-	int fd = untrusted_open(&io_os, dir, name, O_RDONLY, 0, e);
 
 	*r = (struct run){0};
 	if (fd < 0)
@@ -150,12 +150,14 @@ static int open_run_file(struct run *r, int dir, const char *name, size_t map_ma
 
 int run_open(struct run *r, int dir, const char *name, struct err *e)
 {
-	return open_run_file(r, dir, name, SIZE_MAX, e);
+	return load_run_file(r, untrusted_open(&io_os, dir, name, O_RDONLY, 0, e), name, SIZE_MAX,
+	                     e);
 }
 
 int run_open_unmapped(struct run *r, int dir, const char *name, struct err *e)
 {
-	return open_run_file(r, dir, name, SMALL_RUN_MAX, e);
+	return load_run_file(r, untrusted_open(&io_os, dir, name, O_RDONLY, 0, e), name,
+	                     SMALL_RUN_MAX, e);
 }
 
 void run_close(struct run *r)
@@ -293,8 +295,8 @@ static int run_writer_add(struct run_writer *w, const struct active_slot *s)
 }
 
 /*
- * Creates the temporary file for a run of n entries.  The table is sized to be three quarters full,
- * plus one overflow block at the end.
+ * Creates the temporary file for a run of n entries, in memory if `dir` is negative.  The table is
+ * sized to be three quarters full, plus one overflow block at the end.
  */
 static int run_writer_open(struct run_writer *w, const struct io *io, int dir, mode_t mode,
                            const char *name, uint64_t n, struct err *e)
@@ -307,8 +309,9 @@ static int run_writer_open(struct run_writer *w, const struct io *io, int dir, m
 	if (w->blocks == NULL)
 		return err_set(e, ENOMEM, "out of memory");
 	snprintf(w->name, sizeof(w->name), "%s", name);
-	w->fd = file_temp_name(w->temp, name, e);
-	if (w->fd == 0)
+	if (dir < 0)
+		w->fd = file_from_bytes("", 0, e);
+	else if ((w->fd = file_temp_name(w->temp, name, e)) == 0)
 		w->fd = file_open_new(io, dir, w->temp, mode, e);
 	if (w->fd < 0) {
 		free(w->blocks);
@@ -332,6 +335,8 @@ static int run_writer_finish(struct run_writer *w, int dir, uint64_t first, uint
 	write_block_trailer(block, 0);
 	if (file_write_all(w->io, w->fd, block, sizeof(block), 0, w->e) < 0)
 		return -1;
+	if (dir < 0)
+		return 0;
 	if (durable && w->io->fsync(w->fd) < 0)
 		return err_sys(w->e, "sync 'index/%s'", w->temp);
 	if (w->io->renameat(dir, w->temp, dir, w->name) < 0)
@@ -365,6 +370,24 @@ int run_write(const struct io *io, int dir, mode_t mode, enum run_family f, uint
 	r = run_writer_finish(&w, dir, first, last, durable);
 out:
 	run_writer_close(&w, dir);
+	return r;
+}
+
+int run_create_in_memory(struct run *ret, uint64_t first, uint64_t last,
+                         const struct active_slot *sorted, size_t n, struct err *e)
+{
+	struct run_writer w;
+	int r = 0;
+
+	if (run_writer_open(&w, &io_os, -1, 0, "memory", n, e) < 0)
+		return -1;
+	for (size_t i = 0; r == 0 && i < n; i++)
+		r = run_writer_add(&w, &sorted[i]);
+	if (r == 0 && (r = run_writer_finish(&w, -1, first, last, false)) == 0) {
+		r = load_run_file(ret, w.fd, w.name, SIZE_MAX, e);
+		w.fd = -1;
+	}
+	run_writer_close(&w, -1);
 	return r;
 }
 

@@ -78,6 +78,10 @@ int run_write(const struct io *io, int dir, mode_t mode, enum run_family f, uint
               uint64_t last, const struct active_slot *sorted, size_t n, bool durable,
               struct err *e);
 
+/* Works like run_write() followed by run_open(), but uses no disk space. */
+int run_create_in_memory(struct run *ret, uint64_t first, uint64_t last,
+                         const struct active_slot *sorted, size_t n, struct err *e);
+
 /* Merges n adjacent runs, given oldest first, into one new run. */
 int run_merge(const struct io *io, int dir, mode_t mode, enum run_family f, const struct run *runs,
               size_t n, bool durable, struct err *e);

@@ -28,11 +28,8 @@
  * ms.
  */
 #define STATE_POLL_TRIES 2000
-/*
- * Extra address space for mapping the active segment, which may exceed its nominal size by one
- * commit.
- */
-#define LOG_MAP_SLACK    ((size_t)FRAME_MAX + (256u << 20))
+/* The mapping of the active segment has this much room to grow, plus a quarter of its size. */
+#define LOG_MAP_SLACK    (1u << 20)
 
 void store_note(struct evlog *s, const char *fmt, ...)
 {
@@ -91,9 +88,7 @@ int store_open_log(struct evlog *s, uint64_t base, struct err *e)
 
 	if (fd < 0)
 		return -1;
-	if (s->log_map != NULL)
-		munmap((void *)(uintptr_t)s->log_map, s->log_map_size);
-	s->log_map = NULL;
+	evlog_unmap_log(s);
 	file_close(s->io, s->log_fd);
 	s->log_fd = fd;
 	s->log_base = base;
@@ -208,12 +203,15 @@ static bool is_writer_active(struct evlog *s)
 
 int store_map_log(struct evlog *s, struct err *e)
 {
-	size_t size = (size_t)s->segment_size + LOG_MAP_SLACK;
-	void *map;
+	const size_t used = (size_t)ctl_get(&s->ctl->size);
+	const size_t size = used + used / 4 + LOG_MAP_SLACK;
+	void *map = (void *)(uintptr_t)s->log_map;
 
-	if (s->log_map != NULL)
+	if (used <= s->log_map_size)
 		return 0;
-	map = mmap(NULL, size, PROT_READ, MAP_SHARED, s->log_fd, 0);
+	s->last.seq = 0; /* The cached frame may point into the mapping, which can move. */
+	map = map == NULL ? mmap(NULL, size, PROT_READ, MAP_SHARED, s->log_fd, 0)
+	                  : mremap(map, s->log_map_size, size, MREMAP_MAYMOVE);
 	if (map == MAP_FAILED)
 		return err_sys(e, "map the active segment");
 	s->log_map = map;
@@ -324,8 +322,10 @@ static int map_ctl(struct evlog *s, struct err *e)
 	 */
 	int fd = untrusted_open(&io_store, s->dir, CTL_NAME, flags, s->mode, e);
 
+	if (fd < 0 && file_is_full(e))
+		s->why_private = *e;
 	if (fd < 0)
-		return e->code == ENOENT || e->code == EACCES ? 0 : -1;
+		return e->code == ENOENT || e->code == EACCES || file_is_full(e) ? 0 : -1;
 	if (fstat(fd, &st) == 0 && st.st_size != CTL_SIZE && prot != PROT_READ) {
 		if (fchmod(fd, s->mode) == 0)
 			st.st_mode = s->mode;
@@ -495,9 +495,12 @@ static int open_store_files(struct evlog *s, const char *path, struct err *e)
 	s->salt = frame_salt(s->uuid);
 	s->segment_size = f.segment_size;
 	s->mode = f.shared ? 0660 : 0600;
-	if (open_lock(s, e) < 0 || open_dirs(s, e) < 0 || clock_boot_id(s->boot_id, e) < 0)
+	if (clock_boot_id(s->boot_id, e) < 0 || open_lock(s, e) < 0)
 		return -1;
-	return load_shared_state(s, e);
+	if (open_dirs(s, e) == 0)
+		return load_shared_state(s, e);
+	s->why_private = *e;
+	return file_is_full(e) ? use_private_state(s, e) : -1;
 }
 
 int dir_open_store(struct evlog *s, const char *path, const struct evlog_config *cfg, struct err *e)
@@ -530,6 +533,7 @@ void evlog_unmap_log(struct evlog *s)
 	if (s->log_map != NULL)
 		munmap((void *)(uintptr_t)s->log_map, s->log_map_size);
 	s->log_map = NULL;
+	s->log_map_size = 0;
 }
 
 void dir_close_store(struct evlog *s)

@@ -52,8 +52,6 @@ struct evlog_config {
 	 * function is called once when that has lasted for a second.
 	 */
 	void (*warn)(const struct err *why);
-	/* Called with the name of the first empty stray file in 'log', unless NULL. */
-	void (*on_empty_stray)(const char *name);
 	bool retries_open; /* Retry also if the server is away when the store is opened. */
 };
 
@@ -91,8 +89,8 @@ void evlog_close(struct evlog *s);
 int evlog_require_format(struct evlog *s, struct err *e);
 
 /*
- * Frees the address space that a handle has reserved for the log, in a forked process that opens a
- * handle of its own.  Two reservations may exceed `ulimit -v`.
+ * Unmaps the active segment.  A forked process that opens a handle of its own calls this function,
+ * because two mappings may exceed `ulimit -v`.
  */
 void evlog_unmap_log(struct evlog *s);
 

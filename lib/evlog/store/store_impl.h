@@ -135,7 +135,6 @@ struct evlog {
 	struct erasures erasures;
 	/* Collects messages for the user while the store is being opened.  NULL afterwards. */
 	struct buf *ret_note;
-	void (*on_empty_stray)(const char *name); /* NULL after the first call. */
 
 	struct pg_log *pg; /* The state of a store in PostgreSQL, or NULL. */
 
@@ -168,8 +167,8 @@ struct evlog {
 	uint64_t log_base;
 	int log_fd;
 	/*
-	 * Mapping of the whole active segment.  Used only under the writer lock, when no other
-	 * process can truncate the file.
+	 * Mapping of the active segment, which store_lock() extends to the end of the file.  Used
+	 * only under the writer lock, when no other process can truncate the file.
 	 */
 	const char *log_map;
 	size_t log_map_size;
