@@ -27,8 +27,9 @@ bool variable_follows_shoal_store(const char *name)
 
 void refuse_empty_store_variable(const char *name)
 {
-	static const char *const names[] = {"BACKOFF_STORE",   "BREAKER_STORE", "DLOCK_STORE",
-	                                    "RATELIMIT_STORE", "SAGARUN_STORE", "SHOAL_STORE"};
+	static const char *const names[] = {"BACKOFF_STORE", "BREAKER_STORE",   "DLOCK_STORE",
+	                                    "EVLOG_STORE",   "RATELIMIT_STORE", "SAGARUN_STORE",
+	                                    "SHOAL_STORE"};
 	const char *value = getenv(name);
 
 	for (size_t i = 0; value != NULL && *value == '\0' && i < COUNT(names); i++)

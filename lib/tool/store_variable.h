@@ -8,7 +8,7 @@
 bool variable_follows_shoal_store(const char *name);
 
 /*
- * Exits with status 78 if `name` is the store variable of sagarun, dlock or a guard, or is
+ * Exits with status 78 if `name` is the store variable of evlog, sagarun, dlock or a guard, or is
  * SHOAL_STORE, and is empty in the environment.  CI systems expand a missing secret to an empty
  * string, and a local store would cover only one runner.  An empty value in a settings file is
  * deliberate, and selects the default.

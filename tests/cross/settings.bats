@@ -27,9 +27,9 @@ set_lines() {
 
 # bats test_tags=quick
 @test "a variable that is set to the empty string overrides the settings file" {
-	set_lines "EVLOG_STORE=http://127.0.0.1:1"
-	EVLOG_STORE='' STATE_DIRECTORY=$PWD/here evlog append s -q -t T <<<1
-	[ -e here/FORMAT ]
+	set_lines "TALLY_STORE=http://127.0.0.1:1"
+	TALLY_STORE='' STATE_DIRECTORY=$PWD/here tally inc jobs_total
+	[ -d here ]
 }
 
 # bats test_tags=quick

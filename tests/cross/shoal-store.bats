@@ -65,7 +65,7 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 }
 
 @test "SHOAL_STORE takes precedence over FLEET=1" {
-	export EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
+	export EVLOG_STORE=$PWD/events SAGARUN_STORE=$PWD/sagas
 	printf '%s\n' FLEET=1 "RAFTD_STORE=unix:$PWD/raftd" >settings
 	store_is "unix:$PWD/raftd"
 	SHOAL_STORE=$url store_is "$url"
@@ -105,7 +105,8 @@ store_is() { [ "$(shoal status --json | jq -r 'select(.part == "dlock").store')"
 		run -78 ratelimit check -N api 1/h
 		[[ $output == *password-file* && $output != *secret* ]]
 		: >settings
-		EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas SHOAL_STORE=$secret run -0 shoal status
+		EVLOG_STORE=$PWD/events SAGARUN_STORE=$PWD/sagas SHOAL_STORE=$secret \
+		    run -0 shoal status
 		[[ $output == *postgresql://* && $output != *secret* ]]
 	done
 	for secret in '"postgresql://u:secret@/shop"' postgresql://u:secret@/shop?=1 \

@@ -153,11 +153,12 @@ reports_missing_standby() {
 @test "doctor reports a local store hidden by SHOAL_STORE, and the documented merge works" {
 	local old=$HOME/.local/state/shoal/evlog new=$POSTGRES_URL name
 	use_database
-	echo '{"subject":"order-2"}' | EVLOG_STORE='' evlog append mail -q -t T
-	echo 0 | EVLOG_STORE='' evlog append order-2 -q -t T
-	EVLOG_STORE='' evlog rm order-2
-	for name in order-{1,2,3}; do seq 2 | EVLOG_STORE='' evlog append "$name" -q -t T; done
-	EVLOG_STORE='' evlog consume ship 'order-*' -- true
+	mkdir -p "${old%/*}"
+	echo '{"subject":"order-2"}' | EVLOG_STORE=$old evlog append mail -q -t T
+	echo 0 | EVLOG_STORE=$old evlog append order-2 -q -t T
+	EVLOG_STORE=$old evlog rm order-2
+	for name in order-{1,2,3}; do seq 2 | EVLOG_STORE=$old evlog append "$name" -q -t T; done
+	EVLOG_STORE=$old evlog consume ship 'order-*' -- true
 	echo 3 | evlog append order-2 -q -t T
 	evlog consume ship 'order-*' -- true
 	doctor_reports postgresql/unused-store 'SHOAL_STORE hides the store'

@@ -236,7 +236,7 @@ manual_command() {
 
 @test "doctor reports a missing grant on a schema only after init has created that schema" {
 	sagarun work --drain greet -- true
-	EVLOG_STORE='' DLOCK_STORE=$PWD/state RATELIMIT_STORE=$PWD/state grant_rights
+	EVLOG_STORE=$PWD/events DLOCK_STORE=$PWD/state RATELIMIT_STORE=$PWD/state grant_rights
 	run as_role worker shoal doctor
 	[[ $output != *dlock* ]]
 	shoal init

@@ -63,7 +63,7 @@ configure() {
 	[[ $(field_of postgresql state) == *', 1 standby, asynchronous' ]]
 	sql -c 'comment on database shop is null'
 	configure fsync off
-	export DLOCK_STORE=$PWD/state EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
+	export DLOCK_STORE=$PWD/state EVLOG_STORE=$PWD/events SAGARUN_STORE=$PWD/sagas
 	configure synchronous_standby_names '*'
 	[[ $(field_of postgresql state) == *', 1 standby, synchronous, '* ]]
 	server_ids_are postgresql/fsync
@@ -74,7 +74,7 @@ configure() {
 
 @test "only the standbys that synchronous_standby_names lists count as synchronous" {
 	local name names
-	export DLOCK_STORE=$PWD/state EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
+	export DLOCK_STORE=$PWD/state EVLOG_STORE=$PWD/events SAGARUN_STORE=$PWD/sagas
 	for name in 15/main DB3 'a, "b" 2 (c)'; do
 		PGAPPNAME=$name "$POSTGRES_BIN/pg_receivewal" -h 127.0.0.1 -p "$POSTGRES_PORT" \
 		    -U postgres -D "$(mktemp -d wal.XXXXXX)" --synchronous --no-loop 3>&- &
@@ -111,7 +111,7 @@ configure() {
 }
 
 @test "a server that cannot be used is a problem" {
-	export DLOCK_STORE=$PWD/state EVLOG_STORE='' SAGARUN_STORE=$PWD/sagas
+	export DLOCK_STORE=$PWD/state EVLOG_STORE=$PWD/events SAGARUN_STORE=$PWD/sagas
 	SHOAL_STORE="postgresql:///shop?host=$PWD" ids_are postgresql/unavailable
 	SHOAL_STORE=${POSTGRES_URL/shoal@/nobody@} ids_are postgresql/denied
 	SHOAL_STORE=${POSTGRES_URL%shop}missing ids_are postgresql/config
@@ -165,7 +165,7 @@ configure() {
 }
 
 @test "doctor reports an old local store that is no longer used because SHOAL_STORE is set" {
-	echo 1 | EVLOG_STORE='' evlog append a -q -t T
+	echo 1 | env -u EVLOG_STORE -u SHOAL_STORE SHOAL_ENV=/dev/null evlog append a -q -t T
 	run -1 shoal doctor
 	[[ $output == *"SHOAL_STORE hides the store of evlog in '$PWD/state"* ]]
 	EVLOG_STORE=${SHOAL_STORE}_events server_ids_are postgresql/fsync
