@@ -45,6 +45,7 @@ enum long_option {
 	OPT_INIT,
 	OPT_INTO,
 	OPT_JSON,
+	OPT_LOG_ONLY,
 	OPT_MAX_AGE,
 	OPT_MAX_COUNT,
 	OPT_MAX_LAG,

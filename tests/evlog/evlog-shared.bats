@@ -136,11 +136,12 @@ state() { find "$1" -printf '%P %m %s %T@\n' | sort && { [ ! -f "$1" ] || b2sum 
 	"${alice[@]}" ./evlog init --shared own
 	echo 1 | "${bob[@]}" ./evlog -s own append a -t T
 	[ -z "$(find own ! -gid 60000)" ]
-	install -d -g 60000 -m 775 other cron
-	run -0 "${alice[@]}" ./evlog init --shared cron
-	[ -z "$output" ]
-	CI=true run -0 "${alice[@]}" ./evlog init --shared other
-	[[ $output == *'chmod g+s'* ]]
+	install -d -g 60000 -m 775 other
+	run -77 "${alice[@]}" ./evlog init --shared other
+	[[ $output == *'chmod g+s'* && -z $(ls other) ]]
+	chmod g+s other
+	"${alice[@]}" ./evlog init --shared other
+	echo 1 | "${bob[@]}" ./evlog -s other append a -t T
 }
 
 @test "init --shared leaves an existing private store unchanged" {

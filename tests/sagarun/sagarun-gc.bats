@@ -194,13 +194,14 @@ nested() {
 	has_no_saga_files
 }
 
-@test "evlog backup warns that it omits the files that link sagas to consumed events" {
+@test "evlog backup refuses to omit the files that link sagas to consumed events" {
 	define "$(step a)"
 	sagarun run s.json -i plain
 	run -0 --separate-stderr evlog -s "$SAGARUN_STORE" backup copy
 	[ -z "$stderr" ]
 	echo 1 | evlog -s events append -q order -t Placed
 	evlog -s events consume c order -- sagarun run s.json -i one
-	run -0 --separate-stderr evlog -s "$SAGARUN_STORE" backup copy
-	[[ $stderr == *"does not include the files in"*"shoal backup"* ]]
+	run -78 --separate-stderr evlog -s "$SAGARUN_STORE" backup second
+	[[ $stderr == *"need the files in"*"shoal backup"* && ! -e second ]]
+	evlog -s "$SAGARUN_STORE" backup --log-only second
 }

@@ -82,7 +82,7 @@ interrupt_pipeline() {
 @test "a restored saga cannot continue or roll back while a step's output file is missing" {
 	interrupt_pipeline
 	cp sagas/sagarun/one:make.output kept
-	evlog -s sagas backup backup
+	evlog -s sagas backup --log-only backup
 	rm -r sagas
 	evlog restore -s sagas backup
 	run -74 sagarun run site -i one -- sh -e job </dev/null

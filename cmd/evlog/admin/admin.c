@@ -4,17 +4,13 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "admin.h"
-#include "base/url/url.h"
 #include "evlog.h"
 #include "evlog/admin/admin.h"
 #include "os/file.h"
 #include "read/read.h"
 #include "store_option.h"
-#include "tool/ci.h"
 #include "tool/control_chars.h"
 #include "tool/progress.h"
 
@@ -26,6 +22,7 @@ const struct opt init_options[] = {
 
 const struct opt backup_options[] = {
     {OPT_COPY, "copy", NULL, NULL, "copy every file instead of linking complete ones"},
+    {OPT_LOG_ONLY, "log-only", NULL, NULL, "omit the files of sagas; the caller copies them"},
     {'q', "quiet", NULL, NULL, "print no sequence"},
     {0},
 };
@@ -40,7 +37,6 @@ int init_run(struct opts *o)
 	struct store_option store = {0};
 	struct evlog_init settings = {0};
 	bool is_default;
-	struct stat st;
 	struct err e;
 	char *path;
 
@@ -63,18 +59,8 @@ int init_run(struct opts *o)
 		refuse_control_chars("the name of the store", store.url);
 	}
 	path = find_event_store(&store, &is_default);
-	if (url_is_postgresql(path) && settings.shared)
-		tool_warn(
-		    "--shared has no effect in PostgreSQL; use GRANT to give other roles access");
-	if (url_is_postgresql(path) && settings.segment_size != 0)
-		tool_warn("--segment-size has no effect in PostgreSQL, where the log is one table");
 	if (create_event_store(path, is_default, &settings, &e) < 0)
 		fail_to_create_store(&e);
-	if (settings.shared && stat(path, &st) == 0 && (st.st_mode & S_ISGID) == 0 &&
-	    st.st_gid != getegid() && ci_has_log())
-		tool_warn("the store is shared with your primary group, because you may not change "
-		          "the directory; to use the directory's group, empty it, run 'chmod g+s' "
-		          "on it as root, and repeat this command");
 	free(path);
 	return TOOL_OK;
 }
@@ -94,10 +80,10 @@ int reindex_run(struct opts *o)
 }
 
 /*
- * Warns if the store contains files of sagarun(1), which a backup does not include.  They hold long
+ * Exits if the store contains files of sagarun(1), which a backup does not include.  They hold long
  * outputs and the events that started sagas.
  */
-static void warn_of_saga_files(const struct evlog *s)
+static void refuse_saga_files(const struct evlog *s)
 {
 	char path[PATH_MAX];
 	struct buf names = {0};
@@ -112,8 +98,9 @@ static void warn_of_saga_files(const struct evlog *s)
 			found =
 			    fnmatch("*.event", name, 0) == 0 || fnmatch("*:*.output", name, 0) == 0;
 	if (found)
-		tool_warn("the backup does not include the files in '%s', which sagas need after a "
-		          "restore; use 'shoal backup' to save them too",
+		tool_dief(TOOL_CONFIG,
+		          "cannot back up this store: its sagas need the files in '%s', which "
+		          "'evlog backup' does not copy; use 'shoal backup'",
 		          path);
 	file_close(&io_os, dir);
 	buf_done(&names);
@@ -122,7 +109,7 @@ static void warn_of_saga_files(const struct evlog *s)
 int backup_run(struct opts *o)
 {
 	struct store_option store = {0};
-	bool copy = false, quiet = false;
+	bool copy = false, quiet = false, is_log_only = false;
 	struct evlog *s;
 	struct err e;
 	uint64_t last;
@@ -130,18 +117,21 @@ int backup_run(struct opts *o)
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_COPY)
 			copy = true;
+		else if (id == OPT_LOG_ONLY)
+			is_log_only = true;
 		else if (id == 'q')
 			quiet = true;
 		else
 			parse_store_option(&store, o, id);
 	opts_need(o, 1, 1, "DIR");
 	s = open_event_store(&store);
+	if (!is_log_only)
+		refuse_saga_files(s);
 	progress_begin("backup", "events", evlog_durable(s));
 	evlog_set_progress(s, progress_step);
 	if (evlog_backup(s, o->operands[0], copy, &last, &e) < 0)
 		fail_to_create_store(&e);
 	progress_clear();
-	warn_of_saga_files(s);
 	if (!quiet)
 		print_sequence(last, o->json);
 	evlog_close(s);

@@ -166,14 +166,23 @@ static int create_store_files(struct evlog *s, const char *path, const struct ev
 	return format_write(s->io, s->dir, init, 1, e);
 }
 
-/* Only its owner can change the directory.  `evlog init` warns if the group is not inherited. */
-static void share_existing_dir(int dir)
+/*
+ * New files inherit the directory's group only through the setgid bit, which only the directory's
+ * owner can set.  Without the bit, the store would be shared with our primary group instead.
+ */
+static int share_existing_dir(int dir, struct err *e)
 {
 	struct stat st;
 
-	if (faccessat(dir, "FORMAT", F_OK, 0) < 0 && fstat(dir, &st) == 0 &&
-	    (st.st_mode & S_ISGID) == 0)
-		(void)fchmod(dir, (st.st_mode & 07777) | S_ISGID | S_IRWXG);
+	if (faccessat(dir, "FORMAT", F_OK, 0) == 0 || fstat(dir, &st) < 0 ||
+	    (st.st_mode & S_ISGID) != 0)
+		return 0;
+	(void)fchmod(dir, (st.st_mode & 07777) | S_ISGID | S_IRWXG);
+	if (st.st_gid == getegid() || (fstat(dir, &st) == 0 && (st.st_mode & S_ISGID) != 0))
+		return 0;
+	return err_set(e, EPERM,
+	               "you may not share the directory with its group; run 'chmod g+s' on "
+	               "it as root, and repeat this command");
 }
 
 int dir_create(const char *path, const struct evlog_init *init, struct err *e)
@@ -189,8 +198,8 @@ int dir_create(const char *path, const struct evlog_init *init, struct err *e)
 		goto out;
 	if (check_local_filesystem(s.dir, path, e) < 0 || check_no_store(s.dir, e) < 0)
 		goto out;
-	if (made == 0 && init->shared)
-		share_existing_dir(s.dir);
+	if (made == 0 && init->shared && share_existing_dir(s.dir, e) < 0)
+		goto out;
 	s.lock = untrusted_open(&io_store, s.dir, "lock", O_RDWR | O_CREAT, s.mode, e);
 	if (s.lock < 0)
 		goto out;

@@ -22,8 +22,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 	run -66 --separate-stderr evlog -s "$(postgres_store new)&connect_timeout=60" stat
 	hint=${stderr#*; \'}
 	run -0 --separate-stderr eval "${hint%\' creates one} --shared --segment-size 1M"
-	[[ ${stderr_lines[0]} == *"--shared has no effect"* ]]
-	[[ ${stderr_lines[1]} == *"--segment-size has no effect"* ]]
+	[ -z "$stderr" ]
 	evlog -s "$(postgres_store new)" stat
 }
 

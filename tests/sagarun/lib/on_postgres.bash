@@ -45,7 +45,7 @@ an idle worker polls the server:
 evlog backup is only for directories:
 	a saga can be resumed in a store that was restored from a backup
 	commands from a backup without an owner
-	evlog backup warns that it omits the files
+	evlog backup refuses to omit the files
 the test needs a private store, and a store on a server is always shared:
 	a placeholder in a shell string is refused before anything runs
 	a saga has at most 10,000 steps
