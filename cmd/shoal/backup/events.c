@@ -95,6 +95,17 @@ static int run_evlog(const struct account *as, const char *store, const char *ve
 	return tool_call_checked(&q, e);
 }
 
+/* The caller copies the files of sagas, so evlog need not refuse a store that has some. */
+static int run_evlog_backup(const struct account *as, const char *store, const char *to, bool copy,
+                            struct err *e)
+{
+	struct tool_call q = {
+	    .argv = {"evlog", "-s", store, "backup", "--log-only", to, copy ? "--copy" : NULL},
+	    .as = as};
+
+	return tool_call_checked(&q, e);
+}
+
 /*
  * ---- Saving.  The store is verified first, because a copy of damaged events would get valid
  * checksums.
@@ -109,7 +120,7 @@ static int save_events_as_owner(const struct save_job *j, int to, int previous, 
 	if (run_evlog(j->from.as, path, "verify", "-q", NULL, e) < 0 ||
 	    make_backup_temp_dir(&t, j->from.as, path, e) < 0)
 		return -1;
-	done = run_evlog(j->from.as, path, "backup", t.path, NULL, e);
+	done = run_evlog_backup(j->from.as, path, t.path, false, e);
 	if (done == 0)
 		done = tree_copy_events(t.dir, (struct tree_dir){to, NULL}, previous, e);
 	remove_backup_temp_dir(&t);
@@ -126,7 +137,7 @@ static int save_events_directly(const struct save_job *j, const char *to, struct
 
 	if (run_evlog(NULL, j->store->path, "verify", "-q", NULL, e) < 0)
 		return -1;
-	return run_evlog(NULL, j->store->path, "backup", to, is_ours ? NULL : "--copy", e);
+	return run_evlog_backup(NULL, j->store->path, to, !is_ours, e);
 }
 
 static int try_save_events(const struct save_job *j, bool uses_previous, struct err *e)
