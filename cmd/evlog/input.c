@@ -30,10 +30,7 @@ void input_prefix_error(const struct input *in, struct err *e)
 	origin_prefix_error(&o, e);
 }
 
-/*
- * Says how to append an array or a table.  The command for a table is that of shoal-cookbook(7).
- * Miller prints an array rather than lines, so that the append fails if Miller stops early.
- */
+/* Says how to append an array or a table. */
 static void suggest_array_option(const struct input *in, struct span text, struct err *e)
 {
 	const char separator = in->line == 1 ? text_file_csv_separator(text) : '\0';
@@ -41,10 +38,8 @@ static void suggest_array_option(const struct input *in, struct span text, struc
 
 	if (separator != '\0')
 		err_set(e, why.code,
-		        "%s: convert it with test -s FILE && sed -z 's/\\r\\n\\?/\\n/g; "
-		        "s/\\n\\+$/\\n/' FILE | "
-		        "mlr --c2j --ifs %s -S --no-auto-unflatten skip-trivial-records | "
-		        "evlog append STREAM -t TYPE --array",
+		        "%s: convert it with 'csv_to_json FILE %s' from shoal-cookbook(7), and use "
+		        "--array",
 		        why.msg,
 		        separator == ','   ? "comma"
 		        : separator == ';' ? "semicolon"
@@ -63,18 +58,6 @@ void input_explain_error(const struct input *in, struct span line, struct err *e
 		suggest_array_option(in, line, e);
 	}
 	input_prefix_error(in, e);
-}
-
-void input_warn_suspicious_line(struct input *in, const struct event_parser *p)
-{
-	struct err e;
-
-	if (p->warning == NULL || in->warned)
-		return;
-	in->warned = true;
-	err_set(&e, 0, "%s", p->warning);
-	input_prefix_error(in, &e);
-	tool_warn("%s", e.msg);
 }
 
 int input_parse_event_array(struct span line, struct json_each *ret, struct err *e)
@@ -352,7 +335,7 @@ enum input_step input_next(struct input *in, struct span *ret_line, struct err *
 		while (pop_buffered_line(in, ret_line)) {
 			if (ret_line->len > EVENT_LINE_MAX)
 				return reject_overlong_input_line(in, *ret_line, e);
-			if (!is_blank_input_line(*ret_line))
+			if (in->keeps_blank_lines || !is_blank_input_line(*ret_line))
 				return INPUT_LINE;
 		}
 		if (in->end - in->begin > EVENT_LINE_MAX) {

@@ -1,8 +1,8 @@
 /*
  * input: reads lines from a list of files, or from stdin if the list is empty or for "-".
  *
- * Files may be in the form in which text editors save them (see base/text_file.h).  Empty lines are
- * skipped.
+ * Files may be in the form in which text editors save them (see base/text_file.h).  Blank lines are
+ * skipped unless keeps_blank_lines is set.
  */
 #ifndef SHOAL_EVLOG_CMD_INPUT_H
 #define SHOAL_EVLOG_CMD_INPUT_H
@@ -34,7 +34,7 @@ struct input {
 	struct json_lines record; /* Scanner state for the JSON record that starts at `begin`. */
 	size_t scanned; /* The search for a line end has found no LF in [begin, scanned). */
 	uint64_t more;  /* Number of continuation lines that the last INPUT_LINE had. */
-	bool warned;
+	bool keeps_blank_lines;
 	/* The input consists of JSON arrays, and each element counts as a line. */
 	bool splits_arrays;
 	struct json_arrays arrays;
@@ -71,11 +71,6 @@ int input_parse_event_array(struct span line, struct json_each *ret, struct err 
  * format of the file.
  */
 void input_explain_error(const struct input *in, struct span line, struct err *e);
-/*
- * Warns if the parser suspects that the last line does not mean what the user intended (see struct
- * event_parser).  Warns at most once for the whole input.
- */
-void input_warn_suspicious_line(struct input *in, const struct event_parser *p);
 
 /*
  * Prefixes an error with "line 3: " or "'FILE' line 3: ".  input_prefix_error() uses the position

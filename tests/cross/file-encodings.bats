@@ -102,7 +102,6 @@ imported() {
 }
 
 @test "input that is not one event per line is reported with a command that converts it" {
-	local command
 	evlog init
 	tells() {
 		run -65 --separate-stderr evlog append s "${@:2}" input
@@ -128,42 +127,10 @@ imported() {
 		tells --text
 		tells --text -t T
 	done
-	# The suggested command for CSV files must work.
-	for separator in ',' ';' $'\t'; do
-		printf 'order%samount\r\n7%s"1 2"\r\n' "$separator" "$separator" >input
-		tells mlr -t T --array
-		tells mlr -t T
-		command=${stderr#*convert it with }
-		eval "${command//FILE/input}"
-		[ "$(evlog tail STREAM -n 1 -o data)" = '{"order":"7","amount":"1 2"}' ]
-	done
-	[ "$(evlog version STREAM)" = 2 ]
-}
-
-@test "evlog append accepts an input line that is probably a mistake, and warns once" {
-	run -0 --separate-stderr evlog append s -q <<<$'{"type":"A","n":5}\n{"type":"A","n":6}'
-	[ "$(grep -c '"data"' <<<"$stderr")" -eq 1 ]
-	run -0 --separate-stderr evlog append s -q -t T <<<'[{"n":1},{"n":2}]'
-	[[ $stderr == "evlog: line 1: the array is stored as one event; --array "* ]]
-	[ "$(evlog read s -o data | tail -n 1)" = '[{"n":1},{"n":2}]' ]
-	for line in '{"type":"A"}' '{"type":"A","time":"2026-12-24T10:00:00Z"}' \
-	    '{"type":"A","correlationid":"c"}' \
-	    '{"specversion":"1.0","type":"A","n":5}' '{"type":"A","n":5,"data":1}'; do
-		run -0 --separate-stderr evlog append s -q <<<"$line"
-		[ -z "$stderr" ]
-	done
-	run -0 --separate-stderr evlog append s -q -t T <<<'[1,2]'
-	[ -z "$stderr" ]
-	line='{"specversion":"1.0","source":"/x","id":"1","type":"A","subject":"invoice-7"}'
-	run -0 --separate-stderr evlog append s -q <<<"$line"
-	[[ $stderr == "evlog: line 1: \"subject\" is dropped, because "*"rename the attribute"* ]]
-	sed 's/"subject"/"about"/; s/"1"/"2"/' <<<"$line" | evlog append s -q 2>/dev/null
-	[ "$(evlog read s | tail -n 1 | jq -r .about)" = invoice-7 ]
-	evlog import -q <<<"$line"
-	for line in "$(evlog read invoice-7)" '{"type":"A","subject":"s"}' \
-	    '{"type":"A","subject":null}'; do
-		run -0 --separate-stderr evlog append s -q <<<"$line"
-		[ -z "$stderr" ]
+	for separator in 'comma:,' 'semicolon:;' tab:$'\t'; do
+		printf 'order%samount\r\n7%s"1 2"\r\n' "${separator#*:}" "${separator#*:}" >input
+		tells "csv_to_json FILE ${separator%:*}" -t T --array
+		tells "csv_to_json FILE ${separator%:*}" -t T
 	done
 }
 

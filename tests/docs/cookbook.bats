@@ -55,7 +55,8 @@ deploy() {
 
 # import_with FILE: runs the page's pipeline that imports this file.
 import_with() {
-	examples_of "$page" | sed -n "/^C [st][eq].*$1/,/evlog append/s/^. //p" >import
+	examples_of "$page" | sed -n -e '/^C csv_to_json()/,/^. }$/s/^. //p' \
+	    -e "/^C \(csv_to_json\|sqlite3\) .*$1/,/evlog append/s/^. //p" >import
 	sh import
 }
 
@@ -86,10 +87,8 @@ import_with() {
 		run -65 import_with orders.csv
 	done
 	: >orders.csv
-	run -1 import_with orders.csv
-	echo '<html>Not found</html>' >orders.csv
-	CI=true run -0 import_with orders.csv
-	[[ $output == *'nothing was appended'* ]]
+	run -65 import_with orders.csv
+	[[ $output == *'orders.csv is missing or empty'* ]]
 	# Miller has already printed rows when it reaches this error.
 	{ echo order,total && seq -f %.0f,1 5000 && echo 1,2,3; } >orders.csv
 	run -65 import_with orders.csv
@@ -102,6 +101,9 @@ import_with() {
 	    >tickets.csv
 	import_with tickets.csv
 	import_with tickets.csv
+	printf '%s\n' id,updated,state '2,04.01.2027 09:30,open' >tickets.csv
+	run -65 import_with tickets.csv
+	[[ $output == *YYYY-MM-DD* ]]
 	[ "$(evlog read tickets | jq -r '.id + " " + .data.state' | paste -sd ,)" = \
 	    '01@2027-01-04T09:30 open,01@2027-01-05T10:00 done,2@2027-01-04T09:30 open' ]
 }

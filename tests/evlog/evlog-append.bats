@@ -992,7 +992,7 @@ tick() { printf '{"id":"1","source":"%s","type":"tick","data":%s}\n' "$1" "${2-{
 	printf '%s\n' 'GET / 200' '' '  indented "quoted" \ here' '[{"specversion":"1.0"}]' '{' \
 	    'tab	é' | evlog append log -q -t Line --text
 	printf 'windows\r\nlast' | evlog append log -q -t Line --text
-	[ "$(evlog read log -o data | jq -r .)" = "$(printf '%s\n' 'GET / 200' \
+	[ "$(evlog read log -o data | jq -r .)" = "$(printf '%s\n' 'GET / 200' '' \
 	    '  indented "quoted" \ here' '[{"specversion":"1.0"}]' '{' 'tab	é' windows last)" ]
 	run -64 evlog append log --text <<<x
 	run -64 evlog append log -t T --text --raw <<<x

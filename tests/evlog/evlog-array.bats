@@ -112,5 +112,5 @@ refuses() {
 	{ printf '[' && seq -f '"%01000.0f",' 100000 | tr -d '\n' && printf '0]'; } | limited
 	has_version 100000
 	run -65 limited < <(printf '[1,"' && yes)
-	[[ $output == *'line 1: column 4: an element has more than 8388608 bytes' ]]
+	[[ $output == *'line 1: column 4: an element has more than 8519680 bytes' ]]
 }

@@ -82,13 +82,8 @@ for verb in [["append", "-t", "T"]] * 20 + [["handle", "-e", "copy.jq"]] * 4:
 END
 }
 
-@test "an append without events succeeds, and warns only on a terminal" {
+@test "an append without events succeeds silently" {
 	CI=true run -0 evlog append a -t T -x 5 </dev/null
-	[ -z "$output" ]
-	needs_terminal
-	run -0 on_terminal 'evlog append a -t T </dev/null'
-	[[ $output == *'nothing was appended'* ]]
-	run -0 on_terminal 'for i in 1 2; do echo 1 | evlog append -q a -t T -i same; done'
 	[ -z "$output" ]
 }
 

@@ -37,7 +37,7 @@ teardown() { evlog_teardown; }
 @test "--text keeps bytes that are not UTF-8 as escapes, and refuses binary data" {
 	printf 'a\nf\374r é\n\342\202\nz\n' >latin
 	run -0 --separate-stderr evlog append -q log -t Line --text latin
-	[[ ${#stderr_lines[@]} -eq 1 && $stderr == *"line 2: bytes that are not UTF-8"* ]]
+	[ -z "$stderr" ]
 	[ "$(evlog read log -o data | jq -r .)" = "$(printf '%s\n' a 'f\xfcr é' '\xe2\x82' z)" ]
 	gzip -c latin >latin.gz
 	run -65 evlog append log -t Line --text latin.gz

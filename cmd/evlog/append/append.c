@@ -15,8 +15,6 @@
 #include "evlog/event/id_from.h"
 #include "interrupt.h"
 #include "store_option.h"
-#include "tool/ci.h"
-#include "tool/out.h"
 #include "util.h"
 
 #define LINES_DEFAULT 1000u
@@ -308,6 +306,21 @@ static bool is_commit_due(const struct append *a)
 	return writer_pending(&a->writer) >= lines || a->bytes >= a->bytes_max;
 }
 
+/* Some users expect one event for such an array, and most expect one for each record. */
+static void refuse_array_of_records(struct append *a, struct span array)
+{
+	const struct json_value value = {.p = array.p, .len = array.len, .type = JSON_ARRAY};
+	struct err e;
+
+	if (json_each_first(&value).type != JSON_OBJECT)
+		return;
+	err_set(&e, EVLOG_BAD_EVENT,
+	        "the data is an array of records; use --array for one event per record, or omit -t "
+	        "and write {\"type\":...,\"data\":[...]} for a single event");
+	input_prefix_error(&a->input, &e);
+	writer_fail(&a->writer, &e);
+}
+
 static void append_parsed_event(struct append *a, struct span text)
 {
 	struct event_parser *p = &a->writer.parser;
@@ -324,8 +337,8 @@ static void append_parsed_event(struct append *a, struct span text)
 		input_explain_error(&a->input, text, &e);
 		writer_fail(&a->writer, &e);
 	}
-	if (p->warning != NULL)
-		input_warn_suspicious_line(&a->input, p);
+	if (p->form == EVENT_DATA && !a->array && *ev.data.p == '[')
+		refuse_array_of_records(a, ev.data);
 	writer_add(&a->writer, &ev, &a->input);
 	p->expect = (struct expect){EXPECT_ANY, 0}; /* -x applies only to the first event. */
 	if (is_commit_due(a))
@@ -367,16 +380,7 @@ static int append_input_lines(struct append *a)
 			commit_pending_events(a);
 		writer_flush(&a->writer);
 	} while (step == INPUT_PAUSE);
-	if (step != INPUT_END)
-		return TOOL_SIGNAL + input_signal();
-	if (a->writer.count + a->writer.known > 0)
-		return TOOL_OK;
-	if (!a->array)
-		explain_no("nothing was appended, because the input has no events; "
-		           "pass lines of JSON, or use -d NAME=TEXT");
-	else if (ci_has_log())
-		tool_warn("nothing was appended, because the array is empty");
-	return TOOL_OK;
+	return step == INPUT_END ? TOOL_OK : TOOL_SIGNAL + input_signal();
 }
 
 /* Appends the event of -d or --raw. */
@@ -421,6 +425,7 @@ int append_run(struct opts *o)
 	input_catch_signals();
 	input_open(&a->input, o->operands + (a->batch ? 0 : 1));
 	a->input.is_json = a->writer.parser.form != EVENT_TEXT;
+	a->input.keeps_blank_lines = a->text;
 	a->input.splits_arrays = a->array;
 	a->input.has_events = !a->array && (a->writer.parser.form == EVENT_OBJECT ||
 	                                    a->writer.parser.form == EVENT_BATCH);

@@ -57,6 +57,7 @@ struct writer {
 	struct commit *commit;
 	struct origin *origins; /* Input position of each event in the current commit. */
 	size_t origins_cap;
+	size_t pending_bytes; /* Size of the attributes and data in the current commit. */
 	int64_t now_ns;
 	struct rand_pool pool;
 	struct buf out;

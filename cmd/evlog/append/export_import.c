@@ -103,7 +103,7 @@ static void import_event(struct writer *w, struct journald_parser *j, const stru
 		ev.id_decides = true;
 	writer_add(w, &ev, in);
 	progress_at(w->count + w->known + writer_pending(w));
-	if (writer_pending(w) >= COMMIT_LINES)
+	if (writer_pending(w) >= COMMIT_LINES || w->pending_bytes >= COMMIT_BYTES_MAX / 2)
 		writer_commit(w);
 }
 

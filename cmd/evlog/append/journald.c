@@ -155,7 +155,7 @@ int journald_parse_entry(struct journald_parser *j, const char *line, size_t len
 	/* Most imported lines are not journal entries.  This test avoids parsing them twice. */
 	if (memmem(line, len, CURSOR, strlen(CURSOR)) == NULL)
 		return 0;
-	if (json_scan(line, len, &j->doc, e) < 0)
+	if (json_scan_envelope(line, len, &j->doc, e) < 0)
 		return -1;
 	cursor = j->doc.value.type == JSON_OBJECT ? json_find(&j->doc, CURSOR) : NULL;
 	if (cursor == NULL)

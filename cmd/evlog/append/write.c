@@ -66,6 +66,7 @@ void writer_add(struct writer *w, struct event *ev, const struct input *in)
 		ev->id = (struct span){id, sizeof(id)};
 	}
 	record_event_origin(w, n, in);
+	w->pending_bytes += ev->attrs.len + ev->data.len;
 	if (commit_add(w->commit, w->store, ev, &e) == 0)
 		return;
 	if (e.code == EVLOG_BAD_EVENT)
@@ -239,9 +240,6 @@ static _Noreturn void fail_rejected_commit(struct writer *w, const struct commit
 		sync_and_print_receipts(w, r);
 	if (e->code == EVLOG_CONFLICT && w->parser.form == EVENT_IMPORT)
 		explain_import_conflict(w, r);
-	else if (e->code == EVLOG_CONFLICT && r->actual.kind == EXPECT_NONE &&
-	         r->expected.kind == EXPECT_VERSION && r->expected.version == 0)
-		explain_no("version 0 means a stream with one event; use -x none for a new stream");
 	if (e->code == EVLOG_CONFLICT)
 		exit_with_conflict(r, e);
 	origin_prefix_error(&w->origins[r->bad_event], e);
@@ -267,11 +265,9 @@ void writer_commit(struct writer *w)
 	if (!start_async_sync(w, &r))
 		sync_and_print_receipts(w, &r);
 	commit_clear(w->commit);
-	/*
-	 * A failure here is only a warning: the events are written, and the index can be rebuilt.
-	 */
-	if (evlog_maintain_index(w->store, &e) < 0)
-		tool_warn("the index was not merged: %s", e.msg);
+	w->pending_bytes = 0;
+	/* An index that is not merged is still correct, and the next merge includes its runs. */
+	(void)evlog_maintain_index(w->store, &e);
 }
 
 void writer_flush(struct writer *w)

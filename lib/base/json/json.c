@@ -66,7 +66,8 @@ struct json_scanner {
 	 * Stack of open arrays and objects.  frame[0] is a dummy frame that holds the top-level
 	 * value.
 	 */
-	struct json_frame frame[1 + JSON_DEPTH_MAX];
+	struct json_frame frame[1 + JSON_DEPTH_MAX + 1];
+	const struct json_frame *frame_end; /* The first frame that would be nested too deeply. */
 	struct json_key inline_keys[KEYS_INLINE];
 };
 
@@ -375,7 +376,7 @@ static const char *open_container(struct json_scanner *s, const char *p)
 	struct json_value *v = s->top->slot;
 	struct json_frame *f = s->top + 1;
 
-	if (f == s->frame + 1 + JSON_DEPTH_MAX) {
+	if (f == s->frame_end) {
 		err_set(s->e, EBADMSG, "column %zu: more than %d levels of nesting",
 		        (size_t)(p - s->begin) + 1, JSON_DEPTH_MAX);
 		return NULL;
@@ -478,11 +479,13 @@ static void scan_init(struct json_scanner *s, const char *p, size_t len, struct 
 	d->members = 0;
 }
 
-int json_scan(const char *p, size_t len, struct json_doc *d, struct err *e)
+static int scan_document(const char *p, size_t len, size_t depth_max, struct json_doc *d,
+                         struct err *e)
 {
 	struct json_scanner s;
 
 	scan_init(&s, p, len, d, e);
+	s.frame_end = s.frame + 1 + depth_max;
 	p = scan_value(&s, p);
 	if (p != NULL) {
 		p = skip_json_space(&s, p);
@@ -492,4 +495,14 @@ int json_scan(const char *p, size_t len, struct json_doc *d, struct err *e)
 	if (s.keys != s.inline_keys)
 		free(s.keys);
 	return p != NULL ? 0 : -1;
+}
+
+int json_scan(const char *p, size_t len, struct json_doc *d, struct err *e)
+{
+	return scan_document(p, len, JSON_DEPTH_MAX, d, e);
+}
+
+int json_scan_envelope(const char *p, size_t len, struct json_doc *d, struct err *e)
+{
+	return scan_document(p, len, JSON_DEPTH_MAX + 1, d, e);
 }

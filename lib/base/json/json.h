@@ -74,6 +74,12 @@ struct json_doc {
 int json_scan(const char *p, size_t len, struct json_doc *d, struct err *e);
 
 /*
+ * Works like json_scan(), but does not count the outermost level, so that each member can be any
+ * value that json_scan() accepts.  Do not pass the outermost value to json_equal().
+ */
+int json_scan_envelope(const char *p, size_t len, struct json_doc *d, struct err *e);
+
+/*
  * Appends a scanned value without its insignificant whitespace.  Strings and numbers are copied
  * unchanged.  Returns 0, or -1 if out of memory, which buf_ok() then reports.
  */

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "base/base64.h"
-#include "base/count.h"
 #include "base/json/json.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
@@ -14,80 +13,7 @@
 #include "evlog/event/event_key.h"
 #include "evlog/event/id_from.h"
 
-/*
- * ---- Input that is valid but probably not what the user meant
- *
- * Each function returns the rest of a sentence about the line, including advice, or NULL if
- * there is nothing to warn about.
- */
-
-static bool is_well_known_attribute(const struct json_member *m)
-{
-	static const char *const names[] = {
-	    "type",          "id",          "time",         "source",        "subject",
-	    "stream",        "expect",      "sequence",     "streamversion", "recordedtime",
-	    "streamdeleted", "traceparent", "tracestate",   "correlationid", "causationid",
-	    "commandid",     "dataschema",  "partitionkey", "dataref",       "datacontenttype"};
-
-	for (size_t i = 0; i < COUNT(names); i++)
-		if (json_key_is(m, names[i]))
-			return true;
-	return false;
-}
-
-/*
- * Checks an event that has no data.  In {"type":"sale","amount":5} the amount is an attribute,
- * although most users mean it as data.  There is no warning for a full CloudEvent, or for an event
- * with only well-known attributes.
- */
-static const char *event_attributes_warning(const struct json_doc *event)
-{
-	bool has_unusual = false;
-
-	for (size_t i = 0; i < event->members && i < JSON_MEMBERS_MAX; i++) {
-		if (json_key_is(&event->member[i], "specversion"))
-			return NULL;
-		has_unusual = has_unusual || !is_well_known_attribute(&event->member[i]);
-	}
-	return has_unusual ? "the event has attributes and no \"data\"; use -t TYPE to store the "
-	                     "whole line as the data"
-	                   : NULL;
-}
-
-/*
- * Warns if an event has a subject that differs from its stream.  The subject will be dropped,
- * because evlog uses the stream as the subject.  There is no warning for events that an evlog store
- * has printed.
- */
-static const char *event_subject_warning(const struct json_doc *event, struct span stream)
-{
-	const struct json_value *subject = json_find(event, "subject");
-
-	if (subject == NULL || subject->type != JSON_STRING ||
-	    span_is((struct span){subject->p + 1, subject->len - 2}, stream) ||
-	    json_find(event, "sequence") != NULL || json_find(event, "streamversion") != NULL)
-		return NULL;
-	return "\"subject\" is dropped, because the stream name is the subject; use 'evlog import' "
-	       "to append to the stream that it names, or rename the attribute to keep it";
-}
-
-/*
- * Warns if the data of an event is an array of objects, because most users expect one event for
- * each element.
- */
-static const char *event_data_warning(const struct json_value *data)
-{
-	struct json_member first;
-	struct json_each it;
-
-	if (data->type != JSON_ARRAY)
-		return NULL;
-	json_each_begin(&it, data);
-	return json_each_next(&it, &first) && first.value.type == JSON_OBJECT
-	           ? "the array is stored as one event; --array makes an event of each element "
-	             "of a top-level array"
-	           : NULL;
-}
+#define ORIGINAL_SUBJECT "originalsubject"
 
 /* ---- Input that is converted instead of refused, because real sources produce it */
 
@@ -130,8 +56,8 @@ static void escape_bytes(struct buf *out, struct span line)
 }
 
 /*
- * Makes a line of text the event's data.  Bytes that are not UTF-8 are written as \xNN and set
- * p->warning.  If such a line also contains a NUL, it is refused as binary data (EVLOG_BAD_EVENT).
+ * Makes a line of text the event's data.  Bytes that are not UTF-8 are written as \xNN.  If
+ * such a line also contains a NUL, it is refused as binary data (EVLOG_BAD_EVENT).
  */
 static int lenient_parse_text(struct event_parser *p, struct span line, struct event *ret,
                               struct err *e)
@@ -145,9 +71,6 @@ static int lenient_parse_text(struct event_parser *p, struct span line, struct e
 		if (buf_ok(&p->scratch, e) < 0)
 			return -1;
 		line = buf_span(&p->scratch);
-		p->warning =
-		    "bytes that are not UTF-8 are stored as \\xNN; if the file is in Latin-1, "
-		    "'iconv -f LATIN1 -t UTF-8' converts it";
 	}
 	json_out_string(&p->data, line.p, line.len);
 	ret->data = buf_span(&p->data);
@@ -251,6 +174,22 @@ static void add_attribute(struct event_parser *p, struct span key, const struct 
 	if (p->attrs.len == 0)
 		buf_add_char(&p->attrs, '{');
 	attrs_put(&p->attrs, key, (struct span){v->p, v->len});
+}
+
+/*
+ * The stream becomes the subject, so a different subject is kept under another name.  In an event
+ * that an evlog store has printed, the subject is only the name of its former stream.
+ */
+static void keep_foreign_subject(struct event_parser *p, struct span stream)
+{
+	const struct json_value *subject = json_find(&p->doc, "subject");
+
+	if (subject->type == JSON_STRING &&
+	    !span_is((struct span){subject->p + 1, subject->len - 2}, stream) &&
+	    json_find(&p->doc, "streamversion") == NULL &&
+	    json_find(&p->doc, ORIGINAL_SUBJECT) == NULL &&
+	    !attrs_has(buf_span(&p->common), span_str(ORIGINAL_SUBJECT)))
+		add_attribute(p, span_str(ORIGINAL_SUBJECT), subject);
 }
 
 static int parse_extension_attr(const struct line_parse *t, struct span key,
@@ -500,6 +439,29 @@ static int unescape_keys(const struct line_parse *t, struct err *e)
 }
 
 /*
+ * Export prints a source and a time for every event, and import stores both as attributes.  An
+ * event that leaves no room for them could never be copied to another store.
+ */
+static int check_room_for_import(const struct event_parser *p, struct err *e)
+{
+	const size_t source = sizeof(",\"source\":\"\"") - 1 + p->source.len;
+	const size_t time = sizeof(",\"time\":\"\"") - 1 + TEXT_TIME_LEN;
+	const struct span list = {p->attrs.data + 1, p->attrs.len - 1};
+	size_t size = p->attrs.len + source + time;
+
+	if (size <= FRAME_ATTRS_MAX)
+		return 0;
+	size -= attrs_has(list, span_str("source")) ? source : 0;
+	size -= attrs_has(list, span_str("time")) ? time : 0;
+	if (size <= FRAME_ATTRS_MAX)
+		return 0;
+	return err_set(e, EVLOG_BAD_EVENT,
+	               "attributes have %zu bytes with source and time, at most %u are allowed; "
+	               "move long values into the data",
+	               size, FRAME_ATTRS_MAX);
+}
+
+/*
  * Adds the common attributes that the event does not have itself, and closes the attribute object.
  * An event without any attributes gets "-".
  */
@@ -527,7 +489,7 @@ static int finish_attributes(const struct line_parse *t, struct err *e)
 	else
 		buf_add_char(&p->attrs, '-');
 	t->ev->attrs = buf_span(&p->attrs);
-	return buf_ok(&p->attrs, e);
+	return buf_ok(&p->attrs, e) < 0 ? -1 : check_room_for_import(p, e);
 }
 
 static bool is_blank_event_line(const char *p, size_t len)
@@ -543,12 +505,27 @@ static void start_new_event(struct event_parser *p, struct event *ret)
 	buf_clear(&p->scratch);
 	buf_clear(&p->attrs);
 	buf_clear(&p->data);
-	p->warning = NULL;
 	*ret = (struct event){.stream = p->stream,
 	                      .type = p->type,
 	                      .id = p->id,
 	                      .id_given = p->id.len > 0,
 	                      .expect = p->expect};
+}
+
+/*
+ * Export adds members to those that an event was appended with, so an imported event can have more
+ * members than json_scan() records.
+ */
+static int parse_unrecorded_members(struct line_parse *t, struct err *e)
+{
+	struct json_each members;
+	struct json_member m;
+
+	json_each_begin(&members, &t->p->doc.value);
+	for (size_t i = 0; json_each_next(&members, &m); i++)
+		if (i >= JSON_MEMBERS_MAX && parse_event_member(t, &m, e) < 0)
+			return -1;
+	return 0;
 }
 
 static int parse_event_object(struct line_parse *t, struct err *e)
@@ -557,15 +534,17 @@ static int parse_event_object(struct line_parse *t, struct err *e)
 
 	if (d->value.type != JSON_OBJECT)
 		return err_set(e, EVLOG_BAD_EVENT, "an event must be an object: {\"type\":...}");
-	if (d->members > JSON_MEMBERS_MAX)
+	if (d->members > JSON_MEMBERS_MAX && t->p->form != EVENT_IMPORT)
 		return err_set(e, EVLOG_BAD_EVENT, "%zu attributes, at most %d are allowed",
 		               d->members, JSON_MEMBERS_MAX);
-	t->members = d->members;
+	t->members = d->members < JSON_MEMBERS_MAX ? d->members : JSON_MEMBERS_MAX;
 	if (unescape_keys(t, e) < 0)
 		return -1;
 	for (size_t i = 0; i < t->members; i++)
 		if (parse_event_member(t, &d->member[i], e) < 0)
 			return -1;
+	if (d->members > JSON_MEMBERS_MAX && parse_unrecorded_members(t, e) < 0)
+		return -1;
 	if (t->ev->type.len == 0)
 		return err_set(e, EVLOG_BAD_EVENT, "no \"type\"%s",
 		               t->p->form == EVENT_OBJECT
@@ -574,13 +553,10 @@ static int parse_event_object(struct line_parse *t, struct err *e)
 	if (t->ev->stream.len == 0)
 		return err_set(e, EVLOG_BAD_EVENT, "no \"%s\"",
 		               t->p->form == EVENT_IMPORT ? "subject" : "stream");
-	if (t->ev->data.len == 0) {
+	if (t->ev->data.len == 0)
 		t->ev->data = (struct span){"-", 1};
-		if (t->p->attrs.len > 0 && t->p->form != EVENT_IMPORT)
-			t->p->warning = event_attributes_warning(&t->p->doc);
-	}
-	if (t->has_subject && t->p->form != EVENT_IMPORT && t->p->warning == NULL)
-		t->p->warning = event_subject_warning(&t->p->doc, t->ev->stream);
+	if (t->has_subject && t->p->form != EVENT_IMPORT)
+		keep_foreign_subject(t->p, t->ev->stream);
 	if (t->ev->kind == FRAME_DELETED)
 		event_make_deletion(t->ev, t->hard);
 	return 0;
@@ -608,22 +584,18 @@ int event_parse(struct event_parser *p, const char *line, size_t len, struct eve
 	int r;
 
 	start_new_event(p, ret);
-	if (is_blank_event_line(line, len))
-		return err_set(e, EBADMSG, "empty");
 	if (len > EVENT_LINE_MAX)
 		return err_set(e, EVLOG_BAD_EVENT, "more than %u bytes", EVENT_LINE_MAX);
 	if (p->form == EVENT_TEXT)
 		return lenient_parse_text(p, (struct span){line, len}, ret, e) < 0
 		           ? -1
 		           : finish_attributes(&t, e);
-	if (json_scan(line, len, &p->doc, e) < 0)
+	if (is_blank_event_line(line, len))
+		return err_set(e, EBADMSG, "empty");
+	if ((p->form == EVENT_DATA ? json_scan : json_scan_envelope)(line, len, &p->doc, e) < 0)
 		return -1;
-	if (p->form == EVENT_DATA) {
-		r = parse_event_data(&t, &p->doc.value, e);
-		p->warning = event_data_warning(&p->doc.value);
-	} else {
-		r = parse_event_object(&t, e);
-	}
+	r = p->form == EVENT_DATA ? parse_event_data(&t, &p->doc.value, e)
+	                          : parse_event_object(&t, e);
 	if (r == 0 && p->id_from.len > 0 && ret->id.len == 0)
 		r = extract_id_from_data(p, ret, e);
 	return r < 0 ? -1 : finish_attributes(&t, e);

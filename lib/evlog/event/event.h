@@ -4,8 +4,9 @@
  * Pure.  An input line is a JSON object: either a CloudEvent (specversion 1.0) or just
  * {"type","data"}.  If the caller gives a type, the whole line can be the data instead.  An event
  * keeps its id, type, time, source, data and extension attributes.  The store itself sets subject,
- * sequence, streamversion, streamdeleted and recordedtime, so these are dropped from the input.
- * Numbers and the order of keys in the data are preserved as typed.
+ * sequence, streamversion, streamdeleted and recordedtime, so these are dropped from the input, but
+ * a foreign subject is kept as "originalsubject".  Numbers and the order of keys in the data are
+ * preserved as typed.
  *
  * An attribute is a string, a number or a boolean with a name of a-z and 0-9; null means unset.
  * "data" and "data_base64" are mutually exclusive.  "stream" and "expect" are accepted only with
@@ -23,7 +24,8 @@
 #include "base/json/json.h"
 #include "evlog/event/model.h"
 
-#define EVENT_LINE_MAX (8u << 20) /* Longest input line in bytes. */
+/* Longest input line in bytes.  The largest event fits, with its names and attributes. */
+#define EVENT_LINE_MAX (FRAME_DATA_MAX + 2 * FRAME_ATTRS_MAX)
 /* Most bytes of binary (non-JSON) data, so that their base64 form fits into a frame. */
 #define EVENT_RAW_MAX  ((size_t)(FRAME_DATA_MAX - 1) / 4 * 3)
 
@@ -65,11 +67,6 @@ struct event_parser {
 	struct expect expect;
 	/* Attributes to add to every event, collected by event_add_common_attr(). */
 	struct buf common;
-	/*
-	 * Set by event_parse() if the last line was accepted but is probably a mistake.  The text
-	 * completes a sentence about the line.  NULL if there is no warning.
-	 */
-	const char *warning;
 	/* The remaining members are private. */
 	struct buf scratch, attrs, data, id_text;
 	struct json_doc doc;

@@ -98,6 +98,26 @@ static int normalize_number(struct event *ev, struct buf *text, struct err *e)
 	return buf_ok(text, e);
 }
 
+/* The fields of a converted table show a wrong separator, a title row or another letter case. */
+static int missing_id_error(struct span path, const struct json_value *data, struct err *e)
+{
+	struct json_each fields;
+	struct json_member m;
+	const char *lead =
+	    "; check the letter case, and in a table the separator and that no title "
+	    "row precedes the header: the fields are";
+
+	err_set(e, EVLOG_BAD_EVENT, "its data has no string or number at %.*s", (int)path.len,
+	        path.p);
+	json_each_begin(&fields, data);
+	for (; data->type == JSON_OBJECT && json_each_next(&fields, &m); lead = ",") {
+		const struct err why = *e;
+
+		err_set(e, why.code, "%s%s \"%.*s\"", why.msg, lead, (int)m.key_len, m.key);
+	}
+	return -1;
+}
+
 int id_from_data(struct span path, const struct json_value *data, struct buf *text,
                  struct event *ev, struct err *e)
 {
@@ -109,8 +129,7 @@ int id_from_data(struct span path, const struct json_value *data, struct buf *te
 	while (next_id_path_key(&rest, &key))
 		v = find_id_path_member(&v, key);
 	if (v.type != JSON_STRING && v.type != JSON_NUMBER)
-		return err_set(e, EVLOG_BAD_EVENT, "its data has no string or number at %.*s",
-		               (int)path.len, path.p);
+		return missing_id_error(path, data, e);
 	*ret = (struct span){v.p, v.len};
 	if (v.type == JSON_NUMBER && normalize_number(ev, text, e) < 0)
 		return -1;

@@ -15,8 +15,8 @@ teardown() { tail -n 3 "$BATS_TEST_TMPDIR"/log.? 2>/dev/null || :; }
 
 # Suites are omitted if they test files, use no store, or fake the clock (the server has its own).
 suites=(admin append array cleanup consume consume-defaults consume-parked consume-saga
-    consume-stream cursor data decide erased fold handle history project project-trouble query read
-    removed-sagas shrink skipped spellings tail)
+    consume-stream cursor data decide erased fold handle history input project project-trouble query
+    read removed-sagas shrink skipped spellings tail)
 
 # run_suite PREFIX TAGS SUITE: runs the tests of a suite that have these tags, in schemas whose
 # names begin with PREFIX.
