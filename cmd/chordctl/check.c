@@ -81,12 +81,15 @@ static void check_node_neighbours(struct ring_check *c, size_t i)
 			                      "%s has a wrong list of successors", p->address);
 			break;
 		}
+	/* All holders of an arc report its loss. */
 	for (size_t k = 0; k < p->lost_count; k++)
-		ring_walk_add_problem(&c->w, RING_LOST, short_id(&p->lost[k].to).text,
-		                      "lost: all nodes that held the records from id %s to %s "
-		                      "failed at once (reported by %s)",
-		                      short_id(&p->lost[k].from).text,
-		                      short_id(&p->lost[k].to).text, p->address);
+		if (!has_ring_finding(w, RING_LOST, short_id(&p->lost[k].to).text))
+			ring_walk_add_problem(
+			    &c->w, RING_LOST, short_id(&p->lost[k].to).text,
+			    "lost: all nodes that held the records from id %s to %s "
+			    "failed at once (reported by %s)",
+			    short_id(&p->lost[k].from).text, short_id(&p->lost[k].to).text,
+			    p->address);
 }
 
 /* ---- Copies. */

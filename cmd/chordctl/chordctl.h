@@ -26,6 +26,7 @@ enum {
 	OPT_IF_VERSION,
 	OPT_JSON,
 	OPT_LOST,
+	OPT_PARTIAL,
 	OPT_TTL,
 	OPT_W,
 };
@@ -127,6 +128,8 @@ const char *ring_walk_summary(struct ring_walk *w);
 void ring_walk_add_problem(struct ring_walk *w, enum ring_problem kind, const char *name,
                            const char *fmt, ...) __attribute__((format(printf, 4, 5)));
 
+bool has_ring_finding(const struct ring_walk *w, enum ring_problem kind, const char *name);
+
 /* Parses the list of arcs in the member `name` of an object.  Returns their number. */
 size_t ring_walk_parse_arcs(const struct json_value *v, const char *name,
                             struct chord_arc ret[LOST_MAX]);
@@ -151,14 +154,15 @@ struct arc_reader {
 	const char *prefix; /* Filters the names, or is NULL if the route has no such parameter. */
 	void (*on_page)(void *arg, struct span lines);
 	void *arg;
+	bool accepts_partial; /* True if missing and outdated records are not an error. */
 };
 
 /*
- * Reads the whole arc of node number i, page by page.  Returns an exit status, which is
- * TOOL_TEMPFAIL if the node may lack some of the records.
+ * Reads the arcs of all walked nodes, page by page.  Returns an exit status, which is TOOL_TEMPFAIL
+ * if records may be missing or outdated.
  */
-int ring_walk_read_arc(const struct daemon_client *st, const struct ring_walk *w, size_t i,
-                       const struct arc_reader *reader, struct err *e);
+int ring_walk_read_arcs(const struct daemon_client *st, struct ring_walk *w,
+                        const struct arc_reader *reader, struct err *e);
 
 /* Number of hex digits in an abbreviated id for display. */
 #define SHORT_ID 8
@@ -192,7 +196,8 @@ void one_ring_prefer_member(const struct daemon_client *st, struct walked_node *
 /* ---- The verbs. */
 
 extern const struct opt put_options[], get_options[], add_options[], del_options[], ls_options[];
-extern const struct opt trace_options[], ring_options[], check_options[], import_options[];
+extern const struct opt trace_options[], ring_options[], check_options[];
+extern const struct opt export_options[], import_options[];
 
 int chordctl_put(struct opts *o);
 int chordctl_get(struct opts *o);

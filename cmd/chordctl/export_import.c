@@ -1,10 +1,4 @@
-/*
- * export_import: exports all names and values of a ring as JSON lines, and imports such lines.
- *
- * `chordctl check --forget` moves a lost arc to a second list, which only `import --lost` reads.
- * Both lists stay on the node that reported the loss, but `chordctl leave` passes the first list to
- * the next owner.
- */
+/* export_import: exports all names and values of a ring as JSON lines, and imports such lines. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -30,59 +24,39 @@
 
 /* ---- export */
 
+const struct opt export_options[] = {
+    {OPT_PARTIAL, "partial", NULL, NULL, "accept missing and outdated records"},
+    {0},
+};
+
 static void write_export_page(void *arg, struct span lines)
 {
 	(void)arg;
 	tool_write(lines.p, lines.len);
 }
 
-static void refuse_export_after_loss(const struct ring_walk *w)
-{
-	for (size_t i = 0; i < w->count; i++)
-		if (w->nodes[i].lost_count > 0)
-			tool_dief(
-			    TOOL_TEMPFAIL,
-			    "%s reports that records are lost: bring back a node that had them, or "
-			    "run 'chordctl check --forget' and export the remaining records; if "
-			    "you have a backup, first run 'chordctl import --lost FILE'",
-			    w->nodes[i].address);
-}
-
 int chordctl_export(struct opts *o)
 {
-	const struct arc_reader reader = {.path = "/v1/records", .on_page = write_export_page};
+	struct arc_reader reader = {.path = "/v1/records", .on_page = write_export_page};
 	struct daemon_client st = {0};
 	struct ring_walk w = {0};
-	bool was_settled = true;
+	struct err e;
+	int status;
 
 	for (int id; (id = opts_next(o)) != -1;)
-		client_option(&st, o, id);
+		if (id == OPT_PARTIAL)
+			reader.accepts_partial = true;
+		else
+			client_option(&st, o, id);
 	opts_need(o, 0, 0, NULL);
 	chordd_open_for_walk(&st);
 	ring_walk_all(&st, &w);
-	if (w.problems.len > 0)
-		tool_dief(TOOL_TEMPFAIL, "%s", ring_walk_summary(&w));
-	refuse_export_after_loss(&w);
-	for (size_t i = 0; i < w.count; i++) {
-		struct err e;
-		const int status = ring_walk_read_arc(&st, &w, i, &reader, &e);
-
-		if (status != TOOL_OK)
-			tool_die(status, &e);
-		was_settled &= ring_walk_node_is_settled(&w, i);
-	}
-	/* `shoal backup` recognizes this warning by its first five words. */
-	if (w.count < w.nodes[0].read_quorum)
-		tool_warn("the export may be incomplete or outdated: a read needs %ju nodes, but "
-		          "the ring has only %zu; run 'chordctl check'",
-		          (uintmax_t)w.nodes[0].read_quorum, w.count);
-	/* A node that was still fetching records during the walk may have found a loss since. */
-	if (!was_settled) {
-		ring_walk_done(&w);
-		client_restart_timeout(&st);
-		ring_walk_all(&st, &w);
-		refuse_export_after_loss(&w);
-	}
+	status = ring_walk_read_arcs(&st, &w, &reader, &e);
+	if (status != TOOL_OK)
+		tool_dief(status, "cannot export all records: %s%s", e.msg,
+		          status == TOOL_TEMPFAIL && !reader.accepts_partial
+		              ? "; --partial prints the available records"
+		              : "");
 	ring_walk_done(&w);
 	client_close(&st);
 	return TOOL_OK;

@@ -1,5 +1,4 @@
 /* ls: lists the names on all nodes, or fails if the list may be incomplete. */
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -7,11 +6,11 @@
 #include "base/json/json_each.h"
 #include "chordctl.h"
 #include "os/wait.h"
-#include "tool/ci.h"
 
 const struct opt ls_options[] = {
     {OPT_JSON, "json", NULL, NULL, "print lines of JSON, with versions and sizes"},
     {'0', "null", NULL, NULL, "end names with NUL"},
+    {OPT_PARTIAL, "partial", NULL, NULL, "accept missing and outdated names"},
     {0},
 };
 
@@ -64,29 +63,13 @@ static void add_name_lines(void *names, struct span lines)
 	}
 }
 
-static void warn_about_lost_names(const struct ring_walk *w)
-{
-	for (size_t i = 0; i < w->count; i++)
-		if (w->nodes[i].lost_count > 0) {
-			tool_warn("names may be missing, because %s reports lost records; run "
-			          "'chordctl check'",
-			          w->nodes[i].address);
-			return;
-		}
-	/* A ring that was shrunk on purpose lists all names, so cron must not mail this warning. */
-	if (w->count < w->nodes[0].read_quorum && w->nodes[0].records > 0 && ci_has_log())
-		tool_warn("names may be missing, because a read needs %ju nodes, but the ring has "
-		          "only %zu; run 'chordctl check'",
-		          (uintmax_t)w->nodes[0].read_quorum, w->count);
-}
-
 /* Walks around the ring once, and returns an exit status. */
-static int try_collect_ring_names(struct daemon_client *st, const char *prefix,
-                                  struct ring_names *n, struct err *e)
+static int try_collect_ring_names(struct daemon_client *st, const struct arc_reader *reader,
+                                  struct err *e)
 {
-	const struct arc_reader reader = {"/v1/names", prefix, add_name_lines, n};
+	struct ring_names *n = reader->arg;
 	struct ring_walk w = {0};
-	int status = TOOL_OK;
+	int status;
 
 	n->count = 0;
 	buf_clear(&n->text);
@@ -95,27 +78,20 @@ static int try_collect_ring_names(struct daemon_client *st, const char *prefix,
 	ring_walk_all(st, &w);
 	if (w.problems.len == 0 && w.nodes[0].ring[0] == '\0')
 		tool_dief(TOOL_TEMPFAIL, "%s has not joined a ring yet", w.nodes[0].address);
-	if (w.problems.len > 0) {
-		err_set(e, EAGAIN, "%s", ring_walk_summary(&w));
-		status = TOOL_TEMPFAIL;
-	}
-	for (size_t i = 0; status == TOOL_OK && i < w.count; i++)
-		status = ring_walk_read_arc(st, &w, i, &reader, e);
-	if (status == TOOL_OK)
-		warn_about_lost_names(&w);
+	status = ring_walk_read_arcs(st, &w, reader, e);
 	ring_walk_done(&w);
 	return status;
 }
 
 /* Each retry starts with a new walk, because the arcs change when a node joins or dies. */
-static void collect_ring_names(struct daemon_client *st, const char *prefix, struct ring_names *n)
+static void collect_ring_names(struct daemon_client *st, const struct arc_reader *reader)
 {
 	static const struct backoff pauses = {20 * CLOCK_NS_PER_MS, 500 * CLOCK_NS_PER_MS};
 	const int64_t deadline_ns = st->remote.deadline_ns;
 	struct err e;
 
 	for (uint32_t attempt = 1;; attempt++) {
-		const int status = try_collect_ring_names(st, prefix, n, &e);
+		const int status = try_collect_ring_names(st, reader, &e);
 		int64_t next_ns;
 
 		if (status == TOOL_OK)
@@ -125,7 +101,7 @@ static void collect_ring_names(struct daemon_client *st, const char *prefix, str
 		next_ns = clock_mono_ns() + backoff_delay_ns(&pauses, attempt, remote_random());
 		if (next_ns >= deadline_ns)
 			tool_dief(status,
-			          "cannot list all names: %s; try again, or raise --timeout",
+			          "cannot list all names: %s; --partial prints the available names",
 			          e.msg);
 		wait_pause(next_ns);
 	}
@@ -135,7 +111,7 @@ int chordctl_ls(struct opts *o)
 {
 	struct daemon_client st = {0};
 	struct ring_names n = {0};
-	const char *prefix;
+	struct arc_reader reader = {.path = "/v1/names", .on_page = add_name_lines, .arg = &n};
 	bool json = false;
 	char end = '\n';
 
@@ -144,12 +120,14 @@ int chordctl_ls(struct opts *o)
 			json = true;
 		else if (id == '0')
 			end = '\0';
+		else if (id == OPT_PARTIAL)
+			reader.accepts_partial = true;
 		else
 			client_option(&st, o, id);
 	opts_need(o, 0, 1, NULL);
-	prefix = o->operand_count > 0 ? o->operands[0] : "";
+	reader.prefix = o->operand_count > 0 ? o->operands[0] : "";
 	chordd_open_for_walk(&st);
-	collect_ring_names(&st, prefix, &n);
+	collect_ring_names(&st, &reader);
 	out_check_memory(&n.text);
 	out_check_memory(&n.decoded);
 	decoded = n.decoded.data;

@@ -108,7 +108,7 @@ const struct walked_node *find_walked_node(const struct ring_walk *w, const char
 	return NULL;
 }
 
-static bool has_ring_finding(const struct ring_walk *w, enum ring_problem kind, const char *name)
+bool has_ring_finding(const struct ring_walk *w, enum ring_problem kind, const char *name)
 {
 	const struct ring_finding *all = (const void *)w->findings.data;
 

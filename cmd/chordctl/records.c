@@ -1,11 +1,16 @@
 /* records: the verbs that read and write single records: put, add, del, get and cat. */
+#include <errno.h>
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/base64.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "chordctl.h"
 #include "chordd/record.h"
+#include "os/file.h"
+#include "tool/exit_status.h"
 
 const struct opt put_options[] = {
     {OPT_TTL, "ttl", "DURATION", NULL, "expire after this time"},
@@ -140,6 +145,18 @@ int chordctl_put(struct opts *o)
 	    &w, record_reply_exit_status(send_record_write(&w), o->operands[0]));
 }
 
+static struct span read_file_operand(const char *path, struct buf *b)
+{
+	struct err e;
+	const int r = strcmp(path, "-") == 0
+	                  ? file_read_fd(STDIN_FILENO, "stdin", CHORD_VALUE_MAX, b, &e)
+	                  : file_read(AT_FDCWD, path, CHORD_VALUE_MAX, b, &e);
+
+	if (r < 0)
+		tool_die(e.code == EFBIG ? TOOL_DATA : tool_status_of(&e), &e);
+	return buf_span(b);
+}
+
 int chordctl_add(struct opts *o)
 {
 	struct record_command w = {0};
@@ -149,8 +166,7 @@ int chordctl_add(struct opts *o)
 
 	parse_record_options(o, &w);
 	opts_need(o, 0, 1, NULL);
-	w.request.body = read_value_operand(o->operand_count == 1 ? o->operands[0] : "-",
-	                                    CHORD_VALUE_MAX, &w.value);
+	w.request.body = read_file_operand(o->operand_count == 1 ? o->operands[0] : "-", &w.value);
 	chordd_open(&w.st);
 	remote_request_begin(&w.request, "POST", "/v1/values", span_str(""));
 	want = chord_id_of_value(w.request.body);

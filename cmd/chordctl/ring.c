@@ -4,7 +4,6 @@
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "chordctl.h"
-#include "tool/ci.h"
 #include "tool/control_chars.h"
 #include "tool/report/json_row.h"
 
@@ -261,8 +260,6 @@ static void request_handover(struct daemon_client *st, const char *node)
 	remote_request_begin(&a, "POST", "/v1/leave", span_str(""));
 	a.field = (struct http_field){span_str("X-Chordd-Wait"), span_str("1")};
 	status = client_try_request(st, &a, &in, &e);
-	if (status == TOOL_OK && http_in_header(in, "X-Chordd-Alone").len > 0 && ci_has_log())
-		tool_warn("'%s' found no other node, so its records stay in its directory", node);
 	remote_request_done(&a);
 	if (status == TOOL_OK && http_in_status(in) != 202)
 		return;

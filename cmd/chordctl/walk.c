@@ -319,28 +319,8 @@ void ring_walk_put_arc(const struct chord_arc *arc, struct remote_request *a)
 	remote_request_param(a, "to", id);
 }
 
-static int request_arc_page(struct daemon_client *node, const struct remote_request *a,
-                            const struct walked_node *p, const struct http_in **ret, struct err *e)
-{
-	int status;
-
-	client_restart_timeout(node);
-	status = client_try_request(node, a, ret, e);
-	if (status != TOOL_OK)
-		return status;
-	if (http_in_status(*ret) != 200)
-		chordd_die_unexpected_reply(node, *ret);
-	if (http_in_header(*ret, "X-Chordd-Partial").len == 0)
-		return TOOL_OK;
-	if (p->is_member && p->waiting[0] != '\0')
-		err_set(e, EAGAIN, "%s", p->waiting);
-	else
-		err_set(e, EAGAIN, "records are moving to or from %s", p->address);
-	return TOOL_TEMPFAIL;
-}
-
-int ring_walk_read_arc(const struct daemon_client *st, const struct ring_walk *w, size_t i,
-                       const struct arc_reader *reader, struct err *e)
+static int read_node_arc(const struct daemon_client *st, const struct ring_walk *w, size_t i,
+                         const struct arc_reader *reader, struct err *e)
 {
 	char from[CHORD_ID_TEXT + 1] = "";
 	char to[CHORD_ID_TEXT + 1] = "";
@@ -360,9 +340,19 @@ int ring_walk_read_arc(const struct daemon_client *st, const struct ring_walk *w
 		remote_request_param(&a, "to", to);
 		if (reader->prefix != NULL)
 			remote_request_param(&a, "prefix", reader->prefix);
-		status = request_arc_page(&node, &a, &w->nodes[i], &in, e);
+		if (reader->accepts_partial)
+			remote_request_param(&a, "partial", "1");
+		client_restart_timeout(&node);
+		status = client_try_request(&node, &a, &in, e);
 		if (status != TOOL_OK)
 			break;
+		if (http_in_status(in) != 200)
+			chordd_die_unexpected_reply(&node, in);
+		if (!reader->accepts_partial && http_in_header(in, "X-Chordd-Partial").len > 0) {
+			err_set(e, EAGAIN, "records are moving to or from %s", w->nodes[i].address);
+			status = TOOL_TEMPFAIL;
+			break;
+		}
 		reader->on_page(reader->arg, http_in_body(in));
 		next = http_in_header(in, "X-Chordd-Next");
 		if (next.len != CHORD_ID_TEXT)
@@ -371,5 +361,40 @@ int ring_walk_read_arc(const struct daemon_client *st, const struct ring_walk *w
 	}
 	remote_request_done(&a);
 	client_close(&node);
+	return status;
+}
+
+/* Fails if the walk shows that a listing of the ring could be incomplete or outdated. */
+static int check_ring_is_complete(struct ring_walk *w, struct err *e)
+{
+	if (w->problems.len > 0)
+		return err_set(e, EAGAIN, "%s", ring_walk_summary(w));
+	for (const struct walked_node *p = w->nodes; p < w->nodes + w->count; p++) {
+		if (p->waiting[0] != '\0')
+			return err_set(e, EAGAIN, "%s: %s", p->address, p->waiting);
+		if (p->lost_count > 0)
+			return err_set(
+			    e, EAGAIN,
+			    "%s reports lost records; start a node that had them, or run "
+			    "'chordctl import --lost FILE' and then 'chordctl check --forget'",
+			    p->address);
+	}
+	if (w->count < w->nodes[0].read_quorum)
+		return err_set(
+		    e, EAGAIN,
+		    "a read needs %ju nodes, but the ring has only %zu; start the other nodes",
+		    (uintmax_t)w->nodes[0].read_quorum, w->count);
+	return 0;
+}
+
+int ring_walk_read_arcs(const struct daemon_client *st, struct ring_walk *w,
+                        const struct arc_reader *reader, struct err *e)
+{
+	int status = TOOL_OK;
+
+	if (!reader->accepts_partial && check_ring_is_complete(w, e) < 0)
+		return TOOL_TEMPFAIL;
+	for (size_t i = 0; status == TOOL_OK && i < w->count; i++)
+		status = read_node_arc(st, w, i, reader, e);
 	return status;
 }

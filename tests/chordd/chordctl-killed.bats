@@ -24,7 +24,7 @@ teardown() { killed_teardown; }
 @test "chordctl add: a retry after a kill stores the value under the same id" {
 	start_dev_node chordd
 	world() { :; }
-	victim() { chordctl add "$key"; }
+	victim() { chordctl add <(printf %s "$key"); }
 	promise() {
 		local id
 		id=$(victim)

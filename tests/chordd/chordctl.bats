@@ -82,7 +82,7 @@ start_alone() {
 	start_alone
 	for name in a b x/1 x/2; do chordctl put $name v; done
 	exits_with 64 chordctl del a b --if-version "$(chordctl get a --json | jq -r .version)"
-	exits_with 64 chordctl del a --id "$(chordctl add v)"
+	exits_with 64 chordctl del a --id "$(chordctl add <<<v)"
 	chordctl ls x/ | xargs chordctl del
 	[ "$(chordctl ls | paste -sd' ')" = 'a b ready' ]
 	chordctl del a missing b gone
@@ -106,7 +106,7 @@ start_alone() {
 	start_alone
 	id=$(printf hello | chordctl add)
 	[ "$id" = "$(printf hello | b2sum -l 256 | cut -d' ' -f1)" ]
-	[ "$(chordctl add hello)" = "$id" ]
+	[ "$(chordctl add <(printf hello))" = "$id" ]
 	[ "$(chordctl cat "$id")" = hello ]
 	chordctl del --id "$id"
 	exits_with 1 chordctl cat "$id"
@@ -130,7 +130,7 @@ c = s.accept()[0]; c.recv(9999); c.sendall(open("lie", "rb").read())' >lying 3>&
 	for i in b/2 a c b/1; do chordctl put "$i" v; done
 	chordctl put gone v
 	chordctl del gone
-	chordctl add v
+	chordctl add <<<v
 	[ "$(chordctl ls | xargs)" = 'a b/1 b/2 c' ]
 	[ "$(chordctl ls b/ -0 | tr '\0' ' ')" = 'b/1 b/2 ' ]
 	[ "$(chordctl ls b/ --json | jq -c '[.name, .size]' | xargs)" = '[b/1,1] [b/2,1]' ]

@@ -166,8 +166,8 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 			exits_with 1 is_named "$id"
 		fi
 	done <keys
-	[ "$(chordctl ls k/ 2>warning | wc -l)" -eq $((keys - doomed)) ]
-	grep 'names may be missing' warning
+	[ "$(chordctl ls k/ --partial | wc -l)" -eq $((keys - doomed)) ]
+	exits_with 75 chordctl ls --timeout 1s
 	exits_with 75 chordctl export
 	# Nodes remember the lost arcs across a restart, until an operator runs check --forget.
 	cp lost lost.before

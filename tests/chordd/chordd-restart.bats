@@ -80,16 +80,17 @@ exports_all() { chordctl export >all && [ "$(wc -l <all)" -eq 100 ]; }
 	wait_for_ring -q
 }
 
-@test "after a ring of three is stopped, one restarted node is enough to export all records" {
+@test "after a ring of three is stopped, one restarted node lists records only with --partial" {
 	fill_ring 3
 	kill_nodes 1 2 3
 	start_nodes 1
-	exports_all 2>warning
-	grep "the export may be incomplete" warning
-	CI=true chordctl ls --timeout 1m 2>warning
-	grep "names may be missing" warning
-	CI=false chordctl ls --timeout 1m 2>warning
-	[ ! -s warning ]
+	run -75 --separate-stderr chordctl export
+	[[ -z $output && $stderr == *'a read needs 2 nodes'*--partial* ]]
+	run -75 --separate-stderr chordctl ls --timeout 1s
+	[[ -z $output && $stderr == *'a read needs 2 nodes'*--partial* ]]
+	[ "$(chordctl export --partial | wc -l),$(chordctl ls --partial | wc -l)" = 100,100 ]
+	start_nodes 2
+	wait_for 60 exports_all
 }
 
 @test "a node that returns to a running ring does not wait for nodes that have left" {

@@ -75,15 +75,19 @@ void api_export(const struct api_request *r)
 {
 	struct chord_arc arc;
 	struct chord_id next;
-	struct buf lines = {0};
+	struct buf lines = {0}, value = {0};
+	const int accepts_partial = dispatch_get_param(r, "partial", &value);
 
-	if (!api_get_id(r, "from", &arc.from) || !api_get_id(r, "to", &arc.to))
+	buf_done(&value);
+	if (accepts_partial < 0 || !api_get_id(r, "from", &arc.from) ||
+	    !api_get_id(r, "to", &arc.to))
 		return;
-	if (!replicator_arc_is_settled(&chordd_api_of(r)->node->replicator, &arc))
+	if (accepts_partial == 0 &&
+	    !replicator_arc_is_settled(&chordd_api_of(r)->node->replicator, &arc))
 		api_reply_text(
 		    r->call, 503,
-		    "this node does not own all of these ids, or has not fetched all of their "
-		    "records yet");
+		    "this node does not own all of these ids, has not fetched all of their "
+		    "records yet, or reports lost records");
 	else if (!put_export_page(chordd_api_of(r)->node, &arc, &lines, &next))
 		api_reply_text(r->call, 503,
 		               "a record on this node is damaged, and is being fetched again");
