@@ -95,13 +95,9 @@ is_refused() {
 	evlog init ann@host:/events
 }
 
-@test "shoal backup to HOST:PATH warns once that the backup stays on this host" {
-	CI=true run -0 shoal backup vault:shoal/a
-	[[ $output == *"stays on this host, in './vault:shoal'"* ]]
-	CI=true run -0 shoal backup vault:shoal/b
-	[[ $output != *stays* ]]
-	CI=true run -0 shoal backup ./local:shoal
-	[[ $output != *stays* ]]
-	run -0 env -i PATH="$PATH" STATE_DIRECTORY="$STATE_DIRECTORY" shoal backup cron:shoal
-	[[ $output != *stays* ]]
+@test "shoal backup refuses HOST:PATH, even if a local directory has that name" {
+	run -78 shoal backup vault:shoal/a
+	[[ $output == *"REMOTE COPIES"*"'./vault:shoal/a'"* && ! -e vault:shoal ]]
+	shoal backup ./vault:shoal
+	run -78 shoal backup vault:shoal
 }

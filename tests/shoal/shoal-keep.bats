@@ -329,20 +329,6 @@ setup() {
 	run -73 shoal restore b
 }
 
-@test "backup warns if other users can replace the backups" {
-	echo 1 | evlog append -q s -t T
-	mkdir -m 777 open
-	mkdir -m 1777 sticky
-	mkdir -p "own/$(uname -n)"
-	chmod 777 own/*
-	for dir in open open/below own; do
-		run -0 --separate-stderr shoal backup $dir
-		[[ $stderr == *"everybody can remove or replace the backups in '$dir/"* ]]
-	done
-	run -0 --separate-stderr shoal backup sticky
-	[ -z "$stderr" ]
-}
-
 # rebuild_host COUNT: sets $old to a backup, loses the host, makes COUNT backups as cron does, and
 # then copies the old backups back.
 rebuild_host() {

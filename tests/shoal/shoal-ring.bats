@@ -52,7 +52,7 @@ teardown() { chordd_teardown; }
 	[ "$(chordctl get precious)" = 1 ]
 }
 
-@test "pruning keeps a ring's last complete backup if the newest was made without a quorum" {
+@test "a ring without a quorum is not saved, and its last backup is kept" {
 	local complete
 	start_ring 3
 	chordctl put k v
@@ -61,10 +61,9 @@ teardown() { chordd_teardown; }
 	complete=$made
 	kill_nodes 2 3
 	use_node 1
-	wait_for 60 chordctl export
-	back_up --keep 1 b 2>err
-	grep 'chordd: the export may be incomplete' err
-	[[ -s $complete/chordd.jsonl && -s $made/chordd.jsonl ]]
+	wait_for 60 chordctl export --partial
+	run -74 shoal backup --keep 1 b
+	[ "$(echo b/*/*/chordd.jsonl)" = "$complete/chordd.jsonl" ]
 }
 
 @test "restore refuses the backup of an empty replacement ring unless its path is given" {

@@ -97,24 +97,29 @@ before_export() {
 	has_both "$(<name)"
 }
 
-@test "an incomplete export is reported, and does not displace the last complete copy" {
-	local complete
+@test "a copy whose ring is unknown does not displace the last copy of a known ring" {
+	local known
 	back_up --shared --keep 1 b
+	known=$made
+	before_export :
+	sed -i '2i [ "$1" != ring ] || exit 69' faulty/bin/chordctl
+	PATH=$PWD/faulty/bin:$PATH back_up --shared --keep 1 b
+	[ "$(echo b/*/*/chordd.jsonl)" = "$known/chordd.jsonl $made/chordd.jsonl" ]
+}
+
+@test "an export that 0.5.0 has marked as incomplete is restored if its backup is named" {
+	local complete
+	back_up --shared b
 	complete=$made
 	chordctl put name 2
-	before_export 'echo "chordctl: the export may be incomplete" >&2'
-	for _ in 1 2; do
-		PATH=$PWD/faulty/bin:$PATH back_up --keep 1 b 2>err
-		[[ $(<err) == *'may be incomplete'* && $(<err) != *replaced* ]]
-	done
-	[ "$(echo b/*/*/chordd.jsonl)" = "$complete/chordd.jsonl $made/chordd.jsonl" ]
-	has_both "$(./on h2 shoal backup other)"
+	back_up --shared b
+	sed -i '/"chordd.jsonl"/s/"last":"1"/"why":"the export may be incomplete"/' "$made/CONTENTS"
 	chordctl put name 3
 	run -66 shoal restore --shared b
 	[[ $output == *"chordctl import '$complete/chordd.jsonl'"* && $(chordctl get name) == 3 ]]
 	[[ $output == *"in use"*"chordctl import --lost '$complete/chordd.jsonl'"* ]]
 	run -0 shoal restore --only chordd "$made"
-	[[ $output == *'may be incomplete'* && $(chordctl get name) == 2 ]]
+	[ "$(chordctl get name)" = 2 ]
 	back_up --shared --keep 1 b
 	[ "$(echo b/*/*Z)" = "$made" ]
 }

@@ -18,7 +18,6 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "shoal.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "tool/tool.h"
@@ -136,7 +135,7 @@ static bool is_in_postgresql(const struct host_store *s)
 
 /*
  * Names the stores in PostgreSQL, and returns true if there are any.  They hold data that cannot be
- * recreated, so unlike other omissions they are also reported when there is no terminal.
+ * recreated, so unlike other omissions they are always reported.
  */
 static bool warn_about_postgresql(const struct store_list *l)
 {
@@ -185,14 +184,6 @@ static void save_all_stores(struct host_backup *b)
 	for (const struct host_store *s = l->at; s != store_list_end(l); s++)
 		if (s->state == STORE_FAILED)
 			missing_report_problem(s, "failed", s->why, true);
-		else if (store_is_incomplete(s))
-			missing_report_problem(s, "incomplete",
-			                       "the export may be incomplete, so the last complete "
-			                       "copy is kept too; 'chordctl check' shows the cause",
-			                       true);
-		else if (s->state == STORE_LEFT_OUT && !is_in_postgresql(s) &&
-		         tool_is_terminal(STDERR_FILENO))
-			tool_warn("%s: left out: %s", store_display_name(s), s->why);
 }
 
 /*
@@ -243,15 +234,15 @@ static void begin_backup(struct host_backup *b, const char *dir)
 {
 	const char *host = tool_env("VIGIL_HOST");
 	const char *top = format_permanent("%.*s", (int)strcspn(dir, "/"), dir);
-	/* rsync would take this name for HOST:PATH, but it is also a valid local name. */
-	const bool needs_advice = strchr(top, ':') != NULL && access(top, F_OK) < 0 && ci_has_log();
 	struct err e;
 
+	if (strchr(top, ':') != NULL)
+		tool_dief(TOOL_CONFIG,
+		          "'%s' looks like HOST:PATH, but a backup needs a local directory; see "
+		          "REMOTE COPIES in shoal(1), or write './%s'",
+		          dir, dir);
 	if (generations_open(&b->g, dir, &e) < 0)
 		tool_fail(&e);
-	if (needs_advice)
-		tool_warn("the backup stays on this host, in './%s'; see REMOTE COPIES in shoal(1)",
-		          top);
 	b->name = choose_backup_name(&b->g);
 	b->part = format_permanent("%s" GENERATION_PART, b->name);
 	b->dir = tree_make_dir(b->g.dir, b->part, &e);

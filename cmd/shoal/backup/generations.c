@@ -151,49 +151,21 @@ static bool new_files_get_owner(int dir, uid_t uid)
 
 /*
  * Fails if the host's directory belongs to another user, who could replace the backups.  If that
- * user also owns DIR, the caller has chosen that user's directory, so this is only a warning.
+ * user also owns DIR, the caller has chosen that user's directory, and the check passes.
  */
 static int check_host_dir_owner(const struct generations *g, int parent, struct err *e)
 {
 	struct stat host, above;
-	const char *owner;
 
 	if (fstat(g->dir, &host) < 0 || fstat(parent, &above) < 0)
 		return err_sys(e, "stat '%s'", g->path);
-	if (host.st_uid == geteuid() || host.st_uid == 0 ||
+	if (host.st_uid == geteuid() || host.st_uid == 0 || host.st_uid == above.st_uid ||
 	    new_files_get_owner(g->dir, host.st_uid))
 		return 0;
-	owner = account_by_uid(host.st_uid)->name;
-	if (host.st_uid != above.st_uid)
-		return err_set(e, EPERM,
-		               "'%s' belongs to user '%s', who could replace the backups in it; "
-		               "remove it, or name another directory",
-		               g->path, owner);
-	tool_warn("'%s' belongs to user '%s', who can remove or replace the backups in it", g->path,
-	          owner);
-	return 0;
-}
-
-/*
- * Warns if other users can write the host's directory or a directory above it.  The owner of the
- * host's directory is left to check_host_dir_owner().
- */
-static void warn_about_other_writers(const struct generations *g)
-{
-	struct writers w = {.scope = WRITERS_US};
-	struct buf who = {0};
-	struct err ignored;
-	struct stat host;
-
-	if (fstat(g->dir, &host) < 0 || writers_add_path(&w, g->path, &ignored) < 0 ||
-	    w.scope == WRITERS_US || (w.scope == WRITERS_USER && w.user == host.st_uid))
-		return;
-	writers_put(&who, &w);
-	out_check_memory(&who);
-	tool_warn("%.*s can remove or replace the backups in '%s'; restrict write access to that "
-	          "directory and its parents, or name another directory",
-	          (int)who.len, who.data, g->path);
-	buf_done(&who);
+	return err_set(e, EPERM,
+	               "'%s' belongs to user '%s', who could replace the backups in it; "
+	               "remove it, or name another directory",
+	               g->path, account_by_uid(host.st_uid)->name);
 }
 
 static int open_host_dir(struct generations *g, const char *dir, struct err *e)
@@ -227,7 +199,6 @@ int generations_open(struct generations *g, const char *dir, struct err *e)
 	*g = (struct generations){.dir = -1, .lock = -1, .path = generations_host_dir(dir)};
 	if (open_host_dir(g, dir, e) < 0)
 		return -1;
-	warn_about_other_writers(g);
 	g->lock = dir_lock(g->dir, g->path, "shoal backup", e);
 	return g->lock < 0 ? -1 : read_generations(g, e);
 }

@@ -260,14 +260,16 @@ static bool suggest_shared_copy(const struct host_restore *r, enum kind_id kind)
 	return path != NULL;
 }
 
-/* An incomplete copy is restored only if the user has named it, or if no complete copy exists. */
+/*
+ * Backups up to version 0.5.0 can contain the export of a ring without a quorum.  Such a copy is
+ * restored only if the user has named it, or if no complete copy exists.
+ */
 static bool accept_incomplete_copy(struct host_restore *r, const struct host_store *s)
 {
-	tool_warn("%s: the copy in '%s' may be incomplete", store_display_name(s), r->chosen.path);
-	if (!suggest_shared_copy(r, s->kind) || r->chosen.others.count == 0)
+	if (r->chosen.others.count == 0 || !suggest_shared_copy(r, s->kind))
 		return true;
-	tool_warn("%s: not restored; to restore the incomplete copy, name its backup",
-	          store_display_name(s));
+	tool_warn("%s: not restored, because the copy may be incomplete; to restore it, name '%s'",
+	          store_display_name(s), r->chosen.path);
 	r->status = TOOL_NOINPUT;
 	return false;
 }
@@ -283,7 +285,7 @@ static void restore_store(struct host_restore *r, const struct host_store *s, in
 	r->has_shared |= is_shared;
 	r->has_own |= !is_shared;
 	if (is_shared &&
-	    (!r->with_shared || (store_is_incomplete(s) && !accept_incomplete_copy(r, s))))
+	    (!r->with_shared || (!store_is_complete(s) && !accept_incomplete_copy(r, s))))
 		return;
 	result = is_shared ? shared_restore(&j, &e) : restore_local_store(r, &j, &e);
 	if (result == RESTORE_FAILED)

@@ -21,9 +21,6 @@
 #define SAVE_LOCK "shoal-backup-save"
 #define SAVED_KEY "dlock,backup" /* Users' keys do not have dlock's prefix. */
 
-/* chordctl prints this warning if the ring has too few nodes for a read. */
-#define INCOMPLETE_WARNING "the export may be incomplete"
-
 /* vigil must not mistake a stopped or skipped dlock for the result of the backup. */
 static const char *const without_notices[] = {JOB_NOTICE_VARIABLE, NULL};
 
@@ -126,9 +123,7 @@ static void save_ring_records(struct host_store *s, int backup)
 	struct stat st;
 	struct err e;
 
-	if (tool_call_run(&save) == 0 && strstr(save.messages.data, INCOMPLETE_WARNING) != NULL)
-		s->why = INCOMPLETE_WARNING;
-	if (tool_call_finish(&save, &e) < 0) {
+	if (tool_call_checked(&save, &e) < 0) {
 		mark_shared_store_failed(s, backup, &e);
 		return;
 	}
@@ -136,10 +131,10 @@ static void save_ring_records(struct host_store *s, int backup)
 	s->id = get_ring_id();
 	s->size = stat(path, &st) == 0 ? (uint64_t)st.st_size : 0;
 	/*
-	 * A copy never supersedes a copy with a greater `last`.  An empty or incomplete export thus
-	 * cannot displace the last complete copy.
+	 * A copy never supersedes a copy with a greater `last`.  An empty export thus cannot
+	 * displace the last copy that has records.
 	 */
-	s->last = s->size > 0 && !store_is_incomplete(s);
+	s->last = s->size > 0;
 }
 
 void shared_save(struct shared_backup *b, int backup)

@@ -197,6 +197,9 @@ bool store_supersedes(const struct host_store *newer, const struct host_store *o
 	                      store_kinds[old->kind].has_dir_identity);
 	const bool is_same_name = strcmp(newer->name, old->name) == 0;
 
+	/* If the query for its id has failed, the copy may belong to another cluster or ring. */
+	if (store_form(old) == FORM_SHARED && old->id != NULL && newer->id == NULL)
+		return false;
 	if (newer->state != STORE_SAVED || newer->last < old->last ||
 	    (has_ids && strcmp(newer->id, old->id) != 0))
 		return false;

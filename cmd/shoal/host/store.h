@@ -149,12 +149,6 @@ static inline bool store_is_complete(const struct host_store *s)
 	return s->state == STORE_SAVED && s->why == NULL;
 }
 
-/* Returns true if the store was saved, but the copy may lack data. */
-static inline bool store_is_incomplete(const struct host_store *s)
-{
-	return s->state == STORE_SAVED && s->why != NULL;
-}
-
 /*
  * Returns true for the caller's main stores of evlog, sagarun and vigil.  Once such a store has
  * been backed up, a later backup fails if it is missing.
