@@ -114,7 +114,7 @@ int chord_version_parse(struct span text, struct chord_version *ret)
 
 uint64_t chord_clock_next(uint64_t *clock, uint64_t now_ms)
 {
-	uint64_t now = now_ms << 16;
+	uint64_t now = now_ms << CHORD_COUNTER_BITS;
 
 	*clock = now > *clock ? now : *clock + 1;
 	return *clock;

@@ -48,6 +48,7 @@
 #define CHORD_RECORD_HEAD      62u
 #define CHORD_RECORD_BYTES_MAX (CHORD_RECORD_HEAD + CHORD_NAME_MAX + 4 + CHORD_VALUE_MAX)
 #define CHORD_GRACE_MS         UINT64_C(86400000)
+#define CHORD_COUNTER_BITS     16 /* Width of the counter in a version time. */
 #define CHORD_VERSION_TEXT     32 /* Length of a version in hex digits. */
 /*
  * The greatest valid version time and expiry time.  A version reaches it only around the year 6400.
@@ -112,6 +113,21 @@ static inline int chord_version_compare(const struct chord_version *a,
 static inline bool chord_version_is_none(const struct chord_version *v)
 {
 	return v->time == 0 && v->write_id == 0;
+}
+
+/*
+ * A restored record must lose against every ordinary write, so its version time is in plain
+ * milliseconds, without the counter.  As a time of the hybrid clock, that lies in 1970.
+ */
+static inline bool chord_version_is_restored(const struct chord_version *v)
+{
+	return v->time < UINT64_C(1) << 48;
+}
+
+/* Returns true if the record was written or restored before this time of the hybrid clock. */
+static inline bool chord_version_predates(const struct chord_version *v, uint64_t time)
+{
+	return (chord_version_is_restored(v) ? v->time << CHORD_COUNTER_BITS : v->time) < time;
 }
 
 /*

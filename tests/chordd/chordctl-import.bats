@@ -136,9 +136,10 @@ restores_all() { [ "$(chordctl import --lost backup)" = "restored ${#names[@]} r
 	[ "$(chordctl export | grep -c '"old"')" = ${#names[@]} ]
 	[ "$(chordctl export | wc -l)" = 200 ]
 
-	file=$(echo d*/forgotten)
-	(($(head -n 1 "$file") / 1000 > EPOCHSECONDS + 23 * 3600))
-	sed -i "1c ${EPOCHSECONDS}000" "$file"
+	for file in d*/forgotten; do
+		(($(head -n 1 "$file") / 1000 > EPOCHSECONDS + 23 * 3600))
+		sed -i "1c ${EPOCHSECONDS}000" "$file"
+	done
 	restart_survivors
 	run -1 chordctl import --lost backup
 }

@@ -2,6 +2,7 @@
 
 #include "base/container_of.h"
 #include "node/node.h"
+#include "node/outdated.h"
 #include "os/clock.h"
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -109,8 +110,10 @@ int disk_put(struct disk *d, const struct chord_record *r, struct disk_wait *w)
 {
 	struct chord_store_stat st;
 	struct err e;
-	int result = d->failed ? -1 : chord_store_put(d->store, r, &e);
+	int result = d->failed ? -1 : 0;
 
+	if (!d->failed && !outdated_reject_copy(d->node, r))
+		result = chord_store_put(d->store, r, &e);
 	if (result < 0) {
 		if (!d->failed)
 			handle_write_error(d, &e);
@@ -162,6 +165,14 @@ const struct chord_entry *disk_find(const struct disk *d, const struct chord_id 
 
 	return entry == NULL || chord_is_forgotten(entry->expires_ms, ring_node_wall_ms()) ? NULL
 	                                                                                   : entry;
+}
+
+void disk_drop_older(struct disk *d, const struct chord_id *id, uint64_t time)
+{
+	const struct chord_entry *entry = disk_find(d, id);
+
+	if (!d->failed && entry != NULL && chord_version_predates(&entry->version, time))
+		chord_store_drop(d->store, id);
 }
 
 /* ---- Compaction, opening and closing. */

@@ -58,7 +58,7 @@ void disk_close(struct disk *d);
 /*
  * Stores a record like chord_store_put().  Unless `w` is NULL, w->done() is called once this
  * version, or a newer stored version, is durable.  Returns -1 on error.  Every error except a full
- * disk also shuts the node down.
+ * disk also shuts the node down.  A copy that outdated_reject_copy() rejects is not stored.
  */
 int disk_put(struct disk *d, const struct chord_record *r, struct disk_wait *w);
 
@@ -70,6 +70,8 @@ bool disk_read(struct disk *d, const struct chord_id *id, struct buf *room,
                struct chord_record *ret);
 /* Returns the index entry of a record, or NULL if the record does not exist or is forgotten. */
 const struct chord_entry *disk_find(const struct disk *d, const struct chord_id *id);
+/* Drops the copy of a record if it predates this time of the hybrid clock. */
+void disk_drop_older(struct disk *d, const struct chord_id *id, uint64_t time);
 
 /*
  * Notifies the waiters whose records are durable, and starts the next sync.  Called in each

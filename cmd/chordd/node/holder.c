@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "node/node.h"
+#include "node/outdated.h"
 
 /* A CHORD_REQ_STORE request whose reply is waiting until the record is durable. */
 struct pending_store {
@@ -104,13 +105,20 @@ void holder_serve(struct ring_node *n, const struct ring_rpc_caller *from,
 		break;
 	case CHORD_REQ_HOLD:
 		replicator_set_arc_complete(&n->replicator, &a->arc, a->complete);
+		replicator_withdraw_losses(&n->replicator, &a->arc.to);
+		if (a->complete)
+			outdated_trust_arc(n, &a->arc);
 		break;
 	case CHORD_REQ_RECHECK:
 		replicator_recheck_holder(&n->replicator, &from->at);
 		break;
 	case CHORD_REQ_LOSS:
-		replicator_inherit_loss(&n->replicator, &from->at,
-		                        &(struct chord_loss){a->arc, a->id});
+		replicator_inherit_loss(&n->replicator,
+		                        &(struct chord_loss){a->arc, a->id, a->time});
+		break;
+	case CHORD_REQ_DISCARD:
+		if (!ring_owns_key(&n->ring, &a->id))
+			disk_drop_older(&n->disk, &a->id, a->time);
 		break;
 	default: /* Requests to the owner are handled in owner.c. */
 		break;

@@ -6,6 +6,7 @@
 #include "base/container_of.h"
 #include "chordd/replica/holders.h"
 #include "node/node.h"
+#include "node/outdated.h"
 
 /* A read or write that has not completed within this time fails with CHORD_NO_QUORUM. */
 #define OWNER_OP_TIMEOUT_NS UINT64_C(2000000000)
@@ -206,11 +207,10 @@ static bool reject_failed_condition(struct owner_op *o, const struct chord_recor
 	return true;
 }
 
-/* A restored record is recognized by its version time; see execute_owner_write(). */
 static bool is_repeated_write(const struct chord_request *a, const struct chord_record *old)
 {
 	return old->version.write_id == a->record.version.write_id ||
-	       (a->condition == CHORD_IF_LOST && old->version.time <= ring_node_wall_ms() &&
+	       (a->condition == CHORD_IF_LOST && chord_version_is_restored(&old->version) &&
 	        span_is(old->value, a->record.value));
 }
 
@@ -242,13 +242,15 @@ static void execute_owner_write(struct owner_op *o)
 	if (reject_failed_condition(o, &old, exists))
 		return;
 	o->record = o->a.record;
+	/* Even if the wall clock lags behind the time of a loss, this write must not look outdated. */
+	chord_clock_observe(&n->clock, outdated_before(n, &o->key));
 	o->record.version = (struct chord_version){chord_clock_next(&n->clock, now), write};
-	/*
-	 * If the former holders return, their values and deletions must win over a restored record.
-	 * Without the clock's shift by 16 bits, the time lies in January 1970.
-	 */
-	if (o->a.condition == CHORD_IF_LOST)
-		o->record.version.time = now;
+	/* If the former holders return, their values and deletions must win over a restored record. */
+	if (o->a.condition == CHORD_IF_LOST) {
+		o->record.version.time = (o->record.version.time >> CHORD_COUNTER_BITS) + 1;
+		if (disk_find(&n->disk, &o->key) != NULL)
+			outdated_discard_key(n, &o->key);
+	}
 	if (o->record.deleted)
 		o->record.expires_ms = now;
 	/*
@@ -283,9 +285,12 @@ static void execute_owner_op(struct owner_op *o)
 	const bool needs_record = o->a.type == CHORD_REQ_GET ||
 	                          o->a.condition == CHORD_IF_VERSION ||
 	                          o->a.condition == CHORD_IF_EXISTS;
-	const bool lacks_record = needs_record && disk_find(&n->disk, &o->key) == NULL;
+	const struct chord_entry *own = disk_find(&n->disk, &o->key);
+	const bool is_outdated =
+	    own != NULL && chord_version_predates(&own->version, outdated_before(n, &o->key));
+	const bool lacks_record = needs_record && (own == NULL || is_outdated);
 
-	o->has_record = disk_read(&n->disk, &o->key, &o->room, &o->record);
+	o->has_record = !is_outdated && disk_read(&n->disk, &o->key, &o->room, &o->record);
 	/* The read has dropped a damaged copy, so the sender's retry fetches another copy. */
 	if (needs_record && !lacks_record && !o->has_record) {
 		send_owner_status(o, CHORD_NO_QUORUM);
@@ -294,7 +299,9 @@ static void execute_owner_op(struct owner_op *o)
 	if (lacks_record && (chord_losses_contain_key(&n->restart.missing, &o->key) ||
 	                     chord_losses_contain_key(&n->replicator.losses, &o->key)))
 		send_owner_status(o, CHORD_LOST);
-	else if (lacks_record && replicator_key_may_be_lost(&n->replicator, &o->key))
+	else if (needs_record && replicator_key_may_be_lost(&n->replicator, &o->key) &&
+	         (lacks_record ||
+	          chord_version_predates(&o->record.version, n->replicator.changed_time)))
 		send_owner_status(o, CHORD_NO_QUORUM);
 	else if (o->a.type == CHORD_REQ_SET)
 		execute_owner_write(o);

@@ -6,6 +6,7 @@
 #include "chordd/address.h"
 #include "chordd/replica/holders.h"
 #include "node/node.h"
+#include "node/outdated.h"
 
 /* A short delay that lets a burst of changes be handled together. */
 #define DEBOUNCE_NS UINT64_C(20000000)
@@ -45,7 +46,8 @@ bool replicator_arc_is_settled(const struct replicator *k, const struct chord_ar
 {
 	const struct chord_id *me = &k->node->cfg.self.id;
 
-	return k->settled && k->node->restart.missing.count == 0 && chord_id_equal(&arc->to, me) &&
+	return k->settled && k->node->restart.missing.count == 0 && k->losses.count == 0 &&
+	       chord_id_equal(&arc->to, me) &&
 	       (chord_id_equal(&arc->from, &k->settled_from) ||
 	        chord_between(&k->settled_from, &arc->from, me));
 }
@@ -131,7 +133,7 @@ static void save_losses(const struct replicator *k)
 
 static void record_lost_arc(struct replicator *k, const struct chord_arc *arc)
 {
-	chord_losses_add(&k->losses, &(struct chord_loss){*arc, k->gained.to});
+	chord_losses_add(&k->losses, &(struct chord_loss){*arc, k->gained.to, k->changed_time});
 	log_arc(k, LOG_ERROR, "all nodes that held the records of an arc failed at once", arc);
 	save_losses(k);
 }
@@ -168,6 +170,7 @@ int replicator_forget_losses(struct replicator *k, struct err *e)
 	if (lost.count > 0)
 		k->forgotten = f;
 	k->losses = none;
+	outdated_discard_forgotten(k->node);
 	restart_update(k->node, RESTART_FORGET);
 	return 0;
 }
@@ -182,36 +185,45 @@ bool replicator_is_neighbour(const struct chord_view *v, const struct chord_id *
 }
 
 /*
- * Withdraws the losses whose records are available again.  A node keeps its id together with its
- * records, so that is the case when either the arc's former owner or our former predecessor, which
- * held the last copy, is a neighbour again.  Returns true if the list has changed.
+ * A node keeps its id together with its records.  They are therefore available again when either
+ * the arc's former owner or the node that held the last copy is running.  Returns true if the list
+ * has changed.
  */
-static bool withdraw_recovered_losses(const struct replicator *k, struct chord_losses *l)
+static bool withdraw_losses_of_node(const struct replicator *k, struct chord_losses *l,
+                                    const struct chord_id *id)
 {
-	struct chord_view v;
-	bool found = false;
+	const size_t count = l->count;
 
-	ring_get_view(&k->node->ring, &v);
-	for (size_t i = l->count; i-- > 0;) {
-		const struct chord_loss *loss = &l->loss[i];
-
-		if (!replicator_is_neighbour(&v, &loss->owner) &&
-		    !replicator_is_neighbour(&v, &loss->arc.to))
+	for (size_t i = count; i-- > 0;) {
+		if (!chord_id_equal(id, &l->loss[i].owner) &&
+		    !chord_id_equal(id, &l->loss[i].arc.to))
 			continue;
 		log_arc(k, LOG_INFO, "the owner of an arc that seemed lost is reachable again",
-		        &loss->arc);
+		        &l->loss[i].arc);
 		chord_losses_remove(l, i);
-		found = true;
 	}
-	return found;
+	return l->count < count;
+}
+
+void replicator_withdraw_losses(struct replicator *k, const struct chord_id *id)
+{
+	if (withdraw_losses_of_node(k, &k->losses, id))
+		save_losses(k);
+	/*
+	 * This change is not saved, because a restarted node repeats it on meeting its neighbours.
+	 */
+	(void)withdraw_losses_of_node(k, &k->forgotten.arcs, id);
 }
 
 static void send_loss(struct replicator *k, const struct chord_peer *to,
                       const struct chord_loss *loss)
 {
-	const struct chord_request a = {
-	    .type = CHORD_REQ_LOSS, .arc = loss->arc, .id = loss->owner};
+	struct chord_request a = {
+	    .type = CHORD_REQ_LOSS, .arc = loss->arc, .id = loss->owner, .time = loss->time};
 
+	ring_rpc_notify(k->node, to, &a);
+	/* During an upgrade, the recipient may understand only the form without a time. */
+	a.time = 0;
 	ring_rpc_notify(k->node, to, &a);
 }
 
@@ -226,16 +238,30 @@ static void send_losses_to_predecessor(struct replicator *k)
 			send_loss(k, v.pred, &k->losses.loss[i]);
 }
 
-void replicator_inherit_loss(struct replicator *k, const struct chord_peer *from,
-                             const struct chord_loss *loss)
+static bool has_loss(const struct chord_losses *l, const struct chord_loss *loss)
+{
+	return chord_losses_contain_key(l, &loss->arc.to) &&
+	       chord_losses_latest_time(l, &loss->arc.to) >= loss->time;
+}
+
+void replicator_inherit_loss(struct replicator *k, const struct chord_loss *loss)
 {
 	const bool is_new = !k->was_ever_settled && k->node->cfg.dir->found == HAS_NOTHING;
-	struct chord_view v;
+	const struct chord_losses forgotten = replicator_forgotten_arcs(k);
+	const struct chord_id *me = &k->node->cfg.self.id;
+	const struct chord_request recovery = {.type = CHORD_REQ_HOLD, .arc = loss->arc};
 
-	ring_get_view(&k->node->ring, &v);
-	if ((!is_new && (v.pred == NULL || !chord_address_equal(v.pred, from))) ||
-	    chord_losses_contain_key(&k->losses, &loss->arc.to))
+	if (has_loss(&k->losses, loss) || has_loss(&forgotten, loss))
 		return;
+	/*
+	 * This node was among the failed nodes.  If it follows the arc, it was a holder, and
+	 * its notice makes the successors withdraw the loss.
+	 */
+	if (!is_new && chord_owns(&loss->arc.from, &loss->owner, me)) {
+		if (!chord_arc_contains(&loss->arc, me))
+			ring_rpc_notify_successors(k->node, &recovery);
+		return;
+	}
 	chord_losses_add(&k->losses, loss);
 	save_losses(k);
 	replicator_neighbours_changed(k);
@@ -251,6 +277,7 @@ static void finish_settling(struct replicator *k)
 		record_lost_arc(k, &(struct chord_arc){k->gained.from, k->complete_from});
 	k->settled = k->was_ever_settled = true;
 	k->settled_from = k->gained.from;
+	outdated_discard_forgotten(k->node);
 	k->job = REPLICATOR_IDLE;
 	log_arc(k, LOG_INFO, "this node now has all records of its arc", &k->gained);
 	k->node->cfg.changed(k->node->cfg.ctx);
@@ -346,6 +373,10 @@ static bool compare_with_next_holder(struct replicator *k, const struct chord_ar
 	k->job = REPLICATOR_COPYING;
 	k->step_changes = k->changes;
 	k->holder[k->step].missed = false;
+	/* A holder that takes over the arc would otherwise serve the outdated copies in it. */
+	for (const struct chord_loss *l = k->losses.loss; l < k->losses.loss + k->losses.count; l++)
+		if (chord_arcs_overlap(own, &l->arc))
+			send_loss(k, &k->holder[k->step].at, l);
 	compare_begin(&k->compare, &k->holder[k->step].at, own,
 	              COMPARE_FETCH | COMPARE_SEND | COMPARE_AS_OWNER);
 	return true;
@@ -569,6 +600,7 @@ static void run_next_replicator_job(struct alarm *a)
 		start_settling(k, &own);
 		return;
 	}
+	k->changed_time = 0;
 	update_holder_list(k, &own);
 	notify_non_holders(k);
 	if (!compare_with_next_holder(k, &own))
@@ -597,13 +629,16 @@ static void invalidate_departed_holders(struct replicator *k)
 
 void replicator_neighbours_changed(struct replicator *k)
 {
+	struct chord_view v;
+
 	k->changes++;
-	if (withdraw_recovered_losses(k, &k->losses))
-		save_losses(k);
-	/*
-	 * This change is not saved, because a restarted node repeats it on meeting its neighbours.
-	 */
-	(void)withdraw_recovered_losses(k, &k->forgotten.arcs);
+	if (k->changed_time == 0)
+		k->changed_time = chord_clock_next(&k->node->clock, ring_node_wall_ms());
+	ring_get_view(&k->node->ring, &v);
+	if (v.pred != NULL)
+		replicator_withdraw_losses(k, &v.pred->id);
+	for (size_t i = 0; i < v.successor_count; i++)
+		replicator_withdraw_losses(k, &v.successors[i].id);
 	send_losses_to_predecessor(k);
 	invalidate_departed_holders(k);
 	if (k->job != REPLICATOR_LEAVING)

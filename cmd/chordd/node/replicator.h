@@ -17,7 +17,7 @@
  * If several nodes die at once, an arc may pass to a node although no surviving node had a copy of
  * it.  The arc is then reported as lost.  The cause may also be that this node was cut off from the
  * network, so the report is withdrawn when the former owner replies again.  Until then, or until an
- * operator clears it, the node remembers the loss, even across restarts.
+ * operator clears it, the node and its holders remember the loss, even across restarts.
  */
 #ifndef SHOAL_CHORDD_REPLICATOR_H
 #define SHOAL_CHORDD_REPLICATOR_H
@@ -49,6 +49,11 @@ struct replicator {
 	enum replicator_job job;
 	struct compare compare;
 	uint64_t changes; /* Number of changes of the neighbours so far. */
+	/*
+	 * The hybrid clock's time of the first change since the arc was last settled, or 0.  This
+	 * node's own writes to a gained arc are later, so they do not count as outdated in a loss.
+	 */
+	uint64_t changed_time;
 
 	/*
 	 * If `settled` is true, the arc (settled_from, this node] is settled.  Equal ends mean the
@@ -111,12 +116,10 @@ void replicator_neighbours_changed(struct replicator *k);
  */
 void replicator_invalidate(struct replicator *k);
 
-/*
- * Adopts a loss from a predecessor that is leaving, or from the successor if this node is new and
- * is still fetching its arc.
- */
-void replicator_inherit_loss(struct replicator *k, const struct chord_peer *from,
-                             const struct chord_loss *loss);
+/* Adopts a loss that a neighbour reports, because this node holds or may take over the arc. */
+void replicator_inherit_loss(struct replicator *k, const struct chord_loss *loss);
+/* Withdraws the losses whose records are available again, because the node `id` is running. */
+void replicator_withdraw_losses(struct replicator *k, const struct chord_id *id);
 
 /* Returns true if the key lies in the settled part of this node's arc. */
 bool replicator_key_is_settled(const struct replicator *k, const struct chord_id *key);
@@ -125,7 +128,7 @@ bool replicator_key_is_settled(const struct replicator *k, const struct chord_id
  * its successors for such a copy.
  */
 bool replicator_key_may_be_lost(const struct replicator *k, const struct chord_id *key);
-/* Returns true if `arc` ends at this node and is settled, and restart.h reports no missing arc. */
+/* Returns true if `arc` ends at this node and is settled, and no lost arc is known. */
 bool replicator_arc_is_settled(const struct replicator *k, const struct chord_arc *arc);
 /*
  * replicator_is_settled() returns true if this node's whole arc is settled.

@@ -148,3 +148,12 @@ void ring_rpc_fail_all(struct ring_node *n)
 		q->done(q, NULL);
 	}
 }
+
+void ring_rpc_notify_successors(struct ring_node *n, const struct chord_request *a)
+{
+	struct chord_view v;
+
+	ring_get_view(&n->ring, &v);
+	for (size_t i = 0; i < v.successor_count; i++)
+		ring_rpc_notify(n, &v.successors[i], a);
+}

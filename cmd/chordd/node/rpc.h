@@ -55,6 +55,7 @@ void ring_rpc_cancel(struct ring_rpc *q);
 /* Sends a request that gets no reply.  Delivery is not guaranteed. */
 void ring_rpc_notify(struct ring_node *n, const struct chord_peer *to,
                      const struct chord_request *a);
+void ring_rpc_notify_successors(struct ring_node *n, const struct chord_request *a);
 
 /* The sender of a request, with the data that is needed to reply to it. */
 struct ring_rpc_caller {

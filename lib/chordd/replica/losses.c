@@ -5,11 +5,12 @@
 
 #include "base/text.h"
 
-static const char head[] = "chordd-lost 1\n";
+static const char head[] = "chordd-lost 2\n", untimed_head[] = "chordd-lost 1\n";
 
 #define HEAD_LEN (sizeof(head) - 1)
 #define IDS      3
-#define LINE_LEN ((size_t)IDS * (CHORD_ID_TEXT + 1))
+#define IDS_LEN  ((size_t)IDS * (CHORD_ID_TEXT + 1))
+#define TIME_LEN 16
 
 void chord_losses_add(struct chord_losses *l, const struct chord_loss *loss)
 {
@@ -38,47 +39,62 @@ bool chord_losses_contain_key(const struct chord_losses *l, const struct chord_i
 	return false;
 }
 
-static void append_hex_id(struct buf *b, const struct chord_id *id, char end)
+uint64_t chord_losses_latest_time(const struct chord_losses *l, const struct chord_id *key)
+{
+	uint64_t time = 0;
+
+	for (size_t i = 0; i < l->count; i++)
+		if (l->loss[i].time > time && chord_arc_contains(&l->loss[i].arc, key))
+			time = l->loss[i].time;
+	return time;
+}
+
+static void append_hex_id(struct buf *b, const struct chord_id *id)
 {
 	char text[CHORD_ID_TEXT];
 
 	chord_id_print(text, id);
 	buf_add(b, text, sizeof(text));
-	buf_add_char(b, end);
+	buf_add_char(b, ' ');
 }
 
 void chord_losses_encode(struct buf *b, const struct chord_losses *l)
 {
 	buf_add(b, head, HEAD_LEN);
 	for (size_t i = 0; i < l->count; i++) {
-		append_hex_id(b, &l->loss[i].arc.from, ' ');
-		append_hex_id(b, &l->loss[i].arc.to, ' ');
-		append_hex_id(b, &l->loss[i].owner, '\n');
+		append_hex_id(b, &l->loss[i].arc.from);
+		append_hex_id(b, &l->loss[i].arc.to);
+		append_hex_id(b, &l->loss[i].owner);
+		buf_printf(b, "%016jx\n", (uintmax_t)l->loss[i].time);
 	}
 }
 
-static int parse_loss_line(const char *p, struct chord_loss *ret)
+static bool parse_loss_line(const char *p, bool has_time, struct chord_loss *ret)
 {
 	struct chord_id *const to[IDS] = {&ret->arc.from, &ret->arc.to, &ret->owner};
 
+	ret->time = 0;
 	for (int i = 0; i < IDS; i++, p += CHORD_ID_TEXT + 1)
 		if (chord_id_parse((struct span){p, CHORD_ID_TEXT}, to[i]) < 0 ||
-		    p[CHORD_ID_TEXT] != (i == IDS - 1 ? '\n' : ' '))
-			return -1;
-	return 0;
+		    p[CHORD_ID_TEXT] != (i == IDS - 1 && !has_time ? '\n' : ' '))
+			return false;
+	return !has_time || (text_get_hex(p, TIME_LEN, &ret->time) == 0 && p[TIME_LEN] == '\n');
 }
 
 int chord_losses_decode(struct chord_losses *ret, struct span text, struct err *e)
 {
-	const size_t count = text.len >= HEAD_LEN ? (text.len - HEAD_LEN) / LINE_LEN : 0;
-	bool is_good = count <= CHORD_LOSSES_MAX && text.len == HEAD_LEN + count * LINE_LEN &&
-	               memcmp(text.p, head, HEAD_LEN) == 0;
+	const bool has_time = text.len >= HEAD_LEN && memcmp(text.p, head, HEAD_LEN) == 0;
+	const size_t line_len = IDS_LEN + (has_time ? TIME_LEN + 1 : 0);
+	const size_t count = text.len >= HEAD_LEN ? (text.len - HEAD_LEN) / line_len : 0;
+	bool is_good = count <= CHORD_LOSSES_MAX && text.len == HEAD_LEN + count * line_len &&
+	               (has_time || memcmp(text.p, untimed_head, HEAD_LEN) == 0);
 
 	ret->count = 0;
 	for (size_t i = 0; i < count && is_good; i++)
-		is_good = parse_loss_line(text.p + HEAD_LEN + i * LINE_LEN, &ret->loss[i]) == 0;
+		is_good =
+		    parse_loss_line(text.p + HEAD_LEN + i * line_len, has_time, &ret->loss[i]);
 	if (!is_good)
-		return err_set(e, EBADMSG, "not a valid list of lost arcs (format version 1)");
+		return err_set(e, EBADMSG, "not a valid list of lost arcs (format version 1 or 2)");
 	ret->count = count;
 	return 0;
 }

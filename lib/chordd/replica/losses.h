@@ -1,8 +1,8 @@
 /*
  * losses: the list of lost arcs, whose holders all failed at the same time, and its file format.
  *
- * Pure.  The file is text.  The first line is "chordd-lost 1".  Each further line has three ids in
- * hex: the start of an arc, its end, and its owner.
+ * Pure.  The file is text.  The first line is "chordd-lost 2".  Each further line has, in hex, the
+ * start of an arc, its end, its owner, and the time of the loss.  Version 1 lacks the time.
  */
 #ifndef SHOAL_CHORDD_REPLICA_LOSSES_H
 #define SHOAL_CHORDD_REPLICA_LOSSES_H
@@ -20,6 +20,11 @@ struct chord_losses {
 		struct chord_arc arc;
 		/* The predecessor that owned the arc and appeared to be dead. */
 		struct chord_id owner;
+		/*
+		 * When the arc was lost, on the hybrid clock, or 0 if that is unknown.  A surviving
+		 * copy from before this time is outdated: it may have missed later writes.
+		 */
+		uint64_t time;
 	} loss[CHORD_LOSSES_MAX]; /* The lost arcs, oldest first. */
 	size_t count;
 };
@@ -35,10 +40,12 @@ void chord_losses_add(struct chord_losses *l, const struct chord_loss *loss);
 void chord_losses_add_all(struct chord_losses *l, const struct chord_losses *more);
 void chord_losses_remove(struct chord_losses *l, size_t i);
 bool chord_losses_contain_key(const struct chord_losses *l, const struct chord_id *key);
+/* Returns the time of the latest loss that contains the key, or 0. */
+uint64_t chord_losses_latest_time(const struct chord_losses *l, const struct chord_id *key);
 
 /*
  * Convert the list to and from the text of its file.  Decoding returns -1 with EBADMSG for any text
- * that chord_losses_encode() cannot have written.
+ * that is not in one of the two versions of the format.
  */
 void chord_losses_encode(struct buf *b, const struct chord_losses *l);
 int chord_losses_decode(struct chord_losses *ret, struct span text, struct err *e);

@@ -86,8 +86,12 @@ void chord_request_encode(struct buf *b, const struct chord_request *a)
 		le_add8(b, a->complete);
 		break;
 	case CHORD_REQ_LOSS:
-		encode_arc(b, &a->arc);
+	case CHORD_REQ_DISCARD:
+		if (a->type == CHORD_REQ_LOSS)
+			encode_arc(b, &a->arc);
 		chord_encode_id(b, &a->id);
+		if (a->time != 0)
+			le_add64(b, a->time);
 		break;
 	case CHORD_REQ_RECHECK:
 		break;
@@ -140,8 +144,14 @@ int chord_request_decode(struct span bytes, struct chord_request *ret, struct er
 		ret->complete = decode_bool_byte(&r);
 		break;
 	case CHORD_REQ_LOSS:
-		ret->arc = decode_arc(&r);
+	case CHORD_REQ_DISCARD:
+		if (ret->type == CHORD_REQ_LOSS)
+			ret->arc = decode_arc(&r);
 		ret->id = chord_decode_id(&r);
+		if (r.left > 0) {
+			ret->time = le_read64(&r);
+			r.failed |= ret->time == 0 || ret->time > CHORD_TIME_MAX;
+		}
 		break;
 	case CHORD_REQ_RECHECK:
 		break;
@@ -194,6 +204,7 @@ static void encode_success_reply(struct buf *b, enum chord_request_type type,
 	case CHORD_REQ_HOLD:
 	case CHORD_REQ_RECHECK:
 	case CHORD_REQ_LOSS:
+	case CHORD_REQ_DISCARD:
 	case CHORD_REQ_END:
 		break;
 	}
@@ -254,6 +265,7 @@ static int decode_success_reply(struct le_reader *r, enum chord_request_type typ
 	case CHORD_REQ_HOLD:
 	case CHORD_REQ_RECHECK:
 	case CHORD_REQ_LOSS:
+	case CHORD_REQ_DISCARD:
 	case CHORD_REQ_END:
 		break;
 	}

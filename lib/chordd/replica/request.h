@@ -58,8 +58,10 @@ enum chord_request_type {
 	 * Asks an owner to compare records with the sender, a holder that may have missed a write.
 	 */
 	CHORD_REQ_RECHECK,
-	/* Informs a neighbour that `arc` was lost with the node `id`.  It gets no reply. */
+	/* Informs a neighbour that `arc` was lost with the node `id` at `time`.  It gets no reply. */
 	CHORD_REQ_LOSS,
+	/* Drops the recipient's copy of the record `id` if it predates `time`.  It gets no reply. */
+	CHORD_REQ_DISCARD,
 	CHORD_REQ_END
 };
 
@@ -91,6 +93,7 @@ struct chord_request {
 	enum chord_condition condition;
 	struct chord_version version;
 	struct chord_arc arc;
+	uint64_t time; /* The time of a loss; see losses.h. */
 	/* True if the sender owns the arc and expects the recipient to hold a copy of it. */
 	bool sender_owns;
 	/*

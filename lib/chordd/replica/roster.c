@@ -142,7 +142,9 @@ void chord_roster_find_losses(const struct chord_roster *r, const struct chord_p
 		}
 		if (is_lost)
 			chord_losses_add(ret,
-			                 &(struct chord_loss){.arc = {ring[i - 1].id, ring[i].id}});
+			                 &(struct chord_loss){.arc = {ring[i - 1].id, ring[i].id},
+			                                      .time = r->entry[i - 1].seen_ms
+			                                              << CHORD_COUNTER_BITS});
 	}
 }
 

@@ -82,6 +82,11 @@ static inline bool chord_arc_contains(const struct chord_arc *a, const struct ch
 	return chord_owns(&a->from, &a->to, id);
 }
 
+static inline bool chord_arcs_overlap(const struct chord_arc *a, const struct chord_arc *b)
+{
+	return chord_arc_contains(a, &b->to) || chord_arc_contains(b, &a->to);
+}
+
 /*
  * chord_index_first() returns the first entry in the arc.  chord_index_next() returns the entry
  * that follows the id `after`, which must lie in the arc.  Both return NULL if there is no such

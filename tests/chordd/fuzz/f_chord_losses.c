@@ -21,7 +21,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CHECK(l.count <= CHORD_LOSSES_MAX);
 	chord_losses_encode(&again, &l);
 	CHECK(buf_ok(&again, &e) == 0);
-	CHECK(again.len == size && memcmp(again.data, data, size) == 0);
+	/* Version 1 is only read. */
+	if (data[sizeof("chordd-lost")] == '2')
+		CHECK(again.len == size && memcmp(again.data, data, size) == 0);
 	buf_done(&again);
 	return 0;
 }

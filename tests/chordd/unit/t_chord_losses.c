@@ -11,7 +11,7 @@
 
 static struct chord_loss loss_at(uint64_t place)
 {
-	return (struct chord_loss){{{{place}}, {{place + 1}}}, {{place + 2}}};
+	return (struct chord_loss){{{{place}}, {{place + 1}}}, {{place + 2}}, place << 50};
 }
 
 static void newest_losses_are_kept_and_round_trip(void **state)
