@@ -635,9 +635,11 @@ void replicator_neighbours_changed(struct replicator *k)
 	if (k->changed_time == 0)
 		k->changed_time = chord_clock_next(&k->node->clock, ring_node_wall_ms());
 	ring_get_view(&k->node->ring, &v);
-	if (v.pred != NULL)
-		replicator_withdraw_losses(k, &v.pred->id);
-	for (size_t i = 0; i < v.successor_count; i++)
+	/*
+	 * The first successor may be a dead node from the finger table, which the ring tries when
+	 * it has no other.  Like the predecessor, it counts only once it has sent a message.
+	 */
+	for (size_t i = 1; i < v.successor_count; i++)
 		replicator_withdraw_losses(k, &v.successors[i].id);
 	send_losses_to_predecessor(k);
 	invalidate_departed_holders(k);

@@ -201,6 +201,9 @@ void ring_handle_message(struct ring *r, const struct chord_peer *from, struct s
 		r->departed_ms = ring_node_wall_ms() + DEPARTURE_MS;
 	}
 	ring_node_note_sender(r->node, &m.from);
+	/* A node that is not a member yet omits its address, and does not serve its records. */
+	if (m.from.port != 0)
+		replicator_withdraw_losses(&r->node->replicator, &m.from.id);
 	chord_roster_receive(&r->node->stale.roster, &m);
 	r->reply_to = from;
 	step_chord_core(r, &(struct chord_event){.type = CHORD_RECEIVE, .message = &m});
