@@ -10,7 +10,8 @@ count_records() { node_says "$1" "/v1/names?$2" | wc -l; }
 arc_of() { node_says "$1" /v1/node | jq -r '"from=\(.predecessor.id)&to=\(.node.id)"'; }
 
 # Grows a ring from three nodes to six, and then overwrites all names.  Chooses the arc with the
-# most old copies, and sets `lost_arc`, its `names`, and its `holders` and `survivors` in ring order.
+# most old copies, and sets `lost_arc`, its `names`, and its `holders` and `survivors` in
+# ring order.
 setup() {
 	local order i k arc copies most=0
 	chordd_setup
@@ -27,9 +28,12 @@ setup() {
 	order+=("${order[@]}")
 	for i in {0..5}; do
 		arc=$(arc_of "${order[i]}") copies=0
-		for k in "${order[@]:i+3:3}"; do copies=$((copies + $(count_records "$k" "$arc"))); done
+		for k in "${order[@]:i+3:3}"; do
+			copies=$((copies + $(count_records "$k" "$arc")))
+		done
 		((copies > most)) || continue
-		most=$copies lost_arc=$arc holders=("${order[@]:i:3}") survivors=("${order[@]:i+3:3}")
+		most=$copies lost_arc=$arc
+		holders=("${order[@]:i:3}") survivors=("${order[@]:i+3:3}")
 		mapfile -t names < <(node_says "${order[i]}" "/v1/names?$arc" | jq -r .name)
 	done
 	((most > 0))
@@ -60,7 +64,9 @@ lose_arc() {
 has_saved_only_survivors() {
 	local i k
 	for i in "${survivors[@]}"; do
-		for k in "${holders[@]}"; do ! grep -qF "127.0.0.$k:" "d$i/successors" || return; done
+		for k in "${holders[@]}"; do
+			! grep -qF "127.0.0.$k:" "d$i/successors" || return
+		done
 	done
 }
 

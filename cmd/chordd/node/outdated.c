@@ -28,7 +28,7 @@ void outdated_discard_key(struct ring_node *n, const struct chord_id *key)
 	ring_rpc_notify_successors(n, &a);
 }
 
-/* The next comparison with the holders finds their copies, and outdated_reject_copy() drops them. */
+/* The next comparison finds the holders' copies, and outdated_reject_copy() drops them. */
 void outdated_discard_forgotten(struct ring_node *n)
 {
 	const struct chord_index *ix = chord_store_index(n->disk.store);

@@ -242,10 +242,10 @@ static void execute_owner_write(struct owner_op *o)
 	if (reject_failed_condition(o, &old, exists))
 		return;
 	o->record = o->a.record;
-	/* Even if the wall clock lags behind the time of a loss, this write must not look outdated. */
+	/* This write must not look outdated, even if the wall clock is behind the loss. */
 	chord_clock_observe(&n->clock, outdated_before(n, &o->key));
 	o->record.version = (struct chord_version){chord_clock_next(&n->clock, now), write};
-	/* If the former holders return, their values and deletions must win over a restored record. */
+	/* If the former holders return, their writes must win over a restored record. */
 	if (o->a.condition == CHORD_IF_LOST) {
 		o->record.version.time = (o->record.version.time >> CHORD_COUNTER_BITS) + 1;
 		if (disk_find(&n->disk, &o->key) != NULL)

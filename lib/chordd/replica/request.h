@@ -58,9 +58,9 @@ enum chord_request_type {
 	 * Asks an owner to compare records with the sender, a holder that may have missed a write.
 	 */
 	CHORD_REQ_RECHECK,
-	/* Informs a neighbour that `arc` was lost with the node `id` at `time`.  It gets no reply. */
+	/* Reports that `arc` was lost with the node `id` at `time`.  It gets no reply. */
 	CHORD_REQ_LOSS,
-	/* Drops the recipient's copy of the record `id` if it predates `time`.  It gets no reply. */
+	/* Drops the copy of the record `id` if it predates `time`.  It gets no reply. */
 	CHORD_REQ_DISCARD,
 	CHORD_REQ_END
 };
