@@ -58,7 +58,7 @@ start_ring_with_names() {
 	use_all
 	# A host that is too slow on a loaded machine is skipped, so a verb may need several tries.
 	for verb in export ls ring check 'check --forget' import 'get a' 'trace a' 'put a b' \
-	    'add b' 'del none' "cat $(printf %064d 0)"; do
+	    'add /dev/null' 'del none' "cat $(printf %064d 0)"; do
 		# shellcheck disable=SC2086 # a verb and its arguments
 		wait_for 60 is_refused $verb
 	done
