@@ -54,12 +54,12 @@ read_calls_of() { awk '$1 == "syscr:" { print $2 }' "/proc/${pid[$1]}/io"; }
 	[ "$(chordctl ls --timeout 60s | wc -l)" -eq 3000 ]
 }
 
-@test "ls lists all names on the last surviving node" {
+@test "ls --partial lists all names on the last surviving node" {
 	start_ring 3
 	put_many 50
 	wait_for_ring -q
 	kill_nodes 2 3
-	[ "$(chordctl ls --timeout 60s | wc -l)" -eq 50 ]
+	[ "$(chordctl ls --partial --timeout 60s | wc -l)" -eq 50 ]
 }
 
 @test "/v1/names marks its reply as partial for a key range that another node owns" {

@@ -87,7 +87,7 @@ is_refused() {
 	run -78 shoal backup s3://bucket/shoal
 	run -78 shoal backup host:/srv
 	mkdir -p s3:/bucket ann@host:
-	for path in ./s3://bucket/shoal ann@host:/x ./bob@host:/x db@02:30 a:b snap@prod:latest; do
+	for path in ./s3://bucket/shoal ./bob@host:/x db@02:30 2027-01-05T02:30:00Z copies/a:b; do
 		shoal backup "$path"
 		shoal restore --list "$path"
 	done

@@ -7,6 +7,7 @@
  */
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -236,7 +237,8 @@ static void begin_backup(struct host_backup *b, const char *dir)
 	const char *top = format_permanent("%.*s", (int)strcspn(dir, "/"), dir);
 	struct err e;
 
-	if (strchr(top, ':') != NULL)
+	/* A colon in a time of day does not separate a host from a path. */
+	if (strchr(top, ':') != NULL && fnmatch("*[0-9]:[0-5][0-9]*", top, 0) != 0)
 		tool_dief(TOOL_CONFIG,
 		          "'%s' looks like HOST:PATH, but a backup needs a local directory; see "
 		          "REMOTE COPIES in shoal(1), or write './%s'",
