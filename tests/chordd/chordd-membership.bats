@@ -59,14 +59,13 @@ leave_node() {
 	has_names 10000
 }
 
-@test "leave succeeds for every node of a ring, and warns in CI that the last keeps its records" {
+@test "leave succeeds for every node of a ring, including the last" {
 	start_ring 3 --replicas 1
 	fill_ring 50
 	CI=true leave_node 1 2>err
 	CI=true leave_node 2 2>>err
+	CI=true leave_node 3 2>>err
 	[ ! -s err ]
-	CI=true leave_node 3 2>err
-	grep 'its records stay in its directory' err
 }
 
 @test "leave fails if a node with the only copies has lost contact with its ring" {
