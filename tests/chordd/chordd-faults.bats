@@ -176,7 +176,7 @@ lost_arcs() { curl -fsS "http://${address[$1]}/v1/node" | jq '.lost | length'; }
 	done
 	clean_after 'a restart, but for what is lost' check_names_lost
 	diff <(sort lost.before) <(sort lost)
-	chordctl check --forget
+	wait_for_ring -q --forget
 	[ "$(chordctl export | wc -l)" -eq $((keys - doomed)) ]
 }
 

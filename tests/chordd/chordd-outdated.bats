@@ -142,6 +142,24 @@ has_saved_all_successors() {
 	replies_are new
 }
 
+@test "a holder that had failed long before the loss does not end it with its old copies" {
+	local early=${holders[1]}
+	kill_nodes "$early"
+	wait_for_ring -q --forget
+	records newer | chordctl import
+	wait_for_ring -q
+	kill_nodes "${holders[0]}" "${holders[2]}" "${survivors[0]}"
+	wait_for 60 reports_loss
+	sed -i "s/^synced .*/synced $(((EPOCHSECONDS - 600) * 1000))/" "d$early/ring-history"
+	start_node "$early"
+	use_all
+	wait_for 60 has_only_loss
+	replies_are 503
+	records newer | chordctl import --lost
+	wait_for_ring -q --forget
+	replies_are newer
+}
+
 @test "a holder that returns after check --forget wins over the backup, even if it fails again" {
 	lose_arc
 	records saved | chordctl import --lost

@@ -6,11 +6,13 @@
 #include "node/node.h"
 #include "os/clock.h"
 
-#define TICK_NS  UINT64_C(200000000)
+#define TICK_NS   UINT64_C(200000000)
 /* A longer gap between two updates means that the process was suspended. */
-#define PAUSE_NS (60 * CLOCK_NS_PER_SEC)
-#define SAVE_MS  60000
-#define HOUR_MS  3600000
+#define PAUSE_NS  (60 * CLOCK_NS_PER_SEC)
+#define SAVE_MS   60000
+/* The ring notices a failure within this time. */
+#define NOTICE_MS 30000
+#define HOUR_MS   3600000
 
 static void save_history(struct stale_check *s)
 {
@@ -106,6 +108,17 @@ static void on_history_tick(struct alarm *a)
 
 	update_history(s);
 	alarms_set(&s->node->alarms, &s->tick, alarms_now() + TICK_NS);
+}
+
+bool stale_was_running_at(const struct stale_check *s, uint64_t time_ms)
+{
+	const struct ring_node *n = s->node;
+	const uint64_t started_ms =
+	    ring_node_wall_ms() - (alarms_now() - n->ring.opened) / CLOCK_NS_PER_MS;
+	const uint64_t stopped_ms = n->cfg.dir->history.synced_ms;
+
+	return started_ms < time_ms || stopped_ms == 0 ||
+	       stopped_ms + SAVE_MS + NOTICE_MS >= time_ms;
 }
 
 void stale_note_deletion(struct stale_check *s, uint64_t deleted_ms)

@@ -33,6 +33,9 @@ void stale_close(struct stale_check *s);
 /* Updates the roster.  Returns true if a missing neighbour has returned. */
 bool stale_update_roster(struct stale_check *s);
 
+/* Returns false if this node was certainly down at that time.  The result is exact to about a minute. */
+bool stale_was_running_at(const struct stale_check *s, uint64_t time_ms);
+
 /* Records that this node has stored a deletion, which the absent neighbours have missed. */
 void stale_note_deletion(struct stale_check *s, uint64_t deleted_ms);
 /* Records that a holder has not acknowledged a deletion, although it is not known to be absent. */
