@@ -11,6 +11,7 @@
 #include "chordd/record.h"
 #include "os/file.h"
 #include "tool/exit_status.h"
+#include "tool/spelling.h"
 
 const struct opt put_options[] = {
     {OPT_TTL, "ttl", "DURATION", NULL, "expire after this time"},
@@ -138,6 +139,10 @@ int chordctl_put(struct opts *o)
 	opts_need(o, 1, 2, "NAME");
 	if (*o->operands[0] == '\0')
 		tool_usage("the name is empty");
+	/* The value is optional, so a mistyped option would otherwise be stored instead of the input. */
+	if (o->operand_count == 2 && *o->operands[1] == '-' && !opts_value_is_literal(o) &&
+	    spelling_similar_option(o->verb, o->spec->options, o->operands[1]) != NULL)
+		spelling_refuse_option(o->verb, o->spec->options, o->operands[1], o->operands[1]);
 	w.request.body = opts_value(o, CHORD_VALUE_MAX, &w.value);
 	chordd_open(&w.st);
 	remote_request_begin(&w.request, "PUT", "/v1/kv/", span_str(o->operands[0]));

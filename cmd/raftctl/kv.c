@@ -342,8 +342,8 @@ static void refuse_partial_name(struct del_command *d, const char *key, struct s
 		tool_dief(
 		    TOOL_NO,
 		    "nothing was deleted: there is no key '%s' and none below '%s/', but other "
-		    "keys begin with that text; 'raftctl ls' lists them",
-		    key, key);
+		    "keys begin with that text; write '%s/' if nothing may be there",
+		    key, key, key);
 }
 
 /*

@@ -37,6 +37,9 @@
 #define LABEL_LEN       (sizeof(LABEL) - 1)
 #define CLUSTER_ID_LEN  16
 
+/* Concurrent saves take turns.  The wait is limited, because flock(1) may hold the directory too. */
+#define SAVE_LOCK_MS 2000
+
 const struct opt snapshot_options[] = {
     {OPT_KEEP, "keep", "N", NULL, "save: keep N backups: FILE, FILE.1, ..."},
     {0},
@@ -294,6 +297,8 @@ static void save_backup(struct daemon_client *st, const char *path, uint64_t kee
 	download_backup(&s);
 	finish_backup_verifier(&s);
 	if (!s.file.is_direct) {
+		/* The lock lasts until the exit.  Some network file systems cannot lock a directory. */
+		(void)file_lock(s.file.dir, FILE_FLOCK, FILE_LOCK_EXCLUSIVE, SAVE_LOCK_MS, &e);
 		/* The first pass may refuse the save, and must come before any file is renamed. */
 		check_replaced_files(&s, false);
 		check_replaced_files(&s, true);

@@ -126,7 +126,9 @@ struct span opts_value(const struct opts *o, size_t max, struct buf *storage)
 {
 	const char *word = o->operands[opts_value_position(o)];
 
-	if (word != NULL && (strcmp(word, "-") != 0 || opts_value_is_literal(o)))
+	/* In `put -- KEY -`, the "--" only protects the key. */
+	if (word != NULL &&
+	    (strcmp(word, "-") != 0 || opts_value_position(o) == o->operands_before_dashes))
 		return span_str(word);
 	/* Empty input usually means that the command before the pipe has failed. */
 	if (read_value_operand("-", max, storage).len == 0)

@@ -206,12 +206,11 @@ static void consider_options(struct suggestion *s, const struct opt *options)
 			consider_suggestion(s, span_str(o->name));
 }
 
-void spelling_refuse_option(const struct verb *verb, const struct opt *common, const char *word,
-                            const char *shown)
+const char *spelling_similar_option(const struct verb *verb, const struct opt *common,
+                                    const char *word)
 {
 	const char *name = word + strspn(word, "-");
 	struct suggestion s = {.typed = {name, strcspn(name, "=")}};
-	const int len = (int)strcspn(shown, "=");
 
 	if (verb != NULL) {
 		consider_options(&s, verb->options);
@@ -224,9 +223,17 @@ void spelling_refuse_option(const struct verb *verb, const struct opt *common, c
 	 * After a single dash, suggest only an exact long name.  Anything else is a group of short
 	 * options.
 	 */
-	if (s.best.len > 0 && (word[1] == '-' || s.cost == 0) &&
-	    hint_find(tool_verb(), word) == NULL)
-		tool_usage("unknown option '%.*s' (did you mean '--%s'?)", len, shown, s.best.p);
+	return word[1] == '-' || s.cost == 0 ? s.best.p : NULL;
+}
+
+void spelling_refuse_option(const struct verb *verb, const struct opt *common, const char *word,
+                            const char *shown)
+{
+	const char *similar = spelling_similar_option(verb, common, word);
+	const int len = (int)strcspn(shown, "=");
+
+	if (similar != NULL && hint_find(tool_verb(), word) == NULL)
+		tool_usage("unknown option '%.*s' (did you mean '--%s'?)", len, shown, similar);
 	tool_usage("unknown option '%.*s'", len, shown);
 }
 

@@ -23,6 +23,10 @@ const char *spelling_similar_verb(const struct verb *verbs, const char *word);
 /* Exits with status 64 and "unknown verb", and suggests a similar verb if there is one. */
 _Noreturn void spelling_refuse_verb(const struct verb *verbs, const char *word);
 
+/* Returns the long option that a word with a leading dash is probably a typo of, or NULL. */
+const char *spelling_similar_option(const struct verb *verb, const struct opt *common,
+                                    const char *word);
+
 /*
  * Exits with status 64 because of an unknown option, and suggests a similar option if there is one.
  * verb is NULL if the option came before the verb.  `word` is the whole argument, and `shown` is

@@ -25,3 +25,12 @@ teardown() { chordd_teardown; }
 	chordctl put k -- - <<<input
 	[ "$(chordctl get k)" = - ]
 }
+
+@test "put stores its input after a protected name, and never a mistyped option" {
+	for word in --tll=1h -ttl=1h --if-ver=none; do
+		run -64 chordctl put k "$word" <<<input
+	done
+	[ "$(chordctl get k)" = good ]
+	chordctl put -- k - <<<input
+	[ "$(chordctl get k)" = input ]
+}

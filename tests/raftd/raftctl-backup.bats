@@ -35,3 +35,16 @@ teardown() { raftd_teardown; }
 	cmp kv.snap.kept-1 good
 	tar tzf kv.snap meta.json
 }
+
+@test "of two clusters that save to a new file at once, one is refused" {
+	local first=$url i saver statuses
+	start_raftd
+	for i in {1..20}; do
+		statuses=0
+		raftctl -s "$first" snapshot save "$i.snap" 3>&- &
+		saver=$!
+		raftctl snapshot save "$i.snap" || statuses=$?
+		wait "$saver" || statuses=$((statuses + $?))
+		[ "$statuses" = 78 ]
+	done
+}

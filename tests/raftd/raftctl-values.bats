@@ -44,9 +44,12 @@ index() { raftctl get k --json | jq -r .index; }
 	[ "$(raftctl get k)" = good ]
 	for value in --ttl --help - -- @file; do
 		raftctl put k -- "$value" <<<input
-		raftctl put -- other "$value" <<<input
-		[[ $(raftctl get k) == "$value" && $(raftctl get other) == "$value" ]]
+		[ "$(raftctl get k)" = "$value" ]
 	done
+	raftctl put -- other --ttl
+	[ "$(raftctl get other)" = --ttl ]
+	raftctl put -- other - <<<input
+	[ "$(raftctl get other)" = input ]
 	raftctl put k - -- <<<input
 	[ "$(raftctl get k)" = input ]
 }

@@ -133,10 +133,10 @@ chordctl|chordctl -s unix:nosuch get a|chordctl get exit 69
 
 @test "a request creates a span in both the client and the daemon" {
 	serve raftd --dev
-	SHOAL_TRACE=1 raftctl -s "http://$at" put a 1
+	SHOAL_TRACE=1 raftctl -s "http://$at" cas a 0 1
 	wait_for 30 has_line 'raftd PUT'
 	tree
-	[ "$(tree)" = $'raftctl put ok\n  PUT 127.0.0.1 200\n    raftd PUT /v1/kv/ 200' ]
+	[ "$(tree)" = $'raftctl cas ok\n  PUT 127.0.0.1 200\n    raftd PUT /v1/kv/ 200' ]
 	span tree --json >json
 	[ "$(jq -c '[.resourceSpans[].resource.attributes[0].value[]]' json)" = '["span","raftd"]' ]
 	[ "$(attributes '.resourceSpans[].scopeSpans[].spans[] | select(.kind > 1)' <json |
