@@ -97,7 +97,7 @@ is_refused() {
 
 @test "shoal backup refuses HOST:PATH, even if a local directory has that name" {
 	run -78 shoal backup vault:shoal/a
-	[[ $output == *"REMOTE COPIES"*"'./vault:shoal/a'"* && ! -e vault:shoal ]]
+	[[ $output == *"REMOTE COPIES"*"put './' before"* && ! -e vault:shoal ]]
 	shoal backup ./vault:shoal
 	run -78 shoal backup vault:shoal
 }

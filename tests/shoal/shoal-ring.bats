@@ -62,6 +62,7 @@ teardown() { chordd_teardown; }
 	kill_nodes 2 3
 	use_node 1
 	wait_for 60 chordctl export --partial
+	wait_for 10 next_second "$complete"
 	run -74 shoal backup --keep 1 b
 	[ "$(echo b/*/*/chordd.jsonl)" = "$complete/chordd.jsonl" ]
 }

@@ -240,9 +240,9 @@ static void begin_backup(struct host_backup *b, const char *dir)
 	/* A colon in a time of day does not separate a host from a path. */
 	if (strchr(top, ':') != NULL && fnmatch("*[0-9]:[0-5][0-9]*", top, 0) != 0)
 		tool_dief(TOOL_CONFIG,
-		          "'%s' looks like HOST:PATH, but a backup needs a local directory; see "
-		          "REMOTE COPIES in shoal(1), or write './%s'",
-		          dir, dir);
+		          "'%.*s:...' looks like a remote location, but must be a local path; see "
+		          "REMOTE COPIES in shoal(1), or put './' before a local name",
+		          (int)strcspn(dir, ":"), dir);
 	if (generations_open(&b->g, dir, &e) < 0)
 		tool_fail(&e);
 	b->name = choose_backup_name(&b->g);
