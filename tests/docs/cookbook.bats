@@ -60,6 +60,15 @@ import_with() {
 	sh import
 }
 
+@test "the cookbook's CSV import refuses a row of units or totals" {
+	local rows
+	for rows in '-,EUR\n17,30' 'Total,30'; do
+		printf 'order,total\n%b\n' "$rows" >orders.csv
+		run -65 import_with orders.csv
+		[[ $output == *'row 1 has no order number'* && -z $(evlog read --all) ]]
+	done
+}
+
 @test "the cookbook's CSV import keeps every cell, with any line ends" {
 	local end head='order,a.b,c,d,e,f,g' row='007,1.10,0x1F,1e5,12345678901234567890123,{},é'
 	local want='{"order":"007","a.b":"1.10","c":"0x1F","d":"1e5",'

@@ -21,6 +21,8 @@ import_table() { # STREAM TEXT [SEPARATOR]
 	local text n=0
 	for text in 'order,total\n17,030\n18,1.50' \
 	    '\norder,total\n\n17,030\n \t\n,\n , \n18,1.50\n\n ' \
+	    '\xef\xbb\xbf,\norder,total\n,,\n17,030\n18,1.50\n' \
+	    '"order", "total"\n"17", "030"\n"18", "1.50"\n' \
 	    'order , total\n17, 030\n18, 1.50\n' \
 	    'order,total,,\r\n17,030,,\r\n\r\n18,1.50,,\r\n'; do
 		import_table "a$((++n))" "$text"
