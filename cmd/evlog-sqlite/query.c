@@ -42,16 +42,19 @@ static void find_only_sqlite_table(struct db *d, struct buf *name)
 
 /*
  * Appends SELECT * FROM t WHERE k1 IN(?,?) AND ... for the first `given` columns of the primary
- * key, sorted by name.  Returns the number of key columns.
+ * key.  A whole key is sorted by name, as in a model in files.  Returns the number of key columns.
  */
 static size_t put_select(struct db *d, struct span table, size_t given, struct buf *sql)
 {
-	sqlite3_stmt *s = db_prepare(d, "SELECT name FROM pragma_table_info(?1) WHERE pk>0 "
-	                                "ORDER BY name");
+	sqlite3_stmt *s =
+	    db_prepare(d, "WITH k AS (SELECT name, pk FROM pragma_table_info(?1) WHERE pk>0) "
+	                  "SELECT name FROM k "
+	                  "ORDER BY CASE WHEN (SELECT count(*) FROM k)>?2 THEN pk END, name");
 	struct buf order = {0};
 	size_t n = 0;
 
 	sqlite3_bind_text64(s, 1, table.p, table.len, SQLITE_STATIC, SQLITE_UTF8);
+	sqlite3_bind_int64(s, 2, (sqlite3_int64)given);
 	buf_add_str(sql, "SELECT * FROM ");
 	sql_put_name(sql, table.p, table.len);
 	for (; db_step(d, s, "read the table's primary key"); n++) {

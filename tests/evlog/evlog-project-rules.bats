@@ -41,6 +41,10 @@ into_files() { evlog project m -j p.jq --into file:m "$@"; }
 	check_leading_columns project
 }
 
+@test "a part of a key follows the order of the primary key" {
+	check_order_of_leading_columns
+}
+
 @test "the spellings of a number give one row" {
 	check_numbers project
 }

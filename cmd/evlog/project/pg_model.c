@@ -249,11 +249,14 @@ static int put_pg_select(struct pg_model *m, struct span table, size_t keys, str
 	struct pg_query q = {
 	    .sql = "select indrelid::regclass, quote_ident(attname) from pg_index, pg_attribute "
 		   "where indrelid = to_regclass($1) and indisprimary and attrelid = indrelid "
-		   "and attnum = any (indkey[0:indnkeyatts - 1]) order by attname"};
+		   "and attnum = any (indkey[0:indnkeyatts - 1]) order by "
+		   "case when indnkeyatts > $2::bigint then array_position(indkey, attnum) end, "
+		   "attname"};
 	int status = PROJECT_CONTINUE;
 	struct err e;
 
 	pg_add_text(&q, table);
+	pg_add_int(&q, (int64_t)keys);
 	if (pg_model_run(m, &q, &e) < 0) {
 		status = pg_model_report(&e);
 	} else if (pg_rows(&q) == 0) {

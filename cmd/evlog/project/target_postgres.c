@@ -33,6 +33,8 @@
 	"when 'pg_constraint'::regclass then pg_get_constraintdef(objid) "                       \
 	"when 'pg_trigger'::regclass then pg_get_triggerdef(objid) end), xmin from pg_depend "   \
 	"where refobjid = tab and deptype = 'a' and classid <> 'pg_policy'::regclass union all " \
+	"select format('replica identity %s of table %s', relreplident, t), xmin from pg_class " \
+	"where oid = tab and relreplident <> 'd' union all "                                     \
 	"select format('%s %I of table %s', kind, attname, t), xmin "                            \
 	"from pg_attribute, unnest('{column,NOT NULL on column}'::text[]) kind "                 \
 	"where attrelid = tab and attnum > 0 and not attisdropped "                              \

@@ -116,11 +116,19 @@ check_deferred_constraint() {
 # queried_keys KEY...: prints the sorted keys of the rows that a query finds.
 queried_keys() { evlog query m "$@" | jq -r '"\(.a[-4:]):\(.b):\(.c)"' | LC_ALL=C sort | xargs; }
 
+check_order_of_leading_columns() {
+	echo 'create table t (id int, tenant int, primary key (tenant, id))' >t.sql
+	printf '{"upsert":"t","key":{"tenant":%s,"id":%s}}\n' 1 2 1 3 2 1 | evlog append -q s -t T
+	project
+	[ "$(evlog query m 1 | jq -c '[.tenant, .id]' | sort | xargs)" = '[1,2] [1,3]' ]
+	[ "$(evlog query m 3 1 | jq -c '[.tenant, .id]')" = '[1,3]' ]
+}
+
 # check_leading_columns COMMAND...: the command runs the projection.
 check_leading_columns() {
 	local long
 	long=$(printf %0250d 0)
-	echo 'create table t (c text, b int, a text, primary key (c, b, a))' >t.sql
+	echo 'create table t (c text, b int, a text, primary key (a, b, c))' >t.sql
 	printf '{"upsert":"t","key":{"c":"%s","b":%s,"a":"%s"}}\n' x 1 acme y 1 acme x 12 acme \
 	    x 1 acme2 x 1 acme,1 x 1 7 x 1 "${long}1" x 2 "${long}1" x 3 "${long}2" |
 	    evlog append -q s -t T

@@ -34,6 +34,17 @@ model() { PGOPTIONS="-c search_path=$name" sql -c "$1"; }
 	check_objects_of_program
 }
 
+@test "a rebuild refuses to reset the replica identity that a publication relies on" {
+	upsert t a '{"n":1}'
+	project
+	model 'alter table t replica identity full'
+	echo 'create table other (k text primary key);' >>t.sql
+	run -78 project --rebuild
+	[[ $output == *'replica identity'* ]]
+	echo 'alter table t replica identity full;' >>t.sql
+	project --rebuild
+}
+
 @test "each kind of constraint is enforced, also in a rebuild" {
 	check_constraints
 }
@@ -44,6 +55,10 @@ model() { PGOPTIONS="-c search_path=$name" sql -c "$1"; }
 
 @test "query prints all rows whose key begins with the given columns" {
 	check_leading_columns project
+}
+
+@test "a part of a key follows the order of the primary key" {
+	check_order_of_leading_columns
 }
 
 @test "the spellings of a number give one row" {
