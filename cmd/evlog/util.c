@@ -81,8 +81,3 @@ bool text_contains(struct span text, const char *part)
 {
 	return text.len > 0 && memmem(text.p, text.len, part, strlen(part)) != NULL;
 }
-
-struct warning_store warning_store_of(struct evlog *s)
-{
-	return (struct warning_store){evlog_dir_path(s), evlog_uuid(s)};
-}

@@ -8,7 +8,6 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "evlog/store/remote.h"
-#include "tool/warn_once.h"
 
 /*
  * Prints the error and returns its exit status.  Use this instead of tool_fail() if the caller must
@@ -39,7 +38,5 @@ const char *require_cursor_name(const char *name);
 
 /* Returns the milliseconds until the deadline, rounded up, within the range 0 to max_ms. */
 int64_t poll_timeout_ms(int64_t deadline_ns, int64_t now_ns, int64_t max_ms);
-
-struct warning_store warning_store_of(struct evlog *s);
 
 #endif

@@ -123,6 +123,16 @@ consume_and_park() {
 	handled_are 1 2
 }
 
+@test "--parked keeps an event of a stream that was deleted and began again behind the cursor" {
+	add reused 1
+	consume_and_park 1
+	evlog rm -q reused
+	add reused 2
+	run -65 consume --parked
+	[[ $output == *"'reused' stays parked: the stream was deleted"* ]]
+	handled_are
+}
+
 @test "a parked deletion is retried, unless the stream has a later event that was handled" {
 	for stream in soft hard reused; do add $stream 1; done
 	consume

@@ -172,7 +172,7 @@ acked 5,ended 65" ]
 }
 
 @test "if the command exits 65, each event of the batch is parked with the reason and stderr" {
-	fill a 1 2
+	fill b 1 2
 	evlog append b -q -t Paid <<<3
 	echo 'echo "bad \"thing\"" >&2; exit 65' >refuse
 	run -65 --separate-stderr evlog consume mail -n 3 -- sh refuse

@@ -36,6 +36,23 @@ no_reader_gets_erased_data() {
 	store_contains secret
 }
 
+@test "compaction erases a stream although a consumer and a projection have not read it" {
+	run evlog consume late 'user-*' -- false
+	echo empty >p.jq
+	run evlog project typo -j p.jq --into file:no/dir
+	[ "$(evlog cursor ls | wc -l)" -eq 2 ]
+	evlog rm -q --hard user-1
+	evlog compact
+	run ! store_contains secret
+	prints_only_public consume late 'user-*' -- cat
+}
+
+@test "the parked record of another stream in the batch does not quote erased data" {
+	run -65 evlog consume c 'user-*' -n 9 -- sh -c 'cat >&2; exit 65'
+	evlog rm -q --hard user-1
+	prints_only_public export
+}
+
 @test "no reader gets erased events that are far from their deletion" {
 	fill other 1 70000 10000
 	evlog rm -q --hard user-1

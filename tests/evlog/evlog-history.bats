@@ -45,6 +45,49 @@ refuses_cut_stream() {
 	[ "$(count a-1)" -eq 1 ]
 }
 
+@test "a rebuild keeps the old model if a stream is cut while the rebuild runs" {
+	add a-1 -400 500
+	project sum.jq
+	mkdir stub
+	cat >stub/jq <<-END
+		#!/bin/sh
+		while IFS= read -r line; do
+			case \$line in *'"a-1"'*) evlog retain 'a-*' --max-count 1 >&2 ;; esac
+			printf '%s\n' "\$line"
+		done | $(type -P jq) "\$@"
+	END
+	chmod +x stub/jq
+	PATH=$PWD/stub:$PATH run -78 project sum.jq --rebuild
+	[[ $output == *"'a-1'"*'def partial: true;'* ]]
+	[ "$(evlog query sum a-1 | jq .sum)" = 100 ]
+}
+
+@test "a model never continues without events that compaction has removed" {
+	add a-1 1
+	project sum.jq
+	add a-1 2 4 8
+	evlog retain 'a-*' --max-count 1
+	evlog compact --force
+	project sum.jq
+	[ "$(evlog query sum a-1 | jq .sum)" = 15 ]
+	add a-1 16 32
+	evlog cursor rm sum
+	evlog compact
+	run -78 project sum.jq
+}
+
+@test "a rebuild does not apply the rest of a stream that was cut and then deleted" {
+	add a-1 1 2 4
+	evlog retain 'a-*' --max-count 2
+	evlog compact
+	evlog rm -q a-1
+	run -78 project sum.jq --rebuild
+	evlog cursor rm sum
+	evlog compact
+	project sum.jq --rebuild
+	run -1 evlog query sum a-1
+}
+
 @test "a stream is whole again if its rule is removed before compaction" {
 	add a-1 -400 500
 	evlog retain a-1 --max-age 1ms

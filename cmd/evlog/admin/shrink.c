@@ -289,7 +289,7 @@ static int report_kept_events(const struct compact_held *h, void *arg, struct er
 	(void)e;
 	if (h->reason == HELD_BY_CURSOR)
 		tool_warn("consumer '%s' is at %020ju: %ju events (%ju bytes) that it has not seen "
-		          "stay; --force removes them",
+		          "stay; let it catch up, or remove its cursor",
 		          h->cursor, (uintmax_t)h->sequence, events, bytes);
 	else
 		tool_warn(

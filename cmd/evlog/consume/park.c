@@ -114,6 +114,10 @@ int park_events(struct evlog *s, const struct park *p, const struct feed_batch *
 	struct err ignored;
 	int r;
 
+	/* The record of one stream must not quote another stream, which may be erased later. */
+	for (size_t i = from + 1; i < from + count; i++)
+		if (!span_is(feed_stream(b, i), feed_stream(b, from)))
+			k.err.len = 0;
 	snprintf(k.stream, sizeof(k.stream), PARK_PREFIX "%s", p->name);
 	if (k.commit == NULL)
 		return err_set(e, ENOMEM, "out of memory");

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "base/text.h"
+#include "evlog/read/removed.h"
 #include "evlog/write/append.h"
 #include "os/clock.h"
 #include "park.h"
@@ -44,6 +45,8 @@ struct parked_event {
 struct stream_progress {
 	bool is_deleted, is_erased;
 	uint32_t handled; /* No event with a higher version has been handled. */
+	uint32_t
+	    restart; /* The version with which the stream began again after a deletion, or 0. */
 };
 
 /* Sorts by stream, and within a stream from the newest event to the oldest. */
@@ -59,6 +62,7 @@ static int read_stream_progress(struct evlog *s, const char *stream, uint64_t po
                                 struct stream_progress *ret, struct err *e)
 {
 	struct frame head;
+	uint32_t first;
 	int found = evlog_stream_head(s, span_str(stream), evlog_durable(s), &head, e);
 
 	/* The consumer may have handled a deletion, even if the stream exists again. */
@@ -67,7 +71,13 @@ static int read_stream_progress(struct evlog *s, const char *stream, uint64_t po
 	*ret = (struct stream_progress){.is_deleted = found <= 0,
 	                                .is_erased = found < 0 && e->code == EVLOG_DELETED,
 	                                .handled = found > 0 ? head.version : 0};
-	return found < 0 && !ret->is_erased ? -1 : 0;
+	if (found <= 0)
+		return found < 0 && !ret->is_erased ? -1 : 0;
+	found = evlog_first_version(s, span_str(stream), evlog_durable(s), &first, e);
+	if (found > 0 &&
+	    (found = evlog_is_stream_cut(s, span_str(stream), first, evlog_durable(s), e)) == 0)
+		ret->restart = first;
+	return found < 0 ? -1 : 0;
 }
 
 /*
@@ -81,7 +91,7 @@ static const char *find_obstacle(const struct parked_event *ev, struct stream_pr
 		return "the stream was deleted permanently; 'evlog compact' removes the event";
 	if (force || (stream->is_deleted && ev->is_deletion))
 		return NULL;
-	if (stream->is_deleted)
+	if (stream->is_deleted || (ev->version < stream->restart && !ev->is_deletion))
 		return "the stream was deleted; add --force to deliver the event";
 	if (ev->version < stream->handled)
 		return "a later event of the stream has been handled; add --force to deliver it";

@@ -280,11 +280,8 @@ static void close_command_handler(struct handle *h)
 {
 	struct err e;
 
-	/*
-	 * A failure here is only a warning: the events are durable, and the index can be rebuilt.
-	 */
-	if (evlog_maintain_index(h->s, &e) < 0)
-		tool_warn("the index was not merged: %s", e.msg);
+	/* An index that is not merged is still correct, and the next merge includes its runs. */
+	(void)evlog_maintain_index(h->s, &e);
 	fold_close(&h->fold);
 	fold_spec_done(&h->spec);
 	handled_done(&h->handled);

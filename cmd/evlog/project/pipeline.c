@@ -264,6 +264,9 @@ static int publish_rebuilt_model(struct project *p)
 {
 	int status = skip_checkpoint_past_unselected(p);
 
+	/* No cursor has kept the events from a compaction during the rebuild. */
+	if (status == PROJECT_CONTINUE)
+		status = rebuild_require_whole_streams(p);
 	if (status == PROJECT_CONTINUE)
 		status = project_check_lease(p);
 	if (status == PROJECT_CONTINUE)

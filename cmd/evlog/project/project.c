@@ -489,9 +489,9 @@ static int update_read_model(struct project *p, bool is_new)
 	const uint64_t reached = cursor_state(p->cursor)->sequence;
 	int status = open_model(p, is_new);
 
-	/* A model that was restored from a copy misses compacted events too. */
+	/* No cursor has kept the events for a model that was restored, or has lost its cursor. */
 	if (status == PROJECT_CONTINUE &&
-	    (p->checkpoint.sequence == 0 || p->checkpoint.sequence < reached))
+	    (p->checkpoint.sequence == 0 || p->checkpoint.sequence < reached || reached == 0))
 		status = rebuild_require_whole_streams(p);
 	if (status == PROJECT_CONTINUE && !p->rebuild)
 		status = project_register_model(p);

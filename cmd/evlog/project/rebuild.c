@@ -25,7 +25,8 @@ int rebuild_require_whole_streams(const struct project *p)
 		return r < 0 ? report_error_status(&e) : PROJECT_CONTINUE;
 	tool_warn(
 	    "%s: cannot build the model, because the first events of '%s' have expired; begin "
-	    "'%s' with 'def partial: true;' if the remaining events are enough",
+	    "'%s' with 'def partial: true;' if the remaining events are enough, or run "
+	    "'evlog compact' if the stream was deleted",
 	    p->name, stream, p->map.file);
 	return TOOL_CONFIG;
 }

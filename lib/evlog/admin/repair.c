@@ -438,9 +438,8 @@ static int remove_index(struct evlog *s, struct err *e)
  */
 static int lock_for_repair(struct evlog *s, struct err *e)
 {
-	if (!s->writable || s->ctl_private)
-		return err_set(e, EVLOG_READ_ONLY, "the store cannot be written by this user");
-	if (store_wait_lock(s, LOCK_WRITER, s->lock_timeout_ms, e) < 0)
+	if (store_check_writable(s, e) < 0 ||
+	    store_wait_lock(s, LOCK_WRITER, s->lock_timeout_ms, e) < 0)
 		return -1;
 	s->locked = true;
 	/* Keep other processes from merging index runs while the log is being changed. */

@@ -85,26 +85,41 @@ static int lacks_later_events(struct cut_search *c, struct frame *f, struct err 
 	return c->after == 0 || (f->prev != 0 ? f->prev : f->seq - 1) > c->after;
 }
 
-static int stop_at_cut_stream(const struct frame *head, void *arg, struct err *e)
+/* Until the next compaction, a rebuild would apply the rest of a stream that was cut and deleted. */
+static int is_deleted_fragment(struct cut_search *c, struct frame *head, struct err *e)
+{
+	int r = c->after == CUT_INCLUDES_HIDDEN && c->has_removed && !frame_is_hard_delete(head);
+
+	if (r > 0)
+		r = rules_ever_selected(c->s, head->stream, e);
+	return r > 0 ? lacks_later_events(&(struct cut_search){.s = c->s}, head, e) : r;
+}
+
+static int is_live_stream_cut(struct cut_search *c, struct frame *head, struct err *e)
+{
+	const struct span stream = head->stream;
+	uint32_t first;
+	int r = c->has_removed ? 1 : rules_ever_selected(c->s, stream, e);
+
+	if (r > 0 && c->after != CUT_INCLUDES_HIDDEN)
+		r = lacks_later_events(c, head, e);
+	if (r > 0)
+		r = evlog_first_version(c->s, stream, c->end, &first, e);
+	return r > 0 ? evlog_is_stream_cut(c->s, stream, first, c->end, e) : r;
+}
+
+static int stop_at_cut_stream(const struct frame *head, uint64_t key, void *arg, struct err *e)
 {
 	struct cut_search *c = arg;
-	const struct span stream = {c->name, head->stream.len};
 	struct frame f = *head;
-	uint32_t first;
-	int r = 1;
+	int r;
 
+	(void)key;
 	if (head->version == 0 || !evlog_selector_matches(c->selector, head->stream))
 		return 0;
 	snprintf(c->name, FRAME_NAME_MAX + 1, "%.*s", (int)head->stream.len, head->stream.p);
-	f.stream = stream;
-	if (!c->has_removed)
-		r = rules_ever_selected(c->s, stream, e);
-	if (r > 0 && c->after != CUT_INCLUDES_HIDDEN)
-		r = lacks_later_events(c, &f, e);
-	if (r > 0)
-		r = evlog_first_version(c->s, stream, c->end, &first, e);
-	if (r > 0)
-		r = evlog_is_stream_cut(c->s, stream, first, c->end, e);
+	f.stream.p = c->name;
+	r = f.kind == FRAME_DELETED ? is_deleted_fragment(c, &f, e) : is_live_stream_cut(c, &f, e);
 	if (r <= 0)
 		c->name[0] = '\0';
 	/* The reader of the events reports damage, and may have been told to skip it. */
@@ -121,7 +136,7 @@ int evlog_find_cut_stream(struct evlog *s, struct span selector, uint64_t after,
 	c.has_removed = reader->has_removed == NULL || reader->has_removed(s, e) != 0;
 	if (!c.has_removed && (after != CUT_INCLUDES_HIDDEN || rules_count(s, c.end, e) == 0))
 		return 0;
-	if (evlog_each_stream(s, c.end, stop_at_cut_stream, &c, e) < 0 && e->code != EVLOG_DAMAGED)
+	if (reader->each_head(s, c.end, stop_at_cut_stream, &c, e) < 0 && e->code != EVLOG_DAMAGED)
 		return -1;
 	return ret_name[0] != '\0';
 }

@@ -77,7 +77,7 @@ static int note_parked_stream(struct compact_plan *p, struct span name, struct e
 
 /*
  * The newest event of the log stays, because it determines the next sequence.  With `force`, the
- * cursors are unknown, and a consumer must not miss a deletion.
+ * consumers are unknown, and a consumer must not miss a deletion.
  */
 static bool is_disposable_deletion(const struct compact_plan *p, const struct frame *head)
 {
@@ -172,9 +172,13 @@ static int add_cursor_holder(const struct cursor_id *id, const struct cursor_sta
                              bool held, void *arg, struct err *e)
 {
 	struct compact_plan *p = arg;
-	struct cursor_holder *v = reallocarray(p->holders, p->holder_count + 1, sizeof(*v));
+	struct cursor_holder *v;
 
 	(void)held;
+	/* A projection would silently compute its model without the removed events. */
+	if (p->force && (state == NULL || state->program[0] == '\0' || state->program[0] == '-'))
+		return 0;
+	v = reallocarray(p->holders, p->holder_count + 1, sizeof(*v));
 	if (v == NULL)
 		return no_memory(e);
 	p->holders = v;
@@ -262,12 +266,12 @@ static int find_parked(struct compact_plan *p, struct err *e)
 
 /*
  * Sets c->hold to the highest sequence that may be removed from the stream, given parked
- * events and all cursors that select the stream.
+ * events and all cursors that select the stream.  No reader gets erased events, so they need not wait.
  */
 static void compute_cut_hold(struct compact_plan *p, struct stream_cut *c)
 {
 	c->hold = c->parked > 0 ? c->parked - 1 : UINT64_MAX;
-	for (size_t i = 0; i < p->holder_count; i++)
+	for (size_t i = 0; i < p->holder_count && !c->is_erased; i++)
 		if (holder_selects(&p->holders[i], cut_stream_name(p, c)) &&
 		    p->holders[i].held.sequence < c->hold)
 			c->hold = p->holders[i].held.sequence;
@@ -303,8 +307,7 @@ int compact_plan_make(struct compact_plan *p, struct err *e)
 
 	p->for_parking.reason = HELD_BY_PARKING;
 	p->end = evlog_durable(s);
-	if ((!p->force && cursor_each(s, add_cursor_holder, p, e) < 0) ||
-	    add_absent_member_holders(p, e) < 0 ||
+	if (cursor_each(s, add_cursor_holder, p, e) < 0 || add_absent_member_holders(p, e) < 0 ||
 	    s->backend->reader->each_head(s, p->end, add_stream_cut, p, e) < 0 ||
 	    compaction_of(s)->resolve_cuts(p, e) < 0 || build_cut_table(p, e) < 0 ||
 	    (!p->force && p->count > 0 && find_parked(p, e) < 0))

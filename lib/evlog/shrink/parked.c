@@ -104,20 +104,12 @@ static uint64_t hash_quoted_text(const struct park_record *r)
 static int is_of_erased_event(struct evlog *s, const struct park_record *record, struct err *e)
 {
 	struct buf name = {0};
-	struct frame f;
 	int r = json_unescape(&name, record->stream.p, record->stream.len, e);
 
 	if (r >= 0)
 		r = name.len == 0 ? 0 : stream_is_erased(s, buf_span(&name), e);
 	buf_done(&name);
-	if (r <= 0)
-		return r;
-	/*
-	 * Mask the record only if the event is really gone.  It may still be kept for another
-	 * consumer.
-	 */
-	r = compaction_of(s)->read_header(s, record->event, &f, e);
-	return r < 0 ? -1 : r == 0;
+	return r;
 }
 
 /* Lists the quotation of each record in `all`, and those that must be masked in `erased`. */

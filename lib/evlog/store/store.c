@@ -260,7 +260,7 @@ static int lock_and_recover(struct evlog *s, struct err *e)
 	return r;
 }
 
-int store_lock(struct evlog *s, struct err *e)
+int store_check_writable(const struct evlog *s, struct err *e)
 {
 	if (s->writable && s->ctl_private && s->why_private.code != 0) {
 		*e = s->why_private;
@@ -270,7 +270,13 @@ int store_lock(struct evlog *s, struct err *e)
 		return err_set(e, EVLOG_READ_ONLY,
 		               "the store cannot be written by this user or in its "
 		               "present state");
-	if (store_wait_lock(s, LOCK_WRITER, s->lock_timeout_ms, e) < 0)
+	return 0;
+}
+
+int store_lock(struct evlog *s, struct err *e)
+{
+	if (store_check_writable(s, e) < 0 ||
+	    store_wait_lock(s, LOCK_WRITER, s->lock_timeout_ms, e) < 0)
 		return -1;
 	s->locked = true;
 	segments_drop_replaced(s);

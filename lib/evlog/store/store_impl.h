@@ -247,6 +247,8 @@ static inline void store_progress(const struct evlog *s, uint64_t done)
  * is read-only, poisoned or damaged.
  */
 int store_lock(struct evlog *s, struct err *e);
+/* Fails, with the cause, if this handle cannot write to the store. */
+int store_check_writable(const struct evlog *s, struct err *e);
 void store_unlock(struct evlog *s);
 /*
  * Opens the active segment and the tables that the control page now names.  Mappings of sealed

@@ -70,7 +70,7 @@ static int decide(char **argv)
 	from = strtoul(n + 4, NULL, 10);
 	crash_nap_us(from * 7919 % 5000);
 	if (count == 9)
-		return 1;
+		return 13;
 	for (unsigned long i = 0; i < count; i++)
 		printf("{\"type\":\"Counted\",\"data\":{\"from\":%lu,\"by\":\"%s\"}}\n", from + i,
 		       argv[1]);
