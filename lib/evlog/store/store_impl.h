@@ -110,9 +110,11 @@ struct rules {
 
 /* The permanent deletions that a handle has found, including all from after + 1 to last. */
 struct erasures {
+	unsigned lookups;    /* Number of events that were checked without a search. */
 	struct seqs streams; /* The sorted hashes of the names of their streams. */
 	uint64_t after, last;
 	bool may_exist;
+	bool filter[1024]; /* Indexed by a cheap hash of the name.  False rules a stream out. */
 	struct buf masked; /* The data of the last parked record that was masked. */
 };
 
