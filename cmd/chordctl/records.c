@@ -139,7 +139,10 @@ int chordctl_put(struct opts *o)
 	opts_need(o, 1, 2, "NAME");
 	if (*o->operands[0] == '\0')
 		tool_usage("the name is empty");
-	/* The value is optional, so a mistyped option would otherwise be stored instead of the input. */
+	/*
+	 * The value is optional, so a mistyped option would otherwise be stored instead of the
+	 * input.
+	 */
 	if (o->operand_count == 2 && *o->operands[1] == '-' && !opts_value_is_literal(o) &&
 	    spelling_similar_option(o->verb, o->spec->options, o->operands[1]) != NULL)
 		spelling_refuse_option(o->verb, o->spec->options, o->operands[1], o->operands[1]);

@@ -37,7 +37,9 @@
 #define LABEL_LEN       (sizeof(LABEL) - 1)
 #define CLUSTER_ID_LEN  16
 
-/* Concurrent saves take turns.  The wait is limited, because flock(1) may hold the directory too. */
+/*
+ * Concurrent saves take turns.  The wait is limited, because flock(1) may hold the directory too.
+ */
 #define SAVE_LOCK_MS 2000
 
 const struct opt snapshot_options[] = {
@@ -297,7 +299,10 @@ static void save_backup(struct daemon_client *st, const char *path, uint64_t kee
 	download_backup(&s);
 	finish_backup_verifier(&s);
 	if (!s.file.is_direct) {
-		/* The lock lasts until the exit.  Some network file systems cannot lock a directory. */
+		/*
+		 * The lock lasts until the exit.  Some network file systems cannot lock a
+		 * directory.
+		 */
 		(void)file_lock(s.file.dir, FILE_FLOCK, FILE_LOCK_EXCLUSIVE, SAVE_LOCK_MS, &e);
 		/* The first pass may refuse the save, and must come before any file is renamed. */
 		check_replaced_files(&s, false);

@@ -251,9 +251,9 @@ int opts_value_position(const struct opts *o);
 /* Returns true if the value follows "--", so that it has no special meaning. */
 bool opts_value_is_literal(const struct opts *o);
 /*
- * Returns the value operand, or all of stdin if that operand is absent or is a "-" that does not directly follow "--".
- * Exits with status 65 if stdin is empty or has more than `max` bytes.  The result is borrowed from
- * the operand or from *storage.
+ * Returns the value operand, or all of stdin if that operand is absent or is a "-" that does not
+ * directly follow "--".  Exits with status 65 if stdin is empty or has more than `max` bytes.  The
+ * result is borrowed from the operand or from *storage.
  */
 struct span opts_value(const struct opts *o, size_t max, struct buf *storage);
 

@@ -255,7 +255,8 @@ void replicator_inherit_loss(struct replicator *k, const struct chord_loss *loss
 		return;
 	/*
 	 * This node was among the failed nodes.  If it follows the arc, it was a holder, and
-	 * its notice makes the successors withdraw the loss.  A node that had failed earlier has only outdated copies.
+	 * its notice makes the successors withdraw the loss.  A node that had failed earlier has
+	 * only outdated copies.
 	 */
 	if (!is_new && chord_owns(&loss->arc.from, &loss->owner, me) &&
 	    stale_was_running_at(&k->node->stale, loss->time >> CHORD_COUNTER_BITS)) {

@@ -33,7 +33,10 @@ void stale_close(struct stale_check *s);
 /* Updates the roster.  Returns true if a missing neighbour has returned. */
 bool stale_update_roster(struct stale_check *s);
 
-/* Returns false if this node was certainly down at that time.  The result is exact to about a minute. */
+/*
+ * Returns false if this node was certainly down at that time.  The result is exact to about a
+ * minute.
+ */
 bool stale_was_running_at(const struct stale_check *s, uint64_t time_ms);
 
 /* Records that this node has stored a deletion, which the absent neighbours have missed. */

@@ -121,7 +121,10 @@ static int hide_erased_data(struct evlog *s, struct frame *f, struct err *e)
 	return parked_mask_if(f, is_erased_stream, s, &s->erasures.masked, e) < 0 ? -1 : 1;
 }
 
-/* Returns true if a lookup shows that the event is not erased.  This invalidates evlog_get()'s frame. */
+/*
+ * Returns true if a lookup shows that the event is not erased.  This invalidates evlog_get()'s
+ * frame.
+ */
 static bool is_known_unerased(struct evlog *s, const struct frame *f)
 {
 	char name[FRAME_NAME_MAX];

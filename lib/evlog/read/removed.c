@@ -85,7 +85,9 @@ static int lacks_later_events(struct cut_search *c, struct frame *f, struct err 
 	return c->after == 0 || (f->prev != 0 ? f->prev : f->seq - 1) > c->after;
 }
 
-/* Until the next compaction, a rebuild would apply the rest of a stream that was cut and deleted. */
+/*
+ * Until the next compaction, a rebuild would apply the rest of a stream that was cut and deleted.
+ */
 static int is_deleted_fragment(struct cut_search *c, struct frame *head, struct err *e)
 {
 	int r = c->after == CUT_INCLUDES_HIDDEN && c->has_removed && !frame_is_hard_delete(head);

@@ -266,7 +266,8 @@ static int find_parked(struct compact_plan *p, struct err *e)
 
 /*
  * Sets c->hold to the highest sequence that may be removed from the stream, given parked
- * events and all cursors that select the stream.  No reader gets erased events, so they need not wait.
+ * events and all cursors that select the stream.  No reader gets erased events, so they need not
+ * wait.
  */
 static void compute_cut_hold(struct compact_plan *p, struct stream_cut *c)
 {

@@ -76,9 +76,9 @@ struct compact_hooks {
  * Compacts the log while it is in use.  Only one compaction runs at a time; waiting for another can
  * fail with ETIMEDOUT, as for the writer lock.  Each segment is replaced atomically and durably
  * before the next is started, so an interruption leaves the store consistent.  If the active
- * segment has events to remove, it is sealed first.  `force` also removes hidden events that consumers
- * still need, but not those of projections.  Needs free disk space for one segment.  *ret counts the completed work, even after
- * an error.
+ * segment has events to remove, it is sealed first.  `force` also removes hidden events that
+ * consumers still need, but not those of projections.  Needs free disk space for one segment.  *ret
+ * counts the completed work, even after an error.
  *
  * A store in PostgreSQL has no segments, so part() is not called, and compactions may overlap.
  */

@@ -48,7 +48,8 @@ rows() { app <<<"select string_agg(concat_ws(':', stream, version, data), ' ' or
 	END
 	[ "$(app <<<'select min(seq) from marks')" -eq 2 ]
 	evlog rm old
-	evlog compact --force
+	evlog cursor rm last
+	evlog compact
 	[ "$(app <<<'select removed from store')" -eq 2 ]
 }
 
