@@ -142,7 +142,7 @@ has_saved_all_successors() {
 	replies_are new
 }
 
-@test "a holder that had failed long before the loss does not end it with its old copies" {
+@test "a holder that had failed before the loss does not end it with its old copies" {
 	local early=${holders[1]}
 	kill_nodes "$early"
 	wait_for_ring -q --forget
@@ -150,7 +150,6 @@ has_saved_all_successors() {
 	wait_for_ring -q
 	kill_nodes "${holders[0]}" "${holders[2]}" "${survivors[0]}"
 	wait_for 60 reports_loss
-	sed -i "s/^synced .*/synced $(((EPOCHSECONDS - 600) * 1000))/" "d$early/ring-history"
 	start_node "$early"
 	use_all
 	wait_for 60 has_only_loss
@@ -158,6 +157,20 @@ has_saved_all_successors() {
 	records newer | chordctl import --lost
 	wait_for_ring -q --forget
 	replies_are newer
+}
+
+@test "an owner that had failed long before the loss does not serve its old copies" {
+	kill_nodes "${holders[0]}"
+	wait_for_ring -q --forget
+	records newer | chordctl import
+	wait_for_ring -q
+	kill_nodes "${holders[@]:1}" "${survivors[0]}"
+	wait_for 60 reports_loss
+	sed -i "s/^synced .*/synced $(((EPOCHSECONDS - 600) * 1000))/" "d${holders[0]}/ring-history"
+	start_node "${holders[0]}"
+	use_all
+	wait_for 60 has_only_loss
+	replies_are 503
 }
 
 @test "a holder that returns after check --forget wins over the backup, even if it fails again" {

@@ -105,7 +105,6 @@ void holder_serve(struct ring_node *n, const struct ring_rpc_caller *from,
 		break;
 	case CHORD_REQ_HOLD:
 		replicator_set_arc_complete(&n->replicator, &a->arc, a->complete);
-		replicator_withdraw_losses(&n->replicator, &a->arc.to);
 		if (a->complete)
 			outdated_trust_arc(n, &a->arc);
 		break;
@@ -114,7 +113,7 @@ void holder_serve(struct ring_node *n, const struct ring_rpc_caller *from,
 		break;
 	case CHORD_REQ_LOSS:
 		replicator_inherit_loss(&n->replicator,
-		                        &(struct chord_loss){a->arc, a->id, a->time});
+		                        &(struct chord_loss){a->arc, a->id, a->time, a->holder});
 		break;
 	case CHORD_REQ_DISCARD:
 		if (!ring_owns_key(&n->ring, &a->id))

@@ -133,7 +133,13 @@ static void save_losses(const struct replicator *k)
 
 static void record_lost_arc(struct replicator *k, const struct chord_arc *arc)
 {
-	chord_losses_add(&k->losses, &(struct chord_loss){*arc, k->gained.to, k->changed_time});
+	struct chord_loss loss = {.arc = *arc, .owner = k->gained.to, .time = k->changed_time};
+
+	/* The failed predecessor's own arc began at the holder before it. */
+	for (size_t i = 0; i < k->complete_arcs.count; i++)
+		if (chord_id_equal(&k->complete_arcs.note[i].arc.to, &loss.owner))
+			loss.holder = k->complete_arcs.note[i].arc.from;
+	chord_losses_add(&k->losses, &loss);
 	log_arc(k, LOG_ERROR, "all nodes that held the records of an arc failed at once", arc);
 	save_losses(k);
 }
@@ -184,19 +190,21 @@ bool replicator_is_neighbour(const struct chord_view *v, const struct chord_id *
 	return found;
 }
 
-/*
- * A node keeps its id together with its records.  They are therefore available again when either
- * the arc's former owner or the node that held the last copy is running.  Returns true if the list
- * has changed.
- */
+/* A node keeps its id together with its records, so they return with any of these nodes. */
+static bool had_lost_records(const struct chord_loss *loss, const struct chord_id *id)
+{
+	return chord_id_equal(id, &loss->arc.to) || chord_id_equal(id, &loss->holder) ||
+	       chord_id_equal(id, &loss->owner);
+}
+
+/* Returns true if the list has changed. */
 static bool withdraw_losses_of_node(const struct replicator *k, struct chord_losses *l,
                                     const struct chord_id *id)
 {
 	const size_t count = l->count;
 
 	for (size_t i = count; i-- > 0;) {
-		if (!chord_id_equal(id, &l->loss[i].owner) &&
-		    !chord_id_equal(id, &l->loss[i].arc.to))
+		if (!had_lost_records(&l->loss[i], id))
 			continue;
 		log_arc(k, LOG_INFO, "the owner of an arc that seemed lost is reachable again",
 		        &l->loss[i].arc);
@@ -218,8 +226,11 @@ void replicator_withdraw_losses(struct replicator *k, const struct chord_id *id)
 static void send_loss(struct replicator *k, const struct chord_peer *to,
                       const struct chord_loss *loss)
 {
-	struct chord_request a = {
-	    .type = CHORD_REQ_LOSS, .arc = loss->arc, .id = loss->owner, .time = loss->time};
+	struct chord_request a = {.type = CHORD_REQ_LOSS,
+	                          .arc = loss->arc,
+	                          .id = loss->owner,
+	                          .time = loss->time,
+	                          .holder = loss->holder};
 
 	ring_rpc_notify(k->node, to, &a);
 	/* During an upgrade, the recipient may understand only the form without a time. */
@@ -249,21 +260,19 @@ void replicator_inherit_loss(struct replicator *k, const struct chord_loss *loss
 	const bool is_new = !k->was_ever_settled && k->node->cfg.dir->found == HAS_NOTHING;
 	const struct chord_losses forgotten = replicator_forgotten_arcs(k);
 	const struct chord_id *me = &k->node->cfg.self.id;
-	const struct chord_request recovery = {.type = CHORD_REQ_HOLD, .arc = loss->arc};
+	const uint64_t loss_ms = loss->time >> CHORD_COUNTER_BITS;
 
-	if (has_loss(&k->losses, loss) || has_loss(&forgotten, loss))
+	if (has_loss(&k->losses, loss) || has_loss(&forgotten, loss) || had_lost_records(loss, me))
 		return;
 	/*
-	 * This node was among the failed nodes.  If it follows the arc, it was a holder, and
-	 * its notice makes the successors withdraw the loss.  A node that had failed earlier has
-	 * only outdated copies.
+	 * The loss does not name all nodes that have failed together, or were only cut off.  A node
+	 * that had failed earlier must adopt it, because its copies are outdated.
 	 */
 	if (!is_new && chord_owns(&loss->arc.from, &loss->owner, me) &&
-	    stale_was_running_at(&k->node->stale, loss->time >> CHORD_COUNTER_BITS)) {
-		if (!chord_arc_contains(&loss->arc, me))
-			ring_rpc_notify_successors(k->node, &recovery);
+	    (stale_has_run_since(&k->node->stale, loss_ms) ||
+	     (chord_arc_contains(&loss->arc, me) &&
+	      stale_may_have_run_at(&k->node->stale, loss_ms))))
 		return;
-	}
 	chord_losses_add(&k->losses, loss);
 	save_losses(k);
 	replicator_neighbours_changed(k);

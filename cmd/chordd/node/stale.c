@@ -110,15 +110,18 @@ static void on_history_tick(struct alarm *a)
 	alarms_set(&s->node->alarms, &s->tick, alarms_now() + TICK_NS);
 }
 
-bool stale_was_running_at(const struct stale_check *s, uint64_t time_ms)
+bool stale_has_run_since(const struct stale_check *s, uint64_t time_ms)
 {
-	const struct ring_node *n = s->node;
-	const uint64_t started_ms =
-	    ring_node_wall_ms() - (alarms_now() - n->ring.opened) / CLOCK_NS_PER_MS;
-	const uint64_t stopped_ms = n->cfg.dir->history.synced_ms;
+	const uint64_t uptime_ms = (alarms_now() - s->node->ring.opened) / CLOCK_NS_PER_MS;
 
-	return started_ms < time_ms || stopped_ms == 0 ||
-	       stopped_ms + SAVE_MS + NOTICE_MS >= time_ms;
+	return time_ms == 0 || time_ms + uptime_ms > ring_node_wall_ms();
+}
+
+bool stale_may_have_run_at(const struct stale_check *s, uint64_t time_ms)
+{
+	const uint64_t stopped_ms = s->node->cfg.dir->history.synced_ms;
+
+	return stopped_ms == 0 || stopped_ms + SAVE_MS + NOTICE_MS >= time_ms;
 }
 
 void stale_note_deletion(struct stale_check *s, uint64_t deleted_ms)

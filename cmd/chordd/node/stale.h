@@ -33,11 +33,10 @@ void stale_close(struct stale_check *s);
 /* Updates the roster.  Returns true if a missing neighbour has returned. */
 bool stale_update_roster(struct stale_check *s);
 
-/*
- * Returns false if this node was certainly down at that time.  The result is exact to about a
- * minute.
- */
-bool stale_was_running_at(const struct stale_check *s, uint64_t time_ms);
+/* Returns true if this process was running at that time, or if the time is 0. */
+bool stale_has_run_since(const struct stale_check *s, uint64_t time_ms);
+/* Returns false if the node's previous process had stopped more than 90 seconds earlier. */
+bool stale_may_have_run_at(const struct stale_check *s, uint64_t time_ms);
 
 /* Records that this node has stored a deletion, which the absent neighbours have missed. */
 void stale_note_deletion(struct stale_check *s, uint64_t deleted_ms);

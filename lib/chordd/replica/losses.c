@@ -7,10 +7,9 @@
 
 static const char head[] = "chordd-lost 2\n", untimed_head[] = "chordd-lost 1\n";
 
-#define HEAD_LEN (sizeof(head) - 1)
-#define IDS      3
-#define IDS_LEN  ((size_t)IDS * (CHORD_ID_TEXT + 1))
-#define TIME_LEN 16
+#define HEAD_LEN       (sizeof(head) - 1)
+#define ID_LEN_IN_LINE ((size_t)CHORD_ID_TEXT + 1)
+#define TIME_LEN       16
 
 void chord_losses_add(struct chord_losses *l, const struct chord_loss *loss)
 {
@@ -65,18 +64,20 @@ void chord_losses_encode(struct buf *b, const struct chord_losses *l)
 		append_hex_id(b, &l->loss[i].arc.from);
 		append_hex_id(b, &l->loss[i].arc.to);
 		append_hex_id(b, &l->loss[i].owner);
+		append_hex_id(b, &l->loss[i].holder);
 		buf_printf(b, "%016jx\n", (uintmax_t)l->loss[i].time);
 	}
 }
 
 static bool parse_loss_line(const char *p, bool has_time, struct chord_loss *ret)
 {
-	struct chord_id *const to[IDS] = {&ret->arc.from, &ret->arc.to, &ret->owner};
+	struct chord_id *const to[] = {&ret->arc.from, &ret->arc.to, &ret->owner, &ret->holder};
+	const int ids = has_time ? 4 : 3;
 
-	ret->time = 0;
-	for (int i = 0; i < IDS; i++, p += CHORD_ID_TEXT + 1)
+	*ret = (struct chord_loss){.time = 0};
+	for (int i = 0; i < ids; i++, p += ID_LEN_IN_LINE)
 		if (chord_id_parse((struct span){p, CHORD_ID_TEXT}, to[i]) < 0 ||
-		    p[CHORD_ID_TEXT] != (i == IDS - 1 && !has_time ? '\n' : ' '))
+		    p[CHORD_ID_TEXT] != (i == ids - 1 && !has_time ? '\n' : ' '))
 			return false;
 	return !has_time || (text_get_hex(p, TIME_LEN, &ret->time) == 0 && p[TIME_LEN] == '\n');
 }
@@ -84,7 +85,7 @@ static bool parse_loss_line(const char *p, bool has_time, struct chord_loss *ret
 int chord_losses_decode(struct chord_losses *ret, struct span text, struct err *e)
 {
 	const bool has_time = text.len >= HEAD_LEN && memcmp(text.p, head, HEAD_LEN) == 0;
-	const size_t line_len = IDS_LEN + (has_time ? TIME_LEN + 1 : 0);
+	const size_t line_len = has_time ? 4 * ID_LEN_IN_LINE + TIME_LEN + 1 : 3 * ID_LEN_IN_LINE;
 	const size_t count = text.len >= HEAD_LEN ? (text.len - HEAD_LEN) / line_len : 0;
 	bool is_good = count <= CHORD_LOSSES_MAX && text.len == HEAD_LEN + count * line_len &&
 	               (has_time || memcmp(text.p, untimed_head, HEAD_LEN) == 0);

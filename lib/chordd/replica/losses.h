@@ -2,7 +2,8 @@
  * losses: the list of lost arcs, whose holders all failed at the same time, and its file format.
  *
  * Pure.  The file is text.  The first line is "chordd-lost 2".  Each further line has, in hex, the
- * start of an arc, its end, its owner, and the time of the loss.  Version 1 lacks the time.
+ * start of an arc, its end, its owner, its holder, and the time of the loss.  Version 1 lacks the
+ * last two.
  */
 #ifndef SHOAL_CHORDD_REPLICA_LOSSES_H
 #define SHOAL_CHORDD_REPLICA_LOSSES_H
@@ -25,6 +26,8 @@ struct chord_losses {
 		 * copy from before this time is outdated: it may have missed later writes.
 		 */
 		uint64_t time;
+		struct chord_id
+		    holder;       /* The holder before `owner`, or zeros if that is unknown. */
 	} loss[CHORD_LOSSES_MAX]; /* The lost arcs, oldest first. */
 	size_t count;
 };

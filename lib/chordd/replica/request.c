@@ -92,6 +92,8 @@ void chord_request_encode(struct buf *b, const struct chord_request *a)
 		chord_encode_id(b, &a->id);
 		if (a->time != 0)
 			le_add64(b, a->time);
+		if (a->time != 0 && a->type == CHORD_REQ_LOSS)
+			chord_encode_id(b, &a->holder);
 		break;
 	case CHORD_REQ_RECHECK:
 		break;
@@ -151,6 +153,8 @@ int chord_request_decode(struct span bytes, struct chord_request *ret, struct er
 		if (r.left > 0) {
 			ret->time = le_read64(&r);
 			r.failed |= ret->time == 0 || ret->time > CHORD_TIME_MAX;
+			if (ret->type == CHORD_REQ_LOSS)
+				ret->holder = chord_decode_id(&r);
 		}
 		break;
 	case CHORD_REQ_RECHECK:

@@ -93,7 +93,8 @@ struct chord_request {
 	enum chord_condition condition;
 	struct chord_version version;
 	struct chord_arc arc;
-	uint64_t time; /* The time of a loss; see losses.h. */
+	uint64_t time; /* The time and the holder of a loss; see losses.h. */
+	struct chord_id holder;
 	/* True if the sender owns the arc and expects the recipient to hold a copy of it. */
 	bool sender_owns;
 	/*

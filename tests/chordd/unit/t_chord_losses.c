@@ -11,7 +11,8 @@
 
 static struct chord_loss loss_at(uint64_t place)
 {
-	return (struct chord_loss){{{{place}}, {{place + 1}}}, {{place + 2}}, place << 50};
+	return (struct chord_loss){
+	    {{{place}}, {{place + 1}}}, {{place + 2}}, place << 50, {{place + 3}}};
 }
 
 static void newest_losses_are_kept_and_round_trip(void **state)
