@@ -1,7 +1,9 @@
 /* records: the verbs that read and write single records: put, add, del, get and cat. */
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "base/base64.h"
@@ -10,8 +12,11 @@
 #include "chordctl.h"
 #include "chordd/record.h"
 #include "os/file.h"
+#include "os/wait.h"
 #include "tool/exit_status.h"
 #include "tool/spelling.h"
+
+#define INPUT_WAIT_MS 2000 /* An idle pipe, as under ssh, must not block a put. */
 
 const struct opt put_options[] = {
     {OPT_TTL, "ttl", "DURATION", NULL, "expire after this time"},
@@ -131,6 +136,27 @@ static int record_reply_exit_status(const struct http_in *in, const char *what)
 	return TOOL_NO;
 }
 
+static bool has_waiting_input(void)
+{
+	struct err ignored;
+	int bytes;
+
+	return !isatty(STDIN_FILENO) &&
+	       wait_readable(STDIN_FILENO, wait_deadline_ms(INPUT_WAIT_MS), &ignored) > 0 &&
+	       ioctl(STDIN_FILENO, FIONREAD, &bytes) == 0 && bytes > 0;
+}
+
+/* The value is optional, so an unknown option would otherwise be stored instead of the input. */
+static void refuse_mistyped_option(const struct opts *o, const char *word)
+{
+	if (*word == '-' && spelling_similar_option(o->verb, o->spec->options, word) != NULL)
+		spelling_refuse_option(o->verb, o->spec->options, word, word);
+	if (fnmatch("--[a-z]*", word, 0) == 0 && has_waiting_input())
+		tool_usage("unknown option '%.*s'; to store that word instead of the input, put "
+		           "'--' before it",
+		           (int)strcspn(word, "="), word);
+}
+
 int chordctl_put(struct opts *o)
 {
 	struct record_command w = {0};
@@ -139,13 +165,8 @@ int chordctl_put(struct opts *o)
 	opts_need(o, 1, 2, "NAME");
 	if (*o->operands[0] == '\0')
 		tool_usage("the name is empty");
-	/*
-	 * The value is optional, so a mistyped option would otherwise be stored instead of the
-	 * input.
-	 */
-	if (o->operand_count == 2 && *o->operands[1] == '-' && !opts_value_is_literal(o) &&
-	    spelling_similar_option(o->verb, o->spec->options, o->operands[1]) != NULL)
-		spelling_refuse_option(o->verb, o->spec->options, o->operands[1], o->operands[1]);
+	if (o->operand_count == 2 && !opts_value_is_literal(o))
+		refuse_mistyped_option(o, o->operands[1]);
 	w.request.body = opts_value(o, CHORD_VALUE_MAX, &w.value);
 	chordd_open(&w.st);
 	remote_request_begin(&w.request, "PUT", "/v1/kv/", span_str(o->operands[0]));

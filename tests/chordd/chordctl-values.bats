@@ -22,12 +22,14 @@ teardown() { chordd_teardown; }
 @test "put takes a word with a leading dash as the value, and any word after --" {
 	chordctl put k -Xmx2g --w 1
 	[ "$(chordctl get k)" = -Xmx2g ]
+	chordctl put k --verbose </dev/null
+	[ "$(chordctl get k)" = --verbose ]
 	chordctl put k -- - <<<input
 	[ "$(chordctl get k)" = - ]
 }
 
 @test "put stores its input after a protected name, and never a mistyped option" {
-	for word in --tll=1h -ttl=1h --if-ver=none; do
+	for word in --tll=1h -ttl=1h --if-ver=none --expire=7d; do
 		run -64 chordctl put k "$word" <<<input
 	done
 	[ "$(chordctl get k)" = good ]
