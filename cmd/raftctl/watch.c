@@ -222,8 +222,15 @@ static int run_watch_command(struct key_watch *w, struct span lines)
 
 	if (sig_open(&s, signals, &e) < 0)
 		tool_die(TOOL_OSERR, &e);
-	if (coproc_start(&c, &spec, &e) < 0)
-		tool_die(proc_start_error_status(&e), &e);
+	if (coproc_start(&c, &spec, &e) < 0) {
+		/* A command that has run before may be missing only during a deployment. */
+		if (!w->has_started_command)
+			tool_die(proc_start_error_status(&e), &e);
+		tool_warn("%s", e.msg);
+		sig_close(&s);
+		return proc_start_error_status(&e);
+	}
+	w->has_started_command = true;
 	coproc_send(&c, lines.p, lines.len);
 	coproc_end_input(&c);
 	status = wait_for_watch_command(&c, &s);

@@ -57,6 +57,7 @@ struct key_watch {
 	/* True once the events of at least one reply have been reported. */
 	bool has_reported_reply;
 	bool has_reported_event;
+	bool has_started_command;
 	/* The first retry_count events await a retry.  The events of the latest reply follow. */
 	struct key_event *events;
 	size_t retry_count, event_count, event_cap;

@@ -33,6 +33,21 @@ teardown() {
 	wait_for 60 grep -q deleted applied
 }
 
+@test "watch retries a command that is missing during a deployment, unless it has never run" {
+	raftctl put k first
+	run -127 raftctl watch k --since 0 -- ./hook
+	printf '#!/bin/sh\nexec sh apply\n' >hook
+	chmod +x hook
+	raftctl watch k --since 0 -- ./hook 2>log 3>&- &
+	started $!
+	wait_for 60 grep -qs first applied
+	mv hook aside
+	raftctl put k second
+	wait_for 60 grep -q 'will be retried' log
+	mv aside hook
+	wait_for 60 grep -q second applied
+}
+
 @test "watch stops retrying its command for an old value when the key gets a newer value" {
 	touch busy.old busy.last
 	raftctl put p/a old

@@ -613,12 +613,12 @@ sent_bytes() { sed -n 's/^wchar: //p' "/proc/$raftd/io"; }
 	kill -STOP "$raftd"
 	if [[ $BATS_TEST_FILENAME == *-hosts.bats ]]; then
 		# Nothing is sent before a host has said which cluster it belongs to.
-		run -69 raftctl put k w --timeout 200ms
+		run -69 raftctl cas k 0 w --timeout 200ms
 	else
 		run -76 --separate-stderr raftctl cas k 0 w --timeout 200ms
 		[[ $stderr == *"not known"* ]]
-		run -75 raftctl put k w --timeout 200ms # The read before the write gets no reply.
 	fi
+	run -75 raftctl put k w --timeout 200ms # The read before the write gets no reply.
 	run -75 raftctl get k --timeout 200ms
 	kill -CONT "$raftd"
 }
