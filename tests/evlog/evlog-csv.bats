@@ -17,12 +17,13 @@ import_table() { # STREAM TEXT [SEPARATOR]
 	csv_to_json table.csv "${3-comma}" | evlog append "$1" -q -t T --array --id-from .order
 }
 
-@test "empty rows, line ends and spaces in the header do not change the events" {
+@test "empty rows, line ends, spaces and capitals in the header do not change the events" {
 	local text n=0
 	for text in 'order,total\n17,030\n18,1.50' \
 	    '\norder,total\n\n17,030\n \t\n,\n , \n18,1.50\n\n ' \
 	    '\xef\xbb\xbf,\norder,total\n,,\n17,030\n18,1.50\n' \
 	    '"order", "total"\n"17", "030"\n"18", "1.50"\n' \
+	    'Order,TOTAL\n17,030\n18,1.50\n' \
 	    'order , total\n17, 030\n18, 1.50\n' \
 	    'order,total,,\r\n17,030,,\r\n\r\n18,1.50,,\r\n'; do
 		import_table "a$((++n))" "$text"
@@ -36,13 +37,16 @@ import_table() { # STREAM TEXT [SEPARATOR]
 	[ "$(evlog read a -o data)" = '{"order":"17","note":" a \"b\",  c\n\n \nd"}' ]
 }
 
+@test "columns whose names become equal are all kept" {
+	import_table a 'order,total, Total,2026\n17,1, 2,3\n'
+	[ "$(evlog read a -o data)" = '{"order":"17","total":"1","total_2":"2","2026":"3"}' ]
+}
+
 @test "a refused table gets a message that names the cause" {
 	run -65 import_table a 'order;total\n17;30\n'
 	[[ $output == *separator*'the fields are "order;total"' ]]
-	run -65 import_table a 'Order,Total\n17,30\n'
-	[[ $output == *'letter case'*'the fields are "Order", "Total"' ]]
 	run -65 import_table a 'Report,\norder,total\n17,30\n'
-	[[ $output == *'title row'*'the fields are "Report"'* ]]
+	[[ $output == *'title row'*'the fields are "report"'* ]]
 	run -65 import_table a 'Report\norder,total\n17,30\n'
 	[[ $output == *'title rows'* ]]
 	run -65 import_table a 'order,total\n17\n'
