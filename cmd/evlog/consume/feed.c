@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "evlog/read/erased.h"
+#include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "util.h"
 
@@ -198,6 +199,9 @@ enum feed_result feed_next(struct feed *f, struct feed_batch *b, int64_t deadlin
 	b->has_erasure = false;
 	buf_clear(&b->text);
 	buf_clear(&b->names);
+	/* A server's events are fetched ahead, and their stream may have been erased since. */
+	if (f->passed > f->spec.after && f->passed < f->end)
+		(void)evlog_refresh(f->s, e);
 	for (;;) {
 		int64_t now;
 

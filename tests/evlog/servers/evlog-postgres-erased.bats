@@ -20,3 +20,14 @@ teardown_file() { postgres_stop; }
 	run -0 sql -c "select stream, deletion, data from $s.events order by seq"
 	[[ ${#lines[@]} -eq 3 && $output == *public*public*hard* && $output != *secret* ]]
 }
+
+@test "a running consumer does not get the events of a stream that was erased meanwhile" {
+	cd "$BATS_TEST_TMPDIR"
+	EVLOG_STORE=$(postgres_store)
+	export EVLOG_STORE
+	evlog init
+	evlog append -q user-1 -t T -d name=public
+	evlog append -q user-2 -t T -d name=secret
+	run -0 evlog consume c 'user-*' -- sh -c 'cat; evlog rm -q --hard user-2'
+	[[ $output == *public* && $output != *secret* ]]
+}

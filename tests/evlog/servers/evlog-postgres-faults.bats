@@ -62,7 +62,8 @@ random_commands() {
 			;;
 		esac
 	done
-	echo 'evlog rm --hard s0; evlog rm --hard s0; evlog append s0 -t T <<<1; evlog read s0'
+	echo 'evlog rm --hard s0; evlog rm --hard s0; evlog append s0 -t T -i z <<<1'
+	echo 'evlog read s0 -o data'
 	echo 'evlog read --all -o tsv | cut -f 1-4,6'
 }
 
