@@ -401,6 +401,20 @@ static void keep_other_objects(struct db *live, struct db *built)
 	sqlite3_finalize(s);
 }
 
+static void check_foreign_keys(struct db *live, struct db *built)
+{
+	sqlite3_stmt *s = db_prepare(built, "PRAGMA foreign_key_check");
+
+	while (step_to_next_row(built, s))
+		if (has_object(built, OWNS_PREFIX, column_text_or_empty(s, 2)))
+			reply_error_and_exit(
+			    TOOL_CONFIG,
+			    "--rebuild would remove rows of the table '%s' in '%s', to "
+			    "which '%s' refers; delete the referring rows first",
+			    column_text_or_empty(s, 2), live->path, column_text_or_empty(s, 0));
+	sqlite3_finalize(s);
+}
+
 void objects_keep_foreign(struct db *live, struct db *built)
 {
 	/*
@@ -410,5 +424,6 @@ void objects_keep_foreign(struct db *live, struct db *built)
 	db_begin(built);
 	keep_tables(live, built);
 	keep_other_objects(live, built);
+	check_foreign_keys(live, built);
 	db_commit(built);
 }

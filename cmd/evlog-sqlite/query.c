@@ -1,4 +1,4 @@
-/* query: looks up rows by the first columns of their primary key, and formats them as JSON. */
+/* query: looks up rows by columns of their primary key, and formats them as JSON. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,6 +8,8 @@
 #include "base/json/json_each.h"
 #include "base/json/json_number.h"
 #include "base/json/json_out.h"
+#include "evlog/projection/key_query.h"
+#include "evlog/projection/output.h"
 #include "evlog/projection/sql.h"
 #include "helper.h"
 #include "tool/tool.h"
@@ -40,40 +42,42 @@ static void find_only_sqlite_table(struct db *d, struct buf *name)
 	buf_done(&all);
 }
 
-/*
- * Appends SELECT * FROM t WHERE k1 IN(?,?) AND ... for the first `given` columns of the primary
- * key.  A whole key is sorted by name, as in a model in files.  Returns the number of key columns.
- */
-static size_t put_select(struct db *d, struct span table, size_t given, struct buf *sql)
+/* Reads the columns of the primary key, sorted by name, and returns their number. */
+static size_t read_key_columns(struct db *d, struct span table, struct buf *names,
+                               struct key_column ret[OUTPUT_KEYS_MAX])
 {
-	sqlite3_stmt *s =
-	    db_prepare(d, "WITH k AS (SELECT name, pk FROM pragma_table_info(?1) WHERE pk>0) "
-	                  "SELECT name FROM k "
-	                  "ORDER BY CASE WHEN (SELECT count(*) FROM k)>?2 THEN pk END, name");
-	struct buf order = {0};
+	sqlite3_stmt *s = db_prepare(d, "SELECT name,pk FROM pragma_table_info(?1) WHERE pk>0 "
+	                                "ORDER BY name");
 	size_t n = 0;
 
 	sqlite3_bind_text64(s, 1, table.p, table.len, SQLITE_STATIC, SQLITE_UTF8);
-	sqlite3_bind_int64(s, 2, (sqlite3_int64)given);
-	buf_add_str(sql, "SELECT * FROM ");
-	sql_put_name(sql, table.p, table.len);
-	for (; db_step(d, s, "read the table's primary key"); n++) {
-		const char *column = (const char *)sqlite3_column_text(s, 0);
-
-		buf_add_str(&order, n == 0 ? " ORDER BY " : ",");
-		sql_put_name(&order, column, strlen(column));
-		if (n >= given)
-			continue;
-		buf_add_str(sql, n == 0 ? " WHERE " : " AND ");
-		sql_put_name(sql, column, strlen(column));
-		buf_add_str(sql, " IN(?,?)");
+	while (n < OUTPUT_KEYS_MAX && db_step(d, s, "read the table's primary key")) {
+		buf_printf(names, "%s%c", (const char *)sqlite3_column_text(s, 0), '\0');
+		ret[n++] = (struct key_column){.position = (size_t)sqlite3_column_int(s, 1)};
 	}
 	sqlite3_finalize(s);
-	buf_add(sql, order.data, order.len);
-	buf_add_char(sql, '\0');
-	require_memory(!order.failed && !sql->failed);
-	buf_done(&order);
+	require_memory(!names->failed);
+	for (const char *name = NULL; span_next_name(buf_span(names), &name); ret++)
+		ret->name = span_str(name);
 	return n;
+}
+
+/* Appends SELECT * FROM t WHERE 1 AND k1 IN(?,?) ... for the columns that have a value. */
+static void put_select(struct span table, const struct key_column *columns, size_t count,
+                       struct buf *sql)
+{
+	buf_add_str(sql, "SELECT * FROM ");
+	sql_put_name(sql, table.p, table.len);
+	buf_add_str(sql, " WHERE 1");
+	for (size_t i = 0; i < count; i++) {
+		if (columns[i].value.p == NULL)
+			continue;
+		buf_add_str(sql, " AND ");
+		sql_put_name(sql, columns[i].name.p, columns[i].name.len);
+		buf_add_str(sql, " IN(?,?)");
+	}
+	buf_add_char(sql, '\0');
+	require_memory(!sql->failed);
 }
 
 /*
@@ -141,36 +145,55 @@ static void put_row_as_json(struct buf *out, sqlite3_stmt *s)
  * Binds two parameters for each value of the key: its text, and its number if it is an integer,
  * because a column without a type may store either.
  */
-static void bind_keys(struct db *d, sqlite3_stmt *s, const struct json_value *keys)
+static void bind_keys(struct db *d, sqlite3_stmt *s, const struct key_column *columns, size_t count)
 {
 	char digits[24];
-	struct json_each it;
-	struct json_member m;
-	struct buf plain = {0};
-	struct err e;
 	int at = 1;
 
-	json_each_begin(&it, keys);
-	for (; json_each_next(&it, &m); at += 2) {
-		buf_clear(&plain);
-		if (json_unescape(&plain, m.value.p + 1, m.value.len - 2, &e) < 0)
-			reply_error_and_exit(TOOL_OSERR, "%s", e.msg);
-		buf_add_char(&plain, '\0');
-		snprintf(digits, sizeof(digits), "%lld", strtoll(plain.data, NULL, 10));
-		if (strcmp(digits, plain.data) == 0)
+	for (size_t i = 0; i < count; i++) {
+		const struct span value = columns[i].value;
+
+		if (value.p == NULL)
+			continue;
+		snprintf(digits, sizeof(digits), "%lld", strtoll(value.p, NULL, 10));
+		if (span_is(span_str(digits), value))
 			sqlite3_bind_int64(s, at + 1, strtoll(digits, NULL, 10));
-		if (sqlite3_bind_text64(s, at, plain.data, plain.len - 1, SQLITE_TRANSIENT,
-		                        SQLITE_UTF8) != SQLITE_OK)
+		if (sqlite3_bind_text64(s, at, value.p, value.len, SQLITE_STATIC, SQLITE_UTF8) !=
+		    SQLITE_OK)
 			db_fail(d, "look for a row");
+		at += 2;
 	}
-	buf_done(&plain);
+}
+
+/* Unescapes the operands into `text`, each with a final NUL, and returns their number. */
+static size_t read_key_operands(const struct json_value *keys, struct buf *text,
+                                struct span ret[OUTPUT_KEYS_MAX])
+{
+	struct json_member m;
+	struct json_each it;
+	struct err e;
+	size_t n = 0;
+
+	json_each_begin(&it, keys);
+	while (json_each_next(&it, &m)) {
+		if (json_unescape(text, m.value.p + 1, m.value.len - 2, &e) < 0)
+			reply_error_and_exit(TOOL_OSERR, "%s", e.msg);
+		buf_add_char(text, '\0');
+	}
+	require_memory(!text->failed);
+	for (const char *word = NULL; n < OUTPUT_KEYS_MAX && span_next_name(buf_span(text), &word);)
+		ret[n++] = span_str(word);
+	return n;
 }
 
 void query_rows(struct db *d, const char *table, const struct json_value *keys, struct buf *out)
 {
-	struct buf name = {0};
-	struct buf sql = {0};
+	struct buf name = {0}, sql = {0}, names = {0}, text = {0};
+	struct key_column columns[OUTPUT_KEYS_MAX];
+	struct span words[OUTPUT_KEYS_MAX];
+	const struct key_operands key = {words, read_key_operands(keys, &text, words)};
 	sqlite3_stmt *s;
+	struct err e;
 	size_t n;
 
 	if (table != NULL && table_was_kept(d, table))
@@ -181,15 +204,15 @@ void query_rows(struct db *d, const char *table, const struct json_value *keys, 
 		buf_add_str(&name, table);
 	else
 		find_only_sqlite_table(d, &name);
-	n = put_select(d, buf_span(&name), json_each_count(keys), &sql);
+	n = read_key_columns(d, buf_span(&name), &names, columns);
 	if (n == 0)
 		reply_error_and_exit(TOOL_CONFIG, "there is no table '%.*s' with a primary key",
 		                     (int)name.len, name.data);
-	if (n < json_each_count(keys))
-		reply_error_and_exit(TOOL_USAGE, "the key of table '%.*s' has %zu columns",
-		                     (int)name.len, name.data, n);
+	if (key_query_assign(key, columns, n, &e) < 0)
+		reply_error_and_exit(TOOL_USAGE, "%s", e.msg);
+	put_select(buf_span(&name), columns, n, &sql);
 	s = db_prepare(d, sql.data);
-	bind_keys(d, s, keys);
+	bind_keys(d, s, columns, n);
 	while (db_step(d, s, "look for a row")) {
 		put_row_as_json(out, s);
 		buf_add_char(out, '\n');
@@ -197,5 +220,7 @@ void query_rows(struct db *d, const char *table, const struct json_value *keys, 
 	require_memory(!out->failed);
 	sqlite3_finalize(s);
 	buf_done(&sql);
+	buf_done(&names);
+	buf_done(&text);
 	buf_done(&name);
 }

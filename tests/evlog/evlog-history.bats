@@ -120,6 +120,9 @@ refuses_cut_stream() {
 	evlog compact
 	project sum.jq
 	run -78 evlog project late 'a-*' --into file:late -j sum.jq
+	add a-1 1
+	project sum.jq
+	[ "$(evlog compact --force | jq .events)" = 1 ]
 }
 
 @test "a deletion is not a cut, before or after compaction" {

@@ -41,12 +41,24 @@ into_files() { evlog project m -j p.jq --into file:m "$@"; }
 	check_leading_columns project
 }
 
-@test "a part of a key follows the order of the primary key" {
-	check_order_of_leading_columns
+@test "query selects by named columns, and refuses a value that is not for the leading column" {
+	check_named_columns project
+	run -64 evlog query m 1
+	[[ $output == *"column 'id'"*COLUMN=VALUE* ]]
 }
 
 @test "the spellings of a number give one row" {
 	check_numbers project
+}
+
+@test "a rebuild refuses to break the foreign key of a table that others have added" {
+	upsert t a '{"n":1}'
+	project
+	model "create table notes (k text references t); insert into notes values ('a')"
+	project --rebuild
+	evlog rm -q --hard "$(evlog streams)"
+	run -78 project --rebuild
+	[[ $output == *"'notes'"* && $(model 'select count(*) from t') = 1 ]]
 }
 
 @test "a rebuild keeps added indexes and views, or names the object that it cannot keep" {
@@ -85,6 +97,10 @@ into_files() { evlog project m -j p.jq --into file:m "$@"; }
 
 @test "query prints all files whose key begins with the given columns" {
 	check_leading_columns into_files
+}
+
+@test "query selects files by named columns" {
+	check_named_columns into_files
 }
 
 @test "query by leading columns includes the changes of an interrupted batch" {

@@ -228,6 +228,22 @@ static int find_only_table(const struct row_query *q, struct buf *names)
 	return n > 1 ? TOOL_USAGE : PROJECT_CONTINUE;
 }
 
+/* The names of the files lack the names of the columns, so every row has to be read. */
+static int read_named_file_rows(struct row_query *q, const char *table, struct err *e)
+{
+	struct buf all = {0};
+	const int r = rowdir_read_rows(q->path, table, span_str(""), &all, e);
+
+	for (struct span rest = buf_span(&all); rest.len > 0;) {
+		const struct span row = span_cut(&rest, '\n');
+
+		if (key_query_matches_row((struct key_operands){q->keys, q->key_count}, row))
+			buf_printf(&q->rows, "%.*s\n", (int)row.len, row.p);
+	}
+	buf_done(&all);
+	return r;
+}
+
 /* A whole key names its file, so the directory is searched only if that file is missing. */
 static int read_file_rows(struct row_query *q, const char *table)
 {
@@ -247,6 +263,9 @@ static int read_file_rows(struct row_query *q, const char *table)
 		buf_add_char(&q->rows, '\n');
 	else if (r == 0)
 		r = rowdir_read_rows(q->path, table, buf_span(&prefix), &q->rows, &e);
+	if (r >= 0 && q->rows.len == 0 &&
+	    key_query_may_be_named((struct key_operands){q->keys, q->key_count}))
+		r = read_named_file_rows(q, table, &e);
 	buf_done(&path);
 	buf_done(&prefix);
 	return r < 0 ? report_error_status(&e) : PROJECT_CONTINUE;
@@ -308,7 +327,7 @@ static int query_cmd_target_position(struct row_query *q)
 
 static int query_postgres_model(struct row_query *q, bool want_row)
 {
-	const struct row_key key = {q->name, q->table, q->keys, q->key_count};
+	const struct row_key key = {q->name, q->table, {q->keys, q->key_count}};
 	struct err e;
 
 	if (q->postgres.pg == NULL && pg_model_init_recorded(&q->postgres, q->path, q->s, &e) < 0)

@@ -243,68 +243,71 @@ static int put_only_pg_table(struct pg_model *m, const char *projection, struct 
 	return status;
 }
 
-/* Appends the query for the rows.  The server quotes the names, so they are safe in its text. */
-static int put_pg_select(struct pg_model *m, struct span table, size_t keys, struct buf *ret)
+/*
+ * Appends the query for the rows, and adds its parameters to `select`.  The server quotes the
+ * names, so they are safe in its text.
+ */
+static int put_pg_select(struct pg_model *m, struct span table, struct key_operands key,
+                         struct buf *ret, struct pg_query *select)
 {
 	struct pg_query q = {
-	    .sql = "select indrelid::regclass, quote_ident(attname) from pg_index, pg_attribute "
+	    .sql = "select indrelid::regclass, quote_ident(attname), attname, "
+		   "array_position(indkey, attnum) + 1 from pg_index, pg_attribute "
 		   "where indrelid = to_regclass($1) and indisprimary and attrelid = indrelid "
-		   "and attnum = any (indkey[0:indnkeyatts - 1]) order by "
-		   "case when indnkeyatts > $2::bigint then array_position(indkey, attnum) end, "
-		   "attname"};
+		   "and attnum = any (indkey[0:indnkeyatts - 1]) order by attname"};
+	struct key_column columns[OUTPUT_KEYS_MAX];
 	int status = PROJECT_CONTINUE;
+	size_t count = 0;
 	struct err e;
 
 	pg_add_text(&q, table);
-	pg_add_int(&q, (int64_t)keys);
-	if (pg_model_run(m, &q, &e) < 0) {
+	if (pg_model_run(m, &q, &e) < 0)
 		status = pg_model_report(&e);
-	} else if (pg_rows(&q) == 0) {
+	for (; count < pg_rows(&q) && count < OUTPUT_KEYS_MAX; count++)
+		columns[count] = (struct key_column){.name = pg_text(&q, count, 2),
+		                                     .position = (size_t)pg_int(&q, count, 3)};
+	if (status == PROJECT_CONTINUE && count == 0) {
 		tool_warn("there is no table %.*s with a primary key", (int)table.len, table.p);
 		status = TOOL_CONFIG;
-	} else if (pg_rows(&q) < keys) {
-		tool_warn("the key of table %s has %zu columns", pg_text(&q, 0, 0).p, pg_rows(&q));
+	} else if (status == PROJECT_CONTINUE && key_query_assign(key, columns, count, &e) < 0) {
+		tool_warn("%s", e.msg);
 		status = TOOL_USAGE;
 	}
-	buf_printf(ret, "select row_to_json(t.*) from %s t", pg_text(&q, 0, 0).p);
-	for (size_t i = 0; i < keys; i++)
-		buf_printf(ret, " %s t.%s = $%zu", i == 0 ? "where" : "and", pg_text(&q, i, 1).p,
-		           i + 1);
-	for (size_t i = 0; i < pg_rows(&q); i++)
-		buf_printf(ret, "%s t.%s", i == 0 ? " order by" : ",", pg_text(&q, i, 1).p);
+	buf_printf(ret, "select row_to_json(t.*) from %s t where true", pg_text(&q, 0, 0).p);
+	for (size_t i = 0, n = 0; i < count; i++) {
+		if (columns[i].value.p == NULL)
+			continue;
+		buf_printf(ret, " and t.%s = $%zu", pg_text(&q, i, 1).p, ++n);
+		pg_add_text(select, columns[i].value);
+	}
 	buf_add_char(ret, '\0');
 	out_check_memory(ret);
 	pg_query_done(&q);
 	return status;
 }
 
-static int select_pg_rows(struct pg_model *m, const char *sql, const struct row_key *key,
-                          struct buf *ret)
+static int select_pg_rows(struct pg_model *m, struct pg_query *q, struct buf *ret)
 {
-	struct pg_query q = {.sql = sql, .is_literal = true};
 	struct json_doc row;
 	struct err e;
-	int r;
+	int r = pg_model_run(m, q, &e);
 
-	for (size_t i = 0; i < key->count; i++)
-		pg_add_text(&q, key->values[i]);
-	r = pg_model_run(m, &q, &e);
 	if (r < 0 && e.code == EBADMSG) /* No row has a key that its column's type cannot hold. */
 		r = 0;
 	/* A column of type json may contain line breaks. */
-	for (size_t i = 0; r == 0 && i < pg_rows(&q); i++) {
-		r = json_scan(pg_text(&q, i, 0).p, pg_text(&q, i, 0).len, &row, &e);
+	for (size_t i = 0; r == 0 && i < pg_rows(q); i++) {
+		r = json_scan(pg_text(q, i, 0).p, pg_text(q, i, 0).len, &row, &e);
 		if (r == 0)
 			(void)json_compact(ret, &row.value);
 		buf_add_char(ret, '\n');
 	}
 	out_check_memory(ret);
-	pg_query_done(&q);
 	return r < 0 ? pg_model_report(&e) : PROJECT_CONTINUE;
 }
 
 int pg_model_read_rows(struct pg_model *m, const struct row_key *key, struct buf *ret)
 {
+	struct pg_query select = {.is_literal = true};
 	struct buf table = {0}, sql = {0};
 	int status = PROJECT_CONTINUE;
 
@@ -316,9 +319,11 @@ int pg_model_read_rows(struct pg_model *m, const struct row_key *key, struct buf
 	}
 	out_check_memory(&table);
 	if (status == PROJECT_CONTINUE)
-		status = put_pg_select(m, buf_span(&table), key->count, &sql);
+		status = put_pg_select(m, buf_span(&table), key->operands, &sql, &select);
+	select.sql = sql.data;
 	if (status == PROJECT_CONTINUE)
-		status = select_pg_rows(m, sql.data, key, ret);
+		status = select_pg_rows(m, &select, ret);
+	pg_query_done(&select);
 	buf_done(&table);
 	buf_done(&sql);
 	return status;

@@ -6,6 +6,7 @@
 #ifndef SHOAL_EVLOG_CMD_POSTGRES_H
 #define SHOAL_EVLOG_CMD_POSTGRES_H
 
+#include "evlog/projection/key_query.h"
 #include "net/pg/pg.h"
 #include "project_impl.h"
 
@@ -56,9 +57,8 @@ int pg_model_read_checkpoint(struct pg_model *m, const char *name, const char *s
 
 struct row_key {
 	const char *projection;
-	const char *table;         /* NULL means the model's only table. */
-	const struct span *values; /* The first columns of the primary key, by name. */
-	size_t count;
+	const char *table; /* NULL means the model's only table. */
+	struct key_operands operands;
 };
 
 /* Appends the matching rows as lines of JSON.  Returns PROJECT_CONTINUE or a status. */

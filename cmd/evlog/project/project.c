@@ -12,6 +12,7 @@
 
 #include "base/id.h"
 #include "base/text.h"
+#include "base/text_file.h"
 #include "evlog.h"
 #include "evlog/cursor/modelref.h"
 #include "evlog/projection/jq_lint.h"
@@ -162,6 +163,9 @@ static void parse_project_options(struct project *p, struct opts *o)
 	if (p->schema_file != NULL &&
 	    file_read(AT_FDCWD, p->schema_file, SCHEMA_MAX, &p->schema, &e) < 0)
 		tool_fail(&e);
+	if (p->schema.len > 0)
+		buf_consume(&p->schema,
+		            p->schema.len - text_file_skip_bom(buf_span(&p->schema)).len);
 	if (p->schema_file != NULL && p->schema.len == 0)
 		tool_dief(TOOL_DATA, "'%s' is empty", p->schema_file);
 	if (p->schema.len > 0 && !text_is_utf8(p->schema.data, p->schema.len))

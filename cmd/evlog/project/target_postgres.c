@@ -23,21 +23,23 @@
  * the projection $1, except for policies, which evlog_run_schema() restores.  `creator` is the
  * transaction that has created a part, and `table_creator` is that of its table.
  */
-#define WITH_TABLE_PARTS                                                                         \
-	"with parts as (select part, creator, objects, (select min(xmin::text) from pg_depend "  \
-	"where refobjid = tab and classid = 'pg_type'::regclass and deptype = 'i') as "          \
-	"table_creator "                                                                         \
-	"from evlog_projection, unnest(tables) t, to_regclass(t) tab, lateral ("                 \
-	"select concat_ws(' as ', pg_describe_object(classid, objid, 0), case classid "          \
-	"when 'pg_class'::regclass then pg_get_indexdef(objid) "                                 \
-	"when 'pg_constraint'::regclass then pg_get_constraintdef(objid) "                       \
-	"when 'pg_trigger'::regclass then pg_get_triggerdef(objid) end), xmin from pg_depend "   \
-	"where refobjid = tab and deptype = 'a' and classid <> 'pg_policy'::regclass union all " \
-	"select format('replica identity %s of table %s', relreplident, t), xmin from pg_class " \
-	"where oid = tab and relreplident <> 'd' union all "                                     \
-	"select format('%s %I of table %s', kind, attname, t), xmin "                            \
-	"from pg_attribute, unnest('{column,NOT NULL on column}'::text[]) kind "                 \
-	"where attrelid = tab and attnum > 0 and not attisdropped "                              \
+#define WITH_TABLE_PARTS                                                                          \
+	"with parts as (select part, creator, objects, (select min(xmin::text) from pg_depend "   \
+	"where refobjid = tab and classid = 'pg_type'::regclass and deptype = 'i') as "           \
+	"table_creator "                                                                          \
+	"from evlog_projection, unnest(tables) t, to_regclass(t) tab, lateral ("                  \
+	"select concat_ws(' as ', pg_describe_object(classid, objid, 0), case classid "           \
+	"when 'pg_class'::regclass then pg_get_indexdef(objid) "                                  \
+	"when 'pg_constraint'::regclass then pg_get_constraintdef(objid) "                        \
+	"when 'pg_trigger'::regclass then pg_get_triggerdef(objid) end), xmin from pg_depend "    \
+	"where refobjid = tab and deptype = 'a' and classid <> 'pg_policy'::regclass union all "  \
+	"select format('replica identity %s of table %s', relreplident, t), xmin from pg_class "  \
+	"where oid = tab and relreplident <> 'd' union all "                                      \
+	"select format('%s %I %s of table %s', kind, attname, format_type(atttypid, atttypmod), " \
+	"t), "                                                                                    \
+	"xmin "                                                                                   \
+	"from pg_attribute, unnest('{column,NOT NULL on column}'::text[]) kind "                  \
+	"where attrelid = tab and attnum > 0 and not attisdropped "                               \
 	"and (attnotnull or kind = 'column')) p(part, creator) where name = $1) "
 
 extern const char read_model_sql[];

@@ -175,8 +175,9 @@ static int add_cursor_holder(const struct cursor_id *id, const struct cursor_sta
 	struct cursor_holder *v;
 
 	(void)held;
-	/* A projection would silently compute its model without the removed events. */
-	if (p->force && (state == NULL || state->program[0] == '\0' || state->program[0] == '-'))
+	/* Only a projection's first run would notice that events are missing from its model. */
+	if (p->force && (state == NULL || state->sequence == 0 || state->program[0] == '\0' ||
+	                 state->program[0] == '-'))
 		return 0;
 	v = reallocarray(p->holders, p->holder_count + 1, sizeof(*v));
 	if (v == NULL)

@@ -14,7 +14,7 @@ model_setup() {
 check_changed_schema() {
 	upsert t a '{"n":1}'
 	project
-	printf '%s\n' '-- Orders.' 'create  table t(' \
+	printf '%s\n' $'\xef\xbb\xbf-- Orders.' 'create  table t(' \
 	    ' k text primary key, /* key */ n int )' ';;' >t.sql
 	run -0 project
 	[ -z "$output" ]
@@ -116,12 +116,20 @@ check_deferred_constraint() {
 # queried_keys KEY...: prints the sorted keys of the rows that a query finds.
 queried_keys() { evlog query m "$@" | jq -r '"\(.a[-4:]):\(.b):\(.c)"' | LC_ALL=C sort | xargs; }
 
-check_order_of_leading_columns() {
-	echo 'create table t (id int, tenant int, primary key (tenant, id))' >t.sql
-	printf '{"upsert":"t","key":{"tenant":%s,"id":%s}}\n' 1 2 1 3 2 1 | evlog append -q s -t T
-	project
-	[ "$(evlog query m 1 | jq -c '[.tenant, .id]' | sort | xargs)" = '[1,2] [1,3]' ]
-	[ "$(evlog query m 3 1 | jq -c '[.tenant, .id]')" = '[1,3]' ]
+tenants_and_ids() { evlog query m "$@" | jq -c '[.tenant, .id]' | sort | xargs; }
+
+# check_named_columns COMMAND...: the command runs the projection.
+check_named_columns() {
+	echo 'create table t (id int, tenant text, primary key (tenant, id))' >t.sql
+	printf '{"upsert":"t","key":{"tenant":"%s","id":%s}}\n' 1 2 1 3 2 1 a=b 1 |
+	    evlog append -q s -t T
+	"$@"
+	[ "$(tenants_and_ids tenant=1)" = '[1,2] [1,3]' ]
+	[ "$(tenants_and_ids t/id=1)" = '[2,1] [a=b,1]' ]
+	[ "$(tenants_and_ids tenant=1 id=2)" = '[1,2]' ]
+	[ "$(tenants_and_ids tenant=a=b)" = '[a=b,1]' ]
+	[ "$(tenants_and_ids 1 a=b)" = '[a=b,1]' ]
+	run -1 evlog query m tenant=3
 }
 
 # check_leading_columns COMMAND...: the command runs the projection.

@@ -45,6 +45,15 @@ model() { PGOPTIONS="-c search_path=$name" sql -c "$1"; }
 	project --rebuild
 }
 
+@test "a rebuild refuses to revert the type of a column" {
+	upsert t a '{"n":1}'
+	project
+	model 'alter table t alter n type numeric(12, 2)'
+	echo 'create table other (k text primary key);' >>t.sql
+	run -78 project --rebuild
+	[[ $output == *'column n numeric(12,2)'* ]]
+}
+
 @test "each kind of constraint is enforced, also in a rebuild" {
 	check_constraints
 }
@@ -57,8 +66,10 @@ model() { PGOPTIONS="-c search_path=$name" sql -c "$1"; }
 	check_leading_columns project
 }
 
-@test "a part of a key follows the order of the primary key" {
-	check_order_of_leading_columns
+@test "query selects by named columns, and refuses a value that is not for the leading column" {
+	check_named_columns project
+	run -64 evlog query m 1
+	[[ $output == *"column 'id'"*COLUMN=VALUE* ]]
 }
 
 @test "the spellings of a number give one row" {
