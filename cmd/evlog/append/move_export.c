@@ -7,7 +7,7 @@
 #include "base/json/json_out.h"
 #include "evlog.h"
 #include "evlog/cursor/cursor.h"
-#include "evlog/shrink/parked.h"
+#include "evlog/read/parked.h"
 #include "handle/handled.h"
 #include "read/read.h"
 #include "store_option.h"

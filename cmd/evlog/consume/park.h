@@ -11,7 +11,7 @@
 #ifndef SHOAL_EVLOG_CMD_PARK_H
 #define SHOAL_EVLOG_CMD_PARK_H
 
-#include "evlog/shrink/parked.h"
+#include "evlog/read/parked.h"
 #include "feed.h"
 
 struct park {

@@ -233,6 +233,8 @@ void json_number_normalize_all(struct buf *out, struct span json)
 	const char *p = json.p, *end = span_offset(json.p, json.len);
 	size_t len;
 
+	if (p == NULL)
+		return;
 	for (const char *number; (number = find_number(p, end, &len)) != NULL; p = number + len) {
 		buf_add(out, p, (size_t)(number - p));
 		put_normalized_number(out, number, len);

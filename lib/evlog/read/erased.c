@@ -8,14 +8,21 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "evlog/shrink/compact_impl.h"
-#include "evlog/shrink/parked.h"
+#include "evlog/read/parked.h"
 #include "evlog/store/store_impl.h"
 
 /* For more events than this, the newest event of each stream is examined instead of the log. */
 #define SCAN_EVENTS_MAX 65536u
 /* A reader of a few events looks up their streams, because a search may take far longer. */
 #define LOOKUPS_MAX     128u
+
+int stream_is_erased(struct evlog *s, struct span stream, struct err *e)
+{
+	struct frame f;
+	int r = s->backend->reader->newest_frame(s, stream, evlog_durable(s), &f, e);
+
+	return r <= 0 ? r : frame_is_hard_delete(&f);
+}
 
 static uint64_t hash_stream(const struct evlog *s, struct span stream)
 {

@@ -8,6 +8,9 @@
 
 #include "evlog/read/read.h"
 
+/* Returns 1 if the stream was deleted permanently, 0 if not, -1 on error. */
+int stream_is_erased(struct evlog *s, struct span stream, struct err *e);
+
 /* These functions work like scan_next() and evlog_get(), and treat an erased event as removed. */
 enum scan_result scan_next_unerased(struct scan *sc, uint64_t last, struct frame *f,
                                     struct damage *d, struct err *e);

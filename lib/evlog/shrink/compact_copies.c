@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "evlog/read/erased.h"
 #include "evlog/read/removed.h"
 #include "evlog/read/snapshot.h"
 #include "evlog/shrink/compact_impl.h"
@@ -21,14 +22,6 @@
 #define PIECE_NAME_MIN sizeof("0123456789abcdef-01234567")
 #define HEX_DIGITS     "0123456789abcdef"
 #define MASK           '*'
-
-int stream_is_erased(struct evlog *s, struct span stream, struct err *e)
-{
-	struct frame f;
-	int r = s->backend->reader->newest_frame(s, stream, evlog_durable(s), &f, e);
-
-	return r <= 0 ? r : f.kind == FRAME_DELETED && frame_is_hard_delete(&f);
-}
 
 /* Returns true for a name NAME.tmp.PID whose process has ended. */
 static bool is_abandoned(const char *name)

@@ -11,9 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "evlog/read/parked.h"
 #include "evlog/segment/stray.h"
 #include "evlog/shrink/compact_impl.h"
-#include "evlog/shrink/parked.h"
 #include "evlog/store/prune.h"
 
 #define TEMP_SUFFIX ".new"

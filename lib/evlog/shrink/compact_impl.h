@@ -118,8 +118,6 @@ bool compact_plan_removes(const struct compact_plan *p, const struct frame *f);
 /* Returns true if the plan removes a hidden event, and otherwise counts it as held. */
 bool compact_plan_count(struct compact_plan *p, struct stream_cut *c, const struct frame *f);
 
-/* Returns 1 if the stream was deleted permanently, 0 if not, -1 on error. */
-int stream_is_erased(struct evlog *s, struct span stream, struct err *e);
 /* Removes the snapshots and other copies of removed events. */
 int compact_copies(struct evlog *s, const struct compact_hooks *hooks, struct err *e);
 /* Removes only the copies that no user has asked for: attachments and abandoned backups. */

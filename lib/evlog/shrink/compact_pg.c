@@ -8,8 +8,8 @@
 #include <errno.h>
 
 #include "evlog/pg/pg_log.h"
+#include "evlog/read/parked.h"
 #include "evlog/shrink/compact_impl.h"
-#include "evlog/shrink/parked.h"
 
 #define SLICE_EVENTS 4096
 

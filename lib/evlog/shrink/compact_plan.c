@@ -28,8 +28,8 @@
 #include <string.h>
 
 #include "base/array_grow.h"
+#include "evlog/read/parked.h"
 #include "evlog/shrink/compact_impl.h"
-#include "evlog/shrink/parked.h"
 
 static int no_memory(struct err *e)
 {

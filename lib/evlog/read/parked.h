@@ -4,8 +4,8 @@
  * A record in such a stream refers to its event only by sequence, so that event is still needed.
  * The record also quotes the error output of a command, which may repeat the event's data.
  */
-#ifndef SHOAL_EVLOG_SHRINK_PARKED_H
-#define SHOAL_EVLOG_SHRINK_PARKED_H
+#ifndef SHOAL_EVLOG_READ_PARKED_H
+#define SHOAL_EVLOG_READ_PARKED_H
 
 #include "evlog/read/read.h"
 

@@ -1,11 +1,12 @@
-#include "evlog/shrink/parked.h"
+#include "evlog/read/parked.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
 #include "base/json/json.h"
-#include "evlog/shrink/compact_impl.h"
+#include "evlog/read/erased.h"
+#include "evlog/store/store_impl.h"
 
 #define MASK        '*'
 #define EXIT_REASON "exit "
