@@ -86,6 +86,7 @@ import_with() {
 @test "the cookbook's CSV import fails for a file that it cannot read exactly" {
 	local text
 	for text in 'order,city\n1,Z\374rich\n' 'order;total\n1;2\n' 'order,total\n1\n' \
+	    'order,St\374ck\n1,2\n' \
 	    'order,total\n1,2,3\n' 'order,total\n1,"2\n3,4\n' 'Orders\norder,total\n1,2\n'; do
 		printf %b "${text/\\374/\\0374}" >orders.csv
 		run -65 import_with orders.csv
