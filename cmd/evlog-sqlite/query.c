@@ -209,7 +209,8 @@ void query_rows(struct db *d, const char *table, const struct json_value *keys, 
 		reply_error_and_exit(TOOL_CONFIG, "there is no table '%.*s' with a primary key",
 		                     (int)name.len, name.data);
 	if (key_query_assign(key, columns, n, &e) < 0)
-		reply_error_and_exit(TOOL_USAGE, "%s", e.msg);
+		reply_error_and_exit(TOOL_USAGE, "table '%.*s': %s", (int)name.len, name.data,
+		                     e.msg);
 	put_select(buf_span(&name), columns, n, &sql);
 	s = db_prepare(d, sql.data);
 	bind_keys(d, s, columns, n);

@@ -56,7 +56,7 @@ into_files() { evlog project m -j p.jq --into file:m "$@"; }
 	project
 	model "create table notes (k text references t); insert into notes values ('a')"
 	project --rebuild
-	evlog rm -q --hard "$(evlog streams)"
+	echo '.data | .key.k = "b"' >p.jq
 	run -78 project --rebuild
 	[[ $output == *"'notes'"* && $(model 'select count(*) from t') = 1 ]]
 }

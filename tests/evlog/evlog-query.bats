@@ -91,7 +91,7 @@ teardown() { evlog_teardown; }
 		run -1 evlog query $name 2 a
 	done
 	run -64 --separate-stderr evlog query d a 1 2
-	[[ $stderr == *"the key of table 'lines' has 2 columns"* ]]
+	[[ $stderr == *"table 'lines': its key has 2 columns"* ]]
 }
 
 @test "keys with slashes, spaces, commas and numbers are found" {

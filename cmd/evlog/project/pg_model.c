@@ -270,7 +270,7 @@ static int put_pg_select(struct pg_model *m, struct span table, struct key_opera
 		tool_warn("there is no table %.*s with a primary key", (int)table.len, table.p);
 		status = TOOL_CONFIG;
 	} else if (status == PROJECT_CONTINUE && key_query_assign(key, columns, count, &e) < 0) {
-		tool_warn("%s", e.msg);
+		tool_warn("table %s: %s", pg_text(&q, 0, 0).p, e.msg);
 		status = TOOL_USAGE;
 	}
 	buf_printf(ret, "select row_to_json(t.*) from %s t where true", pg_text(&q, 0, 0).p);
