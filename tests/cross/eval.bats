@@ -76,6 +76,8 @@ first_part() {
 @test "dlock hold: a script that evals a truncated copy of its output exits" {
 	sleep 1000 3>&- &
 	local sleeper=$!
+	# Before its exec the process is still a shell, for which dlock prints other code.
+	wait_for 60 grep -qx sleep "/proc/$sleeper/comm"
 	dlock hold 'a b*?$(c)' --pid $sleeper >text
 	# shellcheck disable=SC2016 # for the shell that is tested
 	in_each_shell -c 'eval "$(cat text)"; [ "$DLOCK_NAME $DLOCK_TOKEN" = "a b*?\$(c) 1" ]'
