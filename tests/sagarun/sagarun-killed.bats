@@ -418,6 +418,8 @@ drain() { sagarun work --drain "$@" job -- bash work; }
 		[ "$(sagarun list --json | jq -r '.id + " " + .state')" = "later queued" ]
 		[ "$(paste -sd ' ' did)" = "a b" ]
 		sound
+		# The temporary file of a killed compaction stays until the next compaction.
+		sagarun gc
 	}
 	killed_at_each_call
 }
