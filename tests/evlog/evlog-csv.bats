@@ -50,7 +50,16 @@ import_table() { # STREAM TEXT [SEPARATOR]
 	run -65 import_table a 'Report\norder,total\n17,30\n'
 	[[ $output == *'title rows'* ]]
 	run -65 import_table a 'order,total\n17\n'
-	[[ $output == *'length mismatch'* ]]
+	[[ $output == *'row lengths'* ]]
 	run -65 import_table a ''
 	[[ $output == *'table.csv is missing or empty'* && $(evlog version a) == none ]]
+}
+
+@test "a short row is refused even if Miller drops it and exits with status 0" {
+	mlr() {
+		[[ $* != *--allow-ragged* ]] || { command mlr "$@"; return; }
+		head -n 2 | command mlr "$@"
+	}
+	run -65 import_table a 'order,total\n17,30\n18\n19,12\n'
+	[[ $output == *'row lengths'* && $(evlog version a) == none ]]
 }
