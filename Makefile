@@ -26,8 +26,10 @@ CFLAGS ?= $(if $(COV),-O1 -g1,$(if $(SAN),$(if $(FUZZ),-O1,-Og) -g1,-O2 $(DEBUG_
 # gold links a test program in a third of the time that the default linker takes.
 fast_linker := $(if $(SAN),$(if $(FUZZ),,$(if $(shell command -v ld.gold),-fuse-ld=gold)))
 LDFLAGS ?= -Wl,-z,relro,-z,now $(fast_linker)
-ifdef COV
-CC := clang
+ifneq ($(COV)$(FUZZ),)
+CC := clang-22
+else ifeq ($(origin CC),default)
+CC := $(shell scripts/compiler)
 endif
 include mk/libraries.mk
 
@@ -50,7 +52,7 @@ INSTRUMENT := $(if $(SAN),-fsanitize=$(SAN) -fno-omit-frame-pointer -fno-sanitiz
 
 # Include paths are relative to lib, or to cmd/TOOL for a tool's own headers.
 override CPPFLAGS += -D_GNU_SOURCE -DSHOAL_VERSION='"$(VERSION)"' -Ilib
-override CFLAGS += -std=c11 $(WARN) $(HARD) -fvisibility=hidden $(INSTRUMENT)
+override CFLAGS += -std=c23 $(WARN) $(HARD) -fvisibility=hidden $(INSTRUMENT)
 pie := $(if $(findstring -static,$(LDFLAGS)),,-pie)
 override LDFLAGS += $(pie) -Wl,--as-needed $(INSTRUMENT)
 
@@ -113,9 +115,10 @@ endif
 stamp = @mkdir -p $(@D) && printf '%s\n' $(call quote,$(strip $1)) >$@
 
 $(B)/.flags:
+	@scripts/compiler $(CC)
 	@printf '#include <%s>\n' $(LIBRARY_HEADERS) | \
 	    $(CC) $(CPPFLAGS) -E - >/dev/null 2>&1 || { \
-	    echo "make: $(CC) or a library's header is missing" >&2; \
+	    echo "make: a library's header is missing" >&2; \
 	    NO_INSTALL=1 scripts/deps compile; exit 69; }
 	$(call stamp,$(FLAGS))
 
@@ -221,7 +224,7 @@ $(FAULTS): %: %.o $(TESTLIB) $(LIB) $(B)/.files
 
 $(PRELOADS): $(B)/%.so: %.c $(B)/.flags
 	@mkdir -p $(@D)
-	$(call say,CC)$(CC) -D_GNU_SOURCE -std=c11 $(WARN) -O2 -g -fPIC -shared -o $@ $<
+	$(call say,CC)$(CC) -D_GNU_SOURCE -std=c23 $(WARN) -O2 -g -fPIC -shared -o $@ $<
 
 $(BENCHES): %: %.o $(TESTLIB) $(LIB) $(B)/.files
 	$(link) $< $(TESTLIB) $(LIB) $(BENCH_LDLIBS) $(LDLIBS)
@@ -244,9 +247,14 @@ deps-servers:	## install the servers and clients that check-servers needs
 	@scripts/deps servers
 	@cmp -s tests/raftd/servers/npm/package-lock.json build/npm/.installed || { \
 	    mkdir -p build/npm && cp tests/raftd/servers/npm/*.json build/npm && \
-	    npm ci --prefix build/npm --no-audit --no-fund --silent && \
-	    cp tests/raftd/servers/npm/package-lock.json build/npm/.installed; }
-	@# These servers come from conda-forge.  Without micromamba, their tests are skipped.
+	    npm ci --prefix build/npm --engine-strict --ignore-scripts --no-audit --no-fund \
+	        --loglevel=error >/dev/null && \
+	    cp tests/raftd/servers/npm/package-lock.json build/npm/.installed; } || { \
+	    echo 'make: cannot install the npm packages of the tests;' \
+	        'check that Node.js 26 or later and its npm are in PATH' >&2; exit 69; }
+	@# These programs come from conda-forge.  Without micromamba, their tests are skipped.
+	@[ -x build/runners/bin/act ] || ! command -v micromamba >/dev/null || \
+	    micromamba create -y -q -p build/runners -c conda-forge 'act>=0.2.84' >/dev/null
 	@[ -x build/consul/bin/consul ] || command -v consul >/dev/null || \
 	    ! command -v micromamba >/dev/null || \
 	    micromamba create -y -q -p build/consul -c conda-forge consul >/dev/null
@@ -264,6 +272,10 @@ deps-lint: deps
 	@[ -n "$(NO_INSTALL)" ] || [ -x build/actionlint/bin/actionlint ] || \
 	    command -v actionlint >/dev/null || ! command -v micromamba >/dev/null || \
 	    micromamba create -y -q -p build/actionlint -c conda-forge actionlint >/dev/null
+	@# Debian's cppcheck does not know C23.
+	@[ -n "$(NO_INSTALL)" ] || [ -x build/cppcheck/bin/cppcheck ] || \
+	    ! command -v micromamba >/dev/null || \
+	    micromamba create -y -q -p build/cppcheck -c conda-forge 'cppcheck>=2.20' >/dev/null
 
 check: deps	## the unit tests and the main tests of each verb; TEST=PATTERN runs any others
 	+@$(build_briefly) check-programs $(if $(TEST),,SUITE=quick)
@@ -292,34 +304,17 @@ check-packages:	## as root: build, install and upgrade the Debian packages
 	@[ "$$(id -u)" -eq 0 ] || { echo 'make: the package tests need root' >&2; exit 77; }
 	@$(MAKE) --no-print-directory soak TEST='^packages/(deb|fleet|timers|upgrade)'
 
-fuzz_variant := FUZZ=1 CC=clang SAN=address,undefined
+fuzz_variant := FUZZ=1 SAN=address,undefined
 soak: deps	## planted bugs, long tests and fuzzing for MINUTES (60); TEST=PATTERN in full
 ifeq ($(TEST),)
 	@$(MAKE) --no-print-directory deps-servers deps-lint
 	+@$(build_briefly) -s all tests
 	+@$(build_briefly) -s fuzzers $(fuzz_variant)
-	@$(MAKE) --no-print-directory soak-gcc
 	@$(call settings,B MINUTES) scripts/soak
 else
 	$(if $(findstring month,$(TEST)),@[ "$$(id -u)" -ne 0 ] || scripts/deps month)
 	$(if $(findstring packages,$(TEST)),@[ "$$(id -u)" -ne 0 ] || scripts/deps machines)
 	@$(MAKE) --no-print-directory $(jobs) run-check SOAK=1
-endif
-
-# Each run starts from scratch, because make does not notice a new version of a compiler or library.
-# OpenSSL and cmocka come from conda-forge too, and --sysroot adds the system's other libraries.
-newest := build/newest-gcc
-newest_variant := DEV=1 B=$(newest)/tree CC='$(newest)/bin/gcc --sysroot=/ -L$(newest)/lib'
-soak-gcc: deps	## build everything with conda-forge's newest gcc; warnings are errors
-ifeq ($(shell command -v micromamba),)
-	@echo 'make: the build with the newest gcc is skipped, because micromamba is not installed'
-else
-	@rm -rf $(newest)
-	@micromamba create -y -q -p $(newest) -c conda-forge gcc openssl cmocka >/dev/null
-	@$(newest)/bin/gcc --version | head -n 1
-	+@$(build_briefly) -s -k all tests benches $(STATIC_SRCS:%.c=$(newest)/tree/%.o) \
-	    $(newest_variant)
-	@$(MAKE) --no-print-directory run-check TEST=^cross/tls.bats $(newest_variant)
 endif
 
 # These suites keep their usual number of rounds, because their long forms overload two cores.
@@ -448,7 +443,7 @@ help:	## list the targets
 FORCE:
 .PHONY: all FORCE completions reference screenshots deps deps-servers check check-all \
 	bench-page check-paper check-programs check-servers check-examples check-packages \
-	demo-programs deps-lint fuzzers soak-gcc soak-redis \
+	demo-programs deps-lint fuzzers soak-redis \
 	check-released soak demo bench fuzz sim bugs lint coverage run-check run-check-paper \
 	run-coverage run-sim run-demo run-bench run-fuzz tests benches clean help
 .DELETE_ON_ERROR:

@@ -4,7 +4,8 @@ native_arch := $(patsubst x86_64,amd64,$(patsubst aarch64,arm64,$(shell uname -m
 ARCH := $(native_arch)
 machine := $(patsubst amd64,x86_64,$(patsubst arm64,aarch64,$(ARCH)))
 is_cross := $(filter-out $(native_arch),$(ARCH))
-cross := $(if $(is_cross),$(machine)-linux-gnu-)
+triple := $(machine)-linux-gnu
+cross := $(if $(is_cross),$(triple)-)
 STATIC := build-static$(if $(is_cross),-$(ARCH))
 static_libs := build/libraries-$(ARCH)
 
@@ -12,14 +13,14 @@ static_libs := build/libraries-$(ARCH)
 static:	## one static program and its archive, in build-static and build/dist; ARCH=arm64
 	@scripts/deps $(if $(is_cross),static-$(ARCH),static)
 	@$(MAKE) --no-print-directory $(static_libs)/lib/libcurl.a
-	+@$(build_briefly) run-static $(if $(is_cross),B=build-$(ARCH) CC=$(cross)gcc \
-	    AR=$(cross)ar CPPFLAGS='-isystem $(static_libs)/include' \
+	+@$(build_briefly) run-static $(if $(is_cross),B=build-$(ARCH) \
+	    CC='clang-22 --target=$(triple)' AR=$(cross)ar \
+	    CPPFLAGS='-isystem $(static_libs)/include' \
 	    LIBPQ_INCLUDE=$(static_libs)/include HTTP_PARSER=$(HTTP_PARSER))
 	@scripts/archive $(STATIC) $(ARCH) $(static_libs) build/dist
 
 $(static_libs)/lib/libcurl.a: scripts/static-libraries
-	@scripts/static-libraries $(ARCH) $(if $(is_cross),$(cross)gcc,$(CC)) $(HTTP_PARSER) \
-	    $(static_libs)
+	@scripts/static-libraries $(ARCH) $(triple) $(HTTP_PARSER) $(static_libs)
 
 # Each program becomes one object whose only global symbol is main_NAME.
 main_of = main_$(subst -,_,$1)
@@ -42,17 +43,21 @@ $(B)/static/programs.c: $(B)/.files
 	        $(GUARDS:%=% main_guard); \
 	    echo '{0}};'; } >$@
 
+$(B)/static/programs.o: $(B)/static/programs.c cmd/static/programs.h $(B)/.flags
+	$(call say,CC)$(CC) $(CFLAGS) -Icmd/static -c -o $@ $<
+
 static_wrapped := dlopen dlsym X509_get_default_cert_dir X509_get_default_cert_file
 static_archives := curl pq pgcommon_shlib pgport_shlib ssl crypto sqlite3 uv hiredis \
 	$(HTTP_PARSER) sodium z zstd
 # glibc makes the linker warn about each use of its name services, which dispatch.c configures.
 # A position-independent program would relocate the tables of all libraries at each start, which
 # makes a wrapper a quarter slower.
-$(STATIC)/bin/shoal: $(B)/static/programs.c $(call obj,$(STATIC_SRCS)) \
+# Debian's gcc links the program, so that libgcc also comes from a package with a recorded licence.
+$(STATIC)/bin/shoal: $(B)/static/programs.o $(call obj,$(STATIC_SRCS)) \
 	$(patsubst %,$(B)/static/%.o,$(TOOLS) $(HELPERS)) $(LIB) $(static_libs)/lib/libcurl.a
 	@rm -rf $(STATIC) && mkdir -p $(STATIC)/bin $(STATIC)/libexec
-	$(call say,LD)$(CC) $(CFLAGS) -Icmd/static $(filter-out -pie,$(LDFLAGS)) -static -no-pie \
-	    -s -Wl,--gc-sections $(static_wrapped:%=-Wl,--wrap=%) -o $@ $(filter %.c %.o,$^) \
+	$(call say,LD)$(triple)-gcc $(filter-out -pie,$(LDFLAGS)) -static -no-pie \
+	    -s -Wl,--gc-sections $(static_wrapped:%=-Wl,--wrap=%) -o $@ $(filter %.o,$^) \
 	    $(LIB) $(static_archives:%=$(static_libs)/lib/lib%.a) -lm \
 	    2>$(B)/static/link.log || { cat $(B)/static/link.log >&2; exit 1; }
 	@for name in $(filter-out shoal,$(TOOLS)) $(GUARDS); do ln -s shoal $(@D)/$$name; done

@@ -41,6 +41,14 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - name: Install GCC 16 and Node.js 26
+        # --sysroot makes the compiler use Debian's C library and headers.
+        run: |
+          micromamba create -y -q -p /opt/toolchain -c conda-forge gcc_impl_linux-64=16 nodejs=26
+          ln -s /opt/toolchain/bin/node /opt/toolchain/bin/npm /usr/local/bin
+          printf '#!/bin/sh\nexec %s --sysroot=/ "$@"\n' \
+            /opt/toolchain/bin/x86_64-conda-linux-gnu-cc >/usr/local/bin/cc
+          chmod +x /usr/local/bin/cc
       - name: Check the changes
         if: env.FULL != 'true'
         run: .ci/run

@@ -2,7 +2,6 @@
 #ifndef SHOAL_CHORDCTL_H
 #define SHOAL_CHORDCTL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -50,8 +49,8 @@ void chordd_open_for_walk(struct daemon_client *st);
 void chordd_open_at(struct daemon_client *st, const struct daemon_client *like,
                     const char *address);
 /* Exits with status 78 because the server's reply is not that of a chordd. */
-_Noreturn void chordd_die_unexpected_reply(const struct daemon_client *st,
-                                           const struct http_in *in);
+[[noreturn]] void chordd_die_unexpected_reply(const struct daemon_client *st,
+                                              const struct http_in *in);
 
 /* ---- walk.c: visiting all nodes of the ring in order. */
 

@@ -86,8 +86,8 @@ struct record_import {
 	size_t queued;
 };
 
-static _Noreturn void die_at_record_line(const struct record_import *i, size_t line, int status,
-                                         const char *why)
+[[noreturn]] static void die_at_record_line(const struct record_import *i, size_t line, int status,
+                                            const char *why)
 {
 	tool_dief(status, "%s: line %zu: %s; %llu earlier records were imported", i->path, line,
 	          why, (unsigned long long)i->done);
@@ -237,7 +237,7 @@ static bool is_in_lost_arc(const struct ring_walk *w, const struct chord_id *id)
 	return false;
 }
 
-static _Noreturn void die_bad_import_line(struct record_import *i, const char *why)
+[[noreturn]] static void die_bad_import_line(struct record_import *i, const char *why)
 {
 	flush_import_queue(i);
 	die_at_record_line(i, i->line, TOOL_DATA, why);

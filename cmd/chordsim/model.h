@@ -31,7 +31,7 @@ struct model_message {
 };
 
 struct model_state {
-	_Alignas(8) unsigned char node[MODEL_NODES_MAX][MODEL_NODE_BYTES];
+	alignas(8) unsigned char node[MODEL_NODES_MAX][MODEL_NODE_BYTES];
 	bool dead[MODEL_NODES_MAX];
 	bool began[MODEL_NODES_MAX]; /* True if the node is a member or has started to join. */
 	uint8_t deaths;              /* Number of failures that may still happen. */

@@ -199,7 +199,7 @@ unsigned ring_model_list_events(const struct ring_model *m, const struct model_s
 
 	for (uint8_t i = 0; i < s->message_count; i++)
 		ret[count++] = (struct model_event){MODEL_ARRIVES, s->message[i].to, i};
-	for (uint8_t i = 0; i < m->n; i++) {
+	for (uint8_t i = 0; i < (uint8_t)m->n; i++) {
 		struct chord_view v;
 
 		chord_get_view(get_model_node(s, i), &v);

@@ -7,7 +7,6 @@
 #ifndef SHOAL_CHORDSIM_SIM_H
 #define SHOAL_CHORDSIM_SIM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "stats.h"

@@ -7,7 +7,6 @@
 #ifndef SHOAL_CMD_DLOCK_H
 #define SHOAL_CMD_DLOCK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

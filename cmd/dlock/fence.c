@@ -121,7 +121,7 @@ static bool is_inside_fence(const char *path)
 	return is_inside;
 }
 
-static _Noreturn void refuse_nested_fence(const char *path)
+[[noreturn]] static void refuse_nested_fence(const char *path)
 {
 	tool_dief(TOOL_TEMPFAIL,
 	          "fence '%s' is held by an enclosing command, so waiting would deadlock: remove "

@@ -18,7 +18,7 @@
 /* How often to look for the end of a CI runner. */
 #define POLL_NS (500 * CLOCK_NS_PER_MS)
 
-_Static_assert(2 * LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
+static_assert(2 * LOCK_NAMES_MAX <= PROC_FDS_MAX, "a command can have all its locks");
 
 struct lock_supervisor {
 	struct lock_set *set;

@@ -309,8 +309,8 @@ static bool is_defined_by_schema(struct db *d, sqlite3_stmt *s)
 	    format_sql_record(column_text_or_empty(s, 1), column_text_or_empty(s, 3)));
 }
 
-static _Noreturn void refuse_to_drop(const struct db *live, const char *kind, const char *name,
-                                     const char *table)
+[[noreturn]] static void refuse_to_drop(const struct db *live, const char *kind, const char *name,
+                                        const char *table)
 {
 	reply_error_and_exit(
 	    TOOL_CONFIG,

@@ -35,7 +35,6 @@
 #define SHOAL_CMD_EVLOG_SQLITE_H
 
 #include <sqlite3.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -51,7 +50,7 @@ void send_helper_reply(struct buf *b);
 void reply_with_sequence(uint64_t seq);
 
 /* Sends the reply {"error":status,"message":...} and exits with that status. */
-_Noreturn void reply_error_and_exit(int status, const char *fmt, ...)
+[[noreturn]] void reply_error_and_exit(int status, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 /* Replies with an error and exits with status 71 if `allocated` is false. */
 void require_memory(bool allocated);
@@ -93,7 +92,7 @@ void db_close(struct db *d);
  */
 bool db_is_statement_error(int code);
 /* Replies with SQLite's message for the last error, and exits with a matching status. */
-_Noreturn void db_fail(struct db *d, const char *what);
+[[noreturn]] void db_fail(struct db *d, const char *what);
 
 /* Prepares one of the helper's own statements, and exits on error. */
 sqlite3_stmt *db_prepare(struct db *d, const char *sql);

@@ -51,7 +51,7 @@ static bool next_request_line(struct request_input *in, size_t *ret_at, size_t *
 	}
 }
 
-static _Noreturn void bad_request(const char *what)
+[[noreturn]] static void bad_request(const char *what)
 {
 	reply_error_and_exit(TOOL_INTERNAL, "evlog-sqlite: bad request: %s", what);
 }

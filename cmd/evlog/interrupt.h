@@ -23,7 +23,7 @@ int input_signal_fd(void);
 void monitor_lock_waits(struct evlog *s);
 
 /* Exits after a signal has interrupted the wait for the writer lock (EINTR). */
-_Noreturn void exit_after_interrupted_wait(const struct err *e);
+[[noreturn]] void exit_after_interrupted_wait(const struct err *e);
 
 /*
  * Prints the warning of monitor_lock_waits() about a stopped writer.  For callers that install

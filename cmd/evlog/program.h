@@ -7,8 +7,6 @@
 #ifndef SHOAL_EVLOG_CMD_PROGRAM_H
 #define SHOAL_EVLOG_CMD_PROGRAM_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 struct program {

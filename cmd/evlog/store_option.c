@@ -81,7 +81,7 @@ static struct evlog *open_event_store_at(const struct store_option *p, const cha
 	return s;
 }
 
-static _Noreturn void fail_to_open_event_store(const char *path, const struct err *e)
+[[noreturn]] static void fail_to_open_event_store(const char *path, const struct err *e)
 {
 	/* The characters ? and & of a URL are special in a shell. */
 	const char *quote = url_is_postgresql(path) ? "\"" : "";

@@ -2,7 +2,6 @@
 #ifndef SHOAL_EVLOG_CMD_STORE_OPTION_H
 #define SHOAL_EVLOG_CMD_STORE_OPTION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"
@@ -31,7 +30,7 @@ char *find_event_store(const struct store_option *p, bool *ret_default);
 /* Creates a store at `path`.  Fails with EEXIST if the store already exists. */
 int create_event_store(const char *path, bool is_default, const struct evlog_init *settings,
                        struct err *e);
-_Noreturn void fail_to_create_store(const struct err *e);
+[[noreturn]] void fail_to_create_store(const struct err *e);
 
 /* Opens an existing store for reading and maintenance, or exits. */
 struct evlog *open_event_store(const struct store_option *p);

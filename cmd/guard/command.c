@@ -15,8 +15,8 @@
 
 #define VARIABLES 6
 
-_Static_assert(INPUT_PIPES_MAX + CHAIN_KEEP_MAX <= PROC_FDS_MAX, "the watchdog holds all feeds");
-_Static_assert(1 + INPUT_PIPES_MAX <= COMMAND_FDS_MAX, "all pipes are polled");
+static_assert(INPUT_PIPES_MAX + CHAIN_KEEP_MAX <= PROC_FDS_MAX, "the watchdog holds all feeds");
+static_assert(1 + INPUT_PIPES_MAX <= COMMAND_FDS_MAX, "all pipes are polled");
 
 struct supervised {
 	struct chain *c;

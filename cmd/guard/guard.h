@@ -15,7 +15,6 @@
 #ifndef SHOAL_CMD_GUARD_H
 #define SHOAL_CMD_GUARD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/id.h"

@@ -8,7 +8,6 @@
 #define SHOAL_CMD_GUARD_STREAMS_H
 
 #include <regex.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "guard.h"

@@ -2,7 +2,6 @@
 #ifndef SHOAL_CMD_JLOG_JLOG_H
 #define SHOAL_CMD_JLOG_JLOG_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 #include "base/buf.h"

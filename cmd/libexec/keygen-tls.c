@@ -29,7 +29,7 @@
 #define PEM_MAX   (64u << 10)
 #define NAME_LEN  253
 
-static void __attribute__((noreturn)) die_with_openssl_error(const char *what)
+[[noreturn]] static void die_with_openssl_error(const char *what)
 {
 	const char *why = ERR_reason_error_string(ERR_get_error());
 

@@ -217,7 +217,7 @@ void cluster_view_done(struct cluster_view *c)
 }
 
 /* Exits with a message that lists all members with this name. */
-static _Noreturn void die_ambiguous_member(const struct cluster_view *c, const char *name)
+[[noreturn]] static void die_ambiguous_member(const struct cluster_view *c, const char *name)
 {
 	struct buf ids = {0};
 

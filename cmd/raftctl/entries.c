@@ -16,7 +16,7 @@ struct entry_stream {
 	uint64_t count;
 };
 
-static _Noreturn void die_invalid_entry_list(const struct entry_stream *s, const struct err *e)
+[[noreturn]] static void die_invalid_entry_list(const struct entry_stream *s, const struct err *e)
 {
 	tool_dief(TOOL_UNAVAILABLE, "'%s': the reply is not valid JSON: %s",
 	          httpc_host(s->st->remote.http), e->msg);

@@ -88,7 +88,7 @@ struct import {
 	uint64_t lines[BATCH_OPS]; /* The input line number of each operation in `batch`. */
 };
 
-static _Noreturn void die_at_import_line(const struct import *i, uint64_t line, const char *why)
+[[noreturn]] static void die_at_import_line(const struct import *i, uint64_t line, const char *why)
 {
 	tool_dief(TOOL_DATA, "%s: line %ju: %s; %ju entries before it were written", i->path,
 	          (uintmax_t)line, why, (uintmax_t)i->done);
@@ -111,8 +111,8 @@ static int check_import_result(const struct import *i, uint64_t line, int result
 }
 
 /* Exits with the first error of a failed transaction, which is that of the earliest input line. */
-static _Noreturn void die_import_txn_refused(const struct import *i, const struct json_doc *d,
-                                             size_t operations)
+[[noreturn]] static void die_import_txn_refused(const struct import *i, const struct json_doc *d,
+                                                size_t operations)
 {
 	struct json_value errors = json_each_find(&d->value, "Errors");
 	struct json_member m;

@@ -7,7 +7,6 @@
 #ifndef SHOAL_RAFTCTL_H
 #define SHOAL_RAFTCTL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -68,7 +67,7 @@ void raftd_open(struct daemon_client *st);
 bool reply_has_data(const struct daemon_client *st, const struct http_in *in);
 void parse_reply_or_die(const struct daemon_client *st, const struct http_in *in,
                         struct json_doc *d);
-_Noreturn void die_unexpected_reply(const struct daemon_client *st, const struct http_in *in);
+[[noreturn]] void die_unexpected_reply(const struct daemon_client *st, const struct http_in *in);
 /* Starts iterating over the elements of a reply.  Exits if the reply is not a JSON array. */
 void begin_reply_array(const struct daemon_client *st, const struct http_in *in,
                        struct json_each *it);

@@ -79,7 +79,7 @@ static void start_backup_verifier(struct backup_save *s)
 	buf_done(&path);
 }
 
-static _Noreturn void abort_backup_save(struct backup_save *s, int status, const struct err *e)
+[[noreturn]] static void abort_backup_save(struct backup_save *s, int status, const struct err *e)
 {
 	outfile_abandon(&s->file);
 	tool_dief(status, "%s: %s", s->path, e->msg);
@@ -246,7 +246,8 @@ static void check_replaced_files(struct backup_save *s, bool renames)
 	}
 }
 
-static _Noreturn void abort_backup_rotation(struct backup_save *s, const char *from, const char *to)
+[[noreturn]] static void abort_backup_rotation(struct backup_save *s, const char *from,
+                                               const char *to)
 {
 	struct err e;
 

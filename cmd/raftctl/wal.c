@@ -73,7 +73,7 @@ static int replace_with_empty_dir(const struct offline_node *p, const struct raf
 	return yes ? TOOL_OK : TOOL_NO;
 }
 
-static void __attribute__((noreturn)) die_members_unreadable(const struct offline_node *p)
+[[noreturn]] static void die_members_unreadable(const struct offline_node *p)
 {
 	tool_dief(STATUS_DAMAGED,
 	          "the member list cannot be read either; if the cluster has other members, empty "

@@ -6,7 +6,6 @@
 #ifndef SHOAL_RAFTD_DATADIR_H
 #define SHOAL_RAFTD_DATADIR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -6,7 +6,6 @@
 #ifndef SHOAL_CMD_PROBLEMS_H
 #define SHOAL_CMD_PROBLEMS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

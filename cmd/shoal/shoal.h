@@ -2,7 +2,6 @@
 #ifndef SHOAL_CMD_SHOAL_H
 #define SHOAL_CMD_SHOAL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

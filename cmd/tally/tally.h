@@ -46,7 +46,7 @@ int tally_push(struct opts *o);
 const char *textfile_dir(const char *given);
 
 /* Prints the error for the metric `name` and exits with the matching status. */
-_Noreturn void die_metric_error(const char *name, const struct err *e);
+[[noreturn]] void die_metric_error(const char *name, const struct err *e);
 
 /* ---- show.c */
 

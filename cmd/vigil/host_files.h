@@ -7,8 +7,6 @@
 #ifndef SHOAL_CMD_VIGIL_HOST_FILES_H
 #define SHOAL_CMD_VIGIL_HOST_FILES_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/err.h"
 

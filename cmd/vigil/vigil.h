@@ -7,7 +7,6 @@
 #ifndef SHOAL_CMD_VIGIL_VIGIL_H
 #define SHOAL_CMD_VIGIL_VIGIL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -12,7 +12,6 @@
 #ifndef SHOAL_VIGILD_ALERTMANAGERS_H
 #define SHOAL_VIGILD_ALERTMANAGERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,8 +5,6 @@
 #ifndef SHOAL_VIGILD_INTAKE_H
 #define SHOAL_VIGILD_INTAKE_H
 
-#include <stdbool.h>
-
 #include <uv.h>
 
 #include "daemon/dispatch.h"

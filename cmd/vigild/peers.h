@@ -9,7 +9,6 @@
 #ifndef SHOAL_VIGILD_PEERS_H
 #define SHOAL_VIGILD_PEERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <uv.h>

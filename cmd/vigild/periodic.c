@@ -41,9 +41,9 @@ void vigild_apply_proxy_heartbeat(struct vigild *d, struct span host, const char
                                   int64_t now_ns)
 {
 	struct host_problem problem;
+	const size_t count = vigild_make_server_problem(&problem, text);
 
-	apply_heartbeat_with_problems(d, host, &problem, vigild_make_server_problem(&problem, text),
-	                              now_ns);
+	apply_heartbeat_with_problems(d, host, &problem, count, now_ns);
 }
 
 void vigild_save_job_table(struct vigild *d)

@@ -9,7 +9,6 @@
 #ifndef SHOAL_VIGILD_VIGILD_H
 #define SHOAL_VIGILD_VIGILD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

@@ -1,18 +1,19 @@
 #include "base/arena.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* Default size of a block.  Together with malloc's header, a block fits into one page. */
 #define BLOCK_SIZE ((size_t)4096 - 64)
-#define ALIGN      _Alignof(max_align_t)
+#define ALIGN      alignof(max_align_t)
 
 struct arena_block {
 	struct arena_block *next;
 	size_t size;
-	_Alignas(max_align_t) char bytes[];
+	alignas(max_align_t) char bytes[];
 };
 
 static int arena_add_block(struct arena *a, size_t size)
@@ -38,7 +39,7 @@ void *arena_alloc(struct arena *a, size_t count, size_t size, struct err *e)
 	size_t n;
 	void *p;
 
-	if (__builtin_mul_overflow(count, size, &n) || n > SIZE_MAX - ALIGN) {
+	if (ckd_mul(&n, count, size) || n > SIZE_MAX - ALIGN) {
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
 	}

@@ -7,7 +7,6 @@
 #ifndef SHOAL_BASE_ARRAY_GROW_H
 #define SHOAL_BASE_ARRAY_GROW_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /*

@@ -11,7 +11,6 @@
 #ifndef SHOAL_BASE_BUF_H
 #define SHOAL_BASE_BUF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -3,15 +3,15 @@
 #include <assert.h>
 #include <sodium.h>
 
-_Static_assert(CRYPT_KEY_LEN == crypto_scalarmult_BYTES, "X25519 has 32 bytes");
-_Static_assert(CRYPT_KEY_LEN == crypto_scalarmult_SCALARBYTES, "X25519 has 32 bytes");
-_Static_assert(CRYPT_KEY_LEN == crypto_generichash_BYTES, "BLAKE2b-256 has 32 bytes");
-_Static_assert(CRYPT_KEY_LEN == crypto_secretstream_xchacha20poly1305_KEYBYTES, "and its keys");
-_Static_assert(CRYPT_SIGNATURE_LEN == crypto_sign_BYTES, "Ed25519 has 64 bytes");
-_Static_assert(CRYPT_OVERHEAD == crypto_secretstream_xchacha20poly1305_ABYTES, "tag and MAC");
-_Static_assert(sizeof(struct crypt_stream) >= sizeof(crypto_secretstream_xchacha20poly1305_state),
-               "struct crypt_stream holds libsodium's state");
-_Static_assert(_Alignof(crypto_secretstream_xchacha20poly1305_state) == 1, "anywhere");
+static_assert(CRYPT_KEY_LEN == crypto_scalarmult_BYTES, "X25519 has 32 bytes");
+static_assert(CRYPT_KEY_LEN == crypto_scalarmult_SCALARBYTES, "X25519 has 32 bytes");
+static_assert(CRYPT_KEY_LEN == crypto_generichash_BYTES, "BLAKE2b-256 has 32 bytes");
+static_assert(CRYPT_KEY_LEN == crypto_secretstream_xchacha20poly1305_KEYBYTES, "and its keys");
+static_assert(CRYPT_SIGNATURE_LEN == crypto_sign_BYTES, "Ed25519 has 64 bytes");
+static_assert(CRYPT_OVERHEAD == crypto_secretstream_xchacha20poly1305_ABYTES, "tag and MAC");
+static_assert(sizeof(struct crypt_stream) >= sizeof(crypto_secretstream_xchacha20poly1305_state),
+              "struct crypt_stream holds libsodium's state");
+static_assert(alignof(crypto_secretstream_xchacha20poly1305_state) == 1, "anywhere");
 
 void crypt_wipe(void *p, size_t n)
 {

@@ -16,7 +16,6 @@
 #ifndef SHOAL_BASE_CRYPT_H
 #define SHOAL_BASE_CRYPT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/span.h"

@@ -1,7 +1,6 @@
 #include "base/env_file.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/text_file.h"

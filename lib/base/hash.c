@@ -111,15 +111,15 @@ uint32_t crc32c(uint32_t crc, const void *p, size_t len)
 	return crc32c_portable(crc, p, len);
 }
 
-_Static_assert(HASH_SIP_KEY_LEN == crypto_shorthash_KEYBYTES, "SipHash keys have 16 bytes");
-_Static_assert(HASH_BLAKE2B_LEN == crypto_generichash_BYTES, "BLAKE2b-256 has 32 bytes");
-_Static_assert(sizeof(struct hash_blake2b) >= sizeof(crypto_generichash_state),
-               "struct hash_blake2b holds libsodium's state");
-_Static_assert(_Alignof(struct hash_blake2b) % _Alignof(crypto_generichash_state) == 0,
-               "struct hash_blake2b is aligned for libsodium's state");
-_Static_assert(HASH_SHA256_LEN == crypto_hash_sha256_BYTES, "SHA-256 has 32 bytes");
-_Static_assert(sizeof(struct hash_sha256) >= sizeof(crypto_hash_sha256_state),
-               "struct hash_sha256 holds libsodium's state");
+static_assert(HASH_SIP_KEY_LEN == crypto_shorthash_KEYBYTES, "SipHash keys have 16 bytes");
+static_assert(HASH_BLAKE2B_LEN == crypto_generichash_BYTES, "BLAKE2b-256 has 32 bytes");
+static_assert(sizeof(struct hash_blake2b) >= sizeof(crypto_generichash_state),
+              "struct hash_blake2b holds libsodium's state");
+static_assert(alignof(struct hash_blake2b) % alignof(crypto_generichash_state) == 0,
+              "struct hash_blake2b is aligned for libsodium's state");
+static_assert(HASH_SHA256_LEN == crypto_hash_sha256_BYTES, "SHA-256 has 32 bytes");
+static_assert(sizeof(struct hash_sha256) >= sizeof(crypto_hash_sha256_state),
+              "struct hash_sha256 holds libsodium's state");
 
 uint64_t hash_sip(const unsigned char key[HASH_SIP_KEY_LEN], const void *p, size_t len)
 {

@@ -12,7 +12,6 @@
 #ifndef SHOAL_BASE_HASH_H
 #define SHOAL_BASE_HASH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -44,7 +43,7 @@ uint64_t hash_sip(const unsigned char key[HASH_SIP_KEY_LEN], const void *p, size
  * same point.
  */
 struct hash_blake2b {
-	_Alignas(64) unsigned char opaque[384];
+	alignas(64) unsigned char opaque[384];
 };
 
 void hash_blake2b_init(struct hash_blake2b *h);
@@ -61,7 +60,7 @@ void hash_blake2b_256(const void *p, size_t len, unsigned char ret[HASH_BLAKE2B_
 
 /* State of an incremental SHA-256 hash.  It is used like struct hash_blake2b. */
 struct hash_sha256 {
-	_Alignas(8) unsigned char opaque[104];
+	alignas(8) unsigned char opaque[104];
 };
 
 void hash_sha256_init(struct hash_sha256 *h);

@@ -7,7 +7,6 @@
 #ifndef SHOAL_BASE_ID_H
 #define SHOAL_BASE_ID_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -14,7 +14,6 @@
 #define SHOAL_BASE_LE_BUF_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -7,8 +7,6 @@
 #ifndef SHOAL_BASE_SKIP_REASON_H
 #define SHOAL_BASE_SKIP_REASON_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 
 enum skip_reason {

@@ -6,7 +6,6 @@
 #ifndef SHOAL_BASE_SPAN_H
 #define SHOAL_BASE_SPAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct span {

@@ -8,7 +8,6 @@
 #ifndef SHOAL_BASE_STALL_H
 #define SHOAL_BASE_STALL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define STALL_MINUTE_NS INT64_C(60000000000)

@@ -1,6 +1,7 @@
 #include "base/text.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 
 #include "base/count.h"
 
@@ -24,8 +25,8 @@ int text_get_u64(const char *p, size_t len, uint64_t min, uint64_t max, uint64_t
 			v = v * 10 + (uint64_t)(p[i] - '0');
 			continue;
 		}
-		overflow |= __builtin_mul_overflow(v, 10, &v);
-		overflow |= __builtin_add_overflow(v, (uint64_t)(p[i] - '0'), &v);
+		overflow |= ckd_mul(&v, v, 10);
+		overflow |= ckd_add(&v, v, (uint64_t)(p[i] - '0'));
 	}
 	if (len == 0)
 		return err_set(e, EINVAL, "expected a number, found nothing");
@@ -124,13 +125,13 @@ bool text_scale_decimal(struct span whole, struct span fraction, uint64_t unit, 
 	bool overflow = false;
 
 	for (size_t i = 0; i < whole.len; i++) {
-		overflow |= __builtin_mul_overflow(v, 10, &v);
-		overflow |= __builtin_add_overflow(v, (uint64_t)(whole.p[i] - '0'), &v);
+		overflow |= ckd_mul(&v, v, 10);
+		overflow |= ckd_add(&v, v, (uint64_t)(whole.p[i] - '0'));
 	}
 	for (size_t i = fraction.len; i-- > 0;)
 		part = ((uint64_t)(fraction.p[i] - '0') * unit + part) / 10;
-	overflow |= __builtin_mul_overflow(v, unit, &v);
-	overflow |= __builtin_add_overflow(v, part, ret);
+	overflow |= ckd_mul(&v, v, unit);
+	overflow |= ckd_add(ret, v, part);
 	return !overflow;
 }
 
@@ -195,7 +196,7 @@ int text_duration_ns(const char *s, uint64_t *ret_ns, struct err *e)
 			return invalid_duration_error(s, e);
 		overflow |=
 		    !text_scale_decimal(d.whole, d.fraction, duration_units[unit++].ns, &ns);
-		overflow |= __builtin_add_overflow(sum, ns, &sum);
+		overflow |= ckd_add(&sum, sum, ns);
 		p += len;
 	} while (*p != '\0');
 	if (overflow)
@@ -390,8 +391,8 @@ int text_get_time(const char *p, size_t len, int64_t *ret_ns, struct err *e)
 	 * range, which is only partly representable.
 	 */
 	before = seconds < 0 ? TEXT_NS_PER_S : 0;
-	if (__builtin_mul_overflow(seconds + (seconds < 0), TEXT_NS_PER_S, &ns) ||
-	    __builtin_add_overflow(ns, (int64_t)t.ns - before, &ns))
+	if (ckd_mul(&ns, seconds + (seconds < 0), TEXT_NS_PER_S) ||
+	    ckd_add(&ns, ns, (int64_t)t.ns - before))
 		return err_set(e, ERANGE, "the time %.*s is out of range", SHOWN(len), p);
 	*ret_ns = ns;
 	return 0;

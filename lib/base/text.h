@@ -9,7 +9,6 @@
 #define SHOAL_BASE_TEXT_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -9,8 +9,6 @@
 #ifndef SHOAL_BASE_TEXT_FILE_H
 #define SHOAL_BASE_TEXT_FILE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"

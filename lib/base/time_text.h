@@ -6,7 +6,6 @@
 #ifndef SHOAL_BASE_TIME_TEXT_H
 #define SHOAL_BASE_TIME_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define TIME_TEXT_MAX 72 /* Buffer size for a normalized time, including the NUL. */

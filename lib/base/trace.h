@@ -6,8 +6,6 @@
 #ifndef SHOAL_BASE_TRACE_H
 #define SHOAL_BASE_TRACE_H
 
-#include <stdbool.h>
-
 #define TRACE_ID_LEN   32 /* Length of a trace id in lower-case hex digits. */
 #define TRACE_SPAN_LEN 16
 #define TRACE_TEXT_LEN 55 /* Length of a traceparent value, "00-TRACE-SPAN-FLAGS". */

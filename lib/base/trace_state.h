@@ -8,8 +8,6 @@
 #ifndef SHOAL_BASE_TRACE_STATE_H
 #define SHOAL_BASE_TRACE_STATE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 #define TRACE_STATE_MEMBERS 32

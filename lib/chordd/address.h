@@ -5,8 +5,6 @@
 #ifndef SHOAL_CHORDD_ADDRESS_H
 #define SHOAL_CHORDD_ADDRESS_H
 
-#include <stdbool.h>
-
 #include "chordd/ring/message.h"
 
 struct sockaddr;

@@ -10,7 +10,6 @@
 #ifndef SHOAL_CHORDD_ID_H
 #define SHOAL_CHORDD_ID_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

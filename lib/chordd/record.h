@@ -34,7 +34,6 @@
 #ifndef SHOAL_CHORDD_RECORD_H
 #define SHOAL_CHORDD_RECORD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -19,7 +19,6 @@
 #ifndef SHOAL_DAEMON_ACCESS_H
 #define SHOAL_DAEMON_ACCESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/crypt.h"

@@ -2,7 +2,6 @@
 #ifndef SHOAL_DAEMON_ALARM_H
 #define SHOAL_DAEMON_ALARM_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

@@ -2,7 +2,6 @@
 #ifndef SHOAL_DAEMON_API_H
 #define SHOAL_DAEMON_API_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -7,7 +7,6 @@
 #ifndef SHOAL_DAEMON_DAEMON_H
 #define SHOAL_DAEMON_DAEMON_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

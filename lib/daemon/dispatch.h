@@ -19,8 +19,6 @@
 #ifndef SHOAL_DAEMON_DISPATCH_H
 #define SHOAL_DAEMON_DISPATCH_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/span.h"
 #include "daemon/api.h"

@@ -6,7 +6,6 @@
 #ifndef SHOAL_DAEMON_INBOUND_H
 #define SHOAL_DAEMON_INBOUND_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -9,7 +9,6 @@
 #ifndef SHOAL_DAEMON_LOOP_TURN_H
 #define SHOAL_DAEMON_LOOP_TURN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

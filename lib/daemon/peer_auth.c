@@ -5,8 +5,8 @@
 #include "daemon/api.h"
 #include "daemon/proof.h"
 
-_Static_assert(PROOF_DIGITS == HTTP_CALL_PROOF_LEN, "struct http_call_proof holds both");
-_Static_assert(HASH_BLAKE2B_LEN == PEER_SUBJECT_LEN, "what a request is about is a hash");
+static_assert(PROOF_DIGITS == HTTP_CALL_PROOF_LEN, "struct http_call_proof holds both");
+static_assert(HASH_BLAKE2B_LEN == PEER_SUBJECT_LEN, "what a request is about is a hash");
 
 static const char no_proof_text[] =
     "the cluster requires a shared access token: start this node with --token-file, and copy a "

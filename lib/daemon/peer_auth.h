@@ -12,7 +12,6 @@
 #ifndef SHOAL_DAEMON_PEER_AUTH_H
 #define SHOAL_DAEMON_PEER_AUTH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

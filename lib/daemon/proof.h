@@ -28,8 +28,6 @@
 #ifndef SHOAL_DAEMON_PROOF_H
 #define SHOAL_DAEMON_PROOF_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/hash.h"
 #include "base/span.h"

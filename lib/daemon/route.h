@@ -15,8 +15,6 @@
 #ifndef SHOAL_DAEMON_ROUTE_H
 #define SHOAL_DAEMON_ROUTE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/span.h"
 #include "daemon/tokens.h"

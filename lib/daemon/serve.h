@@ -13,7 +13,6 @@
 #ifndef SHOAL_DAEMON_SERVE_H
 #define SHOAL_DAEMON_SERVE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 

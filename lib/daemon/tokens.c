@@ -10,7 +10,7 @@
 
 #define HEX_LEN 64
 
-_Static_assert(HEX_LEN == 2 * HASH_BLAKE2B_LEN, "two digits a byte");
+static_assert(HEX_LEN == 2 * HASH_BLAKE2B_LEN, "two digits a byte");
 
 /*
  * Removes the next word from *line and returns it.  Returns an empty span at the end of the line.

@@ -17,7 +17,6 @@
 #ifndef SHOAL_DAEMON_TOKENS_H
 #define SHOAL_DAEMON_TOKENS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

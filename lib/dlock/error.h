@@ -8,8 +8,6 @@
 #ifndef SHOAL_DLOCK_ERROR_H
 #define SHOAL_DLOCK_ERROR_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 
 #define LOCK_DAMAGED        1400 /* The stored data of this lock is invalid. */

@@ -13,7 +13,7 @@
 #define SPACES    "        "
 #define WORD_LEN  (sizeof(SPACES) - 1)
 
-_Static_assert(SLOT_HEAD == CRC_AT + CRC_LEN + 1, "the head of a slot");
+static_assert(SLOT_HEAD == CRC_AT + CRC_LEN + 1, "the head of a slot");
 
 static uint32_t slot_checksum(const char slot[SLOT_SIZE])
 {

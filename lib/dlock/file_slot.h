@@ -13,7 +13,6 @@
 #ifndef SHOAL_DLOCK_FILE_SLOT_H
 #define SHOAL_DLOCK_FILE_SLOT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -25,7 +25,6 @@
 #ifndef SHOAL_DLOCK_LOCK_H
 #define SHOAL_DLOCK_LOCK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -23,7 +23,6 @@
 #ifndef SHOAL_DLOCK_ONCE_H
 #define SHOAL_DLOCK_ONCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -9,8 +9,6 @@
 #ifndef SHOAL_DLOCK_ROUND_H
 #define SHOAL_DLOCK_ROUND_H
 
-#include <stdbool.h>
-
 enum round_outcome {
 	ROUND_COMMAND, /* The command ran. */
 	ROUND_LATE,    /* --max-hold has stopped the command. */

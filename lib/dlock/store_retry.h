@@ -15,7 +15,6 @@
 #ifndef SHOAL_DLOCK_STORE_RETRY_H
 #define SHOAL_DLOCK_STORE_RETRY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -1,6 +1,7 @@
 #include "guard/breaker.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -15,7 +16,7 @@
 #define LEVEL_MAX 64
 #define S         INT64_C(1000000000)
 
-_Static_assert(sizeof(struct breaker) == BREAKER_BYTES, "a breaker is a page");
+static_assert(sizeof(struct breaker) == BREAKER_BYTES, "a breaker is a page");
 
 const struct breaker_rules breaker_defaults = {.in_a_row = 5,
                                                .rate = PERCENT_WHOLE / 2,
@@ -100,7 +101,7 @@ static int64_t shift_breaker_time(int64_t time_ns, int64_t offset_ns)
 
 	if (time_ns == 0)
 		return 0;
-	if (__builtin_add_overflow(time_ns, offset_ns, &shifted_ns))
+	if (ckd_add(&shifted_ns, time_ns, offset_ns))
 		return INT64_MAX;
 	return shifted_ns > 0 ? shifted_ns : 1;
 }

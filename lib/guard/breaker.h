@@ -19,7 +19,6 @@
 #ifndef SHOAL_GUARD_BREAKER_H
 #define SHOAL_GUARD_BREAKER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

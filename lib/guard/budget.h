@@ -10,7 +10,6 @@
 #ifndef SHOAL_GUARD_BUDGET_H
 #define SHOAL_GUARD_BUDGET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/url/percent.h"

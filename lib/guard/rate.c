@@ -1,6 +1,7 @@
 #include "guard/rate.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -95,7 +96,7 @@ int64_t rate_wait_ns(const struct rate *r, int64_t boot_ns)
 	int64_t wait_ns = r->next_ns - boot_ns;
 	int64_t ahead_ns;
 
-	if (__builtin_mul_overflow(r->interval_ns, (int64_t)r->burst - 1, &ahead_ns))
+	if (ckd_mul(&ahead_ns, r->interval_ns, (int64_t)r->burst - 1))
 		return 0;
 	return wait_ns > ahead_ns ? wait_ns - ahead_ns : 0;
 }
@@ -104,9 +105,9 @@ void rate_reserve(struct rate *r, const struct rate_time *at)
 {
 	if (r->next_ns < at->boot_ns)
 		r->next_ns = at->boot_ns;
-	if (__builtin_add_overflow(r->next_ns, r->interval_ns, &r->next_ns))
+	if (ckd_add(&r->next_ns, r->next_ns, r->interval_ns))
 		r->next_ns = INT64_MAX;
-	if (__builtin_add_overflow(at->wall_ns, r->next_ns - at->boot_ns, &r->next_wall_ns))
+	if (ckd_add(&r->next_wall_ns, at->wall_ns, r->next_ns - at->boot_ns))
 		r->next_wall_ns = INT64_MAX;
 	r->taken++;
 }
@@ -114,7 +115,7 @@ void rate_reserve(struct rate *r, const struct rate_time *at)
 /* Returns the sum, limited to the range that a stored time may have. */
 static int64_t shift_rate_time(int64_t time_ns, int64_t shift_ns)
 {
-	if (__builtin_add_overflow(time_ns, shift_ns, &time_ns))
+	if (ckd_add(&time_ns, time_ns, shift_ns))
 		return shift_ns > 0 ? INT64_MAX : 0;
 	return time_ns > 0 ? time_ns : 0;
 }

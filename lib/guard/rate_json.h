@@ -9,8 +9,6 @@
 #ifndef SHOAL_GUARD_RATE_JSON_H
 #define SHOAL_GUARD_RATE_JSON_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/span.h"
 #include "guard/rate.h"

@@ -9,6 +9,7 @@
  * A limit that has not been used for 30 days expires.
  */
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -138,7 +139,7 @@ static int rate_redis_reserve(struct rate_store *s, struct rate_turn *t, int64_t
 		return rate_redis_bad_reply(e);
 	if (r->element[1]->type != REDIS_REPLY_INTEGER || r->element[1]->integer < 0)
 		return rate_redis_bad_reply(e);
-	if (__builtin_mul_overflow((int64_t)r->element[1]->integer, NS_PER_US, &t->wait_ns))
+	if (ckd_mul(&t->wait_ns, (int64_t)r->element[1]->integer, NS_PER_US))
 		t->wait_ns = INT64_MAX;
 	return r->element[0]->integer > 0;
 }
@@ -170,7 +171,7 @@ static int show_redis_limit(const redisReply *r, const char *name, rate_show *sh
 		    text_u64(r->element[i]->str, 0, INT64_MAX, &v[i], e) < 0)
 			return rate_redis_bad_reply(e);
 	turn.rules = (struct rate_rules){(int64_t)v[INTERVAL_NS], (uint32_t)v[BURST]};
-	if (__builtin_mul_overflow((int64_t)v[WAIT_US], NS_PER_US, &turn.wait_ns))
+	if (ckd_mul(&turn.wait_ns, (int64_t)v[WAIT_US], NS_PER_US))
 		turn.wait_ns = INT64_MAX;
 	show(arg, &turn);
 	return 0;

@@ -17,8 +17,6 @@
 #ifndef SHOAL_GUARD_RATE_STORE_H
 #define SHOAL_GUARD_RATE_STORE_H
 
-#include <stdbool.h>
-
 #include "guard/rate.h"
 #include "net/store_access.h"
 

@@ -15,7 +15,6 @@
 #ifndef SHOAL_GUARD_RETRY_H
 #define SHOAL_GUARD_RETRY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

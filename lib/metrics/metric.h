@@ -6,7 +6,6 @@
 #ifndef SHOAL_METRICS_METRIC_H
 #define SHOAL_METRICS_METRIC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -9,7 +9,7 @@
 
 static const char magic[8] = {'t', 'a', 'l', 'l', 'y', ' ', '1', '\n'};
 
-_Static_assert(sizeof(struct series_head) == 1024, "the format of the file");
+static_assert(sizeof(struct series_head) == 1024, "the format of the file");
 
 /* The stored form of one series.  Its labels follow the values. */
 struct series_record {

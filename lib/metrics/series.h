@@ -17,7 +17,6 @@
 #ifndef SHOAL_METRICS_SERIES_H
 #define SHOAL_METRICS_SERIES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

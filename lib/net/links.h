@@ -22,7 +22,6 @@
 #ifndef SHOAL_NET_LINKS_H
 #define SHOAL_NET_LINKS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,8 +2,6 @@
 #ifndef SHOAL_NET_STORE_ACCESS_H
 #define SHOAL_NET_STORE_ACCESS_H
 
-#include <stdbool.h>
-
 #include "base/crypt.h"
 #include "base/err.h"
 #include "base/span.h"

@@ -13,7 +13,7 @@
 
 #define BOOT_ID_PATH "/proc/sys/kernel/random/boot_id"
 
-_Static_assert(CLOCK_BOOT_ID_SIZE == ID_LEN, "a boot id is a UUID");
+static_assert(CLOCK_BOOT_ID_SIZE == ID_LEN, "a boot id is a UUID");
 
 static int64_t now_ns(clockid_t clock)
 {

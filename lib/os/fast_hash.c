@@ -1,7 +1,6 @@
 #include "os/fast_hash.h"
 
 #include <sodium.h>
-#include <stdbool.h>
 #include <sys/random.h>
 
 /* Querying the processor is slow in a virtual machine, so a smaller input would gain little. */

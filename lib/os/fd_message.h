@@ -2,7 +2,6 @@
 #ifndef SHOAL_OS_FD_MESSAGE_H
 #define SHOAL_OS_FD_MESSAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -7,7 +7,6 @@
 #ifndef SHOAL_OS_LINUX_H
 #define SHOAL_OS_LINUX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/socket.h>
 #include <sys/un.h>

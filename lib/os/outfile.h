@@ -18,7 +18,6 @@
 #define SHOAL_OS_OUTFILE_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -7,7 +7,6 @@
 #ifndef SHOAL_OS_SPOOL_H
 #define SHOAL_OS_SPOOL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -10,7 +10,6 @@
 #define SHOAL_OS_WAIT_H
 
 #include <poll.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

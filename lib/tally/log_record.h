@@ -7,8 +7,6 @@
 #ifndef SHOAL_TALLY_LOG_RECORD_H
 #define SHOAL_TALLY_LOG_RECORD_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 #include "os/log.h"
 

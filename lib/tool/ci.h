@@ -2,7 +2,6 @@
 #ifndef SHOAL_TOOL_CI_H
 #define SHOAL_TOOL_CI_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

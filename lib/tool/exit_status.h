@@ -39,6 +39,6 @@ int tool_status_of(const struct err *e);
 void tool_set_statuses(const struct error_status *own);
 
 /* Prints the error and exits with the status that tool_status_of() returns for it. */
-_Noreturn void tool_fail(const struct err *e);
+[[noreturn]] void tool_fail(const struct err *e);
 
 #endif

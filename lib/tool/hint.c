@@ -1,7 +1,6 @@
 #include "tool/hint.h"
 
 #include <fnmatch.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 

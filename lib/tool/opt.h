@@ -304,7 +304,7 @@ int opts_signal(const struct opts *o);
  * Exits with status 64 and prints "option -x: message" for the option returned last.  Callers use
  * it for their own checks.
  */
-_Noreturn void opts_bad(const struct opts *o, const char *fmt, ...)
+[[noreturn]] void opts_bad(const struct opts *o, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 
 #endif

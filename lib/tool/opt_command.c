@@ -151,7 +151,7 @@ bool opts_put_word(struct buf *line, const char *word)
  * Exits with a usage error that shows the command line with "--" inserted before the word
  * `command`.  If `command` is NULL, the message shows the synopsis instead.
  */
-static _Noreturn void refuse_line(const struct opts *o, struct span form, const char *command)
+[[noreturn]] static void refuse_line(const struct opts *o, struct span form, const char *command)
 {
 	const char *verb = o->verb->name != NULL ? o->verb->name : "";
 	const char *blank = *verb != '\0' ? " " : "";

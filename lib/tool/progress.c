@@ -1,6 +1,5 @@
 #include "tool/progress.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>

@@ -10,7 +10,6 @@
 #ifndef SHOAL_TOOL_PROGRESS_H
 #define SHOAL_TOOL_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Starts an operation.  `total` is 0 if it is unknown.  The strings are borrowed. */

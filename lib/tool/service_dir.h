@@ -7,8 +7,6 @@
 #ifndef SHOAL_TOOL_SERVICE_DIR_H
 #define SHOAL_TOOL_SERVICE_DIR_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 
 /* Sets *ret to $STATE_DIRECTORY as a C string.  Returns false if that is not an absolute path. */

@@ -11,8 +11,6 @@
 #ifndef SHOAL_TOOL_SETTINGS_H
 #define SHOAL_TOOL_SETTINGS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/err.h"
 

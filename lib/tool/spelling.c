@@ -155,7 +155,7 @@ static bool has_subverbs(const struct verb *verb)
 	return verb->synopsis != NULL;
 }
 
-static _Noreturn void refuse_subverb(const struct verb *verb, const char *word)
+[[noreturn]] static void refuse_subverb(const struct verb *verb, const char *word)
 {
 	struct suggestion s = {.typed = span_str(word)};
 	char name[SPELLING_MAX];

@@ -21,7 +21,7 @@ const struct verb *spelling_find_verb(const struct verb *verbs, const char *word
 const char *spelling_similar_verb(const struct verb *verbs, const char *word);
 
 /* Exits with status 64 and "unknown verb", and suggests a similar verb if there is one. */
-_Noreturn void spelling_refuse_verb(const struct verb *verbs, const char *word);
+[[noreturn]] void spelling_refuse_verb(const struct verb *verbs, const char *word);
 
 /* Returns the long option that a word with a leading dash is probably a typo of, or NULL. */
 const char *spelling_similar_option(const struct verb *verb, const struct opt *common,
@@ -32,8 +32,8 @@ const char *spelling_similar_option(const struct verb *verb, const struct opt *c
  * verb is NULL if the option came before the verb.  `word` is the whole argument, and `shown` is
  * the refused part, such as "-z" of "-qz".
  */
-_Noreturn void spelling_refuse_option(const struct verb *verb, const struct opt *common,
-                                      const char *word, const char *shown);
+[[noreturn]] void spelling_refuse_option(const struct verb *verb, const struct opt *common,
+                                         const char *word, const char *shown);
 
 /*
  * Writes the sub-verb that `word` selects to ret and returns true.  Exits with status 64 if it

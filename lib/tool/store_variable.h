@@ -2,8 +2,6 @@
 #ifndef SHOAL_TOOL_STORE_VARIABLE_H
 #define SHOAL_TOOL_STORE_VARIABLE_H
 
-#include <stdbool.h>
-
 /* Returns true for the variables of the tools that can keep their data in PostgreSQL. */
 bool variable_follows_shoal_store(const char *name);
 

@@ -139,7 +139,7 @@ void tool_catch_bus_error(void)
 	sigaction(SIGBUS, &act, NULL);
 }
 
-static _Noreturn void raise_default(int sig)
+[[noreturn]] static void raise_default(int sig)
 {
 	sigset_t set;
 
@@ -160,7 +160,7 @@ static void warn_stdout_error(void)
  * Ends the process after a failed write to stdout.  It uses _exit(), because it may be called from
  * an exit handler.
  */
-static _Noreturn void die_of_stdout_error(void)
+[[noreturn]] static void die_of_stdout_error(void)
 {
 	out_len = 0;
 	if (errno == EPIPE)

@@ -17,7 +17,6 @@
 #ifndef SHOAL_TOOL_TOOL_H
 #define SHOAL_TOOL_TOOL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"
@@ -27,7 +26,7 @@
  * Exit statuses that mean the same in every tool, following sysexits.h, timeout(1) and env(1).
  * Each tool defines its own meanings for 3 to 15.
  */
-enum tool_status {
+enum {
 	TOOL_OK = 0,
 	TOOL_NO = 1,     /* A negative result: not found, condition false, or comparison failed. */
 	TOOL_USAGE = 64, /* wrong command line */
@@ -125,27 +124,27 @@ void tool_stderr_line(const void *p, size_t n);
  * tool_exit_status(); not every C library passes it to them.  To record the status when returning
  * from main(), return tool_end(STATUS), as tool_main() does.
  */
-_Noreturn void tool_exit(int status);
+[[noreturn]] void tool_exit(int status);
 int tool_end(int status);
 int tool_exit_status(void);
 
 /*
  * Flushes stdout, prints "NAME: message" and exits.  An error on stdout does not change the status.
  */
-_Noreturn void tool_die(int status, const struct err *e);
-_Noreturn void tool_dief(int status, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+[[noreturn]] void tool_die(int status, const struct err *e);
+[[noreturn]] void tool_dief(int status, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 /*
  * Prints "NAME: message; see 'NAME VERB --help'" and exits with status 64.  If tool/hint.h has a
  * hint for the message, the hint follows it in parentheses.
  */
-_Noreturn void tool_usage(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void tool_usage(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
 /*
  * Flushes stdout and kills the process with `sig` as if it had not been caught, so that the shell
  * sees the signal.
  */
-_Noreturn void tool_die_by_signal(int sig);
+[[noreturn]] void tool_die_by_signal(int sig);
 
 /*
  * Makes the process die of INT at its exit if it has received Ctrl-C from a terminal, so that the

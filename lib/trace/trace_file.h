@@ -7,7 +7,6 @@
 #ifndef SHOAL_TRACE_TRACE_FILE_H
 #define SHOAL_TRACE_TRACE_FILE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <time.h>
 

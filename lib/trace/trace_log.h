@@ -20,7 +20,6 @@
 #ifndef SHOAL_TRACE_TRACE_LOG_H
 #define SHOAL_TRACE_TRACE_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

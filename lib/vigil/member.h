@@ -8,7 +8,6 @@
 #ifndef SHOAL_VIGIL_MEMBER_H
 #define SHOAL_VIGIL_MEMBER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

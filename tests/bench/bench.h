@@ -11,7 +11,6 @@
 #include <fcntl.h>
 #include <spawn.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,7 +23,7 @@
 #include "evlog/event/frame.h"
 #include "os/clock.h"
 
-_Noreturn static inline void __attribute__((format(printf, 1, 2))) die(const char *fmt, ...)
+[[noreturn]] static inline void __attribute__((format(printf, 1, 2))) die(const char *fmt, ...)
 {
 	va_list ap;
 
@@ -35,7 +34,7 @@ _Noreturn static inline void __attribute__((format(printf, 1, 2))) die(const cha
 	exit(1);
 }
 
-_Noreturn static inline void die_errno(const char *what)
+[[noreturn]] static inline void die_errno(const char *what)
 {
 	die("%s: %s", what, strerror(errno));
 }

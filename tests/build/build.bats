@@ -77,11 +77,31 @@ source_file() {
 	run -66 fuzz f_c
 }
 
-@test "make: without a compiler it prints the apt command to install one" {
+# old_compiler PATH: installs a compiler that reports the version of GCC 15.
+old_compiler() {
+	install -D /dev/stdin "$1" <<-END
+	#!/bin/sh
+	exec $(command -v cc) -w -U__clang_major__ -U__GNUC__ -D__GNUC__=15 "\$@"
+	END
+}
+
+@test "make: a missing or old compiler is refused, with the versions that are needed" {
 	small_tree
-	run make MAKEFLAGS= CC=no-such-compiler
-	[ "$status" -ne 0 ]
-	[[ $output == *"no-such-compiler or a library's header is missing"* ]]
+	run -2 build CC=no-such-compiler
+	[[ $output == *"'no-such-compiler' is not installed; shoal needs GCC 16 or clang 22"* ]]
+	old_compiler bin/old
+	run -2 build CC=bin/old
+	[[ $output == *"'bin/old' is too old; shoal needs GCC 16 or clang 22"* ]]
+}
+
+@test "make: if cc is too old, the build uses clang-22 and make deps asks for it" {
+	small_tree
+	old_compiler bin/cc
+	install /dev/stdin bin/dpkg-query <<<'#!/bin/sh'
+	PATH=$PWD/bin:$PATH run -0 build -n build/cmd/tool.o
+	[[ $output == *'clang-22 '*' -std=c23 '* ]]
+	PATH=$PWD/bin:$PATH run -2 build deps NO_INSTALL=1
+	[[ $output == *'apt-get install '*' clang-22 '* ]]
 }
 
 @test "make: uninstall removes all files that install wrote" {
@@ -340,6 +360,15 @@ source_file() {
 	program t_a <<<'echo report >"${ASAN_OPTIONS##*log_path=}.123"'
 	runner
 	[ "$status" -eq 1 ]
+	[ "${lines[-1]}" = "1 passed, 1 failed" ]
+}
+
+@test "a notice of the leak checker is not a finding, but a leak after it is" {
+	export NOTICE='==7==Running thread 5 was not suspended. False leaks are possible.'
+	program t_a <<<'printf "%s\n" "$NOTICE" ${LEAK:+"$LEAK"} >"${ASAN_OPTIONS##*log_path=}.7"'
+	runner
+	[ "$status" -eq 0 ]
+	runner LEAK='==7==ERROR: LeakSanitizer: detected memory leaks'
 	[ "${lines[-1]}" = "1 passed, 1 failed" ]
 }
 
@@ -674,20 +703,4 @@ source_file() {
 	sed 's/^! false/false; true/' good.md >bad.md
 	run bash "$page" bad.md
 	[ "$status" -eq 1 ]
-}
-
-@test "soak-gcc fails on a warning, and says that it is skipped without micromamba" {
-	small_tree
-	mkdir bin
-	ln -s "$(type -P make)" "$(type -P echo)" bin
-	run -0 env PATH="$PWD/bin" make MAKEFLAGS= -o deps soak-gcc
-	[[ $output == *'is skipped, because micromamba is not installed'* ]]
-	install /dev/stdin bin/micromamba <<-'END'
-	#!/bin/sh
-	mkdir -p build/newest-gcc/bin && ln -s "$(command -v gcc)" build/newest-gcc/bin
-	END
-	echo 'static int unused_one;' >>lib/base/one.c
-	echo 'static int unused_two;' >>lib/base/two.c
-	PATH=$PWD/bin:$PATH run -2 build -o deps soak-gcc
-	[[ $output == *unused_one* && $output == *unused_two* ]]
 }

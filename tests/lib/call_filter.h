@@ -5,8 +5,6 @@
 #ifndef SHOAL_TESTS_LIB_CALL_FILTER_H
 #define SHOAL_TESTS_LIB_CALL_FILTER_H
 
-#include <stdbool.h>
-
 struct call {
 	const char *name;
 	/* The call is read(2), which blocks only if its descriptor is not a regular file. */

@@ -93,7 +93,8 @@ pid_t crash_fork(void)
 	return pid;
 }
 
-static _Noreturn void exec_with_redirections(const char *const *argv, const char *errors, int out)
+[[noreturn]] static void exec_with_redirections(const char *const *argv, const char *errors,
+                                                int out)
 {
 	int err = -1;
 

@@ -21,7 +21,7 @@ void crash_dir_new(void);
 void crash_dir_free(void);
 
 /* Prints "not ok - MESSAGE (kept in DIR)" and exits. */
-_Noreturn void crash_die(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void crash_die(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
 /* The number of rounds in a normal run, in `make soak`, and in a run with few rounds. */
 struct crash_counts {

@@ -16,8 +16,8 @@ void *__wrap_reallocarray(void *p, size_t n, size_t size);
 void *__wrap_aligned_alloc(size_t align, size_t n);
 
 /* Allocations left up to and including the failing one, or 0 if none will fail. */
-static _Thread_local uint64_t left;
-static _Thread_local bool failed;
+static thread_local uint64_t left;
+static thread_local bool failed;
 
 void fail_alloc_at(uint64_t nth)
 {

@@ -8,7 +8,6 @@
 #ifndef SHOAL_TESTS_LIB_FAIL_ALLOC_H
 #define SHOAL_TESTS_LIB_FAIL_ALLOC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -22,7 +22,6 @@
 #ifndef SHOAL_TESTS_LIB_FAULT_IO_H
 #define SHOAL_TESTS_LIB_FAULT_IO_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "os/file.h"

@@ -87,7 +87,6 @@
 #ifndef SHOAL_TESTS_LIB_RECORD_IO_H
 #define SHOAL_TESTS_LIB_RECORD_IO_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

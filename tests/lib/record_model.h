@@ -9,7 +9,6 @@
 #define SHOAL_TESTS_LIB_RECORD_MODEL_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/stat.h>

@@ -7,7 +7,6 @@
 #ifndef SHOAL_TESTS_LIB_RECORD_TOY_H
 #define SHOAL_TESTS_LIB_RECORD_TOY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -12,7 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-static _Noreturn void script_server_die(const char *what)
+[[noreturn]] static void script_server_die(const char *what)
 {
 	perror(what);
 	abort();

@@ -9,7 +9,6 @@
 
 #include <pthread.h>
 #include <semaphore.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

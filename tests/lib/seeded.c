@@ -1,6 +1,5 @@
 #include "seeded.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>

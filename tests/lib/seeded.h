@@ -7,7 +7,6 @@
 #ifndef SHOAL_TESTS_LIB_SEEDED_H
 #define SHOAL_TESTS_LIB_SEEDED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Returns an initial generator state, from $SEED or the current time, and prints "SEED=n". */

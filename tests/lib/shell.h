@@ -8,8 +8,6 @@
 #ifndef SHOAL_TESTS_SHELL_H
 #define SHOAL_TESTS_SHELL_H
 
-#include <stdbool.h>
-
 #define SHELL_DEADLINE_S 120
 
 struct shell {

@@ -8,8 +8,6 @@
 #ifndef SHOAL_TESTS_TOY_TOOL_H
 #define SHOAL_TESTS_TOY_TOOL_H
 
-#include <stdbool.h>
-
 /* The names that TAB completes for `toy pick`.  The first two characters identify each name. */
 #define TOY_ODD_NAMES                                                                 \
 	"01plain", "02two  words", "03it's", "04say \"hi\"", "05$HOME$(touch hit)",   \

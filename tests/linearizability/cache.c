@@ -96,7 +96,7 @@ static size_t append_config(struct lin_cache *c, const struct lin_config *x)
 	size_t place = c->len > 0 ? c->len : 1;
 	size_t need = place + ENTRY_WORDS + x->missing_n;
 
-	_Static_assert(sizeof(x->state) == 8 * sizeof(uint32_t), "the state has no padding");
+	static_assert(sizeof(x->state) == 8 * sizeof(uint32_t), "the state has no padding");
 	if (need > c->cap) {
 		size_t cap = need + need / 2 + 1024;
 		uint32_t *p = grow_within_limit(c, c->words, cap * sizeof(*p));

@@ -13,7 +13,6 @@
 #ifndef SHOAL_LINEARIZABILITY_MODEL_H
 #define SHOAL_LINEARIZABILITY_MODEL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define LIN_NONE  UINT64_C(0)

@@ -20,7 +20,6 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <poll.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -35,7 +34,7 @@
 static char lines[LINES_MAX][LINE_SIZE];
 static size_t line_count;
 
-static _Noreturn void die(const char *what)
+[[noreturn]] static void die(const char *what)
 {
 	perror(what);
 	exit(1);

@@ -25,7 +25,6 @@
 #include <limits.h>
 #include <signal.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -68,7 +67,7 @@ static struct {
 
 static volatile sig_atomic_t is_late;
 
-static _Noreturn void exit_with_error(const char *what)
+[[noreturn]] static void exit_with_error(const char *what)
 {
 	fprintf(stderr, "kill_at: %s: %s\n", what, strerror(errno));
 	exit(71);
@@ -321,7 +320,7 @@ static void trace(void)
 	give_status(ended);
 }
 
-static _Noreturn void exec_command(char **argv, int ready)
+[[noreturn]] static void exec_command(char **argv, int ready)
 {
 	char byte;
 
@@ -334,7 +333,7 @@ static _Noreturn void exec_command(char **argv, int ready)
 	exit_with_error(argv[0]);
 }
 
-static _Noreturn void be_tracer(char **argv)
+[[noreturn]] static void be_tracer(char **argv)
 {
 	const long options = PTRACE_O_EXITKILL | PTRACE_O_TRACESECCOMP | PTRACE_O_TRACEFORK |
 	                     PTRACE_O_TRACEVFORK | PTRACE_O_TRACECLONE | PTRACE_O_TRACEEXEC;

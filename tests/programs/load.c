@@ -31,7 +31,6 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,7 +88,7 @@ static struct load_client clients[CLIENTS_MAX];
 static atomic_uint_fast64_t operations, unknown, refused, written_ns, silence_ns;
 static atomic_int ending;
 
-static _Noreturn void die(const char *what, const char *why)
+[[noreturn]] static void die(const char *what, const char *why)
 {
 	fprintf(stderr, "load: %s: %s\n", what, why);
 	exit(2);
@@ -384,7 +383,7 @@ static int check_history_file(const char *path)
 	return verdict == LIN_GOOD ? 0 : 1;
 }
 
-static _Noreturn void usage(void)
+[[noreturn]] static void usage(void)
 {
 	die("usage", "load [-c CLIENTS] [-n OPERATIONS] [-s SECONDS] [-p MS] [-t MS] [-k PREFIX] "
 	             "HISTORY URL...");

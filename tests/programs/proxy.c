@@ -30,7 +30,6 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -104,7 +103,7 @@ static size_t rule_count;
 static struct conn *conns[CONNS_MAX];
 static size_t conn_count;
 
-static _Noreturn void die(const char *what, const char *why)
+[[noreturn]] static void die(const char *what, const char *why)
 {
 	fprintf(stderr, "proxy: %s: %s\n", what, why);
 	exit(1);

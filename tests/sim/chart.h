@@ -6,7 +6,6 @@
 #ifndef SHOAL_SIM_CHART_H
 #define SHOAL_SIM_CHART_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -9,7 +9,6 @@
 #ifndef SHOAL_SIM_CHECK_H
 #define SHOAL_SIM_CHECK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

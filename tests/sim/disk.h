@@ -12,7 +12,6 @@
 #ifndef SHOAL_SIM_DISK_H
 #define SHOAL_SIM_DISK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

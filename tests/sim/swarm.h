@@ -7,7 +7,6 @@
 #ifndef SHOAL_SIM_SWARM_H
 #define SHOAL_SIM_SWARM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #ifndef SHOAL_SIM_WORLD_H
 #define SHOAL_SIM_WORLD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "agenda.h"

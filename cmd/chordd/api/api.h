@@ -2,8 +2,6 @@
 #ifndef SHOAL_CHORDD_API_H
 #define SHOAL_CHORDD_API_H
 
-#include <stdbool.h>
-
 #include "daemon/dispatch.h"
 #include "node/neighbours.h"
 #include "node/node.h"

@@ -7,7 +7,6 @@
 #ifndef SHOAL_CHORDD_COMPARE_H
 #define SHOAL_CHORDD_COMPARE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "chordd/store/diff.h"

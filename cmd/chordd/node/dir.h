@@ -17,7 +17,6 @@
 #ifndef SHOAL_CHORDD_DIR_H
 #define SHOAL_CHORDD_DIR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

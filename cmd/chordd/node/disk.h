@@ -8,7 +8,6 @@
 #ifndef SHOAL_CHORDD_DISK_H
 #define SHOAL_CHORDD_DISK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

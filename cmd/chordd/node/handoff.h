@@ -8,8 +8,6 @@
 #ifndef SHOAL_CHORDD_HANDOFF_H
 #define SHOAL_CHORDD_HANDOFF_H
 
-#include <stdbool.h>
-
 #include "node/ring.h"
 #include "node/rpc.h"
 

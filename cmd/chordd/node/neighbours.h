@@ -5,7 +5,6 @@
 #ifndef SHOAL_CHORDD_NEIGHBOURS_H
 #define SHOAL_CHORDD_NEIGHBOURS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "chordd/ring/chord.h"

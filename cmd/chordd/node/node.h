@@ -19,7 +19,6 @@
 #ifndef SHOAL_CHORDD_NODE_H
 #define SHOAL_CHORDD_NODE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

@@ -26,7 +26,6 @@
 #ifndef SHOAL_CHORDD_PEERS_H
 #define SHOAL_CHORDD_PEERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

@@ -22,7 +22,6 @@
 #ifndef SHOAL_CHORDD_REPLICATOR_H
 #define SHOAL_CHORDD_REPLICATOR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "chordd/replica/losses.h"

@@ -543,7 +543,7 @@ void ring_handle_bootstrap(struct ring *r, const struct chord_peer *from, struct
 		if (v.state == CHORD_MEMBER)
 			send_bootstrap_message(r, from, CHORD_BOOTSTRAP_MEMBER, v.successors,
 			                       v.successor_count > 0);
-		__attribute__((fallthrough));
+		[[fallthrough]];
 	case CHORD_BOOTSTRAP_MEMBER:
 		if (m.ring != 0 && should_join_sender(r, &m))
 			join_ring_via_sender(r, &m);

@@ -11,7 +11,6 @@
 #ifndef SHOAL_CHORDD_RING_H
 #define SHOAL_CHORDD_RING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

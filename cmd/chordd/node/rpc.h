@@ -7,7 +7,6 @@
 #ifndef SHOAL_CHORDD_RPC_H
 #define SHOAL_CHORDD_RPC_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

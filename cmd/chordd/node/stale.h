@@ -6,7 +6,6 @@
 #ifndef SHOAL_CHORDD_STALE_H
 #define SHOAL_CHORDD_STALE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "chordd/replica/roster.h"

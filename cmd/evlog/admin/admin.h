@@ -2,8 +2,6 @@
 #ifndef SHOAL_EVLOG_CMD_ADMIN_H
 #define SHOAL_EVLOG_CMD_ADMIN_H
 
-#include <stdbool.h>
-
 #include "evlog/store/store.h"
 #include "tool/opt.h"
 

@@ -2,7 +2,6 @@
 #ifndef SHOAL_EVLOG_CMD_APPEND_H
 #define SHOAL_EVLOG_CMD_APPEND_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -96,13 +95,13 @@ void writer_flush(struct writer *w);
  * Prints a version conflict as JSON on stderr and exits.  The calling script can parse it, read the
  * stream again and retry.
  */
-_Noreturn void exit_with_conflict(const struct commit_result *r, const struct err *e);
+[[noreturn]] void exit_with_conflict(const struct commit_result *r, const struct err *e);
 
 /*
  * Exits with an input error.  The events that were added before the error are committed first,
  * unless the commit is atomic.
  */
-_Noreturn void writer_fail(struct writer *w, const struct err *e);
+[[noreturn]] void writer_fail(struct writer *w, const struct err *e);
 
 /* ---- meta.c: attributes that are added to every event of an append. */
 

@@ -233,8 +233,8 @@ static void explain_import_conflict(const struct writer *w, const struct commit_
  * Reports a rejected commit and exits.  In COMMIT_EACH mode, the events before the rejected event
  * were written, so their receipts are printed first.
  */
-static _Noreturn void fail_rejected_commit(struct writer *w, const struct commit_result *r,
-                                           struct err *e)
+[[noreturn]] static void fail_rejected_commit(struct writer *w, const struct commit_result *r,
+                                              struct err *e)
 {
 	if (w->mode == COMMIT_EACH)
 		sync_and_print_receipts(w, r);

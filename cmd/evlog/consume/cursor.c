@@ -314,7 +314,7 @@ static int list_cursors(struct evlog *s, bool json)
 
 /* ---- cursor set and rm: a plain name also covers the members of its group. */
 
-static _Noreturn void fail_to_remove(const struct err *e)
+[[noreturn]] static void fail_to_remove(const struct err *e)
 {
 	if (e->code == EBUSY)
 		tool_dief(TOOL_TEMPFAIL, "%s; stop that process first", e->msg);

@@ -12,7 +12,6 @@
 #ifndef SHOAL_EVLOG_CMD_EVOLVE_H
 #define SHOAL_EVLOG_CMD_EVOLVE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "evlog/event/model.h"

@@ -166,7 +166,7 @@ static bool has_stream_start_moved(const struct fold *f, uint64_t end)
 	return first_visible_version(f, end) != f->key.first;
 }
 
-static _Noreturn void exit_with_stream_gap(const struct fold *f, uint32_t to)
+[[noreturn]] static void exit_with_stream_gap(const struct fold *f, uint32_t to)
 {
 	tool_dief(STATUS_DAMAGED,
 	          "stream '%.*s': events between versions %u and %u are missing, so its state "

@@ -16,7 +16,6 @@
 #ifndef SHOAL_EVLOG_CMD_HANDLED_H
 #define SHOAL_EVLOG_CMD_HANDLED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -119,7 +119,7 @@ void spec_fail_at_line(const struct spec *sp, struct err *e)
 	tool_die(TOOL_DATA, e);
 }
 
-static _Noreturn void fail_spec_member(const struct spec *sp, const char *what, const char *name)
+[[noreturn]] static void fail_spec_member(const struct spec *sp, const char *what, const char *name)
 {
 	struct err e;
 

@@ -57,7 +57,7 @@ void spec_begin_array(const struct spec *sp, const struct json_value *v, const c
                       struct json_each *ret);
 
 /* Prints the error with the prefix "'FILE' line N: " and exits with status 65. */
-_Noreturn void spec_fail_at_line(const struct spec *sp, struct err *e);
+[[noreturn]] void spec_fail_at_line(const struct spec *sp, struct err *e);
 
 /* Runs one example and stores its result in *sp. */
 void example_run(struct spec *sp, const struct json_doc *doc);

@@ -2,7 +2,6 @@
 #ifndef SHOAL_EVLOG_CMD_READ_H
 #define SHOAL_EVLOG_CMD_READ_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,8 +7,6 @@
 #ifndef SHOAL_RAFTD_API_H
 #define SHOAL_RAFTD_API_H
 
-#include <stdbool.h>
-
 #include "cluster/cluster.h"
 #include "cluster/elections.h"
 #include "daemon/dispatch.h"

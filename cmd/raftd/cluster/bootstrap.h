@@ -22,8 +22,6 @@
 #ifndef SHOAL_RAFTD_BOOTSTRAP_H
 #define SHOAL_RAFTD_BOOTSTRAP_H
 
-#include <stdbool.h>
-
 #include <uv.h>
 
 #include "base/buf.h"

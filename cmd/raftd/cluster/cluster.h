@@ -13,7 +13,6 @@
 #ifndef SHOAL_RAFTD_CLUSTER_H
 #define SHOAL_RAFTD_CLUSTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <uv.h>

@@ -2,7 +2,6 @@
 #ifndef SHOAL_RAFTD_MEMBER_EVENTS_H
 #define SHOAL_RAFTD_MEMBER_EVENTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "os/log.h"

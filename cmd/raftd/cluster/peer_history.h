@@ -7,8 +7,6 @@
 #ifndef SHOAL_RAFTD_PEER_HISTORY_H
 #define SHOAL_RAFTD_PEER_HISTORY_H
 
-#include <stdbool.h>
-
 #include <uv.h>
 
 #include "raftd/replica/others.h"

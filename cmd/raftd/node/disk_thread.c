@@ -7,7 +7,7 @@
 #include "os/clock.h"
 #include "os/file_gradual.h"
 
-static _Thread_local bool is_snapshot_thread;
+static thread_local bool is_snapshot_thread;
 
 int disk_thread_unlink(int dir, const char *name)
 {

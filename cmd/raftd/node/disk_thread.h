@@ -10,7 +10,6 @@
 #define SHOAL_RAFTD_DISK_THREAD_H
 
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

@@ -18,7 +18,6 @@
 #ifndef SHOAL_RAFTD_NODE_H
 #define SHOAL_RAFTD_NODE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

@@ -10,7 +10,6 @@
 #ifndef SHOAL_RAFTD_OFFSET_RAISE_H
 #define SHOAL_RAFTD_OFFSET_RAISE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "node.h"

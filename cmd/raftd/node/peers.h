@@ -15,7 +15,6 @@
 #ifndef SHOAL_RAFTD_PEERS_H
 #define SHOAL_RAFTD_PEERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

@@ -64,7 +64,7 @@ int try_operator_record(struct saga_journal *j, struct saga_record r, const char
 	return try_record_unless_committed(j, r, why, false, refusal);
 }
 
-_Noreturn void exit_after_refusal(const struct saga_journal *j, struct err *e)
+[[noreturn]] void exit_after_refusal(const struct saga_journal *j, struct err *e)
 {
 	if (j->saga->state != SAGA_FORWARD)
 		err_wrap(e, "'%s' is %s", j->id, saga_state_name(j->saga));

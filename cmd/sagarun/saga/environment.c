@@ -179,7 +179,7 @@ void environment_apply_to_step(const struct opened_environment *o, struct saga_d
 	d->has_umask = true;
 }
 
-static _Noreturn void exit_unchanged(const struct saga_journal *j, struct err *e)
+[[noreturn]] static void exit_unchanged(const struct saga_journal *j, struct err *e)
 {
 	err_wrap(e, "'%s' was not changed", j->id);
 	tool_die(e->code == ENOKEY ? TOOL_CONFIG : TOOL_IOERR, e);

@@ -126,7 +126,7 @@ int try_operator_record(struct saga_journal *j, struct saga_record r, const char
 
 /* Like try_operator_record(), but exits after a refusal, and also accepts a committed saga. */
 void write_operator_record(struct saga_journal *j, struct saga_record r, const char *why);
-_Noreturn void exit_after_refusal(const struct saga_journal *j, struct err *e);
+[[noreturn]] void exit_after_refusal(const struct saga_journal *j, struct err *e);
 
 struct job_parts {
 	size_t running; /* Cancelled jobs that still have a running command. */
@@ -187,7 +187,7 @@ struct runner_task {
 /* The exit status of a worker's runner that has lost its leases, which is not the job's fault. */
 #define RUNNER_LOST_LEASES 99
 /* Like tool_fail(), but the runner of a worker has its own statuses. */
-_Noreturn void runner_fail(const struct runner *r, const struct err *e);
+[[noreturn]] void runner_fail(const struct runner *r, const struct err *e);
 
 void runner_open(struct runner *r, struct saga_store *p, int interrupt_signal);
 /* Runs a saga until it ends or is blocked, and then runs the hook for that outcome. */

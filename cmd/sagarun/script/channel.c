@@ -341,6 +341,8 @@ static bool is_reader_waiting(void)
 	if (fcntl(channel_fd, F_GETLK, &reader) < 0 || reader.l_type == F_UNLCK)
 		return false;
 	fd = open(proc_fd_path(reader.l_pid, STDIN_FILENO).text, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+	if (fd < 0)
+		return false;
 	is_waiting = fstat(fd, &pipe) == 0 && wait_readable(fd, 0, &(struct err){0}) == 0 &&
 	             (is_pipe_writer || proc_shell_writes_to(&pipe) ||
 	              (pipe_count_unread(STDIN_FILENO) >= PIPE_FULL &&

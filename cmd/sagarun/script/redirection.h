@@ -2,8 +2,6 @@
 #ifndef SHOAL_CMD_SAGARUN_REDIRECTION_H
 #define SHOAL_CMD_SAGARUN_REDIRECTION_H
 
-#include <stdbool.h>
-
 /*
  * Returns true if the input is a file, pipe or socket that has not ended.  It may be that of a
  * loop, or be meant for the command.  The command then gets an error if it reads, instead of

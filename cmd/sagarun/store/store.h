@@ -149,7 +149,7 @@ void reread_saga_journal(struct saga_journal *j); /* Starts again at the first r
 /* Reads the journal of a saga, and exits with status 66 if it does not exist. */
 void read_saga(struct saga_journal *j, struct evlog *s, const char *id);
 
-_Noreturn void exit_for_missing_saga(struct evlog *log, const char *id);
+[[noreturn]] void exit_for_missing_saga(struct evlog *log, const char *id);
 
 /*
  * Reads a saga for a listing.  Returns true on success, and the caller must then call

@@ -422,7 +422,7 @@ static struct runner_reply describe_lost_claim(const struct slot_process *r)
 }
 
 /* The idle supervisor is reaped first, because it signals its runner when it ends. */
-static _Noreturn void exit_runner(struct slot_process *r, int status)
+[[noreturn]] static void exit_runner(struct slot_process *r, int status)
 {
 	supervisor_pool_close(&r->pool);
 	tool_exit(status);

@@ -2,8 +2,6 @@
 #ifndef SHOAL_CMD_SHOAL_BACKUP_FLEET_HOST_H
 #define SHOAL_CMD_SHOAL_BACKUP_FLEET_HOST_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "host/account.h"
 

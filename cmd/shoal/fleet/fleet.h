@@ -99,7 +99,7 @@ struct join_step *plan_command(struct join_plan *p, struct tool_call command);
 /* Returns true if a join writes this variable into ENV_FILE. */
 bool is_fleet_setting(struct span name);
 
-_Noreturn void refuse_join(const char *format, ...) __attribute__((format(printf, 1, 2)));
+[[noreturn]] void refuse_join(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 /* ---- daemons.c */
 

@@ -2,7 +2,6 @@
 #ifndef SHOAL_CMD_SHOAL_HOST_ACCOUNT_H
 #define SHOAL_CMD_SHOAL_HOST_ACCOUNT_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "os/proc/proc.h"

@@ -2,7 +2,6 @@
 #ifndef SHOAL_CMD_SHOAL_HOST_STORE_H
 #define SHOAL_CMD_SHOAL_HOST_STORE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/stat.h>

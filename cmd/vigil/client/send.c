@@ -28,7 +28,7 @@
 #define CURSOR    "server"
 #define REPLY_MAX 65536
 
-_Static_assert(FLEET_HOST_MAX + 1 < JOBS_ADDRESSES_MAX, "an alias fits before the addresses");
+static_assert(FLEET_HOST_MAX + 1 < JOBS_ADDRESSES_MAX, "an alias fits before the addresses");
 
 /* ---- The connection. */
 

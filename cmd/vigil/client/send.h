@@ -10,7 +10,6 @@
 #ifndef SHOAL_CMD_VIGIL_SEND_H
 #define SHOAL_CMD_VIGIL_SEND_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

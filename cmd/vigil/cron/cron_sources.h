@@ -4,7 +4,6 @@
 #ifndef SHOAL_VIGIL_CRON_SOURCES_H
 #define SHOAL_VIGIL_CRON_SOURCES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -3,7 +3,6 @@
 #define SHOAL_CMD_VIGIL_CRON_STORE_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "cron/cron_sources.h"

@@ -3,7 +3,6 @@
 #define SHOAL_CMD_VIGIL_CRONTAB_IMPL_H
 
 #include <limits.h>
-#include <stdbool.h>
 
 #include "cron/cron_sources.h"
 #include "vigil/cron/job_names.h"

@@ -68,7 +68,7 @@ static void deliver_queue(struct receiver_queue *q)
  * The child closes the other queues, because their locks belong to the shared descriptors.  The
  * lock of a killed sibling would otherwise last until this child ends.
  */
-static _Noreturn void run_delivery_process(struct dispatcher *d, size_t own)
+[[noreturn]] static void run_delivery_process(struct dispatcher *d, size_t own)
 {
 	for (size_t i = 0; i < d->all.count; i++)
 		if (i != own)

@@ -410,7 +410,7 @@ static int await_job_command(struct wrapper *w, struct err *e)
 	return event == COMMAND_ENDED ? 0 : -1;
 }
 
-static _Noreturn void record_failure_and_exit(struct wrapper *w, const struct err *e)
+[[noreturn]] static void record_failure_and_exit(struct wrapper *w, const struct err *e)
 {
 	struct err ignored;
 

@@ -19,7 +19,6 @@
 #ifndef SHOAL_BASE_JSON_JSON_H
 #define SHOAL_BASE_JSON_JSON_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,7 @@
 
 #define COLUMN "column "
 
-_Static_assert(JSON_DEPTH_MAX <= 64, "struct json_lines has one bit for each level");
+static_assert(JSON_DEPTH_MAX <= 64, "struct json_lines has one bit for each level");
 
 /*
  * Returns true for whitespace within a line.  NUL counts as whitespace so that pretty-printed

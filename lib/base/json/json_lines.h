@@ -13,7 +13,6 @@
 #ifndef SHOAL_BASE_JSON_JSON_LINES_H
 #define SHOAL_BASE_JSON_JSON_LINES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

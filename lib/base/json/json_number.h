@@ -6,7 +6,6 @@
 #ifndef SHOAL_BASE_JSON_JSON_NUMBER_H
 #define SHOAL_BASE_JSON_JSON_NUMBER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/json/json.h"

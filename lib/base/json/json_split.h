@@ -13,7 +13,6 @@
 #ifndef SHOAL_BASE_JSON_JSON_SPLIT_H
 #define SHOAL_BASE_JSON_JSON_SPLIT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

@@ -8,7 +8,6 @@
 #ifndef SHOAL_BASE_JSON_JSON_STRING_H
 #define SHOAL_BASE_JSON_JSON_STRING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

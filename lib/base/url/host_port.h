@@ -8,8 +8,6 @@
 #ifndef SHOAL_BASE_URL_HOST_PORT_H
 #define SHOAL_BASE_URL_HOST_PORT_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 
 /*

@@ -1,7 +1,6 @@
 #include "base/url/percent.h"
 
 #include <errno.h>
-#include <stdbool.h>
 
 #define DIGITS 6 /* Decimal places that PERCENT_WHOLE can represent. */
 

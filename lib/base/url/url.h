@@ -29,7 +29,6 @@
 #ifndef SHOAL_BASE_URL_URL_H
 #define SHOAL_BASE_URL_URL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

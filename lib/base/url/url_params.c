@@ -71,7 +71,7 @@ static int check_param(const struct url *u, const struct url_param *p, struct er
 
 int url_check_params(const struct url *u, struct err *e)
 {
-	_Static_assert(COUNT(params_of) == URL_S3 + 1, "each scheme needs its parameters");
+	static_assert(COUNT(params_of) == URL_S3 + 1, "each scheme needs its parameters");
 	for (size_t i = 0; u->scheme != URL_POSTGRESQL && i < u->params; i++)
 		if (check_param(u, &u->param[i], e) < 0)
 			return -1;

@@ -9,7 +9,6 @@
 #ifndef SHOAL_CHORDD_REPLICA_ABSENT_H
 #define SHOAL_CHORDD_REPLICA_ABSENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

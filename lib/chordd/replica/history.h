@@ -21,7 +21,6 @@
 #ifndef SHOAL_CHORDD_REPLICA_HISTORY_H
 #define SHOAL_CHORDD_REPLICA_HISTORY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,6 +1,5 @@
 #include "chordd/replica/holders.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 static bool is_same_machine(const struct chord_peer *a, const struct chord_peer *b)

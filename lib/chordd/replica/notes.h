@@ -8,7 +8,6 @@
 #ifndef SHOAL_CHORDD_REPLICA_NOTES_H
 #define SHOAL_CHORDD_REPLICA_NOTES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

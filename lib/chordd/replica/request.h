@@ -12,7 +12,6 @@
 #ifndef SHOAL_CHORDD_REPLICA_REQUEST_H
 #define SHOAL_CHORDD_REPLICA_REQUEST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

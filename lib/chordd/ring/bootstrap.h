@@ -14,7 +14,6 @@
 #ifndef SHOAL_CHORDD_RING_BOOTSTRAP_H
 #define SHOAL_CHORDD_RING_BOOTSTRAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

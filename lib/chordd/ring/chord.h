@@ -44,7 +44,6 @@
 #ifndef SHOAL_CHORDD_RING_CHORD_H
 #define SHOAL_CHORDD_RING_CHORD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

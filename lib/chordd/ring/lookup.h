@@ -20,7 +20,6 @@
 #ifndef SHOAL_CHORDD_RING_LOOKUP_H
 #define SHOAL_CHORDD_RING_LOOKUP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

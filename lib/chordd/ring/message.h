@@ -15,7 +15,6 @@
 #ifndef SHOAL_CHORDD_RING_MESSAGE_H
 #define SHOAL_CHORDD_RING_MESSAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #ifndef SHOAL_CHORDD_STORE_NAME_ORDER_H
 #define SHOAL_CHORDD_STORE_NAME_ORDER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -40,7 +40,6 @@
 #ifndef SHOAL_CHORDD_STORE_STORE_H
 #define SHOAL_CHORDD_STORE_STORE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

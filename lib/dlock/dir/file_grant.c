@@ -9,7 +9,7 @@
 #define MOUNT_AT  (TEXT_U64_LEN + 1)
 #define HOLDER_AT (MOUNT_AT + MOUNT_ID_LEN + 1)
 
-_Static_assert(HOLDER_AT + LOCK_HOLDER_MAX <= SLOT_HOLDER_MAX, "a grant fits into a slot");
+static_assert(HOLDER_AT + LOCK_HOLDER_MAX <= SLOT_HOLDER_MAX, "a grant fits into a slot");
 
 void file_grant_encode(char to[SLOT_SIZE], const struct file_grant *grant)
 {

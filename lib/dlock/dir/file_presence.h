@@ -13,7 +13,6 @@
 #ifndef SHOAL_DLOCK_DIR_FILE_PRESENCE_H
 #define SHOAL_DLOCK_DIR_FILE_PRESENCE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -11,7 +11,6 @@
 #ifndef SHOAL_DLOCK_DIR_FILE_QUEUE_H
 #define SHOAL_DLOCK_DIR_FILE_QUEUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

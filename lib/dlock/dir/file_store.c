@@ -41,7 +41,7 @@
 /* After this time, a waiter checks for a free seat even if it is not the first in the queue. */
 #define TURN_MS             1000
 
-_Static_assert(LOCK_HOLDER_MAX <= SLOT_HOLDER_MAX, "a holder fits into a slot");
+static_assert(LOCK_HOLDER_MAX <= SLOT_HOLDER_MAX, "a holder fits into a slot");
 
 /* ---- The store's directory */
 

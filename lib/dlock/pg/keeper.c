@@ -19,7 +19,7 @@
 
 #define RELEASE_TIMEOUT_MS 5000
 
-_Static_assert(KEEPER_OWNER_LEN == ID_HEX_LEN, "an owner is a random id in hex");
+static_assert(KEEPER_OWNER_LEN == ID_HEX_LEN, "an owner is a random id in hex");
 
 /* A message with a descriptor adds an owner.  Any other message reports that no lease is left. */
 struct keeper_message {

@@ -35,7 +35,7 @@
 #define PREFIX_LEN       (sizeof(QUEUES) - 1 + HASH_LEN + 2)
 #define QUEUE_TIMEOUT_MS 5000
 
-_Static_assert(PREFIX_LEN + INDEX_LEN == RAFTD_QUEUE_KEY_LEN, "a place has room");
+static_assert(PREFIX_LEN + INDEX_LEN == RAFTD_QUEUE_KEY_LEN, "a place has room");
 
 static void format_queue_prefix(char to[PREFIX_LEN + 1], const struct lock_options *o)
 {

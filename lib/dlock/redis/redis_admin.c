@@ -6,6 +6,7 @@
  *
  * Lock names contain no comma, so a key with a comma is never a lock.
  */
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +25,7 @@
 /* A slot that is being moved for longer than this is reported. */
 #define SLOT_MOVE_MS   1000
 
-_Static_assert(LOCK_RECORDS_MAX == 1000, "see OLD_RECORDS");
+static_assert(LOCK_RECORDS_MAX == 1000, "see OLD_RECORDS");
 
 /* Returns {token, ms left, description, ...} for the holders, newest first. */
 const char redis_holders_script[] =
@@ -354,7 +355,7 @@ int redis_check_health(struct lock *l, struct lock_health *ret, int64_t deadline
 	if (reply == NULL)
 		return -1;
 	if (reply->type != REDIS_REPLY_INTEGER ||
-	    __builtin_mul_overflow(reply->integer, CLOCK_NS_PER_MS, &ret->lease_clock_ns))
+	    ckd_mul(&ret->lease_clock_ns, reply->integer, CLOCK_NS_PER_MS))
 		return redis_bad_reply(reply, e);
 	freeReplyObject(reply);
 	ret->has_async_failover = r->url->topology != URL_DIRECT;

@@ -3,6 +3,7 @@
  * health of the servers.
  */
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -162,7 +163,7 @@ int quorum_check_health(struct lock *l, struct lock_health *ret, int64_t deadlin
 		int64_t at;
 
 		if (reply == NULL || reply->type != REDIS_REPLY_INTEGER ||
-		    __builtin_mul_overflow(reply->integer, CLOCK_NS_PER_MS, &at))
+		    ckd_mul(&at, reply->integer, CLOCK_NS_PER_MS))
 			continue;
 		if (ret->lease_clock_ns == 0 || llabs(at - now) > llabs(ret->lease_clock_ns - now))
 			ret->lease_clock_ns = at;

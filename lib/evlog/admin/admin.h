@@ -2,7 +2,6 @@
 #ifndef SHOAL_EVLOG_ADMIN_ADMIN_H
 #define SHOAL_EVLOG_ADMIN_ADMIN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

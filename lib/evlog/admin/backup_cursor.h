@@ -8,7 +8,6 @@
 #ifndef SHOAL_EVLOG_ADMIN_BACKUP_CURSOR_H
 #define SHOAL_EVLOG_ADMIN_BACKUP_CURSOR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -7,7 +7,6 @@
 #ifndef SHOAL_EVLOG_ADMIN_ORIGIN_H
 #define SHOAL_EVLOG_ADMIN_ORIGIN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

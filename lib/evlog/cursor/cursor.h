@@ -15,7 +15,6 @@
 #ifndef SHOAL_EVLOG_CURSOR_CURSOR_H
 #define SHOAL_EVLOG_CURSOR_CURSOR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -7,7 +7,6 @@
 #ifndef SHOAL_EVLOG_CURSOR_CURSOR_SLOT_H
 #define SHOAL_EVLOG_CURSOR_CURSOR_SLOT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

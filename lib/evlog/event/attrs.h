@@ -8,8 +8,6 @@
 #ifndef SHOAL_EVLOG_EVENT_ATTRS_H
 #define SHOAL_EVLOG_EVENT_ATTRS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "evlog/event/frame.h"
 

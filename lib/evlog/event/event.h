@@ -15,7 +15,6 @@
 #ifndef SHOAL_EVLOG_EVENT_EVENT_H
 #define SHOAL_EVLOG_EVENT_EVENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #ifndef SHOAL_EVLOG_EVENT_EVENT_KEY_H
 #define SHOAL_EVLOG_EVENT_EVENT_KEY_H
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/span.h"

@@ -66,7 +66,7 @@ static inline char *emit_digits(char *to, uint32_t v, int n)
 
 static char *emit_padded_sequence(char *to, uint64_t seq)
 {
-	_Static_assert(FRAME_SEQ_MAX < 10000000000000000, "a sequence has at most 16 digits");
+	static_assert(FRAME_SEQ_MAX < 10000000000000000, "a sequence has at most 16 digits");
 
 	to = PUT(to, "0000");
 	to =

@@ -33,7 +33,6 @@
 #ifndef SHOAL_EVLOG_EVENT_FRAME_H
 #define SHOAL_EVLOG_EVENT_FRAME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

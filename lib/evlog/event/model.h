@@ -5,7 +5,6 @@
 #ifndef SHOAL_EVLOG_EVENT_MODEL_H
 #define SHOAL_EVLOG_EVENT_MODEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,8 +13,6 @@
 #ifndef SHOAL_EVLOG_EVENT_SAME_H
 #define SHOAL_EVLOG_EVENT_SAME_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/span.h"
 

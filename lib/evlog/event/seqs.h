@@ -2,7 +2,6 @@
 #ifndef SHOAL_EVLOG_EVENT_SEQS_H
 #define SHOAL_EVLOG_EVENT_SEQS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,7 @@
 
 #define PLAN_EPOCH_EVENTS 1024
 
-_Static_assert(PG_PAGE_ROWS == 1024, "the queries of ranges have this limit in their text");
+static_assert(PG_PAGE_ROWS == 1024, "the queries of ranges have this limit in their text");
 
 static bool is_valid_name_length(struct span name)
 {

@@ -7,7 +7,6 @@
 #ifndef SHOAL_EVLOG_PROJECTION_CHECKPOINT_H
 #define SHOAL_EVLOG_PROJECTION_CHECKPOINT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "evlog/cursor/cursor_slot.h"

@@ -8,8 +8,6 @@
 #ifndef SHOAL_EVLOG_PROJECTION_JQ_LINT_H
 #define SHOAL_EVLOG_PROJECTION_JQ_LINT_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 
 struct jq_lint_finding {

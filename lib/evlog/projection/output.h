@@ -17,7 +17,6 @@
 #ifndef SHOAL_EVLOG_PROJECTION_OUTPUT_H
 #define SHOAL_EVLOG_PROJECTION_OUTPUT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -203,8 +204,7 @@ static int put_sum(struct buf *out, const struct json_member *old, const struct 
 	if (old->value.type != JSON_NUMBER)
 		return err_set(e, EBADMSG, "\"add\": column '%.*s' of the row is not a number",
 		               (int)(old->key_len < 60 ? old->key_len : 60), old->key);
-	if (json_get_i64(&old->value, &a) && json_get_i64(add, &b) &&
-	    !__builtin_add_overflow(a, b, &sum)) {
+	if (json_get_i64(&old->value, &a) && json_get_i64(add, &b) && !ckd_add(&sum, a, b)) {
 		buf_printf(out, "%jd", (intmax_t)sum);
 		return 0;
 	}

@@ -16,7 +16,6 @@
 #ifndef SHOAL_EVLOG_PROJECTION_ROWDIR_H
 #define SHOAL_EVLOG_PROJECTION_ROWDIR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

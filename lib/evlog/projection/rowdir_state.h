@@ -23,7 +23,6 @@
 #ifndef SHOAL_EVLOG_PROJECTION_ROWDIR_STATE_H
 #define SHOAL_EVLOG_PROJECTION_ROWDIR_STATE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

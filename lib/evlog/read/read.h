@@ -12,7 +12,6 @@
 #ifndef SHOAL_EVLOG_READ_READ_H
 #define SHOAL_EVLOG_READ_READ_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -14,7 +14,6 @@
 #ifndef SHOAL_EVLOG_READ_RETAIN_H
 #define SHOAL_EVLOG_READ_RETAIN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -19,7 +19,6 @@
 #ifndef SHOAL_EVLOG_READ_SNAPSHOT_TEXT_H
 #define SHOAL_EVLOG_READ_SNAPSHOT_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

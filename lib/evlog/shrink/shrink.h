@@ -11,7 +11,6 @@
 #ifndef SHOAL_EVLOG_SHRINK_SHRINK_H
 #define SHOAL_EVLOG_SHRINK_SHRINK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

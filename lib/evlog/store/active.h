@@ -15,7 +15,6 @@
 #ifndef SHOAL_EVLOG_STORE_ACTIVE_H
 #define SHOAL_EVLOG_STORE_ACTIVE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -45,7 +45,7 @@ int format_write(const struct io *io, int dir, const struct evlog_init *init, un
  */
 int format_raise(const struct io *io, int dir, struct err *e)
 {
-	_Static_assert(EVLOG_FORMAT <= 9, "the format number must have one digit");
+	static_assert(EVLOG_FORMAT <= 9, "the format number must have one digit");
 	const char digit = '0' + EVLOG_FORMAT;
 	const int fd = untrusted_open(io, dir, FORMAT_NAME, O_RDWR, 0, e);
 	int r = fd < 0 ? -1 : file_write_all(io, fd, &digit, 1, sizeof(NUMBER_KEY) - 1, e);

@@ -15,7 +15,6 @@
 #ifndef SHOAL_EVLOG_STORE_RETRY_LOCK_H
 #define SHOAL_EVLOG_STORE_RETRY_LOCK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -14,7 +14,6 @@
 #ifndef SHOAL_EVLOG_STORE_RUN_H
 #define SHOAL_EVLOG_STORE_RUN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

@@ -20,7 +20,6 @@
 #ifndef SHOAL_EVLOG_STORE_STORE_H
 #define SHOAL_EVLOG_STORE_STORE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

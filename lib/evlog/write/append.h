@@ -11,7 +11,6 @@
 #ifndef SHOAL_EVLOG_WRITE_APPEND_H
 #define SHOAL_EVLOG_WRITE_APPEND_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

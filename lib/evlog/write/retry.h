@@ -9,7 +9,6 @@
 #ifndef SHOAL_EVLOG_WRITE_RETRY_H
 #define SHOAL_EVLOG_WRITE_RETRY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define RETRY_LOCK_AFTER 3

@@ -37,7 +37,6 @@
 #ifndef SHOAL_NET_CLIENT_HTTPC_H
 #define SHOAL_NET_CLIENT_HTTPC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

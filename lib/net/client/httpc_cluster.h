@@ -2,7 +2,6 @@
 #ifndef SHOAL_NET_CLIENT_HTTPC_CLUSTER_H
 #define SHOAL_NET_CLIENT_HTTPC_CLUSTER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

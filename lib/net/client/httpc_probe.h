@@ -11,7 +11,6 @@
 #ifndef SHOAL_NET_CLIENT_HTTPC_PROBE_H
 #define SHOAL_NET_CLIENT_HTTPC_PROBE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "net/client/httpc.h"

@@ -11,7 +11,6 @@
 #ifndef SHOAL_NET_CLIENT_POST_H
 #define SHOAL_NET_CLIENT_POST_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

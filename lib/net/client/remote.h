@@ -17,7 +17,6 @@
 #ifndef SHOAL_NET_CLIENT_REMOTE_H
 #define SHOAL_NET_CLIENT_REMOTE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -2,7 +2,6 @@
 #ifndef SHOAL_NET_CLIENT_SMTP_H
 #define SHOAL_NET_CLIENT_SMTP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -1,6 +1,7 @@
 #include "net/http/consul_query.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -272,8 +273,8 @@ static bool add_duration_term(uint64_t *sum, struct span whole, struct span frac
 {
 	uint64_t term;
 
-	return text_scale_decimal(whole, fraction, unit, &term) &&
-	       !__builtin_add_overflow(*sum, term, sum) && *sum <= DURATION_MAX;
+	return text_scale_decimal(whole, fraction, unit, &term) && !ckd_add(sum, *sum, term) &&
+	       *sum <= DURATION_MAX;
 }
 
 /*

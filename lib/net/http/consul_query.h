@@ -8,7 +8,6 @@
 #ifndef SHOAL_NET_HTTP_CONSUL_QUERY_H
 #define SHOAL_NET_HTTP_CONSUL_QUERY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -23,7 +23,6 @@
 #ifndef SHOAL_NET_HTTP_HTTP_H
 #define SHOAL_NET_HTTP_HTTP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

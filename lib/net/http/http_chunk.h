@@ -8,7 +8,6 @@
 #ifndef SHOAL_NET_HTTP_HTTP_CHUNK_H
 #define SHOAL_NET_HTTP_HTTP_CHUNK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -1,6 +1,7 @@
 #include "net/http/http_date.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -105,5 +106,5 @@ int64_t http_retry_after_ns(struct span value, int64_t now_ns)
 		return -1;
 	if (ns <= now_ns)
 		return 0;
-	return __builtin_sub_overflow(ns, now_ns, &ns) ? INT64_MAX : ns;
+	return ckd_sub(&ns, ns, now_ns) ? INT64_MAX : ns;
 }

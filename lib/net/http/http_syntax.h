@@ -8,7 +8,6 @@
 #ifndef SHOAL_NET_HTTP_HTTP_SYNTAX_H
 #define SHOAL_NET_HTTP_HTTP_SYNTAX_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/span.h"

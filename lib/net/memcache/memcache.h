@@ -8,7 +8,6 @@
 #ifndef SHOAL_NET_MEMCACHE_MEMCACHE_H
 #define SHOAL_NET_MEMCACHE_MEMCACHE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

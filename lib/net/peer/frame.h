@@ -8,7 +8,6 @@
 #ifndef SHOAL_NET_PEER_FRAME_H
 #define SHOAL_NET_PEER_FRAME_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

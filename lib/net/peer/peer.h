@@ -18,7 +18,6 @@
 #ifndef SHOAL_NET_PEER_PEER_H
 #define SHOAL_NET_PEER_PEER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include <uv.h>

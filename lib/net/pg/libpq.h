@@ -52,7 +52,7 @@
 
 struct libpq {
 /* NOLINTNEXTLINE(bugprone-macro-parentheses): the argument is part of a declaration */
-#define LIBPQ_MEMBER(name) __typeof__(PQ##name) *name;
+#define LIBPQ_MEMBER(name) typeof(PQ##name) *name;
 	LIBPQ_FUNCTIONS(LIBPQ_MEMBER)
 #undef LIBPQ_MEMBER
 	int (*ssl_pending)(const void *ssl); /* SSL_pending(), or NULL if libpq has no OpenSSL. */

@@ -28,7 +28,6 @@
 #ifndef SHOAL_NET_PG_PG_H
 #define SHOAL_NET_PG_PG_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -12,7 +12,7 @@
 
 #define GREETING_MAX 8192
 
-_Static_assert(REDIS_LINKS_REPLIES <= 64, "redis_answer.optional has a bit for each reply");
+static_assert(REDIS_LINKS_REPLIES <= 64, "redis_answer.optional has a bit for each reply");
 
 /* ---- Encoding commands in RESP, the Redis protocol. */
 

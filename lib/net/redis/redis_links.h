@@ -22,7 +22,6 @@
 #define SHOAL_NET_REDIS_REDIS_LINKS_H
 
 #include <hiredis/hiredis.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

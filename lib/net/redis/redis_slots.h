@@ -6,7 +6,6 @@
 #ifndef SHOAL_NET_REDIS_REDIS_SLOTS_H
 #define SHOAL_NET_REDIS_REDIS_SLOTS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -7,7 +7,6 @@
 #ifndef SHOAL_NET_REDIS_REDIS_TEXT_H
 #define SHOAL_NET_REDIS_REDIS_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/err.h"

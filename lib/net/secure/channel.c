@@ -26,8 +26,8 @@ struct transcript {
 	unsigned char shared_secret[CRYPT_KEY_LEN];
 };
 
-_Static_assert(sizeof(struct transcript) == HELLO_LEN + HELLO_PREFIX_LEN + CRYPT_KEY_LEN,
-               "no padding");
+static_assert(sizeof(struct transcript) == HELLO_LEN + HELLO_PREFIX_LEN + CRYPT_KEY_LEN,
+              "no padding");
 
 struct channel {
 	enum channel_side side;

@@ -41,7 +41,6 @@
 #ifndef SHOAL_NET_SECURE_CHANNEL_H
 #define SHOAL_NET_SECURE_CHANNEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,8 +10,6 @@
 #ifndef SHOAL_NET_SECURE_TLS_H
 #define SHOAL_NET_SECURE_TLS_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"

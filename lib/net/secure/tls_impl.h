@@ -45,7 +45,7 @@
 /* clang-format on */
 
 struct openssl {
-#define MEMBER(name) __typeof__(name) *name; /* NOLINT(bugprone-macro-parentheses) */
+#define MEMBER(name) typeof(name) *name; /* NOLINT(bugprone-macro-parentheses) */
 	TLS_OF_SSL(MEMBER) TLS_OF_CRYPTO(MEMBER)
 #undef MEMBER
 };

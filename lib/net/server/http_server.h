@@ -28,7 +28,6 @@
 #ifndef SHOAL_NET_SERVER_HTTP_SERVER_H
 #define SHOAL_NET_SERVER_HTTP_SERVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include <uv.h>

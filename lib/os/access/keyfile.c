@@ -15,7 +15,7 @@
 #define LINE     ((size_t)DIGITS + 1)
 #define TEXT_MAX 4096 /* longer than any key file, but small enough to read */
 
-_Static_assert(DIGITS == 2 * CRYPT_KEY_LEN, "two digits a byte");
+static_assert(DIGITS == 2 * CRYPT_KEY_LEN, "two digits a byte");
 
 static int parse_digits(const char *text, unsigned char key[CRYPT_KEY_LEN])
 {

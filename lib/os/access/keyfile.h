@@ -8,8 +8,6 @@
 #ifndef SHOAL_OS_ACCESS_KEYFILE_H
 #define SHOAL_OS_ACCESS_KEYFILE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/crypt.h"
 #include "base/err.h"

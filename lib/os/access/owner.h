@@ -11,7 +11,6 @@
 #ifndef SHOAL_OS_ACCESS_OWNER_H
 #define SHOAL_OS_ACCESS_OWNER_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 #include "os/file.h"

@@ -8,7 +8,6 @@
 #ifndef SHOAL_OS_ACCESS_SECRET_H
 #define SHOAL_OS_ACCESS_SECRET_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

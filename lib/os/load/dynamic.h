@@ -3,11 +3,10 @@
 #define SHOAL_OS_LOAD_DYNAMIC_H
 
 #include <dlfcn.h>
-#include <stdbool.h>
 #include <string.h>
 
 /* For a list with rows of a member and its function, these declare and look up the members. */
-#define DYNAMIC_MEMBER(member, name) __typeof__(name) *member; /* NOLINT(bugprone-macro-*) */
+#define DYNAMIC_MEMBER(member, name) typeof(name) *member; /* NOLINT(bugprone-macro-*) */
 #define DYNAMIC_FIND(member, name)   &&dynamic_find(library, #name, &ret->member)
 
 /*

@@ -80,7 +80,7 @@ int file_lock_until(int fd, off_t byte, enum file_lock kind, int64_t deadline_ns
  * Runs the helper process, which blocks all signals, closes everything but the file, and waits for
  * the lock.
  */
-static _Noreturn void wait_for_lock(pid_t parent, int fd, off_t byte, enum file_lock kind)
+[[noreturn]] static void wait_for_lock(pid_t parent, int fd, off_t byte, enum file_lock kind)
 {
 	struct err ignored;
 	sigset_t all;

@@ -8,7 +8,6 @@
 #ifndef SHOAL_OS_LOCK_PIPE_LOCK_H
 #define SHOAL_OS_LOCK_PIPE_LOCK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define PIPE_LOCK_FAILURES_MAX 5000

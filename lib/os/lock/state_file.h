@@ -8,7 +8,6 @@
 #ifndef SHOAL_OS_LOCK_STATE_FILE_H
 #define SHOAL_OS_LOCK_STATE_FILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

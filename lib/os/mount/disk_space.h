@@ -2,7 +2,6 @@
 #ifndef SHOAL_OS_MOUNT_DISK_SPACE_H
 #define SHOAL_OS_MOUNT_DISK_SPACE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

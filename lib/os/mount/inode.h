@@ -7,7 +7,6 @@
 #ifndef SHOAL_OS_MOUNT_INODE_H
 #define SHOAL_OS_MOUNT_INODE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -8,8 +8,6 @@
 #ifndef SHOAL_OS_MOUNT_MOUNT_ID_H
 #define SHOAL_OS_MOUNT_MOUNT_ID_H
 
-#include <stdbool.h>
-
 #define MOUNT_ID_LEN 48
 
 struct mount_id {

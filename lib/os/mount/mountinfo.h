@@ -6,8 +6,6 @@
 #ifndef SHOAL_OS_MOUNT_MOUNTINFO_H
 #define SHOAL_OS_MOUNT_MOUNTINFO_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/span.h"
 

@@ -13,7 +13,6 @@
 #ifndef SHOAL_OS_PROC_BACKGROUND_H
 #define SHOAL_OS_PROC_BACKGROUND_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/err.h"

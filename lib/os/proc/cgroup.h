@@ -12,7 +12,6 @@
 #ifndef SHOAL_OS_PROC_CGROUP_H
 #define SHOAL_OS_PROC_CGROUP_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/buf.h"

@@ -9,8 +9,6 @@
 #ifndef SHOAL_OS_PROC_CGROUP_PATH_H
 #define SHOAL_OS_PROC_CGROUP_PATH_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/span.h"
 

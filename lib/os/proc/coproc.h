@@ -12,7 +12,6 @@
 #ifndef SHOAL_OS_PROC_COPROC_H
 #define SHOAL_OS_PROC_COPROC_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

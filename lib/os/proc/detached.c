@@ -49,7 +49,7 @@ static void close_if_own(int fd, bool is_cloexec, void *spec)
 		close(fd);
 }
 
-static _Noreturn void run_function(struct detached_spec spec, pid_t parent)
+[[noreturn]] static void run_function(struct detached_spec spec, pid_t parent)
 {
 	/* The parent may have died before the request took effect. */
 	if (spec.ends_with_us && (prctl(PR_SET_PDEATHSIG, SIGKILL) < 0 || getppid() != parent))

@@ -8,7 +8,6 @@
 #ifndef SHOAL_OS_PROC_DETACHED_H
 #define SHOAL_OS_PROC_DETACHED_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/err.h"

@@ -292,7 +292,7 @@ static bool is_feeder_fd(int fd, const void *arg)
 }
 
 /* Holds the feed open until its readers have exited, and with `feeds` also serves it. */
-static _Noreturn void run_background_feeder(struct input_pipe *p, bool feeds)
+[[noreturn]] static void run_background_feeder(struct input_pipe *p, bool feeds)
 {
 	const int top = MAX(MAX(p->source, p->feed), MAX(p->scratch[1], p->kept.fd));
 	struct err e;

@@ -14,8 +14,6 @@
 #ifndef SHOAL_OS_PROC_JQ_ROUND_H
 #define SHOAL_OS_PROC_JQ_ROUND_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/span.h"
 

@@ -13,7 +13,6 @@
 #ifndef SHOAL_OS_PROC_LEFTOVER_H
 #define SHOAL_OS_PROC_LEFTOVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -9,7 +9,6 @@
 #ifndef SHOAL_OS_PROC_LOCK_HOLDER_H
 #define SHOAL_OS_PROC_LOCK_HOLDER_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define LOCK_HOLDER_NAME 64

@@ -9,7 +9,7 @@
 #include "os/linux.h"
 #include "os/proc/proc.h"
 
-static _Noreturn void wait_for_end(int fd, void (*act)(void *arg), void *arg)
+[[noreturn]] static void wait_for_end(int fd, void (*act)(void *arg), void *arg)
 {
 	sigset_t all;
 	char byte;

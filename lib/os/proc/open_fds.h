@@ -2,8 +2,6 @@
 #ifndef SHOAL_OS_PROC_OPEN_FDS_H
 #define SHOAL_OS_PROC_OPEN_FDS_H
 
-#include <stdbool.h>
-
 /*
  * Calls visit() for each open descriptor above 2, in ascending order; visit() may close it.
  * Descriptors opened with O_PATH, which cannot be read or written, may be left out.

@@ -118,7 +118,7 @@ struct child_start {
  * our process group, where it could be killed together with us.  On failure, errno is written to
  * error_fd, which a successful execve(2) closes.
  */
-static _Noreturn void run_child(const void *arg)
+[[noreturn]] static void run_child(const void *arg)
 {
 	const struct child_start *start = arg;
 	const struct proc_spec *spec = start->spec;

@@ -11,7 +11,6 @@
 #ifndef SHOAL_OS_PROC_PROC_DESCENDANTS_H
 #define SHOAL_OS_PROC_PROC_DESCENDANTS_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "os/proc/cgroup.h"

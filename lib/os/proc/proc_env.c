@@ -1,6 +1,5 @@
 #include "os/proc/proc_env.h"
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

@@ -6,7 +6,6 @@
 #define SHOAL_OS_PROC_PROC_FS_H
 
 #include <dirent.h>
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/buf.h"

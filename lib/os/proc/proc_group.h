@@ -7,7 +7,6 @@
 #ifndef SHOAL_OS_PROC_PROC_GROUP_H
 #define SHOAL_OS_PROC_PROC_GROUP_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

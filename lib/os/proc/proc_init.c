@@ -17,7 +17,7 @@ static void reap_children(pid_t tool)
  * Reaps orphans and forwards signals to the tool.  Signals from the terminal reach the tool
  * directly and are not forwarded, except for HUP, which only the session leader gets.
  */
-static _Noreturn void serve_as_init(pid_t tool, const sigset_t *all)
+[[noreturn]] static void serve_as_init(pid_t tool, const sigset_t *all)
 {
 	for (;;) {
 		siginfo_t info;

@@ -2,7 +2,6 @@
 #ifndef SHOAL_OS_PROC_PROC_PIPES_H
 #define SHOAL_OS_PROC_PROC_PIPES_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 #include <sys/types.h>
 

@@ -8,7 +8,6 @@
 #ifndef SHOAL_OS_PROC_PROC_SHELL_H
 #define SHOAL_OS_PROC_PROC_SHELL_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/stat.h>
 #include <sys/types.h>

@@ -4,7 +4,6 @@
 #ifndef SHOAL_OS_PROC_PROC_STAT_H
 #define SHOAL_OS_PROC_PROC_STAT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

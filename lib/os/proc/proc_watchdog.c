@@ -115,9 +115,9 @@ static bool is_dismissed(void)
  * The exception is a wrapper that gives up on processes of another user: it waits for our exit, so
  * we give up, too.
  */
-static _Noreturn void stop_command_and_exit(struct proc_descendants *r, struct cgroup *cgroup,
-                                            const struct proc_spec *spec, int64_t kill_ns,
-                                            const int *pipes)
+[[noreturn]] static void stop_command_and_exit(struct proc_descendants *r, struct cgroup *cgroup,
+                                               const struct proc_spec *spec, int64_t kill_ns,
+                                               const int *pipes)
 {
 	const int signal = spec->stop_signal != 0 ? spec->stop_signal : SIGTERM;
 
@@ -243,7 +243,7 @@ static struct proc_spec make_reused_spec(const struct watchdog_reuse *next, stru
 }
 
 /* Releases the descriptors of each command that has ended, and then watches the next command. */
-static _Noreturn void watch_further_commands(struct cgroup *cgroup, pid_t session)
+[[noreturn]] static void watch_further_commands(struct cgroup *cgroup, pid_t session)
 {
 	struct watchdog_reuse next = {0};
 	struct fd_message m = {.data = &next, .len = sizeof(next)};
@@ -316,7 +316,7 @@ static void become_watchdog(int fd, const struct proc_spec *spec)
 	close_others(spec);
 }
 
-static _Noreturn void run_watchdog(int fd, struct proc *p, const struct proc_spec *spec)
+[[noreturn]] static void run_watchdog(int fd, struct proc *p, const struct proc_spec *spec)
 {
 	const pid_t session = getsid(0);
 
@@ -376,7 +376,7 @@ void proc_standby_read(struct proc_standby *s)
 	}
 }
 
-static _Noreturn void run_woken_watchdog(struct proc_standby *s)
+[[noreturn]] static void run_woken_watchdog(struct proc_standby *s)
 {
 	const struct proc_spec spec = make_reused_spec(&s->next, &s->held);
 	struct cgroup cgroup = CGROUP_NONE;

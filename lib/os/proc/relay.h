@@ -19,7 +19,6 @@
 #define SHOAL_OS_PROC_RELAY_H
 
 #include <poll.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/span.h"

@@ -9,7 +9,6 @@
 #define SHOAL_OS_PROC_SIG_H
 
 #include <signal.h>
-#include <stdbool.h>
 
 #include "base/err.h"
 

@@ -8,7 +8,6 @@
 #ifndef SHOAL_OS_PROC_TERMINAL_H
 #define SHOAL_OS_PROC_TERMINAL_H
 
-#include <stdbool.h>
 #include <termios.h>
 
 /* Saved terminal modes.  A zeroed struct means that nothing was saved. */

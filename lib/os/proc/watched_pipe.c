@@ -38,7 +38,7 @@ bool pipe_has_ended(int fd)
 }
 
 /* A process with a pending fatal signal cannot reply, however late it is scheduled. */
-static _Noreturn void run_probe(int socket)
+[[noreturn]] static void run_probe(int socket)
 {
 	char byte;
 

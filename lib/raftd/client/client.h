@@ -19,7 +19,6 @@
 #ifndef SHOAL_RAFTD_CLIENT_CLIENT_H
 #define SHOAL_RAFTD_CLIENT_CLIENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/json/json_each.h"

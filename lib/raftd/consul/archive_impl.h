@@ -19,7 +19,7 @@ struct tar_header {
 	char major[8], minor[8], prefix[155], rest[12];
 };
 
-_Static_assert(sizeof(struct tar_header) == TAR_BLOCK, "a header is a block");
+static_assert(sizeof(struct tar_header) == TAR_BLOCK, "a header is a block");
 
 enum archive_file { FILE_META, FILE_STATE, FILE_SUMS, FILE_COUNT };
 

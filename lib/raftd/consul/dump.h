@@ -14,7 +14,6 @@
 #ifndef SHOAL_RAFTD_CONSUL_DUMP_H
 #define SHOAL_RAFTD_CONSUL_DUMP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

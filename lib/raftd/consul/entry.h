@@ -23,7 +23,6 @@
 #ifndef SHOAL_RAFTD_CONSUL_ENTRY_H
 #define SHOAL_RAFTD_CONSUL_ENTRY_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -11,7 +11,6 @@
 #ifndef SHOAL_RAFTD_CONSUL_TXN_H
 #define SHOAL_RAFTD_CONSUL_TXN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

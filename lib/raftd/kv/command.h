@@ -24,7 +24,6 @@
 #ifndef SHOAL_RAFTD_KV_COMMAND_H
 #define SHOAL_RAFTD_KV_COMMAND_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

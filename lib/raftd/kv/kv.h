@@ -33,7 +33,6 @@
 #ifndef SHOAL_RAFTD_KV_KV_H
 #define SHOAL_RAFTD_KV_KV_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -168,7 +167,7 @@ uint64_t kv_clock_ns(const struct kv *kv);
  * borrowed until then.
  */
 struct kv_cursor {
-	_Alignas(8) unsigned char opaque[336];
+	alignas(8) unsigned char opaque[336];
 };
 
 void kv_scan(struct kv *kv, struct span prefix, struct kv_cursor *c);

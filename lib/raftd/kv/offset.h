@@ -15,7 +15,6 @@
 #ifndef SHOAL_RAFTD_KV_OFFSET_H
 #define SHOAL_RAFTD_KV_OFFSET_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "raftd/kv/kv.h"

@@ -77,8 +77,7 @@ struct range_cursor {
 	struct span prefix;
 };
 
-_Static_assert(sizeof(struct range_cursor) <= sizeof(((struct kv_cursor *)NULL)->opaque),
-               "it fits");
+static_assert(sizeof(struct range_cursor) <= sizeof(((struct kv_cursor *)NULL)->opaque), "it fits");
 
 static struct kv_item *next_item_with_prefix(struct range_cursor *c)
 {

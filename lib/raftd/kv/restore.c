@@ -49,9 +49,9 @@ static const struct limit {
     [T_STAGE] = {0, KV_KEY_MAX, KV_VALUE_MAX, UINT64_MAX, true},
 };
 
-_Static_assert(KV_SNAPSHOT_ITEM_LEN + KV_SNAPSHOT_LOCK_LEN + KV_KEY_MAX + KV_VALUE_MAX <=
-                   KV_SNAPSHOT_RECORD_MAX,
-               "a record fits");
+static_assert(KV_SNAPSHOT_ITEM_LEN + KV_SNAPSHOT_LOCK_LEN + KV_KEY_MAX + KV_VALUE_MAX <=
+                  KV_SNAPSHOT_RECORD_MAX,
+              "a record fits");
 
 struct kv_restore *kv_restore_begin(void)
 {

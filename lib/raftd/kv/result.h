@@ -13,7 +13,6 @@
 #ifndef SHOAL_RAFTD_KV_RESULT_H
 #define SHOAL_RAFTD_KV_RESULT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -21,7 +21,6 @@
 #ifndef SHOAL_RAFTD_KV_STATE_H
 #define SHOAL_RAFTD_KV_STATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -17,7 +17,6 @@
 #ifndef SHOAL_RAFTD_KV_TREE_H
 #define SHOAL_RAFTD_KV_TREE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,7 +12,6 @@
 #ifndef SHOAL_RAFTD_RAFT_CONF_H
 #define SHOAL_RAFTD_RAFT_CONF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -11,7 +11,6 @@
 #ifndef SHOAL_RAFTD_RAFT_MESSAGE_H
 #define SHOAL_RAFTD_RAFT_MESSAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -45,7 +45,6 @@
 #ifndef SHOAL_RAFTD_RAFT_RAFT_H
 #define SHOAL_RAFTD_RAFT_RAFT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

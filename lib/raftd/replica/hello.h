@@ -36,7 +36,6 @@
 #ifndef SHOAL_RAFTD_REPLICA_HELLO_H
 #define SHOAL_RAFTD_REPLICA_HELLO_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

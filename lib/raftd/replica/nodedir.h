@@ -21,7 +21,6 @@
 #ifndef SHOAL_RAFTD_REPLICA_NODEDIR_H
 #define SHOAL_RAFTD_REPLICA_NODEDIR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -21,7 +21,6 @@
 #ifndef SHOAL_RAFTD_REPLICA_OTHERS_H
 #define SHOAL_RAFTD_REPLICA_OTHERS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -29,7 +29,6 @@
 #ifndef SHOAL_RAFTD_REPLICA_REPLICA_H
 #define SHOAL_RAFTD_REPLICA_REPLICA_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

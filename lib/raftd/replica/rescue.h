@@ -8,7 +8,6 @@
 #ifndef SHOAL_RAFTD_REPLICA_RESCUE_H
 #define SHOAL_RAFTD_REPLICA_RESCUE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

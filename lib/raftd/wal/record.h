@@ -31,7 +31,6 @@
 #ifndef SHOAL_RAFTD_WAL_RECORD_H
 #define SHOAL_RAFTD_WAL_RECORD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -36,7 +36,7 @@ static struct snapfile_writer *new_snapfile_writer(const struct snapfile_place *
                                                    struct err *e)
 {
 	struct snapfile_writer *s;
-	size_t align = _Alignof(struct snapfile_writer);
+	size_t align = alignof(struct snapfile_writer);
 
 	if (meta->conf.len > SNAPFILE_CONF_MAX || meta->at.index == 0) {
 		err_set(e, EINVAL, "invalid snapshot at entry %llu with a member list of %zu bytes",

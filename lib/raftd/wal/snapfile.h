@@ -20,7 +20,6 @@
 #ifndef SHOAL_RAFTD_WAL_SNAPFILE_H
 #define SHOAL_RAFTD_WAL_SNAPFILE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

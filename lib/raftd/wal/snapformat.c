@@ -25,7 +25,7 @@ enum {
 	AT_CONF = 128
 };
 
-_Static_assert(AT_CONF + SNAPFILE_CONF_MAX == SNAPFILE_HEAD, "conf fills the head");
+static_assert(AT_CONF + SNAPFILE_CONF_MAX == SNAPFILE_HEAD, "conf fills the head");
 
 void snapfile_name(char name[SNAPFILE_NAME_MAX], struct raft_point at, const char *suffix)
 {

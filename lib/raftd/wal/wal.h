@@ -45,7 +45,6 @@
 #ifndef SHOAL_RAFTD_WAL_WAL_H
 #define SHOAL_RAFTD_WAL_WAL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

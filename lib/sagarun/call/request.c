@@ -7,7 +7,7 @@
 #include "sagarun/job/keys.h"
 #include "sagarun/journal/record.h"
 
-_Static_assert(REQUEST_FIELDS_MAX <= 64, "a bit for each field");
+static_assert(REQUEST_FIELDS_MAX <= 64, "a bit for each field");
 
 struct request_builder {
 	struct saga_request *r;

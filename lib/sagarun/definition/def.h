@@ -9,7 +9,6 @@
 #ifndef SHOAL_SAGARUN_DEFINITION_DEF_H
 #define SHOAL_SAGARUN_DEFINITION_DEF_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/types.h>

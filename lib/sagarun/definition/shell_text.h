@@ -6,8 +6,6 @@
 #ifndef SHOAL_SAGARUN_DEFINITION_SHELL_TEXT_H
 #define SHOAL_SAGARUN_DEFINITION_SHELL_TEXT_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 #include "sagarun/definition/placeholder.h"
 

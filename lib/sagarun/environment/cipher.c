@@ -8,7 +8,7 @@
 #include "base/hash.h"
 #include "base/id.h"
 
-_Static_assert(CIPHER_ID_LEN == ID_HEX_LEN, "id_put_hex() writes the id of an environment");
+static_assert(CIPHER_ID_LEN == ID_HEX_LEN, "id_put_hex() writes the id of an environment");
 
 static const char key_id_label[CRYPT_LABEL_LEN] = "saga key id";
 static const char id_label[CRYPT_LABEL_LEN] = "saga env id";

@@ -3,7 +3,6 @@
 #define SHOAL_SAGARUN_JOURNAL_JOURNAL_DAMAGE_H
 
 #include <errno.h>
-#include <stdbool.h>
 
 #include "evlog/store/store.h"
 

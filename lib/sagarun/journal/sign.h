@@ -17,7 +17,6 @@
 #ifndef SHOAL_SAGARUN_JOURNAL_SIGN_H
 #define SHOAL_SAGARUN_JOURNAL_SIGN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

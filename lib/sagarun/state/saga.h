@@ -34,7 +34,6 @@
 #ifndef SHOAL_SAGARUN_STATE_SAGA_H
 #define SHOAL_SAGARUN_STATE_SAGA_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -99,21 +99,21 @@ static const struct opt *find_option(const struct opts *o, int id)
 	return NULL;
 }
 
-static _Noreturn void show_help(const struct tool_spec *spec, const struct verb *verb)
+[[noreturn]] static void show_help(const struct tool_spec *spec, const struct verb *verb)
 {
 	help_print(spec, verb);
 	tool_flush();
 	tool_exit(TOOL_OK);
 }
 
-static _Noreturn void show_version(const struct tool_spec *spec)
+[[noreturn]] static void show_version(const struct tool_spec *spec)
 {
 	help_print_version(spec);
 	tool_flush();
 	tool_exit(TOOL_OK);
 }
 
-static _Noreturn void show_completion(const struct tool_spec *spec, const char *shell)
+[[noreturn]] static void show_completion(const struct tool_spec *spec, const char *shell)
 {
 	struct buf b = {0};
 	struct err e;
@@ -130,7 +130,7 @@ static _Noreturn void show_completion(const struct tool_spec *spec, const char *
  * Reports an option that getopt_long() refused, and exits.  `at` is the argv index that it was
  * reading.
  */
-static _Noreturn void refuse_option(const struct opts *o, int at, int got)
+[[noreturn]] static void refuse_option(const struct opts *o, int at, int got)
 {
 	const char *word = o->argv[at];
 	char letter[3] = {'-', (char)optopt, '\0'};

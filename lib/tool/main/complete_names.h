@@ -32,6 +32,6 @@
  * Prints the matching names, and exits with status 0 whatever the outcome.  `words` are the
  * arguments after NAMES_OPTION.
  */
-_Noreturn void complete_names(const struct tool_spec *spec, int count, char **words);
+[[noreturn]] void complete_names(const struct tool_spec *spec, int count, char **words);
 
 #endif

@@ -68,7 +68,7 @@ static bool parse_service_string_option(struct service *s, struct opts *o, int c
 	}
 }
 
-static _Noreturn void print_routes(const struct service *s)
+[[noreturn]] static void print_routes(const struct service *s)
 {
 	struct buf table = {0};
 

@@ -19,7 +19,6 @@
 #ifndef SHOAL_TOOL_MAIN_SERVICE_H
 #define SHOAL_TOOL_MAIN_SERVICE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "daemon/dispatch.h"

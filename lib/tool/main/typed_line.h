@@ -7,8 +7,6 @@
 #ifndef SHOAL_TOOL_MAIN_TYPED_LINE_H
 #define SHOAL_TOOL_MAIN_TYPED_LINE_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/span.h"
 #include "tool/opt.h"

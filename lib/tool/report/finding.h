@@ -10,8 +10,6 @@
 #ifndef SHOAL_TOOL_REPORT_FINDING_H
 #define SHOAL_TOOL_REPORT_FINDING_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 
 struct tool_finding {

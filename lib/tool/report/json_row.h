@@ -12,7 +12,6 @@
 #ifndef SHOAL_TOOL_REPORT_JSON_ROW_H
 #define SHOAL_TOOL_REPORT_JSON_ROW_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -8,7 +8,6 @@
 #ifndef SHOAL_TOOL_STORE_DAEMON_CLIENT_H
 #define SHOAL_TOOL_STORE_DAEMON_CLIENT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "net/client/httpc_probe.h"

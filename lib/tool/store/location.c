@@ -188,8 +188,8 @@ static enum store_kinds store_kind_of_url(const struct url *url)
 	}
 }
 
-static _Noreturn void refuse_store_kind(const struct store_rules *rules, const char *text,
-                                        const struct url *url)
+[[noreturn]] static void refuse_store_kind(const struct store_rules *rules, const char *text,
+                                           const struct url *url)
 {
 	const char *scheme = url_scheme_name(url->scheme);
 

@@ -12,8 +12,6 @@
 #ifndef SHOAL_TOOL_STORE_LOCATION_H
 #define SHOAL_TOOL_STORE_LOCATION_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/crypt.h"
 #include "base/url/url.h"

@@ -62,7 +62,7 @@ static int open_store(struct state_store *ret, const char *tool, const char *giv
 	return r;
 }
 
-static _Noreturn void exit_without_store(const char *tool, const struct err *e)
+[[noreturn]] static void exit_without_store(const char *tool, const struct err *e)
 {
 	tool_set_name(tool);
 	tool_die(e->code == EACCES ? TOOL_NOPERM : TOOL_CANTCREAT, e);

@@ -2,8 +2,6 @@
 #ifndef SHOAL_TOOL_STORE_WORKDIR_H
 #define SHOAL_TOOL_STORE_WORKDIR_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/err.h"
 

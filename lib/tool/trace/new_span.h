@@ -11,8 +11,6 @@
 #ifndef SHOAL_TOOL_TRACE_NEW_SPAN_H
 #define SHOAL_TOOL_TRACE_NEW_SPAN_H
 
-#include <stdbool.h>
-
 #include "trace/trace_log.h"
 
 struct new_span {

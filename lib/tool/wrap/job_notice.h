@@ -18,8 +18,6 @@
 #ifndef SHOAL_TOOL_WRAP_JOB_NOTICE_H
 #define SHOAL_TOOL_WRAP_JOB_NOTICE_H
 
-#include <stdbool.h>
-
 #include "base/id.h"
 #include "base/skip_reason.h"
 #include "tool/wrap/job_verdict.h"

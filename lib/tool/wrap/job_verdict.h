@@ -14,7 +14,6 @@
 #ifndef SHOAL_TOOL_WRAP_JOB_VERDICT_H
 #define SHOAL_TOOL_WRAP_JOB_VERDICT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

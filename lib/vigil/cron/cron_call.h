@@ -8,8 +8,6 @@
 #ifndef SHOAL_VIGIL_CRON_CRON_CALL_H
 #define SHOAL_VIGIL_CRON_CRON_CALL_H
 
-#include <stdbool.h>
-
 #include "base/span.h"
 #include "vigil/cron/shell_words.h"
 

@@ -8,8 +8,6 @@
 #ifndef SHOAL_VIGIL_CRON_CRON_COMMAND_H
 #define SHOAL_VIGIL_CRON_CRON_COMMAND_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/span.h"
 

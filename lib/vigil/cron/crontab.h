@@ -15,7 +15,6 @@
 #ifndef SHOAL_VIGIL_CRON_CRONTAB_H
 #define SHOAL_VIGIL_CRON_CRONTAB_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -12,8 +12,6 @@
 #ifndef SHOAL_VIGIL_CRON_JOB_NAMES_H
 #define SHOAL_VIGIL_CRON_JOB_NAMES_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/span.h"

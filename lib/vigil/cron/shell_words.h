@@ -7,7 +7,6 @@
 #ifndef SHOAL_VIGIL_CRON_SHELL_WORDS_H
 #define SHOAL_VIGIL_CRON_SHELL_WORDS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -7,7 +7,6 @@
 #ifndef SHOAL_VIGIL_CRON_UNIT_FILE_H
 #define SHOAL_VIGIL_CRON_UNIT_FILE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -21,7 +21,6 @@
 #ifndef SHOAL_VIGIL_NOTIFY_DELIVERY_QUEUE_H
 #define SHOAL_VIGIL_NOTIFY_DELIVERY_QUEUE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -13,7 +13,6 @@
 #ifndef SHOAL_VIGIL_NOTIFY_RECEIVER_H
 #define SHOAL_VIGIL_NOTIFY_RECEIVER_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -15,8 +15,6 @@
 #ifndef SHOAL_VIGIL_PROTOCOL_PING_H
 #define SHOAL_VIGIL_PROTOCOL_PING_H
 
-#include <stdbool.h>
-
 #include "base/err.h"
 #include "base/span.h"
 

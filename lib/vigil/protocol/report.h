@@ -21,7 +21,6 @@
 #ifndef SHOAL_VIGIL_PROTOCOL_REPORT_H
 #define SHOAL_VIGIL_PROTOCOL_REPORT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -15,7 +15,6 @@
 #define SHOAL_VIGIL_RUN_CLAIM_H
 
 #include <limits.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -6,8 +6,6 @@
 #ifndef SHOAL_VIGIL_RUN_MEASUREMENT_H
 #define SHOAL_VIGIL_RUN_MEASUREMENT_H
 
-#include <stdbool.h>
-
 #include "base/buf.h"
 #include "base/json/json.h"
 #include "base/span.h"

@@ -1,6 +1,5 @@
 #include "vigil/run/output_text.h"
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "base/json/json.h"

@@ -25,7 +25,6 @@
 #ifndef SHOAL_VIGIL_RUN_PROBLEM_LIST_H
 #define SHOAL_VIGIL_RUN_PROBLEM_LIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/buf.h"

@@ -12,7 +12,6 @@
 #ifndef SHOAL_VIGIL_RUN_RUN_DIR_H
 #define SHOAL_VIGIL_RUN_RUN_DIR_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "base/err.h"

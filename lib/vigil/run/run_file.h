@@ -8,7 +8,6 @@
 #ifndef SHOAL_VIGIL_RUN_RUN_FILE_H
 #define SHOAL_VIGIL_RUN_RUN_FILE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

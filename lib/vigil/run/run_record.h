@@ -36,7 +36,6 @@
 #ifndef SHOAL_VIGIL_RUN_RUN_RECORD_H
 #define SHOAL_VIGIL_RUN_RUN_RECORD_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -9,7 +9,6 @@
 #ifndef SHOAL_VIGIL_SCHEDULE_CALENDAR_H
 #define SHOAL_VIGIL_SCHEDULE_CALENDAR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

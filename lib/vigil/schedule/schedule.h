@@ -31,7 +31,6 @@
 #define SHOAL_VIGIL_SCHEDULE_SCHEDULE_H
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

@@ -1,6 +1,8 @@
 /* schedule_next: computes the next start, the grace period and the longest gap of a schedule. */
 #include "vigil/schedule/schedule.h"
 
+#include <stdckdint.h>
+
 #define NS        INT64_C(1000000000)
 #define MINUTE    INT64_C(60)
 #define HOUR      (60 * MINUTE)
@@ -135,10 +137,10 @@ static int64_t next_start_by_period(const struct schedule *s, int64_t after_ns, 
 	int64_t next_ns;
 	int64_t back;
 
-	if (__builtin_add_overflow(after_ns, s->period_ns, &next_ns))
+	if (ckd_add(&next_ns, after_ns, s->period_ns))
 		return SCHEDULE_NEVER;
 	back = s->period_ns > HOUR * NS ? east(after_ns) - east(next_ns) : 0;
-	if (back > 0 && back <= JUMP_MAX && __builtin_add_overflow(next_ns, back * NS, &next_ns))
+	if (back > 0 && back <= JUMP_MAX && ckd_add(&next_ns, next_ns, back * NS))
 		return SCHEDULE_NEVER;
 	return next_ns;
 }

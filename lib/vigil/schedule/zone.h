@@ -7,7 +7,6 @@
 #ifndef SHOAL_VIGIL_SCHEDULE_ZONE_H
 #define SHOAL_VIGIL_SCHEDULE_ZONE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/err.h"

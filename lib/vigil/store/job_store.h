@@ -26,7 +26,6 @@
 #ifndef SHOAL_VIGIL_STORE_JOB_STORE_H
 #define SHOAL_VIGIL_STORE_JOB_STORE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

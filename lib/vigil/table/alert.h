@@ -8,7 +8,6 @@
 #ifndef SHOAL_VIGIL_TABLE_ALERT_H
 #define SHOAL_VIGIL_TABLE_ALERT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -30,7 +30,6 @@
 #ifndef SHOAL_VIGIL_TABLE_JOBS_H
 #define SHOAL_VIGIL_TABLE_JOBS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #ifndef SHOAL_VIGIL_TABLE_WEEK_H
 #define SHOAL_VIGIL_TABLE_WEEK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

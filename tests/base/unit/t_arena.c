@@ -26,7 +26,7 @@ static void allocations_are_zeroed_aligned_and_disjoint(void **state)
 		size[i] = seeded_any_size(&rand) % 9000;
 		piece[i] = arena_alloc(&a, size[i], 1, &e);
 		assert_non_null(piece[i]);
-		assert_int_equal((uintptr_t)piece[i] % _Alignof(max_align_t), 0);
+		assert_int_equal((uintptr_t)piece[i] % alignof(max_align_t), 0);
 		for (size_t k = 0; k < size[i]; k++)
 			assert_int_equal(piece[i][k], 0);
 		memset(piece[i], (int)(i % 255 + 1), size[i]);

@@ -12,7 +12,6 @@
 #ifndef SHOAL_TESTS_LIB_CHORD_RING_H
 #define SHOAL_TESTS_LIB_CHORD_RING_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/buf.h"

@@ -32,7 +32,8 @@ start_in_network() {
 
 setup_file() {
 	root=$(realpath "$BATS_TEST_DIRNAME/../../..")
-	export root PATH=$root/build/runners/bin:$PATH BATS_NO_PARALLELIZE_WITHIN_FILE=true
+	export PATH=$root/build/runners/bin:$root/build/npm/node_modules/.bin:$PATH
+	export root BATS_NO_PARALLELIZE_WITHIN_FILE=true
 	unshare -n true || skip 'by design: only root can create a network namespace'
 	needs act gitlab-ci-local rsync ssh /usr/sbin/sshd
 	unshare -n sh -c 'ip link set lo up && : >"$0" && exec sleep infinity' \

@@ -11,7 +11,6 @@
  * so a million events with STREAMS set to a million use about 632,000 streams.
  */
 #include <inttypes.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/id.h"

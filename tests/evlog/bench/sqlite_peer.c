@@ -25,7 +25,6 @@
  *  - The file is memory-mapped only for reading.
  */
 #include <sqlite3.h>
-#include <stdbool.h>
 
 #include "base/buf.h"
 #include "base/id.h"
@@ -98,7 +97,7 @@ struct bench_verb {
 	long long mmap_bytes;
 };
 
-_Noreturn static void die_sqlite(const struct sqlite_peer *p, const char *what)
+[[noreturn]] static void die_sqlite(const struct sqlite_peer *p, const char *what)
 {
 	die("sqlite_peer: %s: %s", what, sqlite3_errmsg(p->db));
 }

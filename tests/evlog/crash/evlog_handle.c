@@ -198,7 +198,7 @@ static bool give(struct handle_client *me, unsigned client, unsigned number, uin
 	return true;
 }
 
-static _Noreturn void run_client(unsigned client, uint64_t rng)
+[[noreturn]] static void run_client(unsigned client, uint64_t rng)
 {
 	struct handle_client *me = &clients[client];
 

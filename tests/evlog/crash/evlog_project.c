@@ -9,7 +9,6 @@
  * may decrease only in a rebuild. In the end, both models must have applied all events.
  */
 #include <signal.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

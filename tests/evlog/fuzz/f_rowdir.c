@@ -3,7 +3,6 @@
  * back in a form that parses again. A valid row must survive repeated merges with an output.
  */
 #include <errno.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "evlog/event/model.h"

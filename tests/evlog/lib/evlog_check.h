@@ -13,7 +13,6 @@
 #ifndef SHOAL_TESTS_LIB_EVLOG_CHECK_H
 #define SHOAL_TESTS_LIB_EVLOG_CHECK_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

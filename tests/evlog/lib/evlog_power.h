@@ -6,7 +6,6 @@
 #ifndef SHOAL_TESTS_LIB_EVLOG_POWER_H
 #define SHOAL_TESTS_LIB_EVLOG_POWER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

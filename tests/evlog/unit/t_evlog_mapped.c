@@ -164,7 +164,7 @@ static void truncation_during_a_read_is_not_reported_as_damage(void **state)
 	model_end(&m);
 }
 
-static _Noreturn void cut_and_write(struct model *m)
+[[noreturn]] static void cut_and_write(struct model *m)
 {
 	static char all[1 << 17];
 	int fd = model_file(m, "log/0000000000000001.evl");

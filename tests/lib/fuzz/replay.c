@@ -8,7 +8,6 @@
  * name is the input that crashed.  An empty corpus is a failure, because it proves nothing.
  */
 #include <dirent.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -18,7 +18,7 @@
 #include "place.h"
 
 /* The child locks the byte and runs until it is killed. */
-static _Noreturn void hold_byte(int dir, off_t byte, int told)
+[[noreturn]] static void hold_byte(int dir, off_t byte, int told)
 {
 	int fd = place_file(dir, "lock");
 	struct err e;

@@ -13,7 +13,6 @@
 #ifndef SHOAL_TESTS_LIB_RAFT_STORY_WORLD_H
 #define SHOAL_TESTS_LIB_RAFT_STORY_WORLD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

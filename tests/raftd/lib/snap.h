@@ -4,7 +4,6 @@
 #ifndef SHOAL_TESTS_LIB_SNAP_H
 #define SHOAL_TESTS_LIB_SNAP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,7 +10,6 @@
 #ifndef SHOAL_TESTS_LIB_WAL_MODEL_H
 #define SHOAL_TESTS_LIB_WAL_MODEL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -1,7 +1,6 @@
 /* complete: the scripts complete verbs, options and arguments in the real shells. */
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

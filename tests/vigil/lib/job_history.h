@@ -8,7 +8,6 @@
 #ifndef SHOAL_TESTS_VIGIL_LIB_JOB_HISTORY_H
 #define SHOAL_TESTS_VIGIL_LIB_JOB_HISTORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/skip_reason.h"
