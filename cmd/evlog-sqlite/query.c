@@ -87,12 +87,14 @@ static void put_select(struct span table, const struct key_column *columns, size
 static void put_real(struct buf *out, double d)
 {
 	char text[JSON_NUMBER_CANONICAL_MAX];
+	size_t len;
 
 	if (!isfinite(d)) {
 		buf_add_str(out, "null");
 		return;
 	}
-	buf_add(out, text, json_number_format(text, d));
+	len = json_number_format(text, d);
+	buf_add(out, text, len);
 	if (strpbrk(text, ".e") == NULL)
 		buf_add_str(out, ".0");
 }

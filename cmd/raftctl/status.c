@@ -103,11 +103,12 @@ static const char *member_role_name(const struct member_view *m)
 static void add_member_view_row(struct table *t, const struct member_view *m)
 {
 	char index[TEXT_U64_LEN];
+	const size_t index_len = text_put_u64(index, m->match);
 
 	table_add(t, m->name.data, m->name.len);
 	table_add(t, m->address.data, m->address.len);
 	table_add_str(t, member_role_name(m));
-	table_add(t, index, m->match > 0 ? text_put_u64(index, m->match) : 0);
+	table_add(t, index, m->match > 0 ? index_len : 0);
 	table_add(t, m->link.data, m->link.len);
 }
 

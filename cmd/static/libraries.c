@@ -15,10 +15,12 @@
 #include "tool/helper.h"
 
 /* The linker's option --wrap prescribes these symbols. */
+/* NOLINTBEGIN(misc-use-internal-linkage): the linker calls them by their other names */
 void *static_dlopen(const char *name, int flags) __asm__("__wrap_dlopen");
 void *static_dlsym(void *library, const char *name) __asm__("__wrap_dlsym");
 const char *static_cert_dir(void) __asm__("__wrap_X509_get_default_cert_dir");
 const char *static_cert_file(void) __asm__("__wrap_X509_get_default_cert_file");
+/* NOLINTEND(misc-use-internal-linkage) */
 
 #define FUNCTION(name)                {#name, (void (*)(void))(name)},
 #define LIBPQ_FUNCTION(name)          FUNCTION(PQ##name)

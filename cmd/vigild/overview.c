@@ -168,6 +168,7 @@ static void put_system_view(struct buf *b, const struct system_view *v)
 		const struct system_part *p = &parts[i];
 
 		member_begin_element(b);
+		/* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): shown is 0 without parts */
 		json_add_str(b, "host", p->job->host->name);
 		json_add_str(b, "user", p->job->user);
 		json_add_str(b, "job", p->job->name);

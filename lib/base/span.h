@@ -22,6 +22,7 @@ static inline struct span span_str(const char *s)
 /* Returns p + n.  Empty data may have a null pointer, to which C does not allow adding even 0. */
 static inline const char *span_offset(const char *p, size_t n)
 {
+	/* cppcheck-suppress nullPointerArithmeticRedundantCheck ; n is 0 for a null pointer. */
 	return n > 0 ? p + n : p;
 }
 

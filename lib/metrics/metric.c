@@ -191,6 +191,7 @@ int metric_add_bounds(const char *text, double ret[METRIC_BOUNDS_MAX], int count
 		if (!parse_finite_decimal(p, &p, &ret[count]) || (*p != ',' && *p != '\0'))
 			return err_set(e, EINVAL, "'%s' is not a comma-separated list of numbers",
 			               text);
+		/* cppcheck-suppress arrayIndexOutOfBoundsCond ; count is below the limit here. */
 		if (count > 0 && ret[count] <= ret[count - 1])
 			return err_set(e, EINVAL,
 			               "'%s': each bound must be greater than the one before",

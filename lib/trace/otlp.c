@@ -1,6 +1,7 @@
 #include "trace/otlp.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <string.h>
 
 #include "base/json/json_each.h"
@@ -117,7 +118,7 @@ void otlp_end_group(struct buf *to)
  */
 static void put_double(struct buf *to, double v)
 {
-	if (v - v != 0)
+	if (!isfinite(v))
 		buf_add_str(to, v > 0 ? "\"Infinity\"" : v < 0 ? "\"-Infinity\"" : "\"NaN\"");
 	else
 		prometheus_put_number(to, v);

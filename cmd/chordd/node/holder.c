@@ -46,7 +46,7 @@ static void serve_store_request(struct ring_node *n, const struct ring_rpc_calle
 	if (ring_owns_key(&n->ring, &r->id))
 		replicator_recheck_holder(&n->replicator, NULL);
 	if (disk_put(&n->disk, r, &s->wait) >= 0)
-		return;
+		return; /* cppcheck-suppress memleak ; on_copy_durable() frees s. */
 	free(s);
 	send_holder_status(n, from, CHORD_DISK_FULL);
 }

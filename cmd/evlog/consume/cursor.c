@@ -120,7 +120,7 @@ static uint64_t count_parked_events(struct evlog *s, const struct listed_cursor 
 	char text[FRAME_NAME_MAX + 1];
 	struct span stream = {text,
 	                      (size_t)snprintf(text, sizeof(text), PARK_PREFIX "%s", c->name)};
-	uint32_t first;
+	uint32_t first = 0;
 	struct frame head;
 	struct err e;
 	int found = evlog_stream_head(s, stream, evlog_durable(s), &head, &e);

@@ -7,6 +7,7 @@
  */
 #include <inttypes.h>
 
+#include "api_route.h"
 #include "api_stream.h"
 #include "raftd/consul/logline.h"
 

@@ -109,7 +109,7 @@ void retry_stuck_steps(struct saga_journal *j, const char *why)
 	struct saga_record retry = {.kind = SAGA_RULED, .verdict = SAGA_VERDICT_RETRY};
 
 	/* The record is refused for a step that is neither stuck nor pausing. */
-	for (; retry.step < j->def->count; retry.step++) {
+	for (; retry.step < (uint16_t)j->def->count; retry.step++) {
 		const struct saga_step *st = &j->saga->steps[retry.step];
 		const bool is_undecided =
 		    j->def->steps[retry.step].once && (st->maybe_done || st->was_cut_short);

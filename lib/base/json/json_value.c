@@ -46,6 +46,7 @@ int json_unescape(struct buf *out, const char *p, size_t len, struct err *e)
 			return err_set(e, EBADMSG,
 			               "column %zu of a string: expected a valid escape",
 			               (size_t)(next - begin) + 1);
+		/* cppcheck-suppress uninitvar ; the last argument fills the array. */
 		buf_add(out, bytes, text_put_utf8(bytes, c));
 	}
 	return buf_ok(out, e);

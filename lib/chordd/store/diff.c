@@ -128,6 +128,7 @@ static enum chord_diff_step next_page_difference(struct chord_diff *d, uint64_t 
 			order = own == NULL ? -1 : 1;
 		else
 			order = chord_between(&d->at, &own->id, &remote->id) ? 1 : -1;
+		/* cppcheck-suppress nullPointerRedundantCheck ; order is 1 if remote is NULL. */
 		d->at = is_same || order > 0 ? own->id : remote->id;
 		d->next += is_same || order < 0;
 		d->begun = true;

@@ -323,6 +323,7 @@ int etcd_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, s
 	while (count < RECORDS_LISTED_MAX && json_each_next(&it, &m))
 		found[count++] = json_each_find(&m.value, "value");
 	for (int i = count - 1; i >= 0; i--) {
+		/* cppcheck-suppress uninitvar ; the first `count` elements are set. */
 		if (found[i].type == JSON_STRING)
 			(void)base64_decode(ret, found[i].p + 1, found[i].len - 2, e);
 		buf_add_char(ret, '\n');

@@ -60,7 +60,9 @@ static struct kept_owner *owners_begin(const struct keeper *k)
 
 static struct kept_owner *owners_end(const struct keeper *k)
 {
-	return owners_begin(k) + k->owners.len / sizeof(struct kept_owner);
+	const size_t count = k->owners.len / sizeof(struct kept_owner);
+
+	return owners_begin(k) + count;
 }
 
 /* Errors are ignored, because the leases expire anyway. */

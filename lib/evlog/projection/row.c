@@ -211,6 +211,7 @@ static int put_sum(struct buf *out, const struct json_member *old, const struct 
 	d = as_double(&old->value) + as_double(add);
 	if (!isfinite(d))
 		return err_set(e, EBADMSG, "\"add\": the sum is out of range");
+	/* cppcheck-suppress uninitvar ; the last argument fills the array. */
 	buf_add(out, text, json_number_format(text, d));
 	return 0;
 }

@@ -133,6 +133,7 @@ void lookup_prefetch(struct evlog *s, const uint64_t *keys, size_t n, unsigned d
 	for (size_t i = 0; i < n; i++)
 		if (index_head(s, keys[i], &seqs[i], &ignored) <= 0)
 			seqs[i] = 0;
+	/* cppcheck-suppress uninitvar ; only the first n elements are read. */
 	prefetch_frames(s, seqs, lines, n);
 	while (--depth > 0) {
 		for (size_t i = 0; i < n; i++) {
@@ -154,6 +155,7 @@ void dir_prefetch(struct evlog *s, const struct span *streams, size_t n)
 
 		for (size_t i = 0; i < some; i++)
 			keys[i] = index_key(s, streams[i], (struct span){"", 0}, 0);
+		/* cppcheck-suppress uninitvar ; only the first `some` elements are read. */
 		lookup_prefetch(s, keys, some, READ_PREFETCH_DEPTH);
 		streams += some;
 		n -= some;

@@ -126,7 +126,7 @@ int segment_map(struct evlog *s, struct segment *g, struct err *e)
 	m = calloc(1, sizeof(*m));
 	p = m == NULL ? MAP_FAILED : mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_SHARED, fd, 0);
 	close(fd);
-	if (p == MAP_FAILED) {
+	if (m == NULL || p == MAP_FAILED) {
 		free(m);
 		return err_sys(e, "map 'log/%s'", name);
 	}

@@ -34,7 +34,7 @@ static struct header_offsets *add_header_slot(struct http_in *in)
 		return NULL;
 	}
 	if (in->count == in->headers_cap) {
-		places = realloc(places, room * sizeof(*places));
+		places = realloc(in->headers, room * sizeof(*places));
 		if (places == NULL) {
 			http_in_fail(in, ENOMEM, "out of memory");
 			return NULL;

@@ -158,8 +158,9 @@ const char *http_reason(unsigned status)
 static void put_head_number(struct buf *to, uint64_t v)
 {
 	char digits[TEXT_U64_LEN];
+	const size_t len = text_put_u64(digits, v);
 
-	buf_add(to, digits, text_put_u64(digits, v));
+	buf_add(to, digits, len);
 }
 
 static bool is_safe_header_text(struct span s)

@@ -46,6 +46,7 @@ int redis_add_login(struct redis_links *l, const struct url *url, struct span da
 		 * freed memory.
 		 */
 		(void)buf_reserve(&l->all.greeting, GREETING_MAX);
+		/* cppcheck-suppress uninitvar ; the last argument fills the array. */
 		add_greeting_step(l, login,
 		                  redis_build_auth_command(url, buf_span(&password), login));
 	}

@@ -175,6 +175,7 @@ static void put_reply_head(struct http_call *c, const struct http_server_reply *
 	c->status = a->status;
 	conn_count_error(c->server, a->status);
 	conn_acquire_buf(c->server, &c->out);
+	/* cppcheck-suppress uninitvar ; the next argument fills the array. */
 	http_put_response(&c->out, a->status, fields, merge_reply_headers(c->server, a, fields),
 	                  length, flags);
 }

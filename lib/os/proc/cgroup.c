@@ -205,7 +205,7 @@ pid_t cgroup_spawn(struct cgroup *c, void (*run)(const void *), const void *arg,
 	if (pid < 0 && has_group && (errno == ENODEV || errno == ENOENT) && recreate_cgroup(c))
 		pid = clone_into(c->dir, run, arg, may_vfork);
 	if (pid < 0 && may_vfork)
-		pid = vfork(); /* NOLINT(clang-analyzer-*): run() changes nothing of ours */
+		pid = vfork(); /* NOLINT(clang-analyzer-*,*-unsafe-*): run() changes no state */
 	else if (pid < 0)
 		pid = fork();
 	if (pid == 0)

@@ -37,7 +37,7 @@ int raftd_txn_commit(struct remote *r, struct raftd_txn *t, struct json_doc *d, 
 	struct remote_request q = {.writes = !t->consistent,
 	                           .idempotent = t->repeats,
 	                           .has_idempotency_key = t->has_idempotency_key};
-	const struct http_in *reply;
+	const struct http_in *reply = NULL;
 	int n = -1;
 
 	buf_add_char(&t->body, ']');
@@ -50,6 +50,7 @@ int raftd_txn_commit(struct remote *r, struct raftd_txn *t, struct json_doc *d, 
 	remote_request_done(&q);
 	buf_done(&t->body);
 	t->operations = 0;
-	return n < 0 || raftd_parse_reply_json(r, reply, d, e) < 0 ? -1
-	                                                           : http_in_status(reply) == 200;
+	if (n < 0 || raftd_parse_reply_json(r, reply, d, e) < 0)
+		return -1;
+	return http_in_status(reply) == 200;
 }

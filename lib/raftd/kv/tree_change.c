@@ -511,6 +511,7 @@ bool tree_check(const struct tree *t)
 		struct kv_item *it;
 
 		/* Check each node when the iterator first enters it. */
+		/* cppcheck-suppress arrayIndexOutOfBoundsCond ; the loop ends before h wraps. */
 		for (unsigned h = i.height; h-- > 0 && i.path[h].pos == 0;)
 			if (!tree_node_is_valid(i.path[h].node, h == 0))
 				return false;

@@ -142,7 +142,7 @@ struct host_entry *jobs_find_or_add_host(struct jobs *j, struct span name, struc
 	host = calloc(1, sizeof(*host) + name.len + 1); /* The name follows the entry. */
 	if (host != NULL)
 		hosts = insert_pointer_slot(j->hosts, &j->host_count, &j->host_cap, at);
-	if (hosts == NULL) {
+	if (host == NULL || hosts == NULL) {
 		err_set(e, ENOMEM, "out of memory");
 		free(host);
 		return NULL;
