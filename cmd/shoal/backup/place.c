@@ -42,6 +42,13 @@ int place_find_owner(const struct host_store *s, const struct account **ret, str
 	return 0;
 }
 
+static bool has_last_component(const char *path, const char *name)
+{
+	const char *slash = strrchr(path, '/');
+
+	return strcmp(slash != NULL ? slash + 1 : path, name) == 0;
+}
+
 /*
  * Below $STATE_DIRECTORY, an event store gets the place that it had.  A store directly in that
  * directory serves both evlog and sagarun, so it would hide a store in a subdirectory.
@@ -56,9 +63,8 @@ static const char *find_restore_default_dir(const struct host_store *s, const ch
 	out_check_memory(&service);
 	dir = format_permanent("%s", service.data);
 	buf_done(&service);
-	if (s->path == NULL || strcmp(basename(s->path), tool) != 0 ||
-	    strcmp(basename(dir), tool) == 0 ||
-	    access(format_permanent("%s/FORMAT", dir), F_OK) == 0)
+	if (s->path == NULL || !has_last_component(s->path, tool) ||
+	    has_last_component(dir, tool) || access(format_permanent("%s/FORMAT", dir), F_OK) == 0)
 		return dir;
 	return format_permanent("%s/%s", dir, tool);
 }
