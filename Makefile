@@ -23,14 +23,15 @@ endif
 # Line tables are enough for stack traces and profiles, and compile a fifth faster than -g.
 DEBUG_INFO ?= -g1
 CFLAGS ?= $(if $(COV),-O1 -g1,$(if $(SAN),$(if $(FUZZ),-O1,-Og) -g1,-O2 $(DEBUG_INFO)))
-# gold links a test program in a third of the time that the default linker takes.
-fast_linker := $(if $(SAN),$(if $(FUZZ),,$(if $(shell command -v ld.gold),-fuse-ld=gold)))
-LDFLAGS ?= -Wl,-z,relro,-z,now $(fast_linker)
 ifneq ($(COV)$(FUZZ),)
 CC := clang-22
 else ifeq ($(origin CC),default)
 CC := $(shell scripts/compiler)
 endif
+# gold links a test program in a third of the time that the default linker takes, but it prints
+# hundreds of warnings about the sanitizer library of clang.
+gold := $(if $(findstring clang,$(CC)),,$(shell command -v ld.gold))
+LDFLAGS ?= -Wl,-z,relro,-z,now $(if $(and $(SAN),$(gold)),-fuse-ld=gold)
 include mk/libraries.mk
 
 WARN := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion -Wformat=2 \
