@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/patterns.h"
 #include "os/access/secret.h"
 #include "sagarun/environment/snapshot.h"
 #include "tool/out.h"
@@ -67,7 +68,7 @@ bool environment_names_own(struct span name)
 {
 	const char *at = tool_env(FRESH_VARIABLE);
 
-	for (struct span word; snapshot_next_pattern(&at, &word);)
+	for (struct span word; patterns_next(&at, &word);)
 		if (span_is(word, name))
 			return true;
 	return false;

@@ -1,15 +1,13 @@
 #include "sagarun/environment/snapshot.h"
 
-#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/patterns.h"
 #include "sagarun/definition/def.h"
 
-#define PATTERN_SIZE 256
-#define SEPARATORS   " ,"
-#define PASSWORD     "PGPASSWORD"
+#define PASSWORD "PGPASSWORD"
 
 /*
  * Shells, make, systemd and shoal's wrappers set these variables for one process, or they tell
@@ -33,36 +31,6 @@ static const char session_variables[] =
     "GH_TOKEN ACTIONS_* RUNNER_TEMP RUNNER_TRACKING_ID GITHUB_ENV GITHUB_OUTPUT "
     "GITHUB_STEP_SUMMARY";
 
-static bool matches_pattern(struct span pattern, struct span name)
-{
-	char pattern_text[PATTERN_SIZE], name_text[PATTERN_SIZE];
-
-	/* Most patterns differ from a name in their first character. */
-	if (name.len == 0 || (*pattern.p != *name.p && strchr("*?[", *pattern.p) == NULL))
-		return false;
-	snprintf(pattern_text, sizeof(pattern_text), "%.*s", (int)pattern.len, pattern.p);
-	snprintf(name_text, sizeof(name_text), "%.*s", (int)name.len, name.p);
-	return fnmatch(pattern_text, name_text, 0) == 0;
-}
-
-bool snapshot_next_pattern(const char **at, struct span *ret)
-{
-	if (*at == NULL)
-		return false;
-	*at += strspn(*at, SEPARATORS);
-	*ret = (struct span){*at, strcspn(*at, SEPARATORS)};
-	*at += ret->len;
-	return ret->len > 0;
-}
-
-static bool is_listed(const char *patterns, struct span name)
-{
-	for (struct span pattern; snapshot_next_pattern(&patterns, &pattern);)
-		if (matches_pattern(pattern, name))
-			return true;
-	return false;
-}
-
 /* ---- Saving. */
 
 /* The commands of a job may begin a saga whose undos use the job's parameters. */
@@ -72,7 +40,7 @@ static bool is_saved_variable(const char *entry)
 
 	return name.len > 0 && entry[name.len] == '=' &&
 	       (span_has_prefix(name, span_str("SAGA_PARAM_")) ||
-	        !is_listed(process_variables, name));
+	        !patterns_match(process_variables, name));
 }
 
 static int compare_names(const char *a, const char *b)
@@ -176,12 +144,12 @@ static bool is_rotated_password(const struct snapshot_restore *r, struct span na
 /* A value that the script has chosen, such as the token of a bot, is not that of its session. */
 static bool is_session_variable(const struct snapshot_restore *r, struct span name)
 {
-	return is_listed(session_variables, name) && is_inherited_by_script(r, name);
+	return patterns_match(session_variables, name) && is_inherited_by_script(r, name);
 }
 
 static bool is_fresh_variable(const struct snapshot_restore *r, struct span name)
 {
-	return r->fresh != NULL && (is_session_variable(r, name) || is_listed(r->fresh, name));
+	return r->fresh != NULL && (is_session_variable(r, name) || patterns_match(r->fresh, name));
 }
 
 /* Either entry is NULL if its snapshot lacks the variable. */
@@ -193,7 +161,7 @@ static void put_change(struct snapshot_restore *r, const char *saved, const char
 		if (strcmp(saved, own) == 0 || is_fresh_variable(r, name) ||
 		    (r->fresh != NULL && is_rotated_password(r, name)))
 			return;
-		if (!is_listed("PWD SHOAL_PASSWORDS", name))
+		if (!patterns_match("PWD SHOAL_PASSWORDS", name))
 			buf_printf(&r->replaced, " %.*s", (int)name.len, name.p);
 	}
 	if (saved != NULL)

@@ -35,7 +35,4 @@ struct snapshot_restore {
 /* Appends the changes that turn `own` into `saved`, each followed by a NUL. */
 void snapshot_list_changes(struct snapshot_restore *r);
 
-/* Steps through a list of fnmatch(3) patterns with spaces or commas between.  It may be NULL. */
-bool snapshot_next_pattern(const char **at, struct span *ret);
-
 #endif
