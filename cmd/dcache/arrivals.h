@@ -7,8 +7,6 @@
 #ifndef SHOAL_CMD_DCACHE_ARRIVALS_H
 #define SHOAL_CMD_DCACHE_ARRIVALS_H
 
-#include <stdbool.h>
-
 /* A zeroed struct watches nothing. */
 struct arrivals {
 	bool is_open, has_failed;

@@ -2,22 +2,19 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
-#include "base/le.h"
 #include "base/text.h"
 #include "git.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/proc/sig.h"
 #include "os/wait.h"
-#include "tool/ci.h"
 #include "tool/out.h"
-
-#define NAMED_LINKS_MAX 5
 
 static void add_option_argument(const char **list, size_t *count, const struct opts *o)
 {
@@ -37,8 +34,24 @@ static void parse_git_option(struct cache_key *k, const struct opts *o)
 	out_check_memory(&k->git_exclusions);
 }
 
+/* Each of these arguments would leave the key the same for different inputs. */
+static void check_key_argument(const struct opts *o, int id)
+{
+	if (id == OPT_KEY && o->arg[0] == '\0')
+		opts_bad(o, "the key is empty, so different commands would share a result");
+	if (id == OPT_ENV && (o->arg[0] == '\0' || strpbrk(o->arg, "*?[,= ") != NULL))
+		opts_bad(o, "'%s' is not the name of a variable; repeat the option for each name",
+		         o->arg);
+	if ((id == OPT_OPTIONAL_FILE || id == OPT_MTIME) && strpbrk(o->arg, "*?") != NULL &&
+	    access(o->arg, F_OK) < 0)
+		opts_bad(o,
+		         "'%s' does not exist, and patterns are not expanded; name the directory",
+		         o->arg);
+}
+
 bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id)
 {
+	check_key_argument(o, id);
 	if (id == OPT_KEY)
 		k->key = o->arg;
 	else if (id == OPT_STDIN)
@@ -49,6 +62,8 @@ bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id)
 		k->outputs.keeps_times = true;
 	else if (id == OPT_ENV)
 		add_option_argument(k->env, &k->env_count, o);
+	else if (id == OPT_IGNORE_ENV)
+		add_option_argument(k->ignored_env, &k->ignored_env_count, o);
 	else if (id == OPT_GIT)
 		parse_git_option(k, o);
 	else if (id == OPT_MTIME)
@@ -64,14 +79,6 @@ bool cache_key_parse_option(struct cache_key *k, const struct opts *o, int id)
 
 /* ---- The parts of a cache key. */
 
-static uint64_t hash_short(struct span text)
-{
-	unsigned char hash[HASH_BLAKE2B_LEN];
-
-	hash_blake2b_256(text.p, text.len, hash);
-	return le_get64(hash);
-}
-
 static void hash_to_result_id(char ret[CACHE_ID_LEN], const struct hash_blake2b *h)
 {
 	struct hash_blake2b copy = *h;
@@ -82,26 +89,48 @@ static void hash_to_result_id(char ret[CACHE_ID_LEN], const struct hash_blake2b 
 		text_put_hex(ret + 2 * i, hash[i], 2);
 }
 
-/*
- * Hashes the name and value of a part into the cache key.  `shown` is the text that `dcache why`
- * displays for the value.
- */
+/* `shown` is the text that `dcache why` displays for the value. */
 static void add_cache_key_part(struct cache_key *k, const char *name, struct span value,
                                const char *shown)
 {
 	struct cache_key_part *part;
-	struct err e;
 
-	hash_length_prefixed(&k->hash, span_str(name));
-	hash_length_prefixed(&k->hash, value);
 	k->parts = tool_grow_array(k->parts, k->part_count, k->part_count + 1, sizeof(*part));
 	part = &k->parts[k->part_count++];
-	*part = (struct cache_key_part){.name_hash = hash_short(span_str(name)),
-	                                .value_hash = hash_short(value)};
+	*part = (struct cache_key_part){0};
 	buf_add(&part->name, name, strlen(name) + 1);
-	buf_add(&part->value, shown, strlen(shown) + 1);
-	if (buf_ok(&part->name, &e) < 0 || buf_ok(&part->value, &e) < 0)
-		tool_fail(&e);
+	buf_add(&part->shown, shown, strlen(shown) + 1);
+	buf_add(&part->value, value.p, value.len);
+	out_check_memory(&part->name);
+	out_check_memory(&part->shown);
+	out_check_memory(&part->value);
+}
+
+static bool is_part_hash(const struct cache_key_part *part, const unsigned char *hash)
+{
+	return span_is(buf_span(&part->value), (struct span){(const char *)hash, HASH_BLAKE2B_LEN});
+}
+
+void cache_key_vary_id(const struct cache_key *k, const struct file_table *sources,
+                       enum result_scope scope, char ret[CACHE_ID_LEN])
+{
+	unsigned char sum[HASH_BLAKE2B_LEN];
+	struct hash_blake2b h;
+
+	hash_blake2b_init(&h);
+	for (size_t i = 0; i < k->part_count; i++) {
+		struct span value = buf_span(&k->parts[i].value);
+
+		if (i > 0 && i == k->sources_part && sources != &k->sources) {
+			file_table_hash(sources, sum);
+			value = (struct span){(const char *)sum, sizeof(sum)};
+		}
+		hash_length_prefixed(&h, span_str(k->parts[i].name.data));
+		hash_length_prefixed(&h, value);
+	}
+	for (enum result_scope s = SCOPE_CHECKOUT; s <= scope; s++)
+		hash_length_prefixed(&h, buf_span(&k->scopes.of[s]));
+	hash_to_result_id(ret, &h);
 }
 
 static void add_command_to_key(struct cache_key *k, char *const *command)
@@ -128,7 +157,7 @@ static void add_directory_to_key(struct cache_key *k)
 		 * The id includes the directory, because the packages of a repository often share a
 		 * command, and each package needs its own record of the last run.
 		 */
-		hash_to_result_id(k->command_id, &k->hash);
+		cache_key_vary_id(k, &k->sources, SCOPE_SHARED, k->command_id);
 	} else {
 		add_cache_key_part(k, "folder", span_str(path), path);
 	}
@@ -136,33 +165,43 @@ static void add_directory_to_key(struct cache_key *k)
 	free(path);
 }
 
-/*
- * Adds an environment variable to the cache key.  An unset variable differs from an empty variable.
- */
-static void add_variable_to_key(struct cache_key *k, const char *variable)
+/* `value` is NULL if the variable is unset.  It is not displayed, because it may be a secret. */
+static void add_variable_to_key(struct cache_key *k, struct span variable, const char *value)
 {
-	const char *value = getenv(variable);
 	struct buf name = {0};
 
-	buf_printf(&name, "%s %s%c", value != NULL ? "variable" : "no variable", variable, '\0');
-	if (name.failed)
-		tool_dief(TOOL_OSERR, "out of memory");
-	/* The value is not displayed, because it may be a secret. */
+	buf_printf(&name, "%svariable %.*s%c", value != NULL ? "" : "no ", (int)variable.len,
+	           variable.p, '\0');
+	out_check_memory(&name);
 	add_cache_key_part(k, name.data, span_str(value != NULL ? value : ""),
 	                   value != NULL ? "(set)" : "(not set)");
+	k->parts[k->part_count - 1].is_implied = !cache_key_names_variable(k, variable);
 	buf_done(&name);
 }
 
-static void add_variables_to_key(struct cache_key *k)
+static void add_named_variables_to_key(struct cache_key *k)
 {
 	qsort((void *)k->env, k->env_count, sizeof(k->env[0]), compare_string_pointers);
 	for (size_t i = 0; i < k->env_count; i++)
-		add_variable_to_key(k, k->env[i]);
+		add_variable_to_key(k, span_str(k->env[i]), getenv(k->env[i]));
+}
+
+static void add_environment_to_key(struct cache_key *k)
+{
+	struct buf entries = {0};
+
+	cache_key_list_variables(k, &entries);
+	for (const char *entry = NULL; span_next_name(buf_span(&entries), &entry);) {
+		const struct span name = {entry, strcspn(entry, "=")};
+
+		add_variable_to_key(k, name, entry + name.len + 1);
+	}
+	buf_done(&entries);
 }
 
 /* ---- Contents of files and standard input. */
 
-static _Noreturn void fail_stdin_copy(const struct err *e)
+[[noreturn]] static void fail_stdin_copy(const struct err *e)
 {
 	tool_dief(tool_status_of(e), "cannot keep a copy of standard input: %s; %s", e->msg,
 	          e->code == EFBIG ? "raise 'ulimit -f', or use --file"
@@ -181,8 +220,7 @@ static void add_contents_to_key(struct cache_key *k, const char *name, const cha
 			fail_stdin_copy(&e);
 		tool_dief(TOOL_NOINPUT, "%s: %s", path, e.msg);
 	}
-	buf_printf(&shown, "%s, %ju bytes, %02x%02x%02x%02x%c", path, (uintmax_t)k->walk.size,
-	           hash[0], hash[1], hash[2], hash[3], '\0');
+	buf_printf(&shown, "%s, %ju bytes%c", path, (uintmax_t)k->walk.size, '\0');
 	if (buf_ok(&shown, &e) < 0)
 		tool_fail(&e);
 	add_cache_key_part(k, name, (struct span){(const char *)hash, sizeof(hash)}, shown.data);
@@ -214,16 +252,6 @@ static bool is_stdin_pipe(const char *path)
 	       is_same_file(&st, &in);
 }
 
-static void warn_if_pattern(const char *option, const char *missing)
-{
-	static bool has_warned;
-
-	if (has_warned || strpbrk(missing, "*?[") == NULL)
-		return;
-	tool_warn("%s '%s': no file has this name, and patterns are not expanded", option, missing);
-	has_warned = true;
-}
-
 /*
  * Adds the contents of file i to the cache key.  Its position among the files matters, but its name
  * does not.
@@ -246,10 +274,6 @@ static void add_file_to_key(struct cache_key *k, size_t i)
 		return;
 	}
 	fd = file_open(&io_os, AT_FDCWD, k->files[i], O_RDONLY, 0, &e);
-	if (fd >= 0 && ci_is_job() && faccessat(fd, ".git", F_OK, 0) == 0)
-		tool_warn("the key includes '%s/.git', which differs in each clone; name only the "
-		          "files that the command reads, or use --git",
-		          k->files[i]);
 	if (fd >= 0)
 		add_contents_to_key(k, name, k->files[i], fd, NULL);
 	else if (e.code == ENOENT && k->is_optional[i])
@@ -257,8 +281,6 @@ static void add_file_to_key(struct cache_key *k, size_t i)
 	else
 		tool_dief(TOOL_NOINPUT, "--file: %s%s", e.msg,
 		          e.code == ENOENT ? "; use --optional-file if it may be missing" : "");
-	if (fd < 0 && ci_has_log())
-		warn_if_pattern("--optional-file", k->files[i]);
 	file_close(&io_os, fd);
 }
 
@@ -279,7 +301,7 @@ static void add_files_to_key(struct cache_key *k)
  */
 static bool recheck_file(const struct cache_key *k, size_t i, struct contents_walk *w)
 {
-	const uint64_t expected = k->parts[k->file_part[i]].value_hash;
+	const struct cache_key_part *part = &k->parts[k->file_part[i]];
 	unsigned char hash[HASH_BLAKE2B_LEN];
 	struct stat st;
 	struct err e;
@@ -287,15 +309,13 @@ static bool recheck_file(const struct cache_key *k, size_t i, struct contents_wa
 
 	contents_stamp_link(w, k->files[i]);
 	if (stat(k->files[i], &st) < 0)
-		return errno == ENOENT && expected == hash_short(span_str(""));
+		return errno == ENOENT && part->value.len == 0;
 	if (!S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
 		return false;
 	fd = file_open(&io_os, AT_FDCWD, k->files[i], O_RDONLY, 0, &e);
 	result = fd >= 0 ? contents_hash(w, fd, NULL, hash, &e) : -1;
 	file_close(&io_os, fd);
-	return result == 0 &&
-	       (w->mode == CONTENTS_STAMPS ||
-	        expected == hash_short((struct span){(const char *)hash, sizeof(hash)}));
+	return result == 0 && (w->mode == CONTENTS_STAMPS || is_part_hash(part, hash));
 }
 
 static enum files_state recheck_files(const struct cache_key *k, enum contents_mode mode)
@@ -340,8 +360,6 @@ static void add_mtime_to_key(struct cache_key *k, size_t i, struct contents_walk
 		tool_dief(TOOL_NOINPUT, "--mtime: the file name is empty");
 	if (contents_hash_mtimes(w, k->mtimes[i], &st, hash, &e) < 0)
 		tool_dief(TOOL_NOINPUT, "--mtime '%s': %s", k->mtimes[i], e.msg);
-	if (st.st_mode == 0)
-		warn_if_pattern("--mtime", k->mtimes[i]);
 	snprintf(name, sizeof(name), "mtime %zu", i + 1);
 	if (st.st_mode == 0)
 		buf_printf(&shown, "%s (missing)%c", k->mtimes[i], '\0');
@@ -385,8 +403,7 @@ bool cache_key_has_new_mtime(const struct cache_key *k)
 		contents_begin(&w);
 	for (size_t i = 0; i < k->mtime_count; i++)
 		if (contents_hash_mtimes(&w, k->mtimes[i], &st, hash, &ignored) < 0 ||
-		    k->parts[k->first_mtime_part + i].value_hash !=
-		        hash_short((struct span){(const char *)hash, sizeof(hash)}))
+		    !is_part_hash(&k->parts[k->first_mtime_part + i], hash))
 			return true;
 	return false;
 }
@@ -409,10 +426,10 @@ bool cache_key_has_file(const struct cache_key *k, const struct stat *st)
 	                                is_file_listed(k->mtimes, k->mtime_count, st));
 }
 
-void cache_key_derive_id(struct cache_key *k, const char *text)
+void cache_key_add_store(struct cache_key *k, const char *name)
 {
-	hash_length_prefixed(&k->hash, span_str(text));
-	hash_to_result_id(k->id, &k->hash);
+	add_cache_key_part(k, "store", span_str(name), "");
+	cache_key_vary_id(k, &k->sources, SCOPE_SHARED, k->id);
 }
 
 /* The outputs of a build are often programs, which run on only one kind of processor. */
@@ -436,69 +453,116 @@ static void add_outputs_to_key(struct cache_key *k)
 		add_cache_key_part(k, "architecture", span_str(system.machine), system.machine);
 }
 
-static void warn_of_outside_links(const struct cache_key *k)
+/* A program may record the real path, or the path through links that the shell has in $PWD. */
+static void find_own_paths(struct cache_key *k)
 {
-	size_t count, named = 0;
-	const char **links = sort_name_list(buf_span(&k->sources.outside_links), &count);
-	struct stat st;
+	struct buf *paths = &k->scopes.of[SCOPE_CHECKOUT];
+	const char *pwd = getenv("PWD");
+	char cwd[PATH_MAX], root[PATH_MAX];
+	struct span logical = span_str(pwd != NULL ? pwd : ""), below;
 
-	for (size_t i = 0; i < count; i++) {
-		if ((i > 0 && strcmp(links[i], links[i - 1]) == 0) || stat(links[i], &st) < 0 ||
-		    is_file_listed(k->files, k->file_count, &st) ||
-		    is_file_listed(k->mtimes, k->mtime_count, &st) || ++named > NAMED_LINKS_MAX)
-			continue;
-		tool_warn(
-		    "the link '%s' leads out of the repository, so the key has only its text; "
-		    "if the command reads it, add it with --file",
-		    links[i]);
-	}
-	if (named > NAMED_LINKS_MAX)
-		tool_warn("further links lead out of the repository, %zu in all", named);
-	free((void *)links);
+	if (k->outputs.count == 0 || (k->key == NULL && k->git_count == 0) ||
+	    getcwd(cwd, sizeof(cwd)) == NULL)
+		return;
+	memcpy(root, cwd, sizeof(root));
+	git_find_root(root);
+	if (root[0] == '\0')
+		memcpy(root, cwd, sizeof(root));
+	buf_printf(paths, "%s%c%s%c", root, '\0', cwd, '\0');
+	below = span_str(cwd + strlen(root));
+	if (span_has_suffix(logical, below))
+		logical.len -= below.len;
+	if (logical.len > 0 && !span_is(logical, span_str(root)) && realpath(pwd, root) != NULL &&
+	    strcmp(root, cwd) == 0)
+		buf_printf(paths, "%.*s%c", (int)logical.len, logical.p, '\0');
+	out_check_memory(paths);
+}
+
+/* The commit of a CI run is outside the key, but builds often stamp it into their files. */
+static void find_own_commit(struct cache_key *k)
+{
+	const char *commit = getenv(getenv("GITHUB_SHA") != NULL ? "GITHUB_SHA" : "CI_COMMIT_SHA");
+
+	if (k->outputs.count > 0 && k->key == NULL && commit != NULL && commit[0] != '\0')
+		buf_printf(&k->scopes.of[SCOPE_COMMIT], "%.7s%c%.64s%c", commit, '\0', commit,
+		           '\0');
+	out_check_memory(&k->scopes.of[SCOPE_COMMIT]);
+}
+
+static int scan_key_sources(const struct cache_key *k, const struct file_table *earlier,
+                            struct cache *lease, struct file_table *ret, struct err *e)
+{
+	const struct source_scan scan = {.has_git = k->git_count > 0,
+	                                 .paths = k->git_paths,
+	                                 .exclusions = buf_span(&k->git_exclusions),
+	                                 .command = k->command,
+	                                 .outputs = &k->outputs,
+	                                 .earlier = earlier,
+	                                 .lease = lease};
+
+	return sources_scan(&scan, ret, e);
+}
+
+int cache_key_rescan(const struct cache_key *k, struct cache *lease, struct file_table *ret,
+                     struct err *e)
+{
+	return scan_key_sources(k, &k->sources, lease, ret, e);
+}
+
+void cache_key_save_stamps(const struct cache_key *k, const struct file_table *sources)
+{
+	if (k->git_count > 0)
+		save_private_note("stamps", k->command_id, buf_span(&sources->records));
 }
 
 static int add_sources_to_key(struct cache_key *k, struct err *e)
 {
-	const struct source_scan scan = {k->git_paths, buf_span(&k->git_exclusions), &k->outputs,
-	                                 &k->last_sources, NULL};
 	unsigned char hash[HASH_BLAKE2B_LEN];
-	char shown[64];
+	struct file_table saved = {0};
+	char count[24];
+	int r;
 
-	cache_key_load_last_sources(k);
-	if (source_table_scan(&scan, &k->sources, e) < 0)
-		return err_wrap(e, "--git");
-	if (ci_has_log())
-		warn_of_outside_links(k);
-	k->outputs.sources = &k->sources;
-	source_table_hash(&k->sources, hash);
-	snprintf(shown, sizeof(shown), "%zu, %02x%02x%02x%02x", k->sources.count, hash[0], hash[1],
-	         hash[2], hash[3]);
-	add_cache_key_part(k, "git files", (struct span){(const char *)hash, sizeof(hash)}, shown);
-	return 0;
+	if (k->git_count > 0)
+		load_private_note("stamps", k->command_id, &saved.records);
+	file_table_index(&saved);
+	r = scan_key_sources(k, &saved, NULL, &k->sources, e);
+	k->has_new_stamps = !span_is(buf_span(&saved.records), buf_span(&k->sources.records));
+	file_table_done(&saved);
+	file_table_hash(&k->sources, hash);
+	snprintf(count, sizeof(count), "%zu", k->sources.count);
+	k->sources_part = k->part_count;
+	add_cache_key_part(k, k->git_count > 0 ? "git files" : "named files",
+	                   (struct span){(const char *)hash, sizeof(hash)}, count);
+	return r;
 }
 
 int cache_key_compute(struct cache_key *k, char *const *command, struct err *e)
 {
 	const struct span prefix = key_prefix();
 
-	hash_blake2b_init(&k->hash);
+	k->command = k->key == NULL ? command : NULL;
 	if (prefix.len > 0)
 		add_cache_key_part(k, "prefix", prefix, prefix.p);
 	if (k->key != NULL)
 		add_cache_key_part(k, "key", span_str(k->key), k->key);
 	else
 		add_command_to_key(k, command);
-	hash_to_result_id(k->command_id, &k->hash);
+	cache_key_vary_id(k, &k->sources, SCOPE_SHARED, k->command_id);
 	if (k->key == NULL)
 		add_directory_to_key(k);
 	add_outputs_to_key(k);
-	if (k->git_count > 0 && add_sources_to_key(k, e) < 0)
+	find_own_paths(k);
+	find_own_commit(k);
+	if ((k->git_count > 0 || k->key == NULL) && add_sources_to_key(k, e) < 0)
 		return -1;
-	add_variables_to_key(k);
+	if (k->key != NULL)
+		add_named_variables_to_key(k);
+	else
+		add_environment_to_key(k);
 	add_files_to_key(k);
 	add_mtimes_to_key(k);
 	if (k->has_stdin)
 		add_stdin_to_key(k, "standard input", "-");
-	hash_to_result_id(k->id, &k->hash);
+	cache_key_vary_id(k, &k->sources, SCOPE_SHARED, k->id);
 	return 0;
 }

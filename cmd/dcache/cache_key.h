@@ -1,8 +1,8 @@
 /*
  * cache_key: computes the cache key that identifies a cached result.
  *
- * The cache key consists of the command, its arguments and the current directory, or else of --key.
- * The options --prefix, --git, --env, --file, --mtime, --stdin and --output add further parts.
+ * The cache key consists of the command with its program, arguments, directory and variables, or
+ * else of --key.  --prefix, --git, --env, --file, --mtime, --stdin and --output add to it.
  */
 #ifndef SHOAL_CMD_DCACHE_CACHE_KEY_H
 #define SHOAL_CMD_DCACHE_CACHE_KEY_H
@@ -15,12 +15,13 @@
 #include "outputs.h"
 #include "sources.h"
 
-#define CACHE_KEY_PARTS_MAX 64 /* Maximum number each of --git, --env, --file and --mtime. */
+#define CACHE_KEY_PARTS_MAX 64 /* Maximum number of each option that can be repeated. */
 
 enum {
 	OPT_KEY = OPT_LONG,
 	OPT_GIT,
 	OPT_ENV,
+	OPT_IGNORE_ENV,
 	OPT_FILE,
 	OPT_OPTIONAL_FILE,
 	OPT_MTIME,
@@ -32,17 +33,18 @@ enum {
 };
 
 #define CACHE_KEY_OPTIONS                                                                          \
-	{OPT_KEY, "key", "TEXT", NULL, "use this key instead of the command"},                     \
+	{OPT_KEY, "key", "TEXT", NULL, "use this key instead of the command and its variables"},   \
 	    {OPT_GIT, "git", "PATH", "file",                                                       \
-	     "add the files that git does not ignore; ':!PATH' excludes"},                         \
-	    {OPT_ENV, "env", "NAME", NULL, "make a variable part of the key"},                     \
+	     "add the files of a checkout to the key; ':!PATH' excludes"},                         \
+	    {OPT_ENV, "env", "NAME", NULL, "add a variable that the key would leave out"},         \
+	    {OPT_IGNORE_ENV, "ignore-env", "PATTERN", NULL, "leave variables out of the key"},     \
 	    {OPT_FILE, "file", "FILE", "file", "make a file or directory part of the key"},        \
 	    {OPT_OPTIONAL_FILE, "optional-file", "FILE", "file",                                   \
 	     "like --file, but the file may be missing"},                                          \
 	    {OPT_MTIME, "mtime", "FILE", "file",                                                   \
 	     "make a file's modification time part of the key"},                                   \
 	    {OPT_OUTPUT, "output", "PATH", "file",                                                 \
-	     "cache this file or directory; a hit replaces it"},                                   \
+	     "cache the files that the command writes here"},                                      \
 	    {OPT_OPTIONAL_OUTPUT, "optional-output", "PATH", "file",                               \
 	     "like --output, but the path may be missing"},                                        \
 	    {OPT_KEEP_TIMES, "keep-times", NULL, NULL, "give restored files their stored times"},  \
@@ -50,19 +52,19 @@ enum {
 		OPT_STDIN, "stdin", NULL, NULL, "read standard input first, and add it to the key" \
 	}
 
-/* A part of the cache key, as `dcache why` shows it. */
 struct cache_key_part {
-	struct buf name, value; /* Both buffers hold C strings. */
-	uint64_t name_hash, value_hash;
+	struct buf name, shown; /* C strings for `dcache why`. */
+	struct buf value;
+	bool is_implied; /* It is a variable that no --env names. */
 };
 
 struct cache_key {
 	const char *key; /* Argument of --key, or NULL to use the command and the directory. */
 	const char *env[CACHE_KEY_PARTS_MAX], *files[CACHE_KEY_PARTS_MAX];
-	const char *mtimes[CACHE_KEY_PARTS_MAX];
+	const char *mtimes[CACHE_KEY_PARTS_MAX], *ignored_env[CACHE_KEY_PARTS_MAX];
 	const char *git_paths[CACHE_KEY_PARTS_MAX + 1];
 	struct buf git_exclusions; /* Each ends in a NUL. */
-	size_t env_count, file_count, mtime_count, git_path_count;
+	size_t env_count, ignored_env_count, file_count, mtime_count, git_path_count;
 	size_t git_count; /* The paths and exclusions together. */
 	/* For each file, whether it was given with --optional-file. */
 	bool is_optional[CACHE_KEY_PARTS_MAX];
@@ -76,9 +78,11 @@ struct cache_key {
 	struct spool stdin_copy;
 	struct cache_key_part *parts;
 	size_t part_count;
-	struct hash_blake2b hash;
-	struct source_table sources,
-	    last_sources; /* The files of --git, now and at the last run. */
+	char *const *command; /* NULL with --key. */
+	struct file_table sources;
+	size_t sources_part; /* The index of their hash in `parts`, or 0 if the key has none. */
+	bool has_new_stamps; /* `sources` differs from the table that was saved on this host. */
+	struct scope_texts scopes;
 
 	/* The remaining members are for cache_key_check_files(). */
 	size_t file_part[CACHE_KEY_PARTS_MAX]; /* The index of each file in `parts`. */
@@ -113,22 +117,25 @@ enum files_state cache_key_check_files(const struct cache_key *k);
 /* Returns true if a file of --mtime has changed since cache_key_compute(). */
 bool cache_key_has_new_mtime(const struct cache_key *k);
 
-/* Replaces the id with a new id that is derived from the old id and this text. */
-void cache_key_derive_id(struct cache_key *k, const char *text);
+/* Examines the files of k->sources again. */
+int cache_key_rescan(const struct cache_key *k, struct cache *lease, struct file_table *ret,
+                     struct err *e);
 
-/* ---- last_run.c */
+/* Computes the id that the key has with other sources, or in a narrower scope. */
+void cache_key_vary_id(const struct cache_key *k, const struct file_table *sources,
+                       enum result_scope scope, char ret[CACHE_ID_LEN]);
 
-void cache_key_load_last_sources(struct cache_key *k);
+/* Adds the name of the store to the key, which changes its id. */
+void cache_key_add_store(struct cache_key *k, const char *name);
 
-/* Saves hashes of the key's parts for `dcache why`, in a store that only this user can read. */
-void cache_key_save_parts(const struct cache_key *k, struct cache *c);
+/* Saves the hashes of the files of --git, so that the next call need not read unchanged files. */
+void cache_key_save_stamps(const struct cache_key *k, const struct file_table *sources);
 
-/*
- * Compares the parts with those of the last run of the same command, and sets differs[i] for each
- * part that has changed.  *ret_more is the number of parts that existed only then.  Returns 1, or 0
- * if no earlier run is recorded.
- */
-int cache_key_compare_parts(const struct cache_key *k, struct cache *c, bool *differs,
-                            size_t *ret_more);
+/* ---- variables.c */
+
+/* Returns true if --env has this name. */
+bool cache_key_names_variable(const struct cache_key *k, struct span name);
+/* Appends the variables of a key without --key, sorted and each as NAME=VALUE with a NUL. */
+void cache_key_list_variables(const struct cache_key *k, struct buf *ret);
 
 #endif

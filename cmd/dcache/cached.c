@@ -6,11 +6,8 @@
 #include "base/deadline.h"
 #include "os/clock.h"
 #include "os/fast_hash.h"
-#include "os/rand.h"
 #include "tool/wrap/due_env.h"
 
-/* Minimum time to keep a result or note, so that waiting processes can read it. */
-#define KEEP_NS (60 * CLOCK_NS_PER_SEC)
 #define SKEW_NS (60 * CLOCK_NS_PER_SEC) /* Tolerated difference between the clocks of hosts. */
 
 void cached_parse_tag_option(struct cache_run *r, const struct opts *o)
@@ -47,7 +44,31 @@ static int64_t compute_result_age(const struct cached_result *a, int64_t store_a
 
 static bool is_result_rejected(const struct cache_run *r, const struct cached_result *a)
 {
-	return r->cache_key.outputs.count > 0 && a->made_ns == r->rejected_made_ns;
+	return r->cache_key.outputs.count > 0 && a->made_ns <= r->rejected_made_ns;
+}
+
+/* Reading the outputs takes time, so the verdict for the last result is remembered. */
+static bool result_suits_outputs(struct cache_run *r, const struct cached_result *a)
+{
+	struct err why;
+
+	if (a->manifest.len == 0)
+		return true;
+	if (a->made_ns != r->compared_made_ns)
+		r->output_mismatch =
+		    outputs_check_manifest(&r->cache_key.outputs, a->manifest, NULL, &why) < 0
+			? why
+			: (struct err){0};
+	r->compared_made_ns = a->made_ns;
+	r->has_foreign_result |= r->output_mismatch.code != 0;
+	return r->output_mismatch.code == 0;
+}
+
+static bool is_result_fresh(const struct cache_run *r, const struct cached_result *a,
+                            int64_t age_ns)
+{
+	return age_ns < run_jittered_ttl(r->state.rules.ttl_ns, a->spread) ||
+	       age_ns < clock_boot_ns() - r->began_ns;
 }
 
 /* Decodes the blob in *k.  Returns true if it is valid, has this id, and is trusted. */
@@ -74,17 +95,14 @@ static bool decode_trusted_result(struct cache_run *r, struct loaded_result *k,
 /* Spares the download of an archive that will not be restored. */
 static bool is_archive_wanted(void *arg, struct span blob)
 {
-	const struct cache_run *r = arg;
+	struct cache_run *r = arg;
 	struct cached_result a;
 	struct err ignored;
-	int64_t age_ns;
 
 	if (r->command == NULL || result_decode(blob, &a, &ignored) < 0 ||
 	    !is_result_trusted(&r->signing, blob) || is_result_rejected(r, &a))
 		return false;
-	age_ns = compute_result_age(&a, -1);
-	return age_ns < run_jittered_ttl(r->state.rules.ttl_ns, a.spread) ||
-	       age_ns < clock_boot_ns() - r->began_ns;
+	return is_result_fresh(r, &a, compute_result_age(&a, -1)) && result_suits_outputs(r, &a);
 }
 
 /*
@@ -181,38 +199,86 @@ bool cached_use_local_lock(struct cache_run *r)
 	r->cache = own;
 	r->outage = r->store_error;
 	r->local_ns = clock_boot_ns();
-	cache_key_derive_id(&r->cache_key, store_name());
+	cache_key_add_store(&r->cache_key, store_name());
 	return true;
 }
 
-/*
- * Reads the result with this id into *k.  Returns 1 if it is usable for this call, 0 if there is no
- * such result, or -1 on error.
- */
-static int read_usable_result(struct cache_run *r, const char id[CACHE_ID_LEN],
-                              struct loaded_result *k)
+static void free_loaded_result(struct loaded_result *k)
+{
+	buf_done(&k->blob);
+	cache_archive_close(&k->archive);
+}
+
+/* Returns 1 if the store has a trusted result with this id, 0 if not, or -1 on error. */
+static int read_trusted_result(struct cache_run *r, const char id[CACHE_ID_LEN],
+                               struct loaded_result *ret)
 {
 	int64_t store_age_ns;
 	int n;
 
-	buf_clear(&k->blob);
-	cache_archive_close(&k->archive);
-	n = r->cache->store->read(r->cache, id, &k->blob, &store_age_ns,
-	                          r->cache_key.outputs.count > 0 ? &k->archive : NULL,
+	*ret = (struct loaded_result){.archive = {.is_wanted = is_archive_wanted, .arg = r}};
+	n = r->cache->store->read(r->cache, id, &ret->blob, &store_age_ns,
+	                          r->cache_key.outputs.count > 0 ? &ret->archive : NULL,
 	                          store_deadline(r), &r->store_error);
+	return n == 1 ? decode_trusted_result(r, ret, id, store_age_ns) : n;
+}
+
+/*
+ * Reads the result that this id leads to.  Returns 1 if it is usable for this call, or else frees
+ * it and returns 0, or -1 on error.
+ */
+static int read_usable_result(struct cache_run *r, const char id[CACHE_ID_LEN],
+                              struct loaded_result *k)
+{
+	int n = read_trusted_result(r, id, k);
+
+	if (n == 1 && k->a.alias_of.len > 0) {
+		struct loaded_result alias = *k;
+
+		n = read_trusted_result(r, alias.a.alias_of.p, k);
+		free_loaded_result(&alias);
+	}
+	if (n == 1 && (k->a.alias_of.len > 0 || !result_suits_options(r, &k->a) ||
+	               (r->local_ns != 0 && k->age_ns >= clock_boot_ns() - r->began_ns) ||
+	               !stdin_matches_result(&r->cache_key, &k->a, &r->has_waited_for_stdin) ||
+	               (is_result_fresh(r, &k->a, k->age_ns) && !result_suits_outputs(r, &k->a))))
+		n = 0;
+	if (n == 1)
+		n = are_result_tags_current(r, &k->a, &r->store_error);
 	if (n != 1)
-		return n;
-	if (!decode_trusted_result(r, k, id, store_age_ns) || !result_suits_options(r, &k->a) ||
-	    (r->local_ns != 0 && k->age_ns >= clock_boot_ns() - r->began_ns) ||
-	    !stdin_matches_result(&r->cache_key, &k->a, &r->has_waited_for_stdin))
-		return 0;
-	return are_result_tags_current(r, &k->a, &r->store_error);
+		free_loaded_result(k);
+	return n;
+}
+
+/* Most results serve every checkout, so the narrower scopes are read only if that fails. */
+static int read_result_of_any_scope(struct cache_run *r, struct loaded_result *k)
+{
+	const struct cache_key *key = &r->cache_key;
+	int found = read_usable_result(r, key->id, k);
+
+	for (enum result_scope s = SCOPE_CHECKOUT; s < SCOPE_COUNT; s++) {
+		struct loaded_result own;
+		char id[CACHE_ID_LEN];
+		int n;
+
+		if (found < 0 || key->scopes.of[s].len == 0 ||
+		    (found == 1 && is_result_fresh(r, &k->a, k->age_ns)))
+			continue;
+		cache_key_vary_id(key, &key->sources, s, id);
+		n = read_usable_result(r, id, &own);
+		if (n != 0) {
+			free_loaded_result(k);
+			*k = own;
+			found = n;
+		}
+	}
+	return found;
 }
 
 /* After a store error, the result that was read earlier is kept as a fallback. */
 enum run_event_kind cached_read_result(struct cache_run *r, struct run_event *ev)
 {
-	struct loaded_result k = {.archive = {.is_wanted = is_archive_wanted, .arg = r}};
+	struct loaded_result k;
 	int64_t since_ns;
 	int n;
 
@@ -224,19 +290,44 @@ enum run_event_kind cached_read_result(struct cache_run *r, struct run_event *ev
 	 */
 	since_ns = clock_boot_ns() - r->began_ns;
 	r->cache->fresh_ns = since_ns > r->state.rules.ttl_ns ? since_ns : r->state.rules.ttl_ns;
-	n = read_usable_result(r, r->cache_key.id, &k);
-	if (n <= 0) {
-		buf_done(&k.blob);
-		cache_archive_close(&k.archive);
+	n = read_result_of_any_scope(r, &k);
+	if (n <= 0)
 		return n < 0 ? RUN_STORE_ERROR : RUN_ABSENT;
-	}
-	buf_done(&r->cached.blob);
-	cache_archive_close(&r->cached.archive);
+	free_loaded_result(&r->cached);
 	r->cached = k;
 	ev->age_ns = k.age_ns;
 	ev->took_ns = k.a.took_ns;
 	ev->spread = k.a.spread;
 	return RUN_FOUND;
+}
+
+static int remove_result_and_target(struct cache_run *r, const char id[CACHE_ID_LEN], struct err *e)
+{
+	const int64_t deadline_ns = clock_mono_ns() + STORE_TIMEOUT_NS;
+	struct loaded_result k;
+	int n = 0;
+
+	if (read_trusted_result(r, id, &k) == 1 && k.a.alias_of.len > 0)
+		n = r->cache->store->remove(r->cache, k.a.alias_of.p, deadline_ns, e);
+	free_loaded_result(&k);
+	return n < 0 ? -1 : r->cache->store->remove(r->cache, id, deadline_ns, e);
+}
+
+int cached_remove_results(struct cache_run *r, struct err *e)
+{
+	const struct cache_key *key = &r->cache_key;
+	int found = 0;
+
+	for (enum result_scope s = SCOPE_SHARED; found >= 0 && s < SCOPE_COUNT; s++) {
+		char id[CACHE_ID_LEN];
+		int n = 0;
+
+		cache_key_vary_id(key, &key->sources, s, id);
+		if (s == SCOPE_SHARED || key->scopes.of[s].len > 0)
+			n = remove_result_and_target(r, id, e);
+		found = n != 0 ? n : found;
+	}
+	return found;
 }
 
 enum run_event_kind cached_acquire_lease(struct cache_run *r)
@@ -295,32 +386,19 @@ enum run_event_kind cached_wait_for_holder(struct cache_run *r)
 	return n < 0 ? RUN_STORE_ERROR : RUN_CHANGED;
 }
 
-static bool has_plain_values(const struct cache *c)
-{
-	return (c->store->features & CACHE_NEEDS_VALUES) != 0;
-}
-
 bool cached_execute_own(const struct cache_run *r, struct cache_op *op, int64_t timeout_ns)
 {
-	struct cache *c = has_plain_values(r->cache)
-	                      ? r->cache
-	                      : open_private_cache(r->cache, op->verb == CACHE_SET);
 	struct err ignored;
-	const bool is_done =
-	    c != NULL && c->store->values(c, op, 1, clock_mono_ns() + timeout_ns, &ignored) >= 0;
 
-	if (c != r->cache)
-		cache_close(c);
-	return is_done && op->result == 1;
+	return r->cache->store->values(r->cache, op, 1, clock_mono_ns() + timeout_ns, &ignored) >=
+	           0 &&
+	       op->result == 1;
 }
 
 /* ---- Notes, which inform waiting processes that a command produced no cacheable result. */
 
-/*
- * Builds the id inside a note.  No result has such an id, so an attacker cannot pass off a signed
- * note as a result.
- */
-static void make_note_id(const struct cache_run *r, char ret[CACHE_ID_LEN])
+/* No result has such an id, so an attacker cannot pass off a signed note as a result. */
+void cached_make_note_id(const struct cache_run *r, char ret[CACHE_ID_LEN])
 {
 	memcpy(ret, "end:", 4);
 	memcpy(ret + 4, r->cache_key.id, CACHE_ID_LEN - 4);
@@ -354,7 +432,7 @@ enum run_event_kind cached_read_note(struct cache_run *r, struct run_event *ev)
 		return RUN_STORE_ERROR;
 	buf_done(&r->note.blob);
 	r->note.blob = op.value_got;
-	make_note_id(r, id);
+	cached_make_note_id(r, id);
 	if (op.result == 1 && decode_trusted_result(r, &r->note, id, -1) &&
 	    (r->note.a.status == 0 ||
 	     stdin_matches_result(&r->cache_key, &r->note.a, &r->has_waited_for_stdin))) {
@@ -371,92 +449,6 @@ enum run_event_kind cached_read_note(struct cache_run *r, struct run_event *ev)
 	if (kind == RUN_NOT_STORED || kind == RUN_STORE_ERROR)
 		r->cache->store->release(r->cache);
 	return kind;
-}
-
-static int encode_command_result(const struct cache_run *r, struct buf *to, bool is_note,
-                                 struct err *e)
-{
-	const struct command_end *end = &r->end;
-	const struct err *omission = &r->cache_key.outputs.omission;
-	struct buf messages = {0};
-	char note_id[CACHE_ID_LEN];
-	struct cached_result a = {.id = {r->cache_key.id, CACHE_ID_LEN},
-	                          .status = end->uncacheable == NULL ? end->status : 0,
-	                          .signal = end->signal,
-	                          .made_ns = clock_wall_ns(),
-	                          .took_ns = end->took_ns,
-	                          .ttl_ns = r->state.rules.ttl_ns,
-	                          .stale_ns = r->state.rules.stale_ns,
-	                          .tag_count = is_note ? 0 : r->tag_count};
-	int n;
-
-	if (!is_note)
-		a.archive = r->packed_as;
-	if (rand_bytes(&a.spread, sizeof(a.spread), e) < 0)
-		return -1;
-	if (r->stdin_state.kind == STDIN_EMPTY)
-		a.input = RESULT_INPUT_EMPTY;
-	if (r->stdin_state.kind == STDIN_WHOLE_FILE) {
-		a.input = RESULT_INPUT_FILE;
-		a.spread = r->stdin_state.file_hash;
-	}
-	if (is_note) {
-		make_note_id(r, note_id);
-		a.id.p = note_id;
-	}
-	for (size_t i = 0; i < a.tag_count; i++)
-		a.tags[i] = (struct result_tag){span_str(r->tags[i]), r->tag_numbers[i]};
-	if (end->uncacheable == NULL) {
-		a.out = end->out;
-		a.err = end->err;
-	}
-	if (omission->code != 0 && !is_note) {
-		buf_add(&messages, a.err.p, a.err.len);
-		buf_printf(&messages, "dcache: %s\n", omission->msg);
-		a.err = buf_span(&messages);
-	}
-	fast_hash_enable_for(a.out.len + a.err.len);
-	n = buf_ok(&messages, e) < 0 ? -1 : result_encode(to, &a, signing_key(&r->signing), e);
-	buf_done(&messages);
-	return n;
-}
-
-void cached_write_note(struct cache_run *r)
-{
-	char text[OWN_KEY_SIZE];
-	struct cache_op op = {.verb = CACHE_SET,
-	                      .key = format_own_key(text, "end", r->cache_key.id),
-	                      .ttl_ns = KEEP_NS};
-	struct buf blob = {0};
-	struct err ignored;
-
-	if (has_plain_values(r->cache) && encode_command_result(r, &blob, true, &ignored) == 0) {
-		op.value = buf_span(&blob);
-		(void)r->cache->store->values(r->cache, &op, 1, clock_mono_ns() + BUDGET_NS,
-		                              &ignored);
-	}
-	buf_done(&blob);
-}
-
-void cached_write_result(struct cache_run *r)
-{
-	const struct run_rules *rules = &r->state.rules;
-	int64_t keep_ns = r->local_ns != 0 ? 0 : rules->ttl_ns + rules->stale_ns;
-	struct buf blob = {0};
-	struct err e;
-
-	if ((encode_command_result(r, &blob, false, &e) < 0 ||
-	     r->cache->store->write(r->cache, &blob, &r->packed,
-	                            keep_ns > KEEP_NS ? keep_ns : KEEP_NS,
-	                            clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0) &&
-	    e.code != CACHE_LOST) {
-		tool_warn("the result is not cached: %s", e.msg);
-		r->end.uncacheable = e.msg;
-		cached_write_note(r);
-		r->end.uncacheable = NULL;
-	}
-	buf_done(&blob);
-	cache_key_save_parts(&r->cache_key, r->cache);
 }
 
 void format_cache_age(char text[AGE_TEXT_SIZE], int64_t age_ns)

@@ -15,6 +15,13 @@ struct loaded_result { /* A result that was read from the store, together with i
 	struct cache_archive archive;
 };
 
+/* How a run has changed the files of its key that it may write; see watched.c. */
+enum source_writes {
+	WRITES_NONE,
+	WRITES_OPTIONAL, /* The result is valid for the files as the run found and left them. */
+	WRITES_NEEDED    /* The result is valid only for the files as the run left them. */
+};
+
 struct cache_run {
 	struct run_state state;
 	struct cache_key cache_key;
@@ -42,11 +49,19 @@ struct cache_run {
 	int64_t budget_ns;
 	struct err store_error; /* The reason why the command runs without the store. */
 	struct loaded_result cached, note;
-	/* Identifies a result whose files could not be restored, and which counts as missing. */
+	/* The time of a result that could not be restored.  No result up to this time is used. */
 	int64_t rejected_made_ns;
+	/* The time of the result that was last compared with the outputs, and any difference. */
+	int64_t compared_made_ns;
+	struct err output_mismatch;
+	bool has_foreign_result; /* The key's shared result does not apply to our outputs. */
 	bool has_reported_damage;
-	struct cache_archive packed; /* The outputs of our command. */
-	struct result_archive packed_as;
+	struct file_table sources_after; /* The files of the key after our run. */
+	enum source_writes source_writes;
+	/* The first ignored file that our run has changed, if that keeps it from being stored. */
+	const char *unstable_source;
+	struct err output_error;      /* Set if the outputs could not be read before the run. */
+	char stored_id[CACHE_ID_LEN]; /* The id under which our result is stored, or zeros. */
 	struct err not_cached;
 	struct command_end end;
 	int64_t began_ns; /* Start of this call, by clock_boot_ns(). */
@@ -59,11 +74,6 @@ struct cache_run {
 	/* Time of clock_boot_ns() when a local lock replaced the unavailable servers, or 0. */
 	int64_t local_ns;
 	struct err outage; /* The error that caused the switch to the local lock. */
-
-	/* Pipe from the process that stores the result, which closes when it is done, or 0. */
-	int writeback_fd;
-	int64_t writeback_deadline_ns; /* Deadline for waiting on that process. */
-	struct cache *handed_over;     /* The cache, after it was handed over to that process. */
 };
 
 /* ---- cached.c */
@@ -89,19 +99,14 @@ void cached_set_store_deadline(struct cache_run *r);
 /* Returns true if the deadline has passed, and then records that as the failure of the command. */
 bool cached_fail_if_late(struct cache_run *r);
 
-/*
- * Executes a request for a value that dcache keeps about a result.  If the store has no values, the
- * user's private cache is used.  Returns true if the request has succeeded.
- */
+/* Executes a request for a value that dcache keeps about a result.  Returns true on success. */
 bool cached_execute_own(const struct cache_run *r, struct cache_op *op, int64_t timeout_ns);
 
-/* Stores the result of our command, and saves the parts of its cache key for `dcache why`. */
-void cached_write_result(struct cache_run *r);
-/*
- * Stores a note about a command that produced no cacheable result, for the processes that are
- * waiting.
- */
-void cached_write_note(struct cache_run *r);
+/* Builds the id inside a note for waiting processes. */
+void cached_make_note_id(const struct cache_run *r, char ret[CACHE_ID_LEN]);
+
+/* Removes the results that the key leads to.  Returns 1 if any existed, 0 if not, or -1. */
+int cached_remove_results(struct cache_run *r, struct err *e);
 
 /* ---- stale.c */
 
@@ -125,12 +130,7 @@ void run_with_input_watch(struct cache_run *r, const struct command_spec *spec);
 /*
  * Stores the result of the finished command, or a note about its failure, and releases the lease.
  */
-void writeback_start(struct cache_run *r, bool succeeded);
-/*
- * Waits briefly until the result is stored, and passes on any error messages.  Call this after
- * printing the output.
- */
-void writeback_wait(struct cache_run *r);
+void writeback_result(struct cache_run *r, bool succeeded);
 
 #define AGE_TEXT_SIZE 32
 

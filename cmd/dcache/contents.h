@@ -7,7 +7,6 @@
 #ifndef SHOAL_CMD_DCACHE_CONTENTS_H
 #define SHOAL_CMD_DCACHE_CONTENTS_H
 
-#include <stdbool.h>
 #include <sys/stat.h>
 
 #include "base/err.h"

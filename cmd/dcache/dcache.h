@@ -12,6 +12,8 @@
 #define BYTE_NS          100
 /* Timeout for store operations that have no such fallback. */
 #define STORE_TIMEOUT_NS (5 * INT64_C(1000000000))
+/* Time for which dcache keeps what it knows about files and earlier runs. */
+#define NOTE_TTL_NS      (INT64_C(1000000000) * 86400 * 7)
 
 #define DCACHE_LATE     1510 /* Error code: the time in $DEADLINE has passed. */
 #define DCACHE_NO_STORE 1511 /* Error code: no store was specified, and there is no default. */
@@ -41,12 +43,20 @@ struct cache *open_cache_or_exit(unsigned needs);
 struct cache *open_private_cache(struct cache *c, bool create);
 
 /*
+ * These functions keep data under a kind and an id in the private cache, and ignore errors.
+ * Loading fills an empty buffer.
+ */
+void load_private_note(const char *kind, const char *id, struct buf *ret);
+void save_private_note(const char *kind, const char *id, struct span note);
+
+/*
  * Returns the store as the user has specified it, or NULL for the default.  Call this after opening
  * the store.
  */
 const char *store_name(void);
 /* Returns the path of the store, or NULL if the store is not a directory. */
 const char *store_directory(void);
+bool is_store_bucket(void);
 
 /* Parses the operand TTL, and exits if it is invalid. */
 int64_t parse_ttl_operand(const char *text);
@@ -100,13 +110,8 @@ struct signing {
 void load_signing_keys(struct signing *s);
 /* Returns the secret key for signing, or NULL if there is none. */
 const unsigned char *signing_key(const struct signing *s);
-/* Returns true if a valid blob is signed with a trusted key, or if --trust is not in use. */
+/* Returns true if a valid blob is signed with a trusted key, or if no key is in use. */
 bool is_result_trusted(const struct signing *s, struct span blob);
-/*
- * Warns if the user has a signing key but no list of trusted keys, and the result was not signed
- * with that key.
- */
-void warn_if_unverified(const struct signing *s, struct span blob);
 int dcache_keygen(struct opts *o);
 
 /* ---- ls.c */

@@ -4,20 +4,22 @@
 
 #include "outputs.h"
 
-enum git_selection { GIT_TRACKED, GIT_NOT_IGNORED };
-
 /*
- * The selected files, except the outputs and dcache's own files.  Each name is relative to the
- * current directory and ends in a NUL.  Deleted files are included.
+ * The files of a working tree, except the outputs and dcache's own files.  Each name is relative to
+ * the current directory and ends in a NUL.  Deleted files are included.
  */
 struct git_listing {
-	enum git_selection selection;
-	const struct output_list *outputs; /* May be NULL. */
-	struct buf names;                  /* A submodule appears only as its directory. */
-	struct buf commits; /* For each submodule, a name such as "lib (commit 1f3a...)". */
+	const struct output_list *outputs;
+	struct buf names;    /* Files that git does not ignore.  A submodule is one name. */
+	struct buf ignored;  /* The other files that are inputs. */
+	struct buf commits;  /* For each submodule, a name such as "lib (commit 1f3a...)". */
+	bool is_all_ignored; /* Further files are reached through an ignored link or repository. */
 };
 
 void git_listing_done(struct git_listing *l);
+
+/* Returns true if an ignored file or directory is a dependency, cache, log or similar. */
+bool git_is_never_input(int parent, const char *name);
 
 /* Returns true if this argument of --git is a pathspec that excludes files, such as ":!docs". */
 bool git_is_exclusion(const char *argument);

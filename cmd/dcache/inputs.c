@@ -70,7 +70,8 @@ static bool is_input(const struct cache_key *k, int fd, struct stat *st)
 	    (is_our_output(st) ||
 	     (S_ISREG(st->st_mode) && (st->st_size == 0 || is_shoal_lock_file(fd, st)))))
 		return false;
-	return S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode) || S_ISSOCK(st->st_mode);
+	return S_ISREG(st->st_mode) || S_ISFIFO(st->st_mode) || S_ISSOCK(st->st_mode) ||
+	       (fd == STDIN_FILENO && tool_is_terminal(fd));
 }
 
 /* ---- Arguments. */
@@ -114,8 +115,7 @@ static bool is_fifo_argument(const char *argument)
 {
 	struct stat st;
 
-	return strncmp(argument, "/dev/std", strlen("/dev/std")) != 0 &&
-	       strstr(argument, "/fd/") == NULL && stat(argument, &st) == 0 && S_ISFIFO(st.st_mode);
+	return !is_descriptor_path(argument) && stat(argument, &st) == 0 && S_ISFIFO(st.st_mode);
 }
 
 /*
@@ -163,6 +163,7 @@ static void add_input(struct command_inputs *in, const struct cache_key *k, int 
 	*input = (struct command_input){.fd = fd,
 	                                .is_file = S_ISREG(st.st_mode),
 	                                .is_socket = S_ISSOCK(st.st_mode),
+	                                .is_terminal = S_ISCHR(st.st_mode),
 	                                .is_read_write = is_read_write(fd),
 	                                .is_in_key = cache_key_has_file(k, &st),
 	                                .size = st.st_size,
@@ -318,6 +319,8 @@ bool inputs_can_repeat(const struct command_inputs *in, const struct cache_key *
 	for (size_t i = 0; i < in->count; i++) {
 		const struct command_input *input = &in->list[i];
 
+		if (input->is_terminal)
+			continue;
 		if (input->is_file ? access(proc_own_fd_path(input->fd).text, R_OK) < 0
 		                   : input->position > 0 || (input->has_writer && k->key != NULL))
 			return false;

@@ -3,14 +3,14 @@
  * descriptor.
  *
  * dcache cannot read these descriptors itself, since they may feed a shell loop around it.  It only
- * watches whether the command reads them.  Terminals and other devices are not watched.
+ * watches whether the command reads them.  The only watched device is a terminal on standard input.
  *
  * These are the signs of a read:
  *
  * - A file: an inotify event for a read or an open, or a changed offset.
  * - A file that inotify cannot watch: a changed offset.  A file at offset 0 always counts as read.
  * - A file that --file names: a changed offset, unless it moved from the start to the end.
- * - A pipe with a writer: an inotify event.
+ * - A terminal, or a pipe with a writer: an inotify event.
  * - A socket, or a pipe that inotify cannot watch: it holds fewer bytes than before, or anything
  *   has arrived on it (arrivals.c).
  * - A pipe or socket without a writer: it holds fewer bytes than before.
@@ -28,9 +28,9 @@
 
 struct command_input {
 	int fd;
-	bool is_file, is_socket; /* If both are false, the input is a pipe. */
-	bool is_read_write;      /* Open for reading and writing, and not standard input. */
-	bool is_in_key;          /* The file is part of the cache key through --file. */
+	bool is_file, is_socket, is_terminal; /* If all are false, the input is a pipe. */
+	bool is_read_write; /* Open for reading and writing, and not standard input. */
+	bool is_in_key;     /* The file is part of the cache key through --file. */
 	bool has_writer;
 	int64_t size; /* Size of a regular file. */
 	/* The offset of a file, or the number of unread bytes in a pipe or socket. */

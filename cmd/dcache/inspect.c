@@ -33,7 +33,7 @@ struct json_table {
 
 static void add_column_if_new(struct json_table *t, const struct json_member *m)
 {
-	char heading[COLUMN_KEY_MAX];
+	char heading[COLUMN_KEY_MAX] = "";
 
 	for (size_t i = 0; i < t->table.columns; i++)
 		if (json_key_is(m, t->key[i]))

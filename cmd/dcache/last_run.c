@@ -1,105 +1,219 @@
-/*
- * last_run: saves hashes of the key's parts and files, from which `dcache why` finds what has
- * changed.  A short secret could be guessed from its hash, so they stay in a private store.
- */
-#include "base/le.h"
-#include "cache_key.h"
+/* The note has four fields, each after its length: the cause, the ids, the parts and the files. */
+#include "last_run.h"
+
+#include <stdio.h>
+
+#include "base/le_buf.h"
+#include "manifest.h"
 #include "os/clock.h"
+#include "tool/out.h"
 
-#define NOTE_TTL_NS (CLOCK_NS_PER_SEC * 86400 * 7)
-#define NOTE_LEN    16 /* Bytes that are saved for each part: the hashes of its name and value. */
+#define NOTE_KIND   "run"
+#define IDS_MAX_LEN (64 * CACHE_ID_LEN)
+#define FULL_BITS   64
+#define OUTLIVE_NS  (3600 * CLOCK_NS_PER_SEC) /* Time for which a note outlives its result. */
 
-/*
- * Executes `op` in the user's private cache (open_private_cache()).  If that cache is unavailable,
- * leaves `op` unchanged and returns 0.
- */
-static int execute_privately(struct cache *c, struct cache_op *op, int64_t timeout_ns,
-                             struct err *e)
+struct file_record hash_key_part(const struct cache_key_part *part)
 {
-	struct cache *own = open_private_cache(c, op->verb == CACHE_SET);
-	const int r =
-	    own != NULL ? own->store->values(own, op, 1, clock_mono_ns() + timeout_ns, e) : 0;
+	struct file_record record = {.kind = SOURCE_ARGUMENT};
+	struct hash_blake2b h;
 
-	if (own != c)
-		cache_close(own);
-	return r;
+	hash_blake2b_init(&h);
+	hash_length_prefixed(&h, buf_span(&part->name));
+	hash_length_prefixed(&h, buf_span(&part->value));
+	hash_blake2b_final(&h, record.sum);
+	return record;
 }
 
-static void save_private_note(struct cache *c, const char *kind, const char *id,
-                              const struct buf *note)
+/* The files are listed one by one, so their common hash is left out. */
+static void begin_last_run(const struct cache_run *r, struct last_run *ret)
 {
-	char text[OWN_KEY_SIZE];
-	struct cache_op op = {.verb = CACHE_SET,
-	                      .key = format_own_key(text, kind, id),
-	                      .value = buf_span(note),
-	                      .ttl_ns = NOTE_TTL_NS};
-	struct err ignored;
+	const struct cache_key *k = &r->cache_key;
 
-	if (!note->failed && note->len > 0)
-		(void)execute_privately(c, &op, BUDGET_NS, &ignored);
-}
-
-void cache_key_save_parts(const struct cache_key *k, struct cache *c)
-{
-	struct buf note = {0};
-
+	*ret = (struct last_run){.secret_bits = r->cache->store == &cache_dir_store
+	                                            ? FULL_BITS
+	                                            : SECRET_FINGERPRINT_BITS};
 	for (size_t i = 0; i < k->part_count; i++) {
-		char hashes[NOTE_LEN];
+		const struct file_record record = hash_key_part(&k->parts[i]);
 
-		le_put64(hashes, k->parts[i].name_hash);
-		le_put64(hashes + 8, k->parts[i].value_hash);
-		buf_add(&note, hashes, sizeof(hashes));
+		if (i == 0 || i != k->sources_part)
+			file_table_add(&ret->own_parts, k->parts[i].name.data, &record);
 	}
-	save_private_note(c, "why", k->command_id, &note);
-	save_private_note(c, "sources", k->command_id, &k->sources.records);
-	buf_done(&note);
+	file_table_index(&ret->own_parts);
 }
 
-void cache_key_load_last_sources(struct cache_key *k)
+void last_run_load(const struct cache_run *r, int64_t timeout_ns, struct last_run *ret)
 {
-	char text[OWN_KEY_SIZE];
+	char key[OWN_KEY_SIZE];
 	struct cache_op op = {.verb = CACHE_GET,
-	                      .key = format_own_key(text, "sources", k->command_id)};
-	struct err ignored;
+	                      .key = format_own_key(key, NOTE_KIND, r->cache_key.command_id)};
+	const bool exists = cached_execute_own(r, &op, timeout_ns);
+	struct le_reader note = {op.value_got.data, op.value_got.len, false};
+	const struct span cause = le_read_span(&note, PATH_MAX);
+	struct span ids = le_read_span(&note, IDS_MAX_LEN);
 
-	(void)execute_privately(NULL, &op, BUDGET_NS, &ignored);
-	k->last_sources.records = op.value_got;
-	source_table_index(&k->last_sources);
+	begin_last_run(r, ret);
+	while (ids.len >= CACHE_ID_LEN) {
+		const struct span id = span_take(&ids, CACHE_ID_LEN);
+
+		if (result_is_id(id))
+			buf_add(&ret->ids, id.p, id.len);
+	}
+	buf_printf(&ret->cause, "%.*s%c", (int)cause.len, cause.p, '\0');
+	out_check_memory(&ret->cause);
+	manifest_decode(le_read_span(&note, CACHE_VALUE_MAX), &ret->parts);
+	manifest_decode(le_read_span(&note, CACHE_VALUE_MAX), &ret->files);
+	ret->is_known = exists && le_is_done(&note);
+	buf_done(&op.value_got);
 }
 
-/*
- * Looks up a part in the saved hashes.  Returns true and stores the hash of its earlier value in
- * *ret if it is found.
- */
-static bool find_saved_part(const struct cache_key_part *part, const struct buf *note,
-                            uint64_t *ret)
+void last_run_done(struct last_run *last)
 {
-	for (size_t at = 0; at + NOTE_LEN <= note->len; at += NOTE_LEN)
-		if (le_get64(note->data + at) == part->name_hash) {
-			*ret = le_get64(note->data + at + 8);
+	file_table_done(&last->parts);
+	file_table_done(&last->files);
+	file_table_done(&last->own_parts);
+	buf_done(&last->ids);
+	buf_done(&last->cause);
+}
+
+/* ---- Comparing. */
+
+/* A submodule's commit has no sum, and must not pass for a missing file. */
+static uint64_t fingerprint_input(const struct last_run *last, const struct file_record *record,
+                                  bool exists)
+{
+	const unsigned bits = record->kind == SOURCE_FIXED ? FULL_BITS : last->secret_bits;
+
+	return exists ? file_fingerprint(record, bits) | UINT64_C(1) << 63 : 0;
+}
+
+bool last_run_next_change(const struct last_run *last, struct file_diff *d)
+{
+	while (last->is_known && file_diff_next(d)) {
+		const struct manifest_entry then = manifest_entry_of(&d->old);
+		const uint64_t now = fingerprint_input(last, &d->now, d->change != FILE_REMOVED);
+
+		if (d->change < FILE_CHANGED)
+			d->change = FILE_CHANGED;
+		if (now != then.found && now != then.left)
 			return true;
-		}
+	}
 	return false;
 }
 
-int cache_key_compare_parts(const struct cache_key *k, struct cache *c, bool *differs,
-                            size_t *ret_more)
+bool last_run_has_other_part(const struct last_run *last, const struct cache_key *k, size_t i)
 {
-	char text[OWN_KEY_SIZE];
-	struct cache_op op = {.verb = CACHE_GET, .key = format_own_key(text, "why", k->command_id)};
-	struct err e;
+	const struct file_record then = file_table_find(&last->parts, k->parts[i].name.data);
+	const struct file_record now = hash_key_part(&k->parts[i]);
 
-	if (execute_privately(c, &op, STORE_TIMEOUT_NS, &e) < 0)
-		tool_fail(&e);
-	*ret_more = op.value_got.len / NOTE_LEN;
-	for (size_t i = 0; op.result == 1 && i < k->part_count; i++) {
-		uint64_t hash = 0;
-		bool was_there = find_saved_part(&k->parts[i], &op.value_got, &hash);
+	if (i > 0 && i == k->sources_part)
+		return last_run_next_change(
+		    last, &(struct file_diff){.before = &last->files, .after = &k->sources});
+	return last->is_known &&
+	       manifest_entry_of(&then).found != fingerprint_input(last, &now, true);
+}
 
-		differs[i] = !was_there || hash != k->parts[i].value_hash;
-		/* The count could go below 0 if the same --env is given twice. */
-		*ret_more -= was_there && *ret_more > 0;
+/* ---- Saving. */
+
+/* Returns the first ignored file that differs from the last run, or NULL if anything else does. */
+static const char *find_ignored_cause(const struct cache_run *r, const struct last_run *last)
+{
+	struct file_diff d = {.before = &last->parts, .after = &last->own_parts};
+	const char *cause = NULL;
+
+	if (last_run_next_change(last, &d))
+		return NULL;
+	d = (struct file_diff){.before = &last->files, .after = &r->cache_key.sources};
+	while (last_run_next_change(last, &d)) {
+		if ((d.change == FILE_REMOVED ? d.old.kind : d.now.kind) != SOURCE_IGNORED)
+			return NULL;
+		if (cause == NULL && d.change != FILE_REMOVED)
+			cause = d.name;
 	}
-	buf_done(&op.value_got);
-	return op.result == 1;
+	return cause != NULL ? cause : r->unstable_source;
+}
+
+/*
+ * Files with changing names, as in tmp/1234, are excluded through their directory.  Excluding .env
+ * files, which tools read without being told to, or a build's own directory is never good advice.
+ */
+static void report_repeated_cause(const struct output_list *outputs, const char *cause,
+                                  const char *previous)
+{
+	const size_t len = common_directory_length(cause, previous);
+	char path[PATH_MAX + sizeof("./")];
+
+	snprintf(path, sizeof(path), "./%.*s", (int)len, cause);
+	if (len == 0 || cause[0] == '/' || strstr(cause, ".env") != NULL ||
+	    span_has_suffix(span_str(path), span_str("..")) ||
+	    (cause[len] != '\0' && strchr(cause + len + 1, '/') != NULL))
+		return;
+	for (size_t i = 0; i < outputs->count; i++)
+		if (path_below(outputs->path[i], path) != NULL)
+			return;
+	tool_warn("the ignored path '%s' has again caused a miss; if the command does not need it, "
+	          "add --git ':!%s'",
+	          path + strlen("./"), path);
+}
+
+static void add_run_manifest(struct buf *note, const struct last_run *last,
+                             const struct file_table *before, const struct file_table *after)
+{
+	struct file_diff d = {.before = before, .after = after};
+	struct buf manifest = {0};
+
+	while (file_diff_next(&d))
+		manifest_add(&manifest, d.name,
+		             (struct manifest_entry){
+				 fingerprint_input(last, &d.old, d.change != FILE_ADDED),
+				 fingerprint_input(last, &d.now, d.change != FILE_REMOVED),
+				 (uint8_t)(d.change == FILE_ADDED ? d.now.kind : d.old.kind)});
+	out_check_memory(&manifest);
+	le_add_span(note, buf_span(&manifest));
+	buf_done(&manifest);
+}
+
+static void add_result_ids(struct buf *note, const struct cache_run *r, struct span earlier)
+{
+	const struct span own = {r->stored_id, r->stored_id[0] != '\0' ? CACHE_ID_LEN : 0};
+	struct buf ids = {0};
+
+	buf_add(&ids, own.p, own.len);
+	while (earlier.len > 0 && ids.len < IDS_MAX_LEN) {
+		const struct span id = span_take(&earlier, CACHE_ID_LEN);
+
+		if (!span_is(id, own))
+			buf_add(&ids, id.p, id.len);
+	}
+	out_check_memory(&ids);
+	le_add_span(note, buf_span(&ids));
+	buf_done(&ids);
+}
+
+void last_run_save(const struct cache_run *r)
+{
+	const struct cache_key *k = &r->cache_key;
+	char key[OWN_KEY_SIZE];
+	struct cache_op op = {.verb = CACHE_SET,
+	                      .key = format_own_key(key, NOTE_KIND, k->command_id),
+	                      .ttl_ns =
+	                          r->state.rules.ttl_ns + r->state.rules.stale_ns + OUTLIVE_NS};
+	const char *cause;
+	struct buf note = {0};
+	struct last_run last;
+
+	last_run_load(r, BUDGET_NS, &last);
+	cause = find_ignored_cause(r, &last);
+	if (cause != NULL)
+		report_repeated_cause(&k->outputs, cause, last.cause.data);
+	le_add_span(&note, span_str(cause != NULL ? cause : ""));
+	add_result_ids(&note, r, buf_span(&last.ids));
+	add_run_manifest(&note, &last, &last.own_parts, &last.own_parts);
+	add_run_manifest(&note, &last, &k->sources,
+	                 r->source_writes != WRITES_NONE ? &r->sources_after : &k->sources);
+	op.value = buf_span(&note);
+	if (!note.failed && note.len <= CACHE_VALUE_MAX)
+		(void)cached_execute_own(r, &op, BUDGET_NS);
+	buf_done(&note);
+	last_run_done(&last);
 }

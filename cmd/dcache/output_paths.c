@@ -1,4 +1,4 @@
-/* output_paths: decides which paths can be outputs.  A restore deletes whatever is at the path. */
+/* output_paths: decides which paths can be outputs, and which files are in them. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -17,6 +17,24 @@ const char *path_below(const char *path, const char *dir)
 
 	return strncmp(path, dir, len) == 0 && (path[len] == '/' || path[len] == '\0') ? path + len
 	                                                                               : NULL;
+}
+
+bool outputs_contain(const struct output_list *list, const char *cwd, const char *path)
+{
+	const char *rest = path_below(path, cwd);
+
+	for (size_t i = 0; rest != NULL && i < list->count; i++)
+		if (path_below(rest, list->path[i] + strlen(".")) != NULL)
+			return true;
+	return false;
+}
+
+bool outputs_contain_target(const struct output_list *list, const char *path)
+{
+	char cwd[PATH_MAX], target[PATH_MAX];
+
+	return list->count > 0 && getcwd(cwd, sizeof(cwd)) != NULL &&
+	       realpath(path, target) != NULL && outputs_contain(list, cwd, target);
 }
 
 /* Returns "." or "./a/b" in new memory, or NULL if the path may leave the current directory. */

@@ -1,10 +1,13 @@
 /*
- * restore: replaces the outputs by the contents of an archive.
+ * restore: puts the files of an archive into the outputs.
  *
  * The archive is unpacked into an empty directory beside the outputs, and only the declared paths
- * are renamed out of it.  Whatever else a forged archive contains is deleted with that directory,
- * as are the old outputs.  The directory is locked while it is in use, so that a later restore can
- * recognize and remove it if we are killed.
+ * are renamed out of it.  Whatever else a forged archive contains is deleted with that directory.
+ * The directory is locked while it is in use, so that a later restore can recognize and remove it
+ * if we are killed.
+ *
+ * A missing output appears in one step.  An existing directory is updated file by file, because it
+ * may have files that must stay.  After a kill each file is old or new, so the next call hits.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -13,16 +16,13 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include "contents.h"
 #include "os/access/untrusted.h"
-#include "os/linux.h"
-#include "os/mount/mountinfo.h"
 #include "outputs.h"
-#include "sources.h"
-#include "tool/ci.h"
 
-#define STAGE_PREFIX  ".dcache-restore-"
-#define STAGE_NAME    STAGE_PREFIX "XXXXXX"
-#define MOUNTINFO_MAX ((size_t)16 << 20)
+#define STAGE_PREFIX ".dcache-restore-"
+#define STAGE_NAME   STAGE_PREFIX "XXXXXX"
+#define ACCESS_BITS  0777
 
 struct restore_stage {
 	int parent, dir;
@@ -46,33 +46,6 @@ static void remove_abandoned_stages(int parent)
 		file_close(&io_os, dir);
 	}
 	buf_done(&names);
-}
-
-/* A mount inside an output would move away with the old files.  Without /proc, none is found. */
-static int refuse_mounts(const struct output_list *list, struct err *e)
-{
-	struct buf mounts = {0}, path = {0}, found = {0};
-	char *cwd = getcwd(NULL, 0);
-	struct err ignored;
-	int r = 0;
-
-	(void)file_read(AT_FDCWD, "/proc/self/mountinfo", MOUNTINFO_MAX, &mounts, &ignored);
-	for (size_t i = 0; cwd != NULL && r == 0 && i < list->count; i++) {
-		buf_clear(&path);
-		buf_printf(&path, "%s%s", strcmp(cwd, "/") == 0 ? "" : cwd, list->path[i] + 1);
-		r = buf_ok(&path, e);
-		if (r == 0 && mountinfo_find_below(buf_span(&mounts), buf_span(&path), &found))
-			r = err_set(
-			    e, EBUSY,
-			    "'%s' cannot be replaced, because a file system is mounted on '%.*s'; "
-			    "unmount it, or name other paths",
-			    list->path[i] + 2, (int)found.len, found.data);
-	}
-	free(cwd);
-	buf_done(&mounts);
-	buf_done(&path);
-	buf_done(&found);
-	return r;
 }
 
 /* The list is sorted, so all outputs are in a directory that contains the first and the last. */
@@ -119,102 +92,99 @@ static int create_stage(struct restore_stage *s, const struct output_list *list,
 	return 0;
 }
 
-/*
- * Puts `name` from one directory in the place of the same name in another, and leaves the old file
- * somewhere in `from`.  Where two names cannot be exchanged, the path is missing for a moment.
- */
-static int move_into_place(int from, int to, const char *name)
-{
-	char aside[sizeof(STAGE_NAME) + 32];
-	struct stat st;
-	int saved;
+/* ---- Changing the outputs. */
 
-	if (linux_exchange(from, name, to, name) == 0)
-		return 0;
-	if (errno != ENOENT && errno != EINVAL && errno != ENOSYS)
-		return -1;
-	if (fstatat(to, name, &st, AT_SYMLINK_NOFOLLOW) < 0)
-		/* Another restore may have just created the path. */
-		return renameat(from, name, to, name) == 0 ? 0
-		       : errno != ENOTEMPTY                ? -1
-		                                           : linux_exchange(from, name, to, name);
-	snprintf(aside, sizeof(aside), STAGE_PREFIX "%ju", (uintmax_t)st.st_ino);
-	if (renameat(to, name, from, aside) < 0)
-		return -1;
-	if (renameat(from, name, to, name) == 0)
-		return 0;
-	saved = errno;
-	(void)renameat(from, aside, to, name);
-	errno = saved;
-	return -1;
+/* Only a writable directory can be changed, or get another parent. */
+static void make_dir_writable(int parent, const char *name, const struct stat *st)
+{
+	if (S_ISDIR(st->st_mode) && (st->st_mode & S_IWUSR) == 0)
+		(void)!fchmodat(parent, name, (st->st_mode & 07777) | S_IWUSR, 0);
 }
 
-/* Only a writable directory can get another parent.  Returns its mode if that was changed. */
-static mode_t make_dir_movable(int parent, const char *name)
+static int install_file(int from, int to, const char *name, struct err *e);
+
+/* NOLINTNEXTLINE(misc-no-recursion): only directories that outputs_scan() has walked are merged */
+static int merge_directory(int from_parent, int to_parent, const char *name, struct err *e)
 {
-	struct stat st;
+	const int from = untrusted_open_dir(&io_os, from_parent, name, e);
+	const int to = from < 0 ? -1 : untrusted_open_dir(&io_os, to_parent, name, e);
+	struct buf names = {0};
+	int r = to < 0 ? -1 : file_list(&io_os, from, &names, e);
 
-	return fstatat(parent, name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode) &&
-	               (st.st_mode & S_IWUSR) == 0 &&
-	               fchmodat(parent, name, (st.st_mode & 07777) | S_IWUSR, 0) == 0
-	           ? st.st_mode
-	           : 0;
-}
-
-static int move_keeping_mode(int from, int to, const char *name)
-{
-	const mode_t new_mode = make_dir_movable(from, name), old_mode = make_dir_movable(to, name);
-	const int r = move_into_place(from, to, name), saved = errno;
-	const mode_t mode = r == 0 ? new_mode : old_mode;
-
-	if (mode != 0)
-		(void)!fchmodat(to, name, mode & 07777, 0);
-	errno = saved;
-	return r;
-}
-
-/*
- * With is_check, only makes sure that the output can be installed.  If an optional output exists
- * but the result lacks it, the command must run, since it may either keep or delete that path.
- */
-static int install_output(int stage, const struct output_list *list, size_t i, bool is_check,
-                          struct err *e)
-{
-	const char *path = list->path[i], *name;
-	const int from = output_open_parent(stage, path, false, &name, e);
-	int to = -1, r = -1;
-	struct stat st;
-	const bool is_missing = from < 0 || fstatat(from, name, &st, AT_SYMLINK_NOFOLLOW) < 0;
-
-	if (is_missing && list->is_optional[i] && (from < 0 ? e->code : errno) == ENOENT)
-		r = lstat(path, &st) < 0 ? 0
-		                         : err_set(e, EEXIST,
-		                                   "the optional output '%s' exists, but is not in "
-		                                   "the result; remove it to get a hit",
-		                                   path + 2);
-	else if (is_missing)
-		err_set(e, EBADMSG, "the archive does not contain '%s'", path + 2);
-	else if (is_check || ((to = output_open_parent(AT_FDCWD, path, true, &name, e)) >= 0 &&
-	                      move_keeping_mode(from, to, name) == 0))
-		r = 0;
-	else if (to >= 0 && (errno == EXDEV || errno == EBUSY))
-		err_set(e, EXDEV,
-		        "'%s' cannot be renamed, because it is mounted or belongs to a container's "
-		        "image; remove it first, or name a path inside it",
-		        path + 2);
-	else if (to >= 0)
-		err_sys(e, "replace '%s'", path + 2);
+	for (const char *entry = NULL; r == 0 && span_next_name(buf_span(&names), &entry);)
+		r = install_file(from, to, entry, e);
+	buf_done(&names);
 	file_close(&io_os, from);
 	file_close(&io_os, to);
 	return r;
 }
 
+/* Moves a file or directory to the same name in another directory, unless it is missing. */
+/* NOLINTNEXTLINE(misc-no-recursion) */
+static int install_file(int from, int to, const char *name, struct err *e)
+{
+	struct stat stored, st;
+	int r = 0;
+
+	if (fstatat(from, name, &stored, AT_SYMLINK_NOFOLLOW) < 0)
+		return errno == ENOENT ? 0 : err_sys(e, "examine '%s'", name);
+	make_dir_writable(from, name, &stored);
+	if (!S_ISDIR(stored.st_mode) || fstatat(to, name, &st, AT_SYMLINK_NOFOLLOW) < 0) {
+		/* Another restore may have just created the directory. */
+		if (renameat(from, name, to, name) < 0)
+			r = errno == ENOTEMPTY ? merge_directory(from, to, name, e)
+			                       : err_sys(e, "replace '%s'", name);
+	} else {
+		make_dir_writable(to, name, &st);
+		r = merge_directory(from, to, name, e);
+	}
+	if (S_ISDIR(stored.st_mode) && fstatat(to, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	    S_ISDIR(st.st_mode) && ((st.st_mode ^ stored.st_mode) & ACCESS_BITS) != 0)
+		(void)!fchmodat(to, name, stored.st_mode & 07777, 0);
+	return r;
+}
+
+static int install_output(int stage, const char *path, struct err *e)
+{
+	const char *name;
+	const int from = output_open_parent(stage, path, false, &name, e);
+	const int to = from < 0 ? -1 : output_open_parent(AT_FDCWD, path, true, &name, e);
+	int r = to >= 0 ? install_file(from, to, name, e) : from < 0 && e->code == ENOENT ? 0 : -1;
+
+	if (r < 0 && (e->code == EXDEV || e->code == EBUSY))
+		r = err_set(e, EXDEV, "'%s' is or contains a mount; name a path inside the mount",
+		            path + 2);
+	file_close(&io_os, from);
+	file_close(&io_os, to);
+	return r;
+}
+
+/* Goes through the sorted names backwards, so that a directory is empty when its turn comes. */
+static int delete_files(struct span list, struct err *e)
+{
+	size_t count;
+	const char **paths = sort_name_list(list, &count);
+	int r = 0;
+
+	while (r == 0 && count-- > 0) {
+		const char *name;
+		const int parent = output_open_parent(AT_FDCWD, paths[count], false, &name, e);
+
+		if (parent >= 0 && unlinkat(parent, name, 0) < 0 && errno != ENOENT &&
+		    (errno != EISDIR || unlinkat(parent, name, AT_REMOVEDIR) < 0))
+			r = err_sys(e, "delete '%s'", paths[count] + 2);
+		file_close(&io_os, parent);
+	}
+	free((void *)paths);
+	return r;
+}
+
 struct time_setter {
-	struct output_walk walk;
+	struct tree_walk walk;
 	struct timespec times[2];
 };
 
-static enum walk_step set_file_time(struct output_walk *w, int parent, const char *name,
+static enum walk_step set_file_time(struct tree_walk *w, int parent, const char *name,
                                     const struct stat *st)
 {
 	(void)st;
@@ -231,83 +201,55 @@ static void give_files_one_time(int stage)
 	if (futimens(stage, NULL) < 0 || fstat(stage, &st) < 0)
 		return;
 	s.times[0] = s.times[1] = st.st_mtim;
-	(void)output_walk(&s.walk, stage, ".");
+	(void)walk_tree(&s.walk, stage, ".");
 	buf_done(&s.walk.path);
 }
 
-struct deletion_search {
-	struct output_walk walk;
-	int stage;
-};
-
-static enum walk_step find_deleted_file(struct output_walk *w, int parent, const char *name,
-                                        const struct stat *st)
+/*
+ * The outputs are checked again, because they may have changed during the download.  A result that
+ * has no manifest replaces nothing that differs from its files.
+ */
+static int install_outputs(struct output_list *list, int stage, struct span manifest, struct err *e)
 {
-	const int stage = ((struct deletion_search *)w)->stage;
-	struct stat restored;
+	struct buf described = {0}, deleted = {0};
+	int r = 0;
 
-	(void)parent;
-	(void)name;
-	if (S_ISDIR(st->st_mode))
-		return WALK_ENTER;
-	return fstatat(stage, w->path.data, &restored, AT_SYMLINK_NOFOLLOW) < 0 ||
-	               S_ISDIR(restored.st_mode)
-	           ? WALK_STOP
-	           : WALK_SKIP;
-}
-
-static int restore_through_stage(const struct output_list *list, const struct cache_archive *a,
-                                 const struct sig *sig, struct err *e)
-{
-	struct restore_stage s = {.parent = -1, .dir = -1};
-	int r = create_stage(&s, list, e) < 0
-	            ? -1
-	            : outputs_unpack(a, s.path, s.dir, list->keeps_times, sig, e);
-	struct deletion_search search = {.walk.visit = find_deleted_file, .stage = s.dir};
-	bool may_warn = ci_has_log();
-	struct err why;
-
-	for (size_t i = 0; r == 0 && i < list->count; i++)
-		r = install_output(s.dir, list, i, true, e);
-	for (size_t i = 0; r == 0 && list->sources != NULL && i < list->count; i++)
-		r = check_restore_keeps_sources(s.dir, list->path[i], e);
-	if (r == 0 && !list->keeps_times)
-		give_files_one_time(s.dir);
-	for (size_t i = 0; r == 0 && i < list->count; i++) {
-		const bool deletes =
-		    may_warn && output_walk_path(&search.walk, list->path[i]) == WALK_STOP;
-
-		r = install_output(s.dir, list, i, false, e);
-		if (r == 0 && deletes) {
-			tool_warn("deleted files that are not in the cached result, such as '%s'; "
-			          "keep other files outside the --output",
-			          search.walk.path.data + 2);
-			may_warn = false;
-		}
+	if (!list->keeps_times)
+		give_files_one_time(stage);
+	if (manifest.len == 0) {
+		r = outputs_describe(list, stage, &described, e);
+		manifest = buf_span(&described);
 	}
-	buf_done(&search.walk.path);
-	if (s.dir >= 0 && untrusted_remove_tree(s.parent, s.name, &why) < 0)
-		tool_warn("cannot remove the old files in '%s': %s", s.path, why.msg);
-	file_close(&io_os, s.dir);
-	file_close(&io_os, s.parent);
+	if (r == 0)
+		r = outputs_check_manifest(list, manifest, &deleted, e);
+	if (r == 0)
+		r = delete_files(buf_span(&deleted), e);
+	for (size_t i = 0; r == 0 && i < list->count; i++)
+		r = install_output(stage, list->path[i], e);
+	buf_done(&described);
+	buf_done(&deleted);
 	return r;
 }
 
 /* A signal that would end dcache stays pending until the temporary directory is removed. */
-int outputs_restore(const struct output_list *list, const struct cache_archive *a,
-                    const struct result_archive *expected, struct err *e)
+int outputs_restore(struct output_list *list, const struct cache_archive *a,
+                    const struct cached_result *result, struct err *e)
 {
 	static const int signals[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, 0};
+	struct restore_stage s = {.parent = -1, .dir = -1};
 	struct sig sig;
-	int r;
+	struct err why;
+	int r = -1;
 
-	if (refuse_mounts(list, e) < 0 || cache_archive_verify(a, expected, e) < 0)
+	if (cache_archive_verify(a, &result->archive, e) < 0 || sig_open(&sig, signals, e) < 0)
 		return -1;
-	if (sig_open(&sig, signals, e) < 0)
-		return -1;
-	r = restore_through_stage(list, a, &sig, e);
+	if (create_stage(&s, list, e) == 0 &&
+	    outputs_unpack(a, s.path, s.dir, list->keeps_times, &sig, e) == 0)
+		r = install_outputs(list, s.dir, result->manifest, e);
+	if (s.dir >= 0 && untrusted_remove_tree(s.parent, s.name, &why) < 0)
+		tool_warn("cannot remove '%s': %s", s.path, why.msg);
+	file_close(&io_os, s.dir);
+	file_close(&io_os, s.parent);
 	sig_close(&sig);
-	if (r == 0)
-		outputs_warn_if_all_missing(list);
 	return r;
 }

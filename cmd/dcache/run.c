@@ -41,9 +41,8 @@ const struct opt run_options[] = {
     {OPT_TAG, "tag", "TAG", NULL, "let 'dcache forget --tag TAG' remove the result"},
     {OPT_EARLY, "early", NULL, NULL, "print an old result at once, and renew it in the background"},
     {OPT_STALE, "stale", "DURATION", NULL,
-     "how long an old result can replace a failure; default: 1d, 0 with --git"},
-    {OPT_STALE_ON, "stale-on", "LIST", NULL,
-     "exit statuses that an old result can replace; default: all"},
+     "for this long after its expiry, print an old result if the command fails"},
+    {OPT_STALE_ON, "stale-on", "LIST", NULL, "print an old result only after these exit statuses"},
     {OPT_FINISH, "finish", NULL, NULL, "let the command finish if the reader of its output exits"},
     {OPT_NO_CACHE, "no-cache", NULL, NULL, "only run the command; default: $DCACHE_DISABLE"},
     {OPT_OK, "ok", "LIST", NULL, "exit statuses that count as success; default: 0"},
@@ -69,7 +68,6 @@ static void finish_cache_status_line(struct cache_run *r)
 /* Writes the final status line, after all output and messages. */
 static void write_cache_final_status(struct cache_run *r, const char *outcome, int status)
 {
-	writeback_wait(r);
 	status_begin(&r->status, "ended");
 	status_text(&r->status, "outcome", outcome);
 	status_u64(&r->status, "status", (uint64_t)status);
@@ -149,7 +147,7 @@ static enum run_event_kind compute_result(struct cache_run *r, bool has_lease)
 		    deadline_after(clock_boot_ns(), deadline_left_ns(r->due_ns, clock_wall_ns()));
 	report_start(r, has_lease);
 	if (has_lease)
-		outputs_note_start(&r->cache_key.outputs);
+		(void)outputs_note_start(&r->cache_key.outputs, r->cache, &r->output_error);
 	if (spec.captures)
 		run_with_input_watch(r, &spec);
 	else
@@ -160,7 +158,7 @@ static enum run_event_kind compute_result(struct cache_run *r, bool has_lease)
 	if (r->state.rules.background && (!succeeded || r->end.uncacheable != NULL))
 		stale_record_failed_refresh(r);
 	if (has_lease && !r->end.stopped)
-		writeback_start(r, succeeded);
+		writeback_result(r, succeeded);
 	/* The watchdog has exited while the result was written. */
 	proc_reap_watchdog(r->end.guard_pid);
 	if (r->end.stopped && r->end.ran)
@@ -189,7 +187,6 @@ static int print_cached_result(struct cache_run *r, const struct loaded_result *
 	tool_write(a->out.p, a->out.len);
 	tool_flush();
 	(void)wait_write(STDERR_FILENO, a->err.p, a->err.len);
-	warn_if_unverified(&r->signing, buf_span(&k->blob));
 	time_limit_stop();
 	write_cache_final_status(r, "cache", a->status);
 	return a->status;
@@ -262,11 +259,10 @@ static void report_hit(const struct cache_run *r)
 {
 	char age[AGE_TEXT_SIZE];
 
-	if (r->cache_key.git_count == 0 || !ci_has_log())
+	if (r->cache_key.git_count == 0 || r->cached.a.out.len + r->cached.a.err.len == 0)
 		return;
 	format_cache_age(age, r->cached.age_ns);
-	tool_warn("using a cached result, %s old, with the id %.*s", age, (int)r->cached.a.id.len,
-	          r->cached.a.id.p);
+	tool_warn("using a cached result, %s old", age);
 }
 
 static int perform_final_action(struct cache_run *r, enum run_action action)
@@ -278,9 +274,8 @@ static int perform_final_action(struct cache_run *r, enum run_action action)
 	switch (action) {
 	case RUN_SERVE:
 		/* Save the file hashes, or each hit in a new checkout would read all files. */
-		if (!span_is(buf_span(&r->cache_key.sources.records),
-		             buf_span(&r->cache_key.last_sources.records)))
-			cache_key_save_parts(&r->cache_key, r->cache);
+		if (r->cache_key.has_new_stamps)
+			cache_key_save_stamps(&r->cache_key, &r->cache_key.sources);
 		return print_cached_result(r, &r->cached, "hit");
 	case RUN_SERVE_EARLY:
 		status = print_cached_result(
@@ -377,8 +372,7 @@ static bool restore_cached_outputs(struct cache_run *r)
 	if (r->cache_key.outputs.count == 0)
 		return true;
 	r->cache->store->release(r->cache);
-	if (outputs_restore(&r->cache_key.outputs, &r->cached.archive, &r->cached.a.archive, &e) ==
-	    0)
+	if (outputs_restore(&r->cache_key.outputs, &r->cached.archive, &r->cached.a, &e) == 0)
 		return true;
 	tool_warn("the cached files are not restored: %s", e.msg);
 	r->rejected_made_ns = r->cached.a.made_ns;
@@ -536,14 +530,12 @@ int dcache_run(struct opts *o)
 	r.state.rules.ttl_ns = parse_ttl_operand(o->operands[0]);
 	opts_need_command(o);
 	r.command = o->command;
-	if (r.cache_key.outputs.count > 0 && (r.state.rules.early || r.state.rules.stale_ns > 0))
-		tool_usage("--output cannot be used with --early or --stale, which would restore "
-		           "outdated files");
-	/* With --git the command is a build or test, so an old result must not hide its failure. */
-	r.state.rules.shows_failures =
-	    r.cache_key.git_count > 0 && r.state.rules.stale_ns < 0 && !r.has_stale_list;
 	if (r.state.rules.stale_ns < 0)
-		r.state.rules.stale_ns = r.cache_key.outputs.count > 0 ? 0 : STALE_NS;
+		r.state.rules.stale_ns = r.state.rules.early || r.has_stale_list ? STALE_NS : 0;
+	if (r.cache_key.outputs.count > 0 && (r.state.rules.early || r.state.rules.stale_ns > 0))
+		tool_usage(
+		    "--output cannot be used with --early, --stale or --stale-on, which would "
+		    "restore outdated files");
 	r.is_disabled = r.is_disabled || is_disabled_by_variable();
 	if (r.is_disabled) /* The code 0 suppresses the warning. */
 		err_set(&r.store_error, 0, "caching is turned off");

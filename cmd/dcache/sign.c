@@ -97,27 +97,14 @@ const unsigned char *signing_key(const struct signing *s)
 
 bool is_result_trusted(const struct signing *s, struct span blob)
 {
-	const unsigned char *signer = s->trust_path != NULL ? result_verify_signer(blob) : NULL;
+	const unsigned char *signer = s->trusted.len > 0 ? result_verify_signer(blob) : NULL;
 
-	if (s->trust_path == NULL)
+	if (s->trust_path == NULL && s->key_path == NULL)
 		return true;
 	for (size_t at = 0; signer != NULL && at < s->trusted.len; at += CRYPT_KEY_LEN)
 		if (memcmp(s->trusted.data + at, signer, CRYPT_KEY_LEN) == 0)
 			return true;
 	return false;
-}
-
-void warn_if_unverified(const struct signing *s, struct span blob)
-{
-	const unsigned char *signer;
-
-	if (s->key_path == NULL || s->trust_path != NULL)
-		return;
-	signer = result_verify_signer(blob);
-	if (signer == NULL || s->trusted.len < CRYPT_KEY_LEN ||
-	    memcmp(s->trusted.data, signer, CRYPT_KEY_LEN) != 0)
-		tool_warn("this result is %s: --sign alone accepts every result; add --trust FILE",
-		          signer == NULL ? "not signed" : "signed with another key");
 }
 
 /* ---- `dcache keygen FILE` */

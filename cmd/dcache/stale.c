@@ -72,18 +72,11 @@ static void report_stale_result(const struct cache_run *r, struct span why)
 
 void stale_report_fallback(const struct cache_run *r)
 {
-	const int status = failure_status(r);
 	struct buf why = {0};
 
 	put_failure_reason(&why, r);
 	report_stale_result(r, buf_span(&why));
 	buf_done(&why);
-	/* For a command such as test(1) or `grep -q`, the exit status is the whole result. */
-	if ((r->end.ran || is_failure_noted(r)) && !r->end.timed_out &&
-	    last_error_line(r).len == 0 && r->cached.a.out.len == 0)
-		tool_warn("status %d was replaced by %d from the cache; if it is a valid result, "
-		          "add --ok 0,%d or --stale 0",
-		          status, r->cached.a.status, status);
 }
 
 void stale_record_failed_refresh(const struct cache_run *r)

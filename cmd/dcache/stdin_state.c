@@ -74,6 +74,8 @@ struct stdin_state stdin_examine(const struct cache_key *k)
 
 	if (k->key != NULL || k->in != STDIN_FILENO || fstat(STDIN_FILENO, &st) < 0)
 		return (struct stdin_state){.kind = STDIN_IGNORED};
+	if (S_ISCHR(st.st_mode))
+		return (struct stdin_state){.kind = STDIN_EMPTY};
 	if (S_ISREG(st.st_mode))
 		return examine_file(k, &st);
 	return (struct stdin_state){.kind = S_ISFIFO(st.st_mode) || S_ISSOCK(st.st_mode)

@@ -11,8 +11,8 @@
 #include "dcache/result.h"
 
 enum stdin_kind {
-	STDIN_IGNORED,    /* Covered by the cache key, closed, or a terminal or other device. */
-	STDIN_EMPTY,      /* A read returns end of file. */
+	STDIN_IGNORED,    /* Covered by the cache key, or closed. */
+	STDIN_EMPTY,      /* A read returns end of file, or it is a terminal or other device. */
 	STDIN_IDLE,       /* A pipe or socket that has a writer but no data. */
 	STDIN_WHOLE_FILE, /* A file at offset 0 that --file does not name. */
 	STDIN_HAS_DATA    /* Any other input. */

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "dcache.h"
 #include "os/access/untrusted.h"
+#include "os/clock.h"
 #include "os/file.h"
 #include "tool/control_chars.h"
 #include "tool/store/location.h"
@@ -123,6 +124,34 @@ struct cache *open_private_cache(struct cache *c, bool create)
 	return own;
 }
 
+static void execute_privately(const char *kind, const char *id, struct cache_op *op)
+{
+	struct cache *own = open_private_cache(NULL, op->verb == CACHE_SET);
+	char key[OWN_KEY_SIZE];
+	struct err ignored;
+
+	op->key = format_own_key(key, kind, id);
+	if (own != NULL)
+		(void)own->store->values(own, op, 1, clock_mono_ns() + BUDGET_NS, &ignored);
+	op->key = (struct span){0};
+	cache_close(own);
+}
+
+void load_private_note(const char *kind, const char *id, struct buf *ret)
+{
+	struct cache_op op = {.verb = CACHE_GET};
+
+	execute_privately(kind, id, &op);
+	*ret = op.value_got;
+}
+
+void save_private_note(const char *kind, const char *id, struct span note)
+{
+	struct cache_op op = {.verb = CACHE_SET, .value = note, .ttl_ns = NOTE_TTL_NS};
+
+	execute_privately(kind, id, &op);
+}
+
 /* ---- The store. */
 
 static struct store_target target; /* The cache borrows this URL until the process exits. */
@@ -156,6 +185,13 @@ const char *store_directory(void)
 	struct err ignored;
 
 	return find_target(&ignored) == 0 && target.url.scheme == URL_FILE ? target.url.path : NULL;
+}
+
+bool is_store_bucket(void)
+{
+	struct err ignored;
+
+	return find_target(&ignored) == 0 && target.url.scheme == URL_S3;
 }
 
 struct cache *open_cache(unsigned needs, struct err *e)

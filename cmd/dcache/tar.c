@@ -10,13 +10,15 @@
 #include "os/wait.h"
 #include "outputs.h"
 
-#define PIPE_SIZE   (1 << 20)
-#define READ_SIZE   65536
-#define ZSTD_MAGIC  "\x28\xb5\x2f\xfd"
-#define LOCK_FD     3
-#define TAR_OPTIONS "TAR_OPTIONS=--blocking-factor=128"
+#define PIPE_SIZE    (1 << 20)
+#define READ_SIZE    65536
+#define ZSTD_MAGIC   "\x28\xb5\x2f\xfd"
+#define LOCK_FD      3
+#define TAR_OPTIONS  "TAR_OPTIONS=--blocking-factor=128"
+/* BusyBox ends the names of -T at a NUL without an option. */
+#define PACK_OPTIONS TAR_OPTIONS " --null"
 /* The default format drops fractions of a second, but this format needs 1 KiB more per file. */
-#define PAX_OPTIONS TAR_OPTIONS " --format=posix --pax-option=delete=atime,delete=ctime"
+#define PAX_OPTIONS  PACK_OPTIONS " --format=posix --pax-option=delete=atime,delete=ctime"
 
 /* Two programs, of which the first writes to the second. */
 struct tar_pipeline {
@@ -25,14 +27,15 @@ struct tar_pipeline {
 	int link[2];
 	int messages; /* A file in memory with the standard error of both programs. */
 	int64_t deadline_ns;
-	bool uses_pax;
+	const char *options; /* The variable with the options for GNU tar. */
 };
 
 static int open_tar_pipeline(struct tar_pipeline *p, struct err *e)
 {
 	*p = (struct tar_pipeline){.link = {-1, -1},
 	                           .messages = file_from_bytes("", 0, e),
-	                           .deadline_ns = time_limit_end_ns()};
+	                           .deadline_ns = time_limit_end_ns(),
+	                           .options = TAR_OPTIONS};
 	if (p->messages < 0 || proc_pipe(p->link, e) < 0)
 		return -1;
 	wait_enlarge_pipe(p->link[1], PIPE_SIZE);
@@ -59,7 +62,7 @@ static int start_pipeline_program(struct tar_pipeline *p, size_t i, const char *
 	 * records of 64 KiB, GNU tar needs fewer system calls.  BusyBox would refuse that option as
 	 * an argument, but ignores the variable.
 	 */
-	const char *const env[] = {p->uses_pax ? PAX_OPTIONS : TAR_OPTIONS, "GZIP", NULL};
+	const char *const env[] = {p->options, "GZIP", NULL};
 	struct proc_fd fds[4] = {{p->link[1 - i], i == 0 ? STDOUT_FILENO : STDIN_FILENO},
 	                         {p->messages, STDERR_FILENO}};
 	struct proc_spec spec = {
@@ -156,22 +159,35 @@ static int start_compressor(struct tar_pipeline *p, int to, struct err *e)
 	           : start_pipeline_program(p, 1, (const char *[]){"gzip", "-1", NULL}, to, -1, e);
 }
 
-static int start_archiver(struct tar_pipeline *p, const struct output_list *list, struct err *e)
+/* A list of names is used only if it is needed, because some builds of BusyBox lack -T. */
+static int start_archiver(struct tar_pipeline *p, const struct output_list *list,
+                          const struct output_changes *changes, struct err *e)
 {
-	/* tar refuses to create an empty archive, and a restore ignores the entry for ".". */
-	static const char *const empty[] = {"tar", "-c", "-f", "-", "--no-recursion", ".", NULL};
-	const char *tar[4 + OUTPUTS_MAX + 1] = {"tar", "-c", "-f", "-"};
-	size_t count = 0;
+	const char *tar[7 + OUTPUTS_MAX] = {"tar", "-c", "-f", "-", "--no-recursion"};
+	struct stat st;
+	int names = -1, r;
 
-	for (size_t i = 0; i < list->count; i++)
-		if (!list->is_missing[i])
-			tar[4 + count++] = list->path[i];
-	p->uses_pax = list->keeps_times;
-	return start_pipeline_program(p, 0, count > 0 ? tar : empty, -1, -1, e);
+	if (changes->stored.len == 0) {
+		/* tar refuses to create an empty archive, and a restore ignores this entry. */
+		tar[5] = ".";
+	} else if (changes->has_kept_file) {
+		tar[5] = "-T-";
+		names = file_from_bytes(changes->stored.data, changes->stored.len, e);
+		if (names < 0)
+			return -1;
+	} else {
+		for (size_t i = 0, count = 4; i < list->count; i++)
+			if (lstat(list->path[i], &st) == 0)
+				tar[count++] = list->path[i];
+	}
+	p->options = list->keeps_times ? PAX_OPTIONS : PACK_OPTIONS;
+	r = start_pipeline_program(p, 0, tar, names, -1, e);
+	file_close(&io_os, names);
+	return r;
 }
 
-int outputs_pack(struct output_list *list, struct cache *lease, struct cache_archive *ret,
-                 struct result_archive *ret_as, struct err *e)
+int outputs_pack(const struct output_list *list, const struct output_changes *changes,
+                 struct cache *lease, struct packed_outputs *ret, struct err *e)
 {
 	struct tar_pipeline p;
 	int packed[2] = {-1, -1};
@@ -179,11 +195,10 @@ int outputs_pack(struct output_list *list, struct cache *lease, struct cache_arc
 	int r = -1;
 
 	hash_blake2b_init(&hash);
-	if (open_tar_pipeline(&p, e) == 0 && outputs_check(list, lease, e) == 0 &&
-	    proc_pipe(packed, e) == 0 && start_archiver(&p, list, e) == 0 &&
-	    start_compressor(&p, packed[1], e) == 0) {
+	if (open_tar_pipeline(&p, e) == 0 && proc_pipe(packed, e) == 0 &&
+	    start_archiver(&p, list, changes, e) == 0 && start_compressor(&p, packed[1], e) == 0) {
 		file_close_and_clear(&packed[1]);
-		r = collect_archive(&p, packed[0], lease, ret, &hash, e) < 0
+		r = collect_archive(&p, packed[0], lease, &ret->archive, &hash, e) < 0
 		        ? -1
 		        : await_tar_pipeline(&p, NULL, e);
 	}
@@ -191,9 +206,9 @@ int outputs_pack(struct output_list *list, struct cache *lease, struct cache_arc
 	file_close(&io_os, packed[1]);
 	close_tar_pipeline(&p);
 	if (r < 0)
-		cache_archive_close(ret);
-	ret_as->size = ret->size;
-	hash_blake2b_final(&hash, ret_as->sum);
+		cache_archive_close(&ret->archive);
+	ret->description.size = ret->archive.size;
+	hash_blake2b_final(&hash, ret->description.sum);
 	return r;
 }
 

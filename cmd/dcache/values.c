@@ -73,9 +73,9 @@ int dcache_set(struct opts *o)
 	if (o->operand_count > 1)
 		op.ttl_ns = parse_ttl_operand(o->operands[1]);
 	if (o->operand_count == 2 && o->operands[1][strspn(o->operands[1], "0123456789.")] == '\0')
-		tool_warn(
-		    "'%s' is the TTL, and the value is read from standard input; to store that "
-		    "number, put a TTL before it, or else write the TTL with a unit, as '%ss'",
+		tool_usage(
+		    "'%s' could be the value or the TTL; put a TTL before the value, or write "
+		    "'%ss' to store standard input",
 		    o->operands[1], o->operands[1]);
 	op.value = read_value_operand(o->operand_count > 2 ? o->operands[2] : "-", CACHE_VALUE_MAX,
 	                              &storage);

@@ -4,24 +4,22 @@
  * Files are compared only before and after the run.  A file that exists for just a part of the run
  * goes unnoticed, such as an --optional-file or a file below a temporarily replaced directory.
  *
- * A file that was rewritten with its old contents may have had other contents in between.  The
- * result is then stored only after a second run has rewritten the file and printed the same output.
- * With --git, the second run must rewrite the same files.  A CI job needs no second run, unless a
- * terminal suggests a developer's machine.  A stash or checkout in git's reflog always requires the
- * second run.
+ * A change of a file in the key during the run may be a user's edit, which the command may or may
+ * not have seen.  It may also be the command's own work, and then it happens in every run.
  *
- * CI is treated differently because `npm install` and code generators rewrite files in every build,
- * and a runner does not last until a second run.  The price is a wrong result if a parallel step
- * edits a source and reverts it during the build.
+ * - If a file that git does not ignore, or the program, has changed, the result is not stored.
+ * - If such a file was rewritten with its old contents, or git has changed the checkout, the result
+ *   is stored only after a second run has done the same.
+ * - If ignored files or those of arguments were only added, the result is stored for the files as
+ *   the run left them.  With --git they are a build's leftovers, so it also serves a clean clone.
+ * - If any of those was changed or removed, the result is stored for the files as the run left
+ *   them, but only if the run before did the same.  A hit for the old state would leave a
+ *   compiler's record of its last build outdated.
  */
 #include <unistd.h>
 
 #include "cached.h"
 #include "git.h"
-#include "os/clock.h"
-#include "tool/ci.h"
-
-#define REWRITE_TTL_NS (CLOCK_NS_PER_SEC * 86400 * 7)
 
 static const char *const input_reasons[] = {
     [INPUT_UNUSED] = NULL,
@@ -36,107 +34,120 @@ static const char *const input_reasons[] = {
 		      "not need it"};
 
 /*
- * Decides about a run during which a file of the cache key was rewritten with the same contents.
- * The file may have been changed and restored, or may be a lock file that the command itself
- * rewrites.  Only the latter happens in every run, so a second such run with the same `evidence`
- * is trusted.  Returns true for that second run, and otherwise records this run.
+ * Returns true if the previous run with our key has recorded the same evidence.  Records it for the
+ * run that will have the id `next_id`.
  */
-static bool confirm_input_rewrite_is_harmless(struct cache_run *r, const char *kind,
-                                              struct span evidence)
+static bool has_happened_before(struct cache_run *r, const char *kind, struct span evidence,
+                                const char next_id[CACHE_ID_LEN])
 {
-	char key[OWN_KEY_SIZE];
+	char key[OWN_KEY_SIZE], next_key[OWN_KEY_SIZE];
 	unsigned char hash[HASH_BLAKE2B_LEN];
-	const struct span output = {(const char *)hash, sizeof(hash)};
+	const struct span sum = {(const char *)hash, sizeof(hash)};
 	struct cache_op get = {.verb = CACHE_GET,
 	                       .key = format_own_key(key, kind, r->cache_key.id)};
-	struct cache_op set = {
-	    .verb = CACHE_SET, .key = get.key, .value = output, .ttl_ns = REWRITE_TTL_NS};
+	struct cache_op set = {.verb = CACHE_SET,
+	                       .key = format_own_key(next_key, kind, next_id),
+	                       .value = sum,
+	                       .ttl_ns = NOTE_TTL_NS};
 	struct hash_blake2b h;
-	bool is_confirmed;
+	bool is_repeated;
 
 	hash_blake2b_init(&h);
 	hash_blake2b_update(&h, &r->end.status, sizeof(r->end.status));
 	hash_length_prefixed(&h, evidence);
 	hash_blake2b_final(&h, hash);
-	is_confirmed =
-	    cached_execute_own(r, &get, BUDGET_NS) && span_is(buf_span(&get.value_got), output);
+	is_repeated =
+	    cached_execute_own(r, &get, BUDGET_NS) && span_is(buf_span(&get.value_got), sum);
 	buf_done(&get.value_got);
-	if (!is_confirmed)
-		(void)cached_execute_own(r, &set, BUDGET_NS);
-	return is_confirmed;
+	(void)cached_execute_own(r, &set, BUDGET_NS);
+	return is_repeated;
 }
 
-/*
- * Returns true in a CI job in which no user can edit the checkout.  Developers also set CI, to turn
- * off watch modes.  Some CI systems provide a terminal, but they also name the job's page.
- */
-static bool is_unattended_job(void)
+/* The log of a build has times in it, so lists of names serve as the evidence of a repetition. */
+struct source_changes {
+	struct buf rewritten, changed;
+	bool has_altered_file; /* A file that the command may write was changed or removed. */
+};
+
+static int note_source_change(struct cache_run *r, const struct file_diff *d,
+                              struct source_changes *to, struct err *e)
 {
-	struct buf url = {0};
-	bool has_url;
+	const bool is_fixed = (d->change != FILE_ADDED && d->old.kind == SOURCE_FIXED) ||
+	                      (d->change != FILE_REMOVED && d->now.kind == SOURCE_FIXED);
 
-	ci_put_job_url(&url);
-	has_url = url.len > 0;
-	buf_done(&url);
-	return ci_is_job() &&
-	       (has_url || !(tool_is_terminal(STDIN_FILENO) || tool_is_terminal(STDERR_FILENO)));
+	if (is_fixed && d->change >= FILE_CHANGED)
+		return err_set(
+		    e, ESTALE,
+		    "'%.200s' is part of the key, and was %s while the command ran; make "
+		    "that change before the run, add an --output, or let git ignore it",
+		    d->name, file_change_name(d->change));
+	if (is_fixed ? d->change == FILE_REWRITTEN : d->change == FILE_CHANGED)
+		buf_add(is_fixed ? &to->rewritten : &to->changed, d->name, strlen(d->name) + 1);
+	if (d->change == FILE_ADDED && r->source_writes == WRITES_NONE)
+		r->source_writes = r->cache_key.git_count > 0 ? WRITES_OPTIONAL : WRITES_NEEDED;
+	if (d->change != FILE_CHANGED && d->change != FILE_REMOVED)
+		return 0;
+	r->source_writes = WRITES_NEEDED;
+	to->has_altered_file = true;
+	if (r->unstable_source == NULL && d->old.kind == SOURCE_IGNORED)
+		r->unstable_source = d->name;
+	return 0;
 }
 
-/*
- * Fails if a file of --git was written during the run.  The log of a build has times in it, so the
- * names of the rewritten files serve as the evidence that the command always rewrites them.  A CI
- * runner may not last until a second run, so it needs no evidence unless git has changed the
- * checkout.  `checkouts` is the result of git_count_checkouts() before the run.
- */
+static int confirm_source_changes(struct cache_run *r, const struct source_changes *c,
+                                  bool has_moved, struct err *e)
+{
+	const struct cache_key *k = &r->cache_key;
+	char next_id[CACHE_ID_LEN];
+
+	if ((has_moved || c->rewritten.len > 0) &&
+	    !has_happened_before(r, "git-rewrite", buf_span(&c->rewritten), k->id))
+		return err_set(e, ESTALE,
+		               "'%.200s' was written while the command ran, and may have had other "
+		               "contents; if the next run does the same, its result is cached",
+		               c->rewritten.len > 0 ? c->rewritten.data : ".git/HEAD");
+	if (!c->has_altered_file)
+		return 0;
+	cache_key_vary_id(k, &r->sources_after, SCOPE_SHARED, next_id);
+	/* Each incremental build after an edit ends here, so the code 0 suppresses the warning. */
+	if (!has_happened_before(r, "change", buf_span(&c->changed), next_id))
+		return err_set(e, 0, "the command has changed a file of the key");
+	r->unstable_source = NULL;
+	return 0;
+}
+
+/* `checkouts` is the result of git_count_checkouts() before the run. */
 static int check_sources_after_run(struct cache_run *r, struct cache *lease, uint64_t checkouts,
                                    struct err *e)
 {
 	const struct cache_key *k = &r->cache_key;
-	const struct source_scan scan = {k->git_paths, buf_span(&k->git_exclusions), &k->outputs,
-	                                 &k->sources, lease};
-	struct source_table after = {0};
-	struct source_diff d = {.before = &k->sources, .after = &after};
-	struct buf rewritten = {0};
-	int result = source_table_scan(&scan, &after, e);
-	bool has_moved;
+	struct file_diff d = {.before = &k->sources, .after = &r->sources_after};
+	struct source_changes changes = {0};
+	int result = cache_key_rescan(k, lease, &r->sources_after, e);
 
-	while (result == 0 && source_diff_next(&d, SOURCE_REWRITTEN))
-		if (d.change == SOURCE_REWRITTEN)
-			buf_add(&rewritten, d.name, strlen(d.name) + 1);
-		else
-			result = err_set(
-			    e, ESTALE,
-			    "'%.200s' is part of the key, and was %s while the command ran; "
-			    "make that change before the run, add an --output, or let git ignore "
-			    "it",
-			    d.name, source_change_name(d.change));
+	while (result == 0 && file_diff_next(&d))
+		result = note_source_change(r, &d, &changes, e);
 	/* A stash or another branch may also have added a file for a part of the run. */
-	has_moved = result == 0 && git_count_checkouts() != checkouts;
-	if (result == 0 && lease != NULL &&
-	    (has_moved || (rewritten.len > 0 && !is_unattended_job())) &&
-	    !confirm_input_rewrite_is_harmless(r, "git-rewrite", buf_span(&rewritten)))
-		result =
-		    err_set(e, ESTALE,
-		            "'%.200s' was written while the command ran, and may have had other "
-		            "contents; if the next run does the same, its result is cached",
-		            rewritten.len > 0 ? rewritten.data : ".git/HEAD");
-	buf_done(&rewritten);
-	source_table_done(&after);
+	if (result == 0 && lease != NULL && r->is_ok[r->end.status])
+		result = confirm_source_changes(
+		    r, &changes, k->git_count > 0 && git_count_checkouts() != checkouts, e);
+	buf_done(&changes.rewritten);
+	buf_done(&changes.changed);
 	return result;
 }
 
 /*
  * Updates the kind of standard input after the run.  If the writer of a pipe has closed it
  * meanwhile, the command may have read empty input.  A background refresh has /dev/null in place of
- * a pipe, so it keeps the old result's restriction to empty input.
+ * a pipe, so it restricts its result to empty input only if the old result was.
  */
 static void update_stdin_state(struct cache_run *r)
 {
 	if (r->stdin_state.kind == STDIN_IDLE)
 		r->stdin_state = stdin_examine(&r->cache_key);
-	if (r->stdin_state.kind == STDIN_IGNORED && r->state.rules.background &&
-	    r->cached.a.input == RESULT_INPUT_EMPTY)
-		r->stdin_state.kind = STDIN_EMPTY;
+	if (r->stdin_state.kind == STDIN_EMPTY && r->state.rules.background &&
+	    r->cached.a.input == RESULT_INPUT_ANY)
+		r->stdin_state.kind = STDIN_IGNORED;
 }
 
 void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
@@ -161,8 +172,7 @@ void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
 	if (reason == NULL && r->end.ran && !r->end.stopped && !r->end.timed_out) {
 		if (cache_key_has_new_mtime(&r->cache_key))
 			reason = "a file given with --mtime changed while the command ran";
-		else if (r->cache_key.git_count > 0 &&
-		         check_sources_after_run(r, spec->lease, checkouts, &r->not_cached) < 0)
+		else if (check_sources_after_run(r, spec->lease, checkouts, &r->not_cached) < 0)
 			reason = r->not_cached.msg;
 		else
 			files = cache_key_check_files(&r->cache_key);
@@ -177,7 +187,7 @@ void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
 	if (r->end.uncacheable != NULL)
 		return;
 	if (files == FILES_REWRITTEN && spec->lease != NULL &&
-	    !confirm_input_rewrite_is_harmless(r, "rewrite", r->end.out))
+	    !has_happened_before(r, "rewrite", r->end.out, r->cache_key.id))
 		reason = "a file given with --file or --optional-file was written while the "
 			 "command ran, and may have had other contents; if the next run does the "
 			 "same and has the same output, its result is cached";

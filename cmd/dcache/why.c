@@ -6,8 +6,8 @@
 #include "base/deadline.h"
 #include "base/json/json_out.h"
 #include "base/printable.h"
-#include "base/text.h"
 #include "cached.h"
+#include "last_run.h"
 #include "os/clock.h"
 #include "tool/out.h"
 #include "tool/report/table.h"
@@ -17,7 +17,8 @@ enum { OPT_JSON = OPT_CACHE_KEY_END, OPT_LIST_FILES, OPT_TAG, OPT_ALL };
 const struct opt why_options[] = {
     CACHE_KEY_OPTIONS,
     {OPT_JSON, "json", NULL, NULL, "print a line of JSON"},
-    {OPT_LIST_FILES, "list-files", NULL, NULL, "list the key with each file's hash, for diff"},
+    {OPT_LIST_FILES, "list-files", NULL, NULL,
+     "list the key with each file and variable, for diff"},
     {0},
 };
 
@@ -50,56 +51,81 @@ static struct result_state read_result_state(struct cache_run *r)
 	return s;
 }
 
-static void add_changed_sources_json(struct buf *line, const struct cache_key *k)
+static void add_changed_sources_json(struct buf *line, const struct cache_key *k,
+                                     const struct last_run *last)
 {
-	struct source_diff d = {.before = &k->last_sources, .after = &k->sources};
+	struct file_diff d = {.before = &last->files, .after = &k->sources};
 
 	json_out_key(line, "files");
 	buf_add_char(line, '[');
-	for (size_t i = 0; d.before->count > 0 && source_diff_next(&d, SOURCE_CHANGED); i++) {
+	for (size_t i = 0; last_run_next_change(last, &d); i++) {
 		buf_add_str(line, i > 0 ? ",{" : "{");
 		json_add_str(line, "name", d.name);
-		json_add_str(line, "change", source_change_name(d.change));
+		json_add_str(line, "change", file_change_name(d.change));
 		buf_add_char(line, '}');
 	}
 	buf_add_char(line, ']');
 }
 
-static void print_why_json(const struct cache_key *k, const struct result_state *s,
-                           const bool *differs)
+static void add_part_json(struct buf *line, const char *name, const char *value, bool differs)
 {
+	buf_add_str(line, line->len > 0 && line->data[line->len - 1] == '}' ? ",{" : "{");
+	json_add_str(line, "name", name);
+	json_add_str(line, "value", value);
+	json_out_key(line, "differs");
+	buf_add_str(line, differs ? "true}" : "false}");
+}
+
+static void print_why_json(const struct cache_run *r, const struct result_state *s,
+                           const struct last_run *last)
+{
+	const struct cache_key *k = &r->cache_key;
+	struct file_diff d = {.before = &last->parts, .after = &last->own_parts};
 	struct buf line = {0};
 
 	buf_add_char(&line, '{');
 	json_add_str(&line, "answer", s->name);
 	json_add_u64(&line, "age_ms", (uint64_t)(s->age_ns / CLOCK_NS_PER_MS));
-	json_add_span(&line, "id", (struct span){k->id, CACHE_ID_LEN});
-	if (k->git_count > 0)
-		add_changed_sources_json(&line, k);
+	json_add_span(&line, "id",
+	              *s->name == 'n' ? (struct span){k->id, CACHE_ID_LEN} : r->cached.a.id);
+	if (*s->name == 'n' && r->output_mismatch.code != 0)
+		json_add_str(&line, "output", r->output_mismatch.msg);
+	add_changed_sources_json(&line, k, last);
 	json_out_key(&line, "parts");
 	buf_add_char(&line, '[');
-	for (size_t i = 0; i < k->part_count; i++) {
-		const struct cache_key_part *part = &k->parts[i];
-
-		buf_add_str(&line, i > 0 ? ",{" : "{");
-		json_add_span(&line, "name", (struct span){part->name.data, part->name.len - 1});
-		json_add_span(&line, "value", (struct span){part->value.data, part->value.len - 1});
-		json_out_key(&line, "differs");
-		buf_add_str(&line, differs[i] ? "true}" : "false}");
-	}
+	for (size_t i = 0; i < k->part_count; i++)
+		add_part_json(&line, k->parts[i].name.data, k->parts[i].shown.data,
+		              last_run_has_other_part(last, k, i));
+	while (last_run_next_change(last, &d))
+		if (d.change == FILE_REMOVED)
+			add_part_json(&line, d.name, "", true);
 	buf_add_str(&line, "]}");
 	out_line(&line, '\n');
 	buf_done(&line);
 }
 
-/*
- * Prints the state of the result and the parts of its cache key.  is_known means that an earlier
- * run is recorded, and `more` is the number of parts that only that run had.
- */
-static void print_why_text(const struct cache_key *k, const struct result_state *s,
-                           const bool *differs, bool is_known, size_t more)
+static void add_why_row(struct table *t, const char *name, const char *value, const char *change)
 {
-	struct source_diff d = {.before = &k->last_sources, .after = &k->sources};
+	table_add_str(t, name);
+	table_add_str(t, value);
+	table_add_str(t, change);
+}
+
+static bool has_key_changed(const struct cache_key *k, const struct last_run *last)
+{
+	struct file_diff parts = {.before = &last->parts, .after = &last->own_parts};
+	struct file_diff files = {.before = &last->files, .after = &k->sources};
+
+	return last_run_next_change(last, &parts) || last_run_next_change(last, &files);
+}
+
+/* The many variables of the environment are shown only if they differ. */
+static void print_why_text(const struct cache_run *r, const struct result_state *s,
+                           const struct last_run *last)
+{
+	const struct cache_key *k = &r->cache_key;
+	struct file_diff parts = {.before = &last->parts, .after = &last->own_parts};
+	struct file_diff files = {.before = &last->files, .after = &k->sources};
 	struct table t = {.columns = 3};
 	char age[AGE_TEXT_SIZE];
 	char left[AGE_TEXT_SIZE];
@@ -112,20 +138,26 @@ static void print_why_text(const struct cache_key *k, const struct result_state 
 		tool_printf("%s, %s old, %s %s\n", s->name, age,
 		            s->left_ns > 0 ? "expires in" : "expired for", left);
 	for (size_t i = 0; i < k->part_count; i++) {
-		table_add_str(&t, k->parts[i].name.data);
-		table_add_str(&t, k->parts[i].value.data);
-		table_add_str(&t, differs[i] ? "was different" : is_known ? "the same" : "new");
+		const bool differs = last_run_has_other_part(last, k, i);
+
+		if (differs || !k->parts[i].is_implied)
+			add_why_row(&t, k->parts[i].name.data, k->parts[i].shown.data,
+			            differs          ? "was different"
+			            : last->is_known ? "the same"
+			                             : "new");
 	}
-	for (; more > 0; more--) {
-		table_add_str(&t, "another part");
-		table_add_str(&t, "");
-		table_add_str(&t, "was removed");
-	}
-	while (d.before->count > 0 && source_diff_next(&d, SOURCE_CHANGED)) {
-		table_add_str(&t, "git file");
-		table_add_str(&t, d.name);
-		table_add_str(&t, source_change_name(d.change));
-	}
+	while (last_run_next_change(last, &parts))
+		if (parts.change == FILE_REMOVED)
+			add_why_row(&t, parts.name, "", "was removed");
+	while (last_run_next_change(last, &files))
+		add_why_row(&t, k->git_count > 0 ? "git file" : "named file", files.name,
+		            file_change_name(files.change));
+	if (*s->name == 'n' && r->output_mismatch.code != 0)
+		add_why_row(&t, "output", "differs", r->output_mismatch.msg);
+	else if (*s->name == 'n' && last->is_known && !has_key_changed(k, last))
+		add_why_row(
+		    &t, "last result", "missing",
+		    "it is gone, was not stored, or serves only its own checkout or commit");
 	table_print(&t);
 }
 
@@ -144,22 +176,42 @@ static void print_key_line(struct buf *line, bool json, const char *name, const 
 	out_line(line, '\n');
 }
 
+/* Appends as much of a hash as a stranger may see. */
+static void put_fingerprint(struct buf *to, const struct file_record *record)
+{
+	const size_t len = record->kind == SOURCE_FIXED ? 8 : SECRET_FINGERPRINT_BITS / 8;
+
+	for (size_t i = 0; i < len; i++)
+		buf_printf(to, "%02x", record->sum[i]);
+	buf_add_char(to, '\0');
+	out_check_memory(to);
+}
+
 /*
  * Lists the key without padding or anything that depends on the store, so that the lists of two
  * hosts can be compared.  The id is left out, since it is also a hash of the variables.
  */
 static void print_key_list(const struct cache_key *k, bool json)
 {
-	struct buf line = {0};
-	char hash[17] = "";
+	struct buf line = {0}, value = {0};
 
-	for (size_t i = 0; i < k->part_count; i++)
-		print_key_line(&line, json, k->parts[i].name.data, k->parts[i].value.data);
+	for (size_t i = 0; i < k->part_count; i++) {
+		const struct file_record record = hash_key_part(&k->parts[i]);
+
+		buf_clear(&value);
+		buf_printf(&value, "%s, ", k->parts[i].shown.data);
+		put_fingerprint(&value, &record);
+		print_key_line(&line, json, k->parts[i].name.data, value.data);
+	}
 	for (size_t i = 0; i < k->sources.count; i++) {
-		text_put_hex(hash, source_short_hash(k->sources.names[i]), sizeof(hash) - 1);
-		print_key_line(&line, json, k->sources.names[i], hash);
+		const struct file_record record = file_table_find(&k->sources, k->sources.names[i]);
+
+		buf_clear(&value);
+		put_fingerprint(&value, &record);
+		print_key_line(&line, json, k->sources.names[i], value.data);
 	}
 	buf_done(&line);
+	buf_done(&value);
 }
 
 struct why_flags {
@@ -182,7 +234,10 @@ static struct why_flags parse_cache_key_options(struct opts *o, struct cache_run
 		else
 			(void)(parse_cache_store_option(o, id) ||
 			       cache_key_parse_option(&r->cache_key, o, id));
-	opts_need(o, 0, 0, NULL);
+	/* Accept the TTL of `run`, so that users need to change only the verb. */
+	opts_need(o, 0, 1, NULL);
+	if (o->operand_count > 0)
+		(void)parse_ttl_operand(o->operands[0]);
 	time_limit_whole_verb();
 	return flags;
 }
@@ -204,9 +259,7 @@ int dcache_why(struct opts *o)
 	                             .state.rules.ttl_ns = RESULT_TIME_MAX_NS};
 	const struct why_flags flags = parse_cache_key_options(o, &r);
 	struct result_state s;
-	bool is_known;
-	bool *differs;
-	size_t more;
+	struct last_run last;
 
 	compute_key_from_operands(o, &r);
 	if (flags.lists_files) {
@@ -217,13 +270,12 @@ int dcache_why(struct opts *o)
 	/* Accept any exit status, since the --ok option of `run` is not known here. */
 	memset(r.is_ok, true, sizeof(r.is_ok));
 	s = read_result_state(&r);
-	differs = tool_alloc(r.cache_key.part_count, sizeof(*differs));
-	is_known = cache_key_compare_parts(&r.cache_key, r.cache, differs, &more) > 0;
+	last_run_load(&r, STORE_TIMEOUT_NS, &last);
 	if (flags.json)
-		print_why_json(&r.cache_key, &s, differs);
+		print_why_json(&r, &s, &last);
 	else
-		print_why_text(&r.cache_key, &s, differs, is_known, more);
-	free(differs);
+		print_why_text(&r, &s, &last);
+	last_run_done(&last);
 	cache_close(r.cache);
 	return *s.name == 'n' ? TOOL_NO : TOOL_OK;
 }
@@ -248,10 +300,32 @@ static int forget_all_results(void)
 	return TOOL_OK;
 }
 
+/*
+ * The caller of `forget`, such as a deployment, rarely has the variables of the job that has stored
+ * the result.  Removing too many results only costs misses.
+ */
+static int forget_command_results(struct cache_run *r, struct err *e)
+{
+	struct last_run last = {0};
+	int n = cached_remove_results(r, e);
+
+	if (n >= 0 && r->cache_key.key == NULL)
+		last_run_load(r, STORE_TIMEOUT_NS, &last);
+	for (size_t at = 0; n >= 0 && at < last.ids.len; at += CACHE_ID_LEN) {
+		const int removed = r->cache->store->remove(r->cache, last.ids.data + at,
+		                                            clock_mono_ns() + STORE_TIMEOUT_NS, e);
+
+		n = removed != 0 ? removed : n;
+	}
+	last_run_done(&last);
+	return n;
+}
+
 static bool has_key_options(const struct cache_key *k)
 {
-	return k->has_stdin ||
-	       k->env_count + k->file_count + k->mtime_count + k->git_count + k->outputs.count > 0;
+	return k->has_stdin || k->env_count + k->ignored_env_count + k->file_count +
+	                               k->mtime_count + k->git_count + k->outputs.count >
+	                           0;
 }
 
 int dcache_forget(struct opts *o)
@@ -276,8 +350,7 @@ int dcache_forget(struct opts *o)
 		                                   clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0)
 			tool_fail(&e);
 	if (r.tag_count == 0)
-		n = r.cache->store->remove(r.cache, r.cache_key.id,
-		                           clock_mono_ns() + STORE_TIMEOUT_NS, &e);
+		n = forget_command_results(&r, &e);
 	if (n < 0)
 		tool_fail(&e);
 	cache_close(r.cache);

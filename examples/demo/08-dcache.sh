@@ -31,7 +31,7 @@ url=http://127.0.0.1:$(<port)/rates
 ask_all() {
 	local pids=() i
 	for ((i = 0; i < 100; i++)); do
-		dcache run "$1" -- curl -fsS "$url" >"answer.$i" 2>"said.$i" &
+		dcache run "$1" --stale 1d -- curl -fsS "$url" >"answer.$i" 2>"said.$i" &
 		pids+=($!)
 	done
 	wait "${pids[@]}"
@@ -42,20 +42,20 @@ say "The server takes half a second to reply:"
 show "curl -fsS $url"
 rm requests
 
-say "A hundred clients run this at once: dcache run 5m -- curl -fsS $url"
+say "A hundred clients run this at once: dcache run 5m --stale 1d -- curl -fsS $url"
 show "ask_all 5m"
 say "Count the requests that the server received:"
 show "wc -l <requests"
 
-say "The server dies. With a TTL of 0 the cached result is stale, but dcache falls back to it:"
+say "The server dies. With a TTL of 0 the cached result is stale, but --stale falls back to it:"
 kill "$server"
 show "curl -fsS $url" 7
-show "dcache run 0 -- curl -fsS $url"
+show "dcache run 0 --stale 1d -- curl -fsS $url"
 say "Another hundred clients all get the stale result:"
 show "ask_all 0"
 
 say "A deployment has changed the rates, so remove the old result from the cache:"
 show "dcache forget -- curl -fsS $url"
-show "dcache run 0 -- curl -fsS $url" 7
+show "dcache run 0 --stale 1d -- curl -fsS $url" 7
 
 shown 'A hundred clients caused one request, and still got a result when the server was down.'

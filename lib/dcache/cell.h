@@ -17,7 +17,6 @@
 #ifndef SHOAL_DCACHE_CELL_H
 #define SHOAL_DCACHE_CELL_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -124,10 +124,12 @@ static void encode_result_body(struct buf *to, const struct cached_result *a)
 	}
 	le_add_span(to, a->out);
 	le_add_span(to, a->err);
-	if (a->archive.size == 0)
+	if (a->archive.size == 0 && a->alias_of.len == 0)
 		return;
 	le_add64(to, a->archive.size);
 	buf_add(to, a->archive.sum, sizeof(a->archive.sum));
+	le_add_span(to, a->manifest);
+	le_add_span(to, a->alias_of);
 }
 
 int result_encode(struct buf *to, const struct cached_result *a,
@@ -135,15 +137,16 @@ int result_encode(struct buf *to, const struct cached_result *a,
 {
 	size_t start = to->len;
 	size_t body = start + RESULT_HEADER_LEN;
+	const size_t len = a->out.len + a->err.len + a->manifest.len;
 	char *head;
 
-	if (a->out.len > RESULT_OUTPUT_MAX || a->err.len > RESULT_OUTPUT_MAX - a->out.len)
+	if (len > RESULT_OUTPUT_MAX)
 		return err_set(e, EMSGSIZE, "the output has more than %u MiB",
 		               RESULT_OUTPUT_MAX >> 20);
 	/*
 	 * Allocate the space at once, because growing the buffer in steps would copy it repeatedly.
 	 */
-	(void)buf_reserve(to, RESULT_HEADER_LEN + a->out.len + a->err.len + 4096);
+	(void)buf_reserve(to, RESULT_HEADER_LEN + len + 4096);
 	buf_add(to, (char[RESULT_HEADER_LEN]){RESULT_MAGIC}, RESULT_HEADER_LEN);
 	encode_result_body(to, a);
 	if (buf_ok(to, e) < 0)
@@ -181,6 +184,14 @@ static bool decode_result_tags(struct le_reader *r, struct cached_result *ret)
 	return true;
 }
 
+bool result_is_id(struct span text)
+{
+	for (size_t i = 0; i < text.len; i++)
+		if (memchr("0123456789abcdef", text.p[i], 16) == NULL)
+			return false;
+	return text.len == CACHE_ID_LEN;
+}
+
 static bool decode_result_body(struct le_reader *r, struct cached_result *ret)
 {
 	bool is_good;
@@ -203,12 +214,16 @@ static bool decode_result_body(struct le_reader *r, struct cached_result *ret)
 		return false;
 	ret->out = le_read_span(r, RESULT_OUTPUT_MAX);
 	ret->err = le_read_span(r, RESULT_OUTPUT_MAX - ret->out.len);
-	if (r->left == sizeof(ret->archive.size) + sizeof(ret->archive.sum)) {
-		ret->archive.size = le_read64(r);
-		memcpy(ret->archive.sum, r->p, sizeof(ret->archive.sum));
-		return !r->failed && ret->archive.size > 0;
+	if (r->left == 0)
+		return !r->failed;
+	ret->archive.size = le_read64(r);
+	le_read_into(r, ret->archive.sum, sizeof(ret->archive.sum));
+	if (r->left > 0) {
+		ret->manifest = le_read_span(r, RESULT_OUTPUT_MAX - ret->out.len - ret->err.len);
+		ret->alias_of = le_read_span(r, CACHE_ID_LEN);
 	}
-	return !r->failed && r->left == 0;
+	return le_is_done(r) &&
+	       (ret->archive.size > 0 ? ret->alias_of.len == 0 : result_is_id(ret->alias_of));
 }
 
 int result_decode(struct span blob, struct cached_result *ret, struct err *e)

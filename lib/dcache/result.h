@@ -19,7 +19,6 @@
 #ifndef SHOAL_DCACHE_RESULT_H
 #define SHOAL_DCACHE_RESULT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -36,7 +35,7 @@
 
 #define RESULT_MAGIC       "dcache1\n"
 #define RESULT_HEADER_LEN  72
-#define RESULT_OUTPUT_MAX  (64u << 20) /* Maximum bytes of stdout and stderr together. */
+#define RESULT_OUTPUT_MAX  (64u << 20) /* Maximum bytes of stdout, stderr and manifest. */
 #define RESULT_BLOB_MAX    (RESULT_OUTPUT_MAX + 4096)
 #define RESULT_TIME_MAX_NS (INT64_MAX / 4) /* Upper limit for all durations in a result. */
 
@@ -77,6 +76,10 @@ struct cached_result {
 	struct span out, err;
 	/* Stored only if there is an archive. */
 	struct result_archive archive;
+	/* The state of the outputs before and after the run.  Older results have none. */
+	struct span manifest;
+	/* If not empty, this result has no output, and stands for the result with this id. */
+	struct span alias_of;
 };
 
 struct result_header {
@@ -102,6 +105,9 @@ int64_t result_run_time_ns(const char *blob);
  */
 int result_encode(struct buf *to, const struct cached_result *a,
                   const unsigned char secret[CRYPT_KEY_LEN], struct err *e);
+
+/* Check an id that comes from a store, because it becomes the name of a file or object. */
+bool result_is_id(struct span text);
 
 /* Verifies and decodes a whole blob.  The spans of *ret point into it.  Fails with EBADMSG. */
 int result_decode(struct span blob, struct cached_result *ret, struct err *e);

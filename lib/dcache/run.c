@@ -10,7 +10,7 @@ int64_t run_jittered_ttl(int64_t ttl_ns, uint32_t spread)
 
 bool run_has_stale_fallback(const struct run_state *s, int64_t now_ns)
 {
-	return !s->rules.shows_failures && now_ns < s->stale_until_ns;
+	return now_ns < s->stale_until_ns;
 }
 
 /*

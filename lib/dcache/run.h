@@ -13,17 +13,14 @@
 #ifndef SHOAL_DCACHE_RUN_H
 #define SHOAL_DCACHE_RUN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct run_rules {
 	/* A result that is older than this has expired.  With 0, every result has. */
 	int64_t ttl_ns;
 	int64_t stale_ns; /* For this long after its expiry, a result may replace a failure. */
-	bool
-	    shows_failures; /* No result replaces a failure, so stale_ns applies only to `early`. */
-	bool early;         /* Print an old result at once, and refresh it in the background. */
-	bool background;    /* This process is that background refresh, so it prints nothing. */
+	bool early;       /* Print an old result at once, and refresh it in the background. */
+	bool background;  /* This process is that background refresh, so it prints nothing. */
 };
 
 enum run_event_kind {

@@ -30,7 +30,6 @@
 #ifndef SHOAL_DCACHE_STORE_H
 #define SHOAL_DCACHE_STORE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -99,13 +98,6 @@ struct cache_store {
 	void (*close)(struct cache *c); /* Also releases the lease. */
 
 	/*
-	 * Takes over the cache and its lease in a forked child that has not kept the parent's
-	 * descriptors.  The parent must not use the cache afterwards.  NULL if results must be
-	 * written in the foreground.
-	 */
-	void (*after_fork)(struct cache *c);
-
-	/*
 	 * Reads the newest result for an id into the empty *ret, and its archive into the empty
 	 * *archive, which is NULL if the result cannot have any.  Returns 1 if found, 0 if not, or
 	 * -1 on error.  *ret_age_ns is its age by the store's clock, or -1 if the time in the
@@ -168,7 +160,8 @@ struct cache_store {
 
 	/*
 	 * Executes requests for plain values, and stores the outcome in each request.  Returns -1
-	 * only if no request could be attempted.
+	 * only if no request could be attempted.  Without CACHE_NEEDS_VALUES, a store supports only
+	 * CACHE_GET and CACHE_SET for the keys of CACHE_OWN_KEY, and may ignore their TTL.
 	 */
 	int (*values)(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns,
 	              struct err *e);

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "dcache/result.h"
 
-_Static_assert(CACHE_TAG_MAX == STATE_NAME_MAX, "tags have the names of guards");
+static_assert(CACHE_TAG_MAX == STATE_NAME_MAX, "tags have the names of guards");
 
 bool cache_is_own_key(struct span key)
 {

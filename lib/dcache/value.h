@@ -6,7 +6,6 @@
 #ifndef SHOAL_DCACHE_VALUE_H
 #define SHOAL_DCACHE_VALUE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -62,17 +62,6 @@ void links_close(struct links *l)
 	l->count = 0;
 }
 
-void links_reset_after_fork(struct links *l)
-{
-	if (l->kind->after_fork != NULL)
-		l->kind->after_fork(l);
-	for (size_t i = 0; i < l->count; i++)
-		l->servers[i].fd = -1;
-	links_end(l);
-	for (size_t i = 0; i < l->count; i++)
-		links_disconnect(l, i);
-}
-
 static bool is_permanent_error(const struct err *e)
 {
 	return e->code == EPERM || e->code == EOPNOTSUPP;

@@ -96,10 +96,9 @@ struct links_kind {
 	void (*reset)(struct links *l, size_t i);
 	/*
 	 * Set for a link without a socket of its own, which passes its requests on through other
-	 * links.  These functions do the work of links_poll() and links_reset_after_fork().
+	 * links.  This function does the work of links_poll().
 	 */
 	bool (*poll)(struct links *l, int64_t deadline_ns);
-	void (*after_fork)(struct links *l);
 };
 
 struct links {
@@ -135,12 +134,6 @@ void links_close(struct links *l);
 
 /* Ends one step of the greeting at the current end of l->greeting.  Each step expects one reply. */
 void links_end_greeting_step(struct links *l);
-
-/*
- * Forgets all connections after a fork without closing them, because they belong to the other
- * process.  This process opens new connections when it needs them.
- */
-void links_reset_after_fork(struct links *l);
 
 /* Closes the connection to server i.  The next request opens a new connection. */
 void links_disconnect(struct links *l, size_t i);

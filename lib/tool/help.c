@@ -8,9 +8,9 @@
 
 #define COLUMN_MAX 28 /* The description of an option wider than this starts on the next line. */
 
-#define LINE_MAX  80
-#define FORM_FROM 7  /* Length of "usage: ". */
-#define FORM_NEXT 11 /* Indentation of the continuation lines of a synopsis. */
+#define HELP_WIDTH 80
+#define FORM_FROM  7  /* Length of "usage: ". */
+#define FORM_NEXT  11 /* Indentation of the continuation lines of a synopsis. */
 
 /* Returns the length of the word at p.  Text in square brackets counts as one word. */
 static int word_len(const char *p, int len)
@@ -32,7 +32,7 @@ static void print_wrapped(const char *p, int len, int at, int next)
 	for (const char *between = ""; len > 0; between = " ") {
 		int n = word_len(p, len);
 
-		if (at > next && at + (int)strlen(between) + n > LINE_MAX) {
+		if (at > next && at + (int)strlen(between) + n > HELP_WIDTH) {
 			tool_printf("\n%*s", next, "");
 			at = next;
 			between = "";

@@ -42,6 +42,7 @@
 #ifndef SHOAL_TOOL_OPT_H
 #define SHOAL_TOOL_OPT_H
 
+#include <limits.h>
 #include <stdint.h>
 
 #include "base/buf.h"
@@ -265,6 +266,8 @@ bool opts_put_word(struct buf *line, const char *word);
 
 /* Returns true if the word names an executable file, directly or through PATH. */
 bool opts_is_program(const char *word);
+/* The same, but also stores the path of that file. */
+bool opts_find_program(const char *word, char ret[PATH_MAX]);
 
 /* Exits with status 64 unless a command was given after "--".  Used by verbs with VERB_DASHES. */
 void opts_need_command(const struct opts *o);

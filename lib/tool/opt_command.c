@@ -32,26 +32,29 @@ static bool is_executable(const char *path)
 	return stat(path, &st) == 0 && S_ISREG(st.st_mode) && access(path, X_OK) == 0;
 }
 
-bool opts_is_program(const char *word)
+bool opts_find_program(const char *word, char ret[PATH_MAX])
 {
 	const char *dirs = getenv("PATH");
-	char path[PATH_MAX];
 
-	if (word == NULL)
-		return false;
 	if (strchr(word, '/') != NULL)
-		return is_executable(word);
+		return snprintf(ret, PATH_MAX, "%s", word) < PATH_MAX && is_executable(word);
 	for (dirs = dirs != NULL ? dirs : "/bin:/usr/bin";; dirs++) {
 		int len = (int)strcspn(dirs, ":");
-		int n =
-		    snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len > 0 ? "/" : "", word);
+		int n = snprintf(ret, PATH_MAX, "%.*s%s%s", len, dirs, len > 0 ? "/" : "", word);
 
-		if (n < (int)sizeof(path) && is_executable(path))
+		if (n < PATH_MAX && is_executable(ret))
 			return true;
 		dirs += len;
 		if (*dirs == '\0')
 			return false;
 	}
+}
+
+bool opts_is_program(const char *word)
+{
+	char path[PATH_MAX];
+
+	return word != NULL && opts_find_program(word, path);
 }
 
 static bool has_dashes(char *const *words)

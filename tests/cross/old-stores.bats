@@ -202,12 +202,30 @@ opens_git_result() { soon_after_writing check_git_result; }
 check_git_result() {
 	cd git-result/sources || return
 	git init -q
-	DCACHE_STORE=$PWD/../store dcache run 3650d --git . -- date +%s%N | diff ../expected -
+	export DCACHE_STORE=$PWD/../store
+	[ "$(dcache ls --results --json | wc -l)" -eq 1 ]
+	dcache run 3650d --git . -- date +%s%N >../new
+	run -1 cmp -s ../expected ../new
+	dcache run 3650d --git . -- date +%s%N | cmp ../new -
 }
 
-@test "a result that a release has cached with --git is found from a new checkout" {
+@test "a result that a release has cached without its variables is listed, and computed once more" {
 	needs git
 	each_release opens_git_result git-result
+}
+
+@test "a result of 0.5.0 with --key and --git hits, but replaces no other file" {
+	build() { dcache run 3650d --key site --git . --output site -- touch site/ran; }
+	needs git
+	needs_sample_result
+	unpack_case dcache-git-key
+	export DCACHE_STORE=$PWD/store
+	cd sources && git init -q
+	for _ in missing present; do build; done
+	[ "$(ls site) $(<site/page)" = 'page old' ]
+	echo mine >site/page
+	build
+	[[ -e site/ran && $(<site/page) == mine ]]
 }
 
 opens_guards() {

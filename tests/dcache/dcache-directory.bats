@@ -35,7 +35,7 @@ teardown() { dcache_teardown; }
 	STATE_DIRECTORY=$PWD/service run -0 dcache run 1h -- echo hi
 	[ "$output" = hi ]
 	[ "$(ls -A service)" = $'a-records\ndcache' ]
-	dcache -s service/dcache why -- echo hi
+	STATE_DIRECTORY=$PWD/service dcache -s service/dcache why -- echo hi
 }
 
 use_store_in_state_directory() {

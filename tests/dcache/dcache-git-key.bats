@@ -18,7 +18,11 @@ teardown() { dcache_teardown; }
 new_repository() { git init -q "$BATS_TEST_TMPDIR/$1" && cd "$BATS_TEST_TMPDIR/$1" || return; }
 commit() { git add -A && git commit -qm change; }
 id_of() { dcache why --json "$@" -- true | jq -r .id; }
-files_of() { dcache why --list-files "$@" -- true | sed -n 's/: [0-9a-f]\{16\}$//p' | paste -sd ,; }
+list_files() {
+	dcache why --list-files --json --key k "$@" |
+	    jq -r 'select(.value | test("^[0-9a-f]+$")).name'
+}
+files_of() { list_files "$@" | paste -sd ,; }
 
 # Adds the submodule lib at a commit whose file v has the text v1.  The tag v2 has the text v2.
 add_submodule() {
@@ -74,7 +78,7 @@ pin() { git update-index --cacheinfo "160000,$(git -C lib rev-parse "$1"),lib"; 
 	[ "$(cd lib && id_of --git .)" = "$(cd ../library && id_of --git .)" ]
 }
 
-@test "the key has git's files behind a link that leaves the listed paths" {
+@test "the key has the files behind a link that leaves the listed paths" {
 	mkdir -p shared/deep 'other [1]'
 	echo 1 | tee shared/deep/file shared/secret >'other [1]/*'
 	ln -s ../conf app/conf
@@ -83,21 +87,22 @@ pin() { git update-index --cacheinfo "160000,$(git -C lib rev-parse "$1"),lib"; 
 	ln -s ../shared 'other [1]/loop'
 	cd app
 	[ "$(files_of --git .)" = "../conf,../other [1]/*,../other [1]/loop,../shared/deep/file,$(
-	    )../shared/other,a,b,conf,shared" ]
+	    )../shared/other,../shared/secret,a,b,conf,shared" ]
 	[ "$(dcache run 1h --git . -- cat conf)" = a ]
 	echo changed >../conf
 	[ "$(dcache run 1h --git . -- cat conf)" = changed ]
 }
 
-@test "links to outputs, ignored files and missing files count by their text" {
+@test "a link to an output or a missing file counts by its text, and an ignored target counts" {
 	local before
 	ln -s ../dist/page app/page
 	ln -s ../secret app/secret
 	ln -s self app/self
-	: >.gitignore && echo secret >.git/info/exclude
 	before=$(id_of --git app --output dist)
-	mkdir dist && echo 1 | tee dist/page >secret
+	mkdir dist && echo 1 >dist/page
 	[ "$(id_of --git app --output dist)" = "$before" ]
+	echo 1 >secret
+	[ "$(id_of --git app --output dist)" != "$before" ]
 }
 
 @test "the targets of many links are listed with few calls of git" {
@@ -109,26 +114,37 @@ pin() { git update-index --cacheinfo "160000,$(git -C lib rev-parse "$1"),lib"; 
 	chmod +x ../bin/git
 	PATH=$BATS_TEST_TMPDIR/bin:$PATH
 	[ "$(files_of --git app | grep -o shared/ | wc -l)" -eq 250 ]
-	[ "$(wc -l <../calls)" -le 5 ]
+	[ "$(wc -l <../calls)" -le 9 ]
 }
 
-@test "a link out of the repository is named in CI, unless --file adds its target" {
-	local before n
-	echo 1 >../outside
-	ln -s ../outside link
+@test "the files behind a link out of the repository are in the key" {
+	local file before
+	mkdir -p ../outside/{deep,node_modules}
+	echo 1 | tee ../single ../further ../outside/deep/file >../outside/node_modules/file
+	ln -s ../single link
+	ln -s ../outside directory
+	ln -s ../../further ../outside/deep/link
+	ln -s .. ../outside/deep/loop
+	ln -s ../one ../outside/back
 	ln -s /dev/null masked
+	for file in single outside/deep/file outside/new further; do
+		before=$(id_of --git .)
+		echo 2 >"../$file"
+		[ "$(id_of --git .)" != "$before" ]
+	done
 	before=$(id_of --git .)
-	echo 2 >../outside
+	echo 2 >../outside/node_modules/file
 	[ "$(id_of --git .)" = "$before" ]
-	run -0 dcache run 0 --git . -- true
+}
+
+@test "a link to too many files turns the cache off, and the warning has its exclusion" {
+	mkdir ../many
+	(cd ../many && seq 100001 | xargs touch)
+	ln -s ../many data
+	run -0 dcache run 1h --git . -- true
+	[[ $output == *"runs without the cache: "*"more than 100000 files"*"--git ':!./data'" ]]
+	run -0 dcache run 1h --git . --git ':!./data' -- true
 	[ "$output" = '' ]
-	CI=true run -0 dcache run 0 --git . --git . -- true
-	[[ ${#lines[@]} -eq 1 && $output == *"the link 'link' leads out of the repository"* ]]
-	CI=true run -0 dcache run 0 --git . --file link -- true
-	[ "$output" = '' ]
-	for n in $(seq 20); do ln -s ../outside "link$n"; done
-	CI=true run -0 dcache run 0 --git . -- true
-	[[ ${#lines[@]} -eq 6 && $output == *'21 in all' ]]
 }
 
 @test "--git accepts each form of git's exclusions" {
@@ -179,28 +195,31 @@ pin() { git update-index --cacheinfo "160000,$(git -C lib rev-parse "$1"),lib"; 
 	local names=(app docs app/a docs/a doc conf '*.md' '*/a' app/deep 'a*' deep) path excluded
 	RANDOM=${SEED:-1}
 	mkdir -p app/deep doc
-	touch app/deep/{a,x.md} doc/a 'app/100644 1 0'$'\t'a
+	touch app/deep/{a,x.md,secret} docs/dist doc/a 'app/100644 1 0'$'\t'a
 	for _ in $(seq "$(rounds 40)"); do
 		path=${names[RANDOM % 2]}
 		excluded=${names[RANDOM % ${#names[@]}]}
 		((RANDOM % 4)) || git add app
 		echo "--git $path --git :!$excluded"
-		diff <(dcache why --list-files --json --git "$path" --git ":!$excluded" -- true |
-		    jq -r 'select(.value | test("^[0-9a-f]{16}$")).name') \
+		diff <(list_files --git "$path" --git ":!$excluded") \
 		    <(comm -23 <(git_files "$path") <(git_files "$excluded"))
 	done
 }
 git_files() { git ls-files -z -co -- "$1" | tr '\0' '\n' | sort; }
 
-@test "diff of two lists names the file that causes a miss, and they have no hash of a variable" {
-	list() { dcache why --list-files --git . --env PASSWORD -- make; }
-	PASSWORD=one list >../first
+@test "diff of two lists names the file and the variable that differ, without their values" {
+	list() { dcache why --list-files --git . -- make; }
+	export PASSWORD=hunter2
+	list >../first
 	git clone -q . ../two && cd ../two
-	export DCACHE_STORE=$PWD/../other-cache PASSWORD=two
+	export DCACHE_STORE=$PWD/../other-cache
 	list | cmp - ../first
 	echo changed >app/a
+	echo hunter2 >secret
 	: >$'new\n\e[2J'
-	run -1 diff ../first <(list)
+	run -1 diff ../first <(PASSWORD=hunter3 list)
 	[ "$(grep '^>' <<<"$output" | cut -d : -f 1 | paste -sd ,)" = \
-	    '> git files,> app/a,> new\u000a\u001b[2J' ]
+	    '> git files,> variable PASSWORD,> app/a,> new\u000a\u001b[2J,> secret' ]
+	grep -x '> variable PASSWORD: (set), ..' <<<"$output"
+	grep -x '> secret: ..' <<<"$output"
 }

@@ -23,8 +23,8 @@ built() { [ "$(wc -l <"$RAN")" -eq "$1" ]; }
 # The command also runs $EXTRA, which is not part of the key.
 # shellcheck disable=SC2016 # The command's shell expands the variables.
 command=(sh -ec 'echo >>"$RAN"; rm -rf dist; mkdir dist; ls >dist/list; eval "${EXTRA-}"')
-build() { dcache run 1h --output dist "${@:---git=.}" -- "${command[@]}"; }
-why() { dcache why --git . --output dist "$@" -- "${command[@]}"; }
+build() { dcache run 1h --ignore-env EXTRA --output dist "${@:---git=.}" -- "${command[@]}"; }
+why() { dcache why --ignore-env EXTRA --git . --output dist "$@" -- "${command[@]}"; }
 
 # expect EVENT [OPTION...]: runs the build, and asserts that it prints nothing and that its first
 # status event is EVENT, such as "run" or "hit".
@@ -68,12 +68,12 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run
 }
 
-@test "--git: ignored files and files above the path affect the key only if an option adds them" {
+@test "--git: files above the path affect the key only if an option adds them" {
 	echo 1 >'lock[1]'
 	cd src
 	expect run
 	expect run --git=. --git='../lock[1]'
-	echo 2 | tee .env ../lock1
+	echo 2 >../lock1
 	expect hit --git=. --git='../lock[1]'
 	echo 2 >'../lock[1]'
 	expect hit
@@ -88,7 +88,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	git add dist
 	build --git=.. >log 2>&1
 	built 1
-	[ "$(<log)" = progress ]
+	[ "$(tail -n 1 log)" = progress ]
 }
 
 @test "--git: file changes that git status does not show still change the cache key" {
@@ -124,9 +124,9 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	git clone -q . vendor/nested
 	export GIT_DIR=$PWD/.git GIT_INDEX_FILE=$PWD/.git/index
 	expect run
-	: >vendor/.env
+	: >vendor/node_modules
 	expect hit
-	for file in vendor/src/a vendor/new vendor/nested/src/a; do
+	for file in vendor/.env vendor/src/a vendor/new vendor/nested/src/a; do
 		echo edit >>"$file"
 		expect run
 	done
@@ -142,8 +142,8 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 
 @test "the command runs uncached with a warning if git fails or lists no file" {
 	local path
-	: >.env
-	for path in .env missing '' .. dist; do
+	: >node_modules
+	for path in node_modules missing '' .. dist; do
 		run -0 build --git . --git "$path"
 		[[ $output == "dcache: 'sh' runs without the cache: --git: "* ]]
 	done
@@ -164,9 +164,9 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	mv src/b src/c
 	run -1 why --keep-times
 	[ "$(awk '/^git file / { printf "%s %s,", $3, $4 }' <<<"$output")" = \
-	    'src/a changed,src/c added,src/b removed,' ]
+	    'src/a changed,src/b removed,src/c added,' ]
 	run -1 why --json
-	jq -e '.files[1] == {name: "src/c", change: "added"}' <<<"$output"
+	jq -e '.files[2] == {name: "src/c", change: "added"}' <<<"$output"
 	cd ../one
 	dcache forget --git . --output dist -- "${command[@]}"
 	expect run
@@ -188,50 +188,21 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	export EXTRA='echo a >src/a; date +%N'
 	for _ in 1 2 3; do build; done
 	built 2
-	command+=(argument)
-	for _ in 1 2; do CI=true build; done
-	built 3
-}
-
-@test "a file written outside the outputs causes a warning only if git does not ignore it" {
-	EXTRA='mkdir node_modules; ln src/a node_modules; chmod u+r src/b' expect run
-	expect hit
-	EXTRA=': >node_modules/b; : >report' run -0 build --git src
-	[[ $output == "dcache: 'report' was written while the command ran"* ]]
-	build --git src
-	built 2
-}
-
-@test "a pattern in --optional-file causes a warning in CI" {
-	expect run --optional-file '.env*'
-	CI=true run -0 build --optional-file '.env*'
-	[[ $output == *'patterns are not expanded' ]]
-}
-
-@test "a result is not cached if the command only ran chmod on an old file in the output" {
-	command=(sh -c 'cp -p src/a dist; chmod -R a+rX dist')
-	mkdir dist && echo mine >dist/config
-	run -0 build
-	[[ $output == *"not cached: the command has not written 'dist/config'"* ]]
-	rm dist/config
-	expect run
-	expect hit
+	for _ in 1 2 3; do CI=true build; done
+	built 4
 }
 
 @test "a cached result is not restored over a user's uncommitted files" {
 	command=(sh -c 'mkdir -p dist; echo generated >>dist/page')
 	echo .env >.gitignore
 	expect run
-	echo 'earlier product' | tee dist/page dist/.env
-	expect hit
 	commit
 	expect hit
 	echo mine >dist/notes
-	run -0 build
-	[[ $output == *"not restored: "*"'dist/notes'"* ]]
-	rm dist/notes
+	expect run
+	[ "$(<dist/notes)" = mine ]
 	echo mine >dist/page
-	run -0 build
+	expect run
 	[ "$(xargs <dist/page)" = 'mine generated' ]
 }
 
@@ -243,21 +214,14 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	ln -s ../public dist
 	git add -f dist
 	run -0 build
-	[[ $output == *"not restored: "*"'dist'"* ]]
+	[[ $output == *"not cached: the --output 'dist' is a link"* ]]
 	[ -L dist ]
 	[ "$(<../public/page)" = generated ]
 }
 
-@test "a wildcard or a mistyped path in --optional-output causes a warning" {
+@test "a wildcard in --optional-output causes a warning" {
 	run -0 build --git . --optional-output 'packages/*/dist'
 	[[ $output == *'not cached: '*'patterns are not expanded' ]]
-	for _ in miss hit; do
-		CI=true run -0 dcache run 1h --git . --optional-output dsit -- "${command[@]}"
-		[[ $output == *'has created no output'* ]]
-	done
-	run -0 dcache run 1h --git . --optional-output dsit -- "${command[@]}"
-	[ "$output" = '' ]
-	built 2
 }
 
 @test "a tracked .gitkeep in an output directory does not prevent a hit, and is kept" {
@@ -267,30 +231,25 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run
 	expect hit
 	[ -e dist/.gitkeep ]
+	git commit -qm keep
+	git clone -q . ../two && cd ../two
+	expect hit
+	[[ -e dist/.gitkeep && -e dist/a ]]
 }
 
-@test "a damaged cache of file hashes does not change the cache key" {
-	local file
+@test "damaged notes about files and the last run do not change the cache key" {
+	local file files
 	RANDOM=${SEED:-1}
 	expect run
-	file=$(grep -l src/a "$DCACHE_STORE"/*)
+	mapfile -t files < <(grep -l src/a "$DCACHE_STORE"/*)
+	[ ${#files[@]} -eq 2 ]
 	for _ in $(seq "$(rounds 30)"); do
-		truncate -s $((RANDOM % $(stat -c %s "$file"))) "$file"
+		file=${files[RANDOM % 2]}
+		truncate -s $((RANDOM % ($(stat -c %s "$file") + 1))) "$file"
 		((RANDOM % 2)) || printf '%*s\0%s' $((RANDOM % 99)) "$RANDOM" "$RANDOM" >>"$file"
 		why --json | jq -e .files
 		expect hit
 	done
-}
-
-@test "the command runs if git cannot list the files that a hit would replace" {
-	expect run
-	mkdir ../bin
-	printf '#!/bin/sh\ncase $2 in */dist) exit 128 ;; esac\nexec "%s" "$@"\n' "$(type -P git)" \
-	    >../bin/git
-	chmod +x ../bin/git
-	PATH=$BATS_TEST_TMPDIR/bin:$PATH run -0 build
-	[[ $output == *'not restored: git has failed'* ]]
-	built 2
 }
 
 @test "--git: a build that runs outside the repository is cached" {
@@ -301,7 +260,8 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 }
 
 @test "--git: an expired success replaces a failure only with --stale or --stale-on" {
-	check() { dcache run 0 --git . "$@" -- sh -c 'echo tested; test ! -e ../broken'; }
+	check() { dcache run 0 --git . "$@" -- sh ../check; }
+	echo 'echo tested; test ! -e ../broken' >../check
 	check --stale 1h
 	: >../broken
 	run -1 check
@@ -323,41 +283,27 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 
 @test "--git: --early still prints an expired result at once" {
 	dcache run 0 --git . -- sh -c 'cd .. && sh count'
-	run -0 dcache run 0 --git . --early -- sh -c 'cd .. && sh count' </dev/null
+	run -0 --separate-stderr dcache run 0 --git . --early -- \
+	    sh -c 'cd .. && sh count' </dev/null
 	[ "$output" = 1 ]
 	wait_for 20 built 2
 }
 
-@test "--git: a hit prints its age and id, but only in CI or on a terminal" {
-	local id
-	EXTRA='echo 12 passed' CI=true run -0 build
+@test "--git: a hit that repeats the output of a build says so" {
+	EXTRA='echo 12 passed' run -0 build
 	[ "$output" = '12 passed' ]
-	id=$(why --json | jq -r .id)
-	CI=true run -0 --separate-stderr build
+	run -0 --separate-stderr build
 	[ "$output" = '12 passed' ]
 	# shellcheck disable=SC2154 # run sets it.
-	[[ $stderr == "dcache: using a cached result, "*" old, with the id $id" ]]
-	run -0 build
-	[ "$output" = '12 passed' ]
-	run -0 script -qec "dcache run 1h --output dist --git . -- ${command[*]@Q}" /dev/null
-	[[ $output == *"with the id $id"* ]]
-	for _ in miss hit; do CI=true run -0 dcache run 1h --file src -- true; done
-	[ "$output" = '' ]
+	[[ $stderr == "dcache: using a cached result, "*" old" ]]
+	for _ in miss hit; do run -0 dcache run 1h --file src -- echo plain; done
+	[ "$output" = plain ]
 }
 
-@test "--git: with CI=true, a result is not stored after a stash during the run" {
+@test "--git: a result is not stored after a stash during the run" {
 	echo bad >src/a
-	EXTRA='git stash -q; git stash pop -q' CI=true run -0 build
+	EXTRA='git stash -q; git stash pop -q' run -0 build
 	[[ $output == *"not cached: 'src/a' was written"* ]]
-}
-
-@test "--git: with CI=true on a terminal, a rewritten file is trusted only in a job with a page" {
-	local line="dcache run 1h --output dist --git . -- ${command[*]@Q}"
-	export CI=true EXTRA='echo a >src/a'
-	run -0 script -qec "$line" /dev/null
-	[[ $output == *"not cached: 'src/a' was written"* ]]
-	BUILDKITE_BUILD_URL=https://ci.example.org/1 run -0 script -qec "$line other" /dev/null
-	[ "$output" = '' ]
 }
 
 @test "--git: the warning about another user's checkout has git's advice" {

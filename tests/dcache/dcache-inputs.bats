@@ -138,28 +138,24 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 }
 
 @test "--stale-on returns a stale result only for the listed exit statuses" {
+	echo 'test -e f' >check
 	touch f
-	dcache run 0 -- test -e f
+	dcache run 0 -- sh check
 	rm f
-	run -0 dcache run 0 -- test -e f
-	[[ ${lines[1]} == "dcache: status 1 was replaced by 0 from"*"--ok 0,1 or --stale 0" ]]
-	run -1 dcache run 0 --stale-on 2,124 -- test -e f
+	run -1 dcache run 0 --stale-on 2,124 -- sh check
 	[ -z "$output" ]
-	run -0 dcache run 0 --stale-on 1 -- test -e f
+	run -0 dcache run 0 --stale-on 1 -- sh check
 }
 
 # bats test_tags=quick
-@test "--sign without --trust warns if a cached result is unsigned or signed with another key" {
+@test "--sign without --trust accepts only results with its own key" {
 	dcache keygen ours
 	dcache keygen theirs
 	dcache run 1h --key unsigned -- echo 1
 	dcache run 1h --key theirs --sign theirs -- echo 1
 	dcache run 1h --key ours --sign ours -- echo 1
-	run --separate-stderr -0 dcache run 1h --key unsigned --sign ours -- false
-	[ "$output" = 1 ]
-	[[ $stderr == *"is not signed"*--trust* ]]
-	run -0 dcache run 1h --key theirs --sign ours -- false
-	[[ $output == *"signed with another key"* ]]
+	run -1 dcache run 1h --key unsigned --sign ours -- false
+	run -1 dcache run 1h --key theirs --sign ours -- false
 	run -0 dcache run 1h --key ours --sign ours -- false
 	[ "$output" = 1 ]
 }
@@ -183,10 +179,12 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 @test "DEADLINE: a hanging command is stopped in time to return the stale result" {
 	mkfifo never
 	dcache run 0 --key k -- echo old
-	DEADLINE=$(in_ms 500) run --separate-stderr -0 dcache run 0 --key k -- sh -c 'cat never'
+	DEADLINE=$(in_ms 500) run --separate-stderr -0 dcache run 0 --stale 1d --key k -- \
+	    sh -c 'cat never'
 	[ "$output" = old ]
 	[[ $stderr == "dcache: using a stale result, "*deadline* ]]
-	wait_for 60 eval '[ "$(deadline 1 -- dcache run 0 --key k -- sh -c "cat never")" = old ]'
+	hang() { deadline 1 -- dcache run 0 --stale 1d --key k -- sh -c 'cat never'; }
+	wait_for 60 eval '[ "$(hang)" = old ]'
 	run -124 deadline 0.3 -- dcache run 0 --stale-on 1 --key k -- sh -c 'cat never'
 }
 
@@ -209,7 +207,7 @@ in_ms() { echo $(($(date +%s%3N) + $1)); }
 	export DLOCK_STORE=$PWD/locks
 	for _ in 1 2; do
 		dlock a dcache run 1h -- sh -c 'cat locks/* >/dev/null; sh count'
-		dlock a dlock fence f dcache run 1h -- sh -c 'cat f >/dev/null; sh count'
+		dlock a dlock fence f dcache run 1h -- sh -c 'cat ./[f] >/dev/null; sh count'
 		bulkhead -s "$PWD/places" -N b -j 2 -- \
 		    dcache run 1h -- sh -c 'cat places/* >/dev/null; sh count'
 	done

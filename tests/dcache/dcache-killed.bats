@@ -28,7 +28,7 @@ teardown() { killed_teardown; }
 
 @test "dcache run: a kill during a failing refresh keeps the old cached output" {
 	world() { dcache run 0 --key k -- seq 2000; }
-	victim() { dcache run 0 --key k -- false; }
+	victim() { dcache run 0 --stale 1h --key k -- false; }
 	promise() { dcache run 1h --key k -- false | cmp - <(seq 2000); }
 	killed_at_each_call
 }

@@ -140,29 +140,37 @@ teardown() { dcache_teardown; }
 	dcache why --key other
 }
 
-@test "--mtime warns once about a pattern that the shell has not expanded" {
-	run -0 dcache run 1h --mtime '*.c' -- true
-	[[ $output == *"patterns are not expanded" && ${#lines[@]} -eq 1 ]]
+@test "options that would keep the key from changing are usage errors" {
+	assert_usage_errors dcache <<-'END'
+	run 1h --mtime *.nosuch -- true
+	run 1h --optional-file *.nosuch -- true
+	run 1h --env A,B -- true
+	run 1h --env VITE_* -- true
+	run 1h --key= -- true
+	END
+	dcache run 1h --optional-file 'pages/[id].js' -- true
 }
 
-@test "set KEY 42 without a value warns that 42 is taken as the TTL" {
-	run -0 dcache set count 42 <<<in
-	[[ $output == *"'42' is the TTL"* && $(dcache get count) == in ]]
-	[ -z "$({ dcache set count 42s && dcache set count 0 42; } 2>&1 <<<in)" ]
+@test "set KEY 42 without a value is refused, and keeps the old value" {
+	dcache set count 42s <<<in
+	run -64 dcache set count 42 </dev/null
+	[[ $output == *"'42' could be the value or the TTL"* && $(dcache get count) == in ]]
 }
 
 @test "vigil records a run with a stale result as skipped" {
 	export VIGIL_STORE=$PWD/jobs
 	echo old >f
-	vigil run r 1h -- dcache run 0 -- cat f
+	vigil run r 1h -- dcache run 0 --stale 1d --key k -- cat f
 	rm f
-	[ "$(vigil run r 1h -- dcache run 0 -- cat f)" = old ]
+	[ "$(vigil run r 1h -- dcache run 0 --stale 1d --key k -- cat f)" = old ]
 	[ "$(vigil ls --json | jq -r .skipped)" = stale ]
-	vigil run r 1h -- backoff -- sh -c 'dcache run 0 -- cat f; backoff -- true'
+	vigil run r 1h -- backoff -- \
+	    sh -c 'dcache run 0 --stale 1d --key k -- cat f; backoff -- true'
 	[ "$(vigil ls --json | jq -r .skipped)" = stale ]
-	dlock --store locks --once=365d r dcache run 0 -- cat f
-	vigil run r 1h -- dlock --store locks --once=365d r dcache run 0 -- cat f
+	dlock --store locks --once=365d r dcache run 0 --stale 1d --key k -- cat f
+	vigil run r 1h -- dlock --store locks --once=365d r \
+	    dcache run 0 --stale 1d --key k -- cat f
 	[ "$(vigil ls --json | jq -r .skipped)" = refused ]
-	run vigil run r 1h --max 5 -- sh -c 'dcache run 0 -- cat f; echo 99'
+	run vigil run r 1h --max 5 -- sh -c 'dcache run 0 --stale 1d --key k -- cat f; echo 99'
 	[[ $(vigil check --no-host) == *'99 is above the maximum 5'* ]]
 }

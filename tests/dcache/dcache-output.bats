@@ -58,7 +58,7 @@ change_stored() {
 }
 
 # bats test_tags=quick
-@test "a hit restores the same tree with the current time, and replaces the old files" {
+@test "a hit restores the same tree with the current time, also over an existing tree" {
 	run -0 build
 	[ "$output" = built ]
 	describe dist >../expected
@@ -69,7 +69,7 @@ change_stored() {
 	describe dist | diff ../expected -
 	[ -z "$(find dist ! -newer ../before)" ]
 	[ "$(find dist ! -type d -printf '%T@\n' | sort -u | wc -l)" -eq 1 ]
-	touch dist/extra
+	rm dist/hard
 	build
 	describe dist | diff ../expected -
 	[ "$(ls -A)" = dist ]
@@ -81,7 +81,7 @@ change_stored() {
 	    >../make
 	dcache run 1h --output a/b/c --output=-x --output l -- sh ../make
 	clean
-	mkdir -p ./-x/old a
+	mkdir a
 	echo kept >a/other
 	dcache run 1h --output "$PWD/l" --output ./a//b/c/ --output a/b/c/f --output ./-x \
 	    -- sh ../make
@@ -102,7 +102,7 @@ change_stored() {
 		run -64 dcache run 1h --output "$path" -- sh ../build
 	done
 	for options in '--file dist/lock' '--file alias' '--optional-file dist/none' \
-	    '--mtime dist' '--file .' '--file ..' --early '--stale 1h' \
+	    '--mtime dist' '--file .' '--file ..' --early '--stale 1h' '--stale-on 1' \
 	    '--file src --output src/gen'; do
 		# shellcheck disable=SC2086 # These are several words.
 		run -64 build $options
@@ -122,34 +122,6 @@ change_stored() {
 	run -0 with_fakes build
 	[[ $output == *"not cached: tar: dist: file changed as we read it" ]]
 	run -1 dcache why --output dist -- sh ../build
-}
-
-@test "an output with files that the command has not written is not stored" {
-	local refusal="dcache: the result is not cached: the command has not written"
-	mkdir -p dist/sub real
-	echo secret >dist/sub/.env
-	ln -s real link
-	run -0 dcache run 1h --output dist -- cp -p ../build dist/app
-	[[ $output == "$refusal 'dist/sub/.env'; "* ]]
-	run -0 dcache run 1h --output link -- touch link/app
-	[[ $output == "$refusal 'link'; "* ]]
-	rm dist/sub/.env
-	run -0 dcache run 1h --output dist -- cp -p ../build dist/app
-	[ -z "$output" ]
-	dcache why --output dist -- cp -p ../build dist/app
-	run -0 dcache run 1h --output dist --output state -- touch dist/app state
-	[[ $output == *"the --output 'dist' existed before the run, but 'state' did not"* ]]
-}
-
-@test "a file that is written outside the outputs causes a warning, but a log does not" {
-	mkdir -p packages/w .git
-	touch packages/w/source
-	for _ in miss hit; do
-		run -0 dcache run 1h --output a -- touch a packages/w/state
-		[[ $output == "dcache: 'packages/w/state' was written while the command ran, "* ]]
-	done
-	dcache run 1h --output b -- sh -c 'echo built; touch b b.log .git/index' >log 2>&1
-	[ "$(<log)" = built ]
 }
 
 @test "an input that becomes executable changes the key" {
@@ -172,26 +144,26 @@ change_stored() {
 	done
 }
 
-@test "an output that contains a mount is not replaced, and the command runs" {
+@test "a file in a mount inside an output is kept" {
 	unshare -Urm true || skip "by design: there are no user namespaces here"
 	mkdir ../volume
 	echo kept >../volume/file
 	# shellcheck disable=SC2016 # The inner shell expands these.
-	run -0 unshare -Urm sh -ec '"$@"; mount --bind ../volume "$0"; "$@"; cat "$0/file"' \
+	run -0 unshare -Urm sh -ec '"$@"; mount --bind ../volume "$0"; "$@"; "$@"; cat "$0/file"' \
 	    'my dist/a volume' dcache run 1h --output 'my dist' -- \
 	    sh -c 'mkdir -p "my dist/a volume"; echo >>../ran'
-	[[ $output == *"a file system is mounted on '$PWD/my dist/a volume'"*kept ]]
-	[ "$(wc -l <../ran)" = 2 ]
+	[ "$output" = kept ]
+	built 2
 	[ "$(ls -A)" = 'my dist' ]
 }
 
 @test "cleaning up after a killed restore does not delete files in a mounted directory" {
 	unshare -Urm true || skip "by design: there are no user namespaces here"
-	build
+	build --key k
 	mkdir -p ../volume .dcache-restore-killed/volume .dcache-restore-unused
 	echo kept >../volume/file
 	unshare -Urm sh -ec 'mount --bind ../volume .dcache-restore-killed/volume; "$@"' - \
-	    dcache run 1h --output dist -- sh ../build
+	    dcache run 1h --key k --output dist -- sh ../build
 	built 1
 	[ ! -e .dcache-restore-unused ]
 	[ "$(<../volume/file)" = kept ]
@@ -223,7 +195,7 @@ change_stored() {
 @test "if unpacking fails or is interrupted, the old output stays and no files are left" {
 	local pid
 	dcache run 1h --key k --output dist -- sh ../build
-	echo old >dist/old
+	rm dist/link
 	describe dist >../expected
 	fake tar <<<'tar "$@"; echo "tar: No space left on device" >&2; exit 2'
 	run -9 with_fakes dcache run 1h --key k --output dist -- sh -c 'exit 9'
@@ -241,7 +213,7 @@ change_stored() {
 	done
 	kill "$(<../unpacked)"
 	wait_for 60 eval 'dcache run 1h --key k --output dist -- false && [ "$(ls -A)" = dist ]'
-	[ ! -e dist/old ]
+	[ -L dist/link ]
 }
 
 @test "restoring a malicious archive changes nothing outside the --output path" {
@@ -275,12 +247,12 @@ change_stored() {
 @test "without zstd, gzip is used, and a result that needs zstd is a miss" {
 	needs zstd gzip
 	for program in dcache tar gzip sh mkdir; do ln -s "$(type -P $program)" ../bin; done
-	dcache run 1h --output d -- mkdir -p d
-	run -0 env PATH="$BATS_TEST_TMPDIR/bin" dcache run 1h --output d -- mkdir -p d
+	dcache run 1h --key k --output d -- mkdir -p d
+	run -0 env PATH="$BATS_TEST_TMPDIR/bin" dcache run 1h --key k --output d -- mkdir -p d
 	[[ $output == "dcache: the cached files are not restored: run 'zstd': "* ]]
 	rmdir d
-	run -0 env PATH="$BATS_TEST_TMPDIR/bin" dcache run 1h --status-fd 4 --output d \
-	    -- mkdir -p d 4>../status
+	run -0 env PATH="$BATS_TEST_TMPDIR/bin" dcache run 1h --status-fd 4 --key k \
+	    --output d -- mkdir -p d 4>../status
 	[[ -z $output && -d d ]]
 	has_event ../status hit
 }
@@ -320,7 +292,7 @@ change_stored() {
 		pids+=($!)
 	done
 	for i in "${pids[@]}"; do wait "$i"; done
-	[ "$(sort -u ../out?)" = built ]
+	sort -u ../out? | diff - <(echo built)
 	describe dist | diff ../expected -
 	[ "$(ls -A)" = dist ]
 }
@@ -392,12 +364,12 @@ change_stored() {
 @test "a cached result is not used if it lacks an --optional-output that exists locally" {
 	build --optional-output extra
 	echo mine >extra
-	run -0 build --optional-output extra
-	[[ $output == *"the optional output 'extra' exists, but is not in the result"* ]]
+	build --optional-output extra
+	built 2
 	[ "$(<extra)" = mine ]
 	rm extra
 	build --optional-output extra
-	built 2
+	[ ! -e extra ]
 }
 
 @test "a path given with both --output and --optional-output must be created by the command" {
@@ -414,64 +386,149 @@ change_stored() {
 
 @test "--keep-times restores exact times, from an archive that BusyBox can read" {
 	needs busybox
-	build --keep-times
+	build --key k --keep-times
 	describe dist >../expected
 	find dist -type f -printf '%p %T@\n' | sort >../times
 	clean
-	build --keep-times
+	build --key k --keep-times
 	find dist -type f -printf '%p %T@\n' | sort | diff ../times -
 	clean
 	fake tar <<<'exec busybox tar "$@"'
-	with_fakes build --keep-times
+	with_fakes build --key k --keep-times
 	describe dist | diff ../expected -
 	built 1
 }
 
-@test "in CI, a hit that deletes extra files from an output names a deleted file in a warning" {
-	build
-	CI=true run -0 build
-	[ "$output" = built ]
-	touch dist/empty/mine{1,2}
-	CI=true run -0 --separate-stderr build
-	[[ $stderr == "dcache: deleted files "*" 'dist/empty/mine"[12]"'; "* ]]
-	[[ $stderr != *$'\n'* ]]
-	touch dist/mine
-	run -0 build
-	[ "$output" = built ]
+# ---- A hit does to the outputs what the command would do.
+
+# site SCRIPT: caches a script that writes to the directory "site", for the version in ../v.
+site() { dcache run 1h --key "$1" --file ../v --output site -- sh -ec "echo >>../ran; $1"; }
+copy='mkdir -p site; cp ../v site/page'
+
+# bats test_tags=quick
+@test "a hit keeps a file that the command would have kept, and does not store it" {
+	echo 1 >../v
+	site "$copy"
+	echo photo >site/photo
+	for _ in miss hit; do site "$copy"; done
+	built 2
+	[ "$(<site/photo)" = photo ]
+	echo edited >site/photo
+	run -1 dcache why --key "$copy" --file ../v --output site
+	[[ $output == *"'./site/photo' is not as the cached run found or left it"* ]]
+	site "$copy"
+	[ "$(<site/photo)" = edited ]
+	rm -r site
+	site "$copy"
+	built 3
+	[ "$(ls site)" = page ]
 }
 
-@test "CI gets a warning if the command only ran chmod on an old file in the output" {
-	local command=(sh -c 'touch dist/app; chmod -R a+rX dist')
-	mkdir dist
-	echo mine >dist/config
-	CI=true run -0 dcache run 1h --output dist -- "${command[@]}"
-	[[ $output == *"only the metadata of 'dist/config'"* ]]
-	rm dist/app
-	run -0 dcache run 1h --status-fd 7 --output dist -- "${command[@]}" 7>../status
-	has_event ../status hit
-	[ "$output" = '' ]
+@test "a file whose mode the command has changed is neither stored nor reverted" {
+	local script="$copy; chmod -R a+rX site"
+	echo 1 >../v
+	mkdir site
+	(umask 077 && echo secret >site/key)
+	for _ in miss hit; do site "$script"; done
+	built 1
+	echo rotated >site/key
+	site "$script"
+	[ "$(<site/key)" = rotated ]
+	rm site/key
+	site "$script"
+	[ ! -e site/key ]
 }
 
-@test "files that are written again with the same contents and times cause no warning" {
-	mkdir ../source
-	echo app >../source/app
-	touch ../source/empty
-	tar -cf ../source.tar -C ../source .
-	for script in 'cp -p ../source/* dist' 'tar -xf ../source.tar -C dist' \
-	    'echo app >dist/app; touch -d @1 dist/app' 'rm -r dist; cp -al ../source dist'; do
-		clean
-		mkdir dist
+@test "a hit deletes the files that the run deleted, also where a type changes" {
+	local script='rm -rf site; mkdir -p site/was-file; cp ../v site/was-directory'
+	old_site() {
+		rm -rf site && mkdir -p site/{was-directory,gone}
+		touch site/{was-file,gone/f}
+	}
+	echo 1 >../v
+	old_site
+	site "$script"
+	describe site >../expected
+	old_site
+	site "$script"
+	describe site | diff ../expected -
+	built 1
+}
+
+@test "a missing file is restored if the run overwrote it, but not if it built on the old file" {
+	local script
+	echo 1 >../v
+	mkdir site && echo old >site/page
+	site "$copy"
+	rm -r site
+	site "$copy"
+	built 1
+	for script in 'echo line >>site/page' 'sed -i s/old/new/ site/page || :' \
+	    'cat site/page >site/copy || :'; do
+		rm -rf site && mkdir site && echo old >site/page
+		site "$script"
+		rm site/*
 		sh -c "$script"
-		CI=true run -0 dcache run 1h --key "$script" --output dist \
-		    -- sh -c "$script; chmod -R a+r dist"
-		[ -z "$output" ]
-		dcache run 1h --key "$script" --output dist -- false
+		describe site >../expected
+		rm -f site/*
+		site "$script"
+		describe site | diff ../expected -
 	done
 }
 
-@test "the warning about old files in an output advises removing the compiler's incremental state" {
-	mkdir dist
-	touch dist/old
-	run -0 dcache run 1h --output dist -- touch dist/new
-	[[ $output == *"without the outputs and the compiler's incremental state"* ]]
+@test "a result with the checkout's path serves only that path, and two checkouts keep theirs" {
+	local script dir
+	echo 1 >../v
+	mkdir ../other ../elsewhere
+	ln -s elsewhere ../link
+	for script in 'head -c 131070 /dev/zero >site/f; pwd >>site/f' 'ln -s "$PWD/x" site/f'; do
+		: >../ran
+		for dir in work other link work other link; do
+			cd "../$dir"
+			rm -rf site
+			site "mkdir site; $script"
+			{ readlink site/f || cat site/f; } | grep -aF "$PWD"
+		done
+		built 3
+	done
+	for dir in work other; do (cd "../$dir" && rm -r site && site "pwd; $copy"); done
+	built 4
+}
+
+@test "a checkout with a kept file does not evict the result of the clean checkouts" {
+	echo 1 >../v
+	mkdir -p ../kept/site
+	echo photo >../kept/site/photo
+	for _ in 1 2 3; do
+		(cd ../kept && site "$copy")
+		rm -rf site && site "$copy"
+	done
+	built 3
+}
+
+@test "an output that is a link is stored with its files, or not at all" {
+	local version script='rm -rf .gen site; mkdir .gen; cp ../v .gen/f; ln -s .gen site'
+	for version in 1 2 1; do
+		echo $version >../v
+		run -0 site "$script"
+		[[ $output == *"not cached: the --output 'site' is a link"* ]]
+		[ "$(<site/f)" = $version ]
+	done
+	for _ in miss hit; do
+		rm -r site .gen
+		dcache run 1h --output site --output .gen -- sh -c "echo >>../ran; $script"
+	done
+	built 4
+	[ "$(<site/f)" = 1 ]
+}
+
+@test "files with any name are stored beside a kept file" {
+	local script="touch 'site/a"$'\n'"b' 'site/c\\n' 'site/*' site/-T"
+	echo 1 >../v
+	for _ in miss hit; do
+		rm -rf site && mkdir site && : >site/kept
+		site "$script"
+		[ "$(find site -type f -printf x)" = xxxxx ]
+	done
+	built 1
 }

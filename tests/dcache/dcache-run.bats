@@ -97,25 +97,26 @@ teardown() {
 }
 
 # bats test_tags=quick
-@test "if the command fails, dcache returns the expired result if the cache has one" {
+@test "if the command fails, dcache returns the expired result only with --stale" {
 	echo 1.1 >rate
 	dcache run 0 --key rate -- cat rate
 	rm rate
-	run --separate-stderr -0 dcache run 0 --key rate -- sh -c 'echo no; echo why >&2; exit 7'
+	run --separate-stderr -0 dcache run 0 --stale 1h --key rate -- \
+	    sh -c 'echo no; echo why >&2; exit 7'
 	[ "$output" = 1.1 ]
 	local prefix='dcache: using a stale result, '
 	[[ $stderr =~ ^"$prefix"[0-9]+" s old: 'sh' has failed with exit status 7: why"$ ]]
-	run --separate-stderr -0 dcache run 0 --key rate -- nosuch
+	run --separate-stderr -0 dcache run 0 --stale 1h --key rate -- nosuch
 	[ "$output" = 1.1 ]
 	[[ $stderr == *" old: run 'nosuch': No such file or directory" ]]
-	run --separate-stderr -7 dcache run 0 --stale 0 --key rate -- sh -c 'echo no; exit 7'
+	run --separate-stderr -7 dcache run 0 --key rate -- sh -c 'echo no; exit 7'
 	[ "$output" = no ]
 	# The failures have not changed the cached result.
 	run --separate-stderr -0 dcache run 1h --key rate -- false
 	[ "$output" = 1.1 ]
 	[ -z "$stderr" ]
 	dcache forget --key rate
-	run -7 dcache run 0 --key rate -- sh -c 'exit 7'
+	run -7 dcache run 0 --stale 1h --key rate -- sh -c 'exit 7'
 }
 
 # bats test_tags=quick
@@ -135,14 +136,15 @@ teardown() {
 	dcache run 0 --key k -- sh -c 'echo hello; read -r x <back; echo "$x"' |
 	    { read -r x; echo "$x, too" >back; cat; } >got
 	[ "$(<got)" = "hello, too" ]
-	run -0 dcache run 0 --key k -- sh -c 'echo half; exit 1'
+	run -0 dcache run 0 --stale 1h --key k -- sh -c 'echo half; exit 1'
 	[ "${lines[0]}" = hello ]
 	[ "${lines[1]}" = "hello, too" ]
 }
 
 @test "output that was already passed on is not followed by a stale result" {
 	dcache run 0 --key k -- echo old
-	run -9 bash -c 'dcache run 0 --key k -- sh -c "head -c 70000000 /dev/zero; exit 9" | wc -c
+	run -9 bash -c 'dcache run 0 --stale 1h --key k -- \
+	    sh -c "head -c 70000000 /dev/zero; exit 9" | wc -c
 	    exit "${PIPESTATUS[0]}"'
 	[ "$output" = 70000000 ]
 }
@@ -264,8 +266,6 @@ teardown() {
 	wait_for 60 prints 'old dcache: using a stale result.*exit status 1: cat: .*'
 	echo new >f
 	wait_for 60 prints new
-	rm get.sh
-	wait_for 60 prints 'new dcache: using a stale result.*'
 }
 
 @test "forget invalidates results by tag or command, including a result still being computed" {
@@ -344,11 +344,10 @@ teardown() {
 	[[ $output != *different* ]]
 	a=2 run -1 dcache why --env a -- sh count
 	[ "$(grep -c 'was different' <<<"$output")" -eq 1 ]
-	[[ $output == *"variable a  (set)"*"was different" ]]
+	[[ $output == *"variable a "*"(set)"*"was different" ]]
 	run -1 dcache why -- sh count
-	[[ $output == *"another part"*"was removed" ]]
-	a=1 run -1 bash -c 'ulimit -t 3; dcache why --env a --env a -- sh count'
-	[[ $output != *"another part"* ]]
+	[[ $output == *"variable a "*"was removed" ]]
+	a=1 dcache why --env a --env a -- sh count
 	a=2 dcache why --env a --json -- sh count >json || :
 	jq -e '.answer == "none" and (.parts[] | select(.name == "variable a") | .differs)' json
 }
@@ -359,7 +358,7 @@ teardown() {
 	[[ $output == "dcache: 'sh' was not started: the deadline has passed; "*DEADLINE* ]]
 	dcache run 1h -- sh count
 	[ "$(DEADLINE=$past dcache run 1h -- sh count)" = 1 ]
-	DEADLINE=$past run -0 --separate-stderr dcache run 0 -- sh count
+	DEADLINE=$past run -0 --separate-stderr dcache run 0 --stale 1h -- sh count
 	[ "$output" = 1 ]
 	[[ $stderr == \
 	    "dcache: using a stale result, "*": 'sh' was not started: the deadline"*DEADLINE* ]]

@@ -112,13 +112,13 @@ release() {
 	[ "$(<made)" = live ]
 }
 
-@test "dcache reports an uncached skip in CI, but not under cron" {
+@test "a skip causes no warning of dcache, which cron would mail" {
 	hold dlock job
 	run -0 env -i PATH="$PATH" DCACHE_STORE="$DCACHE_STORE" DLOCK_STORE="$DLOCK_STORE" \
 	    dcache run 1h -- dlock -n -E 0 job true </dev/null
 	[ -z "$output" ]
 	CI=true run -0 dcache run 1h -- dlock -n -E 0 job true </dev/null
-	[[ $output == *'dcache: the result is not cached: a guard or dlock has skipped'* ]]
+	[[ $output != *dcache:* ]]
 	release
 }
 

@@ -120,7 +120,7 @@ late() {
 	# socat leaks further sockets to its command, and may close their peers during the run.
 	echo 'for fd in {3..30}; do exec {fd}>&-; done' | tee idler >reader
 	echo 'dcache run 1h -- sh -c "touch started; head -n 1" >out; touch ended' >>reader
-	echo 'touch started; dcache run 1h -- sh count; touch ended' >>idler
+	echo 'touch started; dcache run 1h --ignore-env SOCAT_* -- sh count; touch ended' >>idler
 	for word in one two; do
 		late $word | socat -u - EXEC:'bash reader'
 		[ "$(<out)" = $word ]
@@ -144,8 +144,8 @@ late() {
 }
 
 @test "a stale result does not replace a failure if the command read input outside the cache key" {
-	dcache run 0 -- sh -c 'if read x; then echo "$x"; exit 3; fi' </dev/null
-	run -3 dcache run 0 -- sh -c 'if read x; then echo "$x"; exit 3; fi' <<<bad
+	dcache run 0 -- sh -c 'if read x; then echo "$x"; exit 3; fi' <&-
+	run -3 dcache run 0 --stale 1h -- sh -c 'if read x; then echo "$x"; exit 3; fi' <<<bad
 	[ "$output" = bad ]
 }
 

@@ -176,7 +176,7 @@ teardown() { dcache_teardown; }
 	[[ $stderr == "dcache: the result is not cached: "*": No space left on device" ]]
 	set_disk_faults cache
 	[ "$(with_faulty_disk cache dcache run 1h -- sh count)" = 2 ]
-	[ "$(dcache run 1h -- sh count)" = 2 ]
+	[ "$(with_faulty_disk cache dcache run 1h -- sh count)" = 2 ]
 }
 
 @test "on a full disk, all waiters run the command concurrently" {

@@ -249,7 +249,7 @@ recording_command() {
 	scenario() {
 		rm -f got
 		run deadline "${outer[@]}" "$(limit_in_seconds)" -- \
-		    dcache run 0 --key k -- bash record
+		    dcache run 0 --stale 1h --key k -- bash record
 	}
 	outer=(-S sigusr1)
 	with_enough_time 600 scenario test -s got
@@ -305,7 +305,7 @@ recording_command() {
 
 @test "a breaker counts a hang as a failure even if dcache replaces it with a stale result" {
 	export BREAKER_STORE=$PWD/breakers DCACHE_STORE=$PWD/cache
-	cached=(dcache run 0 -- breaker -N a --in-a-row 1 --open 1h -- sh job)
+	cached=(dcache run 0 --stale 1h -- breaker -N a --in-a-row 1 --open 1h -- sh job)
 	echo 'echo old' >job
 	"${cached[@]}"
 	echo ': >ran; exec sleep 1000' >job

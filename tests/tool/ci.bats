@@ -328,14 +328,6 @@ runner_start() {
 	[ -z "$output" ]
 }
 
-@test "in CI, dcache run warns if a --file directory contains .git" {
-	mkdir -p checkout/.git
-	run -0 env CI=true dcache run 1h --file checkout -- true
-	[[ $output == *'checkout/.git'* ]]
-	run -0 dcache run 1h --file checkout -- true
-	[ -z "$output" ]
-}
-
 @test "without pidfd, wrappers exit with status 71, but monitoring wrappers still run the command" {
 	needs strace
 	[ -z "${SHOAL_SAN-}" ] || skip 'by design: the leak checker cannot run under strace'

@@ -377,9 +377,9 @@ static void make_tag_file_name(const struct cache *c, const char *tag, char ret[
 static int write_tag(struct dir_cache *d, const char *name, uint64_t number, struct err *e)
 {
 	char text[TEXT_U64_LEN];
+	const size_t len = text_put_u64(text, number);
 
-	return file_replace(&io_os, d->dir, name, text, text_put_u64(text, number), DIR_FILE_MODE,
-	                    e);
+	return file_replace(&io_os, d->dir, name, text, len, DIR_FILE_MODE, e);
 }
 
 /*

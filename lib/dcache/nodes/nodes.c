@@ -182,19 +182,6 @@ static void close_nodes_cache(struct cache *cache)
 	free(n);
 }
 
-/*
- * Abandons the parent's connections after a fork.  The lease survives, because it is on the servers
- * and we have its CAS tokens.
- */
-static void nodes_after_fork(struct cache *cache)
-{
-	struct cache_nodes *n = (struct cache_nodes *)cache;
-
-	cache->limit_ns = 0; /* No caller waits for this process. */
-	links_reset_after_fork(n->links);
-	health_open(n, n->host_dir); /* This forgets the parent's descriptors. */
-}
-
 static int configure_nodes(struct cache_nodes *n, const struct cache_options *options,
                            struct err *e)
 {
@@ -401,14 +388,14 @@ static int nodes_locate_key(struct cache *cache, struct span key, struct buf *re
 	return buf_ok(ret, e);
 }
 
-#define CALLS                                                                                      \
-	.make = open_nodes_cache, .close = close_nodes_cache, .after_fork = nodes_after_fork,      \
-	.read = nodes_read_result, .acquire = nodes_acquire_lease, .renew = nodes_renew_lease,     \
-	.wait = nodes_wait_for_lease, .write = nodes_write_result, .release = nodes_release_lease, \
-	.remove = nodes_remove_result, .tags = nodes_get_tag_numbers,                              \
-	.invalidate_tag = nodes_invalidate_tag, .values = nodes_execute_ops,                       \
-	.stat = nodes_list_servers, .nodes = nodes_list_servers, .locate = nodes_locate_key,       \
-	.features = CACHE_NEEDS_RESULTS | CACHE_NEEDS_VALUES | CACHE_NEEDS_INCR |                  \
+#define CALLS                                                                                     \
+	.make = open_nodes_cache, .close = close_nodes_cache, .read = nodes_read_result,          \
+	.acquire = nodes_acquire_lease, .renew = nodes_renew_lease, .wait = nodes_wait_for_lease, \
+	.write = nodes_write_result, .release = nodes_release_lease,                              \
+	.remove = nodes_remove_result, .tags = nodes_get_tag_numbers,                             \
+	.invalidate_tag = nodes_invalidate_tag, .values = nodes_execute_ops,                      \
+	.stat = nodes_list_servers, .nodes = nodes_list_servers, .locate = nodes_locate_key,      \
+	.features = CACHE_NEEDS_RESULTS | CACHE_NEEDS_VALUES | CACHE_NEEDS_INCR |                 \
 	            CACHE_NEEDS_TAGS | CACHE_NEEDS_NODES
 
 const struct cache_store cache_memcached_store = {

@@ -39,18 +39,26 @@ static int fail_s3_cache(struct err *e)
 	return -1;
 }
 
+static int call_for_object(struct s3_cache *b, struct s3_request r, struct s3_reply *ret,
+                           struct err *e)
+{
+	int n;
+
+	r.may_be_anonymous = strcmp(r.method, "GET") == 0;
+	r.deadline_ns = b->cache.limit_ns != 0 ? b->cache.limit_ns : WAIT_FOREVER;
+	r.silence_ns = r.file.size > 0 ? UPLOAD_SILENCE_NS : SILENCE_NS;
+	n = s3_call(b->s3, &r, ret, e);
+	return n < 0 ? fail_s3_cache(e) : n;
+}
+
 static int call_for_result(struct s3_cache *b, const char *id, struct s3_request r, struct err *e)
 {
 	char name[CACHE_ID_LEN + sizeof(SUFFIX)];
 	struct s3_reply reply;
-	int n;
 
 	snprintf(name, sizeof(name), "%.*s" SUFFIX, CACHE_ID_LEN, id);
 	r.name = name;
-	r.deadline_ns = b->cache.limit_ns != 0 ? b->cache.limit_ns : WAIT_FOREVER;
-	r.silence_ns = r.file.size > 0 ? UPLOAD_SILENCE_NS : SILENCE_NS;
-	n = s3_call(b->s3, &r, &reply, e);
-	return n < 0 ? fail_s3_cache(e) : n;
+	return call_for_object(b, r, &reply, e);
 }
 
 struct result_download {
@@ -116,16 +124,44 @@ static void s3_release_lease(struct cache *c)
 	(void)c;
 }
 
+/* Returns when the command of a result started, or 0 if the blob is not a result. */
+static int64_t find_start_time(const struct buf *blob)
+{
+	struct cached_result a;
+	struct err ignored;
+
+	return result_decode(buf_span(blob), &a, &ignored) == 0 ? a.made_ns - a.took_ns : 0;
+}
+
+/*
+ * A slow run must not replace the result of a run that began later.  Many servers lack conditional
+ * writes, so this is checked with a read.  A result from the future has a wrong time.
+ */
+static bool has_newer_result(struct s3_cache *b, const struct buf *own)
+{
+	struct buf blob = {0};
+	struct err ignored;
+	int64_t age_ns, start_ns = 0;
+
+	if (s3_read_result(&b->cache, b->computed, &blob, &age_ns, NULL, 0, &ignored) > 0)
+		start_ns = find_start_time(&blob);
+	buf_done(&blob);
+	return start_ns > 0 && start_ns < clock_wall_ns() && start_ns > find_start_time(own);
+}
+
 static int s3_write_result(struct cache *c, struct buf *result, const struct cache_archive *archive,
                            int64_t keep_ns, int64_t deadline_ns, struct err *e)
 {
 	struct s3_cache *b = (struct s3_cache *)c;
 	const struct s3_request r = {
 	    .method = "PUT", .body = buf_span(result), .file = {archive->fd, archive->size}};
-	const int n = call_for_result(b, b->computed, r, e);
+	int n;
 
 	(void)keep_ns;
 	(void)deadline_ns;
+	if (has_newer_result(b, result))
+		return err_set(e, CACHE_LOST, "a later run has already stored its result");
+	n = call_for_result(b, b->computed, r, e);
 	return n == 0  ? err_set(e, CACHE_UNAVAILABLE, "the server has refused the result")
 	       : n < 0 ? -1
 	               : 0;
@@ -141,6 +177,30 @@ static int s3_remove_result(struct cache *c, const char *id, int64_t deadline_ns
 
 	buf_done(&blob);
 	return n <= 0 ? n : call_for_result(b, id, (struct s3_request){.method = "DELETE"}, e);
+}
+
+/* The note "dcache:KIND:ID" is the object ID.KIND. */
+static int s3_execute_ops(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns,
+                          struct err *e)
+{
+	(void)deadline_ns;
+	(void)e;
+	for (struct cache_op *op = ops; op < ops + count; op++) {
+		struct span id = op->key, kind;
+		char name[CACHE_KEY_MAX];
+		const struct s3_request r = {.method = op->verb == CACHE_GET ? "GET" : "PUT",
+		                             .name = name,
+		                             .body = op->value};
+		struct s3_reply reply;
+
+		(void)span_take_prefix(&id, CACHE_OWN_KEY);
+		kind = span_cut(&id, ':');
+		snprintf(name, sizeof(name), "%.*s.%.*s", (int)id.len, id.p, (int)kind.len, kind.p);
+		op->result = call_for_object((struct s3_cache *)c, r, &reply, &op->err);
+		if (op->result > 0 && op->verb == CACHE_GET)
+			buf_add(&op->value_got, reply.body.p, reply.body.len);
+	}
+	return 0;
 }
 
 static int add_listed_object(void *list, const struct s3_object *o, struct err *e)
@@ -221,5 +281,6 @@ const struct cache_store cache_s3_store = {
     .release = s3_release_lease,
     .remove = s3_remove_result,
     .results = s3_list_results,
+    .values = s3_execute_ops,
     .nodes = s3_describe_server,
 };

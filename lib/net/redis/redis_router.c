@@ -517,19 +517,10 @@ static void end_routed_request(struct links *all, size_t i)
 	redis_free_replies(all, i);
 }
 
-static void reset_router_after_fork(struct links *all)
-{
-	struct redis_router *r = router_of(all);
-
-	links_reset_after_fork(&r->nodes.links.all);
-	links_reset_after_fork(&r->seed_links.links.all);
-}
-
 static const struct links_kind routed_kind = {
     .free_replies = end_routed_request,
     .reset = redis_free_replies,
     .poll = poll_router,
-    .after_fork = reset_router_after_fork,
 };
 
 int redis_router_open(struct redis_links *l, struct err *e)

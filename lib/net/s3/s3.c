@@ -76,6 +76,8 @@ static int send_signed(struct s3 *s, struct httpc_request *h, const struct s3_re
 	enum httpc_outcome outcome;
 	int n = -1;
 
+	if (!s3_has_credentials(s))
+		return httpc_call(s->server.http, h, ret, &outcome, e);
 	s3_format_time(time, s3_now_ns(s));
 	if (h->file.size == 0)
 		s3_hash_body(hash, h->body);
@@ -276,6 +278,7 @@ static bool await_retry(const struct body_relay *relay, uint32_t attempt, int64_
 int s3_query(struct s3 *s, const struct s3_request *r, struct span query, struct s3_reply *ret,
              struct err *e)
 {
+	const bool is_anonymous = r->may_be_anonymous && !s3_has_credentials(s);
 	struct body_relay relay = {.r = r};
 	struct httpc_request h = {.method = r->method,
 	                          .body = r->body,
@@ -290,7 +293,7 @@ int s3_query(struct s3 *s, const struct s3_request *r, struct span query, struct
 	uint32_t attempt = 0;
 	int n = -1;
 
-	if (s3_prepare_keys(s, &h.deadline_ns, e) < 0)
+	if (!is_anonymous && s3_prepare_keys(s, &h.deadline_ns, e) < 0)
 		return -1;
 	put_object_target(&target, s, r->name, query);
 	h.target = buf_span(&target);
@@ -300,6 +303,9 @@ int s3_query(struct s3 *s, const struct s3_request *r, struct span query, struct
 		while (n < 0 && await_retry(&relay, ++attempt, h.deadline_ns, e));
 	buf_done(&target);
 	s->has_been_accepted |= n >= 0;
+	/* The bucket is private, so the error that matters is the lack of credentials. */
+	if (n < 0 && e->code == EPERM && is_anonymous)
+		return s3_prepare_keys(s, &h.deadline_ns, e);
 	if (n < 0 && e->code == EPERM) /* The keys may have been replaced before their expiry. */
 		s->refresh.due_ns = 0;
 	return n < 0 ? err_wrap(e, "%s s3://%s/%.*s", r->method, s->bucket, (int)s->prefix.len,

@@ -51,6 +51,8 @@ struct s3_request {
 	/* Write only if the object has this ETag, or with "" if it is missing.  NULL: always. */
 	const char *if_version;
 	bool has_bare_etag; /* Send if_version without its quotes. */
+	/* If no credentials are configured, send the request unsigned, as for a public bucket. */
+	bool may_be_anonymous;
 	/* The first request extends its deadline by the time that it takes to get credentials. */
 	int64_t deadline_ns;
 	int64_t silence_ns; /* Also fail if the server is silent for this long, unless it is 0. */

@@ -42,6 +42,11 @@ bool s3_has_fixed_keys(const struct s3 *s)
 	return s->env.command == NULL && s->env.key_id != NULL;
 }
 
+bool s3_has_credentials(const struct s3 *s)
+{
+	return s->env.command != NULL || s->env.key_id != NULL || s->env.token_file != NULL;
+}
+
 static int read_keys_from_variables(struct s3 *s, struct err *e)
 {
 	const struct aws_env *v = &s->env;
@@ -302,7 +307,7 @@ int s3_prepare_keys(struct s3 *s, int64_t *deadline_ns, struct err *e)
 
 	if (s3_has_fixed_keys(s))
 		return is_first ? read_keys_from_variables(s, e) : 0;
-	if (s->env.token_file == NULL && s->env.command == NULL)
+	if (!s3_has_credentials(s))
 		return err_set(
 		    e, ENOKEY,
 		    "there are no credentials for S3: set AWS_ACCESS_KEY_ID and "

@@ -57,6 +57,8 @@ bool s3_set_region(struct s3 *s, struct span name);
 
 /* Returns true if the keys come from variables. */
 bool s3_has_fixed_keys(const struct s3 *s);
+/* Returns true if any source of keys is configured. */
+bool s3_has_credentials(const struct s3 *s);
 /* Makes s->keys usable, and starts a refresh if that is due.  May extend *deadline_ns. */
 int s3_prepare_keys(struct s3 *s, int64_t *deadline_ns, struct err *e);
 void s3_stop_refresh(struct s3 *s);

@@ -49,19 +49,3 @@ bool mountinfo_is_below(struct span *path, struct span dir)
 	span_take(path, dir.len);
 	return true;
 }
-
-bool mountinfo_find_below(struct span mountinfo, struct span dir, struct buf *ret)
-{
-	struct span line;
-
-	while (span_next_line(&mountinfo, &line)) {
-		struct span path;
-
-		buf_clear(ret);
-		mountinfo_add_mount_point(ret, line);
-		path = buf_span(ret);
-		if (mountinfo_is_below(&path, dir))
-			return true;
-	}
-	return false;
-}

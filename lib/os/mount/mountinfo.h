@@ -16,7 +16,5 @@ void mountinfo_add_mount_point(struct buf *b, struct span line);
 
 /* Returns true if *path is at or below `dir`, and then makes *path relative to `dir`. */
 bool mountinfo_is_below(struct span *path, struct span dir);
-/* Returns true if a mount point is at or below the absolute path, and puts it into the buffer. */
-bool mountinfo_find_below(struct span mountinfo, struct span dir, struct buf *ret);
 
 #endif

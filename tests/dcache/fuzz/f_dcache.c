@@ -20,6 +20,7 @@ static void use_answer(struct span blob)
 		return;
 	CHECK(result_decode_header(blob, &head, &e) == 0);
 	CHECK(a.out.len + a.err.len <= RESULT_OUTPUT_MAX && a.tag_count <= CACHE_TAGS_MAX);
+	CHECK(a.alias_of.len == 0 || result_is_id(a.alias_of));
 	CHECK(result_verify_signer(blob) == NULL || blob.len > RESULT_HEADER_LEN + 96);
 	CHECK(result_encode(&again, &a, NULL, &e) == 0);
 	result_set_version(again.data, head.version, head.writer);

@@ -1,5 +1,5 @@
 # Tests that a cache hit for the README's build command gives the same status and files as a fresh
-# build, after random changes in two checkouts.
+# build, after random changes in two checkouts.  KINDS selects the kinds of changes.
 
 load ../lib/dcache
 
@@ -17,6 +17,7 @@ setup() {
 	kinds=(setting0 setting1 edit add rename delete chmod commit revert revert)
 	RANDOM=${SEED:-1}
 	echo "SEED=${SEED:-1}"
+	export TARGET=0
 	mkdir one && cd one || exit
 }
 teardown() { dcache_teardown; }
@@ -86,8 +87,27 @@ create_linked_project() {
 	git init -q
 	git submodule -q add "${PWD%/*}/library" app/lib
 	build='sh -e app/build' options=${options/--git ./--git app}
+	options+=' --ignore-env DOWN,BEFORE,AFTER'
 	pages=app/pages settings=(shared/conf0 shared/assets/style)
 	kinds+=(pin relink stash expire)
+}
+
+# Creates a project whose build reads a variable and an ignored file, keeps other files in its
+# output, and is a program outside the checkout.
+create_site_project() {
+	mkdir pages ../bin
+	cat >../bin/generate <<-'END'
+	#!/bin/sh -e
+	mkdir -p dist
+	grep '' pages/* settings .env* >dist/text || :
+	echo "value0 $TARGET" >dist/stamp
+	END
+	chmod +x ../bin/generate
+	PATH=${PWD%/*}/bin:$PATH
+	echo value0 >settings
+	printf '%s\n' dist '.env*' >.gitignore
+	build=generate pages=pages settings=(settings ../bin/generate) keeps_ignored=1
+	kinds=(variable setting1 ignored foreign foreign setting0 edit add commit revert clean)
 }
 
 # apply_change KIND: makes a change of this kind in the checkout, with random files and values.
@@ -104,6 +124,10 @@ apply_change() {
 	chmod) chmod +x "$file" ;;
 	commit) git add -A && git commit -q --allow-empty -m change ;;
 	revert) git reset -q --hard start && git clean -qfd ;;
+	variable) TARGET=$(((TARGET + 1) % 3)) ;;
+	ignored) echo $((RANDOM % 9)) >>".env.$((RANDOM % 2))" ;;
+	foreign) mkdir -p dist && echo $((RANDOM % 3)) >>"dist/photo$((RANDOM % 2))" ;;
+	clean) git clean -qfdX ;;
 	pin)
 		# As after `git pull`, the submodule is not checked out at its new commit.
 		new=$(git -C ../library rev-parse "v$((($(<app/lib/version) + 1) % 3))")
@@ -113,7 +137,7 @@ apply_change() {
 	stash)
 		apply_change commit
 		apply_change edit
-		CI=true BEFORE='git stash -q' AFTER='git stash pop -q' run_cached_build 30d
+		BEFORE='git stash -q' AFTER='git stash pop -q' run_cached_build 30d
 		;;
 	expire)
 		build_and_compare
@@ -135,13 +159,13 @@ describe_product() {
 run_cached_build() { bash -c "dcache run --status-fd 7 $1 $options -- $build" 7>../status >../log; }
 
 # build_and_compare [TTL]: runs the README's dcache command.  If its result came from the cache, it
-# also builds a copy of the sources without the cache, and compares the results.
+# also builds a copy of the checkout without the cache, and compares the results.
 build_and_compare() {
-	((RANDOM % 2)) || git clean -qfdX
+	[ -n "${keeps_ignored-}" ] || ((RANDOM % 2)) || git clean -qfdX
+	rm -rf ../fresh && cp -a . ../fresh
 	run_cached_build "${1:-30d}" || [ -n "${DOWN-}" ]
 	grep -q '"outcome":"cache"' ../status || return 0
-	rm -rf ../fresh && cp -a . ../fresh
-	(cd ../fresh && git clean -qfdX && bash -c "$build" >../fresh.log)
+	(cd ../fresh && bash -c "$build" >../fresh.log)
 	diff <(cd ../fresh && describe_product ../fresh.log) <(describe_product ../log)
 }
 
@@ -150,6 +174,7 @@ build_and_compare() {
 check_random_changes() {
 	local checkouts=(one 'two b') step
 	for step in a b c; do echo "$step" >"$pages/$step"; done
+	[ -z "${KINDS-}" ] || read -ra kinds <<<"$KINDS"
 	git init -q
 	apply_change commit
 	git tag start
@@ -163,6 +188,7 @@ check_random_changes() {
 	done
 	# A cache that never hits would pass all comparisons.
 	apply_change add
+	apply_change clean
 	build_and_compare
 	apply_change commit
 	git clone -q --recurse-submodules . ../three && cd ../three || return
@@ -173,6 +199,11 @@ check_random_changes() {
 @test "a hit equals a fresh build of an npm workspace with a patch" {
 	create_npm_project
 	check_random_changes "$(rounds 16)"
+}
+
+@test "a hit equals a fresh build with variables, ignored files, an edited program and kept files" {
+	create_site_project
+	check_random_changes "$((11 + $(rounds 100)))"
 }
 
 @test "a hit equals a fresh build of a make project" {

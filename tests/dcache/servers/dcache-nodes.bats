@@ -208,26 +208,24 @@ comes_slowly() {
 }
 gives_large() { dcache get large | cmp - <(head -c 5000000 /dev/zero); }
 
-@test "output and exit do not wait for a server that receives the result slowly" {
+@test "a result is stored before dcache exits, also on a server that receives it slowly" {
 	local direct="redis://localhost?socket=$PWD/node0.sock"
 	start_nodes redis 1
 	export DCACHE_STORE=$nodes_store
 	link slow=2000000 node0 up
-	dcache run 1h --key k -- head -c 40000000 /dev/zero | wc -c >size
-	[ "$(<size)" -eq 40000000 ]
-	exits_with 1 dcache why -s "$direct" --key k
-	link pass node0
-	wait_for 60 dcache why -s "$direct" --key k
+	dcache run 1h --key k -- head -c 4000000 /dev/zero | wc -c >size
+	[ "$(<size)" -eq 4000000 ]
+	dcache why -s "$direct" --key k
 }
 
-@test "the parts of a cache key are not stored on the servers" {
+@test "the values in a cache key are not stored on the servers" {
 	use redis 1
-	secret=1234 dcache run 1h --env secret -- echo 1
-	redis-cli -s node0.sock keys '*why*' >names
-	run ! grep -q why names
-	secret=1235 run -1 dcache why --env secret -- echo 1
-	[[ $output == *"variable secret  (set)"*"was different"* ]]
-	[[ $output != *123* ]]
+	secret=hunter2 dcache run 1h -- echo 1
+	redis-cli -s node0.sock get "$(redis-cli -s node0.sock keys '*:run:*')" >note
+	grep -aq 'variable secret' note
+	run ! grep -aq hunter2 note
+	secret=hunter3 run -1 dcache why -- echo 1
+	[[ $output == *"variable secret "*"was different"* && $output != *hunter* ]]
 }
 
 # ---- One run for concurrent callers.
@@ -449,7 +447,7 @@ all_up() { [ "$(dcache nodes --json | grep -c '"state":"up"')" -eq 2 ]; }
 @test "the old result is deleted if the server refuses the new result" {
 	use redis 1
 	dcache run 1h --key k -- echo old
-	run -0 --separate-stderr dcache run 0 --key k -- \
+	run -0 --separate-stderr dcache run 0 --stale 1h --key k -- \
 	    redis-cli -s node0.sock config set maxmemory 1
 	[ "$output" = OK ]
 	[[ $stderr == *"not cached"* ]]

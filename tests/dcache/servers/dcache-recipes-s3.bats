@@ -10,6 +10,7 @@ setup() {
 	export npm_config_cache=$PWD/npm-cache npm_config_offline=true npm_config_audit=false
 	export npm_config_fund=false npm_config_update_notifier=false
 	export RECORDS=$PWD
+	unset STATE_DIRECTORY
 	top=$BATS_TEST_DIRNAME/../../..
 	mkdir -p minio/my-ci origin
 	start_minio
@@ -54,7 +55,7 @@ run_job() {
 	checkout=$(mktemp -d "$PWD/job.XXXXXX")
 	git clone -q origin "$checkout"
 	[ ! -e .env ] || cp .env "$checkout"
-	(cd "$checkout" && CI=true STATE_DIRECTORY=$checkout.state bash -ec "$1") >log 2>&1
+	(cd "$checkout" && CI=true HOME=$checkout.home bash -ec "$1") >log 2>&1
 	run ! grep -P '^dcache: (?!using a cached result)' log
 	[ "$(wc -l <builds)" -eq "$2" ]
 	[ "$(<"$checkout/dist/page")" = "$3" ]
@@ -88,7 +89,7 @@ check_recipe() {
 	local change
 	git init -q stamped && cd stamped
 	echo dist >.gitignore
-	echo 'git describe --tags --always; git rev-parse HEAD; pwd' >stamp
+	echo 'git describe --tags --always; pwd' >stamp
 	echo 'all: ; @echo >>../stamps; sh stamp >dist' >Makefile
 	git add -A && git commit -qm first
 	for change in : : 'git tag v1' 'git commit -q --allow-empty -m second' \

@@ -44,6 +44,9 @@ static struct cached_result make_answer(uint64_t *rand, char room[OUT])
 	if (seeded_below(rand, 2) == 0) {
 		a.archive.size = 1 + (seeded_any_size(rand) >> 1);
 		memcpy(a.archive.sum, room, sizeof(a.archive.sum));
+		a.manifest = (struct span){room, seeded_below(rand, OUT)};
+	} else if (seeded_below(rand, 2) == 0) {
+		a.alias_of = a.id;
 	}
 	return a;
 }
@@ -65,6 +68,8 @@ static void assert_same(const struct cached_result *a, const struct cached_resul
 	}
 	assert_true(span_is(a->out, b->out));
 	assert_true(span_is(a->err, b->err));
+	assert_true(span_is(a->manifest, b->manifest));
+	assert_true(span_is(a->alias_of, b->alias_of));
 	assert_int_equal(a->archive.size, b->archive.size);
 	assert_memory_equal(a->archive.sum, b->archive.sum, sizeof(a->archive.sum));
 }

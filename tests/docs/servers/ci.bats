@@ -4,6 +4,7 @@ bats_require_minimum_version 1.5.0
 
 load ../../lib/container
 load ../../lib/postgres
+load ../../lib/s3
 load ../../vigil/lib/ping
 
 # block LANGUAGE N: prints the Nth such code block of the page.
@@ -259,6 +260,43 @@ check_lock() {
 	[ "$(<"$top/locked")" = production ]
 }
 
+# Each pipeline has another runner, commit and pair of keys for the bucket.
+check_cache() {
+	local number recipe
+	needs minio npm
+	# Only the test's runners and the other recipes have these variables.
+	recipe="unset TMPDIR STATE_DIRECTORY SAGARUN_KEYS JOB_RUNNER SSH_KEY SSH_HOSTS"
+	recipe+="; . $top/keys; . ./recipe"
+	mkdir -p minio/my-ci
+	for number in 1 2 3; do
+		printf 'export %s\n' "AWS_ACCESS_KEY_ID=user$number" \
+		    "AWS_SECRET_ACCESS_KEY=password$number" AWS_ENDPOINT_URL=http://127.0.0.1:9000 \
+		    npm_config_{offline=true,audit=false,update_notifier=false} >"$top/keys"
+		[ $number -lt 3 ] || echo 'export API_URL=production' >>"$top/keys"
+		start_in_network "$top/minio.log" env MINIO_BROWSER=off MINIO_UPDATE=off \
+		    "MINIO_ROOT_USER=user$number" "MINIO_ROOT_PASSWORD=password$number" \
+		    MINIO_CI_CD=on minio server --certs-dir "$top/certs" \
+		    --address 127.0.0.1:9000 "$top/minio"
+		server=$!
+		wait_for 60 in_network curl -fs http://127.0.0.1:9000/minio/health/cluster
+		checkout $number
+		rm -r dist
+		printf '%s\n' dist node_modules >.gitignore
+		echo '{"lockfileVersion": 3, "packages": {}}' >package-lock.json
+		echo '{"scripts": {"build": "sh build"}}' >package.json
+		echo "echo >>$top/builds; mkdir dist; echo \"api \$API_URL\" >dist/page" >build
+		write_program deploy true
+		block sh 3 | sed "s|^dcache run 30d\(.*\)|dcache why\1 \|\| :; &|" >recipe
+		echo "cp dist/page $top/page-\$AWS_ACCESS_KEY_ID" >>recipe
+		edit_workflows -e '/deploy.sh/d' -e "s|make\$|$recipe|"
+		run_job "$1"
+		stop "$server"
+		[ "$(wc -l <"$top/builds")" -eq $((number < 3 ? 1 : 2)) ]
+	done
+	[ "$(cat "$top"/page-user? | paste -sd ,)" = 'api ,api ,api production' ]
+	grep -q 'variable API_URL .* was different' "$runner/log"
+}
+
 check_order() {
 	checkout 8 false
 	exits_with 1 run_job "$1"
@@ -456,6 +494,9 @@ check_schedule() {
 
 @test "GitHub: the first recipe takes a lock, and needs its secret" { check_lock github; }
 @test "GitLab: the first recipe takes a lock, and needs its secret" { check_lock gitlab; }
+
+@test "GitHub: the next pipeline gets the cached build, also with new keys" { check_cache github; }
+@test "GitLab: the next pipeline gets the cached build, also with new keys" { check_cache gitlab; }
 
 @test "GitHub: an older or failed pipeline keeps the live version in place" { check_order github; }
 @test "GitLab: an older or failed pipeline keeps the live version in place" { check_order gitlab; }

@@ -30,14 +30,15 @@ policy() {
 	    {Effect: "Allow", Action: $ARGS.positional, Resource: "arn:aws:s3:::ci-data/*"}]}' \
 	    --args "$@"
 }
+hex() { od -An -v -tx1 | tr -d ' \n'; }
 as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 
 # bats test_tags=quick
-@test "a hit costs one GET, a miss two GETs and a PUT, and a lock one GET and two PUTs" {
+@test "a hit costs one GET, a miss four GETs and two PUTs, and a lock one GET and two PUTs" {
 	start_minio
 	start_s3_proxy
 	dcache run 1h --output ran -- sh count
-	[ "$(s3_requests)" = 'GET GET PUT' ]
+	[ "$(s3_requests)" = 'GET GET GET PUT GET PUT' ]
 	dcache run 1h --output ran -- sh count
 	[ "$(s3_requests)" = GET ]
 	dlock job true
@@ -101,7 +102,8 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 
 @test "without usable credentials, dlock fails and dcache runs its command uncached" {
 	script_server 200
-	for change in AWS_ACCESS_KEY_ID= AWS_SECRET_ACCESS_KEY= $'AWS_SESSION_TOKEN=a\r\nX: y'; do
+	run -78 env AWS_ACCESS_KEY_ID= dlock job touch never
+	for change in AWS_SECRET_ACCESS_KEY= $'AWS_SESSION_TOKEN=a\r\nX: y'; do
 		run -78 env "$change" dlock job touch never
 		[[ $output == *AWS_ACCESS_KEY_ID* ]]
 		run -0 env "$change" dcache run 1h -- true
@@ -131,18 +133,64 @@ as_user() { AWS_ACCESS_KEY_ID=$1 AWS_SECRET_ACCESS_KEY=$1-secret "${@:2}"; }
 	minio_user writer "$(policy s3:GetObject s3:PutObject)"
 	cd work || exit
 	as_user writer dlock --once --fair job true
-	as_user writer dcache run 1h --output ran -- sh count
+	as_user writer dcache run 1h --key k --output ran -- sh count
 	rm ran
-	run -0 as_user reader dcache run 1h --output ran -- sh count
+	run -0 as_user reader dcache run 1h --key k --output ran -- sh count
 	[[ $output == 1 && -e ran ]]
 	run -0 --separate-stderr as_user reader dcache run 1h --output big -- \
 	    sh -c 'head -c 30M /dev/urandom >big'
 	[[ $stderr == "dcache: the result is not cached: "*"the keys lack s3:PutObject" ]]
 	[[ $stderr != *$'\n'* ]]
-	run -77 as_user writer dcache forget --output ran -- sh count
+	run -77 as_user writer dcache forget --key k --output ran
 	[[ $output == *s3:DeleteObject ]]
 	run -77 as_user reader dlock job touch never
 	[ ! -e never ]
+}
+
+@test "without keys, dcache reads a public bucket, and names the missing keys for a private one" {
+	local build=(dcache run 1h --git . --output dist -- sh -c 'cd ..; sh count >work/dist')
+	needs git
+	start_minio
+	minio_user unused "$(policy s3:GetObject)"
+	cd work && git init -q
+	"${build[@]}"
+	unset AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY
+	run -0 "${build[@]}"
+	[[ $output == *"runs without the cache: "*"set AWS_ACCESS_KEY_ID"* && $(<dist) == 2 ]]
+	MC_CONFIG_DIR=../mc mc anonymous set download here/ci-data
+	rm dist
+	run -0 "${build[@]}"
+	[[ $output == '' && $(<dist) == 1 ]]
+	echo edit >source
+	run -0 "${build[@]}"
+	[[ $output == *"not cached: "*"set AWS_ACCESS_KEY_ID"* && $(<dist) == 3 ]]
+}
+
+@test "a slow run does not replace the result of a run that began later" {
+	start_minio
+	dcache run 1h --key k -- sh -c 'DCACHE_ANSWERS= dcache run 1h --key k -- echo new; echo old'
+	[ "$(dcache run 1h --key k -- false)" = new ]
+}
+
+@test "why names what differs on another runner, and the bucket has no value or full hash" {
+	local name before=(env STATE_DIRECTORY="$PWD/first" TOKEN=hunter2 OLD=1)
+	local options=(--git . --ignore-env STATE_DIRECTORY -- true)
+	needs git
+	start_minio
+	cd work && git init -q
+	echo .env >.gitignore
+	echo hunter2 >.env
+	"${before[@]}" dcache run 1h "${options[@]}"
+	echo hunter3 >.env
+	TOKEN=hunter3 run -1 dcache why --json "${options[@]}"
+	[ "$(jq -r '.files[].name, (.parts[] | select(.differs).name)' <<<"$output" |
+	    paste -sd ,)" = '.env,git files,variable TOKEN,variable OLD' ]
+	s3_curl "cache/$(basename ../minio/ci-data/cache/*.run)" >../note
+	run ! grep -a hunter ../note
+	# Each of the two fingerprints has one byte of a hash, and a bit that says that it exists.
+	for name in .env 'variable TOKEN'; do
+		hex <../note | grep -Eq "(..00000000000080){2}..$(printf '%s\0' "$name" | hex)"
+	done
 }
 
 @test "https streams results in both directions, and needs a trusted certificate" {
@@ -317,12 +365,12 @@ sts_error() { echo "400 <Error><Code>$1</Code></Error>"; }
 	start_minio
 	keys="200 <AccessKeyId>$AWS_ACCESS_KEY_ID</AccessKeyId>"
 	keys+="<SecretAccessKey>$AWS_SECRET_ACCESS_KEY</SecretAccessKey>"
-	dcache run 1h -- sh count
+	dcache run 1h --key k -- sh count
 	for error in "$(sts_error InvalidIdentityToken)" "$(sts_error IDPCommunicationError)" \
 	    "$(sts_error Throttling)" 429 503 reset; do
 		script_sts "$error" "$keys" "$error" "$error" "$keys"
 		dlock -n job true
-		[ "$(dcache run 1h -- sh count 2>&1)" = 1 ]
+		[ "$(dcache run 1h --key k -- sh count 2>&1)" = 1 ]
 	done
 }
 

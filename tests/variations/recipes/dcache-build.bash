@@ -1,5 +1,5 @@
 # Cache the files that a build produces.
-page=docs/dcache/README.md quote='--env TOOLCHAIN --env CFLAGS --output dist --'
+page=docs/dcache/README.md quote='--git . --output dist --'
 keeps=last
 tool='dcache run 30d --file job --output "$site/dist" --'
 job='mkdir -p dist

@@ -1,5 +1,5 @@
 # Cache a build by the files of its repository.
-page=man/dcache-builds.7 quote='\-\-git . \-\-env TOOLCHAIN'
+page=man/dcache-builds.7 quote='\-\-git . \-\-output dist'
 keeps=last
 tool='dcache run 30d --git "$site/sources" --git ":!*.md" --output "$site/dist" --'
 job='mkdir -p dist
