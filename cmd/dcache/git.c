@@ -18,10 +18,9 @@
 
 /* Dependencies, caches, logs, test reports and editor files.  dcache-builds(7) has this list. */
 static const char *const never_inputs[] = {
-    "node_modules", "__pycache__", ".*cache",      ".gradle",   ".gitlab-ci-local",
-    "*.log",        "meson-logs",  "coverage.out", "coverage",  ".coverage",
-    "junit.xml",    ".idea",       ".vscode",      ".DS_Store", ".*.sw?",
-    "*~",           ".git"};
+    "node_modules", "__pycache__", ".*cache",      ".gradle",  ".turbo",    ".gitlab-ci-local",
+    "*.log",        "meson-logs",  "coverage.out", "coverage", ".coverage", "junit.xml",
+    ".idea",        ".vscode",     ".DS_Store",    ".*.sw?",   "*~",        ".git"};
 
 enum git_selection { GIT_TRACKED, GIT_NOT_IGNORED, GIT_UNTRACKED };
 
