@@ -4,14 +4,14 @@
  * An argument names a file as a whole, after an option as in --config=FILE, or with one of its
  * words as in sh -c './report.sh | gzip'.  It names a program as a whole, as after timeout(1), or
  * with the first word of a command.  A word that only happens to be such a name costs a miss at
- * most.  Nothing is expanded: the * of an SQL query must not add a whole directory.
+ * most.  Only ~/ is expanded: the * of an SQL query must not add a whole directory.
  */
 #include <fcntl.h>
 #include <limits.h>
 #include <linux/magic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/vfs.h>
-#include <unistd.h>
 
 #include "command.h"
 #include "contents.h"
@@ -80,6 +80,7 @@ struct named_files {
 	const struct source_scan *scan;
 	struct contents_walk walk;
 	struct file_table *table;
+	char directory[PATH_MAX]; /* The last directory that a word has named, or "". */
 };
 
 /* The key has the word and its role instead of the path, which may differ between hosts. */
@@ -103,6 +104,28 @@ static void add_named_file(struct named_files *s, const char *path, const char *
 	file_table_add(s->table, name, &record);
 }
 
+/* A relative path is also tried in the last directory, as for `cd DIR` and `make -C DIR`. */
+static void add_argument_path(struct named_files *s, const char *word)
+{
+	const bool is_home = word[0] == '~' && word[1] == '/' && getenv("HOME") != NULL;
+	const char *parent = is_home ? getenv("HOME") : s->directory;
+	char joined[PATH_MAX];
+	const char *paths[] = {word, joined};
+	const bool has_parent =
+	    parent[0] != '\0' && word[0] != '/' &&
+	    snprintf(joined, sizeof(joined), "%s/%s", parent, word + (is_home ? 2 : 0)) < PATH_MAX;
+	struct stat st;
+
+	for (size_t i = 0; i < (has_parent ? 2 : 1); i++) {
+		if (stat(paths[i], &st) < 0)
+			continue;
+		if (S_ISDIR(st.st_mode))
+			memcpy(s->directory, paths[i], strlen(paths[i]) + 1);
+		else
+			add_named_file(s, paths[i], paths[i], "argument", SOURCE_ARGUMENT);
+	}
+}
+
 static void add_argument_part(struct named_files *s, const char *part, size_t len, bool is_command)
 {
 	char word[PATH_MAX], path[PATH_MAX];
@@ -110,8 +133,7 @@ static void add_argument_part(struct named_files *s, const char *part, size_t le
 	if (len == 0 || len >= sizeof(word))
 		return;
 	snprintf(word, sizeof(word), "%.*s", (int)len, part);
-	if (access(word, F_OK) == 0)
-		add_named_file(s, word, word, "argument", SOURCE_ARGUMENT);
+	add_argument_path(s, word);
 	if (is_command && word[0] != '-' && strchr(word, '/') == NULL &&
 	    opts_find_program(word, path))
 		add_named_file(s, path, word, "program", SOURCE_ARGUMENT);

@@ -1,4 +1,4 @@
-/* The note has four fields, each after its length: the cause, the ids, the parts and the files. */
+/* Each field of the note follows its length: the cause, differences, ids, parts and files. */
 #include "last_run.h"
 
 #include <stdio.h>
@@ -10,6 +10,7 @@
 
 #define NOTE_KIND   "run"
 #define IDS_MAX_LEN (64 * CACHE_ID_LEN)
+#define NAMED_MAX   8 /* Differences that a note names. */
 #define FULL_BITS   64
 #define OUTLIVE_NS  (3600 * CLOCK_NS_PER_SEC) /* Time for which a note outlives its result. */
 
@@ -50,6 +51,7 @@ void last_run_load(const struct cache_run *r, int64_t timeout_ns, struct last_ru
 	const bool exists = cached_execute_own(r, &op, timeout_ns);
 	struct le_reader note = {op.value_got.data, op.value_got.len, false};
 	const struct span cause = le_read_span(&note, PATH_MAX);
+	const struct span differences = le_read_span(&note, CACHE_VALUE_MAX);
 	struct span ids = le_read_span(&note, IDS_MAX_LEN);
 
 	begin_last_run(r, ret);
@@ -60,6 +62,8 @@ void last_run_load(const struct cache_run *r, int64_t timeout_ns, struct last_ru
 			buf_add(&ret->ids, id.p, id.len);
 	}
 	buf_printf(&ret->cause, "%.*s%c", (int)cause.len, cause.p, '\0');
+	buf_printf(&ret->differences, "%.*s%c", (int)differences.len, differences.p, '\0');
+	out_check_memory(&ret->differences);
 	out_check_memory(&ret->cause);
 	manifest_decode(le_read_span(&note, CACHE_VALUE_MAX), &ret->parts);
 	manifest_decode(le_read_span(&note, CACHE_VALUE_MAX), &ret->files);
@@ -73,6 +77,7 @@ void last_run_done(struct last_run *last)
 	file_table_done(&last->files);
 	file_table_done(&last->own_parts);
 	buf_done(&last->ids);
+	buf_done(&last->differences);
 	buf_done(&last->cause);
 }
 
@@ -173,6 +178,24 @@ static void add_run_manifest(struct buf *note, const struct last_run *last,
 	buf_done(&manifest);
 }
 
+/* A miss in CI is noticed only afterwards, when its run has become the last run. */
+static void add_differences(struct buf *note, const struct cache_key *k,
+                            const struct last_run *last)
+{
+	struct file_diff diffs[] = {{.before = &last->parts, .after = &last->own_parts},
+	                            {.before = &last->files, .after = &k->sources}};
+	struct buf text = {0};
+	size_t count = 0;
+
+	for (size_t i = 0; i < 2; i++)
+		for (; count <= NAMED_MAX && last_run_next_change(last, &diffs[i]); count++)
+			buf_printf(&text, "%s%s", count > 0 ? ", " : "",
+			           count < NAMED_MAX ? diffs[i].name : "...");
+	out_check_memory(&text);
+	le_add_span(note, buf_span(&text));
+	buf_done(&text);
+}
+
 static void add_result_ids(struct buf *note, const struct cache_run *r, struct span earlier)
 {
 	const struct span own = {r->stored_id, r->stored_id[0] != '\0' ? CACHE_ID_LEN : 0};
@@ -207,6 +230,7 @@ void last_run_save(const struct cache_run *r)
 	if (cause != NULL)
 		report_repeated_cause(&k->outputs, cause, last.cause.data);
 	le_add_span(&note, span_str(cause != NULL ? cause : ""));
+	add_differences(&note, k, &last);
 	add_result_ids(&note, r, buf_span(&last.ids));
 	add_run_manifest(&note, &last, &last.own_parts, &last.own_parts);
 	add_run_manifest(&note, &last, &k->sources,

@@ -18,7 +18,8 @@ struct last_run {
 	struct file_table parts, files; /* The manifests of that run. */
 	struct file_table own_parts;    /* The parts of our own key. */
 	struct buf ids;                 /* The ids of the command's latest results, newest first. */
-	struct buf cause; /* A C string with the ignored file that caused its miss, or "". */
+	struct buf differences; /* A C string that names what differed from the run before it. */
+	struct buf cause;       /* A C string with the ignored file that caused its miss, or "". */
 };
 
 /* Returns a record with the hash of a part's value. */

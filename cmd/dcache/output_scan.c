@@ -108,8 +108,11 @@ static enum walk_step add_output_file(struct tree_walk *w, int parent, const cha
 		return WALK_SKIP;
 	}
 	record.kind = S_ISDIR(st->st_mode) ? OUTPUT_DIRECTORY : 0;
-	if (file_record_update(&record, st) && hash_output(s, parent, name, st, record.sum) < 0)
-		return WALK_STOP;
+	if (file_record_update(&record, st)) {
+		search_for_scope_texts(s->scan, name, strlen(name));
+		if (hash_output(s, parent, name, st, record.sum) < 0)
+			return WALK_STOP;
+	}
 	s->scan->has_appended |= begins_with_old_contents(s, parent, name, *st, &old);
 	file_table_add(s->files, w->path.data, &record);
 	return WALK_ENTER;

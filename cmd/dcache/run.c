@@ -254,12 +254,17 @@ static void start_background_refresh(struct cache_run *r)
 	free(keep);
 }
 
-/* The replayed output of a build would otherwise look like that of a real build. */
+/*
+ * The replayed output of a build would otherwise look like that of a real build.  If standard error
+ * gets nothing else, it stays empty, because cron would mail it.
+ */
 static void report_hit(const struct cache_run *r)
 {
 	char age[AGE_TEXT_SIZE];
 
-	if (r->cache_key.git_count == 0 || r->cached.a.out.len + r->cached.a.err.len == 0)
+	if (r->cache_key.git_count == 0 ||
+	    (r->cached.a.err.len == 0 &&
+	     (r->cached.a.out.len == 0 || !relay_is_same_target(STDOUT_FILENO, STDERR_FILENO))))
 		return;
 	format_cache_age(age, r->cached.age_ns);
 	tool_warn("using a cached result, %s old", age);

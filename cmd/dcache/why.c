@@ -90,6 +90,7 @@ static void print_why_json(const struct cache_run *r, const struct result_state 
 	              *s->name == 'n' ? (struct span){k->id, CACHE_ID_LEN} : r->cached.a.id);
 	if (*s->name == 'n' && r->output_mismatch.code != 0)
 		json_add_str(&line, "output", r->output_mismatch.msg);
+	json_add_str(&line, "last_miss", last->differences.data);
 	add_changed_sources_json(&line, k, last);
 	json_out_key(&line, "parts");
 	buf_add_char(&line, '[');
@@ -158,6 +159,8 @@ static void print_why_text(const struct cache_run *r, const struct result_state 
 		add_why_row(
 		    &t, "last result", "missing",
 		    "it is gone, was not stored, or serves only its own checkout or commit");
+	if (last->differences.data[0] != '\0' && !has_key_changed(k, last))
+		add_why_row(&t, "last run", "missed for", last->differences.data);
 	table_print(&t);
 }
 

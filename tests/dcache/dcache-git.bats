@@ -292,12 +292,27 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 @test "--git: a hit that repeats the output of a build says so" {
 	EXTRA='echo 12 passed' run -0 build
 	[ "$output" = '12 passed' ]
-	run -0 --separate-stderr build
-	[ "$output" = '12 passed' ]
-	# shellcheck disable=SC2154 # run sets it.
-	[[ $stderr == "dcache: using a cached result, "*" old" ]]
+	run -0 build
+	[[ $output == "dcache: using a cached result, "*$' old\n12 passed' ]]
+	[ "$(build 2>&1 >/dev/null)" = '' ]
 	for _ in miss hit; do run -0 dcache run 1h --file src -- echo plain; done
 	[ "$output" = plain ]
+}
+
+@test "--git: the number of a CI run counts only if a source mentions its variable" {
+	mkdir -p .github/workflows
+	echo GITHUB_RUN_NUMBER | tee README.md >.github/workflows/ci.yml
+	git config grep.lineNumber true
+	GITHUB_RUN_NUMBER=1 expect run
+	GITHUB_RUN_NUMBER=2 expect hit
+	echo 'version = process.env.GITHUB_RUN_NUMBER' >src/config.js
+	GITHUB_RUN_NUMBER=3 expect run
+	GITHUB_RUN_NUMBER=4 expect run
+	GITHUB_RUN_NUMBER=5 expect run --git=src
+	GITHUB_RUN_NUMBER=6 expect run --git=src
+	GITHUB_RUN_NUMBER=7 expect run --git=. --ignore-env GITHUB_RUN_NUMBER
+	GITHUB_RUN_NUMBER=8 expect hit --git=. --ignore-env GITHUB_RUN_NUMBER
+	GITHUB_RUN_NUMBER=9 expect hit --git=':!src/config.js'
 }
 
 @test "--git: a result is not stored after a stash during the run" {

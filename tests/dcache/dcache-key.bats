@@ -79,6 +79,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 @test "a file that an argument names is part of the key" {
 	local version
 	ln -s 'my file' link
+	mkdir sub
 	for version in 1 2; do
 		echo "s/^/$version/" | tee 'my file' >script
 		[ "$(dcache run 1h -- cat 'my file')" = "s/^/$version/" ]
@@ -88,6 +89,10 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 		[ "$(dcache run 1h -- sh -c 'echo|sed -f "script"')" = $version ]
 		[ "$(dcache run 1h -- sh -c 'cat <script')" = "s/^/$version/" ]
 		[ "$(dcache run 1h -- sh -c 'cat "my file"')" = "s/^/$version/" ]
+		cp script sub/inner
+		[ "$(dcache run 1h -- sh -c 'cd sub && cat inner')" = "s/^/$version/" ]
+		[ "$(dcache run 1h -- env -C sub cat inner)" = "s/^/$version/" ]
+		[ "$(HOME=$PWD/sub dcache run 1h -- sh -c 'cat ~/inner')" = "s/^/$version/" ]
 		[ "$(dcache run 1h --key k -- cat script)" = 's/^/1/' ]
 	done
 	echo changed >script
@@ -153,6 +158,23 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 		grep -qx $name err
 	done
 	runs 1
+}
+
+@test "a result whose file names have the commit of the CI run serves only that commit" {
+	local commit
+	echo 'mkdir dist; touch dist/app-$(printenv GITHUB_SHA)' >stamp
+	for commit in 1111111111 2222222222; do
+		rm -rf dist
+		GITHUB_SHA=$commit dcache run 1h --output dist -- sh stamp
+		[ -e dist/app-$commit ]
+	done
+}
+
+@test "after a miss, why names its cause" {
+	TARGET=a dcache run 1h -- sh count
+	TARGET=b dcache run 1h -- sh count
+	TARGET=b run -0 dcache why -- sh count
+	[[ $output == *'last run '*'missed for '*'variable TARGET' ]]
 }
 
 @test "why and forget accept the TTL of run" {
