@@ -32,7 +32,7 @@ start_distant() {
 @test "dcache run caches although connecting takes longer than its timeout" {
 	is_cached() {
 		rm -f ran
-		dcache run 1h --tag t -- sh -c 'touch ran; seq 200000' >out </dev/null
+		dcache run 1h --tag t -- sh -c ': >>ran; seq 200000' >out </dev/null
 		[ ! -e ran ]
 	}
 	redis_tls=1
