@@ -23,7 +23,7 @@
 /* Later arguments are not looked up in PATH, which would be slow for a long list of files. */
 #define WRAPPER_ARGUMENTS_MAX 64
 /* The hash of a larger file is saved, because reading the file would slow down each hit. */
-#define UNSAVED_MAX           (256 * 1024)
+#define UNSAVED_MAX           (256 << 10)
 /* A command may read just a part of a larger file, such as a database, faster than its hash. */
 #define HASHED_MAX            (256 << 20)
 

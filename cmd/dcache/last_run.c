@@ -9,7 +9,7 @@
 #include "tool/out.h"
 
 #define NOTE_KIND   "run"
-#define IDS_MAX_LEN (64 * CACHE_ID_LEN)
+#define IDS_MAX_LEN ((size_t)64 * CACHE_ID_LEN)
 #define NAMED_MAX   8 /* Differences that a note names. */
 #define FULL_BITS   64
 #define OUTLIVE_NS  (3600 * CLOCK_NS_PER_SEC) /* Time for which a note outlives its result. */

@@ -13,7 +13,7 @@
 
 struct output_reader {
 	struct tree_walk walk;
-	struct contents_walk streams;
+	const struct contents_walk *streams;
 	const struct file_table *earlier;
 	struct output_scan *scan;
 	struct file_table *files;
@@ -103,7 +103,7 @@ static enum walk_step add_output_file(struct tree_walk *w, int parent, const cha
 	struct file_record record = old;
 
 	renew_lease_if_due(s->scan->lease);
-	if (contents_is_own_output(&s->streams, st)) {
+	if (contents_is_own_output(s->streams, st)) {
 		s->scan->has_own_stream = true;
 		return WALK_SKIP;
 	}
@@ -121,12 +121,16 @@ static enum walk_step add_output_file(struct tree_walk *w, int parent, const cha
 int outputs_scan(const struct output_list *list, struct output_scan *scan, struct file_table *ret,
                  struct err *e)
 {
-	struct output_reader s = {
-	    .walk.visit = add_output_file, .earlier = &list->files, .scan = scan, .files = ret};
+	struct contents_walk streams = {0};
+	struct output_reader s = {.streams = &streams,
+	                          .walk.visit = add_output_file,
+	                          .earlier = &list->files,
+	                          .scan = scan,
+	                          .files = ret};
 	int r = 0;
 
 	fast_hash_enable_for(UINT64_MAX);
-	contents_begin(&s.streams);
+	contents_begin(&streams);
 	for (size_t i = 0; r == 0 && i < list->count; i++) {
 		const char *path = list->path[i], *name;
 		const int parent =
