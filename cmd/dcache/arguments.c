@@ -107,8 +107,9 @@ static void add_named_file(struct named_files *s, const char *path, const char *
 /* A relative path is also tried in the last directory, as for `cd DIR` and `make -C DIR`. */
 static void add_argument_path(struct named_files *s, const char *word)
 {
-	const bool is_home = word[0] == '~' && word[1] == '/' && getenv("HOME") != NULL;
-	const char *parent = is_home ? getenv("HOME") : s->directory;
+	const char *home = getenv("HOME");
+	const bool is_home = word[0] == '~' && word[1] == '/' && home != NULL;
+	const char *parent = is_home ? home : s->directory;
 	char joined[PATH_MAX];
 	const char *paths[] = {word, joined};
 	const bool has_parent =
