@@ -528,6 +528,7 @@ static int add_sources_to_key(struct cache_key *k, struct err *e)
 	r = scan_key_sources(k, &saved, NULL, &k->sources, e);
 	k->has_new_stamps = !span_is(buf_span(&saved.records), buf_span(&k->sources.records));
 	file_table_done(&saved);
+	k->mentions = file_table_mentions(&k->sources);
 	file_table_hash(&k->sources, hash);
 	snprintf(count, sizeof(count), "%zu", k->sources.count);
 	k->sources_part = k->part_count;

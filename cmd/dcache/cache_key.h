@@ -81,6 +81,7 @@ struct cache_key {
 	char *const *command; /* NULL with --key. */
 	struct file_table sources;
 	size_t sources_part; /* The index of their hash in `parts`, or 0 if the key has none. */
+	uint32_t mentions;   /* The stamp variables that the sources mention. */
 	bool has_new_stamps; /* `sources` differs from the table that was saved on this host. */
 	struct scope_texts scopes;
 

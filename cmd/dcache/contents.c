@@ -12,6 +12,7 @@
 #include "os/clock.h"
 #include "os/fast_hash.h"
 #include "os/file.h"
+#include "stamp_variables.h"
 #include "tool/tool.h"
 
 #define DEPTH_MAX    64 /* Maximum depth of a directory in --file. */
@@ -40,13 +41,16 @@ bool is_same_file(const struct stat *a, const struct stat *b)
 }
 
 /* Hashes all data from a descriptor, and copies it to the spool `to` unless that is NULL. */
-static int hash_descriptor_data(int from, struct spool *to, struct hash_blake2b *h, uint64_t *size,
-                                struct err *e)
+static int hash_descriptor_data(int from, struct spool *to, struct hash_blake2b *h,
+                                struct contents_walk *w, struct err *e)
 {
-	static char chunk[CHUNK];
+	/* The end of the previous chunk stays before the next, because a name may span both. */
+	static char data[STAMP_VARIABLE_MAX + CHUNK];
+	char *chunk = data + STAMP_VARIABLE_MAX;
 
+	memset(data, 0, STAMP_VARIABLE_MAX);
 	for (;;) {
-		ssize_t n = read(from, chunk, sizeof(chunk));
+		ssize_t n = read(from, chunk, CHUNK);
 
 		if (n == 0)
 			return 0;
@@ -55,10 +59,13 @@ static int hash_descriptor_data(int from, struct spool *to, struct hash_blake2b 
 		if (n < 0)
 			return err_sys(e, "read");
 		hash_blake2b_update(h, chunk, (size_t)n);
-		*size += (uint64_t)n;
-		fast_hash_enable_for(*size);
+		w->size += (uint64_t)n;
+		w->mentions |=
+		    stamp_variables_find((struct span){data, STAMP_VARIABLE_MAX + (size_t)n});
+		fast_hash_enable_for(w->size);
 		if (to != NULL && spool_add(to, (struct span){chunk, (size_t)n}, e) < 0)
 			return -1;
+		memmove(data, data + n, STAMP_VARIABLE_MAX);
 	}
 }
 
@@ -169,7 +176,7 @@ static int hash_regular_file(int fd, const struct stat *st, struct hash_blake2b 
 	if (w->mode == CONTENTS_STAMPS ||
 	    (w->mode == CONTENTS_RECHECK && contents_is_own_output(w, st)))
 		return 0;
-	return hash_descriptor_data(fd, NULL, h, &w->size, e);
+	return hash_descriptor_data(fd, NULL, h, w, e);
 }
 
 static int hash_tree(int dir, unsigned depth, struct hash_blake2b *h, struct contents_walk *w,
@@ -247,9 +254,10 @@ int contents_hash(struct contents_walk *w, int from, struct spool *to,
 	int result;
 
 	w->size = 0;
+	w->mentions = 0;
 	hash_blake2b_init(&h);
 	if (to != NULL || fstat(from, &st) < 0 || !(S_ISDIR(st.st_mode) || S_ISREG(st.st_mode))) {
-		result = hash_descriptor_data(from, to, &h, &w->size, e);
+		result = hash_descriptor_data(from, to, &h, w, e);
 	} else if (S_ISDIR(st.st_mode)) {
 		hash_file_stamp(w, &st);
 		hash_length_prefixed(&h, span_str("directory"));

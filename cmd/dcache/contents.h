@@ -30,6 +30,7 @@ struct contents_walk {
 	struct hash_blake2b stamps;
 	int64_t changed_s; /* The latest ctime of any file. */
 	uint64_t size;     /* Number of bytes that the last call has read. */
+	uint32_t mentions; /* The stamp variables that those bytes mention. */
 	/* CONTENTS_MTIMES: from this wall-clock time on, any write changes a modification time. */
 	int64_t settled_ns;
 };

@@ -69,6 +69,15 @@ struct file_record file_table_find(const struct file_table *t, const char *name)
 	return found != NULL ? record_before_name(*found) : (struct file_record){0};
 }
 
+uint32_t file_table_mentions(const struct file_table *t)
+{
+	uint32_t set = 0;
+
+	for (size_t i = 0; i < t->count; i++)
+		set |= record_before_name(t->names[i]).mentions;
+	return set;
+}
+
 void file_table_hash(const struct file_table *t, unsigned char ret[HASH_BLAKE2B_LEN])
 {
 	struct hash_blake2b h;

@@ -13,7 +13,8 @@ struct file_record {
 	/* 0 if the file is so new that another write could leave its times unchanged. */
 	uint64_t change_stamp;
 	int64_t size;
-	uint64_t kind; /* Each user of a table defines its own kinds. */
+	uint32_t kind;     /* Each user of a table defines its own kinds. */
+	uint32_t mentions; /* For a source, the stamp variables that it mentions. */
 	unsigned char sum[HASH_BLAKE2B_LEN];
 };
 
@@ -35,6 +36,8 @@ void file_table_done(struct file_table *t);
 
 /* Returns the record with this name, or a record of zeros. */
 struct file_record file_table_find(const struct file_table *t, const char *name);
+/* Returns the union of the mentions of all files. */
+uint32_t file_table_mentions(const struct file_table *t);
 void file_table_hash(const struct file_table *t, unsigned char ret[HASH_BLAKE2B_LEN]);
 
 /* Updates a record from the file's status.  Returns true if its sum must be computed again. */

@@ -103,35 +103,6 @@ uint64_t git_count_checkouts(void)
 	return count;
 }
 
-void git_find_words(const char *const *words, const char *const *paths, struct span exclusions,
-                    struct buf *ret)
-{
-	static const char *const fixed[] = {
-	    "git",         "grep",  "--untracked", "--no-color", "--no-line-number",
-	    "--no-column", "-hoIFw"};
-	const char *argv[COUNT(fixed) + 2 * PATHSPECS_MAX] = {0};
-	size_t count = COUNT(fixed);
-	struct err ignored;
-
-	memcpy((void *)argv, (const void *)fixed, sizeof(fixed));
-	for (; *words != NULL; words++) {
-		argv[count++] = "-e";
-		argv[count++] = *words;
-	}
-	argv[count++] = "--";
-	argv[count++] = ":(top,exclude)*.y*ml";
-	argv[count++] = ":(top,exclude)*.md";
-	/* As in git_list_files(), a path that matches nothing leaves no common prefix. */
-	argv[count++] = ":/.git";
-	argv[count++] = paths[0] != NULL ? *paths++ : ".";
-	while (*paths != NULL)
-		argv[count++] = *paths++;
-	for (const char *p = NULL; span_next_name(exclusions, &p);)
-		argv[count++] = p;
-	/* git also fails if it finds nothing. */
-	(void)read_git_output(argv, ret, &ignored);
-}
-
 /* Appends the path that leads from the directory `from` to the file `to`.  Both are absolute. */
 static void add_relative_path(struct buf *names, const char *from, const char *to)
 {

@@ -45,13 +45,6 @@ void git_find_root(char *path);
 /* Appends the current directory's path in its repository, as a C string such as "./app/". */
 int git_find_directory(struct buf *ret, struct err *e);
 
-/*
- * Appends a line for each place where a file in the paths has one of these words, with that word.
- * Pipeline definitions and documentation are not searched.  Both lists end with NULL.
- */
-void git_find_words(const char *const *words, const char *const *paths, struct span exclusions,
-                    struct buf *ret);
-
 /* Returns a number that grows with each checkout, rebase or stash, or 0 if git has no reflog. */
 uint64_t git_count_checkouts(void);
 

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/patterns.h"
 #include "command.h"
 #include "contents.h"
 #include "links.h"
@@ -60,6 +61,12 @@ static bool is_repository(const char *dir)
 	return access(path, F_OK) == 0;
 }
 
+/* These files mention the variables of CI for other steps than the build. */
+static bool is_pipeline_or_page(const char *name)
+{
+	return patterns_match("*.yml *.yaml *.md *.github/*", span_str(name));
+}
+
 static int add_source(struct source_reader *s, const char *name, struct err *e)
 {
 	struct file_record record = file_table_find(s->scan->earlier, name);
@@ -76,12 +83,16 @@ static int add_source(struct source_reader *s, const char *name, struct err *e)
 	if (contents_is_own_output(&s->walk, &st))
 		return 0;
 	record.kind = is_ignored ? SOURCE_IGNORED : SOURCE_FIXED;
-	if (file_record_update(&record, &st) &&
-	    hash_source(&s->walk, name, &st, record.sum, e) < 0) {
-		if (!is_ignored)
-			return -1;
-		/* A container may have left files that only root can read. */
-		source_hash_status(&record, &st);
+	if (file_record_update(&record, &st)) {
+		s->walk.mentions = 0;
+		if (hash_source(&s->walk, name, &st, record.sum, e) < 0) {
+			if (!is_ignored)
+				return -1;
+			/* A container may have left files that only root can read. */
+			source_hash_status(&record, &st);
+		}
+		record.mentions =
+		    s->walk.mentions == 0 || is_pipeline_or_page(name) ? 0 : s->walk.mentions;
 	}
 	file_table_add(s->table, name, &record);
 	return S_ISLNK(st.st_mode) ? links_add(&s->links, &s->files, name, e) : 0;

@@ -3,12 +3,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "base/patterns.h"
 #include "cache_key.h"
-#include "git.h"
 #include "os/access/secret.h"
 #include "os/aws_env.h"
+#include "stamp_variables.h"
 #include "tool/out.h"
 
 /*
@@ -33,11 +32,6 @@ static const char call_variables[] =
     "CI_COMMIT_AUTHOR CI_COMMIT_DESCRIPTION CI_COMMIT_MESSAGE* CI_COMMIT_TI* CI_RUNNER_* "
     "CI_CONCURRENT_* CI_BUILDS_DIR CI_PROJECT_DIR CI_REPOSITORY_URL CI_REGISTRY_PASSWORD "
     "CI_DEPENDENCY_PROXY_PASSWORD CI_SERVER_TLS_* GITLAB_ENV GITLAB_USER_*";
-
-/* Builds often stamp these into their files, so they count if a source mentions them. */
-static const char *const stamp_variables[] = {
-    "GITHUB_SHA",          "GITHUB_RUN_ID",  "GITHUB_RUN_NUMBER", "CI_COMMIT_SHA",
-    "CI_COMMIT_SHORT_SHA", "CI_PIPELINE_ID", "CI_PIPELINE_IID",   "CI_JOB_ID"};
 
 static const char bucket_credentials[] =
     "AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN AWS_CREDENTIAL_EXPIRATION "
@@ -82,29 +76,15 @@ static bool is_expanded_in_argument(char *const *command, struct span name)
 	return false;
 }
 
-/* Appends the names of the stamp variables that are set and that a source mentions, as lines. */
-static void find_mentioned_stamps(const struct cache_key *k, struct buf *ret)
-{
-	const char *names[COUNT(stamp_variables) + 1] = {0};
-	size_t count = 0;
-
-	for (size_t i = 0; i < COUNT(stamp_variables); i++)
-		if (getenv(stamp_variables[i]) != NULL)
-			names[count++] = stamp_variables[i];
-	if (count > 0 && k->git_count > 0)
-		git_find_words(names, k->git_paths, buf_span(&k->git_exclusions), ret);
-}
-
-static bool is_variable_omitted(const struct cache_key *k, struct span name, struct span mentioned)
+static bool is_variable_omitted(const struct cache_key *k, struct span name)
 {
 	if (cache_key_names_variable(k, name))
 		return false;
 	for (size_t i = 0; i < k->ignored_env_count; i++)
 		if (patterns_match(k->ignored_env[i], name))
 			return true;
-	for (struct span line; span_next_line(&mentioned, &line);)
-		if (span_is(line, name))
-			return false;
+	if (stamp_variable_is_among(name, k->mentions))
+		return false;
 	return (patterns_match(call_variables, name) || is_store_credential(k, name)) &&
 	       !is_expanded_in_argument(k->command, name);
 }
@@ -128,20 +108,16 @@ static void add_path_variable(struct buf *to, const char *entry)
 
 void cache_key_list_variables(const struct cache_key *k, struct buf *ret)
 {
-	struct buf mentioned = {0};
-
-	find_mentioned_stamps(k, &mentioned);
 	for (char **entry = environ; *entry != NULL; entry++) {
 		const struct span name = {*entry, strcspn(*entry, "=")};
 
-		if ((*entry)[name.len] != '=' || is_variable_omitted(k, name, buf_span(&mentioned)))
+		if ((*entry)[name.len] != '=' || is_variable_omitted(k, name))
 			continue;
 		if (span_is(name, span_str("PATH")) && !cache_key_names_variable(k, name))
 			add_path_variable(ret, *entry);
 		else
 			buf_add(ret, *entry, strlen(*entry) + 1);
 	}
-	buf_done(&mentioned);
 	buf_sort_names(ret);
 	out_check_memory(ret);
 }

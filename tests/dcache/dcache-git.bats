@@ -301,8 +301,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 
 @test "--git: the number of a CI run counts only if a source mentions its variable" {
 	mkdir -p .github/workflows
-	echo GITHUB_RUN_NUMBER | tee README.md >.github/workflows/ci.yml
-	git config grep.lineNumber true
+	echo GITHUB_RUN_NUMBER | tee README.md .gitlab-ci.yml >.github/workflows/notify.sh
 	GITHUB_RUN_NUMBER=1 expect run
 	GITHUB_RUN_NUMBER=2 expect hit
 	echo 'version = process.env.GITHUB_RUN_NUMBER' >src/config.js

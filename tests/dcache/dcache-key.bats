@@ -138,7 +138,8 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 
 @test "a result whose files have the commit of the CI run serves only that commit" {
 	local commit
-	echo 'sh count; printenv CI_COMMIT_SHA | cut -c 1-8 >version' >stamp
+	echo 'sh count; printenv CI_COMMIT_SHA | cut -c 1-8 >version' >library
+	echo 'sh library' >stamp
 	for commit in 1111111111 2222222222 1111111111; do
 		rm -f version plain
 		CI_COMMIT_SHA=$commit dcache run 1h --output version -- sh stamp
@@ -162,11 +163,20 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 
 @test "a result whose file names have the commit of the CI run serves only that commit" {
 	local commit
-	echo 'mkdir dist; touch dist/app-$(printenv GITHUB_SHA)' >stamp
+	echo 'mkdir dist; touch dist/app-$(printenv GITHUB_SHA)' >library
+	echo 'sh library' >stamp
 	for commit in 1111111111 2222222222; do
 		rm -rf dist
 		GITHUB_SHA=$commit dcache run 1h --output dist -- sh stamp
 		[ -e dist/app-$commit ]
+	done
+}
+
+@test "the number of a CI run counts if a script mentions it, also between two reads" {
+	local number
+	{ printf '#%65519s\n' '' && echo 'printenv CI_PIPELINE_IID'; } >stamp
+	for number in 1 2; do
+		[ "$(CI_PIPELINE_IID=$number dcache run 1h -- sh stamp)" = $number ]
 	done
 }
 
