@@ -32,6 +32,12 @@ static struct series_sum read_metric_sum(int dir, const char *name, struct span 
 		          "'%s' is a histogram, which has no single value; use 'tally show %s'",
 		          name, name);
 	sum = series_sum_matching(&f.bytes, labels);
+	if (sum.count > 1 && series_head_of(&f.bytes)->type == METRIC_GAUGE)
+		tool_dief(
+		    TOOL_CONFIG,
+		    "several series of the gauge '%s' match, and their sum could hide a low value; "
+		    "select one with LABEL=VALUE, as 'tally show %s' lists them",
+		    name, name);
 	/* Cannot fail, because the file was not changed. */
 	(void)series_file_close(&f, clock_boot_ns(), &e);
 	return sum;

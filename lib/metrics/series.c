@@ -122,12 +122,9 @@ struct series_sum series_sum_matching(const struct buf *file, struct span labels
 	struct series_sum sum = {0};
 
 	for (struct series_item it = {0}; series_next(file, &it);) {
-		const bool is_gauge = series_head_of(file)->type == METRIC_GAUGE;
-
 		if (!contains_all_labels(it.labels, labels))
 			continue;
-		if (sum.count++ == 0 ||
-		    (is_gauge ? it.updated_s < sum.updated_s : it.updated_s > sum.updated_s))
+		if (sum.count++ == 0 || it.updated_s > sum.updated_s)
 			sum.updated_s = it.updated_s;
 		sum.value += it.values[0];
 	}

@@ -121,11 +121,7 @@ bool series_next(const struct buf *file, struct series_item *it);
 struct series_sum {
 	size_t count; /* Number of matching series. */
 	double value;
-	/*
-	 * For a gauge, the oldest update time of the series, because a single stale series makes
-	 * the sum wrong.  For a counter, the newest, because a counter of rare events is still
-	 * current.
-	 */
+	/* The time of the latest update of any of these series, or 0 if it is unknown. */
 	int64_t updated_s;
 };
 

@@ -281,14 +281,23 @@ teardown() { [ -z "${server-}" ] || stop "$server"; }
 	run -1 --separate-stderr tally get errors_total --max-age 1h
 	tally set queue_length 7 queue=new
 	tally inc errors_total code=new
-	run -1 --separate-stderr tally get queue_length --max-age 1h
+	run -1 --separate-stderr tally get queue_length queue=old --max-age 1h
 	[ -z "$output" ]
 	[[ $stderr == *"'queue_length' is too old: it was last updated at 2"* ]]
-	[ "$(tally get queue_length --max-age 3h)" = 12 ]
+	[ "$(tally get queue_length queue=old --max-age 3h)" = 5 ]
 	[ "$(tally get queue_length queue=new --max-age 1h)" = 7 ]
 	[ "$(tally get errors_total --max-age 1h)" = 2 ]
 	tally set queue_length 5 queue=old
-	[ "$(tally get queue_length --max-age 1h)" = 12 ]
+	[ "$(tally get queue_length queue=old --max-age 1h)" = 5 ]
+}
+
+@test "get refuses to add up several series of a gauge" {
+	tally set free_pct 8 disk=a
+	[ "$(tally get free_pct)" = 8 ]
+	tally set free_pct 70 disk=b
+	run -78 --separate-stderr tally get free_pct
+	[[ -z $output && $stderr == *'select one with LABEL=VALUE'* ]]
+	[ "$(tally get free_pct disk=b)" = 70 ]
 }
 
 @test "get --max-age does not trust a series that has no update time" {
