@@ -13,9 +13,11 @@
 #include "os/proc/proc_fs.h"
 #include "os/proc/proc_group.h"
 #include "os/wait.h"
+#include "vigil/run/output_mask.h"
 #include "vigil/run/run_record.h"
 
 #define GROUP_POLL_MS 10
+#define TAIL_MAX      (RECORD_OUTPUT_MAX + MASK_CONTEXT)
 
 static void track_last_line(struct job_output *o, struct span data)
 {
@@ -39,8 +41,8 @@ static void append_to_output_tail(struct relay *r, enum relay_index index, struc
 		track_last_line(o, data);
 	if (!o->keeps_tail)
 		return;
-	if (o->tail.len > (size_t)2 * RECORD_OUTPUT_MAX)
-		buf_consume(&o->tail, o->tail.len - RECORD_OUTPUT_MAX);
+	if (o->tail.len > (size_t)2 * TAIL_MAX)
+		buf_consume(&o->tail, o->tail.len - TAIL_MAX);
 	buf_add(&o->tail, data.p, data.len);
 }
 
@@ -104,9 +106,9 @@ static void read_output_file_tail(struct buf *tail, int to, off_t start)
 		fd = fcntl(to, F_DUPFD_CLOEXEC, 0);
 	if (fd < 0)
 		return;
-	room = buf_reserve(tail, RECORD_OUTPUT_MAX);
-	from = st.st_size - start > RECORD_OUTPUT_MAX ? st.st_size - RECORD_OUTPUT_MAX : start;
-	got = room == NULL ? -1 : file_read_at(&io_os, fd, room, RECORD_OUTPUT_MAX, from, &ignored);
+	room = buf_reserve(tail, TAIL_MAX);
+	from = st.st_size - start > TAIL_MAX ? st.st_size - TAIL_MAX : start;
+	got = room == NULL ? -1 : file_read_at(&io_os, fd, room, TAIL_MAX, from, &ignored);
 	if (got > 0)
 		tail->len += (size_t)got;
 	file_close(&io_os, fd);
@@ -151,7 +153,8 @@ void job_output_add_error(struct job_output *o)
 	           strerror(o->relay.stream[RELAY_OUT].error));
 }
 
-struct span job_output_tail(const struct job_output *o)
+struct span job_output_tail(struct job_output *o)
 {
+	output_mask(&o->tail, environ);
 	return utf8_tail(buf_span(&o->tail), RECORD_OUTPUT_MAX);
 }

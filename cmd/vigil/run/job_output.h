@@ -48,8 +48,8 @@ void job_output_add_error(struct job_output *o);
 
 /*
  * Returns the last RECORD_OUTPUT_MAX bytes of output at most, starting at a UTF-8 character
- * boundary.
+ * boundary, with its secrets masked.
  */
-struct span job_output_tail(const struct job_output *o);
+struct span job_output_tail(struct job_output *o);
 
 #endif
