@@ -251,7 +251,7 @@ static void await_probe_replies(struct httpc_probe *l, int64_t deadline_ns)
 			return;
 		for (size_t i = 0; i < l->count; i++) {
 			struct cluster_probe *k = &l->probes[i];
-			int r = p[i].fd >= 0 && p[i].revents != 0 ? continue_probe(k, l->cfg) : 0;
+			int r = k->fd >= 0 && p[i].revents != 0 ? continue_probe(k, l->cfg) : 0;
 
 			if (r > 0)
 				close_probe_connection(k);

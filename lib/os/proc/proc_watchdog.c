@@ -393,9 +393,9 @@ void proc_standby_wake(struct proc_standby *s)
 	int status = 1;
 	pid_t pid;
 
+	proc_standby_read(s);
 	if (s->socket < 0)
 		return;
-	proc_standby_read(s);
 	if (!s->is_prepared)
 		s->next = (struct watchdog_reuse){0};
 	pid = fork();
