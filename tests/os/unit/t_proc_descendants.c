@@ -20,9 +20,9 @@
 #include "os/proc/proc_descendants.h"
 #include "os/wait.h"
 
-#define MARK "3f9a1c5b7d2e4f60"
-
-static const char *const env[] = {"TEST_MARK=" MARK, NULL};
+/* The marker contains our process id, so that two copies of this test leave each other alone. */
+static char mark[32], mark_variable[48];
+static const char *const env[] = {mark_variable, NULL};
 
 /* Starts a process in its own session, and a second such process that is also orphaned. */
 static const char strays[] =
@@ -35,7 +35,7 @@ static void stop_reaches_processes_that_left_the_group(void **state)
 	int fd = child_start_sh(
 	    &p, strays,
 	    (struct proc_spec){
-		.own_group = true, .env = env, .mark = MARK, .kill_after_ms = CHILD_NEVER_MS});
+		.own_group = true, .env = env, .mark = mark, .kill_after_ms = CHILD_NEVER_MS});
 
 	(void)state;
 	child_expect_line(fd, "ready\n");
@@ -51,7 +51,7 @@ static void a_signal_reaches_descendants_identified_by_an_environment_variable(v
 	struct proc p;
 	struct err e;
 	int fd = child_start_sh(&p, "sleep 1000 & echo ready; wait",
-	                        (struct proc_spec){.env = env, .mark = MARK});
+	                        (struct proc_spec){.env = env, .mark = mark});
 
 	(void)state;
 	child_expect_line(fd, "ready\n");
@@ -67,11 +67,11 @@ static void a_descendant_is_detected_even_while_it_is_in_execve(void **state)
 {
 	static const char loop[] = "LOOP=exec sh -c \"$LOOP\"";
 	const char *changes[] = {env[0], loop, NULL};
-	struct proc_descendants r = {.mark = MARK};
+	struct proc_descendants r = {.mark = mark};
 	int missed = 0;
 	struct proc p;
 	int fd = child_start_sh(&p, "echo ready; eval \"$LOOP\"",
-	                        (struct proc_spec){.env = changes, .mark = MARK});
+	                        (struct proc_spec){.env = changes, .mark = mark});
 
 	(void)state;
 	child_expect_line(fd, "ready\n");
@@ -88,7 +88,7 @@ static void stop_kills_detached_processes_that_ignore_term(void **state)
 	struct err e;
 	int fd = child_start_sh(
 	    &p, "setsid sh -c 'trap \"\" TERM; echo ready; exec sleep 1000' & exec sleep 1000",
-	    (struct proc_spec){.own_group = true, .env = env, .mark = MARK, .kill_after_ms = 50});
+	    (struct proc_spec){.own_group = true, .env = env, .mark = mark, .kill_after_ms = 50});
 
 	(void)state;
 	child_expect_line(fd, "ready\n");
@@ -118,15 +118,15 @@ static void a_process_marker_is_found_anywhere_in_a_large_environment(void **sta
 	size_t end = next_piece();
 
 	(void)state;
-	for (size_t at = end - sizeof(MARK) - 1; at < end + 2; at++) {
-		struct proc_descendants r = {.mark = MARK};
+	for (size_t at = end - strlen(mark) - 2; at < end + 2; at++) {
+		struct proc_descendants r = {.mark = mark};
 		char *argv[] = {(char[]){"sleep"}, (char[]){"1000"}, NULL};
 		struct proc p;
 		int fd;
 
 		memset(large, 'x', at);
 		large[1] = '=';
-		memcpy(large + at, MARK "yy", sizeof(MARK "yy"));
+		snprintf(large + at, sizeof(large) - at, "%syy", mark);
 		fd = child_start(&p, (struct proc_spec){.argv = argv, .env = changes});
 		assert_true(proc_descendants_alive(&r));
 		proc_done(&p);
@@ -229,5 +229,7 @@ int main(void)
 	    cmocka_unit_test(new_time_limit_replaces_the_old_limit),
 	};
 
+	snprintf(mark, sizeof(mark), "3f9a1c5b%08x", (unsigned)getpid());
+	snprintf(mark_variable, sizeof(mark_variable), "TEST_MARK=%s", mark);
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }
