@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <unistd.h>
 
 #include "base/hash.h"
@@ -41,6 +42,23 @@ static void identify_call(const char *host, char *const *command, struct once_ca
 	out_check_memory(&text);
 	hash_blake2b_256(text.data, text.len, digest);
 	ret->command_id = le_get16(digest);
+	buf_done(&text);
+}
+
+void slot_report_lock(const struct lock_set *set)
+{
+	static const unsigned char key[HASH_SIP_KEY_LEN];
+	const char *store_id = lock_store_id(set->locks[0].lock);
+	char id[2 * sizeof(uint64_t) + 1] = "";
+	struct buf text = {0};
+
+	if (*store_id == '\0')
+		url_put_identity(&text, &set->target->url);
+	buf_printf(&text, "%s\n%s", store_id, set->locks[0].name);
+	out_check_memory(&text);
+	if (*store_id != '\0' || !url_is_local(&set->target->url))
+		snprintf(id, sizeof(id), "%016jx", (uintmax_t)hash_sip(key, text.data, text.len));
+	job_notice_once(id);
 	buf_done(&text);
 }
 

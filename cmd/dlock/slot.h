@@ -6,6 +6,9 @@
 
 #include "lock_set.h"
 
+/* Lets vigil run recognize the same job on other hosts.  The store must have replied. */
+void slot_report_lock(const struct lock_set *set);
+
 /* Sets set->slot and set->call for a call of `command` at the current time. */
 void slot_begin_call(struct lock_set *set, int64_t length_ns, char *const *command);
 

@@ -1,7 +1,6 @@
 #include "store_identity.h"
 
 #include <limits.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -10,8 +9,6 @@
 #include "base/url/url.h"
 #include "host/store.h"
 #include "tool/out.h"
-
-#define POSTGRESQL_PORT 5432
 
 struct identity {
 	struct buf text;
@@ -29,43 +26,6 @@ static void put_host_prefix(struct identity *id)
 	id->is_local = true;
 }
 
-static bool is_local_url(const struct url *url)
-{
-	const char *host = url->hosts > 0 ? url->host[0].name : "";
-
-	return url->hosts <= 1 &&
-	       (host[0] == '\0' || host[0] == '/' || strcmp(host, "localhost") == 0 ||
-	        strcmp(host, "127.0.0.1") == 0 || strcmp(host, "::1") == 0);
-}
-
-static int compare_url_hosts(const void *a, const void *b)
-{
-	const struct url_host *x = a, *y = b;
-	const int order = strcmp(x->name, y->name);
-
-	return order != 0 ? order : x->port - y->port;
-}
-
-/*
- * Removes what may differ between hosts: the order of the servers, the user and the connection
- * parameters.  The parameters may also name files with secrets.
- */
-static void normalize_store_url(struct url *url)
-{
-	size_t kept = 0;
-
-	url->user = NULL;
-	for (size_t i = 0; i < url->params; i++)
-		if (strcmp(url->param[i].name, "store") == 0 ||
-		    strcmp(url->param[i].name, "db") == 0)
-			url->param[kept++] = url->param[i];
-	url->params = kept;
-	for (size_t i = 0; i < url->hosts; i++)
-		if (url->scheme == URL_POSTGRESQL && url->host[i].port == POSTGRESQL_PORT)
-			url->host[i].port = 0;
-	qsort(url->host, url->hosts, sizeof(*url->host), compare_url_hosts);
-}
-
 static void put_store_url(struct identity *id, const char *text)
 {
 	struct url url;
@@ -76,13 +36,9 @@ static void put_store_url(struct identity *id, const char *text)
 		put_host_prefix(id);
 		return;
 	}
-	normalize_store_url(&url);
-	if (is_local_url(&url))
+	if (url_is_local(&url))
 		put_host_prefix(id);
-	if (url.hosts == 0)
-		buf_add_str(&id->text, url.path);
-	else
-		url_put(&id->text, &url);
+	url_put_identity(&id->text, &url);
 	url_done(&url);
 }
 

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "vigil/member.h"
+#include "vigil/notify/queue_dir.h"
 #include "vigild.h"
 
 #define PROBLEMS_DEFAULT 100
@@ -78,6 +79,35 @@ static bool find_problem_target(const struct api_request *r, struct api_target *
 		snprintf(t->name, sizeof(t->name), "%s", found.job.p);
 	}
 	return true;
+}
+
+/* Selects a user's job on all hosts.  Returns false after replying with an error. */
+static bool find_name_target(const struct api_request *r, struct api_target *t)
+{
+	const struct jobs *jobs = vigild_of(r)->store.jobs;
+
+	*t = (struct api_target){.host = RECORD_ALL_HOSTS};
+	if (api_get_query_text(r, "user", t->user, sizeof(t->user)) < 0 ||
+	    api_get_query_text(r, "job", t->name, sizeof(t->name)) < 0)
+		return false;
+	for (size_t i = 0; i < jobs_count(jobs); i++)
+		if (strcmp(jobs_at(jobs, i)->name, t->name) == 0 &&
+		    strcmp(jobs_at(jobs, i)->user, t->user) == 0)
+			return true;
+	api_reply_text(r->call, 404, "there is no such job; specify one with ?user= and ?job=");
+	return false;
+}
+
+static bool find_mute_target(const struct api_request *r, struct api_target *t)
+{
+	const enum api_scope kind = requested_kind(r);
+
+	if (consul_query_has(&r->query, "problem"))
+		return find_problem_target(r, t);
+	if (consul_query_has(&r->query, "host") ||
+	    (kind == TARGET_ALL && consul_query_has(&r->query, "all")))
+		return find_target(r, kind, t);
+	return find_name_target(r, t);
 }
 
 const struct job_entry *api_find_job(const struct api_request *r)
@@ -161,6 +191,27 @@ static void put_active_mutes(struct buf *b, const struct jobs *jobs, const struc
 	buf_add_str(b, "}}");
 }
 
+/* The id of a message is the time at which it was queued. */
+static int64_t oldest_pending_message_ns(const struct targets *t)
+{
+	uint64_t oldest = 0;
+
+	for (size_t i = 0; i < t->count; i++) {
+		const uint64_t id = queue_dir_list(t->receivers->queues[i].dir, NULL).first;
+
+		if (id != 0 && (oldest == 0 || id < oldest))
+			oldest = id;
+	}
+	return (int64_t)oldest;
+}
+
+static bool client_may_write(const struct api_request *r)
+{
+	return access_request_refusal(&r->serve->access, serve_tokens(r->serve), r->call,
+	                              api_bearer_token(http_call_request(r->call)),
+	                              TOKENS_WRITE) == NULL;
+}
+
 void api_problems(const struct api_request *r)
 {
 	const struct vigild *d = vigild_of(r);
@@ -178,6 +229,8 @@ void api_problems(const struct api_request *r)
 	json_add_str(&b, "version", SHOAL_VERSION);
 	json_add_u64(&b, "receivers", d->targets.count + d->managers.count);
 	json_add_u64(&b, "pending", targets_waiting(&d->targets));
+	member_put_time(&b, "pending_since", oldest_pending_message_ns(&d->targets));
+	member_put_true(&b, "read_only", !client_may_write(r));
 	if (q.host != NULL)
 		member_put_time(&b, "last_report", q.host->received_ns);
 	put_active_mutes(&b, d->store.jobs, &q);
@@ -210,7 +263,7 @@ static void submit_control_record(const struct api_request *r, const struct api_
 	                                  .at_ns = clock_wall_ns(),
 	                                  .until_ns = until_ns,
 	                                  .note = span_str(target->problem),
-	                                  .is_from_server = record_kind_is_mute(kind),
+	                                  .is_from_server = true,
 	                                  .fails = 1};
 
 	if (rand_uuid7(id, record.at_ns, &e) < 0 || intake_add(in, &record, &e) < 0)
@@ -222,16 +275,12 @@ static void submit_control_record(const struct api_request *r, const struct api_
 void api_mute(const struct api_request *r)
 {
 	const bool is_problem = consul_query_has(&r->query, "problem");
-	enum api_scope kind = requested_kind(r);
 	struct api_target target;
 	uint64_t for_ns;
 	char text[64];
 	struct err e;
 
-	if (kind == TARGET_ALL && !consul_query_has(&r->query, "all"))
-		kind = TARGET_JOB;
-	if (!(is_problem ? find_problem_target(r, &target) : find_target(r, kind, &target)) ||
-	    api_get_query_text(r, "for", text, sizeof(text)) < 0)
+	if (!find_mute_target(r, &target) || api_get_query_text(r, "for", text, sizeof(text)) < 0)
 		return;
 	if (text_duration_ns(text, &for_ns, &e) < 0 || for_ns > INT64_MAX / 4)
 		api_reply_text(r->call, 400, "for: expected a duration, such as 2h");

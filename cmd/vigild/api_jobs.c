@@ -1,9 +1,9 @@
 /*
  * api_jobs: the route that lists the job table, and the parsing of query parameters.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "base/json/json_out.h"
 #include "base/text.h"
@@ -13,7 +13,7 @@
 
 #define ROWS_DEFAULT 300
 #define ROWS_MAX     JOBS_MAX
-#define FIND_MAX     100
+#define FIND_MAX     400 /* The page allows 100 characters of any script. */
 
 /* ---- Selecting and sorting jobs */
 
@@ -43,10 +43,6 @@ struct ranked_job {
 	const struct job_entry *job;
 	enum job_rank rank;
 	int64_t since_ns; /* For RANK_INCIDENT, when the incident began.  Otherwise 0. */
-	/* If this row is merged into another row, the job of that row.  Otherwise NULL. */
-	const struct job_entry *merged_into;
-	size_t merged_count;  /* The number of rows that are merged into this row. */
-	int64_t merged_ok_ns; /* The last success of those rows. */
 };
 
 static struct ranked_job rank_job(const struct job_entry *job)
@@ -84,69 +80,40 @@ static int compare_ranked_jobs(const void *a, const void *b)
 	return order != 0 ? order : strcmp(x->user, y->user);
 }
 
-static int compare_job_names(const void *a, const void *b)
-{
-	const struct ranked_job *first = a, *second = b;
-	const int order = strcmp(first->job->name, second->job->name);
-
-	return order != 0 ? order : compare_ranked_jobs(a, b);
-}
-
-/* Returns the time of the latest run that is in progress or was not skipped, or 0. */
-static int64_t last_real_run_ns(const struct job_entry *job)
-{
-	return job->running_count > 0 ? job->begin_ns : MAX(job->ok_ns, job->failure.end_ns);
-}
-
-static bool has_left_run_to_other_host(const struct job_entry *job)
-{
-	return (skip_is_done_elsewhere(job->skip) || job->skip == SKIP_SLOT_FAILED) &&
-	       job->running_count == 0 && main_incident_of_job(job) == NULL;
-}
-
-/*
- * Merges the rows of hosts that skipped a job into the row of the host that ran it last.  As in
- * vigil/table/jobs_skip.c, jobs with the same name count as one job.
- */
-static void merge_shared_jobs(struct ranked_job *rows, size_t count)
-{
-	qsort(rows, count, sizeof(*rows), compare_job_names);
-	for (size_t first = 0, end = 0; first < count; first = end) {
-		struct ranked_job *latest = &rows[first];
-
-		for (; end < count && strcmp(rows[end].job->name, latest->job->name) == 0; end++)
-			if (last_real_run_ns(rows[end].job) > last_real_run_ns(latest->job))
-				latest = &rows[end];
-		for (struct ranked_job *row = &rows[first]; row < &rows[end]; row++) {
-			if (last_real_run_ns(latest->job) == 0 ||
-			    row->job->host == latest->job->host ||
-			    !has_left_run_to_other_host(row->job))
-				continue;
-			row->merged_into = latest->job;
-			latest->merged_count++;
-			latest->merged_ok_ns = MAX(latest->merged_ok_ns, row->job->ok_ns);
-		}
-	}
-}
-
 struct job_query {
 	char find[FIND_MAX + 1], host[RECORD_HOST_MAX + 1]; /* "" matches all jobs. */
 	uint64_t skip, rows;
-	bool should_merge;
 };
 
 struct found_jobs {
 	struct ranked_job *jobs;
 	size_t count;
-	size_t merged, running, with_incident, skipped;
+	size_t running, with_incident, skipped;
 };
+
+/* A word may be a part of a name, or the beginning of a state. */
+static bool job_matches_word(const struct job_entry *job, const char *word)
+{
+	const struct host_entry *host;
+
+	for (size_t i = 0; (host = job_host_at(job, i)) != NULL; i++)
+		if (strcasestr(host->name, word) != NULL)
+			return true;
+	return strcasestr(job->name, word) != NULL || strcasestr(job->user, word) != NULL ||
+	       strncasecmp(job_state_name(job), word, strlen(word)) == 0 ||
+	       (strncasecmp("problems", word, strlen(word)) == 0 && job_count_problems(job) > 0) ||
+	       (strncasecmp("muted", word, strlen(word)) == 0 && job_is_muted(job));
+}
 
 static bool job_matches_search(const struct job_entry *job, const char *find)
 {
-	return find[0] == '\0' || strcasestr(job->name, find) != NULL ||
-	       strcasestr(job->host->name, find) != NULL || strcasestr(job->user, find) != NULL ||
-	       strcasecmp(job_state_name(job), find) == 0 ||
-	       (strcasecmp(find, "problem") == 0 && job_count_problems(job) > 0);
+	char words[FIND_MAX + 1], *rest = words;
+
+	snprintf(words, sizeof(words), "%s", find);
+	for (const char *word; (word = strsep(&rest, " ")) != NULL;)
+		if (!job_matches_word(job, word))
+			return false;
+	return true;
 }
 
 static int select_and_sort_jobs(struct found_jobs *v, const struct jobs *jobs,
@@ -157,22 +124,14 @@ static int select_and_sort_jobs(struct found_jobs *v, const struct jobs *jobs,
 	*v = (struct found_jobs){.jobs = calloc(n + 1, sizeof(*v->jobs))};
 	if (v->jobs == NULL)
 		return -1;
-	for (size_t i = 0; i < n; i++)
-		v->jobs[i] = rank_job(jobs_at(jobs, i));
-	if (q->should_merge)
-		merge_shared_jobs(v->jobs, n);
 	for (size_t i = 0; i < n; i++) {
-		const struct ranked_job ranked = v->jobs[i];
+		const struct ranked_job ranked = rank_job(jobs_at(jobs, i));
 		const struct job_entry *job = ranked.job;
 
-		v->merged += ranked.merged_into != NULL;
 		v->running += ranked.rank == RANK_RUNNING;
 		v->with_incident += ranked.rank == RANK_INCIDENT;
-		v->skipped += ranked.rank == RANK_SKIPPED && ranked.merged_into == NULL;
-		/* A search for a host still finds the jobs that another host ran. */
-		if (ranked.merged_into != NULL && job_matches_search(ranked.merged_into, q->find))
-			continue;
-		if ((q->host[0] == '\0' || strcmp(job->host->name, q->host) == 0) &&
+		v->skipped += ranked.rank == RANK_SKIPPED;
+		if ((q->host[0] == '\0' || job_has_host(job, span_str(q->host))) &&
 		    job_matches_search(job, q->find))
 			v->jobs[v->count++] = ranked;
 	}
@@ -215,9 +174,8 @@ static void put_job_row(struct buf *b, const struct ranked_job *row)
 	json_add_str(b, "state", job_state_name(job));
 	member_put_true(b, "only_problems",
 	                row->rank == RANK_INCIDENT && incident != &job->incident);
-	if (row->merged_count > 0)
-		json_add_u64(b, "merged", row->merged_count);
-	member_put_time(b, "merged_last_ok", row->merged_ok_ns);
+	if (job_is_shared(job))
+		json_add_u64(b, "merged", job->member_count - 1);
 	member_put_text(b, "every", span_str(job->every));
 	member_put_time(b, "due", job->due_ns);
 	member_put_time(b, "last_ok", job->ok_ns);
@@ -293,7 +251,7 @@ static void put_job_list_json(struct buf *b, const struct vigild *d, const struc
 	json_add_str(b, "url", d->url);
 	json_add_str(b, "version", SHOAL_VERSION);
 	json_add_u64(b, "hosts", jobs_host_count(jobs));
-	json_add_u64(b, "jobs", jobs_count(jobs) - v->merged);
+	json_add_u64(b, "jobs", jobs_count(jobs));
 	json_add_u64(b, "running", v->running);
 	json_add_u64(b, "troubled", v->with_incident);
 	json_add_u64(b, "skipped", v->skipped);
@@ -383,7 +341,6 @@ void api_jobs(const struct api_request *r)
 	    api_get_count(r, "max", ROWS_MAX, &q.rows) < 0 ||
 	    api_get_count(r, "skip", ROWS_MAX, &q.skip) < 0)
 		return;
-	q.should_merge = consul_query_has(&r->query, "merge") && q.host[0] == '\0';
 	if (select_and_sort_jobs(&view, d->store.jobs, &q) < 0) {
 		api_reply_text(r->call, 503, "out of memory");
 		return;

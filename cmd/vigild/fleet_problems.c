@@ -28,7 +28,7 @@ struct fleet_problem {
 	size_t count;
 	int64_t since_ns, notified_ns;
 	int64_t muted_ns; /* When the first of its mutes ends, or 0 if a finding is not muted. */
-	bool is_muted_alone;
+	bool is_muted_alone, is_job_muted;
 };
 
 /* ---- Collecting the findings, as an array in a buffer */
@@ -77,7 +77,7 @@ static void add_selected_findings(struct buf *list, const struct jobs *jobs,
 	for (size_t i = 0; i < jobs_count(jobs); i++) {
 		const struct job_entry *job = jobs_at(jobs, i);
 
-		if ((q->host == NULL || q->host == job->host) &&
+		if ((q->host == NULL || job_has_host(job, span_str(q->host->name))) &&
 		    !incident_is_open(&job->host->gone))
 			add_job_findings(list, job, q->host != NULL);
 	}
@@ -141,6 +141,7 @@ static void merge_finding(struct fleet_problem *p, const struct incident_ref *re
 		p->muted_ns = ref->incident->muted_until_ns;
 		p->is_muted_alone = true;
 	}
+	p->is_job_muted |= ref->job != NULL && ref->job->mute.until_ns > now_ns;
 	if (ref->incident->notified_ns > p->notified_ns)
 		p->notified_ns = ref->incident->notified_ns;
 	p->count++;
@@ -190,7 +191,8 @@ static void put_problem_text(struct buf *b, const struct incident_ref *ref)
 		job_put_failure_cause(b, &ref->job->failure);
 		if (ref->job->failure.count > 1)
 			buf_printf(b, "; %u times in a row", ref->job->failure.count);
-	} else if (ref->job != NULL && ref->kind == INCIDENT_LATE && job_is_refused(ref->job)) {
+	} else if (ref->job != NULL && ref->kind == INCIDENT_LATE &&
+	           job_is_late_by_skips(ref->job)) {
 		buf_add_str(b, "was skipped: ");
 		job_put_skip_reason(b, ref->job);
 	} else {
@@ -259,6 +261,7 @@ static void put_fleet_problem(struct buf *b, struct job_store *store, const stru
 	member_put_time(b, "told", p->notified_ns);
 	member_put_time(b, "muted", p->muted_ns);
 	member_put_true(b, "muted_alone", p->is_muted_alone);
+	member_put_true(b, "muted_job", p->is_job_muted);
 	buf_add_char(b, '}');
 	b->failed |= text.failed;
 	buf_done(&text);

@@ -158,6 +158,7 @@ static int put_run_summary(const struct run_record *run, void *arg, struct err *
 	d->run_count++;
 	member_begin_element(&d->json);
 	json_add_span(&d->json, "id", run->id);
+	json_add_span(&d->json, "host", run->host);
 	json_add_str(&d->json, "result", run_end_name(run->end));
 	member_put_time(&d->json, "begin", run->at_ns);
 	if (run->end != RUN_LOST) {

@@ -82,7 +82,7 @@ void job_log_put(struct job_store *s, const struct job_entry *job, struct span r
 
 	if (job == NULL || (t.buffer = malloc(RECORD_OUTPUT_MAX)) == NULL)
 		return;
-	t.starts_left = job->running_count + job->overlapping_count;
+	t.starts_left = job->running_count;
 	(void)job_store_each(s, job, SCAN_MAX, prepend_logged_text, &t, &ignored);
 	buf_add(to, t.buffer + t.at, RECORD_OUTPUT_MAX - t.at);
 	buf_done(&t.ended);

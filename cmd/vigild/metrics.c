@@ -27,7 +27,7 @@ static void put_job_series(struct buf *b, const char *metric, const struct job_e
 {
 	buf_printf(b, "%s{", metric);
 	prometheus_put_label(b, "name", job->name);
-	put_further_label(b, "host", job->host->name);
+	put_further_label(b, "host", job_alert_host(job));
 	put_further_label(b, "user", job->user);
 }
 

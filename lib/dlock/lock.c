@@ -132,6 +132,11 @@ int lock_remove(struct lock *l, struct err *e)
 	return l->store->remove(l, e);
 }
 
+const char *lock_store_id(const struct lock *l)
+{
+	return l->store->store_id != NULL ? l->store->store_id(l) : "";
+}
+
 int lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
                    struct err *e)
 {

@@ -178,6 +178,9 @@ enum lock_text {
 	LOCK_RUNS, /* The run history of a job: lines of JSON (dlock/once.h), which may be lost. */
 };
 
+/* Returns the id that the store has sent in its replies, such as that of a raftd cluster, or "". */
+const char *lock_store_id(const struct lock *l);
+
 /*
  * Appends a text to *ret.  If the lock's name is "", LOCK_RUNS gives the histories of all names, in
  * no particular order.  Fails with LOCK_UNSUPPORTED if the store cannot keep texts.

@@ -50,6 +50,7 @@ struct lock_store {
 	int (*write_text)(struct lock *l, enum lock_text kind, struct span text,
 	                  int64_t deadline_ns, struct err *e);
 
+	const char *(*store_id)(const struct lock *l); /* NULL if the store has no id. */
 	bool (*may_have_waiters)(struct lock *l, uint32_t count);
 	int (*list)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 	int (*watch)(struct lock *l, int64_t deadline_ns, struct err *e);

@@ -97,34 +97,21 @@ problems() {
 	run -1 grep '^value' shown
 }
 
-@test "/v1/jobs?merge lists a job that runs on one of several hosts once" {
-	local rows='[.jobs, .found, .skipped, (.list[] | "\(.job)@\(.host)")] | join(" ")'
+@test "/v1/jobs lists a shared job once, and finds it by each of its hosts" {
+	local host rows='[.jobs, .found, (.list[] | "\(.job)@\(.host)+\(.merged)")] | join(" ")'
 	serve --silence 24h
-	{
-		word h1
-		ended h1 nightly -900 1 0
-		ended h1 nightly -60 1 75 | with '{skipped: "slot-failed"}'
-		ended h1 orphan -60 1 0 | with '{skipped: "slot-done"}'
-	} | report | jq -e '.refused == 0'
-	{
-		word h2
-		ended h2 nightly -70 1 1
-		ended h2 orphan -60 1 0 | with '{skipped: "slot-done"}'
-	} | report
-	{ word h3 && ended h3 nightly -60 1 75 | with '{skipped: "breaker-open"}'; } | report
-	{
-		word h4
-		ended h4 nightly -600 1 1
-		ended h4 nightly -60 1 75 | with '{skipped: "slot-failed"}'
-	} | report
-	[ "$(json '.jobs, .found' | xargs)" = '6 6' ]
-	[ "$(json "$rows" '/v1/jobs?merge')" = \
-	    '5 5 1 nightly@h2 nightly@h4 nightly@h3 orphan@h1 orphan@h2' ]
-	[ "$(json "$rows" '/v1/jobs?merge&skip=2&max=1')" = '5 5 1 nightly@h3' ]
-	[ "$(json "$rows" '/v1/jobs?merge&host=h1')" = '6 2 2 nightly@h1 orphan@h1' ]
-	[ "$(json "$rows" '/v1/jobs?merge&find=h1')" = '5 2 1 nightly@h1 orphan@h1' ]
-	json '.list[0] | .merged == 1 and .merged_last_ok and .last_ok == null' '/v1/jobs?merge' |
-	    grep -x true
+	for host in h1 h2 h3; do
+		{
+			word $host
+			ended $host nightly -60 1 1 | with '{share: "shared"}' |
+			    if [ $host = h2 ]; then cat; else with '{skipped: "slot-failed"}'; fi
+		} | report | jq -e '.refused == 0'
+	done
+	for query in '' merge host=h1 find=h3 find=night+fail; do
+		[ "$(json "$rows" "/v1/jobs?$query")" = '1 1 nightly@h2+2' ]
+	done
+	[ "$(json .found '/v1/jobs?find=night+late')" = 0 ]
+	[ "$(json .count '/v1/problems?host=h1')" = 1 ]
 }
 
 @test "/v1/problems names the lines that the service of a late job needs" {

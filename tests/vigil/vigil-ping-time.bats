@@ -85,13 +85,23 @@ after() {
 
 @test "a start that is repeated raises no alert, with or without a rid" {
 	serve_with_clock --ping-every 10m --ping-grace 3m
-	for path in a/start a/start a "b/start?rid=$one" "b/start?rid=$two" "b?rid=$two"; do
+	for path in a/start a/start a "b/start?rid=$one" "b/start?rid=$one" "b?rid=$one"; do
 		[ "$(ping "any/$path")" = 200 ]
 	done
 	after 10 a ok
 	[ "$(state_of b)" = ok ]
 	[ "$(ping any/a/start)" = 200 ]
 	after 2 a running
+}
+
+@test "a later run does not hide a hung run that has its own run id" {
+	serve_with_clock --ping-every 1h --ping-grace 3m
+	for path in "a/start?rid=$one" "a/start?rid=$two" "a?rid=$two"; do
+		[ "$(ping "any/$path")" = 200 ]
+	done
+	after 5 a HUNG
+	wait_for 60 has_alert 'a on ping hangs'
+	[ "$(ping any/a) $(state_of a)" = '200 ok' ]
 }
 
 @test "a job that starts repeatedly but never ends is reported" {

@@ -110,7 +110,7 @@ each_action_works() {
 	[ "$(job a '"\(.job.state) \(.last.begin)"')" = "running $begin" ]
 	begin=$(json '.list[0].begin')
 	[ "$(ping any/a)" = 200 ]
-	[ "$(job a '"\(.job.state) \(.last.begin)"')" = "ok $begin" ]
+	[ "$(job a '"\(.job.state) \(.last.begin)"')" = "running $begin" ]
 }
 
 @test "all pings of one job that arrive in the same event loop iteration succeed" {

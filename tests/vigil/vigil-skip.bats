@@ -229,8 +229,6 @@ start_fleet() {
 
 	night 1 --rerun-failed
 	[ "$(paste -sd '' tries) $(outcomes)" = '12 0 slot-done slot-done' ]
-	# If the success arrived last, the next check of the host that failed resolves its alert.
-	check_hosts
 	has_failed_jobs 0
 	[ "$(grep -c '^report on h. failed' mail)" = 1 ]
 }

@@ -273,16 +273,28 @@ static void add_name_param(struct remote_request *q, const char *key, struct spa
 	remote_request_param(q, key, text);
 }
 
-static bool read_remote_job_names(struct span line, struct run_record *ret)
+/* Returns true if the operand names the job of a row, for a shared job by any of its hosts. */
+static bool row_matches_operand(struct span line, const char *operand, struct run_record *ret)
 {
+	const struct json_value *hosts;
+	struct json_member m;
+	struct json_each it;
 	struct json_doc row;
 	struct err ignored;
 
-	return json_scan(line.p, line.len, &row, &ignored) == 0 &&
-	       member_get_text(&row, "host", RECORD_HOST_MAX, &ret->host, &ignored) == 0 &&
-	       member_get_text(&row, "user", RECORD_USER_MAX, &ret->user, &ignored) == 0 &&
-	       member_get_text(&row, "job", RECORD_NAME_MAX, &ret->job, &ignored) == 0 &&
-	       ret->host.len > 0 && ret->user.len > 0 && ret->job.len > 0;
+	if (json_scan(line.p, line.len, &row, &ignored) < 0 ||
+	    member_get_text(&row, "host", RECORD_HOST_MAX, &ret->host, &ignored) < 0 ||
+	    member_get_text(&row, "user", RECORD_USER_MAX, &ret->user, &ignored) < 0 ||
+	    member_get_text(&row, "job", RECORD_NAME_MAX, &ret->job, &ignored) < 0 ||
+	    ret->host.len == 0 || ret->user.len == 0 || ret->job.len == 0)
+		return false;
+	hosts = json_find(&row, "hosts");
+	if (hosts != NULL && hosts->type == JSON_ARRAY)
+		for (json_each_begin(&it, hosts); !job_names_match(ret, operand) &&
+		                                  json_each_next(&it, &m) &&
+		                                  m.value.type == JSON_STRING;)
+			ret->host = (struct span){m.value.p + 1, m.value.len - 2};
+	return job_names_match(ret, operand);
 }
 
 /* Asks the server for rows that include all jobs that the operand can refer to. */
@@ -302,12 +314,12 @@ static struct span fetch_candidate_jobs(struct server_call *c, const char *opera
 static bool next_matching_job(struct span *lines, const char *operand, struct run_record *ret)
 {
 	for (struct span line; span_next_line(lines, &line);)
-		if (read_remote_job_names(line, ret) && job_names_match(ret, operand))
+		if (row_matches_operand(line, operand, ret))
 			return true;
 	return false;
 }
 
-/* Exits unless the operand matches a single job, or with `is_any_host` the jobs of one user. */
+/* Exits if the operand is ambiguous.  With `is_any_host`, it may match on several hosts. */
 static struct run_record find_remote_job(struct span lines, const char *operand, bool is_any_host)
 {
 	struct run_record found = {0}, r = {0};
@@ -325,7 +337,8 @@ static struct run_record find_remote_job(struct span lines, const char *operand,
 
 static void add_job_params(struct remote_request *q, const struct run_record *names)
 {
-	add_name_param(q, "host", names->host);
+	if (names->host.len > 0)
+		add_name_param(q, "host", names->host);
 	add_name_param(q, "user", names->user);
 	add_name_param(q, "job", names->job);
 }
@@ -430,19 +443,21 @@ static void post_change(const char *given, struct job_target target, const struc
 
 void change_target_on_server(const char *given, struct job_target target, const char *duration)
 {
+	struct run_record names;
 	struct server_call c;
-	struct span lines;
+	bool is_any_host;
 
 	if (target.job == NULL) {
 		post_change(given, target, NULL, duration);
 		return;
 	}
 	open_call(&c, given, "");
-	lines = fetch_candidate_jobs(&c, target.job);
 	/* A mute ends by itself, but a job that is forgotten by mistake is no longer watched. */
-	(void)find_remote_job(lines, target.job, duration != NULL);
-	for (struct run_record names = {0}; next_matching_job(&lines, target.job, &names);)
-		post_change(given, target, &names, duration);
+	is_any_host = duration != NULL && strchr(target.job, ':') == strrchr(target.job, ':');
+	names = find_remote_job(fetch_candidate_jobs(&c, target.job), target.job, is_any_host);
+	if (is_any_host)
+		names.host = (struct span){0};
+	post_change(given, target, &names, duration);
 	close_call(&c);
 }
 

@@ -8,7 +8,6 @@
 
 #include "base/text.h"
 #include "os/clock.h"
-#include "tool/ci.h"
 #include "vigil.h"
 
 enum { OPT_HOST = OPT_LONG + 64, OPT_ALL, OPT_PROBLEM };
@@ -25,17 +24,11 @@ const struct opt forget_options[] = {
     {0},
 };
 
-/* `host` is NULL for --all, which in the store of a host means that host. */
-static void check_host_mute(const struct job_view *v, const char *host)
+static void check_host_mute(const struct job_view *v)
 {
-	const struct host_entry *own = jobs_host_named(v->store.jobs, own_host_name());
-
 	if (v->shared_dir >= 0 || is_shared_by_root(v->store.dir))
 		tool_dief(TOOL_NOPERM,
 		          "only root may mute the host; mute each of your jobs instead");
-	if (host == NULL && own != NULL && own->receipt[0] != '\0')
-		tool_warn("only this host is muted; to mute all hosts, use -s with the URL of the "
-		          "server");
 }
 
 static void set_removed_host(const struct job_view *v, const char *host, struct run_record *r)
@@ -47,22 +40,6 @@ static void set_removed_host(const struct job_view *v, const char *host, struct 
 		          "'%s' is not an earlier name of this host; for a server, use -s URL",
 		          host);
 	r->host = span_str(host);
-}
-
-/* Only the server knows whether other hosts have the job too. */
-static void advise_on_other_hosts(const struct job_entry *job, enum run_record_kind kind)
-{
-	if (job->host->receipt[0] == '\0' || !ci_has_log())
-		return;
-	if (kind == RECORD_MUTE)
-		tool_warn(
-		    "this applies only to this host; if other hosts run '%s' too, add -s with "
-		    "the URL of the server, which on its own host is http://127.0.0.1:8520",
-		    job->name);
-	else
-		tool_warn("this applies only to this host; to retire '%s' everywhere, repeat the "
-		          "command on each host that has the job",
-		          job->name);
 }
 
 static void set_job_names(const struct job_view *v, const struct job_entry *job,
@@ -80,7 +57,6 @@ static void set_job_names(const struct job_view *v, const struct job_entry *job,
 		tool_dief(TOOL_CONFIG,
 		          "job '%s' belongs to host %s: first run 'vigil adopt %s' as root",
 		          job->name, job->host->name, job->host->name);
-	advise_on_other_hosts(job, r->kind);
 }
 
 static void set_muted_problem(const struct job_view *v, struct job_target target,
@@ -93,7 +69,7 @@ static void set_muted_problem(const struct job_view *v, struct job_target target
 		tool_die(e.code == ENOENT ? TOOL_NO : TOOL_USAGE, &e);
 	r->until_ns = until_ns;
 	if (r->job.len == 0)
-		check_host_mute(v, own_host_name());
+		check_host_mute(v);
 }
 
 static void write_control_record(const char *store, struct job_target target, struct run_record *r)
@@ -122,7 +98,7 @@ static void write_control_record(const char *store, struct job_target target, st
 		          "'%s' is the store of a server: use -s with the URL of that server",
 		          v.path);
 	if (mutes_host)
-		check_host_mute(&v, target.host);
+		check_host_mute(&v);
 	else if (target.problem != NULL)
 		set_muted_problem(&v, target, r);
 	else if (target.host != NULL)

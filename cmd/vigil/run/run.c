@@ -69,6 +69,7 @@ struct run_notices {
 	struct buf problems; /* The last problem list that arrived completely. */
 	struct buf pending;  /* The problem list that is being received. */
 	struct buf overview;
+	char share[RECORD_SHARE_MAX + 1]; /* From the outermost or first dlock --once, or "". */
 	uint32_t pending_count;
 	bool has_gap; /* True if an entry of the pending list was lost. */
 };
@@ -135,6 +136,16 @@ static void add_overview_piece(struct buf *overview, const struct job_notice *pi
 		buf_add(overview, piece->text.p, piece->text.len);
 }
 
+static void keep_first_share(struct run_notices *n, struct span lock_id)
+{
+	struct err ignored;
+
+	if (record_check_name("lock", lock_id, RECORD_SHARE_MAX, &ignored) < 0)
+		lock_id = span_str(RECORD_SHARE_LOCAL);
+	if (n->share[0] == '\0')
+		memcpy(n->share, lock_id.p, lock_id.len);
+}
+
 static void on_problem_notice(struct job_listener *l, const struct job_notice *notice)
 {
 	struct run_notices *n = container_of(l, struct run_notices, listener);
@@ -142,6 +153,10 @@ static void on_problem_notice(struct job_listener *l, const struct job_notice *n
 	                           .text = notice->text,
 	                           .is_partial = notice->kind == JOB_PARTIAL_PROBLEM};
 
+	if (notice->kind == JOB_ONCE) {
+		keep_first_share(n, notice->label);
+		return;
+	}
 	if (notice->kind == JOB_OVERVIEW) {
 		add_overview_piece(&n->overview, notice);
 		return;
@@ -180,6 +195,7 @@ static void notices_finish(struct run_notices *n, bool is_shared, struct run_rec
 
 	record_set_overview(r, buf_span(&n->overview));
 	r->problems = buf_span(&n->problems);
+	r->share = span_str(is_shared ? RECORD_SHARE_OPTION : n->share);
 	r->skip = v->kind == JOB_SKIPPED ? v->reason : SKIP_NONE;
 	r->skip_detail = span_str(v->detail);
 	r->end =

@@ -125,15 +125,27 @@ int view_run(struct job_view *v, const struct job_entry *job, bool is_failure, j
 	return job_store_visit_run(&v->store, job, job->last, fn, arg, e);
 }
 
+static bool job_matches_operand(const struct job_entry *job, const char *operand)
+{
+	struct run_record names = job_make_record(job, RECORD_MUTE, 0);
+	const struct host_entry *host;
+
+	for (size_t i = 0; (host = job_host_at(job, i)) != NULL; i++) {
+		names.host = span_str(host->name);
+		if (job_names_match(&names, operand))
+			return true;
+	}
+	return false;
+}
+
 const struct job_entry *view_find_job(const struct job_view *v, const char *operand)
 {
 	const struct job_entry *found = NULL;
 
 	for (size_t i = 0; i < jobs_count(v->store.jobs); i++) {
 		const struct job_entry *job = jobs_at(v->store.jobs, i);
-		const struct run_record names = job_make_record(job, RECORD_MUTE, 0);
 
-		if (!job_names_match(&names, operand))
+		if (!job_matches_operand(job, operand))
 			continue;
 		if (found != NULL)
 			tool_usage("several jobs are named '%s': specify one, such as %s:%s:%s",

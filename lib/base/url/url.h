@@ -114,6 +114,14 @@ void url_put(struct buf *to, const struct url *u);
 /* Appends only its part "SCHEME://USER@HOSTS". */
 void url_put_server(struct buf *to, const struct url *u);
 
+/*
+ * Appends a store's URL without the parts that may differ between hosts: the order of the servers,
+ * the user, default ports, and the parameters of the connection, which may name files with secrets.
+ */
+void url_put_identity(struct buf *to, const struct url *u);
+/* Returns true if the URL is a path or a loopback address, and so differs from host to host. */
+bool url_is_local(const struct url *u);
+
 /* Returns true if the text begins with postgresql:// or postgres://. */
 bool url_is_postgresql(const char *text);
 /* Returns true if the text begins with any of the schemes of Redis. */

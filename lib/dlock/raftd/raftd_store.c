@@ -328,6 +328,11 @@ static int raftd_lock_open(struct lock *l, const struct url *url, struct err *e)
 	return -1;
 }
 
+static const char *raftd_lock_store_id(const struct lock *l)
+{
+	return httpc_cluster(((const struct raftd_lock *)l)->remote.http);
+}
+
 const struct lock_store raftd_store = {
     .schemes = 1u << URL_HTTP | 1u << URL_HTTPS | 1u << URL_UNIX,
     .size = sizeof(struct raftd_lock),
@@ -343,6 +348,7 @@ const struct lock_store raftd_store = {
     .force_release = raftd_lock_force_release,
     .forced_releases = raftd_lock_forced_releases,
     .check_health = raftd_lock_check_health,
+    .store_id = raftd_lock_store_id,
     .read_text = raftd_lock_read_text,
     .write_text = raftd_lock_write_text,
 };

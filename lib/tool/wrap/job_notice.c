@@ -187,6 +187,11 @@ void job_notice_problems_done(void)
 	problem_count = 0;
 }
 
+void job_notice_once(const char *lock_id)
+{
+	send_notice(TO_VIGIL, &(struct job_notice){.kind = JOB_ONCE, .label = span_str(lock_id)});
+}
+
 void job_notice_overview(struct span json)
 {
 	for (uint32_t at = 0; at < json.len; at += PIECE_BYTES) {

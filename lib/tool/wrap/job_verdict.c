@@ -21,6 +21,7 @@ static const char *const kind_names[JOB_NOTICE_KINDS] = {
     [JOB_PARTIAL_PROBLEM] = "partial-problem",
     [JOB_PROBLEMS_DONE] = "problems-done",
     [JOB_OVERVIEW] = "overview",
+    [JOB_ONCE] = "once",
 };
 
 /* ---- Datagrams. */

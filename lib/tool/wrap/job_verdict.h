@@ -38,6 +38,7 @@ enum job_notice_kind {
 	JOB_PARTIAL_PROBLEM,
 	JOB_PROBLEMS_DONE, /* `number` is the length of the list */
 	JOB_OVERVIEW,      /* a piece of the overview; `number` is its offset */
+	JOB_ONCE, /* `label` identifies the lock of dlock --once, if other hosts can share it */
 	JOB_NOTICE_KINDS
 };
 

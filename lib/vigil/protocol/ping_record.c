@@ -64,18 +64,21 @@ static bool has_rid(const struct job_run *run, const char *rid)
 
 bool ping_find_run(struct ping_context *c, enum ping_kind kind)
 {
-	bool uses_latest = kind == PING_START || c->rid[0] == '\0';
+	const bool uses_latest = c->rid[0] == '\0';
 
 	for (uint32_t i = c->job != NULL ? c->job->running_count : 0; i-- > 0;) {
 		const struct job_run *run = &c->job->running[i];
+		/* A run that can never count as hung would otherwise stay in progress forever. */
+		const bool is_replaced =
+		    kind == PING_START && run->due_ns == 0 && run->limit_ns == 0;
 
-		if (uses_latest || has_rid(run, c->rid)) {
+		if (uses_latest || is_replaced || has_rid(run, c->rid)) {
 			memcpy(c->run, run->id, sizeof(c->run));
 			c->run_begin_ns = run->begin_ns;
 			return true;
 		}
 	}
-	return uses_latest || c->job == NULL;
+	return uses_latest || kind == PING_START || c->job == NULL;
 }
 
 /* ---- Records. */

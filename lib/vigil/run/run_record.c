@@ -143,6 +143,7 @@ static void put_end_members(struct buf *b, const struct run_record *r)
 {
 	member_put_time(b, "end", r->end_ns);
 	member_put_time(b, "next", r->next_ns);
+	member_put_text(b, "share", r->share);
 	if (r->end == RUN_LOST) {
 		member_put_true(b, "lost", true);
 		return;
@@ -180,6 +181,7 @@ static void put_control_members(struct buf *b, const struct run_record *r)
 	}
 	if (r->kind == RECORD_STATE) {
 		member_put_time(b, "since", r->since_ns);
+		member_put_text(b, "share", r->share);
 		json_add_optional(b, "state", r->state);
 	}
 	if (r->kind == RECORD_NOTIFIED)
@@ -382,6 +384,7 @@ static int get_end_members(const struct json_doc *d, struct run_record *r, struc
 		return err_set(e, EBADMSG, "a finished run needs \"end\"");
 	if (get_raw_string_member(d, "output", &r->output, e) < 0 ||
 	    get_raw_string_member(d, "tree", &r->tree, e) < 0 ||
+	    get_name_member(d, "share", RECORD_SHARE_MAX, &r->share, e) < 0 ||
 	    member_get_time(d, "next", &r->next_ns, e) < 0 || get_notice_members(d, r, e) < 0 ||
 	    get_rule_members(d, r, e) < 0)
 		return -1;
@@ -418,6 +421,8 @@ static int get_state_members(const struct json_doc *d, struct run_record *r, str
 	if (state == NULL || state->type != JSON_OBJECT)
 		return err_set(e, EBADMSG, "\"state\" is not an object");
 	r->state = (struct span){state->p, state->len};
+	if (get_name_member(d, "share", RECORD_SHARE_MAX, &r->share, e) < 0)
+		return -1;
 	return member_get_time(d, "since", &r->since_ns, e);
 }
 

@@ -53,7 +53,13 @@
 #define RECORD_ZONE_MAX   64
 #define RECORD_DETAIL_MAX 200
 #define RECORD_RULE_MAX   95
-#define RECORD_ALL_HOSTS  "@all" /* The host of a RECORD_MUTE for the whole table. */
+#define RECORD_SHARE_MAX  16
+#define RECORD_ALL_HOSTS  "@all" /* The host of a RECORD_MUTE for all hosts. */
+
+/* The values of `share` for the option --shared, and for a lock that no other host can reach. */
+#define RECORD_SHARE_OPTION "shared"
+#define RECORD_SHARE_LOCAL  "local"
+
 /* A record keeps this many bytes from the end of the command's output. */
 #define RECORD_OUTPUT_MAX (64u << 10)
 #define RECORD_TREE_MAX   8192u
@@ -140,6 +146,12 @@ struct run_record {
 	/* Id of the run.  It is not part of the text, but is the file's name or the event's id. */
 	struct span id;
 	int64_t at_ns; /* When the run began.  For other kinds, when the record was made. */
+	/*
+	 * Runs with the same job name, user and share are one job, on whichever host they run.  It
+	 * is a hash of the lock and store of dlock --once, a RECORD_SHARE value, or empty if
+	 * unknown.
+	 */
+	struct span share;
 
 	/* Members for RECORD_BEGAN, RECORD_ENDED and RECORD_SCHEDULED: */
 	/* The schedule as the user typed it.  If it is empty, only failures cause alerts. */
@@ -209,7 +221,7 @@ struct run_record {
 	/* For RECORD_LOGGED: id of the run that logged the output, or empty if unknown. */
 	struct span run;
 	int64_t until_ns;    /* For RECORD_MUTE: when the mute ends. */
-	bool is_from_server; /* For RECORD_MUTE: it was requested from a server, not on the host. */
+	bool is_from_server; /* A mute or forget was requested from a server, not on the host. */
 	/* For RECORD_STATE: a JSON object; see job_put_state() in vigil/table/jobs.h. */
 	struct span state;
 	/* Members for RECORD_NOTIFIED: */

@@ -398,28 +398,88 @@ bool job_store_has_forgotten(struct job_store *s, const struct run_record *r, in
 	       head.kind == RECORD_FORGET && head.at_ns > since_ns;
 }
 
+/* The position in the stream of one of a job's hosts. */
+struct stream_position {
+	uint64_t sequence; /* The next event to visit, or 0 at the start of the stream. */
+	int64_t at_ns;
+};
+
+/*
+ * Moves to the first record from `sequence` backwards that belongs to the job's history.  The skips
+ * of a shared job's members do not belong to it.
+ */
+static int seek_record(struct job_store *s, const struct job_entry *job, uint64_t sequence,
+                       struct stream_position *ret, struct err *e)
+{
+	struct run_record r;
+	struct frame f;
+	int found = 0;
+
+	*ret = (struct stream_position){.sequence = sequence};
+	/* With a single stream, there is no order to determine. */
+	if (!job_is_shared(job))
+		return 0;
+	for (; ret->sequence != 0 && (found = evlog_get(s->events, ret->sequence, &f, e)) == 1;
+	     ret->sequence = f.prev)
+		if (record_from_frame(&f, &r) == 1 && r.end != RUN_SKIPPED) {
+			ret->at_ns = r.at_ns;
+			return 0;
+		}
+	ret->sequence = 0;
+	return found < 0 ? -1 : 0;
+}
+
+static int seek_stream_heads(struct job_store *s, const struct job_entry *job,
+                             struct stream_position *ret, struct err *e)
+{
+	struct run_record r = job_make_record(job, RECORD_ENDED, 0);
+	const struct host_entry *host;
+
+	for (size_t i = 0; (host = job_host_at(job, i)) != NULL; i++) {
+		struct frame f;
+		int found;
+
+		r.host = span_str(host->name);
+		found = treat_deleted_as_missing(find_stream_head(s, &r, &f, e), e);
+		if (found < 0 || seek_record(s, job, found == 1 ? f.seq : 0, &ret[i], e) < 0)
+			return -1;
+	}
+	return 0;
+}
+
+static struct stream_position *find_newest_position(struct stream_position *at, size_t count)
+{
+	struct stream_position *newest = NULL;
+
+	for (size_t i = 0; i < count; i++)
+		if (at[i].sequence != 0 && (newest == NULL || at[i].at_ns > newest->at_ns))
+			newest = &at[i];
+	return newest;
+}
+
 int job_store_each(struct job_store *s, const struct job_entry *job, uint32_t count,
                    job_record_fn *fn, void *arg, struct err *e)
 {
-	struct run_record r = job_make_record(job, RECORD_ENDED, 0);
-	struct frame f;
-	int found = treat_deleted_as_missing(find_stream_head(s, &r, &f, e), e);
+	const size_t streams = job_is_shared(job) ? job->member_count : 1;
+	struct stream_position *at = calloc(streams, sizeof(*at)), *next;
+	int result =
+	    at == NULL ? err_set(e, ENOMEM, "out of memory") : seek_stream_heads(s, job, at, e);
 
-	while (found == 1 && count > 0) {
-		uint64_t before = f.prev;
+	while (result == 0 && count > 0 && (next = find_newest_position(at, streams)) != NULL) {
+		struct run_record r;
+		struct frame f = {0};
+		const int found = evlog_get(s->events, next->sequence, &f, e);
 
-		if (record_from_frame(&f, &r) == 1) {
-			int result = fn(&r, arg, e);
-
-			if (result != 0)
-				return result;
+		if (found == 1 && record_from_frame(&f, &r) == 1) {
+			result = fn(&r, arg, e);
 			count--;
 		}
-		if (before == 0)
-			return 0;
-		found = evlog_get(s->events, before, &f, e);
+		if (result == 0)
+			result =
+			    found < 0 ? -1 : seek_record(s, job, found == 1 ? f.prev : 0, next, e);
 	}
-	return found < 0 ? -1 : 0;
+	free(at);
+	return result;
 }
 
 int job_store_each_last(struct job_store *s, job_record_fn *fn, void *arg, struct err *e)
@@ -458,11 +518,15 @@ int job_store_visit_run(struct job_store *s, const struct job_entry *job, const 
                         job_record_fn *fn, void *arg, struct err *e)
 {
 	struct run_record r = job_make_record(job, RECORD_ENDED, 0);
+	const struct host_entry *host;
 	struct frame f;
-	int found;
+	int found = 0;
 
 	r.id = span_str(id);
-	found = find_record_frame(s, &r, &f, e);
+	for (size_t i = 0; found == 0 && (host = job_host_at(job, i)) != NULL; i++) {
+		r.host = span_str(host->name);
+		found = find_record_frame(s, &r, &f, e);
+	}
 	if (found <= 0)
 		return found;
 	if (record_from_frame(&f, &r) == 0)

@@ -51,6 +51,7 @@ void alert_from_incident(struct alert *ret, const struct incident_ref *ref)
 	ret->is_reminder = ref->is_reminder;
 	ret->is_unreported = ref->is_resolved && ref->incident->notified_ns == 0;
 	if (ref->job != NULL) {
+		ret->host = span_str(job_alert_host(ref->job));
 		ret->job = span_str(ref->job->name);
 		ret->user = span_str(ref->job->user);
 	}

@@ -14,8 +14,9 @@ struct jobs *jobs_new(void)
 	return calloc(1, sizeof(struct jobs));
 }
 
-static void free_job(struct job_entry *job)
+void job_free(struct job_entry *job)
 {
+	free(job->members);
 	free(job->problems);
 	week_done(&job->week);
 	free(job);
@@ -26,11 +27,12 @@ void jobs_free(struct jobs *j)
 	if (j == NULL)
 		return;
 	for (size_t i = 0; i < j->count; i++)
-		free_job(j->jobs[i]);
+		job_free(j->jobs[i]);
 	for (size_t i = 0; i < j->host_count; i++)
 		free(j->hosts[i]);
 	free(j->jobs);
 	free(j->hosts);
+	buf_done(&j->name_mutes);
 	jobs_clear_forgotten(j);
 	free(j);
 }
@@ -190,9 +192,38 @@ struct job_entry *jobs_find_or_add_job(struct jobs *j, struct host_entry *host, 
 		free(job);
 		return NULL;
 	}
+	job->mute = jobs_mute_of_name(j, user, name);
 	jobs[at] = job;
 	j->jobs = jobs;
 	return job;
+}
+
+static size_t index_of_job(const struct jobs *j, const struct job_entry *job)
+{
+	bool found;
+
+	return search_job_index(j, span_str(job->host->name), span_str(job->user),
+	                        span_str(job->name), &found);
+}
+
+void jobs_unlist_job(struct jobs *j, const struct job_entry *job)
+{
+	const size_t at = index_of_job(j, job);
+
+	j->count--;
+	memmove(j->jobs + at, j->jobs + at + 1, (j->count - at) * sizeof(struct job_entry *));
+}
+
+void jobs_set_host_of_job(struct jobs *j, struct job_entry *job, struct host_entry *host)
+{
+	size_t at;
+
+	jobs_unlist_job(j, job);
+	job->host = host;
+	at = index_of_job(j, job);
+	/* The array still has room for the job, so it does not move. */
+	(void)insert_pointer_slot(j->jobs, &j->count, &j->cap, at);
+	j->jobs[at] = job;
 }
 
 size_t jobs_count(const struct jobs *j)
@@ -220,13 +251,27 @@ const struct host_entry *jobs_host_named(const struct jobs *j, const char *name)
 	return jobs_find_host(j, span_str(name));
 }
 
-const struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
-                                  struct span name)
+struct job_entry *jobs_find_listed(const struct jobs *j, struct span host, struct span user,
+                                   struct span name)
 {
 	bool found;
 	size_t at = search_job_index(j, host, user, name, &found);
 
 	return found ? j->jobs[at] : NULL;
+}
+
+static struct job_entry *find_job(const struct jobs *j, struct span host, struct span user,
+                                  struct span name)
+{
+	struct job_entry *job = jobs_find_listed(j, host, user, name);
+
+	return job != NULL ? job : jobs_find_shared(j, host, user, name);
+}
+
+const struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
+                                  struct span name)
+{
+	return find_job(j, host, user, name);
 }
 
 size_t jobs_first_index_of_host(const struct jobs *j, const struct host_entry *host)
@@ -244,6 +289,7 @@ struct run_record job_make_record(const struct job_entry *job, enum run_record_k
 	                           .host = span_str(job->host->name),
 	                           .user = span_str(job->user),
 	                           .job = span_str(job->name),
+	                           .share = span_str(job->share),
 	                           .at_ns = at_ns};
 }
 
@@ -319,30 +365,34 @@ static void open_job_limit_incident(struct host_entry *host, int64_t at_ns, cons
 
 /* ---- Applying records */
 
-static void forget_job(struct jobs *j, const struct run_record *r)
+/* A host can remove only itself from a job that other hosts run too. */
+static void forget_job(struct jobs *j, const struct host_entry *host, const struct run_record *r)
 {
-	bool found;
-	size_t at = search_job_index(j, r->host, r->user, r->job, &found);
+	struct job_entry *job = find_job(j, r->host, r->user, r->job);
 
-	if (!found || j->jobs[at]->begin_ns > r->at_ns)
-		return;
-	jobs_note_forgotten_job(j, j->jobs[at]);
-	free_job(j->jobs[at]);
-	for (j->count--; at < j->count; at++)
-		j->jobs[at] = j->jobs[at + 1];
+	if (job != NULL && job_is_shared(job) && !r->is_from_server) {
+		job_remove_member(j, job, host);
+	} else if (job != NULL && job->begin_ns <= r->at_ns) {
+		jobs_note_forgotten_job(j, job);
+		job_clear_members(j, job);
+		jobs_unlist_job(j, job);
+		job_free(job);
+	}
 }
 
 /* Removes a host and all its jobs.  The host reappears with its next heartbeat or run. */
 static void forget_host(struct jobs *j, struct host_entry *host)
 {
-	size_t first = jobs_first_index_of_host(j, host);
-	size_t end = first;
-	size_t at = 0;
+	size_t first, end, at = 0;
 
+	for (struct job_entry *job = j->shared; job != NULL; job = job->next_shared)
+		if (job_has_host(job, span_str(host->name)))
+			job_remove_member(j, job, host);
+	first = end = jobs_first_index_of_host(j, host);
 	jobs_note_forgotten_host(j, host);
 	for (; end < j->count && j->jobs[end]->host == host; end++) {
 		jobs_note_forgotten_job(j, j->jobs[end]);
-		free_job(j->jobs[end]);
+		job_free(j->jobs[end]);
 	}
 	if (end > first) /* A table without jobs has no array. */
 		memmove(j->jobs + first, j->jobs + end,
@@ -425,6 +475,7 @@ static int apply_record_to_job(struct jobs *j, struct job_entry *job, const stru
 		return 0;
 	case RECORD_NOTIFIED:
 		mark_job_notified(job, r);
+		job_release_alert_host(job);
 		return 0;
 	case RECORD_SCHEDULED:
 		if (r->line != LINE_UNKNOWN)
@@ -432,11 +483,9 @@ static int apply_record_to_job(struct jobs *j, struct job_entry *job, const stru
 		else
 			job_set_schedule(job, r);
 		return 0;
-	case RECORD_STATE:
-		return job_merge_state(j, job, r, e);
 	case RECORD_BEGAN:
 	case RECORD_ENDED:
-		job_apply_run(job, r);
+		job_apply_run(j, job, r);
 		return r->problems.len > 0 && !r->is_superseded
 		           ? job_update_problems(j, job, r->problems, r->end_ns, e)
 		           : 0;
@@ -452,6 +501,8 @@ int jobs_apply_record(struct jobs *j, const struct run_record *r, struct err *e)
 
 	if (r->kind == RECORD_MUTE && r->job.len == 0 && r->user.len == 0)
 		return jobs_apply_host_mute(j, r, e);
+	if (r->kind == RECORD_MUTE && span_is(r->host, span_str(RECORD_ALL_HOSTS)))
+		return jobs_apply_name_mute(j, r, e);
 	if (r->kind == RECORD_PROBLEM_MUTE) {
 		jobs_apply_problem_mute(j, r);
 		return 0;
@@ -465,17 +516,24 @@ int jobs_apply_record(struct jobs *j, const struct run_record *r, struct err *e)
 		if (r->job.len == 0)
 			forget_host(j, host);
 		else
-			forget_job(j, r);
+			forget_job(j, host, r);
 		return 0;
 	}
+	job = find_job(j, r->host, r->user, r->job);
 	/* A change of its line must not bring back a job that was forgotten on the server. */
-	if (r->line != LINE_UNKNOWN && jobs_find(j, r->host, r->user, r->job) == NULL)
+	if (r->line != LINE_UNKNOWN && job == NULL)
 		return 0;
-	if (jobs_check_limits(j, r->host, r->user, r->job, e) < 0) {
+	if (job == NULL && jobs_check_limits(j, r->host, r->user, r->job, e) < 0) {
 		open_job_limit_incident(host, r->at_ns, e);
 		return -1;
 	}
-	job = jobs_find_or_add_job(j, host, r->user, r->job, e);
+	if (job == NULL)
+		job = jobs_find_or_add_job(j, host, r->user, r->job, e);
+	/* A state is merged with what is known about its own host, before that host joins. */
+	if (job != NULL && r->kind == RECORD_STATE && job_merge_state(j, job, r, e) < 0)
+		return -1;
+	if (job != NULL)
+		job = job_set_share(j, job, host, r->share, e);
 	if (job == NULL || apply_record_to_job(j, job, r, e) < 0)
 		return -1;
 	job_note_incident(job);

@@ -22,7 +22,8 @@
  * jobs that are known by pings, the server calls jobs_apply_heartbeat() itself.
  *
  * A skipped run is never a success and never resolves an incident.  It keeps the job on time only
- * if another host does the work; see jobs_skip.c.
+ * if another host does the work; see jobs_skip.c.  On a server, a job that several hosts share is
+ * one entry; see jobs_members.c.
  *
  * If the clock of a host jumps while the machine is running, the times of its jobs are shifted by
  * the same amount, except for due times that come from cron fields.
@@ -105,6 +106,7 @@ struct job_run {
 	char id[RECORD_ID_MAX + 1];
 	char rid[RECORD_ID_MAX + 1];
 	int64_t begin_ns, due_ns, limit_ns;
+	uint32_t host_tag; /* A checksum of the name of the run's host. */
 };
 
 /* The last failed run of a job.  Later runs that were skipped or succeeded do not change it. */
@@ -142,8 +144,7 @@ struct job_problem {
 
 /* A job in the table.  Callers must not modify this struct or any other struct of the table. */
 struct job_entry {
-	struct host_entry *host;
-	char *user, *name;
+	/* The members up to `running` follow from the latest runs alone; see job_absorb(). */
 	char every[RECORD_EVERY_MAX + 1];
 	char zone[RECORD_ZONE_MAX + 1];
 	uint32_t fails;
@@ -177,16 +178,10 @@ struct job_entry {
 	int64_t tempfail_since_ns;
 	/* The limit of the first run that a new start has replaced since a run last ended, or 0. */
 	int64_t replaced_limit_ns;
-	/* Number of replaced runs with a run id of their own whose end may still be reported. */
-	uint32_t overlapping_count;
 	/* The following members come from runs that this host skipped in favor of another host: */
 	int64_t other_holds_ns; /* When the other host last held the lock. */
 	/* When the other host was last found to have succeeded in the time slot. */
 	int64_t other_done_ns;
-	/*
-	 * When the other host was found to have failed in the time slot; 0 after a later success.
-	 */
-	int64_t other_failed_ns;
 	/* Number of time slots in which the other host has failed since the last success. */
 	uint32_t other_failed;
 	struct job_failure failure;
@@ -196,10 +191,13 @@ struct job_entry {
 		uint32_t took_ms;
 	} history[JOBS_HISTORY]; /* Recent runs, newest first. */
 	uint32_t history_len;
-	struct job_run running[JOBS_RUNNING_MAX]; /* Runs in progress, newest last. */
-	uint32_t running_count;
 	/* The number and the bounds of the last run that was not skipped. */
 	struct measurement measured;
+
+	struct job_run running[JOBS_RUNNING_MAX]; /* Runs in progress, newest last. */
+	uint32_t running_count;
+	struct host_entry *host;
+	char *user, *name;
 	struct week week;
 	struct mute mute; /* The job's own mute; see job_muted_until(). */
 	struct incident incident;
@@ -208,7 +206,22 @@ struct job_entry {
 	struct job_problem *problems;
 	uint32_t problem_count;
 	char overview_run[RECORD_ID_MAX + 1]; /* Id of the last run that had an overview, or "". */
+
+	char share[RECORD_SHARE_MAX + 1]; /* As in struct run_record. */
+	/* The hosts that share the job, including `host`.  A job of one host has no members. */
+	struct host_entry **members;
+	uint32_t member_count;
+	struct job_entry *next_shared;
+	/* Why a member has last skipped the job.  Such a skip does not count as its last run. */
+	char member_skip[RECORD_DETAIL_MAX + 1];
+	/* The host that an unresolved alert names, if the job has moved since, or "". */
+	char alert_host[RECORD_HOST_MAX + 1];
 };
+
+static inline bool job_is_shared(const struct job_entry *job)
+{
+	return job->member_count > 0;
+}
 
 /* A problem of a host itself, such as a full disk.  JSON and alert labels call it a "note". */
 struct host_problem {
@@ -346,7 +359,7 @@ void jobs_tick(struct jobs *j, int64_t now_ns);
 
 /*
  * Declares that this is the table of a single host.  Any other host in it is then an earlier name,
- * which cannot report again, so that jobs_tick() gives it no extra time.  This is not saved.
+ * which cannot report again, so that jobs_tick() gives it no extra time, and it shares no job.
  */
 void jobs_set_local(struct jobs *j);
 
@@ -470,6 +483,12 @@ const struct host_entry *jobs_host_named(const struct jobs *j, const char *name)
 const struct job_entry *jobs_find(const struct jobs *j, struct span host, struct span user,
                                   struct span name); /* Returns NULL if there is no such job. */
 
+/* Lists the host of a job, or the members of a shared job.  Returns NULL after the last. */
+const struct host_entry *job_host_at(const struct job_entry *job, size_t i);
+bool job_has_host(const struct job_entry *job, struct span name);
+/* Returns the host for the labels of alerts, which must not change before the resolution. */
+const char *job_alert_host(const struct job_entry *job);
+
 /* Returns a record about the job.  The record borrows its names from the table. */
 struct run_record job_make_record(const struct job_entry *job, enum run_record_kind kind,
                                   int64_t at_ns);
@@ -500,6 +519,9 @@ int64_t job_longest_gap_ns(struct span every);
  */
 bool job_is_refused(const struct job_entry *job);
 
+/* Returns true if a late job still starts, but its runs are skipped. */
+bool job_is_late_by_skips(const struct job_entry *job);
+
 /* Returns the number of the job's listed problems that are not resolved. */
 size_t job_count_problems(const struct job_entry *job);
 
@@ -522,6 +544,9 @@ const char *job_state_name(const struct job_entry *job);
 
 /* Appends a job as a JSON object, as vigil ls --json and the server's API show it. */
 void job_put_json(struct buf *b, const struct job_entry *job);
+
+/* Appends the member "hosts" if the job is shared. */
+void job_put_hosts(struct buf *b, const struct job_entry *job);
 
 /* Appends the member "problems" if the job has open problems.  Returns the first, or NULL. */
 const struct incident *job_put_open_problems(struct buf *b, const struct job_entry *job);

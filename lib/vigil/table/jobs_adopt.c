@@ -29,6 +29,9 @@ static int copy_job_state(struct job_entry *to, const struct job_entry *from, st
 	to->host = own.host;
 	to->user = own.user;
 	to->name = own.name;
+	to->members = own.members;
+	to->member_count = own.member_count;
+	to->next_shared = own.next_shared;
 	return 0;
 }
 

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "vigil/member.h"
 #include "vigil/table/fields.h"
@@ -26,8 +27,32 @@ static const struct struct_field table_fields[] = {
     {"here", offsetof(struct jobs, up_since_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
     {"muted", offsetof(struct jobs, mute.until_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
     {"muted_for", offsetof(struct jobs, mute.length_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
+    {"local", offsetof(struct jobs, is_local), FIELD_BOOL, 1, NULL},
     {0},
 };
+
+static const struct struct_field name_mute_fields[] = {
+    {"user", offsetof(struct name_mute, user), FIELD_TEXT, RECORD_USER_MAX + 1, NULL},
+    {"job", offsetof(struct name_mute, name), FIELD_TEXT, RECORD_NAME_MAX + 1, NULL},
+    {"muted", offsetof(struct name_mute, mute.until_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
+    {"muted_for", offsetof(struct name_mute, mute.length_ns), FIELD_COUNT, JOBS_TIME_MAX, NULL},
+    {0},
+};
+
+static void put_first_table_line(struct buf *b, const struct jobs *j)
+{
+	const struct name_mute *mutes = (const void *)j->name_mutes.data;
+
+	buf_add_char(b, '{');
+	fields_put(b, table_fields, j);
+	member_begin_array(b, "name_mutes");
+	for (size_t i = 0; i < j->name_mutes.len / sizeof(*mutes); i++) {
+		member_begin_element(b);
+		fields_put(b, name_mute_fields, &mutes[i]);
+		buf_add_char(b, '}');
+	}
+	buf_add_str(b, "]}\n");
+}
 
 static void put_table_entry_line(struct buf *b, const struct host_entry *host,
                                  const struct job_entry *job)
@@ -37,6 +62,7 @@ static void put_table_entry_line(struct buf *b, const struct host_entry *host,
 	if (job != NULL) {
 		member_put_text(b, "user", span_str(job->user));
 		member_put_text(b, "job", span_str(job->name));
+		job_put_hosts(b, job);
 	}
 	json_out_key(b, "state");
 	if (job != NULL)
@@ -56,9 +82,7 @@ bool jobs_save_part(struct jobs_saver *s, struct buf *b, size_t len)
 	if (!s->has_begun) {
 		start += sizeof(head.crc);
 		buf_add(b, &head, sizeof(head));
-		buf_add_char(b, '{');
-		fields_put(b, table_fields, j);
-		buf_add_str(b, "}\n");
+		put_first_table_line(b, j);
 		s->has_begun = true;
 	}
 	for (; s->at < count && b->len < len; s->at++) {
@@ -85,6 +109,38 @@ void jobs_save(const struct jobs *j, const char *user, struct buf *b)
 		memcpy(b->data + start, &s.crc, sizeof(s.crc));
 }
 
+static int load_first_table_line(struct jobs *j, const struct json_value *line, struct err *e)
+{
+	struct json_member m;
+	struct json_each it;
+
+	fields_read(table_fields, line, j);
+	for (iterate_state_array(&it, line, "name_mutes"); json_each_next(&it, &m);) {
+		struct name_mute mute = {0};
+
+		fields_read(name_mute_fields, &m.value, &mute);
+		buf_add(&j->name_mutes, &mute, sizeof(mute));
+	}
+	return buf_ok(&j->name_mutes, e);
+}
+
+static int load_members(struct jobs *j, struct job_entry *job, const struct json_value *line,
+                        struct err *e)
+{
+	struct json_member m;
+	struct json_each it;
+
+	for (iterate_state_array(&it, line, "hosts");
+	     json_each_next(&it, &m) && m.value.type == JSON_STRING;) {
+		struct host_entry *host =
+		    jobs_find_or_add_host(j, (struct span){m.value.p + 1, m.value.len - 2}, e);
+
+		if (host == NULL || job_add_member(j, job, host, e) < 0)
+			return -1;
+	}
+	return 0;
+}
+
 static int load_table_line(struct jobs *j, const struct json_doc *line, struct err *e)
 {
 	const struct json_value *state = json_find(line, "state");
@@ -92,10 +148,8 @@ static int load_table_line(struct jobs *j, const struct json_doc *line, struct e
 	struct host_entry *host;
 	struct job_entry *job;
 
-	if (state == NULL) {
-		fields_read(table_fields, &line->value, j);
-		return 0;
-	}
+	if (state == NULL)
+		return load_first_table_line(j, &line->value, e);
 	if (member_get_text(line, "host", RECORD_HOST_MAX, &host_name, e) < 0 ||
 	    member_get_text(line, "user", RECORD_USER_MAX, &user, e) < 0 ||
 	    member_get_text(line, "job", RECORD_NAME_MAX, &name, e) < 0)
@@ -110,7 +164,9 @@ static int load_table_line(struct jobs *j, const struct json_doc *line, struct e
 		return 0;
 	}
 	job = jobs_find_or_add_job(j, host, user, name, e);
-	return job == NULL ? -1 : job_read_state(job, state, e);
+	if (job == NULL || load_members(j, job, &line->value, e) < 0)
+		return -1;
+	return job_read_state(job, state, e);
 }
 
 int jobs_load_lines(struct jobs *j, struct span rest, struct err *e)
@@ -155,9 +211,7 @@ void jobs_put_excerpt(struct buf *b, const struct job_entry *job)
 {
 	struct buf lines = {0};
 
-	buf_add_char(&lines, '{');
-	fields_put(&lines, table_fields, job->host->table);
-	buf_add_str(&lines, "}\n");
+	put_first_table_line(&lines, job->host->table);
 	put_table_entry_line(&lines, job->host, NULL);
 	put_table_entry_line(&lines, job->host, job);
 	member_put_buf(b, "table", &lines);

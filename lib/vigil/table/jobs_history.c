@@ -24,6 +24,32 @@ void job_add_run_to_week(struct job_entry *job, const struct run_record *r)
 	week_add(&job->week, week_make_hour(r->end_ns, sample, run_end_is_failure(r->end)));
 }
 
+static void insert_past_incident(struct job_entry *job, struct past_incident added)
+{
+	size_t at = job->incident.kind != INCIDENT_NONE;
+
+	while (at < JOBS_PAST_INCIDENTS && job->past[at].since_ns > added.since_ns)
+		at++;
+	if (at == JOBS_PAST_INCIDENTS || job->past[at].since_ns == added.since_ns ||
+	    job->past[0].since_ns == added.since_ns)
+		return;
+	memmove(job->past + at + 1, job->past + at, (JOBS_PAST_INCIDENTS - at - 1) * sizeof(added));
+	job->past[at] = added;
+}
+
+void job_merge_history(struct job_entry *job, const struct job_entry *other)
+{
+	if (job->week.count == 0)
+		job->measured.is_expected = other->measured.is_expected;
+	if (job->measured.is_expected == other->measured.is_expected)
+		for (uint32_t i = 0; i < other->week.count; i++)
+			week_add(&job->week, other->week.hours[i]);
+	/* An open incident continues as that of the job, and job_note_incident() adds it. */
+	for (size_t i = 0; i < JOBS_PAST_INCIDENTS; i++)
+		if (other->past[i].resolved_ns != 0)
+			insert_past_incident(job, other->past[i]);
+}
+
 /* The history has one incident for a period in which the runs of a job have listed problems. */
 static struct incident incident_for_history(const struct job_entry *job)
 {

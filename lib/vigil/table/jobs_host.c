@@ -177,10 +177,9 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 			job_adjust_for_clock_jump(j->jobs[i], jump_ns, before_ns, hb->time_ns);
 		job_clamp_future_times(j->jobs[i], hb->time_ns);
 		job_check_late_or_hung(j, j->jobs[i]);
-		job_resolve_failed_slot(j, j->jobs[i]);
-		job_resolve_taken_over(j, j->jobs[i]);
 		job_note_incident(j->jobs[i]);
 	}
+	jobs_place_shared(j);
 	return 0;
 }
 
@@ -264,4 +263,5 @@ void jobs_tick(struct jobs *j, int64_t now_ns)
 			              host->received_ns != 0 ? host->received_ns : silent_since_ns,
 			              "");
 	}
+	jobs_place_shared(j);
 }

@@ -7,7 +7,8 @@
  *	jobs_run.c       the begin and end of runs
  *	jobs_problem.c   problems that runs have listed
  *	jobs_rules.c     the state of a job, and when it is late or hung
- *	jobs_skip.c      skipped runs, and jobs that several hosts share
+ *	jobs_skip.c      skipped runs
+ *	jobs_members.c   jobs that several hosts share
  *	jobs_clock.c     clock jumps
  *	jobs_host.c      heartbeats, and hosts that are silent
  *	jobs_adopt.c     hosts that have changed their name
@@ -58,6 +59,12 @@
 
 #define LIMIT_PROBLEM "jobs" /* Name of the problem of a host that has too many jobs. */
 
+/* A mute of all jobs with one name, which is kept for the hosts that run such a job later. */
+struct name_mute {
+	char user[RECORD_USER_MAX + 1], name[RECORD_NAME_MAX + 1];
+	struct mute mute;
+};
+
 struct jobs {
 	struct job_entry **jobs; /* Sorted by host, name and user. */
 	size_t count, cap;
@@ -69,6 +76,8 @@ struct jobs {
 	int64_t reminder_ns; /* The interval between reminders, or 0. */
 	bool is_local;       /* See jobs_set_local(). */
 	struct mute mute;    /* The mute of all hosts. */
+	struct buf name_mutes;    /* An array of struct name_mute. */
+	struct job_entry *shared; /* The list of the jobs that have members. */
 	/* The array of struct alert for jobs_take_forgotten(), and the owner of its texts. */
 	struct buf forgotten;
 	struct arena forgotten_texts;
@@ -85,6 +94,14 @@ void jobs_note_forgotten_host(struct jobs *j, const struct host_entry *host);
 struct host_entry *jobs_find_or_add_host(struct jobs *j, struct span name, struct err *e);
 struct job_entry *jobs_find_or_add_job(struct jobs *j, struct host_entry *host, struct span user,
                                        struct span name, struct err *e);
+/* Works like jobs_find(), but finds a shared job only by the host under which it is listed. */
+struct job_entry *jobs_find_listed(const struct jobs *j, struct span host, struct span user,
+                                   struct span name);
+/* Takes a job out of the sorted array, without freeing it. */
+void jobs_unlist_job(struct jobs *j, const struct job_entry *job);
+void jobs_set_host_of_job(struct jobs *j, struct job_entry *job, struct host_entry *host);
+void job_free(struct job_entry *job);
+
 /* Returns true if the table or the host has so many jobs that a user may have reached a limit. */
 bool jobs_may_be_at_limit(const struct jobs *j, const struct host_entry *host);
 
@@ -117,13 +134,16 @@ static inline int64_t jobs_clamp(int64_t value, int64_t min, int64_t max)
 	return value < min ? min : value > max ? max : value;
 }
 
+/* Appends why a run was skipped, such as "the breaker is open (api)". */
+void skip_put_text(struct buf *b, enum skip_reason skip, struct span detail);
+
 /* Applies a RECORD_SCHEDULED, which sets the schedule of a job without a run. */
 void job_set_schedule(struct job_entry *job, const struct run_record *r);
 /*
  * Applies a RECORD_STATE, which holds the state of the job in another table.  Fails with EBADMSG or
  * ENOMEM.
  */
-int job_merge_state(const struct jobs *j, struct job_entry *job, const struct run_record *r,
+int job_merge_state(struct jobs *j, struct job_entry *job, const struct run_record *r,
                     struct err *e);
 
 /* Replaces the problems of a job with a complete list as of at_ns.  Fails with ENOMEM. */
@@ -145,6 +165,9 @@ struct job_problem *job_append_problem(struct job_entry *job);
  * readers ignore unknown members.
  */
 struct json_value;
+struct json_each;
+/* Iterates over an array in an object.  A missing member counts as an empty array. */
+void iterate_state_array(struct json_each *it, const struct json_value *state, const char *key);
 void host_put_state(struct buf *b, const struct host_entry *host);
 void host_read_state(struct host_entry *host, const struct json_value *state);
 int job_read_state(struct job_entry *job, const struct json_value *state, struct err *e);
@@ -163,26 +186,26 @@ void job_clamp_future_times(struct job_entry *job, int64_t now_ns);
 
 /* Returns the time after which a run counts as hung, or 0 if it has no limit. */
 int64_t job_run_limit(const struct job_entry *job, const struct job_run *run);
+/* Returns when the job's work is due.  That is before due_ns if skipped runs have not done it. */
+int64_t job_work_due_ns(const struct job_entry *job);
 /* Returns the time since which skipped runs have made the job late, or 0 if they have not. */
 int64_t job_late_by_skips_since(const struct jobs *j, const struct job_entry *job);
-/* Returns true if another host has made up for the single run that this shared job has missed. */
-bool job_ran_elsewhere(const struct jobs *j, const struct job_entry *job);
 /* Returns when the job's incident was opened, or when the job last failed if that is later. */
 int64_t job_last_problem_ns(const struct job_entry *job);
-/* Resolves the incident of a shared job that has since succeeded on another host. */
-void job_resolve_shared(const struct jobs *j, struct job_entry *job);
-/*
- * If this job skipped a time slot in which another host had failed, and has since succeeded,
- * resolves the other host's incident for that slot.
- */
-void job_resolve_failed_slot(struct jobs *j, const struct job_entry *job);
-/* Resolves the incident of an interrupted run of a shared job that another host has completed. */
-void job_resolve_taken_over(const struct jobs *j, struct job_entry *job);
 
 /* Applies a RECORD_MUTE that names no job. */
 struct mute mute_of_record(const struct run_record *r);
 /* Shortens a mute that would last longer from now on than was requested. */
 void mute_limit(struct mute *m, int64_t now_ns);
+/* Returns when the mute was requested, or 0. */
+static inline int64_t mute_set_ns(const struct mute *m)
+{
+	return m->until_ns - m->length_ns;
+}
+/* Applies a RECORD_MUTE of a job whose host is RECORD_ALL_HOSTS.  Fails with ENOMEM. */
+int jobs_apply_name_mute(struct jobs *j, const struct run_record *r, struct err *e);
+/* Returns the mute that a new job starts with. */
+struct mute jobs_mute_of_name(const struct jobs *j, struct span user, struct span name);
 int jobs_apply_host_mute(struct jobs *j, const struct run_record *r, struct err *e);
 void jobs_apply_problem_mute(struct jobs *j, const struct run_record *r);
 
@@ -201,13 +224,45 @@ bool incident_waits_for_host(const struct incident_ref *ref, const struct host_e
 
 /* Adds a run that has ended to job->week, and sets job->measured. */
 void job_add_run_to_week(struct job_entry *job, const struct run_record *r);
+/* Adds the week and the past incidents of another entry to those of the job. */
+void job_merge_history(struct job_entry *job, const struct job_entry *other);
 /* Updates job->past after job->incident may have changed. */
 void job_note_incident(struct job_entry *job);
 
 /* Applies the begin or the end of a run to a job. */
-void job_apply_run(struct job_entry *job, const struct run_record *r);
+void job_apply_run(struct jobs *j, struct job_entry *job, const struct run_record *r);
+void job_remove_running_at(struct job_entry *job, uint32_t i);
+/* Returns false if no run with this id is in progress. */
+bool job_remove_running(struct job_entry *job, struct span id);
+/* Returns when the job last worked, with any result. */
+int64_t job_last_work_ns(const struct job_entry *job);
 
 /* Checks by the host's clock whether a job is late or hung, and updates its incident. */
 void job_check_late_or_hung(const struct jobs *j, struct job_entry *job);
+
+/* ---- jobs_members.c */
+
+uint32_t host_tag(struct span name);
+struct job_entry *jobs_find_shared(const struct jobs *j, struct span host, struct span user,
+                                   struct span name);
+/*
+ * Gives a host's job the identity `share`, unless that is empty.  Returns the entry that now stands
+ * for the job on that host, or NULL if memory runs out.  The given entry may have been freed.
+ */
+struct job_entry *job_set_share(struct jobs *j, struct job_entry *job, struct host_entry *host,
+                                struct span share, struct err *e);
+/* Adds to a shared job what an entry that is not in the table knows about one of its members. */
+void job_absorb(struct jobs *j, struct job_entry *job, const struct job_entry *other);
+int job_add_member(struct jobs *j, struct job_entry *job, struct host_entry *host, struct err *e);
+void job_remove_member(struct jobs *j, struct job_entry *job, const struct host_entry *host);
+void job_clear_members(struct jobs *j, struct job_entry *job);
+/* Lists a shared job under another of its members.  This changes the order of j->jobs. */
+void job_move(struct jobs *j, struct job_entry *job, struct host_entry *host);
+/* Moves shared jobs away from hosts that are gone or muted, and to the host of a hung run. */
+void jobs_place_shared(struct jobs *j);
+/* Lets job_alert_host() follow the job again if all its alerts are finished. */
+void job_release_alert_host(struct job_entry *job);
+/* Returns the time up to which all hosts of the job that are not gone have reported. */
+int64_t job_time_ns(const struct job_entry *job);
 
 #endif

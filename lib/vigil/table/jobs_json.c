@@ -64,12 +64,24 @@ static void put_open_incidents(struct buf *b, const struct job_entry *job)
 		put_incident_member(b, first, "problems");
 }
 
+void job_put_hosts(struct buf *b, const struct job_entry *job)
+{
+	if (!job_is_shared(job))
+		return;
+	member_begin_array(b, "hosts");
+	/* A valid host name contains no character that JSON would escape. */
+	for (uint32_t i = 0; i < job->member_count; i++)
+		buf_printf(b, "%s\"%s\"", i > 0 ? "," : "", job->members[i]->name);
+	buf_add_char(b, ']');
+}
+
 void job_put_json(struct buf *b, const struct job_entry *job)
 {
 	buf_add_char(b, '{');
 	member_put_text(b, "host", span_str(job->host->name));
 	member_put_text(b, "user", span_str(job->user));
 	member_put_text(b, "job", span_str(job->name));
+	job_put_hosts(b, job);
 	member_put_text(b, "state", span_str(job_state_name(job)));
 	member_put_text(b, "every", span_str(job->every));
 	member_put_text(b, "zone", span_str(job->zone));
@@ -77,7 +89,7 @@ void job_put_json(struct buf *b, const struct job_entry *job)
 	member_put_time(b, "due", job->due_ns);
 	if (job->due_ns != 0)
 		member_put_ms(b, "grace_ms", job->grace_ns);
-	json_add_u64(b, "running", job->running_count + job->overlapping_count);
+	json_add_u64(b, "running", job->running_count);
 	member_put_time(b, "unchecked_since", job->host->unchecked_since_ns);
 	member_put_time(b, "last_ok", job->ok_ns);
 	if (job->end_ns != 0) {

@@ -77,6 +77,44 @@ int jobs_apply_host_mute(struct jobs *j, const struct run_record *r, struct err 
 	return 0;
 }
 
+/* ---- Mutes by name */
+
+static bool name_mute_covers(const struct name_mute *m, struct span user, struct span name)
+{
+	return span_is(span_str(m->name), name) && span_is(span_str(m->user), user);
+}
+
+struct mute jobs_mute_of_name(const struct jobs *j, struct span user, struct span name)
+{
+	const struct name_mute *mutes = (const void *)j->name_mutes.data;
+
+	for (size_t i = 0; i < j->name_mutes.len / sizeof(*mutes); i++)
+		if (name_mute_covers(&mutes[i], user, name))
+			return mutes[i].mute;
+	return (struct mute){0};
+}
+
+int jobs_apply_name_mute(struct jobs *j, const struct run_record *r, struct err *e)
+{
+	struct name_mute *mutes = (void *)j->name_mutes.data;
+	struct name_mute added = {.mute = mute_of_record(r)};
+	size_t kept = 0;
+
+	jobs_copy_text(added.user, sizeof(added.user), r->user);
+	jobs_copy_text(added.name, sizeof(added.name), r->job);
+	for (size_t i = 0; i < j->count; i++)
+		if (name_mute_covers(&added, span_str(j->jobs[i]->user),
+		                     span_str(j->jobs[i]->name)))
+			j->jobs[i]->mute = added.mute;
+	for (size_t i = 0; i < j->name_mutes.len / sizeof(added); i++)
+		if (mutes[i].mute.until_ns > r->at_ns &&
+		    !name_mute_covers(&mutes[i], r->user, r->job))
+			mutes[kept++] = mutes[i];
+	j->name_mutes.len = kept * sizeof(added);
+	buf_add(&j->name_mutes, &added, sizeof(added));
+	return buf_ok(&j->name_mutes, e);
+}
+
 /* ---- Single problems */
 
 static struct job_problem *find_open_problem(const struct job_entry *job, struct span id)

@@ -39,7 +39,7 @@ int64_t job_late_at_ns(const struct job_entry *job)
 
 	if (job->due_ns == 0 || has_limited_run(job))
 		return 0;
-	return job_deadline(job, job_is_refused(job) ? job->work_due_ns : job->due_ns, &missed);
+	return job_deadline(job, job_work_due_ns(job), &missed);
 }
 
 /*
@@ -52,8 +52,8 @@ static enum incident_kind classify_lateness(const struct jobs *j, const struct j
 	bool missed;
 
 	*ret_since_ns = job_deadline(job, job->due_ns, &missed);
-	if (job->due_ns != 0 && !has_limited_run(job) && job->host->time_ns > *ret_since_ns &&
-	    job->host->time_ns > job_late_at_ns(job) && !(missed && job_ran_elsewhere(j, job)))
+	if (job->due_ns != 0 && !has_limited_run(job) && job_time_ns(job) > *ret_since_ns &&
+	    job_time_ns(job) > job_late_at_ns(job))
 		return missed ? INCIDENT_MISSED : INCIDENT_LATE;
 	/*
 	 * Refused runs often follow from a failure.  The open incident for that failure is more
@@ -101,7 +101,7 @@ static const struct job_run *find_hung_run(const struct job_entry *job)
 	for (uint32_t i = 0; i < job->running_count; i++) {
 		const int64_t limit_ns = job_run_limit(job, &job->running[i]);
 
-		if (limit_ns != 0 && job->host->time_ns > limit_ns)
+		if (limit_ns != 0 && job_time_ns(job) > limit_ns)
 			return &job->running[i];
 	}
 	return NULL;
@@ -116,18 +116,14 @@ void job_check_late_or_hung(const struct jobs *j, struct job_entry *job)
 	/* A failure that is muted, or not reported yet, must not be replaced before it is. */
 	if (incident_is_open(&job->incident) &&
 	    (job->incident.kind == INCIDENT_FAILED || job->incident.kind == INCIDENT_FLAPPING) &&
-	    job->incident.notified_ns == 0) {
-		job_resolve_shared(j, job);
+	    job->incident.notified_ns == 0)
 		return;
-	}
 	if (hung != NULL) {
 		incident_open(&job->incident, INCIDENT_HUNG, job_run_limit(job, hung), hung->id);
 		return;
 	}
 	kind = classify_lateness(j, job, &since_ns);
-	if (kind == INCIDENT_NONE)
-		job_resolve_shared(j, job);
-	else if (!incident_is_lateness(&job->incident))
+	if (kind != INCIDENT_NONE && !incident_is_lateness(&job->incident))
 		incident_open(&job->incident, kind, since_ns, "");
 }
 

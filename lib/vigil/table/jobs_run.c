@@ -44,40 +44,37 @@ void incident_resolve(struct incident *t, int64_t now_ns, bool quiet)
 
 /* ---- Runs */
 
-static void remove_running_at(struct job_entry *job, uint32_t i)
+void job_remove_running_at(struct job_entry *job, uint32_t i)
 {
 	memmove(job->running + i, job->running + i + 1,
 	        (job->running_count - i - 1) * sizeof(job->running[0]));
 	job->running_count--;
 }
 
-static bool remove_running_by_id(struct job_entry *job, struct span id)
+bool job_remove_running(struct job_entry *job, struct span id)
 {
 	for (uint32_t i = 0; i < job->running_count; i++)
 		if (span_is(span_str(job->running[i].id), id)) {
-			remove_running_at(job, i);
+			job_remove_running_at(job, i);
 			return true;
 		}
 	return false;
 }
 
-/* Removes the run that a new start replaces, which is always the latest run. */
 static void remove_replaced_run(struct job_entry *job, const struct run_record *r)
 {
-	const struct job_run run = job->running[job->running_count - 1];
-
-	if (!remove_running_by_id(job, r->replaces))
-		return;
-	if (job->replaced_limit_ns == 0 && run.begin_ns >= job->end_ns)
-		job->replaced_limit_ns = job_run_limit(job, &run);
-	if (run.rid[0] != '\0' && !span_is(r->rid, span_str(run.rid)))
-		job->overlapping_count += job->overlapping_count < JOBS_RUNNING_MAX - 1;
+	for (uint32_t i = 0; job->replaced_limit_ns == 0 && i < job->running_count; i++)
+		if (span_is(span_str(job->running[i].id), r->replaces) &&
+		    job->running[i].begin_ns >= job->end_ns)
+			job->replaced_limit_ns = job_run_limit(job, &job->running[i]);
+	job_remove_running(job, r->replaces);
 }
 
 /*
  * Drops open runs (those of vigil start or a ping) whose end was never reported.  Such a run has no
  * process whose lock could be checked.  It counts as over once its time limit or next due time has
- * passed and a later run has ended.
+ * passed and a later run has ended.  A run with an id of its own is expected to overlap with later
+ * runs, so it stays until it has been reported as hung.
  */
 static void drop_abandoned_open_runs(struct job_entry *job, const struct run_record *r)
 {
@@ -85,8 +82,9 @@ static void drop_abandoned_open_runs(struct job_entry *job, const struct run_rec
 		const struct job_run *run = &job->running[i];
 		const int64_t over_ns = run->limit_ns != 0 ? run->limit_ns : run->due_ns;
 
-		if (over_ns != 0 && over_ns <= r->end_ns && run->begin_ns < r->at_ns)
-			remove_running_at(job, i);
+		if (over_ns != 0 && over_ns <= r->end_ns && run->begin_ns < r->at_ns &&
+		    (run->rid[0] == '\0' || job_run_limit(job, run) < job->host->time_ns))
+			job_remove_running_at(job, i);
 	}
 }
 
@@ -94,17 +92,17 @@ static void add_running_run(struct job_entry *job, const struct run_record *r)
 {
 	struct job_run *run;
 
-	remove_running_by_id(job, r->id); /* The same begin may be reported twice. */
-	if (job->running_count > 0)
-		remove_replaced_run(job, r);
+	job_remove_running(job, r->id); /* The same begin may be reported twice. */
+	remove_replaced_run(job, r);
 	/*
 	 * If the array is full, drop the newest run.  The oldest runs are needed to detect a hung
 	 * job that starts another run every minute.
 	 */
 	if (job->running_count == JOBS_RUNNING_MAX)
-		remove_running_at(job, JOBS_RUNNING_MAX - 1);
+		job_remove_running_at(job, JOBS_RUNNING_MAX - 1);
 	run = &job->running[job->running_count++];
 	*run = (struct job_run){.begin_ns = r->at_ns, .due_ns = r->due_ns, .limit_ns = r->limit_ns};
+	run->host_tag = host_tag(r->host);
 	jobs_copy_text(run->id, sizeof(run->id), r->id);
 	jobs_copy_text(run->rid, sizeof(run->rid), r->rid);
 }
@@ -304,6 +302,15 @@ static int64_t due_time_after_run(const struct run_record *r)
 	       record_period_ns(r);
 }
 
+static void add_to_history(struct job_entry *job, uint32_t at, const struct run_record *r)
+{
+	memmove(job->history + at + 1, job->history + at,
+	        (JOBS_HISTORY - at - 1) * sizeof(job->history[0]));
+	job->history[at].end = (uint8_t)r->end;
+	job->history[at].took_ms = (uint32_t)(r->took_ns / (JOBS_S / 1000));
+	job->history_len += job->history_len < JOBS_HISTORY;
+}
+
 static void copy_run_result(struct job_entry *job, const struct run_record *r)
 {
 	jobs_copy_text(job->last, sizeof(job->last), r->id);
@@ -319,10 +326,7 @@ static void copy_run_result(struct job_entry *job, const struct run_record *r)
 	job->timed_out = r->timed_out;
 	job->skip = r->end == RUN_SKIPPED ? r->skip : SKIP_NONE;
 	jobs_copy_text(job->skip_detail, sizeof(job->skip_detail), r->skip_detail);
-	memmove(job->history + 1, job->history, sizeof(job->history) - sizeof(job->history[0]));
-	job->history[0].end = (uint8_t)r->end;
-	job->history[0].took_ms = (uint32_t)(r->took_ns / (JOBS_S / 1000));
-	job->history_len += job->history_len < JOBS_HISTORY;
+	add_to_history(job, 0, r);
 }
 
 /* Counts a failed or lost run, and stores it as the job's last failure. */
@@ -359,12 +363,8 @@ static void track_other_host_result(struct job_entry *job, const struct run_reco
 		job->other_holds_ns = r->end_ns;
 	if (job->skip == SKIP_SLOT_DONE)
 		job->other_done_ns = r->end_ns;
-	if (job->skip == SKIP_SLOT_FAILED && !is_own_slot) {
-		job->other_failed_ns = r->end_ns;
+	if (job->skip == SKIP_SLOT_FAILED && !is_own_slot)
 		job->other_failed++;
-	} else if (job->ok_ns > job->other_failed_ns || job->skip == SKIP_SLOT_DONE) {
-		job->other_failed_ns = 0;
-	}
 }
 
 /* A run may pass its time limit and end between two checks, which must be reported all the same. */
@@ -380,12 +380,10 @@ static void apply_run_end(struct job_entry *job, const struct run_record *r)
 	const bool was_refused = job_is_refused(job);
 	const bool may_flap = job->failure.count > 0 && runs_at_least_hourly(job, r);
 
-	remove_running_by_id(job, r->id);
+	job_remove_running(job, r->id);
 	if (r->is_open)
 		drop_abandoned_open_runs(job, r);
 	job->replaced_limit_ns = 0;
-	if (job->overlapping_count > 0)
-		job->overlapping_count = job->running_count > 0 ? job->overlapping_count - 1 : 0;
 	if (r->at_ns == job->begin_ns ||
 	    (span_is(r->every, span_str(job->every)) && due_time_after_run(r) > job->due_ns))
 		job->due_ns = due_time_after_run(r);
@@ -412,12 +410,80 @@ static void apply_run_end(struct job_entry *job, const struct run_record *r)
 	update_incident_after_run(job, may_flap);
 }
 
-void job_apply_run(struct job_entry *job, const struct run_record *r)
+/* ---- Runs of a shared job */
+
+/* The end of a lost run is only the time at which its host noticed the loss. */
+int64_t job_last_work_ns(const struct job_entry *job)
+{
+	return MAX(job->ok_ns, job->failure.is_lost ? job->failure.begin_ns : job->failure.end_ns);
+}
+
+/* The member that does the work reports the result, so a skip only shows that the job starts. */
+static void apply_member_skip(struct job_entry *job, const struct run_record *r)
+{
+	struct buf text = {0};
+
+	job_remove_running(job, r->id);
+	job->due_ns = MAX(job->due_ns, due_time_after_run(r));
+	if (r->skip == SKIP_SLOT_DONE) {
+		job->ran_due_ns = job->work_due_ns = job->due_ns;
+		return;
+	}
+	skip_put_text(&text, r->skip, r->skip_detail);
+	jobs_copy_text(job->member_skip, sizeof(job->member_skip), buf_span(&text));
+	buf_done(&text);
+}
+
+/*
+ * Each member reports at its own time, so a run can arrive after a later run of another member.  It
+ * does not change the state, but a failure is still counted and reported.
+ */
+static void apply_overtaken_run(struct job_entry *job, const struct run_record *r)
+{
+	const struct measurement latest = job->measured;
+
+	job_remove_running(job, r->id);
+	add_to_history(job, job->history_len > 0, r);
+	if (r->measured.is_expected == latest.is_expected)
+		job_add_run_to_week(job, r);
+	job->measured = latest;
+	if (r->end == RUN_SUCCEEDED)
+		job->ok_ns = MAX(job->ok_ns, r->end_ns);
+	if (r->end != RUN_FAILED)
+		return;
+	if (job->failed > 0 && r->end_ns > job->ok_ns) {
+		job->failure.count = ++job->failed;
+		update_incident_after_run(job, has_open_incident(job, INCIDENT_FLAPPING));
+	} else if (job->failed == 0 && r->end_ns > job->failure.end_ns) {
+		count_failure(job, r);
+		job->failed = 0;
+		if (job->fails > 1 || job->incident.kind != INCIDENT_NONE)
+			return;
+		incident_open(&job->incident, INCIDENT_FAILED, r->end_ns, "");
+		jobs_copy_text(job->incident.run, sizeof(job->incident.run), r->id);
+		incident_resolve(&job->incident, job->ok_ns, job->ok_ns < job_muted_until(job));
+	}
+}
+
+static void apply_member_run_end(struct jobs *j, struct job_entry *job, const struct run_record *r)
+{
+	if (r->end == RUN_SKIPPED) {
+		apply_member_skip(job, r);
+	} else if ((r->end == RUN_LOST ? r->at_ns : r->end_ns) < job_last_work_ns(job)) {
+		apply_overtaken_run(job, r);
+	} else {
+		job->other_done_ns = job->other_failed = 0;
+		apply_run_end(job, r);
+		job_move(j, job, jobs_find_host(j, r->host));
+	}
+}
+
+void job_apply_run(struct jobs *j, struct job_entry *job, const struct run_record *r)
 {
 	if (span_is(span_str(job->last), r->id))
 		return;
 	if (r->is_superseded) {
-		remove_running_by_id(job, r->id);
+		job_remove_running(job, r->id);
 		if (r->kind == RECORD_ENDED && r->end == RUN_SUCCEEDED && r->end_ns > job->ok_ns)
 			job->ok_ns = r->end_ns;
 		return;
@@ -425,6 +491,8 @@ void job_apply_run(struct job_entry *job, const struct run_record *r)
 	apply_run_begin(job, r);
 	if (r->kind == RECORD_BEGAN)
 		add_running_run(job, r);
+	else if (job_is_shared(job))
+		apply_member_run_end(j, job, r);
 	else
 		apply_run_end(job, r);
 }

@@ -65,7 +65,9 @@ static const struct struct_field job_fields[] = {
     FLAG("grace_derived", job_entry, is_grace_derived),
     TIME("tempfail_since", job_entry, tempfail_since_ns),
     TIME("replaced_limit", job_entry, replaced_limit_ns),
-    FIELD("overlapping", job_entry, overlapping_count, FIELD_U32, JOBS_RUNNING_MAX),
+    TEXT("share", job_entry, share),
+    TEXT("member_skip", job_entry, member_skip),
+    TEXT("alert_host", job_entry, alert_host),
     TIME("scheduled", job_entry, scheduled_ns),
     TIME("begin", job_entry, begin_ns),
     TIME("due", job_entry, due_ns),
@@ -88,7 +90,6 @@ static const struct struct_field job_fields[] = {
     TIME("work_due", job_entry, work_due_ns),
     TIME("other_holds", job_entry, other_holds_ns),
     TIME("other_done", job_entry, other_done_ns),
-    TIME("other_failed", job_entry, other_failed_ns),
     FIELD("other_failures", job_entry, other_failed, FIELD_U32, INT32_MAX),
     FLAG("failure_lost", job_entry, failure.is_lost),
     FLAG("failure_timeout", job_entry, failure.timed_out),
@@ -106,9 +107,13 @@ static const struct struct_field job_fields[] = {
 };
 
 static const struct struct_field run_fields[] = {
-    TEXT("id", job_run, id),          TEXT("rid", job_run, rid),
-    TIME("begin", job_run, begin_ns), TIME("due", job_run, due_ns),
-    TIME("limit", job_run, limit_ns), {0},
+    TEXT("id", job_run, id),
+    TEXT("rid", job_run, rid),
+    TIME("begin", job_run, begin_ns),
+    TIME("due", job_run, due_ns),
+    TIME("limit", job_run, limit_ns),
+    FIELD("host", job_run, host_tag, FIELD_U32, UINT32_MAX),
+    {0},
 };
 
 static const struct struct_field past_fields[] = {
@@ -228,8 +233,7 @@ void host_put_state(struct buf *b, const struct host_entry *host)
 
 /* ---- Reading. */
 
-static void iterate_state_array(struct json_each *it, const struct json_value *state,
-                                const char *key)
+void iterate_state_array(struct json_each *it, const struct json_value *state, const char *key)
 {
 	struct json_value array = json_each_find(state, key);
 
@@ -396,8 +400,8 @@ static void merge_job_history(struct job_entry *job, struct job_entry *own)
 		memcpy(job->past, own->past, sizeof(job->past));
 }
 
-int job_merge_state(const struct jobs *j, struct job_entry *job, const struct run_record *r,
-                    struct err *e)
+static int merge_state_of_host(const struct jobs *j, struct job_entry *job,
+                               const struct run_record *r, struct err *e)
 {
 	const struct json_value state = {.p = r->state.p, .len = r->state.len, .type = JSON_OBJECT};
 	struct job_entry own = *job;
@@ -412,7 +416,10 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 		job->problems = own.problems;
 		job->problem_count = own.problem_count;
 		job->incident = own.incident;
-		if (own.mute.until_ns > sent.mute.until_ns)
+		job->members = own.members;
+		memcpy(job->share, own.share, sizeof(job->share));
+		memcpy(job->alert_host, own.alert_host, sizeof(job->alert_host));
+		if (mute_set_ns(&own.mute) > mute_set_ns(&sent.mute))
 			job->mute = own.mute;
 		if (own.incident.notified_ns == 0 && job_is_superseded(&sent))
 			sent.incident = (struct incident){0};
@@ -437,5 +444,22 @@ int job_merge_state(const struct jobs *j, struct job_entry *job, const struct ru
 	}
 	free(sent.problems);
 	week_done(&sent.week);
+	return result;
+}
+
+int job_merge_state(struct jobs *j, struct job_entry *job, const struct run_record *r,
+                    struct err *e)
+{
+	struct job_entry member = {
+	    .host = jobs_find_host(j, r->host), .user = job->user, .name = job->name};
+	int result;
+
+	if (!job_is_shared(job))
+		return merge_state_of_host(j, job, r, e);
+	result = merge_state_of_host(j, &member, r, e);
+	if (result == 0)
+		job_absorb(j, job, &member);
+	free(member.problems);
+	week_done(&member.week);
 	return result;
 }

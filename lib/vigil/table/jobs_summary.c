@@ -40,12 +40,14 @@ static bool is_job_name_ambiguous(const struct jobs *j, const struct job_entry *
 	return false;
 }
 
-static void put_job_and_host(struct buf *b, const struct jobs *j, const struct job_entry *job)
+static void put_job_and_host(struct buf *b, const struct jobs *j, const struct incident_ref *ref)
 {
+	const struct job_entry *job = ref->job;
+
 	buf_add_str(b, job->name);
 	if (is_job_name_ambiguous(j, job))
 		buf_printf(b, " of %s", job->user);
-	buf_printf(b, " on %s", job->host->name);
+	buf_printf(b, " on %s", ref->is_resolved ? job_alert_host(job) : job->host->name);
 }
 
 void job_put_failure_cause(struct buf *b, const struct job_failure *f)
@@ -76,11 +78,25 @@ static void put_job_failure(struct buf *b, const struct job_failure *f, zone_fn 
 		buf_printf(b, "; %u times in a row", f->count);
 }
 
+void skip_put_text(struct buf *b, enum skip_reason skip, struct span detail)
+{
+	buf_add_str(b, skip_reason_text(skip != SKIP_NONE ? skip : SKIP_TEMPFAIL));
+	if (detail.len > 0)
+		buf_printf(b, " (%.*s)", (int)detail.len, detail.p);
+}
+
 void job_put_skip_reason(struct buf *b, const struct job_entry *job)
 {
-	buf_add_str(b, skip_reason_text(job->skip != SKIP_NONE ? job->skip : SKIP_TEMPFAIL));
-	if (job->skip_detail[0] != '\0')
-		buf_printf(b, " (%s)", job->skip_detail);
+	if (job_is_shared(job) && job->member_skip[0] != '\0')
+		buf_add_str(b, job->member_skip);
+	else
+		skip_put_text(b, job->skip, span_str(job->skip_detail));
+}
+
+bool job_is_late_by_skips(const struct job_entry *job)
+{
+	return (job_is_shared(job) ? job->member_skip[0] != '\0' : job->end == RUN_SKIPPED) &&
+	       (job->running_count > 0 || !job_is_overdue(job, job->host->time_ns));
 }
 
 static void put_late_summary(struct buf *b, const struct job_entry *job, zone_fn *east_s)
@@ -98,11 +114,10 @@ static void put_late_summary(struct buf *b, const struct job_entry *job, zone_fn
 		put_labeled_time(b, " at ", job->host->downtime_end_ns, east_s);
 	} else if (job->begin_ns == 0) {
 		buf_add_str(b, " is late: it has never started");
-	} else if (job->end == RUN_SKIPPED &&
-	           (job->running_count > 0 || !job_is_overdue(job, job->host->time_ns))) {
+	} else if (job_is_late_by_skips(job)) {
 		buf_add_str(b, " is late: its runs were skipped: ");
 		job_put_skip_reason(b, job);
-		due_ns = job_is_refused(job) ? job->work_due_ns : job->ran_due_ns;
+		due_ns = job_work_due_ns(job);
 	} else {
 		buf_add_str(b, " is late: it has not begun");
 	}
@@ -112,8 +127,9 @@ static void put_late_summary(struct buf *b, const struct job_entry *job, zone_fn
 	if (job->line == LINE_REMOVED)
 		buf_printf(b,
 		           "; its timer or crontab line was removed or renamed; if that is "
-		           "intended, run 'vigil forget %s%s%s'",
-		           needs_user ? job->user : "", needs_user ? ":" : "", job->name);
+		           "intended, run 'vigil forget %s%s%s%s'",
+		           needs_user ? job->user : "", needs_user ? ":" : "", job->name,
+		           job_is_shared(job) ? " -s SERVER" : "");
 }
 
 static void put_hung_summary(struct buf *b, const struct job_entry *job, zone_fn *east_s)
@@ -177,9 +193,7 @@ static void put_job_resolution(struct buf *b, const struct incident_ref *ref, zo
 	}
 	buf_add_str(b, " is well again");
 	put_labeled_time(b, " since ", ref->incident->resolved_ns, east_s);
-	if (ref->job->end != RUN_SUCCEEDED && ref->job->ok_ns < ref->incident->since_ns &&
-	    strcmp(ref->job->every, "@reboot") != 0 &&
-	    (ref->kind == INCIDENT_FAILED || ref->job->end == RUN_SKIPPED))
+	if (strcmp(job_alert_host(ref->job), ref->job->host->name) != 0)
 		buf_add_str(b, ": it has succeeded on another host");
 }
 
@@ -274,7 +288,7 @@ void jobs_put_alert_summary(struct buf *b, const struct jobs *j, const struct in
 		put_listed_problem_summary(b, ref, east_s);
 		return;
 	}
-	put_job_and_host(b, j, ref->job);
+	put_job_and_host(b, j, ref);
 	if (ref->is_resolved)
 		put_job_resolution(b, ref, east_s);
 	else

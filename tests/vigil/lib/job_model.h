@@ -3,7 +3,8 @@
  *
  * The model follows "The state of a job" in docs/vigil/design.md and the manual, and shares no code
  * with vigil.  If the two disagree, those pages decide which is wrong.  The model does not cover
- * mutes, listed problems, jumps of the clock, full disks, or jobs that several hosts share.
+ * mutes, listed problems, jumps of the clock or full disks.
+ * t_vigil_model_shared.c covers jobs that several hosts share.
  * model/alerts.py covers mutes, and runs that are reported straight to a server.
  */
 #ifndef SHOAL_TESTS_VIGIL_LIB_JOB_MODEL_H

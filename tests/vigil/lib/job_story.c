@@ -72,6 +72,7 @@ void ends(struct job_story *s, const char *job, int64_t from, int64_t every, int
 	r.took_ns = (to - from) * S;
 	r.status = end == RUN_SUCCEEDED ? 0 : end == RUN_SKIPPED ? 75 : 1;
 	r.skip = end == RUN_SKIPPED ? s->skip : SKIP_NONE;
+	r.share = span_str(s->share != NULL ? s->share : "");
 	r.problems = span_str(s->problems != NULL ? s->problems : "");
 	take_record(s, &r);
 }

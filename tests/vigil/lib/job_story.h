@@ -31,6 +31,7 @@ struct job_story {
 	enum skip_reason skip; /* the reason for runs that end with RUN_SKIPPED */
 	const char *every;     /* cron fields, or NULL */
 	const char *problems;  /* the problems that each ending run reports, or NULL */
+	const char *share;     /* the identity of a job that hosts share, or NULL */
 	const char *host;
 	bool holds_news; /* news() leaves all alerts pending */
 	char told[1024];
