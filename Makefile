@@ -156,7 +156,7 @@ $(B)/cmd/%/page.html.c: cmd/%/page.html lib/daemon/page.h $(page_html) $(page_pa
 	$(call say,GEN){ echo '#include "daemon/page.h"'; \
 	    echo 'static const unsigned char bytes[] = {'; \
 	    sed $(foreach p,$(page_html),-e '\,^<!-- $p -->$$,{r $p' -e 'd}') $< | \
-	        sed -e 's/@NAME@/$(notdir $*)/' \
+	        sed -e 's/@NAME@/$(patsubst vigild,vigil,$(notdir $*))/' \
 	            $(foreach p,$(page_parts),-e '\,^/\* $p \*/$$,{r $p' -e 'd}') | \
 	        od -An -v -tu1 | sed 's/  */,/g; s/^,//; s/$$/,/'; \
 	    echo '}; const struct span page_html = {(const char *)bytes, sizeof(bytes)};'; } >$@

@@ -15,13 +15,13 @@ static const struct problem_help {
 	const char *pattern, *title, *command, *advice;
 } problem_helps[] = {
     {"sagarun/stuck/*", NULL, "sagarun status %",
-     "Fix the cause, retry or skip the step, then run 'sagarun resume ID'. This command shows the "
+     "Fix the cause, retry or skip the step, then run 'sagarun resume %'. This command shows the "
      "error and the choices."},
     {"sagarun/stuck-jobs/*", "Queue % has stuck jobs", "sagarun list --state stuck --name %",
-     "'sagarun status ID' shows the error of a job and how to continue it."},
+     "With an id from this list, 'sagarun status' shows the job's error and how to continue it."},
     {"sagarun/failed-jobs/*", "Queue % has failed jobs", "sagarun list --state failed --name %",
-     "Retry them with 'sagarun submit --failed QUEUE', or clear them with 'sagarun abort --failed "
-     "QUEUE --why TEXT'."},
+     "Retry them with 'sagarun submit --failed %', or clear them with 'sagarun abort --failed "
+     "% --why TEXT'."},
     {"sagarun/no-worker/*", "Queue % has no worker", "sagarun queues",
      "Start this queue's worker."},
     {"sagarun/stalled-jobs/*", "Queue % is stalled", "sagarun queues", "Check its workers."},
@@ -30,13 +30,13 @@ static const struct problem_help {
     {"sagarun/hung/*", "Saga % hangs in a step", "sagarun list --name %",
      "Stop the step's command. If the step normally takes days, give it a timeout."},
     {"evlog/lag/*", "Consumer % is behind", "evlog cursor ls",
-     "Run the consumer, or remove it with 'evlog cursor rm NAME' if it is no longer needed."},
+     "Run the consumer, or remove it with 'evlog cursor rm %' if it is no longer needed."},
     {"evlog/parked/*", "Consumer % has parked events", "evlog read $parked-%",
      "Fix the errors, then run the consumer with --parked, or rebuild the projection."},
     {"evlog/damaged", "Event store: ", NULL,
      "Stop its writers, copy the store, and follow evlog-recovery(7)."},
     {"breaker/open/*", "Breaker % is open", "breaker status %",
-     "Fix the service that it guards. 'breaker reset NAME' then closes the breaker at once."},
+     "Fix the service that it guards. 'breaker reset %' then closes the breaker at once."},
     {"raftd/no-leader", "The cluster has no leader", "raftctl doctor", "Start stopped members."},
     {"raftd/member/*", "Cluster member % is unhealthy", "raftctl doctor", NULL},
     {"chordd/node/*", "Ring node % is unhealthy", "chordctl check",
@@ -57,7 +57,7 @@ static const struct problem_help {
     {"dcache/server/*", "Cache server % is unavailable", NULL,
      "Start the server, or remove it from DCACHE_STORE."},
     {"vigil/job/*", "Monitoring: ", "vigil ls",
-     "Read the job's output with 'vigil show NAME', fix the cause, and run it again."},
+     "Read the job's output with 'vigil show %', fix the cause, and run it again."},
     {"vigil/check", "No check runs, so no alerts are sent", NULL,
      "Run 'vigil check' every minute, from cron or a timer."},
     {"vigil/server", "Monitoring: ", NULL,
@@ -102,15 +102,27 @@ static const struct problem_help {
 
 static const char *insert_name(const char *text, struct span name)
 {
-	const char *at = strchr(text, '%');
+	const char *done = "";
 
-	if (at == NULL)
-		return text;
-	return format_permanent("%.*s%.*s%s", (int)(at - text), text, (int)name.len, name.p,
-	                        at + 1);
+	for (const char *at; (at = strchr(text, '%')) != NULL; text = at + 1)
+		done = format_permanent("%s%.*s%.*s", done, (int)(at - text), text, (int)name.len,
+		                        name.p);
+	return format_permanent("%s%s", done, text);
 }
 
 /* Adds nothing if a word cannot be shown exactly, or if a name would be read as an option. */
+/* Advice contains commands that users copy. */
+static struct span quote_name(struct span name)
+{
+	struct buf word = {0};
+	const bool is_safe = opts_put_word(&word, insert_name("%", name)) && word.len > 1;
+	const char *text =
+	    is_safe ? format_permanent("%.*s", (int)word.len - 1, word.data + 1) : "NAME";
+
+	buf_done(&word);
+	return span_str(text);
+}
+
 static void add_problem_command(struct buf *b, const struct part_view *l, const char *command,
                                 struct span name)
 {
@@ -164,7 +176,9 @@ void overview_put_problem(struct buf *b, const struct part_view *l, const struct
 	buf_add_char(b, '{');
 	json_add_str(b, "id", part_problem_id(l, p));
 	overview_add_text(b, "title", title);
-	overview_add_text(b, "advice", h->advice != NULL ? span_str(h->advice) : advice);
+	overview_add_text(b, "advice",
+	                  h->advice != NULL ? span_str(insert_name(h->advice, quote_name(name)))
+	                                    : advice);
 	/* A name with a backslash is still escaped for JSON. */
 	if (memchr(p->raw_id.data, '\\', p->raw_id.len) == NULL)
 		add_problem_command(b, l, h->command, name);

@@ -23,8 +23,7 @@ const formatTimesIn = (text, now) => text.replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g,
 const isDoneElsewhere = (job) => job.skipped === "slot-done" || job.skipped === "locked-elsewhere";
 
 function formatLastSuccess(job, now) {
-	const time = [job.last_ok, job.merged_last_ok].filter(Boolean).sort().at(-1);
-	return time ? formatTime(time, now) : isDoneElsewhere(job) ? "not on this host" : "never";
+	return job.last_ok ? formatTime(job.last_ok, now) : isDoneElsewhere(job) ? "not on this host" : "never";
 }
 
 function formatDuration(ms) {

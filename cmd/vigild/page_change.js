@@ -2,6 +2,7 @@
 
 const ALL_HOSTS = {all: "1"};
 let change = null; /* The target and the verb of the open dialog. */
+let isReadOnly = false; /* The page's token, if it has any, does not allow changes. */
 
 /* For each verb, a function that returns the request for a target. */
 const REQUESTS = {
@@ -19,11 +20,11 @@ function changeButton(verb, target, text) {
 	return button;
 }
 
-const describeTarget = ({host, job, problem}) => problem ? "problem " + problem :
-	job ? job + (host ? " on " + host : "") : host ? "host " + host : "everything";
+const describeTarget = ({host, job, problem, shared}) => problem ? "problem " + problem :
+	job ? job + (shared ? " on all its hosts" : host ? " on " + host : "") : host ? "host " + host : "everything";
 
-function makeHeaderButtons(route, mutes) {
-	const [target, isMuted, noun] = route.job ? [jobKey(route), mutes.job, "job"] :
+function makeHeaderButtons(route, {mutes}, job) {
+	const [target, isMuted, noun] = job ? [{...jobKey(job), shared: job.hosts && 1}, mutes.job, "job"] :
 		route.host ? [{host: route.host}, Object.hasOwn(mutes.hosts, route.host), "host"] :
 		[ALL_HOSTS, mutes.all, "everything"];
 	const verb = isMuted ? "Unmute" : "Mute";
@@ -36,6 +37,7 @@ function openChangeDialog() {
 	put($("mute-submit"), verb);
 	put($("mute-error"), "");
 	for (const field of $("mute").querySelectorAll("[data-for]")) field.hidden = field.dataset.for !== verb;
+	$("ping-removal").hidden = verb !== "Remove" || target.host !== "ping";
 	$("every").value = target.every || "";
 	$("grace").value = "";
 	$("grace").placeholder = "stays " + formatDuration(target.grace_ms || 0);
@@ -44,10 +46,12 @@ function openChangeDialog() {
 	$("mute-token").value = "";
 	$("mute-remember").checked = false;
 	$("mute").showModal();
+	if (isReadOnly) askForWriteToken(false);
 }
 
 function askForWriteToken(wasTyped) {
-	put($("mute-error"), wasTyped ? "This token does not have the right to write." : "This change requires a token.");
+	put($("mute-error"), wasTyped ? "This token does not have the right to write." :
+		"This change requires a token with the right to write.");
 	$("mute-token-field").hidden = false;
 	$("mute-token").value = "";
 	$("mute-token").focus();

@@ -7,7 +7,7 @@ const PAGE_ROWS = 100, FIRST_PROBLEMS = 20, ALL_PROBLEMS = 1000, MUTED_HOSTS_SHO
 const notice = (key, tone, text, button) =>
 	withKey(key, element("li", "notice " + tone, make("span", text), button));
 
-function makeNotices(status, route, now) {
+function makeNotices(status, route, now, job) {
 	const {mutes, pending} = status, list = [], hosts = Object.entries(mutes.hosts);
 	const addMute = (target, subject, until) => list.push(notice(toQuery(target), "busy",
 		subject + " is muted until " + formatTime(until, now) + ".", changeButton("Unmute", target)));
@@ -21,7 +21,7 @@ function makeNotices(status, route, now) {
 	for (const [host, until] of hosts.slice(0, MUTED_HOSTS_SHOWN)) addMute({host}, "Host " + host, until);
 	if (hosts.length > MUTED_HOSTS_SHOWN)
 		list.push(notice("hosts", "busy", countOf(hosts.length, "host") + " are muted in total."));
-	if (mutes.job) addMute(jobKey(route), "This job", mutes.job);
+	if (mutes.job) addMute({...jobKey(job), shared: job.hosts && 1}, "This job", mutes.job);
 	return withKey("notices", element("ul", "notices", ...list));
 }
 
@@ -70,19 +70,28 @@ function describeProblem(p) {
 		["Problem: " + p.id, "Run 'vigil check' on this host, and fix the errors that it reports."];
 }
 
-/* A problem that is muted together with its job or host cannot be unmuted alone. */
+/* The mute of a host, or of everything, has its button in the notices. */
 function makeMuteButton(p) {
-	const host = p.hosts[0], target = p.kind === "problem" ? {problem: p.id, found_on: host} : jobKey({...p, host});
-	return p.muted ? p.muted_alone && changeButton("Unmute", target) : changeButton("Mute", target);
+	const host = p.hosts[0], job = jobKey({...p, host});
+	const target = p.kind === "problem" ? {problem: p.id, found_on: host} : job;
+	if (!p.muted) return changeButton("Mute", target);
+	return p.muted_alone ? changeButton("Unmute", target) : p.muted_job && changeButton("Unmute", job);
 }
 
-function makeProblem(p, now) {
+/* An alert is queued a moment after the time that it records. */
+function describeAlert({told}, status, now) {
+	if (!told || status.receivers === 0) return "";
+	return Date.parse(told) + 1000 > Date.parse(status.pending_since) ? "alert pending" : "alerted " + formatTime(told, now);
+}
+
+function makeProblem(p, status, now) {
 	const [title, advice] = describeProblem(p), text = formatTimesIn(p.text ?? "", now);
+	const saga = p.id?.match(/^sagarun\/stuck\/(.+)/)?.[1];
 	const detail = p.kind === "gone" ? [text] : p.kind === "problem" && p.job ?
-		["found by " + p.job + " on ", ...makeHostLinks(p)] : ["on ", ...makeHostLinks(p), text && " · " + text];
+		[saga && "id " + saga + " · ", "found by " + p.job + " on ", ...makeHostLinks(p)] :
+		["on ", ...makeHostLinks(p), text && " · " + text];
 	const state = p.kind === "problem" && !p.job ? "WARNING" : stateOfKind(p.kind);
-	const alert = p.muted ? "muted until " + formatTime(p.muted, now) :
-		p.told ? "alerted " + formatTime(p.told, now) : "";
+	const alert = p.muted ? "muted until " + formatTime(p.muted, now) : describeAlert(p, status, now);
 	return withKey([p.hosts[0], p.user, p.job, p.kind, p.id].join(" "), element("li", "", badge(state, p.muted),
 		element("div", "what", element("div", "", link(jobKey({...p, host: p.hosts[0]}), title, "name")),
 			element("small", "soft", ...detail)),
@@ -98,7 +107,7 @@ function makeProblem(p, now) {
 function makeProblems(status, route, now) {
 	if (status.count === 0) return [];
 	const rest = status.count - status.problems.length;
-	return [section("Problems", element("ul", "problems", ...status.problems.map((p) => makeProblem(p, now))),
+	return [section("Problems", element("ul", "problems", ...status.problems.map((p) => makeProblem(p, status, now))),
 		rest > 0 && element("p", "soft", countOf(rest, "more problem") + ". ",
 			!route.problems && link({...route, problems: "all"}, "Show more problems")))];
 }
@@ -112,7 +121,7 @@ const getStatus = (route) =>
 function drawStrip(j) {
 	/* Green would contradict the problems that the runs found, and a skip for another host is normal. */
 	const SLOTS = 32, {recent} = j, bars = {o: [j.only_problems ? "quiet" : "good", 4, 14], x: ["bad", 0, 22],
-		"-": [j.merged || isDoneElsewhere(j) ? "quiet" : "warn", 9, 4], " ": ["empty", 4, 14]};
+		"-": [isDoneElsewhere(j) ? "quiet" : "warn", 9, 4], " ": ["empty", 4, 14]};
 	const slots = [...recent.padStart(SLOTS)], countSlots = (letter) => slots.filter((s) => s === letter).length;
 	const svg = draw("svg", {class: "strip", viewBox: "0 0 " + SLOTS * 7 + " 22", preserveAspectRatio: "none",
 		role: "img"});
@@ -150,6 +159,8 @@ function makeJobList(jobs, route, page, now) {
 	const first = (page - 1) * PAGE_ROWS, end = first + jobs.list.length;
 	const columns = [["State", "state"], ["Job", "job"], ["Host", "host"], ["Recent runs", "recent"],
 		["Last success", "success"], ["Duration or value", "result number"]];
+	if (jobs.list.length === 0 && jobs.found > 0)
+		return [element("p", "soft", "This page has no jobs. ", link({...route, page: ""}, "Show the first page"))];
 	if (jobs.list.length === 0)
 		return [make("p", route.find ? "No job, host or state matches." : "There are no jobs to show.", "soft")];
 	const table = makeTable("jobs", columns, jobs.list.map((j) => makeJobRow(j, now)));
@@ -183,11 +194,12 @@ function describeFleet(status, jobs, route, now) {
 async function loadFleetView(route) {
 	const page = Math.max(1, parseInt(route.page) || 1);
 	const [status, jobs] = await Promise.all([getStatus(route),
-		getJson("v1/jobs", {host: route.host, find: route.find, merge: 1, max: PAGE_ROWS,
+		getJson("v1/jobs", {host: route.host, find: route.find, max: PAGE_ROWS,
 			skip: (page - 1) * PAGE_ROWS})]);
 	const now = new Date(status.now), open = status.count - status.muted_count;
 	return {status, state: describeFleet(status, jobs, route, now),
 		title: [open > 0 && countOf(open, "problem"), route.host].filter(Boolean).join(" · "),
-		parts: [makeNotices(status, route, now), ...makeProblems(status, route, now)],
+		/* The results of a search follow its box directly. */
+		parts: [makeNotices(status, route, now), ...route.find ? [] : makeProblems(status, route, now)],
 		list: makeJobList(jobs, route, page, now)};
 }

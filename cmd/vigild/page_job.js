@@ -12,9 +12,9 @@ function describeJob(job, status, now) {
 		FLAPPING: "has been flapping", GONE: "has had no report from its host"};
 	const tone = job.state === "running" ? "good" : TONES[job.state] || "warn";
 	const text = texts[job.state] || "is " + job.state;
-	const own = status.problems.find((p) => p.job && p.kind !== "problem");
+	const own = status.problems.find((p) => p.job && p.kind !== "problem"), alert = own && describeAlert(own, status, now);
 	return [tone, job.job + " " + text + (since ? " since " + formatTime(since, now) : ""),
-		own && sentence(formatTimesIn(own.text, now)) + (own.told ? " Alerted " + formatTime(own.told, now) + "." : "")];
+		own && sentence(formatTimesIn(own.text, now)) + (alert && " " + sentence(alert))];
 }
 
 function makeFacts({job, last}, now) {
@@ -27,9 +27,10 @@ function makeFacts({job, last}, now) {
 		fact(job.problems ? "Last completed run" : "Last success", formatLastSuccess(job, now),
 			job.failed > 0 && countOf(job.failed, "failure") + " since then"),
 		job.running > 0 ? fact("Running since", formatTime(job.begin, now)) :
-			fact("Next run", job.due ? formatTime(job.due, now) : "–",
+			fact(new Date(job.due) < now ? "Was due" : "Next run", job.due ? formatTime(job.due, now) : "–",
 				job.grace_ms && "late after another " + formatDuration(job.grace_ms)),
-		fact("Schedule", job.every || "no schedule", (job.zone ? job.zone + ", " : "") + "user " + job.user)));
+		fact("Schedule", job.every || "no schedule", (job.zone ? job.zone + ", " : "") + "user " + job.user +
+			(job.hosts ? ", on one of " + countOf(job.hosts.length, "host") : ""))));
 }
 
 /* The URL has a placeholder, because the server stores only the hashes of tokens and UUIDs. */
@@ -55,7 +56,7 @@ function makeRuns({job, runs, more_runs: hasMore}, route, now) {
 		if (isCurrent) begin.setAttribute("aria-current", "true");
 		const state = r.result === "good" && r.problem_count ? "PROBLEM" : RESULT_STATES[r.result];
 		return {key: r.id, isCurrent, cells: [badge(state),
-			[begin, r.problem_count && make("small", formatFound(r.problem_count), "soft")],
+			[begin, job.hosts && make("small", "on " + r.host, "soft"), r.problem_count && make("small", formatFound(r.problem_count), "soft")],
 			r.result === "lost" ? "end unknown" : r.measures ? formatValue(r.value) : formatDuration(r.took_ms)]};
 	});
 	const columns = [["Result", "state"], ["Began", ""], [job.measures ? "Value" : "Duration", "number"]];
@@ -67,10 +68,11 @@ function makeRuns({job, runs, more_runs: hasMore}, route, now) {
 /* ---- Output.  The server has removed escape sequences and chosen the last lines. */
 
 function makeOutput({lines, omitted}) {
-	const box = Object.assign(make("pre"), {tabIndex: 0});
+	const box = make("pre");
 	if (omitted) box.append(make("span", "… " + countOf(omitted, "earlier line"), "soft"), "\n");
 	for (const line of lines.slice(0, -1).split("\n")) box.append(make("span", line.replace(/\t/g, "    ")), "\n");
-	return box;
+	/* The style of this element opens it at the end, where the error usually is. */
+	return Object.assign(element("div", "output", box), {tabIndex: 0});
 }
 
 function describeEnd(run, problemCount, now) {
@@ -131,8 +133,8 @@ async function loadJobView(route) {
 	const [status, detail, chosen] = await Promise.all([getStatus(route),
 		getJson("v1/job", {...jobKey(route), runs: route.runs && ALL_RUNS}), route.run ? getRun(route) : undefined]);
 	const now = new Date(status.now), {job} = detail;
-	return {status, title: job.job + " on " + job.host, state: describeJob(job, status, now), parts: [
-		makeNotices(status, route, now),
+	return {status, job, title: job.job + " on " + job.host, state: describeJob(job, status, now), parts: [
+		makeNotices(status, route, now, job),
 		makeFacts(detail, now),
 		...job.host === "ping" && job.user === "ping" ? [makePingSection(job)] : [],
 		...job.problems ? makeProblems(status, route, now) : [],

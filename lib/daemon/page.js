@@ -215,6 +215,8 @@ async function turn(look) {
 		if (why === "token") {
 			$("ask").hidden = false;
 			$("all").hidden = true;
+			for (const e of document.querySelectorAll("#reply, header .actions")) e.replaceChildren();
+			$("reply").hidden = true;
 			say("warn", "A token is needed",
 				(readToken() ? "The token was refused. " : "") + "Enter a token with the right to read.");
 		} else {

@@ -113,17 +113,15 @@ check_lock_rows() {
 }
 
 @test "the commands suggested for a queue's failed jobs do not affect other queues" {
-	local queue line
+	local queue
 	for queue in mail other charge; do
 		sagarun submit -q $queue
 		exits_with 1 sagarun work --drain $queue -- false
 	done
 	examine
-	problem sagarun/failed-jobs/mail advice | grep -o "sagarun [^']*" >commands
-	for queue in mail other; do
-		read -r line
-		sh -c "${line/QUEUE/$queue}" </dev/null
-	done <commands
+	problem sagarun/failed-jobs/mail advice | grep -o "sagarun submit [^']*" >commands
+	problem sagarun/failed-jobs/other advice | grep -o "sagarun abort [^']*" >>commands
+	sh -e commands </dev/null
 	ids_are sagarun/failed-jobs/charge
 }
 

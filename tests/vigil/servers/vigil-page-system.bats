@@ -269,7 +269,7 @@ report_ten_problems() {
 			return Response.json(reply);
 		};
 	});
-	assert.equal((await page.texts(".problems li > button")).length, 9);
+	assert.equal((await page.texts(".problems li > button")).length, 10);
 	await change("Mute", "problem a");
 	await change("Unmute", "problem a");
 	await change("Mute", "problem disk /var");
@@ -318,7 +318,6 @@ report_ten_problems() {
 	await enter("#token", "read");
 	await endSession();
 	await page.click("button", "Mute everything");
-	await page.click("dialog button", "Mute");
 	await enter("#mute-token", "write");
 	await page.shows("Everything is muted");
 	assert.deepEqual(await remembered(), ["read"]);

@@ -3,6 +3,7 @@ bats_require_minimum_version 1.5.0
 
 load ../lib/server
 load ../lib/ping
+load ../lib/shared_job
 load ../../lib/browser
 
 setup() {
@@ -145,19 +146,20 @@ teardown() { server_teardown; }
 	};
 	await page.open(env.at);
 	await page.shows("A token is needed");
+	assert.deepEqual(await page.texts("h1"), ["vigil"]);
 	await enter("#token", "read");
 	await page.shows("1 problem since");
 
 	for (const wrong of ["read", "guess", "\u20ac"]) {
-		await change("Mute everything", "Mute");
-		await page.shows("This change requires a token");
+		await page.click("header button", "Mute everything");
+		await page.shows("This change requires a token with the right to write");
 		await enter("#mute-token", wrong);
 		await page.shows("This token does not have the right to write");
 		await page.press("Escape");
 	}
 	assert.deepEqual(await mutes(), {hosts: {}});
 	await page.reload();
-	await change("Mute everything", "Mute");
+	await page.click("header button", "Mute everything");
 	await enter("#mute-token", "write");
 	await page.shows("Everything is muted until");
 	await page.shows("All problems are muted");
@@ -245,31 +247,84 @@ teardown() { server_teardown; }
 	JS
 }
 
-@test "a job that runs once among several hosts is one row, which names the host that ran it" {
-	local host
-	serve --silence 24h
-	for host in h1 h2 h3; do
-		{
-			word $host
-			ended $host backup -60 1 0
-			ended $host nightly -60 1 0 | if [ $host = h2 ]; then cat; else
-				with '{skipped: "slot-done",
-				    skip_detail: "on h2 at \(.data.begin)"}'
-			fi
-		} | report | jq -e '.refused == 0'
-	done
+@test "a job that moves between hosts has one mute, one history and one alert" {
+	shared_job_setup
+	receiver hook 200
+	serve_hosts --webhook "http://$receiver/"
+	slot db1 true
 	drive <<-'JS'
 	await page.open(env.at);
-	await page.shows("Monitoring 4 jobs on 3 hosts");
-	assert.deepEqual(await page.texts(".jobs a"),
-		["backup", "h1", "backup", "h2", "nightly", "h2", "backup", "h3"]);
+	await page.shows("Monitoring 1 job on 3 hosts");
 	await page.shows("runs on one of 3 hosts");
-	for (const fragment of ["host=h1", "host=h1&user=root&job=nightly"]) {
+	await page.click(".jobs a", "payroll");
+	await page.click("header button", "Mute job");
+	await page.shows("Mute payroll on all its hosts");
+	await page.click("dialog button", "Mute");
+	await page.shows("This job is muted until");
+	JS
+	slot web2 false
+	slot web1 false
+	vigil mute -s "$at" payroll 2h
+	[ "$(json .count /v1/problems) $(json .pending /v1/problems)" = '1 0' ]
+	[ ! -s hook ]
+	drive <<-'JS'
+	await page.open(env.at + "/#find=muted+pay");
+	await page.shows("runs on one of 3 hosts");
+	await page.open(env.at);
+	await page.click(".problems button", "Unmute");
+	await page.click("dialog button", "Unmute");
+	await page.lacks("muted");
+	JS
+	check_on web1
+	wait_for 60 grep -q '"status":"firing".*"host":"web1"' hook
+	slot db1 true
+	wait_for 60 grep -q '"status":"resolved".*"host":"web1"' hook
+	[ "$(grep -c '"alerts"' hook)" = 2 ]
+	drive <<-'JS'
+	await page.open(env.at + "/#host=web2&user=root&job=payroll");
+	await page.shows("on one of 3 hosts");
+	assert.deepEqual(await page.texts(".runs .badge, .runs small"),
+		["ok", "on db1", "FAILED", "on web1", "FAILED", "on web2", "ok", "on db1"]);
+	assert.deepEqual(await page.texts(".incidents .badge"), ["FAILED"]);
+	for (const [view, fragment] of [["shared-job", "host=db1&user=root&job=payroll"],
+		["shared-fleet", ""]]) {
 		await page.open(env.at + "/#" + fragment);
-		await page.shows("on h2 at ");
-		await page.shows("not on this host");
-		assert.doesNotMatch(await page.text(), /never|\d{6}Z/);
+		await page.shows("on one of 3 hosts");
+		for (const width of [390, 1366]) {
+			await page.emulate("light", width, 900);
+			await page.screenshot(`${env.B}/screenshots/vigil-${view}-${width}.png`);
+		}
 	}
+	JS
+}
+
+@test "the page opens long output at its end, and finds jobs by several words" {
+	serve --silence 24h --notify false
+	{
+		word web07
+		ended web07 backup -7200 1 1 "$(printf 'line %d\\n' {1..124})" 1h |
+		    with "{due: \"$(stamp -3600)\"}"
+		ended web07 other -60 1 0
+	} | report
+	drive <<-'JS'
+	await page.open(env.at);
+	await page.shows("alert pending");
+	assert(await page.evaluate(() => document.querySelector("#find").offsetTop < 300));
+	for (const find of ["backup web07", "back " + "é".repeat(90), "fail"]) {
+		await page.open(env.at + "/#find=" + encodeURIComponent(find));
+		await page.shows(find.includes("é") ? "No job, host or state matches" : "backup");
+		await page.lacks("other");
+	}
+	await page.open(env.at + "/#page=9");
+	await page.click("a", "Show the first page");
+	await page.click(".jobs a", "backup");
+	await page.shows("Was due");
+	assert(await page.evaluate(() => {
+		const box = document.querySelector(".output");
+		return box.scrollHeight > box.clientHeight &&
+			box.querySelector("span:last-of-type").getBoundingClientRect().bottom <=
+			box.getBoundingClientRect().bottom;
+	}));
 	JS
 }
 
