@@ -41,7 +41,7 @@ struct logged_command {
 	struct buf held;
 	int64_t held_dropped;
 
-	bool has_lost_lines;
+	bool has_diverted_lines, has_lost_lines;
 	uint64_t unreported_losses;
 };
 
@@ -76,6 +76,23 @@ static void report_lost_lines(struct logged_command *r)
 	r->unreported_losses = 0;
 }
 
+/*
+ * Sends a record that the log file did not accept to standard error.  The next record tries the
+ * file again, because a disk may be full only for a moment.
+ */
+static void divert_log_record(struct logged_command *r, struct span record, struct err *e)
+{
+	if (r->log.is_journal || r->log.fd == STDERR_FILENO || S_ISFIFO(r->log.opened.st_mode) ||
+	    r->relay.stream[RELAY_ERR].to < 0) {
+		count_lost_line(r, e);
+		return;
+	}
+	if (!r->has_diverted_lines)
+		tool_warn("the log goes to standard error: %s", e->msg);
+	r->has_diverted_lines = true;
+	relay_send(&r->relay, record);
+}
+
 static void write_log_record(struct logged_command *r, struct span record)
 {
 	struct err e;
@@ -88,7 +105,7 @@ static void write_log_record(struct logged_command *r, struct span record)
 	if (logs_through_relay(&r->log))
 		relay_send(&r->relay, record);
 	else if (jlog_write(&r->log, record, &e) < 0)
-		count_lost_line(r, &e);
+		divert_log_record(r, record, &e);
 }
 
 static bool format_log_event(struct logged_command *r, const struct jlog_event *event)
@@ -244,21 +261,31 @@ static void log_output(struct relay *relay, enum relay_index stream, struct span
 		report_lost_lines(r);
 }
 
+/* Returns true if standard output is the command's data, such as a dump, and not a log. */
+static bool is_stdout_data(const struct jlog *l)
+{
+	const enum relay_target target = relay_target_of(STDOUT_FILENO);
+
+	return target != RELAY_TO_CLOSED && target != RELAY_TO_TERMINAL &&
+	       !relay_is_same_target(STDOUT_FILENO, STDERR_FILENO) &&
+	       !relay_is_same_target(STDOUT_FILENO, l->fd);
+}
+
 /*
  * Opens the relay that reads the command's output.  The command keeps running if the reader of the
- * log exits.
+ * log exits, but gets SIGPIPE if the reader of its data does.
  */
 static int open_logging_relay(struct logged_command *r, struct err *e)
 {
-	const struct relay_stream stream = {.mode = RELAY_CONSUME,
-	                                    .to = logs_through_relay(&r->log) ? STDERR_FILENO : -1};
-
-	r->relay = (struct relay){.stream = {stream, stream},
-	                          .reader_grace_ms = -1,
+	r->relay = (struct relay){.stream = {{.mode = RELAY_CONSUME, .to = -1},
+	                                     {.mode = RELAY_CONSUME, .to = STDERR_FILENO}},
 	                          .locks_lines = true,
 	                          .on_data = log_output,
 	                          .warn = wrapped_warn,
-	                          .callback_fd = logs_through_relay(&r->log) ? 0 : r->log.fd};
+	                          .callback_fd = r->log.fd};
+	if (is_stdout_data(&r->log))
+		r->relay.stream[RELAY_OUT] =
+		    (struct relay_stream){.mode = RELAY_PASS, .to = STDOUT_FILENO};
 	return relay_open(&r->relay, e);
 }
 
@@ -292,12 +319,12 @@ static struct wrapped_end log_command_end(struct logged_command *r, const struct
  */
 static void report_stderr_failure(struct logged_command *r, struct wrapped_end *end)
 {
-	const int code = r->relay.stream[RELAY_OUT].error;
+	const int code = r->relay.stream[RELAY_ERR].error;
 	const bool has_failed = code != 0 && code != EPIPE && code != EBADF;
 
 	if (has_failed)
 		tool_warn("lines of the log are lost: write to standard error: %s", strerror(code));
-	if (r->log.fd == STDERR_FILENO && (has_failed || r->has_lost_lines) &&
+	if ((has_failed || (r->log.fd == STDERR_FILENO && r->has_lost_lines)) &&
 	    end->status == TOOL_OK)
 		end->status = TOOL_IOERR;
 }
@@ -325,6 +352,9 @@ int jlog_run(struct opts *o)
 	}
 	command_done(&r.command);
 	report_lost_lines(&r);
+	/* A daemon's later output must not keep a reader of standard error, such as cron, waiting. */
+	if (r.log.fd != STDERR_FILENO && !r.has_diverted_lines)
+		r.relay.stream[RELAY_ERR].to = -1;
 	wrapped_flush(&r.relay, &sig, WAIT_FOREVER, &end);
 	report_stderr_failure(&r, &end);
 	return wrapped_status(end);

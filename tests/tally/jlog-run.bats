@@ -30,24 +30,61 @@ messages() { jq -r .msg "$@" | paste -sd ' '; }
 	[ "$(messages log.1)" = ended ]
 }
 
-@test "if a new log cannot be created, lines go to the old file or are counted as lost" {
+@test "if a new log cannot be created, lines go to the old file or to standard error" {
 	mkdir dir
 	run -0 jlog run --file dir/log -- bash -c 'mv dir moved; echo a; await a moved/log
 	    cp moved/log copy; rm moved/log; echo b; echo c'
 	[ "$(messages copy)" = a ]
-	[[ ${lines[0]} == 'jlog: lines of the log are lost: '*'No such file or directory' ]]
-	[ "${lines[1]}" = 'jlog: number of lost lines: 3' ]
+	[[ ${lines[0]} == 'jlog: the log goes to standard error: '*'No such file or directory' ]]
+	[ "$(sed 1d <<<"$output" | messages)" = 'b c ended' ]
 }
 
-@test "a partly written line counts as lost, and logging continues" {
+@test "a partly written line goes to standard error, and the next line to the file again" {
 	(ulimit -f 1 && jlog run --file log -- bash -c 'printf "%02000d\n" 0
-	    wait_for 60 test -s err; truncate -s 0 log; echo next' 2>err)
+	    wait_for 60 test -s err; truncate -s 0 log; echo next' 2>&1) | cat >err
 	[ "$(messages log)" = 'next ended' ]
-	[ "$(tail -n 1 err)" = 'jlog: number of lost lines: 1' ]
+	[ "$(tail -n 1 err | jq '.msg | length')" = 2000 ]
+}
+
+@test "on a full disk the log goes to standard error, or else the status is 74" {
+	run -0 jlog run --file /dev/full -- seq 3
+	[ "$(sed 1d <<<"$output" | messages)" = '1 2 3 ended' ]
+	run -74 bash -c 'jlog run --file /dev/full -- seq 3 >/dev/full 2>&1'
+}
+
+@test "standard output is passed on unchanged if it is redirected apart from the log" {
+	head -c 300000 /dev/urandom >data
+	jlog run -- cat data >copy 2>log
+	cmp data copy
+	jlog run --file log -- cat data | cmp data -
+	[ "$(jlog run -- echo row 2>log)/$(messages log)" = 'row/row ended' ]
+	run -74 bash -c 'jlog run --file log -- echo row >/dev/full'
+}
+
+@test "standard output is not passed on to the log or to standard error" {
+	jlog run -- echo row >log 2>&1
+	# shellcheck disable=SC2094 # Both are meant to be the same file.
+	jlog run --file log -- echo row >>log
+	[ "$(messages log)" = 'row ended row ended' ]
+	[ -z "$(jlog run --file log -- echo row 2>&1)" ]
+}
+
+@test "the command ends when the reader of its data exits, but not when that of the log does" {
+	[ "$(timeout 60 jlog run --file log -- yes | head -n 1)" = y ]
+	[ "$(tail -n 1 log | jq -r .msg)" = ended ]
+	jlog run -- seq 100000 2>&1 >data | head -n 1
+	[ "$(wc -l <data)" = 100000 ]
+}
+
+@test "a daemon does not keep the reader of standard error waiting if the log is a file" {
+	timeout 60 sh -c 'jlog run --file log -- sh -c "(read -r _ <go) &" 2>&1 | cat' 3>&-
+	echo >go
 }
 
 @test "jlog run reports the number of lines from a background process that it could not log" {
-	jlog run --file /dev/full -- sh -c '(read -r _ <go; seq 5) &' 2>err 3>&-
+	mkdir dir
+	jlog run --file dir/log -- sh -c '(read -r _ <go; seq 5) &' >err 2>&1 3>&-
+	rm -r dir
 	echo >go
 	wait_for 60 grep -qx 'jlog: number of lost lines: 5' err
 }
@@ -107,7 +144,7 @@ messages() { jq -r .msg "$@" | paste -sd ' '; }
 }
 
 @test "a partly written line does not corrupt the line of the next process" {
-	(ulimit -f 1 && jlog run --file log -- seq 100 2>&1) | grep lost
+	(ulimit -f 1 && jlog run --file log -- seq 100 2>&1) | grep 'standard error'
 	jlog info after --file log
 	[ "$(tail -n 1 log | jq -r .msg)" = after ]
 }

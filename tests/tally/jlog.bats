@@ -54,8 +54,8 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 	run -4 --separate-stderr jlog run --file /dev/full -- \
 	    sh -c 'echo a; echo b; touch ran; exit 4'
 	[ -e ran ]
-	[[ $stderr == 'jlog: lines of the log are lost: '*$'\njlog: number of lost lines: 3' ]]
-	[ "${#stderr_lines[@]}" = 2 ]
+	[[ $stderr == 'jlog: the log goes to standard error: '* ]]
+	[ "${#stderr_lines[@]}" = 4 ]
 	mkfifo pipe
 	head -n 1 pipe >seen &
 	jlog run -- sh -c 'seq 1000; touch finished' 2>pipe

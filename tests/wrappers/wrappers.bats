@@ -280,11 +280,18 @@ stop_with_cont() {
 
 @test "a wrapper in a pipe names the background process that keeps the pipe open" {
 	local name
-	for name in backoff dcache-run vigil-run; do
+	for name in backoff dcache-run jlog-run; do
 		${wrappers[$name]} sh -c 'cat release &' 2>"$name.err" 3>&- | cat >out 3>&- &
 		wait_for 60 grep -q 'has to wait for process [0-9]* (' "$name.err"
 		echo late >release
 		wait $!
 		[ "$(<out)" = late ]
 	done
+}
+
+@test "a failed write of a daemon's output is reported" {
+	mkfifo go
+	backoff -- sh -c '(read -r _ <go; echo late) &' >/dev/full 2>err 3>&-
+	echo >go
+	wait_for 60 grep -q '^backoff: later output of the command is lost: .*No space left' err
 }

@@ -134,8 +134,12 @@ uint64_t relay_pending(const struct relay_stream *s)
 
 static bool may_read(const struct relay *r, const struct relay_stream *s)
 {
-	return is_kept(r, s) ||
-	       relay_pending(s->mode == RELAY_CONSUME ? &r->stream[RELAY_OUT] : s) == 0;
+	const struct relay_stream *err = &r->stream[RELAY_ERR];
+
+	/* Output of either stream can make on_data() queue more with relay_send(). */
+	if (err->mode == RELAY_CONSUME && relay_pending(err) > 0)
+		return false;
+	return is_kept(r, s) || relay_pending(s) == 0;
 }
 
 static bool has_due_output(const struct relay *r, const struct relay_stream *s)
@@ -207,7 +211,7 @@ static void handle_write_error(struct relay *r, struct relay_stream *s, int code
 	}
 	s->error = has_reader ? code : EPIPE;
 	s->to = -1;
-	if (has_reader)
+	if (has_reader || s->mode == RELAY_CONSUME)
 		return;
 	s->close_ns = wait_deadline_ms(r->reader_grace_ms);
 	if (r->reader_grace_ms == 0)
@@ -343,7 +347,7 @@ static void queue_lines(struct relay *r, struct relay_stream *s, struct span dat
 
 void relay_send(struct relay *r, struct span data)
 {
-	queue_bytes(r, &r->stream[RELAY_OUT], data);
+	queue_bytes(r, &r->stream[RELAY_ERR], data);
 }
 
 static int keep_bytes(struct relay *r, struct relay_stream *s, struct span data)

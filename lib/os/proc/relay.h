@@ -130,7 +130,7 @@ int relay_command_fd(const struct relay *r, enum relay_index index);
 /* Adds the read end of another pipe, which has to be non-blocking, in place of a stream. */
 void relay_adopt(struct relay *r, enum relay_index index, int from, int to);
 
-/* Queues bytes for the destination of RELAY_OUT. */
+/* Queues bytes for the destination of RELAY_ERR, whose mode must be RELAY_CONSUME. */
 void relay_send(struct relay *r, struct span data);
 
 /* Makes this relay and those around it pass on their held output.  r may be NULL. */

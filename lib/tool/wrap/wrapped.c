@@ -73,7 +73,7 @@ void wrapped_set_signal(struct wrapped_end *end, int signal)
  */
 static void report_write_error(const struct relay_stream *out, struct wrapped_end *end)
 {
-	if (out->error == 0 || out->mode == RELAY_CONSUME)
+	if (out->error == 0)
 		return;
 	if (out->error == EPIPE) {
 		wrapped_set_signal(end, out->mode != RELAY_PASS ? SIGPIPE : 0);

@@ -44,9 +44,8 @@ only_daemons_left() {
 nothing_left() { [ -z "$(processes "$1")" ]; }
 
 # The purpose of jlog is to turn output into log lines, so they are turned back for the comparison.
-restore_streams() {
+restore_stderr() {
 	mv stderr log
-	jq -Rj 'fromjson? | select(.stream? == "stdout") | .msg + "\n"' log >>stdout
 	jq -Rj '. as $line | (fromjson? | objects) // {stream: "stderr", msg: $line} |
 	    select(.stream == "stderr" or .status == null and .stream == null) |
 	    .msg + "\n"' log >stderr
@@ -78,7 +77,7 @@ run_script() {
 		kill "${readers[@]}"
 	}
 	wait "${readers[@]}" || :
-	[ "$1" != jlog-run ] || restore_streams
+	[ "$1" != jlog-run ] || restore_stderr
 }
 
 # report_difference WRAPPER ASPECT: shows how a result file differs from that of the unwrapped run.
