@@ -160,7 +160,6 @@ static int check_histogram_conflict(const struct metric_args *w, int dir, struct
 
 static int change_metric(struct metric_args *w, int dir, struct err *e)
 {
-	bool overflows = false;
 	struct series_file f;
 	struct err why;
 	int r;
@@ -170,23 +169,19 @@ static int change_metric(struct metric_args *w, int dir, struct err *e)
 		return -1;
 	r = f.bytes.len == 0 ? check_histogram_conflict(w, dir, e) : 0;
 	if (r == 0)
-		r = series_file_change(&f, &w->change, &overflows, e);
+		r = series_file_change(&f, &w->change, e);
 	/*
 	 * Write the node_exporter file while holding the lock, so that another process cannot
 	 * overwrite it with older values.
 	 */
-	if (r == 0 && w->textfile != NULL &&
-	    textfile_write(w->textfile, w->name, &f.bytes, &why) < 0)
-		tool_warn("the metric was updated, but its node_exporter file was not: %s",
-		          why.msg);
+	if (r == 0 && textfile_update(w->textfile, dir, w->name, &f.bytes, &why) < 0)
+		r = err_set(e, TEXTFILE_FAILED,
+		            "the metric was updated, but its node_exporter file was not: %s",
+		            why.msg);
 	if (series_file_close(&f, clock_boot_ns(), &why) < 0 && r == 0) {
 		*e = why;
 		r = -1;
 	}
-	if (overflows)
-		tool_warn("'%s' has reached the limit of %d series: further series are merged into "
-		          "one, overflow=\"true\"",
-		          w->name, SERIES_MAX);
 	buf_done(&w->labels);
 	return r;
 }
@@ -262,7 +257,9 @@ static void record_command_duration(struct metric_args *w, const struct opts *o)
 		tool_warn("the duration is not recorded: %s", e.msg);
 	else if ((dir = state_store_try_dir("tally", w->store, &e)) < 0 ||
 	         change_metric(w, dir, &e) < 0)
-		tool_warn("the duration is not recorded: '%s': %s", w->name, e.msg);
+		tool_warn("%s'%s': %s",
+		          e.code == TEXTFILE_FAILED ? "" : "the duration is not recorded: ",
+		          w->name, e.msg);
 	buf_done(&w->labels);
 }
 

@@ -246,14 +246,10 @@ static void build_push_bodies(struct push *p, const struct state_store *place)
 	begin_push_body(p);
 	is_used = put_metrics(p, place->dir);
 	end_push_body(p);
-	if (!is_used && p->protocol == PUSH_GATEWAY)
-		tool_dief(
-		    TOOL_NOINPUT,
-		    "nothing was pushed: '%s' has never had a metric, and an empty push would "
-		    "erase the group; check the user and TALLY_STORE",
-		    place->target.url.path);
 	if (!is_used)
-		tool_warn("'%s' has never had a metric; check the user and TALLY_STORE",
+		tool_dief(TOOL_NOINPUT,
+		          "nothing was pushed: '%s' has never had a metric; check the user and "
+		          "TALLY_STORE",
 		          place->target.url.path);
 }
 
@@ -308,6 +304,7 @@ static void post_metrics(struct push *p, struct span body)
 		tool_dief(is_refused ? TOOL_DATA : TOOL_UNAVAILABLE,
 		          "the push failed, but the next push will include all the data: %s",
 		          e.msg);
+	p->refusals += rejected > 0;
 	if (rejected > 0)
 		tool_warn("the collector rejected %" PRIu64 " data point%s: %s", rejected,
 		          rejected == 1 ? "" : "s", e.msg);
@@ -338,7 +335,7 @@ static int push_metric_store(struct push *p, const char *store)
 	if (is_partial)
 		tool_warn("only the readable metrics were pushed; the Pushgateway keeps the old "
 		          "values of the others");
-	return is_partial ? p->read_status : p->has_missing_name ? TOOL_NO : TOOL_OK;
+	return p->read_status != TOOL_OK ? p->read_status : p->has_missing_name ? TOOL_NO : TOOL_OK;
 }
 
 /* Removes the NAME operands from `o`, which leaves the optional URL. */

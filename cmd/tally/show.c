@@ -167,6 +167,16 @@ int tally_show(struct opts *o)
 
 /* ---- rm */
 
+static void update_textfile_or_die(const char *textfile, int dir, const char *name,
+                                   const struct buf *series)
+{
+	struct err e;
+
+	if (textfile_update(textfile, dir, name, series, &e) < 0)
+		tool_dief(TOOL_CANTCREAT,
+		          "'%s' was changed, but its node_exporter file was not: %s", name, e.msg);
+}
+
 /*
  * Removes the series that have the given labels.  Returns 1 if there were any, or 0 if not.  Exits
  * on error.
@@ -185,16 +195,16 @@ static int remove_series(int dir, const char *name, struct span labels, const ch
 	}
 	series_file_read_removals(&f, name, &removals);
 	series_note_removals(&removals, &f.bytes, labels, clock_wall_ns());
+	if (series_sum_matching(&f.bytes, labels).count > 0 &&
+	    series_head_of(&f.bytes)->type != METRIC_GAUGE &&
+	    series_file_write_removals(&f, name, &removals, &e) < 0)
+		die_metric_error(name, &e);
+	buf_done(&removals);
 	n = series_file_remove(&f, labels, &e);
 	if (n < 0)
 		die_metric_error(name, &e);
-	if (n > 0 && series_head_of(&f.bytes)->type != METRIC_GAUGE &&
-	    series_file_write_removals(&f, name, &removals, &e) < 0)
-		tool_warn("the series was removed, but keeps its start time for OTLP: %s", e.msg);
-	buf_done(&removals);
-	if (n > 0 && textfile != NULL && textfile_write(textfile, name, &f.bytes, &e) < 0)
-		tool_warn("the series was removed, but the node_exporter file was not updated: %s",
-		          e.msg);
+	if (n > 0)
+		update_textfile_or_die(textfile, dir, name, &f.bytes);
 	if (series_file_close(&f, clock_boot_ns(), &e) < 0)
 		die_metric_error(name, &e);
 	return n;
@@ -208,8 +218,8 @@ static int remove_metric(int dir, const char *name, const char *textfile)
 
 	if (n < 0)
 		die_metric_error(name, &e);
-	if (n > 0 && textfile != NULL && textfile_write(textfile, name, &none, &e) < 0)
-		tool_warn("the metric was removed, but its node_exporter file was not: %s", e.msg);
+	if (n > 0)
+		update_textfile_or_die(textfile, dir, name, &none);
 	return n;
 }
 

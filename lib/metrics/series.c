@@ -305,9 +305,13 @@ int series_apply(struct buf *file, const struct series_change *c, struct series_
 		return -1;
 	at = find_series_record(file, labels, &is_new, &count);
 	if (is_new && count >= SERIES_MAX && !span_is(labels, overflow)) {
+		if (c->type == METRIC_GAUGE)
+			return err_set(e, SERIES_FULL,
+			               "the gauge has reached the limit of %d series; remove some "
+			               "with 'tally rm'",
+			               SERIES_MAX);
 		labels = overflow;
 		at = find_series_record(file, labels, &is_new, &count);
-		ret->overflows = is_new;
 	}
 	if (at == file->len && !append_series_page(file))
 		return buf_ok(file, e);

@@ -28,7 +28,7 @@
 #define SERIES_PAGE      4096
 /*
  * Maximum number of series in a metric.  All further series are merged into one overflow series.
- * In a gauge, that series has the value that was set last for any of them.
+ * A gauge refuses them instead, because each value would overwrite that of another series.
  */
 #define SERIES_MAX       1000
 /* Maximum size of a file.  This is more than SERIES_MAX series can need. */
@@ -41,6 +41,7 @@
 /* The existing metric has a different type or different bucket bounds. */
 #define SERIES_MISMATCH 1601
 #define SERIES_DAMAGED  1602 /* The file is damaged or is not a tally file. */
+#define SERIES_FULL     1603
 
 struct series_head {
 	char magic[8];
@@ -77,7 +78,6 @@ struct series_part {
 
 struct series_result {
 	struct series_part head, record;
-	bool overflows; /* True if this change created the overflow series. */
 };
 
 /*
@@ -89,7 +89,7 @@ int series_check(struct buf *file, struct err *e);
 /*
  * Applies a change to the file's bytes in memory, and reports the modified ranges in *ret.  Fails
  * with SERIES_MISMATCH, without changing anything, if the metric has a different type or different
- * bounds.
+ * bounds, and with SERIES_FULL if a gauge has no room for another series.
  */
 int series_apply(struct buf *file, const struct series_change *c, struct series_result *ret,
                  struct err *e);

@@ -67,15 +67,13 @@ static int write_series_part(struct series_file *f, struct series_part part, str
 	return file_write_all(&io_os, f->fd, f->bytes.data + part.at, part.len, (off_t)part.at, e);
 }
 
-int series_file_change(struct series_file *f, const struct series_change *c, bool *ret_overflows,
-                       struct err *e)
+int series_file_change(struct series_file *f, const struct series_change *c, struct err *e)
 {
 	struct series_result result;
 
 	if (series_apply(&f->bytes, c, &result, e) < 0 ||
 	    write_series_part(f, result.head, e) < 0 || write_series_part(f, result.record, e) < 0)
 		return -1;
-	*ret_overflows = result.overflows;
 	return 0;
 }
 

@@ -2,7 +2,7 @@
  * series_file: locks, reads and updates the file of a metric, which all processes of a user share.
  *
  *	if (series_file_open(&f, dir, "orders_total", true, &e) < 0) ...
- *	if (series_file_change(&f, &change, &overflows, &e) == 0) ...
+ *	if (series_file_change(&f, &change, &e) == 0) ...
  *	if (series_file_close(&f, clock_boot_ns(), &e) < 0) ...
  *
  * The file is locked from open to close.  A change is written to the page cache at once, so it
@@ -32,12 +32,10 @@ struct series_file {
 int series_file_open(struct series_file *f, int dir, const char *name, bool create, struct err *e);
 
 /*
- * Applies a change and writes it to the file.  Sets *ret_overflows if the change created the
- * overflow series.  Fails with SERIES_MISMATCH, without changing anything, if the metric has a
- * different type or different bounds.
+ * Applies a change and writes it to the file.  Fails as series_apply() does, without changing
+ * anything.
  */
-int series_file_change(struct series_file *f, const struct series_change *c, bool *ret_overflows,
-                       struct err *e);
+int series_file_change(struct series_file *f, const struct series_change *c, struct err *e);
 
 /*
  * Removes the series that have all the given labels.  Returns 1 if there were any, 0 if not, or -1

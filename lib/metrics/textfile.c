@@ -2,12 +2,18 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "metrics/series_file.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/lock/state_file.h"
+
+#define DIRECTORY_ENDING ".textfile"
 
 int textfile_replace(const char *dir, const char *file, const struct buf *text, struct err *e)
 {
@@ -41,6 +47,32 @@ int textfile_write(const char *dir, const char *name, const struct buf *series, 
 		series_put_text(series, name, &text);
 	r = textfile_replace(dir, file, &text, e);
 	buf_done(&text);
+	return r;
+}
+
+int textfile_update(const char *dir, int store, const char *name, const struct buf *series,
+                    struct err *e)
+{
+	char path[PATH_MAX] = "";
+	const int fd = state_file_open(store, name, DIRECTORY_ENDING, dir != NULL, e);
+	int r = 0;
+
+	if (fd < 0)
+		return dir == NULL && e->code == ENOENT ? 0 : -1;
+	if (dir == NULL && file_read_at(&io_os, fd, path, sizeof(path) - 1, 0, e) < 0)
+		r = -1;
+	else if (dir != NULL && realpath(dir, path) == NULL)
+		r = err_sys(e, "open '%s'", dir);
+	else if (*path != '\0')
+		r = textfile_write(path, name, series, e);
+	/* A remembered directory that no longer exists has no old value. */
+	if (r < 0 && dir == NULL && e->code == ENOENT)
+		r = 0;
+	if (series->len == 0)
+		*path = '\0';
+	if (r == 0 && (dir != NULL || series->len == 0))
+		r = file_write_all(&io_os, fd, path, strlen(path) + 1, 0, e);
+	file_close(&io_os, fd);
 	return r;
 }
 

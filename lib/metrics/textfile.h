@@ -17,6 +17,13 @@ int textfile_replace(const char *dir, const char *file, const struct buf *text, 
 int textfile_write(const char *dir, const char *name, const struct buf *series, struct err *e);
 
 /*
+ * Writes the file of a metric that has changed.  The store remembers `dir`, so that a later call
+ * with NULL does not leave an old value there.  The removal of the metric makes it forget `dir`.
+ */
+int textfile_update(const char *dir, int store, const char *name, const struct buf *series,
+                    struct err *e);
+
+/*
  * Reads a metric from the store with the descriptor `store`, and writes its file.  Does nothing if
  * the store has never had that metric.
  */

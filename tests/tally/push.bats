@@ -26,7 +26,7 @@ teardown() { collector_stop; }
 	tally inc a_total
 	collector '200 {"partialSuccess":{"rejectedDataPoints":1,"errorMessage":"too old"}}' \
 	    '400 no'
-	run -0 tally push "$at"
+	run -65 tally push "$at"
 	[ "$output" = 'tally: the collector rejected 1 data point: too old' ]
 	run -65 tally push "$at/metrics/job/a"
 	[[ $output == 'tally: the server refused the push: '*400* ]]
@@ -38,7 +38,7 @@ teardown() { collector_stop; }
 	mkdir counts
 	run -66 tally push "$at/metrics/job/a"
 	[ ! -e asked ]
-	run -0 tally push "$at"
+	run -66 tally push "$at"
 	[[ $output == *'has never had a metric'* ]]
 	tally inc a_total
 	tally rm a_total

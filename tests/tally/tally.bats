@@ -134,14 +134,11 @@ size_bytes_count{kind="a"} 4' ]
 	    '{city="y",shop="b"} {city="x",shop="c"} {city="y",shop="c"}' ]
 }
 
-@test "series beyond the limit of 1000 are merged into one, with a single warning" {
+@test "series beyond the limit of 1000 are merged into one" {
 	for ((i = 0; i < 1000; i++)); do tally inc hits_total "n=$i"; done 2>err
 	[ ! -s err ]
-	run -0 --separate-stderr tally inc hits_total n=more
-	[ "$stderr" = "tally: 'hits_total' has reached the limit of 1000 series: \
-further series are merged into one, overflow=\"true\"" ]
-	run -0 --separate-stderr tally inc hits_total n=another
-	[ "$stderr" = "" ]
+	tally inc hits_total n=more
+	tally inc hits_total n=another
 	tally inc hits_total n=7
 	[ "$(value 'hits_total{overflow="true"}')" = 2 ]
 	[ "$(value 'hits_total{n="7"}')" = 2 ]
@@ -174,9 +171,35 @@ further series are merged into one, overflow=\"true\"" ]
 	TALLY_TEXTFILE=prom tally rm a_total
 	[ "$(ls prom)" = tally-b.prom ]
 	# The update is kept even if the directory for the text file is missing.
-	run -0 --separate-stderr tally inc a_total --textfile nosuch
-	[[ $stderr == 'tally: the metric was updated, but its node_exporter file was not: '* ]]
+	run -73 --separate-stderr tally inc a_total --textfile nosuch
+	[[ $stderr == "tally: 'a_total': "'the metric was updated, but its node_exporter file was not: '* ]]
 	[ "$(value a_total)" = 1 ]
+}
+
+@test "a change without --textfile also updates the file that an earlier change has written" {
+	mkdir prom elsewhere
+	tally set free 70 disk=a --textfile prom
+	(cd elsewhere && tally set free 8 disk=b)
+	tally rm free disk=a
+	[ "$(grep -v '^#' prom/tally-free.prom)" = 'free{disk="b"} 8' ]
+	tally rm free
+	tally set free 1
+	[ -z "$(ls prom)" ]
+	tally set free 2 --textfile prom
+	rm -r prom
+	tally set free 3
+}
+
+@test "a gauge refuses a series beyond the limit of 1000" {
+	for ((i = 0; i < 1000; i++)); do tally set free 70 "n=$i"; done
+	run -65 tally set free 8 n=more
+	tally set free 9 n=7
+	[ "$(tally show | grep -c '^free')" = 1000 ]
+}
+
+@test "an empty amount is refused" {
+	run -64 tally inc rows_total ''
+	run -1 tally get rows_total
 }
 
 @test "a damaged metric file is reported, and the other metrics are still shown" {

@@ -134,12 +134,11 @@ void trace_update_metric(int dir, const char *name, double value, const char *ab
 	                                .about = about,
 	                                .now_ns = clock_wall_ns()};
 	struct series_file f;
-	bool overflows;
 	struct err e;
 
 	if (dir < 0 || series_file_open(&f, dir, name, true, &e) < 0)
 		return;
-	(void)series_file_change(&f, &c, &overflows, &e);
+	(void)series_file_change(&f, &c, &e);
 	(void)series_file_close(&f, clock_boot_ns(), &e);
 }
 

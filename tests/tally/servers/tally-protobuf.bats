@@ -97,7 +97,7 @@ encodings() {
 		[[ $output == *': the server replied 503 Service Unavailable: queue full' ]]
 		run -0 span send "$at?lost=1&message=too+old"
 		[[ $output == 'span: 1 of 2 spans are lost'*': too old' ]]
-		run -0 tally push "$at?lost=3&message=$text"
+		run -65 tally push "$at?lost=3&message=$text"
 		[[ $output == 'tally: the collector rejected 3 data points: '*'is not shown'* ]]
 		run -0 tally push "$at?lost=0&message=old+client"
 		[ "$output" = 'tally: the collector warns: old client' ]

@@ -102,7 +102,6 @@ static void add_one(struct buf *disk, unsigned n, struct model_series *model)
 	buf_add(&file, disk->data, disk->len);
 	assert_int_equal(series_check(&file, &e), 0);
 	assert_int_equal(series_apply(&file, &c, &result, &e), 0);
-	assert_int_equal(result.overflows, n == LABELS && !model[n].is_there);
 	model[n].value = model[n].is_there ? model[n].value + c.value : c.value;
 	model[n].is_there = true;
 	write_part(disk, &file, result.head);
@@ -162,11 +161,10 @@ static int64_t change_at(int dir, int64_t boot_ns)
 	const struct series_change c = {.type = METRIC_GAUGE, .value = 1};
 	struct series_file f;
 	int64_t synced_ns;
-	bool overflows;
 	struct err e;
 
 	assert_int_equal(series_file_open(&f, dir, "a", true, &e), 0);
-	assert_int_equal(series_file_change(&f, &c, &overflows, &e), 0);
+	assert_int_equal(series_file_change(&f, &c, &e), 0);
 	assert_int_equal(series_file_close(&f, boot_ns, &e), 0);
 	assert_int_equal(series_file_open(&f, dir, "a", false, &e), 0);
 	synced_ns = series_head_of(&f.bytes)->synced_ns;
@@ -204,12 +202,11 @@ static void count_to(int dir, unsigned times)
 {
 	const struct series_change c = {.type = METRIC_COUNTER, .value = 1};
 	struct series_file f;
-	bool overflows;
 	struct err e;
 
 	while (times-- > 0)
 		if (series_file_open(&f, dir, "a_total", true, &e) < 0 ||
-		    series_file_change(&f, &c, &overflows, &e) < 0 ||
+		    series_file_change(&f, &c, &e) < 0 ||
 		    series_file_close(&f, clock_boot_ns(), &e) < 0) {
 			fprintf(stderr, "%s\n", e.msg);
 			_exit(1);
