@@ -53,9 +53,9 @@ void new_span_read(struct new_span *s, const struct opts *o)
 	s->begin.resource = otlp_self_resource(NULL);
 }
 
-enum span_sampling new_span_decide(struct new_span *s, const char *store)
+enum span_sampling new_span_decide(struct new_span *s)
 {
-	const enum span_sampling sampling = new_span_sample(s, tool_env("TRACEPARENT"), store);
+	const enum span_sampling sampling = new_span_sample(s, tool_env("TRACEPARENT"));
 
 	otlp_self_warn();
 	return sampling;
@@ -130,7 +130,7 @@ int span_run(struct opts *o)
 	new_span_read(&s, o);
 	command = wrapped_command(o->command, NULL);
 	s.begin.executable = get_command_basename(o->command[0]);
-	sampling = new_span_decide(&s, store);
+	sampling = new_span_decide(&s);
 	dir = sampling == SPAN_RECORDED ? new_span_record(&s, store, getpid()) : -1;
 	if (dir >= 0 || sampling == SPAN_UNSAMPLED) {
 		build_trace_env(&env, &s, store, dir);
@@ -146,6 +146,8 @@ int span_run(struct opts *o)
 		tool_warn("cannot record the end of span '%s': %s", s.begin.name, trace_error.msg);
 		trace_report_lost(dir, trace_exists(dir, s.place.trace) ? 0 : 1);
 	}
+	if (dir >= 0)
+		send_trace_if_ci_job(store, dir, s.place.trace);
 	buf_done(&s.labels);
 	if (r < 0)
 		tool_fail(&e);

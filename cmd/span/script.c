@@ -139,7 +139,7 @@ int span_start(struct opts *o)
 			store = o->arg;
 	new_span_read(&s, o);
 	s.begin.owner = owner != 0 ? TRACE_OWNER_SHARED : TRACE_OWNER_SCRIPT;
-	sampling = new_span_decide(&s, store);
+	sampling = new_span_decide(&s);
 	if (sampling == SPAN_RECORDED) {
 		if (new_span_record(&s, store, owner != 0 ? owner : proc_shell_reader()) >= 0)
 			tool_printf("export TRACEPARENT=%s\n", s.text);
@@ -231,6 +231,8 @@ static void end_current_span(const char *store, const struct trace_context *plac
 		s->status = status;
 		s->end_labels = labels;
 		end_span_and_print_env(dir, place, s);
+		tool_flush();
+		send_trace_if_ci_job(store, dir, place->trace);
 	} else {
 		tool_warn("there is no span to end: this script has not started one");
 	}

@@ -17,7 +17,9 @@
 #include "metrics/textfile.h"
 #include "os/clock.h"
 #include "os/file.h"
+#include "os/proc/detached.h"
 #include "span.h"
+#include "tool/ci.h"
 #include "tool/control_chars.h"
 #include "tool/store/state_store.h"
 #include "tool/trace/otlp_config.h"
@@ -152,22 +154,18 @@ static const char *get_send_error_hint(const struct delivery *d)
 	             "http/protobuf";
 }
 
-int span_send(struct opts *o)
+static int send_spans_or_die(const struct opts *o, const struct otlp_options *options,
+                             const char *store)
 {
 	struct delivery d = {.bytes_max = OTLP_REQUEST_MAX,
 	                     .traces_max = DELIVERY_TRACES_MAX,
 	                     .spans_max = SIZE_MAX};
-	struct otlp_options options = {0};
-	const char *store = NULL;
 	struct state_store place;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (!otlp_config_option(&options, o, id))
-			store = o->arg;
 	if (otlp_config_is_disabled(OTLP_TRACES))
 		return TOOL_OK;
 	otlp_config_url(&d.sender, o, OTLP_TRACES);
-	otlp_config_apply(&d.sender, &options);
+	otlp_config_apply(&d.sender, options);
 	d.resource = otlp_self_sender("span");
 	state_store_find(&place, "span", store, STORE_DIR);
 	d.dir = d.sender.dir = place.dir;
@@ -180,4 +178,43 @@ int span_send(struct opts *o)
 		          d.kept == 1 ? "span is" : "spans are", d.error.msg,
 		          get_send_error_hint(&d));
 	return TOOL_OK;
+}
+
+int span_send(struct opts *o)
+{
+	struct otlp_options options = {0};
+	const char *store = NULL;
+
+	for (int id; (id = opts_next(o)) != -1;)
+		if (!otlp_config_option(&options, o, id))
+			store = o->arg;
+	return send_spans_or_die(o, &options, store);
+}
+
+static int send_with_defaults(void *store)
+{
+	return send_spans_or_die(&(struct opts){0}, &(struct otlp_options){0},
+	                         *(const char **)store);
+}
+
+void send_trace_if_ci_job(const char *store, int dir, const char *trace)
+{
+	const struct detached_spec spec = {
+	    .run = send_with_defaults, .arg = &store, .name = "span", .ends_with_us = true};
+	struct trace_log log = {0};
+	struct buf text = {0};
+	struct detached sender;
+	struct err e;
+
+	if (!ci_is_job() || !otlp_config_has_endpoint(OTLP_TRACES))
+		return;
+	/* A child process sends, because an error must not replace the status of the command. */
+	if (trace_load(dir, trace, &log, &text, &e) == 0 && !has_open_span(&log)) {
+		if (detached_fork(&sender, &spec, &e) < 0)
+			tool_warn("the spans are not sent: %s", e.msg);
+		else
+			(void)detached_wait(&sender);
+	}
+	trace_log_done(&log);
+	buf_done(&text);
 }

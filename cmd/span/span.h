@@ -26,7 +26,7 @@ void new_span_read(struct new_span *s, const struct opts *o);
 void report_span_text_result(const struct opts *o, enum trace_text result, const struct err *e);
 
 /* Decides whether the span is recorded under the current TRACEPARENT, and warns about variables. */
-enum span_sampling new_span_decide(struct new_span *s, const char *store);
+enum span_sampling new_span_decide(struct new_span *s);
 
 /* Records the start of the span.  Returns the descriptor of the store's directory, or -1. */
 int new_span_record(struct new_span *s, const char *store, int process);
@@ -47,6 +47,12 @@ int span_tree(struct opts *o);
 
 extern const struct opt send_options[];
 int span_send(struct opts *o);
+
+/*
+ * Sends the stored spans if this trace has ended in a CI job or a pod, whose disk will be gone
+ * before a later `span send`.  Does nothing unless a variable names the collector.
+ */
+void send_trace_if_ci_job(const char *store, int dir, const char *trace);
 
 /* ---- deliver.c */
 

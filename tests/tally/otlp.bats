@@ -231,18 +231,17 @@ send_both() {
 	    .[1][1].startTimeUnixNano < .[1][1].timeUnixNano'
 }
 
-@test "a variable that turns the export off is reported, and the data is kept" {
+@test "a variable can turn the export off, and the data is kept" {
 	collector '200 {}'
 	span run a -- true
 	OTEL_SDK_DISABLED=true tally inc a_total
-	OTEL_SDK_DISABLED=TRUE run -0 span send "$at"
-	[ "$output" = 'span: nothing is sent, because OTEL_SDK_DISABLED is true' ]
-	OTEL_SDK_DISABLED=true run -0 tally push
-	[[ $output == *OTEL_SDK_DISABLED* ]]
-	OTEL_TRACES_EXPORTER=none run -0 span send "$at"
-	[[ $output == *OTEL_TRACES_EXPORTER* ]]
-	OTEL_METRICS_EXPORTER=none run -0 tally push "$at"
-	[[ $output == *OTEL_METRICS_EXPORTER* ]]
+	{
+		OTEL_SDK_DISABLED=TRUE span send "$at"
+		OTEL_SDK_DISABLED=true tally push
+		OTEL_TRACES_EXPORTER=none span send "$at"
+		OTEL_METRICS_EXPORTER=none tally push "$at"
+	} 2>err
+	[ ! -s err ]
 	[ ! -e asked ]
 	OTEL_SDK_DISABLED=false OTEL_METRICS_EXPORTER=none span send "$at"
 	[ "$(requests)/$(metric a_total)" = a/1 ]
@@ -251,7 +250,7 @@ send_both() {
 @test "with OTEL_SDK_DISABLED, span runs the command but records no trace" {
 	export OTEL_SDK_DISABLED=true
 	run -3 span run a -- sh -c 'exit 3'
-	[[ $output == *'because of OTEL_SDK_DISABLED'* ]]
+	[ -z "$output" ]
 	export TRACEPARENT=00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01 SHOAL_TRACE=1
 	run -0 span run a -- deadline 60s -- printenv TRACEPARENT
 	[ "$output" = "$TRACEPARENT" ]
@@ -263,7 +262,7 @@ send_both() {
 @test "a trace that the sampler drops is marked as not recorded for all its commands" {
 	export OTEL_TRACES_SAMPLER=parentbased_always_off
 	run -0 span run a -- env -u OTEL_TRACES_SAMPLER span run b -- printenv TRACEPARENT
-	[[ $output == *'because of OTEL_TRACES_SAMPLER'*$'\n'00-*-02 ]]
+	[[ $output == 00-*-02 ]]
 	SHOAL_TRACE=1 run -0 deadline 60s -- printenv TRACEPARENT
 	[[ $output == 00-*-02 ]]
 	eval "$(span start outer)"

@@ -331,3 +331,21 @@ service.name=billing host.name=h env=a,b dc=1" ]
 	TALLY_TEXTFILE=missing run -0 span send "$at"
 	[[ $output == *'the files for node_exporter were not updated'* ]]
 }
+
+@test "in a CI job, the spans are sent when their trace ends" {
+	collector '200 {}'
+	export OTEL_EXPORTER_OTLP_ENDPOINT=$at
+	CI=false span run local -- true
+	[ ! -e asked ]
+	CI=true run -3 span run outer -- sh -c 'span run inner -- true; [ -e asked ] || exit 3'
+	[ "$(grep -c '^POST' asked)" = 1 ]
+	grep -q '"inner"' asked
+	CI=true sh -c 'eval "$(span start script)"; eval "$(span end)"'
+	grep -q '"script"' asked
+}
+
+@test "in a CI job, a collector that fails does not change the command's status" {
+	collector '503 {}'
+	CI=true OTEL_EXPORTER_OTLP_ENDPOINT=$at run -0 span run build -- true
+	[[ $output == 'span: 1 span is kept for the next send: '* ]]
+}

@@ -50,7 +50,7 @@ void trace_begin_job(const struct saga_journal *j)
 
 	job_span.is_root = !trace_context_parse(&job_span.place, j->job.trace);
 	if (tool_env("SHOAL_TRACE") != NULL)
-		sampling = new_span_sample(&job_span, j->job.trace, NULL);
+		sampling = new_span_sample(&job_span, j->job.trace);
 	if (sampling == SPAN_RECORDED)
 		open_job_span(j);
 	(void)unsetenv("TRACESTATE");

@@ -12,7 +12,6 @@
 #include "base/trace_state.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/lock/state_file.h"
 #include "os/proc/proc_life.h"
 #include "os/rand.h"
 #include "os/tracer.h"
@@ -37,26 +36,7 @@ static void begin_trace_context(struct trace_context *place, const unsigned char
 	place->flags = TRACE_IS_RANDOM;
 }
 
-/*
- * The variable may have been set for another program, so its effect must not go unnoticed.  A
- * warning for every span would make sampling useless, so a file in the store records the first one.
- */
-static void warn_once_about_variable(const char *store, const char *variable)
-{
-	struct err e;
-	int dir = state_store_try_dir("span", store, &e);
-	int fd = dir < 0 ? -1 : state_file_open(dir, variable, ".warned", false, &e);
-
-	if (dir >= 0 && fd < 0 && e.code == ENOENT) {
-		fd = state_file_open(dir, variable, ".warned", true, &e);
-		tool_warn("a span is not recorded because of %s; this warning is printed only once",
-		          variable);
-	}
-	file_close(&io_os, fd);
-	file_close(&io_os, dir);
-}
-
-enum span_sampling new_span_sample(struct new_span *s, const char *parent, const char *store)
+enum span_sampling new_span_sample(struct new_span *s, const char *parent)
 {
 	const struct trace_sampler sampler = otlp_self_sampler();
 	unsigned char random[24];
@@ -65,10 +45,8 @@ enum span_sampling new_span_sample(struct new_span *s, const char *parent, const
 	s->is_root = !trace_context_parse(&s->place, parent);
 	if (s->is_root)
 		s->place = (struct trace_context){0};
-	if (otlp_self_is_disabled()) {
-		warn_once_about_variable(store, "OTEL_SDK_DISABLED");
+	if (otlp_self_is_disabled())
 		return SPAN_UNTRACED;
-	}
 	/* Without random bytes, new_span_begin() fails too and reports the error. */
 	if (s->is_root && rand_bytes(random, sizeof(random), &ignored) < 0)
 		return SPAN_RECORDED;
@@ -78,7 +56,6 @@ enum span_sampling new_span_sample(struct new_span *s, const char *parent, const
 		return SPAN_RECORDED;
 	if (!s->is_root && (s->place.flags & TRACE_IS_SAMPLED) == 0)
 		return SPAN_UNTRACED;
-	warn_once_about_variable(store, "OTEL_TRACES_SAMPLER");
 	s->place.flags &= ~(unsigned)TRACE_IS_SAMPLED;
 	trace_context_format(s->text, &s->place);
 	return SPAN_UNSAMPLED;
@@ -216,7 +193,7 @@ static void set_trace_context(const struct trace_context *place)
 static bool begin_own_span(const char *tool, const char *word)
 {
 	struct new_span *s = &own.span;
-	const enum span_sampling sampling = new_span_sample(s, tool_env("TRACEPARENT"), NULL);
+	const enum span_sampling sampling = new_span_sample(s, tool_env("TRACEPARENT"));
 	struct err e;
 
 	if (sampling == SPAN_UNSAMPLED)

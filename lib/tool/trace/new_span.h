@@ -33,10 +33,9 @@ enum span_sampling {
 
 /*
  * Decides from the parent and the OTEL_* variables whether a span is recorded, and sets s->place
- * and s->is_root.  `parent` is a TRACEPARENT value or NULL.  The first time that a variable
- * prevents a span in a store, there is a warning; `store` is as for state_store_try_dir().
+ * and s->is_root.  `parent` is a TRACEPARENT value or NULL.
  */
-enum span_sampling new_span_sample(struct new_span *s, const char *parent, const char *store);
+enum span_sampling new_span_sample(struct new_span *s, const char *parent);
 
 /*
  * Assigns an id to the span and writes its begin record.  A root span must have its trace id from

@@ -236,14 +236,12 @@ void otlp_config_apply(struct otlp_sender *s, const struct otlp_options *options
 
 bool otlp_config_is_disabled(enum otlp_signal signal)
 {
-	const char *name = exporter_variable_name(signal);
-	const char *exporter = tool_env(name);
+	const char *exporter = tool_env(exporter_variable_name(signal));
 
-	if (otlp_self_is_disabled())
-		tool_warn("nothing is sent, because OTEL_SDK_DISABLED is true");
-	else if (exporter != NULL && strcasecmp(exporter, "none") == 0)
-		tool_warn("nothing is sent, because %s is none", name);
-	else
-		return false;
-	return true;
+	return otlp_self_is_disabled() || (exporter != NULL && strcasecmp(exporter, "none") == 0);
+}
+
+bool otlp_config_has_endpoint(enum otlp_signal signal)
+{
+	return find_otlp_variable(signal, "ENDPOINT").value != NULL;
 }

@@ -58,7 +58,10 @@ void otlp_config_url(struct otlp_sender *s, const struct opts *o, enum otlp_sign
  */
 void otlp_config_apply(struct otlp_sender *s, const struct otlp_options *options);
 
-/* Returns true, after a warning, if a variable turns off the export of this signal. */
+/* Returns true if a variable turns off the export of this signal. */
 bool otlp_config_is_disabled(enum otlp_signal signal);
+
+/* Returns true if a variable names the collector for this signal. */
+bool otlp_config_has_endpoint(enum otlp_signal signal);
 
 #endif
