@@ -1,21 +1,14 @@
-# Tests vigil run when it cannot write the output of its command.
+# Tests which output vigil run records, and what it does if it cannot write that output.
 
 load lib/vigil
 
 setup() { vigil_setup; }
 
 @test "a run whose output is lost is recorded as failed, with the reason" {
-	run -74 bash -c 'vigil run a -- echo result >/dev/full'
+	run -74 bash -c 'vigil run a -- echo result >/dev/full 2>&1'
 	[ "$(vigil log --json a | jq .status)" = 74 ]
 	run vigil check
 	[[ $output == *result*'write to standard output: No space left on device'* ]]
-}
-
-@test "a failed write of a daemon's output is reported" {
-	mkfifo go
-	vigil run a -- sh -c '(read -r _ <go; echo late) &' >/dev/full 2>err 3>&-
-	echo >go
-	wait_for 60 grep -q '^vigil: later output of the command is lost: .*No space left' err
 }
 
 @test "secrets are masked in the record and the alert, but not in the output that is passed on" {
@@ -39,4 +32,42 @@ setup() { vigil_setup; }
 	vigil run pipe 1h -- sh -c "$script" 2>&1 | cat >log
 	run -1 grep -r secret-end "$VIGIL_STORE"
 	[ "$(grep -rlF '*****' "$VIGIL_STORE" | wc -l)" -eq 2 ]
+}
+
+recorded() { vigil log --json "$1" | jq -j '.output // empty' | xargs; }
+
+@test "standard output that is redirected apart from standard error is not recorded" {
+	local ci job=(sh -c 'echo row; echo why >&2')
+	for ci in false true; do
+		CI=$ci vigil run "file-$ci" -- "${job[@]}" >dump 2>log
+		{ CI=$ci vigil run "pipe-$ci" -- "${job[@]}" | cat >>dump; } 2>&1 | cat >>log
+		[ "$(xargs <dump)/$(xargs <log)" = 'row row/why why' ]
+		[ "$(recorded "file-$ci")/$(recorded "pipe-$ci")" = why/why ]
+	done
+}
+
+@test "standard output is recorded if it shares a log with standard error, as under cron" {
+	vigil run file -- sh -c 'echo row; echo why >&2' >log 2>&1
+	vigil run pipe -- sh -c 'echo row; echo why >&2' 2>&1 | cat
+	[ "$(recorded file)/$(recorded pipe)" = 'row why/row why' ]
+}
+
+@test "the two pipes of a CI runner both count as the log" {
+	mkfifo out err
+	cat out >/dev/null 3>&- &
+	cat err >/dev/null 3>&- &
+	CI=true sh -c 'vigil run step -- echo failed; vigil run data -- echo row | cat' >out 2>err
+	[ "$(recorded step)/$(recorded data)" = failed/ ]
+}
+
+@test "--min reads its number even if standard output is redirected" {
+	vigil run rows --min 10 -- echo 5 >/dev/null
+	[ "$(vigil ls --json | jq -r .state)/$(recorded rows)" = FAILED/5 ]
+}
+
+@test "secrets are masked in the span tree of a run" {
+	export SHOAL_TRACE=1 SPAN_STORE=$PWD/spans API_TOKEN=from-outside
+	run -1 vigil run job -- span run "get $API_TOKEN" -- false
+	grep -rqF 'get ************' "$VIGIL_STORE"
+	run -1 grep -r from-outside "$VIGIL_STORE"
 }

@@ -28,9 +28,9 @@ teardown() {
 	vigil run a -- sh -c 'for i in 1 2 3; do echo $i; echo $i >&2; done' 2>&1 | cat >both
 	[ "$(paste -sd '' both)" = 112233 ]
 	[ "$(last a .output | paste -sd '')" = 112233 ]
-	[ "$(vigil run a -- seq 300000 | sha256sum)" = "$(seq 300000 | sha256sum)" ]
+	[ "$(vigil run a -- seq 300000 2>&1 | sha256sum)" = "$(seq 300000 | sha256sum)" ]
 	[ "$(last a .output)" = "$(seq 300000 | tail -c 65536)" ]
-	vigil run a --no-output -- echo secret | grep -q secret
+	vigil run a --no-output -- echo secret 2>&1 | grep -q secret
 	[ "$(last a .output)" = null ]
 }
 

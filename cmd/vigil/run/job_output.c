@@ -12,7 +12,9 @@
 #include "os/file.h"
 #include "os/proc/proc_fs.h"
 #include "os/proc/proc_group.h"
+#include "os/proc/proc_stat.h"
 #include "os/wait.h"
+#include "tool/ci.h"
 #include "vigil/run/output_mask.h"
 #include "vigil/run/run_record.h"
 
@@ -56,11 +58,36 @@ static off_t find_write_offset(int fd)
 	return lseek(fd, 0, SEEK_CUR);
 }
 
+static bool shares_stream(pid_t pid, int fd)
+{
+	struct stat own, other;
+
+	return fstat(fd, &own) == 0 && stat(proc_fd_path(pid, fd).text, &other) == 0 &&
+	       own.st_dev == other.st_dev && own.st_ino == other.st_ino;
+}
+
+/*
+ * A CI runner or a container gives a job two pipes that end in the same log.  Standard output is
+ * still that log if every ancestor with our standard error also has our standard output.
+ */
+static bool is_stdout_ci_log(void)
+{
+	if (!ci_is_job() || relay_target_of(STDOUT_FILENO) == RELAY_TO_FILE ||
+	    relay_target_of(STDOUT_FILENO) != relay_target_of(STDERR_FILENO))
+		return false;
+	for (pid_t pid = getppid(); shares_stream(pid, STDERR_FILENO); pid = proc_parent(pid))
+		if (!shares_stream(pid, STDOUT_FILENO))
+			return false;
+	return true;
+}
+
 int job_output_open(struct job_output *o, bool keep, bool needs_number, struct err *e)
 {
+	const bool is_joined = relay_is_same_target(STDOUT_FILENO, STDERR_FILENO);
+
 	*o =
 	    (struct job_output){.relay = {.joins = !needs_number, .on_data = append_to_output_tail},
-	                        .start = {-1, -1},
+	                        .start = -1,
 	                        .keeps_tail = keep,
 	                        .has_line_ended = true};
 	if (needs_number)
@@ -69,14 +96,15 @@ int job_output_open(struct job_output *o, bool keep, bool needs_number, struct e
 		    .to = relay_target_of(STDOUT_FILENO) == RELAY_TO_TERMINAL ? STDOUT_FILENO : -1};
 	for (int i = needs_number ? RELAY_ERR : RELAY_OUT; i < RELAY_STREAMS; i++) {
 		const int fd = STDOUT_FILENO + i;
-		const enum relay_target target = keep ? relay_target_of(fd) : RELAY_TO_CLOSED;
+		const enum relay_target target = relay_target_of(fd);
 
 		o->relay.stream[i].to = fd;
+		if (!keep || (i == RELAY_OUT && !is_joined && !is_stdout_ci_log()))
+			continue;
 		if (target == RELAY_TO_PIPE || target == RELAY_TO_OTHER)
 			o->relay.stream[i].mode = RELAY_PASS;
-		if (target == RELAY_TO_FILE && (fd == STDOUT_FILENO || needs_number ||
-		                                !relay_is_same_target(STDOUT_FILENO, fd)))
-			o->start[i] = find_write_offset(fd);
+		if (target == RELAY_TO_FILE && i == RELAY_ERR)
+			o->start = find_write_offset(fd);
 	}
 	return relay_open(&o->relay, e);
 }
@@ -135,13 +163,11 @@ int job_output_collect(struct job_output *o, const struct command *c)
 	const int64_t deadline_ns = wait_deadline_ms(RELAY_LINGER_MS);
 	int signal = relay_collect(&o->relay, c->sig, deadline_ns);
 
-	for (int i = 0; i < RELAY_STREAMS; i++) {
-		if (o->start[i] < 0)
-			continue;
-		if (signal == 0 && c->spec.own_group)
-			signal = await_process_group(c, deadline_ns);
-		read_output_file_tail(&o->tail, STDOUT_FILENO + i, o->start[i]);
-	}
+	if (o->start < 0)
+		return signal;
+	if (signal == 0 && c->spec.own_group)
+		signal = await_process_group(c, deadline_ns);
+	read_output_file_tail(&o->tail, STDERR_FILENO, o->start);
 	return signal;
 }
 

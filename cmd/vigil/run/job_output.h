@@ -1,6 +1,9 @@
 /*
  * job_output: captures the end of a job's output for its record.
  *
+ * Standard output that is redirected apart from standard error is the job's data, such as a dump,
+ * and is not captured.
+ *
  * If the output is a terminal, the command keeps it and nothing is captured.  If it is a regular
  * file, the command writes to it directly, so that it notices a full disk, and the end of the file
  * is read afterwards.  All other output goes through a relay.
@@ -16,11 +19,8 @@
 
 struct job_output {
 	struct relay relay;
-	/*
-	 * For each stream, the offset at which the command starts to write, or -1 if the stream is
-	 * not a file.
-	 */
-	off_t start[RELAY_STREAMS];
+	/* The offset at which the command starts to write to standard error, or -1 for no file. */
+	off_t start;
 	struct buf tail;
 	bool keeps_tail;
 	/*

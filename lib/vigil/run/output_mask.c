@@ -4,7 +4,7 @@
 
 #include "base/patterns.h"
 
-#define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+#define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
 
 static bool is_among(char c, const char *set)
 {
@@ -28,8 +28,9 @@ static struct span text_from(const struct buf *output, size_t at)
 
 static bool is_secret_name(struct span name)
 {
-	return patterns_match("*PASS* *TOKEN* *SECRET* *KEY* *pass* *token* *secret*", name) &&
-	       !patterns_match("*_FILE *_PATH *_DIR", name);
+	return patterns_match("*PASS* *TOKEN* *SECRET* *KEY* *_PWD *pass* *token* *secret* *_key",
+	                      name) &&
+	       !patterns_match("*_FILE *_PATH *_DIR *_file *_path *_dir", name);
 }
 
 /* Each line of a value is masked on its own, because a program may change its line breaks. */

@@ -38,6 +38,9 @@ static void secrets_are_masked(void **state)
 	expect_masked("redis://:p@w@host:1/a@b", "redis://:***@host:1/a@b");
 	expect_masked("-H 'Authorization: Basic abc' x", "-H 'Authorization: *********' x");
 	expect_masked("> proxy-authorization: abc\r\n", "> proxy-authorization: ***\r\n");
+	expect_masked("+ api_key=12345678 MYSQL_PWD=abcdefgh",
+	              "+ api_key=******** MYSQL_PWD=********");
+	expect_masked("dump --password=12345678 shop", "dump --password=******** shop");
 	expect_masked("+ MY_TOKEN='two words'\nuse two words",
 	              "+ MY_TOKEN='*********'\nuse *********");
 }
