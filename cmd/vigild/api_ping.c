@@ -4,22 +4,18 @@
  *
  * Their runs become records like those of hosts, with PING_HOST as both the host and the user.
  */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/json/json_out.h"
 #include "os/clock.h"
 #include "ping_job.h"
+#include "vigil/run/output_mask.h"
 #include "vigild.h"
 
 #define UNREGISTERED_PREFIX "uuid-"
 #define PARAM_SHOWN_MAX     40
-#define WARNINGS_KEPT_NS    (3600 * CLOCK_NS_PER_SEC)
-
-struct waiting_ping {
-	struct intake_wait wait;
-	char warning[sizeof(struct err) + 64]; /* A warning for the reply, or "". */
-};
 
 struct ping_request {
 	struct api_request r; /* The request, with any action removed from its query. */
@@ -27,7 +23,6 @@ struct ping_request {
 	struct span secret; /* The UUID in the URL, or empty. */
 	char name[PING_SLUG_MAX + 1];
 	struct ping_context context;
-	struct waiting_ping waiting;
 };
 
 /* ---- Authorizing a ping and finding its job */
@@ -121,6 +116,19 @@ static void set_ping_job_name(struct ping_request *q, enum ping_form form)
 
 /* ---- Parameters. */
 
+/*
+ * Replies with the error and returns false, unless the ping reports a failure.  Refusing a failure
+ * would leave the job "ok".
+ */
+static bool refuse_unless_failure(const struct ping_request *q, struct err *e)
+{
+	if (q->ping.kind == PING_END && q->ping.status != 0)
+		return true;
+	ping_hide_uuid(e->msg, strlen(e->msg), q->secret);
+	api_reply_text(q->r.call, 400, e->msg);
+	return false;
+}
+
 /* Parses the parameter rid.  Returns false after replying with an error. */
 static bool parse_rid_param(struct ping_request *q)
 {
@@ -164,60 +172,30 @@ static bool parse_schedule_params(struct ping_request *q)
 }
 
 /*
- * Applies the parameter tz, or the job's stored zone.  A zone that is invalid or no longer
- * installed only causes a warning, so that the ping still counts.
+ * Applies the parameter tz, or the job's stored zone, and returns false after replying with an
+ * error.  An invalid zone does no harm unless the schedule has times of day.
  */
-static void parse_zone_param(struct ping_request *q)
+static bool parse_zone_param(struct ping_request *q)
 {
 	struct ping_context *c = &q->context;
+	struct schedule schedule = {0};
 	struct buf name = {0};
-	struct err e;
+	struct err e, ignored;
 	int r = consul_query_value(&q->r.query, "tz", &name, &e);
-	bool is_set = false;
 
 	buf_add_char(&name, '\0');
-	if (r > 0 && !name.failed && name.data[0] != '\0') {
-		r = ping_job_set_zone(c, name.data, &e);
-		is_set = r == 0;
-	}
-	if (!is_set && ping_job_set_zone(c, c->settings.zone, &e) < 0)
-		r = -1;
-	if (r < 0)
-		snprintf(q->waiting.warning, sizeof(q->waiting.warning), "tz is ignored: %s",
-		         e.msg);
-	else if (ping_job_check_future(c, &e) < 0)
-		snprintf(q->waiting.warning, sizeof(q->waiting.warning), "every: %s", e.msg);
+	if (r >= 0)
+		r = ping_job_set_zone(
+		    c, name.failed || name.len == 1 ? c->settings.zone : name.data, &e);
 	buf_done(&name);
+	(void)schedule_read(c->settings.every, &schedule, &ignored);
+	if (r == 0 || !schedule_has_fixed_times(&schedule))
+		return true;
+	err_wrap(&e, "tz");
+	return refuse_unless_failure(q, &e);
 }
 
-/*
- * Logs a warning at most once an hour, because a job that pings every second would otherwise fill
- * the log.
- */
-static void log_ping_warning(struct vigild *d, const char *job, const char *text)
-{
-	struct ping_warnings *w = &d->ping_warnings;
-	uint32_t sum = crc32c(crc32c(0, job, strlen(job) + 1), text, strlen(text));
-	int64_t now_ns = clock_mono_ns();
-
-	if (now_ns - w->since_ns > WARNINGS_KEPT_NS)
-		*w = (struct ping_warnings){.since_ns = now_ns};
-	for (size_t i = 0; i < w->count; i++)
-		if (w->sums[i] == sum)
-			return;
-	if (w->count == PING_WARNINGS_MAX)
-		return;
-	w->sums[w->count++] = sum;
-	log_event(&d->service.serve.log, LOG_WARN, "a ping has an invalid parameter",
-	          (const struct log_field[]){{.name = "job", .text = job},
-	                                     {.name = "warning", .text = text}},
-	          2);
-}
-
-/*
- * Returns false after replying with an error.  A failure is recorded anyway, because refusing it
- * would leave the job "ok".
- */
+/* Returns false after replying with an error. */
 static bool check_param_names(struct ping_request *q)
 {
 	static const char *const known[] = {
@@ -229,21 +207,18 @@ static bool check_param_names(struct ping_request *q)
 	    "msg", "ping", "error", NULL};
 	const struct span name = ping_job_unknown_param(q->ping.query, known);
 	char shown[PARAM_SHOWN_MAX + ID_UUID_LEN];
+	struct err e;
 
 	if (name.p == NULL)
 		return true;
 	/* Hide the UUID before truncating the name, or a part of the UUID could remain visible. */
 	snprintf(shown, sizeof(shown), "%.*s", (int)name.len, name.p);
 	ping_hide_uuid(shown, strlen(shown), q->secret);
-	snprintf(q->waiting.warning, sizeof(q->waiting.warning),
-	         "unknown parameter or value of '%.*s'; expected every, grace, tz, rid, create, "
-	         "status=up|down, state=complete|fail or success=true|false",
-	         PARAM_SHOWN_MAX, shown);
-	if (q->ping.kind == PING_END && q->ping.status != 0)
-		return true;
-	log_ping_warning(vigild_of(&q->r), q->name, q->waiting.warning);
-	api_reply_text(q->r.call, 400, q->waiting.warning);
-	return false;
+	err_set(&e, EINVAL,
+	        "unknown parameter or value of '%.*s'; expected every, grace, tz, rid, create, "
+	        "status=up|down, state=complete|fail or success=true|false",
+	        PARAM_SHOWN_MAX, shown);
+	return refuse_unless_failure(q, &e);
 }
 
 /* ---- The record. */
@@ -301,10 +276,13 @@ static void collect_ping_output(const struct ping_request *q, struct buf *to)
 	else if (q->ping.kind == PING_END && c->job != NULL)
 		job_log_put(store, c->job, span_str(c->rid), c->job->end_ns, &text);
 	buf_add(&text, q->r.body.p, q->r.body.len);
+	if (text.len > RECORD_OUTPUT_MAX + MASK_CONTEXT)
+		buf_consume(&text, text.len - RECORD_OUTPUT_MAX - MASK_CONTEXT);
 	/* Hide the secrets, because verbose clients log the URL that they ping. */
 	ping_hide_uuid(text.data, text.len, q->secret);
 	if (serve_tokens(q->r.serve) != NULL)
 		ping_hide_key(text.data, text.len, q->ping.key);
+	output_mask(&text, (char *const[]){NULL});
 	put_ping_output(to, buf_span(&text));
 	buf_done(&text);
 }
@@ -347,35 +325,26 @@ static int add_ping_records(struct ping_request *q, struct err *e)
 
 static void reply_to_ping(struct vigild *d, struct intake_wait *wait)
 {
-	const struct waiting_ping *w = (const struct waiting_ping *)wait;
-	char text[sizeof(w->warning) + 16] = "OK";
 	struct api_head head = {0};
 
 	(void)d;
-	if (w->warning[0] != '\0')
-		snprintf(text, sizeof(text), "OK\nwarning: %s\n", w->warning);
 	/* The client runitor sends as much output as this header allows. */
 	api_head_add_u64(&head, "Ping-Body-Limit", RECORD_OUTPUT_MAX);
-	api_send_text(wait->pending.call, 200, &head, span_str(text));
+	api_send_text(wait->pending.call, 200, &head, span_str("OK"));
 }
 
 static void submit_ping(struct ping_request *q)
 {
 	struct vigild *d = vigild_of(&q->r);
-	char *warning = q->waiting.warning;
+	struct intake_wait wait = {.done = reply_to_ping};
 	struct err e;
 
-	parse_zone_param(q);
-	ping_hide_uuid(warning, strlen(warning), q->secret);
-	if (warning[0] != '\0')
-		log_ping_warning(d, q->name, warning);
 	if (add_ping_records(q, &e) < 0) {
 		api_reply_store_error(q->r.call, &e);
 		return;
 	}
 	d->stat.pings++;
-	q->waiting.wait.done = reply_to_ping;
-	intake_wait_for(&d->intake, &q->waiting, sizeof(q->waiting), q->r.call);
+	intake_wait_for(&d->intake, &wait, sizeof(wait), q->r.call);
 }
 
 void api_ping(const struct api_request *r)
@@ -391,6 +360,6 @@ void api_ping(const struct api_request *r)
 	q.r.query.text = q.ping.query;
 	set_ping_job_name(&q, form);
 	if (check_param_names(&q) && ping_job_find(r, span_str(q.name), &q.context) &&
-	    parse_rid_param(&q) && parse_schedule_params(&q))
+	    parse_rid_param(&q) && parse_schedule_params(&q) && parse_zone_param(&q))
 		submit_ping(&q);
 }

@@ -175,7 +175,6 @@ each_action_works() {
 		[ "$(ping "any/a?$bad")" = 400 ]
 	done
 	grep -q "unknown parameter or value of 'evry'" body
-	grep -q 'level=warn.*evry' log
 	[ "$(json .jobs)" = 0 ]
 }
 
@@ -189,14 +188,13 @@ each_action_works() {
 	[ "$(state_of d)" = ok ]
 }
 
-@test "an unknown zone is a warning in the reply, and one line in the log" {
+@test "an unknown zone is refused if the schedule depends on it, unless the ping is a failure" {
 	serve
-	for _ in 1 2; do
-		[ "$(ping 'any/a?tz=Mars/Olympus')" = 200 ]
-		grep -q '^warning: tz is ignored: .*Mars/Olympus' body
-	done
-	[ "$(grep -c 'level=warn.*job=a.*Olympus' log)" = 1 ]
-	[ "$(state_of a)" = ok ]
+	[ "$(ping 'any/a?every=1h&tz=Mars/Olympus')" = 200 ]
+	[ "$(ping 'any/a?every=0+2+*+*+*&tz=Mars/Olympus')" = 400 ]
+	grep -q '^tz: .*Mars/Olympus' body
+	[ "$(ping 'any/a/fail?every=0+2+*+*+*&tz=Mars/Olympus')" = 200 ]
+	[ "$(state_of a)" = FAILED ]
 	[ "$(ping 'any/a?create=1&tz=UTC')" = 200 ]
 	[ "$(<body)" = OK ]
 }
@@ -351,4 +349,13 @@ each_action_works() {
 	[ "$output" = '' ]
 	serve --silence 30s
 	grep -q 'level=warn.*hosts report once a minute' log
+}
+
+@test "secrets are masked in the body of a ping and in its logged output" {
+	serve
+	curl -fsS -d $'+ DB_PASSWORD=hush-hush\n+ login hush-hush' "$at/ping/any/a/log"
+	curl -fsS -d 'get https://app:hush@db/ failed' "$at/ping/any/a/fail"
+	grep -rqF 'login *********' "$VIGIL_STORE"
+	grep -rqF 'https://app:****@db/ failed' "$VIGIL_STORE"
+	run -1 grep -r hush "$VIGIL_STORE"
 }
