@@ -22,6 +22,57 @@ as_cron() {
 	STATUS=$1 dash -c "${command//$'\1'/%}" <<<"$input"
 }
 
+@test "--wrap writes a line that reports a hidden failure, and runs the same commands" {
+	local line
+	while IFS= read -r line; do
+		printf '@daily\t%s\n' "$line" | tee table
+		vigil crontab --wrap table | tee fixed
+		[ -z "$(corrections table)$(corrections --wrap table)$(corrections fixed)" ]
+		as_cron 0 fixed
+		run ! as_cron 2 fixed
+		[ "$(vigil log -n 1 --json | jq .status)" = "$status" ]
+		mv calls fixed.calls
+		as_cron 2 table
+		diff calls fixed.calls
+	done <<-'END'
+		dump | gzip >db.gz
+		dump "it's" $(date +\%C) 2>&1 | cat
+		test -d / && (cd . && dump | cat) >>log 2>&1
+		( dump; next ) >log-$(date +\%C) 2>&1
+		dump && echo ok || echo bad | cat
+		dump && next ||echo failed
+		next stop; A=1 dump | cat; next start;
+		dump; next || true # a comment
+		bash --norc -c 'dump "a;b" | cat'
+		dump; echo $? >>calls
+		dump || echo "status $?" >>calls
+		flock -n lock -c 'dump | gzip >db.gz'
+	END
+}
+
+@test "--wrap leaves a command as it is if the correction could change what runs" {
+	local line
+	while IFS= read -r line; do
+		printf '@daily %s\n' "$line" | tee table
+		vigil crontab --wrap table | tee wrapped
+		[[ $(<wrapped) == *" -- /bin/sh -c '${line//\'/\'\\\'\'}'" ]]
+		[ -n "$(corrections table)" ]
+	done <<-'END'
+		dump | gzip >db.gz && next
+		dump | cat || next
+		(dump; next) && next
+		if dump | cat; then next; fi
+		set -e; dump | cat; next
+		dump | cat; next $?
+		sh -c 'dump; next' && next
+		docker exec db sh -c 'dump | gzip'
+		echo 'a\nb' | dump | cat
+		dump {a,b} | cat
+		dump &
+		dump &>/dev/null
+	END
+}
+
 @test "the suggested fix for a cron line that hides failures exits non-zero on a failure" {
 	local line
 	while IFS= read -r line; do
@@ -40,30 +91,17 @@ as_cron() {
 		as_cron 2 table
 		diff calls fixed.calls
 	done <<-'END'
-		dump | gzip >db.gz
-		dump "it's" $(date +\%C) 2>&1 | cat%input; a | b
-		test -d / && (cd . && dump | cat) >>log 2>&1
 		dump &>/dev/null
 		dump &
-		dump || true # quiet
-		dump; exit 0;
-		( dump; next ) >log-$(date +\%C) 2>&1
-		dump && echo ok || echo bad | cat
-		dump && next ||echo failed
-		next stop; A=1 dump | cat; next start;
-		bash --norc -c 'dump "a;b" | cat'
 		vigil run a -- sh -c "dump $HOME | cat" >log
-		vigil run a -- nice sh -ec 'dump || :'
+		vigil run a -- nice sh -ec 'dump || echo failed'
 		vigil run a -- dump "it's" | gzip >db.gz%input
 		cd "$PWD" && vigil run a -- next && dump | gzip >db.gz
 		vigil run a -- dump; next
-		dump; echo $? >>calls
-		dump || echo "status $?" >>calls
-		flock -n -E 75 lock -c 'dump | gzip >db.gz'
 	END
 }
 
-@test "a line that already exits non-zero when its job fails gets no suggested correction" {
+@test "a line that reports its failure, or ignores it on purpose, gets no correction" {
 	sed '/^SHELL/!s/^/@daily /' >table <<-'END'
 		dump 'a | b; c &' $(date | cut -c 1) >log 2>&1; # a | b
 		cd /srv; . ./env; A=1; sleep 5; dump && next
@@ -74,6 +112,9 @@ as_cron() {
 		test -x /usr/sbin/anacron || { cd / && dump; }
 		[ -x dump ] && dump || true
 		if [ -x dump ]; then dump; fi
+		dump || true # quiet
+		dump | gzip || :
+		dump; exit 0;
 		dump || dump --again
 		dump || exit 1; next
 		dump; s=$?; next; exit $s
@@ -95,41 +136,15 @@ as_cron() {
 	END
 	run -0 corrections table
 	[ -z "$output" ]
+	vigil crontab --wrap table >wrapped
+	grep -F "'dump || true # quiet'" wrapped
+	run -1 grep -e 'failed=' -e 'bash -o pipefail' wrapped
 }
 
 @test "the suggested fix for a pipeline under su -c uses bash with pipefail" {
 	corrections - >fixed <<<"@daily vigil run a -- su -s /bin/sh alice -c 'dump | gzip'"
 	grep -F "alice -s /bin/bash -c \"set -o pipefail; \"'dump | gzip'" fixed
 	[ -z "$(corrections fixed)" ]
-}
-
-@test "crontab suggests the cron line's schedule if vigil run has a wrong or no schedule" {
-	cat >table <<-'END'
-		0 9 * * * vigil run a '0 2 * * *' -- x
-		0 2 * * 1-5 vigil run b 24h --grace 1h -- x%input
-		0 3 * * * vigil run c -- x
-		* * * * 1-5 vigil run d 1m -- x
-		0 9 * * * vigil run e '0 2 * * *' --grace 9h -- x
-		0 2 * * 1-5 vigil run f 24h -- x
-		0 2 * * 0,6 vigil run f 24h -- x
-		0 2 * * * vigil run g 24h -- x
-		0 2 * * * vigil run h '' -- x
-		0 2 * * * test -e on && vigil run i -- x
-		@reboot vigil run j -- x
-		TZ=Pacific/Marquesas
-		0 9 * * * vigil run k '0 9 * * *' --grace 1m -- x
-		0 9 * * * vigil run l '0 9 * * * localtime' -- x
-		CRON_TZ=Asia/Tokyo
-		0 9 * * * vigil run m '0 9 * * * Asia/Tokyo' -- x
-	END
-	TZ=Asia/Tokyo vigil crontab table 2>&1 | sed -n 's/.*; write: //p' >fixed
-	diff - fixed <<-'END'
-		vigil run a '0 9 * * *' ...
-		vigil run b '0 2 * * 1-5' ...
-		vigil run c '0 3 * * *' ...
-		vigil run d '* * * * 1-5' ...
-		vigil run k '0 9 * * * localtime' ...
-	END
 }
 
 @test "a line with a DOS line end gets a warning instead of a garbled correction" {

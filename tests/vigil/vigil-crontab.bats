@@ -17,7 +17,7 @@ setup() {
 		MAILTO=me@example.org
 		0 2 * * *	/opt/backup.sh --all
 		@daily  vigil run old 24h -- old.sh
-		  @hourly mail "it's" 1\% joe%a%%?%
+		  @hourly mail "it's" 1\% joe
 	END
 }
 
@@ -37,12 +37,12 @@ setup() {
 @test "crontab lists unmonitored lines, and suggests a job name for each" {
 	vigil crontab table >list
 	diff - list <<-'END'
-		WHERE    WHEN       JOB        COMMAND
-		table:3  0 2 * * *  backup     /opt/backup.sh --all
-		table:5  @hourly    mail-it-s  mail "it's" 1\% joe
+		WHERE    WHEN       JOB     COMMAND
+		table:3  0 2 * * *  backup  /opt/backup.sh --all
+		table:5  @hourly    mail    mail "it's" 1\% joe
 	END
 	vigil crontab --json - <table | jq -r '"\(.line) \(.name) \(.when)"' >json
-	diff json - <<<$'3 backup 0 2 * * *\n5 mail-it-s @hourly'
+	diff json - <<<$'3 backup 0 2 * * *\n5 mail @hourly'
 	run vigil crontab - <<<$'@daily vigil run a 24h -- b\n* * * * * vigil check'
 	[ "$status" -eq 0 ]
 	[ -z "$output" ]
@@ -52,7 +52,7 @@ setup() {
 @test "the user's own table comes from crontab -l" {
 	cp table own
 	vigil crontab --json | jq -r 'select(.where == "crontab").name' >names
-	diff names - <<<$'backup\nmail-it-s'
+	diff names - <<<$'backup\nmail'
 	vigil crontab --wrap >new
 	grep -q "run backup '0 2" new
 	rm own
@@ -82,7 +82,7 @@ setup() {
 	vigil crontab --root root --json |
 	    jq -r '[.where, .user, .when, .name, .command] | map(. // "-") | join("|")' >list
 	diff list - <<-'END'
-		root/etc/crontab|root|17 * * * *|run-parts-cron.hourly|cd / && run-parts cron.hourly
+		root/etc/crontab|root|17 * * * *|run-parts|cd / && run-parts cron.hourly
 		root/etc/cron.d/shop|www|@hourly|clean|/srv/clean.sh
 		root/var/spool/cron/crontabs/joe|joe|@weekly|mine|./mine
 		certbot.timer|-|daily|certbot|/bin/certbot renew
@@ -104,7 +104,7 @@ setup() {
 		MAILTO=me@example.org
 		0 2 * * *	vigil run backup '0 2 * * *' -- /bin/sh -c '/opt/backup.sh --all'
 		@daily  vigil run old 24h -- old.sh
-		  @hourly vigil run mail-it-s @hourly -- /bin/sh -c 'mail "it'\\''s" 1\\% joe'%a%%?%
+		  @hourly vigil run mail @hourly -- /bin/sh -c 'mail "it'\\''s" 1\\% joe'
 	END
 	vigil crontab --wrap new | diff new -
 	[ -z "$(vigil crontab new)" ]
@@ -120,7 +120,7 @@ setup() {
 	echo '@daily  www  x' >one
 	vigil crontab --wrap --system one >new
 	grep -q "^@daily  www  .*vigil run x @daily -- /bin/sh -c 'x'$" new
-	vigil crontab --wrap one | grep -q "run www-x @daily -- /bin/sh -c 'www  x'$"
+	vigil crontab --wrap one | grep -q "run www @daily -- /bin/sh -c 'www  x'$"
 }
 
 @test "a line that cannot be wrapped is kept, with the reason above it" {
@@ -160,7 +160,7 @@ setup() {
 	run -3 sh -c "$(vigil crontab --wrap one | sed 's/^0 2 \* \* \* //')"
 	[ "$output" = "it's here" ]
 	vigil check --no-host >/dev/null
-	[ "$(vigil ls --json | jq -r '"\(.job) \(.every) \(.status)"')" = "echo-it-s 0 2 * * * 3" ]
+	[ "$(vigil ls --json | jq -r '"\(.job) \(.every) \(.status)"')" = "echo 0 2 * * * 3" ]
 }
 
 @test "schedules that cron accepts are wrapped, and the list warns about invalid schedules" {
@@ -183,7 +183,7 @@ setup() {
 	run --separate-stderr -0 vigil crontab --wrap mixed
 	[[ ${lines[0]} == '# vigil: not watched: its command begins with the name of a user'* ]]
 	[ "${lines[1]}" = '@daily www-data php x' ]
-	[[ ${lines[2]} == *'vigil run sync-srv'* && ${lines[3]} == *'vigil run z'* ]]
+	[[ ${lines[2]} == *'vigil run sync'* && ${lines[3]} == *'vigil run z'* ]]
 	[[ $stderr == *'mixed:1: not wrapped'* ]]
 }
 
@@ -239,12 +239,9 @@ setup() {
 	* * * * * grep -qi ERROR log && page
 	* * * * * pgrep -x nginx >/dev/null && reload
 	* * * * * grep ERROR log && copy
-	* * * * * flock -n lock import
-	* * * * * flock -n -E 75 lock export
 	END
 	run --separate-stderr -0 vigil crontab --wrap table
 	[ "$(grep -c '&& [^ ]*vigil run' <<<"$output")" -eq 2 ]
-	[ "$(grep -o "table:.: .* is reported as failed" <<<"$stderr" | cut -d : -f 2)" = 4 ]
 }
 
 @test "crontab reports usage errors and unreadable input" {
@@ -329,19 +326,26 @@ setup() {
 	vigil crontab --root root 2>&1 | grep 'ops:1: root/etc/crontab also checks this store'
 }
 
-@test "a job's name does not include the password of a login" {
-	printf '@daily %s\n' 'expdp system/hush@orcl' 'curl https://a:hush@web' 'ssh ann@db' >table
+@test "--wrap takes no job name from an argument" {
+	printf '@daily %s\n' 'expdp system/hush@orcl' 'curl https://web/hush' 'deploy hush' \
+	    'perl -e hush' 'dlock --store hush a b' "sh -c 'mysql hush'" 'php -f job.php hush' >table
 	[ "$(vigil crontab --wrap table | grep -oP 'vigil run \K\S+' | xargs)" = \
-	    'expdp-orcl curl-web ssh-ann@db' ]
+	    'expdp curl deploy perl dlock mysql job' ]
 }
 
-@test "--wrap does not put a password from the command line into the job name" {
-	printf '@daily %s\n' 'mongodump --password hush' 'redis-cli -a hush save' \
-	    'sshpass -p hush scp a b:' 'rsync -a /data b:' 'curl -fsSu me:hush http://web/x' >table
-	[ "$(vigil crontab --wrap table | grep -oP 'vigil run \K\S+' | xargs)" = \
-	    'mongodump redis-cli-save sshpass-scp rsync-data curl-x' ]
-	CI=true vigil crontab --wrap table 2>warnings
-	[ "$(grep secret warnings | grep -o 'table:[0-9]')" = table:5 ]
+@test "--wrap leaves lines whose meaning depends on the kind of cron" {
+	printf '@daily root %s\n' 'echo x >o-$(date +%F)' 'mail joe%text' '-n backup' >table
+	vigil crontab --wrap --system table >new
+	[ "$(grep -c '^# vigil: not watched: ' new)" = 3 ]
+	grep -v '^#' new | diff table -
+}
+
+@test "a wrapped line with flock -n is skipped while its lock is held" {
+	printf '@daily %s\n' 'flock -n lock false' 'flock -n -E 9 b c' 'flock b rsync -n' >table
+	vigil crontab --wrap table >new
+	[ "$(grep -c 'E 75' new)" = 1 ]
+	run -75 flock lock sh -c "$(sed -n '1s/^@daily//p' new)"
+	[ -z "$(vigil check --no-host)" ]
 }
 
 @test "a line that starts several times in one slot of dlock --once gets a warning" {

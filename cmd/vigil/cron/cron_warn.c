@@ -1,10 +1,8 @@
 /* cron_warn: the warnings of vigil crontab about lines that will not work as expected. */
 
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "base/container_of.h"
@@ -14,74 +12,12 @@
 #include "cron/cron_store.h"
 #include "cron/crontab_impl.h"
 #include "os/clock.h"
-#include "schedule_zone.h"
 #include "tool/config_file.h"
 #include "tool/out.h"
 #include "vigil/notify/receiver_list.h"
 #include "vigil/table/jobs.h"
 
-/* ---- Lines whose EVERY does not match their cron fields */
-
-#define STARTS_MAX (7 * 24 * 60) /* Enough to reach the weekend of a job that runs every minute. */
-
-/* Returns true if a job becomes late within a year although cron starts it on time. */
-static bool is_late_between_starts(const struct cron_call *call, const struct schedule *when,
-                                   const struct span *tz)
-{
-	int64_t at_ns = schedule_next_ns(when, clock_wall_ns(), clock_utc_offset_s);
-	const int64_t first_ns = at_ns;
-	char text[SCHEDULE_CRON_MAX];
-	struct schedule every;
-	schedule_east *east;
-	uint64_t grace_ns;
-	struct err e;
-
-	snprintf(text, sizeof(text), "%.*s", (int)call->every.len, call->every.p);
-	if (schedule_zone_read(text, &every, &e) < 0 ||
-	    (call->is_delayed && schedule_has_fixed_times(&every)))
-		return false;
-	if (*every.calendar.zone == '\0' && tz != NULL && tz->len > 0)
-		snprintf(every.calendar.zone, CALENDAR_ZONE_MAX + 1, "%.*s", (int)tz->len, tz->p);
-	east = schedule_zone(&every);
-	snprintf(text, sizeof(text), "%.*s", (int)call->grace.len,
-	         call->grace.len > 0 ? call->grace.p : "");
-	for (int i = 0; i < STARTS_MAX && at_ns - first_ns < SCHEDULE_PERIOD_MAX_NS / 10; i++) {
-		const int64_t next_ns = schedule_next_ns(when, at_ns, clock_utc_offset_s);
-		const int64_t late_ns = next_ns - schedule_due_ns(&every, at_ns, east);
-
-		if (late_ns > 0 && (text_duration_ns(text, &grace_ns, &e) == 0
-		                        ? (uint64_t)late_ns > grace_ns
-		                        : late_ns > schedule_grace_ns(&every, at_ns, east)))
-			return true;
-		at_ns = next_ns;
-	}
-	return false;
-}
-
-static void warn_about_every(const struct resolved_call *p)
-{
-	const struct cron_call *call = p->call;
-	const struct span *tz = shell_env_find(call->env, span_str("TZ"));
-	char every[SCHEDULE_TEXT_MAX + 1];
-	struct schedule when;
-	struct buf b = {0};
-	struct err e;
-
-	/* With CRON_TZ, the starts depend on which cron is installed. */
-	if (call->every.p == NULL || shell_env_find(call->env, span_str("CRON_TZ")) != NULL ||
-	    schedule_read_cron(p->line->when, &when, every, &e) < 0 ||
-	    when.kind != SCHEDULE_FIELDS ||
-	    (call->has_every ? !is_late_between_starts(call, &when, tz) : call->is_conditional))
-		return;
-	crontab_put_every(&b, &when, every, tz != NULL ? CRONTAB_TZ : CRONTAB_NO_ZONE);
-	out_check_memory(&b);
-	tool_warn("%s:%zu: this job %s; write: vigil run %.*s %.*s...", p->table->where,
-	          p->line->number,
-	          call->has_every ? "will be late before cron starts it"
-	                          : "is never late after its first run",
-	          (int)call->name.len, call->name.p, (int)b.len, b.data);
-	buf_done(&b);
-}
+/* ---- Lines that start more often than their dlock --once lets them run */
 
 #define SLOT_STARTS_MAX 100
 
@@ -257,7 +193,7 @@ static void warn_if_not_collected(struct line_review *r, const struct resolved_c
 	buf_done(&why);
 }
 
-static void warn_about_name_or_every(const struct line_review *r, const struct resolved_call *p)
+static void warn_about_name_or_slot(const struct line_review *r, const struct resolved_call *p)
 {
 	const struct named_line *lines = (const void *)r->names.data;
 	const struct named_line own = make_named_line(p);
@@ -274,8 +210,6 @@ static void warn_about_name_or_every(const struct line_review *r, const struct r
 		          (int)p->call->name.len, p->call->name.p);
 		return;
 	}
-	/* Only a job with a single line gets here, because several lines may add up to EVERY. */
-	warn_about_every(p);
 	warn_about_once_slot(p);
 }
 
@@ -318,7 +252,7 @@ static void warn_about_call(struct call_finder *f, const struct resolved_call *p
 	if (p->call->verb != CRON_CHECK && p->call->verb != CRON_END)
 		warn_if_not_collected(r, p);
 	if (p->call->verb == CRON_RUN && p->call->name.len > 0)
-		warn_about_name_or_every(r, p);
+		warn_about_name_or_slot(r, p);
 	if (p->call->verb == CRON_CHECK && !p->call->is_conditional && *p->store != '\0')
 		warn_if_checked_twice(r, p);
 	if (p->call->verb == CRON_CHECK)
@@ -340,9 +274,6 @@ void cron_warn_about_wrapped_lines(const struct cron_sources *s, const struct cr
 {
 	struct line_review r = {.finder = {.root = root, .on_call = record_vigil_call}};
 
-	/* cron uses the zone of the host, not that of this user. */
-	unsetenv("TZ");
-	tzset();
 	cron_store_host_path(r.host_store);
 	for (size_t i = 0; i < s->table_count; i++)
 		if (s->tables[i].ignored == NULL)

@@ -7,10 +7,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "cron/crontab_impl.h"
 #include "host_files.h"
-#include "tool/ci.h"
 #include "tool/helper.h"
 #include "tool/out.h"
 #include "vigil/cron/cron_call.h"
@@ -116,18 +116,80 @@ static void put_unwrapped_line(struct table_wrapper *w, const struct crontab_lin
 	buf_add(&w->out, line->text.p, line->text.len);
 }
 
+/* BusyBox's flock lacks -E, and would not run its command. */
+static bool has_full_flock(void)
+{
+	char path[PATH_MAX];
+
+	return realpath("/usr/bin/flock", path) != NULL && strstr(path, "busybox") == NULL;
+}
+
+/* Appends the line with "-E 75" for flock -n, so that a held lock counts as a skipped run. */
+static int wrap_with_flock_status(struct buf *b, struct crontab_line line,
+                                  const struct crontab_wrapping *how, struct err *e)
+{
+	const char *flock_end = cron_command_nonblocking_flock(line.command);
+	const size_t command_at = (size_t)(line.command.p - line.text.p);
+	struct buf text = {0};
+	int result;
+
+	if (flock_end == NULL || !has_full_flock())
+		return crontab_wrap(b, &line, how, e);
+	buf_add(&text, line.text.p, (size_t)(flock_end - line.text.p));
+	span_take(&line.text, text.len);
+	buf_add_str(&text, " -E 75");
+	buf_add(&text, line.text.p, line.text.len);
+	out_check_memory(&text);
+	line.text = buf_span(&text);
+	line.command = (struct span){text.data + command_at, text.len - command_at};
+	result = crontab_wrap(b, &line, how, e);
+	buf_done(&text);
+	return result;
+}
+
+/* Corrects the line at the end of `b`, from `command_at` on, if the same commands then run. */
+static void correct_hidden_failure(struct buf *b, size_t command_at, const struct crontab *c)
+{
+	const struct span command = {b->data + command_at, b->len - command_at};
+	struct buf corrected = {0};
+
+	if (!b->failed &&
+	    cron_command_is_safe_to_correct(command, shell_has_any(c->shell, " /bash /zsh ")) &&
+	    cron_command_put_corrected(&corrected, command) && !corrected.failed &&
+	    corrected.len <= CRONTAB_COMMAND_MAX &&
+	    (shell_find_text(buf_span(&corrected), "/bin/bash") == NULL ||
+	     access("/bin/bash", X_OK) == 0)) {
+		b->len = command_at;
+		buf_add(b, corrected.data, corrected.len);
+	}
+	buf_done(&corrected);
+}
+
 static int wrap_job_line(struct buf *b, const struct crontab *c, const struct crontab_line *line,
                          const char *name, struct err *e)
 {
 	char self[PATH_MAX];
 	const struct crontab_wrapping how = {vigil_command_for_path(c->path, self), name, c->shell,
 	                                     c->zone};
+	const size_t command_at = b->len + (size_t)(line->command.p - line->text.p);
+	int result;
 
 	if (!c->has_users && cron_begins_with_user(c, line))
 		return err_set(e, EINVAL,
 		               "its command begins with the name of a user; use --system for a "
 		               "table like /etc/crontab");
-	return crontab_wrap(b, line, &how, e);
+	if (line->input.len > 0)
+		return err_set(e, EINVAL,
+		               "crons disagree about a '%%' without a backslash; move the command "
+		               "into a script");
+	if (span_has_prefix(line->command, span_str("-")))
+		return err_set(
+		    e, EINVAL,
+		    "its command begins with an option of cron; put 'vigil run' after that option");
+	result = wrap_with_flock_status(b, *line, &how, e);
+	if (result >= 0)
+		correct_hidden_failure(b, command_at, c);
+	return result;
 }
 
 /*
@@ -160,9 +222,8 @@ void cron_warn_if_failure_hidden(const struct cron_table *t, const struct cronta
 		           (int)shell.len, shell.p);
 		shell_put_escaped(&wrapped, script);
 		buf_add_char(&wrapped, '\'');
-	} else if (*name != '\0' && wrap_job_line(&wrapped, c, line, name, &ignored) >= 0) {
-		wrapped.len -= line->input.len;
-	} else if (line->kind == CRONTAB_JOB) {
+	} else if (line->kind == CRONTAB_JOB &&
+	           (*name == '\0' || wrap_job_line(&wrapped, c, line, name, &ignored) < 0)) {
 		buf_add(&wrapped, line->text.p, line->text.len - line->input.len);
 	}
 	if (shell_find_text(line->command, "\r") != NULL) {
@@ -209,14 +270,6 @@ static void put_wrapped_job(struct table_wrapper *w, const struct crontab_line *
 	else if (w->lines.zone == CRONTAB_CRON_TZ && *line->when.p != '@')
 		tool_warn("%s:%zu: only some crons use CRON_TZ, so '%s' gets its longest interval; "
 		          "for earlier alerts, write its five fields and their zone",
-		          w->table->where, line->number, name);
-	if (result >= 0 && w->names.may_have_secret && ci_has_log())
-		tool_warn("%s:%zu: the job's name includes an argument and will appear in alerts; "
-		          "change the name if that argument is a secret",
-		          w->table->where, line->number);
-	if (result >= 0 && cron_command_has_nonblocking_flock(line->command))
-		tool_warn("%s:%zu: '%s' is reported as failed whenever its lock is held; add '-E "
-		          "75' after flock to record that as a skip",
 		          w->table->where, line->number, name);
 }
 

@@ -96,21 +96,21 @@ struct span cron_command_leading_cd(struct span command)
 	return (struct span){command.p, is_cd ? command.len - rest.len : 0};
 }
 
-bool cron_command_has_nonblocking_flock(struct span command)
+const char *cron_command_nonblocking_flock(struct span command)
 {
-	bool is_flock = false, gives_up = false, has_status = false;
+	bool gives_up = false, has_status = false;
+	const char *end = NULL;
 	struct shell_token t;
 
-	while (shell_next_token(&command, &t)) {
-		gives_up |=
-		    is_flock &&
-		    shell_is_listed(
-			t.text, " -n -xn -nx --nb --nonblock --nonblocking -w --wait --timeout ");
-		has_status |= is_flock && (span_has_prefix(t.text, span_str("-E")) ||
-		                           span_has_prefix(t.text, span_str("--conflict")));
-		is_flock |= shell_is_listed(t.text, " flock /usr/bin/flock /bin/flock ");
+	while (end == NULL && shell_next_token(&command, &t))
+		if (shell_is_listed(t.text, " flock /usr/bin/flock /bin/flock "))
+			end = command.p;
+	while (shell_next_token(&command, &t) &&
+	       strchr(SHELL_OPTION_OR_NUMBER, *t.text.p) != NULL) {
+		gives_up |= shell_has_any(t.text, " -n -xn -sn -en -w --timeout ");
+		has_status |= shell_has_any(t.text, " E --conflict ");
 	}
-	return gives_up && !has_status;
+	return gives_up && !has_status ? end : NULL;
 }
 
 struct span cron_command_conditions(struct span command)
@@ -235,7 +235,8 @@ static const char reporting_commands[] = " echo printf logger mail mailx sendmai
 
 /*
  * Returns true if a pipe discards a status that matters.  With head, yes or a search by grep,
- * pipefail would also fail good runs, because of SIGPIPE or because no line matches.
+ * pipefail would also fail good runs, because of SIGPIPE or because no line matches.  After a
+ * pipe, "|| true" discards the status on purpose.
  */
 static bool needs_pipefail(struct span rest)
 {
@@ -247,6 +248,7 @@ static bool needs_pipefail(struct span rest)
 		if (t.kind == SHELL_WORD &&
 		    (program.len == 0 || shell_is_listed(program, " { ! if then else do "))) {
 			program = shell_base_name(t.text);
+			has_pipe &= !shell_is_listed(program, " true : ");
 			if (shell_is_listed(program, " head yes grep egrep case ") &&
 			    !span_has_prefix(rest, span_str(" -v ")))
 				return false;
@@ -328,12 +330,11 @@ static bool put_corrected_list(struct buf *b, struct span rest, bool has_errexit
 		buf_add(b, part.text.p, (size_t)(end - part.text.p));
 		has_work |= does_work(&part);
 		is_tested |= is_condition_command(&part);
-		is_hidden = has_work && !is_tested &&
+		/* "|| true" and "; exit 0" ignore a failure on purpose. */
+		is_hidden = has_work && !is_tested && !only_succeeds(&next) &&
 		            (part.end == SHELL_OR || (part.end == SHELL_SEMICOLON && !has_errexit));
 		if (next.text.len == 0) {
 			is_changed |= part.end == SHELL_BACKGROUND;
-		} else if (is_hidden && rest.len == 0 && only_succeeds(&next)) {
-			is_changed = is_done = true;
 		} else if (is_hidden && rest.len == 0 && part.end == SHELL_OR &&
 		           !(does_work(&part) && span_is(part.word[0], next.word[0])) &&
 		           shell_is_listed(shell_base_name(next.word[0]), reporting_commands)) {
@@ -354,6 +355,7 @@ static bool put_corrected_list(struct buf *b, struct span rest, bool has_errexit
 			has_work = is_tested = false;
 	}
 	buf_add_str(b, saves_status ? " && exit ${failed:-0}" : "");
+	buf_add(b, rest.p, rest.len); /* A comment may be left. */
 	return is_changed || saves_status;
 }
 
@@ -464,4 +466,64 @@ bool cron_command_put_corrected(struct buf *b, struct span command)
 		}
 	buf_add(b, command.p, command.len);
 	return is_changed;
+}
+
+/* ---- Corrections that run the same commands */
+
+/* Returns true if bash might treat this word differently from sh. */
+static bool differs_in_bash(struct span program, struct span word)
+{
+	if (shell_is_listed(program, " echo ") && shell_has_any(word, " \\n \\t \\c -e "))
+		return true;
+	return shell_is_listed(word, " source [[ ") || shell_has_any(word, " $' RANDOM ") ||
+	       (strchr("'\"", *word.p) == NULL && shell_has_any(word, " { ") &&
+	        shell_has_any(word, " , .. "));
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): CRONTAB_COMMAND_MAX bounds the depth. */
+bool cron_command_is_safe_to_correct(struct span rest, bool is_bash)
+{
+	static const struct shell_env no_variables;
+	struct span program = {0}, shell = {0}, previous = {0};
+	char text[CRONTAB_COMMAND_MAX];
+	bool may_change_status = false;
+
+	for (struct shell_token t; shell_next_token(&rest, &t); previous = t.text) {
+		const struct span name = shell_base_name(t.text);
+
+		/* A new status must not reach anything that decides what runs next. */
+		if (may_change_status &&
+		    (shell_is_listed(t.text, " && || then do ") || shell_has_any(t.text, " $? ")))
+			return false;
+		if (t.kind == SHELL_UNCLOSED || (!is_bash && differs_in_bash(program, t.text)) ||
+		    (t.kind == SHELL_BACKGROUND &&
+		     !(is_bash && span_has_prefix(rest, span_str(">")))))
+			return false;
+		if (t.kind != SHELL_WORD && t.kind != SHELL_REDIRECTION) {
+			may_change_status |= shell_is_listed(t.text, " | ) ");
+			program.len = shell.len = 0;
+		} else if (shell.len > 0 && shell_is_script_option(previous)) {
+			const struct span script =
+			    shell_expand(t.text, &no_variables, text, sizeof(text));
+
+			/* Another program may retry the shell, or run it on a system without bash. */
+			if (shell.p != program.p || shell_is_listed(shell, " su runuser ") ||
+			    script.p == NULL ||
+			    !cron_command_is_safe_to_correct(
+				script, shell_is_listed(shell, " bash zsh ") ||
+					    (is_bash && shell_is_listed(shell, " flock "))))
+				return false;
+			may_change_status = true;
+		} else if (*t.text.p == '-' && shell_has_any(t.text, " e ") &&
+		           shell_is_listed(program, SHELL_NAMES "set ")) {
+			return false; /* With errexit, every status decides what runs next. */
+		} else {
+			if (program.len == 0 || (shell_is_listed(program, " vigil ") &&
+			                         shell_is_listed(previous, " -- ")))
+				program = name;
+			if (shell_is_listed(name, SHELL_NAMES "flock su runuser "))
+				shell = name;
+		}
+	}
+	return true;
 }

@@ -22,8 +22,11 @@ struct span cron_command_conditions(struct span command);
 /* Returns the "cd DIR &&" at the start of a command, if it can safely run twice. */
 struct span cron_command_leading_cd(struct span command);
 
-/* Returns true if the command uses a flock(1) that exits with status 1 when the lock is held. */
-bool cron_command_has_nonblocking_flock(struct span command);
+/*
+ * Returns the end of the word "flock" if that call exits with status 1 when the lock is held, or
+ * NULL otherwise.
+ */
+const char *cron_command_nonblocking_flock(struct span command);
 
 /*
  * Returns the redirection that receives the error output of a simple command: "2>>log", or all of
@@ -39,6 +42,12 @@ struct span cron_command_stderr_redirection(struct span command, bool is_bash);
  * after a failure.  Appends a command that reports the failure.
  */
 bool cron_command_put_corrected(struct buf *b, struct span command);
+
+/*
+ * Returns true if the corrected command certainly runs the same commands as the original.  In
+ * "dump | gzip && upload", for example, pipefail would skip the upload.
+ */
+bool cron_command_is_safe_to_correct(struct span command, bool is_bash);
 
 /*
  * Returns the "a && b" of "vigil run NAME -- a && b", of which vigil sees only a.  The result is

@@ -137,25 +137,12 @@ static size_t find_program_word(const struct command_words *w, size_t i)
 struct name_text {
 	char text[JOB_NAMES_LEN_MAX + 1];
 	size_t len;
-	bool may_have_secret;
 };
 
-/*
- * Appends a word to the name.  A path is reduced to its last component, and a URL loses its query.
- */
-static void append_name_part(struct name_text *to, const char *word)
+/* Sets the name to the last component of a path, with '-' for the characters that a name lacks. */
+static void set_name_from_path(struct name_text *to, const char *path)
 {
-	const char *scheme = strstr(word, "://");
-	char piece[WORD_MAX + 1];
-	size_t len;
-
-	snprintf(piece, sizeof(piece), "%s", scheme != NULL ? scheme + 3 : word);
-	piece[strcspn(piece, "?#")] = '\0';
-	for (len = strlen(piece); len > 0 && piece[len - 1] == '/';)
-		piece[--len] = '\0';
-	if (to->len > 0 && to->len < JOB_NAMES_LEN_MAX)
-		to->text[to->len++] = '-';
-	for (const char *p = program_base_name(piece); *p != '\0' && to->len < JOB_NAMES_LEN_MAX;
+	for (const char *p = program_base_name(path); *p != '\0' && to->len < JOB_NAMES_LEN_MAX;
 	     p++) {
 		char c = strchr(LETTERS DIGITS "._+@", *p) != NULL ? *p : '-';
 
@@ -168,92 +155,15 @@ static void append_name_part(struct name_text *to, const char *word)
 	to->text[to->len] = '\0';
 }
 
-static bool strip_script_extension(char *word)
+/* Returns the extension of a script's file name, or NULL if the word has none. */
+static char *find_script_extension(char *word)
 {
 	char *dot = strrchr(word, '.');
 
-	if (dot == NULL || dot == word ||
-	    !shell_is_listed(span_str(dot), " .sh .bash .py .pl .php .rb .js .cgi "))
-		return false;
-	*dot = '\0';
-	return true;
-}
-
-/*
- * Returns true if the program is in a system directory or has no directory.  The name of such a
- * program says little about the job.
- */
-static bool is_system_program(const char *path)
-{
-	const struct span dir = {path, (size_t)(program_base_name(path) - path)};
-
-	return dir.len == 0 || shell_is_listed(dir, " /bin/ /sbin/ /usr/bin/ /usr/sbin/ ");
-}
-
-/* Skips USER:PASSWORD@ and USER/PASSWORD@, because a job's name appears in its alerts. */
-static const char *skip_login(const char *word)
-{
-	const char *at = strrchr(word, '@');
-	const bool has_password = at != NULL && strchr("/.~", *word) == NULL &&
-	                          word + strcspn(word, ":/") < at && word + strcspn(word, "?") > at;
-
-	return has_password ? at + 1 : word;
-}
-
-/*
- * Leaving out every argument would be simpler, but would rename the jobs of users who generate
- * their crontabs again at each deployment.
- */
-static bool is_password_option(const char *program, const char *option)
-{
-	static const char *const patterns[][2] = {
-	    {"*", "--*password"}, {"*", "--*token"},   {"*", "--*secret"},
-	    {"*", "--pass"},      {"redis-cli", "-a"}, {"sshpass", "-p"},
-	    {"mongo*", "-p"},     {"curl", "-*u"},     {"curl", "--user"},
-	};
-
-	for (size_t i = 0; i < COUNT(patterns); i++)
-		if (fnmatch(patterns[i][0], program_base_name(program), 0) == 0 &&
-		    fnmatch(patterns[i][1], option, 0) == 0)
-			return true;
-	return false;
-}
-
-/*
- * Derives the name from the program at word i.  If that is a shell with an inline script (sh -c
- * 'text'), copies the script to ret_text instead, for the caller to examine.
- */
-static void derive_name_from_program(struct command_words *w, size_t i, struct name_text *ret,
-                                     char ret_text[WORD_MAX + 1])
-{
-	bool by_interpreter =
-	    shell_is_listed(span_str(program_base_name(w->word[i])), interpreters);
-	size_t operand = skip_option_words(w, i + 1, "");
-
-	if (by_interpreter && *w->word[operand] != '\0') {
-		const char *last = w->word[operand - 1];
-
-		if (*last == '-' && strchr(last, 'c') != NULL && strchr(w->word[operand], ' ')) {
-			memcpy(ret_text, w->word[operand], WORD_MAX + 1);
-			return;
-		}
-		i = operand;
-	}
-	if (!strip_script_extension(w->word[i]) && !by_interpreter &&
-	    is_system_program(w->word[i])) {
-		/* Add the first operand that is a single word without spaces. */
-		while (strchr(w->word[operand], ' ') != NULL ||
-		       (*w->word[operand] != '\0' &&
-		        is_password_option(w->word[i], w->word[operand - 1])))
-			operand = skip_option_words(w, operand + 1, "");
-		append_name_part(ret, w->word[i]);
-		append_name_part(ret, skip_login(w->word[operand]));
-		ret->may_have_secret =
-		    strstr(w->word[operand], "://") != NULL ||
-		    (*w->word[operand - 1] == '-' && strchr("/.~$", *w->word[operand]) == NULL);
-		return;
-	}
-	append_name_part(ret, w->word[i]);
+	return dot != NULL && dot != word &&
+	               shell_is_listed(span_str(dot), " .sh .bash .py .pl .php .rb .js .cgi ")
+	           ? dot
+	           : NULL;
 }
 
 /*
@@ -289,48 +199,65 @@ static size_t find_main_command(const struct command_words *w)
 	return first;
 }
 
-static void derive_name_from_command(struct span command, struct name_text *ret,
-                                     char ret_text[WORD_MAX + 1])
-{
-	struct command_words w = {.count = 0};
-	size_t start;
-
-	split_command_words(command, &w);
-	start = find_main_command(&w);
-	if (start < w.count)
-		derive_name_from_program(&w, find_program_word(&w, start), ret, ret_text);
-}
-
+/* Splits the command into *w, and returns the index of the word that is its main program. */
 /* NOLINTNEXTLINE(misc-no-recursion): each call gets a shorter text, of at most WORD_MAX bytes. */
-void job_names_find_program(struct span command, char ret[JOB_NAMES_LEN_MAX + 1])
+static size_t find_main_program(struct span command, struct command_words *w)
 {
-	struct command_words w = {.count = 0};
-	const char *name;
-	size_t start, i;
+	char script[WORD_MAX + 1];
+	size_t start, i, operand;
 
 	/* Further lines may be the text of a here-document. */
-	split_command_words(span_cut(&command, '\n'), &w);
-	start = find_main_command(&w);
-	i = find_program_word(&w, start);
+	split_command_words(span_cut(&command, '\n'), w);
+	start = find_main_command(w);
+	i = find_program_word(w, start);
 	/*
 	 * The argument of a wrapper's long or combined option could be mistaken for the program,
 	 * and may be a password.  The wrapper itself is used in that case.  An argument that
 	 * follows "=" is part of the option's word, and is therefore safe.
 	 */
 	for (size_t k = start; k < i; k++)
-		if (fnmatch("-?*[!0-9]", w.word[k], 0) == 0 && fnmatch("--*=*", w.word[k], 0) != 0)
-			i = skip_option_words(&w, start, "");
-	name = program_base_name(w.word[i]);
-	if (shell_is_listed(span_str(name), SHELL_NAMES))
-		for (i++; *w.word[i] == '-' || strcmp(w.word[i], "pipefail") == 0;)
-			i++;
-	if (i > 0 && shell_is_script_option(span_str(w.word[i - 1]))) {
-		job_names_find_program(span_str(w.word[i]), ret);
-		return;
-	}
-	if (strpbrk(w.word[i], " \t") != NULL || name[strspn(name, LETTERS DIGITS "._+-")] != '\0')
+		if (fnmatch("-?*[!0-9]", w->word[k], 0) == 0 &&
+		    fnmatch("--*=*", w->word[k], 0) != 0)
+			i = skip_option_words(w, start, "");
+	operand = i;
+	if (shell_is_listed(span_str(program_base_name(w->word[i])), SHELL_NAMES))
+		for (operand++;
+		     *w->word[operand] == '-' || strcmp(w->word[operand], "pipefail") == 0;)
+			operand++;
+	if (operand == 0 || !shell_is_script_option(span_str(w->word[operand - 1])))
+		return i;
+	memcpy(script, w->word[operand], sizeof(script));
+	return find_main_program(span_str(script), w);
+}
+
+void job_names_find_program(struct span command, char ret[JOB_NAMES_LEN_MAX + 1])
+{
+	struct command_words w = {.count = 0};
+	const char *program = w.word[find_main_program(command, &w)];
+	const char *name = program_base_name(program);
+
+	if (strpbrk(program, " \t") != NULL || name[strspn(name, LETTERS DIGITS "._+-")] != '\0')
 		name = "";
 	snprintf(ret, JOB_NAMES_LEN_MAX + 1, "%.*s", JOB_NAMES_LEN_MAX, name);
+}
+
+/* For an interpreter, the script is the program.  A word after an option may be code instead. */
+static void derive_name_from_command(struct span command, struct name_text *ret)
+{
+	struct command_words w = {.count = 0};
+	size_t i = find_main_program(command, &w);
+	char *extension;
+
+	if (shell_is_listed(span_str(program_base_name(w.word[i])), interpreters)) {
+		const size_t script = skip_option_words(&w, i + 1, "");
+
+		if (*w.word[script] != '\0' &&
+		    (script == i + 1 || find_script_extension(w.word[script]) != NULL))
+			i = script;
+	}
+	if ((extension = find_script_extension(w.word[i])) != NULL)
+		*extension = '\0';
+	set_name_from_path(ret, w.word[i]);
 }
 
 /* ---- Names that are in use */
@@ -355,18 +282,11 @@ int job_names_make(struct job_names *n, struct span command, struct span when,
 {
 	struct name_text name = {.text = ""};
 	uint32_t sum = crc32c(crc32c(0, command.p, command.len), when.p, when.len);
-	char text[WORD_MAX + 1] = "";
-	char inner[WORD_MAX + 1];
 	size_t len;
 
-	derive_name_from_command(command, &name, text);
-	for (int depth = 0; depth < 3 && name.len == 0 && *text != '\0'; depth++) {
-		memcpy(inner, text, sizeof(inner));
-		*text = '\0';
-		derive_name_from_command(span_str(inner), &name, text);
-	}
+	derive_name_from_command(command, &name);
 	if (name.len == 0)
-		append_name_part(&name, "job");
+		set_name_from_path(&name, "job");
 	memcpy(ret, name.text, sizeof(name.text));
 	len = name.len < JOB_NAMES_LEN_MAX - 9 ? name.len : JOB_NAMES_LEN_MAX - 9;
 	/*
@@ -376,7 +296,6 @@ int job_names_make(struct job_names *n, struct span command, struct span when,
 	for (unsigned i = 0; is_job_name_in_use(n, ret); i++, sum += i)
 		snprintf(ret + len, JOB_NAMES_LEN_MAX + 1 - len, i == 0 ? "-%04x" : "-%08x",
 		         i == 0 ? sum & 0xffff : sum);
-	n->may_have_secret = name.may_have_secret;
 	job_names_add(n, span_str(ret));
 	return buf_ok(&n->taken, e);
 }

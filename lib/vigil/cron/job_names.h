@@ -1,13 +1,10 @@
 /*
  * job_names: proposes job names for the commands in a crontab, for vigil crontab.
  *
- * Pure.  A name is derived only from the words of the command: /usr/local/bin/backup.sh --all
- * becomes "backup", and cd /srv && php artisan queue:work becomes "php-artisan".  It therefore does
- * not depend on the other lines of the crontab.  If the name is already in use, digits from a
- * checksum of the line are appended.
- *
- * A name omits only known password options, and other values cause a warning.  Names without any
- * arguments would rename the jobs of deployments that run --wrap again.
+ * Pure.  A name appears in alerts, so it comes from the program and never from an argument, which
+ * may be a secret.  /usr/local/bin/backup.sh --all becomes "backup", and cd /srv && php artisan
+ * queue:work becomes "artisan".  If the name is already in use, digits from a checksum of the line
+ * are appended.
  */
 #ifndef SHOAL_VIGIL_CRON_JOB_NAMES_H
 #define SHOAL_VIGIL_CRON_JOB_NAMES_H
@@ -22,8 +19,6 @@ struct job_names { /* The names in use.  A zeroed struct is empty. */
 	/* The user to whom the next calls apply.  Each user has a separate set of names. */
 	struct span user;
 	struct buf taken; /* The caller frees this buffer. */
-	/* The last name has a part of a URL, or a word that may be the value of an option. */
-	bool may_have_secret;
 };
 
 /* Marks a name as in use by the current user. */
