@@ -31,11 +31,16 @@ teardown() { chordd_teardown; }
 @test "the page reports an unreachable node even if copies of records are missing too" {
 	start_ring 3
 	wait_for_neighbours
+	local killed=${address[3]}
 	kill_nodes 3
 	has_absent() { node_says 1 /metrics | grep -qx 'chordd_absent_nodes 1'; }
 	wait_for 60 has_absent
 	read_page "http://${address[1]}" >text
 	grep -qx 'A node is unreachable' text
+	grep -A 1 -x "$killed" text | grep -q '^unreachable'
+	browse "http://${address[1]}" --dump-dom | grep -q '<circle[^>]*class="node absent"'
+	take_screenshot chordd-absent "http://${address[1]}" light 1366,1100
+	take_screenshot chordd-absent-phone "http://${address[1]}" dark 390,1300
 }
 
 @test "a client that is not a browser gets plain text" {

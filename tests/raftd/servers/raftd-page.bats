@@ -49,6 +49,21 @@ teardown() {
 	run -1 grep -q 'on the page of the leader: <a' dom
 }
 
+@test "a new leader does not show the killed leader as the whole log behind" {
+	start_cluster 3
+	local old other
+	old=$(leader)
+	[ "$old" = a ] && other=b || other=a
+	kill_node "$old"
+	has_new_leader() { [[ $(status_of "$other" .LeaderName) == [!"$old"] ]]; }
+	wait_for 60 has_new_leader
+	local page=http://${address[$(status_of "$other" .LeaderName)]}
+	read_page "$page" >text
+	[ "$(grep -A 3 -x "${address[$old]}" text | tail -n 1)" = – ]
+	take_screenshot raftd-killed "$page" light 1366,800
+	take_screenshot raftd-killed-phone "$page" dark 390,1000
+}
+
 is_without_leader() { [ "$(status_of a .Leader)" = '' ]; }
 
 @test "the page reports that there is no leader, and why" {
