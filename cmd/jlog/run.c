@@ -352,7 +352,7 @@ int jlog_run(struct opts *o)
 	}
 	command_done(&r.command);
 	report_lost_lines(&r);
-	/* A daemon's later output must not keep a reader of standard error, such as cron, waiting. */
+	/* A daemon must not keep a reader of standard error, such as cron, waiting. */
 	if (r.log.fd != STDERR_FILENO && !r.has_diverted_lines)
 		r.relay.stream[RELAY_ERR].to = -1;
 	wrapped_flush(&r.relay, &sig, WAIT_FOREVER, &end);

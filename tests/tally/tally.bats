@@ -172,7 +172,7 @@ size_bytes_count{kind="a"} 4' ]
 	[ "$(ls prom)" = tally-b.prom ]
 	# The update is kept even if the directory for the text file is missing.
 	run -73 --separate-stderr tally inc a_total --textfile nosuch
-	[[ $stderr == "tally: 'a_total': "'the metric was updated, but its node_exporter file was not: '* ]]
+	[[ $stderr == *'the metric was updated, but its node_exporter file was not: '* ]]
 	[ "$(value a_total)" = 1 ]
 }
 

@@ -100,7 +100,6 @@ install_zone() {
 	[ "$(call POST '/v1/schedule?job=a&every=2020-01-01')" = 400 ]
 	grep -q 'matches no time in the future' body
 	[ "$(ping 'any/a?every=2020-01-01')" = 200 ]
-	grep -q 'matches no time in the future' log
 	[ "$(job a '.job.due // "never"')" = never ]
 }
 

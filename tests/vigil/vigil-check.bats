@@ -224,7 +224,7 @@ b on HOST failed: exit 1 at TIME, after TOOK' ]
 	check() { vigil check --no-host >"$1" 2>&1; }
 	vigil run a 24h -- true
 	check mail0
-	for job in a b; do vigil run $job 24h -- sh -c 'seq 20000; exit 3' >/dev/null || :; done
+	for job in a b; do vigil run $job 24h -- sh -c 'seq 20000; exit 3' >out 2>&1 || :; done
 	vigil run a 24h -- sh -c 'exit 4' || :
 	cat /dev/zero >full/zero 2>/dev/null || :
 	for i in 1 2 3; do check mail$i; done

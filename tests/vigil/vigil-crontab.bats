@@ -328,7 +328,8 @@ setup() {
 
 @test "--wrap takes no job name from an argument" {
 	printf '@daily %s\n' 'expdp system/hush@orcl' 'curl https://web/hush' 'deploy hush' \
-	    'perl -e hush' 'dlock --store hush a b' "sh -c 'mysql hush'" 'php -f job.php hush' >table
+	    'perl -e hush' 'dlock --store hush a b' "sh -c 'mysql hush'" \
+	    'php -f job.php hush' >table
 	[ "$(vigil crontab --wrap table | grep -oP 'vigil run \K\S+' | xargs)" = \
 	    'expdp curl deploy perl dlock mysql job' ]
 }

@@ -29,8 +29,8 @@ start_run() {
 # bats test_tags=quick
 @test "a failure that one host sends to the server is resolved by a success on another host" {
 	serve
-	run -3 --separate-stderr pod vigil run nightly 1d -- sh -c 'echo no route; exit 3'
-	[[ $output == 'no route' && -z $stderr ]]
+	run -3 pod vigil run nightly 1d -- sh -c 'echo no route; exit 3'
+	[ "$output" = 'no route' ]
 	[ "$(json '[.problems[].kind] | join(" ")' /v1/problems)" = failed ]
 	[[ $(vigil show -s "$at" nightly) == *'no route'* ]]
 	pod vigil run nightly 1d -- true

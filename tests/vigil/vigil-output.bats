@@ -66,8 +66,8 @@ recorded() { vigil log --json "$1" | jq -j '.output // empty' | xargs; }
 }
 
 @test "secrets are masked in the span tree of a run" {
-	export SHOAL_TRACE=1 SPAN_STORE=$PWD/spans API_TOKEN=from-outside
-	run -1 vigil run job -- span run "get $API_TOKEN" -- false
+	export SHOAL_TRACE=1 SPAN_STORE=$PWD/spans
+	DB_PASSWORD=from-outside run -1 vigil run job -- span run 'get from-outside' -- false
 	grep -rqF 'get ************' "$VIGIL_STORE"
 	run -1 grep -r from-outside "$VIGIL_STORE"
 }

@@ -506,7 +506,7 @@ bool cron_command_is_safe_to_correct(struct span rest, bool is_bash)
 			const struct span script =
 			    shell_expand(t.text, &no_variables, text, sizeof(text));
 
-			/* Another program may retry the shell, or run it on a system without bash. */
+			/* Another program may retry the shell, or run it where bash is absent. */
 			if (shell.p != program.p || shell_is_listed(shell, " su runuser ") ||
 			    script.p == NULL ||
 			    !cron_command_is_safe_to_correct(
