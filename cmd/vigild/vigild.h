@@ -35,15 +35,6 @@ struct vigild_stat {
 	uint64_t reports, records, refused, pings;
 };
 
-#define PING_WARNINGS_MAX 256
-
-/* Checksums of the warnings about pings that were logged recently, to suppress repeats. */
-struct ping_warnings {
-	uint32_t sums[PING_WARNINGS_MAX];
-	size_t count;
-	int64_t since_ns;
-};
-
 #define NOTIFIER_GATHER_NS (INT64_C(10) * 1000000000)
 
 struct notifier {
@@ -78,10 +69,9 @@ struct vigild {
 	struct uuids uuids;
 	struct buf watched_runs;            /* An array that belongs to api_direct.c. */
 	struct ping_settings ping_defaults; /* Settings for new ping jobs. */
-	struct ping_warnings ping_warnings;
-	uv_timer_t clock;   /* Fires once a second. */
-	int64_t worked_ns;  /* Wall-clock time of the last periodic work. */
-	int64_t silence_ns; /* The value of --silence, or 0 for JOBS_GONE_NS. */
+	uv_timer_t clock;                   /* Fires once a second. */
+	int64_t worked_ns;                  /* Wall-clock time of the last periodic work. */
+	int64_t silence_ns;                 /* The value of --silence, or 0 for JOBS_GONE_NS. */
 	struct vigild_stat stat;
 	char url[VIGILD_URL_MAX];    /* URL of the web page, for use in notifications. */
 	char origin[VIGILD_URL_MAX]; /* SCHEME://HOST[:PORT] of --advertise URL. */

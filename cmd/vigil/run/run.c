@@ -33,6 +33,7 @@
 #include "vigil.h"
 #include "vigil/cron/job_names.h"
 #include "vigil/cron/shell_words.h"
+#include "vigil/run/output_mask.h"
 #include "vigil/run/problem_list.h"
 #include "vigil/run/run_file.h"
 #include "vigil/run/run_record.h"
@@ -305,6 +306,7 @@ static void read_span_tree(struct buf *json)
 		return;
 	}
 	trace_tree_put(&tree, &log, self->place.span);
+	output_mask(&tree, environ);
 	if (tree.len > RECORD_TREE_MAX) {
 		const char *end = memrchr(tree.data, '\n', RECORD_TREE_MAX);
 
