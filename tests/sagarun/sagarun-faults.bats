@@ -128,9 +128,12 @@ killed_unsynced() {
 @test "a script does not run again if its wrapper was killed before it synced the commit" {
 	local command=(sagarun run site -i x -- bash -c 'echo x >>did; set_disk_faults sagas hang')
 	export -f set_disk_faults
+	count_ends() { grep -ao SagaEnded sagas/log/*.evl | wc -l; }
+	has_more_ends() { [ "$(count_ends)" -gt "$1" ]; }
+	before=$(count_ends)
 	set_disk_faults sagas
 	with_faulty_disk sagas exec env FAULT_DIR="$PWD/sagas/log" "${command[@]}" 3>&- &
-	wait_for 60 sh -c '[ "$(grep -ao SagaEnded sagas/log/*.evl | wc -l)" -ge 2 ]'
+	wait_for 60 has_more_ends "$before"
 	wait_for 60 grep -q '^State:.S' "/proc/$!/status" # It has reached the sync.
 	kill -9 $!
 	exits_with 137 wait $!
