@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/hash.h"
 #include "base/url/url.h"
 #include "host_files.h"
 #include "os/clock.h"
@@ -16,7 +15,6 @@
 #include "os/local_path.h"
 #include "tool/control_chars.h"
 #include "tool/store/location.h"
-#include "tool/warn_once.h"
 #include "vigil.h"
 #include "vigil/run/claim.h"
 #include "vigil/run/run_file.h"
@@ -65,6 +63,36 @@ static bool put_named_store_path(struct buf *path, const char *text)
 }
 
 /*
+ * A service's STATE_DIRECTORY is meant for its application, and must not take runs away from the
+ * host's check.  With SHOAL_ENV=/dev/null, however, a script has asked to ignore the host's setup.
+ */
+static bool uses_state_directory(void)
+{
+	const char *settings = getenv("SHOAL_ENV");
+
+	return tool_env("STATE_DIRECTORY") != NULL &&
+	       (!host_store_is_shared(AT_FDCWD, HOST_STORE) ||
+	        (settings != NULL && strcmp(settings, "/dev/null") == 0));
+}
+
+/* Returns the host's store if tool_state_dir() would wrongly give root STATE_DIRECTORY, or NULL. */
+static const char *store_in_place_of_state_directory(void)
+{
+	return geteuid() == 0 && tool_env("STATE_DIRECTORY") != NULL && !uses_state_directory()
+	           ? HOST_STORE
+	           : NULL;
+}
+
+/* Sets *path to the store of a call that neither names a directory nor uses root's store. */
+static int put_private_store_path(struct buf *path, struct err *e)
+{
+	if (put_named_store_path(path, tool_env(VARIABLE)) ||
+	    put_named_store_path(path, store_in_place_of_state_directory()))
+		return 0;
+	return tool_state_dir("vigil", path, e);
+}
+
+/*
  * Returns true, and sets *path, if we are not root and our runs go to a store that root shares with
  * all users.
  */
@@ -73,7 +101,7 @@ static bool put_shared_store_path(struct buf *path, const char *given)
 	if (geteuid() == 0 || put_named_store_path(path, given))
 		return false;
 	if (!put_named_store_path(path, tool_env(VARIABLE))) {
-		if (tool_env("STATE_DIRECTORY") != NULL)
+		if (uses_state_directory())
 			return false;
 		buf_add(path, HOST_STORE, sizeof(HOST_STORE));
 	}
@@ -176,19 +204,6 @@ static int open_private_run_dir(const struct buf *path, struct err *e)
 	return make_vigil_store_dir(path->data, e) < 0 ? -1 : run_dir_open(path->data, e);
 }
 
-/* A joined host reports its local runs later, so cron must not mail this warning for each run. */
-static void warn_about_server_url(bool has_local_store)
-{
-	static const unsigned char no_uuid[HASH_SIP_KEY_LEN];
-	static const char text[] = "a server's URL is ignored here, so nothing is recorded on the "
-				   "server: use 'vigil join', or see vigil-ping(7)";
-
-	if (has_local_store)
-		warn_once((struct warning_store){.uuid = no_uuid}, span_str(text), "%s", text);
-	else
-		tool_warn("%s", text);
-}
-
 /* Only a check writes the table of a store. */
 static bool has_job_table(const char *store)
 {
@@ -211,8 +226,7 @@ bool store_is_direct(const char *given)
 	    put_shared_store_path(&path, given) &&
 	    (has_job_table(path.data) || store_checker_of_user("", geteuid()) == CHECKER_USER);
 	buf_clear(&path);
-	if (!is_checked && (put_named_store_path(&path, tool_env(VARIABLE)) ||
-	                    tool_state_dir("vigil", &path, &ignored) == 0))
+	if (!is_checked && put_private_store_path(&path, &ignored) == 0)
 		is_checked = !path.failed && has_job_table(path.data);
 	buf_done(&path);
 	return !is_checked;
@@ -228,6 +242,10 @@ int store_open_run_dir(const char *given, struct err *e)
 	if (named != NULL &&
 	    location_check(given != NULL ? "option '--store'" : VARIABLE, named, e) < 0)
 		return -1;
+	if (store_is_direct(given))
+		return err_set(e, EINVAL,
+		               "only 'vigil run' and 'vigil ping' report straight to a server: use "
+		               "'vigil join', or see vigil-ping(7)");
 	if (put_shared_store_path(&path, given)) {
 		dir = open_shared_run_dir(path.data, e);
 		/*
@@ -236,13 +254,9 @@ int store_open_run_dir(const char *given, struct err *e)
 		 */
 		if (dir < 0 && find_earlier_check(&claim))
 			dir = run_dir_open(claim.store, e);
-	} else if (put_named_store_path(&path, given) ||
-	           put_named_store_path(&path, tool_env(VARIABLE)) ||
-	           tool_state_dir("vigil", &path, e) == 0) {
+	} else if (put_named_store_path(&path, given) || put_private_store_path(&path, e) == 0) {
 		dir = open_private_run_dir(&path, e);
 	}
-	if (store_names_server(given))
-		warn_about_server_url(dir >= 0);
 	buf_done(&path);
 	return dir;
 }
@@ -266,6 +280,8 @@ static char *find_named_or_default_store(const char *given)
 	static const struct store_rules rules = {.variable = VARIABLE, .kinds = STORE_DIR};
 	bool is_default;
 
+	if (given == NULL && tool_env(VARIABLE) == NULL)
+		given = store_in_place_of_state_directory();
 	return find_store_dir(&rules, given, &is_default);
 }
 
@@ -343,10 +359,6 @@ char *store_path_for_check(const char *given, int *ret_shared_dir)
 	if (put_shared_path_for_reading(&shared, given)) {
 		*ret_shared_dir = run_dir_open(shared.data, &e);
 		path = make_own_store(*ret_shared_dir, &e);
-		if (path == NULL && isatty(STDERR_FILENO))
-			tool_warn("cannot create your own store, so root's 'vigil check' reports "
-			          "your jobs: %s",
-			          e.msg);
 	} else {
 		path = find_named_or_default_store(given);
 		if (make_vigil_store_dir(path, &e) < 0)

@@ -13,12 +13,6 @@ teardown() { host_teardown; }
 
 on_terminal() { as root script -qec "$1" /dev/null </dev/null | tr -d '\r'; }
 
-@test "on a terminal, running another user's job warns that this creates a second job" {
-	on_terminal 'vigil run dump -- true' | grep "second job 'dump'.*sudo -u ann"
-	[ -z "$(on_terminal 'vigil run backup -- true')" ]
-	[ -z "$(as root vigil run dump -- true 2>&1)" ]
-}
-
 @test "on a terminal, notify --test lists the jobs that each filtered receiver gets alerts for" {
 	local write='umask 077; mkdir -p /etc/shoal; cat >/etc/shoal/vigil-receivers'
 	printf '%s\n' 'job=ann:dump command true 1' "job='backup*, dump' command true 2" \

@@ -103,34 +103,3 @@ install_zone() {
 	grep -q 'matches no time in the future' log
 	[ "$(job a '.job.due // "never"')" = never ]
 }
-
-# timer NAME SETTING...: enables a timer below the directory root.
-timer() {
-	local units=root/etc/systemd/system
-	mkdir -p $units/timers.target.wants
-	printf '%s\n' '[Timer]' "${@:2}" >"$units/$1.timer"
-	ln -s "../$1.timer" $units/timers.target.wants/
-}
-
-@test "vigil crontab prints a timer's schedule and grace period as vigil run accepts them" {
-	local name when grace
-	timer a OnCalendar=daily RandomizedDelaySec=12h AccuracySec=20min
-	timer b 'OnCalendar=Mon..Fri 9:00' 'OnCalendar=Sat 11:00'
-	timer c 'OnCalendar=*-*-* 07..23:30' RandomizedDelaySec=5m
-	vigil crontab --root root --json | jq -r '"\(.name)|\(.when)|\(.grace // "")"' | sort >list
-	diff list - <<-'END'
-		a|daily|12h21m
-		b|Mon..Fri 9:00; Sat 11:00|
-		c|*-*-* 07..23:30|7m
-	END
-	while IFS='|' read -r name when grace; do
-		vigil run "$name" "$when" ${grace:+--grace "$grace"} -- true
-		[ "$(due "$name")" != never ]
-	done <list
-	timer d 'OnCalendar=*-02-30'
-	timer e OnCalendar=2020-01-01
-	run -0 vigil crontab --root root
-	[[ $output == *'daily (--grace 12h21m)'* ]]
-	[[ $output == *"d.timer: vigil cannot use this schedule: '*-02-30' would never run"* ]]
-	[[ $output == *"e.timer: '2020-01-01' matches no time in the future"* ]]
-}

@@ -73,9 +73,9 @@ checks() {
 	table $spool/bob '@daily vigil run setting -- x'
 	as bob sh -c 'mkdir -p ~/.config/shoal; echo VIGIL_STORE=/home/bob/s >~/.config/shoal/env'
 	[ -z "$(mail_of root)" ]
-	[ "$(known)" = 'root:a root:c www:b' ]
+	[ "$(known)" = 'root:a root:c root:state www:b' ]
 	[ -z "$(mail_of root -s /var/lib/other)" ]
-	[ "$(known root -s /var/lib/other)" = 'root:option root:state root:variable' ]
+	[ "$(known root -s /var/lib/other)" = 'root:option root:variable' ]
 	[ -z "$(mail_of root -s /var/lib/scratch)" ]
 	[ -z "$(known root -s /var/lib/scratch)" ]
 }
@@ -102,7 +102,7 @@ checks() {
 	    '*/2 * * * * root vigil run stays 2m --grace 30 -- x'
 	touch -d '2030-01-07 10:00:30 UTC' etc/cron.d/jobs
 	[ "$(checks 01 06)" = '03 stays,06 moved' ]
-	[ "$(events)" = 3 ]
+	[ "$(events)" = 2 ]
 }
 
 @test "the alert for a job whose line was renamed says how to forget the job" {
@@ -113,15 +113,41 @@ checks() {
 	[[ $(check_at 10:02) == 'old on db1 is late: '*"line was removed"*"'vigil forget old'" ]]
 }
 
-@test "the EVERY argument in the crontab overrides the schedule of a job's earlier runs" {
+@test "a job's only line gives its schedule, unless EVERY is '' or known only to the run" {
 	at 10:00 root vigil run erased -- true
-	for job in edited unknown; do at 10:00 root vigil run $job 1m --grace 30 -- true; done
-	table /etc/cron.d/jobs '* * * * * root vigil run erased 1m --grace 30 -- x' \
-	    '* * * * * root vigil run edited -- x' '* * * * * root vigil run plain -- x' \
-	    '* * * * * root vigil run unknown $(cat period) -- x'
+	for job in never unknown twice; do at 10:00 root vigil run $job 1m --grace 30 -- true; done
+	table /etc/cron.d/jobs '* * * * * root vigil run erased 2m --grace 30 -- x' \
+	    "* * * * * root vigil run never '' -- x" '*/2 * * * * root vigil run plain --grace 30 -- x' \
+	    '@daily root vigil run unknown $(cat period) -- x' \
+	    '* * * * * root vigil run twice -- x' '@daily root vigil run twice -- x'
 	[ -z "$(checks 01 01)" ]
 	at 10:02 root vigil run plain -- true
-	[ "$(checks 02 06)" = '02 unknown,03 erased' ]
+	[ "$(checks 02 06)" = '02 unknown,03 erased,05 plain' ]
+}
+
+@test "a line has the zone of the host, and the delay and zone that cronie may give it" {
+	cp /usr/share/zoneinfo/Asia/Tokyo etc/localtime
+	table /etc/cron.d/jobs TZ=UTC '2 19 * * * root vigil run host --grace 30 -- x' \
+	    RANDOM_DELAY=2 '2 19 * * * root vigil run random --grace 30 -- x' \
+	    CRON_TZ=UTC '2 19 * * * root vigil run zoned --grace 30 -- x'
+	for job in host random zoned; do at 10:00 root vigil run $job -- true; done
+	[ "$(checks 00 06)" = '03 host,05 random' ]
+}
+
+@test "a job with several lines is postponed if an edit has moved all of them" {
+	at 10:00 root vigil run a 1m --grace 30 -- true
+	table /etc/cron.d/jobs '4 * * * * root vigil run a 1m -- x' '30 * * * * root vigil run a 1m -- x'
+	touch -d '2030-01-07 10:00:30 UTC' etc/cron.d/jobs
+	[ "$(checks 01 05)" = '05 a' ]
+}
+
+@test "check reads the spools of all crons, and files with a dot in their names" {
+	table /etc/cron.d/shop.cron '@daily root vigil run a -- x'
+	table /var/spool/cron/ann '@daily vigil run b -- x'
+	as root mkdir /var/spool/cron/tabs
+	table /var/spool/cron/tabs/bob '@daily vigil run c -- x'
+	[ -z "$(mail_of root)" ]
+	[ "$(known)" = 'ann:b bob:c root:a' ]
 }
 
 @test "a user's check reads the crontab again only after the cron spool directory changes" {
@@ -183,8 +209,8 @@ unseen() {
 	as root vigil setup
 	[ -z "$(unseen root)$(unseen root --wrap --system /home/new)" ]
 	[ -z "$(echo '@daily x' | unseen bob --wrap -)" ]
-	mv etc/cron.d/{jobs,jobs.cron}
-	as root vigil crontab 2>&1 | grep -q 'jobs.cron: cron ignores this file: its name'
+	chmod g+w etc/cron.d/jobs
+	as root vigil crontab 2>&1 | grep -q 'jobs: cron ignores this file: its group'
 }
 
 @test "a job whose line gets a shorter period is due at the line's next start" {
@@ -212,7 +238,7 @@ unseen() {
 }
 
 @test "a reminder shows a job's line again after that line was restored" {
-	local line='2 10 * * * root vigil run late 2m --grace 30s -- true'
+	local line='*/2 * * * * root vigil run late 2m --grace 30s -- true'
 	table /etc/cron.d/jobs "$line"
 	at 10:02 root vigil run late 2m --grace 30s -- true
 	check_at 10:02

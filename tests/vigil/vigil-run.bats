@@ -107,23 +107,20 @@ teardown() {
 	[[ $(check) == 'a on HOST failed: ended by its time limit at TIME, after TOOK' ]]
 }
 
-@test "a failure to record the run does not affect the command" {
+@test "a failure to record the run is reported, and does not affect the command" {
 	local store
 	: >file
 	for store in file/x /dev/null /proc/none http://127.0.0.1:1 ''; do
 		run -3 env HOME=/nowhere "VIGIL_STORE=$store" STATE_DIRECTORY=/proc/none \
 		    vigil run a 24h -- sh -c 'echo out; exit 3'
-		if [[ $store == http:* ]]; then
-			[[ $output == $'out\nvigil: the run is not recorded: '* ]]
-		else
-			[ "$output" = out ]
-		fi
+		[[ $output == *'vigil: the run is not recorded: '* ]]
+		grep -x out <<<"$output"
 	done
 	run -3 env -u HOME -u STATE_DIRECTORY VIGIL_STORE=file vigil run a -- sh -c 'exit 3'
 	mkdir -p other/runs
 	ln -s "$PWD" "other/runs/$(id -u)"
 	run -3 vigil run -s other a -- sh -c 'echo out; exit 3'
-	[ "$output" = out ]
+	grep -x out <<<"$output"
 	[ -z "$(find . -maxdepth 1 -name '????????-*')" ]
 }
 
@@ -135,7 +132,8 @@ teardown() {
 	run -3 unshare -m sh -c 'mount -t tmpfs -o size=16k none full || exit 99
 	    head -c 100000 /dev/zero >full/zero 2>/dev/null
 	    VIGIL_STORE=full vigil run a -- sh -c "echo out; exit 3"'
-	[ "$output" = out ]
+	[[ $output == *'the run is not recorded: '*'No space'* ]]
+	grep -x out <<<"$output"
 }
 
 @test "a file size limit affects only the command" {

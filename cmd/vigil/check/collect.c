@@ -56,6 +56,26 @@ static void add_collector_problem(struct collector *c, const char *name, const c
 	snprintf(problem->text, sizeof(problem->text), "%s", text);
 }
 
+/*
+ * Keeps only printable ASCII, because a user chooses a file name, and the text may have been
+ * truncated inside a character.
+ */
+static void replace_unprintable(char *text)
+{
+	for (char *p = text; *p != '\0'; p++)
+		if ((unsigned char)*p < ' ' || (unsigned char)*p > '~')
+			*p = '?';
+}
+
+void collector_add_systemd_problem(struct collector *c, const struct err *why)
+{
+	struct host_problem problem;
+
+	snprintf(problem.text, sizeof(problem.text), "cannot follow its timers: %.100s", why->msg);
+	replace_unprintable(problem.text);
+	add_collector_problem(c, "systemd", problem.text);
+}
+
 void collector_count_bad_file(const char *path, const char *why, void *collector)
 {
 	struct collector *c = collector;
@@ -63,13 +83,7 @@ void collector_count_bad_file(const char *path, const char *why, void *collector
 	if (c->bad_file_count++ > 0)
 		return;
 	snprintf(c->first_problem, sizeof(c->first_problem), "%.54s: %.70s", path, why);
-	/*
-	 * Keep only printable ASCII, because a user chooses the file name, and the text may have
-	 * been truncated inside a character.
-	 */
-	for (char *p = c->first_problem; *p != '\0'; p++)
-		if ((unsigned char)*p < ' ' || (unsigned char)*p > '~')
-			*p = '?';
+	replace_unprintable(c->first_problem);
 }
 
 void collector_add_claim_problem(struct collector *c, struct span user)
@@ -222,10 +236,22 @@ static int complete_run_from_table(struct collector *c, struct run_record *r, st
 		return -1;
 	}
 	c->has_new_schedule |= r->kind == RECORD_FORGET;
+	c->has_forgotten |= r->kind == RECORD_FORGET;
 	jobs_complete_run(c->store->jobs, r, schedule_zone, c->now_ns);
 	/* On a full disk, a run is in the table before it is stored. */
 	r->is_superseded = r->is_superseded && job_store_has_applied(c->store, r, e) == 0;
 	return 0;
+}
+
+int collector_add_run(struct collector *c, struct run_record *r, struct err *e)
+{
+	if (r->job.len == 0 && r->user.len > 0)
+		return err_set(e, EINVAL, "only root and the owner of the store may mute the host");
+	cron_add_line_to_run(c, r);
+	if (complete_run_from_table(c, r, e) < 0)
+		return -1;
+	cron_add_schedule_to_run(c, r);
+	return job_store_add(c->store, r, e);
 }
 
 static int add_run_to_store(struct dir_reading *d, const struct run_found *found, struct err *e)
@@ -235,12 +261,7 @@ static int add_run_to_store(struct dir_reading *d, const struct run_found *found
 	struct run_record r;
 
 	complete_run_record(&r, found, c->now_ns);
-	cron_add_line_to_run(c, &r);
-	if (complete_run_from_table(c, &r, e) < 0)
-		return -1;
-	if (r.job.len == 0 && r.user.len > 0)
-		err_set(e, EINVAL, "only root and the owner of the store may mute the host");
-	if ((r.job.len == 0 && r.user.len > 0) || job_store_add(c->store, &r, e) < 0) {
+	if (collector_add_run(c, &r, e) < 0) {
 		if (e->code != EINVAL)
 			return -1;
 		discard_bad_run_file(d->dir, found->name, e, d);
@@ -329,6 +350,20 @@ bool collector_run_file_is_missing(const struct collector *c, const struct job_e
 	       (fstat(c->store->dir, &store) == 0 && is_run_missing_for_user(c, store.st_uid, id));
 }
 
+int collector_add_lost_run(struct collector *c, const struct job_entry *job,
+                           const struct job_run *run, struct err *e)
+{
+	struct run_record lost = job_make_schedule_record(job, run->begin_ns);
+
+	lost.id = span_str(run->id);
+	lost.kind = RECORD_ENDED;
+	lost.due_ns = run->due_ns;
+	lost.end = RUN_LOST;
+	lost.end_ns = c->now_ns;
+	cron_add_schedule_to_run(c, &lost);
+	return job_store_add(c->store, &lost, e);
+}
+
 /*
  * Ends the running runs whose files have disappeared as lost.  A power failure can destroy the file
  * of a run whose begin was already collected.  Its end would never be recorded, and the job would
@@ -346,16 +381,11 @@ static int end_runs_without_files(struct collector *c, struct err *e)
 			continue;
 		for (uint32_t k = 0; k < job->running_count; k++) {
 			const struct job_run *run = &job->running[k];
-			struct run_record lost = job_make_schedule_record(job, run->begin_ns);
 
-			if (!collector_run_file_is_missing(c, job, run->id))
+			/* A run with `rid` comes from the journal, and never had a file. */
+			if (*run->rid != '\0' || !collector_run_file_is_missing(c, job, run->id))
 				continue;
-			lost.id = span_str(run->id);
-			lost.kind = RECORD_ENDED;
-			lost.due_ns = run->due_ns;
-			lost.end = RUN_LOST;
-			lost.end_ns = c->now_ns;
-			if (job_store_add(c->store, &lost, e) < 0)
+			if (collector_add_lost_run(c, job, run, e) < 0)
 				return -1;
 			any = true;
 		}
@@ -404,7 +434,7 @@ static int collect_all_sources(struct collector *c, struct err *e)
 		if (collect_run_dir(c->shared_dir, geteuid(), c, e) < 0 || commit_runs(c, e) < 0)
 			return -1;
 	}
-	return end_runs_without_files(c, e);
+	return collect_service_runs(c, e) < 0 ? -1 : end_runs_without_files(c, e);
 }
 
 int collect_runs(struct collector *c, struct err *e)
@@ -414,11 +444,13 @@ int collect_runs(struct collector *c, struct err *e)
 
 	c->busy_lock = -1;
 	c->previous_ns = host != NULL ? host->time_ns : 0;
+	job_lines_read(&c->lines, c->store, c->path);
+	if (c->lines.systemd_error.code != 0)
+		collector_add_systemd_problem(c, &c->lines.systemd_error);
 	result = collect_all_sources(c, e);
 	collector_finish_problems(c);
 	buf_done(&c->done);
 	buf_done(&c->claimers);
-	buf_done(&c->cron_lines);
 	return result;
 }
 

@@ -12,6 +12,7 @@
 #define SHOAL_CMD_VIGIL_COLLECT_H
 
 #include "base/err.h"
+#include "cron/job_lines.h"
 #include "vigil/run/claim.h"
 #include "vigil/store/job_store.h"
 #include <stdint.h>
@@ -44,8 +45,9 @@ struct collector {
 	char first_problem[sizeof(((struct host_problem *)NULL)->text)];
 	int64_t previous_ns; /* Time of the previous check, or 0 if unknown. */
 	int busy_lock;       /* The lock that root's check holds while it works; see own_check.c. */
-	struct buf cron_lines; /* The crontab lines that cron_add_line_to_run() has read. */
-	bool has_cron_lines;
+	struct job_lines
+	    lines; /* The crontab lines and timers, as they were before any run was read. */
+	bool has_forgotten;     /* True if this check has collected a vigil forget. */
 	struct run_claim claim; /* The claim, if this is a user's check. */
 };
 
@@ -55,6 +57,19 @@ int collect_runs(struct collector *c, struct err *e);
  * Ends a check after its alerts have been sent.  Updates the users' views, or renews our own claim.
  */
 void collect_finish(struct collector *c);
+
+/*
+ * Completes a run from its line and from the table, and adds it to the commit.  Fails with EINVAL if
+ * the record is invalid.
+ */
+int collector_add_run(struct collector *c, struct run_record *r, struct err *e);
+
+/* Records a run of the table as killed. */
+int collector_add_lost_run(struct collector *c, const struct job_entry *job,
+                           const struct job_run *run, struct err *e);
+
+/* Adds a problem of the host that has to do with systemd. */
+void collector_add_systemd_problem(struct collector *c, const struct err *why);
 
 /* Commits the added records.  A full disk is not an error, and only sets c->full. */
 int collector_commit(struct collector *c, struct err *e);
@@ -98,6 +113,14 @@ bool fallback_check_yields(const char *store);
 /* Records that a check has succeeded, unless it is the fallback or runs in a terminal. */
 void fallback_renew_lease(const char *store, int64_t now_ns);
 
+/* ---- service_runs.c */
+
+/*
+ * Collects the runs of services that cannot write the store from the journal, and records a failed
+ * run for a timer's job whose record has not arrived at all.
+ */
+int collect_service_runs(struct collector *c, struct err *e);
+
 /* ---- cron_expect.c */
 
 /*
@@ -106,10 +129,13 @@ void fallback_renew_lease(const char *store, int64_t now_ns);
  */
 void cron_add_line_to_run(struct collector *c, struct run_record *r);
 
+/* Replaces the schedule of a run if its job has exactly one line or timer, without a condition. */
+void cron_add_schedule_to_run(const struct collector *c, struct run_record *r);
+
 /*
  * Adds the records that make the job table agree with the crontabs and timers, and returns their
  * number.  The caller commits them.  A crontab that cannot be read or parsed is not an error.
  */
-int cron_expect_jobs(struct job_store *s, const char *store_path, int64_t now_ns, struct err *e);
+int cron_expect_jobs(const struct collector *c, struct err *e);
 
 #endif

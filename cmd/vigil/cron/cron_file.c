@@ -211,8 +211,9 @@ static enum crontab_location classify_crontab_path(const char *path, char root[P
 		if (strip_path_suffix(root, "/etc/cron.d") ||
 		    (strcmp(name, "crontab") == 0 && strip_path_suffix(root, "/etc")))
 			return FILE_OF_SYSTEM;
-		if (strip_path_suffix(root, CRON_SPOOL))
-			return FILE_IN_SPOOL;
+		for (const char *const *spool = cron_spools; *spool != NULL; spool++)
+			if (strip_path_suffix(root, *spool))
+				return FILE_IN_SPOOL;
 	}
 	*root = '\0';
 	return FILE_ELSEWHERE;

@@ -6,26 +6,29 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "base/env_file.h"
 #include "base/text.h"
-#include "vigil/cron/unit_file.h"
-#include "vigil/run/run_dir.h"
+#include "os/clock.h"
+#include "systemd.h"
 
 #define DYNAMIC_UID_MIN 61184
 #define DYNAMIC_UID_MAX 65519
-#define STATE_ROOT      "/var/lib/"
+/* A command that has run this long has had the time to record its start. */
+#define START_WAIT_NS   (10 * CLOCK_NS_PER_SEC)
+#define STATUS_OF_SETUP 200 /* From this status on, systemd could not execute the command. */
+
+/* The fields of an element of ExecStartEx; see org.freedesktop.systemd1(5). */
+enum { EXEC_PATH, EXEC_ARGV, EXEC_FLAGS, EXEC_START, EXEC_EXIT = 5, EXEC_STATUS = 9 };
 
 struct service_scan {
 	struct resolved_call resolved;
-	struct span text;
 	char user[RECORD_USER_MAX + 1]; /* Is "" if the service names no user. */
-	bool is_dynamic, is_protected, runs_check;
 	struct shell_env env;
 	struct buf assignments, env_files; /* The texts to which `env` points. */
-	char home[PATH_MAX], state_dir[PATH_MAX];
+	char home[PATH_MAX];
 	/* The following members describe the current ExecStart= line. */
-	bool is_privileged, is_delayed, is_in_script;
+	bool is_delayed;
+	int64_t started_ns;
 };
 
 bool cron_service_is_dynamic_uid(struct span text)
@@ -37,51 +40,27 @@ bool cron_service_is_dynamic_uid(struct span text)
 	       0;
 }
 
-void cron_service_put_advice(struct buf *b, const char *store, bool is_diverted, bool is_read_only)
+static void put_unescaped(struct buf *b, struct json_value string)
 {
-	if (!is_diverted && !is_read_only)
-		return;
-	buf_add_str(b, UNIT_FILE_ADVICE);
-	if (is_diverted)
-		buf_printf(b, "Environment=VIGIL_STORE=%s%s", store, is_read_only ? " and " : "");
-	if (is_read_only)
-		buf_printf(b, "ReadWritePaths=%s", store);
-	buf_add_str(b, " to [Service]");
+	const struct span text = systemd_text(string);
+	struct err ignored;
+
+	(void)json_unescape(b, text.p, text.len, &ignored);
 }
 
 /* ---- The settings of the service */
 
-static struct span strip_unit_quotes(struct span s)
-{
-	const bool is_quoted = s.len > 1 && (*s.p == '"' || *s.p == '\'') && s.p[s.len - 1] == *s.p;
-
-	return is_quoted ? (struct span){s.p + 1, s.len - 2} : s;
-}
-
-static bool has_service_setting(const struct service_scan *s, const char *key, const char *values)
-{
-	char value[16];
-
-	unit_file_get_last(value, sizeof(value), s->text, "Service", key);
-	return shell_is_listed(span_str(value), values);
-}
-
 static void read_service_user(struct service_scan *s)
 {
-	const char *service = s->resolved.timer->service;
+	const struct cron_timer *timer = s->resolved.timer;
+	const struct span user = timer->is_of_user
+	                             ? span_str(sources_own_user())
+	                             : systemd_text(systemd_property(&timer->properties, "User"));
 	const struct passwd *entry;
 	struct err ignored;
 	uint64_t uid;
 
-	s->is_dynamic = has_service_setting(s, "DynamicUser", " 1 yes y true t on ");
-	unit_file_get_last(s->user, sizeof(s->user), s->text, "Service", "User");
-	if (*s->user == '\0' && s->is_dynamic) {
-		const char *end =
-		    strchr(service, '@') != NULL ? strchr(service, '@') : strrchr(service, '.');
-
-		snprintf(s->user, sizeof(s->user), "%.*s", end != NULL ? (int)(end - service) : 0,
-		         service);
-	}
+	snprintf(s->user, sizeof(s->user), "%.*s", (int)user.len, user.p);
 	if (text_u64(s->user, 0, UINT32_MAX, &uid, &ignored) == 0 &&
 	    (entry = getpwuid((uid_t)uid)) != NULL)
 		snprintf(s->user, sizeof(s->user), "%s", entry->pw_name);
@@ -95,24 +74,24 @@ static bool append_environment_file(struct service_scan *s, struct span name)
 {
 	char path[PATH_MAX];
 
-	span_take(&name, *name.p == '-');
-	snprintf(path, sizeof(path), "%s%.*s", s->resolved.finder->root, (int)name.len, name.p);
+	snprintf(path, sizeof(path), "%.*s", (int)name.len, name.p);
 	buf_add_char(&s->env_files, '\n');
-	return !shell_has_any(name, " % * ? [ ") &&
+	return !shell_has_any(name, " \\ * ? [ ") &&
 	       (cron_store_read_settings(path, &s->env_files) ||
 	        (access(path, F_OK) < 0 && errno == ENOENT));
 }
 
 static void read_environment_files(struct service_scan *s)
 {
-	struct buf names = {0};
-	struct span line;
+	const struct json_value files =
+	    systemd_property(&s->resolved.timer->properties, "EnvironmentFiles");
+	struct json_member m;
+	struct json_each it;
 
-	unit_file_get_lines(&names, s->text, "Service", "EnvironmentFile");
-	for (struct span rest = buf_span(&names); span_next_line(&rest, &line);)
-		s->env.is_incomplete |= line.len > 0 && !append_environment_file(s, line);
-	buf_done(&names);
-	for (struct span rest = buf_span(&s->env_files); span_next_line(&rest, &line);) {
+	for (json_each_begin(&it, &files); json_each_next(&it, &m);)
+		s->env.is_incomplete |=
+		    !append_environment_file(s, systemd_text(systemd_field(m.value, 0)));
+	for (struct span rest = buf_span(&s->env_files), line; span_next_line(&rest, &line);) {
 		struct env_file_line setting = {0};
 		struct span copy = line;
 		struct err ignored;
@@ -127,90 +106,80 @@ static void read_environment_files(struct service_scan *s)
 
 static void read_service_environment(struct service_scan *s)
 {
+	const struct json_value assignments =
+	    systemd_property(&s->resolved.timer->properties, "Environment");
 	struct call_finder *f = s->resolved.finder;
-	struct buf dirs = {0};
-	struct span rest, word;
+	struct json_member m;
+	struct json_each it;
 
 	if (*s->user != '\0') {
 		cron_store_load_user(f, span_str(s->user));
 		snprintf(s->home, sizeof(s->home), "%s", f->user.home);
 		shell_env_add(&s->env, span_str("HOME"), span_str(s->home));
 	}
-	unit_file_get_lines(&dirs, s->text, "Service", "StateDirectory");
-	rest = buf_span(&dirs);
-	word = strip_unit_quotes(unit_file_next_word(&rest));
-	if (word.len > 0) {
-		snprintf(s->state_dir, PATH_MAX, STATE_ROOT "%.*s", (int)word.len, word.p);
-		shell_env_add(&s->env, span_str("STATE_DIRECTORY"), span_str(s->state_dir));
+	for (json_each_begin(&it, &assignments); json_each_next(&it, &m);) {
+		put_unescaped(&s->assignments, m.value);
+		buf_add_char(&s->assignments, '\0');
 	}
-	buf_done(&dirs);
-	unit_file_get_lines(&s->assignments, s->text, "Service", "Environment");
-	for (rest = buf_span(&s->assignments); rest.len > 0;) {
-		struct span value = strip_unit_quotes(unit_file_next_word(&rest));
+	for (const char *text = NULL;
+	     !s->assignments.failed && span_next_name(buf_span(&s->assignments), &text);) {
+		struct span value = span_str(text);
 		const struct span name = span_cut(&value, '=');
 
-		shell_env_add(&s->env, name, strip_unit_quotes(value));
+		shell_env_add(&s->env, name, value);
 	}
 	read_environment_files(s);
 }
 
-/* A path with an unknown specifier is assumed to cover the store. */
-static bool path_covers_runs(struct span path, const char *store)
-{
-	char dir[PATH_MAX], runs[PATH_MAX + sizeof("/" RUN_DIR "/")];
-
-	while (path.len > 0 && (*path.p == '-' || *path.p == '+'))
-		span_take(&path, 1);
-	snprintf(runs, sizeof(runs), "%s/" RUN_DIR "/", store);
-	return shell_has_any(path, " % ") ||
-	       (cron_store_normalize_path(span_str(STATE_ROOT), path, dir) &&
-	        span_has_prefix(span_str(runs), span_str(dir)) && runs[strlen(dir)] == '/');
-}
-
-static bool is_store_read_only(const struct service_scan *s, const char *store)
-{
-	bool is_read_only =
-	    !s->is_privileged &&
-	    (s->is_protected || has_service_setting(s, "ReadOnlyPaths", " / /var "));
-	struct buf paths = {0};
-
-	unit_file_get_lines(&paths, s->text, "Service", "ReadWritePaths");
-	buf_add_char(&paths, '\n');
-	unit_file_get_lines(&paths, s->text, "Service", "StateDirectory");
-	for (struct span rest = buf_span(&paths), path;
-	     (path = unit_file_next_word(&rest)).len > 0;)
-		is_read_only &= !path_covers_runs(strip_unit_quotes(path), store);
-	buf_done(&paths);
-	return is_read_only;
-}
-
 /* ---- The commands of the service */
 
-static void note_check_call(const struct cron_call *call, void *runs_check)
+/* systemd expands ${NAME} in any word, as a shell does between double quotes. */
+static void put_shell_word(struct buf *b, struct span word)
 {
-	*(bool *)runs_check |= call->verb == CRON_CHECK;
+	if (word.len > 0 && !shell_has_any(word, " \t \n ' \" \\ ` ; & | < > ( ) # ~ * ? ") &&
+	    shell_find_text(word, " ") == NULL) {
+		buf_add(b, word.p, word.len);
+	} else if (shell_find_text(word, "${") != NULL && !shell_has_any(word, " \" \\ ` ")) {
+		buf_printf(b, "\"%.*s\"", (int)word.len, word.p);
+	} else {
+		buf_add_char(b, '\'');
+		shell_put_escaped(b, word);
+		buf_add_char(b, '\'');
+	}
 }
 
-static bool service_runs_check(const struct service_scan *s)
+void cron_service_put_command(struct buf *b, struct json_value command)
 {
-	static const char *const keys[] = {"ExecStartPre", "ExecStart", "ExecStartPost", "ExecStop",
-	                                   "ExecStopPost"};
-	struct buf lines = {0}, command = {0};
-	bool runs_check = false;
-	struct span line;
+	const struct json_value argv = systemd_field(command, EXEC_ARGV);
+	struct buf word = {0};
+	struct json_member m;
+	struct json_each it;
 
-	for (size_t i = 0; i < COUNT(keys); i++) {
-		unit_file_get_lines(&lines, s->text, "Service", keys[i]);
-		buf_add_char(&lines, '\n');
+	json_each_begin(&it, &argv);
+	/* With the prefix '@', the first argument is not the name of the program. */
+	for (bool is_first = true; json_each_next(&it, &m); is_first = false) {
+		buf_clear(&word);
+		put_unescaped(&word, is_first ? systemd_field(command, EXEC_PATH) : m.value);
+		buf_add_str(b, is_first ? "" : " ");
+		put_shell_word(b, buf_span(&word));
 	}
-	for (struct span rest = buf_span(&lines); span_next_line(&rest, &line);) {
-		buf_clear(&command);
-		(void)unit_file_put_command(&command, line);
-		cron_calls_each(buf_span(&command), &s->env, note_check_call, &runs_check);
-	}
-	buf_done(&lines);
-	buf_done(&command);
-	return runs_check;
+	buf_done(&word);
+}
+
+/* Returns the last start of a command, or 0 if that start need not have recorded a run by now. */
+static int64_t recordable_start_ns(struct json_value command)
+{
+	const struct json_value field = systemd_field(command, EXEC_STATUS);
+	const int64_t start_ns = systemd_ns(systemd_field(command, EXEC_START));
+	int64_t status = 0;
+
+	if (systemd_ns(systemd_field(command, EXEC_EXIT)) < start_ns)
+		return clock_wall_ns() - start_ns > START_WAIT_NS ? start_ns : 0;
+	(void)json_get_i64(&field, &status);
+	return status == TOOL_USAGE || status == TOOL_NOEXEC || status == TOOL_NOCOMMAND ||
+	               status >= STATUS_OF_SETUP
+	           ? 0
+	           : start_ns;
 }
 
 static void report_service_call(const struct cron_call *found, void *arg)
@@ -218,113 +187,50 @@ static void report_service_call(const struct cron_call *found, void *arg)
 	struct service_scan *s = arg;
 	struct resolved_call *p = &s->resolved;
 	struct cron_call call = *found;
-	struct buf advice = {0};
-	char store[PATH_MAX];
 
-	if (shell_has_any(call.name, " % "))
-		call.name = (struct span){NULL, 0};
+	p->started_ns = call.is_conditional || call.is_delayed ? 0 : s->started_ns;
 	call.is_delayed |= s->is_delayed;
+	call.is_conditional |= p->timer->has_condition;
 	p->call = &call;
 	cron_store_resolve(p->finder, p);
-	/* A user's runs go to root's store if that is shared, whichever check collects them. */
-	if (p->kind == CRON_STORE_DEFAULT &&
-	    (p->user->checker != CHECKER_NOT_SHARED || p->has_dynamic_user))
-		cron_store_host_path(store);
-	else
-		memcpy(store, p->store, sizeof(store));
-	if (p->kind != CRON_STORE_UNKNOWN && !s->runs_check)
-		cron_service_put_advice(&advice, store, p->is_diverted,
-		                        is_store_read_only(s, store));
-	p->advice = buf_span(&advice);
-	/*
-	 * A conditional call, such as a call after flock or in a script, is normally not expected
-	 * to run.  It is expected if it cannot record any run, so that an alert reveals this.
-	 */
-	call.is_conditional =
-	    (call.is_conditional && advice.len == 0) || p->timer->has_condition || s->runs_check;
-	if (!s->is_in_script || (advice.len > 0 && call.name.len > 0))
-		p->finder->on_call(p->finder, p);
+	p->finder->on_call(p->finder, p);
 	p->call = NULL;
-	buf_done(&advice);
 }
 
-/* Reads a script with its continued lines joined.  Returns false if it may choose a store. */
-static bool read_plain_script(const char *root, struct span name, struct buf *text)
+static void scan_start_line(struct service_scan *s, struct json_value line)
 {
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof(path), "%s%.*s", root, (int)name.len, name.p);
-	if (!span_has_prefix(name, span_str("/")) || !cron_store_read_settings(path, text) ||
-	    !span_has_prefix(buf_span(text), span_str("#!")) ||
-	    shell_find_text(buf_span(text), "VIGIL_STORE") != NULL)
-		return false;
-	for (size_t i = 1; i < text->len; i++)
-		if (text->data[i - 1] == '\\' && text->data[i] == '\n')
-			text->data[i - 1] = text->data[i] = ' ';
-	for (struct span rest = buf_span(text), line; span_next_line(&rest, &line);)
-		for (struct shell_token word; shell_next_token(&line, &word);)
-			if (shell_is_listed(word.text, " . source eval "))
-				return false;
-	return true;
-}
-
-/* Reports the calls in the service's script that cannot record their runs. */
-static void scan_script(struct service_scan *s, struct span command)
-{
-	struct span name = unit_file_next_word(&command), line;
-	struct buf text = {0};
-
-	if (shell_is_listed(shell_base_name(name), SHELL_NAMES))
-		name = unit_file_next_word(&command);
-	s->is_in_script = read_plain_script(s->resolved.finder->root, name, &text);
-	for (struct span rest = buf_span(&text); s->is_in_script && span_next_line(&rest, &line);)
-		cron_calls_each(line, &s->env, note_check_call, &s->runs_check);
-	for (struct span rest = buf_span(&text); s->is_in_script && span_next_line(&rest, &line);)
-		cron_calls_each(line, &s->env, report_service_call, s);
-	s->is_in_script = false;
-	buf_done(&text);
-}
-
-static void scan_start_line(struct service_scan *s, struct span line)
-{
+	const struct json_value flags = systemd_field(line, EXEC_FLAGS);
+	const struct json_value dynamic =
+	    systemd_property(&s->resolved.timer->properties, "DynamicUser");
+	const bool is_root = !s->resolved.timer->is_of_user &&
+	                     (*s->user == '\0' || shell_has_any((struct span){flags.p, flags.len},
+	                                                        " privileged no-setuid "));
 	struct call_finder *f = s->resolved.finder;
 	struct buf command = {0};
-	const struct span prefixes = unit_file_put_command(&command, line);
-	const bool is_root = *s->user == '\0' ||
-	                     (shell_has_any(prefixes, " + ! ") && !shell_has_any(prefixes, " !! "));
 
+	cron_service_put_command(&command, line);
 	cron_store_load_user(f, span_str(is_root ? "root" : s->user));
 	/* With DynamicUser=, systemd still uses a static user that has the name. */
 	s->resolved.has_dynamic_user =
-	    s->is_dynamic &&
+	    dynamic.type == JSON_BOOL && *dynamic.p == 't' &&
 	    (!f->user.exists || (f->user.uid >= DYNAMIC_UID_MIN && f->user.uid <= DYNAMIC_UID_MAX));
-	s->is_privileged = shell_has_any(prefixes, " + ");
-	if (cron_calls_each(buf_span(&command), &s->env, report_service_call, s) == 0)
-		scan_script(s, buf_span(&command));
+	s->started_ns = recordable_start_ns(line);
+	cron_calls_each(buf_span(&command), &s->env, report_service_call, s);
 	s->is_delayed = true;
 	buf_done(&command);
 }
 
 void cron_service_resolve_calls(struct call_finder *f, const struct cron_timer *timer)
 {
-	struct service_scan s = {.resolved = {.finder = f, .timer = timer, .user = &f->user},
-	                         .text = buf_span(&timer->service_text)};
-	struct buf lines = {0};
-	struct span line;
+	struct service_scan s = {.resolved = {.finder = f, .timer = timer, .user = &f->user}};
+	const struct json_value lines = systemd_property(&timer->properties, "ExecStartEx");
+	struct json_member m;
+	struct json_each it;
 
-	if (!shell_has_any(s.text, " vigil StateDirectory strict DynamicUser "))
-		return;
 	read_service_user(&s);
-	/* The user is unknown if its name has a specifier that is not expanded. */
-	if (strchr(s.user, '%') != NULL)
-		return;
 	read_service_environment(&s);
-	s.is_protected = s.is_dynamic || has_service_setting(&s, "ProtectSystem", " strict ");
-	s.runs_check = service_runs_check(&s);
-	unit_file_get_lines(&lines, s.text, "Service", "ExecStart");
-	for (struct span rest = buf_span(&lines); span_next_line(&rest, &line);)
-		scan_start_line(&s, line);
-	buf_done(&lines);
+	for (json_each_begin(&it, &lines); json_each_next(&it, &m);)
+		scan_start_line(&s, m.value);
 	buf_done(&s.assignments);
 	buf_done(&s.env_files);
 }

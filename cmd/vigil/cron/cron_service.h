@@ -4,11 +4,11 @@
 
 #include "cron/cron_store.h"
 
-/* Calls f->on_call for each call of vigil in the ExecStart= lines of a system timer's service. */
+/* Calls f->on_call for each call of vigil in the ExecStart= lines of a timer's service. */
 void cron_service_resolve_calls(struct call_finder *f, const struct cron_timer *timer);
 
-/* Appends the advice that names the lines with which a service can record its runs in a store. */
-void cron_service_put_advice(struct buf *b, const char *store, bool is_diverted, bool is_read_only);
+/* Appends an element of the property ExecStartEx as a shell command with the same words. */
+void cron_service_put_command(struct buf *b, struct json_value command);
 
 /* Returns true if the text is a number that systemd assigns to services with DynamicUser=. */
 bool cron_service_is_dynamic_uid(struct span text);

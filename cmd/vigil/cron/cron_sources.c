@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "base/container_of.h"
-#include "base/count.h"
 #include "cron/cron_sources.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
@@ -20,31 +19,14 @@
 
 #define OWN_TABLE "crontab"
 
+const char *const cron_spools[] = {"/var/spool/cron/crontabs", "/var/spool/cron/tabs",
+                                   "/var/spool/cron", NULL};
+
 const char *sources_own_user(void)
 {
 	const struct passwd *user = getpwuid(geteuid());
 
 	return user != NULL ? user->pw_name : "";
-}
-
-void dir_names_read(struct dir_names *n, const char *path)
-{
-	struct err e;
-
-	*n = (struct dir_names){.dir = file_open_dir(&io_os, AT_FDCWD, path, &e)};
-	if (n->dir < 0 || file_list(&io_os, n->dir, &n->text, &e) < 0)
-		return;
-	n->name = tool_alloc(n->text.len + 1, sizeof(*n->name));
-	for (size_t at = 0; at < n->text.len; at += strlen(n->text.data + at) + 1)
-		n->name[n->count++] = n->text.data + at;
-	qsort(n->name, n->count, sizeof(*n->name), compare_string_pointers);
-}
-
-void dir_names_done(struct dir_names *n)
-{
-	file_close(&io_os, n->dir);
-	free(n->name);
-	buf_done(&n->text);
 }
 
 /* ---- Crontabs in files */
@@ -66,12 +48,6 @@ struct span cron_table_user(const struct cron_table *t, const struct crontab_lin
 	return t->user != NULL ? span_str(t->user) : job->user;
 }
 
-static bool is_valid_cron_file_name(const char *name)
-{
-	return name[strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	                         "0123456789_-")] == '\0';
-}
-
 /*
  * Returns true for the name of a backup file.  Editors and dpkg leave such files, and cron is not
  * expected to read them.
@@ -83,16 +59,10 @@ static bool is_backup_name(const char *name)
 	                     " ~ .dpkg- .ucf- .rpm .bak .orig .old .disabled .off .save ");
 }
 
-/* Returns the reason why Debian's cron ignores a system crontab, or NULL if cron reads it. */
-static const char *why_cron_ignores_file(const struct table_reader *r, const char *name,
-                                         const struct stat *st)
+/* Returns the reason why cron ignores a system crontab, or NULL if cron reads it. */
+static const char *why_cron_ignores_file(const struct table_reader *r, const struct stat *st)
 {
-	if (!is_valid_cron_file_name(shell_base_name(span_str(name)).p))
-		return "its name has characters other than letters, digits, '_' and '-'";
-	/*
-	 * Skip the remaining checks for a system image, whose files often get their owner and mode
-	 * later.
-	 */
+	/* The files of a system image often get their owner and mode later. */
 	if (*r->root != '\0')
 		return NULL;
 	if (st->st_uid != 0)
@@ -126,7 +96,7 @@ static void read_crontab_file(struct table_reader *r, int dir, const char *name,
 		t.changed_ns = st.st_mtim.tv_sec < INT32_MAX * INT64_C(4) && st.st_mtim.tv_sec > 0
 		                   ? st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + st.st_mtim.tv_nsec
 		                   : 0;
-		t.ignored = is_of_user ? NULL : why_cron_ignores_file(r, name, &st);
+		t.ignored = is_of_user ? NULL : why_cron_ignores_file(r, &st);
 		r->on_table(r, &t);
 	} else {
 		buf_done(&t.text);
@@ -136,21 +106,33 @@ static void read_crontab_file(struct table_reader *r, int dir, const char *name,
 	file_close(&io_os, fd);
 }
 
-void sources_read_dir(struct table_reader *r, const char *dir, bool of_users)
+/* Reads all crontabs in a directory.  If of_users is true, each file is named after its user. */
+static void read_crontab_dir(struct table_reader *r, const char *dir, bool of_users)
 {
 	char path[PATH_MAX];
 	char where[PATH_MAX + NAME_MAX + 1];
-	struct dir_names n;
+	struct buf names = {0};
+	struct err ignored;
+	int fd;
 
 	snprintf(path, sizeof(path), "%s%s", r->root, dir);
-	dir_names_read(&n, path);
-	for (size_t i = 0; i < n.count; i++) {
-		if (!of_users && is_backup_name(n.name[i]))
-			continue;
-		snprintf(where, sizeof(where), "%s/%s", path, n.name[i]);
-		read_crontab_file(r, n.dir, n.name[i], where, of_users);
+	fd = file_open_dir(&io_os, AT_FDCWD, path, &ignored);
+	if (fd < 0 || file_list(&io_os, fd, &names, &ignored) < 0)
+		buf_clear(&names);
+	buf_sort_names(&names);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
+		snprintf(where, sizeof(where), "%s/%s", path, name);
+		if (of_users || !is_backup_name(name))
+			read_crontab_file(r, fd, name, where, of_users);
 	}
-	dir_names_done(&n);
+	file_close(&io_os, fd);
+	buf_done(&names);
+}
+
+void sources_read_spools(struct table_reader *r)
+{
+	for (const char *const *spool = cron_spools; *spool != NULL; spool++)
+		read_crontab_dir(r, *spool, true);
 }
 
 void sources_read_system_tables(struct table_reader *r)
@@ -159,7 +141,7 @@ void sources_read_system_tables(struct table_reader *r)
 
 	snprintf(path, sizeof(path), "%s/etc/crontab", r->root);
 	read_crontab_file(r, AT_FDCWD, path, path, false);
-	sources_read_dir(r, "/etc/cron.d", false);
+	read_crontab_dir(r, "/etc/cron.d", false);
 }
 
 /* ---- All crontabs of a host */
@@ -221,8 +203,6 @@ static void warn_unreadable_table(struct table_reader *r, const char *where, con
 
 void sources_find(struct cron_sources *s, const char *root, bool warns)
 {
-	/* The spool directories of Debian, SUSE and Red Hat. */
-	static const char *const spools[] = {CRON_SPOOL, "/var/spool/cron/tabs", "/var/spool/cron"};
 	struct cron_table own = {0};
 	struct err e;
 
@@ -240,9 +220,10 @@ void sources_find(struct cron_sources *s, const char *root, bool warns)
 	sources_read_system_tables(&s->reader);
 	/* Only root can read the crontabs of other users, so do not warn other users about them. */
 	s->warns &= geteuid() == 0 || *root != '\0';
-	for (size_t i = 0; i < COUNT(spools); i++)
-		sources_read_dir(&s->reader, spools[i], true);
-	sources_find_timers(s, root);
+	sources_read_spools(&s->reader);
+	if (*root == '\0' && sources_ask_for_timers(s, "ExecStart={", &e) < 0 && warns)
+		tool_warn("cannot list the timers: %s", e.msg);
+	sources_read_timers(s);
 }
 
 void sources_done(struct cron_sources *s)
@@ -252,10 +233,10 @@ void sources_done(struct cron_sources *s)
 	for (size_t i = 0; i < s->timer_count; i++) {
 		free(s->timers[i].unit);
 		free(s->timers[i].service);
-		buf_done(&s->timers[i].service_text);
-		buf_done(&s->timers[i].when);
+		buf_done(&s->timers[i].calendars);
 		buf_done(&s->timers[i].command);
 	}
 	free(s->tables);
 	free(s->timers);
+	buf_done(&s->timer_text);
 }

@@ -8,12 +8,14 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/json/json.h"
 #include "tool/opt.h"
 #include "vigil/cron/crontab.h"
 
 #define CRON_TABLES_MAX 5000
-/* The directory of the users' crontabs on Debian. */
-#define CRON_SPOOL      "/var/spool/cron/crontabs"
+
+/* The directories of the users' crontabs on Debian, on SUSE and with cronie.  Ends with NULL. */
+extern const char *const cron_spools[];
 
 /* Runs the verb vigil crontab. */
 int run_verb_crontab(struct opts *o);
@@ -44,27 +46,27 @@ struct table_reader {
 
 /* Reads /etc/crontab and the files in /etc/cron.d, except for backups. */
 void sources_read_system_tables(struct table_reader *r);
-/* Reads all crontabs in a directory.  If of_users is true, each file is named after its user. */
-void sources_read_dir(struct table_reader *r, const char *dir, bool of_users);
+/* Reads the crontabs of all users. */
+void sources_read_spools(struct table_reader *r);
 
+/* A timer and its service, as systemd has reported them.  A time or duration of 0 is not set. */
 struct cron_timer {
-	char *unit; /* The name of the unit, such as certbot.timer. */
-	/*
-	 * The schedule in the syntax of systemd.timer(5).  `when` and `command` are NUL-terminated.
-	 */
-	struct buf when;
-	struct buf command;
-	bool is_calendar; /* True if `when` comes from OnCalendar=. */
-	/* The grace period that covers the timer's delay, or 0 if it starts on time. */
-	int64_t grace_minutes;
-	/* The time by which systemd may delay the first start after its schedule, in seconds. */
-	int64_t first_delay_s;
-	int64_t period_s;   /* OnUnitActiveSec= or OnUnitInactiveSec= in seconds, or 0. */
-	bool has_condition; /* True if the timer or its service has a condition. */
-	int64_t changed_ns; /* When a file of the timer or its service was last changed. */
-	char *service;      /* The name of the service, such as certbot.service. */
-	/* The service's text with expanded specifiers.  It is empty if the service is masked. */
-	struct buf service_text;
+	char *unit;    /* The name of the timer, such as certbot.timer. */
+	char *service; /* The name of the service, such as certbot.service. */
+	/* The OnCalendar= values and the service's commands, as C strings with "; " in between. */
+	struct buf calendars, command;
+	int64_t after_start_ns; /* OnUnitActiveSec= */
+	int64_t after_end_ns;   /* OnUnitInactiveSec= */
+	int64_t first_ns;       /* The shortest of OnActiveSec=, OnBootSec= and OnStartupSec=. */
+	int64_t delay_ns;       /* How long systemd may delay each start. */
+	int64_t activated_ns;   /* When the timer was last started, normally at the boot. */
+	/* The last invocation of the service.  It has no end while it lasts. */
+	int64_t service_start_ns, service_end_ns;
+	bool is_of_user; /* True if the timer belongs to this user's own manager. */
+	bool is_active;
+	bool has_condition;           /* True if the timer or its service has a condition. */
+	bool hides_dirs;              /* True if the service has TemporaryFileSystem=. */
+	struct json_value properties; /* The service's properties; see systemd_property(). */
 };
 
 struct cron_sources {
@@ -74,13 +76,13 @@ struct cron_sources {
 	size_t table_count;
 	struct cron_timer *timers;
 	size_t timer_count;
-	size_t system_timer_count; /* The system's timers come before those of the user. */
+	struct buf timer_text; /* The replies of systemd, to which the timers point. */
 };
 
 /*
- * Finds all crontabs and enabled timers below the directory `root`.  "" means this host, where the
- * user's own crontab comes from crontab -l.  If `warns` is true, prints a warning for each crontab
- * that exists but cannot be read.
+ * Finds all crontabs below the directory `root`.  "" means this host, where the user's own crontab
+ * comes from crontab -l, and the timers are found too.  If `warns` is true, prints a warning for
+ * each source that exists but cannot be read.
  */
 void sources_find(struct cron_sources *s, const char *root, bool warns);
 /* Appends a crontab, and takes ownership of it. */
@@ -96,24 +98,14 @@ const char *sources_own_user(void);
  */
 int sources_read_own_crontab(struct buf *text, struct err *e);
 
-/*
- * The sorted names in a directory.  The list is empty if the directory cannot be read.  `dir` is
- * its descriptor, or -1.
- */
-struct dir_names {
-	int dir;
-	char **name;
-	size_t count;
-	struct buf text;
-};
-void dir_names_read(struct dir_names *n, const char *path);
-void dir_names_done(struct dir_names *n);
-
 /* ---- cron_timers.c */
 
-/* Finds the enabled timers of the system below `root`. */
-void sources_find_system_timers(struct cron_sources *s, const char *root);
-/* Finds the enabled timers below `root`, of the system and of this user. */
-void sources_find_timers(struct cron_sources *s, const char *root);
+/*
+ * Sets s->timer_text to the timers of the system and of this user whose commands contain the word.
+ * A host without systemd has no timers.
+ */
+int sources_ask_for_timers(struct cron_sources *s, const char *word, struct err *e);
+/* Sets s->timers from s->timer_text. */
+void sources_read_timers(struct cron_sources *s);
 
 #endif

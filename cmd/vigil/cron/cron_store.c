@@ -1,6 +1,5 @@
 #include "cron/cron_store.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <pwd.h>
 #include <stdio.h>
@@ -56,15 +55,6 @@ void cron_store_host_path(char ret[PATH_MAX])
 	snprintf(ret, PATH_MAX, "%s",
 	         host_store_path("", &path, &ignored) < 0 ? HOST_STORE : path.data);
 	buf_done(&path);
-}
-
-bool cron_store_is_unchecked(const char *root, const char *store)
-{
-	char table[PATH_MAX];
-	struct stat st;
-
-	return snprintf(table, sizeof(table), "%s%s/table", root, store) < (int)sizeof(table) &&
-	       lstat(table, &st) < 0 && errno == ENOENT;
 }
 
 /* ---- The environment of a line. */
@@ -234,12 +224,10 @@ static bool is_shared_host_store(const struct resolved_call *p)
 void cron_store_resolve(struct call_finder *f, struct resolved_call *p)
 {
 	struct span state = call_env_value(p->call, "STATE_DIRECTORY");
-	const bool has_state = is_absolute_span(state);
 	struct span variable;
 
 	p->kind = CRON_STORE_UNKNOWN;
 	*p->store = '\0';
-	p->is_diverted = false;
 	if (p->call->is_store_unknown || use_named_store(p, p->call->store))
 		return;
 	variable = find_vigil_store_variable(f, p);
@@ -253,11 +241,9 @@ void cron_store_resolve(struct call_finder *f, struct resolved_call *p)
 	/* A service with a server's URL reports there if it cannot see a checked store. */
 	if (p->timer != NULL && (p->call->store.len > 0 || variable.len > 0))
 		return;
-	if (has_state) {
+	if (is_absolute_span(state) && !host_store_is_shared(AT_FDCWD, HOST_STORE))
 		(void)use_named_store(p, span_cut(&state, ':'));
-		p->is_diverted = p->timer != NULL && cron_store_is_unchecked(f->root, p->store);
-	}
-	if (p->is_diverted || !has_state)
+	else
 		use_default_store(p);
 }
 

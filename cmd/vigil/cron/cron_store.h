@@ -40,11 +40,9 @@ struct resolved_call {
 	 * check.
 	 */
 	char store[PATH_MAX];
-	/* True if the service's StateDirectory= receives the runs in place of `store`. */
-	bool is_diverted;
 	bool has_dynamic_user;
-	/* Names the lines that the service needs to record in `store`, or is empty. */
-	struct span advice;
+	/* When systemd last started this call, if a record of that run must exist by now, or 0. */
+	int64_t started_ns;
 };
 
 /*
@@ -74,9 +72,6 @@ struct call_finder {
  * their paths are chosen by users.
  */
 void cron_store_resolve_calls(struct call_finder *f, const struct cron_table *t);
-
-/* Returns true if the store is known to lack a table, which only a check writes. */
-bool cron_store_is_unchecked(const char *root, const char *store);
 
 /* Sets f->user. */
 void cron_store_load_user(struct call_finder *f, struct span name);

@@ -1,276 +1,248 @@
 /*
- * cron_timers: finds systemd timers by reading their unit files, which also works where systemctl
- * is not available.
+ * cron_timers: asks systemd for its timers and their services.
+ *
+ * The replies are reduced to one line of JSON for each timer, {"timer":{...},"service":{...}}, with
+ * the properties that vigil uses.  A check keeps these lines for a time when systemd does not reply.
  */
-#include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <string.h>
-#include <unistd.h>
+#include <sys/param.h>
 
-#include "base/count.h"
+#include "cron/cron_service.h"
 #include "cron/cron_sources.h"
-#include "os/clock.h"
-#include "os/file.h"
+#include "systemd.h"
+#include "tool/out.h"
 #include "vigil.h"
-#include "vigil/cron/unit_file.h"
 
-#define TIMERS_MAX         5000
-#define DIRS_MAX           8
-#define DEFAULT_ACCURACY_S 60
-#define SYSTEMD_MARK       "/run/systemd/system"
+#define TIMERS_MAX 5000
 
-/* The directories that contain units, with the highest priority first. */
-struct unit_dirs {
-	char dir[DIRS_MAX][PATH_MAX];
-	size_t count;
-};
+static const char used_properties[] =
+    " Id ActiveState Conditions ActiveEnterTimestamp InactiveExitTimestamp InactiveEnterTimestamp "
+    "TimersCalendar TimersMonotonic RandomizedDelayUSec RandomizedOffsetUSec AccuracyUSec "
+    "ExecCondition ExecStartEx User DynamicUser Environment EnvironmentFiles TemporaryFileSystem ";
 
-/* Writes "DIR/NAME" and a suffix.  A path that is too long becomes "", which names no file. */
-static const char *unit_path(char to[PATH_MAX], const char *dir, const char *name,
-                             const char *suffix)
+/* ---- Asking systemd */
+
+/*
+ * Returns the properties of the next unit in the output of systemctl show.  An empty line ends them,
+ * unless it is inside an argument of ExecStart=.
+ */
+static struct span next_shown_unit(struct span *rest)
 {
-	if (snprintf(to, PATH_MAX, "%s/%s%s", dir, name, suffix) >= PATH_MAX)
-		*to = '\0';
-	return to;
+	const char *const from = rest->p;
+	struct span line, last = {0};
+	bool is_in_command = false;
+
+	while (span_next_line(rest, &line) && (line.len > 0 || is_in_command)) {
+		is_in_command |= span_has_prefix(line, span_str("ExecStart={"));
+		is_in_command &= !span_has_suffix(line, span_str(" }"));
+		last = line;
+	}
+	return (struct span){from, last.p != NULL ? (size_t)(last.p - from) + last.len : 0};
 }
 
-static bool has_unit_suffix(const char *name, const char *end)
+static struct span shown_property(struct span unit, const char *prefix)
 {
-	size_t len = strlen(name);
-
-	return len > strlen(end) && strcmp(name + len - strlen(end), end) == 0;
+	for (struct span line; span_next_line(&unit, &line);)
+		if (span_take_prefix(&line, prefix))
+			return line;
+	return span_str("");
 }
 
-/* The template of backup@shop.timer is backup@.timer. */
-static const char *template_name(char to[NAME_MAX + 1], const char *unit)
+/* systemctl show would stop at the name of a template. */
+static struct span service_of_shown_timer(struct span timer)
 {
-	const char *instance = strchr(unit, '@'), *type = strrchr(unit, '.');
+	const struct span unit = shown_property(timer, "Unit=");
 
-	*to = '\0';
-	if (instance != NULL && type != NULL)
-		snprintf(to, NAME_MAX + 1, "%.*s@%s", (int)(instance - unit), unit, type);
-	return to;
+	return span_has_suffix(unit, span_str(".service")) &&
+	               !span_has_suffix(unit, span_str("@.service"))
+	           ? unit
+	           : span_str("");
 }
 
-static void note_unit_change(struct cron_timer *t, int dir, const char *name)
+/* Shows the commands of the timers' services, in the order of the timers. */
+static int show_services(const char *manager, struct span timers, struct buf *ret, struct err *e)
 {
-	struct stat st;
+	const char *argv[TIMERS_MAX + 7] = {"systemctl", manager,        "show",
+	                                    "-p",        "Id,ExecStart", "--"};
+	struct buf names = {0};
+	size_t count = 6;
+	int result;
 
-	if (fstatat(dir, name, &st, 0) == 0 && st.st_size > 0) {
-		const int64_t changed_ns =
-		    st.st_mtim.tv_sec * CLOCK_NS_PER_SEC + st.st_mtim.tv_nsec;
+	while (timers.len > 0) {
+		const struct span service = service_of_shown_timer(next_shown_unit(&timers));
 
-		if (changed_ns > t->changed_ns)
-			t->changed_ns = changed_ns;
+		if (service.len > 0)
+			buf_printf(&names, "%.*s%c", (int)service.len, service.p, '\0');
+	}
+	for (const char *name = NULL;
+	     count < TIMERS_MAX + 6 && span_next_name(buf_span(&names), &name);)
+		argv[count++] = name;
+	result = buf_ok(&names, e);
+	if (result == 0 && names.len > 0)
+		result = systemd_call(argv, ret, e);
+	buf_done(&names);
+	return result;
+}
+
+static int put_unit_properties(struct buf *b, const char *prefix, bool is_user, struct span name,
+                               struct err *e)
+{
+	struct json_value unit = {0};
+	struct buf reply = {0};
+	const int result = systemd_get_unit(is_user, name, &reply, &unit, e);
+	const char *separator = "";
+	struct json_member m;
+	struct json_each it;
+
+	buf_printf(b, "%s{", prefix);
+	for (json_each_begin(&it, &unit); json_each_next(&it, &m);)
+		if (shell_is_listed((struct span){m.key, m.key_len}, used_properties)) {
+			buf_printf(b, "%s\"%.*s\":", separator, (int)m.key_len, m.key);
+			(void)json_compact(b, &m.value);
+			separator = ",";
+		}
+	buf_add_char(b, '}');
+	buf_done(&reply);
+	return result;
+}
+
+static int ask_manager(struct buf *b, bool is_user, const char *word, struct err *e)
+{
+	const char *const manager = is_user ? "--user" : "--system";
+	struct buf timers = {0}, services = {0};
+	int result = systemd_call((const char *[]){"systemctl", manager, "show", "--all", "-p",
+	                                           "Id,Unit", "*.timer", NULL},
+	                          &timers, e);
+
+	if (result == 0)
+		result = show_services(manager, buf_span(&timers), &services, e);
+	for (struct span rest = buf_span(&timers), shown = buf_span(&services);
+	     result == 0 && shown.len > 0 && rest.len > 0;) {
+		const struct span timer = next_shown_unit(&rest);
+		const struct span service = service_of_shown_timer(timer);
+
+		if (service.len == 0 || shell_find_text(next_shown_unit(&shown), word) == NULL)
+			continue;
+		if (put_unit_properties(b, is_user ? "{\"user\":true,\"timer\":" : "{\"timer\":",
+		                        is_user, shown_property(timer, "Id="), e) < 0 ||
+		    put_unit_properties(b, ",\"service\":", is_user, service, e) < 0)
+			result = -1;
+		buf_add_str(b, "}\n");
+	}
+	buf_done(&timers);
+	buf_done(&services);
+	return result < 0 ? -1 : buf_ok(b, e);
+}
+
+int sources_ask_for_timers(struct cron_sources *s, const char *word, struct err *e)
+{
+	if (systemd_is_running(false) && ask_manager(&s->timer_text, false, word, e) < 0)
+		return -1;
+	return systemd_is_running(true) ? ask_manager(&s->timer_text, true, word, e) : 0;
+}
+
+/* ---- Reading the properties */
+
+static void keep_shorter(int64_t *shortest_ns, int64_t ns)
+{
+	/* A trigger after 0 seconds must differ from a missing trigger. */
+	ns = MAX(MIN(ns, SCHEDULE_PERIOD_MAX_NS), 1000);
+	if (*shortest_ns == 0 || ns < *shortest_ns)
+		*shortest_ns = ns;
+}
+
+static void read_triggers(struct cron_timer *t, const struct json_value *timer)
+{
+	const struct json_value calendars = systemd_property(timer, "TimersCalendar");
+	const struct json_value others = systemd_property(timer, "TimersMonotonic");
+	struct json_member m;
+	struct json_each it;
+
+	for (json_each_begin(&it, &calendars); json_each_next(&it, &m);) {
+		const struct span text = systemd_text(systemd_field(m.value, 1));
+
+		buf_printf(&t->calendars, "%s%.*s", t->calendars.len > 0 ? "; " : "", (int)text.len,
+		           text.p);
+	}
+	buf_add_char(&t->calendars, '\0');
+	for (json_each_begin(&it, &others); json_each_next(&it, &m);) {
+		const struct span kind = systemd_text(systemd_field(m.value, 0));
+		const int64_t ns = systemd_ns(systemd_field(m.value, 1));
+
+		if (span_is(kind, span_str("OnUnitActiveUSec")))
+			keep_shorter(&t->after_start_ns, ns);
+		else if (span_is(kind, span_str("OnUnitInactiveUSec")))
+			keep_shorter(&t->after_end_ns, ns);
+		else
+			keep_shorter(&t->first_ns, ns);
 	}
 }
 
-static bool append_unit_file(struct cron_timer *t, int dir, const char *name, struct buf *text)
+static char *copy_unit_name(const struct json_value *unit)
 {
+	const struct span id = systemd_text(systemd_property(unit, "Id"));
+	struct buf name = {0};
 	struct err ignored;
 
-	note_unit_change(t, dir, name);
-	return file_read(dir, name, UNIT_FILE_SIZE_MAX, text, &ignored) >= 0;
+	(void)json_unescape(&name, id.p, id.len, &ignored);
+	buf_add_char(&name, '\0');
+	out_check_memory(&name);
+	return name.data;
 }
 
-/* A drop-in replaces those with the same name in the directories of lower priority. */
-static bool is_drop_in_replaced(const struct unit_dirs *d, size_t dir, const char *unit,
-                                const char *name)
+static bool has_entries(const struct json_value *unit, const char *name)
 {
-	char suffix[NAME_MAX + sizeof(".d/")], path[PATH_MAX];
-
-	snprintf(suffix, sizeof(suffix), ".d/%s", name);
-	while (dir-- > 0)
-		if (access(unit_path(path, d->dir[dir], unit, suffix), F_OK) == 0)
-			return true;
-	return false;
+	return systemd_field(systemd_property(unit, name), 0).type != JSON_NONE;
 }
 
-static void append_drop_ins(struct cron_timer *t, const struct unit_dirs *d, const char *unit,
-                            struct buf *text)
+static int64_t duration_property_ns(const struct json_value *unit, const char *name)
 {
-	for (size_t i = d->count; *unit != '\0' && i-- > 0;) {
-		char path[PATH_MAX];
-		struct dir_names n;
+	return MIN(systemd_ns(systemd_property(unit, name)), SCHEDULE_PERIOD_MAX_NS / 4);
+}
 
-		dir_names_read(&n, unit_path(path, d->dir[i], unit, ".d"));
-		for (size_t k = 0; k < n.count; k++) {
-			buf_add_char(text, '\n');
-			if (has_unit_suffix(n.name[k], ".conf") &&
-			    !is_drop_in_replaced(d, i, unit, n.name[k]))
-				(void)append_unit_file(t, n.dir, n.name[k], text);
-		}
-		dir_names_done(&n);
+static struct cron_timer read_timer(const struct json_value *line)
+{
+	const struct json_value timer = json_each_find(line, "timer");
+	const struct json_value service = json_each_find(line, "service");
+	const struct json_value commands = systemd_property(&service, "ExecStartEx");
+	struct cron_timer t = {
+	    .unit = copy_unit_name(&timer),
+	    .service = copy_unit_name(&service),
+	    .properties = service,
+	    .is_of_user = json_each_find(line, "user").type != JSON_NONE,
+	    .is_active = systemd_property_is(&timer, "ActiveState", " active "),
+	    .has_condition = has_entries(&timer, "Conditions") ||
+	                     has_entries(&service, "Conditions") ||
+	                     has_entries(&service, "ExecCondition"),
+	    .hides_dirs = has_entries(&service, "TemporaryFileSystem"),
+	    .delay_ns = duration_property_ns(&timer, "RandomizedDelayUSec") +
+	                duration_property_ns(&timer, "RandomizedOffsetUSec") +
+	                duration_property_ns(&timer, "AccuracyUSec"),
+	    .activated_ns = systemd_ns(systemd_property(&timer, "ActiveEnterTimestamp")),
+	    .service_start_ns = systemd_ns(systemd_property(&service, "InactiveExitTimestamp"))};
+	struct json_member m;
+	struct json_each it;
+
+	if (systemd_property_is(&service, "ActiveState", " inactive failed "))
+		t.service_end_ns = systemd_ns(systemd_property(&service, "InactiveEnterTimestamp"));
+	read_triggers(&t, &timer);
+	for (json_each_begin(&it, &commands); json_each_next(&it, &m);) {
+		buf_add_str(&t.command, t.command.len > 0 ? "; " : "");
+		cron_service_put_command(&t.command, m.value);
 	}
-}
-
-/* Reads the text of a unit: the unit file with the highest priority, followed by its drop-ins. */
-static void read_unit_text(struct cron_timer *t, const struct unit_dirs *d, const char *unit,
-                           struct buf *text)
-{
-	char template[NAME_MAX + 1], path[PATH_MAX];
-	struct buf conditions = {0};
-
-	template_name(template, unit);
-	for (size_t i = 0; i < d->count && text->len == 0; i++)
-		if (!append_unit_file(t, AT_FDCWD, unit_path(path, d->dir[i], unit, ""), text) &&
-		    *template != '\0')
-			(void)append_unit_file(t, AT_FDCWD,
-			                       unit_path(path, d->dir[i], template, ""), text);
-	append_drop_ins(t, d, has_unit_suffix(unit, ".timer") ? "timer" : "service", text);
-	append_drop_ins(t, d, template, text);
-	append_drop_ins(t, d, unit, text);
-	unit_file_get(&conditions, buf_span(text), "Unit", "Condition*");
-	unit_file_get(&conditions, buf_span(text), "Service", "ExecCondition");
-	t->has_condition |= conditions.len > 0;
-	buf_done(&conditions);
-}
-
-/*
- * Returns true if the unit is masked, which means that its file with the highest priority is empty
- * or a link to /dev/null.
- */
-static bool is_unit_masked(const struct unit_dirs *d, const char *unit)
-{
-	char template[NAME_MAX + 1], path[PATH_MAX];
-	struct stat st;
-
-	template_name(template, unit);
-	for (size_t i = 0; i < d->count; i++)
-		if (stat(unit_path(path, d->dir[i], unit, ""), &st) == 0 ||
-		    (*template != '\0' && stat(unit_path(path, d->dir[i], template, ""), &st) == 0))
-			return st.st_size == 0;
-	return false;
-}
-
-static void set_timer_schedule(struct cron_timer *t, struct span text)
-{
-	static const char *const keys[] = {"OnCalendar", "OnUnitActiveSec", "OnUnitInactiveSec",
-	                                   "OnBootSec",  "OnStartupSec",    "OnActiveSec"};
-	struct buf *ret = &t->when;
-
-	for (size_t i = 0; i < COUNT(keys) && ret->len == 0; i++) {
-		struct buf value = {0};
-
-		unit_file_get(&value, text, "Timer", keys[i]);
-		if (value.len > 0 && i > 0)
-			buf_printf(ret, "%s=", keys[i]);
-		t->is_calendar = i == 0;
-		buf_add(ret, value.data, value.len);
-		buf_done(&value);
-	}
-	buf_add_char(ret, '\0');
-}
-
-/*
- * systemd may start a timer later than its schedule by the sum of two settings.  The grace period
- * is that sum plus a minute for the start itself, or 0 if the sum is at most systemd's default.
- */
-static void set_timer_delays(struct cron_timer *t, struct span text)
-{
-	int64_t random_s = 0, accuracy_s = DEFAULT_ACCURACY_S, start_s = 0;
-
-	(void)unit_file_get_seconds(text, "Timer", "RandomizedDelaySec", &random_s);
-	(void)unit_file_get_seconds(text, "Timer", "AccuracySec", &accuracy_s);
-	if (t->is_calendar && random_s + accuracy_s > DEFAULT_ACCURACY_S)
-		t->grace_minutes = (random_s + accuracy_s + 59) / 60 + 1;
-	if (!t->is_calendar && !unit_file_get_seconds(text, "Timer", "OnActiveSec", &start_s) &&
-	    !unit_file_get_seconds(text, "Timer", "OnBootSec", &start_s))
-		(void)unit_file_get_seconds(text, "Timer", "OnStartupSec", &start_s);
-	t->first_delay_s = random_s + accuracy_s + start_s;
-	if (!unit_file_get_seconds(text, "Timer", "OnUnitActiveSec", &t->period_s))
-		(void)unit_file_get_seconds(text, "Timer", "OnUnitInactiveSec", &t->period_s);
-}
-
-static void add_systemd_timer(struct cron_sources *s, const struct unit_dirs *d, const char *unit)
-{
-	struct cron_timer t = {.unit = strdup_or_die(unit)};
-	struct buf text = {0}, expanded = {0};
-	char service[NAME_MAX + 1];
-
-	read_unit_text(&t, d, unit, &text);
-	unit_file_put_expanded(&expanded, buf_span(&text), unit);
-	set_timer_schedule(&t, buf_span(&expanded));
-	set_timer_delays(&t, buf_span(&expanded));
-	unit_file_get_last(service, sizeof(service), buf_span(&expanded), "Timer", "Unit");
-	if (*service == '\0')
-		snprintf(service, sizeof(service), "%.*s.service",
-		         (int)(strlen(unit) - strlen(".timer")), unit);
-	t.service = strdup_or_die(service);
-	buf_clear(&text);
-	if (strchr(service, '/') == NULL)
-		read_unit_text(&t, d, service, &text);
-	if (!is_unit_masked(d, service))
-		unit_file_put_expanded(&t.service_text, buf_span(&text), service);
-	unit_file_get(&t.command, buf_span(&text), "Service", "ExecStart");
 	buf_add_char(&t.command, '\0');
-	buf_done(&text);
-	buf_done(&expanded);
-	if (s->timers == NULL)
-		s->timers = tool_alloc(TIMERS_MAX, sizeof(*s->timers));
-	s->timers[s->timer_count++] = t;
+	out_check_memory(&t.command);
+	out_check_memory(&t.calendars);
+	return t;
 }
 
-static bool has_timer(const struct cron_sources *s, size_t from, const char *unit)
+void sources_read_timers(struct cron_sources *s)
 {
-	for (; from < s->timer_count; from++)
-		if (strcmp(s->timers[from].unit, unit) == 0)
-			return true;
-	return false;
-}
+	struct err ignored;
+	struct json_doc d;
 
-/* Adds the timers that are enabled by a link in any NAME.wants directory. */
-static void add_enabled_timers(struct cron_sources *s, const struct unit_dirs *d)
-{
-	const size_t from = s->timer_count;
-
-	for (size_t i = 0; i < d->count; i++) {
-		struct dir_names units;
-
-		dir_names_read(&units, d->dir[i]);
-		for (size_t k = 0; k < units.count; k++) {
-			char path[PATH_MAX];
-			struct dir_names wants = {.dir = -1};
-
-			if (has_unit_suffix(units.name[k], ".wants"))
-				dir_names_read(&wants,
-				               unit_path(path, d->dir[i], units.name[k], ""));
-			for (size_t w = 0; w < wants.count && s->timer_count < TIMERS_MAX; w++)
-				if (has_unit_suffix(wants.name[w], ".timer") &&
-				    !has_timer(s, from, wants.name[w]) &&
-				    !is_unit_masked(d, wants.name[w]))
-					add_systemd_timer(s, d, wants.name[w]);
-			dir_names_done(&wants);
-		}
-		dir_names_done(&units);
-	}
-}
-
-void sources_find_system_timers(struct cron_sources *s, const char *root)
-{
-	static const char *const prefixes[] = {"etc", "run", "usr/local/lib", "usr/lib", "lib"};
-	struct unit_dirs d = {.count = 0};
-
-	/* If systemd is not running, its timers do not run either. */
-	if (*root == '\0' && access(SYSTEMD_MARK, F_OK) < 0)
-		return;
-	for (size_t i = 0; i < COUNT(prefixes); i++)
-		unit_path(d.dir[d.count++], root, prefixes[i], "/systemd/system");
-	add_enabled_timers(s, &d);
-	s->system_timer_count = s->timer_count;
-}
-
-void sources_find_timers(struct cron_sources *s, const char *root)
-{
-	const char *home = tool_env("HOME");
-	struct unit_dirs d = {.count = 0};
-
-	sources_find_system_timers(s, root);
-	if (*root != '\0' || home == NULL || access(SYSTEMD_MARK, F_OK) < 0)
-		return;
-	unit_path(d.dir[d.count++], home, ".config", "/systemd/user");
-	unit_path(d.dir[d.count++], "", "etc", "/systemd/user");
-	unit_path(d.dir[d.count++], "", "usr/lib", "/systemd/user");
-	add_enabled_timers(s, &d);
+	s->timers = tool_alloc(TIMERS_MAX, sizeof(*s->timers));
+	for (struct span rest = buf_span(&s->timer_text), line; span_next_line(&rest, &line);)
+		if (s->timer_count < TIMERS_MAX && json_scan(line.p, line.len, &d, &ignored) == 0)
+			s->timers[s->timer_count++] = read_timer(&d.value);
 }

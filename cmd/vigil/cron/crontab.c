@@ -7,7 +7,7 @@
 #include "base/utf8_cut.h"
 #include "cron/cron_sources.h"
 #include "cron/crontab_impl.h"
-#include "schedule_zone.h"
+#include "cron/job_lines.h"
 #include "tool/report/json_row.h"
 #include "tool/report/table.h"
 #include "vigil.h"
@@ -41,7 +41,6 @@ struct found_job {
 	struct span when;
 	const char *name;
 	struct span command;
-	const char *grace; /* The value for --grace that a timer needs, or NULL. */
 };
 
 static void print_found_job_json(const struct found_job *j)
@@ -54,8 +53,6 @@ static void print_found_job_json(const struct found_job *j)
 	if (j->user.len > 0)
 		json_row_text(&b, "user", j->user);
 	json_row_text(&b, "when", j->when);
-	if (j->grace != NULL)
-		json_row_str(&b, "grace", j->grace);
 	json_row_str(&b, "name", j->name);
 	json_row_text(&b, "command", j->command);
 	json_row_print(&b);
@@ -85,7 +82,6 @@ static void list_found_job(struct job_list *l, const struct found_job *j)
 {
 	static const char *const heading[] = {"WHERE", "WHEN", "JOB", "COMMAND"};
 	struct buf where = {0};
-	struct buf when = {0};
 
 	if (l->as_json) {
 		print_found_job_json(j);
@@ -99,13 +95,9 @@ static void list_found_job(struct job_list *l, const struct found_job *j)
 	if (j->line > 0)
 		buf_printf(&where, ":%zu", j->line);
 	add_buf_cell(&l->table, &where);
-	buf_add(&when, j->when.p, j->when.len);
-	if (j->grace != NULL)
-		buf_printf(&when, " (--grace %s)", j->grace);
-	add_collapsed_cell(&l->table, buf_span(&when), SIZE_MAX);
+	add_collapsed_cell(&l->table, j->when, SIZE_MAX);
 	table_add_str(&l->table, j->name);
 	add_collapsed_cell(&l->table, j->command, SHOWN_MAX);
-	buf_done(&when);
 }
 
 /*
@@ -121,8 +113,8 @@ static void list_crontab_jobs(struct job_list *l, const struct cron_table *t, bo
 	struct err e;
 
 	while (crontab_next(&c, &line)) {
-		struct found_job j = {t->where, line.number,  line.user, line.when,
-		                      name,     line.command, NULL};
+		struct found_job j = {t->where,  line.number, line.user,
+		                      line.when, name,        line.command};
 
 		if (line.kind == CRONTAB_JOB && t->ignored != NULL) {
 			tool_warn("%s: cron ignores this file: %s", t->where, t->ignored);
@@ -140,37 +132,21 @@ static void list_crontab_jobs(struct job_list *l, const struct cron_table *t, bo
 	}
 }
 
-static void warn_about_timer_schedule(const struct cron_timer *t)
-{
-	struct schedule s;
-	struct err e;
-
-	if (schedule_zone_read(t->when.data, &s, &e) < 0)
-		tool_warn("%s: vigil cannot use this schedule: %s", t->unit, e.msg);
-	else
-		schedule_zone_warn_if_over(&s, t->unit, t->when.data);
-}
-
 static void list_timer_job(struct job_list *l, const struct cron_timer *t)
 {
 	/* The name is based on the unit without its suffix, such as "certbot" for certbot.timer. */
 	const struct span stem = {t->unit, strlen(t->unit) - strlen(".timer")};
 	char name[JOB_NAMES_LEN_MAX + 1];
-	char grace[48];
-	struct found_job j = {.where = t->unit,
-	                      .grace = t->grace_minutes > 0 ? grace : NULL,
-	                      .when = span_str(t->when.data),
-	                      .name = name,
-	                      .command = span_str(t->command.data)};
+	char period[SCHEDULE_TEXT_MAX + 1];
+	struct found_job j = {.where = t->unit, .name = name, .command = span_str(t->command.data)};
 	struct err e;
 
-	if (crontab_is_monitored(j.command, NULL))
+	if (!t->is_active || crontab_is_monitored(j.command, NULL))
 		return;
-	if (t->is_calendar)
-		warn_about_timer_schedule(t);
-	/* The precision 0 omits the hours if they are zero. */
-	snprintf(grace, sizeof(grace), "%.0d%s%dm", (int)(t->grace_minutes / 60),
-	         t->grace_minutes >= 60 ? "h" : "", (int)(t->grace_minutes % 60));
+	job_lines_put_timer_period(t, period);
+	j.when = span_str(*t->calendars.data != '\0' ? t->calendars.data
+	                  : *period != '\0'          ? period
+	                                             : "@reboot");
 	l->names.user = span_str("root");
 	if (job_names_make(&l->names, stem, j.when, name, &e) < 0)
 		tool_die(TOOL_OSERR, &e);

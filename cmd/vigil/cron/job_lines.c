@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/container_of.h"
@@ -14,7 +15,7 @@
 #include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "schedule_zone.h"
+#include "systemd.h"
 #include "vigil.h"
 #include "vigil/cron/job_names.h"
 
@@ -24,18 +25,17 @@
 #define CRON_USER_COMMANDS_MAX (64u << 10)
 #define CRON_USER_JOBS_MAX     200
 
+#define TIMERS_COPY "timers.copy"
+
 struct line_scan {
 	struct table_reader reader;
 	struct call_finder finder;
 	struct job_store *store;
 	/* The store's path, as given and with links resolved. */
 	char path[PATH_MAX], real_path[PATH_MAX];
-	bool is_host_store;
-	bool keeps_unscheduled; /* True if lines without a start time, such as @reboot, count. */
-	struct buf lines;       /* An array of struct job_line. */
-	size_t lines_left;      /* How many more lines the current crontab may add. */
-	/* True if a crontab could not be read this time. */
-	bool is_incomplete;
+	struct job_lines *result;
+	struct buf lines;  /* An array of struct job_line. */
+	size_t lines_left; /* How many more lines the current crontab may add. */
 };
 
 /*
@@ -87,12 +87,15 @@ static int refresh_cached_crontab(int store, const char *stamp, struct buf *text
  */
 static void cron_own_read(struct table_reader *r, int store)
 {
+	const char *const *spool = cron_spools;
 	struct cron_table t = {0};
 	char stamp[STAMP_MAX];
 	struct stat st;
 	struct err e;
 
-	if (stat(CRON_SPOOL, &st) < 0)
+	while (*spool != NULL && stat(*spool, &st) < 0)
+		spool++;
+	if (*spool == NULL)
 		return;
 	snprintf(stamp, sizeof(stamp), COPY_MARK "%jd.%09ld\n", (intmax_t)st.st_mtim.tv_sec,
 	         st.st_mtim.tv_nsec);
@@ -116,7 +119,7 @@ static bool is_our_store(const struct line_scan *x, const struct resolved_call *
 	if (p->kind == CRON_STORE_UNKNOWN || (geteuid() != 0 && p->user->uid != geteuid()))
 		return false;
 	if (p->kind == CRON_STORE_DEFAULT && geteuid() == 0)
-		return x->is_host_store && p->user->checker == CHECKER_ROOT;
+		return x->result->is_host_store && p->user->checker == CHECKER_ROOT;
 	if (strcmp(p->store, x->path) == 0 || strcmp(p->store, x->real_path) == 0)
 		return true;
 	/*
@@ -176,68 +179,90 @@ static void parse_grace_and_fails(struct job_line *l, const struct cron_call *ca
 		l->fails = (uint32_t)n;
 }
 
-/* Uses the text as the line's schedule, and returns true if it has a start in the future. */
-static bool use_timer_schedule(struct job_line *l, const char *text)
+void job_lines_put_timer_period(const struct cron_timer *t, char ret[SCHEDULE_TEXT_MAX + 1])
 {
+	const int64_t ns = t->after_start_ns == 0 || t->after_end_ns == 0
+	                       ? t->after_start_ns + t->after_end_ns
+	                       : MIN(t->after_start_ns, t->after_end_ns);
+	struct buf text = {0};
+
+	if (ns > 0)
+		run_put_duration(&text, MAX(ns, CLOCK_NS_PER_SEC));
+	(void)copy_schedule_text(ret, buf_span(&text));
+	buf_done(&text);
+}
+
+/* The main trigger gives the job its default grace period and the schedule that users see. */
+static void parse_timer_schedule(struct job_line *l, const struct cron_timer *t)
+{
+	char text[SCHEDULE_CRON_MAX];
+	struct schedule period = {0};
 	struct err ignored;
 
-	return copy_schedule_text(l->when_text, span_str(text)) &&
-	       schedule_read(text, &l->when, &ignored) == 0 &&
-	       schedule_next_ns(&l->when, clock_wall_ns(), schedule_zone(&l->when)) !=
-	           SCHEDULE_NEVER;
+	l->delay_ns = t->delay_ns;
+	snprintf(text, sizeof(text), "%s", t->calendars.data);
+	if (calendar_read(text, &l->when.calendar, &ignored) < 0)
+		text[strcspn(text, ";")] = '\0';
+	if (*text != '\0' && calendar_read(text, &l->when.calendar, &ignored) == 0)
+		l->when.kind = SCHEDULE_CALENDAR;
+	(void)copy_schedule_text(l->every, span_str(text));
+	job_lines_put_timer_period(t, text);
+	if (*text != '\0' && schedule_read(text, &period, &ignored) == 0 &&
+	    (l->when.kind == SCHEDULE_NONE || period.period_ns < schedule_longest_ns(&l->when))) {
+		l->when = period;
+		(void)copy_schedule_text(l->every, span_str(text));
+	}
+	l->has_start =
+	    t->is_active && (l->when.kind != SCHEDULE_NONE || l->period.kind != SCHEDULE_NONE);
 }
 
-static bool parse_timer_schedule(struct job_line *l, const struct cron_timer *timer)
+static void parse_cron_schedule(struct job_line *l, const struct resolved_call *p)
 {
-	char period[32];
-
-	snprintf(period, sizeof(period), "%jds", (intmax_t)timer->period_s);
-	l->first_delay_ns = timer->first_delay_s * CLOCK_NS_PER_SEC;
-	return (timer->is_calendar && use_timer_schedule(l, timer->when.data)) ||
-	       use_timer_schedule(l, l->every) ||
-	       (timer->period_s > 0 && use_timer_schedule(l, period));
-}
-
-/*
- * Fills in the schedules of a line.  Returns false if the line has no time at which it should
- * start.
- */
-static bool parse_line_schedules(struct job_line *l, const struct resolved_call *p)
-{
-	struct schedule every = {0};
+	const struct span *delay = shell_env_find(p->call->env, span_str("RANDOM_DELAY"));
+	const struct span *zone = shell_env_find(p->call->env, span_str("CRON_TZ"));
+	uint64_t minutes;
 	struct err e;
 
-	if (copy_schedule_text(l->every, p->call->every) && schedule_read(l->every, &every, &e) < 0)
-		*l->every = '\0';
-	if (p->timer != NULL)
-		return parse_timer_schedule(l, p->timer);
-	if (schedule_read_cron(p->line->when, &l->when, l->when_text, &e) == 0)
-		return l->when.kind == SCHEDULE_FIELDS;
-	/* An impossible date such as February 31 is the usual way to disable a line. */
-	if (e.code == SCHEDULE_NO_DATE || p->call->every.len == 0)
-		return false;
+	if (delay != NULL && text_get_u64(delay->p, delay->len, 0, 24 * 60, &minutes, &e) == 0)
+		l->delay_ns = (int64_t)minutes * 60 * CLOCK_NS_PER_SEC;
+	if (zone != NULL && zone->len > 0)
+		snprintf(l->cron_zone, sizeof(l->cron_zone), "%.*s", (int)zone->len, zone->p);
+	if (schedule_read_cron(p->line->when, &l->when, l->every, &e) == 0) {
+		l->has_start = l->when.kind == SCHEDULE_FIELDS;
+		return;
+	}
 	/*
-	 * cron rejects this schedule or never reaches it, so use EVERY to decide when the job is
-	 * due.
+	 * An impossible date such as February 31 is the usual way to disable a line.  With any other
+	 * error cron never starts the job, which must then become late by its EVERY.
 	 */
-	if (*l->every == '\0')
-		(void)schedule_read("24h", &every, &e);
-	l->when = every;
-	(void)copy_schedule_text(l->when_text, span_str(*l->every != '\0' ? l->every : "24h"));
-	return every.kind != SCHEDULE_REBOOT;
+	l->when = (struct schedule){0};
+	l->has_start = e.code != SCHEDULE_NO_DATE && l->period.kind != SCHEDULE_NONE;
+}
+
+static void parse_line_schedules(struct job_line *l, const struct resolved_call *p)
+{
+	char every[SCHEDULE_TEXT_MAX + 1];
+	struct err ignored;
+
+	if (copy_schedule_text(every, p->call->every) && strcmp(every, "@reboot") != 0)
+		(void)schedule_read(every, &l->period, &ignored);
+	if (p->timer != NULL)
+		parse_timer_schedule(l, p->timer);
+	else
+		parse_cron_schedule(l, p);
+	if (l->period.kind != SCHEDULE_NONE &&
+	    schedule_longest_ns(&l->period) > schedule_longest_ns(&l->when))
+		memcpy(l->every, every, sizeof(every));
 }
 
 /* Arguments are left out, because any argument may be a password. */
 static void describe_job_line(struct job_line *l, const struct resolved_call *p)
 {
-	const bool shows_program = !p->call->has_no_output && p->call->command.len > 0;
 	char program[JOB_NAMES_LEN_MAX + 1] = "";
-	size_t len;
 
-	if (!shows_program && p->advice.len == 0)
+	if (p->call->has_no_output || p->call->command.len == 0)
 		return;
-	if (shows_program)
-		job_names_find_program(p->call->command, program);
+	job_names_find_program(p->call->command, program);
 	if (*program == '\0')
 		memcpy(program, "?", sizeof("?"));
 	/* The copy of the user's own crontab has no path, and begins with an additional line. */
@@ -249,11 +274,6 @@ static void describe_job_line(struct job_line *l, const struct resolved_call *p)
 	else
 		snprintf(l->command, sizeof(l->command), "%s (crontab:%zu)", program,
 		         p->line->number - 1);
-	len = strlen(l->command);
-	l->plain_len = shows_program ? len : 0;
-	if (p->advice.len > 0)
-		snprintf(l->command + len, sizeof(l->command) - len, "; %.*s", (int)p->advice.len,
-		         p->advice.p);
 }
 
 /*
@@ -291,11 +311,15 @@ static void collect_job_line(struct call_finder *f, const struct resolved_call *
 {
 	struct line_scan *x = container_of(f, struct line_scan, finder);
 	const bool is_cron = p->timer == NULL;
-	struct job_line l = {.is_conditional = p->call->is_conditional,
-	                     .is_delayed = p->call->is_delayed,
-	                     .lacks_every =
-	                         is_cron && p->call->every.p != NULL && p->call->every.len == 0,
-	                     .changed_ns = is_cron ? p->table->changed_ns : p->timer->changed_ns};
+	const bool lacks_every = p->call->every.p != NULL && p->call->every.len == 0;
+	struct job_line l = {
+	    .timer = p->timer,
+	    .is_conditional = p->call->is_conditional || (lacks_every && p->call->has_every),
+	    .is_delayed = p->call->is_delayed,
+	    .lacks_every = lacks_every,
+	    .has_unknown_deadline = p->call->every.p == NULL || p->call->is_grace_unknown,
+	    .changed_ns = is_cron ? p->table->changed_ns : 0,
+	    .started_ns = p->started_ns};
 	struct err ignored;
 
 	if (p->call->verb != CRON_RUN || p->call->name.p == NULL || x->lines_left == 0 ||
@@ -314,8 +338,8 @@ static void collect_job_line(struct call_finder *f, const struct resolved_call *
 		choose_dynamic_user(x, &l, p->user->name);
 	parse_grace_and_fails(&l, p->call);
 	describe_job_line(&l, p);
-	if (x->keeps_unscheduled || parse_line_schedules(&l, p))
-		buf_add(&x->lines, &l, sizeof(l));
+	parse_line_schedules(&l, p);
+	buf_add(&x->lines, &l, sizeof(l));
 }
 
 static void scan_table_for_jobs(struct table_reader *r, struct cron_table *t)
@@ -330,15 +354,36 @@ static void scan_table_for_jobs(struct table_reader *r, struct cron_table *t)
 	cron_table_done(t);
 }
 
+/* Keeps a copy of systemd's reply in the store, and uses that copy if systemd does not reply. */
+static void ask_for_timers(struct job_lines *lines, int store)
+{
+	struct buf *text = &lines->sources.timer_text;
+	struct buf copy = {0};
+	struct err e;
+
+	(void)untrusted_read(store, TIMERS_COPY, SYSTEMD_REPLY_MAX, &copy, &e);
+	if (sources_ask_for_timers(&lines->sources, "vigil", &e) < 0) {
+		lines->systemd_error = e;
+		lines->is_incomplete = true;
+		buf_clear(text);
+		buf_add(text, copy.data, copy.len);
+	} else if (!span_is(buf_span(text), buf_span(&copy))) {
+		/* Use mode 0600, because the commands and variables may contain passwords. */
+		(void)file_replace_unsynced(&io_os, store, TIMERS_COPY, text->data, text->len, 0600,
+		                            &e);
+	}
+	buf_done(&copy);
+}
+
 static void scan_timers_for_jobs(struct line_scan *x)
 {
-	struct cron_sources sources = {0};
+	struct cron_sources *sources = &x->result->sources;
 
-	sources_find_system_timers(&sources, "");
+	ask_for_timers(x->result, x->store->dir);
+	sources_read_timers(sources);
 	x->lines_left = JOBS_USER_MAX;
-	for (size_t i = 0; i < sources.timer_count; i++)
-		cron_service_resolve_calls(&x->finder, &sources.timers[i]);
-	sources_done(&sources);
+	for (size_t i = 0; i < sources->timer_count; i++)
+		cron_service_resolve_calls(&x->finder, &sources->timers[i]);
 }
 
 /*
@@ -348,17 +393,44 @@ static void scan_timers_for_jobs(struct line_scan *x)
 static void mark_scan_incomplete(struct table_reader *r, const char *where, const struct err *e)
 {
 	(void)where;
-	container_of(r, struct line_scan, reader)->is_incomplete |=
+	container_of(r, struct line_scan, reader)->result->is_incomplete |=
 	    e->code == EIO || e->code == ENOMEM || e->code == EMFILE || e->code == ENFILE ||
 	    e->code == EAGAIN || e->code == ETIMEDOUT;
 }
 
-int job_lines_compare(const void *a, const void *b)
+static int compare_line_with_job(const struct job_line *l, struct span user, struct span name)
+{
+	const int order = span_compare(span_str(l->user), user);
+
+	return order != 0 ? order : span_compare(span_str(l->name), name);
+}
+
+static int compare_job_lines(const void *a, const void *b)
 {
 	const struct job_line *x = a, *y = b;
-	const int order = strcmp(x->user, y->user);
+	const int order = compare_line_with_job(x, span_str(y->user), span_str(y->name));
 
-	return order != 0 ? order : strcmp(x->name, y->name);
+	return order != 0 ? order : y->has_start - x->has_start;
+}
+
+struct lines_of_job job_lines_find(const struct job_lines *lines, struct span user,
+                                   struct span name)
+{
+	struct lines_of_job found = {0};
+	size_t at = 0;
+
+	for (size_t end = lines->count; at < end;)
+		if (compare_line_with_job(&lines->line[(at + end) / 2], user, name) < 0)
+			at = (at + end) / 2 + 1;
+		else
+			end = (at + end) / 2;
+	for (; at < lines->count && compare_line_with_job(&lines->line[at], user, name) == 0;
+	     at++) {
+		if (found.count++ == 0)
+			found.line = &lines->line[at];
+		found.with_start += lines->line[at].has_start;
+	}
+	return found;
 }
 
 static void read_all_job_lines(struct line_scan *x, const char *store_path)
@@ -375,25 +447,32 @@ static void read_all_job_lines(struct line_scan *x, const char *store_path)
 	    !cron_store_normalize_path(span_str("/"), span_str(store_path), x->path))
 		memcpy(x->path, x->real_path, sizeof(x->path));
 	cron_store_host_path(host_store);
-	x->is_host_store = strcmp(x->path, host_store) == 0 ||
-	                   (realpath(host_store, real) != NULL && strcmp(real, x->real_path) == 0);
+	x->result->is_host_store =
+	    strcmp(x->path, host_store) == 0 ||
+	    (realpath(host_store, real) != NULL && strcmp(real, x->real_path) == 0);
 	sources_read_system_tables(&x->reader);
 	if (geteuid() == 0)
-		sources_read_dir(&x->reader, CRON_SPOOL, true);
+		sources_read_spools(&x->reader);
 	else
 		cron_own_read(&x->reader, x->store->dir);
 	scan_timers_for_jobs(x);
-	if (x->lines.len > 0)
-		qsort(x->lines.data, x->lines.len / sizeof(struct job_line),
-		      sizeof(struct job_line), job_lines_compare);
 }
 
-bool job_lines_read(struct buf *ret, struct job_store *s, const char *store_path,
-                    bool keeps_unscheduled)
+void job_lines_read(struct job_lines *ret, struct job_store *s, const char *store_path)
 {
-	struct line_scan x = {.store = s, .keeps_unscheduled = keeps_unscheduled};
+	struct line_scan x = {.store = s, .result = ret};
 
+	*ret = (struct job_lines){0};
 	read_all_job_lines(&x, store_path);
-	*ret = x.lines;
-	return !x.is_incomplete && !x.lines.failed;
+	ret->line = (void *)x.lines.data;
+	ret->count = x.lines.len / sizeof(*ret->line);
+	ret->is_incomplete |= x.lines.failed;
+	if (ret->count > 0)
+		qsort(ret->line, ret->count, sizeof(*ret->line), compare_job_lines);
+}
+
+void job_lines_done(struct job_lines *lines)
+{
+	free(lines->line);
+	sources_done(&lines->sources);
 }

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CMD_VIGIL_JOB_LINES_H
 #define SHOAL_CMD_VIGIL_JOB_LINES_H
 
+#include "cron/cron_sources.h"
 #include "vigil/schedule/schedule.h"
 #include "vigil/store/job_store.h"
 
@@ -9,30 +10,51 @@
 struct job_line {
 	char user[RECORD_USER_MAX + 1];
 	char name[RECORD_NAME_MAX + 1];
-	struct schedule when;                  /* The line's cron schedule. */
-	char when_text[SCHEDULE_TEXT_MAX + 1]; /* The cron schedule written as an EVERY argument. */
-	/* The EVERY argument of vigil run, or "" if it is missing or invalid. */
+	const struct cron_timer *timer; /* Is NULL for a crontab line. */
+	struct schedule when;   /* The cron fields, or the timer's main repeating trigger. */
+	struct schedule period; /* The EVERY argument of vigil run, if it is valid. */
+	/* The job's schedule as users see it: `when`, or `period` if that is longer. */
 	char every[SCHEDULE_TEXT_MAX + 1];
-	int64_t grace_ns; /* The grace period, or -1 for the default. */
+	char cron_zone[CALENDAR_ZONE_MAX + 1]; /* The value of CRON_TZ, or "". */
+	int64_t grace_ns;                      /* The argument of --grace, or -1. */
+	int64_t delay_ns;                      /* How long the scheduler may delay each start. */
 	uint32_t fails;
-	bool is_conditional, is_delayed, lacks_every;
-	int64_t changed_ns;     /* When the line's crontab was last changed. */
-	int64_t first_delay_ns; /* How long systemd may delay the first start. */
-	/* "PROGRAM (CRONTAB:LINE)", "PROGRAM (SERVICE)" or "".  Advice may follow. */
-	char command[RECORD_COMMAND_MAX + 1];
-	size_t plain_len; /* The length of `command` without the advice. */
+	bool has_start; /* False for a stopped timer, for @reboot, and for February 31. */
+	bool
+	    is_conditional; /* True if the job need not start when it is due, or has the EVERY ''. */
+	bool is_delayed, lacks_every;
+	bool has_unknown_deadline; /* True if only a run knows the value of EVERY or --grace. */
+	int64_t changed_ns;        /* When the line's crontab was last changed, or 0. */
+	int64_t started_ns;        /* See struct resolved_call. */
+	char command[RECORD_COMMAND_MAX +
+	             1]; /* "PROGRAM (CRONTAB:LINE)", "PROGRAM (SERVICE)" or "". */
 	/* The name that the user has while a service with DynamicUser= runs, or "". */
 	char dynamic_user[RECORD_USER_MAX + 1];
 };
 
-/*
- * Sets *ret to a sorted array of struct job_line.  Lines without a start time, such as @reboot, are
- * included only if keeps_unscheduled is true.  Returns false if a temporary error has hidden lines.
- */
-bool job_lines_read(struct buf *ret, struct job_store *s, const char *store_path,
-                    bool keeps_unscheduled);
+struct job_lines {
+	/* Sorted by user and name.  Among the lines of a job, those with a start come first. */
+	struct job_line *line;
+	size_t count;
+	bool is_incomplete; /* True if a temporary error may have hidden lines. */
+	bool is_host_store; /* True for the store that root's check uses under cron. */
+	/* Why systemd did not reply, unless the code is 0.  Its previous reply is then used. */
+	struct err systemd_error;
+	struct cron_sources sources;
+};
 
-/* Orders two lines by user and job name. */
-int job_lines_compare(const void *a, const void *b);
+void job_lines_read(struct job_lines *ret, struct job_store *s, const char *store_path);
+void job_lines_done(struct job_lines *lines);
+
+/* The lines of one job.  The first with_start of them have a start. */
+struct lines_of_job {
+	const struct job_line *line;
+	size_t count, with_start;
+};
+struct lines_of_job job_lines_find(const struct job_lines *lines, struct span user,
+                                   struct span name);
+
+/* Writes the shortest period of a timer as an EVERY argument, or "" if it has no period. */
+void job_lines_put_timer_period(const struct cron_timer *t, char ret[SCHEDULE_TEXT_MAX + 1]);
 
 #endif

@@ -4,26 +4,22 @@
  * Errors in recording the run do not affect the command, because a job must also run on a full
  * disk or without a home directory.
  */
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "base/container_of.h"
 #include "base/json/json_out.h"
 #include "client/direct.h"
-#include "cron/cron_service.h"
 #include "os/clock.h"
+#include "os/rand.h"
 #include "os/wait.h"
 #include "run/job_output.h"
+#include "run/service.h"
 #include "schedule_zone.h"
 #include "tool/ci.h"
-#include "tool/service_dir.h"
 #include "tool/trace/new_span.h"
 #include "tool/trace/trace_keep.h"
 #include "tool/trace/trace_tree.h"
@@ -90,6 +86,7 @@ struct wrapper {
 	struct run_file file;
 	bool is_direct; /* The run goes to a server through `direct`, and has no file. */
 	struct direct_run direct;
+	bool is_printed; /* The run goes to the journal, because no check would see its file. */
 	struct run_record record;
 	char program[JOB_NAMES_LEN_MAX + 1];
 	int64_t mono_ns; /* Monotonic time at which the run began, or 0 before that. */
@@ -186,70 +183,21 @@ static void notices_finish(struct run_notices *n, bool is_shared, struct run_rec
 	    v->kind == JOB_FAILED && v->reason != SKIP_NONE ? RUN_FAILED : record_classify_end(r);
 }
 
-/* view_open() cannot be used here, because an unreadable store must not stop the command. */
-static void warn_if_job_of_other_user(int run_dir, struct span name)
+/* Falls back to the journal, or else reports that the run is lost. */
+static void handle_store_error(struct wrapper *w, const struct err *e)
 {
-	const struct span user = user_name_of(geteuid());
-	struct job_store s;
 	struct err ignored;
-	char path[64];
 
-	snprintf(path, sizeof(path), "/proc/self/fd/%d/../..", run_dir);
-	if (job_store_open(&s, path, false, clock_wall_ns(), &ignored) == 0)
-		for (size_t i = 0; i < jobs_count(s.jobs); i++) {
-			const struct job_entry *job = jobs_at(s.jobs, i);
-
-			if (span_is(name, span_str(job->name)) &&
-			    jobs_find(s.jobs, span_str(job->host->name), user, name) == NULL)
-				tool_warn("this creates a second job '%s'; to rerun the existing "
-				          "job, use 'sudo -u %s vigil run ...'",
-				          job->name, job->user);
-		}
-	job_store_close(&s);
-}
-
-/* Cron inherits JOURNAL_STREAM from its own service, but mails the stderr of its jobs. */
-static bool is_stderr_journal(void)
-{
-	const char *stream = getenv("JOURNAL_STREAM");
-	char own[48];
-	struct stat st;
-
-	if (stream == NULL || fstat(STDERR_FILENO, &st) < 0)
-		return false;
-	snprintf(own, sizeof(own), "%ju:%ju", (uintmax_t)st.st_dev, (uintmax_t)st.st_ino);
-	return strcmp(stream, own) == 0;
-}
-
-/* Warns if no check will see the run of a service.  `error` is NULL if the run has a file. */
-static void warn_in_journal(const char *given, const struct err *error)
-{
-	const char *store = given != NULL ? given : tool_env("VIGIL_STORE");
-	struct buf state = {0}, advice = {0};
-	const bool has_state = store == NULL && service_dir_get(&state) && !state.failed;
-	const bool is_diverted = has_state && cron_store_is_unchecked("", state.data);
-	char host_store[PATH_MAX];
-	struct statvfs fs;
-
-	if (error != NULL || is_diverted) {
-		cron_store_host_path(host_store);
-		if (store == NULL)
-			store = host_store;
-		cron_service_put_advice(&advice, store, is_diverted,
-		                        statvfs(store, &fs) == 0 && (fs.f_flag & ST_RDONLY) != 0);
-		tool_warn("the run is not %s: %s%s%.*s", error != NULL ? "recorded" : "monitored",
-		          error != NULL ? error->msg : "no 'vigil check' reads the StateDirectory=",
-		          advice.len > 0 ? "; " : "", (int)advice.len,
-		          advice.len > 0 ? advice.data : "");
-	}
-	buf_done(&state);
-	buf_done(&advice);
+	w->is_printed =
+	    service_can_print_runs(w->args.store) &&
+	    (*w->file.name != '\0' || rand_uuid7(w->file.name, clock_wall_ns(), &ignored) == 0);
+	if (!w->is_printed)
+		tool_warn("the run is not recorded: %s", e->msg);
 }
 
 static void create_wrapper_run_file(struct wrapper *w)
 {
-	struct err e = {0};
-	bool has_file;
+	struct err e;
 	int dir;
 
 	w->file.fd = -1;
@@ -258,13 +206,11 @@ static void create_wrapper_run_file(struct wrapper *w)
 	if (w->is_direct)
 		return;
 	dir = store_open_run_dir(w->args.store, &e);
-	if (dir >= 0 && tool_is_terminal(STDERR_FILENO))
-		warn_if_job_of_other_user(dir, w->args.name);
-	has_file = dir >= 0 && run_file_create(&w->file, dir, &e) == 0;
-	if (is_stderr_journal())
-		warn_in_journal(w->args.store, has_file ? NULL : &e);
-	else if (!has_file && ((dir < 0 && e.code == EINVAL) || ci_has_log()))
-		tool_warn("the run is not recorded: %s", e.msg);
+	if (dir < 0 || run_file_create(&w->file, dir, &e) < 0)
+		handle_store_error(w, &e);
+	/* A store that was never checked may exist only inside the sandbox of a service. */
+	else if (service_can_print_runs(w->args.store))
+		w->is_printed = faccessat(dir, "../../table", F_OK, 0) < 0;
 }
 
 static int64_t cpu_time_to_ns(const struct timeval *t)
@@ -301,14 +247,40 @@ static void read_span_tree(struct buf *json)
 	buf_done(&tree);
 }
 
+/* Decides whether the run has succeeded.  The record may then point into *rule. */
+static void apply_success_rules(struct wrapper *w, struct buf *rule)
+{
+	const char *cause = service_ask_for_result(&w->rules);
+	struct run_record *r = &w->record;
+
+	success_rules_apply(&w->rules, r, (struct span){w->output.line, w->output.line_len}, rule);
+	if (cause == NULL)
+		return;
+	r->end = RUN_FAILED;
+	r->skip = SKIP_NONE;
+	r->broken_rule = span_str(cause);
+}
+
+static void end_wrapper_run_file(struct wrapper *w, struct span output)
+{
+	struct err e;
+
+	if (w->file.fd >= 0 && run_file_end(&w->file, &w->record, output, &e) < 0) {
+		if (w->file.first_line_len == 0)
+			run_file_remove(&w->file);
+		handle_store_error(w, &e);
+	}
+	if (w->is_printed)
+		service_print_run(w->file.name, &w->record, output);
+}
+
 static void finish_wrapper_run_file(struct wrapper *w)
 {
 	struct buf tree = {0}, rule = {0}, job_url = {0};
 	struct run_record *r = &w->record;
 	struct rusage use = {0};
-	struct err ignored;
 
-	if (w->file.fd < 0 && !w->is_direct)
+	if (w->file.fd < 0 && !w->is_direct && !w->is_printed)
 		return;
 	(void)getrusage(RUSAGE_CHILDREN, &use);
 	r->end_ns = clock_wall_ns();
@@ -317,7 +289,7 @@ static void finish_wrapper_run_file(struct wrapper *w)
 	r->took_ns = clock_mono_ns() - w->mono_ns;
 	r->cpu_ns = cpu_time_to_ns(&use.ru_utime) + cpu_time_to_ns(&use.ru_stime);
 	r->memory = (uint64_t)use.ru_maxrss * 1024;
-	success_rules_apply(&w->rules, r, (struct span){w->output.line, w->output.line_len}, &rule);
+	apply_success_rules(w, &rule);
 	read_span_tree(&tree);
 	r->tree = (struct span){tree.data, tree.failed ? 0 : tree.len};
 	/* The log of a CI job has the output with its secrets masked, so the alert links to it. */
@@ -327,9 +299,8 @@ static void finish_wrapper_run_file(struct wrapper *w)
 		(void)direct_run_end(&w->direct, r,
 		                     job_url.len > 0 ? buf_span(&job_url)
 		                                     : job_output_tail(&w->output));
-	else if (run_file_end(&w->file, r, job_output_tail(&w->output), &ignored) < 0 &&
-	         w->file.first_line_len == 0)
-		run_file_remove(&w->file);
+	else
+		end_wrapper_run_file(w, job_output_tail(&w->output));
 	run_file_close(&w->file);
 	buf_done(&tree);
 	buf_done(&rule);
@@ -349,9 +320,11 @@ static int write_run_begin(void *arg, struct err *e)
 	w->mono_ns = clock_mono_ns();
 	if (w->is_direct)
 		direct_run_begin(&w->direct, &w->record);
-	else if (w->file.fd >= 0 && run_file_begin(&w->file, &w->record, e) < 0 &&
-	         is_stderr_journal())
-		warn_in_journal(w->args.store, e);
+	/* After an error, the end of the run tries again to write this line. */
+	else if (w->file.fd >= 0)
+		(void)run_file_begin(&w->file, &w->record, e);
+	if (w->is_printed)
+		service_print_run(w->file.name, &w->record, (struct span){0});
 	return 0;
 }
 

@@ -97,8 +97,11 @@ static void parse_call_option(const struct simple_command *c, size_t *i, struct 
 		call->is_store_unknown |= call->store.p == NULL;
 		return;
 	}
-	if (match_call_option(c, i, "--grace", &call->grace) ||
-	    match_call_option(c, i, "--fails", &call->fails) ||
+	if (match_call_option(c, i, "--grace", &call->grace)) {
+		call->is_grace_unknown = call->grace.p == NULL;
+		return;
+	}
+	if (match_call_option(c, i, "--fails", &call->fails) ||
 	    match_call_option(c, i, "--timeout", &ignored) ||
 	    shell_is_listed(word, " --no-output "))
 		return;

@@ -29,6 +29,7 @@ struct cron_call {
 	struct span name, every;
 	bool has_every; /* True if EVERY is given, even if it is empty or unknown. */
 	struct span grace, fails;
+	bool is_grace_unknown;
 	struct span command; /* The text after "--", with its quotes. */
 	bool has_no_output;
 	struct span store;           /* The argument of -s. */

@@ -137,8 +137,6 @@ bool crontab_next(struct crontab *c, struct crontab_line *ret)
 		c->path = ret->value;
 	if (span_is(ret->name, span_str("SHELL")))
 		c->shell = ret->value;
-	if (span_is(ret->name, span_str("TZ")) && c->zone == CRONTAB_NO_ZONE)
-		c->zone = CRONTAB_TZ;
 	if (span_is(ret->name, span_str("CRON_TZ")))
 		c->zone = CRONTAB_CRON_TZ;
 	return true;
@@ -225,10 +223,7 @@ static void put_period_argument(struct buf *b, int64_t ns)
 void crontab_put_every(struct buf *b, const struct schedule *s, const char *every,
                        enum crontab_zone zone)
 {
-	if (zone == CRONTAB_TZ && strchr(every, ' ') != NULL &&
-	    strlen(every) + strlen(" localtime") <= SCHEDULE_TEXT_MAX)
-		buf_printf(b, "'%s localtime'", every);
-	else if (s->kind == SCHEDULE_FIELDS && (zone != CRONTAB_NO_ZONE || *every == '\0'))
+	if (s->kind == SCHEDULE_FIELDS && (zone == CRONTAB_CRON_TZ || *every == '\0'))
 		put_period_argument(b, schedule_longest_ns(s));
 	else
 		buf_printf(b, *every == '@' ? "%s" : "'%s'", every);

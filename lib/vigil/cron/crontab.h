@@ -51,11 +51,8 @@ struct crontab_line {
 	struct span input; /* The command's input, starting with its '%', or empty. */
 };
 
-/*
- * With TZ, cron uses the host's zone and vigil sees another, so EVERY names the host's zone.  With
- * CRON_TZ, the zone depends on which cron reads the line, so EVERY is a duration.
- */
-enum crontab_zone { CRONTAB_NO_ZONE, CRONTAB_TZ, CRONTAB_CRON_TZ };
+/* With CRON_TZ, the zone depends on which cron reads the line, so EVERY is a duration. */
+enum crontab_zone { CRONTAB_NO_ZONE, CRONTAB_CRON_TZ };
 
 struct crontab {
 	struct span text;

@@ -10,7 +10,6 @@
 #include "vigil/cron/cron_command.h"
 #include "vigil/cron/crontab.h"
 #include "vigil/cron/job_names.h"
-#include "vigil/cron/unit_file.h"
 
 static bool is_inside(struct span part, struct span all)
 {
@@ -60,8 +59,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct job_names names = {.taken = {0}};
 	struct crontab c = {.has_users = size > 0 && *data == '!'};
 	struct crontab_line line;
-	struct buf value = {0};
-	int64_t seconds;
 	size_t lines = 0;
 
 	if (text == NULL)
@@ -75,9 +72,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		if (line.kind == CRONTAB_JOB)
 			check_job(&c, &line, &names);
 	}
-	unit_file_get(&value, c.text, "Timer", "OnCalendar");
-	CHECK(!unit_file_get_seconds(c.text, "Timer", "AccuracySec", &seconds) || seconds >= 0);
-	buf_done(&value);
 	buf_done(&names.taken);
 	free(text);
 	return 0;

@@ -26,6 +26,7 @@ host_setup() {
 		install -d -o 61002 -m 700 /home/bob
 		mount -t tmpfs none /dev/shm # libfaketime leaves files there
 		[ ! -d /var/spool ] || mount -t tmpfs -o mode=755 none /var/spool
+		[ ! -d /run/systemd ] || mount -t tmpfs none /run/systemd # hides the real timers
 		mount --bind etc /etc
 		touch ready
 		exec sleep 3600' 3>&- &

@@ -1,0 +1,46 @@
+/* systemd: asks systemd through its own programs: systemctl, busctl and journalctl. */
+#ifndef SHOAL_CMD_VIGIL_SYSTEMD_H
+#define SHOAL_CMD_VIGIL_SYSTEMD_H
+
+#include "base/buf.h"
+#include "base/json/json_each.h"
+
+#define SYSTEMD_REPLY_MAX (32u << 20)
+/*
+ * Begins a line with a run that a service has written to the journal.  The run's id follows, and
+ * then each line of its file after a tab.
+ */
+#define SYSTEMD_RECORD    "vigil-record "
+
+/* Returns true if systemd manages this host, or with is_user if this user's manager runs. */
+bool systemd_is_running(bool is_user);
+
+/*
+ * Runs a program for at most ten seconds, and replaces *reply with its output.  Fails with EINTR if
+ * a signal has killed it.  After other failures *reply has the output so far.
+ */
+int systemd_call(const char *const *argv, struct buf *reply, struct err *e);
+
+/*
+ * Gets all properties of a unit, which is given by its name or by the id of its latest invocation.
+ * *ret points into *reply.
+ */
+int systemd_get_unit(bool is_user, struct span unit, struct buf *reply, struct json_value *ret,
+                     struct err *e);
+
+/* Returns the value of a property of systemd_get_unit(), which has the type JSON_NONE if unknown. */
+struct json_value systemd_property(const struct json_value *unit, const char *name);
+
+/* Returns true if the property is a string in the list; see shell_is_listed(). */
+bool systemd_property_is(const struct json_value *unit, const char *name, const char *list);
+
+/* Returns an element of a D-Bus array or structure. */
+struct json_value systemd_field(struct json_value structure, size_t index);
+
+/* Returns a string with its JSON escapes, or an empty span for another type. */
+struct span systemd_text(struct json_value string);
+
+/* Converts microseconds to nanoseconds.  Returns 0 for "infinity" and for other types. */
+int64_t systemd_ns(struct json_value microseconds);
+
+#endif
