@@ -30,9 +30,3 @@ int schedule_zone_read(const char *text, struct schedule *ret, struct err *e)
 		return 0;
 	return zone_file_load(&loaded, tool_env("TZDIR"), ret->calendar.zone, e);
 }
-
-void schedule_zone_warn_if_over(const struct schedule *s, const char *subject, const char *text)
-{
-	if (schedule_is_over(s, clock_wall_ns(), schedule_zone(s)))
-		tool_warn("%s: '%s' " SCHEDULE_IS_OVER, subject, text);
-}

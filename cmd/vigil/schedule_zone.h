@@ -13,7 +13,4 @@ schedule_east *schedule_zone(const struct schedule *s);
 /* Parses a schedule like schedule_read(), and also fails if its zone cannot be loaded. */
 int schedule_zone_read(const char *text, struct schedule *ret, struct err *e);
 
-/* Warns if a calendar schedule matches no time after now.  `subject` begins the message. */
-void schedule_zone_warn_if_over(const struct schedule *s, const char *subject, const char *text);
-
 #endif

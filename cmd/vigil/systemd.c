@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "os/clock.h"
 #include "os/proc/coproc.h"
 #include "vigil/cron/shell_words.h"
 

@@ -4,13 +4,19 @@
 
 #include "base/buf.h"
 #include "base/json/json_each.h"
+#include "os/clock.h"
 
-#define SYSTEMD_REPLY_MAX (32u << 20)
+#define SYSTEMD_REPLY_MAX      (32u << 20)
+/*
+ * How far apart systemd's time of a start and the begin of its run may be.  Either can be first,
+ * because systemd reads the clock after it has forked.
+ */
+#define SYSTEMD_START_SLACK_NS (10 * CLOCK_NS_PER_SEC)
 /*
  * Begins a line with a run that a service has written to the journal.  The run's id follows, and
  * then each line of its file after a tab.
  */
-#define SYSTEMD_RECORD    "vigil-record "
+#define SYSTEMD_RECORD         "vigil-record "
 
 /* Returns true if systemd manages this host, or with is_user if this user's manager runs. */
 bool systemd_is_running(bool is_user);
@@ -28,7 +34,7 @@ int systemd_call(const char *const *argv, struct buf *reply, struct err *e);
 int systemd_get_unit(bool is_user, struct span unit, struct buf *reply, struct json_value *ret,
                      struct err *e);
 
-/* Returns the value of a property of systemd_get_unit(), which has the type JSON_NONE if unknown. */
+/* Returns a property from systemd_get_unit(), or the type JSON_NONE if it is unknown. */
 struct json_value systemd_property(const struct json_value *unit, const char *name);
 
 /* Returns true if the property is a string in the list; see shell_is_listed(). */

@@ -48,7 +48,9 @@ jobs_are() {
 	inside vigil ls --json | jq -r '"\(.user):\(.job):" +
 	    (if .state == "running" and .last_ok then "ok" else .state | ascii_downcase end)' |
 	    LC_ALL=C sort >states
-	printf '%s\n' "$@" | cmp -s - states
+	printf '%s\n' "$@" | cmp -s - states || return
+	# vigil ls may have seen a change that the first check did not.
+	check
 }
 
 # field JOB KEY: prints a member of the job's row.
@@ -58,13 +60,13 @@ load_units() { inside sh -ec 'cp -r /mnt/units/* /etc/systemd/system; systemctl 
 
 start_jobs() {
 	boot
-	inside apt-get install -q -y --no-install-recommends /shoal.deb
+	inside apt-get install -q -y --no-install-recommends /shoal.deb >/dev/null
 	# Only the test runs checks, so that it sees all alerts.
 	inside rm -f /etc/cron.d/shoal
 	inside ln -sf /usr/share/zoneinfo/America/New_York /etc/localtime
 	load_units
 	check
-	inside sh -ec 'cd /mnt/units; systemctl enable --now $(ls | grep "[^@]\.timer$") "$@"' - "$@"
+	inside sh -ec 'cd /mnt/units; systemctl enable --now $(ls | grep "[^@]\.timer$")'
 }
 
 @test "each job shows its true state, whatever sandbox its service has" {
@@ -194,13 +196,13 @@ pick() { word=${*:RANDOM % $# + 1:1}; }
 
 # Adds a random setting of a timer to $settings.  The next start is always hours away.
 add_setting() {
-	local hour=$((($(date -u +%-H) + 4 + RANDOM % 6) % 24)) time
+	local time=$((($(date -u +%-H) + 4 + RANDOM % 6) % 24)):$((10 + RANDOM % 50))
 	pick UTC UTC Asia/Tokyo ''
-	time=$(TZ=${word:-America/New_York} date -d "$hour:$((10 + RANDOM % 50)) UTC" +%R)${word:+ $word}
+	time=$(TZ=${word:-America/New_York} date -d "$time UTC" +%R)${word:+ $word}
 	pick "OnCalendar=$time" "OnCalendar=Mon,Thu $time" "OnCalendar=*-*-1/7 $time" \
-	    "OnCalendar=*-*~1 $time" OnCalendar= OnActiveSec= "OnUnitActiveSec=$((3 + RANDOM % 99))h" \
-	    "OnUnitInactiveSec=$((1 + RANDOM % 9))d 5min" "RandomizedDelaySec=$((RANDOM % 13))h" \
-	    "AccuracySec=$((1 + RANDOM % 90))min"
+	    "OnCalendar=*-*~1 $time" OnCalendar= OnActiveSec= \
+	    "OnUnitActiveSec=$((3 + RANDOM % 99))h" "OnUnitInactiveSec=$((1 + RANDOM % 9))d" \
+	    "RandomizedDelaySec=$((RANDOM % 13))h" "AccuracySec=$((1 + RANDOM % 90))min"
 	settings+=("$word")
 }
 

@@ -63,7 +63,7 @@ install_zone() {
 	[[ $output == *"cannot read the time zone 'Europe/Nowhere'"* ]]
 	[ ! -e ran ]
 	run -0 vigil run a '2020-01-01' -- touch ran
-	[[ $output == *"a: '2020-01-01' matches no time in the future"* ]]
+	[ -z "$output" ]
 	[ -e ran ]
 	[ "$(due a)" = never ]
 }

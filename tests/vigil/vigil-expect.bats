@@ -117,7 +117,8 @@ checks() {
 	at 10:00 root vigil run erased -- true
 	for job in never unknown twice; do at 10:00 root vigil run $job 1m --grace 30 -- true; done
 	table /etc/cron.d/jobs '* * * * * root vigil run erased 2m --grace 30 -- x' \
-	    "* * * * * root vigil run never '' -- x" '*/2 * * * * root vigil run plain --grace 30 -- x' \
+	    "* * * * * root vigil run never '' -- x" \
+	    '*/2 * * * * root vigil run plain --grace 30 -- x' \
 	    '@daily root vigil run unknown $(cat period) -- x' \
 	    '* * * * * root vigil run twice -- x' '@daily root vigil run twice -- x'
 	[ -z "$(checks 01 01)" ]
@@ -136,7 +137,8 @@ checks() {
 
 @test "a job with several lines is postponed if an edit has moved all of them" {
 	at 10:00 root vigil run a 1m --grace 30 -- true
-	table /etc/cron.d/jobs '4 * * * * root vigil run a 1m -- x' '30 * * * * root vigil run a 1m -- x'
+	table /etc/cron.d/jobs '4 * * * * root vigil run a 1m -- x' \
+	    '30 * * * * root vigil run a 1m -- x'
 	touch -d '2030-01-07 10:00:30 UTC' etc/cron.d/jobs
 	[ "$(checks 01 05)" = '05 a' ]
 }

@@ -14,7 +14,8 @@ setup() {
 	as root mount -t tmpfs -o mode=755 none /run
 	as root mkdir -p /run/systemd/system /etc/units
 	for name in systemctl busctl journalctl; do
-		install "$BATS_TEST_DIRNAME/lib/systemd_mock" "/proc/$host_pid/root/usr/local/bin/$name"
+		install "$BATS_TEST_DIRNAME/lib/systemd_mock" \
+		    "/proc/$host_pid/root/usr/local/bin/$name"
 	done
 	as root vigil setup >/dev/null
 	rm etc/cron.d/*
@@ -70,7 +71,8 @@ checks() {
 	    .AccuracyUSec = (1 | minutes)'
 	job every 4m 'after("Boot"; 1)'
 	job period '' 'after("UnitInactive"; 6)'
-	job first '' 'after("UnitActive"; 1) | after("Active"; 7) | .ActiveEnterTimestamp = at("10:00")'
+	job first '' 'after("UnitActive"; 1) | after("Active"; 7) |
+	    .ActiveEnterTimestamp = at("10:00")'
 	job boot '' 'after("Boot"; 1)'
 	[ "$(checks 00 08)" = '03 calendar,05 every,05 random,07 period,08 first' ]
 	[[ $(known) != *boot* ]]
@@ -85,7 +87,9 @@ checks() {
 	unit never.service '.ExecStartEx = [exec("vigil run never  -- dump")]'
 	job condition 1m
 	unit condition.service '.Conditions = [["ConditionACPower"]]'
-	for name in shorter never condition; do at 10:00 root vigil run $name 1m --grace 30 -- true; done
+	for name in shorter never condition; do
+		at 10:00 root vigil run $name 1m --grace 30 -- true
+	done
 	ran 10:00 longer zones mixed
 	[ "$(checks 00 08)" = '02 condition,03 mixed,04 shorter,06 longer,07 zones' ]
 }
@@ -121,12 +125,13 @@ checks() {
 	echo NAME=named >etc/job
 	echo VIGIL_STORE=/var/lib/other >etc/environment
 	[ -z "$(check_at 10:00)" ]
-	known
 	[ "$(known)" = 'ann:ann nobody-here:wrong root:named root:quoted root:root' ]
 }
 
 @test "check does not expect a job that may not start, or that reports elsewhere" {
-	for name in expected condition timer exec url other unreadable stopped; do job $name ''; done
+	for name in expected condition timer exec url other unreadable stopped; do
+		job $name ''
+	done
 	unit expected.service '.EnvironmentFiles = [["/etc/missing", false]]'
 	unit condition.service '.Conditions = [["ConditionACPower"]]'
 	unit timer.timer '.Conditions = [["ConditionPathExists"]]'
@@ -237,13 +242,15 @@ in_service() {
 }
 
 @test "a job whose record does not arrive cannot record, whatever its conditions" {
-	for name in good strict hidden setup; do job $name '' 'calendar("*:0/30")'; done
+	for name in good strict hidden setup early; do job $name '' 'calendar("*:0/30")'; done
 	unit strict.service '.Conditions = [["ConditionACPower"]]'
 	unit hidden.service '.TemporaryFileSystem = [["/var", ""]]'
 	[ -z "$(checks 00 00)" ]
 	for name in good strict hidden setup; do
-		unit $name.service '.ExecStartEx[0][3, 5] = at("10:01")'
+		unit $name.service '.ExecStartEx[0][3, 4, 5] = at("10:01")'
 	done
+	# This job ran before the clock was set back.
+	unit early.service '.ExecStartEx[0][3, 5] = at("10:01") | .ExecStartEx[0][4] = at("09:00")'
 	unit setup.service '.ExecStartEx[0][9] = 217'
 	ran 10:01 good
 	diff <(check_at 10:02 | sed -n 's/ at 2030.*//p') - <<-END
@@ -291,9 +298,12 @@ in_service() {
 	for name in watched stopped; do job $name ''; done
 	job calendar '' 'calendar("Mon *-*-* 06:00:00", "daily")'
 	job period '' 'after("UnitActive"; 90)'
-	for name in stopped calendar period; do unit $name.service '.ExecStartEx = [exec("dump -v")]'; done
+	for name in stopped calendar period; do
+		unit $name.service '.ExecStartEx = [exec("dump -v")]'
+	done
 	unit stopped.timer '.ActiveState = "inactive"'
-	diff <(as root vigil crontab --json | jq -r '[.where, .when, .command] | join("|")') - <<-END
+	as root vigil crontab --json | jq -r '[.where, .when, .command] | join("|")' >list
+	diff list - <<-END
 		calendar.timer|Mon *-*-* 06:00:00; daily|dump -v
 		period.timer|1h30m|dump -v
 	END

@@ -92,14 +92,16 @@ has_gone_host() { [ "$(json '.gone | length')" = 1 ]; }
 	[ "$(json .jobs)" = 0 ]
 }
 
-@test "run -s URL warns once that it bypasses the server if the host runs vigil check" {
+@test "run -s URL records on a host with vigil check, and start needs such a host" {
 	serve
 	export STATE_DIRECTORY=$PWD/state
+	unset VIGIL_STORE
+	run ! vigil start -s "$at" backup
+	[[ $output == *"use 'vigil join'"* ]]
 	vigil check --no-host
 	run -0 vigil run -s "$at" backup -- true
-	[[ $output == *'nothing is recorded on the server'* ]]
-	run -0 vigil run -s "$at" backup -- true
 	[ -z "$output" ]
+	[ "$(vigil ls --json | jq -r .job)" = backup ]
 }
 
 status_of() { curl -s -o /dev/null -w '%{http_code}' "$@"; }

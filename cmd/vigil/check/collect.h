@@ -45,8 +45,7 @@ struct collector {
 	char first_problem[sizeof(((struct host_problem *)NULL)->text)];
 	int64_t previous_ns; /* Time of the previous check, or 0 if unknown. */
 	int busy_lock;       /* The lock that root's check holds while it works; see own_check.c. */
-	struct job_lines
-	    lines; /* The crontab lines and timers, as they were before any run was read. */
+	struct job_lines lines; /* The lines and timers from before any run was read. */
 	bool has_forgotten;     /* True if this check has collected a vigil forget. */
 	struct run_claim claim; /* The claim, if this is a user's check. */
 };
@@ -59,8 +58,8 @@ int collect_runs(struct collector *c, struct err *e);
 void collect_finish(struct collector *c);
 
 /*
- * Completes a run from its line and from the table, and adds it to the commit.  Fails with EINVAL if
- * the record is invalid.
+ * Completes a run from its line and from the table, and adds it to the commit.  Fails with EINVAL
+ * if the record is invalid.
  */
 int collector_add_run(struct collector *c, struct run_record *r, struct err *e);
 

@@ -20,6 +20,7 @@
 #include "cron/job_due.h"
 #include "os/clock.h"
 #include "os/rand.h"
+#include "systemd.h"
 #include "vigil.h"
 #include "vigil/notify/describe.h"
 
@@ -132,7 +133,7 @@ static int64_t postpone_for_service(const struct crontab_sync *x, const struct j
 	int64_t end_ns;
 
 	if (t == NULL || x->now_ns <= due_ns || t->service_start_ns == 0 ||
-	    t->service_start_ns > job->begin_ns)
+	    t->service_start_ns > job->begin_ns + SYSTEMD_START_SLACK_NS)
 		return due_ns;
 	end_ns = t->service_end_ns != 0 ? t->service_end_ns
 	                                : MIN(x->now_ns, job->end_ns + SERVICE_REST_MAX_NS);
@@ -202,8 +203,8 @@ static int64_t time_of_edit_ns(const struct crontab_sync *x, const struct job_en
 }
 
 /*
- * Returns the first start after an edit.  The search begins before the old due time, so that an edit
- * cannot hide a missed start.  A minute is needed because a due time that was computed from a
+ * Returns the first start after an edit.  The search begins before the old due time, so that an
+ * edit cannot hide a missed start.  A minute is needed because a due time that was computed from a
  * duration is a few seconds after cron's start time.
  */
 static int64_t due_after_edit_ns(const struct job_entry *job, const struct job_line *l,
@@ -232,8 +233,8 @@ static int follow_only_line(struct crontab_sync *x, const struct job_entry *job,
 }
 
 /*
- * A job with several lines or with a condition has the schedule of its runs.  It loses that schedule
- * if no line gives EVERY, and is postponed if after an edit no line starts it in time.
+ * A job with several lines or with a condition has the schedule of its runs.  It loses that
+ * schedule if no line gives EVERY, and is postponed if after an edit no line starts it in time.
  */
 static int follow_other_lines(struct crontab_sync *x, const struct job_entry *job,
                               struct lines_of_job lines, struct err *e)

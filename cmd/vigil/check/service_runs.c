@@ -1,8 +1,9 @@
 /*
  * service_runs: the runs of systemd services that cannot write the store.
  *
- * vigil run prints such a run to the journal (run/service.h).  The record has the id of the service's
- * invocation as its `rid`, by which systemd knows whether the run can still be in progress.
+ * vigil run prints such a run to the journal (run/service.h).  The record has the id of the
+ * service's invocation as its `rid`, by which systemd knows whether the run can still be in
+ * progress.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -114,8 +115,8 @@ static int add_journal_runs(struct collector *c, struct span entries, char curso
 }
 
 /*
- * Returns 1 if the journal was read to its end, 0 if not, or -1 if the store has failed.  The cursor
- * is saved after the runs, whose ids the store recognizes if a kill comes in between.
+ * Returns 1 if the journal was read to its end, 0 if not, or -1 if the store has failed.  The
+ * cursor is saved after the runs, whose ids the store recognizes if a kill comes in between.
  */
 static int read_journal(struct collector *c, struct err *e)
 {
@@ -201,7 +202,8 @@ static bool lacks_record(const struct collector *c, const struct job_line *l)
 	                                        span_str(l->user), span_str(l->name));
 
 	if (job != NULL)
-		return l->started_ns > MAX(job->begin_ns, job->scheduled_ns);
+		return l->started_ns >
+		       MAX(job->begin_ns, job->scheduled_ns) + SYSTEMD_START_SLACK_NS;
 	return !c->has_forgotten && c->previous_ns != 0 && l->started_ns > c->previous_ns;
 }
 

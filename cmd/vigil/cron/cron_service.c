@@ -4,21 +4,19 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/env_file.h"
 #include "base/text.h"
-#include "os/clock.h"
 #include "systemd.h"
 
 #define DYNAMIC_UID_MIN 61184
 #define DYNAMIC_UID_MAX 65519
-/* A command that has run this long has had the time to record its start. */
-#define START_WAIT_NS   (10 * CLOCK_NS_PER_SEC)
 #define STATUS_OF_SETUP 200 /* From this status on, systemd could not execute the command. */
 
 /* The fields of an element of ExecStartEx; see org.freedesktop.systemd1(5). */
-enum { EXEC_PATH, EXEC_ARGV, EXEC_FLAGS, EXEC_START, EXEC_EXIT = 5, EXEC_STATUS = 9 };
+enum { EXEC_PATH, EXEC_ARGV, EXEC_FLAGS, EXEC_START, EXEC_START_MONO, EXEC_EXIT, EXEC_STATUS = 9 };
 
 struct service_scan {
 	struct resolved_call resolved;
@@ -170,11 +168,15 @@ void cron_service_put_command(struct buf *b, struct json_value command)
 static int64_t recordable_start_ns(struct json_value command)
 {
 	const struct json_value field = systemd_field(command, EXEC_STATUS);
-	const int64_t start_ns = systemd_ns(systemd_field(command, EXEC_START));
-	int64_t status = 0;
+	const int64_t age_ns =
+	    clock_mono_ns() - systemd_ns(systemd_field(command, EXEC_START_MONO));
+	int64_t start_ns = systemd_ns(systemd_field(command, EXEC_START)), status = 0;
+	const bool is_running = systemd_ns(systemd_field(command, EXEC_EXIT)) < start_ns;
 
-	if (systemd_ns(systemd_field(command, EXEC_EXIT)) < start_ns)
-		return clock_wall_ns() - start_ns > START_WAIT_NS ? start_ns : 0;
+	/* If the clock was set back, the job table has moved its times, but systemd has not. */
+	start_ns = MIN(start_ns, clock_wall_ns() - age_ns);
+	if (is_running)
+		return age_ns > SYSTEMD_START_SLACK_NS ? start_ns : 0;
 	(void)json_get_i64(&field, &status);
 	return status == TOOL_USAGE || status == TOOL_NOEXEC || status == TOOL_NOCOMMAND ||
 	               status >= STATUS_OF_SETUP

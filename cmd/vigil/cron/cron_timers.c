@@ -2,7 +2,8 @@
  * cron_timers: asks systemd for its timers and their services.
  *
  * The replies are reduced to one line of JSON for each timer, {"timer":{...},"service":{...}}, with
- * the properties that vigil uses.  A check keeps these lines for a time when systemd does not reply.
+ * the properties that vigil uses.  A check keeps these lines for a time when systemd does not
+ * reply.
  */
 #include <string.h>
 #include <sys/param.h>
@@ -23,8 +24,8 @@ static const char used_properties[] =
 /* ---- Asking systemd */
 
 /*
- * Returns the properties of the next unit in the output of systemctl show.  An empty line ends them,
- * unless it is inside an argument of ExecStart=.
+ * Returns the properties of the next unit in the output of systemctl show.  An empty line ends
+ * them, unless it is inside an argument of ExecStart=.
  */
 static struct span next_shown_unit(struct span *rest)
 {
@@ -62,7 +63,7 @@ static struct span service_of_shown_timer(struct span timer)
 /* Shows the commands of the timers' services, in the order of the timers. */
 static int show_services(const char *manager, struct span timers, struct buf *ret, struct err *e)
 {
-	const char *argv[TIMERS_MAX + 7] = {"systemctl", manager,        "show",
+	const char *argv[TIMERS_MAX + 7] = {"systemctl", "show",         manager,
 	                                    "-p",        "Id,ExecStart", "--"};
 	struct buf names = {0};
 	size_t count = 6;
@@ -110,7 +111,7 @@ static int ask_manager(struct buf *b, bool is_user, const char *word, struct err
 {
 	const char *const manager = is_user ? "--user" : "--system";
 	struct buf timers = {0}, services = {0};
-	int result = systemd_call((const char *[]){"systemctl", manager, "show", "--all", "-p",
+	int result = systemd_call((const char *[]){"systemctl", "show", manager, "--all", "-p",
 	                                           "Id,Unit", "*.timer", NULL},
 	                          &timers, e);
 

@@ -23,7 +23,7 @@ static int64_t due_by_schedule_ns(const struct schedule *s, int64_t after_ns)
 	return schedule_due_ns(s, after_ns, zone_of_scheduler(*s));
 }
 
-/* Each expression is parsed alone, because a timer can have any number of them, in several zones. */
+/* Each expression is parsed alone, because a timer can have many, in several zones. */
 static int64_t due_by_calendars_ns(const struct cron_timer *t, int64_t after_ns)
 {
 	int64_t first_ns = SCHEDULE_NEVER;

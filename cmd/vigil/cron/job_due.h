@@ -1,8 +1,9 @@
 /*
  * job_due: computes when the crontab line or timer of a job must start it.
  *
- * The times come from the triggers.  systemd's own NextElapseUSecRealtime is no deadline, because it
- * also advances when the service cannot start.  The functions return SCHEDULE_NEVER for no start.
+ * The times come from the triggers.  systemd's own NextElapseUSecRealtime is no deadline, because
+ * it also advances when the service cannot start.  The functions return SCHEDULE_NEVER for no
+ * start.
  */
 #ifndef SHOAL_CMD_VIGIL_JOB_DUE_H
 #define SHOAL_CMD_VIGIL_JOB_DUE_H

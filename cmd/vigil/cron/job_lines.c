@@ -232,8 +232,8 @@ static void parse_cron_schedule(struct job_line *l, const struct resolved_call *
 		return;
 	}
 	/*
-	 * An impossible date such as February 31 is the usual way to disable a line.  With any other
-	 * error cron never starts the job, which must then become late by its EVERY.
+	 * An impossible date such as February 31 is the usual way to disable a line.  With any
+	 * other error cron never starts the job, which must then become late by its EVERY.
 	 */
 	l->when = (struct schedule){0};
 	l->has_start = e.code != SCHEDULE_NO_DATE && l->period.kind != SCHEDULE_NONE;

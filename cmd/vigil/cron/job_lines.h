@@ -19,15 +19,14 @@ struct job_line {
 	int64_t grace_ns;                      /* The argument of --grace, or -1. */
 	int64_t delay_ns;                      /* How long the scheduler may delay each start. */
 	uint32_t fails;
-	bool has_start; /* False for a stopped timer, for @reboot, and for February 31. */
-	bool
-	    is_conditional; /* True if the job need not start when it is due, or has the EVERY ''. */
+	bool has_start;      /* False for a stopped timer, for @reboot, and for February 31. */
+	bool is_conditional; /* True if the job need not start when due, or EVERY is ''. */
 	bool is_delayed, lacks_every;
 	bool has_unknown_deadline; /* True if only a run knows the value of EVERY or --grace. */
 	int64_t changed_ns;        /* When the line's crontab was last changed, or 0. */
 	int64_t started_ns;        /* See struct resolved_call. */
-	char command[RECORD_COMMAND_MAX +
-	             1]; /* "PROGRAM (CRONTAB:LINE)", "PROGRAM (SERVICE)" or "". */
+	/* "PROGRAM (CRONTAB:LINE)", "PROGRAM (SERVICE)" or "". */
+	char command[RECORD_COMMAND_MAX + 1];
 	/* The name that the user has while a service with DynamicUser= runs, or "". */
 	char dynamic_user[RECORD_USER_MAX + 1];
 };
