@@ -25,7 +25,8 @@
 #define CRON_USER_COMMANDS_MAX (64u << 10)
 #define CRON_USER_JOBS_MAX     200
 
-#define TIMERS_COPY "timers.copy"
+#define RANDOM_DELAY_MAX 1440 /* The limit of cronie, in minutes. */
+#define TIMERS_COPY      "timers.copy"
 
 struct line_scan {
 	struct table_reader reader;
@@ -223,7 +224,8 @@ static void parse_cron_schedule(struct job_line *l, const struct resolved_call *
 	uint64_t minutes;
 	struct err e;
 
-	if (delay != NULL && text_get_u64(delay->p, delay->len, 0, 24 * 60, &minutes, &e) == 0)
+	if (delay != NULL &&
+	    text_get_u64(delay->p, delay->len, 0, RANDOM_DELAY_MAX, &minutes, &e) == 0)
 		l->delay_ns = (int64_t)minutes * 60 * CLOCK_NS_PER_SEC;
 	if (zone != NULL && zone->len > 0)
 		snprintf(l->cron_zone, sizeof(l->cron_zone), "%.*s", (int)zone->len, zone->p);
@@ -364,7 +366,6 @@ static void ask_for_timers(struct job_lines *lines, int store)
 	(void)untrusted_read(store, TIMERS_COPY, SYSTEMD_REPLY_MAX, &copy, &e);
 	if (sources_ask_for_timers(&lines->sources, "vigil", &e) < 0) {
 		lines->systemd_error = e;
-		lines->is_incomplete = true;
 		buf_clear(text);
 		buf_add(text, copy.data, copy.len);
 	} else if (!span_is(buf_span(text), buf_span(&copy))) {

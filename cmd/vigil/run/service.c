@@ -45,10 +45,11 @@ bool service_can_print_runs(const char *given)
  */
 void service_print_run(const char *id, const struct run_record *r, struct span output)
 {
+	const char *invocation = getenv("INVOCATION_ID");
 	struct run_record brief = *r;
 	struct buf line = {0};
 
-	brief.rid = span_str(getenv("INVOCATION_ID"));
+	brief.rid = span_str(invocation != NULL ? invocation : "");
 	brief.tree = brief.overview = (struct span){0};
 	buf_printf(&line, "\n<4>" SYSTEMD_RECORD "%s\t", id);
 	record_put_begin(&line, &brief);
