@@ -10,10 +10,7 @@
 #include <sys/param.h>
 
 #include "base/json/json_out.h"
-#include "vigil/cron/shell_words.h"
-#include "vigil/cron/unit_file.h"
 #include "vigil/member.h"
-#include "vigil/notify/describe.h"
 #include "vigild.h"
 
 /* An open incident of one host or job. */
@@ -219,21 +216,6 @@ static void put_problem_hosts(struct buf *b, const struct fleet_problem *p)
 	json_add_u64(b, "host_count", count);
 }
 
-/*
- * A job's recorded command may end with the lines that its systemd service needs in order to record
- * runs.  If so, this adds them as the member "advice".
- */
-static void put_unit_advice(struct buf *b, struct job_store *store, const struct job_entry *job)
-{
-	struct buf text = {0};
-
-	buf_add_str(&text, "Edit the service that runs ");
-	describe_job_command(&text, store, job);
-	if (shell_find_text(buf_span(&text), UNIT_FILE_ADVICE) != NULL)
-		member_put_text(b, "advice", buf_span(&text));
-	buf_done(&text);
-}
-
 static void put_fleet_problem(struct buf *b, struct job_store *store, const struct fleet_problem *p)
 {
 	const struct incident_ref *ref = &p->findings->ref;
@@ -251,8 +233,6 @@ static void put_fleet_problem(struct buf *b, struct job_store *store, const stru
 		json_add_str(b, "id", ref->problem->id);
 		overview_put_details(b, store, ref);
 	}
-	if (ref->job != NULL && ref->kind == INCIDENT_LATE)
-		put_unit_advice(b, store, ref->job);
 	if (ref->host_problem != NULL)
 		json_add_str(b, "id", ref->host_problem->name);
 	put_problem_text(&text, ref);

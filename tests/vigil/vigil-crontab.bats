@@ -63,29 +63,18 @@ setup() {
 	[ -n "$stderr" ]
 }
 
-@test "crontab lists the crontabs and timers of a whole system" {
-	local units=root/etc/systemd/system
+@test "crontab lists the crontabs of a whole system" {
 	mkdir -p root/etc/cron.d root/var/spool/cron/crontabs
-	mkdir -p $units/{timers.target.wants,shop.service.d}
 	echo '17 * * * * root cd / && run-parts cron.hourly' >root/etc/crontab
 	echo '@hourly www /srv/clean.sh' >root/etc/cron.d/shop
 	echo '@hourly www /srv/other.sh' >root/etc/cron.d/shop.dpkg-old
 	echo '@weekly ./mine' >root/var/spool/cron/crontabs/joe
-	cd $units
-	printf '[Timer]\nOnCalendar=daily\n' | tee certbot.timer >shop.timer
-	printf '[Service]\nExecStart=/bin/certbot renew\n' | tee certbot.service >shop.service
-	printf '[Service]\nExecStart=\nExecStart=vigil run shop 24h -- x\n' >shop.service.d/a.conf
-	printf '[Timer]\nOnBootSec=5m\n' >not-enabled.timer
-	ln -s /dev/null masked.timer
-	ln -s ../masked.timer ../certbot.timer ../shop.timer timers.target.wants/
-	cd "$BATS_TEST_TMPDIR"
 	vigil crontab --root root --json |
 	    jq -r '[.where, .user, .when, .name, .command] | map(. // "-") | join("|")' >list
 	diff list - <<-'END'
 		root/etc/crontab|root|17 * * * *|run-parts|cd / && run-parts cron.hourly
 		root/etc/cron.d/shop|www|@hourly|clean|/srv/clean.sh
 		root/var/spool/cron/crontabs/joe|joe|@weekly|mine|./mine
-		certbot.timer|-|daily|certbot|/bin/certbot renew
 	END
 	mkdir empty
 	run vigil crontab --root empty
@@ -135,11 +124,11 @@ setup() {
 	vigil crontab --wrap new | diff new -
 }
 
-@test "--wrap adapts a job's schedule to a TZ= or CRON_TZ= setting in the crontab" {
+@test "--wrap adapts a job's schedule to CRON_TZ=, but not to TZ=, in the crontab" {
 	printf '%s\n' '0 2 * * 1-5 x' 'TZ = Asia/Tokyo' '0 2 * * 1-5 y' '@reboot z' >zoned
 	vigil crontab --wrap zoned >new
 	grep -q "run x '0 2 \* \* 1-5' --" new
-	grep -qF "run y '0 2 * * 1-5 localtime' --" new
+	grep -qF "run y '0 2 * * 1-5' --" new
 	grep -q "run z @reboot --" new
 	printf '%s\n' 'CRON_TZ=Asia/Tokyo' '0 2 * * 1-5 y' >zoned
 	vigil crontab --wrap zoned 2>warnings | grep -q ' run y 3d -- '

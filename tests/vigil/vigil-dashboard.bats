@@ -113,16 +113,3 @@ problems() {
 	[ "$(json .found '/v1/jobs?find=night+late')" = 0 ]
 	[ "$(json .count '/v1/problems?host=h1')" = 1 ]
 }
-
-@test "/v1/problems names the lines that the service of a late job needs" {
-	local advice='to record its runs, add ReadWritePaths=/v to [Service]'
-	serve
-	{
-		word a
-		ended a dump -200000 1 0 | with "{command: \"dump (dump.service); $advice\"}"
-		ended a sync -200000 1 0 | with '{command: "sync (sync.service)"}'
-	} | report
-	[ "$(json '[.problems[].kind] | join(" ")' /v1/problems)" = 'late late' ]
-	[ "$(json '.problems[].advice // empty' /v1/problems)" = \
-	    "Edit the service that runs dump (dump.service); $advice" ]
-}

@@ -456,7 +456,7 @@ int run_verb_check(struct opts *o)
 		tool_fail(&e);
 	if (c.runs.is_left_to_root)
 		goto out;
-	expected = cron_expect_jobs(&c.store, path, c.now_ns, &e);
+	expected = cron_expect_jobs(&c.runs, &e);
 	if (expected < 0 || (expected > 0 && collector_commit(&c.runs, &e) < 0))
 		tool_fail(&e);
 	snprintf(runs_dir, sizeof(runs_dir), "/proc/self/fd/%d", c.runs.shared_dir);
@@ -476,6 +476,7 @@ int run_verb_check(struct opts *o)
 	collect_finish(&c.runs);
 	fallback_renew_lease(path, c.now_ns);
 out:
+	job_lines_done(&c.runs.lines);
 	job_store_close(&c.store);
 	store_timeout_stop();
 	pending_deliver_and_close(&c.receivers);

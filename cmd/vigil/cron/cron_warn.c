@@ -8,7 +8,6 @@
 #include "base/container_of.h"
 #include "base/hash.h"
 #include "base/text.h"
-#include "cron/cron_service.h"
 #include "cron/cron_store.h"
 #include "cron/crontab_impl.h"
 #include "os/clock.h"
@@ -259,16 +258,6 @@ static void warn_about_call(struct call_finder *f, const struct resolved_call *p
 		warn_if_alerts_are_lost(p);
 }
 
-static void warn_if_service_cannot_record(struct call_finder *f, const struct resolved_call *p)
-{
-	const struct span name = p->call->name.p != NULL ? p->call->name : span_str("?");
-
-	(void)f;
-	if (p->call->verb == CRON_RUN && p->advice.len > 0)
-		tool_warn("%s: job '%.*s' will not be monitored: %.*s", p->timer->service,
-		          (int)name.len, name.p, (int)p->advice.len, p->advice.p);
-}
-
 void cron_warn_about_wrapped_lines(const struct cron_sources *s, const struct cron_table *only,
                                    const char *root)
 {
@@ -285,9 +274,6 @@ void cron_warn_about_wrapped_lines(const struct cron_sources *s, const struct cr
 	for (size_t i = 0; i < s->table_count; i++)
 		if (s->tables[i].ignored == NULL && (only == NULL || only == &s->tables[i]))
 			cron_store_resolve_calls(&r.finder, &s->tables[i]);
-	r.finder.on_call = warn_if_service_cannot_record;
-	for (size_t i = 0; only == NULL && i < s->system_timer_count; i++)
-		cron_service_resolve_calls(&r.finder, &s->timers[i]);
 	if (r.needs_setup)
 		tool_warn(
 		    "run 'vigil setup' as root, or add '* * * * * vigil check' to the crontab "

@@ -40,8 +40,6 @@ void parse_job_operands(struct job_args *args, const struct opts *o)
 	args->every = span_str(o->operands[1]);
 	if (schedule_zone_read(o->operands[1], &args->schedule, &e) < 0)
 		tool_usage("%s", e.msg);
-	/* This is only a warning, because the last scheduled run must still take place. */
-	schedule_zone_warn_if_over(&args->schedule, o->operands[0], o->operands[1]);
 }
 
 /*

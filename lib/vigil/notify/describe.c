@@ -4,7 +4,6 @@
 #include "os/clock.h"
 #include "vigil/cron/job_names.h"
 #include "vigil/cron/shell_words.h"
-#include "vigil/cron/unit_file.h"
 #include "vigil/run/output_text.h"
 
 static int put_alert_output(const struct run_record *r, void *arg, struct err *e)
@@ -19,23 +18,25 @@ static int put_alert_output(const struct run_record *r, void *arg, struct err *e
 
 /*
  * The records that 0.3.0 has stored contain the command's arguments, which may be secret.  Any text
- * but "PROGRAM (PLACE)" is therefore reduced to its program.  Advice about a unit may follow.
+ * but "PROGRAM (PLACE)" is therefore reduced to its program.  Advice that 0.5.0 has added is
+ * dropped.
  */
 static int put_recorded_command(const struct run_record *r, void *b, struct err *e)
 {
 	char program[JOB_NAMES_LEN_MAX + 1];
-	struct span place = r->command;
-	const char *advice = shell_find_text(place, "); " UNIT_FILE_ADVICE);
+	struct span place = r->command, shown;
+	const char *advice = shell_find_text(place, "); ");
 
 	(void)e;
 	if (r->command.len == 0)
 		return r->kind == RECORD_ENDED && r->end != RUN_LOST;
 	if (advice != NULL)
-		place.len = (size_t)(advice - place.p);
+		place.len = (size_t)(advice - place.p) + 1;
+	shown = place;
 	(void)span_cut(&place, ' ');
 	job_names_find_program(r->command, program);
 	if (place.len == 0 || (*place.p == '(' && shell_find_text(place, " ") == NULL))
-		printable_add(b, r->command.p, r->command.len);
+		printable_add(b, shown.p, shown.len);
 	else
 		buf_add_str(b, program);
 	return 1;
