@@ -103,7 +103,7 @@ problems() {
 	for host in h1 h2 h3; do
 		{
 			word $host
-			ended $host nightly -60 1 1 | with '{share: "shared"}' |
+			ended $host nightly "-6${host#h}" 1 1 | with '{share: "shared"}' |
 			    if [ $host = h2 ]; then cat; else with '{skipped: "slot-failed"}'; fi
 		} | report | jq -e '.refused == 0'
 	done

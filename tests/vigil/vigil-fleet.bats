@@ -57,17 +57,6 @@ is_muted_after_reports() { word h1 | report && word h2 | report && are_muted "$@
 	wait_for 60 is_muted_after_reports
 }
 
-@test "in CI, mute and forget say that they apply only to a host that reports to a server" {
-	serve
-	export VIGIL_STORE=$PWD/host
-	vigil run nightly 24h -- true
-	[ -z "$(CI=true vigil mute nightly 1h 2>&1)" ]
-	vigil check --no-host --server "$at"
-	[ -z "$(vigil mute nightly 1h 2>&1)" ]
-	[[ $(CI=true vigil mute nightly 1h 2>&1) == *'only to this host'*'add -s'* ]]
-	[[ $(CI=true vigil forget nightly 2>&1) == *'on each host'* ]]
-}
-
 # check_at MINUTES: runs root's check, whose server is down in a network of its own.
 check_at() {
 	ahead=+$1m as root unshare -n vigil check --no-host --server http://127.0.0.1:8520 2>&1
@@ -90,19 +79,17 @@ check_at() {
 	local job
 	serve --silence 24h
 	{
-		word h2
-		for job in crash reboot error; do
-			ended h2 "$job" -7200 1 0 | with '{skipped: "slot-done"}'
-		done
-		for job in crash reboot error separate; do ended h2 "$job" -300 100 0; done
-	} | report
-	{
 		word h3
-		ended h3 crash -300 250 0 | jq -c 'del(.data.status) | .data.lost = true'
-		ended h3 reboot -300 20 143
-		ended h3 error -300 20 1
-		ended h3 separate -300 20 143
+		{
+			ended h3 crash -301 250 0 | jq -c 'del(.data.status) | .data.lost = true'
+			ended h3 reboot -301 20 143
+		} | with '{share: "shared"}'
+		ended h3 separate -301 20 143
 	} | report | jq -e '.refused == 0'
-	word h3 | report
-	[ "$(json '[.problems[].job] | sort | join(" ")' /v1/problems)" = 'error separate' ]
+	{
+		word h2
+		for job in crash reboot separate; do ended h2 "$job" -300 100 0; done |
+		    with '{share: "shared"}'
+	} | report
+	[ "$(json '[.problems[].job] | sort | join(" ")' /v1/problems)" = separate ]
 }

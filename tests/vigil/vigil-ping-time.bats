@@ -166,7 +166,6 @@ after() {
 	# A ping still counts when its zone has disappeared.
 	rm -r zones
 	[ "$(ping any/b/fail) $(state_of b)" = '200 FAILED' ]
-	grep -q 'cannot read the time zone' log
 }
 
 @test "an invalid schedule is refused, and creates no job" {

@@ -19,9 +19,9 @@ alert_count() { grep -c '^payroll on' mail; }
 
 @test "the shell and the metrics show one job with the runs of all hosts" {
 	slot db1 true
-	slot web1 sh -c 'echo first; false'
+	slot web1 sh -c 'echo first >&2; false'
 	mail_has '^payroll on web1 failed'
-	slot web2 sh -c 'echo second; false'
+	slot web2 sh -c 'echo second >&2; false'
 	[ "$(jobs_of_server)" = 'web2 FAILED' ]
 	vigil show -s "$at" "db1:$(id -un):payroll" | grep second
 	curl -sS "$at/metrics" | grep '^job_\(alert\|last_exit_code\)' >metrics

@@ -38,6 +38,8 @@ struct generator {
 	struct simulated_job jobs[HISTORY_JOBS];
 	int dead_cron_minutes;
 	bool is_renamed, may_adopt;
+	/* Only a check applies a line's schedule to a run, so a view may show another due time. */
+	bool awaits_line_schedule;
 };
 
 const char *history_format_every(int period, bool is_fixed, char ret[HISTORY_EVERY_MAX])
@@ -74,7 +76,21 @@ static struct history_step *add_step(struct generator *g, enum history_action ac
 	return s;
 }
 
+static void add_view(struct generator *g)
+{
+	if (!g->awaits_line_schedule)
+		add_step(g, DO_VIEW, 0);
+}
+
 /* ---- Jobs. */
+
+static void note_run_with_duration(struct generator *g, int i)
+{
+	const struct history_options *o = &g->jobs[i].options;
+
+	g->awaits_line_schedule |=
+	    i < HISTORY_CRON_JOBS && !o->is_open && !o->is_fixed && o->period != 0;
+}
 
 static void choose_schedule(struct generator *g, struct simulated_job *job)
 {
@@ -109,14 +125,12 @@ static void choose_result(struct generator *g, struct history_step *s)
 }
 
 /*
- * Chooses a random reason for a skipped run.  Skips caused by another host are avoided in two cases
- * that the model does not cover: with a server, which combines the skips of several hosts, and
- * after a failure of a job with --fails, where the failed period could be the host's own.
+ * Chooses a random reason for a skipped run.  Skips caused by another host are avoided after a
+ * failure of a job with --fails, where the failed period could be the host's own.
  */
 static enum skip_reason choose_skip(struct generator *g, const struct simulated_job *job)
 {
-	if ((job->options.fails == 0 || !job->has_failed) && !g->history->has_server &&
-	    one_in(g, 3))
+	if ((job->options.fails == 0 || !job->has_failed) && one_in(g, 3))
 		return PICK(g, SKIP_LOCKED_ELSEWHERE, SKIP_SLOT_FAILED);
 	return PICK(g, SKIP_SLOT_DONE, SKIP_LOCKED_HERE, SKIP_BREAKER_OPEN, SKIP_REFUSED,
 	            SKIP_TEMPFAIL, SKIP_STALE);
@@ -142,8 +156,10 @@ static void start_job(struct generator *g, int i, bool has_every)
 		return;
 	s = add_step(g, DO_RUN, i);
 	s->options = job->options;
-	if (!has_every)
+	if (!has_every) {
+		note_run_with_duration(g, i);
 		s->options.period = s->options.grace = 0;
+	}
 	if (is_wrapped && job->is_running) {
 		s->skip = SKIP_LOCKED_HERE;
 	} else if (is_wrapped && job->behavior == SKIPS && may_skip(job)) {
@@ -169,6 +185,7 @@ static void kill_job(struct generator *g, int i)
 	if (i >= HISTORY_CRON_JOBS || !g->jobs[i].is_running || g->jobs[i].options.is_open)
 		return;
 	add_step(g, DO_KILL, i);
+	note_run_with_duration(g, i);
 	g->jobs[i].has_failed = g->jobs[i].has_unchecked_kill = true;
 	g->jobs[i].is_running = false;
 }
@@ -194,6 +211,7 @@ static void add_minute_of_job(struct generator *g, int i)
 	if (one_in(g, 50))
 		job->behavior = below(g, BEHAVIORS);
 	if (job->is_running && job->ends_at != 0 && g->now >= job->ends_at) {
+		note_run_with_duration(g, i);
 		if (job->behavior == DIES)
 			kill_job(g, i);
 		if (job->is_running)
@@ -215,6 +233,7 @@ static void add_minute_of_job(struct generator *g, int i)
 static void add_check(struct generator *g)
 {
 	add_step(g, DO_CHECK, 0);
+	g->awaits_line_schedule = false;
 	for (int i = 0; i < HISTORY_CRON_JOBS; i++)
 		g->jobs[i].has_unchecked_success = g->jobs[i].has_unchecked_kill = false;
 }
@@ -275,7 +294,7 @@ static void add_fault(struct generator *g)
 		add_step(g, DO_WAKE, 0);
 	} else if (!g->history->has_server && g->dead_cron_minutes > 0 && one_in(g, 30)) {
 		g->now += MINUTE * PICK(g, 120, 30 * 24 * 60);
-		add_step(g, DO_VIEW, 0);
+		add_view(g);
 	}
 }
 
@@ -285,7 +304,7 @@ static void add_minute(struct generator *g)
 	for (int i = 0; i < (g->history->has_server ? HISTORY_JOBS : HISTORY_CRON_JOBS); i++)
 		add_minute_of_job(g, i);
 	if (one_in(g, g->dead_cron_minutes > 0 ? 10 : 100))
-		add_step(g, DO_VIEW, 0);
+		add_view(g);
 	g->now += CHECK_SECOND - g->now % MINUTE;
 	if (g->dead_cron_minutes > 0) {
 		g->dead_cron_minutes--;
@@ -329,5 +348,5 @@ void job_history_generate(uint64_t seed, struct job_history *ret)
 	}
 	for (int i = 1; i < HISTORY_RECEIVERS; i++)
 		set_receiver(&g, i, RECEIVER_WORKS);
-	add_step(&g, DO_VIEW, 0);
+	add_view(&g);
 }

@@ -72,32 +72,62 @@ static void take_options(struct expected_job *job, const struct history_options 
 	}
 }
 
+/* See "Schedules" in vigil-crontab(1).  A duration in EVERY is never due before the line is. */
+static struct history_options options_of_line(const struct history_step *line,
+                                              struct history_options o)
+{
+	if (line->cron_period == 0)
+		return o;
+	o.period = line->cron_period;
+	o.is_fixed = line->options.is_fixed || line->options.period == 0;
+	o.grace = line->options.grace;
+	return o;
+}
+
+static int next_cron_start(const struct expected_job *job, int after)
+{
+	return after + job->period - after % job->period;
+}
+
+/* An edit cannot hide a start that was already due. */
+static void follow_edit(struct expected_job *job, const struct history_step *line, int now)
+{
+	const struct expected_job before = *job;
+	const struct history_options o = options_of_line(line, line->options);
+	const int from = job->start_due != 0 ? MIN(now, job->start_due - MINUTE) : now;
+	bool is_changed;
+	int due;
+
+	take_options(job, &o);
+	is_changed = job->period != before.period || job->grace != before.grace;
+	due = next_cron_start(job, MAX(MAX(job->last_start, from), job->last_end));
+	if (!job->is_fixed)
+		due = MAX(due, job->last_start + job->period >= job->last_end
+		                   ? job->last_start + job->period
+		                   : job->last_end + job->period);
+	if (is_changed || (line->at <= job->start_due && due != job->start_due))
+		job->due = job->start_due = due;
+}
+
 /* See "Jobs that never start" in vigil-crontab(1). */
 static void read_line(struct expected_job *job, const struct history_step *line, bool is_edited,
                       int now)
 {
-	struct history_options o = line->options;
-	const int period = line->cron_period;
-	const int next_start = period != 0 ? now + period - now % period : 0;
+	const struct history_options o = options_of_line(line, line->options);
+	const struct expected_job before = *job;
 
-	if (job->last_start == 0 && period == 0) {
+	if (job->last_start == 0 && line->cron_period == 0) {
 		*job = (struct expected_job){0};
 	} else if (job->last_start == 0) {
-		const struct expected_job before = *job;
-
-		o.period = period;
-		o.is_fixed = true;
 		take_options(job, &o);
 		if (job->period != before.period || job->grace != before.grace)
-			job->due = job->start_due = next_start;
-	} else if (period != 0 && o.period == 0) {
-		job->period = job->due = job->start_due = 0;
-	} else if (period != 0 && (job->period == 0 ||
-	                           (is_edited && now < job->start_due &&
-	                            (next_start > job->start_due || o.period < job->period)))) {
-		take_options(job, &o);
-		job->due = job->start_due = next_start;
+			job->due = job->start_due = next_cron_start(job, now);
+	} else if (line->cron_period == 0) {
+		job->is_fixed |= is_edited;
+	} else if (is_edited) {
+		follow_edit(job, line, now);
 	}
+	job->has_line = line->cron_period != 0;
 }
 
 /* ---- Runs. */
@@ -148,6 +178,9 @@ static void end_run(struct expected_job *job, bool has_failed, int now)
 		begin_problem(&job->problem, MODEL_HUNG);
 	if (job->is_ping || now >= job->run_due)
 		job->start_due = next_time(job, now);
+	if (job->has_line)
+		job->start_due = MAX(job->start_due, next_cron_start(job, now));
+	job->last_end = now;
 	job->due = job->start_due;
 	job->is_running = job->is_killed = false;
 	job->skip = SKIP_NONE;
@@ -224,7 +257,7 @@ static void skip_run(struct expected_job *job, const struct history_step *s)
 	job->start_due = next_time(job, s->at);
 	add_result(job, 's');
 	job->skip = s->skip;
-	job->last_start = s->at;
+	job->last_start = job->last_end = s->at;
 }
 
 /* ---- Time. */
@@ -394,9 +427,13 @@ static void adopt_jobs(struct expected_host *from, struct expected_host *to)
 	*from = (struct expected_host){0};
 }
 
-static void apply_to_job(struct expected_job *job, const struct history_step *s)
+static void apply_to_job(struct job_model *m, struct expected_job *job, struct history_step step)
 {
+	const struct history_step *s = &step;
+
 	job->is_ping = s->job >= HISTORY_CRON_JOBS;
+	if (!job->is_ping)
+		step.options = options_of_line(&m->lines[s->job], s->options);
 	if (s->skip != SKIP_NONE) {
 		skip_run(job, s);
 		return;
@@ -449,6 +486,7 @@ void job_model_apply(struct job_model *m, const struct history_step *s)
 		adopt_jobs(&m->hosts[MODEL_OLD_HOST], own_host(m));
 		break;
 	default:
-		apply_to_job(&(s->job < HISTORY_CRON_JOBS ? own_host(m) : pings)->jobs[s->job], s);
+		apply_to_job(m, &(s->job < HISTORY_CRON_JOBS ? own_host(m) : pings)->jobs[s->job],
+		             *s);
 	}
 }

@@ -48,6 +48,8 @@ struct expected_job {
 	int start_due;    /* The due time if all skips were on time. */
 	int previous_due; /* The due time before the current run began. */
 	int last_start;   /* The start of the last run, even if it was skipped. */
+	int last_end;
+	bool has_line;
 	bool is_running, is_killed;
 	int run_start, run_due, max_time, slept; /* These describe the current run. */
 	int replaced_limit; /* The time limit of the first run that a new start replaced, or 0. */

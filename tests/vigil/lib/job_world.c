@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include <cmocka.h>
 
@@ -105,10 +106,32 @@ static void set_options(struct run_record *r, const struct history_options *o)
 	r->grace_ns = o->grace != 0 ? o->grace * SECOND : schedule_grace_ns(&s, r->at_ns, utc);
 }
 
+/* Returns the first start after from_ns that follows the run, or a later due time by EVERY. */
+static int64_t due_by_line(const struct history_step *line, int64_t begin_ns, int64_t end_ns,
+                           int64_t from_ns)
+{
+	const int64_t period_ns = line->cron_period * SECOND, after_ns = MAX(end_ns, from_ns);
+	const int64_t start_ns = after_ns + period_ns - after_ns % period_ns;
+
+	if (line->options.is_fixed || line->options.period == 0)
+		return start_ns;
+	return MAX(start_ns, (begin_ns + period_ns >= end_ns ? begin_ns : end_ns) + period_ns);
+}
+
+static void set_line_options(struct run_record *r, const struct history_step *line)
+{
+	struct history_options o = line->options;
+
+	o.period = line->cron_period;
+	o.is_fixed = true;
+	set_options(r, &o);
+}
+
 static void collect_file(const struct job_world *w, const struct world_file *f, struct jobs *table,
                          struct jobs *server)
 {
 	const struct history_options *o = &f->start.options;
+	const struct history_step *line = &w->lines[f->start.job];
 	struct run_record r = make_record(w, RECORD_BEGAN, f->start.job);
 	char id[RECORD_ID_MAX];
 
@@ -134,6 +157,11 @@ static void collect_file(const struct job_world *w, const struct world_file *f, 
 		r.end_ns = wall_ns(w->now);
 	}
 	jobs_complete_run(table, &r, zone_of, wall_ns(w->now));
+	if (table == w->local && line->cron_period != 0) {
+		set_line_options(&r, line);
+		r.due_ns = due_by_line(line, r.at_ns, r.at_ns, 0);
+		r.next_ns = r.end_ns != 0 ? due_by_line(line, r.at_ns, r.end_ns, 0) : 0;
+	}
 	store_record(table, server, &r);
 }
 
@@ -179,38 +207,24 @@ static void receive_ping(struct job_world *w, const struct history_step *s)
 static void read_crontab_line(struct job_world *w, int i)
 {
 	const struct history_step *line = &w->lines[i];
-	const int period = line->cron_period;
-	struct history_options o = line->options;
-	struct run_record r = make_record(w, period != 0 ? RECORD_SCHEDULED : RECORD_FORGET, i);
+	struct run_record r =
+	    make_record(w, line->cron_period != 0 ? RECORD_SCHEDULED : RECORD_FORGET, i);
 	const struct job_entry *job = jobs_find(w->local, r.host, r.user, r.job);
 	const bool has_run = job != NULL && job->begin_ns != 0;
-	bool is_changed;
+	bool is_changed = job != NULL && !has_run;
 
 	r.is_from_crontab = true;
-
-	if (!has_run) {
-		o.period = period;
-		o.is_fixed = true;
+	if (line->cron_period != 0) {
+		set_line_options(&r, line);
+		is_changed = job == NULL || !span_is(r.every, span_str(job->every)) ||
+		             r.grace_ns != job->grace_ns;
 	}
-	if (period == 0) {
-		is_changed = job != NULL && !has_run;
-	} else if (o.period == 0) {
-		is_changed = job->every[0] != '\0';
-	} else if (has_run && job->every[0] != '\0' && line->at < w->checked_at) {
-		is_changed = false;
-	} else {
-		set_options(&r, &o);
-		r.due_ns = wall_ns(w->now + period - w->now % period);
-
-		if (has_run)
-			is_changed =
-			    job->every[0] == '\0' ||
-			    (r.at_ns < job->due_ns &&
-			     (job->due_ns < r.due_ns ||
-			      o.period * SECOND < job_longest_gap_ns(span_str(job->every))));
-		else
-			is_changed = job == NULL || !span_is(r.every, span_str(job->every)) ||
-			             r.grace_ns != job->grace_ns;
+	if (line->cron_period != 0 && has_run) {
+		r.due_ns = due_by_line(line, job->begin_ns, MAX(job->begin_ns, job->end_ns),
+		                       job->due_ns != 0 ? MIN(r.at_ns, job->due_ns - 60 * SECOND)
+		                                        : r.at_ns);
+		is_changed |= line->at > w->checked_at && wall_ns(line->at) <= job->due_ns &&
+		              r.due_ns != job->due_ns;
 	}
 	if (is_changed)
 		store_record(w->local, w->server, &r);
