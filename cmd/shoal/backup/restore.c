@@ -42,6 +42,7 @@ struct host_restore {
 	const char *fleet_dir;             /* The directory with the backups of all hosts. */
 	const struct generation *fallback; /* The newest older backup that was used, or NULL. */
 	bool with_shared, is_trusted, is_list;
+	bool keeps_settings; /* The host is still in use, so its settings are the newer ones. */
 	bool has_settings, has_shared, has_own;
 	/* The names of the imported shared stores, except for empty replacements. */
 	const char *imported[KIND_COUNT];
@@ -208,6 +209,11 @@ static enum restore_result restore_into_dir(struct host_restore *r, struct resto
 	return events_restore(j, e);
 }
 
+static const char *marker_path(const struct host_store *s, const char *dir)
+{
+	return format_permanent("%s/restored-%ju", dir, (uintmax_t)s->last);
+}
+
 static enum restore_result restore_local_store(struct host_restore *r, struct restore_job *j,
                                                struct err *e)
 {
@@ -226,7 +232,7 @@ static enum restore_result restore_local_store(struct host_restore *r, struct re
 	j->to.fd = place_open_dir(s, j->target, j->to.as, e);
 	if (j->to.fd < 0)
 		return RESTORE_FAILED;
-	marker = format_permanent("%s/restored-%ju", j->target, (uintmax_t)s->last);
+	marker = marker_path(s, j->target);
 	j->is_repeated = r->only == NULL && access(marker, F_OK) == 0;
 	result = restore_into_dir(r, j, e);
 	if (result != RESTORE_FAILED && store_form(s) == FORM_EVENTS) {
@@ -328,10 +334,30 @@ static void restore_from_older_backup(struct host_restore *r, const struct host_
 	file_close(&io_os, backup);
 }
 
+/*
+ * Returns true if the host still has the vigil store of the backup.  A store that an unfinished
+ * restore has marked came from the backup, and so belongs to a new host.
+ */
+static bool is_host_live(const struct store_list *l)
+{
+	const struct host_store *s = store_list_find(l, store_kinds[KIND_VIGIL].name);
+	struct err ignored;
+	const int dir =
+	    s != NULL && s->path != NULL ? file_open_dir(&io_os, AT_FDCWD, s->path, &ignored) : -1;
+	const bool is_live =
+	    dir >= 0 && events_has_id(dir, s->id) && access(marker_path(s, s->path), F_OK) < 0;
+
+	file_close(&io_os, dir);
+	return is_live;
+}
+
 static bool is_store_requested(const struct host_restore *r, const struct host_store *s)
 {
 	const char *target;
 
+	if (r->keeps_settings &&
+	    (restore_pass_of(s) == PASS_SETTINGS || s->kind == KIND_DAEMON_SETTINGS))
+		return false;
 	if (r->only == NULL || strcmp(r->only, s->name) == 0 || depends_on_event_store(r, s))
 		return true;
 	/* The unfinished sagas of a restored store need its key. */
@@ -568,6 +594,9 @@ int shoal_restore(struct opts *o)
 	    (only->state == STORE_EXPIRED || store_kinds[only->kind].why_left_out != NULL))
 		tool_dief(TOOL_NOINPUT, "'%s' lacks the store '%s'", r.chosen.path, r.only);
 	r.fleet_dir = find_fleet_dir(&r, o->operands[0]);
+	r.keeps_settings = r.only == NULL && is_host_live(&r.chosen.contents.stores);
+	if (r.keeps_settings)
+		tool_print("this host keeps its current settings and keys; --only restores them\n");
 	restore_all_stores(&r);
 	update_restore_markers(&r);
 	report_earlier_stores(&r);
