@@ -75,3 +75,32 @@ c_is_gone() { reports a && grep -q 'c is gone' mail; }
 	reports a
 	wait_for 60 grep -q 'raftd: c' mail
 }
+
+@test "removing a lost host sends no alert for the problems that it has covered" {
+	start_server --silence 20s
+	use_cluster
+	reports c
+	kill_node c
+	cluster_settles raftd/member/c
+	wait_for 90 c_is_gone
+	reports a
+	vigil forget -s "$at" --host c
+	flush_alerts
+	run ! grep raftd mail
+	member_is_reported() { reports a && grep -q 'raftd: c' mail; }
+	wait_for 90 member_is_reported
+}
+
+@test "a loss of the quorum that was found before the server started must be found again" {
+	use_cluster
+	kill_node b
+	kill_node c
+	wait_for 60 ids_are raftd/no-leader
+	VIGIL_HOST=a VIGIL_STORE=$PWD/jobs-a cron_line
+	start_server
+	VIGIL_HOST=a VIGIL_STORE=$PWD/jobs-a vigil check --no-host --server "$at"
+	flush_alerts
+	run ! grep raftd mail
+	reports a
+	wait_for 60 grep -q 'there is no leader' mail
+}

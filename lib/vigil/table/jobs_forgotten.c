@@ -40,6 +40,7 @@ void jobs_note_forgotten_host(struct jobs *j, const struct host_entry *host)
 {
 	struct incident_ref ref;
 
+	j->removed_ns = j->tick_ns;
 	for (size_t slot = 0; host_incident_at(host, slot, &ref); slot++)
 		add_forgotten_incident(j, ref);
 }

@@ -4,6 +4,8 @@
  * Other hosts find such a problem minutes before the node's host counts as gone, and still list it
  * for minutes after that host has returned.  All times here are by our own clock.
  */
+#include <stdio.h>
+#include <string.h>
 #include <sys/param.h>
 
 #include "vigil/table/jobs_impl.h"
@@ -14,14 +16,6 @@ static struct span strip_node_port(struct span word)
 		return span_cut(&word, ':');
 	(void)span_take(&word, 1);
 	return span_cut(&word, ']');
-}
-
-bool job_problem_is_about(const struct job_problem *problem, struct span host)
-{
-	for (struct span rest = span_str(problem->node); rest.len > 0;)
-		if (span_is(strip_node_port(span_cut(&rest, ' ')), host))
-			return true;
-	return false;
 }
 
 static bool host_has_address(const struct host_entry *host, struct span address)
@@ -66,6 +60,17 @@ const struct host_entry *jobs_host_of_node(const struct jobs *j, const char *nod
 	return host != NULL ? host : find_node_host(j, node, host_has_name);
 }
 
+/* record_make_server_name() has replaced the colons of an IPv6 address with hyphens. */
+const struct host_entry *jobs_host_of_peer(const struct jobs *j, struct span name)
+{
+	char words[2 * RECORD_HOST_MAX + 4];
+
+	snprintf(words, sizeof(words), "%.*s [%.*s]", (int)name.len, name.p, (int)name.len, name.p);
+	for (char *p = strchr(words, '['); (p = strchr(p, '-')) != NULL;)
+		*p = ':';
+	return jobs_host_of_node(j, words);
+}
+
 const struct host_entry *incident_node_host(const struct incident_ref *ref)
 {
 	const struct jobs *j = ref->host->table;
@@ -91,20 +96,38 @@ static int64_t last_listed_ns(const struct incident_ref *ref)
 	return to_own_clock(ref->host, ref->job->end_ns - ref->job->took_ns);
 }
 
-bool incident_predates_server(const struct incident_ref *ref)
+static int64_t node_margin_ns(const struct jobs *j)
+{
+	return j->silence_ns != 0 ? MIN(j->silence_ns, JOBS_MINUTE) : JOBS_MINUTE;
+}
+
+/* `shoal fleet retire` removes a host from the table shortly before it removes the host's nodes. */
+static int64_t retired_until(const struct jobs *j)
+{
+	return j->removed_ns != 0 ? j->removed_ns + node_margin_ns(j) : 0;
+}
+
+bool incident_may_be_stale(const struct incident_ref *ref)
 {
 	const struct jobs *j = ref->host->table;
+	const struct job_problem *p = ref->problem;
 
-	return ref->problem != NULL && *ref->problem->node != '\0' && !j->is_local &&
-	       last_listed_ns(ref) < j->up_since_ns;
+	if (p == NULL || j->is_local || (*p->node == '\0' && *p->scope == '\0'))
+		return false;
+	return last_listed_ns(ref) < MAX(j->up_since_ns, ref->host->returned_ns) ||
+	       (*p->node != '\0' && last_listed_ns(ref) < retired_until(j));
 }
 
 bool incident_was_part_of_host(const struct incident_ref *ref)
 {
+	const struct jobs *j = ref->host->table;
 	const struct host_entry *host = incident_node_host(ref);
 	const int64_t since_ns = to_own_clock(ref->host, ref->incident->since_ns);
 
-	return host != NULL && MAX(host_excused_until(host), host->table->up_since_ns) > since_ns;
+	if (ref->problem == NULL || *ref->problem->node == '\0' || j->is_local)
+		return false;
+	return since_ns < MAX(j->up_since_ns, retired_until(j)) ||
+	       (host != NULL && since_ns < host_excused_until(host));
 }
 
 bool incident_waits_for_host(const struct incident_ref *ref, const struct host_entry *host)
@@ -112,7 +135,7 @@ bool incident_waits_for_host(const struct incident_ref *ref, const struct host_e
 	const struct jobs *j = host->table;
 	const int64_t silence_ns = j->silence_ns != 0 ? j->silence_ns : JOBS_GONE_NS;
 	/* A host that shuts down may report once more after its daemons have stopped. */
-	const int64_t margin_ns = MIN(silence_ns, JOBS_MINUTE);
+	const int64_t margin_ns = node_margin_ns(j);
 	const int64_t excused_ns = host_excused_until(host);
 	int64_t from_ns = to_own_clock(ref->host, ref->incident->since_ns);
 
