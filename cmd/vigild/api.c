@@ -71,8 +71,22 @@ static bool admit_vigil_request(struct api_request *r, const struct route_found 
 
 /* ---- Routes. */
 
+/* Mutes are copied only from the primary to the standby, so a mute here would have no effect. */
+static void api_mute_unless_standby(const struct api_request *r)
+{
+	const struct vigild *d = vigild_of(r);
+
+	if (standby_has_hosts(d) && !d->peers.list[0].was_down && !standby_has_taken_over(d))
+		api_reply_textf(r->call, 403, "this server is a standby; mute on %s instead",
+		                d->peers.list[0].name + strlen(RECORD_PEER_PREFIX));
+	else
+		api_mute(r);
+}
+
 static const struct route routes[] = {
     {"v1/report", "POST", ROUTE_ADD, api_report},
+    {"v1/copy", "POST", ROUTE_ADD, api_copy},
+    {"v1/test", "POST", ROUTE_ADD, api_test},
     {"ping/", "GET,POST,PUT", ROUTE_PING, api_ping},
     {"v1/jobs", "GET", ROUTE_READ, api_jobs},
     {"v1/job", "GET", ROUTE_READ, api_job},
@@ -81,7 +95,7 @@ static const struct route routes[] = {
     {"v1/runs", "GET", ROUTE_READ, api_runs},
     {"v1/problems", "GET", ROUTE_READ, api_problems},
     {"v1/system", "GET", ROUTE_READ, api_system},
-    {"v1/mute", "POST", ROUTE_WRITE, api_mute},
+    {"v1/mute", "POST", ROUTE_WRITE, api_mute_unless_standby},
     {"v1/forget", "POST", ROUTE_WRITE, api_forget},
     {"v1/schedule", "POST", ROUTE_WRITE, api_set_schedule},
     {"v1/uuids", "GET", ROUTE_WRITE, api_list_uuids},

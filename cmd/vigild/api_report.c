@@ -13,7 +13,7 @@
 struct waiting_report {
 	struct intake_wait wait;
 	uint64_t taken, refused;
-	bool needs_resync;
+	bool needs_resync, is_copy;
 	struct err why; /* Why the first rejected record was rejected. */
 };
 
@@ -60,7 +60,7 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 	const struct waiting_report *w = (const struct waiting_report *)wait;
 	struct http_call *c = w->wait.pending.call;
 	struct host_report report;
-	struct buf b = {0}, receipt = {0};
+	struct buf b = {0}, receipt = {0}, records = {0};
 	struct err e;
 
 	/*
@@ -70,12 +70,14 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 	 */
 	if (report_read_heartbeat(http_in_body(http_call_request(c)), &report, &e) == 0 &&
 	    report.is_complete && !w->needs_resync) {
+		report.heartbeat.is_copy = w->is_copy;
 		report.heartbeat.received_ns = clock_wall_ns();
 		if (jobs_apply_heartbeat(d->store.jobs, &report.heartbeat, &e) < 0) {
 			api_reply_textf(c, 503, "%s", e.msg);
 			return;
 		}
 	}
+	d->peers.has_new_host |= w->is_copy && report.heartbeat.is_resync;
 	if (w->needs_resync)
 		jobs_begin_resync(d->store.jobs, report.heartbeat.host);
 	buf_add_char(&b, '{');
@@ -92,8 +94,14 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 		put_own_mute(d, &b);
 	if (d->own_problem[0] != '\0')
 		json_add_str(&b, "trouble", d->own_problem);
-	buf_add_char(&b, '}');
-	api_send_json(c, &b);
+	member_put_true(&b, "no_receivers", !vigild_has_receivers(d));
+	if (report.heartbeat.mutes_from != 0)
+		standby_put_reply(d, report.heartbeat.mutes_from, &b, &records);
+	buf_add_str(&b, "}\n");
+	buf_add(&b, records.data, records.len);
+	b.failed |= records.failed;
+	api_send_buffer(c, "application/json", &b);
+	buf_done(&records);
 	buf_done(&b);
 }
 
@@ -130,10 +138,10 @@ static int add_report_records(struct vigild *d, struct host_report *report,
 	return 0;
 }
 
-void api_report(const struct api_request *r)
+static void handle_report(const struct api_request *r, bool is_copy)
 {
 	struct vigild *d = vigild_of(r);
-	struct waiting_report w = {.wait = {.done = reply_to_report}};
+	struct waiting_report w = {.wait = {.done = reply_to_report}, .is_copy = is_copy};
 	struct host_report report;
 	struct err e;
 
@@ -156,4 +164,14 @@ void api_report(const struct api_request *r)
 	d->stat.records += w.taken;
 	d->stat.refused += w.refused;
 	intake_wait_for(&d->intake, &w, sizeof(w), r->call);
+}
+
+void api_report(const struct api_request *r)
+{
+	handle_report(r, false);
+}
+
+void api_copy(const struct api_request *r)
+{
+	handle_report(r, true);
 }

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "base/url/url.h"
-#include "daemon/daemon.h"
 #include "evlog/event/model.h"
 #include "net/client/post.h"
 #include "options.h"
@@ -91,11 +90,6 @@ static void start_vigild_handles(void *ctx)
 	struct vigild *d = ctx;
 	struct err e;
 
-	if (d->targets.count + d->managers.count == 0)
-		log_event(
-		    &d->service.serve.log, LOG_WARN,
-		    "there is no receiver, so nobody is notified of alerts: see vigil-notify(7)",
-		    NULL, 0);
 	if (d->url[0] == '\0')
 		set_page_url(d);
 	intake_open(&d->intake, d);
@@ -239,49 +233,21 @@ static const struct service_spec service = {
     .done = close_vigild_data,
 };
 
-static bool listens_beyond_loopback(const struct serve_config *cfg)
-{
-	for (size_t i = 0; i < cfg->listen_count; i++)
-		if (!daemon_is_local_address(cfg->listen[i]))
-			return true;
-	return false;
-}
-
-/* Warns about risky options.  They are not rejected, because existing servers use them. */
-static void warn_about_risky_options(struct vigild *d)
-{
-	const struct serve_config *cfg = &d->service.serve.cfg;
-	struct log log;
-
-	log_open_from_env(&log);
-	if (cfg->origin != NULL)
-		vigild_warn_about_proxy(d, &log);
-	if (cfg->allows_plain && cfg->token_file == NULL && listens_beyond_loopback(cfg))
-		log_event(
-		    &log, LOG_WARN,
-		    "with --allow-plaintext-clients and no --token-file, anyone who can connect "
-		    "can read the output of jobs, mute them and forget hosts: add --token-file",
-		    NULL, 0);
-	if (d->silence_ns > 0 && d->silence_ns <= HEARTBEAT_SECONDS * CLOCK_NS_PER_SEC)
-		log_event(
-		    &log, LOG_WARN,
-		    "hosts report once a minute, so with this --silence they are reported as gone "
-		    "between two reports: use 2m or more",
-		    NULL, 0);
-}
-
 static int run_server(struct opts *o)
 {
 	static struct vigild d = {
 	    .notifier = {.gather_ns = NOTIFIER_GATHER_NS},
 	    .ping_defaults = {.every = PING_EVERY, .grace_ns = PING_GRACE_NS}};
+	struct log log;
 	struct err e;
 
 	d.notifier.reminder_ns = env_duration_ns("VIGIL_REMIND");
 	service_parse_options(&d.service, &service, o, &d);
 	if (targets_read(&d.targets, &e) < 0)
 		tool_die(TOOL_CONFIG, &e);
-	warn_about_risky_options(&d);
+	log_open_from_env(&log);
+	if (d.service.serve.cfg.origin != NULL)
+		vigild_warn_about_proxy(&d, &log);
 	(void)setenv("UV_THREADPOOL_SIZE", THREADS, 0);
 	return service_run(&d.service, &d, &d);
 }

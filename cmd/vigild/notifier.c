@@ -17,18 +17,27 @@ struct new_notification {
 	struct run_record *records;
 	struct alert *alerts;
 	size_t count;
+	bool has_taken_over;
 	struct arena memory;
 };
 
 /* ---- Collecting the pending alerts */
+
+static bool next_alert_to_send(const struct new_notification *m, size_t *at,
+                               struct incident_ref *ret)
+{
+	while (jobs_next_to_notify(m->d->store.jobs, at, ret))
+		if (m->has_taken_over || !standby_leaves_to_primary(ret))
+			return true;
+	return false;
+}
 
 static int collect_pending_alerts(struct new_notification *m, int64_t now_ns, struct err *e)
 {
 	struct describer describer = {&m->d->store, &m->memory, ALERT_OUTPUTS_MAX};
 	struct incident_ref ref;
 
-	for (size_t i = 0, at = 0; i < m->count && jobs_next_to_notify(m->d->store.jobs, &at, &ref);
-	     i++) {
+	for (size_t i = 0, at = 0; i < m->count && next_alert_to_send(m, &at, &ref); i++) {
 		if (describe_alert(&describer, &ref, &m->alerts[i], e) < 0)
 			return -1;
 		if (ref.is_resolved && ref.incident->notified_ns == 0 &&
@@ -91,7 +100,7 @@ static int make_notification(struct new_notification *m, struct err *e)
 
 void notifier_poll(struct vigild *d)
 {
-	struct new_notification m = {.d = d};
+	struct new_notification m = {.d = d, .has_taken_over = standby_has_taken_over(d)};
 	int64_t now_ns = clock_mono_ns();
 	struct incident_ref ref;
 	struct err e;
@@ -103,7 +112,7 @@ void notifier_poll(struct vigild *d)
 	if (d->intake.has_records)
 		return;
 	jobs_merge_shared_problems(d->store.jobs);
-	for (size_t at = 0; jobs_next_to_notify(d->store.jobs, &at, &ref);)
+	for (size_t at = 0; next_alert_to_send(&m, &at, &ref);)
 		m.count++;
 	if (m.count == 0 || d->intake.failed) {
 		d->notifier.since_ns = 0;

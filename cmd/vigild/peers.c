@@ -65,10 +65,13 @@ static void apply_peer_reply(const struct peer_server *p)
 	uint64_t muted_ms = 0;
 	struct json_doc doc;
 	struct err ignored;
+	struct span records = buf_span(&p->reply), line;
 
-	if (p->reply.len > 0 && json_scan(p->reply.data, p->reply.len, &doc, &ignored) == 0) {
+	if (span_next_line(&records, &line) && json_scan(line.p, line.len, &doc, &ignored) == 0) {
 		const struct json_value *muted = json_find(&doc, "muted_ms");
 
+		if (json_find(&doc, "mutes_from") != NULL)
+			standby_apply_reply(p->d, &doc, records);
 		member_unescape(&text, &doc.value, "trouble");
 		if (muted == NULL || json_get_u64(muted, &muted_ms, &ignored) < 0 ||
 		    muted_ms > MUTED_MAX_MS)
@@ -105,6 +108,17 @@ void peers_own_name(char to[RECORD_HOST_MAX + 1], const char *prefix)
 	record_make_server_name(to, prefix, host);
 }
 
+/* A primary that was down may have been restored, with other sequence numbers. */
+static uint64_t first_record_to_request(struct vigild *d)
+{
+	struct peers *all = &d->peers;
+
+	if (all->mutes_from == 0 || all->has_new_host || all->list[0].was_down)
+		all->mutes_from = 1;
+	all->has_new_host = false;
+	return standby_has_hosts(d) ? all->mutes_from : 0;
+}
+
 void peers_send_heartbeats(struct vigild *d)
 {
 	const unsigned char *key = access_cluster_key(&d->service.serve.access);
@@ -123,6 +137,7 @@ void peers_send_heartbeats(struct vigild *d)
 
 		if (p->is_busy)
 			continue;
+		hb.mutes_from = i == 0 ? first_record_to_request(d) : 0;
 		buf_clear(&p->body);
 		report_put_heartbeat(&p->body, &hb, true);
 		p->has_key = key != NULL;

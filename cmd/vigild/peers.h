@@ -1,7 +1,7 @@
 /*
  * peers: lets two servers monitor each other.
  *
- * Once a minute, this server sends a heartbeat to each peer, as a host does, and treats the reply
+ * Once a second, this server sends a heartbeat to each peer, as a host does, and treats the reply
  * as the peer's heartbeat.  Either server therefore alerts when the other is gone, even if only one
  * of them has --peer.  A server that is alive but cannot do its work says so in both its heartbeat
  * and its reply, as a problem of the host that represents it.
@@ -39,6 +39,9 @@ struct peer_server {
 struct peers {
 	struct peer_server list[PEERS_MAX];
 	size_t count;
+	/* For standby.c: the next sequence number to request from the primary, or 0 for all. */
+	uint64_t mutes_from;
+	bool has_new_host; /* All records are requested again, because some were for this host. */
 };
 
 /*

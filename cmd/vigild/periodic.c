@@ -8,6 +8,7 @@
 #include "vigild.h"
 
 #define SELF_SECONDS 5
+#define PEER_SECONDS 1 /* A mute must reach the standby before the primary's host shuts down. */
 #define SAVE_SECONDS 300
 #define PROBE_BYTES  65536
 
@@ -182,19 +183,6 @@ static bool has_interval_elapsed(int64_t before_ns, int64_t now_ns, int64_t seco
 	return before_ns / (seconds * CLOCK_NS_PER_SEC) != now_ns / (seconds * CLOCK_NS_PER_SEC);
 }
 
-/*
- * Returns the interval between heartbeats to peers.  A peer must get several chances to reply
- * within --silence.
- */
-static int64_t peer_interval_seconds(const struct vigild *d)
-{
-	int64_t seconds = d->silence_ns / CLOCK_NS_PER_SEC / 3;
-
-	if (d->silence_ns == 0 || seconds > HEARTBEAT_SECONDS)
-		return HEARTBEAT_SECONDS;
-	return seconds > 0 ? seconds : 1;
-}
-
 void vigild_do_periodic_work(struct vigild *d, int64_t now_ns)
 {
 	int64_t before_ns = d->worked_ns;
@@ -205,7 +193,7 @@ void vigild_do_periodic_work(struct vigild *d, int64_t now_ns)
 		check_own_health(d);
 	direct_runs_check(d, before_ns, now_ns);
 	check_hosts_for_silence(d, now_ns);
-	if (has_interval_elapsed(before_ns, now_ns, peer_interval_seconds(d)))
+	if (has_interval_elapsed(before_ns, now_ns, PEER_SECONDS))
 		peers_send_heartbeats(d);
 	if (has_interval_elapsed(before_ns, now_ns, HEARTBEAT_SECONDS))
 		alertmanagers_send(d);
@@ -214,7 +202,7 @@ void vigild_do_periodic_work(struct vigild *d, int64_t now_ns)
 		if (job_store_compaction_is_due(&d->store, now_ns))
 			compactor_start(d);
 	}
-	if (targets_follow_file(d) && d->targets.count + d->managers.count > 0)
+	if (targets_follow_file(d) && vigild_has_receivers(d))
 		notifier_poll(d);
 	targets_deliver_pending(d);
 }

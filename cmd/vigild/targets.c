@@ -129,7 +129,7 @@ bool targets_follow_file(struct vigild *d)
 	struct targets *t = &d->targets;
 	struct dispatcher *old = t->receivers;
 	char found[PATH_MAX];
-	bool is_busy = false;
+	bool is_busy = t->test.is_busy;
 
 	(void)find_receivers_file(t, found);
 	if (t->seen_version == t->read_version)

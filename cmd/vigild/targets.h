@@ -7,7 +7,9 @@
 
 #include <uv.h>
 
+#include "daemon/dispatch.h"
 #include "vigil/notify/dispatcher.h"
+#include "vigil/notify/test_message.h"
 
 struct vigild;
 
@@ -17,6 +19,16 @@ struct notify_target {
 	uint64_t last_id;         /* The newest message at the start of the last round. */
 	enum queue_result result; /* The result of that round. */
 	int64_t retry_at_ns;      /* When the next round is due, by clock_mono_ns(). */
+};
+
+/* The state of api_test.c.  The receivers are not replaced while a test uses them. */
+struct receiver_test {
+	struct pending_call pending;
+	uv_work_t work;
+	bool is_busy;
+	char host[RECORD_HOST_MAX + 1];
+	struct test_message message;
+	struct buf results;
 };
 
 struct targets {
@@ -31,6 +43,7 @@ struct targets {
 	int64_t seen_ns;
 	struct err file_error; /* Its code is 0 unless the last edit is invalid. */
 	char own_host[RECORD_HOST_MAX + 1];
+	struct receiver_test test;
 	uint64_t failures;
 	atomic_bool stop;
 };

@@ -100,6 +100,11 @@ static inline struct vigild *vigild_of(const struct api_request *r)
 	return r->api;
 }
 
+static inline bool vigild_has_receivers(const struct vigild *d)
+{
+	return d->targets.count + d->managers.count > 0;
+}
+
 /* Logs an event with the field "error". */
 static inline void vigild_log_error(const struct vigild *d, enum log_level level, const char *what,
                                     const struct err *why)
@@ -115,6 +120,18 @@ static inline void vigild_log_error(const struct vigild *d, enum log_level level
  * gather_ns.
  */
 void notifier_poll(struct vigild *d);
+
+/* ---- standby.c */
+
+/* Appends the members of a reply to a standby, and the lines of the records that it requests. */
+void standby_put_reply(struct vigild *d, uint64_t from, struct buf *reply, struct buf *records);
+void standby_apply_reply(struct vigild *d, const struct json_doc *reply, struct span records);
+/* Returns true if any host sends this server copies of its reports. */
+bool standby_has_hosts(const struct vigild *d);
+/* Returns true if the primary has stopped replying, or if there is none. */
+bool standby_has_taken_over(const struct vigild *d);
+/* Returns true if this server sends the notification only after it has taken over. */
+bool standby_leaves_to_primary(const struct incident_ref *ref);
 
 /* ---- periodic.c */
 
@@ -180,6 +197,10 @@ api_route_fn api_system; /* GET /v1/system */
 
 /* api_report.c */
 api_route_fn api_report; /* POST /v1/report */
+api_route_fn api_copy;   /* POST /v1/copy */
+
+/* api_test.c */
+api_route_fn api_test; /* POST /v1/test */
 
 /* api_direct.c */
 api_route_fn api_add_run; /* POST /v1/run */

@@ -211,9 +211,3 @@ start_run() {
 	grep -q 'may have ended normally' hook.requests
 	has_state other running
 }
-
-@test "in CI, vigil warns that it ignores VIGIL_HOST" {
-	serve
-	CI=true run -0 pod vigil run nightly 1d -- true
-	[[ $output == *'VIGIL_HOST is ignored'* && ${#lines[@]} -eq 1 ]]
-}

@@ -17,7 +17,10 @@ is_peer_muted() { [ "$(json '.mutes.hosts | keys | join(" ")' /v1/problems)" = "
 @test "a silent peer is reported on its own only if its host still reports" {
 	serve --silence 2s
 	for host in alive vigil@alive lost vigil@lost vigil@unknown; do word $host | report; done
-	wait_for 60 reports_until_gone 'lost vigil@alive vigil@unknown'
+	word v4 '"source":"1","uid":0,"resync":true,"addresses":"10.0.0.4"' | report
+	word v6 '"source":"2","uid":0,"resync":true,"addresses":"fd00::6"' | report
+	for host in vigil@10.0.0.4 vigil@fd00--6; do word $host | report; done
+	wait_for 60 reports_until_gone 'lost v4 v6 vigil@alive vigil@unknown'
 }
 
 @test "a mute of the server's host reaches the peer" {
@@ -73,7 +76,7 @@ check_at() {
 	ahead=+$1m as root unshare -n vigil check --no-host --server http://127.0.0.1:8520 2>&1
 }
 
-@test "a fleet's host sends its job alerts after five minutes, and does not announce the server" {
+@test "a fleet's host sends its job alerts once both servers have been down for five minutes" {
 	host_setup
 	needs_clock
 	mkdir etc/shoal
@@ -81,9 +84,61 @@ check_at() {
 	[ -z "$(check_at 0)" ]
 	[ -z "$(check_at 6)" ]
 	printf '%s\n' 'shoal-fleet 1' 'serial 1' 'host 127.0.0.'{1,2,3} end >etc/shoal/fleet
-	run -0 check_at 7
+	[ -z "$(check_at 7)" ]
+	run -0 check_at 13
 	[[ $output == 'payroll on db1 failed'* && $output != *server* ]]
 	[ -z "$(check_at 70)" ]
+}
+
+# copy: sends stdin to the standby, as a host of a fleet does.
+copy() { curl -fsS -m 60 --data-binary @- "$at/v1/copy"; }
+to_both() { tee body | at=$primary report && copy <body; }
+is_recorded() { [ "$(json '[.problems[] | select(.told).job] | join(" ")' /v1/problems)" = "$*" ]; }
+standby_sends() { word h2 | copy && grep "$1" standby; }
+
+@test "a standby alerts only while the primary is down, keeps its mutes, and resolves its alerts" {
+	local first
+	touch standby
+	serve --notify 'cat >>primary' --silence 24h
+	primary=$at first=$server
+	VIGIL_STORE=$PWD/other serve --peer "$primary" --notify 'cat >>standby' --silence 8s
+	{ word h2 && ended h2 early -90 1 1 && ended h2 quiet -90 1 0; } | to_both
+	wait_for 60 grep -q '^early on h2 failed' primary
+	run -77 vigil mute -s "$at" --host h2 1h
+	vigil mute -s "$primary" h2:root:quiet 1h
+	wait_for 60 are_muted h2:quiet
+	wait_for 60 is_recorded early
+	[ ! -s standby ]
+
+	stop "$first"
+	{ word h2 && ended h2 early -60 1 0 && ended h2 quiet -60 1 1; } | copy
+	{ word h2 && ended h2 late -60 1 1; } | copy
+	wait_for 60 standby_sends '^late on h2 failed'
+	grep '^early on h2 is .*again' standby
+	run ! grep 'quiet\|early on h2 failed' standby
+
+	vigil serve --listen "${primary#http://}" --notify 'cat >>primary' 2>>log 3>&- &
+	servers+=($!)
+	wait_for 60 standby_sends 'vigil@127.0.0.1 is back'
+	{ word h2 && ended h2 late -30 1 0; } | to_both
+	wait_for 60 standby_sends '^late on h2 is .*again'
+}
+
+has_no_hosts() { ! curl -fsS "$at/metrics" | grep 'host="h3"'; }
+
+@test "a new standby gets the primary's earlier mutes, and its removals" {
+	serve --notify true
+	primary=$at
+	{ word h3 && ended h3 job -90 1 0; } | report
+	word elsewhere | report
+	vigil mute -s "$at" h3:root:job 1h
+	vigil mute -s "$at" --host elsewhere 1h
+	VIGIL_STORE=$PWD/other serve --peer "$primary" --notify true
+	{ word h3 && ended h3 job -90 1 0; } | copy
+	wait_for 60 are_muted h3:job
+	is_peer_muted ''
+	vigil forget -s "$primary" --host h3
+	wait_for 60 has_no_hosts
 }
 
 @test "an interrupted run is resolved if a host that shares the job has completed it" {

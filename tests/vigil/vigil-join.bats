@@ -35,6 +35,16 @@ on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 	[ -z "$output" ]
 }
 
+@test "a host sends its own alerts if its server has no receivers" {
+	VIGIL_STORE=$PWD/mon serve --key-file hosts.key
+	run -3 vigil run certs 24h -- sh -c 'exit 3'
+	[[ $(check) == 'certs on '*' failed: exit 3'* ]]
+	[ "$(json '.list[0].state')" = FAILED ]
+	[ -z "$(check)" ]
+	vigil run certs 24h -- true
+	[[ $(check) == 'certs on '*' again'* ]]
+}
+
 @test "the hosts' key allows adding records, but not remote reading" {
 	listen=$(non_loopback_address) # for serve
 	token=$(printf secret | b2sum -l 256 | cut -d ' ' -f 1)
@@ -57,7 +67,7 @@ on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 }
 
 @test "runs are queued while the server is down, and arrive in order" {
-	serve --key-file hosts.key
+	serve --key-file hosts.key --notify true
 	on host check
 	stop "$server"
 	for i in {1..5}; do

@@ -259,7 +259,7 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	needs faketime
 	receivers 'command cat >>got'
 	vigil keygen key
-	VIGIL_RECEIVERS='' serve -s mon --key-file key
+	VIGIL_RECEIVERS='' serve -s mon --key-file key --notify true
 	fail_job one
 	check --server "$at" --key-file key
 	stop "$server"
@@ -286,15 +286,8 @@ jobs_in() { cut -d ' ' -f 1 "$1" | xargs; }
 	run -64 vigil notify --receivers vigil-receivers
 }
 
-@test "a server warns if it has no receiver, and refuses an invalid receivers file" {
+@test "a server refuses an invalid receivers file" {
 	local line
-	serve
-	grep -q 'there is no receiver' log
-	stop "$server"
-	rm log
-	receivers 'command cat >>got'
-	serve
-	run -1 grep 'there is no receiver' log
 	for line in 'slack SECRET' 'slack http://u:SECRET@localhost/' 'telegram 1:SECRET' \
 	    'ntfy http://localhost:SECRET/' 'pagerduty SECRET' \
 	    'smtp smtp://localhost password=SECRET' $'command SECRET\ncommand SECRET'; do

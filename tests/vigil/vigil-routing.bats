@@ -232,12 +232,6 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	[ ! -e web ]
 }
 
-@test "notify --test warns about a job= filter that is placed after the receiver's command" {
-	receivers 'job=db command true' 'command true job=db'
-	run -0 --separate-stderr vigil notify --test
-	[[ $stderr == 'vigil: command-2: job= and host= select alerts only before'* ]]
-}
-
 @test "a receiver is reached through http_proxy only if the direct connection fails" {
 	receiver hook 200
 	# This is 127.0.0.1 in a form that is not exempt from the proxy.

@@ -58,8 +58,8 @@ checks() {
 	run -78 vigil setup --root image
 	[[ $output == *"chmod a+x /private"* ]]
 	vigil keygen hosts.key
-	run -0 vigil join --root image http://mon:8520 <hosts.key
-	[[ $output == *"only root's jobs will be watched"* ]]
+	run -78 vigil join --root image http://mon:8520 <hosts.key
+	[[ $output == *"chmod a+x /private"* && ! -e image/etc/cron.d/vigil ]]
 	echo VIGIL_STORE=jobs >image/etc/shoal/env
 	run -78 vigil setup --root image
 }
@@ -73,7 +73,7 @@ checks() {
 	[[ $(checks) == 'web on db1 failed: exit 1 '* ]]
 	rm etc/cron.d/vigil
 	vigil keygen hosts.key
-	serve --key-file hosts.key
+	serve --key-file hosts.key --notify true
 	as root sh -c "umask 077; vigil join $at" <hosts.key
 	as root vigil setup
 	run -1 as ann vigil run mine 1h -- false
@@ -140,4 +140,32 @@ checks() {
 	in_host install -d -o www /var/lib/www
 	as www XDG_STATE_HOME=/var/lib/www vigil run report -- dlock report true
 	[ "$(jobs_of root)" = www:report:ok ]
+}
+
+@test "on a joined host, notify --test uses the receivers that get the host's alerts" {
+	host_setup
+	vigil keygen hosts.key
+	(umask 077 && : >server-receivers)
+	serve --key-file hosts.key --receivers server-receivers
+	as root vigil join "$at" <hosts.key
+	run -78 as root vigil notify --test
+	(umask 077 && echo 'command cat >>/var/lib/own' >etc/shoal/vigil-receivers)
+	as root vigil notify --test
+	in_host mv /var/lib/own /var/lib/tested
+
+	echo "command cat >>$PWD/got" >>server-receivers
+	run -0 as root vigil notify --test
+	[ "$output" = 'command-1: delivered' ]
+	grep 'test message from vigil' got
+	in_host test ! -e /var/lib/own
+	run -77 as ann vigil notify --test
+
+	echo 'command exit 3' >>server-receivers
+	run -69 as root vigil notify --test
+	[[ $output == *'command-2: failed: exit 3'* ]]
+	echo 'slak SECRET' >>server-receivers
+	run -69 as root vigil notify --test
+	[[ $output == *invalid* && $output != *SECRET* ]]
+	stop "$server"
+	run -69 as root vigil notify --test
 }

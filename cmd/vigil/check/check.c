@@ -51,8 +51,8 @@ const struct opt check_options[] = {
 
 struct host_check {
 	struct job_store store;
-	struct server_link server;            /* Its url is NULL if this host has no server. */
-	char server_host[FLEET_HOST_MAX + 1]; /* Is valid if the server has a peer. */
+	struct server_link server; /* Its url is NULL if this host has no server. */
+	struct buf standby_url;    /* A C string if the server has a peer. */
 	struct buf secret;
 	int64_t now_ns;
 	struct collector runs;
@@ -179,7 +179,7 @@ static int print_notification(struct host_check *c, const struct incident_ref *r
 	return 0;
 }
 
-/* If this host belongs to a fleet, notes whether its server has a peer, and the hosts' names. */
+/* If this host belongs to a fleet, finds the standby server and this host's listed name. */
 static void find_fleet_server(struct host_check *c)
 {
 	struct fleet fleet = {0};
@@ -190,7 +190,9 @@ static void find_fleet_server(struct host_check *c)
 		buf_add_str(&url, "http://");
 		fleet_put_address(&url, fleet.hosts[0], FLEET_VIGIL_PORT);
 		c->server.has_peer = span_is(buf_span(&url), span_str(c->server.url));
-		memcpy(c->server_host, fleet.hosts[0], sizeof(c->server_host));
+		buf_add_str(&c->standby_url, "http://");
+		fleet_put_address(&c->standby_url, fleet.hosts[1], FLEET_VIGIL_PORT);
+		buf_add_char(&c->standby_url, '\0');
 	}
 	for (size_t i = 0; i < fleet.host_count; i++) {
 		char address[OWN_ADDRESS_MAX];
@@ -201,21 +203,6 @@ static void find_fleet_server(struct host_check *c)
 	}
 	fleet_done(&fleet);
 	buf_done(&url);
-}
-
-/* The peer's alert about the lost server covers the nodes on the server's host. */
-static bool is_announced_by_peer(const struct host_check *c, const struct incident_ref *ref)
-{
-	char addresses[HOST_ADDRESSES_MAX];
-
-	if (!c->server.has_peer || ref->problem == NULL || ref->incident->notified_ns != 0)
-		return false;
-	/* The ring knows its nodes only by their addresses. */
-	host_addresses_list(c->server_host, addresses, sizeof(addresses));
-	for (struct span rest = span_str(addresses); rest.len > 0;)
-		if (job_problem_is_about(ref->problem, span_cut(&rest, ' ')))
-			return true;
-	return job_problem_is_about(ref->problem, span_str(c->server_host));
 }
 
 static bool has_receivers(const struct host_check *c)
@@ -268,8 +255,7 @@ static int print_and_record_notifications(struct host_check *c, bool prints, str
 	c->cannot_save_table = c->runs.full.code != 0 && job_store_save(&c->store, e) < 0;
 	while (!job_store_batch_is_full(&c->store) &&
 	       jobs_next_to_notify(c->store.jobs, &at, &ref)) {
-		if ((c->cannot_save_table && !should_repeat_notification(c, &ref)) ||
-		    (prints && is_announced_by_peer(c, &ref)))
+		if (c->cannot_save_table && !should_repeat_notification(c, &ref))
 			continue;
 		if (prints &&
 		    (c->json ? print_notification_json : print_notification)(c, &ref, e) < 0)
@@ -289,9 +275,18 @@ static int print_and_record_notifications(struct host_check *c, bool prints, str
 	return any ? collector_commit(&c->runs, e) : 0;
 }
 
+static enum send_result report_to_standby(struct host_check *c, struct buf *why)
+{
+	struct server_link to = c->server;
+
+	to.url = c->standby_url.data;
+	to.is_standby = true;
+	return send_reports(&c->store, &to, own_host_name(), why);
+}
+
 /*
  * Reports to the server, if there is a server, and then handles the notifications.  This host
- * prints alerts only while no server accepts its reports.
+ * prints alerts only while no server with receivers accepts its reports.
  */
 static int report_and_notify(struct host_check *c, struct err *e)
 {
@@ -303,8 +298,13 @@ static int report_and_notify(struct host_check *c, struct err *e)
 		find_fleet_server(c);
 		sent = send_reports(&c->store, &c->server, own_host_name(), &why);
 	}
-	if (c->server.url == NULL || sent == SENT_ALL)
+	if (c->server.url == NULL || sent == SENT_ALL || sent == SENT_NO_RECEIVERS)
 		outage_end(c->store.dir);
+	if (c->server.has_peer && !c->standby_url.failed) {
+		const enum send_result copied = report_to_standby(c, &why);
+
+		sent = sent == SENT_NOTHING ? copied : sent;
+	}
 	if (c->json)
 		print_server_status_json(buf_span(&why));
 	else
@@ -312,7 +312,8 @@ static int report_and_notify(struct host_check *c, struct err *e)
 	if (why.len > 0 && has_receivers(c))
 		add_server_alert(c, buf_span(&why), sent == SENT_NOTHING);
 	if (sent != SENT_LATER)
-		r = print_and_record_notifications(c, sent == SENT_NOTHING, e);
+		r = print_and_record_notifications(c, sent != SENT_ALL, e);
+	buf_done(&c->standby_url);
 	buf_done(&why);
 	buf_done(&c->alerts);
 	arena_done(&c->alert_texts);

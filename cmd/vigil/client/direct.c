@@ -12,7 +12,6 @@
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
-#include "tool/ci.h"
 #include "vigil.h"
 
 #define BEGIN_TIMEOUT_NS (5 * CLOCK_NS_PER_SEC)
@@ -78,9 +77,6 @@ bool direct_run_end(struct direct_run *d, const struct run_record *r, struct spa
 {
 	struct run_request q = {.run = d, .is_end = true};
 
-	if (tool_env("VIGIL_HOST") != NULL && ci_has_log())
-		tool_warn("VIGIL_HOST is ignored for a run that is reported straight to a server: "
-		          "to keep jobs apart, give them different names");
 	/* The server ignores a beginning that arrives after its end. */
 	if (d->sender.pid != 0) {
 		detached_signal(&d->sender, SIGKILL);

@@ -25,8 +25,10 @@
 #include "vigil/notify/describe.h"
 #include "vigil/protocol/report.h"
 
-#define CURSOR    "server"
-#define REPLY_MAX 65536
+#define REPLY_MAX     65536
+/* The server may need a minute for each of its receivers. */
+#define TEST_MS       300000
+#define TEST_RETRY_MS 500
 
 static_assert(FLEET_HOST_MAX + 1 < JOBS_ADDRESSES_MAX, "an alias fits before the addresses");
 
@@ -47,8 +49,10 @@ struct sender {
 	struct heartbeat heartbeat;
 	char receipt[JOBS_RECEIPT_MAX + 1]; /* The server's last receipt, or "". */
 	const char *alias;
+	bool is_standby;
 	char addresses[JOBS_ADDRESSES_MAX + 1];
-	bool must_resync;
+	bool must_resync, lacks_receivers;
+	struct span reply;   /* The body of the last reply, which `http` owns. */
 	size_t resync_bytes; /* The size of the records of the resync so far. */
 	struct buf state;    /* The state of the job that the resync is sending. */
 };
@@ -87,7 +91,7 @@ static int open_sender(struct sender *x, const struct server_link *to, struct er
 
 	/* Use only the first line.  The file has a second line while the key is being rotated. */
 	(void)text_file_next_line(&rest, &secret, &number);
-	x->deadline_ns = wait_deadline_ms(SEND_MS);
+	x->deadline_ns = wait_deadline_ms(to->has_peer ? SEND_MS / 2 : SEND_MS);
 	if (url_parse(&x->url, to->url, e) < 0)
 		return -1;
 	x->cfg = (struct httpc_config){
@@ -132,13 +136,9 @@ static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
 	                                      .idempotent = true,
 	                                      .deadline_ns = x->deadline_ns};
 	enum httpc_outcome outcome;
-	const struct json_value *refused;
 	const struct http_in *reply;
-	struct json_doc doc;
-	struct err ignored;
 	struct span text;
 	unsigned status;
-	uint64_t n;
 
 	x->cfg.ca = ca;
 	httpc_free(x->http);
@@ -146,15 +146,25 @@ static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
 	if (x->http == NULL || buf_ok(&x->target, e) < 0 || buf_ok(&x->body, e) < 0 ||
 	    httpc_call(x->http, &request, &reply, &outcome, e) < 0)
 		return -1;
-	text = http_in_body(reply);
+	x->reply = http_in_body(reply);
 	status = http_in_status(reply);
-	if (status != 200) {
-		text = remote_reply_text(reply);
-		if (text.len > 0 && text.p[0] == '<')
-			text = span_str("an HTML page");
-		return err_set(e, EPROTO, "the server replied %u %s: %.*s", status,
-		               http_reason(status), (int)text.len, text.p);
-	}
+	if (status == 200)
+		return 0;
+	text = remote_reply_text(reply);
+	if (text.len > 0 && text.p[0] == '<')
+		text = span_str("an HTML page");
+	return err_set(e, status == 503 ? EBUSY : EPROTO, "the server replied %u %s: %.*s", status,
+	               http_reason(status), (int)text.len, text.p);
+}
+
+static int read_report_reply(struct sender *x, struct err *e)
+{
+	const struct span text = x->reply;
+	const struct json_value *refused;
+	struct json_doc doc;
+	struct err ignored;
+	uint64_t n;
+
 	/* Check the reply, because a different service may listen at this address. */
 	if (json_scan(text.p, text.len, &doc, &ignored) < 0 || json_find(&doc, "taken") == NULL)
 		return err_set(e, EPROTO, "the reply is not from a vigil server");
@@ -162,6 +172,7 @@ static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
 	if (refused != NULL && json_get_u64(refused, &n, &ignored) == 0 && n > 0)
 		buf_printf(x->why, "the server has refused %llu records: %.*s\n",
 		           (unsigned long long)n, (int)text.len, text.p);
+	x->lacks_receivers = member_is_true(&doc, "no_receivers");
 	read_reply_receipt(x, &doc);
 	return 0;
 }
@@ -170,12 +181,12 @@ static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
  * Trusts the system's certificates first, because SHOAL_CA_FILE replaces them and may be meant for
  * other servers.  EINVAL means that the system has no certificates.
  */
-static int post_report_body(struct sender *x, struct err *e)
+static int post_body(struct sender *x, const char *path, struct err *e)
 {
 	const char *ca = x->url.scheme == URL_HTTPS ? tool_env("SHOAL_CA_FILE") : NULL;
 
 	x->cfg.port = remote_default_port(&x->url, VIGIL_PORT);
-	remote_set_target(&x->target, &x->url, "/v1/report");
+	remote_set_target(&x->target, &x->url, path);
 	if (post_body_with_ca(x, NULL, e) == 0)
 		return 0;
 	if (ca == NULL || (e->code != EKEYREJECTED && e->code != EINVAL))
@@ -192,7 +203,9 @@ static int post_report(struct sender *x, bool is_complete, struct err *e)
 	buf_add(&x->body, x->events.data, x->events.len);
 	x->body.failed |= x->events.failed;
 	buf_clear(&x->events);
-	return post_report_body(x, e);
+	if (post_body(x, x->is_standby ? "/v1/copy" : "/v1/report", e) < 0)
+		return -1;
+	return read_report_reply(x, e);
 }
 
 /* ---- The reports. */
@@ -401,15 +414,22 @@ static int send_new_events(struct job_store *s, struct sender *x, struct cursor 
 	struct scan *scan = scan_new(s->events, at + 1, e);
 	int r = scan == NULL ? -1 : 1;
 
+	/* The table has room for only one receipt, so the standby's is kept in its cursor. */
+	if (x->is_standby)
+		snprintf(x->receipt, sizeof(x->receipt), "%s", cursor_state(c)->program);
 	while (r > 0) {
 		r = read_events_for_report(x, scan, last, &at, e);
 		if (r < 0 || post_report(x, r == 0, e) < 0 ||
-		    (r == 0 && x->must_resync && send_resync(x, e) < 0) ||
-		    save_server_cursor(c, at, e) < 0)
+		    (r == 0 && x->must_resync && send_resync(x, e) < 0))
+			r = -1;
+		if (x->is_standby && strspn(x->receipt, "0123456789abcdef") == CURSOR_PROGRAM_LEN)
+			memcpy(cursor_state(c)->program, x->receipt, CURSOR_PROGRAM_LEN);
+		if (r >= 0 && save_server_cursor(c, at, e) < 0)
 			r = -1;
 	}
 	scan_free(scan);
-	jobs_set_receipt(s->jobs, x->heartbeat.host.p, span_str(x->receipt));
+	if (!x->is_standby)
+		jobs_set_receipt(s->jobs, x->heartbeat.host.p, span_str(x->receipt));
 	return r;
 }
 
@@ -443,15 +463,18 @@ static enum send_result handle_report_failure(struct cursor *c, const struct ser
 enum send_result send_reports(struct job_store *s, const struct server_link *to, const char *host,
                               struct buf *why)
 {
-	static const struct cursor_id id = {.name = CURSOR};
+	const struct cursor_id id = {.name = to->is_standby ? "standby" : "server"};
+	/* A standby needs no history, and learns the state of the jobs from a resync. */
+	const uint64_t start = to->is_standby ? evlog_durable(s->events) : 0;
 	struct host_problem problems[JOBS_HOST_PROBLEMS_MAX];
 	enum send_result result = SENT_ALL;
-	struct sender x = {.store = s, .why = why, .alias = to->own_alias};
+	struct sender x = {
+	    .store = s, .why = why, .alias = to->own_alias, .is_standby = to->is_standby};
 	struct err e;
 	bool is_new, was_reported;
 	struct cursor *c = cursor_open(s->events, &id, 0, &is_new, &e);
 
-	if (c == NULL || (is_new && save_server_cursor(c, 0, &e) < 0)) {
+	if (c == NULL || (is_new && save_server_cursor(c, start, &e) < 0)) {
 		buf_printf(why, "cannot send reports to the server: %s\n", e.msg);
 		cursor_close(c);
 		return SENT_NOTHING;
@@ -459,14 +482,17 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 	was_reported = cursor_state(c)->tries > 0;
 	if (load_heartbeat_from_table(&x, s, host, problems, &e) < 0 ||
 	    open_sender(&x, to, &e) < 0 || send_new_events(s, &x, c, &e) < 0) {
-		outage_begin(s->dir, &e);
+		if (!to->is_standby)
+			outage_begin(s->dir, &e);
 		result = handle_report_failure(c, to, &e, why);
+	} else if (x.lacks_receivers) {
+		result = SENT_NO_RECEIVERS;
 	}
 	/*
 	 * Clear the receipt to force a resync when the server is back.  The resync keeps the server
 	 * from alerting about incidents that this host has already resolved.
 	 */
-	if (result == SENT_NOTHING)
+	if (result == SENT_NOTHING && !to->is_standby)
 		jobs_set_receipt(s->jobs, host, span_str(""));
 	if (was_reported && !to->has_peer && cursor_state(c)->tries == 0)
 		buf_printf(
@@ -491,6 +517,23 @@ int send_test_report(const struct server_link *to, const char *host, struct err 
 	if (r == 0)
 		r = post_report(&x, false, e);
 	buf_done(&ignored);
+	close_sender(&x);
+	return r;
+}
+
+int send_receiver_test(const struct server_link *to, struct buf *results, struct err *e)
+{
+	struct sender x = {0};
+	int r = open_sender(&x, to, e);
+
+	x.deadline_ns = wait_deadline_ms(TEST_MS);
+	while (r == 0 && post_body(&x, "/v1/test", e) < 0)
+		if (e->code == EBUSY)
+			wait_pause(wait_deadline_ms(TEST_RETRY_MS));
+		else
+			r = -1;
+	if (r == 0)
+		buf_add(results, x.reply.p, x.reply.len);
 	close_sender(&x);
 	return r;
 }

@@ -31,16 +31,18 @@ struct server_link {
 	 */
 	struct span secret;
 	/*
-	 * True if a peer announces the loss of this server.  This host then sends its own alerts
-	 * after JOBS_GONE_NS, and does not announce the loss.
+	 * True for both servers of a fleet, each of which announces the loss of the other.  If
+	 * neither replies, this host sends its own alerts after JOBS_GONE_NS.
 	 */
 	bool has_peer;
+	bool is_standby; /* The server gets a copy of the reports; see cmd/vigild/standby.c. */
 	/* The name by which a fleet's nodes know this host, or "".  It counts as an address. */
 	char own_alias[FLEET_HOST_MAX + 1];
 };
 
 enum send_result {
-	SENT_ALL,   /* The server has all records, and sends the notifications. */
+	SENT_ALL,          /* The server has all records, and sends the notifications. */
+	SENT_NO_RECEIVERS, /* The server has all records, but this host must notify. */
 	SENT_LATER, /* The server did not reply.  Notifications can wait for the next check. */
 	/*
 	 * The server has accepted nothing for SEND_SILENT_NS, so this host must send its own
@@ -59,6 +61,9 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 
 /* Sends an empty report, to check that the server accepts reports from this host. */
 int send_test_report(const struct server_link *to, const char *host, struct err *e);
+
+/* Lets the server test its receivers.  Appends the results of vigil/notify/test_message.h. */
+int send_receiver_test(const struct server_link *to, struct buf *results, struct err *e);
 
 /* ---- outage.c */
 

@@ -180,21 +180,6 @@ static void write_join_file(int dir, const char *path, const char *name, const s
 	tool_warn("wrote %s/%s", path, name);
 }
 
-/*
- * Opens root's store to all users.  A permission problem is only a warning, because root's own jobs
- * are reported even if users cannot reach the store.
- */
-static void share_store_if_permitted(const struct join_state *j)
-{
-	struct err e;
-
-	if (host_store_share(j->root, &e) == 0)
-		return;
-	if (e.code != EPERM)
-		tool_die(TOOL_CANTCREAT, &e);
-	tool_warn("only root's jobs will be watched: %s; then run 'vigil setup'", e.msg);
-}
-
 static void build_join_crontab(struct join_state *j)
 {
 	const char *ca = getenv("SHOAL_CA_FILE");
@@ -227,10 +212,12 @@ static void write_join_files(struct join_state *j)
 {
 	int cron = open_join_cron_dir(j);
 	int keys = make_dir_below_root(j, HOST_KEY_DIR);
+	struct err e;
 
 	if (!has_join_cron_file(cron))
 		refuse_foreign_key_file(j, keys);
-	share_store_if_permitted(j);
+	if (host_store_share(j->root, &e) < 0)
+		tool_die(e.code == EPERM ? TOOL_CONFIG : TOOL_CANTCREAT, &e);
 	write_join_file(keys, HOST_KEY_DIR, KEY_NAME, &j->secret, 0600);
 	write_join_file(cron, HOST_CRON_DIR, JOIN_CRON_NAME, &j->cron, 0644);
 	file_close(&io_os, keys);

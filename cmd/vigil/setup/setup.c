@@ -16,7 +16,6 @@
 #include "host_files.h"
 #include "os/file.h"
 #include "tool/out.h"
-#include "tool/settings.h"
 #include "vigil.h"
 
 #define CRON_NAME "shoal"
@@ -145,24 +144,6 @@ static void install_cron_file(const char *root)
 	buf_done(&new);
 }
 
-/*
- * Warns if the administrator's VIGIL_STORE differs from the host's.  Users would then write to one
- * store while the administrator reads another.
- */
-static void warn_if_store_differs(void)
-{
-	const char *own = tool_env("VIGIL_STORE");
-	struct buf of_host = {0};
-	struct err e;
-
-	if (own != NULL && settings_of_system("", "VIGIL_STORE", &of_host, &e) == 0 &&
-	    strcmp(own, of_host.data) != 0)
-		tool_warn(
-		    "other users do not see your VIGIL_STORE: to use that store for the whole "
-		    "host, set it in " HOST_KEY_DIR "/env and run setup again");
-	buf_done(&of_host);
-}
-
 int run_verb_setup(struct opts *o)
 {
 	const char *root = "";
@@ -181,8 +162,6 @@ int run_verb_setup(struct opts *o)
 		tool_dief(TOOL_NOPERM, "only root can run setup, which affects all users");
 	if (host_store_share(root, &e) < 0)
 		tool_die(e.code == EPERM ? TOOL_CONFIG : TOOL_CANTCREAT, &e);
-	if (root[0] == '\0')
-		warn_if_store_differs();
 	if (with_cron)
 		install_cron_file(root);
 	return TOOL_OK;

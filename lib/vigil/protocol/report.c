@@ -36,6 +36,8 @@ void report_put_heartbeat(struct buf *b, const struct heartbeat *hb, bool is_com
 		member_put_text(b, "addresses", hb->addresses);
 		member_put_true(b, "resync", hb->is_resync);
 	}
+	if (hb->mutes_from != 0)
+		json_add_u64(b, "mutes_from", hb->mutes_from);
 	member_begin_array(b, "notes");
 	for (size_t i = 0; i < hb->problem_count; i++) {
 		member_begin_element(b);
@@ -149,6 +151,7 @@ static void get_heartbeat_source(const struct json_doc *d, struct heartbeat *hb)
 	if (member_get_text(d, "addresses", JOBS_ADDRESSES_MAX, &hb->addresses, &ignored) < 0)
 		hb->addresses = (struct span){0};
 	hb->is_resync = member_is_true(d, "resync");
+	(void)member_get_u64(d, "mutes_from", INT64_MAX, &hb->mutes_from, &ignored);
 }
 
 static int get_heartbeat_members(const struct json_doc *d, struct host_report *r, struct err *e)
@@ -198,7 +201,7 @@ int report_read_heartbeat(struct span body, struct host_report *ret, struct err 
 	return 0;
 }
 
-int report_next_record(struct host_report *r, struct run_record *ret, struct err *e)
+int report_next_event(struct host_report *r, struct run_record *ret, struct err *e)
 {
 	const struct json_value *data;
 	struct json_doc doc;
@@ -214,6 +217,16 @@ int report_next_record(struct host_report *r, struct run_record *ret, struct err
 	if (record_read_event(get_report_text(&doc, "type"), (struct span){data->p, data->len}, ret,
 	                      e) < 0)
 		return err_wrap(e, "line %zu", r->line);
+	ret->id = id;
+	return 1;
+}
+
+int report_next_record(struct host_report *r, struct run_record *ret, struct err *e)
+{
+	const int n = report_next_event(r, ret, e);
+
+	if (n <= 0)
+		return n;
 	if (ret->kind == RECORD_NOTIFIED || ret->kind == RECORD_LOGGED)
 		return err_set(e, EBADMSG,
 		               "line %zu: only the server may write records of this type", r->line);
@@ -228,6 +241,5 @@ int report_next_record(struct host_report *r, struct run_record *ret, struct err
 		               r->line);
 	if (!span_is(ret->host, r->heartbeat.host))
 		return err_set(e, EBADMSG, "line %zu belongs to another host", r->line);
-	ret->id = id;
 	return 1;
 }

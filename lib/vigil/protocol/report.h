@@ -16,7 +16,12 @@
  * server's reply has a "receipt", which the host sends with its next report.  A server that does
  * not recognize the receipt has lost records, and replies "resync":true instead.  The host then
  * sends the state of all its jobs, in reports with "resync":true.  "addresses" lets the server
- * find the host of a raftd member or ring node.
+ * find the host of a raftd member or ring node.  If the reply has "no_receivers":true, the host
+ * sends its own alerts.
+ *
+ * A standby server gets a copy of each report, as POST /v1/copy.  Its own heartbeat has
+ * "mutes_from", a sequence number in the primary's store.  The primary's reply has the next such
+ * number, and "idle":true if no alert is pending.  Its mutes and removals follow, as event lines.
  */
 #ifndef SHOAL_VIGIL_PROTOCOL_REPORT_H
 #define SHOAL_VIGIL_PROTOCOL_REPORT_H
@@ -57,5 +62,7 @@ int report_read_heartbeat(struct span body, struct host_report *ret, struct err 
  * not send; the caller can then continue with the next event.
  */
 int report_next_record(struct host_report *r, struct run_record *ret, struct err *e);
+/* Works like report_next_record(), but accepts any record of any host. */
+int report_next_event(struct host_report *r, struct run_record *ret, struct err *e);
 
 #endif
