@@ -5,7 +5,6 @@
 #include "host/store.h"
 #include "net/pg/pg.h"
 #include "shoal.h"
-#include "tool/ci.h"
 #include "tool/control_chars.h"
 
 #define ROLE_NAME_MAX 63
@@ -105,15 +104,8 @@ int shoal_grants(struct opts *o)
 	for (size_t i = 0; i < COUNT(tools); i++) {
 		if (!has_settings)
 			schemas[i] = tools[i].default_schema;
-		if (tools[i].rights[kind] == NULL)
+		if (tools[i].rights[kind] == NULL || schemas[i] == NULL)
 			continue;
-		if (schemas[i] == NULL) {
-			if (ci_has_log())
-				tool_warn("the schema %s is omitted; to include it, set %s to the "
-				          "database's URL",
-				          tools[i].default_schema, tools[i].variable);
-			continue;
-		}
 		print_grants("USAGE ON SCHEMA @\n", schemas[i], role);
 		print_grants(tools[i].rights[kind], schemas[i], role);
 	}

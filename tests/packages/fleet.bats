@@ -196,7 +196,7 @@ loses() {
 	exits_with 1 on "$3" vigil run payroll 24h -- false
 	wait_for 180 has_alert payroll
 	# The load of a container is that of the machine that runs the tests.
-	has_alert . | grep -v load | tee alerts
+	has_alert . | grep -v 'load\|test message' | tee alerts
 	[ "$(wc -l <alerts)" = 2 ]
 	on "$3" vigil forget payroll
 }
@@ -207,7 +207,7 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 
 @test "the loss of the first host is one alert, and a host with a new address replaces it" {
 	local n before
-	loses 1 'vigil@10.0.0.1 is gone' 3
+	loses 1 'h1 is gone' 3
 	start_host 4
 	install -m 666 /dev/null h4/var/lib/alerts
 	on 2 shoal fleet show 10.0.0.2 10.0.0.3 10.0.0.4 >fleet.secret
@@ -237,6 +237,10 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 	run -78 join 1
 	[[ $output == *'systemctl unmask raftd'* && ! -e h1/etc/shoal/key ]]
 	on 1 systemctl unmask raftd
+	on 1 systemctl stop cron
+	run -78 join 1
+	[[ $output == *'cron is not running'* && ! -e h1/etc/shoal/key ]]
+	on 1 systemctl start cron
 	for n in 1 2 3; do
 		join "$n" >"out$n" 3>&- &
 		pids+=($!)

@@ -235,6 +235,27 @@ static void plan_daemon(struct join_plan *p, const struct member_daemon *d)
 		                                   .is_in_path = true});
 }
 
+static void plan_forget_host(struct join_plan *p, const char *name)
+{
+	plan_command(p, (struct tool_call){.argv = {"vigil", "forget", "-s", LOCAL_VIGIL_URL,
+	                                            "--host", name}})
+	    ->may_find_nothing = true;
+}
+
+/* The standby would otherwise list the replaced server and its host as gone forever. */
+static void plan_forget_server(struct join_plan *p, const char *host)
+{
+	struct tool_call status = {.argv = {"raftctl", "status", "--json"}};
+	struct raftd_member members[RAFTD_MEMBERS_MAX];
+
+	(void)tool_call_run(&status);
+	for (size_t i = list_raftd_members(status.out, members); i-- > 0;)
+		if (strcmp(members[i].address, fleet_address(host, RAFTD_PORT)) == 0)
+			plan_forget_host(p, members[i].name);
+	tool_call_done(&status);
+	plan_forget_host(p, peer_name_of(host));
+}
+
 void plan_daemons(struct join_plan *p)
 {
 	const char *old_server = p->record.hosts[0];
@@ -244,12 +265,8 @@ void plan_daemons(struct join_plan *p)
 		refuse_join("systemd is not running: write the files that shoal-fleet(7) lists");
 	if (p->position < 2)
 		plan_daemon(p, &vigil);
-	/* The peer would otherwise report the replaced server as gone forever. */
 	if (p->position == 1 && *old_server != '\0' && strcmp(old_server, p->fleet->hosts[0]) != 0)
-		plan_command(p,
-		             (struct tool_call){.argv = {"vigil", "forget", "-s", LOCAL_VIGIL_URL,
-		                                         "--host", peer_name_of(old_server)}})
-		    ->may_find_nothing = true;
+		plan_forget_server(p, old_server);
 	plan_daemon(p, &chordd);
 	plan_daemon(p, &raftd);
 }

@@ -1,5 +1,6 @@
 /* join: carries out the plan for this host, and waits for the fleet if all members have joined. */
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,6 +9,7 @@
 #include "os/file.h"
 
 #define HEALTH_WAIT "2m"
+#define SENDMAIL    "/usr/sbin/sendmail" /* The program with which cron sends mail. */
 
 static void print_step(const struct join_step *s, bool shows_text)
 {
@@ -52,7 +54,7 @@ static void run_step(struct join_step *s)
 }
 
 /* Names the members that do not reply, and the nodes that the file no longer lists. */
-static bool has_all_members(const struct fleet *f)
+static bool has_all_members(const struct fleet *f, bool *ret_has_first)
 {
 	struct raftd_member members[RAFTD_MEMBERS_MAX];
 	struct tool_call probes[FLEET_HOSTS_MAX];
@@ -68,6 +70,8 @@ static bool has_all_members(const struct fleet *f)
 			            f->hosts[i], RAFTD_PORT);
 			has_all = false;
 		}
+		if (i == 0)
+			*ret_has_first = has_all;
 		if (count == 0)
 			count = list_raftd_members(probes[i].out, members);
 		tool_call_done(&probes[i]);
@@ -94,21 +98,80 @@ static bool run_and_show(struct tool_call q)
 	return is_ok;
 }
 
+/* Returns the command of the line that reports to the server, which follows the user's name. */
+static const char *find_reporting_command(void)
+{
+	for (struct span rest = span_str(read_text_or_empty(CRON_FILE)), line;
+	     span_next_line(&rest, &line);) {
+		const char *text = format_permanent("%.*s", (int)line.len, line.p);
+
+		if (find_reporting_url(text).len > 0 && strstr(text, "root") != NULL)
+			return strstr(text, "root") + strlen("root");
+	}
+	tool_dief(TOOL_CONFIG, CRON_FILE " has no line of root that reports to the server");
+}
+
+/*
+ * Runs the command that cron will run, because other options could open or resolve a problem.  The
+ * check succeeds even if the server is down, but `vigil notify` then lists the server.
+ */
+static void send_first_report(void)
+{
+	struct tool_call pending = {.argv = {"vigil", "notify", "--json"}};
+	struct json_doc row;
+	struct buf error = {0};
+
+	if (!run_and_show(
+		(struct tool_call){{"sh", "-c", find_reporting_command()}, .is_in_path = true}))
+		tool_dief(TOOL_NO, "this host has joined, but its check in " CRON_FILE " fails");
+	(void)tool_call_run(&pending);
+	for (const char *rest = pending.out; next_tool_output_object(&rest, &row);)
+		if (member_equals_string(&row, "receiver", "server"))
+			add_printable_member(&error, &row, "error");
+	tool_call_done(&pending);
+	if (error.len > 0)
+		tool_dief(TOOL_NO,
+		          "this host has joined, but cannot report to the vigil server: %s",
+		          keep_text(&error));
+}
+
+/* Returns false if alerts reach nobody. */
+static bool test_alerts(void)
+{
+	struct tool_call q = {.argv = {"vigil", "notify", "--test"}};
+	const int status = tool_call_run(&q);
+	const bool has_mail = access(SENDMAIL, X_OK) == 0;
+
+	tool_show(q.out, q.out_len);
+	tool_flush();
+	if (status == TOOL_CONFIG && read_own_receivers().len == 0)
+		tool_printf(
+		    "The fleet has no receivers, so each host's cron mails its alerts to root, "
+		    "or to MAILTO in " CRON_FILE ".\n%s",
+		    has_mail ? ""
+			     : "This host has no " SENDMAIL
+			       ", so its alerts reach nobody; see vigil-notify(7).\n");
+	else if (status != TOOL_OK)
+		tool_dief(TOOL_NO,
+		          "this host has joined, but %s; correct the receivers as in "
+		          "shoal-fleet(7), and join again",
+		          q.messages.len > 0 ? q.messages.data
+		                             : "a receiver has not accepted the test message");
+	tool_call_done(&q);
+	return status == TOOL_OK || has_mail;
+}
+
 static int await_healthy_fleet(const struct fleet *f)
 {
-	const char *server = fleet_address(f->hosts[0], VIGIL_PORT);
-
 	if (!run_and_show((struct tool_call){.argv = {"raftctl", "doctor", "-w", HEALTH_WAIT}}) ||
 	    !run_and_show(
 		(struct tool_call){.argv = {"chordctl", "check", "-q", "-w", HEALTH_WAIT, "--nodes",
 	                                    format_permanent("%zu", f->host_count)}}))
 		tool_dief(TOOL_NO,
 		          "this host has joined, but the fleet is not healthy; see 'shoal doctor'");
-	if (!accepts_connections(server))
-		tool_dief(TOOL_NO, "this host has joined, but cannot reach the vigil server at %s",
-		          server);
 	(void)run_and_show((struct tool_call){.argv = {"shoal", "status"}});
-	tool_printf("The fleet is healthy. To see its dashboard at " LOCAL_VIGIL_URL "/, run:\n"
+	tool_print(test_alerts() ? "The fleet is healthy." : "The fleet is running.");
+	tool_printf(" To see its dashboard at " LOCAL_VIGIL_URL "/, run:\n"
 	            "ssh -L %d:127.0.0.1:%d root@%s\n",
 	            VIGIL_PORT, VIGIL_PORT, f->hosts[0]);
 	return TOOL_OK;
@@ -117,6 +180,7 @@ static int await_healthy_fleet(const struct fleet *f)
 int fleet_join(const struct fleet *f, bool is_client, bool is_dry_run)
 {
 	static struct join_plan plan;
+	bool has_all, has_first = false;
 
 	plan.fleet = f;
 	plan_join(&plan, is_client);
@@ -130,5 +194,13 @@ int fleet_join(const struct fleet *f, bool is_client, bool is_dry_run)
 	if (plan.count == 0)
 		tool_print("this host has already joined\n");
 	fleet_done(&plan.record);
-	return is_dry_run || !has_all_members(f) ? TOOL_OK : await_healthy_fleet(f);
+	if (is_dry_run)
+		return TOOL_OK;
+	/* The checks below must use the store and the receivers that cron's check uses. */
+	(void)unsetenv("VIGIL_STORE");
+	(void)unsetenv("VIGIL_RECEIVERS");
+	has_all = has_all_members(f, &has_first);
+	if (has_first)
+		send_first_report();
+	return has_all ? await_healthy_fleet(f) : TOOL_OK;
 }

@@ -6,6 +6,7 @@
  */
 #include <errno.h>
 #include <grp.h>
+#include <pwd.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,8 +19,7 @@
 #include "os/access/keyfile.h"
 #include "tool/opt.h"
 
-#define GROUP            "shoal"
-#define UNFINISHED_GROUP "shoal-fleet-join"
+#define GROUP "shoal"
 
 void refuse_join(const char *format, ...)
 {
@@ -116,35 +116,38 @@ static bool has_fleet_key(const char *path, const unsigned char key[CRYPT_KEY_LE
 	return true;
 }
 
-/*
- * The group gets its final name last.  A group with that name was thus either completed by a join,
- * or created by someone else.
- */
+static bool group_has_users(const struct group *group)
+{
+	bool has_users = group->gr_mem[0] != NULL;
+
+	setpwent();
+	for (const struct passwd *user; !has_users && (user = getpwent()) != NULL;)
+		has_users = user->pw_gid == group->gr_gid;
+	endpwent();
+	return has_users;
+}
+
+/* A group with users may have another purpose, so it must not get control of the cluster. */
 static void plan_group(struct join_plan *p)
 {
-	const struct group *unfinished = getgrnam(UNFINISHED_GROUP);
-	const bool is_unfinished = unfinished != NULL && unfinished->gr_mem[0] == NULL;
+	const struct group *group = getgrnam(GROUP);
+	const bool has_users = group != NULL && group_has_users(group);
 	struct stat key = {0};
 
 	(void)stat(KEY_FILE, &key);
-	if (key.st_gid != 0 && !is_unfinished)
+	if (key.st_gid != 0 || (has_users && p->has_key))
 		return;
-	if (getgrnam(GROUP) != NULL) {
-		tool_warn(
-		    "the group '" GROUP "' already exists, so only root can take cluster locks; to "
-		    "allow its members, run: chgrp " GROUP " " KEY_FILE " && chmod 640 " KEY_FILE);
-		return;
-	}
-	if (!opts_is_program("groupadd"))
+	if (has_users)
+		refuse_join("the group '" GROUP
+		            "' already has users, who would control the cluster: "
+		            "remove or rename it, and add the users after the join");
+	if (group == NULL && !opts_is_program("groupadd"))
 		refuse_join("groupadd is not in PATH: add /usr/sbin to PATH");
-	if (!is_unfinished)
-		plan_command(p, (struct tool_call){{"groupadd", "--system", UNFINISHED_GROUP},
-		                                   .is_in_path = true});
-	plan_command(p,
-	             (struct tool_call){{"chgrp", UNFINISHED_GROUP, KEY_FILE}, .is_in_path = true});
+	if (group == NULL)
+		plan_command(
+		    p, (struct tool_call){{"groupadd", "--system", GROUP}, .is_in_path = true});
 	plan_command(p, (struct tool_call){{"chmod", "640", KEY_FILE}, .is_in_path = true});
-	plan_command(p, (struct tool_call){{"groupmod", "--new-name", GROUP, UNFINISHED_GROUP},
-	                                   .is_in_path = true});
+	plan_command(p, (struct tool_call){{"chgrp", GROUP, KEY_FILE}, .is_in_path = true});
 }
 
 /* ---- Receivers and reports */
@@ -173,6 +176,18 @@ static void plan_receivers(struct join_plan *p)
 	           new.len > 0 ? format_permanent("%.*s", (int)new.len, new.p) : "", 0600);
 }
 
+/* A client may have no systemd.  Each command succeeds if any of these daemons runs. */
+static bool is_cron_running(void)
+{
+	struct tool_call unit = {{"systemctl", "is-active", "cron", "crond", "cronie"},
+	                         .is_in_path = true};
+	struct tool_call process = {{"pidof", "cron", "crond"}, .is_in_path = true};
+	struct err ignored;
+
+	return (opts_is_program("systemctl") && tool_call_checked(&unit, &ignored) == 0) ||
+	       (opts_is_program("pidof") && tool_call_checked(&process, &ignored) == 0);
+}
+
 /* With --root, vigil does not contact the server, whose host may join later. */
 static void plan_reports(struct join_plan *p)
 {
@@ -180,9 +195,9 @@ static void plan_reports(struct join_plan *p)
 	const char *cron = read_text_or_empty(CRON_FILE);
 	const struct span old = find_reporting_url(cron);
 
-	if (!opts_is_program("crontab"))
-		refuse_join(
-		    "cron is not installed, but each host needs it to report: install cron");
+	if (!is_cron_running())
+		refuse_join("cron is not running, but each host needs it to report: install and "
+		            "start cron");
 	/* vigil join would drop the administrator's variables and options from the file. */
 	if (has_fleet_key(HOST_KEY_FILE, p->fleet->vigil_key) && old.len > 0) {
 		plan_write(
@@ -199,21 +214,6 @@ static void plan_reports(struct join_plan *p)
 }
 
 /* ---- The settings of all tools */
-
-static void warn_about_local_locks(void *unused, const struct account *user)
-{
-	const char *dir = user == NULL
-	                      ? "/var/lib/shoal/dlock"
-	                      : format_permanent("%s/.local/state/shoal/dlock", user->home);
-
-	(void)unused;
-	if (access(dir, F_OK) == 0)
-		tool_warn("the local locks of %s become cluster locks, shared with all hosts; %s",
-		          user == NULL ? "root" : user->name,
-		          user == NULL ? "FLEET=0 in ~/.config/shoal/env keeps them local"
-		                       : "add that user to the group '" GROUP
-		                         "', or write FLEET=0 into their ~/.config/shoal/env");
-}
 
 enum fleet_setting { SET_FLEET, SET_KEY_FILE, SET_RAFTD, SET_CHORDD, SET_COUNT };
 
@@ -247,7 +247,7 @@ static void plan_settings(struct join_plan *p)
 {
 	const char *values[SET_COUNT] = {"1", KEY_FILE, fleet_store_url(p->fleet, RAFTD_PORT),
 	                                 fleet_store_url(p->fleet, CHORDD_PORT)};
-	bool is_set[SET_COUNT] = {0}, has_lock_store = false;
+	bool is_set[SET_COUNT] = {0};
 	struct buf text = {0};
 
 	for (struct span rest = span_str(read_text_or_empty(ENV_FILE)), line;
@@ -258,8 +258,12 @@ static void plan_settings(struct join_plan *p)
 
 		if (env_file_next(&copy, &old, &e) < 0)
 			refuse_join(ENV_FILE " has an invalid line: 'shoal status' shows it");
-		has_lock_store |= span_is(old.name, span_str("DLOCK_STORE")) ||
-		                  span_is(old.name, span_str("SHOAL_STORE"));
+		if (span_is(old.name, span_str("DLOCK_STORE")) && old.value.len > 0 &&
+		    find_named_dir(
+			NULL, format_permanent("%.*s", (int)old.value.len, old.value.p)) != NULL)
+			refuse_join("DLOCK_STORE in " ENV_FILE
+			            " names a directory, so hosts would not share their locks: "
+			            "remove that line");
 		for (enum fleet_setting i = 0; i < SET_COUNT; i++) {
 			if (!span_is(old.name, span_str(setting_names[i])))
 				continue;
@@ -273,13 +277,6 @@ static void plan_settings(struct join_plan *p)
 		if (!is_set[i])
 			buf_printf(&text, "%s=%s\n", setting_names[i], values[i]);
 	plan_write(p, ENV_FILE, keep_text(&text), 0644);
-	if (has_lock_store) {
-		tool_warn("locks do not use the cluster, because " ENV_FILE
-		          " sets DLOCK_STORE or SHOAL_STORE");
-	} else if (!is_set[SET_FLEET]) {
-		warn_about_local_locks(NULL, NULL);
-		find_other_users(warn_about_local_locks, NULL);
-	}
 }
 
 void plan_join(struct join_plan *p, bool is_client)

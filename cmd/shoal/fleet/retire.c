@@ -23,19 +23,54 @@ static bool is_member_named(const struct raftd_member *m, const char *host)
 	       strcmp(m->address, fleet_address(host, RAFTD_PORT)) == 0;
 }
 
-static bool is_reporting(const char *name)
+/* Returns the server's jobs as lines of JSON. */
+static const char *list_jobs(void)
 {
 	struct tool_call q = {.argv = {"vigil", "ls", "--json", "-s", LOCAL_VIGIL_URL}};
-	bool reports = false;
-	struct json_doc job;
+	const char *lines;
 
 	if (tool_call_run(&q) > TOOL_NO)
 		tool_dief(q.status, "vigil: %s", q.messages.data);
-	for (const char *rest = q.out; next_tool_output_object(&rest, &job);)
-		reports |= member_equals_string(&job, "host", name) &&
-		           !member_equals_string(&job, "state", "GONE");
+	lines = format_permanent("%s", q.out);
 	tool_call_done(&q);
-	return reports;
+	return lines;
+}
+
+static bool is_reporting(const char *name)
+{
+	struct json_doc job;
+
+	for (const char *rest = list_jobs(); next_tool_output_object(&rest, &job);)
+		if (member_equals_string(&job, "host", name) &&
+		    !member_equals_string(&job, "state", "GONE"))
+			return true;
+	return false;
+}
+
+static bool runs_on_other_host(const char *rest, const char *host, struct span name)
+{
+	for (struct json_doc job; next_tool_output_object(&rest, &job);)
+		if (span_is(raw_string_member(&job, "job"), name) &&
+		    !member_equals_string(&job, "host", host))
+			return true;
+	return false;
+}
+
+/* No alert will say that these jobs have stopped, so the administrator has to move them now. */
+static void print_abandoned_jobs(const char *host)
+{
+	const char *all = list_jobs();
+	struct json_doc job;
+
+	for (const char *rest = all; next_tool_output_object(&rest, &job);) {
+		const struct span name = raw_string_member(&job, "job");
+
+		if (member_equals_string(&job, "host", host) && json_find(&job, "hosts") == NULL &&
+		    !runs_on_other_host(all, host, name))
+			tool_printf("%.*s ran only on %s, and is no longer monitored\n",
+			            (int)name.len, name.p, host);
+	}
+	tool_flush();
 }
 
 /* A failed connection alone proves nothing, because a firewall may have caused it. */
@@ -72,6 +107,7 @@ static int retire_from_vigil_only(const char *name)
 {
 	if (is_reporting(name))
 		tool_dief(TOOL_NO, "%s is not a member, and vigil has not found it gone yet", name);
+	print_abandoned_jobs(name);
 	run_or_die(
 	    (struct tool_call){.argv = {"vigil", "forget", "-s", LOCAL_VIGIL_URL, "--host", name}},
 	    false);
@@ -112,6 +148,8 @@ int fleet_retire(const char *host)
 		namesakes += strcmp(members[i].name, lost->name) == 0;
 	check_is_lost(lost, namesakes > 1);
 	check_no_records_are_lost();
+	if (namesakes == 1)
+		print_abandoned_jobs(lost->name);
 	for (size_t i = 0; namesakes == 1 && i < 2; i++)
 		run_or_die(
 		    (struct tool_call){.argv = {"vigil", "forget", "-s", LOCAL_VIGIL_URL, "--host",

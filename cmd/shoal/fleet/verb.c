@@ -68,9 +68,6 @@ static int print_fleet(const struct fleet *f)
 	     (st.st_mode & 077) != 0))
 		tool_dief(TOOL_CANTCREAT,
 		          "the output file cannot be made private: choose another place");
-	if (f->receivers.len == 0)
-		tool_warn("the file has no receivers for alerts: add --receivers FILE, see "
-		          "vigil-notify(7)");
 	fleet_put(&text, f, true);
 	out_check_memory(&text);
 	tool_write(text.data, text.len);

@@ -44,11 +44,11 @@ refused() {
 	start_host 1
 	echo app:x:61500:61500::/home/app:/bin/sh >>h1/etc/passwd
 	echo SHOAL_TRACE=0 >h1/etc/shoal/env
-	on 1 dlock old true
+	echo shoal:x:61600: >>h1/etc/group # A purge of the package leaves this group.
 	new 10.0.0.1
 	run -0 join 1 --dry-run
 	[[ $output == *'write /etc/shoal/key'*'--replicas 1'* && ! $output =~ [0-9a-f]{64} ]]
-	[[ $output == *'local locks of root become cluster locks'* && ! -e h1/etc/shoal/key ]]
+	[ ! -e h1/etc/shoal/key ]
 	(umask 077 && join 1) | is_healthy
 	grep -x SHOAL_TRACE=0 h1/etc/shoal/env
 	grep -x 'shoal:x:[0-9]*:' h1/etc/group
@@ -80,6 +80,12 @@ refused() {
 	echo RAFTD_STORE=http://10.0.0.7:8500 >h1/etc/shoal/env
 	refused 'another value for RAFTD_STORE' 1
 	rm h1/etc/shoal/env
+	echo DLOCK_STORE=/old >h1/etc/shoal/env
+	refused 'DLOCK_STORE in /etc/shoal/env names a directory' 1
+	rm h1/etc/shoal/env
+	on 1 touch /run/cron.stopped
+	refused 'cron is not running' 1
+	on 1 rm /run/cron.stopped
 	echo 'command false' >h1/etc/shoal/vigil-receivers
 	refused 'has a receiver that this file lacks' 1
 	rm h1/etc/shoal/vigil-receivers
@@ -90,9 +96,10 @@ refused() {
 	start_host 1
 
 	echo shoal:x:61600:app >>h2/etc/group
+	refused "'shoal' already has users" 2
+	sed -i /^shoal:/d h2/etc/group
 	run -0 join 2
-	[[ $output == *"'shoal' already exists"*'10.0.0.1 has not joined'*'10.0.0.3 has not'* ]]
-	[ "$(stat -c '%g %a' h2/etc/shoal/key)" = '0 600' ]
+	[[ $output == *'10.0.0.1 has not joined'*'10.0.0.3 has not'* ]]
 	on 1 hostname h2
 	refused "also named 'h2'" 1
 	new 10.0.0.1 10.0.0.2 10.0.0.3
@@ -163,6 +170,7 @@ refused() {
 @test "a fleet that was set up by hand is adopted without a restart, and keeps its options" {
 	local n before
 	start_hosts 1 2 3
+	install -m 666 /dev/null mails
 	set_up_by_hand
 	before=$(daemons_of 1 && daemons_of 3 && cat h1/etc/default/*)
 	on 3 shoal fleet show --receivers /mnt/receivers >fleet.secret
@@ -170,14 +178,14 @@ refused() {
 	[ "$(daemons_of 1 && daemons_of 3 && cat h1/etc/default/*)" = "$before" ]
 	grep -e '--peer http://10.0.0.1:8520' h2/etc/default/vigil
 
-	echo 'command false' >h2/etc/shoal/vigil-receivers
+	echo 'command true 2' >h2/etc/shoal/vigil-receivers
 	sed -i "s/'\$/ --replicas 1'/" h2/etc/default/chordd
 	before=$(files_of 2 && daemons_of 2)
 	join 2 | grep -x 'this host has already joined'
 	[ "$(files_of 2 && daemons_of 2)" = "$before" ]
 	on 2 shoal fleet show >fleet.secret
 	join 1
-	grep -x 'command false' h1/etc/shoal/vigil-receivers
+	grep -x 'command true 2' h1/etc/shoal/vigil-receivers
 }
 
 @test "a corrected file restarts the nodes that wait for a mistyped member" {
@@ -211,22 +219,77 @@ refused() {
 	jq -e '[.problems[] | select(.job) | .muted != null] | length > 0 and all' problems
 }
 
-@test "a host leaves the alert about the first host's nodes to the peer, also in a fleet of names" {
+@test "join fails unless the server gets a report and each receiver accepts a test message" {
+	start_hosts 1 9
+	echo 'command test -e /mnt/up && cat >>/mnt/got' >receivers
+	install -m 666 /dev/null got
+	new 10.0.0.1
+	run -1 join 1
+	[[ $output == *'command-1: failed'* && $output != *healthy* ]]
+	touch up
+	join 1 | is_healthy
+	grep 'test message from vigil on h1' got
+	on 9 nft 'add table ip t; add chain ip t c { type filter hook output priority 0; };
+	    add rule ip t c tcp dport 8520 reject with tcp reset'
+	run -1 join 9 --client
+	[[ $output == *'cannot report to the vigil server'* ]]
+	on 9 nft flush ruleset
+	join 9 --client | is_healthy
+	on 1 curl -fsS http://127.0.0.1:8520/metrics | grep 'last_heard.*host="h9"'
+}
+
+@test "without receivers, join says where alerts go, and hosts keep sending them" {
+	start_host 1
+	shoal fleet new 10.0.0.1 >fleet.secret
+	run -0 join 1
+	[[ $output == *'cron mails its alerts to root'* ]]
+	on 1 test -x /usr/sbin/sendmail || [[ $output == *'reach nobody'* && $output != *healthy* ]]
+	exits_with 1 on 1 vigil run payroll 1d -- false
+	cron_runs 1 'vigil check --server' | grep '^payroll on h1 failed'
+}
+
+# reported PATTERN N...: runs the checks of these hosts, and succeeds if an alert matches.
+reported() {
 	local n
-	needs faketime
-	start_hosts 1 2 3 4 5
-	for n in 1 2 3 4 5; do echo '10.0.0.1 one' >"h$n/etc/hosts"; done
-	new one 10.0.0.{2,3,4,5}
-	for n in 1 2 3 4 5; do join "$n"; done
-	cron_runs 3 'vigil check --server'
+	for n in "${@:2}"; do [ -z "$(cron_runs "$n" 'vigil check --server')" ] || return; done
+	grep "$1" alerts
+}
+standby_has_mute() { on 2 vigil ls -s http://127.0.0.1:8520 | grep 'quiet.*muted'; }
+
+@test "while the first host is down, the second host keeps mutes and resolves alerts" {
+	local n
+	start_hosts 1 2 3
+	for n in 1 2 3; do echo '10.0.0.1 one' >"h$n/etc/hosts"; done
+	install -m 666 /dev/null alerts
+	echo 'command cat >>/mnt/alerts' >receivers
+	new one 10.0.0.{2,3}
+	for n in 1 2 3; do join "$n"; done
+	sed -i 's/--key-file/--no-host &/' h?/etc/cron.d/vigil
+	sed -i "s/'\$/ --silence 20s --gather 0'/" h2/etc/default/vigil
+	on 2 systemctl try-restart vigil
+	on 3 vigil run quiet 1d -- true
+	exits_with 1 on 3 vigil run early 1d -- false
+	wait_for 60 reported '^early on h3 failed' 1 2 3
+	on 1 vigil mute -s http://127.0.0.1:8520 quiet 1h
+	wait_for 60 standby_has_mute
+
 	lose_host 1
 	on 3 raftctl put a 1 --timeout 60s
 	wait_for 60 finds_lost_nodes 3
 	cron_runs 3 'shoal doctor' || :
-	exits_with 1 on 3 vigil run payroll 1d -- false
-	run -0 on 3 faketime -f +6m vigil check --no-host --server http://one:8520 \
-	    --key-file /etc/shoal/vigil.key
-	[[ $output == *'payroll on h3 failed'* && $output != *chordd* && $output != *raftd* ]]
+	for n in quiet payroll; do exits_with 1 on 3 vigil run "$n" 1d -- false; done
+	wait_for 120 reported '^h1 is gone' 2 3
+	wait_for 60 reported '^payroll on h3 failed' 2 3
+	for n in early payroll; do
+		on 3 vigil run "$n" 1d -- true
+		wait_for 60 reported "^$n on h3 is .*again" 2 3
+	done
+	[ "$(grep -c '^early on h3 failed' alerts)" = 1 ]
+	run ! grep 'quiet\|raftd\|chordd\|vigil@' alerts
+
+	start_host 1
+	on 1 systemctl start vigil
+	wait_for 60 reported '^h1 is back' 1 2 3
 }
 
 @test "a fleet of one host grows to three, and keeps its data" {

@@ -90,7 +90,7 @@ finds() { [ "$(on "$1" shoal doctor --json | jq -r .id | sort -u | xargs)" = "$2
 
 all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 
-@test "fleet: shoal restore recovers events, raftd keys and unit settings from the cron backup" {
+@test "fleet: shoal restore recovers events and raftd keys, but no setting that was removed" {
 	echo 30 | on 2 evlog append -q order-42 -t Placed
 	on 2 vigil run sweep 24h -- true
 	[ -z "$(cron_runs 2 'vigil check --server')" ]
@@ -100,15 +100,20 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	echo COMMAND=true | tee "${units[@]/%.service/job}"
 	[ -z "$(cron_runs 2 'shoal backup')" ]
 	run_lines 2 "Backup" mkdir
+	echo DLOCK_STORE=/old >>h2/etc/shoal/env
 	[ -z "$(cron_runs 2 'shoal backup')" ]
 	on 2 mv /var/lib/shoal/evlog /root/
 	on 2 raftctl put kept 2
+	sed -i /DLOCK_STORE/d h2/etc/shoal/env
 	rm "${units[@]/%.service/job}"
 	# The store of vigil already has runs, so the restore leaves it alone and exits with status
 	# 73.
 	exits_with 73 run_lines 2 "Backup" '^shoal restore'
 	[ "$(on 2 evlog read order-42 -o data)" = 30 ]
 	[ "$(on 2 raftctl get kept)" = 2 ]
+	run ! grep DLOCK_STORE h2/etc/shoal/env
+	run ! ls "${units[0]/%.service/job}"
+	on 2 shoal restore --only daemon-settings /srv/backup/shoal
 	ls "${units[@]/%.service/job}"
 	on 2 rm -r /var/lib/shoal/evlog
 	exits_with 73 on 2 shoal restore --shared /srv/backup/shoal
@@ -160,6 +165,7 @@ is_gone() { all_jobs | grep -w "$1" | grep GONE; }
 @test "fleet: a lost host is replaced by one with another name, and no restore brings it back" {
 	local n
 	on 3 vigil run sweep 24h -- true
+	on 3 vigil run invoices 24h -- true
 	[ -z "$(cron_runs 3 'vigil check --server')" ]
 	all_jobs | grep h3
 	run -1 on 1 shoal fleet retire h3
@@ -180,7 +186,8 @@ is_gone() { all_jobs | grep -w "$1" | grep GONE; }
 	on 1 systemctl try-restart vigil
 	start_host 4
 	mv fleet.secret old.secret
-	(umask 022 && from_laptop "Replace a lost host")
+	(umask 022 && from_laptop "Replace a lost host") >replaced
+	[ "$(sed -n 's/ ran only on h3.*//p' replaced)" = invoices ]
 	[ "$(stat -c %a fleet.secret)" = 600 ]
 	run ! grep -F 10.0.0.3 h[124]/etc/{default/*,shoal/env}
 	run -78 on 2 shoal fleet join <old.secret
