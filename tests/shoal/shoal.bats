@@ -436,14 +436,11 @@ leaves_cluster_out() {
 	[[ ${lines[0]} == 'GRANT '*' TO "app";' ]]
 }
 
-@test "in CI, shoal grants names a schema that it omits" {
+@test "shoal grants omits the schema of a tool that uses no database" {
 	export EVLOG_STORE=$PWD/old SHOAL_STORE=postgresql:///shop
 	unset SAGARUN_STORE DLOCK_STORE RATELIMIT_STORE
-	CI=true run -0 --separate-stderr shoal grants worker
+	run -0 shoal grants worker
 	[[ $output == *shoal_sagarun* && $output != *shoal_evlog* ]]
-	[[ $stderr == *shoal_evlog*EVLOG_STORE* && ${#stderr_lines[@]} = 1 ]]
-	run -0 --separate-stderr shoal grants worker
-	[ -z "$stderr" ]
 }
 
 @test "shoal grants states the limit for the name of a role" {

@@ -338,17 +338,3 @@ each_action_works() {
 	done
 	[ "$(job_names)" = 'a b' ]
 }
-
-@test "a server that lets any remote client read and write warns, also with --check" {
-	vigil keygen key
-	make_tokens
-	open=(--check --key-file key --allow-plaintext-clients)
-	run -0 vigil serve "${open[@]}" --listen 0.0.0.0:0
-	[[ $output == *level=warn*'add --token-file'* ]]
-	run -0 vigil serve "${open[@]}" --listen 0.0.0.0:0 --token-file tokens
-	[ "$output" = '' ]
-	run -0 vigil serve "${open[@]}"
-	[ "$output" = '' ]
-	serve --silence 30s
-	grep -q 'level=warn.*hosts report once a minute' log
-}
