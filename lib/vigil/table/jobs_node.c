@@ -41,14 +41,16 @@ static const struct host_entry *find_node_host(const struct jobs *j, const char 
                                                                struct span))
 {
 	const struct host_entry *found = NULL;
+	int64_t newest_ns = INT64_MIN;
 
 	for (struct span rest = span_str(node); rest.len > 0;) {
 		const struct span word = strip_node_port(span_cut(&rest, ' '));
 
 		for (size_t i = 0; i < j->host_count; i++)
-			if (matches(j->hosts[i], word) &&
-			    (found == NULL || j->hosts[i]->received_ns > found->received_ns))
+			if (matches(j->hosts[i], word) && j->hosts[i]->received_ns > newest_ns) {
 				found = j->hosts[i];
+				newest_ns = found->received_ns;
+			}
 	}
 	return found;
 }

@@ -171,6 +171,8 @@ static void mutes_from_a_clock_that_was_ahead_last_only_as_long_as_requested(voi
 
 static void list_problems(struct job_story *s, const char *host, int64_t at, const char *list)
 {
+	/* The server is running already, because it would not trust an earlier finding. */
+	jobs_tick(s->j, day + at * S);
 	s->host = host;
 	s->problems = list;
 	runs(s, "doctor", at, 0, RUN_SUCCEEDED);
@@ -245,9 +247,9 @@ static void a_shared_problem_has_one_alert_and_one_resolution(void **state)
 		const bool lists = seeded_below(&rand, 3) == 0;
 
 		listing = lists ? listing | 1u << host : listing & ~(1u << host);
-		list_problems(&s, hosts[host], at, lists ? LEADER("1") : "[]");
 		if (seeded_below(&rand, 10) == 0)
 			reload_table(&s);
+		list_problems(&s, hosts[host], at, lists ? LEADER("1") : "[]");
 		assert_string_equal(poll_server(&s, at + 1), (before == 0) == (listing == 0) ? ""
 		                                             : listing != 0
 		                                                 ? "host raftd/leader;"
