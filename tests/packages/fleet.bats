@@ -185,7 +185,8 @@ loses() {
 		install -m 666 /dev/null "h$n/var/lib/alerts"
 	done
 	# shellcheck disable=SC2016 # vigil sets the variable.
-	echo 'command echo "$ALERT" >>/var/lib/alerts' >receivers
+	echo 'command jq -r ".alerts[].annotations.summary" "$VIGIL_JSON" >>/var/lib/alerts' \
+	    >receivers
 	from_laptop 'Set up three hosts' -v -e --client
 	examine 1 2 3
 	wait_for 120 server_knows vigil@h2
