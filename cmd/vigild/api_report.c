@@ -107,11 +107,16 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 
 /*
  * Returns true for the state of a job that was forgotten on the server.  Such a job stays forgotten
- * until it runs again.
+ * until it runs again.  The removal of a host has also ended its mutes, which it does not know.
  */
-static bool was_forgotten_here(struct vigild *d, const struct run_record *r)
+static bool was_forgotten_here(struct vigild *d, struct run_record *r)
 {
-	return r->kind == RECORD_STATE && job_store_has_forgotten(&d->store, r, r->since_ns);
+	if (r->kind == RECORD_MUTE && r->job.len == 0)
+		return job_store_forgotten_ns(&d->store, r) > r->at_ns;
+	if (r->kind != RECORD_STATE)
+		return false;
+	r->until_ns = job_store_forgotten_ns(&d->store, &(struct run_record){.host = r->host});
+	return job_store_forgotten_ns(&d->store, r) > r->since_ns;
 }
 
 /*

@@ -113,6 +113,29 @@ standby_sends() { word h2 | copy && grep "$1" standby; }
 	wait_for 60 standby_sends '^late on h2 is .*again'
 }
 
+# shared_run HOST JOB BEGIN STATUS: prints a report with a run of a shared job.
+shared_run() { word "$1" && ended "$1" "$2" "$3" 1 "$4" | with '{share: "shared"}'; }
+
+@test "a standby keeps the mute of a shared job, and resolves its alert from another host" {
+	local first job
+	touch standby
+	serve --notify 'cat >>primary' --silence 24h
+	primary=$at first=$server
+	VIGIL_STORE=$PWD/other serve --peer "$primary" --notify 'cat >>standby' --silence 8s
+	for job in etl quiet; do shared_run h2 $job -95 0 | to_both; done
+	shared_run h3 etl -90 1 | to_both
+	wait_for 60 grep -q '^etl on h3 failed' primary
+	vigil mute -s "$primary" quiet 1h
+	wait_for 60 are_muted h2:quiet
+	wait_for 60 is_recorded etl
+
+	stop "$first"
+	shared_run h3 quiet -60 1 | copy
+	shared_run h2 etl -60 0 | copy
+	wait_for 60 standby_sends '^etl on h3 is .*another host'
+	run ! grep 'quiet\|etl on h3 failed' standby
+}
+
 has_no_hosts() { ! curl -fsS "$at/metrics" | grep 'host="h3"'; }
 
 @test "a new standby gets the primary's earlier mutes, and its removals" {

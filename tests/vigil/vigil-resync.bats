@@ -143,3 +143,17 @@ mail_has() { wait_for 60 grep -q "$1" mail; }
 	check
 	[ "$(states)" = 'backup FAILED' ]
 }
+
+@test "a host that was removed and reports again does not bring back a mute that was lifted" {
+	serve_from mon
+	vigil run backup 24h -- true
+	vigil mute backup 2h
+	vigil mute --all 2h
+	check
+	[ "$(json '.list[0] | has("muted")')" = true ]
+	vigil mute -s "$at" backup 0
+	vigil mute -s "$at" --host db1 0
+	vigil forget -s "$at" --host db1
+	check
+	[ "$(states) $(json '.list[0] | has("muted")')" = 'backup ok false' ]
+}

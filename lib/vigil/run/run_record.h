@@ -220,7 +220,8 @@ struct run_record {
 
 	/* For RECORD_LOGGED: id of the run that logged the output, or empty if unknown. */
 	struct span run;
-	int64_t until_ns;    /* For RECORD_MUTE: when the mute ends. */
+	/* For RECORD_MUTE: when the mute ends.  A RECORD_STATE's mute is void if it is older. */
+	int64_t until_ns;
 	bool is_from_server; /* A mute or forget was requested from a server, not on the host. */
 	/* For RECORD_STATE: a JSON object; see job_put_state() in vigil/table/jobs.h. */
 	struct span state;

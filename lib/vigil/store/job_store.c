@@ -388,14 +388,15 @@ static int find_stream_head(struct job_store *s, const struct run_record *r, str
 	return evlog_stream_head(s->events, buf_span(&s->text), evlog_durable(s->events), ret, e);
 }
 
-bool job_store_has_forgotten(struct job_store *s, const struct run_record *r, int64_t since_ns)
+int64_t job_store_forgotten_ns(struct job_store *s, const struct run_record *r)
 {
 	struct run_record head;
 	struct err ignored;
 	struct frame f;
 
-	return find_stream_head(s, r, &f, &ignored) == 1 && record_from_frame(&f, &head) == 1 &&
-	       head.kind == RECORD_FORGET && head.at_ns > since_ns;
+	if (find_stream_head(s, r, &f, &ignored) != 1 || record_from_frame(&f, &head) != 1)
+		return 0;
+	return head.kind == RECORD_FORGET ? head.at_ns : 0;
 }
 
 /* The position in the stream of one of a job's hosts. */

@@ -108,10 +108,8 @@ int job_store_commit(struct job_store *s, int64_t now_ns, struct err *e);
 void job_store_put_receipt(struct job_store *s, struct buf *b);
 bool job_store_knows_receipt(struct job_store *s, struct span receipt);
 
-/*
- * Returns true if the last stored record of r's job is a RECORD_FORGET that is newer than since_ns.
- */
-bool job_store_has_forgotten(struct job_store *s, const struct run_record *r, int64_t since_ns);
+/* Returns when r's job or host was removed, if that is its last stored record, or else 0. */
+int64_t job_store_forgotten_ns(struct job_store *s, const struct run_record *r);
 
 /*
  * Saves the table next to its events.  Once a day, also removes the events that the retention rule

@@ -253,6 +253,7 @@ struct host_entry {
 	/* Only in a view: the time of the last check if the checks have stopped, or else 0. */
 	int64_t unchecked_since_ns;
 	bool is_current; /* A heartbeat has been applied since the table was loaded. */
+	bool is_copy;    /* As in struct heartbeat. */
 	struct incident gone;
 	struct host_problem problems[JOBS_HOST_PROBLEMS_MAX];
 	uint32_t problem_count;
@@ -335,6 +336,9 @@ struct heartbeat {
 	struct span receipt;
 	struct span addresses; /* The host's IP addresses, separated by spaces. */
 	bool is_resync;
+	bool is_copy; /* The report goes to a standby, and the primary server sends the alerts. */
+	/* Only from a standby: the first sequence number of the records that it requests, or 0. */
+	uint64_t mutes_from;
 };
 /*
  * Applies a heartbeat: updates the host's clocks and problems, and checks which of its jobs are
@@ -431,8 +435,6 @@ bool job_incident_at(const struct job_entry *job, size_t slot, struct incident_r
 const struct host_entry *jobs_host_of_node(const struct jobs *j, const char *node);
 /* Returns the host of the raftd member or ring node that a listed problem is about, or NULL. */
 const struct host_entry *incident_node_host(const struct incident_ref *ref);
-/* Returns true if the problem concerns only a node at this host name or address. */
-bool job_problem_is_about(const struct job_problem *problem, struct span host);
 
 /*
  * Makes the RECORD_PROBLEM_MUTE for the open problem with this id, without its times.  `host` is

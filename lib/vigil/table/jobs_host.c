@@ -163,6 +163,7 @@ int jobs_apply_heartbeat(struct jobs *j, const struct heartbeat *hb, struct err 
 	host->unchecked_since_ns = hb->unchecked_since_ns;
 	host->source = hb->source;
 	host->uid = hb->uid;
+	host->is_copy = hb->is_copy;
 	host->is_resyncing = false;
 	host->is_current = true;
 	jobs_copy_text(host->addresses, sizeof(host->addresses), hb->addresses);
@@ -230,7 +231,7 @@ static bool is_peer_covered(const struct jobs *j, const struct host_entry *peer,
 	if (!span_has_prefix(name, span_str(RECORD_PEER_PREFIX)))
 		return false;
 	span_take(&name, strlen(RECORD_PEER_PREFIX));
-	host = jobs_find_host(j, name);
+	host = jobs_host_of_peer(j, name);
 	return host != NULL && (host_is_muted(host) ||
 	                        host->received_ns <= MAX(peer->received_ns, host->returned_ns) +
 	                                                 MIN(silence_ns, 2 * JOBS_MINUTE));

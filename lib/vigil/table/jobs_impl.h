@@ -72,6 +72,7 @@ struct jobs {
 	size_t host_count, host_cap;
 	int64_t tick_ns;     /* Time of the last jobs_tick(). */
 	int64_t up_since_ns; /* Since this time, jobs_tick() has been called without a long gap. */
+	int64_t removed_ns;  /* When a host was last removed, or 0.  This is not saved. */
 	int64_t silence_ns;  /* How long a host may be silent, or 0 for JOBS_GONE_NS. */
 	int64_t reminder_ns; /* The interval between reminders, or 0. */
 	bool is_local;       /* See jobs_set_local(). */
@@ -209,13 +210,15 @@ struct mute jobs_mute_of_name(const struct jobs *j, struct span user, struct spa
 int jobs_apply_host_mute(struct jobs *j, const struct run_record *r, struct err *e);
 void jobs_apply_problem_mute(struct jobs *j, const struct run_record *r);
 
+/* Returns the host of a peer server, given the server's name without its prefix, or NULL. */
+const struct host_entry *jobs_host_of_peer(const struct jobs *j, struct span name);
 /* Returns true if the host of the problem's node was muted or gone while the problem lasted. */
 bool incident_was_part_of_host(const struct incident_ref *ref);
 /*
- * Returns true if a node's problem was last listed before the server started.  The node may have
- * been down together with the server, so only the job's next run shows whether the problem lasts.
+ * Returns true if a problem of a node or a shared store was last listed before an event that may
+ * have ended it.  Only the job's next run shows whether the problem lasts.
  */
-bool incident_predates_server(const struct incident_ref *ref);
+bool incident_may_be_stale(const struct incident_ref *ref);
 /*
  * Returns true if the alert of a node's problem has to wait, because the node's host is muted or
  * gone, may be about to count as gone, or has returned since the problem was last listed.

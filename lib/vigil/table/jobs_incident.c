@@ -66,7 +66,7 @@ static bool is_open_problem_held_back(const struct jobs *j, const struct inciden
 	const struct host_entry *host = incident_node_host(ref);
 
 	if (ref->incident->muted_until_ns > j->tick_ns ||
-	    (ref->incident->notified_ns == 0 && incident_predates_server(ref)))
+	    (ref->incident->notified_ns == 0 && incident_may_be_stale(ref)))
 		return true;
 	if (host == NULL)
 		return false;

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
@@ -148,6 +149,7 @@ static const struct struct_field host_fields[] = {
     FIELD("changes", host_entry, changes, FIELD_U32, INT32_MAX),
     TIME("changed", host_entry, changed_ns),
     TIME("clash", host_entry, clash_ns),
+    FLAG("copy", host_entry, is_copy),
     TEXT("receipt", host_entry, receipt),
     TIME("muted", host_entry, local_mute.until_ns),
     TIME("muted_for", host_entry, local_mute.length_ns),
@@ -419,7 +421,7 @@ static int merge_state_of_host(const struct jobs *j, struct job_entry *job,
 		job->members = own.members;
 		memcpy(job->share, own.share, sizeof(job->share));
 		memcpy(job->alert_host, own.alert_host, sizeof(job->alert_host));
-		if (mute_set_ns(&own.mute) > mute_set_ns(&sent.mute))
+		if (mute_set_ns(&sent.mute) < MAX(mute_set_ns(&own.mute), r->until_ns))
 			job->mute = own.mute;
 		if (own.incident.notified_ns == 0 && job_is_superseded(&sent))
 			sent.incident = (struct incident){0};
