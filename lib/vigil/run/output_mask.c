@@ -4,7 +4,9 @@
 
 #include "base/patterns.h"
 
-#define NAME_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+#define NAME_CHARS   "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
+/* A longer user name in a URL is taken for a token. */
+#define URL_USER_MAX 19
 
 static bool is_among(char c, const char *set)
 {
@@ -28,9 +30,19 @@ static struct span text_from(const struct buf *output, size_t at)
 
 static bool is_secret_name(struct span name)
 {
-	return patterns_match("*PASS* *TOKEN* *SECRET* *KEY* *_PWD *pass* *token* *secret* *_key",
+	return patterns_match("*PASS* *TOKEN* *SECRET* *KEY* *WEBHOOK* *_PWD *[Pp]ass* *[Tt]oken* "
+	                      "*[Ss]ecret* *[_-]key *?Key",
 	                      name) &&
-	       !patterns_match("*_FILE *_PATH *_DIR *_file *_path *_dir", name);
+	       !patterns_match("*_FILE *_PATH *_DIR *[_-]file *[_-]path *[_-]dir *-stdin", name);
+}
+
+static struct span name_before(const struct buf *output, size_t end)
+{
+	size_t start = end;
+
+	while (start > 0 && is_among(output->data[start - 1], NAME_CHARS))
+		start--;
+	return (struct span){output->data + start, end - start};
 }
 
 /* Each line of a value is masked on its own, because a program may change its line breaks. */
@@ -47,16 +59,11 @@ static void mask_value(struct buf *output, struct span value)
 	}
 }
 
-static void mask_assignment(struct buf *output, size_t equals)
+/* Masks the word or quoted text at the start of `value`, wherever it occurs. */
+static void mask_word(struct buf *output, struct span value)
 {
-	struct span value = text_from(output, equals + 1);
-	size_t start = equals;
 	char copy[MASK_CONTEXT];
 
-	while (start > 0 && is_among(output->data[start - 1], NAME_CHARS))
-		start--;
-	if (!is_secret_name((struct span){output->data + start, equals - start}))
-		return;
 	value.len = value.len < sizeof(copy) ? value.len : sizeof(copy);
 	if (span_take_prefix(&value, "'"))
 		value.len = length_until(value, "'\n");
@@ -68,29 +75,71 @@ static void mask_assignment(struct buf *output, size_t equals)
 	mask_value(output, (struct span){copy, value.len});
 }
 
-/* `at` follows "://".  A password may contain an @, so it ends at the last one. */
-static void mask_url_password(struct buf *output, size_t at)
+/* `at` follows "://".  A password may contain an @, and a slash unless it looks like a port. */
+static void mask_url_credentials(struct buf *output, size_t at)
 {
-	char *authority = output->data + at;
-	const size_t len = length_until(text_from(output, at), "/ \t\r\n");
-	char *colon = memchr(authority, ':', len), *end = memrchr(authority, '@', len);
+	const struct span url = text_from(output, at);
+	const size_t user_len = length_until(url, ":@/[ \t\r\n");
+	const bool has_colon = user_len + 1 < url.len && url.p[user_len] == ':';
+	const bool may_be_port = !has_colon || is_among(url.p[user_len + 1], "0123456789/");
+	const char *end = memrchr(url.p, '@', length_until(url, "/ \t\r\n"));
+	const size_t start = has_colon ? user_len + 1 : 0;
 
-	if (colon != NULL && end != NULL && colon < end)
-		memset(colon + 1, '*', (size_t)(end - colon - 1));
+	if (end == NULL && !may_be_port)
+		end = memchr(url.p, '@', length_until(url, " \t\r\n"));
+	if (end != NULL && (has_colon || user_len > URL_USER_MAX))
+		memset(output->data + at + start, '*', (size_t)(end - url.p) - start);
 }
 
-/* `at` follows the colon.  In a command line, the header ends at a quote. */
-static void mask_header_value(struct buf *output, size_t at)
+/*
+ * Masks the value of a header or of a quoted key.  After a plain word, as in "bad token: expired",
+ * a colon introduces a message instead.
+ */
+static void mask_after_colon(struct buf *output, size_t colon)
 {
-	while (at < output->len && output->data[at] == ' ')
-		at++;
-	memset(output->data + at, '*', length_until(text_from(output, at), "\r\n'\""));
+	const bool is_quoted = colon > 0 && is_among(output->data[colon - 1], "'\"");
+	const struct span name = name_before(output, colon - is_quoted);
+	struct span value = text_from(output, colon + 1);
+	bool has_quoted_value;
+
+	while (span_take_prefix(&value, " "))
+		;
+	has_quoted_value = value.len > 0 && is_among(*value.p, "'\"");
+	if (patterns_match("*[Aa]uthorization *AUTHORIZATION", name)) {
+		if (is_quoted && has_quoted_value)
+			span_take(&value, 1);
+		/* In a command line, the header ends at a quote. */
+		memset(output->data + output->len - value.len, '*', length_until(value, "\r\n'\""));
+	} else if ((is_quoted ? has_quoted_value : memchr(name.p, '-', name.len) != NULL) &&
+	           is_secret_name(name)) {
+		mask_word(output, value);
+	}
+}
+
+/* Masks the argument after a space, as the trace of a shell shows it. */
+static void mask_option_argument(struct buf *output, size_t space)
+{
+	const struct span name = name_before(output, space);
+	struct span value = text_from(output, space + 1);
+	const size_t user_len = length_until(value, ": \t\r\n");
+
+	value.len = value.len < MASK_CONTEXT ? value.len : MASK_CONTEXT;
+	if (span_has_prefix(name, span_str("--")) && is_secret_name(name) &&
+	    !span_has_prefix(value, span_str("-"))) {
+		mask_word(output, value);
+	} else if (patterns_match("-u --user", name) && user_len < value.len &&
+	           value.p[user_len] == ':') {
+		mask_word(output, text_from(output, space + user_len + 2));
+	} else if (patterns_match("mysql* mariadb*", name)) {
+		value.len = length_until(value, "\n");
+		while (value.len > 0 && !(value.p[-1] == ' ' && span_take_prefix(&value, "-p")))
+			span_take(&value, 1);
+		mask_word(output, value);
+	}
 }
 
 void output_mask(struct buf *output, char *const *variables)
 {
-	const struct span header = span_str("authorization");
-
 	for (; output->len > 0 && *variables != NULL; variables++) {
 		struct span value = span_str(*variables);
 
@@ -100,12 +149,13 @@ void output_mask(struct buf *output, char *const *variables)
 	for (size_t at = 0; at < output->len; at++) {
 		const char *p = output->data + at;
 
-		if (*p == '=')
-			mask_assignment(output, at);
+		if (*p == '=' && is_secret_name(name_before(output, at)))
+			mask_word(output, text_from(output, at + 1));
 		else if (*p == ':' && span_has_prefix(text_from(output, at), span_str("://")))
-			mask_url_password(output, at + strlen("://"));
-		else if (*p == ':' && at >= header.len &&
-		         span_is_nocase((struct span){p - header.len, header.len}, header))
-			mask_header_value(output, at + 1);
+			mask_url_credentials(output, at + strlen("://"));
+		else if (*p == ':')
+			mask_after_colon(output, at);
+		else if (*p == ' ')
+			mask_option_argument(output, at);
 	}
 }

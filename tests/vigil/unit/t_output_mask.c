@@ -41,6 +41,13 @@ static void secrets_are_masked(void **state)
 	expect_masked("+ api_key=12345678 MYSQL_PWD=abcdefgh",
 	              "+ api_key=******** MYSQL_PWD=********");
 	expect_masked("dump --password=12345678 shop", "dump --password=******** shop");
+	expect_masked("curl -u bob:12345678 -H 'X-Api-Key: abcdefgh' --token ABCDEFGH x",
+	              "curl -u bob:******** -H 'X-Api-Key: ********' --token ******** x");
+	expect_masked("{\"Authorization\": \"Bearer a\", 'password': '12345678'}",
+	              "{\"Authorization\": \"********\", 'password': '********'}");
+	expect_masked("https://ghp_0123456789abcdefghij@host pg://u:a/b@host/db",
+	              "https://************************@host pg://u:***@host/db");
+	expect_masked("mysqldump -u app -p12345678 shop", "mysqldump -u app -p******** shop");
 	expect_masked("+ MY_TOKEN='two words'\nuse two words",
 	              "+ MY_TOKEN='*********'\nuse *********");
 }
@@ -52,6 +59,10 @@ static void other_text_is_kept(void **state)
 	                                    "key=customer-1234",
 	                                    "http://host:8080/a@b ssh://git@host:22",
 	                                    "MY_TOKEN=",
+	                                    "bad token: signature is invalid",
+	                                    "--token-file /etc/app/token --password --verbose",
+	                                    "{\"tokens\": 123456789} mysql -p shop_production",
+	                                    "http://[::1]:80/a@b file:///a:b@c",
 	                                    "=",
 	                                    "://",
 	                                    "Authorization:"};
@@ -64,8 +75,8 @@ static void other_text_is_kept(void **state)
 static void no_random_output_keeps_a_secret(void **state)
 {
 	static const char *const pieces[] = {
-	    SECRET,     "://",           ":",    "@",   "=", "'", "\"", " ", "\n",
-	    "MY_TOKEN", "Authorization", "text", "\xff"};
+	    SECRET,     "://",           ":",    "@",    "=",  "'",  "\"",    " ",  "\n",
+	    "MY_TOKEN", "Authorization", "text", "\xff", "--", "-u", "mysql", "-p", "/"};
 	uint64_t rand = seeded();
 
 	(void)state;
