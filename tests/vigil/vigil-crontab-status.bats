@@ -108,6 +108,8 @@ as_cron() {
 		find . -exec dump {} \; -print%a | b
 		echo select | dump
 		yes | dump
+		diff old new | logger
+		sort big | sed 5q >top
 		ps ax | grep -q dump || dump
 		test -x /usr/sbin/anacron || { cd / && dump; }
 		[ -x dump ] && dump || true

@@ -29,7 +29,7 @@ setup() {
 	sed '/^\$ /s| /etc/| root/etc/|; s/^\$ vigil crontab$/& --root root/' \
 	    "$BATS_TEST_DIRNAME/../../man/vigil-crontab.1" >page.1
 	run_examples page.1
-	grep -F "vigil run backup '0 2 * * *' -- " own
+	grep -F "vigil run backup -- " own
 	grep '^@daily www .*vigil run clean @daily -- ' shop.new
 }
 
@@ -54,7 +54,7 @@ setup() {
 	vigil crontab --json | jq -r 'select(.where == "crontab").name' >names
 	diff names - <<<$'backup\nmail'
 	vigil crontab --wrap >new
-	grep -q "run backup '0 2" new
+	grep -q 'run backup --' new
 	rm own
 	# If this succeeded with empty output, `crontab new` would then remove all jobs.
 	run --separate-stderr vigil crontab --wrap

@@ -52,6 +52,21 @@ checks() {
 	[[ $(check_at 10:07) == 'path on db1 is well again'* ]]
 }
 
+@test "a job after cd or a sourced file gets the schedule of its line" {
+	table /etc/cron.d/jobs '*/2 * * * * root cd /tmp && vigil run cd -- true' \
+	    '*/2 * * * * root . /etc/profile && vigil run sourced -- true'
+	at 10:00 root vigil run sourced -- true
+	[[ $(checks 00 07) =~ ^0.\ cd,0.\ sourced$ ]]
+}
+
+@test "a line that --wrap has written follows a later change of its time fields" {
+	table /etc/cron.d/jobs '0 10 * * 1 root backup.sh'
+	as root vigil crontab --wrap --system /etc/cron.d/jobs >wrapped
+	at 10:00 root vigil run backup -- true
+	table /etc/cron.d/jobs "$(sed -n 's,^0 10 \* \* 1,*/2 * * * *,p' wrapped)"
+	[[ $(checks 00 06) == 0?' backup' ]]
+}
+
 @test "check expects runs only from unconditional cron lines that record into its own store" {
 	table /etc/crontab '@daily root cd /; nice -n 5 vigil run a -- x' \
 	    '@daily www sh -c "vigil run b -- x"' \

@@ -244,7 +244,8 @@ static void read_crontab_or_die(struct cron_table *t, const char *path)
 
 void cron_file_open(struct cron_file *f, const char *path, bool is_system)
 {
-	struct cron_table t = {.where = strdup_or_die(path != NULL ? path : "crontab")};
+	struct cron_table t = {.where = strdup_or_die(path != NULL ? path : "crontab"),
+	                       .is_own = path == NULL};
 	enum crontab_location place = FILE_ELSEWHERE;
 
 	read_crontab_or_die(&t, path);

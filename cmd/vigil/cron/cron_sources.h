@@ -27,6 +27,7 @@ struct cron_table {
 	struct buf text;
 	int64_t changed_ns;  /* When the crontab was last changed, or 0 if unknown. */
 	const char *ignored; /* Why cron ignores this file, or NULL if cron reads it. */
+	bool is_own;         /* The table comes from crontab -l, and not from a file. */
 };
 
 void cron_table_done(struct cron_table *t);

@@ -9,10 +9,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/patterns.h"
 #include "cron/crontab_impl.h"
 #include "host_files.h"
 #include "tool/helper.h"
 #include "tool/out.h"
+#include "vigil.h"
 #include "vigil/cron/cron_call.h"
 #include "vigil/cron/cron_command.h"
 #include "vigil/run/output_text.h"
@@ -165,12 +167,20 @@ static void correct_hidden_failure(struct buf *b, size_t command_at, const struc
 	buf_done(&corrected);
 }
 
-static int wrap_job_line(struct buf *b, const struct crontab *c, const struct crontab_line *line,
-                         const char *name, struct err *e)
+/* Any other file may be meant for a container that reports to a server, and has no check. */
+static bool is_read_by_check(const struct cron_table *t, const struct crontab *c)
+{
+	return (t->is_own || patterns_match("/etc/crontab /etc/cron.d/*", span_str(t->where))) &&
+	       shell_env_find(&c->settings, span_str("VIGIL_STORE")) == NULL &&
+	       !store_is_direct(NULL);
+}
+
+static int wrap_job_line(struct buf *b, const struct cron_table *t, const struct crontab *c,
+                         const struct crontab_line *line, const char *name, struct err *e)
 {
 	char self[PATH_MAX];
 	const struct crontab_wrapping how = {vigil_command_for_path(c->path, self), name, c->shell,
-	                                     c->zone};
+	                                     c->zone, is_read_by_check(t, c)};
 	const size_t command_at = b->len + (size_t)(line->command.p - line->text.p);
 	int result;
 
@@ -223,7 +233,7 @@ void cron_warn_if_failure_hidden(const struct cron_table *t, const struct cronta
 		shell_put_escaped(&wrapped, script);
 		buf_add_char(&wrapped, '\'');
 	} else if (line->kind == CRONTAB_JOB &&
-	           (*name == '\0' || wrap_job_line(&wrapped, c, line, name, &ignored) < 0)) {
+	           (*name == '\0' || wrap_job_line(&wrapped, t, c, line, name, &ignored) < 0)) {
 		buf_add(&wrapped, line->text.p, line->text.len - line->input.len);
 	}
 	if (shell_find_text(line->command, "\r") != NULL) {
@@ -259,7 +269,7 @@ static void put_wrapped_job(struct table_wrapper *w, const struct crontab_line *
                             const char *name)
 {
 	struct err e;
-	const int result = wrap_job_line(&w->out, &w->lines, line, name, &e);
+	const int result = wrap_job_line(&w->out, w->table, &w->lines, line, name, &e);
 
 	if (result < 0)
 		put_unwrapped_line(w, line, e.msg);
@@ -267,7 +277,8 @@ static void put_wrapped_job(struct table_wrapper *w, const struct crontab_line *
 		tool_warn("%s:%zu: '%s' runs only if a condition holds, so it gets no schedule and "
 		          "is never late; add EVERY after the name if you know how often it runs",
 		          w->table->where, line->number, name);
-	else if (w->lines.zone == CRONTAB_CRON_TZ && *line->when.p != '@')
+	else if (w->lines.zone == CRONTAB_CRON_TZ && *line->when.p != '@' &&
+	         !is_read_by_check(w->table, &w->lines))
 		tool_warn("%s:%zu: only some crons use CRON_TZ, so '%s' gets its longest interval; "
 		          "for earlier alerts, write its five fields and their zone",
 		          w->table->where, line->number, name);

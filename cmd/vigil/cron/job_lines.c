@@ -117,8 +117,13 @@ static bool is_our_store(const struct line_scan *x, const struct resolved_call *
 {
 	struct stat ours, theirs;
 
-	if (p->kind == CRON_STORE_UNKNOWN || (geteuid() != 0 && p->user->uid != geteuid()))
+	if (geteuid() != 0 && p->user->uid != geteuid())
 		return false;
+	/* If the line does not show its store, as after ". FILE", a run of the job does. */
+	if (p->kind == CRON_STORE_UNKNOWN)
+		return !p->call->is_conditional &&
+		       jobs_find(x->store->jobs, span_str(own_host_name()), span_str(p->user->name),
+		                 p->call->name) != NULL;
 	if (p->kind == CRON_STORE_DEFAULT && geteuid() == 0)
 		return x->result->is_host_store && p->user->checker == CHECKER_ROOT;
 	if (strcmp(p->store, x->path) == 0 || strcmp(p->store, x->real_path) == 0)

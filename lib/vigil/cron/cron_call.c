@@ -219,7 +219,9 @@ static void apply_command_effects(struct script_position *script, struct span na
 {
 	struct cron_call *context = &script->context;
 
-	context->is_conditional |= end == SHELL_AND || end == SHELL_OR ||
+	/* A directory or a file of settings that is missing is an error, and not a condition. */
+	context->is_conditional |= (end == SHELL_AND && !shell_is_listed(name, " cd . source ")) ||
+	                           end == SHELL_OR ||
 	                           shell_is_listed(name, " if while until for case exit set ");
 	context->is_delayed |=
 	    name.len > 0 && end == SHELL_SEMICOLON && !shell_is_listed(name, instant_builtins);

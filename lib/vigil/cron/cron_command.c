@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "base/patterns.h"
+
 #include "vigil/cron/crontab.h"
 
 /*
@@ -234,9 +236,9 @@ static const char minor_commands[] =
 static const char reporting_commands[] = " echo printf logger mail mailx sendmail curl wget ";
 
 /*
- * Returns true if a pipe discards a status that matters.  With head, yes or a search by grep,
- * pipefail would also fail good runs, because of SIGPIPE or because no line matches.  After a
- * pipe, "|| true" discards the status on purpose.
+ * Returns true if a pipe discards a status that matters.  With a reader that stops early, a search
+ * or a comparison, pipefail would also fail good runs.  After a pipe, "|| true" discards the status
+ * on purpose.
  */
 static bool needs_pipefail(struct span rest)
 {
@@ -249,8 +251,12 @@ static bool needs_pipefail(struct span rest)
 		    (program.len == 0 || shell_is_listed(program, " { ! if then else do "))) {
 			program = shell_base_name(t.text);
 			has_pipe &= !shell_is_listed(program, " true : ");
-			if (shell_is_listed(program, " head yes grep egrep case ") &&
+			if (shell_is_listed(program,
+			                    " head yes grep egrep fgrep zgrep rg diff cmp case ") &&
 			    !span_has_prefix(rest, span_str(" -v ")))
+				return false;
+		} else if (t.kind == SHELL_WORD && shell_is_listed(program, " sed awk ")) {
+			if (patterns_match("*q *q[\\'\\\"}]* *exit*", t.text))
 				return false;
 		} else if (t.kind != SHELL_WORD && t.kind != SHELL_REDIRECTION) {
 			has_pipe |=

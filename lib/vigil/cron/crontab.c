@@ -270,7 +270,7 @@ int crontab_wrap(struct buf *b, const struct crontab_line *job, const struct cro
 		buf_printf(b, "%.*s command exec %.*s" CRON_AFTER_LOG, (int)cd_len, script.p,
 		           (int)errors.len, errors.p);
 	buf_printf(b, "%s run %s ", how->program, how->name);
-	if (has_every)
+	if (has_every && (!how->omits_schedule || s.kind == SCHEDULE_REBOOT))
 		crontab_put_every(b, &s, every, how->zone);
 	put_shell_c_command(b, shell, script, errors);
 	if (errors.len > 0 && !opens_log_first)

@@ -101,6 +101,8 @@ struct crontab_wrapping {
 	const char *name;
 	struct span shell; /* The crontab's SHELL.  The pointer is NULL if it is not set. */
 	enum crontab_zone zone;
+	/* vigil check reads the line, so a copy of its schedule could only become outdated. */
+	bool omits_schedule;
 };
 /*
  * Appends the job's line rewritten to use vigil run, without a newline, and returns an enum

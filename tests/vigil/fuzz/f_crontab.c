@@ -33,7 +33,7 @@ static void check_job(const struct crontab *c, const struct crontab_line *job,
                       struct job_names *names)
 {
 	char name[JOB_NAMES_LEN_MAX + 1];
-	const struct crontab_wrapping how = {"vigil", name, c->shell, c->zone};
+	const struct crontab_wrapping how = {"vigil", name, c->shell, c->zone, false};
 	struct buf b = {0};
 	struct err e = {.msg = ""};
 	int result;
