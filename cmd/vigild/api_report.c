@@ -10,6 +10,9 @@
 #include "vigil/protocol/report.h"
 #include "vigild.h"
 
+/* Keeps the reply below the size that a host accepts. */
+#define REPORT_MUTED_MAX 48000
+
 struct waiting_report {
 	struct intake_wait wait;
 	uint64_t taken, refused;
@@ -55,6 +58,27 @@ static void put_own_mute(struct vigild *d, struct buf *b)
 		json_add_u64(b, "muted_ms", (uint64_t)(left_ns / CLOCK_NS_PER_MS));
 }
 
+/* The host sends its own alerts, so it has to know which of them are muted here. */
+static void put_mutes_of_host(struct buf *b, const struct jobs *jobs, struct span name)
+{
+	const struct host_entry *host = jobs_find_host(jobs, name);
+
+	if (host != NULL && host_is_muted(host)) {
+		json_add_str(b, "muted", "*");
+		return;
+	}
+	json_out_key(b, "muted");
+	buf_add_char(b, '"');
+	/* Valid names contain no character that JSON would escape. */
+	for (size_t i = 0; i < jobs_count(jobs) && b->len < REPORT_MUTED_MAX; i++) {
+		const struct job_entry *job = jobs_at(jobs, i);
+
+		if (job_is_muted(job) && job_has_host(job, name))
+			buf_printf(b, "%s:%s ", job->user, job->name);
+	}
+	buf_add_char(b, '"');
+}
+
 static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 {
 	const struct waiting_report *w = (const struct waiting_report *)wait;
@@ -95,6 +119,8 @@ static void reply_to_report(struct vigild *d, struct intake_wait *wait)
 	if (d->own_problem[0] != '\0')
 		json_add_str(&b, "trouble", d->own_problem);
 	member_put_true(&b, "no_receivers", !vigild_has_receivers(d));
+	if (!vigild_has_receivers(d))
+		put_mutes_of_host(&b, d->store.jobs, report.heartbeat.host);
 	if (report.heartbeat.mutes_from != 0)
 		standby_put_reply(d, report.heartbeat.mutes_from, &b, &records);
 	buf_add_str(&b, "}\n");

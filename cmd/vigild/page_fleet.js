@@ -13,7 +13,7 @@ function makeNotices(status, route, now, job) {
 		subject + " is muted until " + formatTime(until, now) + ".", changeButton("Unmute", target)));
 	if (!route.host && status.receivers === 0)
 		list.push(notice("receivers", "warn",
-			"This server has no receiver. Hosts send their own alerts, and ignore its mutes. See vigil-notify(7)."));
+			"This server has no receiver. Each host sends its own alerts. See vigil-notify(7)."));
 	if (!route.host && pending > 0)
 		list.push(notice("pending", "warn", countOf(pending, "message") + (pending === 1 ? " is" : " are") +
 			" pending. If a delivery fails, the server logs the error and retries."));

@@ -45,6 +45,22 @@ on() { VIGIL_STORE=$PWD/$1 "${@:2}"; }
 	[[ $(check) == 'certs on '*' again'* ]]
 }
 
+@test "a host that sends its own alerts obeys the mutes of a server without receivers" {
+	VIGIL_STORE=$PWD/mon serve --key-file hosts.key
+	for job in lasting passing other; do vigil run $job 24h -- true; done
+	check
+	for job in lasting passing; do vigil mute -s "$at" $job 1h; done
+	for job in lasting passing other; do run -1 vigil run $job 24h -- false; done
+	[ "$(check | grep -o '^[a-z]* on')" = 'other on' ]
+	vigil run passing 24h -- true
+	vigil mute -s "$at" --all 1h
+	vigil mute -s "$at" lasting 0
+	[ -z "$(check)" ]
+	vigil mute -s "$at" --all 0
+	vigil mute -s "$at" passing 0
+	[ "$(check | grep -o '^[a-z]* on')" = 'lasting on' ]
+}
+
 @test "the hosts' key allows adding records, but not remote reading" {
 	listen=$(non_loopback_address) # for serve
 	token=$(printf secret | b2sum -l 256 | cut -d ' ' -f 1)

@@ -72,7 +72,6 @@ alert_count() { grep -c '^payroll on' mail; }
 	mail_has '^marker on web1 failed'
 	[ "$(grep -c ' on .* failed' mail)" = 1 ]
 	vigil mute -s "$at" etl 0
-	check_on web1
 	mail_has '^etl on web1 failed'
 }
 

@@ -15,7 +15,7 @@ teardown() {
 # join: starts a server and joins the host to it.
 join() {
 	vigil keygen hosts.key
-	serve --key-file hosts.key
+	serve --key-file hosts.key --notify true
 	as root vigil join "$at" <hosts.key
 }
 

@@ -15,6 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/patterns.h"
 #include "base/text_file.h"
 #include "base/url/percent.h"
 #include "check/collect.h"
@@ -53,7 +54,7 @@ struct host_check {
 	struct job_store store;
 	struct server_link server; /* Its url is NULL if this host has no server. */
 	struct buf standby_url;    /* A C string if the server has a peer. */
-	struct buf secret;
+	struct buf secret, muted;
 	int64_t now_ns;
 	struct collector runs;
 	bool json;
@@ -238,6 +239,16 @@ static void add_server_alert(struct host_check *c, struct span lines, bool is_si
 	buf_add(&c->alerts, &alert, sizeof(alert));
 }
 
+static bool is_muted_on_server(const struct host_check *c, const struct incident_ref *ref)
+{
+	char name[RECORD_USER_MAX + RECORD_NAME_MAX + 2] = ":";
+
+	if (ref->job != NULL)
+		snprintf(name, sizeof(name), "%s:%s", ref->job->user, ref->job->name);
+	return c->muted.len > 0 && !c->muted.failed &&
+	       patterns_match(c->muted.data, span_str(name));
+}
+
 /*
  * Records all pending notifications as sent, after printing and queueing them if `prints` is true.
  * That comes first, so that a kill cannot lose a notification.  `prints` is false if a server sends
@@ -255,12 +266,18 @@ static int print_and_record_notifications(struct host_check *c, bool prints, str
 	c->cannot_save_table = c->runs.full.code != 0 && job_store_save(&c->store, e) < 0;
 	while (!job_store_batch_is_full(&c->store) &&
 	       jobs_next_to_notify(c->store.jobs, &at, &ref)) {
+		const bool is_muted = is_muted_on_server(c, &ref);
+
 		if (c->cannot_save_table && !should_repeat_notification(c, &ref))
 			continue;
-		if (prints &&
+		/* A problem that begins and ends during a mute is never reported. */
+		if (is_muted && !(ref.is_resolved && ref.incident->notified_ns == 0))
+			continue;
+		if (prints && !is_muted &&
 		    (c->json ? print_notification_json : print_notification)(c, &ref, e) < 0)
 			return -1;
-		if (prints && has_receivers(c) && add_incident_alert(c, &describer, &ref, e) < 0)
+		if (prints && !is_muted && has_receivers(c) &&
+		    add_incident_alert(c, &describer, &ref, e) < 0)
 			return -1;
 		jobs_make_notified_record(&ref, c->now_ns, &notified);
 		if (job_store_add(&c->store, &notified, e) < 0)
@@ -281,6 +298,7 @@ static enum send_result report_to_standby(struct host_check *c, struct buf *why)
 
 	to.url = c->standby_url.data;
 	to.is_standby = true;
+	to.muted = NULL;
 	return send_reports(&c->store, &to, own_host_name(), why);
 }
 
@@ -295,6 +313,7 @@ static int report_and_notify(struct host_check *c, struct err *e)
 	int r = 0;
 
 	if (c->server.url != NULL) {
+		c->server.muted = &c->muted;
 		find_fleet_server(c);
 		sent = send_reports(&c->store, &c->server, own_host_name(), &why);
 	}
@@ -314,6 +333,7 @@ static int report_and_notify(struct host_check *c, struct err *e)
 	if (sent != SENT_LATER)
 		r = print_and_record_notifications(c, sent != SENT_ALL, e);
 	buf_done(&c->standby_url);
+	buf_done(&c->muted);
 	buf_done(&why);
 	buf_done(&c->alerts);
 	arena_done(&c->alert_texts);

@@ -50,6 +50,7 @@ struct sender {
 	char receipt[JOBS_RECEIPT_MAX + 1]; /* The server's last receipt, or "". */
 	const char *alias;
 	bool is_standby;
+	struct buf *muted;
 	char addresses[JOBS_ADDRESSES_MAX + 1];
 	bool must_resync, lacks_receivers;
 	struct span reply;   /* The body of the last reply, which `http` owns. */
@@ -173,6 +174,11 @@ static int read_report_reply(struct sender *x, struct err *e)
 		buf_printf(x->why, "the server has refused %llu records: %.*s\n",
 		           (unsigned long long)n, (int)text.len, text.p);
 	x->lacks_receivers = member_is_true(&doc, "no_receivers");
+	if (x->muted != NULL) {
+		buf_clear(x->muted);
+		member_unescape(x->muted, &doc.value, "muted");
+		buf_add_char(x->muted, '\0');
+	}
 	read_reply_receipt(x, &doc);
 	return 0;
 }
@@ -468,8 +474,11 @@ enum send_result send_reports(struct job_store *s, const struct server_link *to,
 	const uint64_t start = to->is_standby ? evlog_durable(s->events) : 0;
 	struct host_problem problems[JOBS_HOST_PROBLEMS_MAX];
 	enum send_result result = SENT_ALL;
-	struct sender x = {
-	    .store = s, .why = why, .alias = to->own_alias, .is_standby = to->is_standby};
+	struct sender x = {.store = s,
+	                   .why = why,
+	                   .alias = to->own_alias,
+	                   .is_standby = to->is_standby,
+	                   .muted = to->muted};
 	struct err e;
 	bool is_new, was_reported;
 	struct cursor *c = cursor_open(s->events, &id, 0, &is_new, &e);

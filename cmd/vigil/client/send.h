@@ -38,6 +38,11 @@ struct server_link {
 	bool is_standby; /* The server gets a copy of the reports; see cmd/vigild/standby.c. */
 	/* The name by which a fleet's nodes know this host, or "".  It counts as an address. */
 	char own_alias[FLEET_HOST_MAX + 1];
+	/*
+	 * Unless it is NULL, gets the mutes of a server without receivers, as a C string with
+	 * patterns for USER:JOB.  "*" covers the host itself too.
+	 */
+	struct buf *muted;
 };
 
 enum send_result {

@@ -180,8 +180,6 @@ struct job_entry {
 	int64_t replaced_limit_ns;
 	/* The following members come from runs that this host skipped in favor of another host: */
 	int64_t other_holds_ns; /* When the other host last held the lock. */
-	/* When the other host was last found to have succeeded in the time slot. */
-	int64_t other_done_ns;
 	/* Number of time slots in which the other host has failed since the last success. */
 	uint32_t other_failed;
 	struct job_failure failure;

@@ -4,6 +4,9 @@
 
 #include "vigil/table/jobs_impl.h"
 
+/* The length of a record that ends a mute, because 0 would mean that the length is unknown. */
+#define UNMUTE_NS 1
+
 static int64_t later_of(int64_t a_ns, int64_t b_ns)
 {
 	return a_ns > b_ns ? a_ns : b_ns;
@@ -35,18 +38,19 @@ bool host_is_muted(const struct host_entry *host)
 	return host_muted_until(host) > later_of(host->time_ns, host->table->tick_ns);
 }
 
+/* An unmute applies at once, although the host has not reported up to its time. */
 bool job_is_muted(const struct job_entry *job)
 {
-	return job->mute.until_ns > job->host->time_ns || host_is_muted(job->host);
+	return (job->mute.until_ns > job->host->time_ns && job->mute.length_ns != UNMUTE_NS) ||
+	       host_is_muted(job->host);
 }
 
-/* A record that ends a mute gives the shortest length, because 0 would mean that it is unknown. */
 struct mute mute_of_record(const struct run_record *r)
 {
 	const int64_t until_ns = jobs_clamp(r->until_ns, 0, JOBS_TIME_MAX);
 	const int64_t length_ns = until_ns - jobs_clamp(r->at_ns, 0, JOBS_TIME_MAX);
 
-	return (struct mute){until_ns, later_of(length_ns, 1)};
+	return (struct mute){until_ns, later_of(length_ns, UNMUTE_NS)};
 }
 
 void mute_limit(struct mute *m, int64_t now_ns)

@@ -261,13 +261,23 @@ static bool runs_at_least_hourly(const struct job_entry *job, const struct run_r
 	       schedule_next_ns(&s, first_ns, east_of_utc) - first_ns <= JOBS_HOUR;
 }
 
+/*
+ * Returns true if the last skip proves a success.  dlock does not know the rules of vigil run, so
+ * the success that it has recorded may be a run that has failed here.
+ */
+static bool is_done_elsewhere(const struct job_entry *job)
+{
+	return job->skip == SKIP_SLOT_DONE && !has_open_incident(job, INCIDENT_FLAPPING) &&
+	       !(has_open_incident(job, INCIDENT_FAILED) && job->failure.broken_rule[0] != '\0');
+}
+
 static void update_incident_after_run(struct job_entry *job, bool may_flap)
 {
 	enum incident_kind kind = INCIDENT_FAILED;
 
-	if (hung_run_still_running(job) || job->end == RUN_SKIPPED)
+	if (hung_run_still_running(job) || (job->end == RUN_SKIPPED && !is_done_elsewhere(job)))
 		return;
-	if (job->end == RUN_SUCCEEDED) {
+	if (!run_end_is_failure(job->end)) {
 		if (!may_flap || !has_open_incident(job, INCIDENT_FLAPPING) ||
 		    has_steady_successes(job))
 			incident_resolve(&job->incident, job->end_ns,
@@ -332,13 +342,6 @@ static void copy_run_result(struct job_entry *job, const struct run_record *r)
 /* Counts a failed or lost run, and stores it as the job's last failure. */
 static void count_failure(struct job_entry *job, const struct run_record *r)
 {
-	/*
-	 * Another host has succeeded since the earlier failure, so this failure is a new incident.
-	 */
-	if (has_open_incident(job, INCIDENT_FAILED) && job->incident.notified_ns != 0 &&
-	    job->other_done_ns > job->incident.since_ns &&
-	    job->failed + job->other_failed + 1 >= job->fails)
-		incident_resolve(&job->incident, job->other_done_ns, false);
 	job->failed++;
 	job->failure = (struct job_failure){.is_lost = r->end == RUN_LOST,
 	                                    .timed_out = r->timed_out,
@@ -361,8 +364,6 @@ static void track_other_host_result(struct job_entry *job, const struct run_reco
 
 	if (job->skip == SKIP_LOCKED_ELSEWHERE)
 		job->other_holds_ns = r->end_ns;
-	if (job->skip == SKIP_SLOT_DONE)
-		job->other_done_ns = r->end_ns;
 	if (job->skip == SKIP_SLOT_FAILED && !is_own_slot)
 		job->other_failed++;
 }
@@ -472,7 +473,7 @@ static void apply_member_run_end(struct jobs *j, struct job_entry *job, const st
 	} else if ((r->end == RUN_LOST ? r->at_ns : r->end_ns) < job_last_work_ns(job)) {
 		apply_overtaken_run(job, r);
 	} else {
-		job->other_done_ns = job->other_failed = 0;
+		job->other_failed = 0;
 		apply_run_end(job, r);
 		job_move(j, job, jobs_find_host(j, r->host));
 	}

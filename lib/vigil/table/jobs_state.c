@@ -90,7 +90,6 @@ static const struct struct_field job_fields[] = {
     TIME("ran_due", job_entry, ran_due_ns),
     TIME("work_due", job_entry, work_due_ns),
     TIME("other_holds", job_entry, other_holds_ns),
-    TIME("other_done", job_entry, other_done_ns),
     FIELD("other_failures", job_entry, other_failed, FIELD_U32, INT32_MAX),
     FLAG("failure_lost", job_entry, failure.is_lost),
     FLAG("failure_timeout", job_entry, failure.timed_out),
@@ -375,22 +374,6 @@ static int merge_problems(const struct jobs *j, struct job_entry *job, const str
 	return result;
 }
 
-/*
- * Returns true if the job's alert has been sent and the job has since succeeded on another host.  A
- * host cannot resolve an incident for that reason, but its previous server has done so.
- */
-static bool job_is_superseded(const struct job_entry *job)
-{
-	/*
-	 * For a failed job, compare with the start of the incident.  Enough later failures would
-	 * have opened a new incident.
-	 */
-	const int64_t since_ns = job->incident.kind == INCIDENT_FAILED ? job->incident.since_ns
-	                                                               : job_last_problem_ns(job);
-
-	return job->incident.notified_ns != 0 && job->other_done_ns > since_ns;
-}
-
 /* Takes over the history in *own, which a host with an emptied store does not send. */
 static void merge_job_history(struct job_entry *job, struct job_entry *own)
 {
@@ -423,8 +406,6 @@ static int merge_state_of_host(const struct jobs *j, struct job_entry *job,
 		memcpy(job->alert_host, own.alert_host, sizeof(job->alert_host));
 		if (mute_set_ns(&sent.mute) < MAX(mute_set_ns(&own.mute), r->until_ns))
 			job->mute = own.mute;
-		if (own.incident.notified_ns == 0 && job_is_superseded(&sent))
-			sent.incident = (struct incident){0};
 		/*
 		 * The host knows the same failed runs and has no incident, so it has already
 		 * resolved the incident.

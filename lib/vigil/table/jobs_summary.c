@@ -193,7 +193,8 @@ static void put_job_resolution(struct buf *b, const struct incident_ref *ref, zo
 	}
 	buf_add_str(b, " is well again");
 	put_labeled_time(b, " since ", ref->incident->resolved_ns, east_s);
-	if (strcmp(job_alert_host(ref->job), ref->job->host->name) != 0)
+	if (ref->job->skip == SKIP_SLOT_DONE ||
+	    strcmp(job_alert_host(ref->job), ref->job->host->name) != 0)
 		buf_add_str(b, ": it has succeeded on another host");
 }
 

@@ -164,6 +164,7 @@ static void start_job(struct generator *g, int i, bool has_every)
 		s->skip = SKIP_LOCKED_HERE;
 	} else if (is_wrapped && job->behavior == SKIPS && may_skip(job)) {
 		s->skip = choose_skip(g, job);
+		job->has_unchecked_success = s->skip == SKIP_SLOT_DONE;
 	} else if (job->is_running || job->behavior == IS_SLOW || job->behavior == DIES) {
 		s->action = DO_START;
 		job->is_running = true;

@@ -162,14 +162,6 @@ static bool is_flapping(const struct expected_job *job)
 	return job->problem.state == MODEL_FLAPPING || (job->failures > 0 && changes >= 4);
 }
 
-static void begin_failure(struct expected_job *job)
-{
-	begin_problem(&job->problem, MODEL_FAILED);
-	if (job->is_series_over)
-		job->problem.is_reported = false;
-	job->is_series_over = false;
-}
-
 static void end_run(struct expected_job *job, bool has_failed, int now)
 {
 	/* A run that took too long is reported even if no check has seen it. */
@@ -194,7 +186,7 @@ static void end_run(struct expected_job *job, bool has_failed, int now)
 	if (is_flapping(job))
 		begin_problem(&job->problem, MODEL_FLAPPING);
 	else if (job->failures + job->failed_slots >= job->fails)
-		begin_failure(job);
+		begin_problem(&job->problem, MODEL_FAILED);
 	else if (!has_failed)
 		resolve_problem(&job->problem);
 	job->pause_start = has_failed ? job->run_start : now;
@@ -252,7 +244,8 @@ static void skip_run(struct expected_job *job, const struct history_step *s)
 	job->failed_slots += s->skip == SKIP_SLOT_FAILED;
 	if (s->skip == SKIP_SLOT_DONE) {
 		job->failures = job->failed_slots = 0;
-		job->is_series_over = true;
+		if (job->problem.state != MODEL_FLAPPING && !job->is_running)
+			resolve_problem(&job->problem);
 	}
 	job->start_due = next_time(job, s->at);
 	add_result(job, 's');

@@ -57,7 +57,6 @@ struct expected_job {
 	char results[32 +
 	             1]; /* Newest first: '+' for a success, '-' for a failure, 's' for a skip. */
 	int successes, failures, failed_slots; /* Consecutive counts. */
-	bool is_series_over;                   /* A slot-done has followed the last failure. */
 	bool has_succeeded;
 	int pause_start;       /* The end of the last success, or the start of a later failure. */
 	enum skip_reason skip; /* Why the last run was skipped. */

@@ -31,7 +31,7 @@ static void a_job_is_not_late_while_its_runs_are_skipped_because_another_host_ru
 		assert_int_equal(jobs_at(s.j, 0)->ok_ns, 0);
 		quiet(&s, 5 * HOUR, 5 * HOUR + 6 * MIN);
 		assert_string_equal(check_host(&s, 5 * HOUR + 7 * MIN), "late report;");
-		skips(&s, 5 * HOUR + 8 * MIN, reasons[k]);
+		skips(&s, 5 * HOUR + 8 * MIN, SKIP_LOCKED_ELSEWHERE);
 		quiet(&s, 5 * HOUR + 8 * MIN, 6 * HOUR);
 		runs(&s, "report", 6 * HOUR, HOUR, RUN_SUCCEEDED);
 		assert_string_equal(check_host(&s, 6 * HOUR + MIN), "late report over;");
@@ -126,7 +126,8 @@ static void a_job_that_fails_again_after_a_success_on_another_host_alerts_again(
 	runs(&s, "report", 0, HOUR, RUN_FAILED);
 	assert_string_equal(check_host(&s, MIN), "failed report;");
 	skips(&s, HOUR, SKIP_SLOT_DONE);
-	assert_string_equal(check_host(&s, HOUR + MIN), "");
+	assert_string_equal(check_host(&s, HOUR + MIN), "failed report over;");
+	assert_non_null(strstr(s.text, "on another host"));
 	runs(&s, "report", 2 * HOUR, HOUR, RUN_FAILED);
 	assert_string_equal(check_host(&s, 2 * HOUR + MIN), "failed report;");
 	end_story(&s);

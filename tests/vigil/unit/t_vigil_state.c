@@ -213,7 +213,8 @@ static void a_new_server_does_not_repeat_a_failure_if_another_host_has_run_since
 		runs(&s, "report", HOUR, HOUR, RUN_SKIPPED);
 		s.skip = SKIP_SLOT_FAILED;
 		runs(&s, "report", 2 * HOUR, HOUR, RUN_SKIPPED);
-		assert_string_equal(check_host(&s, 2 * HOUR + MIN), "");
+		assert_string_equal(check_host(&s, 2 * HOUR + MIN),
+		                    k == 0 ? "failed report over;" : "");
 		resync(&server, &s);
 		assert_string_equal(check_host(&server, 2 * HOUR + MIN), "");
 		end_story(&s);
@@ -235,7 +236,7 @@ static void a_new_server_does_not_report_a_failure_below_the_jobs_threshold(void
 	s.skip = SKIP_SLOT_DONE;
 	runs(&s, "report", 2 * HOUR, HOUR, RUN_SKIPPED);
 	runs(&s, "report", 3 * HOUR, HOUR, RUN_FAILED);
-	assert_string_equal(check_host(&s, 3 * HOUR + MIN), "");
+	assert_string_equal(check_host(&s, 3 * HOUR + MIN), "failed report over;");
 	resync(&server, &s);
 	assert_string_equal(check_host(&server, 3 * HOUR + MIN), "");
 	runs(&s, "report", 4 * HOUR, HOUR, RUN_FAILED);
