@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/count.h"
 #include "base/patterns.h"
 
 #define NAME_CHARS   "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
@@ -31,9 +32,10 @@ static struct span text_from(const struct buf *output, size_t at)
 static bool is_secret_name(struct span name)
 {
 	return patterns_match("*PASS* *TOKEN* *SECRET* *KEY* *WEBHOOK* *_PWD *[Pp]ass* *[Tt]oken* "
-	                      "*[Ss]ecret* *[_-]key *?Key",
+	                      "*[Ss]ecret* *[_-]key *?Key apikey [Pp]wd",
 	                      name) &&
-	       !patterns_match("*_FILE *_PATH *_DIR *[_-]file *[_-]path *[_-]dir *-stdin", name);
+	       !patterns_match(
+		   "*_FILE *_PATH *_DIR *[_-]file *[_-]path *[_-]dir *-stdin *[Pp]assed", name);
 }
 
 static struct span name_before(const struct buf *output, size_t end)
@@ -91,9 +93,30 @@ static void mask_url_credentials(struct buf *output, size_t at)
 		memset(output->data + at + start, '*', (size_t)(end - url.p) - start);
 }
 
+static bool is_last_word(struct span text)
+{
+	const size_t len = length_until(text, " \r\n");
+
+	return len == text.len || text.p[len] != ' ';
+}
+
+/* In the query of a URL, even these short names stand for secrets. */
+static void mask_assignment(struct buf *output, size_t equals)
+{
+	const bool is_spaced = equals > 0 && output->data[equals - 1] == ' ';
+	const struct span name = name_before(output, equals - is_spaced);
+	struct span value = text_from(output, equals + 1);
+
+	if (is_spaced)
+		(void)span_take_prefix(&value, " ");
+	if (is_secret_name(name) || (name.p > output->data && is_among(name.p[-1], "?&") &&
+	                             patterns_match("key sig *[Ss]ignature", name)))
+		mask_word(output, value);
+}
+
 /*
- * Masks the value of a header or of a quoted key.  After a plain word, as in "bad token: expired",
- * a colon introduces a message instead.
+ * Masks the value of a header or of a quoted key.  After a plain word, as in "bad token: not found",
+ * a colon may introduce a message instead.
  */
 static void mask_after_colon(struct buf *output, size_t colon)
 {
@@ -105,21 +128,23 @@ static void mask_after_colon(struct buf *output, size_t colon)
 	while (span_take_prefix(&value, " "))
 		;
 	has_quoted_value = value.len > 0 && is_among(*value.p, "'\"");
-	if (patterns_match("*[Aa]uthorization *AUTHORIZATION", name)) {
+	if (patterns_match("*[Aa]uthorization *AUTHORIZATION *Cookie", name)) {
 		if (is_quoted && has_quoted_value)
 			span_take(&value, 1);
 		/* In a command line, the header ends at a quote. */
 		memset(output->data + output->len - value.len, '*', length_until(value, "\r\n'\""));
-	} else if ((is_quoted ? has_quoted_value : memchr(name.p, '-', name.len) != NULL) &&
+	} else if ((is_quoted ? has_quoted_value
+	                      : memchr(name.p, '-', name.len) != NULL || is_last_word(value)) &&
 	           is_secret_name(name)) {
 		mask_word(output, value);
 	}
 }
 
-/* Masks the argument after a space, as the trace of a shell shows it. */
+/* Masks the argument after a space, as the trace of a shell or a list of Python shows it. */
 static void mask_option_argument(struct buf *output, size_t space)
 {
-	const struct span name = name_before(output, space);
+	const bool is_listed = space >= 2 && memcmp(output->data + space - 2, "',", 2) == 0;
+	const struct span name = name_before(output, is_listed ? space - 2 : space);
 	struct span value = text_from(output, space + 1);
 	const size_t user_len = length_until(value, ": \t\r\n");
 
@@ -138,6 +163,19 @@ static void mask_option_argument(struct buf *output, size_t space)
 	}
 }
 
+static const char *const secret_prefixes[] = {"hooks.slack.com/services/", "api.telegram.org/bot",
+                                              "sshpass -p ", "redis-cli -a "};
+
+static void mask_after_prefix(struct buf *output, const char *prefix)
+{
+	const size_t len = strlen(prefix);
+	const char *end = output->data + output->len;
+
+	for (const char *p = output->data; (p = memmem(p, (size_t)(end - p), prefix, len)) != NULL;
+	     p += len)
+		mask_word(output, (struct span){p + len, (size_t)(end - p) - len});
+}
+
 void output_mask(struct buf *output, char *const *variables)
 {
 	for (; output->len > 0 && *variables != NULL; variables++) {
@@ -146,11 +184,13 @@ void output_mask(struct buf *output, char *const *variables)
 		if (is_secret_name(span_cut(&value, '=')))
 			mask_value(output, value);
 	}
+	for (size_t i = 0; output->len > 0 && i < COUNT(secret_prefixes); i++)
+		mask_after_prefix(output, secret_prefixes[i]);
 	for (size_t at = 0; at < output->len; at++) {
 		const char *p = output->data + at;
 
-		if (*p == '=' && is_secret_name(name_before(output, at)))
-			mask_word(output, text_from(output, at + 1));
+		if (*p == '=')
+			mask_assignment(output, at);
 		else if (*p == ':' && span_has_prefix(text_from(output, at), span_str("://")))
 			mask_url_credentials(output, at + strlen("://"));
 		else if (*p == ':')

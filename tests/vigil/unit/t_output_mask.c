@@ -47,6 +47,12 @@ static void secrets_are_masked(void **state)
 	              "{\"Authorization\": \"********\", 'password': '********'}");
 	expect_masked("https://ghp_0123456789abcdefghij@host pg://u:a/b@host/db",
 	              "https://************************@host pg://u:***@host/db");
+	expect_masked("['x', '--password', '12345678'] /a?sig=abcdefgh",
+	              "['x', '--password', '********'] /a?sig=********");
+	expect_masked("password: 12345678\nsecret_key = abcdefgh\nCookie: a=b",
+	              "password: ********\nsecret_key = ********\nCookie: ***");
+	expect_masked("https://hooks.slack.com/services/T0/B0/xyz",
+	              "https://hooks.slack.com/services/*********");
 	expect_masked("mysqldump -u app -p12345678 shop", "mysqldump -u app -p******** shop");
 	expect_masked("+ MY_TOKEN='two words'\nuse two words",
 	              "+ MY_TOKEN='*********'\nuse *********");
@@ -59,6 +65,7 @@ static void other_text_is_kept(void **state)
 	                                    "key=customer-1234",
 	                                    "http://host:8080/a@b ssh://git@host:22",
 	                                    "MY_TOKEN=",
+	                                    "passed=12,failed=3",
 	                                    "bad token: signature is invalid",
 	                                    "--token-file /etc/app/token --password --verbose",
 	                                    "{\"tokens\": 123456789} mysql -p shop_production",
@@ -75,8 +82,9 @@ static void other_text_is_kept(void **state)
 static void no_random_output_keeps_a_secret(void **state)
 {
 	static const char *const pieces[] = {
-	    SECRET,     "://",           ":",    "@",    "=",  "'",  "\"",    " ",  "\n",
-	    "MY_TOKEN", "Authorization", "text", "\xff", "--", "-u", "mysql", "-p", "/"};
+	    SECRET,     "://",           ":",          "@",    "=",  "'",  "\"",    " ",  "\n",
+	    "MY_TOKEN", "Authorization", "text",       "\xff", "--", "-u", "mysql", "-p", "/",
+	    "',",       "?key",          "sshpass -p "};
 	uint64_t rand = seeded();
 
 	(void)state;
