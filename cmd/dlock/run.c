@@ -222,8 +222,8 @@ static bool acquire_unless_slot_done(struct lock_set *set, struct round_result *
 			locks = lock_set_confirm(set, &e);
 		}
 	} while (state == SLOT_LOCK_LOST || locks == LOCK_SET_LOST);
-	if (set->slot != 0 && state != SLOT_ERROR)
-		slot_report_lock(set);
+	if (set->slot != 0)
+		slot_report_lock(set, locks == LOCK_SET_ERROR || state == SLOT_ERROR ? &e : NULL);
 	if (state == SLOT_DONE)
 		slot_report_skip(set, &skip);
 	if (locks == LOCK_SET_ERROR || state == SLOT_ERROR)

@@ -45,13 +45,19 @@ static void identify_call(const char *host, char *const *command, struct once_ca
 	buf_done(&text);
 }
 
-void slot_report_lock(const struct lock_set *set)
+void slot_report_lock(const struct lock_set *set, const struct err *error)
 {
 	static const unsigned char key[HASH_SIP_KEY_LEN];
 	const char *store_id = lock_store_id(set->locks[0].lock);
 	char id[2 * sizeof(uint64_t) + 1] = "";
 	struct buf text = {0};
 
+	/* A call that dlock refuses is a failure of the job itself. */
+	if (error != NULL) {
+		if (error->code != LOCK_UNSUPPORTED)
+			job_notice_once("no-store");
+		return;
+	}
 	if (*store_id == '\0')
 		url_put_identity(&text, &set->target->url);
 	buf_printf(&text, "%s\n%s", store_id, set->locks[0].name);

@@ -6,8 +6,8 @@
 
 #include "lock_set.h"
 
-/* Lets vigil run recognize the same job on other hosts.  The store must have replied. */
-void slot_report_lock(const struct lock_set *set);
+/* Lets vigil run recognize the job on other hosts.  `error` is NULL if the store has replied. */
+void slot_report_lock(const struct lock_set *set, const struct err *error);
 
 /* Sets set->slot and set->call for a call of `command` at the current time. */
 void slot_begin_call(struct lock_set *set, int64_t length_ns, char *const *command);

@@ -58,7 +58,10 @@ static void put_own_mute(struct vigild *d, struct buf *b)
 		json_add_u64(b, "muted_ms", (uint64_t)(left_ns / CLOCK_NS_PER_MS));
 }
 
-/* The host sends its own alerts, so it has to know which of them are muted here. */
+/*
+ * The host sends its own alerts, so it has to know which of them are muted here.  For a shared job,
+ * only the host under which it is listed may alert.
+ */
 static void put_mutes_of_host(struct buf *b, const struct jobs *jobs, struct span name)
 {
 	const struct host_entry *host = jobs_find_host(jobs, name);
@@ -73,7 +76,7 @@ static void put_mutes_of_host(struct buf *b, const struct jobs *jobs, struct spa
 	for (size_t i = 0; i < jobs_count(jobs) && b->len < REPORT_MUTED_MAX; i++) {
 		const struct job_entry *job = jobs_at(jobs, i);
 
-		if (job_is_muted(job) && job_has_host(job, name))
+		if ((job_is_muted(job) || job->host != host) && job_has_host(job, name))
 			buf_printf(b, "%s:%s ", job->user, job->name);
 	}
 	buf_add_char(b, '"');

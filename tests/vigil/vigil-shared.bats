@@ -97,3 +97,27 @@ alert_count() { grep -c '^payroll on' mail; }
 	check_on db1 web1 web2
 	[ -z "$(jobs_of_server)" ]
 }
+
+# offline HOST: runs the job with a lock store at which nothing listens.
+offline() {
+	run -69 on "$1" env DLOCK_STORE="http://127.0.0.1:$(free_port)" vigil run payroll 24h -- \
+	    dlock --once=4100d -w 200ms payroll true
+}
+
+@test "a host that cannot reach the lock store does not fail a job that another host has run" {
+	slot db1 true
+	offline web1
+	check_on web1
+	[ "$(jobs_of_server)" = 'db1 ok' ]
+}
+
+@test "with a server that has no receivers, only one host alerts about a shared job" {
+	stop "$server"
+	server_dir=quiet serve_hosts
+	slot db1 true
+	for host in db1 web1 web2; do offline $host; done
+	[ "$(check_on db1 web1 web2 | grep -o '^payroll on [a-z0-9]* [a-z]*')" = \
+	    'payroll on db1 failed' ]
+	slot web1 true >alerts
+	[[ $(grep '^payroll on' alerts) == 'payroll on db1 is '*'another host'* ]]
+}

@@ -266,12 +266,14 @@ static int print_and_record_notifications(struct host_check *c, bool prints, str
 	c->cannot_save_table = c->runs.full.code != 0 && job_store_save(&c->store, e) < 0;
 	while (!job_store_batch_is_full(&c->store) &&
 	       jobs_next_to_notify(c->store.jobs, &at, &ref)) {
-		const bool is_muted = is_muted_on_server(c, &ref);
+		/* The resolution of an alert that was sent never waits. */
+		const bool is_muted = !(ref.is_resolved && ref.incident->notified_ns != 0) &&
+		                      is_muted_on_server(c, &ref);
 
 		if (c->cannot_save_table && !should_repeat_notification(c, &ref))
 			continue;
 		/* A problem that begins and ends during a mute is never reported. */
-		if (is_muted && !(ref.is_resolved && ref.incident->notified_ns == 0))
+		if (is_muted && !ref.is_resolved)
 			continue;
 		if (prints && !is_muted &&
 		    (c->json ? print_notification_json : print_notification)(c, &ref, e) < 0)

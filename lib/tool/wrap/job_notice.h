@@ -67,7 +67,10 @@ void job_notice_problem(const char *id, const char *scope, struct span node, con
 /* Completes the list, which may be empty.  A list that is not completed is ignored. */
 void job_notice_problems_done(void);
 
-/* Reports to vigil run that its job runs once for all hosts with this lock_id, which may be "". */
+/*
+ * Reports to vigil run that its job runs once for all hosts with this lock_id.  That is
+ * "" for a lock of this host alone, and "no-store" if the store has failed.
+ */
 void job_notice_once(const char *lock_id);
 
 /* Sends the overview that vigil/run/run_record.h describes. */

@@ -57,8 +57,10 @@
 #define RECORD_ALL_HOSTS  "@all" /* The host of a RECORD_MUTE for all hosts. */
 
 /* The values of `share` for the option --shared, and for a lock that no other host can reach. */
-#define RECORD_SHARE_OPTION "shared"
-#define RECORD_SHARE_LOCAL  "local"
+#define RECORD_SHARE_OPTION   "shared"
+#define RECORD_SHARE_LOCAL    "local"
+/* dlock could not use its store, so the run did no work, and its job keeps its identity. */
+#define RECORD_SHARE_NO_STORE "no-store"
 
 /* A record keeps this many bytes from the end of the command's output. */
 #define RECORD_OUTPUT_MAX (64u << 10)

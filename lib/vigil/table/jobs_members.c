@@ -271,7 +271,8 @@ struct job_entry *job_set_share(struct jobs *j, struct job_entry *job, struct ho
 {
 	struct job_entry *shared;
 
-	if (share.len == 0 || span_is(span_str(job->share), share))
+	if (share.len == 0 || span_is(share, span_str(RECORD_SHARE_NO_STORE)) ||
+	    span_is(span_str(job->share), share))
 		return job;
 	if (job_is_shared(job) && (job = split_off(j, job, host, e)) == NULL)
 		return NULL;

@@ -7,6 +7,7 @@
 
 #include "vigil/table/jobs_impl.h"
 
+#define STATUS_CONFIG  78
 #define STATUS_OF_TERM (128 + 15)
 
 /* ---- Incidents */
@@ -262,13 +263,16 @@ static bool runs_at_least_hourly(const struct job_entry *job, const struct run_r
 }
 
 /*
- * Returns true if the last skip proves a success.  dlock does not know the rules of vigil run, so
- * the success that it has recorded may be a run that has failed here.
+ * Returns true if the last skip proves a success.  That success may be the run that has broken a
+ * rule of vigil run, and it has not done the work of a call that dlock has refused.
  */
 static bool is_done_elsewhere(const struct job_entry *job)
 {
+	const bool may_remain =
+	    job->failure.broken_rule[0] != '\0' || job->failure.status == STATUS_CONFIG;
+
 	return job->skip == SKIP_SLOT_DONE && !has_open_incident(job, INCIDENT_FLAPPING) &&
-	       !(has_open_incident(job, INCIDENT_FAILED) && job->failure.broken_rule[0] != '\0');
+	       !(has_open_incident(job, INCIDENT_FAILED) && may_remain);
 }
 
 static void update_incident_after_run(struct job_entry *job, bool may_flap)
@@ -419,6 +423,11 @@ int64_t job_last_work_ns(const struct job_entry *job)
 	return MAX(job->ok_ns, job->failure.is_lost ? job->failure.begin_ns : job->failure.end_ns);
 }
 
+static bool lacks_store(const struct run_record *r)
+{
+	return span_is(r->share, span_str(RECORD_SHARE_NO_STORE));
+}
+
 /* The member that does the work reports the result, so a skip only shows that the job starts. */
 static void apply_member_skip(struct job_entry *job, const struct run_record *r)
 {
@@ -430,7 +439,10 @@ static void apply_member_skip(struct job_entry *job, const struct run_record *r)
 		job->ran_due_ns = job->work_due_ns = job->due_ns;
 		return;
 	}
-	skip_put_text(&text, r->skip, r->skip_detail);
+	if (lacks_store(r))
+		buf_add_str(&text, "dlock cannot use its store");
+	else
+		skip_put_text(&text, r->skip, r->skip_detail);
 	jobs_copy_text(job->member_skip, sizeof(job->member_skip), buf_span(&text));
 	buf_done(&text);
 }
@@ -468,9 +480,11 @@ static void apply_overtaken_run(struct job_entry *job, const struct run_record *
 
 static void apply_member_run_end(struct jobs *j, struct job_entry *job, const struct run_record *r)
 {
-	if (r->end == RUN_SKIPPED) {
+	/* Other members may reach the store.  If none does, the job becomes late. */
+	if (r->end == RUN_SKIPPED || (lacks_store(r) && r->end == RUN_FAILED && job->due_ns != 0)) {
 		apply_member_skip(job, r);
-	} else if ((r->end == RUN_LOST ? r->at_ns : r->end_ns) < job_last_work_ns(job)) {
+	} else if (!span_is(r->host, span_str(job->host->name)) &&
+	           (r->end == RUN_LOST ? r->at_ns : r->end_ns) < job_last_work_ns(job)) {
 		apply_overtaken_run(job, r);
 	} else {
 		job->other_failed = 0;

@@ -6,9 +6,12 @@ again=${tool/--once=1d/--once=1d --rerun-failed}
 
 prepare() {
 	use_redis
+	# A store at 127.0.0.1 would belong to each host alone.
+	redis-cli -u "$DLOCK_STORE" config set bind '127.0.0.1 127.0.0.2' >/dev/null
+	DLOCK_STORE=${DLOCK_STORE/127.0.0.1/127.0.0.2}
 	use_vigil_server
 	for host in h2 h1; do
-		on_host "$host" vigil run nightly '0 2 * * *' -- dlock --once=1d last-night true
+		on_host "$host" vigil run nightly '0 2 * * *' -- dlock --once=4000d nightly true
 	done
 	switch_to_host h1
 }

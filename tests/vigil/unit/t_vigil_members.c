@@ -188,6 +188,24 @@ static void a_holder_that_reaches_the_store_by_another_address_keeps_the_job_on_
 	end_story(&s);
 }
 
+static void a_job_whose_store_no_member_reaches_is_late_and_has_not_failed(void **state)
+{
+	struct job_story s;
+
+	(void)state;
+	begin_shared_story(&s);
+	(void)run_slot(&s, 0, 0, RUN_SUCCEEDED, SKIP_SLOT_DONE);
+	s.share = RECORD_SHARE_NO_STORE;
+	for (int i = 0; i < 3; i++) {
+		s.host = hosts[i];
+		runs(&s, "report", HOUR, HOUR, RUN_FAILED);
+	}
+	assert_string_equal(check_hosts(&s, HOUR, 2 * HOUR), "late report;");
+	assert_non_null(strstr(s.text, "dlock cannot use its store"));
+	assert_int_equal(jobs_count(s.j), 1);
+	end_story(&s);
+}
+
 static void consecutive_failures_are_counted_across_hosts(void **state)
 {
 	struct job_story s;
@@ -292,6 +310,7 @@ int main(void)
 	    cmocka_unit_test(a_job_that_every_host_skips_is_reported_once),
 	    cmocka_unit_test(
 		a_holder_that_reaches_the_store_by_another_address_keeps_the_job_on_time),
+	    cmocka_unit_test(a_job_whose_store_no_member_reaches_is_late_and_has_not_failed),
 	    cmocka_unit_test(consecutive_failures_are_counted_across_hosts),
 	    cmocka_unit_test(a_failure_that_arrives_after_a_later_success_is_reported_as_resolved),
 	    cmocka_unit_test(a_run_that_hangs_is_reported_for_its_own_host),
