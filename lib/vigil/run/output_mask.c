@@ -115,7 +115,7 @@ static void mask_assignment(struct buf *output, size_t equals)
 }
 
 /*
- * Masks the value of a header or of a quoted key.  After a plain word, as in "bad token: not found",
+ * Masks the value of a header or of a quoted key.  After a plain word, as in "token: not found",
  * a colon may introduce a message instead.
  */
 static void mask_after_colon(struct buf *output, size_t colon)

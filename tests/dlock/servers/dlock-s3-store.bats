@@ -176,7 +176,7 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 }
 
 @test "ls and jobs show their progress on a terminal while they read the locks" {
-	local verb lister
+	local verb lister age
 	needs_terminal
 	dlock --once=1d job true
 	for verb in ls jobs; do
@@ -185,7 +185,10 @@ faults() { printf '%s\n' "$@" >s3_faults; }
 		kill -STOP "$server"
 		script -qefc "echo \$\$ >pid; exec dlock $verb" seen </dev/null >/dev/null 3>&- &
 		lister=$!
-		wait_for 60 sh -c '[ "$(ps -o etimes= -p "$(cat pid)")" -ge 2 ]'
+		# On a busy machine, dlock may begin to read long after its process has started.
+		wait_for 60 sh -c 'test -s pid && ls -l "/proc/$(cat pid)/fd" | grep -q socket:'
+		age=$(ps -o etimes= -p "$(<pid)")
+		wait_for 60 sh -c "[ \$(ps -o etimes= -p $(<pid)) -ge $((age + 2)) ]"
 		kill -CONT "$server"
 		wait "$lister"
 		grep -a 'reading the store: 1 locks' seen
