@@ -54,7 +54,9 @@ cron_runs() {
 		read -r _ _ _ _ _ user command <<<"$line"
 		[ "$user" = root ]
 		path=$(sed -n "s/^PATH=//p" "$file")
-		env -i HOME=/root LOGNAME=root SHELL=/bin/sh PATH="${path:-/usr/bin:/bin}" \
+		# The stand-ins for the programs of systemd must hide those of this machine.
+		path=/usr/local/sbin:${path:-/usr/bin:/bin}
+		env -i HOME=/root LOGNAME=root SHELL=/bin/sh PATH="$path" \
 		    /bin/sh -c "$command"' - "$2"
 }
 

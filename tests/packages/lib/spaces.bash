@@ -5,7 +5,7 @@
 #       setup_file() { spaces_begin; }  teardown_file() { spaces_end; }
 #       setup() { spaces_setup; }
 #
-# The scripts in stand_in replace systemctl, scp, mail and apt.
+# The scripts in stand_in replace systemctl, journalctl, scp, mail and apt.
 
 # shellcheck source=tests/packages/lib/fleet.bash
 source "${BASH_SOURCE[0]%/*}/fleet.bash"
