@@ -18,7 +18,7 @@ teardown() { walkthrough_teardown; }
 	    -e "/^kill /i curl -fsS ${url}v1/jobs?lines >$PWD/jobs" ports.md >tutorial.md
 	walk_through tutorial.md
 	grep -qi '<title>.*vigil' page.html
-	[ "$(jq -r 'select(.job == "backup") | .host' jobs | sort | paste -sd ' ')" = \
+	[ "$(jq -r 'select(.job == "backup") | .hosts[]? // .host' jobs | sort | paste -sd ' ')" = \
 	    "host1 host2 host3" ]
 	[ "$(tar -xzOf tmp.*/disk/data.tar.gz data/orders)" = "order 42" ]
 }

@@ -463,9 +463,11 @@ int job_store_each(struct job_store *s, const struct job_entry *job, uint32_t co
 {
 	const size_t streams = job_is_shared(job) ? job->member_count : 1;
 	struct stream_position *at = calloc(streams, sizeof(*at)), *next;
-	int result =
-	    at == NULL ? err_set(e, ENOMEM, "out of memory") : seek_stream_heads(s, job, at, e);
+	int result;
 
+	if (at == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	result = seek_stream_heads(s, job, at, e);
 	while (result == 0 && count > 0 && (next = find_newest_position(at, streams)) != NULL) {
 		struct run_record r;
 		struct frame f = {0};
