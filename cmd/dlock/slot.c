@@ -55,7 +55,7 @@ void slot_report_lock(const struct lock_set *set, const struct err *error)
 	/* A call that dlock refuses is a failure of the job itself. */
 	if (error != NULL) {
 		if (error->code != LOCK_UNSUPPORTED)
-			job_notice_once("no-store");
+			job_notice_once(SKIP_NO_STORE);
 		return;
 	}
 	if (*store_id == '\0')

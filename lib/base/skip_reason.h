@@ -9,6 +9,9 @@
 
 #include "base/span.h"
 
+/* dlock --once reports this text instead of the id of its lock if it cannot use its store. */
+#define SKIP_NO_STORE "no-store"
+
 enum skip_reason {
 	SKIP_NONE,             /* The command was not skipped. */
 	SKIP_LOCKED_ELSEWHERE, /* Another host holds the lock. */

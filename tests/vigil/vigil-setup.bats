@@ -159,6 +159,10 @@ checks() {
 	grep 'test message from vigil' got
 	in_host test ! -e /var/lib/own
 	run -77 as ann vigil notify --test
+	mv etc/cron.d/vigil etc/cron.d/written-by-hand
+	rm got
+	as root vigil notify --test
+	grep 'test message from vigil' got
 
 	echo 'command exit 3' >>server-receivers
 	run -69 as root vigil notify --test

@@ -166,6 +166,8 @@ checks() {
 	at 10:00 root vigil run dump 1m --grace 30s -- true
 	[[ $(check_at 10:01) == *'cannot follow its timers: systemctl: Failed to connect to bus' ]]
 	[ "$(checks 02 05)" = '05 dump' ]
+	run -69 as root vigil crontab
+	[[ $output == *'lacks the timers'* ]]
 	rm etc/units/fault
 	[[ $(check_at 10:06) == *systemd* ]]
 	echo '[[ $0 != */busctl ]] || exec sleep 600' >etc/units/fault

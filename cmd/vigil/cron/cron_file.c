@@ -247,6 +247,7 @@ void cron_file_open(struct cron_file *f, const char *path, bool is_system)
 	struct cron_table t = {.where = strdup_or_die(path != NULL ? path : "crontab"),
 	                       .is_own = path == NULL};
 	enum crontab_location place = FILE_ELSEWHERE;
+	struct err e;
 
 	read_crontab_or_die(&t, path);
 	*f->root = '\0';
@@ -269,7 +270,7 @@ void cron_file_open(struct cron_file *f, const char *path, bool is_system)
 	if (!is_system)
 		t.user = strdup_or_die(place == FILE_IN_SPOOL ? crontab_base_name(path)
 		                                              : sources_own_user());
-	sources_find(&f->host, f->root, false);
+	(void)sources_find(&f->host, f->root, false, &e);
 	f->table = find_installed_table(&f->host, &t, place != FILE_ELSEWHERE);
 	if (f->table != NULL) {
 		cron_table_done(f->table);

@@ -201,16 +201,15 @@ static void warn_unreadable_table(struct table_reader *r, const char *where, con
 		tool_warn("%s: %s", where, e->msg);
 }
 
-void sources_find(struct cron_sources *s, const char *root, bool warns)
+int sources_find(struct cron_sources *s, const char *root, bool warns, struct err *e)
 {
 	struct cron_table own = {0};
-	struct err e;
 
 	*s = (struct cron_sources){.warns = warns};
 	s->tables = tool_alloc(CRON_TABLES_MAX, sizeof(*s->tables));
 	s->reader = (struct table_reader){root, CRONTAB_SIZE_MAX, add_table_to_sources,
 	                                  warn_unreadable_table};
-	if (*root == '\0' && sources_read_own_crontab(&own.text, &e) == 0) {
+	if (*root == '\0' && sources_read_own_crontab(&own.text, e) == 0) {
 		own.where = strdup_or_die(OWN_TABLE);
 		own.user = strdup_or_die(sources_own_user());
 		add_table_to_sources(&s->reader, &own);
@@ -221,9 +220,10 @@ void sources_find(struct cron_sources *s, const char *root, bool warns)
 	/* Only root can read the crontabs of other users, so do not warn other users about them. */
 	s->warns &= geteuid() == 0 || *root != '\0';
 	sources_read_spools(&s->reader);
-	if (*root == '\0' && sources_ask_for_timers(s, "ExecStart={", &e) < 0 && warns)
-		tool_warn("cannot list the timers: %s", e.msg);
+	if (*root == '\0' && sources_ask_for_timers(s, "ExecStart={", e) < 0)
+		return -1;
 	sources_read_timers(s);
+	return 0;
 }
 
 void sources_done(struct cron_sources *s)

@@ -83,9 +83,10 @@ struct cron_sources {
 /*
  * Finds all crontabs below the directory `root`.  "" means this host, where the user's own crontab
  * comes from crontab -l, and the timers are found too.  If `warns` is true, prints a warning for
- * each source that exists but cannot be read.
+ * each crontab that exists but cannot be read.  Fails if systemd does not list its timers, in which
+ * case `s` still has the crontabs.
  */
-void sources_find(struct cron_sources *s, const char *root, bool warns);
+int sources_find(struct cron_sources *s, const char *root, bool warns, struct err *e);
 /* Appends a crontab, and takes ownership of it. */
 void sources_add(struct cron_sources *s, const struct cron_table *t);
 void sources_done(struct cron_sources *s);

@@ -181,6 +181,8 @@ int run_verb_crontab(struct opts *o)
 	bool wraps = false;
 	bool is_system = false;
 	bool as_json = false;
+	bool lacks_timers = false;
+	struct err e;
 
 	for (int c; (c = opts_next(o)) != -1;)
 		if (c == OPT_WRAP)
@@ -201,7 +203,7 @@ int run_verb_crontab(struct opts *o)
 	if (wraps || o->operand_count > 0)
 		cron_file_open(&file, o->operands[0], is_system);
 	else
-		sources_find(&file.host, root, true);
+		lacks_timers = sources_find(&file.host, root, true, &e) < 0;
 	if (wraps) {
 		cron_wrap_table(&file.host, file.table);
 		tool_write(file.table->text.data, file.table->text.len);
@@ -212,5 +214,7 @@ int run_verb_crontab(struct opts *o)
 	cron_warn_about_wrapped_lines(&file.host, file.table,
 	                              file.table != NULL ? file.root : root);
 	sources_done(&file.host);
+	if (lacks_timers)
+		tool_dief(TOOL_UNAVAILABLE, "the list lacks the timers of systemd: %s", e.msg);
 	return TOOL_OK;
 }

@@ -1,5 +1,4 @@
 /* notify: shows the messages that receivers have yet to accept, or sends them a test message. */
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,6 +6,7 @@
 #include <unistd.h>
 
 #include "client/send.h"
+#include "cron/cron_sources.h"
 #include "host_files.h"
 #include "notify/pending.h"
 #include "os/access/secret.h"
@@ -106,23 +106,47 @@ static bool find_cron_word(struct span cron, const char *prefix, char ret[PATH_M
 	return false;
 }
 
-/* Adds no results unless this host has joined a server that has receivers. */
+/* Returns the crontab in which `user` runs vigil check --server, and stores that command. */
+static const struct cron_table *find_reporting_check(const struct cron_sources *s, const char *user,
+                                                     struct span *command)
+{
+	for (size_t i = 0; i < s->table_count; i++) {
+		const struct cron_table *t = &s->tables[i];
+		struct crontab lines = cron_table_lines(t);
+		char word[PATH_MAX];
+
+		for (struct crontab_line line; t->ignored == NULL && crontab_next(&lines, &line);) {
+			*command = line.command;
+			if (line.kind == CRONTAB_JOB &&
+			    span_is(cron_table_user(t, &line), span_str(user)) &&
+			    find_cron_word(*command, "vigil check", word) &&
+			    find_cron_word(*command, " --server ", word))
+				return t;
+		}
+	}
+	return NULL;
+}
+
+/* Adds no results unless cron reports this host's runs to a server that has receivers. */
 static void test_receivers_of_server(struct buf *results)
 {
 	char url[PATH_MAX], path[PATH_MAX];
-	struct buf cron = {0}, secret = {0};
+	const struct cron_table *table;
+	struct cron_sources sources;
+	struct buf secret = {0};
+	struct span command;
 	struct err e;
 
-	(void)file_read(AT_FDCWD, HOST_CRON_DIR "/" JOIN_CRON_NAME, HOST_CRON_MAX, &cron, &e);
-	if (find_cron_word(buf_span(&cron), "SHOAL_CA_FILE=", path))
-		(void)setenv("SHOAL_CA_FILE", path, 1);
-	if (find_cron_word(buf_span(&cron), " --server ", url)) {
-		if (geteuid() != 0)
-			tool_dief(TOOL_NOPERM,
-			          "this host's alerts go through %s, which only root can test; to "
-			          "test your own receivers, add --receivers FILE",
-			          url);
-		if (find_cron_word(buf_span(&cron), " --key-file ", path) &&
+	(void)sources_find(&sources, "", false, &e);
+	table = find_reporting_check(&sources, sources_own_user(), &command);
+	if (table == NULL && find_reporting_check(&sources, "root", &command) != NULL)
+		tool_dief(TOOL_NOPERM,
+		          "this host's alerts go through a server, which only root can "
+		          "test; to test your own receivers, add --receivers FILE");
+	if (table != NULL && find_cron_word(command, " --server ", url)) {
+		if (find_cron_word(buf_span(&table->text), "SHOAL_CA_FILE=", path))
+			(void)setenv("SHOAL_CA_FILE", path, 1);
+		if (find_cron_word(command, " --key-file ", path) &&
 		    secret_read(path, SECRET_MAX, &secret, &e) < 0)
 			tool_die(TOOL_CONFIG, &e);
 		if (send_receiver_test(
@@ -131,7 +155,7 @@ static void test_receivers_of_server(struct buf *results)
 			tool_dief(TOOL_UNAVAILABLE, "%s: %s", url, e.msg);
 	}
 	secret_done(&secret);
-	buf_done(&cron);
+	sources_done(&sources);
 }
 
 /* The check that cron starts has neither the options nor the environment of this call. */

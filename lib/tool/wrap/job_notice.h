@@ -69,7 +69,7 @@ void job_notice_problems_done(void);
 
 /*
  * Reports to vigil run that its job runs once for all hosts with this lock_id.  That is
- * "" for a lock of this host alone, and "no-store" if the store has failed.
+ * "" for a lock of this host alone, and SKIP_NO_STORE if the store has failed.
  */
 void job_notice_once(const char *lock_id);
 

@@ -60,7 +60,7 @@
 #define RECORD_SHARE_OPTION   "shared"
 #define RECORD_SHARE_LOCAL    "local"
 /* dlock could not use its store, so the run did no work, and its job keeps its identity. */
-#define RECORD_SHARE_NO_STORE "no-store"
+#define RECORD_SHARE_NO_STORE SKIP_NO_STORE
 
 /* A record keeps this many bytes from the end of the command's output. */
 #define RECORD_OUTPUT_MAX (64u << 10)
