@@ -44,9 +44,7 @@ struct lock *open_lock_at(const struct store_target *target, const struct lock_o
 
 	all.restores_file = true;
 	all.locks_path = true;
-	all.bearer = buf_span(&target->bearer);
-	all.key = target->has_key ? target->key : NULL;
-	all.read_key = tool_reread_key;
+	all.credentials = store_target_credentials(target);
 	all.ca = location_env("SHOAL_CA_FILE");
 	return lock_open(&target->url, &all, e);
 }

@@ -85,9 +85,7 @@ struct lock *open_bulkhead_lock(const struct store_target *t, const struct lock_
 {
 	struct lock_options all = *requested;
 
-	all.bearer = buf_span(&t->bearer);
-	all.key = t->has_key ? t->key : NULL;
-	all.read_key = tool_reread_key;
+	all.credentials = store_target_credentials(t);
 	all.ca = location_env("SHOAL_CA_FILE");
 	all.ttl_ns = TTL_NS;
 	all.locks_path = true;

@@ -193,6 +193,16 @@ void cluster_host_metrics(const struct daemon_client *st, size_t i, struct buf *
 	httpc_free(one.remote.http);
 }
 
+void cluster_await_hosts(const struct daemon_client *st)
+{
+	for (size_t i = 0; i < st->store.url.hosts; i++) {
+		struct daemon_client one = *st;
+
+		(void)get_from_host(&one, i, "/v1/self");
+		httpc_free(one.remote.http);
+	}
+}
+
 void cluster_view_done(struct cluster_view *c)
 {
 	buf_done(&c->node_name);

@@ -63,6 +63,8 @@ bool cluster_view_host(const struct daemon_client *st, size_t i, struct cluster_
  * reply.
  */
 void cluster_host_metrics(const struct daemon_client *st, size_t i, struct buf *ret);
+/* Returns when each host in the URL that replies has applied all writes so far. */
+void cluster_await_hosts(const struct daemon_client *st);
 void cluster_view_done(struct cluster_view *c);
 
 /*

@@ -86,11 +86,12 @@ static const struct verb verbs[] = {
      "change the cluster key on all nodes", key_change_options, 0, "change status",
      "raftctl key change"},
     {"token", raftctl_token,
-     "add NAME read|write --file FILE\n"
-     "ls --file FILE [--json]\n"
-     "rm NAME --file FILE",
-     "manage tokens", token_options, VERB_REPORTS, "add ls rm",
-     "raftctl token add ci read --file tokens"},
+     "add NAME [--write PREFIX]... [--read PREFIX]... [--file FILE]\n"
+     "add NAME read|write|--admin [--file FILE]\n"
+     "ls [--file FILE] [--json]\n"
+     "rm NAME [--file FILE]",
+     "manage access tokens", token_options, VERB_REPORTS, "add ls rm",
+     "raftctl token add ci --write shop/ --read shared/ >ci.token"},
     {0},
 };
 

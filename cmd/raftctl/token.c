@@ -1,24 +1,31 @@
 /*
- * token: implements `raftctl token`, which adds, lists and removes the access tokens in raftd's
- * token file.
+ * token: implements `raftctl token`, which adds, lists and removes the access tokens of a cluster,
+ * or those in a daemon's token file.
  */
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/hash.h"
+#include "base/text_file.h"
+#include "cluster.h"
 #include "daemon/tokens.h"
 #include "os/access/secret.h"
 #include "os/file.h"
 #include "raftctl.h"
-#include "tool/ci.h"
+#include "raftd/client/token.h"
 #include "tool/report/json_row.h"
 #include "tool/store/key.h"
 
 const struct opt token_options[] = {
-    {OPT_FILE, "file", "FILE", "file", "the file of raftd --token-file"},
+    {OPT_WRITE, "write", "PREFIX", NULL, "allow reading and writing below PREFIX, such as shop/"},
+    {OPT_READ, "read", "PREFIX", NULL, "allow reading below PREFIX"},
+    {OPT_ADMIN, "admin", NULL, NULL, "allow everything, including snapshots, members and tokens"},
+    {OPT_FILE, "file", "FILE", "file", "use the file of --token-file instead of the cluster"},
     {0},
 };
 
@@ -31,6 +38,7 @@ struct token_file {
 	int dir;
 	bool exists;
 	struct buf text;
+	struct tokens tokens;
 };
 
 /*
@@ -40,7 +48,6 @@ struct token_file {
 static void token_file_load(struct token_file *f, bool may_be_missing)
 {
 	const char *slash = strrchr(f->path, '/');
-	struct tokens t = {0};
 	struct err e;
 
 	f->copy = strdup(f->path);
@@ -57,9 +64,8 @@ static void token_file_load(struct token_file *f, bool may_be_missing)
 	}
 	f->exists = true;
 	/* Do not edit a file that raftd would refuse to load. */
-	if (tokens_parse(&t, buf_span(&f->text), &e) < 0)
+	if (tokens_parse(&f->tokens, buf_span(&f->text), &e) < 0)
 		tool_dief(TOOL_DATA, "'%s': %s", f->path, e.msg);
-	tokens_done(&t);
 }
 
 static void token_file_save(const struct token_file *f, const struct buf *text)
@@ -82,165 +88,254 @@ static void token_file_free(struct token_file *f)
 {
 	file_close(&io_os, f->dir);
 	buf_done(&f->text);
+	tokens_done(&f->tokens);
 	free(f->copy);
 }
 
-struct token_line {
-	/*
-	 * The whole line, and its access right and name.  `right` is empty if the line is blank or
-	 * a comment.
-	 */
-	struct span all, right, name;
-};
-
-static struct span next_token_word(struct span *line)
+/* Copies the lines of the file except those of the name.  Returns true if it had such a line. */
+static bool copy_other_lines(const struct token_file *f, struct span name, struct buf *to)
 {
-	struct span w;
+	struct span text = buf_span(&f->text);
+	bool exists = false;
 
-	while (line->len > 0 && (*line->p == ' ' || *line->p == '\t'))
-		*line = (struct span){line->p + 1, line->len - 1};
-	w = (struct span){line->p, 0};
-	while (w.len < line->len && line->p[w.len] != ' ' && line->p[w.len] != '\t')
-		w.len++;
-	*line = (struct span){line->p + w.len, line->len - w.len};
-	return w;
+	for (struct span whole; span_next_line(&text, &whole);) {
+		struct span rest = whole, line = span_str("");
+		struct tokens_line parsed;
+		struct err ignored;
+
+		(void)text_file_next_line(&rest, &line, &(size_t){0});
+		if (tokens_parse_line(line, &parsed, &ignored) > 0 &&
+		    span_is(parsed.grant.name, name)) {
+			exists = true;
+			continue;
+		}
+		buf_add(to, whole.p, whole.len);
+		buf_add_char(to, '\n');
+	}
+	return exists;
 }
 
-/*
- * Splits off the next line of a valid token file into *ret.  Returns false at the end of the text.
- */
-static bool next_token_line(struct span *text, struct token_line *ret)
+static void add_to_token_file(struct token_file *f, const struct tokens_line *line)
 {
-	struct span rest;
+	struct buf text = {0};
 
-	if (!span_next_line(text, &ret->all))
-		return false;
-	rest = ret->all;
-	ret->right = next_token_word(&rest);
-	if (ret->right.len > 0 && *ret->right.p == '#')
-		ret->right.len = 0;
-	(void)next_token_word(&rest);
-	ret->name = next_token_word(&rest);
-	return true;
+	token_file_load(f, true);
+	if (copy_other_lines(f, line->grant.name, &text))
+		tool_dief(TOOL_NO, "'%s' has a token '%s' already", f->path, line->grant.name.p);
+	tokens_put_line(&text, line);
+	buf_add_char(&text, '\n');
+	token_file_save(f, &text);
+	buf_done(&text);
 }
 
-static bool token_file_has_name(const struct token_file *f, const char *name)
+static bool remove_from_token_file(struct token_file *f, const char *name)
 {
-	struct span text = {f->text.data, f->text.len};
-	struct token_line line;
+	struct buf kept = {0};
+	bool exists;
 
-	while (next_token_line(&text, &line))
-		if (line.right.len > 0 && span_is(line.name, span_str(name)))
-			return true;
-	return false;
+	token_file_load(f, false);
+	exists = copy_other_lines(f, span_str(name), &kept);
+	if (exists)
+		token_file_save(f, &kept);
+	buf_done(&kept);
+	return exists;
+}
+
+/* ---- The cluster's tokens */
+
+static struct span request_tokens(struct daemon_client *st, const char *method, const char *name,
+                                  struct span body)
+{
+	struct remote_request q = {
+	    .body = body, .writes = *name != '\0', .idempotent = strcmp(method, "DELETE") != 0};
+	const struct http_in *reply;
+	struct span text;
+
+	raftd_open(st);
+	remote_request_begin(&q, method, "/v1/tokens/", span_str(name));
+	reply = client_request_or_die(st, &q);
+	remote_request_done(&q);
+	text = remote_reply_text(reply);
+	if (http_in_status(reply) == 409)
+		tool_dief(TOOL_NO, "cannot add '%s': %.*s", name, (int)text.len, text.p);
+	if (http_in_status(reply) != 200)
+		tool_dief(TOOL_CONFIG, "'%s' stores no tokens: upgrade raftd, or use --file FILE",
+		          httpc_host(st->remote.http));
+	/* A host that lags would refuse the new token's handshake, or serve stale reads to the old. */
+	if (q.writes)
+		cluster_await_hosts(st);
+	return q.writes ? text : http_in_body(reply);
 }
 
 /* ---- The token verb */
 
-static int add_access_token(struct token_file *f, const char *name, const char *right)
-{
-	unsigned char hash[HASH_BLAKE2B_LEN];
-	struct buf token = {0};
+struct token_call {
+	struct token_file file; /* Its path is NULL for the cluster's tokens. */
+	struct daemon_client client;
+	enum grant_right right;
+	struct buf prefixes;
+};
 
-	if (strcmp(right, "read") != 0 && strcmp(right, "write") != 0)
-		tool_usage("'%s' is neither read nor write", right);
-	if (*name == '\0' || strpbrk(name, " \t\r\n") != NULL)
+/* The tools refuse a token file that others can read, which `>FILE` usually creates. */
+static void make_output_private(void)
+{
+	struct stat st;
+
+	if (fstat(STDOUT_FILENO, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0 &&
+	    (st.st_mode & S_IRWXO) != 0)
+		(void)fchmod(STDOUT_FILENO, S_IRUSR | S_IWUSR);
+}
+
+static int add_access_token(struct token_call *t, const char *name)
+{
+	struct tokens_line line = {.grant = {.right = t->right,
+	                                     .name = span_str(name),
+	                                     .prefixes = buf_span(&t->prefixes)}};
+	struct buf token = {0}, text = {0};
+	struct err e;
+
+	if (t->file.path != NULL && (*name == '\0' || strpbrk(name, " \t\r\n") != NULL))
 		tool_usage("NAME must be one word");
-	token_file_load(f, true);
-	if (token_file_has_name(f, name))
-		tool_dief(TOOL_NO, "'%s' has a token '%s' already", f->path, name);
+	if (t->file.path == NULL && !raftd_token_name_is_valid(line.grant.name))
+		tool_usage("NAME must have 1 to %d letters, digits, dots, underscores or hyphens",
+		           RAFTD_TOKEN_NAME_MAX);
+	if (grant_check(&line.grant, &e) < 0)
+		tool_usage("%s", e.msg);
+	if (t->file.path == NULL)
+		buf_printf(&token, RAFTD_TOKEN_PREFIX "%s-", name);
 	key_append_random(&token);
-	hash_blake2b_256(token.data, token.len, hash);
-	if (f->text.len > 0 && f->text.data[f->text.len - 1] != '\n')
-		buf_add_char(&f->text, '\n');
-	buf_printf(&f->text, "%s ", right);
-	for (size_t i = 0; i < sizeof(hash); i++)
-		buf_printf(&f->text, "%02x", hash[i]);
-	buf_printf(&f->text, " %s\n", name);
-	token_file_save(f, &f->text);
+	hash_blake2b_256(token.data, token.len, line.hash);
+	tokens_put_line(&text, &line);
+	out_check_memory(&text);
+	if (t->file.path != NULL)
+		add_to_token_file(&t->file, &line);
+	else
+		(void)request_tokens(&t->client, "PUT", name, buf_span(&text));
+	make_output_private();
 	buf_add_char(&token, '\n');
 	tool_write(token.data, token.len);
 	secret_done(&token);
+	buf_done(&text);
 	return TOOL_OK;
 }
 
-static int list_access_tokens(struct token_file *f, bool json)
+static void print_grant(const struct grant *g, bool json)
 {
-	struct token_line line;
-	struct span text;
+	struct buf row = {0};
 
-	token_file_load(f, false);
-	text = buf_span(&f->text);
-	while (next_token_line(&text, &line)) {
-		struct buf row = {0};
-
-		if (line.right.len == 0)
-			continue;
-		if (json) {
-			json_row_text(&row, "name", line.name);
-			json_row_text(&row, "access", line.right);
-			json_row_print(&row);
-			continue;
-		}
-		tool_write(line.name.p, line.name.len);
-		tool_write("\t", 1);
-		tool_write(line.right.p, line.right.len);
-		tool_write("\n", 1);
+	if (json) {
+		json_row_text(&row, "name", g->name);
+		json_row_text(&row, "access", span_str(grant_right_name(g->right)));
+		if (g->prefixes.len > 0)
+			json_row_text(&row, "prefixes", g->prefixes);
+		json_row_print(&row);
+		return;
 	}
+	tool_write(g->name.p, g->name.len);
+	tool_printf("\t%s%s", grant_right_name(g->right), g->prefixes.len > 0 ? "\t" : "");
+	tool_write(g->prefixes.p, g->prefixes.len);
+	tool_write("\n", 1);
+}
+
+static int compare_token_names(const void *a, const void *b)
+{
+	return span_compare(((const struct tokens_line *)a)->grant.name,
+	                    ((const struct tokens_line *)b)->grant.name);
+}
+
+static int list_access_tokens(struct token_call *t, bool json)
+{
+	struct tokens *tokens = &t->file.tokens;
+	struct err e;
+
+	if (t->file.path != NULL)
+		token_file_load(&t->file, false);
+	else if (tokens_parse(tokens, request_tokens(&t->client, "GET", "", span_str("")), &e) < 0)
+		tool_die(TOOL_DATA, &e);
+	else if (tokens->count > 0)
+		qsort(tokens->lines, tokens->count, sizeof(*tokens->lines), compare_token_names);
+	if (tokens->of_key.right != GRANT_NOTHING)
+		print_grant(&tokens->of_key, json);
+	for (size_t i = 0; i < tokens->count; i++)
+		print_grant(&tokens->lines[i].grant, json);
 	return TOOL_OK;
 }
 
-static int remove_access_token(struct token_file *f, const char *name)
+static int remove_access_token(struct token_call *t, const char *name)
 {
-	struct buf kept = {0};
-	struct token_line line;
-	struct span text;
-	bool exists;
+	if (t->file.path != NULL
+	        ? remove_from_token_file(&t->file, name)
+	        : raftd_token_name_is_valid(span_str(name)) &&
+	              span_is(request_tokens(&t->client, "DELETE", name, span_str("")),
+	                      span_str("true")))
+		return TOOL_OK;
+	tool_warn("no token '%s'", name);
+	return TOOL_NO;
+}
 
-	token_file_load(f, false);
-	exists = token_file_has_name(f, name);
-	text = buf_span(&f->text);
-	while (next_token_line(&text, &line))
-		if (line.right.len == 0 || !span_is(line.name, span_str(name))) {
-			buf_add(&kept, line.all.p, line.all.len);
-			buf_add_char(&kept, '\n');
-		}
-	if (exists)
-		token_file_save(f, &kept);
-	else
-		tool_warn("no token '%s'", name);
-	if (exists && ci_has_log())
-		tool_warn("to revoke the token, copy '%s' to all nodes and send them SIGHUP",
-		          f->path);
-	buf_done(&kept);
-	return exists ? TOOL_OK : TOOL_NO;
+static void add_right_option(struct token_call *t, const struct opts *o, int id)
+{
+	const enum grant_right right = id == OPT_ADMIN   ? GRANT_ADMIN
+	                               : id == OPT_WRITE ? GRANT_WRITE
+	                                                 : GRANT_READ;
+
+	t->right = right > t->right ? right : t->right;
+	if (id == OPT_ADMIN)
+		return;
+	if (strpbrk(o->arg, " \t") != NULL)
+		opts_bad(o, "a prefix must not contain spaces; repeat the option for each prefix");
+	buf_printf(&t->prefixes, "%s%s:%s", t->prefixes.len > 0 ? " " : "", grant_right_name(right),
+	           o->arg);
+	out_check_memory(&t->prefixes);
+}
+
+static void read_right_operand(struct token_call *t, const struct opts *o)
+{
+	if (o->operand_count == 2 && t->right == GRANT_NOTHING)
+		tool_usage(
+		    "missing rights: add --write PREFIX or --read PREFIX, or read or write for "
+		    "all keys");
+	if (o->operand_count == 2)
+		return;
+	if (t->right != GRANT_NOTHING)
+		tool_usage("unexpected '%s'; repeat --write or --read for each prefix",
+		           o->operands[2]);
+	t->right = grant_right_by_name(span_str(o->operands[2]));
+	if (t->right != GRANT_READ && t->right != GRANT_WRITE)
+		tool_usage("'%s' is neither read nor write", o->operands[2]);
 }
 
 int raftctl_token(struct opts *o)
 {
-	struct token_file f = {.dir = -1};
-	const char *action;
+	struct token_call t = {.file.dir = -1};
 	int status;
 
-	for (int id; (id = opts_next(o)) != -1;) {
-		if (id != OPT_FILE)
-			opts_bad(o, "does not apply to this command");
-		f.path = o->arg;
-	}
+	for (int id; (id = opts_next(o)) != -1;)
+		if (id == OPT_FILE)
+			t.file.path = o->arg;
+		else if (id == OPT_ADMIN || id == OPT_READ || id == OPT_WRITE)
+			add_right_option(&t, o, id);
+		else
+			client_option(&t.client, o, id);
 	opts_need(o, 1, 3, "add, ls or rm");
-	action = o->operands[0];
-	if (f.path == NULL)
-		tool_usage("missing --file FILE");
-	if (strcmp(action, "add") == 0) {
-		opts_need(o, 3, 3, "NAME read|write");
-		status = add_access_token(&f, o->operands[1], o->operands[2]);
-	} else if (strcmp(action, "ls") == 0) {
+	if (t.file.path != NULL && (t.client.given != NULL || t.client.has_timeout))
+		tool_usage("--file cannot be combined with --store or --timeout");
+	if (strcmp(o->operands[0], "add") == 0) {
+		opts_need(o, 2, 3, "NAME");
+		read_right_operand(&t, o);
+		status = add_access_token(&t, o->operands[1]);
+	} else if (t.right != GRANT_NOTHING) {
+		tool_usage("--read, --write and --admin apply only to add");
+	} else if (strcmp(o->operands[0], "ls") == 0) {
 		opts_need(o, 1, 1, NULL);
-		status = list_access_tokens(&f, o->json);
+		status = list_access_tokens(&t, o->json);
 	} else {
 		opts_need(o, 2, 2, "NAME");
-		status = remove_access_token(&f, o->operands[1]);
+		status = remove_access_token(&t, o->operands[1]);
 	}
-	token_file_free(&f);
+	if (t.client.kind != NULL)
+		client_close(&t.client);
+	token_file_free(&t.file);
+	buf_done(&t.prefixes);
 	return status;
 }

@@ -431,6 +431,7 @@ static int run_raftd(struct opts *o)
 	(void)mallopt(M_MXFAST, 0);
 #endif
 	service_parse_options(&d.service, &service, o, &d.set);
+	d.service.serve.cfg.has_own_tokens = true;
 	return service_run(&d.service, &d.api, &d);
 }
 

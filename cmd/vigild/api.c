@@ -3,8 +3,7 @@
  *
  * The web page uses relative URLs, so it works under any path of a proxy.  No X-Forwarded header
  * grants access.  Without an access token, a browser may make changes only from the server's own
- * page or from the origin in --advertise URL.  Using that option without --token-file causes only a
- * warning, because the proxy may have its own login.
+ * page or from the origin in --advertise URL.
  */
 #include <string.h>
 
@@ -15,58 +14,24 @@
 
 /*
  * Returns true if the request came over the encrypted channel and needs no more than the right to
- * add records.  Every host has the shared key, so the key allows nothing else.  Reading the records
- * of other hosts also requires an access token, except from this machine.
+ * add records.  Every host has the shared key, so the key allows nothing else.
  */
-static bool is_allowed_by_key(const struct api_request *r, enum tokens_right needed)
+static bool is_allowed_by_key(const struct api_request *r, enum route_right needed)
 {
 	return http_call_has_cluster_key(r->call) &&
-	       (needed == TOKENS_ADD || needed == TOKENS_NOTHING);
-}
-
-static bool needs_missing_token(const struct api_request *r, enum tokens_right needed)
-{
-	return http_call_has_cluster_key(r->call) && !http_call_is_local(r->call) &&
-	       serve_tokens(r->serve) == NULL && needed > TOKENS_ADD;
-}
-
-void vigild_warn_about_proxy(struct vigild *d, const struct log *log)
-{
-	if (d->service.serve.cfg.token_file == NULL && !d->has_warned_about_proxy)
-		log_event(log, LOG_WARN,
-		          "the clients of a reverse proxy count as local, so all of them can read "
-		          "the output of jobs, mute them and forget hosts: add --token-file",
-		          NULL, 0);
-	d->has_warned_about_proxy = true;
-}
-
-/* By default, nginx adds no header, but uses HTTP/1.0. */
-static bool seems_proxied(const struct http_in *in)
-{
-	return http_in_header(in, "X-Forwarded-For").p != NULL || http_in_is_http10(in);
+	       (needed == ROUTE_ADD || needed == ROUTE_PING || needed == ROUTE_OPEN);
 }
 
 static bool admit_vigil_request(struct api_request *r, const struct route_found *to)
 {
-	if (to->needed != TOKENS_NOTHING && seems_proxied(http_call_request(r->call)))
-		vigild_warn_about_proxy(vigild_of(r), &r->serve->log);
-	if (to->needed == TOKENS_PING && to->route->serve == api_add_run)
-		return http_call_has_cluster_key(r->call) ||
-		       dispatch_admit(r, api_bearer_token(http_call_request(r->call)), TOKENS_PING,
-		                      NULL);
-	if (to->needed == TOKENS_PING)
+	struct grant g;
+
+	if (to->needed == ROUTE_PING && to->route->serve != api_add_run)
 		return api_admit_ping(r);
 	if (is_allowed_by_key(r, to->needed))
 		return true;
-	if (needs_missing_token(r, to->needed)) {
-		api_reply_text(
-		    r->call, 403,
-		    "the hosts' key only allows adding runs; reading also requires an "
-		    "access token (--token-file), and so does muting; on the server's own "
-		    "host, use the address 127.0.0.1 instead");
-		return false;
-	}
-	return dispatch_admit(r, api_bearer_token(http_call_request(r->call)), to->needed, NULL);
+	g = dispatch_grant(r);
+	return dispatch_admit(r, &g, to->needed);
 }
 
 /* ---- Routes. */

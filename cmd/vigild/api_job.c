@@ -207,9 +207,10 @@ static int64_t oldest_pending_message_ns(const struct targets *t)
 
 static bool client_may_write(const struct api_request *r)
 {
-	return access_request_refusal(&r->serve->access, serve_tokens(r->serve), r->call,
-	                              api_bearer_token(http_call_request(r->call)),
-	                              TOKENS_WRITE) == NULL;
+	const struct grant g = dispatch_grant(r);
+
+	return route_allows(ROUTE_WRITE, &g) &&
+	       access_browser_refusal(&r->serve->access, r->call, &g, ROUTE_WRITE) == NULL;
 }
 
 void api_problems(const struct api_request *r)

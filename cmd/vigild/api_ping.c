@@ -30,8 +30,9 @@ struct ping_request {
 static bool is_ping_token(const struct api_request *r, struct span key)
 {
 	const struct tokens *tokens = serve_tokens(r->serve);
+	const struct tokens_line *line = tokens != NULL ? tokens_find(tokens, key) : NULL;
 
-	return tokens != NULL && tokens_allow(tokens_right_of(tokens, key), TOKENS_PING);
+	return line != NULL && route_allows(ROUTE_PING, &line->grant);
 }
 
 /*
@@ -59,11 +60,14 @@ static bool admit_ping_by_token(const struct api_request *r)
 	struct err e;
 	bool ok = http_percent_decode(&token, ping_key(r->rest), false, &e) == 0;
 
-	if (ok)
-		ok = dispatch_admit(r, buf_span(&token), TOKENS_PING,
-		                    "the key in this URL is not a token that may ping");
-	else
+	if (ok) {
+		const struct grant g = access_grant(&r->serve->access, serve_tokens(r->serve),
+		                                    r->call, buf_span(&token));
+
+		ok = dispatch_admit(r, &g, ROUTE_PING);
+	} else {
 		api_reply_text(r->call, 400, e.msg);
+	}
 	buf_done(&token);
 	return ok;
 }

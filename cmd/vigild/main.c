@@ -238,16 +238,13 @@ static int run_server(struct opts *o)
 	static struct vigild d = {
 	    .notifier = {.gather_ns = NOTIFIER_GATHER_NS},
 	    .ping_defaults = {.every = PING_EVERY, .grace_ns = PING_GRACE_NS}};
-	struct log log;
 	struct err e;
 
 	d.notifier.reminder_ns = env_duration_ns("VIGIL_REMIND");
 	service_parse_options(&d.service, &service, o, &d);
 	if (targets_read(&d.targets, &e) < 0)
 		tool_die(TOOL_CONFIG, &e);
-	log_open_from_env(&log);
-	if (d.service.serve.cfg.origin != NULL)
-		vigild_warn_about_proxy(&d, &log);
+	d.service.serve.cfg.key_gives_no_rights = true;
 	(void)setenv("UV_THREADPOOL_SIZE", THREADS, 0);
 	return service_run(&d.service, &d, &d);
 }

@@ -75,15 +75,11 @@ struct vigild {
 	struct vigild_stat stat;
 	char url[VIGILD_URL_MAX];    /* URL of the web page, for use in notifications. */
 	char origin[VIGILD_URL_MAX]; /* SCHEME://HOST[:PORT] of --advertise URL. */
-	bool has_warned_about_proxy;
 	/* Describes a problem that keeps this server from doing its work, or is "". */
 	char own_problem[VIGILD_PROBLEM_MAX];
 };
 
 extern const struct api_spec vigild_api;
-
-/* Logs once that the clients of a reverse proxy have all rights, unless tokens are required. */
-void vigild_warn_about_proxy(struct vigild *d, const struct log *log);
 
 static inline struct vigild *vigild_of(const struct api_request *r)
 {

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "daemon/api.h"
 #include "daemon/daemon.h"
 #include "os/access/keyfile.h"
 
@@ -58,8 +59,7 @@ int access_check_listen_address(const struct access_control *g, const char *addr
 
 const char *access_connection_refusal(const struct access_control *g, const struct http_call *c)
 {
-	if (http_call_has_cluster_key(c) || http_call_is_local(c) || g->allows_plain ||
-	    http_call_is_tls(c))
+	if (http_call_is_encrypted(c) || http_call_is_local(c) || g->allows_plain)
 		return NULL;
 	return g->has_tls ? PLAIN_IS_LOCAL "must use the cluster key or https://"
 	                  : PLAIN_IS_LOCAL "must use the cluster key";
@@ -128,13 +128,21 @@ bool access_is_browser(const struct http_in *in)
 	       http_in_header(in, "Sec-Fetch-Mode").p == NULL;
 }
 
-static const char *browser_refusal(const struct access_control *g, const struct http_call *c,
-                                   bool changes)
+const char *access_browser_refusal(const struct access_control *g, const struct http_call *c,
+                                   const struct grant *grant, enum route_right needed)
 {
 	const struct http_in *in = http_call_request(c);
-	struct span origin = http_in_header(in, "Origin");
-	struct span host = http_in_header(in, "Host");
+	struct span origin, host;
+	bool changes;
 
+	/* A browser can reach a Unix socket only through a proxy. */
+	if ((grant->is_token && grant->right != GRANT_NOTHING) || http_call_has_cluster_key(c) ||
+	    (http_call_is_unix(c) && g->origin == NULL))
+		return NULL;
+	origin = http_in_header(in, "Origin");
+	host = http_in_header(in, "Host");
+	changes = needed != ROUTE_OPEN && (route_grant_right(needed) != GRANT_READ ||
+	                                   !api_is_safe_method(http_in_method(in)));
 	if (changes && origin.p != NULL && !is_same_origin(origin, host) &&
 	    (g->origin == NULL || !span_is_nocase(origin, span_str(g->origin))))
 		return "a web page from another origin cannot make changes without an access token";
@@ -147,42 +155,59 @@ static const char *browser_refusal(const struct access_control *g, const struct 
 
 /* ---- Requests of clients */
 
-const char access_denied_text[] = "the access token is missing or does not allow this request";
-
-/* Returns true if this client may do everything without an access token. */
-static bool has_full_access(const struct tokens *t, const struct http_call *c)
+/* The socket of a proxy says nothing about the proxy's client. */
+static bool is_own_user(struct http_call *c)
 {
-	if (http_call_has_certificate(c))
-		return true;
-	return t == NULL && (!http_call_is_tls(c) || http_call_is_local(c));
+	const struct http_in *in = http_call_request(c);
+
+	return http_call_is_own_user(c) && http_in_header(in, "X-Forwarded-For").p == NULL &&
+	       http_in_header(in, "Forwarded").p == NULL;
 }
 
-const char *access_request_refusal(const struct access_control *g, const struct tokens *t,
-                                   struct http_call *c, struct span token, enum tokens_right needed)
+static struct grant grant_from_file(const struct tokens *t, struct http_call *c, struct span token)
 {
-	enum tokens_right right = t != NULL ? tokens_right_of(t, token) : TOKENS_NOTHING;
-	bool trusted = has_full_access(t, c);
-	const char *why = NULL;
+	const struct tokens_line *line = token.len > 0 ? tokens_find(t, token) : NULL;
 
-	if (!trusted && !tokens_allow(right, needed))
-		return access_denied_text;
-	/* A browser can reach a Unix socket only through a proxy. */
-	if (right == TOKENS_NOTHING && !http_call_has_cluster_key(c) &&
-	    (!http_call_is_unix(c) || g->origin != NULL))
-		why = browser_refusal(g, c, needed != TOKENS_NOTHING && needed != TOKENS_READ);
-	if (why == NULL && (trusted || right > TOKENS_NOTHING))
-		http_call_trust(c);
-	return why;
+	if (line != NULL) {
+		http_call_set_token(c, tokens_line_id(line));
+		return line->grant;
+	}
+	if (token.len == 0 && http_call_has_cluster_key(c))
+		return t->of_key;
+	return (struct grant){.is_token = token.len > 0};
+}
+
+struct grant access_grant(const struct access_control *g, const struct tokens *t,
+                          struct http_call *c, struct span token)
+{
+	if (http_call_has_certificate(c))
+		return (struct grant){.right = GRANT_ADMIN, .name = span_str("a certificate")};
+	if (t != NULL)
+		return grant_from_file(t, c, token);
+	if (http_call_has_cluster_key(c) && !g->key_gives_no_rights)
+		return (struct grant){.right = GRANT_ADMIN, .name = span_str("the cluster key")};
+	if (is_own_user(c))
+		return (struct grant){.right = GRANT_ADMIN, .name = span_str("the local user")};
+	return (struct grant){.right = GRANT_NOTHING};
+}
+
+bool access_allows(const struct access_control *g, const struct http_call *c,
+                   const struct grant *grant, enum route_right needed)
+{
+	return route_allows(needed, grant) ||
+	       (needed == ROUTE_METRICS && !g->has_token_file && http_call_is_local(c));
 }
 
 /* ---- Peers */
 
-const char *access_peer_refusal(const struct access_control *g, const struct http_call *c)
+const char *access_peer_refusal(const struct access_control *g, struct http_call *c)
 {
 	if (g->has_key && !http_call_has_cluster_key(c))
 		return "this cluster has a cluster key, and all its nodes must use it";
 	if (!g->has_key && !http_call_is_local(c))
 		return "nodes on other machines require a cluster key";
+	if (!g->has_key && !g->has_token_file && !is_own_user(c))
+		return "nodes that run as different users require a cluster key";
 	return NULL;
 }
 

@@ -7,8 +7,11 @@
  * even on the same machine.  Unencrypted clients from other machines are refused with an
  * explanation, unless the daemon was started with --allow-plaintext-clients.
  *
- * Clients without the cluster key can use TLS.  A TLS client from another machine may do what its
- * access token permits, or everything if it has a certificate that the daemon accepts.
+ * Clients without the cluster key can use TLS, or the encrypted channel with the hash of their
+ * access token as its key.
+ *
+ * access_grant() decides what a client may do.  Without a token file, a request that has no
+ * credentials is admitted only from root and from the daemon's own user.
  *
  * A web browser on an admitted machine sends requests on behalf of any page that is open in it.  So
  * two rules apply to unencrypted TCP requests without an access token.  A request that changes
@@ -23,6 +26,7 @@
 
 #include "base/crypt.h"
 #include "base/err.h"
+#include "daemon/route.h"
 #include "daemon/tokens.h"
 #include "net/server/http_server.h"
 #include "os/log.h"
@@ -38,6 +42,8 @@ struct access_control {
 	bool has_key;
 	bool allows_plain; /* True if --allow-plaintext-clients was given. */
 	bool has_tls;
+	bool has_token_file;
+	bool key_gives_no_rights; /* As in struct serve_config. */
 	/*
 	 * The host names, with or without a port, by which browsers may address the daemon.  They
 	 * come from --host and --advertise.
@@ -85,30 +91,31 @@ int access_check_listen_address(const struct access_control *g, const char *addr
  */
 const char *access_connection_refusal(const struct access_control *g, const struct http_call *c);
 /*
- * Checks whether `token` grants the right `needed` according to the tokens t, and applies the rules
- * for browsers.  A NULL t means that the daemon has no token file, so no access token is required,
- * except from remote TLS clients.  Returns NULL if the request is allowed, and otherwise the
- * reason, to be sent with status 403.
- *
- * An admitted client is marked as trusted (http_call_trust()), unless it was admitted without
- * credentials only because the route needs no right.
+ * Returns the rights of the client that has sent `token`, which may be empty.  t is the token file,
+ * or NULL if there is none, in which case the token is ignored.
  */
-const char *access_request_refusal(const struct access_control *g, const struct tokens *t,
-                                   struct http_call *c, struct span token,
-                                   enum tokens_right needed);
+struct grant access_grant(const struct access_control *g, const struct tokens *t,
+                          struct http_call *c, struct span token);
+/* Returns true if a client with this grant may use a route that has the right `needed`. */
+bool access_allows(const struct access_control *g, const struct http_call *c,
+                   const struct grant *grant, enum route_right needed);
+/*
+ * Applies the rules for browsers.  Returns NULL if the request is allowed, and otherwise the
+ * reason, to be sent with status 403.
+ */
+const char *access_browser_refusal(const struct access_control *g, const struct http_call *c,
+                                   const struct grant *grant, enum route_right needed);
 /*
  * Returns true if the request comes from a web browser.  Browsers always send Accept-Language, and
  * a page cannot remove it.  Node's fetch() sends it too, but with Sec-Fetch-Mode and without
  * Sec-Fetch-Site.  A browser sends both of these or neither, and a page cannot set them.
  */
 bool access_is_browser(const struct http_in *in);
-/* The error text for an access token that lacks the necessary right. */
-extern const char access_denied_text[];
 /*
  * Checks whether the caller may act as another node of the cluster.  Returns NULL if so, and
  * otherwise the reason, to be sent with status 403.
  */
-const char *access_peer_refusal(const struct access_control *g, const struct http_call *c);
+const char *access_peer_refusal(const struct access_control *g, struct http_call *c);
 
 /*
  * Logs an error of the encrypted channel, for the callback in http_server_config.  Writes at most

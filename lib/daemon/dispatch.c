@@ -7,10 +7,13 @@
 #include "daemon/page.h"
 #include "daemon/prometheus.h"
 #include "daemon/request_spans.h"
+#include "net/secure/channel.h"
 #include "net/server/http_server_errors.h"
 
 #define PROMETHEUS_TEXT "text/plain; version=0.0.4; charset=utf-8"
 #define OPEN_BODY_MAX   4096
+/* The limit of connections is logged again only if no connection was refused for this long. */
+#define FULL_LOG_GAP_MS 600000
 
 /* ---- Routing a request */
 
@@ -22,15 +25,54 @@ static void reply_route_not_found(const struct api_request *r)
 		api_send(r->call, 404, &(struct api_head){0}, (struct span){"", 0});
 }
 
-bool dispatch_admit(const struct api_request *r, struct span token, enum tokens_right needed,
-                    const char *denied)
+struct grant dispatch_grant(const struct api_request *r)
 {
-	const char *why = access_request_refusal(&r->serve->access, serve_tokens(r->serve), r->call,
-	                                         token, needed);
+	if (r->spec->grant != NULL)
+		return r->spec->grant(r->api, r->call);
+	return access_grant(&r->serve->access, serve_tokens(r->serve), r->call,
+	                    api_bearer_token(http_call_request(r->call)));
+}
 
+/* Consul's clients look for the first two words. */
+void dispatch_refuse(const struct api_request *r, const struct grant *g, enum grant_right needed,
+                     struct span key)
+{
+	const char *advice = r->spec->token_advice != NULL
+	                         ? r->spec->token_advice
+	                         : "other users need a token from the daemon's --token-file";
+	struct buf text = {0};
+
+	buf_add_str(&text, "Permission denied: ");
+	if (g->right != GRANT_NOTHING)
+		buf_printf(&text, "the token '%.*s' lacks the right '%s'", (int)g->name.len,
+		           g->name.p, grant_right_name(needed));
+	else if (g->is_token)
+		buf_add_str(&text, "the access token is unknown, or has been removed");
+	else if (r->serve->access.has_token_file)
+		buf_add_str(&text, "this request needs an access token");
+	else
+		buf_printf(&text, "only root and the daemon's user need no token; %s", advice);
+	if (g->prefixes.len > 0 && key.len > 0)
+		buf_printf(&text, " for '%.*s'", (int)key.len, key.p);
+	else if (g->prefixes.len > 0 && needed != GRANT_ADMIN && grant_has_right(g, needed))
+		buf_add_str(&text, " for all keys");
+	api_send_text(r->call, 403, &(struct api_head){0}, buf_span(&text));
+	buf_done(&text);
+}
+
+bool dispatch_admit(const struct api_request *r, const struct grant *g, enum route_right needed)
+{
+	const char *why;
+
+	if (!access_allows(&r->serve->access, r->call, g, needed)) {
+		dispatch_refuse(r, g, route_grant_right(needed), span_str(""));
+		return false;
+	}
+	why = access_browser_refusal(&r->serve->access, r->call, g, needed);
 	if (why != NULL)
-		api_reply_text(r->call, 403,
-		               why == access_denied_text && denied != NULL ? denied : why);
+		api_reply_text(r->call, 403, why);
+	else if (g->right != GRANT_NOTHING)
+		http_call_trust(r->call);
 	return why == NULL;
 }
 
@@ -53,6 +95,7 @@ static bool route_and_admit_request(struct api_request *r, struct route_found *r
 	const struct http_in *in = http_call_request(r->call);
 	const char *why = access_connection_refusal(&r->serve->access, r->call);
 	struct span path;
+	struct grant g;
 
 	if (why != NULL) {
 		api_reply_text(r->call, 403, why);
@@ -68,7 +111,8 @@ static bool route_and_admit_request(struct api_request *r, struct route_found *r
 	}
 	if (r->spec->admit != NULL)
 		return r->spec->admit(r, ret);
-	return dispatch_admit(r, api_bearer_token(in), ret->needed, NULL);
+	g = dispatch_grant(r);
+	return dispatch_admit(r, &g, ret->needed);
 }
 
 static struct api_request make_api_request(const struct dispatch *d, struct http_call *c)
@@ -99,9 +143,40 @@ static uint64_t route_body_limit(void *ctx, const struct http_in *in)
 
 	http_target_split(http_in_target(in), &path, &query);
 	route_find(d->spec->routes, http_in_method(in), path, &found);
-	if (has_route_group(&found) && found.needed == TOKENS_NOTHING)
+	if (has_route_group(&found) &&
+	    (found.needed == ROUTE_OPEN || found.needed == ROUTE_METRICS))
 		return OPEN_BODY_MAX;
 	return l->body_max_of != NULL ? l->body_max_of(d->api, in) : l->body_max;
+}
+
+/* The query is left out, because it may contain a token. */
+static void log_admin_request(const struct api_request *r)
+{
+	const struct grant g = dispatch_grant(r);
+	struct span target = http_in_target(http_call_request(r->call));
+	const struct span path = span_cut(&target, '?');
+	char request[200], name[200];
+
+	snprintf(request, sizeof(request), "%.*s %.*s", (int)r->method.len, r->method.p,
+	         (int)path.len, path.p);
+	snprintf(name, sizeof(name), "%.*s", (int)g.name.len, g.name.p);
+	log_event(&r->serve->log, LOG_INFO, "administrative request",
+	          (const struct log_field[]){{.name = "request", .text = request},
+	                                     {.name = g.is_token ? "token" : "by", .text = name},
+	                                     {.name = "peer", .text = http_call_peer(r->call)}},
+	          3);
+}
+
+void dispatch_serve(const struct api_request *r, const struct route_found *to)
+{
+	if (to->needed == ROUTE_ADMIN && !api_is_safe_method(r->method))
+		log_admin_request(r);
+	if (to->route != NULL)
+		to->route->serve(r);
+	else if (to->methods[0] != '\0')
+		(void)api_refuse_method(r->call, to->methods);
+	else
+		reply_route_not_found(r);
 }
 
 static void on_dispatch_request(void *ctx, struct http_call *c)
@@ -110,15 +185,9 @@ static void on_dispatch_request(void *ctx, struct http_call *c)
 	struct route_found found;
 
 	r.body = http_in_body(http_call_request(c));
-	if (!route_and_admit_request(&r, &found) ||
-	    (r.spec->is_ready != NULL && !r.spec->is_ready(&r, &found)))
-		return;
-	if (found.route != NULL)
-		found.route->serve(&r);
-	else if (found.methods[0] != '\0')
-		(void)api_refuse_method(c, found.methods);
-	else
-		reply_route_not_found(&r);
+	if (route_and_admit_request(&r, &found) &&
+	    (r.spec->is_ready == NULL || r.spec->is_ready(&r, &found)))
+		dispatch_serve(&r, &found);
 }
 
 static void on_dispatch_client_gone(void *ctx, struct http_call *c)
@@ -158,6 +227,28 @@ static void on_encrypted_channel_error(void *ctx, const char *peer, const struct
 	access_log_channel_error(&d->serve->access, uv_now(&d->serve->loop), peer, why);
 }
 
+static bool find_token_key(void *ctx, struct channel *s)
+{
+	const struct dispatch *d = ctx;
+	const struct tokens *t = serve_tokens(d->serve);
+
+	for (size_t i = 0; t != NULL && i < t->count; i++)
+		if (t->lines[i].grant.right >= GRANT_READ && channel_try_key(s, t->lines[i].hash))
+			return true;
+	return d->spec->find_token_key == NULL || d->spec->find_token_key(d->api, s);
+}
+
+static void log_connection_limit(void *ctx, uint32_t limit)
+{
+	struct serve *s = ((const struct dispatch *)ctx)->serve;
+
+	if (s->full_at_ms == 0 || uv_now(&s->loop) - s->full_at_ms >= FULL_LOG_GAP_MS)
+		log_event(&s->log, LOG_WARN,
+		          "too many connections: new clients are refused, and have to retry",
+		          (const struct log_field[]){{.name = "limit", .number = limit}}, 1);
+	s->full_at_ms = uv_now(&s->loop);
+}
+
 int dispatch_listen(struct dispatch *d, struct err *e)
 {
 	struct http_server_config config = {
@@ -167,6 +258,8 @@ int dispatch_listen(struct dispatch *d, struct err *e)
 	    .gone = on_dispatch_client_gone,
 	    .replied = d->serve->spans != NULL ? trace_finished_request : NULL,
 	    .encryption_error = on_encrypted_channel_error,
+	    .find_token_key = find_token_key,
+	    .full = log_connection_limit,
 	    .ctx = d,
 	};
 

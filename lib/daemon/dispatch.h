@@ -65,9 +65,15 @@ struct api_spec {
 
 	/*
 	 * Decides from the request's headers alone whether to serve it.  Returns false after
-	 * sending an error reply.  If NULL, dispatch_admit() is called with the bearer token.
+	 * sending an error reply.  If NULL, dispatch_admit() is called with dispatch_grant().
 	 */
 	bool (*admit)(struct api_request *r, const struct route_found *to);
+	/* Returns the client's rights.  If NULL, access_grant() is called with the bearer token. */
+	struct grant (*grant)(void *api, struct http_call *c);
+	/* Tries the daemon's own tokens, as described at channel_accept_tokens().  May be NULL. */
+	bool (*find_token_key)(void *api, struct channel *s);
+	/* Says how other users get a token.  NULL refers them to --token-file. */
+	const char *token_advice;
 	/*
 	 * Decides whether a complete and admitted request can be served now.  Returns false after
 	 * sending an error reply.  If NULL, all such requests are served.
@@ -105,13 +111,18 @@ struct dispatch {
  */
 int dispatch_listen(struct dispatch *d, struct err *e);
 
+/* Returns the current rights of the request's client. */
+struct grant dispatch_grant(const struct api_request *r);
 /*
- * Returns true if the client has the right `needed`.  Otherwise replies with status 403 and returns
- * false.  `denied` is the error text for an insufficient access token, or NULL for the default text
- * of access.h.
+ * Returns true if the grant admits the request to a route with the right `needed`.  Otherwise
+ * replies with status 403 and returns false.
  */
-bool dispatch_admit(const struct api_request *r, struct span token, enum tokens_right needed,
-                    const char *denied);
+bool dispatch_admit(const struct api_request *r, const struct grant *g, enum route_right needed);
+/* Replies with status 403, because g lacks the right `needed` for the key, or for all keys. */
+void dispatch_refuse(const struct api_request *r, const struct grant *g, enum grant_right needed,
+                     struct span key);
+/* Passes an admitted request to its route.  For an is_ready() that has postponed the request. */
+void dispatch_serve(const struct api_request *r, const struct route_found *to);
 
 /*
  * Appends the decoded value of the query parameter `name`, or the decoded rest of the path if
@@ -131,7 +142,7 @@ api_route_fn dispatch_page; /* Serves /, the status page. */
 
 /* clang-format off */
 #define DISPATCH_ROUTES \
-	{"metrics", "GET", ROUTE_READ, dispatch_metrics}, \
+	{"metrics", "GET", ROUTE_METRICS, dispatch_metrics}, \
 	{"healthz", "GET", ROUTE_OPEN, dispatch_healthz}, \
 	{"readyz", "GET", ROUTE_OPEN, dispatch_readyz}, \
 	{"", "GET", ROUTE_OPEN, dispatch_page}

@@ -219,7 +219,8 @@ bool peer_auth_admit(struct peer_auth *n, struct http_call *c,
 		mark_peer_proven(n, caller->id);
 		return true;
 	}
-	if (caller->is_known && may_omit_proof(n, caller->id, caller->address))
+	if (caller->is_known && http_call_is_own_user(c) &&
+	    may_omit_proof(n, caller->id, caller->address))
 		return true;
 	refuse_unproven_node(n, c, caller, proofs.len > 0 ? wrong_proof_text : no_proof_text);
 	return false;

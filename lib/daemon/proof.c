@@ -63,7 +63,7 @@ void proof_hash_transcript(unsigned char ret[HASH_BLAKE2B_LEN], struct span serv
 }
 
 /*
- * Returns the next token with the write right, starting at index *at.  Returns NULL at the end, or
+ * Returns the next token that may write all keys, starting at index *at.  Returns NULL at the end, or
  * once *count has reached PROOF_LINES_MAX.
  */
 static const struct tokens_line *next_write_token(const struct tokens *t, size_t *at, size_t *count)
@@ -71,7 +71,7 @@ static const struct tokens_line *next_write_token(const struct tokens *t, size_t
 	while (*at < t->count && *count < PROOF_LINES_MAX) {
 		const struct tokens_line *line = &t->lines[(*at)++];
 
-		if (line->right != TOKENS_WRITE)
+		if (!grant_has_key(&line->grant, GRANT_WRITE, span_str("")))
 			continue;
 		(*count)++;
 		return line;

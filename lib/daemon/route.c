@@ -44,16 +44,31 @@ static bool route_path_matches(const char *path, struct span rest, struct span *
 	return n > 0 && path[n - 1] == '/' ? ret_rest->len > 0 : ret_rest->len == 0;
 }
 
-static enum tokens_right required_token_right(enum route_right right)
+enum grant_right route_grant_right(enum route_right needed)
 {
-	static const enum tokens_right needed[] = {
-	    [ROUTE_OPEN] = TOKENS_NOTHING, [ROUTE_NODE] = TOKENS_NOTHING,
-	    [ROUTE_ADD] = TOKENS_ADD,      [ROUTE_READ] = TOKENS_READ,
-	    [ROUTE_CLOSED] = TOKENS_WRITE, [ROUTE_WRITE] = TOKENS_WRITE,
-	    [ROUTE_PING] = TOKENS_PING,
+	static const enum grant_right rights[] = {
+	    [ROUTE_CLOSED] = GRANT_ADMIN,   [ROUTE_OPEN] = GRANT_NOTHING,
+	    [ROUTE_METRICS] = GRANT_READ,   [ROUTE_STATUS] = GRANT_READ,
+	    [ROUTE_READ_KEYS] = GRANT_READ, [ROUTE_WRITE_KEYS] = GRANT_WRITE,
+	    [ROUTE_PING] = GRANT_PING,      [ROUTE_ADD] = GRANT_ADD,
+	    [ROUTE_READ] = GRANT_READ,      [ROUTE_WRITE] = GRANT_WRITE,
+	    [ROUTE_ADMIN] = GRANT_ADMIN,    [ROUTE_NODE] = GRANT_NOTHING,
 	};
 
-	return needed[right];
+	return rights[needed];
+}
+
+bool route_allows(enum route_right needed, const struct grant *g)
+{
+	const bool admits_limited = needed >= ROUTE_OPEN && needed <= ROUTE_WRITE_KEYS;
+
+	return grant_has_right(g, route_grant_right(needed)) &&
+	       (g->prefixes.len == 0 || admits_limited);
+}
+
+static enum route_right right_of_clients(const struct route *r)
+{
+	return r->right == ROUTE_NODE ? ROUTE_OPEN : r->right;
 }
 
 /* Returns the first route at or after r that matches the path, or NULL if there is none. */
@@ -76,14 +91,14 @@ static void describe_missing_route(struct span method, struct span path, struct 
 	const struct route *r = ret->group->routes;
 	struct span ignored;
 
-	ret->needed = api_is_safe_method(method) ? TOKENS_READ : TOKENS_WRITE;
+	ret->needed = api_is_safe_method(method) ? ROUTE_STATUS : ROUTE_WRITE_KEYS;
 	for (; (r = next_matching_route(r, path, &ignored)) != NULL; r++) {
 		size_t len = strlen(ret->methods);
 
 		snprintf(ret->methods + len, sizeof(ret->methods) - len, "%s%s", len > 0 ? "," : "",
 		         r->methods);
-		if (required_token_right(r->right) == TOKENS_NOTHING)
-			ret->needed = TOKENS_NOTHING;
+		if (right_of_clients(r) == ROUTE_OPEN)
+			ret->needed = ROUTE_OPEN;
 	}
 }
 
@@ -97,7 +112,7 @@ void route_find(const struct route_group *groups, struct span method, struct spa
 	ret->route = NULL;
 	ret->rest = (struct span){"", 0};
 	ret->methods[0] = '\0';
-	ret->needed = TOKENS_NOTHING;
+	ret->needed = ROUTE_OPEN;
 	while (groups->path != NULL && !match_group_prefix(groups->path, path, &below))
 		groups++;
 	if (groups->path == NULL)
@@ -107,7 +122,7 @@ void route_find(const struct route_group *groups, struct span method, struct spa
 	for (; (r = next_matching_route(r, below, &ret->rest)) != NULL; r++)
 		if (api_method_allowed(method, r->methods)) {
 			ret->route = r;
-			ret->needed = required_token_right(r->right);
+			ret->needed = right_of_clients(r);
 			return;
 		}
 	describe_missing_route(method, below, ret);
@@ -128,11 +143,17 @@ static void put_route_path(struct buf *to, const struct route_group *g, const st
 		buf_add_char(to, '*');
 }
 
+static const char *route_right_name(enum route_right right)
+{
+	if (right == ROUTE_CLOSED)
+		return "closed";
+	if (right == ROUTE_OPEN)
+		return "open";
+	return right == ROUTE_NODE ? "node" : grant_right_name(route_grant_right(right));
+}
+
 void route_put_table(struct buf *to, const struct route_group *groups)
 {
-	static const char *const rights[] = {"closed", "open",  "ping", "add",
-	                                     "read",   "write", "node"};
-
 	for (; groups->path != NULL; groups++)
 		for (const struct route *r = groups->routes; r->path != NULL; r++)
 			for (const char *m = r->methods; *m != '\0';) {
@@ -141,7 +162,7 @@ void route_put_table(struct buf *to, const struct route_group *groups)
 				buf_add(to, m, n);
 				buf_add_char(to, ' ');
 				put_route_path(to, groups, r);
-				buf_printf(to, " %s\n", rights[r->right]);
+				buf_printf(to, " %s\n", route_right_name(r->right));
 				m += n + (m[n] == ',');
 			}
 }

@@ -17,7 +17,7 @@
 
 #include "base/buf.h"
 #include "base/span.h"
-#include "daemon/tokens.h"
+#include "daemon/grant.h"
 #include "net/server/http_server.h"
 
 struct api_request; /* Defined in dispatch.h. */
@@ -28,11 +28,19 @@ enum route_right {
 	 * The route is not served.  This is 0, so that a route whose right was forgotten is closed.
 	 */
 	ROUTE_CLOSED,
-	ROUTE_OPEN,  /* Every client may use the route. */
-	ROUTE_PING,  /* The route needs an access token with the ping right. */
-	ROUTE_ADD,   /* The route needs an access token with the add right. */
-	ROUTE_READ,  /* The route needs an access token with the read right. */
-	ROUTE_WRITE, /* The route needs an access token with the write right. */
+	ROUTE_OPEN, /* Every client may use the route. */
+	/* As ROUTE_STATUS, but open to all local users of a daemon that has no token file. */
+	ROUTE_METRICS,
+	ROUTE_STATUS, /* The reply shows no key, so the right to read any prefix is enough. */
+	/* A limited grant is admitted, and the route itself must check each key that it touches. */
+	ROUTE_READ_KEYS,
+	ROUTE_WRITE_KEYS,
+	/* These routes need the right of the same name, without prefixes. */
+	ROUTE_PING,
+	ROUTE_ADD,
+	ROUTE_READ,
+	ROUTE_WRITE,
+	ROUTE_ADMIN,
 	/* The route is for other nodes of the cluster, and authenticates them itself. */
 	ROUTE_NODE,
 };
@@ -68,12 +76,17 @@ struct route_found {
 	 * unknown.
 	 */
 	char methods[64];
-	enum tokens_right needed; /* The right that the client's access token must have. */
+	enum route_right needed; /* The route's right, or ROUTE_OPEN for ROUTE_NODE. */
 };
 
 /* Finds the group and route for a request's method and path, and the access right that it needs. */
 void route_find(const struct route_group *groups, struct span method, struct span path,
                 struct route_found *ret);
+
+/* Returns the right that a grant needs for a route, apart from the route's keys. */
+enum grant_right route_grant_right(enum route_right needed);
+/* Returns true if the grant admits a request to a route with this right. */
+bool route_allows(enum route_right needed, const struct grant *g);
 
 /* Appends one line for each route and method, such as "PUT /v1/session/create write". */
 void route_put_table(struct buf *to, const struct route_group *groups);

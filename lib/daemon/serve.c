@@ -15,8 +15,8 @@
 #include "os/proc/sig.h"
 
 /*
- * Number of file descriptors reserved for uses other than clients: links to other nodes, logs and
- * snapshots.
+ * Number of file descriptors reserved for uses other than clients: links to other nodes, logs,
+ * snapshots and refused connections.
  */
 #define FILES_RESERVED  128
 #define CONNECTIONS_MAX 20000
@@ -26,6 +26,9 @@
  */
 #define DRAIN_MS       5000
 #define DRAIN_EVERY_MS 10
+
+/* Interval at which an idle daemon checks the token file, to end the streams of removed tokens. */
+#define TOKEN_POLL_MS 250
 
 static const int handled_signals[] = {SIGTERM, SIGINT, SIGHUP};
 
@@ -40,7 +43,7 @@ static int check_tls_client_auth(const struct serve *s, const char *address, str
 	const struct serve_config *cfg = &s->cfg;
 
 	if (cfg->tls.cert == NULL || cfg->token_file != NULL || cfg->tls.client_ca != NULL ||
-	    daemon_is_local_address(address))
+	    cfg->has_own_tokens || daemon_is_local_address(address))
 		return 0;
 	return err_set(e, EPERM,
 	               "TLS clients of '%s' must authenticate with a token or a certificate: use "
@@ -73,19 +76,24 @@ static int check_tls_files(struct serve *s, struct err *e)
  */
 static void warn_if_tokens_readable(const struct serve *s)
 {
-	const char *path = s->cfg.token_file;
-	struct stat st;
-
-	if (s->cfg.key_file != NULL || stat(path, &st) < 0 || (st.st_mode & S_IROTH) == 0)
+	if (s->cfg.key_file != NULL || (s->token_file_status.st_mode & S_IROTH) == 0)
 		return;
 	log_event(&s->log, LOG_WARN,
 	          "every user can read the token hashes, and use them to impersonate a node: run "
 	          "chmod o-r on the file",
-	          (const struct log_field[]){{.name = "file", .text = path}}, 1);
+	          (const struct log_field[]){{.name = "file", .text = s->cfg.token_file}}, 1);
 }
 
-static int load_tokens(const struct serve *s, struct tokens *ret, struct err *e)
+static struct stat token_file_status(const struct serve *s)
 {
+	struct stat st;
+
+	return stat(s->cfg.token_file, &st) == 0 ? st : (struct stat){0};
+}
+
+static int load_tokens(struct serve *s, struct tokens *ret, struct err *e)
+{
+	s->token_file_status = token_file_status(s);
 	if (tokens_load(ret, s->cfg.token_file, e) < 0)
 		return -1;
 	warn_if_tokens_readable(s);
@@ -98,6 +106,8 @@ int serve_open(struct serve *s, struct err *e)
 		daemon_protect_memory();
 	s->access = (struct access_control){.allows_plain = s->cfg.allows_plain,
 	                                    .has_tls = s->cfg.tls.cert != NULL,
+	                                    .has_token_file = s->cfg.token_file != NULL,
+	                                    .key_gives_no_rights = s->cfg.key_gives_no_rights,
 	                                    .origin = s->cfg.origin,
 	                                    .log = &s->log};
 	for (size_t i = 0; i < s->cfg.host_count; i++)
@@ -117,7 +127,9 @@ int serve_open(struct serve *s, struct err *e)
 	 * Peers prove access tokens only if there is no cluster key, since the key already
 	 * authenticates them.
 	 */
-	peer_auth_open(&s->peer_auth, s->cfg.key_file == NULL ? serve_tokens(s) : NULL, &s->log);
+	peer_auth_open(&s->peer_auth,
+	               s->cfg.key_file == NULL && s->cfg.token_file != NULL ? &s->tokens : NULL,
+	               &s->log);
 	return 0;
 }
 
@@ -125,11 +137,6 @@ void serve_close(struct serve *s)
 {
 	tokens_done(&s->tokens);
 	access_close(&s->access);
-}
-
-const struct tokens *serve_tokens(const struct serve *s)
-{
-	return s->cfg.token_file != NULL ? &s->tokens : NULL;
 }
 
 /*
@@ -157,6 +164,21 @@ static void reload_key(struct serve *s)
 		log_event(&s->log, LOG_INFO, "cluster key reloaded", NULL, 0);
 }
 
+struct token_change {
+	const struct tokens *old, *new;
+};
+
+static bool is_token_unchanged(void *ctx, uint64_t id)
+{
+	const struct token_change *change = ctx;
+	const struct tokens_line *old = tokens_find_id(change->old, id);
+	const struct tokens_line *new = tokens_find_id(change->new, id);
+
+	return old != NULL &&
+	       new != NULL &&new->grant.right >=
+	                  old->grant.right &&span_is(old->grant.prefixes, new->grant.prefixes);
+}
+
 static void reload_tokens(struct serve *s)
 {
 	struct tokens tokens;
@@ -166,11 +188,38 @@ static void reload_tokens(struct serve *s)
 		log_failed_reload(s, "reload failed; keeping the old tokens", &e);
 		return;
 	}
+	if (s->server != NULL && !s->is_closed)
+		http_server_revoke_tokens(s->server, is_token_unchanged,
+		                          &(struct token_change){&s->tokens, &tokens});
 	tokens_done(&s->tokens);
 	s->tokens = tokens;
 	log_event(&s->log, LOG_INFO, "tokens reloaded",
 	          (const struct log_field[]){{.name = "count", .number = (int64_t)tokens.count}},
 	          1);
+}
+
+const struct tokens *serve_tokens(struct serve *s)
+{
+	const struct stat *old = &s->token_file_status;
+	struct stat now;
+
+	if (s->cfg.token_file == NULL)
+		return NULL;
+	/* One check for each millisecond keeps the system call out of the cost of a request. */
+	if (s->tokens_checked_ms == uv_now(&s->loop))
+		return &s->tokens;
+	s->tokens_checked_ms = uv_now(&s->loop);
+	now = token_file_status(s);
+	if (now.st_ino != old->st_ino || now.st_size != old->st_size ||
+	    now.st_ctim.tv_sec != old->st_ctim.tv_sec ||
+	    now.st_ctim.tv_nsec != old->st_ctim.tv_nsec)
+		reload_tokens(s);
+	return &s->tokens;
+}
+
+static void on_token_poll_timer(uv_timer_t *timer)
+{
+	(void)serve_tokens(timer->data);
 }
 
 static void reload_tls(struct serve *s)
@@ -241,6 +290,10 @@ int serve_start(struct serve *s, const struct serve_calls *calls, void *ctx, str
 	(void)uv_timer_init(&s->loop, &s->drain);
 	s->drain.data = s;
 	start_systemd_keepalive(s);
+	(void)uv_timer_init(&s->loop, &s->token_poll);
+	s->token_poll.data = s;
+	if (s->cfg.token_file != NULL)
+		uv_timer_start(&s->token_poll, on_token_poll_timer, TOKEN_POLL_MS, TOKEN_POLL_MS);
 	for (size_t i = 0; i < COUNT(handled_signals); i++) {
 		(void)uv_signal_init(&s->loop, &s->signals[i]);
 		s->signals[i].data = s;
@@ -329,6 +382,7 @@ static void close_daemon_server(struct serve *s)
 	loop_turn_close(&s->turn);
 	uv_close((uv_handle_t *)&s->drain, NULL);
 	uv_close((uv_handle_t *)&s->keepalive, NULL);
+	uv_close((uv_handle_t *)&s->token_poll, NULL);
 }
 
 static bool is_server_drained(const struct serve *s)

@@ -14,6 +14,7 @@
 #define SHOAL_DAEMON_SERVE_H
 
 #include <stdint.h>
+#include <sys/stat.h>
 #include <uv.h>
 
 #include "daemon/access.h"
@@ -46,6 +47,8 @@ struct serve_config {
 	/* systemd kills the daemon if it sends no keep-alive for this long.  0 means never. */
 	uint64_t watchdog_us;
 	bool allows_plain;
+	bool has_own_tokens;      /* The daemon has access tokens apart from token_file. */
+	bool key_gives_no_rights; /* The daemon itself decides what the cluster key permits. */
 };
 
 /*
@@ -85,11 +88,15 @@ struct serve {
 	bool is_draining;      /* True once serve_drain() has been called. */
 	/* Number of the cluster key that was added last, or 0 if unknown; see keychange.h. */
 	uint64_t newest_key;
+	uint64_t full_at_ms; /* When a connection was last refused at the limit, or 0. */
 	/* Records spans for traced requests.  NULL if tracing is off. */
 	struct request_spans *spans;
 
 	/* Private to serve.c. */
 	struct tokens tokens;
+	struct stat token_file_status; /* The status of the token file when it was last read. */
+	uint64_t tokens_checked_ms;
+	uv_timer_t token_poll;
 	uv_signal_t signals[3];
 	uv_timer_t drain;
 	/* Sends systemd keep-alive messages, which show that the loop is running. */
@@ -107,10 +114,10 @@ int serve_open(struct serve *s, struct err *e);
 void serve_close(struct serve *s);
 
 /*
- * Returns the access tokens, or NULL if there is no token file and so no token is required.  SIGHUP
- * reloads the tokens in place, so the pointer stays valid.
+ * Returns the access tokens, or NULL if there is no token file.  If the file has changed, it is first
+ * read again in place, which invalidates all earlier grants.  The loop must be running.
  */
-const struct tokens *serve_tokens(const struct serve *s);
+const struct tokens *serve_tokens(struct serve *s);
 
 /*
  * Creates the loop and installs the signal handlers.  SIGTERM and SIGINT are logged, reported to

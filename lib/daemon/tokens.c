@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 
+#include "base/le.h"
 #include "base/text.h"
 #include "base/text_file.h"
 #include "os/file.h"
@@ -11,33 +12,6 @@
 #define HEX_LEN 64
 
 static_assert(HEX_LEN == 2 * HASH_BLAKE2B_LEN, "two digits a byte");
-
-/*
- * Removes the next word from *line and returns it.  Returns an empty span at the end of the line.
- */
-static struct span next_token_field(struct span *line)
-{
-	size_t n = 0;
-
-	while (line->len > 0 && (line->p[0] == ' ' || line->p[0] == '\t'))
-		span_take(line, 1);
-	while (n < line->len && line->p[n] != ' ' && line->p[n] != '\t')
-		n++;
-	return span_take(line, n);
-}
-
-static enum tokens_right token_right_by_name(struct span name)
-{
-	static const char *const names[] = {[TOKENS_PING] = "ping",
-	                                    [TOKENS_ADD] = "add",
-	                                    [TOKENS_READ] = "read",
-	                                    [TOKENS_WRITE] = "write"};
-
-	for (int i = TOKENS_PING; i <= TOKENS_WRITE; i++)
-		if (span_is(name, span_str(names[i])))
-			return (enum tokens_right)i;
-	return TOKENS_NOTHING;
-}
 
 static int parse_token_hash(unsigned char to[HASH_BLAKE2B_LEN], struct span hex)
 {
@@ -53,48 +27,118 @@ static int parse_token_hash(unsigned char to[HASH_BLAKE2B_LEN], struct span hex)
 	return 0;
 }
 
-static int parse_token_line(struct tokens *t, struct span line, size_t number, struct err *e)
+static struct span without_outer_blanks(struct span text)
 {
-	struct span right = next_token_field(&line);
-	struct span hash = next_token_field(&line);
-	struct span name = next_token_field(&line);
-	struct tokens_line parsed = {.right = token_right_by_name(right)};
-	struct tokens_line *lines;
+	const struct span first = grant_next_word(&text);
+	struct span all = first;
 
+	for (struct span word; (word = grant_next_word(&text)).len > 0;)
+		all.len = (size_t)(word.p - first.p) + word.len;
+	return all;
+}
+
+int tokens_parse_line(struct span line, struct tokens_line *ret, struct err *e)
+{
+	const struct span right = grant_next_word(&line);
+	const struct span hash = grant_next_word(&line);
+	const struct span name = grant_next_word(&line);
+
+	*ret = (struct tokens_line){.grant = {.right = grant_right_by_name(right),
+	                                      .is_token = !span_is(hash, span_str("key")),
+	                                      .name = name,
+	                                      .prefixes = without_outer_blanks(line)}};
 	if (right.len == 0 || right.p[0] == '#')
 		return 0;
-	if (parsed.right == TOKENS_NOTHING)
-		return err_set(e, EBADMSG, "line %zu does not begin with read, write, add or ping",
-		               number);
-	if (parse_token_hash(parsed.hash, hash) < 0)
-		return err_set(e, EBADMSG, "line %zu: the hash is not %d hex digits in lower case",
-		               number, HEX_LEN);
-	if (name.len == 0 || next_token_field(&line).len > 0)
-		return err_set(e, EBADMSG, "line %zu: expected exactly one name after the hash",
-		               number);
+	if (ret->grant.right == GRANT_NOTHING)
+		return err_set(e, EINVAL, "the first word is not read, write, admin, add or ping");
+	if (ret->grant.is_token && parse_token_hash(ret->hash, hash) < 0)
+		return err_set(e, EINVAL, "the hash is not %d hex digits in lower case", HEX_LEN);
+	if (name.len == 0)
+		return err_set(e, EINVAL, "expected a name after the hash");
+	return grant_check(&ret->grant, e) < 0 ? -1 : 1;
+}
+
+void tokens_put_line(struct buf *to, const struct tokens_line *line)
+{
+	const struct grant *g = &line->grant;
+
+	buf_printf(to, "%s ", grant_right_name(g->right));
+	for (size_t i = 0; i < sizeof(line->hash); i++)
+		buf_printf(to, "%02x", line->hash[i]);
+	buf_add_char(to, ' ');
+	buf_add(to, g->name.p, g->name.len);
+	if (g->prefixes.len > 0)
+		buf_add_char(to, ' ');
+	buf_add(to, g->prefixes.p, g->prefixes.len);
+}
+
+static int add_token_line(struct tokens *t, struct span text, size_t number, struct err *e)
+{
+	struct tokens_line line, *lines;
+	const int found = tokens_parse_line(text, &line, e);
+
+	if (found < 0) {
+		e->code = EBADMSG;
+		return err_wrap(e, "line %zu", number);
+	}
+	if (found > 0 && !line.grant.is_token)
+		t->of_key = line.grant;
+	if (found == 0 || !line.grant.is_token)
+		return 0;
 	if (t->count == TOKENS_MAX)
 		return err_set(e, EBADMSG, "line %zu: more than %d tokens", number, TOKENS_MAX);
 	lines = realloc(t->lines, (t->count + 1) * sizeof(*lines));
 	if (lines == NULL)
 		return err_set(e, ENOMEM, "out of memory");
 	t->lines = lines;
-	t->lines[t->count++] = parsed;
+	t->lines[t->count++] = line;
+	return 0;
+}
+
+uint64_t tokens_line_id(const struct tokens_line *line)
+{
+	return le_get64(line->hash);
+}
+
+static int compare_token_lines(const void *a, const void *b)
+{
+	const struct tokens_line *x = *(const struct tokens_line *const *)a;
+	const struct tokens_line *y = *(const struct tokens_line *const *)b;
+
+	if (tokens_line_id(x) != tokens_line_id(y))
+		return tokens_line_id(x) < tokens_line_id(y) ? -1 : 1;
+	if (x->grant.right != y->grant.right)
+		return x->grant.right > y->grant.right ? -1 : 1;
+	return (x > y) - (x < y);
+}
+
+static int sort_token_lines(struct tokens *t, struct err *e)
+{
+	t->sorted = (const struct tokens_line **)calloc(t->count + 1, sizeof(*t->sorted));
+	if (t->sorted == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	for (size_t i = 0; i < t->count; i++)
+		t->sorted[i] = &t->lines[i];
+	qsort((void *)t->sorted, t->count, sizeof(*t->sorted), compare_token_lines);
 	return 0;
 }
 
 int tokens_parse(struct tokens *t, struct span text, struct err *e)
 {
-	const struct span all = text;
-	struct span line;
+	struct span rest, line;
 	size_t number = 0;
+	int result;
 
 	*t = (struct tokens){0};
-	while (text_file_next_line(&text, &line, &number))
-		if (parse_token_line(t, line, number, e) < 0) {
-			tokens_done(t);
-			return text_file_explain(e, all, TEXT_FILE_ANY, true);
-		}
-	return 0;
+	buf_add(&t->text, text.p, text.len);
+	result = buf_ok(&t->text, e);
+	for (rest = buf_span(&t->text); result == 0 && text_file_next_line(&rest, &line, &number);)
+		if (add_token_line(t, line, number, e) < 0)
+			result = text_file_explain(e, text, TEXT_FILE_ANY, true);
+	if (result == 0 && sort_token_lines(t, e) == 0)
+		return 0;
+	tokens_done(t);
+	return -1;
 }
 
 int tokens_load(struct tokens *t, const char *path, struct err *e)
@@ -113,25 +157,34 @@ int tokens_load(struct tokens *t, const char *path, struct err *e)
 void tokens_done(struct tokens *t)
 {
 	free(t->lines);
+	free((void *)t->sorted);
+	buf_done(&t->text);
 	*t = (struct tokens){0};
 }
 
-enum tokens_right tokens_right_of(const struct tokens *t, struct span token)
+const struct tokens_line *tokens_find_id(const struct tokens *t, uint64_t id)
 {
-	enum tokens_right right = TOKENS_NOTHING;
-	unsigned char hash[HASH_BLAKE2B_LEN];
+	size_t low = 0, high = t->count;
 
-	hash_blake2b_256(token.p, token.len, hash);
-	for (size_t i = 0; i < t->count; i++)
-		if (hash_is_equal(hash, t->lines[i].hash, sizeof(hash)) &&
-		    t->lines[i].right > right)
-			right = t->lines[i].right;
-	return right;
+	while (low < high) {
+		const size_t middle = low + (high - low) / 2;
+
+		if (tokens_line_id(t->sorted[middle]) < id)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low < t->count && tokens_line_id(t->sorted[low]) == id ? t->sorted[low] : NULL;
 }
 
-bool tokens_allow(enum tokens_right has, enum tokens_right needed)
+/* The time of the search can reveal only the id, from which no token can be computed. */
+const struct tokens_line *tokens_find(const struct tokens *t, struct span token)
 {
-	if (has == TOKENS_READ && (needed == TOKENS_PING || needed == TOKENS_ADD))
-		return false;
-	return has >= needed;
+	struct tokens_line wanted;
+	const struct tokens_line *line;
+
+	hash_blake2b_256(token.p, token.len, wanted.hash);
+	line = tokens_find_id(t, tokens_line_id(&wanted));
+	return line != NULL && hash_is_equal(line->hash, wanted.hash, sizeof(wanted.hash)) ? line
+	                                                                                   : NULL;
 }

@@ -34,6 +34,7 @@
 #include "base/span.h"
 #include "base/url/url.h"
 #include "dlock/error.h"
+#include "net/client/credentials.h"
 #include "os/file.h"
 
 #define LOCK_NAME_MAX   255
@@ -82,14 +83,7 @@ struct lock_options {
 	/* JSON description of the holder: at most LOCK_HOLDER_MAX bytes, without a newline. */
 	struct span holder;
 	const struct io *io; /* File operations of a directory store, or NULL for io_store. */
-	/*
-	 * Credentials for raftd: the value of the Authorization header (empty if there is none),
-	 * and the cluster key (NULL if there is none).
-	 */
-	struct span bearer;
-	const unsigned char *key;
-	/* Loads the cluster key on demand, like the member of this name in struct httpc_config. */
-	bool (*read_key)(unsigned char ret[CRYPT_KEY_LEN]);
+	struct credentials credentials; /* The credentials for raftd. */
 	/*
 	 * For PostgreSQL, a client to share in place of the URL, or NULL.  The caller has called
 	 * lock_open_schema() for it.

@@ -306,17 +306,13 @@ static int rate_raftd_list(struct rate_store *s, rate_show *show, void *arg, int
 static int rate_raftd_open(struct rate_store *s, struct err *e)
 {
 	const struct store_access *o = &s->options;
-	const struct httpc_config cfg = {.url = o->url,
-	                                 .key = o->key,
-	                                 .read_key = o->read_key,
-	                                 .ca = o->ca,
-	                                 .start = (uint32_t)remote_random()};
+	struct httpc_config cfg = {.url = o->url, .ca = o->ca, .start = (uint32_t)remote_random()};
 	struct remote *r = calloc(1, sizeof(*r));
 
 	s->link = r;
 	if (r == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	r->bearer = o->bearer;
+	remote_set_credentials(r, &cfg, &o->credentials);
 	return raftd_client_open(r, &cfg, e) < 0 ? map_rate_raftd_error(e) : 0;
 }
 

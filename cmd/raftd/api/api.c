@@ -9,45 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api_access.h"
 #include "api_route.h"
+#include "api_token.h"
 #include "metrics.h"
 #include "raftd/consul/entry.h"
 #include "raftd/kv/offset.h"
 
 #define JSON "application/json"
-
-/*
- * Returns the request's access token.  As in Consul, the order of precedence is ?token=,
- * X-Consul-Token, Authorization: Bearer.
- */
-static struct span find_consul_access_token(const struct http_in *in, const struct consul_query *q,
-                                            struct buf *room)
-{
-	struct span token;
-	struct err e;
-
-	if (consul_query_value(q, "token", room, &e) > 0 && room->len > 0)
-		return buf_span(room);
-	token = http_in_header(in, "X-Consul-Token");
-	if (token.len > 0)
-		return token;
-	return api_bearer_token(in);
-}
-
-/*
- * Returns true if the request's credentials grant the right `needed`.  Otherwise replies with an
- * error (status 403) and returns false.
- */
-static bool api_check_access_token(const struct api_request *r, enum tokens_right needed)
-{
-	struct buf room = {0};
-	struct span token = find_consul_access_token(http_call_request(r->call), &r->query, &room);
-	/* Clients look for this exact error text, which is Consul's. */
-	bool is_admitted = dispatch_admit(r, token, needed, "Permission denied");
-
-	buf_done(&room);
-	return is_admitted;
-}
 
 /* ---- Replies */
 
@@ -229,7 +198,7 @@ static const struct route readyz_routes[] = {
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };
 static const struct route metrics_routes[] = {
-    {"?", "GET", ROUTE_READ, dispatch_metrics},
+    {"?", "GET", ROUTE_METRICS, dispatch_metrics},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };
 
@@ -248,6 +217,8 @@ static const struct route_group groups[] = {
     {"/v1/log", api_log_routes, NEEDS_NODE},
     {"/v1/changes", api_changes_routes, NEEDS_NODE},
     {"/v1/snapshot", api_snapshot_routes, NEEDS_NODE},
+    {"/v1/tokens", api_token_routes, NEEDS_NODE},
+    {"/v1/self", api_self_routes, NEEDS_NODE},
     {"/v1/raft", raft_routes, ANY_CLUSTER},
     {NULL, NULL, 0},
 };
@@ -301,7 +272,7 @@ static bool admit_raftd_request(struct api_request *r, const struct route_found 
 		return false;
 	}
 	return ((to->group->flags & ANY_CLUSTER) != 0 || !api_reject_wrong_cluster(r)) &&
-	       api_check_access_token(r, to->needed);
+	       api_admit(r, to);
 }
 
 static bool can_serve_raftd_request(const struct api_request *r, const struct route_found *to)
@@ -324,7 +295,7 @@ static bool can_serve_raftd_request(const struct api_request *r, const struct ro
 	else if (!has_node)
 		api_reply_outcome(r->call, NODE_NO_LEADER);
 	else
-		return true;
+		return !api_postpone_for_tokens(r, to);
 	return false;
 }
 
@@ -339,6 +310,9 @@ const struct api_spec raftd_api = {
     .put_metrics = metrics_put_prometheus,
     .limits = {.body_max = API_BODY_MAX, .body_max_of = api_body_max},
     .admit = admit_raftd_request,
+    .grant = api_grant,
+    .find_token_key = api_find_token_key,
+    .token_advice = "ask one of them to run 'raftctl token add', and set SHOAL_TOKEN_FILE",
     .is_ready = can_serve_raftd_request,
     .gone = on_api_client_gone,
 };

@@ -168,8 +168,8 @@ static void serve_agent_metrics(const struct api_request *r)
 }
 
 const struct route api_agent_routes[] = {
-    {"self", "GET", ROUTE_READ, serve_agent_self},
-    {"members", "GET", ROUTE_READ, serve_agent_members},
-    {"metrics", "GET", ROUTE_READ, serve_agent_metrics},
+    {"self", "GET", ROUTE_STATUS, serve_agent_self},
+    {"members", "GET", ROUTE_STATUS, serve_agent_members},
+    {"metrics", "GET", ROUTE_METRICS, serve_agent_metrics},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };

@@ -171,7 +171,7 @@ static void serve_catalog_datacenters(const struct api_request *r)
 }
 
 const struct route api_catalog_routes[] = {
-    {"nodes", "GET", ROUTE_READ, serve_catalog_nodes},
-    {"datacenters", "GET", ROUTE_READ, serve_catalog_datacenters},
+    {"nodes", "GET", ROUTE_STATUS, serve_catalog_nodes},
+    {"datacenters", "GET", ROUTE_STATUS, serve_catalog_datacenters},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };

@@ -188,6 +188,6 @@ static void serve_changes(const struct api_request *r)
 }
 
 const struct route api_changes_routes[] = {
-    {"?", "GET", ROUTE_READ, serve_changes},
+    {"?", "GET", ROUTE_READ_KEYS, serve_changes},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };

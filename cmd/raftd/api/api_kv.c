@@ -4,6 +4,7 @@
 
 #include "api_list.h"
 #include "api_route.h"
+#include "base/crypt.h"
 #include "base/hash.h"
 #include "base/id.h"
 #include "base/json/json_out.h"
@@ -225,16 +226,23 @@ static void on_kv_write_applied(void *arg, enum node_outcome outcome, uint64_t i
 	}
 }
 
-/* The hash of the header becomes the id of a client that sends only one command. */
+/*
+ * The hash of the header becomes the id of a client that sends only one command.  Each limited token
+ * has its own ids, so that one team's keys do not collide with another's.
+ */
 void api_apply_idempotency_key(const struct api_request *r, struct kv_command *c)
 {
 	struct span name = http_in_header(http_call_request(r->call), "Idempotency-Key");
 	unsigned char hash[HASH_BLAKE2B_LEN];
+	struct grant g;
 
 	c->has_once = name.len > 0;
 	if (!c->has_once)
 		return;
 	hash_blake2b_256(name.p, name.len, hash);
+	g = dispatch_grant(r);
+	if (g.prefixes.len > 0)
+		crypt_derive(hash, hash, (char[CRYPT_LABEL_LEN]){"idempotency"}, g.name);
 	memcpy(c->once.client, hash, ID_LEN);
 	c->once.seq = 1;
 	c->once.first_outstanding = 1;
@@ -405,8 +413,8 @@ static void serve_kv_delete(const struct api_request *r)
 }
 
 const struct route api_kv_routes[] = {
-    {"?", "GET", ROUTE_READ, serve_kv_get},
-    {"?", "PUT", ROUTE_WRITE, serve_kv_put},
-    {"?", "DELETE", ROUTE_WRITE, serve_kv_delete},
+    {"?", "GET", ROUTE_READ_KEYS, serve_kv_get},
+    {"?", "PUT", ROUTE_WRITE_KEYS, serve_kv_put},
+    {"?", "DELETE", ROUTE_WRITE_KEYS, serve_kv_delete},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };

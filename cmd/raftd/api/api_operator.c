@@ -127,15 +127,15 @@ static void serve_autopilot_health(const struct api_request *r)
 }
 
 const struct route api_operator_routes[] = {
-    {"raft/configuration", "GET", ROUTE_READ, serve_raft_configuration},
-    {"raft/peer", "DELETE", ROUTE_WRITE, api_member_remove},
-    {"raft/promote", "PUT", ROUTE_WRITE, api_member_promote},
-    {"raft/transfer-leader", "PUT,POST", ROUTE_WRITE, api_member_transfer},
-    {"raft/join", "PUT", ROUTE_WRITE, api_member_join},
-    {"autopilot/configuration", "GET", ROUTE_READ, serve_autopilot_configuration},
-    {"autopilot/configuration", "PUT", ROUTE_WRITE, serve_autopilot_configuration},
-    {"autopilot/health", "GET", ROUTE_READ, serve_autopilot_health},
-    {"key", "GET", ROUTE_READ, api_serve_key},
-    {"key", "PUT", ROUTE_WRITE, api_serve_key},
+    {"raft/configuration", "GET", ROUTE_STATUS, serve_raft_configuration},
+    {"raft/peer", "DELETE", ROUTE_ADMIN, api_member_remove},
+    {"raft/promote", "PUT", ROUTE_ADMIN, api_member_promote},
+    {"raft/transfer-leader", "PUT,POST", ROUTE_ADMIN, api_member_transfer},
+    {"raft/join", "PUT", ROUTE_ADMIN, api_member_join},
+    {"autopilot/configuration", "GET", ROUTE_STATUS, serve_autopilot_configuration},
+    {"autopilot/configuration", "PUT", ROUTE_ADMIN, serve_autopilot_configuration},
+    {"autopilot/health", "GET", ROUTE_STATUS, serve_autopilot_health},
+    {"key", "GET", ROUTE_STATUS, api_serve_key},
+    {"key", "PUT", ROUTE_ADMIN, api_serve_key},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };

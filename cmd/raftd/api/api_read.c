@@ -13,6 +13,7 @@
  */
 #include <stdlib.h>
 
+#include "api_access.h"
 #include "api_route.h"
 #include "os/clock.h"
 
@@ -65,6 +66,8 @@ static bool wait_for_store_indexes(struct api_read *r, void (*resume)(struct api
 
 static void finish_api_read(struct api_read *r)
 {
+	if (api_refuse_read(r))
+		return;
 	if (r->watch.kind != KV_WATCH_PREFIX || !wait_for_store_indexes(r, finish_api_read))
 		r->reply(r);
 }
@@ -108,7 +111,7 @@ static void start_read_watch(struct api_read *r)
 {
 	struct node_ticket *t;
 
-	if (wait_for_store_indexes(r, start_read_watch))
+	if (api_refuse_read(r) || wait_for_store_indexes(r, start_read_watch))
 		return;
 	r->watch.since = api_blocking_index(r->wait.api, &r->query);
 	t = node_watch(r->wait.api->node, &r->watch, jittered_wait_ms(&r->query),

@@ -1,5 +1,7 @@
 #include "api_route.h"
 
+#include "api_access.h"
+
 void api_reply_json_buf(const struct api_request *r, unsigned status, uint64_t index,
                         struct buf *json)
 {
@@ -44,6 +46,8 @@ void api_propose(struct api_wait *w, const struct kv_command *c, node_done_fn *d
 	struct buf bytes = {0};
 	struct err e;
 
+	if (api_refuse_command(w, c))
+		return;
 	/*
 	 * Allocate only once.  Apart from its key and value, a single write takes less than 128
 	 * bytes.

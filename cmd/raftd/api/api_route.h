@@ -47,7 +47,7 @@ void api_wait_for(struct api_wait *w, struct node_ticket *t);
 
 /*
  * Proposes a command, and calls done() with w as its argument when the outcome is known.  If the
- * command cannot be proposed, ends the wait and replies with status 500.
+ * client lacks a right or the command cannot be proposed, ends the wait with an error reply.
  */
 void api_propose(struct api_wait *w, const struct kv_command *c, node_done_fn *done);
 /*

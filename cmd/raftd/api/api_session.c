@@ -7,11 +7,13 @@
  */
 #include <string.h>
 
+#include "api_access.h"
 #include "api_route.h"
 #include "api_session_list.h"
 #include "os/rand.h"
 #include "raftd/consul/entry.h"
 #include "raftd/consul/session.h"
+#include "raftd/kv/token.h"
 
 /* ---- Proposing session commands and replying with their results */
 
@@ -151,14 +153,14 @@ static int parse_path_session_id(const struct api_request *r, unsigned char ret[
 {
 	struct err e;
 
-	memset(ret, 0, ID_LEN);
 	if (r->rest.len == 0) {
 		api_reply_text(r->call, 400, "Missing session");
 		return -1;
 	}
-	return id_is_uuid(r->rest.p, r->rest.len) && id_parse(r->rest.p, r->rest.len, ret, &e) == 0
-	           ? !id_is_zero(ret)
-	           : 0;
+	if (!id_is_uuid(r->rest.p, r->rest.len) || id_parse(r->rest.p, r->rest.len, ret, &e) < 0 ||
+	    kv_is_token_id(ret))
+		memset(ret, 0, ID_LEN);
+	return !id_is_zero(ret);
 }
 
 static void serve_session_create(const struct api_request *r)
@@ -170,7 +172,7 @@ static void serve_session_create(const struct api_request *r)
 	};
 	unsigned char id[ID_LEN];
 	struct kv_session_spec spec;
-	struct buf room = {0};
+	struct buf room = {0}, note = {0};
 	struct err e;
 
 	if (rand_bytes(id, ID_LEN, &e) < 0 ||
@@ -178,11 +180,13 @@ static void serve_session_create(const struct api_request *r)
 		api_reply_err(r, &e);
 	} else if (!span_is(spec.node, rules.node)) {
 		api_reply_text(r->call, 500, "Missing node registration");
-	} else {
+	} else if (api_scope_session(r, spec.note, &note)) {
+		spec.note = buf_span(&note);
 		id_make_uuid4(id);
 		memcpy(spec.id, id, ID_LEN);
 		propose_session_command(r, KV_SESSION_CREATE, &spec);
 	}
+	buf_done(&note);
 	buf_done(&room);
 }
 
@@ -292,11 +296,11 @@ static void serve_sessions_of_node(const struct api_request *r)
 }
 
 const struct route api_session_routes[] = {
-    {"create", "PUT", ROUTE_WRITE, serve_session_create},
-    {"destroy/?", "PUT", ROUTE_WRITE, serve_session_destroy},
-    {"renew/?", "PUT", ROUTE_WRITE, serve_session_renew},
-    {"info/?", "GET", ROUTE_READ, serve_session_info},
-    {"list", "GET", ROUTE_READ, serve_session_list},
-    {"node/?", "GET", ROUTE_READ, serve_sessions_of_node},
+    {"create", "PUT", ROUTE_WRITE_KEYS, serve_session_create},
+    {"destroy/?", "PUT", ROUTE_WRITE_KEYS, serve_session_destroy},
+    {"renew/?", "PUT", ROUTE_WRITE_KEYS, serve_session_renew},
+    {"info/?", "GET", ROUTE_READ_KEYS, serve_session_info},
+    {"list", "GET", ROUTE_READ_KEYS, serve_session_list},
+    {"node/?", "GET", ROUTE_READ_KEYS, serve_sessions_of_node},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };

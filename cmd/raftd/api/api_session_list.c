@@ -1,5 +1,6 @@
 #include "api_session_list.h"
 
+#include "api_access.h"
 #include "api_stream.h"
 #include "base/json/json_out.h"
 #include "raftd/consul/session.h"
@@ -51,6 +52,7 @@ void api_put_session(struct buf *to, struct raftd_node *node, const struct kv_se
 /* Builds the next chunk in l->chunk.json.  Returns true if more chunks follow. */
 static bool build_session_chunk(struct session_list *l)
 {
+	const struct grant g = api_grant(l->stream.wait.api, l->stream.wait.call);
 	struct buf *to = &l->chunk.json;
 	struct kv_session s;
 
@@ -60,7 +62,8 @@ static bool build_session_chunk(struct session_list *l)
 			buf_add_str(to, l->count > 0 ? "]" : "[]");
 			return false;
 		}
-		if (l->node.len > 0 && !span_is(s.spec.node, buf_span(&l->node)))
+		if (!api_may_use_session(&g, GRANT_READ, &s) ||
+		    (l->node.len > 0 && !span_is(s.spec.node, buf_span(&l->node))))
 			continue;
 		buf_add_char(to, l->count++ > 0 ? ',' : '[');
 		put_session_json(to, l->view, &s);

@@ -204,8 +204,8 @@ static void serve_snapshot_get(const struct api_request *r)
 }
 
 const struct route api_snapshot_routes[] = {
-    {"", "GET", ROUTE_READ, serve_snapshot_get},
-    {"", "PUT", ROUTE_WRITE, api_serve_restore},
+    {"", "GET", ROUTE_ADMIN, serve_snapshot_get},
+    {"", "PUT", ROUTE_ADMIN, api_serve_restore},
     {"fences", "PUT", ROUTE_WRITE, api_serve_fences},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };

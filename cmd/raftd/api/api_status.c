@@ -165,6 +165,6 @@ static void serve_status_raft(const struct api_request *r)
 const struct route api_status_routes[] = {
     {"leader", "GET", ROUTE_OPEN, serve_status_leader},
     {"peers", "GET", ROUTE_OPEN, serve_status_peers},
-    {"raft", "GET", ROUTE_READ, serve_status_raft},
+    {"raft", "GET", ROUTE_STATUS, serve_status_raft},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };

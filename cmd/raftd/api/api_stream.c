@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "api_access.h"
 #include "raftd/consul/entry.h"
 
 static void on_api_stream_handle_closed(uv_handle_t *handle)
@@ -32,7 +33,7 @@ static void finish_api_stream(struct api_stream *s, enum api_chunk_result how)
 	struct http_call *c = api_wait_end(&s->wait);
 
 	if (!headers_sent)
-		api_reply_text(c, 500, "out of memory");
+		api_reply_text(c, 500, "out of memory, or the access token was removed");
 	else if (how == API_CHUNK_END)
 		http_call_end(c);
 	else
@@ -45,6 +46,8 @@ static enum api_chunk_result write_next_stream_chunk(struct api_stream *s)
 		return API_CHUNK_END;
 	if (loop_turn_should_skip(&s->wait.api->serve->turn, &s->was_skipped))
 		return API_CHUNK_MORE;
+	if (api_grant(s->wait.api, s->wait.call).right == GRANT_NOTHING)
+		return API_CHUNK_ABORT;
 	if (http_call_queued(s->wait.call) < API_STREAM_AHEAD)
 		return s->write_chunk(s);
 	/*

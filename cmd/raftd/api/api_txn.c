@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "api_access.h"
 #include "api_route.h"
 #include "api_stream.h"
 #include "raftd/consul/txn.h"
@@ -120,6 +121,8 @@ static void reply_to_read_only_txn(struct api_read *read)
 	struct kv_output out = {0};
 	struct err e;
 
+	if (api_refuse_command(&read->wait, &t->parsed.command))
+		return;
 	if (kv_query(node_kv(raftd_api_of(&t->request)->node), &t->parsed.command, &out, &e) == 0)
 		send_txn_reply(t, buf_span(&out.result), out.long_result);
 	else
@@ -130,7 +133,8 @@ static void reply_to_read_only_txn(struct api_read *read)
 static void start_read_only_txn(struct txn *t)
 {
 	t->read.query = t->request.query;
-	t->read.query.index = 0; /* A transaction is never a blocking query. */
+	t->read.query.index = 0;                /* A transaction is never a blocking query. */
+	t->read.watch.kind = KV_WATCH_SESSIONS; /* This kind has no key for api_read to check. */
 	t->read.reply = reply_to_read_only_txn;
 	api_read_begin(&t->read);
 }
@@ -177,11 +181,8 @@ static void serve_txn(const struct api_request *r)
 	}
 }
 
-/*
- * Even a read-only transaction needs write access, because access is checked before the body with
- * the operations has arrived.
- */
+/* Each operation is checked, so a token that may only read can run a read-only transaction. */
 const struct route api_txn_routes[] = {
-    {"?", "PUT", ROUTE_WRITE, serve_txn},
+    {"?", "PUT", ROUTE_READ_KEYS, serve_txn},
     {NULL, NULL, ROUTE_CLOSED, NULL},
 };

@@ -5,6 +5,7 @@
 #include "cluster/members.h"
 #include "daemon/prometheus.h"
 #include "os/mount/disk_space.h"
+#include "raftd/kv/token.h"
 
 enum metric {
 	M_TERM,
@@ -153,7 +154,7 @@ static void collect_all_metrics(const struct raftd_api *api, uint64_t v[M_COUNT]
 
 	kv_get_stat(node_kv(api->node), &kv);
 	v[M_KEYS] = kv.keys;
-	v[M_SESSIONS] = kv.sessions;
+	v[M_SESSIONS] = kv.sessions - kv_token_count(node_kv(api->node));
 	v[M_LOCKS] = kv.held;
 	v[M_TOMBSTONES] = kv.tombstones;
 	v[M_KV_BYTES] = kv.bytes;

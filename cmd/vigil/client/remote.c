@@ -94,7 +94,8 @@ static const struct http_in *call_server(struct server_call *c, const struct rem
 	const struct http_in *reply = NULL;
 	struct err e;
 	const int result = remote_call(&c->client.remote, q, &reply, &e);
-	const bool lacks_key = !c->client.store.has_key && c->client.store.url.scheme == URL_HTTP;
+	const bool lacks_key = !c->client.store.has_key && !c->client.store.key_is_token &&
+	                       c->client.store.url.scheme == URL_HTTP;
 
 	if (result < 0 && (e.code == EKEYREJECTED || (e.code == EPERM && lacks_key)) &&
 	    switch_to_hosts_key(c))

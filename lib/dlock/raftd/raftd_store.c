@@ -306,14 +306,12 @@ static int raftd_lock_open(struct lock *l, const struct url *url, struct err *e)
 {
 	struct raftd_lock *h = (struct raftd_lock *)l;
 	const struct lock_options *options = &l->options;
-	struct httpc_config cfg = {.url = url,
-	                           .limits = {.body_max = LOCK_REPLY_MAX},
-	                           .key = options->key,
-	                           .read_key = options->read_key,
-	                           .ca = options->ca};
+	struct httpc_config cfg = {
+	    .url = url, .limits = {.body_max = LOCK_REPLY_MAX}, .ca = options->ca};
 	uint64_t random;
 
-	h->remote = (struct remote){.bearer = options->bearer, .caller_retries = true};
+	h->remote = (struct remote){.caller_retries = true};
+	remote_set_credentials(&h->remote, &cfg, &options->credentials);
 	/* The random owner id chooses the first host, which spreads the clients over the hosts. */
 	if (strlen(options->owner) >= 8 && text_get_hex(options->owner, 8, &random) == 0)
 		cfg.start = (uint32_t)random;

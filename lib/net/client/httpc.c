@@ -63,6 +63,9 @@ static int receive_handshake(struct httpc *c, const char *kind, int64_t deadline
 	if (n <= 0)
 		return err_set(e, ECONNRESET,
 		               "the server closed the connection during the %s handshake", kind);
+	/* A daemon at its limit replies before it has seen that the client encrypts. */
+	if (span_has_prefix((struct span){bytes, (size_t)n}, span_str("HTTP/1.1 503 ")))
+		return err_set(e, EAGAIN, "too many connections; nothing was done");
 	r = decrypt_bytes(c, (struct span){bytes, (size_t)n}, &plain, e);
 	buf_done(&plain);
 	return r;
@@ -103,7 +106,9 @@ static int begin_tls_stream(struct httpc *c, struct err *e)
  */
 static int perform_handshake(struct httpc *c, int64_t deadline_ns, struct err *e)
 {
-	const char *kind = c->tls != NULL ? "TLS" : "cluster key";
+	const char *kind = c->tls != NULL        ? "TLS"
+	                   : c->cfg.key_is_token ? "encryption"
+	                                         : "cluster key";
 
 	buf_clear(&c->ciphertext);
 	if ((c->tls != NULL ? begin_tls_stream(c, e) : begin_channel(c, e)) < 0)
@@ -268,6 +273,14 @@ static int connect_host(struct httpc *c, struct exchange *x, int64_t deadline_ns
 
 	if (r < 0 && e->code == EKEYREJECTED && reload_cluster_key(c))
 		r = connect_once(c, x, deadline_ns, e);
+	if (r < 0 && c->cfg.key_is_token && e->code == EKEYREJECTED)
+		return err_set(
+		    e, EPERM,
+		    "Permission denied: the access token is unknown, or has been removed");
+	if (r < 0 && c->cfg.key_is_token && e->code == EPROTO)
+		return err_set(e, EKEYREJECTED,
+		               "this server would get the token unencrypted: use https://, or set "
+		               "SHOAL_ALLOW_PLAINTEXT=yes on a trusted network");
 	return r;
 }
 

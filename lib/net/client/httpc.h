@@ -67,6 +67,7 @@ struct httpc_config {
 	 * borrowed and must not move.
 	 */
 	const unsigned char *key;
+	bool key_is_token; /* `key` is the hash of an access token. */
 	/*
 	 * Optional callback that reads the current cluster key again, so that a long-running client
 	 * survives a key rotation.  Called when a host turns out to have a different key.  Returns
@@ -182,6 +183,7 @@ void httpc_free(struct httpc *c); /* Closes the connection and frees the client.
  *	    EAGAIN        at least one host replied, but with status 500 or above
  *	    EPROTO        the host does not use HTTP, or not the encrypted channel
  *	    EKEYREJECTED  a different cluster key or an untrusted certificate; do not retry
+ *	    EPERM         with key_is_token, the host does not know the token
  *	    EPERM, EOPNOTSUPP  with `tls`, as for tls_client_feed()
  *	    EMSGSIZE      the reply exceeds the limits
  *	    EXDEV         two clusters replied, or only the wrong cluster did

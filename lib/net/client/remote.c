@@ -24,6 +24,15 @@ uint64_t remote_random(void)
 	return rand_bytes(&n, sizeof(n), &e) == 0 ? n : (uint64_t)clock_mono_ns();
 }
 
+void remote_set_credentials(struct remote *r, struct httpc_config *cfg, const struct credentials *c)
+{
+	r->bearer = c->bearer;
+	r->read_bearer = c->read_bearer;
+	cfg->key = c->key;
+	cfg->key_is_token = c->key_is_token;
+	cfg->read_key = c->read_key;
+}
+
 /* ---- Requests. */
 
 struct span remote_base_path(const struct url *url)
@@ -138,7 +147,7 @@ static int classify_transport_error(const struct remote *r, const struct err *e,
 		return EXDEV;
 	if (writes && outcome == HTTPC_UNKNOWN && !r->caller_retries)
 		return REMOTE_UNKNOWN;
-	if (e->code == ENOMEM || e->code == EXDEV || e->code == EKEYREJECTED)
+	if (e->code == ENOMEM || e->code == EXDEV || e->code == EKEYREJECTED || e->code == EPERM)
 		return e->code;
 	if (e->code == EAGAIN || (e->code == ETIMEDOUT && outcome == HTTPC_UNKNOWN))
 		return REMOTE_BUSY;
@@ -158,7 +167,7 @@ static bool is_retryable_remote_error(const struct remote *r, const struct err *
 {
 	if (e->code == EAGAIN || e->code == ETIMEDOUT)
 		return true;
-	return r->retry_unreachable && e->code != ENOMEM && e->code != EXDEV &&
+	return r->retry_unreachable && e->code != ENOMEM && e->code != EXDEV && e->code != EPERM &&
 	       !(r->has_other_keys && e->code == EKEYREJECTED);
 }
 
@@ -242,6 +251,17 @@ static int supports_idempotency_keys(struct remote *r, int64_t deadline_ns)
 	return http_in_status(reply) == 200;
 }
 
+/* Returns true if the token has changed, and uses the new token from then on. */
+static bool reload_bearer(struct remote *r)
+{
+	const struct span bearer = r->read_bearer != NULL ? r->read_bearer() : span_str("");
+
+	if (bearer.len == 0 || span_is(bearer, r->bearer))
+		return false;
+	r->bearer = bearer;
+	return true;
+}
+
 /*
  * Makes one attempt, and returns 0 or an error code.  Once a write may have been executed, the
  * result stays REMOTE_UNKNOWN until an attempt succeeds.
@@ -256,6 +276,8 @@ static int attempt_remote_request(struct remote *r, struct remote_attempts *t,
 	if (!t->unknown || !t->q->has_idempotency_key) {
 		int code = send_remote_request(r, t, ret, e);
 
+		if (code == EPERM && reload_bearer(r))
+			code = send_remote_request(r, t, ret, e);
 		t->unknown |= code == REMOTE_UNKNOWN;
 		t->may_retry |= t->unknown && t->q->has_idempotency_key;
 		return code != 0 && t->unknown ? REMOTE_UNKNOWN : code;

@@ -20,6 +20,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "net/client/credentials.h"
 #include "net/client/httpc.h"
 
 #define REMOTE_UNKNOWN     1501 /* The outcome is unknown: the write may have been executed. */
@@ -60,6 +61,7 @@ struct remote {
 	struct httpc *http;
 	/* Value of the Authorization header (borrowed), or empty to send no such header. */
 	struct span bearer;
+	struct span (*read_bearer)(void); /* As in struct credentials. */
 	/* Default deadline for requests that have none, on the clock_mono_ns() clock. */
 	int64_t deadline_ns;
 	/* Keep retrying until the deadline, even while no host is reachable. */
@@ -106,6 +108,10 @@ struct remote_request {
 	int (*on_body_piece)(void *ctx, struct span data);
 	void *ctx;
 };
+
+/* Puts the credentials into r, and into the configuration for its connection. */
+void remote_set_credentials(struct remote *r, struct httpc_config *cfg,
+                            const struct credentials *c);
 
 /*
  * A path in a daemon's URL means that the daemon is served by a reverse proxy.  Its requests then

@@ -43,6 +43,9 @@ struct channel {
 	/* The key from channel_set_other_key(), or a copy of `key`. */
 	unsigned char other_key[CRYPT_KEY_LEN];
 	struct transcript transcript;
+	bool has_matching_key, key_is_token;
+	channel_find_key_fn *find_key;
+	void *find_ctx;
 };
 
 static void expect_unit(struct channel *s, enum channel_unit next, size_t need)
@@ -126,6 +129,12 @@ void channel_set_other_key(struct channel *s, const unsigned char key[CRYPT_KEY_
 	memcpy(s->other_key, key, sizeof(s->other_key));
 }
 
+void channel_accept_tokens(struct channel *s, channel_find_key_fn *find, void *ctx)
+{
+	s->find_key = find;
+	s->find_ctx = ctx;
+}
+
 void channel_free(struct channel *s)
 {
 	if (s == NULL)
@@ -163,7 +172,7 @@ static void finish_handshake(struct channel *s)
 	unsigned char client[CRYPT_KEY_LEN];
 	unsigned char server[CRYPT_KEY_LEN];
 
-	s->key_id = channel_key_id(s->key);
+	s->key_id = s->key_is_token ? 0 : channel_key_id(s->key);
 	derive_secret(s, client, "client stream", transcript_bytes(s));
 	derive_secret(s, server, "server stream", transcript_bytes(s));
 	crypt_stream_init(&s->in, s->side == CHANNEL_CLIENT ? server : client);
@@ -180,44 +189,49 @@ static int set_wrong_key_error(struct err *e)
 	return err_set(e, EKEYREJECTED, "the other side has another cluster key");
 }
 
-/*
- * Returns true if the client's hello was made with one of our two cluster keys, and leaves the
- * matching key in s->key.
- */
-static bool select_cluster_key(struct channel *s)
+bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN])
 {
 	const char *theirs = s->transcript.client;
 	unsigned char proof[CRYPT_KEY_LEN];
 
-	derive_secret(s, proof, "client hello", (struct span){theirs, HELLO_PREFIX_LEN});
-	if (hash_is_equal(proof, theirs + HELLO_PREFIX_LEN, sizeof(proof)))
+	derive_with_key(key, proof, "client hello", (struct span){theirs, HELLO_PREFIX_LEN});
+	if (!hash_is_equal(proof, theirs + HELLO_PREFIX_LEN, sizeof(proof)))
+		return false;
+	memmove(s->key, key, sizeof(s->key));
+	s->has_matching_key = true;
+	return true;
+}
+
+/* Finds the key of the client's hello.  Returns false if it is unknown whether there is any. */
+static bool select_key(struct channel *s)
+{
+	if (channel_try_key(s, s->key) || channel_try_key(s, s->other_key) || s->find_key == NULL)
 		return true;
-	memcpy(s->key, s->other_key, sizeof(s->key));
-	derive_secret(s, proof, "client hello", (struct span){theirs, HELLO_PREFIX_LEN});
-	return hash_is_equal(proof, theirs + HELLO_PREFIX_LEN, sizeof(proof));
+	s->key_is_token = true;
+	return s->find_key(s->find_ctx, s) || s->has_matching_key;
 }
 
 static int handle_client_hello(struct channel *s, struct span unit, struct buf *out, struct err *e)
 {
 	unsigned char proof[CRYPT_KEY_LEN];
 	const char *theirs = s->transcript.client;
-	bool key_matches;
 
 	memcpy(s->transcript.client, magic, MAGIC_LEN);
 	memcpy(s->transcript.client + MAGIC_LEN, unit.p, unit.len);
 	write_hello_prefix(s, s->transcript.server);
-	key_matches = select_cluster_key(s);
+	if (!select_key(s))
+		return err_set(e, EAGAIN, "this node does not know the current tokens yet");
 	/*
 	 * For a client with a different cluster key, the shared secret stays zero, so our proof
 	 * never verifies.
 	 */
-	if (key_matches && !crypt_shared_secret(s->transcript.shared_secret, s->secret,
-	                                        (const unsigned char *)theirs + MAGIC_LEN))
+	if (s->has_matching_key && !crypt_shared_secret(s->transcript.shared_secret, s->secret,
+	                                                (const unsigned char *)theirs + MAGIC_LEN))
 		return err_set(e, EBADMSG, "the handshake contains an invalid public key");
 	derive_secret(s, proof, "server proof", transcript_bytes(s));
 	buf_add(out, s->transcript.server, HELLO_PREFIX_LEN);
 	buf_add(out, proof, sizeof(proof));
-	if (!key_matches)
+	if (!s->has_matching_key)
 		return set_wrong_key_error(e);
 	derive_secret(s, s->proof, "client proof", transcript_bytes(s));
 	expect_unit(s, NEXT_PROOF, CRYPT_KEY_LEN);

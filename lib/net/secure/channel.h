@@ -75,6 +75,16 @@ void channel_free(struct channel *s); /* Wipes and frees the channel.  s may be 
 void channel_set_other_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN]);
 
 /*
+ * Makes a server also accept the hash of an access token as the key.  If the client's hello was made
+ * with neither cluster key, find() is called to try each hash with channel_try_key().  It returns
+ * false if more tokens may exist than it knows; the handshake then fails without a reply.
+ */
+typedef bool channel_find_key_fn(void *ctx, struct channel *s);
+void channel_accept_tokens(struct channel *s, channel_find_key_fn *find, void *ctx);
+/* Returns true if the client's hello was made with this key, and selects the key. */
+bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN]);
+
+/*
  * Consumes bytes from the network, which may be split anywhere.  Appends decrypted data to `plain`,
  * and handshake replies to `out`.  After an error, every later call fails with the same error:
  *
@@ -82,6 +92,7 @@ void channel_set_other_key(struct channel *s, const unsigned char key[CRYPT_KEY_
  *	    EPROTONOSUPPORT  the peer uses another version of this protocol
  *	    EKEYREJECTED     the peer has another cluster key, or its hello was altered
  *	    EBADMSG          a replay, a reflection, or a record that is not the next in order
+ *	    EAGAIN           the server cannot accept the client now
  *	    ENOMEM           out of memory
  *
  * Bytes that were appended before the error are valid: `plain` holds data that the peer really
@@ -99,7 +110,7 @@ bool channel_is_open(const struct channel *s);
 uint64_t channel_key_id(const unsigned char key[CRYPT_KEY_LEN]);
 /*
  * Returns the id of the cluster key that was used in the handshake, or 0 if the handshake is not
- * complete.
+ * complete or has used a token.
  */
 uint64_t channel_peer_key_id(const struct channel *s);
 /*

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "net/server/http_server_impl.h"
+#include "os/access/socket_owner.h"
 
 #define CONNECTIONS_MAX 20000
 #define HEAD_MS         10000
@@ -462,7 +463,22 @@ bool http_call_is_unix(const struct http_call *c)
 
 bool http_call_has_cluster_key(const struct http_call *c)
 {
-	return c->channel != NULL;
+	return http_call_key_id(c) != 0;
+}
+
+bool http_call_is_encrypted(const struct http_call *c)
+{
+	return c->channel != NULL || c->tls != NULL;
+}
+
+bool http_call_is_own_user(struct http_call *c)
+{
+	uv_os_fd_t fd;
+
+	if (!c->has_checked_owner)
+		c->is_own_user = uv_fileno(&c->uv.handle, &fd) == 0 && socket_peer_is_own_user(fd);
+	c->has_checked_owner = true;
+	return c->is_own_user;
 }
 
 bool http_call_is_tls(const struct http_call *c)

@@ -14,7 +14,7 @@
  * Unauthenticated connections (see http_call_trust()) also share two limits.  The oldest of them is
  * closed when a new connection would exceed connections_max, and also when too many of them hold
  * memory for an incomplete head, an unread reply or TLS.  If all connections are authenticated, a
- * new connection above the limit receives status 503 and is closed.
+ * new connection above the limit receives status 503 and "X-Raftd-Outcome: none", and is closed.
  *
  * The server replies to framing errors itself and closes the connection.  It also handles HEAD,
  * Expect: 100-continue, keep-alive and Connection: close.  All output of one loop iteration is sent
@@ -36,6 +36,7 @@
 #include "base/span.h"
 #include "net/http/http.h"
 
+struct channel;
 struct http_server;
 struct http_call;
 struct tls_config;
@@ -55,6 +56,11 @@ struct http_server_config {
 	 */
 	const unsigned char *key;
 	const unsigned char *other_key;
+	/*
+	 * Optional callback that lets clients encrypt with the hash of an access token; see
+	 * channel_accept_tokens().  Without a cluster key, only remote clients may do so.
+	 */
+	bool (*find_token_key)(void *ctx, struct channel *s);
 	/*
 	 * Called when the head of a request is complete but its body is not.  Returns true to
 	 * accept the body.  Returns false after replying to c; the connection then ends, whatever
@@ -79,6 +85,8 @@ struct http_server_config {
 	 * error.
 	 */
 	void (*encryption_error)(void *ctx, const char *peer, const struct err *why);
+	/* Optional callback.  Called for each connection that exceeds connections_max. */
+	void (*full)(void *ctx, uint32_t connections_max);
 	void *ctx;
 };
 
@@ -115,6 +123,12 @@ int http_server_set_tls(struct http_server *s, const struct tls_config *cfg, str
  * this loop iteration.  A request that modifies data is given CONN_LINGER_MS for its reply.
  */
 void http_server_change_keys(struct http_server *s);
+/*
+ * Closes, in the same way, each connection for whose id of http_call_set_token() is_valid() returns
+ * false.
+ */
+void http_server_revoke_tokens(struct http_server *s, bool (*is_valid)(void *ctx, uint64_t id),
+                               void *ctx);
 /*
  * Result of http_server_key_use(): how many connections use a given cluster key (see
  * channel_key_id()), and how many of those are links.  Key id 0 counts the connections that are
@@ -157,10 +171,16 @@ const char *http_call_peer(const struct http_call *c);
 /* Returns true if the client connected from a loopback address or a Unix socket. */
 bool http_call_is_local(const struct http_call *c);
 bool http_call_is_unix(const struct http_call *c);
+/* Returns true if the client's socket belongs to root or to the user of this process. */
+bool http_call_is_own_user(struct http_call *c);
+/* Returns true if the connection uses TLS or the encrypted channel. */
+bool http_call_is_encrypted(const struct http_call *c);
 bool http_call_has_cluster_key(const struct http_call *c);
+/* Records a nonzero id of the access token that the connection uses. */
+void http_call_set_token(struct http_call *c, uint64_t id);
 /*
  * Returns the id of the client's cluster key (see channel_key_id()), or 0 if the connection does
- * not use the encrypted channel.
+ * not use a cluster key.
  */
 uint64_t http_call_key_id(const struct http_call *c);
 bool http_call_is_tls(const struct http_call *c);

@@ -7,11 +7,16 @@
 static bool start_server_channel(struct http_call *c)
 {
 	struct http_server *s = c->server;
-	unsigned char random[CRYPT_KEY_LEN];
+	/* The second value stands in for a missing cluster key, and no client can know it. */
+	unsigned char random[2][CRYPT_KEY_LEN];
 	struct err e;
 
 	if (rand_bytes(random, sizeof(random), &e) == 0)
-		c->channel = channel_new(CHANNEL_SERVER, s->cfg.key, random, &c->ciphertext, &e);
+		c->channel =
+		    channel_new(CHANNEL_SERVER, s->cfg.key != NULL ? s->cfg.key : random[1],
+		                random[0], &c->ciphertext, &e);
+	if (c->channel != NULL)
+		channel_accept_tokens(c->channel, s->cfg.find_token_key, s->cfg.ctx);
 	if (c->channel != NULL && s->cfg.other_key != NULL)
 		channel_set_other_key(c->channel, s->cfg.other_key);
 	crypt_wipe(random, sizeof(random));
@@ -25,7 +30,8 @@ bool conn_detect_encryption(struct http_call *c, char first)
 
 	if (c->received_input)
 		return true;
-	if (s->cfg.key != NULL && (unsigned char)first == CHANNEL_FIRST_BYTE)
+	if ((unsigned char)first == CHANNEL_FIRST_BYTE &&
+	    (s->cfg.key != NULL || (s->cfg.find_token_key != NULL && !c->local)))
 		return start_server_channel(c);
 	if (s->tls == NULL || first != TLS_FIRST_BYTE)
 		return true;
@@ -76,7 +82,7 @@ bool conn_decrypt_input(struct http_call *c, struct span bytes, struct buf *plai
 	if (c->ciphertext.len > 0)
 		conn_schedule_flush(c);
 	if (c->channel != NULL ? channel_is_open(c->channel) : tls_has_client_certificate(c->tls))
-		/* The client has proved that it has the cluster key or a valid certificate. */
+		/* The client has proved that it has a key or a valid certificate. */
 		http_call_trust(c);
 	conn_reclassify_anonymous(c);
 	conn_update_wait(c);
@@ -106,7 +112,7 @@ struct buf *conn_encrypt_output(struct http_call *c)
 {
 	const struct span plain = {c->out.data, c->out.len};
 
-	if (!conn_is_encrypted(c))
+	if (!http_call_is_encrypted(c))
 		return &c->out;
 	if (plain.len > 0 && is_handshake_complete(c)) {
 		conn_acquire_buf(c->server, &c->ciphertext);

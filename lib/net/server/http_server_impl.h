@@ -40,15 +40,15 @@
  * deadline.
  */
 #define CONN_BODY_STEP           (1u << 20)
-/* If there is no memory for a new connection, accepting is retried after at most this delay. */
+/* If there is no room for a new connection, accepting is retried after at most this delay. */
 #define CONN_RETRY_MS            100
 /* Time that the client has to read the last reply before the connection is closed. */
 #define CONN_LINGER_MS           2000
 /*
- * Maximum number of refused connections that stay open to receive their 503 reply.  Further refused
- * connections are closed without a reply.
+ * Maximum number of refused connections that stay open to receive their 503 reply.  Further connections
+ * wait in the kernel's queue.  These descriptors come from the daemon's reserve.
  */
-#define CONN_REFUSED_MAX         256
+#define CONN_REFUSED_MAX         64
 /*
  * Maximum number of unauthenticated connections that hold memory beyond their struct.  Each can
  * hold up to 80 KiB.
@@ -130,6 +130,7 @@ struct http_call {
 	struct http_call *older, *newer;
 	/* Position in the order in which unauthenticated connections were accepted. */
 	uint64_t accept_order;
+	uint64_t token_id; /* The argument of http_call_set_token(), or 0. */
 	struct http_call *dirty_next;
 	uint64_t deadline_ms; /* Deadline of the current wait, on the uv_now() clock. */
 	/*
@@ -160,9 +161,10 @@ struct http_call {
 	bool received_request;  /* At least one complete request has been received. */
 	bool final_record_sent; /* The final record of the encryption layer was written. */
 	bool closing;           /* uv_close() was called on the handle. */
-	/* The connection must end, because its cluster key or client CA is no longer valid. */
+	/* The connection must end, because its key, token or client CA is no longer valid. */
 	bool revoked;
 	bool local;
+	bool has_checked_owner, is_own_user;
 	char peer[CONN_PEER_MAX];
 };
 
@@ -176,7 +178,7 @@ struct conn_listener {
 	struct http_server *server;
 	struct conn_listener *next;
 	bool is_unix;
-	/* libuv holds a connection that could not be accepted for lack of memory. */
+	/* libuv holds a connection that could not be accepted yet. */
 	bool accept_pending;
 };
 
@@ -248,7 +250,7 @@ void conn_set_timer(struct http_server *s, uint64_t deadline_ms);
 
 /* ---- http_server_listen.c */
 
-/* Retries accepting the connections that were postponed for lack of memory. */
+/* Retries accepting the connections that were postponed. */
 void conn_retry_accept(struct http_server *s);
 void conn_listener_close(struct conn_listener *l);
 
@@ -282,10 +284,6 @@ bool conn_evict_oldest_anonymous(struct http_server *s, const struct http_call *
 
 /* ---- http_server_encryption.c */
 
-static inline bool conn_is_encrypted(const struct http_call *c)
-{
-	return c->channel != NULL || c->tls != NULL;
-}
 /*
  * Starts the encrypted channel or TLS if the first byte of the connection asks for it.  Does
  * nothing on later reads.  Returns false if out of memory.

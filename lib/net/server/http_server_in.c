@@ -7,17 +7,18 @@
 void conn_send_error_and_close(struct http_call *c, unsigned status, const char *why)
 {
 	struct http_server *s = c->server;
-	struct http_field fields[1 + HTTP_SERVER_FIELDS_MAX] = {
-	    {{"Content-Type", 12}, {"text/plain; charset=utf-8", 25}}};
+	struct http_field fields[2 + HTTP_SERVER_FIELDS_MAX] = {
+	    {span_str("Content-Type"), span_str("text/plain; charset=utf-8")},
+	    {span_str("X-Raftd-Outcome"), span_str("none")}};
+	size_t count = c->refused ? 2 : 1;
 
 	if (!c->refused)
 		s->stat.bad_requests++;
 	conn_count_error(s, status);
 	conn_acquire_buf(s, &c->out);
 	for (size_t i = 0; i < s->field_count; i++)
-		fields[1 + i] = s->fields[i];
-	http_put_response(&c->out, status, fields, 1 + s->field_count, (int64_t)strlen(why),
-	                  HTTP_PUT_CLOSE);
+		fields[count++] = s->fields[i];
+	http_put_response(&c->out, status, fields, count, (int64_t)strlen(why), HTTP_PUT_CLOSE);
 	buf_add_str(&c->out, why);
 	c->last = true;
 	conn_schedule_flush(c);
@@ -280,7 +281,7 @@ static void on_conn_read(uv_stream_t *h, ssize_t n, const uv_buf_t *b)
 		return;
 	}
 	c->received_input = true;
-	if (conn_is_encrypted(c))
+	if (http_call_is_encrypted(c))
 		handle_encrypted_input(c, b->base, (size_t)n);
 	else
 		handle_plain_input(c, b->base, (size_t)n);

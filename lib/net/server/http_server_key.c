@@ -63,6 +63,22 @@ void http_server_change_keys(struct http_server *s)
 			mark_if_key_revoked(c);
 }
 
+void http_call_set_token(struct http_call *c, uint64_t id)
+{
+	c->token_id = id;
+}
+
+void http_server_revoke_tokens(struct http_server *s, bool (*is_valid)(void *ctx, uint64_t id),
+                               void *ctx)
+{
+	for (int i = 0; i < CONN_WAITS; i++)
+		for (struct http_call *c = s->list[i].first; c != NULL; c = c->next)
+			if (!c->revoked && c->token_id != 0 && !is_valid(ctx, c->token_id)) {
+				c->revoked = true;
+				conn_schedule_flush(c);
+			}
+}
+
 void conn_check_certificates(struct http_server *s)
 {
 	for (int i = 0; i < CONN_WAITS; i++)

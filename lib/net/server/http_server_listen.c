@@ -108,10 +108,12 @@ static void refuse_connection(struct http_call *c)
 	s->refused++;
 	c->refused = true;
 	conn_wait(c, CONN_LINGER);
-	if (s->refused > CONN_REFUSED_MAX || conn_read_start(c) < 0)
+	if (s->cfg.full != NULL)
+		s->cfg.full(s->cfg.ctx, s->cfg.connections_max);
+	if (conn_read_start(c) < 0)
 		conn_close(c);
 	else
-		conn_send_error_and_close(c, 503, "too many connections");
+		conn_send_error_and_close(c, 503, "too many connections; nothing was done");
 }
 
 static void on_connection(uv_stream_t *h, int status)
@@ -125,11 +127,11 @@ static void on_connection(uv_stream_t *h, int status)
 		s->stat.refused++;
 		return;
 	}
-	c = conn_new(s, l->is_unix);
 	/*
-	 * libuv stops accepting until we accept this connection, so remember to retry if memory ran
-	 * out.
+	 * A client that is closed without a reply cannot know that nothing was done, so it has to
+	 * wait if there is no room even for a refusal.  libuv stops accepting until we retry.
 	 */
+	c = s->refused < CONN_REFUSED_MAX ? conn_new(s, l->is_unix) : NULL;
 	l->accept_pending = c == NULL;
 	if (c == NULL) {
 		conn_set_timer(s, uv_now(s->cfg.loop) + CONN_RETRY_MS);

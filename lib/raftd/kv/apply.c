@@ -9,6 +9,7 @@
 #include "raftd/kv/removed.h"
 #include "raftd/kv/session.h"
 #include "raftd/kv/stage.h"
+#include "raftd/kv/token.h"
 #include "raftd/kv/watch.h"
 
 struct kv *kv_new(void)
@@ -216,7 +217,9 @@ int kv_apply(struct kv *kv, const struct kv_input *in, struct kv_output *out, st
 		execute_exactly_once(kv, &c, in->command, out);
 	else
 		execute_kv_command(kv, &c, out);
-	if (kv->is_replaced)
+	/* The watches of a removed token have to end, and any watch may return early. */
+	if (kv->is_replaced ||
+	    (is_command && c.type == KV_SESSION_DESTROY && kv_is_token_id(c.session.id)))
 		kv_watch_wake_all(kv, &out->due);
 	kv->is_replaced = false;
 	kv_watch_wake(kv, &out->due);

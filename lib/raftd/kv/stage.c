@@ -6,6 +6,7 @@
 #include "raftd/kv/deferred.h"
 #include "raftd/kv/removed.h"
 #include "raftd/kv/session.h"
+#include "raftd/kv/token.h"
 #include "raftd/kv/tombstone.h"
 
 static const struct span head_key = {"", 0};
@@ -85,16 +86,19 @@ uint8_t kv_stage_put(struct kv *kv, const struct kv_command *c)
 	return KV_OK;
 }
 
-/* Ends all sessions.  Their lock-delays keep other clients from taking the locks at once. */
+/*
+ * Ends all sessions except the tokens.  Their lock-delays keep other clients from taking the locks
+ * at once.
+ */
 static void destroy_all_sessions(struct kv *kv)
 {
+	unsigned char id[ID_LEN] = {0};
 	struct kv_session s;
 
-	while (!kv->mem.failed && kv_session_next(kv, NULL, &s)) {
-		unsigned char id[ID_LEN];
-
+	while (!kv->mem.failed && kv_session_next(kv, id, &s)) {
 		memcpy(id, s.spec.id, ID_LEN);
-		kv_session_destroy(kv, id);
+		if (!kv_is_token_id(id))
+			kv_session_destroy(kv, id);
 	}
 }
 

@@ -8,7 +8,7 @@
 #include "raftd/raft/conf.h"
 
 #define ID_DIGITS      16
-#define REQUEST_FIELDS 13 /* Headers that every request has.  Up to two optional headers follow. */
+#define REQUEST_FIELDS 14 /* Headers that every request has.  Up to two optional headers follow. */
 
 bool hello_set_text(char *to, size_t max, struct span text)
 {
@@ -67,6 +67,7 @@ void hello_put_request(struct buf *to, const struct hello *h)
 	    {span_str("X-Raftd-Expect"), {expect, text_put_u64(expect, h->expect)}},
 	    {span_str("X-Raftd-Start"), format_seen_header(&start, h->start)},
 	    {span_str("X-Raftd-Seen"), format_seen_header(&seen, h->seen)},
+	    {span_str("X-Raftd-Tokens"), span_str("1")},
 	    {span_str("X-Raftd-Offsets"), span_str("1")},
 	    {span_str("X-Raftd-Result-Parts"), span_str("1")},
 	    {span_str("X-Raftd-Forward-Terms"), span_str("1")},
@@ -91,6 +92,7 @@ int hello_parse_request(const struct http_in *request, struct hello *ret, struct
 	    .cluster = parse_id_header(request, "X-Raftd-Cluster"),
 	    .from = parse_id_header(request, "X-Raftd-From"),
 	    .to = parse_id_header(request, "X-Raftd-To"),
+	    .supports_tokens = http_in_header(request, "X-Raftd-Tokens").len > 0,
 	};
 	(void)hello_set_text(ret->cluster_name, HELLO_NAME_MAX,
 	                     http_in_header(request, "X-Raftd-Cluster-Name"));

@@ -16,6 +16,7 @@
  *	X-Raftd-Expect: 3               nodes needed to bootstrap; 0 disables bootstrapping
  *	X-Raftd-Start: 12 3f1c... 0     the sender's start count and incarnation (others.h)
  *	X-Raftd-Seen: 7 8ab0... 40517   the sender's record of the receiver
+ *	X-Raftd-Tokens: 1               the sender supports the cluster's access tokens
  *	X-Raftd-Offsets: 1
  *	X-Raftd-Result-Parts: 1
  *	X-Raftd-Forward-Terms: 1
@@ -58,6 +59,7 @@ struct hello {
 	/* The address at which `to` was dialed, or empty if it was not given. */
 	char at[HELLO_ADDRESS_MAX + 1];
 	uint64_t expect;
+	bool supports_tokens;
 	char address[HELLO_ADDRESS_MAX + 1];
 	char name[HELLO_NAME_MAX + 1];
 	/* The sender's start count and incarnation.  The count is 0 if they were not given. */

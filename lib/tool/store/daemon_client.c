@@ -6,7 +6,6 @@
 
 #include "os/clock.h"
 #include "tool/control_chars.h"
-#include "tool/store/key.h"
 
 #define TIMEOUT_NS (10 * CLOCK_NS_PER_SEC)
 #define HEAD_MAX   ((size_t)64 * 1024)
@@ -25,14 +24,16 @@ static struct httpc_config daemon_client_config(const struct daemon_client *st, 
 {
 	const char *wanted =
 	    st->kind->store.param != NULL ? url_param(&st->store.url, st->kind->store.param) : NULL;
+	const struct credentials credentials = store_target_credentials(&st->store);
 
 	return (struct httpc_config){
 	    .url = &st->store.url,
 	    .port = remote_default_port(&st->store.url, st->kind->port),
 	    .start = start,
 	    .limits = {.head_max = HEAD_MAX, .body_max = STORE_REPLY_MAX},
-	    .key = st->store.has_key ? st->store.key : NULL,
-	    .read_key = tool_reread_key,
+	    .key = credentials.key,
+	    .key_is_token = credentials.key_is_token,
+	    .read_key = credentials.read_key,
 	    .ca = location_env("SHOAL_CA_FILE"),
 	    .is_cluster = st->kind->store.param != NULL && (wanted != NULL || !st->any_cluster),
 	    .cluster = wanted,
@@ -75,6 +76,7 @@ void client_init(struct daemon_client *st, const struct daemon_kind *kind)
 		         kind->store.variable);
 	st->remote.kind = kind->api;
 	st->remote.bearer = buf_span(&st->store.bearer);
+	st->remote.read_bearer = store_target_credentials(&st->store).read_bearer;
 	st->remote.retry_unreachable = st->has_timeout;
 	st->remote.waits = warn_about_retry;
 	st->remote.advice = st->advice[0] != '\0' ? st->advice : NULL;

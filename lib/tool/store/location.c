@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/hash.h"
 #include "base/text_file.h"
 #include "base/url/host_port.h"
 #include "base/url/url.h"
@@ -55,76 +56,55 @@ static bool is_loopback(const struct httpc_address *a)
 }
 
 /*
- * Exits if an http:// URL has a host that is not on this machine, because anyone on the network
- * path could read the access token.  Hosts that cannot be resolved are ignored, since nothing is
- * sent to them.
+ * Returns true if a plain request to the URL could be read on the network.  Hosts that cannot be
+ * resolved are ignored, since nothing is sent to them.
  */
-static void refuse_plaintext_token(const struct url *url, const char *variable)
+static bool has_remote_http_host(const struct url *url)
 {
 	struct httpc_address to[HTTPC_ADDRESSES_MAX];
 	struct err ignored;
 
-	if (url->scheme != URL_HTTP || tool_env("SHOAL_ALLOW_PLAINTEXT") != NULL)
-		return;
-	for (size_t host = 0; host < url->hosts; host++)
+	for (size_t host = 0; url->scheme == URL_HTTP && host < url->hosts; host++)
 		for (int i = httpc_resolve(url, host, 0, to, &ignored); i > 0; i--)
 			if (!is_loopback(&to[i - 1]))
-				tool_dief(TOOL_CONFIG,
-				          "%s: '%s' would get the token unencrypted: "
-				          "set SHOAL_KEY_FILE, or use https://; or set "
-				          "SHOAL_ALLOW_PLAINTEXT=yes on a trusted network",
-				          variable, url->host[host].name);
+				return true;
+	return false;
 }
 
-/*
- * Reduces the text at offset `from` in b to the bare access token.  Exits with status 78 unless the
- * text has just one line with one token.  `path` is NULL if the text comes from $SHOAL_TOKEN.
- */
-static void extract_access_token(struct buf *b, size_t from, const char *path)
+/* Reduces the text at offset `from` in b to the bare access token.  Fails unless there is just one. */
+static int extract_access_token(struct buf *b, size_t from, struct err *e)
 {
 	const struct span all = {b->data + from, b->len - from};
 	struct span rest = all;
 	struct span token = {b->data + from, 0};
 	struct span other;
 	size_t number = 0;
-	bool is_one = true;
-	struct err e;
+	bool is_one;
 
 	text_file_next_line(&rest, &token, &number);
-	is_one = !text_file_next_line(&rest, &other, &number);
+	is_one = !text_file_next_line(&rest, &other, &number) && all.len <= TOKEN_MAX;
 	for (size_t i = 0; i < token.len && is_one; i++)
 		is_one = token.p[i] > ' ' && token.p[i] <= '~';
-	if (path == NULL && (!is_one || token.len == 0 || all.len > TOKEN_MAX))
-		tool_dief(TOOL_CONFIG,
-		          "SHOAL_TOKEN must contain only one token, of at most %d bytes",
-		          TOKEN_MAX);
-	if (!is_one) {
-		err_set(&e, EBADMSG, "SHOAL_TOKEN_FILE: '%s' must contain only one token", path);
-		text_file_explain(&e, all, TEXT_FILE_ANY, true);
-		tool_die(TOOL_CONFIG, &e);
+	if (!is_one || token.len == 0) {
+		err_set(e, EBADMSG, "must contain only one token, of at most %d bytes", TOKEN_MAX);
+		return text_file_explain(e, all, TEXT_FILE_ANY, true);
 	}
 	memmove(b->data + from, token.p, token.len);
 	b->len = from + token.len;
+	return 0;
 }
 
 /*
- * Appends the value of the Authorization header, with the access token from $SHOAL_TOKEN_FILE, or
- * else $SHOAL_TOKEN.  Appends nothing if both are unset.  The caller frees b with secret_done().
- *
- * Exits with status 78 if the token would leave the loopback interface unencrypted, unless
- * $SHOAL_ALLOW_PLAINTEXT is set.  is_encrypted means that the connection is encrypted with the
- * cluster key.
+ * Sets b to the value of the Authorization header, with the access token from $SHOAL_TOKEN_FILE, or
+ * else $SHOAL_TOKEN.  Leaves b empty if both are unset.  The caller frees b with secret_done().
  */
-static void read_bearer_token(struct buf *b, const struct url *url, bool is_encrypted)
+static int read_bearer_token(struct buf *b, struct err *e)
 {
 	const char *path = location_env("SHOAL_TOKEN_FILE");
 	const char *token = getenv("SHOAL_TOKEN");
-	struct err e;
 
 	if (path == NULL && (token == NULL || *token == '\0'))
-		return;
-	if (!is_encrypted)
-		refuse_plaintext_token(url, path != NULL ? "SHOAL_TOKEN_FILE" : "SHOAL_TOKEN");
+		return 0;
 	/*
 	 * Reserve the space up front: a reallocation would leave a copy of the secret in freed
 	 * memory.
@@ -133,9 +113,79 @@ static void read_bearer_token(struct buf *b, const struct url *url, bool is_encr
 	buf_add_str(b, BEARER);
 	if (path == NULL)
 		buf_add_str(b, token);
-	else if (secret_read(path, TOKEN_MAX, b, &e) < 0)
-		tool_dief(TOOL_CONFIG, "SHOAL_TOKEN_FILE: %s", e.msg);
-	extract_access_token(b, strlen(BEARER), path);
+	else if (secret_read(path, TOKEN_MAX, b, e) < 0)
+		return err_wrap(e, "SHOAL_TOKEN_FILE");
+	if (buf_ok(b, e) == 0 && extract_access_token(b, strlen(BEARER), e) == 0)
+		return 0;
+	return path != NULL ? err_wrap(e, "SHOAL_TOKEN_FILE: '%s'", path)
+	                    : err_wrap(e, "SHOAL_TOKEN");
+}
+
+/* Clients may still borrow an earlier result, so each distinct token is kept until the exit. */
+static struct span reread_bearer(void)
+{
+	static struct kept_bearer {
+		struct buf text;
+		struct kept_bearer *older;
+	} * newest;
+	struct kept_bearer *kept = tool_alloc(1, sizeof(*kept));
+	struct err ignored;
+	const bool is_valid = read_bearer_token(&kept->text, &ignored) == 0 && kept->text.len > 0;
+
+	if (is_valid &&
+	    (newest == NULL || !span_is(buf_span(&kept->text), buf_span(&newest->text)))) {
+		kept->older = newest;
+		newest = kept;
+	} else {
+		secret_done(&kept->text);
+		free(kept);
+	}
+	return is_valid ? buf_span(&newest->text) : span_str("");
+}
+
+static bool hash_bearer_token(unsigned char ret[CRYPT_KEY_LEN], struct span bearer)
+{
+	if (!span_take_prefix(&bearer, BEARER))
+		return false;
+	hash_blake2b_256(bearer.p, bearer.len, ret);
+	return true;
+}
+
+static bool reread_token_key(unsigned char ret[CRYPT_KEY_LEN])
+{
+	return hash_bearer_token(ret, reread_bearer());
+}
+
+/* The settings of a fleet name the cluster key, which a team's users cannot read. */
+static bool is_key_of_other_users(void)
+{
+	const char *path = location_env("SHOAL_KEY_FILE");
+
+	return path != NULL && access(path, R_OK) < 0 && errno == EACCES;
+}
+
+static void read_credentials(struct store_target *t)
+{
+	struct err e;
+
+	if (read_bearer_token(&t->bearer, &e) < 0)
+		tool_die(TOOL_CONFIG, &e);
+	/* TLS replaces the encrypted channel. */
+	if (t->url.scheme != URL_HTTPS && (t->bearer.len == 0 || !is_key_of_other_users()))
+		t->has_key = tool_key(t->key) != NULL;
+	if (!t->has_key && t->bearer.len > 0 && tool_env("SHOAL_ALLOW_PLAINTEXT") == NULL &&
+	    has_remote_http_host(&t->url))
+		t->key_is_token = hash_bearer_token(t->key, buf_span(&t->bearer));
+}
+
+struct credentials store_target_credentials(const struct store_target *t)
+{
+	return (struct credentials){.bearer = buf_span(&t->bearer),
+	                            .key = t->has_key || t->key_is_token ? t->key : NULL,
+	                            .key_is_token = t->key_is_token,
+	                            .read_key =
+	                                t->key_is_token ? reread_token_key : tool_reread_key,
+	                            .read_bearer = reread_bearer};
 }
 
 /* ---- Locations */
@@ -337,11 +387,8 @@ void store_target_find(struct store_target *ret, const struct store_rules *rules
 	}
 	if (ret->url.uses_tls)
 		ret->url.extra_ca = location_env("SHOAL_CA_FILE");
-	if (store_kind_of_url(&ret->url) != STORE_DAEMON)
-		return;
-	/* TLS replaces the encryption with the cluster key. */
-	ret->has_key = ret->url.scheme != URL_HTTPS && tool_key(ret->key) != NULL;
-	read_bearer_token(&ret->bearer, &ret->url, ret->has_key);
+	if (store_kind_of_url(&ret->url) == STORE_DAEMON)
+		read_credentials(ret);
 }
 
 void store_target_done(struct store_target *t)

@@ -15,6 +15,7 @@
 #include "base/buf.h"
 #include "base/crypt.h"
 #include "base/url/url.h"
+#include "net/client/credentials.h"
 
 enum store_kinds {
 	STORE_DIR = 1,    /* a path or file:DIR */
@@ -48,9 +49,13 @@ struct store_target {
 	/* The remaining members are set only for daemons. */
 	/* The value of the Authorization header, or empty if there is no access token. */
 	struct buf bearer;
-	bool has_key;
-	unsigned char key[CRYPT_KEY_LEN]; /* The cluster key, valid if has_key is set. */
+	/* `key` is the cluster key, or else the token's hash if the token would cross a network. */
+	bool has_key, key_is_token;
+	unsigned char key[CRYPT_KEY_LEN];
 };
+
+/* Returns the credentials for a daemon, which borrow from t. */
+struct credentials store_target_credentials(const struct store_target *t);
 
 /*
  * Determines the store.  `given` is the argument of the store option, or NULL.  Warns about a

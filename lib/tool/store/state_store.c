@@ -144,8 +144,6 @@ struct store_access state_store_access(const struct state_store *s)
 
 	return (struct store_access){.url = &t->url,
 	                             .dir = s->dir,
-	                             .bearer = {t->bearer.data, t->bearer.len},
-	                             .key = t->has_key ? t->key : NULL,
-	                             .read_key = tool_reread_key,
+	                             .credentials = store_target_credentials(t),
 	                             .ca = location_env("SHOAL_CA_FILE")};
 }
