@@ -160,7 +160,8 @@ static bool is_own_user(struct http_call *c)
 {
 	const struct http_in *in = http_call_request(c);
 
-	return http_call_is_own_user(c) && http_in_header(in, "X-Forwarded-For").p == NULL &&
+	return http_call_is_local(c) && http_call_is_own_user(c) &&
+	       http_in_header(in, "X-Forwarded-For").p == NULL &&
 	       http_in_header(in, "Forwarded").p == NULL;
 }
 

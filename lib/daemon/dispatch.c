@@ -51,7 +51,8 @@ void dispatch_refuse(const struct api_request *r, const struct grant *g, enum gr
 	else if (r->serve->access.has_token_file)
 		buf_add_str(&text, "this request needs an access token");
 	else
-		buf_printf(&text, "only root and the daemon's user need no token; %s", advice);
+		buf_printf(&text, "only root and the daemon's user need no token, on loopback; %s",
+		           advice);
 	if (g->prefixes.len > 0 && key.len > 0)
 		buf_printf(&text, " for '%.*s'", (int)key.len, key.p);
 	else if (g->prefixes.len > 0 && needed != GRANT_ADMIN && grant_has_right(g, needed))

@@ -222,3 +222,73 @@ tries_address() {
 	status "http://127.0.0.1:$port/readyz?verbose" >code
 	grep -q 'cannot connect' body
 }
+
+other_status() { setpriv --reuid 4321 --regid 4321 --clear-groups curl -s -w ' %{http_code}' "$@"; }
+
+refuses_other_users() {
+	start "$1"
+	wait_for 60 serves_good_clients
+	[[ $(other_status "http://127.0.0.1:$port$look") == *'only root'*token*' 403' ]]
+	[[ $(other_status -X "$([ "$1" = vigil ] && echo POST || echo PUT)" \
+	    "http://127.0.0.1:$port$change") == *' 403' ]]
+	[ "$(status -H 'X-Forwarded-For: 192.0.2.1' "http://127.0.0.1:$port$look")" = 403 ]
+	for path in /healthz /readyz /metrics; do
+		[[ $(other_status "http://127.0.0.1:$port$path") == *' 200' ]]
+	done
+	case $1 in
+	raftd) [[ $(other_status "http://127.0.0.1:$port/v1/raft/link") == *'different users'* ]] ;;
+	chordd) [[ $(other_status "http://127.0.0.1:$port/v1/link") == *'different users'* ]] ;;
+	esac
+}
+
+@test "without a token file, other local users get only health checks and metrics" {
+	[ "$(id -u)" -eq 0 ] || skip 'by design: only root can be two users'
+	each_daemon refuses_other_users
+}
+
+@test "a token alone encrypts the connection, and its removal locks the client out" {
+	local here
+	here=$(non_loopback_address)
+	raftctl keygen key
+	raftd --dev --listen "$here:0" --port-file port --key-file key 2>log 3>&- &
+	running+=($!)
+	wait_for 60 test -s port
+	export RAFTD_STORE
+	RAFTD_STORE=http://$here:$(<port)
+	SHOAL_KEY_FILE=key raftctl token add ci --write shop/ --timeout 60s >ci.token
+	SHOAL_TOKEN_FILE=ci.token raftctl put shop/a v
+	SHOAL_TOKEN_FILE=ci.token run -77 raftctl get a
+	SHOAL_KEY_FILE=key raftctl token rm ci
+	SHOAL_TOKEN_FILE=ci.token run -77 raftctl get shop/a
+	[[ $output == *'has been removed'* ]]
+}
+
+is_full() { [ "$(status "http://127.0.0.1:$port/healthz" -D head)" = 503 ]; }
+
+@test "at its limit of connections a daemon says that nothing was done, and logs that once" {
+	local fd fds=()
+	raftctl keygen key
+	(
+		ulimit -n 300
+		start raftd --key-file key
+		echo "$daemon $port" >started
+	)
+	read -r daemon port <started
+	running+=("$daemon")
+	export RAFTD_STORE=http://127.0.0.1:$port
+	raftctl put a old --timeout 60s
+	# Only authenticated connections are safe from eviction, so each of them makes a request.
+	for _ in {1..172}; do
+		exec {fd}<>"/dev/tcp/127.0.0.1/$port"
+		printf 'GET /v1/kv/a HTTP/1.1\r\nHost: a\r\n\r\n' >&"$fd"
+		read -r -t 60 _ <&"$fd"
+		fds+=("$fd")
+	done
+	wait_for 60 is_full
+	grep -qi '^X-Raftd-Outcome: none' head
+	run -75 raftctl put a new --timeout 1s
+	SHOAL_KEY_FILE=key run -75 raftctl put a new --timeout 1s
+	[ "$(grep -c 'too many connections' raftd.log)" -eq 1 ]
+	for fd in "${fds[@]}"; do exec {fd}>&-; done
+	[ "$(raftctl get a --timeout 60s)" = old ]
+}

@@ -2,7 +2,7 @@
 #
 # routes/NAME lists all routes as `NAME --routes` prints them.  Add a new route there by hand, with
 # the right that it should require.  routes/NAME.requests lists requests and their statuses with no
-# token, a read token, a write token and an invalid token.  Released clients rely on these statuses.
+# token, a read token, an admin token and an invalid token.  Released clients rely on these statuses.
 bats_require_minimum_version 1.5.0
 
 load ../lib/common
@@ -10,7 +10,7 @@ load ../lib/common
 setup() {
 	cd "$BATS_TEST_TMPDIR" || exit
 	tables=$BATS_TEST_DIRNAME/routes
-	for right in ping add read write; do
+	for right in ping add read write admin; do
 		printf '%s %s %s\n' $right \
 		    "$(printf %s $right | b2sum -l 256 | cut -d ' ' -f 1)" $right
 	done >tokens
@@ -58,20 +58,20 @@ status() {
 	for name in raftd chordd vigil; do
 		(daemon "$name" --routes) >seen
 		diff "$tables/$name" seen
-		run -1 grep -vE ' (open|ping|add|read|write|node)$' seen
+		run -1 grep -vE ' (open|ping|add|read|write|admin|node)$' seen
 	done
 }
 
 # Checks a route with each token.  A refused request has no effect, so the order does not matter.
 holds() { # RIGHT METHOD TARGET
 	local who got
-	for who in none wrong ping add read write; do
+	for who in none wrong ping add read write admin; do
 		got=$(status $who "$2" "${3/WHO/$who}")
 		case $3-$1-$who in
 		/v1/operator/key-*) [ "$got" = 403 ] ;; # also requires the cluster key
 		*-node-*) [[ $got == 4?? ]] ;;          # requires the credentials of a node
 		*-open-* | *-read-read | *-read-write | *-write-write | *-add-add | *-add-write | \
-		    *-ping-ping | *-ping-add | *-ping-write)
+		    *-ping-ping | *-ping-add | *-ping-write | *-admin)
 			[ "$got" != 403 ]
 			;;
 		*) [ "$got" = 403 ] ;;
@@ -90,7 +90,7 @@ holds() { # RIGHT METHOD TARGET
 			[ "$path" != '/ping/*' ] || path=/ping/WHO/x
 			holds "$right" "$method" "${path/%\*/x}"
 		done
-		[ "$name" != chordd ] || holds write POST /v1/leave
+		[ "$name" != chordd ] || holds admin POST /v1/leave
 		stop "$daemon"
 		rm port
 	done
@@ -112,7 +112,7 @@ requests_of() {
 		[ "$method" = GET ] || how=(-d "$body")
 		[[ $method != HEAD && $method != OPTIONS ]] || how=()
 		printf '%s %s' "$method" "$target"
-		for who in none read write wrong; do
+		for who in none read admin wrong; do
 			printf ' %s' "$(status $who "$method" "${target/VALUE/$value}" "${how[@]}")"
 		done
 		printf '\n'

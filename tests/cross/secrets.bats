@@ -21,34 +21,37 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 	done
 }
 
-@test "a token is sent beyond loopback only when encrypted, or when explicitly allowed" {
-	printf 'secret\n' >token
-	chmod 600 token
-	export SHOAL_TOKEN_FILE=token
-	local here
-	here=$(non_loopback_address)
-	# Nothing listens on port 1, so status 69 shows that the tool tried to connect.
-	for url in "http://$here:1" "http://127.0.0.1:1,$here:1"; do
-		run -78 raftctl get k -s "$url"
-		[[ $output == *"'$here' would get the token unencrypted"*SHOAL_KEY_FILE* ]]
-		run -78 chordctl get k -s "$url"
-		run -78 dlock ls --store "$url"
-		SHOAL_ALLOW_PLAINTEXT=yes run -69 raftctl get k -s "$url"
-	done
-	for url in http://127.0.0.1:1 http://localhost:1 'http://[::1]:1' "https://$here:1"; do
-		run -69 raftctl get k -s "$url"
-	done
-	raftctl keygen key
-	SHOAL_KEY_FILE=key run -69 raftctl get k -s "http://$here:1"
+# Starts a server that records what it receives in the file got, and replies as a web server does.
+start_recorder() { # ADDRESS
+	python3 -c '
+import socket, sys
+server = socket.create_server((sys.argv[1], 0))
+print(server.getsockname()[1], file=open("port", "w"), flush=True)
+while True:
+    with server.accept()[0] as client, open("got", "ab", 0) as got:
+        got.write(client.recv(65536))
+        client.sendall(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n")' "$1" 3>&- &
+	recorder=$!
+	wait_for 60 test -s port
 }
+teardown() { [ -z "${recorder-}" ] || stop "$recorder"; }
 
-@test "SHOAL_TOKEN is not sent unencrypted beyond loopback" {
-	unshare -n true || skip 'by design: only root can create a network namespace'
+@test "a token is sent beyond loopback only when encrypted, or when explicitly allowed" {
+	local here url
+	needs python3
+	here=$(non_loopback_address)
+	start_recorder "$here"
+	url=http://$here:$(<port)
 	for tool in 'raftctl get k' 'chordctl get k' 'dlock ls' 'vigil ls'; do
 		# shellcheck disable=SC2086 # The variable has several words.
-		SHOAL_TOKEN=hunter2 run -78 unshare -n $tool --store http://192.0.2.1:1
-		[[ $output == *'SHOAL_TOKEN: '*unencrypted* && $output != *hunter2* ]]
+		SHOAL_TOKEN=hunter2 run ! $tool --store "$url"
+		[[ $output == *'would get the token unencrypted'* && $output != *hunter2* ]]
 	done
+	SHOAL_TOKEN=hunter2 run ! raftctl get k -s "http://127.0.0.1:1,${url#http://}"
+	[ -s got ]
+	run -1 grep -qa hunter2 got
+	SHOAL_TOKEN=hunter2 SHOAL_ALLOW_PLAINTEXT=yes run ! raftctl get k -s "$url"
+	grep -qa hunter2 got
 }
 
 @test "no message reveals an invalid or misplaced SHOAL_TOKEN" {
@@ -56,7 +59,7 @@ setup() { cd "$BATS_TEST_TMPDIR" || exit; }
 	url=http://127.0.0.1:$(free_port)
 	for token in 'Bearer hunter2' $'hunter2\r\nmore' ' ' "hunter2$(printf %05000d 0)"; do
 		SHOAL_TOKEN=$token run -78 raftctl get k -s "$url"
-		[[ $output == *'SHOAL_TOKEN must contain only one'* && $output != *hunter2* ]]
+		[[ $output == *'SHOAL_TOKEN: must contain only one'* && $output != *hunter2* ]]
 	done
 	echo SHOAL_TOKEN=hunter2 >settings
 	SHOAL_ENV=settings run -78 raftctl get k -s "$url"

@@ -129,9 +129,25 @@ code() { curl -s -m 60 -o body -w '%{http_code}' "$@"; }
 	    'junk is refused without affecting other clients' \
 	    'a node keeps serving after junk, incomplete requests and*' \
 	    'listening on a non-local address requires a cluster key' \
+	    'without a token file, other local users get only health checks and metrics' \
 	    'remote clients need a certificate or token, and a daemon must require*' \
 	    'raftd: a node without a token cannot join a cluster that uses tokens' \
 	    'chordd: a node without a token cannot join a ring that uses tokens'
+}
+
+@test "anyone who has an access token with prefixes" {
+	start_raftd
+	raftctl put bank/password hunter2
+	raftctl token add ci --write shop/ >ci.token
+	SHOAL_TOKEN_FILE=ci.token dlock --store "$url" shop/deploy raftctl put shop/a v
+	for call in 'get bank/password' 'put bank/password x' ls 'token add more write'; do
+		# shellcheck disable=SC2086 # The variable has several words.
+		SHOAL_TOKEN_FILE=ci.token run -77 raftctl $call
+		[[ $output != *hunter2* ]]
+	done
+	raftctl token rm ci
+	SHOAL_TOKEN_FILE=ci.token run -77 raftctl get shop/a
+	more 'a token alone encrypts the connection, and its removal locks the client out'
 }
 
 @test "a web page in a browser on the node's machine" {

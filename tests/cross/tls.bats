@@ -70,7 +70,7 @@ status() { curl -s -m 60 --cacert ca.pem -o body -w '%{http_code}' "$@"; }
 @test "remote clients need a certificate or token, and a daemon must require one of the two" {
 	local out
 	out=$(non_loopback_address)
-	run -78 raftd --dev --check --listen "$out:0" "${serving[@]}"
+	run -78 chordd --dev --check --listen "$out:0" "${serving[@]}"
 	[[ $output == *--token-file*--tls-client-ca* ]]
 	run -64 raftd --dev --check --tls-cert localhost.pem
 	run -78 raftd --dev --check --tls-cert localhost.pem --tls-key client.key

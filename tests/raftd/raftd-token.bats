@@ -22,10 +22,10 @@ hash_of() { printf %s "$1" | b2sum -l 256 | cut -d ' ' -f 1; }
 @test "without an access token, only health and basic status endpoints are served" {
 	start_raftd --token-file tokens
 	for path in /v1/kv/a /v1/kv/?recurse /v1/log /v1/agent/self /v1/status/raft /metrics; do
-		[ "$(answer GET "$path" 403)" = "Permission denied" ]
+		[[ $(answer GET "$path" 403) == "Permission denied: "* ]]
 	done
-	[ "$(answer PUT /v1/kv/a 403 -d x)" = "Permission denied" ]
-	[ "$(answer PUT /v1/kv/a 403 -d x -H 'X-Consul-Token: wrong')" = "Permission denied" ]
+	[[ $(answer PUT /v1/kv/a 403 -d x) == "Permission denied: "* ]]
+	[[ $(answer PUT /v1/kv/a 403 -d x -H 'X-Consul-Token: wrong') == "Permission denied: "* ]]
 	answer GET '/v1/kv/a?token=' 403
 	for path in / /healthz /readyz /v1/status/leader /v1/status/peers; do
 		answer GET "$path" 200
@@ -47,28 +47,22 @@ hash_of() { printf %s "$1" | b2sum -l 256 | cut -d ' ' -f 1; }
 	[ "$(answer GET '/v1/kv/a?raw&token=reads' 200)" = x ]
 }
 
-tokens_are() { grep -q "tokens reloaded.*count=$1" log; }
-
-@test "SIGHUP reloads the token file; an invalid file is reported and the old tokens stay" {
+@test "a changed token file applies; an invalid file is reported and the old tokens stay" {
 	start_raftd --token-file tokens
 	echo "write $(hash_of new) new" >>tokens
-	answer GET '/v1/kv/?keys&token=new' 403
-	kill -HUP "$raftd"
-	wait_for 60 tokens_are 3
 	answer GET '/v1/kv/?keys&token=new' 200
-	echo 'write secret oops' >tokens
-	kill -HUP "$raftd"
+	echo 'write secret oops' >invalid
+	mv invalid tokens
 	wait_for 60 grep -q 'keeping the old tokens.*line 1: the hash is not 64' log
 	answer GET '/v1/kv/?keys&token=new' 200
 	rm tokens
-	kill -HUP "$raftd"
 	wait_for 60 grep -q 'keeping the old tokens.*No such file' log
 	answer GET '/v1/kv/?keys&token=reads' 200
 	run -1 grep -E 'secret|reads|=new' log
 }
 
 @test "an invalid token file exits 78 without showing its content" {
-	for line in "admin $(hash_of a) a" 'read abc a' "read $(hash_of a)" \
+	for line in "root $(hash_of a) a" 'read abc a' "read $(hash_of a)" \
 	    "read $(hash_of a) two words" "read $(hash_of a | tr a-f A-F) a"; do
 		printf '# first\n%s\n' "$line" >bad
 		run -78 --separate-stderr raftd --dev --token-file bad --check

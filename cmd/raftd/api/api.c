@@ -312,7 +312,7 @@ const struct api_spec raftd_api = {
     .admit = admit_raftd_request,
     .grant = api_grant,
     .find_token_key = api_find_token_key,
-    .token_advice = "ask one of them to run 'raftctl token add', and set SHOAL_TOKEN_FILE",
+    .token_advice = "ask them to run 'raftctl token add', and set SHOAL_TOKEN_FILE",
     .is_ready = can_serve_raftd_request,
     .gone = on_api_client_gone,
 };

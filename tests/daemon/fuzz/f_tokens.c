@@ -14,9 +14,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		return 0;
 	}
 	CHECK(t.count <= size / 64);
-	for (size_t i = 0; i < t.count; i++)
-		CHECK(t.lines[i].right > TOKENS_NOTHING && t.lines[i].right <= TOKENS_WRITE);
-	CHECK(tokens_right_of(&t, (struct span){"", 0}) <= TOKENS_WRITE);
+	for (size_t i = 0; i < t.count; i++) {
+		const struct tokens_line *line = &t.lines[i];
+
+		CHECK(line->grant.right > GRANT_NOTHING && grant_check(&line->grant, &e) == 0);
+		CHECK(tokens_find_id(&t, tokens_line_id(line))->grant.right >= line->grant.right);
+	}
 	tokens_done(&t);
 	return 0;
 }
