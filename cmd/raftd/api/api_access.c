@@ -63,27 +63,24 @@ static bool has_small_body(const struct http_in *in)
 	return text_get_u64(length.p, length.len, 0, UNKNOWN_TOKEN_BODY_MAX, &size, &e) == 0;
 }
 
-bool api_admit(const struct api_request *r, const struct route_found *to)
-{
-	const struct raftd_node *node = raftd_api_of(r)->node;
-	const struct grant g = dispatch_grant(r);
-
-	if (g.right != GRANT_NOTHING || to->needed == ROUTE_OPEN || !has_cluster_token(r->call))
-		return dispatch_admit(r, &g, to->needed);
-	/* The token may be so new that this node has not applied it. */
-	if (node != NULL && has_small_body(http_call_request(r->call)))
-		return true;
-	if (node != NULL && node_has_caught_up(node))
-		return dispatch_admit(r, &g, to->needed);
-	api_reply_outcome(r->call, NODE_NO_LEADER);
-	return false;
-}
+typedef void admitted_fn(const struct api_request *r, const struct route_found *to);
 
 struct postponed_request {
 	struct api_wait wait;
 	struct api_request request;
 	struct route_found to;
+	admitted_fn *on_admitted;
 };
+
+/* The body was not read, and the connection ends with this reply. */
+static void ask_for_retry(const struct api_request *r, const struct route_found *)
+{
+	struct api_head h = {0};
+
+	api_head_add(&h, "X-Raftd-Outcome", "none");
+	api_send_text(r->call, 503, &h,
+	              span_str("The token was new to this node; nothing was done, so retry"));
+}
 
 static void on_tokens_current(void *arg, enum node_outcome outcome, uint64_t index,
                               struct span result)
@@ -99,7 +96,37 @@ static void on_tokens_current(void *arg, enum node_outcome outcome, uint64_t ind
 	if (outcome != NODE_DONE)
 		api_reply_outcome(saved.request.call, outcome);
 	else if (dispatch_admit(&saved.request, &g, saved.to.needed))
-		dispatch_serve(&saved.request, &saved.to);
+		saved.on_admitted(&saved.request, &saved.to);
+}
+
+static void admit_with_current_tokens(const struct api_request *r, const struct route_found *to,
+                                      admitted_fn *on_admitted)
+{
+	struct postponed_request *w = api_wait_new(r, sizeof(*w));
+
+	if (w == NULL)
+		return;
+	w->request = *r;
+	w->to = *to;
+	w->on_admitted = on_admitted;
+	api_wait_for(&w->wait, node_read(w->wait.api->node, on_tokens_current, w));
+}
+
+bool api_admit(const struct api_request *r, const struct route_found *to)
+{
+	const struct http_in *in = http_call_request(r->call);
+	const struct grant g = dispatch_grant(r);
+
+	if (g.right != GRANT_NOTHING || to->needed == ROUTE_OPEN || !has_cluster_token(r->call))
+		return dispatch_admit(r, &g, to->needed);
+	/* The token may be so new that this node has not applied it. */
+	if (raftd_api_of(r)->node == NULL)
+		api_reply_outcome(r->call, NODE_NO_LEADER);
+	else if (http_in_is_complete(in) || has_small_body(in))
+		return true;
+	else
+		admit_with_current_tokens(r, to, ask_for_retry);
+	return false;
 }
 
 static bool needs_current_tokens(const struct api_request *r, const struct route_found *to)
@@ -116,16 +143,9 @@ static bool needs_current_tokens(const struct api_request *r, const struct route
 
 bool api_postpone_for_tokens(const struct api_request *r, const struct route_found *to)
 {
-	struct postponed_request *w;
-
 	if (!needs_current_tokens(r, to))
 		return false;
-	w = api_wait_new(r, sizeof(*w));
-	if (w != NULL) {
-		w->request = *r;
-		w->to = *to;
-		api_wait_for(&w->wait, node_read(w->wait.api->node, on_tokens_current, w));
-	}
+	admit_with_current_tokens(r, to, dispatch_serve);
 	return true;
 }
 

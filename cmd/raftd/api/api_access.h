@@ -15,7 +15,7 @@
 
 /* The callback `grant` of struct api_spec. */
 struct grant api_grant(void *state, struct http_call *c);
-/* Checks a request's headers.  Returns false after sending an error reply. */
+/* Checks a request's headers.  Returns false if it sends an error reply, now or later. */
 bool api_admit(const struct api_request *r, const struct route_found *to);
 /*
  * Returns false if an admitted request can be served now.  Otherwise returns true, and serves or
