@@ -117,12 +117,16 @@ static struct arc_checksum request_arc_checksum(struct copy_comparison *p,
 	struct daemon_client node;
 	struct json_doc d;
 	struct err e;
+	int status;
 
 	chordd_open_at(&node, &p->check->st, address);
 	node.has_timeout = false;
 	remote_request_begin(&a, "GET", "/v1/sum", span_str(""));
 	ring_walk_put_arc(arc, &a);
-	if (client_try_request(&node, &a, &in, &e) == TOOL_OK && http_in_status(in) == 200 &&
+	status = client_try_request(&node, &a, &in, &e);
+	if (status == TOOL_NOPERM)
+		tool_die(status, &e);
+	if (status == TOOL_OK && http_in_status(in) == 200 &&
 	    json_scan(http_in_body(in).p, http_in_body(in).len, &d, &e) == 0) {
 		const struct json_value count = json_each_find(&d.value, "records");
 

@@ -173,7 +173,8 @@ static struct grant grant_from_file(const struct tokens *t, struct http_call *c,
 		http_call_set_token(c, tokens_line_id(line));
 		return line->grant;
 	}
-	if (token.len == 0 && http_call_has_cluster_key(c))
+	/* The tools send their one token to every daemon, so it may be meant for another. */
+	if (t->of_key.right != GRANT_NOTHING && http_call_has_cluster_key(c))
 		return t->of_key;
 	return (struct grant){.is_token = token.len > 0};
 }

@@ -15,7 +15,7 @@
  * tabs.  The hash is the token's BLAKE2b-256 in 64 hex digits, as printed by `b2sum -l 256`, so the
  * file does not reveal the token.  A fast hash is safe for tokens that cannot be guessed.  "add"
  * permits reports and pings to vigil serve, and "ping" permits only pings.  A line with the word
- * "key" in place of a hash applies to clients that have the cluster key and send no token.
+ * "key" in place of a hash applies to clients that have the cluster key and no listed token.
  */
 #ifndef SHOAL_DAEMON_TOKENS_H
 #define SHOAL_DAEMON_TOKENS_H

@@ -18,6 +18,16 @@ bool api_get_id(const struct api_request *r, const char *name, struct chord_id *
 	return is_id;
 }
 
+bool api_admit_name(const struct api_request *r, enum grant_right needed, struct span name)
+{
+	const struct grant g = dispatch_grant(r);
+
+	if (grant_has_key(&g, needed, name))
+		return true;
+	dispatch_refuse(r, &g, needed, name);
+	return false;
+}
+
 void api_put_id(struct buf *to, const char *name, const struct chord_id *id)
 {
 	char text[CHORD_ID_TEXT];
@@ -104,16 +114,20 @@ static void handle_leave_request(const struct api_request *r)
 	api->leave(api->ctx);
 }
 
+/*
+ * A limited token cannot use content-addressed values, because two teams may store the same value.
+ * Nor can it read sums, because the sum of a narrow arc shows whether a name exists.
+ */
 static const struct route routes[] = {
-    {"v1/kv/", "GET", ROUTE_READ, api_kv},
-    {"v1/kv/", "PUT,DELETE", ROUTE_WRITE, api_kv},
+    {"v1/kv/", "GET", ROUTE_READ_KEYS, api_kv},
+    {"v1/kv/", "PUT,DELETE", ROUTE_WRITE_KEYS, api_kv},
     {"v1/values", "POST", ROUTE_WRITE, api_add_value},
     {"v1/values/", "GET", ROUTE_READ, api_value},
     {"v1/values/", "DELETE", ROUTE_WRITE, api_value},
-    {"v1/node", "GET", ROUTE_READ, api_node},
-    {"v1/trace", "GET", ROUTE_READ, api_trace},
+    {"v1/node", "GET", ROUTE_STATUS, api_node},
+    {"v1/trace", "GET", ROUTE_READ_KEYS, api_trace},
     {"v1/sum", "GET", ROUTE_READ, api_sum},
-    {"v1/names", "GET", ROUTE_READ, api_names},
+    {"v1/names", "GET", ROUTE_READ_KEYS, api_names},
     {"v1/records", "GET", ROUTE_READ, api_export},
     {"v1/records", "POST", ROUTE_WRITE, api_import},
     {"v1/lost", "DELETE", ROUTE_ADMIN, api_lost},

@@ -339,12 +339,14 @@ static void start_record_call(const struct api_request *r, struct record_call *v
 
 void api_kv(const struct api_request *r)
 {
+	const enum grant_right needed = api_is_safe_method(r->method) ? GRANT_READ : GRANT_WRITE;
 	struct record_call *v = new_record_call(r);
 	struct chord_record *record;
 
 	if (v == NULL)
 		return;
-	if (dispatch_get_param(r, NULL, &v->name) < 0) {
+	if (dispatch_get_param(r, NULL, &v->name) < 0 ||
+	    !api_admit_name(r, needed, buf_span(&v->name))) {
 		free_record_call(v);
 		return;
 	}

@@ -209,12 +209,13 @@ void api_trace(const struct api_request *r)
 	struct buf name = {0};
 	struct chord_id key;
 	struct trace *t;
-	int has_name = dispatch_get_param(r, "name", &name);
+	const int has_name = dispatch_get_param(r, "name", &name);
+	const bool is_admitted = has_name >= 0 && api_admit_name(r, GRANT_READ, buf_span(&name));
 
 	if (has_name > 0)
 		key = chord_id_of_name(buf_span(&name));
 	buf_done(&name);
-	if (has_name < 0 || (has_name == 0 && !api_get_id(r, "id", &key)))
+	if (!is_admitted || (has_name == 0 && !api_get_id(r, "id", &key)))
 		return;
 	t = calloc(1, sizeof(*t));
 	if (t == NULL) {
@@ -302,7 +303,8 @@ void api_names(const struct api_request *r)
 	struct buf prefix = {0};
 	struct buf lines = {0};
 
-	if (parse_arc_params(r, &arc) && dispatch_get_param(r, "prefix", &prefix) >= 0) {
+	if (parse_arc_params(r, &arc) && dispatch_get_param(r, "prefix", &prefix) >= 0 &&
+	    api_admit_name(r, GRANT_READ, buf_span(&prefix))) {
 		put_names_page(chordd_api_of(r)->node, &arc, buf_span(&prefix), &lines, &next);
 		api_send_lines(r, &lines, &arc, &next);
 	}

@@ -1,0 +1,102 @@
+# chordd: tokens that are limited to prefixes, and other users of the machine.
+bats_require_minimum_version 1.5.0
+
+load lib/chordd
+
+setup() { chordd_setup; }
+teardown() { chordd_teardown; }
+
+# start_shared_ring N: starts a ring in which holders of the cluster key need no token.
+start_shared_ring() {
+	raftctl keygen key
+	export SHOAL_KEY_FILE=$PWD/key
+	(umask 077 && echo 'admin key operators' >tokens)
+	token=$(raftctl token add ci --write shop/ --read shared/ --file tokens)
+	start_ring "$1" --replicas "$1" --token-file tokens
+	chordctl put bank/hidden-name hidden-value
+	chordctl put shopping hidden-value
+	chordctl put shared/a 1
+}
+
+team() { SHOAL_KEY_FILE='' SHOAL_TOKEN=$token chordctl "$@"; }
+
+# refused RIGHT ARGUMENT...: the team's command exits 77, names the right, and prints no data.
+refused() {
+	run -77 --separate-stderr team "${@:2}"
+	# shellcheck disable=SC2154 # run sets it.
+	[[ -z $output && $stderr == *"the token 'ci' lacks the right '$1'"* ]]
+}
+
+@test "chordd: a limited token works inside its prefixes, and is refused outside" {
+	start_shared_ring 3
+	team put shop/a 1
+	team put shop/b 2
+	team del shop/b
+	[[ $(team get shop/a) == 1 && $(team get shared/a) == 1 ]]
+	[[ $(team ls shop/) == shop/a && $(team ls shared/a) == shared/a ]]
+	team trace shared/a
+	team ring
+
+	refused write put shared/a 2
+	refused write del shared/a
+	refused write put shop 2
+	refused read get shopping
+	refused read get bank/hidden-name
+	refused read get bank/missing
+	refused read trace bank/hidden-name
+	refused read ls
+	refused read ls shop
+	refused read ls --partial bank/
+	[ "$(chordctl get shared/a)" = 1 ]
+
+	raftctl token rm ci --file tokens
+	run -77 team get shop/a
+}
+
+@test "chordd: a limited token cannot use values, ids or the whole ring" {
+	start_shared_ring 1
+	id=$(echo hidden-value | chordctl add -)
+	chordctl export >backup
+	refused write add - <<<hidden-value
+	refused read cat "$id"
+	refused write del --id "$id"
+	refused read trace --id "$id"
+	refused read export
+	refused read check
+	refused write import backup
+	refused admin leave "${address[1]}"
+}
+
+@test "chordd: no route shows a limited token the names or values of another team" {
+	local zero arc path
+	start_shared_ring 1
+	printf -v zero %064d 0
+	arc="from=$zero&to=$zero"
+	for path in / /metrics '/readyz?verbose' /v1/node "/v1/names?$arc&prefix=shop/"; do
+		http GET "$path" 200 -H "Authorization: Bearer $token" >>seen
+	done
+	for path in /v1/{sum,records,names}"?$arc" /v1/kv/bank%2fother; do
+		http GET "$path" 403 -H "Authorization: Bearer $token" >>seen
+	done
+	run -1 grep -e hidden-name -e hidden-value -e shopping seen
+}
+
+@test "chordd: the line of the cluster key also admits a client whose token is for another daemon" {
+	start_shared_ring 1
+	SHOAL_TOKEN=other chordctl get shopping
+	SHOAL_TOKEN=$token run -77 chordctl get shopping
+	SHOAL_TOKEN=other SHOAL_KEY_FILE='' run -77 chordctl get shopping
+}
+
+@test "chordd: without a token file, another local user can read only the metrics and health" {
+	[ "$(id -u)" = 0 ] || skip 'by design: only root can become another user'
+	other() { setpriv --reuid 61500 curl -s -o /dev/null -w '%{http_code}' "$@"; }
+	start_ring 1 --replicas 1
+	chordctl put a 1
+	[ "$(other "$CHORDD_STORE/v1/kv/a")" = 403 ]
+	[ "$(other -X PUT -d 2 "$CHORDD_STORE/v1/kv/a")" = 403 ]
+	[ "$(other -X POST "$CHORDD_STORE/v1/leave")" = 403 ]
+	[ "$(other "$CHORDD_STORE/metrics")" = 200 ]
+	[ "$(other "$CHORDD_STORE/readyz")" = 200 ]
+	[ "$(chordctl get a)" = 1 ]
+}
