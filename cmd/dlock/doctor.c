@@ -34,6 +34,7 @@ enum finding_state { FINE, NOTE, BAD };
 
 struct doctor {
 	struct store_target target;
+	char probe[LOCK_NAME_MAX + 1]; /* PROBE, after a prefix if the access token needs one. */
 	bool json, quiet;
 	int status;
 };
@@ -123,16 +124,34 @@ __attribute__((format(printf, 4, 5))) static void print_dlock_finding(struct doc
 
 /* ---- Checks of the store */
 
+/* Returns true if the refusal *e has led to a name that the caller's token may lock. */
+static bool move_probe_to_own_prefix(struct doctor *doctor, struct lock *lock, struct err *e)
+{
+	struct buf prefixes = {0};
+	const bool is_moved =
+	    strcmp(doctor->probe, PROBE) == 0 &&
+	    lock_own_prefixes(lock, &prefixes, wait_deadline_ms(REPLY_TIMEOUT_MS), e) == 0;
+
+	if (is_moved)
+		snprintf(doctor->probe, sizeof(doctor->probe), "%s" PROBE, prefixes.data);
+	buf_done(&prefixes);
+	return is_moved;
+}
+
 /*
  * Acquires and releases the test lock.  Returns the time that this took in ns, 0 if another process
  * holds the lock, or -1 on error.
  */
-static int64_t time_probe_lock(const struct doctor *doctor, struct err *e)
+static int64_t time_probe_lock(struct doctor *doctor, struct err *e)
 {
 	int64_t from_ns = clock_mono_ns();
-	struct lock *lock = open_own_lock(&doctor->target, PROBE, e);
+	struct lock *lock = open_own_lock(&doctor->target, doctor->probe, e);
 	int n = lock == NULL ? -1 : lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 
+	if (n < 0 && lock != NULL && move_probe_to_own_prefix(doctor, lock, e)) {
+		lock_close(lock);
+		return time_probe_lock(doctor, e);
+	}
 	/* An earlier doctor was killed, and its lock would otherwise never expire. */
 	while (n == 0 && lock_takeover_ns(lock) != 0 && lock_wait(lock, WAIT_FOREVER, e) == 0)
 		n = lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
@@ -217,7 +236,8 @@ static bool check_locks(struct doctor *doctor)
 	median_ns = took_ns[ROUNDS / 2];
 	if (median_ns == 0) {
 		print_dlock_finding(doctor, outcome_note("lock"), "try again",
-		                    "not tested, because another process holds '" PROBE "'");
+		                    "not tested, because another process holds '%s'",
+		                    doctor->probe);
 		return true;
 	}
 	if (median_ns > lock_default_ttl_ns(&doctor->target.url) / SLOW_DIVISOR)
@@ -438,7 +458,7 @@ int run_doctor(struct opts *o)
 {
 	const char *store = tool_env("DLOCK_STORE");
 	const char *given = NULL;
-	struct doctor doctor = {.status = TOOL_OK};
+	struct doctor doctor = {.probe = PROBE, .status = TOOL_OK};
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == VERB_STORE)

@@ -330,7 +330,7 @@ static bool parse_common_rate_option(struct ratelimit_link *r, const struct opts
 
 	switch (id) {
 	case 'N':
-		if (state_name_check(o->arg, &e) < 0)
+		if (rate_name_check(o->arg, &e) < 0)
 			opts_bad(o, "%s", e.msg);
 		r->name = o->arg;
 		return true;
@@ -418,7 +418,7 @@ static int run_ratelimit_reset(struct opts *o)
 	struct err e;
 	int n;
 
-	if (state_name_check(o->operands[0], &e) < 0)
+	if (rate_name_check(o->operands[0], &e) < 0)
 		tool_usage("%s", e.msg);
 	state_store_open(&store, ratelimit_spec.name, given, STORE_ANY);
 	open_rate_store_or_exit(&store, &rates);

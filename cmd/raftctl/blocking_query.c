@@ -8,6 +8,8 @@
 
 #define SHORT_POLL_MS   1000
 #define SMALL_REPLY_MAX 16384
+#define TOKEN_GAP_NS    (10 * CLOCK_NS_PER_SEC)
+#define TOKEN_POLL_MS   250
 
 void blocking_query_init(const struct daemon_client *st, struct blocking_query *b)
 {
@@ -84,6 +86,20 @@ static void retry_or_die(struct daemon_client *st, struct blocking_query *b, con
 }
 
 /*
+ * Handles a refusal after an earlier success.  An operator who removes a token and adds it again
+ * needs a moment to replace SHOAL_TOKEN_FILE, which is read again after each refusal.
+ */
+static void await_new_token_or_die(struct blocking_query *b, const struct err *e)
+{
+	if (b->refused_ns == 0)
+		b->refused_ns = clock_mono_ns();
+	if (clock_mono_ns() - b->refused_ns >= TOKEN_GAP_NS || blocking_query_expired(b))
+		tool_die(TOOL_NOPERM, e);
+	b->since.waits = false;
+	wait_pause(wait_deadline_ms(TOKEN_POLL_MS));
+}
+
+/*
  * Resets the query and returns true if the error shows that a new cluster has replaced the old one
  * at the same address.  Indexes of the old cluster mean nothing in the new one.
  */
@@ -108,6 +124,7 @@ static void record_store_reply(struct daemon_client *st, struct blocking_query *
 	if (b->is_unreachable)
 		tool_warn("'%s' is reachable again", httpc_host(st->remote.http));
 	b->is_unreachable = false;
+	b->refused_ns = 0;
 	b->has_replied = true;
 	b->is_new_cluster = false;
 	store_retry_succeeded(&b->retry);
@@ -139,6 +156,8 @@ bool blocking_query_next(struct daemon_client *st, struct remote_request *a,
 		} else if (b->uses_changes_api && e.code == REMOTE_UNSUPPORTED) {
 			b->is_unsupported = true;
 			return false;
+		} else if (b->has_replied && e.code == EPERM) {
+			await_new_token_or_die(b, &e);
 		} else if (b->has_replied && blocking_query_expired(b)) {
 			return false;
 		} else if (!restart_if_new_cluster(st, b, &e)) {

@@ -202,9 +202,10 @@ static void add_to_import_batch(struct import *i)
 
 /*
  * Asks the store to raise its fencing tokens.  A resource that has seen the tokens of the exporting
- * store would refuse lower tokens.  Consul lacks the route, and its tokens stay as they are.
+ * store would refuse lower tokens.  Consul lacks the route, and its tokens stay as they are.  So do
+ * they for a limited access token, whose prefixes are then stored in *ret_prefixes.
  */
-static void raise_fences_for_import(struct import *i)
+static void raise_fences_for_import(struct import *i, struct buf *ret_prefixes)
 {
 	struct remote_request a = {.writes = true, .idempotent = true};
 	const struct http_in *in;
@@ -216,8 +217,9 @@ static void raise_fences_for_import(struct import *i)
 		remote_request_param_u64(&a, "above", i->last_token);
 	status = client_try_request(&i->st, &a, &in, &e);
 	remote_request_done(&a);
-	if (status != TOOL_OK && e.code != REMOTE_UNSUPPORTED && e.code != REMOTE_REFUSED)
-		tool_die(status, &e);
+	if (status != TOOL_OK && e.code != REMOTE_UNSUPPORTED && e.code != REMOTE_REFUSED &&
+	    raftd_own_prefixes(&i->st.remote, true, ret_prefixes, &e) < 0)
+		tool_die(client_exit_status(&e), &e);
 }
 
 /* Reads more input.  Returns false at the end of the input. */
@@ -347,6 +349,7 @@ static void import_all_entries(struct import *i)
 int raftctl_import(struct opts *o)
 {
 	struct import i = {.path = "-", .batch = {.repeats = true}};
+	struct buf prefixes = {0};
 	struct err e;
 
 	for (int id; (id = opts_next(o)) != -1;)
@@ -361,8 +364,9 @@ int raftctl_import(struct opts *o)
 	}
 	i.is_backup = snapshot_unpack_keys(&i.fd, &i.last_token);
 	raftd_open(&i.st);
-	raise_fences_for_import(&i);
-	live_keys_held(&i.st, &i.held);
+	raise_fences_for_import(&i, &prefixes);
+	live_keys_held(&i.st, buf_span(&prefixes), &i.held);
+	buf_done(&prefixes);
 	import_all_entries(&i);
 	live_keys_done(&i.held);
 	dump_in_done(&i.in);

@@ -49,12 +49,19 @@ static void add_live_key_if_locked(void *list, struct key_entry *e)
 		add_live_key(list, e);
 }
 
-/* If there are no sessions, no key can be locked, and the whole store does not have to be read. */
-void live_keys_held(struct daemon_client *st, struct live_keys *ret)
+/*
+ * If there are no sessions, no key can be locked, and the whole store does not have to be read.  A
+ * limited token cannot rely on that, because it does not see all sessions.
+ */
+void live_keys_held(struct daemon_client *st, struct span prefixes, struct live_keys *ret)
 {
 	struct json_doc d;
 	struct err e;
 
+	for (const char *prefix = NULL; span_next_name(prefixes, &prefix);)
+		for_each_store_entry(st, prefix, add_live_key_if_locked, ret);
+	if (prefixes.len > 0)
+		return;
 	(void)client_check(raftd_session_list(&st->remote, (struct span){NULL, 0}, &d, &e), &e);
 	if (json_each_count(&d.value) > 0)
 		for_each_store_entry(st, "", add_live_key_if_locked, ret);

@@ -19,8 +19,11 @@ bool key_belongs_to_dlock(struct span key);
 /* Returns true for the keys in which dlock records the slots and runs of --once jobs. */
 bool key_is_job_record(struct span key);
 
-/* Lists all keys that are locked by a session. */
-void live_keys_held(struct daemon_client *st, struct live_keys *ret);
+/*
+ * Lists the keys that are locked by a session.  `prefixes` is empty for all keys, or else the result
+ * of raftd_own_prefixes().
+ */
+void live_keys_held(struct daemon_client *st, struct span prefixes, struct live_keys *ret);
 /* Lists the keys in which dlock records the slots and runs of each job. */
 void live_keys_slots(struct daemon_client *st, struct live_keys *ret);
 bool live_keys_has(const struct live_keys *list, struct span key);

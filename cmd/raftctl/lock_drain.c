@@ -307,10 +307,12 @@ static void wait_for_other_drains(struct drain_round *r)
  * Creates raftctl's session if it does not exist yet.  If raftctl is killed, the session must
  * outlast the holders that have not noticed the takeover, so its TTL is at least `longest_ns`.
  */
-static int open_drain_session(struct lock_drain *d, int64_t longest_ns, struct err *e)
+static int open_drain_session(struct lock_drain *d, const char *key, int64_t longest_ns,
+                              struct err *e)
 {
 	const struct raftd_session s = {
 	    .name = span_str(SESSION_NAME),
+	    .key = span_str(key),
 	    .ttl_ns = (uint64_t)(longest_ns > TTL_MIN_NS ? longest_ns : TTL_MIN_NS),
 	    .has_lock_delay = true,
 	    .no_checks = true};
@@ -402,7 +404,7 @@ static int run_drain_round(struct drain_round *r, struct err *e)
 	wait_for_other_drains(r);
 	if (r->has_waited)
 		result = 0;
-	else if (result == 0 && (open_drain_session(r->drain, longest_ns, e) < 0 ||
+	else if (result == 0 && (open_drain_session(r->drain, r->key, longest_ns, e) < 0 ||
 	                         take_over_found_locks(r, e) < 0))
 		result = -1;
 	for (size_t i = 0; i < found_lock_count(r); i++) {

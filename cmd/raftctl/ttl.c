@@ -10,6 +10,9 @@
  * The client does this with ordinary operations, so that it works with Consul, and so that the
  * meaning of a log entry does not depend on the release of the node that applies it.
  */
+#include <errno.h>
+#include <string.h>
+
 #include "raftctl.h"
 
 #define SESSION_NAME "raftctl put --ttl"
@@ -47,16 +50,23 @@ enum key_holder { HOLDER_NONE, HOLDER_TTL, HOLDER_CLIENT, HOLDER_ENDED };
 
 static enum key_holder classify_key_holder(struct daemon_client *st, const struct key_entry *entry)
 {
-	enum key_holder holder = HOLDER_ENDED;
-	struct buf name = {0};
+	struct json_value session, name;
+	struct json_doc d;
+	struct err e;
+	int n;
 
 	if (entry->session.len == 0)
 		return HOLDER_NONE;
-	if (get_session_field(st, buf_span(&entry->session), "Name", &name))
-		holder =
-		    span_is(buf_span(&name), span_str(SESSION_NAME)) ? HOLDER_TTL : HOLDER_CLIENT;
-	buf_done(&name);
-	return holder;
+	n = raftd_session_list(&st->remote, buf_span(&entry->session), &d, &e);
+	/* A session of `put --ttl` has the rights of its key, so a hidden session is a client's. */
+	if (n < 0 && e.code == EPERM && strstr(e.msg, "this session") != NULL)
+		return HOLDER_CLIENT;
+	(void)client_check(n, &e);
+	session = json_each_first(&d.value);
+	if (session.type == JSON_NONE)
+		return HOLDER_ENDED;
+	name = json_each_find(&session, "Name");
+	return json_string_is(&name, SESSION_NAME) ? HOLDER_TTL : HOLDER_CLIENT;
 }
 
 bool key_has_ttl(struct daemon_client *st, const struct key_entry *entry)
@@ -69,6 +79,7 @@ bool key_has_ttl(struct daemon_client *st, const struct key_entry *entry)
 static void create_ttl_session(const struct key_write *p, struct buf *id)
 {
 	struct raftd_session s = {.name = span_str(SESSION_NAME),
+	                          .key = p->key,
 	                          .behavior = "delete",
 	                          .ttl_ns = p->ttl_ns,
 	                          .has_lock_delay = true};

@@ -58,6 +58,11 @@ int lock_raise_tokens(struct lock *l, uint64_t token, int64_t deadline_ns, struc
 	return l->store->raise_tokens(l, token, deadline_ns, e);
 }
 
+int lock_own_prefixes(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+{
+	return l->store->own_prefixes != NULL ? l->store->own_prefixes(l, ret, deadline_ns, e) : -1;
+}
+
 int lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns, struct err *e)
 {
 	*ret = (struct lock_health){.server = ""};

@@ -76,6 +76,13 @@ int lock_inventory(struct lock *l, uint64_t *ret_token, struct buf *ret_names, i
  */
 int lock_raise_tokens(struct lock *l, uint64_t token, int64_t deadline_ns, struct err *e);
 
+/*
+ * Finds out whether the error *e of the last call is due to a token that is limited to some
+ * prefixes.  If so, returns 0 and sets *ret to the prefixes of the names that it may lock, each
+ * followed by a NUL.  Otherwise returns -1, and *e remains an error.
+ */
+int lock_own_prefixes(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+
 /* The result of a store's health check. */
 struct lock_health {
 	char server[64]; /* Product and version, such as "redis 7.0.15", or "" if unknown. */

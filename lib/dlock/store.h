@@ -63,6 +63,8 @@ struct lock_store {
 	/* NULL if the store has no server.  lock_check_health() then reports no problem. */
 	int (*check_health)(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
 	                    struct err *e);
+	/* NULL if the store has no rights for prefixes of names. */
+	int (*own_prefixes)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 };
 
 extern const struct lock_store file_store, raftd_store, etcd_store, redis_store, quorum_store,

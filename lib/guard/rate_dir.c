@@ -3,6 +3,7 @@
  */
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "guard/rate_impl.h"
 #include "os/clock.h"
@@ -10,6 +11,32 @@
 #include "os/lock/state_file.h"
 
 #define RATE_SUFFIX ".rate"
+
+/*
+ * A limit's file is NAME.rate, with '+' in place of each '/'.  state_file accepts only the first
+ * part as a name, so the other parts belong to the ending.
+ */
+struct rate_file {
+	char name[STATE_NAME_MAX + sizeof(RATE_SUFFIX)];
+	char first_part[STATE_NAME_MAX + 1];
+	size_t ending_at;
+};
+
+static void replace_char(char *text, char from, char to)
+{
+	while ((text = strchr(text, from)) != NULL)
+		*text = to;
+}
+
+static struct rate_file rate_file_of(const char *name)
+{
+	struct rate_file f = {.ending_at = strcspn(name, "/")};
+
+	snprintf(f.first_part, sizeof(f.first_part), "%.*s", (int)f.ending_at, name);
+	snprintf(f.name, sizeof(f.name), "%s" RATE_SUFFIX, name);
+	replace_char(f.name, '/', '+');
+	return f;
+}
 
 struct rate_time rate_time_now(void)
 {
@@ -44,7 +71,8 @@ static int rate_dir_reserve(struct rate_store *s, struct rate_turn *t, int64_t d
 	unsigned char boot_id[RATE_BOOT_ID];
 	struct rate rate = {0};
 	struct err other;
-	int fd = state_file_open(s->options.dir, t->name, RATE_SUFFIX, true, e);
+	const struct rate_file f = rate_file_of(t->name);
+	int fd = state_file_open(s->options.dir, f.first_part, f.name + f.ending_at, true, e);
 	int taken = -1;
 	int n;
 
@@ -66,13 +94,12 @@ static int rate_dir_reserve(struct rate_store *s, struct rate_turn *t, int64_t d
 static int rate_dir_remove(struct rate_store *s, const char *name, int64_t deadline_ns,
                            struct err *e)
 {
-	char file[STATE_NAME_MAX + sizeof(RATE_SUFFIX)];
+	const struct rate_file f = rate_file_of(name);
 
 	(void)deadline_ns;
-	snprintf(file, sizeof(file), "%s" RATE_SUFFIX, name);
-	if (io_os.unlinkat(s->options.dir, file) == 0)
+	if (io_os.unlinkat(s->options.dir, f.name) == 0)
 		return 1;
-	return errno == ENOENT ? 0 : err_sys(e, "remove '%s'", file);
+	return errno == ENOENT ? 0 : err_sys(e, "remove '%s'", f.name);
 }
 
 /*
@@ -82,11 +109,13 @@ static int rate_dir_remove(struct rate_store *s, const char *name, int64_t deadl
 static void rate_dir_show_limit(struct rate_store *s, const char *name, rate_show *show, void *arg)
 {
 	const struct rate_time at = rate_time_now();
+	const struct rate_file f = rate_file_of(name);
 	unsigned char boot_id[RATE_BOOT_ID];
 	struct rate rate;
 	struct err ignored;
 
-	if (state_file_read(s->options.dir, name, RATE_SUFFIX, &rate, sizeof(rate)) &&
+	if (state_file_read(s->options.dir, f.first_part, f.name + f.ending_at, &rate,
+	                    sizeof(rate)) &&
 	    clock_boot_id(boot_id, &ignored) == 0 &&
 	    rate_validate(&rate, boot_id, &at, &ignored) == 0)
 		show(arg, &(struct rate_turn){.name = name,
@@ -97,12 +126,23 @@ static void rate_dir_show_limit(struct rate_store *s, const char *name, rate_sho
 static int rate_dir_list(struct rate_store *s, rate_show *show, void *arg, int64_t deadline_ns,
                          struct err *e)
 {
-	struct buf names = {0};
-	int r = state_file_list(s->options.dir, RATE_SUFFIX, &names, e);
+	struct buf files = {0}, names = {0};
+	struct err ignored;
+	int r = file_list(&io_os, s->options.dir, &files, e);
 
 	(void)deadline_ns;
-	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
-		rate_dir_show_limit(s, name, show, arg);
+	for (const char *file = NULL; r == 0 && span_next_name(buf_span(&files), &file);)
+		if (span_has_suffix(span_str(file), span_str(RATE_SUFFIX)))
+			buf_printf(&names, "%.*s%c", (int)(strlen(file) - strlen(RATE_SUFFIX)),
+			           file, 0);
+	buf_sort_names(&names);
+	r = r < 0 ? -1 : buf_ok(&names, e);
+	for (size_t at = 0; r == 0 && at < names.len; at += strlen(names.data + at) + 1) {
+		replace_char(names.data + at, '+', '/');
+		if (rate_name_check(names.data + at, &ignored) == 0)
+			rate_dir_show_limit(s, names.data + at, show, arg);
+	}
+	buf_done(&files);
 	buf_done(&names);
 	return r;
 }

@@ -84,12 +84,15 @@ static int create_session_clock(struct remote *r, const char *name, struct rate_
 {
 	struct rate_clock begun = {.at = {0, 0}};
 	char words[sizeof("ratelimit ") + STATE_NAME_MAX];
+	char key[sizeof(PREFIX) + STATE_NAME_MAX];
 	struct buf id = {0};
 	struct raftd_session s = {.ttl_ns = SESSION_NS, .has_lock_delay = true, .no_checks = true};
 	int n;
 
 	snprintf(words, sizeof(words), "ratelimit %s", name);
+	snprintf(key, sizeof(key), PREFIX "%s", name);
 	s.name = span_str(words);
+	s.key = span_str(key);
 	n = raftd_session_create(r, &s, true, &id, e);
 	if (n == 0)
 		n = id_parse(id.data, id.len, begun.id, e);
@@ -250,6 +253,7 @@ static int list_raftd_limit_names(struct remote *r, struct buf *ret, struct err 
 {
 	struct remote_request q = {.writes = false};
 	const struct http_in *reply;
+	struct buf room = {0};
 	struct json_member m;
 	struct json_each it;
 	struct json_doc d;
@@ -259,12 +263,15 @@ static int list_raftd_limit_names(struct remote *r, struct buf *ret, struct err 
 	remote_request_param(&q, "keys", NULL);
 	n = remote_call(r, &q, &reply, e);
 	remote_request_done(&q);
+	if (n < 0)
+		n = raftd_list_own_keys(r, PREFIX, "keys", &room, &d, e);
+	else if ((n = raftd_reply_is_found(r, reply, e)) == 0)
+		return 0;
+	else if (n > 0)
+		n = raftd_parse_reply_json(r, reply, &d, e);
 	if (n == 0)
-		n = raftd_reply_is_found(r, reply, e);
-	if (n <= 0 || raftd_parse_reply_json(r, reply, &d, e) < 0)
-		return n == 0 ? 0 : -1;
-	json_each_begin(&it, &d.value);
-	while (json_each_next(&it, &m)) {
+		json_each_begin(&it, &d.value);
+	while (n == 0 && json_each_next(&it, &m)) {
 		const struct json_value *v = &m.value;
 
 		if (v->type == JSON_STRING && !v->escaped && v->len > sizeof(PREFIX) + 1) {
@@ -272,7 +279,8 @@ static int list_raftd_limit_names(struct remote *r, struct buf *ret, struct err 
 			buf_add_char(ret, '\0');
 		}
 	}
-	return buf_ok(ret, e);
+	buf_done(&room);
+	return n < 0 ? -1 : buf_ok(ret, e);
 }
 
 static int rate_raftd_list(struct rate_store *s, rate_show *show, void *arg, int64_t deadline_ns,

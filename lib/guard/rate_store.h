@@ -39,7 +39,7 @@ struct rate_store {
 };
 
 struct rate_turn {
-	const char *name; /* Name of the limit, validated by state_name_check(). */
+	const char *name; /* Name of the limit, validated by rate_name_check(). */
 	struct rate_rules rules;
 	/* Longest acceptable wait.  No turn is reserved if the wait would be longer. */
 	int64_t max_ns;
@@ -47,6 +47,12 @@ struct rate_turn {
 	int64_t wait_ns;  /* Time until our turn.  It is also set if no turn was reserved. */
 	bool was_damaged; /* The stored state was unreadable, so the limit was reset. */
 };
+
+/*
+ * Checks that a name consists of parts that state_name_check() accepts, joined by '/', and has at
+ * most STATE_NAME_MAX characters.  Fails with EINVAL otherwise.
+ */
+int rate_name_check(const char *name, struct err *e);
 
 /*
  * Opens the store without sending a request.  The pointers in `options` are borrowed until

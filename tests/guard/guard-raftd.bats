@@ -30,6 +30,11 @@ teardown() { dlock_teardown; }
 	each_caller_applies_its_rate
 }
 
+@test "ratelimit: a name may contain slashes" {
+	has_limits || return 0
+	names_may_contain_slashes
+}
+
 @test "ratelimit: a cancelled waiter leaves its turn to the next call" {
 	has_limits || return 0
 	cancelled_waiters_use_no_turn

@@ -160,6 +160,12 @@ keeps_reserved_turns() { waits_minutes 30 ratelimit check -N api --burst 2 2/h; 
 	cmp rest <(seq 2 50)
 }
 
+@test "a name with slashes has its own file" {
+	names_may_contain_slashes
+	ratelimit check -N shop/eu/api 1/h
+	[ -f limits/shop+eu+api.rate ]
+}
+
 @test "a damaged state file is reset" {
 	ratelimit -N api 1/h -- true
 	flip_bit limits/api.rate 30
@@ -177,7 +183,10 @@ keeps_reserved_turns() { waits_minutes 30 ratelimit check -N api --burst 2 2/h; 
 	-N api 0/s -- true
 	-N api 5/s
 	-N api 5/s true
-	-N a/b 5/s -- true
+	-N a//b 5/s -- true
+	-N a/../b 5/s -- true
+	-N a/ 5/s -- true
+	-N a+b 5/s -- true
 	-N api --burst 0 5/s -- true
 	-N api --on-away x 5/s -- true
 	-N api check 5/s
@@ -187,7 +196,7 @@ keeps_reserved_turns() { waits_minutes 30 ratelimit check -N api --burst 2 2/h; 
 	lines
 	lines 5/s file
 	reset
-	reset a/b
+	reset /b
 	END
 	[ ! -e limits ]
 }

@@ -3,8 +3,8 @@
  *
  * Every holder and waiter has a session whose name contains its description.  The waiters are the
  * sessions that name the lock but do not hold it.  The record of a forced release is the key
- * dlock,forced/TOKEN, with the token of the revoked grant.  These keys are outside dlock/, so they
- * cannot be mistaken for locks.
+ * dlock,forced/[DIRECTORY/]TOKEN, with the lock's directory and the token of the revoked grant.
+ * These keys are outside dlock/, so they cannot be mistaken for locks.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -264,7 +264,7 @@ int raftd_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct
 	int r = fetch_lock_sessions(h, (struct span){NULL, 0}, deadline_ns, &sessions, e);
 
 	if (r == 0 && (r = copy_reply(&sessions, &copy, e)) == 0)
-		r = raftd_lock_read(h, RAFTD_LOCK_KEYS, "?recurse", deadline_ns, &keys, e);
+		r = raftd_lock_read_all(h, RAFTD_LOCK_KEYS, deadline_ns, &keys, e);
 	if (r == 0)
 		json_each_begin(&it, &keys.value);
 	while (r == 0 && json_each_next(&it, &m)) {
@@ -316,10 +316,11 @@ int raftd_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 static int store_forced_release_record(struct raftd_lock *h, uint64_t fence, struct span record,
                                        struct err *e)
 {
-	char key[sizeof(RECORDS) + TEXT_U64_LEN];
+	char key[sizeof(RECORDS) + LOCK_NAME_MAX + TEXT_U64_LEN];
 	int n;
 
-	snprintf(key, sizeof(key), RECORDS "%020" PRIu64, fence);
+	snprintf(key, sizeof(key), RECORDS "%.*s%020" PRIu64, raftd_lock_directory_len(h),
+	         h->lock.options.name, fence);
 	n = raftd_put(&h->remote, span_str(key), record, &(struct raftd_write){.repeats = true}, e);
 	return n < 0 ? raftd_lock_map_error(h, e) : 0;
 }
@@ -328,8 +329,10 @@ static int store_forced_release_record(struct raftd_lock *h, uint64_t fence, str
 static int create_session_like(struct raftd_lock *h, struct span other, struct buf *ret_id,
                                struct err *e)
 {
-	struct raftd_session s = {
-	    .name = span_str("revoked by dlock"), .has_lock_delay = true, .no_checks = true};
+	struct raftd_session s = {.name = span_str("revoked by dlock"),
+	                          .key = span_str(h->key),
+	                          .has_lock_delay = true,
+	                          .no_checks = true};
 	struct json_value session, ttl;
 	struct json_doc d;
 	char text[32] = "";
@@ -434,7 +437,7 @@ int raftd_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline
 	struct json_doc d;
 	int count;
 
-	if (raftd_lock_read((struct raftd_lock *)l, RECORDS, "?recurse", deadline_ns, &d, e) < 0)
+	if (raftd_lock_read_all((struct raftd_lock *)l, RECORDS, deadline_ns, &d, e) < 0)
 		return -1;
 	count = sort_by_index(&d.value, "ModifyIndex", &records, e);
 	for (int i = 0; i < count; i++) {
@@ -446,6 +449,16 @@ int raftd_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline
 	}
 	free(records);
 	return buf_ok(ret, e) < 0 ? -1 : count;
+}
+
+int raftd_lock_own_prefixes(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
+{
+	struct raftd_lock *h = (struct raftd_lock *)l;
+
+	h->remote.deadline_ns = deadline_ns;
+	if (e->code != EPERM)
+		return -1;
+	return raftd_own_prefixes(&h->remote, true, ret, e) < 0 ? raftd_lock_map_error(h, e) : 0;
 }
 
 int raftd_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,

@@ -8,7 +8,7 @@
 
 #define RAFTD_LOCK_KEYS     "dlock/"
 #define RAFTD_LOCK_KEY_SIZE (LOCK_NAME_MAX + 32) /* A name with any prefix or suffix. */
-#define RAFTD_QUEUE_KEY_LEN 66                   /* Length of a waiter's key in the queue. */
+#define RAFTD_QUEUE_KEY_MAX (LOCK_NAME_MAX + 66) /* Maximum length of a key in the queue. */
 /* Maximum duration of a blocking query.  A hung member is noticed only after this time. */
 #define RAFTD_LOCK_WAIT_MS  5000
 
@@ -34,7 +34,7 @@ struct raftd_lock {
 	bool session_suspect;
 	uint64_t index;       /* Index of the last read, at which the next blocking query starts. */
 	uint64_t watch_index; /* Index of the last reply to lock_watch(). */
-	struct buf txn_entries; /* The last list of entries that was read through a transaction. */
+	struct buf txn_entries; /* The last list of entries that no single GET has returned. */
 	/* How many times in a row a wait found the key free although we could not acquire it. */
 	unsigned free_polls;
 	/* The last wait found the key free, so the next attempt need not read it first. */
@@ -43,8 +43,8 @@ struct raftd_lock {
 	 * While we wait: our key in the queue, and the key of the previous waiter.  Each is "" if
 	 * there is no such key.
 	 */
-	char queue_key[RAFTD_QUEUE_KEY_LEN + 1];
-	char previous_key[RAFTD_QUEUE_KEY_LEN + 1];
+	char queue_key[RAFTD_QUEUE_KEY_MAX + 1];
+	char previous_key[RAFTD_QUEUE_KEY_MAX + 1];
 	unsigned ahead;    /* Number of waiters before us in the queue. */
 	int64_t queued_ns; /* When we joined the queue, by clock_mono_ns(). */
 	/*
@@ -85,6 +85,20 @@ int64_t raftd_lock_max_session_age(const struct raftd_lock *h);
  */
 int raftd_lock_read(struct raftd_lock *h, const char *key, const char *query, int64_t deadline_ns,
                     struct json_doc *d, struct err *e);
+
+/*
+ * Reads all entries under `base`, like raftd_lock_read().  For a limited token, it reads those of
+ * the lock's directory, or those of all the token's prefixes if the lock's name is "".
+ */
+int raftd_lock_read_all(struct raftd_lock *h, const char *base, int64_t deadline_ns,
+                        struct json_doc *d, struct err *e);
+
+/*
+ * Returns the length of the lock's directory, which is its name up to the last slash.  A key that
+ * lacks the name contains the directory, so that the same tokens may use it.  The length is 0 for
+ * Consul, which has no such tokens and refuses some names.  The server must have replied before.
+ */
+int raftd_lock_directory_len(const struct raftd_lock *h);
 
 /* Parses one element of a list of entries.  *ret borrows from the element. */
 int raftd_lock_parse_entry(const struct json_value *v, struct raftd_entry *ret, struct err *e);
@@ -172,6 +186,7 @@ int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadlin
 int raftd_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int raftd_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
                             struct err *e);
+int raftd_lock_own_prefixes(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
 int raftd_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
                          struct err *e);
 int raftd_lock_write_text(struct lock *l, enum lock_text kind, struct span text,

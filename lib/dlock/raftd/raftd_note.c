@@ -19,7 +19,7 @@ static void format_text_key(char to[RAFTD_LOCK_KEY_SIZE], const struct lock *l, 
 int raftd_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
                          struct err *e)
 {
-	const char *query = l->options.name[0] == '\0' ? "?recurse" : "";
+	struct raftd_lock *h = (struct raftd_lock *)l;
 	char key[RAFTD_LOCK_KEY_SIZE];
 	struct raftd_entry entry;
 	struct json_member m;
@@ -27,7 +27,8 @@ int raftd_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, i
 	struct json_doc d;
 
 	format_text_key(key, l, kind);
-	if (raftd_lock_read((struct raftd_lock *)l, key, query, deadline_ns, &d, e) < 0)
+	if ((l->options.name[0] == '\0' ? raftd_lock_read_all(h, key, deadline_ns, &d, e)
+	                                : raftd_lock_read(h, key, "", deadline_ns, &d, e)) < 0)
 		return -1;
 	json_each_begin(&it, &d.value);
 	while (json_each_next(&it, &m)) {

@@ -1,13 +1,14 @@
 /*
  * raftd_queue: the queue of the processes that wait for a lock in raftd.
  *
- * Each waiter has a key that its session holds, of the form dlock,queue/HASH/MODEINDEX:
+ * Each waiter's session holds a key of the form dlock,queue/[DIRECTORY/]HASH/MODEINDEX:
  *
- *	dlock,queue/HASH/x00000000000000001234
+ *	dlock,queue/shop/HASH/x00000000000000001234
  *
- * HASH is a hash of the lock's name, because Consul treats some names as file paths.  MODE is x for
- * an exclusive lock, s for a shared lock, or n for a semaphore, and each mode has its own queue.
- * INDEX is the index at which the waiter's session was created.
+ * DIRECTORY is described at raftd_lock_directory_len().  HASH is a hash of the lock's name, because
+ * Consul treats some names as file paths.  MODE is x for an exclusive lock, s for a shared lock, or
+ * n for a semaphore, and each mode has its own queue.  INDEX is the index at which the waiter's
+ * session was created.
  *
  * The first waiter watches the lock, and every other waiter watches the previous waiter, so a
  * release wakes only one process however many are waiting.  The transaction that acquires the lock
@@ -18,7 +19,6 @@
  * between, such as those that have just arrived.  A waiter with N waiters before it also tries the
  * lock every N seconds, so that a stopped waiter cannot block the queue.
  */
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -32,17 +32,18 @@
 #define QUEUES           "dlock,queue/"
 #define HASH_LEN         32 /* Hex digits of the hash of the lock's name. */
 #define INDEX_LEN        20
-#define PREFIX_LEN       (sizeof(QUEUES) - 1 + HASH_LEN + 2)
+#define PREFIX_MAX       (sizeof(QUEUES) - 1 + LOCK_NAME_MAX + HASH_LEN + 2)
 #define QUEUE_TIMEOUT_MS 5000
 
-static_assert(PREFIX_LEN + INDEX_LEN == RAFTD_QUEUE_KEY_LEN, "a place has room");
+static_assert(PREFIX_MAX + INDEX_LEN == RAFTD_QUEUE_KEY_MAX, "a place has room");
 
-static void format_queue_prefix(char to[PREFIX_LEN + 1], const struct lock_options *o)
+static void format_queue_prefix(char to[PREFIX_MAX + 1], const struct raftd_lock *h)
 {
+	const struct lock_options *o = &h->lock.options;
 	unsigned char hash[HASH_BLAKE2B_LEN];
-	char *p = to + strlen(QUEUES);
+	char *p =
+	    to + snprintf(to, PREFIX_MAX, QUEUES "%.*s", raftd_lock_directory_len(h), o->name);
 
-	memcpy(to, QUEUES, strlen(QUEUES));
 	hash_blake2b_256(o->name, strlen(o->name), hash);
 	for (size_t i = 0; i < HASH_LEN / 2; i++, p += 2)
 		text_put_hex(p, hash[i], 2);
@@ -59,13 +60,13 @@ static void format_queue_prefix(char to[PREFIX_LEN + 1], const struct lock_optio
  */
 static int find_previous_waiter(struct raftd_lock *h, int64_t deadline_ns, struct err *e)
 {
-	char prefix[PREFIX_LEN + 1];
+	char prefix[PREFIX_MAX + 1];
 	struct json_member m;
 	struct json_each it;
 	struct json_doc d;
 	int found = 0;
 
-	format_queue_prefix(prefix, &h->lock.options);
+	format_queue_prefix(prefix, h);
 	if (raftd_lock_read(h, prefix, "?keys", deadline_ns, &d, e) < 0)
 		return -1;
 	h->ahead = 0;
@@ -73,16 +74,22 @@ static int find_previous_waiter(struct raftd_lock *h, int64_t deadline_ns, struc
 	json_each_begin(&it, &d.value);
 	while (json_each_next(&it, &m)) {
 		const struct json_value *v = &m.value;
+		char key[sizeof(h->queue_key)];
 
-		if (v->type != JSON_STRING || v->escaped || v->len - 2 != sizeof(h->queue_key) - 1)
+		if (v->len < INDEX_LEN + 2)
+			continue;
+		/* JSON may have escaped the directory, but not the index. */
+		snprintf(key, sizeof(key), "%s%.*s", prefix, INDEX_LEN,
+		         v->p + v->len - 1 - INDEX_LEN);
+		if (!json_string_is(v, key))
 			continue; /* This is not the key of a waiter. */
-		if (memcmp(v->p + 1, h->queue_key, v->len - 2) >= 0) {
-			found |= memcmp(v->p + 1, h->queue_key, v->len - 2) == 0;
+		if (strcmp(key, h->queue_key) >= 0) {
+			found |= strcmp(key, h->queue_key) == 0;
 			continue;
 		}
 		h->ahead++;
-		if (memcmp(v->p + 1, h->previous_key, v->len - 2) > 0)
-			memcpy(h->previous_key, v->p + 1, v->len - 2);
+		if (strcmp(key, h->previous_key) > 0)
+			memcpy(h->previous_key, key, sizeof(key));
 	}
 	return found;
 }
@@ -93,13 +100,13 @@ static int raftd_queue_join(struct raftd_lock *h, int64_t deadline_ns, struct er
 {
 	const struct raftd_write w = {.acquire = raftd_lock_session(h), .repeats = true};
 	char new_key[sizeof(h->queue_key)];
-	char prefix[PREFIX_LEN + 1];
+	char prefix[PREFIX_MAX + 1];
 	uint64_t index;
 	int n = raftd_lock_session_index(h, &index, deadline_ns, e);
 
 	if (n <= 0)
 		return n;
-	format_queue_prefix(prefix, &h->lock.options);
+	format_queue_prefix(prefix, h);
 	snprintf(new_key, sizeof(new_key), "%s%0*" PRIu64, prefix, INDEX_LEN, index);
 	h->remote.deadline_ns = deadline_ns;
 	n = raftd_put(&h->remote, span_str(new_key), span_str(h->lock.options.name), &w, e);
@@ -189,14 +196,6 @@ int raftd_queue_wait(struct raftd_lock *h, int64_t until_ns, struct err *e)
 		n = raftd_queue_join(h, wait_deadline_ms(QUEUE_TIMEOUT_MS), e);
 	else if (h->ahead == 0 && h->lock.options.in_order && !h->confirmed_first)
 		n = find_previous_waiter(h, wait_deadline_ms(QUEUE_TIMEOUT_MS), e);
-	/*
-	 * Consul's ACLs may allow only the keys under dlock/.  In that case do without the queue,
-	 * and try the lock at every release.
-	 */
-	if (n < 0 && e->code == EPERM) {
-		h->ahead = 0;
-		n = 1;
-	}
 	while (n > 0 && h->ahead > 0) {
 		n = wait_for_previous_waiter(
 		    h, lock_min_ns(next_out_of_turn_attempt_ns(h), until_ns), e);

@@ -22,6 +22,9 @@ static int raftd_lock_error_code(const struct raftd_lock *h, const struct err *e
 {
 	const unsigned status = h->remote.status;
 
+	/* The server has accepted us before, so the token's file may be about to be replaced. */
+	if (e->code == EPERM && h->session.len > 0 && strstr(e->msg, "token is unknown") != NULL)
+		return LOCK_BUSY;
 	if (e->code == ENOMEM || e->code == EPERM)
 		return e->code;
 	/*
@@ -122,6 +125,20 @@ static int poll_keys_by_txn(struct raftd_lock *h, const struct raftd_txn_read *w
 
 /* ---- Reading with a GET */
 
+/*
+ * A client that acquires a lock starts with a read, but the right to read would not help it.  The
+ * refusal of a session names the right that it needs.
+ */
+static void name_missing_right(struct raftd_lock *h, int64_t deadline_ns, struct err *e)
+{
+	struct err refusal;
+
+	if (h->lock.options.owner[0] != '\0' && h->session.len == 0 &&
+	    strstr(e->msg, "lacks the right 'read'") != NULL &&
+	    raftd_lock_ensure_session(h, 0, deadline_ns, &refusal) < 0 && refusal.code == EPERM)
+		*e = refusal;
+}
+
 int raftd_lock_read(struct raftd_lock *h, const char *key, const char *query, int64_t deadline_ns,
                     struct json_doc *d, struct err *e)
 {
@@ -146,8 +163,10 @@ int raftd_lock_read(struct raftd_lock *h, const char *key, const char *query, in
 		           ? -1
 		           : json_scan(h->txn_entries.data, h->txn_entries.len, d, e);
 	}
-	if (n < 0)
+	if (n < 0) {
+		name_missing_right(h, deadline_ns, e);
 		return raftd_lock_map_error(h, e);
+	}
 	h->index = raftd_reply_index(reply);
 	if (http_in_status(reply) == 404)
 		return json_scan("[]", 2, d, e);
@@ -155,6 +174,33 @@ int raftd_lock_read(struct raftd_lock *h, const char *key, const char *query, in
 		return 0;
 	raftd_unexpected_reply(&h->remote, reply, e);
 	return raftd_lock_map_error(h, e);
+}
+
+int raftd_lock_directory_len(const struct raftd_lock *h)
+{
+	const char *name = h->lock.options.name;
+	const char *slash = strrchr(name, '/');
+
+	return slash != NULL && httpc_cluster(h->remote.http)[0] != '\0' ? (int)(slash + 1 - name)
+	                                                                 : 0;
+}
+
+int raftd_lock_read_all(struct raftd_lock *h, const char *base, int64_t deadline_ns,
+                        struct json_doc *d, struct err *e)
+{
+	char key[RAFTD_LOCK_KEY_SIZE];
+
+	if (raftd_lock_read(h, base, "?recurse", deadline_ns, d, e) == 0)
+		return 0;
+	if (e->code != EPERM)
+		return -1;
+	if (h->lock.options.name[0] == '\0')
+		return raftd_list_own_keys(&h->remote, base, "recurse", &h->txn_entries, d, e) < 0
+		           ? raftd_lock_map_error(h, e)
+		           : 0;
+	snprintf(key, sizeof(key), "%s%.*s", base, raftd_lock_directory_len(h),
+	         h->lock.options.name);
+	return raftd_lock_read(h, key, "?recurse", deadline_ns, d, e);
 }
 
 /* ---- Entries */

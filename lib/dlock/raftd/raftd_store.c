@@ -42,6 +42,7 @@ static int create_lock_session(struct raftd_lock *h, int64_t deadline_ns, struct
 	h->remote.deadline_ns = deadline_ns;
 	raftd_lock_session_name(&name, h->lock.options.holder);
 	s.name = buf_span(&name);
+	s.key = span_str(h->key);
 	/* The request may be repeated, because a surplus session simply expires. */
 	n = buf_ok(&name, e) < 0 ? -1 : raftd_session_create(&h->remote, &s, true, &h->session, e);
 	buf_done(&name);
@@ -346,6 +347,7 @@ const struct lock_store raftd_store = {
     .force_release = raftd_lock_force_release,
     .forced_releases = raftd_lock_forced_releases,
     .check_health = raftd_lock_check_health,
+    .own_prefixes = raftd_lock_own_prefixes,
     .store_id = raftd_lock_store_id,
     .read_text = raftd_lock_read_text,
     .write_text = raftd_lock_write_text,

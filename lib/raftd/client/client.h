@@ -98,6 +98,23 @@ struct raftd_since {
 int raftd_fetch_changes(struct remote *r, struct remote_request *q, struct raftd_since *s,
                         int64_t deadline_ns, const struct http_in **ret, struct err *e);
 
+/* ---- Access tokens that are limited to some prefixes */
+
+/*
+ * Finds out whether the error *e of a request for all keys is due to a limited token.  If so,
+ * returns 0 and sets *ret to the sorted prefixes that the token may read, or write, each followed by
+ * a NUL.  Otherwise returns -1, with *e unchanged unless the server has failed meanwhile.
+ */
+int raftd_own_prefixes(struct remote *r, bool writes, struct buf *ret, struct err *e);
+
+/*
+ * Repeats a listing of `base` that has failed with *e, for each prefix that a limited token may
+ * read, and fails like raftd_own_prefixes().  `param` is "keys" or "recurse".  *d receives one JSON
+ * array with all results, and borrows from *room.
+ */
+int raftd_list_own_keys(struct remote *r, const char *base, const char *param, struct buf *room,
+                        struct json_doc *d, struct err *e);
+
 /* ---- Interpreting replies to requests built with remote_request_begin() */
 
 /* Returns the reply's X-Consul-Index, or 0 if it has none. */
@@ -137,6 +154,11 @@ int raftd_entry_value(const struct raftd_entry *entry, struct buf *to, struct er
 
 struct raftd_session {
 	struct span name; /* Optional human-readable name. */
+	/*
+	 * Optional key that the session is for.  In raftd, all tokens with the right to that key can
+	 * then use the session.  Consul ignores it.
+	 */
+	struct span key;
 	/*
 	 * "release" or "delete", the effect on the session's keys when it ends.  NULL means
 	 * "release".

@@ -66,6 +66,10 @@ int raftd_session_create(struct remote *r, const struct raftd_session *s, bool r
 	int n = -1;
 
 	remote_request_begin(&q, "PUT", SESSION "create", (struct span){NULL, 0});
+	if (s->key.len > 0) {
+		remote_request_param(&q, "for", "");
+		http_percent_encode(&q.target, s->key);
+	}
 	put_session_request_body(&body, s);
 	q.body = buf_span(&body);
 	if (buf_ok(&body, e) == 0)

@@ -151,7 +151,7 @@ static void lock_is_acquired_renewed_and_released(void **state)
 	expect_calls(&w.server,
 	             (const char *[]){
 			 "GET " KEY "?consistent HTTP/1.1",
-			 "PUT /v1/session/create HTTP/1.1",
+			 "PUT /v1/session/create?for=dlock%2Fnightly HTTP/1.1",
 			 "{\"Name\":\"dlock {\\\"name\\\":\\\"x\\\"}\",\"TTL\":\"15s\","
 			 "\"LockDelay\":\"0s\",\"NodeChecks\":[]}",
 			 "PUT /v1/txn HTTP/1.1",
@@ -268,13 +268,11 @@ static void waiter_waits_for_its_predecessor(void **state)
 	script_server_done(&w.server);
 }
 
-/* Consul ACL rules that were written for version 0.1 allow writes only below dlock/. */
-static void waiter_without_queue_permission_watches_the_lock(void **state)
+static void waiter_without_queue_permission_is_refused(void **state)
 {
 	const struct script script = {
 	    {answer("200 OK", HELD(OTHER)), answer("200 OK", created), answer("200 OK", renewed),
-	     answer("403 Forbidden", "Permission denied"), answer("200 OK", HELD(OTHER)),
-	     answer("200 OK", FREE), answer("200 OK", DONE), answer("200 OK", "true\n")},
+	     answer("403 Forbidden", "Permission denied"), answer("200 OK", "true\n")},
 	    SCRIPT_LINGER,
 	    false,
 	    NULL};
@@ -283,9 +281,8 @@ static void waiter_without_queue_permission_watches_the_lock(void **state)
 	(void)state;
 	begin(&w, &script);
 	assert_int_equal(lock_try_acquire(w.lock, WAIT_FOREVER, &w.e), 0);
-	if (lock_wait(w.lock, WAIT_FOREVER, &w.e) < 0)
-		fail_msg("%s", w.e.msg);
-	assert_int_equal(lock_try_acquire(w.lock, WAIT_FOREVER, &w.e), 1);
+	assert_int_equal(lock_wait(w.lock, WAIT_FOREVER, &w.e), -1);
+	assert_int_equal(w.e.code, EPERM);
 	end(&w);
 	script_server_done(&w.server);
 }
@@ -441,7 +438,7 @@ int main(void)
 	    cmocka_unit_test(waiter_blocks_until_the_index_of_the_key_changes),
 	    cmocka_unit_test(lease_of_a_waiter_starts_with_its_session),
 	    cmocka_unit_test(waiter_waits_for_its_predecessor),
-	    cmocka_unit_test(waiter_without_queue_permission_watches_the_lock),
+	    cmocka_unit_test(waiter_without_queue_permission_is_refused),
 	    cmocka_unit_test(blocking_query_spends_its_whole_timeout_on_one_host),
 	    cmocka_unit_test(lock_is_lost_when_its_session_ends),
 	    cmocka_unit_test(lock_is_lost_when_another_session_holds_its_key),

@@ -46,3 +46,14 @@ cancelled_waiters_use_no_turn() {
 	waits_minutes 60 ratelimit check -N api 1/h
 	[ ! -e ran ]
 }
+
+names_may_contain_slashes() {
+	ratelimit check -N shop/api 1/h
+	exits_with 75 ratelimit check -N shop/api 1/h
+	ratelimit check -N shop 1/h
+	[ "$(ratelimit status --json | jq -r .name | sort | paste -sd ' ')" = 'shop shop/api' ]
+	[ "$(ratelimit status shop/api --json | jq -r .state)" = full ]
+	ratelimit reset shop/api
+	ratelimit check -N shop/api 1/h
+	exits_with 75 ratelimit check -N shop 1/h
+}
