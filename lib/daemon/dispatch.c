@@ -228,15 +228,16 @@ static void on_encrypted_channel_error(void *ctx, const char *peer, const struct
 	access_log_channel_error(&d->serve->access, uv_now(&d->serve->loop), peer, why);
 }
 
-static bool find_token_key(void *ctx, struct channel *s)
+static void find_token_key(void *ctx, struct channel *s)
 {
 	const struct dispatch *d = ctx;
 	const struct tokens *t = serve_tokens(d->serve);
 
 	for (size_t i = 0; t != NULL && i < t->count; i++)
 		if (t->lines[i].grant.right >= GRANT_READ && channel_try_key(s, t->lines[i].hash))
-			return true;
-	return d->spec->find_token_key == NULL || d->spec->find_token_key(d->api, s);
+			return;
+	if (d->spec->find_token_key != NULL)
+		d->spec->find_token_key(d->api, s);
 }
 
 static void log_connection_limit(void *ctx, uint32_t limit)

@@ -71,7 +71,7 @@ struct api_spec {
 	/* Returns the client's rights.  If NULL, access_grant() is called with the bearer token. */
 	struct grant (*grant)(void *api, struct http_call *c);
 	/* Tries the daemon's own tokens, as described at channel_accept_tokens().  May be NULL. */
-	bool (*find_token_key)(void *api, struct channel *s);
+	void (*find_token_key)(void *api, struct channel *s);
 	/* Says how other users get a token.  NULL refers them to --token-file. */
 	const char *token_advice;
 	/*

@@ -292,3 +292,24 @@ is_full() { [ "$(status "http://127.0.0.1:$port/healthz" -D head)" = 503 ]; }
 	for fd in "${fds[@]}"; do exec {fd}>&-; done
 	[ "$(raftctl get a --timeout 60s)" = old ]
 }
+
+@test "a restarted node without a leader does not report a valid token as unknown" {
+	local here name ports=() pids=()
+	here=$(non_loopback_address)
+	raftctl keygen key
+	ports=("$(free_port)" "$(free_port)")
+	node() {
+		raftd --data "node$1" --listen "$here:${ports[$1]}" --key-file key \
+		    --bootstrap-expect 2 --join "$here:${ports[0]}" 2>>log 3>&- &
+		running+=($!) pids[$1]=$!
+	}
+	node 0
+	node 1
+	export RAFTD_STORE=http://$here:${ports[0]}
+	SHOAL_KEY_FILE=key raftctl token add ci --write shop/ --timeout 60s >ci.token
+	for name in 0 1; do stop "${pids[name]}"; done
+	node 0
+	SHOAL_TOKEN_FILE=ci.token wait_for 60 exits_with 75 raftctl get shop/a
+	node 1
+	SHOAL_TOKEN_FILE=ci.token raftctl put shop/a v --timeout 60s
+}

@@ -318,14 +318,11 @@ while True:
 	[ "$(SHOAL_TOKEN_FILE=other raftctl get k)" = v ]
 	SHOAL_TOKEN_FILE=other run -77 raftctl put k w
 	echo '# a remark' >>tokens
-	CI=true run -0 raftctl token rm me --file tokens
-	[[ $output == *"copy 'tokens' to all nodes"*SIGHUP ]]
+	raftctl token rm me --file tokens
+	SHOAL_TOKEN_FILE=token run -77 raftctl get k
 	run -1 --separate-stderr raftctl token rm me --file tokens
 	[ "$stderr" = "raftctl: no token 'me'" ]
 	[[ $(<tokens) == read*reader$'\n# a remark' ]]
-	kill -HUP "$raftd"
-	refused() { SHOAL_TOKEN_FILE=token exits_with 77 raftctl get k; }
-	wait_for 60 refused
 }
 
 # bats test_tags=quick
@@ -359,7 +356,15 @@ while True:
 		keygen a b
 		keygen -s x
 		token
-		token ls
+		token ls --read a/
+		token add a
+		token add a/b read
+		token add a --write shop
+		token add a --write ''
+		token add a --write dlock/
+		token add a --write 'a/ b/'
+		token add a --write a/ b/
+		token add a --admin --read a/
 		token make --file x
 		token add a --file x
 		token add a all --file x

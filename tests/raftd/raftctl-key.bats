@@ -291,9 +291,9 @@ is_over() { ! raftctl session info "$1" >/dev/null; }
 	is_out
 }
 
-@test "key change is refused with a read token, and succeeds with a write token" {
+@test "key change is refused with a read token, and succeeds with an admin token" {
 	raftctl token add t read --file tokens >reader
-	raftctl token add w write --file tokens >writer
+	raftctl token add w --admin --file tokens >writer
 	chmod 600 reader writer
 	start_node a --token-file tokens
 	export RAFTD_STORE=http://${address[a]}

@@ -140,11 +140,11 @@ waits_for() { curl -s "$url/metrics" | grep -q "^raftd_waiting_watches $1\$"; }
 	done
 }
 
-@test "a large body is accepted only for a restore, and only from a client with write access" {
+@test "a large body is accepted only for a restore, and only from an administrator" {
 	head -c 3000000 /dev/urandom >large
 	restore large 400
 	answer PUT /v1/kv/a 413 --data-binary @large -H Expect:
-	printf 'write %s w\nread %s r\n' "$(printf w | b2sum -l 256 | cut -d ' ' -f 1)" \
+	printf 'admin %s w\nwrite %s r\n' "$(printf w | b2sum -l 256 | cut -d ' ' -f 1)" \
 	    "$(printf r | b2sum -l 256 | cut -d ' ' -f 1)" >tokens
 	start_raftd --token-file tokens
 	answer PUT '/v1/snapshot?token=w' 400 --data-binary @large

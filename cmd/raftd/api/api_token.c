@@ -50,18 +50,34 @@ struct grant api_token_grant(const struct raftd_api *api, struct span token)
 	return (struct grant){.is_token = true};
 }
 
-bool api_find_token_key(void *state, struct channel *s)
+static bool try_token_key(struct channel *s, const struct kv_session_spec *spec)
+{
+	return kv_is_token_id(spec->id) && spec->note.len >= HASH_BLAKE2B_LEN &&
+	       channel_try_key(s, (const unsigned char *)spec->note.p);
+}
+
+void api_find_token_key(void *state, struct channel *s)
 {
 	struct raftd_node *node = ((const struct raftd_api *)state)->node;
+	const struct raft_entry *entry;
+	struct kv_command c;
+	struct err ignored;
 
-	for (struct kv_session t = {0}; node != NULL && kv_token_next(node_kv(node), &t);) {
-		const struct tokens_line line = token_of_session(&t);
-
-		if (channel_try_key(s, line.hash))
-			return true;
-	}
-	/* A node that is still starting says "try again", and not "your token was removed". */
-	return node == NULL || node_has_caught_up(node);
+	if (node == NULL)
+		return;
+	for (struct kv_session t = {0}; kv_token_next(node_kv(node), &t);)
+		if (try_token_key(s, &t.spec))
+			return;
+	/*
+	 * A node that has just started has not applied its log, and must not report that a token is
+	 * unknown.  The handshake grants no right, so an entry need not be committed.
+	 */
+	for (uint64_t i = kv_applied_index(node_kv(node)) + 1;
+	     (entry = raft_entry(node_raft(node), i)) != NULL; i++)
+		if (entry->type == RAFT_ENTRY_COMMAND &&
+		    kv_command_get(&c, entry->data, &ignored) == 0 && c.type == KV_SESSION_CREATE &&
+		    try_token_key(s, &c.session))
+			return;
 }
 
 static void send_token_list(const struct api_request *r)

@@ -15,6 +15,6 @@ extern const struct route api_self_routes[];
 /* Returns the rights of a token of this form, according to this node's current state. */
 struct grant api_token_grant(const struct raftd_api *api, struct span token);
 /* The callback find_token_key of struct api_spec. */
-bool api_find_token_key(void *state, struct channel *s);
+void api_find_token_key(void *state, struct channel *s);
 
 #endif

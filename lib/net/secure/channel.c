@@ -202,13 +202,12 @@ bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN])
 	return true;
 }
 
-/* Finds the key of the client's hello.  Returns false if it is unknown whether there is any. */
-static bool select_key(struct channel *s)
+static void select_key(struct channel *s)
 {
 	if (channel_try_key(s, s->key) || channel_try_key(s, s->other_key) || s->find_key == NULL)
-		return true;
+		return;
 	s->key_is_token = true;
-	return s->find_key(s->find_ctx, s) || s->has_matching_key;
+	s->find_key(s->find_ctx, s);
 }
 
 static int handle_client_hello(struct channel *s, struct span unit, struct buf *out, struct err *e)
@@ -219,8 +218,7 @@ static int handle_client_hello(struct channel *s, struct span unit, struct buf *
 	memcpy(s->transcript.client, magic, MAGIC_LEN);
 	memcpy(s->transcript.client + MAGIC_LEN, unit.p, unit.len);
 	write_hello_prefix(s, s->transcript.server);
-	if (!select_key(s))
-		return err_set(e, EAGAIN, "this node does not know the current tokens yet");
+	select_key(s);
 	/*
 	 * For a client with a different cluster key, the shared secret stays zero, so our proof
 	 * never verifies.

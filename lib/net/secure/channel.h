@@ -75,11 +75,10 @@ void channel_free(struct channel *s); /* Wipes and frees the channel.  s may be 
 void channel_set_other_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN]);
 
 /*
- * Makes a server also accept the hash of an access token as the key.  If the client's hello was made
- * with neither cluster key, find() is called to try each hash with channel_try_key().  It returns
- * false if more tokens may exist than it knows; the handshake then fails without a reply.
+ * Makes a server also accept the hash of an access token as the key.  If the client's hello was
+ * made with neither cluster key, find() is called to try each hash with channel_try_key().
  */
-typedef bool channel_find_key_fn(void *ctx, struct channel *s);
+typedef void channel_find_key_fn(void *ctx, struct channel *s);
 void channel_accept_tokens(struct channel *s, channel_find_key_fn *find, void *ctx);
 /* Returns true if the client's hello was made with this key, and selects the key. */
 bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN]);
@@ -92,7 +91,6 @@ bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN]);
  *	    EPROTONOSUPPORT  the peer uses another version of this protocol
  *	    EKEYREJECTED     the peer has another cluster key, or its hello was altered
  *	    EBADMSG          a replay, a reflection, or a record that is not the next in order
- *	    EAGAIN           the server cannot accept the client now
  *	    ENOMEM           out of memory
  *
  * Bytes that were appended before the error are valid: `plain` holds data that the peer really

@@ -60,7 +60,7 @@ struct http_server_config {
 	 * Optional callback that lets clients encrypt with the hash of an access token; see
 	 * channel_accept_tokens().  Without a cluster key, only remote clients may do so.
 	 */
-	bool (*find_token_key)(void *ctx, struct channel *s);
+	void (*find_token_key)(void *ctx, struct channel *s);
 	/*
 	 * Called when the head of a request is complete but its body is not.  Returns true to
 	 * accept the body.  Returns false after replying to c; the connection then ends, whatever
