@@ -20,8 +20,8 @@ bool key_belongs_to_dlock(struct span key);
 bool key_is_job_record(struct span key);
 
 /*
- * Lists the keys that are locked by a session.  `prefixes` is empty for all keys, or else the result
- * of raftd_own_prefixes().
+ * Lists the keys that are locked by a session.  `prefixes` is empty for all keys, or else the
+ * result of raftd_own_prefixes().
  */
 void live_keys_held(struct daemon_client *st, struct span prefixes, struct live_keys *ret);
 /* Lists the keys in which dlock records the slots and runs of each job. */

@@ -1,4 +1,5 @@
 # Tests dlock, bulkhead, ratelimit and raftctl with raftd tokens that are limited to prefixes.
+# shellcheck disable=SC2154 # The helpers set $holder and $ttl.
 
 load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/dlock"
 
@@ -16,8 +17,7 @@ setup() {
 	    --session-ttl-min 500ms 2>>raftd.log 3>&- &
 	started $!
 	wait_for 60 test -s port
-	store=raftd
-	export {DLOCK,RAFTD,RATELIMIT}_STORE=http://127.0.0.1:$port
+	export {DLOCK,RAFTD,RATELIMIT}_STORE="http://127.0.0.1:$port"
 	team_store=http://${address:-127.0.0.1}:$port
 	add_token ci --write shop/ --read shared/
 	add_token mate --write shop/
@@ -29,7 +29,7 @@ add_token() { (umask 077 && raftctl token add "$@" >"$1.token"); }
 
 # as TOKEN COMMAND...: runs a command or function with the token in the file TOKEN.token.
 as() {
-	local -x SHOAL_TOKEN_FILE=$PWD/$1.token {DLOCK,RAFTD,RATELIMIT}_STORE=$team_store
+	local -x SHOAL_TOKEN_FILE=$PWD/$1.token {DLOCK,RAFTD,RATELIMIT}_STORE="$team_store"
 	"${@:2}"
 }
 

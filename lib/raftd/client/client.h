@@ -102,8 +102,8 @@ int raftd_fetch_changes(struct remote *r, struct remote_request *q, struct raftd
 
 /*
  * Finds out whether the error *e of a request for all keys is due to a limited token.  If so,
- * returns 0 and sets *ret to the sorted prefixes that the token may read, or write, each followed by
- * a NUL.  Otherwise returns -1, with *e unchanged unless the server has failed meanwhile.
+ * returns 0 and sets *ret to the sorted prefixes that the token may read, or write, each followed
+ * by a NUL.  Otherwise returns -1, with *e unchanged unless the server has failed meanwhile.
  */
 int raftd_own_prefixes(struct remote *r, bool writes, struct buf *ret, struct err *e);
 
@@ -155,8 +155,8 @@ int raftd_entry_value(const struct raftd_entry *entry, struct buf *to, struct er
 struct raftd_session {
 	struct span name; /* Optional human-readable name. */
 	/*
-	 * Optional key that the session is for.  In raftd, all tokens with the right to that key can
-	 * then use the session.  Consul ignores it.
+	 * Optional key that the session is for.  In raftd, all tokens with the right to that key
+	 * can then use the session.  Consul ignores it.
 	 */
 	struct span key;
 	/*
