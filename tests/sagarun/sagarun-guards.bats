@@ -71,13 +71,13 @@ refused() { results "$1" | grep -q refused; }
 }
 
 @test "ratelimit: a step over its rate limit is delayed, and ratelimit(1) shares that limit" {
-	define '{"id":"a","ratelimit":"mail:5/s:2","run":"echo a >>did"},
-	    {"id":"b","ratelimit":"mail:5/s:2","run":"echo b >>did"},
-	    {"id":"c","ratelimit":"mail:5/s:2","run":"echo c >>did"}'
+	define '{"id":"a","ratelimit":"shop/mail:5/s:2","run":"echo a >>did"},
+	    {"id":"b","ratelimit":"shop/mail:5/s:2","run":"echo b >>did"},
+	    {"id":"c","ratelimit":"shop/mail:5/s:2","run":"echo c >>did"}'
 	sagarun run s.json -i one
 	did a b c
 	[ "$(results one)" = "exit exit exit" ]
-	run -75 ratelimit check -N mail 1/d
+	run -75 ratelimit check -N shop/mail 1/d
 	define '{"id":"a","ratelimit":"once:1/h","run":"echo a >>did"}'
 	ratelimit check -N once 1/h
 	run -4 sagarun run s.json -i two

@@ -3,6 +3,7 @@
 
 #include "base/state_name.h"
 #include "base/text.h"
+#include "guard/rate_store.h"
 #include "sagarun/definition/def_impl.h"
 #include "sagarun/definition/step_kind.h"
 
@@ -81,11 +82,12 @@ static int parse_step_bulkhead(struct def_reader *r, const struct json_value *v,
  * Validates the name of a breaker or rate limit.  A name with a placeholder is validated later,
  * after it is expanded.
  */
-static int check_step_guard_name(struct def_reader *r, const struct json_value *v, const char *name)
+static int check_step_guard_name(struct def_reader *r, const struct json_value *v, const char *name,
+                                 int (*check)(const char *name, struct err *e))
 {
 	struct err why;
 
-	if (strstr(name, "${") == NULL && state_name_check(name, &why) < 0)
+	if (strstr(name, "${") == NULL && check(name, &why) < 0)
 		return def_fail_at(r, v->p, "%s", why.msg);
 	return def_check_placeholders(r, name, v->p);
 }
@@ -95,7 +97,7 @@ static int parse_step_breaker(struct def_reader *r, const struct json_value *v, 
 	struct saga_step_def *s = into;
 
 	s->breaker = def_parse_string(r, v);
-	return s->breaker == NULL ? -1 : check_step_guard_name(r, v, s->breaker);
+	return s->breaker == NULL ? -1 : check_step_guard_name(r, v, s->breaker, state_name_check);
 }
 
 /* Parses "NAME:RATE" or "NAME:RATE:BURST". */
@@ -121,7 +123,7 @@ static int parse_step_ratelimit(struct def_reader *r, const struct json_value *v
 		    "as in \"mail:30/m:5\"");
 	s->rate.burst = (uint32_t)n;
 	s->rate_name = text;
-	return check_step_guard_name(r, v, text);
+	return check_step_guard_name(r, v, text, rate_name_check);
 }
 
 static int parse_step_undo(struct def_reader *r, const struct json_value *v, void *into)
