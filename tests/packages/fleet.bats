@@ -266,10 +266,12 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 	for n in 1 2 3; do wait_for 120 is_well "$n"; done
 	on 1 raftctl put a 1
 	for n in 1 2 3; do run_lines "$n" "Upgrade"; done
-	before=$(started_at 1 3)
+	before=$(on 1 systemctl show -P InvocationID raftd vigil)
 	on 3 shoal fleet show >fleet.secret
 	for n in 1 2 3; do join "$n" | grep '^The fleet is healthy'; done
-	[ "$(started_at 1 3)" = "$before" ]
+	# Only chordd restarts, because it gets a token file.
+	[ "$(on 1 systemctl show -P InvocationID raftd vigil)" = "$before" ]
+	grep -e --token-file h3/etc/default/chordd
 	[ "$(on 2 raftctl get a)" = 1 ]
 	on 2 systemctl is-active vigil
 }
@@ -286,6 +288,36 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 	on 1 systemctl restart vigil
 	on 1 env SHOAL_CA_FILE=ca.pem SHOAL_TOKEN_FILE=token vigil notify -s https://10.0.0.1:8520
 	on 1 systemctl reload vigil
-	on 1 raftctl token add more read --file /etc/shoal/vigil-tokens
+	token=$(on 1 raftctl token add more read --file /etc/shoal/vigil-tokens)
+	wait_for 60 on 1 env SHOAL_TOKEN="$token" vigil notify -s http://127.0.0.1:8520
+	on 1 systemctl reload vigil
+	on 1 sh -c 'echo >>/etc/shoal/vigil-tls.pem'
 	run ! on 1 systemctl reload vigil
+}
+
+@test "the units admit root but no other local user, and apply changed tokens and receivers" {
+	local name file port token
+	replies() {
+		[ "$(on 1 "${@:2}" -s -o /dev/null -w '%{http_code}' "$url")" = "$1" ]
+	}
+	start_host 1
+	for name in raftd:8500/v1/agent/self chordd:8510/v1/node vigil:8520/v1/jobs; do
+		url=http://127.0.0.1:${name#*:} name=${name%:*}
+		file=/etc/shoal/$name-tokens port=${url:17:4}
+		echo "OPTIONS='--listen 127.0.0.1:$port'" >"h1/etc/default/$name"
+		on 1 systemctl start "$name"
+		wait_for 60 replies 200 curl
+		replies 403 setpriv --reuid 61500 curl
+
+		on 1 raftctl token add first read --file "$file"
+		sed -i "s|'\$| --token-file $file&|" "h1/etc/default/$name"
+		on 1 systemctl restart "$name"
+		token=$(on 1 raftctl token add second read --file "$file")
+		wait_for 60 replies 200 curl -H "Authorization: Bearer $token"
+		on 1 raftctl token rm second --file "$file"
+		wait_for 60 replies 403 curl -H "Authorization: Bearer $token"
+		on 1 systemctl reload "$name"
+	done
+	(umask 077 && echo 'command true' >h1/etc/shoal/vigil-receivers)
+	wait_for 60 on 1 cmp /etc/shoal/vigil-receivers /run/shoal-vigil/receivers
 }

@@ -79,7 +79,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 @test "vigil's unit updates its copy of the receivers file, unless a drop-in overrides the path" {
 	[ "$(id -u)" = 0 ] || skip 'by design: only root renews the copy'
 	export OPTIONS=VIGIL_RECEIVERS RUNTIME_DIRECTORY=$PWD/run
-	renew() { PATH=$PWD/bin:$PATH "$top/share/systemd/unit" --receivers file run/receivers; }
+	renew() { PATH=$PWD/bin:$PATH "$top/share/systemd/unit" --renew vigil run receivers:file; }
 	mkdir run
 	[ "$("$top/share/systemd/unit" vigil printenv)" = "$PWD/run/receivers" ]
 	printf '#!/bin/sh\necho LoadCredential=receivers:file\n' >bin/systemctl
@@ -91,6 +91,35 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	echo 'command false' >file
 	renew
 	[ "$(<run/receivers)" = 'command true' ]
+}
+
+@test "each daemon's unit renews its copy of a token file that only root can read" {
+	local name file
+	[ "$(id -u)" = 0 ] || skip 'by design: only root renews the copy'
+	for name in raftd chordd vigil; do
+		file=$top/share/systemd/$name.service
+		grep -x "Wants=.* shoal-files@$name.path" "$file"
+		grep -x "LoadCredential=$name-tokens:/etc/shoal/$name-tokens" "$file"
+		grep -x "RuntimeDirectory=shoal-$name" "$file"
+		grep '^RestrictAddressFamilies=.* AF_NETLINK' "$file"
+	done
+	mkdir run copies
+	echo old >copies/chordd-tokens
+	OPTIONS='--token-file /etc/shoal/chordd-tokens' RUNTIME_DIRECTORY=run \
+	    CREDENTIALS_DIRECTORY=copies run -0 "$top/share/systemd/unit" chordd echo
+	[[ $output == '--token-file run/chordd-tokens' && $(<run/chordd-tokens) == old ]]
+	printf '#!/bin/sh\necho LoadCredential=chordd-tokens:file\n' >bin/systemctl
+	chmod +x bin/systemctl
+	renew() {
+		PATH=$PWD/bin:$PATH "$top/share/systemd/unit" --renew chordd run \
+		    chordd-tokens:file receivers:missing
+	}
+	echo new >file
+	renew
+	[[ $(<run/chordd-tokens) == new && ! -e run/receivers ]]
+	rm file
+	renew
+	[[ -e run/chordd-tokens && ! -s run/chordd-tokens ]]
 }
 
 @test "a reload fails if a credential that the daemon uses has changed" {
