@@ -138,6 +138,11 @@ static struct problem *add_named_problem(struct part_report *r, const char *kind
 	return p;
 }
 
+static const char *describe_failure(const struct tool_call *q)
+{
+	return q->status == TOOL_NOPERM ? "permission denied" : "no reply";
+}
+
 /*
  * Adds a problem for a tool that failed.  All failures of a tool share one id, because the error
  * often changes in the course of an outage.  Only permission and configuration errors get separate
@@ -253,7 +258,7 @@ void assess_raftd(struct part_report *r, const struct tool_call q[2])
 	add_problems_from_findings(r, &q[1]);
 	add_problems_from_stderr(r, &q[1], "no-leader");
 	if (!next_tool_output_object(&rest, &d)) {
-		buf_add_str(&r->state, "no reply");
+		buf_add_str(&r->state, describe_failure(&q[0]));
 		if (r->problems.count == 0)
 			add_problems_from_stderr(r, &q[0], "no-leader");
 		return;
@@ -282,7 +287,7 @@ void assess_chordd(struct part_report *r, const struct tool_call q[2])
 	add_problems_from_findings(r, &q[0]);
 	add_problems_from_stderr(r, &q[0], "unavailable");
 	if (!next_tool_output_object(&rest, &d))
-		buf_add_str(&r->state, "no reply");
+		buf_add_str(&r->state, describe_failure(&q[0]));
 	else if (has_member_of_type(&d, "nodes", JSON_NUMBER))
 		buf_printf(&r->state, "%ju nodes, %ju records, %ju copies of each",
 		           (uintmax_t)number_member_or_zero(&d, "nodes"),
@@ -314,7 +319,7 @@ void assess_dlock(struct part_report *r, const struct tool_call q[2])
 	if (q[1].status == 0)
 		buf_printf(&r->state, "%zu held", held);
 	else
-		buf_add_str(&r->state, "no reply");
+		buf_add_str(&r->state, describe_failure(&q[1]));
 	if (r->problems.count == 0)
 		add_problems_from_stderr(r, &q[1], "unavailable");
 }
@@ -695,7 +700,7 @@ void assess_ratelimit(struct part_report *r, const struct tool_call q[2])
 		call.messages.data += guard_name.len;
 	if (call.status != TOOL_NO)
 		add_problems_from_stderr(r, &call, "unavailable");
-	buf_add_str(&r->state, r->problems.count == 0 ? "reachable" : "no reply");
+	buf_add_str(&r->state, r->problems.count == 0 ? "reachable" : describe_failure(&call));
 }
 
 /*

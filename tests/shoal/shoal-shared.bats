@@ -145,3 +145,20 @@ before_export() {
 	truncate -s 0 backups/db1/*/chordd.jsonl
 	run -65 shoal restore --only chordd backups/db1
 }
+
+@test "a backup says how its token gets the right admin, and status names a refusal" {
+	stop "$raftd"
+	rm port
+	token=$(raftctl token add backup write --file tokens)
+	raftd --dev --listen 127.0.0.1:0 --port-file port --token-file tokens 2>log 3>&- &
+	started $!
+	wait_for 60 test -s port
+	RAFTD_STORE=http://127.0.0.1:$(<port)
+	shoal status | grep 'raftd  *permission denied'
+	export SHOAL_TOKEN=$token
+	raftctl put key 1 --timeout 60s
+	run -74 shoal backup b
+	[[ $output == *"lacks the right 'admin'"*"begin the token's line with 'admin'"* ]]
+	sed -i 's/^write/admin/' tokens
+	has_both "$(shoal backup other)"
+}

@@ -50,8 +50,8 @@ extern const struct api_check api_ready_checks[]; /* The readiness checks that /
 bool api_get_id(const struct api_request *r, const char *name, struct chord_id *ret);
 
 /*
- * Returns true if the client has the right for all names that begin with `name`.  Otherwise sends an
- * error reply and returns false.
+ * Returns true if the client has the right for all names that begin with `name`.  Otherwise sends
+ * an error reply and returns false.
  */
 bool api_admit_name(const struct api_request *r, enum grant_right needed, struct span name);
 

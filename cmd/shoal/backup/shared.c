@@ -21,13 +21,18 @@
 #define SAVE_LOCK "shoal-backup-save"
 #define SAVED_KEY "dlock,backup" /* Users' keys do not have dlock's prefix. */
 
+#define TOKEN_ADVICE                                                                             \
+	"; begin the token's line with 'admin' in each node's token file, without prefixes, or " \
+	"use a token from 'raftctl token add NAME --admin'"
+
 /* vigil must not mistake a stopped or skipped dlock for the result of the backup. */
 static const char *const without_notices[] = {JOB_NOTICE_VARIABLE, NULL};
 
 static void mark_shared_store_failed(struct host_store *s, int backup, const struct err *e)
 {
 	s->state = STORE_FAILED;
-	s->why = format_permanent("%s", e->msg);
+	s->why = format_permanent("%s%s", e->msg,
+	                          strstr(e->msg, "lacks the right") != NULL ? TOKEN_ADVICE : "");
 	(void)unlinkat(backup, s->name, 0);
 }
 

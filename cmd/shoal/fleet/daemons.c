@@ -7,6 +7,7 @@
 #include "os/file.h"
 
 #define LOCAL_VIGIL "127.0.0.1:8520"
+#define KEY_LINE    "admin key cluster-key\n"
 
 struct member_daemon {
 	const char *name, *data;
@@ -138,6 +139,7 @@ static const char *make_options(const struct join_plan *p, enum fleet_port port,
 	const char *all = format_permanent("%.*s", (int)old.len, old.len > 0 ? old.p : "");
 	const bool has_wildcard = strstr(all, fleet_address("0.0.0.0", port)) != NULL ||
 	                          strstr(all, fleet_address("::", port)) != NULL;
+	bool adds_token_file = port == CHORDD_PORT && strstr(all, "--token-file") == NULL;
 	struct buf b = {0};
 
 	if (!has_wildcard)
@@ -159,11 +161,16 @@ static const char *make_options(const struct join_plan *p, enum fleet_port port,
 		buf_add_str(&b, " --advertise " LOCAL_VIGIL);
 	while (old.len > 0) {
 		const struct daemon_option o = next_daemon_option(&old);
+		const bool is_address = is_option(o, "--listen", NULL);
 
-		if (!is_written_by_join(p, port, o) ||
-		    (has_wildcard && is_option(o, "--listen", NULL)))
-			buf_printf(&b, " %.*s", (int)o.text.len, o.text.p);
+		if (is_written_by_join(p, port, o) && !(has_wildcard && is_address))
+			continue;
+		buf_printf(&b, " %.*s", (int)o.text.len, o.text.p);
+		/* A token file would lock out the keyless local clients of this address. */
+		adds_token_file &= !is_address;
 	}
+	if (adds_token_file)
+		buf_add_str(&b, " --token-file " RING_TOKEN_FILE);
 	return keep_text(&b) + 1;
 }
 
@@ -202,6 +209,18 @@ static void check_daemon_is_unused(const struct join_plan *p, const struct membe
 		            d->name, d->port);
 }
 
+/* Holders of the cluster key need no token, unless the administrator's file already demands one. */
+static void plan_ring_tokens(struct join_plan *p, struct span old_options)
+{
+	const char *text = read_text_or_empty(RING_TOKEN_FILE);
+	const bool is_in_use = *text != '\0' && old_options.len > 0 &&
+	                       memmem(old_options.p, old_options.len, RING_TOKEN_FILE,
+	                              strlen(RING_TOKEN_FILE)) != NULL;
+
+	if (!is_in_use && strstr(text, KEY_LINE) == NULL)
+		plan_write(p, RING_TOKEN_FILE, format_permanent(KEY_LINE "%s", text), 0600);
+}
+
 /* A unit is stopped before its options change, so that a killed join cannot omit the restart. */
 static void plan_daemon(struct join_plan *p, const struct member_daemon *d)
 {
@@ -221,6 +240,8 @@ static void plan_daemon(struct join_plan *p, const struct member_daemon *d)
 		refuse_join("%s sets up a %s without this fleet's key: stop it, and move that file "
 		            "and %s away",
 		            path, d->name, d->data);
+	if (d == &chordd)
+		plan_ring_tokens(p, old.value);
 	if (must_restart)
 		plan_command(
 		    p, (struct tool_call){{"systemctl", "stop", d->name}, .is_in_path = true});
