@@ -135,4 +135,6 @@ const struct api_spec vigild_api = {
                .body_max_of = request_body_limit,
                .body_tail_of = request_body_tail_len},
     .admit = admit_vigil_request,
+    .token_advice = "others need an access token (--token-file) for reading and muting; "
+		    "the hosts' key only allows adding runs",
 };

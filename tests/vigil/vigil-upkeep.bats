@@ -112,7 +112,6 @@ status_of() { curl -s -o /dev/null -w '%{http_code}' "$@"; }
 		run -64 vigil serve --check --advertise "$url"
 	done
 	serve --advertise https://mon.test:443/vigil
-	grep 'clients of a reverse proxy' log
 	[ "$(json .url)" = https://mon.test:443/vigil/ ]
 	for url in http://mon.test https://mon.test:444 https://mon.test.other null; do
 		[ "$(status_of -X POST -H "Origin: $url" "$at/v1/mute?all&for=1h")" = 403 ]

@@ -46,6 +46,26 @@ report() { as root sh -c "$(sed -n 's/^\* \* \* \* \*  root  //p' etc/cron.d/vig
 	run ! as www ls /var/lib/shoal/vigil/events
 }
 
+@test "the server refuses other local users, unless they have a token" {
+	join
+	as root vigil run backup 24h -- echo 'of root'
+	report
+	run -77 as ann vigil mute -s "$at" --all 7d
+	[[ $output == *'need an access token'*'adding runs (403)' ]]
+	run -77 as ann vigil show -s "$at" backup
+	run -77 as ann vigil forget -s "$at" --host db1
+	run -22 as ann curl -fs "$at/ping/any/backup"
+	as ann curl -fs -o /dev/null -o /dev/null "$at/metrics" "$at/readyz"
+	as root vigil mute -s "$at" --all 1h
+
+	stop "$server"
+	token=$(raftctl token add ann read --file tokens)
+	serve --key-file hosts.key --token-file tokens
+	as ann env SHOAL_TOKEN="$token" vigil show -s "$at" backup | grep 'of root'
+	raftctl token rm ann --file tokens
+	run -77 as ann env SHOAL_TOKEN="$token" vigil show -s "$at" backup
+}
+
 # mails: runs the checks of root and ann, as cron does, and prints each line with its recipient.
 mails() {
 	mail_of root | sed 's/^/root: /'

@@ -23,6 +23,7 @@ teardown() {
 }
 
 # serve_with_nginx [OPTION...]: starts vigil serve, and nginx as a TLS proxy in front of it.
+# $edit is a sed script that changes the lines of the manual.
 serve_with_nginx() {
 	serve "$@"
 	cat >nginx.conf <<-END
@@ -34,7 +35,7 @@ serve_with_nginx() {
 	        listen 127.0.0.1:$proxy_port ssl;
 	        ssl_certificate cert.pem; ssl_certificate_key key.pem;
 	        $(sed -n "/^location /,/^}/ { s|http://127.0.0.1:8520|$at|; p }" \
-	            "$BATS_TEST_DIRNAME/../../../man/vigil-serve.8")
+	            "$BATS_TEST_DIRNAME/../../../man/vigil-serve.8" | sed "${edit-}")
 	    }
 	}
 	END
@@ -67,7 +68,6 @@ serve_with_nginx() {
 	vigil mute backup 1h
 	vigil forget backup
 	vigil forget --host db1
-	run -1 grep 'reverse proxy' log
 }
 
 @test "the page sets a period, copies a ping URL, and removes jobs and hosts through the proxy" {
@@ -115,8 +115,18 @@ serve_with_nginx() {
 	JS
 }
 
-@test "the web page suggests --advertise if a mute through the proxy is refused" {
+@test "the clients of a proxy that runs as the server's user need a token" {
 	serve_with_nginx
+	run -77 vigil mute -s "$url" --all 1h
+	drive <<-'JS'
+	await page.acceptAnyCertificate();
+	await page.open(env.url);
+	await page.shows("A token is needed");
+	JS
+}
+
+@test "the web page suggests --advertise if a mute through the proxy is refused" {
+	edit=/X-Forwarded-For/d serve_with_nginx
 	drive <<-'JS'
 	await page.acceptAnyCertificate();
 	await page.open(env.url);
@@ -125,5 +135,4 @@ serve_with_nginx() {
 	await page.click("dialog button", "Mute");
 	await page.shows("--advertise " + env.url);
 	JS
-	[ "$(grep -c 'clients of a reverse proxy' log)" = 1 ]
 }
