@@ -95,7 +95,8 @@ all_jobs() { on 1 vigil ls -s http://127.0.0.1:8520; }
 	on 2 vigil run sweep 24h -- true
 	[ -z "$(cron_runs 2 'vigil check --server')" ]
 	on 2 raftctl put kept 1
-	units=("$BATS_TEST_DIRNAME"/../../../share/systemd/*@.service)
+	mapfile -t units < <(grep -l /etc/default/ \
+	    "$BATS_TEST_DIRNAME"/../../../share/systemd/*@.service)
 	units=("${units[@]/*\//h2/etc/default/}")
 	echo COMMAND=true | tee "${units[@]/%.service/job}"
 	[ -z "$(cron_runs 2 'shoal backup')" ]
