@@ -4,7 +4,8 @@
 //   etcd_grpc HOST:PORT put|get CLIENTS SECONDS RUN
 //
 // It prints replies per second, p50 and p99 in milliseconds, and the number of failed requests. Up
-// to 16 clients share a connection, as they would in real programs.
+// to 16 clients share a connection, as they would in real programs.  If ETCD_USER and
+// ETCD_PASSWORD are set, the clients authenticate with them.
 package main
 
 import (
@@ -36,7 +37,8 @@ func number(text string) int {
 
 func connect(address string) *clientv3.Client {
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{address}, DialTimeout: 10 * time.Second})
+		Endpoints: []string{address}, DialTimeout: 10 * time.Second,
+		Username: os.Getenv("ETCD_USER"), Password: os.Getenv("ETCD_PASSWORD")})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -48,7 +50,7 @@ func load(c *clientv3.Client, op string, name string, end time.Time) (took []flo
 	rest := strings.Repeat("v", 256)
 	for i := 0; time.Now().Before(end); i++ {
 		var err error
-		key := fmt.Sprintf("bench%04d", i%keys)
+		key := fmt.Sprintf("bench/%03d", i%keys)
 		begin := time.Now()
 		if op == "put" {
 			value := fmt.Sprintf("%s-%012d", name, i)

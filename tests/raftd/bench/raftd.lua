@@ -1,7 +1,7 @@
 -- The wrk script of raftd.sh.  Each server gets the same load on 1000 keys in turn: writes of
 -- unique 256-byte values, or linearizable reads.
 --
---	wrk ... -s raftd.lua http://HOST:PORT -- raftd|etcd put|get RUN
+--	wrk ... -s raftd.lua http://HOST:PORT -- raftd|etcd put|get RUN [AUTHORIZATION]
 --
 -- The operation "fill" creates new keys with 64-byte values, 64 per transaction.  RUN must differ
 -- between runs on the same cluster.  The last line of output has replies per second, p50 and p99 in
@@ -24,8 +24,10 @@ local function base64(text) -- the length must be a multiple of 3
 	end))
 end
 
+local authorization = ""
+
 local function head(method, path, length)
-	return method .. " " .. path .. " HTTP/1.1\r\nHost: bench\r\n" ..
+	return method .. " " .. path .. " HTTP/1.1\r\nHost: bench\r\n" .. authorization ..
 	    (length and "Content-Length: " .. length .. "\r\n" or "") .. "\r\n"
 end
 
@@ -34,9 +36,12 @@ local front, back, prefix, count = {}, "", "", 0
 function init(args)
 	local side, op, run = args[1], args[2], args[3]
 	prefix = string.format("%08d", run)
+	if args[4] then
+		authorization = "Authorization: " .. args[4] .. "\r\n"
+	end
 	-- Each value has 20 unique characters, followed by a constant part.
 	for i = 0, keys - 1 do
-		local key = string.format("bench%04d", i)
+		local key = string.format("bench/%03d", i)
 		if side == "raftd" then
 			front[i] = op == "put" and head("PUT", "/v1/kv/" .. key, 256) or
 			    head("GET", "/v1/kv/" .. key)

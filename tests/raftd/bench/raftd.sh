@@ -5,10 +5,14 @@
 # have 256 bytes.  raftd's HTTP stack without Raft (http_bare.c) shows the upper bound that the disk
 # and the loopback allow.  `make bench` runs it.
 #
+# A second table compares a raftd that has many tokens with one that has none, and with etcd with
+# as many users and roles.  The load uses one token or user, which may write only its own prefix.
+#
 # ROUNDS=3                  each round measures all servers in turn; figures are medians
 # SECONDS_EACH=1            the duration of each measurement
 # NODES="1 3"               cluster sizes
 # CONNECTIONS="256 64 1"    client connections; most first, as their writes create the keys to read
+# TOKENS=1000               tokens and users in the second table; 0 omits the table
 # SEALED=1                  raftd's nodes have a cluster key, and encrypt their links
 # QUICK=1                   a smoke run: one round, one node
 #
@@ -18,7 +22,7 @@ set -u -o pipefail
 
 [ -z "${QUICK-}" ] || : "${ROUNDS:=1}" "${NODES:=1}"
 : "${ROUNDS:=3}" "${SECONDS_EACH:=1}" "${NODES:=1 3}" "${CONNECTIONS:=256 64 1}"
-: "${TMPDIR:?is set by scripts/with-build}"
+: "${TOKENS:=1000}" "${TMPDIR:?is set by scripts/with-build}"
 
 scripts/deps bench || exit
 # The program is cached, because compiling etcd's client takes half a minute.
@@ -68,14 +72,14 @@ ratio() {
 	median ratio 1
 }
 
-# load SIDE ADDRESS put|get CONNECTIONS FILE: runs wrk against raftd or etcd (SIDE), and appends the
-# figures to the result file.
+# load SIDE ADDRESS put|get CONNECTIONS FILE [AUTHORIZATION]: runs wrk against raftd or etcd (SIDE),
+# and appends the figures to the result file.
 run=0
 load() {
 	local line
 	run=$((run + 1))
-	line=$(wrk -t 1 -c "$4" -d "${SECONDS_EACH}s" -s "$lua" "http://$2" -- "$1" "$3" "$run") ||
-	    die "wrk: $line"
+	line=$(wrk -t 1 -c "$4" -d "${SECONDS_EACH}s" -s "$lua" "http://$2" -- "$1" "$3" "$run" \
+	    "${@:6}") || die "wrk: $line"
 	tail -n 1 <<<"$line" >>"result/$5"
 }
 
@@ -139,7 +143,8 @@ start_sides() {
 	address=() pid_of=()
 	mkdir "$1" && cd "$1" || exit
 	start_cluster "$1" || die "raftd did not start"
-	start_etcd "$1" || die "etcd did not start"
+	# The cost applies only to passwords, and the default would slow the creation of users.
+	start_etcd "$1" --bcrypt-cost 4 || die "etcd did not start"
 	ours=$(leader)
 	our_pid=${pid_of[$ours]} ours=${address[$ours]}
 	their_number=$(etcd_leader)
@@ -170,6 +175,7 @@ measure() {
 	sums "$n"
 	[ "$n" != 3 ] || figure raftd 'peak memory of the leader' MiB "$(peak_mib "$our_pid")" \
 	    etcd "$(peak_mib "$their_pid")"
+	[ "$TOKENS" = 0 ] || measure_tokens "$n" >>result/token-table
 	raftd_teardown || die "raftd ended badly"
 	nodes=()
 	stop_etcd
@@ -194,6 +200,75 @@ sums() {
 	}'
 }
 
+# ---- Tokens.
+
+# start_raftd_with_tokens NODES: starts another cluster.  Sets $guarded to the address of its
+# leader, and $token to the token for the load.
+start_raftd_with_tokens() {
+	local i
+	address=() pid_of=()
+	mkdir "$1-tokens" && cd "$1-tokens" || exit
+	start_cluster "$1" || die "raftd did not start"
+	guarded=${address[$(leader)]}
+	token=$(raftctl -s "http://$guarded" token add bench --write bench/) || exit
+	for ((i = 1; i < TOKENS; i++)); do
+		raftctl -s "http://$guarded" token add "team$i" --write "team$i/" >/dev/null || exit
+	done
+	cd ..
+}
+
+# Prints a curl configuration that creates etcd's users, each with a role for its own prefix.
+etcd_user_requests() {
+	jq -nr --arg url "http://$theirs/v3/auth" --argjson count "$TOKENS" '
+	    def post(path; body): "url \($url)/\(path)\ndata \(body | tojson | tojson)\nfail";
+	    [("root", "bench", "team\(range(1; $count))") as $name |
+	        post("user/add"; {$name, password: "secret"}), post("role/add"; {$name}),
+	        post("role/grant"; {$name, perm: {permType: "READWRITE",
+	            key: ("\($name)/" | @base64), range_end: ("\($name)0" | @base64)}}),
+	        post("user/grant"; {user: $name, role: $name})] +
+	    [post("enable"; {})] | join("\nnext\n")'
+}
+
+# etcd's tokens expire after five idle minutes, so each measurement gets a new token.
+etcd_token() {
+	etcd_ask "$their_number" /v3/auth/authenticate '{"name":"bench","password":"secret"}' |
+	    jq -r .token
+}
+
+# token_row NODES CONNECTIONS OP: prints one row of the second table.
+token_row() {
+	local a=tokens-$1-$2-$3 file failed
+	printf '%5s %5s %4s %8.0f' "$@" "$(median "$a" 1)"
+	failed=$(errors "$a")
+	for file in {open,users,grpc_users}-"$1-$2-$3"; do
+		printf ' %8.0f %6.2f' "$(median "$file" 1)" "$(ratio "$a" "$file")"
+		failed+=/$(errors "$file")
+	done
+	printf ' %8s\n' "$failed"
+}
+
+# measure_tokens NODES: prints the rows of the second table.  It enables authentication in the
+# running etcd, and measures the running raftd again, so that all sides share each round.
+measure_tokens() {
+	local n=$1 round c op
+	start_raftd_with_tokens "$n"
+	etcd_user_requests | curl -sS --fail-early -K - >/dev/null || die "etcd refused the users"
+	for ((round = 0; round < ROUNDS; round++)); do
+		for c in $CONNECTIONS; do
+			for op in put get; do
+				load raftd "$guarded" $op "$c" "tokens-$n-$c-$op" "Bearer $token"
+				load raftd "$ours" $op "$c" "open-$n-$c-$op"
+				load etcd "$theirs" $op "$c" "users-$n-$c-$op" "$(etcd_token)"
+				ETCD_USER=bench ETCD_PASSWORD=secret \
+				    load_grpc $op "$c" "grpc_users-$n-$c-$op"
+			done
+		done
+	done
+	for op in put get; do
+		for c in $CONNECTIONS; do token_row "$n" "$c" $op; done
+	done
+}
+
 # ---- The upper bounds of this machine.
 
 http_bare bare.data bare.port &
@@ -216,4 +291,10 @@ for n in $NODES; do
 	printf '%s node(s): a single writer has %.0f%% of what fdatasync alone allows\n' \
 	    "$n" "$(median "raftd-$n-1-put" 1 | awk -v n="$limit" '{ print 100 * $1 / n }')"
 done
+if [ "$TOKENS" != 0 ]; then
+	echo "# raftd with $TOKENS tokens; open: raftd without tokens; etcd and grpc: $TOKENS users"
+	printf '%5s %5s %4s %8s %8s %6s %8s %6s %8s %6s %8s\n' \
+	    nodes conns op raftd/s open/s '' etcd/s '' grpc/s '' failed
+	cat result/token-table
+fi
 echo "# load of the machine at the end: $(cut -d ' ' -f 1-3 /proc/loadavg)"

@@ -187,7 +187,7 @@ many_keys() {
 	nodes=()
 	begin=$(now_ms)
 	start_raftd --data many || die "raftd did not start again"
-	curl -sS "$url/v1/kv/bench0000?raw" >/dev/null
+	curl -sS "$url/v1/kv/bench/000?raw" >/dev/null
 	echo "restart after kill -9 with $n keys of 64 bytes: $(($(now_ms) - begin)) ms," \
 	    "$(awk '$1 == "VmRSS:" { printf "%.0f", $2 / 1024 }' "/proc/$raftd/status") MiB"
 }
