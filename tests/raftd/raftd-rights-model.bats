@@ -16,7 +16,8 @@ teardown() {
 play_requests() {
 	local seed=${SEED:-$RANDOM}
 	echo "SEED=$seed"
-	python3 -B "$BATS_TEST_DIRNAME/model/rights.py" "${url#http://}" "$seed" "$(rounds 2000)" "$@"
+	python3 -B "$BATS_TEST_DIRNAME/model/rights.py" "${url#http://}" "$seed" \
+	    "$(rounds 2000)" "$@"
 }
 
 @test "rights: random requests with replicated tokens agree with the model" {
