@@ -300,6 +300,7 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 	replies() {
 		[ "$(on 1 "${@:2}" -s -o /dev/null -w '%{http_code}' "$url")" = "$1" ]
 	}
+	has_restarted() { [ "$(on 1 systemctl show -P NRestarts "$1")" = 1 ]; }
 	start_host 1
 	for name in raftd:8500/v1/agent/self chordd:8510/v1/node vigil:8520/v1/jobs; do
 		url=http://127.0.0.1:${name#*:} name=${name%:*}
@@ -314,10 +315,15 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 		on 1 systemctl restart "$name"
 		token=$(on 1 raftctl token add second read --file "$file")
 		wait_for 60 replies 200 curl -H "Authorization: Bearer $token"
+		on 1 systemctl kill -s KILL "$name"
+		wait_for 60 has_restarted "$name"
+		wait_for 60 replies 200 curl -H "Authorization: Bearer $token"
 		on 1 raftctl token rm second --file "$file"
 		wait_for 60 replies 403 curl -H "Authorization: Bearer $token"
 		on 1 systemctl reload "$name"
 	done
 	(umask 077 && echo 'command true' >h1/etc/shoal/vigil-receivers)
 	wait_for 60 on 1 cmp /etc/shoal/vigil-receivers /run/shoal-vigil/receivers
+	on 1 systemctl stop raftd chordd vigil
+	[ -z "$(on 1 systemctl list-units --no-legend 'shoal-files@*')" ]
 }

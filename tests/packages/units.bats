@@ -17,6 +17,12 @@ teardown() { stop_started; }
 
 unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 
+# keep_renewing UNIT ID:FILE...: starts the process that renews the copies in the directory run.
+keep_renewing() {
+	PATH=$PWD/bin:$PATH "$top/share/systemd/unit" --renew "$1" run "${@:2}" 3>&- &
+	started $!
+}
+
 @test "a daemon's unit prints sample OPTIONS lines if its file in /etc/default is missing" {
 	run unit
 	[[ $status -eq 78 && $output == *"/etc/default/raftd says how"* ]]
@@ -79,17 +85,18 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 @test "vigil's unit updates its copy of the receivers file, unless a drop-in overrides the path" {
 	[ "$(id -u)" = 0 ] || skip 'by design: only root renews the copy'
 	export OPTIONS=VIGIL_RECEIVERS RUNTIME_DIRECTORY=$PWD/run
-	renew() { PATH=$PWD/bin:$PATH "$top/share/systemd/unit" --renew vigil run receivers:file; }
 	mkdir run
 	[ "$("$top/share/systemd/unit" vigil printenv)" = "$PWD/run/receivers" ]
-	printf '#!/bin/sh\necho LoadCredential=receivers:file\n' >bin/systemctl
+	printf '%s\n' '#!/bin/sh' 'echo LoadCredential='{receivers:file,last:file} >bin/systemctl
 	chmod +x bin/systemctl
 	echo 'command true' >file
-	renew
+	touch run/last # This copy shows that a round is complete.
+	keep_renewing vigil receivers:file last:file
+	wait_for 60 cmp file run/last
 	vigil notify --test --receivers run/receivers
 	echo 'echo LoadCredential=receivers:other' >>bin/systemctl
 	echo 'command false' >file
-	renew
+	wait_for 60 cmp file run/last
 	[ "$(<run/receivers)" = 'command true' ]
 }
 
@@ -98,7 +105,7 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[ "$(id -u)" = 0 ] || skip 'by design: only root renews the copy'
 	for name in raftd chordd vigil; do
 		file=$top/share/systemd/$name.service
-		grep -x "Wants=.* shoal-files@$name.path" "$file"
+		grep -x "Wants=.* shoal-files@$name.service" "$file"
 		grep -x "LoadCredential=$name-tokens:/etc/shoal/$name-tokens" "$file"
 		grep -x "RuntimeDirectory=shoal-$name" "$file"
 		grep '^RestrictAddressFamilies=.* AF_NETLINK' "$file"
@@ -110,16 +117,14 @@ unit() { "$top/share/systemd/unit" raftd "$PWD/bin/raftd"; }
 	[[ $output == '--token-file run/chordd-tokens' && $(<run/chordd-tokens) == old ]]
 	printf '#!/bin/sh\necho LoadCredential=chordd-tokens:file\n' >bin/systemctl
 	chmod +x bin/systemctl
-	renew() {
-		PATH=$PWD/bin:$PATH "$top/share/systemd/unit" --renew chordd run \
-		    chordd-tokens:file receivers:missing
-	}
 	echo new >file
-	renew
-	[[ $(<run/chordd-tokens) == new && ! -e run/receivers ]]
+	keep_renewing chordd receivers:missing chordd-tokens:file
+	wait_for 60 cmp file run/chordd-tokens
+	sed -i s/new/old/ file
+	wait_for 60 cmp file run/chordd-tokens
 	rm file
-	renew
-	[[ -e run/chordd-tokens && ! -s run/chordd-tokens ]]
+	wait_for 60 cmp /dev/null run/chordd-tokens
+	[ ! -e run/receivers ]
 }
 
 @test "a reload fails if a credential that the daemon uses has changed" {
