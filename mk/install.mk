@@ -16,7 +16,7 @@ source_dirs := lib|cmd|tests|scripts|mk|man|share|debian|completions
 unlink_sources := s,\[([^]]*)\]\((\.\./)*(($(source_dirs))/[^)]*|Makefile)\),\1,g
 # The systemd units are installed only under the prefixes that systemd searches.
 SERVICES := $(if $(filter /usr /usr/local,$(PREFIX)),$(notdir \
-	$(wildcard share/systemd/*.service share/systemd/*.path)))
+	$(wildcard share/systemd/*.service)))
 INSTALLED = $(TOOLS:%=bin/%) $(GUARDS:%=bin/%) $(HELPERS:%=libexec/shoal/%) \
 	$(DATA:share/%=share/shoal/%) \
 	$(DOCS:%=share/doc/shoal/%) \

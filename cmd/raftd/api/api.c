@@ -109,6 +109,10 @@ void api_reply_outcome(struct http_call *c, enum node_outcome outcome)
 	};
 	struct api_head h = {0};
 
+	if (outcome == NODE_TERM_ENDED) {
+		http_call_repeat(c);
+		return;
+	}
 	assert(outcome > NODE_DONE && outcome <= NODE_FULL);
 	api_head_add(&h, "X-Raftd-Outcome", replies[outcome].outcome);
 	if (outcome == NODE_NO_LEADER)

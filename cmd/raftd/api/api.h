@@ -83,7 +83,7 @@ void api_reply_json_headers(struct http_call *c, const struct consul_query *q, u
 /*
  * Replies with the error for an outcome other than NODE_DONE, such as 500 "No cluster leader" or
  * 503. The header X-Raftd-Outcome is "none" if the request certainly had no effect, and "unknown"
- * otherwise.
+ * otherwise.  After NODE_TERM_ENDED, the request is handled again from its start.
  */
 void api_reply_outcome(struct http_call *c, enum node_outcome outcome);
 

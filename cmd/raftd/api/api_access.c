@@ -131,10 +131,12 @@ bool api_admit(const struct api_request *r, const struct route_found *to)
 
 static bool needs_current_tokens(const struct api_request *r, const struct route_found *to)
 {
-	const bool changes = !api_is_safe_method(r->method) || to->needed == ROUTE_ADMIN;
+	bool changes = !api_is_safe_method(r->method) || to->needed == ROUTE_ADMIN;
 
 	if (to->needed == ROUTE_OPEN || raftd_api_of(r)->node == NULL)
 		return false;
+	if (changes && to->needed != ROUTE_ADMIN && node_is_current_leader(raftd_api_of(r)->node))
+		changes = false;
 	if (has_cluster_token(r->call))
 		return changes || dispatch_grant(r).right == GRANT_NOTHING;
 	/* A limited token from the file needs the current sessions. */
@@ -147,6 +149,18 @@ bool api_postpone_for_tokens(const struct api_request *r, const struct route_fou
 		return false;
 	admit_with_current_tokens(r, to, dispatch_serve);
 	return true;
+}
+
+struct node_ticket *api_propose_checked(struct api_wait *w, struct span command, node_done_fn *done)
+{
+	struct node_ticket *t = node_propose(w->api->node, command, done, w);
+	struct buf room = {0};
+
+	if (t != NULL && find_access_token(w->call, &room).len > 0 &&
+	    node_is_current_leader(w->api->node))
+		node_keep_in_term(t);
+	buf_done(&room);
+	return t;
 }
 
 /* ---- Sessions */

@@ -3,7 +3,8 @@
  *
  * No right is remembered for a call.  A read checks the token in the same state from which it
  * replies, so a removed token sees no later write.  Before a write, the node catches up with the
- * leader, because a follower may not have applied the removal yet.
+ * leader, because a follower may not have applied the removal yet.  The leader saves that round
+ * trip, because the write itself proves that it was current, or else is checked again.
  *
  * A session that was created with ?for=KEY has the rights of that key.  Any other session of a
  * limited token belongs to the token's name.
@@ -22,6 +23,10 @@ bool api_admit(const struct api_request *r, const struct route_found *to);
  * refuses the request when this node knows the current tokens.
  */
 bool api_postpone_for_tokens(const struct api_request *r, const struct route_found *to);
+
+/* Proposes an encoded command that api_refuse_command() has just accepted. */
+struct node_ticket *api_propose_checked(struct api_wait *w, struct span command,
+                                        node_done_fn *done);
 
 bool api_may_use_session(const struct grant *g, enum grant_right needed,
                          const struct kv_session *s);

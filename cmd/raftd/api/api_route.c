@@ -57,7 +57,7 @@ void api_propose(struct api_wait *w, const struct kv_command *c, node_done_fn *d
 	if (kv_command_put(&bytes, c, &e) < 0)
 		api_reply_text(api_wait_end(w), 500, e.msg);
 	else
-		api_wait_for(w, node_propose(w->api->node, buf_span(&bytes), done, w));
+		api_wait_for(w, api_propose_checked(w, buf_span(&bytes), done));
 	buf_done(&bytes);
 }
 

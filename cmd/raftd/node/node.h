@@ -94,9 +94,10 @@ enum node_outcome {
 	 * The request was refused and had no effect.  The result is a text that gives the reason.
 	 */
 	NODE_REFUSED,
-	NODE_UNKNOWN, /* The request may or may not take effect. */
-	NODE_STOPPED, /* The node was closed.  It is unknown whether a proposal took effect. */
-	NODE_FULL,    /* The request had no effect, because the disk is full. */
+	NODE_UNKNOWN,    /* The request may or may not take effect. */
+	NODE_STOPPED,    /* The node was closed.  It is unknown whether a proposal took effect. */
+	NODE_FULL,       /* The request had no effect, because the disk is full. */
+	NODE_TERM_ENDED, /* The request had no effect; see node_keep_in_term(). */
 };
 
 /* The result of NODE_REFUSED for a membership change that would stop the cluster. */
@@ -124,6 +125,13 @@ struct kv_long_result *node_long_result(const struct node_ticket *t);
  */
 struct node_ticket *node_propose(struct raftd_node *n, struct span command, node_done_fn *done,
                                  void *arg);
+/*
+ * Returns true if this node leads and has applied all that it has committed.  If a proposal is then
+ * committed in the same term, that proves that the local state was current.
+ */
+bool node_is_current_leader(struct raftd_node *n);
+/* Makes a new proposal complete with NODE_TERM_ENDED instead of being retried in a later term. */
+void node_keep_in_term(struct node_ticket *t);
 /*
  * Requests a membership change.  The request completes when the change is committed.  It is refused
  * if the change is invalid, would leave no reachable majority, or promotes a node that has not

@@ -78,6 +78,7 @@ struct node_ticket {
 	uint64_t leader;
 	/* For a forwarded command: the only term in which it is valid, or 0 for any term. */
 	uint64_t term;
+	bool stays_in_term;      /* `term` also applies to this local command. */
 	uint64_t applied_before; /* The applied index at the time when the command was forwarded. */
 	/* Id of the node that forwarded the request to us, or 0 if the request is local. */
 	uint64_t origin;

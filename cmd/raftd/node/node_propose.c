@@ -34,6 +34,21 @@ struct node_ticket *node_propose(struct raftd_node *n, struct span command, node
 	return enqueue_request_copy(n, TICKET_COMMAND, command, done, arg);
 }
 
+bool node_is_current_leader(struct raftd_node *n)
+{
+	struct raft_view v;
+
+	raft_get_view(node_raft(n), &v);
+	return v.role == RAFT_LEADER && v.term == n->applied_term &&
+	       v.commit == kv_applied_index(node_kv(n));
+}
+
+void node_keep_in_term(struct node_ticket *t)
+{
+	t->term = t->node->applied_term;
+	t->stays_in_term = true;
+}
+
 struct node_ticket *node_change_members(struct raftd_node *n, const struct raft_change *changes,
                                         size_t count, node_done_fn *done, void *arg)
 {
@@ -111,6 +126,8 @@ static void propose_batch(struct raftd_node *n)
 		/* The follower may already have retried a command that it sent in another term. */
 		if (t->origin != 0 && t->term != 0 && t->term != n->leader_term)
 			ticket_mark_ready(t, NODE_NO_LEADER);
+		else if (t->stays_in_term && t->term != n->leader_term)
+			ticket_mark_ready(t, NODE_TERM_ENDED);
 		else
 			data[event.count++] = (struct span){t->command, t->len};
 	}
@@ -230,6 +247,8 @@ static void forward_all_to_leader(struct raftd_node *n, struct ticket_list *list
 		next = t->next;
 		if (t->origin != 0)
 			ticket_mark_ready(t, NODE_NO_LEADER);
+		else if (t->stays_in_term)
+			ticket_mark_ready(t, NODE_TERM_ENDED);
 		else if (!forward_to_leader(n, t)) {
 			postpone_proposals(n);
 			return;

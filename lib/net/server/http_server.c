@@ -451,6 +451,11 @@ struct http_call_proof *http_call_proof(struct http_call *c)
 	return c->proof;
 }
 
+void http_call_repeat(struct http_call *c)
+{
+	c->server->cfg.request(c->server->cfg.ctx, c);
+}
+
 bool http_call_is_local(const struct http_call *c)
 {
 	return c->local;

@@ -63,7 +63,7 @@ struct http_server_config {
 	void (*find_token_key)(void *ctx, struct channel *s);
 	/*
 	 * Called when the head of a request is complete but its body is not.  Returns true to
-	 * accept the body.  Returns false after replying to c; the connection then ends, whatever
+	 * accept the body.  Returns false if it replies to c, now or later; the connection then ends, whatever
 	 * else the client sends.  If this callback is NULL, all bodies are accepted.
 	 */
 	bool (*admit)(void *ctx, struct http_call *c);
@@ -161,6 +161,8 @@ void http_server_get_stat(const struct http_server *s, struct http_server_stat *
 /* ---- Calls.  A request may be read until the reply is given or gone() is called. */
 
 const struct http_in *http_call_request(const struct http_call *c);
+/* Passes a call that has no reply yet to the callback request() again. */
+void http_call_repeat(struct http_call *c);
 /* Moves the request body into the caller's buffer.  The request has an empty body afterwards. */
 void http_call_move_body(struct http_call *c, struct buf *to);
 /* Attaches a pointer of the daemon to this call.  The pointer is NULL at the start of each call. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/le.h"
 
 #define MARKER_LEN 8
 
@@ -11,11 +12,9 @@ static const unsigned char before_first[ID_LEN] = "raftd:tk";
 
 void kv_token_id(unsigned char ret[ID_LEN], struct span name)
 {
-	unsigned char hash[HASH_BLAKE2B_LEN];
-
-	hash_blake2b_256(name.p, name.len, hash);
 	memcpy(ret, before_first, MARKER_LEN);
-	memcpy(ret + MARKER_LEN, hash, ID_LEN - MARKER_LEN);
+	/* Only administrators choose names, so a fast hash with a public key is enough. */
+	le_put64(ret + MARKER_LEN, hash_sip(before_first, name.p, name.len));
 }
 
 bool kv_is_token_id(const unsigned char id[ID_LEN])
