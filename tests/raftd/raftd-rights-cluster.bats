@@ -401,3 +401,25 @@ has_compacted_past() { [ "$(send_as ops GET "/v1/log?index=$1")" = 410 ]; }
 	grep -E 'PUT /v1/tokens/ops.* by="the local user"' log
 	run -1 grep -e 'DELETE /v1/tokens/ops' -f ops.token -f ci.token log
 }
+
+@test "tokens: a deposed leader checks a write again before it forwards the write" {
+	local deposed
+	found_cluster 3
+	deposed=$(wait_for 60 leader)
+	url=http://${address[$deposed]}
+	RAFTD_STORE=$url add_token ci --write shop/
+	gets 200 ci PUT /v1/kv/shop/a -d old
+	follower=$(other_than "$deposed")
+	export RAFTD_STORE=http://${address[$follower]},${address[$(other_than "$deposed" "$follower")]}
+	# The stopped leader reads the request before it can learn of the election.
+	kill -STOP "${pid_of[$deposed]}"
+	wait_for 60 ctl put other/a v
+	ctl token rm ci
+	exec 5<>"/dev/tcp/${address[$deposed]/://}"
+	printf '%s\r\n' 'PUT /v1/kv/shop/a HTTP/1.1' 'Host: a' "X-Consul-Token: $(<ci.token)" \
+	    'Content-Length: 0' '' >&5
+	kill -CONT "${pid_of[$deposed]}"
+	read -r -t 60 _ status _ <&5
+	[ "$status" != 200 ]
+	[ "$(ctl get shop/a)" = old ]
+}
