@@ -1,4 +1,5 @@
 # Access control of the daemons: limits on unauthenticated clients, and on requests from web pages.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 bats_require_minimum_version 1.5.0
 
 load ../lib/common

@@ -1,4 +1,5 @@
 # Replicated access tokens in a cluster: lagging followers, open watches, restores and restarts.
+# shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
 # shellcheck disable=SC2154 # The helpers set the variables.
 bats_require_minimum_version 1.5.0
 
