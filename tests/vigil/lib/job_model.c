@@ -168,7 +168,8 @@ static void end_run(struct expected_job *job, bool has_failed, int now)
 	if (!job->is_ping && !has_failed && job->problem.state == MODEL_NONE &&
 	    job->max_time != 0 && now - job->run_start - job->slept > job->max_time)
 		begin_problem(&job->problem, MODEL_HUNG);
-	if (job->is_ping || now >= job->run_due)
+	/* By the schedule of a line, a run that takes exactly its period has not outlasted it. */
+	if (job->is_ping || (job->has_line ? now > job->run_due : now >= job->run_due))
 		job->start_due = next_time(job, now);
 	if (job->has_line)
 		job->start_due = MAX(job->start_due, next_cron_start(job, now));
