@@ -217,6 +217,15 @@ static void merge_alerts(struct jobs *j, struct job_entry *job, const struct job
 		incident_resolve(t, job->ok_ns, true);
 }
 
+/*
+ * A new server learns the members one by one, so the member that has done the latest work may still
+ * be unknown.  What a host has counted as on time before it joined therefore stays on time.
+ */
+static bool has_counted_work(const struct job_entry *other)
+{
+	return skip_is_done_elsewhere(other->skip) || other->work_due_ns > other->ran_due_ns;
+}
+
 void job_absorb(struct jobs *j, struct job_entry *job, const struct job_entry *other)
 {
 	const bool is_newer = job_last_work_ns(other) > job_last_work_ns(job);
@@ -228,6 +237,10 @@ void job_absorb(struct jobs *j, struct job_entry *job, const struct job_entry *o
 	}
 	job->ok_ns = MAX(before.ok_ns, other->ok_ns);
 	job->due_ns = MAX(before.due_ns, other->due_ns);
+	job->work_due_ns = before.work_due_ns;
+	if (is_newer || has_counted_work(other))
+		job->work_due_ns = MAX(job->work_due_ns, other->work_due_ns);
+	job->ran_due_ns = job->work_due_ns;
 	drop_skips_from_history(job);
 	drop_runs_of_host(job, other->host);
 	merge_runs_in_progress(job, other);

@@ -298,6 +298,73 @@ static void a_host_removes_only_itself_from_a_shared_job(void **state)
 	end_story(&s);
 }
 
+/* Sends the last run and the state of the job, as a host does when a new server requests them. */
+static void resync(struct job_story *server, const struct job_story *host, struct run_record last)
+{
+	const struct job_entry *job = jobs_at(host->j, 0);
+	struct run_record r = job_make_record(job, RECORD_STATE, job->end_ns);
+	struct buf b = {0};
+
+	take_record(server, &last);
+	job_put_state(&b, job);
+	r.state = buf_span(&b);
+	take_record(server, &r);
+	buf_done(&b);
+}
+
+/* Applies the end of a run of an hourly shared job, and returns its record. */
+static struct run_record end_run(struct job_story *s, const char *id, int64_t from, int64_t to,
+                                 int status, enum skip_reason skip)
+{
+	struct run_record r = {.kind = RECORD_ENDED,
+	                       .host = span_str(s->host),
+	                       .user = span_str("root"),
+	                       .job = span_str("report"),
+	                       .id = span_str(id),
+	                       .share = span_str("lock1"),
+	                       .at_ns = day + from * S,
+	                       .end_ns = day + to * S,
+	                       .due_ns = day + (from + HOUR) * S,
+	                       .grace_ns = MIN * S,
+	                       .fails = 1,
+	                       .status = status,
+	                       .skip = skip};
+
+	r.end = record_classify_end(&r);
+	take_record(s, &r);
+	return r;
+}
+
+static void a_new_server_does_not_report_a_job_as_late_before_its_last_worker_reports(void **state)
+{
+	static const enum skip_reason skips[] = {SKIP_SLOT_DONE, SKIP_LOCKED_ELSEWHERE};
+	static const char *const ids[][3] = {{"a0", "a1", "a2"}, {"b0", "b1", "b2"}};
+	struct job_story s, server;
+	struct run_record last;
+
+	(void)state;
+	/* db1 or db2 works in the first hour, and db3 in the next two hours. */
+	for (int variant = 0; variant < 4; variant++) {
+		const enum skip_reason skip = skips[variant / 2];
+
+		begin_story(&server);
+		for (int i = 0; i < 2; i++) {
+			begin_story(&s);
+			server.host = s.host = hosts[i];
+			for (int hour = 0; hour < 3; hour++)
+				last = end_run(&s, ids[i][hour], hour * HOUR, hour * HOUR + 1, 0,
+				               hour == 0 && i == variant % 2 ? SKIP_NONE : skip);
+			resync(&server, &s, last);
+			assert_string_equal(check_host(&server, 2 * HOUR + MIN), "");
+			end_story(&s);
+		}
+		assert_true(job_is_shared(jobs_at(server.j, 0)));
+		assert_string_equal(check_hosts(&server, 2 * HOUR + MIN, 3 * HOUR), "");
+		assert_string_equal(check_hosts(&server, 3 * HOUR, 4 * HOUR), "late report;");
+		end_story(&server);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -317,6 +384,8 @@ int main(void)
 	    cmocka_unit_test(the_mute_of_a_host_covers_only_the_failures_on_that_host),
 	    cmocka_unit_test(a_mute_by_name_covers_hosts_that_run_the_job_later),
 	    cmocka_unit_test(a_host_removes_only_itself_from_a_shared_job),
+	    cmocka_unit_test(
+		a_new_server_does_not_report_a_job_as_late_before_its_last_worker_reports),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
