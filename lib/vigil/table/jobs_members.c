@@ -213,7 +213,7 @@ static void merge_alerts(struct jobs *j, struct job_entry *job, const struct job
 	    !incident_is_lateness(&other->incident))
 		incident_open(t, other->incident.kind, other->incident.since_ns,
 		              other->incident.run);
-	if (job->ok_ns > job_last_problem_ns(job))
+	if (job->failed == 0 && job->ok_ns > job_last_problem_ns(job))
 		incident_resolve(t, job->ok_ns, true);
 }
 

@@ -493,6 +493,17 @@ static void apply_member_run_end(struct jobs *j, struct job_entry *job, const st
 	}
 }
 
+/*
+ * dlock refuses a waiting call as soon as another command has used the slot, so either run may end
+ * first.  The success has not done the work of the refused call, and must not resolve its alert.
+ */
+static bool is_success_during_refusal(const struct job_entry *job, const struct run_record *r)
+{
+	return r->end == RUN_SUCCEEDED && has_open_incident(job, INCIDENT_FAILED) &&
+	       job->failure.status == STATUS_CONFIG && r->at_ns < job->failure.end_ns &&
+	       r->end_ns > job->failure.begin_ns;
+}
+
 void job_apply_run(struct jobs *j, struct job_entry *job, const struct run_record *r)
 {
 	if (span_is(span_str(job->last), r->id))
@@ -506,6 +517,8 @@ void job_apply_run(struct jobs *j, struct job_entry *job, const struct run_recor
 	apply_run_begin(job, r);
 	if (r->kind == RECORD_BEGAN)
 		add_running_run(job, r);
+	else if (is_success_during_refusal(job, r))
+		apply_overtaken_run(job, r);
 	else if (job_is_shared(job))
 		apply_member_run_end(j, job, r);
 	else

@@ -365,6 +365,35 @@ static void a_new_server_does_not_report_a_job_as_late_before_its_last_worker_re
 	}
 }
 
+static void the_run_that_made_dlock_refuse_a_call_does_not_resolve_its_alert(void **state)
+{
+	struct job_story s, server;
+	struct run_record refused;
+
+	(void)state;
+	/* The first call releases the lock before it ends, so either end may be recorded first. */
+	for (int is_refusal_first = 0; is_refusal_first < 2; is_refusal_first++) {
+		begin_story(&s);
+		if (!is_refusal_first)
+			(void)end_run(&s, "first", 0, 11, 0, SKIP_NONE);
+		refused = end_run(&s, "second", 1, 10, 78, SKIP_NONE);
+		if (is_refusal_first)
+			(void)end_run(&s, "first", 0, 11, 0, SKIP_NONE);
+		assert_string_equal(check_host(&s, MIN), "failed report;");
+
+		begin_story(&server);
+		server.host = "db2";
+		(void)end_run(&server, "earlier", -MIN, -MIN + 1, 0, SKIP_NONE);
+		server.host = s.host;
+		resync(&server, &s, refused);
+		assert_string_equal(check_host(&server, MIN), "failed report;");
+		(void)end_run(&server, "next", HOUR, HOUR + 1, 0, SKIP_NONE);
+		assert_string_equal(news(&server, HOUR + MIN), "failed report over;");
+		end_story(&s);
+		end_story(&server);
+	}
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -386,6 +415,7 @@ int main(void)
 	    cmocka_unit_test(a_host_removes_only_itself_from_a_shared_job),
 	    cmocka_unit_test(
 		a_new_server_does_not_report_a_job_as_late_before_its_last_worker_reports),
+	    cmocka_unit_test(the_run_that_made_dlock_refuse_a_call_does_not_resolve_its_alert),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
