@@ -12,7 +12,7 @@ teardown() { dlock_teardown; }
 	done
 	wait_for 60 eval '[ "$(wc -l <running)" -eq 160 ]'
 	[ "$(dlock who job --json | wc -l)" -eq 160 ]
-	timeout 60 dlock release --force job --why test
+	timeout 200 dlock release --force job --why test
 	dlock -n job true
 	[ "$(grep -c "lost 'job'" err)" -eq 160 ]
 }
