@@ -18,6 +18,7 @@
 #include "base/state_name.h"
 #include "guard.h"
 #include "guard/rate_store.h"
+#include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "tool/wrap/due_env.h"
@@ -205,15 +206,24 @@ static void refuse_rate_limited_call(struct chain *c, const struct ratelimit_lin
 }
 
 static int request_rate_turn(const struct chain *c, const struct ratelimit_link *r, int64_t max_ns,
-                             int64_t *ret_wait_ns, struct err *e)
+                             int64_t *refused_ns, int64_t *ret_wait_ns, struct err *e)
 {
 	struct state_store store;
+	bool has_token;
+	int n;
 
-	if (state_store_try_open(&store, ratelimit_spec.name, r->store, STORE_ANY, e) == 0)
-		return reserve_turn_and_close(r, &store, max_ns, chain_request_deadline_ns(c),
-		                              ret_wait_ns, e);
-	state_store_close(&store);
-	return -1;
+	if (state_store_try_open(&store, ratelimit_spec.name, r->store, STORE_ANY, e) < 0) {
+		state_store_close(&store);
+		return -1;
+	}
+	has_token = store.target.bearer.len > 0;
+	n = reserve_turn_and_close(r, &store, max_ns, chain_request_deadline_ns(c), ret_wait_ns, e);
+	/* Each request has a new client, which cannot know how long the token has been refused. */
+	if (n >= 0)
+		*refused_ns = 0;
+	else if (has_token && e->code == EPERM)
+		e->code = remote_refusal_code(refused_ns);
+	return n;
 }
 
 /*
@@ -280,13 +290,15 @@ static bool obtain_rate_turn(struct chain *c, const struct ratelimit_link *r,
 	const int64_t ahead_ns =
 	    r->takes_when_due || r->rules.interval_ns > RESERVE_AHEAD_NS ? 0 : RESERVE_AHEAD_NS;
 	bool has_reported_outage = false;
+	int64_t refused_ns = 0;
 
 	for (int64_t waited_ns = 0, wait_ns = 0; !chain_deadline_passed(c, ret);
 	     waited_ns += wait_ns) {
 		const int64_t left_ns = chain_left_ns(c);
 		const int64_t max_ns = MIN(left_ns, r->wait_ns - waited_ns);
 		struct err e;
-		const int n = request_rate_turn(c, r, MIN(ahead_ns, max_ns), &wait_ns, &e);
+		const int n =
+		    request_rate_turn(c, r, MIN(ahead_ns, max_ns), &refused_ns, &wait_ns, &e);
 
 		if (n < 0 && !waits_out_store_error(r, waited_ns, &e))
 			return handle_rate_store_error(c, r, &e, ret);

@@ -2,6 +2,7 @@
  * bench: measures the speed of puts and gets for clients that wait for each reply.  Each put of a
  * client has a new value.  Each client is a thread with its own connection.
  */
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -158,7 +159,7 @@ static void run_bench_phase(struct bench *b, struct bench_client *clients, bool 
 			failed = &clients[i].e;
 	}
 	if (failed != NULL)
-		tool_die(TOOL_UNAVAILABLE, failed);
+		tool_die(failed->code == EPERM ? TOOL_NOPERM : TOOL_UNAVAILABLE, failed);
 	print_bench_result(b, writes ? "put" : "get", all, n, ns);
 	free(all);
 }

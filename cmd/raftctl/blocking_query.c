@@ -8,7 +8,6 @@
 
 #define SHORT_POLL_MS   1000
 #define SMALL_REPLY_MAX 16384
-#define TOKEN_GAP_NS    (10 * CLOCK_NS_PER_SEC)
 #define TOKEN_POLL_MS   250
 
 void blocking_query_init(const struct daemon_client *st, struct blocking_query *b)
@@ -91,9 +90,7 @@ static void retry_or_die(struct daemon_client *st, struct blocking_query *b, con
  */
 static void await_new_token_or_die(struct blocking_query *b, const struct err *e)
 {
-	if (b->refused_ns == 0)
-		b->refused_ns = clock_mono_ns();
-	if (clock_mono_ns() - b->refused_ns >= TOKEN_GAP_NS || blocking_query_expired(b))
+	if (blocking_query_expired(b))
 		tool_die(TOOL_NOPERM, e);
 	b->since.waits = false;
 	wait_pause(wait_deadline_ms(TOKEN_POLL_MS));
@@ -124,7 +121,6 @@ static void record_store_reply(struct daemon_client *st, struct blocking_query *
 	if (b->is_unreachable)
 		tool_warn("'%s' is reachable again", httpc_host(st->remote.http));
 	b->is_unreachable = false;
-	b->refused_ns = 0;
 	b->has_replied = true;
 	b->is_new_cluster = false;
 	store_retry_succeeded(&b->retry);

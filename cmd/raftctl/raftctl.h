@@ -110,7 +110,6 @@ struct blocking_query {
 	bool is_new_cluster;
 	/* True if the store is unreachable at the moment and a warning has been printed. */
 	bool is_unreachable;
-	int64_t refused_ns; /* When the store began to refuse the access token, or 0. */
 };
 
 /*

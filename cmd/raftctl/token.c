@@ -269,7 +269,8 @@ static int remove_access_token(struct token_call *t, const char *name)
 	              span_is(request_tokens(&t->client, "DELETE", name, span_str("")),
 	                      span_str("true")))
 		return TOOL_OK;
-	tool_warn("no token '%s'", name);
+	tool_warn("no token '%s'%s", name,
+	          t->file.path != NULL ? "" : "; for a token in a --token-file, add --file FILE");
 	return TOOL_NO;
 }
 
@@ -282,8 +283,8 @@ static void add_right_option(struct token_call *t, const struct opts *o, int id)
 	t->right = right > t->right ? right : t->right;
 	if (id == OPT_ADMIN)
 		return;
-	if (strpbrk(o->arg, " \t") != NULL)
-		opts_bad(o, "a prefix must not contain spaces; repeat the option for each prefix");
+	if (strpbrk(o->arg, " \t") != NULL || strstr(o->arg, "/,") != NULL)
+		opts_bad(o, "takes one prefix, without spaces; repeat the option for each prefix");
 	buf_printf(&t->prefixes, "%s%s:%s", t->prefixes.len > 0 ? " " : "", grant_right_name(right),
 	           o->arg);
 	out_check_memory(&t->prefixes);

@@ -61,8 +61,10 @@ const char *access_connection_refusal(const struct access_control *g, const stru
 {
 	if (http_call_is_encrypted(c) || http_call_is_local(c) || g->allows_plain)
 		return NULL;
-	return g->has_tls ? PLAIN_IS_LOCAL "must use the cluster key or https://"
-	                  : PLAIN_IS_LOCAL "must use the cluster key";
+	return g->has_tls ? PLAIN_IS_LOCAL
+	           "must use the cluster key, a token in SHOAL_TOKEN_FILE, or https://"
+	                  : PLAIN_IS_LOCAL
+	           "must use the cluster key, or a token in SHOAL_TOKEN_FILE";
 }
 
 /* ---- Rules for browsers */

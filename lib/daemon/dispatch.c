@@ -33,6 +33,18 @@ struct grant dispatch_grant(const struct api_request *r)
 	                    api_bearer_token(http_call_request(r->call)));
 }
 
+static bool has_right_with_slash(const struct grant *g, enum grant_right needed, struct span key)
+{
+	struct buf prefix = {0};
+	bool has_right;
+
+	buf_add(&prefix, key.p, key.len);
+	buf_add_char(&prefix, '/');
+	has_right = grant_has_key(g, needed, buf_span(&prefix));
+	buf_done(&prefix);
+	return has_right;
+}
+
 /* Consul's clients look for the first two words. */
 void dispatch_refuse(const struct api_request *r, const struct grant *g, enum grant_right needed,
                      struct span key)
@@ -57,6 +69,8 @@ void dispatch_refuse(const struct api_request *r, const struct grant *g, enum gr
 		buf_printf(&text, " for '%.*s'", (int)key.len, key.p);
 	else if (g->prefixes.len > 0 && needed != GRANT_ADMIN && grant_has_right(g, needed))
 		buf_add_str(&text, " for all keys");
+	if (key.len > 0 && has_right_with_slash(g, needed, key))
+		buf_add_str(&text, "; end the prefix with a slash");
 	api_send_text(r->call, 403, &(struct api_head){0}, buf_span(&text));
 	buf_done(&text);
 }

@@ -30,6 +30,7 @@ static const struct error_status common[] = {
     {ETIMEDOUT, TOOL_TEMPFAIL},
     {EACCES, TOOL_NOPERM},
     {EPERM, TOOL_NOPERM},
+    {EKEYREVOKED, TOOL_NOPERM},
     {EOPNOTSUPP, TOOL_CONFIG},
     {EKEYREJECTED, TOOL_CONFIG},
     {0, TOOL_OSERR},

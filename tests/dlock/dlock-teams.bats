@@ -273,6 +273,7 @@ clients_stop_after_removal() {
 	exits_with 70 wait "$holder"
 	grep -q 'token is unknown' shop/job.err
 	exits_with 77 wait "$watch"
+	exits_with 77 wait "$waiter"
 	run -1 grep secret watch.out
 	[ ! -e ran ]
 }
@@ -291,4 +292,36 @@ clients_stop_after_removal() {
 
 @test "a holder and a watch stop after their token is removed over the encrypted channel" {
 	clients_stop_after_removal
+}
+
+@test "all that wait for a lock, a seat or a turn exit with 77 after their token is removed" {
+	local name pids=()
+	hold_in shop/job
+	ratelimit -N shop/rate 1/15s -- true
+	in_background seat bulkhead --store "$DLOCK_STORE" -N shop/seats -j 1 -- \
+	    sh -c 'touch seated; exec sleep 600'
+	wait_for 60 test -e seated
+	as ci in_background plain dlock shop/job touch ran
+	pids+=("$pid")
+	as ci in_background restart dlock --restart=always shop/job touch ran
+	pids+=("$pid")
+	as ci in_background limited dlock -w 10m shop/job touch ran
+	pids+=("$pid")
+	as ci in_background bulkhead bulkhead --store "$DLOCK_STORE" -N shop/seats -j 1 -- touch ran
+	pids+=("$pid")
+	as ci in_background watch dlock watch shop/job
+	pids+=("$pid")
+	wait_for 60 has_queued 4
+	wait_for 60 test -s watch.out
+	as ci in_background rate ratelimit -N shop/rate 1/15s -- touch ran
+	pids+=("$pid")
+	raftctl token rm ci
+	for name in "${pids[@]}"; do exits_with 77 wait "$name"; done
+	[ ! -e ran ]
+}
+
+@test "a wrapped command finds a relative token file from another directory" {
+	SHOAL_TOKEN_FILE=ci.token dlock shop/job sh -c 'cd / && dlock assert && raftctl put shop/a 1'
+	run -77 as ci raftctl ls shop
+	[[ $output == *'end the prefix with a slash'* ]]
 }

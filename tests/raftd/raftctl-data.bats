@@ -364,6 +364,7 @@ while True:
 		token add a --write dlock/
 		token add a --write 'a/ b/'
 		token add a --write a/ b/
+		token add a --write a/,b/
 		token add a --admin --read a/
 		token make --file x
 		token add a --file x

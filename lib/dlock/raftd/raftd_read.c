@@ -25,7 +25,7 @@ static int raftd_lock_error_code(const struct raftd_lock *h, const struct err *e
 	/* The server has accepted us before, so the token's file may be about to be replaced. */
 	if (e->code == EPERM && h->session.len > 0 && strstr(e->msg, "token is unknown") != NULL)
 		return LOCK_BUSY;
-	if (e->code == ENOMEM || e->code == EPERM)
+	if (e->code == ENOMEM || e->code == EPERM || e->code == EKEYREVOKED)
 		return e->code;
 	/*
 	 * The reply came from the wrong cluster.  If we have reached the right cluster before, it

@@ -208,6 +208,9 @@ static int send_remote_request(struct remote *r, struct remote_attempts *t,
 		t->may_retry = is_retryable_remote_error(r, e);
 		t->may_retry &=
 		    outcome == HTTPC_NOT_DONE || (sent.idempotent && q->on_body_piece == NULL);
+		if (e->code == EKEYREJECTED && r->bearer.len > 0 &&
+		    strstr(e->msg, "cluster key") != NULL)
+			(void)err_wrap(e, "set SHOAL_KEY_FILE to '' to use only the token");
 		if (e->code == ECONNREFUSED && r->advice != NULL)
 			(void)err_wrap(e, "%s", r->advice);
 		return classify_transport_error(r, e, outcome, q->writes);
@@ -260,6 +263,24 @@ static bool reload_bearer(struct remote *r)
 		return false;
 	r->bearer = bearer;
 	return true;
+}
+
+int remote_refusal_code(int64_t *since_ns)
+{
+	if (*since_ns == 0)
+		*since_ns = clock_mono_ns();
+	return clock_mono_ns() - *since_ns < REMOTE_LONG_NS ? EPERM : EKEYREVOKED;
+}
+
+/* Returns `code`, or EKEYREVOKED if the token has now been refused for too long. */
+static int track_refusals(struct remote *r, int code)
+{
+	if (code == 0 && (r->wrote || !r->refused_write))
+		r->refused_ns = 0;
+	if (code != EPERM || r->bearer.len == 0)
+		return code;
+	r->refused_write = r->wrote;
+	return remote_refusal_code(&r->refused_ns);
 }
 
 /*
@@ -332,7 +353,7 @@ int remote_call(struct remote *r, const struct remote_request *q, const struct h
 		snprintf(t.idempotency_key, sizeof(t.idempotency_key), "%016jx%016jx",
 		         (uintmax_t)remote_random(), (uintmax_t)remote_random());
 	for (uint32_t attempt = 1;; attempt++) {
-		int code = attempt_remote_request(r, &t, ret, e);
+		int code = track_refusals(r, attempt_remote_request(r, &t, ret, e));
 		int64_t pause;
 
 		if (code == 0)

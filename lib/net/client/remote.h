@@ -12,7 +12,9 @@
  *	remote_request_done(&q);
  *
  * The error codes are EPERM (not permitted), EXDEV (another cluster replied), EKEYREJECTED (as in
- * net/client/httpc.h), ENOMEM, and the REMOTE_ codes below.
+ * net/client/httpc.h), ENOMEM, and the REMOTE_ codes below.  A running client may retry after EPERM,
+ * because an operator needs a moment to replace its token.  If the token is still refused after
+ * REMOTE_LONG_NS, the code becomes EKEYREVOKED, which is final.
  */
 #ifndef SHOAL_NET_CLIENT_REMOTE_H
 #define SHOAL_NET_CLIENT_REMOTE_H
@@ -83,6 +85,9 @@ struct remote {
 	unsigned status;     /* HTTP status of the last reply, or 0 if there was no reply. */
 	int transport_error; /* If there was no reply, the error code from httpc_call(). */
 	bool wrote;          /* The last request was a write. */
+
+	int64_t refused_ns; /* Private: when the current series of refusals began, or 0. */
+	bool refused_write; /* Private: a successful read does not end that series. */
 };
 
 struct remote_request {
@@ -149,6 +154,9 @@ struct span remote_reply_text(const struct http_in *reply);
 /* Sets e to `code`, with the host and the reply's text and status as the message.  Returns -1. */
 int remote_set_reply_error(const struct remote *r, const struct http_in *reply, int code,
                            struct err *e);
+
+/* Returns the code for a refused token.  *since_ns is 0 at the first of a series of refusals. */
+int remote_refusal_code(int64_t *since_ns);
 
 /* Returns 64 random bits, for backoff jitter, idempotency keys and the choice of the first host. */
 uint64_t remote_random(void);

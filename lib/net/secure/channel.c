@@ -184,9 +184,10 @@ static void finish_handshake(struct channel *s)
 	expect_unit(s, NEXT_LENGTH, LENGTH_LEN);
 }
 
-static int set_wrong_key_error(struct err *e)
+static int set_wrong_key_error(const struct channel *s, struct err *e)
 {
-	return err_set(e, EKEYREJECTED, "the other side has another cluster key");
+	return err_set(e, EKEYREJECTED, "the other side has another cluster key%s",
+	               s->key_is_token ? ", or an unknown token" : "");
 }
 
 bool channel_try_key(struct channel *s, const unsigned char key[CRYPT_KEY_LEN])
@@ -230,7 +231,7 @@ static int handle_client_hello(struct channel *s, struct span unit, struct buf *
 	buf_add(out, s->transcript.server, HELLO_PREFIX_LEN);
 	buf_add(out, proof, sizeof(proof));
 	if (!s->has_matching_key)
-		return set_wrong_key_error(e);
+		return set_wrong_key_error(s, e);
 	derive_secret(s, s->proof, "client proof", transcript_bytes(s));
 	expect_unit(s, NEXT_PROOF, CRYPT_KEY_LEN);
 	return 0;
@@ -250,7 +251,7 @@ static int handle_server_hello(struct channel *s, struct span unit, struct buf *
 		return err_set(e, EBADMSG, "the handshake contains an invalid public key");
 	derive_secret(s, proof, "server proof", transcript_bytes(s));
 	if (!hash_is_equal(proof, unit.p + CRYPT_KEY_LEN, sizeof(proof)))
-		return set_wrong_key_error(e);
+		return set_wrong_key_error(s, e);
 	derive_secret(s, proof, "client proof", transcript_bytes(s));
 	buf_add(out, proof, sizeof(proof));
 	finish_handshake(s);

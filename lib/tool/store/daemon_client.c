@@ -102,6 +102,7 @@ static const struct error_status remote_statuses[] = {
     {REMOTE_BUSY, TOOL_TEMPFAIL}, {REMOTE_REFUSED, TOOL_DATA}, {REMOTE_UNSUPPORTED, TOOL_CONFIG},
     {EXDEV, TOOL_CONFIG},        /* The daemon belongs to another cluster. */
     {EKEYREJECTED, TOOL_CONFIG}, /* The daemon has another cluster key. */
+    {EKEYREVOKED, TOOL_NOPERM},  /* The access token has been refused for too long. */
     {0, TOOL_UNAVAILABLE},
 };
 

@@ -1,6 +1,7 @@
 #include "tool/store/location.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -85,6 +86,8 @@ static int extract_access_token(struct buf *b, size_t from, struct err *e)
 	is_one = !text_file_next_line(&rest, &other, &number) && all.len <= TOKEN_MAX;
 	for (size_t i = 0; i < token.len && is_one; i++)
 		is_one = token.p[i] > ' ' && token.p[i] <= '~';
+	if (all.len == 0)
+		return err_set(e, EBADMSG, "is empty");
 	if (!is_one || token.len == 0) {
 		err_set(e, EBADMSG, "must contain only one token, of at most %d bytes", TOKEN_MAX);
 		return text_file_explain(e, all, TEXT_FILE_ANY, true);
@@ -164,12 +167,25 @@ static bool is_key_of_other_users(void)
 	return path != NULL && access(path, R_OK) < 0 && errno == EACCES;
 }
 
+/* A wrapped command may change its directory before it calls another tool. */
+static void make_token_path_absolute(void)
+{
+	const char *path = getenv("SHOAL_TOKEN_FILE");
+	char dir[PATH_MAX], absolute[2 * PATH_MAX];
+
+	if (path == NULL || *path == '\0' || *path == '/' || getcwd(dir, sizeof(dir)) == NULL)
+		return;
+	snprintf(absolute, sizeof(absolute), "%s/%s", dir, path);
+	(void)setenv("SHOAL_TOKEN_FILE", absolute, 1);
+}
+
 static void read_credentials(struct store_target *t)
 {
 	struct err e;
 
 	if (read_bearer_token(&t->bearer, &e) < 0)
 		tool_die(TOOL_CONFIG, &e);
+	make_token_path_absolute();
 	/* TLS replaces the encrypted channel. */
 	if (t->url.scheme != URL_HTTPS && (t->bearer.len == 0 || !is_key_of_other_users()))
 		t->has_key = tool_key(t->key) != NULL;

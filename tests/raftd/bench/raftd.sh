@@ -245,6 +245,12 @@ token_row() {
 		failed+=/$(errors "$file")
 	done
 	printf ' %8s\n' "$failed"
+	[[ $1 == 3 && $2 != 256 ]] || return 0
+	local -A units=([put]=writes [get]=reads)
+	figure raftd "${units[$3]} with $TOKENS tokens, $2 at a time" "${units[$3]}/s" \
+	    "$(median "$a" 1)" \
+	    'etcd, gRPC' "$(median "grpc_users-$1-$2-$3" 1)" \
+	    'without tokens' "$(median "open-$1-$2-$3" 1)"
 }
 
 # measure_tokens NODES: prints the rows of the second table.  It enables authentication in the
