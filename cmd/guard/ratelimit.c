@@ -250,10 +250,13 @@ static bool await_rate_turn(const struct chain *c, const struct ratelimit_link *
 static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link *r,
                                     const struct err *e, struct guard_result *ret)
 {
+	/* A store that refuses us is not away, and the limit would stay off until someone noticed. */
+	const bool is_denied = e->code == EPERM || e->code == EKEYREVOKED;
+
 	count_ratelimit_outcome(r, "away", 0);
 	if (chain_deadline_passed(c, ret))
 		return false;
-	if (r->runs_without_store) {
+	if (r->runs_without_store && !is_denied) {
 		tool_warn("continuing without the rate limit '%s': %s", r->name, e->msg);
 		return true;
 	}
@@ -263,8 +266,10 @@ static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link
 	                          .refused = e->code == RATE_UNAVAILABLE || e->code == RATE_BUSY};
 	guard_result_set_message(ret, r->link.name,
 	                         "'%s' was not run, because the rate limit '%s' cannot be checked: "
-	                         "%s; use '--on-away run' to run the command anyway",
-	                         c->command[0], r->name, e->msg);
+	                         "%s%s",
+	                         c->command[0], r->name, e->msg,
+	                         is_denied ? ""
+	                                   : "; use '--on-away run' to run the command anyway");
 	return false;
 }
 

@@ -157,7 +157,11 @@ static struct span request_tokens(struct daemon_client *st, const char *method, 
 	remote_request_done(&q);
 	text = remote_reply_text(reply);
 	if (http_in_status(reply) == 409)
-		tool_dief(TOOL_NO, "cannot add '%s': %.*s", name, (int)text.len, text.p);
+		tool_dief(
+		    TOOL_NO,
+		    "cannot add '%s': %.*s; if a redirection has emptied its file, restore the "
+		    "file from a copy, or run 'raftctl token rm %s' and add the token again",
+		    name, (int)text.len, text.p, name);
 	if (http_in_status(reply) != 200)
 		tool_dief(TOOL_CONFIG, "'%s' stores no tokens: upgrade raftd, or use --file FILE",
 		          httpc_host(st->remote.http));
@@ -213,7 +217,10 @@ static int add_access_token(struct token_call *t, const char *name)
 		(void)request_tokens(&t->client, "PUT", name, buf_span(&text));
 	make_output_private();
 	buf_add_char(&token, '\n');
-	tool_write(token.data, token.len);
+	if (write(STDOUT_FILENO, token.data, token.len) != (ssize_t)token.len)
+		tool_dief(TOOL_IOERR,
+		          "cannot print the token: %s; remove it with 'raftctl token rm %s'",
+		          strerror(errno), name);
 	secret_done(&token);
 	buf_done(&text);
 	return TOOL_OK;

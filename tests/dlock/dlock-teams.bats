@@ -320,6 +320,12 @@ clients_stop_after_removal() {
 	[ ! -e ran ]
 }
 
+@test "--on-away run does not apply to a refused token, and a token that is cut off is refused" {
+	run -77 as ci ratelimit --on-away run -N bank/rate 1/h -- touch ran
+	SHOAL_TOKEN=$(cut -c 1-40 ci.token) run -77 dlock bank/job touch ran
+	[ ! -e ran ]
+}
+
 @test "a wrapped command finds a relative token file from another directory" {
 	SHOAL_TOKEN_FILE=ci.token dlock shop/job sh -c 'cd / && dlock assert && raftctl put shop/a 1'
 	run -77 as ci raftctl ls shop

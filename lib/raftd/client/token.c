@@ -17,8 +17,10 @@ struct span raftd_token_name(struct span token)
 {
 	const size_t tail = 1 + RAFTD_TOKEN_SECRET_LEN;
 
-	if (!span_take_prefix(&token, RAFTD_TOKEN_PREFIX) || token.len <= tail ||
-	    token.p[token.len - tail] != '-')
+	if (!span_take_prefix(&token, RAFTD_TOKEN_PREFIX))
 		return span_str("");
+	/* A token that was cut off must be refused, and not be ignored like a foreign token. */
+	if (token.len <= tail)
+		return span_str("-");
 	return (struct span){token.p, token.len - tail};
 }

@@ -10,7 +10,7 @@
 
 /* Returns true for letters, digits, '.', '_' and '-', if the first is a letter or a digit. */
 bool raftd_token_name_is_valid(struct span name);
-/* Returns the name in a token, or an empty span if the token has another form. */
+/* Returns the name in a token, or an empty span if the token lacks the prefix. */
 struct span raftd_token_name(struct span token);
 
 #endif

@@ -132,9 +132,14 @@ static struct span reread_bearer(void)
 		struct kept_bearer *older;
 	} * newest;
 	struct kept_bearer *kept = tool_alloc(1, sizeof(*kept));
-	struct err ignored;
-	const bool is_valid = read_bearer_token(&kept->text, &ignored) == 0 && kept->text.len > 0;
+	static bool has_warned;
+	struct err e;
+	const int result = read_bearer_token(&kept->text, &e);
+	const bool is_valid = result == 0 && kept->text.len > 0;
 
+	if (result < 0 && !has_warned)
+		tool_warn("cannot read a new token: %s", e.msg);
+	has_warned = result < 0;
 	if (is_valid &&
 	    (newest == NULL || !span_is(buf_span(&kept->text), buf_span(&newest->text)))) {
 		kept->older = newest;
