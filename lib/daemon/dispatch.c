@@ -269,6 +269,8 @@ int dispatch_listen(struct dispatch *d, struct err *e)
 {
 	struct http_server_config config = {
 	    .limits = d->spec->limits,
+	    .uploads_max = d->spec->uploads_max,
+	    .too_large = d->spec->too_large,
 	    .admit = on_dispatch_headers,
 	    .request = on_dispatch_request,
 	    .gone = on_dispatch_client_gone,

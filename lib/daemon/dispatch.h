@@ -62,6 +62,8 @@ struct api_spec {
 	 * argument.  A route that needs no access right accepts a body of at most 4 KiB.
 	 */
 	struct http_limits limits;
+	uint32_t uploads_max;  /* As in struct http_server_config. */
+	const char *too_large; /* Likewise. */
 
 	/*
 	 * Decides from the request's headers alone whether to serve it.  Returns false after

@@ -41,6 +41,11 @@ int64_t clock_mono_ns(void)
 	return now_ns(CLOCK_MONOTONIC);
 }
 
+int64_t clock_raw_ns(void)
+{
+	return now_ns(CLOCK_MONOTONIC_RAW);
+}
+
 int64_t clock_thread_ns(void)
 {
 	return now_ns(CLOCK_THREAD_CPUTIME_ID);

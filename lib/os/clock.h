@@ -26,6 +26,8 @@
 int64_t clock_wall_ns(void);
 int64_t clock_boot_ns(void);
 int64_t clock_mono_ns(void);
+/* Monotonic time that no time daemon adjusts, for periods that must never be cut short. */
+int64_t clock_raw_ns(void);
 int64_t clock_thread_ns(void); /* CPU time used by this thread. */
 
 /* Returns the offset of local time (TZ) from UTC at the given wall time, in seconds east of UTC. */

@@ -253,6 +253,7 @@ static void close_or_reset_connection(struct http_call *c, bool reset)
 	if (c->in_call)
 		conn_notify_replied(c, 0);
 	remove_from_wait_list(c);
+	conn_end_upload(c);
 	http_call_trust(c);
 	if (c->refused)
 		s->refused--;

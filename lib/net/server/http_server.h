@@ -45,7 +45,13 @@ struct http_server_config {
 	uv_loop_t *loop;
 	struct http_limits limits;
 	uint32_t connections_max; /* Maximum number of open connections; 0 selects 20000. */
-	uint32_t head_ms;         /* Timeout for receiving a request head; 0 selects 10000. */
+	/*
+	 * Maximum number of requests with a body above 64 KiB that are read or served at a time, or
+	 * 0 for no limit.  Further bodies wait in the kernel.
+	 */
+	uint32_t uploads_max;
+	const char *too_large; /* The text of status 413, or NULL for the default. */
+	uint32_t head_ms;      /* Timeout for receiving a request head; 0 selects 10000. */
 	/* Timeout for progress in a request body or in a reply; 0 selects 60000. */
 	uint32_t body_ms;
 	uint32_t idle_ms; /* Timeout for an idle connection; 0 selects 300000. */
@@ -63,8 +69,8 @@ struct http_server_config {
 	void (*find_token_key)(void *ctx, struct channel *s);
 	/*
 	 * Called when the head of a request is complete but its body is not.  Returns true to
-	 * accept the body.  Returns false if it replies to c, now or later; the connection then ends, whatever
-	 * else the client sends.  If this callback is NULL, all bodies are accepted.
+	 * accept the body.  Returns false if it replies to c, now or later; the connection then ends,
+	 * whatever else the client sends.  If this callback is NULL, all bodies are accepted.
 	 */
 	bool (*admit)(void *ctx, struct http_call *c);
 	/* Called when a request is complete.  The daemon must reply to c, now or later. */
@@ -230,6 +236,8 @@ void http_call_reply(struct http_call *c, const struct http_server_reply *a);
  * that the reply is incomplete.  c is invalid after http_call_end() and http_call_abort().
  */
 void http_call_begin(struct http_call *c, const struct http_server_reply *a);
+/* Begins a reply that has a Content-Length.  Exactly that many bytes must be written. */
+void http_call_begin_sized(struct http_call *c, const struct http_server_reply *a, uint64_t length);
 void http_call_write(struct http_call *c, struct span data);
 size_t http_call_queued(const struct http_call *c);
 /*

@@ -45,8 +45,8 @@
 /* Time that the client has to read the last reply before the connection is closed. */
 #define CONN_LINGER_MS           2000
 /*
- * Maximum number of refused connections that stay open to receive their 503 reply.  Further connections
- * wait in the kernel's queue.  These descriptors come from the daemon's reserve.
+ * Maximum number of refused connections that stay open to receive their 503 reply.  Further
+ * connections wait in the kernel's queue.  These descriptors come from the daemon's reserve.
  */
 #define CONN_REFUSED_MAX         64
 /*
@@ -132,7 +132,8 @@ struct http_call {
 	uint64_t accept_order;
 	uint64_t token_id; /* The argument of http_call_set_token(), or 0. */
 	struct http_call *dirty_next;
-	uint64_t deadline_ms; /* Deadline of the current wait, on the uv_now() clock. */
+	struct http_call *upload_next; /* The next connection that awaits its upload. */
+	uint64_t deadline_ms;          /* Deadline of the current wait, on the uv_now() clock. */
 	/*
 	 * Start time of the call from uv_hrtime(), for the replied() callback, or 0 if no call is
 	 * being timed.
@@ -163,6 +164,8 @@ struct http_call {
 	bool closing;           /* uv_close() was called on the handle. */
 	/* The connection must end, because its key, token or client CA is no longer valid. */
 	bool revoked;
+	/* The request counts against uploads_max, or is paused until it can. */
+	bool is_upload, awaits_upload;
 	bool local;
 	bool has_checked_owner, is_own_user;
 	char peer[CONN_PEER_MAX];
@@ -192,6 +195,8 @@ struct http_server {
 	uint32_t buffering_count; /* Number of connections in the CONN_ANONYMOUS_BUFFERING list. */
 	uint64_t begun; /* Number of connections so far that started as unauthenticated. */
 	struct http_call *dirty;
+	struct conn_list awaiting_uploads;
+	uint32_t uploads;
 	struct http_server_stat stat;
 	uint64_t error_counts[HTTP_ERROR_LAST - HTTP_ERROR_FIRST + 1];
 	const struct http_field *fields; /* Headers that are sent with every reply. */
@@ -263,6 +268,12 @@ bool conn_may_handle_request(const struct http_call *c);
 void conn_resume(struct http_call *c);
 /* Sends an error reply with `why` as its body, and then closes the connection. */
 void conn_send_error_and_close(struct http_call *c, unsigned status, const char *why);
+
+/* ---- http_server_upload.c */
+
+/* Counts an admitted request against uploads_max if its body is large, or makes it wait. */
+void conn_begin_upload(struct http_call *c);
+void conn_end_upload(struct http_call *c);
 
 /* ---- http_server_anonymous.c */
 

@@ -79,8 +79,10 @@ static bool admit_request_body(struct http_call *c)
 		return true;
 	begin_call(c);
 	c->admitted = s->cfg.admit(s->cfg.ctx, c);
-	if (c->admitted)
+	if (c->admitted) {
 		c->in_call = false;
+		conn_begin_upload(c);
+	}
 	return c->admitted;
 }
 
@@ -97,6 +99,7 @@ bool conn_may_handle_request(const struct http_call *c)
  */
 static size_t dispatch_requests(struct http_call *c, const char *p, size_t n)
 {
+	const char *too_large = c->server->cfg.too_large;
 	size_t at = 0;
 	struct err e;
 
@@ -112,7 +115,8 @@ static size_t dispatch_requests(struct http_call *c, const char *p, size_t n)
 		consumed = http_in_feed(c->in, p + at, n - at, &e);
 		if (consumed < 0) {
 			conn_send_error_and_close(c, e.code == ENOMEM ? 503 : (unsigned)e.code,
-			                          e.msg);
+			                          e.code == 413 && too_large != NULL ? too_large
+			                                                             : e.msg);
 			break;
 		}
 		at += (size_t)consumed;
@@ -140,7 +144,7 @@ static void release_idle_parser(struct http_call *c)
 static void pause_or_resume_reading(struct http_call *c)
 {
 	size_t max = c->anonymous == CONN_TRUSTED ? CONN_READ_AHEAD_MAX : CONN_ANONYMOUS_READ_SIZE;
-	bool pause = c->read_ahead.len - c->read_ahead_offset >= max;
+	bool pause = c->awaits_upload || c->read_ahead.len - c->read_ahead_offset >= max;
 
 	if (c->closing || c->eof || pause == c->paused)
 		return;

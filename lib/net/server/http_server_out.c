@@ -193,6 +193,7 @@ void conn_notify_replied(struct http_call *c, unsigned status)
 static void end_call(struct http_call *c)
 {
 	conn_notify_replied(c, c->status);
+	conn_end_upload(c);
 	c->in_call = false;
 	c->continue_sent = false;
 	http_in_next(c->in);
@@ -221,6 +222,14 @@ void http_call_begin(struct http_call *c, const struct http_server_reply *a)
 	put_reply_head(c, a, c->chunked ? HTTP_CHUNKED : HTTP_UNTIL_CLOSE);
 	conn_schedule_flush(c);
 	http_call_write(c, a->body);
+}
+
+void http_call_begin_sized(struct http_call *c, const struct http_server_reply *a, uint64_t length)
+{
+	assert(c->in_call && !c->begun);
+	c->begun = true;
+	put_reply_head(c, a, (int64_t)length);
+	conn_schedule_flush(c);
 }
 
 void http_call_write(struct http_call *c, struct span data)
