@@ -30,8 +30,13 @@ const struct opt check_options[] = {
 };
 
 static const char *const kind_names[] = {
-    [RING_NODE] = "node", [RING_INCONSISTENT] = "inconsistent", [RING_SAME_ID] = "same-id",
-    [RING_LOST] = "lost", [RING_TOO_FEW] = "too-few-nodes",     [RING_DISK] = "disk",
+    [RING_NODE] = "node",
+    [RING_INCONSISTENT] = "inconsistent",
+    [RING_SAME_ID] = "same-id",
+    [RING_LOST] = "lost",
+    [RING_TOO_FEW] = "too-few-nodes",
+    [RING_DISK] = "disk",
+    [RING_INCOMPLETE] = "incomplete",
 };
 
 struct ring_check {
@@ -220,6 +225,29 @@ static void check_arc_copies(struct ring_check *c, size_t i)
 
 /* ---- The whole check. */
 
+static void report_broken_value(void *walk, struct span name, struct span)
+{
+	ring_walk_add_problem(
+	    walk, RING_INCOMPLETE, "",
+	    "'%.*s' lacks a piece; restore it with 'chordctl import --lost FILE', "
+	    "write it again, or delete it",
+	    (int)name.len, name.p);
+}
+
+/* Pieces only seem to be missing while nodes are away or records are moving. */
+static void check_large_values(struct ring_check *c)
+{
+	const struct ring_finding *all = (const void *)c->w.findings.data;
+	struct err e;
+
+	for (size_t i = 0; i < c->w.findings.len / sizeof(*all); i++)
+		if (all[i].kind == RING_NODE || all[i].kind == RING_INCONSISTENT)
+			return;
+	if (find_broken_values(&c->st, &c->w, report_broken_value, &c->w, &e) != TOOL_OK)
+		ring_walk_add_problem(&c->w, RING_INCONSISTENT, "", "cannot count the pieces: %s",
+		                      e.msg);
+}
+
 static void inspect_ring(struct ring_check *c)
 {
 	c->records = 0;
@@ -244,6 +272,7 @@ static void inspect_ring(struct ring_check *c)
 			ring_walk_add_problem(&c->w, RING_INCONSISTENT, "",
 			                      "%s is still fetching its records",
 			                      c->w.nodes[i].address);
+	check_large_values(c);
 }
 
 /*

@@ -7,6 +7,7 @@
 
 #include "base/json/json_each.h"
 #include "chordd/address.h"
+#include "chordd/client.h"
 #include "chordd/replica/absent.h"
 #include "chordd/store/index.h"
 #include "os/clock.h"
@@ -48,9 +49,23 @@ void chordd_open_for_walk(struct daemon_client *st);
  */
 void chordd_open_at(struct daemon_client *st, const struct daemon_client *like,
                     const char *address);
+/* Returns a client for large values, which borrows from an open `st`. */
+struct chord_client chordd_transfer_client(struct daemon_client *st);
 /* Exits with status 78 because the server's reply is not that of a chordd. */
 [[noreturn]] void chordd_die_unexpected_reply(const struct daemon_client *st,
                                               const struct http_in *in);
+
+/* ---- large.c */
+
+/* Calls chord_client_put(), and lets it delete its pieces before a signal ends the process. */
+int put_large_value(struct daemon_client *st, const struct chord_put *p, struct err *e);
+/*
+ * Stores `first` followed by the rest of standard input; p->read and p->ctx are set here.  Returns
+ * an exit status, or exits.
+ */
+int put_large_input(struct daemon_client *st, struct chord_put *p, struct span first);
+/* Prints a large value, or exits. */
+void print_large_value(struct daemon_client *st, const char *name, const struct chord_head *head);
 
 /* ---- walk.c: visiting all nodes of the ring in order. */
 
@@ -63,7 +78,7 @@ struct walked_node {
 	char address[CHORD_ADDRESS_MAX];
 	/* The ring id, or "" if the node has not joined a ring yet. */
 	char ring[HTTPC_CLUSTER_ID_LEN + 1];
-	bool is_member, settled, merging, is_disk_full;
+	bool is_member, settled, merging, is_disk_full, has_large_values;
 	char waiting[ERR_MSG_MAX]; /* The nodes that this node waits for, or "". */
 	bool has_pred;
 	struct chord_peer pred;
@@ -98,7 +113,8 @@ enum ring_problem {
 	/* The records of an arc are lost.  The finding is named after the end of the arc. */
 	RING_LOST,
 	RING_TOO_FEW,
-	RING_DISK, /* A node's disk is full.  The finding is named after its address. */
+	RING_DISK,       /* A node's disk is full.  The finding is named after its address. */
+	RING_INCOMPLETE, /* A large value lacks a piece. */
 };
 
 struct ring_finding {
@@ -153,7 +169,8 @@ struct arc_reader {
 	const char *prefix; /* Filters the names, or is NULL if the route has no such parameter. */
 	void (*on_page)(void *arg, struct span lines);
 	void *arg;
-	bool accepts_partial; /* True if missing and outdated records are not an error. */
+	bool accepts_partial;    /* True if missing and outdated records are not an error. */
+	bool needs_large_values; /* Skips the nodes that have never had a large value. */
 };
 
 /*
@@ -169,6 +186,13 @@ struct short_id {
 	char text[SHORT_ID + 1];
 };
 struct short_id short_id(const struct chord_id *id);
+
+/* ---- broken.c */
+
+typedef void broken_value_fn(void *arg, struct span name, struct span etag);
+/* Calls on_broken() for each large value that lacks a piece.  Returns an exit status. */
+int find_broken_values(struct daemon_client *st, struct ring_walk *w, broken_value_fn *on_broken,
+                       void *arg, struct err *e);
 
 /* ---- one_ring.c: both checks exit with status 78 if the hosts belong to different rings. */
 

@@ -1,34 +1,19 @@
 /* client: sets up the generic daemon client for connections to chordd. */
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "chordctl.h"
 
+/* A piece may have to wait for those of many other clients. */
+#define TRANSFER_PATIENCE_NS (30 * CLOCK_NS_PER_SEC)
+
 static int classify_chordd_reply(const struct http_in *in, enum httpc_outcome outcome, bool writes)
 {
-	unsigned status = http_in_status(in);
-
 	/* raftd has the same paths, and its reply to a read would be taken for the value. */
 	if (http_in_header(in, "X-Raftd-Cluster").len > 0)
 		tool_dief(TOOL_CONFIG,
 		          "the server is raftd, not chordd; use raftctl, or another address");
-	if (status / 100 == 2 || status == 404 || status == 409)
-		return 0;
-	switch (status) {
-	case 401:
-	case 403:
-		return EPERM;
-	case 405:
-		return REMOTE_UNSUPPORTED;
-	case 507:
-		return REMOTE_BUSY;
-	default:
-		break;
-	}
-	if (status >= 500)
-		return writes && outcome == HTTPC_UNKNOWN ? REMOTE_UNKNOWN : REMOTE_BUSY;
-	return status >= 400 ? REMOTE_REFUSED : REMOTE_UNSUPPORTED;
+	return chord_client_kind.classify_reply(in, outcome, writes);
 }
 
 static const struct remote_kind chordd_api = {.classify_reply = classify_chordd_reply,
@@ -36,7 +21,7 @@ static const struct remote_kind chordd_api = {.classify_reply = classify_chordd_
 static const struct httpc_probe_kind ring_probe = {"/healthz", "X-Chordd-Ring"};
 static const struct daemon_kind chordd = {
     .store = {.variable = "CHORDD_STORE", .url = "http://127.0.0.1:8510", .kinds = STORE_DAEMON},
-    .port = 8510,
+    .port = CHORD_CLIENT_PORT,
     .api = &chordd_api,
     .probe = &ring_probe,
 };
@@ -65,6 +50,15 @@ void chordd_open_at(struct daemon_client *st, const struct daemon_client *like, 
 	client_init(st, &chordd);
 	/* These may point to `url`, which is about to go out of scope. */
 	st->store.text = st->given = NULL;
+}
+
+struct chord_client chordd_transfer_client(struct daemon_client *st)
+{
+	st->remote.retry_unreachable = st->has_timeout;
+	return (struct chord_client){.remote = &st->remote,
+	                             .config = daemon_client_config(st, (uint32_t)remote_random()),
+	                             .patience_ns =
+	                                 st->has_timeout ? st->timeout_ns : TRANSFER_PATIENCE_NS};
 }
 
 void chordd_die_unexpected_reply(const struct daemon_client *st, const struct http_in *in)

@@ -167,8 +167,16 @@ int chordctl_put(struct opts *o)
 		tool_usage("the name is empty");
 	if (o->operand_count == 2 && !opts_value_is_literal(o))
 		refuse_mistyped_option(o, o->operands[1]);
-	w.request.body = opts_value(o, CHORD_VALUE_MAX, &w.value);
+	w.request.body = opts_value_start(o, CHORD_VALUE_MAX, &w.value);
 	chordd_open(&w.st);
+	if (w.request.body.len > CHORD_VALUE_MAX) {
+		struct chord_put p = {
+		    .name = span_str(o->operands[0]), .ttl = w.ttl, .copies = w.w};
+
+		add_version_condition(&w);
+		p.condition = w.request.field;
+		return finish_record_command(&w, put_large_input(&w.st, &p, w.request.body));
+	}
 	remote_request_begin(&w.request, "PUT", "/v1/kv/", span_str(o->operands[0]));
 	return finish_record_command(
 	    &w, record_reply_exit_status(send_record_write(&w), o->operands[0]));
@@ -181,8 +189,11 @@ static struct span read_file_operand(const char *path, struct buf *b)
 	                  ? file_read_fd(STDIN_FILENO, "stdin", CHORD_VALUE_MAX, b, &e)
 	                  : file_read(AT_FDCWD, path, CHORD_VALUE_MAX, b, &e);
 
+	if (r < 0 && e.code == EFBIG)
+		tool_dief(TOOL_DATA, "%s; store a larger value under a name, with 'chordctl put'",
+		          e.msg);
 	if (r < 0)
-		tool_die(e.code == EFBIG ? TOOL_DATA : tool_status_of(&e), &e);
+		tool_fail(&e);
 	return buf_span(b);
 }
 
@@ -238,7 +249,8 @@ int chordctl_del(struct opts *o)
 
 /* ---- Reading. */
 
-static void print_record_json(const char *name, const struct http_in *in)
+static void print_record_json(const char *name, const struct http_in *in,
+                              const struct chord_head *head)
 {
 	struct span version = http_in_header(in, "ETag");
 	struct span expires = http_in_header(in, "X-Chordd-Expires");
@@ -252,7 +264,10 @@ static void print_record_json(const char *name, const struct http_in *in)
 	                            version.len > 2 ? version.len - 2 : 0});
 	if (expires.len > 0)
 		json_add_span(&b, "expires", expires);
-	if (text_is_utf8(value.p, value.len)) {
+	/* A script needs the version of a large value for --if-version, but not its bytes. */
+	if (!chord_version_is_none(&head->upload)) {
+		json_add_u64(&b, "size", head->size);
+	} else if (text_is_utf8(value.p, value.len)) {
 		json_add_span(&b, "value", value);
 	} else {
 		json_out_key(&b, "value_base64");
@@ -268,17 +283,23 @@ static void print_record_json(const char *name, const struct http_in *in)
 int chordctl_get(struct opts *o)
 {
 	struct record_command w = {0};
+	struct chord_client client;
+	struct chord_head head;
+	struct err e;
 	const struct http_in *in;
 	int status;
 
 	parse_record_options(o, &w);
 	opts_need(o, 1, 1, "NAME");
 	chordd_open(&w.st);
-	remote_request_begin(&w.request, "GET", "/v1/kv/", span_str(o->operands[0]));
-	in = client_request_or_die(&w.st, &w.request);
+	client = chordd_transfer_client(&w.st);
+	(void)client_check(chord_client_find(&client, span_str(o->operands[0]), &in, &head, &e),
+	                   &e);
 	status = record_reply_exit_status(in, o->operands[0]);
 	if (status == TOOL_OK && w.json)
-		print_record_json(o->operands[0], in);
+		print_record_json(o->operands[0], in, &head);
+	else if (!chord_version_is_none(&head.upload))
+		print_large_value(&w.st, o->operands[0], &head);
 	else if (status == TOOL_OK)
 		tool_write(http_in_body(in).p, http_in_body(in).len);
 	return finish_record_command(&w, status);

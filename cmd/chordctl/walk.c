@@ -183,6 +183,7 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	p->settled = is_json_member_true(&d.value, "settled");
 	p->merging = is_json_member_true(&d.value, "merging");
 	p->is_disk_full = is_json_member_true(&d.value, "disk_full");
+	p->has_large_values = is_json_member_true(&d.value, "large_values");
 	waiting = json_each_find(&d.value, "waiting");
 	/* Escapes are not decoded, so that the text cannot contain control characters. */
 	if (waiting.type == JSON_STRING)
@@ -395,6 +396,7 @@ int ring_walk_read_arcs(const struct daemon_client *st, struct ring_walk *w,
 	if (!reader->accepts_partial && check_ring_is_complete(w, e) < 0)
 		return TOOL_TEMPFAIL;
 	for (size_t i = 0; status == TOOL_OK && i < w->count; i++)
-		status = read_node_arc(st, w, i, reader, e);
+		if (!reader->needs_large_values || w->nodes[i].has_large_values)
+			status = read_node_arc(st, w, i, reader, e);
 	return status;
 }

@@ -11,6 +11,7 @@
 #include "api/api.h"
 #include "base/text.h"
 #include "chordd/address.h"
+#include "collector.h"
 #include "node/dir.h"
 #include "node/neighbours.h"
 #include "os/lock/dir_lock.h"
@@ -28,6 +29,7 @@ struct chordd {
 	struct chordd_settings set;
 	struct dir dir;
 	struct ring_node node;
+	struct piece_collector collector;
 	struct chordd_api api;
 	struct neighbours neighbours;
 	/* Fires when the node must leave even though not all records were handed over. */
@@ -47,6 +49,7 @@ static void close_ring_node(void *ctx)
 {
 	struct chordd *d = ctx;
 
+	collector_close(&d->collector);
 	ring_node_close(&d->node);
 	uv_close((uv_handle_t *)&d->leave_timer, NULL);
 }
@@ -281,6 +284,7 @@ static void start_ring_node(void *ctx)
 		dir_close(&d->dir);
 		tool_fail(&e);
 	}
+	collector_open(&d->collector, &d->node);
 	set_ring_header(d);
 	service_write_port(&d->service);
 	/*

@@ -50,6 +50,7 @@ static const struct problem_help {
     {"chordd/lost*", "The ring has lost records", "chordctl check",
      "Restore them with 'chordctl import --lost FILE', or accept the loss with 'chordctl check "
      "--forget'."},
+    {"chordd/incomplete", "Ring: ", "chordctl check", NULL},
     {"chordd/too-few-nodes", "The ring has too few nodes", "chordctl check",
      "Start the stopped nodes, or add nodes."},
     {"chordd/disk*", "Ring: ", "chordctl check", "Free space on that node's disk."},

@@ -6,9 +6,12 @@
 #include "base/crypt.h"
 #include "base/le_buf.h"
 #include "base/text.h"
+#include "chordd/large.h"
 
 #define FORMAT  1
 #define DELETED 1
+#define HEAD    2
+#define CACHED  4
 
 struct chord_id chord_id_of_name(struct span name)
 {
@@ -24,11 +27,11 @@ void chord_record_encode(struct buf *b, const struct chord_record *r)
 {
 	unsigned char id[CHORD_ID_BYTES];
 
-	assert(r->name.len <= CHORD_NAME_MAX && r->value.len <= CHORD_VALUE_MAX);
+	assert(r->name.len <= CHORD_LABEL_MAX && r->value.len <= CHORD_VALUE_MAX);
 	chord_id_to_bytes(id, &r->id);
 	le_add8(b, FORMAT);
 	le_add8(b, (uint8_t)r->kind);
-	le_add8(b, r->deleted ? DELETED : 0);
+	le_add8(b, r->deleted ? DELETED : (r->is_head ? HEAD : 0) | (r->is_cached ? CACHED : 0));
 	le_add8(b, 0);
 	buf_add(b, id, sizeof(id));
 	le_add64(b, r->version.time);
@@ -39,14 +42,30 @@ void chord_record_encode(struct buf *b, const struct chord_record *r)
 	le_add_span(b, r->value);
 }
 
+static bool has_valid_name_length(const struct chord_record *r)
+{
+	if (r->kind == CHORD_PIECE)
+		return r->name.len > CHORD_LABEL_HEAD && r->name.len <= CHORD_LABEL_MAX;
+	if (r->kind == CHORD_NAME)
+		return r->name.len > 0 && r->name.len <= CHORD_NAME_MAX;
+	return r->kind == CHORD_VALUE && r->name.len == 0;
+}
+
+static bool has_valid_flags(const struct chord_record *r, uint8_t flags)
+{
+	if (r->is_head && (r->kind != CHORD_NAME || r->value.len != CHORD_HEAD_VALUE_LEN ||
+	                   chord_value_size(r) > CHORD_LARGE_MAX))
+		return false;
+	return flags == DELETED ||
+	       ((flags & ~(HEAD | CACHED)) == 0 && (!r->is_cached || chord_record_is_large(r)));
+}
+
 static bool has_valid_record_fields(const struct chord_record *r, uint8_t flags, uint8_t zero)
 {
-	if (r->kind == 0 || r->kind >= CHORD_KIND_END || (flags & ~DELETED) != 0 || zero != 0)
+	if (!has_valid_name_length(r) || !has_valid_flags(r, flags) || zero != 0)
 		return false;
 	if (r->version.time == 0 || r->version.time > CHORD_TIME_MAX ||
 	    r->expires_ms > CHORD_TIME_MAX)
-		return false;
-	if ((r->kind == CHORD_NAME) != (r->name.len > 0) || r->name.len > CHORD_NAME_MAX)
 		return false;
 	return !r->deleted || (r->value.len == 0 && r->expires_ms != 0);
 }
@@ -64,7 +83,9 @@ int chord_record_decode(struct span bytes, struct chord_record *ret, struct err 
 	*ret = (struct chord_record){.kind = (enum chord_kind)le_read8(&r)};
 	flags = le_read8(&r);
 	zero = le_read8(&r);
-	ret->deleted = flags != 0;
+	ret->deleted = (flags & DELETED) != 0;
+	ret->is_head = (flags & HEAD) != 0;
+	ret->is_cached = (flags & CACHED) != 0;
 	le_read_into(&r, id, sizeof(id));
 	ret->id = chord_id_from_bytes(id);
 	ret->version.time = le_read64(&r);
@@ -83,7 +104,10 @@ bool chord_record_id_is_valid(const struct chord_record *r)
 
 	if (r->kind == CHORD_VALUE && r->deleted)
 		return true;
-	id = r->kind == CHORD_VALUE ? chord_id_of_value(r->value) : chord_id_of_name(r->name);
+	if (r->kind == CHORD_VALUE)
+		id = chord_id_of_value(r->value);
+	else
+		id = r->kind == CHORD_NAME ? chord_id_of_name(r->name) : chord_id_of_piece(r->name);
 	return chord_id_equal(&id, &r->id);
 }
 

@@ -1,10 +1,11 @@
 /*
  * record: the records that a ring stores, their versions, and their encoding.
  *
- * Pure.  There are two kinds of records.  An immutable value is stored under the hash of its bytes,
- * so any node can verify it.  A named record is stored under the hash of its name, and the last
- * write wins.  Both kinds have a version, and a deletion is a new version, too.  All copies
- * converge on the greatest version, regardless of the order in which they are compared.
+ * Pure.  There are three kinds of records.  An immutable value is stored under the hash of its
+ * bytes, so any node can verify it.  A named record is stored under the hash of its name, and the
+ * last write wins.  The third kind holds the pieces of large values (large.h).  Each record has a
+ * version, and a deletion is a new version, too.  All copies converge on the greatest version,
+ * regardless of the order in which they are compared.
  *
  * Versions come from a hybrid logical clock (Kulkarni et al., "Logical Physical Clocks", 2014).
  * The time is the wall clock of the key's owner, advanced if necessary beyond every version that
@@ -20,14 +21,14 @@
  *	offset  size
  *	     0     1  format, 1
  *	     1     1  kind
- *	     2     1  1 if the record is deleted
+ *	     2     1  flags: 1 deleted, 2 head of a large value, 4 cached
  *	     3     1  0
  *	     4    32  id, as in id.h
  *	    36     8  version time: 48 bits of milliseconds since 1970, and a 16-bit counter
  *	    44     8  version write id
  *	    52     8  expiry or deletion time in milliseconds since 1970, or 0 for never
  *	    60     2  N, the length of the name
- *	    62     N  name, for a named record
+ *	    62     N  name, for a named record or a piece
  *	           4  M, the length of the value
  *	           M  value
  */
@@ -43,9 +44,11 @@
 #include "chordd/id.h"
 
 #define CHORD_NAME_MAX         1024u
+#define CHORD_LABEL_HEAD       24u /* The bytes before the name in the label of a piece. */
+#define CHORD_LABEL_MAX        (CHORD_LABEL_HEAD + CHORD_NAME_MAX)
 #define CHORD_VALUE_MAX        (1u << 20)
 #define CHORD_RECORD_HEAD      62u
-#define CHORD_RECORD_BYTES_MAX (CHORD_RECORD_HEAD + CHORD_NAME_MAX + 4 + CHORD_VALUE_MAX)
+#define CHORD_RECORD_BYTES_MAX (CHORD_RECORD_HEAD + CHORD_LABEL_MAX + 4 + CHORD_VALUE_MAX)
 #define CHORD_GRACE_MS         UINT64_C(86400000)
 #define CHORD_COUNTER_BITS     16 /* Width of the counter in a version time. */
 #define CHORD_VERSION_TEXT     32 /* Length of a version in hex digits. */
@@ -57,7 +60,7 @@
 enum chord_kind {
 	CHORD_VALUE = 1,
 	CHORD_NAME, /* Kind 3 is reserved for signed records. */
-	CHORD_KIND_END
+	CHORD_PIECE = 4,
 };
 
 /* The version of a record.  An all-zero version means that the record does not exist. */
@@ -69,10 +72,12 @@ struct chord_version {
 struct chord_record {
 	enum chord_kind kind;
 	bool deleted;
+	bool is_head;   /* The value is a struct chord_head. */
+	bool is_cached; /* A head or piece that the ring may drop when it needs the room. */
 	struct chord_id id;
 	struct chord_version version;
 	uint64_t expires_ms;
-	struct span name;  /* The name; empty unless the kind is CHORD_NAME. */
+	struct span name;  /* The name or label; empty if the kind is CHORD_VALUE. */
 	struct span value; /* The value; empty if the record is deleted. */
 };
 
@@ -83,6 +88,12 @@ struct chord_record {
 struct chord_id chord_id_of_name(struct span name);
 /* Returns true for 1 to CHORD_NAME_MAX bytes of UTF-8 without control characters. */
 bool chord_name_is_valid(struct span name);
+
+/* Returns true if 0.5.0 cannot decode the record. */
+static inline bool chord_record_is_large(const struct chord_record *r)
+{
+	return r->is_head || r->kind == CHORD_PIECE;
+}
 
 /* Appends the encoded record to `b`.  The name and the value must be within their size limits. */
 void chord_record_encode(struct buf *b, const struct chord_record *r);

@@ -257,6 +257,8 @@ bool opts_value_is_literal(const struct opts *o);
  * result is borrowed from the operand or from *storage.
  */
 struct span opts_value(const struct opts *o, size_t max, struct buf *storage);
+/* Like opts_value(), but a result above `max` bytes continues in stdin. */
+struct span opts_value_start(const struct opts *o, size_t max, struct buf *storage);
 
 /*
  * Appends a shell-quoted word to the suggested command line.  Returns false if the word is

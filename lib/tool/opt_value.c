@@ -122,7 +122,7 @@ bool opts_value_is_literal(const struct opts *o)
 	return opts_value_position(o) >= o->operands_before_dashes;
 }
 
-struct span opts_value(const struct opts *o, size_t max, struct buf *storage)
+struct span opts_value_start(const struct opts *o, size_t max, struct buf *storage)
 {
 	const char *word = o->operands[opts_value_position(o)];
 
@@ -130,9 +130,19 @@ struct span opts_value(const struct opts *o, size_t max, struct buf *storage)
 	if (word != NULL &&
 	    (strcmp(word, "-") != 0 || opts_value_position(o) == o->operands_before_dashes))
 		return span_str(word);
+	read_stdin_start(storage, max);
 	/* Empty input usually means that the command before the pipe has failed. */
-	if (read_value_operand("-", max, storage).len == 0)
+	if (storage->len == 0)
 		tool_dief(TOOL_DATA, "nothing was written, because standard input is empty; to "
 		                     "store an empty value, give '' as the value");
 	return buf_span(storage);
+}
+
+struct span opts_value(const struct opts *o, size_t max, struct buf *storage)
+{
+	const struct span value = opts_value_start(o, max, storage);
+
+	if (storage->len > max)
+		tool_dief(TOOL_DATA, "stdin: input is larger than %zu bytes", max);
+	return value;
 }

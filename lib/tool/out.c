@@ -38,9 +38,9 @@ void explain_no(const char *fmt, ...)
 	tool_warn("%s", text);
 }
 
-static void read_stdin(struct buf *b, size_t max)
+void read_stdin_start(struct buf *b, size_t max)
 {
-	for (;;) {
+	while (b->len <= max) {
 		char *to = buf_reserve(b, (size_t)64 << 10);
 		ssize_t n;
 
@@ -52,8 +52,6 @@ static void read_stdin(struct buf *b, size_t max)
 		if (n == 0)
 			return;
 		b->len += (size_t)n;
-		if (b->len > max)
-			tool_dief(TOOL_DATA, "stdin: input is larger than %zu bytes", max);
 	}
 }
 
@@ -61,7 +59,9 @@ struct span read_value_operand(const char *operand, size_t max, struct buf *b)
 {
 	if (strcmp(operand, "-") != 0)
 		return span_str(operand);
-	read_stdin(b, max);
+	read_stdin_start(b, max);
+	if (b->len > max)
+		tool_dief(TOOL_DATA, "stdin: input is larger than %zu bytes", max);
 	return buf_span(b);
 }
 

@@ -17,6 +17,8 @@ void out_line(struct buf *b, char end);
  * bytes.  The result is borrowed from the operand or from *b.
  */
 struct span read_value_operand(const char *operand, size_t max, struct buf *b);
+/* Appends stdin to *b, until it ends or *b has more than `max` bytes. */
+void read_stdin_start(struct buf *b, size_t max);
 /*
  * Explains status 1 or a result that may surprise, but only if stderr is a terminal, so that
  * scripts and cron get no message.

@@ -46,6 +46,32 @@ upgrade_ring() {
 	with_old exits_with 1 chordctl import --lost /dev/null
 }
 
+@test "a large put is refused until the last node is upgraded, and an old node refuses its data" {
+	local node
+	head -c 3M /dev/urandom >file
+	with_old start_ring 4
+	chordctl put name small
+	for node in 1 2 3 4; do
+		run -78 chordctl put name <file
+		[[ $output == *"upgrade all nodes"* && $(chordctl get name) == small ]]
+		[ "$(chordctl export | wc -l)" = 1 ]
+		kill "${pid[node]}"
+		wait "${pid[node]}"
+		start_node "$node"
+		wait_for_ring -q
+	done
+	chordctl put name <file
+	with_old chordctl get name | cmp - file || [ "${PIPESTATUS[0]}" != 0 ]
+	run -65 with_old chordctl export
+	chordctl export >backup
+	run -65 with_old chordctl import backup
+	node=$(chordctl trace name --json | jq -r '.owner.address | split(":")[0] | split(".")[3]')
+	kill_nodes "$node"
+	run ! with_old chordd --data "d$node" --listen "127.0.0.$node:0"
+	wait_for_ring -q
+	chordctl get name | cmp - file
+}
+
 @test "a ring with tokens is upgraded under load" {
 	printf 'write %s x\n' "$(printf secret | b2sum -l 256 | cut -d ' ' -f 1)" >tokens
 	(umask 077 && printf secret >token)

@@ -28,6 +28,15 @@ bool api_admit_name(const struct api_request *r, enum grant_right needed, struct
 	return false;
 }
 
+void api_add_etag(struct api_head *h, struct etag *room, const struct chord_version *v)
+{
+	room->text[0] = '"';
+	chord_version_print(room->text + 1, v);
+	room->text[CHORD_VERSION_TEXT + 1] = '"';
+	room->text[CHORD_VERSION_TEXT + 2] = '\0';
+	api_head_add(h, "ETag", room->text);
+}
+
 void api_put_id(struct buf *to, const char *name, const struct chord_id *id)
 {
 	char text[CHORD_ID_TEXT];
@@ -121,14 +130,19 @@ static void handle_leave_request(const struct api_request *r)
 static const struct route routes[] = {
     {"v1/kv/", "GET", ROUTE_READ_KEYS, api_kv},
     {"v1/kv/", "PUT,DELETE", ROUTE_WRITE_KEYS, api_kv},
+    {"v1/large/", "GET", ROUTE_READ_KEYS, api_large},
+    {"v1/large/", "POST,PUT", ROUTE_WRITE_KEYS, api_large},
+    {"v1/pieces/", "PUT,DELETE", ROUTE_WRITE_KEYS, api_piece},
     {"v1/values", "POST", ROUTE_WRITE, api_add_value},
     {"v1/values/", "GET", ROUTE_READ, api_value},
     {"v1/values/", "DELETE", ROUTE_WRITE, api_value},
     {"v1/node", "GET", ROUTE_STATUS, api_node},
     {"v1/trace", "GET", ROUTE_READ_KEYS, api_trace},
     {"v1/sum", "GET", ROUTE_READ, api_sum},
+    {"v1/groups", "GET", ROUTE_READ, api_groups},
     {"v1/names", "GET", ROUTE_READ_KEYS, api_names},
     {"v1/records", "GET", ROUTE_READ, api_export},
+    {"v1/export", "GET", ROUTE_READ_KEYS, api_export},
     {"v1/records", "POST", ROUTE_WRITE, api_import},
     {"v1/lost", "DELETE", ROUTE_ADMIN, api_lost},
     {"v1/leave", "POST", ROUTE_ADMIN, handle_leave_request},
@@ -148,4 +162,6 @@ const struct api_spec chordd_api = {
     .checks = api_ready_checks,
     .put_metrics = api_put_metrics,
     .limits = {.body_max = CHORD_VALUE_MAX},
+    .too_large = "a request can have at most 1 MiB; store a larger value with 'chordctl put'",
+    .uploads_max = 12,
 };

@@ -10,6 +10,7 @@ struct chordd_api {
 	struct ring_node *node;
 	struct neighbours *neighbours;
 	bool leaving;
+	unsigned downloads;       /* Number of large values that are being sent. */
 	void (*leave)(void *ctx); /* Called when a client asks this node to leave the ring. */
 	void *ctx;
 	/* The request to leave, which gets its reply after the handover.  Its call may be NULL. */
@@ -29,12 +30,15 @@ static inline struct chordd_api *chordd_api_of(const struct api_request *r)
 api_route_fn api_kv;        /* /v1/kv/NAME */
 api_route_fn api_value;     /* /v1/values/ID */
 api_route_fn api_add_value; /* /v1/values */
+api_route_fn api_large;     /* /v1/large/NAME */
+api_route_fn api_piece;     /* /v1/pieces/NAME */
 /* Defined in api_ring.c. */
-api_route_fn api_node;  /* /v1/node */
-api_route_fn api_trace; /* /v1/trace */
-api_route_fn api_sum;   /* /v1/sum */
-api_route_fn api_names; /* /v1/names */
-api_route_fn api_lost;  /* /v1/lost */
+api_route_fn api_groups; /* /v1/groups */
+api_route_fn api_node;   /* /v1/node */
+api_route_fn api_trace;  /* /v1/trace */
+api_route_fn api_sum;    /* /v1/sum */
+api_route_fn api_names;  /* /v1/names */
+api_route_fn api_lost;   /* /v1/lost */
 /* Defined in api_export.c. */
 api_route_fn api_export; /* /v1/records */
 /* Defined in api_import.c. */
@@ -62,6 +66,13 @@ bool api_admit_name(const struct api_request *r, enum grant_right needed, struct
  */
 void api_send_lines(const struct api_request *r, const struct buf *lines,
                     const struct chord_arc *arc, const struct chord_id *next);
+
+/* Storage for an ETag header: a version in double quotes. */
+struct etag {
+	char text[CHORD_VERSION_TEXT + 3];
+};
+
+void api_add_etag(struct api_head *h, struct etag *room, const struct chord_version *v);
 
 /* Appends a JSON object with the "id" and "address" of a node. */
 void api_put_peer(struct buf *to, const struct chord_peer *p);

@@ -3,6 +3,7 @@
 #include "base/base64.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
+#include "chordd/large.h"
 
 /* A reply ends once it has reached this size.  The last record may exceed the limit. */
 #define EXPORT_PAGE_BYTES 262144
@@ -28,7 +29,14 @@ static void put_exported_record(struct buf *b, const struct chord_record *record
 		api_put_id(b, "id", &record->id);
 	if (record->expires_ms != 0 && record->expires_ms < INT64_MAX / 1000000)
 		json_add_time(b, "expires", (int64_t)record->expires_ms * 1000000);
-	if (is_exportable_as_text(record->value)) {
+	if (record->is_head) {
+		const struct chord_head head = chord_head_decode(record->value);
+		char upload[CHORD_VERSION_TEXT];
+
+		chord_version_print(upload, &head.upload);
+		json_add_u64(b, "size", head.size);
+		json_add_span(b, "upload", (struct span){upload, sizeof(upload)});
+	} else if (is_exportable_as_text(record->value)) {
 		json_add_span(b, "value", record->value);
 	} else {
 		json_out_key(b, "value_base64");
@@ -39,59 +47,69 @@ static void put_exported_record(struct buf *b, const struct chord_record *record
 	buf_add_str(b, "}\n");
 }
 
-/*
- * Appends one page of the arc's records to `lines`, in id order, and sets *ret_next to the position
- * at which the next page starts.  Returns false if a record cannot be read, because the backup
- * would then be incomplete.
- */
-static bool put_export_page(struct ring_node *n, const struct chord_arc *arc, struct buf *lines,
-                            struct chord_id *ret_next)
+static const struct chord_entry *find_exported_entry(const struct ring_node *n,
+                                                     const struct chord_arc *arc,
+                                                     struct span prefix)
 {
 	const struct chord_index *ix = chord_store_index(n->disk.store);
-	const struct chord_entry *at = chord_index_first(ix, arc);
-	uint64_t now = ring_node_wall_ms();
-	struct chord_record record;
-	struct buf room = {0};
+
+	return prefix.len > 0 ? chord_index_first_named(ix, arc, prefix)
+	                      : chord_index_first(ix, arc);
+}
+
+/*
+ * Sends one page of the arc's records, in id order.  The head of a large value ends a page, so
+ * that the client fetches the value at once, and before it can be collected.
+ */
+static void send_export_page(const struct api_request *r, const struct chord_arc *arc,
+                             struct span prefix)
+{
+	struct ring_node *n = chordd_api_of(r)->node;
+	const uint64_t now = ring_node_wall_ms();
+	struct buf lines = {0}, room = {0};
+	struct chord_record record = {0};
+	struct chord_arc rest = *arc;
 	bool ok = true;
 
-	*ret_next = arc->to;
-	while (ok && at != NULL && lines->len < EXPORT_PAGE_BYTES) {
-		const struct chord_id id = at->id;
+	do {
+		const struct chord_entry *at = find_exported_entry(n, &rest, prefix);
 
-		if (!at->deleted && !chord_has_expired(at->expires_ms, now)) {
-			ok = disk_read(&n->disk, &id, &room, &record);
-			if (ok)
-				put_exported_record(lines, &record);
-		}
-		at = chord_index_next(ix, arc, &id);
-		if (at != NULL && lines->len >= EXPORT_PAGE_BYTES)
-			*ret_next = id;
-	}
+		rest.from = at != NULL ? at->id : rest.to;
+		if (at == NULL || at->deleted || at->kind == CHORD_PIECE || at->is_cached ||
+		    chord_has_expired(at->expires_ms, now))
+			continue;
+		ok = disk_read(&n->disk, &rest.from, &room, &record);
+		if (ok)
+			put_exported_record(&lines, &record);
+	} while (ok && !record.is_head && lines.len < EXPORT_PAGE_BYTES &&
+	         !chord_id_equal(&rest.from, &rest.to));
+	if (!ok)
+		api_reply_text(r->call, 503,
+		               "a record on this node is damaged, and is being fetched again");
+	else if (record.is_head && !consul_query_has(&r->query, "prefix"))
+		api_reply_text(r->call, 400, "the ring has large values; upgrade chordctl");
+	else
+		api_send_lines(r, &lines, arc, &rest.from);
+	buf_done(&lines);
 	buf_done(&room);
-	return ok;
 }
 
 void api_export(const struct api_request *r)
 {
+	struct buf prefix = {0};
 	struct chord_arc arc;
-	struct chord_id next;
-	struct buf lines = {0}, value = {0};
-	const int accepts_partial = dispatch_get_param(r, "partial", &value);
 
-	buf_done(&value);
-	if (accepts_partial < 0 || !api_get_id(r, "from", &arc.from) ||
-	    !api_get_id(r, "to", &arc.to))
-		return;
-	if (accepts_partial == 0 &&
-	    !replicator_arc_is_settled(&chordd_api_of(r)->node->replicator, &arc))
-		api_reply_text(
-		    r->call, 503,
-		    "this node does not own all of these ids, has not fetched all of their "
-		    "records yet, or reports lost records");
-	else if (!put_export_page(chordd_api_of(r)->node, &arc, &lines, &next))
-		api_reply_text(r->call, 503,
-		               "a record on this node is damaged, and is being fetched again");
-	else
-		api_send_lines(r, &lines, &arc, &next);
-	buf_done(&lines);
+	if (api_get_id(r, "from", &arc.from) && api_get_id(r, "to", &arc.to) &&
+	    dispatch_get_param(r, "prefix", &prefix) >= 0 &&
+	    api_admit_name(r, GRANT_READ, buf_span(&prefix))) {
+		if (consul_query_has(&r->query, "partial") ||
+		    replicator_arc_is_settled(&chordd_api_of(r)->node->replicator, &arc))
+			send_export_page(r, &arc, buf_span(&prefix));
+		else
+			api_reply_text(
+			    r->call, 503,
+			    "this node does not own all of these ids, has not fetched all of "
+			    "their records yet, or reports lost records");
+	}
+	buf_done(&prefix);
 }

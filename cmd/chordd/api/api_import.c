@@ -57,6 +57,7 @@ static bool decode_write_batch(struct write_batch *b)
 
 		if (chord_request_decode(le_read_span(&in, CHORD_VALUE_MAX), a, &ignored) < 0 ||
 		    a->type != CHORD_REQ_SET || a->record.deleted ||
+		    chord_record_is_large(&a->record) ||
 		    (a->record.kind == CHORD_NAME && !chord_name_is_valid(a->record.name)))
 			return false;
 	}

@@ -5,17 +5,22 @@
 
 #include "api/api.h"
 #include "api/client_request.h"
+#include "api/download.h"
 #include "base/container_of.h"
 #include "base/hash.h"
 #include "base/text.h"
 #include "chordd/address.h"
+#include "chordd/large.h"
 #include "os/rand.h"
 
 /* An HTTP request that is waiting for the reply of its key's owner. */
 struct record_call {
 	struct pending_call wait; /* Must be the first member. */
 	struct client_request client;
+	struct chordd_api *api;
 	struct buf name, value;
+	char room[CHORD_LABEL_MAX]; /* For the label of a piece, or the value of a head. */
+	bool wants_head; /* The client asks for the head of a large value, and not for its bytes. */
 };
 
 static void free_record_call(struct record_call *v)
@@ -35,34 +40,35 @@ static void on_record_call_cancelled(struct pending_call *w)
 
 /* ---- Replies. */
 
-/* Storage for an ETag header: a version in double quotes. */
-struct etag {
-	char text[CHORD_VERSION_TEXT + 3];
-};
-
-static void add_etag(struct api_head *h, struct etag *room, const struct chord_version *v)
+/* Tells a client that splits and joins pieces itself about a large value, or about its new put. */
+static void send_upload_reply(struct http_call *c, const struct chord_head *value,
+                              const struct chord_record *r)
 {
-	room->text[0] = '"';
-	chord_version_print(room->text + 1, v);
-	room->text[CHORD_VERSION_TEXT + 1] = '"';
-	room->text[CHORD_VERSION_TEXT + 2] = '\0';
-	api_head_add(h, "ETag", room->text);
-}
-
-static void send_record_reply(struct http_call *c, const struct chord_record *r)
-{
+	char upload[CHORD_VERSION_TEXT + 1] = "";
 	struct api_head h = {0};
 	struct etag etag;
-	char expires[TEXT_TIME_LEN];
 
-	api_head_add(&h, "Content-Type", "application/octet-stream");
-	api_head_add(&h, "X-Content-Type-Options", "nosniff");
-	add_etag(&h, &etag, &r->version);
-	if (r->expires_ms != 0 && r->expires_ms < INT64_MAX / 1000000) {
-		text_put_time(expires, (int64_t)r->expires_ms * 1000000);
-		api_head_add_span(&h, "X-Chordd-Expires", (struct span){expires, sizeof(expires)});
+	chord_version_print(upload, &value->upload);
+	api_head_add(&h, "X-Chordd-Upload", upload);
+	api_head_add_u64(&h, "X-Chordd-Size", value->size);
+	api_head_add_u64(&h, "X-Chordd-Expires-Ms", r->expires_ms);
+	api_add_etag(&h, &etag, &r->version);
+	api_send(c, 200, &h, span_str(""));
+}
+
+static void send_record_reply(const struct record_call *v, const struct chord_record *r)
+{
+	struct chord_head value;
+
+	if (r->is_head && v->wants_head) {
+		value = chord_head_decode(r->value);
+		send_upload_reply(v->wait.call, &value, r);
+	} else if (r->kind == CHORD_PIECE) {
+		/* The id of a piece in /v1/values must not reveal a part of a value. */
+		api_reply_text(v->wait.call, 404, "no such record");
+	} else {
+		download_record(v->api, v->wait.call, r);
 	}
-	api_send(c, 200, &h, r->value);
 }
 
 static void send_write_reply(struct http_call *c, const struct chord_request *a,
@@ -73,7 +79,7 @@ static void send_write_reply(struct http_call *c, const struct chord_request *a,
 	struct etag etag;
 	char id[CHORD_ID_TEXT + 1];
 
-	add_etag(&h, &etag, &r->version);
+	api_add_etag(&h, &etag, &r->version);
 	api_head_add_u64(&h, "X-Chordd-Copies", r->copies);
 	chord_id_print(id, &a->record.id);
 	id[CHORD_ID_TEXT] = '\n';
@@ -86,7 +92,7 @@ static void send_version_conflict(struct http_call *c, const struct chord_versio
 	struct etag etag;
 
 	if (!chord_version_is_none(v))
-		add_etag(&h, &etag, v);
+		api_add_etag(&h, &etag, v);
 	api_send_text(c, 409, &h, span_str("the stored version does not match"));
 }
 
@@ -130,7 +136,10 @@ static void on_record_call_done(struct client_request *e, const struct chord_rep
 	switch (r == NULL ? CHORD_NO_QUORUM : r->status) {
 	case CHORD_DONE:
 		if (e->request.type == CHORD_REQ_GET)
-			send_record_reply(c, &r->record);
+			send_record_reply(v, &r->record);
+		else if (e->request.type == CHORD_REQ_BEGIN)
+			send_upload_reply(c, &(struct chord_head){.upload = r->version},
+			                  &e->request.record);
 		else
 			send_write_reply(c, &e->request, r);
 		break;
@@ -139,6 +148,19 @@ static void on_record_call_done(struct client_request *e, const struct chord_rep
 		break;
 	case CHORD_CONFLICT:
 		send_version_conflict(c, &r->version);
+		break;
+	case CHORD_SUPERSEDED:
+		api_reply_text(c, 409, "the name was written or deleted after this put had begun");
+		break;
+	case CHORD_TOO_LATE:
+		api_reply_text(c, 408, "the put has outlasted its time to live, or 12 hours");
+		break;
+	case CHORD_OLD_NODE:
+		api_reply_text(c, 405, "a node is too old for large values; upgrade all nodes");
+		break;
+	case CHORD_NO_CACHE_ROOM:
+		api_reply_text(c, 413,
+		               "the ring keeps its remaining room for values that are not cached");
 		break;
 	case CHORD_DISK_FULL:
 		chord_address_print(owner, &e->q.to);
@@ -177,6 +199,8 @@ static struct record_call *new_record_call(const struct api_request *r)
 	}
 	v->wait = (struct pending_call){.call = r->call, .cancel = on_record_call_cancelled};
 	v->client.done = on_record_call_done;
+	v->api = chordd_api_of(r);
+	v->wants_head = consul_query_has(&r->query, "head");
 	return v;
 }
 
@@ -327,42 +351,55 @@ static bool build_owner_request(const struct api_request *r, struct record_call 
 	return parse_ttl_param(r, &a->record.expires_ms) && parse_write_params(r, a);
 }
 
-static void start_record_call(const struct api_request *r, struct record_call *v)
+static void send_owner_request(const struct api_request *r, struct record_call *v)
 {
-	if (!build_owner_request(r, v)) {
-		free_record_call(v);
-		return;
-	}
 	http_call_set_user(r->call, v);
-	client_request_start(&v->client, chordd_api_of(r)->node);
+	client_request_start(&v->client, v->api->node);
 }
 
-void api_kv(const struct api_request *r)
+static void start_record_call(const struct api_request *r, struct record_call *v)
+{
+	if (build_owner_request(r, v))
+		send_owner_request(r, v);
+	else
+		free_record_call(v);
+}
+
+/* Returns a call for the name in the path, or NULL after sending an error reply. */
+static struct record_call *new_name_call(const struct api_request *r)
 {
 	const enum grant_right needed = api_is_safe_method(r->method) ? GRANT_READ : GRANT_WRITE;
 	struct record_call *v = new_record_call(r);
 	struct chord_record *record;
 
 	if (v == NULL)
-		return;
+		return NULL;
 	if (dispatch_get_param(r, NULL, &v->name) < 0 ||
 	    !api_admit_name(r, needed, buf_span(&v->name))) {
 		free_record_call(v);
-		return;
+		return NULL;
 	}
 	if (!chord_name_is_valid(buf_span(&v->name))) {
 		api_reply_textf(r->call, 400,
 		                "a name must be 1 to %u bytes of UTF-8 without control characters",
 		                CHORD_NAME_MAX);
 		free_record_call(v);
-		return;
+		return NULL;
 	}
 	http_call_move_body(r->call, &v->value);
 	record = &v->client.request.record;
 	record->kind = CHORD_NAME;
 	record->name = buf_span(&v->name);
 	record->id = chord_id_of_name(record->name);
-	start_record_call(r, v);
+	return v;
+}
+
+void api_kv(const struct api_request *r)
+{
+	struct record_call *v = new_name_call(r);
+
+	if (v != NULL)
+		start_record_call(r, v);
 }
 
 void api_value(const struct api_request *r)
@@ -388,4 +425,97 @@ void api_add_value(const struct api_request *r)
 	v->client.request.record.kind = CHORD_VALUE;
 	v->client.request.record.id = chord_id_of_value(buf_span(&v->value));
 	start_record_call(r, v);
+}
+
+/* ---- The requests with which a client writes and reads a large value. */
+
+/* An absent parameter leaves *ret unchanged.  On failure, sends an error reply. */
+static bool parse_u64_param(const struct api_request *r, const char *name, uint64_t max,
+                            uint64_t *ret)
+{
+	struct buf text = {0};
+	struct err e;
+	int found = dispatch_get_param(r, name, &text);
+
+	if (found > 0 && text_get_u64(text.data, text.len, 0, max, ret, &e) < 0) {
+		api_reply_textf(r->call, 400, "%s: %s", name, e.msg);
+		found = -1;
+	}
+	buf_done(&text);
+	return found >= 0;
+}
+
+static bool parse_upload_param(const struct api_request *r, struct chord_version *ret)
+{
+	struct buf text = {0};
+	const int found = dispatch_get_param(r, "upload", &text);
+	const bool is_valid = found > 0 && chord_version_parse(buf_span(&text), ret) == 0 &&
+	                      !chord_version_is_restored(ret) && ret->time <= CHORD_TIME_MAX;
+
+	if (found >= 0 && !is_valid)
+		api_reply_text(r->call, 400, "upload: must be the X-Chordd-Upload of a reply");
+	buf_done(&text);
+	return is_valid;
+}
+
+static bool build_large_write(const struct api_request *r, struct record_call *v)
+{
+	struct chord_request *a = &v->client.request;
+
+	a->record.is_cached = consul_query_has(&r->query, "cached");
+	return parse_u64_param(r, "expires", CHORD_TIME_MAX, &a->record.expires_ms) &&
+	       build_owner_request(r, v);
+}
+
+void api_large(const struct api_request *r)
+{
+	const bool begins = span_is(r->method, span_str("POST"));
+	struct record_call *v = new_name_call(r);
+	struct chord_head head = {0};
+	struct chord_request *a;
+	uint64_t from = 0;
+
+	if (v == NULL)
+		return;
+	a = &v->client.request;
+	a->record.is_head = true;
+	if ((!begins && !parse_upload_param(r, &head.upload)) ||
+	    !parse_u64_param(r, "size", CHORD_LARGE_MAX, &head.size) ||
+	    !parse_u64_param(r, "from", head.size, &from) || !build_large_write(r, v)) {
+		free_record_call(v);
+		return;
+	}
+	a->record.value = chord_head_encode(v->room, &head);
+	if (a->type == CHORD_REQ_GET) {
+		download_rest(v->api, r->call, &a->record, from);
+		free_record_call(v);
+		return;
+	}
+	if (begins)
+		a->type = CHORD_REQ_BEGIN;
+	else
+		a->record.version.write_id = head.upload.write_id;
+	send_owner_request(r, v);
+}
+
+void api_piece(const struct api_request *r)
+{
+	struct record_call *v = new_name_call(r);
+	struct chord_label label = {0};
+	struct chord_request *a;
+
+	if (v == NULL)
+		return;
+	if (!parse_upload_param(r, &label.upload) ||
+	    !parse_u64_param(r, "number", UINT64_MAX, &label.number) || !build_large_write(r, v)) {
+		free_record_call(v);
+		return;
+	}
+	label.name = buf_span(&v->name);
+	a = &v->client.request;
+	a->condition = CHORD_ALWAYS;
+	a->record.kind = CHORD_PIECE;
+	a->record.name = chord_label_encode(v->room, &label);
+	a->record.id = chord_id_of_piece(a->record.name);
+	send_owner_request(r, v);
 }

@@ -4,10 +4,12 @@
 #include "api/api.h"
 #include "base/container_of.h"
 #include "base/json/json_out.h"
+#include "chordd/large.h"
 
-#define NAMES_MAX    1000 /* Maximum number of names that one reply covers. */
+#define GROUPS_PAGE_ENTRIES 4096
+#define NAMES_MAX           1000 /* Maximum number of names that one reply covers. */
 /* How long a node with a duplicate id is listed after its last message. */
-#define DUPLICATE_NS UINT64_C(30000000000)
+#define DUPLICATE_NS        UINT64_C(30000000000)
 
 /* ---- /v1/node */
 
@@ -107,6 +109,7 @@ void api_node(const struct api_request *r)
 	put_absent_nodes_json(&b, &n->absent);
 	json_add_bool(&b, "merging", n->merge.running);
 	json_add_bool(&b, "disk_full", n->disk.is_full);
+	json_add_bool(&b, "large_values", chord_store_has_large_values(n->disk.store));
 	json_add_bool(&b, "restores_lost", true); /* chordctl 0.5.0 requires this member. */
 	if (n->duplicate_ns != 0 && alarms_now() - n->duplicate_ns < DUPLICATE_NS)
 		put_peer_member(&b, "duplicate", &n->duplicate);
@@ -262,7 +265,7 @@ static void put_name_line(struct buf *b, const struct chord_record *record)
 	buf_add_char(b, '{');
 	json_add_span(b, "name", record->name);
 	json_add_span(b, "version", (struct span){version, sizeof(version)});
-	json_add_u64(b, "size", record->value.len);
+	json_add_u64(b, "size", chord_value_size(record));
 	if (record->expires_ms != 0 && record->expires_ms < INT64_MAX / 1000000)
 		json_add_time(b, "expires", (int64_t)record->expires_ms * 1000000);
 	buf_add_str(b, "}\n");
@@ -310,4 +313,46 @@ void api_names(const struct api_request *r)
 	}
 	buf_done(&lines);
 	buf_done(&prefix);
+}
+
+/* Appends "GROUP" for a piece, and "GROUP SIZE NAME" for a head. */
+static void put_group_line(struct ring_node *n, const struct chord_entry *entry, struct buf *lines)
+{
+	struct chord_group group = chord_group_of_id(&entry->id);
+	struct chord_record r = {0};
+	struct chord_head head = {0};
+	struct buf room = {0};
+
+	if (entry->is_head && disk_read(&n->disk, &entry->id, &room, &r)) {
+		head = chord_head_decode(r.value);
+		group = chord_group_of_upload(r.name, &head.upload);
+	}
+	buf_printf(lines, "%016jx%016jx", (uintmax_t)group.w[0], (uintmax_t)group.w[1]);
+	if (head.size > 0)
+		buf_printf(lines, " %ju %.*s", (uintmax_t)head.size, (int)r.name.len, r.name.p);
+	buf_add_char(lines, '\n');
+	buf_done(&room);
+}
+
+/* Lists the heads and pieces of an arc, so that `chordctl check` can count them. */
+void api_groups(const struct api_request *r)
+{
+	struct ring_node *n = chordd_api_of(r)->node;
+	const struct chord_index *ix = chord_store_index(n->disk.store);
+	const struct chord_entry *at;
+	struct buf lines = {0};
+	struct chord_arc arc;
+	struct chord_id id;
+
+	if (!parse_arc_params(r, &arc))
+		return;
+	at = chord_index_first(ix, &arc);
+	for (int visited = 0; at != NULL && visited < GROUPS_PAGE_ENTRIES; visited++) {
+		id = at->id;
+		if ((at->kind == CHORD_PIECE || at->is_head) && !at->deleted && !at->is_cached)
+			put_group_line(n, at, &lines);
+		at = chord_index_next(ix, &arc, &id);
+	}
+	api_send_lines(r, &lines, &arc, at != NULL ? &id : &arc.to);
+	buf_done(&lines);
 }

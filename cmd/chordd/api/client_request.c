@@ -36,6 +36,11 @@ static void on_request_owner_found(struct ring_lookup *f)
 		schedule_owner_retry(e);
 		return;
 	}
+	if (chord_record_is_large(&e->request.record) &&
+	    ring_peers_is_old(e->node->peers, &f->l.owner)) {
+		e->done(e, &(struct chord_reply){.status = CHORD_OLD_NODE});
+		return;
+	}
 	e->q.done = on_owner_reply;
 	e->q.ctx = e;
 	ring_rpc_start(e->node, &e->q, &f->l.owner, &e->request, e->until - now);
@@ -58,11 +63,11 @@ void client_request_start(struct client_request *e, struct ring_node *n)
 	e->node = n;
 	e->alarm.fire = on_owner_retry_due;
 	e->lookup.done = on_request_owner_found;
-	e->key = e->request.type == CHORD_REQ_SET ? e->request.record.id : e->request.id;
+	e->key = *chord_request_key(&e->request);
 	e->until = alarms_now() + CLIENT_REQUEST_TIMEOUT_NS;
 	if (e->request.type == CHORD_REQ_SET)
 		n->stat.writes++;
-	else
+	else if (e->request.type == CHORD_REQ_GET)
 		n->stat.reads++;
 	ring_lookup_start(&n->ring, &e->lookup, &e->key);
 }

@@ -10,6 +10,8 @@
 #include "os/rand.h"
 
 #define COMPACT_INTERVAL_NS UINT64_C(100000000)
+/* While a compaction runs, it has to keep up with a stream of large values. */
+#define COMPACT_PAUSE_NS    UINT64_C(2000000)
 #define COMPACT_STEP_BYTES  (4u << 20)
 #define SPACE_INTERVAL_NS   UINT64_C(1000000000)
 
@@ -181,6 +183,8 @@ static void on_compact_alarm(struct alarm *a)
 {
 	struct disk *d = container_of(a, struct disk, compact_alarm);
 	struct statvfs fs;
+	bool is_urgent;
+	int more = 0;
 	struct err e;
 
 	/*
@@ -189,10 +193,15 @@ static void on_compact_alarm(struct alarm *a)
 	if (fstatvfs(d->node->cfg.dir->records, &fs) == 0 && fs.f_blocks > 0)
 		chord_store_set_free_space(
 		    d->store, (uint64_t)(geteuid() == 0 ? fs.f_bfree : fs.f_bavail) * fs.f_frsize);
-	if (!d->failed &&
-	    chord_store_compact_step(d->store, ring_node_wall_ms(), COMPACT_STEP_BYTES, &e) < 0)
+	if (!d->failed)
+		more =
+		    chord_store_compact_step(d->store, ring_node_wall_ms(), COMPACT_STEP_BYTES, &e);
+	if (more < 0)
 		handle_write_error(d, &e);
-	alarms_set(&d->node->alarms, &d->compact_alarm, alarms_now() + COMPACT_INTERVAL_NS);
+	/* Small records take far longer for each byte, and would delay the clients. */
+	is_urgent = more > 0 && chord_store_has_large_values(d->store);
+	alarms_set(&d->node->alarms, &d->compact_alarm,
+	           alarms_now() + (is_urgent ? COMPACT_PAUSE_NS : COMPACT_INTERVAL_NS));
 }
 
 int disk_open(struct disk *d, struct ring_node *n, int dir, struct err *e)

@@ -104,7 +104,7 @@ void holder_serve(struct ring_node *n, const struct ring_rpc_caller *from,
 		serve_diff_request(n, from, a);
 		break;
 	case CHORD_REQ_HOLD:
-		replicator_set_arc_complete(&n->replicator, &a->arc, a->complete);
+		replicator_receive_hold(&n->replicator, &a->arc, a->complete);
 		if (a->complete)
 			outdated_trust_arc(n, &a->arc);
 		break;

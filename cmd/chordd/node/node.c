@@ -61,7 +61,7 @@ static void dispatch_record_request(struct ring_node *n, const struct chord_peer
 		return;
 	caller.number = le_get64(payload.p);
 	caller.type = a.type;
-	if (a.type == CHORD_REQ_GET || a.type == CHORD_REQ_SET)
+	if (chord_request_is_for_owner(a.type))
 		owner_serve(n, &caller, &a, bytes);
 	else
 		holder_serve(n, &caller, &a);

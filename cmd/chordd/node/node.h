@@ -96,7 +96,8 @@ struct ring_node {
 	/* The last sender that used a known id at another address, and the time of its message. */
 	struct chord_peer duplicate;
 	uint64_t duplicate_ns;
-	uint64_t clock; /* The hybrid logical clock: the greatest version time seen so far. */
+	size_t owner_bytes; /* Total size of the requests that this node is coordinating. */
+	uint64_t clock;     /* The hybrid logical clock: the greatest version time seen so far. */
 	uint64_t last_iteration_ns; /* Time of the last iteration of the event loop. */
 	uv_check_t check;
 	uv_prepare_t prepare;

@@ -4,12 +4,19 @@
 #include <stdlib.h>
 
 #include "base/container_of.h"
+#include "chordd/large.h"
 #include "chordd/replica/holders.h"
 #include "node/node.h"
 #include "node/outdated.h"
 
 /* A read or write that has not completed within this time fails with CHORD_NO_QUORUM. */
 #define OWNER_OP_TIMEOUT_NS UINT64_C(2000000000)
+
+/* Above this total size of requests, the senders of further large requests have to retry. */
+#define OWNER_BYTES_MAX     (24u << 20)
+#define LARGE_REQUEST_BYTES (64u << 10)
+/* A client chooses the version of a head, and must not move the clocks further ahead than this. */
+#define UPLOAD_AHEAD_MS     UINT64_C(3600000)
 
 struct owner_op_peer {
 	struct ring_rpc q; /* Must be the first member.  Its ctx is the struct owner_op. */
@@ -58,6 +65,7 @@ static void free_owner_op_if_done(struct owner_op *o)
 	if (o->phase != OWNER_OP_REPLIED || o->waiting > 0 || o->own.is_waiting)
 		return;
 	alarms_clear(&o->node->alarms, &o->alarm);
+	o->node->owner_bytes -= o->bytes.len;
 	buf_done(&o->bytes);
 	buf_done(&o->room);
 	free(o);
@@ -211,8 +219,68 @@ static bool is_repeated_write(const struct chord_request *a, const struct chord_
 {
 	return old->version.write_id == a->record.version.write_id ||
 	       (a->condition == CHORD_IF_LOST && chord_version_is_restored(&old->version) &&
-	        span_is(old->value, a->record.value));
+	        old->is_head == a->record.is_head && span_is(old->value, a->record.value));
 }
+
+/* ---- Large values. */
+
+static bool has_old_peer(const struct owner_op *o)
+{
+	for (size_t i = 0; i < o->holders; i++)
+		if (ring_peers_is_old(o->node->peers, &o->holder[i].q.to))
+			return true;
+	return false;
+}
+
+/* Checks a put's beginning, pieces and head.  Returns CHORD_DONE if the request may proceed. */
+static enum chord_status check_large_write(const struct owner_op *o, uint64_t now)
+{
+	const struct chord_record *r = &o->a.record;
+	const struct chord_version upload =
+	    r->is_head ? chord_head_decode(r->value).upload : chord_label_decode(r->name).upload;
+	const uint64_t began_ms = upload.time >> CHORD_COUNTER_BITS;
+
+	if (has_old_peer(o))
+		return CHORD_OLD_NODE;
+	if (r->deleted)
+		return CHORD_DONE;
+	if (r->is_cached && chord_store_is_filled(o->node->disk.store, CHORD_CACHE_ACCEPT_PERCENT))
+		return CHORD_NO_CACHE_ROOM;
+	if (o->a.type == CHORD_REQ_BEGIN)
+		return CHORD_DONE;
+	if (chord_has_expired(r->expires_ms, now) || began_ms + CHORD_UPLOAD_MS < now ||
+	    (began_ms > now + UPLOAD_AHEAD_MS && upload.time > o->node->clock))
+		return CHORD_TOO_LATE;
+	/* A write from after the start of the put may have been lost with its holders. */
+	if (r->is_head &&
+	    (chord_version_predates(&upload, outdated_before(o->node, &o->key)) ||
+	     (o->has_record && chord_version_compare(&o->record.version, &upload) > 0)))
+		return CHORD_SUPERSEDED;
+	return CHORD_DONE;
+}
+
+static bool reject_large_write(struct owner_op *o, uint64_t now)
+{
+	const enum chord_status status =
+	    chord_record_is_large(&o->a.record) ? check_large_write(o, now) : CHORD_DONE;
+
+	if (status != CHORD_DONE)
+		send_owner_status(o, status);
+	return status != CHORD_DONE;
+}
+
+static void execute_owner_peek(struct owner_op *o)
+{
+	struct chord_reply r = {.status = o->has_record ? CHORD_DONE : CHORD_NOT_FOUND};
+
+	if (o->has_record)
+		r.version = o->record.version;
+	if (o->has_record && o->record.is_head)
+		r.upload = chord_head_decode(o->record.value).upload;
+	send_owner_reply(o, &r);
+}
+
+/* ---- Executing a write. */
 
 /*
  * Checks the condition of a write, assigns its version and stores it.  This node must already have
@@ -231,7 +299,7 @@ static void execute_owner_write(struct owner_op *o)
 	 * This write was already applied but its reply was lost, so only the replication has to be
 	 * repeated.
 	 */
-	if (has_old && is_repeated_write(&o->a, &old)) {
+	if (has_old && o->a.type == CHORD_REQ_SET && is_repeated_write(&o->a, &old)) {
 		replicate_owner_write(o);
 		return;
 	}
@@ -239,12 +307,19 @@ static void execute_owner_write(struct owner_op *o)
 		send_owner_status(o, CHORD_CONFLICT);
 		return;
 	}
-	if (reject_failed_condition(o, &old, exists))
+	if (reject_large_write(o, now) || reject_failed_condition(o, &old, exists))
 		return;
 	o->record = o->a.record;
 	/* This write must not look outdated, even if the wall clock is behind the loss. */
 	chord_clock_observe(&n->clock, outdated_before(n, &o->key));
 	o->record.version = (struct chord_version){chord_clock_next(&n->clock, now), write};
+	if (o->a.type == CHORD_REQ_BEGIN) {
+		send_owner_reply(
+		    o, &(struct chord_reply){.status = CHORD_DONE, .version = o->record.version});
+		return;
+	}
+	if (o->record.is_head)
+		o->record.version = chord_head_decode(o->record.value).upload;
 	/* If the former holders return, their writes must win over a restored record. */
 	if (o->a.condition == CHORD_IF_LOST) {
 		o->record.version.time = (o->record.version.time >> CHORD_COUNTER_BITS) + 1;
@@ -282,7 +357,7 @@ static void execute_owner_read(struct owner_op *o)
 static void execute_owner_op(struct owner_op *o)
 {
 	struct ring_node *n = o->node;
-	const bool needs_record = o->a.type == CHORD_REQ_GET ||
+	const bool needs_record = !chord_request_has_record(o->a.type) ||
 	                          o->a.condition == CHORD_IF_VERSION ||
 	                          o->a.condition == CHORD_IF_EXISTS;
 	const struct chord_entry *own = disk_find(&n->disk, &o->key);
@@ -303,8 +378,10 @@ static void execute_owner_op(struct owner_op *o)
 	         (lacks_record ||
 	          chord_version_predates(&o->record.version, n->replicator.changed_time)))
 		send_owner_status(o, CHORD_NO_QUORUM);
-	else if (o->a.type == CHORD_REQ_SET)
+	else if (chord_request_has_record(o->a.type))
 		execute_owner_write(o);
+	else if (o->a.type == CHORD_REQ_PEEK)
+		execute_owner_peek(o);
 	else
 		execute_owner_read(o);
 }
@@ -437,9 +514,12 @@ static void choose_owner_op_peers(struct owner_op *o)
 static void start_owner_op(struct owner_op *o)
 {
 	const struct chord_request a = {.type = CHORD_REQ_VERSION, .id = o->key};
-	bool only_writes = o->a.type == CHORD_REQ_SET && o->a.condition == CHORD_ALWAYS;
+	bool only_writes =
+	    o->a.type == CHORD_REQ_SET && o->a.condition == CHORD_ALWAYS && !o->a.record.is_head;
 
-	o->query_all = !replicator_key_is_settled(&o->node->replicator, &o->key);
+	/* The replies to the beginning of a put also show whether any successor is too old. */
+	o->query_all = o->a.type == CHORD_REQ_BEGIN ||
+	               !replicator_key_is_settled(&o->node->replicator, &o->key);
 	choose_owner_op_peers(o);
 	if (only_writes && !o->query_all) {
 		execute_owner_op(o);
@@ -470,23 +550,25 @@ static struct owner_op *new_owner_op(struct ring_node *n, const struct ring_rpc_
 		free(o);
 		return NULL;
 	}
+	n->owner_bytes += bytes.len;
 	o->node = n;
 	o->from = *from;
 	o->own.done = on_local_write_durable;
-	o->key = o->a.type == CHORD_REQ_SET ? o->a.record.id : o->a.id;
+	o->key = *chord_request_key(&o->a);
 	o->quorum = o->a.quorum;
 	if (o->quorum == 0)
-		o->quorum = o->a.type == CHORD_REQ_SET ? n->cfg.write_quorum : n->cfg.read_quorum;
+		o->quorum =
+		    chord_request_has_record(o->a.type) ? n->cfg.write_quorum : n->cfg.read_quorum;
 	return o;
 }
 
 void owner_serve(struct ring_node *n, const struct ring_rpc_caller *from,
                  const struct chord_request *a, struct span bytes)
 {
-	const struct chord_id *key = a->type == CHORD_REQ_SET ? &a->record.id : &a->id;
 	struct owner_op *o;
 
-	if (!ring_owns_key(&n->ring, key)) {
+	if (!ring_owns_key(&n->ring, chord_request_key(a)) ||
+	    (bytes.len > LARGE_REQUEST_BYTES && n->owner_bytes > OWNER_BYTES_MAX)) {
 		ring_rpc_reply(n, from, &(struct chord_reply){.status = CHORD_NOT_OWNER});
 		return;
 	}
@@ -495,7 +577,7 @@ void owner_serve(struct ring_node *n, const struct ring_rpc_caller *from,
 		return; /* Out of memory.  The sender will time out. */
 	o->alarm.fire = on_owner_op_timeout;
 	alarms_set(&n->alarms, &o->alarm, alarms_now() + OWNER_OP_TIMEOUT_NS);
-	if (a->type == CHORD_REQ_SET && !chord_record_id_is_valid(&o->a.record))
+	if (chord_request_has_record(a->type) && !chord_record_id_is_valid(&o->a.record))
 		send_owner_status(o, CHORD_NOT_FOUND);
 	else
 		start_owner_op(o);

@@ -16,7 +16,7 @@
 #include "node/rpc.h"
 
 /*
- * Handles a CHORD_REQ_GET or CHORD_REQ_SET request.  `bytes` is the encoded form of the request.
+ * Handles a request to the owner of a key.  `bytes` is the encoded form of the request.
  * All arguments are borrowed.
  */
 void owner_serve(struct ring_node *n, const struct ring_rpc_caller *from,

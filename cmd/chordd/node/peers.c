@@ -15,6 +15,7 @@
 
 #define HISTORY     "X-Chordd-History"
 #define ROSTER      "X-Chordd-Roster"
+#define LARGE       "X-Chordd-Large"
 #define PROTOCOL    "chordd/1"
 #define BUCKETS     256
 #define IDLE_MS     30000
@@ -30,6 +31,7 @@ struct ring_peer {
 	struct peer *to;   /* The outgoing link, or NULL if it has not been dialed. */
 	struct buf queued; /* Frames that are queued until the outgoing link is up. */
 	struct inbound from;
+	bool is_old;
 	char why[PEER_WHY_MAX]; /* The error of the last connection attempt, or "". */
 };
 
@@ -107,21 +109,22 @@ static void put_link_request(void *ctx, struct buf *to)
 	char address[CHORD_ADDRESS_MAX];
 	char replicas[TEXT_U64_LEN];
 	char dialed[CHORD_ADDRESS_MAX];
-	struct http_field fields[8] = {
+	struct http_field fields[9] = {
 	    {span_str("Connection"), span_str("Upgrade")},
 	    {span_str("Upgrade"), span_str(PROTOCOL)},
 	    {span_str("X-Chordd-Ring"), format_ring_id(m, ring)},
 	    {span_str("X-Chordd-Address"), {address, 0}},
 	    {span_str("X-Chordd-Replicas"), {replicas, text_put_u64(replicas, m->cfg.replicas)}},
 	    {span_str("X-Chordd-To"), {dialed, 0}},
+	    {span_str(LARGE), span_str("1")},
 	};
 
 	chord_address_print(address, &m->cfg.self);
 	chord_address_print(dialed, &k->at);
 	fields[3].value.len = strlen(address);
 	fields[5].value.len = strlen(dialed);
-	make_report_headers(k->peers, &fields[6]);
-	http_put_request(to, "GET", span_str(RING_PEERS_PATH), "chordd", fields, 8, 0);
+	make_report_headers(k->peers, &fields[7]);
+	http_put_request(to, "GET", span_str(RING_PEERS_PATH), "chordd", fields, 9, 0);
 }
 
 /* Returns the number that identifies the peer at this address in lib/daemon/peer_auth. */
@@ -387,6 +390,7 @@ void ring_peers_accept(struct ring_peers *m, struct http_call *c)
 		return;
 	}
 	k->used_ms = uv_now(m->cfg.loop);
+	k->is_old = http_in_header(http_call_request(c), LARGE).len == 0;
 	inbound_open(&k->from, c, &m->inbound, k, &link);
 	http_call_upgrade(c, fields, fields[4].value.len > 0 ? 5 : 4, &link);
 }
@@ -465,6 +469,13 @@ const char *ring_peers_last_error(struct ring_peers *m, const struct chord_peer 
 	const struct ring_peer *k = *find_ring_peer_slot(m, at);
 
 	return k != NULL ? k->why : "";
+}
+
+bool ring_peers_is_old(struct ring_peers *m, const struct chord_peer *at)
+{
+	const struct ring_peer *k = *find_ring_peer_slot(m, at);
+
+	return k != NULL && k->is_old;
 }
 
 size_t ring_peers_count(const struct ring_peers *m)

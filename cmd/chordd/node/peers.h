@@ -17,6 +17,7 @@
  *	X-Chordd-Ring: 3f1c...          16 hex digits, or "none"
  *	X-Chordd-Address: 10.0.0.2:8510
  *	X-Chordd-Replicas: 3
+ *	X-Chordd-Large: 1               the sender supports large values
  *	X-Chordd-To: 10.0.0.1:8510      the address that was dialed
  *	X-Chordd-History: 0 0           see chordd/replica/history.h; the reply has this header, too
  *	X-Chordd-Roster: 7154... 0      see chordd/replica/roster.h; the reply has this header, too
@@ -103,6 +104,8 @@ void ring_peers_accept(struct ring_peers *m, struct http_call *c);
  * attempt.
  */
 const char *ring_peers_last_error(struct ring_peers *m, const struct chord_peer *at);
+/* Returns true if the latest link from this address has shown a node without large values. */
+bool ring_peers_is_old(struct ring_peers *m, const struct chord_peer *at);
 /* Returns the number of nodes to which a link is up. */
 size_t ring_peers_count(const struct ring_peers *m);
 

@@ -85,14 +85,11 @@ bool replicator_key_is_claimed(const struct replicator *k, const struct chord_id
 	return chord_notes_contain_key(&k->claims, key, since_ns);
 }
 
-void replicator_set_arc_complete(struct replicator *k, const struct chord_arc *arc, bool complete)
+static void note_complete_arc(struct replicator *k, const struct chord_arc *arc)
 {
 	const struct chord_note note = {.arc = *arc, .received_ns = alarms_now()};
 
-	if (complete)
-		chord_notes_add(&k->complete_arcs, &note);
-	else
-		chord_notes_remove(&k->complete_arcs, arc);
+	chord_notes_add(&k->complete_arcs, &note);
 }
 
 struct chord_id replicator_complete_from(const struct replicator *k, const struct chord_arc *arc)
@@ -340,8 +337,21 @@ static void shrink_settled_arc(struct replicator *k, const struct chord_id *from
 	if (!k->settled || chord_id_equal(from, &k->settled_from) ||
 	    !chord_between(&k->settled_from, from, &k->node->cfg.self.id))
 		return;
-	replicator_set_arc_complete(k, &part, true);
+	note_complete_arc(k, &part);
 	k->settled_from = *from;
+}
+
+void replicator_receive_hold(struct replicator *k, const struct chord_arc *arc, bool complete)
+{
+	struct chord_arc own;
+
+	/* A later shrink would overwrite the notice of a new predecessor, and hide a loss. */
+	if (replicator_owned_arc(k, &own))
+		shrink_settled_arc(k, &own.from);
+	if (complete)
+		note_complete_arc(k, arc);
+	else
+		chord_notes_remove(&k->complete_arcs, arc);
 }
 
 /* ---- Copying. */

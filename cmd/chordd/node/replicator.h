@@ -145,7 +145,7 @@ void replicator_record_claim(struct replicator *k, const struct chord_arc *arc,
  * Records an owner's notification that this node has a complete copy of the arc or, if `complete`
  * is false, is not a holder of the arc.
  */
-void replicator_set_arc_complete(struct replicator *k, const struct chord_arc *arc, bool complete);
+void replicator_receive_hold(struct replicator *k, const struct chord_arc *arc, bool complete);
 /*
  * Schedules a new comparison with a holder that may have missed a write, because it reported that
  * or failed to acknowledge a write.  This is needed because the holder may be back before the ring

@@ -57,10 +57,12 @@ void chord_request_encode(struct buf *b, const struct chord_request *a)
 	le_add8(b, (uint8_t)a->type);
 	switch (a->type) {
 	case CHORD_REQ_GET:
+	case CHORD_REQ_PEEK:
 		chord_encode_id(b, &a->id);
 		le_add8(b, (uint8_t)a->quorum);
 		break;
 	case CHORD_REQ_SET:
+	case CHORD_REQ_BEGIN:
 		le_add8(b, (uint8_t)a->quorum);
 		le_add8(b, (uint8_t)a->condition);
 		encode_record_version(b, &a->version);
@@ -120,10 +122,12 @@ int chord_request_decode(struct span bytes, struct chord_request *ret, struct er
 	*ret = (struct chord_request){.type = (enum chord_request_type)le_read8(&r)};
 	switch (ret->type) {
 	case CHORD_REQ_GET:
+	case CHORD_REQ_PEEK:
 		ret->id = chord_decode_id(&r);
 		ret->quorum = le_read8(&r);
 		break;
 	case CHORD_REQ_SET:
+	case CHORD_REQ_BEGIN:
 		result = decode_set_request(&r, ret, e);
 		break;
 	case CHORD_REQ_VERSION:
@@ -183,7 +187,12 @@ static void encode_success_reply(struct buf *b, enum chord_request_type type,
 		le_add8(b, (uint8_t)r->copies);
 		break;
 	case CHORD_REQ_VERSION:
+	case CHORD_REQ_BEGIN:
 		encode_record_version(b, &r->version);
+		break;
+	case CHORD_REQ_PEEK:
+		encode_record_version(b, &r->version);
+		encode_record_version(b, &r->upload);
 		break;
 	case CHORD_REQ_SUM:
 		le_add64(b, r->sum.records);
@@ -250,7 +259,12 @@ static int decode_success_reply(struct le_reader *r, enum chord_request_type typ
 		ret->copies = le_read8(r);
 		break;
 	case CHORD_REQ_VERSION:
+	case CHORD_REQ_BEGIN:
 		ret->version = decode_record_version(r);
+		break;
+	case CHORD_REQ_PEEK:
+		ret->version = decode_record_version(r);
+		ret->upload = decode_record_version(r);
 		break;
 	case CHORD_REQ_SUM:
 		ret->sum.records = le_read64(r);

@@ -61,6 +61,11 @@ enum chord_request_type {
 	CHORD_REQ_LOSS,
 	/* Drops the copy of the record `id` if it predates `time`.  It gets no reply. */
 	CHORD_REQ_DISCARD,
+	/* Requests to the owner of a name, for large values (large.h). */
+	/* Checks `condition` as CHORD_REQ_SET does, and returns a version without writing. */
+	CHORD_REQ_BEGIN,
+	/* Returns the version and the upload of the record `id`, even if it is deleted. */
+	CHORD_REQ_PEEK,
 	CHORD_REQ_END
 };
 
@@ -113,6 +118,10 @@ enum chord_status {
 	CHORD_DISK_FULL,   /* The recipient's disk is full. */
 	CHORD_LOST,        /* The record may exist on nodes that are down.  Nothing was written. */
 	CHORD_HOLDER_FULL, /* Like CHORD_NO_QUORUM, because another holder's disk is full. */
+	CHORD_SUPERSEDED,  /* The name has a later version than this head. */
+	CHORD_TOO_LATE,    /* The put has outlasted its time to live or CHORD_UPLOAD_MS. */
+	CHORD_OLD_NODE,    /* A node does not support large values.  Nothing was written. */
+	CHORD_NO_CACHE_ROOM, /* The owner's remaining room is for other values. */
 	CHORD_STATUS_END
 };
 
@@ -123,11 +132,12 @@ struct chord_summary {
 
 struct chord_reply {
 	enum chord_status status;
-	/* Set in replies to SET and VERSION, and with the status CHORD_CONFLICT. */
+	/* Set in replies to SET, VERSION, BEGIN and PEEK, and with the status CHORD_CONFLICT. */
 	struct chord_version version;
-	unsigned copies;            /* In a reply to SET, the number of copies that are durable. */
-	struct chord_record record; /* Set in replies to GET and COPY. */
-	struct chord_sum sum;       /* Set in a reply to SUM. */
+	struct chord_version upload; /* In a reply to PEEK, the upload of a large value. */
+	unsigned copies;             /* In a reply to SET, the number of copies that are durable. */
+	struct chord_record record;  /* Set in replies to GET and COPY. */
+	struct chord_sum sum;        /* Set in a reply to SUM. */
 	/*
 	 * In a reply to SUM, the id from which the replying node is known to hold every record up
 	 * to the end of the arc.  It equals the end of the arc if no such range is known.
@@ -150,6 +160,22 @@ struct chord_reply {
 struct chord_reply_storage {
 	struct chord_summary list[CHORD_LIST_MAX];
 };
+
+static inline bool chord_request_is_for_owner(enum chord_request_type type)
+{
+	return type <= CHORD_REQ_SET || type >= CHORD_REQ_BEGIN;
+}
+
+/* Returns true if the request has a record, and not just an id. */
+static inline bool chord_request_has_record(enum chord_request_type type)
+{
+	return type == CHORD_REQ_SET || type == CHORD_REQ_BEGIN;
+}
+
+static inline const struct chord_id *chord_request_key(const struct chord_request *a)
+{
+	return chord_request_has_record(a->type) ? &a->record.id : &a->id;
+}
 
 void chord_request_encode(struct buf *b, const struct chord_request *a);
 /*

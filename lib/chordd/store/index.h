@@ -26,7 +26,7 @@ struct chord_entry {
 	uint64_t segment;     /* Number of the segment that contains the record. */
 	uint32_t offset, len; /* Position and length of the record's frame in that segment. */
 	uint8_t kind;
-	bool deleted;
+	bool deleted, is_head, is_cached;
 	/*
 	 * True if the record has expired and its bytes were subtracted from the store's live bytes.
 	 */

@@ -28,6 +28,16 @@ void chord_store_set_free_space(struct chord_store *s, uint64_t bytes)
 	s->capacity = s->stat.bytes + bytes;
 }
 
+bool chord_store_is_filled(const struct chord_store *s, unsigned percent)
+{
+	return s->stat.live_bytes > s->capacity / 100 * percent;
+}
+
+bool chord_store_has_large_values(const struct chord_store *s)
+{
+	return s->has_large_values;
+}
+
 /* Deletions may use a part of the reserve, because they let compaction free space. */
 bool chord_store_can_grow(const struct chord_store *s, uint64_t bytes, bool is_deletion)
 {
@@ -73,7 +83,7 @@ int chord_store_add_segment(struct chord_store *s, struct err *e)
 	fd = file_open_new(s->cfg.io, s->cfg.dir, name, 0600, e);
 	if (fd < 0)
 		return -1;
-	le_put32(head + 8, SEGMENT_VERSION);
+	le_put32(head + 8, s->has_large_values ? SEGMENT_VERSION_LARGE : SEGMENT_VERSION);
 	le_put32(head + 12, s->cfg.salt);
 	le_put64(head + 16, number);
 	le_put32(head + 28, crc32c(0, head, 28));
@@ -141,18 +151,25 @@ int chord_store_index_entry(struct chord_store *s, const struct chord_entry *ent
 
 int chord_store_append(struct chord_store *s, const struct chord_record *r, struct err *e)
 {
+	const bool is_first_large = chord_record_is_large(r) && !s->has_large_values;
 	struct record_segment *at = &s->segment[s->segments - 1];
 	struct chord_entry entry = {.id = r->id,
 	                            .version = r->version,
 	                            .expires_ms = r->expires_ms,
 	                            .kind = (uint8_t)r->kind,
-	                            .deleted = r->deleted};
+	                            .deleted = r->deleted,
+	                            .is_head = r->is_head && !r->deleted,
+	                            .is_cached = r->is_cached && !r->deleted};
 
 	if (encode_store_frame(&s->frame, r, s->cfg.salt, e) < 0)
 		return -1;
-	if (at->used > SEGMENT_HEAD && at->used + s->frame.len > chord_store_segment_limit(s)) {
-		if (chord_store_add_segment(s, e) < 0)
+	if (is_first_large ||
+	    (at->used > SEGMENT_HEAD && at->used + s->frame.len > chord_store_segment_limit(s))) {
+		s->has_large_values |= is_first_large;
+		if (chord_store_add_segment(s, e) < 0) {
+			s->has_large_values &= !is_first_large;
 			return -1;
+		}
 		at = &s->segment[s->segments - 1];
 	}
 	if (file_write_all(s->cfg.io, at->fd, s->frame.data, s->frame.len, (off_t)at->used, e) < 0)
@@ -239,6 +256,30 @@ int chord_store_read(struct chord_store *s, const struct chord_id *id, struct bu
 	s->stat.damaged++;
 	chord_store_remove_entry(s, entry);
 	return 0;
+}
+
+struct span chord_store_read_name(const struct chord_store *s, const struct chord_id *id,
+                                  char room[CHORD_LABEL_MAX])
+{
+	const struct chord_entry *entry = chord_index_find(&s->index, id);
+	char bytes[2 + CHORD_LABEL_MAX] = {0};
+	struct chord_record r = {.id = *id, .name = {room, 0}};
+	struct err ignored;
+
+	if (entry == NULL || entry->kind == CHORD_VALUE ||
+	    file_read_at(s->cfg.io, find_record_segment(s, entry->segment)->fd, bytes,
+	                 sizeof(bytes), entry->offset + FRAME_HEAD + CHORD_RECORD_HEAD - 2,
+	                 &ignored) < 2)
+		return span_str("");
+	r.kind = (enum chord_kind)entry->kind;
+	r.name.len = le_get16(bytes);
+	memcpy(room, bytes + 2, CHORD_LABEL_MAX);
+	/* The checksum covers the value too, so the id has to verify the name. */
+	if (r.name.len > CHORD_LABEL_MAX ||
+	    (r.kind == CHORD_PIECE && r.name.len <= CHORD_LABEL_HEAD) ||
+	    !chord_record_id_is_valid(&r))
+		return span_str("");
+	return r.name;
 }
 
 void chord_store_drop(struct chord_store *s, const struct chord_id *id)

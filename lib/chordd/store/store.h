@@ -104,6 +104,17 @@ int chord_store_put(struct chord_store *s, const struct chord_record *r, struct 
 /* Sets the free bytes of the disk; call it periodically.  Until then, space counts as unlimited. */
 void chord_store_set_free_space(struct chord_store *s, uint64_t bytes);
 
+/*
+ * A node accepts no cached results above the first share of its room, and drops them all above the
+ * second.  The room is what the store uses, plus the free space of the disk.
+ */
+#define CHORD_CACHE_ACCEPT_PERCENT 50
+#define CHORD_CACHE_EVICT_PERCENT  60
+/* Returns true if the live records take more than this share of the room. */
+bool chord_store_is_filled(const struct chord_store *s, unsigned percent);
+/* Returns true if the store has ever had a head or a piece. */
+bool chord_store_has_large_values(const struct chord_store *s);
+
 /* Returns true if the disk has space for a record of the maximum size. */
 bool chord_store_has_space(struct chord_store *s);
 
@@ -114,6 +125,10 @@ bool chord_store_has_space(struct chord_store *s);
  */
 int chord_store_read(struct chord_store *s, const struct chord_id *id, struct buf *room,
                      struct chord_record *ret, struct err *e);
+
+/* Reads only the name or label of a record into `room`.  Returns an empty span on failure. */
+struct span chord_store_read_name(const struct chord_store *s, const struct chord_id *id,
+                                  char room[CHORD_LABEL_MAX]);
 
 /*
  * Removes a record that other nodes now hold.  A marker on disk keeps the copy from reappearing
@@ -137,7 +152,7 @@ int chord_store_sync(struct chord_store *s, struct err *e);
 
 /*
  * Performs one step of compaction; call it periodically.  It accounts for expired records, and
- * processes about `bytes` bytes of the oldest segment.
+ * processes about `bytes` bytes of the oldest segment.  Returns 1 if more work is due, or else 0.
  */
 int chord_store_compact_step(struct chord_store *s, uint64_t now_ms, uint32_t bytes, struct err *e);
 

@@ -46,6 +46,7 @@ static int copy_live_record(struct chord_store *s, const struct chord_record *r,
 	}
 	if (chord_has_expired(kept.expires_ms, now_ms)) {
 		kept.deleted = true;
+		kept.is_head = false;
 		kept.value = (struct span){"", 0};
 	}
 	return chord_store_append(s, &kept, e);
@@ -123,10 +124,11 @@ int chord_store_compact_step(struct chord_store *s, uint64_t now_ms, uint32_t by
 	int found = 1;
 
 	sweep_expired_entries(s, now_ms);
-	if (s->compaction_written != 0)
-		return s->stat.durable < s->compaction_written || s->syncing
-		           ? 0
-		           : remove_compacted_segment(s, e);
+	if (s->compaction_written != 0) {
+		if (s->stat.durable < s->compaction_written || s->syncing)
+			return 1;
+		return remove_compacted_segment(s, e) < 0 ? -1 : 1;
+	}
 	if (s->compaction == NULL) {
 		if (!is_store_compaction_due(s))
 			return 0;
@@ -145,5 +147,5 @@ int chord_store_compact_step(struct chord_store *s, uint64_t now_ms, uint32_t by
 	}
 	if (found == 0)
 		s->compaction_written = s->stat.written;
-	return found < 0 ? -1 : 0;
+	return found < 0 ? -1 : 1;
 }

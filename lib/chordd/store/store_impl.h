@@ -8,13 +8,15 @@
 
 #include "chordd/store/store.h"
 
-#define SEGMENT_MAGIC    "shoalrec"
-#define SEGMENT_VERSION  1u
-#define SEGMENT_HEAD     32u
-#define SEGMENT_NAME_LEN 24u /* Length of a segment's file name: 16 hex digits and ".records". */
-#define FRAME_HEAD       16u
-#define FRAME_ALIGN      8u
-#define FRAME_MAX        (FRAME_HEAD + CHORD_RECORD_BYTES_MAX)
+#define SEGMENT_MAGIC         "shoalrec"
+#define SEGMENT_VERSION       1u
+/* 0.5.0 would take large values for damage, so their segments have a version that it refuses. */
+#define SEGMENT_VERSION_LARGE 2u
+#define SEGMENT_HEAD          32u
+#define SEGMENT_NAME_LEN      24u /* A segment's file name has 16 hex digits and ".records". */
+#define FRAME_HEAD            16u
+#define FRAME_ALIGN           8u
+#define FRAME_MAX             (FRAME_HEAD + CHORD_RECORD_BYTES_MAX)
 
 /* A deleted record with this version, which is lower than any real one, marks a dropped copy. */
 #define DROP_MARKER_VERSION ((struct chord_version){1, 0})
@@ -35,8 +37,9 @@ struct chord_store {
 	struct record_segment *segment;
 	size_t segments, room;
 	struct buf frame;
-	uint64_t capacity; /* The value of stat.bytes at which the disk is full. */
-	bool dir_dirty;    /* True if a segment was created since the directory was last synced. */
+	uint64_t capacity;     /* The value of stat.bytes at which the disk is full. */
+	bool has_large_values; /* True if any segment has SEGMENT_VERSION_LARGE. */
+	bool dir_dirty; /* True if a segment was created since the directory was last synced. */
 
 	/* State of the running sync. */
 	bool syncing;

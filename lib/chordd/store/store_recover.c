@@ -71,7 +71,7 @@ static int open_record_segments(struct chord_store *s, struct err *e)
 
 enum head { HEAD_BAD, HEAD_OK, HEAD_NEWER };
 
-static int read_record_segment_header(const struct chord_store *s, const struct record_segment *at,
+static int read_record_segment_header(struct chord_store *s, const struct record_segment *at,
                                       enum head *ret, uint32_t *ret_salt, struct err *e)
 {
 	char head[SEGMENT_HEAD];
@@ -83,7 +83,8 @@ static int read_record_segment_header(const struct chord_store *s, const struct 
 	if (n < (ssize_t)sizeof(head) || memcmp(head, SEGMENT_MAGIC, 8) != 0 ||
 	    le_get32(head + 28) != crc32c(0, head, 28))
 		return 0;
-	*ret = le_get32(head + 8) == SEGMENT_VERSION ? HEAD_OK : HEAD_NEWER;
+	s->has_large_values |= le_get32(head + 8) == SEGMENT_VERSION_LARGE;
+	*ret = le_get32(head + 8) <= SEGMENT_VERSION_LARGE ? HEAD_OK : HEAD_NEWER;
 	*ret_salt = le_get32(head + 12);
 	return 0;
 }
@@ -146,7 +147,9 @@ static int index_recovered_record(struct chord_store *s, const struct record_seg
 	                            .offset = (uint32_t)offset,
 	                            .len = len,
 	                            .kind = (uint8_t)r->kind,
-	                            .deleted = r->deleted};
+	                            .deleted = r->deleted,
+	                            .is_head = r->is_head,
+	                            .is_cached = r->is_cached};
 
 	if (r->deleted && chord_version_compare(&r->version, &DROP_MARKER_VERSION) == 0) {
 		if (old != NULL)

@@ -20,7 +20,7 @@ void client_option(struct daemon_client *st, const struct opts *o, int id)
 	st->timeout_ns = opts_duration_ns(o);
 }
 
-static struct httpc_config daemon_client_config(const struct daemon_client *st, uint32_t start)
+struct httpc_config daemon_client_config(const struct daemon_client *st, uint32_t start)
 {
 	const char *wanted =
 	    st->kind->store.param != NULL ? url_param(&st->store.url, st->kind->store.param) : NULL;

@@ -53,6 +53,8 @@ void client_close(struct daemon_client *st);
  * `start` first.  The caller frees it with httpc_free().
  */
 struct httpc *client_connection(const struct daemon_client *st, uint32_t start);
+/* Returns the configuration of such a connection. */
+struct httpc_config daemon_client_config(const struct daemon_client *st, uint32_t start);
 /*
  * Queries each host of the URL for the cluster it belongs to.  Returns the number of hosts that
  * replied, or 0 if the URL has only one host.

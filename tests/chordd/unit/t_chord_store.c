@@ -162,7 +162,7 @@ static void put_with_an_equal_or_older_version_is_ignored(void **state)
 static void tidy_until_quiet(struct store_model *m, uint64_t now_ms)
 {
 	for (int i = 0; i < 4 * CHORD_INDEX_BUCKETS / 64; i++) {
-		assert_int_equal(chord_store_compact_step(m->s, now_ms, 2000, &e), 0);
+		assert_true(chord_store_compact_step(m->s, now_ms, 2000, &e) >= 0);
 		assert_int_equal(chord_store_sync(m->s, &e), 0);
 	}
 }
@@ -177,7 +177,7 @@ static void compaction_removes_old_versions(void **state)
 		put(&m, seeded_below(&m.random, KEYS), 0, false);
 		/* Removing a segment takes two calls. */
 		for (int k = 0; k < 2; k++) {
-			assert_int_equal(chord_store_compact_step(m.s, 1, 20000, &e), 0);
+			assert_true(chord_store_compact_step(m.s, 1, 20000, &e) >= 0);
 			assert_int_equal(chord_store_sync(m.s, &e), 0);
 		}
 		if (i % 500 == 0)
