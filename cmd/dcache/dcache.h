@@ -56,7 +56,7 @@ void save_private_note(const char *kind, const char *id, struct span note);
 const char *store_name(void);
 /* Returns the path of the store, or NULL if the store is not a directory. */
 const char *store_directory(void);
-bool is_store_bucket(void);
+enum url_scheme store_scheme(void);
 
 /* Parses the operand TTL, and exits if it is invalid. */
 int64_t parse_ttl_operand(const char *text);

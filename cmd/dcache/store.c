@@ -187,11 +187,11 @@ const char *store_directory(void)
 	return find_target(&ignored) == 0 && target.url.scheme == URL_FILE ? target.url.path : NULL;
 }
 
-bool is_store_bucket(void)
+enum url_scheme store_scheme(void)
 {
 	struct err ignored;
 
-	return find_target(&ignored) == 0 && target.url.scheme == URL_S3;
+	return find_target(&ignored) == 0 ? target.url.scheme : URL_FILE;
 }
 
 struct cache *open_cache(unsigned needs, struct err *e)
@@ -202,6 +202,7 @@ struct cache *open_cache(unsigned needs, struct err *e)
 
 	if (find_target(e) < 0)
 		return NULL;
+	options.credentials = store_target_credentials(&target);
 	if (target.url.scheme != URL_FILE)
 		options.host_dir = find_own_dir()->path.data;
 	c = cache_open(&target.url, &options, e);

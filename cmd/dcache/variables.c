@@ -45,7 +45,9 @@ static bool is_store_credential(const struct cache_key *k, struct span name)
 {
 	if (k->git_count == 0)
 		return false;
-	if (!is_store_bucket())
+	if (store_scheme() == URL_CHORDD)
+		return patterns_match("SHOAL_TOKEN SHOAL_TOKEN_FILE SHOAL_KEY_FILE", name);
+	if (store_scheme() != URL_S3)
 		return span_is(name, span_str(SECRET_PASSWORDS));
 	return patterns_match(
 	    aws_env_read().command != NULL ? AWS_COMMAND_VARIABLE : bucket_credentials, name);

@@ -84,7 +84,8 @@ int cache_archive_join(struct buf *blob, const struct cache_archive *a, struct e
 {
 	if (blob->len + a->size > RESULT_BLOB_MAX)
 		return err_set(e, EMSGSIZE,
-		               "the result has more than %u MiB; use a directory or s3://",
+		               "the result has more than %u MiB; use a directory, "
+		               "chordd:// or s3://",
 		               RESULT_OUTPUT_MAX >> 20);
 	return cache_archive_each(a, append_archive_piece, blob, e);
 }

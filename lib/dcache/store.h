@@ -40,6 +40,7 @@
 #include "dcache/archive.h"
 #include "dcache/result.h"
 #include "dcache/value.h"
+#include "net/client/credentials.h"
 
 #define CACHE_UNAVAILABLE 1500 /* No server of the cache could be reached. */
 /* The store lacks a feature; the message names the stores that have it. */
@@ -68,7 +69,8 @@ struct cache_options {  /* The strings are borrowed until close(). */
 	 * servers, or NULL.  It may not exist yet.
 	 */
 	const char *host_dir;
-	struct span prefix; /* Empty, or a text that cache_check_prefix() accepts. */
+	struct span prefix;             /* Empty, or a text that cache_check_prefix() accepts. */
+	struct credentials credentials; /* The credentials for chordd. */
 };
 
 struct cache_listed {
@@ -186,8 +188,11 @@ struct cache_store {
 };
 
 /* All stores, in the order in which messages list them. */
+/* clang-format off */
 #define CACHE_STORES(ROW) \
-	ROW(cache_dir_store) ROW(cache_memcached_store) ROW(cache_redis_store) ROW(cache_s3_store)
+	ROW(cache_dir_store) ROW(cache_memcached_store) ROW(cache_redis_store) \
+	ROW(cache_ring_store) ROW(cache_s3_store)
+/* clang-format on */
 
 #define CACHE_STORE_DECLARE(store) extern const struct cache_store store;
 CACHE_STORES(CACHE_STORE_DECLARE)

@@ -297,11 +297,11 @@ change_stored() {
 	[ "$(ls -A)" = dist ]
 }
 
-@test "a result above 64 MiB is streamed in a directory or bucket, and refused by other stores" {
+@test "a result above 64 MiB is streamed in a directory, ring or bucket, and refused elsewhere" {
 	echo 'echo run >>../ran; head -c 70M /dev/urandom >big; sha256sum big >../sum' >../make
 	run -0 dcache run 1h --output big -- sh ../make
-	if [[ $kind != @(|s3) ]]; then
-		[[ $output == *"not cached: "*"more than 64 MiB; use a directory or s3://" ]]
+	if [[ $kind != @(|s3|chordd) ]]; then
+		[[ $output == *"not cached: "*"more than 64 MiB; use a directory, "* ]]
 		return
 	fi
 	rm big

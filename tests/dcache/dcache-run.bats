@@ -364,7 +364,7 @@ teardown() {
 	    "dcache: using a stale result, "*": 'sh' was not started: the deadline"*DEADLINE* ]]
 	runs 1
 	# A bucket has no leases, so callers never wait.
-	[ "$kind" != s3 ] || return 0
+	[[ $kind != @(s3|chordd) ]] || return 0
 	mkfifo go
 	dcache run 1h --key k -- sh -c 'echo run >>ran; read -r _ <go' 3>&- &
 	leader=$!

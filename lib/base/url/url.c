@@ -19,7 +19,7 @@
 #define KNOWN_STORES                                                                          \
 	"a directory, file:DIR, unix:SOCKET, http://HOST:PORT, https://, etcd://, etcds://, " \
 	"redis://, rediss://, redis+sentinel://, redis+cluster://, redis+quorum://, "         \
-	"postgresql://, memcached://, s3://"
+	"postgresql://, memcached://, chordd://, s3://"
 
 static const char *const scheme_names[] = {
     [URL_FILE] = "file",
@@ -31,6 +31,7 @@ static const char *const scheme_names[] = {
     [URL_REDIS_QUORUM] = "redis+quorum",
     [URL_POSTGRESQL] = "postgresql",
     [URL_MEMCACHED] = "memcached",
+    [URL_CHORDD] = "chordd",
     [URL_S3] = "s3",
 };
 

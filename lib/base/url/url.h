@@ -51,6 +51,7 @@ enum url_scheme {
 	URL_REDIS_QUORUM,
 	URL_POSTGRESQL,
 	URL_MEMCACHED,
+	URL_CHORDD,
 	URL_S3,
 };
 

@@ -25,6 +25,7 @@ static const char *const params_of[] = {
     [URL_REDIS] = REDIS_PARAMS,
     [URL_REDIS_QUORUM] = REDIS_PARAMS,
     [URL_MEMCACHED] = "socket " CACHE_PARAMS,
+    [URL_CHORDD] = "",
     [URL_S3] = "endpoint region",
 };
 

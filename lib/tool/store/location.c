@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <netinet/in.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,17 +63,18 @@ static bool is_loopback(const struct httpc_address *a)
  */
 static bool has_remote_http_host(const struct url *url)
 {
+	const bool is_plain = url->scheme == URL_HTTP || url->scheme == URL_CHORDD;
 	struct httpc_address to[HTTPC_ADDRESSES_MAX];
 	struct err ignored;
 
-	for (size_t host = 0; url->scheme == URL_HTTP && host < url->hosts; host++)
+	for (size_t host = 0; is_plain && host < url->hosts; host++)
 		for (int i = httpc_resolve(url, host, 0, to, &ignored); i > 0; i--)
 			if (!is_loopback(&to[i - 1]))
 				return true;
 	return false;
 }
 
-/* Reduces the text at offset `from` in b to the bare access token.  Fails unless there is just one. */
+/* Reduces the text at offset `from` in b to the bare access token, or fails. */
 static int extract_access_token(struct buf *b, size_t from, struct err *e)
 {
 	const struct span all = {b->data + from, b->len - from};
@@ -125,7 +127,7 @@ static int read_bearer_token(struct buf *b, struct err *e)
 }
 
 /* Clients may still borrow an earlier result, so each distinct token is kept until the exit. */
-static struct span reread_bearer(void)
+static struct span read_and_keep_bearer(void)
 {
 	static struct kept_bearer {
 		struct buf text;
@@ -149,6 +151,18 @@ static struct span reread_bearer(void)
 		free(kept);
 	}
 	return is_valid ? buf_span(&newest->text) : span_str("");
+}
+
+/* The threads of a large put may all be refused at once. */
+static struct span reread_bearer(void)
+{
+	static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+	struct span bearer;
+
+	pthread_mutex_lock(&lock);
+	bearer = read_and_keep_bearer();
+	pthread_mutex_unlock(&lock);
+	return bearer;
 }
 
 static bool hash_bearer_token(unsigned char ret[CRYPT_KEY_LEN], struct span bearer)
@@ -186,13 +200,16 @@ static void make_token_path_absolute(void)
 
 static void read_credentials(struct store_target *t)
 {
+	bool is_key_optional;
 	struct err e;
 
 	if (read_bearer_token(&t->bearer, &e) < 0)
 		tool_die(TOOL_CONFIG, &e);
 	make_token_path_absolute();
+	/* A cache that refuses a user only costs misses. */
+	is_key_optional = t->bearer.len > 0 || t->url.scheme == URL_CHORDD;
 	/* TLS replaces the encrypted channel. */
-	if (t->url.scheme != URL_HTTPS && (t->bearer.len == 0 || !is_key_of_other_users()))
+	if (t->url.scheme != URL_HTTPS && !(is_key_optional && is_key_of_other_users()))
 		t->has_key = tool_key(t->key) != NULL;
 	if (!t->has_key && t->bearer.len > 0 && tool_env("SHOAL_ALLOW_PLAINTEXT") == NULL &&
 	    has_remote_http_host(&t->url))
@@ -408,7 +425,7 @@ void store_target_find(struct store_target *ret, const struct store_rules *rules
 	}
 	if (ret->url.uses_tls)
 		ret->url.extra_ca = location_env("SHOAL_CA_FILE");
-	if (store_kind_of_url(&ret->url) == STORE_DAEMON)
+	if (store_kind_of_url(&ret->url) == STORE_DAEMON || ret->url.scheme == URL_CHORDD)
 		read_credentials(ret);
 }
 

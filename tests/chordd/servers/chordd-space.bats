@@ -110,3 +110,22 @@ is_leaving() { curl -s "http://${address[1]}/readyz" | grep -q leaving; }
 	hold_fault_for 9
 	for node in 1 2; do node_says "$node" /v1/node | jq -e '.records == 600'; done
 }
+
+@test "cached results make room for other values, and a full ring only costs a miss" {
+	local i
+	start_small_node 1 --replicas 1
+	use_all
+	wait_for_ring -q
+	export DCACHE_STORE=chordd://${address[1]}
+	for i in {1..20}; do
+		[ "$(dcache run 1h --key "$i" -- head -c 3M /dev/zero | wc -c)" = 3145728 ]
+	done
+	[ "$(dcache run 1h --key 1 -- false | wc -c)" = 3145728 ]
+	head -c 30M /dev/urandom >file
+	chordctl put name <file
+	chordctl get name | cmp - file
+	[ "$(dcache run 1h --key 1 -- echo miss)" = miss ]
+	run -75 sh -c 'head -c 100M /dev/zero | chordctl put name --timeout 3s'
+	chordctl get name | cmp - file
+	head -c 3M file | chordctl put other
+}

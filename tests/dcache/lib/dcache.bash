@@ -29,6 +29,13 @@ dcache_setup_store() {
 		start_s3_server
 		# shellcheck disable=SC2154 # start_s3_server sets it.
 		DCACHE_STORE=s3://$s3_root/cache
+	elif [ "$kind" = chordd ]; then
+		chordd --dev --listen 127.0.0.1:0 --port-file ring.port 2>ring.log 3>&- &
+		started $!
+		wait_for 60 test -s ring.port
+		export CHORDD_STORE
+		CHORDD_STORE=127.0.0.1:$(<ring.port)
+		DCACHE_STORE=chordd://$CHORDD_STORE
 	elif [ -n "$kind" ]; then
 		start_nodes "$kind" 2 'copies=2&timeout=5'
 		# shellcheck disable=SC2154 # start_nodes sets it.
@@ -36,8 +43,8 @@ dcache_setup_store() {
 	fi
 }
 
-# skip_in_bucket FEATURE: skips the test if the store is an S3 bucket, which lacks the feature.
-skip_in_bucket() { [ "$kind" != s3 ] || skip "by design: a bucket has no $1"; }
+# skip_in_bucket FEATURE: skips the test in an S3 bucket and in a ring, which lack the feature.
+skip_in_bucket() { [[ $kind != @(s3|chordd) ]] || skip "by design: this store has no $1"; }
 
 dcache_teardown() {
 	stop_started

@@ -1,0 +1,1 @@
+../dcache-run.bats
