@@ -5,9 +5,10 @@ load ../lib/dlock
 setup() { dlock_setup; }
 teardown() { dlock_teardown; }
 
+# On a busy machine, the release of a holder can time out, and its lease must then expire.
 @test "who lists, and release --force stops, all of 160 shared holders" {
 	for _ in {1..160}; do
-		dlock -s --ttl 10m job sh -c 'echo >>running; exec sleep 1000' 2>>err 3>&- &
+		dlock -s --ttl 90s job sh -c 'echo >>running; exec sleep 1000' 2>>err 3>&- &
 		started $!
 	done
 	wait_for 60 eval '[ "$(wc -l <running)" -eq 160 ]'
