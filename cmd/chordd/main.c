@@ -4,6 +4,7 @@
  */
 #include <errno.h>
 #include <inttypes.h>
+#include <malloc.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "collector.h"
 #include "node/dir.h"
 #include "node/neighbours.h"
+#include "os/fast_hash.h"
 #include "os/lock/dir_lock.h"
 #include "settings.h"
 
@@ -351,6 +353,12 @@ static int run_chordd(struct opts *o)
 	static struct chordd d = {
 	    .set = {.compare_ns = UINT64_C(60000000000), .leave_ns = UINT64_C(30000000000)}};
 
+#ifdef M_MMAP_THRESHOLD
+	/* Each piece would otherwise get fresh pages from the kernel, in each of its buffers. */
+	(void)mallopt(M_MMAP_THRESHOLD, 8 << 20);
+	(void)mallopt(M_TRIM_THRESHOLD, 32 << 20);
+#endif
+	fast_hash_enable_for(UINT64_MAX);
 	service_parse_options(&d.service, &service, o, &d.set);
 	chordd_check_options(&d.set, &d.service);
 	return service_run(&d.service, &d.api, &d);

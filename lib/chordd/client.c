@@ -8,6 +8,7 @@
 
 #include "base/text.h"
 #include "os/clock.h"
+#include "os/fast_hash.h"
 #include "os/wait.h"
 
 #define SENDERS         6 /* Number of pieces in flight. */
@@ -193,6 +194,7 @@ static int send_all_pieces(struct upload *u, struct err *e)
 			return finish_senders(u, -1, e);
 		s->number = number;
 		u->head.size += s->len;
+		fast_hash_enable_for(u->head.size);
 		if (s->len > 0)
 			start_sender(s);
 		if (s->len < CHORD_PIECE_LEN)
@@ -344,6 +346,7 @@ int chord_client_read(const struct chord_client *c, struct span name, const stru
 	int64_t deadline_ns = clock_mono_ns() + c->patience_ns;
 	struct remote r = *c->remote;
 
+	fast_hash_enable_for(head->size);
 	r.caller_retries = true;
 	for (uint64_t before = 0; t.done < t.size; before = t.done) {
 		if (request_rest(&r, name, head, &t, e) == 0)

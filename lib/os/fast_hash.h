@@ -1,8 +1,8 @@
 /*
- * fast_hash: lets BLAKE2b (base/hash.h) use the processor's vector instructions.
+ * fast_hash: lets BLAKE2b (base/hash.h) and encryption use the processor's vector instructions.
  *
  * libsodium selects them in sodium_init(), which makes system calls and so cannot be called by the
- * pure module.  The digests are the same either way.
+ * pure module.  The results are the same either way.
  */
 #ifndef SHOAL_OS_FAST_HASH_H
 #define SHOAL_OS_FAST_HASH_H

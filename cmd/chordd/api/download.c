@@ -26,7 +26,8 @@ struct piece_fetch {
 	struct client_request client;
 	struct download *download;
 	enum chord_status status; /* 0 until the reply has arrived. */
-	struct buf data;
+	struct span data;         /* Borrows from `room`. */
+	struct buf room;
 };
 
 struct download {
@@ -53,7 +54,7 @@ static void free_download(struct pending_call *p)
 	for (struct piece_fetch *f = d->fetches; f < d->fetches + FETCHES; f++) {
 		if (f->client.node != NULL)
 			client_request_cancel(&f->client);
-		buf_done(&f->data);
+		buf_done(&f->room);
 	}
 	alarms_clear(&d->api->node->alarms, &d->poll);
 	d->api->downloads--;
@@ -84,32 +85,51 @@ static void on_piece_fetched(struct client_request *e, const struct chord_reply 
 	struct piece_fetch *f = container_of(e, struct piece_fetch, client);
 
 	f->status = r != NULL ? r->status : CHORD_NO_QUORUM;
-	buf_clear(&f->data);
+	buf_clear(&f->room);
 	if (f->status == CHORD_DONE)
-		buf_add(&f->data, r->record.value.p, r->record.value.len);
-	if (f->data.failed)
+		buf_add(&f->room, r->record.value.p, r->record.value.len);
+	f->data = buf_span(&f->room);
+	if (f->room.failed)
 		f->status = CHORD_NO_QUORUM;
 	alarms_set(&e->node->alarms, &f->download->poll, 0);
+}
+
+/* A piece never changes, so any copy will do, unless a loss is about to remove that copy. */
+static bool read_local_piece(struct ring_node *n, const struct chord_id *id, struct piece_fetch *f)
+{
+	const struct chord_entry *entry = disk_find(&n->disk, id);
+	struct chord_record r;
+
+	if (entry == NULL || entry->deleted || n->replicator.losses.count > 0 ||
+	    !disk_read(&n->disk, id, &f->room, &r))
+		return false;
+	f->data = r.value;
+	return true;
+}
+
+static void fetch_piece(struct download *d, uint64_t number)
+{
+	const struct chord_label label = {d->value.upload, number, {d->name, d->name_len}};
+	struct piece_fetch *f = &d->fetches[number % FETCHES];
+	char room[CHORD_LABEL_MAX];
+	const struct chord_id id = chord_id_of_piece(chord_label_encode(room, &label));
+
+	f->download = d;
+	f->status = read_local_piece(d->api->node, &id, f) ? CHORD_DONE : 0;
+	if (f->status == CHORD_DONE)
+		return;
+	f->client = (struct client_request){.request = {.type = CHORD_REQ_GET, .id = id},
+	                                    .done = on_piece_fetched};
+	client_request_start(&f->client, d->api->node);
 }
 
 static void fetch_more_pieces(struct download *d)
 {
 	const uint64_t window_end = d->range.from / CHORD_PIECE_LEN + FETCHES;
-	char room[CHORD_LABEL_MAX];
 
-	for (; d->next_fetch < MIN(window_end, chord_piece_count(d->range.to)); d->next_fetch++) {
-		const struct chord_label label = {
-		    d->value.upload, d->next_fetch, {d->name, d->name_len}};
-		struct piece_fetch *f = &d->fetches[d->next_fetch % FETCHES];
-
-		f->download = d;
-		f->status = 0;
-		f->client = (struct client_request){
-		    .request = {.type = CHORD_REQ_GET,
-		                .id = chord_id_of_piece(chord_label_encode(room, &label))},
-		    .done = on_piece_fetched};
-		client_request_start(&f->client, d->api->node);
-	}
+	while (d->next_fetch < MIN(window_end, chord_piece_count(d->range.to)))
+		fetch_piece(d, d->next_fetch++);
+	alarms_set(&d->api->node->alarms, &d->poll, alarms_now());
 }
 
 static void begin_download_reply(struct download *d)
@@ -153,7 +173,7 @@ static void send_next_piece(struct alarm *a)
 	}
 	if (!d->has_begun)
 		begin_download_reply(d);
-	http_call_write(d->wait.call, (struct span){f->data.data + (d->range.from - start),
+	http_call_write(d->wait.call, (struct span){f->data.p + (d->range.from - start),
 	                                            (size_t)(end - d->range.from)});
 	d->range.from = end;
 	d->poll_ns = 0;
@@ -162,7 +182,6 @@ static void send_next_piece(struct alarm *a)
 		return;
 	}
 	fetch_more_pieces(d);
-	alarms_set(&d->api->node->alarms, a, 0);
 }
 
 /* ---- Headers */
