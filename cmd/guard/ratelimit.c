@@ -250,7 +250,7 @@ static bool await_rate_turn(const struct chain *c, const struct ratelimit_link *
 static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link *r,
                                     const struct err *e, struct guard_result *ret)
 {
-	/* A store that refuses us is not away, and the limit would stay off until someone noticed. */
+	/* A store that refuses the login is not away, and the limit must not stay off. */
 	const bool is_denied = e->code == EPERM || e->code == EKEYREVOKED;
 
 	count_ratelimit_outcome(r, "away", 0);

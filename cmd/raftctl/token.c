@@ -165,7 +165,7 @@ static struct span request_tokens(struct daemon_client *st, const char *method, 
 	if (http_in_status(reply) != 200)
 		tool_dief(TOOL_CONFIG, "'%s' stores no tokens: upgrade raftd, or use --file FILE",
 		          httpc_host(st->remote.http));
-	/* A host that lags would refuse the new token's handshake, or serve stale reads to the old. */
+	/* A host that lags would refuse a new token, or serve stale reads to a removed token. */
 	if (q.writes)
 		cluster_await_hosts(st);
 	return q.writes ? text : http_in_body(reply);

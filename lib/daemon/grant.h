@@ -20,8 +20,8 @@ enum grant_right { GRANT_NOTHING, GRANT_PING, GRANT_ADD, GRANT_READ, GRANT_WRITE
 /* The spans are borrowed from the table of tokens, so a grant must not outlive a callback. */
 struct grant {
 	enum grant_right right;
-	bool
-	    is_token; /* The client has sent a token.  If `right` is GRANT_NOTHING, it is invalid. */
+	/* The client has sent a token.  If `right` is GRANT_NOTHING, it is invalid. */
+	bool is_token;
 	struct span name; /* The token's name, or else a phrase such as "the cluster key". */
 	/* Words such as "write:shop/ read:shared/", or empty if the right applies to all keys. */
 	struct span prefixes;

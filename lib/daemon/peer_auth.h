@@ -3,8 +3,9 @@
  *
  * A peer proves that it shares a token with this node (proof.h).  So that tokens can be enabled one
  * node at a time, a node that gives no proof is admitted if the daemon already knows it and it
- * runs as root or the same user, and this is logged once.  Once a node has given a proof, this process always requires a proof from it, so
- * an impostor cannot take the place of a member that is briefly offline.
+ * runs as root or the same user, and this is logged once.  Once a node has given a proof, this
+ * process always requires a proof from it, so an impostor cannot take the place of a member that is
+ * briefly offline.
  *
  * If the daemon has no tokens, or has a cluster key, no proof is required and only the checks of
  * access.h apply.

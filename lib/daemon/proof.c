@@ -63,8 +63,8 @@ void proof_hash_transcript(unsigned char ret[HASH_BLAKE2B_LEN], struct span serv
 }
 
 /*
- * Returns the next token that may write all keys, starting at index *at.  Returns NULL at the end, or
- * once *count has reached PROOF_LINES_MAX.
+ * Returns the next token that may write all keys, starting at index *at.  Returns NULL at the end,
+ * or once *count has reached PROOF_LINES_MAX.
  */
 static const struct tokens_line *next_write_token(const struct tokens *t, size_t *at, size_t *count)
 {

@@ -205,7 +205,7 @@ const struct tokens *serve_tokens(struct serve *s)
 
 	if (s->cfg.token_file == NULL)
 		return NULL;
-	/* One check for each millisecond keeps the system call out of the cost of a request. */
+	/* Checking only once a millisecond keeps the system call out of the cost of a request. */
 	if (s->tokens_checked_ms == uv_now(&s->loop))
 		return &s->tokens;
 	s->tokens_checked_ms = uv_now(&s->loop);

@@ -114,8 +114,8 @@ int serve_open(struct serve *s, struct err *e);
 void serve_close(struct serve *s);
 
 /*
- * Returns the access tokens, or NULL if there is no token file.  If the file has changed, it is first
- * read again in place, which invalidates all earlier grants.  The loop must be running.
+ * Returns the access tokens, or NULL if there is no token file.  If the file has changed, it is
+ * first read again in place, which invalidates all earlier grants.  The loop must be running.
  */
 const struct tokens *serve_tokens(struct serve *s);
 

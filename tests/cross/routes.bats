@@ -2,7 +2,7 @@
 #
 # routes/NAME lists all routes as `NAME --routes` prints them.  Add a new route there by hand, with
 # the right that it should require.  routes/NAME.requests lists requests and their statuses with no
-# token, a read token, an admin token and an invalid token.  Released clients rely on these statuses.
+# token, a read token, an admin token and an invalid token.  Released clients rely on them.
 bats_require_minimum_version 1.5.0
 
 load ../lib/common

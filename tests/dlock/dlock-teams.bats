@@ -327,7 +327,8 @@ clients_stop_after_removal() {
 }
 
 @test "a wrapped command finds a relative token file from another directory" {
-	SHOAL_TOKEN_FILE=ci.token dlock shop/job sh -c 'cd / && dlock assert && raftctl put shop/a 1'
+	SHOAL_TOKEN_FILE=ci.token dlock shop/job \
+	    sh -c 'cd / && dlock assert && raftctl put shop/a 1'
 	run -77 as ci raftctl ls shop
 	[[ $output == *'end the prefix with a slash'* ]]
 }

@@ -411,7 +411,8 @@ has_compacted_past() { [ "$(send_as ops GET "/v1/log?index=$1")" = 410 ]; }
 	RAFTD_STORE=$url add_token ci --write shop/
 	gets 200 ci PUT /v1/kv/shop/a -d old
 	follower=$(other_than "$deposed")
-	export RAFTD_STORE=http://${address[$follower]},${address[$(other_than "$deposed" "$follower")]}
+	export RAFTD_STORE=http://${address[$follower]}
+	RAFTD_STORE+=,${address[$(other_than "$deposed" "$follower")]}
 	# The stopped leader reads the request before it can learn of the election.
 	kill -STOP "${pid_of[$deposed]}"
 	wait_for 60 ctl put other/a v

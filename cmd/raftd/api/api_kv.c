@@ -227,8 +227,8 @@ static void on_kv_write_applied(void *arg, enum node_outcome outcome, uint64_t i
 }
 
 /*
- * The hash of the header becomes the id of a client that sends only one command.  Each limited token
- * has its own ids, so that one team's keys do not collide with another's.
+ * The hash of the header becomes the id of a client that sends only one command.  Each limited
+ * token has its own ids, so that one team's keys do not collide with another's.
  */
 void api_apply_idempotency_key(const struct api_request *r, struct kv_command *c)
 {

@@ -12,9 +12,9 @@
  *	remote_request_done(&q);
  *
  * The error codes are EPERM (not permitted), EXDEV (another cluster replied), EKEYREJECTED (as in
- * net/client/httpc.h), ENOMEM, and the REMOTE_ codes below.  A running client may retry after EPERM,
- * because an operator needs a moment to replace its token.  If the token is still refused after
- * REMOTE_LONG_NS, the code becomes EKEYREVOKED, which is final.
+ * net/client/httpc.h), ENOMEM, and the REMOTE_ codes below.  A running client may retry after
+ * EPERM, because an operator needs a moment to replace its token.  If the token is still refused
+ * after REMOTE_LONG_NS, the code becomes EKEYREVOKED, which is final.
  */
 #ifndef SHOAL_NET_CLIENT_REMOTE_H
 #define SHOAL_NET_CLIENT_REMOTE_H

@@ -69,8 +69,8 @@ struct http_server_config {
 	void (*find_token_key)(void *ctx, struct channel *s);
 	/*
 	 * Called when the head of a request is complete but its body is not.  Returns true to
-	 * accept the body.  Returns false if it replies to c, now or later; the connection then ends,
-	 * whatever else the client sends.  If this callback is NULL, all bodies are accepted.
+	 * accept the body.  Returns false if it replies to c, now or later; the connection then
+	 * ends, whatever else the client sends.  If this callback is NULL, all bodies are accepted.
 	 */
 	bool (*admit)(void *ctx, struct http_call *c);
 	/* Called when a request is complete.  The daemon must reply to c, now or later. */

@@ -5,8 +5,9 @@
 # ROUNDS=5   the number of rounds, in which the two take turns
 # QUICK=1    a smoke run: one round with 8 MiB
 #
-# The ring keeps three copies and encrypts all connections.  MinIO keeps one copy, and curl sends
-# it one plain request.  No time is asserted: the exit status is 0 unless a command failed.
+# The ring keeps three copies, and encrypts the links between its nodes.  MinIO keeps one copy.
+# Neither client encrypts, except in the last case.  No time is asserted: the exit status is 0
+# unless a command failed.
 set -eu -o pipefail
 
 [ -z "${QUICK-}" ] || : "${MIB:=8}" "${ROUNDS:=1}"
@@ -24,8 +25,7 @@ BATS_TEST_TMPDIR=$dir chordd_setup
 trap 'stop_started; kill_nodes 1 2 3 2>/dev/null; rm -rf "$dir"' EXIT
 head -c "${MIB}M" /dev/urandom >value
 chordctl keygen key 2>/dev/null
-export SHOAL_KEY_FILE=$PWD/key
-start_ring 3 3>&1
+start_ring 3 --key-file key 3>&1
 start_minio 3>&1
 
 # measure NAME COMMAND...: appends the command's rate in MiB/s to the file NAME.
@@ -43,9 +43,10 @@ for ((round = 1; round <= ROUNDS; round++)); do
 	measure minio.put s3_curl "v$round" -T value
 	measure ring.get chordctl get "v$round"
 	measure minio.get s3_curl "v$round"
+	SHOAL_KEY_FILE=$PWD/key measure ring.encrypted-get chordctl get "v$round"
 done
 chordctl get v1 | cmp - value
-for verb in put get; do
-	echo "$verb $(median "ring.$verb") $(median "minio.$verb")" |
+for verb in put get encrypted-get; do
+	echo "$verb $(median "ring.$verb") $(median "minio.${verb#*-}")" |
 	    awk '{ printf "%s: chordd %d MiB/s, MinIO %d MiB/s, ratio %.2f\n", $1, $2, $3, $2/$3 }'
 done
