@@ -51,6 +51,16 @@ version_of() { chordctl get "$1" --json | jq -r .version; }
 	diff -r dist out/dist
 }
 
+@test "a terminal shows the progress of a put" {
+	needs_terminal
+	start_single
+	script -qefc '{ cat a; until [ -e seen ]; do cat b; sleep 0.5; done; } | chordctl put name' \
+	    screen </dev/null >/dev/null 3>&- &
+	wait_for 60 grep -q 'put: .* MiB' screen
+	touch seen
+	wait $!
+}
+
 @test "conditions and times to live apply to large values" {
 	local version
 	start_single

@@ -36,6 +36,12 @@ holds() { on 3 dlock who "$2" | grep "^holds .* h$1 "; }
 	on 3 env TZ="$noon_zone" dlock --once=1d nightly false
 	on 2 shoal jobs | grep nightly
 
+	# A result that one host has cached is a hit on another host.
+	for n in 1 2; do
+		run_lines "$n" "Files and a shared cache"
+		on "$n" dcache run 1h --key host -- hostname
+	done | grep -cx h1 | grep -x 2
+
 	# A fleet service runs on one host, and moves to the other host when it is stopped.
 	for n in 1 2; do
 		on "$n" sh -ec 'echo "COMMAND=/usr/bin/sleep infinity" >/etc/default/dlock@clock

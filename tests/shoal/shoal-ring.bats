@@ -35,6 +35,21 @@ teardown() { chordd_teardown; }
 	[ -z "$(sent)" ]
 }
 
+@test "a backup restores large values, and omits cached results" {
+	start_node 1 --dev
+	use_all
+	head -c 3M /dev/urandom >photo
+	chordctl put photo --timeout 60s <photo
+	dcache -s "chordd://${address[1]}" run 1h -- echo cached
+	back_up b
+	kill_nodes 1
+	start_node 1 --dev
+	use_all
+	shoal restore --only chordd.jsonl "$made"
+	chordctl get photo | cmp - photo
+	[ "$(chordctl ls)" = photo ]
+}
+
 @test "the last backup of a ring is kept after a new ring has replaced it" {
 	local first
 	start_node 1 --dev

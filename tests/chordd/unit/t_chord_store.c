@@ -430,7 +430,7 @@ static void newer_format_is_refused(void **state)
 	chord_store_close(m.s);
 	fd = openat(m.dir, "0000000000000001.records", O_RDWR | O_CLOEXEC);
 	assert_int_equal(pread(fd, head, 32, 0), 32);
-	head[8] = 2;
+	head[8] = 3;
 	crc = crc32c(0, head, 28);
 	memcpy(head + 28, &crc, 4);
 	assert_int_equal(pwrite(fd, head, 32, 0), 32);
