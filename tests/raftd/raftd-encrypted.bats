@@ -45,7 +45,7 @@ seals() { SHOAL_KEY_FILE=cluster.key raftctl --store "$store" "$@"; }
 }
 
 @test "unencrypted clients are served locally, and remotely only when allowed" {
-	local out
+	local out token
 	out=$(non_loopback_address)
 	start_node a --listen "$out:0" --listen unix:a.sock --key-file cluster.key
 	there=http://$out:$(<port.a)
@@ -53,12 +53,14 @@ seals() { SHOAL_KEY_FILE=cluster.key raftctl --store "$store" "$@"; }
 	grep -q 'cluster key' body
 	[ "$(status_from "$there/healthz")" = 403 ]
 	wait_for 60 has_leader unix:a.sock
-	[ "$(status_from --unix-socket a.sock -X PUT -d v http://x/v1/kv/k)" = 200 ]
+	[ "$(status_from --unix-socket a.sock -X PUT -d v http://x/v1/kv/team/k)" = 200 ]
 	stop_node a
 	start_node a --listen "$out:0" --key-file cluster.key --allow-plaintext-clients
 	there=http://$out:$(<port.a)
 	wait_for 60 has_leader "$out:$(<port.a)"
-	[ "$(status_from "$there/v1/kv/k?raw")" = 200 ]
+	[ "$(status_from "$there/v1/kv/team/k?raw")" = 403 ]
+	token=$(store=$there seals token add team --read team/)
+	[ "$(status_from --oauth2-bearer "$token" "$there/v1/kv/team/k?raw")" = 200 ]
 	[ "$(<body)" = v ]
 }
 

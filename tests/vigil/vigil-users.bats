@@ -305,12 +305,14 @@ mails() {
 }
 
 @test "a user's run -s URL is sent to the server only if no local check monitors that user" {
-	serve
+	local token=SHOAL_TOKEN=secret
+	printf 'write %s users\n' "$(printf secret | b2sum -l 256 | cut -c -64)" >tokens
+	serve --token-file tokens
 	as root vigil setup --no-cron
-	as www vigil -s "$at" run direct 1d -- true
+	as www "$token" vigil -s "$at" run direct 1d -- true
 	as ann vigil check --no-host
-	as ann vigil -s "$at" run own 1d -- true
+	as ann "$token" vigil -s "$at" run own 1d -- true
 	as root vigil check --no-host
-	as www vigil -s "$at" run shared 1d -- true
-	[ "$(json '[.list[].job] | join(" ")')" = direct ]
+	as www "$token" vigil -s "$at" run shared 1d -- true
+	[ "$(curl -fsS --oauth2-bearer secret "$at/v1/jobs" | jq -r '.list[].job')" = direct ]
 }
