@@ -60,6 +60,11 @@ struct chord_client chordd_transfer_client(struct daemon_client *st);
 /* Calls chord_client_put(), and lets it delete its pieces before a signal ends the process. */
 int put_large_value(struct daemon_client *st, const struct chord_put *p, struct err *e);
 /*
+ * Begins a large put if a pipe is still being written, because its order and its time to live must
+ * count from now.  The value may turn out to be small, so errors are left to the put itself.
+ */
+void begin_put_of_slow_input(struct daemon_client *st, struct chord_put *p);
+/*
  * Stores `first` followed by the rest of standard input; p->read and p->ctx are set here.  Returns
  * an exit status, or exits.
  */

@@ -63,6 +63,9 @@ struct chord_client chordd_transfer_client(struct daemon_client *st)
 
 void chordd_die_unexpected_reply(const struct daemon_client *st, const struct http_in *in)
 {
+	if (http_in_status(in) == 404 && http_in_header(in, "X-Chordd-Ring").len > 0)
+		tool_dief(TOOL_CONFIG, "'%s' does not support this request; upgrade that node",
+		          httpc_host(st->remote.http));
 	tool_dief(TOOL_CONFIG, "'%s' is not a chordd server: unexpected reply (HTTP status %u)",
 	          httpc_host(st->remote.http), http_in_status(in));
 }

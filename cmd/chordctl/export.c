@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/base64.h"
+#include "base/hash.h"
 #include "base/text.h"
 #include "chordctl.h"
 
@@ -26,7 +27,8 @@ static void print_part(struct record_export *x)
 {
 	buf_clear(&x->text);
 	buf_add(&x->text, x->members.p, x->members.len);
-	buf_printf(&x->text, ",\"part\":%ju,\"part_base64\":\"", (uintmax_t)x->part++);
+	buf_printf(&x->text, ",\"part\":%ju,\"crc32c\":%ju,\"part_base64\":\"",
+	           (uintmax_t)x->part++, (uintmax_t)crc32c(0, x->data.data, x->data.len));
 	base64_encode(&x->text, x->data.data, x->data.len);
 	buf_add_str(&x->text, "\"}\n");
 	out_check_memory(&x->text);

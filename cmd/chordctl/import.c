@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/base64.h"
+#include "base/hash.h"
 #include "base/json/json_each.h"
 #include "base/json/json_lines.h"
 #include "base/le_buf.h"
@@ -284,6 +285,9 @@ static int parse_import_record(struct record_import *i, struct span line, struct
 	if ((coded.type == JSON_STRING ? base64_decode(&i->value, coded.p + 1, coded.len - 2, e)
 	                               : decode_import_string(&value, &i->value, e)) < 0)
 		return -1;
+	if (i->is_part &&
+	    json_each_u64(&d.value, "crc32c", UINT64_MAX) != crc32c(0, i->value.data, i->value.len))
+		return err_set(e, EINVAL, "the part does not match its \"crc32c\"");
 	/* The owner replaces the time of the version. */
 	*r = (struct chord_record){
 	    .kind = CHORD_VALUE, .version = {1, remote_random()}, .value = buf_span(&i->value)};

@@ -1,5 +1,6 @@
 /* large: copies large values between the ring and the standard streams. */
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/param.h>
@@ -11,7 +12,8 @@
 #include "tool/exit_status.h"
 #include "tool/progress.h"
 
-#define MIB (UINT64_C(1) << 20)
+#define MIB           (UINT64_C(1) << 20)
+#define SLOW_INPUT_MS 10
 
 static volatile sig_atomic_t stop_signal;
 
@@ -53,6 +55,19 @@ int put_large_value(struct daemon_client *st, const struct chord_put *p, struct 
 		(void)raise(stop_signal);
 	}
 	return n;
+}
+
+void begin_put_of_slow_input(struct daemon_client *st, struct chord_put *p)
+{
+	struct pollfd end = {.fd = STDIN_FILENO, .events = POLLRDHUP};
+	struct chord_client client = chordd_transfer_client(st);
+	struct err ignored;
+	struct stat file;
+
+	client.patience_ns = MIN(client.patience_ns, NODE_TIMEOUT_NS);
+	if (fstat(STDIN_FILENO, &file) == 0 && (S_ISFIFO(file.st_mode) || S_ISSOCK(file.st_mode)) &&
+	    poll(&end, 1, SLOW_INPUT_MS) == 0)
+		(void)chord_client_begin(&client, p, &ignored);
 }
 
 struct put_input {

@@ -160,6 +160,7 @@ static void refuse_mistyped_option(const struct opts *o, const char *word)
 int chordctl_put(struct opts *o)
 {
 	struct record_command w = {0};
+	struct chord_put large;
 
 	parse_record_options(o, &w);
 	opts_need(o, 1, 2, "NAME");
@@ -167,16 +168,18 @@ int chordctl_put(struct opts *o)
 		tool_usage("the name is empty");
 	if (o->operand_count == 2 && !opts_value_is_literal(o))
 		refuse_mistyped_option(o, o->operands[1]);
-	w.request.body = opts_value_start(o, CHORD_VALUE_MAX, &w.value);
+	add_version_condition(&w);
+	large = (struct chord_put){.name = span_str(o->operands[0]),
+	                           .ttl = w.ttl,
+	                           .copies = w.w,
+	                           .condition = w.request.field};
 	chordd_open(&w.st);
-	if (w.request.body.len > CHORD_VALUE_MAX) {
-		struct chord_put p = {
-		    .name = span_str(o->operands[0]), .ttl = w.ttl, .copies = w.w};
-
-		add_version_condition(&w);
-		p.condition = w.request.field;
-		return finish_record_command(&w, put_large_input(&w.st, &p, w.request.body));
-	}
+	if (o->operand_count == 1 || strcmp(o->operands[1], "-") == 0)
+		begin_put_of_slow_input(&w.st, &large);
+	w.request.body = opts_value_start(o, CHORD_VALUE_MAX, &w.value);
+	if (w.request.body.len > CHORD_VALUE_MAX)
+		return finish_record_command(&w, put_large_input(&w.st, &large, w.request.body));
+	client_restart_timeout(&w.st);
 	remote_request_begin(&w.request, "PUT", "/v1/kv/", span_str(o->operands[0]));
 	return finish_record_command(
 	    &w, record_reply_exit_status(send_record_write(&w), o->operands[0]));

@@ -3,6 +3,7 @@
 #include <search.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/container_of.h"
 #include "node/node.h"
@@ -127,8 +128,12 @@ static bool visit_entry(struct piece_collector *c, const struct chord_entry *ent
 
 	if (entry->deleted || chord_has_expired(entry->expires_ms, now_ms))
 		return false;
-	if (entry->is_cached && c->evicts)
+	if (entry->is_cached && entry->version.time <= c->evict_until)
 		return start_deletion(c, entry);
+	if (entry->is_cached) {
+		c->oldest = MIN(c->oldest, entry->version.time);
+		c->newest = MAX(c->newest, entry->version.time);
+	}
 	if (entry->kind != CHORD_PIECE || !ring_owns_key(&c->node->ring, &entry->id))
 		return false;
 	u = find_upload(&c->uploads, &entry->id);
@@ -167,17 +172,38 @@ static void continue_pass(struct piece_collector *c)
 	schedule_step(c, 0);
 }
 
+static uint64_t count_cached_writes(const struct piece_collector *c)
+{
+	struct chord_store_stat stat;
+
+	chord_store_get_stat(c->node->disk.store, &stat);
+	return stat.cached_writes;
+}
+
+/* Each pass on a filling disk deletes the oldest quarter of the period that the cache covers. */
+static void begin_pass(struct piece_collector *c, bool must_trim)
+{
+	c->evict_until = must_trim && c->newest > 0 ? c->oldest + (c->newest - c->oldest) / 4 : 0;
+	c->oldest = UINT64_MAX;
+	c->newest = 0;
+	c->cached_writes = count_cached_writes(c);
+	c->at = (struct chord_id){0};
+	c->is_running = true;
+}
+
 static void on_collector_alarm(struct alarm *a)
 {
 	struct piece_collector *c = (struct piece_collector *)a;
 	const struct chord_store *store = c->node->disk.store;
-	const bool must_evict = chord_store_is_filled(store, CHORD_CACHE_EVICT_PERCENT);
+	const bool may_have_cache = c->newest > 0 || c->cached_writes != count_cached_writes(c);
+	const bool must_trim =
+	    may_have_cache && chord_store_is_filled(store, CHORD_CACHE_TRIM_PERCENT);
 
-	if ((must_evict && !c->evicts) || (!c->is_running && alarms_now() >= c->next_pass_ns)) {
-		c->is_running = chord_store_has_large_values(store);
-		c->evicts = must_evict;
-		c->at = (struct chord_id){0};
-	}
+	if (!c->is_running && chord_store_has_large_values(store) &&
+	    (must_trim || alarms_now() >= c->next_pass_ns))
+		begin_pass(c, must_trim);
+	if (chord_store_is_filled(store, CHORD_CACHE_DROP_PERCENT))
+		c->evict_until = UINT64_MAX;
 	if (c->is_running)
 		continue_pass(c);
 	else

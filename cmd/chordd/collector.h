@@ -24,7 +24,10 @@ struct piece_collector {
 	void *uploads, *earlier_uploads;
 	uint64_t next_pass_ns;
 	bool is_running;
-	bool evicts; /* The latest pass has begun with a disk that was short of room. */
+	/* The range of the version times of the cached records that the pass has kept so far. */
+	uint64_t oldest, newest;
+	uint64_t cached_writes; /* The store's count at the start of the pass. */
+	uint64_t evict_until;   /* The pass deletes the cached records up to this version time. */
 };
 
 void collector_open(struct piece_collector *c, struct ring_node *n);

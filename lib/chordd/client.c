@@ -68,8 +68,7 @@ struct piece_sender {
 struct upload {
 	const struct chord_client *client;
 	const struct chord_put *put;
-	struct chord_head head;
-	uint64_t expires_ms;
+	uint64_t size;
 	struct piece_sender senders[SENDERS];
 };
 
@@ -80,10 +79,10 @@ static void begin_upload_request(struct remote_request *q, const struct upload *
 	                             .idempotent = true,
 	                             .deadline_ns = clock_mono_ns() + u->client->patience_ns};
 	remote_request_begin(q, method, path, u->put->name);
-	if (!chord_version_is_none(&u->head.upload))
-		add_upload_param(q, &u->head.upload);
-	if (u->expires_ms != 0)
-		remote_request_param_u64(q, "expires", u->expires_ms);
+	if (!chord_version_is_none(&u->put->upload))
+		add_upload_param(q, &u->put->upload);
+	if (u->put->expires_ms != 0)
+		remote_request_param_u64(q, "expires", u->put->expires_ms);
 	if (u->put->copies != NULL)
 		remote_request_param(q, "w", u->put->copies);
 	if (u->put->is_cached)
@@ -193,8 +192,8 @@ static int send_all_pieces(struct upload *u, struct err *e)
 		    fill_piece(u->put, s, e) < 0)
 			return finish_senders(u, -1, e);
 		s->number = number;
-		u->head.size += s->len;
-		fast_hash_enable_for(u->head.size);
+		u->size += s->len;
+		fast_hash_enable_for(u->size);
 		if (s->len > 0)
 			start_sender(s);
 		if (s->len < CHORD_PIECE_LEN)
@@ -207,7 +206,7 @@ static void delete_all_pieces(struct upload *u)
 {
 	struct err ignored;
 
-	for (uint64_t number = 0; number < chord_piece_count(u->head.size); number++) {
+	for (uint64_t number = 0; number < chord_piece_count(u->size); number++) {
 		struct piece_sender *s = &u->senders[number % SENDERS];
 
 		if (finish_sender(s, &ignored) < 0)
@@ -220,23 +219,22 @@ static void delete_all_pieces(struct upload *u)
 	(void)finish_senders(u, 0, &ignored);
 }
 
-static int begin_upload(struct upload *u, struct err *e)
+int chord_client_begin(const struct chord_client *c, struct chord_put *p, struct err *e)
 {
-	struct remote *r = u->client->remote;
 	const struct http_in *reply;
 	struct remote_request q;
 	int n;
 
-	begin_upload_request(&q, u, "POST", "/v1/large/");
-	q.field = u->put->condition;
+	begin_upload_request(&q, &(struct upload){.client = c, .put = p}, "POST", "/v1/large/");
+	q.field = p->condition;
 	q.writes = false;
-	if (u->put->ttl != NULL)
-		remote_request_param(&q, "ttl", u->put->ttl);
-	n = send_upload_request(r, &q, &reply, e);
+	if (p->ttl != NULL)
+		remote_request_param(&q, "ttl", p->ttl);
+	n = send_upload_request(c->remote, &q, &reply, e);
 	if (n > 0 &&
-	    (chord_version_parse(http_in_header(reply, "X-Chordd-Upload"), &u->head.upload) < 0 ||
-	     !get_number_header(reply, "X-Chordd-Expires-Ms", &u->expires_ms)))
-		return remote_set_reply_error(r, reply, REMOTE_UNSUPPORTED, e);
+	    (!get_number_header(reply, "X-Chordd-Expires-Ms", &p->expires_ms) ||
+	     chord_version_parse(http_in_header(reply, "X-Chordd-Upload"), &p->upload) < 0))
+		return remote_set_reply_error(c->remote, reply, REMOTE_UNSUPPORTED, e);
 	return n;
 }
 
@@ -247,15 +245,16 @@ static int send_head(struct upload *u, struct err *e)
 	struct remote_request q;
 
 	begin_upload_request(&q, u, "PUT", "/v1/large/");
-	remote_request_param_u64(&q, "size", u->head.size);
+	remote_request_param_u64(&q, "size", u->size);
 	q.field = u->put->condition;
 	return send_upload_request(r, &q, &reply, e);
 }
 
 int chord_client_put(const struct chord_client *c, const struct chord_put *p, struct err *e)
 {
-	struct upload u = {.client = c, .put = p, .expires_ms = p->expires_ms};
-	int n = begin_upload(&u, e);
+	struct chord_put begun = *p;
+	struct upload u = {.client = c, .put = &begun};
+	int n = chord_version_is_none(&p->upload) ? chord_client_begin(c, &begun, e) : 1;
 
 	if (n > 0 && send_all_pieces(&u, e) < 0) {
 		/* No piece is visible without the head, so the value has certainly not changed. */

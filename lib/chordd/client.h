@@ -27,6 +27,7 @@ struct chord_client {
 struct chord_put {
 	struct span name;
 	const char *ttl;             /* A duration from the start of the put, or NULL. */
+	struct chord_version upload; /* Set by chord_client_begin(), or none. */
 	uint64_t expires_ms;         /* Without `ttl`: the time of expiry, or 0 for never. */
 	const char *copies;          /* The parameter w, or NULL. */
 	struct http_field condition; /* If-Match or If-None-Match, or an empty name. */
@@ -39,6 +40,11 @@ struct chord_put {
 	void *ctx;
 };
 
+/*
+ * Fixes the version and the expiry of a put, and writes nothing.  Returns like chord_client_put(),
+ * which calls this function unless it has already succeeded.
+ */
+int chord_client_begin(const struct chord_client *c, struct chord_put *p, struct err *e);
 /*
  * Stores a value as a head and pieces.  Returns 1, or 0 with the reason in *e if the condition
  * failed or a later write has won.  A put that fails before it sends its head deletes its pieces.

@@ -102,6 +102,22 @@ version_of() { chordctl get "$1" --json | jq -r .version; }
 	collect_until 0
 }
 
+@test "the order of a put counts from its start, even if its input is late" {
+	local put fd
+	start_single
+	mkfifo late
+	chordctl put name <late 3>&- &
+	put=$!
+	exec {fd}>late
+	is_reading() { grep -q pipe_read "/proc/$put/wchan"; }
+	wait_for 60 is_reading
+	chordctl put name later
+	cat a >&"$fd"
+	exec {fd}>&-
+	exits_with 1 wait "$put"
+	[ "$(chordctl get name)" = later ]
+}
+
 @test "an interrupted put frees its pieces at once, and a killed put after a day" {
 	local signal
 	start_single
@@ -206,7 +222,10 @@ version_of() { chordctl get "$1" --json | jq -r .version; }
 	head -c 100 a >resumed
 	curl -fsS -C - -o resumed "http://${address[1]}/v1/kv/name"
 	cmp resumed a
+	http GET /v1/kv/name 304 -H "If-None-Match: $etag" >/dev/null
+	http GET /v1/kv/name 206 -r 0-0 -H "If-Match: $etag" >/dev/null
 	chordctl put name <b
+	http GET /v1/kv/name 412 -r 10- -H "If-Match: $etag"
 	http GET /v1/kv/name 200 -r 10- -H "If-Range: $etag" | cmp - b
 	http PUT /v1/kv/name 413 --data-binary @a | grep 'chordctl put'
 }
@@ -254,7 +273,7 @@ version_of() { chordctl get "$1" --json | jq -r .version; }
 	chordctl export >backup
 	chordctl put name <a
 	collect_until 5
-	for edit in 1d 4d \$d '3{h;d};4G' '$s/.\{9\}$//'; do
+	for edit in 1d 4d \$d '3{h;d};4G' '$s/.\{9\}$//' '3s/A/B/9'; do
 		sed "$edit" backup >damaged
 		run -65 chordctl import damaged
 		[[ $output == *"'name' was not imported: part "*" is missing"* ]]

@@ -72,6 +72,27 @@ upgrade_ring() {
 	chordctl get name | cmp - file
 }
 
+@test "an old node that was away during a large put cannot rejoin" {
+	local node
+	head -c 3M /dev/urandom >file
+	with_old start_ring 3
+	for node in 1 2 3; do
+		kill "${pid[node]}"
+		wait "${pid[node]}"
+		[ "$node" = 3 ] || { start_node "$node" && wait_for_ring -q; }
+	done
+	use_node 1 2
+	wait_for 60 eval 'chordctl put name <file'
+	with_old start_node 3
+	wait_for 60 grep 'upgrade this node' log3
+	wait_for 60 chordctl ls
+	chordctl get name | cmp - file
+	kill -9 "${pid[3]}"
+	wait "${pid[3]}" || :
+	start_node 3
+	wait_for_ring -q
+}
+
 @test "a ring with tokens is upgraded under load" {
 	printf 'write %s x\n' "$(printf secret | b2sum -l 256 | cut -d ' ' -f 1)" >tokens
 	(umask 077 && printf secret >token)

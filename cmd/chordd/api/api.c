@@ -78,14 +78,31 @@ void api_send_lines(const struct api_request *r, const struct buf *lines,
 
 /* ---- Routes. */
 
+/*
+ * An old node that was away during a large put could never fetch its records.  In a ring beyond the
+ * list of successors, an old node may also be a member that the put has not asked.
+ */
+static bool is_returning_old_node(struct ring_node *n, const struct http_call *c)
+{
+	struct chord_view v;
+
+	ring_get_view(&n->ring, &v);
+	return http_in_header(http_call_request(c), RING_PEERS_LARGE).len == 0 &&
+	       chord_store_has_large_values(n->disk.store) &&
+	       v.successor_count < n->ring.cfg.successors;
+}
+
 static void handle_link_request(const struct api_request *r)
 {
+	struct ring_node *n = chordd_api_of(r)->node;
 	const char *why = access_peer_refusal(&r->serve->access, r->call);
 
 	if (why != NULL)
 		api_reply_text(r->call, 403, why);
+	else if (is_returning_old_node(n, r->call))
+		api_reply_text(r->call, 409, "the ring has large values; upgrade this node");
 	else
-		ring_peers_accept(chordd_api_of(r)->node->peers, r->call);
+		ring_peers_accept(n->peers, r->call);
 }
 
 static void cancel_leave_call(struct pending_call *p)

@@ -186,12 +186,24 @@ static void send_next_piece(struct alarm *a)
 
 /* ---- Headers */
 
+static bool lists_etag(struct span header, const struct etag *etag)
+{
+	return span_is(header, span_str("*")) ||
+	       (header.len > 0 &&
+	        memmem(header.p, header.len, etag->text, strlen(etag->text)) != NULL);
+}
+
 static struct http_range select_range(const struct http_call *c, const struct etag *etag,
                                       uint64_t size)
 {
 	const struct http_in *in = http_call_request(c);
 	const struct span condition = http_in_header(in, "If-Range");
+	const struct span required = http_in_header(in, "If-Match");
 
+	if (required.p != NULL && !lists_etag(required, etag))
+		return (struct http_range){412, 0, 0};
+	if (lists_etag(http_in_header(in, "If-None-Match"), etag))
+		return (struct http_range){304, 0, 0};
 	if (condition.p != NULL && !span_is(condition, span_str(etag->text)))
 		return (struct http_range){200, 0, size};
 	return http_range_select(http_in_header(in, "Range"), size);
@@ -218,7 +230,7 @@ static struct http_range make_value_headers(struct value_headers *h, const struc
 		         (uintmax_t)range.to - 1, (uintmax_t)size);
 	else if (range.status == 416)
 		snprintf(h->range, sizeof(h->range), "bytes */%ju", (uintmax_t)size);
-	if (range.status != 200)
+	if (h->range[0] != '\0')
 		api_head_add(&h->head, "Content-Range", h->range);
 	return range;
 }

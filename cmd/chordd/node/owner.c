@@ -244,7 +244,7 @@ static enum chord_status check_large_write(const struct owner_op *o, uint64_t no
 		return CHORD_OLD_NODE;
 	if (r->deleted)
 		return CHORD_DONE;
-	if (r->is_cached && chord_store_is_filled(o->node->disk.store, CHORD_CACHE_ACCEPT_PERCENT))
+	if (r->is_cached && chord_store_is_filled(o->node->disk.store, CHORD_CACHE_FULL_PERCENT))
 		return CHORD_NO_CACHE_ROOM;
 	if (o->a.type == CHORD_REQ_BEGIN)
 		return CHORD_DONE;

@@ -15,7 +15,6 @@
 
 #define HISTORY     "X-Chordd-History"
 #define ROSTER      "X-Chordd-Roster"
-#define LARGE       "X-Chordd-Large"
 #define PROTOCOL    "chordd/1"
 #define BUCKETS     256
 #define IDLE_MS     30000
@@ -116,7 +115,7 @@ static void put_link_request(void *ctx, struct buf *to)
 	    {span_str("X-Chordd-Address"), {address, 0}},
 	    {span_str("X-Chordd-Replicas"), {replicas, text_put_u64(replicas, m->cfg.replicas)}},
 	    {span_str("X-Chordd-To"), {dialed, 0}},
-	    {span_str(LARGE), span_str("1")},
+	    {span_str(RING_PEERS_LARGE), span_str("1")},
 	};
 
 	chord_address_print(address, &m->cfg.self);
@@ -390,7 +389,7 @@ void ring_peers_accept(struct ring_peers *m, struct http_call *c)
 		return;
 	}
 	k->used_ms = uv_now(m->cfg.loop);
-	k->is_old = http_in_header(http_call_request(c), LARGE).len == 0;
+	k->is_old = http_in_header(http_call_request(c), RING_PEERS_LARGE).len == 0;
 	inbound_open(&k->from, c, &m->inbound, k, &link);
 	http_call_upgrade(c, fields, fields[4].value.len > 0 ? 5 : 4, &link);
 }

@@ -40,6 +40,7 @@
 #include "node/ring.h"
 #include "node/stale.h"
 
+#define RING_PEERS_LARGE    "X-Chordd-Large"
 #define RING_PEERS_PATH     "/v1/link"
 #define RING_PEERS_MAX      4096
 /* Maximum number of bytes queued for a link that is not up.  Further frames are dropped. */

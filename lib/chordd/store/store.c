@@ -144,6 +144,7 @@ int chord_store_index_entry(struct chord_store *s, const struct chord_entry *ent
 	if (chord_index_put(&s->index, entry, is_listed ? name : span_str("")) == NULL)
 		return err_set(e, ENOMEM, "out of memory");
 	s->stat.live_bytes += entry->len - freed;
+	s->stat.cached_writes += entry->is_cached;
 	s->stat.records = s->index.count;
 	chord_clock_observe(&s->stat.newest, entry->version.time);
 	return 0;

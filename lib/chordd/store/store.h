@@ -64,9 +64,10 @@ struct chord_store_config {
 };
 
 struct chord_store_stat {
-	uint64_t records;    /* Number of records, including deletion markers. */
-	uint64_t bytes;      /* Total size of all segments. */
-	uint64_t live_bytes; /* Bytes occupied by live records. */
+	uint64_t records;       /* Number of records, including deletion markers. */
+	uint64_t bytes;         /* Total size of all segments. */
+	uint64_t cached_writes; /* Number of cached records that were indexed since the start. */
+	uint64_t live_bytes;    /* Bytes occupied by live records. */
 	uint64_t segments;
 	uint64_t damaged; /* Number of damaged regions found since the store was opened. */
 	/*
@@ -105,11 +106,12 @@ int chord_store_put(struct chord_store *s, const struct chord_record *r, struct 
 void chord_store_set_free_space(struct chord_store *s, uint64_t bytes);
 
 /*
- * A node accepts no cached results above the first share of its room, and drops them all above the
- * second.  The room is what the store uses, plus the free space of the disk.
+ * Above these shares of its room, a node drops its oldest cached results, refuses new results, and
+ * drops all results.  The room is what the store uses, plus the free space of the disk.
  */
-#define CHORD_CACHE_ACCEPT_PERCENT 50
-#define CHORD_CACHE_EVICT_PERCENT  60
+#define CHORD_CACHE_TRIM_PERCENT 40
+#define CHORD_CACHE_FULL_PERCENT 50
+#define CHORD_CACHE_DROP_PERCENT 60
 /* Returns true if the live records take more than this share of the room. */
 bool chord_store_is_filled(const struct chord_store *s, unsigned percent);
 /* Returns true if the store has ever had a head or a piece. */

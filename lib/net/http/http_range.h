@@ -7,7 +7,8 @@
 #include "base/span.h"
 
 struct http_range {
-	unsigned status;   /* 200 for the whole value, 206 for a part, or 416 for no bytes. */
+	unsigned
+	    status; /* 200 for the whole value, 206 for a part, or another status for no bytes. */
 	uint64_t from, to; /* The bytes to send, excluding `to`. */
 };
 

@@ -120,11 +120,16 @@ is_leaving() { curl -s "http://${address[1]}/readyz" | grep -q leaving; }
 	for i in {1..20}; do
 		[ "$(dcache run 1h --key "$i" -- head -c 3M /dev/zero | wc -c)" = 3145728 ]
 	done
-	[ "$(dcache run 1h --key 1 -- false | wc -c)" = 3145728 ]
+	is_new_result_kept() {
+		dcache run 1h --key new -- head -c 3M /dev/zero >/dev/null
+		[ "$(dcache run 1h --key new -- false | wc -c)" = 3145728 ]
+	}
+	wait_for 60 is_new_result_kept
 	head -c 30M /dev/urandom >file
 	chordctl put name <file
 	chordctl get name | cmp - file
-	[ "$(dcache run 1h --key 1 -- echo miss)" = miss ]
+	is_miss() { [ "$(dcache run 1h --key new -- echo miss | wc -c)" = 5 ]; }
+	wait_for 60 is_miss
 	run -75 sh -c 'head -c 100M /dev/zero | chordctl put name --timeout 3s'
 	chordctl get name | cmp - file
 	head -c 3M file | chordctl put other
