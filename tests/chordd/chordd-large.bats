@@ -54,7 +54,7 @@ version_of() { chordctl get "$1" --json | jq -r .version; }
 @test "a terminal shows the progress of a put" {
 	needs_terminal
 	start_single
-	script -qefc '{ cat a; until [ -e seen ]; do cat b; sleep 0.5; done; } | chordctl put name' \
+	script -qefc 'until [ -e seen ]; do cat b; sleep 0.5; done | chordctl put name' \
 	    screen </dev/null >/dev/null 3>&- &
 	wait_for 60 grep -q 'put: .* MiB' screen
 	touch seen

@@ -18,15 +18,14 @@ teardown() {
 	host_teardown
 }
 
-@test "on the server's host, root and ordinary users read and mute without naming a key" {
-	local user
+@test "on the server's host, root reads and mutes without naming a key, unlike other users" {
 	serve --key-file etc/shoal/vigil.key
 	{ word web1 && ended web1 backup -60 1 0; } | report
-	for user in root ann; do
-		as "$user" vigil ls -s "$at" | grep backup
-		as "$user" vigil show -s "$at" backup
-		as "$user" vigil mute -s "$at" --host web1 1h
-	done
+	as root vigil ls -s "$at" | grep backup
+	as root vigil show -s "$at" backup
+	as root vigil mute -s "$at" --host web1 1h
+	exits_with 77 as ann vigil ls -s "$at"
+	exits_with 77 as ann vigil mute -s "$at" --host web1 1h
 	exits_with 78 as root env SHOAL_KEY_FILE=/etc/shoal/key vigil ls -s "$at"
 	mv etc/shoal/vigil.key etc/shoal/vigil-hosts.key
 	as root vigil forget -s "$at" --host web1
