@@ -12,11 +12,13 @@ struct counted_upload {
 	char group[GROUP_TEXT]; /* Must be the first member. */
 	uint64_t pieces, size;
 	struct buf name; /* Empty unless a head refers to the upload. */
+	struct counted_upload *next;
 };
 
 struct piece_count {
 	struct daemon_client *st;
-	void *uploads; /* A tree of tsearch(3). */
+	void *uploads;               /* A tree of tsearch(3). */
+	struct counted_upload *list; /* The same uploads. */
 	broken_value_fn *on_broken;
 	void *arg;
 };
@@ -31,8 +33,12 @@ static struct counted_upload *find_counted_upload(struct piece_count *c, const c
 	void *const *found = (void *const *)tfind(group, &c->uploads, compare_uploads);
 	struct counted_upload *u = found != NULL ? *found : tool_alloc(1, sizeof(*u));
 
+	if (found != NULL)
+		return u;
 	memcpy(u->group, group, GROUP_TEXT);
-	if (found == NULL && tsearch(u, &c->uploads, compare_uploads) == NULL)
+	u->next = c->list;
+	c->list = u;
+	if (tsearch(u, &c->uploads, compare_uploads) == NULL)
 		tool_dief(TOOL_OSERR, "out of memory");
 	return u;
 }
@@ -62,17 +68,13 @@ static int discard_bytes(void *, struct span, struct err *)
 }
 
 /* The count is also too low for a value that was written or has expired during the walk. */
-static void verify_upload(const void *node, VISIT visit, void *arg)
+static void verify_upload(const struct piece_count *c, const struct counted_upload *u)
 {
-	const struct counted_upload *u = *(struct counted_upload *const *)node;
-	const struct piece_count *c = arg;
 	const struct chord_client client = chordd_transfer_client(c->st);
 	struct chord_head head, again;
 	const struct http_in *in;
 	struct err e;
 
-	if ((visit != postorder && visit != leaf) || u->pieces >= chord_piece_count(u->size))
-		return;
 	client_restart_timeout(c->st);
 	if (chord_client_find(&client, buf_span(&u->name), &in, &head, &e) <= 0 ||
 	    chord_client_read(&client, buf_span(&u->name), &head, discard_bytes, NULL, &e) == 0 ||
@@ -81,7 +83,7 @@ static void verify_upload(const void *node, VISIT visit, void *arg)
 	client_restart_timeout(c->st);
 	if (chord_client_find(&client, buf_span(&u->name), &in, &again, &e) > 0 &&
 	    chord_version_compare(&head.upload, &again.upload) == 0)
-		c->on_broken(c->arg, buf_span(&u->name), http_in_header(in, "ETag"));
+		c->on_broken(c->arg, buf_span(&u->name), in);
 }
 
 static void free_counted_upload(void *u)
@@ -101,8 +103,9 @@ int find_broken_values(struct daemon_client *st, struct ring_walk *w, broken_val
 	                                  .needs_large_values = true};
 	const int status = ring_walk_read_arcs(st, w, &reader, e);
 
-	if (status == TOOL_OK)
-		twalk_r(c.uploads, verify_upload, &c);
+	for (const struct counted_upload *u = c.list; status == TOOL_OK && u != NULL; u = u->next)
+		if (u->pieces < chord_piece_count(u->size))
+			verify_upload(&c, u);
 	tdestroy(c.uploads, free_counted_upload);
 	return status;
 }

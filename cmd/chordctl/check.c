@@ -225,7 +225,7 @@ static void check_arc_copies(struct ring_check *c, size_t i)
 
 /* ---- The whole check. */
 
-static void report_broken_value(void *walk, struct span name, struct span)
+static void report_broken_value(void *walk, struct span name, const struct http_in *)
 {
 	ring_walk_add_problem(
 	    walk, RING_INCOMPLETE, "",

@@ -65,10 +65,10 @@ int put_large_value(struct daemon_client *st, const struct chord_put *p, struct 
  */
 void begin_put_of_slow_input(struct daemon_client *st, struct chord_put *p);
 /*
- * Stores `first` followed by the rest of standard input; p->read and p->ctx are set here.  Returns
+ * Stores `first` followed by the rest of standard input; p.read and p.ctx are set here.  Returns
  * an exit status, or exits.
  */
-int put_large_input(struct daemon_client *st, struct chord_put *p, struct span first);
+int put_large_input(struct daemon_client *st, struct chord_put p, struct span first);
 /* Prints a large value, or exits. */
 void print_large_value(struct daemon_client *st, const char *name, const struct chord_head *head);
 
@@ -194,8 +194,11 @@ struct short_id short_id(const struct chord_id *id);
 
 /* ---- broken.c */
 
-typedef void broken_value_fn(void *arg, struct span name, struct span etag);
-/* Calls on_broken() for each large value that lacks a piece.  Returns an exit status. */
+typedef void broken_value_fn(void *arg, struct span name, const struct http_in *head);
+/*
+ * Calls on_broken() for each large value that lacks a piece, with the reply of chord_client_find().
+ * Returns an exit status.
+ */
 int find_broken_values(struct daemon_client *st, struct ring_walk *w, broken_value_fn *on_broken,
                        void *arg, struct err *e);
 

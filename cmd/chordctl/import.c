@@ -33,6 +33,7 @@ const struct opt import_options[] = {
 struct broken_value {
 	struct chord_id id;
 	char etag[CHORD_VERSION_TEXT + 3];
+	struct chord_version upload;
 };
 
 struct record_import {
@@ -49,9 +50,11 @@ struct record_import {
 	/* The current record, which borrows from `name` and `value`. */
 	struct chord_record record;
 	struct buf name, value;
-	bool is_part;        /* The record is a part of a large value. */
+	bool is_part; /* The record is a part of a large value. */
+	struct json_value upload;
 	uint64_t part, size; /* The number of that part, and the size of the whole value. */
 	bool only_lost;
+	bool may_recover;      /* The loss has not been accepted, so the failed nodes may return. */
 	struct ring_walk walk; /* With --lost, the nodes and their lost arcs. */
 	struct buf broken;     /* With --lost, an array of struct broken_value. */
 	struct buf batch;      /* The queued writes, encoded for POST /v1/records. */
@@ -177,11 +180,13 @@ static void queue_imported_record(struct record_import *i, const struct chord_re
 		flush_import_queue(i);
 }
 
-static void add_broken_value(void *list, struct span name, struct span etag)
+static void add_broken_value(void *list, struct span name, const struct http_in *head)
 {
+	const struct span etag = http_in_header(head, "ETag");
 	struct broken_value b = {.id = chord_id_of_name(name)};
 
 	snprintf(b.etag, sizeof(b.etag), "%.*s", (int)etag.len, etag.p);
+	(void)chord_version_parse(http_in_header(head, "X-Chordd-Upload"), &b.upload);
 	buf_add(list, &b, sizeof(b));
 	out_check_memory(list);
 }
@@ -204,6 +209,7 @@ static void find_lost_arcs(struct record_import *i)
 			          "yet; try again",
 			          w->nodes[k].address);
 		lost += w->nodes[k].lost_count + w->nodes[k].forgotten_count;
+		i->may_recover |= w->nodes[k].lost_count > 0;
 	}
 	status = find_broken_values(&i->st, w, add_broken_value, &i->broken, &e);
 	if (status != TOOL_OK)
@@ -277,6 +283,7 @@ static int parse_import_record(struct record_import *i, struct span line, struct
 	id = json_each_find(&d.value, "id");
 	value = json_each_find(&d.value, "value");
 	expires = json_each_find(&d.value, "expires");
+	i->upload = json_each_find(&d.value, "upload");
 	i->part = json_each_u64(&d.value, "part", UINT64_MAX);
 	i->is_part = i->part != UINT64_MAX && name.type != JSON_NONE;
 	i->size = i->is_part ? json_each_u64(&d.value, "size", 0) : 0;
@@ -395,24 +402,54 @@ static ssize_t read_parts(void *ctx, char *to, size_t max, struct err *e)
 	return (ssize_t)data.len;
 }
 
-/* Returns the ETag of a value that lacks a piece, or NULL. */
-static const char *find_broken_etag(const struct record_import *i, const struct chord_id *id)
+static const struct broken_value *find_broken(const struct record_import *i,
+                                              const struct chord_id *id)
 {
 	const struct broken_value *all = (const void *)i->broken.data;
 
 	for (size_t k = 0; k < i->broken.len / sizeof(*all); k++)
 		if (chord_id_equal(&all[k].id, id))
-			return all[k].etag;
+			return &all[k];
 	return NULL;
+}
+
+/* Another version must not replace a value whose pieces may return with the failed nodes. */
+static bool may_replace_broken(const struct record_import *i, const struct broken_value *b)
+{
+	struct chord_version upload = {0};
+
+	if (i->upload.type == JSON_STRING)
+		(void)chord_version_parse((struct span){i->upload.p + 1, i->upload.len - 2},
+		                          &upload);
+	if (!i->may_recover || chord_version_compare(&upload, &b->upload) == 0)
+		return true;
+	if (i->part == 0)
+		tool_warn(
+		    "'%.*s' lacks a piece, but the export has another version; to restore that "
+		    "version, import again after 'chordctl check --forget'",
+		    (int)i->record.name.len, i->record.name.p);
+	return false;
+}
+
+/* For a part, the result applies to the whole value. */
+static bool is_record_wanted(const struct record_import *i)
+{
+	const struct chord_record *r = &i->record;
+	const struct broken_value *b = i->is_part ? find_broken(i, &r->id) : NULL;
+
+	if (r->expires_ms != 0 && compute_remaining_ms(r->expires_ms) < 1)
+		return false;
+	return b != NULL ? may_replace_broken(i, b)
+	                 : !i->only_lost || is_in_lost_arc(&i->walk, &r->id);
 }
 
 static struct http_field make_import_condition(const struct record_import *i,
                                                const struct chord_id *id)
 {
-	const char *etag = find_broken_etag(i, id);
+	const struct broken_value *b = find_broken(i, id);
 
-	if (etag != NULL)
-		return (struct http_field){span_str("If-Match"), span_str(etag)};
+	if (b != NULL)
+		return (struct http_field){span_str("If-Match"), span_str(b->etag)};
 	return (struct http_field){span_str(i->only_lost ? "If-None-Match" : ""), span_str("lost")};
 }
 
@@ -455,18 +492,14 @@ static void import_large_value(struct record_import *i)
 static void import_all_records(struct record_import *i)
 {
 	for (advance_import(i); i->found > 0;) {
-		const struct chord_record *r = &i->record;
-		const bool is_wanted =
-		    (r->expires_ms == 0 || compute_remaining_ms(r->expires_ms) > 0) &&
-		    (!i->only_lost || is_in_lost_arc(&i->walk, &r->id) ||
-		     (i->is_part && find_broken_etag(i, &r->id) != NULL));
+		const bool is_wanted = is_record_wanted(i);
 
 		if (is_wanted && i->is_part) {
 			import_large_value(i);
 			continue;
 		}
 		if (is_wanted)
-			queue_imported_record(i, r);
+			queue_imported_record(i, &i->record);
 		advance_import(i);
 	}
 	flush_import_queue(i);

@@ -93,26 +93,26 @@ static ssize_t read_input(void *ctx, char *to, size_t max, struct err *e)
 	return n;
 }
 
-int put_large_input(struct daemon_client *st, struct chord_put *p, struct span first)
+int put_large_input(struct daemon_client *st, struct chord_put p, struct span first)
 {
 	struct put_input in = {.first = first};
 	struct stat file;
 	struct err e;
 	int n;
 
-	p->read = read_input;
-	p->ctx = &in;
+	p.read = read_input;
+	p.ctx = &in;
 	progress_begin("put", "MiB",
 	               fstat(STDIN_FILENO, &file) == 0 && S_ISREG(file.st_mode)
 	                   ? (uint64_t)file.st_size / MIB
 	                   : 0);
-	n = put_large_value(st, p, &e);
+	n = put_large_value(st, &p, &e);
 	progress_clear();
 	if (n < 0 && e.code == EIO)
 		tool_die(TOOL_IOERR, &e);
 	if (client_check(n, &e) > 0)
 		return TOOL_OK;
-	tool_warn("'%s' was not written: %s", p->name.p, e.msg);
+	tool_warn("'%s' was not written: %s", p.name.p, e.msg);
 	return TOOL_NO;
 }
 

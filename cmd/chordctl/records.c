@@ -178,7 +178,7 @@ int chordctl_put(struct opts *o)
 		begin_put_of_slow_input(&w.st, &large);
 	w.request.body = opts_value_start(o, CHORD_VALUE_MAX, &w.value);
 	if (w.request.body.len > CHORD_VALUE_MAX)
-		return finish_record_command(&w, put_large_input(&w.st, &large, w.request.body));
+		return finish_record_command(&w, put_large_input(&w.st, large, w.request.body));
 	client_restart_timeout(&w.st);
 	remote_request_begin(&w.request, "PUT", "/v1/kv/", span_str(o->operands[0]));
 	return finish_record_command(

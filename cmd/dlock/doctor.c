@@ -142,6 +142,7 @@ static bool move_probe_to_own_prefix(struct doctor *doctor, struct lock *lock, s
  * Acquires and releases the test lock.  Returns the time that this took in ns, 0 if another process
  * holds the lock, or -1 on error.
  */
+/* NOLINTNEXTLINE(misc-no-recursion): the probe moves at most once. */
 static int64_t time_probe_lock(struct doctor *doctor, struct err *e)
 {
 	int64_t from_ns = clock_mono_ns();

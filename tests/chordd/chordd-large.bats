@@ -21,6 +21,7 @@ teardown() {
 start_single() { start_ring 1 --replicas 1; }
 has_value() { chordctl get "$1" >got && cmp got "$2"; }
 in_64_mb() { prlimit --data=64000000 --stack=1000000 chordctl "$@"; }
+reports_loss() { chordctl check | grep '^lost'; }
 version_of() { chordctl get "$1" --json | jq -r .version; }
 
 # bats test_tags=quick
@@ -71,7 +72,8 @@ version_of() { chordctl get "$1" --json | jq -r .version; }
 	run -1 chordctl put name --if-version "$version" <a
 	has_value name b
 	chordctl put brief --ttl 5s <a
-	[ "$(chordctl ls brief --json | jq -r '.expires | type')" = string ]
+	chordctl ls brief --json | jq -e .expires
+	chordctl get brief --json | jq -e .expires
 	wait_for 60 exits_with 1 chordctl get brief
 }
 
@@ -292,7 +294,6 @@ version_of() { chordctl get "$1" --json | jq -r .version; }
 	chordctl export >backup
 	wait_for_neighbours
 	kill_nodes "$(chordctl ring -o json | jq -s -r 'max_by(.records).address' | cut -c 9)"
-	reports_loss() { chordctl check | grep '^lost'; }
 	wait_for 60 reports_loss
 	wait_for 60 chordctl import --lost backup
 	chordctl check --forget -w 60s
@@ -308,6 +309,25 @@ version_of() { chordctl get "$1" --json | jq -r .version; }
 	[ "$(chordctl import --lost backup 2>/dev/null)" = 'restored 1 record' ]
 	has_value v1 file
 	chordctl check
+}
+
+@test "import --lost keeps a newer value whose pieces may still return" {
+	local dead at i
+	start_ring 3 --replicas 1
+	head -c 30M /dev/urandom >file
+	for i in {1..9}; do chordctl put "v$i" <a; done
+	chordctl export >backup
+	for i in {1..9}; do chordctl put "v$i" <file; done
+	wait_for_neighbours
+	at=$(chordctl ring -o json | jq -s -r 'sort_by(.records)[1].address')
+	dead=${at:8:1}
+	kill_nodes "$dead"
+	wait_for 60 reports_loss
+	wait_for 60 chordctl import --lost backup
+	start_node "$dead" --replicas 1 --listen "$at"
+	use_all
+	wait_for_ring -q
+	for i in {1..9}; do has_value "v$i" file; done
 }
 
 @test "clients and nodes stay within their memory, however many clients write" {

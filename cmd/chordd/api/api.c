@@ -37,6 +37,14 @@ void api_add_etag(struct api_head *h, struct etag *room, const struct chord_vers
 	api_head_add(h, "ETag", room->text);
 }
 
+void api_add_expiry(struct api_head *h, char room[TEXT_TIME_LEN], uint64_t expires_ms)
+{
+	if (expires_ms == 0 || expires_ms >= INT64_MAX / 1000000)
+		return;
+	text_put_time(room, (int64_t)expires_ms * 1000000);
+	api_head_add_span(h, "X-Chordd-Expires", (struct span){room, TEXT_TIME_LEN});
+}
+
 void api_put_id(struct buf *to, const char *name, const struct chord_id *id)
 {
 	char text[CHORD_ID_TEXT];

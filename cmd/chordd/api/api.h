@@ -2,6 +2,7 @@
 #ifndef SHOAL_CHORDD_API_H
 #define SHOAL_CHORDD_API_H
 
+#include "base/text.h"
 #include "daemon/dispatch.h"
 #include "node/neighbours.h"
 #include "node/node.h"
@@ -73,6 +74,7 @@ struct etag {
 };
 
 void api_add_etag(struct api_head *h, struct etag *room, const struct chord_version *v);
+void api_add_expiry(struct api_head *h, char room[TEXT_TIME_LEN], uint64_t expires_ms);
 
 /* Appends a JSON object with the "id" and "address" of a node. */
 void api_put_peer(struct buf *to, const struct chord_peer *p);

@@ -44,7 +44,7 @@ static void on_record_call_cancelled(struct pending_call *w)
 static void send_upload_reply(struct http_call *c, const struct chord_head *value,
                               const struct chord_record *r)
 {
-	char upload[CHORD_VERSION_TEXT + 1] = "";
+	char upload[CHORD_VERSION_TEXT + 1] = "", expires[TEXT_TIME_LEN];
 	struct api_head h = {0};
 	struct etag etag;
 
@@ -52,6 +52,7 @@ static void send_upload_reply(struct http_call *c, const struct chord_head *valu
 	api_head_add(&h, "X-Chordd-Upload", upload);
 	api_head_add_u64(&h, "X-Chordd-Size", value->size);
 	api_head_add_u64(&h, "X-Chordd-Expires-Ms", r->expires_ms);
+	api_add_expiry(&h, expires, r->expires_ms);
 	api_add_etag(&h, &etag, &r->version);
 	api_send(c, 200, &h, span_str(""));
 }

@@ -342,7 +342,7 @@ void api_groups(const struct api_request *r)
 	const struct chord_entry *at;
 	struct buf lines = {0};
 	struct chord_arc arc;
-	struct chord_id id;
+	struct chord_id id = {0};
 
 	if (!parse_arc_params(r, &arc))
 		return;

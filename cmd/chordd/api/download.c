@@ -219,11 +219,7 @@ static struct http_range make_value_headers(struct value_headers *h, const struc
 	api_head_add(&h->head, "X-Content-Type-Options", "nosniff");
 	api_head_add(&h->head, "Accept-Ranges", "bytes");
 	api_add_etag(&h->head, &h->etag, &r->version);
-	if (r->expires_ms != 0 && r->expires_ms < INT64_MAX / 1000000) {
-		text_put_time(h->expires, (int64_t)r->expires_ms * 1000000);
-		api_head_add_span(&h->head, "X-Chordd-Expires",
-		                  (struct span){h->expires, sizeof(h->expires)});
-	}
+	api_add_expiry(&h->head, h->expires, r->expires_ms);
 	range = select_range(c, &h->etag, size);
 	if (range.status == 206)
 		snprintf(h->range, sizeof(h->range), "bytes %ju-%ju/%ju", (uintmax_t)range.from,

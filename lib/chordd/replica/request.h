@@ -32,7 +32,7 @@
 
 /* The end of each message about a full disk. */
 #define CHORD_DISK_FULL_ADVICE                                                                   \
-	"delete records or add nodes (which helps after about five minutes), or stop that node " \
+	"delete records or add nodes (which helps within about ten minutes), or stop that node " \
 	"if the others have room"
 
 enum chord_request_type {

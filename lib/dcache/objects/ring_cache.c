@@ -189,7 +189,7 @@ static struct cache *open_ring_cache(const struct url *url, const struct cache_o
 	remote_set_credentials(&r->remote, &r->client.config, &options->credentials);
 	r->remote.http = httpc_new(&r->client.config, e);
 	if (r->remote.http != NULL)
-		return &r->objects.cache;
+		return (struct cache *)r;
 	free(r);
 	return NULL;
 }

@@ -118,7 +118,7 @@ static struct cache *open_s3_cache(const struct url *url, const struct cache_opt
 	                                   .server = name_s3_server};
 	b->s3 = s3_open(url, e);
 	if (b->s3 != NULL)
-		return &b->objects.cache;
+		return (struct cache *)b;
 	if (e->code == S3_UNSUPPORTED)
 		e->code = CACHE_UNSUPPORTED;
 	free(b);

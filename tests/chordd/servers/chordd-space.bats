@@ -30,7 +30,7 @@ put_values() {
 
 fill_ring() {
 	run ! put_values old 480 -Z
-	grep 'the disk is full.*five minutes.*stop that node' log*
+	grep 'the disk is full.*ten minutes.*stop that node' log*
 }
 
 has_room_for() { put_values new "$1" --fail-early --retry 60 --retry-delay 1 --retry-all-errors; }
