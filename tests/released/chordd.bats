@@ -79,7 +79,9 @@ upgrade_ring() {
 	for node in 1 2 3; do
 		kill "${pid[node]}"
 		wait "${pid[node]}"
-		[ "$node" = 3 ] || { start_node "$node" && wait_for_ring -q; }
+		[ "$node" != 3 ] || break
+		start_node "$node"
+		wait_for_ring -q
 	done
 	use_node 1 2
 	wait_for 60 eval 'chordctl put name <file'

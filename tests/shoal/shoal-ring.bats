@@ -38,15 +38,15 @@ teardown() { chordd_teardown; }
 @test "a backup restores large values, and omits cached results" {
 	start_node 1 --dev
 	use_all
-	head -c 3M /dev/urandom >photo
-	chordctl put photo --timeout 60s <photo
+	head -c 3M /dev/urandom >photo.jpg
+	chordctl put photo --timeout 60s <photo.jpg
 	dcache -s "chordd://${address[1]}" run 1h -- echo cached
 	back_up b
 	kill_nodes 1
 	start_node 1 --dev
 	use_all
 	shoal restore --only chordd.jsonl "$made"
-	chordctl get photo | cmp - photo
+	chordctl get photo | cmp - photo.jpg
 	[ "$(chordctl ls)" = photo ]
 }
 
