@@ -67,7 +67,7 @@ finds() { [ "$(on "$1" shoal doctor --json | jq -r .id | sort -u | xargs)" = "$2
 	run -77 on 2 vigil mute -s http://10.0.0.1:8520 --host h3 1h
 	[[ $output == *'access token'*muting* ]]
 	run -77 on 2 setpriv --reuid=65534 vigil ls -s http://10.0.0.1:8520
-	[[ $output == *'access token'* ]]
+	[[ $output == *SHOAL_TOKEN_FILE* ]]
 	on 1 vigil mute -s http://127.0.0.1:8520 --host h3 1h
 	on 3 systemctl stop raftd chordd
 	for n in 1 2; do
