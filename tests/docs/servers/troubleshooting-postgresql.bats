@@ -178,6 +178,8 @@ reports_missing_standby() {
 @test "doctor reports that SHOAL_STORE overrides FLEET=1, and the fix restores raftd's locks" {
 	start_cluster 1
 	the_URL=http://${address[a]}
+	export SHOAL_TOKEN
+	SHOAL_TOKEN=$("$B/bin/raftctl" -s "$the_URL" token add user write)
 	create_stores
 	shoal grants worker | sql
 	DLOCK_STORE=$the_URL add_other_data
