@@ -91,7 +91,7 @@ start_patroni() {
 	cat >"$databases/h$1.yml" <<-YAML
 	scope: shop
 	name: h$1
-	consul: {host: '127.0.0.1:8500'}
+	consul: {host: '127.0.0.1:8500', token: $token}
 	restapi: {listen: '192.0.2.$1:8008', connect_address: '192.0.2.$1:8008'}
 	watchdog: {mode: 'off'}
 	bootstrap: {dcs: {$timeouts}, initdb: [no-sync]}
@@ -126,6 +126,7 @@ has_lost_leader_key() {
 	needs patroni "$POSTGRES_BIN/initdb"
 	databases=$(mktemp -d /tmp/shoal-patroni.XXXXXX)
 	chown nobody "$databases"
+	token=$(at h1 raftctl token add patroni --write service/ --timeout 60s)
 	start_patroni 1
 	wait_for 120 sql_at h1 'create table orders ()'
 	wait_for 60 holds_leader_key h1
