@@ -65,8 +65,17 @@ check_last_value() {
 	    END { for (; n; n--) print ok[n] }' "puts.$1" | grep -x "$n"
 }
 
+# write_across_fault N: stores the value N under the name vN, and pauses until the fault has ended.
+write_across_fault() {
+	value_of "$1" | { head -c 2M && wait_for 200 test -e "ended.$1" && cat; } |
+	    ctl 1 put "v$1" 2>>errors && echo "$1" >>spanning
+}
+
 cause_fault() {
-	local node=$((RANDOM % 3 + 3))
+	local node=$((RANDOM % 3 + 3)) writer
+	faults=$((${faults-10} + 1))
+	write_across_fault "$faults" 3>&- &
+	writer=$!
 	case $1 in
 	kill)
 		halt KILL "$node"
@@ -88,6 +97,8 @@ cause_fault() {
 	esac
 	repair_network
 	wait_for 90 is_settled
+	touch "ended.$faults"
+	wait "$writer" || :
 }
 
 # While clients write, a check may see a value that was replaced and collected.
@@ -126,6 +137,9 @@ has_only_live_pieces() {
 	wait "${clients[@]}"
 	heal
 	for i in 1 2; do check_last_value "$i"; done
+	[ -s spanning ]
+	for i in $(<spanning); do [ "$(read_value 2 "$i")" = "$i" ]; done
+	ctl 1 ls | grep 'v..' | xargs nsenter -n -t "${namespace[1]}" chordctl del
 	wait_for 60 has_only_live_pieces 15
 	for i in 1 2; do check_last_value "$i"; done
 	[[ $(read_value 2 7) == 8 && -s reads && ! -s violations ]]
