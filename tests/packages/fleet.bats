@@ -297,7 +297,7 @@ server_knows() { on 1 curl -fsS http://127.0.0.1:8520/metrics | grep "host=\"$1\
 	token=$(on 1 raftctl token add more read --file /etc/shoal/vigil-tokens)
 	wait_for 60 on 1 env SHOAL_TOKEN="$token" vigil notify -s http://127.0.0.1:8520
 	on 1 systemctl reload vigil
-	on 1 sh -c 'echo >>/etc/shoal/vigil-tls.pem'
+	on 1 sh -c 'echo >>/etc/shoal/vigil-tls.key'
 	run ! on 1 systemctl reload vigil
 }
 
