@@ -9,7 +9,7 @@
 #include "chordctl.h"
 #include "chordd/replica/holders.h"
 #include "chordd/replica/request.h"
-#include "net/client/httpc_dial.h"
+#include "net/client/httpc.h"
 #include "os/wait.h"
 #include "tool/report/finding.h"
 

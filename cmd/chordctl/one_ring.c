@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "chordctl.h"
-#include "net/client/httpc_dial.h"
+#include "net/client/httpc.h"
 
 struct ring_hosts {
 	struct httpc_host_cluster host[URL_HOSTS_MAX];

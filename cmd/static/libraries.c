@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "net/client/httpc_curl_impl.h"
+#include "net/client/libcurl.h"
 #include "net/pg/libpq.h"
 #include "net/secure/tls_impl.h"
 #include "os/load/gzip_dynamic_impl.h"

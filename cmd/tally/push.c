@@ -6,8 +6,7 @@
  * metric cannot be read, the push removes nothing.
  *
  * OTLP requests hold about 512 KiB, and are split after HTTP status 413.  If the server refuses the
- * data of one request, the other requests are still sent.  For an http:// URL, a direct connection
- * is tried before http_proxy, because many hosts do not list their own collector in no_proxy.
+ * data of one request, the other requests are still sent.
  */
 #include <errno.h>
 #include <inttypes.h>

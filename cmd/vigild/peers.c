@@ -50,7 +50,7 @@ static void post_heartbeat_on_worker(uv_work_t *work)
 	                               .body = buf_span(&p->body),
 	                               .key = p->has_key ? p->key : NULL,
 	                               .is_url_secret = true,
-	                               .ca_files = {tool_env("SHOAL_CA_FILE")},
+	                               .trust.extra = {tool_env("SHOAL_CA_FILE")},
 	                               .reply_body = &p->reply};
 
 	buf_clear(&p->reply);

@@ -9,7 +9,6 @@
 #include "os/access/secret.h"
 #include "os/clock.h"
 #include "tool/config_file.h"
-#include "tool/proxy_env.h"
 #include "vigild.h"
 
 /* A changed file is read only after this time, because an editor may still be writing it. */
@@ -108,8 +107,8 @@ void targets_open(struct vigild *d)
 
 	memset(t->list, 0, sizeof(t->list));
 	t->receivers->own_host = t->own_host;
-	t->receivers->delivery = (struct alert_delivery){
-	    .ca_file = tool_env("SHOAL_CA_FILE"), .route = proxy_env_route(), .stop = &t->stop};
+	t->receivers->delivery =
+	    (struct alert_delivery){.ca_file = tool_env("SHOAL_CA_FILE"), .stop = &t->stop};
 	t->receivers->warn = log_queue_event;
 	t->receivers->ctx = d;
 	dispatcher_open(t->receivers, &d->store);

@@ -89,6 +89,16 @@ static inline struct span span_cut(struct span *rest, char separator)
 	return part;
 }
 
+/* Returns s without the spaces, tabs and line ends around it. */
+static inline struct span span_trim(struct span s)
+{
+	while (s.len > 0 && __builtin_memchr(" \t\r\n", s.p[0], 4) != NULL)
+		span_take(&s, 1);
+	while (s.len > 0 && __builtin_memchr(" \t\r\n", s.p[s.len - 1], 4) != NULL)
+		s.len--;
+	return s;
+}
+
 /*
  * Moves the next line from *rest to *ret, without its newline.  The last line does not need a
  * newline, and empty lines count.  Returns false if *rest is empty.

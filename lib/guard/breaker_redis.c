@@ -222,7 +222,6 @@ static const redisReply *run_breaker_script(struct breaker_store *s, const char 
 		return NULL;
 	format_breaker_key(key, s, name);
 	redis_links_begin_script(l, script, key, args);
-	l->all.resolve_deadline_ns = deadline_ns;
 	if (redis_links_run(l, deadline_ns, e) == 0)
 		return redis_links_reply(l, 0, 0);
 	redis_links_convert_error(e, BREAKER_UNAVAILABLE);
@@ -371,8 +370,7 @@ int breaker_redis_read_after_error(struct breaker_store *s, struct err *e)
 
 	redis_links_clear(l);
 	redis_links_add(l, 0, args, COUNT(args));
-	l->all.resolve_deadline_ns = clock_mono_ns() + LATE_TIMEOUT_NS;
-	if (redis_links_run(l, l->all.resolve_deadline_ns, e) < 0)
+	if (redis_links_run(l, clock_mono_ns() + LATE_TIMEOUT_NS, e) < 0)
 		return -1;
 	return read_load_reply(s, redis_links_reply(l, 0, 0), BREAKER_INSPECT, e);
 }

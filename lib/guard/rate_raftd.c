@@ -314,7 +314,8 @@ static int rate_raftd_list(struct rate_store *s, rate_show *show, void *arg, int
 static int rate_raftd_open(struct rate_store *s, struct err *e)
 {
 	const struct store_access *o = &s->options;
-	struct httpc_config cfg = {.url = o->url, .ca = o->ca, .start = (uint32_t)remote_random()};
+	struct httpc_config cfg = {
+	    .url = o->url, .trust.only = o->ca, .start = (uint32_t)remote_random()};
 	struct remote *r = calloc(1, sizeof(*r));
 
 	s->link = r;

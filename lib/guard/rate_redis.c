@@ -101,7 +101,6 @@ static const redisReply *run_rate_script(struct rate_store *s, const char *scrip
 
 	snprintf(key, sizeof(key), "%s" KEYS "%s", redis_key_prefix(s->options.url), name);
 	redis_links_begin_script(l, script, key, args);
-	l->all.resolve_deadline_ns = deadline_ns;
 	if (redis_links_run(l, deadline_ns, e) == 0)
 		return redis_links_reply(l, 0, 0);
 	redis_links_convert_error(e, RATE_UNAVAILABLE);

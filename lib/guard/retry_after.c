@@ -19,20 +19,6 @@ static bool skip_line_start(struct span *line, const char *start)
 	return true;
 }
 
-static bool is_header_space(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r';
-}
-
-static struct span trim_header_value(struct span value)
-{
-	while (value.len > 0 && is_header_space(value.p[0]))
-		(void)span_take(&value, 1);
-	while (value.len > 0 && is_header_space(value.p[value.len - 1]))
-		value.len--;
-	return value;
-}
-
 /* Returns the duration in a value, or 0 if the value is not a duration. */
 static int64_t parse_asked_duration(struct span value)
 {
@@ -63,12 +49,12 @@ static struct span find_last_response(struct span text, int64_t *now_ns)
 		struct err ignored;
 		int64_t date_ns;
 
-		line = trim_header_value(line);
+		line = span_trim(line);
 		if (skip_line_start(&line, "HTTP/")) {
 			response = text;
 			*now_ns = wall_ns;
 		} else if (skip_line_start(&line, "Date:") &&
-		           http_date_parse(trim_header_value(line), &date_ns, &ignored) == 0) {
+		           http_date_parse(span_trim(line), &date_ns, &ignored) == 0) {
 			*now_ns = date_ns;
 		}
 	}
@@ -83,9 +69,9 @@ int64_t retry_after_find_ns(struct span text, int64_t wall_ns)
 	for (struct span line; span_next_line(&response, &line);) {
 		int64_t delay_ns;
 
-		line = trim_header_value(line);
+		line = span_trim(line);
 		if (skip_line_start(&line, "Retry-After:"))
-			line = trim_header_value(line);
+			line = span_trim(line);
 		delay_ns = http_retry_after_ns(line, now_ns);
 		if (delay_ns < 0)
 			delay_ns = parse_asked_duration(line);

@@ -7,7 +7,6 @@
 
 #include "net/client/remote.h"
 #include "net/links_wire.h"
-#include "net/resolver.h"
 #include "os/clock.h"
 #include "os/wait.h"
 
@@ -23,8 +22,7 @@
 
 void links_open(struct links *l, const struct links_kind *kind, const struct url *url)
 {
-	*l = (struct links){
-	    .kind = kind, .url = url, .count = url->hosts, .resolve_deadline_ns = WAIT_FOREVER};
+	*l = (struct links){.kind = kind, .url = url, .count = url->hosts};
 	for (size_t i = 0; i < l->count; i++) {
 		l->servers[i].host = &url->host[i];
 		l->servers[i].fd = -1;
@@ -70,9 +68,8 @@ static bool is_permanent_error(const struct err *e)
 /* A server that expects TLS closes the connection, or replies with an alert. */
 static bool may_expect_tls(const struct links *l, const struct links_server *k, int code)
 {
-	return l->kind->tls_advice != NULL && l->tls == NULL && k->is_connected &&
-	       !k->has_replied && (code == ECONNRESET || code == EBADMSG) &&
-	       url_param(l->url, "socket") == NULL;
+	return l->kind->tls_advice != NULL && l->tls == NULL && k->fd >= 0 && !k->has_replied &&
+	       (code == ECONNRESET || code == EBADMSG) && url_param(l->url, "socket") == NULL;
 }
 
 void links_fail(struct links *l, size_t i, const struct err *cause)
@@ -88,26 +85,6 @@ void links_fail(struct links *l, size_t i, const struct err *cause)
 }
 
 /* ---- Sending. */
-
-/*
- * Closes the current connection, and starts connecting to the host's next usable address.  Returns
- * -1 if no address is left.
- */
-static int connect_next_address(struct links *l, size_t i, struct err *e)
-{
-	struct links_server *k = &l->servers[i];
-
-	links_disconnect(l, i);
-	while (k->address < k->addresses) {
-		k->fd = httpc_dial_begin(&k->to[k->address++], e);
-		if (k->fd < 0)
-			continue;
-		k->greeting_replies_due = l->steps;
-		k->sent = 0;
-		return wire_begin(l, k, e);
-	}
-	return -1;
-}
 
 /*
  * Returns the bytes that may be sent now: the rest of the current greeting step, or the rest of the
@@ -131,41 +108,38 @@ static bool has_unsent_bytes(const struct links *l, const struct links_server *k
 	return sendable_bytes(l, k).len > 0 || k->encrypted.len > 0;
 }
 
-/*
- * Sends as many bytes as the socket accepts without blocking.  If the connection cannot be made,
- * tries the host's next address.
- */
+/* Continues the dial, if it is in progress, and sets k->fd once it has succeeded. */
+static int continue_link_dial(const struct links *l, struct links_server *k, struct err *e)
+{
+	const int fd = k->fd < 0 ? dial_continue(&k->dial, e) : DIAL_PENDING;
+
+	if (fd < 0)
+		return fd == DIAL_PENDING ? 0 : -1;
+	k->fd = fd;
+	k->silent_since_ns = clock_mono_ns();
+	return wire_begin(l, k, e);
+}
+
+/* Sends as many bytes as the socket accepts without blocking. */
 static int send_pending_bytes(struct links *l, size_t i, struct err *e)
 {
 	struct links_server *k = &l->servers[i];
+	enum wire_result r = continue_link_dial(l, k, e) < 0 ? WIRE_FAILED : WIRE_MOVED;
 
-	for (;;) {
-		const enum wire_result r = wire_send(k, sendable_bytes(l, k), e);
-
-		if (r == WIRE_BLOCKED)
-			return 0;
-		if (r == WIRE_FAILED && (k->is_connected || k->address == k->addresses ||
-		                         connect_next_address(l, i, e) < 0))
-			return -1;
-	}
+	while (r == WIRE_MOVED && k->fd >= 0)
+		r = wire_send(k, sendable_bytes(l, k), e);
+	return r == WIRE_FAILED ? -1 : 0;
 }
 
 static int begin_connection(struct links *l, size_t i, struct err *e)
 {
 	const char *socket = l->count == 1 ? url_param(l->url, "socket") : NULL;
 	const struct url by_path = {.scheme = URL_UNIX, .path = socket};
-	const struct url *url = socket != NULL ? &by_path : l->url;
 	struct links_server *k = &l->servers[i];
 
-	k->address = 0;
 	k->sent = 0;
-	/* resolver_resolve() starts a thread, which is needed only if there is a deadline. */
-	if (l->resolve_deadline_ns == WAIT_FOREVER)
-		k->addresses = httpc_resolve(url, i, l->kind->port, k->to, e);
-	else
-		k->addresses =
-		    resolver_resolve(url, i, l->kind->port, l->resolve_deadline_ns, k->to, e);
-	return k->addresses < 0 ? -1 : connect_next_address(l, i, e);
+	k->greeting_replies_due = l->steps;
+	return dial_begin(&k->dial, socket != NULL ? &by_path : l->url, i, l->kind->port, e);
 }
 
 /* ---- Receiving. */
@@ -226,12 +200,23 @@ static int receive_link_input(struct links *l, size_t i, struct err *e)
 
 static bool is_link_silent(const struct links_server *k)
 {
-	struct pollfd connected = {.fd = k->fd, .events = POLLOUT};
+	return k->silent_since_ns != 0 && clock_mono_ns() - k->silent_since_ns > SILENCE_MAX_NS;
+}
 
-	if (k->silent_since_ns == 0 || clock_mono_ns() - k->silent_since_ns <= SILENCE_MAX_NS)
-		return false;
-	/* A distant server may have accepted the connection after the last request had ended. */
-	return k->is_connected || poll(&connected, 1, 0) == 0;
+/*
+ * A distant server may accept the connection after its request has ended, so the dial is kept for
+ * the next request.  A lookup is kept for any time, because getaddrinfo(3) has its own limit.
+ */
+static void check_earlier_dial(struct links *l, size_t i)
+{
+	struct links_server *k = &l->servers[i];
+	struct err ignored;
+
+	if (!dial_is_pending(&k->dial) || dial_is_resolving(&k->dial))
+		return;
+	if (k->dial.lookup.owner != 0 || continue_link_dial(l, k, &ignored) < 0 ||
+	    is_link_silent(k))
+		links_disconnect(l, i);
 }
 
 /*
@@ -280,7 +265,7 @@ static int start_link_request(struct links *l, size_t i, struct err *e)
 		return -1;
 	k->state = LINK_PENDING;
 	k->is_reused = k->fd >= 0;
-	if (k->fd < 0 && begin_connection(l, i, e) < 0)
+	if (k->fd < 0 && !dial_is_pending(&k->dial) && begin_connection(l, i, e) < 0)
 		return -1;
 	if (k->silent_since_ns == 0)
 		k->silent_since_ns = clock_mono_ns();
@@ -312,6 +297,7 @@ void links_send_request(struct links *l, size_t i, unsigned replies)
 
 	if (k->state != LINK_IDLE)
 		return;
+	check_earlier_dial(l, i);
 	/*
 	 * Read first, so that a connection that is already closed is noticed before anything is
 	 * sent.
@@ -324,53 +310,47 @@ void links_send_request(struct links *l, size_t i, unsigned replies)
 		resend_or_fail_link(l, i, &why);
 }
 
-/*
- * Handles input or an error on a server's socket.  If the connection could not be established,
- * tries the host's next address.
- */
-static void handle_readable_link(struct links *l, size_t i)
+/* Handles the events on a server's socket, or continues its dial. */
+static void serve_link(struct links *l, size_t i, short events)
 {
-	struct links_server *k = &l->servers[i];
-	bool was_connected = k->is_connected;
 	struct err why;
 
 	/* A reply to the greeting allows the next step, or the request, to be sent. */
-	if (receive_link_input(l, i, &why) == 0 &&
-	    (k->state != LINK_PENDING || send_pending_bytes(l, i, &why) == 0))
-		return;
-	if (!was_connected && k->address < k->addresses && connect_next_address(l, i, &why) == 0 &&
-	    send_pending_bytes(l, i, &why) == 0)
-		return;
-	resend_or_fail_link(l, i, &why);
+	if (((events & ~POLLOUT) != 0 && receive_link_input(l, i, &why) < 0) ||
+	    (l->servers[i].state == LINK_PENDING && send_pending_bytes(l, i, &why) < 0))
+		resend_or_fail_link(l, i, &why);
 }
 
 bool links_poll(struct links *l, int64_t deadline_ns)
 {
-	struct pollfd fds[URL_HOSTS_MAX];
+	/* The socket of each server is followed by the descriptors of all dials. */
+	struct pollfd fds[URL_HOSTS_MAX * (1 + DIAL_POLLS_MAX)];
+	size_t count = l->count;
+	int64_t wake_ns = deadline_ns;
 	struct err why;
 	bool any = false;
+	int ready;
 
 	if (l->kind->poll != NULL)
 		return l->kind->poll(l, deadline_ns);
 	for (size_t i = 0; i < l->count; i++) {
 		const struct links_server *k = &l->servers[i];
-		bool is_pending = k->state == LINK_PENDING;
 
-		any |= is_pending;
-		fds[i] =
-		    (struct pollfd){.fd = is_pending ? k->fd : -1,
-		                    .events = is_pending && wire_has_output(k, sendable_bytes(l, k))
-		                                  ? POLLIN | POLLOUT
-		                                  : POLLIN};
+		fds[i] = (struct pollfd){.fd = -1, .events = POLLIN};
+		if (k->state != LINK_PENDING)
+			continue;
+		any = true;
+		fds[i].fd = k->fd;
+		if (wire_has_output(k, sendable_bytes(l, k)))
+			fds[i].events |= POLLOUT;
+		count += dial_get_polls(&k->dial, fds + count, &wake_ns);
 	}
-	if (!any || wait_ready(fds, l->count, deadline_ns, &why) <= 0)
+	ready = any ? wait_ready(fds, count, wake_ns, &why) : -1;
+	if (ready < 0 || (ready == 0 && wake_ns == deadline_ns))
 		return false;
-	for (size_t i = 0; i < l->count; i++) {
-		if ((fds[i].revents & ~POLLOUT) != 0)
-			handle_readable_link(l, i);
-		else if (fds[i].revents != 0 && send_pending_bytes(l, i, &why) < 0)
-			resend_or_fail_link(l, i, &why);
-	}
+	for (size_t i = 0; i < l->count; i++)
+		if (fds[i].revents != 0 || dial_is_pending(&l->servers[i].dial))
+			serve_link(l, i, fds[i].revents);
 	return true;
 }
 
@@ -379,11 +359,16 @@ bool links_has_sent_request(const struct links *l, size_t i)
 	return l->servers[i].sent > l->greeting.len;
 }
 
-bool links_is_in_handshake(const struct links *l, size_t i)
+static bool is_in_tls_handshake(const struct links_server *k)
 {
-	const struct links_server *k = &l->servers[i];
+	return k->tls != NULL && !tls_is_open(k->tls);
+}
 
-	return k->is_connected && k->tls != NULL && !tls_is_open(k->tls);
+const char *links_timeout_detail(const struct links *l, size_t i)
+{
+	if (is_in_tls_handshake(&l->servers[i]))
+		return " to the TLS handshake; check that the server uses TLS on this port";
+	return dial_is_resolving(&l->servers[i].dial) ? " to the DNS lookup" : "";
 }
 
 static bool any_in_greeting(const struct links *l)
@@ -391,8 +376,9 @@ static bool any_in_greeting(const struct links *l)
 	for (size_t i = 0; i < l->count; i++) {
 		const struct links_server *k = &l->servers[i];
 
-		if (k->state == LINK_PENDING && k->is_connected &&
-		    (k->greeting_replies_due > 0 || links_is_in_handshake(l, i)))
+		if (k->state == LINK_PENDING &&
+		    (k->fd >= 0 ? k->greeting_replies_due > 0 || is_in_tls_handshake(k)
+		                : dial_is_resolving(&k->dial)))
 			return true;
 	}
 	return false;

@@ -28,14 +28,12 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/url/url.h"
-#include "net/client/httpc_dial.h"
+#include "net/dial.h"
 #include "net/secure/tls_client.h"
 
 /* Maximum number of bytes that a server may send before its replies are complete. */
 #define LINKS_BYTES_MAX      (72u << 20)
 #define LINKS_GREETING_STEPS 3
-
-#define LINKS_HANDSHAKE_ADVICE " to the TLS handshake; check that the server uses TLS on this port"
 
 enum link_state { LINK_IDLE, LINK_PENDING, LINK_REPLIED, LINK_FAILED };
 
@@ -54,12 +52,9 @@ struct links_server {
 
 	/* The remaining members are private to links.c, links_wire.c and redis_router.c. */
 	int fd; /* The socket, or -1 if not connected. */
-	struct httpc_address to[HTTPC_ADDRESSES_MAX];
-	/* Number of resolved addresses, and index of the next address to try. */
-	int addresses, address;
+	struct dial dial;
 	struct tls_stream *tls; /* The TLS state of the connection, or NULL. */
 	struct buf encrypted;   /* With TLS, bytes that the socket has not accepted yet. */
-	bool is_connected;      /* The socket has accepted bytes, so the connection was made. */
 	bool has_replied;       /* The server has sent a valid reply on this connection. */
 	struct buf request;
 	size_t sent; /* Number of bytes sent, counting the greeting followed by the request. */
@@ -105,8 +100,6 @@ struct links {
 	const struct links_kind *kind;
 	const struct url *url;
 	size_t count;
-	/* Deadline for resolving host names, on the clock_mono_ns() clock. */
-	int64_t resolve_deadline_ns;
 	bool is_single; /* Avoid sending a request to the same server twice. */
 	/*
 	 * If a reused connection is closed, fail instead of reconnecting, because the caller
@@ -147,8 +140,8 @@ void links_fail(struct links *l, size_t i, const struct err *cause);
 /* Returns true if server i may have received a part of the current request. */
 bool links_has_sent_request(const struct links *l, size_t i);
 
-/* Returns true if server i has accepted the connection, but not completed the TLS handshake. */
-bool links_is_in_handshake(const struct links *l, size_t i);
+/* Returns the text to put after "no reply in time", if the link to server i is not yet open. */
+const char *links_timeout_detail(const struct links *l, size_t i);
 
 /* Ends the previous request, if any, and starts a new, empty request. */
 void links_begin(struct links *l);
@@ -172,8 +165,8 @@ void links_send_request(struct links *l, size_t i, unsigned replies);
 bool links_poll(struct links *l, int64_t deadline_ns);
 
 /*
- * Waits until no connected server is still in its greeting.  A caller that does not need all
- * replies, but wants every server to get the request, calls this before links_end().
+ * Waits for the lookups of names, and the greetings of connected servers.  A caller that does not
+ * need all replies, but wants every server to get the request, calls this before links_end().
  */
 void links_finish_greetings(struct links *l, int64_t deadline_ns);
 

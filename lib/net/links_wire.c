@@ -27,11 +27,11 @@ int wire_begin(const struct links *l, struct links_server *k, struct err *e)
 
 void wire_close(struct links_server *k)
 {
+	dial_cancel(&k->dial);
 	file_close_and_clear(&k->fd);
 	tls_stream_free(k->tls);
 	k->tls = NULL;
 	buf_done(&k->encrypted);
-	k->is_connected = false;
 }
 
 bool wire_has_output(const struct links_server *k, struct span rest)
@@ -77,7 +77,6 @@ enum wire_result wire_send(struct links_server *k, struct span rest, struct err 
 	else
 		k->sent += (size_t)n;
 	k->bytes_transferred += n;
-	k->is_connected = true;
 	return WIRE_MOVED;
 }
 

@@ -1,119 +1,145 @@
 #include "net/resolver.h"
 
+#include <arpa/inet.h>
+#include <assert.h>
 #include <errno.h>
-#include <pthread.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <netdb.h>
 #include <signal.h>
-#include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "base/url/host_port.h"
 #include "os/wait.h"
 
-/*
- * A name lookup, shared by the caller and the resolver thread.  Whichever releases it last frees
- * it.
- */
+/* The thread owns the query and replies through a pipe, so it shares no memory with its caller. */
 struct name_query {
-	atomic_int owners;
-	int done; /* An eventfd that becomes readable when the result is ready. */
-	struct url url;
+	int reply_fd;
 	char name[URL_HOST_LEN_MAX + 1];
-	uint16_t port;
-	int count;
-	struct httpc_address found[HTTPC_ADDRESSES_MAX];
-	struct err why;
+	char port[8];
 };
 
-static void release_name_query(struct name_query *j)
-{
-	if (atomic_fetch_sub(&j->owners, 1) > 1)
-		return;
-	close(j->done);
-	free(j);
-}
+struct name_reply {
+	int status; /* The result of getaddrinfo(3). */
+	struct net_addresses found;
+};
+
+static_assert(sizeof(struct name_reply) <= PIPE_BUF, "the reply is written in one piece");
 
 static void *run_name_query(void *arg)
 {
-	struct name_query *j = arg;
+	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
+	struct name_query *q = arg;
+	struct addrinfo *all = NULL;
+	struct name_reply reply;
 
-	j->count = httpc_resolve(&j->url, 0, j->port, j->found, &j->why);
-	(void)eventfd_write(j->done, 1);
-	release_name_query(j);
+	memset(&reply, 0, sizeof(reply));
+	reply.status = getaddrinfo(q->name, q->port, &hints, &all);
+	for (const struct addrinfo *a = all;
+	     a != NULL && reply.found.count < RESOLVER_ADDRESSES_MAX; a = a->ai_next) {
+		struct net_address *to = &reply.found.at[reply.found.count++];
+
+		memcpy(to, a->ai_addr, a->ai_addrlen);
+		to->len = a->ai_addrlen;
+	}
+	if (all != NULL)
+		freeaddrinfo(all);
+	(void)wait_write(q->reply_fd, &reply, sizeof(reply));
+	close(q->reply_fd);
+	free(q);
 	return NULL;
 }
 
-static struct name_query *new_name_query(const struct url *url, size_t host, uint16_t port,
-                                         struct err *e)
+/* The thread blocks all signals: those of the process, and SIGPIPE after a cancellation. */
+static int start_lookup_thread(struct name_lookup *l, const char *name, uint16_t port,
+                               struct err *e)
 {
-	struct name_query *j = calloc(1, sizeof(*j));
-
-	if (j == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
-	j->done = eventfd(0, EFD_CLOEXEC);
-	if (j->done < 0) {
-		err_sys(e, "eventfd");
-		free(j);
-		return NULL;
-	}
-	memcpy(j->name, url->host[host].name, strlen(url->host[host].name) + 1);
-	j->url = (struct url){
-	    .scheme = url->scheme, .hosts = 1, .host = {{j->name, url->host[host].port}}};
-	j->port = port;
-	atomic_init(&j->owners, 2);
-	return j;
-}
-
-/*
- * Starts the detached resolver thread with all signals blocked, so that it receives none of the
- * process's signals.
- */
-static int start_resolver_thread(struct name_query *j, struct err *e)
-{
-	pthread_attr_t attr;
-	pthread_t thread;
+	struct name_query *q = calloc(1, sizeof(*q));
 	sigset_t all, before;
-	int r;
+	int ends[2], r;
 
+	if (q == NULL || pipe2(ends, O_CLOEXEC) < 0) {
+		free(q);
+		return err_sys(e, "start a DNS lookup");
+	}
+	q->reply_fd = ends[1];
+	snprintf(q->name, sizeof(q->name), "%s", name);
+	snprintf(q->port, sizeof(q->port), "%u", port);
 	sigfillset(&all);
-	pthread_attr_init(&attr);
-	pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
 	pthread_sigmask(SIG_SETMASK, &all, &before);
-	r = pthread_create(&thread, &attr, run_name_query, j);
+	r = pthread_create(&l->thread, NULL, run_name_query, q);
 	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	pthread_attr_destroy(&attr);
-	return r == 0 ? 0 : err_set(e, r, "start a thread: %s", strerror(r));
+	if (r != 0) {
+		close(ends[0]);
+		close(ends[1]);
+		free(q);
+		return err_set(e, EHOSTUNREACH, "start a DNS lookup: %s", strerror(r));
+	}
+	l->fd = ends[0];
+	l->owner = getpid();
+	return 0;
 }
 
-int resolver_resolve(const struct url *url, size_t host, uint16_t port, int64_t deadline_ns,
-                     struct httpc_address ret[HTTPC_ADDRESSES_MAX], struct err *e)
+int resolver_begin(struct name_lookup *l, const struct url *url, size_t host, uint16_t port,
+                   struct net_addresses *ret, struct err *e)
 {
-	struct name_query *j;
-	int count;
+	const struct url_host *h = &url->host[host];
+	struct net_address *to = &ret->at[0];
 
-	if (url->scheme == URL_UNIX || host_is_numeric(url->host[host].name))
-		return httpc_resolve(url, host, port, ret, e);
-	j = new_name_query(url, host, port, e);
-	if (j == NULL)
-		return -1;
-	if (start_resolver_thread(j, e) < 0) {
-		atomic_store(&j->owners, 1);
-		release_name_query(j);
-		return -1;
+	memset(to, 0, sizeof(*to));
+	if (h->port != 0)
+		port = h->port;
+	if (url->scheme == URL_UNIX) {
+		assert(strlen(url->path) < sizeof(to->un.sun_path));
+		memcpy(to->un.sun_path, url->path, strlen(url->path));
+		to->un.sun_family = AF_UNIX;
+		to->len = sizeof(to->un);
+	} else if (inet_pton(AF_INET, h->name, &to->in4.sin_addr) == 1) {
+		to->in4.sin_family = AF_INET;
+		to->in4.sin_port = htons(port);
+		to->len = sizeof(to->in4);
+	} else if (inet_pton(AF_INET6, h->name, &to->in6.sin6_addr) == 1) {
+		to->in6.sin6_family = AF_INET6;
+		to->in6.sin6_port = htons(port);
+		to->len = sizeof(to->in6);
+	} else {
+		return start_lookup_thread(l, h->name, port, e);
 	}
-	count = wait_readable(j->done, deadline_ns, e);
-	if (count == 0)
-		count = err_set(e, ETIMEDOUT, "the DNS lookup timed out");
-	else if (count > 0 && j->count < 0)
-		count = err_set(e, j->why.code, "%s", j->why.msg);
-	else if (count > 0)
-		count = j->count;
-	if (count > 0)
-		memcpy(ret, j->found, sizeof(j->found));
-	release_name_query(j);
-	return count;
+	ret->count = 1;
+	return 1;
+}
+
+int resolver_await(struct name_lookup *l, int64_t deadline_ns, struct net_addresses *ret,
+                   struct err *e)
+{
+	const int ready = wait_readable(l->fd, deadline_ns, e);
+	struct name_reply reply = {.status = EAI_FAIL};
+
+	if (ready <= 0)
+		return ready;
+	(void)wait_read(l->fd, &reply, sizeof(reply));
+	pthread_join(l->thread, NULL);
+	close(l->fd);
+	l->owner = 0;
+	*ret = reply.found;
+	if (reply.status == 0)
+		return 1;
+	return err_set(
+	    e, reply.status == EAI_NONAME || reply.status == EAI_NODATA ? ENXIO : EHOSTUNREACH,
+	    "%s%s", gai_strerror(reply.status),
+	    access("/etc/resolv.conf", F_OK) < 0
+		? ": there is no /etc/resolv.conf here; create it, or use an IP address"
+		: "");
+}
+
+void resolver_cancel(struct name_lookup *l)
+{
+	if (l->owner == 0)
+		return;
+	if (l->owner == getpid())
+		pthread_detach(l->thread);
+	close(l->fd);
+	l->owner = 0;
 }

@@ -26,5 +26,6 @@ struct aws_env aws_env_read(void)
 		read_aws_variable("AWS_REGION", read_aws_variable("AWS_DEFAULT_REGION", NULL)),
 	    .s3_endpoint = read_aws_variable("AWS_ENDPOINT_URL_S3", endpoint),
 	    .sts_endpoint = read_aws_variable("AWS_ENDPOINT_URL_STS", endpoint),
-	    .ca = read_aws_variable("AWS_CA_BUNDLE", read_aws_variable("SHOAL_CA_FILE", NULL))};
+	    .ca = read_aws_variable("AWS_CA_BUNDLE", NULL),
+	    .extra_ca = read_aws_variable("SHOAL_CA_FILE", NULL)};
 }

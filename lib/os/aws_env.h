@@ -9,7 +9,8 @@ struct aws_env {
 	const char *key_id, *secret, *session_token;
 	const char *token_file, *role, *session_name; /* For web identity. */
 	const char *command;
-	const char *region, *s3_endpoint, *sts_endpoint, *ca;
+	const char *region, *s3_endpoint, *sts_endpoint;
+	const char *ca, *extra_ca; /* Trusted instead of, and besides, the system's certificates. */
 };
 
 struct aws_env aws_env_read(void);

@@ -7,13 +7,9 @@
 #include <sys/socket.h>
 
 #include "base/span.h"
+#include "base/url/host_port.h"
 
 #define LIST_MAX 65536
-
-static bool is_loopback_text(const char *address)
-{
-	return strncmp(address, "127.", 4) == 0 || strcmp(address, "::1") == 0;
-}
 
 void own_addresses_list(char *ret, size_t size)
 {
@@ -33,7 +29,7 @@ void own_addresses_list(char *ret, size_t size)
 		                                                  : sizeof(struct sockaddr_in6),
 		                text, sizeof(text), NULL, 0, NI_NUMERICHOST) != 0)
 			continue;
-		if (!is_loopback_text(text) && strncmp(text, "fe80:", 5) != 0 &&
+		if (!host_is_loopback(text) && strncmp(text, "fe80:", 5) != 0 &&
 		    len + 1 + strlen(text) < size)
 			len += (size_t)snprintf(ret + len, size - len, "%s%s", len > 0 ? " " : "",
 			                        text);
@@ -73,7 +69,7 @@ enum address_place own_addresses_locate(const char *host, char ret[OWN_ADDRESS_M
 		const struct span address = span_cut(&candidates, ' ');
 
 		snprintf(ret, OWN_ADDRESS_MAX, "%.*s", (int)address.len, address.p);
-		if (is_loopback_text(ret))
+		if (host_is_loopback(ret))
 			return ADDRESS_LOOPBACK;
 		for (struct span rest = span_str(own); rest.len > 0;)
 			if (span_is(span_cut(&rest, ' '), address))

@@ -10,6 +10,7 @@
  *	429 Retry-After: 1        a status, and a header (recognized by a ':' before any brace)
  *	reset                     the request is read, then the connection is reset
  *	hang                      no reply; waits until the client closes
+ *	file NAME                 the bytes of this file, whatever they are
  *	late 201 {"id":7}         replies after the file SCRIPT is removed
  *	keep 201 {"id":7}         the connection stays open for the next request
  *
@@ -123,6 +124,20 @@ static void answer_request(int fd, const char *line, bool keeps)
 		perror("send");
 }
 
+static void send_file(int fd, const char *path)
+{
+	FILE *f = fopen(path, "re");
+	char bytes[4096];
+	size_t n;
+
+	if (f == NULL)
+		die(path);
+	do
+		n = fread(bytes, 1, sizeof(bytes), f);
+	while (send(fd, bytes, n, MSG_NOSIGNAL) == (ssize_t)sizeof(bytes));
+	fclose(f);
+}
+
 /* Returns the connection if it stays open, or -1. */
 static int serve_request(int fd, const char *line, const char *script, const char *log)
 {
@@ -144,6 +159,8 @@ static int serve_request(int fd, const char *line, const char *script, const cha
 			(void)setsockopt(fd, SOL_SOCKET, SO_LINGER, &now, sizeof(now));
 		else if (strcmp(line, "hang") == 0)
 			(void)poll(&(struct pollfd){.fd = fd, .events = POLLRDHUP}, 1, -1);
+		else if (strncmp(line, "file ", strlen("file ")) == 0)
+			send_file(fd, line + strlen("file "));
 		else
 			answer_request(fd, line, keeps);
 	}

@@ -55,7 +55,6 @@ refused() { results "$1" | grep -q refused; }
 }
 
 @test "breaker: a refused connection counts as a failure, but a 404 reply does not" {
-	export http_proxy=
 	define '{"id":"a","breaker":"api","http":{"url":"http://127.0.0.1:1/"},
 	    "retry":{"max":5,"delay":0}}'
 	run -1 sagarun run s.json -i one

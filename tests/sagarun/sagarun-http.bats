@@ -347,16 +347,6 @@ over_tls() {
 	[ "$(cut -d' ' -f2 asked | paste -sd' ')" = '/a/../b/..c /b?q=.. /b/...' ]
 }
 
-@test "requests go through the proxy, except for hosts in no_proxy" {
-	answers 200
-	define "$(charge)"
-	proxy=$URL
-	http_proxy=$proxy URL=http://shop.invalid sagarun run s.json -i one
-	asked 'POST http://shop.invalid/charges one:charge {"n":7}'
-	http_proxy=http://127.0.0.1:1 no_proxy=127.0.0.1 sagarun run s.json -i two
-	[ "$(wc -l <asked)" = 2 ]
-}
-
 @test "TERM aborts a request that has no reply yet, and resume sends it again" {
 	answers hang 200
 	define "$(charge)"

@@ -132,28 +132,6 @@ teardown() { collector_stop; }
 	run -1 grep b_total asked
 }
 
-@test "http_proxy is used if the server cannot be reached directly" {
-	local port closed
-	port=$(free_port)
-	# This form of 127.0.0.1 needs no DNS, and does not count as a name of the local host.
-	closed=http://0x7f000001:$port
-	unset no_proxy NO_PROXY
-	export SPAN_STORE=$PWD/spans
-	tally inc a_total
-	span run work -- true
-	collector '200 {}'
-	http_proxy=http://127.0.0.1:$port tally push "${at/127.0.0.1/0x7f000001}"
-	collector '403 denied' '200 {}'
-	export http_proxy=$at
-	run -69 tally push "http://127.0.0.1:$port"
-	no_proxy='*' run -69 tally push "$closed"
-	[ ! -e asked ]
-	run -69 tally push "$closed"
-	[[ $output == *'with http_proxy'*403* ]]
-	span send "$closed"
-	grep -q "^POST http://.*:$port/v1/traces " asked
-}
-
 @test "two users who follow the guide push to separate groups" {
 	local line user
 	line=$(grep -o 'tally push --instance[^`]*' "$BATS_TEST_DIRNAME/../../docs/tally/README.md")

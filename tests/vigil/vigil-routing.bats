@@ -232,20 +232,6 @@ age_message() { mv "$1"/0* "$1/$(printf %011d000000000 $((EPOCHSECONDS - 700)))"
 	[ ! -e web ]
 }
 
-@test "a receiver is reached through http_proxy only if the direct connection fails" {
-	receiver hook 200
-	# This is 127.0.0.1 in a form that is not exempt from the proxy.
-	receivers "slack http://2130706433:${receiver#*:}/hook"
-	receiver proxy 200
-	export http_proxy=http://$receiver no_proxy='' NO_PROXY=''
-	vigil notify --test
-	[ ! -s proxy ]
-	kill "${servers[0]}"
-	wait "${servers[0]}" || true
-	vigil notify --test
-	grep '^POST .*/hook' proxy
-}
-
 @test "ls shows the status of a proxy's error page, and not its HTML" {
 	receiver proxy '502 <html><title>502 Bad Gateway</title></html>'
 	SHOAL_TIMEOUT=1s run ! vigil ls -s "http://$receiver"

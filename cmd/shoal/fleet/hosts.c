@@ -8,7 +8,7 @@
 #include "base/json/json_each.h"
 #include "base/url/url.h"
 #include "fleet/fleet.h"
-#include "net/client/httpc_dial.h"
+#include "net/dial.h"
 #include "os/access/keyfile.h"
 #include "os/file.h"
 #include "os/wait.h"
@@ -210,7 +210,7 @@ bool accepts_connections(const char *address)
 
 	if (url_parse(&url, format_permanent("http://%s", address), &e) < 0)
 		tool_fail(&e);
-	fd = httpc_dial(&url, 0, 0, wait_deadline_ms(CONNECT_MS), &e);
+	fd = dial_host(&url, 0, 0, CONNECT_MS, WAIT_FOREVER, &e);
 	file_close(&io_os, fd);
 	url_done(&url);
 	return fd >= 0;

@@ -95,8 +95,11 @@ static int open_sender(struct sender *x, const struct server_link *to, struct er
 	x->deadline_ns = wait_deadline_ms(to->has_peer ? SEND_MS / 2 : SEND_MS);
 	if (url_parse(&x->url, to->url, e) < 0)
 		return -1;
-	x->cfg = (struct httpc_config){
-	    .url = &x->url, .start = (uint32_t)remote_random(), .limits = {.body_max = REPLY_MAX}};
+	x->cfg = (struct httpc_config){.url = &x->url,
+	                               .port = remote_default_port(&x->url, VIGIL_PORT),
+	                               .start = (uint32_t)remote_random(),
+	                               .limits = {.body_max = REPLY_MAX},
+	                               .trust.extra = {tool_env("SHOAL_CA_FILE")}};
 	if (x->url.scheme == URL_HTTPS) {
 		if (secret.len > 0 && set_bearer_token(x, secret, e) < 0)
 			return -1;
@@ -105,7 +108,8 @@ static int open_sender(struct sender *x, const struct server_link *to, struct er
 			return err_set(e, EBADMSG, "the hosts' key is not 64 hex digits");
 		x->cfg.key = x->key;
 	}
-	return 0;
+	x->http = httpc_new(&x->cfg, e);
+	return x->http != NULL ? 0 : -1;
 }
 
 /*
@@ -125,26 +129,24 @@ static void read_reply_receipt(struct sender *x, const struct json_doc *reply)
 	         receipt.len > 0 ? receipt.p : "");
 }
 
-static int post_body_with_ca(struct sender *x, const char *ca, struct err *e)
+static int post_body(struct sender *x, const char *path, struct err *e)
 {
 	const struct http_field bearer = {span_str("Authorization"),
 	                                  {x->bearer.data, x->bearer.len}};
-	const struct httpc_request request = {.method = "POST",
-	                                      .target = buf_span(&x->target),
-	                                      .fields = &bearer,
-	                                      .count = x->bearer.len > 0,
-	                                      .body = {x->body.data, x->body.len},
-	                                      .idempotent = true,
-	                                      .deadline_ns = x->deadline_ns};
+	struct httpc_request request = {.method = "POST",
+	                                .fields = &bearer,
+	                                .count = x->bearer.len > 0,
+	                                .body = {x->body.data, x->body.len},
+	                                .idempotent = true,
+	                                .deadline_ns = x->deadline_ns};
 	enum httpc_outcome outcome;
 	const struct http_in *reply;
 	struct span text;
 	unsigned status;
 
-	x->cfg.ca = ca;
-	httpc_free(x->http);
-	x->http = httpc_new(&x->cfg, e);
-	if (x->http == NULL || buf_ok(&x->target, e) < 0 || buf_ok(&x->body, e) < 0 ||
+	remote_set_target(&x->target, &x->url, path);
+	request.target = buf_span(&x->target);
+	if (buf_ok(&x->target, e) < 0 || buf_ok(&x->body, e) < 0 ||
 	    httpc_call(x->http, &request, &reply, &outcome, e) < 0)
 		return -1;
 	x->reply = http_in_body(reply);
@@ -181,23 +183,6 @@ static int read_report_reply(struct sender *x, struct err *e)
 	}
 	read_reply_receipt(x, &doc);
 	return 0;
-}
-
-/*
- * Trusts the system's certificates first, because SHOAL_CA_FILE replaces them and may be meant for
- * other servers.  EINVAL means that the system has no certificates.
- */
-static int post_body(struct sender *x, const char *path, struct err *e)
-{
-	const char *ca = x->url.scheme == URL_HTTPS ? tool_env("SHOAL_CA_FILE") : NULL;
-
-	x->cfg.port = remote_default_port(&x->url, VIGIL_PORT);
-	remote_set_target(&x->target, &x->url, path);
-	if (post_body_with_ca(x, NULL, e) == 0)
-		return 0;
-	if (ca == NULL || (e->code != EKEYREJECTED && e->code != EINVAL))
-		return -1;
-	return post_body_with_ca(x, ca, e);
 }
 
 /* Posts a report with the heartbeat and x->events, and clears x->events. */

@@ -13,7 +13,6 @@
 #include "os/file.h"
 #include "tool/config_file.h"
 #include "tool/out.h"
-#include "tool/proxy_env.h"
 #include "tool/report/json_row.h"
 #include "vigil.h"
 #include "vigil/member.h"
@@ -69,11 +68,10 @@ static int print_test_results(struct span lines, bool as_json)
 
 static void test_own_receivers(struct test_targets *t, struct buf *results)
 {
-	struct test_message message = {
-	    .receivers = &t->receivers,
-	    .alertmanager_count = t->alertmanagers.count,
-	    .delivery = {.route = proxy_env_route(), .ca_file = tool_env("SHOAL_CA_FILE")},
-	    .host = own_host_name()};
+	struct test_message message = {.receivers = &t->receivers,
+	                               .alertmanager_count = t->alertmanagers.count,
+	                               .delivery = {.ca_file = tool_env("SHOAL_CA_FILE")},
+	                               .host = own_host_name()};
 	const char *path = t->file;
 	char found[PATH_MAX];
 	struct err e;

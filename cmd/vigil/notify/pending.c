@@ -9,7 +9,6 @@
 #include "client/send.h"
 #include "os/file.h"
 #include "tool/config_file.h"
-#include "tool/proxy_env.h"
 #include "tool/report/json_row.h"
 #include "vigil.h"
 
@@ -44,7 +43,6 @@ void pending_open(struct dispatcher *d, const char *given, const struct job_stor
 		tool_defer_output_error(true);
 	d->own_host = own_host_name();
 	d->delivery.ca_file = tool_env("SHOAL_CA_FILE");
-	d->delivery.route = proxy_env_route();
 	d->warn = print_queue_event;
 	dispatcher_open(d, store);
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/span.h"
 #include "base/text.h"
 
 #define LETTERS          "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
@@ -84,4 +85,14 @@ bool host_port_is_list(const char *text)
 bool host_is_numeric(const char *host)
 {
 	return strchr(host, ':') != NULL || host[strspn(host, "0123456789.")] == '\0';
+}
+
+bool host_is_loopback(const char *host)
+{
+	struct span name = span_str(host);
+
+	(void)span_take_prefix(&name, "::ffff:");
+	return span_is_nocase(name, span_str("localhost")) || strcmp(host, "::1") == 0 ||
+	       strcmp(host, "::") == 0 || strcmp(host, "0.0.0.0") == 0 ||
+	       (span_has_prefix(name, span_str("127.")) && host_is_numeric(name.p));
 }

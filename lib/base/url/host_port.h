@@ -25,4 +25,7 @@ bool host_port_is_list(const char *text);
 /* Returns true if a host, without brackets and port, is an IP address and not a name. */
 bool host_is_numeric(const char *host);
 
+/* Returns true if such a host is localhost, or a loopback address, 0.0.0.0 or ::. */
+bool host_is_loopback(const char *host);
+
 #endif

@@ -194,7 +194,7 @@ static unsigned collect_node_results(struct cache_nodes *n,
 			err_set(&n->why, CACHE_UNAVAILABLE, "'%s': no reply within %lld ms%s",
 			        k->host->name,
 			        (long long)(current_node_timeout_ns(n) / CLOCK_NS_PER_MS),
-			        links_is_in_handshake(n->links, i) ? LINKS_HANDSHAKE_ADVICE : "");
+			        links_timeout_detail(n->links, i));
 		if (k->state != LINK_PENDING || had_time)
 			health_record(n, i, k->state != LINK_PENDING);
 		if (k->state != LINK_REPLIED)
@@ -235,19 +235,12 @@ unsigned nodes_run_batch(struct cache_nodes *n, int64_t deadline_ns)
 	if (deadline_ns < patience_ns &&
 	    (n->has_user_timeout || n->rides_out_pauses || n->all_replied) && !n->is_renewing)
 		deadline_ns = patience_ns;
-	n->links->resolve_deadline_ns = patience_ns < deadline_ns ? patience_ns : deadline_ns;
-	if (n->cache.limit_ns != 0 && n->cache.limit_ns < n->links->resolve_deadline_ns &&
-	    !n->is_renewing)
-		n->links->resolve_deadline_ns = n->cache.limit_ns;
 	sent = send_node_batches(n, progress, true);
 	if (sent == 0 && n->rides_out_pauses)
 		sent = send_node_batches(n, progress, false);
-	while ((until_ns = batch_wait_deadline(n, progress, deadline_ns)) > clock_mono_ns()) {
-		/* A Sentinel can reply with a host name, which must then be resolved. */
-		n->links->resolve_deadline_ns = until_ns;
+	while ((until_ns = batch_wait_deadline(n, progress, deadline_ns)) > clock_mono_ns())
 		if (!links_poll(n->links, until_ns) && clock_mono_ns() < until_ns)
 			break;
-	}
 	replied = collect_node_results(n, progress);
 	if (sent > 0)
 		n->all_replied = replied == sent;

@@ -62,7 +62,7 @@ int etcd_link_open(struct etcd_link *l, const struct url *store, const struct lo
 	struct httpc_config cfg = {.url = &l->url,
 	                           .limits = {.body_max = LOCK_REPLY_MAX},
 	                           .port = PORT_DEFAULT,
-	                           .ca = options->ca};
+	                           .trust.only = options->ca};
 	uint64_t random;
 
 	l->ttl_ns = (options->ttl_ns + CLOCK_NS_PER_SEC - 1) / CLOCK_NS_PER_SEC * CLOCK_NS_PER_SEC;

@@ -308,7 +308,7 @@ static int raftd_lock_open(struct lock *l, const struct url *url, struct err *e)
 	struct raftd_lock *h = (struct raftd_lock *)l;
 	const struct lock_options *options = &l->options;
 	struct httpc_config cfg = {
-	    .url = url, .limits = {.body_max = LOCK_REPLY_MAX}, .ca = options->ca};
+	    .url = url, .limits = {.body_max = LOCK_REPLY_MAX}, .trust.only = options->ca};
 	uint64_t random;
 
 	h->remote = (struct remote){.caller_retries = true};

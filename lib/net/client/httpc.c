@@ -2,17 +2,20 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/buf.h"
 #include "base/hash.h"
 #include "net/client/httpc_curl.h"
-#include "net/client/httpc_dial.h"
 #include "net/client/httpc_impl.h"
 #include "net/client/httpc_trace.h"
+#include "net/client/libcurl.h"
+#include "net/dial.h"
 #include "net/secure/channel.h"
 #include "net/secure/tls_client.h"
 #include "os/clock.h"
@@ -122,11 +125,15 @@ static int perform_handshake(struct httpc *c, int64_t deadline_ns, struct err *e
 
 /* ---- The client */
 
-/* Returns true if the configuration needs libcurl: for TLS, redirects or proxies. */
-static bool needs_libcurl(const struct httpc_config *cfg)
+void httpc_host_name(char to[HTTPC_HOST_MAX], const struct url *url, size_t host, uint16_t port)
 {
-	return cfg->url->scheme == URL_HTTPS ||
-	       (cfg->url->scheme == URL_HTTP && (cfg->redirects > 0 || cfg->proxied));
+	const struct url_host *h = &url->host[host];
+
+	if (url->scheme == URL_UNIX)
+		snprintf(to, HTTPC_HOST_MAX, "%s", url->path);
+	else
+		snprintf(to, HTTPC_HOST_MAX, strchr(h->name, ':') != NULL ? "[%s]:%u" : "%s:%u",
+		         h->name, h->port != 0 ? h->port : port);
 }
 
 struct httpc *httpc_new(const struct httpc_config *cfg, struct err *e)
@@ -150,7 +157,8 @@ struct httpc *httpc_new(const struct httpc_config *cfg, struct err *e)
 	c->fd = -1;
 	c->cluster.wanted = cfg->cluster;
 	httpc_host_name(c->host, cfg->url, c->at, cfg->port);
-	if ((needs_libcurl(cfg) && (c->curl = httpc_curl_open(e)) == NULL) ||
+	if (((cfg->url->scheme == URL_HTTPS || cfg->is_third_party) &&
+	     (c->curl = libcurl_open(&cfg->trust, e)) == NULL) ||
 	    (cfg->tls != NULL && (c->tls = tls_client_open(cfg->tls, e)) == NULL)) {
 		httpc_free(c);
 		return NULL;
@@ -184,7 +192,7 @@ void httpc_free(struct httpc *c)
 	if (c == NULL)
 		return;
 	httpc_disconnect(c);
-	httpc_curl_close(c->curl);
+	libcurl_close(c->curl);
 	tls_close(c->tls);
 	http_in_free(c->in);
 	buf_done(&c->out);
@@ -235,33 +243,20 @@ static bool reload_cluster_key(struct httpc *c)
 	return is_new;
 }
 
-static int dial_current_host(const struct httpc *c, struct exchange *x, int64_t deadline_ns,
-                             struct err *e)
-{
-	const int64_t early_ns = wait_deadline_ms(HTTPC_FIRST_DIAL_MS);
-	const bool ends_early = x->may_postpone && early_ns < deadline_ns;
-	const int fd =
-	    httpc_dial(c->cfg.url, c->at, c->cfg.port, ends_early ? early_ns : deadline_ns, e);
-
-	x->is_postponed = ends_early && fd < 0 && clock_mono_ns() >= early_ns;
-	return fd;
-}
-
 static int connect_once(struct httpc *c, struct exchange *x, int64_t deadline_ns, struct err *e)
 {
-	int64_t connect_deadline_ns = wait_deadline_ms(HTTPC_CONNECT_MS);
-
 	/* A parser cannot be reused after an error, so each connection gets a new parser. */
 	http_in_free(c->in);
 	c->in = http_in_new(HTTP_RESPONSES, &c->cfg.limits);
 	if (c->in == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	if (deadline_ns < connect_deadline_ns)
-		connect_deadline_ns = deadline_ns;
-	c->fd = dial_current_host(c, x, connect_deadline_ns, e);
+	c->fd = dial_host(c->cfg.url, c->at, c->cfg.port,
+	                  x->may_postpone ? HTTPC_FIRST_DIAL_MS : HTTPC_CONNECT_MS, deadline_ns, e);
+	x->is_postponed =
+	    x->may_postpone && c->fd < 0 && e->code == ETIMEDOUT && clock_mono_ns() < deadline_ns;
 	if (c->fd < 0 || (c->cfg.key == NULL && c->tls == NULL))
 		return c->fd < 0 ? -1 : 0;
-	if (perform_handshake(c, connect_deadline_ns, e) == 0)
+	if (perform_handshake(c, MIN(deadline_ns, wait_deadline_ms(HTTPC_CONNECT_MS)), e) == 0)
 		return 0;
 	httpc_disconnect(c);
 	return -1;
@@ -442,12 +437,6 @@ static int check_cluster(struct httpc *c, struct exchange *x, struct err *e)
 	return httpc_cluster_check_reply(&c->cluster, c->in, e);
 }
 
-static void prepare_reply_parser(struct httpc *c, const struct exchange *x)
-{
-	if (strcmp(x->r->method, "HEAD") == 0)
-		http_in_expect_no_body(c->in);
-}
-
 /*
  * Parses bytes of the reply.  Returns 1 if the reply is complete, 0 if more input is needed, or -1
  * on error.
@@ -474,7 +463,6 @@ static int parse_reply_bytes(struct httpc *c, struct exchange *x, const char *p,
 		if (http_in_status(c->in) >= 200 || http_in_status(c->in) == 101)
 			return 1;
 		http_in_next(c->in);
-		prepare_reply_parser(c, x);
 	}
 	return 0;
 }
@@ -537,7 +525,6 @@ static int exchange_messages(struct httpc *c, struct exchange *x, size_t hosts_l
 	int64_t deadline_ns = silence_deadline(x->r, hosts_left);
 	int status = 0;
 
-	prepare_reply_parser(c, x);
 	while (status == 0) {
 		struct pollfd p = {.fd = c->fd, .events = POLLIN};
 		int n;
@@ -569,33 +556,16 @@ static int exchange_messages(struct httpc *c, struct exchange *x, size_t hosts_l
 
 /* ---- Trying one host. */
 
-/*
- * Sends the request once through libcurl, and parses the reply as if it had come from our own
- * connection.
- */
 static int try_host_with_curl(struct httpc *c, struct exchange *x, size_t hosts_left, struct err *e)
 {
 	struct http_field fields[HTTPC_FIELDS_MAX];
-	struct httpc_request r = add_cluster_header(c, x->r, fields);
-	struct httpc_curl_request a = {.cfg = &c->cfg,
-	                               .r = &r,
-	                               .host = c->host,
-	                               .deadline_ns = silence_deadline(x->r, hosts_left)};
-	int status;
+	const struct httpc_request r = add_cluster_header(c, x->r, fields);
 
-	buf_clear(&c->out);
-	http_in_free(c->in);
-	c->in = http_in_new(HTTP_RESPONSES, &c->cfg.limits);
-	if (c->in == NULL)
+	if (c->in == NULL && (c->in = http_in_new(HTTP_RESPONSES, NULL)) == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	prepare_reply_parser(c, x);
-	status = httpc_curl_call(c->curl, &a, &c->out, e);
-	x->sent = a.sent;
-	x->body_delivered = a.body_delivered;
-	if (status < 0)
+	if (httpc_curl_call(c, x, &r, silence_deadline(x->r, hosts_left), e) < 0)
 		return -1;
-	x->begun = true;
-	return parse_reply_bytes(c, x, c->out.data, c->out.len, e) < 0 ? -1 : 0;
+	return check_cluster(c, x, e);
 }
 
 int httpc_try_host(struct httpc *c, struct exchange *x, size_t hosts_left, struct err *e)

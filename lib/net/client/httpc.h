@@ -2,10 +2,10 @@
  * httpc: a small blocking HTTP/1.1 client for short-lived tools, with one connection and one
  * request at a time.
  *
- * The client handles http://HOST:PORT and unix:PATH itself.  It leaves https://, proxies and
- * redirects to libcurl, which is loaded on demand (httpc_curl.h).  Each call has a deadline.  The
- * connection is kept between calls, and reopened if the server has closed it.  The client uses
- * neither libuv nor global variables.
+ * The client handles the http://HOST:PORT and unix:PATH of stores itself.  It leaves https:// and
+ * all third-party servers to libcurl, which is loaded on demand.  Each call has a deadline.  The
+ * connection is kept between calls, and reopened if the server has closed it; libcurl keeps it only
+ * between idempotent requests.  The client uses neither libuv nor global variables.
  *
  * Failover: if the URL has several hosts, `start` selects the first.  The client tries the next
  * host if it cannot connect, gets no reply within the host's share of the time, or gets a status of
@@ -15,10 +15,9 @@
  * any time before part of a reply has been passed to the caller.
  *
  * Timeouts: while other hosts remain to be tried, each host gets an equal share of the time until
- * the deadline.  The share limits connecting (as does HTTPC_CONNECT_MS) and, for an idempotent
- * request, each silence before or within the reply.  Set answer_ns for a long poll, or the client
- * gives up on a host that is only waiting as requested.  Names are resolved by getaddrinfo(3),
- * which has no deadline; numeric addresses are not resolved.
+ * the deadline.  The share limits the lookup of the name, connecting (as does HTTPC_CONNECT_MS)
+ * and, for an idempotent request, each silence before or within the reply.  Set answer_ns for a
+ * long poll, or the client gives up on a host that is only waiting as requested.
  *
  * A host that is switched off does not refuse connections.  If the first of several hosts has not
  * accepted the connection after HTTPC_FIRST_DIAL_MS, it is therefore tried again after the others.
@@ -45,6 +44,7 @@
 #include "base/span.h"
 #include "base/url/url.h"
 #include "net/http/http.h"
+#include "net/secure/tls_client.h"
 
 #define HTTPC_CONNECT_MS    5000
 #define HTTPC_FIRST_DIAL_MS 300
@@ -55,7 +55,6 @@
 #define HTTPC_CLUSTER_NAME_MAX 63
 
 struct httpc;
-struct tls_client_config;
 
 struct httpc_config {
 	const struct url *url; /* Borrowed.  The scheme must be URL_HTTP, URL_HTTPS or URL_UNIX. */
@@ -89,22 +88,16 @@ struct httpc_config {
 	const char *cluster;
 
 	/*
-	 * The following options are implemented by libcurl, and do not apply to unix: URLs or with
-	 * a cluster key.  A redirect can turn a POST into a GET.  A redirect to another host
-	 * removes the Authorization header.
+	 * The server is not a store, but for example a webhook.  The proxy variables then apply to
+	 * http:// too, and a reply's body is cut off at limits.body_max instead of being refused.
 	 */
+	bool is_third_party;
 	/*
-	 * Path of a file of trusted certificates (borrowed), or NULL for the system's certificates.
+	 * Maximum number of redirects that such a server may cause.  A redirect can turn a POST
+	 * into a GET.  A redirect to another host removes the Authorization header.
 	 */
-	const char *ca;
-	/*
-	 * Advice that is appended to the error message for an untrusted server, or NULL for the
-	 * default text.
-	 */
-	const char *ca_advice;
-	bool caches_ca;     /* Parse the CA file once a day, and not for each request. */
-	unsigned redirects; /* Maximum number of redirects to follow. */
-	bool proxied; /* Apply http_proxy, no_proxy and similar variables to http:// URLs too. */
+	unsigned redirects;
+	struct tls_trust trust; /* For https://. */
 };
 
 /* Whether the server executed a failed request, as far as the client can know. */
@@ -212,6 +205,9 @@ int64_t httpc_cluster_replaced_ns(const struct httpc *c);
  * another cluster.
  */
 void httpc_forget_cluster(struct httpc *c);
+
+/* Formats a host of the URL as "name:port", "[::1]:port" or the path of a Unix socket. */
+void httpc_host_name(char to[HTTPC_HOST_MAX], const struct url *url, size_t host, uint16_t port);
 
 /* Returns the host of the last call, such as "127.0.0.1:8500", or the path of the Unix socket. */
 const char *httpc_host(const struct httpc *c);

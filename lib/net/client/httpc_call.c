@@ -86,7 +86,7 @@ static int call_current_host(struct httpc *c, struct exchange *x, size_t hosts_l
 			*outcome = HTTPC_UNKNOWN;
 		return -1;
 	}
-	if (outcome_of_error_reply(c->in) == HTTPC_UNKNOWN)
+	if (x->was_resent || outcome_of_error_reply(c->in) == HTTPC_UNKNOWN)
 		*outcome = HTTPC_UNKNOWN;
 	if (http_in_status(c->in) < 500 || hosts_left <= 1)
 		return 1;

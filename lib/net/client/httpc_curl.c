@@ -1,137 +1,94 @@
 #include "net/client/httpc_curl.h"
 
-#include <dlfcn.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
+#include <sys/param.h>
 
-#include "base/count.h"
-#include "net/client/httpc_curl_impl.h"
-#include "net/client/httpc_dial.h"
+#include "net/client/libcurl.h"
+#include "net/dial.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/proc/open_fds.h"
 #include "os/wait.h"
 
-/*
- * Default limit for a reply body, if struct http_limits sets none.  It matches the default in
- * http.c.
- */
-#define BODY_MAX (UINT64_C(1) << 20)
+/* Recent versions of libcurl have this limit for the headers of a reply, and older ones none. */
+#define HEAD_MAX   (300u << 10)
+/* This includes the DNS lookup, which takes 5 seconds if the first name server is down. */
+#define CONNECT_MS 10000L
 
-static bool load_libcurl(struct httpc_curl *ret)
+/* One request and its reply.  Each redirect modifies the request. */
+struct curl_transfer {
+	struct httpc *c;
+	struct exchange *x;
+	int64_t silence_ns;
+	struct httpc_request r; /* Its target is not used, because `url` replaces it. */
+	struct buf url;         /* The full URL, NUL-terminated. */
+	unsigned redirects;     /* Number of redirects followed so far. */
+	/* A redirect has changed the method to GET, so this request only fetches the result. */
+	bool changed_to_get;
+	/* A redirect has led to another server, which must not receive the secret headers. */
+	bool is_cross_origin;
+
+	bool has_dialed;   /* libcurl has opened a socket for the request. */
+	uint64_t uploaded; /* Number of bytes of the request's body that libcurl has read. */
+	size_t head_len;
+	struct buf body;
+};
+
+static long get_curl_number(const struct libcurl *k, CURLINFO name)
 {
-	static const char *const names[] = {"libcurl.so.4", "libcurl-gnutls.so.4"};
-	void *library = NULL;
+	long value = 0;
 
-	for (size_t i = 0; library == NULL && i < COUNT(names); i++)
-		library = dlopen(names[i], RTLD_NOW | RTLD_LOCAL);
-	return library != NULL LIBCURL_FUNCTIONS(DYNAMIC_FIND);
-}
-
-struct httpc_curl *httpc_curl_open(struct err *e)
-{
-	struct httpc_curl *k = calloc(1, sizeof(*k));
-
-	if (k == NULL)
-		return err_set(e, ENOMEM, "out of memory"), NULL;
-	if (!load_libcurl(k)) {
-		err_set(e, ENOTSUP,
-		        "https, mail, proxies and redirects need libcurl (Debian's libcurl4), "
-		        "which cannot be loaded");
-		httpc_curl_close(k);
-		return NULL;
-	}
-	k->easy = k->init();
-	k->owner = getpid();
-	if (k->easy == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		httpc_curl_close(k);
-		return NULL;
-	}
-	return k;
-}
-
-void httpc_curl_close(struct httpc_curl *k)
-{
-	if (k == NULL)
-		return;
-	if (k->easy != NULL)
-		k->cleanup(k->easy);
-	/* Do not dlclose() libcurl: its TLS library registers thread and exit handlers. */
-	free(k);
+	k->get(k->easy, name, &value);
+	return value;
 }
 
 /* ---- The reply. */
 
-struct curl_response {
-	const struct httpc_curl *k;
-	struct httpc_curl_request *a;
-	uint64_t uploaded;    /* Number of bytes of the request's body that libcurl has read. */
-	struct err own_error; /* Set if a callback has ended the transfer. */
-	uint64_t body_max;
-	struct buf head; /* Status line and headers of the latest reply, each followed by "\r\n". */
-	struct buf body;
-	bool too_large;
-};
-
-/*
- * Returns true for a header about the connection, or about framing or encoding that libcurl has
- * already removed.
- */
-static bool is_transport_header(struct span line)
+/* Returns the value with which a callback ends the transfer. */
+static size_t stop_transfer(const struct curl_transfer *t, int code, const char *why)
 {
-	static const char *const names[] = {"Transfer-Encoding:", "Content-Length:", "Connection:",
-	                                    "Content-Encoding:",  "Keep-Alive:",     "Trailer:"};
-
-	for (size_t i = 0; i < COUNT(names); i++)
-		if (line.len >= strlen(names[i]) &&
-		    strncasecmp(line.p, names[i], strlen(names[i])) == 0)
-			return true;
-	return false;
+	err_set(&t->c->curl->own_error, code, "%s", why);
+	return 0;
 }
 
 static size_t on_curl_header_line(char *p, size_t size, size_t n, void *ctx)
 {
-	struct curl_response *c = ctx;
-	struct span line = {p, size * n};
+	struct curl_transfer *t = ctx;
+	struct span value = {p, size * n};
+	const struct span name = span_cut(&value, ':');
 
+	t->head_len += size * n;
+	if (t->head_len > HEAD_MAX)
+		return stop_transfer(t, EMSGSIZE, "the headers of the reply are too large");
 	/* A status line starts a new reply, so discard any earlier reply, such as 100 Continue. */
-	if (line.len >= 5 && memcmp(line.p, "HTTP/", 5) == 0) {
-		buf_clear(&c->head);
-		buf_clear(&c->body);
-	} else if (line.len <= 2 || is_transport_header(line)) {
-		return line.len;
-	}
-	c->too_large = c->head.len + line.len > HTTP_HEAD_HARD_MAX;
-	if (!c->too_large)
-		buf_add(&c->head, line.p, line.len);
-	return c->too_large || c->head.failed ? 0 : line.len;
+	if (span_has_prefix(name, span_str("HTTP/")))
+		http_in_next(t->c->in);
+	else if (value.p != NULL &&
+	         !http_in_add_header(t->c->in, (struct http_field){name, span_trim(value)}))
+		return stop_transfer(t, ENOMEM, "out of memory");
+	return size * n;
 }
 
 static size_t on_curl_body_data(char *p, size_t size, size_t n, void *ctx)
 {
-	struct curl_response *c = ctx;
-	const struct httpc_request *r = c->a->r;
-	size_t len = size * n;
-	long status = 0;
+	struct curl_transfer *t = ctx;
+	const struct httpc_config *cfg = &t->c->cfg;
+	const uint64_t room =
+	    (cfg->limits.body_max > 0 ? cfg->limits.body_max : HTTP_BODY_MAX) - t->body.len;
+	const size_t len = size * n;
 
-	if (r->on_body_piece != NULL)
-		c->k->get(c->k->easy, CURLINFO_RESPONSE_CODE, &status);
-	if (status / 100 == 2) {
-		c->a->body_delivered = true;
-		if (r->on_body_piece(r->ctx, (struct span){p, len}) == 0)
-			return len;
-		err_set(&c->own_error, ECANCELED, "the request was canceled by the caller");
-		return 0;
+	if (t->r.on_body_piece != NULL &&
+	    get_curl_number(t->c->curl, CURLINFO_RESPONSE_CODE) / 100 == 2) {
+		t->x->body_delivered = true;
+		return t->r.on_body_piece(t->r.ctx, (struct span){p, len}) == 0
+		           ? len
+		           : stop_transfer(t, ECANCELED, "the request was canceled by the caller");
 	}
-	c->too_large = c->body.len + len > c->body_max;
-	if (!c->too_large)
-		buf_add(&c->body, p, len);
-	return c->too_large || c->body.failed ? 0 : len;
+	if (len > room && !cfg->is_third_party)
+		return stop_transfer(t, EMSGSIZE, "the reply is too large");
+	buf_add(&t->body, p, (size_t)MIN(len, room));
+	return t->body.failed ? stop_transfer(t, ENOMEM, "out of memory") : len;
 }
 
 /* ---- The request. */
@@ -147,36 +104,36 @@ ssize_t httpc_read_file(const struct httpc_file *f, uint64_t at, char *to, size_
 
 static size_t on_curl_upload(char *p, size_t size, size_t n, void *ctx)
 {
-	struct curl_response *c = ctx;
-	const struct httpc_request *r = c->a->r;
+	struct curl_transfer *t = ctx;
+	const struct httpc_request *r = &t->r;
 	ssize_t len = 0;
 
-	if (c->uploaded < r->body.len) {
-		const size_t left = r->body.len - (size_t)c->uploaded;
+	if (t->uploaded < r->body.len) {
+		const size_t left = r->body.len - (size_t)t->uploaded;
 
 		len = (ssize_t)(left < size * n ? left : size * n);
-		memcpy(p, r->body.p + c->uploaded, (size_t)len);
-	} else if (c->uploaded < r->body.len + r->file.size) {
-		len = httpc_read_file(&r->file, c->uploaded - r->body.len, p, size * n,
-		                      &c->own_error);
+		memcpy(p, r->body.p + t->uploaded, (size_t)len);
+	} else if (t->uploaded < r->body.len + r->file.size) {
+		len = httpc_read_file(&r->file, t->uploaded - r->body.len, p, size * n,
+		                      &t->c->curl->own_error);
 	}
 	if (len < 0)
 		return CURL_READFUNC_ABORT;
-	c->uploaded += (uint64_t)len;
+	t->uploaded += (uint64_t)len;
 	return (size_t)len;
 }
 
-/* The request to send next.  Each redirect modifies it. */
-struct redirect_hop {
-	/* The request.  Its target is not used, because `url` replaces it. */
-	struct httpc_request r;
-	struct buf url; /* The full URL, NUL-terminated. */
-	unsigned count; /* Number of redirects followed so far. */
-	/* A redirect has changed the method to GET, so this request only fetches the result. */
-	bool changed_to_get;
-	/* A redirect has led to another server, which must not receive the secret headers. */
-	bool is_cross_origin;
-};
+/* If a reused connection ends without a reply, libcurl sends the request again on a new socket. */
+static int on_curl_socket(void *ctx, curl_socket_t fd, curlsocktype purpose)
+{
+	struct curl_transfer *t = ctx;
+
+	(void)fd;
+	(void)purpose;
+	t->x->was_resent |= get_curl_number(t->c->curl, CURLINFO_REQUEST_SIZE) > 0;
+	t->has_dialed = true;
+	return CURL_SOCKOPT_OK;
+}
 
 static bool is_one_of(struct span name, const char *const *names)
 {
@@ -186,23 +143,23 @@ static bool is_one_of(struct span name, const char *const *names)
 	return false;
 }
 
-static bool is_header_dropped(const struct redirect_hop *h, size_t i)
+static bool is_header_dropped(const struct curl_transfer *t, size_t i)
 {
-	struct span name = h->r.fields[i].name;
+	struct span name = t->r.fields[i].name;
 	static const char *const body_headers[] = {"Content-Type", "Content-Encoding",
 	                                           "Content-Language", "Content-Location", NULL};
 	static const char *const secrets[] = {"Authorization", "Cookie", NULL};
 
-	return (h->changed_to_get && is_one_of(name, body_headers)) ||
-	       (h->is_cross_origin &&
-	        (is_one_of(name, secrets) || (i < 64 && (h->r.secret >> i & 1) != 0)));
+	return (t->changed_to_get && is_one_of(name, body_headers)) ||
+	       (t->is_cross_origin &&
+	        (is_one_of(name, secrets) || (i < 64 && (t->r.secret >> i & 1) != 0)));
 }
 
 /* Builds libcurl's list of "Name: value" request headers.  Returns NULL on error (ENOMEM). */
-static struct curl_slist *build_curl_headers(const struct httpc_curl *k,
-                                             const struct redirect_hop *h, struct err *e)
+static struct curl_slist *build_curl_headers(const struct libcurl *k, const struct curl_transfer *t,
+                                             struct err *e)
 {
-	const struct httpc_request *r = &h->r;
+	const struct httpc_request *r = &t->r;
 	/*
 	 * Suppress "Expect: 100-continue", because our own client does not wait before sending a
 	 * body either.  With a file, libcurl would miss an early refusal and report a reset.
@@ -211,10 +168,15 @@ static struct curl_slist *build_curl_headers(const struct httpc_curl *k,
 	    k->append(NULL, r->file.size > 0 ? "Expect: 100-continue" : "Expect:");
 	struct buf line = {0};
 
+	/* libcurl would otherwise declare any body to be a form. */
+	if (list != NULL && k->append(list, "Content-Type:") == NULL) {
+		k->free_all(list);
+		list = NULL;
+	}
 	for (size_t i = 0; list != NULL && i < r->count; i++) {
 		struct curl_slist *more;
 
-		if (is_header_dropped(h, i))
+		if (is_header_dropped(t, i))
 			continue;
 		buf_clear(&line);
 		buf_add(&line, r->fields[i].name.p, r->fields[i].name.len);
@@ -242,7 +204,7 @@ static long timeout_ms(int64_t deadline_ns)
 	return left < 1 ? 1 : left > INT32_MAX ? INT32_MAX : (long)left;
 }
 
-static void set_curl_method(const struct httpc_curl *k, const struct httpc_request *r)
+static void set_curl_method(const struct libcurl *k, const struct httpc_request *r)
 {
 	bool has_body =
 	    r->body.len > 0 || strcmp(r->method, "POST") == 0 || strcmp(r->method, "PUT") == 0;
@@ -254,155 +216,116 @@ static void set_curl_method(const struct httpc_curl *k, const struct httpc_reque
 		k->set(k->easy, CURLOPT_POST, 1L);
 	else if (has_body)
 		k->set(k->easy, CURLOPT_POSTFIELDS, r->body.len > 0 ? r->body.p : "");
-	if (strcmp(r->method, "HEAD") == 0)
-		k->set(k->easy, CURLOPT_NOBODY, 1L);
-	else if (strcmp(r->method, has_body ? "POST" : "GET") != 0)
+	if (strcmp(r->method, has_body ? "POST" : "GET") != 0)
 		k->set(k->easy, CURLOPT_CUSTOMREQUEST, r->method);
 }
 
 /* A streamed body may take any time, so only a silence ends the request before its deadline. */
-static void set_curl_timeouts(const struct httpc_curl *k, const struct httpc_curl_request *a)
+static void set_curl_timeouts(const struct libcurl *k, const struct curl_transfer *t)
 {
-	const bool is_streamed = a->r->file.size > 0 || a->r->on_body_piece != NULL;
+	const bool is_streamed = t->r.file.size > 0 || t->r.on_body_piece != NULL;
 
-	k->set(k->easy, CURLOPT_CONNECTTIMEOUT_MS, (long)HTTPC_CONNECT_MS);
+	k->set(k->easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
 	k->set(k->easy, CURLOPT_TIMEOUT_MS,
-	       timeout_ms(is_streamed ? a->r->deadline_ns : a->deadline_ns));
+	       timeout_ms(is_streamed ? t->r.deadline_ns : t->silence_ns));
 	if (!is_streamed)
 		return;
 	k->set(k->easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
-	k->set(k->easy, CURLOPT_LOW_SPEED_TIME, (timeout_ms(a->deadline_ns) + 999) / 1000);
+	k->set(k->easy, CURLOPT_LOW_SPEED_TIME, (timeout_ms(t->silence_ns) + 999) / 1000);
 }
 
-static void set_curl_options(const struct httpc_curl *k, const struct httpc_curl_request *a,
-                             const struct redirect_hop *h, struct curl_response *c)
+static void set_curl_options(const struct libcurl *k, struct curl_transfer *t)
 {
-	k->set(k->easy, CURLOPT_URL, h->url.data);
+	/* A request on a reused connection may be sent twice, and a file cannot be rewound. */
+	const long needs_own_connection = !t->r.idempotent || t->r.file.size > 0;
+
+	if (t->c->cfg.url->scheme == URL_UNIX && !t->is_cross_origin)
+		k->set(k->easy, CURLOPT_UNIX_SOCKET_PATH, t->c->cfg.url->path);
+	k->set(k->easy, CURLOPT_PATH_AS_IS, 1L);
 	k->set(k->easy, CURLOPT_PROTOCOLS, (long)(CURLPROTO_HTTP | CURLPROTO_HTTPS));
 	k->set(k->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
 	k->set(k->easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
-	k->set(k->easy, CURLOPT_NOSIGNAL, 1L);
 	k->set(k->easy, CURLOPT_TCP_KEEPALIVE, 1L);
-	k->set(k->easy, CURLOPT_TCP_KEEPIDLE, (long)HTTPC_KEEPALIVE_IDLE_S);
-	k->set(k->easy, CURLOPT_TCP_KEEPINTVL, (long)HTTPC_KEEPALIVE_INTERVAL_S);
-	/*
-	 * Never reuse a connection.  If a reused connection yields no reply, libcurl sends the
-	 * request again, even a POST.
-	 */
-	k->set(k->easy, CURLOPT_FORBID_REUSE, 1L);
-	set_curl_timeouts(k, a);
-	if (a->cfg->ca != NULL)
-		k->set(k->easy, CURLOPT_CAINFO, a->cfg->ca);
-	/* libcurl keeps the parsed CA file only if it has no directory of certificates. */
-	if (a->cfg->caches_ca && !k->needs_ca_directory)
-		k->set(k->easy, CURLOPT_CAPATH, NULL);
+	k->set(k->easy, CURLOPT_TCP_KEEPIDLE, (long)DIAL_KEEPALIVE_IDLE_S);
+	k->set(k->easy, CURLOPT_TCP_KEEPINTVL, (long)DIAL_KEEPALIVE_INTERVAL_S);
+	k->set(k->easy, CURLOPT_FRESH_CONNECT, needs_own_connection);
+	k->set(k->easy, CURLOPT_FORBID_REUSE, needs_own_connection);
+	k->set(k->easy, CURLOPT_SOCKOPTFUNCTION, on_curl_socket);
+	k->set(k->easy, CURLOPT_SOCKOPTDATA, t);
 	k->set(k->easy, CURLOPT_HEADERFUNCTION, on_curl_header_line);
-	k->set(k->easy, CURLOPT_HEADERDATA, c);
+	k->set(k->easy, CURLOPT_HEADERDATA, t);
 	k->set(k->easy, CURLOPT_WRITEFUNCTION, on_curl_body_data);
-	k->set(k->easy, CURLOPT_WRITEDATA, c);
+	k->set(k->easy, CURLOPT_WRITEDATA, t);
 	k->set(k->easy, CURLOPT_READFUNCTION, on_curl_upload);
-	k->set(k->easy, CURLOPT_READDATA, c);
-	set_curl_method(k, &h->r);
+	k->set(k->easy, CURLOPT_READDATA, t);
+	set_curl_timeouts(k, t);
+	set_curl_method(k, &t->r);
 }
 
 /* ---- The result. */
 
-static int curl_error_to_errno(CURLcode status, const struct curl_response *c)
+static int set_transfer_error(const struct libcurl *k, CURLcode status, struct err *e)
 {
+	const int cause = (int)get_curl_number(k, CURLINFO_OS_ERRNO);
+	const char *took = strstr(k->why, " after ");
+
+	if (k->own_error.code != 0)
+		return err_set(e, k->own_error.code, "%s", k->own_error.msg);
 	switch (status) {
 	case CURLE_PEER_FAILED_VERIFICATION:
-	case CURLE_SSL_ISSUER_ERROR:
-		return EKEYREJECTED;
+		return libcurl_fail_untrusted(k, e);
 	case CURLE_SSL_CACERT_BADFILE:
 	case CURLE_URL_MALFORMAT:
-	case CURLE_UNSUPPORTED_PROTOCOL:
-		return EINVAL;
+		return err_set(e, EINVAL, "%s", k->why);
 	case CURLE_OPERATION_TIMEDOUT:
-		return ETIMEDOUT;
+		return err_set(e, ETIMEDOUT, "%s", k->why);
 	case CURLE_COULDNT_CONNECT:
-		return ECONNREFUSED;
+		/* libcurl's text names the proxy if there is one, and ends in a varying time. */
+		return err_set(e, ECONNREFUSED, "%.*s: %s",
+		               (int)(took != NULL ? took - k->why : CURL_ERROR_SIZE), k->why,
+		               strerror(cause != 0 ? cause : ECONNREFUSED));
 	case CURLE_OUT_OF_MEMORY:
-		return ENOMEM;
-	case CURLE_WRITE_ERROR:
-		return c->too_large ? EMSGSIZE : ENOMEM;
+		return err_set(e, ENOMEM, "out of memory");
 	default:
-		return ECONNRESET;
+		return err_set(e, ECONNRESET, "%s", k->why);
 	}
-}
-
-static int serialize_curl_response(struct buf *reply, const struct curl_response *c, struct err *e)
-{
-	buf_add(reply, c->head.data, c->head.len);
-	buf_printf(reply, "Content-Length: %zu\r\n\r\n", c->body.len);
-	buf_add(reply, c->body.data, c->body.len);
-	return buf_ok(reply, e);
 }
 
 /*
  * Returns true if the server may have received the request.  libcurl's byte count includes the
- * CONNECT request to a proxy, so for https the request counts as sent only if the TLS handshake has
- * completed.
+ * CONNECT request to a proxy, so a new https connection counts only after its TLS handshake.
  */
-static bool was_sent(const struct httpc_curl *k, const struct redirect_hop *h)
+static bool was_sent(const struct libcurl *k, const struct curl_transfer *t)
 {
 	curl_off_t secured_us = 0;
-	long bytes = 0;
 
-	k->get(k->easy, CURLINFO_REQUEST_SIZE, &bytes);
 	k->get(k->easy, CURLINFO_APPCONNECT_TIME_T, &secured_us);
-	return bytes > 0 && (secured_us > 0 || strncasecmp(h->url.data, "https:", 6) != 0);
+	return get_curl_number(k, CURLINFO_REQUEST_SIZE) > 0 &&
+	       (secured_us > 0 || !t->has_dialed || strncasecmp(t->url.data, "https:", 6) != 0);
 }
 
-static const char *ca_advice(const struct httpc_config *cfg)
+static int perform_transfer(struct libcurl *k, struct curl_transfer *t, struct err *e)
 {
-	if (cfg->ca_advice != NULL)
-		return cfg->ca_advice;
-	return cfg->ca == NULL ? "; name the server's CA certificate in SHOAL_CA_FILE" : "";
-}
-
-static void remember_inheritable_fd(int fd, bool is_cloexec, void *known)
-{
-	if (!is_cloexec && fd < FD_SETSIZE)
-		FD_SET(fd, (fd_set *)known);
-}
-
-static void set_cloexec_if_new(int fd, bool is_cloexec, void *known)
-{
-	if (!is_cloexec && fd < FD_SETSIZE && !FD_ISSET(fd, (fd_set *)known))
-		(void)fcntl(fd, F_SETFD, FD_CLOEXEC);
-}
-
-static int perform_hop(const struct httpc_curl *k, struct httpc_curl_request *a,
-                       const struct redirect_hop *h, struct buf *reply, struct err *e)
-{
-	const struct http_limits *limits = &a->cfg->limits;
-	struct curl_response c = {
-	    .k = k, .a = a, .body_max = limits->body_max > 0 ? limits->body_max : BODY_MAX};
-	char why[CURL_ERROR_SIZE] = "";
-	fd_set known_fds = {0};
-	const bool has_fds = open_fds_visit(remember_inheritable_fd, &known_fds);
+	struct curl_slist *fields;
 	CURLcode status;
-	int r;
 
-	set_curl_options(k, a, h, &c);
-	k->set(k->easy, CURLOPT_ERRORBUFFER, why);
-	status = k->perform(k->easy);
-	/* Commands must not inherit libcurl's sockets, and no callback covers all of them. */
-	if (has_fds)
-		(void)open_fds_visit(set_cloexec_if_new, &known_fds);
-	k->set(k->easy, CURLOPT_ERRORBUFFER, NULL);
-	a->sent = h->changed_to_get || (was_sent(k, h) && status != CURLE_PEER_FAILED_VERIFICATION);
-	if (status == CURLE_OK)
-		r = serialize_curl_response(reply, &c, e);
-	else if (c.own_error.code != 0)
-		r = err_set(e, c.own_error.code, "%s", c.own_error.msg);
-	else
-		r = err_set(e, curl_error_to_errno(status, &c), "%.150s%s",
-		            c.too_large ? "the reply is too large" : why,
-		            status == CURLE_PEER_FAILED_VERIFICATION ? ca_advice(a->cfg) : "");
-	buf_done(&c.head);
-	buf_done(&c.body);
-	return r;
+	if (buf_ok(&t->url, e) < 0 || libcurl_begin(k, t->url.data, e) < 0 ||
+	    (fields = build_curl_headers(k, t, e)) == NULL)
+		return -1;
+	t->has_dialed = false;
+	t->head_len = 0;
+	http_in_next(t->c->in);
+	k->set(k->easy, CURLOPT_HTTPHEADER, fields);
+	set_curl_options(k, t);
+	status = libcurl_perform(k);
+	k->free_all(fields);
+	t->x->sent = t->changed_to_get || t->x->was_resent ||
+	             (was_sent(k, t) && status != CURLE_PEER_FAILED_VERIFICATION);
+	if (status != CURLE_OK)
+		return set_transfer_error(k, status, e);
+	http_in_set_response(t->c->in, (unsigned)get_curl_number(k, CURLINFO_RESPONSE_CODE),
+	                     &t->body);
+	return 0;
 }
 
 /* ---- Redirects.  We follow them, because libcurl would resend PUT and PATCH without a body. */
@@ -420,90 +343,60 @@ static size_t url_origin_len(const char *url)
 
 /*
  * Changes the method to GET where a redirect calls for it (RFC 9110 section 15.4): after 303 for
- * any method except GET and HEAD, and after 301 or 302 only for POST.
+ * any method except GET, and after 301 or 302 only for POST.
  */
-static void change_method(struct redirect_hop *h, long status)
+static void change_method(struct curl_transfer *t, long status)
 {
-	bool is_read = strcmp(h->r.method, "GET") == 0 || strcmp(h->r.method, "HEAD") == 0;
-
-	if (is_read || (status != 303 &&
-	                !((status == 301 || status == 302) && strcmp(h->r.method, "POST") == 0)))
+	if (strcmp(t->r.method, "GET") == 0 ||
+	    (status != 303 &&
+	     !((status == 301 || status == 302) && strcmp(t->r.method, "POST") == 0)))
 		return;
-	h->r.method = "GET";
-	h->r.body = (struct span){"", 0};
-	h->changed_to_get = true;
+	t->r.method = "GET";
+	t->r.body = (struct span){"", 0};
+	t->changed_to_get = true;
 }
 
 /*
- * Returns 1 if the reply is a redirect to follow, and updates *h to the next request.  Returns 0 if
+ * Returns 1 if the reply is a redirect to follow, and updates *t to the next request.  Returns 0 if
  * the reply is final, or -1 on error.
  */
-static int follow_redirect(const struct httpc_curl *k, const struct httpc_curl_request *a,
-                           struct redirect_hop *h, struct err *e)
+static int follow_redirect(const struct libcurl *k, struct curl_transfer *t, struct err *e)
 {
 	const char *to = NULL;
 	struct buf url = {0};
-	long status = 0;
 
 	k->get(k->easy, CURLINFO_REDIRECT_URL, &to);
-	k->get(k->easy, CURLINFO_RESPONSE_CODE, &status);
-	if (to == NULL || a->cfg->redirects == 0)
+	if (to == NULL || t->c->cfg.redirects == 0)
 		return 0;
-	if (h->count++ == a->cfg->redirects)
-		return err_set(e, ELOOP, "more than %u redirects", a->cfg->redirects);
+	if (t->redirects++ == t->c->cfg.redirects)
+		return err_set(e, ELOOP, "more than %u redirects", t->c->cfg.redirects);
 	if (strncasecmp(to, "http://", 7) != 0 && strncasecmp(to, "https://", 8) != 0)
 		return err_set(e, EINVAL,
 		               "the server redirects to '%.100s', which is not an HTTP URL", to);
-	h->is_cross_origin |= url_origin_len(to) != url_origin_len(h->url.data) ||
-	                      strncasecmp(to, h->url.data, url_origin_len(to)) != 0;
+	t->is_cross_origin |= url_origin_len(to) != url_origin_len(t->url.data) ||
+	                      strncasecmp(to, t->url.data, url_origin_len(to)) != 0;
 	buf_add(&url, to, strlen(to) + 1);
-	buf_done(&h->url);
-	h->url = url;
-	change_method(h, status);
-	return buf_ok(&h->url, e) < 0 ? -1 : 1;
+	buf_done(&t->url);
+	t->url = url;
+	change_method(t, get_curl_number(k, CURLINFO_RESPONSE_CODE));
+	return buf_ok(&t->url, e) < 0 ? -1 : 1;
 }
 
-static int send_curl_hop(const struct httpc_curl *k, struct httpc_curl_request *a,
-                         const struct redirect_hop *h, struct buf *reply, struct err *e)
+int httpc_curl_call(struct httpc *c, struct exchange *x, const struct httpc_request *r,
+                    int64_t silence_ns, struct err *e)
 {
-	struct curl_slist *fields;
-	int r = -1;
+	const enum url_scheme scheme = c->cfg.url->scheme;
+	struct curl_transfer t = {.c = c, .x = x, .silence_ns = silence_ns, .r = *r};
+	int status;
 
-	k->reset(k->easy);
-	fields = build_curl_headers(k, h, e);
-	if (fields != NULL) {
-		k->set(k->easy, CURLOPT_HTTPHEADER, fields);
-		r = perform_hop(k, a, h, reply, e);
-	}
-	k->free_all(fields);
-	return r;
-}
-
-int httpc_curl_call(struct httpc_curl *k, struct httpc_curl_request *a, struct buf *reply,
-                    struct err *e)
-{
-	const char *scheme = a->cfg->url->scheme == URL_HTTPS ? "https" : "http";
-	struct redirect_hop h = {.r = *a->r};
-	size_t before = reply->len;
-	int r;
-
-	a->sent = false;
-	/* A forked child abandons the parent's handle, whose descriptors it may have closed. */
-	if (k->owner != getpid() && (k->easy = k->init()) == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	k->owner = getpid();
-	buf_printf(&h.url, "%s://%s%.*s%c", scheme, a->host, (int)a->r->target.len, a->r->target.p,
+	buf_printf(&t.url, "%s://%s%.*s%c", scheme == URL_HTTPS ? "https" : "http",
+	           scheme == URL_UNIX ? "localhost" : c->host, (int)r->target.len, r->target.p,
 	           '\0');
-	r = buf_ok(&h.url, e) < 0 ? -1 : 1;
-	while (r > 0) {
-		reply->len = before;
-		r = send_curl_hop(k, a, &h, reply, e) < 0 ? -1 : follow_redirect(k, a, &h, e);
-		if (r < 0 && e->code == EKEYREJECTED && a->cfg->caches_ca &&
-		    !k->needs_ca_directory) {
-			k->needs_ca_directory = true;
-			r = 1;
-		}
-	}
-	buf_done(&h.url);
-	return r;
+	do
+		status =
+		    perform_transfer(c->curl, &t, e) < 0 ? -1 : follow_redirect(c->curl, &t, e);
+	while (status > 0);
+	buf_done(&t.url);
+	buf_done(&t.body);
+	return status;
 }

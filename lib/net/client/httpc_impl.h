@@ -8,7 +8,6 @@
 #include "base/buf.h"
 #include "net/client/httpc.h"
 #include "net/client/httpc_cluster.h"
-#include "net/client/httpc_dial.h"
 #include "net/secure/channel.h"
 
 struct httpc {
@@ -31,7 +30,7 @@ struct httpc {
 	struct httpc_cluster cluster;
 	/* The hosts were probed, and all that replied belong to one cluster. */
 	bool clusters_compared;
-	struct httpc_curl *curl; /* The libcurl handle, or NULL if libcurl is not used. */
+	struct libcurl *curl; /* The libcurl handle, or NULL if libcurl is not used. */
 };
 
 /* The progress of one request and its reply on a connection. */
@@ -40,8 +39,10 @@ struct exchange {
 	uint64_t sent;      /* Number of bytes of the request that were sent. */
 	size_t wire_sent;   /* Number of bytes of request_wire_bytes() that were sent. */
 	uint64_t file_read; /* Number of bytes of the request's file that were read. */
-	bool broken;        /* Sending failed, so nothing more can be sent. */
-	bool begun;         /* At least one byte of the reply has arrived. */
+	/* libcurl has lost a reply, and has sent the request again on a new connection. */
+	bool was_resent;
+	bool broken; /* Sending failed, so nothing more can be sent. */
+	bool begun;  /* At least one byte of the reply has arrived. */
 	/* Part of the reply was passed to the caller's on_body_piece() callback. */
 	bool body_delivered;
 	/*

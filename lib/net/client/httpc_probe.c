@@ -8,8 +8,9 @@
 
 #include "base/buf.h"
 #include "base/text.h"
-#include "net/client/httpc_dial.h"
+#include "net/dial.h"
 #include "net/secure/channel.h"
+#include "os/clock.h"
 #include "os/file.h"
 #include "os/rand.h"
 #include "os/wait.h"
@@ -23,10 +24,8 @@ struct cluster_probe {
 	struct httpc_host_cluster result;
 	const struct httpc_probe_kind *kind;
 	size_t host;
-	struct httpc_address address[HTTPC_ADDRESSES_MAX];
-	int addresses, next;
-	int fd; /* The socket, or -1 if the host has replied or cannot be reached. */
-	bool connected;
+	struct dial dial;
+	int fd; /* The socket, or -1 before the dial has succeeded and after the probe has ended. */
 	bool request_queued; /* The request has been appended to `out`. */
 	struct channel *channel;
 	struct buf out;
@@ -74,25 +73,13 @@ void httpc_host_cluster_read(struct httpc_host_cluster *to, const struct http_in
 
 static void close_probe_connection(struct cluster_probe *k)
 {
+	dial_cancel(&k->dial);
 	file_close_and_clear(&k->fd);
 	channel_free(k->channel);
 	k->channel = NULL;
 	http_in_free(k->in);
 	k->in = NULL;
 	buf_done(&k->out);
-	k->connected = k->request_queued = false;
-}
-
-/*
- * Closes the current connection, and starts connecting to the host's next address, if there is one.
- */
-static void dial_next_address(struct cluster_probe *k)
-{
-	struct err ignored;
-
-	close_probe_connection(k);
-	while (k->fd < 0 && k->next < k->addresses)
-		k->fd = httpc_dial_begin(&k->address[k->next++], &ignored);
 }
 
 static void queue_probe_request(struct cluster_probe *k)
@@ -113,10 +100,11 @@ static int begin_probe_exchange(struct cluster_probe *k, const struct httpc_conf
 {
 	unsigned char random[CRYPT_KEY_LEN];
 	struct err e;
+	const int fd = dial_continue(&k->dial, &e);
 
-	if (httpc_dial_end(k->fd, &e) < 0)
-		return -1;
-	k->connected = true;
+	if (fd < 0)
+		return fd == DIAL_PENDING ? 0 : -1;
+	k->fd = fd;
 	k->in = http_in_new(HTTP_RESPONSES, &cfg->limits);
 	if (cfg->key == NULL) {
 		queue_probe_request(k);
@@ -181,8 +169,8 @@ static int decrypt_probe_reply(struct cluster_probe *k, struct span bytes)
 }
 
 /*
- * Continues a probe whose socket is ready.  Returns 1 if the host has replied, 0 if the probe is
- * still in progress, or -1 if this address has failed.
+ * Continues a probe without blocking.  Returns 1 if the host has replied, 0 if the probe is still
+ * in progress, or -1 on error.
  */
 static int continue_probe(struct cluster_probe *k, const struct httpc_config *cfg)
 {
@@ -190,7 +178,7 @@ static int continue_probe(struct cluster_probe *k, const struct httpc_config *cf
 	ssize_t n;
 	int r;
 
-	if (!k->connected)
+	if (k->fd < 0)
 		return begin_probe_exchange(k, cfg) < 0 ? -1 : send_probe_output(k);
 	n = recv(k->fd, bytes, sizeof(bytes), 0);
 	if (n < 0 && (errno == EAGAIN || errno == EINTR))
@@ -234,31 +222,24 @@ static void probe_host_over_tls(struct cluster_probe *k, const struct httpc_conf
  */
 static void await_probe_replies(struct httpc_probe *l, int64_t deadline_ns)
 {
-	struct pollfd p[URL_HOSTS_MAX];
+	struct pollfd p[URL_HOSTS_MAX * DIAL_POLLS_MAX];
 	struct err ignored;
+	size_t count;
+	int64_t wake_ns;
 
-	for (;;) {
-		bool waits = false;
-
-		for (size_t i = 0; i < l->count; i++) {
-			const struct cluster_probe *k = &l->probes[i];
-
-			p[i] =
-			    (struct pollfd){.fd = k->fd, .events = k->connected ? POLLIN : POLLOUT};
-			waits |= k->fd >= 0;
-		}
-		if (!waits || wait_ready(p, l->count, deadline_ns, &ignored) <= 0)
-			return;
-		for (size_t i = 0; i < l->count; i++) {
-			struct cluster_probe *k = &l->probes[i];
-			int r = k->fd >= 0 && p[i].revents != 0 ? continue_probe(k, l->cfg) : 0;
-
-			if (r > 0)
+	do {
+		count = 0;
+		wake_ns = deadline_ns;
+		for (struct cluster_probe *k = l->probes; k < l->probes + l->count; k++) {
+			if ((k->fd >= 0 || dial_is_pending(&k->dial)) &&
+			    continue_probe(k, l->cfg) != 0)
 				close_probe_connection(k);
-			else if (r < 0)
-				dial_next_address(k);
+			if (k->fd >= 0)
+				p[count++] = (struct pollfd){.fd = k->fd, .events = POLLIN};
+			count += dial_get_polls(&k->dial, p + count, &wake_ns);
 		}
-	}
+	} while (count > 0 && clock_mono_ns() < deadline_ns &&
+	         wait_ready(p, count, wake_ns, &ignored) >= 0);
 }
 
 static struct httpc_probe *begin_probe(const struct httpc_config *cfg,
@@ -280,10 +261,8 @@ static struct httpc_probe *begin_probe(const struct httpc_config *cfg,
 		k->kind = kind;
 		k->host = i;
 		httpc_host_name(k->result.host, cfg->url, i, cfg->port);
-		if (cfg->url->scheme == URL_HTTPS)
-			continue;
-		k->addresses = httpc_resolve(cfg->url, i, cfg->port, k->address, &ignored);
-		dial_next_address(k);
+		if (cfg->url->scheme != URL_HTTPS)
+			(void)dial_begin(&k->dial, cfg->url, i, cfg->port, &ignored);
 	}
 	await_probe_replies(l, 0);
 	return l;

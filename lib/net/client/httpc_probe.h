@@ -2,8 +2,7 @@
  * httpc_probe: asks each host of a URL which cluster it belongs to.
  *
  * All hosts are probed in parallel, so probing takes as long as the slowest host, and at most
- * HTTPC_PROBE_MS plus the time to resolve the names.  With TLS, the hosts are probed one after the
- * other.
+ * HTTPC_PROBE_MS.  With TLS, the hosts are probed one after the other.
  *
  * A daemon that belongs to a cluster sends the cluster's id in X-Raftd-Cluster and its name in
  * X-Raftd-Cluster-Name.  Other servers send neither header.

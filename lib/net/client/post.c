@@ -327,21 +327,16 @@ static size_t build_post_headers(struct http_field *to, const struct post_reques
 	return count;
 }
 
-enum post_result { POST_FAILED = -1, POST_DONE, POST_UNTRUSTED, POST_UNREACHABLE };
-
-static enum post_result post_with_ca(struct post_request *p, const struct destination *d,
-                                     struct span target, const char *ca, struct err *e)
+static int post_to_target(struct post_request *p, const struct destination *d, struct span target,
+                          struct err *e)
 {
 	struct http_field fields[4 + POST_HEADERS_MAX];
 	const int64_t timeout_ms = p->timeout_ms != 0 ? p->timeout_ms : POST_TIMEOUT_MS;
-	const bool is_tls = d->server.scheme == URL_HTTPS;
-	const struct httpc_config cfg = {
-	    .url = &d->server,
-	    .port = is_tls ? 443 : 80,
-	    .key = p->key,
-	    .ca = ca,
-	    .proxied = p->route == POST_PROXY,
-	    .ca_advice = "; if its CA is private, SHOAL_CA_FILE must name that CA's certificate"};
+	const struct httpc_config cfg = {.url = &d->server,
+	                                 .port = d->server.scheme == URL_HTTPS ? 443 : 80,
+	                                 .key = p->key,
+	                                 .is_third_party = p->key == NULL,
+	                                 .trust = p->trust};
 	const struct httpc_request request = {.method = p->method != NULL ? p->method : "POST",
 	                                      .target = target,
 	                                      .fields = fields,
@@ -351,73 +346,16 @@ static enum post_result post_with_ca(struct post_request *p, const struct destin
 	enum httpc_outcome outcome;
 	const struct http_in *reply;
 	struct httpc *c = httpc_new(&cfg, e);
-	enum post_result result = POST_FAILED;
+	int r = -1;
 
-	if (c == NULL)
-		return POST_FAILED;
-	if (httpc_call(c, &request, &reply, &outcome, e) == 0) {
+	if (c != NULL && httpc_call(c, &request, &reply, &outcome, e) == 0) {
 		p->status = http_in_status(reply);
-		if (check_reply(p, d, reply, e) == 0)
-			result = POST_DONE;
-		if (result == POST_DONE && p->reply_body != NULL)
+		r = check_reply(p, d, reply, e);
+		if (r == 0 && p->reply_body != NULL)
 			buf_add(p->reply_body, http_in_body(reply).p, http_in_body(reply).len);
-	} else if (is_tls && outcome == HTTPC_NOT_DONE &&
-	           (e->code == EKEYREJECTED || e->code == EINVAL)) {
-		/* EINVAL means that the trusted certificates cannot be read. */
-		result = POST_UNTRUSTED;
-	} else if (!is_tls && outcome == HTTPC_NOT_DONE && e->code != ECONNRESET &&
-	           e->code != EPIPE) {
-		result = POST_UNREACHABLE;
 	}
 	httpc_free(c);
-	return result;
-}
-
-static bool is_local_host_name(const char *name)
-{
-	return strcasecmp(name, "localhost") == 0 || strncmp(name, "127.", strlen("127.")) == 0 ||
-	       strcmp(name, "::1") == 0 || strcmp(name, "0.0.0.0") == 0;
-}
-
-/*
- * Sends the request through the proxy, after the direct connection has failed with *e.  The server
- * may be an internal host that is merely down, so an error that can come from the proxy itself must
- * not count as the server's refusal of the data.
- */
-static enum post_result post_through_proxy(struct post_request *p, const struct destination *d,
-                                           struct span target, struct err *e)
-{
-	const struct err direct = *e;
-
-	p->route = POST_PROXY;
-	if (post_with_ca(p, d, target, NULL, e) == POST_DONE)
-		return POST_DONE;
-	p->route = POST_DIRECT_OR_PROXY;
-	if (p->status != 400 && p->status != 401 && p->status != 413 && p->status != 415 &&
-	    p->status != 429)
-		p->status = 0;
-	err_wrap(e, "%s; with http_proxy", direct.msg);
-	e->code = direct.code;
-	return POST_FAILED;
-}
-
-/*
- * Sends the request, trusting first the system's certificates and then each CA file.  These are
- * separate attempts because, in libcurl, a CA file replaces the system's certificates.  Nothing is
- * sent twice, because an untrusted server never receives the request.
- */
-static int post_trying_each_ca(struct post_request *p, const struct destination *d,
-                               struct span target, struct err *e)
-{
-	enum post_result result = post_with_ca(p, d, target, NULL, e);
-
-	for (size_t i = 0; i < POST_CA_FILES && result == POST_UNTRUSTED; i++)
-		if (p->ca_files[i] != NULL)
-			result = post_with_ca(p, d, target, p->ca_files[i], e);
-	if (result == POST_UNREACHABLE && p->route == POST_DIRECT_OR_PROXY &&
-	    !is_local_host_name(d->server.host[0].name))
-		result = post_through_proxy(p, d, target, e);
-	return result == POST_DONE ? 0 : -1;
+	return r;
 }
 
 static void put_target(struct buf *target, const struct destination *d, const char *more_path)
@@ -442,7 +380,7 @@ int post_send(struct post_request *p, struct err *e)
 		r = buf_ok(&target, e);
 	}
 	if (r == 0)
-		r = post_trying_each_ca(p, &d, buf_span(&target), e);
+		r = post_to_target(p, &d, buf_span(&target), e);
 	destination_done(&d);
 	buf_done(&target);
 	return r;

@@ -17,17 +17,9 @@
 #include "base/err.h"
 #include "base/span.h"
 #include "net/client/post_headers.h"
+#include "net/secure/tls_client.h"
 
 #define POST_TIMEOUT_MS 15000
-#define POST_CA_FILES   2
-
-/* How an http:// URL is reached.  For https://, libcurl always applies the proxy variables. */
-enum post_route {
-	POST_DIRECT,
-	/* Use http_proxy if a direct connection fails.  A success changes this to POST_PROXY. */
-	POST_DIRECT_OR_PROXY,
-	POST_PROXY
-};
 
 struct post_request {
 	const char *url;      /* An http:// or https:// URL, with HOST:PORT/PATH?QUERY. */
@@ -38,7 +30,8 @@ struct post_request {
 	const char *agent; /* Value of the User-Agent header unless `headers` has one, or NULL. */
 	struct span body;
 	int64_t timeout_ms; /* 0 selects POST_TIMEOUT_MS, and a negative value means no limit. */
-	const unsigned char *key; /* The cluster key, as in struct httpc_config, or NULL. */
+	/* The cluster key for one of our daemons, or NULL to send the request through libcurl. */
+	const unsigned char *key;
 	/*
 	 * Error messages must not include the URL's path.  The query is always treated as secret.
 	 */
@@ -48,9 +41,7 @@ struct post_request {
 	 * header among them.
 	 */
 	const struct post_headers *headers;
-	/* Files of certificates that are trusted in addition to the system's; each may be NULL. */
-	const char *ca_files[POST_CA_FILES];
-	enum post_route route;
+	struct tls_trust trust;
 
 	/* Buffer that receives the body of a 2xx reply, or NULL to discard the body. */
 	struct buf *reply_body;

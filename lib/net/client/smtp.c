@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "base/printable.h"
-#include "net/client/httpc_curl_impl.h"
+#include "net/client/libcurl.h"
 
 /* libcurl reports neither a reply's text nor a refused recipient, so we follow the dialogue. */
 struct smtp_dialogue {
@@ -83,7 +83,7 @@ static size_t on_curl_read(char *to, size_t size, size_t n, void *ctx)
 }
 
 /* Returns NULL if memory runs out. */
-static struct curl_slist *build_recipient_list(const struct httpc_curl *k, struct smtp_request *s)
+static struct curl_slist *build_recipient_list(const struct libcurl *k, struct smtp_request *s)
 {
 	struct smtp_dialogue d = {.request = s, .rest = span_str(s->to)};
 	struct curl_slist *list = NULL;
@@ -105,7 +105,7 @@ static struct curl_slist *build_recipient_list(const struct httpc_curl *k, struc
 	return list;
 }
 
-static void set_smtp_options(const struct httpc_curl *k, const struct smtp_request *s)
+static int set_smtp_options(struct libcurl *k, const struct smtp_request *s, struct err *e)
 {
 	const bool has_path = strchr(s->url + strlen("smtps://"), '/') != NULL;
 	char host[256] = "", url[1024];
@@ -113,13 +113,13 @@ static void set_smtp_options(const struct httpc_curl *k, const struct smtp_reque
 	/* libcurl would remove the domain from the host name, and many relays refuse the rest. */
 	(void)gethostname(host, sizeof(host) - 1);
 	snprintf(url, sizeof(url), "%s/%s", s->url, host);
-	k->set(k->easy, CURLOPT_URL, has_path ? s->url : url);
+	if (libcurl_begin(k, has_path ? s->url : url, e) < 0)
+		return -1;
 	k->set(k->easy, CURLOPT_MAIL_RCPT_ALLLOWFAILS, 1L);
 	k->set(k->easy, CURLOPT_DEBUGFUNCTION, on_curl_trace);
 	k->set(k->easy, CURLOPT_PROTOCOLS, (long)(CURLPROTO_SMTP | CURLPROTO_SMTPS));
 	k->set(k->easy, CURLOPT_USE_SSL,
 	       (long)(s->is_plaintext ? CURLUSESSL_NONE : CURLUSESSL_ALL));
-	k->set(k->easy, CURLOPT_NOSIGNAL, 1L);
 	k->set(k->easy, CURLOPT_FORBID_REUSE, 1L);
 	k->set(k->easy, CURLOPT_TIMEOUT_MS, (long)SMTP_TIMEOUT_MS);
 	k->set(k->easy, CURLOPT_MAIL_FROM, s->from);
@@ -129,15 +129,12 @@ static void set_smtp_options(const struct httpc_curl *k, const struct smtp_reque
 		k->set(k->easy, CURLOPT_USERNAME, s->user);
 		k->set(k->easy, CURLOPT_PASSWORD, s->password);
 	}
+	return 0;
 }
 
 static int set_smtp_error(const struct smtp_request *s, CURLcode code, const char *why,
                           struct err *e)
 {
-	if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
-		return err_set(
-		    e, EKEYREJECTED,
-		    "%s; if its CA is private, SHOAL_CA_FILE must name that CA's certificate", why);
 	if (code == CURLE_USE_SSL_FAILED)
 		return err_set(e, EIO, "the mail server does not offer STARTTLS");
 	if (code == CURLE_LOGIN_DENIED)
@@ -149,35 +146,37 @@ static int set_smtp_error(const struct smtp_request *s, CURLcode code, const cha
 	return err_set(e, EIO, "cannot send the mail: %s (libcurl error %d)", why, (int)code);
 }
 
-static int submit_mail(const struct httpc_curl *k, struct smtp_request *s, struct err *e)
+static int submit_mail(struct libcurl *k, struct smtp_request *s, struct err *e)
 {
-	char why[CURL_ERROR_SIZE] = "";
 	struct span rest = s->mail;
 	struct smtp_dialogue d = {.request = s, .rest = span_str(s->to), .awaited = REPLY_QUOTED};
 	long status = 0;
 	CURLcode code;
 
 	k->set(k->easy, CURLOPT_READDATA, &rest);
-	k->set(k->easy, CURLOPT_ERRORBUFFER, why);
 	k->set(k->easy, CURLOPT_DEBUGDATA, &d);
 	k->set(k->easy, CURLOPT_VERBOSE, 1L);
-	code = k->perform(k->easy);
+	code = libcurl_perform(k);
 	k->set(k->easy, CURLOPT_VERBOSE, 0L);
-	k->set(k->easy, CURLOPT_ERRORBUFFER, NULL);
 	k->get(k->easy, CURLINFO_RESPONSE_CODE, &status);
 	s->status = (unsigned)status;
 	if (code == CURLE_OK) {
 		s->done |= d.accepted;
 		return 0;
 	}
+	if (k->own_error.code != 0)
+		return err_set(e, EIO, "%s", k->own_error.msg);
+	if (code == CURLE_PEER_FAILED_VERIFICATION)
+		return libcurl_fail_untrusted(k, e);
 	if (d.accepted == 0 && s->refusal.code != 0)
 		return s->done != 0 ? 0 : err_set(e, EIO, "%s", s->refusal.msg);
-	return set_smtp_error(s, code, status >= 400 && strlen(d.reply) > 4 ? d.reply + 4 : why, e);
+	return set_smtp_error(s, code, status >= 400 && strlen(d.reply) > 4 ? d.reply + 4 : k->why,
+	                      e);
 }
 
 int smtp_send(struct smtp_request *s, struct err *e)
 {
-	struct httpc_curl *k = httpc_curl_open(e);
+	struct libcurl *k = libcurl_open(&(struct tls_trust){.extra = {s->ca_file}}, e);
 	struct curl_slist *recipients;
 	int r;
 
@@ -185,15 +184,12 @@ int smtp_send(struct smtp_request *s, struct err *e)
 	if (k == NULL)
 		return -1;
 	recipients = build_recipient_list(k, s);
-	set_smtp_options(k, s);
-	k->set(k->easy, CURLOPT_MAIL_RCPT, recipients);
-	r = recipients != NULL ? submit_mail(k, s, e) : err_set(e, ENOMEM, "out of memory");
-	/* A CA file replaces the system's certificates in libcurl, so it needs a second attempt. */
-	if (r < 0 && e->code == EKEYREJECTED && s->ca_file != NULL) {
-		k->set(k->easy, CURLOPT_CAINFO, s->ca_file);
+	r = recipients != NULL ? set_smtp_options(k, s, e) : err_set(e, ENOMEM, "out of memory");
+	if (r == 0) {
+		k->set(k->easy, CURLOPT_MAIL_RCPT, recipients);
 		r = submit_mail(k, s, e);
 	}
 	k->free_all(recipients);
-	httpc_curl_close(k);
+	libcurl_close(k);
 	return r;
 }

@@ -8,7 +8,6 @@
 
 #define HEAD_MAX    (32u << 10)
 #define HEADERS_MAX 100
-#define BODY_MAX    (1u << 20)
 
 /*
  * Buffers up to this size, which is enough for a typical message, are reused for the next message.
@@ -39,7 +38,6 @@ static void reset_message_state(struct http_in *in)
 	in->has_first_line = in->may_fold = false;
 	in->held = 0;
 	in->in_value = true;
-	in->no_body = false;
 	in->chunks = (struct http_chunks){0};
 }
 
@@ -56,7 +54,7 @@ struct http_in *http_in_new(enum http_side side, const struct http_limits *limit
 	if (in->limits.headers_max == 0)
 		in->limits.headers_max = HEADERS_MAX;
 	if (in->limits.body_max == 0)
-		in->limits.body_max = BODY_MAX;
+		in->limits.body_max = HTTP_BODY_MAX;
 	/* Stay below http_parser's own limit for a head, which is 80 KiB. */
 	assert(in->limits.head_max <= HTTP_HEAD_HARD_MAX);
 	in->side = side;

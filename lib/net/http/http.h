@@ -32,6 +32,7 @@
 #include "base/span.h"
 
 #define HTTP_HEAD_HARD_MAX (64u << 10)
+#define HTTP_BODY_MAX      (1u << 20)
 
 struct http_in;
 
@@ -44,7 +45,7 @@ struct http_limits {
 	size_t headers_max; /* Maximum number of headers; 0 selects 100. */
 	/*
 	 * Maximum size of a body.  For a response, only the bytes that are in memory at one time
-	 * count.  0 selects 1 MiB.
+	 * count.  0 selects HTTP_BODY_MAX.
 	 */
 	uint64_t body_max;
 	/*
@@ -128,11 +129,12 @@ bool http_in_expects_continue(const struct http_in *in);
  */
 bool http_in_upgrades(const struct http_in *in);
 
-/*
- * Declares that the next response has no body, whatever its headers say.  Call this before parsing
- * the response to a HEAD request.
- */
-void http_in_expect_no_body(struct http_in *in);
+/* ---- Storing a response that another parser has read, for the accessors above. */
+
+/* Returns false if memory runs out. */
+bool http_in_add_header(struct http_in *in, struct http_field header);
+/* Completes the response, and moves *body into it. */
+void http_in_set_response(struct http_in *in, unsigned status, struct buf *body);
 
 /* ---- Request targets. */
 

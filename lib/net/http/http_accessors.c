@@ -110,7 +110,25 @@ bool http_in_upgrades(const struct http_in *in)
 	return in->summary.upgrade;
 }
 
-void http_in_expect_no_body(struct http_in *in)
+bool http_in_add_header(struct http_in *in, struct http_field header)
 {
-	in->no_body = true;
+	const uint32_t at = (uint32_t)in->head.len, name_len = (uint32_t)header.name.len;
+	struct header_offsets *h;
+
+	buf_add(&in->head, header.name.p, header.name.len);
+	buf_add(&in->head, header.value.p, header.value.len);
+	h = in->head.failed ? NULL : http_in_add_header_slot(in);
+	if (h != NULL)
+		*h = (struct header_offsets){at, name_len, at + name_len,
+		                             (uint32_t)header.value.len};
+	return h != NULL;
+}
+
+void http_in_set_response(struct http_in *in, unsigned status, struct buf *body)
+{
+	buf_done(&in->body);
+	in->body = *body;
+	*body = (struct buf){0};
+	in->summary.status = status;
+	in->state = COMPLETE;
 }

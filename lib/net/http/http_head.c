@@ -24,15 +24,11 @@ static bool on_target(void *arg, struct span part)
 	return true;
 }
 
-static struct header_offsets *add_header_slot(struct http_in *in)
+struct header_offsets *http_in_add_header_slot(struct http_in *in)
 {
 	uint32_t room = in->headers_cap > 0 ? in->headers_cap * 2 : HEADERS_INITIAL_CAP;
 	struct header_offsets *places = in->headers;
 
-	if (in->count == in->limits.headers_max) {
-		http_in_fail(in, 431, "too many headers");
-		return NULL;
-	}
 	if (in->count == in->headers_cap) {
 		places = realloc(in->headers, room * sizeof(*places));
 		if (places == NULL) {
@@ -52,7 +48,9 @@ static bool on_header_name(void *arg, struct span part)
 	struct header_offsets *h;
 
 	if (in->in_value) {
-		h = add_header_slot(in);
+		if (in->count == in->limits.headers_max)
+			return http_in_fail(in, 431, "too many headers");
+		h = http_in_add_header_slot(in);
 		if (h == NULL)
 			return false;
 		h->name = (uint32_t)(part.p - in->head.data);
@@ -199,8 +197,6 @@ static bool has_no_body(const struct http_in *in)
 {
 	unsigned status = in->summary.status;
 
-	if (in->no_body)
-		return true;
 	return in->side == HTTP_RESPONSES && (status / 100 == 1 || status == 204 || status == 304);
 }
 

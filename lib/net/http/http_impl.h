@@ -52,7 +52,6 @@ struct http_in {
 	uint8_t held;
 	/* The most recent header callback was for a value, so the next name starts a new header. */
 	bool in_value;
-	bool no_body;
 	unsigned status; /* In state FAILED, the HTTP status for the error, or ENOMEM. */
 	const char *why;
 };
@@ -71,6 +70,9 @@ static inline struct span http_in_span(const struct http_in *in, uint32_t at, ui
 /* Returns the number of headers with this name, and sets *ret_first to the value of the first. */
 size_t http_in_count_headers_named(const struct http_in *in, const char *name,
                                    struct span *ret_first);
+
+/* Appends a zeroed header.  Returns NULL if memory runs out. */
+struct header_offsets *http_in_add_header_slot(struct http_in *in);
 
 /* The callbacks for in->syntax, defined in http_head.c.  Their argument is the struct http_in. */
 extern const struct http_syntax_calls http_in_head_calls;

@@ -254,9 +254,7 @@ void redis_finder_time_out(const struct redis_router *r, struct err *e)
 		*e = f->why;
 	else
 		err_set(e, ETIMEDOUT, "%s has replied in time%s", no_seed_text(r),
-		        links_is_in_handshake(&f->pool->links.all, f->link[0])
-		            ? LINKS_HANDSHAKE_ADVICE
-		            : "");
+		        links_timeout_detail(&f->pool->links.all, f->link[0]));
 }
 
 /* ---- The search. */
@@ -289,7 +287,7 @@ void redis_finder_begin(struct redis_router *r, struct redis_pool *pool)
 		pool->has_login = true;
 		(void)redis_add_login(&pool->links, r->owner->all.url, span_str(""), &ignored);
 	}
-	redis_pool_begin(pool, r->owner);
+	redis_links_clear(&pool->links);
 }
 
 static void ask_next_seed(struct redis_router *r)

@@ -314,7 +314,7 @@ int redis_links_run(struct redis_links *l, int64_t deadline_ns, struct err *e)
 			redis_router_time_out(l->router, &cause);
 		else
 			err_set(&cause, ETIMEDOUT, "no reply in time%s",
-			        links_is_in_handshake(&l->all, 0) ? LINKS_HANDSHAKE_ADVICE : "");
+			        links_timeout_detail(&l->all, 0));
 		links_fail(&l->all, 0, &cause);
 	}
 	*e = k->why;

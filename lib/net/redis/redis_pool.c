@@ -18,12 +18,6 @@ void redis_pool_init(struct redis_pool *p, const struct redis_links *owner)
 	all->tls_aliases = owner->all.url;
 }
 
-void redis_pool_begin(struct redis_pool *p, const struct redis_links *owner)
-{
-	redis_links_clear(&p->links);
-	p->links.all.resolve_deadline_ns = owner->all.resolve_deadline_ns;
-}
-
 int redis_pool_link(struct redis_pool *p, const struct redis_address *address)
 {
 	for (size_t i = 0; i < URL_HOSTS_MAX; i++)

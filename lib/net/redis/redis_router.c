@@ -192,7 +192,7 @@ static void send_round(struct redis_router *r)
 
 	r->phase = REDIS_SENDING;
 	redis_recheck_reset(r);
-	redis_pool_begin(&r->nodes, r->owner);
+	redis_links_clear(&r->nodes.links);
 	for (unsigned n = 0; n < r->owner->commands[0]; n++) {
 		const struct redis_address *node = is_finished(r, n) ? NULL : command_node(r, n);
 		const int link = node != NULL ? redis_pool_link(&r->nodes, node) : -1;
@@ -445,7 +445,7 @@ void redis_router_send(struct redis_router *r)
 		return;
 	}
 	/* The specification requires asking the Sentinels before each new connection. */
-	redis_pool_begin(&r->nodes, l);
+	redis_links_clear(&r->nodes.links);
 	if (uses_sentinels && !links_is_connected(&r->nodes.links.all, r->last_link))
 		r->is_map_valid = false;
 	if (uses_sentinels && r->is_map_valid && r->began_ns - r->found_ns > CONFIRMED_NS)
@@ -502,8 +502,7 @@ void redis_router_time_out(struct redis_router *r, struct err *e)
 		if (all->servers[i].state != LINK_PENDING)
 			continue;
 		use_link(r, i);
-		err_set(e, EAGAIN, "no reply in time%s",
-		        links_is_in_handshake(all, i) ? LINKS_HANDSHAKE_ADVICE : "");
+		err_set(e, EAGAIN, "no reply in time%s", links_timeout_detail(all, i));
 	}
 	abandon_request(r);
 }

@@ -96,8 +96,6 @@ void redis_free_replies(struct links *all, size_t i);
 
 /* Initializes a pool that uses the TLS settings of `owner`. */
 void redis_pool_init(struct redis_pool *p, const struct redis_links *owner);
-/* Starts a new request, with the owner's deadline for resolving names. */
-void redis_pool_begin(struct redis_pool *p, const struct redis_links *owner);
 /* Returns the link for an address, or -1 if the current request uses all links. */
 int redis_pool_link(struct redis_pool *p, const struct redis_address *address);
 bool redis_pool_has_pending(const struct redis_pool *p);

@@ -76,8 +76,7 @@ static int sort_distinct_keys(struct redis_keys *keys, struct err *e)
 
 static int run_scan_request(struct redis_links *l, const struct redis_keys *keys, struct err *e)
 {
-	l->all.resolve_deadline_ns = deadline_after(clock_mono_ns(), keys->timeout_ns);
-	return redis_links_run(l, l->all.resolve_deadline_ns, e);
+	return redis_links_run(l, deadline_after(clock_mono_ns(), keys->timeout_ns), e);
 }
 
 int redis_scan(struct redis_links *l, const char *prefix, int64_t timeout_ns,

@@ -6,7 +6,7 @@
 
 #include "base/crypt.h"
 #include "base/text.h"
-#include "net/client/httpc_dial.h"
+#include "net/client/httpc.h"
 #include "net/s3/s3_impl.h"
 
 #define LOWER_AND_DIGITS "abcdefghijklmnopqrstuvwxyz0123456789"
@@ -42,8 +42,9 @@ int s3_server_open(struct s3_server *ret, const struct s3 *s, const char *endpoi
                    const char *service, struct err *e)
 {
 	const bool has_bucket = s->has_bucket_host && strcmp(service, "s3") == 0;
-	struct httpc_config config = {
-	    .url = &ret->url, .limits.body_max = S3_REPLY_MAX, .ca = s->env.ca, .caches_ca = true};
+	struct httpc_config config = {.url = &ret->url,
+	                              .limits.body_max = S3_REPLY_MAX,
+	                              .trust = {.only = s->env.ca, .extra = {s->env.extra_ca}}};
 	char aws[2 * URL_HOST_LEN_MAX];
 
 	snprintf(aws, sizeof(aws), "https://%s%s%s.%s.amazonaws.com%s", has_bucket ? s->bucket : "",

@@ -7,6 +7,7 @@
 #include "base/url/host_port.h"
 #include "base/url/url.h"
 #include "net/secure/tls_impl.h"
+#include "os/load/dynamic.h"
 
 /* ---- Trusted certificates. */
 
@@ -42,22 +43,40 @@ static int verify_with_system_bundle(X509_STORE_CTX *given, void *arg)
 	return t->o.X509_verify_cert(given) == 1;
 }
 
+int tls_client_add_ca(struct tls *t, const char *path, struct err *e)
+{
+	if (path != NULL && access(path, R_OK) < 0)
+		return err_sys(e, "read the trusted certificates in '%s'", path);
+	if (path != NULL && t->o.SSL_CTX_load_verify_file(t->ctx, path) != 1)
+		return err_set(e, EOPNOTSUPP, "'%s' has no certificates in PEM format: %s", path,
+		               tls_first_error(&t->o));
+	return 0;
+}
+
+int tls_client_share_trust(struct tls *t, void *library, void *ssl_ctx, struct err *e)
+{
+	typeof(SSL_CTX_new) *theirs;
+
+	if (!dynamic_find(library, "SSL_CTX_new", (void *)&theirs) || theirs != t->o.SSL_CTX_new)
+		return err_set(e, EINVAL, "https needs a libcurl that uses " TLS_LIBSSL);
+	(void)t->o.SSL_CTX_ctrl(ssl_ctx, SSL_CTRL_SET_VERIFY_CERT_STORE, 1,
+	                        t->o.SSL_CTX_get_cert_store(t->ctx));
+	t->o.SSL_CTX_set_cert_verify_callback(ssl_ctx, verify_with_system_bundle, t);
+	return 0;
+}
+
 static int load_trusted_certificates(struct tls *t, const struct tls_client_config *cfg,
                                      struct err *e)
 {
 	const struct openssl *o = &t->o;
-	const char *path = cfg->ca != NULL ? cfg->ca : cfg->extra_ca;
 
 	o->SSL_CTX_set_verify(t->ctx, SSL_VERIFY_PEER, NULL);
 	/*
 	 * A file may have an intermediate CA or the server's own certificate instead of the root.
 	 */
 	o->X509_STORE_set_flags(o->SSL_CTX_get_cert_store(t->ctx), X509_V_FLAG_PARTIAL_CHAIN);
-	if (path != NULL && access(path, R_OK) < 0)
-		return err_sys(e, "read the trusted certificates in '%s'", path);
-	if (path != NULL && o->SSL_CTX_load_verify_file(t->ctx, path) != 1)
-		return err_set(e, EOPNOTSUPP, "'%s' has no certificates in PEM format: %s", path,
-		               tls_first_error(o));
+	if (tls_client_add_ca(t, cfg->ca != NULL ? cfg->ca : cfg->extra_ca, e) < 0)
+		return -1;
 	if (cfg->ca != NULL)
 		return 0;
 	(void)o->SSL_CTX_set_default_verify_dir(t->ctx);

@@ -18,6 +18,13 @@ struct tls_client_config {
 	const char *key; /* Its private key.  Only the file's owner may have read permission. */
 };
 
+/* The certificates to trust, as borrowed paths that may be NULL. */
+struct tls_trust {
+	const char *only;     /* Replaces the system's certificates, and `extra`. */
+	const char *extra[2]; /* Trusted besides the system's certificates. */
+	const char *setting;  /* Where users name a private CA, or NULL for SHOAL_CA_FILE. */
+};
+
 /* The server's certificate must be valid for one of these borrowed host names or IP addresses. */
 struct tls_server_names {
 	const char *name;
@@ -29,6 +36,15 @@ struct tls_server_names {
  * or a file is invalid, EPERM as in secret_read(), or another errno.
  */
 struct tls *tls_client_open(const struct tls_client_config *cfg, struct err *e);
+
+/* Also trusts the certificates in a file.  Does nothing if `path` is NULL. */
+int tls_client_add_ca(struct tls *t, const char *path, struct err *e);
+
+/*
+ * Makes an SSL_CTX of a loaded library trust exactly the certificates of t, which must outlive it.
+ * Fails with EINVAL if that library uses another TLS library.
+ */
+int tls_client_share_trust(struct tls *t, void *library, void *ssl_ctx, struct err *e);
 
 /* Starts a handshake, and appends its first message to `out`.  Returns NULL on error. */
 struct tls_stream *tls_client_connect(struct tls *t, struct tls_server_names names, struct buf *out,

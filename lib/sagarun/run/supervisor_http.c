@@ -55,6 +55,7 @@ static int64_t step_retry_after_seconds(const struct http_in *in)
 static void record_http_reply(struct supervisor *w, const struct http_in *in)
 {
 	struct span body = http_in_body(in);
+	const bool is_cut_off = body.len > ATTEMPT_OUTPUT_MAX;
 	int64_t after_s = step_retry_after_seconds(in);
 	struct buf message = {0};
 
@@ -66,12 +67,17 @@ static void record_http_reply(struct supervisor *w, const struct http_in *in)
 		w->end.why = SAGA_ONGOING;
 	} else if (saga_classify(supervisor_step_def(w), w->end.phase, SAGA_HTTP, w->end.status) !=
 	           SAGA_OK) {
-		buf_add(&message, body.p, body.len);
+		/* The end of a body that was cut off could be the start of a secret. */
+		buf_add(&message, body.p, is_cut_off ? 0 : body.len);
 		supervisor_set_message(w, &message);
 		buf_done(&message);
 	} else if (supervisor_step_def(w)->output != SAGA_OUTPUT_NONE &&
 	           w->end.phase != SAGA_UNDO) {
-		supervisor_set_output(w, body);
+		if (is_cut_off)
+			supervisor_set_failure(w, SAGA_BAD_OUTPUT,
+			                       "its output is larger than 1 MiB");
+		else
+			supervisor_set_output(w, body);
 	}
 }
 
@@ -235,14 +241,13 @@ static int send_until_processed(const struct supervisor *w, struct httpc *c,
 static void send_step_request(struct supervisor *w, const struct saga_request *r, const char *ca,
                               int64_t deadline_ns)
 {
-	struct httpc_config cfg = {
-	    .url = &r->server,
-	    .port = r->server.scheme == URL_HTTPS ? 443 : 80,
-	    .ca = ca,
-	    .ca_advice = ca == NULL ? "; name its CA certificate in the \"ca\" field" : "",
-	    .redirects = supervisor_http_def(w)->redirects,
-	    .proxied = w->place->variable("http_proxy") != NULL ||
-	               w->place->variable("all_proxy") != NULL};
+	struct httpc_config cfg = {.url = &r->server,
+	                           .port = r->server.scheme == URL_HTTPS ? 443 : 80,
+	                           /* The extra byte shows that the body exceeds the limit. */
+	                           .limits.body_max = ATTEMPT_OUTPUT_MAX + 1,
+	                           .is_third_party = true,
+	                           .redirects = supervisor_http_def(w)->redirects,
+	                           .trust = {.only = ca, .setting = "the \"ca\" field"}};
 	struct httpc_request request = {.method = supervisor_http_def(w)->method,
 	                                .target = {r->target.data, r->target.len},
 	                                .fields = r->fields,

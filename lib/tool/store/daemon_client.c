@@ -34,7 +34,7 @@ struct httpc_config daemon_client_config(const struct daemon_client *st, uint32_
 	    .key = credentials.key,
 	    .key_is_token = credentials.key_is_token,
 	    .read_key = credentials.read_key,
-	    .ca = location_env("SHOAL_CA_FILE"),
+	    .trust.only = location_env("SHOAL_CA_FILE"),
 	    .is_cluster = st->kind->store.param != NULL && (wanted != NULL || !st->any_cluster),
 	    .cluster = wanted,
 	};

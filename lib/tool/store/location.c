@@ -2,7 +2,7 @@
 
 #include <errno.h>
 #include <limits.h>
-#include <netinet/in.h>
+#include <netdb.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,9 +16,10 @@
 #include "base/url/host_port.h"
 #include "base/url/url.h"
 #include "base/url/url_params.h"
-#include "net/client/httpc_dial.h"
+#include "net/resolver.h"
 #include "os/access/secret.h"
 #include "os/local_path.h"
+#include "os/wait.h"
 #include "tool/control_chars.h"
 #include "tool/store/key.h"
 #include "tool/tool.h"
@@ -43,34 +44,37 @@ static void exit_if_required_dir_is_missing(const char *path)
 #define BEARER    "Bearer "
 #define TOKEN_MAX 4096
 
-/* Returns true if the address belongs to this machine.  That includes 0.0.0.0 and ::. */
-static bool is_loopback(const struct httpc_address *a)
-{
-	const struct sockaddr_in *in4 = (const struct sockaddr_in *)&a->to;
-	const struct sockaddr_in6 *in6 = (const struct sockaddr_in6 *)&a->to;
+/* Names of this machine come from /etc/hosts, so a lookup that takes longer is for another. */
+#define LOCAL_LOOKUP_MS 200
 
-	if (a->to.ss_family == AF_INET)
-		return ntohl(in4->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET ||
-		       in4->sin_addr.s_addr == INADDR_ANY;
-	return IN6_IS_ADDR_LOOPBACK(&in6->sin6_addr) || IN6_IS_ADDR_UNSPECIFIED(&in6->sin6_addr) ||
-	       (IN6_IS_ADDR_V4MAPPED(&in6->sin6_addr) &&
-	        in6->sin6_addr.s6_addr[12] == IN_LOOPBACKNET);
+static bool is_local_host(const struct url *url, size_t host)
+{
+	struct name_lookup lookup = {0};
+	struct net_addresses found = {0};
+	char text[INET6_ADDRSTRLEN];
+	struct err ignored;
+
+	if (host_is_loopback(url->host[host].name))
+		return true;
+	if (resolver_begin(&lookup, url, host, 0, &found, &ignored) == 0)
+		(void)resolver_await(&lookup, wait_deadline_ms(LOCAL_LOOKUP_MS), &found, &ignored);
+	resolver_cancel(&lookup);
+	for (size_t i = 0; i < found.count; i++)
+		if (getnameinfo(&found.at[i].any, found.at[i].len, text, sizeof(text), NULL, 0,
+		                NI_NUMERICHOST) != 0 ||
+		    !host_is_loopback(text))
+			return false;
+	return found.count > 0;
 }
 
-/*
- * Returns true if a plain request to the URL could be read on the network.  Hosts that cannot be
- * resolved are ignored, since nothing is sent to them.
- */
+/* Returns true if a plain request to the URL could be read on the network. */
 static bool has_remote_http_host(const struct url *url)
 {
 	const bool is_plain = url->scheme == URL_HTTP || url->scheme == URL_CHORDD;
-	struct httpc_address to[HTTPC_ADDRESSES_MAX];
-	struct err ignored;
 
 	for (size_t host = 0; is_plain && host < url->hosts; host++)
-		for (int i = httpc_resolve(url, host, 0, to, &ignored); i > 0; i--)
-			if (!is_loopback(&to[i - 1]))
-				return true;
+		if (!is_local_host(url, host))
+			return true;
 	return false;
 }
 

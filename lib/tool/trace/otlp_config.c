@@ -9,7 +9,6 @@
 #include "base/text.h"
 #include "os/access/secret.h"
 #include "os/clock.h"
-#include "tool/proxy_env.h"
 #include "tool/tool.h"
 #include "tool/trace/otlp_self.h"
 #include "trace/otlp_env.h"
@@ -216,9 +215,8 @@ void otlp_config_apply(struct otlp_sender *s, const struct otlp_options *options
 	s->post.timeout_ms = options->timeout_ms;
 	s->post.agent = s->is_otlp ? "shoal/" SHOAL_VERSION " (OTLP exporter; C)" : NULL;
 	s->post.headers = &s->headers;
-	s->post.ca_files[0] = tool_env("SHOAL_CA_FILE");
-	s->post.ca_files[1] = find_otlp_variable(s->signal, "CERTIFICATE").value;
-	s->post.route = proxy_env_route();
+	s->post.trust.extra[0] = tool_env("SHOAL_CA_FILE");
+	s->post.trust.extra[1] = find_otlp_variable(s->signal, "CERTIFICATE").value;
 	if (s->is_otlp && !options->has_protocol)
 		read_otlp_setting(s, "PROTOCOL", apply_protocol_variable);
 	if (s->is_otlp && !options->has_compression)

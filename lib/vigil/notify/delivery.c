@@ -98,9 +98,8 @@ static int deliver_by_http(struct alert_delivery *d, const struct notification *
 	                         .type = to->kind == RECEIVER_NTFY ? "text/plain; charset=utf-8"
 	                                                           : "application/json",
 	                         .is_url_secret = true,
-	                         .route = d->route,
 	                         .headers = &headers,
-	                         .ca_files = {d->ca_file},
+	                         .trust.extra = {d->ca_file},
 	                         .error_body = &reply};
 	int r = -1;
 
@@ -179,7 +178,7 @@ int delivery_post_alerts(const char *url, struct span alerts, const char *ca_fil
 	                         .type = "application/json",
 	                         .body = alerts,
 	                         .is_url_secret = true,
-	                         .ca_files = {ca_file}};
+	                         .trust.extra = {ca_file}};
 
 	return post_send(&p, e);
 }

@@ -17,8 +17,7 @@
 
 struct alert_delivery {
 	const struct receiver *receiver;
-	const char *ca_file; /* Certificates to trust in addition to the system's, or NULL. */
-	enum post_route route;
+	const char *ca_file;     /* Certificates to trust in addition to the system's, or NULL. */
 	const atomic_bool *stop; /* Setting it ends the delivery early.  May be NULL. */
 	/*
 	 * How many requests of this notification the receiver has accepted.  The call skips them

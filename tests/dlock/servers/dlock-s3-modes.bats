@@ -211,14 +211,28 @@ start_https_proxy() {
 	[ "$(grep -c /ca.pem trace)" -eq 1 ]
 }
 
-@test "a CA that is only in the system's directory is still trusted" {
+@test "AWS_CA_BUNDLE replaces the system's certificates, and SHOAL_CA_FILE adds to them" {
 	unshare -rm true || skip "by design: this needs a mount namespace"
 	start_https_proxy
 	mkdir certs
 	cp ca.pem certs
 	openssl rehash certs
 	openssl req -x509 -newkey ed25519 -nodes -subj /CN=other -keyout other.key -out other.pem
-	AWS_CA_BUNDLE=$PWD/other.pem
-	run ! dlock -n job true
-	unshare -rm sh -c 'mount --bind certs /etc/ssl/certs && dlock -n job true'
+	lock() { unshare -rm sh -c 'mount --bind certs /etc/ssl/certs && dlock -n job true'; }
+	AWS_CA_BUNDLE=$PWD/other.pem run ! lock
+	[[ $output == *'only the CAs in'* ]]
+	AWS_CA_BUNDLE='' SHOAL_CA_FILE=$PWD/other.pem lock
+}
+
+@test "reads over HTTPS share a connection, and a conditional write has its own" {
+	needs strace
+	start_https_proxy
+	for name in {a..j}; do dlock --once "$name" true; done
+	: >s3_requests
+	strace -f -o trace -e trace=connect dlock ls >/dev/null
+	[ "$(wc -l <s3_requests)" -gt 10 ]
+	[ "$(grep -c "AF_INET,.*htons($(<s3_proxy.port))" trace)" -eq 1 ]
+	: >s3_requests
+	strace -f -o trace -e trace=connect dlock job true
+	[ "$(grep -c "AF_INET,.*htons($(<s3_proxy.port))" trace)" -gt "$(grep -c ^PUT s3_requests)" ]
 }

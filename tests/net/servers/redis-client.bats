@@ -177,3 +177,13 @@ other() { redis-cli -s other.sock "$@"; }
 	login_as app +@all -scan
 	[ "$(ratelimit status --json | jq -r .name | xargs)" = "$(echo limit{10..19})" ]
 }
+
+@test "a server is reached at its second address if the first drops all packets" {
+	local port
+	port=$(free_port)
+	redis config set bind 127.0.0.1
+	redis config set port "$port"
+	export ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
+	use_url "redis://store.invalid:$port"
+	FAULT_NAMES=first-dead LD_PRELOAD=$B/tests/programs/resolver_preload.so all_work
+}

@@ -226,14 +226,12 @@ static void keep_alive_and_upgrade_are_detected(void **state)
 }
 
 /* Parses a response.  needs_end says whether only the end of the stream completes it. */
-static void response(struct span bytes, bool no_body, bool needs_end, const char *body)
+static void response(struct span bytes, bool needs_end, const char *body)
 {
 	struct http_in *in = http_in_new(HTTP_RESPONSES, NULL);
 	size_t taken;
 	struct err e;
 
-	if (no_body)
-		http_in_expect_no_body(in);
 	assert_int_equal(feed(in, bytes, 3, &taken), needs_end ? WAITS : DONE);
 	if (needs_end)
 		assert_int_equal(http_in_feed(in, "", 0, &e), 0);
@@ -250,14 +248,12 @@ static void end_of_a_response_is_detected(void **state)
 	struct err e;
 
 	(void)state;
-	response(TEXT("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nab"), false, false, "ab");
-	response(TEXT("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n"), true, false, "");
-	response(TEXT("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"), true, false, "");
-	response(TEXT("HTTP/1.1 200 OK\r\n\r\nab"), false, true, "ab");
-	response(TEXT("HTTP/1.0 200\r\n\r\nab"), false, true, "ab");
-	response(TEXT("HTTP/1.1 304 Not Modified\r\nContent-Length: 2\r\n\r\n"), false, false, "");
-	response(TEXT("HTTP/1.1 204 No Content\r\n\r\n"), false, false, "");
-	response(TEXT("HTTP/1.1 100 Continue\r\n\r\n"), false, false, "");
+	response(TEXT("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nab"), false, "ab");
+	response(TEXT("HTTP/1.1 200 OK\r\n\r\nab"), true, "ab");
+	response(TEXT("HTTP/1.0 200\r\n\r\nab"), true, "ab");
+	response(TEXT("HTTP/1.1 304 Not Modified\r\nContent-Length: 2\r\n\r\n"), false, "");
+	response(TEXT("HTTP/1.1 204 No Content\r\n\r\n"), false, "");
+	response(TEXT("HTTP/1.1 100 Continue\r\n\r\n"), false, "");
 	/* A truncated response is an error. */
 	assert_int_equal(feed(in, TEXT("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\na"), 9, &taken),
 	                 WAITS);

@@ -150,17 +150,13 @@ static void partly_streamed_request_is_not_retried(void **state)
 
 static void informational_replies_are_skipped(void **state)
 {
-	struct httpc_request head = make_get_request("/b");
-
 	START({{"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Early Hints\r\nLink: x\r\n\r\n" OK("1",
 	                                                                                      "a"),
-	        "HTTP/1.1 200 OK\r\nContent-Length: 70\r\n\r\n", OK("1", "c")},
+	        OK("1", "c")},
 	       SCRIPT_LINGER,
 	       false,
 	       NULL});
 	expect_http_reply(&k, make_get_request("/a"), 200, "a");
-	head.method = "HEAD";
-	expect_http_reply(&k, head, 200, "");
 	expect_http_reply(&k, make_get_request("/c"), 200, "c");
 	stop_server_and_client(&s, &k, 1);
 	script_server_done(&s);
