@@ -2,78 +2,39 @@
 
 #include <errno.h>
 #include <stdckdint.h>
-#include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/count.h"
 #include "base/text.h"
 
-/* The fields of a date, as text.  The layouts below mark each field with its letter. */
-struct date_fields {
-	char day[3], month[4], year[5], time[9];
-};
+#define DATE_MAX 64
 
-/* Removes the weekday from the start of a date, and returns the layout of the rest, or NULL. */
-static const char *take_weekday(struct span *text)
+/* The names of days and months are English, because no program calls setlocale() for LC_TIME. */
+static bool parse_date_fields(struct span text, struct tm *ret)
 {
-	static const char *const days[] = {"Monday", "Tuesday",  "Wednesday", "Thursday",
-	                                   "Friday", "Saturday", "Sunday"};
+	static const char *const formats[] = {"%a, %d %b %Y %T GMT", "%a, %d-%b-%y %T GMT",
+	                                      "%a %b %d %T %Y"};
+	char date[DATE_MAX] = "";
 
-	for (size_t i = 0; i < COUNT(days); i++) {
-		const size_t len = strlen(days[i]);
-
-		if (text->len > len && memcmp(text->p, days[i], len) == 0) {
-			(void)span_take(text, len);
-			return ", dd-mmm-yy tttttttt GMT";
-		}
-		if (text->len > 3 && memcmp(text->p, days[i], 3) == 0) {
-			(void)span_take(text, 3);
-			return text->p[0] == ',' ? ", dd mmm yyyy tttttttt GMT"
-			                         : " mmm dd tttttttt yyyy";
-		}
-	}
-	return NULL;
-}
-
-/* Fills the zeroed *ret, or returns false if the text has none of the layouts of an HTTP date. */
-static bool split_http_date(struct span text, struct date_fields *ret)
-{
-	static const char letters[] = "dmyt";
-	char *next[] = {ret->day, ret->month, ret->year, ret->time};
-	const char *layout = take_weekday(&text);
-
-	if (layout == NULL || text.len != strlen(layout))
+	if (text.len == 0 || text.len >= sizeof(date))
 		return false;
-	for (size_t i = 0; i < text.len; i++) {
-		const char *letter = strchr(letters, layout[i]);
-
-		if (letter != NULL ? text.p[i] == '\0' : text.p[i] != layout[i])
-			return false;
-		if (letter != NULL)
-			*next[letter - letters]++ = text.p[i];
-	}
-	/* The format of asctime(3) pads the day with a space. */
-	if (layout[0] == ' ' && ret->day[0] == ' ')
-		ret->day[0] = '0';
-	return true;
+	memcpy(date, text.p, text.len);
+	for (size_t i = 0; i < COUNT(formats); i++)
+		if (strptime(date, formats[i], ret) == date + text.len)
+			return true;
+	return false;
 }
 
 int http_date_parse(struct span text, int64_t *ret_ns, struct err *e)
 {
-	static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
-	struct date_fields f = {0};
-	const bool has_layout = split_http_date(text, &f);
-	const char *century = f.year[2] != '\0' ? "" : f.year[0] < '7' ? "20" : "19";
-	char written[32];
+	struct tm tm = {0};
+	char utc[DATE_MAX];
 
-	for (size_t i = 0; has_layout && i < 12; i++)
-		if (memcmp(f.month, months + 3 * i, 3) == 0) {
-			int len = snprintf(written, sizeof(written), "%s%s-%02zu-%sT%sZ", century,
-			                   f.year, i + 1, f.day, f.time);
-
-			if (text_get_time(written, (size_t)len, ret_ns, e) == 0)
-				return 0;
-		}
+	/* timegm() would accept 31 February, and in glibc it adds leap seconds if TZ=right/UTC. */
+	if (parse_date_fields(text, &tm) &&
+	    text_get_time(utc, strftime(utc, sizeof(utc), "%FT%TZ", &tm), ret_ns, e) == 0)
+		return 0;
 	return err_set(e, EBADMSG, "expected a time such as Sun, 06 Nov 1994 08:49:37 GMT");
 }
 

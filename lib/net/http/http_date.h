@@ -1,8 +1,8 @@
 /*
  * http_date: parses HTTP dates such as "Sun, 06 Nov 1994 08:49:37 GMT".
  *
- * Pure.  All three formats of RFC 9110 section 5.6.7 are accepted.  A year of two digits is between
- * 1970 and 2069.
+ * Pure.  All three formats of RFC 9110 section 5.6.7 are accepted, and a day may have one digit.
+ * A year of two digits is between 1969 and 2068.
  */
 #ifndef SHOAL_NET_HTTP_HTTP_DATE_H
 #define SHOAL_NET_HTTP_HTTP_DATE_H

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -33,31 +34,38 @@ static void random_dates_from_strftime_are_parsed(void **state)
 	}
 }
 
-static void obsolete_http_date_formats_are_parsed(void **state)
+static void all_formats_are_parsed_in_any_time_zone(void **state)
 {
 	static const struct {
 		const char *text;
 		int64_t seconds;
-	} cases[] = {{"Sunday, 06-Nov-94 08:49:37 GMT", 784111777},
+	} cases[] = {{"Sun, 06 Nov 1994 08:49:37 GMT", 784111777},
+	             {"Sun, 6 Nov 1994 08:49:37 GMT", 784111777},
+	             {"Sunday, 06-Nov-94 08:49:37 GMT", 784111777},
 	             {"Sun Nov  6 08:49:37 1994", 784111777},
 	             {"Tuesday, 29-Dec-26 00:23:00 GMT", 1798503780},
 	             {"Tue Dec 29 00:23:00 2026", 1798503780}};
+	static const char *const zones[] = {"JST-9", "right/UTC", "UTC"};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
-		assert_int_equal(http_retry_after_ns(span_str(cases[i].text), 0),
-		                 cases[i].seconds * TEXT_NS_PER_S);
+	for (size_t z = 0; z < sizeof(zones) / sizeof(zones[0]); z++) {
+		setenv("TZ", zones[z], 1);
+		tzset();
+		for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+			assert_int_equal(http_retry_after_ns(span_str(cases[i].text), 0),
+			                 cases[i].seconds * TEXT_NS_PER_S);
+	}
 }
 
 static void malformed_http_dates_are_refused(void **state)
 {
 	static const char *const texts[] = {"",
 	                                    "120",
-	                                    "Sunday, 06 Nov 1994 08:49:37 GMT",
-	                                    "Sun Nov 6 08:49:37 1994",
+	                                    "Sun, 06 Nov 94 08:49:37 GMT",
+	                                    "Sun, 06 Nov 9999 08:49:37 GMT",
 	                                    "Sun, 06 Nov 1994 08:49:37 CET",
 	                                    "Sun, 06 Nov 1994 08:49:37 GMT ",
-	                                    "Sun, 06 nov 1994 08:49:37 GMT",
+	                                    "Sun, 31 Feb 1994 08:49:37 GMT",
 	                                    "Sun, 32 Nov 1994 08:49:37 GMT",
 	                                    "Sun, 06 Nov 1994 24:49:37 GMT",
 	                                    "un,S 06 Nov 1994 08:49:37 GMT"};
@@ -77,7 +85,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(random_dates_from_strftime_are_parsed),
-	    cmocka_unit_test(obsolete_http_date_formats_are_parsed),
+	    cmocka_unit_test(all_formats_are_parsed_in_any_time_zone),
 	    cmocka_unit_test(malformed_http_dates_are_refused),
 	};
 
