@@ -168,6 +168,18 @@ is_refused() { curl -s "$url/readyz" | grep -qa forged; }
 	table 31mred breaker -N a -- "x$evil"
 }
 
+@test "wide and combining characters do not shift the columns of a table, in any locale" {
+	local locale
+	export DLOCK_STORE=$PWD/locks
+	for locale in -uLANG LANG=C LC_ALL=POSIX LANG=C.UTF-8; do
+		dlock 日本語 dlock $'e\xcc\x81te\xcc\x81' dlock abcdefgh \
+		    env -uLC_ALL -uLC_CTYPE "$locale" dlock ls >table
+		grep -q '^abcdefgh  [^ ]' table
+		grep -q '^日本語    [^ ]' table
+		grep -q $'^e\xcc\x81te\xcc\x81       [^ ]' table
+	done
+}
+
 @test "a table fits the terminal, and no cell is truncated" {
 	local name
 	use_noon_zone

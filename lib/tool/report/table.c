@@ -1,26 +1,50 @@
 #include "tool/report/table.h"
 
 #include <assert.h>
+#include <locale.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+#include <wchar.h>
 
 #include "base/printable.h"
-#include "base/utf8_cut.h"
+#include "base/text.h"
 #include "tool/out.h"
 
 #define CELL_MIN   8  /* No column is shrunk below this width. */
 #define LAST_MIN   24 /* Width reserved for the last column. */
 #define COLUMN_GAP 2
 
-/* Returns the number of characters in UTF-8 text, by not counting continuation bytes. */
+/*
+ * Returns the number of terminal columns that a UTF-8 character of `len` bytes fills, or 1 if libc
+ * does not know.  Cells are UTF-8 whatever the user's locale is, so this function uses C.UTF-8.
+ */
+static size_t utf8_char_width(const char *p, size_t len)
+{
+	static locale_t utf8;
+	locale_t previous;
+	wchar_t c;
+	int width;
+
+	if (utf8 == (locale_t)0)
+		utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
+	previous = uselocale(utf8);
+	width = mbtowc(&c, p, len) == (int)len ? wcwidth(c) : -1;
+	uselocale(previous);
+	return width < 0 ? 1 : (size_t)width;
+}
+
+/* The text must be valid UTF-8, which table_add() ensures.  ASCII text loads no locale. */
 static size_t utf8_cell_width(const char *p, size_t len)
 {
-	size_t n = 0;
+	size_t width = 0;
 
-	for (size_t i = 0; i < len; i++)
-		n += !utf8_is_continuation(p[i]);
-	return n;
+	for (size_t at = 0, n; at < len; at += n) {
+		n = text_utf8_len(p + at, len - at);
+		width += n == 1 ? 1 : utf8_char_width(p + at, n);
+	}
+	return width;
 }
 
 void table_add(struct table *t, const char *p, size_t len)
@@ -58,7 +82,7 @@ size_t table_terminal_width(void)
 	return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : 80;
 }
 
-/* Shrinks the widest column, then the next widest, until a line fits into max characters. */
+/* Shrinks the widest column, then the next widest, until a line fits into max columns. */
 static void fit_columns(const struct table *t, size_t width[TABLE_COLUMNS_MAX], size_t max)
 {
 	size_t last = width[t->columns - 1];
