@@ -73,7 +73,9 @@ static void non_canonical_input_is_rejected(void **state)
 		assert_memory_equal(b.data, "kept", 4);
 	}
 	assert_int_equal(base64_decode(&b, "Zm9vZ*==", 8, &e), -1);
-	assert_string_equal(e.msg, "column 6: invalid base64 character");
+	assert_string_equal(e.msg, "column 6: invalid base64");
+	assert_int_equal(base64_decode(&b, "Zm9v\xc3\xa9Zm", 8, &e), -1);
+	assert_string_equal(e.msg, "column 5: invalid base64");
 	buf_done(&b);
 }
 
