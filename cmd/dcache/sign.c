@@ -30,7 +30,7 @@ static void read_signing_secret(const char *path, unsigned char ret[CRYPT_KEY_LE
 	if (!keyfile_parse(buf_span(&text), ret)) {
 		err_set(&e, EBADMSG,
 		        "'%s' is not a signing key; create one with 'dcache keygen FILE'", path);
-		text_file_explain(&e, buf_span(&text), TEXT_FILE_ANY, true);
+		text_file_explain(&e, buf_span(&text));
 		tool_dief(TOOL_CONFIG, "--sign: %s", e.msg);
 	}
 	secret_done(&text);

@@ -30,21 +30,11 @@ void input_prefix_error(const struct input *in, struct err *e)
 	origin_prefix_error(&o, e);
 }
 
-/* Says how to append an array or a table. */
 static void suggest_array_option(const struct input *in, struct span text, struct err *e)
 {
-	const char separator = in->line == 1 ? text_file_csv_separator(text) : '\0';
 	const struct err why = *e;
 
-	if (separator != '\0')
-		err_set(e, why.code,
-		        "%s: convert it with 'csv_to_json FILE %s' from shoal-cookbook(7), and use "
-		        "--array",
-		        why.msg,
-		        separator == ','   ? "comma"
-		        : separator == ';' ? "semicolon"
-		                           : "tab");
-	else if (in->is_json && text.len > 0 && *text.p == '[')
+	if (in->is_json && text.len > 0 && *text.p == '[')
 		err_set(e, why.code, "%s; 'evlog append --array' makes an event of each element",
 		        why.msg);
 }
@@ -293,8 +283,11 @@ static enum input_step reject_array_syntax(const struct input *in, struct span r
 		        "shoal-cookbook(7) for an array inside an object",
 		        why.msg);
 	} else if (in->arrays.split.place == JSON_SPLIT_BEFORE && in->line == 1) {
-		text_file_explain(e, rest, TEXT_FILE_JSON, true);
-		suggest_array_option(in, rest, e);
+		const char *hint = text_file_other_format(rest);
+
+		err_set(e, why.code, "%s; %s", why.msg,
+		        hint != NULL ? hint
+		                     : "use JSON in UTF-8, or see shoal-cookbook(7) for CSV");
 	}
 	err_wrap(e, "column %ju", (uintmax_t)at.column + 1);
 	origin_prefix_error(&(struct origin){in->file, in->line, 0}, e);

@@ -55,8 +55,8 @@ void program_read(struct program *p, const char *file)
 		tool_fail(&e);
 	}
 	if (p->text.len > 0 && memchr(p->text.data, '\0', p->text.len) != NULL) {
-		err_set(&e, EBADMSG, "'%s' is not a jq program: it contains a NUL byte", file);
-		text_file_explain(&e, buf_span(&p->text), TEXT_FILE_ANY, true);
+		err_set(&e, EBADMSG, "'%s' is not a jq program", file);
+		text_file_explain(&e, buf_span(&p->text));
 		tool_die(TOOL_DATA, &e);
 	}
 	text_file_clean(&p->text); /* jq does not accept carriage returns. */

@@ -134,7 +134,7 @@ int tokens_parse(struct tokens *t, struct span text, struct err *e)
 	result = buf_ok(&t->text, e);
 	for (rest = buf_span(&t->text); result == 0 && text_file_next_line(&rest, &line, &number);)
 		if (add_token_line(t, line, number, e) < 0)
-			result = text_file_explain(e, text, TEXT_FILE_ANY, true);
+			result = text_file_explain(e, text);
 	if (result == 0 && sort_token_lines(t, e) == 0)
 		return 0;
 	tokens_done(t);

@@ -131,7 +131,7 @@ int fleet_parse(struct fleet *f, struct span text, struct err *e)
 	if (!next_fleet_line(&rest, &line, &number) ||
 	    !span_is(span_cut(&line, ' '), span_str(FORMAT_NAME))) {
 		err_set(e, EBADMSG, "it is not the output of 'shoal fleet new' or 'show'");
-		return text_file_explain(e, text, TEXT_FILE_ANY, true);
+		return text_file_explain(e, text);
 	}
 	if (!span_is(line, span_str(FORMAT_VERSION)))
 		return err_set(e, EBADMSG, "it has an unknown format version; upgrade shoal");

@@ -1,5 +1,6 @@
 # Input files must mean the same with a BOM, CRLF line endings or blank lines.  Other encodings must
-# be refused with an error that suggests a conversion command.
+# be refused with an error that names either their signature or the position and the
+# expected format.
 bats_require_minimum_version 1.5.0
 
 load ../raftd/lib/raftd
@@ -20,6 +21,7 @@ as() {
 	notepad) printf '\xef\xbb\xbf'; sed 's/$/\r/'; printf '\r\n' ;;
 	utf-16) iconv -f UTF-8 -t UTF-16 ;;
 	utf-16le) iconv -f UTF-8 -t UTF-16LE ;;
+	utf-16be) iconv -f UTF-8 -t UTF-16BE ;;
 	gzip) gzip ;;
 	esac
 }
@@ -40,7 +42,7 @@ reads() {
 		}
 		diff want got || return
 	done
-	for spelling in utf-16:iconv utf-16le:iconv gzip:zcat; do
+	for spelling in utf-16:iconv utf-16{le,be}:'\(byte\|column\) [1-9].* UTF-8' gzip:zcat; do
 		(umask 077 && as "${spelling%:*}" <"$file" >spelled)
 		if "${@//SPELLED/spelled}" >got 2>&1 || ! grep -q "${spelling#*:}" got; then
 			echo "no word of ${spelling#*:}:"
@@ -101,7 +103,7 @@ imported() {
 	evlog append s -x 1 -q <<<'[{"specversion":"1.0","type":"C"}]'
 }
 
-@test "input that is not one event per line is reported with a command that converts it" {
+@test "input that is not one event per line is reported with the expected format" {
 	evlog init
 	tells() {
 		run -65 --separate-stderr evlog append s "${@:2}" input
@@ -127,11 +129,20 @@ imported() {
 		tells --text
 		tells --text -t T
 	done
-	for separator in 'comma:,' 'semicolon:;' tab:$'\t'; do
-		printf 'order%samount\r\n7%s"1 2"\r\n' "${separator#*:}" "${separator#*:}" >input
-		tells "csv_to_json FILE ${separator%:*}" -t T --array
-		tells "csv_to_json FILE ${separator%:*}" -t T
+	for separator in ',' ';' $'\t'; do
+		printf 'order%samount\r\n7%s"1 2"\r\n' "$separator" "$separator" >input
+		tells 'line 1: column 1: the input is not a JSON array' -t T --array
+		tells 'shoal-cookbook(7) for CSV' -t T --array
+		tells 'line 1: column 1: expected' -t T
+		tells 'each record must be JSON in UTF-8' -t T
+		tells 'shoal-cookbook(7) for CSV' -t T
 	done
+	for spelling in utf-16le utf-16be; do
+		echo hello | as $spelling >input
+		tells 'each record must be JSON in UTF-8' -t T
+		[[ $stderr != *--text* ]]
+	done
+	run -1 evlog read s
 }
 
 @test "evlog reads jq programs, examples and commands in every file encoding" {

@@ -321,6 +321,16 @@ static void refuse_array_of_records(struct append *a, struct span array)
 	writer_fail(&a->writer, &e);
 }
 
+static void suggest_text_option(const struct append *a, struct span line, struct err *e)
+{
+	const struct err why = *e;
+
+	if (a->input.line == 1 && !a->text && !a->batch && !a->array &&
+	    json_lines_is_plain_text(line))
+		err_set(e, why.code,
+		        "%s; use --text for plain text, or see shoal-cookbook(7) for CSV", why.msg);
+}
+
 static void append_parsed_event(struct append *a, struct span text)
 {
 	struct event_parser *p = &a->writer.parser;
@@ -329,12 +339,8 @@ static void append_parsed_event(struct append *a, struct span text)
 
 	check_atomic_commit_limits(a, text.len);
 	if (event_parse(p, text.p, text.len, &ev, &e) < 0) {
-		const struct err why = e;
-
-		if (a->input.line == 1 && !a->text && !a->batch && !a->array &&
-		    json_lines_is_plain_text(text))
-			err_set(&e, why.code, "%s; use --text for lines of plain text", why.msg);
 		input_explain_error(&a->input, text, &e);
+		suggest_text_option(a, text, &e);
 		writer_fail(&a->writer, &e);
 	}
 	if (p->form == EVENT_DATA && !a->array && *ev.data.p == '[')

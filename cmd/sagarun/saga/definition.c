@@ -25,7 +25,7 @@ struct saga_def *read_definition(const char *path, struct buf *ret_text)
 	if (def != NULL)
 		return def;
 	is_json = json_scan(ret_text->data, ret_text->len, &d, &(struct err){0}) == 0;
-	text_file_explain(&e, buf_span(ret_text), TEXT_FILE_JSON, true);
+	text_file_explain(&e, buf_span(ret_text));
 	tool_dief(e.code == ENOMEM ? TOOL_OSERR : wrong, "'%s': %s%s", path, e.msg,
 	          is_json ? "" : "; a definition must be JSON, without comments");
 }

@@ -94,7 +94,7 @@ static void read_secret_from_stdin(struct join_state *j)
 		    is_token
 			? "stdin has no token"
 			: "stdin has no key: expected 64 hex digits, as created by 'vigil keygen'");
-		text_file_explain(&e, buf_span(&j->secret), TEXT_FILE_ANY, true);
+		text_file_explain(&e, buf_span(&j->secret));
 		tool_die(TOOL_DATA, &e);
 	}
 	crypt_wipe(key, sizeof(key));

@@ -9,19 +9,14 @@
 
 static_assert(JSON_DEPTH_MAX <= 64, "struct json_lines has one bit for each level");
 
-/*
- * Returns true for whitespace within a line.  NUL counts as whitespace so that pretty-printed
- * UTF-16 input still forms a record that is long enough for the error message to identify the
- * encoding.
- */
-static bool is_space_or_nul(char c)
+static bool is_space_in_line(char c)
 {
-	return c == ' ' || c == '\t' || c == '\r' || c == '\0';
+	return c == ' ' || c == '\t' || c == '\r';
 }
 
-static struct span skip_space_and_nul(struct span s)
+static struct span skip_space_in_line(struct span s)
 {
-	while (s.len > 0 && is_space_or_nul(*s.p))
+	while (s.len > 0 && is_space_in_line(*s.p))
 		s.p++, s.len--;
 	return s;
 }
@@ -30,10 +25,10 @@ static bool starts_multiline_record(const struct json_lines *j, struct span line
 {
 	struct span rest;
 
-	line = skip_space_and_nul(text_file_skip_bom(line));
+	line = skip_space_in_line(text_file_skip_bom(line));
 	if (line.len == 0 || (*line.p != '{' && *line.p != '['))
 		return false;
-	rest = skip_space_and_nul((struct span){line.p + 1, line.len - 1});
+	rest = skip_space_in_line((struct span){line.p + 1, line.len - 1});
 	return rest.len == 0 || (j->joins_arrays && *line.p == '[' && *rest.p == '{');
 }
 
@@ -74,7 +69,7 @@ static bool record_continues_after(struct json_lines *j, struct span line)
 	for (size_t i = 0; i < line.len; i++) {
 		const char c = line.p[i];
 
-		if (is_space_or_nul(c))
+		if (is_space_in_line(c))
 			continue;
 		if (c == '"' && (i = find_closing_quote(line, i)) >= line.len)
 			return false;
@@ -131,20 +126,27 @@ int json_lines_locate(struct err *e, struct span record, uint64_t line, uint64_t
 
 int json_lines_explain(struct err *e, struct span record, uint64_t line)
 {
-	if (record.len == 0 || memchr(record.p, '\n', record.len) == NULL)
-		return text_file_explain(e, record, TEXT_FILE_LINES, line == 1);
-	if (memchr(record.p, '\0', record.len) != NULL)
-		return text_file_explain(e, record, TEXT_FILE_ANY, line == 1);
-	if (strncmp(e->msg, COLUMN, strlen(COLUMN)) != 0)
-		return *record.p == '[' ? text_file_explain(e, record, TEXT_FILE_LINES, false) : -1;
-	return json_lines_locate(e, record, line, 0);
+	const char *hint = line == 1 ? text_file_other_format(record) : NULL;
+	const struct err why = *e;
+
+	if (hint != NULL)
+		return err_set(e, why.code, "%s; %s", why.msg, hint);
+	if (record.len > 0 && memchr(record.p, '\n', record.len) != NULL)
+		return json_lines_locate(e, record, line, 0);
+	if (strncmp(why.msg, COLUMN, strlen(COLUMN)) != 0 || strstr(why.msg, ": expected ") == NULL)
+		return -1;
+	return err_set(e, why.code, "%s; each record must be JSON in UTF-8, on one line", why.msg);
 }
 
 bool json_lines_is_plain_text(struct span line)
 {
-	const struct span text = text_file_skip_bom(line);
+	const struct span text = skip_space_in_line(text_file_skip_bom(line));
 	struct json_doc doc;
 	struct err ignored;
 
-	return text_file_may_be_plain(line) && json_scan(text.p, text.len, &doc, &ignored) < 0;
+	if (text.len == 0 || *text.p == '{' || *text.p == '[' ||
+	    memchr(text.p, '\0', text.len) != NULL)
+		return false;
+	return text_file_other_format(line) == NULL &&
+	       json_scan(text.p, text.len, &doc, &ignored) < 0;
 }

@@ -52,12 +52,16 @@ int json_lines_locate(struct err *e, struct span record, uint64_t line, uint64_t
 
 /*
  * Improves the error message for an invalid record that begins on line `line`.  If json_scan()
- * failed in a later line of the record, the message gets that line and column.  Other errors get
- * the hints of text_file_explain().  Always returns -1.
+ * failed in a later line of the record, the message gets that line and column.  A syntax error in
+ * a single line gets the expected format, or the hint of text_file_other_format().  Always returns
+ * -1.
  */
 int json_lines_explain(struct err *e, struct span record, uint64_t line);
 
-/* Returns true if the first line of a file is neither JSON nor another known format. */
+/*
+ * Returns true if the first line of a file is not JSON, has no NUL byte, and does not begin like an
+ * object, an array or a format that text_file_other_format() knows.
+ */
 bool json_lines_is_plain_text(struct span line);
 
 #endif

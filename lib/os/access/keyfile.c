@@ -70,7 +70,7 @@ int keyfile_read(const char *path, unsigned char key[CRYPT_KEY_LEN], unsigned ch
 
 	if (r == 0 && parse_key_lines(buf_span(&text), key, other) < 0) {
 		err_set(e, EBADMSG, "'%s' is not one or two lines of %d hex digits", path, DIGITS);
-		r = text_file_explain(e, buf_span(&text), TEXT_FILE_ANY, true);
+		r = text_file_explain(e, buf_span(&text));
 	}
 	secret_done(&text);
 	if (r < 0)

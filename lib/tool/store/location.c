@@ -92,7 +92,7 @@ static int extract_access_token(struct buf *b, size_t from, struct err *e)
 		return err_set(e, EBADMSG, "is empty");
 	if (!is_one || token.len == 0) {
 		err_set(e, EBADMSG, "must contain only one token, of at most %d bytes", TOKEN_MAX);
-		return text_file_explain(e, all, TEXT_FILE_ANY, true);
+		return text_file_explain(e, all);
 	}
 	memmove(b->data + from, token.p, token.len);
 	b->len = from + token.len;

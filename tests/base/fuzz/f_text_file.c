@@ -39,12 +39,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	text_file_clean(&clean);
 	CHECK(clean.len <= size);
 	check_lines(text, &clean);
-	for (int want = TEXT_FILE_ANY; want <= TEXT_FILE_LINES; want++)
-		for (int first = 0; first < 2; first++) {
-			err_set(&e, EBADMSG, "no");
-			CHECK(text_file_explain(&e, text, (enum text_file_kind)want, first) == -1);
-			CHECK(e.code == EBADMSG && strncmp(e.msg, "no", 2) == 0);
-		}
+	err_set(&e, EBADMSG, "no");
+	CHECK(text_file_explain(&e, text) == -1);
+	CHECK(e.code == EBADMSG && strncmp(e.msg, "no", 2) == 0);
 	buf_done(&clean);
 	return 0;
 }

@@ -60,50 +60,28 @@ static void clean_removes_the_bom_and_cr_at_line_ends(void **state)
 	             "a");
 }
 
-static void expect_word(struct span text, enum text_file_kind want, bool is_first, const char *word)
+static void expect_message(struct span text, const char *want)
 {
 	struct err e;
 
 	err_set(&e, EBADMSG, "no");
-	assert_int_equal(text_file_explain(&e, text, want, is_first), -1);
+	assert_int_equal(text_file_explain(&e, text), -1);
 	assert_int_equal(e.code, EBADMSG);
-	assert_int_equal(strncmp(e.msg, "no", 2), 0);
-	if (word == NULL ? e.msg[2] != '\0' : strstr(e.msg, word) == NULL)
-		fail_msg("'%.*s': %s", (int)text.len, text.p, e.msg);
+	assert_string_equal(e.msg, want);
 }
 
-static void input_in_the_wrong_format_gets_a_hint_on_how_to_convert_it(void **state)
+static void a_format_is_named_only_if_its_signature_is_present(void **state)
 {
-	static const struct {
-		const char *text;
-		const char *word;
-	} lines[] = {
-	    {"{", "on one line"},
-	    {"{\"a\": [", "on one line"},
-	    {"{'a':1}", NULL},
-	    {" [1,2]\r\n", "is an array"},
-	    {"a,b\n1,2", "CSV"},
-	    {"a,b\r1,2\r", "CSV"},
-	    {"\"a b\";\"c\"\n", "CSV"},
-	    {"a\tb", "CSV"},
-	    {"hello, world", NULL},
-	    {"1,2", NULL},
-	    {"a", NULL},
-	    {"a,", NULL},
-	    {"", NULL},
-	};
-
 	(void)state;
-	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
-		expect_word(span_str(lines[i].text), TEXT_FILE_LINES, true, lines[i].word);
-	expect_word(span_str("a,b"), TEXT_FILE_LINES, false, NULL);
-	expect_word(span_str("{\n"), TEXT_FILE_JSON, true, NULL);
-	expect_word(span_str("a,b"), TEXT_FILE_ANY, true, NULL);
-	expect_word((struct span){"\xff\xfe{\0", 4}, TEXT_FILE_ANY, true, "iconv -f UTF-16 ");
-	expect_word((struct span){"{\0\"\0", 4}, TEXT_FILE_ANY, true, "iconv -f UTF-16LE ");
-	expect_word((struct span){"\0{\0\"", 4}, TEXT_FILE_ANY, true, "iconv -f UTF-16BE ");
-	expect_word(span_str("\x1f\x8b\x08"), TEXT_FILE_JSON, true, "zcat FILE");
-	expect_word(span_str("\x1f\x8b\x08"), TEXT_FILE_JSON, false, NULL);
+	expect_message((struct span){"\xff\xfe{\0", 4},
+	               "no; it is UTF-16: convert it with iconv -f UTF-16 -t UTF-8 FILE");
+	expect_message(span_str("\x1f\x8b\x08"),
+	               "no; it is compressed: decompress it with zcat FILE");
+	expect_message(span_str("\3757zXZ"), "no; it is compressed: decompress it with xzcat FILE");
+	expect_message((struct span){"{\0\"\0", 4}, "no; byte 2 is NUL: save it as UTF-8 text");
+	expect_message((struct span){"\0{\0\"", 4}, "no; byte 1 is NUL: save it as UTF-8 text");
+	expect_message(span_str("a,b\n1,2"), "no");
+	expect_message((struct span){0}, "no");
 }
 
 int main(void)
@@ -111,7 +89,7 @@ int main(void)
 	static const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(lines_are_trimmed_and_blank_lines_are_skipped),
 	    cmocka_unit_test(clean_removes_the_bom_and_cr_at_line_ends),
-	    cmocka_unit_test(input_in_the_wrong_format_gets_a_hint_on_how_to_convert_it),
+	    cmocka_unit_test(a_format_is_named_only_if_its_signature_is_present),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
