@@ -139,7 +139,12 @@ $(OBJS): $(B)/%.o: %.c $(B)/.flags
 	@mkdir -p $(@D)
 	$(call say,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -MMD -MP -c -o $@ $<
 
-$(LIB): $(call obj,$(filter-out $(OMITTED_SRCS),$(LIB_SRCS))) $(SQL_OBJS) $(B)/.files
+# The sources are not prerequisites, so that the rule for .flags can name their missing package.
+$(LLHTTP_OBJS): $(B)/llhttp/%.o: $(B)/.flags
+	@mkdir -p $(@D)
+	$(call say,CC)$(CC) $(CPPFLAGS) $(CFLAGS) -w -c -o $@ /usr/share/llhttp/$*.c
+
+$(LIB): $(call obj,$(filter-out $(OMITTED_SRCS),$(LIB_SRCS))) $(SQL_OBJS) $(LLHTTP_OBJS) $(B)/.files
 	@rm -f $@
 	$(call say,AR)$(AR) rcs $@ $(filter %.o,$^)
 

@@ -87,6 +87,5 @@ dist:	## write the archive of a release, from what git has committed
 	@echo $(B)/shoal-$(VERSION).tar.gz
 
 include mk/static.mk
-include mk/parser.mk
 
 .PHONY: install uninstall deb dist

@@ -16,11 +16,11 @@ static:	## one static program and its archive, in build-static and build/dist; A
 	+@$(build_briefly) run-static $(if $(is_cross),B=build-$(ARCH) \
 	    CC='clang-22 --target=$(triple)' AR=$(cross)ar \
 	    CPPFLAGS='-isystem $(static_libs)/include' \
-	    LIBPQ_INCLUDE=$(static_libs)/include HTTP_PARSER=$(HTTP_PARSER))
+	    LIBPQ_INCLUDE=$(static_libs)/include)
 	@scripts/archive $(STATIC) $(ARCH) $(static_libs) build/dist
 
 $(static_libs)/lib/libcurl.a: scripts/static-libraries
-	@scripts/static-libraries $(ARCH) $(triple) $(HTTP_PARSER) $(static_libs)
+	@scripts/static-libraries $(ARCH) $(triple) $(static_libs)
 
 # Each program becomes one object whose only global symbol is main_NAME.
 main_of = main_$(subst -,_,$1)
@@ -48,7 +48,7 @@ $(B)/static/programs.o: $(B)/static/programs.c cmd/static/programs.h $(B)/.flags
 
 static_wrapped := dlopen dlsym X509_get_default_cert_dir X509_get_default_cert_file
 static_archives := curl pq pgcommon_shlib pgport_shlib ssl crypto sqlite3 uv hiredis \
-	$(HTTP_PARSER) sodium z zstd
+	$(if $(has_llhttp),llhttp) sodium z zstd
 # glibc makes the linker warn about each use of its name services, which dispatch.c configures.
 # A position-independent program would relocate the tables of all libraries at each start, which
 # makes a wrapper a quarter slower.

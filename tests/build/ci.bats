@@ -111,9 +111,9 @@ affected() { "$root/scripts/affected" "${@:2}" <<<"$1"; }
 	FAIL=check-released run -1 .ci/run full
 	[[ $output == *'==== threads'*'failed stages: released'* ]]
 	rm build/calls
-	run -0 .ci/run full parser
-	[ "$(<build/calls)" = 'check-parser RETRY=' ]
-	run -64 .ci/run parser
+	run -0 .ci/run full released
+	[ "$(<build/calls)" = 'check-released RETRY=' ]
+	run -64 .ci/run released
 	touch lib/dlock/x.c
 	run -0 .ci/run full
 	git diff --exit-code .ci/last-full

@@ -298,7 +298,7 @@ pages() { (cd "$root" && printf '%s\n' *.md docs/*.md docs/*/*.md); }
 	[ -z "${SHOAL_SAN-}" ] || skip "by design: sanitizers bring their own libraries"
 	# These libraries are normally linked statically; see the Makefile.
 	[[ -z ${SHARED-} && -e $(${CC:-cc} -print-file-name=libsodium.a) ]] ||
-	    small='|sodium|llhttp|http_parser|hiredis'
+	    small='|sodium|llhttp|hiredis'
 	for tool in "${tools[@]}"; do
 		allowed="^lib(c|m$small)\.so"
 		[ ! -e "$root/man/$tool.8" ] || allowed="^lib(c|m|uv|z$small)\.so"

@@ -61,11 +61,9 @@ works_first() {
 @test "Debian 13, a user with sudo: make check works" { works_first trixie visitor 'make check'; }
 
 # CI checks the build on Debian 12, and deb.bats checks its packages.
-@test "Debian 13: everything compiles without warnings, and the daemons use llhttp" {
+@test "Debian 13: everything compiles without warnings" {
 	new_system trixie root
 	in_clone 'make deps && make -j"$(nproc)" DEV=1 all tests benches static'
-	in_clone 'nm build-dev/bin/raftd | grep llhttp_execute'
-	in_clone 'make DEV=1 check-parser'
 }
 
 @test "Debian 13: lintian reports no problems in the packages" {

@@ -137,29 +137,9 @@ static void trim_value(const struct http_in *in, struct header_offsets *h)
 		h->value_len--;
 }
 
-static bool is_control(char c)
-{
-	return (unsigned char)c < ' ' || c == 0x7f;
-}
-
-static bool check_fields(struct http_in *in)
-{
-	for (uint32_t i = 0; i < in->count; i++) {
-		struct header_offsets *h = &in->headers[i];
-
-		trim_value(in, h);
-		if (memchr(in->head.data + h->name, ' ', h->name_len) != NULL)
-			return http_in_fail(in, 400, "a header name contains a space");
-		/* http_parser checks every byte of a value except the first. */
-		if (h->value_len > 0 && is_control(in->head.data[h->value]))
-			return http_in_fail(in, 400, "a header contains a control character");
-	}
-	return true;
-}
-
 /*
- * Checks the protocol name and the status code.  This is needed because llhttp also accepts RTSP
- * and ICE, and the two libraries treat short status codes differently.
+ * Checks the protocol name and the status code.  This is needed because llhttp also accepts RTSP,
+ * ICE and status codes below 100.
  */
 static bool check_first_line(struct http_in *in)
 {
@@ -179,17 +159,12 @@ static bool check_first_line(struct http_in *in)
 
 static bool check_request(struct http_in *in)
 {
-	struct span target = http_in_target(in);
 	struct span host;
 	size_t hosts = http_in_count_headers_named(in, "Host", &host);
 
 	if (span_is(http_in_method(in), span_str("CONNECT")))
 		return http_in_fail(in, 501,
 		                    "CONNECT is not supported: this server is not a proxy");
-	for (size_t i = 0; i < target.len; i++)
-		if (target.p[i] == ' ' || is_control(target.p[i]))
-			return http_in_fail(
-			    in, 400, "the request target contains a space or a control character");
 	if (hosts > 1 || (hosts == 0 && !http_in_is_http10(in)))
 		return http_in_fail(in, 400, "the request must have exactly one Host header");
 	return true;
@@ -262,8 +237,10 @@ static bool validate_complete_head(struct http_in *in)
 		return http_in_fail(in, 400, "the headers are incomplete");
 	if (in->summary.major != 1)
 		return http_in_fail(in, 505, "the version is not HTTP/1.0 or 1.1");
-	if (!check_first_line(in) || !check_fields(in))
+	if (!check_first_line(in))
 		return false;
+	for (uint32_t i = 0; i < in->count; i++)
+		trim_value(in, &in->headers[i]);
 	if (in->side == HTTP_REQUESTS && !check_request(in))
 		return false;
 	lengths = http_in_count_headers_named(in, "Content-Length", &length);

@@ -1,43 +1,25 @@
 #include "net/http/http_syntax.h"
 
+#include <llhttp.h>
 #include <stdlib.h>
 
-/* The build defines USE_LLHTTP; the default is for tools that read this file without make. */
-#ifndef USE_LLHTTP
-#if __has_include(<llhttp.h>)
-#define USE_LLHTTP 1
-#else
-#define USE_LLHTTP 0
-#endif
-#endif
-
-#if USE_LLHTTP
-#include <llhttp.h>
-typedef llhttp_t parser_t;
-typedef llhttp_settings_t settings_t;
-#else
-#include <http_parser.h>
-typedef http_parser parser_t;
-typedef http_parser_settings settings_t;
-#endif
-
-/* When on_headers_complete returns this value, both libraries expect no body. */
+/* When on_headers_complete returns this value, llhttp expects no body. */
 #define SKIP_BODY 1
 
 struct http_syntax {
-	parser_t parser;
+	llhttp_t parser;
 	enum http_side side;
 	const struct http_syntax_calls *calls;
 	void *arg;
 	struct http_summary *summary; /* Valid only during http_syntax_feed(). */
-	bool in_request_line; /* The request line is not complete yet.  Used only with llhttp. */
+	bool in_request_line;         /* The request line is not complete yet. */
 	/*
 	 * While llhttp parses a placeholder, the original byte that it stands for.  Otherwise NULL.
 	 */
 	const char *replaced;
 };
 
-static int on_url(parser_t *p, const char *at, size_t n)
+static int on_url(llhttp_t *p, const char *at, size_t n)
 {
 	const struct http_syntax *s = p->data;
 
@@ -46,21 +28,21 @@ static int on_url(parser_t *p, const char *at, size_t n)
 	return s->calls->target(s->arg, (struct span){at, n}) ? 0 : -1;
 }
 
-static int on_library_header_name(parser_t *p, const char *at, size_t n)
+static int on_library_header_name(llhttp_t *p, const char *at, size_t n)
 {
 	const struct http_syntax *s = p->data;
 
 	return s->calls->name(s->arg, (struct span){at, n}) ? 0 : -1;
 }
 
-static int on_library_header_value(parser_t *p, const char *at, size_t n)
+static int on_library_header_value(llhttp_t *p, const char *at, size_t n)
 {
 	const struct http_syntax *s = p->data;
 
 	return s->calls->value(s->arg, (struct span){at, n}) ? 0 : -1;
 }
 
-static int on_library_head_complete(parser_t *p)
+static int on_library_head_complete(llhttp_t *p)
 {
 	const struct http_syntax *s = p->data;
 	bool is_http11 = p->http_major > 0 && p->http_minor > 0;
@@ -72,30 +54,12 @@ static int on_library_head_complete(parser_t *p)
 	return SKIP_BODY;
 }
 
-static const settings_t settings = {
+static const llhttp_settings_t settings = {
     .on_url = on_url,
     .on_header_field = on_library_header_name,
     .on_header_value = on_library_header_value,
     .on_headers_complete = on_library_head_complete,
 };
-
-#if USE_LLHTTP
-
-static void init_library_parser(parser_t *p, enum http_side side)
-{
-	llhttp_init(p, side == HTTP_REQUESTS ? HTTP_REQUEST : HTTP_RESPONSE, &settings);
-	/*
-	 * Relax llhttp's checks of Content-Length and Transfer-Encoding.  http_head.c applies
-	 * stricter rules and chooses the error status.
-	 */
-	llhttp_set_lenient_chunked_length(p, 1);
-	llhttp_set_lenient_transfer_encoding(p, 1);
-	/*
-	 * Accept HTTP/1.2 and treat it as HTTP/1.1 (RFC 9110 section 2.5).  llhttp 8 has no setter
-	 * for this flag.
-	 */
-	p->lenient_flags |= LENIENT_VERSION;
-}
 
 /*
  * Runs llhttp on the bytes.  llhttp 9 rejects bytes above 0x7f in a request target, but curl sends
@@ -126,47 +90,6 @@ static llhttp_errno_t llhttp_run_with_placeholders(struct http_syntax *s, struct
 	return llhttp_execute(&s->parser, bytes.p + from, bytes.len - from);
 }
 
-static int run_library_parser(parser_t *p, struct span bytes, const char **ret_why)
-{
-	llhttp_errno_t error = llhttp_run_with_placeholders(p->data, bytes);
-
-	/* The parser pauses at the end of a head that announces another protocol. */
-	if (error == HPE_OK || error == HPE_PAUSED_UPGRADE)
-		return HPE_OK;
-	*ret_why = llhttp_get_error_reason(p);
-	return (int)error;
-}
-
-static const char *parsed_method_name(const parser_t *p)
-{
-	return llhttp_method_name((llhttp_method_t)p->method);
-}
-
-#else
-
-static void init_library_parser(parser_t *p, enum http_side side)
-{
-	http_parser_init(p, side == HTTP_REQUESTS ? HTTP_REQUEST : HTTP_RESPONSE);
-}
-
-static int run_library_parser(parser_t *p, struct span bytes, const char **ret_why)
-{
-	size_t parsed = http_parser_execute(p, &settings, bytes.p, bytes.len);
-	enum http_errno error = HTTP_PARSER_ERRNO(p);
-
-	if (error == HPE_OK && parsed != bytes.len)
-		error = HPE_UNKNOWN;
-	*ret_why = http_errno_description(error);
-	return (int)error;
-}
-
-static const char *parsed_method_name(const parser_t *p)
-{
-	return http_method_str((enum http_method)p->method);
-}
-
-#endif
-
 struct http_syntax *http_syntax_new(enum http_side side, const struct http_syntax_calls *calls,
                                     void *arg)
 {
@@ -186,7 +109,18 @@ void http_syntax_free(struct http_syntax *s)
 
 void http_syntax_reset(struct http_syntax *s)
 {
-	init_library_parser(&s->parser, s->side);
+	llhttp_init(&s->parser, s->side == HTTP_REQUESTS ? HTTP_REQUEST : HTTP_RESPONSE, &settings);
+	/*
+	 * Relax llhttp's checks of Content-Length and Transfer-Encoding.  http_head.c applies
+	 * stricter rules and chooses the error status.
+	 */
+	llhttp_set_lenient_chunked_length(&s->parser, 1);
+	llhttp_set_lenient_transfer_encoding(&s->parser, 1);
+	/*
+	 * Accept HTTP/1.2 and treat it as HTTP/1.1 (RFC 9110 section 2.5).  llhttp 8 has no setter
+	 * for this flag.
+	 */
+	s->parser.lenient_flags |= LENIENT_VERSION;
 	s->parser.data = s;
 	s->in_request_line = s->side == HTTP_REQUESTS;
 }
@@ -194,16 +128,17 @@ void http_syntax_reset(struct http_syntax *s)
 unsigned http_syntax_feed(struct http_syntax *s, struct span bytes, struct http_summary *summary,
                           const char **ret_why)
 {
-	int error;
+	llhttp_errno_t error;
 
 	s->summary = summary;
-	error = run_library_parser(&s->parser, bytes, ret_why);
-	summary->method = parsed_method_name(&s->parser);
+	error = llhttp_run_with_placeholders(s, bytes);
+	summary->method = llhttp_method_name((llhttp_method_t)s->parser.method);
 	summary->status = s->parser.status_code;
 	summary->major = s->parser.http_major;
 	summary->minor = s->parser.http_minor;
 	switch (error) {
 	case HPE_OK:
+	case HPE_PAUSED_UPGRADE: /* The head is complete, and announces another protocol. */
 		return 0;
 	case HPE_INVALID_VERSION:
 		*ret_why = "the version is not HTTP/1.0 or 1.1";
@@ -212,6 +147,7 @@ unsigned http_syntax_feed(struct http_syntax *s, struct span bytes, struct http_
 		*ret_why = "the only supported Transfer-Encoding is 'chunked'";
 		return 501;
 	default:
+		*ret_why = llhttp_get_error_reason(&s->parser);
 		return 400;
 	}
 }

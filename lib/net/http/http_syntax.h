@@ -1,9 +1,9 @@
 /*
- * http_syntax: splits the head of an HTTP message into its parts, with llhttp or http_parser.
+ * http_syntax: splits the head of an HTTP message into its parts, with llhttp.
  *
- * Pure.  This is the only module that knows which of the two libraries is in use.  It never sees a
- * body.  The rules for line ends, lengths and transfer codings are in http_head.c, so that they are
- * the same with both libraries.
+ * Pure.  This is the only module that calls llhttp.  It never sees a body.  The rules for line
+ * ends, lengths and transfer codings are in http_head.c, so that they do not depend on the version
+ * of llhttp.
  */
 #ifndef SHOAL_NET_HTTP_HTTP_SYNTAX_H
 #define SHOAL_NET_HTTP_HTTP_SYNTAX_H
