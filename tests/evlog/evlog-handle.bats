@@ -103,7 +103,7 @@ appends() {
 	run -0 --separate-stderr handle a -q --command - -- ./keep <<<"[1]"
 	[ "${stderr_lines[0]}" = "[1]" ]
 	run -65 --separate-stderr handle a --command - -- ./keep </dev/null
-	[[ $stderr == "evlog: the command in '-': "* ]]
+	[[ $stderr == "evlog: the JSON command in '-': "* ]]
 	run -65 handle a --command count.jq -- ./keep
 	run -65 --separate-stderr handle a -- ./keep '{"sku":"A"'
 	[[ $stderr == "evlog: the command is not valid JSON: "* ]]

@@ -104,7 +104,7 @@ static void read_command_file(struct handle *h)
 	text = text_file_skip_bom(text);
 	if (json_scan(text.p, text.len, &doc, &e) < 0) {
 		text_file_explain(&e, text);
-		err_wrap(&e, "the command in '%s' is not JSON", h->command_file);
+		err_wrap(&e, "the JSON command in '%s'", h->command_file);
 		tool_fail(&e);
 	}
 	json_compact(&h->command, &doc.value);
