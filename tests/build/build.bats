@@ -14,6 +14,7 @@ setup() {
 small_tree() {
 	mkdir -p tree/lib/base tree/cmd && cd tree || return
 	cp -r "$root"/{Makefile,VERSION,mk,scripts} .
+	echo 'LLHTTP_OBJS :=' >>mk/libraries.mk # Debian 12 would compile llhttp in each test.
 	echo 'int one(void); int one(void) { return 1; }' >lib/base/one.c
 	echo 'int two(void); int two(void) { return 2; }' >lib/base/two.c
 	echo 'int main(void) { return 0; }' >cmd/tool.c
@@ -50,6 +51,14 @@ source_file() {
 	[[ $(build CFLAGS=-O1) == *"AR "* ]]
 	[ "$(ar t build/libshoal.a)" = one.o ]
 	build B=build-other && [ -x build-other/bin/tool ]
+}
+
+@test "make: without the llhttp library, its sources get the optimization and hardening flags" {
+	[ ! -e /usr/include/llhttp.h ] || skip "by design: this system has the llhttp library"
+	small_tree
+	cp "$root/mk/libraries.mk" mk
+	build -n V=1 | grep ' /usr/share/llhttp/llhttp\.c$' >compilation
+	grep -e '-DLLHTTP_STRICT_MODE=1 .* -O2 .* -fstack-protector-strong .*SOURCE=3' compilation
 }
 
 @test "make -j: a goal that starts a second make waits for the build of the first" {
