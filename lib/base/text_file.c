@@ -14,26 +14,12 @@ struct span text_file_skip_bom(struct span text)
 	return (struct span){text.p + BOM_LEN, text.len - BOM_LEN};
 }
 
-static bool is_blank(char c)
-{
-	return c == ' ' || c == '\t' || c == '\r';
-}
-
-static struct span trim_line_blanks(struct span s)
-{
-	while (s.len > 0 && is_blank(*s.p))
-		s.p++, s.len--;
-	while (s.len > 0 && is_blank(s.p[s.len - 1]))
-		s.len--;
-	return s;
-}
-
 bool text_file_next_line(struct span *rest, struct span *ret, size_t *number)
 {
 	if (*number == 0)
 		*rest = text_file_skip_bom(*rest);
 	while (span_next_line(rest, ret)) {
-		*ret = trim_line_blanks(*ret);
+		*ret = span_trim(*ret);
 		++*number;
 		if (ret->len > 0)
 			return true;

@@ -35,8 +35,7 @@ static void reset_message_state(struct http_in *in)
 	in->state = IN_HEAD;
 	in->body_max = in->limits.body_max;
 	in->body_tail = 0;
-	in->has_first_line = in->may_fold = false;
-	in->held = 0;
+	in->has_first_line = false;
 	in->in_value = true;
 	in->chunks = (struct http_chunks){0};
 }
@@ -55,7 +54,6 @@ struct http_in *http_in_new(enum http_side side, const struct http_limits *limit
 		in->limits.headers_max = HEADERS_MAX;
 	if (in->limits.body_max == 0)
 		in->limits.body_max = HTTP_BODY_MAX;
-	/* Stay below http_parser's own limit for a head, which is 80 KiB. */
 	assert(in->limits.head_max <= HTTP_HEAD_HARD_MAX);
 	in->side = side;
 	in->syntax = http_syntax_new(side, &http_in_head_calls, in);

@@ -1,17 +1,16 @@
 /*
  * http: parses and writes HTTP/1.1 messages (RFC 9112), for clients and servers.
  *
- * Pure: the module uses no socket or clock.  llhttp or http_parser parses the message head
- * (http_syntax.h).  This module finds line ends and the end of the body itself (http_chunk.h), so
- * the framing does not depend on the library or on how it was built.  With either library, the
- * parser rejects:
+ * Pure: the module uses no socket or clock.  llhttp parses the message head (http_syntax.h).  This
+ * module finds line ends and the end of the body itself (http_chunk.h), so the framing does not
+ * depend on the library's version or on how it was built.  The parser rejects:
  *
  * - a line that does not end in CR LF, or a CR anywhere else
  * - a space before the colon of a header, or a NUL in a header
  * - an HTTP/1.1 request without exactly one Host header, and the method CONNECT
  * - two Content-Length headers, or Content-Length together with Transfer-Encoding
  * - any transfer coding other than "chunked" alone, and any transfer coding in HTTP/1.0
- * - a folded header in a request (in a response, the fold is replaced by spaces)
+ * - a folded header
  *
  * Bytes above 0x7f in a request target are accepted, because people type them.
  *

@@ -77,45 +77,16 @@ static bool on_header_value_part(void *arg, struct span part)
 const struct http_syntax_calls http_in_head_calls = {on_target, on_header_name,
                                                      on_header_value_part};
 
-/*
- * Replaces the line breaks of folded headers with spaces (RFC 9112 section 5.2).  Returns the
- * number of bytes at the end that the parser must not see yet, because the next byte could turn
- * them into a fold.
- */
-static size_t unfold_header_lines(char *p, size_t n)
+/* Parses n more bytes of the head.  Returns false on error. */
+static bool parse_head(struct http_in *in, const char *p, size_t n)
 {
-	char *const end = p + n;
-
-	for (char *cr = memchr(p, '\r', n); cr != NULL; cr = memchr(cr, '\r', (size_t)(end - cr))) {
-		if (end - cr <= 2)
-			return (size_t)(end - cr);
-		if (cr[2] == ' ' || cr[2] == '\t')
-			cr[0] = cr[1] = ' ';
-		cr += 2;
-	}
-	return 0;
-}
-
-/*
- * Parses n more bytes of the head.  is_end is true if they complete the head.  Returns false on
- * error.
- */
-static bool parse_head(struct http_in *in, const char *p, size_t n, bool is_end)
-{
-	size_t at = in->head.len - in->held;
+	const size_t at = in->head.len;
 	const char *why = NULL;
 	unsigned status;
 
 	buf_add(&in->head, p, n);
 	if (in->head.failed)
 		return http_in_fail(in, ENOMEM, "out of memory");
-	n += in->held;
-	if (n > 0 && in->side == HTTP_RESPONSES) {
-		size_t undecided = unfold_header_lines(in->head.data + at, n);
-
-		in->held = is_end ? 0 : (uint8_t)undecided;
-		n -= in->held;
-	}
 	if (n == 0)
 		return true;
 	status =
@@ -274,8 +245,7 @@ static const char *check_line_byte(const struct http_in *in, const char *p, size
 	if ((byte_before(in, p, i) == '\r') != (p[i] == '\n'))
 		return p[i] == '\n' ? "a line ends in LF without CR"
 		                    : "a line contains CR without LF";
-	if (in->line_len == 0 && in->has_first_line && !in->may_fold &&
-	    (p[i] == ' ' || p[i] == '\t'))
+	if (in->line_len == 0 && in->has_first_line && (p[i] == ' ' || p[i] == '\t'))
 		return "a header is folded over several lines";
 	if (in->line_len == 0 && in->has_first_line && p[i] == ':')
 		return "a header has no name";
@@ -317,7 +287,6 @@ static size_t scan_lines(struct http_in *in, const char *p, size_t n, const char
 			continue;
 		}
 		*ret_end = in->line_len == 1;
-		in->may_fold = in->has_first_line && in->side == HTTP_RESPONSES;
 		in->has_first_line = true;
 		in->line_len = 0;
 		i++;
@@ -350,7 +319,7 @@ size_t http_in_feed_head(struct http_in *in, const char *p, size_t n)
 	p += skipped;
 	n -= skipped;
 	consumed = scan_lines(in, p, n < room ? n : room, &why, &end);
-	if (!parse_head(in, p, consumed, end))
+	if (!parse_head(in, p, consumed))
 		return 0;
 	if (why != NULL)
 		http_in_fail(in, 400, why);

@@ -44,12 +44,6 @@ struct http_in {
 	uint32_t line_len; /* Length so far of the current line of the head. */
 	enum http_in_state state : 8;
 	bool has_first_line; /* The first line of the message is complete. */
-	/*
-	 * The previous line was a response header, so the next line may continue it (line folding).
-	 */
-	bool may_fold;
-	/* Number of bytes at the end of `head` that were not passed to the library's parser yet. */
-	uint8_t held;
 	/* The most recent header callback was for a value, so the next name starts a new header. */
 	bool in_value;
 	unsigned status; /* In state FAILED, the HTTP status for the error, or ENOMEM. */

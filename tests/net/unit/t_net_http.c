@@ -276,27 +276,6 @@ static void invalid_status_line_is_rejected(void **state)
 	}
 }
 
-static void folded_response_header_is_joined_with_spaces(void **state)
-{
-	const struct span folded = TEXT("HTTP/1.1 200 OK\r\nA: one\r\n two\r\n\t3\r\n \r\n"
-	                                "Content-Length:\r\n 2\r\n\r\nab");
-	size_t taken;
-
-	(void)state;
-	for (size_t step = 1; step <= folded.len; step++) {
-		struct http_in *in = http_in_new(HTTP_RESPONSES, NULL);
-
-		assert_int_equal(feed(in, folded, step, &taken), DONE);
-		same(http_in_header(in, "A"), "one   two  \t3");
-		same(http_in_body(in), "ab");
-		http_in_next(in);
-		/* The status line cannot be folded. */
-		assert_int_equal(feed(in, TEXT("HTTP/1.1 200 OK\r\n A: b\r\n\r\n"), step, &taken),
-		                 400);
-		http_in_free(in);
-	}
-}
-
 static void streamed_body_may_exceed_the_body_limit(void **state)
 {
 	const struct http_limits limits = {.body_max = 10};
@@ -457,7 +436,6 @@ int main(void)
 	    cmocka_unit_test(keep_alive_and_upgrade_are_detected),
 	    cmocka_unit_test(end_of_a_response_is_detected),
 	    cmocka_unit_test(invalid_status_line_is_rejected),
-	    cmocka_unit_test(folded_response_header_is_joined_with_spaces),
 	    cmocka_unit_test(streamed_body_may_exceed_the_body_limit),
 	    cmocka_unit_test(target_is_split_into_path_and_query),
 	    cmocka_unit_test(percent_encoding_round_trips_and_invalid_escapes_are_rejected),
