@@ -32,7 +32,8 @@ add_tls() {
 	raftctl keygen --tls localhost
 	mkdir other
 	(cd other && raftctl keygen --tls localhost)
-	socat -d -d OPENSSL-LISTEN:0,bind=127.0.0.1,fork,cert=localhost.pem,key=localhost.key,verify=0 \
+	cat localhost.pem localhost.key >server.pem
+	socat -d -d OPENSSL-LISTEN:0,bind=127.0.0.1,fork,cert=server.pem,verify=0 \
 	    "TCP:${url#http://}" 2>socat.log 3>&- &
 	servers+=($!)
 	wait_for 60 grep -q 'listening on' socat.log
@@ -118,7 +119,8 @@ odd_replies() {
 	socat UNIX-LISTEN:api.sock,fork "TCP:${url#http://}" 3>&- &
 	servers+=($!)
 	wait_for 60 test -S api.sock
-	url=http://api/charges http_proxy=http://127.0.0.1:1 post_step "\"socket\":\"$PWD/api.sock\""
+	url=http://api/charges
+	http_proxy=http://127.0.0.1:1 post_step "\"socket\":\"$PWD/api.sock\""
 	grep -q '^POST /charges ' asked
 }
 
@@ -156,7 +158,8 @@ odd_replies() {
 @test "a redirect uses the proxy only if its own host needs it" {
 	serve asked 200
 	serve proxy "307 Location: $url/there"
-	http_proxy=$url url=http://shop.invalid post_step '"redirects":1'
+	export http_proxy=$url
+	url=http://shop.invalid post_step '"redirects":1'
 	grep -q '^POST /there ' asked
 	[ "$(wc -l <proxy)" = 1 ]
 }

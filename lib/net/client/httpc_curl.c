@@ -16,7 +16,7 @@
 /* This includes the DNS lookup, which takes 5 seconds if the first name server is down. */
 #define CONNECT_MS 10000L
 
-/* One request and its reply.  Each redirect modifies the request. */
+/* A request and its reply.  Each redirect modifies the request. */
 struct curl_transfer {
 	struct httpc *c;
 	struct exchange *x;

@@ -15,7 +15,7 @@
 
 /* ---- Closing connections and retrying. */
 
-static void free_dial(struct dial *d)
+static void free_dial(struct peer_dial *d)
 {
 	http_in_free(d->in);
 	buf_done(&d->sending);
@@ -33,7 +33,7 @@ static void on_dial_closed(uv_handle_t *h)
  * Detaches the connection from its peer and closes it.  Pending libuv callbacks still run, with an
  * error, and do nothing because d->peer is NULL.
  */
-static void abandon_dial(struct dial *d)
+static void abandon_dial(struct peer_dial *d)
 {
 	d->peer = NULL;
 	if (d->has_handle)
@@ -178,7 +178,7 @@ static void describe_upgrade_reply(char why[PEER_WHY_MAX], const struct http_in 
 static bool retry_request_with_proof(struct peer *p)
 {
 	const struct peer_prover *prover = p->cfg.prover;
-	struct dial *d = p->dial;
+	struct peer_dial *d = p->dial;
 
 	if (prover == NULL || d->proven || http_in_status(d->in) != 401 ||
 	    !http_in_keeps_alive(d->in))
@@ -198,7 +198,7 @@ static bool retry_request_with_proof(struct peer *p)
 static bool prover_accepts_reply(struct peer *p, char *why)
 {
 	const struct peer_prover *prover = p->cfg.prover;
-	struct dial *d = p->dial;
+	struct peer_dial *d = p->dial;
 
 	if (prover != NULL && http_in_status(d->in) == 403)
 		prover->refused(prover->ctx, &p->cfg, why);
@@ -209,7 +209,7 @@ static bool prover_accepts_reply(struct peer *p, char *why)
 
 static void handle_upgrade_reply(struct peer *p, const char *bytes, size_t n)
 {
-	struct dial *d = p->dial;
+	struct peer_dial *d = p->dial;
 	char why[PEER_WHY_MAX];
 	struct err e;
 
@@ -242,7 +242,7 @@ static void handle_upgrade_reply(struct peer *p, const char *bytes, size_t n)
 
 static void handle_encrypted_reply(struct peer *p, const char *bytes, size_t n)
 {
-	struct dial *d = p->dial;
+	struct peer_dial *d = p->dial;
 	struct buf plain = {0};
 	struct err e;
 
@@ -262,7 +262,7 @@ static void handle_encrypted_reply(struct peer *p, const char *bytes, size_t n)
 
 static void on_peer_alloc(uv_handle_t *h, size_t size, uv_buf_t *ret)
 {
-	struct dial *d = h->data;
+	struct peer_dial *d = h->data;
 
 	(void)size;
 	*ret = uv_buf_init(d->read_buf, sizeof(d->read_buf));
@@ -270,7 +270,7 @@ static void on_peer_alloc(uv_handle_t *h, size_t size, uv_buf_t *ret)
 
 static void on_peer_read(uv_stream_t *h, ssize_t n, const uv_buf_t *b)
 {
-	struct dial *d = h->data;
+	struct peer_dial *d = h->data;
 	struct peer *p = d->peer;
 
 	d->ended |= n < 0;
@@ -290,7 +290,7 @@ static void on_peer_read(uv_stream_t *h, ssize_t n, const uv_buf_t *b)
 /*
  * Creates the client end of the encrypted channel, and queues its hello ahead of any other output.
  */
-static int start_client_channel(struct dial *d, const unsigned char *key)
+static int start_client_channel(struct peer_dial *d, const unsigned char *key)
 {
 	unsigned char random[CRYPT_KEY_LEN];
 	struct err e;
@@ -303,7 +303,7 @@ static int start_client_channel(struct dial *d, const unsigned char *key)
 
 static void on_connected(uv_connect_t *req, int status)
 {
-	struct dial *d = req->handle->data;
+	struct peer_dial *d = req->handle->data;
 	struct peer *p = d->peer;
 
 	if (p == NULL)
@@ -327,7 +327,7 @@ static void on_connected(uv_connect_t *req, int status)
 
 static void on_resolved(uv_getaddrinfo_t *req, int status, struct addrinfo *found)
 {
-	struct dial *d = req->data;
+	struct peer_dial *d = req->data;
 	struct peer *p = d->peer;
 
 	if (p == NULL) {
@@ -372,7 +372,7 @@ static const char *split_address(char *address, char **ret_host)
 	return **ret_host == '\0' ? NULL : colon + 1;
 }
 
-static int resolve_address(struct peer *p, struct dial *d)
+static int resolve_address(struct peer *p, struct peer_dial *d)
 {
 	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
 	char address[sizeof(p->address)];
@@ -387,7 +387,7 @@ static int resolve_address(struct peer *p, struct dial *d)
 
 void peer_start_connecting(struct peer *p)
 {
-	struct dial *d = calloc(1, sizeof(*d));
+	struct peer_dial *d = calloc(1, sizeof(*d));
 	int r = 0;
 
 	p->attempt_ms = uv_now(p->cfg.loop);

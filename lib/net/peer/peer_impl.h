@@ -9,7 +9,7 @@
 #include "net/secure/channel.h"
 
 /* An outgoing connection, from the resolution of its address until its handle is closed. */
-struct dial {
+struct peer_dial {
 	union {
 		uv_handle_t handle;
 		uv_stream_t stream;
@@ -35,14 +35,14 @@ struct dial {
 struct peer {
 	struct peer_config cfg;
 	char address[PEER_ADDRESS_MAX + 1];
-	struct dial *dial; /* The current connection, or NULL while waiting to reconnect. */
+	struct peer_dial *dial; /* The current connection, or NULL while waiting to reconnect. */
 	bool up;
 	bool rekey_pending; /* Replace the connection as soon as all output is written. */
 	/*
 	 * During a key change, the old connection, which stays open until the new one is up.
 	 * Otherwise NULL.
 	 */
-	struct dial *old;
+	struct peer_dial *old;
 	struct buf out;
 	struct buf held; /* Output that is held back until the new connection is up. */
 	/* Timer for the reconnect delay, the timeout of an attempt, or the checks for silence. */
@@ -57,10 +57,10 @@ void peer_start_connecting(struct peer *p);
 /* Handles the failure of the connection, or of an attempt to connect, with a libuv error code. */
 void peer_fail_uv(struct peer *p, const char *what, int code);
 
-void dial_set_tcp_options(struct dial *d);
+void dial_set_tcp_options(struct peer_dial *d);
 /* Returns true if the other host has stopped acknowledging data and keepalive probes. */
-bool dial_is_silent(const struct dial *d);
+bool dial_is_silent(const struct peer_dial *d);
 /* Makes closing reset the connection, so that the kernel does not deliver old data much later. */
-void dial_discard_on_close(const struct dial *d);
+void dial_discard_on_close(const struct peer_dial *d);
 
 #endif

@@ -2,7 +2,7 @@
 
 static void on_peer_written(uv_write_t *req, int status)
 {
-	struct dial *d = req->handle->data;
+	struct peer_dial *d = req->handle->data;
 
 	buf_clear(&d->sending);
 	if (d->peer == NULL)
@@ -19,7 +19,7 @@ static void on_peer_written(uv_write_t *req, int status)
  */
 static struct buf *encrypt_peer_output(struct peer *p)
 {
-	struct dial *d = p->dial;
+	struct peer_dial *d = p->dial;
 
 	if (d->channel == NULL || p->out.failed)
 		return &p->out;
@@ -48,7 +48,7 @@ static void start_pending_rekey(struct peer *p)
 
 void peer_flush(struct peer *p)
 {
-	struct dial *d = p->dial;
+	struct peer_dial *d = p->dial;
 	struct buf spare;
 	struct buf *wire;
 	uv_buf_t b;

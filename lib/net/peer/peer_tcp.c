@@ -17,7 +17,7 @@
 #define US_PER_MS     1000
 
 /* Returns the socket, or -1 if there is no socket.  The system calls below then fail harmlessly. */
-static int dial_socket(const struct dial *d)
+static int dial_socket(const struct peer_dial *d)
 {
 	int fd = -1;
 
@@ -26,7 +26,7 @@ static int dial_socket(const struct dial *d)
 	return fd;
 }
 
-void dial_set_tcp_options(struct dial *d)
+void dial_set_tcp_options(struct peer_dial *d)
 {
 	uv_tcp_nodelay(&d->uv.tcp, 1);
 	uv_tcp_keepalive(&d->uv.tcp, 1, KEEPALIVE_S);
@@ -34,7 +34,7 @@ void dial_set_tcp_options(struct dial *d)
 	                 sizeof(int));
 }
 
-bool dial_is_silent(const struct dial *d)
+bool dial_is_silent(const struct peer_dial *d)
 {
 	struct tcp_info info;
 	socklen_t len = sizeof(info);
@@ -45,7 +45,7 @@ bool dial_is_silent(const struct dial *d)
 	           PEER_SILENCE_MS + RTT_ALLOWANCE * (info.tcpi_rtt / US_PER_MS);
 }
 
-void dial_discard_on_close(const struct dial *d)
+void dial_discard_on_close(const struct peer_dial *d)
 {
 	const struct linger reset = {.l_onoff = 1, .l_linger = 0};
 

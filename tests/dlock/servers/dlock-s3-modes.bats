@@ -229,10 +229,11 @@ start_https_proxy() {
 	start_https_proxy
 	for name in {a..j}; do dlock --once "$name" true; done
 	: >s3_requests
+	connections() { grep -c "AF_INET,.*htons($(<s3_proxy.port))" trace; }
 	strace -f -o trace -e trace=connect dlock ls >/dev/null
 	[ "$(wc -l <s3_requests)" -gt 10 ]
-	[ "$(grep -c "AF_INET,.*htons($(<s3_proxy.port))" trace)" -eq 1 ]
+	[ "$(connections)" -eq 1 ]
 	: >s3_requests
 	strace -f -o trace -e trace=connect dlock job true
-	[ "$(grep -c "AF_INET,.*htons($(<s3_proxy.port))" trace)" -gt "$(grep -c ^PUT s3_requests)" ]
+	[ "$(connections)" -gt "$(grep -c ^PUT s3_requests)" ]
 }
