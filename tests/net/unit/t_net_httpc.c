@@ -68,6 +68,32 @@ static void write_is_not_retried_when_the_connection_closes(void **state)
 	script_server_done(&s);
 }
 
+static void libcurl_reuses_a_connection_only_for_idempotent_requests(void **state)
+{
+	struct httpc_request write = make_put_request("/d", "x");
+
+	START({{OK("1", "a"), OK("1", "b")}, SCRIPT_READ, false, NULL},
+	      {{"HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n"}, SCRIPT_READ, false, NULL});
+
+	httpc_free(k.c);
+	k.c = httpc_new(&(struct httpc_config){.url = &k.url, .is_third_party = true}, &k.e);
+	expect_http_reply(&k, make_get_request("/a"), 200, "a");
+	expect_http_reply(&k, make_get_request("/b"), 200, "b");
+	assert_int_equal(k.outcome, HTTPC_NOT_DONE);
+	/* The first connection loses this reply, so the 404 does not prove a failure. */
+	expect_http_reply(&k, make_get_request("/c"), 404, "");
+	assert_int_equal(k.outcome, HTTPC_UNKNOWN);
+	/* The server is busy with the kept connection, and never reads the write's connection. */
+	write.deadline_ns = wait_deadline_ms(100);
+	assert_int_equal(client_call(&k, write), -1);
+	assert_int_equal(k.e.code, ETIMEDOUT);
+	client_done(&k);
+	script_server_stop(&s);
+	assert_int_equal(count_seen(&s, "GET /c"), 2);
+	assert_int_equal(count_seen(&s, "PUT /d"), 0);
+	script_server_done(&s);
+}
+
 static void connection_is_not_reused_after_close_or_excess_data(void **state)
 {
 	START({{"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 1\r\n\r\na"},
@@ -279,6 +305,7 @@ int main(void)
 	    cmocka_unit_test(connection_closed_while_idle_is_reopened),
 	    cmocka_unit_test(read_is_retried_when_a_reused_connection_closes),
 	    cmocka_unit_test(write_is_not_retried_when_the_connection_closes),
+	    cmocka_unit_test(libcurl_reuses_a_connection_only_for_idempotent_requests),
 	    cmocka_unit_test(connection_is_not_reused_after_close_or_excess_data),
 	    cmocka_unit_test(body_is_passed_to_the_callback_as_it_arrives),
 	    cmocka_unit_test(partly_streamed_request_is_not_retried),
