@@ -15,26 +15,31 @@
 
 int dial_begin(struct dial *d, const struct url *url, size_t host, uint16_t port, struct err *e)
 {
-	*d = (struct dial){0};
+	*d = (struct dial){.lookup = d->lookup};
 	return resolver_begin(&d->lookup, url, host, port, &d->to, e) < 0 ? -1 : 0;
 }
 
 bool dial_is_pending(const struct dial *d)
 {
-	return d->lookup.owner != 0 || d->next < d->to.count || d->attempt_count > 0;
+	return dial_is_resolving(d) || d->next < d->to.count || d->attempt_count > 0;
 }
 
 bool dial_is_resolving(const struct dial *d)
 {
-	return d->lookup.owner != 0 && d->lookup.owner == getpid();
+	return d->lookup.owner != 0;
 }
 
-void dial_cancel(struct dial *d)
+void dial_stop(struct dial *d)
 {
-	resolver_cancel(&d->lookup);
 	while (d->attempt_count > 0)
 		close(d->attempts[--d->attempt_count].fd);
 	d->next = d->to.count;
+}
+
+void dial_done(struct dial *d)
+{
+	dial_stop(d);
+	resolver_cancel(&d->lookup);
 }
 
 /*
@@ -100,7 +105,7 @@ static int collect_attempts(struct dial *d, struct err *e)
 
 int dial_continue(struct dial *d, struct err *e)
 {
-	const int resolved = d->lookup.owner != 0 ? resolver_await(&d->lookup, 0, &d->to, e) : 1;
+	const int resolved = dial_is_resolving(d) ? resolver_await(&d->lookup, 0, &d->to, e) : 1;
 	int fd = -1;
 
 	if (resolved == 0)
@@ -110,13 +115,13 @@ int dial_continue(struct dial *d, struct err *e)
 			return DIAL_PENDING;
 		try_next_address(d, e);
 	}
-	dial_cancel(d);
+	dial_done(d);
 	return fd;
 }
 
 size_t dial_get_polls(const struct dial *d, struct pollfd *ret, int64_t *wake_ns)
 {
-	if (d->lookup.owner != 0) {
+	if (dial_is_resolving(d)) {
 		*ret = (struct pollfd){.fd = d->lookup.fd, .events = POLLIN};
 		return 1;
 	}
@@ -126,15 +131,14 @@ size_t dial_get_polls(const struct dial *d, struct pollfd *ret, int64_t *wake_ns
 	return d->attempt_count;
 }
 
-int dial_host(const struct url *url, size_t host, uint16_t port, int64_t connect_ms,
-              int64_t deadline_ns, struct err *e)
+int dial_host(struct name_lookup *lookup, const struct url *url, size_t host, uint16_t port,
+              int64_t connect_ms, int64_t deadline_ns, struct err *e)
 {
 	struct pollfd polls[DIAL_POLLS_MAX];
-	struct dial d;
-	int r = dial_begin(&d, url, host, port, e);
+	struct dial d = {0};
+	int r = resolver_begin(lookup, url, host, port, &d.to, e);
 
-	if (r == 0 && d.lookup.owner != 0 &&
-	    (r = resolver_await(&d.lookup, deadline_ns, &d.to, e)) == 0)
+	if (r == 0 && (r = resolver_await(lookup, deadline_ns, &d.to, e)) == 0)
 		r = err_set(e, ETIMEDOUT, "the DNS lookup timed out");
 	deadline_ns = MIN(deadline_ns, wait_deadline_ms(connect_ms));
 	while (r >= 0 && (r = dial_continue(&d, e)) == DIAL_PENDING) {
@@ -144,6 +148,6 @@ int dial_host(const struct url *url, size_t host, uint16_t port, int64_t connect
 		r = clock_mono_ns() < deadline_ns ? wait_ready(polls, count, wake_ns, e)
 		                                  : err_set(e, ETIMEDOUT, "connect: timed out");
 	}
-	dial_cancel(&d);
+	dial_stop(&d);
 	return r;
 }

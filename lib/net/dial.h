@@ -36,7 +36,7 @@ struct dial {
 	size_t attempt_count;
 };
 
-/* `port` is the default port.  Returns -1 if the lookup of the name cannot start. */
+/* Starts or restarts a dial, with the arguments and errors of resolver_begin(). */
 int dial_begin(struct dial *d, const struct url *url, size_t host, uint16_t port, struct err *e);
 
 /*
@@ -53,15 +53,16 @@ int dial_continue(struct dial *d, struct err *e);
 size_t dial_get_polls(const struct dial *d, struct pollfd *ret, int64_t *wake_ns);
 
 bool dial_is_pending(const struct dial *d);
-/* Returns false in a forked child, which must cancel the dial because it lacks the thread. */
 bool dial_is_resolving(const struct dial *d);
-void dial_cancel(struct dial *d);
+/* Closes the attempts to connect, but keeps a lookup for the next dial_begin(). */
+void dial_stop(struct dial *d);
+void dial_done(struct dial *d); /* Also cancels the lookup. */
 
 /*
  * Dials and waits.  Fails with ETIMEDOUT at the deadline, or connect_ms after the addresses are
- * known.
+ * known.  The caller keeps *lookup for its next dial of this host, and finally cancels it.
  */
-int dial_host(const struct url *url, size_t host, uint16_t port, int64_t connect_ms,
-              int64_t deadline_ns, struct err *e);
+int dial_host(struct name_lookup *lookup, const struct url *url, size_t host, uint16_t port,
+              int64_t connect_ms, int64_t deadline_ns, struct err *e);
 
 #endif

@@ -53,6 +53,7 @@ void links_close(struct links *l)
 	links_end(l);
 	for (size_t i = 0; i < l->count; i++) {
 		links_disconnect(l, i);
+		dial_done(&l->servers[i].dial);
 		buf_done(&l->servers[i].in);
 		buf_done(&l->servers[i].request);
 	}
@@ -204,19 +205,21 @@ static bool is_link_silent(const struct links_server *k)
 }
 
 /*
- * A distant server may accept the connection after its request has ended, so the dial is kept for
- * the next request.  A lookup is kept for any time, because getaddrinfo(3) has its own limit.
+ * A distant server may accept the connection after its request has ended, so the attempt is kept
+ * for the next request.  Returns false if a new dial has to begin.
  */
-static void check_earlier_dial(struct links *l, size_t i)
+static bool has_connection_or_attempt(struct links *l, size_t i)
 {
 	struct links_server *k = &l->servers[i];
 	struct err ignored;
 
-	if (!dial_is_pending(&k->dial) || dial_is_resolving(&k->dial))
-		return;
-	if (k->dial.lookup.owner != 0 || continue_link_dial(l, k, &ignored) < 0 ||
-	    is_link_silent(k))
-		links_disconnect(l, i);
+	if (k->fd >= 0)
+		return true;
+	if (dial_is_pending(&k->dial) && !dial_is_resolving(&k->dial) &&
+	    continue_link_dial(l, k, &ignored) == 0 && !is_link_silent(k))
+		return true;
+	links_disconnect(l, i);
+	return false;
 }
 
 /*
@@ -264,8 +267,8 @@ static int start_link_request(struct links *l, size_t i, struct err *e)
 	if (buf_ok(&k->request, e) < 0 || buf_ok(&l->greeting, e) < 0)
 		return -1;
 	k->state = LINK_PENDING;
-	k->is_reused = k->fd >= 0;
-	if (k->fd < 0 && !dial_is_pending(&k->dial) && begin_connection(l, i, e) < 0)
+	k->is_reused = has_connection_or_attempt(l, i);
+	if (!k->is_reused && begin_connection(l, i, e) < 0)
 		return -1;
 	if (k->silent_since_ns == 0)
 		k->silent_since_ns = clock_mono_ns();
@@ -297,7 +300,6 @@ void links_send_request(struct links *l, size_t i, unsigned replies)
 
 	if (k->state != LINK_IDLE)
 		return;
-	check_earlier_dial(l, i);
 	/*
 	 * Read first, so that a connection that is already closed is noticed before anything is
 	 * sent.

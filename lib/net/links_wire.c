@@ -27,7 +27,7 @@ int wire_begin(const struct links *l, struct links_server *k, struct err *e)
 
 void wire_close(struct links_server *k)
 {
-	dial_cancel(&k->dial);
+	dial_stop(&k->dial);
 	file_close_and_clear(&k->fd);
 	tls_stream_free(k->tls);
 	k->tls = NULL;

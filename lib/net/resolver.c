@@ -88,6 +88,14 @@ int resolver_begin(struct name_lookup *l, const struct url *url, size_t host, ui
 	const struct url_host *h = &url->host[host];
 	struct net_address *to = &ret->at[0];
 
+	/* A forked child lacks the thread of its parent's lookup. */
+	if (l->owner != 0 && l->owner == getpid()) {
+		const int r = resolver_await(l, 0, ret, e);
+
+		if (r >= 0)
+			return r;
+	}
+	resolver_cancel(l);
 	memset(to, 0, sizeof(*to));
 	if (h->port != 0)
 		port = h->port;

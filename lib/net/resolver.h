@@ -41,7 +41,10 @@ struct name_lookup {
 
 /*
  * Starts to resolve the URL's host with index `host`; `port` is the default port.  Returns 1 if
- * *ret already has the address, 0 if the lookup is in progress, or -1 on error.
+ * *ret already has the addresses, 0 if the lookup is in progress, or -1 on error.
+ *
+ * An earlier lookup in l must be for the same host, and is continued.  getaddrinfo(3) asks the
+ * second name server only after 5 seconds, so retries with shorter lookups would all fail.
  */
 int resolver_begin(struct name_lookup *l, const struct url *url, size_t host, uint16_t port,
                    struct net_addresses *ret, struct err *e);

@@ -11,6 +11,7 @@
 
 #include "base/count.h"
 #include "base/env_file.h"
+#include "base/text_file.h"
 #include "os/access/writers.h"
 #include "os/file.h"
 #include "tool/store_variable.h"
@@ -197,10 +198,12 @@ static void read_settings(const char *path, int fd, const struct stat *st)
 		refuse_file(path, e.msg);
 	rest = buf_span(&text);
 	while ((got = env_file_next(&rest, &line, &e)) != 0)
-		if (got < 0)
+		if (got < 0) {
+			text_file_explain(&e, buf_span(&text));
 			refuse_file(path, e.msg);
-		else
+		} else {
 			apply_setting_line(path, &line, seen);
+		}
 	buf_done(&text);
 }
 

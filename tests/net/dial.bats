@@ -32,3 +32,9 @@ teardown() { raftd_teardown; }
 		[[ $output == *'DNS lookup'* ]]
 	done
 }
+
+@test "a lookup that outlasts an attempt is continued by the next attempt" {
+	start_raftd
+	DLOCK_STORE=http://store.invalid:$(<port) FAULT_NAMES=slow LD_PRELOAD=$names \
+	    dlock -w 30 a true
+}

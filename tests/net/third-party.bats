@@ -184,6 +184,26 @@ odd_replies() {
 	trusting sagarun run s.json
 }
 
+@test "a CA file that cannot be used is reported with the cause" {
+	serve asked 200
+	add_tls
+	run -1 post_step '"ca":"missing.pem"'
+	[[ $output == *missing.pem*'No such file'* ]]
+	SHOAL_CA_FILE=s.json run ! raftctl -s "$url" get a
+	[[ $output == *"'s.json' has no certificates in PEM format"* ]]
+}
+
+@test "files of receivers, headers and settings in UTF-16 are reported as such" {
+	umask 077
+	printf '\xff\xfea\0:\0 \0b\0\n\0' >receivers
+	run ! vigil notify --test
+	[[ $output == *UTF-16* ]]
+	run ! tally push --header-file receivers http://127.0.0.1:1
+	[[ $output == *UTF-16* ]]
+	SHOAL_ENV=$PWD/receivers run ! dlock a true
+	[[ $output == *UTF-16* ]]
+}
+
 @test "SHOAL_CA_FILE adds to the system's certificates for webhooks and pushes, in one connection" {
 	local send
 	serve asked '200 {}'

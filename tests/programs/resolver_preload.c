@@ -1,11 +1,11 @@
 /*
  * resolver_preload: simulates faults of a name server.
  *
- * usage: [FAULT_NAMES=none|first-dead] LD_PRELOAD=resolver_preload.so COMMAND
+ * usage: [FAULT_NAMES=none|first-dead|slow] LD_PRELOAD=resolver_preload.so COMMAND
  *
  * Each lookup fails with EAI_AGAIN after two minutes.  With "none", it fails at once with
  * EAI_NONAME.  With "first-dead", each name has an address that drops all packets, followed by
- * 127.0.0.1.
+ * 127.0.0.1.  "slow" gives these addresses after 5.5 seconds, as if a name server were down.
  */
 #include <netdb.h>
 #include <netinet/in.h>
@@ -58,6 +58,8 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
 	const char *fault = getenv("FAULT_NAMES");
 
 	(void)name, (void)hints;
+	if (fault != NULL && strcmp(fault, "slow") == 0)
+		usleep(5500000);
 	if (fault != NULL)
 		return strcmp(fault, "none") == 0 ? EAI_NONAME
 		                                  : resolve_with_dead_address(service, ret);

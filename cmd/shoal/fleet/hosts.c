@@ -204,13 +204,15 @@ void read_current_fleet(struct fleet *f)
 
 bool accepts_connections(const char *address)
 {
+	struct name_lookup lookup = {0};
 	struct url url = {0};
 	struct err e;
 	int fd;
 
 	if (url_parse(&url, format_permanent("http://%s", address), &e) < 0)
 		tool_fail(&e);
-	fd = dial_host(&url, 0, 0, CONNECT_MS, WAIT_FOREVER, &e);
+	fd = dial_host(&lookup, &url, 0, 0, CONNECT_MS, WAIT_FOREVER, &e);
+	resolver_cancel(&lookup);
 	file_close(&io_os, fd);
 	url_done(&url);
 	return fd >= 0;

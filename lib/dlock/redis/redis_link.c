@@ -16,9 +16,8 @@
  * Before a login, Redis rejects more than 10 arguments with a misleading error.  Only the second
  * key in a Cluster exceeds that, and a login is needed for finding the node.
  */
-#define ARGS_MAX      11
-#define SUBSCRIBE_MS  5000
-#define LATE_REPLY_MS 10
+#define ARGS_MAX     11
+#define SUBSCRIBE_MS 5000
 
 struct lock_request {
 	struct span args[ARGS_MAX];
@@ -149,15 +148,13 @@ static redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_li
 		(*links)->keyless_slot = redis_slot(span_str(r->key));
 	redis_links_clear(*links);
 	redis_links_add(*links, 0, q->args, q->count);
-	redis_links_send(*links, 0);
-	/* A slow name lookup may have used up the time; a nearby server can still reply. */
-	if (clock_mono_ns() >= deadline_ns)
-		deadline_ns = wait_deadline_ms(LATE_REPLY_MS);
 	if (redis_links_run(*links, deadline_ns, e) == 0)
 		return redis_links_detach_reply(*links, 0);
 	redis_map_failure(r, *links, e);
 	r->must_resubscribe |= e->code == LOCK_UNREACHABLE;
-	close_lock_connection(links);
+	/* A slow lookup gets more time in the next call. */
+	if (e->code != LOCK_UNREACHABLE || !redis_links_is_resolving(*links))
+		close_lock_connection(links);
 	return NULL;
 }
 

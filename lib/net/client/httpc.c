@@ -192,6 +192,8 @@ void httpc_free(struct httpc *c)
 	if (c == NULL)
 		return;
 	httpc_disconnect(c);
+	for (size_t i = 0; i < c->hosts; i++)
+		resolver_cancel(&c->lookups[i]);
 	libcurl_close(c->curl);
 	tls_close(c->tls);
 	http_in_free(c->in);
@@ -250,7 +252,7 @@ static int connect_once(struct httpc *c, struct exchange *x, int64_t deadline_ns
 	c->in = http_in_new(HTTP_RESPONSES, &c->cfg.limits);
 	if (c->in == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	c->fd = dial_host(c->cfg.url, c->at, c->cfg.port,
+	c->fd = dial_host(&c->lookups[c->at], c->cfg.url, c->at, c->cfg.port,
 	                  x->may_postpone ? HTTPC_FIRST_DIAL_MS : HTTPC_CONNECT_MS, deadline_ns, e);
 	x->is_postponed =
 	    x->may_postpone && c->fd < 0 && e->code == ETIMEDOUT && clock_mono_ns() < deadline_ns;

@@ -12,9 +12,9 @@
 #include "os/wait.h"
 
 /* Recent versions of libcurl have this limit for the headers of a reply, and older ones none. */
-#define HEAD_MAX   (300u << 10)
-/* This includes the DNS lookup, which takes 5 seconds if the first name server is down. */
-#define CONNECT_MS 10000L
+#define HEAD_MAX               (300u << 10)
+/* The time to connect includes the lookup, which takes 5 seconds if a name server is down. */
+#define THIRD_PARTY_CONNECT_MS 7000L
 
 /* A request and its reply.  Each redirect modifies the request. */
 struct curl_transfer {
@@ -225,7 +225,8 @@ static void set_curl_timeouts(const struct libcurl *k, const struct curl_transfe
 {
 	const bool is_streamed = t->r.file.size > 0 || t->r.on_body_piece != NULL;
 
-	k->set(k->easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
+	k->set(k->easy, CURLOPT_CONNECTTIMEOUT_MS,
+	       t->c->cfg.is_third_party ? THIRD_PARTY_CONNECT_MS : HTTPC_CONNECT_MS);
 	k->set(k->easy, CURLOPT_TIMEOUT_MS,
 	       timeout_ms(is_streamed ? t->r.deadline_ns : t->silence_ns));
 	if (!is_streamed)
@@ -273,8 +274,8 @@ static int set_transfer_error(const struct libcurl *k, CURLcode status, struct e
 		return err_set(e, k->own_error.code, "%s", k->own_error.msg);
 	switch (status) {
 	case CURLE_PEER_FAILED_VERIFICATION:
-		return libcurl_fail_untrusted(k, e);
 	case CURLE_SSL_CACERT_BADFILE:
+		return libcurl_fail_untrusted(k, e);
 	case CURLE_URL_MALFORMAT:
 		return err_set(e, EINVAL, "%s", k->why);
 	case CURLE_OPERATION_TIMEDOUT:

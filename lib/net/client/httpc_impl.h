@@ -8,6 +8,7 @@
 #include "base/buf.h"
 #include "net/client/httpc.h"
 #include "net/client/httpc_cluster.h"
+#include "net/resolver.h"
 #include "net/secure/channel.h"
 
 struct httpc {
@@ -15,6 +16,7 @@ struct httpc {
 	size_t hosts;
 	size_t at; /* Index of the current host.  The next call also starts with this host. */
 	char host[HTTPC_HOST_MAX];
+	struct name_lookup lookups[URL_HOSTS_MAX];
 	int fd; /* The socket, or -1 if there is no connection. */
 	struct http_in *in;
 	struct buf out;

@@ -73,7 +73,7 @@ void httpc_host_cluster_read(struct httpc_host_cluster *to, const struct http_in
 
 static void close_probe_connection(struct cluster_probe *k)
 {
-	dial_cancel(&k->dial);
+	dial_done(&k->dial);
 	file_close_and_clear(&k->fd);
 	channel_free(k->channel);
 	k->channel = NULL;

@@ -142,9 +142,18 @@ CURLcode libcurl_perform(struct libcurl *k)
 
 int libcurl_fail_untrusted(const struct libcurl *k, struct err *e)
 {
-	if (k->trust.only != NULL)
-		return err_set(e, EKEYREJECTED, "%.150s; only the CAs in '%s' are trusted", k->why,
-		               k->trust.only);
+	if (k->trust.only != NULL) {
+		/* libcurl does not say why it cannot use a file. */
+		struct tls *t =
+		    tls_client_open(&(struct tls_client_config){.ca = k->trust.only}, e);
+
+		if (t != NULL)
+			err_set(e, 0, "%.150s; only the CAs in '%s' are trusted", k->why,
+			        k->trust.only);
+		tls_close(t);
+		e->code = EKEYREJECTED;
+		return -1;
+	}
 	if (k->ca_error.code != 0)
 		return err_set(e, EKEYREJECTED, "%.150s; %s", k->why, k->ca_error.msg);
 	return err_set(e, EKEYREJECTED, "%.150s; if its CA is private, name its certificate in %s",

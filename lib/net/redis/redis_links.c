@@ -234,6 +234,22 @@ const char *redis_links_address(const struct redis_links *l, size_t i)
 	return socket != NULL ? socket : l->all.servers[i].host->name;
 }
 
+static bool has_pending_lookup(const struct links *l)
+{
+	for (size_t i = 0; i < l->count; i++)
+		if (dial_is_resolving(&l->servers[i].dial))
+			return true;
+	return false;
+}
+
+bool redis_links_is_resolving(const struct redis_links *l)
+{
+	if (l->router == NULL)
+		return has_pending_lookup(&l->all);
+	return has_pending_lookup(&l->router->seed_links.links.all) ||
+	       has_pending_lookup(&l->router->nodes.links.all);
+}
+
 void redis_links_clear(struct redis_links *l)
 {
 	links_begin(&l->all);

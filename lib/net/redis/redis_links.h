@@ -131,6 +131,9 @@ void redis_links_close(struct redis_links *l);
  */
 const char *redis_links_address(const struct redis_links *l, size_t i);
 
+/* Returns true if the lookup of any server's name is in progress. */
+bool redis_links_is_resolving(const struct redis_links *l);
+
 /*
  * Starts a new request that runs a script by EVAL on every server, with one key and a
  * NULL-terminated list of arguments.

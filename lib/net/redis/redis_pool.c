@@ -29,6 +29,7 @@ int redis_pool_link(struct redis_pool *p, const struct redis_address *address)
 		if (p->links.commands[i] > 0)
 			continue;
 		links_disconnect(&p->links.all, i);
+		dial_done(&p->links.all.servers[i].dial);
 		p->address[i] = *address;
 		p->url.host[i].port = address->port;
 		return (int)i;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "base/text_file.h"
 #include "os/access/secret.h"
 #include "os/clock.h"
 #include "tool/tool.h"
@@ -198,8 +199,8 @@ static void read_header_file(struct post_headers *h, const char *path)
 		          "--header-file: %s; it takes the name of a file, not a header",
 		          strerror(errno));
 	r = secret_read(path, HEADER_FILE_MAX, &text, &e);
-	if (r == 0)
-		r = post_headers_read(h, buf_span(&text), &e);
+	if (r == 0 && post_headers_read(h, buf_span(&text), &e) < 0)
+		r = text_file_explain(&e, buf_span(&text));
 	secret_done(&text);
 	if (r < 0)
 		tool_dief(TOOL_CONFIG, "--header-file: %s", e.msg);

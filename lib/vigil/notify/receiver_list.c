@@ -30,9 +30,10 @@ static int add_receiver_line(struct receiver_list *l, char *line, size_t len, st
 {
 	struct receiver r;
 
-	if (len > RECEIVER_LINE_MAX || memchr(line, '\0', len) != NULL)
-		return err_set(e, EINVAL, "the line must be text of at most %d bytes",
-		               RECEIVER_LINE_MAX);
+	if (len > RECEIVER_LINE_MAX || memchr(line, '\0', len) != NULL) {
+		err_set(e, EINVAL, "the line must be text of at most %d bytes", RECEIVER_LINE_MAX);
+		return text_file_explain(e, (struct span){line, len});
+	}
 	line[len] = '\0';
 	if (receiver_parse(line, &r, e) < 0)
 		return -1;

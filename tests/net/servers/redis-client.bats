@@ -178,12 +178,14 @@ other() { redis-cli -s other.sock "$@"; }
 	[ "$(ratelimit status --json | jq -r .name | xargs)" = "$(echo limit{10..19})" ]
 }
 
-@test "a server is reached at its second address if the first drops all packets" {
+@test "a server is reached at its second address, and also after a slow lookup" {
 	local port
 	port=$(free_port)
 	redis config set bind 127.0.0.1
 	redis config set port "$port"
 	export ASAN_OPTIONS=${ASAN_OPTIONS-}:verify_asan_link_order=0
 	use_url "redis://store.invalid:$port"
-	FAULT_NAMES=first-dead LD_PRELOAD=$B/tests/programs/resolver_preload.so all_work
+	local names=$B/tests/programs/resolver_preload.so
+	FAULT_NAMES=first-dead LD_PRELOAD=$names all_work
+	FAULT_NAMES=slow LD_PRELOAD=$names dlock -w 30 job true
 }

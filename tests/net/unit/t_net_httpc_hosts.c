@@ -76,7 +76,7 @@ static void connection_uses_tcp_keepalive(void **state)
 	assert_int_equal(listen(listener, 1), 0);
 	snprintf(text, sizeof(text), "http://127.0.0.1:%u", port);
 	assert_int_equal(url_parse(&url, text, &e), 0);
-	fd = dial_host(&url, 0, 0, 60000, WAIT_FOREVER, &e);
+	fd = dial_host(&(struct name_lookup){0}, &url, 0, 0, 60000, WAIT_FOREVER, &e);
 	assert_true(fd >= 0);
 	assert_int_equal(getsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, &(socklen_t){sizeof(on)}),
 	                 0);
@@ -126,7 +126,7 @@ static void a_host_that_drops_packets_is_tried_last(void **state)
 	open_two(&k, dropping, refusing, 0);
 	/* Linux drops requests for a connection while the listener's queue is full. */
 	assert_int_equal(listen(listener, 0), 0);
-	queued = dial_host(&k.url, 0, 0, 60000, WAIT_FOREVER, &k.e);
+	queued = dial_host(&(struct name_lookup){0}, &k.url, 0, 0, 60000, WAIT_FOREVER, &k.e);
 	assert_true(queued >= 0);
 	put.deadline_ns = wait_deadline_ms(60000);
 	expect_failure(&k, put, ETIMEDOUT, HTTPC_NOT_DONE);
