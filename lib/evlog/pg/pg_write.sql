@@ -86,12 +86,13 @@ begin
   select seq, time_us into first, now_us from @s.log order by seq desc limit 1;
   first := coalesce(first, 0) + 1;
   now_us := greatest(now_us, (date_part('epoch', clock_timestamp()) * 1e6)::bigint);
+  -- In a FROM clause, unnest() would first copy each array into a temporary table.
   insert into @s.log
-    select first + e.n - 1, coalesce(times_us[e.n], now_us), bases[e.slot] + e.position, request,
-           e.deletion <> 0, e.position > 0 or existed[e.slot], e.stream, e.type, e.id, e.attrs,
-           e.data
-    from unnest(slots, offsets, deletions, streams, types, ids, attributes, datas)
-      with ordinality e(slot, position, deletion, stream, type, id, attrs, data, n);
+    select first + e.n - 1, coalesce(times_us[e.n], now_us), bases[slots[e.n]] + offsets[e.n],
+           request, deletions[e.n] <> 0, offsets[e.n] > 0 or existed[slots[e.n]], e.stream, e.type,
+           e.id, e.attrs, e.data
+    from (select generate_series(1, cardinality(ids)), unnest(streams), unnest(types), unnest(ids),
+                 unnest(attributes), unnest(datas)) e(n, stream, type, id, attrs, data);
   if 0 <> any (deletions) then
     delete from @s.attachments where stream = any (array(
       select stream from unnest(streams, deletions) e(stream, deletion) where deletion <> 0));
