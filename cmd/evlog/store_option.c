@@ -71,6 +71,7 @@ static struct evlog *open_event_store_at(const struct store_option *p, const cha
 	                           .no_recover = mode == OPEN_WITHOUT_RECOVERY,
 	                           .now_ns = clock_wall_ns(),
 	                           .warn = warn_of_absent_server,
+	                           .only_appends = p->only_appends,
 	                           .retries_open = p->has_wait || mode == OPEN_TO_FOLLOW};
 	struct buf note = {0};
 	struct evlog *s = evlog_open(path, &cfg, &note, e);

@@ -13,6 +13,7 @@ struct store_option {
 	bool has_wait;
 	/* How long to wait for other writers (-w).  Without has_wait there is no limit. */
 	int64_t wait_ms;
+	bool only_appends; /* As in struct evlog_config. */
 	bool has_held_status;
 	/* The status (-E) with which to exit silently if another process holds the cursor. */
 	int held_status;

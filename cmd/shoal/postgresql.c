@@ -143,8 +143,8 @@ static void check_public_routines(struct part_report *r, struct pg *pg)
 	struct pg_query q = {
 	    .sql = "select string_agg(oid::regproc::text, ', ' order by proname) from pg_proc"
 		   " where pronamespace = to_regnamespace('@s') and prosecdef and proname in"
-		   " ('write', 'write_stream', 'mark', 'attach', 'append', 'submit', 'schedule',"
-		   "  'outbox_flush', 'outbox_commit', 'erase_removed_sagas')"
+		   " ('write', 'write_stream', 'put_event', 'mark', 'attach', 'append', 'submit',"
+		   "  'schedule', 'outbox_flush', 'outbox_commit', 'erase_removed_sagas')"
 		   " and has_function_privilege('public', oid, 'execute')"
 		   " and not " PG_IS_ACCEPTED("public-execute"),
 	    .deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS)};

@@ -420,6 +420,7 @@ int append_run(struct opts *o)
 	}
 	choose_commit_mode(a);
 	meta_add_from_env(&a->writer.parser);
+	a->store.only_appends = true;
 	a->writer.store = open_event_store_to_append(&a->store);
 	writer_init(&a->writer);
 	input_catch_signals();

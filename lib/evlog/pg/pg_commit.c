@@ -26,6 +26,7 @@
  */
 #define LOCK_WAIT_MAX_MS 1000
 #define REPLY_GRACE_MS   10000 /* How much longer than lock_timeout_ms a reply may take. */
+#define CONTENTION_MS    1000  /* How long a writer avoids put_event() after meeting another. */
 
 /* The special values of `expected` in write() of pg_write.sql. */
 enum { GUARD_NONE = -1, GUARD_EXISTS = -2, GUARD_ANY = -3 };
@@ -68,6 +69,7 @@ struct pg_commit {
 	struct pg_guard *guards;
 	bool has_facts;
 	bool is_one_stream;         /* The request is for put_stream(). */
+	bool is_one_event;          /* That request goes to put_event() first. */
 	bool is_unknown;            /* The server may already have carried out the request. */
 	uint64_t seen;              /* The facts describe the log up to this sequence. */
 	struct pg_query heads, ids; /* The facts, sorted by stream, and by stream and id. */
@@ -412,10 +414,12 @@ static void build_stream_request(const struct evlog *s, const struct pg_commit *
 	const struct commit *c = k->c;
 	bool is_first = true;
 
-	q->sql = "call @s.put_stream($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12)";
+	q->sql = k->is_one_event ? "select @s.put_event($1,$2,$3,$4,$5,$6,$7,$8,$9,$10)"
+	                         : "call @s.put_stream($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12)";
 	add_lock_wait(s, q);
 	pg_add_int(q, k->request);
-	pg_add_seq(q, k->seen);
+	if (!k->is_one_event)
+		pg_add_seq(q, k->seen);
 	pg_add_text(q, entry_stream(c, c->entries));
 	pg_add_int(q, stream_guard(k->guards));
 	pg_add_int(q, find_known_version(s, k));
@@ -427,7 +431,8 @@ static void build_stream_request(const struct evlog *s, const struct pg_commit *
 			is_first = false;
 		}
 	add_event_texts(q, k, 1);
-	add_lease_array(q, s->pg);
+	if (!k->is_one_event)
+		add_lease_array(q, s->pg);
 }
 
 static void build_put_request(const struct evlog *s, const struct pg_commit *k, struct pg_query *q)
@@ -517,8 +522,13 @@ static int send_put_request(struct evlog *s, struct pg_commit *k, struct pg_quer
 	for (;;) {
 		pg_query_done(q);
 		(k->is_one_stream ? build_stream_request : build_put_request)(s, k, q);
-		if (pg_log_run_once(s, q, e) == 0)
-			return 0;
+		if (pg_log_run_once(s, q, e) == 0) {
+			if (!k->is_one_event || !pg_is_null(q, 0, 0))
+				return 0;
+			k->is_one_event = false;
+			s->pg->put_event_ns = wait_deadline_ms(CONTENTION_MS);
+			continue;
+		}
 		k->is_unknown |= pg_error_is_unknown(e) || strcmp(q->sqlstate, "57014") == 0;
 		if (strcmp(q->sqlstate, "55P03") == 0)
 			explain_pg_lock_timeout(s, e);
@@ -604,6 +614,9 @@ static int put_planned_events(struct evlog *s, struct pg_commit *k, uint32_t cou
 	int result;
 
 	k->is_one_stream = fits_put_stream(s, k);
+	k->is_one_event = k->is_one_stream && count == 1 && s->pg->has_put_event &&
+	                  choose_lease_step(s->pg) == STEP_NONE &&
+	                  clock_mono_ns() >= s->pg->put_event_ns;
 	if (!k->is_one_stream && choose_lease_step(s->pg) == STEP_ACQUIRE &&
 	    acquire_fence(s, e) < 0)
 		return -1;
@@ -611,6 +624,9 @@ static int put_planned_events(struct evlog *s, struct pg_commit *k, uint32_t cou
 	reply = parse_put_reply(k, &q);
 	if (result == 0)
 		result = reply.is_fenced ? pg_lease_lost_error(e) : reply.first > 0;
+	/* The log has also grown by the events of another writer. */
+	if (s->pg->durable > 0 && reply.durable > (int64_t)(s->pg->durable + count))
+		s->pg->put_event_ns = wait_deadline_ms(CONTENTION_MS);
 	if (result >= 0)
 		pg_log_set_end(s, (uint64_t)reply.durable);
 	if (result > 0) {

@@ -350,13 +350,16 @@ static bool wait_for_pg_events(struct evlog *s, uint64_t seen, int64_t timeout_m
 
 /* ---- Opening. */
 
+#define IDENTITY_SQL                                                              \
+	"uuid, has_function_privilege(to_regproc('@s.write_stream'), 'execute')," \
+	" has_function_privilege(to_regproc('@s.put_event'), 'execute'), " PG_LOG_FORMAT_SQL
+
 static int load_pg_identity(struct evlog *s, int64_t deadline_ns, struct err *e)
 {
-	struct pg_query q = {
-	    .sql =
-		"select e.*, uuid, has_function_privilege(to_regproc('@s.write_stream'), 'execute')"
-		", " PG_LOG_FORMAT_SQL " from @s.log_end() e, @s.store",
-	    .deadline_ns = deadline_ns};
+	static const char with_end[] = "select e.*, " IDENTITY_SQL " from @s.log_end() e, @s.store";
+	static const char without_end[] = "select 0, 0, 0, 0, " IDENTITY_SQL " from @s.store";
+	struct pg_query q = {.sql = s->pg->only_appends ? without_end : with_end,
+	                     .deadline_ns = deadline_ns};
 	int r = pg_run(s->pg->client, &q, e);
 
 	if (r == 0 && id_parse(pg_text(&q, 0, 4).p, pg_text(&q, 0, 4).len, s->uuid, e) < 0)
@@ -366,7 +369,8 @@ static int load_pg_identity(struct evlog *s, int64_t deadline_ns, struct err *e)
 	if (r == 0) {
 		load_pg_end(s, &q);
 		s->pg->has_put_stream = pg_bool(&q, 0, 5);
-		s->format = (unsigned)pg_int(&q, 0, 6);
+		s->pg->has_put_event = pg_bool(&q, 0, 6);
+		s->format = (unsigned)pg_int(&q, 0, 7);
 	}
 	pg_query_done(&q);
 	return r;
@@ -400,6 +404,7 @@ static int open_pg_log(struct evlog *s, const char *path, const struct evlog_con
 	if (s->pg == NULL)
 		return err_set(e, ENOMEM, "out of memory");
 	s->pg->warn = cfg->warn;
+	s->pg->only_appends = cfg->only_appends;
 	s->pg->lease_ttl_ns = EVLOG_LEASE_DEFAULT_NS;
 	s->pg->client = pg_log_new_client(path, cfg->default_schema, e);
 	if (s->pg->client == NULL)

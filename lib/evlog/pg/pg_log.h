@@ -47,9 +47,11 @@ struct pg_log {
 	unsigned cancellations; /* How often the server has cancelled the current call. */
 	evlog_tick_fn *tick;
 	void *tick_arg;
-	bool has_put_stream; /* The schema has that procedure, and the role may use it. */
-	bool has_warned;     /* The current outage has been reported. */
-	struct err warning;  /* The cause that was reported last. */
+	bool only_appends; /* As in struct evlog_config. */
+	/* The schema has these routines, and the role may use them. */
+	bool has_put_stream, has_put_event;
+	bool has_warned;    /* The current outage has been reported. */
+	struct err warning; /* The cause that was reported last. */
 	int64_t next_warning_ns;
 	bool is_away; /* The last poll of evlog_wait() has failed. */
 
@@ -62,6 +64,7 @@ struct pg_log {
 	int64_t last_poll_ns;
 	int64_t quiet_until_ns; /* No poll is made before this time, even after a notification. */
 	int64_t next_notify_ns; /* A commit before this time sends no notification. */
+	int64_t put_event_ns;   /* A commit before this time does not try put_event(). */
 	int64_t next_listen_ns; /* When to repeat a LISTEN that the server has refused. */
 	bool is_listening;
 

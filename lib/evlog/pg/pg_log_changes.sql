@@ -12,8 +12,8 @@ declare
 begin
   for routine in
     select oid from pg_proc
-    where proname in ('write', 'write_stream', 'mark', 'attach', 'append', 'submit', 'schedule',
-                      'outbox_flush', 'outbox_commit', 'erase_removed_sagas')
+    where proname in ('write', 'write_stream', 'put_event', 'mark', 'attach', 'append', 'submit',
+                      'schedule', 'outbox_flush', 'outbox_commit', 'erase_removed_sagas')
       and pronamespace = '@s'::regnamespace and prosecdef and pg_has_role(proowner, 'usage')
       and (proacl is null or proacl::text like '{=X%')
   loop

@@ -35,26 +35,6 @@ declare
   is_met boolean;
 begin
   lock @s.turn in exclusive mode;
-  -- The most common request adds one event with a new id to a stream that has events.  One
-  -- statement accepts it, which shortens the time under the lock.  Only the code below rejects.
-  if cardinality(ids) = 1 and cardinality(guarded) = 1 and times_us[1] is null and deletions[1] = 0
-  then
-    insert into @s.log
-      select l.seq + 1, greatest(l.time_us, (date_part('epoch', clock_timestamp()) * 1e6)::bigint),
-             h.version + 1, request, false, true, streams[1], types[1], ids[1],
-             attributes[1], datas[1]
-      from (select seq, time_us from @s.log order by seq desc limit 1) l,
-        (select version, is_deletion from @s.log where stream = streams[1]
-         order by version desc limit 1) h
-      where not h.is_deletion and (expected[1] < -1 or expected[1] = h.version)
-        and cardinality(new_ids) <= 1
-        and not exists (select from @s.log where id = ids[1] and stream = streams[1])
-      returning seq, time_us, array[version] into first, now_us, bases;
-    if found then
-      return;
-    end if;
-  end if;
-
   select seq, time_us into first, now_us from @s.log
     where id = ids[1] and stream = streams[1] and commit_id = request order by seq + 0 limit 1;
   if found then
@@ -276,6 +256,50 @@ begin
   end;
 end $$;
 
+-- Like put_stream() for a single event without a lease, but in one transaction.  Returns null if
+-- put_stream() has to decide.
+--
+-- The log stays locked during the flush.  The advisory lock admits one such writer at a time, so
+-- that the others still share their flushes.  A wait for a standby would block them for too long.
+create or replace function @s.put_event(
+  wait_ms text, request bigint, name text, expected bigint, known bigint, new_ids text[],
+  types text[], ids text[], attributes text[], datas text[], out result bigint[])
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
+begin
+  if current_setting('transaction_isolation') <> 'read committed'
+    or current_setting('synchronous_standby_names') <> ''
+    or not pg_try_advisory_xact_lock(hashtext('shoal event'), hashtext('@s'))
+    or set_config('synchronous_commit', 'on', true) is null
+    or set_config('lock_timeout', wait_ms, true) is null
+  then
+    return;
+  end if;
+  lock @s.turn in exclusive mode;
+  if cardinality(new_ids) > 0 then
+    if exists (select from @s.log where id = ids[1] and stream = name) then
+      return;
+    end if;
+  end if;
+  insert into @s.log
+    select l.seq + 1, greatest(l.time_us, (date_part('epoch', clock_timestamp()) * 1e6)::bigint),
+           coalesce(h.version + 1, 0), request, false, h.version is not null, name, types[1],
+           ids[1], attributes[1], datas[1]
+    from (select seq, time_us from @s.log order by seq desc limit 1) l
+    left join (select version, is_deletion from @s.log where stream = name and version >= known
+               order by version desc limit 1) h on true
+    where coalesce(not h.is_deletion and (expected < -1 or expected = h.version),
+                   known = 0 and expected in (-1, -3))
+    returning array[seq, seq, time_us, version, @s.has_listeners()::int, 0] into result;
+  if found then
+    insert into @s.marks values (result[1]);
+  end if;
+  if result[1] % 1000 = 0 then
+    delete from @s.marks where ctid = any (array(
+      select ctid from @s.marks where seq < result[1] for update skip locked));
+  end if;
+end $$;
+
 -- Like lock_acquire() for an exclusive lock without a token.  The commit need not be durable,
 -- because the flush of the events covers it.
 create or replace function @s.claim_lease(lock_name text, lock_owner text, lock_request bigint,
@@ -334,8 +358,8 @@ begin
   update @s.store set removed = removed + events where @s.commit_durably();
 end $$;
 
-revoke execute on function @s.write, @s.write_stream, @s.mark, @s.attach, @s.erase_removed_sagas
-  from public;
+revoke execute on function @s.write, @s.write_stream, @s.put_event, @s.mark, @s.attach,
+  @s.erase_removed_sagas from public;
 revoke execute on procedure @s.put from public;
 
 -- A role that was set up before write_stream() existed needs no new grant.

@@ -52,6 +52,8 @@ struct evlog_config {
 	 */
 	void (*warn)(const struct err *why);
 	bool retries_open; /* Retry also if the server is away when the store is opened. */
+	/* The caller reads neither events nor the clock, so a server need not report them. */
+	bool only_appends;
 };
 
 struct evlog_init {

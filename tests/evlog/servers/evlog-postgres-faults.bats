@@ -31,6 +31,15 @@ teardown() {
 sql_is() { [ "$(admin_sql -c "$2")" = "$1" ]; }
 rows_written() { sql_is "$1" "select count(*) from $schema.log"; }
 
+# Only at this isolation level is a single event committed in one transaction.
+use_read_committed() { export PGOPTIONS='-c default_transaction_isolation=read\ committed'; }
+
+# Prints the sequences of the events that were written and marked in the same transaction.
+one_transaction_events() {
+	sql -c "select seq from $schema.log l join $schema.marks m using (seq)
+	    where l.xmin = m.xmin order by seq" | xargs
+}
+
 # Starts a proxy in front of the server.  $proxied is the store's URL through it.
 start_store_proxy() {
 	start_proxy "db=127.0.0.1:$POSTGRES_PORT"
@@ -87,6 +96,7 @@ run_commands() {
 # append_until_stopped NAME: repeats each append until it is acknowledged, as a script would.
 append_until_stopped() {
 	local n=0
+	[[ $1 != [ab] ]] || use_read_committed
 	until [ -e stop ]; do
 		if timeout -s KILL "$((SRANDOM % 2 * 60)).0$((SRANDOM % 9 + 1))" \
 		    evlog append "s$((n % 2))" -t T -i "$1-$n" <<<"$n" >"$1.out" 2>/dev/null; then
@@ -120,7 +130,51 @@ append_until_stopped() {
 	diff <(tail -n "$(lines_in followed)" all) followed
 }
 
+@test "a writer that is alone commits an event in one transaction, which survives a crash" {
+	evlog append a -q -t T <<<1
+	evlog append a -q -t T <<<2
+	use_read_committed
+	seq 3 5 | evlog append a -q -t T --each
+	postgres_ctl restart
+	[ "$(numbers a)" = '1 2 3 4 5' ]
+	[ "$(one_transaction_events)" = '3 4 5' ]
+}
+
+@test "only one writer at a time keeps the log locked during its flush" {
+	local waiters="select count(*) from pg_stat_activity where wait_event_type = 'Lock'"
+	use_read_committed
+	evlog append a -q -t T <<<1
+	mkfifo statements
+	sql <statements >session 3>&- &
+	exec 7>statements
+	echo "begin; lock $schema.marks in share mode; select 1;" >&7
+	wait_for 60 test -s session
+	evlog append a -q -t T <<<2 3>&- 7>&- &
+	writers=($!)
+	wait_for 60 sql_is 1 "$waiters"
+	evlog append a -q -t T <<<3 3>&- 7>&- &
+	writers+=($!)
+	wait_for 60 sql_is 1 "$waiters and query like 'call %put_stream%'"
+	exec 7>&-
+	wait "${writers[@]}"
+	[ "$(numbers a | xargs -n 1 | sort | xargs)" = '1 2 3' ]
+}
+
+@test "commits in one transaction remove old marks" {
+	use_read_committed
+	seq 998 | evlog append a -q -t T
+	seq 3 | evlog append a -q -t T --each
+	sql_is 1000 "select min(seq) from $schema.marks"
+}
+
+@test "append does not query the end of the log" {
+	sql -c "alter function $schema.log_end rename to hidden"
+	evlog append a -q -t T <<<1
+	[ "$(evlog append a -t T -x 0 <<<2 | jq -r .first)" = 1 ]
+}
+
 @test "a commit whose reply is lost is written once, and gets its own receipt" {
+	use_read_committed
 	start_store_proxy
 	mkfifo lines
 	evlog -s "$proxied" append a -t T <lines >receipts 2>messages 3>&- &
@@ -176,6 +230,7 @@ append_until_stopped() {
 
 @test "readers see no event, and writers get no receipt, until the synchronous standby has it" {
 	local waiter="from pg_stat_activity where wait_event = 'SyncRep'"
+	use_read_committed
 	evlog append a -q -t T <<<1
 	admin_sql -c "alter system set synchronous_standby_names = 'absent'"
 	postgres_ctl restart
@@ -206,6 +261,8 @@ append_until_stopped() {
 	wait_for 60 test -s session
 	run -75 evlog append a -w 50ms -t T <<<2
 	[[ $output == *"the session with process id $(<session) is writing" ]]
+	use_read_committed
+	run -75 evlog append a -w 50ms -t T <<<2
 	[ "$(numbers a)" = 1 ]
 	exec 7>&-
 	evlog append a -q -t T <<<3
