@@ -361,15 +361,3 @@ end $$;
 revoke execute on function @s.write, @s.write_stream, @s.put_event, @s.mark, @s.attach,
   @s.erase_removed_sagas from public;
 revoke execute on procedure @s.put from public;
-
--- A role that was set up before write_stream() existed needs no new grant.
-do $grant$
-declare
-  role regrole;
-begin
-  for role in
-    select grantee from pg_proc, aclexplode(proacl) where oid = '@s.write'::regproc and grantee <> 0
-  loop
-    execute format('grant execute on function @s.write_stream to %s', role);
-  end loop;
-end $grant$;
