@@ -1,5 +1,6 @@
 /* rebuild: checks that the log still has the events from which a model is built. */
 #include "evlog/read/removed.h"
+#include "evlog/store/remote.h"
 #include "project_impl.h"
 #include "tool/out.h"
 #include "util.h"
@@ -19,6 +20,9 @@ int rebuild_require_whole_streams(const struct project *p)
 
 	if (p->map.program.accepts_partial)
 		return PROJECT_CONTINUE;
+	/* A rule or a compaction may be newer than the end that a server has last reported. */
+	if (evlog_refresh(p->s, &e) < 0)
+		return report_error_status(&e);
 	r = evlog_find_cut_stream(has_moved ? p->old : p->s, span_str(p->selector),
 	                          has_moved ? p->sequence_before_move : after, stream, &e);
 	if (r <= 0)

@@ -22,7 +22,7 @@ suites=(admin append array cleanup consume consume-defaults consume-parked consu
 # names begin with PREFIX.
 run_suite() {
 	local file=$BATS_TEST_DIRNAME/../evlog-$3.bats
-	[ "$2" != quick ] || grep -q test_tags=quick "$file" || return 0
+	[ "$2" != quick ] || grep -q _tags=quick "$file" || return 0
 	SUITE_ON_POSTGRES=$1_${3//-/_} "$BATS_ROOT/bin/bats" --formatter tap \
 	    ${2:+--filter-tags "$2"} "$file" || echo "not ok: evlog-$3.bats"
 }
