@@ -2,13 +2,13 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "base/text.h"
 #include "os/clock.h"
 #include "os/fast_hash.h"
+#include "os/thread.h"
 #include "os/wait.h"
 
 #define SENDERS         6 /* Number of pieces in flight. */
@@ -123,12 +123,7 @@ static void *send_piece(void *arg)
 
 static void start_sender(struct piece_sender *s)
 {
-	sigset_t all, old;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &old);
-	s->is_running = pthread_create(&s->thread, NULL, send_piece, s) == 0;
-	pthread_sigmask(SIG_SETMASK, &old, NULL);
+	s->is_running = thread_start(&s->thread, send_piece, s) == 0;
 	if (!s->is_running)
 		s->result = err_set(&s->error, ENOMEM, "cannot start a thread");
 }

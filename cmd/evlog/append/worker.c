@@ -1,8 +1,9 @@
 #include "worker.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
+
+#include "os/thread.h"
 
 struct worker_thread {
 	worker_thread_fn *fn;
@@ -42,22 +43,6 @@ static void *worker_thread_main(void *arg)
 	return NULL;
 }
 
-/*
- * Creates the thread with all signals blocked.  Signals must go to the main thread in order to
- * interrupt its poll().
- */
-static int create_worker_thread(struct worker_thread *a)
-{
-	sigset_t all, before;
-	int r;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	r = pthread_create(&a->thread, NULL, worker_thread_main, a);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return r;
-}
-
 struct worker_thread *worker_thread_start(worker_thread_fn *fn, void *arg)
 {
 	struct worker_thread *a = calloc(1, sizeof(*a));
@@ -68,7 +53,7 @@ struct worker_thread *worker_thread_start(worker_thread_fn *fn, void *arg)
 	a->arg = arg;
 	pthread_mutex_init(&a->lock, NULL);
 	pthread_cond_init(&a->changed, NULL);
-	if (create_worker_thread(a) == 0)
+	if (thread_start(&a->thread, worker_thread_main, a) == 0)
 		return a;
 	free(a);
 	return NULL;

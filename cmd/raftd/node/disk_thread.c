@@ -1,11 +1,11 @@
 #include "disk_thread.h"
 
-#include <signal.h>
 #include <string.h>
 #include <time.h>
 
 #include "os/clock.h"
 #include "os/file_gradual.h"
+#include "os/thread.h"
 
 static thread_local bool is_snapshot_thread;
 
@@ -88,23 +88,6 @@ static void *disk_thread_main(void *arg)
 	return NULL;
 }
 
-/*
- * Creates the thread with all signals blocked, so that only the loop's thread receives them.
- * Returns 0 or an error number.
- */
-static int create_disk_thread(struct disk_thread *t)
-{
-	sigset_t all;
-	sigset_t before;
-	int r;
-
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	r = pthread_create(&t->thread, NULL, disk_thread_main, t);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
-	return r;
-}
-
 int disk_thread_start(struct disk_thread *t, struct replica *r, enum replica_queue which,
                       uv_async_t *wake, struct err *e)
 {
@@ -117,7 +100,7 @@ int disk_thread_start(struct disk_thread *t, struct replica *r, enum replica_que
 	pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
 	pthread_cond_init(&t->changed, &attr);
 	pthread_condattr_destroy(&attr);
-	failure = create_disk_thread(t);
+	failure = thread_start(&t->thread, disk_thread_main, t);
 	if (failure != 0)
 		return err_set(e, failure, "start a thread: %s", strerror(failure));
 	t->started = true;
