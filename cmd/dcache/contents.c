@@ -45,7 +45,7 @@ static int hash_descriptor_data(int from, struct spool *to, struct hash_blake2b 
                                 struct contents_walk *w, struct err *e)
 {
 	/* The end of the previous chunk stays before the next, because a name may span both. */
-	static char data[STAMP_VARIABLE_MAX + CHUNK];
+	char data[STAMP_VARIABLE_MAX + CHUNK];
 	char *chunk = data + STAMP_VARIABLE_MAX;
 
 	memset(data, 0, STAMP_VARIABLE_MAX);

@@ -3,15 +3,23 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <sched.h>
+#include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "base/count.h"
 #include "base/patterns.h"
 #include "command.h"
 #include "contents.h"
 #include "links.h"
 #include "os/fast_hash.h"
 #include "os/file.h"
+#include "os/thread.h"
+
+#define THREADS_MAX      8
+#define FILES_PER_THREAD 64 /* Fewer files would not repay the start of a thread. */
 
 struct source_reader {
 	struct contents_walk walk;
@@ -19,6 +27,24 @@ struct source_reader {
 	struct git_listing files; /* The files to read.  Submodules and links append to them. */
 	struct link_targets links;
 	struct file_table *table;
+};
+
+enum source_type { TYPE_SKIPPED, TYPE_FILE, TYPE_LINK, TYPE_REPOSITORY };
+
+struct source {
+	size_t name_at; /* An offset, because the list of names moves when it grows. */
+	bool has_failed;
+	enum source_type type;
+	struct file_record record;
+};
+
+/* The files that several threads examine together. */
+struct source_batch {
+	const struct source_reader *reader;
+	const struct buf *names;
+	struct source *sources;
+	size_t count;
+	atomic_size_t next;
 };
 
 void source_hash_status(struct file_record *record, const struct stat *st)
@@ -67,58 +93,120 @@ static bool is_pipeline_or_page(const char *name)
 	return patterns_match("*.yml *.yaml *.md *.github/*", span_str(name));
 }
 
-static int add_source(struct source_reader *s, const char *name, struct err *e)
+/* Sets the type and the record of a source.  Several threads call this function at once. */
+static int examine_source(const struct source_reader *s, const char *name, struct source *ret,
+                          struct err *e)
 {
 	struct file_record record = file_table_find(s->scan->earlier, name);
 	const bool is_ignored = s->files.is_all_ignored;
 	struct stat st;
 
-	renew_lease_if_due(s->scan->lease);
 	if (lstat(name, &st) < 0)
 		return errno == ENOENT || errno == ENOTDIR || is_ignored
 		           ? 0
 		           : err_sys(e, "examine '%s'", name);
-	if (S_ISDIR(st.st_mode) && is_repository(name))
-		return git_list_files(&s->files, name, (struct span){0}, e);
+	if (S_ISDIR(st.st_mode) && is_repository(name)) {
+		ret->type = TYPE_REPOSITORY;
+		return 0;
+	}
 	if (contents_is_own_output(&s->walk, &st))
 		return 0;
 	record.kind = is_ignored ? SOURCE_IGNORED : SOURCE_FIXED;
 	if (file_record_update(&record, &st)) {
-		s->walk.mentions = 0;
-		if (hash_source(&s->walk, name, &st, record.sum, e) < 0) {
+		struct contents_walk walk = s->walk;
+
+		if (hash_source(&walk, name, &st, record.sum, e) < 0) {
 			if (!is_ignored)
 				return -1;
 			/* A container may have left files that only root can read. */
 			source_hash_status(&record, &st);
 		}
 		record.mentions =
-		    s->walk.mentions == 0 || is_pipeline_or_page(name) ? 0 : s->walk.mentions;
+		    walk.mentions == 0 || is_pipeline_or_page(name) ? 0 : walk.mentions;
 	}
-	file_table_add(s->table, name, &record);
-	return S_ISLNK(st.st_mode) ? links_add(&s->links, &s->files, name, e) : 0;
+	ret->type = S_ISLNK(st.st_mode) ? TYPE_LINK : TYPE_FILE;
+	ret->record = record;
+	return 0;
+}
+
+static void examine_remaining_sources(struct source_batch *b, struct cache *lease)
+{
+	struct err ignored;
+
+	for (size_t i; (i = atomic_fetch_add(&b->next, 1)) < b->count;) {
+		struct source *source = &b->sources[i];
+		const char *name = b->names->data + source->name_at;
+
+		renew_lease_if_due(lease);
+		source->has_failed = examine_source(b->reader, name, source, &ignored) < 0;
+	}
+}
+
+static void *source_thread_main(void *batch)
+{
+	examine_remaining_sources(batch, NULL);
+	return NULL;
+}
+
+/* The calling thread takes part, so the work is done even if no thread can be started. */
+static void examine_batch(struct source_batch *b)
+{
+	size_t wanted = b->count / FILES_PER_THREAD, started = 0;
+	pthread_t threads[THREADS_MAX - 1];
+	cpu_set_t cpus;
+
+	if (sched_getaffinity(0, sizeof(cpus), &cpus) == 0 && wanted > (size_t)CPU_COUNT(&cpus))
+		wanted = (size_t)CPU_COUNT(&cpus);
+	while (started + 1 < wanted && started < COUNT(threads) &&
+	       thread_start(&threads[started], source_thread_main, b) == 0)
+		started++;
+	examine_remaining_sources(b, b->reader->scan->lease);
+	while (started > 0)
+		(void)pthread_join(threads[--started], NULL);
+}
+
+static int add_source(struct source_reader *s, const char *listed, struct source *source,
+                      struct err *e)
+{
+	char name[PATH_MAX];
+
+	if (snprintf(name, sizeof(name), "%s", listed) >= PATH_MAX)
+		return err_set(e, ENAMETOOLONG, "'%.100s...' is too long", listed);
+	renew_lease_if_due(s->scan->lease);
+	/* The threads keep no error messages, so a failure is repeated here. */
+	if (source->has_failed && examine_source(s, name, source, e) < 0)
+		return -1;
+	if (source->type == TYPE_REPOSITORY)
+		return git_list_files(&s->files, name, (struct span){0}, e);
+	if (source->type != TYPE_SKIPPED)
+		file_table_add(s->table, name, &source->record);
+	return source->type == TYPE_LINK ? links_add(&s->links, &s->files, name, e) : 0;
 }
 
 /* Adds the files of a list from the offset `at` on, while submodules and links extend the list. */
 static int add_listed_sources(struct source_reader *s, const struct buf *names, size_t at,
                               struct err *e)
 {
-	char name[PATH_MAX];
+	int r = 0;
 
 	s->files.is_all_ignored = names == &s->files.ignored;
-	while (at < names->len) {
-		const size_t size = strlen(names->data + at) + 1;
+	while (r == 0 && at < names->len) {
+		struct source_batch b = {.reader = s, .names = names};
 
-		if (size > sizeof(name))
-			return err_set(e, ENAMETOOLONG, "'%.100s...' is too long",
-			               names->data + at);
-		memcpy(name, names->data + at, size);
-		at += size;
-		if (add_source(s, name, e) < 0 ||
-		    (at == names->len && links_list_targets(&s->links, &s->files, e) < 0))
-			return -1;
+		for (size_t i = at; i < names->len; i += strlen(names->data + i) + 1)
+			b.count++;
+		b.sources = tool_alloc(b.count, sizeof(*b.sources));
+		for (size_t i = 0; i < b.count; i++, at += strlen(names->data + at) + 1)
+			b.sources[i].name_at = at;
+		examine_batch(&b);
+		for (size_t i = 0; r == 0 && i < b.count; i++)
+			r = add_source(s, names->data + b.sources[i].name_at, &b.sources[i], e);
+		free(b.sources);
+		if (r == 0 && at == names->len)
+			r = links_list_targets(&s->links, &s->files, e);
 	}
 	s->files.is_all_ignored = false;
-	return 0;
+	return r;
 }
 
 static int add_sources_of_path(struct source_reader *s, const char *path, struct err *e)

@@ -117,6 +117,24 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run
 }
 
+@test "--git: threads compute the same key as one processor, and report a file that is not regular" {
+	local i cpu
+	[ "$(nproc)" -gt 1 ] || skip "by design: one processor gets no further thread"
+	for i in {1..1000}; do seq "$i" >"src/$i"; done
+	ln -s 500 src/500-link
+	git clone -q . src/500-nested
+	git add src/500
+	cpu=$(awk '$1 == "Cpus_allowed_list:" { print $2 + 0 }' /proc/self/status)
+	taskset -c "$cpu" dcache run 1h --ignore-env EXTRA --output dist --git . -- "${command[@]}"
+	touch src/*
+	expect hit
+	echo edit >>src/999
+	expect run
+	rm src/500 && mkfifo src/500
+	run ! build
+	[[ $output == *"'src/500' is not a regular file"* ]]
+}
+
 @test "--git: an edit in a submodule or nested repository causes a miss, also in a git hook" {
 	git clone -q . ../library
 	git -c protocol.file.allow=always submodule -q add "$PWD/../library" vendor
