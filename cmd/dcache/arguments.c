@@ -46,7 +46,8 @@ static bool read_file_hash(const char *path, struct contents_walk *w, struct fil
 {
 	struct err ignored;
 	const int fd = file_open(&io_os, AT_FDCWD, path, O_RDONLY | O_NONBLOCK, 0, &ignored);
-	const bool is_read = fd >= 0 && contents_hash(w, fd, NULL, record->sum, &ignored) == 0;
+	const bool is_read =
+	    fd >= 0 && contents_hash(w, fd, NULL, NULL, record->sum, &ignored) == 0;
 
 	/* A saved hash has no mentions, and a large file is no script. */
 	record->mentions = is_read && record->size <= UNSAVED_MAX ? w->mentions : 0;

@@ -215,7 +215,7 @@ static void add_contents_to_key(struct cache_key *k, const char *name, const cha
 	struct buf shown = {0};
 	struct err e;
 
-	if (contents_hash(&k->walk, from, to, hash, &e) < 0) {
+	if (contents_hash(&k->walk, from, NULL, to, hash, &e) < 0) {
 		if (to != NULL && to->size < k->walk.size)
 			fail_stdin_copy(&e);
 		tool_dief(TOOL_NOINPUT, "%s: %s", path, e.msg);
@@ -313,7 +313,7 @@ static bool recheck_file(const struct cache_key *k, size_t i, struct contents_wa
 	if (!S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode))
 		return false;
 	fd = file_open(&io_os, AT_FDCWD, k->files[i], O_RDONLY, 0, &e);
-	result = fd >= 0 ? contents_hash(w, fd, NULL, hash, &e) : -1;
+	result = fd >= 0 ? contents_hash(w, fd, NULL, NULL, hash, &e) : -1;
 	file_close(&io_os, fd);
 	return result == 0 && (w->mode == CONTENTS_STAMPS || is_part_hash(part, hash));
 }

@@ -40,8 +40,11 @@ bool is_same_file(const struct stat *a, const struct stat *b)
 	return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
-/* Hashes all data from a descriptor, and copies it to the spool `to` unless that is NULL. */
-static int hash_descriptor_data(int from, struct spool *to, struct hash_blake2b *h,
+/*
+ * Hashes all data from a descriptor, and copies it to the spool `to` unless that is NULL.  `left`
+ * is the size of a regular file, or 0.  A short read that ends at that size is the last.
+ */
+static int hash_descriptor_data(int from, off_t left, struct spool *to, struct hash_blake2b *h,
                                 struct contents_walk *w, struct err *e)
 {
 	/* The end of the previous chunk stays before the next, because a name may span both. */
@@ -65,6 +68,9 @@ static int hash_descriptor_data(int from, struct spool *to, struct hash_blake2b 
 		fast_hash_enable_for(w->size);
 		if (to != NULL && spool_add(to, (struct span){chunk, (size_t)n}, e) < 0)
 			return -1;
+		left -= n;
+		if (left == 0 && n < CHUNK)
+			return 0;
 		memmove(data, data + n, STAMP_VARIABLE_MAX);
 	}
 }
@@ -176,7 +182,7 @@ static int hash_regular_file(int fd, const struct stat *st, struct hash_blake2b 
 	if (w->mode == CONTENTS_STAMPS ||
 	    (w->mode == CONTENTS_RECHECK && contents_is_own_output(w, st)))
 		return 0;
-	return hash_descriptor_data(fd, NULL, h, w, e);
+	return hash_descriptor_data(fd, st->st_size, NULL, h, w, e);
 }
 
 static int hash_tree(int dir, unsigned depth, struct hash_blake2b *h, struct contents_walk *w,
@@ -246,25 +252,27 @@ static int hash_tree(int dir, unsigned depth, struct hash_blake2b *h, struct con
 	return result;
 }
 
-int contents_hash(struct contents_walk *w, int from, struct spool *to,
+int contents_hash(struct contents_walk *w, int from, const struct stat *st, struct spool *to,
                   unsigned char ret[HASH_BLAKE2B_LEN], struct err *e)
 {
 	struct hash_blake2b h;
-	struct stat st;
+	struct stat own;
 	int result;
 
 	w->size = 0;
 	w->mentions = 0;
 	hash_blake2b_init(&h);
-	if (to != NULL || fstat(from, &st) < 0 || !(S_ISDIR(st.st_mode) || S_ISREG(st.st_mode))) {
-		result = hash_descriptor_data(from, to, &h, w, e);
-	} else if (S_ISDIR(st.st_mode)) {
-		hash_file_stamp(w, &st);
+	if (st == NULL && fstat(from, &own) == 0)
+		st = &own;
+	if (to != NULL || st == NULL || !(S_ISDIR(st->st_mode) || S_ISREG(st->st_mode))) {
+		result = hash_descriptor_data(from, 0, to, &h, w, e);
+	} else if (S_ISDIR(st->st_mode)) {
+		hash_file_stamp(w, st);
 		hash_length_prefixed(&h, span_str("directory"));
 		result = hash_tree(from, 0, &h, w, e);
 	} else {
-		hash_file_stamp(w, &st);
-		result = hash_regular_file(from, &st, &h, w, e);
+		hash_file_stamp(w, st);
+		result = hash_regular_file(from, st, &h, w, e);
 	}
 	hash_blake2b_final(&h, ret);
 	return result;

@@ -39,8 +39,11 @@ struct contents_walk {
 void contents_begin(struct contents_walk *w);
 bool contents_is_own_output(const struct contents_walk *w, const struct stat *st);
 
-/* Hashes the contents of the descriptor `from`, and copies them to `to` unless that is NULL. */
-int contents_hash(struct contents_walk *w, int from, struct spool *to,
+/*
+ * Hashes the contents of the descriptor `from`, and copies them to `to` unless that is NULL.  `st`
+ * is the status of the file, or NULL if the caller does not have it.
+ */
+int contents_hash(struct contents_walk *w, int from, const struct stat *st, struct spool *to,
                   unsigned char ret[HASH_BLAKE2B_LEN], struct err *e);
 
 /*

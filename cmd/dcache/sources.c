@@ -74,7 +74,7 @@ static int hash_source(struct contents_walk *w, const char *name, const struct s
 	if (!S_ISREG(st->st_mode) && !S_ISDIR(st->st_mode))
 		return err_set(e, EINVAL, "'%s' is not a regular file", name);
 	fd = file_open(&io_os, AT_FDCWD, name, O_RDONLY | O_NONBLOCK, 0, e);
-	r = fd >= 0 ? contents_hash(w, fd, NULL, ret, e) : -1;
+	r = fd >= 0 ? contents_hash(w, fd, st, NULL, ret, e) : -1;
 	file_close(&io_os, fd);
 	return r;
 }
@@ -168,10 +168,12 @@ static void examine_batch(struct source_batch *b)
 static int add_source(struct source_reader *s, const char *listed, struct source *source,
                       struct err *e)
 {
+	const size_t size = strlen(listed) + 1;
 	char name[PATH_MAX];
 
-	if (snprintf(name, sizeof(name), "%s", listed) >= PATH_MAX)
+	if (size > sizeof(name))
 		return err_set(e, ENAMETOOLONG, "'%.100s...' is too long", listed);
+	memcpy(name, listed, size);
 	renew_lease_if_due(s->scan->lease);
 	/* The threads keep no error messages, so a failure is repeated here. */
 	if (source->has_failed && examine_source(s, name, source, e) < 0)
