@@ -4,7 +4,7 @@
  * The files themselves are hashed, because git's hashes do not describe what a command reads after
  * a filter such as LFS or autocrlf, or with assume-unchanged.  A file is not read again while its
  * status is the same as in an earlier table.  A submodule's recorded commit counts as a file whose
- * name contains that commit.
+ * name contains that commit.  Threads read the files of a long list, and end before a scan returns.
  */
 #ifndef SHOAL_CMD_DCACHE_SOURCES_H
 #define SHOAL_CMD_DCACHE_SOURCES_H
