@@ -117,7 +117,7 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	expect run
 }
 
-@test "--git: threads compute the same key as one processor, and report a file that is not regular" {
+@test "--git: threads compute the same key as one processor, and their errors are reported" {
 	local i cpu
 	[ "$(nproc)" -gt 1 ] || skip "by design: one processor gets no further thread"
 	for i in {1..1000}; do seq "$i" >"src/$i"; done
@@ -131,8 +131,9 @@ is_settled() { [ $((EPOCHSECONDS - $(stat -c %Z "$1"))) -gt 2 ]; }
 	echo edit >>src/999
 	expect run
 	rm src/500 && mkfifo src/500
-	run ! build
-	[[ $output == *"'src/500' is not a regular file"* ]]
+	run -0 build
+	[[ $output == *"without the cache: --git: 'src/500' is not a regular file"* ]]
+	built 3
 }
 
 @test "--git: an edit in a submodule or nested repository causes a miss, also in a git hook" {
