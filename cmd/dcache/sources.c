@@ -157,6 +157,9 @@ static void examine_batch(struct source_batch *b)
 
 	if (sched_getaffinity(0, sizeof(cpus), &cpus) == 0 && wanted > (size_t)CPU_COUNT(&cpus))
 		wanted = (size_t)CPU_COUNT(&cpus);
+	/* The choice of the hash function is not safe while other threads use it. */
+	if (wanted > 1)
+		fast_hash_enable_for(UINT64_MAX);
 	while (started + 1 < wanted && started < COUNT(threads) &&
 	       thread_start(&threads[started], source_thread_main, b) == 0)
 		started++;

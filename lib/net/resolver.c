@@ -6,12 +6,12 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <netdb.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "os/thread.h"
 #include "os/wait.h"
 
 /* The thread owns the query and replies through a pipe, so it shares no memory with its caller. */
@@ -52,12 +52,11 @@ static void *run_name_query(void *arg)
 	return NULL;
 }
 
-/* The thread blocks all signals: those of the process, and SIGPIPE after a cancellation. */
+/* The thread blocks all signals, including the SIGPIPE of its reply after a cancellation. */
 static int start_lookup_thread(struct name_lookup *l, const char *name, uint16_t port,
                                struct err *e)
 {
 	struct name_query *q = calloc(1, sizeof(*q));
-	sigset_t all, before;
 	int ends[2], r;
 
 	if (q == NULL || pipe2(ends, O_CLOEXEC) < 0) {
@@ -67,10 +66,7 @@ static int start_lookup_thread(struct name_lookup *l, const char *name, uint16_t
 	q->reply_fd = ends[1];
 	snprintf(q->name, sizeof(q->name), "%s", name);
 	snprintf(q->port, sizeof(q->port), "%u", port);
-	sigfillset(&all);
-	pthread_sigmask(SIG_SETMASK, &all, &before);
-	r = pthread_create(&l->thread, NULL, run_name_query, q);
-	pthread_sigmask(SIG_SETMASK, &before, NULL);
+	r = thread_start(&l->thread, run_name_query, q);
 	if (r != 0) {
 		close(ends[0]);
 		close(ends[1]);
