@@ -73,7 +73,7 @@ static void check_ended(struct world *w, const struct sim_node *n, const struct 
 	for (uint64_t i = 1; i <= w->check.session_last; i++) {
 		struct check_session *m = &w->check.sessions[i];
 		unsigned char id[ID_LEN] = {0};
-		uint64_t real = m->ttl_ns * 1000000 / w->swarm.rate_max;
+		uint64_t real = m->ttl_ns * 1000000 / SWARM_RATE_MAX;
 
 		le_put64(id, i);
 		if (!m->alive || kv_session_get(replica_kv(n->replica), id, &s))

@@ -257,17 +257,11 @@ void client_request(struct world *w, struct happening *x)
 void client_read(struct sim_node *n, uint64_t context, bool granted)
 {
 	unsigned client = context & 0xff;
-	struct raft_view v;
 
 	if (!granted) {
 		answer(n->w, client,
 		       (struct client_answer){.op = context >> 16, .outcome = OUTCOME_REFUSED});
 		return;
-	}
-	if (n->w->swarm.leases && n->check.role == RAFT_LEADER) {
-		raft_get_view(replica_raft(n->replica), &v);
-		if (v.lease_until > sim_node_now(n->w, n))
-			n->w->cover.count[COVER_READ_LEASE]++;
 	}
 	answer_state(n, client, context >> 16, context >> 8 & 0xff);
 }

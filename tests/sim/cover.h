@@ -67,7 +67,6 @@
 	X(OP_LOST, "proposals overwritten by another leader")   \
 	X(READ, "linearizable reads")                           \
 	X(READ_FOLLOWER, "linearizable reads at followers")     \
-	X(READ_LEASE, "reads under a lease")                    \
 	X(READ_STALE, "stale reads")                            \
 	X(STALE_EARLY, "stale reads before a node caught up")   \
 	X(TXN, "transactions")                                  \

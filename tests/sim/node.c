@@ -156,8 +156,6 @@ struct replica_config sim_node_config(struct world *w, struct sim_node *n)
 	             .seed = seeded_next(&w->rand),
 	             .heartbeat_ns = s->heartbeat_ms * MS,
 	             .election_ns = s->election_ms * MS,
-	             .lease_reads = s->leases,
-	             .drift_ppm = 10000,
 	             .message_entries = s->message_entries,
 	             .message_bytes = 64 << 10,
 	             .inflight = s->inflight,

@@ -189,7 +189,7 @@ static void transfer(struct world *w, struct sim_node *leader, const struct raft
 	if (a.status != RAFT_OK)
 		return;
 	w->cover.count[COVER_TRANSFER]++;
-	/* If the old leader misses the election and wrongly keeps its lease, reads become stale. */
+	/* If the old leader misses the election and still serves reads, they are stale. */
 	if (draw(w, 3) == 0)
 		swarm_deafen(w, leader);
 }

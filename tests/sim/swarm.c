@@ -35,11 +35,7 @@ static void draw_rates(struct world *w)
 		if (i == FAULT_POWER_ALL && s->mean_ns[i] != 0)
 			s->mean_ns[i] *= 3;
 	}
-	/*
-	 * Leases assume bounded drift, so disable clock jumps and enable faults that test leases.
-	 */
-	if (s->leases) {
-		s->mean_ns[FAULT_CLOCK_JUMP] = 0;
+	if (s->isolates) {
 		s->mean_ns[FAULT_ISOLATE] = 6 * SEC;
 		s->mean_ns[FAULT_ASIDE] = 3 * SEC;
 		s->mean_ns[FAULT_CLOCK_RATE] = 6 * SEC;
@@ -59,14 +55,13 @@ void swarm_draw(struct world *w)
 	struct swarm *s = &w->swarm;
 	bool big = draw(w, 10) == 0;
 
-	*s = (struct swarm){.leases = draw(w, 4) == 0, .nodes = 3 + (unsigned)draw(w, 5)};
+	*s = (struct swarm){.isolates = draw(w, 4) == 0, .nodes = 3 + (unsigned)draw(w, 5)};
 	draw_rates(w);
 	s->jumps = s->mean_ns[FAULT_CLOCK_JUMP] != 0;
-	s->rate_max = s->leases ? 1005000 : 2000000;
 	s->clients = 5 + (unsigned)draw(w, 6);
 	s->think_ns = draw_range(w, 200, 450) * MS;
 	s->value_pad = big ? 12000 : draw(w, 3) == 0 ? 300 : 0;
-	s->operator_ns = draw_range(w, s->leases ? 700 : 1500, s->leases ? 2000 : 6000) * MS;
+	s->operator_ns = draw_range(w, s->isolates ? 700 : 1500, s->isolates ? 2000 : 6000) * MS;
 	s->sync_ns = draw_log(w, 100 * US, 10 * MS);
 	s->heartbeat_ms = (uint32_t)draw_range(w, 100, 150);
 	s->election_ms = (uint32_t)draw_range(w, 500, 1000);
@@ -377,9 +372,7 @@ static void clock_fault(struct world *w, struct sim_node *n, enum swarm_fault ki
 		return;
 	}
 	w->cover.count[COVER_CLOCK_RATE]++;
-	sim_node_set_clock(
-	    w, n, w->swarm.leases ? draw_range(w, 995000, 1005000) : draw_range(w, 500000, 2000000),
-	    0);
+	sim_node_set_clock(w, n, draw_range(w, 500000, SWARM_RATE_MAX), 0);
 }
 
 static void orderly(struct world *w, struct sim_node *n)

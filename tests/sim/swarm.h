@@ -49,11 +49,12 @@ enum swarm_fault {
 	FAULT_KINDS
 };
 
+#define SWARM_RATE_MAX 2000000 /* the maximum clock rate, in ppm of real time */
+
 struct swarm {
 	uint64_t mean_ns[FAULT_KINDS]; /* the mean interval of each fault, or 0 if disabled */
-	bool leases;                   /* lease reads are on, so clock drift is bounded */
+	bool isolates;                 /* leaders are often cut off, which tests the reads */
 	bool jumps;
-	uint64_t rate_max; /* the maximum clock rate, in ppm of real time */
 	unsigned nodes;
 	unsigned clients;
 	size_t value_pad;  /* the maximum padding after the number in a value */

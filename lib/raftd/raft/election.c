@@ -16,7 +16,7 @@
  * receives such a reply steps down.
  *
  * A node also ignores vote requests for one election timeout after it starts, because it may have
- * acknowledged a lease just before it stopped.
+ * heard from a leader just before it stopped.
  *
  * failover.c shortens these waits when the leader's connection closes.
  */

@@ -37,9 +37,6 @@ void raft_on_peer_disconnected(struct raft *r, uint64_t node)
 	raft_on_peer_unreachable(r, node);
 	if (r->role != RAFT_FOLLOWER || r->leader == 0 || node != r->leader)
 		return;
-	/* The leader may be alive, and its lease relies on our refusal to vote. */
-	if (r->cfg.lease_reads)
-		return;
 	raft_become_follower(r, r->term, 0);
 	r->leader_disconnected = true;
 	r->failover = (struct raft_failover){

@@ -18,7 +18,7 @@
  *	durable.c    asynchronous disk writes           thesis 10.2.1
  *	change.c     membership changes                 paper 6; thesis 4.2, 4.3
  *	snapshot.c   compaction and snapshot transfer   paper 7
- *	read.c       linearizable reads and leases      thesis 6.4
+ *	read.c       linearizable reads                 thesis 6.4
  *	transfer.c   leadership transfer                thesis 3.10
  *	clock.c      the cluster clock                  thesis 6.3
  *	recovery.c   rejoining after a loss of data     an extension of Raft
@@ -169,7 +169,6 @@ static void set_raft_defaults(struct raft_config *c)
 	c->heartbeat_ns = OR(c->heartbeat_ns, UINT64_C(50000000));
 	c->election_ns = OR(c->election_ns, UINT64_C(300000000));
 	c->stall_ns = OR(c->stall_ns, 2 * c->election_ns);
-	c->drift_ppm = at_most(OR(c->drift_ppm, 10000), 1000000);
 	c->message_entries = at_most(OR(c->message_entries, 1024), RAFT_MESSAGE_ENTRIES_MAX);
 	/* Leave a quarter of RAFT_MESSAGE_BYTES_MAX free for the headers of the entries. */
 	c->message_bytes = at_most(OR(c->message_bytes, 1u << 20), RAFT_MESSAGE_BYTES_MAX / 4 * 3);

@@ -30,8 +30,8 @@
  * between snapshots.  If memory runs out, raft_step() fails and the node stops.
  *
  * For election_ns after it starts, a node votes for no candidate except the target of a leadership
- * transfer, because it may have acknowledged a leader's lease just before it stopped.  Without
- * leases, RAFT_DISCONNECTED can end that time early.
+ * transfer, because it may have heard from a leader just before it stopped.  RAFT_DISCONNECTED can
+ * end that time early.
  *
  * Times are in nanoseconds on a monotonic clock that also runs while the machine sleeps
  * (CLOCK_BOOTTIME).  An event with an earlier time than the previous event is treated as
@@ -72,14 +72,6 @@ struct raft_config {
 	 * election_ns).
 	 */
 	uint64_t stall_ns;
-	/*
-	 * If set, the leader serves reads under its lease, without first confirming its leadership
-	 * by a round of heartbeats.  This requires the same election_ns and lease_reads on all
-	 * nodes, and disables the early election after RAFT_DISCONNECTED.
-	 */
-	bool lease_reads;
-	/* How much faster another node's clock may run, in parts per million (default 10000). */
-	uint32_t drift_ppm;
 	uint32_t message_entries; /* Maximum number of entries in a message (default 1024). */
 	/* Maximum entry data in a message (default 1 MiB).  A single larger entry is still sent. */
 	uint32_t message_bytes;
@@ -373,7 +365,6 @@ struct raft_view {
 	uint64_t durable_vote;
 	uint64_t log_bytes; /* Total data size of the entries in memory. */
 	uint64_t uncommitted_bytes;
-	uint64_t lease_until; /* End of the leader's read lease, or 0 if it has no lease. */
 	uint64_t stalled_ns;  /* Age of the oldest unsynced write at the time of the last event. */
 	uint64_t transfer_to; /* Target of the current leadership transfer, or 0. */
 	/* Set while the log may lack entries that this node acknowledged before it lost data. */

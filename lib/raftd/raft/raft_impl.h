@@ -222,7 +222,6 @@ bool raft_has_committed_in_term(const struct raft *r);
 
 /* Starts a new heartbeat round.  The append messages of this step carry the round's number. */
 void raft_begin_heartbeat_round(struct raft *r);
-void raft_record_round_ack(struct raft *r, struct raft_progress *p, uint64_t number);
 enum raft_status raft_request_read(struct raft *r, uint64_t context);
 void raft_on_read(struct raft *r, const struct raft_message *m);
 void raft_on_read_reply(struct raft *r, const struct raft_message *m);
@@ -236,8 +235,6 @@ void raft_fail_pending_reads(struct raft *r);
 void raft_reads_tick(struct raft *r);
 /* Returns the time at which raft_reads_tick() is next due, or UINT64_MAX. */
 uint64_t raft_reads_deadline(const struct raft *r);
-/* Returns the time at which the leader's read lease ends, or 0 if it has no lease. */
-uint64_t raft_lease_until(const struct raft *r);
 
 /* ---- change.c */
 

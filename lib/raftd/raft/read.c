@@ -1,16 +1,12 @@
 /*
  * raft/read: linearizable reads, which see every write that was acknowledged before they began.
  *
- * The default method is ReadIndex (thesis, 6.4).  Once the leader has committed an entry of its own
+ * The method is ReadIndex (thesis, 6.4).  Once the leader has committed an entry of its own
  * term, it records its commit index and sends a numbered round of heartbeats.  When a quorum has
  * acknowledged the round, no other node can have been leader at the time the round was sent, so the
  * read may be served at the recorded index.  All waiting reads share the next round.  A follower
  * requests a read index from the leader for all its waiting reads together, with one request
  * outstanding at a time.
- *
- * With leases (thesis, 6.4.1), the leader grants reads at once for as long as no quorum can have
- * voted for another node.  The lease lasts one election timeout from the time at which the
- * acknowledged round was sent, minus an allowance for clock drift.
  */
 #include <string.h>
 
@@ -22,33 +18,6 @@ void raft_begin_heartbeat_round(struct raft *r)
 		return;
 	r->round++;
 	r->round_unsent = true;
-	r->rounds[r->round % RAFT_ROUNDS_KEPT] = (struct raft_round){r->round, r->now};
-}
-
-void raft_record_round_ack(struct raft *r, struct raft_progress *p, uint64_t number)
-{
-	const struct raft_round *round = &r->rounds[number % RAFT_ROUNDS_KEPT];
-
-	if (number <= p->acked_round)
-		return;
-	p->acked_round = number;
-	if (round->number == number)
-		p->acked_sent = round->sent;
-}
-
-uint64_t raft_lease_until(const struct raft *r)
-{
-	uint64_t sent[RAFT_MEMBERS_MAX] = {0};
-	uint64_t begin;
-	uint64_t length = r->cfg.election_ns;
-
-	if (!r->cfg.lease_reads || r->no_lease || !raft_has_committed_in_term(r))
-		return 0;
-	for (uint32_t i = 0; i < r->conf.count; i++)
-		if (r->peers[i] != NULL)
-			sent[i] = r->peers[i]->id == r->cfg.self ? r->now : r->peers[i]->acked_sent;
-	begin = conf_quorum_index(&r->conf, sent);
-	return begin == 0 ? 0 : begin + length - length / 1000000 * r->cfg.drift_ppm;
 }
 
 /* ---- The queue of waiting reads */
@@ -149,9 +118,7 @@ void raft_on_read(struct raft *r, const struct raft_message *m)
 	const struct raft_pending_read request = {.context = m->context, .node = m->from};
 	const bool leads = r->role == RAFT_LEADER && raft_member_index(r, m->from) >= 0;
 
-	if (leads && r->now < raft_lease_until(r))
-		complete_read(r, &request, true, r->commit);
-	else if (!leads || !enqueue_read(r, m->context, m->from))
+	if (!leads || !enqueue_read(r, m->context, m->from))
 		complete_read(r, &request, false, 0);
 }
 
@@ -211,10 +178,6 @@ enum raft_status raft_request_read(struct raft *r, uint64_t context)
 {
 	if (r->role != RAFT_LEADER && r->leader == 0)
 		return RAFT_NOT_LEADER;
-	if (r->role == RAFT_LEADER && r->now < raft_lease_until(r)) {
-		raft_output_read_result(r, context, true, r->commit);
-		return RAFT_OK;
-	}
 	if (!enqueue_read(r, context, 0))
 		return RAFT_BUSY;
 	if (r->role != RAFT_LEADER)

@@ -253,7 +253,7 @@ static void reset_recovering_peer(struct raft *r, struct raft_progress *p, uint6
 	p->barrier = 0;
 	p->caught_up = false;
 	p->lost_point = (struct raft_point){0, 0};
-	p->match = p->acked_round = p->acked_sent = 0;
+	p->match = p->acked_round = 0;
 	p->round_end = raft_log_last(&r->log);
 	p->round_begin = r->now;
 	raft_progress_enter_probe(p, raft_log_last(&r->log) + 1);

@@ -43,7 +43,6 @@ void raft_become_leader(struct raft *r)
 	r->leader = r->cfg.self;
 	r->vote_owed = 0;
 	r->transfer_to = 0;
-	r->no_lease = false;
 	r->round = 0;
 	r->read_round = 0;
 	r->heartbeat_at = r->now + r->cfg.heartbeat_ns;
@@ -230,7 +229,8 @@ void raft_on_append_reply(struct raft *r, const struct raft_message *m)
 	if (raft_detect_peer_data_loss(r, p, m))
 		return;
 	p->last_contact = r->now;
-	raft_record_round_ack(r, p, m->context);
+	if (m->context > p->acked_round)
+		p->acked_round = m->context;
 	if (m->granted)
 		raft_progress_ack(r, p, m->prev.index);
 	else

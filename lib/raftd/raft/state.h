@@ -17,12 +17,6 @@
  */
 #define RAFT_PENDING_MAX 128
 
-/*
- * Number of recent heartbeat rounds whose send time is stored.  A reply to an older round does not
- * extend the lease.
- */
-#define RAFT_ROUNDS_KEPT 64
-
 /* Maximum number of unacknowledged snapshot chunks per peer. */
 #define RAFT_CHUNKS_AHEAD 16
 
@@ -71,11 +65,7 @@ struct raft_progress {
 	uint64_t probe_last;
 	uint64_t sent_commit;
 	uint64_t last_contact;
-	/*
-	 * The newest heartbeat round that the peer has acknowledged, and the time at which that
-	 * round was sent.
-	 */
-	uint64_t acked_round, acked_sent;
+	uint64_t acked_round; /* The newest heartbeat round that the peer has acknowledged. */
 	/*
 	 * In RAFT_REPLICATE, the unacknowledged messages, as a ring buffer of cfg.inflight slots.
 	 */
@@ -147,11 +137,6 @@ struct raft_failover {
 	/* The best candidate so far, or 0, and the end of its log.  It may be this node. */
 	uint64_t best_id;
 	struct raft_point best_log;
-};
-
-struct raft_round {
-	uint64_t number;
-	uint64_t sent;
 };
 
 /* A read that is waiting for confirmation.  It is either local or forwarded by a follower. */
@@ -243,11 +228,6 @@ struct raft {
 	uint64_t round; /* Number of the newest heartbeat round. */
 	/* Set if the newest heartbeat round starts in this step and is not yet sent. */
 	bool round_unsent;
-	struct raft_round rounds[RAFT_ROUNDS_KEPT];
-	/*
-	 * Disables the lease for the rest of the term, because a leadership transfer was started.
-	 */
-	bool no_lease;
 	uint64_t transfer_to, transfer_until;
 	bool timeout_now_sent;
 

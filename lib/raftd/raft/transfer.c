@@ -4,10 +4,6 @@
  * The leader refuses proposals during a transfer.  Once the target has the whole log, the leader
  * sends it RAFT_TIMEOUT_NOW, and repeats that with each heartbeat.  If the transfer has not
  * succeeded after an election timeout, the leader resumes normal operation.
- *
- * RAFT_TIMEOUT_NOW may arrive late, and the election that it forces bypasses the leader stickiness
- * on which leases rely.  A leader therefore uses no lease for the rest of its term once it has
- * started a transfer.
  */
 #include "raftd/raft/raft_impl.h"
 
@@ -35,7 +31,6 @@ enum raft_status raft_begin_leader_transfer(struct raft *r, uint64_t node, struc
 	r->transfer_to = node;
 	r->transfer_until = r->now + r->cfg.election_ns;
 	r->timeout_now_sent = false;
-	r->no_lease = true;
 	return RAFT_OK;
 }
 

@@ -88,7 +88,6 @@ void raft_get_view(const struct raft *r, struct raft_view *ret)
 	    .durable_vote = r->disk.vote,
 	    .log_bytes = r->log.bytes,
 	    .uncommitted_bytes = r->uncommitted,
-	    .lease_until = r->role == RAFT_LEADER ? raft_lease_until(r) : 0,
 	    .stalled_ns = raft_oldest_unsynced_age(r),
 	    .transfer_to = r->transfer_to,
 	    .may_have_lost_data = raft_is_recovering(r),

@@ -338,7 +338,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct raft_start start = {.now = w.now, .term = 1, .entries = &first, .count = 1};
 	struct err e;
 
-	cfg.lease_reads = size % 2;
 	cfg.inflight = 1 + size % 3;
 	w.raft = raft_new(&cfg, &start, &e);
 	CHECK(w.raft != NULL);

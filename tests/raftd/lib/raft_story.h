@@ -16,7 +16,7 @@
  *	nodes N [OPTION=VALUE ...]       a cluster of N voters; the first entry of each log has them
  *	node N [OPTION=VALUE ...]        add a node with an empty disk
  *	                                 options: heartbeat election stall (ms), entries inflight
- *	                                 uncommitted chunk trailing trailing-max seed lease drift
+ *	                                 uncommitted chunk trailing trailing-max seed
  *	campaign N                       N's clock moves to its next election
  *	tick [N] MS                      advance N's clock, or all clocks
  *	sleep N MS                       advance N's clock without running the node

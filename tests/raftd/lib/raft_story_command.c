@@ -37,16 +37,11 @@ static const char *set_option(struct raft_config *c, const char *word)
 	    {"trailing", &c->trailing, NULL, 1},
 	    {"trailing-max", &c->trailing_max, NULL, 1},
 	    {"seed", &c->seed, NULL, 1},
-	    {"drift", NULL, &c->drift_ppm, 1},
 	    {"cluster", &c->cluster, NULL, 1},
 	};
 
 	if (v == UINT64_MAX)
 		return "an option is NAME=NUMBER";
-	if (strncmp(word, "lease=", 6) == 0) {
-		c->lease_reads = v != 0;
-		return NULL;
-	}
 	for (size_t i = 0; i < COUNT(options); i++)
 		if (strncmp(word, options[i].name, (size_t)(eq - word)) == 0 &&
 		    options[i].name[eq - word] == '\0') {

@@ -180,7 +180,7 @@ static void follower_with_a_live_leader_ignores_vote_requests(void **state)
 	net_free(net);
 }
 
-/* The node may have acknowledged a leader's lease just before it restarted. */
+/* The node may have heard from a leader just before it restarted. */
 static void newly_started_node_ignores_vote_requests(void **state)
 {
 	struct raft_net *net = net_new(3, NULL);

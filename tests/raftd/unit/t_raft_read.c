@@ -198,94 +198,6 @@ static void reads_beyond_the_limit_of_pending_reads_are_refused(void **state)
 	net_free(net);
 }
 
-/* ---- Leases */
-
-static struct raft_net *leased(void)
-{
-	const struct raft_config cfg = {.lease_reads = true};
-	struct raft_net *net = net_led(3, &cfg);
-
-	net_run(net, 60 * NET_MS);
-	return net;
-}
-
-static void leader_with_a_lease_grants_reads_without_a_heartbeat_round(void **state)
-{
-	struct raft_net *net = leased();
-	unsigned before = net->sent[RAFT_APPEND];
-	struct raft_message m = net_message(net, RAFT_READ, 3, 1, 2);
-
-	(void)state;
-	assert_int_equal(net_ask(net, 1, 1), RAFT_OK);
-	assert_int_equal(net->node[1].reads_granted, 1);
-	net_receive(net, &m);
-	assert_true(net->newest[RAFT_READ_REPLY].granted);
-	assert_int_equal(net->sent[RAFT_APPEND], before);
-	net_free(net);
-}
-
-/*
- * The lease starts when the heartbeat is sent, not when the reply arrives. It is shortened to allow
- * for clock drift.
- */
-static void lease_starts_when_the_heartbeat_was_sent_not_when_it_was_acknowledged(void **state)
-{
-	struct raft_net *net = leased();
-	uint64_t sent;
-	uint64_t lease = 297 * NET_MS; /* This is 300 ms less one percent for clock drift. */
-
-	(void)state;
-	net->now = raft_deadline(net->node[1].raft);
-	sent = net->now;
-	net_tick(net, 1);
-	net->now += 40 * NET_MS; /* the network is slow */
-	net_settle(net);
-	assert_int_equal(net_view(net, 1).lease_until, sent + lease);
-	net->now = sent + lease - 1;
-	net_ask(net, 1, 1);
-	assert_int_equal(net->node[1].reads_granted, 1);
-	net->now = sent + lease;
-	net_ask(net, 1, 2);
-	assert_int_equal(net->node[1].reads_granted, 1);
-	net_free(net);
-}
-
-/* The TimeoutNow message of a transfer may start an election at any later time. */
-static void leadership_transfer_disables_lease_reads_for_the_rest_of_the_term(void **state)
-{
-	struct raft_net *net = leased();
-
-	(void)state;
-	net->mute[RAFT_TIMEOUT_NOW] = true;
-	assert_int_equal(net_transfer(net, 1, 2), RAFT_OK);
-	assert_int_equal(net_view(net, 1).lease_until, 0);
-	net_run(net, 1000 * NET_MS);
-	assert_int_equal(net_leader(net), 1);
-	assert_int_equal(net_view(net, 1).transfer_to, 0);
-	assert_int_equal(net_view(net, 1).lease_until, 0);
-	net_ask(net, 1, 1);
-	assert_int_equal(net->node[1].reads, 0);
-	net_settle(net);
-	assert_int_equal(net->node[1].reads_granted, 1);
-	net_free(net);
-}
-
-/* No other node is elected while the lease of an isolated leader lasts. */
-static void no_election_succeeds_during_a_lease(void **state)
-{
-	struct raft_net *net = leased();
-	uint64_t until = net_view(net, 1).lease_until;
-
-	(void)state;
-	net_isolate(net, 1, true);
-	net_run(net, until - net->now - 1);
-	assert_int_equal(net_view(net, 2).term, 2);
-	assert_int_equal(net_view(net, 3).term, 2);
-	net_ask(net, 1, 1);
-	assert_int_equal(net->node[1].reads_granted, 1);
-	net_free(net);
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -300,10 +212,6 @@ int main(void)
 	    cmocka_unit_test(unsolicited_read_reply_is_dropped),
 	    cmocka_unit_test(non_leader_refuses_a_read_request),
 	    cmocka_unit_test(reads_beyond_the_limit_of_pending_reads_are_refused),
-	    cmocka_unit_test(leader_with_a_lease_grants_reads_without_a_heartbeat_round),
-	    cmocka_unit_test(lease_starts_when_the_heartbeat_was_sent_not_when_it_was_acknowledged),
-	    cmocka_unit_test(leadership_transfer_disables_lease_reads_for_the_rest_of_the_term),
-	    cmocka_unit_test(no_election_succeeds_during_a_lease),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

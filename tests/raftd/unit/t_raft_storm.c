@@ -228,7 +228,6 @@ static void one_storm(uint64_t seed, unsigned steps, struct reached *sum)
 	    .inflight = (uint32_t)(1 + below(&s, 8)),
 	    .message_entries = (uint32_t)(1 + below(&s, 8)),
 	    .uncommitted_bytes = below(&s, 2) == 0 ? 2000 : 0,
-	    .lease_reads = below(&s, 2) == 0,
 	    .reads = 10,
 	};
 
