@@ -7,6 +7,7 @@
 #define SHOAL_BASE_SPAN_H
 
 #include <stddef.h>
+#include <string.h>
 
 struct span {
 	const char *p;
@@ -56,6 +57,11 @@ static inline bool span_has_suffix(struct span s, struct span suffix)
 {
 	return s.len >= suffix.len &&
 	       span_is((struct span){span_offset(s.p, s.len - suffix.len), suffix.len}, suffix);
+}
+
+static inline bool span_contains(struct span s, const char *text)
+{
+	return s.len > 0 && memmem(s.p, s.len, text, strlen(text)) != NULL;
 }
 
 /* Removes the first n bytes from *rest and returns them.  n must not exceed rest->len. */

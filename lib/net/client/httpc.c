@@ -74,14 +74,15 @@ static int receive_handshake(struct httpc *c, const char *kind, int64_t deadline
 	return r;
 }
 
-static int begin_channel(struct httpc *c, struct err *e)
+struct channel *httpc_open_channel(const unsigned char *key, struct buf *out, struct err *e)
 {
 	unsigned char random[CRYPT_KEY_LEN];
+	struct channel *channel = NULL;
 
 	if (rand_bytes(random, sizeof(random), e) == 0)
-		c->channel = channel_new(CHANNEL_CLIENT, c->cfg.key, random, &c->ciphertext, e);
+		channel = channel_new(CHANNEL_CLIENT, key, random, out, e);
 	crypt_wipe(random, sizeof(random));
-	return c->channel != NULL ? 0 : -1;
+	return channel;
 }
 
 /*
@@ -114,7 +115,9 @@ static int perform_handshake(struct httpc *c, int64_t deadline_ns, struct err *e
 	                                         : "cluster key";
 
 	buf_clear(&c->ciphertext);
-	if ((c->tls != NULL ? begin_tls_stream(c, e) : begin_channel(c, e)) < 0)
+	if (c->tls == NULL)
+		c->channel = httpc_open_channel(c->cfg.key, &c->ciphertext, e);
+	if (c->tls != NULL ? begin_tls_stream(c, e) < 0 : c->channel == NULL)
 		return -1;
 	while (c->tls != NULL ? !tls_is_open(c->tls_stream) : !channel_is_open(c->channel))
 		if (send_handshake(c, kind, e) < 0 ||

@@ -155,44 +155,35 @@ static bool is_header_dropped(const struct curl_transfer *t, size_t i)
 	        (is_one_of(name, secrets) || (i < 64 && (t->r.secret >> i & 1) != 0)));
 }
 
-/* Builds libcurl's list of "Name: value" request headers.  Returns NULL on error (ENOMEM). */
-static struct curl_slist *build_curl_headers(const struct libcurl *k, const struct curl_transfer *t,
-                                             struct err *e)
+/* Builds the list of request headers, which the caller must free even after a failure. */
+static int build_curl_headers(const struct libcurl *k, const struct curl_transfer *t,
+                              struct curl_slist **list, struct err *e)
 {
 	const struct httpc_request *r = &t->r;
+	struct buf line = {0};
+	int status;
+
 	/*
 	 * Suppress "Expect: 100-continue", because our own client does not wait before sending a
 	 * body either.  With a file, libcurl would miss an early refusal and report a reset.
 	 */
-	struct curl_slist *list =
-	    k->append(NULL, r->file.size > 0 ? "Expect: 100-continue" : "Expect:");
-	struct buf line = {0};
-
+	buf_add_str(&line, r->file.size > 0 ? "Expect: 100-continue" : "Expect:");
+	libcurl_append(k, list, &line);
 	/* libcurl would otherwise declare any body to be a form. */
-	if (list != NULL && k->append(list, "Content-Type:") == NULL) {
-		k->free_all(list);
-		list = NULL;
-	}
-	for (size_t i = 0; list != NULL && i < r->count; i++) {
-		struct curl_slist *more;
-
+	buf_add_str(&line, "Content-Type:");
+	libcurl_append(k, list, &line);
+	for (size_t i = 0; i < r->count; i++) {
 		if (is_header_dropped(t, i))
 			continue;
-		buf_clear(&line);
 		buf_add(&line, r->fields[i].name.p, r->fields[i].name.len);
 		/* For libcurl "Name:" removes a header, and "Name;" sends it empty. */
 		buf_add_str(&line, r->fields[i].value.len == 0 ? ";" : ": ");
 		buf_add(&line, r->fields[i].value.p, r->fields[i].value.len);
-		buf_add_char(&line, '\0');
-		more = line.failed ? NULL : k->append(list, line.data);
-		if (more == NULL)
-			k->free_all(list);
-		list = more;
+		libcurl_append(k, list, &line);
 	}
+	status = buf_ok(&line, e);
 	buf_done(&line);
-	if (list == NULL)
-		err_set(e, ENOMEM, "out of memory");
-	return list;
+	return status;
 }
 
 static long timeout_ms(int64_t deadline_ns)
@@ -307,12 +298,14 @@ static bool was_sent(const struct libcurl *k, const struct curl_transfer *t)
 
 static int perform_transfer(struct libcurl *k, struct curl_transfer *t, struct err *e)
 {
-	struct curl_slist *fields;
+	struct curl_slist *fields = NULL;
 	CURLcode status;
 
 	if (buf_ok(&t->url, e) < 0 || libcurl_begin(k, t->url.data, e) < 0 ||
-	    (fields = build_curl_headers(k, t, e)) == NULL)
+	    build_curl_headers(k, t, &fields, e) < 0) {
+		k->free_all(fields);
 		return -1;
+	}
 	t->has_dialed = false;
 	t->head_len = 0;
 	http_in_next(t->c->in);

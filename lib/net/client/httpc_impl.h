@@ -56,6 +56,9 @@ struct exchange {
 	bool cluster_checked; /* The cluster that the reply names has been checked. */
 };
 
+/* Starts an encrypted channel, and appends its first message to `out`.  Returns NULL on error. */
+struct channel *httpc_open_channel(const unsigned char *key, struct buf *out, struct err *e);
+
 /* Closes the current connection.  The next request opens a new connection. */
 void httpc_disconnect(struct httpc *c);
 

@@ -8,11 +8,10 @@
 
 #include "base/buf.h"
 #include "base/text.h"
+#include "net/client/httpc_impl.h"
 #include "net/dial.h"
-#include "net/secure/channel.h"
 #include "os/clock.h"
 #include "os/file.h"
-#include "os/rand.h"
 #include "os/wait.h"
 
 #define READ_SIZE 4096
@@ -98,7 +97,6 @@ static void queue_probe_request(struct cluster_probe *k)
 
 static int begin_probe_exchange(struct cluster_probe *k, const struct httpc_config *cfg)
 {
-	unsigned char random[CRYPT_KEY_LEN];
 	struct err e;
 	const int fd = dial_continue(&k->dial, &e);
 
@@ -106,15 +104,10 @@ static int begin_probe_exchange(struct cluster_probe *k, const struct httpc_conf
 		return fd == DIAL_PENDING ? 0 : -1;
 	k->fd = fd;
 	k->in = http_in_new(HTTP_RESPONSES, &cfg->limits);
-	if (cfg->key == NULL) {
+	if (cfg->key == NULL)
 		queue_probe_request(k);
-	} else {
-		if (rand_bytes(random, sizeof(random), &e) == 0)
-			k->channel = channel_new(CHANNEL_CLIENT, cfg->key, random, &k->out, &e);
-		crypt_wipe(random, sizeof(random));
-		if (k->channel == NULL)
-			return -1;
-	}
+	else if ((k->channel = httpc_open_channel(cfg->key, &k->out, &e)) == NULL)
+		return -1;
 	return k->in != NULL ? 0 : -1;
 }
 
@@ -194,23 +187,18 @@ static int continue_probe(struct cluster_probe *k, const struct httpc_config *cf
 static void probe_host_over_tls(struct cluster_probe *k, const struct httpc_config *from)
 {
 	struct httpc_config cfg = *from;
-	struct url one = *from->url;
 	struct httpc_request r = {.method = "GET",
 	                          .target = span_str(k->kind->path),
 	                          .idempotent = true,
 	                          .deadline_ns = wait_deadline_ms(HTTPC_PROBE_MS)};
-	enum httpc_outcome outcome;
-	const struct http_in *in;
 	struct httpc *c;
 	struct err ignored;
 
-	one.host[0] = one.host[k->host];
-	one.hosts = 1;
-	cfg.url = &one;
+	cfg.start = (uint32_t)k->host;
 	cfg.is_cluster = false;
 	c = httpc_new(&cfg, &ignored);
-	if (c != NULL && httpc_call(c, &r, &in, &outcome, &ignored) == 0)
-		read_cluster_headers(&k->result, k->kind, in);
+	if (c != NULL && httpc_try_host(c, &(struct exchange){.r = &r}, 1, &ignored) == 0)
+		read_cluster_headers(&k->result, k->kind, c->in);
 	httpc_free(c);
 }
 

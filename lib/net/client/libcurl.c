@@ -116,6 +116,18 @@ int libcurl_begin(struct libcurl *k, const char *url, struct err *e)
 	return 0;
 }
 
+void libcurl_append(const struct libcurl *k, struct curl_slist **list, struct buf *text)
+{
+	struct curl_slist *longer;
+
+	buf_add_char(text, '\0');
+	longer = text->failed ? NULL : k->append(*list, text->data);
+	text->len = 0;
+	text->failed = longer == NULL;
+	if (longer != NULL)
+		*list = longer;
+}
+
 static void remember_inheritable_fd(int fd, bool is_cloexec, void *known)
 {
 	if (!is_cloexec && fd < FD_SETSIZE)

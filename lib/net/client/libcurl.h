@@ -50,6 +50,9 @@ void libcurl_close(struct libcurl *k); /* k may be NULL. */
  */
 int libcurl_begin(struct libcurl *k, const char *url, struct err *e);
 
+/* Moves the text to the end of *list.  Sets text->failed if memory runs out. */
+void libcurl_append(const struct libcurl *k, struct curl_slist **list, struct buf *text);
+
 /* Performs the transfer.  On failure, k->why or k->own_error has the reason. */
 CURLcode libcurl_perform(struct libcurl *k);
 

@@ -148,10 +148,7 @@ struct span post_url_path(const char *url)
 
 bool post_url_path_ends_with(const char *url, const char *ending)
 {
-	const struct span path = post_url_path(url);
-	const size_t len = strlen(ending);
-
-	return path.len >= len && memcmp(path.p + path.len - len, ending, len) == 0;
+	return span_has_suffix(post_url_path(url), span_str(ending));
 }
 
 void post_put_origin(struct buf *to, const char *url)

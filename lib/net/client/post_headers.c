@@ -67,9 +67,7 @@ int post_headers_read(struct post_headers *h, struct span lines, struct err *e)
 		if (value.p == NULL)
 			return err_set(e, EINVAL, "line %zu is not of the form 'Name: value'",
 			               number);
-		while (value.len > 0 && (*value.p == ' ' || *value.p == '\t'))
-			span_take(&value, 1);
-		if (post_headers_set(h, name, value, e) < 0)
+		if (post_headers_set(h, name, span_trim(value), e) < 0)
 			return err_wrap(e, "line %zu", number);
 	}
 	return 0;

@@ -82,29 +82,6 @@ static size_t on_curl_read(char *to, size_t size, size_t n, void *ctx)
 	return part.len;
 }
 
-/* Returns NULL if memory runs out. */
-static struct curl_slist *build_recipient_list(const struct libcurl *k, struct smtp_request *s)
-{
-	struct smtp_dialogue d = {.request = s, .rest = span_str(s->to)};
-	struct curl_slist *list = NULL;
-	struct buf address = {0};
-
-	while (next_recipient(&d)) {
-		struct curl_slist *longer;
-
-		buf_clear(&address);
-		buf_printf(&address, "<%.*s>%c", (int)d.recipient.len, d.recipient.p, '\0');
-		longer = address.failed ? NULL : k->append(list, address.data);
-		if (longer == NULL)
-			k->free_all(list);
-		list = longer;
-		if (list == NULL)
-			break;
-	}
-	buf_done(&address);
-	return list;
-}
-
 static int set_smtp_options(struct libcurl *k, const struct smtp_request *s, struct err *e)
 {
 	const bool has_path = strchr(s->url + strlen("smtps://"), '/') != NULL;
@@ -177,18 +154,23 @@ static int submit_mail(struct libcurl *k, struct smtp_request *s, struct err *e)
 int smtp_send(struct smtp_request *s, struct err *e)
 {
 	struct libcurl *k = libcurl_open(&(struct tls_trust){.extra = {s->ca_file}}, e);
-	struct curl_slist *recipients;
-	int r;
+	struct smtp_dialogue d = {.request = s, .rest = span_str(s->to)};
+	struct curl_slist *recipients = NULL;
+	struct buf address = {0};
+	int r = -1;
 
 	s->status = 0;
 	if (k == NULL)
 		return -1;
-	recipients = build_recipient_list(k, s);
-	r = recipients != NULL ? set_smtp_options(k, s, e) : err_set(e, ENOMEM, "out of memory");
-	if (r == 0) {
+	while (next_recipient(&d)) {
+		buf_printf(&address, "<%.*s>", (int)d.recipient.len, d.recipient.p);
+		libcurl_append(k, &recipients, &address);
+	}
+	if (buf_ok(&address, e) == 0 && set_smtp_options(k, s, e) == 0) {
 		k->set(k->easy, CURLOPT_MAIL_RCPT, recipients);
 		r = submit_mail(k, s, e);
 	}
+	buf_done(&address);
 	k->free_all(recipients);
 	libcurl_close(k);
 	return r;

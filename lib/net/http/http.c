@@ -56,7 +56,7 @@ struct http_in *http_in_new(enum http_side side, const struct http_limits *limit
 		in->limits.body_max = HTTP_BODY_MAX;
 	assert(in->limits.head_max <= HTTP_HEAD_HARD_MAX);
 	in->side = side;
-	in->syntax = http_syntax_new(side, &http_in_head_calls, in);
+	in->syntax = http_syntax_new(in);
 	if (in->syntax == NULL) {
 		free(in);
 		return NULL;

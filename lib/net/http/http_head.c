@@ -12,18 +12,6 @@
  */
 #define RESERVE_MAX         (64u << 10)
 
-/* ---- Parser callbacks, which record positions within in->head. */
-
-static bool on_target(void *arg, struct span part)
-{
-	struct http_in *in = arg;
-
-	if (in->target_len == 0)
-		in->target = (uint32_t)(part.p - in->head.data);
-	in->target_len += (uint32_t)part.len;
-	return true;
-}
-
 struct header_offsets *http_in_add_header_slot(struct http_in *in)
 {
 	uint32_t room = in->headers_cap > 0 ? in->headers_cap * 2 : HEADERS_INITIAL_CAP;
@@ -42,58 +30,15 @@ struct header_offsets *http_in_add_header_slot(struct http_in *in)
 	return &places[in->count++];
 }
 
-static bool on_header_name(void *arg, struct span part)
-{
-	struct http_in *in = arg;
-	struct header_offsets *h;
-
-	if (in->in_value) {
-		if (in->count == in->limits.headers_max)
-			return http_in_fail(in, 431, "too many headers");
-		h = http_in_add_header_slot(in);
-		if (h == NULL)
-			return false;
-		h->name = (uint32_t)(part.p - in->head.data);
-		in->in_value = false;
-	} else {
-		h = &in->headers[in->count - 1];
-	}
-	h->name_len += (uint32_t)part.len;
-	return true;
-}
-
-static bool on_header_value_part(void *arg, struct span part)
-{
-	struct http_in *in = arg;
-	struct header_offsets *h = &in->headers[in->count - 1];
-
-	if (h->value_len == 0)
-		h->value = (uint32_t)(part.p - in->head.data);
-	h->value_len += (uint32_t)part.len;
-	in->in_value = true;
-	return true;
-}
-
-const struct http_syntax_calls http_in_head_calls = {on_target, on_header_name,
-                                                     on_header_value_part};
-
 /* Parses n more bytes of the head.  Returns false on error. */
 static bool parse_head(struct http_in *in, const char *p, size_t n)
 {
 	const size_t at = in->head.len;
-	const char *why = NULL;
-	unsigned status;
 
 	buf_add(&in->head, p, n);
 	if (in->head.failed)
 		return http_in_fail(in, ENOMEM, "out of memory");
-	if (n == 0)
-		return true;
-	status =
-	    http_syntax_feed(in->syntax, (struct span){in->head.data + at, n}, &in->summary, &why);
-	if (in->state == FAILED) /* A parser callback has already recorded an error. */
-		return false;
-	return status == 0 || http_in_fail(in, status, why);
+	return n == 0 || http_syntax_feed(in->syntax, (struct span){in->head.data + at, n});
 }
 
 /* ---- Checks of the complete head. */

@@ -68,8 +68,6 @@ size_t http_in_count_headers_named(const struct http_in *in, const char *name,
 /* Appends a zeroed header.  Returns NULL if memory runs out. */
 struct header_offsets *http_in_add_header_slot(struct http_in *in);
 
-/* The callbacks for in->syntax, defined in http_head.c.  Their argument is the struct http_in. */
-extern const struct http_syntax_calls http_in_head_calls;
 /*
  * Parses input in state IN_HEAD, and returns the number of bytes consumed.  Defined in http_head.c.
  */

@@ -3,62 +3,83 @@
 #include <llhttp.h>
 #include <stdlib.h>
 
+#include "net/http/http_impl.h"
+
 /* When on_headers_complete returns this value, llhttp expects no body. */
 #define SKIP_BODY 1
 
 struct http_syntax {
 	llhttp_t parser;
-	enum http_side side;
-	const struct http_syntax_calls *calls;
-	void *arg;
-	struct http_summary *summary; /* Valid only during http_syntax_feed(). */
-	bool in_request_line;         /* The request line is not complete yet. */
+	struct http_in *in;
+	bool in_request_line; /* The request line is not complete yet. */
 	/*
 	 * While llhttp parses a placeholder, the original byte that it stands for.  Otherwise NULL.
 	 */
 	const char *replaced;
 };
 
+static struct http_in *message_of(const llhttp_t *p)
+{
+	return ((const struct http_syntax *)p->data)->in;
+}
+
+/* A target, name or value may arrive in several parts, and an empty value as an empty part. */
 static int on_url(llhttp_t *p, const char *at, size_t n)
 {
 	const struct http_syntax *s = p->data;
 
-	if (s->replaced != NULL)
-		at = s->replaced;
-	return s->calls->target(s->arg, (struct span){at, n}) ? 0 : -1;
+	if (s->in->target_len == 0)
+		s->in->target =
+		    (uint32_t)((s->replaced != NULL ? s->replaced : at) - s->in->head.data);
+	s->in->target_len += (uint32_t)n;
+	return 0;
 }
 
-static int on_library_header_name(llhttp_t *p, const char *at, size_t n)
+static int on_header_name(llhttp_t *p, const char *at, size_t n)
 {
-	const struct http_syntax *s = p->data;
+	struct http_in *in = message_of(p);
 
-	return s->calls->name(s->arg, (struct span){at, n}) ? 0 : -1;
+	if (in->in_value) {
+		if (in->count == in->limits.headers_max)
+			http_in_fail(in, 431, "too many headers");
+		if (in->state == FAILED || http_in_add_header_slot(in) == NULL)
+			return -1;
+		in->headers[in->count - 1].name = (uint32_t)(at - in->head.data);
+		in->in_value = false;
+	}
+	in->headers[in->count - 1].name_len += (uint32_t)n;
+	return 0;
 }
 
-static int on_library_header_value(llhttp_t *p, const char *at, size_t n)
+static int on_header_value_part(llhttp_t *p, const char *at, size_t n)
 {
-	const struct http_syntax *s = p->data;
+	struct http_in *in = message_of(p);
+	struct header_offsets *h = &in->headers[in->count - 1];
 
-	return s->calls->value(s->arg, (struct span){at, n}) ? 0 : -1;
+	if (h->value_len == 0)
+		h->value = (uint32_t)(at - in->head.data);
+	h->value_len += (uint32_t)n;
+	in->in_value = true;
+	return 0;
 }
 
-static int on_library_head_complete(llhttp_t *p)
+static int on_head_complete(llhttp_t *p)
 {
-	const struct http_syntax *s = p->data;
+	struct http_summary *summary = &message_of(p)->summary;
 	bool is_http11 = p->http_major > 0 && p->http_minor > 0;
 
-	s->summary->complete = true;
-	s->summary->upgrade = p->upgrade;
-	s->summary->keep_alive = is_http11 ? (p->flags & F_CONNECTION_CLOSE) == 0
-	                                   : (p->flags & F_CONNECTION_KEEP_ALIVE) != 0;
+	summary->complete = true;
+	summary->upgrade = p->upgrade;
+	summary->keep_alive = is_http11 ? (p->flags & F_CONNECTION_CLOSE) == 0
+	                                : (p->flags & F_CONNECTION_KEEP_ALIVE) != 0;
 	return SKIP_BODY;
 }
 
 static const llhttp_settings_t settings = {
     .on_url = on_url,
-    .on_header_field = on_library_header_name,
-    .on_header_value = on_library_header_value,
-    .on_headers_complete = on_library_head_complete,
+    .on_header_field = on_header_name,
+    .on_header_value = on_header_value_part,
+    .on_headers_complete = on_head_complete,
 };
 
 /*
@@ -90,15 +111,12 @@ static llhttp_errno_t llhttp_run_with_placeholders(struct http_syntax *s, struct
 	return llhttp_execute(&s->parser, bytes.p + from, bytes.len - from);
 }
 
-struct http_syntax *http_syntax_new(enum http_side side, const struct http_syntax_calls *calls,
-                                    void *arg)
+struct http_syntax *http_syntax_new(struct http_in *in)
 {
-	struct http_syntax *s = malloc(sizeof(*s));
+	struct http_syntax *s = calloc(1, sizeof(*s));
 
-	if (s == NULL)
-		return NULL;
-	*s = (struct http_syntax){.side = side, .calls = calls, .arg = arg};
-	http_syntax_reset(s);
+	if (s != NULL)
+		s->in = in;
 	return s;
 }
 
@@ -109,7 +127,8 @@ void http_syntax_free(struct http_syntax *s)
 
 void http_syntax_reset(struct http_syntax *s)
 {
-	llhttp_init(&s->parser, s->side == HTTP_REQUESTS ? HTTP_REQUEST : HTTP_RESPONSE, &settings);
+	llhttp_init(&s->parser, s->in->side == HTTP_REQUESTS ? HTTP_REQUEST : HTTP_RESPONSE,
+	            &settings);
 	/*
 	 * Relax llhttp's checks of Content-Length and Transfer-Encoding.  http_head.c applies
 	 * stricter rules and chooses the error status.
@@ -122,32 +141,29 @@ void http_syntax_reset(struct http_syntax *s)
 	 */
 	s->parser.lenient_flags |= LENIENT_VERSION;
 	s->parser.data = s;
-	s->in_request_line = s->side == HTTP_REQUESTS;
+	s->in_request_line = s->in->side == HTTP_REQUESTS;
 }
 
-unsigned http_syntax_feed(struct http_syntax *s, struct span bytes, struct http_summary *summary,
-                          const char **ret_why)
+bool http_syntax_feed(struct http_syntax *s, struct span bytes)
 {
-	llhttp_errno_t error;
+	const llhttp_errno_t error = llhttp_run_with_placeholders(s, bytes);
+	struct http_in *in = s->in;
 
-	s->summary = summary;
-	error = llhttp_run_with_placeholders(s, bytes);
-	summary->method = llhttp_method_name((llhttp_method_t)s->parser.method);
-	summary->status = s->parser.status_code;
-	summary->major = s->parser.http_major;
-	summary->minor = s->parser.http_minor;
+	if (in->state == FAILED) /* A callback has already recorded an error. */
+		return false;
+	in->summary.method = llhttp_method_name((llhttp_method_t)s->parser.method);
+	in->summary.status = s->parser.status_code;
+	in->summary.major = s->parser.http_major;
+	in->summary.minor = s->parser.http_minor;
 	switch (error) {
 	case HPE_OK:
 	case HPE_PAUSED_UPGRADE: /* The head is complete, and announces another protocol. */
-		return 0;
+		return true;
 	case HPE_INVALID_VERSION:
-		*ret_why = "the version is not HTTP/1.0 or 1.1";
-		return 505;
+		return http_in_fail(in, 505, "the version is not HTTP/1.0 or 1.1");
 	case HPE_INVALID_TRANSFER_ENCODING:
-		*ret_why = "the only supported Transfer-Encoding is 'chunked'";
-		return 501;
+		return http_in_fail(in, 501, "the only supported Transfer-Encoding is 'chunked'");
 	default:
-		*ret_why = llhttp_get_error_reason(&s->parser);
-		return 400;
+		return http_in_fail(in, 400, llhttp_get_error_reason(&s->parser));
 	}
 }

@@ -15,17 +15,6 @@
 
 struct http_syntax;
 
-/*
- * Each callback gets a part of the bytes that were passed to http_syntax_feed().  A target, name or
- * value may arrive in several parts, and an empty value arrives as an empty part.  A callback
- * returns false to stop the parser.
- */
-struct http_syntax_calls {
-	bool (*target)(void *arg, struct span part);
-	bool (*name)(void *arg, struct span part);
-	bool (*value)(void *arg, struct span part);
-};
-
 /* The properties of the message that the parser has found in the head so far. */
 struct http_summary {
 	const char *method; /* The method, for a request. */
@@ -38,19 +27,16 @@ struct http_summary {
 	bool keep_alive;
 };
 
-/* Returns NULL if there is no memory. */
-struct http_syntax *http_syntax_new(enum http_side side, const struct http_syntax_calls *calls,
-                                    void *arg);
+/* Creates the parser of a message, for which it records positions within in->head. */
+struct http_syntax *http_syntax_new(struct http_in *in);
 void http_syntax_free(struct http_syntax *s);
-/* Resets the parser for the head of the next message. */
+/* Prepares the parser for the head of the first or the next message. */
 void http_syntax_reset(struct http_syntax *s);
 
 /*
- * Parses more bytes of the head, and updates *summary.  The bytes must not extend beyond the head.
- * Returns 0 on success, or the HTTP status with which to reject the message; *ret_why is then a
- * static string with the reason.
+ * Parses the bytes that were just added to the head, and updates the message's summary.  Returns
+ * false after http_in_fail().
  */
-unsigned http_syntax_feed(struct http_syntax *s, struct span bytes, struct http_summary *summary,
-                          const char **ret_why);
+bool http_syntax_feed(struct http_syntax *s, struct span bytes);
 
 #endif
