@@ -181,8 +181,7 @@ bool audit_find_forced_release(struct lock *lock, const char *name, const char *
 		struct json_value lock_name;
 
 		/* Only the holders that have lost the lock have this member. */
-		if (memmem(line.p, line.len, member, strlen(member)) == NULL ||
-		    json_scan(line.p, line.len, &doc, &ignored) < 0)
+		if (!span_contains(line, member) || json_scan(line.p, line.len, &doc, &ignored) < 0)
 			continue;
 		lock_name = json_each_find(&doc.value, "name");
 		/* The release may have spelled a path differently. */

@@ -76,8 +76,3 @@ int64_t poll_timeout_ms(int64_t deadline_ns, int64_t now_ns, int64_t max_ms)
 		return max_ms;
 	return (left + CLOCK_NS_PER_MS - 1) / CLOCK_NS_PER_MS;
 }
-
-bool text_contains(struct span text, const char *part)
-{
-	return text.len > 0 && memmem(text.p, text.len, part, strlen(part)) != NULL;
-}

@@ -27,8 +27,6 @@ void *reserve_element_or_die(void *array, size_t count, size_t *cap, size_t size
 /* Copies a string like strndup(), and exits if memory runs out. */
 char *copy_string_or_die(const char *p, size_t len);
 
-bool text_contains(struct span text, const char *part);
-
 /* Returns the directory part of a path as a malloc'ed string, or "." if the path has no slash. */
 char *directory_of_path(const char *path);
 

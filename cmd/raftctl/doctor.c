@@ -231,11 +231,6 @@ static void check_rejected_peer(const struct cluster_view *c)
 	}
 }
 
-static bool link_error_contains(const struct member_view *m, const char *text)
-{
-	return m->link.len > 0 && memmem(m->link.data, m->link.len, text, strlen(text)) != NULL;
-}
-
 /*
  * Returns the advice for an unreachable member.  Removing the member is suggested only if there is
  * a leader, since removal needs one.
@@ -244,11 +239,11 @@ static const char *unreachable_member_remedy(const struct cluster_view *c,
                                              const struct member_view *m)
 {
 	/* The node's data is intact, so it must not get the advice to empty its directory. */
-	if (link_error_contains(m, "another cluster key"))
+	if (span_contains(buf_span(&m->link), "another cluster key"))
 		return "give it the cluster key of the other members, and restart it";
-	if (link_error_contains(m, "another cluster"))
+	if (span_contains(buf_span(&m->link), "another cluster"))
 		return c->leader_id.len > 0 ? JOIN_AGAIN : COMPARE_CLUSTERS;
-	if (c->leader_id.len == 0 && link_error_contains(m, HELLO_ELSEWHERE))
+	if (c->leader_id.len == 0 && span_contains(buf_span(&m->link), HELLO_ELSEWHERE))
 		return "the node there does not have this member's directory: if the directory "
 		       "still exists, mount its disk and restart the node";
 	if (c->leader_id.len == 0)
@@ -427,8 +422,8 @@ static struct problem_id check_cluster_has_leader(const struct host_views *all,
 
 		n.voters += m->is_voter;
 		n.up += m->is_voter && member_link_is_up(m);
-		n.refused += m->is_voter && (link_error_contains(m, "refused") ||
-		                             link_error_contains(m, HELLO_ELSEWHERE));
+		n.refused += m->is_voter && (span_contains(buf_span(&m->link), "refused") ||
+		                             span_contains(buf_span(&m->link), HELLO_ELSEWHERE));
 	}
 	snprintf(text, sizeof(text), "there is no leader: %.*s", (int)c->no_leader_reason.len,
 	         c->no_leader_reason.data);

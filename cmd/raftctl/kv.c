@@ -442,9 +442,7 @@ struct ls_command {
  */
 static bool has_replacement_chars(const struct http_in *in)
 {
-	struct span body = http_in_body(in);
-
-	return body.len > 0 && memmem(body.p, body.len, "\xef\xbf\xbd", 3) != NULL;
+	return span_contains(http_in_body(in), "\xef\xbf\xbd");
 }
 
 static void decode_listed_key(const struct ls_command *l, const struct json_value *v,

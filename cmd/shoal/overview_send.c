@@ -27,7 +27,7 @@ static size_t add_overview_parts(struct buf *json, struct span lines, bool wants
 	size_t omitted = 0;
 
 	for (struct span line; span_next_line(&lines, &line);)
-		if ((memmem(line.p, line.len, mark, strlen(mark)) != NULL) == wants_bad)
+		if (span_contains(line, mark) == wants_bad)
 			omitted +=
 			    !add_overview_element(json, line, RECORD_OVERVIEW_MAX - CLOSING_BYTES);
 	return omitted;

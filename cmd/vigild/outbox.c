@@ -113,8 +113,7 @@ static int copy_pending_messages(struct vigild *d, const struct receiver *to,
 			vigild_log_error(d, LOG_ERROR,
 			                 "skipping a notification that cannot be read", e);
 		if (r <= 0 || !frame_is_event(&f) || !span_is(f.stream, span_str(STREAM)) ||
-		    (!receiver_tracks_incidents(to) &&
-		     memmem(f.data.p, f.data.len, FORGOTTEN, strlen(FORGOTTEN)) != NULL) ||
+		    (!receiver_tracks_incidents(to) && span_contains(f.data, FORGOTTEN)) ||
 		    (state == NULL && (int64_t)f.time_ns < clock_wall_ns() - REPEAT_NS))
 			continue;
 		id = f.time_ns > id ? f.time_ns : id + 1;

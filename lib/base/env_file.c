@@ -75,7 +75,7 @@ static int parse_setting_value(struct env_file_line *line, struct span s, struct
 		return parse_quoted_setting(line, s, e);
 	special = find_byte_in_set(s, " \t'\"\\$`;&|<>()");
 	/* systemd would read the comment as a part of the value. */
-	if (memmem(s.p, s.len, " #", 2) != NULL || memmem(s.p, s.len, "\t#", 2) != NULL)
+	if (span_contains(s, " #") || span_contains(s, "\t#"))
 		return err_set(e, EBADMSG, "line %zu: a comment needs its own line", line->number);
 	for (size_t i = 0; special == NULL && i < s.len; i++)
 		if (s.p[i] == '~' && (i == 0 || s.p[i - 1] == ':'))

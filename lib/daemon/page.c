@@ -48,7 +48,7 @@ void page_send(struct http_call *c, struct span html, const char *text)
 	struct buf policy = {0};
 	struct err e;
 
-	if (accept.len == 0 || memmem(accept.p, accept.len, "text/html", 9) == NULL) {
+	if (!span_contains(accept, "text/html")) {
 		api_reply_text(c, 200, text);
 		return;
 	}

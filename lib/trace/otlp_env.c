@@ -11,11 +11,7 @@
 
 static struct span trim_env_blanks(const char *from, const char *to)
 {
-	while (from < to && (*from == ' ' || *from == '\t'))
-		from++;
-	while (to > from && (to[-1] == ' ' || to[-1] == '\t'))
-		to--;
-	return (struct span){from, (size_t)(to - from)};
+	return span_trim((struct span){from, (size_t)(to - from)});
 }
 
 static int add_decoded(struct buf *to, struct span text, struct err *e)

@@ -189,8 +189,7 @@ static void send_next_piece(struct alarm *a)
 static bool lists_etag(struct span header, const struct etag *etag)
 {
 	return span_is(header, span_str("*")) ||
-	       (header.len > 0 &&
-	        memmem(header.p, header.len, etag->text, strlen(etag->text)) != NULL);
+	       (header.len > 0 && span_contains(header, etag->text));
 }
 
 static struct http_range select_range(const struct http_call *c, const struct etag *etag,

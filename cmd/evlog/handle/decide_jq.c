@@ -38,7 +38,7 @@ static const char main_program[] = "\n[decide] | .[], " DECIDE_JQ_END;
 
 bool decide_may_be_defined(const struct program *p)
 {
-	return p->imports || text_contains(program_span(p), "decide");
+	return p->imports || span_contains(program_span(p), "decide");
 }
 
 static bool is_decision(const struct decide_result *d)

@@ -152,7 +152,7 @@ static bool wants_prometheus(const struct api_request *r)
 	             span_is(buf_span(&format), (struct span){"prometheus", 10});
 
 	buf_done(&format);
-	return wants || (accept.len > 0 && memmem(accept.p, accept.len, "openmetrics", 11) != NULL);
+	return wants || span_contains(accept, "openmetrics");
 }
 
 static void serve_agent_metrics(const struct api_request *r)

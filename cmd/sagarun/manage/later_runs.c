@@ -15,7 +15,7 @@ static bool may_be_other_run(const struct job_event *begun, const struct saga_jo
 	if (span_has_prefix(id, span_str(j->id)) && id.p[strlen(j->id)] == '.' &&
 	    saga_def_find_step(j->def, span_str(id.p + strlen(j->id) + 1)) != SAGA_NO_STEP)
 		return false;
-	return memmem(data.p, data.len, j->def->name, strlen(j->def->name)) != NULL;
+	return span_contains(data, j->def->name);
 }
 
 /*

@@ -313,7 +313,7 @@ bool is_lock_held_by_ancestor(struct saga_lock *l)
 	                   &ignored);
 	for (pid_t pid = getppid(); holders.len > 0 && pid > 0 && !is_held; pid = proc_parent(pid))
 		is_held = proc_life_name(pid, life, &ignored) == 0 &&
-		          memmem(holders.data, holders.len, life, strlen(life)) != NULL;
+		          span_contains(buf_span(&holders), life);
 	buf_done(&holders);
 	return is_held;
 }

@@ -55,7 +55,7 @@ static void set_value_op_error(struct cache_op *op, const struct node_op *from)
 {
 	struct span why = from->value;
 	int len = (int)(why.len < REASON_MAX ? why.len : REASON_MAX);
-	bool is_size = op->verb == CACHE_SET && memmem(why.p, why.len, "too large", 9) != NULL;
+	bool is_size = op->verb == CACHE_SET && span_contains(why, "too large");
 	int code = op->verb == CACHE_INCR ? EINVAL : ENOSPC;
 
 	op->result = -1;

@@ -162,13 +162,6 @@ int etcd_link_send(struct etcd_link *l, struct httpc_request *r, const struct ht
 	return (int)http_in_status(*ret);
 }
 
-static bool etcd_reply_contains(const struct http_in *in, const char *words)
-{
-	struct span body = http_in_body(in);
-
-	return skip_past_text(&body, words);
-}
-
 /*
  * Returns true if etcd refused our access token as outdated.  A signed token (--auth-token jwt)
  * becomes invalid whenever any user or role changes.
@@ -176,7 +169,7 @@ static bool etcd_reply_contains(const struct http_in *in, const char *words)
 static bool etcd_token_is_outdated(const struct http_in *in)
 {
 	return http_in_status(in) == 400 &&
-	       etcd_reply_contains(in, "revision of auth store is old");
+	       span_contains(http_in_body(in), "revision of auth store is old");
 }
 
 /* Sets an error that quotes an unexpected reply from the server, and returns -1. */
@@ -189,12 +182,12 @@ static int etcd_error_from_reply(const struct etcd_link *l, const struct http_in
 	struct span text = http_in_body(in);
 	int len = (int)(text.len < QUOTE_MAX ? text.len : QUOTE_MAX);
 
-	if (etcd_reply_contains(in, "database space exceeded"))
+	if (span_contains(http_in_body(in), "database space exceeded"))
 		return err_set(e, LOCK_BUSY,
 		               "'%s': etcd's database is full: compact and defragment it, then "
 		               "'etcdctl alarm disarm'",
 		               httpc_host(l->http));
-	if (etcd_reply_contains(in, "CommonName of client"))
+	if (span_contains(http_in_body(in), "CommonName of client"))
 		return err_set(
 		    e, EPERM,
 		    "'%s': etcd's JSON gateway cannot log in by certificate; use a client "
@@ -277,7 +270,7 @@ static int etcd_log_in(struct etcd_link *l, int64_t deadline_ns, struct err *e)
  */
 static bool etcd_requires_user(const struct http_in *in)
 {
-	return http_in_status(in) == 400 && etcd_reply_contains(in, "user name is empty");
+	return http_in_status(in) == 400 && span_contains(http_in_body(in), "user name is empty");
 }
 
 int etcd_link_call(struct etcd_link *l, const char *path, struct buf *body, bool at_most_once,

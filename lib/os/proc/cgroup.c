@@ -286,7 +286,7 @@ bool cgroup_is_populated(const struct cgroup *c)
 		runs = text.len > 1;
 	} else if (c->dir >= 0 &&
 	           file_read(c->dir, "cgroup.events", FILE_MAX, &text, &ignored) == 0) {
-		runs = memmem(text.data, text.len, "populated 1", 11) != NULL;
+		runs = span_contains(buf_span(&text), "populated 1");
 	}
 	buf_done(&text);
 	return runs;

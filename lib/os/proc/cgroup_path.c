@@ -4,13 +4,6 @@
 
 #include "os/mount/mountinfo.h"
 
-static bool is_version_2(struct span line)
-{
-	static const char mark[] = " - cgroup2 ";
-
-	return line.len > 0 && memmem(line.p, line.len, mark, sizeof(mark) - 1) != NULL;
-}
-
 bool cgroup_path_own(struct span cgroup, struct span *ret)
 {
 	struct span line;
@@ -38,7 +31,8 @@ bool cgroup_path_find(struct span cgroup, struct span mountinfo, struct buf *ret
 		struct span root = mountinfo_root(line);
 		struct span rest = own;
 
-		if (!is_version_2(line) || root.len == 0 || !mountinfo_is_below(&rest, root))
+		if (!span_contains(line, " - cgroup2 ") || root.len == 0 ||
+		    !mountinfo_is_below(&rest, root))
 			continue;
 		mountinfo_add_mount_point(ret, line);
 		if (rest.len > 1)

@@ -135,7 +135,7 @@ static bool is_frozen(pid_t pid)
 	struct err ignored;
 	bool frozen = find_cgroup_events_path(pid, &path) &&
 	              file_read(AT_FDCWD, path.data, PROC_FILE_MAX, &events, &ignored) == 0 &&
-	              memmem(events.data, events.len, "frozen 1", 8) != NULL;
+	              span_contains(buf_span(&events), "frozen 1");
 
 	buf_done(&path);
 	buf_done(&events);

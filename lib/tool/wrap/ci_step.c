@@ -297,7 +297,7 @@ static bool is_gitlab_stop_script(pid_t pid, const void *unused)
 	(void)unused;
 	if (pid > (step.signaller != 0 ? step.signaller : step.wrapper) && proc_parent(pid) == 0)
 		(void)proc_read_file(pid, "cmdline", &words);
-	is_script = words.len > 0 && memmem(words.data, words.len, "kill -TERM", 10) != NULL;
+	is_script = span_contains(buf_span(&words), "kill -TERM");
 	buf_done(&words);
 	return is_script;
 }

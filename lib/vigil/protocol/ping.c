@@ -91,11 +91,6 @@ static bool take_encoded_blank(struct span *s)
 	return true;
 }
 
-static bool contains_text(struct span s, const char *text)
-{
-	return memmem(s.p, s.len, text, strlen(text)) != NULL;
-}
-
 /*
  * Returns true if a "/N" after the query is a step of its last parameter every=, and not an exit
  * status.  This is so after the five fields of cron, and after a word of a calendar expression with
@@ -112,8 +107,8 @@ static bool ends_before_step(struct span query)
 	span_take(&rest, amp != NULL ? (size_t)(amp + 1 - query.p) : 0);
 	if (!span_is(span_cut(&rest, '='), span_str("every")))
 		return false;
-	is_list = rest.len > 0 && (contains_text(rest, ";") || contains_text(rest, "%3B") ||
-	                           contains_text(rest, "%3b"));
+	is_list = rest.len > 0 && (span_contains(rest, ";") || span_contains(rest, "%3B") ||
+	                           span_contains(rest, "%3b"));
 	for (bool is_new_word = true; rest.len > 0;) {
 		if (take_encoded_blank(&rest)) {
 			is_new_word = true;
@@ -128,8 +123,8 @@ static bool ends_before_step(struct span query)
 	}
 	if (words == CRON_FIELDS && !is_list)
 		return true;
-	return contains_text(word, "*") || contains_text(word, "%2A") ||
-	       contains_text(word, "%2a") || contains_text(word, "..");
+	return span_contains(word, "*") || span_contains(word, "%2A") ||
+	       span_contains(word, "%2a") || span_contains(word, "..");
 }
 
 static void split_action_from_query(struct ping *p)

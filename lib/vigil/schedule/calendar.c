@@ -55,11 +55,6 @@ static bool starts_with_letter(struct span s)
 	return s.len > 0 && ((*s.p >= 'a' && *s.p <= 'z') || (*s.p >= 'A' && *s.p <= 'Z'));
 }
 
-static bool contains_char(struct span s, char c)
-{
-	return s.len > 0 && memchr(s.p, c, s.len) != NULL;
-}
-
 /* Splits text at blanks.  Returns the number of words, of which only PARTS_MAX are stored. */
 static size_t split_words(struct span text, struct span ret[PARTS_MAX])
 {
@@ -193,7 +188,7 @@ static int parse_field(struct span text, enum calendar_field kind, uint64_t ret[
 		add_range_bits(&r, kind, ret);
 		return 0;
 	}
-	if (contains_char(text, '*'))
+	if (span_contains(text, "*"))
 		return err_set(e, EINVAL,
 		               "the %s '%.*s' is invalid: '*' must stand alone; a repetition needs "
 		               "a first value, as in %d/2",
@@ -266,7 +261,7 @@ static int parse_weekdays(struct span text, struct calendar_rule *r, struct err 
 /* Parses [YEAR-]MONTH-DAY, where '~' may replace the last '-'. */
 static int parse_date(struct span text, struct calendar_rule *r, struct err *e)
 {
-	const bool has_tilde = contains_char(text, '~');
+	const bool has_tilde = span_contains(text, "~");
 	const char *separator = memrchr(text.p, has_tilde ? '~' : '-', text.len);
 	uint64_t months[CALENDAR_WORDS], days[CALENDAR_WORDS];
 	struct span day = text, month, year;
@@ -277,7 +272,7 @@ static int parse_date(struct span text, struct calendar_rule *r, struct err *e)
 		               SHOWN(text));
 	month = span_take(&day, (size_t)(separator - text.p));
 	span_take(&day, 1);
-	year = contains_char(month, '-') ? span_cut(&month, '-') : span_str("*");
+	year = span_contains(month, "-") ? span_cut(&month, '-') : span_str("*");
 	r->counts_from_end = has_tilde && !span_is(day, span_str("*"));
 	if (parse_field(year, YEAR, r->years, e) < 0 || parse_field(month, MONTH, months, e) < 0 ||
 	    parse_field(day, r->counts_from_end ? DAY_FROM_END : DAY, days, e) < 0)
@@ -313,9 +308,9 @@ static int parse_parts(const struct span *words, size_t count, struct calendar_r
 	*ret = (struct calendar_rule){.weekdays = ALL_WEEKDAYS};
 	if (starts_with_letter(words[0]) && parse_weekdays(words[i++], ret, e) < 0)
 		return -1;
-	if (i < count && !contains_char(words[i], ':'))
+	if (i < count && !span_contains(words[i], ":"))
 		date = words[i++];
-	if (i < count && contains_char(words[i], ':'))
+	if (i < count && span_contains(words[i], ":"))
 		time = words[i++];
 	if (i < count)
 		return err_set(
@@ -437,5 +432,5 @@ bool calendar_has_syntax(const char *text)
 		return starts_with_digit(first);
 	/* A leading '-' is the sign of a duration. */
 	span_take(&first, 1);
-	return contains_char(first, '-') || contains_char(first, '~');
+	return span_contains(first, "-") || span_contains(first, "~");
 }
