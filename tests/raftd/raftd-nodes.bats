@@ -18,8 +18,10 @@ hash_of() { printf %s "$1" | b2sum -l 256 | cut -d ' ' -f 1; }
 tokens_are() {
 	local file=$1 token
 	shift
-	for token; do printf 'write %s x\n' "$(hash_of "$token")"; done >"tokens.$file"
-	chmod 600 "tokens.$file"
+	for token; do printf 'write %s x\n' "$(hash_of "$token")"; done >next-tokens
+	chmod 600 next-tokens
+	# Running nodes would apply a file that is only half written.
+	mv next-tokens "tokens.$file"
 }
 # reread_tokens NODE: sends SIGHUP to the node, and waits until it has reloaded its tokens.
 reread_tokens() {
