@@ -86,7 +86,8 @@ bytes_sent_to() { at switch tc -s -j qdisc show dev "$1" | jq '.[0].bytes'; }
 # start_patroni N: uses Patroni's default timeouts in a soak run, and shorter timeouts otherwise.
 # The PID namespace ends PostgreSQL together with Patroni.
 start_patroni() {
-	local timeouts='ttl: 20, loop_wait: 2, retry_timeout: 9'
+	# If the retries outlast loop_wait, Patroni's next cycle can hold up its own demotion.
+	local timeouts='ttl: 20, loop_wait: 8, retry_timeout: 5'
 	[ -z "${SOAK-}" ] || timeouts='ttl: 30, loop_wait: 10, retry_timeout: 10'
 	cat >"$databases/h$1.yml" <<-YAML
 	scope: shop
