@@ -139,6 +139,7 @@ total() { jq -s 'map(.n) | add' m/t/*.json; }
 
 @test "a first run into files writes each row once, and syncs the rows before it renames them" {
 	count_events 3000
+	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 # The leak check fails under strace.
 	strace -o calls -e trace=fsync,syncfs,renameat,renameat2 \
 	    evlog project m -j p.jq --into file:m
 	[ "$(total)" = 3000 ]
@@ -151,6 +152,7 @@ total() { jq -s 'map(.n) | add' m/t/*.json; }
 
 @test "a first run into files that fails to sync shows no row, and the next run completes it" {
 	count_events 3000
+	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 # The leak check fails under strace.
 	run strace -o calls -e inject=syncfs:error=EIO \
 	    evlog project m -j p.jq --into file:m
 	grep -q ^syncfs calls || skip 'this file system has no reliable syncfs'
