@@ -29,7 +29,7 @@ static bool parse_date_fields(struct span text, struct tm *ret)
 int http_date_parse(struct span text, int64_t *ret_ns, struct err *e)
 {
 	struct tm tm = {0};
-	char utc[DATE_MAX];
+	char utc[DATE_MAX] = "";
 
 	/* timegm() would accept 31 February, and in glibc it adds leap seconds if TZ=right/UTC. */
 	if (parse_date_fields(text, &tm) &&
