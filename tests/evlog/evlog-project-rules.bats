@@ -135,12 +135,13 @@ count_events() {
 	echo '{upsert: "t", key: {k: (.data % 100)}, add: {n: 1}}' >p.jq
 	seq "$1" | evlog append -q s -t T
 }
+# The leak check fails under strace.
+traced() { ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 strace -o calls "$@"; }
 total() { jq -s 'map(.n) | add' m/t/*.json; }
 
 @test "a first run into files writes each row once, and syncs the rows before it renames them" {
 	count_events 3000
-	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 # The leak check fails under strace.
-	strace -o calls -e trace=fsync,syncfs,renameat,renameat2 \
+	traced -e trace=fsync,syncfs,renameat,renameat2 \
 	    evlog project m -j p.jq --into file:m
 	[ "$(total)" = 3000 ]
 	[ "$(grep -c '^rename.*\.json' calls)" = 100 ]
@@ -152,8 +153,7 @@ total() { jq -s 'map(.n) | add' m/t/*.json; }
 
 @test "a first run into files that fails to sync shows no row, and the next run completes it" {
 	count_events 3000
-	export ASAN_OPTIONS=${ASAN_OPTIONS-}:detect_leaks=0 # The leak check fails under strace.
-	run strace -o calls -e inject=syncfs:error=EIO \
+	run traced -e inject=syncfs:error=EIO \
 	    evlog project m -j p.jq --into file:m
 	grep -q ^syncfs calls || skip 'this file system has no reliable syncfs'
 	[ "$status" = 74 ]
