@@ -131,6 +131,19 @@ traces() {
 	[ "$(metric spans_sent_total)/$(metric spans_lost_total)" = 2/1 ]
 }
 
+@test "a reply that is too long to read does not count as a success" {
+	traces a
+	{
+		printf 'HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n'
+		printf '{"partialSuccess":{"errorMessage":"%01100000d","rejectedSpans":"1"}}' 0
+	} >long
+	collector 'file long' '200 {}'
+	run ! span send "$at"
+	[[ $output == *'1 MiB or more'* ]]
+	span send "$at"
+	[ "$(requests)" = 'a|a' ]
+}
+
 @test "two concurrent sends deliver each span once" {
 	local first second
 	traces a

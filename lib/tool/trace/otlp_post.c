@@ -105,6 +105,10 @@ static int read_success_reply(const struct otlp_sender *s, struct span body, uin
 	if (encoding != OTLP_PROTOBUF && is_web_page(body))
 		return err_set(e, EPROTO,
 		               "the reply is a web page, so the URL is not that of a collector");
+	/* The part that was cut off may be the report of rejected data. */
+	if (s->is_otlp && body.len >= HTTP_BODY_MAX)
+		return err_set(e, EPROTO,
+		               "the reply has 1 MiB or more, so it is not from a collector");
 	if (s->is_otlp)
 		*ret_rejected = otlp_reply_rejected(body, encoding, s->signal, &message);
 	if (message.len == 0)
