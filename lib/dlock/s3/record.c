@@ -193,9 +193,15 @@ void record_remove(struct lock_record *r, struct lock_record_entry *entry)
 	memmove(entry, entry + 1, (size_t)(r->entries + r->count - entry) * sizeof(*entry));
 }
 
+/*
+ * The fraction of a second in server_ms is only the time since the reply.  If it counted, an entry
+ * could be overdue for a slow client, and then not yet for the next client.
+ */
 int64_t record_left_ms(const struct lock_record_entry *entry, uint64_t server_ms)
 {
-	return (int64_t)(entry->at_ms + entry->ttl_ms + DATE_STEP_MS) - (int64_t)server_ms;
+	const uint64_t date_ms = server_ms - server_ms % DATE_STEP_MS;
+
+	return (int64_t)(entry->at_ms + entry->ttl_ms + DATE_STEP_MS) - (int64_t)date_ms;
 }
 
 static int64_t entry_expiry_ns(const struct lock_record_entry *entry)

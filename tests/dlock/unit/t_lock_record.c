@@ -96,6 +96,16 @@ static void dead_holders_expire_by_the_local_clock_and_not_by_the_server_time(vo
 	record_done(&r);
 }
 
+static void clients_that_have_read_the_same_date_agree_on_overdue_entries(void **state)
+{
+	const struct lock_record_entry entry = {.at_ms = 5000, .ttl_ms = 3000};
+
+	(void)state;
+	assert_true(record_left_ms(&entry, 9000) >= 0);
+	assert_true(record_left_ms(&entry, 9001) >= 0);
+	assert_true(record_left_ms(&entry, 10000) < 0);
+}
+
 /* Simulates a new process that watches the object from from_ms to to_ms, and then writes it. */
 static size_t watch_and_write(struct buf *object, int64_t from_ms, int64_t to_ms)
 {
@@ -239,6 +249,7 @@ int main(void)
 	    cmocka_unit_test(a_format_1_record_round_trips_and_other_formats_are_rejected),
 	    cmocka_unit_test(mutated_record_is_rejected_or_can_be_encoded_again),
 	    cmocka_unit_test(dead_holders_expire_by_the_local_clock_and_not_by_the_server_time),
+	    cmocka_unit_test(clients_that_have_read_the_same_date_agree_on_overdue_entries),
 	    cmocka_unit_test(dead_holder_expires_when_the_waits_of_all_callers_add_up_to_its_ttl),
 	    cmocka_unit_test(only_fair_callers_respect_the_queue),
 	    cmocka_unit_test(valid_leases_never_exceed_the_holder_limit),
