@@ -33,7 +33,7 @@ teardown() {
 build() { dcache run 1h --output dist "$@" -- sh ../build; }
 built() { [ "$(wc -l <../ran)" -eq "$1" ]; }
 describe() {
-	find "$1" -printf '%p %y %m %n %l\n' | sort
+	find "$1" -printf "%p %y %m ${count_links-%n} %l\n" | sort
 	find "$1" -type f -exec sha256sum {} + | sort
 }
 clean() { chmod -R u+w . && rm -rf ./*; }
@@ -283,7 +283,8 @@ change_stored() {
 }
 
 @test "concurrent callers in one directory all get the complete output" {
-	local i pids=()
+	# Each restore renames its own files into place, so hard links may end up as copies.
+	local i pids=() count_links=
 	build
 	describe dist >../expected
 	clean
