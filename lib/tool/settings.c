@@ -76,6 +76,30 @@ static bool is_fleet_value(struct span value)
 	return false;
 }
 
+static bool is_relative_store(const struct env_file_line *line)
+{
+	const struct span scheme = span_str("file:");
+	struct span path = line->value;
+
+	if (!span_has_suffix(line->name, span_str("_STORE")) ||
+	    span_is(line->name, span_str("RAFTD_STORE")) ||
+	    span_is(line->name, span_str("CHORDD_STORE")))
+		return false;
+	if (span_has_prefix(path, scheme))
+		path = (struct span){path.p + scheme.len, path.len - scheme.len};
+	else if (memchr(path.p, ':', path.len) != NULL)
+		return false;
+	return path.len > 0 && path.p[0] != '/';
+}
+
+/* Returns the file that replaces the user's and the host's settings, or NULL. */
+static const char *explicit_settings_file(void)
+{
+	const char *path = getenv("SHOAL_ENV");
+
+	return path != NULL && *path != '\0' ? path : NULL;
+}
+
 /*
  * Two lines with different values are refused, because either choice could select a store that the
  * user did not mean.  *first is the earlier line of this file; its number is 0 for a new name.
@@ -90,6 +114,12 @@ static int check_value(const struct env_file_line *line, const struct env_file_l
 		               line->number, (int)line->name.len, line->name.p, first->number);
 	if (span_is(line->name, span_str("FLEET")) && !is_fleet_value(line->value))
 		return err_set(e, EBADMSG, "line %zu: FLEET must be 0 or 1", line->number);
+	/* A project that names its own file also chooses the directory in which it runs. */
+	if (is_relative_store(line) && explicit_settings_file() == NULL)
+		return err_set(e, EBADMSG,
+		               "line %zu: %.*s is a relative path, so each working directory would "
+		               "have a separate store: use an absolute path",
+		               line->number, (int)line->name.len, line->name.p);
 	return 0;
 }
 
@@ -214,14 +244,13 @@ enum settings_source {
 	SETTINGS_EXPLICIT, /* The file that SHOAL_ENV names, which must exist. */
 };
 
-static void warn_if_dangling(const char *path)
+static void refuse_if_dangling(const char *path)
 {
 	char target[1];
 
 	if (readlink(path, target, sizeof(target)) >= 0)
-		tool_warn("%s: it is a link to a missing file, so its settings are not used: "
-		          "restore that file or remove the link",
-		          path);
+		refuse_file(path, "it is a link to a missing file: restore that file or remove "
+		                  "the link");
 }
 
 /* Returns false if there is no file to read. */
@@ -230,7 +259,7 @@ static bool can_reach(const char *path, enum settings_source source)
 	if (source == SETTINGS_EXPLICIT || access(path, F_OK) == 0)
 		return true;
 	if (errno == ENOENT || errno == ENOTDIR) {
-		warn_if_dangling(path);
+		refuse_if_dangling(path);
 		return false;
 	}
 	if (errno != EACCES || source != SETTINGS_HOST)
@@ -271,45 +300,34 @@ static void read_file(const char *path, enum settings_source source)
 	file_close(&io_os, fd);
 }
 
-/*
- * Warns if the user has a settings file that is skipped because HOME is unset.  Reading it anyway
- * would move the stores of existing services, which often run without HOME.
- */
-static void warn_if_skipped(const char *below)
-{
-	struct passwd entry, *user = NULL;
-	char strings[4096];
-	char path[PATH_MAX];
-
-	if (getpwuid_r(geteuid(), &entry, strings, sizeof(strings), &user) == 0 && user != NULL &&
-	    (size_t)snprintf(path, sizeof(path), "%s%s", user->pw_dir, below) < sizeof(path) &&
-	    access(path, F_OK) == 0)
-		tool_warn("%s is not read because HOME is not set: set HOME, or name a settings "
-		          "file with SHOAL_ENV",
-		          path);
-}
-
 static void read_user_settings(void)
 {
 	const char *dir = getenv("XDG_CONFIG_HOME");
 	const char *below = "/shoal/env";
-	char path[4096];
+	struct passwd entry, *user = NULL;
+	char strings[4096];
+	char path[PATH_MAX];
 
 	if (dir == NULL || *dir != '/') {
 		dir = getenv("HOME");
 		below = "/.config/shoal/env";
 	}
-	if (dir == NULL || *dir != '/')
-		warn_if_skipped(below);
-	else if ((size_t)snprintf(path, sizeof(path), "%s%s", dir, below) < sizeof(path))
+	/* A service often runs without HOME, and must use the same locks as the user's shell. */
+	if (dir == NULL || *dir != '/') {
+		if (getpwuid_r(geteuid(), &entry, strings, sizeof(strings), &user) != 0 ||
+		    user == NULL)
+			return;
+		dir = user->pw_dir;
+	}
+	if ((size_t)snprintf(path, sizeof(path), "%s%s", dir, below) < sizeof(path))
 		read_file(path, SETTINGS_USER);
 }
 
 static void read_settings_files(void)
 {
-	const char *named = getenv("SHOAL_ENV");
+	const char *named = explicit_settings_file();
 
-	if (named != NULL && *named != '\0') {
+	if (named != NULL) {
 		read_file(named, SETTINGS_EXPLICIT);
 		return;
 	}
@@ -348,7 +366,6 @@ static const char *setting_value(const char *name)
  */
 static const char *default_lock_store(void)
 {
-	static bool has_warned;
 	const char *fleet = setting_value("FLEET");
 	const char *store = getenv("RAFTD_STORE");
 
@@ -356,45 +373,10 @@ static const char *default_lock_store(void)
 		return NULL;
 	if (store == NULL || *store == '\0')
 		store = setting_value("RAFTD_STORE");
-	if ((store == NULL || *store == '\0') && !has_warned) {
-		has_warned = true;
-		tool_warn("locks cover only this host although the settings have FLEET=1: set "
-		          "RAFTD_STORE or DLOCK_STORE there");
-	}
+	if ((store == NULL || *store == '\0') && !only_warn)
+		tool_dief(TOOL_CONFIG, "the settings have FLEET=1, but no store for the fleet's "
+		                       "locks: set RAFTD_STORE or DLOCK_STORE there");
 	return store;
-}
-
-/* Returns the directory that a setting names as a store, or NULL if it names something else. */
-static const char *store_directory(const char *name, const char *value)
-{
-	if (strstr(name, "_STORE") == NULL || strcmp(name, "RAFTD_STORE") == 0 ||
-	    strcmp(name, "CHORDD_STORE") == 0)
-		return NULL;
-	if (strncmp(value, "file:", strlen("file:")) == 0)
-		return value + strlen("file:");
-	return strchr(value, ':') == NULL ? value : NULL;
-}
-
-/*
- * Warns once if a store setting is a relative path or contains '$'.  These are not errors, because
- * scripts that always start in the same directory do work.
- */
-static void check_store(const struct setting *s, const char *value)
-{
-	static bool is_checked[SETTING_COUNT];
-	const char *dir = store_directory(s->name, value);
-
-	if (dir == NULL || is_checked[s - settings])
-		return;
-	is_checked[s - settings] = true;
-	if (strchr(dir, '$') != NULL)
-		tool_warn("%s in the settings file contains '$', which is not expanded and becomes "
-		          "part of a directory name: write out the full value",
-		          s->name);
-	else if (*dir != '/')
-		tool_warn("%s in the settings file is a relative path, so each working directory "
-		          "has a separate store: use an absolute path",
-		          s->name);
 }
 
 const char *settings_get(const char *name)
@@ -414,10 +396,7 @@ const char *settings_get(const char *name)
 		value = read_shoal_store();
 	if (value == NULL && strcmp(name, "DLOCK_STORE") == 0)
 		value = default_lock_store();
-	if (value == NULL || *value == '\0')
-		return NULL;
-	check_store(find_setting(span_str(name)), value);
-	return value;
+	return value == NULL || *value == '\0' ? NULL : value;
 }
 
 bool settings_hide_fleet_locks(void)

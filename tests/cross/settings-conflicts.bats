@@ -24,7 +24,7 @@ setup() {
 	[[ -z $output && -d old ]]
 }
 
-@test "dlock refuses FLEET=true or FLEET=yes, and warns if FLEET=1 is set without a cluster" {
+@test "dlock refuses FLEET=true, FLEET=yes, and FLEET=1 without a cluster" {
 	for value in true yes 01; do
 		printf '%s\n' RAFTD_STORE=locks "FLEET=$value" >"env"
 		run -78 dlock job true
@@ -32,8 +32,11 @@ setup() {
 	done
 	run -78 dlock doctor -q
 	echo FLEET=1 >"env"
-	run -0 dlock job true
-	[[ ${lines[0]} == *"locks cover only this host"* ]]
+	run -78 dlock job touch ran
+	[[ $output == *"no store for the fleet's locks"* && ! -e ran ]]
+	dlock --store locks job true
+	DLOCK_STORE=locks dlock job true
+	evlog -s events append s -t T <<<1
 }
 
 @test "a file whose lines end in carriage returns alone is refused" {
@@ -76,15 +79,20 @@ setup() {
 	[[ $output == *"the group 61001 can change this file"* ]]
 }
 
-@test "a relative store path or a quoted variable in the settings file causes a warning" {
+@test "a relative store path is refused in the user's settings, but not in a project's own file" {
+	mkdir shoal
+	for value in locks file:locks "'\$RAFTD_STORE'"; do
+		echo "DLOCK_STORE=$value" >shoal/env
+		SHOAL_ENV='' XDG_CONFIG_HOME=$PWD run -78 dlock job true
+		[[ $output == *"DLOCK_STORE is a relative path"* && $(ls) == shoal ]]
+	done
+	SHOAL_ENV='' XDG_CONFIG_HOME=$PWD evlog -s events append s -t T <<<1
 	echo DLOCK_STORE=locks >"env"
 	run -0 dlock job true
-	[[ ${#lines[@]} == 1 && $output == *"DLOCK_STORE"*"is a relative path"* && -d locks ]]
-	DLOCK_STORE=locks run -0 dlock job true
-	[ -z "$output" ]
-	echo "DLOCK_STORE='\$RAFTD_STORE'" >"env"
-	run -0 dlock job true
-	[[ $output == *"which is not expanded"* ]]
+	[[ -z $output && -d locks ]]
+}
+
+@test "a variable in the settings file is refused" {
 	echo "DLOCK_STORE=\$RAFTD_STORE" >"env"
 	run -78 dlock job true
 	[[ $output == *"is not expanded in this file: write out the full value" ]]

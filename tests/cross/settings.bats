@@ -66,11 +66,23 @@ set_lines() {
 	[[ -z $output && -e fleet/b.lock && -e fleet/c.lock ]]
 }
 
-@test "a link to a missing settings file causes a warning" {
+@test "a link to a missing settings file is refused, except by a wrapper that only observes" {
 	mkdir -p config/shoal
 	ln -s missing config/shoal/env
-	run -0 env -u SHOAL_ENV XDG_CONFIG_HOME="$PWD/config" dlock job true
-	[[ $output == *"config/shoal/env: it is a link to a missing file"* ]]
+	run -78 env -u SHOAL_ENV XDG_CONFIG_HOME="$PWD/config" dlock job touch ran
+	[[ $output == *"config/shoal/env: it is a link to a missing file"* && ! -e ran ]]
+	env -u SHOAL_ENV XDG_CONFIG_HOME="$PWD/config" vigil run -s runs job -- touch ran
+	[ -e ran ]
+}
+
+@test "without HOME, the settings file in the user's home directory is read" {
+	unshare -rm true || skip "needs a mount namespace"
+	mkdir -p home/.config/shoal
+	echo "DLOCK_STORE=$PWD/locks" >home/.config/shoal/env
+	echo "root:x:0:0::$PWD/home:/bin/sh" >passwd
+	run -0 unshare -rm sh -c 'mount --bind passwd /etc/passwd &&
+	    env -u SHOAL_ENV -u XDG_CONFIG_HOME -u HOME dlock job true'
+	[[ -z $output && -e locks/job.lock ]]
 }
 
 # bats test_tags=quick
