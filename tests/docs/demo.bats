@@ -103,7 +103,7 @@ readme_transcript() {
 
 # bats test_tags=quick
 @test "the README's examples print the output that it shows, and its pipeline is safe to repeat" {
-	[ "$(wc -w <"$root/README.md")" -le 1100 ]
+	[[ $(wc -w <"$root/README.md") -le 1100 && $(wc -l <"$root/README.md") -lt 130 ]]
 	readme_transcript >readme.md
 	mkdir empty
 	cd empty
