@@ -20,8 +20,8 @@ struct span read_value_operand(const char *operand, size_t max, struct buf *b);
 /* Appends stdin to *b, until it ends or *b has more than `max` bytes. */
 void read_stdin_start(struct buf *b, size_t max);
 /*
- * Explains status 1 or a result that may surprise, but only if stderr is a terminal, so that
- * scripts and cron get no message.
+ * Explains an exit status or an empty result, but only if stderr is a terminal.  Scripts and cron
+ * get the same fact from the status or the output.  Never use it for advice or a warning.
  */
 void explain_no(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* Appends the decoded text of a JSON string.  Does nothing for other JSON types. */
