@@ -68,7 +68,7 @@ names_of() { sed -n '/^\.Sh NAME/,/^\.Nd/s/^\.Nm \([^ ]*\).*/\1/p' "$@"; }
 }
 
 @test "NEWS.md gives each release at most 1,200 words, besides its upgrade steps" {
-	awk '/^## / { release = $0 } /^##/ { in_steps = /Upgrade steps/ }
+	awk '/^## / { release = $0 } /^###? / { in_steps = /Upgrade steps/ }
 	    !in_steps { words[release] += NF }
 	    END { for (release in words) if (words[release] > 1200) print release }' NEWS.md |
 	    no_lines
