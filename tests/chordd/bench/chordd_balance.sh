@@ -52,6 +52,7 @@ for size in $SIZES; do
 		for _ in $(seq "$RINGS"); do measure_ring "$size" "$order"; done >rings
 		read -r balance slowest_ms < <(summarize rings)
 		echo "$size nodes, $order: $balance"
+		figure balance "$size nodes that join ${order//-/ }" times "$balance"
 		[ "$order" = together ] || echo "  slowest join: $slowest_ms ms"
 	done
 done

@@ -49,4 +49,6 @@ chordctl get v1 | cmp - value
 for verb in put get encrypted-get; do
 	echo "$verb $(median "ring.$verb") $(median "minio.${verb#*-}")" |
 	    awk '{ printf "%s: chordd %d MiB/s, MinIO %d MiB/s, ratio %.2f\n", $1, $2, $3, $2/$3 }'
+	figure chordd "${verb/-/ } of $MIB MiB" MiB/s "$(median "ring.$verb")" \
+	    MinIO "$(median "minio.${verb#*-}")"
 done
