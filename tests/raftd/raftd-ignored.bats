@@ -37,3 +37,9 @@ teardown() { raftd_teardown; }
 	answer PUT '/v1/kv/a?datacenter=dc2' 500 -d other
 	[ "$(answer GET '/v1/kv/a?raw&ns=default&partition=' 200)" = good ]
 }
+
+@test "a request with a filter expression is refused" {
+	[[ $(answer GET '/v1/catalog/nodes?filter=Node==none' 400) == *"not support ?filter"* ]]
+	answer GET '/v1/agent/members?filter=Name==none' 400
+	answer GET '/v1/catalog/nodes?filter=' 200
+}

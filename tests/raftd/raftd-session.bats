@@ -165,16 +165,11 @@ session() {
 	cmp before after
 }
 
-@test "/v1/catalog/nodes filters nodes by the node-meta and filter parameters" {
+@test "/v1/catalog/nodes filters nodes by the node-meta parameter" {
 	start_raftd --name n1
-	choose() { answer GET "/v1/catalog/nodes" "$1" -G --data-urlencode "$2"; }
 	[ "$(answer GET /v1/catalog/nodes 200 | jq -c '.[0].TaggedAddresses | [.lan, .wan]')" = \
 	    '["127.0.0.1","127.0.0.1"]' ]
-	[ "$(choose 200 'node-meta=a:b')" = '[]' ]
-	[ "$(choose 200 'filter=Node == "n1" and lan in TaggedAddresses' | jq length)" = 1 ]
-	[ "$(choose 200 'filter=Node != n1 or Meta is not empty')" = '[]' ]
-	[[ $(choose 400 'filter=Node ==') == "Failed to create boolean expression"* ]]
-	[ "$(choose 400 'filter=Nope == 1')" = 'Selector "Nope" is not valid' ]
+	[ "$(answer GET '/v1/catalog/nodes?node-meta=a:b' 200)" = '[]' ]
 }
 
 @test "a session cannot depend on a health check that does not exist" {

@@ -296,6 +296,10 @@ static bool can_serve_raftd_request(const struct api_request *r, const struct ro
 		api_reply_text(r->call, 400,
 		               "raftd does not support ?ttl; use 'raftctl put --ttl', or ?acquire "
 		               "with a session that has a TTL and the behavior 'delete'");
+	else if (param_names_other(&r->query, "filter", ""))
+		api_reply_text(
+		    r->call, 400,
+		    "raftd does not support ?filter; leave it out, and filter the reply instead");
 	else if (!has_node)
 		api_reply_outcome(r->call, NODE_NO_LEADER);
 	else

@@ -5,14 +5,12 @@
  * The index for blocking queries is the log index of the current configuration.  A query that waits
  * for a greater index is not woken by a change; it gets its reply when its wait time is over.
  */
-#include <errno.h>
 #include <string.h>
 
 #include "api_route.h"
 #include "base/count.h"
 #include "base/json/json_out.h"
 #include "cluster/members.h"
-#include "raftd/consul/filter.h"
 
 #define NS_PER_MS 1000000
 
@@ -66,56 +64,23 @@ static uint64_t catalog_index(const struct members *m)
 	return m->raft.conf_index > 0 ? m->raft.conf_index : 1;
 }
 
-/*
- * Evaluates ?filter= for the node whose JSON object starts at offset `at`, possibly after a comma.
- * Returns 1 if the node matches or there is no filter, 0 if it does not match, or -1 on error.
- */
-static int node_matches_filter(const struct buf *json, size_t at, const struct buf *filter,
-                               struct err *e)
-{
-	struct json_doc d;
-
-	if (filter->len == 0)
-		return 1;
-	if (buf_ok(json, e) < 0)
-		return -1;
-	at += json->data[at] == ',';
-	if (json_scan(json->data + at, json->len - at, &d, e) < 0)
-		return -1;
-	return consul_filter_matches(buf_span(filter), &d.value, e);
-}
-
 static void send_catalog_nodes(const struct api_request *r)
 {
-	struct buf filter = {0};
 	struct buf json = {0};
 	struct members m;
-	struct err e;
-	int matches = consul_query_value(&r->query, "filter", &filter, &e) < 0 ? -1 : 0;
 
 	members_get(r->api, &m);
 	/* raftd nodes have no metadata, so no node matches ?node-meta. */
 	if (consul_query_has(&r->query, "node-meta"))
 		m.count = 0;
 	buf_add_char(&json, '[');
-	for (size_t i = 0; i < m.count && matches >= 0; i++) {
-		size_t len = json.len;
-
-		if (json.len > 1)
+	for (size_t i = 0; i < m.count; i++) {
+		if (i > 0)
 			buf_add_char(&json, ',');
 		put_catalog_node(&json, &m.member[i], api_client_index(r->api, catalog_index(&m)));
-		matches = node_matches_filter(&json, len, &filter, &e);
-		if (matches == 0)
-			json.len = len;
 	}
 	buf_add_char(&json, ']');
-	buf_done(&filter);
-	if (matches >= 0) {
-		api_reply_json_buf(r, 200, catalog_index(&m), &json);
-		return;
-	}
-	buf_done(&json);
-	api_reply_text(r->call, e.code == ENOMEM ? 500 : 400, e.msg);
+	api_reply_json_buf(r, 200, catalog_index(&m), &json);
 }
 
 static void on_catalog_wait_over(void *arg, enum node_outcome outcome, uint64_t index,

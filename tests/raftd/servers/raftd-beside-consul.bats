@@ -55,23 +55,10 @@ json_of() { sed -n '/^[[{]/,$p' "$1"; }
 	are_alike GET /v1/kv/none
 }
 
-@test "catalog filters and unknown paths behave as in Consul" {
+@test "?node-meta and unknown paths behave as in Consul" {
 	start_consul
 	start_raftd
-	local filter
 	are_alike GET '/v1/catalog/nodes?node-meta=a:b'
-	for filter in 'Node==none' 'Meta.none==x' 'Node!=none and Datacenter!=dc1'; do
-		are_alike GET /v1/catalog/nodes -G --data-urlencode "filter=$filter"
-		[ "$(tail -n 1 raftd)" = '[]' ]
-	done
-	for filter in 'Node!=none' 'Datacenter==dc1 and not Node==none'; do
-		ask_both GET /v1/catalog/nodes -G --data-urlencode "filter=$filter"
-		for asked in consul raftd; do
-			[ "$(json_of "$asked" | jq length)" = 1 ]
-		done
-	done
-	ask_both GET /v1/catalog/nodes -G --data-urlencode 'filter=Node=='
-	for asked in consul raftd; do has_line "$asked" 'Failed to create boolean expression'; done
 	# For an unknown path only the status must match; raftd has its own text.
 	ask_both GET /v1/none
 	[ "$(sed -n 1p consul)" = "$(sed -n 1p raftd)" ]
