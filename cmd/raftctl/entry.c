@@ -1,4 +1,5 @@
 /* entry: reads an entry in Consul's JSON format, and prints it in raftctl's JSON format. */
+#include <errno.h>
 
 #include "base/json/json_out.h"
 #include "raftctl.h"
@@ -81,4 +82,12 @@ bool fetch_key_or_die(struct daemon_client *st, struct span key, struct key_entr
 	struct err e;
 
 	return client_check(fetch_key_entry(st, key, ret, &e), &e) == 1;
+}
+
+bool fetch_key_for_write(struct daemon_client *st, struct span key, struct key_entry *ret)
+{
+	struct err e;
+	const int n = fetch_key_entry(st, key, ret, &e);
+
+	return !(n < 0 && e.code == EPERM) && client_check(n, &e) == 1;
 }

@@ -53,8 +53,7 @@ static bool ends_with(const char *text, char c)
 	return *text != '\0' && text[strlen(text) - 1] == c;
 }
 
-/* Returns true if any key begins with `prefix`. */
-static bool has_keys_with_prefix(struct daemon_client *st, struct span prefix)
+bool has_keys_with_prefix(struct daemon_client *st, struct span prefix)
 {
 	struct remote_request a = {.writes = false};
 	bool has_keys;
@@ -354,7 +353,7 @@ static void refuse_held_lock(struct del_command *d, const char *key)
 {
 	struct key_entry entry = {.index = 0};
 
-	if (fetch_key_or_die(&d->st, span_str(key), &entry) && entry.index == d->w.index &&
+	if (fetch_key_for_write(&d->st, span_str(key), &entry) && entry.index == d->w.index &&
 	    entry.session.len > 0 && !key_has_ttl(&d->st, &entry))
 		tool_dief(TOOL_NO,
 		          "key '%s' was not deleted, because session %.*s holds its lock; wait for "
@@ -379,28 +378,40 @@ static int delete_key_tree(struct daemon_client *st, struct span key, struct spa
 	                             (int)key.len, key.p);
 }
 
+/* Returns 1, 0 if the key does not have the expected index, or -1 on error. */
+static int send_deletion(struct del_command *d, const char *key, struct span below, struct err *e)
+{
+	const struct span name = span_str(key);
+
+	if (d->w.has_index) {
+		refuse_held_lock(d, key);
+	} else if (span_has_prefix(name, span_str(LOCK_KEYS)) && text_is_utf8(name.p, name.len)) {
+		lock_drain_delete(&d->st, key, d->w.recurse);
+		return 1;
+	} else if (d->w.recurse && span_is(below, span_str(LOCK_KEYS))) {
+		lock_drain_delete(&d->st, LOCK_KEYS, true);
+		return raftd_delete(&d->st.remote, name, NULL, e);
+	} else if (d->w.recurse && below.len > name.len) {
+		require_txn_key(&d->st, name);
+		return delete_key_tree(&d->st, name, below, e);
+	}
+	return raftd_delete(&d->st.remote, name, &d->w, e);
+}
+
 /* Returns false if the key does not have the expected index. */
 static bool delete_named_keys(struct del_command *d, const char *key)
 {
-	const bool needs_slash = !d->all && !ends_with(key, '/');
 	struct lock_drain drain = {.st = NULL};
 	struct buf below = {0};
 	struct err e;
 	int result;
 
-	buf_printf(&below, "%s%s", key, needs_slash ? "/" : "");
+	buf_printf(&below, "%s%s", key, d->all || ends_with(key, '/') ? "" : "/");
 	out_check_memory(&below);
 	refuse_partial_name(d, key, buf_span(&below));
-	if (d->w.recurse && needs_slash)
-		require_txn_key(&d->st, span_str(key));
-	if (d->w.has_index)
-		refuse_held_lock(d, key);
-	else
-		lock_drain_begin(&drain, &d->st, key, d->w.recurse);
-	if (d->w.recurse && needs_slash)
-		result = delete_key_tree(&d->st, span_str(key), buf_span(&below), &e);
-	else
-		result = raftd_delete(&d->st.remote, span_str(key), &d->w, &e);
+	if (d->all)
+		lock_drain_begin(&drain, &d->st);
+	result = send_deletion(d, key, buf_span(&below), &e);
 	lock_drain_end(&drain);
 	buf_done(&below);
 	if (client_check(result, &e) == 0)

@@ -6,11 +6,7 @@
 #include "base/text.h"
 #include "os/wait.h"
 
-/*
- * These must match dlock/raftd: a lock has the key dlock/NAME, and a seat of a shared lock has the
- * key dlock/NAME,N.
- */
-#define LOCK_KEYS     "dlock/"
+/* This must match dlock/raftd. */
 #define DLOCK_SESSION "dlock "
 
 #define SESSION_NAME  "raftctl: waiting for lock holders to end"
@@ -26,6 +22,8 @@
 /* Maximum number of free locks to acquire.  More would take longer than it is worth. */
 #define FREE_KEYS_MAX 1024
 #define FREE_BATCH    32
+/* Number of keys that one transaction deletes.  Consul's limit can be as low as this. */
+#define DELETE_BATCH  64
 
 #define ENDING_MEMBER ",\"ending_session\":\""
 /* Time after which another raftctl that still holds locks is assumed to have been killed. */
@@ -55,6 +53,11 @@ struct drain_round {
 	bool has_waited;
 	struct buf found; /* The locks that this round has found, as an array of struct lock_key. */
 	size_t free_keys;
+	/*
+	 * An array of struct raftd_txn.  The transactions delete each key that this round has seen,
+	 * and fail if the key has changed since, as it does when a client acquires it.
+	 */
+	struct buf deletions;
 };
 
 static size_t found_lock_count(const struct drain_round *r)
@@ -97,6 +100,23 @@ static bool is_below_key(struct span key, const char *parent)
 	                    (parent[len - 1] == '/' || (key.len > len && key.p[len] == '/')));
 }
 
+static void plan_deletion(struct drain_round *r, const struct key_entry *e)
+{
+	struct raftd_txn *all = (struct raftd_txn *)(void *)r->deletions.data;
+	const size_t count = r->deletions.len / sizeof(*all);
+	const struct raftd_operation op = {
+	    .verb = "delete-cas", .key = buf_span(&e->key), RAFTD_IF_INDEX(e->index)};
+	struct raftd_txn next = {.repeats = true};
+
+	if (count > 0 && all[count - 1].operations < DELETE_BATCH) {
+		raftd_txn_add(&all[count - 1], &op);
+		return;
+	}
+	raftd_txn_add(&next, &op);
+	buf_add(&r->deletions, &next, sizeof(next));
+	out_check_memory(&r->deletions);
+}
+
 static void collect_lock(void *arg, struct key_entry *e)
 {
 	struct drain_round *r = arg;
@@ -104,6 +124,8 @@ static void collect_lock(void *arg, struct key_entry *e)
 	                      (r->recurse && is_below_key(buf_span(&e->key), r->key));
 	struct lock_key k = {.ends_ns = 0};
 
+	if (is_named && r->drain->deletes)
+		plan_deletion(r, e);
 	if (!is_named || !text_is_utf8(e->key.data, e->key.len))
 		return;
 	if (e->session.len == 0) {
@@ -392,6 +414,20 @@ static int take_over_found_locks(struct drain_round *r, struct err *e)
 	return batch.operations > 0 ? commit_drain_txn(r->drain, &batch, e) : 0;
 }
 
+/* Commits the planned deletions while `result` is 1, and frees them.  Returns the last result. */
+static int finish_deletions(struct drain_round *r, int result, struct err *e)
+{
+	struct raftd_txn *all = (struct raftd_txn *)(void *)r->deletions.data;
+
+	for (size_t i = 0; i < r->deletions.len / sizeof(*all); i++) {
+		if (result == 1)
+			result = commit_drain_txn(r->drain, &all[i], e);
+		buf_done(&all[i].body);
+	}
+	buf_done(&r->deletions);
+	return result;
+}
+
 /*
  * Runs one round of the drain.  Returns 1 if there was nothing left to take over, 0 if another
  * round is needed, or -1 on error.
@@ -417,18 +453,14 @@ static int run_drain_round(struct drain_round *r, struct err *e)
 	}
 	buf_done(&r->found);
 	client_restart_timeout(r->drain->st);
-	return result;
+	return finish_deletions(r, result, e);
 }
 
-void lock_drain_begin(struct lock_drain *d, struct daemon_client *st, const char *key, bool recurse)
+static void drain_locks(struct lock_drain *d, const char *key, bool recurse)
 {
 	struct err e;
 	int result = 0;
 
-	*d = (struct lock_drain){.st = st};
-	if (!span_has_prefix(span_str(key), span_str(LOCK_KEYS)) &&
-	    !(recurse && is_below_key(span_str(LOCK_KEYS), key)))
-		return;
 	for (unsigned i = 0, free_until = FREE_ROUNDS; result == 0 && i < ROUNDS; i++) {
 		struct drain_round r = {
 		    .drain = d, .key = key, .recurse = recurse, .acquires_free = i < free_until};
@@ -441,9 +473,22 @@ void lock_drain_begin(struct lock_drain *d, struct daemon_client *st, const char
 		return;
 	lock_drain_end(d);
 	tool_dief(result == 0 ? TOOL_TEMPFAIL : client_exit_status(&e),
-	          "no key was removed, because the holders of dlock's locks cannot be stopped: %s; "
-	          "stop the jobs that use the locks, and retry",
+	          "cannot remove dlock's locks: %s; stop the jobs that use the locks, and retry",
 	          result == 0 ? "new locks keep being acquired" : e.msg);
+}
+
+void lock_drain_delete(struct daemon_client *st, const char *key, bool recurse)
+{
+	struct lock_drain d = {.st = st, .deletes = true};
+
+	drain_locks(&d, key, recurse);
+	lock_drain_end(&d);
+}
+
+void lock_drain_begin(struct lock_drain *d, struct daemon_client *st)
+{
+	*d = (struct lock_drain){.st = st};
+	drain_locks(d, "", true);
 }
 
 void lock_drain_end(struct lock_drain *d)

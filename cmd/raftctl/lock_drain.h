@@ -18,8 +18,15 @@
 
 #include "raftctl.h"
 
+/*
+ * This must match dlock/raftd: a lock has the key dlock/NAME, and a seat of a shared lock has the
+ * key dlock/NAME,N.
+ */
+#define LOCK_KEYS "dlock/"
+
 struct lock_drain {
 	struct daemon_client *st;
+	bool deletes; /* True if the drain deletes the keys itself. */
 	/*
 	 * Id of raftctl's session, which holds the locks during the drain.  Empty if no lock was
 	 * taken over.
@@ -32,12 +39,18 @@ struct lock_drain {
 };
 
 /*
- * Takes over the lock `key` and, with `recurse`, the locks below it, and waits until their holders
- * have stopped.  Every lock is below the empty key.  Sends no request if no lock can match.  Exits
- * if a holder cannot be stopped.
+ * Deletes `key`, which begins with LOCK_KEYS, and with `recurse` the keys below it, after their
+ * holders have stopped.  A lock that is acquired meanwhile is either drained too or left alone.
+ * Exits if a holder cannot be stopped.
  */
-void lock_drain_begin(struct lock_drain *d, struct daemon_client *st, const char *key,
-                      bool recurse);
+void lock_drain_delete(struct daemon_client *st, const char *key, bool recurse);
+
+/*
+ * Takes over all locks and waits until their holders have stopped, before the caller replaces the
+ * whole store.  Exits if a holder cannot be stopped.  No operation can depend on the absence of new
+ * keys, so a lock that is created after the last round is not protected.
+ */
+void lock_drain_begin(struct lock_drain *d, struct daemon_client *st);
 /* Releases the locks whose keys still exist.  Invalidates the client's last reply. */
 void lock_drain_end(struct lock_drain *d);
 

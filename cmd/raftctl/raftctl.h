@@ -150,6 +150,16 @@ int fetch_key_entry(struct daemon_client *st, struct span key, struct key_entry 
                     struct err *e);
 /* Like fetch_key_entry(), but exits on an error. */
 bool fetch_key_or_die(struct daemon_client *st, struct span key, struct key_entry *ret);
+/*
+ * Reads a key that the caller is about to write.  A key that the token may not read counts as
+ * missing, so that the store refuses the write itself and names the right to write.
+ */
+bool fetch_key_for_write(struct daemon_client *st, struct span key, struct key_entry *ret);
+
+/* ---- kv.c */
+
+/* Returns true if any key begins with `prefix`. */
+bool has_keys_with_prefix(struct daemon_client *st, struct span prefix);
 
 /* ---- entries.c */
 

@@ -457,7 +457,7 @@ static void restore_backup(struct daemon_client *st, const char *path)
 	require_raftd_hosts(st);
 	remote_request_begin(&a, "PUT", ROUTE, (struct span){NULL, 0});
 	a.body = (struct span){p, (size_t)stat.st_size};
-	lock_drain_begin(&drain, st, "", true);
+	lock_drain_begin(&drain, st);
 	live_keys_slots(st, &slots);
 	result = remote_call(&st->remote, &a, &in, &e);
 	if (result < 0 || http_in_status(in) != 200) {

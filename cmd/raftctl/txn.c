@@ -7,6 +7,7 @@
 
 #include "base/json/json_out.h"
 #include "base/text_file.h"
+#include "lock_drain.h"
 #include "raftctl.h"
 #include "raftd/consul/txn.h"
 
@@ -45,6 +46,56 @@ static void parse_txn_input(struct consul_txn *t, struct span text)
 			    "stdin: operation %u: an empty Key matches all keys; use 'raftctl "
 			    "del --all' to delete them",
 			    i);
+}
+
+static void print_txn_error(uint64_t operation, struct span text)
+{
+	struct buf line = {0};
+
+	buf_add_char(&line, '{');
+	json_add_u64(&line, "operation", operation);
+	json_add_span(&line, "error", text);
+	buf_add_char(&line, '}');
+	out_check_memory(&line);
+	tool_stderr_line(line.data, line.len);
+	buf_done(&line);
+}
+
+/* ---- Protecting dlock's locks */
+
+/*
+ * Returns true if the operation could remove a lock while its holder runs.  Unlike `del`, a
+ * transaction cannot stop the holder first, because it must have no effect if it fails.  Only the
+ * index of a delete-cas proves that nobody has acquired the lock since it was read.
+ */
+static bool may_delete_held_lock(struct daemon_client *st, const struct kv_op *op)
+{
+	const struct span locks = span_str(LOCK_KEYS);
+	struct key_entry entry = {.index = 0};
+	bool is_held;
+
+	if (!span_has_prefix(op->key, locks))
+		return op->verb == KV_DELETE_TREE && span_has_prefix(locks, op->key) &&
+		       has_keys_with_prefix(st, locks);
+	if (op->verb != KV_DELETE_CAS)
+		return op->verb == KV_DELETE || op->verb == KV_DELETE_TREE;
+	is_held = fetch_key_for_write(st, op->key, &entry) && entry.session.len > 0;
+	key_entry_done(&entry);
+	return is_held;
+}
+
+/* Returns false after printing an error if the transaction must not be sent. */
+static bool check_lock_deletions(struct txn_command *c)
+{
+	static const char error[] = "this could delete a lock of dlock while its holder runs; use "
+				    "'raftctl del', which stops the holder first";
+
+	for (unsigned i = 0; i < c->parsed.command.op_count; i++)
+		if (may_delete_held_lock(&c->st, &c->parsed.command.ops[i])) {
+			print_txn_error(i, span_str(error));
+			return false;
+		}
+	return true;
 }
 
 /* ---- Making the written keys permanent */
@@ -86,7 +137,7 @@ static void build_txn_body(struct txn_command *c, struct raftd_txn *t)
 	for (unsigned i = 0; i < input->op_count && c->parsed.errors.len == 0; i++) {
 		const struct kv_op *op = &input->ops[i];
 
-		if (!may_keep_ttl(input, i) || !fetch_key_or_die(&c->st, op->key, &old) ||
+		if (!may_keep_ttl(input, i) || !fetch_key_for_write(&c->st, op->key, &old) ||
 		    !key_has_ttl(&c->st, &old))
 			continue;
 		raftd_txn_add(t, &(struct raftd_operation){.verb = "unlock",
@@ -176,20 +227,13 @@ static bool print_txn_errors(const struct txn_command *c, const struct json_valu
 	while (json_each_next(&it, &m)) {
 		const uint64_t operation = json_each_u64(&m.value, "OpIndex", 0);
 		struct buf what = {0};
-		struct buf line = {0};
 
 		if (operation >= c->parsed.command.op_count)
 			continue;
 		has_printed = true;
 		read_text_field(&m.value, "What", &what);
-		buf_add_char(&line, '{');
-		json_add_u64(&line, "operation", operation);
-		json_add_span(&line, "error", buf_span(&what));
-		buf_add_char(&line, '}');
-		out_check_memory(&line);
-		tool_stderr_line(line.data, line.len);
+		print_txn_error(operation, buf_span(&what));
 		buf_done(&what);
-		buf_done(&line);
 	}
 	return has_printed;
 }
@@ -240,6 +284,8 @@ int raftctl_txn(struct opts *o)
 	c.text = text_file_skip_bom(read_value_operand("-", RAFTCTL_INPUT_MAX, &input));
 	parse_txn_input(&c.parsed, c.text);
 	raftd_open(&c.st);
+	if (!check_lock_deletions(&c))
+		status = TOOL_NO;
 	for (int i = 0; i < TRIES && status == TOOL_TEMPFAIL; i++)
 		status = try_txn(&c);
 	if (status == TOOL_TEMPFAIL)

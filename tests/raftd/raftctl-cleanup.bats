@@ -2,7 +2,9 @@
 # shellcheck disable=SC2016,SC2030,SC2031,SC2154 # scripts for sh; subshells and $stderr of bats
 bats_require_minimum_version 1.5.0
 
-load "$(dirname "$(realpath "$BATS_TEST_FILENAME")")/lib/raftd"
+here=$(dirname "$(realpath "$BATS_TEST_FILENAME")")
+load "$here/lib/raftd"
+load "$here/../lib/faults"
 
 setup() {
 	raftd_setup
@@ -11,6 +13,7 @@ setup() {
 	raftctl put a b --timeout 60s
 }
 teardown() {
+	end_proxy
 	[ -z "${holder-}" ] || ! kill "$holder" 2>/dev/null || wait "$holder" || :
 	raftd_teardown
 }
@@ -67,6 +70,63 @@ is_taken_over_or_ended() { is_taken_over || ! kill -0 "$1" 2>/dev/null; }
 	hold
 	run_twice 0 raftctl del dlock/job
 	dlock -w 120s job flock -n running true
+}
+
+reads() { answer GET /metrics 200 | sed -n 's/^raftd_reads_total //p'; }
+has_read_since() { [ "$(reads)" -gt "$1" ]; }
+
+# hold_during_del ARGUMENT...: acquires the lock after raftctl del has looked for its holder, and
+# before del gets the reply.  Afterwards the holder must either have the lock or have stopped.
+hold_during_del() {
+	local before del
+	start_proxy "a=${url#http://}"
+	link hold a down
+	before=$(reads)
+	raftctl -s "http://127.0.0.1:$(link_port a)" del --timeout 5m "$@" 3>&- &
+	del=$!
+	wait_for 60 has_read_since "$before"
+	hold --ttl 30s
+	link pass a
+	wait "$del"
+	run dlock -n job flock -n running true
+	[[ $status == 0 || $status == 75 ]]
+}
+
+@test "del of a key gives no second holder to a lock that is acquired meanwhile" {
+	hold_during_del dlock/job
+}
+
+@test "del --recurse gives no second holder to a lock that is acquired meanwhile" {
+	hold_during_del --recurse dlock/
+}
+
+@test "del --recurse deletes more locks than one transaction holds, and the key itself" {
+	seq -f '{"key":"dlock/%g","value":""}' 200 | raftctl import
+	raftctl put dlock v
+	raftctl put dlock.bak v
+	hold
+	second_holder_is_alone '' raftctl del --recurse dlock
+	[ "$(raftctl ls | grep -v '^dlock[/,].*job' | xargs)" = 'a dlock.bak' ]
+}
+
+@test "txn does not delete a held lock" {
+	local index fields
+	raftctl txn <<<'[{"KV":{"Verb":"delete-tree","Key":"d"}}]'
+	hold --ttl 10m
+	index=$(raftctl get dlock/job --json | jq -r .index)
+	for fields in '"delete","Key":"dlock/job"' '"delete-tree","Key":"dlock/j"' \
+	    '"delete-tree","Key":"d"' '"delete-cas","Key":"dlock/job","Index":'"$index"; do
+		run -1 raftctl txn \
+		    <<<'[{"KV":{"Verb":"delete","Key":"a"}},{"KV":{"Verb":'"$fields"'}}]'
+		[ "$(jq .operation <<<"$output")" = 1 ]
+	done
+	[ "$(raftctl get a)" = b ]
+	run -75 dlock -n job true
+	raftctl put dlock/free ''
+	index=$(raftctl get dlock/free --json | jq -r .index)
+	raftctl txn <<<'[{"KV":{"Verb":"delete-cas","Key":"dlock/free","Index":'"$index"'}},
+	    {"KV":{"Verb":"delete-tree","Key":"dlock.bak"}},{"KV":{"Verb":"delete","Key":"d"}}]'
+	run -1 raftctl get dlock/free
 }
 
 @test "del --all terminates a shared lock's holder before an exclusive holder can start" {
