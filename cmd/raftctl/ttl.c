@@ -192,7 +192,7 @@ static bool cas_key_with_ttl(const struct key_write *p, const struct key_entry *
 bool key_cas(const struct key_write *p, uint64_t index)
 {
 	struct key_entry old = {.index = 0};
-	const bool has_ttl = index != 0 && fetch_key_or_die(p->st, p->key, &old) &&
+	const bool has_ttl = index != 0 && fetch_key_for_write(p->st, p->key, &old) &&
 	                     old.index == index && key_has_ttl(p->st, &old);
 	const bool is_done = has_ttl ? cas_key_with_ttl(p, &old)
 	                             : send_value(p, (struct raftd_write){RAFTD_IF_INDEX(index)});
@@ -225,7 +225,7 @@ bool key_put(const struct key_write *p)
 	struct key_entry old = {.index = 0};
 
 	for (int i = 0; i < TRIES && result == TTL_AGAIN; i++) {
-		(void)fetch_key_or_die(p->st, p->key, &old);
+		(void)fetch_key_for_write(p->st, p->key, &old);
 		result = try_key_put(p, &old);
 	}
 	if (result == TTL_NOT_OURS)

@@ -87,3 +87,15 @@ hash_of() { printf %s "$1" | b2sum -l 256 | cut -d ' ' -f 1; }
 	ln -s nothing nowhere
 	run -73 raftctl token add new read --file nowhere
 }
+
+@test "a refused write names the right to write, although raftctl reads the key first" {
+	local command
+	start_raftd
+	raftctl token add ci --write shop/ >ci.token
+	export SHOAL_TOKEN_FILE=ci.token
+	for command in 'put k v' 'put k v --ttl 1h' 'cas k 1 v' 'del k -x 1' txn; do
+		# shellcheck disable=SC2086 # the words of the command
+		run -77 raftctl $command <<<'[{"KV":{"Verb":"set","Key":"k"}}]'
+		[[ $output == *"lacks the right 'write' for 'k'"* ]]
+	done
+}
