@@ -29,7 +29,6 @@ struct txn_command {
 /* The client checks the operations too, because Consul ignores fields that it does not know. */
 static void parse_txn_input(struct consul_txn *t, struct span text)
 {
-	const struct consul_txn_limits limits = {.body_max = RAFTCTL_INPUT_MAX};
 	struct json_doc d;
 	struct err e;
 
@@ -37,7 +36,7 @@ static void parse_txn_input(struct consul_txn *t, struct span text)
 		tool_dief(TOOL_DATA, "stdin: %s", e.msg);
 	if (d.value.type != JSON_ARRAY)
 		tool_dief(TOOL_DATA, "stdin: expected a JSON array of operations");
-	if (consul_txn_parse(t, text, &limits, &e) < 0)
+	if (consul_txn_parse(t, text, RAFTCTL_INPUT_MAX, &e) < 0)
 		tool_dief(TOOL_DATA, "stdin: %s", e.msg);
 	for (unsigned i = 0; i < t->command.op_count; i++)
 		if (t->command.ops[i].verb == KV_DELETE_TREE && t->command.ops[i].key.len == 0)

@@ -36,11 +36,8 @@ static bool reject_conflicting_flags(const struct api_request *r, const char *co
 	if (found < 2)
 		return false;
 	buf_add_str(&text, "Conflicting flags: ");
-	if (consul_query_put_sorted(&r->query, &text, &e) < 0) {
-		api_reply_text(r->call, 500, e.msg);
-		buf_done(&text);
-		return true;
-	}
+	if (consul_query_put_sorted(&r->query, &text, &e) < 0)
+		text.failed = true;
 	buf_add_char(&text, '\n');
 	api_reply_text_buf(r->call, 400, &text);
 	return true;
@@ -55,11 +52,9 @@ static int parse_number_param(const struct api_request *r, const char *name, uin
 	struct buf text = {0};
 	struct buf quoted = {0};
 	struct err e;
-	int found = consul_query_value(&r->query, name, &text, &e);
+	int found = dispatch_get_param(r, name, &text);
 
-	if (found < 0) {
-		api_reply_text(r->call, e.code == ENOMEM ? 500 : 400, e.msg);
-	} else if (found > 0 && text_get_u64(text.data, text.len, 0, UINT64_MAX, ret, &e) < 0) {
+	if (found > 0 && text_get_u64(text.data, text.len, 0, UINT64_MAX, ret, &e) < 0) {
 		json_out_string(&quoted, text.data, text.len < SHOWN_MAX ? text.len : SHOWN_MAX);
 		api_reply_textf(r->call, 500, "strconv.ParseUint: parsing %.*s: %s",
 		                (int)quoted.len, quoted.data,
@@ -82,12 +77,10 @@ static int parse_session_param(const struct api_request *r, const char *name,
 	struct buf text = {0};
 	struct buf quoted = {0};
 	struct err e;
-	int found = consul_query_value(&r->query, name, &text, &e);
+	int found = dispatch_get_param(r, name, &text);
 
-	if (found < 0) {
-		api_reply_text(r->call, e.code == ENOMEM ? 500 : 400, e.msg);
-	} else if (text.len > 0 &&
-	           (id_parse(text.data, text.len, ret, &e) < 0 || id_is_zero(ret))) {
+	if (found > 0 && text.len > 0 &&
+	    (id_parse(text.data, text.len, ret, &e) < 0 || id_is_zero(ret))) {
 		json_out_string(&quoted, text.data, text.len < SHOWN_MAX ? text.len : SHOWN_MAX);
 		api_reply_textf(r->call, 500, "invalid session %.*s", (int)quoted.len, quoted.data);
 		found = -1;
@@ -198,8 +191,7 @@ static void send_kv_error(struct http_call *c, uint8_t code, const unsigned char
 	api_reply_text_buf(c, 500, &text);
 }
 
-static void on_kv_write_applied(void *arg, enum node_outcome outcome, uint64_t index,
-                                struct span result)
+static void on_kv_write_applied(void *arg, enum node_outcome outcome, uint64_t, struct span result)
 {
 	struct kv_write *w = arg;
 	struct kv_write saved = *w;
@@ -208,7 +200,6 @@ static void on_kv_write_applied(void *arg, enum node_outcome outcome, uint64_t i
 	struct kv_result kr;
 	struct err e;
 
-	(void)index;
 	w->wait.ticket = NULL;
 	c = api_wait_end(&w->wait);
 	if (outcome != NODE_DONE) {
@@ -264,7 +255,6 @@ static void propose_kv_op(const struct api_request *r, const struct kv_op *op)
 	 * room for a whole transaction.
 	 */
 	c.type = KV_ONE;
-	c.want_entry = false;
 	c.op_count = 1;
 	c.ops[0] = *op;
 	api_apply_idempotency_key(r, &c);
@@ -292,7 +282,7 @@ static int parse_release_param(const struct api_request *r, struct kv_op *op)
 	struct buf text = {0};
 	struct api_head h = {0};
 	struct err e;
-	int found = consul_query_value(&r->query, "release", &text, &e);
+	int found = dispatch_get_param(r, "release", &text);
 	/*
 	 * An empty id is passed on to the state machine, which reports it as an error, as for
 	 * parse_session_param().
@@ -301,9 +291,7 @@ static int parse_release_param(const struct api_request *r, struct kv_op *op)
 	                                    !id_is_zero(op->session));
 
 	buf_done(&text);
-	if (found < 0) {
-		api_reply_text(r->call, e.code == ENOMEM ? 500 : 400, e.msg);
-	} else if (found > 0 && !is_session) {
+	if (found > 0 && !is_session) {
 		api_reply_json_headers(r->call, &r->query, 200, &h, (struct span){"false", 5});
 		found = -1;
 	} else if (found > 0) {

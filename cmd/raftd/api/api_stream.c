@@ -22,9 +22,9 @@ static void free_api_stream(struct api_wait *w)
 	uv_close((uv_handle_t *)&s->idle, on_api_stream_handle_closed);
 }
 
-static void on_api_stream_idle(uv_idle_t *idle)
+static void on_api_stream_idle(uv_idle_t *)
 {
-	(void)idle; /* An active idle handle is enough to keep the loop from blocking. */
+	/* An active idle handle is enough to keep the loop from blocking. */
 }
 
 static void finish_api_stream(struct api_stream *s, enum api_chunk_result how)
@@ -118,6 +118,17 @@ struct span api_json_chunk_format(struct api_json_chunk *c, bool is_last)
 		buf_add_char(&c->pretty, '\n');
 	c->json.failed = c->json.failed || c->pretty.failed;
 	return buf_span(&c->pretty);
+}
+
+enum api_chunk_result api_json_chunk_write(struct api_stream *s, struct api_json_chunk *c,
+                                           bool has_more)
+{
+	const struct span bytes = api_json_chunk_format(c, !has_more);
+
+	if (c->json.failed)
+		return API_CHUNK_ABORT;
+	http_call_write(s->wait.call, bytes);
+	return has_more ? API_CHUNK_MORE : API_CHUNK_END;
 }
 
 void api_json_chunk_done(struct api_json_chunk *c)

@@ -70,6 +70,9 @@ struct api_json_chunk {
 
 /* Returns the bytes to send for c->json.  Sets c->json.failed if memory runs out. */
 struct span api_json_chunk_format(struct api_json_chunk *c, bool is_last);
+/* Sends c->json, and returns the result for write_chunk(). */
+enum api_chunk_result api_json_chunk_write(struct api_stream *s, struct api_json_chunk *c,
+                                           bool has_more);
 void api_json_chunk_done(struct api_json_chunk *c);
 
 #endif

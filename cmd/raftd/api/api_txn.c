@@ -35,17 +35,12 @@ struct txn_stream {
 static enum api_chunk_result write_txn_chunk(struct api_stream *stream)
 {
 	struct txn_stream *s = (struct txn_stream *)(void *)stream;
-	struct span chunk;
 	struct err e;
 	int more;
 
 	buf_clear(&s->chunk.json);
 	more = consul_txn_put_piece(&s->chunk.json, &s->pieces, API_STREAM_CHUNK, &e);
-	chunk = api_json_chunk_format(&s->chunk, more == 0);
-	if (more < 0 || s->chunk.json.failed)
-		return API_CHUNK_ABORT;
-	http_call_write(stream->wait.call, chunk);
-	return more > 0 ? API_CHUNK_MORE : API_CHUNK_END;
+	return more < 0 ? API_CHUNK_ABORT : api_json_chunk_write(stream, &s->chunk, more > 0);
 }
 
 static void free_txn_stream(struct api_stream *stream)
@@ -102,12 +97,11 @@ static void send_txn_reply(struct txn *t, struct span result, struct kv_long_res
 	buf_done(&json);
 }
 
-static void on_txn_applied(void *arg, enum node_outcome outcome, uint64_t index, struct span result)
+static void on_txn_applied(void *arg, enum node_outcome outcome, uint64_t, struct span result)
 {
 	struct txn *t = arg;
 	struct kv_long_result *long_result = node_long_result(t->read.wait.ticket);
 
-	(void)index;
 	t->read.wait.ticket = NULL;
 	if (outcome == NODE_DONE)
 		send_txn_reply(t, result, long_result);
@@ -159,7 +153,6 @@ static void reply_to_empty_or_invalid_txn(struct txn *t)
 
 static void serve_txn(const struct api_request *r)
 {
-	const struct consul_txn_limits limits = {0};
 	struct txn *t = api_wait_new(r, sizeof(*t));
 	struct err e;
 
@@ -168,7 +161,7 @@ static void serve_txn(const struct api_request *r)
 	t->read.wait.free = free_txn;
 	t->request = *r;
 	t->parsed.offset = kv_offset_get(node_kv(raftd_api_of(r)->node));
-	if (consul_txn_parse(&t->parsed, r->body, &limits, &e) < 0) {
+	if (consul_txn_parse(&t->parsed, r->body, CONSUL_TXN_BODY_MAX, &e) < 0) {
 		api_wait_end(&t->read.wait);
 		api_reply_err(r, &e);
 	} else if (t->parsed.errors.len > 0 || t->parsed.command.op_count == 0) {

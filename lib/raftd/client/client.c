@@ -78,7 +78,6 @@ static void explain_no_leader(struct remote *r, struct err *e)
 	const struct http_in *reply;
 	enum httpc_outcome outcome;
 	struct buf why = {0};
-	struct json_value v;
 	struct json_doc d;
 	struct err ignored;
 
@@ -87,9 +86,7 @@ static void explain_no_leader(struct remote *r, struct err *e)
 	    http_in_status(reply) != 200 ||
 	    json_scan(http_in_body(reply).p, http_in_body(reply).len, &d, &ignored) < 0)
 		return;
-	v = json_each_find(&d.value, "Why");
-	if (v.type == JSON_STRING && json_unescape(&why, v.p + 1, v.len - 2, &ignored) == 0 &&
-	    why.len > 0) {
+	if (json_each_text(&d.value, "Why", &why) && why.len > 0) {
 		const struct err original = *e;
 		const char *more = memchr(why.data, ';', why.len);
 

@@ -27,7 +27,7 @@ int raftd_own_prefixes(struct remote *r, bool writes, struct buf *ret, struct er
 	if (n < 0 && e->code != EPERM)
 		return -1;
 	buf_clear(ret);
-	/* Consul and raftd 0.5.0 reply with status 404. */
+	/* A server without this route, such as Consul, replies with status 404. */
 	if (n == 0 && raftd_parse_reply_json(r, reply, &d, e) == 0) {
 		list = json_each_find(&d.value, writes ? "Write" : "Read");
 		for (json_each_begin(&it, &list); json_each_next(&it, &m);)

@@ -40,7 +40,6 @@ static const char *const field_names[F_COUNT] = {
 
 struct txn_parser {
 	struct consul_txn *t;
-	size_t value_max;
 	unsigned n; /* Index of the current operation. */
 	struct json_value field[F_COUNT];
 };
@@ -177,12 +176,12 @@ static int parse_txn_value(struct txn_parser *r, struct kv_op *op, struct err *e
 
 	if (parse_txn_base64(r, F_VALUE, &op->value, e) < 0)
 		return -1;
-	if (op->value.len <= r->value_max)
+	if (op->value.len <= KV_VALUE_MAX)
 		return 0;
 	kv_quoted_put(&key, op->key);
 	if (buf_ok(&key, e) == 0)
-		err_set(e, TOO_LARGE, "Value for key %.*s is too large (%zu > %zu bytes)",
-		        (int)key.len, key.data, op->value.len, r->value_max);
+		err_set(e, TOO_LARGE, "Value for key %.*s is too large (%zu > %u bytes)",
+		        (int)key.len, key.data, op->value.len, KV_VALUE_MAX);
 	buf_done(&key);
 	return -1;
 }
@@ -305,16 +304,12 @@ static int scan_txn_body(struct span body, struct json_value *ret, struct err *e
 	return 0;
 }
 
-int consul_txn_parse(struct consul_txn *t, struct span body, const struct consul_txn_limits *limits,
-                     struct err *e)
+int consul_txn_parse(struct consul_txn *t, struct span body, size_t body_max, struct err *e)
 {
-	size_t body_max = limits->body_max > 0 ? limits->body_max : CONSUL_TXN_BODY_MAX;
-	struct txn_parser r = {
-	    .t = t, .value_max = limits->value_max > 0 ? limits->value_max : KV_VALUE_MAX};
+	struct txn_parser r = {.t = t};
 	struct json_value list;
 	const char *room;
 
-	assert(r.value_max <= KV_VALUE_MAX);
 	t->command.type = KV_TXN;
 	t->command.op_count = 0;
 	t->reads = true;

@@ -20,12 +20,6 @@
 #include "raftd/kv/long_result.h"
 #include "raftd/kv/offset.h"
 
-struct consul_txn_limits {
-	size_t body_max; /* Maximum size of the body; 0 selects CONSUL_TXN_BODY_MAX. */
-	/* Maximum size of a value, at most KV_VALUE_MAX; 0 selects KV_VALUE_MAX. */
-	size_t value_max;
-};
-
 #define CONSUL_TXN_BODY_MAX (512u << 10)
 
 struct consul_txn {
@@ -47,8 +41,7 @@ struct consul_txn {
  * text as the message.  If t->errors is not empty afterward, do not run the command, but reply with
  * consul_txn_put_errors().
  */
-int consul_txn_parse(struct consul_txn *t, struct span body, const struct consul_txn_limits *limits,
-                     struct err *e);
+int consul_txn_parse(struct consul_txn *t, struct span body, size_t body_max, struct err *e);
 void consul_txn_done(struct consul_txn *t);
 
 /* Appends the reply for the errors that consul_txn_parse() found.  The reply's status is 409. */

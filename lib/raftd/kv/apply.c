@@ -73,10 +73,8 @@ static void put_code_only_result(struct buf *result, uint8_t code)
 	kv_result_put_header(result, &(struct kv_result){.code = code});
 }
 
-static uint8_t run_single_op(struct kv *kv, const struct kv_command *c, struct buf *result)
+static void run_single_op(struct kv *kv, const struct kv_op *op, struct buf *result)
 {
-	const struct kv_op *op = &c->ops[0];
-	size_t begin = result->len;
 	struct kv_result head = {.code = kv_op_write(kv, op)};
 	struct kv_entry entry;
 	bool is_there = kv_get(kv, op->key, &entry);
@@ -85,34 +83,18 @@ static uint8_t run_single_op(struct kv *kv, const struct kv_command *c, struct b
 		head.modify = entry.modify;
 	if (is_there && op->verb == KV_LOCK && head.code == KV_OK)
 		head.fence = entry.fence;
-	head.entry_count = is_there && c->want_entry ? 1 : 0;
 	kv_result_put_header(result, &head);
-	if (head.entry_count > 0)
-		kv_result_put_entry(result, &entry, 0);
-	if (!c->has_once || result->len - begin <= KV_ONCE_RESULT_MAX)
-		return head.code;
-	result->len = begin;
-	put_code_only_result(result, KV_TOO_LARGE);
-	return KV_TOO_LARGE;
 }
 
-/*
- * Runs a command that can fail after changing the state.  On failure, rolls back by restoring the
- * old tree roots.
- */
+/* Runs a transaction.  On failure, rolls back by restoring the old tree roots. */
 static void run_with_rollback(struct kv *kv, const struct kv_command *c, struct kv_output *out)
 {
 	struct kv_state before = kv_state_retain(&kv->s);
 	size_t changed = kv->changed.len;
 	size_t old_work_len = kv->tombstone_work.all.len;
 	size_t hashes = kv->hash_work.all.len;
-	uint8_t code;
 
-	if (c->type == KV_ONE)
-		code = run_single_op(kv, c, &out->result);
-	else
-		code = kv_txn_run(kv, c, c->has_once ? KV_ONCE_RESULT_MAX : KV_RESULT_MAX, out);
-	if (code != KV_OK) {
+	if (kv_txn_run(kv, c, c->has_once ? KV_ONCE_RESULT_MAX : KV_RESULT_MAX, out) != KV_OK) {
 		struct kv_state undone = kv->s;
 
 		kv->s = before;
@@ -130,10 +112,7 @@ static void execute_kv_command(struct kv *kv, const struct kv_command *c, struct
 
 	switch (c->type) {
 	case KV_ONE:
-		if (c->has_once && c->want_entry)
-			run_with_rollback(kv, c, out);
-		else
-			(void)run_single_op(kv, c, result);
+		run_single_op(kv, &c->ops[0], result);
 		return;
 	case KV_TXN:
 		run_with_rollback(kv, c, out);

@@ -6,7 +6,6 @@
 #include "base/le_buf.h"
 
 #define BIT_ONCE 1
-#define BIT_WANT 2
 
 static const struct command_verb {
 	const char *name;
@@ -129,8 +128,6 @@ static int validate_kv_command(const struct kv_command *c, struct err *e)
 	if (c->type == KV_ONE && kv_verb_is_read_only(c->ops[0].verb))
 		return err_set(e, EINVAL, "'%s' is read-only and cannot be written to the log",
 		               verbs[c->ops[0].verb].name);
-	if (c->want_entry && c->type != KV_ONE)
-		return err_set(e, EINVAL, "only a single-key command can return an entry");
 	if (c->has_once && validate_once_fields(&c->once, e) < 0)
 		return -1;
 	for (unsigned i = 0; i < c->op_count; i++)
@@ -182,7 +179,7 @@ static void encode_kv_command(struct buf *to, const struct kv_command *c)
 {
 	le_add8(to, KV_COMMAND_VERSION);
 	le_add8(to, c->type);
-	le_add8(to, (uint8_t)((c->has_once ? BIT_ONCE : 0) | (c->want_entry ? BIT_WANT : 0)));
+	le_add8(to, c->has_once ? BIT_ONCE : 0);
 	if (c->has_once) {
 		buf_add(to, c->once.client, ID_LEN);
 		le_add64(to, c->once.seq);
@@ -265,8 +262,7 @@ static void decode_kv_command(struct le_reader *r, struct kv_command *c)
 	c->type = le_read8(r);
 	bits = le_read8(r);
 	c->has_once = (bits & BIT_ONCE) != 0;
-	c->want_entry = (bits & BIT_WANT) != 0;
-	if ((bits & ~(BIT_ONCE | BIT_WANT)) != 0)
+	if ((bits & ~BIT_ONCE) != 0)
 		r->failed = true;
 	if (c->has_once) {
 		le_read_into(r, c->once.client, ID_LEN);

@@ -6,7 +6,7 @@
  * belong to the command version and never to a node's configuration, because nodes with different
  * limits would diverge.
  *
- *	u8 version, u8 type, u8 flags (1: has once, 2: want entry)
+ *	u8 version, u8 type, u8 flags (1: has once)
  *	once:            client[16], u64 seq, u64 first_outstanding, u64 client_ttl_ns
  *	ONE:             an operation
  *	TXN:             u8 count, operations
@@ -144,8 +144,6 @@ struct kv_stage {
 
 struct kv_command {
 	uint8_t type; /* An enum kv_type. */
-	/* For KV_ONE, include the resulting entry in the result if the key exists. */
-	bool want_entry;
 	bool has_once;
 	uint8_t op_count; /* 1 for KV_ONE, and 1 to KV_OPS_MAX for KV_TXN and KV_STAGE. */
 	struct kv_once once;

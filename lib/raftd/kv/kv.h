@@ -290,8 +290,8 @@ struct kv_stat {
 void kv_get_stat(const struct kv *kv, struct kv_stat *ret);
 
 /*
- * Sets a limit on kv_stat.bytes above which allocations fail; by default there is no limit.  A node
- * that exceeds the limit stops itself with an error message.
+ * Sets a limit on kv_stat.bytes above which allocations fail, so that tests can run out of memory.
+ * By default there is no limit.
  */
 void kv_set_bytes_max(struct kv *kv, uint64_t bytes_max);
 

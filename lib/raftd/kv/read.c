@@ -77,7 +77,8 @@ struct range_cursor {
 	struct span prefix;
 };
 
-static_assert(sizeof(struct range_cursor) <= sizeof(((struct kv_cursor *)NULL)->opaque), "it fits");
+static_assert(sizeof(struct range_cursor) <= sizeof(((struct kv_cursor *)NULL)->opaque),
+              "a range cursor fits into a kv_cursor");
 
 static struct kv_item *next_item_with_prefix(struct range_cursor *c)
 {

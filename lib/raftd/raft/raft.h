@@ -343,7 +343,6 @@ struct raft_peer {
 	uint32_t inflight;
 	uint64_t inflight_bytes;
 	uint64_t last_contact; /* Time of the peer's last reply, or 0 if there was none. */
-	uint64_t sent_offset;  /* Number of snapshot bytes sent to the peer. */
 	bool caught_up;
 	bool is_alive; /* The peer has replied within the last election timeout. */
 	/*

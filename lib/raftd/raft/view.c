@@ -64,7 +64,6 @@ static void fill_peer_views(const struct raft *r, struct raft_view *ret)
 		    .inflight = p->flight_count,
 		    .inflight_bytes = p->flight_bytes,
 		    .last_contact = p->last_contact,
-		    .sent_offset = p->state == RAFT_SENDS_SNAPSHOT ? p->sent : 0,
 		    .is_alive = raft_progress_is_alive(r, p),
 		    .caught_up = raft_progress_is_caught_up(r, p),
 		    .lost_point = p->lost_point,

@@ -21,8 +21,8 @@
  *	X-Raftd-Result-Parts: 1
  *	X-Raftd-Forward-Terms: 1
  *
- * This node ignores the last three headers.  A node of 0.5.0 needs them, or it would not raise the
- * fencing tokens at a restore, send long results in parts, or retry forwarded commands.
+ * This node ignores the last three headers.  During a rolling upgrade, a peer may need them to
+ * raise the fencing tokens at a restore, send long results in parts, or retry forwarded commands.
  *
  * The reply is 101 Switching Protocols, or 409 with the reason as text and possibly these headers:
  *

@@ -74,8 +74,8 @@ static size_t parse_number_line(const char *line, const char *name, uint64_t *re
 }
 
 /*
- * Parses the optional lines `start` and `place`, which the first version did not write.  Unknown
- * lines are ignored.
+ * Parses the optional lines `start` and `place`, which old directories lack.  Unknown lines are
+ * ignored.
  */
 static void parse_optional_identity_lines(struct nodedir *d, const char *p)
 {

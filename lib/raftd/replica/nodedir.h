@@ -15,8 +15,7 @@
  *
  * `start` counts the node's starts, so that other members can detect an old copy of the directory.
  * `place` identifies the directory's inode (os/mount/inode.h).  A directory with another inode is a
- * copy, and may be outdated.  The first version of raftd wrote neither line, and its directories
- * are assumed not to be copies.
+ * copy, and may be outdated.  A directory without these lines is assumed not to be a copy.
  */
 #ifndef SHOAL_RAFTD_REPLICA_NODEDIR_H
 #define SHOAL_RAFTD_REPLICA_NODEDIR_H
@@ -41,10 +40,7 @@ struct nodedir {
 	int fd;
 	const char *path;
 	uint64_t cluster, node;
-	/*
-	 * Number of starts.  It is 0 if the node never started, or only under the first version of
-	 * raftd.
-	 */
+	/* Number of starts, or 0 if the identity file has no `start` line. */
 	uint64_t start;
 	bool is_placed; /* Set if the identity file has a `place` line. */
 	/*

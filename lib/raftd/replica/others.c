@@ -63,25 +63,6 @@ void seen_put(struct buf *to, struct seen seen)
 	           seen.index);
 }
 
-/*
- * Returns the text before the next character `end`, or the whole text if there is no such
- * character, and advances *text past it.
- */
-static struct span split_off_field(struct span *text, char end)
-{
-	struct span w = {text->p, 0};
-	size_t consumed;
-
-	while (w.len < text->len && text->p[w.len] != end)
-		w.len++;
-	consumed = w.len + (w.len < text->len);
-	/* An empty span may have a NULL pointer, which must not be used in arithmetic. */
-	if (consumed > 0)
-		text->p += consumed;
-	text->len -= consumed;
-	return w;
-}
-
 static bool parse_hex_id_field(struct span text, uint64_t *ret)
 {
 	return text.len == ID_DIGITS && text_get_hex(text.p, ID_DIGITS, ret) == 0;
@@ -89,8 +70,8 @@ static bool parse_hex_id_field(struct span text, uint64_t *ret)
 
 bool seen_parse(struct seen *ret, struct span text)
 {
-	struct span start = split_off_field(&text, ' ');
-	struct span incarnation = split_off_field(&text, ' ');
+	struct span start = span_cut(&text, ' ');
+	struct span incarnation = span_cut(&text, ' ');
 	struct err ignored;
 
 	*ret = (struct seen){0};
@@ -122,11 +103,11 @@ bool others_parse(struct others *ret, struct span text)
 	text.p += head;
 	text.len -= head;
 	while (text.len > 0) {
-		struct span line = split_off_field(&text, '\n');
+		struct span line = span_cut(&text, '\n');
 		struct other *at = &ret->at[ret->count];
 
 		if (ret->count == OTHERS_MAX ||
-		    !parse_hex_id_field(split_off_field(&line, ' '), &at->node) ||
+		    !parse_hex_id_field(span_cut(&line, ' '), &at->node) ||
 		    !seen_parse(&at->seen, line)) {
 			*ret = (struct others){0};
 			return false;

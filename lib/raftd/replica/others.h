@@ -1,7 +1,7 @@
 /*
  * others: a node's records of the other members, used to detect a member that has lost data.
  *
- * Pure.  A member cannot tell by itself that its directory is an old copy or a restored backup.
+ * Pure.  A member cannot detect by itself that its directory is an old copy or a restored backup.
  * Each member therefore records the highest start count that it has seen from every other member.
  * As leader, it also records the highest committed index that each member has stored.  Uncommitted
  * entries do not count, because they may be truncated legitimately.

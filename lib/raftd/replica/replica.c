@@ -36,35 +36,14 @@ static void set_replica_defaults(struct replica_config *c)
 	c->wal.node = c->raft.self;
 }
 
-static int load_recovered_snapshot(struct replica *r, const struct wal_recovered *recovered,
-                                   struct err *e)
-{
-	struct kv_restore *to;
-
-	if (recovered->snapshot.at.index == 0)
-		return 0;
-	to = kv_restore_begin();
-	if (to == NULL)
-		return err_set(e, ENOMEM, "load snapshot: out of memory");
-	if (replica_snap_load(&r->place, recovered->snapshot.at, to, e) < 0 ||
-	    kv_restore_commit(to, r->kv, &r->out, e) < 0) {
-		kv_restore_abort(to);
-		return err_wrap(e, "load snapshot");
-	}
-	r->applied = r->snapshot_index = recovered->snapshot.at.index;
-	return 0;
-}
-
 /*
  * Writes and syncs the first entry of a new cluster's log.  The core treats the entries that it
  * starts with as durable.
  */
 static int write_bootstrap_entry(struct replica *r, struct raft_entry *entry, struct err *e)
 {
-	uint64_t n;
-
 	wal_append(r->wal, entry, 1);
-	return wal_write(r->wal, &n, e) < 0 || wal_sync(r->wal, &n, e) < 0 ? -1 : 0;
+	return wal_write_and_sync(r->wal, e);
 }
 
 static int start_raft_core(struct replica *r, const struct wal_recovered *recovered, uint64_t now,
@@ -128,12 +107,14 @@ struct replica *replica_open(const struct replica_config *cfg, uint64_t now, str
 		(void)err_set(e, ENOMEM, "open replica: out of memory");
 	else
 		r->wal = wal_open(&r->cfg.wal, &recovered, note, e);
-	if (r->wal == NULL || load_recovered_snapshot(r, &recovered, e) < 0 ||
+	if (r->wal == NULL ||
+	    replica_snap_restore(&r->place, recovered.snapshot.at, r->kv, e) < 0 ||
 	    start_raft_core(r, &recovered, now, e) < 0) {
 		wal_recovered_done(&recovered);
 		replica_close(r);
 		return NULL;
 	}
+	r->applied = r->snapshot_index = recovered.snapshot.at.index;
 	wal_recovered_done(&recovered);
 	r->cfg.boot = NULL;
 	raft_get_view(r->raft, &v);

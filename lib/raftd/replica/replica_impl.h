@@ -132,8 +132,11 @@ int replica_snap_queue_chunk(struct replica *r, const struct raft_message *m, st
  */
 bool replica_snap_fill_chunk(struct replica *r, struct raft_message *m);
 
-/* Reads the whole snapshot file at position `at` into the restore `to`. */
-int replica_snap_load(const struct snapfile_place *place, struct raft_point at,
-                      struct kv_restore *to, struct err *e);
+/*
+ * Loads the snapshot file at position `at` into a store that has no watches.  Does nothing if the
+ * index is 0.
+ */
+int replica_snap_restore(const struct snapfile_place *place, struct raft_point at, struct kv *kv,
+                         struct err *e);
 
 #endif

@@ -38,8 +38,8 @@ static struct held_output make_held_output(const struct replica *r, const struct
 	return h;
 }
 
-static void add_output_to_wal(struct replica *r, const struct held_output *h,
-                              const struct raft_entry *entries)
+/* Adds the records that precede the entries of a write. */
+static void add_output_to_wal(struct replica *r, const struct held_output *h)
 {
 	if (h->hard)
 		wal_set_hard_state(r->wal, h->term, h->vote);
@@ -47,8 +47,6 @@ static void add_output_to_wal(struct replica *r, const struct held_output *h,
 		wal_reset(r->wal, h->base);
 	if (h->truncate)
 		wal_truncate(r->wal, h->end);
-	if (h->count > 0)
-		wal_append(r->wal, entries, h->count);
 	r->log.submitted = h->write;
 }
 
@@ -74,17 +72,14 @@ static void move_held_output_to_wal(struct replica *r)
 	while (p < end) {
 		memcpy(&h, p, sizeof(h));
 		p += sizeof(h);
-		for (size_t n = h.count, i = h.count = 0; i < n; i++) {
+		add_output_to_wal(r, &h);
+		for (size_t i = 0; i < h.count; i++) {
 			memcpy(&entry, p, sizeof(entry));
 			p += sizeof(entry);
 			entry.data.p = p;
 			p += entry.data.len;
-			if (i == 0)
-				add_output_to_wal(r, &h, NULL);
 			wal_append(r->wal, &entry, 1);
-			h.hard = h.reset = h.truncate = false;
 		}
-		add_output_to_wal(r, &h, NULL);
 	}
 	buf_clear(&r->log.held);
 }
@@ -103,7 +98,8 @@ int replica_log_submit(struct replica *r, const struct raft_output *out, struct 
 		return 0;
 	h = make_held_output(r, out);
 	if (!r->log.busy) {
-		add_output_to_wal(r, &h, out->append);
+		add_output_to_wal(r, &h);
+		wal_append(r->wal, out->append, out->append_count);
 		return 0;
 	}
 	buffer_core_output(r, &h, out->append);

@@ -270,26 +270,42 @@ static int commit_snapshot_file(struct replica *r, struct snapfile_writer *w, st
 	return snapfile_purge(&r->place, 1, s->in_use, e);
 }
 
-int replica_snap_load(const struct snapfile_place *place, struct raft_point at,
-                      struct kv_restore *to, struct err *e)
+/* Reads the whole snapshot file at `at`.  The caller ends the restore *ret, even after an error. */
+static int read_snapshot_file(const struct snapfile_place *place, struct raft_point at,
+                              struct kv_restore **ret, struct err *e)
 {
 	struct snapfile_meta meta;
 	struct snapfile *f = snapfile_open(place, at, &meta, e);
 	char *block = malloc(SNAPFILE_BLOCK);
-	ssize_t n = -1;
+	ssize_t n = f != NULL ? 1 : -1;
 
-	if (f != NULL && block == NULL)
-		(void)err_set(e, ENOMEM, "load snapshot: out of memory");
-	for (uint64_t from = 0; f != NULL && block != NULL; from += (uint64_t)n) {
+	*ret = kv_restore_begin();
+	if (block == NULL || *ret == NULL)
+		n = err_set(e, ENOMEM, "out of memory");
+	for (uint64_t from = 0; n > 0; from += (uint64_t)n) {
 		n = snapfile_read(f, from, block, SNAPFILE_BLOCK, e);
-		if (n > 0 && kv_restore_write(to, block, (size_t)n, e) < 0)
+		if (n > 0 && kv_restore_write(*ret, block, (size_t)n, e) < 0)
 			n = -1;
-		if (n <= 0)
-			break;
 	}
 	free(block);
 	snapfile_close(f);
 	return n < 0 ? -1 : 0;
+}
+
+int replica_snap_restore(const struct snapfile_place *place, struct raft_point at, struct kv *kv,
+                         struct err *e)
+{
+	struct kv_output out = {0};
+	struct kv_restore *restore;
+	int r = 0;
+
+	if (at.index > 0 && (read_snapshot_file(place, at, &restore, e) < 0 ||
+	                     kv_restore_commit(restore, kv, &out, e) < 0)) {
+		kv_restore_abort(restore);
+		r = err_wrap(e, "load snapshot");
+	}
+	kv_output_done(&out);
+	return r;
 }
 
 static int sync_received_snapshot(struct replica *r, struct err *e)
@@ -317,11 +333,8 @@ static int sync_received_snapshot(struct replica *r, struct err *e)
 		s->given_up = true;
 		return 0;
 	}
-	s->restore = kv_restore_begin();
-	if (s->restore == NULL)
-		return err_set(e, ENOMEM, "load snapshot: out of memory");
-	if (replica_snap_load(&r->place, s->of.point, s->restore, e) < 0)
-		return -1;
+	if (read_snapshot_file(&r->place, s->of.point, &s->restore, e) < 0)
+		return err_wrap(e, "load snapshot");
 	return kv_restore_check(s->restore, e);
 }
 

@@ -26,18 +26,11 @@ static struct snapfile_place snapfile_place_of_wal(const struct wal_config *cfg)
 static int rescue_load_snapshot(struct rescue_state *g, struct err *e)
 {
 	struct snapfile_place place = snapfile_place_of_wal(&g->r->from);
-	struct kv_restore *to;
 
 	if (g->recovered.snapshot.at.index == 0)
 		return 0;
-	to = kv_restore_begin();
-	if (to == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	if (replica_snap_load(&place, g->recovered.snapshot.at, to, e) < 0 ||
-	    kv_restore_commit(to, g->kv, &g->out, e) < 0) {
-		kv_restore_abort(to);
-		return err_wrap(e, "load snapshot");
-	}
+	if (replica_snap_restore(&place, g->recovered.snapshot.at, g->kv, e) < 0)
+		return -1;
 	g->clock_ns = g->recovered.snapshot.clock_ns;
 	g->r->last = g->recovered.snapshot.at;
 	return conf_get(g->recovered.snapshot.conf, &g->r->conf, e);
@@ -162,7 +155,6 @@ static int rescue_write_new_log(const struct rescue_state *g, struct err *e)
 {
 	struct wal_recovered none;
 	struct wal *w = wal_open(&g->r->to, &none, NULL, e);
-	uint64_t n;
 	int r;
 
 	if (w == NULL)
@@ -172,7 +164,7 @@ static int rescue_write_new_log(const struct rescue_state *g, struct err *e)
 	if (r == 0) {
 		wal_set_hard_state(w, g->recovered.term, 0);
 		wal_reset(w, g->at);
-		r = wal_write(w, &n, e) < 0 || wal_sync(w, &n, e) < 0 ? -1 : 0;
+		r = wal_write_and_sync(w, e);
 	}
 	wal_close(w);
 	return r;

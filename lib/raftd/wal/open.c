@@ -55,8 +55,6 @@ static int lock_log_dir(struct wal *w, const struct wal_config *cfg, struct err 
 	char text[PID_MAX];
 	int n;
 
-	if (cfg->locked)
-		return 0;
 	w->lock_fd = file_open(w->io, w->dir, WAL_LOCK_NAME, O_RDWR | O_CREAT, w->mode, e);
 	if (w->lock_fd < 0)
 		return -1;

@@ -319,11 +319,6 @@ int wal_sync(struct wal *w, uint64_t *ret_durable, struct err *e)
 	return 0;
 }
 
-uint64_t wal_durable(const struct wal *w)
-{
-	return atomic_load(&w->durable);
-}
-
 int wal_write_and_sync(struct wal *w, struct err *e)
 {
 	uint64_t n;

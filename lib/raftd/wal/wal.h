@@ -15,9 +15,9 @@
  *	wal_sync(w, &durable, &e);              a single fdatasync
  *
  * The module starts no threads, and calls on the same log must not overlap, with two exceptions.
- * While wal_sync() runs, another thread may call wal_durable() and the functions that only fill the
- * buffer (wal_set_hard_state, wal_append, wal_truncate, wal_reset).  wal_remove_obsolete_segment()
- * may run at any time until the log is closed.
+ * While wal_sync() runs, another thread may call the functions that only fill the buffer
+ * (wal_set_hard_state, wal_append, wal_truncate, wal_reset).  wal_remove_obsolete_segment() may
+ * run at any time until the log is closed.
  *
  * All disk access, including reads, goes through a struct io, so a simulator can keep the directory
  * in memory.  raftd-format(5) and record.h describe the format.
@@ -105,8 +105,6 @@ struct wal_config {
 	uint32_t salt;
 	/* Process id to write to the lock file as information for users, or 0 to write nothing. */
 	uint64_t pid;
-	/* Set if the caller has already locked the directory, so that the log takes no lock. */
-	bool locked;
 	/*
 	 * Set if the log is known to have been created earlier.  A directory without a log then
 	 * fails with WAL_DAMAGED.
@@ -248,8 +246,8 @@ int wal_write(struct wal *w, uint64_t *ret_written, struct err *e);
  */
 int wal_sync(struct wal *w, uint64_t *ret_durable, struct err *e);
 
-/* Returns the sequence number up to which the log is durable. */
-uint64_t wal_durable(const struct wal *w);
+/* Calls wal_write() and then wal_sync(). */
+int wal_write_and_sync(struct wal *w, struct err *e);
 
 /*
  * Writes and syncs a mark record that shows all earlier records to be durable, unless such a record

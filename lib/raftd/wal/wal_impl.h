@@ -132,8 +132,6 @@ void wal_segments_reset(struct wal *w, struct raft_point base);
 /* Creates the whole next segment at once, with at least `size` bytes. */
 int wal_finish_next_segment(struct wal *w, uint64_t size, struct err *e);
 
-int wal_write_and_sync(struct wal *w, struct err *e);
-
 /* ---- replay.c */
 
 /* The entries collected while a log is read.  Must be zeroed initially. */

@@ -46,7 +46,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct buf json = {0};
 	struct err e;
 
-	if (consul_txn_parse(&t, text, &(struct consul_txn_limits){0}, &e) < 0) {
+	if (consul_txn_parse(&t, text, CONSUL_TXN_BODY_MAX, &e) < 0) {
 		CHECK(e.code == 400 || e.code == 413);
 	} else if (t.errors.len > 0) {
 		consul_txn_put_errors(&json, &t);

@@ -153,12 +153,8 @@ static void check_recovered(const struct wal_recovered *r)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-	struct wal_config cfg = {.io = &io_os,
-	                         .cluster = 1,
-	                         .node = 1,
-	                         .segment_size = WAL_SEGMENT_MIN,
-	                         .mode = 0600,
-	                         .locked = true};
+	struct wal_config cfg = {
+	    .io = &io_os, .cluster = 1, .node = 1, .segment_size = WAL_SEGMENT_MIN, .mode = 0600};
 	struct wal_recovered a;
 	struct wal_recovered b;
 	struct err e;

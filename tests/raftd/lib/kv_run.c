@@ -20,6 +20,18 @@ void kv_run_end(struct kv_run *r)
 	kv_free(r->kv);
 }
 
+int kv_run_setup(void **state)
+{
+	kv_run_begin(*state);
+	return 0;
+}
+
+int kv_run_teardown(void **state)
+{
+	kv_run_end(*state);
+	return 0;
+}
+
 struct buf kv_run_encode(const struct kv_command *c)
 {
 	struct buf b = {0};

@@ -23,6 +23,12 @@ struct kv_run {
 void kv_run_begin(struct kv_run *r);
 void kv_run_end(struct kv_run *r);
 
+/* Declares a cmocka test that begins with an empty store in *r. */
+#define KV_RUN_TEST(f, r) \
+	cmocka_unit_test_prestate_setup_teardown(f, kv_run_setup, kv_run_teardown, r)
+int kv_run_setup(void **state);
+int kv_run_teardown(void **state);
+
 /* Returns the encoded command, which the caller frees with buf_done(). */
 struct buf kv_run_encode(const struct kv_command *c);
 /* Applies a command at index + 1 and at r->clock_ns.  A fatal error fails the test. */

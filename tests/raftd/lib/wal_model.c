@@ -158,7 +158,7 @@ int wal_model_sync(struct wal_model *m, struct err *e)
 
 	if (wal_write(m->w, &written, e) < 0 || wal_sync(m->w, &durable, e) < 0)
 		return -1;
-	return written == durable && wal_durable(m->w) == durable
+	return written == durable
 	           ? 0
 	           : err_set(e, EIO, "%llu were written and %llu are durable",
 	                     (unsigned long long)written, (unsigned long long)durable);

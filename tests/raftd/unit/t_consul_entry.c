@@ -16,20 +16,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 static void expect(struct buf *b, const char *text)
 {
 	struct json_doc doc;
@@ -260,16 +246,13 @@ static void pretty_output_indents_by_four_and_ends_with_a_newline(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test_setup_teardown(entry_has_the_same_fields_as_in_consul, begin, end),
-	    cmocka_unit_test_setup_teardown(locked_entry_includes_its_session_and_fence, begin,
-	                                    end),
-	    cmocka_unit_test_setup_teardown(
-		entry_returned_without_its_value_has_a_null_value_in_json, begin, end),
-	    cmocka_unit_test_setup_teardown(keys_may_contain_any_bytes, begin, end),
-	    cmocka_unit_test_setup_teardown(lists_are_in_byte_order, begin, end),
-	    cmocka_unit_test_setup_teardown(key_listing_truncates_each_key_after_the_separator,
-	                                    begin, end),
-	    cmocka_unit_test_setup_teardown(chunked_list_equals_the_whole_list, begin, end),
+	    KV_RUN_TEST(entry_has_the_same_fields_as_in_consul, &r),
+	    KV_RUN_TEST(locked_entry_includes_its_session_and_fence, &r),
+	    KV_RUN_TEST(entry_returned_without_its_value_has_a_null_value_in_json, &r),
+	    KV_RUN_TEST(keys_may_contain_any_bytes, &r),
+	    KV_RUN_TEST(lists_are_in_byte_order, &r),
+	    KV_RUN_TEST(key_listing_truncates_each_key_after_the_separator, &r),
+	    KV_RUN_TEST(chunked_list_equals_the_whole_list, &r),
 	    cmocka_unit_test(pretty_output_indents_by_four_and_ends_with_a_newline),
 	};
 

@@ -15,21 +15,19 @@
 
 #define SESSION "73737373-7373-7373-7373-737373737373" /* the id of session 's' in kv_run */
 
-static const struct consul_txn_limits usual;
 static struct consul_txn t;
 static struct kv_run run;
 static struct err e;
 
 static void take(const char *body)
 {
-	if (consul_txn_parse(&t, span_str(body), &usual, &e) < 0)
+	if (consul_txn_parse(&t, span_str(body), CONSUL_TXN_BODY_MAX, &e) < 0)
 		fail_msg("%s: %s", body, e.msg);
 }
 
-static void refuse(const char *body, const struct consul_txn_limits *limits, int status,
-                   const char *want)
+static void refuse(const char *body, size_t body_max, int status, const char *want)
 {
-	if (consul_txn_parse(&t, span_str(body), limits, &e) == 0)
+	if (consul_txn_parse(&t, span_str(body), body_max, &e) == 0)
 		fail_msg("%s was taken", body);
 	if (e.code != status || strstr(e.msg, want) == NULL)
 		fail_msg("%s: %d %s", body, e.code, e.msg);
@@ -107,7 +105,7 @@ static void invalid_bodies_are_refused(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < COUNT(bad); i++)
-		refuse(bad[i][0], &usual, 400, bad[i][1]);
+		refuse(bad[i][0], CONSUL_TXN_BODY_MAX, 400, bad[i][1]);
 }
 
 static void oversized_requests_are_refused(void **state)
@@ -117,13 +115,16 @@ static void oversized_requests_are_refused(void **state)
 	struct buf many = {0};
 
 	(void)state;
-	refuse(one, &(struct consul_txn_limits){.body_max = 10}, 413, "max size: 10 bytes");
-	refuse(one, &(struct consul_txn_limits){.value_max = 3}, 413,
-	       "Value for key \"a\" is too large (4 > 3 bytes)");
+	refuse(one, 10, 413, "max size: 10 bytes");
+	buf_printf(&many, "[{\"KV\":{\"Verb\":\"set\",\"Key\":\"a\",\"Value\":\"%0*d\"}}]%c",
+	           1 << 20, 0, '\0');
+	refuse(many.data, many.len, 413,
+	       "Value for key \"a\" is too large (786432 > 524288 bytes)");
+	buf_clear(&many);
 	for (int i = 0; i <= KV_OPS_MAX; i++)
 		buf_add_str(&many, i == 0 ? "[{\"KV\":{}}" : ",{\"KV\":{}}");
 	buf_add(&many, "]", 2);
-	refuse(many.data, &usual, 413, "too many operations (129 > 128)");
+	refuse(many.data, CONSUL_TXN_BODY_MAX, 413, "too many operations (129 > 128)");
 	buf_done(&many);
 }
 

@@ -55,7 +55,6 @@ static void assert_round_trip(void)
 	buf_add_char(&b, '\0');
 	assert_int_equal(kv_command_get(&got, (struct span){b.data + 6, b.len - 7}, &e), 0);
 	assert_int_equal(got.type, c.type);
-	assert_int_equal(got.want_entry, c.want_entry);
 	assert_int_equal(got.has_once, c.has_once);
 	assert_memory_equal(got.once.client, c.once.client, ID_LEN);
 	assert_true(got.once.seq == c.once.seq && got.once.ttl_ns == c.once.ttl_ns);
@@ -124,7 +123,6 @@ static void commands_of_all_types_round_trip(void **state)
 			any_op(&c.ops[i], bytes[i],
 			       (uint8_t)(1 + seeded_below(&rand, c.type == KV_ONE ? 7 : 13)),
 			       &rand);
-		c.want_entry = c.type == KV_ONE && round % 2;
 		any_id(c.session.id, &rand);
 		if (c.type == KV_SESSION_CREATE)
 			c.session.behavior = (uint8_t)(1 + seeded_below(&rand, 2));
@@ -245,9 +243,6 @@ static void invalid_types_verbs_and_counts_are_refused(void **state)
 	c.op_count = 1;
 	assert_refused(EINVAL);
 	c.op_count = 0;
-	c.want_entry = true;
-	assert_refused(EINVAL);
-	c.want_entry = false;
 	c.type = 0;
 	assert_refused(EINVAL);
 	c.type = KV_SESSION_RENEW + 1;

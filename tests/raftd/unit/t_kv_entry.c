@@ -15,20 +15,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 static void assert_value(const char *key, const char *value)
 {
 	assert_true(span_is(kv_run_get(&r, key).value, text_span(value)));
@@ -288,34 +274,6 @@ static void fence_increases_even_after_the_key_was_deleted(void **state)
 
 /* ---- Results. */
 
-static void result_includes_the_entry_on_request(void **state)
-{
-	struct kv_command c = {
-	    .type = KV_ONE,
-	    .want_entry = true,
-	    .op_count = 1,
-	    .ops = {{.verb = KV_SET, .key = text_span("a"), .value = text_span("v"), .flags = 9}}};
-	struct kv_entry e;
-	struct err err;
-	uint8_t op;
-
-	(void)state;
-	assert_int_equal(kv_run_command(&r, &c), KV_OK);
-	assert_int_equal(r.result.entry_count, 1);
-	assert_int_equal(kv_result_next_entry(&r.result, &e, &op, &err), 1);
-	assert_true(span_is(e.value, text_span("v")));
-	assert_int_equal(e.flags, 9);
-	assert_int_equal(op, 0);
-	assert_int_equal(kv_result_next_entry(&r.result, &e, &op, &err), 0);
-	/* A failed cas also returns the entry, but a delete does not. */
-	c.ops[0].verb = KV_CAS;
-	assert_int_equal(kv_run_command(&r, &c), KV_STALE);
-	assert_int_equal(r.result.entry_count, 1);
-	c.ops[0].verb = KV_DELETE;
-	assert_int_equal(kv_run_command(&r, &c), KV_OK);
-	assert_int_equal(r.result.entry_count, 0);
-}
-
 static void invalid_command_is_refused_but_advances_the_applied_index(void **state)
 {
 	uint64_t before;
@@ -397,7 +355,7 @@ static void store_keeps_failing_after_an_apply_ran_out_of_memory(void **state)
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define TEST(f) KV_RUN_TEST(f, &r)
 	const struct CMUnitTest tests[] = {
 	    TEST(set_creates_a_key_and_a_second_set_replaces_its_value),
 	    TEST(keys_and_values_may_contain_any_bytes),
@@ -414,7 +372,6 @@ int main(void)
 	    TEST(existing_key_can_be_locked),
 	    TEST(only_the_holder_can_unlock_and_the_value_is_written),
 	    TEST(fence_increases_even_after_the_key_was_deleted),
-	    TEST(result_includes_the_entry_on_request),
 	    TEST(invalid_command_is_refused_but_advances_the_applied_index),
 	    TEST(command_of_a_newer_format_version_fails_and_changes_nothing),
 	    TEST(clock_never_goes_backwards),

@@ -15,20 +15,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 static uint8_t set(enum kv_offset_kind kind, uint64_t offset)
 {
 	struct kv_command c;
@@ -135,12 +121,9 @@ static void offsets_are_added_to_the_indexes_and_the_fencing_token_of_an_entry(v
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-	    cmocka_unit_test_setup_teardown(index_and_fencing_token_offsets_start_at_zero, begin,
-	                                    end),
-	    cmocka_unit_test_setup_teardown(index_and_fencing_token_offsets_never_decrease, begin,
-	                                    end),
-	    cmocka_unit_test_setup_teardown(
-		index_and_fence_offsets_survive_ticks_restores_and_snapshots, begin, end),
+	    KV_RUN_TEST(index_and_fencing_token_offsets_start_at_zero, &r),
+	    KV_RUN_TEST(index_and_fencing_token_offsets_never_decrease, &r),
+	    KV_RUN_TEST(index_and_fence_offsets_survive_ticks_restores_and_snapshots, &r),
 	    cmocka_unit_test(index_round_trips_through_adding_and_removing_the_offset),
 	    cmocka_unit_test(offsets_are_added_to_the_indexes_and_the_fencing_token_of_an_entry),
 	};

@@ -17,20 +17,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 static struct kv_command command_of(char client, uint64_t seq, uint64_t first)
 {
 	struct kv_command c = {.type = KV_TICK,
@@ -262,21 +248,6 @@ static void command_with_a_result_too_large_to_store_has_no_effect(void **state)
 	c.ops[c.op_count++] = (struct kv_op){.verb = KV_SET, .key = text_span("a")};
 	assert_int_equal(kv_run_command(&r, &c), KV_TOO_LARGE);
 	assert_false(kv_run_has(&r, "a"));
-	/* A single operation is also refused if the entry that it returns is too large. */
-	c = command_of('d', 1, 1);
-	c.type = KV_ONE;
-	c.want_entry = true;
-	c.op_count = 1;
-	op.key = text_span("big2");
-	c.ops[0] = op;
-	assert_int_equal(kv_run_command(&r, &c), KV_TOO_LARGE);
-	assert_int_equal(kv_run_command(&r, &c), KV_TOO_LARGE);
-	assert_false(kv_run_has(&r, "big2"));
-	c.ops[0].value.len = 60000;
-	c.once.seq = 2;
-	assert_int_equal(kv_run_command(&r, &c), KV_OK);
-	assert_true(kv_run_has(&r, "big2"));
-	assert_int_equal(r.result.entry_count, 1);
 	free(value);
 }
 
@@ -356,7 +327,7 @@ static void randomly_retried_commands_are_applied_once(void **state)
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define TEST(f) KV_RUN_TEST(f, &r)
 	const struct CMUnitTest tests[] = {
 	    TEST(retried_command_returns_the_stored_result_and_is_not_applied_again),
 	    TEST(retry_of_a_failed_command_returns_the_stored_failure),

@@ -17,20 +17,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 /* ---- Indexes. */
 
 static void absent_key_reports_the_latest_index_and_existing_key_its_modify_index(void **state)
@@ -306,7 +292,7 @@ static void keys_changed_since_a_random_index_match_a_full_scan(void **state)
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define TEST(f) KV_RUN_TEST(f, &r)
 	const struct CMUnitTest tests[] = {
 	    TEST(absent_key_reports_the_latest_index_and_existing_key_its_modify_index),
 	    TEST(prefix_index_includes_deletions),
@@ -316,10 +302,8 @@ int main(void)
 	    TEST(scan_is_isolated_from_later_writes),
 	    TEST(keys_are_truncated_after_the_first_separator_past_the_prefix),
 	    TEST(key_listing_works_with_the_byte_0xff_as_separator),
-	    cmocka_unit_test_setup_teardown(list_of_changes_since_an_index_includes_deletions,
-	                                    begin, end),
-	    cmocka_unit_test_setup_teardown(keys_changed_since_a_random_index_match_a_full_scan,
-	                                    begin, end),
+	    KV_RUN_TEST(list_of_changes_since_an_index_includes_deletions, &r),
+	    KV_RUN_TEST(keys_changed_since_a_random_index_match_a_full_scan, &r),
 	};
 
 	return cmocka_run_group_tests_name("kv_read", tests, NULL, NULL);

@@ -21,20 +21,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 /* A dry run fails with the same code, but misses errors that only the whole state reveals. */
 static void try_restore(const char *p, size_t n, int code)
 {
@@ -354,7 +340,7 @@ static void same_item_has_different_hashes_in_different_tables(void **state)
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define TEST(f) KV_RUN_TEST(f, &r)
 	const struct CMUnitTest tests[] = {
 	    TEST(valid_snapshot_built_by_the_test_is_accepted),
 	    TEST(records_beyond_their_limits_are_refused),

@@ -13,20 +13,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 static bool is_there(char session, struct kv_session *ret)
 {
 	unsigned char id[ID_LEN];
@@ -339,7 +325,7 @@ static void late_expiry_tick_does_not_end_a_renewed_session(void **state)
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define TEST(f) KV_RUN_TEST(f, &r)
 	const struct CMUnitTest tests[] = {
 	    TEST(session_keeps_its_settings),
 	    TEST(sessions_are_listed_in_the_order_of_their_ids),

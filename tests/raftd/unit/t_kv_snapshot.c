@@ -21,20 +21,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 /* Adds records to every table. */
 static void fill(void)
 {
@@ -290,7 +276,7 @@ static void corrupt_snapshot_is_refused_even_if_its_checksum_is_valid(void **sta
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define TEST(f) KV_RUN_TEST(f, &r)
 	const struct CMUnitTest tests[] = {
 	    TEST(restored_state_equals_the_original),
 	    TEST(empty_state_round_trips),

@@ -15,20 +15,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 /*
  * Stages piece `number` of the restore `id`. Each letter of `keys` is a key, whose value is that
  * letter in upper case.
@@ -208,7 +194,7 @@ static void snapshot_includes_staged_pieces(void **state)
 	kv_run_end(&joined);
 }
 
-#define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define TEST(f) KV_RUN_TEST(f, &r)
 
 int main(void)
 {

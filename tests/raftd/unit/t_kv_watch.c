@@ -18,20 +18,6 @@
 
 static struct kv_run r;
 
-static int begin(void **state)
-{
-	(void)state;
-	kv_run_begin(&r);
-	return 0;
-}
-
-static int end(void **state)
-{
-	(void)state;
-	kv_run_end(&r);
-	return 0;
-}
-
 static struct kv_watch *last;
 
 /* Adds a watch.  Returns 1 if it is already due. */
@@ -364,7 +350,7 @@ static void exactly_the_matching_watches_are_woken(void **state)
 
 int main(void)
 {
-#define TEST(f) cmocka_unit_test_setup_teardown(f, begin, end)
+#define TEST(f) KV_RUN_TEST(f, &r)
 	const struct CMUnitTest tests[] = {
 	    TEST(watch_fires_at_once_if_the_key_has_already_changed),
 	    TEST(a_watch_is_woken_by_its_key_once),

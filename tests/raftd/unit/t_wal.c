@@ -372,10 +372,6 @@ static void second_process_gets_the_pid_of_the_lock_holder(void **state)
 	w = open_with(&cfg, &r);
 	wal_recovered_done(&r);
 	wal_close(w);
-	cfg.locked = true;
-	w = open_with(&cfg, &r);
-	wal_recovered_done(&r);
-	wal_close(w);
 }
 
 static void a_config_out_of_bounds_is_refused(void **state)
@@ -439,7 +435,6 @@ static void entries_can_be_appended_while_another_thread_syncs_the_log(void **st
 		must(wal_write(m->w, &n, &e));
 		assert_int_equal(pthread_create(&thread, NULL, sync_thread, m->w), 0);
 		wal_model_append(m, 1, 30);
-		(void)wal_durable(m->w);
 		assert_int_equal(pthread_join(thread, &result), 0);
 		assert_non_null(result);
 	}
