@@ -73,14 +73,10 @@ static bool raftd_is_drained(void *ctx)
 	return s.waiting_proposals == 0 && !(d->is_handing_over && v.role == RAFT_LEADER);
 }
 
-static void on_handover_done(void *arg, enum node_outcome outcome, uint64_t index,
-                             struct span result)
+static void on_handover_done(void *arg, enum node_outcome, uint64_t, struct span)
 {
 	struct raftd *d = arg;
 
-	(void)outcome;
-	(void)index;
-	(void)result;
 	d->is_handing_over = false;
 }
 

@@ -305,7 +305,7 @@ header_of() { curl -sS -m 60 -D - -o /dev/null "http://${address[$1]}/v1/status/
 	grep "a new store begins in 'b'" log.b
 	wait_for 60 grep 'a node of another cluster was refused' log.b
 	[ "$(status_of b .Refused.Cluster)" = "$(status_of a .Cluster)" ]
-	says() { [[ $(status_of a .Members) == *"a node of another cluster answers there"* ]]; }
+	says() { [[ $(status_of a .Members) == *"a node of another cluster replies there"* ]]; }
 	wait_for 60 says
 }
 

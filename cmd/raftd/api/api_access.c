@@ -82,15 +82,12 @@ static void ask_for_retry(const struct api_request *r, const struct route_found 
 	              span_str("The token was new to this node; nothing was done, so retry"));
 }
 
-static void on_tokens_current(void *arg, enum node_outcome outcome, uint64_t index,
-                              struct span result)
+static void on_tokens_current(void *arg, enum node_outcome outcome, uint64_t, struct span)
 {
 	struct postponed_request *w = arg;
 	const struct postponed_request saved = *w;
 	const struct grant g = dispatch_grant(&saved.request);
 
-	(void)index;
-	(void)result;
 	w->wait.ticket = NULL;
 	api_wait_end(&w->wait);
 	if (outcome != NODE_DONE)
@@ -167,14 +164,11 @@ struct node_ticket *api_propose_checked(struct api_wait *w, struct span command,
 
 static bool get_note_field(const struct kv_session *s, const char *field, struct buf *to)
 {
-	struct json_value v;
 	struct json_doc d;
 	struct err e;
 
-	if (s->spec.note.len == 0 || json_scan(s->spec.note.p, s->spec.note.len, &d, &e) < 0)
-		return false;
-	v = json_each_find(&d.value, field);
-	return v.type == JSON_STRING && json_unescape(to, v.p + 1, v.len - 2, &e) == 0;
+	return s->spec.note.len > 0 && json_scan(s->spec.note.p, s->spec.note.len, &d, &e) == 0 &&
+	       json_each_text(&d.value, field, to);
 }
 
 bool api_may_use_session(const struct grant *g, enum grant_right needed, const struct kv_session *s)

@@ -83,14 +83,11 @@ static void send_catalog_nodes(const struct api_request *r)
 	api_reply_json_buf(r, 200, catalog_index(&m), &json);
 }
 
-static void on_catalog_wait_over(void *arg, enum node_outcome outcome, uint64_t index,
-                                 struct span result)
+static void on_catalog_wait_over(void *arg, enum node_outcome outcome, uint64_t, struct span)
 {
 	struct catalog_call *n = arg;
 	struct api_request r = n->request;
 
-	(void)index;
-	(void)result;
 	n->wait.ticket = NULL;
 	api_wait_end(&n->wait);
 	if (outcome == NODE_STOPPED)

@@ -17,7 +17,6 @@
  */
 #include "api_route.h"
 #include "api_stream.h"
-#include "base/text.h"
 #include "raftd/consul/entry.h"
 #include "raftd/kv/changes.h"
 #include "raftd/kv/offset.h"
@@ -130,33 +129,13 @@ static void start_changes_reply(struct api_read *read)
 
 /* ---- The request */
 
-/*
- * Parses ?since.  Returns 1 if it is present, 0 if it is absent, or -1 after sending an error
- * reply.
- */
-static int parse_since_param(const struct api_request *r, uint64_t *ret)
-{
-	struct buf text = {0};
-	struct err e;
-	int found = consul_query_value(&r->query, "since", &text, &e);
-
-	if (found > 0 && text_get_u64(text.data, text.len, 0, UINT64_MAX, ret, &e) < 0) {
-		e.code = 400;
-		found = -1;
-	}
-	if (found < 0)
-		api_reply_err(r, &e);
-	buf_done(&text);
-	return found;
-}
-
 static void serve_changes(const struct api_request *r)
 {
 	struct changes_call *c = NULL;
 	struct buf room = {0};
 	struct span prefix;
 	uint64_t since = 0;
-	int found = parse_since_param(r, &since);
+	int found = api_get_number_param(r, "since", UINT64_MAX, &since);
 
 	if (found >= 0 && api_decode_path(r, r->rest, &room, &prefix) == 0) {
 		if (prefix.len > KV_KEY_MAX)

@@ -24,27 +24,18 @@ static void free_list_reply(struct list_reply *l)
 	api_json_chunk_done(&l->chunk);
 }
 
-/* Builds the next chunk of the list in *ret.  Returns true if more chunks follow. */
-static bool build_list_chunk(struct list_reply *l, struct span *ret)
+/* Builds the next chunk of the list in l->chunk.json.  Returns true if more chunks follow. */
+static bool build_list_chunk(struct list_reply *l)
 {
-	bool more;
-
 	buf_clear(&l->chunk.json);
-	more = consul_list_put(&l->entries, &l->chunk.json, API_STREAM_CHUNK);
-	*ret = api_json_chunk_format(&l->chunk, !more);
-	return more;
+	return consul_list_put(&l->entries, &l->chunk.json, API_STREAM_CHUNK);
 }
 
 static enum api_chunk_result write_list_chunk(struct api_stream *stream)
 {
 	struct list_reply *l = &((struct list_call *)(void *)stream)->list;
-	struct span chunk;
-	bool more = build_list_chunk(l, &chunk);
 
-	if (l->chunk.json.failed)
-		return API_CHUNK_ABORT;
-	http_call_write(stream->wait.call, chunk);
-	return more ? API_CHUNK_MORE : API_CHUNK_END;
+	return api_json_chunk_write(stream, &l->chunk, build_list_chunk(l));
 }
 
 static void free_list_stream(struct api_stream *stream)
@@ -99,7 +90,8 @@ void api_reply_kv_list(struct api_read *r)
 
 	consul_list_begin(&l.entries, kv, r->watch.key);
 	failed = keys && parse_keys_params(&l, q, &e) < 0;
-	more = !failed && build_list_chunk(&l, &chunk);
+	more = !failed && build_list_chunk(&l);
+	chunk = api_json_chunk_format(&l.chunk, !more);
 	api_add_read_headers(&h, api, q, kv_prefix_index(kv, r->watch.key));
 	/*
 	 * An empty list gives status 404, except that ?keys with an empty prefix returns an empty

@@ -17,17 +17,14 @@ static void member_selector_done(struct member_selector *n)
 /* Parses ?id and ?address into n.  Returns false after sending an error reply. */
 static bool parse_member_selector(const struct api_request *r, struct member_selector *n)
 {
-	struct err e;
-
 	*n = (struct member_selector){.id = {0}};
 	if (raftd_api_of(r)->node == NULL) {
 		api_reply_outcome(r->call, NODE_NO_LEADER);
 		return false;
 	}
-	if (consul_query_value(&r->query, "id", &n->id, &e) >= 0 &&
-	    consul_query_value(&r->query, "address", &n->address, &e) >= 0)
+	if (dispatch_get_param(r, "id", &n->id) >= 0 &&
+	    dispatch_get_param(r, "address", &n->address) >= 0)
 		return true;
-	api_reply_text(r->call, 400, e.msg);
 	member_selector_done(n);
 	return false;
 }
@@ -64,7 +61,7 @@ struct member_call {
 	bool is_transfer;
 };
 
-static void on_member_request_done(void *arg, enum node_outcome outcome, uint64_t index,
+static void on_member_request_done(void *arg, enum node_outcome outcome, uint64_t,
                                    struct span result)
 {
 	struct member_call *o = arg;
@@ -72,7 +69,6 @@ static void on_member_request_done(void *arg, enum node_outcome outcome, uint64_
 	struct api_head h = {0};
 	struct http_call *c;
 
-	(void)index;
 	o->wait.ticket = NULL;
 	c = api_wait_end(&o->wait);
 	if (is_transfer)

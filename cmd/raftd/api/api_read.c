@@ -34,13 +34,10 @@ void *api_read_new(const struct api_request *r, size_t size)
 	return read;
 }
 
-static void on_read_step_done(void *arg, enum node_outcome outcome, uint64_t index,
-                              struct span result)
+static void on_read_step_done(void *arg, enum node_outcome outcome, uint64_t, struct span)
 {
 	struct api_read *r = arg;
 
-	(void)index;
-	(void)result;
 	r->wait.ticket = NULL;
 	if (outcome == NODE_DONE)
 		r->resume(r);
@@ -80,13 +77,10 @@ static void confirm_api_read(struct api_read *r, void (*resume)(struct api_read 
 }
 
 /* Continues a blocking query after the watched index has changed or the wait time has elapsed. */
-static void on_read_watch_done(void *arg, enum node_outcome outcome, uint64_t index,
-                               struct span result)
+static void on_read_watch_done(void *arg, enum node_outcome outcome, uint64_t, struct span)
 {
 	struct api_read *r = arg;
 
-	(void)index;
-	(void)result;
 	r->wait.ticket = NULL;
 	if (outcome != NODE_DONE && outcome != NODE_UNKNOWN)
 		api_reply_outcome(api_wait_end(&r->wait), outcome);

@@ -66,9 +66,8 @@ static void free_loaded_backup(uv_work_t *work)
 	buf_done(&r->body);
 }
 
-static void on_loaded_backup_freed(uv_work_t *work, int status)
+static void on_loaded_backup_freed(uv_work_t *work, int)
 {
-	(void)status;
 	free(work->data);
 }
 
@@ -179,7 +178,7 @@ static void send_restore_reply(struct restore_call *r)
 	api_send(api_wait_end(&r->wait), 200, &h, (struct span){"", 0});
 }
 
-static void on_restore_piece_done(void *arg, enum node_outcome outcome, uint64_t index,
+static void on_restore_piece_done(void *arg, enum node_outcome outcome, uint64_t,
                                   struct span result)
 {
 	struct restore_piece *p = arg;
@@ -187,7 +186,6 @@ static void on_restore_piece_done(void *arg, enum node_outcome outcome, uint64_t
 	struct kv_result got;
 	struct err e;
 
-	(void)index;
 	p->ticket = NULL;
 	r->in_flight--;
 	/*
@@ -295,11 +293,10 @@ static void raise_restore_offsets(struct restore_call *r)
 	offset_raise_start(&r->offsets);
 }
 
-static void on_backup_loaded(uv_work_t *work, int status)
+static void on_backup_loaded(uv_work_t *work, int)
 {
 	struct restore_call *r = work->data;
 
-	(void)status;
 	r->is_working = false;
 	if (r->is_gone) {
 		free_restore(&r->wait);

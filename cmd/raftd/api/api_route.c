@@ -1,6 +1,7 @@
 #include "api_route.h"
 
 #include "api_access.h"
+#include "base/text.h"
 
 void api_reply_json_buf(const struct api_request *r, unsigned status, uint64_t index,
                         struct buf *json)
@@ -32,6 +33,21 @@ void api_reply_text_buf(struct http_call *c, unsigned status, struct buf *text)
 void api_reply_err(const struct api_request *r, const struct err *e)
 {
 	api_reply_text(r->call, e->code >= 400 && e->code < 600 ? (unsigned)e->code : 500, e->msg);
+}
+
+int api_get_number_param(const struct api_request *r, const char *name, uint64_t max, uint64_t *ret)
+{
+	struct buf text = {0};
+	struct err e;
+	int found = dispatch_get_param(r, name, &text);
+
+	if (found > 0 &&
+	    text_get_u64(text.len > 0 ? text.data : "", text.len, 0, max, ret, &e) < 0) {
+		api_reply_textf(r->call, 400, "%s: %s", name, e.msg);
+		found = -1;
+	}
+	buf_done(&text);
+	return found;
 }
 
 void api_wait_for(struct api_wait *w, struct node_ticket *t)
@@ -67,15 +83,12 @@ struct confirmation {
 	api_route_fn *reply;
 };
 
-static void on_route_read_confirmed(void *arg, enum node_outcome outcome, uint64_t index,
-                                    struct span result)
+static void on_route_read_confirmed(void *arg, enum node_outcome outcome, uint64_t, struct span)
 {
 	struct confirmation *c = arg;
 	struct api_request r = c->request;
 	api_route_fn *reply = c->reply;
 
-	(void)index;
-	(void)result;
 	c->wait.ticket = NULL;
 	api_wait_end(&c->wait);
 	if (outcome == NODE_DONE)

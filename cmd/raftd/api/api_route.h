@@ -36,6 +36,13 @@ void api_reply_text_buf(struct http_call *c, unsigned status, struct buf *text);
 void api_reply_err(const struct api_request *r, const struct err *e);
 
 /*
+ * Parses a numeric query parameter.  Returns 1 if it is present, 0 if it is absent, or -1 after
+ * sending an error reply.
+ */
+int api_get_number_param(const struct api_request *r, const char *name, uint64_t max,
+                         uint64_t *ret);
+
+/*
  * Calls reply() with a copy of the request once a leader has confirmed that the local state is
  * current, or at once for a stale request.  If the confirmation fails, sends the same error as any
  * other read.

@@ -85,14 +85,11 @@ static void send_session_result(const struct api_request *r, const struct sessio
  * Replies to a renewal after this node has caught up with the leader, and so has applied the
  * renewal.
  */
-static void on_renewal_caught_up(void *arg, enum node_outcome outcome, uint64_t index,
-                                 struct span result)
+static void on_renewal_caught_up(void *arg, enum node_outcome outcome, uint64_t, struct span)
 {
 	struct session_write *w = arg;
 	struct session_write saved = *w;
 
-	(void)index;
-	(void)result;
 	w->wait.ticket = NULL;
 	api_wait_end(&w->wait);
 	if (outcome == NODE_DONE)

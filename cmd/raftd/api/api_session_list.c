@@ -74,13 +74,8 @@ static bool build_session_chunk(struct session_list *l)
 static enum api_chunk_result write_session_chunk(struct api_stream *stream)
 {
 	struct session_list *l = (struct session_list *)(void *)stream;
-	bool more = build_session_chunk(l);
-	struct span chunk = api_json_chunk_format(&l->chunk, !more);
 
-	if (l->chunk.json.failed)
-		return API_CHUNK_ABORT;
-	http_call_write(stream->wait.call, chunk);
-	return more ? API_CHUNK_MORE : API_CHUNK_END;
+	return api_json_chunk_write(stream, &l->chunk, build_session_chunk(l));
 }
 
 static void free_session_list(struct api_stream *stream)

@@ -9,7 +9,6 @@
 
 #include "api_restore.h"
 #include "api_stream.h"
-#include "base/text.h"
 #include "node/offset_raise.h"
 #include "os/clock.h"
 #include "raftd/consul/archive.h"
@@ -58,40 +57,24 @@ static void on_raise_request_done(void *arg, enum node_outcome outcome)
 		api_reply_outcome(c, outcome);
 }
 
-/* With ?above=N, indexes and fencing tokens both have to exceed N, as after a restore. */
-static int parse_raise_query(const struct consul_query *q, struct kv_offset *ret, struct err *e)
-{
-	const uint64_t now = offset_raise_now_ms();
-	struct buf text = {0};
-	uint64_t above = 0;
-	int found = consul_query_value(q, "above", &text, e);
-
-	if (found > 0 &&
-	    text_get_u64(text.len > 0 ? text.data : "", text.len, 0, KV_OFFSET_MAX, &above, e) < 0)
-		found = -1;
-	buf_done(&text);
-	ret->fence = above > now ? above : now;
-	ret->index = found > 0 ? ret->fence : 0;
-	return found < 0 ? err_wrap(e, "above") : 0;
-}
-
 /*
  * Serves PUT /v1/snapshot/fences, which raises the fencing tokens above those of any earlier
- * cluster (offset_raise.h).
+ * cluster (offset_raise.h).  With ?above=N, indexes and fencing tokens both have to exceed N, as
+ * after a restore.
  */
 static void api_serve_fences(const struct api_request *r)
 {
-	struct raise_request *n;
-	struct kv_offset above;
-	struct err e;
+	const uint64_t now = offset_raise_now_ms();
+	struct kv_offset above = {0};
+	const int found = api_get_number_param(r, "above", KV_OFFSET_MAX, &above.fence);
+	struct raise_request *n = found < 0 ? NULL : api_wait_new(r, sizeof(*n));
 
-	if (parse_raise_query(&r->query, &above, &e) < 0) {
-		api_reply_text(r->call, 400, e.msg);
-		return;
-	}
-	n = api_wait_new(r, sizeof(*n));
 	if (n == NULL)
 		return;
+	if (above.fence < now)
+		above.fence = now;
+	if (found > 0)
+		above.index = above.fence;
 	n->wait.free = free_raise_request;
 	n->offsets = (struct offset_raise){
 	    .node = raftd_api_of(r)->node, .above = above, .done = on_raise_request_done, .arg = n};
@@ -214,12 +197,11 @@ const struct route api_snapshot_routes[] = {
  * The large limit for a restore is safe, because the client's access rights are checked before any
  * of the body is read.
  */
-uint64_t api_body_max(void *arg, const struct http_in *in)
+uint64_t api_body_max(void *, const struct http_in *in)
 {
 	struct span path;
 	struct span query;
 
-	(void)arg;
 	http_target_split(http_in_target(in), &path, &query);
 	return span_is(path, span_str("/v1/snapshot")) ? API_RESTORE_MAX : API_BODY_MAX;
 }

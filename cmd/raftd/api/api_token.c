@@ -108,7 +108,7 @@ static void send_own_rights(const struct api_request *r)
 
 static const char name_in_use_text[] = "a token with this name exists already";
 
-static void on_token_command_applied(void *arg, enum node_outcome outcome, uint64_t index,
+static void on_token_command_applied(void *arg, enum node_outcome outcome, uint64_t,
                                      struct span result)
 {
 	struct api_wait *w = arg;
@@ -116,7 +116,6 @@ static void on_token_command_applied(void *arg, enum node_outcome outcome, uint6
 	struct kv_result got;
 	struct err e;
 
-	(void)index;
 	w->ticket = NULL;
 	c = api_wait_end(w);
 	if (outcome != NODE_DONE)

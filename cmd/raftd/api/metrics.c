@@ -1,5 +1,7 @@
 #include "metrics.h"
 
+#include <string.h>
+
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "cluster/members.h"
@@ -7,176 +9,137 @@
 #include "os/mount/disk_space.h"
 #include "raftd/kv/token.h"
 
-enum metric {
-	M_TERM,
-	M_LAST_INDEX,
-	M_COMMIT_INDEX,
-	M_APPLIED_INDEX,
-	M_SNAPSHOT_INDEX,
-	M_IS_LEADER,
-	M_HAS_LEADER,
-	M_LEADER_CHANGES,
-	M_MEMBERS,
-	M_UNCOMMITTED_BYTES,
-	M_LOG_BYTES,
-	M_STALLED,
-	M_PROPOSALS,
-	M_READS,
-	M_SNAPSHOTS,
-	M_WAITING_PROPOSALS,
-	M_WAITING_READS,
-	M_WAITING_WATCHES,
-	M_KEYS,
-	M_SESSIONS,
-	M_LOCKS,
-	M_TOMBSTONES,
-	M_KV_BYTES,
-	M_HEAP_BYTES,
-	M_CONNECTIONS,
-	M_ACCEPTED,
-	M_REFUSED,
-	M_REQUESTS,
-	M_BAD_REQUESTS,
-	M_ENCRYPTION_ERRORS,
-	M_BYTES_IN,
-	M_BYTES_OUT,
-	M_COUNT
+/* Consul's JSON format has one array for the gauges and one for the counters. */
+enum metric_format { FORMAT_PROMETHEUS, FORMAT_CONSUL_GAUGES, FORMAT_CONSUL_COUNTERS };
+
+struct metric_output {
+	struct buf *to;
+	enum metric_format format;
 };
 
-enum kind { GAUGE, COUNTER };
+/* A duration is given in nanoseconds and reported in seconds. */
+static void put_metric_value(struct buf *to, const char *name, uint64_t v)
+{
+	if (strstr(name, "_seconds") != NULL)
+		prometheus_put_seconds(to, v);
+	else
+		json_out_u64(to, v);
+}
 
 /*
- * The names and help text of each metric.  All values are integers.  If is_ns is set, the value is
- * in nanoseconds and is reported in seconds.
+ * As is usual in Prometheus, a name with "_total" is a counter.  Consul's counters cover the last
+ * ten seconds, whereas these cover the lifetime of the process.
  */
-static const struct description {
-	const char *name, *consul, *help;
-	enum kind kind;
-	bool is_ns;
-} descriptions[M_COUNT] = {
-    [M_TERM] = {"raftd_raft_term", "raftd.raft.term", "The current term.", GAUGE, false},
-    [M_LAST_INDEX] = {"raftd_raft_last_index", "consul.raft.last_index",
-                      "The index of the last entry of the log.", GAUGE, false},
-    [M_COMMIT_INDEX] = {"raftd_raft_commit_index", "raftd.raft.commit_index",
-                        "The index up to which entries are committed.", GAUGE, false},
-    [M_APPLIED_INDEX] = {"raftd_raft_applied_index", "consul.raft.applied_index",
-                         "The index up to which entries are applied.", GAUGE, false},
-    [M_SNAPSHOT_INDEX] = {"raftd_raft_snapshot_index", "raftd.raft.snapshot_index",
-                          "The index of the newest snapshot.", GAUGE, false},
-    [M_IS_LEADER] = {"raftd_raft_is_leader", "consul.server.isLeader",
-                     "1 when this node is the leader.", GAUGE, false},
-    [M_HAS_LEADER] = {"raftd_raft_has_leader", "raftd.raft.has_leader",
-                      "1 when this node knows a leader.", GAUGE, false},
-    [M_LEADER_CHANGES] = {"raftd_raft_leader_changes_total", "raftd.raft.leader_changes",
-                          "Times that the leader changed or was lost.", COUNTER, false},
-    [M_MEMBERS] = {"raftd_raft_members", "consul.raft.peers", "Members of the cluster.", GAUGE,
-                   false},
-    [M_UNCOMMITTED_BYTES] = {"raftd_raft_uncommitted_bytes", "raftd.raft.uncommitted_bytes",
-                             "Size of the proposals that are not committed yet.", GAUGE, false},
-    [M_LOG_BYTES] = {"raftd_raft_log_memory_bytes", "raftd.raft.log_bytes",
-                     "Size of the log entries that are in memory.", GAUGE, false},
-    [M_STALLED] = {"raftd_disk_stall_seconds", "raftd.disk.stall",
-                   "The age of the oldest write that is not on disk yet.", GAUGE, true},
-    [M_PROPOSALS] = {"raftd_proposals_total", "consul.raft.apply",
-                     "Commands proposed on this node.", COUNTER, false},
-    [M_READS] = {"raftd_reads_total", "raftd.reads", "Linearizable reads requested on this node.",
-                 COUNTER, false},
-    [M_SNAPSHOTS] = {"raftd_snapshots_total", "raftd.snapshots", "Snapshots taken.", COUNTER,
-                     false},
-    [M_WAITING_PROPOSALS] = {"raftd_waiting_proposals", "raftd.waiting.proposals",
-                             "Proposals waiting for their log entry to be applied.", GAUGE, false},
-    [M_WAITING_READS] = {"raftd_waiting_reads", "raftd.waiting.reads",
-                         "Reads waiting for the leader to confirm its leadership.", GAUGE, false},
-    [M_WAITING_WATCHES] = {"raftd_waiting_watches", "consul.rpc.queries_blocking",
-                           "Blocking queries that wait for a change.", GAUGE, false},
-    [M_KEYS] = {"raftd_kv_keys", "consul.state.kv_entries", "Keys of the store.", GAUGE, false},
-    [M_SESSIONS] = {"raftd_kv_sessions", "raftd.kv.sessions", "Sessions.", GAUGE, false},
-    [M_LOCKS] = {"raftd_kv_locked_keys", "raftd.kv.locked_keys", "Keys that a session holds.",
-                 GAUGE, false},
-    [M_TOMBSTONES] = {"raftd_kv_tombstones", "raftd.kv.tombstones",
-                      "Deleted keys that still have a tombstone.", GAUGE, false},
-    [M_KV_BYTES] = {"raftd_kv_memory_bytes", "raftd.kv.bytes", "Memory used by the store.", GAUGE,
-                    false},
-    [M_HEAP_BYTES] = {"raftd_heap_bytes", "consul.runtime.alloc_bytes",
-                      "Memory that the process has allocated.", GAUGE, false},
-    [M_CONNECTIONS] = {"raftd_http_connections", "consul.http.connections",
-                       "Open client connections.", GAUGE, false},
-    [M_ACCEPTED] = {"raftd_http_connections_accepted_total", "raftd.http.accepted",
-                    "Connections that were accepted.", COUNTER, false},
-    [M_REFUSED] = {"raftd_http_connections_refused_total", "raftd.http.refused",
-                   "Connections refused because of the connection limit.", COUNTER, false},
-    [M_REQUESTS] = {"raftd_http_requests_total", "raftd.http.requests", "Requests.", COUNTER,
-                    false},
-    [M_BAD_REQUESTS] = {"raftd_http_bad_requests_total", "raftd.http.bad_requests",
-                        "Malformed requests.", COUNTER, false},
-    [M_ENCRYPTION_ERRORS] = {"raftd_http_bad_seals_total", "raftd.http.bad_seals",
-                             "Encrypted connections that were refused.", COUNTER, false},
-    [M_BYTES_IN] = {"raftd_http_received_bytes_total", "raftd.http.received",
-                    "Bytes received from clients.", COUNTER, false},
-    [M_BYTES_OUT] = {"raftd_http_sent_bytes_total", "raftd.http.sent", "Bytes sent to clients.",
-                     COUNTER, false},
-};
+static void put_metric(struct metric_output o, const char *name, const char *consul_name,
+                       const char *help, uint64_t v)
+{
+	const bool is_counter = strstr(name, "_total") != NULL;
 
-static void collect_raft_metrics(const struct raftd_api *api, uint64_t v[M_COUNT])
+	if (o.format == FORMAT_PROMETHEUS) {
+		prometheus_put_head(o.to, name, is_counter ? "counter" : "gauge", help);
+		buf_printf(o.to, "%s ", name);
+		put_metric_value(o.to, name, v);
+		buf_add_char(o.to, '\n');
+	} else if (is_counter == (o.format == FORMAT_CONSUL_COUNTERS)) {
+		buf_add_str(o.to, o.to->len > 0 && o.to->data[o.to->len - 1] == '}' ? ",{" : "{");
+		json_add_str(o.to, "Name", consul_name);
+		json_out_key(o.to, is_counter ? "Count" : "Value");
+		put_metric_value(o.to, name, v);
+		if (is_counter)
+			buf_printf(o.to, ",\"Sum\":%ju,\"Min\":0,\"Max\":0,\"Mean\":0,\"Stddev\":0",
+			           (uintmax_t)v);
+		buf_add_str(o.to, ",\"Labels\":{}}");
+	}
+}
+
+static void put_raft_metrics(struct metric_output o, const struct raftd_api *api)
 {
 	struct raft_view view;
 
 	raft_get_view(node_raft(api->node), &view);
-	v[M_TERM] = view.term;
-	v[M_LAST_INDEX] = view.last.index;
-	v[M_COMMIT_INDEX] = view.commit;
-	v[M_APPLIED_INDEX] = kv_applied_index(node_kv(api->node));
-	v[M_SNAPSHOT_INDEX] = view.snapshot.index;
-	v[M_IS_LEADER] = view.role == RAFT_LEADER;
-	v[M_HAS_LEADER] = view.leader != 0;
-	v[M_MEMBERS] = view.conf->count;
-	v[M_UNCOMMITTED_BYTES] = view.uncommitted_bytes;
-	v[M_LOG_BYTES] = view.log_bytes;
-	v[M_STALLED] = view.stalled_ns;
+	put_metric(o, "raftd_raft_term", "raftd.raft.term", "The current term.", view.term);
+	put_metric(o, "raftd_raft_last_index", "consul.raft.last_index",
+	           "The index of the last entry of the log.", view.last.index);
+	put_metric(o, "raftd_raft_commit_index", "raftd.raft.commit_index",
+	           "The index up to which entries are committed.", view.commit);
+	put_metric(o, "raftd_raft_applied_index", "consul.raft.applied_index",
+	           "The index up to which entries are applied.",
+	           kv_applied_index(node_kv(api->node)));
+	put_metric(o, "raftd_raft_snapshot_index", "raftd.raft.snapshot_index",
+	           "The index of the newest snapshot.", view.snapshot.index);
+	put_metric(o, "raftd_raft_is_leader", "consul.server.isLeader",
+	           "1 when this node is the leader.", view.role == RAFT_LEADER);
+	put_metric(o, "raftd_raft_has_leader", "raftd.raft.has_leader",
+	           "1 when this node knows a leader.", view.leader != 0);
+	put_metric(o, "raftd_raft_members", "consul.raft.peers", "Members of the cluster.",
+	           view.conf->count);
+	put_metric(o, "raftd_raft_uncommitted_bytes", "raftd.raft.uncommitted_bytes",
+	           "Size of the proposals that are not committed yet.", view.uncommitted_bytes);
+	put_metric(o, "raftd_raft_log_memory_bytes", "raftd.raft.log_bytes",
+	           "Size of the log entries that are in memory.", view.log_bytes);
+	put_metric(o, "raftd_disk_stall_seconds", "raftd.disk.stall",
+	           "The age of the oldest write that is not on disk yet.", view.stalled_ns);
 }
 
-static void collect_all_metrics(const struct raftd_api *api, uint64_t v[M_COUNT])
+static void put_store_metrics(struct metric_output o, const struct raftd_api *api)
 {
 	struct raftd_node_stat node;
 	struct kv_stat kv;
-	struct http_server_stat http;
-
-	collect_raft_metrics(api, v);
 
 	node_get_stat(api->node, &node);
-	v[M_LEADER_CHANGES] = node.leader_changes;
-	v[M_PROPOSALS] = node.proposals;
-	v[M_READS] = node.reads;
-	v[M_SNAPSHOTS] = node.snapshots;
-	v[M_WAITING_PROPOSALS] = node.waiting_proposals;
-	v[M_WAITING_READS] = node.waiting_reads;
-	v[M_WAITING_WATCHES] = node.waiting_watches;
+	put_metric(o, "raftd_raft_leader_changes_total", "raftd.raft.leader_changes",
+	           "Times that the leader changed or was lost.", node.leader_changes);
+	put_metric(o, "raftd_proposals_total", "consul.raft.apply",
+	           "Commands proposed on this node.", node.proposals);
+	put_metric(o, "raftd_reads_total", "raftd.reads",
+	           "Linearizable reads requested on this node.", node.reads);
+	put_metric(o, "raftd_snapshots_total", "raftd.snapshots", "Snapshots taken.",
+	           node.snapshots);
+	put_metric(o, "raftd_waiting_proposals", "raftd.waiting.proposals",
+	           "Proposals waiting for their log entry to be applied.", node.waiting_proposals);
+	put_metric(o, "raftd_waiting_reads", "raftd.waiting.reads",
+	           "Reads waiting for the leader to confirm its leadership.", node.waiting_reads);
+	put_metric(o, "raftd_waiting_watches", "consul.rpc.queries_blocking",
+	           "Blocking queries that wait for a change.", node.waiting_watches);
 
 	kv_get_stat(node_kv(api->node), &kv);
-	v[M_KEYS] = kv.keys;
-	v[M_SESSIONS] = kv.sessions - kv_token_count(node_kv(api->node));
-	v[M_LOCKS] = kv.held;
-	v[M_TOMBSTONES] = kv.tombstones;
-	v[M_KV_BYTES] = kv.bytes;
-	v[M_HEAP_BYTES] = prometheus_allocated_bytes();
-
-	http_server_get_stat(api->serve->server, &http);
-	v[M_CONNECTIONS] = http.connections;
-	v[M_ACCEPTED] = http.accepted;
-	v[M_REFUSED] = http.refused;
-	v[M_REQUESTS] = http.requests;
-	v[M_BAD_REQUESTS] = http.bad_requests;
-	v[M_ENCRYPTION_ERRORS] = http.encryption_errors;
-	v[M_BYTES_IN] = http.bytes_in;
-	v[M_BYTES_OUT] = http.bytes_out;
+	put_metric(o, "raftd_kv_keys", "consul.state.kv_entries", "Keys of the store.", kv.keys);
+	put_metric(o, "raftd_kv_sessions", "raftd.kv.sessions", "Sessions.",
+	           kv.sessions - kv_token_count(node_kv(api->node)));
+	put_metric(o, "raftd_kv_locked_keys", "raftd.kv.locked_keys", "Keys that a session holds.",
+	           kv.held);
+	put_metric(o, "raftd_kv_tombstones", "raftd.kv.tombstones",
+	           "Deleted keys that still have a tombstone.", kv.tombstones);
+	put_metric(o, "raftd_kv_memory_bytes", "raftd.kv.bytes", "Memory used by the store.",
+	           kv.bytes);
+	put_metric(o, "raftd_heap_bytes", "consul.runtime.alloc_bytes",
+	           "Memory that the process has allocated.", prometheus_allocated_bytes());
 }
 
-static void put_metric_value(struct buf *to, const struct description *d, uint64_t v)
+/* Appends the metrics that both formats have. */
+static void put_common_metrics(struct metric_output o, const struct raftd_api *api)
 {
-	if (d->is_ns)
-		prometheus_put_seconds(to, v);
-	else
-		json_out_u64(to, v);
+	struct http_server_stat http;
+
+	put_raft_metrics(o, api);
+	put_store_metrics(o, api);
+	http_server_get_stat(api->serve->server, &http);
+	put_metric(o, "raftd_http_connections", "consul.http.connections",
+	           "Open client connections.", http.connections);
+	put_metric(o, "raftd_http_connections_accepted_total", "raftd.http.accepted",
+	           "Connections that were accepted.", http.accepted);
+	put_metric(o, "raftd_http_connections_refused_total", "raftd.http.refused",
+	           "Connections refused because of the connection limit.", http.refused);
+	put_metric(o, "raftd_http_requests_total", "raftd.http.requests", "Requests.",
+	           http.requests);
+	put_metric(o, "raftd_http_bad_requests_total", "raftd.http.bad_requests",
+	           "Malformed requests.", http.bad_requests);
+	put_metric(o, "raftd_http_bad_seals_total", "raftd.http.bad_seals",
+	           "Encrypted connections that were refused.", http.encryption_errors);
+	put_metric(o, "raftd_http_received_bytes_total", "raftd.http.received",
+	           "Bytes received from clients.", http.bytes_in);
+	put_metric(o, "raftd_http_sent_bytes_total", "raftd.http.sent", "Bytes sent to clients.",
+	           http.bytes_out);
 }
 
 /* ---- Prometheus text format */
@@ -246,9 +209,7 @@ static void put_disk_metrics(struct buf *to, const struct raftd_api *api)
 void metrics_put_prometheus(struct buf *to, const struct api_request *r)
 {
 	const struct raftd_api *api = r->api;
-	uint64_t v[M_COUNT] = {0};
 
-	collect_all_metrics(api, v);
 	prometheus_put_head(to, "raftd_build_info", "gauge",
 	                    "Always 1; the labels describe the running build.");
 	buf_add_str(to, "raftd_build_info{");
@@ -258,14 +219,7 @@ void metrics_put_prometheus(struct buf *to, const struct api_request *r)
 	buf_add_char(to, ',');
 	prometheus_put_label(to, "node", api->id);
 	buf_add_str(to, "} 1\n");
-	for (unsigned m = 0; m < M_COUNT; m++) {
-		const struct description *d = &descriptions[m];
-
-		prometheus_put_head(to, d->name, d->kind == GAUGE ? "gauge" : "counter", d->help);
-		buf_printf(to, "%s ", d->name);
-		put_metric_value(to, d, v[m]);
-		buf_add_char(to, '\n');
-	}
+	put_common_metrics((struct metric_output){to, FORMAT_PROMETHEUS}, api);
 	put_member_metrics(to, api);
 	put_disk_metrics(to, api);
 	put_duration_histograms(to, api);
@@ -273,46 +227,15 @@ void metrics_put_prometheus(struct buf *to, const struct api_request *r)
 
 /* ---- Consul's JSON format */
 
-/* Consul's counters cover the last ten seconds, whereas ours cover the lifetime of the process. */
-static void put_consul_metric(struct buf *to, const struct description *d, uint64_t v)
-{
-	buf_add_char(to, '{');
-	json_add_str(to, "Name", d->consul);
-	json_out_key(to, d->kind == GAUGE ? "Value" : "Count");
-	put_metric_value(to, d, v);
-	if (d->kind == COUNTER) {
-		json_out_key(to, "Sum");
-		put_metric_value(to, d, v);
-		buf_add_str(to, ",\"Min\":0,\"Max\":0,\"Mean\":0,\"Stddev\":0");
-	}
-	buf_add_str(to, ",\"Labels\":{}}");
-}
-
-static void put_consul_metrics(struct buf *to, enum kind kind, const uint64_t v[M_COUNT])
-{
-	const char *separator = "[";
-
-	for (unsigned m = 0; m < M_COUNT; m++) {
-		if (descriptions[m].kind != kind)
-			continue;
-		buf_add_str(to, separator);
-		put_consul_metric(to, &descriptions[m], v[m]);
-		separator = ",";
-	}
-	buf_add_char(to, ']');
-}
-
 void metrics_put_json(struct buf *to, const struct raftd_api *api, int64_t wall_ns)
 {
-	uint64_t v[M_COUNT] = {0};
 	char time[TEXT_TIME_LEN];
 
-	collect_all_metrics(api, v);
 	/* Convert a time such as 2026-11-23T10:00:00.123456Z to Consul's timestamp format. */
 	text_put_time(time, wall_ns);
-	buf_printf(to, "{\"Timestamp\":\"%.10s %.8s +0000 UTC\",\"Gauges\":", time, time + 11);
-	put_consul_metrics(to, GAUGE, v);
-	buf_add_str(to, ",\"Points\":[],\"Counters\":");
-	put_consul_metrics(to, COUNTER, v);
-	buf_add_str(to, ",\"Samples\":[]}");
+	buf_printf(to, "{\"Timestamp\":\"%.10s %.8s +0000 UTC\",\"Gauges\":[", time, time + 11);
+	put_common_metrics((struct metric_output){to, FORMAT_CONSUL_GAUGES}, api);
+	buf_add_str(to, "],\"Points\":[],\"Counters\":[");
+	put_common_metrics((struct metric_output){to, FORMAT_CONSUL_COUNTERS}, api);
+	buf_add_str(to, "],\"Samples\":[]}");
 }

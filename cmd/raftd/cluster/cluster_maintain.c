@@ -32,13 +32,10 @@ static void dial_members(struct cluster *cl, const struct raft_conf *conf)
  * check.
  */
 
-static void on_maintenance_change_done(void *arg, enum node_outcome outcome, uint64_t index,
-                                       struct span result)
+static void on_maintenance_change_done(void *arg, enum node_outcome outcome, uint64_t, struct span)
 {
 	struct cluster *cl = arg;
 
-	(void)index;
-	(void)result;
 	cl->changing = false;
 	if (outcome == NODE_DONE)
 		cluster_schedule_work(cl);

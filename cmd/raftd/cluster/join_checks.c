@@ -15,7 +15,7 @@ static void put_join_check_hello(void *ctx, struct buf *to)
 	hello_put_request(to, &h);
 }
 
-static bool on_join_check_reply(void *ctx, const struct http_in *reply, char *why)
+static bool on_join_check_reply(void *ctx, const struct http_in *reply, char *)
 {
 	struct join_check *check = ctx;
 	const struct join_checks *s = check->join_checks;
@@ -23,7 +23,6 @@ static bool on_join_check_reply(void *ctx, const struct http_in *reply, char *wh
 	uint64_t id;
 	struct span follow;
 
-	(void)why;
 	hello_parse_reply(reply, &cluster, &id, &follow);
 	check->is_done = cluster != 0;
 	if (cluster != 0 && cluster != s->self->cluster)
@@ -31,11 +30,10 @@ static bool on_join_check_reply(void *ctx, const struct http_in *reply, char *wh
 	return false;
 }
 
-static void on_join_check_closed(void *ctx, bool was_up)
+static void on_join_check_closed(void *ctx, bool)
 {
 	struct join_check *check = ctx;
 
-	(void)was_up;
 	if (!check->is_done)
 		return;
 	peer_close(check->peer);

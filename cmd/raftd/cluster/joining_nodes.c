@@ -1,21 +1,18 @@
 #include "joining_nodes.h"
 
-static void on_joining_link_data(void *ctx, struct http_call *c, struct span bytes)
+static void on_joining_link_data(void *, struct http_call *c, struct span)
 {
 	struct joining_node *joiner = http_call_user(c);
 
-	(void)ctx;
-	(void)bytes;
 	/* A joining node must not send any data on this link, so close the link. */
 	joiner->call = NULL;
 	http_link_close(c);
 }
 
-static void on_joining_link_closed(void *ctx, struct http_call *c)
+static void on_joining_link_closed(void *, struct http_call *c)
 {
 	struct joining_node *joiner = http_call_user(c);
 
-	(void)ctx;
 	joiner->call = NULL;
 }
 

@@ -47,13 +47,12 @@ static void free_history_write(struct peer_history_write *w)
 	free(w);
 }
 
-static void on_history_written(uv_work_t *work, int status)
+static void on_history_written(uv_work_t *work, int)
 {
 	struct peer_history_write *w = work->data;
 	struct peer_history *history = w->history;
 	bool failed = w->failed;
 
-	(void)status;
 	free_history_write(w);
 	if (history == NULL)
 		return;

@@ -65,13 +65,12 @@ static void mark_directory_unsure(struct cluster *cl, uint64_t start)
 		"an old copy: this node will not take part in the cluster until it has caught up");
 }
 
-void cluster_check_rollback(void *ctx, uint64_t id, struct seen seen)
+void cluster_check_rollback(void *ctx, uint64_t, struct seen seen)
 {
 	struct cluster *cl = ctx;
 	struct seen own = cl->cfg.self->start;
 	struct raft_view v;
 
-	(void)id;
 	if (cl->node == NULL || own.start == 0)
 		return;
 	raft_get_view(node_raft(cl->node), &v);

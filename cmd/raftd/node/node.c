@@ -268,9 +268,9 @@ static void on_disk_thread_wakeup(uv_async_t *wake)
 
 /* ---- Work done once per loop iteration */
 
-static void on_node_idle(uv_idle_t *idle)
+static void on_node_idle(uv_idle_t *)
 {
-	(void)idle; /* An active idle handle is enough to keep the loop from blocking. */
+	/* An active idle handle is enough to keep the loop from blocking. */
 }
 
 void node_schedule_flush(struct raftd_node *n)

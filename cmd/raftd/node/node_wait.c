@@ -384,14 +384,10 @@ void tickets_expire(struct raftd_node *n, uint64_t now)
 	}
 }
 
-static void on_expiry_tick_done(void *arg, enum node_outcome outcome, uint64_t index,
-                                struct span result)
+static void on_expiry_tick_done(void *arg, enum node_outcome, uint64_t, struct span)
 {
 	struct raftd_node *n = arg;
 
-	(void)outcome;
-	(void)index;
-	(void)result;
 	n->tick_pending = false;
 }
 

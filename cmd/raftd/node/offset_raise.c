@@ -30,14 +30,12 @@ static uint64_t required_offset(const struct offset_raise *n, enum kv_offset_kin
 
 static void propose_next_offset_step(struct offset_raise *n);
 
-static void on_offset_step_done(void *arg, enum node_outcome outcome, uint64_t index,
-                                struct span result)
+static void on_offset_step_done(void *arg, enum node_outcome outcome, uint64_t, struct span result)
 {
 	struct offset_raise *n = arg;
 	struct kv_result got;
 	struct err e;
 
-	(void)index;
 	n->ticket = NULL;
 	/* KV_FORGOTTEN also counts as success: it means that a greater offset is already set. */
 	if (outcome == NODE_DONE && (kv_result_get(&got, result, &e) < 0 ||

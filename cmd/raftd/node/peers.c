@@ -88,7 +88,7 @@ static bool on_peer_hello_reply(void *ctx, const struct http_in *reply, char *wh
 		return true;
 	}
 	if (id != 0 && cluster != 0 && cluster != peer->peers->cfg.self->cluster)
-		snprintf(why, PEER_WHY_MAX, "a node of another cluster answers there");
+		snprintf(why, PEER_WHY_MAX, "a node of another cluster replies there");
 	else if (id != 0 && id != peer->id)
 		snprintf(why, PEER_WHY_MAX, HELLO_ELSEWHERE);
 	return false;
