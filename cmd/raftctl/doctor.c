@@ -5,6 +5,7 @@
  * only each member knows its own disk.  All hosts are therefore queried, so that the findings do
  * not depend on chance.
  */
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -23,6 +24,8 @@
 #define SYNCS     "raftd_disk_sync_duration_seconds"
 #define SLOW_PART 100 /* Up to one in this many syncs may be slow without being reported. */
 #define SLOW_MIN  10  /* This many additional slow syncs are always tolerated. */
+
+#define FINDING_MAX 4096 /* The longest finding lists the members of two clusters. */
 
 #define RECHECK_MS    100
 /* The last check of --wait gets this long for its request, although the time is up. */
@@ -68,7 +71,7 @@ static struct problem_id problem_with_name(const char *kind, const struct buf *n
 	return (struct problem_id){.kind = kind, .name = buf_span(name)};
 }
 
-static void print_finding_json(struct problem_id id, const char *what, const char *remedy)
+static void print_finding_json(struct problem_id id, struct span what, const char *remedy)
 {
 	char node[ERR_MSG_MAX] = "";
 
@@ -80,41 +83,34 @@ static void print_finding_json(struct problem_id id, const char *what, const cha
 			         (int)m->address.len, m->address.data);
 	}
 	finding_print_json(
-	    &(struct tool_finding){id.kind, id.name, span_str(what), remedy, id.is_partial, node});
+	    &(struct tool_finding){id.kind, id.name, what, remedy, id.is_partial, node});
 }
 
 /*
  * Prints a finding and its remedy.  Control characters are filtered, because parts of the text come
  * from other members.
  */
-static void print_cluster_finding(struct problem_id id, const char *what, const char *remedy)
+__attribute__((format(printf, 3, 4))) static void report_finding(struct problem_id id,
+                                                                 const char *remedy,
+                                                                 const char *format, ...)
 {
+	char what[FINDING_MAX];
 	struct buf text = {0};
+	va_list ap;
 
 	finding_count++;
 	if (will_retry)
 		return;
+	va_start(ap, format);
+	vsnprintf(what, sizeof(what), format, ap);
+	va_end(ap);
 	if (prints_json) {
-		print_finding_json(id, what, remedy);
+		print_finding_json(id, span_str(what), remedy);
 		return;
 	}
 	printable_add(&text, what, strlen(what));
-	buf_printf(&text, "\n\t%s\n", remedy);
-	out_check_memory(&text);
-	tool_write(text.data, text.len);
-	buf_done(&text);
-}
-
-static void print_member_finding(struct problem_id id, const struct member_view *m,
-                                 const char *what, const char *remedy)
-{
-	struct buf text = {0};
-
-	buf_printf(&text, "%.*s at %.*s %s", (int)m->name.len, m->name.data, (int)m->address.len,
-	           m->address.data, what);
-	buf_add_char(&text, '\0');
-	out_check_memory(&text);
-	print_cluster_finding(id, text.data, remedy);
+	buf_printf(&text, "\n\t%s", remedy);
+	out_line(&text, '\n');
 	buf_done(&text);
 }
 
@@ -123,8 +119,7 @@ static void print_member_finding(struct problem_id id, const struct member_view 
 	"its disk, or move the directory aside and start it with --join"
 #define COMPARE_CLUSTERS                                                                        \
 	"do not empty a directory until raftctl status and ls on each host show which cluster " \
-	"has "                                                                                  \
-	"your data; then start the other cluster's nodes with empty directories and --join"
+	"has your data; then start the other cluster's nodes with empty directories and --join"
 
 static const struct member_view *find_member_at(const struct cluster_view *c, struct span address)
 {
@@ -184,11 +179,10 @@ static void report_foreign_host(const struct cluster_view *c, const char *host,
 	if (stray != NULL)
 		buf_printf(&text, "; the stray node is %.*s at %.*s", (int)stray->name.len,
 		           stray->name.data, (int)stray->address.len, stray->address.data);
-	buf_add_char(&text, '\0');
 	out_check_memory(&text);
-	print_cluster_finding(foreign_host_problem(c, host), text.data,
-	                      stray != NULL ? "change only the stray node; " JOIN_AGAIN
-	                                    : COMPARE_CLUSTERS);
+	report_finding(foreign_host_problem(c, host),
+	               stray != NULL ? "change only the stray node; " JOIN_AGAIN : COMPARE_CLUSTERS,
+	               "%.*s", (int)text.len, text.data);
 	buf_done(&text);
 }
 
@@ -216,19 +210,16 @@ static bool member_link_is_up(const struct member_view *m)
 static void check_rejected_peer(const struct cluster_view *c)
 {
 	const struct member_view *m = find_member_at(c, buf_span(&c->refused_address));
-	char text[ERR_MSG_MAX];
 
 	/*
 	 * The rejection is outdated if a healthy member now has that address, because the rejected
 	 * node has then been emptied and has joined this cluster.
 	 */
-	if (c->refused.len > 0 && (m == NULL || !member_link_is_up(m))) {
-		snprintf(
-		    text, sizeof(text), "%.*s, is trying to reach a member of that cluster at %.*s",
-		    (int)c->refused.len, c->refused.data, (int)c->node_name.len, c->node_name.data);
-		print_cluster_finding((struct problem_id){.kind = "other-cluster"}, text,
-		                      COMPARE_CLUSTERS);
-	}
+	if (c->refused.len > 0 && (m == NULL || !member_link_is_up(m)))
+		report_finding((struct problem_id){.kind = "other-cluster"}, COMPARE_CLUSTERS,
+		               "%.*s, is trying to reach a member of that cluster at %.*s",
+		               (int)c->refused.len, c->refused.data, (int)c->node_name.len,
+		               c->node_name.data);
 }
 
 /*
@@ -261,36 +252,34 @@ static void check_member_health(const struct cluster_view *c, const struct membe
                                 struct problem_id outage)
 {
 	const struct problem_id id = problem_with_name("member", &m->name);
-	char text[ERR_MSG_MAX];
+	char member[ERR_MSG_MAX];
 
-	if (m->lost_index > 0) {
-		snprintf(
-		    text, sizeof(text),
-		    "acknowledged entry %ju and has lost it: it no longer counts toward a majority",
-		    (uintmax_t)m->lost_index);
-		print_member_finding(
-		    (struct problem_id){id.kind, id.name, .is_data_loss = true}, m, text,
+	snprintf(member, sizeof(member), "%.*s at %.*s", (int)m->name.len, m->name.data,
+	         (int)m->address.len, m->address.data);
+	if (m->lost_index > 0)
+		report_finding(
+		    (struct problem_id){id.kind, id.name, .is_data_loss = true},
 		    c->leader_id.len > 0
 			? "its disk lost data: stop it, empty its directory and let it join again"
-			: "its disk lost data; do not change this node until there is a leader");
-	} else if (!member_link_is_up(m)) {
-		snprintf(text, sizeof(text), "cannot be reached: %.*s", (int)m->link.len,
-		         m->link.data);
-		print_member_finding(c->leader_id.len > 0 ? id : outage, m, text,
-		                     unreachable_member_remedy(c, m));
-	} else if (m->match > 0 && m->match + MAX_LAG_ENTRIES < c->last) {
-		print_member_finding(id, m, "is far behind",
-		                     "it is catching up, or its disk or network is too slow");
-	}
+			: "its disk lost data; do not change this node until there is a leader",
+		    "%s acknowledged entry %ju and has lost it: it no longer counts toward a "
+		    "majority",
+		    member, (uintmax_t)m->lost_index);
+	else if (!member_link_is_up(m))
+		report_finding(c->leader_id.len > 0 ? id : outage, unreachable_member_remedy(c, m),
+		               "%s cannot be reached: %.*s", member, (int)m->link.len,
+		               m->link.data);
+	else if (m->match > 0 && m->match + MAX_LAG_ENTRIES < c->last)
+		report_finding(id, "it is catching up, or its disk or network is too slow",
+		               "%s is far behind", member);
 	if (!m->is_voter && c->leader_id.len > 0)
-		print_member_finding(
-		    id, m, "has no vote",
-		    "it becomes a voter when it has caught up; see raftctl member promote");
+		report_finding(
+		    id, "it becomes a voter when it has caught up; see raftctl member promote",
+		    "%s has no vote", member);
 }
 
 static void check_voter_count(const struct cluster_view *c)
 {
-	char text[ERR_MSG_MAX];
 	const struct member_view *down = NULL;
 	size_t voters = 0;
 	size_t up = 0;
@@ -303,21 +292,15 @@ static void check_voter_count(const struct cluster_view *c)
 	}
 	if (c->leader_id.len == 0)
 		return;
-	if (voters > 1 && voters % 2 == 0) {
-		snprintf(text, sizeof(text), "%zu voters tolerate no more failures than %zu",
-		         voters, voters - 1);
-		print_cluster_finding((struct problem_id){.kind = "even-voters"}, text,
-		                      "add a member, or remove one");
-	}
-	if (down != NULL && voters > 2 && up == voters / 2 + 1) {
-		snprintf(text, sizeof(text),
-		         "%zu of %zu voters are up: one more failure stops "
-		         "writes",
-		         up, voters);
-		print_cluster_finding(
-		    problem_with_name("member", &down->name), text,
-		    "bring the other voters back up before you change anything else");
-	}
+	if (voters > 1 && voters % 2 == 0)
+		report_finding((struct problem_id){.kind = "even-voters"},
+		               "add a member, or remove one",
+		               "%zu voters tolerate no more failures than %zu", voters, voters - 1);
+	if (down != NULL && voters > 2 && up == voters / 2 + 1)
+		report_finding(problem_with_name("member", &down->name),
+		               "bring the other voters back up before you change anything else",
+		               "%zu of %zu voters are up: one more failure stops writes", up,
+		               voters);
 }
 
 /* ---- Advice when there is no leader: the mildest remedy first, and never a second cluster */
@@ -360,22 +343,19 @@ static bool replier_was_removed(const struct cluster_view *c)
  */
 static bool report_if_cut_off(const struct host_views *all, const struct cluster_view *c)
 {
-	char text[ERR_MSG_MAX];
-
 	for (size_t i = 0; i < all->count; i++) {
 		const struct cluster_view *other = &all->view[i];
 
 		if (other->leader_id.len == 0)
 			continue;
-		snprintf(text, sizeof(text), "%.*s %s, whose leader is %.*s", (int)c->node_name.len,
-		         c->node_name.data,
-		         replier_was_removed(c) ? "was removed from the cluster"
-		                                : "cannot reach the other members",
-		         (int)other->leader.len, other->leader.data);
-		print_cluster_finding(cut_off_problem(c), text,
-		                      replier_was_removed(c)
-		                          ? STOP_REMOVED_NODE
-		                          : "check the network of that machine; no data is lost");
+		report_finding(
+		    cut_off_problem(c),
+		    replier_was_removed(c) ? STOP_REMOVED_NODE
+					   : "check the network of that machine; no data is lost",
+		    "%.*s %s, whose leader is %.*s", (int)c->node_name.len, c->node_name.data,
+		    replier_was_removed(c) ? "was removed from the cluster"
+					   : "cannot reach the other members",
+		    (int)other->leader.len, other->leader.data);
 		return true;
 	}
 	return false;
@@ -411,7 +391,6 @@ static struct problem_id check_cluster_has_leader(const struct host_views *all,
                                                   const struct cluster_view *c)
 {
 	struct view_count n = {.hosts_running = all->count};
-	char text[ERR_MSG_MAX];
 
 	if (c->leader_id.len > 0)
 		return no_leader;
@@ -425,9 +404,8 @@ static struct problem_id check_cluster_has_leader(const struct host_views *all,
 		n.refused += m->is_voter && (span_contains(buf_span(&m->link), "refused") ||
 		                             span_contains(buf_span(&m->link), HELLO_ELSEWHERE));
 	}
-	snprintf(text, sizeof(text), "there is no leader: %.*s", (int)c->no_leader_reason.len,
-	         c->no_leader_reason.data);
-	print_cluster_finding(no_leader, text, remedy_without_leader(c, &n));
+	report_finding(no_leader, remedy_without_leader(c, &n), "there is no leader: %.*s",
+	               (int)c->no_leader_reason.len, c->no_leader_reason.data);
 	return no_leader;
 }
 
@@ -452,49 +430,41 @@ static void check_sync_latency(const struct cluster_view *c, struct span metrics
 {
 	const uint64_t all = find_metric_value(metrics, SYNCS "_count");
 	const uint64_t quick = find_metric_value(metrics, SYNCS "_bucket{le=\"0.25\"}");
-	char text[ERR_MSG_MAX];
 
 	if (all - quick <= all / SLOW_PART + SLOW_MIN)
 		return;
-	snprintf(text, sizeof(text), "%ju of %ju writes to the disk of %.*s took over 250 ms",
-	         (uintmax_t)(all - quick), (uintmax_t)all, (int)c->node_name.len,
-	         c->node_name.data);
-	print_cluster_finding(
-	    problem_with_name("slow-disk", &c->node_name), text,
-	    "give the log a disk of its own, or check what else writes to that disk");
+	report_finding(problem_with_name("slow-disk", &c->node_name),
+	               "give the log a disk of its own, or check what else writes to that disk",
+	               "%ju of %ju writes to the disk of %.*s took over 250 ms",
+	               (uintmax_t)(all - quick), (uintmax_t)all, (int)c->node_name.len,
+	               c->node_name.data);
 }
 
 static void check_certificate(const struct cluster_view *c, struct span metrics)
 {
 	const uint64_t expiry_s = find_metric_value(metrics, "raftd_tls_expiry_timestamp_seconds");
-	char text[ERR_MSG_MAX];
 
 	if (expiry_s == 0 || expiry_s >= (uint64_t)(clock_wall_ns() / CLOCK_NS_PER_SEC))
 		return;
-	snprintf(text, sizeof(text), "the certificate of %.*s has expired", (int)c->node_name.len,
-	         c->node_name.data);
-	print_cluster_finding(
-	    problem_with_name("certificate", &c->node_name), text,
-	    "renew the files of --tls-cert and --tls-key, and send the node SIGHUP");
+	report_finding(problem_with_name("certificate", &c->node_name),
+	               "renew the files of --tls-cert and --tls-key, and send the node SIGHUP",
+	               "the certificate of %.*s has expired", (int)c->node_name.len,
+	               c->node_name.data);
 }
 
 static void check_member_disk(const struct cluster_view *c)
 {
-	char text[ERR_MSG_MAX];
-
-	if (c->disk_full.len > 0) {
-		snprintf(text, sizeof(text), "%.*s: %.*s", (int)c->node_name.len, c->node_name.data,
-		         (int)c->disk_full.len, c->disk_full.data);
-		print_cluster_finding(problem_with_name("disk", &c->node_name), text,
-		                      "free some space on that disk: writes resume automatically");
-	} else if (c->stalled_ms >= STALL_MS) {
-		snprintf(text, sizeof(text),
-		         "a write to the disk of %.*s has been stalled for %ju ms",
-		         (int)c->node_name.len, c->node_name.data, (uintmax_t)c->stalled_ms);
-		print_cluster_finding(
-		    problem_with_name("disk", &c->node_name), text,
-		    "check whether the disk is full or failing, and what else writes to it");
-	}
+	if (c->disk_full.len > 0)
+		report_finding(problem_with_name("disk", &c->node_name),
+		               "free some space on that disk: writes resume automatically",
+		               "%.*s: %.*s", (int)c->node_name.len, c->node_name.data,
+		               (int)c->disk_full.len, c->disk_full.data);
+	else if (c->stalled_ms >= STALL_MS)
+		report_finding(
+		    problem_with_name("disk", &c->node_name),
+		    "check whether the disk is full or failing, and what else writes to it",
+		    "a write to the disk of %.*s has been stalled for %ju ms",
+		    (int)c->node_name.len, c->node_name.data, (uintmax_t)c->stalled_ms);
 }
 
 /* Returns the view of the member with this id, or NULL if that member has not replied. */

@@ -69,8 +69,8 @@ void for_each_store_entry(struct daemon_client *st, const char *prefix, each_ent
 	remote_request_param(&a, "recurse", NULL);
 	status = client_try_request(st, &a, &in, &e);
 	if (status != TOOL_OK && s.count > 0)
-		tool_dief(status, "%s; the output is incomplete: only %ju entries were printed",
-		          e.msg, (uintmax_t)s.count);
+		tool_dief(status, "%s; the output is incomplete, and ends after entry %ju", e.msg,
+		          (uintmax_t)s.count);
 	if (status != TOOL_OK)
 		tool_die(status, &e);
 	if (reply_has_data(st, in) && s.split.place != JSON_SPLIT_ENDED) {

@@ -53,12 +53,27 @@ void key_entry_done(struct key_entry *e)
 	buf_done(&e->session);
 }
 
+void parse_key_reply(const struct daemon_client *st, const struct http_in *in, struct span key,
+                     struct key_entry *ret)
+{
+	struct json_value entry;
+	struct json_doc d;
+
+	parse_reply_or_die(st, in, &d);
+	if (d.value.type != JSON_ARRAY || json_each_count(&d.value) != 1)
+		die_unexpected_reply(st, in);
+	entry = json_each_first(&d.value);
+	key_entry_parse(st, &entry, ret);
+	/* JSON may have mangled the key's bytes, and Consul gives an empty value as null. */
+	buf_clear(&ret->key);
+	buf_add(&ret->key, key.p, key.len);
+	ret->has_value = true;
+}
+
 int fetch_key_entry(struct daemon_client *st, struct span key, struct key_entry *ret, struct err *e)
 {
 	struct remote_request a = {.writes = false};
 	const struct http_in *in;
-	struct json_member m;
-	struct json_each it;
 	int result;
 
 	key_entry_done(ret);
@@ -70,10 +85,7 @@ int fetch_key_entry(struct daemon_client *st, struct span key, struct key_entry 
 		return -1;
 	if (!reply_has_data(st, in))
 		return 0;
-	begin_reply_array(st, in, &it);
-	if (!json_each_next(&it, &m))
-		return 0;
-	key_entry_parse(st, &m.value, ret);
+	parse_key_reply(st, in, key, ret);
 	return 1;
 }
 

@@ -90,8 +90,9 @@ struct import {
 
 [[noreturn]] static void die_at_import_line(const struct import *i, uint64_t line, const char *why)
 {
-	tool_dief(TOOL_DATA, "%s: line %ju: %s; %ju entries before it were written", i->path,
-	          (uintmax_t)line, why, (uintmax_t)i->done);
+	tool_dief(TOOL_DATA, "%s: line %ju: %s; %ju %s written", i->path, (uintmax_t)line, why,
+	          (uintmax_t)i->done,
+	          i->done == 1 ? "entry before it was" : "entries before it were");
 }
 
 /*
@@ -105,8 +106,8 @@ static int check_import_result(const struct import *i, uint64_t line, int result
 		die_at_import_line(i, line, e->msg);
 	if (result < 0)
 		tool_dief(client_exit_status(e),
-		          "%s; %ju entries were written, and it is safe to repeat the whole import",
-		          e->msg, (uintmax_t)i->done);
+		          "%s; %ju %s written, and it is safe to repeat the whole import", e->msg,
+		          (uintmax_t)i->done, i->done == 1 ? "entry was" : "entries were");
 	return result;
 }
 
@@ -115,20 +116,17 @@ static int check_import_result(const struct import *i, uint64_t line, int result
                                                 size_t operations)
 {
 	struct json_value errors = json_each_find(&d->value, "Errors");
-	struct json_member m;
-	struct json_each it;
+	const struct json_value first = json_each_first(&errors);
 	struct buf why = {0};
 	uint64_t n;
 
-	if (errors.type != JSON_ARRAY || json_each_count(&errors) == 0)
-		tool_dief(TOOL_CONFIG, "'%s' refused a transaction; %ju entries were written",
+	if (first.type != JSON_OBJECT)
+		tool_dief(TOOL_CONFIG, "'%s' refused a transaction; entries written: %ju",
 		          httpc_host(i->st.remote.http), (uintmax_t)i->done);
-	json_each_begin(&it, &errors);
-	(void)json_each_next(&it, &m);
-	read_text_field(&m.value, "What", &why);
+	read_text_field(&first, "What", &why);
 	buf_add_char(&why, '\0');
 	out_check_memory(&why);
-	n = json_each_u64(&m.value, "OpIndex", 0);
+	n = json_each_u64(&first, "OpIndex", 0);
 	die_at_import_line(i, i->lines[n < operations ? n : 0], why.data);
 }
 
@@ -202,8 +200,8 @@ static void add_to_import_batch(struct import *i)
 
 /*
  * Asks the store to raise its fencing tokens.  A resource that has seen the tokens of the exporting
- * store would refuse lower tokens.  Consul lacks the route, and its tokens stay as they are.  So do
- * they for a limited access token, whose prefixes are then stored in *ret_prefixes.
+ * store would refuse lower tokens.  The tokens stay as they are with Consul, which lacks the route,
+ * and with a limited access token, whose prefixes are then stored in *ret_prefixes.
  */
 static void raise_fences_for_import(struct import *i, struct buf *ret_prefixes)
 {

@@ -316,7 +316,7 @@ static int rotate_key_on_all_nodes(struct key_change *g, bool keep_old)
 		size_t unfinished = advance_all_members(g, step);
 
 		if (unfinished > 0) {
-			tool_warn("%zu of %zu nodes have not completed the key change, and both "
+			tool_warn("the key change is incomplete on %zu of %zu nodes, and both "
 			          "keys stay valid until it is resumed: repair these nodes and "
 			          "retry, or skip lost nodes with --without",
 			          unfinished, g->c.count);
@@ -373,8 +373,8 @@ static bool print_node_key_status(struct key_change *g, const struct member_view
 			warn_member_not_updated(m, &why);
 		return false;
 	}
-	snprintf(text, sizeof(text), "%s; %ju clients use another key", step_descriptions[n.step],
-	         (uintmax_t)n.clients);
+	snprintf(text, sizeof(text), "%s; %ju %s another key", step_descriptions[n.step],
+	         (uintmax_t)n.clients, n.clients == 1 ? "client uses" : "clients use");
 	if (json)
 		print_key_status_json(m, &n, "");
 	else

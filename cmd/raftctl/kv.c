@@ -90,24 +90,9 @@ struct get_command {
 static void print_get_entry(const struct get_command *g, const struct http_in *in)
 {
 	struct key_entry e = {.index = 0};
-	struct json_member m;
-	struct json_each it;
-	struct json_doc d;
 	struct buf line = {0};
 
-	parse_reply_or_die(&g->st, in, &d);
-	if (d.value.type != JSON_ARRAY || json_each_count(&d.value) != 1)
-		die_unexpected_reply(&g->st, in);
-	json_each_begin(&it, &d.value);
-	(void)json_each_next(&it, &m);
-	key_entry_parse(&g->st, &m.value, &e);
-	/*
-	 * Use the key from the command line, since JSON may have mangled its bytes.  Also print an
-	 * empty value, which Consul's JSON gives as null.
-	 */
-	buf_clear(&e.key);
-	buf_add_str(&e.key, g->key);
-	e.has_value = true;
+	parse_key_reply(&g->st, in, span_str(g->key), &e);
 	key_entry_put_json(&line, &e, NULL);
 	out_line(&line, '\n');
 	key_entry_done(&e);
@@ -212,7 +197,7 @@ static struct span read_key_value(const struct opts *o, struct buf *storage)
 	return opts_value(o, RAFTCTL_INPUT_MAX, storage);
 }
 
-static void parse_put_verb_options(struct key_write *p, struct opts *o)
+static void parse_write_options(struct key_write *p, struct opts *o)
 {
 	for (int id; (id = opts_next(o)) != -1;)
 		switch (id) {
@@ -229,9 +214,6 @@ static void parse_put_verb_options(struct key_write *p, struct opts *o)
 		default:
 			client_option(p->st, o, id);
 		}
-	opts_need(o, 2, 2, o->operand_count == 0 ? "KEY" : "VALUE, or - for stdin");
-	require_nonempty_key(o->operands[0]);
-	p->key = span_str(o->operands[0]);
 }
 
 int raftctl_put(struct opts *o)
@@ -241,7 +223,10 @@ int raftctl_put(struct opts *o)
 	struct buf input = {0};
 	bool done;
 
-	parse_put_verb_options(&p, o);
+	parse_write_options(&p, o);
+	opts_need(o, 2, 2, o->operand_count == 0 ? "KEY" : "VALUE, or - for stdin");
+	require_nonempty_key(o->operands[0]);
+	p.key = span_str(o->operands[0]);
 	p.value = read_key_value(o, &input);
 	raftd_open(&st);
 	done = key_put(&p);
@@ -259,11 +244,7 @@ int raftctl_cas(struct opts *o)
 	struct err e;
 	bool done;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_FLAGS)
-			p.flags = opts_u64(o, 0, UINT64_MAX);
-		else
-			client_option(&st, o, id);
+	parse_write_options(&p, o);
 	opts_need(o, 3, 3, "KEY INDEX VALUE");
 	require_nonempty_key(o->operands[0]);
 	if (text_u64(o->operands[1], 0, UINT64_MAX, &index, &e) < 0)

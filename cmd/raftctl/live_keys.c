@@ -75,12 +75,8 @@ void live_keys_slots(struct daemon_client *st, struct live_keys *ret)
 
 static int compare_live_key(const void *key, const void *item)
 {
-	const struct span *a = key;
-	const struct buf *b = &((const struct key_entry *)item)->key;
-	const size_t len = a->len < b->len ? a->len : b->len;
-	const int order = len > 0 ? memcmp(a->p, b->data, len) : 0;
-
-	return order != 0 ? order : (a->len > b->len) - (a->len < b->len);
+	return span_compare(*(const struct span *)key,
+	                    buf_span(&((const struct key_entry *)item)->key));
 }
 
 bool live_keys_has(const struct live_keys *list, struct span key)

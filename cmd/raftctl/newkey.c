@@ -56,8 +56,8 @@ static bool parse_node_key_state(const struct json_value *v, uint64_t new, struc
 	return count > 0;
 }
 
-static int parse_key_reply(const struct newkey *k, const struct daemon_client *st,
-                           const struct http_in *in, struct newkey_node *ret, struct err *why)
+static int parse_node_reply(const struct newkey *k, const struct daemon_client *st,
+                            const struct http_in *in, struct newkey_node *ret, struct err *why)
 {
 	struct span body = http_in_body(in);
 	struct json_doc d;
@@ -117,7 +117,7 @@ static bool send_key_request(struct newkey *k, const struct member_view *m, enum
 		a.body = buf_span(&line);
 	}
 	done = client_try_request(&st, &a, &in, why) == TOOL_OK &&
-	       parse_key_reply(k, &st, in, ret, why) == 0;
+	       parse_node_reply(k, &st, in, ret, why) == 0;
 	remote_request_done(&a);
 	client_close(&st);
 	secret_done(&line);

@@ -71,6 +71,9 @@ bool reply_has_data(const struct daemon_client *st, const struct http_in *in);
 void parse_reply_or_die(const struct daemon_client *st, const struct http_in *in,
                         struct json_doc *d);
 [[noreturn]] void die_unexpected_reply(const struct daemon_client *st, const struct http_in *in);
+/* Requests /v1/status/raft, which only raftd has.  Returns a status like client_try_request(). */
+int request_node_status(struct daemon_client *st, int64_t deadline_ns, const struct http_in **ret,
+                        struct err *e);
 /* Starts iterating over the elements of a reply.  Exits if the reply is not a JSON array. */
 void begin_reply_array(const struct daemon_client *st, const struct http_in *in,
                        struct json_each *it);
@@ -145,6 +148,9 @@ void key_entry_parse(const struct daemon_client *st, const struct json_value *v,
 /* Appends the entry as one JSON object.  Includes an "event" field unless `event` is NULL. */
 void key_entry_put_json(struct buf *b, const struct key_entry *e, const char *event);
 void key_entry_done(struct key_entry *e);
+/* Parses a reply of status 200 to the request for `key`. */
+void parse_key_reply(const struct daemon_client *st, const struct http_in *in, struct span key,
+                     struct key_entry *ret);
 /* Reads a key.  Returns 1 if it exists, 0 with an emptied *ret if it does not, or -1 on error. */
 int fetch_key_entry(struct daemon_client *st, struct span key, struct key_entry *ret,
                     struct err *e);

@@ -63,8 +63,8 @@ static void report_recovery_loss(const struct recovery *r)
 	const struct rescue *s = &r->rescue;
 	bool alone = s->conf.count == 1;
 
-	tool_warn("the recovered store has %ju keys, as of entry %ju", (uintmax_t)s->keys,
-	          (uintmax_t)s->last.index);
+	tool_warn("the recovered store has %ju %s, as of entry %ju", (uintmax_t)s->keys,
+	          s->keys == 1 ? "key" : "keys", (uintmax_t)s->last.index);
 	if (s->damaged)
 		tool_warn("anything in this node's log after that entry is lost");
 	if (!alone)

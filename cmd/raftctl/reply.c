@@ -42,6 +42,18 @@ void parse_reply_or_die(const struct daemon_client *st, const struct http_in *in
 	(void)client_check(raftd_parse_reply_json(&st->remote, in, d, &e), &e);
 }
 
+int request_node_status(struct daemon_client *st, int64_t deadline_ns, const struct http_in **ret,
+                        struct err *e)
+{
+	struct remote_request a = {.deadline_ns = deadline_ns};
+	int status;
+
+	remote_request_begin(&a, "GET", "/v1/status/raft", (struct span){NULL, 0});
+	status = client_try_request(st, &a, ret, e);
+	remote_request_done(&a);
+	return status;
+}
+
 void begin_reply_array(const struct daemon_client *st, const struct http_in *in,
                        struct json_each *it)
 {

@@ -55,13 +55,11 @@ uint64_t get_session_ttl_ns(struct daemon_client *st, struct span id)
 static void copy_session_string(struct buf *b, const struct json_value *session, const char *from,
                                 const char *to)
 {
-	struct json_value v = json_each_find(session, from);
 	struct buf text = {0};
 
-	if (v.type != JSON_STRING)
-		return;
-	out_add_json_text(&text, &v);
-	json_add_span(b, to, buf_span(&text));
+	if (json_each_text(session, from, &text))
+		json_add_span(b, to, buf_span(&text));
+	out_check_memory(&text);
 	buf_done(&text);
 }
 

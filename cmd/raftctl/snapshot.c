@@ -132,15 +132,10 @@ static void download_backup(struct backup_save *s)
  */
 static bool server_may_be_raftd(struct daemon_client *st)
 {
-	struct remote_request a = {.writes = false};
 	const struct http_in *in;
 	struct err e;
-	int status;
 
-	remote_request_begin(&a, "GET", "/v1/status/raft", (struct span){NULL, 0});
-	status = client_try_request(st, &a, &in, &e);
-	remote_request_done(&a);
-	return status != TOOL_OK || http_in_status(in) == 200;
+	return request_node_status(st, 0, &in, &e) != TOOL_OK || http_in_status(in) == 200;
 }
 
 static void finish_backup_verifier(struct backup_save *s)
@@ -326,13 +321,9 @@ static void save_backup(struct daemon_client *st, const char *path, uint64_t kee
  */
 static bool probe_raftd(struct daemon_client *st, int64_t deadline_ns, struct err *e)
 {
-	struct remote_request a = {.deadline_ns = deadline_ns};
 	const struct http_in *in;
-	int status;
+	const int status = request_node_status(st, deadline_ns, &in, e);
 
-	remote_request_begin(&a, "GET", "/v1/status/raft", (struct span){NULL, 0});
-	status = client_try_request(st, &a, &in, e);
-	remote_request_done(&a);
 	if (status == TOOL_UNAVAILABLE || status == TOOL_TEMPFAIL)
 		return false;
 	if (status != TOOL_OK)

@@ -22,8 +22,8 @@ static void put_member_view_json(struct buf *b, const struct member_view *m)
 	json_add_span(b, "name", buf_span(&m->name));
 	json_add_span(b, "id", buf_span(&m->id));
 	json_add_span(b, "address", buf_span(&m->address));
-	buf_printf(b, ",\"leader\":%s,\"voter\":%s", m->is_leader ? "true" : "false",
-	           m->is_voter ? "true" : "false");
+	json_add_bool(b, "leader", m->is_leader);
+	json_add_bool(b, "voter", m->is_voter);
 	json_add_span(b, "link", buf_span(&m->link));
 	json_add_u64_string(b, "match", m->match);
 	json_out_key(b, "heard_ms");

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/text.h"
 #include "watch.h"
 
 #define REPLY_TIMEOUT_NS (10 * CLOCK_NS_PER_SEC)
@@ -40,9 +39,8 @@ static int compare_known_keys(const void *a, const void *b)
 {
 	const struct known_key *x = a;
 	const struct known_key *y = b;
-	int c = memcmp(x->key, y->key, x->len < y->len ? x->len : y->len);
 
-	return c != 0 ? c : (x->len > y->len) - (x->len < y->len);
+	return span_compare((struct span){x->key, x->len}, (struct span){y->key, y->len});
 }
 
 static struct known_key *find_known_key(const struct known_list *l, const struct key_entry *e)
@@ -93,31 +91,6 @@ static void collect_changed_entries(struct key_watch *w, const struct http_in *i
 	key_entry_done(&e);
 }
 
-/* Returns the store's latest index from /v1/status/raft, or 0 if the store does not report it. */
-static uint64_t fetch_latest_index(struct daemon_client *st)
-{
-	struct remote_request a = {.writes = false};
-	const struct http_in *in;
-	struct json_doc d;
-	uint64_t n = 0;
-	struct err e;
-
-	remote_request_begin(&a, "GET", "/v1/status/raft", (struct span){NULL, 0});
-	in = client_request_or_die(st, &a);
-	remote_request_done(&a);
-	if (http_in_status(in) != 200)
-		return 0;
-	parse_reply_or_die(st, in, &d);
-	for (const char *const *name = (const char *const[]){"Index", "Applied", NULL};
-	     *name != NULL && n == 0; name++) {
-		struct json_value v = json_each_find(&d.value, *name);
-
-		if (v.type == JSON_STRING)
-			(void)text_get_u64(v.p + 1, v.len - 2, 0, UINT64_MAX, &n, &e);
-	}
-	return n;
-}
-
 /*
  * Resets --since to 0 if the store has not reached that index.  Such an index comes from another
  * store and would hide the current keys.  The node has just served a read, so its own index is up
@@ -125,8 +98,18 @@ static uint64_t fetch_latest_index(struct daemon_client *st)
  */
 static void reset_since_if_ahead(struct key_watch *w)
 {
-	uint64_t last = fetch_latest_index(&w->st);
+	const struct http_in *in;
+	struct json_doc d;
+	uint64_t last;
+	struct err e;
+	const int status = request_node_status(&w->st, 0, &in, &e);
 
+	if (status != TOOL_OK)
+		tool_die(status, &e);
+	if (http_in_status(in) != 200) /* Consul does not report its latest index. */
+		return;
+	parse_reply_or_die(&w->st, in, &d);
+	last = json_each_u64(&d.value, "Index", 0);
 	if (last == 0 || last >= w->since)
 		return;
 	tool_warn("the store has not reached index %ju, which must be from another cluster; "

@@ -137,7 +137,7 @@ assert all == {member(e, "key"): (member(e, "value"), int(e["flags"])) for e in 
 	[ "$(raftctl ls | wc -l)" = 64 ]
 	jq -cn '{key: "a", value: "b"}, {key: "large", value: ("x" * 524289)}' >lines
 	run -65 --separate-stderr raftctl import lines
-	[[ $stderr == *"lines: line 2: "*"; 1 entries before it were written" ]]
+	[[ $stderr == *"lines: line 2: "*"; 1 entry before it was written" ]]
 	# This entry is too long for raftctl to buffer.
 	head -c 9000000 /dev/zero | tr '\0' a >lines
 	run -65 --separate-stderr raftctl import lines
