@@ -51,7 +51,7 @@ put_keys() {
 	raftctl snapshot save backup
 	raftctl snapshot verify backup | has_keys raftctl-admin.1 snapshot
 	raftctl bench -n 1 --json | has_keys raftctl-admin.1 bench
-	raftctl token add ci --write shop/ >token
+	raftctl token add ci --write shop/ >ci.token
 	raftctl token ls --json | has_keys raftctl-admin.1 token
 	kill "$raftd"
 	wait "$raftd"
@@ -84,6 +84,7 @@ doctor_finds() {
 @test "raftd(8) lists all metrics" {
 	raftctl keygen --tls 127.0.0.1
 	start_raftd --tls-cert 127.0.0.1.pem --tls-key 127.0.0.1.key
-	answer GET /metrics 200 | awk '$2 == "TYPE" && $3 !~ /^process_/ { print $3 }' | sort >served
+	answer GET /metrics 200 | awk '$2 == "TYPE" && $3 !~ /^process_/ { print $3 }' |
+	    sort >served
 	documented raftd.8 MONITORING | sed 's/^/raftd_/' | diff - served
 }

@@ -35,6 +35,17 @@ teardown() { dlock_teardown; }
 	[ "$(raftctl get b)" = 5 ]
 }
 
+@test "del stops the holders of locks on a Consul server, and txn refuses to delete them" {
+	dlock team/free true
+	dlock --ttl 20s team/job flock running sh -c 'touch held; exec sleep 1000' 3>&- &
+	wait_for 60 test -e held
+	run -1 raftctl txn <<<'[{"KV":{"Verb":"delete","Key":"dlock/team/job"}}]'
+	raftctl del --recurse dlock/team
+	flock -n running true
+	[ -z "$(raftctl ls dlock/)" ]
+	wait $! || :
+}
+
 @test "bench prints figures for puts and gets on a Consul server" {
 	[ "$(raftctl bench -n 10 | grep -cE '^(put|get) ')" -eq 2 ]
 }

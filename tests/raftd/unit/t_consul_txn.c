@@ -25,7 +25,7 @@ static void take(const char *body)
 		fail_msg("%s: %s", body, e.msg);
 }
 
-static void refuse(const char *body, size_t body_max, int status, const char *want)
+static void assert_refused(const char *body, size_t body_max, int status, const char *want)
 {
 	if (consul_txn_parse(&t, span_str(body), body_max, &e) == 0)
 		fail_msg("%s was taken", body);
@@ -105,7 +105,7 @@ static void invalid_bodies_are_refused(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < COUNT(bad); i++)
-		refuse(bad[i][0], CONSUL_TXN_BODY_MAX, 400, bad[i][1]);
+		assert_refused(bad[i][0], CONSUL_TXN_BODY_MAX, 400, bad[i][1]);
 }
 
 static void oversized_requests_are_refused(void **state)
@@ -115,16 +115,16 @@ static void oversized_requests_are_refused(void **state)
 	struct buf many = {0};
 
 	(void)state;
-	refuse(one, 10, 413, "max size: 10 bytes");
+	assert_refused(one, 10, 413, "max size: 10 bytes");
 	buf_printf(&many, "[{\"KV\":{\"Verb\":\"set\",\"Key\":\"a\",\"Value\":\"%0*d\"}}]%c",
 	           1 << 20, 0, '\0');
-	refuse(many.data, many.len, 413,
-	       "Value for key \"a\" is too large (786432 > 524288 bytes)");
+	assert_refused(many.data, many.len, 413,
+	               "Value for key \"a\" is too large (786432 > 524288 bytes)");
 	buf_clear(&many);
 	for (int i = 0; i <= KV_OPS_MAX; i++)
 		buf_add_str(&many, i == 0 ? "[{\"KV\":{}}" : ",{\"KV\":{}}");
 	buf_add(&many, "]", 2);
-	refuse(many.data, CONSUL_TXN_BODY_MAX, 413, "too many operations (129 > 128)");
+	assert_refused(many.data, CONSUL_TXN_BODY_MAX, 413, "too many operations (129 > 128)");
 	buf_done(&many);
 }
 
