@@ -53,8 +53,7 @@ static bool ends_with(const char *text, char c)
 	return *text != '\0' && text[strlen(text) - 1] == c;
 }
 
-/* Returns true if any key begins with `prefix`. */
-static bool has_keys_with_prefix(struct daemon_client *st, struct span prefix)
+bool has_keys_with_prefix(struct daemon_client *st, struct span prefix)
 {
 	struct remote_request a = {.writes = false};
 	bool has_keys;
@@ -91,24 +90,9 @@ struct get_command {
 static void print_get_entry(const struct get_command *g, const struct http_in *in)
 {
 	struct key_entry e = {.index = 0};
-	struct json_member m;
-	struct json_each it;
-	struct json_doc d;
 	struct buf line = {0};
 
-	parse_reply_or_die(&g->st, in, &d);
-	if (d.value.type != JSON_ARRAY || json_each_count(&d.value) != 1)
-		die_unexpected_reply(&g->st, in);
-	json_each_begin(&it, &d.value);
-	(void)json_each_next(&it, &m);
-	key_entry_parse(&g->st, &m.value, &e);
-	/*
-	 * Use the key from the command line, since JSON may have mangled its bytes.  Also print an
-	 * empty value, which Consul's JSON gives as null.
-	 */
-	buf_clear(&e.key);
-	buf_add_str(&e.key, g->key);
-	e.has_value = true;
+	parse_key_reply(&g->st, in, span_str(g->key), &e);
 	key_entry_put_json(&line, &e, NULL);
 	out_line(&line, '\n');
 	key_entry_done(&e);
@@ -213,7 +197,7 @@ static struct span read_key_value(const struct opts *o, struct buf *storage)
 	return opts_value(o, RAFTCTL_INPUT_MAX, storage);
 }
 
-static void parse_put_verb_options(struct key_write *p, struct opts *o)
+static void parse_write_options(struct key_write *p, struct opts *o)
 {
 	for (int id; (id = opts_next(o)) != -1;)
 		switch (id) {
@@ -230,9 +214,6 @@ static void parse_put_verb_options(struct key_write *p, struct opts *o)
 		default:
 			client_option(p->st, o, id);
 		}
-	opts_need(o, 2, 2, o->operand_count == 0 ? "KEY" : "VALUE, or - for stdin");
-	require_nonempty_key(o->operands[0]);
-	p->key = span_str(o->operands[0]);
 }
 
 int raftctl_put(struct opts *o)
@@ -242,7 +223,10 @@ int raftctl_put(struct opts *o)
 	struct buf input = {0};
 	bool done;
 
-	parse_put_verb_options(&p, o);
+	parse_write_options(&p, o);
+	opts_need(o, 2, 2, o->operand_count == 0 ? "KEY" : "VALUE, or - for stdin");
+	require_nonempty_key(o->operands[0]);
+	p.key = span_str(o->operands[0]);
 	p.value = read_key_value(o, &input);
 	raftd_open(&st);
 	done = key_put(&p);
@@ -260,11 +244,7 @@ int raftctl_cas(struct opts *o)
 	struct err e;
 	bool done;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_FLAGS)
-			p.flags = opts_u64(o, 0, UINT64_MAX);
-		else
-			client_option(&st, o, id);
+	parse_write_options(&p, o);
 	opts_need(o, 3, 3, "KEY INDEX VALUE");
 	require_nonempty_key(o->operands[0]);
 	if (text_u64(o->operands[1], 0, UINT64_MAX, &index, &e) < 0)
@@ -354,7 +334,7 @@ static void refuse_held_lock(struct del_command *d, const char *key)
 {
 	struct key_entry entry = {.index = 0};
 
-	if (fetch_key_or_die(&d->st, span_str(key), &entry) && entry.index == d->w.index &&
+	if (fetch_key_for_write(&d->st, span_str(key), &entry) && entry.index == d->w.index &&
 	    entry.session.len > 0 && !key_has_ttl(&d->st, &entry))
 		tool_dief(TOOL_NO,
 		          "key '%s' was not deleted, because session %.*s holds its lock; wait for "
@@ -379,28 +359,40 @@ static int delete_key_tree(struct daemon_client *st, struct span key, struct spa
 	                             (int)key.len, key.p);
 }
 
+/* Returns 1, 0 if the key does not have the expected index, or -1 on error. */
+static int send_deletion(struct del_command *d, const char *key, struct span below, struct err *e)
+{
+	const struct span name = span_str(key);
+
+	if (d->w.has_index) {
+		refuse_held_lock(d, key);
+	} else if (span_has_prefix(name, span_str(LOCK_KEYS)) && text_is_utf8(name.p, name.len)) {
+		lock_drain_delete(&d->st, key, d->w.recurse);
+		return 1;
+	} else if (d->w.recurse && span_is(below, span_str(LOCK_KEYS))) {
+		lock_drain_delete(&d->st, LOCK_KEYS, true);
+		return raftd_delete(&d->st.remote, name, NULL, e);
+	} else if (d->w.recurse && below.len > name.len) {
+		require_txn_key(&d->st, name);
+		return delete_key_tree(&d->st, name, below, e);
+	}
+	return raftd_delete(&d->st.remote, name, &d->w, e);
+}
+
 /* Returns false if the key does not have the expected index. */
 static bool delete_named_keys(struct del_command *d, const char *key)
 {
-	const bool needs_slash = !d->all && !ends_with(key, '/');
 	struct lock_drain drain = {.st = NULL};
 	struct buf below = {0};
 	struct err e;
 	int result;
 
-	buf_printf(&below, "%s%s", key, needs_slash ? "/" : "");
+	buf_printf(&below, "%s%s", key, d->all || ends_with(key, '/') ? "" : "/");
 	out_check_memory(&below);
 	refuse_partial_name(d, key, buf_span(&below));
-	if (d->w.recurse && needs_slash)
-		require_txn_key(&d->st, span_str(key));
-	if (d->w.has_index)
-		refuse_held_lock(d, key);
-	else
-		lock_drain_begin(&drain, &d->st, key, d->w.recurse);
-	if (d->w.recurse && needs_slash)
-		result = delete_key_tree(&d->st, span_str(key), buf_span(&below), &e);
-	else
-		result = raftd_delete(&d->st.remote, span_str(key), &d->w, &e);
+	if (d->all)
+		lock_drain_begin(&drain, &d->st);
+	result = send_deletion(d, key, buf_span(&below), &e);
 	lock_drain_end(&drain);
 	buf_done(&below);
 	if (client_check(result, &e) == 0)
