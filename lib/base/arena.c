@@ -37,20 +37,15 @@ static int arena_add_block(struct arena *a, size_t size)
 void *arena_alloc(struct arena *a, size_t count, size_t size, struct err *e)
 {
 	size_t n;
-	void *p;
+	const bool is_too_large = ckd_mul(&n, count, size) || n > SIZE_MAX - ALIGN;
 
-	if (ckd_mul(&n, count, size) || n > SIZE_MAX - ALIGN) {
-		err_set(e, ENOMEM, "out of memory");
-		return NULL;
-	}
 	n = n == 0 ? ALIGN : (n + ALIGN - 1) / ALIGN * ALIGN;
-	if (n > a->left && arena_add_block(a, n) < 0) {
+	if (is_too_large || (n > a->left && arena_add_block(a, n) < 0)) {
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
 	}
-	p = a->blocks->bytes + (a->blocks->size - a->left);
 	a->left -= n;
-	return p;
+	return a->blocks->bytes + (a->blocks->size - a->left - n);
 }
 
 char *arena_copy(struct arena *a, const char *p, size_t len, struct err *e)

@@ -86,7 +86,6 @@ static int parse_setting_value(struct env_file_line *line, struct span s, struct
 int env_file_next(struct span *rest, struct env_file_line *line, struct err *e)
 {
 	struct span text;
-	const char *equals;
 
 	do {
 		if (!text_file_next_line(rest, &text, &line->number))
@@ -98,16 +97,13 @@ int env_file_next(struct span *rest, struct env_file_line *line, struct err *e)
 			               "with a line feed",
 			               line->number);
 	} while (*text.p == '#');
-	equals = memchr(text.p, '=', text.len);
-	if (equals != NULL)
-		line->name = (struct span){text.p, (size_t)(equals - text.p)};
-	if (text.len > 7 && memcmp(text.p, "export ", 7) == 0)
+	line->name = span_cut(&text, '=');
+	if (span_has_prefix(line->name, span_str("export ")))
 		return err_set(e, EBADMSG,
 		               "line %zu: remove 'export': systemd also reads this file, and does "
 		               "not accept it",
 		               line->number);
-	if (equals == NULL || !is_env_file_name(line->name))
+	if (text.p == NULL || !is_env_file_name(line->name))
 		return err_set(e, EBADMSG, "line %zu: expected NAME=value", line->number);
-	return parse_setting_value(line, (struct span){equals + 1, text.len - line->name.len - 1},
-	                           e);
+	return parse_setting_value(line, text, e);
 }

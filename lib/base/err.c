@@ -7,30 +7,17 @@
 
 #include "base/printable.h"
 
-/*
- * Replaces unprintable characters by '?', so that an untrusted name in a message cannot move the
- * terminal's cursor or start a new line.
- */
-static void sanitize_err_message(char *s)
-{
-	s[printable_replace(s, strlen(s), '?')] = '\0';
-}
-
-static void mark_err_truncated(struct err *e, int len)
-{
-	if (len >= ERR_MSG_MAX)
-		memcpy(e->msg + ERR_MSG_MAX - 4, "...", 4);
-}
-
 int err_set(struct err *e, int code, const char *fmt, ...)
 {
 	va_list ap;
 
 	e->code = code;
 	va_start(ap, fmt);
-	mark_err_truncated(e, vsnprintf(e->msg, sizeof(e->msg), fmt, ap));
+	if (vsnprintf(e->msg, sizeof(e->msg), fmt, ap) >= ERR_MSG_MAX)
+		memcpy(e->msg + ERR_MSG_MAX - 4, "...", 4);
 	va_end(ap);
-	sanitize_err_message(e->msg);
+	/* An untrusted name must not move the terminal's cursor or start a new line. */
+	e->msg[printable_replace(e->msg, strlen(e->msg), '?')] = '\0';
 	return -1;
 }
 

@@ -6,7 +6,7 @@
  * -1, so that a function can fail in one statement:
  *
  *	if (n != want)
- *		return err_set(e, EBADMSG, "record has %zu bytes, want %zu", n, want);
+ *		return err_set(e, EBADMSG, "record has %zu bytes, not %zu", n, want);
  *	if (file_read(path, &b, e) < 0)
  *		return err_wrap(e, "load snapshot");
  *

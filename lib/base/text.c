@@ -93,12 +93,6 @@ struct decimal {
 	struct span fraction;
 };
 
-/* Returns the digits at the start of a string. */
-static struct span leading_digits(const char *s)
-{
-	return (struct span){s, strspn(s, "0123456789")};
-}
-
 /*
  * Splits the decimal number at p into its whole and fractional digits.  Returns the position after
  * the number, or NULL if there is no valid number at p.
@@ -110,7 +104,7 @@ static const char *split_decimal(const char *p, struct decimal *ret)
 	*ret = (struct decimal){.whole = {p, whole}};
 	if (p[whole] != '.')
 		return whole > 0 ? &p[whole] : NULL;
-	ret->fraction = leading_digits(&p[whole + 1]);
+	ret->fraction = (struct span){&p[whole + 1], strspn(&p[whole + 1], "0123456789")};
 	return ret->fraction.len > 0 ? &p[whole + 1 + ret->fraction.len] : NULL;
 }
 
@@ -158,8 +152,8 @@ static size_t find_duration_unit(const char *p, size_t len, size_t from)
 {
 	size_t i = from;
 
-	while (i < DURATION_UNITS && (strlen(duration_units[i].name) != len ||
-	                              memcmp(duration_units[i].name, p, len) != 0))
+	while (i < DURATION_UNITS &&
+	       !span_is(span_str(duration_units[i].name), (struct span){p, len}))
 		i++;
 	return i;
 }
@@ -457,25 +451,12 @@ bool text_is_utf8(const char *p, size_t len)
 
 size_t text_put_utf8(char to[4], uint32_t c)
 {
+	static const unsigned char lead_bits[] = {0x00, 0xc0, 0xe0, 0xf0};
+	const size_t last = (size_t)(c >= 0x80) + (c >= 0x800) + (c >= 0x10000);
+
 	assert(c <= 0x10ffff);
-	if (c < 0x80) {
-		to[0] = (char)c;
-		return 1;
-	}
-	if (c < 0x800) {
-		to[0] = (char)(0xc0 | c >> 6);
-		to[1] = (char)(0x80 | (c & 0x3f));
-		return 2;
-	}
-	if (c < 0x10000) {
-		to[0] = (char)(0xe0 | c >> 12);
-		to[1] = (char)(0x80 | (c >> 6 & 0x3f));
-		to[2] = (char)(0x80 | (c & 0x3f));
-		return 3;
-	}
-	to[0] = (char)(0xf0 | c >> 18);
-	to[1] = (char)(0x80 | (c >> 12 & 0x3f));
-	to[2] = (char)(0x80 | (c >> 6 & 0x3f));
-	to[3] = (char)(0x80 | (c & 0x3f));
-	return 4;
+	for (size_t i = last; i > 0; i--, c >>= 6)
+		to[i] = (char)(0x80 | (c & 0x3f));
+	to[0] = (char)(lead_bits[last] | c);
+	return last + 1;
 }

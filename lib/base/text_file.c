@@ -4,14 +4,12 @@
 
 #include "base/count.h"
 
-#define BOM     "\xef\xbb\xbf"
-#define BOM_LEN 3
+#define BOM "\xef\xbb\xbf"
 
 struct span text_file_skip_bom(struct span text)
 {
-	if (text.len < BOM_LEN || memcmp(text.p, BOM, BOM_LEN) != 0)
-		return text;
-	return (struct span){text.p + BOM_LEN, text.len - BOM_LEN};
+	(void)span_take_prefix(&text, BOM);
+	return text;
 }
 
 bool text_file_next_line(struct span *rest, struct span *ret, size_t *number)

@@ -44,15 +44,6 @@ static bool is_tracestate_value(struct span s)
 	return s.len > 0 && s.len <= PART_MAX;
 }
 
-static struct span trim_tracestate_member(struct span s)
-{
-	while (s.len > 0 && (*s.p == ' ' || *s.p == '\t'))
-		s.p++, s.len--;
-	while (s.len > 0 && (s.p[s.len - 1] == ' ' || s.p[s.len - 1] == '\t'))
-		s.len--;
-	return s;
-}
-
 /*
  * Validates a KEY=VALUE member and adds its key to `keys`, which holds the keys of the earlier
  * members.  Returns false if the member is invalid, its key is a duplicate, or the list is full.
@@ -78,11 +69,12 @@ bool trace_state_put(struct buf *to, const char *text)
 	const size_t before = to->len;
 	size_t count = 0;
 
-	while (text != NULL && *text != '\0') {
-		const size_t len = strcspn(text, ",");
-		const struct span member = trim_tracestate_member((struct span){text, len});
+	/* Only spaces and tabs may surround a member. */
+	if (text == NULL || strpbrk(text, "\r\n") != NULL)
+		return false;
+	for (struct span rest = span_str(text); rest.len > 0;) {
+		const struct span member = span_trim(span_cut(&rest, ','));
 
-		text += len + (text[len] == ',');
 		if (member.len == 0)
 			continue;
 		if (!add_tracestate_member(member, keys, &count)) {

@@ -2,7 +2,6 @@
 #include "base/json/json.h"
 
 #include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json_string.h"
@@ -119,19 +118,14 @@ int json_get_u64(const struct json_value *v, uint64_t *ret, struct err *e)
 
 bool json_get_i64(const struct json_value *v, int64_t *ret)
 {
-	char digits[24]; /* Large enough for any int64_t or uint64_t in decimal. */
-	int64_t n;
+	struct span digits = {v->p, v->type == JSON_NUMBER ? v->len : 0};
+	const bool is_negative = span_take_prefix(&digits, "-");
+	struct err ignored;
+	uint64_t n;
 
-	if (v->type != JSON_NUMBER || v->len >= sizeof(digits))
+	if (text_get_u64(digits.p, digits.len, 0, (uint64_t)INT64_MAX + is_negative, &n, &ignored) <
+	    0)
 		return false;
-	memcpy(digits, v->p, v->len);
-	digits[v->len] = '\0';
-	if (strpbrk(digits, ".eE") != NULL)
-		return false;
-	errno = 0;
-	n = strtoll(digits, NULL, 10);
-	if (errno != 0)
-		return false;
-	*ret = n;
+	*ret = (int64_t)(is_negative ? 0 - n : n);
 	return true;
 }

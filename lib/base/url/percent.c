@@ -2,33 +2,24 @@
 
 #include <errno.h>
 
-#define DIGITS 6 /* Decimal places that PERCENT_WHOLE can represent. */
+#include "base/text.h"
+
+#define DIGITS "0123456789"
 
 int percent_parse(const char *text, uint32_t *ret, struct err *e)
 {
-	uint64_t value = 0;
-	const char *p = text;
-	bool any = false;
-	int places = 0;
+	const struct span whole = {text, strspn(text, DIGITS)};
+	const char *rest = text + whole.len + (text[whole.len] == '.');
+	const struct span fraction = {rest, strspn(rest, DIGITS)};
+	const bool is_percentage = strcmp(rest + fraction.len, "%") == 0;
+	uint64_t value;
 
-	for (; *p >= '0' && *p <= '9' && value <= PERCENT_WHOLE; p++, any = true)
-		value = 10 * value + (uint64_t)(*p - '0');
-	if (*p == '.')
-		for (p++; *p >= '0' && *p <= '9'; p++, any = true)
-			if (places < DIGITS) {
-				value = 10 * value + (uint64_t)(*p - '0');
-				places++;
-			}
-	for (; places < DIGITS; places++)
-		value *= 10;
-	if (*p == '%') {
-		value /= 100;
-		p++;
-	}
-	if (!any || (*p != '\0' && (*p < '0' || *p > '9')))
+	if (whole.len + fraction.len == 0 || (!is_percentage && rest[fraction.len] != '\0'))
 		return err_set(e, EINVAL,
 		               "'%s' is not a percentage or fraction such as 20%% or 0.2", text);
-	if (*p != '\0' || value > PERCENT_WHOLE)
+	if (!text_scale_decimal(whole, fraction, PERCENT_WHOLE / (is_percentage ? 100 : 1),
+	                        &value) ||
+	    value > PERCENT_WHOLE)
 		return err_set(e, ERANGE, "'%s' is more than 100%%", text);
 	*ret = (uint32_t)value;
 	return 0;
