@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/span.h"
+#include "os/file_calls.h"
 #include "os/linux.h"
 #include "os/local_path.h"
 #include "os/wait.h"
@@ -31,17 +32,17 @@ static int os_openat(int dir, const char *name, int flags, mode_t mode)
 	return fd;
 }
 
-static int os_linkat(int from_dir, const char *from, int to_dir, const char *to)
+int io_os_linkat(int from_dir, const char *from, int to_dir, const char *to)
 {
 	return linkat(from_dir, from, to_dir, to, 0);
 }
 
-static int os_unlinkat(int dir, const char *name)
+int io_os_unlinkat(int dir, const char *name)
 {
 	return unlinkat(dir, name, 0);
 }
 
-static int os_size(int fd, off_t *ret)
+int io_os_size(int fd, off_t *ret)
 {
 	struct stat st;
 
@@ -51,7 +52,7 @@ static int os_size(int fd, off_t *ret)
 	return 0;
 }
 
-static int os_list(int dir, struct buf *b)
+int io_os_list(int dir, struct buf *b)
 {
 	size_t before = b->len;
 	int fd = openat(dir, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -79,7 +80,7 @@ static int os_list(int dir, struct buf *b)
 	return -1;
 }
 
-static int os_lock(int fd)
+int io_os_lock(int fd)
 {
 	struct err e;
 	int r = file_try_lock(fd, 0, FILE_LOCK_EXCLUSIVE, &e);
@@ -90,23 +91,7 @@ static int os_lock(int fd)
 	return -1;
 }
 
-const struct io io_os = {
-    .openat = os_openat,
-    .pwrite = pwrite,
-    .ftruncate = ftruncate,
-    .fallocate = fallocate,
-    .fdatasync = fdatasync,
-    .fsync = fsync,
-    .renameat = renameat,
-    .linkat = os_linkat,
-    .unlinkat = os_unlinkat,
-    .mkdirat = mkdirat,
-    .close = close,
-    .pread = pread,
-    .size = os_size,
-    .list = os_list,
-    .lock = os_lock,
-};
+const struct io io_os = {.openat = os_openat, .mkdirat = mkdirat, IO_OS_COMMON_CALLS};
 
 int file_open(const struct io *io, int dir, const char *name, int flags, mode_t mode, struct err *e)
 {
@@ -171,7 +156,7 @@ int file_list(const struct io *io, int dir, struct buf *b, struct err *e)
 	return io->list(dir, b) < 0 ? err_sys(e, "list directory") : 0;
 }
 
-/* Append the rest of fd to b.  It reads up to one byte more than max, to detect a longer file. */
+/* Appends the rest of fd to b.  It reads up to one byte more than max, to detect a longer file. */
 static int read_rest(int fd, const char *name, size_t max, struct buf *b, struct err *e)
 {
 	size_t chunk = READ_FIRST;

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <time.h>
 
 #include "os/clock.h"
@@ -49,40 +50,25 @@ int file_try_lock(int fd, off_t byte, enum file_lock kind, struct err *e)
 	return err_sys(e, "lock byte %lld", (long long)byte);
 }
 
-static int64_t lock_deadline_ns(int64_t timeout_ms)
+static int poll_for_lock(int fd, off_t byte, enum file_lock kind, int64_t timeout_ms, struct err *e)
 {
-	int64_t now = clock_boot_ns();
+	const int64_t began_ns = clock_boot_ns();
+	int r;
 
-	if (timeout_ms > (INT64_MAX - now) / CLOCK_NS_PER_MS)
-		return INT64_MAX;
-	return now + timeout_ms * CLOCK_NS_PER_MS;
-}
-
-static int lock_until(int fd, off_t byte, enum file_lock kind, int64_t deadline, struct err *e)
-{
-	int64_t pause = LOCK_PAUSE_MIN_NS;
-
-	for (;;) {
-		int r = file_try_lock(fd, byte, kind, e);
-		int64_t left;
-		struct timespec t = {0};
-
-		if (r != 0)
-			return r < 0 ? -1 : 0;
-		left = deadline - clock_boot_ns();
-		if (left <= 0)
+	for (int64_t pause_ns = LOCK_PAUSE_MIN_NS; (r = file_try_lock(fd, byte, kind, e)) == 0;
+	     pause_ns = MIN(2 * pause_ns, LOCK_PAUSE_MAX_NS)) {
+		if ((clock_boot_ns() - began_ns) / CLOCK_NS_PER_MS >= timeout_ms)
 			return err_set(e, ETIMEDOUT, "lock byte %lld: held by another process",
 			               (long long)byte);
-		t.tv_nsec = (long)(pause < left ? pause : left);
-		(void)nanosleep(&t, NULL);
-		pause = pause * 2 < LOCK_PAUSE_MAX_NS ? pause * 2 : LOCK_PAUSE_MAX_NS;
+		(void)nanosleep(&(struct timespec){.tv_nsec = pause_ns}, NULL);
 	}
+	return r < 0 ? -1 : 0;
 }
 
 int file_lock(int fd, off_t byte, enum file_lock kind, int64_t timeout_ms, struct err *e)
 {
 	if (timeout_ms >= 0)
-		return lock_until(fd, byte, kind, lock_deadline_ns(timeout_ms), e);
+		return poll_for_lock(fd, byte, kind, timeout_ms, e);
 	if (lock_retrying_eintr(fd, F_OFD_SETLKW, lock_type(kind), byte) < 0)
 		return err_sys(e, "lock byte %lld", (long long)byte);
 	return 0;

@@ -1,7 +1,7 @@
 /* file_system: detects network file systems, which other machines may share. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -60,42 +60,31 @@ static const char *const fuse_types[] = {
     "fuse.blobfuse", "fuse.blobfuse2", "fuse.mount-s3",   "fuse.smbnetfs",  "fuse.davfs",
     "fuse.ossfs",    "fuse.cvmfs2",    "fuse.vmhgfs-fuse"};
 
-static const char *known_fuse_type(const char *type)
-{
-	size_t len = strcspn(type, " ");
-
-	for (size_t i = 0; i < COUNT(fuse_types); i++)
-		if (strlen(fuse_types[i]) == len && memcmp(fuse_types[i], type, len) == 0)
-			return fuse_types[i];
-	return NULL;
-}
-
 /*
  * Returns the file's FUSE type if it is in fuse_types, or NULL.  A line of /proc/self/mountinfo
  * looks like "36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - fuse.sshfs host: rw".
  */
 static const char *find_fuse_type(int fd)
 {
-	char device[32];
 	const char *found = NULL;
-	char *line = NULL;
-	size_t cap = 0;
+	struct buf mounts = {0};
+	struct err ignored;
+	char device[32];
 	struct stat st;
-	FILE *f = fstat(fd, &st) < 0 ? NULL : fopen("/proc/self/mountinfo", "re");
 
-	if (f == NULL)
+	if (fstat(fd, &st) < 0)
 		return NULL;
-	snprintf(device, sizeof(device), "%u:%u", major(st.st_dev), minor(st.st_dev));
-	while (found == NULL && getline(&line, &cap, f) > 0) {
-		char of[32] = "";
-		const char *type = strstr(line, " - ");
+	snprintf(device, sizeof(device), " %u:%u /", major(st.st_dev), minor(st.st_dev));
+	(void)file_read(AT_FDCWD, "/proc/self/mountinfo", SIZE_MAX / 2, &mounts, &ignored);
+	for (struct span rest = buf_span(&mounts), line; span_next_line(&rest, &line);)
+		for (size_t i = 0; i < COUNT(fuse_types) && span_contains(line, device); i++) {
+			char type[32];
 
-		if (type != NULL && sscanf(line, "%*u %*u %31s", of) == 1 &&
-		    strcmp(of, device) == 0)
-			found = known_fuse_type(type + 3);
-	}
-	free(line);
-	fclose(f);
+			snprintf(type, sizeof(type), " - %s ", fuse_types[i]);
+			if (span_contains(line, type))
+				found = fuse_types[i];
+		}
+	buf_done(&mounts);
 	return found;
 }
 

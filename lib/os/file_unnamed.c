@@ -1,5 +1,6 @@
 /* file_unnamed: unnamed temporary files for the use of this process and its children. */
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -8,19 +9,14 @@
 /* Creates a named temporary file and unlinks it at once, for file systems without O_TMPFILE. */
 static int open_and_unlink(const char *dir, struct err *e)
 {
-	struct buf path = {0};
-	int fd = -1;
+	char path[PATH_MAX + 32];
+	int fd;
 
-	buf_printf(&path, "%s/shoal.tmp.XXXXXX", dir);
-	buf_add_char(&path, '\0');
-	if (buf_ok(&path, e) == 0) {
-		fd = mkostemp(path.data, O_APPEND | O_CLOEXEC);
-		if (fd < 0)
-			err_sys(e, "create a file in '%s'", dir);
-		else
-			unlink(path.data);
-	}
-	buf_done(&path);
+	snprintf(path, sizeof(path), "%s/shoal.tmp.XXXXXX", dir);
+	fd = mkostemp(path, O_APPEND | O_CLOEXEC);
+	if (fd < 0)
+		return err_sys(e, "create a file in '%s'", dir);
+	unlink(path);
 	return fd;
 }
 

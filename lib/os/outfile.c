@@ -1,5 +1,6 @@
 #include "os/outfile.h"
 #include "os/local_path.h"
+#include "os/wait.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -139,16 +140,7 @@ int outfile_open(struct outfile *f, const char *path, mode_t mode, struct err *e
 
 int outfile_write(struct outfile *f, struct span bytes, struct err *e)
 {
-	while (bytes.len > 0) {
-		ssize_t n = write(f->fd, bytes.p, bytes.len);
-
-		if (n < 0 && errno == EINTR)
-			continue;
-		if (n < 0)
-			return err_sys(e, "write");
-		span_take(&bytes, (size_t)n);
-	}
-	return 0;
+	return wait_write(f->fd, bytes.p, bytes.len) < 0 ? err_sys(e, "write") : 0;
 }
 
 static void close_all(struct outfile *f)

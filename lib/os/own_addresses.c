@@ -37,43 +37,28 @@ void own_addresses_list(char *ret, size_t size)
 	freeifaddrs(all);
 }
 
-void host_addresses_list(const char *host, char *ret, size_t size)
+enum address_place own_addresses_locate(const char *host, char ret[OWN_ADDRESS_MAX])
 {
 	const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+	enum address_place place = ADDRESS_ELSEWHERE;
 	struct addrinfo *all;
-	size_t len = 0;
+	char own[LIST_MAX];
 
 	*ret = '\0';
 	if (getaddrinfo(host, NULL, &hints, &all) != 0)
-		return;
-	for (const struct addrinfo *a = all; a != NULL; a = a->ai_next) {
-		char text[OWN_ADDRESS_MAX];
-
-		if (getnameinfo(a->ai_addr, a->ai_addrlen, text, sizeof(text), NULL, 0,
-		                NI_NUMERICHOST) == 0 &&
-		    len + 1 + strlen(text) < size)
-			len += (size_t)snprintf(ret + len, size - len, "%s%s", len > 0 ? " " : "",
-			                        text);
+		return ADDRESS_ELSEWHERE;
+	own_addresses_list(own, sizeof(own));
+	for (const struct addrinfo *a = all; a != NULL && place == ADDRESS_ELSEWHERE;
+	     a = a->ai_next) {
+		if (getnameinfo(a->ai_addr, a->ai_addrlen, ret, OWN_ADDRESS_MAX, NULL, 0,
+		                NI_NUMERICHOST) != 0)
+			continue;
+		if (host_is_loopback(ret))
+			place = ADDRESS_LOOPBACK;
+		for (struct span rest = span_str(own); rest.len > 0;)
+			if (span_is(span_cut(&rest, ' '), span_str(ret)))
+				place = ADDRESS_OWN;
 	}
 	freeaddrinfo(all);
-}
-
-enum address_place own_addresses_locate(const char *host, char ret[OWN_ADDRESS_MAX])
-{
-	char own[LIST_MAX], found[HOST_ADDRESSES_MAX];
-
-	*ret = '\0';
-	host_addresses_list(host, found, sizeof(found));
-	own_addresses_list(own, sizeof(own));
-	for (struct span candidates = span_str(found); candidates.len > 0;) {
-		const struct span address = span_cut(&candidates, ' ');
-
-		snprintf(ret, OWN_ADDRESS_MAX, "%.*s", (int)address.len, address.p);
-		if (host_is_loopback(ret))
-			return ADDRESS_LOOPBACK;
-		for (struct span rest = span_str(own); rest.len > 0;)
-			if (span_is(span_cut(&rest, ' '), address))
-				return ADDRESS_OWN;
-	}
-	return ADDRESS_ELSEWHERE;
+	return place;
 }

@@ -10,11 +10,7 @@
  */
 void own_addresses_list(char *ret, size_t size);
 
-#define OWN_ADDRESS_MAX    64
-#define HOST_ADDRESSES_MAX 1024
-
-/* Writes the addresses of a name in the same form.  An address gives itself. */
-void host_addresses_list(const char *host, char *ret, size_t size);
+#define OWN_ADDRESS_MAX 64
 
 enum address_place { ADDRESS_ELSEWHERE, ADDRESS_OWN, ADDRESS_LOOPBACK };
 

@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/text.h"
 #include "base/text_file.h"
 #include "os/access/secret.h"
 #include "os/file.h"
@@ -17,49 +16,35 @@
 
 static_assert(DIGITS == 2 * CRYPT_KEY_LEN, "two digits a byte");
 
-static int parse_digits(const char *text, unsigned char key[CRYPT_KEY_LEN])
+static bool parse_key_line(struct span line, unsigned char key[CRYPT_KEY_LEN])
 {
-	for (size_t i = 0; i < CRYPT_KEY_LEN; i++) {
-		char digits[2];
-		uint64_t byte;
-
-		for (size_t k = 0; k < 2; k++) {
-			digits[k] = text[2 * i + k];
-			if (digits[k] >= 'A' && digits[k] <= 'F')
-				digits[k] |= 0x20;
-		}
-		if (text_get_hex(digits, 2, &byte) < 0)
-			return -1;
-		key[i] = (unsigned char)byte;
-	}
-	return 0;
+	return line.len == DIGITS &&
+	       sodium_hex2bin(key, CRYPT_KEY_LEN, line.p, DIGITS, NULL, NULL, NULL) == 0;
 }
 
 /*
- * Parses a key file of one or two lines.  Any kind of line ending is accepted, because editors and
- * secret managers differ.
+ * Parses a key file of one or two lines, and sets `other` to the last key unless it is NULL.  Any
+ * kind of line ending is accepted, because editors and secret managers differ.
  */
-static int parse_key_lines(struct span text, unsigned char key[CRYPT_KEY_LEN], unsigned char *other)
+static bool parse_key_lines(struct span text, int lines_max, unsigned char key[CRYPT_KEY_LEN],
+                            unsigned char *other)
 {
-	unsigned char second[CRYPT_KEY_LEN];
+	unsigned char last[CRYPT_KEY_LEN];
+	bool is_valid = false;
 	struct span line;
 	size_t number = 0;
-	int lines = 0;
-	int r = 0;
 
-	while (r == 0 && text_file_next_line(&text, &line, &number)) {
-		r = line.len == DIGITS && lines < 2 ? parse_digits(line.p, second) : -1;
-		if (r == 0 && lines++ == 0)
-			memcpy(key, second, sizeof(second));
+	for (int i = 0; (i == 0 || is_valid) && text_file_next_line(&text, &line, &number); i++) {
+		is_valid = i < lines_max && parse_key_line(line, last);
+		if (is_valid && i == 0)
+			memcpy(key, last, sizeof(last));
 	}
-	if (lines == 0)
-		r = -1;
-	if (r == 0 && other != NULL)
-		memcpy(other, second, sizeof(second));
-	if (r < 0)
+	if (!is_valid)
 		crypt_wipe(key, CRYPT_KEY_LEN);
-	crypt_wipe(second, sizeof(second));
-	return r;
+	else if (other != NULL)
+		memcpy(other, last, sizeof(last));
+	crypt_wipe(last, sizeof(last));
+	return is_valid;
 }
 
 int keyfile_read(const char *path, unsigned char key[CRYPT_KEY_LEN], unsigned char *other,
@@ -68,7 +53,7 @@ int keyfile_read(const char *path, unsigned char key[CRYPT_KEY_LEN], unsigned ch
 	struct buf text = {0};
 	int r = secret_read(path, TEXT_MAX, &text, e);
 
-	if (r == 0 && parse_key_lines(buf_span(&text), key, other) < 0) {
+	if (r == 0 && !parse_key_lines(buf_span(&text), 2, key, other)) {
 		err_set(e, EBADMSG, "'%s' is not one or two lines of %d hex digits", path, DIGITS);
 		r = text_file_explain(e, buf_span(&text));
 	}
@@ -83,15 +68,7 @@ int keyfile_read(const char *path, unsigned char key[CRYPT_KEY_LEN], unsigned ch
 
 bool keyfile_parse(struct span text, unsigned char key[CRYPT_KEY_LEN])
 {
-	struct span line;
-	struct span other;
-	size_t number = 0;
-
-	if (text_file_next_line(&text, &line, &number) && line.len == DIGITS &&
-	    !text_file_next_line(&text, &other, &number) && parse_digits(line.p, key) == 0)
-		return true;
-	crypt_wipe(key, CRYPT_KEY_LEN);
-	return false;
+	return parse_key_lines(text, 1, key, NULL);
 }
 
 void keyfile_put(struct buf *b, const unsigned char key[CRYPT_KEY_LEN])

@@ -8,6 +8,8 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include "os/file_calls.h"
+
 bool owner_is_other(int dir, struct stat *ret)
 {
 	return getauxval(AT_EUID) == 0 && dir != AT_FDCWD && fstat(dir, ret) == 0 &&
@@ -84,49 +86,4 @@ static int owner_mkdirat(int dir, const char *name, mode_t mode)
 	return result;
 }
 
-/*
- * ---- Calls that only forward to io_os, because a constant table cannot copy from another table.
- */
-
-static int owner_linkat(int from_dir, const char *from, int to_dir, const char *to)
-{
-	return io_os.linkat(from_dir, from, to_dir, to);
-}
-
-static int owner_unlinkat(int dir, const char *name)
-{
-	return io_os.unlinkat(dir, name);
-}
-
-static int owner_size(int fd, off_t *ret)
-{
-	return io_os.size(fd, ret);
-}
-
-static int owner_list(int dir, struct buf *b)
-{
-	return io_os.list(dir, b);
-}
-
-static int owner_lock(int fd)
-{
-	return io_os.lock(fd);
-}
-
-const struct io io_store = {
-    .openat = owner_openat,
-    .pwrite = pwrite,
-    .ftruncate = ftruncate,
-    .fallocate = fallocate,
-    .fdatasync = fdatasync,
-    .fsync = fsync,
-    .renameat = renameat,
-    .linkat = owner_linkat,
-    .unlinkat = owner_unlinkat,
-    .mkdirat = owner_mkdirat,
-    .close = close,
-    .pread = pread,
-    .size = owner_size,
-    .list = owner_list,
-    .lock = owner_lock,
-};
+const struct io io_store = {.openat = owner_openat, .mkdirat = owner_mkdirat, IO_OS_COMMON_CALLS};

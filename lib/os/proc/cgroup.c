@@ -213,13 +213,13 @@ pid_t cgroup_spawn(struct cgroup *c, void (*run)(const void *), const void *arg,
 	return (pid_t)pid;
 }
 
-static bool write_cgroup_file(int dir, const char *name, const char *text)
+static void write_cgroup_file(int dir, const char *name, struct span text)
 {
-	int fd = openat(dir, name, O_WRONLY | O_CLOEXEC);
-	bool done = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
+	const int fd = openat(dir, name, O_WRONLY | O_CLOEXEC);
 
+	if (fd >= 0)
+		(void)!write(fd, text.p, text.len);
 	file_close(&io_os, fd);
-	return done;
 }
 
 /* Appends the members of a shared group, and of the groups that nested wrappers created in it. */
@@ -272,7 +272,7 @@ bool cgroup_has(const struct buf *members, pid_t pid)
 void cgroup_kill(const struct cgroup *c)
 {
 	if (c->dir >= 0 && !c->is_shared)
-		(void)write_cgroup_file(c->dir, "cgroup.kill", "1\n");
+		write_cgroup_file(c->dir, "cgroup.kill", span_str("1\n"));
 }
 
 bool cgroup_is_populated(const struct cgroup *c)
@@ -301,15 +301,11 @@ static size_t move_members(const struct cgroup *c)
 	size_t count = 0;
 
 	cgroup_members(c, &members);
-	for (size_t at = 1, next; at < members.len; at = next, count++) {
-		const char *lf = memchr(members.data + at, '\n', members.len - at);
-
-		if (lf == NULL)
-			break;
-		next = (size_t)(lf - members.data) + 1;
-		members.data[next - 1] = '\0';
-		(void)write_cgroup_file(c->parent, "cgroup.procs", members.data + at);
-	}
+	for (struct span rest = buf_span(&members), pid; span_next_line(&rest, &pid);)
+		if (pid.len > 0) {
+			write_cgroup_file(c->parent, "cgroup.procs", pid);
+			count++;
+		}
 	buf_done(&members);
 	return count;
 }

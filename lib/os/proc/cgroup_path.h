@@ -2,7 +2,7 @@
  * cgroup_path: finds our control group (version 2) in the file system.
  *
  * /proc/self/cgroup has the line "0::/PATH", relative to the root of our cgroup namespace, and
- * /proc/self/mountinfo tells which part of the tree is mounted where.
+ * /proc/self/mountinfo shows which part of the tree is mounted where.
  *
  * Pure.
  */

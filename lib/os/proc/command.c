@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <unistd.h>
 
+#include "base/deadline.h"
 #include "os/clock.h"
 #include "os/proc/background.h"
 #include "os/proc/leftover_query.h"
@@ -10,7 +11,7 @@
 #include "os/proc/proc_watchdog.h"
 #include "os/wait.h"
 
-/* The pause between two looks at the leftovers grows with their age, between these limits. */
+/* The pause between two checks of the leftovers grows with their age, between these limits. */
 #define POLL_MIN_NS  (2 * CLOCK_NS_PER_MS)
 #define POLL_MAX_NS  (200 * CLOCK_NS_PER_MS)
 #define POLL_DIVISOR 8
@@ -30,11 +31,6 @@ static int64_t earlier(int64_t a, int64_t b)
 static int64_t never_if_zero(int64_t time_ns)
 {
 	return time_ns != 0 ? time_ns : INT64_MAX;
-}
-
-static int64_t add_time(int64_t time_ns, int64_t duration_ns)
-{
-	return time_ns > INT64_MAX - duration_ns ? INT64_MAX : time_ns + duration_ns;
 }
 
 static int64_t grace_ns(const struct command *c)
@@ -58,8 +54,9 @@ static void set_watchdog_times(struct command *c)
 	const int64_t end_ns = never_if_zero(c->end_ns);
 
 	c->spec.stop_ns =
-	    earlier(never_if_zero(c->lease_stop_ns), add_time(end_ns, grace_ns(c) / 8));
-	c->spec.kill_ns = earlier(never_if_zero(c->lease_kill_ns), add_time(end_ns, grace_ns(c)));
+	    earlier(never_if_zero(c->lease_stop_ns), deadline_after(end_ns, grace_ns(c) / 8));
+	c->spec.kill_ns =
+	    earlier(never_if_zero(c->lease_kill_ns), deadline_after(end_ns, grace_ns(c)));
 }
 
 void command_set_lease(struct command *c, int64_t stop_ns, int64_t kill_ns)
@@ -482,12 +479,10 @@ int command_run(struct command *c, struct err *e)
 
 bool command_has_leftovers(struct command *c)
 {
-	struct err ignored;
-
 	while (proc_find_leftovers(&c->proc)) {
 		if (clock_mono_ns() - c->exit_ns >= SETTLE_NS)
 			return true;
-		(void)wait_ready(NULL, 0, next_poll_ns(c), &ignored);
+		wait_pause(next_poll_ns(c));
 	}
 	return false;
 }

@@ -47,13 +47,7 @@ static int make_half_nonblocking_pipe(int ret[2], int mine, struct err *e)
 	if (proc_pipe(ret, e) < 0)
 		return -1;
 	(void)fcntl(ret[0], F_SETPIPE_SZ, PIPE_BYTES);
-	if (fcntl(ret[mine], F_SETFL, O_NONBLOCK) < 0) {
-		err_sys(e, "create a pipe");
-		file_close_and_clear(&ret[0]);
-		file_close_and_clear(&ret[1]);
-		return -1;
-	}
-	return 0;
+	return fcntl(ret[mine], F_SETFL, O_NONBLOCK) < 0 ? err_sys(e, "create a pipe") : 0;
 }
 
 struct child_pipes {
@@ -217,7 +211,7 @@ static ssize_t write_without_sigpipe(int fd, const void *p, size_t n)
 	return sent;
 }
 
-/* Write as much as possible without blocking. */
+/* Writes as much as possible without blocking. */
 static int write_queue(struct coproc *c, struct err *e)
 {
 	while (has_queued_input(c)) {
@@ -455,9 +449,9 @@ enum coproc_result coproc_wait(struct coproc *c, int64_t deadline_ns, struct err
 
 struct span coproc_unread(const struct coproc *c)
 {
-	if (c->replies.len == c->taken)
+	if (unread_bytes(c) == 0)
 		return span_str("");
-	return (struct span){c->replies.data + c->taken, c->replies.len - c->taken};
+	return (struct span){c->replies.data + c->taken, unread_bytes(c)};
 }
 
 int coproc_stop(struct coproc *c, struct err *e)

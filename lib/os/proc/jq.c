@@ -12,8 +12,8 @@
 /* Twice the size of jq's stdio buffer when its stdout is a pipe. */
 #define FLUSH_LEN (8u << 10)
 
-#define BRACKETS    2  /* Bytes for the brackets of the array that wraps each result. */
-#define FIXED_WORDS 10 /* Words on jq's command line, apart from those for spec->args. */
+#define BRACKETS  2  /* Bytes for the brackets of the array that wraps each result. */
+#define WORDS_MAX 10 /* Words on jq's command line, including the final NULL. */
 
 static const char jq_missing[] = "jq is not installed (Debian: apt-get install jq)";
 
@@ -33,21 +33,16 @@ const char *jq_home_setting(void)
 int jq_start(struct jq *j, const struct jq_spec *spec, struct err *e)
 {
 	char flush[FLUSH_LEN + 1];
-	const char *words[FIXED_WORDS + 3 * JQ_ARGS_MAX] = {"jq", "-n", "-c"};
+	const char *words[WORDS_MAX] = {"jq", "-n", "-c"};
 	size_t n = 3;
 	const char *const env[] = {jq_home_setting(), NULL};
 	struct coproc_spec child = {.env = env, .sig = spec->sig, .keep_stderr = true};
 
 	*j = (struct jq){0};
-	if (spec->arg_count > JQ_ARGS_MAX || strlen(spec->program) > JQ_PROGRAM_MAX)
+	if (strlen(spec->program) > JQ_PROGRAM_MAX)
 		return err_set(e, E2BIG, "the jq program is longer than %u bytes", JQ_PROGRAM_MAX);
 	memset(flush, ' ', FLUSH_LEN);
 	flush[FLUSH_LEN] = '\0';
-	for (size_t i = 0; i < spec->arg_count; i++) {
-		words[n++] = "--argjson";
-		words[n++] = spec->args[i].name;
-		words[n++] = spec->args[i].json;
-	}
 	if (spec->dir != NULL) {
 		words[n++] = "-L";
 		words[n++] = spec->dir;
@@ -96,14 +91,9 @@ static void set_jq_error(const struct jq *j, struct err *e)
 	struct span rest = buf_span(&j->child.err);
 	struct span line = span_cut(&rest, '\n');
 
-	for (size_t i = 0; i < COUNT(prefixes); i++) {
-		size_t len = strlen(prefixes[i]);
-
-		if (line.len >= len && memcmp(line.p, prefixes[i], len) == 0) {
-			span_take(&line, len);
+	for (size_t i = 0; i < COUNT(prefixes); i++)
+		if (span_take_prefix(&line, prefixes[i]))
 			break;
-		}
-	}
 	if (line.len > 0 && line.p[line.len - 1] == ':')
 		line.len--;
 	if (line.len > 0)

@@ -18,18 +18,10 @@
 #define JQ_LINE_MAX    (16u << 20)
 /* Maximum bytes in a program, which is passed as one argument. */
 #define JQ_PROGRAM_MAX (100u << 10)
-#define JQ_ARGS_MAX    8u
-
-struct jq_arg {
-	const char *name; /* $name in the program */
-	const char *json;
-};
 
 struct jq_spec {
-	const char *program; /* The source text of the program. */
-	const char *dir;     /* Directory in which `import` looks for modules, or NULL. */
-	const struct jq_arg *args;
-	size_t arg_count;
+	const char *program;   /* The source text of the program. */
+	const char *dir;       /* Directory in which `import` looks for modules, or NULL. */
 	const struct sig *sig; /* as in coproc.h */
 };
 

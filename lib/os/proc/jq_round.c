@@ -106,7 +106,7 @@ void jq_put_exact(struct buf *out, struct span json)
 	put_version(out, json, EXACT);
 }
 
-/* Append the path to the value at `at`, such as .a.b[3]. */
+/* Appends the path to the value at `at`, such as .a.b[3]. */
 static void put_path(struct buf *out, struct json_value v, const char *at)
 {
 	while (v.type == JSON_OBJECT || v.type == JSON_ARRAY) {

@@ -107,38 +107,25 @@ static bool has_lock(pid_t pid, const struct locked_byte *b)
 	return found;
 }
 
-/* Appends the path of the cgroup.events file of a process's control group (version 2). */
-static bool find_cgroup_events_path(pid_t pid, struct buf *ret)
-{
-	struct buf group = {0};
-	struct buf mounts = {0};
-	struct err ignored;
-	bool found;
-
-	found =
-	    *proc_read_file(pid, "cgroup", &group) != '\0' &&
-	    file_read(AT_FDCWD, "/proc/self/mountinfo", PROC_FILE_MAX, &mounts, &ignored) == 0 &&
-	    cgroup_path_find(buf_span(&group), buf_span(&mounts), ret);
-	if (found && buf_ok(ret, &ignored) == 0) {
-		ret->len = strlen(ret->data);
-		buf_add(ret, "/cgroup.events", sizeof("/cgroup.events"));
-	}
-	buf_done(&group);
-	buf_done(&mounts);
-	return found && buf_ok(ret, &ignored) == 0;
-}
-
+/* Returns true if the control group (version 2) of the process is frozen. */
 static bool is_frozen(pid_t pid)
 {
-	struct buf path = {0};
-	struct buf events = {0};
+	struct buf group = {0}, text = {0}, path = {0};
 	struct err ignored;
-	bool frozen = find_cgroup_events_path(pid, &path) &&
-	              file_read(AT_FDCWD, path.data, PROC_FILE_MAX, &events, &ignored) == 0 &&
-	              span_contains(buf_span(&events), "frozen 1");
+	bool frozen = false;
 
+	(void)proc_read_file(pid, "cgroup", &group);
+	(void)file_read(AT_FDCWD, "/proc/self/mountinfo", PROC_FILE_MAX, &text, &ignored);
+	if (cgroup_path_find(buf_span(&group), buf_span(&text), &path) && !path.failed) {
+		path.len--;
+		buf_printf(&path, "/cgroup.events%c", '\0');
+		buf_clear(&text);
+		frozen = file_read(AT_FDCWD, path.data, PROC_FILE_MAX, &text, &ignored) == 0 &&
+		         span_contains(buf_span(&text), "frozen 1");
+	}
+	buf_done(&group);
+	buf_done(&text);
 	buf_done(&path);
-	buf_done(&events);
 	return frozen;
 }
 

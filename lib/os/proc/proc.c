@@ -59,8 +59,8 @@ static struct proc new_proc(const struct proc_spec *spec)
 	                     .kill_after_ms = spec->kill_after_ms};
 }
 
-/* Undo a start that failed before the command ran. */
-static void undo_start(struct proc *p)
+/* This also undoes a start that failed before the command ran. */
+void proc_detach(struct proc *p)
 {
 	proc_watchdog_stop(p);
 	file_close(&io_os, p->pidfd);
@@ -99,7 +99,7 @@ int proc_prepare(struct proc *p, const struct proc_spec *spec, struct err *e)
 	    spec->may_share_cgroup)
 		cgroup_share_service(&p->cgroup);
 	if (spec->watchdog && proc_watchdog_start(p, spec, e) < 0) {
-		undo_start(p);
+		proc_detach(p);
 		return -1;
 	}
 	if (spec->own_cgroup)
@@ -145,7 +145,7 @@ int proc_launch(struct proc *p, const struct proc_spec *spec, struct err *e)
 		r = proc_child_start(p, spec, env, e);
 	free(env);
 	if (r < 0) {
-		undo_start(p);
+		proc_detach(p);
 		return -1;
 	}
 	p->prepared = false;
@@ -173,7 +173,7 @@ int proc_attach(struct proc *p, const struct proc_spec *spec, pid_t pid, struct 
 	p->pidfd = proc_check_kernel(e) < 0 ? -1 : wait_open_pid(pid, e);
 	if (p->pidfd < 0 || (spec->watchdog && (proc_watchdog_start(p, spec, e) < 0 ||
 	                                        proc_watchdog_await_ready(p, e) < 0))) {
-		undo_start(p);
+		proc_detach(p);
 		return -1;
 	}
 	p->pid = pid;
@@ -181,11 +181,6 @@ int proc_attach(struct proc *p, const struct proc_spec *spec, pid_t pid, struct 
 		track_attached(p);
 	proc_watchdog_watch(p, spec, p->pid);
 	return 0;
-}
-
-void proc_detach(struct proc *p)
-{
-	undo_start(p);
 }
 
 int proc_restart_watchdog(struct proc *p, const struct proc_spec *spec, struct err *e)
@@ -213,11 +208,6 @@ int proc_start_error_status(const struct err *e)
 bool proc_start_was_busy(const struct err *e)
 {
 	return e->code == PROC_NOT_EXECUTABLE && strstr(e->msg, strerror(ETXTBSY)) != NULL;
-}
-
-void proc_set_time_limit(const struct proc *p, int64_t stop_ns, int64_t kill_ns)
-{
-	proc_watchdog_set_limit(p, stop_ns, kill_ns);
 }
 
 bool proc_has_terminal(void)
@@ -374,7 +364,7 @@ static int pause_until(const struct proc_pause *pause, int64_t deadline_ns, stru
 	                     : wait_ready(NULL, 0, deadline_ns, e);
 }
 
-/* Stop the child without its group. */
+/* Stops the child without its group. */
 static int stop_child_only(struct proc *p, int64_t deadline_ns, struct err *e)
 {
 	int n = proc_wait(p, NULL, deadline_ns, e);
@@ -438,7 +428,7 @@ int proc_stop(struct proc *p, struct err *e)
 void proc_done(struct proc *p)
 {
 	if (p->prepared) {
-		undo_start(p);
+		proc_detach(p);
 		return;
 	}
 	if (p->pid > 0 && !p->ended) {

@@ -175,22 +175,22 @@ struct proc {
 int proc_check_kernel(struct err *e);
 
 /*
- * Start a child; call proc_done() later.  Returns when the command runs.  Fails with
+ * Starts a child; call proc_done() later.  Returns when the command runs.  Fails with
  * PROC_NOT_FOUND, PROC_NOT_EXECUTABLE (message: "run 'NAME': reason"), or an errno value of fork(2)
  * and the like; no process is left then.  SIGCHLD gets its default action in the caller.
  */
 int proc_start(struct proc *p, const struct proc_spec *spec, struct err *e);
 
 /*
- * Start a child in two steps, so that the caller can do other work while the watchdog starts up.
- * The command runs after proc_launch(), and never if proc_done() is called first.  Both calls take
- * the same spec, except that stop_ns and kill_ns may differ.
+ * These start a child in two steps, so that the caller can do other work while the watchdog starts
+ * up.  The command runs after proc_launch(), and never if proc_done() is called first.  Both calls
+ * take the same spec, except that stop_ns and kill_ns may differ.
  */
 int proc_prepare(struct proc *p, const struct proc_spec *spec, struct err *e);
 int proc_launch(struct proc *p, const struct proc_spec *spec, struct err *e);
 
 /*
- * Replace this process by the command, with argv, env and mask of spec; its other members are
+ * Replaces this process by the command, with argv, env and mask of spec; its other members are
  * ignored.  Without a mask, ours stays in force.  Returns only on failure, with the errors of
  * proc_start().
  */

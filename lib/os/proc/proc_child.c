@@ -89,7 +89,7 @@ static int become_user(const struct proc_user *user)
 	           : 0;
 }
 
-/* Execute the command; returns only on failure, with errno. */
+/* Executes the command.  Returns only on failure, with errno set. */
 static void exec_command(const struct proc_spec *spec, const char *const *env)
 {
 	const char *program = spec->program != NULL ? spec->program : spec->argv[0];

@@ -8,7 +8,7 @@
 #include "os/proc/proc_fs.h"
 #include "os/proc/proc_stat.h"
 
-/* The process group of a running process, or -1.  A group of an outer namespace is 0. */
+/* Returns the process group of a running process, or -1.  A group of an outer namespace is 0. */
 static pid_t group_of(pid_t pid)
 {
 	char stat[PROC_STAT_MAX];

@@ -73,13 +73,12 @@ bool proc_descends_from(pid_t pid, pid_t ancestor)
 bool proc_has_name(pid_t pid, const char *name)
 {
 	char stat[PROC_STAT_MAX];
-	const char *from, *to;
+	struct span rest;
 
 	proc_stat_read(pid, stat);
-	from = strchr(stat, '(');
-	to = strrchr(stat, ')');
-	return from != NULL && to != NULL &&
-	       span_is((struct span){from + 1, (size_t)(to - from - 1)}, span_str(name));
+	rest = span_str(stat);
+	(void)span_cut(&rest, '(');
+	return span_take_prefix(&rest, name) && rest.p == strrchr(stat, ')');
 }
 
 bool proc_ignores(pid_t pid, int signal)

@@ -8,7 +8,6 @@
 #include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -16,13 +15,14 @@
 #include "os/fd_message.h"
 #include "os/file.h"
 #include "os/linux.h"
+#include "os/proc/proc_child.h"
 #include "os/proc/proc_descendants.h"
 #include "os/proc/proc_fs.h"
 #include "os/proc/proc_standby.h"
 #include "os/wait.h"
 
 /* How often to check whether the command has ended. */
-#define LOOK_MS 10
+#define POLL_MS 10
 
 /*
  * Types of the messages on the socket pair, one per packet.  End of file without GOODBYE means that
@@ -42,21 +42,14 @@ struct watchdog_message {
 
 static void send_message(int fd, struct watchdog_message w)
 {
-	ssize_t sent;
-
-	do
-		sent = send(fd, &w, sizeof(w), MSG_NOSIGNAL); /* the other end may be dead */
-	while (sent < 0 && errno == EINTR);
+	/* Errors are ignored, because the other end may be dead. */
+	while (fd >= 0 && send(fd, &w, sizeof(w), MSG_NOSIGNAL) < 0 && errno == EINTR)
+		;
 }
 
 static bool receive_message(int fd, struct watchdog_message *ret)
 {
-	ssize_t got;
-
-	do
-		got = recv(fd, ret, sizeof(*ret), 0);
-	while (got < 0 && errno == EINTR);
-	return got == (ssize_t)sizeof(*ret);
+	return wait_read(fd, ret, sizeof(*ret)) == (ssize_t)sizeof(*ret);
 }
 
 /* Returns the events of a keeper's socket without waiting. */
@@ -96,7 +89,7 @@ static void sleep_and_drain_pipes(const int *pipes)
 {
 	char dropped[65536];
 
-	nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * CLOCK_NS_PER_MS}, NULL);
+	nanosleep(&(struct timespec){.tv_nsec = POLL_MS * CLOCK_NS_PER_MS}, NULL);
 	for (; pipes != NULL && *pipes != 0; pipes++)
 		(void)!read(*pipes, dropped, sizeof(dropped));
 }
@@ -177,7 +170,7 @@ static void watch_command(const struct proc_spec *spec, struct cgroup *cgroup, p
 	struct pollfd fds[] = {{.fd = 0, .events = POLLIN},
 	                       {.fd = -1, .events = POLLIN},
 	                       {.fd = -1, .events = POLLRDHUP}};
-	int64_t reopen_ns = spec->output_pipes != NULL ? wait_deadline_ms(LOOK_MS) : WAIT_FOREVER;
+	int64_t reopen_ns = spec->output_pipes != NULL ? wait_deadline_ms(POLL_MS) : WAIT_FOREVER;
 	int64_t kill_ns = INT64_MAX;
 	struct leftovers leftovers = {0};
 	struct watchdog_message w;
@@ -390,7 +383,6 @@ void proc_standby_read(struct proc_standby *s)
 /* A second fork passes the watchdog to init, because it may outlive our interest in it. */
 void proc_standby_wake(struct proc_standby *s)
 {
-	int status = 1;
 	pid_t pid;
 
 	proc_standby_read(s);
@@ -405,10 +397,8 @@ void proc_standby_wake(struct proc_standby *s)
 			run_woken_watchdog(s);
 		_exit(pid < 0);
 	}
-	while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR)
-		;
 	/* A command must not go on unwatched because the processes have run out. */
-	if (status != 0 && s->command > 0)
+	if ((pid < 0 || proc_child_reap(pid) != 0) && s->command > 0)
 		kill(-s->command, SIGKILL);
 	proc_standby_close(s);
 }
@@ -488,20 +478,18 @@ int proc_watchdog_await_ready(const struct proc *p, struct err *e)
 
 void proc_watchdog_watch(const struct proc *p, const struct proc_spec *spec, pid_t pid)
 {
-	if (p->watchdog_socket >= 0)
-		send_message(p->watchdog_socket,
-		             (struct watchdog_message){.type = p->attached ? ATTACHED : COMMAND,
-		                                       .pid = pid,
-		                                       .stop_ns = spec->stop_ns,
-		                                       .kill_ns = spec->kill_ns});
+	send_message(p->watchdog_socket,
+	             (struct watchdog_message){.type = p->attached ? ATTACHED : COMMAND,
+	                                       .pid = pid,
+	                                       .stop_ns = spec->stop_ns,
+	                                       .kill_ns = spec->kill_ns});
 }
 
-void proc_watchdog_set_limit(const struct proc *p, int64_t stop_ns, int64_t kill_ns)
+void proc_set_time_limit(const struct proc *p, int64_t stop_ns, int64_t kill_ns)
 {
-	if (p->watchdog_socket >= 0)
-		send_message(p->watchdog_socket, (struct watchdog_message){.type = TIME_LIMIT,
-		                                                           .stop_ns = stop_ns,
-		                                                           .kill_ns = kill_ns});
+	send_message(
+	    p->watchdog_socket,
+	    (struct watchdog_message){.type = TIME_LIMIT, .stop_ns = stop_ns, .kill_ns = kill_ns});
 }
 
 void proc_watchdog_close_fd(const struct proc *p, int fd)
@@ -532,8 +520,7 @@ void proc_watchdog_spare_daemons(const struct proc *p)
 	struct watchdog_message w = {.type = SPARE_DAEMONS, .leftovers = p->leftovers};
 
 	w.leftovers.parent = 0;
-	if (p->watchdog_socket >= 0)
-		send_message(p->watchdog_socket, w);
+	send_message(p->watchdog_socket, w);
 }
 
 void proc_spare_watchdog_close(struct proc_spare_watchdog *spare)
@@ -563,8 +550,8 @@ void proc_spare_watchdog_close_last(struct proc_spare_watchdog *spare, int fd)
 
 void proc_reap_watchdog(pid_t pid)
 {
-	while (pid > 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR)
-		;
+	if (pid > 0)
+		(void)proc_child_reap(pid);
 }
 
 void proc_watchdog_stop(struct proc *p)

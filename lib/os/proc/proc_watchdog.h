@@ -25,9 +25,6 @@ int proc_watchdog_await_ready(const struct proc *p, struct err *e);
  */
 void proc_watchdog_watch(const struct proc *p, const struct proc_spec *spec, pid_t pid);
 
-/* Sends a new time limit to the watchdog; see proc_set_time_limit(). */
-void proc_watchdog_set_limit(const struct proc *p, int64_t stop_ns, int64_t kill_ns);
-
 /* Asks the watchdog to close its copy of a descriptor in watchdog_fds. */
 void proc_watchdog_close_fd(const struct proc *p, int fd);
 

@@ -219,8 +219,8 @@ static void handle_write_error(struct relay *r, struct relay_stream *s, int code
 }
 
 /*
- * Such a descriptor, for example the read end of a pipe, never polls as writable, so we cannot wait
- * for a write to fail.
+ * A descriptor that is not open for writing, such as the read end of a pipe, never polls as
+ * writable, so we cannot wait for a write to fail.
  */
 void relay_fail_closed(struct relay *r)
 {

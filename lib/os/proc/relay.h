@@ -1,7 +1,7 @@
 /*
  * relay: carries the output of a wrapped command from pipes to its destination.
  *
- * The wrapper can look at the output on its way, keep a copy, or hold it back until it knows how
+ * The wrapper can inspect the output on its way, keep a copy, or hold it back until it knows how
  * the command has ended.  No write waits for a slow reader, so signals and time limits keep
  * working; the command waits instead, as it would without the wrapper.  Memory use is bounded.
  *

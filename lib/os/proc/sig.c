@@ -151,7 +151,7 @@ void sig_pipe_off(sigset_t *before)
 	errno = code;
 }
 
-/* Discard a SIGPIPE that is pending, or it would take effect now. */
+/* A pending SIGPIPE is discarded, because it would otherwise take effect now. */
 void sig_pipe_on(const sigset_t *before)
 {
 	const sigset_t set = single_signal_set(SIGPIPE);

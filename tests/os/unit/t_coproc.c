@@ -241,11 +241,11 @@ static void child_replies_can_be_read_from_descriptor_3_instead_of_stdout(void *
 
 	(void)state;
 	dup2(null, STDOUT_FILENO);
-	c = start("echo out; echo answer >&3", (struct coproc_spec){.replies_on_3 = true});
+	c = start("echo out; echo reply >&3", (struct coproc_spec){.replies_on_3 = true});
 	dup2(saved, STDOUT_FILENO);
 	close(saved);
 	close(null);
-	expect_line(&c, "answer");
+	expect_line(&c, "reply");
 	expect_end(&c, 0);
 }
 

@@ -110,15 +110,11 @@ static void a_hundred_thousand_values_pass_through_jq_in_order(void **state)
 	jq_done(&j);
 }
 
-static void named_arguments_reach_the_jq_program_as_json_values(void **state)
+static void flush_string_is_longer_than_the_buffer_of_jq(void **state)
 {
-	const struct jq_arg args[] = {{"init", "{\"n\":[1]}"}, {"who", "\"x\""}};
-	struct jq j = start(&(struct jq_spec){
-	    .program = "$init.n[0], $who, ($flush | length)", .args = args, .arg_count = 2});
+	struct jq j = start(&(struct jq_spec){.program = "$flush | length"});
 
 	(void)state;
-	expect_result(&j, "1");
-	expect_result(&j, "\"x\"");
 	expect_result(&j, "8192");
 	jq_done(&j);
 }
@@ -189,7 +185,7 @@ int main(void)
 	    cmocka_unit_test(result_arrives_while_the_input_is_open),
 	    cmocka_unit_test(large_result_arrives_complete),
 	    cmocka_unit_test(a_hundred_thousand_values_pass_through_jq_in_order),
-	    cmocka_unit_test(named_arguments_reach_the_jq_program_as_json_values),
+	    cmocka_unit_test(flush_string_is_longer_than_the_buffer_of_jq),
 	    cmocka_unit_test(compile_error_is_reported),
 	    cmocka_unit_test(runtime_error_is_reported),
 	    cmocka_unit_test(invalid_json_input_is_reported),

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "os/access/untrusted.h"
@@ -176,6 +177,31 @@ static void untrusted_check_accepts_only_a_regular_or_missing_file(void **state)
 	assert_int_equal(e.code, EOPNOTSUPP);
 }
 
+static void output_waits_for_the_reader_of_a_non_blocking_pipe(void **state)
+{
+	static char data[1 << 20];
+	struct outfile f = {.is_direct = true};
+	struct err e;
+	int ends[2];
+	pid_t reader;
+
+	(void)state;
+	assert_int_equal(pipe(ends), 0);
+	reader = fork();
+	if (reader == 0) {
+		close(ends[1]);
+		while (read(ends[0], data, 64) > 0)
+			;
+		_exit(0);
+	}
+	close(ends[0]);
+	f.fd = ends[1];
+	assert_int_equal(fcntl(f.fd, F_SETFL, O_NONBLOCK), 0);
+	assert_int_equal(outfile_write(&f, (struct span){data, sizeof(data)}, &e), 0);
+	close(f.fd);
+	assert_int_equal(waitpid(reader, NULL, 0), reader);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, enter_place, place_close)
 
 int main(void)
@@ -185,6 +211,7 @@ int main(void)
 	    TEST(symlink_is_kept_and_its_target_is_replaced),
 	    TEST(a_pipe_or_device_is_written_in_place_and_not_replaced),
 	    TEST(file_named_by_an_open_descriptor_is_appended_to),
+	    TEST(output_waits_for_the_reader_of_a_non_blocking_pipe),
 	    TEST(directory_or_missing_parent_is_rejected),
 	    TEST(untrusted_check_accepts_only_a_regular_or_missing_file),
 	};
