@@ -14,13 +14,13 @@
 #include <openssl/err.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
-#include <openssl/rand.h>
 #include <openssl/x509v3.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "os/access/secret.h"
 #include "os/file.h"
+#include "tool/out.h"
 #include "tool/tool.h"
 
 #define CA_DAYS   3650
@@ -152,14 +152,11 @@ static void add_cert_extension(X509 *cert, X509 *issuer, int nid, const char *va
 
 static void set_random_serial(X509 *cert)
 {
-	unsigned char bytes[16];
-	BIGNUM *number;
+	BIGNUM *number = BN_new();
 
-	if (RAND_bytes(bytes, sizeof(bytes)) != 1)
-		die_with_openssl_error("generate a random serial number");
-	bytes[0] &= 0x7f; /* A serial number must be positive. */
-	number = BN_bin2bn(bytes, sizeof(bytes), NULL);
-	if (number == NULL || BN_to_ASN1_INTEGER(number, X509_get_serialNumber(cert)) == NULL)
+	/* With 127 bits, the number is positive and fits into 16 bytes. */
+	if (number == NULL || BN_rand(number, 127, BN_RAND_TOP_ANY, BN_RAND_BOTTOM_ANY) != 1 ||
+	    BN_to_ASN1_INTEGER(number, X509_get_serialNumber(cert)) == NULL)
 		die_with_openssl_error("set the serial number of a certificate");
 	BN_free(number);
 }
@@ -251,13 +248,11 @@ static void create_host_cert(const struct ca *ca, const char *names)
 	struct buf all = {0};
 	char file[NAME_LEN + 1];
 	EVP_PKEY *key = new_p256_key();
-	struct err e;
 	X509 *cert;
 
 	(void)next_cert_host_name(names, file);
 	put_subject_alt_names(&all, names);
-	if (buf_ok(&all, &e) < 0)
-		tool_die(TOOL_OSERR, &e);
+	out_check_memory(&all);
 	cert = new_unsigned_cert(strlen(file) <= 64 ? file : "host", HOST_DAYS, key, ca->cert);
 	add_cert_extension(cert, ca->cert, NID_basic_constraints, "critical,CA:FALSE");
 	add_cert_extension(cert, ca->cert, NID_key_usage, "critical,digitalSignature");

@@ -39,7 +39,7 @@ static bool may_resend_request(const struct exchange *x, enum httpc_outcome outc
 	return outcome == HTTPC_NOT_DONE || x->r->idempotent;
 }
 
-/* Works out from an error reply whether the server may have executed the request. */
+/* Decides from an error reply whether the server may have executed the request. */
 static enum httpc_outcome outcome_of_error_reply(const struct http_in *in)
 {
 	struct span reported = http_in_header(in, "X-Raftd-Outcome");
@@ -177,9 +177,9 @@ static int call_and_compare_clusters(struct httpc *c, const struct httpc_request
                                      enum httpc_outcome *outcome, struct err *e)
 {
 	struct httpc_host_cluster reported[URL_HOSTS_MAX];
-	struct httpc_probe *look = c->hosts > 1 ? httpc_probe_begin(&c->cfg, c->at) : NULL;
+	struct httpc_probe *probe = c->hosts > 1 ? httpc_probe_begin(&c->cfg, c->at) : NULL;
 	int status = call_with_failover(c, r, outcome, e);
-	size_t count = httpc_probe_end(look, reported);
+	size_t count = httpc_probe_end(probe, reported);
 
 	if (status < 0)
 		return -1;

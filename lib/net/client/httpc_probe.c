@@ -117,15 +117,8 @@ static int begin_probe_exchange(struct cluster_probe *k, const struct httpc_conf
  */
 static int send_probe_output(struct cluster_probe *k)
 {
-	struct err ignored;
-	ssize_t n;
-
-	if (buf_ok(&k->out, &ignored) < 0)
-		return -1;
-	if (k->out.len == 0)
-		return 0;
-	n = send(k->fd, k->out.data, k->out.len, MSG_NOSIGNAL);
-	if (n != (ssize_t)k->out.len)
+	if (k->out.failed || (k->out.len > 0 && send(k->fd, k->out.data, k->out.len,
+	                                             MSG_NOSIGNAL) != (ssize_t)k->out.len))
 		return -1;
 	buf_clear(&k->out);
 	return 0;

@@ -157,12 +157,9 @@ void post_put_origin(struct buf *to, const char *url)
 	struct err ignored;
 
 	if (parse_url(&d, url, &ignored) == 0) {
-		const struct url_host *host = &d.server.host[0];
-
-		buf_printf(to, strchr(host->name, ':') != NULL ? "%s://[%s]" : "%s://%s",
-		           url_scheme_name(d.server.scheme), host->name);
-		if (host->port != 0)
-			buf_printf(to, ":%u", host->port);
+		d.server.user = NULL;
+		d.server.hosts = 1;
+		url_put_server(to, &d.server);
 	}
 	destination_done(&d);
 }

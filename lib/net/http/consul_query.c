@@ -159,16 +159,11 @@ struct pair {
 
 static int compare_pairs(const void *a, const void *b, void *bytes)
 {
-	const struct pair *x = a;
-	const struct pair *y = b;
-	const char *p = bytes;
-	size_t x_len = x->value - x->name;
-	size_t y_len = y->value - y->name;
-	int c = memcmp(p + x->name, p + y->name, x_len < y_len ? x_len : y_len);
+	const struct pair *x = a, *y = b;
+	const int order = span_compare((struct span){(char *)bytes + x->name, x->value - x->name},
+	                               (struct span){(char *)bytes + y->name, y->value - y->name});
 
-	if (c == 0)
-		c = (x_len > y_len) - (x_len < y_len);
-	return c != 0 ? c : (x->name > y->name) - (x->name < y->name);
+	return order != 0 ? order : (x->name > y->name) - (x->name < y->name);
 }
 
 /* Decodes all parameters into `bytes` and `pairs`, skipping any with an invalid escape. */
@@ -288,10 +283,8 @@ static int parse_duration_term(struct span *p, struct span all, uint64_t *sum, s
 	struct span name;
 	const struct unit *unit;
 
-	if (p->len > 0 && *p->p == '.') {
-		span_take(p, 1);
+	if (span_take_prefix(p, "."))
 		fraction = split_leading_digits(p);
-	}
 	if (whole.len + fraction.len == 0)
 		return err_set(e, EINVAL, "time: invalid duration \"%.*s\"", quoted_text_len(all),
 		               all.p);
@@ -338,18 +331,15 @@ int consul_duration_parse(struct span text, uint64_t *ret_ns, struct err *e)
 /*
  * Appends v / unit with up to `digits` decimal places, without trailing zeros or a trailing point.
  */
-static void put_fraction(struct buf *to, uint64_t v, uint64_t unit, unsigned digits)
+static void put_fraction(struct buf *to, uint64_t v, uint64_t unit, int digits)
 {
-	char text[9] = {0};
 	uint64_t rest = v % unit;
 
-	buf_printf(to, "%llu", (unsigned long long)(v / unit));
-	for (unsigned i = digits; i-- > 0; rest /= 10)
-		text[i] = (char)('0' + rest % 10);
-	while (digits > 0 && text[digits - 1] == '0')
+	for (; digits > 0 && rest % 10 == 0; rest /= 10)
 		digits--;
+	buf_printf(to, "%ju", (uintmax_t)(v / unit));
 	if (digits > 0)
-		buf_printf(to, ".%.*s", (int)digits, text);
+		buf_printf(to, ".%0*ju", digits, (uintmax_t)rest);
 }
 
 void consul_duration_put(struct buf *to, uint64_t ns)

@@ -231,16 +231,9 @@ void http_put_request(struct buf *to, const char *method, struct span target, co
 
 void http_put_chunk(struct buf *to, struct span data)
 {
-	char digits[16];
-	int width = 1;
-
 	if (data.len == 0)
 		return;
-	while (width < 16 && data.len >> 4 * width != 0)
-		width++;
-	text_put_hex(digits, data.len, width);
-	buf_add(to, digits, (size_t)width);
-	buf_add_str(to, "\r\n");
+	buf_printf(to, "%zx\r\n", data.len);
 	buf_add(to, data.p, data.len);
 	buf_add_str(to, "\r\n");
 }

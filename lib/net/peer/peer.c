@@ -214,7 +214,7 @@ static void handle_upgrade_reply(struct peer *p, const char *bytes, size_t n)
 	struct err e;
 
 	if (http_in_feed(d->in, bytes, n, &e) < 0) {
-		fail_peer_link(p, "does not speak HTTP");
+		fail_peer_link(p, "the reply is not valid HTTP");
 		return;
 	}
 	if (!http_in_is_complete(d->in) || retry_request_with_proof(p))
@@ -447,12 +447,7 @@ struct peer *peer_open(const struct peer_config *cfg, struct err *e)
 	p->cfg.address = p->address;
 	(void)uv_timer_init(cfg->loop, &p->timer);
 	p->timer.data = p;
-	snprintf(p->why, sizeof(p->why), "not connected yet");
-	/*
-	 * Connect from a timer and not here.  Connecting can fail immediately, and the lost()
-	 * callback may need the pointer that this function has yet to return.
-	 */
-	uv_timer_start(&p->timer, on_reconnect_timer, 0, 0);
+	peer_restart(p);
 	return p;
 }
 
@@ -478,6 +473,10 @@ void peer_restart(struct peer *p)
 	close_peer_connections(p);
 	p->failures = 0;
 	snprintf(p->why, sizeof(p->why), "not connected yet");
+	/*
+ * Connect from a timer and not here.  Connecting can fail immediately, and the lost() callback may
+ * need the pointer that peer_open() has yet to return.
+ */
 	uv_timer_start(&p->timer, on_reconnect_timer, 0, 0);
 }
 

@@ -8,7 +8,7 @@
 
 /*
  * A set of tables and functions in a schema, with a version.  The table `parts` lists the parts of
- * a schema.  Each part also gets the function @s.has_listeners(), which tells a writer whether a
+ * a schema.  Each part also gets the function @s.has_listeners(), which shows a writer whether a
  * notification is needed.
  */
 struct pg_part {

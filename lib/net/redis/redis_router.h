@@ -87,7 +87,7 @@ int redis_add_login(struct redis_links *l, const struct url *url, struct span da
                     struct err *e);
 /* Adds a step to the greeting that fails with EAGAIN on a replica. */
 void redis_add_role_check(struct redis_links *l);
-/* Looks at the reply of server i to command n, and returns -1 if the reply fails the link. */
+/* Checks the reply of server i to command n, and returns -1 if the reply fails the link. */
 int redis_check_reply(struct redis_links *l, size_t i, unsigned n, const redisReply *reply,
                       struct err *e);
 void redis_free_replies(struct links *all, size_t i);

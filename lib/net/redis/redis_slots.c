@@ -22,13 +22,11 @@ static unsigned crc16(struct span text)
 /* Returns the text between the first '{' and the next '}', or the key if that text is empty. */
 static struct span hashed_part(struct span key)
 {
-	const char *open = key.len > 0 ? memchr(key.p, '{', key.len) : NULL;
-	const char *close =
-	    open != NULL ? memchr(open, '}', key.len - (size_t)(open - key.p)) : NULL;
+	struct span rest = key, tag;
 
-	if (close == NULL || close == open + 1)
-		return key;
-	return (struct span){open + 1, (size_t)(close - open - 1)};
+	(void)span_cut(&rest, '{');
+	tag = span_cut(&rest, '}');
+	return rest.p != NULL && tag.len > 0 ? tag : key;
 }
 
 unsigned redis_slot(struct span key)

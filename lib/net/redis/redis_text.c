@@ -6,8 +6,8 @@
 #include "base/count.h"
 
 /*
- * Send a user name only if the URL has one, because Redis 5 does not support `AUTH USER PASSWORD`.
- * Without a name, the password is that of the default user.
+ * A user name is sent only if the URL has one, because Redis 5 does not support `AUTH USER
+ * PASSWORD`.  Without a name, the password is that of the default user.
  */
 size_t redis_build_auth_command(const struct url *url, struct span password,
                                 struct span ret[REDIS_LOGIN_ARGS])

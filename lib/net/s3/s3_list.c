@@ -35,9 +35,7 @@ static int read_list_page(struct s3 *s, char next[NEXT_KEY_SIZE], struct buf *re
 		return -1;
 	next[0] = '\0';
 	/* S3 can send the status 200 before it fails, so the page may be incomplete. */
-	if (n == 0 || reply.body.len == 0 ||
-	    memmem(reply.body.p, reply.body.len, "</ListBucketResult>",
-	           strlen("</ListBucketResult>")) == NULL ||
+	if (n == 0 || !span_contains(reply.body, "</ListBucketResult>") ||
 	    (s3_xml_text(reply.body, "IsTruncated", is_truncated, sizeof(is_truncated)) &&
 	     strcmp(is_truncated, "true") == 0 &&
 	     (!s3_xml_text(reply.body, "NextContinuationToken", next, NEXT_KEY_SIZE) ||

@@ -37,10 +37,8 @@ static char take_xml_char(struct span *rest)
 	                {"&apos;", '\''}, {"&#34;", '"'}, {"&#39;", '\''}};
 
 	for (size_t i = 0; rest->p[0] == '&' && i < COUNT(entities); i++)
-		if (span_has_prefix(*rest, span_str(entities[i].entity))) {
-			(void)span_take(rest, strlen(entities[i].entity));
+		if (span_take_prefix(rest, entities[i].entity))
 			return entities[i].c;
-		}
 	return span_take(rest, 1).p[0];
 }
 

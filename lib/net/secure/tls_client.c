@@ -115,7 +115,7 @@ struct tls *tls_client_open(const struct tls_client_config *cfg, struct err *e)
 
 /* ---- Connections. */
 
-/* Tells the server which certificate we expect (SNI).  RFC 6066 allows no IP address there. */
+/* Sends the name of the expected certificate (SNI).  RFC 6066 allows no IP address there. */
 static void announce_server_name(struct tls_stream *s)
 {
 	const char *name =

@@ -130,8 +130,8 @@ int http_server_set_tls(struct http_server *s, const struct tls_config *cfg, str
  */
 void http_server_change_keys(struct http_server *s);
 /*
- * Closes, in the same way, each connection for whose id of http_call_set_token() is_valid() returns
- * false.
+ * Closes, in the same way, each connection whose token is_valid() rejects.  The id is that of
+ * http_call_set_token().
  */
 void http_server_revoke_tokens(struct http_server *s, bool (*is_valid)(void *ctx, uint64_t id),
                                void *ctx);

@@ -211,34 +211,26 @@ static int bind_unix(struct conn_listener *l, const char *path)
 static int parse_listen_address(const char *text, struct sockaddr_storage *ret, struct err *e)
 {
 	const char *colon = strrchr(text, ':');
-	bool brackets = text[0] == '[';
 	char host[64];
 	uint64_t port;
-	size_t len;
 	int r;
 
 	if (colon == NULL || text_u64(colon + 1, 0, UINT16_MAX, &port, e) < 0)
 		return err_set(e, EINVAL, "listen on '%s': not ADDRESS:PORT", text);
-	len = (size_t)(colon - text);
-	if (len == 9 && memcmp(text, "localhost", len) == 0)
-		return uv_ip4_addr("127.0.0.1", (int)port, (struct sockaddr_in *)ret);
-	if (brackets && (len < 2 || text[len - 1] != ']'))
-		return err_set(e, EINVAL, "listen on '%s': no ']' before the port", text);
-	if (brackets) {
-		text++;
-		len -= 2;
+	if (text[0] == '[' && colon[-1] == ']') {
+		snprintf(host, sizeof(host), "%.*s", (int)(colon - text) - 2, text + 1);
+		r = uv_ip6_addr(host, (int)port, (struct sockaddr_in6 *)ret);
+	} else {
+		snprintf(host, sizeof(host), "%.*s", (int)(colon - text), text);
+		r = uv_ip4_addr(strcmp(host, "localhost") == 0 ? "127.0.0.1" : host, (int)port,
+		                (struct sockaddr_in *)ret);
 	}
-	if (len >= sizeof(host))
-		return err_set(e, EINVAL, "listen on '%.80s': not an IP address", text);
-	memcpy(host, text, len);
-	host[len] = '\0';
-	r = brackets ? uv_ip6_addr(host, (int)port, (struct sockaddr_in6 *)ret)
-	             : uv_ip4_addr(host, (int)port, (struct sockaddr_in *)ret);
 	if (r < 0)
-		return err_set(e, EINVAL,
-		               "listen on '%s': not an IP address; use 0.0.0.0 for all addresses "
-		               "of this machine",
-		               text);
+		return err_set(
+		    e, EINVAL,
+		    "listen on '%.80s': not an IP address; use 0.0.0.0 for all addresses "
+		    "of this machine",
+		    text);
 	return 0;
 }
 

@@ -62,12 +62,12 @@ static void truncated_input_is_rejected(void **state)
 	channel_pair_talk(&whole);
 	for (size_t cut = 1; cut < whole.client_talked.len; cut++) {
 		struct buf plain = {0};
-		struct buf answer = {0};
-		struct channel *s = channel_pair_make(CHANNEL_SERVER, channel_pair_key, 9, &answer);
+		struct buf reply = {0};
+		struct channel *s = channel_pair_make(CHANNEL_SERVER, channel_pair_key, 9, &reply);
 
 		/* The server has the same random bytes as in the recording. */
 		assert_int_equal(channel_feed(s, (struct span){whole.client_talked.data, cut},
-		                              &plain, &answer, &e),
+		                              &plain, &reply, &e),
 		                 0);
 		assert_false(channel_has_ended(s));
 		assert_int_equal(channel_is_open(s), cut >= HELLO_LEN + PROOF_LEN);
@@ -75,7 +75,7 @@ static void truncated_input_is_rejected(void **state)
 		assert_memory_equal("onetwo", plain.data != NULL ? plain.data : "", plain.len);
 		channel_free(s);
 		buf_done(&plain);
-		buf_done(&answer);
+		buf_done(&reply);
 	}
 	channel_pair_end(&whole);
 }
@@ -83,7 +83,7 @@ static void truncated_input_is_rejected(void **state)
 static void a_replayed_session_is_rejected(void **state)
 {
 	struct buf plain = {0};
-	struct buf answer = {0};
+	struct buf reply = {0};
 	struct channel_pair old;
 	struct channel *s;
 	struct err e;
@@ -93,29 +93,29 @@ static void a_replayed_session_is_rejected(void **state)
 	channel_encrypt(old.server, span_str("yes"), &old.to_client);
 	assert_int_equal(channel_pair_to_client(&old, 1000, &e), 0);
 
-	s = channel_pair_make(CHANNEL_SERVER, channel_pair_key, 77, &answer);
-	assert_int_equal(
-	    channel_feed(s, channel_pair_wire(&old.client_talked), &plain, &answer, &e), -1);
+	s = channel_pair_make(CHANNEL_SERVER, channel_pair_key, 77, &reply);
+	assert_int_equal(channel_feed(s, channel_pair_wire(&old.client_talked), &plain, &reply, &e),
+	                 -1);
 	assert_int_equal(e.code, EBADMSG);
 	assert_non_null(strstr(e.msg, "may have been replayed"));
 	channel_free(s);
 
-	s = channel_pair_make(CHANNEL_CLIENT, channel_pair_key, 78, &answer);
-	assert_int_equal(
-	    channel_feed(s, channel_pair_wire(&old.server_talked), &plain, &answer, &e), -1);
+	s = channel_pair_make(CHANNEL_CLIENT, channel_pair_key, 78, &reply);
+	assert_int_equal(channel_feed(s, channel_pair_wire(&old.server_talked), &plain, &reply, &e),
+	                 -1);
 	assert_int_equal(e.code, EKEYREJECTED);
 	channel_free(s);
 
 	assert_int_equal(plain.len, 0);
 	buf_done(&plain);
-	buf_done(&answer);
+	buf_done(&reply);
 	channel_pair_end(&old);
 }
 
 static void a_message_sent_back_to_its_sender_is_rejected(void **state)
 {
 	struct buf plain = {0};
-	struct buf answer = {0};
+	struct buf reply = {0};
 	struct buf wire = {0};
 	struct channel_pair p;
 	struct channel *s;
@@ -124,17 +124,17 @@ static void a_message_sent_back_to_its_sender_is_rejected(void **state)
 	(void)state;
 	/* The client receives its own hello. */
 	s = channel_pair_make(CHANNEL_CLIENT, channel_pair_key, 1, &wire);
-	assert_int_equal(channel_feed(s, channel_pair_wire(&wire), &plain, &answer, &e), -1);
+	assert_int_equal(channel_feed(s, channel_pair_wire(&wire), &plain, &reply, &e), -1);
 	assert_int_equal(e.code, EBADMSG);
 	assert_non_null(strstr(e.msg, "sent back"));
-	assert_int_equal(answer.len, 0);
+	assert_int_equal(reply.len, 0);
 	channel_free(s);
 
 	/* A server receives a server's hello, whose proof is not valid for a client. */
 	channel_pair_begin(&p, 1);
 	assert_int_equal(channel_pair_to_server(&p, 1000, &e), 0);
-	s = channel_pair_make(CHANNEL_SERVER, channel_pair_key, 9, &answer);
-	assert_int_equal(channel_feed(s, channel_pair_wire(&p.to_client), &plain, &answer, &e), -1);
+	s = channel_pair_make(CHANNEL_SERVER, channel_pair_key, 9, &reply);
+	assert_int_equal(channel_feed(s, channel_pair_wire(&p.to_client), &plain, &reply, &e), -1);
 	assert_int_equal(e.code, EKEYREJECTED);
 	channel_free(s);
 	channel_pair_end(&p);
@@ -143,12 +143,12 @@ static void a_message_sent_back_to_its_sender_is_rejected(void **state)
 	channel_pair_open(&p, 1, 1000);
 	channel_encrypt(p.server, span_str("transfer 100"), &p.to_client);
 	assert_int_equal(
-	    channel_feed(p.server, channel_pair_wire(&p.to_client), &plain, &answer, &e), -1);
+	    channel_feed(p.server, channel_pair_wire(&p.to_client), &plain, &reply, &e), -1);
 	assert_int_equal(e.code, EBADMSG);
 	assert_int_equal(plain.len, 0);
 	channel_pair_end(&p);
 	buf_done(&plain);
-	buf_done(&answer);
+	buf_done(&reply);
 	buf_done(&wire);
 }
 

@@ -444,5 +444,5 @@ int main(void)
 	};
 	int plain = cmocka_run_group_tests_name("plain", tests, NULL, NULL);
 
-	return plain + cmocka_run_group_tests_name("sealed", tests, with_key, NULL);
+	return plain + cmocka_run_group_tests_name("encrypted", tests, with_key, NULL);
 }

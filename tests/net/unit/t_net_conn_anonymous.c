@@ -38,10 +38,10 @@ static void wait_for_connections(struct conn_world *w, uint64_t n)
 	}
 }
 
-static void ask(struct conn_world *w, int i, const char *request, const char *answer)
+static void expect_reply(struct conn_world *w, int i, const char *request, const char *reply)
 {
 	conn_world_send(w, i, request);
-	conn_world_until(w, conn_world_has_received(w, i, answer));
+	conn_world_until(w, conn_world_has_received(w, i, reply));
 }
 
 static void connection_over_the_limit_gets_503(void **state)
@@ -50,18 +50,18 @@ static void connection_over_the_limit_gets_503(void **state)
 
 	(void)state;
 	begin(&w);
-	ask(&w, 0, GET_OF("/x"), "/x");
+	expect_reply(&w, 0, GET_OF("/x"), "/x");
 	assert_true(conn_world_connect(&w, 1, key));
-	ask(&w, 1, GET_OF("/x"), "/x");
+	expect_reply(&w, 1, GET_OF("/x"), "/x");
 	assert_true(conn_world_connect(&w, 2, NULL));
 	conn_world_until(&w, ended(&w, 2));
 	assert_true(conn_world_has_received(&w, 2, "HTTP/1.1 503 "));
 	/* The other connections still work, and a new client is accepted after a disconnect. */
-	ask(&w, 1, GET_OF("/y"), "/y");
+	expect_reply(&w, 1, GET_OF("/y"), "/y");
 	conn_world_hang_up(&w, 0);
 	wait_for_connections(&w, 1);
 	assert_true(conn_world_connect(&w, 2, key));
-	ask(&w, 2, GET_OF("/z"), "/z");
+	expect_reply(&w, 2, GET_OF("/z"), "/z");
 	conn_world_end(&w);
 }
 
@@ -75,19 +75,19 @@ static void a_full_server_drops_anonymous_clients_to_admit_authenticated_clients
 
 	(void)state;
 	begin(&w);
-	ask(&w, 0, GET_OF("/x"), "/x");
+	expect_reply(&w, 0, GET_OF("/x"), "/x");
 	for (int i = 1; i < 4; i++)
 		assert_true(conn_world_connect(&w, i, NULL));
 	wait_for_connections(&w, 4);
-	ask(&w, 1, GET_OF("/open"), "/open");
+	expect_reply(&w, 1, GET_OF("/open"), "/open");
 	conn_world_send(&w, 2, "GET / HTT");
 	for (int i = 1; i < 4; i++) {
 		assert_true(conn_world_connect(&w, 3 + i, key));
-		ask(&w, 3 + i, GET_OF("/x"), "/x");
+		expect_reply(&w, 3 + i, GET_OF("/x"), "/x");
 		conn_world_until(&w, ended(&w, i));
 		assert_false(i < 3 && ended(&w, i + 1));
 	}
-	ask(&w, 0, GET_OF("/y"), "/y");
+	expect_reply(&w, 0, GET_OF("/y"), "/y");
 	conn_world_end(&w);
 }
 
@@ -116,7 +116,7 @@ static void unread_replies_to_an_anonymous_client_are_bounded(void **state)
 	(void)state;
 	begin(&w);
 	assert_true(conn_world_connect(&w, 1, NULL));
-	ask(&w, 1, GET_OF("/open"), "/open");
+	expect_reply(&w, 1, GET_OF("/open"), "/open");
 	length = w.clients[1].got.len;
 	http_server_get_stat(w.server, &before);
 	w.clients[1].deaf = true;
@@ -155,7 +155,7 @@ static void forbidden_request_is_rejected_before_its_body(void **state)
 		conn_world_send(&w, 0, head);
 		conn_world_until(&w, w.clients[0].out.len == 0 && w.admissions == i + 1);
 		if (i == 0)
-			ask(&w, 0, body, "/allowed");
+			expect_reply(&w, 0, body, "/allowed");
 	}
 	/* The client gets the error before it has sent any of the body. */
 	conn_world_until(&w, conn_world_has_received(&w, 0, "HTTP/1.1 403 "));
@@ -185,5 +185,5 @@ int main(void)
 	};
 	int plain = cmocka_run_group_tests_name("plain", tests, NULL, NULL);
 
-	return plain + cmocka_run_group_tests_name("sealed", tests, with_key, NULL);
+	return plain + cmocka_run_group_tests_name("encrypted", tests, with_key, NULL);
 }

@@ -34,8 +34,8 @@ static void plain_and_encrypted_clients_share_a_port(void **state)
 	conn_world_send(&w, 0, GET_OF("/plain"));
 	conn_world_until(&w, conn_world_has_received(&w, 0, "/plain"));
 	assert_int_equal(w.sealed, 0);
-	conn_world_send(&w, 1, GET_OF("/sealed"));
-	conn_world_until(&w, conn_world_has_received(&w, 1, "/sealed"));
+	conn_world_send(&w, 1, GET_OF("/encrypted"));
+	conn_world_until(&w, conn_world_has_received(&w, 1, "/encrypted"));
 	assert_int_equal(w.sealed, 1);
 	assert_int_equal(w.bad_seals, 0);
 	conn_world_end(&w);

@@ -24,7 +24,7 @@ struct served {
 	uint16_t port;
 	/* The test reads the following fields only after the server's thread has ended. */
 	struct http_server_stat stat;
-	int sealed;
+	int encrypted;
 };
 
 /* Echoes the body.  /last closes the connection after the reply, and /cut in the middle of it. */
@@ -35,7 +35,7 @@ static void on_request(void *ctx, struct http_call *c)
 	struct http_server_reply a = {.status = 200, .body = http_in_body(in)};
 	struct span target = http_in_target(in);
 
-	s->sealed += http_call_has_cluster_key(c);
+	s->encrypted += http_call_has_cluster_key(c);
 	if (span_is(target, span_str("/cut"))) {
 		http_call_begin(c, &a);
 		http_call_abort(c);
@@ -107,7 +107,7 @@ static void encrypted_requests_share_one_connection(void **state)
 	expect_http_reply(&k, make_get_request("/b"), 200, "");
 	expect_http_reply(&k, make_put_request("/c", large), 200, large);
 	stop_client_and_server(&s, &k);
-	assert_int_equal(s.sealed, 3);
+	assert_int_equal(s.encrypted, 3);
 	assert_int_equal(s.stat.accepted, 1);
 }
 

@@ -133,23 +133,23 @@ static void offer(void *ctx, struct buf *request)
 	assert_true(request->len > 0);
 }
 
-static bool prove(void *ctx, const struct http_in *answer, struct buf *request,
-                  unsigned char about[PEER_SUBJECT_LEN])
+static bool add_proof(void *ctx, const struct http_in *reply, struct buf *request,
+                      unsigned char about[PEER_SUBJECT_LEN])
 {
 	(void)ctx;
-	assert_int_equal(http_in_status(answer), 401);
+	assert_int_equal(http_in_status(reply), 401);
 	memset(about, 7, PEER_SUBJECT_LEN);
 	request->len -= 2;
 	buf_add_str(request, "X-Shown: yes\r\n\r\n");
 	return true;
 }
 
-static bool accepts(void *ctx, const struct peer_config *to, const struct http_in *answer,
+static bool accepts(void *ctx, const struct peer_config *to, const struct http_in *reply,
                     const unsigned char *about, char *why)
 {
 	const struct peer_world *w = ctx;
 
-	assert_int_equal(http_in_status(answer), 101);
+	assert_int_equal(http_in_status(reply), 101);
 	assert_int_equal(to->id, 5);
 	assert_int_equal(about != NULL, w->asks);
 	assert_true(about == NULL || about[PEER_SUBJECT_LEN - 1] == 7);
@@ -161,7 +161,7 @@ static void peer_replies_to_an_authentication_challenge_on_the_same_connection(v
 {
 	struct peer_world w = {.asks = true, .refuse = 1};
 	const struct peer_prover prover = {
-	    .offer = offer, .prove = prove, .accepts = accepts, .ctx = &w};
+	    .offer = offer, .prove = add_proof, .accepts = accepts, .ctx = &w};
 	struct http_server_stat stat;
 
 	(void)state;
