@@ -72,14 +72,9 @@ const char *access_connection_refusal(const struct access_control *g, const stru
 /* Returns the host without its port, and without the brackets of an IPv6 address. */
 static struct span host_without_port(struct span text)
 {
-	const char *end = text.len > 0 && text.p[0] == '[' ? memchr(text.p, ']', text.len)
-	                                                   : memchr(text.p, ':', text.len);
+	const bool has_brackets = span_take_prefix(&text, "[");
 
-	if (end != NULL)
-		text.len = (size_t)(end - text.p);
-	if (text.len > 0 && text.p[0] == '[')
-		return (struct span){text.p + 1, text.len - 1};
-	return text;
+	return span_cut(&text, has_brackets ? ']' : ':');
 }
 
 /*

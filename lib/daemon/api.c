@@ -66,26 +66,18 @@ void api_send_json(struct http_call *c, struct buf *json)
 
 void api_reply_text(struct http_call *c, unsigned status, const char *text)
 {
-	struct api_head h = {0};
-
-	api_send_text(c, status, &h, span_str(text));
+	api_send_text(c, status, &(struct api_head){0}, span_str(text));
 }
 
 void api_reply_textf(struct http_call *c, unsigned status, const char *format, ...)
 {
-	struct api_head h = {0};
-	char text[1024];
+	char text[1024] = "";
 	va_list args;
-	int n;
 
 	va_start(args, format);
-	n = vsnprintf(text, sizeof(text), format, args);
+	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
-	if (n < 0)
-		n = 0;
-	if ((size_t)n >= sizeof(text))
-		n = sizeof(text) - 1;
-	api_send_text(c, status, &h, (struct span){text, (size_t)n});
+	api_reply_text(c, status, text);
 }
 
 static bool method_is_listed(struct span method, const char *list)

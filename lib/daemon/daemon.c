@@ -1,28 +1,11 @@
 #include "daemon/daemon.h"
 
-#include <inttypes.h>
-#include <signal.h>
-#include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "base/count.h"
-#include "os/outfile.h"
-#include "os/proc/sig.h"
-
-void daemon_ignore_signals(void)
-{
-	signal(SIGPIPE, SIG_IGN);
-	sig_survive_file_limit();
-}
-
-void daemon_protect_memory(void)
-{
-	(void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
-}
 
 bool daemon_is_local_address(const char *address)
 {
@@ -32,14 +15,6 @@ bool daemon_is_local_address(const char *address)
 		if (strncmp(address, prefixes[i], strlen(prefixes[i])) == 0)
 			return true;
 	return false;
-}
-
-int daemon_write_port(const char *path, uint16_t port, struct err *e)
-{
-	char text[16];
-	int n = snprintf(text, sizeof(text), "%" PRIu16 "\n", port);
-
-	return outfile_put(path, (struct span){text, (size_t)n}, 0644, e);
 }
 
 void daemon_notify(const char *name, const char *state)

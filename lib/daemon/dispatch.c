@@ -302,52 +302,38 @@ int dispatch_get_param(const struct api_request *r, const char *name, struct buf
 
 /* ---- Metrics */
 
-static void put_traffic_metric(struct buf *to, const char *daemon, const char *name,
-                               const char *type, const char *help, uint64_t v)
+/* Appends the HELP and TYPE lines of a metric whose name begins with that of the daemon. */
+static void put_metric_head(struct buf *to, const struct api_request *r, const char *name,
+                            const char *type, const char *help)
 {
 	char full[80];
 
-	snprintf(full, sizeof(full), "%s_%s", daemon, name);
-	prometheus_put_value(to, full, type, help, v);
+	snprintf(full, sizeof(full), "%s_%s", r->spec->name, name);
+	prometheus_put_head(to, full, type, help);
 }
 
-static void put_build_info(struct buf *to, const char *daemon)
+/* The metric is a counter if its name ends in _total, and otherwise a gauge. */
+static void put_metric(struct buf *to, const struct api_request *r, const char *name,
+                       const char *help, uint64_t value)
 {
-	char name[80];
-
-	snprintf(name, sizeof(name), "%s_build_info", daemon);
-	prometheus_put_head(to, name, "gauge", "Always 1; the labels describe the running build.");
-	buf_printf(to, "%s{", name);
-	prometheus_put_label(to, "version", SHOAL_VERSION);
-	buf_add_str(to, "} 1\n");
+	put_metric_head(to, r, name, strstr(name, "_total") != NULL ? "counter" : "gauge", help);
+	buf_printf(to, "%s_%s %ju\n", r->spec->name, name, (uintmax_t)value);
 }
 
 void dispatch_put_traffic(struct buf *to, const struct api_request *r)
 {
-	const char *daemon = r->spec->name;
 	struct http_server_stat s;
 
 	http_server_get_stat(r->serve->server, &s);
-	put_build_info(to, daemon);
-	put_traffic_metric(to, daemon, "connections", "gauge", "Open connections.", s.connections);
-	put_traffic_metric(to, daemon, "requests_total", "counter", "HTTP requests.", s.requests);
-	put_traffic_metric(to, daemon, "bad_requests_total", "counter",
-	                   "Requests that were not valid HTTP.", s.bad_requests);
-	put_traffic_metric(to, daemon, "bad_seals_total", "counter",
-	                   "Encrypted connections that ended with an error.", s.encryption_errors);
-}
-
-static void put_loop_turn_metric(struct buf *to, const struct api_request *r)
-{
-	char name[80];
-
-	snprintf(name, sizeof(name), "%s_loop_turn_longest_seconds", r->spec->name);
-	prometheus_put_head(
-	    to, name, "gauge",
-	    "CPU time of the longest event loop iteration, during which all requests wait.");
-	buf_printf(to, "%s ", name);
-	prometheus_put_seconds(to, loop_turn_longest_ns(&r->serve->turn));
-	buf_add_char(to, '\n');
+	put_metric_head(to, r, "build_info", "gauge",
+	                "Always 1; the labels describe the running build.");
+	buf_printf(to, "%s_build_info{version=\"%s\"} 1\n", r->spec->name, SHOAL_VERSION);
+	put_metric(to, r, "connections", "Open connections.", s.connections);
+	put_metric(to, r, "requests_total", "HTTP requests.", s.requests);
+	put_metric(to, r, "bad_requests_total", "Requests that were not valid HTTP.",
+	           s.bad_requests);
+	put_metric(to, r, "bad_seals_total", "Encrypted connections that ended with an error.",
+	           s.encryption_errors);
 }
 
 /*
@@ -356,26 +342,14 @@ static void put_loop_turn_metric(struct buf *to, const struct api_request *r)
  */
 static void put_error_reply_metrics(struct buf *to, const struct api_request *r)
 {
-	char name[80];
-
-	snprintf(name, sizeof(name), "%s_http_errors_total", r->spec->name);
-	prometheus_put_head(to, name, "counter", "Replies with an error status.");
+	put_metric_head(to, r, "http_errors_total", "counter", "Replies with an error status.");
 	for (unsigned status = HTTP_ERROR_FIRST; status <= HTTP_ERROR_LAST; status++) {
 		const uint64_t count = http_server_error_count(r->serve->server, status);
 
 		if (count > 0 || status == 403 || status == 429 || status == 500 || status == 503)
-			buf_printf(to, "%s{status=\"%u\"} %ju\n", name, status, (uintmax_t)count);
+			buf_printf(to, "%s_http_errors_total{status=\"%u\"} %ju\n", r->spec->name,
+			           status, (uintmax_t)count);
 	}
-}
-
-static void put_certificate_metric(struct buf *to, const struct api_request *r)
-{
-	char name[80];
-
-	snprintf(name, sizeof(name), "%s_tls_expiry_timestamp_seconds", r->spec->name);
-	if (r->serve->cert_expiry_s > 0)
-		prometheus_put_value(to, name, "gauge", "Time at which the certificate expires.",
-		                     (uint64_t)r->serve->cert_expiry_s);
 }
 
 void dispatch_metrics(const struct api_request *r)
@@ -387,8 +361,16 @@ void dispatch_metrics(const struct api_request *r)
 	else
 		dispatch_put_traffic(&text, r);
 	put_error_reply_metrics(&text, r);
-	put_loop_turn_metric(&text, r);
-	put_certificate_metric(&text, r);
+	put_metric_head(
+	    &text, r, "loop_turn_longest_seconds", "gauge",
+	    "CPU time of the longest event loop iteration, during which all requests wait.");
+	buf_printf(&text, "%s_loop_turn_longest_seconds ", r->spec->name);
+	prometheus_put_seconds(&text, loop_turn_longest_ns(&r->serve->turn));
+	buf_add_char(&text, '\n');
+	if (r->serve->cert_expiry_s > 0)
+		put_metric(&text, r, "tls_expiry_timestamp_seconds",
+		           "Time at which the certificate expires.",
+		           (uint64_t)r->serve->cert_expiry_s);
 	prometheus_put_process(&text, r->serve->started_ns);
 	api_send_buffer(r->call, PROMETHEUS_TEXT, &text);
 }

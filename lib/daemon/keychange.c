@@ -188,7 +188,7 @@ static void serve_rotation_step(struct serve *s, struct http_call *c, enum keych
 	struct err e;
 
 	if (apply_rotation_step(s, &g, step, &e) < 0) {
-		api_reply_textf(c, e.code == ENOMEM ? 500 : 409, "%s", e.msg);
+		api_reply_text(c, e.code == ENOMEM ? 500 : 409, e.msg);
 		return;
 	}
 	log_event(&s->log, LOG_INFO, "cluster key changed",

@@ -6,13 +6,17 @@
 #include "daemon/proof.h"
 
 static_assert(PROOF_DIGITS == HTTP_CALL_PROOF_LEN, "struct http_call_proof holds both");
-static_assert(HASH_BLAKE2B_LEN == PEER_SUBJECT_LEN, "what a request is about is a hash");
+static_assert(HASH_BLAKE2B_LEN == PEER_SUBJECT_LEN, "the subject of a proof is a hash");
 
 static const char no_proof_text[] =
     "the cluster requires a shared access token: start this node with --token-file, and copy a "
     "'write' line from a member's token file";
 static const char wrong_proof_text[] =
     "the --token-file files of the two nodes have no 'write' line in common";
+
+static const char public_file_text[] =
+    "every user can read the node's token file, so the tokens prove nothing for a node of another "
+    "user: run chmod o-r on that file";
 
 /* Returns true, and updates *logged_ms, if enough time has passed since the last log line. */
 static bool is_auth_log_due(uint64_t *logged_ms, uint64_t now_ms)
@@ -33,23 +37,15 @@ static struct peer_auth_seen *find_seen_peer(struct peer_auth *n, uint64_t id)
 	return NULL;
 }
 
-static struct peer_auth_seen *remember_seen_peer(struct peer_auth *n, uint64_t id)
+static void remember_peer(struct peer_auth *n, uint64_t id, bool has_proven)
 {
 	struct peer_auth_seen *s = find_seen_peer(n, id);
 
-	if (s != NULL || id == 0)
-		return s;
-	s = &n->seen[n->next++ % PEER_AUTH_SEEN_MAX];
-	*s = (struct peer_auth_seen){.id = id};
-	return s;
-}
-
-static void mark_peer_proven(struct peer_auth *n, uint64_t id)
-{
-	struct peer_auth_seen *s = remember_seen_peer(n, id);
-
-	if (s != NULL)
-		s->has_proven = true;
+	if (id == 0)
+		return;
+	if (s == NULL)
+		s = &n->seen[n->next++ % PEER_AUTH_SEEN_MAX];
+	*s = (struct peer_auth_seen){id, has_proven};
 }
 
 /*
@@ -62,7 +58,7 @@ static bool may_omit_proof(struct peer_auth *n, uint64_t id, const char *address
 
 	if (s != NULL)
 		return !s->has_proven;
-	(void)remember_seen_peer(n, id);
+	remember_peer(n, id, false);
 	log_event(
 	    n->log, LOG_WARN,
 	    "a node presented no shared access token, but was accepted because it is already known",
@@ -130,7 +126,7 @@ static bool verify_dialed_node(void *ctx, const struct peer_config *to, const st
 		return true;
 	if (transcript != NULL &&
 	    proof_check_reply(n->tokens, http_in_header(reply, PEER_PROOF), transcript)) {
-		mark_peer_proven(n, to->id);
+		remember_peer(n, to->id, true);
 		return true;
 	}
 	/*
@@ -211,12 +207,16 @@ bool peer_auth_admit(struct peer_auth *n, struct http_call *c,
 		return false;
 	}
 	proof->shown[0] = '\0';
+	if (n->tokens->is_public && !http_call_is_own_user(c)) {
+		refuse_unproven_node(n, c, caller, public_file_text);
+		return false;
+	}
 	if (proofs.len > 0 && proof->asked[0] == '\0') {
 		challenge_node(c, proof);
 		return false;
 	}
 	if (proofs.len > 0 && verify_caller_proofs(n, in, proof, proofs)) {
-		mark_peer_proven(n, caller->id);
+		remember_peer(n, caller->id, true);
 		return true;
 	}
 	if (caller->is_known && http_call_is_own_user(c) &&

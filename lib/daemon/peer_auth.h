@@ -2,10 +2,11 @@
  * peer_auth: authenticates the peers of a daemon that has access tokens but no cluster key.
  *
  * A peer proves that it shares a token with this node (proof.h).  So that tokens can be enabled one
- * node at a time, a node that gives no proof is admitted if the daemon already knows it and it
- * runs as root or the same user, and this is logged once.  Once a node has given a proof, this
- * process always requires a proof from it, so an impostor cannot take the place of a member that is
- * briefly offline.
+ * node at a time, a node that gives no proof is admitted if the daemon already knows it and it runs
+ * as root or the same user, and this is logged once.  Once a node has given a proof, this process
+ * always requires a proof from it, so an impostor cannot take the place of a member that is briefly
+ * offline.  If every user can read the token file, any user could give a proof, so only nodes of
+ * root and of the same user are admitted.
  *
  * If the daemon has no tokens, or has a cluster key, no proof is required and only the checks of
  * access.h apply.

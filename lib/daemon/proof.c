@@ -62,21 +62,16 @@ void proof_hash_transcript(unsigned char ret[HASH_BLAKE2B_LEN], struct span serv
 	hash_blake2b_final(&h, ret);
 }
 
-/*
- * Returns the next token that may write all keys, starting at index *at.  Returns NULL at the end,
- * or once *count has reached PROOF_LINES_MAX.
- */
-static const struct tokens_line *next_write_token(const struct tokens *t, size_t *at, size_t *count)
+/* Lists the first PROOF_LINES_MAX tokens that may write all keys, and returns their number. */
+static size_t list_write_tokens(const struct tokens *t,
+                                const struct tokens_line *ret[PROOF_LINES_MAX])
 {
-	while (*at < t->count && *count < PROOF_LINES_MAX) {
-		const struct tokens_line *line = &t->lines[(*at)++];
+	size_t count = 0;
 
-		if (!grant_has_key(&line->grant, GRANT_WRITE, span_str("")))
-			continue;
-		(*count)++;
-		return line;
-	}
-	return NULL;
+	for (size_t i = 0; i < t->count && count < PROOF_LINES_MAX; i++)
+		if (grant_has_key(&t->lines[i].grant, GRANT_WRITE, span_str("")))
+			ret[count++] = &t->lines[i];
+	return count;
 }
 
 static void make_proof(char ret[PROOF_DIGITS], const struct tokens_line *line,
@@ -92,24 +87,21 @@ static void make_proof(char ret[PROOF_DIGITS], const struct tokens_line *line,
 
 bool proof_is_possible(const struct tokens *t)
 {
-	size_t at = 0;
-	size_t count = 0;
+	const struct tokens_line *lines[PROOF_LINES_MAX];
 
-	return next_write_token(t, &at, &count) != NULL;
+	return list_write_tokens(t, lines) > 0;
 }
 
 void proof_put(struct buf *to, const struct tokens *t,
                const unsigned char transcript[HASH_BLAKE2B_LEN])
 {
-	const struct tokens_line *line;
+	const struct tokens_line *lines[PROOF_LINES_MAX];
+	const size_t count = list_write_tokens(t, lines);
 	char text[PROOF_DIGITS];
-	size_t at = 0;
 
-	for (size_t count = 0; (line = next_write_token(t, &at, &count)) != NULL;) {
-		make_proof(text, line, caller_label, transcript);
-		if (count > 1)
-			buf_add_char(to, ' ');
-		buf_add(to, text, sizeof(text));
+	for (size_t i = 0; i < count; i++) {
+		make_proof(text, lines[i], caller_label, transcript);
+		buf_printf(to, "%s%.*s", i > 0 ? " " : "", PROOF_DIGITS, text);
 	}
 }
 
@@ -121,11 +113,25 @@ static bool contains_proof(struct span proofs, const char proof[PROOF_DIGITS])
 {
 	bool found = false;
 
-	for (size_t i = 0; i < PROOF_LINES_MAX && proofs.len >= PROOF_DIGITS; i++) {
-		found |= hash_is_equal(proofs.p, proof, PROOF_DIGITS);
-		if (proofs.len == PROOF_DIGITS)
-			break;
-		span_take(&proofs, PROOF_DIGITS + 1);
+	for (size_t i = 0, at = 0; i < PROOF_LINES_MAX && at + PROOF_DIGITS <= proofs.len;
+	     i++, at += PROOF_DIGITS + 1)
+		found |= hash_is_equal(proofs.p + at, proof, PROOF_DIGITS);
+	return found;
+}
+
+/* Returns a token whose proof is in the list, or NULL.  It tries every token in any case. */
+static const struct tokens_line *find_proven_token(const struct tokens *t, struct span proofs,
+                                                   const char label[CRYPT_LABEL_LEN],
+                                                   const unsigned char transcript[HASH_BLAKE2B_LEN])
+{
+	const struct tokens_line *lines[PROOF_LINES_MAX], *found = NULL;
+	const size_t count = list_write_tokens(t, lines);
+	char text[PROOF_DIGITS];
+
+	for (size_t i = 0; i < count; i++) {
+		make_proof(text, lines[i], label, transcript);
+		if (contains_proof(proofs, text))
+			found = lines[i];
 	}
 	return found;
 }
@@ -133,16 +139,8 @@ static bool contains_proof(struct span proofs, const char proof[PROOF_DIGITS])
 bool proof_check(const struct tokens *t, struct span proofs,
                  const unsigned char transcript[HASH_BLAKE2B_LEN], char ret[PROOF_DIGITS + 1])
 {
-	const struct tokens_line *line;
-	const struct tokens_line *found = NULL;
-	char text[PROOF_DIGITS];
-	size_t at = 0;
+	const struct tokens_line *found = find_proven_token(t, proofs, caller_label, transcript);
 
-	for (size_t count = 0; (line = next_write_token(t, &at, &count)) != NULL;) {
-		make_proof(text, line, caller_label, transcript);
-		if (contains_proof(proofs, text))
-			found = line;
-	}
 	if (found == NULL)
 		return false;
 	make_proof(ret, found, server_label, transcript);
@@ -153,14 +151,6 @@ bool proof_check(const struct tokens *t, struct span proofs,
 bool proof_check_reply(const struct tokens *t, struct span reply,
                        const unsigned char transcript[HASH_BLAKE2B_LEN])
 {
-	const struct tokens_line *line;
-	char text[PROOF_DIGITS];
-	bool found = false;
-	size_t at = 0;
-
-	for (size_t count = 0; (line = next_write_token(t, &at, &count)) != NULL;) {
-		make_proof(text, line, server_label, transcript);
-		found |= reply.len == sizeof(text) && hash_is_equal(reply.p, text, sizeof(text));
-	}
-	return found;
+	return reply.len == PROOF_DIGITS &&
+	       find_proven_token(t, reply, server_label, transcript) != NULL;
 }

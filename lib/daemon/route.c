@@ -11,19 +11,12 @@
  */
 static bool match_group_prefix(const char *prefix, struct span path, struct span *ret_rest)
 {
-	size_t n = strlen(prefix);
-
-	if (path.len < n || memcmp(path.p, prefix, n) != 0)
+	*ret_rest = path;
+	if (!span_take_prefix(ret_rest, prefix))
 		return false;
-	*ret_rest = (struct span){path.p + n, path.len - n};
-	if (n > 0 && prefix[n - 1] == '/')
-		return path.len == n;
-	if (ret_rest->len == 0)
-		return true;
-	if (ret_rest->p[0] != '/')
-		return false;
-	span_take(ret_rest, 1);
-	return true;
+	if (span_has_suffix(span_str(prefix), span_str("/")))
+		return ret_rest->len == 0;
+	return ret_rest->len == 0 || span_take_prefix(ret_rest, "/");
 }
 
 static bool route_path_matches(const char *path, struct span rest, struct span *ret_rest)
@@ -156,13 +149,11 @@ void route_put_table(struct buf *to, const struct route_group *groups)
 {
 	for (; groups->path != NULL; groups++)
 		for (const struct route *r = groups->routes; r->path != NULL; r++)
-			for (const char *m = r->methods; *m != '\0';) {
-				size_t n = strcspn(m, ",");
+			for (struct span methods = span_str(r->methods); methods.len > 0;) {
+				const struct span method = span_cut(&methods, ',');
 
-				buf_add(to, m, n);
-				buf_add_char(to, ' ');
+				buf_printf(to, "%.*s ", (int)method.len, method.p);
 				put_route_path(to, groups, r);
 				buf_printf(to, " %s\n", route_right_name(r->right));
-				m += n + (m[n] == ',');
 			}
 }

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 
 #include "base/count.h"
@@ -70,20 +71,6 @@ static int check_tls_files(struct serve *s, struct err *e)
 	return 0;
 }
 
-/*
- * Warns if all users can read the token file.  Without a cluster key, the hashes in that file are
- * enough to authenticate as a node.
- */
-static void warn_if_tokens_readable(const struct serve *s)
-{
-	if (s->cfg.key_file != NULL || (s->token_file_status.st_mode & S_IROTH) == 0)
-		return;
-	log_event(&s->log, LOG_WARN,
-	          "every user can read the token hashes, and use them to impersonate a node: run "
-	          "chmod o-r on the file",
-	          (const struct log_field[]){{.name = "file", .text = s->cfg.token_file}}, 1);
-}
-
 static struct stat token_file_status(const struct serve *s)
 {
 	struct stat st;
@@ -96,14 +83,15 @@ static int load_tokens(struct serve *s, struct tokens *ret, struct err *e)
 	s->token_file_status = token_file_status(s);
 	if (tokens_load(ret, s->cfg.token_file, e) < 0)
 		return -1;
-	warn_if_tokens_readable(s);
+	ret->is_public = (s->token_file_status.st_mode & S_IROTH) != 0;
 	return 0;
 }
 
 int serve_open(struct serve *s, struct err *e)
 {
+	/* This protects the secrets from core dumps and from debuggers of the same user. */
 	if (s->cfg.key_file != NULL || s->cfg.token_file != NULL || s->cfg.tls.key != NULL)
-		daemon_protect_memory();
+		(void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 	s->access = (struct access_control){.allows_plain = s->cfg.allows_plain,
 	                                    .has_tls = s->cfg.tls.cert != NULL,
 	                                    .has_token_file = s->cfg.token_file != NULL,
@@ -171,12 +159,11 @@ struct token_change {
 static bool is_token_unchanged(void *ctx, uint64_t id)
 {
 	const struct token_change *change = ctx;
-	const struct tokens_line *old = tokens_find_id(change->old, id);
-	const struct tokens_line *new = tokens_find_id(change->new, id);
+	const struct tokens_line *before = tokens_find_id(change->old, id);
+	const struct tokens_line *after = tokens_find_id(change->new, id);
 
-	return old != NULL &&
-	       new != NULL &&new->grant.right >=
-	                  old->grant.right &&span_is(old->grant.prefixes, new->grant.prefixes);
+	return before != NULL && after != NULL && after->grant.right >= before->grant.right &&
+	       span_is(before->grant.prefixes, after->grant.prefixes);
 }
 
 static void reload_tokens(struct serve *s)
@@ -244,14 +231,13 @@ static void on_keepalive_timer(uv_timer_t *timer)
 	serve_notify(timer->data, "WATCHDOG=1");
 }
 
-static void start_systemd_keepalive(struct serve *s)
+/* Initializes a timer, and starts it unless every_ms is 0. */
+static void open_timer(struct serve *s, uv_timer_t *timer, uv_timer_cb fire, uint64_t every_ms)
 {
-	const uint64_t every_ms = s->cfg.watchdog_us / 3000;
-
-	(void)uv_timer_init(&s->loop, &s->keepalive);
-	s->keepalive.data = s;
+	(void)uv_timer_init(&s->loop, timer);
+	timer->data = s;
 	if (every_ms > 0)
-		uv_timer_start(&s->keepalive, on_keepalive_timer, every_ms, every_ms);
+		uv_timer_start(timer, fire, every_ms, every_ms);
 }
 
 static void on_daemon_signal(uv_signal_t *signal, int number)
@@ -285,15 +271,14 @@ int serve_start(struct serve *s, const struct serve_calls *calls, void *ctx, str
 	s->calls = calls;
 	s->ctx = ctx;
 	s->started_ns = clock_wall_ns();
-	daemon_ignore_signals();
+	/* A write to a disconnected client, or beyond the file size limit, must only fail. */
+	signal(SIGPIPE, SIG_IGN);
+	sig_survive_file_limit();
 	loop_turn_open(&s->turn, &s->loop);
-	(void)uv_timer_init(&s->loop, &s->drain);
-	s->drain.data = s;
-	start_systemd_keepalive(s);
-	(void)uv_timer_init(&s->loop, &s->token_poll);
-	s->token_poll.data = s;
-	if (s->cfg.token_file != NULL)
-		uv_timer_start(&s->token_poll, on_token_poll_timer, TOKEN_POLL_MS, TOKEN_POLL_MS);
+	open_timer(s, &s->drain, NULL, 0);
+	open_timer(s, &s->keepalive, on_keepalive_timer, s->cfg.watchdog_us / 3000);
+	open_timer(s, &s->token_poll, on_token_poll_timer,
+	           s->cfg.token_file != NULL ? TOKEN_POLL_MS : 0);
 	for (size_t i = 0; i < COUNT(handled_signals); i++) {
 		(void)uv_signal_init(&s->loop, &s->signals[i]);
 		s->signals[i].data = s;
@@ -353,11 +338,6 @@ int serve_listen(struct serve *s, struct http_server_config *config, struct err 
 	}
 	set_advertised_address(s, s->cfg.listen[0]);
 	return 0;
-}
-
-int serve_write_port(const struct serve *s, struct err *e)
-{
-	return s->cfg.port_file != NULL ? daemon_write_port(s->cfg.port_file, s->port, e) : 0;
 }
 
 void serve_run(struct serve *s)

@@ -130,7 +130,6 @@ int serve_start(struct serve *s, const struct serve_calls *calls, void *ctx, str
  * itself.  Fails as http_server_listen() does.
  */
 int serve_listen(struct serve *s, struct http_server_config *config, struct err *e);
-int serve_write_port(const struct serve *s, struct err *e);
 /* Sends a state such as "READY=1" or "STOPPING=1" to the service manager, if there is one. */
 void serve_notify(const struct serve *s, const char *state);
 /* Runs the loop until the server has stopped. */

@@ -27,16 +27,6 @@ static int parse_token_hash(unsigned char to[HASH_BLAKE2B_LEN], struct span hex)
 	return 0;
 }
 
-static struct span without_outer_blanks(struct span text)
-{
-	const struct span first = grant_next_word(&text);
-	struct span all = first;
-
-	for (struct span word; (word = grant_next_word(&text)).len > 0;)
-		all.len = (size_t)(word.p - first.p) + word.len;
-	return all;
-}
-
 int tokens_parse_line(struct span line, struct tokens_line *ret, struct err *e)
 {
 	const struct span right = grant_next_word(&line);
@@ -46,7 +36,7 @@ int tokens_parse_line(struct span line, struct tokens_line *ret, struct err *e)
 	*ret = (struct tokens_line){.grant = {.right = grant_right_by_name(right),
 	                                      .is_token = !span_is(hash, span_str("key")),
 	                                      .name = name,
-	                                      .prefixes = without_outer_blanks(line)}};
+	                                      .prefixes = span_trim(line)}};
 	if (right.len == 0 || right.p[0] == '#')
 		return 0;
 	if (ret->grant.right == GRANT_NOTHING)

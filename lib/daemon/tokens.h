@@ -41,6 +41,7 @@ struct tokens {
 	/* The same lines, sorted by hash, and the strongest first among equal hashes. */
 	const struct tokens_line **sorted;
 	struct buf text; /* The text to which the grants point. */
+	bool is_public;  /* Every user can read the file, so its hashes are not a secret. */
 };
 
 /*

@@ -8,11 +8,12 @@
  * body is durable. A GET immediately gets 350 bytes, about the size of raftd's reply for a value of
  * 256 bytes. The server runs until it is killed.
  */
+#include <stdio.h>
 #include <uv.h>
 
 #include "bench.h"
-#include "daemon/daemon.h"
 #include "net/server/http_server.h"
+#include "os/outfile.h"
 
 #define FILE_SIZE (64u << 20)
 
@@ -121,6 +122,14 @@ static void make_file(struct bare *b, const char *path)
 		die_errno(path);
 }
 
+static int write_port(const char *path, uint16_t port, struct err *e)
+{
+	char text[8];
+
+	snprintf(text, sizeof(text), "%u\n", port);
+	return outfile_put(path, span_str(text), 0644, e);
+}
+
 int main(int argc, char **argv)
 {
 	static struct bare b;
@@ -140,7 +149,7 @@ int main(int argc, char **argv)
 	uv_check_start(&b.check, on_check);
 	server = http_server_new(&config, &e);
 	if (server == NULL || http_server_listen(server, "127.0.0.1:0", &port, &e) < 0 ||
-	    daemon_write_port(argv[2], port, &e) < 0)
+	    write_port(argv[2], port, &e) < 0)
 		die("%s", e.msg);
 	return uv_run(&b.loop, UV_RUN_DEFAULT);
 }

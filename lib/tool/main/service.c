@@ -1,6 +1,7 @@
 #include "tool/main/service.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -8,6 +9,7 @@
 #include "base/text.h"
 #include "base/url/host_port.h"
 #include "daemon/request_spans.h"
+#include "os/outfile.h"
 #include "tool/control_chars.h"
 #include "tool/log_env.h"
 #include "tool/out.h"
@@ -218,11 +220,15 @@ static const struct error_status listen_statuses[] = {
     {0},
 };
 
+/* The file is replaced atomically, so a process that waits for it never reads a partial number. */
 void service_write_port(const struct service *s)
 {
+	const char *path = s->serve.cfg.port_file;
+	char text[8];
 	struct err e;
 
-	if (serve_write_port(&s->serve, &e) < 0)
+	snprintf(text, sizeof(text), "%u\n", s->serve.port);
+	if (path != NULL && outfile_put(path, span_str(text), 0644, &e) < 0)
 		tool_die(TOOL_CANTCREAT, &e);
 }
 
@@ -248,19 +254,13 @@ static void open_spans(struct service *s)
 
 	if (tool_env("SHOAL_TRACE") == NULL)
 		return;
-	if (otlp_self_is_disabled()) {
-		log_event(&s->serve.log, LOG_WARN, "requests will not be traced",
-		          (const struct log_field[]){
-			      {.name = "error", .text = "OTEL_SDK_DISABLED is true"}},
-		          1);
-		return;
-	}
 	cfg.sampler = otlp_self_sampler();
-	if (cfg.sampler.ignores_parent && cfg.sampler.threshold > 0)
+	cfg.resource = otlp_self_resource(tool_name());
+	cfg.dir = otlp_self_is_disabled() ? err_set(&e, ECANCELED, "OTEL_SDK_DISABLED is true")
+	                                  : trace_open_daemon_dir(&e);
+	if (cfg.dir >= 0 && cfg.sampler.ignores_parent && cfg.sampler.threshold > 0)
 		log_event(&s->serve.log, LOG_INFO, "OTEL_TRACES_SAMPLER limits the traced requests",
 		          NULL, 0);
-	cfg.resource = otlp_self_resource(tool_name());
-	cfg.dir = trace_open_daemon_dir(&e);
 	if (cfg.dir >= 0)
 		s->serve.spans = request_spans_new(&cfg, &s->serve.loop);
 	else

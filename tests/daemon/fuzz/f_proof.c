@@ -13,7 +13,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	    "write 0e5751c026e543b2e8ab2eb06099daa1d1e5df47778f7787faab45cdf12fe3a8 x\n";
 	static const unsigned char about[HASH_BLAKE2B_LEN] = "a request";
 	struct span text = {(const char *)data, size};
-	char answer[PROOF_DIGITS + 1];
+	char reply[PROOF_DIGITS + 1];
 	struct buf own = {0};
 	struct tokens t;
 	struct err e;
@@ -21,7 +21,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	CHECK(tokens_parse(&t, span_str(line), &e) == 0);
 	proof_put(&own, &t, about);
 	CHECK(own.len == PROOF_DIGITS);
-	CHECK(!proof_check(&t, text, about, answer) ||
+	CHECK(!proof_check(&t, text, about, reply) ||
 	      memmem(text.p, text.len, own.data, own.len) != NULL);
 	CHECK(!proof_check_reply(&t, text, about) || size == PROOF_DIGITS);
 	buf_done(&own);

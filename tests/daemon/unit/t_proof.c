@@ -59,16 +59,16 @@ static bool meet(const char *caller, const char *called)
 	struct tokens from;
 	struct tokens to;
 	struct buf proofs = {0};
-	char answer[PROOF_DIGITS + 1];
+	char reply[PROOF_DIGITS + 1];
 	bool is_in;
 
 	make_tokens(&from, caller);
 	make_tokens(&to, called);
 	about_request(about, asked, "X-From: a\r\n");
 	proof_put(&proofs, &from, about);
-	is_in = proof_check(&to, (struct span){proofs.data, proofs.len}, about, answer);
+	is_in = proof_check(&to, (struct span){proofs.data, proofs.len}, about, reply);
 	if (is_in)
-		assert_true(proof_check_reply(&from, span_str(answer), about));
+		assert_true(proof_check_reply(&from, span_str(reply), about));
 	assert_int_equal(proof_is_possible(&from), proofs.len > 0);
 	buf_done(&proofs);
 	tokens_done(&from);
@@ -117,7 +117,7 @@ static void proof_is_valid_for_only_one_request(void **state)
 	struct buf proofs = {0};
 	struct span put;
 	struct tokens t;
-	char answer[PROOF_DIGITS + 1];
+	char reply[PROOF_DIGITS + 1];
 
 	(void)state;
 	make_tokens(&t, "wa");
@@ -127,13 +127,13 @@ static void proof_is_valid_for_only_one_request(void **state)
 	/* The proof does not cover the Connection header or its own header. */
 	about_request(other, asked,
 	              "X-From: a\r\nConnection: x\r\nX-To: b\r\nX-Shoal-Proof: 1\r\n");
-	assert_true(proof_check(&t, put, other, answer));
+	assert_true(proof_check(&t, put, other, reply));
 	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
 		about_request(other, asked, others[i]);
-		assert_false(proof_check(&t, put, other, answer));
+		assert_false(proof_check(&t, put, other, reply));
 	}
 	about_request(other, own, first);
-	assert_false(proof_check(&t, put, other, answer));
+	assert_false(proof_check(&t, put, other, reply));
 	/* A request's proof is not valid as the proof of a reply. */
 	assert_false(proof_check_reply(&t, put, about));
 	buf_done(&proofs);
@@ -147,7 +147,7 @@ static void random_text_is_not_accepted_as_proof_of_a_token(void **state)
 	unsigned char about[HASH_BLAKE2B_LEN];
 	struct buf proofs = {0};
 	struct tokens t;
-	char answer[PROOF_DIGITS + 1];
+	char reply[PROOF_DIGITS + 1];
 
 	(void)state;
 	make_tokens(&t, "wawb");
@@ -163,7 +163,7 @@ static void random_text_is_not_accepted_as_proof_of_a_token(void **state)
 			text[k] = "0123456789abcdef "[seeded_below(&rand, 17)];
 		if (has)
 			memcpy(text + at * (PROOF_DIGITS + 1), proofs.data, PROOF_DIGITS);
-		assert_int_equal(proof_check(&t, (struct span){text, len}, about, answer), has);
+		assert_int_equal(proof_check(&t, (struct span){text, len}, about, reply), has);
 		assert_false(proof_check_reply(&t, (struct span){text, len}, about));
 	}
 	buf_done(&proofs);
