@@ -1,100 +1,19 @@
 #include "tool/control_chars.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/buf.h"
 #include "base/count.h"
 #include "base/url/url.h"
-#include "os/file.h"
 #include "tool/store_variable.h"
 #include "tool/tool.h"
 
 static bool is_ascii_control(char c)
 {
 	return (c > 0 && c < ' ') || c == 0x7f;
-}
-
-/* Returns true if path is a non-empty file or a non-empty directory. */
-static bool is_nonempty_path(const char *path)
-{
-	struct buf names = {0};
-	struct stat stat;
-	struct err ignored;
-	bool is_used;
-	int dir;
-
-	if (lstat(path, &stat) < 0)
-		return false;
-	if (!S_ISDIR(stat.st_mode))
-		return stat.st_size > 0;
-	dir = file_open_dir(&io_os, AT_FDCWD, path, &ignored);
-	is_used = dir >= 0 && file_list(&io_os, dir, &names, &ignored) == 0 && names.len > 0;
-	file_close(&io_os, dir);
-	buf_done(&names);
-	return is_used;
-}
-
-/*
- * Appends a path with control characters as "$(printf '...')", which every shell accepts.  If the
- * path ends in a newline, a slash is added, because $(...)  would strip the newline.
- */
-static void add_escaped_path(struct buf *b, const char *path)
-{
-	buf_add_str(b, *path == '-' ? "\"$(printf './" : "\"$(printf '");
-	for (const char *p = path; *p != '\0'; p++)
-		if (is_ascii_control(*p) || *p == '\'' || *p == '\\')
-			buf_printf(b, "\\%03o", (unsigned char)*p);
-		else if (*p == '%')
-			buf_add_str(b, "%%");
-		else
-			buf_add_char(b, *p);
-	buf_add_str(b, path[strlen(path) - 1] == '\n' ? "/')\"" : "')\"");
-}
-
-static void add_cleaned_path(struct buf *b, const char *path)
-{
-	for (const char *p = path; *p != '\0'; p++)
-		if (!is_ascii_control(*p))
-			buf_add_char(b, *p);
-}
-
-/*
- * Suggests an mv command that removes the control characters from the name of a non-empty file or
- * directory.  With -T, mv neither moves it into an existing directory nor replaces a non-empty one.
- */
-static void propose_move(const char *path)
-{
-	struct buf right = {0}, line = {0};
-	struct err e;
-
-	add_cleaned_path(&right, path);
-	buf_add_char(&right, '\0');
-	if (buf_ok(&right, &e) < 0 || right.len == 1 || !is_nonempty_path(path))
-		goto out;
-	if (is_nonempty_path(right.data)) {
-		tool_warn("'%s' and '%s' both contain data: the first one was created by mistake, "
-		          "with a control character in its name",
-		          path, right.data);
-		goto out;
-	}
-	buf_add_str(&line, "mv -T ");
-	add_escaped_path(&line, path);
-	buf_add_str(&line, right.data[0] == '-' ? " './" : " '");
-	for (const char *c = right.data; *c != '\0'; c++)
-		buf_printf(&line, *c == '\'' ? "'\\'%c" : "%c", *c);
-	buf_add_char(&line, '\'');
-	if (buf_ok(&line, &e) < 0)
-		goto out;
-	tool_warn("'%s' contains data; to correct its name, run:", path);
-	tool_stderr_line(line.data, line.len);
-out:
-	buf_done(&right);
-	buf_done(&line);
 }
 
 /*
@@ -208,21 +127,25 @@ static bool location_exists(const char *text, size_t len)
 
 /*
  * Fails if text ends in a space or a comment.  A location that already exists under that name stays
- * usable, because it may hold data.
+ * usable, because it may hold data.  If it also exists without the tail, other commands probably
+ * use that location, and the two would not share their locks or events.
  */
 static int check_tail(const char *from, const char *text, struct err *e)
 {
 	const size_t len = length_without_tail(text);
 
-	if (text[len] == '\0' || location_exists(text, strlen(text))) {
-		if (text[len] != '\0' && location_exists(text, len))
-			tool_warn("%s is '%s', but '%.*s' exists too: other commands may use that "
-			          "one",
-			          from, text, (int)len, text);
+	if (text[len] == '\0')
 		return 0;
-	}
-	return err_set(e, EINVAL, "%s ends in a %s, which would be part of the name: remove it",
-	               from, strchr(text + len, '#') != NULL ? "comment" : "space");
+	if (!location_exists(text, strlen(text)))
+		return err_set(e, EINVAL,
+		               "%s ends in a %s, which would be part of the name: remove it", from,
+		               strchr(text + len, '#') != NULL ? "comment" : "space");
+	if (location_exists(text, len))
+		return err_set(
+		    e, EINVAL,
+		    "%s is '%s', but '%.*s' exists too: use that name, or rename one of the two",
+		    from, text, (int)len, text);
+	return 0;
 }
 
 int location_check(const char *from, const char *text, struct err *e)
@@ -235,23 +158,10 @@ int location_check(const char *from, const char *text, struct err *e)
 
 void refuse_control_chars(const char *from, const char *text)
 {
-	struct url url;
 	struct err e;
 
-	if (check_shell_text(from, text, &e) < 0 || check_connection_string(from, text, &e) < 0)
+	if (location_check(from, text, &e) < 0)
 		tool_die(TOOL_CONFIG, &e);
-	if (check_control_chars(from, text, &e) == 0) {
-		if (check_tail(from, text, &e) < 0)
-			tool_die(TOOL_CONFIG, &e);
-		return;
-	}
-	tool_warn("%s", e.msg);
-	if (url_parse(&url, text, &e) == 0) {
-		if (url.scheme == URL_FILE)
-			propose_move(url.path);
-		url_done(&url);
-	}
-	tool_exit(TOOL_CONFIG);
 }
 
 const char *location_env(const char *name)

@@ -22,9 +22,7 @@ int location_check(const char *from, const char *text, struct err *e);
 
 /*
  * Exits with status 78 if text contains a control character or unexpanded shell syntax.  `from`
- * names the source of the text for the message ("DLOCK_STORE", "option '--data'").  If a non-empty
- * file or directory with the control character in its name exists, a second line suggests a command
- * that renames it.
+ * names the source of the text for the message ("DLOCK_STORE", "option '--data'").
  */
 void refuse_control_chars(const char *from, const char *text);
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "base/count.h"
 #include "base/span.h"
@@ -31,11 +32,6 @@ struct suggestion {
 	unsigned cost;
 };
 
-static unsigned smaller(unsigned a, unsigned b)
-{
-	return a < b ? a : b;
-}
-
 /* Counts insertions, deletions, replacements and swaps of neighbours, ignoring case. */
 static unsigned edit_distance(struct span a, struct span b)
 {
@@ -47,11 +43,10 @@ static unsigned edit_distance(struct span a, struct span b)
 				d[i][k] = (unsigned)(i + k);
 				continue;
 			}
-			d[i][k] = smaller(smaller(d[i - 1][k], d[i][k - 1]) + 1,
-			                  d[i - 1][k - 1] +
-			                      (strncasecmp(a.p + i - 1, b.p + k - 1, 1) != 0));
+			d[i][k] = d[i - 1][k - 1] + (strncasecmp(a.p + i - 1, b.p + k - 1, 1) != 0);
+			d[i][k] = MIN(d[i][k], MIN(d[i - 1][k], d[i][k - 1]) + 1);
 			if (i > 1 && k > 1 && a.p[i - 1] == b.p[k - 2] && a.p[i - 2] == b.p[k - 1])
-				d[i][k] = smaller(d[i][k], d[i - 2][k - 2] + 1);
+				d[i][k] = MIN(d[i][k], d[i - 2][k - 2] + 1);
 		}
 	return d[a.len][b.len];
 }
@@ -69,7 +64,7 @@ static void consider_suggestion(struct suggestion *s, struct span name)
 	if (!is_prefix && cost > (name.len <= SHORT_NAME || typed.len <= SHORT_NAME ? 1U : 2U))
 		return;
 	/* An abbreviation ranks between one edit and two. */
-	cost = smaller(2 * cost, is_prefix ? 3 : UINT_MAX);
+	cost = MIN(2 * cost, is_prefix ? 3 : UINT_MAX);
 	if (s->best.len == 0 || cost < s->cost) {
 		s->best = name;
 		s->cost = cost;

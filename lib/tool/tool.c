@@ -354,7 +354,7 @@ void tool_dief(int status, const char *fmt, ...)
 
 void tool_usage(const char *fmt, ...)
 {
-	const char *verb = running_verb != NULL ? running_verb : "";
+	const char *verb = tool_verb();
 	char message[TOOL_LINE_MAX], suffix[256];
 	const char *hint;
 	va_list ap;
@@ -471,28 +471,9 @@ int tool_state_dir(const char *tool, struct buf *b, struct err *e)
  */
 static int make_dir(const char *path, mode_t mode, struct err *e)
 {
-	struct buf above = {0};
-	const char *slash = strrchr(path, '/');
-	int result = -1;
-	int fd;
-
 	if (io_os.mkdirat(AT_FDCWD, path, mode) < 0)
 		return errno == EEXIST ? 0 : err_sys(e, "create '%s'", path);
-	if (slash == NULL)
-		buf_add_char(&above, '.');
-	else
-		buf_add(&above, path, slash == path ? 1 : (size_t)(slash - path));
-	buf_add_char(&above, '\0');
-	if (buf_ok(&above, e) < 0)
-		goto out;
-	fd = file_open_dir(&io_os, AT_FDCWD, above.data, e);
-	if (fd < 0)
-		goto out;
-	result = file_sync_dir(&io_os, fd, e);
-	file_close(&io_os, fd);
-out:
-	buf_done(&above);
-	return result;
+	return file_sync_parent(&io_os, path, e);
 }
 
 int tool_make_parents(const char *path, struct err *e)

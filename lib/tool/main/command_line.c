@@ -358,7 +358,7 @@ static int parse_and_run(struct opts *o, const struct verb *verb)
 }
 
 /* Implements `TOOL help [VERB]`. */
-static int show_help_of(const struct tool_spec *spec, int argc, char **argv)
+[[noreturn]] static void show_help_of(const struct tool_spec *spec, int argc, char **argv)
 {
 	const struct verb *verb = NULL;
 
@@ -370,9 +370,7 @@ static int show_help_of(const struct tool_spec *spec, int argc, char **argv)
 		if (verb == NULL)
 			spelling_refuse_verb(spec->verbs, argv[1]);
 	}
-	help_print(spec, verb);
-	tool_flush();
-	return TOOL_OK;
+	show_help(spec, verb);
 }
 
 /*
@@ -420,7 +418,7 @@ static int run_verb(struct opts *o)
 	name = at >= o->argc ? o->spec->usual : o->argv[at];
 	verb = spelling_find_verb(o->spec->verbs, name);
 	if (verb == NULL && strcmp(name, "help") == 0)
-		return show_help_of(o->spec, o->argc - at, o->argv + at);
+		show_help_of(o->spec, o->argc - at, o->argv + at);
 	if (verb == NULL)
 		spelling_refuse_verb(o->spec->verbs, name);
 	tool_set_verb(verb->name);

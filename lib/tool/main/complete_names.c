@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/stat.h>
+#include <sys/param.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -16,6 +16,7 @@
 #include "base/span.h"
 #include "base/text.h"
 #include "os/clock.h"
+#include "os/file.h"
 #include "tool/main/typed_line.h"
 #include "tool/out.h"
 #include "tool/store/location.h"
@@ -86,7 +87,7 @@ static void add_for_bash(struct buf *b, struct span name, char quote)
 {
 	const char around[2] = {quote, '\0'};
 
-	for (size_t i = 0, len; i<name.len; i += len> 0 ? len : 1) {
+	for (size_t i = 0, len; i < name.len; i += MAX(len, 1)) {
 		unsigned char c = (unsigned char)name.p[i];
 
 		len = printable_len(name.p + i, name.len - i);
@@ -139,8 +140,8 @@ static void add_completion_candidate(struct name_candidates *a, struct span name
 {
 	size_t kept = a->kept != NULL ? a->kept->text.len : 0;
 
-	if (name.len == 0 || memchr(name.p, '\0', name.len) != NULL || name.len < a->typed.len ||
-	    memcmp(name.p, a->typed.p, a->typed.len) != 0)
+	if (name.len == 0 || memchr(name.p, '\0', name.len) != NULL ||
+	    !span_has_prefix(name, a->typed))
 		return;
 	if (a->kept != NULL) {
 		add_for_bash(&a->out, (struct span){name.p + kept, name.len - kept},
@@ -266,16 +267,13 @@ static int run_list(const struct tool_spec *spec, const struct typed_line *l,
 
 static void read_names(struct name_candidates *a, int file)
 {
-	struct stat st;
-	char *p;
+	struct buf text = {0};
+	struct err ignored;
 
-	if (fstat(file, &st) < 0 || st.st_size == 0)
-		return;
-	p = mmap(NULL, (size_t)st.st_size, PROT_READ, MAP_PRIVATE, file, 0);
-	if (p == MAP_FAILED)
-		return;
-	add_completion_candidates(a, p, p + st.st_size);
-	(void)munmap(p, (size_t)st.st_size);
+	if (lseek(file, 0, SEEK_SET) == 0 &&
+	    file_read_fd(file, "names", SIZE_MAX / 2, &text, &ignored) == 0)
+		add_completion_candidates(a, text.data, text.data + text.len);
+	buf_done(&text);
 }
 
 static const struct name_list *find_list(const struct tool_spec *spec, const char *kind)

@@ -25,7 +25,7 @@ struct family {
 
 static const char *path; /* The metrics file, or NULL if no metrics are written. */
 static struct metric_sample *samples;
-static size_t count, room;
+static size_t count;
 static struct family *families;
 static size_t family_count;
 
@@ -44,11 +44,9 @@ const char *metrics_path(void)
 	return path;
 }
 
-static void *check_memory(void *p)
+static char *copy_string(const char *text)
 {
-	if (p == NULL)
-		tool_dief(TOOL_OSERR, "out of memory");
-	return p;
+	return memcpy(tool_alloc(strlen(text) + 1, 1), text, strlen(text));
 }
 
 /* ---- Collecting values */
@@ -65,47 +63,43 @@ static void remember_metric_help(const char *name, const char *help)
 {
 	if (find_help(name, strlen(name)) != NULL)
 		return;
-	families = check_memory(reallocarray(families, family_count + 1, sizeof(*families)));
-	families[family_count++] =
-	    (struct family){check_memory(strdup(name)), check_memory(strdup(help))};
+	families = tool_grow_array(families, family_count, family_count + 1, sizeof(*families));
+	families[family_count++] = (struct family){copy_string(name), copy_string(help)};
 }
 
 /* Returns true if the metric name in key ends in _total, as in "breaker_calls_total{name=...". */
 static bool is_counter(const char *key)
 {
-	static const char ending[] = "_total";
-	size_t len = strcspn(key, "{");
-
-	return len >= sizeof(ending) &&
-	       memcmp(key + len - (sizeof(ending) - 1), ending, sizeof(ending) - 1) == 0;
+	return span_has_suffix((struct span){key, strcspn(key, "{")}, span_str("_total"));
 }
 
-/*
- * Returns the series with this key, creating it if necessary.  *ret_new is set to whether it was
- * created.
- */
-static struct metric_sample *find_or_add_sample(const char *key, bool *ret_new)
+/* Returns the series with this key, or NULL if it does not exist. */
+static struct metric_sample *find_sample(const char *key)
 {
-	size_t i = 0;
+	for (size_t i = 0; i < count; i++)
+		if (strcmp(samples[i].key, key) == 0)
+			return &samples[i];
+	return NULL;
+}
 
-	while (i < count && strcmp(samples[i].key, key) != 0)
-		i++;
-	*ret_new = i == count;
-	if (i < count)
-		return &samples[i];
-	if (count == room) {
-		room = room == 0 ? 64 : 2 * room;
-		samples = check_memory(reallocarray(samples, room, sizeof(*samples)));
+/* Adds to a counter.  A gauge that already has a value changes only if `is_newer` is set. */
+static void record_sample(const char *key, double value, bool is_newer)
+{
+	struct metric_sample *sample = find_sample(key);
+
+	if (sample == NULL) {
+		samples = tool_grow_array(samples, count, count + 1, sizeof(*samples));
+		samples[count++] = (struct metric_sample){copy_string(key), value};
+	} else if (is_counter(key)) {
+		sample->value += value;
+	} else if (is_newer) {
+		sample->value = value;
 	}
-	samples[count] = (struct metric_sample){check_memory(strdup(key)), 0};
-	return &samples[count++];
 }
 
 void metrics_add(const struct metric_name *m, double value, const char *const *labels)
 {
 	struct buf key = {0};
-	struct metric_sample *f;
-	bool is_new;
 
 	if (path == NULL)
 		return;
@@ -118,28 +112,11 @@ void metrics_add(const struct metric_name *m, double value, const char *const *l
 	buf_add_str(&key, *labels != NULL ? "}" : "");
 	buf_add_char(&key, '\0');
 	out_check_memory(&key);
-	f = find_or_add_sample(key.data, &is_new);
-	f->value = is_counter(key.data) ? f->value + value : value;
+	record_sample(key.data, value, true);
 	buf_done(&key);
 }
 
 /* ---- The file. */
-
-/*
- * Merges one sample line of the file into our values.  Counters are added up.  If we have set a
- * gauge, the file's value is older and is dropped.
- */
-static void merge_sample_line(char *line)
-{
-	char *space = strrchr(line, ' ');
-	struct metric_sample *f;
-	bool is_new;
-
-	*space = '\0';
-	f = find_or_add_sample(line, &is_new);
-	if (is_new || is_counter(line))
-		f->value += strtod(space + 1, NULL);
-}
 
 /*
  * Parses a "# HELP NAME TEXT" or "# TYPE NAME TYPE" line.  Returns NAME for a TYPE line with the
@@ -164,19 +141,18 @@ static const char *store_help_or_accept_type(char *line)
 static void merge_metrics_text(char *text)
 {
 	const char *family = "";
-	char *next;
 
-	for (char *p = text; *p != '\0'; p = next) {
-		size_t len = strlen(family);
+	for (char *line; (line = strsep(&text, "\n")) != NULL;) {
+		const size_t len = strlen(family);
+		char *space = strrchr(line, ' ');
 
-		next = p + strcspn(p, "\n");
-		if (*next == '\n')
-			*next++ = '\0';
-		if (*p == '#')
-			family = store_help_or_accept_type(p);
-		else if (len > 0 && strncmp(p, family, len) == 0 && strrchr(p, ' ') != NULL &&
-		         (p[len] == '{' || p[len] == ' '))
-			merge_sample_line(p);
+		if (*line == '#') {
+			family = store_help_or_accept_type(line);
+		} else if (len > 0 && strncmp(line, family, len) == 0 && space != NULL &&
+		           (line[len] == '{' || line[len] == ' ')) {
+			*space = '\0';
+			record_sample(line, strtod(space + 1, NULL), false);
+		}
 	}
 }
 
@@ -244,21 +220,20 @@ static int update_file(int dir, const char *name, struct err *e)
 
 void metrics_write(void)
 {
-	char *copies[2] = {NULL, NULL};
+	const char *slash = path != NULL ? strrchr(path, '/') : NULL;
 	struct err e;
+	char *copy;
 	int dir = -1;
 
 	if (path == NULL || count == 0)
 		return;
-	copies[0] = check_memory(strdup(path));
-	copies[1] = check_memory(strdup(path));
+	copy = copy_string(path);
 	if (local_path_check(path, &e) == 0)
-		dir = file_open_dir(&io_os, AT_FDCWD, dirname(copies[0]), &e);
-	if (dir < 0 || update_file(dir, basename(copies[1]), &e) < 0)
+		dir = file_open_dir(&io_os, AT_FDCWD, dirname(copy), &e);
+	if (dir < 0 || update_file(dir, slash != NULL ? slash + 1 : path, &e) < 0)
 		tool_warn("metrics: %s", e.msg);
 	file_close(&io_os, dir);
-	free(copies[0]);
-	free(copies[1]);
+	free(copy);
 	while (count > 0)
 		free(samples[--count].key);
 }

@@ -224,6 +224,23 @@ static bool begin_own_span(const char *tool, const char *word)
 	return true;
 }
 
+/* Begins a child of the current span.  Returns false, and counts it as lost, on failure. */
+static bool begin_child_span(struct new_span *s, const char *name, enum trace_kind kind)
+{
+	struct err e;
+
+	s->place = own.place;
+	s->begin = (struct trace_span){.name = name,
+	                               .parent = "",
+	                               .labels = span_str("{}"),
+	                               .resource = own.span.begin.resource,
+	                               .kind = kind};
+	if (new_span_begin(s, own.dir, own.pid, &e) == 0)
+		return true;
+	own.lost++;
+	return false;
+}
+
 /* ---- Spans of HTTP requests */
 
 /*
@@ -240,7 +257,6 @@ static void *begin_request(const char **ret_place, const char *method, const cha
 {
 	static atomic_uint count;
 	struct request_span *r;
-	struct err e;
 
 	*ret_place = own.text;
 	/* A process that we have forked may have closed the directory. */
@@ -250,15 +266,8 @@ static void *begin_request(const char **ret_place, const char *method, const cha
 	if (r == NULL)
 		return NULL;
 	snprintf(r->span.name, sizeof(r->span.name), "%s %s", method, host);
-	r->span.place = own.place;
-	r->span.begin = (struct trace_span){.name = r->span.name,
-	                                    .parent = "",
-	                                    .labels = span_str("{}"),
-	                                    .resource = own.span.begin.resource,
-	                                    .kind = TRACE_CLIENT};
 	r->began_ns = clock_mono_ns();
-	if (new_span_begin(&r->span, own.dir, own.pid, &e) < 0) {
-		own.lost++;
+	if (!begin_child_span(&r->span, r->span.name, TRACE_CLIENT)) {
 		free(r);
 		return NULL;
 	}
@@ -322,23 +331,14 @@ void own_span_begin(const char *tool, const char *word, bool may_begin_trace)
 
 void span_part_begin(struct span_part *p, const char *name)
 {
-	struct err e;
-
 	*p = (struct span_part){0};
 	if (own.pid == 0 || own.pid != getpid())
 		return;
-	p->around = p->span.place = own.place;
-	p->span.begin = (struct trace_span){.name = name,
-	                                    .parent = "",
-	                                    .labels = span_str("{}"),
-	                                    .resource = own.span.begin.resource};
+	p->around = own.place;
 	p->began_ns = clock_mono_ns();
-	if (new_span_begin(&p->span, own.dir, own.pid, &e) < 0) {
-		own.lost++;
-		return;
-	}
-	p->is_open = true;
-	set_trace_context(&p->span.place);
+	p->is_open = begin_child_span(&p->span, name, TRACE_WORK);
+	if (p->is_open)
+		set_trace_context(&p->span.place);
 }
 
 void span_part_end(struct span_part *p, int status)

@@ -3,18 +3,19 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "base/backoff.h"
 #include "base/hash.h"
 #include "base/le.h"
 #include "base/text_file.h"
+#include "net/client/remote.h"
 #include "net/http/http_date.h"
 #include "os/access/secret.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "os/load/gzip_dynamic.h"
 #include "os/lock/state_file.h"
-#include "os/rand.h"
 #include "os/wait.h"
 #include "tool/out.h"
 #include "tool/tool.h"
@@ -182,19 +183,13 @@ static bool wait_before_retry(struct otlp_sender *s, uint32_t attempt, int64_t r
 {
 	static const struct backoff backoff = {.base_ns = CLOCK_NS_PER_SEC / 2,
 	                                       .max_ns = 30 * CLOCK_NS_PER_SEC};
-	struct err ignored;
-	uint64_t random = 0;
 	int64_t delay_ns;
 
 	if ((requested_ns < 0 && !s->retries_all) || requested_ns > s->retry_for_ns ||
 	    s->retry_for_ns <= 0)
 		return false;
-	(void)rand_bytes(&random, sizeof(random), &ignored);
-	delay_ns = backoff_delay_ns(&backoff, attempt, random);
-	if (delay_ns < requested_ns)
-		delay_ns = requested_ns;
-	if (delay_ns > s->retry_for_ns)
-		delay_ns = s->retry_for_ns;
+	delay_ns = backoff_delay_ns(&backoff, attempt, remote_random());
+	delay_ns = MIN(MAX(delay_ns, requested_ns), s->retry_for_ns);
 	s->retry_for_ns -= delay_ns;
 	wait_pause(clock_mono_ns() + delay_ns);
 	return true;

@@ -39,7 +39,7 @@ struct otlp_sender {
 void otlp_sender_done(struct otlp_sender *s);
 
 /*
- * Posts a body, which is JSON if the server speaks OTLP.  On success, *ret_rejected is the number
+ * Posts a body, which is JSON if the server accepts OTLP.  On success, *ret_rejected is the number
  * of items that the collector has rejected nevertheless, and e->msg is its explanation or warning,
  * or "".  A web page with a 2xx status, such as a login form, is a failure.
  */

@@ -77,22 +77,13 @@ static void link_children(struct shown_tree *t)
  * Adds rows for all descendants of a span, including events.  Siblings appear in the order in which
  * they began.
  */
-static void add_descendant_rows(struct shown_tree *t, const struct trace_span *root, int from)
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds the depth. */
+static void add_descendant_rows(struct shown_tree *t, const struct trace_span *parent, int depth)
 {
-	uint32_t child[DEPTH_MAX];
-
-	child[from] = t->first[root - t->log->spans];
-	for (int depth = from; depth >= from;) {
-		uint32_t now = child[depth];
-
-		if (now == 0) {
-			depth--;
-			continue;
-		}
-		child[depth] = t->next[now - 1];
-		add_row(t, &t->log->spans[now - 1], depth);
-		if (depth + 1 < DEPTH_MAX)
-			child[++depth] = t->first[now - 1];
+	for (uint32_t child = t->first[parent - t->log->spans]; child != 0 && depth < DEPTH_MAX;
+	     child = t->next[child - 1]) {
+		add_row(t, &t->log->spans[child - 1], depth);
+		add_descendant_rows(t, &t->log->spans[child - 1], depth + 1);
 	}
 }
 

@@ -50,10 +50,11 @@
 
 /* The wrapper and its helper process share this memory. */
 struct shell_activity {
-	_Atomic uint64_t wakeups; /* 0 unless the shell was waiting for a child at the last look. */
-	_Atomic uint64_t reaped;  /* This number grows when the shell reaps a child. */
+	_Atomic uint64_t
+	    wakeups;             /* 0 unless the shell was waiting for a child at the last check. */
+	_Atomic uint64_t reaped; /* This number grows when the shell reaps a child. */
 	_Atomic int64_t suspected_until_ns;
-	/* The shell's newest child at the last look, or 0 if it had just reaped a child. */
+	/* The shell's newest child at the last check, or 0 if it had just reaped a child. */
 	_Atomic pid_t newest_child;
 	_Atomic bool is_cancelled, has_left_foreground;
 };
@@ -347,7 +348,7 @@ bool ci_is_step_cancelled(void)
 
 	if (ci_await_gitlab_term())
 		return true;
-	/* Before the helper's first look, the wrapper has not waited for anything. */
+	/* Before the helper's first check, the wrapper has not waited for anything. */
 	if (a == NULL || (a->wakeups == 0 && !has_shell_exited()))
 		return false;
 	/* The shell may be handling the INT right now. */

@@ -76,13 +76,7 @@ static bool consume_notice_number(struct span *rest, uint64_t max, uint64_t *ret
  */
 static bool is_secret(struct span word, struct span secret)
 {
-	unsigned char difference = 0;
-
-	if (word.len != secret.len)
-		return false;
-	for (size_t i = 0; i < secret.len; i++)
-		difference |= (unsigned char)(word.p[i] ^ secret.p[i]);
-	return difference == 0;
+	return word.len == secret.len && hash_is_equal(word.p, secret.p, secret.len);
 }
 
 bool job_notice_parse(struct span datagram, struct span secret, struct job_notice *ret)

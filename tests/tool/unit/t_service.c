@@ -153,7 +153,7 @@ static unsigned status_of(const char *method, const char *target, const char *to
 	return status;
 }
 
-static bool answers(const char *target, const char *part)
+static bool reply_contains(const char *target, const char *part)
 {
 	struct buf body = {0};
 	bool has =
@@ -163,11 +163,11 @@ static bool answers(const char *target, const char *part)
 	return has;
 }
 
-static void wait_for_answer(const char *target, const char *part)
+static void wait_for_reply(const char *target, const char *part)
 {
 	int64_t end = clock_mono_ns() + WAIT_NS;
 
-	while (!answers(target, part)) {
+	while (!reply_contains(target, part)) {
 		assert_true(clock_mono_ns() < end);
 		usleep(1000);
 	}
@@ -222,7 +222,7 @@ static int end_group(void **state)
 static void routes_require_their_access_rights(void **state)
 {
 	(void)state;
-	assert_true(answers("/greet/Ann%20B", "Ann B\n"));
+	assert_true(reply_contains("/greet/Ann%20B", "Ann B\n"));
 	assert_int_equal(status_of("GET", "/greet/Ann", "other"), 403);
 	assert_int_equal(status_of("PUT", "/greet/Ann", "read"), 403);
 	assert_int_equal(status_of("PUT", "/greet/Ann", "write"), 200);
@@ -234,12 +234,12 @@ static void routes_require_their_access_rights(void **state)
 static void every_daemon_has_metrics_health_and_a_page(void **state)
 {
 	(void)state;
-	assert_true(answers("/metrics", "\ngreetd_requests_total "));
-	assert_true(answers("/metrics", "\nprocess_start_time_seconds "));
+	assert_true(reply_contains("/metrics", "\ngreetd_requests_total "));
+	assert_true(reply_contains("/metrics", "\nprocess_start_time_seconds "));
 	assert_int_equal(status_of("GET", "/metrics", "other"), 403);
 	assert_int_equal(status_of("GET", "/healthz", "other"), 200);
-	assert_true(answers("/readyz?verbose", "[+] process: ok"));
-	assert_true(answers("/", "greetd: greets"));
+	assert_true(reply_contains("/readyz?verbose", "[+] process: ok"));
+	assert_true(reply_contains("/", "greetd: greets"));
 }
 
 static void a_client_that_hangs_up_cancels_its_call(void **state)
@@ -251,10 +251,10 @@ static void a_client_that_hangs_up_cancels_its_call(void **state)
 	assert_true(client >= 0);
 	if (client == 0)
 		_exit((int)send_request("GET", "/wait", "read", &body));
-	wait_for_answer("/pending", "1");
+	wait_for_reply("/pending", "1");
 	kill(client, SIGKILL);
 	waitpid(client, NULL, 0);
-	wait_for_answer("/pending", "0");
+	wait_for_reply("/pending", "0");
 }
 
 static void the_check_option_validates_the_other_options_and_exits(void **state)
