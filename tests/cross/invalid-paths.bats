@@ -79,31 +79,12 @@ refused() {
 	refused "(byte 1, 0x7f)" env EVLOG_STORE=$'\x7fx' evlog read s
 }
 
-@test "the error for a store path with a control character suggests a working mv command" {
-	local name wrong
-	for name in lk "it's 5%\\1" -x; do
-		for wrong in "$PWD/$name$cr" "$PWD/$name"$'\n' "$name"$'\x01'"$cr"; do
-			evlog init -- "$name"
-			evlog -s "./$name" append s -t a -q <<<'{}'
-			mv -T -- "$name" "$wrong"
-			EVLOG_STORE=$wrong run --separate-stderr evlog read s
-			[ "$status" -eq 78 ]
-			[[ ${stderr_lines[-1]} == "mv -T "* ]]
-			sh -c "${stderr_lines[-1]}"
-			[ "$(evlog -s "$PWD/$name" read s | wc -l)" -eq 1 ]
-			rm -r "./$name"
-		done
-	done
-	[ -z "$(ls -A)" ]
-}
-
-@test "no mv is suggested if a store exists both with and without a trailing carriage return" {
+@test "a store with a carriage return in its name is refused, but a file: URL can name it" {
 	evlog init st
 	cp -r st "st$cr"
 	EVLOG_STORE=st$cr run --separate-stderr evlog read s
 	[ "$status" -eq 78 ]
-	[[ $stderr == *"'st?' and 'st' both contain data"* && $stderr != *"mv -T"* ]]
-	# The misnamed store can still be read through a URL with a percent-encoded name.
+	[[ $stderr == *"ends in a carriage return"* ]]
 	echo '{"type":"a"}' | evlog -s file:st%0D append -q s
 	evlog -s file:st%0D export | evlog -s st import
 	[ "$(evlog -s st read s | wc -l)" -eq 1 ]

@@ -59,7 +59,7 @@ setup() {
 	run -0 dlock --store 'lk ' job true
 	[ -z "$output" ]
 	mkdir lk
-	DLOCK_STORE='lk ' run -0 dlock job true
+	DLOCK_STORE='lk ' run -78 dlock job true
 	[[ $output == *"but 'lk' exists too"* ]]
 }
 

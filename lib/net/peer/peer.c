@@ -474,9 +474,9 @@ void peer_restart(struct peer *p)
 	p->failures = 0;
 	snprintf(p->why, sizeof(p->why), "not connected yet");
 	/*
- * Connect from a timer and not here.  Connecting can fail immediately, and the lost() callback may
- * need the pointer that peer_open() has yet to return.
- */
+	 * Connect from a timer and not here.  Connecting can fail immediately, and the lost()
+	 * callback may need the pointer that peer_open() has yet to return.
+	 */
 	uv_timer_start(&p->timer, on_reconnect_timer, 0, 0);
 }
 
