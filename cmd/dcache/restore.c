@@ -14,15 +14,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "contents.h"
 #include "os/access/untrusted.h"
+#include "os/clock.h"
+#include "os/wait.h"
 #include "outputs.h"
 
 #define STAGE_PREFIX ".dcache-restore-"
 #define STAGE_NAME   STAGE_PREFIX "XXXXXX"
 #define ACCESS_BITS  0777
+#define LOCK_WAIT_NS (60 * CLOCK_NS_PER_SEC)
+#define PAUSE_MAX_NS (10 * CLOCK_NS_PER_MS)
 
 struct restore_stage {
 	int parent, dir;
@@ -93,6 +98,29 @@ static int create_stage(struct restore_stage *s, const struct output_list *list,
 }
 
 /* ---- Changing the outputs. */
+
+/*
+ * Waits until no other restore is changing the outputs.  Two names of one file could otherwise come
+ * from different restores, and would no longer be hard links.  A directory can get only shared byte
+ * locks, so a restore proceeds if it finds no other holder.  flock(2) would deadlock with a caller
+ * that has locked the directory, as in `flock . make`.
+ */
+static int lock_outputs(int dir, const struct sig *sig, struct err *e)
+{
+	const int64_t end_ns = MIN(time_limit_end_ns(), clock_mono_ns() + LOCK_WAIT_NS);
+
+	while (file_try_lock(dir, 0, FILE_LOCK_SHARED, e) == 1 && file_is_locked(dir, 0)) {
+		const int64_t now_ns = clock_mono_ns();
+
+		file_unlock(dir, 0);
+		if (now_ns >= end_ns)
+			return err_set(e, ETIMEDOUT, "another restore is still changing them");
+		/* The pause varies, so that two restores do not keep retrying together. */
+		if (wait_readable(sig->fd, now_ns + now_ns % 997 * (PAUSE_MAX_NS / 997), e) != 0)
+			return err_set(e, EINTR, "a signal has arrived");
+	}
+	return 0;
+}
 
 /* Only a writable directory can be changed, or get another parent. */
 static void make_dir_writable(int parent, const char *name, const struct stat *st)
@@ -244,7 +272,8 @@ int outputs_restore(struct output_list *list, const struct cache_archive *a,
 	if (cache_archive_verify(a, &result->archive, e) < 0 || sig_open(&sig, signals, e) < 0)
 		return -1;
 	if (create_stage(&s, list, e) == 0 &&
-	    outputs_unpack(a, s.path, s.dir, list->keeps_times, &sig, e) == 0)
+	    outputs_unpack(a, s.path, s.dir, list->keeps_times, &sig, e) == 0 &&
+	    lock_outputs(s.parent, &sig, e) == 0)
 		r = install_outputs(list, s.dir, result->manifest, e);
 	if (s.dir >= 0 && untrusted_remove_tree(s.parent, s.name, &why) < 0)
 		tool_warn("cannot remove '%s': %s", s.path, why.msg);

@@ -33,7 +33,7 @@ teardown() {
 build() { dcache run 1h --output dist "$@" -- sh ../build; }
 built() { [ "$(wc -l <../ran)" -eq "$1" ]; }
 describe() {
-	find "$1" -printf "%p %y %m ${count_links-%n} %l\n" | sort
+	find "$1" -printf '%p %y %m %n %l\n' | sort
 	find "$1" -type f -exec sha256sum {} + | sort
 }
 clean() { chmod -R u+w . && rm -rf ./*; }
@@ -283,8 +283,7 @@ change_stored() {
 }
 
 @test "concurrent callers in one directory all get the complete output" {
-	# Each restore renames its own files into place, so hard links may end up as copies.
-	local i pids=() count_links=
+	local i pids=()
 	build
 	describe dist >../expected
 	clean
@@ -296,6 +295,27 @@ change_stored() {
 	sort -u ../out? | diff - <(echo built)
 	describe dist | diff ../expected -
 	[ "$(ls -A)" = dist ]
+}
+
+@test "concurrent restores into an existing directory keep hard links" {
+	local i pids=()
+	echo 'for i in $(seq 300); do : >dist/a$i; ln dist/a$i dist/b$i; done' >>../build
+	build
+	describe dist >../expected
+	for i in 1 2 3 4 5 6 7 8; do
+		build >"../out$i" 2>&1 3>&- &
+		pids+=($!)
+	done
+	for i in "${pids[@]}"; do wait "$i"; done
+	describe dist | diff ../expected -
+	built 1
+}
+
+@test "a restore does not wait for a caller that has locked the directory" {
+	build
+	clean
+	flock . dcache run 1h --output dist -- sh ../build
+	built 1
 }
 
 @test "a result above 64 MiB is streamed in a directory, ring or bucket, and refused elsewhere" {
