@@ -28,7 +28,7 @@ struct command_end {
 	bool stopped;   /* A signal has asked dcache to stop. */
 	bool timed_out; /* The command was stopped at end_ns. */
 	bool ran;       /* If false, the command could not be started, and `why` has the reason. */
-	bool skipped;   /* The command is a guard or dlock that has not run its own command. */
+	bool skipped;   /* The command is a wrapper that has skipped its own command. */
 	struct err why;
 	int64_t took_ns;
 	pid_t guard_pid; /* Process id of the watchdog, which the caller must reap. */

@@ -188,6 +188,9 @@ static int print_cached_result(struct cache_run *r, const struct loaded_result *
 	tool_flush();
 	(void)wait_write(STDERR_FILENO, a->err.p, a->err.len);
 	time_limit_stop();
+	/* An enclosing dcache would otherwise serve an expired result for its whole TTL. */
+	if (strcmp(event, "stale") == 0)
+		job_notice_own_skip(a->status);
 	write_cache_final_status(r, "cache", a->status);
 	return a->status;
 }

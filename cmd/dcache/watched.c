@@ -181,9 +181,9 @@ void run_with_input_watch(struct cache_run *r, const struct command_spec *spec)
 		reason =
 		    "a file given with --file or --optional-file changed while the command ran";
 	r->used_other_input = reason != NULL;
-	/* A skip with a failing status is shared with waiting processes, like any failure. */
+	/* A skip that looks like a success must not be stored.  Any other skip is a failure. */
 	if (r->end.skipped && r->is_ok[r->end.status])
-		r->end.uncacheable = "a guard or dlock has skipped the command";
+		r->end.uncacheable = "a guard, dlock or dcache has skipped the command";
 	if (r->end.uncacheable != NULL)
 		return;
 	if (files == FILES_REWRITTEN && spec->lease != NULL &&

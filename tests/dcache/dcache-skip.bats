@@ -102,6 +102,16 @@ release() {
 	[ "$(sort -u out)" = 1 ]
 }
 
+@test "the stale result of an inner dcache is not stored as fresh" {
+	local inner=(dcache run 0 --key inner --stale 1h -- sh -c 'test ! -e down && sh count')
+	prints 1 "${inner[@]}"
+	touch down
+	prints 1 dcache run 1h --key outer -- "${inner[@]}"
+	rm down
+	prints 2 dcache run 1h --key outer -- "${inner[@]}"
+	prints 2 dcache run 1h --key outer -- "${inner[@]}"
+}
+
 @test "the files that a fallback writes are not stored for --output" {
 	line=(dcache run 1h --output made -- breaker -N api --else 'echo fallback >made' --
 	    sh -c 'echo live >made')
