@@ -96,7 +96,7 @@ static void add_named_file(struct named_files *s, const char *path, const char *
 
 	if (stat(path, &st) < 0 || !S_ISREG(st.st_mode) || is_descriptor_path(path) ||
 	    contents_is_own_output(&s->walk, &st) || is_kernel_file(path) ||
-	    outputs_contain_target(s->scan->outputs, path))
+	    outputs_contain_target(&s->scan->key->outputs, path))
 		return;
 	renew_lease_if_due(s->scan->lease);
 	snprintf(name, sizeof(name), "%s (%s)", word, role);
@@ -178,11 +178,12 @@ static void add_argument(struct named_files *s, const char *argument, bool may_b
 void sources_add_command(const struct source_scan *scan, struct file_table *to)
 {
 	struct named_files s = {.scan = scan, .walk.has_execute_bit = true, .table = to};
+	char *const *command = scan->key->command;
 	char path[PATH_MAX];
 
 	contents_begin(&s.walk);
-	if (opts_find_program(scan->command[0], path))
-		add_named_file(&s, path, scan->command[0], "program", SOURCE_FIXED);
-	for (size_t i = 1; scan->command[i] != NULL; i++)
-		add_argument(&s, scan->command[i], i <= WRAPPER_ARGUMENTS_MAX);
+	if (opts_find_program(command[0], path))
+		add_named_file(&s, path, command[0], "program", SOURCE_FIXED);
+	for (size_t i = 1; command[i] != NULL; i++)
+		add_argument(&s, command[i], i <= WRAPPER_ARGUMENTS_MAX);
 }

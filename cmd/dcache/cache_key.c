@@ -16,6 +16,8 @@
 #include "os/wait.h"
 #include "tool/out.h"
 
+#define SHOWN_SIZE (PATH_MAX + 32) /* Room for a path with its size or hash. */
+
 static void add_option_argument(const char **list, size_t *count, const struct opts *o)
 {
 	if (*count == CACHE_KEY_PARTS_MAX)
@@ -212,7 +214,7 @@ static void add_contents_to_key(struct cache_key *k, const char *name, const cha
                                 struct spool *to)
 {
 	unsigned char hash[HASH_BLAKE2B_LEN];
-	struct buf shown = {0};
+	char shown[SHOWN_SIZE];
 	struct err e;
 
 	if (contents_hash(&k->walk, from, NULL, to, hash, &e) < 0) {
@@ -220,11 +222,8 @@ static void add_contents_to_key(struct cache_key *k, const char *name, const cha
 			fail_stdin_copy(&e);
 		tool_dief(TOOL_NOINPUT, "%s: %s", path, e.msg);
 	}
-	buf_printf(&shown, "%s, %ju bytes%c", path, (uintmax_t)k->walk.size, '\0');
-	if (buf_ok(&shown, &e) < 0)
-		tool_fail(&e);
-	add_cache_key_part(k, name, (struct span){(const char *)hash, sizeof(hash)}, shown.data);
-	buf_done(&shown);
+	snprintf(shown, sizeof(shown), "%s, %ju bytes", path, (uintmax_t)k->walk.size);
+	add_cache_key_part(k, name, (struct span){(const char *)hash, sizeof(hash)}, shown);
 }
 
 /*
@@ -350,8 +349,7 @@ enum files_state cache_key_check_files(const struct cache_key *k)
 static void add_mtime_to_key(struct cache_key *k, size_t i, struct contents_walk *w)
 {
 	unsigned char hash[HASH_BLAKE2B_LEN];
-	struct buf shown = {0};
-	char name[32];
+	char name[32], shown[SHOWN_SIZE];
 	struct stat st;
 	struct err e;
 
@@ -362,14 +360,11 @@ static void add_mtime_to_key(struct cache_key *k, size_t i, struct contents_walk
 		tool_dief(TOOL_NOINPUT, "--mtime '%s': %s", k->mtimes[i], e.msg);
 	snprintf(name, sizeof(name), "mtime %zu", i + 1);
 	if (st.st_mode == 0)
-		buf_printf(&shown, "%s (missing)%c", k->mtimes[i], '\0');
+		snprintf(shown, sizeof(shown), "%s (missing)", k->mtimes[i]);
 	else
-		buf_printf(&shown, "%s, %02x%02x%02x%02x%c", k->mtimes[i], hash[0], hash[1],
-		           hash[2], hash[3], '\0');
-	if (buf_ok(&shown, &e) < 0)
-		tool_fail(&e);
-	add_cache_key_part(k, name, (struct span){(const char *)hash, sizeof(hash)}, shown.data);
-	buf_done(&shown);
+		snprintf(shown, sizeof(shown), "%s, %02x%02x%02x%02x", k->mtimes[i], hash[0],
+		         hash[1], hash[2], hash[3]);
+	add_cache_key_part(k, name, (struct span){(const char *)hash, sizeof(hash)}, shown);
 }
 
 /*
@@ -489,26 +484,6 @@ static void find_own_commit(struct cache_key *k)
 	out_check_memory(&k->scopes.of[SCOPE_COMMIT]);
 }
 
-static int scan_key_sources(const struct cache_key *k, const struct file_table *earlier,
-                            struct cache *lease, struct file_table *ret, struct err *e)
-{
-	const struct source_scan scan = {.has_git = k->git_count > 0,
-	                                 .paths = k->git_paths,
-	                                 .exclusions = buf_span(&k->git_exclusions),
-	                                 .command = k->command,
-	                                 .outputs = &k->outputs,
-	                                 .earlier = earlier,
-	                                 .lease = lease};
-
-	return sources_scan(&scan, ret, e);
-}
-
-int cache_key_rescan(const struct cache_key *k, struct cache *lease, struct file_table *ret,
-                     struct err *e)
-{
-	return scan_key_sources(k, &k->sources, lease, ret, e);
-}
-
 void cache_key_save_stamps(const struct cache_key *k, const struct file_table *sources)
 {
 	if (k->git_count > 0)
@@ -525,7 +500,7 @@ static int add_sources_to_key(struct cache_key *k, struct err *e)
 	if (k->git_count > 0)
 		load_private_note("stamps", k->command_id, &saved.records);
 	file_table_index(&saved);
-	r = scan_key_sources(k, &saved, NULL, &k->sources, e);
+	r = sources_scan(&(struct source_scan){.key = k, .earlier = &saved}, &k->sources, e);
 	k->has_new_stamps = !span_is(buf_span(&saved.records), buf_span(&k->sources.records));
 	file_table_done(&saved);
 	k->mentions = file_table_mentions(&k->sources);

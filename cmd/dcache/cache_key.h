@@ -118,10 +118,6 @@ enum files_state cache_key_check_files(const struct cache_key *k);
 /* Returns true if a file of --mtime has changed since cache_key_compute(). */
 bool cache_key_has_new_mtime(const struct cache_key *k);
 
-/* Examines the files of k->sources again. */
-int cache_key_rescan(const struct cache_key *k, struct cache *lease, struct file_table *ret,
-                     struct err *e);
-
 /* Computes the id that the key has with other sources, or in a narrower scope. */
 void cache_key_vary_id(const struct cache_key *k, const struct file_table *sources,
                        enum result_scope scope, char ret[CACHE_ID_LEN]);

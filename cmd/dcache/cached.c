@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/deadline.h"
 #include "os/clock.h"
@@ -28,18 +29,12 @@ static int64_t store_deadline(const struct cache_run *r)
 	return clock_mono_ns() + r->budget_ns;
 }
 
-/*
- * Returns the age of a result, by the store's clock if possible, and otherwise by comparing its
- * host's clock with ours.
- */
-static int64_t compute_result_age(const struct cached_result *a, int64_t store_age_ns)
+static int64_t compute_result_age(const struct cached_result *a)
 {
-	int64_t age_ns = store_age_ns >= 0 ? store_age_ns : clock_wall_ns() - a->made_ns;
+	const int64_t age_ns = clock_wall_ns() - a->made_ns;
 
 	/* A clock was wrong, so the age is unknown.  Treat the result as very old. */
-	if (age_ns < -SKEW_NS)
-		return RESULT_TIME_MAX_NS;
-	return age_ns > 0 ? age_ns : 0;
+	return age_ns < -SKEW_NS ? RESULT_TIME_MAX_NS : MAX(age_ns, 0);
 }
 
 static bool is_result_rejected(const struct cache_run *r, const struct cached_result *a)
@@ -73,7 +68,7 @@ static bool is_result_fresh(const struct cache_run *r, const struct cached_resul
 
 /* Decodes the blob in *k.  Returns true if it is valid, has this id, and is trusted. */
 static bool decode_trusted_result(struct cache_run *r, struct loaded_result *k,
-                                  const char id[CACHE_ID_LEN], int64_t store_age_ns)
+                                  const char id[CACHE_ID_LEN])
 {
 	struct span blob = {k->blob.data, k->blob.len};
 	struct err e;
@@ -88,7 +83,7 @@ static bool decode_trusted_result(struct cache_run *r, struct loaded_result *k,
 	if (is_result_rejected(r, &k->a) || !span_is(k->a.id, (struct span){id, CACHE_ID_LEN}) ||
 	    !is_result_trusted(&r->signing, blob))
 		return false;
-	k->age_ns = compute_result_age(&k->a, store_age_ns);
+	k->age_ns = compute_result_age(&k->a);
 	return true;
 }
 
@@ -102,7 +97,7 @@ static bool is_archive_wanted(void *arg, struct span blob)
 	if (r->command == NULL || result_decode(blob, &a, &ignored) < 0 ||
 	    !is_result_trusted(&r->signing, blob) || is_result_rejected(r, &a))
 		return false;
-	return is_result_fresh(r, &a, compute_result_age(&a, -1)) && result_suits_outputs(r, &a);
+	return is_result_fresh(r, &a, compute_result_age(&a)) && result_suits_outputs(r, &a);
 }
 
 /*
@@ -156,10 +151,9 @@ void cached_set_store_deadline(struct cache_run *r)
 
 	if (r->cache == NULL || r->due_ns == DEADLINE_NEVER)
 		return;
-	r->cache->limit_ns =
-	    r->reserve_ns == 0
-		? time_limit_end_ns()
-		: deadline_after(clock_mono_ns(), left_ns > least_ns ? left_ns : least_ns);
+	r->cache->limit_ns = r->reserve_ns == 0
+	                         ? time_limit_end_ns()
+	                         : deadline_after(clock_mono_ns(), MAX(left_ns, least_ns));
 }
 
 /*
@@ -192,8 +186,8 @@ bool cached_use_local_lock(struct cache_run *r)
 	    is_computed_by_ancestor(r->cache_key.id) ||
 	    (r->signing.trust_path != NULL && signing_key(&r->signing) == NULL))
 		return false;
-	own = open_private_cache(r->cache, true);
-	if (own == NULL || own == r->cache)
+	own = open_private_cache(true);
+	if (own == NULL)
 		return false;
 	cache_close(r->cache);
 	r->cache = own;
@@ -213,14 +207,13 @@ static void free_loaded_result(struct loaded_result *k)
 static int read_trusted_result(struct cache_run *r, const char id[CACHE_ID_LEN],
                                struct loaded_result *ret)
 {
-	int64_t store_age_ns;
 	int n;
 
 	*ret = (struct loaded_result){.archive = {.is_wanted = is_archive_wanted, .arg = r}};
-	n = r->cache->store->read(r->cache, id, &ret->blob, &store_age_ns,
+	n = r->cache->store->read(r->cache, id, &ret->blob,
 	                          r->cache_key.outputs.count > 0 ? &ret->archive : NULL,
 	                          store_deadline(r), &r->store_error);
-	return n == 1 ? decode_trusted_result(r, ret, id, store_age_ns) : n;
+	return n == 1 ? decode_trusted_result(r, ret, id) : n;
 }
 
 /*
@@ -279,7 +272,6 @@ static int read_result_of_any_scope(struct cache_run *r, struct loaded_result *k
 enum run_event_kind cached_read_result(struct cache_run *r, struct run_event *ev)
 {
 	struct loaded_result k;
-	int64_t since_ns;
 	int n;
 
 	if (!ensure_cache_open(r))
@@ -288,8 +280,7 @@ enum run_event_kind cached_read_result(struct cache_run *r, struct run_event *ev
 	 * A result that was computed since this call began is fresh for us, however short the TTL
 	 * is.
 	 */
-	since_ns = clock_boot_ns() - r->began_ns;
-	r->cache->fresh_ns = since_ns > r->state.rules.ttl_ns ? since_ns : r->state.rules.ttl_ns;
+	r->cache->fresh_ns = MAX(clock_boot_ns() - r->began_ns, r->state.rules.ttl_ns);
 	n = read_result_of_any_scope(r, &k);
 	if (n <= 0)
 		return n < 0 ? RUN_STORE_ERROR : RUN_ABSENT;
@@ -386,13 +377,24 @@ enum run_event_kind cached_wait_for_holder(struct cache_run *r)
 	return n < 0 ? RUN_STORE_ERROR : RUN_CHANGED;
 }
 
-bool cached_execute_own(const struct cache_run *r, struct cache_op *op, int64_t timeout_ns)
+struct buf cached_load_note(const struct cache_run *r, const char *kind, const char *id,
+                            int64_t timeout_ns)
 {
-	struct err ignored;
+	struct cache_op op = {.verb = CACHE_GET};
 
-	return r->cache->store->values(r->cache, op, 1, clock_mono_ns() + timeout_ns, &ignored) >=
-	           0 &&
-	       op->result == 1;
+	execute_note_request(r->cache, kind, id, &op, timeout_ns);
+	if (op.result != 1)
+		buf_clear(&op.value_got);
+	return op.value_got;
+}
+
+void cached_save_note(const struct cache_run *r, const char *kind, const char *id, struct span note,
+                      int64_t ttl_ns)
+{
+	struct cache_op op = {.verb = CACHE_SET, .value = note, .ttl_ns = ttl_ns};
+
+	execute_note_request(r->cache, kind, id, &op,
+	                     r->state.rules.background ? STORE_TIMEOUT_NS : BUDGET_NS);
 }
 
 /* ---- Notes, which inform waiting processes that a command produced no cacheable result. */
@@ -407,14 +409,10 @@ void cached_make_note_id(const struct cache_run *r, char ret[CACHE_ID_LEN])
 /* Returns true if the store accepts a short test value, which shows that it is not full. */
 static bool store_accepts_writes(struct cache_run *r)
 {
-	char text[OWN_KEY_SIZE];
-	/* Use a separate key, so as not to overwrite another process's note. */
-	struct cache_op op = {.verb = CACHE_SET,
-	                      .key = format_own_key(text, "try", r->cache_key.id),
-	                      .ttl_ns = CLOCK_NS_PER_SEC};
+	struct cache_op op = {.verb = CACHE_SET, .ttl_ns = CLOCK_NS_PER_SEC};
 
-	if (r->cache->store->values(r->cache, &op, 1, store_deadline(r), &r->store_error) < 0)
-		return false;
+	/* Use a separate key, so as not to overwrite another process's note. */
+	execute_note_request(r->cache, "try", r->cache_key.id, &op, r->budget_ns);
 	if (op.result < 0)
 		r->store_error = op.err;
 	return op.result >= 0;
@@ -422,18 +420,13 @@ static bool store_accepts_writes(struct cache_run *r)
 
 enum run_event_kind cached_read_note(struct cache_run *r, struct run_event *ev)
 {
-	char text[OWN_KEY_SIZE];
 	char id[CACHE_ID_LEN];
-	struct cache_op op = {.verb = CACHE_GET,
-	                      .key = format_own_key(text, "end", r->cache_key.id)};
 	enum run_event_kind kind = RUN_ABSENT;
 
-	if (r->cache->store->values(r->cache, &op, 1, store_deadline(r), &r->store_error) < 0)
-		return RUN_STORE_ERROR;
 	buf_done(&r->note.blob);
-	r->note.blob = op.value_got;
+	r->note.blob = cached_load_note(r, "end", r->cache_key.id, r->budget_ns);
 	cached_make_note_id(r, id);
-	if (op.result == 1 && decode_trusted_result(r, &r->note, id, -1) &&
+	if (r->note.blob.len > 0 && decode_trusted_result(r, &r->note, id) &&
 	    (r->note.a.status == 0 ||
 	     stdin_matches_result(&r->cache_key, &r->note.a, &r->has_waited_for_stdin))) {
 		kind = r->note.a.status == 0 ? RUN_NOT_STORED : RUN_HOLDER_FAILED;

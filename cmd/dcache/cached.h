@@ -99,8 +99,14 @@ void cached_set_store_deadline(struct cache_run *r);
 /* Returns true if the deadline has passed, and then records that as the failure of the command. */
 bool cached_fail_if_late(struct cache_run *r);
 
-/* Executes a request for a value that dcache keeps about a result.  Returns true on success. */
-bool cached_execute_own(const struct cache_run *r, struct cache_op *op, int64_t timeout_ns);
+/*
+ * These functions keep data about a result or a command in the store, under a kind and an id.  Both
+ * ignore errors.  The caller frees the loaded buffer, which is empty if nothing was found.
+ */
+struct buf cached_load_note(const struct cache_run *r, const char *kind, const char *id,
+                            int64_t timeout_ns);
+void cached_save_note(const struct cache_run *r, const char *kind, const char *id, struct span note,
+                      int64_t ttl_ns);
 
 /* Builds the id inside a note for waiting processes. */
 void cached_make_note_id(const struct cache_run *r, char ret[CACHE_ID_LEN]);

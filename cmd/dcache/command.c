@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/id.h"
@@ -59,37 +60,31 @@ static int start_cached_command(const struct command_spec *spec, struct command 
                                 const struct job_listener *skips, struct err *e)
 {
 	const struct proc_fd input = {spec->in, STDIN_FILENO};
-	struct buf mark = {0};
-	struct buf results = {0};
-	struct buf timeout = {0};
+	const char *env[5] = {0};
+	struct buf variables = {0};
 	int n = -1;
 
 	/*
 	 * Use the same variable as the guards, so that every enclosing wrapper can identify the
 	 * processes that the command starts.
 	 */
-	put_extended_variable(&mark, PROC_MARK_VARIABLE, c->spec.mark, ID_HEX_LEN);
+	put_extended_variable(&variables, PROC_MARK_VARIABLE, c->spec.mark, ID_HEX_LEN);
 	if (spec->id != NULL)
-		put_extended_variable(&results, RESULTS_VARIABLE, spec->id, CACHE_ID_LEN);
+		put_extended_variable(&variables, RESULTS_VARIABLE, spec->id, CACHE_ID_LEN);
 	if (spec->end_ns != 0)
-		tool_put_boot_timeout(&timeout, spec->end_ns, spec->kill_after_ns);
-	if (buf_ok(&mark, e) == 0 && buf_ok(&results, e) == 0 && buf_ok(&timeout, e) == 0) {
-		const char *env[5] = {mark.data};
-		size_t count = 1;
+		tool_put_boot_timeout(&variables, spec->end_ns, spec->kill_after_ns);
+	if (buf_ok(&variables, e) == 0) {
+		size_t count = 0;
 
-		if (results.data != NULL)
-			env[count++] = results.data;
-		if (skips->fd >= 0)
-			env[count++] = skips->variable;
-		env[count] = timeout.data;
+		for (const char *entry = NULL; span_next_name(buf_span(&variables), &entry);)
+			env[count++] = entry;
+		env[count] = skips->fd >= 0 ? skips->variable : NULL;
 		c->spec.env = env;
 		c->spec.fds = &input;
 		c->spec.fd_count = spec->in != STDIN_FILENO;
 		n = command_start(c, e);
 	}
-	buf_done(&mark);
-	buf_done(&results);
-	buf_done(&timeout);
+	buf_done(&variables);
 	return n;
 }
 
@@ -99,22 +94,17 @@ static int start_cached_command(const struct command_spec *spec, struct command 
  */
 static int64_t find_renewal_deadline(const struct cache *lease)
 {
-	const int64_t wait_ns =
-	    lease->user_timeout_ns < RENEW_MAX_NS ? lease->user_timeout_ns : RENEW_MAX_NS;
-	const int64_t soon_ns = clock_mono_ns() + RENEW_NS;
-	int64_t late_ns = clock_mono_ns() + wait_ns;
+	const int64_t now_ns = clock_mono_ns();
+	const int64_t late_ns = now_ns + MIN(lease->user_timeout_ns, RENEW_MAX_NS);
 
-	if (lease->limit_ns != 0 && lease->limit_ns < late_ns)
-		late_ns = lease->limit_ns;
-	return late_ns > soon_ns ? late_ns : soon_ns;
+	return MAX(now_ns + RENEW_NS,
+	           lease->limit_ns != 0 ? MIN(late_ns, lease->limit_ns) : late_ns);
 }
 
 void renew_lease_if_due(struct cache *lease)
 {
-	struct err ignored;
-
 	if (lease != NULL && lease->renew_at_ns <= clock_boot_ns())
-		(void)lease->store->renew(lease, find_renewal_deadline(lease), &ignored);
+		lease->store->renew(lease, find_renewal_deadline(lease));
 }
 
 static int wait_and_renew_lease(struct command *c, struct cache *lease, struct job_listener *skips,
@@ -146,13 +136,13 @@ static void collect_remaining_output(struct command_end *end)
 	const int64_t late_ns = wait_deadline_ms(RELAY_RESULT_LINGER_MS);
 	struct err ignored;
 
-	(void)relay_collect(r, NULL, soon_ns < limit_ns ? soon_ns : limit_ns);
+	(void)relay_collect(r, NULL, MIN(soon_ns, limit_ns));
 	if (out->from >= 0) {
 		/* On a busy machine, the watchdog may not have closed its copy of the pipe yet. */
 		proc_reap_watchdog(end->guard_pid);
 		end->guard_pid = 0;
 		proc_spare_watchdog_close(&end->spare_watchdog);
-		(void)relay_collect(r, NULL, late_ns < limit_ns ? late_ns : limit_ns);
+		(void)relay_collect(r, NULL, MIN(late_ns, limit_ns));
 	}
 	if (r->overflow.code == EPIPE)
 		end->uncacheable = "the reader of the command's output has exited; use --finish to "

@@ -12,28 +12,14 @@
 #include "os/clock.h"
 #include "os/fast_hash.h"
 #include "os/file.h"
+#include "os/wait.h"
 #include "stamp_variables.h"
-#include "tool/tool.h"
+#include "tool/out.h"
 
 #define DEPTH_MAX    64 /* Maximum depth of a directory in --file. */
 #define CHUNK        65536
 /* Timestamps with fractions of a second come from a clock that ticks at least every 10 ms. */
 #define FINE_TICK_NS (20 * CLOCK_NS_PER_MS)
-
-const char **sort_name_list(struct span list, size_t *ret_count)
-{
-	const char **sorted;
-	size_t count = 0;
-
-	for (size_t at = 0; at < list.len; at++)
-		count += list.p[at] == '\0';
-	sorted = (const char **)tool_alloc(count + 1, sizeof(*sorted));
-	for (size_t i = 0, at = 0; i < count; at += strlen(sorted[i++]) + 1)
-		sorted[i] = list.p + at;
-	qsort((void *)sorted, count, sizeof(*sorted), compare_string_pointers);
-	*ret_count = count;
-	return sorted;
-}
 
 bool is_same_file(const struct stat *a, const struct stat *b)
 {
@@ -53,12 +39,10 @@ static int hash_descriptor_data(int from, off_t left, struct spool *to, struct h
 
 	memset(data, 0, STAMP_VARIABLE_MAX);
 	for (;;) {
-		ssize_t n = read(from, chunk, CHUNK);
+		const ssize_t n = wait_read(from, chunk, CHUNK);
 
 		if (n == 0)
 			return 0;
-		if (n < 0 && errno == EINTR)
-			continue;
 		if (n < 0)
 			return err_sys(e, "read");
 		hash_blake2b_update(h, chunk, (size_t)n);
@@ -234,8 +218,6 @@ static int hash_tree(int dir, unsigned depth, struct hash_blake2b *h, struct con
                      struct err *e)
 {
 	struct buf names = {0};
-	const char **sorted;
-	size_t count;
 	int result;
 
 	if (depth > DEPTH_MAX)
@@ -244,10 +226,10 @@ static int hash_tree(int dir, unsigned depth, struct hash_blake2b *h, struct con
 		               "form a loop",
 		               DEPTH_MAX);
 	result = file_list(&io_os, dir, &names, e);
-	sorted = sort_name_list(buf_span(&names), &count);
-	for (size_t i = 0; i < count && result == 0; i++)
-		result = hash_entry(dir, sorted[i], depth, h, w, e);
-	free((void *)sorted);
+	buf_sort_names(&names);
+	out_check_memory(&names);
+	for (const char *name = NULL; result == 0 && span_next_name(buf_span(&names), &name);)
+		result = hash_entry(dir, name, depth, h, w, e);
 	buf_done(&names);
 	return result;
 }

@@ -56,12 +56,6 @@ int contents_hash_mtimes(struct contents_walk *w, const char *path, struct stat 
 /* Adds the stamp of the link itself if the path is a symbolic link. */
 void contents_stamp_link(struct contents_walk *w, const char *path);
 
-/*
- * Returns a sorted array of pointers to the names in a list, each of which ends in a NUL.  The
- * caller frees the array.
- */
-const char **sort_name_list(struct span list, size_t *ret_count);
-
 /* Returns the length of the whole components with which both paths begin. */
 size_t common_directory_length(const char *a, const char *b);
 

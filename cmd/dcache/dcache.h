@@ -36,11 +36,10 @@ struct cache *open_cache(unsigned needs, struct err *e);
 struct cache *open_cache_or_exit(unsigned needs);
 
 /*
- * Opens the user's private cache on this host, for data that other users must not see.  Returns c
- * itself if that is a directory, or NULL if the cache is missing or cannot be created.  c is NULL
- * if the store is not open yet.
+ * Opens the user's private cache on this host, for data that other users must not see.  That is the
+ * store itself if it is a directory.  Returns NULL if the cache is missing or cannot be created.
  */
-struct cache *open_private_cache(struct cache *c, bool create);
+struct cache *open_private_cache(bool create);
 
 /*
  * These functions keep data under a kind and an id in the private cache, and ignore errors.
@@ -70,14 +69,10 @@ struct span parse_key_operand(const char *text);
  */
 bool parse_value_verb_options(struct opts *o);
 
-#define OWN_KEY_SIZE 64 /* Room for a key from format_own_key() with a kind of up to 15 bytes. */
+/* Executes a request for the value "dcache:KIND:ID".  A kind has at most 15 bytes. */
+void execute_note_request(struct cache *c, const char *kind, const char *id, struct cache_op *op,
+                          int64_t timeout_ns);
 
-/* Builds the key "dcache:KIND:ID" of a value that dcache keeps about a result. */
-struct span format_own_key(char to[OWN_KEY_SIZE], const char *kind, const char *id);
-
-/* ---- prefix.c */
-
-void parse_prefix_option(const struct opts *o);
 /* Returns the prefix of all keys, which may be empty.  Exits if DCACHE_PREFIX is invalid. */
 struct span key_prefix(void);
 
@@ -121,6 +116,13 @@ int dcache_keygen(struct opts *o);
  * Returns NULL if the store does not exist yet, and exits on error.
  */
 struct cache *list_cached_results(struct buf *ret);
+
+/* ---- values.c */
+
+/* Opens the store and executes the requests.  Returns how many found their key, or exits. */
+int execute_ops_or_exit(unsigned needs, struct cache_op *ops, size_t count);
+/* Returns an array with a request for the key in each operand.  The caller frees it. */
+struct cache_op *parse_key_operands(const struct opts *o, enum cache_verb verb);
 
 /* ---- The verbs. */
 

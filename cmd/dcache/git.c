@@ -30,8 +30,7 @@ static void describe_git_failure(const struct coproc *git, struct err *e)
 	struct buf text = {0};
 
 	for (struct span rest = buf_span(&git->err), line; span_next_line(&rest, &line);) {
-		if (span_has_prefix(line, span_str("\t")))
-			(void)span_take(&line, 1);
+		(void)span_take_prefix(&line, "\t");
 		if (line.len > 0)
 			buf_printf(&text, " %.*s", (int)line.len, line.p);
 	}
@@ -179,10 +178,8 @@ static void join_listed_name(char ret[JOINED_PATH_MAX], const char *dir, struct 
 {
 	size_t len = strcmp(dir, "/") == 0 ? 0 : strlen(dir);
 
-	while (len > 0 && span_has_prefix(name, span_str("../"))) {
-		(void)span_take(&name, strlen("../"));
+	while (len > 0 && span_take_prefix(&name, "../"))
 		len = (size_t)((const char *)memrchr(dir, '/', len) - dir);
-	}
 	snprintf(ret, JOINED_PATH_MAX, "%.*s/%.*s", (int)len, dir, (int)name.len, name.p);
 }
 
@@ -322,24 +319,23 @@ bool git_is_exclusion(const char *argument)
 
 	if (argument[0] != ':')
 		return false;
-	if (argument[1] != '(')
+	if (!span_take_prefix(&rest, ":("))
 		return strspn(argument + 1, "/!^") > strspn(argument + 1, "/");
-	(void)span_take(&rest, strlen(":("));
 	for (words = span_cut(&rest, ')'); words.len > 0;)
 		if (span_is(span_cut(&words, ','), span_str("exclude")))
 			return true;
 	return false;
 }
 
+bool git_is_root(const char *dir)
+{
+	return has_entry(AT_FDCWD, dir, ".git");
+}
+
 void git_find_root(char *path)
 {
-	char entry[PATH_MAX + sizeof("/.git")];
-
-	for (; path[0] != '\0'; *strrchr(path, '/') = '\0') {
-		snprintf(entry, sizeof(entry), "%s/.git", path);
-		if (access(entry, F_OK) == 0)
-			return;
-	}
+	while (path[0] != '\0' && !git_is_root(path))
+		*strrchr(path, '/') = '\0';
 }
 
 static bool is_same_repository(const char *a, const char *b)

@@ -39,6 +39,8 @@ int git_list_paths(struct git_listing *l, const char *root, struct span paths, s
  */
 void git_list_enclosing_commits(struct git_listing *l, const char *path);
 
+/* Returns true if the directory has a .git. */
+bool git_is_root(const char *dir);
 /* Shortens an absolute path to the nearest directory that has a .git, or else to "". */
 void git_find_root(char *path);
 

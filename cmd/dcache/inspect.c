@@ -9,6 +9,7 @@
 #include "dcache.h"
 #include "dcache/pipe_line.h"
 #include "os/clock.h"
+#include "os/wait.h"
 #include "tool/out.h"
 #include "tool/report/table.h"
 
@@ -98,9 +99,8 @@ static int print_cache_statistics(unsigned needs, struct span key, bool json)
 	struct buf lines = {0};
 	struct err e;
 	const int64_t deadline_ns = clock_mono_ns() + STORE_TIMEOUT_NS;
-	int r = key.len > 0                  ? c->store->locate(c, key, &lines, deadline_ns, &e)
-	        : needs == CACHE_NEEDS_NODES ? c->store->nodes(c, &lines, deadline_ns, &e)
-	                                     : c->store->stat(c, &lines, deadline_ns, &e);
+	const int r = key.len > 0 ? c->store->locate(c, key, &lines, deadline_ns, &e)
+	                          : c->store->stat(c, &lines, deadline_ns, &e);
 
 	if (r < 0)
 		tool_fail(&e);
@@ -127,32 +127,19 @@ int dcache_stat(struct opts *o)
 	size_t count = (size_t)o->operand_count;
 	struct cache_op *ops;
 	struct buf lines = {0};
-	struct cache *c;
-	struct err e;
-	int status = TOOL_OK;
+	int found;
 
 	if (count == 0)
 		return print_cache_statistics(CACHE_NEEDS_VALUES, (struct span){0}, json);
-	ops = tool_alloc(count, sizeof(*ops));
+	ops = parse_key_operands(o, CACHE_STAT);
+	found = execute_ops_or_exit(0, ops, count);
 	for (size_t i = 0; i < count; i++)
-		ops[i] =
-		    (struct cache_op){.verb = CACHE_STAT, .key = parse_key_operand(o->operands[i])};
-	c = open_cache_or_exit(CACHE_NEEDS_VALUES);
-	if (cache_execute(c, ops, count, clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0)
-		tool_fail(&e);
-	for (size_t i = 0; i < count; i++) {
-		if (ops[i].result < 0)
-			tool_fail(&ops[i].err);
-		if (ops[i].result == 0)
-			status = TOOL_NO;
 		pipe_line_put_reply(&lines, &ops[i]);
-	}
 	out_check_memory(&lines);
 	print_json_lines_or_table(&lines, json);
 	buf_done(&lines);
 	free(ops);
-	cache_close(c);
-	return status;
+	return found == o->operand_count ? TOOL_OK : TOOL_NO;
 }
 
 /* ---- `dcache pipe` */
@@ -180,10 +167,7 @@ static void execute_pipe_batch(struct pipe_batch *b)
 		if (b->ops[i].result == 0)
 			sent[n++] = b->ops[i];
 	if (n > 0 && cache_execute(b->c, sent, n, clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0)
-		for (size_t i = 0; i < n; i++) {
-			sent[i].result = -1;
-			sent[i].err = e;
-		}
+		tool_fail(&e);
 	n = 0;
 	for (size_t i = 0; i < b->count; i++) {
 		struct cache_op *op = b->ops[i].result == 0 ? &sent[n++] : &b->ops[i];
@@ -249,9 +233,7 @@ int dcache_pipe(struct opts *o)
 		char *to = buf_reserve(&input, CHUNK);
 
 		out_check_memory(&input);
-		n = read(STDIN_FILENO, to, CHUNK);
-		if (n < 0 && errno == EINTR)
-			continue;
+		n = wait_read(STDIN_FILENO, to, CHUNK);
 		if (n < 0)
 			tool_dief(TOOL_IOERR, "read stdin: %s", strerror(errno));
 		input.len += (size_t)n;

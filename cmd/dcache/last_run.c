@@ -1,7 +1,5 @@
-/* Each field of the note follows its length: the cause, differences, ids, parts and files. */
+/* Each field of the note follows its length: an unused text, differences, ids, parts and files. */
 #include "last_run.h"
-
-#include <stdio.h>
 
 #include "base/le_buf.h"
 #include "manifest.h"
@@ -45,15 +43,13 @@ static void begin_last_run(const struct cache_run *r, struct last_run *ret)
 
 void last_run_load(const struct cache_run *r, int64_t timeout_ns, struct last_run *ret)
 {
-	char key[OWN_KEY_SIZE];
-	struct cache_op op = {.verb = CACHE_GET,
-	                      .key = format_own_key(key, NOTE_KIND, r->cache_key.command_id)};
-	const bool exists = cached_execute_own(r, &op, timeout_ns);
-	struct le_reader note = {op.value_got.data, op.value_got.len, false};
-	const struct span cause = le_read_span(&note, PATH_MAX);
-	const struct span differences = le_read_span(&note, CACHE_VALUE_MAX);
-	struct span ids = le_read_span(&note, IDS_MAX_LEN);
+	struct buf data = cached_load_note(r, NOTE_KIND, r->cache_key.command_id, timeout_ns);
+	struct le_reader note = {data.data, data.len, false};
+	struct span differences, ids;
 
+	(void)le_read_span(&note, PATH_MAX);
+	differences = le_read_span(&note, CACHE_VALUE_MAX);
+	ids = le_read_span(&note, IDS_MAX_LEN);
 	begin_last_run(r, ret);
 	while (ids.len >= CACHE_ID_LEN) {
 		const struct span id = span_take(&ids, CACHE_ID_LEN);
@@ -61,14 +57,12 @@ void last_run_load(const struct cache_run *r, int64_t timeout_ns, struct last_ru
 		if (result_is_id(id))
 			buf_add(&ret->ids, id.p, id.len);
 	}
-	buf_printf(&ret->cause, "%.*s%c", (int)cause.len, cause.p, '\0');
 	buf_printf(&ret->differences, "%.*s%c", (int)differences.len, differences.p, '\0');
 	out_check_memory(&ret->differences);
-	out_check_memory(&ret->cause);
 	manifest_decode(le_read_span(&note, CACHE_VALUE_MAX), &ret->parts);
 	manifest_decode(le_read_span(&note, CACHE_VALUE_MAX), &ret->files);
-	ret->is_known = exists && le_is_done(&note);
-	buf_done(&op.value_got);
+	ret->is_known = le_is_done(&note);
+	buf_done(&data);
 }
 
 void last_run_done(struct last_run *last)
@@ -78,7 +72,6 @@ void last_run_done(struct last_run *last)
 	file_table_done(&last->own_parts);
 	buf_done(&last->ids);
 	buf_done(&last->differences);
-	buf_done(&last->cause);
 }
 
 /* ---- Comparing. */
@@ -120,47 +113,6 @@ bool last_run_has_other_part(const struct last_run *last, const struct cache_key
 
 /* ---- Saving. */
 
-/* Returns the first ignored file that differs from the last run, or NULL if anything else does. */
-static const char *find_ignored_cause(const struct cache_run *r, const struct last_run *last)
-{
-	struct file_diff d = {.before = &last->parts, .after = &last->own_parts};
-	const char *cause = NULL;
-
-	if (last_run_next_change(last, &d))
-		return NULL;
-	d = (struct file_diff){.before = &last->files, .after = &r->cache_key.sources};
-	while (last_run_next_change(last, &d)) {
-		if ((d.change == FILE_REMOVED ? d.old.kind : d.now.kind) != SOURCE_IGNORED)
-			return NULL;
-		if (cause == NULL && d.change != FILE_REMOVED)
-			cause = d.name;
-	}
-	return cause != NULL ? cause : r->unstable_source;
-}
-
-/*
- * Files with changing names, as in tmp/1234, are excluded through their directory.  Excluding .env
- * files, which tools read without being told to, or a build's own directory is never good advice.
- */
-static void report_repeated_cause(const struct output_list *outputs, const char *cause,
-                                  const char *previous)
-{
-	const size_t len = common_directory_length(cause, previous);
-	char path[PATH_MAX + sizeof("./")];
-
-	snprintf(path, sizeof(path), "./%.*s", (int)len, cause);
-	if (len == 0 || cause[0] == '/' || strstr(cause, ".env") != NULL ||
-	    span_has_suffix(span_str(path), span_str("..")) ||
-	    (cause[len] != '\0' && strchr(cause + len + 1, '/') != NULL))
-		return;
-	for (size_t i = 0; i < outputs->count; i++)
-		if (path_below(outputs->path[i], path) != NULL)
-			return;
-	tool_warn("the ignored path '%s' has again caused a miss; if the command does not need it, "
-	          "add --git ':!%s'",
-	          path + strlen("./"), path);
-}
-
 static void add_run_manifest(struct buf *note, const struct last_run *last,
                              const struct file_table *before, const struct file_table *after)
 {
@@ -179,11 +131,11 @@ static void add_run_manifest(struct buf *note, const struct last_run *last,
 }
 
 /* A miss in CI is noticed only afterwards, when its run has become the last run. */
-static void add_differences(struct buf *note, const struct cache_key *k,
+static void add_differences(struct buf *note, const struct cache_run *r,
                             const struct last_run *last)
 {
 	struct file_diff diffs[] = {{.before = &last->parts, .after = &last->own_parts},
-	                            {.before = &last->files, .after = &k->sources}};
+	                            {.before = &last->files, .after = &r->cache_key.sources}};
 	struct buf text = {0};
 	size_t count = 0;
 
@@ -191,6 +143,8 @@ static void add_differences(struct buf *note, const struct cache_key *k,
 		for (; count <= NAMED_MAX && last_run_next_change(last, &diffs[i]); count++)
 			buf_printf(&text, "%s%s", count > 0 ? ", " : "",
 			           count < NAMED_MAX ? diffs[i].name : "...");
+	if (count == 0 && r->unstable_source != NULL)
+		buf_add_str(&text, r->unstable_source);
 	out_check_memory(&text);
 	le_add_span(note, buf_span(&text));
 	buf_done(&text);
@@ -216,28 +170,19 @@ static void add_result_ids(struct buf *note, const struct cache_run *r, struct s
 void last_run_save(const struct cache_run *r)
 {
 	const struct cache_key *k = &r->cache_key;
-	char key[OWN_KEY_SIZE];
-	struct cache_op op = {.verb = CACHE_SET,
-	                      .key = format_own_key(key, NOTE_KIND, k->command_id),
-	                      .ttl_ns =
-	                          r->state.rules.ttl_ns + r->state.rules.stale_ns + OUTLIVE_NS};
-	const char *cause;
 	struct buf note = {0};
 	struct last_run last;
 
 	last_run_load(r, BUDGET_NS, &last);
-	cause = find_ignored_cause(r, &last);
-	if (cause != NULL)
-		report_repeated_cause(&k->outputs, cause, last.cause.data);
-	le_add_span(&note, span_str(cause != NULL ? cause : ""));
-	add_differences(&note, k, &last);
+	le_add_span(&note, span_str(""));
+	add_differences(&note, r, &last);
 	add_result_ids(&note, r, buf_span(&last.ids));
 	add_run_manifest(&note, &last, &last.own_parts, &last.own_parts);
 	add_run_manifest(&note, &last, &k->sources,
 	                 r->source_writes != WRITES_NONE ? &r->sources_after : &k->sources);
-	op.value = buf_span(&note);
 	if (!note.failed && note.len <= CACHE_VALUE_MAX)
-		(void)cached_execute_own(r, &op, BUDGET_NS);
+		cached_save_note(r, NOTE_KIND, k->command_id, buf_span(&note),
+		                 r->state.rules.ttl_ns + r->state.rules.stale_ns + OUTLIVE_NS);
 	buf_done(&note);
 	last_run_done(&last);
 }

@@ -19,7 +19,6 @@ struct last_run {
 	struct file_table own_parts;    /* The parts of our own key. */
 	struct buf ids;                 /* The ids of the command's latest results, newest first. */
 	struct buf differences; /* A C string that names what differed from the run before it. */
-	struct buf cause;       /* A C string with the ignored file that caused its miss, or "". */
 };
 
 /* Returns a record with the hash of a part's value. */
@@ -33,10 +32,7 @@ bool last_run_next_change(const struct last_run *last, struct file_diff *d);
 /* Returns true if part i of the key differs from that of the last run. */
 bool last_run_has_other_part(const struct last_run *last, const struct cache_key *k, size_t i);
 
-/*
- * Replaces the note by that of our run.  Warns if only an ignored file has caused both this miss
- * and the previous miss.
- */
+/* Replaces the note by that of our run. */
 void last_run_save(const struct cache_run *r);
 
 #endif

@@ -9,8 +9,6 @@
 #include "tool/out.h"
 #include "tool/report/table.h"
 
-#define BATCH_SIZE 256
-
 enum { OPT_JSON = OPT_LONG, OPT_RESULTS };
 
 const struct opt ls_options[] = {
@@ -19,57 +17,51 @@ const struct opt ls_options[] = {
     {0},
 };
 
-static void add_value_table_row(struct table *t, const struct cache_op *op)
+static void add_table_row(struct table *t, struct span name, uint64_t size, int64_t time_ns)
 {
-	char age[AGE_TEXT_SIZE] = "";
-	char size[32];
+	char number[32], time[AGE_TEXT_SIZE] = "";
 
-	if (t->cells.len == 0) {
-		table_add_str(t, "KEY");
-		table_add_str(t, "SIZE");
-		table_add_str(t, "LEFT");
-	}
-	if (op->left_ns >= 0)
-		format_cache_age(age, op->left_ns);
-	snprintf(size, sizeof(size), "%ju", (uintmax_t)op->number);
-	table_add(t, op->key.p, op->key.len);
-	table_add_str(t, size);
-	table_add_str(t, age);
+	if (time_ns >= 0)
+		format_cache_age(time, time_ns);
+	snprintf(number, sizeof(number), "%ju", (uintmax_t)size);
+	table_add(t, name.p, name.len);
+	table_add_str(t, number);
+	table_add_str(t, time);
 }
 
-static void print_line(const struct cache_op *op)
+/* Prints the table, unless it has no rows.  Frees both the table and the lines of JSON. */
+static void print_listing(struct table *t, struct buf *lines, bool json)
 {
-	struct buf line = {0};
-
-	pipe_line_put_reply(&line, op);
-	out_check_memory(&line);
-	tool_show(line.data, line.len);
-	buf_done(&line);
+	out_check_memory(lines);
+	if (json)
+		tool_show(lines->data, lines->len);
+	else if (lines->len > 0)
+		table_print(t);
+	buf_done(&t->cells);
+	buf_done(lines);
 }
 
 /* Prints the size and expiry of each value.  Values that have expired are omitted. */
-static void print_value_list(struct cache *c, const char *const *keys, size_t count, bool json)
+static void print_value_list(struct cache *c, struct span keys, bool json)
 {
-	struct cache_op *ops = tool_alloc(BATCH_SIZE, sizeof(*ops));
 	struct table t = {.columns = 3};
+	struct buf lines = {0};
 	struct err e;
 
-	for (size_t at = 0, n; at < count; at += n) {
-		n = count - at < BATCH_SIZE ? count - at : BATCH_SIZE;
-		for (size_t i = 0; i < n; i++)
-			ops[i] =
-			    (struct cache_op){.verb = CACHE_STAT, .key = span_str(keys[at + i])};
-		if (cache_execute(c, ops, n, clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0)
+	table_add_str(&t, "KEY");
+	table_add_str(&t, "SIZE");
+	table_add_str(&t, "LEFT");
+	for (const char *key = NULL; span_next_name(keys, &key);) {
+		struct cache_op op = {.verb = CACHE_STAT, .key = span_str(key)};
+
+		if (cache_execute(c, &op, 1, clock_mono_ns() + STORE_TIMEOUT_NS, &e) < 0)
 			tool_fail(&e);
-		for (size_t i = 0; i < n; i++)
-			if (ops[i].result > 0 && json)
-				print_line(&ops[i]);
-			else if (ops[i].result > 0)
-				add_value_table_row(&t, &ops[i]);
+		if (op.result > 0) {
+			pipe_line_put_reply(&lines, &op);
+			add_table_row(&t, op.key, op.number, op.left_ns);
+		}
 	}
-	if (t.cells.len > 0)
-		table_print(&t);
-	free(ops);
+	print_listing(&t, &lines, json);
 }
 
 static int compare_result_ages(const void *a, const void *b)
@@ -94,7 +86,7 @@ struct cache *list_cached_results(struct buf *ret)
 
 static void print_result_list(bool json)
 {
-	struct buf list = {0}, line = {0};
+	struct buf list = {0}, lines = {0};
 	struct table t = {.columns = 3};
 	struct cache_listed item;
 
@@ -103,33 +95,21 @@ static void print_result_list(bool json)
 	table_add_str(&t, "SIZE");
 	table_add_str(&t, "AGE");
 	for (size_t at = 0; at < list.len; at += sizeof(item)) {
-		char size[32], age[AGE_TEXT_SIZE];
 
 		memcpy(&item, list.data + at, sizeof(item));
 		item.age_ns = item.age_ns > 0 ? item.age_ns : 0;
-		snprintf(size, sizeof(size), "%ju", (uintmax_t)item.size);
-		format_cache_age(age, item.age_ns);
-		table_add(&t, item.id, CACHE_ID_LEN);
-		table_add_str(&t, size);
-		table_add_str(&t, age);
-		buf_printf(&line, "{\"id\":\"%.*s\",\"size\":%s,\"age_ms\":%jd}\n", CACHE_ID_LEN,
-		           item.id, size, (intmax_t)(item.age_ns / CLOCK_NS_PER_MS));
+		add_table_row(&t, (struct span){item.id, CACHE_ID_LEN}, item.size, item.age_ns);
+		buf_printf(&lines, "{\"id\":\"%.*s\",\"size\":%ju,\"age_ms\":%jd}\n", CACHE_ID_LEN,
+		           item.id, (uintmax_t)item.size,
+		           (intmax_t)(item.age_ns / CLOCK_NS_PER_MS));
 	}
-	out_check_memory(&line);
-	if (json)
-		tool_show(line.data, line.len);
-	else if (list.len > 0)
-		table_print(&t);
-	buf_done(&t.cells);
-	buf_done(&line);
+	print_listing(&t, &lines, json);
 	buf_done(&list);
 }
 
 int dcache_ls(struct opts *o)
 {
 	struct buf text = {0};
-	const char **keys;
-	size_t count;
 	bool json = false, has_results = false;
 	struct cache *c;
 	struct err e;
@@ -150,13 +130,10 @@ int dcache_ls(struct opts *o)
 		tool_fail(&e);
 	if (cache_list_keys(c, span_str(o->operand_count > 0 ? o->operands[0] : ""), &text, &e) < 0)
 		tool_fail(&e);
-	keys = sort_name_list(buf_span(&text), &count);
-	print_value_list(c, keys, count, json);
-	if (count == 0 && !json)
-		explain_no("no values found; the results of 'dcache run' are not listed without "
-		           "--results");
+	buf_sort_names(&text);
+	out_check_memory(&text);
+	print_value_list(c, buf_span(&text), json);
 	cache_close(c);
 	buf_done(&text);
-	free(keys);
 	return TOOL_OK;
 }

@@ -13,11 +13,11 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/file.h>
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "contents.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -190,20 +190,19 @@ static int install_output(int stage, const char *path, struct err *e)
 /* Goes through the sorted names backwards, so that a directory is empty when its turn comes. */
 static int delete_files(struct span list, struct err *e)
 {
-	size_t count;
-	const char **paths = sort_name_list(list, &count);
 	int r = 0;
 
-	while (r == 0 && count-- > 0) {
-		const char *name;
-		const int parent = output_open_parent(AT_FDCWD, paths[count], false, &name, e);
+	while (r == 0 && list.len > 0) {
+		const char *end = memrchr(list.p, '\0', list.len - 1);
+		const char *path = end != NULL ? end + 1 : list.p, *name;
+		const int parent = output_open_parent(AT_FDCWD, path, false, &name, e);
 
 		if (parent >= 0 && unlinkat(parent, name, 0) < 0 && errno != ENOENT &&
 		    (errno != EISDIR || unlinkat(parent, name, AT_REMOVEDIR) < 0))
-			r = err_sys(e, "delete '%s'", paths[count] + 2);
+			r = err_sys(e, "delete '%s'", path + 2);
 		file_close(&io_os, parent);
+		list.len = (size_t)(path - list.p);
 	}
-	free((void *)paths);
 	return r;
 }
 
@@ -213,9 +212,8 @@ struct time_setter {
 };
 
 static enum walk_step set_file_time(struct tree_walk *w, int parent, const char *name,
-                                    const struct stat *st)
+                                    const struct stat *)
 {
-	(void)st;
 	(void)utimensat(parent, name, ((struct time_setter *)w)->times, AT_SYMLINK_NOFOLLOW);
 	return WALK_ENTER;
 }

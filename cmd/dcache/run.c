@@ -4,9 +4,9 @@
  */
 #include <errno.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "base/deadline.h"
@@ -101,9 +101,7 @@ static void reserve_time_for_stale(struct cache_run *r)
 	if (r->due_ns == DEADLINE_NEVER || r->reserve_ns != 0 || r->state.rules.background ||
 	    r->is_final[TOOL_TIMEOUT] || !run_has_stale_fallback(&r->state, clock_boot_ns()))
 		return;
-	r->reserve_ns = left_ns / 10 < RESERVE_MAX_NS ? left_ns / 10 : RESERVE_MAX_NS;
-	if (r->reserve_ns < RESERVE_MIN_NS)
-		r->reserve_ns = left_ns / 2 < RESERVE_MIN_NS ? left_ns / 2 : RESERVE_MIN_NS;
+	r->reserve_ns = MAX(MIN(left_ns / 10, RESERVE_MAX_NS), MIN(left_ns / 2, RESERVE_MIN_NS));
 	r->due_ns -= r->reserve_ns;
 	cached_set_store_deadline(r);
 }

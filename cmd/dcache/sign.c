@@ -10,6 +10,7 @@
 #include "os/access/keyfile.h"
 #include "os/access/secret.h"
 #include "os/file.h"
+#include "os/rand.h"
 #include "tool/control_chars.h"
 #include "tool/store/key.h"
 
@@ -112,15 +113,12 @@ bool is_result_trusted(const struct signing *s, struct span blob)
 static void create_signing_secret(const char *path)
 {
 	unsigned char key[CRYPT_KEY_LEN];
-	struct buf text = {0};
+	struct err e;
 
-	key_append_random(&text);
-	buf_add_char(&text, '\n');
-	if (!keyfile_parse(buf_span(&text), key))
-		tool_dief(TOOL_OSERR, "out of memory");
+	if (rand_bytes(key, sizeof(key), &e) < 0)
+		tool_fail(&e);
 	key_write_file(path, key);
 	crypt_wipe(key, sizeof(key));
-	secret_done(&text);
 }
 
 int dcache_keygen(struct opts *o)

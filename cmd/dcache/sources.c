@@ -5,7 +5,6 @@
 #include <limits.h>
 #include <sched.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -79,14 +78,6 @@ static int hash_source(struct contents_walk *w, const char *name, const struct s
 	return r;
 }
 
-static bool is_repository(const char *dir)
-{
-	char path[PATH_MAX + sizeof("/.git")];
-
-	snprintf(path, sizeof(path), "%s/.git", dir);
-	return access(path, F_OK) == 0;
-}
-
 /* These files mention the variables of CI for other steps than the build. */
 static bool is_pipeline_or_page(const char *name)
 {
@@ -105,7 +96,7 @@ static int examine_source(const struct source_reader *s, const char *name, struc
 		return errno == ENOENT || errno == ENOTDIR || is_ignored
 		           ? 0
 		           : err_sys(e, "examine '%s'", name);
-	if (S_ISDIR(st.st_mode) && is_repository(name)) {
+	if (S_ISDIR(st.st_mode) && git_is_root(name)) {
 		ret->type = TYPE_REPOSITORY;
 		return 0;
 	}
@@ -216,7 +207,7 @@ static int add_listed_sources(struct source_reader *s, const struct buf *names, 
 
 static int add_sources_of_path(struct source_reader *s, const char *path, struct err *e)
 {
-	const struct span exclusions = s->scan->exclusions;
+	const struct span exclusions = buf_span(&s->scan->key->git_exclusions);
 	const size_t names_at = s->files.names.len, ignored_at = s->files.ignored.len;
 
 	if (strpbrk(path, "*!:") != NULL && access(path, F_OK) < 0)
@@ -240,19 +231,20 @@ static int add_git_sources(const struct source_scan *scan, struct file_table *to
 {
 	struct source_reader s = {.walk.has_execute_bit = true,
 	                          .scan = scan,
-	                          .files.outputs = scan->outputs,
+	                          .files.outputs = &scan->key->outputs,
 	                          .table = to};
+	const char *const *paths = scan->key->git_paths;
 	int r = 0;
 
 	fast_hash_enable_for(UINT64_MAX);
 	contents_begin(&s.walk);
 	/* With exclusions, even a link within the paths may lead to files that are not listed. */
-	for (size_t i = 0; scan->exclusions.len == 0 && scan->paths[i] != NULL; i++)
-		links_note_listed(&s.links, scan->paths[i]);
-	if (scan->paths[0] == NULL) /* As in git, exclusions alone apply to this directory. */
+	for (size_t i = 0; scan->key->git_exclusions.len == 0 && paths[i] != NULL; i++)
+		links_note_listed(&s.links, paths[i]);
+	if (paths[0] == NULL) /* As in git, exclusions alone apply to this directory. */
 		r = add_sources_of_path(&s, ".", e);
-	for (size_t i = 0; r == 0 && scan->paths[i] != NULL; i++)
-		r = add_sources_of_path(&s, scan->paths[i], e);
+	for (size_t i = 0; r == 0 && paths[i] != NULL; i++)
+		r = add_sources_of_path(&s, paths[i], e);
 	if (r == 0)
 		r = buf_ok(&s.files.commits, e);
 	/* A build may check out the recorded commit, whatever files a submodule has now. */
@@ -265,9 +257,9 @@ static int add_git_sources(const struct source_scan *scan, struct file_table *to
 
 int sources_scan(const struct source_scan *scan, struct file_table *ret, struct err *e)
 {
-	const int r = scan->has_git ? add_git_sources(scan, ret, e) : 0;
+	const int r = scan->key->git_count > 0 ? add_git_sources(scan, ret, e) : 0;
 
-	if (r == 0 && scan->command != NULL)
+	if (r == 0 && scan->key->command != NULL)
 		sources_add_command(scan, ret);
 	file_table_index(ret);
 	return r;

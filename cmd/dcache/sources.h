@@ -19,11 +19,7 @@ enum source_kind {
 };
 
 struct source_scan {
-	bool has_git;
-	const char *const *paths; /* Ends with NULL. */
-	struct span exclusions;   /* As for git_list_files(). */
-	char *const *command;     /* NULL with --key. */
-	const struct output_list *outputs;
+	const struct cache_key *key;
 	const struct file_table *earlier;
 	struct cache *lease; /* Is renewed during the scan, unless it is NULL. */
 };

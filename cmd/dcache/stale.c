@@ -32,19 +32,10 @@ static bool is_failure_noted(const struct cache_run *r)
 	return !r->end.ran && r->end.why.code == 0;
 }
 
-static struct span last_error_line(const struct cache_run *r)
-{
-	return last_line(is_failure_noted(r) ? r->note.a.err : r->end.err);
-}
-
-static int failure_status(const struct cache_run *r)
-{
-	return is_failure_noted(r) ? r->note.a.status : r->end.status;
-}
-
 static void put_failure_reason(struct buf *to, const struct cache_run *r)
 {
-	const struct span line = last_error_line(r);
+	const struct span line = last_line(is_failure_noted(r) ? r->note.a.err : r->end.err);
+	const int status = is_failure_noted(r) ? r->note.a.status : r->end.status;
 
 	if (!r->end.ran && !is_failure_noted(r))
 		buf_add_str(to, r->end.why.msg);
@@ -53,8 +44,8 @@ static void put_failure_reason(struct buf *to, const struct cache_run *r)
 	else if (r->end.uncacheable != NULL && r->is_ok[r->end.status])
 		buf_add_str(to, r->end.uncacheable);
 	else
-		buf_printf(to, "'%s' has failed with exit status %d%s%.*s", r->command[0],
-		           failure_status(r), line.len > 0 ? ": " : "",
+		buf_printf(to, "'%s' has failed with exit status %d%s%.*s", r->command[0], status,
+		           line.len > 0 ? ": " : "",
 		           (int)(line.len < QUOTED_LINE_MAX ? line.len : QUOTED_LINE_MAX), line.p);
 }
 
@@ -81,29 +72,21 @@ void stale_report_fallback(const struct cache_run *r)
 
 void stale_record_failed_refresh(const struct cache_run *r)
 {
-	char key[OWN_KEY_SIZE];
-	struct cache_op op = {.verb = CACHE_SET,
-	                      .key = format_own_key(key, RECORD_KIND, r->cache_key.id),
-	                      .ttl_ns = r->state.rules.ttl_ns + r->state.rules.stale_ns};
 	struct buf record = {0};
 
 	le_add64(&record, (uint64_t)r->cached.a.made_ns);
 	put_failure_reason(&record, r);
-	op.value = buf_span(&record);
-	(void)cached_execute_own(r, &op, STORE_TIMEOUT_NS);
+	cached_save_note(r, RECORD_KIND, r->cache_key.id, buf_span(&record),
+	                 r->state.rules.ttl_ns + r->state.rules.stale_ns);
 	buf_done(&record);
 }
 
 void stale_report_failed_refresh(const struct cache_run *r)
 {
-	char key[OWN_KEY_SIZE];
-	struct cache_op op = {.verb = CACHE_GET,
-	                      .key = format_own_key(key, RECORD_KIND, r->cache_key.id)};
-	const struct buf *record = &op.value_got;
+	struct buf record = cached_load_note(r, RECORD_KIND, r->cache_key.id, BUDGET_NS);
 	const size_t head = sizeof(uint64_t);
 
-	if (cached_execute_own(r, &op, BUDGET_NS) && record->len > head &&
-	    le_get64(record->data) == (uint64_t)r->cached.a.made_ns)
-		report_stale_result(r, (struct span){record->data + head, record->len - head});
-	buf_done(&op.value_got);
+	if (record.len > head && le_get64(record.data) == (uint64_t)r->cached.a.made_ns)
+		report_stale_result(r, (struct span){record.data + head, record.len - head});
+	buf_done(&record);
 }

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/text.h"
 #include "dcache.h"
@@ -12,6 +11,7 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "tool/control_chars.h"
+#include "tool/out.h"
 #include "tool/store/location.h"
 
 enum { OPT_HASH = OPT_LONG + 100, OPT_PREFIX }; /* Above the option ids of the verbs. */
@@ -26,7 +26,30 @@ const struct opt store_options[] = {
 
 static const struct store_rules rules = {
     .variable = "DCACHE_STORE", .kinds = STORE_ANY, .allows_size = true};
-static const char *chosen_store, *chosen_hash;
+static const char *chosen_store, *chosen_hash, *chosen_prefix;
+
+static void parse_prefix_option(const struct opts *o)
+{
+	struct err e;
+
+	if (cache_check_prefix(span_str(o->arg), &e) < 0)
+		opts_bad(o, "%s", e.msg);
+	chosen_prefix = o->arg;
+}
+
+struct span key_prefix(void)
+{
+	struct err e;
+
+	if (chosen_prefix == NULL) {
+		const char *text = tool_env("DCACHE_PREFIX");
+
+		chosen_prefix = text != NULL ? text : "";
+		if (cache_check_prefix(span_str(chosen_prefix), &e) < 0)
+			tool_dief(TOOL_CONFIG, "DCACHE_PREFIX: %s", e.msg);
+	}
+	return span_str(chosen_prefix);
+}
 
 bool parse_cache_store_option(const struct opts *o, int id)
 {
@@ -59,8 +82,6 @@ static void apply_hash_option(struct url *url)
 struct own_dir {
 	bool is_found;
 	struct buf path; /* Empty if there is no such directory, and `error` has the reason. */
-	/* $STATE_DIRECTORY if `path` is a subdirectory of it, and otherwise empty. */
-	struct buf parent;
 	struct err error;
 };
 
@@ -68,18 +89,19 @@ struct own_dir {
 static int use_subdirectory(struct own_dir *d)
 {
 	const char *name = strrchr(d->path.data, '/'), *named = getenv(rules.variable);
+	struct buf parent = d->path;
+	int r = 0;
 
 	if (name != NULL && strcmp(name, SUBDIRECTORY) == 0)
 		return 0;
-	d->parent = d->path;
 	d->path = (struct buf){0};
-	buf_printf(&d->path, "%s" SUBDIRECTORY "%c", d->parent.data, '\0');
-	if (d->path.failed)
-		tool_dief(TOOL_OSERR, "out of memory");
+	buf_printf(&d->path, "%s" SUBDIRECTORY "%c", parent.data, '\0');
+	out_check_memory(&d->path);
 	/* If the variable names a directory, that may be the parent, whose files must then stay. */
-	if (named != NULL && named[0] == '/')
-		return 0;
-	return cache_dir_move(d->parent.data, d->path.data, &d->error);
+	if (named == NULL || named[0] != '/')
+		r = cache_dir_move(parent.data, d->path.data, &d->error);
+	buf_done(&parent);
+	return r;
 }
 
 static const struct own_dir *find_own_dir(void)
@@ -104,17 +126,15 @@ static int create_cache_dir(const char *path, bool with_parents, struct err *e)
 	return 0;
 }
 
-struct cache *open_private_cache(struct cache *c, bool create)
+struct cache *open_private_cache(bool create)
 {
 	const struct cache_options options = {.needs = CACHE_NEEDS_VALUES};
 	struct url url = {.scheme = URL_FILE};
 	struct cache *own;
 	struct err e;
 
-	if (c == NULL && store_directory() != NULL)
+	if (store_directory() != NULL)
 		return open_cache(CACHE_NEEDS_RESULTS, &e);
-	if (c != NULL && c->store == &cache_dir_store)
-		return c;
 	url.path = find_own_dir()->path.data;
 	if (url.path == NULL)
 		return NULL;
@@ -124,16 +144,23 @@ struct cache *open_private_cache(struct cache *c, bool create)
 	return own;
 }
 
+void execute_note_request(struct cache *c, const char *kind, const char *id, struct cache_op *op,
+                          int64_t timeout_ns)
+{
+	char key[64];
+
+	snprintf(key, sizeof(key), CACHE_OWN_KEY "%s:%.*s", kind, CACHE_ID_LEN, id);
+	op->key = span_str(key);
+	c->store->values(c, op, 1, clock_mono_ns() + timeout_ns);
+	op->key = (struct span){0};
+}
+
 static void execute_privately(const char *kind, const char *id, struct cache_op *op)
 {
-	struct cache *own = open_private_cache(NULL, op->verb == CACHE_SET);
-	char key[OWN_KEY_SIZE];
-	struct err ignored;
+	struct cache *own = open_private_cache(op->verb == CACHE_SET);
 
-	op->key = format_own_key(key, kind, id);
 	if (own != NULL)
-		(void)own->store->values(own, op, 1, clock_mono_ns() + BUDGET_NS, &ignored);
-	op->key = (struct span){0};
+		execute_note_request(own, kind, id, op, BUDGET_NS);
 	cache_close(own);
 }
 
@@ -167,7 +194,7 @@ static int find_target(struct err *e)
 		return err_set(e, DCACHE_NO_STORE, "%s (choose a store with -s or %s)",
 		               find_own_dir()->error.msg, rules.variable);
 	store_target_find(&target, &rules, chosen_store);
-	if (target.is_default && find_own_dir()->parent.data != NULL)
+	if (target.is_default && find_own_dir()->path.data != NULL)
 		target.url.path = find_own_dir()->path.data;
 	if (chosen_hash != NULL)
 		apply_hash_option(&target.url);
@@ -198,7 +225,6 @@ struct cache *open_cache(unsigned needs, struct err *e)
 {
 	struct cache_options options = {.needs = needs, .prefix = key_prefix()};
 	struct cache *c;
-	bool is_expected;
 
 	if (find_target(e) < 0)
 		return NULL;
@@ -209,8 +235,6 @@ struct cache *open_cache(unsigned needs, struct err *e)
 	if (c != NULL || e->code != ENOENT || needs == CACHE_NEEDS_KEYS ||
 	    needs == CACHE_NEEDS_LIST || target.url.scheme != URL_FILE)
 		return c;
-	is_expected = !target.is_default || (find_own_dir()->parent.data != NULL &&
-	                                     access(find_own_dir()->parent.data, F_OK) == 0);
 	/*
 	 * Create missing parents for `run` too.  It works without its store, so a missing parent
 	 * would disable the cache unnoticed.
@@ -218,8 +242,6 @@ struct cache *open_cache(unsigned needs, struct err *e)
 	if (create_cache_dir(target.url.path,
 	                     target.is_default || (needs & CACHE_NEEDS_RESULTS) != 0, e) < 0)
 		return NULL;
-	if (!is_expected)
-		tool_warn("cached results are stored in '%s' from now on", target.url.path);
 	return cache_open(&target.url, &options, e);
 }
 
@@ -243,10 +265,4 @@ int64_t parse_ttl_operand(const char *text)
 	if (ns > OPT_DURATION_MAX_NS)
 		tool_usage("the TTL '%s' is too long", text);
 	return (int64_t)ns;
-}
-
-struct span format_own_key(char to[OWN_KEY_SIZE], const char *kind, const char *id)
-{
-	snprintf(to, OWN_KEY_SIZE, CACHE_OWN_KEY "%s:%.*s", kind, CACHE_ID_LEN, id);
-	return span_str(to);
 }

@@ -56,11 +56,10 @@ static void write_if_ready(int fd, const char *text, size_t len)
 		return;
 }
 
-static void exit_at_time_limit(int signal)
+static void exit_at_time_limit(int)
 {
 	static const char ended[] = "{\"event\":\"ended\",\"outcome\":\"failed\",\"status\":124}\n";
 
-	(void)signal;
 	write_if_ready(STDERR_FILENO, limit.message, limit.message_len);
 	write_if_ready(limit.status_fd, ended, sizeof(ended) - 1);
 	_exit(TOOL_TIMEOUT);

@@ -26,10 +26,16 @@ struct span parse_key_operand(const char *text)
 	return span_str(text);
 }
 
-/*
- * Executes the requests, and returns how many of them found their key.  Exits if any request fails.
- */
-static int execute_ops_or_exit(unsigned needs, struct cache_op *ops, size_t count)
+struct cache_op *parse_key_operands(const struct opts *o, enum cache_verb verb)
+{
+	struct cache_op *ops = tool_alloc(o->operand_count, sizeof(*ops));
+
+	for (int i = 0; i < o->operand_count; i++)
+		ops[i] = (struct cache_op){.verb = verb, .key = parse_key_operand(o->operands[i])};
+	return ops;
+}
+
+int execute_ops_or_exit(unsigned needs, struct cache_op *ops, size_t count)
 {
 	struct cache *c = open_cache_or_exit(CACHE_NEEDS_VALUES | needs);
 	struct err e;
@@ -91,10 +97,7 @@ int dcache_del(struct opts *o)
 
 	(void)parse_value_verb_options(o);
 	opts_need(o, 1, -1, "KEY");
-	ops = tool_alloc(o->operand_count, sizeof(*ops));
-	for (int i = 0; i < o->operand_count; i++)
-		ops[i] =
-		    (struct cache_op){.verb = CACHE_DEL, .key = parse_key_operand(o->operands[i])};
+	ops = parse_key_operands(o, CACHE_DEL);
 	found = execute_ops_or_exit(0, ops, (size_t)o->operand_count);
 	free(ops);
 	return found > 0 ? TOOL_OK : TOOL_NO;

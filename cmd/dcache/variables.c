@@ -1,6 +1,5 @@
 /* variables: decides which environment variables are part of a cache key. */
 #include <ctype.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "base/patterns.h"
@@ -12,8 +11,8 @@
 
 /*
  * Variables that only identify a shell, a terminal, a login, a container, a systemd invocation, a
- * wrapper's call or a CI run.  dcache(1) has this list.  A wider pattern, such as CI_* or SSH_*,
- * would also match variables that select a target.
+ * wrapper's call or a CI run.  dcache-builds(7) has this list.  A wider pattern, such as CI_* or
+ * SSH_*, would also match variables that select a target.
  */
 static const char call_variables[] =
     "_ PWD OLDPWD SHLVL TERM TERM_* COLORTERM TMUX TMUX_PANE STY WINDOWID GPG_TTY MAKE_TERM* "

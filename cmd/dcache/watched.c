@@ -16,7 +16,6 @@
  *   them, but only if the run before did the same.  A hit for the old state would leave a
  *   compiler's record of its last build outdated.
  */
-#include <unistd.h>
 
 #include "cached.h"
 #include "git.h"
@@ -40,15 +39,9 @@ static const char *const input_reasons[] = {
 static bool has_happened_before(struct cache_run *r, const char *kind, struct span evidence,
                                 const char next_id[CACHE_ID_LEN])
 {
-	char key[OWN_KEY_SIZE], next_key[OWN_KEY_SIZE];
 	unsigned char hash[HASH_BLAKE2B_LEN];
 	const struct span sum = {(const char *)hash, sizeof(hash)};
-	struct cache_op get = {.verb = CACHE_GET,
-	                       .key = format_own_key(key, kind, r->cache_key.id)};
-	struct cache_op set = {.verb = CACHE_SET,
-	                       .key = format_own_key(next_key, kind, next_id),
-	                       .value = sum,
-	                       .ttl_ns = NOTE_TTL_NS};
+	struct buf earlier = cached_load_note(r, kind, r->cache_key.id, BUDGET_NS);
 	struct hash_blake2b h;
 	bool is_repeated;
 
@@ -56,10 +49,9 @@ static bool has_happened_before(struct cache_run *r, const char *kind, struct sp
 	hash_blake2b_update(&h, &r->end.status, sizeof(r->end.status));
 	hash_length_prefixed(&h, evidence);
 	hash_blake2b_final(&h, hash);
-	is_repeated =
-	    cached_execute_own(r, &get, BUDGET_NS) && span_is(buf_span(&get.value_got), sum);
-	buf_done(&get.value_got);
-	(void)cached_execute_own(r, &set, BUDGET_NS);
+	is_repeated = span_is(buf_span(&earlier), sum);
+	buf_done(&earlier);
+	cached_save_note(r, kind, next_id, sum, NOTE_TTL_NS);
 	return is_repeated;
 }
 
@@ -123,7 +115,8 @@ static int check_sources_after_run(struct cache_run *r, struct cache *lease, uin
 	const struct cache_key *k = &r->cache_key;
 	struct file_diff d = {.before = &k->sources, .after = &r->sources_after};
 	struct source_changes changes = {0};
-	int result = cache_key_rescan(k, lease, &r->sources_after, e);
+	int result =
+	    sources_scan(&(struct source_scan){k, &k->sources, lease}, &r->sources_after, e);
 
 	while (result == 0 && file_diff_next(&d))
 		result = note_source_change(r, &d, &changes, e);

@@ -1,6 +1,4 @@
 /* why: the verb `why`, which shows what a cached result depends on, and the verb `forget`. */
-#include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "base/deadline.h"
@@ -72,8 +70,8 @@ static void add_part_json(struct buf *line, const char *name, const char *value,
 	buf_add_str(line, line->len > 0 && line->data[line->len - 1] == '}' ? ",{" : "{");
 	json_add_str(line, "name", name);
 	json_add_str(line, "value", value);
-	json_out_key(line, "differs");
-	buf_add_str(line, differs ? "true}" : "false}");
+	json_add_bool(line, "differs", differs);
+	buf_add_char(line, '}');
 }
 
 static void print_why_json(const struct cache_run *r, const struct result_state *s,

@@ -42,10 +42,7 @@ static struct cached_result describe_command_result(const struct cache_run *r)
 /* The status 0 tells the waiting processes to run the command themselves. */
 static void write_note_for_waiters(struct cache_run *r, bool is_shared_failure)
 {
-	char text[OWN_KEY_SIZE], id[CACHE_ID_LEN];
-	struct cache_op op = {.verb = CACHE_SET,
-	                      .key = format_own_key(text, "end", r->cache_key.id),
-	                      .ttl_ns = KEEP_NS};
+	char id[CACHE_ID_LEN];
 	struct cached_result a = describe_command_result(r);
 	struct buf blob = {0};
 	struct err ignored;
@@ -57,10 +54,8 @@ static void write_note_for_waiters(struct cache_run *r, bool is_shared_failure)
 		a.out = a.err = (struct span){0};
 	}
 	if (r->cache->store->wait != NULL &&
-	    result_encode(&blob, &a, signing_key(&r->signing), &ignored) == 0) {
-		op.value = buf_span(&blob);
-		(void)cached_execute_own(r, &op, BUDGET_NS);
-	}
+	    result_encode(&blob, &a, signing_key(&r->signing), &ignored) == 0)
+		cached_save_note(r, "end", r->cache_key.id, buf_span(&blob), KEEP_NS);
 	buf_done(&blob);
 }
 

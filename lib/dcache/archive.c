@@ -51,9 +51,8 @@ int cache_archive_each(const struct cache_archive *a,
 	return r;
 }
 
-static int hash_archive_piece(void *hash, struct span piece, struct err *e)
+static int hash_archive_piece(void *hash, struct span piece, struct err *)
 {
-	(void)e;
 	hash_blake2b_update(hash, piece.p, piece.len);
 	return 0;
 }

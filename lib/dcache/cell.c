@@ -1,6 +1,7 @@
 #include "dcache/cell.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/hash.h"
 #include "base/le.h"
@@ -50,13 +51,10 @@ bool cell_is_fresh(const struct cell *c, uint64_t now_us, int64_t fresh_ns)
 
 int64_t cell_read_timeout_ns(const struct cell *c, bool is_fresh)
 {
-	int64_t least_ns = (int64_t)c->size * QUICK_NS;
-	int64_t most_ns = (int64_t)c->size * CELL_SLOW_NS;
-	int64_t took_ns = (int64_t)c->took_ms * 1000000;
+	const int64_t least_ns = (int64_t)c->size * QUICK_NS;
+	const int64_t took_ns = (int64_t)c->took_ms * 1000000;
 
-	if (!is_fresh || took_ns < least_ns)
-		return least_ns;
-	return took_ns < most_ns ? took_ns : most_ns;
+	return is_fresh ? MAX(least_ns, MIN(took_ns, (int64_t)c->size * CELL_SLOW_NS)) : least_ns;
 }
 
 bool cell_is_newer(const struct cell *a, const struct cell *b)
@@ -93,28 +91,23 @@ bool cell_needs_repair(const struct cell_copy *copy, const struct cell *current)
 	       (!copy->exists || is_copy_invalidated(copy) || cell_is_newer(current, &copy->cell));
 }
 
-static uint64_t greater(uint64_t a, uint64_t b)
-{
-	return a > b ? a : b;
-}
-
 uint64_t cell_next_version(const struct cell_copy *copies, size_t count, uint64_t now_us)
 {
 	for (size_t i = 0; i < count; i++)
 		if (copies[i].exists)
-			now_us = greater(now_us, copies[i].cell.version + 1);
+			now_us = MAX(now_us, copies[i].cell.version + 1);
 	return now_us;
 }
 
 uint64_t cell_next_stamp(const struct cell_copy *copies, size_t count, uint64_t now_us)
 {
 	for (size_t i = 0; i < count; i++)
-		now_us = greater(now_us, copies[i].invalid_to + 1);
+		now_us = MAX(now_us, copies[i].invalid_to + 1);
 	return now_us;
 }
 
 uint64_t cell_next_mark(uint64_t old, uint64_t now_us)
 {
 	/* Copies that were written since the old mark may have the stamp old + 1. */
-	return greater(now_us + CELL_SKEW_US, old + 2);
+	return MAX(now_us + CELL_SKEW_US, old + 2);
 }

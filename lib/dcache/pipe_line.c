@@ -19,7 +19,6 @@ static const struct {
     [CACHE_INCR] = {"incr", "incr KEY N", 2}, [CACHE_STAT] = {"stat", "stat KEY", 1},
 };
 
-#define VERBS        COUNT(verbs)
 #define DURATION_MAX 64 /* Maximum characters in a duration. */
 
 /* ---- Reading. */
@@ -27,12 +26,10 @@ static const struct {
 /* Returns the first word of *line, and advances *line past it and the following space. */
 static struct span next_pipe_word(struct span *line)
 {
-	const char *blank = line->len > 0 ? memchr(line->p, ' ', line->len) : NULL;
-	size_t len = blank != NULL ? (size_t)(blank - line->p) : line->len;
-	struct span word = {line->p, len};
-	size_t taken = len + (blank != NULL);
+	const struct span word = span_cut(line, ' ');
 
-	*line = (struct span){line->p + taken, line->len - taken};
+	if (line->p == NULL)
+		*line = span_str("");
 	return word;
 }
 
@@ -56,7 +53,6 @@ static int parse_pipe_ttl(struct span word, int64_t *ret_ns, struct err *e)
 static int parse_pipe_value(struct span text, struct cache_op *ret, struct buf *storage,
                             struct err *e)
 {
-	size_t before = storage->len;
 	struct json_doc doc;
 
 	ret->value = text;
@@ -66,10 +62,7 @@ static int parse_pipe_value(struct span text, struct cache_op *ret, struct buf *
 		return err_set(e, EINVAL, "a value that begins with '\"' has to be a JSON string");
 	if (json_unescape(storage, doc.value.p + 1, doc.value.len - 2, e) < 0)
 		return -1;
-	if (storage->len > before)
-		ret->value = (struct span){storage->data + before, storage->len - before};
-	else
-		ret->value = (struct span){"", 0};
+	ret->value = storage->len > 0 ? buf_span(storage) : span_str("");
 	return 0;
 }
 
@@ -101,7 +94,7 @@ int pipe_line_parse(struct span line, struct cache_op *ret, struct buf *storage,
 	*ret = (struct cache_op){0};
 	if (span_is(verb, span_str("rm")))
 		verb = span_str(verbs[CACHE_DEL].name);
-	for (size_t i = 0; i < VERBS; i++) {
+	for (size_t i = 0; i < COUNT(verbs); i++) {
 		if (!span_is(verb, span_str(verbs[i].name)))
 			continue;
 		for (size_t at = 0; at < line.len; at++)

@@ -13,7 +13,7 @@
 
 /*
  * Parses a line, given without its newline.  The key and value point into the line or into
- * *storage, which must live as long as the request.  Fails with EINVAL.
+ * *storage, which must be empty and live as long as the request.  Fails with EINVAL.
  */
 int pipe_line_parse(struct span line, struct cache_op *ret, struct buf *storage, struct err *e);
 

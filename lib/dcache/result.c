@@ -2,13 +2,14 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/types.h>
 
 #include "base/hash.h"
 #include "base/le_buf.h"
 
 #define MAGIC_LEN 8
 
-enum { AT_VERSION = 8, AT_WRITER = 16, AT_SIZE = 24, AT_SUM = 32, AT_SIGNED = 64, AT_CRC = 68 };
+enum { AT_SIZE = 24, AT_SUM = 32, AT_SIGNED = 64, AT_CRC = 68 };
 
 #define SIGNED_LEN (CRYPT_KEY_LEN + CRYPT_SIGNATURE_LEN)
 /* A signature covers this label, followed by the hash of the body. */
@@ -16,43 +17,28 @@ enum { AT_VERSION = 8, AT_WRITER = 16, AT_SIZE = 24, AT_SUM = 32, AT_SIGNED = 64
 
 /* ---- The header. */
 
-static void update_result_header_crc(char *blob)
-{
-	le_put32(blob + AT_CRC, crc32c(0, blob, AT_CRC));
-}
-
-void result_set_version(char *blob, uint64_t version, uint64_t writer)
-{
-	le_put64(blob + AT_VERSION, version);
-	le_put64(blob + AT_WRITER, writer);
-	update_result_header_crc(blob);
-}
-
-int result_decode_header(struct span blob, struct result_header *ret, struct err *e)
+/* Returns the size of the whole blob, or -1 if the header is invalid. */
+static ssize_t decode_result_header(struct span blob, struct err *e)
 {
 	const char *p = blob.p;
 	uint32_t signed_len;
+	uint64_t size;
 
 	if (blob.len < RESULT_HEADER_LEN || memcmp(p, RESULT_MAGIC, MAGIC_LEN) != 0)
 		return err_set(e, EBADMSG, "the stored data is not a dcache result");
 	signed_len = le_get32(p + AT_SIGNED);
-	*ret = (struct result_header){.version = le_get64(p + AT_VERSION),
-	                              .writer = le_get64(p + AT_WRITER),
-	                              .size = le_get64(p + AT_SIZE)};
-	if (le_get32(p + AT_CRC) != crc32c(0, p, AT_CRC) || ret->size > RESULT_BLOB_MAX ||
-	    (signed_len != 0 && signed_len != SIGNED_LEN) ||
-	    ret->size < RESULT_HEADER_LEN + signed_len)
+	size = le_get64(p + AT_SIZE);
+	if (le_get32(p + AT_CRC) != crc32c(0, p, AT_CRC) || size > RESULT_BLOB_MAX ||
+	    (signed_len != 0 && signed_len != SIGNED_LEN) || size < RESULT_HEADER_LEN + signed_len)
 		return err_set(e, EBADMSG, "the header of the cached result is damaged");
-	return 0;
+	return (ssize_t)size;
 }
 
 size_t result_blob_len(struct span start)
 {
-	struct result_header head = {0};
-	struct err ignored;
+	const ssize_t size = decode_result_header(start, &(struct err){0});
 
-	return result_decode_header(start, &head, &ignored) == 0 ? (size_t)head.size
-	                                                         : RESULT_HEADER_LEN;
+	return size >= 0 ? (size_t)size : RESULT_HEADER_LEN;
 }
 
 /* ---- Signatures. */
@@ -160,7 +146,7 @@ int result_encode(struct buf *to, const struct cached_result *a,
 	head = to->data + start;
 	le_put64(head + AT_SIZE, to->len - start);
 	le_put32(head + AT_SIGNED, secret != NULL ? SIGNED_LEN : 0);
-	update_result_header_crc(head);
+	le_put32(head + AT_CRC, crc32c(0, head, AT_CRC));
 	return 0;
 }
 
@@ -229,15 +215,15 @@ static bool decode_result_body(struct le_reader *r, struct cached_result *ret)
 int result_decode(struct span blob, struct cached_result *ret, struct err *e)
 {
 	unsigned char sum[HASH_BLAKE2B_LEN];
-	struct result_header head;
+	const ssize_t size = decode_result_header(blob, e);
 	struct le_reader r;
 	struct span body;
 
-	if (result_decode_header(blob, &head, e) < 0)
+	if (size < 0)
 		return -1;
-	if (head.size != blob.len)
-		return err_set(e, EBADMSG, "the cached result has %zu bytes, expected %ju",
-		               blob.len, (uintmax_t)head.size);
+	if ((size_t)size != blob.len)
+		return err_set(e, EBADMSG, "the cached result has %zu bytes, expected %zd",
+		               blob.len, size);
 	body = result_body_span(blob);
 	hash_blake2b_256(body.p, body.len, sum);
 	r = (struct le_reader){body.p, body.len, false};

@@ -4,17 +4,15 @@
  * Pure.  The layout is as follows, with all numbers in little-endian order:
  *
  *	0   "dcache1\n"
- *	8   version      a server of a shared store accepts only a greater version
- *	16  writer       a random number; between equal versions, the greater writer wins
+ *	8   unused       16 bytes, which readers ignore
  *	24  size         of the whole blob
  *	32  BLAKE2b-256  of the body
  *	64  signed       32 bits: the length of the signature after the body, 96 or 0
  *	68  CRC-32C      of the 68 bytes before it
  *	72  the body, optionally followed by a public key and its signature
  *
- * A store can thus compare, split and join blobs by their headers alone, and any reader can verify
- * that a blob is complete.  The body contains the id, so that a result cannot be used for another
- * cache key.  The store sets the version when it writes, so the signature does not cover it.
+ * A store can thus split and join blobs by their headers alone, and any reader can verify that a
+ * blob is complete.  The body contains the id, so that a result cannot be used for another key.
  */
 #ifndef SHOAL_DCACHE_RESULT_H
 #define SHOAL_DCACHE_RESULT_H
@@ -82,31 +80,22 @@ struct cached_result {
 	struct span alias_of;
 };
 
-struct result_header {
-	uint64_t version, writer;
-	uint64_t size; /* Size of the blob, at most RESULT_BLOB_MAX. */
-};
-
-/* Parses the header in the first RESULT_HEADER_LEN bytes of a blob.  Fails with EBADMSG. */
-int result_decode_header(struct span blob, struct result_header *ret, struct err *e);
 /*
  * Returns the length of the blob that begins with these bytes, or RESULT_HEADER_LEN if its header
  * is incomplete or invalid.
  */
 size_t result_blob_len(struct span start);
-/* Sets the version and writer in a blob that result_encode() has created. */
-void result_set_version(char *blob, uint64_t version, uint64_t writer);
 /* Returns how long the command of an encoded result ran. */
 int64_t result_run_time_ns(const char *blob);
 
 /*
- * Appends the blob for a result, with version 0. Signs it with the Ed25519 secret key, unless that
- * is NULL.  Fails with EMSGSIZE if the output exceeds RESULT_OUTPUT_MAX.
+ * Appends the blob for a result.  Signs it with the Ed25519 secret key, unless that is NULL.  Fails
+ * with EMSGSIZE if the output exceeds RESULT_OUTPUT_MAX.
  */
 int result_encode(struct buf *to, const struct cached_result *a,
                   const unsigned char secret[CRYPT_KEY_LEN], struct err *e);
 
-/* Check an id that comes from a store, because it becomes the name of a file or object. */
+/* Checks an id that comes from a store, because it becomes the name of a file or object. */
 bool result_is_id(struct span text);
 
 /* Verifies and decodes a whole blob.  The spans of *ret point into it.  Fails with EBADMSG. */

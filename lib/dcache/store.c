@@ -9,39 +9,34 @@
 
 static const struct cache_store *const stores[] = {CACHE_STORES(CACHE_STORE_ADDRESS)};
 
-#define STORES COUNT(stores)
-
 /* ---- Errors for unknown stores and missing features. */
 
 /*
  * Appends the names of the stores that support all of `needs`, such as "a directory, memcached://
  * and redis://".
  */
-static void put_capable_stores(struct buf *to, unsigned needs, const char *and)
+static void put_capable_stores(struct buf *to, unsigned needs, const char *conjunction)
 {
 	const char *last = NULL;
 
-	for (size_t i = 0; i < STORES; i++) {
+	for (size_t i = 0; i < COUNT(stores); i++) {
 		if ((stores[i]->features & needs) != needs)
 			continue;
 		if (last != NULL)
 			buf_printf(to, "%s%s", to->len > 0 ? ", " : "", last);
 		last = stores[i]->name;
 	}
-	if (last != NULL)
-		buf_printf(to, "%s%s%s%s", to->len > 0 ? " " : "", to->len > 0 ? and : "",
-		           to->len > 0 ? " " : "", last);
-	buf_add_char(to, '\0');
+	buf_printf(to, "%s%s%c", to->len > 0 ? conjunction : "", last != NULL ? last : "", '\0');
 }
 
 static const struct cache_store *find_cache_backend(enum url_scheme scheme, struct err *e)
 {
 	struct buf names = {0};
 
-	for (size_t i = 0; i < STORES; i++)
+	for (size_t i = 0; i < COUNT(stores); i++)
 		if ((stores[i]->schemes >> scheme & 1) != 0)
 			return stores[i];
-	put_capable_stores(&names, 0, "or");
+	put_capable_stores(&names, 0, " or ");
 	if (buf_ok(&names, e) == 0)
 		err_set(e, CACHE_UNSUPPORTED, "%s: cannot be used as a cache: use %s",
 		        url_scheme_name(scheme), names.data);
@@ -70,7 +65,8 @@ static int check_cache_features(const struct cache_store *store, unsigned needs,
 		i++;
 	if (i == COUNT(table))
 		return 0;
-	put_capable_stores(&names, (needs & CACHE_NEEDS_NODES) != 0 ? needs : table[i].need, "and");
+	put_capable_stores(&names, (needs & CACHE_NEEDS_NODES) != 0 ? needs : table[i].need,
+	                   " and ");
 	if (buf_ok(&names, e) == 0)
 		err_set(e, CACHE_UNSUPPORTED, "this store %s; %s %s", table[i].lacks, names.data,
 		        table[i].others);
@@ -109,23 +105,19 @@ struct prefixed_key {
 int cache_execute(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns,
                   struct err *e)
 {
-	struct prefixed_key *keys;
-	int r;
+	struct prefixed_key *keys = calloc(count, sizeof(*keys));
 
-	if (c->prefix.len == 0)
-		return c->store->values(c, ops, count, deadline_ns, e);
-	keys = calloc(count, sizeof(*keys));
 	if (keys == NULL)
 		return err_set(e, ENOMEM, "out of memory");
 	for (size_t i = 0; i < count; i++) {
 		keys[i].original = ops[i].key;
 		ops[i].key = cache_join_key(keys[i].joined, c->prefix, ops[i].key);
 	}
-	r = c->store->values(c, ops, count, deadline_ns, e);
+	c->store->values(c, ops, count, deadline_ns);
 	for (size_t i = 0; i < count; i++)
 		ops[i].key = keys[i].original;
 	free(keys);
-	return r;
+	return 0;
 }
 
 int cache_list_keys(struct cache *c, struct span start, struct buf *ret, struct err *e)

@@ -102,12 +102,11 @@ struct cache_store {
 	/*
 	 * Reads the newest result for an id into the empty *ret, and its archive into the empty
 	 * *archive, which is NULL if the result cannot have any.  Returns 1 if found, 0 if not, or
-	 * -1 on error.  *ret_age_ns is its age by the store's clock, or -1 if the time in the
-	 * result must be used.  A result that was replaced or removed is not returned.  Expired
-	 * results are returned for as long as they are kept, and the caller decides about them.
+	 * -1 on error.  A result that was replaced or removed is not returned.  Expired results are
+	 * returned for as long as they are kept, and the caller decides about them.
 	 */
-	int (*read)(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,
-	            struct cache_archive *archive, int64_t deadline_ns, struct err *e);
+	int (*read)(struct cache *c, const char *id, struct buf *ret, struct cache_archive *archive,
+	            int64_t deadline_ns, struct err *e);
 
 	/*
 	 * Tries to acquire the lease for computing a result.  Returns 1 on success, 0 if another
@@ -118,10 +117,10 @@ struct cache_store {
 
 	/*
 	 * Extends the lease.  The caller is the loop that waits for the command, so it passes a
-	 * short deadline.  Returns 1 on success, or 0 if the lease is lost for good.  Updates
-	 * c->renew_at_ns, even after an error.  NULL if the lease is a kernel lock.
+	 * short deadline.  Updates c->renew_at_ns, even after an error.  write() detects a lost
+	 * lease.  NULL if the lease is a kernel lock.
 	 */
-	int (*renew)(struct cache *c, int64_t deadline_ns, struct err *e);
+	void (*renew)(struct cache *c, int64_t deadline_ns);
 
 	/*
 	 * Waits, after acquire() has returned 0, until the result may have changed or the lease
@@ -132,9 +131,8 @@ struct cache_store {
 
 	/*
 	 * Stores the result of the lease holder for keep_ns, followed by an archive that is empty
-	 * or from cache_archive_add(), and releases the lease.  Sets the version in the blob's
-	 * header with result_set_version().  Fails with CACHE_LOST, and stores nothing, if the
-	 * result was removed since acquire() or another process holds the lease now.
+	 * or from cache_archive_add(), and releases the lease.  Fails with CACHE_LOST, and stores
+	 * nothing, if the result was removed since acquire() or another process holds the lease.
 	 */
 	int (*write)(struct cache *c, struct buf *result, const struct cache_archive *archive,
 	             int64_t keep_ns, int64_t deadline_ns, struct err *e);
@@ -161,12 +159,11 @@ struct cache_store {
 	                      struct err *e);
 
 	/*
-	 * Executes requests for plain values, and stores the outcome in each request.  Returns -1
-	 * only if no request could be attempted.  Without CACHE_NEEDS_VALUES, a store supports only
-	 * CACHE_GET and CACHE_SET for the keys of CACHE_OWN_KEY, and may ignore their TTL.
+	 * Executes requests for plain values, and stores the outcome in each request.  Without
+	 * CACHE_NEEDS_VALUES, a store supports only CACHE_GET and CACHE_SET for the keys of
+	 * CACHE_OWN_KEY, and may ignore their TTL.
 	 */
-	int (*values)(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns,
-	              struct err *e);
+	void (*values)(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns);
 
 	/*
 	 * Appends the keys of the plain values with this prefix, each terminated by NUL, in no
@@ -177,10 +174,8 @@ struct cache_store {
 
 	/* Appends statistics as JSON lines, either one for the store or one for each server. */
 	int (*stat)(struct cache *c, struct buf *ret, int64_t deadline_ns, struct err *e);
-	/* Appends a JSON line with the health of each server.  NULL if the store has no servers. */
-	int (*nodes)(struct cache *c, struct buf *ret, int64_t deadline_ns, struct err *e);
 	/*
-	 * Like nodes(), but only for the servers that hold `key`.  NULL if the store has no
+	 * Like stat(), but only for the servers that hold `key`.  NULL if the store has no
 	 * servers, or does not store plain values.
 	 */
 	int (*locate)(struct cache *c, struct span key, struct buf *ret, int64_t deadline_ns,

@@ -13,8 +13,7 @@ static_assert(CACHE_TAG_MAX == STATE_NAME_MAX, "tags have the names of guards");
 
 bool cache_is_own_key(struct span key)
 {
-	return key.len >= strlen(CACHE_OWN_KEY) &&
-	       memcmp(key.p, CACHE_OWN_KEY, strlen(CACHE_OWN_KEY)) == 0;
+	return span_has_prefix(key, span_str(CACHE_OWN_KEY));
 }
 
 struct span cache_join_key(char to[CACHE_KEY_MAX], struct span prefix, struct span key)

@@ -97,26 +97,20 @@ put() { mkdir -p "$(dirname "$1")" && echo "${2-$RANDOM}" >"$1"; }
 	built 3
 }
 
-@test "an ignored file that keeps causing misses is named with its exclusion" {
+@test "an ignored file that keeps causing misses is named by why, and can be excluded" {
 	local name
 	for name in 1 2 3; do
 		put "tmp/pids/$name"
 		run -0 build
 	done
-	[[ $output == *"'tmp/pids' has again caused a miss"*"add --git ':!./tmp/pids'" ]]
+	[ "$output" = '' ]
+	run -0 dcache why --git . --output dist -- sh -ec "$script"
+	[[ $output == *'missed for '*tmp/pids/3* ]]
 	for name in 4 5; do
 		put "tmp/pids/$name"
 		run -0 build --git ':!tmp/pids'
 	done
 	built 4
-	for name in 1 2 3; do
-		echo "edit $name" | tee source >settings
-		[ "$(build --git ':!tmp/pids' 2>&1)" = '' ]
-	done
-	for name in 1 2 3; do
-		echo "$name" >.env.local
-		[ "$(build --git ':!tmp/pids' 2>&1)" = '' ]
-	done
 }
 
 @test "an ignored file that is rewritten before and during each run is named too" {
@@ -125,18 +119,8 @@ put() { mkdir -p "$(dirname "$1")" && echo "${2-$RANDOM}" >"$1"; }
 		: >progress
 		run -0 build
 	done
-	[[ $output == *"add --git ':!./progress'" ]]
 	run -1 dcache why --git . --output dist -- sh -ec "$script"
-	[[ $output == *'last result '*'was not stored'* ]]
-}
-
-@test "the directory of an output is never suggested as an exclusion" {
-	local name
-	for name in 1 2 3; do
-		put "dist/option$name"
-		run -0 dcache run 1h --git . --output dist/page -- cp source dist/page
-		[ "$output" = '' ]
-	done
+	[[ $output == *'last result '*'was not stored'*'missed for '*progress ]]
 }
 
 @test "unreadable and special ignored files do not turn the cache off" {

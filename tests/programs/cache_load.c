@@ -102,7 +102,7 @@ static bool sees_all(struct host *h)
 	char *line;
 	bool all_well = true;
 
-	if (h->cache->store->nodes(h->cache, &lines, deadline(), &e) < 0)
+	if (h->cache->store->stat(h->cache, &lines, deadline(), &e) < 0)
 		die("nodes", e.msg);
 	buf_add_char(&lines, '\0');
 	line = lines.data;
@@ -205,11 +205,10 @@ static void read_one(struct host *h, unsigned key)
 	struct buf blob = {0};
 	char id[CACHE_ID_LEN + 1];
 	struct err e;
-	int64_t age;
 	int r;
 
 	put_id(id, key);
-	r = h->cache->store->read(h->cache, id, &blob, &age, NULL, deadline(), &e);
+	r = h->cache->store->read(h->cache, id, &blob, NULL, deadline(), &e);
 	atomic_fetch_add(&all->reads, 1);
 	if (r == 1) {
 		atomic_fetch_add(&all->hits, 1);

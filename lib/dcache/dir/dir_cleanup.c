@@ -1,4 +1,9 @@
-/* dir_cleanup: counts the files of the store, and removes expired and excess files. */
+/*
+ * dir_cleanup: counts the files of the store, and removes expired and excess files.
+ *
+ * A cleanup runs once an hour, and whenever the store exceeds its size limit.  The store is then
+ * reduced to three quarters of that limit.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -328,12 +333,11 @@ int dir_list_results(struct cache *cache, struct buf *ret, struct err *e)
 	return r < 0 ? -1 : buf_ok(ret, e);
 }
 
-int dir_stat(struct cache *cache, struct buf *ret, int64_t deadline_ns, struct err *e)
+int dir_stat(struct cache *cache, struct buf *ret, int64_t, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)cache;
 	struct dir_census c = {0};
 
-	(void)deadline_ns;
 	if (list_cache_dir(d, &c, e) < 0 || count_files(d, &c, false, e) < 0) {
 		free_dir_census(&c);
 		return -1;

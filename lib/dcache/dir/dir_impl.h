@@ -39,7 +39,7 @@ struct dir_cache {
 	/* Descriptors of the directory and the lock file.  `lock` is -1 until it is needed. */
 	int dir, lock;
 	uint64_t size_max;
-	char *path;
+	const char *path;
 	/* The id whose lease we hold.  It begins with NUL if we hold no lease. */
 	char lease[CACHE_ID_LEN];
 };
@@ -96,7 +96,6 @@ int dir_stat(struct cache *c, struct buf *ret, int64_t deadline_ns, struct err *
 /* ---- dir_values.c */
 
 int dir_list_keys(struct cache *c, struct span prefix, struct buf *ret, struct err *e);
-int dir_execute_ops(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns,
-                    struct err *e);
+void dir_execute_ops(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns);
 
 #endif

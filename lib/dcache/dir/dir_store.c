@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/text.h"
 #include "dcache/dir/dir_impl.h"
@@ -43,8 +44,7 @@ int dir_open_lock(struct dir_cache *d, struct err *e)
 	remote = file_remote_type(d->lock);
 	if (remote == NULL)
 		return 0;
-	file_close(&io_os, d->lock);
-	d->lock = -1;
+	file_close_and_clear(&d->lock);
 	return err_set(e, EOPNOTSUPP,
 	               "'%s': locks cannot be relied on here: the directory is on %s", d->path,
 	               remote);
@@ -118,25 +118,20 @@ static void close_dir_cache(struct cache *c)
 
 	file_close(&io_os, d->lock);
 	file_close(&io_os, d->dir);
-	free(d->path);
 	free(d);
 }
 
-static struct cache *open_dir_cache(const struct url *url, const struct cache_options *options,
+static struct cache *open_dir_cache(const struct url *url, const struct cache_options *,
                                     struct err *e)
 {
 	struct dir_cache *d = calloc(1, sizeof(*d));
 
-	(void)options;
-	if (d != NULL) {
-		*d = (struct dir_cache){.cache.renew_at_ns = INT64_MAX, .dir = -1, .lock = -1};
-		d->path = strdup(url->path);
-	}
-	if (d == NULL || d->path == NULL) {
-		free(d);
+	if (d == NULL) {
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
 	}
+	*d = (struct dir_cache){
+	    .cache.renew_at_ns = INT64_MAX, .dir = -1, .lock = -1, .path = url->path};
 	if (parse_dir_url_params(d, url, e) == 0) {
 		d->dir = file_open_dir(&io_os, AT_FDCWD, d->path, e);
 		if (d->dir >= 0 && dir_check_private(d->dir, d->path, e) == 0)
@@ -185,15 +180,13 @@ static int read_blob_before_archive(int fd, struct buf *ret, struct cache_archiv
 	return 1;
 }
 
-static int dir_read_result(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,
-                           struct cache_archive *archive, int64_t deadline_ns, struct err *e)
+static int dir_read_result(struct cache *c, const char *id, struct buf *ret,
+                           struct cache_archive *archive, int64_t, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)c;
 	char name[DIR_NAME_SIZE];
 	int fd;
 
-	(void)deadline_ns;
-	*ret_age_ns = -1;
 	make_result_file_name(name, id);
 	if (archive == NULL && file_read(d->dir, name, RESULT_BLOB_MAX, ret, e) == 0)
 		return ret->len > 0;
@@ -217,12 +210,11 @@ static int begin_lease(struct dir_cache *d, const char *id, struct err *e)
 	return err_sys(e, "remove '%s/%s'", d->path, name);
 }
 
-static int dir_acquire_lease(struct cache *c, const char *id, int64_t deadline_ns, struct err *e)
+static int dir_acquire_lease(struct cache *c, const char *id, int64_t, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)c;
 	int r;
 
-	(void)deadline_ns;
 	if (dir_open_lock(d, e) < 0)
 		return -1;
 	r = file_try_lock(d->lock, lease_lock_offset(id), FILE_LOCK_EXCLUSIVE, e);
@@ -236,13 +228,10 @@ static int dir_acquire_lease(struct cache *c, const char *id, int64_t deadline_n
 static int dir_wait_for_lease(struct cache *c, const char *id, int64_t deadline_ns, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)c;
-	int64_t left_ms = -1;
+	const int64_t left_ns = deadline_ns - clock_mono_ns();
+	const int64_t left_ms =
+	    deadline_ns == WAIT_FOREVER ? -1 : MAX(left_ns, 0) / CLOCK_NS_PER_MS;
 
-	if (deadline_ns != WAIT_FOREVER) {
-		int64_t left_ns = deadline_ns - clock_mono_ns();
-
-		left_ms = left_ns > 0 ? left_ns / CLOCK_NS_PER_MS : 0;
-	}
 	if (dir_open_lock(d, e) < 0)
 		return -1;
 	if (file_lock(d->lock, lease_lock_offset(id), FILE_LOCK_EXCLUSIVE, left_ms, e) < 0)
@@ -282,8 +271,8 @@ static int publish_result_file(struct dir_cache *d, const char *temp, const char
 }
 
 static int dir_write_result(struct cache *c, struct buf *result,
-                            const struct cache_archive *archive, int64_t keep_ns,
-                            int64_t deadline_ns, struct err *e)
+                            const struct cache_archive *archive, int64_t keep_ns, int64_t,
+                            struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)c;
 	struct span blob = buf_span(result);
@@ -291,11 +280,9 @@ static int dir_write_result(struct cache *c, struct buf *result,
 	char name[DIR_NAME_SIZE];
 	int r;
 
-	(void)deadline_ns;
 	if (d->lease[0] == '\0')
 		return err_set(e, CACHE_LOST, "another process is now computing this result");
 	make_result_file_name(name, d->lease);
-	result_set_version(result->data, (uint64_t)clock_wall_ns(), 0);
 	r = dir_check_size(d, blob.len + archive->size, e);
 	if (r == 0)
 		r = dir_write_temp(d, name, &blob, 1, archive, dir_expiry_time(keep_ns), temp, e);
@@ -333,13 +320,12 @@ static int write_removal_marker(struct dir_cache *d, const char *id, const char 
 	return r;
 }
 
-static int dir_remove_result(struct cache *c, const char *id, int64_t deadline_ns, struct err *e)
+static int dir_remove_result(struct cache *c, const char *id, int64_t, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)c;
 	char name[DIR_NAME_SIZE];
 	int r;
 
-	(void)deadline_ns;
 	make_result_file_name(name, id);
 	if (dir_open_lock(d, e) < 0)
 		return -1;
@@ -410,14 +396,13 @@ static int read_tag(struct dir_cache *d, const char *name, uint64_t *ret, struct
  * Gives a tag a new number.  The numbers are timestamps, so an old number is not reused even if the
  * tag's file was lost.
  */
-static int dir_invalidate_tag(struct cache *c, const char *tag, int64_t deadline_ns, struct err *e)
+static int dir_invalidate_tag(struct cache *c, const char *tag, int64_t, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)c;
 	uint64_t now = (uint64_t)clock_wall_ns();
 	char name[DIR_NAME_SIZE];
 	uint64_t number;
 
-	(void)deadline_ns;
 	make_tag_file_name(c, tag, name);
 	if (read_tag(d, name, &number, e) < 0)
 		return -1;
@@ -425,11 +410,10 @@ static int dir_invalidate_tag(struct cache *c, const char *tag, int64_t deadline
 }
 
 static int dir_get_tag_numbers(struct cache *c, const char *const *names, size_t count,
-                               uint64_t *ret, int64_t deadline_ns, struct err *e)
+                               uint64_t *ret, int64_t, struct err *e)
 {
 	struct dir_cache *d = (struct dir_cache *)c;
 
-	(void)deadline_ns;
 	for (size_t i = 0; i < count; i++) {
 		char name[DIR_NAME_SIZE];
 

@@ -178,19 +178,6 @@ static int remove_value(struct dir_cache *d, struct value_file *f, struct err *e
 	return r;
 }
 
-/* Removes a value or changes its expiry time, while holding its lock. */
-static int delete_or_touch_value(struct dir_cache *d, struct value_file *f, struct cache_op *op)
-{
-	int locked = lock_value(d, f, &op->err);
-	int r = -1;
-
-	if (locked >= 0)
-		r = op->verb == CACHE_DEL ? remove_value(d, f, &op->err)
-		                          : touch_value(d, f, op->ttl_ns, &op->err);
-	unlock_value(d, f, locked);
-	return r;
-}
-
 /* Adds to a counter.  The sum wraps around at 2^64, as in memcached. */
 static int add_to_counter_file(struct dir_cache *d, struct value_file *f, struct cache_op *op,
                                struct err *e)
@@ -214,15 +201,21 @@ static int add_to_counter_file(struct dir_cache *d, struct value_file *f, struct
 	return write_value_file(d, f, (struct span){digits, len}, true, e);
 }
 
-static int increment_value_locked(struct dir_cache *d, struct value_file *f, struct cache_op *op,
-                                  struct err *e)
+/* Removes, touches or increments a value while holding its lock. */
+static int change_locked_value(struct dir_cache *d, struct value_file *f, struct cache_op *op)
 {
+	const int locked = lock_value(d, f, &op->err);
 	int r;
 
-	if (dir_lock_name(d, f->id, e) < 0)
+	if (locked < 0 || (locked == 0 && op->verb == CACHE_INCR))
 		return -1;
-	r = add_to_counter_file(d, f, op, e);
-	dir_unlock_name(d, f->id);
+	if (op->verb == CACHE_INCR)
+		r = add_to_counter_file(d, f, op, &op->err);
+	else if (op->verb == CACHE_DEL)
+		r = remove_value(d, f, &op->err);
+	else
+		r = touch_value(d, f, op->ttl_ns, &op->err);
+	unlock_value(d, f, locked);
 	return r;
 }
 
@@ -245,7 +238,7 @@ static int set_value(struct dir_cache *d, struct value_file *f, struct cache_op 
 	struct cache_op removal = {.verb = CACHE_DEL};
 
 	if (dir_check_size(d, VALUE_HEAD_LEN + op->value.len, &op->err) < 0) {
-		(void)delete_or_touch_value(d, f, &removal);
+		(void)change_locked_value(d, f, &removal);
 		return err_wrap(&op->err, "'%.*s'", (int)op->key.len, op->key.p);
 	}
 	f->until_ns = dir_expiry_time(op->ttl_ns);
@@ -264,23 +257,18 @@ static int execute_dir_op(struct dir_cache *d, struct cache_op *op)
 		return set_value(d, &f, op);
 	case CACHE_DEL:
 	case CACHE_TOUCH:
-		return delete_or_touch_value(d, &f, op);
 	case CACHE_INCR:
-		return increment_value_locked(d, &f, op, &op->err);
+		return change_locked_value(d, &f, op);
 	case CACHE_STAT:
 		return measure_value(d, &f, op, &op->err);
 	}
 	return err_set(&op->err, EINVAL, "unknown type of request");
 }
 
-int dir_execute_ops(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns,
-                    struct err *e)
+void dir_execute_ops(struct cache *c, struct cache_op *ops, size_t count, int64_t)
 {
-	(void)deadline_ns;
-	(void)e;
 	for (size_t i = 0; i < count; i++)
 		ops[i].result = execute_dir_op((struct dir_cache *)c, &ops[i]);
-	return 0;
 }
 
 static void add_key_if_matching(const struct dir_cache *d, const char *name, struct span prefix,
@@ -293,7 +281,7 @@ static void add_key_if_matching(const struct dir_cache *d, const char *name, str
 	                  : -1;
 	struct err ignored;
 
-	if (len < 0 || (size_t)len < prefix.len || memcmp(key, prefix.p, prefix.len) != 0 ||
+	if (len < 0 || !span_has_prefix((struct span){key, (size_t)len}, prefix) ||
 	    cache_check_key((struct span){key, (size_t)len}, &ignored) < 0)
 		return;
 	buf_add(ret, key, (size_t)len);

@@ -264,6 +264,32 @@ unsigned nodes_send_to_copies(struct cache_nodes *n, const struct copies_view *v
 	return nodes_run_batch(n, deadline_ns);
 }
 
+void nodes_write_to_copies(struct cache_nodes *n, const struct copies_view *v, unsigned to,
+                           struct node_op op, struct node_cas_token *tokens, int64_t deadline_ns)
+{
+	nodes_begin_batch(n);
+	for (size_t i = 0; i < v->count; i++) {
+		if (tokens != NULL)
+			op.token = tokens[i];
+		if ((to >> i & 1) != 0)
+			*nodes_add_command(n, v->node[i], op.verb, op.key) = op;
+	}
+	(void)nodes_run_batch(n, deadline_ns);
+	for (size_t i = 0; tokens != NULL && i < v->count; i++)
+		if ((to >> i & 1) != 0 && n->op[v->node[i]][0].result == NODE_YES)
+			tokens[i] = n->op[v->node[i]][0].token;
+}
+
+unsigned nodes_select_copies(const struct cache_nodes *n, const struct copies_view *v,
+                             unsigned among, enum node_result result)
+{
+	unsigned selected = 0;
+
+	for (size_t i = 0; i < v->count; i++)
+		selected |= (unsigned)(n->op[v->node[i]][0].result == result) << i;
+	return selected & among;
+}
+
 int nodes_fail_unavailable(const struct cache_nodes *n, struct err *e)
 {
 	/* A single node of a Cluster would cache a few keys and seem to work, so it is refused. */

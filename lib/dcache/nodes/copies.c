@@ -136,16 +136,9 @@ int nodes_read_copies(struct cache_nodes *n, struct span key, bool reserve, stru
 static unsigned delete_refused_copies(struct cache_nodes *n, const struct copies_view *v,
                                       unsigned refused, int64_t deadline_ns)
 {
-	unsigned unreachable = 0;
-
 	(void)nodes_send_to_copies(n, v, refused, NODE_DROP, v->key, deadline_ns);
-	for (size_t i = 0; i < v->count; i++) {
-		const struct node_op *op = &n->op[v->node[i]][0];
-
-		if ((refused >> i & 1) != 0 && op->result != NODE_YES && op->result != NODE_NO)
-			unreachable |= 1u << i;
-	}
-	return unreachable;
+	return nodes_select_copies(n, v, refused, NODE_SILENT) |
+	       nodes_select_copies(n, v, refused, NODE_REFUSED);
 }
 
 /*
@@ -171,32 +164,13 @@ unsigned nodes_write_copies(struct cache_nodes *n, struct copies_view *v, unsign
                             struct span packet, int64_t ttl_ns, unsigned *ret_unreachable,
                             unsigned *ret_refused, int64_t deadline_ns)
 {
-	unsigned done = 0;
+	const struct node_op put = {NODE_PUT, v->key, packet, .ttl_ns = ttl_ns};
+	unsigned done;
 
-	*ret_unreachable = *ret_refused = 0;
-	nodes_begin_batch(n);
-	for (size_t i = 0; i < v->count; i++) {
-		struct node_op *op;
-
-		if ((to >> i & 1) == 0)
-			continue;
-		op = nodes_add_command(n, v->node[i], NODE_PUT, v->key);
-		op->data = packet;
-		op->ttl_ns = ttl_ns;
-		op->token = v->token[i];
-	}
-	nodes_run_batch(n, deadline_ns);
-	for (size_t i = 0; i < v->count; i++) {
-		const struct node_op *op = &n->op[v->node[i]][0];
-
-		if ((to >> i & 1) == 0)
-			continue;
-		done |= (unsigned)(op->result == NODE_YES) << i;
-		*ret_unreachable |= (unsigned)(op->result == NODE_SILENT) << i;
-		*ret_refused |= (unsigned)(op->result == NODE_REFUSED) << i;
-		if (op->result == NODE_YES)
-			v->token[i] = op->token;
-	}
+	nodes_write_to_copies(n, v, to, put, v->token, deadline_ns);
+	done = nodes_select_copies(n, v, to, NODE_YES);
+	*ret_unreachable = nodes_select_copies(n, v, to, NODE_SILENT);
+	*ret_refused = nodes_select_copies(n, v, to, NODE_REFUSED);
 	if (*ret_refused != 0) {
 		unsigned unreachable = delete_refused_copies(n, v, *ret_refused, deadline_ns);
 

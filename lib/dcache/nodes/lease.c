@@ -11,6 +11,7 @@
  */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "dcache/nodes/nodes_impl.h"
 #include "os/clock.h"
@@ -133,7 +134,7 @@ int nodes_wait_for_lease(struct cache *cache, const char *id, int64_t deadline_n
 			return clock_mono_ns() >= deadline_ns ? 0 : nodes_fail_unavailable(n, e);
 		if (!has_live_lease_holder(n, &v))
 			return 1;
-		pause_ns = pause_ns * 3 / 2 < PAUSE_MAX_NS ? pause_ns * 3 / 2 : PAUSE_MAX_NS;
+		pause_ns = MIN(pause_ns * 3 / 2, PAUSE_MAX_NS);
 	}
 }
 
@@ -147,36 +148,15 @@ static unsigned write_lease_copies(struct cache_nodes *n, unsigned to, unsigned 
                                    int64_t deadline_ns)
 {
 	struct node_lease *l = &n->lease;
-	char packet[CELL_LEN], text[NODES_KEY_MAX];
-	struct span key = make_lease_key(text, l->id);
-	unsigned done = 0;
+	char packet[CELL_LEN];
+	const struct node_op put = {
+	    NODE_PUT, span_str(l->lease_key), {packet, CELL_LEN}, .ttl_ns = KEPT_NS};
 
 	cell_encode(packet,
 	            &(struct cell){.version = l->version, .writer = l->writer, .stamp = l->beat});
-	*ret_taken = 0;
-	nodes_begin_batch(n);
-	for (size_t i = 0; i < l->view.count; i++) {
-		struct node_op *op;
-
-		if ((to >> i & 1) == 0)
-			continue;
-		op = nodes_add_command(n, l->view.node[i], NODE_PUT, key);
-		op->token = l->token[i];
-		op->data = (struct span){packet, CELL_LEN};
-		op->ttl_ns = KEPT_NS;
-	}
-	nodes_run_batch(n, deadline_ns);
-	for (size_t i = 0; i < l->view.count; i++) {
-		const struct node_op *op = &n->op[l->view.node[i]][0];
-
-		if ((to >> i & 1) == 0)
-			continue;
-		if (op->result == NODE_YES)
-			l->token[i] = op->token;
-		done |= (unsigned)(op->result == NODE_YES) << i;
-		*ret_taken |= (unsigned)(op->result == NODE_NO) << i;
-	}
-	return done;
+	nodes_write_to_copies(n, &l->view, to, put, l->token, deadline_ns);
+	*ret_taken = nodes_select_copies(n, &l->view, to, NODE_NO);
+	return nodes_select_copies(n, &l->view, to, NODE_YES);
 }
 
 static void save_lease_cas_tokens(struct cache_nodes *n)
@@ -222,15 +202,13 @@ int nodes_acquire_lease(struct cache *cache, const char *id, int64_t deadline_ns
 {
 	struct cache_nodes *n = (struct cache_nodes *)cache;
 	struct node_lease *l = &n->lease;
-	char text[NODES_KEY_MAX];
 	unsigned known, taken;
 
 	nodes_release_lease(cache);
-	memcpy(l->id, id, CACHE_ID_LEN);
-	snprintf(l->key, sizeof(l->key), CACHE_OWN_KEY "%s", l->id);
+	(void)nodes_result_key(l->key, id);
 	place_result_copies(n, id, &l->view);
-	if (nodes_send_to_copies(n, &l->view, ALL_COPIES, NODE_RESERVE, make_lease_key(text, id),
-	                         deadline_ns) == 0)
+	if (nodes_send_to_copies(n, &l->view, ALL_COPIES, NODE_RESERVE,
+	                         make_lease_key(l->lease_key, id), deadline_ns) == 0)
 		return nodes_fail_unavailable(n, e);
 	if (has_live_lease_holder(n, &l->view))
 		return 0;
@@ -260,10 +238,9 @@ int nodes_acquire_lease(struct cache *cache, const char *id, int64_t deadline_ns
 static bool restore_lease_copies(struct cache_nodes *n, unsigned missing, int64_t deadline_ns)
 {
 	struct node_lease *l = &n->lease;
-	char text[NODES_KEY_MAX];
 	unsigned taken;
 
-	(void)nodes_send_to_copies(n, &l->view, missing, NODE_RESERVE, make_lease_key(text, l->id),
+	(void)nodes_send_to_copies(n, &l->view, missing, NODE_RESERVE, span_str(l->lease_key),
 	                           deadline_ns);
 	for (size_t i = 0; i < l->view.count; i++) {
 		const struct node_op *op = &n->op[l->view.node[i]][0];
@@ -282,7 +259,7 @@ static bool restore_lease_copies(struct cache_nodes *n, unsigned missing, int64_
 	return taken == 0;
 }
 
-int nodes_renew_lease(struct cache *cache, int64_t deadline_ns, struct err *e)
+void nodes_renew_lease(struct cache *cache, int64_t deadline_ns)
 {
 	struct cache_nodes *n = (struct cache_nodes *)cache;
 	struct node_lease *l = &n->lease;
@@ -291,9 +268,8 @@ int nodes_renew_lease(struct cache *cache, int64_t deadline_ns, struct err *e)
 	unsigned done, taken;
 	bool is_ours;
 
-	(void)e;
 	if (!l->is_held)
-		return 0;
+		return;
 	l->beat++;
 	n->is_renewing = n->rides_out_pauses = true;
 	done = write_lease_copies(n, copies_with_cas_token(l), &taken, deadline_ns);
@@ -304,24 +280,18 @@ int nodes_renew_lease(struct cache *cache, int64_t deadline_ns, struct err *e)
 		n->cache.renew_at_ns = clock_boot_ns() + BEAT_NS;
 	else
 		nodes_release_lease(cache);
-	return is_ours;
 }
 
 void nodes_release_lease(struct cache *cache)
 {
 	struct cache_nodes *n = (struct cache_nodes *)cache;
 	struct node_lease *l = &n->lease;
-	char text[NODES_KEY_MAX];
+	const struct node_op drop = {.verb = NODE_DROP, .key = span_str(l->lease_key)};
 
 	n->cache.renew_at_ns = INT64_MAX;
 	if (!l->is_held)
 		return;
 	l->is_held = false;
-	nodes_begin_batch(n);
-	for (size_t i = 0; i < l->view.count; i++)
-		if (l->token[i].is_set)
-			nodes_add_command(n, l->view.node[i], NODE_DROP,
-			                  make_lease_key(text, l->id))
-			    ->token = l->token[i];
-	nodes_run_batch(n, clock_mono_ns() + n->timeout_ns);
+	nodes_write_to_copies(n, &l->view, copies_with_cas_token(l), drop, l->token,
+	                      clock_mono_ns() + n->timeout_ns);
 }

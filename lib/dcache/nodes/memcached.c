@@ -14,9 +14,8 @@
 /* The server interprets a greater TTL as a Unix time. */
 #define RELATIVE_MAX_S (30 * INT64_C(86400))
 
-static int open_node_links(struct cache_nodes *n, struct err *e)
+static int open_node_links(struct cache_nodes *n, struct err *)
 {
-	(void)e;
 	memcache_links_open(&n->by.memcache, n->url);
 	n->links = &n->by.memcache.all;
 	return 0;

@@ -54,8 +54,8 @@ static int parse_copies_param(struct cache_nodes *n, struct err *e)
 	if (text != NULL && text_u64(text, 1, NODES_COPIES_MAX, &copies, &ignored) < 0)
 		return fail_param("copies", text, "1 to 4", e);
 	if (copies > n->count)
-		return err_set(e, CACHE_UNSUPPORTED, "?copies=%s: there are only %zu nodes", text,
-		               n->count);
+		return err_set(e, CACHE_UNSUPPORTED, "?copies=%s: the URL lists only %zu server%s",
+		               text, n->count, n->count == 1 ? "" : "s");
 	n->copies = copies;
 	return 0;
 }
@@ -297,11 +297,10 @@ static void put_server_statistics(struct buf *ret, const struct node_kind *kind,
 
 		if (value.p == NULL)
 			continue;
-		json_out_key(ret, kind->info[i + 1]);
 		if (text_get_u64(value.p, value.len, 0, UINT64_C(1) << 53, &number, &ignored) == 0)
-			json_out_u64(ret, number);
+			json_add_u64(ret, kind->info[i + 1], number);
 		else
-			json_out_string(ret, value.p, value.len);
+			json_add_span(ret, kind->info[i + 1], value);
 	}
 }
 
@@ -345,8 +344,7 @@ static void put_node_status_json(struct cache_nodes *n, size_t i, struct buf *re
 	buf_add_char(ret, '{');
 	json_add_str(ret, "node",
 	             n->url->topology == URL_DIRECT ? name : redis_links_address(&n->by.redis, 0));
-	json_out_key(ret, "state");
-	buf_add_str(ret, is_up ? "\"up\"" : "\"away\"");
+	json_add_str(ret, "state", is_up ? "up" : "away");
 	if (has_looked_up)
 		json_add_bool(ret, "found", op->result == NODE_YES);
 	else if (op->result == NODE_YES)
@@ -394,7 +392,7 @@ static int nodes_locate_key(struct cache *cache, struct span key, struct buf *re
 	.write = nodes_write_result, .release = nodes_release_lease,                              \
 	.remove = nodes_remove_result, .tags = nodes_get_tag_numbers,                             \
 	.invalidate_tag = nodes_invalidate_tag, .values = nodes_execute_ops,                      \
-	.stat = nodes_list_servers, .nodes = nodes_list_servers, .locate = nodes_locate_key,      \
+	.stat = nodes_list_servers, .locate = nodes_locate_key,                                   \
 	.features = CACHE_NEEDS_RESULTS | CACHE_NEEDS_VALUES | CACHE_NEEDS_INCR |                 \
 	            CACHE_NEEDS_TAGS | CACHE_NEEDS_NODES
 

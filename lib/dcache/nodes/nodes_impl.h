@@ -5,7 +5,7 @@
  * not know of each other.  Replication is done entirely by the clients.  batch.c sends commands to
  * several nodes in parallel, in the protocol of memcached.c or redis.c.  health.c tracks which
  * nodes are down.  copies.c compares and writes the copies of a key (dcache/cell.h).  result.c,
- * lease.c, value.c and nodes.c implement the operations of dcache/store.h.
+ * pieces.c, lease.c, value.c and nodes.c implement the operations of dcache/store.h.
  */
 #ifndef SHOAL_DCACHE_NODES_NODES_IMPL_H
 #define SHOAL_DCACHE_NODES_NODES_IMPL_H
@@ -26,7 +26,6 @@
 #define NODES_PIECE_MIN    (NODES_PIECE / 16)
 /* A larger result is stored in pieces, separately from its cell. */
 #define NODES_INLINE_MAX   (64u << 10)
-#define NODES_SLOW_NS      CELL_SLOW_NS
 #define NODES_RESERVED_S   86400
 #define NODES_TOMBSTONE_NS (30 * INT64_C(86400000000000))
 /* The extended timeout; see rides_out_pauses. */
@@ -136,8 +135,7 @@ struct copies_view {
 /* The lease of this process, and the result that it is computing. */
 struct node_lease {
 	bool is_held;
-	char id[CACHE_ID_LEN + 1];
-	char key[NODES_KEY_MAX];
+	char key[NODES_KEY_MAX], lease_key[NODES_KEY_MAX];
 	uint64_t version, writer, beat;
 	struct copies_view view; /* The copies of the result when the lease was acquired. */
 	struct node_cas_token token[NODES_COPIES_MAX]; /* CAS tokens of the lease on each node. */
@@ -217,6 +215,15 @@ unsigned nodes_run_batch(struct cache_nodes *n, int64_t deadline_ns);
 unsigned nodes_send_to_copies(struct cache_nodes *n, const struct copies_view *v, unsigned to,
                               enum node_verb verb, struct span key, int64_t deadline_ns);
 /*
+ * Runs a batch that sends `op` to the nodes of the copies in `to`.  Unless `tokens` is NULL, each
+ * command has the CAS token of its copy, and a write that succeeds updates that token.
+ */
+void nodes_write_to_copies(struct cache_nodes *n, const struct copies_view *v, unsigned to,
+                           struct node_op op, struct node_cas_token *tokens, int64_t deadline_ns);
+/* Returns those copies in `among` whose first command in the last batch had this result. */
+unsigned nodes_select_copies(const struct cache_nodes *n, const struct copies_view *v,
+                             unsigned among, enum node_result result);
+/*
  * Fails with the last error of a node: CACHE_UNAVAILABLE, CACHE_UNSUPPORTED, EOPNOTSUPP or EPERM.
  */
 int nodes_fail_unavailable(const struct cache_nodes *n, struct err *e);
@@ -283,13 +290,13 @@ void pieces_delete(struct cache_nodes *n, const struct copies_view *v, unsigned 
 
 /* ---- The operations of dcache/store.h. */
 
-int nodes_read_result(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,
+int nodes_read_result(struct cache *c, const char *id, struct buf *ret,
                       struct cache_archive *archive, int64_t deadline_ns, struct err *e);
 int nodes_write_result(struct cache *c, struct buf *result, const struct cache_archive *archive,
                        int64_t keep_ns, int64_t deadline_ns, struct err *e);
 int nodes_remove_result(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
 int nodes_acquire_lease(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
-int nodes_renew_lease(struct cache *c, int64_t deadline_ns, struct err *e);
+void nodes_renew_lease(struct cache *c, int64_t deadline_ns);
 int nodes_wait_for_lease(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
 void nodes_release_lease(struct cache *c);
 /*
@@ -297,7 +304,6 @@ void nodes_release_lease(struct cache *c);
  * holder.
  */
 uint64_t nodes_holder_version(struct cache_nodes *n, const char *id, int64_t deadline_ns);
-int nodes_execute_ops(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns,
-                      struct err *e);
+void nodes_execute_ops(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns);
 
 #endif

@@ -1,4 +1,8 @@
-/* pieces: names and deletes the pieces of large results. */
+/*
+ * pieces: names and deletes the pieces of large results.
+ *
+ * The pieces of an interrupted write stay until they expire or are evicted.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 

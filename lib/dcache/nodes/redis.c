@@ -67,9 +67,8 @@ static void begin_node_batch(struct cache_nodes *n)
 	redis_links_clear(&n->by.redis);
 }
 
-static void send_node_commands(struct cache_nodes *n, size_t i, unsigned count)
+static void send_node_commands(struct cache_nodes *n, size_t i, unsigned)
 {
-	(void)count;
 	redis_links_send(&n->by.redis, i);
 }
 

@@ -41,22 +41,19 @@ static int64_t cell_time_to_live_ns(const struct cell *c)
  */
 static void renew_between_pieces(struct cache_nodes *n)
 {
-	struct err ignored;
-
 	if (n->lease.is_held && n->cache.renew_at_ns <= clock_boot_ns())
-		(void)nodes_renew_lease(&n->cache, clock_mono_ns() + n->timeout_ns, &ignored);
+		nodes_renew_lease(&n->cache, clock_mono_ns() + n->timeout_ns);
 }
 
 /* ---- Reading. */
 
 enum blob_read_status { READ_MISSING, READ_WHOLE, READ_LATE };
 
-/* Appends all pieces of a result from the node of copy i. */
+/* Reads all pieces of a result from the node of copy i into an empty buffer. */
 static enum blob_read_status read_pieces(struct cache_nodes *n, const struct copies_view *v,
                                          size_t i, struct buf *ret, int64_t deadline_ns)
 {
 	const struct cell *c = &v->copy[i].cell;
-	size_t before = ret->len;
 	bool is_late = false;
 
 	for (uint64_t k = 0; k < pieces_count(c); k++) {
@@ -68,14 +65,13 @@ static enum blob_read_status read_pieces(struct cache_nodes *n, const struct cop
 		op = nodes_add_command(n, v->node[i], NODE_GET, pieces_key(key, v->key, c, k));
 		nodes_run_batch(n, deadline_ns);
 		is_late = op->result == NODE_SILENT;
-		if (op->result != NODE_YES ||
-		    op->value.len > c->size - (uint64_t)(ret->len - before))
+		if (op->result != NODE_YES || op->value.len > c->size - ret->len)
 			break;
 		buf_add(ret, op->value.p, op->value.len);
 	}
-	if (ret->len - before == c->size && !ret->failed)
+	if (ret->len == c->size && !ret->failed)
 		return READ_WHOLE;
-	ret->len = before;
+	ret->len = 0;
 	return is_late ? READ_LATE : READ_MISSING;
 }
 
@@ -111,31 +107,6 @@ static enum blob_read_status read_result_blob(struct cache_nodes *n, const struc
 /* ---- Writing. */
 
 /*
- * Writes one piece to the copies in the bit mask `to`.  Returns the mask of those that stored it,
- * and adds those that replied with an error to *refused.
- */
-static unsigned write_piece_to_copies(struct cache_nodes *n, const struct copies_view *v,
-                                      unsigned to, const struct node_op *piece, unsigned *refused,
-                                      int64_t deadline_ns)
-{
-	unsigned done = 0;
-
-	nodes_begin_batch(n);
-	for (size_t i = 0; i < v->count; i++)
-		if ((to >> i & 1) != 0)
-			*nodes_add_command(n, v->node[i], NODE_SET, piece->key) = *piece;
-	nodes_run_batch(n, deadline_ns);
-	for (size_t i = 0; i < v->count; i++) {
-		const enum node_result result =
-		    (to >> i & 1) != 0 ? n->op[v->node[i]][0].result : NODE_SILENT;
-
-		done |= (unsigned)(result == NODE_YES) << i;
-		*refused |= (unsigned)(result == NODE_REFUSED) << i;
-	}
-	return done;
-}
-
-/*
  * Writes all pieces to the copies in the bit mask `to`.  Returns the mask of those that have them
  * all.
  */
@@ -150,11 +121,12 @@ static unsigned write_pieces_to_copies(struct cache_nodes *n, const struct copie
 		const struct node_op piece = {.verb = NODE_SET,
 		                              .key = pieces_key(key, v->key, c, k),
 		                              .data = blob_piece(blob, c->piece, k),
-		                              .ttl_ns = cell_time_to_live_ns(c),
-		                              .result = NODE_SILENT};
+		                              .ttl_ns = cell_time_to_live_ns(c)};
 
 		renew_between_pieces(n);
-		to = write_piece_to_copies(n, v, to, &piece, &refused, deadline_ns);
+		nodes_write_to_copies(n, v, to, piece, NULL, deadline_ns);
+		refused |= nodes_select_copies(n, v, to, NODE_REFUSED);
+		to = nodes_select_copies(n, v, to, NODE_YES);
 	}
 	pieces_delete(n, v, refused, c, deadline_ns);
 	return to;
@@ -206,11 +178,10 @@ static void repair_result_copies(struct cache_nodes *n, struct span key, const s
 	buf_done(&packet);
 }
 
-int nodes_read_result(struct cache *cache, const char *id, struct buf *ret, int64_t *ret_age_ns,
+int nodes_read_result(struct cache *cache, const char *id, struct buf *ret,
                       struct cache_archive *archive, int64_t deadline_ns, struct err *e)
 {
 	struct cache_nodes *n = (struct cache_nodes *)cache;
-	size_t before = ret->len;
 	char text[NODES_KEY_MAX];
 	bool needs_repair = false;
 	bool is_fresh;
@@ -219,7 +190,6 @@ int nodes_read_result(struct cache *cache, const char *id, struct buf *ret, int6
 	struct copies_view v;
 	int found;
 
-	*ret_age_ns = -1;
 	if (nodes_read_copies(n, nodes_result_key(text, id), false, &v, deadline_ns, e) < 0)
 		return -1;
 	found = cell_find_current(v.copy, v.count);
@@ -240,14 +210,10 @@ int nodes_read_result(struct cache *cache, const char *id, struct buf *ret, int6
 	if (status == READ_LATE && is_fresh)
 		return err_set(e, CACHE_UNAVAILABLE,
 		               "reading the cached result from the servers takes too long");
-	if (status != READ_WHOLE)
+	if (status != READ_WHOLE || ret->failed)
 		return buf_ok(ret, e);
-	if (buf_ok(ret, e) < 0)
-		return -1;
 	if (needs_repair)
-		repair_result_copies(n, v.key, &current,
-		                     (struct span){ret->data + before, ret->len - before},
-		                     deadline_ns);
+		repair_result_copies(n, v.key, &current, buf_span(ret), deadline_ns);
 	return archive != NULL && cache_archive_split(ret, archive, e) < 0 ? -1 : 1;
 }
 
@@ -328,12 +294,9 @@ static int finish_result_write(struct result_write *w, int64_t deadline_ns, stru
 		 * Delete the copies that we have written, because the removal may not have reached
 		 * their nodes.
 		 */
-		nodes_begin_batch(w->n);
-		for (size_t i = 0; i < w->v->count; i++)
-			if ((w->done >> i & 1) != 0)
-				nodes_add_command(w->n, w->v->node[i], NODE_DROP, w->v->key)
-				    ->token = w->v->token[i];
-		nodes_run_batch(w->n, deadline_ns);
+		nodes_write_to_copies(w->n, w->v, w->done,
+		                      (struct node_op){.verb = NODE_DROP, .key = w->v->key},
+		                      w->v->token, deadline_ns);
 		w->done = 0;
 		return err_set(e, CACHE_LOST, "the result was removed while it was being computed");
 	}
@@ -391,7 +354,6 @@ int nodes_write_result(struct cache *cache, struct buf *result, const struct cac
 	blob = buf_span(result);
 	n->rides_out_pauses = true;
 	l->view.key = span_str(l->key);
-	result_set_version(result->data, l->version, l->writer);
 	w.cell = (struct cell){.version = l->version,
 	                       .writer = l->writer,
 	                       .stamp = cell_next_stamp(w.v->copy, w.v->count, nodes_now_us()),
@@ -399,7 +361,7 @@ int nodes_write_result(struct cache *cache, struct buf *result, const struct cac
 	                       .end = nodes_now_us() + (uint64_t)((keep_ns + SPARE_NS) / US_NS),
 	                       .piece = blob.len > NODES_INLINE_MAX ? NODES_PIECE : 0,
 	                       .took_ms = blob_run_time_ms(result->data)};
-	deadline_ns += (int64_t)blob.len * NODES_SLOW_NS;
+	deadline_ns += (int64_t)blob.len * CELL_SLOW_NS;
 	all = (1u << w.v->count) - 1;
 	with_pieces = write_pieces_that_fit(&w, blob, deadline_ns);
 	w.pending = with_pieces;

@@ -5,7 +5,6 @@
  * read uses the first node that has it.
  */
 #include <errno.h>
-#include <string.h>
 
 #include "dcache/nodes/nodes_impl.h"
 
@@ -119,7 +118,7 @@ static size_t execute_value_ops_batch(struct cache_nodes *n, struct cache_op *op
 		queue_value_request(n, &ops[some], &placed[some]);
 	}
 	/* Allow a slow transfer, because a value cannot be recomputed like a cached result. */
-	n->byte_ns = NODES_SLOW_NS;
+	n->byte_ns = CELL_SLOW_NS;
 	(void)nodes_run_batch(n, deadline_ns);
 	n->byte_ns = 0;
 	for (size_t i = 0; i < some; i++)
@@ -127,13 +126,9 @@ static size_t execute_value_ops_batch(struct cache_nodes *n, struct cache_op *op
 	return some;
 }
 
-int nodes_execute_ops(struct cache *cache, struct cache_op *ops, size_t count, int64_t deadline_ns,
-                      struct err *e)
+void nodes_execute_ops(struct cache *cache, struct cache_op *ops, size_t count, int64_t deadline_ns)
 {
-	struct cache_nodes *n = (struct cache_nodes *)cache;
-
-	(void)e;
 	for (size_t from = 0; from < count;)
-		from += execute_value_ops_batch(n, ops + from, count - from, deadline_ns);
-	return 0;
+		from += execute_value_ops_batch((struct cache_nodes *)cache, ops + from,
+		                                count - from, deadline_ns);
 }

@@ -36,13 +36,12 @@ static int receive_result_piece(void *arg, struct span data)
 	return d->is_finished ? 1 : cache_archive_add(d->archive, data, &d->error);
 }
 
-int objects_read(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,
-                 struct cache_archive *archive, int64_t, struct err *e)
+int objects_read(struct cache *c, const char *id, struct buf *ret, struct cache_archive *archive,
+                 int64_t, struct err *e)
 {
 	struct object_cache *b = (struct object_cache *)c;
 	struct result_download d = {.blob = ret, .archive = archive};
 
-	*ret_age_ns = -1;
 	for (int attempt = 1;; attempt++) {
 		const int n = b->get(b, name_result(id), receive_result_piece, &d, e);
 		const bool was_interrupted = n < 0 && ret->len > 0;
@@ -86,9 +85,9 @@ static bool has_newer_result(struct object_cache *b, const struct buf *own)
 {
 	struct buf blob = {0};
 	struct err ignored;
-	int64_t age_ns, start_ns = 0;
+	int64_t start_ns = 0;
 
-	if (objects_read(&b->cache, b->computed, &blob, &age_ns, NULL, 0, &ignored) > 0)
+	if (objects_read(&b->cache, b->computed, &blob, NULL, 0, &ignored) > 0)
 		start_ns = find_start_time(&blob);
 	buf_done(&blob);
 	return start_ns > 0 && start_ns < clock_wall_ns() && start_ns > find_start_time(own);
@@ -113,8 +112,7 @@ int objects_remove(struct cache *c, const char *id, int64_t deadline_ns, struct 
 {
 	struct object_cache *b = (struct object_cache *)c;
 	struct buf blob = {0};
-	int64_t age_ns;
-	const int n = objects_read(c, id, &blob, &age_ns, NULL, deadline_ns, e);
+	const int n = objects_read(c, id, &blob, NULL, deadline_ns, e);
 
 	buf_done(&blob);
 	return n <= 0 ? n : b->remove(b, name_result(id), e);
@@ -129,8 +127,7 @@ static int receive_note_piece(void *note, struct span data)
 }
 
 /* The key of a note is "dcache:KIND:ID". */
-int objects_execute_notes(struct cache *c, struct cache_op *ops, size_t count, int64_t,
-                          struct err *)
+void objects_execute_notes(struct cache *c, struct cache_op *ops, size_t count, int64_t)
 {
 	struct object_cache *b = (struct object_cache *)c;
 
@@ -144,7 +141,6 @@ int objects_execute_notes(struct cache *c, struct cache_op *ops, size_t count, i
 		                 : b->put(b, name, op->value, &(struct cache_archive){0},
 		                          op->ttl_ns, &op->err);
 	}
-	return 0;
 }
 
 /* Reading a missing result tests the server and the credentials. */
@@ -154,11 +150,10 @@ int objects_describe_server(struct cache *c, struct buf *ret, int64_t deadline_n
 	char id[CACHE_ID_LEN];
 	struct buf blob = {0};
 	struct err why;
-	int64_t age_ns;
 	bool is_up;
 
 	memset(id, '0', sizeof(id));
-	is_up = objects_read(c, id, &blob, &age_ns, NULL, deadline_ns, &why) >= 0;
+	is_up = objects_read(c, id, &blob, NULL, deadline_ns, &why) >= 0;
 	buf_done(&blob);
 	buf_add_char(ret, '{');
 	json_add_str(ret, "node", b->server(b));

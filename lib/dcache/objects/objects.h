@@ -34,15 +34,15 @@ struct object_cache {
 };
 
 /* These functions are members of struct cache_store. */
-int objects_read(struct cache *c, const char *id, struct buf *ret, int64_t *ret_age_ns,
-                 struct cache_archive *archive, int64_t deadline_ns, struct err *e);
+int objects_read(struct cache *c, const char *id, struct buf *ret, struct cache_archive *archive,
+                 int64_t deadline_ns, struct err *e);
 int objects_acquire(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
 void objects_release(struct cache *c);
 int objects_write(struct cache *c, struct buf *result, const struct cache_archive *archive,
                   int64_t keep_ns, int64_t deadline_ns, struct err *e);
 int objects_remove(struct cache *c, const char *id, int64_t deadline_ns, struct err *e);
-int objects_execute_notes(struct cache *c, struct cache_op *ops, size_t count, int64_t deadline_ns,
-                          struct err *e);
+void objects_execute_notes(struct cache *c, struct cache_op *ops, size_t count,
+                           int64_t deadline_ns);
 int objects_describe_server(struct cache *c, struct buf *ret, int64_t deadline_ns, struct err *e);
 
 #endif

@@ -206,5 +206,5 @@ const struct cache_store cache_ring_store = {
     .release = objects_release,
     .remove = objects_remove,
     .values = objects_execute_notes,
-    .nodes = objects_describe_server,
+    .stat = objects_describe_server,
 };

@@ -101,12 +101,11 @@ static void close_s3_cache(struct cache *c)
 	free(c);
 }
 
-static struct cache *open_s3_cache(const struct url *url, const struct cache_options *options,
+static struct cache *open_s3_cache(const struct url *url, const struct cache_options *,
                                    struct err *e)
 {
 	struct s3_cache *b = calloc(1, sizeof(*b));
 
-	(void)options;
 	if (b == NULL) {
 		err_set(e, ENOMEM, "out of memory");
 		return NULL;
@@ -138,5 +137,5 @@ const struct cache_store cache_s3_store = {
     .remove = objects_remove,
     .results = s3_list_results,
     .values = objects_execute_notes,
-    .nodes = objects_describe_server,
+    .stat = objects_describe_server,
 };

@@ -8,22 +8,28 @@
 #include "dcache/result.h"
 #include "fuzz.h"
 
+static void update_header_crc(char *blob)
+{
+	le_put32(blob + 68, crc32c(0, blob, 68));
+}
+
 /* A valid result must encode to the same bytes again. */
 static void use_answer(struct span blob)
 {
 	struct cached_result a;
-	struct result_header head;
 	struct buf again = {0};
 	struct err e;
 
 	if (result_decode(blob, &a, &e) < 0)
 		return;
-	CHECK(result_decode_header(blob, &head, &e) == 0);
+	CHECK(result_blob_len(blob) == blob.len);
 	CHECK(a.out.len + a.err.len <= RESULT_OUTPUT_MAX && a.tag_count <= CACHE_TAGS_MAX);
 	CHECK(a.alias_of.len == 0 || result_is_id(a.alias_of));
 	CHECK(result_verify_signer(blob) == NULL || blob.len > RESULT_HEADER_LEN + 96);
 	CHECK(result_encode(&again, &a, NULL, &e) == 0);
-	result_set_version(again.data, head.version, head.writer);
+	/* The unused bytes of the header can have any value. */
+	memcpy(again.data + 8, blob.p + 8, 16);
+	update_header_crc(again.data);
 	CHECK(blob.len != again.len || memcmp(again.data, blob.p, again.len) == 0);
 	buf_done(&again);
 }
@@ -42,7 +48,7 @@ static void use_body(const uint8_t *data, size_t size)
 		le_put64(blob.data + 24, blob.len);
 		hash_blake2b_256(blob.data + RESULT_HEADER_LEN, size,
 		                 (unsigned char *)blob.data + 32);
-		result_set_version(blob.data, 1, 1);
+		update_header_crc(blob.data);
 		use_answer((struct span){blob.data, blob.len});
 	}
 	buf_done(&blob);

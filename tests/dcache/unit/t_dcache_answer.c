@@ -9,8 +9,18 @@
 
 #include <cmocka.h>
 
+#include "base/hash.h"
+#include "base/le.h"
 #include "dcache/result.h"
 #include "seeded.h"
+
+/* Stored results can have any value in these bytes of the header. */
+static void fill_unused_bytes(char *blob, uint64_t value)
+{
+	le_put64(blob + 8, value);
+	le_put64(blob + 16, value);
+	le_put32(blob + 68, crc32c(0, blob, 68));
+}
 
 #define ROUNDS 2000
 #define OUT    3000
@@ -88,7 +98,7 @@ static void results_round_trip(void **state)
 		struct err e;
 
 		assert_int_equal(result_encode(&blob, &a, is_signed ? secret : NULL, &e), 0);
-		result_set_version(blob.data, seeded_next(&rand), seeded_next(&rand));
+		fill_unused_bytes(blob.data, seeded_next(&rand));
 		assert_int_equal(result_decode((struct span){blob.data, blob.len}, &b, &e), 0);
 		assert_same(&a, &b);
 		buf_done(&blob);
@@ -122,7 +132,7 @@ static void corrupt_results_are_detected(void **state)
 	}
 }
 
-static void signature_stays_valid_when_the_version_changes(void **state)
+static void signature_does_not_cover_the_unused_bytes(void **state)
 {
 	struct cached_result a = {.id = {id, CACHE_ID_LEN}, .out = span_str("hello")};
 	unsigned char key[CRYPT_KEY_LEN];
@@ -132,7 +142,7 @@ static void signature_stays_valid_when_the_version_changes(void **state)
 	(void)state;
 	crypt_identity(key, secret);
 	assert_int_equal(result_encode(&blob, &a, secret, &e), 0);
-	result_set_version(blob.data, 77, 1);
+	fill_unused_bytes(blob.data, 77);
 	assert_memory_equal(result_verify_signer((struct span){blob.data, blob.len}), key,
 	                    sizeof(key));
 	buf_clear(&blob);
@@ -165,7 +175,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 	    cmocka_unit_test(results_round_trip),
 	    cmocka_unit_test(corrupt_results_are_detected),
-	    cmocka_unit_test(signature_stays_valid_when_the_version_changes),
+	    cmocka_unit_test(signature_does_not_cover_the_unused_bytes),
 	    cmocka_unit_test(output_above_the_limit_is_refused),
 	};
 
