@@ -6,10 +6,10 @@
 #include "base/printable.h"
 #include "base/stall.h"
 #include "base/text.h"
+#include "host/store.h"
 #include "os/clock.h"
 #include "problems.h"
 #include "shoal.h"
-#include "tool/out.h"
 #include "tool/tool.h"
 
 /* The next checks retry a message, so a short outage of a receiver is not a problem. */
@@ -46,16 +46,38 @@ struct job_groups {
 	size_t count, capacity;
 };
 
-struct job_symptom {
+enum symptom {
+	STUCK_JOB,
+	UNSERVED_JOB,
+	STALLED_JOB,
+	STALLED_SAGA,
+	HUNG_SAGA,
+	FAILED_JOB,
+	SYMPTOM_COUNT
+};
+
+static const struct job_symptom {
 	const char *kind; /* The first part of the problem's id. */
-	/* The text after "1 job of 'NAME'" and "2 jobs of 'NAME'". */
-	const char *singular, *plural;
+	/* The texts around the name, as in "1 job of 'NAME' is stuck". */
+	const char *noun, *singular, *plural;
 	/* A name is reported once its oldest job has had the symptom this long. */
 	int64_t grace_ns;
-	bool is_of_sagas;
-	/* If not NULL, appends how to resolve the problem. */
-	void (*put_advice)(struct buf *to, struct span name);
+} symptoms[SYMPTOM_COUNT] = {
+    [STUCK_JOB] = {"stuck-jobs", "job", "is stuck", "are stuck", 0},
+    [UNSERVED_JOB] = {"no-worker", "job", "has no worker", "have no worker", STALL_NO_WORKER_NS},
+    [STALLED_JOB] = {"stalled-jobs", "job", "is stalled", "are stalled", 0},
+    [STALLED_SAGA] = {"stalled", "saga", "is stalled", "are stalled", 0},
+    [HUNG_SAGA] = {"hung", "saga", "hangs in a step", "hang in a step", 0},
+    [FAILED_JOB] = {"failed-jobs", "job", "has failed", "have failed", 0},
 };
+
+#define CLEAR_ADVICE "clear with 'sagarun abort --failed %s --why TEXT'"
+
+/* Returns a text such as "1 job" or "2 jobs". */
+static const char *format_count(uint64_t count, const char *noun)
+{
+	return format_permanent("%ju %s%s", (uintmax_t)count, noun, count == 1 ? "" : "s");
+}
 
 static void job_groups_add(struct job_groups *g, struct affected_job job)
 {
@@ -83,43 +105,37 @@ static int compare_affected_jobs(const void *a, const void *b)
 }
 
 static void add_job_group_problem(const struct affected_job *oldest, size_t count,
-                                  const struct job_symptom *s, struct problems *to)
+                                  enum symptom symptom, struct problems *to)
 {
-	struct problem *p = problems_add(to, span_str(s->kind), oldest->name);
+	const struct job_symptom *s = &symptoms[symptom];
+	const char *name = keep_printable(oldest->name);
+	struct buf *text = &problems_add(to, s->kind, oldest->name, "")->text;
 
-	buf_printf(&p->text, "%zu %s%s of '", count, s->is_of_sagas ? "saga" : "job",
-	           count == 1 ? "" : "s");
-	printable_add(&p->text, oldest->name.p, oldest->name.len);
-	buf_printf(&p->text, "' %s: sagarun status ", count == 1 ? s->singular : s->plural);
-	printable_add(&p->text, oldest->id.p, oldest->id.len);
-	if (s->put_advice != NULL)
-		s->put_advice(&p->text, oldest->name);
+	buf_printf(text, "%s of '%s' %s: sagarun status %s", format_count(count, s->noun), name,
+	           count == 1 ? s->singular : s->plural, keep_printable(oldest->id));
+	if (symptom == STALLED_SAGA)
+		buf_add_str(
+		    text,
+		    "; run 'sagarun resume --due', also from cron; for a script, run it again");
+	if (symptom == FAILED_JOB)
+		buf_printf(text, "; retry with 'sagarun submit --failed %s', or " CLEAR_ADVICE,
+		           name, name);
 }
 
 /* Adds a problem for each name, with the number of its jobs and the id of the oldest job. */
-static void job_groups_report(struct job_groups *g, const struct job_symptom *s,
-                              struct problems *to)
+static void job_groups_report(struct job_groups *g, enum symptom s, struct problems *to)
 {
+	const int64_t grace_ns = symptoms[s].grace_ns;
+
 	if (g->count == 0)
 		return;
 	qsort(g->jobs, g->count, sizeof(*g->jobs), compare_affected_jobs);
 	for (size_t first = 0, end = 0; first < g->count; first = end) {
 		while (end < g->count && span_is(g->jobs[end].name, g->jobs[first].name))
 			end++;
-		if (s->grace_ns == 0 || has_waited_for(g->jobs[first].since, s->grace_ns))
+		if (grace_ns == 0 || has_waited_for(g->jobs[first].since, grace_ns))
 			add_job_group_problem(&g->jobs[first], end - first, s, to);
 	}
-}
-
-static void job_groups_done(struct job_groups *g)
-{
-	free(g->jobs);
-	*g = (struct job_groups){0};
-}
-
-static const char *count_plural_suffix(uint64_t count)
-{
-	return count == 1 ? "" : "s";
 }
 
 /* ---- Creating problems. */
@@ -131,11 +147,8 @@ static const char *count_plural_suffix(uint64_t count)
 static struct problem *add_named_problem(struct part_report *r, const char *kind, const char *noun,
                                          const struct json_doc *d, const char *key)
 {
-	struct problem *p = problems_add(&r->problems, span_str(kind), raw_string_member(d, key));
-
-	buf_printf(&p->text, "%s ", noun);
-	add_printable_member(&p->text, d, key);
-	return p;
+	return problems_add(&r->problems, kind, raw_string_member(d, key),
+	                    format_permanent("%s %s", noun, printable_member(d, key)));
 }
 
 static const char *describe_failure(const struct tool_call *q)
@@ -158,7 +171,7 @@ static struct problem *add_failure_problem(struct part_report *r, const char *ki
 		kind = "denied";
 	else if (status == TOOL_CONFIG || status == TOOL_USAGE)
 		kind = "config";
-	p = problems_add(&r->problems, span_str(kind), span_str(""));
+	p = problems_add(&r->problems, kind, span_str(""), "");
 	p->is_partial = status != TOOL_NO;
 	return p;
 }
@@ -209,20 +222,18 @@ static void add_problems_from_findings(struct part_report *r, const struct tool_
 
 		if (raw_string_member(&d, "id").len == 0)
 			continue;
-		p = problems_add(&r->problems, raw_string_member(&d, "id"), span_str(""));
+		p = problems_add(&r->problems, keep_span(raw_string_member(&d, "id")), span_str(""),
+		                 "");
 		p->is_partial = is_member_true(&d, "partial");
 		if (has_member_of_type(&d, "node", JSON_STRING))
-			add_printable_member(&p->node, &d, "node");
-		if (has_member_of_type(&d, "about", JSON_STRING)) {
-			add_printable_member(&p->text, &d, "about");
-			buf_add_str(&p->text, ": ");
-		}
+			p->node = printable_member(&d, "node");
+		if (has_member_of_type(&d, "about", JSON_STRING))
+			buf_printf(&p->text, "%s: ", printable_member(&d, "about"));
 		add_printable_member(&p->text, &d, "text");
 		if (has_member_of_type(&d, "remedy", JSON_STRING)) {
-			buf_add(&p->title, p->text.data, p->text.len);
-			add_printable_member(&p->advice, &d, "remedy");
-			buf_add_str(&p->text, ": ");
-			add_printable_member(&p->text, &d, "remedy");
+			p->title = keep_span(buf_span(&p->text));
+			p->advice = printable_member(&d, "remedy");
+			buf_printf(&p->text, ": %s", p->advice);
 		}
 	}
 }
@@ -270,13 +281,11 @@ void assess_raftd(struct part_report *r, const struct tool_call q[2])
 
 		up += json_string_is(&link, "up");
 	}
-	buf_printf(&r->state, "%zu of %zu members up, ", up, count);
-	if (raw_string_member(&d, "leader").len == 0) {
+	buf_printf(&r->state, "%zu of %s up, ", up, format_count(count, "member"));
+	if (raw_string_member(&d, "leader").len == 0)
 		buf_add_str(&r->state, "no leader");
-	} else {
-		add_printable_member(&r->state, &d, "leader");
-		buf_add_str(&r->state, " is the leader");
-	}
+	else
+		buf_printf(&r->state, "%s is the leader", printable_member(&d, "leader"));
 }
 
 void assess_chordd(struct part_report *r, const struct tool_call q[2])
@@ -345,31 +354,33 @@ static void assess_cursor(struct part_report *r, const struct json_doc *d, struc
 
 	if (lag > max_lag && (has_max_lag || !is_lag_harmless(d))) {
 		p = add_named_problem(r, "lag", "consumer", d, "name");
-		buf_printf(&p->text, " is %ju events behind", (uintmax_t)lag);
+		buf_printf(&p->text, lag == 1 ? " is %ju event behind" : " is %ju events behind",
+		           (uintmax_t)lag);
 	}
 	/* Both symptoms share an id, so that a consumer that has stopped causes only one alert. */
 	if (has_waited_for(raw_string_member(d, "waiting_since"), max_age_ns)) {
 		p = add_named_problem(r, "lag", "consumer", d, "name");
-		buf_add_str(&p->text, " is stalled: events have been waiting since ");
-		add_printable_member(&p->text, d, "waiting_since");
-		buf_add_str(&p->text, "; run it, or remove it with 'evlog cursor rm'");
+		buf_printf(&p->text,
+		           " is stalled: events have been waiting since %s; run it, or remove it "
+		           "with 'evlog cursor rm'",
+		           printable_member(d, "waiting_since"));
 	}
 	if (has_waited_for(raw_string_member(d, "absent_since"), max_age_ns)) {
 		p = add_named_problem(r, "lag", "consumer", d, "absent");
-		buf_add_str(&p->text, " has never run: events have been waiting since ");
-		add_printable_member(&p->text, d, "absent_since");
-		buf_add_str(&p->text, "; start all members of its group");
+		buf_printf(&p->text,
+		           " has never run: events have been waiting since %s; start all members "
+		           "of its group",
+		           printable_member(d, "absent_since"));
 	}
 	/*
 	 * The cursors of a group are listed together and share their parked events.  The problem
 	 * has the id of the first cursor, because open alerts refer to cursors.
 	 */
-	if (parked > 0 && !span_is(name, *previous)) {
-		p = problems_add(&r->problems, span_str("parked"), cursor);
-		buf_printf(&p->text,
-		           "consumer %.*s has parked %ju events: evlog read '$parked-%.*s'",
-		           (int)name.len, name.p, (uintmax_t)parked, (int)name.len, name.p);
-	}
+	if (parked > 0 && !span_is(name, *previous))
+		problems_add(&r->problems, "parked", cursor,
+		             format_permanent("consumer %s has parked %s: evlog read '$parked-%s'",
+		                              keep_span(name), format_count(parked, "event"),
+		                              keep_span(name)));
 	*previous = name;
 }
 
@@ -378,7 +389,6 @@ void assess_evlog(struct part_report *r, const struct tool_call q[2])
 	const char *rest = q[0].out;
 	const char *failure = "unavailable";
 	struct json_doc d;
-	uint64_t events, streams;
 	struct span previous = span_str("");
 	size_t consumers = 0;
 
@@ -387,32 +397,27 @@ void assess_evlog(struct part_report *r, const struct tool_call q[2])
 		add_problems_from_stderr(r, &q[0], failure);
 		return;
 	}
-	events = number_member_or_zero(&d, "events");
-	streams = number_member_or_zero(&d, "streams");
-	buf_printf(&r->state, "%ju event%s, %ju stream%s", (uintmax_t)events,
-	           count_plural_suffix(events), (uintmax_t)streams, count_plural_suffix(streams));
-	if (is_member_true(&d, "damaged")) {
+	buf_printf(&r->state, "%s, %s", format_count(number_member_or_zero(&d, "events"), "event"),
+	           format_count(number_member_or_zero(&d, "streams"), "stream"));
+	if (is_member_true(&d, "damaged") || number_member_or_zero(&d, "poison") != 0) {
 		failure = "damaged";
-		buf_add_str(&problems_add(&r->problems, span_str(failure), span_str(""))->text,
-		            "the store is damaged: see evlog-recovery(7)");
-	} else if (number_member_or_zero(&d, "poison") != 0) {
-		failure = "damaged";
-		buf_add_str(&problems_add(&r->problems, span_str(failure), span_str(""))->text,
-		            "a sync has failed, so all writes are refused: see evlog-recovery(7)");
+		problems_add(
+		    &r->problems, failure, span_str(""),
+		    is_member_true(&d, "damaged")
+			? "the store is damaged: see evlog-recovery(7)"
+			: "a sync has failed, so all writes are refused: see evlog-recovery(7)");
 	}
 	rest = q[1].out;
 	for (; next_tool_output_object(&rest, &d); consumers++)
 		assess_cursor(r, &d, &previous);
 	add_problems_from_stderr(r, &q[1], failure);
 	if (consumers > 0)
-		buf_printf(&r->state, ", %zu consumer%s", consumers,
-		           count_plural_suffix(consumers));
+		buf_printf(&r->state, ", %s", format_count(consumers, "consumer"));
 }
 
 struct saga_counts {
 	size_t all, open, stuck, queued, removed_failures;
-	struct job_groups stuck_jobs, unserved_jobs, stalled_jobs, failed_jobs;
-	struct job_groups stalled_sagas, hung_sagas;
+	struct job_groups with[SYMPTOM_COUNT];
 };
 
 static void add_affected_job(struct job_groups *g, const struct json_doc *d, const char *since_key)
@@ -425,36 +430,13 @@ static void add_affected_job(struct job_groups *g, const struct json_doc *d, con
 static void add_stuck_saga_problem(struct part_report *r, const struct json_doc *d)
 {
 	struct problem *p = add_named_problem(r, "stuck", "saga", d, "id");
-	const struct span since = raw_string_member(d, "since");
 	const struct span name = raw_string_member(d, "saga"), step = raw_string_member(d, "step");
 	const char *place = is_member_true(d, "undo") ? " while undoing step " : " at step ";
 
-	buf_add_str(&p->text, " is stuck: sagarun status ");
-	add_printable_member(&p->text, d, "id");
-	buf_add(&p->since, since.p, since.len);
-	buf_printf(&p->title, "Saga %.*s is stuck%s%.*s", (int)name.len, name.p,
-	           step.len > 0 ? place : "", (int)step.len, step.p);
-}
-
-static void put_resume_advice(struct buf *to, struct span name)
-{
-	(void)name;
-	buf_add_str(to, "; run 'sagarun resume --due', also from cron; for a script, run it again");
-}
-
-static void put_clear_advice(struct buf *to, struct span name)
-{
-	buf_add_str(to, "clear with 'sagarun abort --failed ");
-	printable_add(to, name.p, name.len);
-	buf_add_str(to, " --why TEXT'");
-}
-
-static void put_failure_advice(struct buf *to, struct span name)
-{
-	buf_add_str(to, "; retry with 'sagarun submit --failed ");
-	printable_add(to, name.p, name.len);
-	buf_add_str(to, "', or ");
-	put_clear_advice(to, name);
+	buf_printf(&p->text, " is stuck: sagarun status %s", printable_member(d, "id"));
+	p->since = keep_span(raw_string_member(d, "since"));
+	p->title = format_permanent("Saga %.*s is stuck%s%.*s", (int)name.len, name.p,
+	                            step.len > 0 ? place : "", (int)step.len, step.p);
 }
 
 static void add_removed_failures(struct part_report *r, struct saga_counts *c,
@@ -462,13 +444,12 @@ static void add_removed_failures(struct part_report *r, struct saga_counts *c,
 {
 	const size_t count = (size_t)number_member_or_zero(d, "removed");
 	const struct span name = raw_string_member(d, "saga");
-	struct buf *text = &problems_add(&r->problems, span_str("failed-jobs"), name)->text;
+	const char *shown = keep_printable(name);
 
 	c->removed_failures += count;
-	buf_printf(text, "%zu removed job%s of '", count, count_plural_suffix(count));
-	printable_add(text, name.p, name.len);
-	buf_add_str(text, "' had failed: ");
-	put_clear_advice(text, name);
+	problems_add(&r->problems, "failed-jobs", name,
+	             format_permanent("%s of '%s' had failed: " CLEAR_ADVICE,
+	                              format_count(count, "removed job"), shown, shown));
 }
 
 static void assess_saga(struct part_report *r, struct saga_counts *c, const struct json_doc *d)
@@ -478,17 +459,17 @@ static void assess_saga(struct part_report *r, struct saga_counts *c, const stru
 
 	c->all++;
 	if (is_member_true(d, "failed"))
-		add_affected_job(&c->failed_jobs, d, "since");
+		add_affected_job(&c->with[FAILED_JOB], d, "since");
 	if (has_member_of_type(d, "stalled_since", JSON_STRING))
-		add_affected_job(is_job ? &c->stalled_jobs : &c->stalled_sagas, d, "stalled_since");
+		add_affected_job(&c->with[is_job ? STALLED_JOB : STALLED_SAGA], d, "stalled_since");
 	if (is_member_true(d, "hung"))
-		add_affected_job(&c->hung_sagas, d, "since");
+		add_affected_job(&c->with[HUNG_SAGA], d, "since");
 	if (has_member_of_type(d, "no_worker_since", JSON_STRING))
-		add_affected_job(&c->unserved_jobs, d, "no_worker_since");
+		add_affected_job(&c->with[UNSERVED_JOB], d, "no_worker_since");
 	if (member_equals_string(d, "state", "stuck")) {
 		c->stuck++;
 		if (is_job)
-			add_affected_job(&c->stuck_jobs, d, "since");
+			add_affected_job(&c->with[STUCK_JOB], d, "since");
 		else
 			add_stuck_saga_problem(r, d);
 	} else if (member_equals_string(d, "state", "queued")) {
@@ -501,20 +482,8 @@ static void assess_saga(struct part_report *r, struct saga_counts *c, const stru
 
 void assess_sagarun(struct part_report *r, const struct tool_call q[2])
 {
-	static const struct job_symptom stuck = {"stuck-jobs", "is stuck", "are stuck",
-	                                         .grace_ns = 0};
-	static const struct job_symptom unserved = {"no-worker", "has no worker", "have no worker",
-	                                            .grace_ns = STALL_NO_WORKER_NS};
-	static const struct job_symptom stalled = {"stalled-jobs", "is stalled", "are stalled",
-	                                           .grace_ns = 0};
-	static const struct job_symptom suspended = {"stalled", "is stalled", "are stalled",
-	                                             .is_of_sagas = true,
-	                                             .put_advice = put_resume_advice};
-	static const struct job_symptom hung = {"hung", "hangs in a step", "hang in a step",
-	                                        .is_of_sagas = true};
-	static const struct job_symptom failed = {"failed-jobs", "has failed", "have failed",
-	                                          .put_advice = put_failure_advice};
 	struct saga_counts c = {0};
+	size_t stalled, failed;
 	struct json_doc d;
 
 	for (const char *rest = q[0].out; next_tool_output_object(&rest, &d);)
@@ -525,30 +494,23 @@ void assess_sagarun(struct part_report *r, const struct tool_call q[2])
 			                  number_member_or_zero(&d, "undone"));
 		else
 			assess_saga(r, &c, &d);
-	job_groups_report(&c.stuck_jobs, &stuck, &r->problems);
-	job_groups_report(&c.unserved_jobs, &unserved, &r->problems);
-	job_groups_report(&c.stalled_jobs, &stalled, &r->problems);
-	job_groups_report(&c.stalled_sagas, &suspended, &r->problems);
-	job_groups_report(&c.hung_sagas, &hung, &r->problems);
-	job_groups_report(&c.failed_jobs, &failed, &r->problems);
+	for (enum symptom s = 0; s < SYMPTOM_COUNT; s++) {
+		job_groups_report(&c.with[s], s, &r->problems);
+		free(c.with[s].jobs);
+	}
+	stalled = c.with[STALLED_JOB].count + c.with[STALLED_SAGA].count;
+	failed = c.with[FAILED_JOB].count + c.removed_failures;
 	if (check_listing(r, &q[0], c.all))
-		buf_printf(&r->state, "%zu saga%s, %zu in progress, %zu stuck", c.all,
-		           count_plural_suffix(c.all), c.open, c.stuck);
+		buf_printf(&r->state, "%s, %zu in progress, %zu stuck", format_count(c.all, "saga"),
+		           c.open, c.stuck);
 	if (c.queued > 0)
 		buf_printf(&r->state, ", %zu queued", c.queued);
-	if (c.unserved_jobs.count > 0)
-		buf_printf(&r->state, ", %zu without a worker", c.unserved_jobs.count);
-	if (c.stalled_jobs.count + c.stalled_sagas.count > 0)
-		buf_printf(&r->state, ", %zu stalled",
-		           c.stalled_jobs.count + c.stalled_sagas.count);
-	if (c.failed_jobs.count + c.removed_failures > 0)
-		buf_printf(&r->state, ", %zu failed", c.failed_jobs.count + c.removed_failures);
-	job_groups_done(&c.stalled_jobs);
-	job_groups_done(&c.stalled_sagas);
-	job_groups_done(&c.hung_sagas);
-	job_groups_done(&c.failed_jobs);
-	job_groups_done(&c.stuck_jobs);
-	job_groups_done(&c.unserved_jobs);
+	if (c.with[UNSERVED_JOB].count > 0)
+		buf_printf(&r->state, ", %zu without a worker", c.with[UNSERVED_JOB].count);
+	if (stalled > 0)
+		buf_printf(&r->state, ", %zu stalled", stalled);
+	if (failed > 0)
+		buf_printf(&r->state, ", %zu failed", failed);
 }
 
 static bool should_report_job(const struct json_doc *d)
@@ -569,49 +531,28 @@ static bool should_report_job(const struct json_doc *d)
 
 static void add_job_problem(struct part_report *r, const struct json_doc *d)
 {
-	struct buf name = {0};
-	struct problem *p;
-
-	add_printable_member(&name, d, "host");
-	buf_add_char(&name, ':');
-	add_printable_member(&name, d, "user");
-	buf_add_char(&name, ':');
-	add_printable_member(&name, d, "job");
-	out_check_memory(&name);
-	p = problems_add(&r->problems, span_str("job"), buf_span(&name));
-	p->is_known_to_vigil = true;
-	buf_add_str(&p->text, "job ");
-	add_printable_member(&p->text, d, "job");
-	buf_add_str(&p->text, " on ");
-	add_printable_member(&p->text, d, "host");
-	buf_add_str(&p->text, ": ");
-	add_printable_member(&p->text, d, "state");
-	buf_done(&name);
-}
-
-static void add_vigil_server_problem(struct part_report *r, const struct json_doc *d)
-{
-	struct problem *p = problems_add(&r->problems, span_str("server"), span_str(""));
+	const char *host = printable_member(d, "host"), *job = printable_member(d, "job");
+	const char *name = format_permanent("%s:%s:%s", host, printable_member(d, "user"), job);
+	struct problem *p = problems_add(&r->problems, "job", span_str(name), "");
 
 	p->is_known_to_vigil = true;
-	buf_add_str(&p->text, "the server does not accept this host's reports: ");
-	add_printable_member(&p->text, d, "error");
+	buf_printf(&p->text, "job %s on %s: %s", job, host, printable_member(d, "state"));
 }
 
 static void add_receiver_problem(struct part_report *r, const struct json_doc *d)
 {
-	const struct span since = raw_string_member(d, "since");
 	struct problem *p;
 
 	if (member_equals_string(d, "receiver", "server")) {
-		add_vigil_server_problem(r, d);
+		p = problems_add(&r->problems, "server", span_str(""),
+		                 "the server does not accept this host's reports: ");
+	} else if (has_waited_for(raw_string_member(d, "since"), PENDING_GRACE_NS)) {
+		p = add_named_problem(r, "receiver", "receiver", d, "receiver");
+		buf_add_str(&p->text, " does not accept its messages: ");
+	} else {
 		return;
 	}
-	if (!has_waited_for(since, PENDING_GRACE_NS))
-		return;
-	p = add_named_problem(r, "receiver", "receiver", d, "receiver");
 	p->is_known_to_vigil = true;
-	buf_add_str(&p->text, " does not accept its messages: ");
 	add_printable_member(&p->text, d, "error");
 }
 
@@ -623,7 +564,7 @@ static void add_check_problem(struct part_report *r, struct span since, bool has
 	if (since.len == 0 ||
 	    !(has_alerts || has_waited_for(since, 25 * (3600 * CLOCK_NS_PER_SEC))))
 		return;
-	p = problems_add(&r->problems, span_str("check"), span_str(""));
+	p = problems_add(&r->problems, "check", span_str(""), "");
 	p->is_known_to_vigil = true;
 	buf_printf(
 	    &p->text,
@@ -651,8 +592,7 @@ void assess_vigil(struct part_report *r, const struct tool_call q[2])
 	for (rest = q[1].out; next_tool_output_object(&rest, &d);)
 		add_receiver_problem(r, &d);
 	if (check_listing(r, &q[0], all))
-		buf_printf(&r->state, "%zu job%s, %zu with problems", all, count_plural_suffix(all),
-		           bad);
+		buf_printf(&r->state, "%s, %zu with problems", format_count(all, "job"), bad);
 }
 
 /* The server sends its own alerts for its jobs, so failed jobs are only counted here. */
@@ -667,8 +607,8 @@ void assess_vigil_server(struct part_report *r, const struct tool_call q[2])
 	for (rest = q[1].out; next_tool_output_object(&rest, &d);)
 		add_receiver_problem(r, &d);
 	if (check_listing(r, &q[0], all))
-		buf_printf(&r->state, "%zu job%s of all hosts, %zu failed or late", all,
-		           count_plural_suffix(all), bad);
+		buf_printf(&r->state, "%s of all hosts, %zu failed or late",
+		           format_count(all, "job"), bad);
 }
 
 void assess_dcache(struct part_report *r, const struct tool_call q[2])
@@ -682,11 +622,10 @@ void assess_dcache(struct part_report *r, const struct tool_call q[2])
 			struct problem *p = add_named_problem(r, "server", "server", &d, "node");
 
 			away++;
-			buf_add_str(&p->text, " is down: ");
-			add_printable_member(&p->text, &d, "error");
+			buf_printf(&p->text, " is down: %s", printable_member(&d, "error"));
 		}
 	add_problems_from_stderr(r, &q[0], "unavailable");
-	buf_printf(&r->state, "%zu of %zu servers up", all - away, all);
+	buf_printf(&r->state, "%zu of %s up", all - away, format_count(all, "server"));
 }
 
 /* The command reads a limit that does not exist, so status 1 shows that the server is usable. */
@@ -720,11 +659,8 @@ void assess_breaker(struct part_report *r, const struct tool_call q[2])
 			buf_add_str(&p->text, member_equals_string(&d, "state", "tripped")
 			                          ? " was tripped, and is open until"
 			                          : " is open until a call succeeds, or until");
-			buf_add_str(&p->text, " 'breaker reset ");
-			add_printable_member(&p->text, &d, "name");
-			buf_add_char(&p->text, '\'');
+			buf_printf(&p->text, " 'breaker reset %s'", printable_member(&d, "name"));
 		}
 	if (check_listing(r, &q[0], all))
-		buf_printf(&r->state, "%zu breaker%s, %zu open", all, count_plural_suffix(all),
-		           open);
+		buf_printf(&r->state, "%s, %zu open", format_count(all, "breaker"), open);
 }

@@ -7,8 +7,6 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/json/json_out.h"
-#include "base/printable.h"
 #include "base/url/url.h"
 #include "host/store.h"
 #include "os/limit.h"
@@ -20,6 +18,7 @@
 #include "tool/control_chars.h"
 #include "tool/out.h"
 #include "tool/progress.h"
+#include "tool/report/json_row.h"
 #include "tool/report/table.h"
 #include "tool/wrap/job_notice.h"
 #include "vigil/run/problem_list.h"
@@ -62,7 +61,7 @@ static bool is_on_disk(const char *path, const struct disk_space *disk)
 	struct disk_space other;
 	struct err ignored;
 
-	return disk_space_read(path, &other, &ignored) == 0 && other.id == disk->id;
+	return path != NULL && disk_space_read(path, &other, &ignored) == 0 && other.id == disk->id;
 }
 
 /*
@@ -71,26 +70,22 @@ static bool is_on_disk(const char *path, const struct disk_space *disk)
  */
 static bool is_watched_by_vigil(const struct disk_space *disk)
 {
-	struct buf store = {0};
 	bool is_watched = false;
 
 	for (size_t i = 0; i < WATCHED_DISKS; i++)
 		is_watched |= is_on_disk(watched_disks[i], disk);
 	for (const struct host_part *p = parts; p->name != NULL; p++)
-		if (p->assess == assess_vigil && part_store_dir(p, &store))
-			is_watched |= is_on_disk(store.data, disk);
-	buf_done(&store);
+		if (p->assess == assess_vigil)
+			is_watched |= is_on_disk(part_store_dir(p), disk);
 	return is_watched && !disk->is_read_only;
 }
 
 static struct buf *add_disk_problem(struct part_view *l, const char *kind, bool is_watched)
 {
-	struct problem *p = problems_add(&l->report.problems, span_str(kind), span_str(""));
+	struct problem *p = problems_add(&l->report.problems, kind, span_str(""), "");
 
 	p->is_known_to_vigil = is_watched;
-	buf_add_str(&p->text, "the disk of '");
-	printable_add(&p->text, l->store.data, strlen(l->store.data));
-	buf_add_char(&p->text, '\'');
+	buf_printf(&p->text, "the disk of '%s'", keep_printable(span_str(l->store)));
 	return &p->text;
 }
 
@@ -99,7 +94,7 @@ static void check_part_disk(struct part_view *l, struct disks *all)
 	struct disk_space disk;
 	struct err ignored;
 
-	if (disk_space_read(l->store.data, &disk, &ignored) < 0)
+	if (disk_space_read(l->store, &disk, &ignored) < 0)
 		return;
 	for (size_t i = 0; i < all->count; i++)
 		if (all->seen[i] == disk.id)
@@ -117,8 +112,7 @@ static void check_part_disk(struct part_view *l, struct disks *all)
 static void start_part_commands(struct part_view *l, bool needs_state)
 {
 	static const char *const as_service[] = {"STATE_DIRECTORY=/nonexistent", NULL};
-	const bool is_slow =
-	    url_is_redis(l->store.data) || strncasecmp(l->store.data, "s3://", 5) == 0;
+	const bool is_slow = url_is_redis(l->store) || strncasecmp(l->store, "s3://", 5) == 0;
 	const size_t commands = !needs_state && l->part->state_scans_keys && is_slow ? 1 : 2;
 
 	for (size_t k = 0; k < commands && l->part->commands[k][0] != NULL; k++) {
@@ -133,10 +127,10 @@ static void start_part_commands(struct part_view *l, bool needs_state)
 		    l->is_additional && l->part->assess == assess_dlock ? as_service : l->part->env;
 		if (l->part->is_server || l->owner != NULL) {
 			l->q[k].argv[count++] = "--store";
-			l->q[k].argv[count++] = l->store.data;
+			l->q[k].argv[count++] = l->store;
 		}
 		if (l->part->is_server)
-			l->q[k].as = account_of_file_owner(l->store.data);
+			l->q[k].as = account_of_file_owner(l->store);
 		if (k == 0 && is_under_vigil)
 			l->q[k].argv[count] = l->part->settle_option;
 		tool_call_start(&l->q[k]);
@@ -152,7 +146,7 @@ static bool is_missing_schema(const struct part_view *l)
 	/* dlock tries to create its schema, which a role other than the owner may not do. */
 	if (l->part->assess == assess_dlock && l->q[0].status == TOOL_NOPERM)
 		return strstr(l->q[0].out, "create the schema '") != NULL;
-	return l->part->is_events && url_is_postgresql(l->store.data) &&
+	return l->part->is_events && url_is_postgresql(l->store) &&
 	       l->q[0].status == TOOL_NOINPUT &&
 	       strstr(l->q[0].messages.data, "PostgreSQL: ") == NULL;
 }
@@ -168,7 +162,8 @@ static void examine_postgresql(struct part_view *l)
 {
 	static const struct host_part part = {.name = "postgresql"};
 
-	if (assess_postgresql(&l->report, &l->store))
+	l->store = assess_postgresql(&l->report);
+	if (l->store != NULL)
 		l->part = &part;
 	check_report_memory(&l->report);
 }
@@ -178,7 +173,7 @@ static struct part_views find_part_views(bool all_users)
 	struct part_views views = {tool_alloc(PARTS_MAX, sizeof(*views.at)), PARTS_MAX};
 
 	for (size_t i = 0; parts[i].name != NULL; i++)
-		if (part_is_used(&parts[i], &views.at[i].store, &views.at[i].is_dir))
+		if ((views.at[i].store = part_find_store(&parts[i], &views.at[i].is_dir)) != NULL)
 			views.at[i].part = &parts[i];
 		else if (parts[i].is_events && location_env(parts[i].variable) != NULL)
 			views.at[i].missing = &parts[i];
@@ -214,7 +209,7 @@ struct part_views examine_all_parts(bool needs_state, bool all_users)
 		}
 		l->part->assess(&l->report, l->q);
 		/* The part postgresql reports these problems of the server for all its stores. */
-		if (l->part->assess == assess_dlock && url_is_postgresql(l->store.data)) {
+		if (l->part->assess == assess_dlock && url_is_postgresql(l->store)) {
 			problems_remove(&l->report.problems, "standby");
 			problems_remove(&l->report.problems, "fsync");
 		}
@@ -230,7 +225,6 @@ struct part_views examine_all_parts(bool needs_state, bool all_users)
 void free_part_views(struct part_views views)
 {
 	for (struct part_view *l = views.at; l < views.at + views.count; l++) {
-		buf_done(&l->store);
 		tool_call_done(&l->q[0]);
 		tool_call_done(&l->q[1]);
 		buf_done(&l->report.state);
@@ -247,13 +241,13 @@ static const char *part_view_name(const struct part_view *l)
 	assert(p != NULL);
 	if (l->is_additional)
 		return format_permanent("%s@%s+%08x", p->name, l->owner,
-		                        crc32c(0, l->store.data, l->store.len));
+		                        crc32c(0, l->store, strlen(l->store) + 1));
 	return l->owner != NULL ? format_permanent("%s@%s", p->name, l->owner) : p->name;
 }
 
 const char *part_problem_id(const struct part_view *l, const struct problem *p)
 {
-	const char *id = format_permanent("%s/%s", part_view_name(l), p->id.data);
+	const char *id = format_permanent("%s/%s", part_view_name(l), p->id);
 
 	if (strlen(id) <= PROBLEM_ID_MAX)
 		return id;
@@ -280,7 +274,7 @@ static void put_command_prefix(struct buf *b, const struct part_view *l)
 	}
 	if (l->is_additional) {
 		buf_add_str(b, "env");
-		(void)opts_put_word(b, format_permanent("%s=%s", l->part->variable, l->store.data));
+		(void)opts_put_word(b, format_permanent("%s=%s", l->part->variable, l->store));
 		buf_add_char(b, ' ');
 	}
 }
@@ -294,33 +288,29 @@ static const char *part_problem_text(const struct part_view *l, const struct pro
 	buf_add_str(&b, l->part->name);
 	if (l->owner != NULL)
 		buf_printf(&b, "@%s", l->owner);
-	if (l->is_additional) {
-		buf_add_str(&b, " in ");
-		printable_add(&b, l->store.data, strlen(l->store.data));
-	}
+	if (l->is_additional)
+		buf_printf(&b, " in %s", keep_printable(span_str(l->store)));
 	buf_add_str(&b, ": ");
 	for (const char *at = text; *at != '\0'; at++) {
 		if (l->owner != NULL && is_start_of_command(l, at))
 			put_command_prefix(&b, l);
 		buf_add_char(&b, *at);
 	}
-	out_check_memory(&b);
-	text = format_permanent("%.*s", (int)b.len, b.data);
-	buf_done(&b);
-	return text;
+	return keep_text(&b);
 }
 
-static void put_part_problem_json(struct buf *b, const struct part_view *l, const struct problem *p)
+static void print_part_problem_json(const struct part_view *l, const struct problem *p)
 {
-	buf_add_char(b, '{');
-	json_add_str(b, "id", part_problem_id(l, p));
-	json_add_str(b, "part", l->part->name);
+	struct buf row = {0};
+
+	json_row_str(&row, "id", part_problem_id(l, p));
+	json_row_str(&row, "part", l->part->name);
 	if (l->owner != NULL)
-		json_add_str(b, "owner", l->owner);
-	json_add_span(b, "text", buf_span(&p->text));
+		json_row_str(&row, "owner", l->owner);
+	json_row_text(&row, "text", buf_span(&p->text));
 	if (p->is_partial)
-		json_add_bool(b, "partial", true);
-	buf_add_char(b, '}');
+		json_row_bool(&row, "partial", true);
+	json_row_print(&row);
 }
 
 /*
@@ -330,18 +320,18 @@ static void put_part_problem_json(struct buf *b, const struct part_view *l, cons
 static void print_part_problems(struct part_view *l, bool json)
 {
 	struct problems *list = &l->report.problems;
-	struct buf b = {0};
 
 	if (json)
 		problems_merge(list);
-	for (size_t i = 0; i < list->count; i++) {
-		if (json)
-			put_part_problem_json(&b, l, &list->items[i]);
-		else
-			buf_add_str(&b, part_problem_text(l, &list->items[i]));
-		out_line(&b, '\n');
-	}
-	buf_done(&b);
+	for (size_t i = 0; i < list->count; i++)
+		if (json) {
+			print_part_problem_json(l, &list->items[i]);
+		} else {
+			const char *line =
+			    format_permanent("%s\n", part_problem_text(l, &list->items[i]));
+
+			tool_show(line, strlen(line));
+		}
 }
 
 static bool has_problem_id(const struct part_view *l, const struct problem *p, const char *id)
@@ -366,9 +356,9 @@ static bool is_caused_by_outage(const struct part_view views[PARTS_MAX], const s
 {
 	const struct part_view *server;
 
-	if (strcmp(p->id.data, "unavailable") != 0)
+	if (strcmp(p->id, "unavailable") != 0)
 		return false;
-	if (url_is_postgresql(l->store.data)) {
+	if (url_is_postgresql(l->store)) {
 		server = find_part_with_problem(views, "postgresql/unavailable");
 		return server != NULL && server != l;
 	}
@@ -403,7 +393,7 @@ static void limit_users_problems(struct part_view *l, const struct part_view *en
 		return;
 	}
 	problems_limit(list, named_max > 0 ? (size_t)named_max : 0);
-	if (strcmp(list->items[list->count - 1].id.data, "more") == 0)
+	if (strcmp(list->items[list->count - 1].id, "more") == 0)
 		list->items[list->count - 1].is_partial = true;
 }
 
@@ -446,7 +436,7 @@ static void send_problems_to_vigil(struct part_views views, bool is_bare, bool a
 				send_marker(l, true);
 			else
 				job_notice_problem(part_problem_id(l, p), store_identity_scope(l),
-				                   buf_span(&p->node), part_problem_text(l, p),
+				                   span_str(p->node), part_problem_text(l, p),
 				                   p->is_partial);
 		}
 	}
@@ -493,16 +483,13 @@ int shoal_doctor(struct opts *o)
 
 static void print_part_status_json(const struct part_view *l)
 {
-	struct buf b = {0};
+	struct buf row = {0};
 
-	buf_add_char(&b, '{');
-	json_add_str(&b, "part", l->part->name);
-	json_add_str(&b, "store", l->store.data);
-	json_add_span(&b, "state", buf_span(&l->report.state));
-	json_out_key(&b, "well");
-	buf_add_str(&b, l->report.problems.count == 0 ? "true}" : "false}");
-	out_line(&b, '\n');
-	buf_done(&b);
+	json_row_str(&row, "part", l->part->name);
+	json_row_str(&row, "store", l->store);
+	json_row_text(&row, "state", buf_span(&l->report.state));
+	json_row_bool(&row, "well", l->report.problems.count == 0);
+	json_row_print(&row);
 }
 
 int shoal_status(struct opts *o)
@@ -532,7 +519,7 @@ int shoal_status(struct opts *o)
 		table_add_str(&t, l->report.problems.count > 0 ? "!" : " ");
 		table_add_str(&t, l->part->name);
 		table_add(&t, l->report.state.data, l->report.state.len);
-		table_add_str(&t, l->store.data);
+		table_add_str(&t, l->store);
 	}
 	if (!json && used > 0)
 		table_print(&t);

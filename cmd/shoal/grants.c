@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/count.h"
+#include "evlog/pg/pg_create.h"
 #include "host/store.h"
 #include "net/pg/pg.h"
 #include "shoal.h"
@@ -47,17 +48,15 @@ static const struct tool_rights {
 static const char *find_tool_schema(const struct tool_rights *t)
 {
 	const char *text = location_env(t->variable), *schema;
-	struct url url;
 	struct pg *pg;
 	struct err e;
 
 	if (text == NULL || !url_is_postgresql(text))
 		return NULL;
-	if (url_parse(&url, text, &e) < 0 || (pg = pg_new(&url, t->default_schema, &e)) == NULL)
+	if ((pg = pg_log_new_client(text, t->default_schema, &e)) == NULL)
 		tool_dief(TOOL_CONFIG, "%s: %s", t->variable, e.msg);
 	schema = format_permanent("%s", pg_schema(pg));
 	pg_free(pg);
-	url_done(&url);
 	return schema;
 }
 

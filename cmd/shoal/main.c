@@ -27,7 +27,7 @@ static int shoal_jobs(struct opts *o)
 static const struct verb verbs[] = {
     {"status", shoal_status, "[--json]", "show a table of all parts (the default)", status_options,
      0, NULL, "shoal status"},
-    {"doctor", shoal_doctor, "[--json] [--max-lag N]", "print problems, and nothing if all is well",
+    {"doctor", shoal_doctor, "[--json] [--max-lag N]", "print a line for each problem",
      doctor_options, 0, NULL, "shoal doctor --max-lag 1000"},
     {"metrics", shoal_metrics, "[--textfile DIR]", "print the state of the stores for Prometheus",
      metrics_options, 0, NULL, "shoal metrics >shoal.prom"},

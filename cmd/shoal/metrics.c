@@ -97,7 +97,7 @@ static void put_problem_metrics(struct part_views views)
 		problems_limit(list, PROBLEM_SERIES_MAX);
 		for (size_t i = 0; i < list->count; i++) {
 			const char *id =
-			    format_permanent("%s/%s", l->part->name, list->items[i].id.data);
+			    format_permanent("%s/%s", l->part->name, list->items[i].id);
 
 			gauge_put(&each, 1,
 			          (const char *[]){"store", store, "part", l->part->name, "id", id,
@@ -110,38 +110,8 @@ static void put_problem_metrics(struct part_views views)
 static void put_named_sample(struct gauge *g, double value, const char *store, const char *label,
                              const struct json_doc *d)
 {
-	struct buf name = {0};
-
-	add_printable_member(&name, d, "name");
-	buf_add_char(&name, '\0');
-	out_check_memory(&name);
-	gauge_put(g, value, (const char *[]){"store", store, label, name.data, NULL});
-	buf_done(&name);
-}
-
-static void put_consumer_gauge(struct gauge *g, const char *store, const char *rest,
-                               const char *key)
-{
-	struct json_doc d;
-
-	while (next_tool_output_object(&rest, &d))
-		if (json_find(&d, key) != NULL) /* A damaged cursor has no lag. */
-			put_named_sample(g, (double)number_member_or_zero(&d, key), store,
-			                 "consumer", &d);
-}
-
-static void put_consumer_waits(const char *store, const char *rest)
-{
-	struct gauge waited = {.name = "shoal_consumer_waiting_seconds",
-	                       .help = "Time that events have waited without progress."};
-	struct json_doc d;
-
-	while (next_tool_output_object(&rest, &d)) {
-		int64_t age_s = 0;
-
-		(void)raise_age(&age_s, raw_string_member(&d, "waiting_since"), clock_wall_ns());
-		put_named_sample(&waited, (double)age_s, store, "consumer", &d);
-	}
+	gauge_put(g, value,
+	          (const char *[]){"store", store, label, printable_member(d, "name"), NULL});
 }
 
 static void put_evlog_metrics(const char *store, const struct tool_call q[2])
@@ -151,15 +121,26 @@ static void put_evlog_metrics(const char *store, const struct tool_call q[2])
 	                    .help = "Events in the store after the consumer's cursor."};
 	struct gauge parked = {.name = "evlog_parked_events",
 	                       .help = "Events that the consumer has parked."};
+	struct gauge waited = {.name = "shoal_consumer_waiting_seconds",
+	                       .help = "Time that events have waited without progress."};
 	const char *rest = q[0].out;
 	struct json_doc d;
 
 	if (next_tool_output_object(&rest, &d))
 		gauge_put(&events, (double)number_member_or_zero(&d, "events"),
 		          (const char *[]){"store", store, NULL});
-	put_consumer_gauge(&lag, store, q[1].out, "lag");
-	put_consumer_gauge(&parked, store, q[1].out, "parked");
-	put_consumer_waits(store, q[1].out);
+	for (rest = q[1].out; next_tool_output_object(&rest, &d);) {
+		int64_t age_s = 0;
+
+		if (json_find(&d, "lag") != NULL) /* A damaged cursor has no lag. */
+			put_named_sample(&lag, (double)number_member_or_zero(&d, "lag"), store,
+			                 "consumer", &d);
+		if (json_find(&d, "parked") != NULL)
+			put_named_sample(&parked, (double)number_member_or_zero(&d, "parked"),
+			                 store, "consumer", &d);
+		(void)raise_age(&age_s, raw_string_member(&d, "waiting_since"), clock_wall_ns());
+		put_named_sample(&waited, (double)age_s, store, "consumer", &d);
+	}
 }
 
 /*

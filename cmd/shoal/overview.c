@@ -125,7 +125,7 @@ static void add_ring_row(struct overview_rows *r, const struct json_doc *d)
 static void add_missing_ring_rows(struct overview_rows *r)
 {
 	for (size_t i = 0; i < r->view->report.problems.count; i++) {
-		struct span id = buf_span(&r->view->report.problems.items[i].raw_id);
+		struct span id = span_str(r->view->report.problems.items[i].raw_id);
 
 		if (!span_is(span_cut(&id, '/'), span_str("node")) || id.len == 0 ||
 		    strstr(r->view->q[1].out, format_permanent("\"%.*s\"", (int)id.len, id.p)))
@@ -141,8 +141,7 @@ static void add_holder_program(struct overview_rows *r, struct span command)
 {
 	const struct span word = span_cut(&command, ' ');
 
-	if (word.len > 0 &&
-	    fnmatch("*[!A-Za-z0-9/._+-]*", format_permanent("%.*s", (int)word.len, word.p), 0) != 0)
+	if (word.len > 0 && fnmatch("*[!A-Za-z0-9/._+-]*", keep_span(word), 0) != 0)
 		overview_add_text(&r->row, "program", word);
 }
 
@@ -262,8 +261,8 @@ static void put_overview_part(struct buf *b, const struct row_kind *k,
 	const size_t shown = r->count < ROWS_MAX ? r->count : ROWS_MAX;
 
 	for (size_t i = 0; i < l->report.problems.count; i++)
-		is_bad |= strchr(l->report.problems.items[i].id.data, '/') == NULL &&
-		          strcmp(l->report.problems.items[i].id.data, "more") != 0;
+		is_bad |= strchr(l->report.problems.items[i].id, '/') == NULL &&
+		          strcmp(l->report.problems.items[i].id, "more") != 0;
 	buf_printf(b, "{\"kind\":\"%s\"", k->name);
 	overview_add_text(b, "store", span_str(store_identity_label(l)));
 	if (*store_identity_scope(l) != '\0')

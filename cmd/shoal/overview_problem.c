@@ -101,6 +101,9 @@ static const struct problem_help {
     {"*", "Problem in %: ", NULL, NULL},
 };
 
+#define DEFAULT_ADVICE \
+	"Fix the cause that the error names, and run 'shoal doctor' to confirm the fix."
+
 static const char *insert_name(const char *text, struct span name)
 {
 	const char *done = "";
@@ -111,19 +114,17 @@ static const char *insert_name(const char *text, struct span name)
 	return format_permanent("%s%s", done, text);
 }
 
-/* Adds nothing if a word cannot be shown exactly, or if a name would be read as an option. */
-/* Advice contains commands that users copy. */
+/* A name is quoted for the shell, because users copy the commands in the advice. */
 static struct span quote_name(struct span name)
 {
 	struct buf word = {0};
 	const bool is_safe = opts_put_word(&word, insert_name("%", name)) && word.len > 1;
-	const char *text =
-	    is_safe ? format_permanent("%.*s", (int)word.len - 1, word.data + 1) : "NAME";
+	const char *text = keep_text(&word);
 
-	buf_done(&word);
-	return span_str(text);
+	return span_str(is_safe ? text + 1 : "NAME");
 }
 
+/* Adds nothing if a word cannot be shown exactly, or if a name would be read as an option. */
 static void add_problem_command(struct buf *b, const struct part_view *l, const char *command,
                                 struct span name)
 {
@@ -140,8 +141,8 @@ static void add_problem_command(struct buf *b, const struct part_view *l, const 
 	/* A URL may name files with secrets, and the host's settings usually provide it. */
 	if (l->is_dir && !l->part->is_server) {
 		buf_add_str(&line, " env");
-		is_exact &= opts_put_word(
-		    &line, format_permanent("%s=%s", l->part->variable, l->store.data));
+		is_exact &=
+		    opts_put_word(&line, format_permanent("%s=%s", l->part->variable, l->store));
 	}
 	buf_printf(&line, " %.*s", (int)(last - text), text);
 	if (is_exact && *word != '-' && opts_put_word(&line, word) && !line.failed)
@@ -151,37 +152,31 @@ static void add_problem_command(struct buf *b, const struct part_view *l, const 
 
 void overview_put_problem(struct buf *b, const struct part_view *l, const struct problem *p)
 {
-	const char *id = format_permanent("%s/%s", l->part->name, p->id.data);
+	const char *id = format_permanent("%s/%s", l->part->name, p->id);
 	const struct problem_help *h = problem_helps;
-	struct span name = buf_span(&p->raw_id),
-		    title = buf_span(p->title.len ? &p->title : &p->text);
-	const struct span advice = p->advice.len
-	                               ? buf_span(&p->advice)
-	                               : span_str("Fix the cause that the error names, and run "
-	                                          "'shoal doctor' to confirm the fix.");
+	struct span name = span_str(p->raw_id);
+	const char *title = *p->title != '\0' ? p->title : keep_span(buf_span(&p->text));
+	const char *advice = *p->advice != '\0' ? p->advice : DEFAULT_ADVICE;
 
 	while (fnmatch(h->pattern, id, 0) != 0)
 		h++;
 	/* The members of a consumer group share their parked events. */
 	if (span_is(span_cut(&name, '/'), span_str("parked")))
 		name = span_cut(&name, '@');
-	if (h->title != NULL) {
-		const char *text = insert_name(h->title, name.len ? name : span_str(l->part->name));
-		const int len = fnmatch("*: ", h->title, 0) == 0 ? (int)title.len : 0;
-
-		title = span_str(format_permanent("%s%.*s", text, len, title.p));
-	}
+	if (h->title != NULL)
+		title = format_permanent(
+		    "%s%s", insert_name(h->title, name.len ? name : span_str(l->part->name)),
+		    fnmatch("*: ", h->title, 0) == 0 ? title : "");
 	if (l->owner != NULL)
-		title =
-		    span_str(format_permanent("%.*s (user %s)", (int)title.len, title.p, l->owner));
+		title = format_permanent("%s (user %s)", title, l->owner);
+	if (h->advice != NULL)
+		advice = insert_name(h->advice, quote_name(name));
 	buf_add_char(b, '{');
 	json_add_str(b, "id", part_problem_id(l, p));
-	overview_add_text(b, "title", title);
-	overview_add_text(b, "advice",
-	                  h->advice != NULL ? span_str(insert_name(h->advice, quote_name(name)))
-	                                    : advice);
+	overview_add_text(b, "title", span_str(title));
+	overview_add_text(b, "advice", span_str(advice));
 	/* A name with a backslash is still escaped for JSON. */
-	if (memchr(p->raw_id.data, '\\', p->raw_id.len) == NULL)
+	if (strchr(p->raw_id, '\\') == NULL)
 		add_problem_command(b, l, h->command, name);
 	buf_add_char(b, '}');
 }

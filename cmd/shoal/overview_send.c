@@ -1,5 +1,4 @@
 /* overview_send: fits the overview of all parts into the record of a run, and sends it to vigil. */
-#include <string.h>
 
 #include "overview.h"
 #include "tool/out.h"

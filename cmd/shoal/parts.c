@@ -6,12 +6,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/patterns.h"
 #include "base/url/url.h"
 #include "host/find.h"
 #include "os/file.h"
 #include "shoal.h"
 #include "tool/control_chars.h"
-#include "tool/out.h"
 #include "tool/tool.h"
 
 const struct host_part parts[] = {
@@ -66,7 +66,7 @@ const struct host_part parts[] = {
      .place = "breaker",
      .commands = {{"breaker", "status", "--json"}},
      .assess = assess_breaker,
-     .suffix = ".breaker"},
+     .pattern = "?*.breaker"},
     {.name = "ratelimit",
      .variable = "RATELIMIT_STORE",
      .commands = {{"ratelimit", "status", "--json", "shoal-doctor"}},
@@ -79,10 +79,10 @@ const struct host_part parts[] = {
 };
 
 /*
- * Returns true if the directory has an entry with this suffix, or cannot be read.  `lost+found` is
+ * Returns true if the directory has a matching entry, or cannot be read.  `lost+found` is
  * ignored: an otherwise empty directory is a mount point or a store that has not been created yet.
  */
-static bool has_file_with_suffix(const char *path, const char *suffix)
+static bool has_matching_file(const char *path, const char *pattern)
 {
 	struct buf names = {0};
 	struct err ignored;
@@ -90,8 +90,7 @@ static bool has_file_with_suffix(const char *path, const char *suffix)
 	bool has = dir < 0 || file_list(&io_os, dir, &names, &ignored) < 0;
 
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);)
-		has |= strcmp(name, "lost+found") != 0 && strlen(name) > strlen(suffix) &&
-		       strcmp(name + strlen(name) - strlen(suffix), suffix) == 0;
+		has |= strcmp(name, "lost+found") != 0 && patterns_match(pattern, span_str(name));
 	buf_done(&names);
 	file_close(&io_os, dir);
 	return has;
@@ -120,46 +119,40 @@ static bool is_store_of_part(const struct host_part *p, const char *path, bool i
 		return is_named && errno != ENOENT;
 	if (!S_ISDIR(st.st_mode))
 		return is_named;
-	if (p->suffix != NULL)
-		return has_file_with_suffix(path, p->suffix);
+	if (p->pattern != NULL)
+		return has_matching_file(path, p->pattern);
 	return !p->is_events ||
-	       (is_named ? has_file_with_suffix(path, "") : has_event_store_format(path));
+	       (is_named ? has_matching_file(path, "*") : has_event_store_format(path));
 }
 
-static bool find_server_subdir(struct buf *store, const char *dir)
+static const char *find_server_subdir(const char *dir)
 {
-	const char *path = format_permanent("%s/server", dir);
+	const char *path = dir != NULL ? format_permanent("%s/server", dir) : NULL;
 
-	if (access(path, R_OK | X_OK) < 0)
-		return false;
-	buf_clear(store);
-	buf_add(store, path, strlen(path) + 1);
-	return true;
+	return path != NULL && access(path, R_OK | X_OK) == 0 ? path : NULL;
 }
 
-static bool find_vigil_server_dir(const struct host_part *p, struct buf *store)
+static const char *find_vigil_server_dir(const struct host_part *p)
 {
-	return (getenv("STATE_DIRECTORY") == NULL &&
-	        find_server_subdir(store, VIGIL_SERVICE_DIR)) ||
-	       (part_store_dir(p, store) && find_server_subdir(store, store->data));
+	const char *dir =
+	    getenv("STATE_DIRECTORY") == NULL ? find_server_subdir(VIGIL_SERVICE_DIR) : NULL;
+
+	return dir != NULL ? dir : find_server_subdir(part_store_dir(p));
 }
 
-bool part_is_used(const struct host_part *p, struct buf *store, bool *ret_dir)
+const char *part_find_store(const struct host_part *p, bool *ret_dir)
 {
-	const char *named = location_env(p->variable);
+	const char *named = location_env(p->variable), *dir;
 
 	if (p->needs_redis && (named == NULL || !url_is_redis(named)))
-		return false;
+		return NULL;
+	dir = p->is_server ? find_vigil_server_dir(p) : part_store_dir(p);
+	*ret_dir = dir != NULL;
 	if (p->is_server)
-		return *ret_dir = find_vigil_server_dir(p, store);
-	*ret_dir = part_store_dir(p, store);
-	if (*ret_dir)
-		return !p->needs_servers && is_store_of_part(p, store->data, named != NULL);
-	if (named == NULL)
-		return false;
-	buf_add(store, named, strlen(named) + 1);
-	out_check_memory(store);
-	return true;
+		return dir;
+	if (dir == NULL)
+		return named;
+	return !p->needs_servers && is_store_of_part(p, dir, named != NULL) ? dir : NULL;
 }
 
 static bool has_view_of_dir(const struct part_views *all, const struct host_part *p,
@@ -168,17 +161,16 @@ static bool has_view_of_dir(const struct part_views *all, const struct host_part
 	struct stat st;
 
 	for (const struct part_view *l = all->at; l < all->at + all->count; l++)
-		if (l->part == p && l->is_dir && stat(l->store.data, &st) == 0 &&
+		if (l->part == p && l->is_dir && stat(l->store, &st) == 0 &&
 		    st.st_dev == dir->st_dev && st.st_ino == dir->st_ino)
 			return true;
 	return false;
 }
 
-static void append_part_view(struct part_views *all, struct part_view l, const char *dir)
+static void add_directory_view(struct part_views *all, struct part_view l, const char *dir)
 {
 	l.is_dir = true;
-	buf_add(&l.store, dir, strlen(dir) + 1);
-	out_check_memory(&l.store);
+	l.store = dir;
 	all->at = tool_grow_array(all->at, all->count, all->count + 1, sizeof(l));
 	all->at[all->count++] = l;
 }
@@ -207,7 +199,7 @@ static void add_users_view(struct part_views *all, const struct host_part *p,
 		l.missing = p;
 	else
 		return;
-	append_part_view(all, l, dir);
+	add_directory_view(all, l, dir);
 }
 
 /* vigil is left out, because its checks report the jobs of other users. */
@@ -227,12 +219,8 @@ static void add_views_of_user(void *views, const struct account *user)
 static const struct account *choose_store_reader(const struct host_store *s)
 {
 	const struct account *user = account_if_other(account_by_name(s->dir.owner));
-	bool can_reach;
 
-	account_enter(user);
-	can_reach = faccessat(AT_FDCWD, s->path, X_OK, AT_EACCESS) == 0;
-	account_leave(user);
-	return can_reach || s->user != NULL ? user : NULL;
+	return s->user != NULL || account_can_access(user, s->path, X_OK) ? user : NULL;
 }
 
 /*
@@ -254,12 +242,13 @@ static void add_views_of_saved_store(struct part_views *all, const struct host_s
 		                                  !(p->is_events && s->kind == KIND_EVLOG)))
 			continue;
 		reader = choose_store_reader(s);
-		append_part_view(all,
-		                 (struct part_view){.part = p,
-		                                    .owner = reader != NULL ? reader->name : "root",
-		                                    .is_additional = true,
-		                                    .q = {{.as = reader}, {.as = reader}}},
-		                 s->path);
+		add_directory_view(
+		    all,
+		    (struct part_view){.part = p,
+		                       .owner = reader != NULL ? reader->name : "root",
+		                       .is_additional = true,
+		                       .q = {{.as = reader}, {.as = reader}}},
+		    s->path);
 	}
 }
 
@@ -276,37 +265,27 @@ void part_views_add_others(struct part_views *all)
 	store_list_done(&saved);
 }
 
-bool part_store_dir(const struct host_part *p, struct buf *path)
+const char *part_store_dir(const struct host_part *p)
 {
 	const char *named = location_env(p->variable);
-	struct url url = {0};
-	struct err e;
-	bool is_dir;
 
-	buf_clear(path);
-	if (named == NULL)
-		return p->place != NULL && tool_state_dir(p->place, path, &e) == 0;
-	if (url_parse(&url, named, &e) < 0)
-		tool_dief(TOOL_CONFIG, "%s: %s", p->variable, e.msg);
-	is_dir = url.scheme == URL_FILE;
-	if (is_dir)
-		buf_add(path, url.path, strlen(url.path) + 1);
-	out_check_memory(path);
-	url_done(&url);
-	return is_dir;
+	if (named != NULL)
+		return find_named_dir(p->variable, named);
+	return p->place != NULL ? find_default_dir(p->place) : NULL;
 }
 
-bool part_has_unused_store(const struct host_part *p, struct buf *dir)
+const char *part_find_unused_store(const struct host_part *p)
 {
-	struct buf other = {0};
-	struct err ignored;
-	bool is_unused = tool_state_dir(p->place, dir, &ignored) == 0 &&
-	                 access(format_permanent("%s/FORMAT", dir->data), F_OK) == 0;
+	const char *dir = find_default_dir(p->place);
 
+	if (dir == NULL || access(format_permanent("%s/FORMAT", dir), F_OK) < 0)
+		return NULL;
 	/* With STATE_DIRECTORY, evlog and sagarun have the same default directory. */
-	for (const struct host_part *q = parts; is_unused && q->name != NULL; q++)
-		is_unused = !q->is_events || !part_store_dir(q, &other) ||
-		            strcmp(other.data, dir->data) != 0;
-	buf_done(&other);
-	return is_unused;
+	for (const struct host_part *q = parts; q->name != NULL; q++) {
+		const char *used = q->is_events ? part_store_dir(q) : NULL;
+
+		if (used != NULL && strcmp(used, dir) == 0)
+			return NULL;
+	}
+	return dir;
 }

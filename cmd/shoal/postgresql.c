@@ -2,13 +2,13 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/printable.h"
+#include "evlog/pg/pg_create.h"
+#include "host/find.h"
 #include "host/store.h"
 #include "net/pg/pg_schema.h"
 #include "os/wait.h"
 #include "shoal.h"
 #include "tool/control_chars.h"
-#include "tool/out.h"
 #include "tool/settings.h"
 #include "tool/store_variable.h"
 #include "tool/tool.h"
@@ -20,7 +20,6 @@
 static const char *format_database_url(const char *text)
 {
 	struct buf shown = {0};
-	const char *result;
 	struct url url;
 	struct err e;
 	size_t kept = 0;
@@ -32,32 +31,27 @@ static const char *format_database_url(const char *text)
 			url.param[kept++] = url.param[i];
 	url.params = kept;
 	url_put(&shown, &url);
-	out_check_memory(&shown);
-	result = format_permanent("%.*s", (int)shown.len, shown.data);
-	buf_done(&shown);
 	url_done(&url);
-	return result;
+	return keep_text(&shown);
 }
 
 static struct problem *add_server_problem(struct part_report *r, const char *kind, const char *url,
                                           const char *text)
 {
-	struct problem *p = problems_add(&r->problems, span_str(kind), span_str(""));
+	struct problem *p = problems_add(&r->problems, kind, span_str(""), "");
 
 	buf_printf(&p->text, "'%s': %s", url, text);
-	buf_printf(&p->title, "PostgreSQL: %.*s", (int)strcspn(text, ",:"), text);
+	p->title = format_permanent("PostgreSQL: %.*s", (int)strcspn(text, ",:"), text);
 	return p;
 }
 
 static int describe_database_server(const char *text, struct pg_server *ret, struct err *e)
 {
-	struct url url;
-	struct pg *pg = url_parse(&url, text, e) < 0 ? NULL : pg_new(&url, "public", e);
+	struct pg *pg = pg_log_new_client(text, "public", e);
 	const int r =
 	    pg != NULL ? pg_describe_server(pg, ret, wait_deadline_ms(REPLY_TIMEOUT_MS), e) : -1;
 
 	pg_free(pg);
-	url_done(&url);
 	return r;
 }
 
@@ -112,8 +106,7 @@ static bool assess_database_server(struct part_report *r, const char *url)
 		add_server_problem(r, kind, url, e.msg)->is_partial = true;
 		return false;
 	}
-	buf_add_str(&r->state, "version ");
-	printable_add(&r->state, server.version, strlen(server.version));
+	buf_printf(&r->state, "version %s", keep_printable(span_str(server.version)));
 	if (server.is_pooled)
 		buf_add_str(&r->state, ", through a pooler");
 	assess_durability(r, url, &server);
@@ -150,26 +143,20 @@ static void check_public_routines(struct part_report *r, struct pg *pg)
 	    .deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS)};
 	struct err e;
 
-	if (pg_run(pg, &q, &e) == 0 && !pg_is_null(&q, 0, 0)) {
-		struct buf *text =
-		    &add_server_problem(r, "public-execute", pg_url_text(pg),
-		                        "every role that can use the schema can write to the log: "
-		                        "as the owner, run 'revoke execute on routine ")
-			 ->text;
-
-		printable_add(text, pg_text(&q, 0, 0).p, pg_text(&q, 0, 0).len);
-		buf_add_str(text, " from public'");
-	}
+	if (pg_run(pg, &q, &e) == 0 && !pg_is_null(&q, 0, 0))
+		add_server_problem(
+		    r, "public-execute", pg_url_text(pg),
+		    format_permanent("every role that can use the schema can write to the log: as "
+		                     "the owner, run 'revoke execute on routine %s from public'",
+		                     keep_printable(pg_text(&q, 0, 0))));
 	pg_query_done(&q);
 }
 
 /* Errors are ignored here, because the check of the server reports them. */
 static void check_log_schema(struct part_report *r, const struct host_part *p, const char *text)
 {
-	struct url url;
-	struct err e;
-	const char *schema = format_permanent("shoal_%s", p->name);
-	struct pg *pg = url_parse(&url, text, &e) < 0 ? NULL : pg_new(&url, schema, &e);
+	struct err ignored;
+	struct pg *pg = pg_log_new_client(text, format_permanent("shoal_%s", p->name), &ignored);
 
 	if (pg != NULL) {
 		check_log_lock(r, pg);
@@ -183,32 +170,28 @@ static void check_log_schema(struct part_report *r, const struct host_part *p, c
 		    "upgrade all hosts, and then run 'shoal upgrade URL' as the owner");
 	}
 	pg_free(pg);
-	url_done(&url);
 }
 
 /* Setting SHOAL_STORE moves no data, so events and sagas may have been left in the directory. */
 static void check_unused_store(struct part_report *r, const struct host_part *p)
 {
-	struct buf dir = {0};
+	const char *dir = part_find_unused_store(p);
 
-	if (part_has_unused_store(p, &dir)) {
-		struct buf *text =
-		    &problems_add(&r->problems, span_str("unused-store"), span_str(""))->text;
-
-		buf_printf(text, "SHOAL_STORE hides the store of %s in '", p->name);
-		printable_add(text, dir.data, strlen(dir.data));
-		buf_add_str(text, "': if you need its data, move or merge it as described in "
-		                  "docs/evlog/moving.md; then rename the directory");
-	}
-	buf_done(&dir);
+	if (dir != NULL)
+		problems_add(
+		    &r->problems, "unused-store", span_str(""),
+		    format_permanent(
+			"SHOAL_STORE hides the store of %s in '%s': if you need its data, move or "
+			"merge it as described in docs/evlog/moving.md; then rename the directory",
+			p->name, keep_printable(span_str(dir))));
 }
 
 /* Hosts that do not have SHOAL_STORE yet still take the same locks in raftd. */
 static void check_fleet_locks(struct part_report *r)
 {
 	if (settings_hide_fleet_locks())
-		buf_add_str(
-		    &problems_add(&r->problems, span_str("fleet-locks"), span_str(""))->text,
+		problems_add(
+		    &r->problems, "fleet-locks", span_str(""),
 		    "SHOAL_STORE overrides FLEET=1, so this host ignores the locks in raftd: set "
 		    "DLOCK_STORE to the same store on all hosts");
 }
@@ -266,48 +249,36 @@ size_t list_postgresql_stores(const char **ret_urls)
 		const char *named = k->variable != NULL && variable_follows_shoal_store(k->variable)
 		                        ? location_env(k->variable)
 		                        : NULL;
-		struct url url;
-		struct err e;
 
-		if (named == NULL || !url_is_postgresql(named))
-			continue;
-		if (url_parse(&url, named, &e) < 0)
-			tool_dief(TOOL_CONFIG, "%s: %s", k->variable, e.msg);
-		url_done(&url);
-		count = add_distinct_url(ret_urls, count, named);
+		/* find_named_dir() exits if the URL is invalid. */
+		if (named != NULL && url_is_postgresql(named) &&
+		    find_named_dir(k->variable, named) == NULL)
+			count = add_distinct_url(ret_urls, count, named);
 	}
 	return count;
 }
 
-/* An old revision alone is not a problem, because the tools still work with it. */
-static void report_due_upgrade(struct part_report *r, const char *const *stores, size_t count)
+const char *assess_postgresql(struct part_report *r)
 {
-	for (size_t i = 0; i < count; i++) {
-		if (!is_upgrade_due(stores[i]))
-			continue;
-		buf_add_str(&r->state, ", upgrade due");
-		return;
-	}
-}
-
-bool assess_postgresql(struct part_report *r, struct buf *ret_urls)
-{
+	struct buf list = {0};
 	const char *stores[KIND_COUNT], *urls[KIND_COUNT];
 	const size_t store_count = list_postgresql_stores(stores);
 	size_t count = 0;
-	bool are_usable = true;
+	bool are_usable = true, is_due = false;
 
 	for (size_t i = 0; i < store_count; i++)
 		count = add_distinct_url(urls, count, format_database_url(stores[i]));
 	for (size_t i = 0; i < count; i++) {
-		buf_printf(ret_urls, "%s%c", urls[i], i + 1 < count ? ' ' : '\0');
+		buf_printf(&list, "%s%s", i > 0 ? " " : "", urls[i]);
 		buf_add_str(&r->state, i > 0 ? "; " : "");
 		are_usable &= assess_database_server(r, urls[i]);
 	}
-	if (are_usable)
-		report_due_upgrade(r, stores, store_count);
+	/* An old revision alone is not a problem, because the tools still work with it. */
+	for (size_t i = 0; are_usable && !is_due && i < store_count; i++)
+		is_due = is_upgrade_due(stores[i]);
+	if (is_due)
+		buf_add_str(&r->state, ", upgrade due");
 	check_fleet_locks(r);
 	assess_event_stores(r, are_usable);
-	out_check_memory(ret_urls);
-	return count > 0;
+	return count > 0 ? keep_text(&list) : NULL;
 }

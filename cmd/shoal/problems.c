@@ -1,9 +1,11 @@
 #include "problems.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/hash.h"
+#include "host/store.h"
 #include "tool/out.h"
 #include "tool/tool.h"
 #include "vigil/run/problem_list.h"
@@ -20,26 +22,26 @@ static bool is_problem_id_char(char c)
  * Shortens an id and replaces unusual bytes, appending a checksum to keep it unique.  Otherwise
  * vigil would truncate and sanitize the id itself, and could confuse two different problems.
  */
-static void sanitize_problem_id(struct buf *id)
+static const char *sanitize_problem_id(const char *raw)
 {
-	const size_t max = PROBLEM_ID_MAX - PART_NAME_MAX;
-	const uint32_t checksum = crc32c(0, id->data, id->len);
-	bool is_changed = id->len > max;
+	const size_t max = PROBLEM_ID_MAX - PART_NAME_MAX, len = strlen(raw);
+	char id[PROBLEM_ID_MAX];
 
-	for (size_t i = 0; i < id->len; i++)
-		if (!is_problem_id_char(id->data[i])) {
-			id->data[i] = '_';
-			is_changed = true;
-		}
-	if (!is_changed)
-		return;
-	if (id->len > max - CHECKSUM_LEN)
-		id->len = max - CHECKSUM_LEN;
-	buf_printf(id, "~%08x", (unsigned)checksum);
+	snprintf(id, max + 1, "%s", raw);
+	for (char *c = id; *c != '\0'; c++)
+		if (!is_problem_id_char(*c))
+			*c = '_';
+	if (strcmp(id, raw) == 0)
+		return raw;
+	return format_permanent("%.*s~%08x", (int)(max - CHECKSUM_LEN), id,
+	                        (unsigned)crc32c(0, raw, len));
 }
 
-struct problem *problems_add(struct problems *list, struct span kind, struct span name)
+struct problem *problems_add(struct problems *list, const char *kind, struct span name,
+                             const char *text)
 {
+	const char *id =
+	    name.len > 0 ? format_permanent("%s/%.*s", kind, (int)name.len, name.p) : kind;
 	struct problem *p;
 
 	if (list->count == list->capacity) {
@@ -47,32 +49,18 @@ struct problem *problems_add(struct problems *list, struct span kind, struct spa
 		list->items = tool_grow_array(list->items, list->count, list->capacity, sizeof(*p));
 	}
 	p = &list->items[list->count];
-	*p = (struct problem){.position = list->count++};
-	buf_add(&p->id, kind.p, kind.len);
-	if (name.len > 0) {
-		buf_add_char(&p->id, '/');
-		buf_add(&p->id, name.p, name.len);
-	}
-	out_check_memory(&p->id);
-	buf_add(&p->raw_id, p->id.data, p->id.len);
-	buf_printf(&list->raw_ids, "%.*s\n", (int)p->id.len, p->id.data);
-	out_check_memory(&p->raw_id);
+	*p = (struct problem){.id = sanitize_problem_id(id),
+	                      .raw_id = id,
+	                      .since = "",
+	                      .title = "",
+	                      .advice = "",
+	                      .node = "",
+	                      .position = list->count++};
+	buf_add_str(&p->text, text);
+	buf_printf(&list->raw_ids, "%s\n", id);
+	out_check_memory(&p->text);
 	out_check_memory(&list->raw_ids);
-	sanitize_problem_id(&p->id);
-	buf_add_char(&p->id, '\0');
-	out_check_memory(&p->id);
 	return p;
-}
-
-static void free_problem(struct problem *p)
-{
-	buf_done(&p->id);
-	buf_done(&p->text);
-	buf_done(&p->since);
-	buf_done(&p->raw_id);
-	buf_done(&p->title);
-	buf_done(&p->advice);
-	buf_done(&p->node);
 }
 
 static int compare_problem_positions(const void *a, const void *b)
@@ -85,7 +73,7 @@ static int compare_problem_positions(const void *a, const void *b)
 static int compare_problem_ids(const void *a, const void *b)
 {
 	const struct problem *x = a, *y = b;
-	const int order = strcmp(x->id.data, y->id.data);
+	const int order = strcmp(x->id, y->id);
 
 	return order != 0 ? order : compare_problem_positions(a, b);
 }
@@ -101,7 +89,7 @@ void problems_merge(struct problems *list)
 		struct problem *last = &list->items[kept - 1];
 		struct problem *p = &list->items[i];
 
-		if (strcmp(last->id.data, p->id.data) != 0) {
+		if (strcmp(last->id, p->id) != 0) {
 			list->items[kept++] = *p;
 			continue;
 		}
@@ -109,9 +97,9 @@ void problems_merge(struct problems *list)
 		buf_add(&last->text, p->text.data, p->text.len);
 		out_check_memory(&last->text);
 		last->is_partial |= p->is_partial;
-		if (p->node.len == 0)
-			buf_clear(&last->node);
-		free_problem(p);
+		if (*p->node == '\0')
+			last->node = "";
+		buf_done(&p->text);
 	}
 	list->count = kept;
 	qsort(list->items, list->count, sizeof(*list->items), compare_problem_positions);
@@ -119,7 +107,7 @@ void problems_merge(struct problems *list)
 
 static bool is_named_problem(const struct problem *p)
 {
-	return strchr(p->id.data, '/') != NULL;
+	return strchr(p->id, '/') != NULL;
 }
 
 /*
@@ -134,9 +122,7 @@ static int compare_problem_priority(const void *a, const void *b)
 	if (order == 0 && !is_named_problem(x))
 		order = compare_problem_positions(a, b);
 	if (order == 0)
-		order = (x->since.len > y->since.len) - (x->since.len < y->since.len);
-	if (order == 0 && x->since.len > 0)
-		order = memcmp(x->since.data, y->since.data, x->since.len);
+		order = strcmp(x->since, y->since);
 	return order != 0 ? order : compare_problem_ids(a, b);
 }
 
@@ -145,7 +131,7 @@ void problems_limit(struct problems *list, size_t named_max)
 	size_t kept = named_max;
 	size_t left_out;
 	bool is_partial = false;
-	struct problem *summary;
+	const char *summary;
 
 	problems_merge(list);
 	for (size_t i = 0; i < list->count; i++)
@@ -159,17 +145,15 @@ void problems_limit(struct problems *list, size_t named_max)
 	 * summary as partial keeps vigil from treating that problem as resolved.
 	 */
 	for (size_t i = 0; i < list->count; i++)
-		is_partial |= is_named_problem(&list->items[i]) && list->items[i].since.len == 0;
+		is_partial |= is_named_problem(&list->items[i]) && *list->items[i].since == '\0';
 	for (size_t i = kept; i < list->count; i++) {
 		is_partial |= list->items[i].is_partial;
-		free_problem(&list->items[i]);
+		buf_done(&list->items[i].text);
 	}
 	list->count = kept;
-	summary = problems_add(list, span_str("more"), span_str(""));
-	summary->is_partial = is_partial;
-	buf_printf(&summary->text, "%zu more problem%s: run 'shoal doctor' to list all", left_out,
-	           left_out == 1 ? "" : "s");
-	out_check_memory(&summary->text);
+	summary = format_permanent("%zu more problem%s: run 'shoal doctor' to list all", left_out,
+	                           left_out == 1 ? "" : "s");
+	problems_add(list, "more", span_str(""), summary)->is_partial = is_partial;
 }
 
 void problems_omit_known(struct problems *list, const char *kept_kind)
@@ -179,8 +163,8 @@ void problems_omit_known(struct problems *list, const char *kept_kind)
 	for (size_t i = 0; i < list->count; i++)
 		if (list->items[i].is_known_to_vigil &&
 		    (kept_kind == NULL ||
-		     strncmp(list->items[i].id.data, kept_kind, strlen(kept_kind)) != 0))
-			free_problem(&list->items[i]);
+		     strncmp(list->items[i].id, kept_kind, strlen(kept_kind)) != 0))
+			buf_done(&list->items[i].text);
 		else
 			list->items[kept++] = list->items[i];
 	list->count = kept;
@@ -191,8 +175,8 @@ void problems_remove(struct problems *list, const char *id)
 	size_t kept = 0;
 
 	for (size_t i = 0; i < list->count; i++)
-		if (strcmp(list->items[i].id.data, id) == 0)
-			free_problem(&list->items[i]);
+		if (strcmp(list->items[i].id, id) == 0)
+			buf_done(&list->items[i].text);
 		else
 			list->items[kept++] = list->items[i];
 	list->count = kept;
@@ -201,7 +185,7 @@ void problems_remove(struct problems *list, const char *id)
 void problems_done(struct problems *list)
 {
 	for (size_t i = 0; i < list->count; i++)
-		free_problem(&list->items[i]);
+		buf_done(&list->items[i].text);
 	free(list->items);
 	buf_done(&list->raw_ids);
 	*list = (struct problems){0};

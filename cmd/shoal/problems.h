@@ -1,7 +1,8 @@
 /*
  * problems: the problems of one part of a host, each with an id that is stable while it lasts.
  *
- * A zero-initialized list is empty.  All functions exit if memory runs out.
+ * A zero-initialized list is empty.  All functions exit if memory runs out, and all
+ * strings stay valid until the program exits.
  */
 #ifndef SHOAL_CMD_PROBLEMS_H
 #define SHOAL_CMD_PROBLEMS_H
@@ -15,12 +16,13 @@
 #define NAMED_PROBLEMS_MAX 10
 
 struct problem {
-	struct buf id;     /* "KIND" or "KIND/NAME" as a C string, without the part's name. */
-	struct buf text;   /* The description: one printable line without a newline. */
-	struct buf since;  /* When the problem began, as sortable text, or empty if unknown. */
-	struct buf raw_id; /* The id before it was sanitized, without a NUL. */
-	struct buf title, advice; /* For the overview.  Both may be empty. */
-	struct buf node;          /* As in vigil/run/problem_list.h, or empty. */
+	const char *id;     /* "KIND" or "KIND/NAME", without the part's name. */
+	const char *raw_id; /* The id before it was sanitized. */
+	struct buf text;    /* The description: one printable line without a newline. */
+	/* The following strings may be empty. */
+	const char *since;          /* When the problem began, as sortable text. */
+	const char *title, *advice; /* For the overview. */
+	const char *node;           /* As in vigil/run/problem_list.h. */
 	/*
 	 * The list of this part's problems may be incomplete, so vigil must not resolve the
 	 * problems that are missing from it.
@@ -37,11 +39,12 @@ struct problems {
 };
 
 /*
- * Adds a problem, whose text the caller then writes.  The returned pointer is valid until the next
+ * Adds a problem whose text the caller may extend.  The returned pointer is valid until the next
  * call.  The name may be empty.  If the id is too long or has unusual bytes, it is sanitized and
  * gets a checksum.
  */
-struct problem *problems_add(struct problems *list, struct span kind, struct span name);
+struct problem *problems_add(struct problems *list, const char *kind, struct span name,
+                             const char *text);
 
 /* Merges problems that have the same id into the first of them. */
 void problems_merge(struct problems *list);

@@ -2,11 +2,10 @@
 #include <stdlib.h>
 
 #include "base/count.h"
-#include "base/printable.h"
 #include "base/text.h"
+#include "host/store.h"
 #include "metrics.h"
 #include "os/clock.h"
-#include "tool/out.h"
 
 /* Further names are merged, so that generated names cannot flood Prometheus with series. */
 #define SAGA_NAMES_MAX 200
@@ -19,7 +18,7 @@ static const char *const states[] = {"committed", "undone",  "queued",  "open",
 
 struct saga_group {
 	struct span name; /* Borrowed from the listing. */
-	struct buf label;
+	const char *label;
 	size_t in_state[COUNT(states)];
 	size_t without_worker;
 	int64_t open_s, no_worker_s;
@@ -40,9 +39,7 @@ static struct saga_group *find_or_add_group(struct saga_groups *all, struct span
 			return &all->at[i];
 	g = &all->at[all->count];
 	g->name = all->count++ < SAGA_NAMES_MAX ? name : span_str(OTHER_NAMES);
-	printable_add(&g->label, g->name.p, g->name.len);
-	buf_add_char(&g->label, '\0');
-	out_check_memory(&g->label);
+	g->label = keep_printable(g->name);
 	return g;
 }
 
@@ -80,7 +77,7 @@ static void count_saga(struct saga_groups *all, const struct json_doc *d)
 static void put_group_sample(struct gauge *gauge, double value, const char *store,
                              const struct saga_group *g)
 {
-	gauge_put(gauge, value, (const char *[]){"store", store, "saga", g->label.data, NULL});
+	gauge_put(gauge, value, (const char *[]){"store", store, "saga", g->label, NULL});
 }
 
 static void put_saga_gauges(const char *store, const struct saga_groups *all)
@@ -97,7 +94,7 @@ static void put_saga_gauges(const char *store, const struct saga_groups *all)
 	for (const struct saga_group *g = all->at; g < all->at + all->count; g++) {
 		for (size_t k = 0; k < COUNT(states); k++)
 			gauge_put(&sagas, (double)g->in_state[k],
-			          (const char *[]){"store", store, "saga", g->label.data, "state",
+			          (const char *[]){"store", store, "saga", g->label, "state",
 			                           states[k], NULL});
 		put_group_sample(&oldest, (double)g->open_s, store, g);
 		put_group_sample(&unserved, (double)g->without_worker, store, g);
@@ -114,7 +111,5 @@ void put_saga_metrics(const char *store, const char *listing)
 	while (next_tool_output_object(&listing, &d))
 		count_saga(&all, &d);
 	put_saga_gauges(store, &all);
-	for (size_t i = 0; i < all.count; i++)
-		buf_done(&all.at[i].label);
 	free(all.at);
 }

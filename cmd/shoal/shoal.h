@@ -43,10 +43,10 @@ void assess_breaker(struct part_report *r, const struct tool_call q[2]);
 /* ---- postgresql.c */
 
 /*
- * Examines the servers of all stores in PostgreSQL, and writes their URLs to *ret_urls as a C
- * string, separated by spaces.  Returns false if no store is in PostgreSQL.
+ * Examines the servers of all stores in PostgreSQL.  Returns their URLs, separated by spaces, or
+ * NULL if no store is in PostgreSQL.
  */
-bool assess_postgresql(struct part_report *r, struct buf *ret_urls);
+const char *assess_postgresql(struct part_report *r);
 
 /*
  * Writes the distinct URLs of this host's stores in PostgreSQL to ret_urls, which has room for
@@ -83,8 +83,8 @@ struct host_part {
 	bool needs_servers; /* Examine the part only if its store consists of servers. */
 	bool is_events;     /* The part's store is an event store. */
 	bool is_server;     /* The part is `vigil serve`, whose directory is passed with -s. */
-	/* If set, a directory counts as a store only if it has a file with this suffix. */
-	const char *suffix;
+	/* If set, a directory counts as a store only if it has a file that matches this pattern. */
+	const char *pattern;
 	/*
 	 * Option added to the first command under vigil, so that a transient state causes no alert.
 	 */
@@ -94,19 +94,16 @@ struct host_part {
 extern const struct host_part parts[]; /* Terminated by an entry whose name is NULL. */
 
 /*
- * Returns true if the part is in use on this host.  Stores its URL, or the path of its existing
- * directory, in *store as a C string.  Sets *ret_dir if the store is a directory.
+ * Returns the URL of the part's store or the path of its existing directory, or NULL if the part is
+ * not in use on this host.  Sets *ret_dir if the store is a directory.
  */
-bool part_is_used(const struct host_part *p, struct buf *store, bool *ret_dir);
+const char *part_find_store(const struct host_part *p, bool *ret_dir);
 
-/*
- * Stores the path of the part's store, which need not exist, in *path.  Returns false if the store
- * is not a directory.
- */
-bool part_store_dir(const struct host_part *p, struct buf *path);
+/* Returns the path of the part's store, which need not exist, or NULL if it is not a directory. */
+const char *part_store_dir(const struct host_part *p);
 
-/* Returns true if the part's default directory, stored in *dir, has events that no part uses. */
-bool part_has_unused_store(const struct host_part *p, struct buf *dir);
+/* Returns the part's default directory if it has events that no part uses, or else NULL. */
+const char *part_find_unused_store(const struct host_part *p);
 
 /* ---- doctor.c */
 
@@ -114,7 +111,7 @@ bool part_has_unused_store(const struct host_part *p, struct buf *dir);
 
 struct part_view {
 	const struct host_part *part; /* NULL if the part is not in use on this host. */
-	struct buf store;
+	const char *store;
 	bool is_dir;        /* The store is a directory. */
 	const char *owner;  /* The name of the store's user, or NULL for the caller's stores. */
 	bool is_additional; /* The owner's settings do not select this store for the part. */
@@ -133,10 +130,7 @@ struct part_views {
 /* Appends the stores of other users, and the further stores that a backup saves; see parts.c. */
 void part_views_add_others(struct part_views *all);
 
-/*
- * Examines all parts in parallel.  Without needs_state,
- * report.state may stay empty.
- */
+/* Examines all parts in parallel.  Without needs_state, report.state may stay empty. */
 struct part_views examine_all_parts(bool needs_state, bool all_users);
 void free_part_views(struct part_views views);
 

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "base/hash.h"
-#include "base/printable.h"
 #include "base/url/url.h"
 #include "host/store.h"
 #include "tool/out.h"
@@ -49,9 +48,9 @@ static struct identity identify_store(const struct part_view *l)
 
 	if (l->is_dir) {
 		put_host_prefix(&id);
-		buf_add_str(&id.text, l->store.data);
+		buf_add_str(&id.text, l->store);
 	}
-	for (const char *at = l->store.data; !l->is_dir && *at != '\0'; at += strspn(at, " ")) {
+	for (const char *at = l->store; !l->is_dir && *at != '\0'; at += strspn(at, " ")) {
 		const size_t len = strcspn(at, l->part->variable == NULL ? " " : "");
 
 		buf_add_str(&id.text, id.text.len > 0 ? " " : "");
@@ -65,15 +64,8 @@ static struct identity identify_store(const struct part_view *l)
 const char *store_identity_label(const struct part_view *l)
 {
 	struct identity id = identify_store(l);
-	struct buf label = {0};
-	const char *result;
 
-	printable_add(&label, id.text.data, id.text.len);
-	out_check_memory(&label);
-	result = format_permanent("%.*s", (int)label.len, label.data);
-	buf_done(&id.text);
-	buf_done(&label);
-	return result;
+	return keep_printable(span_str(keep_text(&id.text)));
 }
 
 const char *store_identity_scope(const struct part_view *l)

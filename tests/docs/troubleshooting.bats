@@ -35,7 +35,7 @@ kinds_in() {
 # cmd/shoal name only the kind, so their COMPONENT is a pattern that matches any component.
 problem_kinds() {
 	local call='add_[a-z]+_problem\([a-z]+, |add_problems_from_stderr\([^()"]*'
-	call+='|problems_add\([^()]*span_str\(|(kind|failure) = |job_symptom [a-z_]+ = \{'
+	call+='|problems_add\( ?[^(),]*, |(kind|failure) = |\[[A-Z]+_(JOB|SAGA)\] = \{'
 	(cd "$root" && kinds_in '[A-Za-z]*' "$call" cmd/shoal/*.c) || return
 	kinds_in raftd '\.kind = |problem_with_name\(' cmd/raftctl/doctor.c || return
 	kinds_in chordd '\[RING_[A-Z_]+\] = ' cmd/chordctl/check.c || return

@@ -525,6 +525,15 @@ leaves_cluster_out() {
 }
 
 # bats test_tags=quick
+@test "a nightly backup succeeds without the stores in PostgreSQL, and its record names them" {
+	evlog init
+	SAGARUN_STORE=postgresql:///shop vigil run nightly -- shoal backup backups \
+	    >/dev/null 2>&1
+	[ -z "$(vigil check --no-host)" ]
+	vigil show nightly | grep 'stores in PostgreSQL are not included.*: sagarun'
+	shoal restore --list backups | grep '^sagarun .*left out: .*pg_dump'
+}
+
 @test "init refuses a store that is not in PostgreSQL, and creates nothing" {
 	run -64 shoal init
 	run -64 shoal init new-store

@@ -9,7 +9,6 @@
 #include <fcntl.h>
 #include <fnmatch.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "backup/copy.h"
 #include "backup/generations.h"
@@ -19,7 +18,6 @@
 #include "os/clock.h"
 #include "os/file.h"
 #include "shoal.h"
-#include "tool/out.h"
 #include "tool/progress.h"
 #include "tool/tool.h"
 #include "tool/wrap/job_notice.h"
@@ -71,9 +69,7 @@ static int save_store_as_user(struct save_job *j, const struct account *as, stru
 	int done = -1;
 
 	j->from.as = as;
-	account_enter(as);
-	j->from.fd = file_open_dir(&io_os, AT_FDCWD, s->path, e);
-	account_leave(as);
+	j->from.fd = account_open(as, AT_FDCWD, s->path, O_DIRECTORY, e);
 	if (j->from.fd < 0)
 		return -1;
 	if (fstat(j->from.fd, &st) < 0 || st.st_ino != s->inode || st.st_dev != s->device)
@@ -141,19 +137,16 @@ static bool is_in_postgresql(const struct host_store *s)
 static bool warn_about_postgresql(const struct store_list *l)
 {
 	struct buf names = {0};
-	bool has_any;
 
 	for (const struct host_store *s = l->at; s != store_list_end(l); s++)
 		if (is_in_postgresql(s))
 			buf_printf(&names, "%s%s", names.len > 0 ? ", " : "",
 			           store_display_name(s));
-	out_check_memory(&names);
-	has_any = names.len > 0;
-	if (has_any)
-		tool_warn("stores in PostgreSQL are not included; back them up with pg_dump: %.*s",
-		          (int)names.len, names.data);
-	buf_done(&names);
-	return has_any;
+	if (names.len == 0)
+		return false;
+	tool_warn("stores in PostgreSQL are not included; back them up with pg_dump: %s",
+	          keep_text(&names));
+	return true;
 }
 
 static void save_shared_stores(struct host_backup *b)

@@ -20,13 +20,12 @@ struct host_search {
 	bool is_trusted;
 };
 
-static int search_host_backups(int dir, const char *host, void *arg, struct err *e)
+static int search_host_backups(int, const char *host, void *arg, struct err *e)
 {
 	struct host_search *s = arg;
 	struct generations g;
 	const struct generation *found = NULL;
 
-	(void)dir;
 	if (generations_read(&g, format_permanent("%s/%s", s->dir, host), e) == 0 && g.count > 0)
 		found = s->store != NULL ? generations_find(&g, 0, s->store) : g.at;
 	if (found != NULL && s->store == NULL && s->hosts++ < HOSTS_LISTED_MAX)

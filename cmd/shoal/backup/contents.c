@@ -1,15 +1,14 @@
 #include "backup/contents.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/count.h"
 #include "base/json/json_out.h"
 #include "evlog/admin/backup_impl.h"
+#include "host/tool_output.h"
 #include "os/access/untrusted.h"
-#include "shoal.h"
 #include "tool/out.h"
 #include "tool/report/json_row.h"
 #include "tool/report/table.h"
@@ -50,7 +49,7 @@ const char *contents_get_text(const struct json_doc *d, const char *key)
 	if (v == NULL || v->type != JSON_STRING)
 		return NULL;
 	if (json_unescape(&b, v->p + 1, v->len - 2, &ignored) == 0)
-		text = format_permanent("%.*s", (int)b.len, b.len > 0 ? b.data : "");
+		text = keep_span(buf_span(&b));
 	buf_done(&b);
 	return text;
 }
@@ -74,15 +73,14 @@ struct ownership contents_get_ownership(const struct json_doc *d, const char *ke
 
 int contents_next_line(struct span *rest, struct json_doc *d, struct err *e)
 {
-	const char *line = rest->p, *end;
+	struct span line;
 
 	if (rest->len == 0)
 		return 0;
-	end = memchr(line, '\n', rest->len);
-	if (end == NULL)
+	line = span_cut(rest, '\n');
+	if (rest->p == NULL)
 		return err_set(e, EBADMSG, "its last line is incomplete");
-	*rest = (struct span){end + 1, rest->len - (size_t)(end + 1 - line)};
-	return json_scan(line, (size_t)(end - line), d, e) < 0 ? -1 : 1;
+	return json_scan(line.p, line.len, d, e) < 0 ? -1 : 1;
 }
 
 bool contents_is_file_name(const char *name)

@@ -17,7 +17,6 @@
 #include "base/id.h"
 #include "evlog/store/store_impl.h"
 #include "os/access/untrusted.h"
-#include "shoal.h"
 #include "tool/tool.h"
 
 #define TEMP_PREFIX       "shoal-backup.tmp."
@@ -29,13 +28,12 @@ struct temp_dir {
 	const char *name, *path;
 };
 
-static int remove_abandoned_temp_dir(int dir, const char *name, void *arg, struct err *e)
+static int remove_abandoned_temp_dir(int dir, const char *name, void *, struct err *e)
 {
 	const size_t len = strlen(TEMP_PREFIX);
 	char *end = NULL;
 	const long pid = strncmp(name, TEMP_PREFIX, len) == 0 ? strtol(name + len, &end, 10) : 0;
 
-	(void)arg;
 	if (pid > 0 && *end == '\0' &&
 	    (pid == getpid() || (kill((pid_t)pid, 0) < 0 && errno == ESRCH)))
 		(void)untrusted_remove_tree(dir, name, e);
@@ -257,17 +255,6 @@ static enum restore_result verify_existing_event_store(const struct restore_job 
 	return RESTORE_NOT_NEEDED;
 }
 
-static bool user_can_enter_dir(const struct account *as, int dir)
-{
-	const char *path = tree_real_path(dir);
-	bool can;
-
-	account_enter(as);
-	can = faccessat(AT_FDCWD, path, X_OK, AT_EACCESS) == 0;
-	account_leave(as);
-	return can;
-}
-
 /*
  * Gives the empty target directory to the store's owner.  It may belong to root, for example as a
  * mount point.  Root refuses a directory that belongs to a third user.
@@ -290,11 +277,10 @@ static int give_dir_to_store_owner(const struct restore_job *j, struct err *e)
 	return place_set_ownership(j->to.fd, &j->store->dir, e);
 }
 
-static int reject_nonempty_target(int dir, const char *name, void *arg, struct err *e)
+static int reject_nonempty_target(int, const char *name, void *arg, struct err *e)
 {
 	const struct restore_job *j = arg;
 
-	(void)dir;
 	if (strcmp(name, "lost+found") == 0)
 		return 0;
 	return err_set(e, ENOTEMPTY,
@@ -319,7 +305,8 @@ enum restore_result events_restore(const struct restore_job *job, struct err *e)
 	if ((!is_begun && tree_each(j.to.fd, reject_nonempty_target, &j, e) < 0) ||
 	    give_dir_to_store_owner(&j, e) < 0)
 		return RESTORE_FAILED;
-	if (j.to.as != NULL && j.store->user == NULL && !user_can_enter_dir(j.to.as, j.to.fd))
+	if (j.to.as != NULL && j.store->user == NULL &&
+	    !account_can_access(j.to.as, tree_real_path(j.to.fd), X_OK))
 		j.to.as = NULL;
 	if (j.to.as != NULL)
 		done = restore_events_as_owner(&j, e);

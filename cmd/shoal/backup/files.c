@@ -22,7 +22,6 @@
 #include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/mount/tmpfiles.h"
-#include "shoal.h"
 #include "tool/out.h"
 
 #define LIST_FILE "FILES.jsonl"
@@ -85,14 +84,13 @@ static void add_to_saved_file_list(struct buf *list, const char *name, int fd,
 	buf_add_str(list, "}\n");
 }
 
-static int save_store_file(int dir, const char *name, void *arg, struct err *e)
+static int save_store_file(int, const char *name, void *arg, struct err *e)
 {
 	struct files_copy *c = arg;
 	char sum[TREE_SUM_SIZE];
 	struct stat st;
 	int from, to = -1, done = -1;
 
-	(void)dir;
 	if (strcmp(name, LIST_FILE) == 0 || !store_is_utf8(name))
 		return 0;
 	from = open_store_file(c->job, name, e);
@@ -176,14 +174,10 @@ static bool file_has_checksum(const struct tree_dir *dir, const char *name, cons
 {
 	char sum[TREE_SUM_SIZE];
 	struct err ignored;
-	int fd;
-	bool has;
+	const int fd = account_open(dir->as, dir->fd, name, 0, &ignored);
+	const bool has = fd >= 0 && tree_copy_bytes(fd, -1, BYTES_MAX, sum, &ignored) == 0 &&
+	                 strcmp(sum, wanted) == 0;
 
-	account_enter(dir->as);
-	fd = file_open(&io_os, dir->fd, name, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0, &ignored);
-	account_leave(dir->as);
-	has = fd >= 0 && tree_copy_bytes(fd, -1, BYTES_MAX, sum, &ignored) == 0 &&
-	      strcmp(sum, wanted) == 0;
 	file_close(&io_os, fd);
 	return has;
 }
@@ -412,9 +406,7 @@ enum restore_result fence_restore(const struct restore_job *j, struct err *e)
 	if (fd < 0)
 		return e->code == FENCE_STALE ? RESTORE_NOT_NEEDED : RESTORE_FAILED;
 	done = place_set_ownership(fd, &j->store->files, e);
-	/*
-	 * Restore the sticky bit, which the saved mode lacks if an older version wrote the fence.
-	 */
+	/* Restore the sticky bit, which the saved mode may lack. */
 	if (done == 0 && fstat(fd, &st) == 0)
 		tmpfiles_keep_file(fd, &st);
 	file_close(&io_os, fd);

@@ -3,9 +3,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/env_file.h"
 #include "base/url/url.h"
 #include "fleet/fleet.h"
+#include "host/find.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/file.h"
@@ -63,15 +63,11 @@ int fleet_host_add_settings(int backup, struct err *e)
 /* Leaves *ret empty if the backup has no settings that name a cluster. */
 static void read_saved_members(int backup, struct url *ret)
 {
-	struct span rest = read_saved_settings(backup);
-	struct env_file_line line = {0};
+	const char *store = find_setting(read_saved_settings(backup), "RAFTD_STORE");
 	struct err ignored;
 
-	for (int got; ret->hosts == 0 && (got = env_file_next(&rest, &line, &ignored)) != 0;)
-		if (got > 0 && span_is(line.name, span_str("RAFTD_STORE")) &&
-		    url_parse(ret, format_permanent("%.*s", (int)line.value.len, line.value.p),
-		              &ignored) < 0)
-			*ret = (struct url){0};
+	if (store != NULL && url_parse(ret, store, &ignored) < 0)
+		*ret = (struct url){0};
 }
 
 static int add_host_removal(struct job_store *s, const char *name, int64_t now_ns, struct err *e)

@@ -11,7 +11,6 @@
 #include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "os/lock/dir_lock.h"
-#include "tool/out.h"
 #include "tool/tool.h"
 
 static const char name_form[] = "00000000T000000Z";
@@ -215,9 +214,7 @@ int generation_open(int dir, const char *name, bool is_trusted, struct err *e)
 		if (w.scope == WRITERS_US)
 			return fd;
 		writers_put(&who, &w);
-		out_check_memory(&who);
-		err_set(e, EPERM, "%.*s could have written it", (int)who.len, who.data);
-		buf_done(&who);
+		err_set(e, EPERM, "%s could have written it", keep_text(&who));
 	}
 	file_close(&io_os, fd);
 	return -1;
@@ -267,9 +264,8 @@ bool generations_is_last_copy(const struct generations *g, size_t i, const struc
 	return true;
 }
 
-static int reject_unlisted_entry(int dir, const char *name, void *arg, struct err *e)
+static int reject_unlisted_entry(int, const char *name, void *arg, struct err *e)
 {
-	(void)dir;
 	if (strncmp(name, CONTENTS_FILE, strlen(CONTENTS_FILE)) == 0 ||
 	    store_list_find(arg, name) != NULL)
 		return 0;

@@ -11,7 +11,6 @@
 #include "backup/place.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
-#include "shoal.h"
 #include "tool/tool.h"
 
 #define CHECK_WAIT_MS 30000

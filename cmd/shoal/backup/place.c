@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -12,7 +11,6 @@
 #include "os/access/untrusted.h"
 #include "os/local_path.h"
 #include "tool/control_chars.h"
-#include "tool/out.h"
 #include "tool/service_dir.h"
 
 static int fail_unknown_account(const char *what, const char *name, struct err *e)
@@ -60,9 +58,7 @@ static const char *find_restore_default_dir(const struct host_store *s, const ch
 
 	if ((s->kind != KIND_EVLOG && s->kind != KIND_SAGARUN) || !service_dir_get(&service))
 		return find_default_dir(tool);
-	out_check_memory(&service);
-	dir = format_permanent("%s", service.data);
-	buf_done(&service);
+	dir = keep_text(&service);
 	if (s->path == NULL || !has_last_component(s->path, tool) ||
 	    has_last_component(dir, tool) || access(format_permanent("%s/FORMAT", dir), F_OK) == 0)
 		return dir;
@@ -174,10 +170,8 @@ static size_t count_path_components(const char *path)
 
 static bool path_has_tail(const struct host_store *s)
 {
-	const size_t len = s->path != NULL ? strlen(s->path) : 0;
-
-	return len > 0 && s->tail != NULL && len > strlen(s->tail) &&
-	       strcmp(s->path + len - strlen(s->tail), s->tail) == 0;
+	return s->path != NULL && s->tail != NULL && strlen(s->path) > strlen(s->tail) &&
+	       span_has_suffix(span_str(s->path), span_str(s->tail));
 }
 
 /*
@@ -200,9 +194,8 @@ static struct ownership choose_ownership(const struct target_walk *w, size_t hei
 	                          user->user.uid == 0 ? 0755 : 0700};
 }
 
-static int reject_entry_in_new_dir(int dir, const char *name, void *arg, struct err *e)
+static int reject_entry_in_new_dir(int, const char *, void *, struct err *e)
 {
-	(void)dir, (void)name, (void)arg;
 	return err_set(e, EPERM, "another process has replaced a new directory");
 }
 

@@ -127,14 +127,6 @@ static int open_trusted_backup(const struct host_restore *r, const char *path)
 
 /* ---- Restoring one store. */
 
-static bool was_event_store_restored(const struct host_restore *r, const char *target)
-{
-	for (const char *restored = NULL; span_next_name(buf_span(&r->targets), &restored);)
-		if (strcmp(restored, target) == 0)
-			return true;
-	return false;
-}
-
 static const char *find_parent_store(const struct host_store *s, const char *target)
 {
 	const size_t len = strlen(target), below = strlen(store_kinds[s->kind].subpath);
@@ -147,7 +139,7 @@ static bool was_parent_store_restored(const struct host_restore *r, const struct
 {
 	if (s->kind != KIND_SAGA_FILES && s->kind != KIND_SAGA_SECRET)
 		return jobs_were_events_restored(&r->job_dirs, s->kind, target);
-	return was_event_store_restored(r, find_parent_store(s, target));
+	return buf_has_name(&r->targets, find_parent_store(s, target));
 }
 
 /*
@@ -204,7 +196,7 @@ static enum restore_result restore_into_dir(struct host_restore *r, struct resto
 	if (store_form(s) == FORM_FILES)
 		return files_restore(j, e);
 	/* evlog and sagarun can share one store, which is restored only once. */
-	if (was_event_store_restored(r, j->target) && events_has_id(j->to.fd, s->id))
+	if (buf_has_name(&r->targets, j->target) && events_has_id(j->to.fd, s->id))
 		return RESTORE_NOT_NEEDED;
 	return events_restore(j, e);
 }
@@ -267,8 +259,8 @@ static bool suggest_shared_copy(const struct host_restore *r, enum kind_id kind)
 }
 
 /*
- * Backups up to version 0.5.0 can contain the export of a ring without a quorum.  Such a copy is
- * restored only if the user has named it, or if no complete copy exists.
+ * An old backup can contain the export of a ring without a quorum.  Such a copy is restored only
+ * if the user has named it, or if no complete copy exists.
  */
 static bool accept_incomplete_copy(struct host_restore *r, const struct host_store *s)
 {

@@ -9,7 +9,6 @@
 #include "backup/copy.h"
 #include "os/clock.h"
 #include "os/wait.h"
-#include "shoal.h"
 #include "tool/helper.h"
 #include "tool/tool.h"
 #include "tool/wrap/job_notice.h"
@@ -176,7 +175,7 @@ void shared_finish(struct shared_backup *b)
 		                                 format_permanent("%s%s", b->prefix, b->host)}};
 
 		/* If this fails, other hosts merely save additional copies. */
-		(void)tool_call_checked(&put, &(struct err){0});
+		(void)tool_call_succeeds(put);
 	}
 	tool_call_wait(&b->lock, wait_deadline_ms(0));
 	tool_call_done(&b->lock);
@@ -189,7 +188,7 @@ enum restore_result shared_restore(const struct restore_job *j, struct err *e)
 	    .argv = {j->store->kind == KIND_RAFTD ? "raftctl" : "chordctl", "import", path},
 	    .shows_warnings = true};
 	struct tool_call check = {.argv = {"raftctl", "snapshot", "verify", path}};
-	/* Backups up to version 0.3.0 have no size, but `last` is 1 if the ring had records. */
+	/* A backup may lack the size, but `last` is 1 if the ring had records. */
 	const uint64_t size = j->store->size > 0 ? j->store->size : j->store->last;
 	struct stat st;
 

@@ -136,7 +136,7 @@ static const char *make_options(const struct join_plan *p, enum fleet_port port,
 	const struct fleet *f = p->fleet;
 	const char *own = fleet_address(p->address, port);
 	const char *listed = fleet_address(f->hosts[p->position], port);
-	const char *all = format_permanent("%.*s", (int)old.len, old.len > 0 ? old.p : "");
+	const char *all = keep_span(old);
 	const bool has_wildcard = strstr(all, fleet_address("0.0.0.0", port)) != NULL ||
 	                          strstr(all, fleet_address("::", port)) != NULL;
 	bool adds_token_file = port == CHORDD_PORT && strstr(all, "--token-file") == NULL;
@@ -176,10 +176,8 @@ static const char *make_options(const struct join_plan *p, enum fleet_port port,
 
 static bool systemctl_succeeds(const char *verb, const char *unit)
 {
-	struct tool_call q = {{"systemctl", verb, unit}, .is_in_path = true};
-	struct err ignored;
-
-	return tool_call_checked(&q, &ignored) == 0;
+	return tool_call_succeeds(
+	    (struct tool_call){{"systemctl", verb, unit}, .is_in_path = true});
 }
 
 static void check_unit_can_start(const char *unit)

@@ -30,8 +30,6 @@ enum fleet_port { RAFTD_PORT = 8500, CHORDD_PORT = 8510, VIGIL_PORT = FLEET_VIGI
 
 /* ---- hosts.c: examines this host and the members. */
 
-/* Frees the buffer, and returns its text. */
-const char *keep_text(struct buf *b);
 /* Returns the text of a file, or "" if the file is missing. */
 const char *read_text_or_empty(const char *path);
 /* Returns the receivers of this host, in the form of struct fleet. */

@@ -20,16 +20,6 @@
 
 /* ---- Texts */
 
-const char *keep_text(struct buf *b)
-{
-	const char *text;
-
-	out_check_memory(b);
-	text = format_permanent("%.*s", (int)b->len, b->len > 0 ? b->data : "");
-	buf_done(b);
-	return text;
-}
-
 const char *read_text_or_empty(const char *path)
 {
 	struct buf b = {0};
@@ -167,7 +157,7 @@ static void move_server_to_front(struct fleet *f)
 
 	if (found.len == 0)
 		return;
-	option = format_permanent("%.*s", (int)found.len, found.p);
+	option = keep_span(found);
 	if (url_parse(&url, option, &ignored) == 0 && url.scheme == URL_HTTP)
 		at = own_addresses_locate(url.host[0].name, address) == ADDRESS_LOOPBACK
 		         ? find_own_position(f)

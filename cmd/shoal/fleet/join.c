@@ -103,7 +103,7 @@ static const char *find_reporting_command(void)
 {
 	for (struct span rest = span_str(read_text_or_empty(CRON_FILE)), line;
 	     span_next_line(&rest, &line);) {
-		const char *text = format_permanent("%.*s", (int)line.len, line.p);
+		const char *text = keep_span(line);
 
 		if (find_reporting_url(text).len > 0 && strstr(text, "root") != NULL)
 			return strstr(text, "root") + strlen("root");
@@ -119,7 +119,6 @@ static void send_first_report(void)
 {
 	struct tool_call pending = {.argv = {"vigil", "notify", "--json"}};
 	struct json_doc row;
-	struct buf error = {0};
 
 	if (!run_and_show(
 		(struct tool_call){{"sh", "-c", find_reporting_command()}, .is_in_path = true}))
@@ -127,12 +126,10 @@ static void send_first_report(void)
 	(void)tool_call_run(&pending);
 	for (const char *rest = pending.out; next_tool_output_object(&rest, &row);)
 		if (member_equals_string(&row, "receiver", "server"))
-			add_printable_member(&error, &row, "error");
+			tool_dief(TOOL_NO,
+			          "this host has joined, but cannot report to the vigil server: %s",
+			          printable_member(&row, "error"));
 	tool_call_done(&pending);
-	if (error.len > 0)
-		tool_dief(TOOL_NO,
-		          "this host has joined, but cannot report to the vigil server: %s",
-		          keep_text(&error));
 }
 
 /* Returns false if alerts reach nobody. */

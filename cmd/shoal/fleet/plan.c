@@ -172,8 +172,7 @@ static void plan_receivers(struct join_plan *p)
 			refuse_join(RECEIVERS_PATH
 			            " has a receiver that this file lacks: remove it, or add it "
 			            "with 'shoal fleet show --receivers FILE' on a member");
-	plan_write(p, RECEIVERS_PATH,
-	           new.len > 0 ? format_permanent("%.*s", (int)new.len, new.p) : "", 0600);
+	plan_write(p, RECEIVERS_PATH, keep_span(new), 0600);
 }
 
 /* A client may have no systemd.  Each command succeeds if any of these daemons runs. */
@@ -182,10 +181,9 @@ static bool is_cron_running(void)
 	struct tool_call unit = {{"systemctl", "is-active", "cron", "crond", "cronie"},
 	                         .is_in_path = true};
 	struct tool_call process = {{"pidof", "cron", "crond"}, .is_in_path = true};
-	struct err ignored;
 
-	return (opts_is_program("systemctl") && tool_call_checked(&unit, &ignored) == 0) ||
-	       (opts_is_program("pidof") && tool_call_checked(&process, &ignored) == 0);
+	return (opts_is_program("systemctl") && tool_call_succeeds(unit)) ||
+	       (opts_is_program("pidof") && tool_call_succeeds(process));
 }
 
 /* With --root, vigil does not contact the server, whose host may join later. */
@@ -259,8 +257,7 @@ static void plan_settings(struct join_plan *p)
 		if (env_file_next(&copy, &old, &e) < 0)
 			refuse_join(ENV_FILE " has an invalid line: 'shoal status' shows it");
 		if (span_is(old.name, span_str("DLOCK_STORE")) && old.value.len > 0 &&
-		    find_named_dir(
-			NULL, format_permanent("%.*s", (int)old.value.len, old.value.p)) != NULL)
+		    find_named_dir(NULL, keep_span(old.value)) != NULL)
 			refuse_join("DLOCK_STORE in " ENV_FILE
 			            " names a directory, so hosts would not share their locks: "
 			            "remove that line");

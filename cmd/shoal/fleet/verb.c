@@ -139,9 +139,6 @@ static void read_fleet_from_stdin(struct fleet *f)
 	struct buf text = {0};
 	struct err e;
 
-	if (isatty(STDIN_FILENO))
-		tool_usage(
-		    "give the fleet's file on standard input: shoal fleet join <fleet.secret");
 	if (file_read_fd(STDIN_FILENO, "stdin", FLEET_FILE_MAX, &text, &e) < 0 ||
 	    fleet_parse(f, buf_span(&text), &e) < 0)
 		tool_dief(TOOL_DATA, "cannot use the fleet's file: %s", e.msg);

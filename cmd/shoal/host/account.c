@@ -1,6 +1,7 @@
 #include "host/account.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <grp.h>
 #include <pwd.h>
 #include <stdint.h>
@@ -9,6 +10,7 @@
 
 #include "base/text.h"
 #include "host/store.h"
+#include "os/file.h"
 #include "tool/tool.h"
 
 #define GROUPS_MAX 1024
@@ -144,4 +146,24 @@ void account_leave(const struct account *a)
 	if (a != NULL && !return_to_root())
 		tool_dief(TOOL_OSERR, "become root again: %s", strerror(errno));
 	errno = saved;
+}
+
+bool account_can_access(const struct account *a, const char *path, int mode)
+{
+	bool can;
+
+	account_enter(a);
+	can = faccessat(AT_FDCWD, path, mode, AT_EACCESS) == 0;
+	account_leave(a);
+	return can;
+}
+
+int account_open(const struct account *a, int dir, const char *name, int flags, struct err *e)
+{
+	int fd;
+
+	account_enter(a);
+	fd = file_open(&io_os, dir, name, O_RDONLY | O_NONBLOCK | O_NOCTTY | flags, 0, e);
+	account_leave(a);
+	return fd;
 }

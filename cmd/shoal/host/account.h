@@ -44,4 +44,9 @@ const struct account *account_of_file_owner(const char *path);
 void account_enter(const struct account *a);
 void account_leave(const struct account *a);
 
+/* Works like access(2), with the rights of `a`. */
+bool account_can_access(const struct account *a, const char *path, int mode);
+/* Opens a file for reading with the rights of `a`.  A FIFO in its place does not block the call. */
+int account_open(const struct account *a, int dir, const char *name, int flags, struct err *e);
+
 #endif

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/patterns.h"
 #include "dlock/dir/file_floor.h"
 #include "host/tree.h"
 #include "os/access/untrusted.h"
 #include "os/file.h"
 #include "os/mount/inode.h"
-#include "tool/out.h"
 
 #define USER_STORES_MAX 500
 #define ID_MAX          64
@@ -108,14 +108,12 @@ void candidate_reject(struct store_search *s, const struct candidate *c, enum st
 static int stop_at_store_file(int dir, const char *name, void *arg, struct err *e)
 {
 	const struct candidate *c = arg;
-	const char *suffix = strrchr(name, '.');
 	bool is_wanted;
 
 	if (store_kinds[c->kind].form == FORM_EVENTS)
 		is_wanted = strcmp(name, "lost+found") != 0;
 	else if (c->kind == KIND_DLOCK)
-		is_wanted = suffix != NULL &&
-		            (strcmp(suffix, ".lock") == 0 || strcmp(name, FILE_FLOOR_NAME) == 0);
+		is_wanted = patterns_match("*.lock " FILE_FLOOR_NAME, span_str(name));
 	else
 		is_wanted = store_kind_has_file(c->kind, dir, name);
 	return is_wanted ? err_set(e, EEXIST, "found") : 0;
@@ -153,7 +151,6 @@ static bool candidate_holds_store(int dir, struct candidate c)
 static const char *format_parent_ownerships(const char *path)
 {
 	struct buf text = {0};
-	const char *result;
 
 	for (size_t len = strlen(path); len-- > 1;) {
 		struct ownership o;
@@ -166,11 +163,7 @@ static const char *format_parent_ownerships(const char *path)
 		o = ownership_of(&st);
 		buf_printf(&text, "%s:%s:%o/", o.owner, o.group, (unsigned)o.mode);
 	}
-	buf_add_char(&text, '\0');
-	out_check_memory(&text);
-	result = format_permanent("%s", text.data);
-	buf_done(&text);
-	return result;
+	return keep_text(&text);
 }
 
 static bool is_store_already_listed(const struct store_list *l, const struct host_store *s)

@@ -340,43 +340,37 @@ static void add_callers_stores(struct store_search *s)
 
 /* ---- The host and its other users. */
 
-static const char *find_user_setting(const struct buf *settings, const char *name)
+const char *find_setting(struct span rest, const char *name)
 {
-	struct span rest = {settings->data, settings->len};
 	struct env_file_line line = {0};
 	struct err ignored;
 	int got;
 
 	while ((got = env_file_next(&rest, &line, &ignored)) != 0)
 		if (got > 0 && span_is(line.name, span_str(name)) && line.value.len > 0)
-			return format_permanent("%.*s", (int)line.value.len, line.value.p);
+			return keep_span(line.value);
 	return NULL;
 }
 
-static void read_users_settings(const struct account *user, struct buf *settings)
+static struct span read_users_settings(const struct account *user)
 {
+	struct buf text = {0};
 	const char *path = format_permanent("%s" USER_CONFIG "/env", user->home);
 	struct err ignored;
 	struct stat st;
-	int fd;
+	const int fd = account_open(user, AT_FDCWD, path, 0, &ignored);
 
-	account_enter(user);
-	fd = file_open(&io_os, AT_FDCWD, path, O_RDONLY | O_NONBLOCK | O_NOCTTY, 0, &ignored);
-	account_leave(user);
 	if (fd >= 0 && fstat(fd, &st) == 0 && S_ISREG(st.st_mode) && st.st_uid == user->user.uid)
-		(void)file_read_fd(fd, path, SETTINGS_MAX, settings, &ignored);
+		(void)file_read_fd(fd, path, SETTINGS_MAX, &text, &ignored);
 	file_close(&io_os, fd);
+	return span_str(keep_text(&text));
 }
 
 const char *find_users_dir(const struct account *user, const char *tool, const char *variable,
                            bool *ret_named)
 {
-	struct buf settings = {0};
-	const char *named;
+	const char *named = find_setting(read_users_settings(user), variable);
 
-	read_users_settings(user, &settings);
-	named = find_user_setting(&settings, variable);
-	buf_done(&settings);
 	*ret_named = named != NULL;
 	return named != NULL ? find_named_dir(NULL, named)
 	                     : format_permanent("%s" USER_STATE "/%s", user->home, tool);
@@ -384,15 +378,15 @@ const char *find_users_dir(const struct account *user, const char *tool, const c
 
 /* Lists a store that another user's settings put into PostgreSQL. */
 static void add_users_postgresql_store(struct store_search *s, enum kind_id id,
-                                       const struct buf *settings)
+                                       struct span settings)
 {
 	const struct store_kind *kind = &store_kinds[id];
-	const char *named = find_user_setting(settings, kind->variable);
+	const char *named = find_setting(settings, kind->variable);
 
 	if (!variable_follows_shoal_store(kind->variable) || strcmp(kind->name, kind->tool) != 0)
 		return;
 	if (named == NULL)
-		named = find_user_setting(settings, "SHOAL_STORE");
+		named = find_setting(settings, "SHOAL_STORE");
 	if (named != NULL && url_is_postgresql(named))
 		candidate_reject(s, &(struct candidate){id, PLACE_PATH, .label = "-setting"},
 		                 STORE_LEFT_OUT, FIND_IN_POSTGRESQL);
@@ -403,11 +397,10 @@ static void add_stores_of_user(void *search, const struct account *user)
 	struct store_search s = *(struct store_search *)search;
 	const struct candidate home = {.place = PLACE_HOME, .label = "", .path = user->home};
 	struct candidate c = child_candidate(home, USER_STATE "/sagarun-keys");
-	struct buf settings = {0};
+	const struct span settings = read_users_settings(user);
 
 	s.user = user;
 	s.first_of_user = s.list->count;
-	read_users_settings(user, &settings);
 	add_settings_dir(&s, child_candidate(home, USER_CONFIG));
 	c.kind = KIND_SAGA_KEYS;
 	add_saga_keys(&s, c);
@@ -419,30 +412,21 @@ static void add_stores_of_user(void *search, const struct account *user)
 		c = child_candidate(home, format_permanent(USER_STATE "/%s", store_kinds[id].tool));
 		c.kind = id;
 		add_store_of_kind(&s, c);
-		add_users_postgresql_store(&s, id, &settings);
-		named = find_user_setting(&settings, store_kinds[id].variable);
+		add_users_postgresql_store(&s, id, settings);
+		named = find_setting(settings, store_kinds[id].variable);
 		if (named != NULL && (named = find_named_dir(NULL, named)) != NULL && *named == '/')
 			add_store_of_kind(
 			    &s, (struct candidate){id, PLACE_PATH, "-setting", .path = named});
 	}
-	add_stores_from_path_list(&s, find_user_setting(&settings, FIND_VARIABLE));
+	add_stores_from_path_list(&s, find_setting(settings, FIND_VARIABLE));
 	add_fences(&s, format_permanent("%s" USER_STATE "/" FENCE_LIST_DIR, user->home));
-	buf_done(&settings);
 }
 
 static bool uses_shoal(const struct account *user)
 {
-	bool uses;
-
-	if (user == NULL || user->home == NULL || user->home[0] != '/')
-		return false;
-	account_enter(user);
-	uses = faccessat(AT_FDCWD, format_permanent("%s" USER_STATE, user->home), F_OK,
-	                 AT_EACCESS) == 0 ||
-	       faccessat(AT_FDCWD, format_permanent("%s" USER_CONFIG, user->home), F_OK,
-	                 AT_EACCESS) == 0;
-	account_leave(user);
-	return uses;
+	return user != NULL && user->home != NULL && user->home[0] == '/' &&
+	       (account_can_access(user, format_permanent("%s" USER_STATE, user->home), F_OK) ||
+	        account_can_access(user, format_permanent("%s" USER_CONFIG, user->home), F_OK));
 }
 
 void find_other_users(void (*visit)(void *arg, const struct account *user), void *arg)

@@ -24,6 +24,9 @@ const char *find_named_dir(const char *variable, const char *value);
 /* Returns the caller's default directory for a tool, or NULL if there is no home directory. */
 const char *find_default_dir(const char *tool);
 
+/* Returns the first value of a variable in the text of a settings file, or NULL. */
+const char *find_setting(struct span rest, const char *name);
+
 /* Calls `visit` for each other user who has stores or settings.  Only root finds any. */
 void find_other_users(void (*visit)(void *arg, const struct account *user), void *arg);
 

@@ -1,69 +1,26 @@
 #include "host/store.h"
 
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/count.h"
+#include "base/patterns.h"
+#include "base/printable.h"
 #include "base/text.h"
 #include "dcache/dir/dir_impl.h"
 #include "os/access/untrusted.h"
 #include "tool/out.h"
 #include "tool/tool.h"
 
-static bool store_file_has_suffix(const char *file, const char *end)
+static bool is_key_dir_file(int, const char *file)
 {
-	const size_t len = strlen(file);
-
-	return len > strlen(end) && strcmp(file + len - strlen(end), end) == 0;
-}
-
-static bool is_daemon_settings(int dir, const char *file)
-{
-	static const char *const units[] = {"raftd",   "chordd",          "vigil",
-	                                    "dlock@*", "raftctl-watch@*", "sagarun-work@*"};
-
-	(void)dir;
-	for (size_t i = 0; i < COUNT(units); i++)
-		if (fnmatch(units[i], file, 0) == 0)
-			return true;
-	return false;
-}
-
-static bool is_key_dir_file(int dir, const char *file)
-{
-	(void)dir;
 	return strcmp(file, "env") != 0 && strstr(file, ".tmp.") == NULL;
 }
 
-/*
- * Selects the files of sagarun that are not in the journals: large outputs of steps, and the events
- * that started sagas.
- */
-static bool is_saga_file(int dir, const char *file)
+static bool is_receiver_queue_file(int, const char *file)
 {
-	(void)dir;
-	return store_file_has_suffix(file, ".output") || store_file_has_suffix(file, ".event");
-}
-
-static bool is_saga_secret(int dir, const char *file)
-{
-	(void)dir;
-	return strcmp(file, "key") == 0;
-}
-
-static bool is_vigil_table_file(int dir, const char *file)
-{
-	(void)dir;
-	return strcmp(file, "table") == 0 || strcmp(file, "uuids") == 0;
-}
-
-static bool is_receiver_queue_file(int dir, const char *file)
-{
-	(void)dir;
 	return file[strspn(file, "0123456789")] == '\0' || strcmp(file, "history") == 0;
 }
 
@@ -81,17 +38,6 @@ static bool is_ended_run(int dir, const char *file)
 	return has_ended;
 }
 
-/*
- * Selects dlock's records, but not the lock files: a restored lock file could give a lock two
- * holders.  The restore raises the fencing tokens instead.
- */
-static bool is_lock_record(int dir, const char *file)
-{
-	(void)dir;
-	return store_file_has_suffix(file, ".note") || store_file_has_suffix(file, ".runs") ||
-	       strcmp(file, "forced.log") == 0;
-}
-
 static bool is_cache_counter(int dir, const char *file)
 {
 	bool is_temp;
@@ -106,25 +52,28 @@ static bool is_cache_counter(int dir, const char *file)
  */
 const struct store_kind store_kinds[KIND_COUNT] = {
     [KIND_SETTINGS] = {.name = "settings", .form = FORM_FILES},
-    [KIND_DAEMON_SETTINGS] = {"daemon-settings", FORM_FILES, .includes_file = is_daemon_settings},
+    [KIND_DAEMON_SETTINGS] = {"daemon-settings", FORM_FILES,
+                              .patterns =
+                                  "raftd chordd vigil dlock@* raftctl-watch@* sagarun-work@*"},
     [KIND_KEYS] = {"keys", FORM_FILES, .includes_file = is_key_dir_file, .is_secret = true},
     [KIND_SAGA_KEYS] = {"sagarun-keys", FORM_FILES, .includes_file = is_key_dir_file,
                         .is_secret = true, .is_transient = true},
     [KIND_EVLOG] = {"evlog", FORM_EVENTS, "evlog", .variable = "EVLOG_STORE"},
     [KIND_SAGARUN] = {"sagarun", FORM_EVENTS, "sagarun", .variable = "SAGARUN_STORE"},
+    /* The large outputs of steps, and the events that started sagas, are not in the journals. */
     [KIND_SAGA_FILES] = {"sagarun-files", FORM_FILES, "sagarun", "SAGARUN_STORE", "/sagarun",
-                         .includes_file = is_saga_file, .is_transient = true, .is_auxiliary = true},
+                         .patterns = "?*.output ?*.event", .is_transient = true,
+                         .is_auxiliary = true},
     [KIND_SAGA_SECRET] = {"sagarun-secret", FORM_FILES, "sagarun", "SAGARUN_STORE",
-                          "/sagarun" SAGA_SECRET_DIR, .includes_file = is_saga_secret,
-                          .is_secret = true, .has_dir_identity = true},
+                          "/sagarun" SAGA_SECRET_DIR, .patterns = "key", .is_secret = true,
+                          .has_dir_identity = true},
     [KIND_VIGIL_TABLE] = {"vigil-table", FORM_FILES, "vigil", "VIGIL_STORE",
-                          .includes_file = is_vigil_table_file, .is_transient = true,
-                          .is_auxiliary = true},
+                          .patterns = "table uuids", .is_transient = true, .is_auxiliary = true},
     [KIND_VIGIL_RUNS] = {"vigil-runs", FORM_FILES, "vigil", "VIGIL_STORE", "/runs",
                          .includes_file = is_ended_run, .is_transient = true, .is_auxiliary = true},
     [KIND_VIGIL] = {"vigil", FORM_EVENTS, "vigil", "VIGIL_STORE", .subpath = "/events"},
     [KIND_SERVER_TABLE] = {"vigil-server-table", FORM_FILES, "vigil", "VIGIL_STORE", "/server",
-                           .includes_file = is_vigil_table_file, .has_dir_identity = true},
+                           .patterns = "table uuids", .has_dir_identity = true},
     [KIND_SERVER] = {"vigil-server", FORM_EVENTS, "vigil", "VIGIL_STORE",
                      .subpath = "/server/events"},
     [KIND_SERVER_MESSAGES] = {"vigil-server-messages", FORM_EVENTS, "vigil", "VIGIL_STORE",
@@ -133,19 +82,20 @@ const struct store_kind store_kinds[KIND_COUNT] = {
                            "/server/pending", .includes_file = is_receiver_queue_file,
                            .is_transient = true, .is_auxiliary = true},
     [KIND_FENCE] = {.name = "fence", .form = FORM_FENCE},
-    [KIND_DLOCK] = {"dlock", FORM_FILES, "dlock", "DLOCK_STORE", .includes_file = is_lock_record,
-                    .is_transient = true},
-    [KIND_TALLY] = {"tally", FORM_FILES, "tally", "TALLY_STORE", .suffix = ".tally",
+    /* A restored lock file could give a lock two holders, so a restore only raises the tokens. */
+    [KIND_DLOCK] = {"dlock", FORM_FILES, "dlock", "DLOCK_STORE",
+                    .patterns = "?*.note ?*.runs forced.log", .is_transient = true},
+    [KIND_TALLY] = {"tally", FORM_FILES, "tally", "TALLY_STORE", .patterns = "?*.tally",
                     .has_dir_identity = true},
     [KIND_DCACHE] = {"dcache", FORM_FILES, "dcache", "DCACHE_STORE",
                      .includes_file = is_cache_counter, .has_dir_identity = true},
-    [KIND_BREAKER] = {"breaker", FORM_FILES, "breaker", "BREAKER_STORE", .suffix = ".breaker",
+    [KIND_BREAKER] = {"breaker", FORM_FILES, "breaker", "BREAKER_STORE", .patterns = "?*.breaker",
                       .is_transient = true},
-    [KIND_RATELIMIT] = {"ratelimit", FORM_FILES, "ratelimit", "RATELIMIT_STORE", .suffix = ".rate",
-                        .is_transient = true},
-    [KIND_BACKOFF] = {"backoff", FORM_FILES, "backoff", "BACKOFF_STORE", .suffix = ".budget",
+    [KIND_RATELIMIT] = {"ratelimit", FORM_FILES, "ratelimit", "RATELIMIT_STORE",
+                        .patterns = "?*.rate", .is_transient = true},
+    [KIND_BACKOFF] = {"backoff", FORM_FILES, "backoff", "BACKOFF_STORE", .patterns = "?*.budget",
                       .is_transient = true},
-    [KIND_SPAN] = {"span", FORM_FILES, "span", "SPAN_STORE", .suffix = ".trace",
+    [KIND_SPAN] = {"span", FORM_FILES, "span", "SPAN_STORE", .patterns = "?*.trace",
                    .why_left_out = "traces are kept only until they are sent or expire"},
     [KIND_RAFTD] = {"raftd.snap", FORM_SHARED, .variable = "RAFTD_STORE"},
     [KIND_CHORDD] = {"chordd.jsonl", FORM_SHARED, .variable = "CHORDD_STORE"},
@@ -155,8 +105,8 @@ bool store_kind_has_file(enum kind_id kind, int dir, const char *file)
 {
 	const struct store_kind *k = &store_kinds[kind];
 
-	return k->suffix != NULL ? store_file_has_suffix(file, k->suffix)
-	                         : k->includes_file(dir, file);
+	return k->patterns != NULL ? patterns_match(k->patterns, span_str(file))
+	                           : k->includes_file(dir, file);
 }
 
 void store_list_add(struct store_list *l, const struct host_store *s)
@@ -240,4 +190,26 @@ const char *format_permanent(const char *fmt, ...)
 	buf_add(&all, &text, sizeof(text));
 	out_check_memory(&all);
 	return text;
+}
+
+const char *keep_span(struct span text)
+{
+	return format_permanent("%.*s", (int)text.len, text.len > 0 ? text.p : "");
+}
+
+const char *keep_text(struct buf *b)
+{
+	const char *text = keep_span(buf_span(b));
+
+	out_check_memory(b);
+	buf_done(b);
+	return text;
+}
+
+const char *keep_printable(struct span text)
+{
+	struct buf b = {0};
+
+	printable_add(&b, text.p, text.len);
+	return keep_text(&b);
 }

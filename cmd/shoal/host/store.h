@@ -6,6 +6,7 @@
 #include <stdint.h>
 #include <sys/stat.h>
 
+#include "base/buf.h"
 #include "host/account.h"
 
 /* The subdirectory of sagarun's private directory with the key that encrypts variables. */
@@ -53,8 +54,8 @@ struct store_kind {
 	const char *tool;     /* The tool whose directory contains the store, or NULL. */
 	const char *variable; /* The environment variable that names the tool's directory. */
 	const char *subpath;  /* Path of the store within the tool's directory, or NULL. */
-	/* For FORM_FILES, either `suffix` or `includes_file` selects the files of the store. */
-	const char *suffix;
+	/* For FORM_FILES, `patterns` (base/patterns.h) or `includes_file` selects the files. */
+	const char *patterns;
 	bool (*includes_file)(int dir, const char *file);
 	const char *why_left_out; /* Why this kind is never saved, or NULL if it is saved. */
 	bool is_secret;           /* Saved only with --keys. */
@@ -170,5 +171,10 @@ struct ownership ownership_of(const struct stat *st);
 
 /* Formats a string that stays valid until the program exits.  Exits if memory runs out. */
 const char *format_permanent(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/* These functions return such a string with the same text.  keep_text() also frees the buffer. */
+const char *keep_span(struct span text);
+const char *keep_text(struct buf *b);
+/* Returns such a string with the text in printable form. */
+const char *keep_printable(struct span text);
 
 #endif

@@ -149,21 +149,16 @@ static void add_tool_message(struct tool_call *q, struct span text)
  */
 static void read_tool_messages(struct tool_call *q)
 {
-	const size_t name_len = strlen(q->argv[0]);
+	const char *prefix = format_permanent("%s: ", q->argv[0]);
 	struct buf all = {0};
 	struct err e;
 
 	if (lseek(q->messages_fd, 0, SEEK_SET) < 0 ||
 	    file_read_fd(q->messages_fd, "the error output", STDERR_MAX, &all, &e) < 0)
 		add_tool_message(q, span_str("too much error output"));
-	buf_add_char(&all, '\0');
-	out_check_memory(&all);
-	for (const char *at = all.data; *at != '\0';) {
-		if (strncmp(at, q->argv[0], name_len) == 0 && strncmp(at + name_len, ": ", 2) == 0)
-			at += name_len + 2;
-		add_tool_message(q, (struct span){at, strcspn(at, "\n")});
-		at += strcspn(at, "\n");
-		at += *at == '\n';
+	for (struct span rest = buf_span(&all), line; span_next_line(&rest, &line);) {
+		(void)span_take_prefix(&line, prefix);
+		add_tool_message(q, line);
 	}
 	buf_done(&all);
 }
@@ -215,14 +210,8 @@ int tool_call_run(struct tool_call *q)
 
 int tool_call_checked(struct tool_call *q, struct err *e)
 {
-	tool_call_run(q);
-	return tool_call_finish(q, e);
-}
-
-int tool_call_finish(struct tool_call *q, struct err *e)
-{
-	const int status = q->status;
-	struct span rest = span_str(q->messages.len > 0 ? q->messages.data : ""), line;
+	const int status = tool_call_run(q);
+	struct span rest = buf_span(&q->messages), line;
 
 	while (status == 0 && q->shows_warnings && span_next_line(&rest, &line))
 		tool_warn("%s: %.*s", q->argv[0], (int)line.len, line.p);
@@ -236,4 +225,9 @@ int tool_call_finish(struct tool_call *q, struct err *e)
 		        status);
 	tool_call_done(q);
 	return status == 0 ? 0 : -1;
+}
+
+bool tool_call_succeeds(struct tool_call q)
+{
+	return tool_call_checked(&q, &(struct err){0}) == 0;
 }

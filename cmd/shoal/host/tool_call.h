@@ -53,7 +53,7 @@ int tool_call_run(struct tool_call *q);
  * error code CALL_STATUS_BASE plus the tool's exit status.
  */
 int tool_call_checked(struct tool_call *q, struct err *e);
-/* Like tool_call_checked(), but for a tool that has already run. */
-int tool_call_finish(struct tool_call *q, struct err *e);
+/* Runs a tool, and returns true if it has succeeded. */
+bool tool_call_succeeds(struct tool_call q);
 
 #endif

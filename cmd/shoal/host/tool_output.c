@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/printable.h"
+#include "host/store.h"
 #include "tool/out.h"
 
 bool next_tool_output_line(const char **rest, struct span *ret)
@@ -65,6 +66,14 @@ void add_printable_member(struct buf *b, const struct json_doc *d, const char *k
 	out_check_memory(&text);
 	printable_add(b, text.data, text.len);
 	buf_done(&text);
+}
+
+const char *printable_member(const struct json_doc *d, const char *key)
+{
+	struct buf text = {0};
+
+	add_printable_member(&text, d, key);
+	return keep_text(&text);
 }
 
 uint64_t number_member_or_zero(const struct json_doc *d, const char *key)

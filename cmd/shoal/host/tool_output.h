@@ -22,6 +22,8 @@ struct span raw_string_member(const struct json_doc *d, const char *key);
  * from another host and is shown on a terminal.
  */
 void add_printable_member(struct buf *b, const struct json_doc *d, const char *key);
+/* Returns the same text as a string that stays valid until the program exits. */
+const char *printable_member(const struct json_doc *d, const char *key);
 /* Returns the number in the member `key`, or 0 if that member is missing or invalid. */
 uint64_t number_member_or_zero(const struct json_doc *d, const char *key);
 

@@ -170,9 +170,8 @@ int tree_copy_events(struct tree_dir from, struct tree_dir to, int previous, str
 	return done;
 }
 
-static int link_backup_file(int dir, const char *name, void *arg, struct err *e)
+static int link_backup_file(int dir, const char *name, void *arg, struct err *)
 {
-	(void)e;
 	(void)!linkat(dir, name, *(const int *)arg, name, 0);
 	return 0;
 }
