@@ -14,8 +14,8 @@ note() {
 
 # back HOST: waits until the fleet has recovered by itself after the host's fault has ended.
 back() {
-	until_so "shoal doctor reports no problems" are_well
-	note "$1" "is well again"
+	until_so "shoal doctor reports no problems" are_healthy
+	note "$1" "has recovered"
 	minutes 2
 }
 
@@ -60,7 +60,7 @@ day() {
 	[ $# -gt 0 ] || set -- reboot cut deaf shop service disk
 	for fault; do declare -F "fault_$fault" >/dev/null || die "'$fault' is not a fault"; done
 	SECONDS=0 # The alert rate is measured from here.
-	note all "are well"
+	note all "have recovered"
 	minutes 3
 	for fault; do "fault_$fault"; done
 	touch "$LAB/books/closed"

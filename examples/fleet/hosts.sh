@@ -59,7 +59,7 @@ on() {
 
 # Succeeds if all hosts are healthy. Recently failed jobs are ignored, because vigil reports them
 # until they have succeeded several times.
-are_well() {
+are_healthy() {
 	local host
 	for host in "${hosts[@]}"; do
 		! on "$host" shoal doctor 2>&1 | grep -qv '^vigil: job' || return
@@ -78,7 +78,7 @@ up() {
 		start "$host"
 	done
 	for host in "${hosts[@]}"; do join_vigil "$host"; done
-	until_so "shoal doctor reports no problems" are_well
+	until_so "shoal doctor reports no problems" are_healthy
 	echo "five hosts are up; '$here/fleet enter h1' opens a shell on h1"
 }
 

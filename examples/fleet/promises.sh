@@ -30,7 +30,7 @@ count_restored() {
 # A slot may run again only if a fault hit the host of its previous run.
 bills() {
 	awk -v minute="$MINUTE" '
-	/is well|loses|is cut|hears/ { down[$1] = $3 != "well"; hurt[$1] = NR }
+	/has recovered|loses|is cut|hears/ { down[$1] = $3 != "recovered"; hurt[$1] = NR }
 	$2 == "begins-bill" {
 		if (!first || $3 < first) first = $3
 		if ($3 in host) {
