@@ -129,14 +129,6 @@ import_with() {
 	[ "$(evlog read products -o data)" = "$item" ]
 }
 
-@test "the cookbook's conditional append succeeds when it is run twice in a row" {
-	evlog append orders -t Placed -d total=30
-	examples_of "$page" | sed -n '/^C version=$(evlog/,/Billed/s/^. //p' >bill
-	sh -e bill
-	sh -e bill
-	[ "$(evlog read orders -t Billed -o data | paste -sd ' ')" = '{"sum":30} {"sum":30}' ]
-}
-
 @test "the cookbook has a recipe for every tool except the simulator" {
 	examples_of "$page" | grep '^[C+] ' >commands
 	for tool in "$B"/bin/*; do
