@@ -13,16 +13,21 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/file.h>
+#include <sys/param.h>
 #include <unistd.h>
 
-#include "contents.h"
 #include "os/access/untrusted.h"
+#include "os/clock.h"
+#include "os/wait.h"
 #include "outputs.h"
 
 #define STAGE_PREFIX ".dcache-restore-"
 #define STAGE_NAME   STAGE_PREFIX "XXXXXX"
 #define ACCESS_BITS  0777
+#define LOCK_WAIT_NS (60 * CLOCK_NS_PER_SEC)
+#define PAUSE_MAX_NS (10 * CLOCK_NS_PER_MS)
 
 struct restore_stage {
 	int parent, dir;
@@ -94,6 +99,29 @@ static int create_stage(struct restore_stage *s, const struct output_list *list,
 
 /* ---- Changing the outputs. */
 
+/*
+ * Waits until no other restore is changing the outputs.  Two names of one file could otherwise come
+ * from different restores, and would no longer be hard links.  A directory can get only shared byte
+ * locks, so a restore proceeds if it finds no other holder.  flock(2) would deadlock with a caller
+ * that has locked the directory, as in `flock . make`.
+ */
+static int lock_outputs(int dir, const struct sig *sig, struct err *e)
+{
+	const int64_t end_ns = MIN(time_limit_end_ns(), clock_mono_ns() + LOCK_WAIT_NS);
+
+	while (file_try_lock(dir, 0, FILE_LOCK_SHARED, e) == 1 && file_is_locked(dir, 0)) {
+		const int64_t now_ns = clock_mono_ns();
+
+		file_unlock(dir, 0);
+		if (now_ns >= end_ns)
+			return err_set(e, ETIMEDOUT, "another restore is still changing them");
+		/* The pause varies, so that two restores do not keep retrying together. */
+		if (wait_readable(sig->fd, now_ns + now_ns % 997 * (PAUSE_MAX_NS / 997), e) != 0)
+			return err_set(e, EINTR, "a signal has arrived");
+	}
+	return 0;
+}
+
 /* Only a writable directory can be changed, or get another parent. */
 static void make_dir_writable(int parent, const char *name, const struct stat *st)
 {
@@ -162,20 +190,19 @@ static int install_output(int stage, const char *path, struct err *e)
 /* Goes through the sorted names backwards, so that a directory is empty when its turn comes. */
 static int delete_files(struct span list, struct err *e)
 {
-	size_t count;
-	const char **paths = sort_name_list(list, &count);
 	int r = 0;
 
-	while (r == 0 && count-- > 0) {
-		const char *name;
-		const int parent = output_open_parent(AT_FDCWD, paths[count], false, &name, e);
+	while (r == 0 && list.len > 0) {
+		const char *end = memrchr(list.p, '\0', list.len - 1);
+		const char *path = end != NULL ? end + 1 : list.p, *name;
+		const int parent = output_open_parent(AT_FDCWD, path, false, &name, e);
 
 		if (parent >= 0 && unlinkat(parent, name, 0) < 0 && errno != ENOENT &&
 		    (errno != EISDIR || unlinkat(parent, name, AT_REMOVEDIR) < 0))
-			r = err_sys(e, "delete '%s'", paths[count] + 2);
+			r = err_sys(e, "delete '%s'", path + 2);
 		file_close(&io_os, parent);
+		list.len = (size_t)(path - list.p);
 	}
-	free((void *)paths);
 	return r;
 }
 
@@ -185,9 +212,8 @@ struct time_setter {
 };
 
 static enum walk_step set_file_time(struct tree_walk *w, int parent, const char *name,
-                                    const struct stat *st)
+                                    const struct stat *)
 {
-	(void)st;
 	(void)utimensat(parent, name, ((struct time_setter *)w)->times, AT_SYMLINK_NOFOLLOW);
 	return WALK_ENTER;
 }
@@ -244,7 +270,8 @@ int outputs_restore(struct output_list *list, const struct cache_archive *a,
 	if (cache_archive_verify(a, &result->archive, e) < 0 || sig_open(&sig, signals, e) < 0)
 		return -1;
 	if (create_stage(&s, list, e) == 0 &&
-	    outputs_unpack(a, s.path, s.dir, list->keeps_times, &sig, e) == 0)
+	    outputs_unpack(a, s.path, s.dir, list->keeps_times, &sig, e) == 0 &&
+	    lock_outputs(s.parent, &sig, e) == 0)
 		r = install_outputs(list, s.dir, result->manifest, e);
 	if (s.dir >= 0 && untrusted_remove_tree(s.parent, s.name, &why) < 0)
 		tool_warn("cannot remove '%s': %s", s.path, why.msg);
