@@ -43,3 +43,14 @@ teardown() { evlog_teardown; }
 	evlog append -q a -t T <<<257
 	[ "$(evlog read a | wc -l)" -eq 257 ]
 }
+
+@test "compact removes nothing if it cannot list the cursors" {
+	can_trace
+	evlog append -q a -t T <<<1
+	evlog consume c -- true
+	evlog append -q a -t T <<<2
+	evlog rm -q a
+	run -74 strace -f -o /dev/null -P "$(realpath "$EVLOG_STORE")/cursors" \
+		-e inject=getdents64:error=EIO evlog compact
+	[ "$(evlog get 2 -o data)" = 2 ]
+}

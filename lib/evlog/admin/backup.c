@@ -368,7 +368,7 @@ static bool has_only_segments(const struct backup *b)
 	struct buf names = {0};
 	struct err ignored;
 	int dir = untrusted_open_linked_dir(b->io, b->to, "log", &ignored);
-	bool r = dir < 0 ? ignored.code == ENOENT : store_list_dir(dir, &names, &ignored) == 0;
+	bool r = dir < 0 ? ignored.code == ENOENT : file_list(&io_os, dir, &names, &ignored) == 0;
 
 	for (const char *p = NULL; r && span_next_name(buf_span(&names), &p);) {
 		char name[SEGMENT_NAME_MAX];
@@ -391,7 +391,7 @@ static bool has_only_segments(const struct backup *b)
 static int check_unfinished_backup(const struct backup *b, const char *to, struct err *e)
 {
 	struct buf names = {0};
-	bool r = store_list_dir(b->to, &names, e) == 0;
+	bool r = file_list(&io_os, b->to, &names, e) == 0;
 
 	for (const char *p = NULL; r && span_next_name(buf_span(&names), &p);)
 		r = strcmp(p, "log") == 0 || strcmp(p, "FORMAT") == 0 ||

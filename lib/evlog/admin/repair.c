@@ -420,7 +420,7 @@ static int accept_recorded_losses(struct evlog *s, struct err *e)
 static int remove_index(struct evlog *s, struct err *e)
 {
 	struct buf names = {0};
-	int r = store_list_dir(s->index_dir, &names, e);
+	int r = file_list(&io_os, s->index_dir, &names, e);
 
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
 		if (s->io->unlinkat(s->index_dir, name) < 0 && errno != ENOENT)

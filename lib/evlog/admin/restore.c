@@ -156,7 +156,7 @@ static int clear_restore_subdir(const struct restore *r, const char *name, struc
 {
 	struct buf names = {0};
 	int dir = untrusted_open_dir(r->io, r->to, name, e);
-	int done = dir < 0 ? (e->code == ENOENT ? 0 : -1) : store_list_dir(dir, &names, e);
+	int done = dir < 0 ? (e->code == ENOENT ? 0 : -1) : file_list(&io_os, dir, &names, e);
 
 	for (const char *p = NULL; done == 0 && span_next_name(buf_span(&names), &p);)
 		if (r->io->unlinkat(dir, p) < 0)
@@ -175,7 +175,7 @@ static int check_restore_target(const struct restore *r, const char *to, struct 
 	struct buf names = {0};
 	bool begun = false, has_store_files = false, other = false;
 
-	if (store_list_dir(r->to, &names, e) < 0)
+	if (file_list(&io_os, r->to, &names, e) < 0)
 		return -1;
 	for (const char *p = NULL; span_next_name(buf_span(&names), &p);)
 		if (strncmp(p, RESTORING, sizeof(RESTORING) - 1) == 0)

@@ -18,7 +18,7 @@ static int sum_disk_usage(int dir, uint64_t *ret, struct err *e)
 {
 	struct buf names = {0};
 	struct stat st;
-	int r = dir < 0 ? 0 : store_list_dir(dir, &names, e);
+	int r = dir < 0 ? 0 : file_list(&io_os, dir, &names, e);
 
 	*ret = 0;
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)

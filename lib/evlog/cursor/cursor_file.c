@@ -350,7 +350,7 @@ static int list_dir_cursors(struct evlog *s, struct buf *ret, struct err *e)
 
 	if (dir < 0)
 		return e->code == ENOENT ? 0 : -1;
-	r = store_list_dir(dir, ret, e);
+	r = file_list(&io_os, dir, ret, e);
 	file_close(s->io, dir);
 	return r;
 }

@@ -163,7 +163,7 @@ static int visit_snapshot_files(struct evlog *s, snapshot_fn *fn, void *arg, str
 
 	if (dir < 0)
 		return e->code == ENOENT ? 0 : -1;
-	r = store_list_dir(dir, &names, e);
+	r = file_list(&io_os, dir, &names, e);
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);) {
 		if (name[0] == '.')
 			continue;

@@ -1,6 +1,5 @@
 /* segment: lists the files under log/, and reads a frame by its sequence. */
 #include <assert.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -55,25 +54,19 @@ bool segment_parse_name(const char *name, uint64_t *base)
 
 ssize_t segment_list_bases(int log_dir, uint64_t **ret, struct err *e)
 {
-	struct dirent *d;
+	struct buf names = {0};
 	struct seqs bases = {0};
 	uint64_t base;
-	int fd = untrusted_open_dir(&io_os, log_dir, ".", e);
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+	int r = file_list(&io_os, log_dir, &names, e);
 
-	if (fd < 0)
-		return err_wrap(e, "list 'log'");
-	if (dir == NULL) {
-		close(fd);
-		return err_sys(e, "list 'log'");
+	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
+		if (segment_parse_name(name, &base))
+			r = seqs_add(&bases, base, e);
+	buf_done(&names);
+	if (r < 0) {
+		seqs_done(&bases);
+		return err_wrap(e, "'log'");
 	}
-	while ((d = readdir(dir)) != NULL)
-		if (segment_parse_name(d->d_name, &base) && seqs_add(&bases, base, e) < 0) {
-			closedir(dir);
-			seqs_done(&bases);
-			return -1;
-		}
-	closedir(dir);
 	seqs_sort(&bases);
 	*ret = bases.v;
 	return (ssize_t)bases.len;

@@ -155,7 +155,7 @@ static int clean_lost_fragment(struct evlog *s, const char *name, const struct c
 static int clean_lost(struct evlog *s, const struct compact_hooks *hooks, struct err *e)
 {
 	struct buf names = {0};
-	int r = store_list_dir(s->lost_dir, &names, e);
+	int r = file_list(&io_os, s->lost_dir, &names, e);
 
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);) {
 		if (!is_lost_fragment_name(name))
@@ -178,7 +178,7 @@ static int clean_lost(struct evlog *s, const struct compact_hooks *hooks, struct
 static int remove_abandoned_backups(const struct evlog *s, struct err *e)
 {
 	struct buf names = {0};
-	int r = store_list_dir(s->dir, &names, e);
+	int r = file_list(&io_os, s->dir, &names, e);
 
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);) {
 		if (strncmp(name, BACKUP_PREFIX, strlen(BACKUP_PREFIX)) == 0 &&

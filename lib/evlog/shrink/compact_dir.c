@@ -247,7 +247,7 @@ static void remove_temp_segments(const struct evlog *s, const char *mark)
 	struct buf names = {0};
 	struct err ignored;
 
-	if (store_list_dir(s->log_dir, &names, &ignored) == 0)
+	if (file_list(&io_os, s->log_dir, &names, &ignored) == 0)
 		for (const char *name = NULL; span_next_name(buf_span(&names), &name);)
 			if (strstr(name, mark) != NULL)
 				(void)s->io->unlinkat(s->log_dir, name);

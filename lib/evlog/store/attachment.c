@@ -171,7 +171,7 @@ static int remove_stream_files(const struct evlog *s, int all, const char *strea
 
 	if (dir < 0)
 		return 0;
-	r = store_list_dir(dir, &names, e);
+	r = file_list(&io_os, dir, &names, e);
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
 		if (parse_file_name(name) > 0 && parse_file_name(name) < before &&
 		    s->io->unlinkat(dir, name) < 0 && errno != ENOENT)
@@ -218,7 +218,7 @@ static int sweep_attachment_files(struct evlog *s, struct err *e)
 
 	if (all < 0)
 		return e->code == ENOENT ? 0 : -1;
-	r = store_list_dir(all, &streams, e);
+	r = file_list(&io_os, all, &streams, e);
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&streams), &name);)
 		r = remove_stream_files(s, all, name, find_first_shown(s, span_str(name)), e);
 	buf_done(&streams);

@@ -50,7 +50,7 @@ static int check_local_filesystem(int dir, const char *path, struct err *e)
 static int check_no_foreign_files(int dir, struct err *e)
 {
 	struct buf names = {0};
-	int r = store_list_dir(dir, &names, e);
+	int r = file_list(&io_os, dir, &names, e);
 
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);)
 		if (strncmp(name, RESTORING, sizeof(RESTORING) - 1) == 0)

@@ -11,7 +11,6 @@
  * begins where the previous one ended, and deletes the runs that it covers.  Missing or damaged
  * runs are rebuilt from the log (fill.c).
  */
-#include <dirent.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -61,27 +60,23 @@ static int compare_run_ranges(const void *a, const void *b)
 ssize_t index_list_runs(struct evlog *s, enum run_family family, struct run_range **ret,
                         struct err *e)
 {
-	struct buf ranges = {0};
+	struct buf names = {0}, ranges = {0};
 	size_t n;
-	struct dirent *d;
-	int fd = s->index_dir < 0 ? -1 : untrusted_open_dir(&io_os, s->index_dir, ".", e);
-	DIR *dir = fd < 0 ? NULL : fdopendir(fd);
 
 	*ret = NULL;
-	if (s->index_dir < 0) /* A store on a read-only medium may have no index directory. */
-		return 0;
-	if (dir == NULL) {
-		file_close(&io_os, fd);
-		return err_sys(e, "list 'index'");
+	/* A store on a read-only medium may have no index directory. */
+	if (s->index_dir >= 0 && file_list(&io_os, s->index_dir, &names, e) < 0) {
+		buf_done(&names);
+		return err_wrap(e, "'index'");
 	}
-	while ((d = readdir(dir)) != NULL) {
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
 		enum run_family f;
 		struct run_range r;
 
-		if (run_parse_name(d->d_name, &f, &r.first, &r.last) && f == family)
+		if (run_parse_name(name, &f, &r.first, &r.last) && f == family)
 			buf_add(&ranges, &r, sizeof(r));
 	}
-	closedir(dir);
+	buf_done(&names);
 	if (buf_ok(&ranges, e) < 0) {
 		buf_done(&ranges);
 		return -1;

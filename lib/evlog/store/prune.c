@@ -39,7 +39,7 @@ static int rewrite_loaded_runs(struct evlog *s, enum run_family family, struct e
 static int delete_head_files(struct evlog *s, struct err *e)
 {
 	struct buf names = {0};
-	int r = store_list_dir(s->index_dir, &names, e);
+	int r = file_list(&io_os, s->index_dir, &names, e);
 
 	for (const char *name = NULL; r == 0 && span_next_name(buf_span(&names), &name);) {
 		enum run_family family;

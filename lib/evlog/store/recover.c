@@ -30,7 +30,6 @@
  * file.
  */
 #include <assert.h>
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -50,7 +49,7 @@ int store_save_lost(struct evlog *s, uint64_t base, size_t offset, const char *p
                     struct err *e)
 {
 	char name[64];
-	int fd = -1;
+	int fd = -1, r;
 
 	for (unsigned i = 0; fd < 0; i++) {
 		snprintf(name, sizeof(name), "%016llx-%08zx.%u", (unsigned long long)base, offset,
@@ -60,16 +59,12 @@ int store_save_lost(struct evlog *s, uint64_t base, size_t offset, const char *p
 		if (fd < 0 && e->code != EEXIST)
 			return -1;
 	}
-	if (file_write_all(s->io, fd, p, n, 0, e) < 0) {
-		file_close(s->io, fd);
-		return -1;
-	}
-	if (s->io->fsync(fd) < 0) {
-		err_sys(e, "sync 'lost/%s'", name);
-		file_close(s->io, fd);
-		return -1;
-	}
+	r = file_write_all(s->io, fd, p, n, 0, e);
+	if (r == 0 && s->io->fsync(fd) < 0)
+		r = err_sys(e, "sync 'lost/%s'", name);
 	file_close(s->io, fd);
+	if (r < 0)
+		return -1;
 	store_note(s, "saved the %zu removed bytes as lost/%s", n, name);
 	return file_sync_dir(s->io, s->lost_dir, e);
 }
@@ -219,24 +214,19 @@ static void remove_stale_files(struct evlog *s, int dir, uint64_t base, enum sto
 {
 	bool held = lock == LOCK_COMPACT ? s->compacting : s->maintaining;
 	struct err ignored;
-	struct dirent *d;
-	int fd = untrusted_open_dir(&io_os, dir, ".", &ignored);
-	DIR *list = fd < 0 ? NULL : fdopendir(fd);
+	struct buf names = {0};
 	bool got_lock = !held && file_try_lock(s->lock, lock, FILE_LOCK_EXCLUSIVE, &ignored) > 0;
 
-	if (list == NULL)
-		goto out;
-	while ((d = readdir(list)) != NULL) {
+	(void)file_list(&io_os, dir, &names, &ignored);
+	for (const char *name = NULL; span_next_name(buf_span(&names), &name);) {
 		enum run_family family;
 		uint64_t first, last;
 
-		if (strstr(d->d_name, ".evl.tmp.") != NULL ||
-		    (got_lock && is_temporary(d->d_name)) ||
-		    (run_parse_name(d->d_name, &family, &first, &last) && last >= base))
-			(void)s->io->unlinkat(dir, d->d_name);
+		if (strstr(name, ".evl.tmp.") != NULL || (got_lock && is_temporary(name)) ||
+		    (run_parse_name(name, &family, &first, &last) && last >= base))
+			(void)s->io->unlinkat(dir, name);
 	}
-	closedir(list);
-out:
+	buf_done(&names);
 	if (got_lock)
 		file_unlock(s->lock, lock);
 }

@@ -277,12 +277,6 @@ uint64_t index_key(const struct evlog *s, struct span a, struct span b, uint32_t
 int store_wait_lock(struct evlog *s, enum store_lock lock, int64_t timeout_ms, struct err *e);
 
 /*
- * Appends the names in a directory to *names, each terminated by a NUL.  The entries for the
- * directory itself and its parent are omitted (list_dir.c).
- */
-int store_list_dir(int dir, struct buf *names, struct err *e);
-
-/*
  * Opens a subdirectory of the store.  If it is missing, fails with ENOENT unless `make` is set.  In
  * that case the directory is created with the store's mode, regardless of the umask, but is not
  * synced (create.c).

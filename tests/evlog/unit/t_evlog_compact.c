@@ -253,7 +253,7 @@ static void a_stream_with_a_colliding_key_is_found_after_an_index_rebuild(void *
 	model_put(&m, s, "a*12000", true);
 	model_put(&m, s, "a*12000", true);
 	model_compact(&m, s);
-	model_must(&m, store_list_dir(s->index_dir, &names, &m.e));
+	model_must(&m, file_list(&io_os, s->index_dir, &names, &m.e));
 	for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1)
 		if (strncmp(names.data + at, "heads.0000000000000001-", 23) == 0)
 			assert_int_equal(unlinkat(s->index_dir, names.data + at, 0), 0);

@@ -304,7 +304,7 @@ static void lose_index_files(struct compact_model *m)
 {
 	struct buf names = {0};
 
-	must(m, store_list_dir(m->s[0]->index_dir, &names, &m->e));
+	must(m, file_list(&io_os, m->s[0]->index_dir, &names, &m->e));
 	for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1)
 		if (strchr(names.data + at, '.') != NULL && below(m, 8) == 0)
 			(void)unlinkat(m->s[0]->index_dir, names.data + at, 0);

@@ -44,7 +44,7 @@ static void remove_offsets(const struct evlog *s)
 	struct buf names = {0};
 	struct err e;
 
-	assert_int_equal(store_list_dir(s->index_dir, &names, &e), 0);
+	assert_int_equal(file_list(&io_os, s->index_dir, &names, &e), 0);
 	for (size_t at = 0; at < names.len; at += strlen(names.data + at) + 1)
 		if (strncmp(names.data + at, "offsets.", 8) == 0)
 			assert_int_equal(unlinkat(s->index_dir, names.data + at, 0), 0);
