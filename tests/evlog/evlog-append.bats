@@ -234,6 +234,18 @@ teardown() { evlog_teardown; }
 	[ -z "$output" ]
 }
 
+@test "-x and --check apply to empty input too" {
+	evlog append -q a -t T <<<1
+	run -0 evlog append a -t T -x 0 </dev/null
+	[ -z "$output" ]
+	run -0 evlog append b -t T -x none </dev/null
+	run -10 evlog append a -t T -x 5 </dev/null
+	[ "$output" = '{"stream":"a","expected":"5","actual":"0"}' ]
+	run -10 evlog append --batch --check a=none </dev/null
+	evlog rm -q --hard a
+	run -12 evlog append a -t T -x 1 </dev/null
+}
+
 # --- commits and receipts ---
 
 # receipt STREAM FIRST LAST SEQUENCE COUNTS [DUPLICATE]: prints the expected receipt as JSON.

@@ -250,14 +250,19 @@ static void choose_commit_mode(struct append *a)
 
 /* ---- Parsing lines and committing them. */
 
+/* The checks of a single commit apply even without events, as does -x. */
 static void commit_pending_events(struct append *a)
 {
 	struct writer *w = &a->writer;
+	const struct event_parser *p = &w->parser;
+	const bool is_empty = writer_pending(w) == 0;
 	struct err e;
 
 	a->bytes = 0;
-	if (writer_pending(w) == 0)
+	if (is_empty && !(a->single_commit && (a->expects || a->check_count > 0)))
 		return;
+	if (is_empty && a->expects && commit_add_check(w->commit, p->stream, p->expect, &e) < 0)
+		tool_fail(&e);
 	for (size_t i = 0; i < a->check_count; i++)
 		if (commit_add_check(w->commit, a->checks[i].stream, a->checks[i].expect, &e) < 0)
 			tool_fail(&e);

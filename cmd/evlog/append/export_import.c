@@ -136,7 +136,8 @@ static int import_event_lines(struct writer *w, struct journald_parser *j, struc
 			import_event_line(w, j, in, line);
 		if (step == INPUT_BAD)
 			writer_fail(w, &e);
-		writer_commit(w);
+		if (writer_pending(w) > 0)
+			writer_commit(w);
 		writer_flush(w);
 	} while (step == INPUT_PAUSE);
 	return step == INPUT_END ? TOOL_OK : TOOL_SIGNAL + input_signal();

@@ -242,7 +242,8 @@ static void explain_import_conflict(const struct writer *w, const struct commit_
 		explain_import_conflict(w, r);
 	if (e->code == EVLOG_CONFLICT)
 		exit_with_conflict(r, e);
-	origin_prefix_error(&w->origins[r->bad_event], e);
+	if (writer_pending(w) > 0)
+		origin_prefix_error(&w->origins[r->bad_event], e);
 	tool_fail(e);
 }
 
@@ -252,8 +253,6 @@ void writer_commit(struct writer *w)
 	struct err e;
 	int done;
 
-	if (commit_count(w->commit) == 0)
-		return;
 	done = evlog_commit(w->store, w->commit, w->mode, clock_wall_ns(), &r, &e);
 	await_sync(w);
 	if (done < 0 && e.code == EINTR)
@@ -278,7 +277,7 @@ void writer_flush(struct writer *w)
 
 void writer_fail(struct writer *w, const struct err *e)
 {
-	if (w->mode == COMMIT_EACH)
+	if (w->mode == COMMIT_EACH && writer_pending(w) > 0)
 		writer_commit(w);
 	writer_flush(w);
 	tool_fail(e);
