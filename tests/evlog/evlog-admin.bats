@@ -148,13 +148,28 @@ big_store() {
 	evlog -s back verify --deep
 }
 
-@test "sealed segments in a backup are hard links, with --copy they are copies" {
+@test "damage to a sealed segment does not reach its backup" {
 	big_store
-	evlog backup links
-	evlog backup --copy copies
-	[ "$(stat -c %h links/log/0000000000000001.evl)" -gt 1 ]
-	[ "$(stat -c %h copies/log/0000000000000001.evl)" -eq 1 ]
-	cmp copies/log/0000000000000001.evl s/log/0000000000000001.evl
+	evlog backup copy
+	chmod u+w s/log/0000000000000001.evl
+	flip_bit s/log/0000000000000001.evl 500
+	evlog -s back restore copy
+	evlog -s back verify --deep
+}
+
+@test "backup makes hard links only inside the store, and replaces earlier ones elsewhere" {
+	local segment=log/0000000000000001.evl
+
+	big_store
+	mkdir s/links s/copies
+	evlog backup s/links
+	evlog backup --copy s/copies
+	[ s/links/$segment -ef s/$segment ]
+	[ ! s/copies/$segment -ef s/$segment ]
+	mv s/links outside
+	evlog backup outside
+	[ ! outside/$segment -ef s/$segment ]
+	evlog restore --check outside
 }
 
 @test "writing to the store does not change the backup" {

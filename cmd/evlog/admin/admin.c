@@ -21,7 +21,7 @@ const struct opt init_options[] = {
 };
 
 const struct opt backup_options[] = {
-    {OPT_COPY, "copy", NULL, NULL, "copy every file instead of linking complete ones"},
+    {OPT_COPY, "copy", NULL, NULL, "make no hard links, even if DIR is inside the store"},
     {OPT_LOG_ONLY, "log-only", NULL, NULL, "omit the files of sagas; the caller copies them"},
     {'q', "quiet", NULL, NULL, "print no sequence"},
     {0},
@@ -106,6 +106,19 @@ static void refuse_saga_files(const struct evlog *s)
 	buf_done(&names);
 }
 
+/*
+ * A hard link shares all later damage with the store's file, so it is not a backup.  Links are
+ * useful only in a directory inside the store, where `shoal backup` collects the files to copy.
+ */
+static bool is_staging_dir(const struct evlog *s, const char *dir)
+{
+	char path[PATH_MAX];
+	const struct span store = span_str(evlog_path(s));
+
+	return realpath(dir, path) != NULL && span_has_prefix(span_str(path), store) &&
+	       path[store.len] == '/';
+}
+
 int backup_run(struct opts *o)
 {
 	struct store_option store = {0};
@@ -129,6 +142,7 @@ int backup_run(struct opts *o)
 		refuse_saga_files(s);
 	progress_begin("backup", "events", evlog_durable(s));
 	evlog_set_progress(s, progress_step);
+	copy = copy || !is_staging_dir(s, o->operands[0]);
 	if (evlog_backup(s, o->operands[0], copy, &last, &e) < 0)
 		fail_to_create_store(&e);
 	progress_clear();

@@ -1,7 +1,7 @@
 /*
  * backup: copies a store while it is in use.
  *
- * A sealed segment is never modified in place, so a hard link serves as its copy.  The active
+ * A sealed segment is never modified in place, so it is copied once or hard-linked.  The active
  * segment is copied up to its last durable commit.  MANIFEST is written after the files, and
  * defines what belongs to the backup:
  *
@@ -113,6 +113,13 @@ int backup_copy_file(const struct io *io, char *block, int from, uint64_t n, int
 	return r;
 }
 
+static bool is_same_file(int fd, const struct stat *other)
+{
+	struct stat st;
+
+	return fstat(fd, &st) == 0 && st.st_ino == other->st_ino && st.st_dev == other->st_dev;
+}
+
 static void add_manifest_line(struct buf *m, const unsigned char hash[HASH_BLAKE2B_LEN], uint64_t n,
                               const char *name)
 {
@@ -123,19 +130,22 @@ static void add_manifest_line(struct buf *m, const unsigned char hash[HASH_BLAKE
 }
 
 /*
- * A store that was restored from an earlier backup and has grown again can have other events in a
- * segment of the same name and size.  Their times and ids make the end of the file differ.
+ * Returns true if the backup's file can stay.  A store that was restored from an earlier backup and
+ * has grown again can have other events in a segment of the same name and size.  Their times and
+ * ids make the end of the file differ.  A hard link to the segment does not count as a copy.
  */
-static bool has_same_end(const struct backup *b, const char *name, int fd, uint64_t size)
+static bool has_current_copy(const struct backup *b, const char *name, int fd, uint64_t size)
 {
 	const size_t len = size < END_COMPARED ? (size_t)size : END_COMPARED;
 	const off_t at = (off_t)(size - len);
+	char old_end[END_COMPARED], end[END_COMPARED];
 	struct err ignored;
-	int old = untrusted_open(&io_os, b->to_log, name, O_RDONLY, 0, &ignored);
-	bool same = old >= 0 &&
-	            file_read_at(&io_os, old, b->block, len, at, &ignored) == (ssize_t)len &&
-	            file_read_at(&io_os, fd, b->block + len, len, at, &ignored) == (ssize_t)len &&
-	            memcmp(b->block, b->block + len, len) == 0;
+	struct stat st;
+	const int old = untrusted_open(&io_os, b->to_log, name, O_RDONLY, 0, &ignored);
+	const bool same = old >= 0 && fstat(old, &st) == 0 && !(b->copy && is_same_file(fd, &st)) &&
+	                  file_read_at(&io_os, old, old_end, len, at, &ignored) == (ssize_t)len &&
+	                  file_read_at(&io_os, fd, end, len, at, &ignored) == (ssize_t)len &&
+	                  memcmp(old_end, end, len) == 0;
 
 	file_close(&io_os, old);
 	return same;
@@ -170,7 +180,7 @@ static bool link_segment_into_backup(struct backup *b, struct evlog *s, int fd, 
                                      const char *to)
 {
 	char temp[SEGMENT_NAME_MAX + 16];
-	struct stat it, linked;
+	struct stat linked;
 	bool done;
 
 	snprintf(temp, sizeof(temp), "%s.part", to);
@@ -181,9 +191,8 @@ static bool link_segment_into_backup(struct backup *b, struct evlog *s, int fd, 
 	 * Check that the link refers to the open file, because the segment may have been replaced
 	 * meanwhile.  If not, the caller copies the open file.
 	 */
-	done = fstat(fd, &it) == 0 && fstatat(b->to_log, temp, &linked, AT_SYMLINK_NOFOLLOW) == 0 &&
-	       it.st_ino == linked.st_ino && it.st_dev == linked.st_dev &&
-	       b->io->renameat(b->to_log, temp, b->to_log, to) == 0;
+	done = fstatat(b->to_log, temp, &linked, AT_SYMLINK_NOFOLLOW) == 0 &&
+	       is_same_file(fd, &linked) && b->io->renameat(b->to_log, temp, b->to_log, to) == 0;
 	/*
 	 * If both names are links to the same file, rename() does nothing and the temporary name
 	 * remains.
@@ -220,7 +229,7 @@ static int back_up_segment(struct backup *b, struct evlog *s, uint64_t base, int
 
 	segment_name(name, base);
 	snprintf(path, sizeof(path), "log/%s", name);
-	if (sealed && has_same_end(b, name, fd, size) && reuse_manifest_line(b, path, size))
+	if (sealed && has_current_copy(b, name, fd, size) && reuse_manifest_line(b, path, size))
 		return 0;
 	snprintf(to, sizeof(to), "%s", name);
 	if (sealed && must_stage_segment(b, path, fd)) {
