@@ -19,7 +19,9 @@
 #include "os/proc/proc.h"
 #include "util.h"
 
-#define ALL_SELECTOR "--all"
+#define ALL_SELECTOR   "--all"
+/* A wait for a cursor that has no time limit is reported after this time. */
+#define SILENT_WAIT_MS 1000
 
 const char *claim_parse_selector(const char *operand, struct query *q)
 {
@@ -151,17 +153,15 @@ uint64_t cursor_group_min_sequence(const struct group *g)
 struct cursor *claim_lock_cursor(struct evlog *s, const struct store_option *p,
                                  const struct cursor_id *id, bool *ret_new)
 {
-	int64_t wait = p->has_wait ? p->wait_ms : -1;
 	struct cursor *c;
 	char text[CURSOR_TEXT_MAX];
 	struct err e;
 
 	cursor_id_text(text, id);
-	c = cursor_open(s, id, 0, ret_new, &e);
-	if (c == NULL && e.code == ETIMEDOUT && wait != 0) {
-		if (tool_is_terminal(STDERR_FILENO))
-			tool_warn("waiting for cursor '%s': another process holds it", text);
-		c = cursor_open(s, id, wait, ret_new, &e);
+	c = cursor_open(s, id, p->has_wait ? p->wait_ms : SILENT_WAIT_MS, ret_new, &e);
+	if (c == NULL && e.code == ETIMEDOUT && !p->has_wait) {
+		tool_warn("waiting for cursor '%s': another process holds it", text);
+		c = cursor_open(s, id, -1, ret_new, &e);
 	}
 	if (c == NULL && e.code == ETIMEDOUT && p->has_held_status)
 		tool_exit(p->held_status);
