@@ -21,6 +21,12 @@
 
 /* ---- Errors. */
 
+void require_memory(bool allocated)
+{
+	if (!allocated)
+		tool_dief(TOOL_OSERR, "out of memory");
+}
+
 bool db_is_statement_error(int code)
 {
 	switch (code & 0xff) {
@@ -41,9 +47,6 @@ bool db_is_statement_error(int code)
 static int sqlite_exit_status(const struct db *d, int code, int system)
 {
 	switch (code & 0xff) {
-	case SQLITE_BUSY:
-	case SQLITE_LOCKED:
-		return TOOL_TEMPFAIL;
 	case SQLITE_READONLY:
 	case SQLITE_PERM:
 		return TOOL_NOPERM;
@@ -57,7 +60,6 @@ static int sqlite_exit_status(const struct db *d, int code, int system)
 		return TOOL_OSERR;
 	case SQLITE_FULL:
 	case SQLITE_IOERR:
-	case SQLITE_CORRUPT:
 	case SQLITE_PROTOCOL:
 		return TOOL_IOERR;
 	default:
@@ -72,15 +74,13 @@ void db_fail(struct db *d, const char *what)
 	bool is_system = (code & 0xff) == SQLITE_IOERR || (code & 0xff) == SQLITE_CANTOPEN;
 
 	if ((code & 0xff) == SQLITE_BUSY || (code & 0xff) == SQLITE_LOCKED)
-		reply_error_and_exit(TOOL_TEMPFAIL, "'%s' is locked by another process", d->path);
+		tool_dief(TOOL_TEMPFAIL, "'%s' is locked by another process", d->path);
 	if ((code & 0xff) == SQLITE_CORRUPT)
-		reply_error_and_exit(
-		    TOOL_IOERR,
-		    "'%s' is damaged: %s; move it away so that the model can be recreated", d->path,
-		    sqlite3_errmsg(d->handle));
-	reply_error_and_exit(sqlite_exit_status(d, code, system), "'%s': %s: %s", d->path, what,
-	                     is_system && system != 0 ? strerror(system)
-	                                              : sqlite3_errmsg(d->handle));
+		tool_dief(TOOL_IOERR,
+		          "'%s' is damaged: %s; move it away so that the model can be recreated",
+		          d->path, sqlite3_errmsg(d->handle));
+	tool_dief(sqlite_exit_status(d, code, system), "'%s': %s: %s", d->path, what,
+	          is_system && system != 0 ? strerror(system) : sqlite3_errmsg(d->handle));
 }
 
 static void require_sqlite_ok(struct db *d, int code, const char *what)
@@ -90,13 +90,6 @@ static void require_sqlite_ok(struct db *d, int code, const char *what)
 }
 
 /* ---- Waiting for locks. */
-
-static void nap_ms(int64_t ms)
-{
-	struct timespec t = {.tv_sec = 0, .tv_nsec = (long)(ms * CLOCK_NS_PER_MS)};
-
-	nanosleep(&t, NULL);
-}
 
 /*
  * SQLite's busy handler, where `count` is the number of earlier calls for this lock.  Sleeps and
@@ -117,7 +110,7 @@ static int sqlite_busy_callback(void *arg, int count)
 		tool_warn("'%s' is locked by another process; waiting", d->path);
 		d->warned_of_wait = true;
 	}
-	nap_ms(count < NAP_MAX_MS ? NAP_MIN_MS + count : NAP_MAX_MS);
+	sqlite3_sleep(count < NAP_MAX_MS ? NAP_MIN_MS + count : NAP_MAX_MS);
 	return 1;
 }
 
@@ -166,14 +159,12 @@ static const char *denial_reason(enum sql_author author, int action, const char 
 	}
 }
 
-static int authorize_statement(void *arg, int action, const char *a, const char *b,
-                               const char *database, const char *trigger)
+static int authorize_statement(void *arg, int action, const char *a, const char *b, const char *,
+                               const char *)
 {
 	struct db *d = arg;
 	const char *why;
 
-	(void)database;
-	(void)trigger;
 	if (d->author == AUTHOR_HELPER)
 		return SQLITE_OK;
 	why = denial_reason(d->author, action, a, b);
@@ -193,16 +184,16 @@ sqlite3_stmt *db_prepare(struct db *d, const char *sql)
 	return s;
 }
 
-void db_bind_text(struct db *d, sqlite3_stmt *s, int at, const char *text, const char *what)
+void db_bind_text(struct db *d, sqlite3_stmt *s, int at, const char *text)
 {
-	require_sqlite_ok(d, sqlite3_bind_text(s, at, text, -1, SQLITE_STATIC), what);
+	require_sqlite_ok(d, sqlite3_bind_text(s, at, text, -1, SQLITE_STATIC), sqlite3_sql(s));
 }
 
 sqlite3_stmt *db_prepare_for(struct db *d, const char *sql, const char *name)
 {
 	sqlite3_stmt *s = db_prepare(d, sql);
 
-	db_bind_text(d, s, 1, name, sql);
+	db_bind_text(d, s, 1, name);
 	return s;
 }
 
@@ -252,8 +243,7 @@ void db_commit(struct db *d)
 
 	sqlite3_file_control(d->handle, "main", SQLITE_FCNTL_HAS_MOVED, &moved);
 	if (moved)
-		reply_error_and_exit(TOOL_IOERR, "'%s' was moved or removed while it was in use",
-		                     d->path);
+		tool_dief(TOOL_IOERR, "'%s' was moved or removed while it was in use", d->path);
 	db_exec(d, "COMMIT");
 }
 
@@ -271,8 +261,7 @@ static struct db *open_with_flags(const char *path, int flags, int64_t wait_ms)
 	struct db *d = tool_alloc(1, sizeof(*d));
 	int code;
 
-	d->path = strdup(path);
-	require_memory(d->path != NULL);
+	d->path = path;
 	d->wait_ms = wait_ms;
 	d->read_only = (flags & SQLITE_OPEN_READONLY) != 0;
 	code = sqlite3_open_v2(path, &d->handle, flags | SQLITE_OPEN_NOMUTEX, NULL);
@@ -313,7 +302,7 @@ struct db *db_open(const char *path, int64_t wait_ms)
 	int keep = 1;
 
 	if (sqlite3_db_readonly(d->handle, "main") == 1)
-		reply_error_and_exit(TOOL_NOPERM, "'%s' is read-only", path);
+		tool_dief(TOOL_NOPERM, "'%s' is read-only", path);
 	require_sqlite_ok(d, exec_unless_blocked(d, "PRAGMA journal_mode=WAL"), "open");
 	/*
 	 * Keep the -wal and -shm files on close, because a user with read-only access could not
@@ -355,7 +344,6 @@ void db_close(struct db *d)
 	if (d == NULL)
 		return;
 	sqlite3_close(d->handle);
-	free(d->path);
 	free(d);
 }
 
@@ -368,7 +356,7 @@ static void copy_pages(sqlite3_backup *copy, struct db *to, int pages)
 	while ((code = sqlite3_backup_step(copy, pages)) == SQLITE_BUSY || code == SQLITE_LOCKED) {
 		if (clock_mono_ns() >= deadline)
 			break;
-		nap_ms(NAP_MAX_MS);
+		sqlite3_sleep(NAP_MAX_MS);
 	}
 	if (code == (pages < 0 ? SQLITE_DONE : SQLITE_OK))
 		return;

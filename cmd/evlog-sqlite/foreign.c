@@ -18,6 +18,7 @@
 #include "evlog/projection/sql.h"
 #include "evlog/projection/sql_params.h"
 #include "helper.h"
+#include "tool/out.h"
 #include "tool/tool.h"
 
 #define OWNS_PREFIX    CHECKPOINT_TABLE " owns "
@@ -47,7 +48,7 @@ static bool has_row(struct db *d, const char *sql, const char *prefix, const cha
 	sqlite3_stmt *s = db_prepare_for(d, sql, prefix);
 	bool found;
 
-	db_bind_text(d, s, 2, name, "list the tables");
+	db_bind_text(d, s, 2, name);
 	found = step_to_next_row(d, s);
 	sqlite3_finalize(s);
 	return found;
@@ -66,7 +67,7 @@ void objects_list(struct db *d, struct buf *names)
 	while (step_to_next_row(d, s))
 		buf_add(names, column_text_or_empty(s, 1), strlen(column_text_or_empty(s, 1)) + 1);
 	sqlite3_finalize(s);
-	require_memory(!names->failed);
+	out_check_memory(names);
 }
 
 /* Executes SQL that sqlite3_mprintf() has returned, and frees it. */
@@ -104,7 +105,7 @@ static char *format_sql_record(const char *name, const char *sql)
 	char *record;
 
 	sql_put_tokens(&tokens, span_str(sql), SQL_SQLITE);
-	require_memory(!tokens.failed);
+	out_check_memory(&tokens);
 	record = format_record(name, buf_span(&tokens));
 	buf_done(&tokens);
 	return record;
@@ -187,7 +188,8 @@ static void list_columns(struct db *d, const char *table, struct buf *names, str
 	sqlite3_finalize(s);
 	buf_add_char(names, '\0');
 	buf_add_char(marks, '\0');
-	require_memory(!names->failed && !marks->failed);
+	out_check_memory(names);
+	out_check_memory(marks);
 }
 
 /* Runs `insert` with each row of `select`, and finalizes both. */
@@ -288,7 +290,7 @@ void tables_refuse_overwrite(struct db *live, struct db *built)
 			continue;
 		rows = prepare_and_free(live, sqlite3_mprintf("SELECT 1 FROM \"%w\"", table));
 		if (step_to_next_row(live, rows))
-			reply_error_and_exit(
+			tool_dief(
 			    TOOL_CONFIG,
 			    "--rebuild would delete the rows of the table '%s' in '%s', which no "
 			    "projection has written; empty or rename that table first",
@@ -312,11 +314,10 @@ static bool is_defined_by_schema(struct db *d, sqlite3_stmt *s)
 [[noreturn]] static void refuse_to_drop(const struct db *live, const char *kind, const char *name,
                                         const char *table)
 {
-	reply_error_and_exit(
-	    TOOL_CONFIG,
-	    "--rebuild would drop the %s '%s' of the table '%s' in '%s', because it "
-	    "is not in the schema file; add it to that file, or drop it first",
-	    kind, name, table, live->path);
+	tool_dief(TOOL_CONFIG,
+	          "--rebuild would drop the %s '%s' of the table '%s' in '%s', because it "
+	          "is not in the schema file; add it to that file, or drop it first",
+	          kind, name, table, live->path);
 }
 
 /* Exits if the rebuild would undo a change to a table that was made outside the schema file. */
@@ -333,11 +334,10 @@ static void check_altered_table(struct db *live, struct db *built, const char *t
 		                                  NULL, NULL) != SQLITE_OK)
 			refuse_to_drop(live, "column", column_text_or_empty(column, 0), table);
 	if (step_to_next_row(built, rebuilt) && is_defined_by_schema(live, rebuilt))
-		reply_error_and_exit(
-		    TOOL_CONFIG,
-		    "--rebuild would undo a change to the table '%s' in '%s'; put its "
-		    "definition into the schema file: %s",
-		    table, live->path, sql);
+		tool_dief(TOOL_CONFIG,
+		          "--rebuild would undo a change to the table '%s' in '%s'; put its "
+		          "definition into the schema file: %s",
+		          table, live->path, sql);
 	sqlite3_finalize(column);
 	sqlite3_finalize(rebuilt);
 }
@@ -394,9 +394,9 @@ static void keep_other_objects(struct db *live, struct db *built)
 			continue;
 		if (!db_is_statement_error(sqlite3_extended_errcode(built->handle)))
 			db_fail(built, name);
-		reply_error_and_exit(TOOL_CONFIG,
-		                     "--rebuild cannot keep the %s '%s' of '%s': %s; drop it first",
-		                     kind, name, live->path, sqlite3_errmsg(built->handle));
+		tool_dief(TOOL_CONFIG,
+		          "--rebuild cannot keep the %s '%s' of '%s': %s; drop it first", kind,
+		          name, live->path, sqlite3_errmsg(built->handle));
 	}
 	sqlite3_finalize(s);
 }
@@ -407,11 +407,11 @@ static void check_foreign_keys(struct db *live, struct db *built)
 
 	while (step_to_next_row(built, s))
 		if (has_object(built, OWNS_PREFIX, column_text_or_empty(s, 2)))
-			reply_error_and_exit(
-			    TOOL_CONFIG,
-			    "--rebuild would remove rows of the table '%s' in '%s', to "
-			    "which '%s' refers; delete the referring rows first",
-			    column_text_or_empty(s, 2), live->path, column_text_or_empty(s, 0));
+			tool_dief(TOOL_CONFIG,
+			          "--rebuild would remove rows of the table '%s' in '%s', to "
+			          "which '%s' refers; delete the referring rows first",
+			          column_text_or_empty(s, 2), live->path,
+			          column_text_or_empty(s, 0));
 	sqlite3_finalize(s);
 }
 

@@ -15,18 +15,18 @@
  *	{"do":"accept","to":SEQ,"recorded":NS}
  *	    Records the program and the store given to "open", with the position in that store.
  *	{"do":"apply","count":N,"from":SEQ,"to":SEQ,"recorded":NS,"park":BOOL,"erase":BOOL}
- *	    Followed by N lines "SEQ OUTPUTS". "erase" means that one of the events deletes
- *	    a stream permanently. Replies {"sequence":TO} once the batch is durable. If
- *	    events cannot be applied, changes nothing and replies {"poison":N} and N lines
- *	    "SEQ REASON". Without "park", only the first such event is reported.
+ *	    Followed by a line of outputs for each of N events. "erase" means that an event
+ *	    deletes a stream permanently. Replies {} once the batch is durable. If events cannot
+ *	    be applied, changes nothing and replies {"poison":[null,REASON,...]} with an element
+ *	    for each line. Without "park", only the first such event has a reason.
  *	{"do":"publish"}
  *	    After a rebuild, replaces the content of DB with the rebuilt model.
  *	{"do":"query","name":N,"store":UUID,"table":T,"key":[...]}
  *	    Replies {"sequence":SEQ,"rows":LINES}, without "rows" if no row matches.
  *	    "table" and "key" are optional.
  *
- * Any request can get the reply {"error":STATUS,"message":TEXT}, after which the helper exits.
- * STATUS is the exit status that evlog should use.
+ * After an error, the helper prints its message and exits with the status that evlog should use.
+ * evlog then removes the temporary database of a rebuild.
  *
  * The rows and the checkpoint change in one transaction, which also checks that the checkpoint is
  * where the caller expects it.  A helper that briefly outlives its caller therefore does no harm.
@@ -45,14 +45,7 @@
 
 #define CHECKPOINT_TABLE "evlog_projection"
 
-/* Writes *b as one line, and frees it. */
-void send_helper_reply(struct buf *b);
-void reply_with_sequence(uint64_t seq);
-
-/* Sends the reply {"error":status,"message":...} and exits with that status. */
-[[noreturn]] void reply_error_and_exit(int status, const char *fmt, ...)
-    __attribute__((format(printf, 2, 3)));
-/* Replies with an error and exits with status 71 if `allocated` is false. */
+/* Exits with status 71 if `allocated` is false. */
 void require_memory(bool allocated);
 
 /* ---- db.c: connections, locks and transactions */
@@ -65,7 +58,7 @@ enum sql_author { AUTHOR_HELPER, AUTHOR_PROGRAM, AUTHOR_SCHEMA };
 
 struct db {
 	sqlite3 *handle;
-	char *path;
+	const char *path; /* Borrowed from the caller of db_open(). */
 	enum sql_author author;
 	bool read_only; /* True if the database was opened read-only. */
 	/* Message that explains why the authorizer denied the last statement, or NULL. */
@@ -91,16 +84,16 @@ void db_close(struct db *d);
  * database or the system.
  */
 bool db_is_statement_error(int code);
-/* Replies with SQLite's message for the last error, and exits with a matching status. */
+/* Prints SQLite's message for the last error, and exits with a matching status. */
 [[noreturn]] void db_fail(struct db *d, const char *what);
 
 /* Prepares one of the helper's own statements, and exits on error. */
 sqlite3_stmt *db_prepare(struct db *d, const char *sql);
 /* Also binds a name, which must outlive the statement, to the parameter ?1. */
 sqlite3_stmt *db_prepare_for(struct db *d, const char *sql, const char *name);
-/* Binds a string that outlives the statement.  `what` names the operation in an error. */
-void db_bind_text(struct db *d, sqlite3_stmt *s, int at, const char *text, const char *what);
-/* Steps a statement, and returns true if it produced a row.  `what` is as for db_bind_text(). */
+/* Binds a string that outlives the statement. */
+void db_bind_text(struct db *d, sqlite3_stmt *s, int at, const char *text);
+/* Steps a statement, and returns true if it produced a row.  `what` is for the error message. */
 bool db_step(struct db *d, sqlite3_stmt *s, const char *what);
 /* Executes the helper's own SQL, and exits on error. */
 void db_exec(struct db *d, const char *sql);
@@ -171,7 +164,7 @@ struct projection_model {
 	/* The live database, and the temporary database of a rebuild.  Each is NULL unless open. */
 	struct db *live, *built;
 	struct rows *rows; /* The prepared statements for the database that is being written. */
-	char *build_path;
+	struct buf build_path;
 	bool has_checkpoint; /* True if the projection's checkpoint row exists. */
 	bool needs_schema;
 };
@@ -191,14 +184,8 @@ void projection_model_query(struct projection_model *m, const char *table,
                             const struct json_value *keys, struct buf *members);
 void projection_model_done(struct projection_model *m);
 
-/*
- * Returns the temporary file of a rebuild, which must be removed on an exit without
- * projection_model_done(), or NULL if there is none.
- */
-const char *projection_model_temp_path(void);
-
 struct event_line {
-	uint64_t seq;
+	char *text; /* The malloc'ed line, into which `outputs` points. */
 	struct span outputs;
 	char *why; /* A malloc'ed error message if the event cannot be applied, otherwise NULL. */
 };

@@ -10,14 +10,8 @@
 #include "evlog/projection/checkpoint.h"
 #include "evlog/projection/leftovers.h"
 #include "helper.h"
+#include "tool/out.h"
 #include "tool/tool.h"
-
-static const char *temp_db_path;
-
-const char *projection_model_temp_path(void)
-{
-	return temp_db_path;
-}
 
 static struct db *db_being_written(const struct projection_model *m)
 {
@@ -41,13 +35,12 @@ static void check_same_store(struct db *d, const struct projection_model *m)
 	sqlite3_stmt *s = db_prepare(d, "SELECT name FROM " CHECKPOINT_TABLE
 	                                " WHERE store<>?1 AND store IS NOT ?2");
 
-	db_bind_text(d, s, 1, m->store, "position");
-	db_bind_text(d, s, 2, m->old_store, "position");
+	db_bind_text(d, s, 1, m->store);
+	db_bind_text(d, s, 2, m->old_store);
 	if (db_step(d, s, "position"))
-		reply_error_and_exit(
-		    TOOL_CONFIG,
-		    "'%s' holds the projection '%s' of another store" CHECKPOINT_MOVE_ADVICE,
-		    d->path, (const char *)sqlite3_column_text(s, 0));
+		tool_dief(TOOL_CONFIG,
+		          "'%s' holds the projection '%s' of another store" CHECKPOINT_MOVE_ADVICE,
+		          d->path, (const char *)sqlite3_column_text(s, 0));
 	sqlite3_finalize(s);
 }
 
@@ -100,25 +93,21 @@ static void remove_stale_rebuild_db(int dir, const char *name)
 
 static void open_to_build(struct projection_model *m)
 {
-	struct buf name = {0};
-
 	if (has_checkpoint_table(m->live)) {
 		sqlite3_stmt *s = db_prepare_for(
 		    m->live, "SELECT name FROM " CHECKPOINT_TABLE " WHERE name<>?1", m->name);
 
 		if (db_step(m->live, s, "position"))
-			reply_error_and_exit(
-			    TOOL_CONFIG,
-			    "'%s' also holds the projection '%s': --rebuild is not possible",
-			    m->path, (const char *)sqlite3_column_text(s, 0));
+			tool_dief(TOOL_CONFIG,
+			          "'%s' also holds the projection '%s': --rebuild is not possible",
+			          m->path, (const char *)sqlite3_column_text(s, 0));
 		sqlite3_finalize(s);
 	}
 	leftovers_remove(m->path, remove_stale_rebuild_db);
-	buf_printf(&name, "%s.rebuild-%d", m->path, (int)getpid());
-	buf_add_char(&name, '\0');
-	m->build_path = name.data;
-	temp_db_path = m->build_path;
-	m->built = db_open_to_build(m->build_path, db_query_number(m->live, "PRAGMA page_size"));
+	buf_printf(&m->build_path, "%s.rebuild-%d%c", m->path, (int)getpid(), '\0');
+	out_check_memory(&m->build_path);
+	m->built =
+	    db_open_to_build(m->build_path.data, db_query_number(m->live, "PRAGMA page_size"));
 }
 
 /*
@@ -168,10 +157,9 @@ void projection_model_done(struct projection_model *m)
 	rows_free(m->rows);
 	db_close(m->built);
 	if (m->built != NULL)
-		unlink(m->build_path);
-	temp_db_path = NULL;
+		unlink(m->build_path.data);
 	db_close(m->live);
-	free(m->build_path);
+	buf_done(&m->build_path);
 	free(m->name);
 	free(m->store);
 	free(m->old_store);
@@ -194,7 +182,7 @@ static void run_schema(struct projection_model *m)
 		if (!db_is_statement_error(sqlite3_extended_errcode(d->handle)))
 			db_fail(d, "schema");
 		why = d->denied != NULL ? d->denied : sqlite3_errmsg(d->handle);
-		reply_error_and_exit(TOOL_DATA, "--schema: %s", why);
+		tool_dief(TOOL_DATA, "--schema: %s", why);
 	}
 	d->author = AUTHOR_HELPER;
 	schema_record(d, m, d, &before);
@@ -215,9 +203,9 @@ static void create_tables(struct projection_model *m)
 	           "selector TEXT NOT NULL, store TEXT NOT NULL)");
 	s = db_prepare_for(d, "INSERT OR IGNORE INTO " CHECKPOINT_TABLE " VALUES(?1,0,0,?2,?3,?4)",
 	                   m->name);
-	db_bind_text(d, s, 2, m->program, "position");
-	db_bind_text(d, s, 3, m->selector, "position");
-	db_bind_text(d, s, 4, m->store, "position");
+	db_bind_text(d, s, 2, m->program);
+	db_bind_text(d, s, 3, m->selector);
+	db_bind_text(d, s, 4, m->store);
 	db_step(d, s, "position");
 	sqlite3_finalize(s);
 	if (m->needs_schema)
@@ -233,8 +221,8 @@ void projection_model_accept(struct projection_model *m, uint64_t sequence, uint
 	                                 "WHERE name=?1 AND (store<>?3 OR sequence=?4)",
 	                                 m->name);
 
-	db_bind_text(d, s, 2, m->program, "position");
-	db_bind_text(d, s, 3, m->store, "position");
+	db_bind_text(d, s, 2, m->program);
+	db_bind_text(d, s, 3, m->store);
 	sqlite3_bind_int64(s, 4, (int64_t)sequence);
 	sqlite3_bind_int64(s, 5, (int64_t)recorded);
 	db_step(d, s, "position");
@@ -259,9 +247,8 @@ static void advance_checkpoint(struct projection_model *m, const struct batch *b
 	db_step(d, s, "position");
 	sqlite3_finalize(s);
 	if (sqlite3_changes(d->handle) != 1)
-		reply_error_and_exit(TOOL_TEMPFAIL,
-		                     "another process has advanced the projection '%s'; try again",
-		                     m->name);
+		tool_dief(TOOL_TEMPFAIL,
+		          "another process has advanced the projection '%s'; try again", m->name);
 }
 
 /*
@@ -325,7 +312,6 @@ static void replace_live(struct projection_model *m)
 
 void projection_model_publish(struct projection_model *m)
 {
-	struct buf ignored = {0};
 
 	if (!m->has_checkpoint) {
 		db_begin(m->built);
@@ -335,8 +321,7 @@ void projection_model_publish(struct projection_model *m)
 	rows_free(m->rows);
 	replace_live(m);
 	db_close(m->built);
-	unlink(m->build_path);
-	temp_db_path = NULL;
+	unlink(m->build_path.data);
 	m->built = NULL;
 	/*
 	 * Reopen the database, because the connection has cached facts about the old content, such
@@ -344,11 +329,10 @@ void projection_model_publish(struct projection_model *m)
 	 */
 	db_close(m->live);
 	m->live = db_open(m->path, m->wait_ms);
-	m->has_checkpoint = put_checkpoint_members(m->live, m, &ignored);
+	m->has_checkpoint = true;
 	db_empty_wal(m->live);
 	m->needs_schema = false;
 	m->rows = rows_new(m->live);
-	buf_done(&ignored);
 }
 
 void projection_model_query(struct projection_model *m, const char *table,

@@ -12,62 +12,60 @@
 #include "evlog/projection/output.h"
 #include "evlog/projection/sql.h"
 #include "helper.h"
+#include "tool/out.h"
 #include "tool/tool.h"
 
-/* Sets *name to the only table of the read model.  Exits if there is no table or more than one. */
-static void find_only_sqlite_table(struct db *d, struct buf *name)
+/* Returns the name of the model's only table, in *names.  Exits unless there is exactly one. */
+static const char *find_only_sqlite_table(struct db *d, struct buf *names)
 {
 	sqlite3_stmt *s = db_prepare(d, "SELECT name FROM sqlite_master WHERE type='table' "
 	                                "AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' "
 	                                "AND name<>'" CHECKPOINT_TABLE "' ORDER BY name");
-	struct buf all = {0};
 	unsigned n = 0;
 
 	while (db_step(d, s, "list the tables")) {
-		if (table_was_kept(d, (const char *)sqlite3_column_text(s, 0)))
-			continue;
-		buf_clear(name);
-		buf_printf(name, "%s", (const char *)sqlite3_column_text(s, 0));
-		buf_printf(&all, "%s%.*s", n > 0 ? ", " : "", (int)name->len, name->data);
-		n++;
+		const char *table = (const char *)sqlite3_column_text(s, 0);
+
+		if (!table_was_kept(d, table))
+			buf_printf(names, "%s%s", n++ > 0 ? ", " : "", table);
 	}
 	sqlite3_finalize(s);
-	buf_add_char(&all, '\0');
+	buf_add_char(names, '\0');
+	out_check_memory(names);
 	if (n == 0)
-		reply_error_and_exit(TOOL_CONFIG, "'%s' has no tables yet", d->path);
+		tool_dief(TOOL_CONFIG, "'%s' has no tables yet", d->path);
 	if (n > 1)
-		reply_error_and_exit(
-		    TOOL_USAGE, "the model has several tables, so use TABLE/KEY; the tables are %s",
-		    all.data);
-	buf_done(&all);
+		tool_dief(TOOL_USAGE,
+		          "the model has several tables, so use TABLE/KEY; the tables are %s",
+		          names->data);
+	return names->data;
 }
 
 /* Reads the columns of the primary key, sorted by name, and returns their number. */
-static size_t read_key_columns(struct db *d, struct span table, struct buf *names,
+static size_t read_key_columns(struct db *d, const char *table, struct buf *names,
                                struct key_column ret[OUTPUT_KEYS_MAX])
 {
-	sqlite3_stmt *s = db_prepare(d, "SELECT name,pk FROM pragma_table_info(?1) WHERE pk>0 "
-	                                "ORDER BY name");
+	sqlite3_stmt *s = db_prepare_for(
+	    d, "SELECT name,pk FROM pragma_table_info(?1) WHERE pk>0 ORDER BY name", table);
 	size_t n = 0;
 
-	sqlite3_bind_text64(s, 1, table.p, table.len, SQLITE_STATIC, SQLITE_UTF8);
 	while (n < OUTPUT_KEYS_MAX && db_step(d, s, "read the table's primary key")) {
 		buf_printf(names, "%s%c", (const char *)sqlite3_column_text(s, 0), '\0');
 		ret[n++] = (struct key_column){.position = (size_t)sqlite3_column_int(s, 1)};
 	}
 	sqlite3_finalize(s);
-	require_memory(!names->failed);
+	out_check_memory(names);
 	for (const char *name = NULL; span_next_name(buf_span(names), &name); ret++)
 		ret->name = span_str(name);
 	return n;
 }
 
 /* Appends SELECT * FROM t WHERE 1 AND k1 IN(?,?) ... for the columns that have a value. */
-static void put_select(struct span table, const struct key_column *columns, size_t count,
+static void put_select(const char *table, const struct key_column *columns, size_t count,
                        struct buf *sql)
 {
 	buf_add_str(sql, "SELECT * FROM ");
-	sql_put_name(sql, table.p, table.len);
+	sql_put_name(sql, table, strlen(table));
 	buf_add_str(sql, " WHERE 1");
 	for (size_t i = 0; i < count; i++) {
 		if (columns[i].value.p == NULL)
@@ -77,7 +75,7 @@ static void put_select(struct span table, const struct key_column *columns, size
 		buf_add_str(sql, " IN(?,?)");
 	}
 	buf_add_char(sql, '\0');
-	require_memory(!sql->failed);
+	out_check_memory(sql);
 }
 
 /*
@@ -179,10 +177,10 @@ static size_t read_key_operands(const struct json_value *keys, struct buf *text,
 	json_each_begin(&it, keys);
 	while (json_each_next(&it, &m)) {
 		if (json_unescape(text, m.value.p + 1, m.value.len - 2, &e) < 0)
-			reply_error_and_exit(TOOL_OSERR, "%s", e.msg);
+			tool_dief(TOOL_OSERR, "%s", e.msg);
 		buf_add_char(text, '\0');
 	}
-	require_memory(!text->failed);
+	out_check_memory(text);
 	for (const char *word = NULL; n < OUTPUT_KEYS_MAX && span_next_name(buf_span(text), &word);)
 		ret[n++] = span_str(word);
 	return n;
@@ -199,28 +197,24 @@ void query_rows(struct db *d, const char *table, const struct json_value *keys, 
 	size_t n;
 
 	if (table != NULL && table_was_kept(d, table))
-		reply_error_and_exit(
-		    TOOL_CONFIG,
-		    "the table '%s' is not part of the model; --rebuild has only kept it", table);
-	if (table != NULL)
-		buf_add_str(&name, table);
-	else
-		find_only_sqlite_table(d, &name);
-	n = read_key_columns(d, buf_span(&name), &names, columns);
+		tool_dief(TOOL_CONFIG,
+		          "the table '%s' is not part of the model; --rebuild has only kept it",
+		          table);
+	if (table == NULL)
+		table = find_only_sqlite_table(d, &name);
+	n = read_key_columns(d, table, &names, columns);
 	if (n == 0)
-		reply_error_and_exit(TOOL_CONFIG, "there is no table '%.*s' with a primary key",
-		                     (int)name.len, name.data);
+		tool_dief(TOOL_CONFIG, "there is no table '%s' with a primary key", table);
 	if (key_query_assign(key, columns, n, &e) < 0)
-		reply_error_and_exit(TOOL_USAGE, "table '%.*s': %s", (int)name.len, name.data,
-		                     e.msg);
-	put_select(buf_span(&name), columns, n, &sql);
+		tool_dief(TOOL_USAGE, "table '%s': %s", table, e.msg);
+	put_select(table, columns, n, &sql);
 	s = db_prepare(d, sql.data);
 	bind_keys(d, s, columns, n);
 	while (db_step(d, s, "look for a row")) {
 		put_row_as_json(out, s);
 		buf_add_char(out, '\n');
 	}
-	require_memory(!out->failed);
+	out_check_memory(out);
 	sqlite3_finalize(s);
 	buf_done(&sql);
 	buf_done(&names);

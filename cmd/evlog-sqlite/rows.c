@@ -10,6 +10,7 @@
 #include "evlog/projection/output.h"
 #include "evlog/projection/sql.h"
 #include "helper.h"
+#include "tool/out.h"
 #include "tool/tool.h"
 
 #define SHAPES 256u /* Number of shapes in the statement cache.  A power of two. */
@@ -65,7 +66,7 @@ static void require_model_tables(struct db *d)
 {
 	d->author = AUTHOR_HELPER;
 	if (!db_has_tables(d))
-		reply_error_and_exit(
+		tool_dief(
 		    TOOL_CONFIG,
 		    "'%s' has no tables; use --schema FILE to create the tables of a new database",
 		    d->path);
@@ -103,7 +104,7 @@ static int prepare_single_statement(struct rows *r, sqlite3_stmt **ret, struct e
 {
 	const char *tail;
 
-	require_memory(!r->sql.failed);
+	out_check_memory(&r->sql);
 	if (sqlite3_prepare_v3(r->d->handle, r->sql.data, (int)r->sql.len,
 	                       SQLITE_PREPARE_PERSISTENT, ret, &tail) != SQLITE_OK)
 		return handle_statement_error(r, why);
@@ -163,7 +164,7 @@ static struct shape *get_prepared_shape(struct rows *r, const struct output *o, 
 
 	buf_clear(&r->name);
 	sql_put_shape(&r->name, o);
-	require_memory(!r->name.failed);
+	out_check_memory(&r->name);
 	s = find_shape_slot(r);
 	if (s->name.len > 0)
 		return s;
@@ -172,7 +173,7 @@ static struct shape *get_prepared_shape(struct rows *r, const struct output *o, 
 		return NULL;
 	}
 	buf_add(&s->name, r->name.data, r->name.len);
-	require_memory(!s->name.failed);
+	out_check_memory(&s->name);
 	return s;
 }
 
@@ -191,23 +192,17 @@ static int bind_number(sqlite3_stmt *s, int at, const struct json_value *v)
 	return sqlite3_bind_double(s, at, strtod(v->p, NULL));
 }
 
-static int bind_string(struct rows *r, sqlite3_stmt *s, int at, const struct json_value *v)
+/* Binds a string without its quotes and escapes, and an array or object as compact JSON. */
+static int bind_text(struct rows *r, sqlite3_stmt *s, int at, const struct json_value *v)
 {
 	struct err e;
 
-	if (!v->escaped)
+	if (v->type == JSON_STRING && !v->escaped)
 		return sqlite3_bind_text64(s, at, v->p + 1, v->len - 2, SQLITE_STATIC, SQLITE_UTF8);
 	buf_clear(&r->plain);
-	if (json_unescape(&r->plain, v->p + 1, v->len - 2, &e) < 0)
-		reply_error_and_exit(TOOL_OSERR, "%s", e.msg);
-	return sqlite3_bind_text64(s, at, r->plain.len > 0 ? r->plain.data : "", r->plain.len,
-	                           SQLITE_TRANSIENT, SQLITE_UTF8);
-}
-
-static int bind_nested(struct rows *r, sqlite3_stmt *s, int at, const struct json_value *v)
-{
-	buf_clear(&r->plain);
-	require_memory(json_compact(&r->plain, v) == 0);
+	require_memory(v->type == JSON_STRING
+	                   ? json_unescape(&r->plain, v->p + 1, v->len - 2, &e) == 0
+	                   : json_compact(&r->plain, v) == 0);
 	return sqlite3_bind_text64(s, at, r->plain.data, r->plain.len, SQLITE_TRANSIENT,
 	                           SQLITE_UTF8);
 }
@@ -220,10 +215,9 @@ static int bind_value(struct rows *r, sqlite3_stmt *s, int at, const struct json
 	case JSON_NUMBER:
 		return bind_number(s, at, v);
 	case JSON_STRING:
-		return bind_string(r, s, at, v);
 	case JSON_ARRAY:
 	case JSON_OBJECT:
-		return bind_nested(r, s, at, v);
+		return bind_text(r, s, at, v);
 	default:
 		return sqlite3_bind_null(s, at);
 	}
@@ -239,8 +233,6 @@ static int bind_all(struct rows *r, sqlite3_stmt *s, int *at, const struct json_
 	struct json_each it;
 	struct json_member m;
 
-	if (v->type == JSON_NONE)
-		return 0;
 	json_each_begin(&it, v);
 	for (; json_each_next(&it, &m); ++*at)
 		if (bind_value(r, s, *at, &m.value) != SQLITE_OK)
@@ -288,8 +280,8 @@ static int run_sql(struct rows *r, sqlite3_stmt *s, const struct output *o, stru
 
 	if (have != (size_t)want)
 		return err_set(why, EBADMSG,
-		               "the statement has %d parameters, but \"args\" has %zu values", want,
-		               have);
+		               "the statement has %d parameter%s, but \"args\" has %zu value%s",
+		               want, want == 1 ? "" : "s", have, have == 1 ? "" : "s");
 	return bind_all(r, s, &at, &o->args, why) < 0 ? -1 : step_to_completion(r, s, why);
 }
 

@@ -62,11 +62,10 @@ static bool has_alarm(void)
 	return getitimer(ITIMER_REAL, &t) == 0 && timerisset(&t.it_value);
 }
 
-static void on_input_stop_signal(int sig, siginfo_t *info, void *context)
+static void on_input_stop_signal(int sig, siginfo_t *info, void *)
 {
 	int saved = errno;
 
-	(void)context;
 	sig_set_ctrl_c(sig == SIGINT && info->si_code == SI_KERNEL);
 	stop_signal = sig;
 	start_alarm_tick();

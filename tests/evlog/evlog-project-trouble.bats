@@ -581,7 +581,7 @@ release_db() {
 @test "evlog-sqlite refuses a batch that does not start at the database's checkpoint" {
 	local open='{"do":"open","name":"m","store":"0123","program":"p","selector":"--all"'
 	local answer
-	row() { echo "00000000000000000003 [{\"upsert\":\"t\",\"key\":{\"id\":\"$1\"}}]"; }
+	row() { echo "[{\"upsert\":\"t\",\"key\":{\"id\":\"$1\"}}]"; }
 	apply() {
 		printf '%s,"wait_ms":0,"schema":"%s"}\n' "$open" "$(cat t.sql)"
 		printf '{"do":"apply","count":1,"from":%s,"to":3,"recorded":0,"park":false}\n' "$1"
@@ -589,9 +589,8 @@ release_db() {
 	}
 	helper=$(dirname "$(command -v evlog)")/../libexec/evlog-sqlite
 	answer=$(apply 0 "$(row a)" | "$helper" m.db | tail -n 1)
-	[ "$answer" = '{"sequence":"00000000000000000003"}' ]
-	answer=$(apply 0 "$(row b)" | "$helper" m.db | tail -n 1)
-	[[ $answer == '{"error":75,'* ]]
+	[ "$answer" = '{}' ]
+	run -75 "$helper" m.db < <(apply 0 "$(row b)")
 	[ "$(sqlite3 m.db 'SELECT group_concat(id) FROM t')" = a ]
 	# A truncated request is not applied.
 	apply 3 "$(row c)" | head -c -1 | "$helper" m.db

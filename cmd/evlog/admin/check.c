@@ -41,12 +41,11 @@ static void put_finding(struct buf *b, const struct finding *f)
 	buf_add_str(b, "}\n");
 }
 
-static int print_finding(const struct finding *f, void *arg, struct err *e)
+static int print_finding(const struct finding *f, void *, struct err *e)
 {
 	struct buf b = {0};
 	int r;
 
-	(void)arg;
 	put_finding(&b, f);
 	r = buf_ok(&b, e);
 	if (r == 0) {
@@ -57,11 +56,8 @@ static int print_finding(const struct finding *f, void *arg, struct err *e)
 	return r;
 }
 
-static int ignore_finding(const struct finding *f, void *arg, struct err *e)
+static int ignore_finding(const struct finding *, void *, struct err *)
 {
-	(void)f;
-	(void)arg;
-	(void)e;
 	return 0;
 }
 

@@ -281,12 +281,10 @@ int retain_run(struct opts *o)
 
 /* ---- compact */
 
-static int report_kept_events(const struct compact_held *h, void *arg, struct err *e)
+static int report_kept_events(const struct compact_held *h, void *, struct err *)
 {
 	const uintmax_t events = h->events, bytes = h->bytes;
 
-	(void)arg;
-	(void)e;
 	if (h->reason == HELD_BY_CURSOR)
 		tool_warn("consumer '%s' is at %020ju: %ju events (%ju bytes) that it has not seen "
 		          "stay; let it catch up, or remove its cursor",
@@ -299,9 +297,8 @@ static int report_kept_events(const struct compact_held *h, void *arg, struct er
 	return 0;
 }
 
-static int report_unreadable_file(const char *file, void *status, struct err *e)
+static int report_unreadable_file(const char *file, void *status, struct err *)
 {
-	(void)e;
 	tool_warn(
 	    "cannot erase 'lost/%s' in the store, because its damaged lines may belong to any "
 	    "stream; remove the file if you do not need it for recovery",
@@ -328,10 +325,8 @@ static void print_compaction_counts(const char *file, uint64_t events, uint64_t 
 	json_row_print(&b);
 }
 
-static int print_segment_counts(const struct compact_part *p, void *arg, struct err *e)
+static int print_segment_counts(const struct compact_part *p, void *, struct err *)
 {
-	(void)arg;
-	(void)e;
 	print_compaction_counts(p->file, p->events, p->bytes, 0);
 	return 0;
 }

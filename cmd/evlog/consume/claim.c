@@ -97,13 +97,12 @@ struct group_search {
 };
 
 static int collect_group_cursor(const struct cursor_id *id, const struct cursor_state *state,
-                                bool held, void *arg, struct err *e)
+                                bool held, void *arg, struct err *)
 {
 	struct group_search *search = arg;
 	struct group *g = search->g;
 
 	(void)held;
-	(void)e;
 	if (strcmp(id->name, search->name) != 0)
 		return 0;
 	if (id->members == 0) {

@@ -51,12 +51,11 @@ struct cursor_list {
 };
 
 static int add_cursor_to_list(const struct cursor_id *id, const struct cursor_state *state,
-                              bool held, void *arg, struct err *e)
+                              bool held, void *arg, struct err *)
 {
 	struct cursor_list *l = arg;
 	struct listed_cursor *c;
 
-	(void)e;
 	l->v = reserve_element_or_die(l->v, l->count, &l->cap, sizeof(*l->v));
 	c = &l->v[l->count++];
 	*c = (struct listed_cursor){.id = *id, .damaged = state == NULL, .held = held};
@@ -326,13 +325,12 @@ static bool is_member_of(const struct cursor_id *id, const char *name)
 	return id->members > 0 && strcmp(id->name, name) == 0;
 }
 
-static int reject_locked_member(const struct cursor_id *id, const struct cursor_state *state,
-                                bool held, void *arg, struct err *e)
+static int reject_locked_member(const struct cursor_id *id, const struct cursor_state *, bool held,
+                                void *arg, struct err *e)
 {
 	const struct cursor_id *plain = arg;
 	char text[CURSOR_TEXT_MAX];
 
-	(void)state;
 	if (!held || !is_member_of(id, plain->name))
 		return 0;
 	cursor_id_text(text, id);
@@ -345,12 +343,11 @@ struct removal {
 	bool found;
 };
 
-static int remove_member(const struct cursor_id *id, const struct cursor_state *state, bool held,
+static int remove_member(const struct cursor_id *id, const struct cursor_state *, bool held,
                          void *arg, struct err *e)
 {
 	struct removal *r = arg;
 
-	(void)state;
 	(void)held;
 	if (!is_member_of(id, r->name))
 		return 0;

@@ -20,23 +20,20 @@ struct helper {
 
 /*
  * Starts evlog-sqlite for the database `db`.  The cursor of the projection p stays locked until the
- * helper has exited.  For a query, p is NULL.
+ * helper has exited.  For a query, p is NULL.  Returns PROJECT_CONTINUE or an exit status.
  */
-int helper_start(struct helper *h, const char *db, const struct project *p, struct err *e);
+int helper_start(struct helper *h, const char *db, const struct project *p);
 void helper_done(struct helper *h);
 
 /*
  * Reads the helper's next reply into *d, which is valid until the next call.  On COPROC_READY,
- * *ret_status is PROJECT_CONTINUE (-1) for a normal reply.  If the helper reported an error or
- * exited, a message is printed and *ret_status is the exit status.
+ * *ret_status is PROJECT_CONTINUE (-1) for a normal reply.  If the helper has exited, the
+ * error has been printed, and *ret_status is the exit status.
  */
 enum coproc_result helper_read_reply(struct helper *h, struct json_doc *d, int *ret_status,
                                      int64_t deadline_ns, struct err *e);
 
-/*
- * Parses the checkpoint in a reply.  Returns PROJECT_CONTINUE, or an exit status if the reply is
- * malformed.
- */
-int helper_parse_checkpoint(const struct json_doc *d, struct checkpoint *ret);
+/* Returns the checkpoint in the reply to "open" or "query". */
+struct checkpoint helper_parse_checkpoint(const struct json_doc *d);
 
 #endif

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/hash.h"
+#include "base/id.h"
 #include "base/json/json_number.h"
 #include "base/text.h"
 #include "os/proc/jq_round.h"
@@ -81,19 +82,16 @@ static void add_mapped_event(struct mapped *m, uint64_t seq, struct span line)
 	    (struct mapped_event){.seq = seq, .at = at, .len = m->text.len - at};
 }
 
-/* Records an event as poison.  `line` is the program's error message as a JSON string. */
-static void add_failed_mapped_event(struct mapped *m, uint64_t seq, struct span line)
+void mapped_mark_poison_json(struct mapped *m, size_t i, struct span reason)
 {
 	struct buf why = {0};
 	struct err e;
 
-	add_mapped_event(m, seq, (struct span){"[]", 2});
-	if (json_unescape(&why, line.p + 1, line.len - 2, &e) < 0)
+	if (json_unescape(&why, reason.p + 1, reason.len - 2, &e) < 0)
 		buf_clear(&why);
 	buf_add_char(&why, '\0');
 	out_check_memory(&why);
-	mapped_mark_poison(m, m->count - 1,
-	                   why.data[0] != '\0' ? why.data : "an error without a message");
+	mapped_mark_poison(m, i, why.data[0] != '\0' ? why.data : "an error without a message");
 	buf_done(&why);
 }
 
@@ -108,8 +106,7 @@ void mapper_load_program(struct mapper *m, const char *file)
 	program_read(&m->program, file);
 	text = program_span(&m->program);
 	hash_blake2b_256(text.p, text.len, sum);
-	for (size_t i = 0; i < CURSOR_PROGRAM_LEN / 2; i++)
-		text_put_hex(m->hash + 2 * i, sum[i], 2);
+	id_put_hex(m->hash, sum);
 	if (m->program.imports)
 		tool_dief(TOOL_DATA,
 		          "'%s': import and include are not allowed in a projection, because "
@@ -198,7 +195,8 @@ enum coproc_result mapper_receive_line(struct mapper *m, const struct feed_batch
 	if (out->count < b->count && first == '[') {
 		add_mapped_event(out, b->events[out->count].seq, line);
 	} else if (out->count < b->count && first == '"') {
-		add_failed_mapped_event(out, b->events[out->count].seq, line);
+		add_mapped_event(out, b->events[out->count].seq, span_str("[]"));
+		mapped_mark_poison_json(out, out->count - 1, line);
 	} else if (out->count == b->count && first >= '0' && first <= '9') {
 		*ret_whole = true;
 	} else {

@@ -6,6 +6,7 @@
  * cursor, which can differ from the model after a crash or a restore.
  */
 #include <errno.h>
+#include <libgen.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 
 #include "base/count.h"
 #include "base/id.h"
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "consume/retry_delay.h"
 #include "evlog.h"
@@ -81,23 +83,6 @@ bool target_is_same_location(enum target_kind kind, const char *old, const char 
 	return strcmp(old, now) == 0;
 }
 
-int target_noop(struct project *p)
-{
-	(void)p;
-	return PROJECT_CONTINUE;
-}
-
-int target_noop_begin(struct project *p, const struct target_change *c)
-{
-	(void)c;
-	return target_noop(p);
-}
-
-void target_noop_flush(struct project *p)
-{
-	(void)p;
-}
-
 int64_t target_wait_ms(const struct project *p)
 {
 	return p->option.has_wait ? p->option.wait_ms : WAIT_DEFAULT_MS;
@@ -122,27 +107,18 @@ int target_sleep_before_retry(struct project *p, uint32_t tries, int64_t deadlin
 void target_absolute_path(const char *path, struct buf *ret)
 {
 	char real[PATH_MAX];
-	size_t len = strlen(path);
-	char *copy;
-	char *slash;
+	char *dir = copy_string_or_die(path, strlen(path));
+	char *name = copy_string_or_die(path, strlen(path));
 
-	if (realpath(path, real) != NULL) {
+	if (realpath(path, real) != NULL)
 		buf_add(ret, real, strlen(real) + 1);
-		return;
-	}
-	while (len > 1 && path[len - 1] == '/')
-		len--;
-	copy = copy_string_or_die(path, len);
-	slash = strrchr(copy, '/');
-	if (slash != NULL)
-		*slash = '\0';
-	if (realpath(slash == NULL ? "." : slash == copy ? "/" : copy, real) == NULL)
+	else if (realpath(dirname(dir), real) != NULL)
+		buf_printf(ret, "%s/%s%c", strcmp(real, "/") == 0 ? "" : real, basename(name),
+		           '\0');
+	else
 		tool_dief(TOOL_CANTCREAT, "'%s': %s", path, strerror(errno));
-	buf_add_str(ret, strcmp(real, "/") == 0 ? "" : real);
-	buf_add_char(ret, '/');
-	buf_add_str(ret, slash != NULL ? slash + 1 : copy);
-	buf_add_char(ret, '\0');
-	free(copy);
+	free(dir);
+	free(name);
 }
 
 /* ---- query */
@@ -175,24 +151,18 @@ static int query_sqlite_model(struct row_query *q, bool want_row)
 {
 	struct buf b = {0};
 	struct json_doc d;
-	const struct json_value *rows;
 	struct err e;
-	int status;
+	int status = q->helper.running ? PROJECT_CONTINUE : helper_start(&q->helper, q->path, NULL);
 
-	if (!q->helper.running && helper_start(&q->helper, q->path, NULL, &e) < 0) {
-		tool_warn("%s", e.msg);
-		return TOOL_OSERR;
-	}
+	if (status != PROJECT_CONTINUE)
+		return status;
 	buf_add_str(&b, "{\"do\":\"query\"");
 	json_add_str(&b, "name", q->name);
 	json_add_str(&b, "store", q->store);
 	if (q->table != NULL)
 		json_add_str(&b, "table", q->table);
-	if (want_row && q->key_count > 0)
-		buf_add_str(&b, ",\"key\":[");
 	for (size_t i = 0; want_row && i < q->key_count; i++) {
-		if (i > 0)
-			buf_add_char(&b, ',');
+		buf_add_str(&b, i == 0 ? ",\"key\":[" : ",");
 		json_out_string(&b, q->keys[i].p, q->keys[i].len);
 	}
 	buf_add_str(&b, want_row && q->key_count > 0 ? "]}\n" : "}\n");
@@ -200,12 +170,10 @@ static int query_sqlite_model(struct row_query *q, bool want_row)
 	buf_done(&b);
 	if (helper_read_reply(&q->helper, &d, &status, WAIT_FOREVER, &e) != COPROC_READY)
 		return report_error_status(&e);
-	if (status == PROJECT_CONTINUE)
-		status = helper_parse_checkpoint(&d, &q->checkpoint);
-	rows = json_find(&d, "rows");
-	if (status == PROJECT_CONTINUE && rows != NULL &&
-	    json_unescape(&q->rows, rows->p + 1, rows->len - 2, &e) < 0)
-		return report_error_status(&e);
+	if (status == PROJECT_CONTINUE) {
+		q->checkpoint = helper_parse_checkpoint(&d);
+		json_each_text(&d.value, "rows", &q->rows);
+	}
 	return status;
 }
 
@@ -350,20 +318,6 @@ static int query_postgres_model(struct row_query *q, bool want_row)
 	return TOOL_CONFIG;
 }
 
-static int query_model(struct row_query *q, bool want_row)
-{
-	switch (q->kind) {
-	case TARGET_SQLITE:
-		return query_sqlite_model(q, want_row);
-	case TARGET_FILE:
-		return query_file_model(q, want_row);
-	case TARGET_POSTGRES:
-		return query_postgres_model(q, want_row);
-	default:
-		return query_cmd_target_position(q);
-	}
-}
-
 static bool has_reached_min_seq(const struct row_query *q)
 {
 	return !q->has_min || q->checkpoint.sequence >= q->min_seq;
@@ -380,14 +334,18 @@ static int query_model_if_present(struct row_query *q)
 	buf_clear(&q->rows);
 	if (q->has_min && q->kind == TARGET_SQLITE && access(q->path, F_OK) < 0)
 		return PROJECT_CONTINUE;
-	return query_model(q, want_row);
+	if (q->kind == TARGET_SQLITE)
+		return query_sqlite_model(q, want_row);
+	if (q->kind == TARGET_FILE)
+		return query_file_model(q, want_row);
+	return q->kind == TARGET_POSTGRES ? query_postgres_model(q, want_row)
+	                                  : query_cmd_target_position(q);
 }
 
 /* Polls until the model has reached --min-seq, and then reads the row. */
 static int poll_model_until_min_seq(struct row_query *q, int64_t deadline)
 {
 	int64_t pause = POLL_MIN_NS;
-	struct err e;
 
 	for (;;) {
 		bool was_reached = has_reached_min_seq(q);
@@ -405,8 +363,7 @@ static int poll_model_until_min_seq(struct row_query *q, int64_t deadline)
 			return TOOL_TEMPFAIL;
 		}
 		/* Poll with backoff, since a model sends no notification when it changes. */
-		if (wait_readable(-1, clock_mono_ns() + pause, &e) < 0)
-			return report_error_status(&e);
+		wait_pause(clock_mono_ns() + pause);
 		pause = pause < POLL_MAX_NS / 2 ? 2 * pause : POLL_MAX_NS;
 	}
 }
@@ -483,8 +440,7 @@ static void find_model(struct row_query *q, struct buf *target, int64_t deadline
 
 	while ((r = modelref_read(q->s, q->name, target, &e)) == 0 && q->has_min &&
 	       clock_mono_ns() < deadline)
-		if (wait_readable(-1, clock_mono_ns() + POLL_MAX_NS, &e) < 0)
-			tool_fail(&e);
+		wait_pause(clock_mono_ns() + POLL_MAX_NS);
 	if (r < 0)
 		tool_fail(&e);
 	if (r == 0)

@@ -9,8 +9,11 @@
 
 #include "consume/park.h"
 #include "evlog.h"
+#include "evlog/read/removed.h"
+#include "evlog/store/remote.h"
 #include "os/clock.h"
 #include "project_impl.h"
+#include "tool/out.h"
 #include "util.h"
 
 #define FLUSH_EVERY_LINES 32 /* Flush the target after reading this many lines from jq. */
@@ -44,7 +47,9 @@ static int begin_change(struct project *p, const struct target_change *c)
 {
 	const int status = project_check_lease(p);
 
-	return status == PROJECT_CONTINUE ? p->target->begin(p, c) : status;
+	if (status == PROJECT_CONTINUE && p->target->begin != NULL)
+		p->target->begin(p, c);
+	return status;
 }
 
 static int apply_change(struct project *p, const struct target_change *c, bool *ret_poison)
@@ -201,7 +206,8 @@ static int receive_mapped_batch(struct project *p, struct pipeline_slot *r)
 		                             : project_check_wait_result(p, got, p->map.file, &e);
 		if (status != PROJECT_CONTINUE)
 			return status;
-		if (++lines % FLUSH_EVERY_LINES == 0 && p->target != NULL)
+		if (++lines % FLUSH_EVERY_LINES == 0 && p->target != NULL &&
+		    p->target->flush != NULL)
 			p->target->flush(p);
 	}
 	return PROJECT_CONTINUE;
@@ -260,13 +266,43 @@ static int commit_buffered_batches(struct project *p, int status)
 	return status == PROJECT_CONTINUE ? committed : status;
 }
 
+int pipeline_require_whole_streams(const struct project *p)
+{
+	/*
+	 * A projection also reads hidden events, but only the cursor of a first run keeps them from
+	 * compaction.  The cursor of a rebuild stays at the end of the old model.
+	 */
+	const uint64_t after = p->rebuild ? CUT_INCLUDES_HIDDEN : p->checkpoint.sequence;
+	/* A move closes the gaps between sequences, so only the old store shows what is missing. */
+	const bool has_moved = p->sequence_before_move > 0;
+	char stream[FRAME_NAME_MAX + 1];
+	struct err e;
+	int r;
+
+	if (p->map.program.accepts_partial)
+		return PROJECT_CONTINUE;
+	/* A rule or a compaction may be newer than the end that a server has last reported. */
+	if (evlog_refresh(p->s, &e) < 0)
+		return report_error_status(&e);
+	r = evlog_find_cut_stream(has_moved ? p->old : p->s, span_str(p->selector),
+	                          has_moved ? p->sequence_before_move : after, stream, &e);
+	if (r <= 0)
+		return r < 0 ? report_error_status(&e) : PROJECT_CONTINUE;
+	tool_warn(
+	    "%s: cannot build the model, because the first events of '%s' have expired; begin "
+	    "'%s' with 'def partial: true;' if the remaining events are enough, or run "
+	    "'evlog compact' if the stream was deleted",
+	    p->name, stream, p->map.file);
+	return TOOL_CONFIG;
+}
+
 static int publish_rebuilt_model(struct project *p)
 {
 	int status = skip_checkpoint_past_unselected(p);
 
 	/* No cursor has kept the events from a compaction during the rebuild. */
 	if (status == PROJECT_CONTINUE)
-		status = rebuild_require_whole_streams(p);
+		status = pipeline_require_whole_streams(p);
 	if (status == PROJECT_CONTINUE)
 		status = project_check_lease(p);
 	if (status == PROJECT_CONTINUE)

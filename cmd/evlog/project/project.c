@@ -170,9 +170,8 @@ static void parse_project_options(struct project *p, struct opts *o)
 		tool_dief(TOOL_DATA, "'%s' is empty", p->schema_file);
 	if (p->schema.len > 0 && !text_is_utf8(p->schema.data, p->schema.len))
 		tool_dief(TOOL_DATA, "'%s' is not valid UTF-8", p->schema_file);
-	if (p->kind == TARGET_POSTGRES && p->schema.len > 0 &&
-	    memchr(p->schema.data, '\0', p->schema.len) != NULL)
-		tool_dief(TOOL_DATA, "'%s' contains a NUL", p->schema_file);
+	if (p->schema.len > 0 && memchr(p->schema.data, '\0', p->schema.len) != NULL)
+		tool_dief(TOOL_DATA, "'%s' contains a NUL byte", p->schema_file);
 }
 
 /* ---- Helpers for the pipeline and the targets. */
@@ -415,7 +414,8 @@ static int check_model_checkpoint(struct project *p)
 		return reject_incompatible_model(p, "the program has changed since the last run "
 		                                    "(--accept applies it to new events only)");
 	memcpy(p->checkpoint.program, p->map.hash, sizeof(p->checkpoint.program));
-	return p->target->accept(p);
+	/* A cmd: target saves the hash of the program with its cursor. */
+	return p->kind == TARGET_CMD ? PROJECT_CONTINUE : p->target->accept(p);
 }
 
 /*
@@ -496,7 +496,7 @@ static int update_read_model(struct project *p, bool is_new)
 	/* No cursor has kept the events for a model that was restored, or has lost its cursor. */
 	if (status == PROJECT_CONTINUE &&
 	    (p->checkpoint.sequence == 0 || p->checkpoint.sequence < reached || reached == 0))
-		status = rebuild_require_whole_streams(p);
+		status = pipeline_require_whole_streams(p);
 	if (status == PROJECT_CONTINUE && !p->rebuild)
 		status = project_register_model(p);
 	if (status != PROJECT_CONTINUE)

@@ -45,6 +45,8 @@ struct mapped {
 
 struct span mapped_outputs(const struct mapped *m, size_t i);
 void mapped_mark_poison(struct mapped *m, size_t i, const char *why);
+/* Does the same for a reason that is a JSON string. */
+void mapped_mark_poison_json(struct mapped *m, size_t i, struct span reason);
 void mapped_done(struct mapped *m);
 
 struct mapper {
@@ -94,10 +96,7 @@ struct target_change {
 
 struct project;
 
-/*
- * The operations of a target.  No member may be NULL; a target with nothing to do in a step uses a
- * target_noop function.
- */
+/* The operations of a target.  begin() and flush() may be NULL, as may those that it never needs. */
 struct target {
 	/*
 	 * Opens the model and sets p->checkpoint.  A new model, or a model that is being rebuilt,
@@ -112,7 +111,7 @@ struct target {
 	 * PROJECT_CONTINUE, either the whole change is durable or buffered, or *ret_poison is set
 	 * and nothing was applied because of events that now have a `why`.
 	 */
-	int (*begin)(struct project *p, const struct target_change *c);
+	void (*begin)(struct project *p, const struct target_change *c);
 	void (*flush)(struct project *p);
 	int (*end)(struct project *p, const struct target_change *c, bool *ret_poison);
 	int (*publish)(struct project *p); /* Replaces the live model with the rebuilt model. */
@@ -120,10 +119,6 @@ struct target {
 };
 
 extern const struct target target_sqlite, target_file, target_cmd, target_postgres;
-
-int target_noop(struct project *p);
-int target_noop_begin(struct project *p, const struct target_change *c);
-void target_noop_flush(struct project *p);
 
 /* Returns how long to wait for a database that is locked or unavailable. */
 int64_t target_wait_ms(const struct project *p);
@@ -210,12 +205,10 @@ int project_register_model(struct project *p);
 int project_check_wait_result(struct project *p, enum coproc_result r, const char *child_name,
                               const struct err *e);
 
-/* ---- rebuild.c */
+/* ---- pipeline.c */
 
 /* Returns PROJECT_CONTINUE, or an exit status if the model would lack expired events. */
-int rebuild_require_whole_streams(const struct project *p);
-
-/* ---- pipeline.c */
+int pipeline_require_whole_streams(const struct project *p);
 
 /* Applies all selected events to the model, and returns the exit status. */
 int pipeline_run(struct project *p);

@@ -173,10 +173,6 @@ static void close_cmd_target(struct project *p)
 
 const struct target target_cmd = {
     .open = open_cmd_target,
-    .accept = target_noop, /* The program hash is saved with the cursor. */
-    .begin = target_noop_begin,
-    .flush = target_noop_flush,
     .end = apply_cmd_change,
-    .publish = target_noop,
     .close = close_cmd_target,
 };

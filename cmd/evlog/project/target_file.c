@@ -426,8 +426,6 @@ static void close_file_target(struct project *p)
 const struct target target_file = {
     .open = open_file_target,
     .accept = accept_file_program,
-    .begin = target_noop_begin,
-    .flush = target_noop_flush,
     .end = apply_file_change,
     .publish = publish_file_model,
     .close = close_file_target,

@@ -563,8 +563,6 @@ static void close_postgres_target(struct project *p)
 const struct target target_postgres = {
     .open = open_postgres_target,
     .accept = accept_postgres_program,
-    .begin = target_noop_begin,
-    .flush = target_noop_flush,
     .end = apply_postgres_change,
     .publish = publish_postgres_model,
     .close = close_postgres_target,

@@ -148,11 +148,10 @@ struct stream_search {
 	bool found;
 };
 
-static int find_matching_stream(const struct frame *head, void *arg, struct err *e)
+static int find_matching_stream(const struct frame *head, void *arg, struct err *)
 {
 	struct stream_search *search = arg;
 
-	(void)e;
 	search->found = query_matches_stream(search->q, head->stream);
 	return search->found ? 1 : 0;
 }
