@@ -71,8 +71,6 @@ int evlog_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e);
 
 /* Calls fn for each recorded loss of acknowledged events that repair has not yet accepted. */
 int evlog_each_open_loss(struct evlog *s, finding_fn *fn, void *arg, struct err *e);
-/* Calls fn for each recorded loss of acknowledged events that repair has accepted. */
-int evlog_each_accepted_loss(struct evlog *s, finding_fn *fn, void *arg, struct err *e);
 
 /*
  * Backs up a store while it is in use.  Sealed segments are hard-linked where possible, unless

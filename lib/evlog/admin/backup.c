@@ -23,9 +23,9 @@
 #include "base/id.h"
 #include "base/text.h"
 #include "evlog/admin/admin.h"
-#include "evlog/admin/backup_cursor.h"
 #include "evlog/admin/backup_impl.h"
 #include "evlog/admin/origin.h"
+#include "evlog/cursor/cursor.h"
 #include "evlog/segment/stray.h"
 #include "evlog/store/store_impl.h"
 #include "os/access/untrusted.h"
@@ -33,6 +33,7 @@
 #include "os/local_path.h"
 
 #define END_COMPARED 4096
+#define COPY_BLOCK   (1u << 20)
 
 struct backup {
 	const struct io *io;
@@ -47,10 +48,10 @@ struct backup {
 	 * written.  Each ends in a NUL.
 	 */
 	struct buf staged;
-	char *block; /* Copy buffer of COPY_BLOCK bytes. */
+	uint32_t salt;
 };
 
-void backup_put_hex(char to[HEX_LEN + 1], const unsigned char h[HASH_BLAKE2B_LEN])
+static void put_hash_hex(char to[HEX_LEN + 1], const unsigned char h[HASH_BLAKE2B_LEN])
 {
 	for (size_t i = 0; i < HASH_BLAKE2B_LEN; i++)
 		text_put_hex(to + 2 * i, h[i], 2);
@@ -61,39 +62,42 @@ void backup_put_hex(char to[HEX_LEN + 1], const unsigned char h[HASH_BLAKE2B_LEN
  * Copies and hashes the first n bytes of the file `from`, or only hashes them if `to` is negative.
  * Fails with EIO if the file is shorter.
  */
-static int copy_and_hash(const struct io *io, char *block, int from, int to, uint64_t n,
-                         unsigned char hash[HASH_BLAKE2B_LEN], struct err *e)
+static int copy_and_hash(const struct io *io, int from, int to, uint64_t n,
+                         char ret_hash[HEX_LEN + 1], struct err *e)
 {
+	unsigned char hash[HASH_BLAKE2B_LEN];
 	struct hash_blake2b h;
+	char *block = malloc(COPY_BLOCK);
+	int r = block == NULL ? err_set(e, ENOMEM, "out of memory") : 0;
 
 	fast_hash_enable_for(n);
 	hash_blake2b_init(&h);
-	for (uint64_t at = 0; at < n;) {
-		size_t want = n - at < COPY_BLOCK ? (size_t)(n - at) : COPY_BLOCK;
-		ssize_t r = file_read_at(&io_os, from, block, want, (off_t)at, e);
+	for (uint64_t at = 0; r == 0 && at < n; at += COPY_BLOCK) {
+		const size_t want = n - at < COPY_BLOCK ? (size_t)(n - at) : COPY_BLOCK;
+		const ssize_t got = file_read_at(&io_os, from, block, want, (off_t)at, e);
 
-		if (r < 0)
-			return -1;
-		if ((size_t)r < want)
-			return err_set(e, EIO, "the file shrank while it was being read");
+		if (got != (ssize_t)want) {
+			r = got < 0 ? -1
+			            : err_set(e, EIO, "the file shrank while it was being read");
+			break;
+		}
 		hash_blake2b_update(&h, block, want);
-		if (to >= 0 && file_write_all(io, to, block, want, (off_t)at, e) < 0)
-			return -1;
-		at += want;
+		r = to < 0 ? 0 : file_write_all(io, to, block, want, (off_t)at, e);
 	}
+	free(block);
 	hash_blake2b_final(&h, hash);
-	return 0;
+	put_hash_hex(ret_hash, hash);
+	return r;
 }
 
-int backup_copy_file(const struct io *io, char *block, int from, uint64_t n, int dir,
-                     const char *name, mode_t mode, unsigned char hash[HASH_BLAKE2B_LEN],
-                     struct err *e)
+int backup_copy_file(const struct io *io, int from, uint64_t n, int dir, const char *name,
+                     mode_t mode, char ret_hash[HEX_LEN + 1], struct err *e)
 {
 	char temp[64];
 	int fd, r;
 
 	if (dir < 0)
-		return copy_and_hash(io, block, from, -1, n, hash, e);
+		return copy_and_hash(io, from, -1, n, ret_hash, e);
 	snprintf(temp, sizeof(temp), "%s.part", name);
 	/*
 	 * Always create a new file.  A leftover with this name may be a hard link to a live
@@ -102,7 +106,7 @@ int backup_copy_file(const struct io *io, char *block, int from, uint64_t n, int
 	fd = file_open_new(io, dir, temp, mode, e);
 	if (fd < 0)
 		return -1;
-	r = copy_and_hash(io, block, from, fd, n, hash, e);
+	r = copy_and_hash(io, from, fd, n, ret_hash, e);
 	if (r == 0 && io->fsync(fd) < 0)
 		r = err_sys(e, "sync '%s'", temp);
 	file_close(io, fd);
@@ -120,13 +124,24 @@ static bool is_same_file(int fd, const struct stat *other)
 	return fstat(fd, &st) == 0 && st.st_ino == other->st_ino && st.st_dev == other->st_dev;
 }
 
-static void add_manifest_line(struct buf *m, const unsigned char hash[HASH_BLAKE2B_LEN], uint64_t n,
-                              const char *name)
+/* The line has the cursor's slot without its padding.  A damaged cursor is left out. */
+static int put_cursor_line(const struct cursor_id *id, const struct cursor_state *state, bool held,
+                           void *arg, struct err *e)
 {
-	char hex[HEX_LEN + 1];
+	struct backup *b = arg;
+	char text[CURSOR_TEXT_MAX];
+	char slot[CURSOR_SLOT];
+	size_t len = sizeof(slot) - 1;
 
-	backup_put_hex(hex, hash);
-	buf_printf(m, "%s %llu %s\n", hex, (unsigned long long)n, name);
+	(void)held;
+	if (state == NULL)
+		return 0;
+	cursor_id_text(text, id);
+	cursor_slot_put(slot, state, b->salt);
+	while (slot[len - 1] == ' ')
+		len--;
+	buf_printf(&b->cursors, CURSOR_WORD "%s %.*s\n", text, (int)len, slot);
+	return buf_ok(&b->cursors, e);
 }
 
 /*
@@ -222,8 +237,7 @@ static bool must_stage_segment(const struct backup *b, const char *path, int fd)
 static int back_up_segment(struct backup *b, struct evlog *s, uint64_t base, int fd, uint64_t size,
                            bool sealed, struct err *e)
 {
-	unsigned char hash[HASH_BLAKE2B_LEN];
-	char name[SEGMENT_NAME_MAX], path[SEGMENT_NAME_MAX + 4];
+	char hash[HEX_LEN + 1], name[SEGMENT_NAME_MAX], path[SEGMENT_NAME_MAX + 4];
 	char to[SEGMENT_NAME_MAX + sizeof(STAGED_SUFFIX)];
 	int r;
 
@@ -237,12 +251,12 @@ static int back_up_segment(struct backup *b, struct evlog *s, uint64_t base, int
 		buf_add(&b->staged, name, strlen(name) + 1);
 	}
 	if (sealed && !b->copy && link_segment_into_backup(b, s, fd, name, to))
-		r = copy_and_hash(b->io, b->block, fd, -1, size, hash, e);
+		r = copy_and_hash(b->io, fd, -1, size, hash, e);
 	else
-		r = backup_copy_file(b->io, b->block, fd, size, b->to_log, to, b->mode, hash, e);
+		r = backup_copy_file(b->io, fd, size, b->to_log, to, b->mode, hash, e);
 	if (r < 0)
 		return err_wrap(e, "back up '%s'", path);
-	add_manifest_line(&b->manifest, hash, size, path);
+	buf_printf(&b->manifest, "%s %ju %s\n", hash, (uintmax_t)size, path);
 	return 0;
 }
 
@@ -268,15 +282,13 @@ static int rename_staged_segments(struct backup *b, struct err *e)
 
 static int back_up_sealed_segment(struct backup *b, struct evlog *s, uint64_t base, struct err *e)
 {
-	char name[SEGMENT_NAME_MAX];
+	const int fd = segment_open(s, b->io, base, O_RDONLY, e);
 	struct stat st;
-	int fd, r;
+	int r;
 
-	segment_name(name, base);
-	fd = untrusted_open(b->io, s->log_dir, name, O_RDONLY, 0, e);
 	if (fd < 0)
 		return -1;
-	r = fstat(fd, &st) < 0 ? err_sys(e, "stat 'log/%s'", name)
+	r = fstat(fd, &st) < 0 ? err_sys(e, "stat a segment")
 	                       : back_up_segment(b, s, base, fd, (uint64_t)st.st_size, true, e);
 	file_close(b->io, fd);
 	return r;
@@ -330,6 +342,7 @@ static int back_up_log(struct backup *b, struct evlog *s, uint64_t last, struct 
 static int back_up_format_file(struct backup *b, struct evlog *s, struct err *e)
 {
 	unsigned char hash[HASH_BLAKE2B_LEN];
+	char hex[HEX_LEN + 1];
 	const char *name = b->old_manifest.len > 0 ? "FORMAT" STAGED_SUFFIX : "FORMAT";
 	struct buf f = {0};
 	int r = untrusted_read(s->dir, "FORMAT", 4096, &f, e);
@@ -338,7 +351,8 @@ static int back_up_format_file(struct backup *b, struct evlog *s, struct err *e)
 		r = file_replace(b->io, b->to, name, f.data, f.len, b->mode, e);
 	if (r == 0) {
 		hash_blake2b_256(f.data, f.len, hash);
-		add_manifest_line(&b->manifest, hash, f.len, "FORMAT");
+		put_hash_hex(hex, hash);
+		buf_printf(&b->manifest, "%s %zu FORMAT\n", hex, f.len);
 	}
 	buf_done(&f);
 	return r;
@@ -438,56 +452,50 @@ static int open_backup_target(struct backup *b, const char *to, const char *uuid
 	return b->to_log < 0 ? -1 : 0;
 }
 
+static int write_backup(struct backup *b, struct evlog *s, const char *to, uint64_t *ret_last,
+                        struct err *e)
+{
+	char uuid[33] = {0};
+
+	/*
+ * The order matters.  Cursors are read first, so that none is beyond the last sequence.  The
+ * store is refreshed afterwards, so that the known segments include that sequence.
+ */
+	if (cursor_each(s, put_cursor_line, b, e) < 0)
+		return -1;
+	*ret_last = evlog_durable(s);
+	/* A backup that includes a stray file could not be restored. */
+	if (store_refresh(s, e) < 0 || stray_refuse_files(s, 1, s->log_base, e) < 0)
+		return -1;
+	id_put_hex(uuid, s->uuid);
+	buf_printf(&b->manifest, "evlog-backup 1 %s %ju\n", uuid, (uintmax_t)*ret_last);
+	buf_add(&b->manifest, b->cursors.data, b->cursors.len);
+	if (open_backup_target(b, to, uuid, e) < 0 || back_up_log(b, s, *ret_last, e) < 0 ||
+	    back_up_format_file(b, s, e) < 0 || buf_ok(&b->manifest, e) < 0 ||
+	    buf_ok(&b->staged, e) < 0)
+		return -1;
+	if (file_replace(b->io, b->to, MANIFEST, b->manifest.data, b->manifest.len, b->mode, e) <
+	        0 ||
+	    rename_staged_segments(b, e) < 0 || rename_staged_format_file(b, e) < 0 ||
+	    origin_save(s, b->to, *ret_last, e) < 0)
+		return -1;
+	return file_sync_parent(b->io, to, e);
+}
+
 int evlog_backup(struct evlog *s, const char *to, bool copy, uint64_t *ret_last, struct err *e)
 {
-	struct backup b = {.io = s->io, .to = -1, .to_log = -1, .mode = s->mode, .copy = copy};
-	char uuid[33] = {0};
-	uint64_t last;
-	int r = -1;
+	struct backup b = {
+	    .io = s->io, .to = -1, .to_log = -1, .mode = s->mode, .copy = copy, .salt = s->salt};
+	int r;
 
 	if (store_require_directory(s, "backup", "use pg_dump", e) < 0)
 		return -1;
-	/*
-	 * The order matters.  Cursors are read first, so that none is beyond `last`.  The store is
-	 * refreshed afterwards, so that the known segments include `last`.
-	 */
-	if (backup_put_cursors(s, &b.cursors, e) < 0)
-		goto out;
-	last = evlog_durable(s);
-	if (store_refresh(s, e) < 0)
-		goto out;
-	/* A backup that includes a stray file could not be restored. */
-	if (stray_refuse_files(s, 1, s->log_base, e) < 0)
-		goto out;
-	id_put_hex(uuid, s->uuid);
-	b.block = malloc(COPY_BLOCK);
-	if (b.block == NULL) {
-		err_set(e, ENOMEM, "out of memory");
-		goto out;
-	}
-	buf_printf(&b.manifest, "evlog-backup 1 %s %llu\n", uuid, (unsigned long long)last);
-	buf_add(&b.manifest, b.cursors.data, b.cursors.len);
-	if (open_backup_target(&b, to, uuid, e) < 0 || back_up_log(&b, s, last, e) < 0 ||
-	    back_up_format_file(&b, s, e) < 0 || buf_ok(&b.manifest, e) < 0 ||
-	    buf_ok(&b.staged, e) < 0)
-		goto out;
-	r = file_replace(b.io, b.to, MANIFEST, b.manifest.data, b.manifest.len, b.mode, e);
-	if (r == 0)
-		r = rename_staged_segments(&b, e);
-	if (r == 0)
-		r = rename_staged_format_file(&b, e);
-	if (r == 0)
-		r = origin_save(s, b.to, last, e);
-	if (r == 0)
-		r = file_sync_parent(b.io, to, e);
-	*ret_last = last;
-out:
+	r = write_backup(&b, s, to, ret_last, e);
 	file_close(b.io, b.to_log);
 	file_close(b.io, b.to);
 	buf_done(&b.cursors);
 	buf_done(&b.manifest);
 	buf_done(&b.staged);
 	buf_done(&b.old_manifest);
-	free(b.block);
 	return r;
 }

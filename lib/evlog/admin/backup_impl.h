@@ -14,20 +14,16 @@
 #define MANIFEST_MAX  (64u << 20)
 /* Suffix of a staged file, which gets its final name after the new MANIFEST is written. */
 #define STAGED_SUFFIX ".new"
+#define CURSOR_WORD   "cursor "
 #define RESTORING     "FORMAT.restore" /* Name of the FORMAT file until the restore is complete. */
-#define COPY_BLOCK    (1u << 20)
 #define HEX_LEN       ((size_t)2 * HASH_BLAKE2B_LEN)
-
-void backup_put_hex(char to[HEX_LEN + 1], const unsigned char h[HASH_BLAKE2B_LEN]);
 
 /*
  * Copies the first n bytes of the file `from` to `name` in `dir`, atomically and with a sync, and
- * computes their hash.  If dir is negative, only computes the hash.  `block` is a buffer of
- * COPY_BLOCK bytes.
+ * computes their hash.  If dir is negative, only computes the hash.
  */
-int backup_copy_file(const struct io *io, char *block, int from, uint64_t n, int dir,
-                     const char *name, mode_t mode, unsigned char hash[HASH_BLAKE2B_LEN],
-                     struct err *e);
+int backup_copy_file(const struct io *io, int from, uint64_t n, int dir, const char *name,
+                     mode_t mode, char ret_hash[HEX_LEN + 1], struct err *e);
 
 /*
  * Parses the first line of a MANIFEST into the store's uuid and the last sequence.  `last` may be

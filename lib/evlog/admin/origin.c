@@ -21,21 +21,16 @@
 #define FILE_MAX  4096
 
 /* Each fact is a file of one line. */
-int dir_read_origin(const struct evlog *s, const char *name, struct buf *ret, struct err *e)
+static int read_origin_fact(const struct evlog *s, const char *name, struct buf *ret, struct err *e)
 {
+	if (evlog_dir_path(s) == NULL)
+		return err_set(e, ENOENT, "only a directory can be restored");
 	if (untrusted_read(s->dir, name, FILE_MAX, ret, e) < 0)
 		return -1;
 	if (ret->len < 2 || memchr(ret->data, '\n', ret->len) != ret->data + ret->len - 1)
 		return err_set(e, EBADMSG, "'%s' is damaged", name);
 	ret->len--;
 	return 0;
-}
-
-static int read_origin_fact(const struct evlog *s, const char *name, struct buf *ret, struct err *e)
-{
-	if (s->backend->admin->read_origin == NULL)
-		return err_set(e, ENOENT, "the store was not restored by evlog");
-	return s->backend->admin->read_origin(s, name, ret, e);
 }
 
 void evlog_put_source_name(struct buf *to, const struct evlog *s)
@@ -114,19 +109,9 @@ int origin_save(const struct evlog *s, int backup, uint64_t last, struct err *e)
 /* Returns the value of the first line "KEY VALUE", or an empty span. */
 static struct span find_origin_value(const struct buf *text, const char *key)
 {
-	const size_t key_len = strlen(key);
-
-	for (size_t at = 0; at < text->len;) {
-		const char *line = text->data + at, *end = memchr(line, '\n', text->len - at);
-
-		if (end == NULL)
-			break;
-		if ((size_t)(end - line) > key_len && memcmp(line, key, key_len) == 0 &&
-		    line[key_len] == ' ')
-			return (struct span){line + key_len + 1,
-			                     (size_t)(end - line) - key_len - 1};
-		at += (size_t)(end - line) + 1;
-	}
+	for (struct span rest = buf_span(text), line; span_next_line(&rest, &line);)
+		if (span_take_prefix(&line, key) && span_take_prefix(&line, " "))
+			return line;
 	return span_str("");
 }
 

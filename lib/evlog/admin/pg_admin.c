@@ -19,10 +19,8 @@ static int get_pg_event_time(struct evlog *s, uint64_t seq, uint64_t *ret, struc
 	return r < 0 && e->code != EVLOG_DAMAGED ? -1 : 0;
 }
 
-static int count_pg_stream(const struct frame *head, void *count, struct err *e)
+static int count_pg_stream(const struct frame *, void *count, struct err *)
 {
-	(void)head;
-	(void)e;
 	++*(uint64_t *)count;
 	return 0;
 }
@@ -50,10 +48,8 @@ static int get_pg_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
 	return get_pg_event_time(s, st->durable_sequence, &st->last_time_ns, e);
 }
 
-static int find_pg_writers(const struct evlog *s, struct writers *ret, struct err *e)
+static int find_pg_writers(const struct evlog *, struct writers *ret, struct err *)
 {
-	(void)s;
-	(void)e;
 	*ret = (struct writers){.scope = WRITERS_DATABASE};
 	return 0;
 }

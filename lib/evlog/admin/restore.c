@@ -15,9 +15,9 @@
 #include "base/text.h"
 #include "base/url/url.h"
 #include "evlog/admin/admin.h"
-#include "evlog/admin/backup_cursor.h"
 #include "evlog/admin/backup_impl.h"
 #include "evlog/admin/origin.h"
+#include "evlog/cursor/cursor.h"
 #include "evlog/store/store_impl.h"
 #include "os/access/untrusted.h"
 
@@ -30,7 +30,6 @@ struct restore {
 	 * checked.
 	 */
 	int from, from_log, to, to_log;
-	char *block; /* Copy buffer of COPY_BLOCK bytes. */
 	uint32_t salt;
 	uint64_t last;
 };
@@ -45,7 +44,6 @@ static int restore_checked_file(const struct restore *r, const char *name, uint6
 	bool is_format = strcmp(to, RESTORING) == 0;
 	int from_dir = is_format ? r->from : r->from_log;
 	int to_dir = is_format ? r->to : r->to_log;
-	unsigned char hash[HASH_BLAKE2B_LEN];
 	char hex[HEX_LEN + 1];
 	int fd = from_dir < 0 ? err_set(e, ENOENT, "the backup has no 'log'")
 	                      : untrusted_open(r->io, from_dir, name, O_RDONLY, 0, e);
@@ -53,11 +51,10 @@ static int restore_checked_file(const struct restore *r, const char *name, uint6
 
 	if (fd < 0)
 		return -1;
-	done = backup_copy_file(r->io, r->block, fd, size, to_dir, to, 0600, hash, e);
+	done = backup_copy_file(r->io, fd, size, to_dir, to, 0600, hex, e);
 	file_close(r->io, fd);
 	if (done < 0)
 		return err_wrap(e, "restore '%s%s'", is_format ? "" : "log/", name);
-	backup_put_hex(hex, hash);
 	if (memcmp(hex, want, HEX_LEN) != 0)
 		return err_set(e, EVLOG_DAMAGED,
 		               "'%s%s' does not match the checksum in the backup's MANIFEST",
@@ -82,28 +79,47 @@ static int restore_listed_file(const struct restore *r, const char *name, uint64
  * Copies and checks the file named by a MANIFEST line "HASH LENGTH NAME".  Accepts only FORMAT and
  * segment names.
  */
-static int restore_manifest_line(const struct restore *r, const char *line, size_t len,
-                                 struct err *e)
+static int restore_manifest_line(const struct restore *r, struct span line, struct err *e)
 {
+	const struct span hash = span_cut(&line, ' ');
+	const struct span length = span_cut(&line, ' ');
 	char name[LISTED_NAME_MAX];
-	const char *sp =
-	    len > HEX_LEN + 2 ? memchr(line + HEX_LEN + 1, ' ', len - HEX_LEN - 1) : NULL;
 	uint64_t size, base;
-	size_t n;
 
-	if (sp == NULL || text_get_u64(line + HEX_LEN + 1, (size_t)(sp - line) - HEX_LEN - 1, 0,
-	                               UINT64_MAX, &size, e) < 0)
+	if (hash.len != HEX_LEN || line.len == 0 ||
+	    text_get_u64(length.p, length.len, 0, UINT64_MAX, &size, e) < 0)
 		return err_set(e, EVLOG_FOREIGN, "MANIFEST has an invalid line");
-	n = len - (size_t)(sp + 1 - line);
-	if (n >= sizeof(name))
-		return err_set(e, EVLOG_FOREIGN, "MANIFEST lists an unexpected file");
-	memcpy(name, sp + 1, n);
-	name[n] = '\0';
+	snprintf(name, sizeof(name), "%.*s", (int)line.len, line.p);
 	if (strcmp(name, "FORMAT") == 0)
-		return restore_listed_file(r, name, size, RESTORING, line, e);
+		return restore_listed_file(r, name, size, RESTORING, hash.p, e);
 	if (strncmp(name, "log/", 4) != 0 || !segment_parse_name(name + 4, &base))
 		return err_set(e, EVLOG_FOREIGN, "MANIFEST lists an unexpected file: '%s'", name);
-	return restore_listed_file(r, name + 4, size, name + 4, line, e);
+	return restore_listed_file(r, name + 4, size, name + 4, hash.p, e);
+}
+
+/* Creates a cursor from "NAME SLOT".  The caller must still sync the entry of cursors/. */
+static int restore_cursor(const struct restore *r, struct span line, struct err *e)
+{
+	const struct span name = span_cut(&line, ' ');
+	char text[CURSOR_TEXT_MAX], plain[CURSOR_NAME_MAX + 1], file[CURSOR_FILE];
+	struct cursor_state state;
+	struct cursor_id id;
+	int dir, done;
+
+	if (name.len >= sizeof(text) || line.len == 0 || line.len >= CURSOR_SLOT)
+		return err_set(e, EVLOG_FOREIGN, "MANIFEST has an invalid line");
+	snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
+	memset(file, ' ', sizeof(file));
+	memcpy(file, line.p, line.len);
+	if (cursor_parse_id(text, plain, &id, e) < 0 || !cursor_slot_get(file, r->salt, &state))
+		return err_set(e, EVLOG_DAMAGED, "MANIFEST has an invalid cursor");
+	if (r->io->mkdirat(r->to, CURSOR_DIR, 0700) < 0 && errno != EEXIST)
+		return err_sys(e, "make directory '" CURSOR_DIR "'");
+	dir = untrusted_open_dir(r->io, r->to, CURSOR_DIR, e);
+	cursor_file_put(file, &state, r->salt);
+	done = dir < 0 ? -1 : file_replace(r->io, dir, text, file, sizeof(file), 0600, e);
+	file_close(r->io, dir);
+	return done;
 }
 
 /* Restores the MANIFEST line of FORMAT if `format` is set, and otherwise all other lines. */
@@ -115,14 +131,12 @@ static int restore_manifest_lines(const struct restore *r, const struct buf *m, 
 
 	(void)span_next_line(&rest, &line); /* The first line is the header. */
 	while (done == 0 && span_next_line(&rest, &line)) {
-		bool is_format = line.len > 7 && memcmp(line.p + line.len - 7, " FORMAT", 7) == 0;
-
-		if (is_format == format && backup_is_cursor_line(line.p, line.len))
-			done = r->to < 0 ? 0
-			                 : backup_restore_cursor(r->io, r->to, line.p, line.len,
-			                                         r->salt, e);
-		else if (is_format == format)
-			done = restore_manifest_line(r, line.p, line.len, e);
+		if (span_has_suffix(line, span_str(" FORMAT")) != format)
+			continue;
+		if (!span_take_prefix(&line, CURSOR_WORD))
+			done = restore_manifest_line(r, line, e);
+		else if (r->to >= 0)
+			done = restore_cursor(r, line, e);
 	}
 	return done;
 }
@@ -231,10 +245,7 @@ static int restore_or_check_backup(const char *from, const char *to, const struc
 	r.from_log = untrusted_open_linked_dir(r.io, r.from, "log", e);
 	if (r.from_log < 0 && e->code != ENOENT)
 		goto out;
-	r.block = malloc(COPY_BLOCK);
-	if (r.block == NULL)
-		err_set(e, ENOMEM, "out of memory");
-	else if (to == NULL)
+	if (to == NULL)
 		done = restore_manifest_lines(&r, &m, true, e) < 0
 		           ? -1
 		           : restore_manifest_lines(&r, &m, false, e);
@@ -245,7 +256,6 @@ out:
 	file_close(r.io, r.to);
 	file_close(r.io, r.from_log);
 	file_close(r.io, r.from);
-	free(r.block);
 	buf_done(&m);
 	return done;
 }

@@ -28,11 +28,10 @@ static int sum_disk_usage(int dir, uint64_t *ret, struct err *e)
 	return r;
 }
 
-static int add_loss(const struct finding *f, void *arg, struct err *e)
+static int add_loss(const struct finding *f, void *arg, struct err *)
 {
 	uint64_t *sum = arg;
 
-	(void)e;
 	*sum += f->where.last - f->where.first + 1;
 	return 0;
 }
@@ -84,13 +83,13 @@ static int find_dir_writers(const struct evlog *s, struct writers *ret, struct e
 	return n < 0 ? -1 : 0;
 }
 
-static int get_times(struct evlog *s, struct evlog_stat *st, struct err *e)
+static void get_times(struct evlog *s, struct evlog_stat *st, struct err *e)
 {
 	uint64_t first = 0;
 	struct frame f;
 
 	if (st->durable_sequence == 0)
-		return 0;
+		return;
 	/*
 	 * Find the first event that was not removed.  If the first or last event is damaged, its
 	 * time stays 0; verify reports the damage.
@@ -102,7 +101,6 @@ static int get_times(struct evlog *s, struct evlog_stat *st, struct err *e)
 		st->first_time_ns = event_recorded_ns(&f);
 	if (store_read_frame(s, st->durable_sequence, &f, e) > 0)
 		st->last_time_ns = event_recorded_ns(&f);
-	return 0;
 }
 
 static int dir_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
@@ -134,12 +132,13 @@ static int dir_get_stat(struct evlog *s, struct evlog_stat *st, struct err *e)
 	    e->code != EVLOG_DAMAGED)
 		return -1;
 	if (evlog_each_open_loss(s, add_loss, &st->lost_open, e) < 0 ||
-	    evlog_each_accepted_loss(s, add_loss, &known, e) < 0 ||
+	    dir_each_loss(s, true, add_loss, &known, e) < 0 ||
 	    sum_disk_usage(s->log_dir, &st->log_bytes, e) < 0 ||
 	    sum_disk_usage(s->index_dir, &st->index_bytes, e) < 0)
 		return -1;
 	st->lost_events = st->lost_open + known;
-	return get_times(s, st, e);
+	get_times(s, st, e);
+	return 0;
 }
 
 static const char *get_dir_name(const struct evlog *s)
@@ -152,8 +151,6 @@ const struct admin_backend dir_admin = {
     .get_stat = dir_get_stat,
     .writers = find_dir_writers,
     .verify = dir_verify,
-    .each_loss = dir_each_loss,
-    .read_origin = dir_read_origin,
     .snapshots = &dir_snapshots,
     .attachments = &dir_attachments,
     .modelrefs = &dir_modelrefs,

@@ -8,13 +8,14 @@
 #include <string.h>
 
 #include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "base/text.h"
 #include "evlog/admin/verify_impl.h"
 #include "evlog/event/event.h"
 #include "evlog/event/same.h"
-#include "evlog/read/scan_impl.h"
 #include "evlog/segment/stray.h"
 #include "evlog/store/admin_backend.h"
+#include "evlog/store/dir_backend.h"
 #include "evlog/store/store_impl.h"
 #include "os/access/untrusted.h"
 
@@ -45,11 +46,10 @@ int verify_report(struct verify *v, enum finding_kind kind, const struct damage 
 	return v->fn(&f, v->arg, v->e);
 }
 
-static int report_stray_file(const struct stray_file *f, void *arg, struct err *e)
+static int report_stray_file(const struct stray_file *f, void *arg, struct err *)
 {
 	struct damage d = {0};
 
-	(void)e;
 	segment_path(d.file, sizeof(d.file), f->base);
 	return verify_report(arg, FINDING_DAMAGE, &d, "%s", f->text);
 }
@@ -326,18 +326,6 @@ static int verify_active_segment(struct verify *v)
 	    "incomplete write at the end of the log; the next writer will remove it");
 }
 
-static uint64_t member_u64(const struct json_doc *doc, const char *key)
-{
-	struct err ignored;
-	uint64_t v = 0;
-
-	for (size_t i = 0; i < doc->members && i < JSON_MEMBERS_MAX; i++)
-		if (doc->member[i].key_len == strlen(key) &&
-		    memcmp(doc->member[i].key, key, strlen(key)) == 0)
-			(void)json_get_u64(&doc->member[i].value, &v, &ignored);
-	return v;
-}
-
 /* A record in lost/ has a line for each loss.  A missing file has no lines. */
 int dir_each_loss(struct evlog *s, bool is_accepted, finding_fn *fn, void *arg, struct err *e)
 {
@@ -354,8 +342,8 @@ int dir_each_loss(struct evlog *s, bool is_accepted, finding_fn *fn, void *arg, 
 		struct finding f = {.kind = FINDING_LOST};
 
 		if (json_scan(line.p, line.len, &doc, e) == 0) {
-			f.where.first = member_u64(&doc, "first");
-			f.where.last = member_u64(&doc, "last");
+			f.where.first = json_each_u64(&doc.value, "first", 0);
+			f.where.last = json_each_u64(&doc.value, "last", 0);
 			snprintf(f.text, sizeof(f.text),
 			         "acknowledged events were missing at the end of the log when it "
 			         "was last recovered");
@@ -368,16 +356,8 @@ int dir_each_loss(struct evlog *s, bool is_accepted, finding_fn *fn, void *arg, 
 
 int evlog_each_open_loss(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
 {
-	const struct admin_backend *admin = s->backend->admin;
-
-	return admin->each_loss == NULL ? 0 : admin->each_loss(s, false, fn, arg, e);
-}
-
-int evlog_each_accepted_loss(struct evlog *s, finding_fn *fn, void *arg, struct err *e)
-{
-	const struct admin_backend *admin = s->backend->admin;
-
-	return admin->each_loss == NULL ? 0 : admin->each_loss(s, true, fn, arg, e);
+	/* A server records no losses. */
+	return evlog_dir_path(s) == NULL ? 0 : dir_each_loss(s, false, fn, arg, e);
 }
 
 static int report_fault(const struct finding *f, void *arg, struct err *e)

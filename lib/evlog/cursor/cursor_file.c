@@ -245,19 +245,16 @@ static int save_new_cursor(struct cursor *c, struct err *e)
 	return file_sync_dir(io, c->s->dir, e);
 }
 
-static int write_slot(struct cursor *c, struct err *e)
+static int write_dir_cursor(struct cursor *c, struct err *e)
 {
 	char bytes[CURSOR_SLOT];
 
+	if (!c->has_state)
+		return save_new_cursor(c, e);
 	cursor_slot_put(bytes, &c->state, c->s->salt);
 	c->unsynced = true;
 	return file_write_all(c->s->io, c->fd, bytes, sizeof(bytes), (off_t)c->slot * CURSOR_SLOT,
 	                      e);
-}
-
-static int write_dir_cursor(struct cursor *c, struct err *e)
-{
-	return c->has_state ? write_slot(c, e) : save_new_cursor(c, e);
 }
 
 static int sync_dir_cursor(struct cursor *c, struct err *e)
@@ -277,33 +274,22 @@ static int sync_dir_cursor(struct cursor *c, struct err *e)
  * Reads a cursor without locking it, and sets *ret_held if a process holds it.  Returns 1 on
  * success, 0 if the cursor is missing or was never saved, or -1 on error.
  */
-static int peek_cursor_file(struct evlog *s, int dir, const char *file, struct cursor_state *ret,
-                            bool *ret_held, struct err *e)
+static int read_dir_cursor(struct evlog *s, const char *name, struct cursor_state *ret,
+                           bool *ret_held, struct err *e)
 {
+	const int dir = store_open_subdir(s, CURSOR_DIR, false, e);
+	const int fd = dir < 0 ? -1 : untrusted_open(s->io, dir, name, O_RDONLY, 0, e);
 	unsigned slot;
 	int r = -1;
-	int fd = untrusted_open(s->io, dir, file, O_RDONLY, 0, e);
 
+	file_close(s->io, dir);
 	if (fd < 0)
 		return e->code == ENOENT ? 0 : -1;
 	for (int tries = 0; r < 0 && tries < READ_TRIES; tries++)
 		r = read_slots(fd, s->salt, ret, &slot, e);
 	*ret_held = file_is_locked(fd, LOCK_BYTE);
 	file_close(s->io, fd);
-	return r < 0 ? err_wrap(e, "cursor '%s'", file) : r;
-}
-
-static int read_dir_cursor(struct evlog *s, const char *name, struct cursor_state *ret,
-                           bool *ret_held, struct err *e)
-{
-	int dir = store_open_subdir(s, CURSOR_DIR, false, e);
-	int r;
-
-	if (dir < 0)
-		return e->code == ENOENT ? 0 : -1;
-	r = peek_cursor_file(s, dir, name, ret, ret_held, e);
-	file_close(s->io, dir);
-	return r;
+	return r < 0 ? err_wrap(e, "cursor '%s'", name) : r;
 }
 
 static int lock_and_remove_cursor(struct cursor *c, struct err *e)

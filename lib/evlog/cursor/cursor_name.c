@@ -10,20 +10,14 @@
 #include "base/text.h"
 #include "evlog/cursor/cursor.h"
 
-static bool is_cursor_name_char(char c)
-{
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-	       c == '.' || c == '_' || c == '-';
-}
+#define NAME_CHARS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 int cursor_check_name(const char *name, struct err *e)
 {
-	size_t len = strlen(name);
-	bool good = len > 0 && len <= CURSOR_NAME_MAX && name[0] != '.' && name[0] != '-';
+	const size_t len = strspn(name, NAME_CHARS);
 
-	for (size_t i = 0; good && i < len; i++)
-		good = is_cursor_name_char(name[i]);
-	if (!good)
+	if (len == 0 || len > CURSOR_NAME_MAX || name[len] != '\0' || name[0] == '.' ||
+	    name[0] == '-')
 		return err_set(e, EINVAL,
 		               "'%s' is not a valid cursor name: use 1 to %d letters, digits, '.', "
 		               "'_' and '-', and do not begin with '.' or '-'",

@@ -132,12 +132,11 @@ static void load_known_stream(const struct pg_commit *k, struct span name,
 }
 
 static int load_pg_stream_state(struct evlog *s, struct span name, const struct expect *first,
-                                struct commit_stream *ret, struct err *e)
+                                struct commit_stream *ret, struct err *)
 {
 	const struct pg_commit *k = s->pg->commit;
 	struct pg_guard *g = &k->guards[k->c->state_count];
 
-	(void)e;
 	ret->has_floor = ret->has_oldest = true;
 	if (k->has_facts)
 		load_known_stream(k, name, ret);

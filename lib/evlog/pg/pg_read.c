@@ -617,12 +617,11 @@ static int load_next_scan_page(struct pg_scan *sc, uint64_t last, struct err *e)
 }
 
 static enum scan_result read_pg_scan(struct scan *base, uint64_t last, struct frame *f,
-                                     struct damage *d, struct err *e)
+                                     struct damage *, struct err *e)
 {
 	struct pg_scan *sc = container_of(base, struct pg_scan, common);
 	int r = 0;
 
-	(void)d;
 	if (last > sc->common.s->pg->durable)
 		last = sc->common.s->pg->durable;
 	if (sc->newest_seq > sc->common.s->pg->durable)

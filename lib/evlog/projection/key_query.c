@@ -22,7 +22,7 @@ int key_query_assign(struct key_operands key, struct key_column *columns, size_t
 	size_t named = 0;
 
 	if (key.count > count)
-		return err_set(e, EINVAL, "its key has %zu columns", count);
+		return err_set(e, EINVAL, "its key has %zu column%s", count, count == 1 ? "" : "s");
 	while (named < key.count && assign_by_name(key.words[named], columns, count))
 		named++;
 	for (size_t i = 0; i < count && named < key.count; i++) {

@@ -176,18 +176,6 @@ bool row_has_key_prefix(struct span name, struct span row, struct span prefix)
 
 /* ---- Numbers. */
 
-static double as_double(const struct json_value *v)
-{
-	struct buf text = {0};
-	double d;
-
-	buf_add(&text, v->p, v->len);
-	buf_add_char(&text, '\0');
-	d = text.failed ? 0 : strtod(text.data, NULL);
-	buf_done(&text);
-	return d;
-}
-
 static int put_sum(struct buf *out, const struct json_member *old, const struct json_value *add,
                    struct err *e)
 {
@@ -208,7 +196,8 @@ static int put_sum(struct buf *out, const struct json_member *old, const struct 
 		buf_printf(out, "%jd", (intmax_t)sum);
 		return 0;
 	}
-	d = as_double(&old->value) + as_double(add);
+	/* strtod() needs no NUL here, because the JSON after a number ends it. */
+	d = strtod(old->value.p, NULL) + strtod(add->p, NULL);
 	if (!isfinite(d))
 		return err_set(e, EBADMSG, "\"add\": the sum is out of range");
 	/* cppcheck-suppress uninitvar ; the last argument fills the array. */
@@ -229,8 +218,6 @@ static bool find_row_column(const struct json_value *object, const struct json_m
 	struct json_each it;
 	struct json_member m;
 
-	if (object->type == JSON_NONE)
-		return false;
 	json_each_begin(&it, object);
 	while (json_each_next(&it, &m))
 		if (json_key_compare(&m, like) == 0) {
@@ -242,8 +229,7 @@ static bool find_row_column(const struct json_value *object, const struct json_m
 
 static void put_column_name(struct buf *out, const struct json_member *m)
 {
-	buf_add(out, out->data[out->len - 1] == '{' ? "\"" : ",\"",
-	        out->data[out->len - 1] == '{' ? 1 : 2);
+	buf_add_str(out, out->data[out->len - 1] == '{' ? "\"" : ",\"");
 	buf_add(out, m->key, m->key_len);
 	buf_add(out, "\":", 2);
 }
@@ -288,8 +274,6 @@ static int put_new_columns(struct buf *out, const struct json_value *row,
 	struct json_member m;
 	struct json_value v;
 
-	if (columns->type == JSON_NONE)
-		return 0;
 	json_each_begin(&it, columns);
 	while (json_each_next(&it, &m)) {
 		if (is_sequence_column(&m))
@@ -311,7 +295,7 @@ int row_merge(struct buf *out, struct span row, const struct output *o, uint64_t
 	buf_add_char(out, '{');
 	if (buf_ok(out, e) < 0)
 		return -1;
-	if (row.len > 0 && put_existing_columns(out, &old, o, e) < 0)
+	if (put_existing_columns(out, &old, o, e) < 0)
 		return -1;
 	if (put_new_columns(out, &old, &o->key, e) < 0 ||
 	    put_new_columns(out, &old, &o->set, e) < 0 ||

@@ -50,7 +50,7 @@ struct rowdir_config {
  * Opens a read model for changes, creating it if necessary, and completes an interrupted batch.
  * The parent directory must exist.  Sets *ret to the model's checkpoint; a new model has sequence 0
  * and an empty program.  Fails with EVLOG_FOREIGN if the model belongs to another projection or
- * store, or if the directory holds unrelated files.
+ * store, or if the directory holds unrelated files.  The path and the owner's strings are borrowed.
  */
 struct rowdir *rowdir_open(const char *path, const struct rowdir_config *cfg,
                            struct checkpoint *ret, struct err *e);

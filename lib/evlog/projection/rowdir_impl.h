@@ -25,7 +25,7 @@ struct row {
 
 struct rowdir {
 	const struct io *io;
-	char *path, *name, *store;
+	const char *path, *name, *store;
 	int dir, own_dir;
 	mode_t mode;
 	bool building;
@@ -59,6 +59,13 @@ int rowdir_apply_pending(struct rowdir *d, const struct rowdir_state *s, struct 
 
 /* Writes the rows that a rebuild has buffered to their files. */
 int rowdir_write_buffered(struct rowdir *d, struct err *e);
+
+/*
+ * Reads the state file of the model that is open as `dir` into *text, and parses it.  Returns 1 on
+ * success, 0 if there is no such file, or -1 on error.
+ */
+int rowdir_read_state(int dir, const char *path, struct buf *text, struct rowdir_state *s,
+                      struct err *e);
 
 /* Fails with EVLOG_FOREIGN if the model belongs to another projection or store. */
 int rowdir_check_owner(const char *path, const struct rowdir_owner *o, const struct rowdir_state *s,

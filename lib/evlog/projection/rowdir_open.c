@@ -238,19 +238,6 @@ int rowdir_limit_sequences(struct rowdir *d, uint64_t limit, struct err *e)
 
 /* ---- Opening. */
 
-static int read_own_state_file(int own_dir, struct buf *text, struct rowdir_state *s, struct err *e)
-{
-	buf_clear(text);
-	if (untrusted_read(own_dir, STATE_NAME, STATE_MAX, text, e) < 0)
-		return e->code == ENOENT ? 0 : -1;
-	if (rowdir_state_parse(s, buf_span(text), e) < 0) {
-		if (e->code == EBADMSG)
-			e->code = EIO;
-		return err_wrap(e, "'%s'", STATE_NAME);
-	}
-	return 1;
-}
-
 int rowdir_check_owner(const char *path, const struct rowdir_owner *o, const struct rowdir_state *s,
                        struct err *e)
 {
@@ -317,13 +304,11 @@ static int open_state(struct rowdir *d, const struct rowdir_owner *owner, struct
                       struct err *e)
 {
 	struct rowdir_state s;
-	int r = read_own_state_file(d->own_dir, &d->state, &s, e);
+	int r = rowdir_read_state(d->dir, d->path, &d->state, &s, e);
 
 	*ret = (struct checkpoint){.sequence = 0};
-	if (r < 0)
-		return err_wrap(e, "'%s/" ROWDIR_OWN_DIR "'", d->path);
-	if (r == 0)
-		return check_rowdir_empty(d, e);
+	if (r <= 0)
+		return r < 0 ? -1 : check_rowdir_empty(d, e);
 	if (rowdir_check_owner(d->path, owner, &s, e) < 0)
 		return -1;
 	*ret = s.checkpoint;
@@ -345,12 +330,10 @@ struct rowdir *rowdir_open(const char *path, const struct rowdir_config *cfg,
 	d->mode = cfg->mode;
 	d->building = cfg->building;
 	d->dir = d->own_dir = -1;
-	d->path = strdup(path);
-	d->name = strdup(cfg->owner.name);
-	d->store = strdup(cfg->owner.store);
-	if (d->path == NULL || d->name == NULL || d->store == NULL)
-		err_set(e, ENOMEM, "out of memory");
-	else if (make_rowdir_dirs(d, e) == 0 && open_state(d, &cfg->owner, ret, e) == 0)
+	d->path = path;
+	d->name = cfg->owner.name;
+	d->store = cfg->owner.store;
+	if (make_rowdir_dirs(d, e) == 0 && open_state(d, &cfg->owner, ret, e) == 0)
 		return d;
 	rowdir_close(d);
 	return NULL;
@@ -369,9 +352,6 @@ void rowdir_close(struct rowdir *d)
 	buf_done(&d->path_buf);
 	buf_done(&d->merged);
 	buf_done(&d->state);
-	free(d->path);
-	free(d->name);
-	free(d->store);
 	free(d);
 }
 

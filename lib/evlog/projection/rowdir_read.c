@@ -8,42 +8,57 @@
 #include "evlog/projection/rowdir_impl.h"
 #include "os/access/untrusted.h"
 
-/*
- * Reads and parses the state file of the model at `path`.  Returns 1 on success, 0 if there is
- * none, or -1 on error.
- */
-static int read_model_state_file(const char *path, struct buf *text, struct rowdir_state *s,
-                                 struct err *e)
+/* A model that is open for reading. */
+struct row_reader {
+	int dir;
+	struct buf text;
+	struct rowdir_state state;
+};
+
+int rowdir_read_state(int dir, const char *path, struct buf *text, struct rowdir_state *s,
+                      struct err *e)
 {
-	int dir = file_open_dir(&io_os, AT_FDCWD, path, e);
-	int own_dir = dir < 0 ? -1 : untrusted_open_dir(&io_os, dir, ROWDIR_OWN_DIR, e);
-	int r = own_dir < 0 ? -1 : untrusted_read(own_dir, STATE_NAME, STATE_MAX, text, e);
+	const int own_dir = untrusted_open_dir(&io_os, dir, ROWDIR_OWN_DIR, e);
+	const int r = own_dir < 0 ? -1 : untrusted_read(own_dir, STATE_NAME, STATE_MAX, text, e);
 
 	file_close(&io_os, own_dir);
-	file_close(&io_os, dir);
-	if (r < 0)
-		return e->code == ENOENT ? 0 : -1;
-	if (rowdir_state_parse(s, buf_span(text), e) == 0)
+	if (r < 0 && e->code == ENOENT)
+		return 0;
+	if (r == 0 && rowdir_state_parse(s, buf_span(text), e) == 0)
 		return 1;
 	if (e->code == EBADMSG)
 		e->code = EIO;
 	return err_wrap(e, "'%s/" ROWDIR_OWN_DIR "/" STATE_NAME "'", path);
 }
 
+/* Returns the same results as rowdir_read_state().  Call close_row_reader() in any case. */
+static int open_row_reader(struct row_reader *m, const char *path, struct err *e)
+{
+	*m = (struct row_reader){.dir = file_open_dir(&io_os, AT_FDCWD, path, e)};
+	if (m->dir < 0)
+		return e->code == ENOENT ? 0 : -1;
+	return rowdir_read_state(m->dir, path, &m->text, &m->state, e);
+}
+
+static void close_row_reader(struct row_reader *m)
+{
+	file_close(&io_os, m->dir);
+	buf_done(&m->text);
+}
+
 int rowdir_read_checkpoint(const char *path, const struct rowdir_owner *owner,
                            struct checkpoint *ret, uint64_t *ret_in_files, struct err *e)
 {
-	struct rowdir_state s;
-	struct buf text = {0};
-	int r = read_model_state_file(path, &text, &s, e);
+	struct row_reader m;
+	int r = open_row_reader(&m, path, e);
 
-	if (r > 0 && rowdir_check_owner(path, owner, &s, e) < 0)
+	if (r > 0 && rowdir_check_owner(path, owner, &m.state, e) < 0)
 		r = -1;
 	if (r > 0) {
-		*ret = s.checkpoint;
-		*ret_in_files = s.applied ? s.checkpoint.sequence : s.before;
+		*ret = m.state.checkpoint;
+		*ret_in_files = m.state.applied ? ret->sequence : m.state.before;
 	}
-	buf_done(&text);
+	close_row_reader(&m);
 	return r;
 }
 
@@ -66,28 +81,24 @@ static bool find_pending(const struct rowdir_state *s, struct span path, struct 
 
 int rowdir_read_row(const char *path, struct span row, struct buf *ret, struct err *e)
 {
-	struct rowdir_state s;
-	struct buf text = {0};
+	struct row_reader m;
 	struct span found;
-	int r = read_model_state_file(path, &text, &s, e);
-	int dir;
+	int r = open_row_reader(&m, path, e);
 
-	if (r > 0 && find_pending(&s, row, &found)) {
+	if (r > 0 && find_pending(&m.state, row, &found)) {
 		buf_add(ret, found.p, found.len);
 		r = buf_ok(ret, e) < 0 ? -1 : found.len > 0;
 	} else if (r > 0) {
-		dir = file_open_dir(&io_os, AT_FDCWD, path, e);
-		r = dir < 0 ? -1 : rowdir_read_row_at(dir, row, ret, e);
-		file_close(&io_os, dir);
+		r = rowdir_read_row_at(m.dir, row, ret, e);
 	}
-	buf_done(&text);
+	close_row_reader(&m);
 	return r;
 }
 
 struct row_search {
 	const char *table;
 	struct span prefix;
-	struct rowdir_state state;
+	struct row_reader model;
 	struct buf *rows;
 };
 
@@ -100,8 +111,9 @@ static void add_row_if_matching(const struct row_search *s, struct span name, st
 }
 
 /* Searches the files, except those that the pending batch replaces or removes. */
-static int search_row_files(const struct row_search *s, int dir, struct err *e)
+static int search_row_files(const struct row_search *s, struct err *e)
 {
+	const int dir = s->model.dir;
 	const int table = untrusted_open_dir(&io_os, dir, s->table, e);
 	struct buf names = {0}, path = {0}, row = {0};
 	int r = table >= 0 ? file_list(&io_os, table, &names, e) : e->code == ENOENT ? 0 : -1;
@@ -115,7 +127,7 @@ static int search_row_files(const struct row_search *s, int dir, struct err *e)
 		buf_clear(&row);
 		buf_printf(&path, "%s/%s", s->table, name);
 		r = buf_ok(&path, e);
-		if (r == 0 && !find_pending(&s->state, buf_span(&path), &pending))
+		if (r == 0 && !find_pending(&s->model.state, buf_span(&path), &pending))
 			r = rowdir_read_row_at(dir, buf_span(&path), &row, e);
 		add_row_if_matching(s, span_str(name), buf_span(&row));
 	}
@@ -130,22 +142,18 @@ int rowdir_read_rows(const char *path, const char *table, struct span prefix, st
                      struct err *e)
 {
 	struct row_search s = {.table = table, .prefix = prefix, .rows = ret};
-	struct buf text = {0};
-	int r = read_model_state_file(path, &text, &s.state, e);
+	int r = open_row_reader(&s.model, path, e);
 	struct span name, row;
 
 	if (r > 0) {
-		const int dir = file_open_dir(&io_os, AT_FDCWD, path, e);
-
-		for (struct span rest = s.state.rows;
-		     !s.state.applied && rowdir_state_next_row(&rest, &name, &row);)
+		for (struct span rest = s.model.state.rows;
+		     !s.model.state.applied && rowdir_state_next_row(&rest, &name, &row);)
 			if (span_is(span_cut(&name, '/'), span_str(table)) &&
 			    row_name_may_have_prefix(name, prefix))
 				add_row_if_matching(&s, name, row);
-		r = dir < 0 ? -1 : search_row_files(&s, dir, e);
-		file_close(&io_os, dir);
+		r = search_row_files(&s, e);
 	}
-	buf_done(&text);
+	close_row_reader(&s.model);
 	return r;
 }
 

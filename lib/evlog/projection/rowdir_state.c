@@ -48,16 +48,8 @@ void rowdir_state_finish(struct buf *out)
  */
 static bool parse_state_line(struct span *rest, const char *key, struct span *ret)
 {
-	size_t key_len = strlen(key);
-	const char *lf = rest->len > 0 ? memchr(rest->p, '\n', rest->len) : NULL;
-	size_t len = lf != NULL ? (size_t)(lf - rest->p) : 0;
-
-	if (lf == NULL || len <= key_len || memcmp(rest->p, key, key_len) != 0 ||
-	    rest->p[key_len] != ' ')
-		return false;
-	*ret = (struct span){rest->p + key_len + 1, len - key_len - 1};
-	*rest = (struct span){lf + 1, rest->len - len - 1};
-	return true;
+	return span_next_line(rest, ret) && span_take_prefix(ret, key) &&
+	       span_take_prefix(ret, " ");
 }
 
 static bool parse_state_text(struct span *rest, const char *key, char *to, size_t max)
@@ -88,7 +80,7 @@ static bool parse_state_header(struct span *rest, bool *ret_applied)
 	const char *p = rest->p;
 	uint64_t crc;
 
-	if (rest->len < FIRST_LEN || p[FIRST_LEN - 1] != '\n')
+	if (rest->len < FIRST_LEN || p[FIRST_LEN - 1] != '\n' || p[rest->len - 1] != '\n')
 		return false;
 	*ret_applied = memcmp(p + STATE_WORD_AT, STATE_APPLIED, STATE_WORD_LEN) == 0;
 	if (!*ret_applied && memcmp(p + STATE_WORD_AT, STATE_PENDING, STATE_WORD_LEN) != 0)
@@ -116,18 +108,13 @@ static bool is_valid_row_path(struct span path)
 
 bool rowdir_state_next_row(struct span *rows, struct span *ret_path, struct span *ret_row)
 {
-	const char *lf = rows->len > 0 ? memchr(rows->p, '\n', rows->len) : NULL;
-	const char *sp = lf != NULL ? memchr(rows->p, ' ', (size_t)(lf - rows->p)) : NULL;
-
-	if (sp == NULL)
+	if (!span_next_line(rows, ret_row))
 		return false;
-	*ret_path = (struct span){rows->p, (size_t)(sp - rows->p)};
-	*ret_row = (struct span){sp + 1, (size_t)(lf - sp - 1)};
-	if (span_is(*ret_row, (struct span){"-", 1}))
+	*ret_path = span_cut(ret_row, ' ');
+	if (ret_row->len == 0)
+		return false;
+	if (span_is(*ret_row, span_str("-")))
 		ret_row->len = 0;
-	else if (ret_row->len == 0)
-		return false;
-	*rows = (struct span){lf + 1, rows->len - (size_t)(lf + 1 - rows->p)};
 	return is_valid_row_path(*ret_path);
 }
 

@@ -5,17 +5,11 @@
 
 void sql_put_name(struct buf *out, const char *p, size_t len)
 {
-	const char *end = p + len;
-
 	buf_add_char(out, '"');
-	while (p < end) {
-		const char *quote = memchr(p, '"', (size_t)(end - p));
-		const char *to = quote != NULL ? quote + 1 : end;
-
-		buf_add(out, p, (size_t)(to - p));
-		if (quote != NULL)
+	for (size_t i = 0; i < len; i++) {
+		if (p[i] == '"')
 			buf_add_char(out, '"');
-		p = to;
+		buf_add_char(out, p[i]);
 	}
 	buf_add_char(out, '"');
 }
@@ -46,43 +40,32 @@ static void put_sql_table_name(struct buf *out, const struct output *o)
 	put_raw_name(out, o->name.p + 1, o->name.len - 2, o->name.escaped);
 }
 
-/* ---- Iterating over the columns of an output */
+static void put_sql_column_name(struct buf *out, const struct json_member *column)
+{
+	put_raw_name(out, column->key, column->key_len, column->key_escaped);
+}
 
-enum part { PART_KEY, PART_SET, PART_ADD, PARTS };
+/*
+ * Appends "TABLE"."COLUMN".  Without the table, SQLite could treat an unknown column as a string.
+ */
+static void put_qualified_column(struct buf *out, const struct output *o,
+                                 const struct json_member *column)
+{
+	put_sql_table_name(out, o);
+	buf_add_char(out, '.');
+	put_sql_column_name(out, column);
+}
 
-struct column_walk {
-	const struct json_value *parts[PARTS];
-	enum part part; /* Whether the current column belongs to key, set or add. */
+/* Appends the names of an object's members, each after a comma or the given opening parenthesis. */
+static void put_column_list(struct buf *out, const struct json_value *columns, char separator)
+{
 	struct json_each it;
-	bool begun;
-	unsigned number; /* The SQL parameter number of the current column, starting at 1. */
-	struct json_member column;
-};
+	struct json_member m;
 
-static void column_walk_begin(struct column_walk *w, const struct output *o)
-{
-	*w = (struct column_walk){.parts = {&o->key, &o->set, &o->add}};
-}
-
-static bool column_walk_next(struct column_walk *w)
-{
-	for (; w->part < PARTS; w->part++, w->begun = false) {
-		if (w->parts[w->part]->type == JSON_NONE)
-			continue;
-		if (!w->begun)
-			json_each_begin(&w->it, w->parts[w->part]);
-		w->begun = true;
-		if (json_each_next(&w->it, &w->column)) {
-			w->number++;
-			return true;
-		}
+	for (json_each_begin(&it, columns); json_each_next(&it, &m); separator = ',') {
+		buf_add_char(out, separator);
+		put_sql_column_name(out, &m);
 	}
-	return false;
-}
-
-static void put_sql_column_name(struct buf *out, const struct column_walk *w)
-{
-	put_raw_name(out, w->column.key, w->column.key_len, w->column.key_escaped);
 }
 
 /* ---- Statements. */
@@ -93,8 +76,6 @@ static void put_shape(struct buf *out, const struct json_value *v)
 	struct json_member m;
 
 	buf_add_char(out, '\0');
-	if (v->type == JSON_NONE)
-		return;
 	json_each_begin(&it, v);
 	while (json_each_next(&it, &m)) {
 		/*
@@ -122,77 +103,60 @@ bool sql_has_update(const struct output *o)
 	return json_each_count(&o->set) > 0 || json_each_count(&o->add) > 0;
 }
 
-/*
- * Appends WHERE "t"."k"=?1 AND ... for the key columns.  Each column is qualified with its table,
- * so that an unknown column is an error.  SQLite could otherwise treat the quoted name as a string.
- */
+/* Appends WHERE "t"."k"=?1 AND ... for the key columns. */
 static void put_where(struct buf *out, const struct output *o)
 {
-	struct column_walk w;
+	struct json_each it;
+	struct json_member m;
 
-	buf_add_str(out, " WHERE ");
-	column_walk_begin(&w, o);
-	while (column_walk_next(&w) && w.part == PART_KEY) {
-		if (w.number > 1)
-			buf_add_str(out, " AND ");
-		put_sql_table_name(out, o);
-		buf_add_char(out, '.');
-		put_sql_column_name(out, &w);
-		buf_printf(out, "=?%u", w.number);
+	json_each_begin(&it, &o->key);
+	for (unsigned number = 1; json_each_next(&it, &m); number++) {
+		buf_add_str(out, number == 1 ? " WHERE " : " AND ");
+		put_qualified_column(out, o, &m);
+		buf_printf(out, "=?%u", number);
 	}
 }
 
 void sql_put_update(struct buf *out, const struct output *o)
 {
-	struct column_walk w;
-	bool first = true;
+	size_t number = json_each_count(&o->key);
+	const char *separator = " SET ";
+	struct json_each it;
+	struct json_member m;
 
 	assert(o->kind == OUTPUT_UPSERT && sql_has_update(o));
 	buf_add_str(out, "UPDATE ");
 	put_sql_table_name(out, o);
-	column_walk_begin(&w, o);
-	while (column_walk_next(&w)) {
-		if (w.part == PART_KEY)
-			continue;
-		buf_add_str(out, first ? " SET " : ",");
-		first = false;
-		put_sql_column_name(out, &w);
-		if (w.part == PART_ADD) {
-			buf_add_str(out, "=coalesce(");
-			put_sql_table_name(out, o);
-			buf_add_char(out, '.');
-			put_sql_column_name(out, &w);
-			buf_printf(out, ",0)+?%u", w.number);
-		} else {
-			buf_printf(out, "=?%u", w.number);
-		}
+	for (json_each_begin(&it, &o->set); json_each_next(&it, &m); separator = ",") {
+		buf_add_str(out, separator);
+		put_sql_column_name(out, &m);
+		buf_printf(out, "=?%zu", ++number);
+	}
+	for (json_each_begin(&it, &o->add); json_each_next(&it, &m); separator = ",") {
+		buf_add_str(out, separator);
+		put_sql_column_name(out, &m);
+		buf_add_str(out, "=coalesce(");
+		put_qualified_column(out, o, &m);
+		buf_printf(out, ",0)+?%zu", ++number);
 	}
 	put_where(out, o);
 }
 
 void sql_put_insert(struct buf *out, const struct output *o)
 {
-	struct column_walk w;
-	unsigned count = 0;
+	const size_t count =
+	    json_each_count(&o->key) + json_each_count(&o->set) + json_each_count(&o->add);
 
 	assert(o->kind == OUTPUT_UPSERT);
 	buf_add_str(out, "INSERT INTO ");
 	put_sql_table_name(out, o);
-	column_walk_begin(&w, o);
-	while (column_walk_next(&w)) {
-		buf_add_char(out, w.number == 1 ? '(' : ',');
-		put_sql_column_name(out, &w);
-		count = w.number;
-	}
-	for (unsigned i = 1; i <= count; i++)
-		buf_printf(out, i == 1 ? ") VALUES(?%u" : ",?%u", i);
-	buf_add_str(out, ") ON CONFLICT(");
-	column_walk_begin(&w, o);
-	while (column_walk_next(&w) && w.part == PART_KEY) {
-		if (w.number > 1)
-			buf_add_char(out, ',');
-		put_sql_column_name(out, &w);
-	}
+	put_column_list(out, &o->key, '(');
+	put_column_list(out, &o->set, ',');
+	put_column_list(out, &o->add, ',');
+	for (size_t i = 1; i <= count; i++)
+		buf_printf(out, i == 1 ? ") VALUES(?%zu" : ",?%zu", i);
+	buf_add_str(out, ") ON CONFLICT");
+	put_column_list(out, &o->key, '(');
 	buf_add_str(out, ") DO NOTHING");
 }
 

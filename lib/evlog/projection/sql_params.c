@@ -1,14 +1,10 @@
 #include "evlog/projection/sql_params.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <string.h>
 
 #define PARAM_NUMBER_MAX 65535u
-
-static bool is_sql_digit(char c)
-{
-	return c >= '0' && c <= '9';
-}
 
 static bool is_sql_letter(char c)
 {
@@ -52,7 +48,7 @@ static size_t measure_dollar_quoted(struct span s)
 	const char *end;
 	size_t tag = 1;
 
-	while (tag < s.len && (is_sql_letter(s.p[tag]) || is_sql_digit(s.p[tag])))
+	while (tag < s.len && (is_sql_letter(s.p[tag]) || text_is_digit(s.p[tag])))
 		tag++;
 	if (tag == s.len || s.p[tag++] != '$')
 		return 1;
@@ -62,7 +58,7 @@ static size_t measure_dollar_quoted(struct span s)
 
 static bool is_dollar_param(struct span s)
 {
-	return s.len > 1 && s.p[0] == '$' && is_sql_digit(s.p[1]);
+	return s.len > 1 && s.p[0] == '$' && text_is_digit(s.p[1]);
 }
 
 static size_t measure_sql_token(struct span s)
@@ -81,11 +77,11 @@ static size_t measure_sql_token(struct span s)
 		while (n < s.len && s.p[n] != '\n' && s.p[n] != '\r')
 			n++;
 	else if (s.p[0] == '?' || s.p[0] == '$')
-		while (n < s.len && is_sql_digit(s.p[n]))
+		while (n < s.len && text_is_digit(s.p[n]))
 			n++;
 	else if (is_sql_letter(s.p[0]))
 		while (n < s.len &&
-		       (is_sql_letter(s.p[n]) || is_sql_digit(s.p[n]) || s.p[n] == '$'))
+		       (is_sql_letter(s.p[n]) || text_is_digit(s.p[n]) || s.p[n] == '$'))
 			n++;
 	return n;
 }

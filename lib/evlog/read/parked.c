@@ -43,8 +43,7 @@ static bool parse_record(const struct frame *f, struct park_record *ret)
 	 * reason is an error message, which may quote data.
 	 */
 	if (ret->reason.len <= strlen(EXIT_REASON "255") &&
-	    ret->reason.len >= strlen(EXIT_REASON) &&
-	    memcmp(ret->reason.p, EXIT_REASON, strlen(EXIT_REASON)) == 0)
+	    span_has_prefix(ret->reason, span_str(EXIT_REASON)))
 		ret->reason.len = 0;
 	v = json_find(&d, "sequence");
 	return v != NULL && json_get_u64(v, &ret->event, &ignored) == 0;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "evlog/store/store_impl.h"
@@ -70,17 +71,14 @@ static bool parse_rule_age(const struct json_doc *d, struct retain_rule *rule)
  */
 static bool parse_rule(struct span data, struct buf *selector, struct retain_rule *ret)
 {
-	const struct json_value *v;
 	struct json_doc doc;
 	struct err ignored;
 
 	*ret = (struct retain_rule){.max_count = 0};
 	if (json_scan(data.p, data.len, &doc, &ignored) < 0)
 		return false;
-	v = json_find(&doc, "selector");
 	buf_clear(selector);
-	if (v == NULL || v->type != JSON_STRING || v->len == 2 ||
-	    json_unescape(selector, v->p + 1, v->len - 2, &ignored) < 0)
+	if (!json_each_text(&doc.value, "selector", selector) || selector->len == 0)
 		return false;
 	ret->selector = buf_span(selector);
 	return parse_rule_limit(&doc, "max_count", &ret->max_count) &&

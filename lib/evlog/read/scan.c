@@ -12,7 +12,6 @@
 
 #include "base/container_of.h"
 #include "evlog/read/read.h"
-#include "evlog/read/scan_impl.h"
 #include "evlog/store/store_impl.h"
 
 #define SCAN_READ (256u << 10)

@@ -6,11 +6,14 @@
 #include <unistd.h>
 
 #include "base/hash.h"
+#include "base/id.h"
 #include "base/text.h"
 #include "evlog/read/read.h"
 #include "evlog/store/admin_backend.h"
 #include "evlog/store/store_impl.h"
 #include "os/access/untrusted.h"
+
+static_assert(SNAPSHOT_PROGRAM_LEN == ID_LEN, "id_put_hex() formats the hashes");
 
 #define DIR_NAME "snap"
 #define FILE_MAX (SNAPSHOT_HEAD_MAX + SNAPSHOT_STATE_MAX + 1)
@@ -20,9 +23,9 @@ static void snapshot_file_name(char to[SNAPSHOT_NAME_LEN + 1], const struct snap
 	unsigned char hash[HASH_BLAKE2B_LEN];
 
 	hash_blake2b_256(k->stream.p, k->stream.len, hash);
-	snapshot_put_hex(to, hash, SNAPSHOT_PROGRAM_LEN);
+	id_put_hex(to, hash);
 	to[SNAPSHOT_HEX_LEN] = '-';
-	snapshot_put_hex(to + SNAPSHOT_HEX_LEN + 1, k->program, SNAPSHOT_PROGRAM_LEN);
+	id_put_hex(to + SNAPSHOT_HEX_LEN + 1, k->program);
 	to[SNAPSHOT_NAME_LEN] = '\0';
 }
 
@@ -39,7 +42,7 @@ static bool snapshot_matches_log(struct evlog *s, const struct snapshot_head *c,
 	struct frame f;
 	struct err ignored;
 
-	snapshot_put_hex(program, k->program, SNAPSHOT_PROGRAM_LEN);
+	id_put_hex(program, k->program);
 	return span_is(c->stream, k->stream) && c->first == k->first && c->version >= k->first &&
 	       memcmp(c->program, program, sizeof(program)) == 0 &&
 	       evlog_get_version(s, k->stream, c->version, end, &f, &ignored) > 0 &&
@@ -109,7 +112,7 @@ int snapshot_save(struct evlog *s, const struct snapshot_key *k, const struct fr
 	if (state.len > SNAPSHOT_STATE_MAX)
 		return err_set(e, EFBIG, "the state has more than %u bytes", SNAPSHOT_STATE_MAX);
 	snapshot_file_name(name, k);
-	snapshot_put_hex(h.program, k->program, SNAPSHOT_PROGRAM_LEN);
+	id_put_hex(h.program, k->program);
 	snapshot_text_put(&b, &h, state, s->salt);
 	r = buf_ok(&b, e);
 	if (r == 0)

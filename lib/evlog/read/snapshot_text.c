@@ -24,12 +24,6 @@ static const struct {
 
 #define COLUMN_COUNT COUNT(columns)
 
-void snapshot_put_hex(char *to, const unsigned char *p, size_t n)
-{
-	for (size_t i = 0; i < n; i++)
-		text_put_hex(to + 2 * i, p[i], 2);
-}
-
 void snapshot_text_put(struct buf *b, const struct snapshot_head *h, struct span state,
                        uint32_t salt)
 {

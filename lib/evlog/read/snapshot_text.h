@@ -37,8 +37,6 @@ struct snapshot_head {
 	struct span stream; /* The stream's name (borrowed). */
 };
 
-void snapshot_put_hex(char *to, const unsigned char *p, size_t n);
-
 /* Appends a whole snapshot file to *b.  The length comes from `state`; h->state_len is ignored. */
 void snapshot_text_put(struct buf *b, const struct snapshot_head *h, struct span state,
                        uint32_t salt);

@@ -8,26 +8,11 @@
 /* Following one pointer in a stream costs about as much as scanning this many events of the log. */
 #define STEP_COST 8
 
-/* A growable list of index entries, which ends up with the newest event of each stream. */
+/* The index entries of the newest event of each stream. */
 struct heads {
 	struct active_slot *v;
-	size_t len, cap;
+	size_t len;
 };
-
-static int append_stream_head(struct heads *h, const struct active_slot *x, struct err *e)
-{
-	if (h->len == h->cap) {
-		size_t cap = h->cap == 0 ? 1024 : h->cap * 2;
-		struct active_slot *v = reallocarray(h->v, cap, sizeof(*v));
-
-		if (v == NULL)
-			return err_set(e, ENOMEM, "out of memory");
-		h->v = v;
-		h->cap = cap;
-	}
-	h->v[h->len++] = *x;
-	return 0;
-}
 
 static int compare_heads_by_key(const void *a, const void *b)
 {
@@ -47,25 +32,23 @@ static int compare_heads_by_seq(const void *a, const void *b)
 
 static int collect_heads(struct evlog *s, struct heads *h, struct err *e)
 {
+	struct buf all = {0};
+	struct active_slot x;
 	size_t n = 0;
+	int r = 0;
 
 	if (store_refresh(s, e) < 0 || index_load(s, RUN_HEADS, e) < 0)
 		return -1;
 	for (size_t i = 0; i < (size_t)s->active.capacity * 2; i++)
-		if (s->active.heads[i].key != 0 &&
-		    append_stream_head(h, &s->active.heads[i], e) < 0)
-			return -1;
-	for (size_t i = 0; i < s->run_count[RUN_HEADS]; i++) {
-		struct active_slot x;
-		uint64_t at = 0;
-		int r;
-
-		while ((r = run_file_next_entry(&s->runs[RUN_HEADS][i], &at, &x, e)) > 0)
-			if (append_stream_head(h, &x, e) < 0)
-				return -1;
-		if (r < 0)
-			return -1;
-	}
+		if (s->active.heads[i].key != 0)
+			buf_add(&all, &s->active.heads[i], sizeof(x));
+	for (size_t i = 0; r == 0 && i < s->run_count[RUN_HEADS]; i++)
+		for (uint64_t at = 0;
+		     (r = run_file_next_entry(&s->runs[RUN_HEADS][i], &at, &x, e)) > 0;)
+			buf_add(&all, &x, sizeof(x));
+	*h = (struct heads){(struct active_slot *)(void *)all.data, all.len / sizeof(x)};
+	if (r < 0 || buf_ok(&all, e) < 0)
+		return -1;
 	if (h->len > 0)
 		qsort(h->v, h->len, sizeof(*h->v), compare_heads_by_key);
 	for (size_t i = 0; i < h->len; i++)
@@ -97,7 +80,7 @@ static int rewind_head_to(struct evlog *s, uint64_t seq, uint64_t at_most, struc
 	int r = store_read_frame(s, seq, f, e);
 
 	while (r > 0 && f->seq > at_most)
-		r = f->prev == 0 ? 0 : store_read_frame(s, f->prev, f, e);
+		r = dir_previous_frame(s, f, e);
 	return r;
 }
 

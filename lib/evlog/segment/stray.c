@@ -176,11 +176,10 @@ int stray_each_file(struct evlog *s, stray_file_fn *fn, void *arg, struct err *e
 	return each_in_range(s, 1, FRAME_SEQ_MAX, fn, arg, e);
 }
 
-static int refuse_file(const struct stray_file *f, void *arg, struct err *e)
+static int refuse_file(const struct stray_file *f, void *, struct err *e)
 {
 	char name[SEGMENT_NAME_MAX];
 
-	(void)arg;
 	segment_name(name, f->base);
 	return err_set(e, EVLOG_DAMAGED, "cannot use 'log/%s': %s", name, f->text);
 }

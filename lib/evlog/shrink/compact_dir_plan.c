@@ -25,27 +25,15 @@ static int pin_colliding_keys(struct compact_plan *p, struct span stream, uint64
 {
 	for (uint32_t n = 0; n < KEYS_MAX; n++) {
 		uint64_t k = index_key(p->s, stream, (struct span){"", 0}, n);
-		uint64_t *v;
 
 		if (n == 0 && k == key)
 			return 0;
-		v = reallocarray(p->pinned, p->pinned_count + 1, sizeof(*v));
-		if (v == NULL)
-			return err_set(e, ENOMEM, "out of memory");
-		p->pinned = v;
-		v[p->pinned_count++] = k;
+		if (seqs_add(&p->pinned, k, e) < 0)
+			return -1;
 		if (k == key)
 			return 0;
 	}
 	return 0;
-}
-
-static bool is_pinned(const struct compact_plan *p, uint64_t key)
-{
-	for (size_t i = 0; i < p->pinned_count; i++)
-		if (p->pinned[i] == key)
-			return true;
-	return false;
 }
 
 int dir_locate_cut(struct compact_plan *p, struct stream_cut *c, struct frame f, struct err *e)
@@ -82,13 +70,13 @@ int dir_locate_cut(struct compact_plan *p, struct stream_cut *c, struct frame f,
 	return r < 0 && e->code == EVLOG_GAP ? 0 : r;
 }
 
-int dir_resolve_cuts(struct compact_plan *p, struct err *e)
+int dir_resolve_cuts(struct compact_plan *p, struct err *)
 {
 	size_t n = 0;
 
-	(void)e;
+	seqs_sort(&p->pinned);
 	for (size_t i = 0; i < p->count; i++)
-		if (!is_pinned(p, p->cuts[i].key))
+		if (!seqs_has(&p->pinned, p->cuts[i].key))
 			p->cuts[n++] = p->cuts[i];
 	p->count = n;
 	return 0;
@@ -108,12 +96,10 @@ static int list_parts(struct compact_plan *p, struct err *e)
 		return err_set(e, ENOMEM, "out of memory");
 	for (size_t i = 0; i < p->part_count; i++) {
 		bool sealed = i < s->segment_count;
-		char name[SEGMENT_NAME_MAX];
 
 		p->parts[i].base = sealed ? s->segments[i].base : s->log_base;
 		p->parts[i].last = sealed ? s->segments[i].last : UINT64_MAX;
-		segment_name(name, p->parts[i].base);
-		snprintf(p->parts[i].file, sizeof(p->parts[i].file), "log/%s", name);
+		segment_path(p->parts[i].file, sizeof(p->parts[i].file), p->parts[i].base);
 	}
 	return 0;
 }

@@ -64,8 +64,7 @@ struct compact_plan {
 	uint32_t *slots;
 	size_t mask;
 	/* Index keys on which several streams collide.  These streams are not compacted. */
-	uint64_t *pinned;
-	size_t pinned_count;
+	struct seqs pinned;
 	struct cursor_holder *holders;
 	size_t holder_count;
 	struct compact_part *parts; /* An entry for each segment, with the active segment last. */

@@ -43,7 +43,7 @@ void compact_plan_done(struct compact_plan *p)
 	buf_done(&p->names);
 	free(p->cuts);
 	free(p->slots);
-	free(p->pinned);
+	seqs_done(&p->pinned);
 	free(p->holders);
 	free(p->parts);
 	*p = (struct compact_plan){0};
@@ -63,16 +63,6 @@ static struct stream_cut *new_cut(struct compact_plan *p)
 		p->cap = cap;
 	}
 	return &p->cuts[p->count];
-}
-
-static int note_parked_stream(struct compact_plan *p, struct span name, struct err *e)
-{
-	if (name.len <= strlen(PARK_PREFIX) ||
-	    memcmp(name.p, PARK_PREFIX, strlen(PARK_PREFIX)) != 0)
-		return 0;
-	buf_add(&p->parked_streams, name.p, name.len);
-	buf_add_char(&p->parked_streams, '\0');
-	return buf_ok(&p->parked_streams, e);
 }
 
 /*
@@ -102,7 +92,10 @@ static int add_stream_cut(const struct frame *head, uint64_t key, void *arg, str
 	/* Copy the name, because the lookups below overwrite the memory that `head` points to. */
 	*c = (struct stream_cut){.at = p->names.len, .len = head->stream.len, .key = key};
 	buf_add(&p->names, head->stream.p, head->stream.len);
-	if (buf_ok(&p->names, e) < 0 || note_parked_stream(p, cut_stream_name(p, c), e) < 0)
+	if (span_has_prefix(head->stream, span_str(PARK_PREFIX)))
+		buf_printf(&p->parked_streams, "%.*s%c", (int)head->stream.len, head->stream.p,
+		           '\0');
+	if (buf_ok(&p->names, e) < 0 || buf_ok(&p->parked_streams, e) < 0)
 		return -1;
 	c->is_foreign = is_foreign;
 	c->keeps_deletion = head->kind != FRAME_DELETED && !retain_is_exempt(head->stream);

@@ -44,14 +44,6 @@ struct admin_backend {
 	int (*writers)(const struct evlog *s, struct writers *ret, struct err *e);
 	/* Passes each event to verify_event(), and reports other findings (verify_impl.h). */
 	int (*verify)(struct verify *v, bool deep);
-	/* Visits the open or the accepted losses.  NULL if the store does not record losses. */
-	int (*each_loss)(struct evlog *s, bool is_accepted, finding_fn *fn, void *arg,
-	                 struct err *e);
-	/*
-	 * Reads a fact that evlog_restore() has recorded (origin.h), or fails with ENOENT.  NULL if
-	 * that function cannot create this kind of store.
-	 */
-	int (*read_origin)(const struct evlog *s, const char *name, struct buf *ret, struct err *e);
 
 	const struct snapshot_backend *snapshots;
 	const struct attachment_backend *attachments;
@@ -66,7 +58,8 @@ extern const struct compact_backend dir_compaction, pg_compaction;
 
 /* The operations of dir_admin that are not in admin/stat.c. */
 int dir_verify(struct verify *v, bool deep);
+
+/* Visits the recorded losses that repair has accepted, or those that it has not. */
 int dir_each_loss(struct evlog *s, bool is_accepted, finding_fn *fn, void *arg, struct err *e);
-int dir_read_origin(const struct evlog *s, const char *name, struct buf *ret, struct err *e);
 
 #endif

@@ -44,4 +44,7 @@ enum scan_result dir_scan_next(struct scan *base, uint64_t last, struct frame *f
                                struct err *e);
 void dir_scan_free(struct scan *base);
 
+/* Makes a scan of a directory also return stubs (frames of kind X), for verify. */
+void scan_include_stubs(struct scan *base);
+
 #endif

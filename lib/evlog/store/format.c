@@ -62,14 +62,12 @@ int format_raise(const struct io *io, int dir, struct err *e)
  */
 static int parse_format_line(struct span line, struct format *f, bool *has_uuid)
 {
-	const char *sp = memchr(line.p, ' ', line.len);
-	struct span key, value;
+	struct span value = line;
+	const struct span key = span_cut(&value, ' ');
 	struct err ignored;
 
-	if (sp == NULL)
+	if (value.p == NULL)
 		return -1;
-	key = (struct span){line.p, (size_t)(sp - line.p)};
-	value = (struct span){sp + 1, line.len - key.len - 1};
 	if (span_is(key, span_str("uuid"))) {
 		*has_uuid = true;
 		return value.len == ID_HEX_LEN ? id_parse(value.p, value.len, f->uuid, &ignored)

@@ -509,9 +509,8 @@ static int open_store_files(struct evlog *s, const char *path, struct err *e)
 	return file_is_full(e) ? use_private_state(s, e) : -1;
 }
 
-int dir_open_store(struct evlog *s, const char *path, const struct evlog_config *cfg, struct err *e)
+int dir_open_store(struct evlog *s, const char *path, const struct evlog_config *, struct err *e)
 {
-	(void)cfg;
 	if (open_store_files(s, path, e) < 0)
 		return -1;
 	s->epoch = ctl_get32(&s->ctl->epoch);

@@ -246,13 +246,12 @@ static int write_commit(struct evlog *s, struct commit *c, uint32_t end, int64_t
 	return 0;
 }
 
-static int load_stream_from_index(struct evlog *s, struct span name, const struct expect *first,
+static int load_stream_from_index(struct evlog *s, struct span name, const struct expect *,
                                   struct commit_stream *ret, struct err *e)
 {
 	struct frame f;
 	const int r = lookup_head(s, name, &f, &ret->key, e);
 
-	(void)first;
 	if (r > 0) {
 		ret->is = (struct stream_state){.exists = true,
 		                                .deleted = f.kind == FRAME_DELETED,
