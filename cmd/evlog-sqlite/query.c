@@ -80,7 +80,7 @@ static void put_select(const char *table, const struct key_column *columns, size
 
 /*
  * Appends a double with the fewest digits (15 to 17) that parse back to the same value.  A whole
- * number gets ".0" to tell it from an integer.
+ * number gets ".0" to distinguish it from an integer.
  */
 static void put_real(struct buf *out, double d)
 {

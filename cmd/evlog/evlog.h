@@ -44,7 +44,6 @@ enum long_option {
 	OPT_ID_FROM,
 	OPT_INIT,
 	OPT_INTO,
-	OPT_JSON,
 	OPT_LOG_ONLY,
 	OPT_MAX_AGE,
 	OPT_MAX_COUNT,

@@ -30,46 +30,34 @@ void input_prefix_error(const struct input *in, struct err *e)
 	origin_prefix_error(&o, e);
 }
 
-static void suggest_array_option(const struct input *in, struct span text, struct err *e)
-{
-	const struct err why = *e;
-
-	if (in->is_json && text.len > 0 && *text.p == '[')
-		err_set(e, why.code, "%s; 'evlog append --array' makes an event of each element",
-		        why.msg);
-}
-
 void input_explain_error(const struct input *in, struct span line, struct err *e)
 {
-	if (in->splits_arrays) {
+	struct err why;
+
+	if (in->splits_arrays)
 		json_lines_locate(e, line, in->line, in->arrays.at.column);
-	} else {
+	else
 		json_lines_explain(e, line, in->line);
-		suggest_array_option(in, line, e);
-	}
+	why = *e;
+	if (in->is_json && !in->splits_arrays && line.len > 0 && *line.p == '[')
+		err_set(e, why.code, "%s; 'evlog append --array' makes an event of each element",
+		        why.msg);
 	input_prefix_error(in, e);
 }
 
-int input_parse_event_array(struct span line, struct json_each *ret, struct err *e)
+static int begin_event_array(struct input *in, struct span line, struct err *e)
 {
-	struct json_each elements;
 	struct json_member m;
 	struct json_doc doc;
-	size_t at = 0;
 
-	while (at < line.len && (line.p[at] == ' ' || line.p[at] == '\t'))
-		at++;
-	if (at == line.len || line.p[at] != '[')
-		return 0;
 	if (json_scan(line.p, line.len, &doc, e) < 0)
 		return -1;
-	json_each_begin(&elements, &doc.value);
-	while (json_each_next(&elements, &m))
+	for (json_each_begin(&in->events, &doc.value); json_each_next(&in->events, &m);)
 		if (json_each_find(&m.value, "specversion").type == JSON_NONE)
 			return err_set(e, EVLOG_BAD_EVENT,
 			               "not all elements of the array are CloudEvents");
-	json_each_begin(ret, &doc.value);
-	return 1;
+	json_each_begin(&in->events, &doc.value);
+	return 0;
 }
 
 void origin_prefix_error(const struct origin *o, struct err *e)
@@ -149,31 +137,26 @@ static bool is_input_readable(const struct input *in, bool wait)
 	return poll(fds, 2, wait ? -1 : 0) > 0 && fds[0].revents != 0;
 }
 
-static int reserve_input_space(struct input *in, struct err *e)
+static void reserve_input_space(struct input *in)
 {
 	size_t left = in->end - in->begin;
-	char *data;
 
 	memmove(in->data, in->data + in->begin, left);
 	in->scanned -= in->begin;
 	in->begin = 0;
 	in->end = left;
-	if (in->cap - left >= BLOCK_SIZE)
-		return 0;
-	data = realloc(in->data, 2 * in->cap);
-	if (data == NULL)
-		return err_set(e, ENOMEM, "out of memory");
-	in->data = data;
-	in->cap *= 2;
-	return 0;
+	if (in->cap - left < BLOCK_SIZE) {
+		in->data = tool_grow_array(in->data, in->cap, 2 * in->cap, 1);
+		in->cap *= 2;
+	}
 }
 
 static int fill_input_buffer(struct input *in, struct err *e)
 {
 	ssize_t n;
 
-	if (in->cap - in->end < BLOCK_SIZE && reserve_input_space(in, e) < 0)
-		return -1;
+	if (in->cap - in->end < BLOCK_SIZE)
+		reserve_input_space(in);
 	do
 		n = read(in->fd, in->data + in->end, in->cap - in->end);
 	while (n < 0 && errno == EINTR && input_signal() == 0);
@@ -318,10 +301,8 @@ static enum input_step next_array_element(struct input *in, struct span *ret, st
 	return step;
 }
 
-enum input_step input_next(struct input *in, struct span *ret_line, struct err *e)
+static enum input_step next_input_line(struct input *in, struct span *ret_line, struct err *e)
 {
-	if (in->splits_arrays)
-		return next_array_element(in, ret_line, e);
 	for (;;) {
 		enum input_step step;
 
@@ -340,6 +321,28 @@ enum input_step input_next(struct input *in, struct span *ret_line, struct err *
 		if (step != INPUT_LINE)
 			return step;
 	}
+}
+
+enum input_step input_next(struct input *in, struct span *ret_line, struct err *e)
+{
+	struct json_member m;
+
+	if (in->splits_arrays)
+		return next_array_element(in, ret_line, e);
+	while (in->events.p == in->events.end || !json_each_next(&in->events, &m)) {
+		const enum input_step step = next_input_line(in, ret_line, e);
+
+		in->events = (struct json_each){0};
+		if (step != INPUT_LINE || !in->has_events ||
+		    !span_has_prefix(span_trim(*ret_line), span_str("[")))
+			return step;
+		if (begin_event_array(in, *ret_line, e) < 0) {
+			input_explain_error(in, *ret_line, e);
+			return INPUT_BAD;
+		}
+	}
+	*ret_line = (struct span){m.value.p, m.value.len};
+	return INPUT_LINE;
 }
 
 enum input_step input_read_all(struct input *in, size_t max, struct span *ret_bytes, struct err *e)

@@ -26,7 +26,7 @@ struct input {
 	int fd;           /* Descriptor of the current file, or -1 if no file is open. */
 	uint64_t line;    /* Line number of the last INPUT_LINE, starting at 1. */
 	bool is_json;     /* Treat an indented JSON value that spans several lines as one line. */
-	bool has_events;  /* Also treat any array of objects as one line. */
+	bool has_events;  /* Treat each element of an array of CloudEvents as a line. */
 	bool at_end;      /* The end of the current file was reached. */
 	bool paused;
 	char *data;
@@ -34,6 +34,7 @@ struct input {
 	struct json_lines record; /* Scanner state for the JSON record that starts at `begin`. */
 	size_t scanned; /* The search for a line end has found no LF in [begin, scanned). */
 	uint64_t more;  /* Number of continuation lines that the last INPUT_LINE had. */
+	struct json_each events; /* The rest of the current array of CloudEvents. */
 	bool keeps_blank_lines;
 	/* The input consists of JSON arrays, and each element counts as a line. */
 	bool splits_arrays;
@@ -58,13 +59,6 @@ struct origin {
 
 /* Returns the position of the last line read. */
 struct origin input_origin(const struct input *in);
-
-/*
- * Checks whether a line is an array of CloudEvents.  Returns 1 if so, and sets *ret to iterate over
- * the events.  Returns 0 if the line is not an array, or -1 if the array has other elements or is
- * invalid JSON.
- */
-int input_parse_event_array(struct span line, struct json_each *ret, struct err *e);
 
 /*
  * Extends the error for a rejected line with its location and, if it can be recognized, the actual

@@ -51,7 +51,7 @@ static const struct verb verbs[] = {
      "set NAME SEQUENCE\n"
      "rm NAME\n"
      "lag NAME|--all [--max N] [-q] [--json]",
-     "list, set and remove cursors, and show their lag", cursor_options, 0,
+     "list, set and remove cursors, and show their lag", cursor_options, VERB_REPORTS,
      "ls set rm lag, @cursor, -", "evlog cursor lag mail --max 1000"},
     {"version", version_run, "STREAM [--json]", "print the last version of a stream, or none", NULL,
      VERB_REPORTS, "@stream", "evlog version order-42"},
@@ -97,7 +97,7 @@ static const struct verb verbs[] = {
      "evlog query orders order-42"},
     {"init", init_run, "[--shared] [DIR]", "create a store", init_options, 0, "dir",
      "evlog init events"},
-    {"stat", stat_run, "[--json]", "show the size and condition of the store", stat_options, 0,
+    {"stat", stat_run, "[--json]", "show the size and condition of the store", NULL, VERB_REPORTS,
      NULL, "evlog stat"},
     {"verify", verify_run, "[--deep] [-q]", "check the store", verify_options, VERB_PRINTS_JSON,
      NULL, "evlog verify --deep"},

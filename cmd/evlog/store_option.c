@@ -13,8 +13,6 @@
 
 #define STORE_POLL_MS 250
 
-enum open_mode { OPEN_NORMALLY, OPEN_TO_FOLLOW, OPEN_WITHOUT_RECOVERY };
-
 void parse_store_option(struct store_option *p, const struct opts *o, int id)
 {
 	if (id == 's') {
@@ -82,78 +80,40 @@ static struct evlog *open_event_store_at(const struct store_option *p, const cha
 	return s;
 }
 
-[[noreturn]] static void fail_to_open_event_store(const char *path, const struct err *e)
-{
-	/* The characters ? and & of a URL are special in a shell. */
-	const char *quote = url_is_postgresql(path) ? "\"" : "";
-
-	if (e->code == EVLOG_NO_STORE)
-		tool_dief(TOOL_NOINPUT, "no store at '%s'; 'evlog init %s%s%s' creates one", path,
-		          quote, path, quote);
-	tool_fail(e);
-}
-
-static struct evlog *open_existing_event_store(const struct store_option *p, enum open_mode mode)
+struct evlog *open_event_store_in_mode(const struct store_option *p, enum open_mode mode)
 {
 	struct err e;
 	bool is_default;
 	char *path = find_event_store(p, &is_default);
+	/* The characters ? and & of a URL are special in a shell. */
+	const char *quote = url_is_postgresql(path) ? "\"" : "";
 	struct evlog *s = open_event_store_at(p, path, mode, &e);
 
+	if (s == NULL && e.code == EVLOG_NO_STORE && mode == OPEN_TO_APPEND) {
+		if (create_event_store(path, is_default, &(struct evlog_init){0}, &e) == 0)
+			tool_warn("created store '%s'", path);
+		else if (e.code != EEXIST) /* EEXIST: another process created the store first. */
+			fail_to_create_store(&e);
+		s = open_event_store_at(p, path, mode, &e);
+	}
+	for (int n = 0; s == NULL && e.code == EVLOG_NO_STORE && mode == OPEN_TO_FOLLOW; n++) {
+		if (n == 0)
+			tool_warn("no store at '%s' yet; waiting for it", path);
+		wait_pause(wait_deadline_ms(STORE_POLL_MS));
+		s = open_event_store_at(p, path, mode, &e);
+	}
+	if (s == NULL && e.code == EVLOG_NO_STORE)
+		tool_dief(TOOL_NOINPUT, "no store at '%s'; 'evlog init %s%s%s' creates one", path,
+		          quote, path, quote);
 	if (s == NULL)
-		fail_to_open_event_store(path, &e);
+		tool_fail(&e);
 	free(path);
 	return s;
 }
 
 struct evlog *open_event_store(const struct store_option *p)
 {
-	return open_existing_event_store(p, OPEN_NORMALLY);
-}
-
-struct evlog *open_event_store_to_follow(const struct store_option *p)
-{
-	bool is_default, has_warned = false;
-	char *path = find_event_store(p, &is_default);
-	struct evlog *s;
-	struct err e;
-
-	while ((s = open_event_store_at(p, path, OPEN_TO_FOLLOW, &e)) == NULL &&
-	       e.code == EVLOG_NO_STORE) {
-		if (!has_warned)
-			tool_warn("no store at '%s' yet; waiting for it", path);
-		has_warned = true;
-		wait_pause(wait_deadline_ms(STORE_POLL_MS));
-	}
-	if (s == NULL)
-		fail_to_open_event_store(path, &e);
-	free(path);
-	return s;
-}
-
-struct evlog *open_event_store_without_recovery(const struct store_option *p)
-{
-	return open_existing_event_store(p, OPEN_WITHOUT_RECOVERY);
-}
-
-struct evlog *open_event_store_to_append(const struct store_option *p)
-{
-	struct err e;
-	bool is_default;
-	char *path = find_event_store(p, &is_default);
-	struct evlog *s = open_event_store_at(p, path, OPEN_NORMALLY, &e);
-
-	if (s == NULL && e.code == EVLOG_NO_STORE) {
-		if (create_event_store(path, is_default, &(struct evlog_init){0}, &e) == 0)
-			tool_warn("created store '%s'", path);
-		else if (e.code != EEXIST) /* EEXIST: another process created the store first. */
-			fail_to_create_store(&e);
-		s = open_event_store_at(p, path, OPEN_NORMALLY, &e);
-	}
-	if (s == NULL)
-		fail_to_open_event_store(path, &e);
-	free(path);
-	return s;
+	return open_event_store_in_mode(p, OPEN_NORMALLY);
 }
 
 void sync_other_writers(struct evlog *s)

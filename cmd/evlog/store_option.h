@@ -35,15 +35,16 @@ int create_event_store(const char *path, bool is_default, const struct evlog_ini
 
 /* Opens an existing store for reading and maintenance, or exits. */
 struct evlog *open_event_store(const struct store_option *p);
-/*
- * Opens the store, waiting until it exists.  A service that follows the log may start before the
- * first event is appended, or before the store's server.
- */
-struct evlog *open_event_store_to_follow(const struct store_option *p);
-/* Opens an existing store without running recovery, so that verify changes nothing. */
-struct evlog *open_event_store_without_recovery(const struct store_option *p);
-/* Opens the store for appending, and creates it if it does not exist. */
-struct evlog *open_event_store_to_append(const struct store_option *p);
+/* The ways to open a store. */
+enum open_mode {
+	OPEN_NORMALLY,
+	OPEN_TO_APPEND, /* Create the store if it does not exist. */
+	/* Wait for the store, because a service may start before the first event or the server. */
+	OPEN_TO_FOLLOW,
+	OPEN_WITHOUT_RECOVERY /* Change nothing, for verify. */
+};
+
+struct evlog *open_event_store_in_mode(const struct store_option *p, enum open_mode mode);
 
 /*
  * Syncs the events that other processes have written, or exits on failure.  Called by verbs whose

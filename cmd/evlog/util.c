@@ -15,21 +15,12 @@ int report_error_status(const struct err *e)
 	return tool_status_of(e);
 }
 
-void *resize_array_or_die(void *array, size_t count, size_t size)
-{
-	void *p = reallocarray(array, count, size);
-
-	if (p == NULL)
-		tool_dief(TOOL_OSERR, "out of memory");
-	return p;
-}
-
 void *reserve_element_or_die(void *array, size_t count, size_t *cap, size_t size)
 {
 	if (count < *cap)
 		return array;
 	*cap = *cap == 0 ? 64 : 2 * *cap;
-	return resize_array_or_die(array, *cap, size);
+	return tool_grow_array(array, count, *cap, size);
 }
 
 char *copy_string_or_die(const char *p, size_t len)

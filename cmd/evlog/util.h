@@ -15,9 +15,6 @@
  */
 int report_error_status(const struct err *e);
 
-/* Resizes an array like reallocarray(), and exits if memory runs out. */
-void *resize_array_or_die(void *array, size_t count, size_t size);
-
 /*
  * Makes room for one more element in an array that holds `count` elements and has room for *cap.
  * Returns the array's new address, and exits if memory runs out.

@@ -15,7 +15,6 @@ int backup_run(struct opts *o);
 int restore_run(struct opts *o);
 
 /* check.c */
-extern const struct opt stat_options[];
 extern const struct opt verify_options[];
 int stat_run(struct opts *o);
 int verify_run(struct opts *o);

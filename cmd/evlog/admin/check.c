@@ -2,17 +2,15 @@
 #include <string.h>
 
 #include "admin.h"
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "evlog.h"
 #include "evlog/admin/admin.h"
 #include "store_option.h"
+#include "tool/out.h"
 #include "tool/progress.h"
-
-const struct opt stat_options[] = {
-    {OPT_JSON, "json", NULL, NULL, "print one JSON object"},
-    {0},
-};
+#include "tool/report/json_row.h"
 
 const struct opt verify_options[] = {
     {OPT_DEEP, "deep", NULL, NULL, "also check versions, pointers between events, and the index"},
@@ -22,50 +20,33 @@ const struct opt verify_options[] = {
 
 /* ---- Findings: each is printed as a line of JSON, without the fields that do not apply. */
 
-static void put_finding(struct buf *b, const struct finding *f)
+static int print_finding(const struct finding *f, void *quiet, struct err *)
 {
 	const struct damage *where = &f->where;
+	struct buf row = {0};
 
-	buf_add_char(b, '{');
-	json_add_str(b, "kind", finding_name(f->kind));
+	if (*(const bool *)quiet)
+		return 0;
+	json_row_str(&row, "kind", finding_name(f->kind));
 	if (where->file[0] != '\0') {
-		json_add_str(b, "file", where->file);
-		json_add_u64_string(b, "offset", where->offset);
-		json_add_u64_string(b, "bytes", where->bytes);
+		json_row_str(&row, "file", where->file);
+		json_row_position(&row, "offset", where->offset);
+		json_row_position(&row, "bytes", where->bytes);
 	}
 	if (where->first > 0 && where->first <= where->last) {
-		json_add_u64_string(b, "first", where->first);
-		json_add_u64_string(b, "last", where->last);
+		json_row_position(&row, "first", where->first);
+		json_row_position(&row, "last", where->last);
 	}
-	json_add_str(b, "text", f->text);
-	buf_add_str(b, "}\n");
-}
-
-static int print_finding(const struct finding *f, void *, struct err *e)
-{
-	struct buf b = {0};
-	int r;
-
-	put_finding(&b, f);
-	r = buf_ok(&b, e);
-	if (r == 0) {
-		progress_clear();
-		tool_show(b.data, b.len);
-	}
-	buf_done(&b);
-	return r;
-}
-
-static int ignore_finding(const struct finding *, void *, struct err *)
-{
+	json_row_str(&row, "text", f->text);
+	progress_clear();
+	json_row_print(&row);
 	return 0;
 }
 
 int verify_run(struct opts *o)
 {
 	struct store_option store = {0};
-	finding_fn *show = print_finding;
-	bool deep = false;
+	bool deep = false, quiet = false;
 	struct evlog *s;
 	struct err e;
 	int64_t faults;
@@ -76,16 +57,16 @@ int verify_run(struct opts *o)
 			deep = true;
 			break;
 		case 'q':
-			show = ignore_finding;
+			quiet = true;
 			break;
 		default:
 			parse_store_option(&store, o, id);
 		}
 	opts_need(o, 0, 0, NULL);
-	s = open_event_store_without_recovery(&store);
+	s = open_event_store_in_mode(&store, OPEN_WITHOUT_RECOVERY);
 	progress_begin("verify", "events", evlog_durable(s));
 	evlog_set_progress(s, progress_step);
-	faults = evlog_verify(s, deep, show, NULL, &e);
+	faults = evlog_verify(s, deep, print_finding, &quiet, &e);
 	progress_clear();
 	if (faults < 0)
 		tool_fail(&e);
@@ -98,170 +79,110 @@ int repair_run(struct opts *o)
 	struct evlog *s = parse_args_and_open_store(o, 0, NULL);
 	struct err e;
 
-	if (evlog_repair(s, print_finding, NULL, &e) < 0)
+	if (evlog_repair(s, print_finding, &(bool){false}, &e) < 0)
 		tool_fail(&e);
 	evlog_close(s);
 	return TOOL_OK;
 }
 
-/* ---- stat: a single list of fields is printed either as text or as JSON. */
+/* ---- stat: the fields are collected as JSON, from which the text form is derived. */
 
-enum field_kind { FIELD_TEXT, FIELD_NUMBER, FIELD_SEQUENCE, FIELD_TIME, FIELD_FLAG, FIELD_ERROR };
-
-struct stat_field {
-	const char *name;
-	enum field_kind kind;
-	const char *text;
-	uint64_t number;
-};
-
-#define STAT_FIELD_COUNT 20
-
-static void list_stat_fields(const struct evlog_stat *st, struct stat_field ret[STAT_FIELD_COUNT])
+static void put_stat_time(struct buf *row, const char *key, uint64_t time_ns)
 {
-	const struct stat_field fields[STAT_FIELD_COUNT] = {
-	    {"uuid", FIELD_TEXT, st->uuid, 0},
-	    {"events", FIELD_NUMBER, NULL, st->events},
-	    {"removed", FIELD_NUMBER, NULL, st->events_removed},
-	    {"streams", FIELD_NUMBER, NULL, st->streams},
-	    {"segments", FIELD_NUMBER, NULL, st->segments},
-	    {"segment_size", FIELD_NUMBER, NULL, st->segment_size},
-	    {"log_bytes", FIELD_NUMBER, NULL, st->log_bytes},
-	    {"index_bytes", FIELD_NUMBER, NULL, st->index_bytes},
-	    {"last_sequence", FIELD_SEQUENCE, NULL, st->last_sequence},
-	    {"durable_sequence", FIELD_SEQUENCE, NULL, st->durable_sequence},
-	    {"first_time", FIELD_TIME, NULL, st->first_time_ns},
-	    {"last_time", FIELD_TIME, NULL, st->last_time_ns},
-	    {"damaged", FIELD_FLAG, NULL, st->damaged},
-	    {"poison", FIELD_ERROR, NULL, st->poison},
-	    {"lost_events", FIELD_NUMBER, NULL, st->lost_events},
-	    {"lost_open", FIELD_NUMBER, NULL, st->lost_open},
-	    {"commits", FIELD_NUMBER, NULL, st->commits},
-	    {"syncs", FIELD_NUMBER, NULL, st->syncs},
-	    {"conflicts", FIELD_NUMBER, NULL, st->conflicts},
-	    {"rolls", FIELD_NUMBER, NULL, st->rolls},
-	};
-
-	memcpy(ret, fields, sizeof(fields));
+	if (time_ns > 0)
+		json_row_time(row, key, (int64_t)time_ns);
+	else
+		json_row_raw(row, key, span_str("null"));
 }
 
-static void put_stat_field_text(struct buf *b, const struct stat_field *f)
+static void put_stat_fields(struct buf *row, const struct evlog_stat *st)
 {
-	char time[TEXT_TIME_LEN];
+	json_row_str(row, "uuid", st->uuid);
+	json_row_number(row, "events", st->events);
+	json_row_number(row, "removed", st->events_removed);
+	json_row_number(row, "streams", st->streams);
+	json_row_number(row, "segments", st->segments);
+	json_row_number(row, "segment_size", st->segment_size);
+	json_row_number(row, "log_bytes", st->log_bytes);
+	json_row_number(row, "index_bytes", st->index_bytes);
+	json_row_sequence(row, "last_sequence", st->last_sequence);
+	json_row_sequence(row, "durable_sequence", st->durable_sequence);
+	put_stat_time(row, "first_time", st->first_time_ns);
+	put_stat_time(row, "last_time", st->last_time_ns);
+	json_row_bool(row, "damaged", st->damaged);
+	json_row_number(row, "poison", st->poison);
+	json_row_number(row, "lost_events", st->lost_events);
+	json_row_number(row, "lost_open", st->lost_open);
+	json_row_number(row, "commits", st->commits);
+	json_row_number(row, "syncs", st->syncs);
+	json_row_number(row, "conflicts", st->conflicts);
+	json_row_number(row, "rolls", st->rolls);
+}
 
-	switch (f->kind) {
-	case FIELD_TEXT:
-		buf_add_str(b, f->text);
-		break;
-	case FIELD_NUMBER:
-		json_out_u64(b, f->number);
-		break;
-	case FIELD_SEQUENCE:
-		buf_printf(b, "%020ju", (uintmax_t)f->number);
-		break;
-	case FIELD_TIME:
-		text_put_time(time, (int64_t)f->number);
-		if (f->number > 0)
-			buf_add(b, time, sizeof(time));
-		else
-			buf_add_char(b, '-');
-		break;
-	case FIELD_FLAG:
-		buf_add_str(b, f->number != 0 ? "yes" : "no");
-		break;
-	case FIELD_ERROR:
-		buf_add_str(b, f->number != 0 ? strerror((int)f->number) : "no");
-		break;
+static struct span format_stat_value(const struct json_member *m, const struct evlog_stat *st)
+{
+	if (json_key_is(m, "poison"))
+		return span_str(st->poison != 0 ? strerror((int)st->poison) : "no");
+	if (m->value.type == JSON_BOOL)
+		return span_str(*m->value.p == 't' ? "yes" : "no");
+	if (m->value.type == JSON_STRING)
+		return (struct span){m->value.p + 1, m->value.len - 2};
+	return m->value.type == JSON_NULL ? span_str("-") : (struct span){m->value.p, m->value.len};
+}
+
+static void print_stat_text(struct buf *row, const struct evlog_stat *st)
+{
+	struct json_each it;
+	struct json_member m;
+
+	buf_add_char(row, '}');
+	out_check_memory(row);
+	json_each_begin(&it,
+	                &(struct json_value){.p = row->data, .len = row->len, .type = JSON_OBJECT});
+	while (json_each_next(&it, &m)) {
+		const struct span value = format_stat_value(&m, st);
+
+		tool_printf("%-16.*s %.*s\n", (int)m.key_len, m.key, (int)value.len, value.p);
 	}
 }
 
-/*
- * Appends a stat field as a JSON member.  Unlike in the text form, a missing time is null, a flag
- * is true or false, and an errno is a number.
- */
-static void put_stat_field_json(struct buf *b, const struct stat_field *f)
+static int print_lost_range(const struct finding *f, void *, struct err *)
 {
-	json_out_key(b, f->name);
-	if (f->kind == FIELD_NUMBER || f->kind == FIELD_ERROR) {
-		json_out_u64(b, f->number);
-	} else if (f->kind == FIELD_FLAG) {
-		buf_add_str(b, f->number != 0 ? "true" : "false");
-	} else if (f->kind == FIELD_TIME && f->number == 0) {
-		buf_add_str(b, "null");
-	} else {
-		buf_add_char(b, '"');
-		put_stat_field_text(b, f);
-		buf_add_char(b, '"');
-	}
-}
-
-static int put_lost_range_text(const struct finding *f, void *arg, struct err *e)
-{
-	struct buf *b = arg;
-
-	buf_printf(b, "%-16s %ju-%ju\n", "lost", (uintmax_t)f->where.first,
-	           (uintmax_t)f->where.last);
-	return buf_ok(b, e);
+	tool_printf("%-16s %ju-%ju\n", "lost", (uintmax_t)f->where.first, (uintmax_t)f->where.last);
+	return 0;
 }
 
 static int put_lost_range_json(const struct finding *f, void *arg, struct err *e)
 {
 	struct buf *b = arg;
 
-	if (b->data[b->len - 1] != '[')
-		buf_add_char(b, ',');
-	buf_add_char(b, '{');
-	json_add_u64_string(b, "first", f->where.first);
-	json_add_u64_string(b, "last", f->where.last);
-	buf_add_char(b, '}');
-	return buf_ok(b, e);
-}
-
-static int put_stat(struct buf *b, struct evlog *s, bool json, struct err *e)
-{
-	struct stat_field fields[STAT_FIELD_COUNT];
-	struct evlog_stat st;
-
-	if (evlog_get_stat(s, &st, e) < 0)
-		return -1;
-	list_stat_fields(&st, fields);
-	if (!json) {
-		for (size_t i = 0; i < STAT_FIELD_COUNT; i++) {
-			buf_printf(b, "%-16s ", fields[i].name);
-			put_stat_field_text(b, &fields[i]);
-			buf_add_char(b, '\n');
-		}
-		return evlog_each_open_loss(s, put_lost_range_text, b, e);
-	}
-	buf_add_char(b, '{');
-	for (size_t i = 0; i < STAT_FIELD_COUNT; i++)
-		put_stat_field_json(b, &fields[i]);
-	buf_add_str(b, ",\"lost\":[");
-	if (buf_ok(b, e) < 0 || evlog_each_open_loss(s, put_lost_range_json, b, e) < 0)
-		return -1;
-	buf_add_str(b, "]}\n");
+	buf_printf(b, "%s{\"first\":\"%ju\",\"last\":\"%ju\"}",
+	           span_has_suffix(buf_span(b), span_str("[")) ? "" : ",",
+	           (uintmax_t)f->where.first, (uintmax_t)f->where.last);
 	return buf_ok(b, e);
 }
 
 int stat_run(struct opts *o)
 {
-	struct store_option store = {0};
-	struct buf b = {0};
-	bool json = false;
-	struct evlog *s;
+	struct evlog *s = parse_args_and_open_store(o, 0, NULL);
+	struct evlog_stat st;
+	struct buf row = {0};
 	struct err e;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_JSON)
-			json = true;
-		else
-			parse_store_option(&store, o, id);
-	opts_need(o, 0, 0, NULL);
-	s = open_event_store(&store);
-	if (put_stat(&b, s, json, &e) < 0)
+	if (evlog_get_stat(s, &st, &e) < 0)
 		tool_fail(&e);
-	tool_show(b.data, b.len);
+	put_stat_fields(&row, &st);
+	if (o->json)
+		json_row_raw(&row, "lost", span_str("["));
+	else
+		print_stat_text(&row, &st);
+	if (evlog_each_open_loss(s, o->json ? put_lost_range_json : print_lost_range, &row, &e) < 0)
+		tool_fail(&e);
+	if (o->json) {
+		buf_add_char(&row, ']');
+		json_row_print(&row);
+	}
 	evlog_close(s);
-	buf_done(&b);
+	buf_done(&row);
 	return TOOL_OK;
 }

@@ -74,7 +74,7 @@ static void write_system_event(struct writer *w, const char *type, struct span d
 static void delete_handled_ids(struct evlog *s, struct span stream)
 {
 	char name[FRAME_NAME_MAX + 1];
-	struct writer *w;
+	struct writer w = {.store = s};
 	struct frame head;
 	struct err e;
 	int found;
@@ -87,11 +87,8 @@ static void delete_handled_ids(struct evlog *s, struct span stream)
 		tool_fail(&e);
 	if (found <= 0)
 		return;
-	w = tool_alloc(1, sizeof(*w));
-	w->store = s;
-	w->parser.stream = span_str(name);
-	write_system_event(w, FRAME_DELETED_TYPE, span_str("null"), DELETES_HARD);
-	free(w);
+	w.parser.stream = span_str(name);
+	write_system_event(&w, FRAME_DELETED_TYPE, span_str("null"), DELETES_HARD);
 }
 
 static int remove_stream_snapshot(const struct snapshot_info *info, void *writer, struct err *e)
@@ -157,7 +154,7 @@ int rm_run(struct opts *o)
 struct retain {
 	struct retain_rule rule; /* The rule given on the command line. */
 	bool sets, none;
-	struct buf data, current; /* JSON of the new rule, and of the rule that is in effect. */
+	struct buf data, current; /* JSON of the new rule, and lines of the rules in effect. */
 };
 
 static void parse_retention_limit(struct retain *r, const struct opts *o, int id)
@@ -182,7 +179,6 @@ static void parse_retention_selector(struct retain *r, const char *operand)
 
 	query_init(&q);
 	query_parse_selector(&q, operand);
-	query_done(&q);
 	r->rule.selector = span_str(operand);
 	if (r->sets && retain_is_exempt(r->rule.selector) && strcmp(operand, "$*") != 0)
 		tool_usage(
@@ -191,57 +187,27 @@ static void parse_retention_selector(struct retain *r, const char *operand)
 		    operand);
 }
 
-/* Prints a retention rule, unless the command line asks for the rule of a different selector. */
-static int print_retention_rule(const struct retain_rule *rule, void *arg, struct err *e)
+/* Collects the rule of the given selector, or all rules if there is no selector. */
+static int collect_retention_rule(const struct retain_rule *rule, void *arg, struct err *e)
 {
 	struct retain *r = arg;
 
 	if (r->rule.selector.len > 0 && !span_is(rule->selector, r->rule.selector))
 		return 0;
-	buf_clear(&r->data);
-	retain_rule_put_json(&r->data, rule);
-	buf_add_char(&r->data, '\n');
-	if (buf_ok(&r->data, e) < 0)
-		return -1;
-	tool_write(r->data.data, r->data.len);
-	r->none = false;
-	return 0;
-}
-
-static int find_retention_rule(const struct retain_rule *rule, void *arg, struct err *e)
-{
-	struct retain *r = arg;
-
-	if (!span_is(rule->selector, r->rule.selector))
-		return 0;
 	retain_rule_put_json(&r->current, rule);
-	return buf_ok(&r->current, e) < 0 ? -1 : 1;
+	buf_add_char(&r->current, '\n');
+	return buf_ok(&r->current, e);
 }
 
-/*
- * Writes the retention rule, unless an identical rule is already in effect.  Returns the exit
- * status, which is 1 if --none finds no rule to remove.
- */
-static int set_retention_rule(struct retain *r, struct evlog *s)
+/* Writes the retention rule, unless an identical rule is already in effect. */
+static void set_retention_rule(struct retain *r, struct evlog *s)
 {
-	struct writer *w;
-	struct err e;
+	struct writer w = {.store = s, .parser.stream = span_str(RETAIN_STREAM)};
 
-	sync_other_writers(s);
-	if (evlog_each_rule(s, find_retention_rule, r, &e) < 0)
-		tool_fail(&e);
-	if (r->none && r->current.len == 0)
-		return TOOL_NO;
 	retain_rule_put_json(&r->data, &r->rule);
 	out_check_memory(&r->data);
-	if (span_is(buf_span(&r->current), buf_span(&r->data)))
-		return TOOL_OK;
-	w = tool_alloc(1, sizeof(*w));
-	w->store = s;
-	w->parser.stream = span_str(RETAIN_STREAM);
-	write_system_event(w, RETAIN_TYPE, buf_span(&r->data), DELETES_NOTHING);
-	free(w);
-	return TOOL_OK;
+	if (!span_is(span_trim(buf_span(&r->current)), buf_span(&r->data)))
+		write_system_event(&w, RETAIN_TYPE, buf_span(&r->data), DELETES_NOTHING);
 }
 
 int retain_run(struct opts *o)
@@ -250,7 +216,7 @@ int retain_run(struct opts *o)
 	struct retain r = {.sets = false};
 	struct evlog *s;
 	struct err e;
-	int status;
+	int status = TOOL_OK;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_NONE)
@@ -265,14 +231,16 @@ int retain_run(struct opts *o)
 	if (o->operand_count > 0)
 		parse_retention_selector(&r, o->operands[0]);
 	s = open_event_store(&store);
-	if (r.sets || r.none) {
-		status = set_retention_rule(&r, s);
-	} else {
-		r.none = r.rule.selector.len > 0;
-		if (evlog_each_rule(s, print_retention_rule, &r, &e) < 0)
-			tool_fail(&e);
-		status = r.none ? TOOL_NO : TOOL_OK;
-	}
+	if (r.sets || r.none)
+		sync_other_writers(s);
+	if (evlog_each_rule(s, collect_retention_rule, &r, &e) < 0)
+		tool_fail(&e);
+	if (!r.sets && r.rule.selector.len > 0 && r.current.len == 0)
+		status = TOOL_NO;
+	else if (r.sets || r.none)
+		set_retention_rule(&r, s);
+	else
+		tool_show(r.current.data, r.current.len);
 	evlog_close(s);
 	buf_done(&r.data);
 	buf_done(&r.current);
@@ -284,16 +252,18 @@ int retain_run(struct opts *o)
 static int report_kept_events(const struct compact_held *h, void *, struct err *)
 {
 	const uintmax_t events = h->events, bytes = h->bytes;
+	const char *plural = events == 1 ? "" : "s";
 
 	if (h->reason == HELD_BY_CURSOR)
-		tool_warn("consumer '%s' is at %020ju: %ju events (%ju bytes) that it has not seen "
-		          "stay; let it catch up, or remove its cursor",
-		          h->cursor, (uintmax_t)h->sequence, events, bytes);
+		tool_warn(
+		    "consumer '%s' is at %020ju: keeping %ju event%s (%ju bytes) that it has not "
+		    "processed; let it catch up, or remove its cursor",
+		    h->cursor, (uintmax_t)h->sequence, events, plural, bytes);
 	else
 		tool_warn(
-		    "%ju events (%ju bytes) stay because they are parked or follow a parked "
-		    "event; 'evlog cursor ls' shows the consumers, and --force removes the events",
-		    events, bytes);
+		    "keeping %ju event%s (%ju bytes) from a parked event on; 'evlog cursor ls' "
+		    "shows the consumers, and --force removes such events",
+		    events, plural, bytes);
 	return 0;
 }
 
@@ -307,27 +277,10 @@ static int report_unreadable_file(const char *file, void *status, struct err *)
 	return 0;
 }
 
-/*
- * Prints the counts for one file, as {"file":"log/...","events":3,"bytes":400}.  If file is NULL,
- * prints the total, which includes the number of segments.
- */
-static void print_compaction_counts(const char *file, uint64_t events, uint64_t bytes,
-                                    uint64_t segments)
-{
-	struct buf b = {0};
-
-	if (file != NULL)
-		json_row_str(&b, "file", file);
-	json_row_number(&b, "events", events);
-	json_row_number(&b, "bytes", bytes);
-	if (file == NULL)
-		json_row_number(&b, "segments", segments);
-	json_row_print(&b);
-}
-
 static int print_segment_counts(const struct compact_part *p, void *, struct err *)
 {
-	print_compaction_counts(p->file, p->events, p->bytes, 0);
+	tool_printf("{\"file\":\"%s\",\"events\":%ju,\"bytes\":%ju}\n", p->file,
+	            (uintmax_t)p->events, (uintmax_t)p->bytes);
 	return 0;
 }
 
@@ -366,7 +319,9 @@ int compact_run(struct opts *o)
 	if (r == 0 && !dry_run && evlog_dir_path(s) != NULL)
 		r = saga_journals_remove_erased_outputs(s, &e);
 	if (!quiet && (r == 0 || total.events > 0))
-		print_compaction_counts(NULL, total.events, total.bytes, total.segments);
+		tool_printf("{\"events\":%ju,\"bytes\":%ju,\"segments\":%ju}\n",
+		            (uintmax_t)total.events, (uintmax_t)total.bytes,
+		            (uintmax_t)total.segments);
 	if (r < 0 && e.code == EPERM)
 		tool_dief(tool_status_of(&e), "%s; run compact as the owner of the store", e.msg);
 	if (r < 0)

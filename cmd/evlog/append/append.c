@@ -356,25 +356,6 @@ static void append_parsed_event(struct append *a, struct span text)
 		commit_pending_events(a);
 }
 
-/* Appends the events of one line, which holds either a single event or an array of events. */
-static void append_input_line(struct append *a, struct span line)
-{
-	struct json_each events;
-	struct json_member m;
-	struct err e;
-	int r =
-	    *line.p == '{' || !a->input.has_events ? 0 : input_parse_event_array(line, &events, &e);
-
-	if (r < 0) {
-		input_explain_error(&a->input, line, &e);
-		writer_fail(&a->writer, &e);
-	}
-	if (r == 0)
-		append_parsed_event(a, line);
-	while (r > 0 && json_each_next(&events, &m))
-		append_parsed_event(a, (struct span){m.value.p, m.value.len});
-}
-
 static int append_input_lines(struct append *a)
 {
 	enum input_step step;
@@ -383,7 +364,7 @@ static int append_input_lines(struct append *a)
 
 	do {
 		while ((step = input_next(&a->input, &line, &e)) == INPUT_LINE)
-			append_input_line(a, line);
+			append_parsed_event(a, line);
 		if (step == INPUT_BAD)
 			writer_fail(&a->writer, &e);
 		/* An atomic commit waits for the end of the input, and a signal discards it. */
@@ -432,7 +413,7 @@ int append_run(struct opts *o)
 	choose_commit_mode(a);
 	meta_add_from_env(&a->writer.parser);
 	a->store.only_appends = true;
-	a->writer.store = open_event_store_to_append(&a->store);
+	a->writer.store = open_event_store_in_mode(&a->store, OPEN_TO_APPEND);
 	writer_init(&a->writer);
 	input_catch_signals();
 	input_open(&a->input, o->operands + (a->batch ? 0 : 1));

@@ -31,17 +31,6 @@ extern const struct opt import_options[];
 int export_run(struct opts *o);
 int import_run(struct opts *o);
 
-/* ---- syncer.c: a thread that syncs one commit while the next commit is being built. */
-
-struct syncer;
-
-/* Returns NULL on failure; the caller must then sync by itself. */
-struct syncer *syncer_start(const struct evlog *s);
-void syncer_begin(struct syncer *y, const struct evlog *writer, uint64_t sequence);
-/* Waits for the sync that syncer_begin() started. */
-int syncer_wait(struct syncer *y, struct err *e);
-void syncer_stop(struct syncer *y);
-
 /* ---- write.c: collects events into commits, writes them, and prints receipts. */
 
 struct writer {
@@ -64,7 +53,9 @@ struct writer {
 	struct commit *written;
 	struct commit_result written_result;
 	bool in_flight;
-	struct syncer *syncer;
+	/* The thread that syncs it has its own handle, as a separate process would. */
+	struct worker_thread *syncer;
+	struct evlog *sync_store;
 	unsigned consecutive_commits; /* Number of commits since the input last paused. */
 	/* Totals over all commits: new events, duplicate events, and the highest sequence. */
 	uint64_t count, known, last_sequence;
@@ -90,6 +81,12 @@ size_t writer_pending(const struct writer *w);
  */
 void writer_commit(struct writer *w);
 void writer_flush(struct writer *w);
+
+/*
+ * Returns the highest sequence that must be durable before the receipts are printed.  This includes
+ * duplicates of existing events, whose original writer may not have synced them yet.
+ */
+uint64_t last_sequence_to_sync(const struct commit_result *r);
 
 /*
  * Prints a version conflict as JSON on stderr and exits.  The calling script can parse it, read the
@@ -118,10 +115,13 @@ void data_parse_option(struct buf *object, const struct opts *o);
 
 /* ---- journald.c: parses the output of `journalctl -o json`. */
 
-struct journald_parser;
+/* Must be zero-initialized. */
+struct journald_parser {
+	struct json_doc doc;
+	struct buf cursor, id, stream, attrs, data;
+};
 
-struct journald_parser *journald_parser_new(void);
-void journald_parser_free(struct journald_parser *j);
+void journald_parser_done(struct journald_parser *j);
 
 /*
  * Converts a systemd journal entry to an event.  Returns 1 on success, 0 if the line is not a

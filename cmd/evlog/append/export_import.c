@@ -50,7 +50,6 @@ int export_run(struct opts *o)
 		tool_usage("--move exports the whole store, so it takes no stream");
 	if (!moves && first != UINT64_MAX)
 		tool_usage("--from applies only to --move");
-	q.all = q.all || o->operand_count == 0;
 	query_parse_operand(&q, o, false);
 	s = open_event_store(&store);
 	status = moves ? move_export(s, first == UINT64_MAX ? 0 : first)
@@ -107,24 +106,6 @@ static void import_event(struct writer *w, struct journald_parser *j, const stru
 		writer_commit(w);
 }
 
-static void import_event_line(struct writer *w, struct journald_parser *j, const struct input *in,
-                              struct span line)
-{
-	struct json_each events;
-	struct json_member m;
-	struct err e;
-	int r = *line.p == '{' ? 0 : input_parse_event_array(line, &events, &e);
-
-	if (r < 0) {
-		input_explain_error(in, line, &e);
-		writer_fail(w, &e);
-	}
-	if (r == 0)
-		import_event(w, j, in, line);
-	while (r > 0 && json_each_next(&events, &m))
-		import_event(w, j, in, (struct span){m.value.p, m.value.len});
-}
-
 static int import_event_lines(struct writer *w, struct journald_parser *j, struct input *in)
 {
 	enum input_step step;
@@ -133,7 +114,7 @@ static int import_event_lines(struct writer *w, struct journald_parser *j, struc
 
 	do {
 		while ((step = input_next(in, &line, &e)) == INPUT_LINE)
-			import_event_line(w, j, in, line);
+			import_event(w, j, in, line);
 		if (step == INPUT_BAD)
 			writer_fail(w, &e);
 		if (writer_pending(w) > 0)
@@ -166,7 +147,7 @@ int import_run(struct opts *o)
 {
 	struct store_option store = {0};
 	struct writer *w = tool_alloc(1, sizeof(*w));
-	struct journald_parser *j = journald_parser_new();
+	struct journald_parser journal = {0};
 	struct input in;
 	bool quiet = false, moves = false;
 	int status;
@@ -181,20 +162,20 @@ int import_run(struct opts *o)
 	opts_need(o, 0, -1, NULL);
 	w->mode = COMMIT_EACH;
 	w->parser.form = EVENT_IMPORT;
-	w->store = open_event_store_to_append(&store);
+	w->store = open_event_store_in_mode(&store, OPEN_TO_APPEND);
 	writer_init(w);
 	input_catch_signals();
 	input_open(&in, o->operands);
 	in.is_json = in.has_events = true;
 	progress_begin("import", "events", 0);
-	status = moves ? move_import(w, &in) : import_event_lines(w, j, &in);
+	status = moves ? move_import(w, &in) : import_event_lines(w, &journal, &in);
 	progress_clear();
 	if (!quiet)
 		print_import_summary(w);
 	input_close(&in);
 	evlog_close(w->store);
 	writer_done(w);
-	journald_parser_free(j);
+	journald_parser_done(&journal);
 	free(w);
 	return status;
 }

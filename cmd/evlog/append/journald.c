@@ -15,39 +15,18 @@
 #include <string.h>
 
 #include "append.h"
+#include "base/json/json_each.h"
 #include "base/text.h"
 
 #define CURSOR "__CURSOR"
 
-struct journald_parser {
-	struct json_doc doc;
-	struct buf cursor, id, stream, attrs, data;
-};
-
-struct journald_parser *journald_parser_new(void)
-{
-	return tool_alloc(1, sizeof(struct journald_parser));
-}
-
-void journald_parser_free(struct journald_parser *j)
+void journald_parser_done(struct journald_parser *j)
 {
 	buf_done(&j->cursor);
 	buf_done(&j->id);
 	buf_done(&j->stream);
 	buf_done(&j->attrs);
 	buf_done(&j->data);
-	free(j);
-}
-
-/*
- * Appends the unescaped text of a JSON string.  Ignores other values; the journal uses arrays for
- * binary data.
- */
-static int put_journald_string(struct buf *b, const struct json_value *v, struct err *e)
-{
-	if (v == NULL || v->type != JSON_STRING)
-		return 0;
-	return json_unescape(b, v->p + 1, v->len - 2, e);
 }
 
 /*
@@ -63,8 +42,7 @@ static int build_journald_stream_name(struct journald_parser *j, struct err *e)
 	buf_add_str(b, "journal-");
 	begin = b->len;
 	for (size_t i = 0; i < 2 && b->len == begin; i++)
-		if (put_journald_string(b, json_find(&j->doc, sources[i]), e) < 0)
-			return -1;
+		json_each_text(&j->doc.value, sources[i], b); /* Binary data is an array. */
 	if (b->len == begin)
 		buf_add_str(b, "kernel");
 	if (buf_ok(b, e) < 0)
@@ -103,33 +81,27 @@ static int build_journald_time_attribute(struct journald_parser *j, struct err *
 static struct span build_journald_event_id(struct journald_parser *j)
 {
 	static const char names[] = "bmtx";
-	const char *end = j->cursor.data + j->cursor.len;
 	size_t found = 0;
-	const char *to;
 
 	buf_clear(&j->id);
-	for (const char *p = j->cursor.data; p < end; p = to + 1) {
-		to = memchr(p, ';', (size_t)(end - p));
-		if (to == NULL)
-			to = end;
-		if (to - p < 3 || p[1] != '=' || names[found] == '\0' || p[0] != names[found])
-			continue;
-		buf_add(&j->id, found > 0 ? ";" : "", found > 0);
-		buf_add(&j->id, p, (size_t)(to - p));
-		found++;
+	for (struct span rest = buf_span(&j->cursor); rest.len > 0 && names[found] != '\0';) {
+		const struct span part = span_cut(&rest, ';');
+
+		if (part.len > 2 && part.p[0] == names[found] && part.p[1] == '=')
+			buf_printf(&j->id, "%s%.*s", found++ > 0 ? ";" : "", (int)part.len, part.p);
 	}
 	return buf_span(found == sizeof(names) - 1 ? &j->id : &j->cursor);
 }
 
-static int build_journald_event(struct journald_parser *j, const struct json_value *cursor,
-                                struct event *ret, struct err *e)
+static int build_journald_event(struct journald_parser *j, struct event *ret, struct err *e)
 {
 	static const char type[] = "JournalEntry";
 
 	buf_clear(&j->cursor);
 	buf_clear(&j->data);
-	if (put_journald_string(&j->cursor, cursor, e) < 0 ||
-	    build_journald_stream_name(j, e) < 0 || build_journald_time_attribute(j, e) < 0)
+	json_each_text(&j->doc.value, CURSOR, &j->cursor);
+	if (buf_ok(&j->cursor, e) < 0 || build_journald_stream_name(j, e) < 0 ||
+	    build_journald_time_attribute(j, e) < 0)
 		return -1;
 	if (json_compact(&j->data, &j->doc.value) < 0)
 		return buf_ok(&j->data, e);
@@ -138,7 +110,7 @@ static int build_journald_event(struct journald_parser *j, const struct json_val
 	                      .id = build_journald_event_id(j),
 	                      .id_given = true,
 	                      .id_decides = true,
-	                      /* Older versions of evlog used the whole cursor as the id. */
+	                      /* A store may also have the whole cursor as the id. */
 	                      .old_id = buf_span(&j->cursor),
 	                      .attrs = buf_span(&j->attrs),
 	                      .data = buf_span(&j->data)};
@@ -150,15 +122,13 @@ static int build_journald_event(struct journald_parser *j, const struct json_val
 int journald_parse_entry(struct journald_parser *j, const char *line, size_t len, struct event *ret,
                          struct err *e)
 {
-	const struct json_value *cursor;
 
 	/* Most imported lines are not journal entries.  This test avoids parsing them twice. */
 	if (memmem(line, len, CURSOR, strlen(CURSOR)) == NULL)
 		return 0;
 	if (json_scan_envelope(line, len, &j->doc, e) < 0)
 		return -1;
-	cursor = j->doc.value.type == JSON_OBJECT ? json_find(&j->doc, CURSOR) : NULL;
-	if (cursor == NULL)
+	if (j->doc.value.type != JSON_OBJECT || json_find(&j->doc, CURSOR) == NULL)
 		return 0;
-	return build_journald_event(j, cursor, ret, e) < 0 ? -1 : 1;
+	return build_journald_event(j, ret, e) < 0 ? -1 : 1;
 }

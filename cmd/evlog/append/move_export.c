@@ -65,11 +65,6 @@ static uint64_t translate_sequence(const struct exporter *x, uint64_t old)
 	       (old - run->old_first < run->count ? old - run->old_first : run->count - 1);
 }
 
-static bool has_stream_prefix(const struct frame *f, const char *prefix)
-{
-	return f->stream.len > strlen(prefix) && memcmp(f->stream.p, prefix, strlen(prefix)) == 0;
-}
-
 /*
  * The id of a parked record is its event's sequence.  If that event was removed, the record must
  * neither refer to another event nor occupy the id that parking another event would need.
@@ -90,13 +85,13 @@ static uint64_t translate_parked_record(struct exporter *x, struct frame *f, uin
 /* Records of parked events and of handled commands refer to an earlier event by its sequence. */
 static void translate_internal_record(struct exporter *x, struct frame *f)
 {
-	const bool is_parked = has_stream_prefix(f, PARK_PREFIX);
+	const bool is_parked = span_has_prefix(f->stream, span_str(PARK_PREFIX));
 	const struct json_value *v;
 	struct json_doc d;
 	struct err ignored;
 	uint64_t old;
 
-	if ((!is_parked && !has_stream_prefix(f, HANDLED_PREFIX)) ||
+	if ((!is_parked && !span_has_prefix(f->stream, span_str(HANDLED_PREFIX))) ||
 	    json_scan(f->data.p, f->data.len, &d, &ignored) < 0)
 		return;
 	v = json_find(&d, "sequence");
@@ -154,14 +149,12 @@ static int add_cursor_line(const struct cursor_id *id, const struct cursor_state
 		    "cursor '%s' is in use, so its position is not final; stop its process, "
 		    "and repeat the export",
 		    name);
-	buf_add_char(b, '{');
-	json_add_str(b, "cursor", name);
-	json_out_key(b, "sequence");
-	json_out_seq(b, translate_sequence(x, state->sequence));
-	json_add_str(b, "selector", state->selector);
-	json_add_str(b, "program", state->program);
-	json_add_u64(b, "tries", state->tries);
-	buf_add_str(b, "}\n");
+	json_row_str(b, "cursor", name);
+	json_row_sequence(b, "sequence", translate_sequence(x, state->sequence));
+	json_row_str(b, "selector", state->selector);
+	json_row_str(b, "program", state->program);
+	json_row_number(b, "tries", state->tries);
+	json_row_end(b);
 	x->cursors++;
 	return buf_ok(b, e);
 }

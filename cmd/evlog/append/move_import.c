@@ -1,8 +1,10 @@
 /* move_import: writes the output of `export --move`, each event at its sequence and time. */
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "append/move.h"
+#include "base/json/json_each.h"
 #include "base/text.h"
 #include "evlog/cursor/cursor.h"
 #include "evlog/event/attrs.h"
@@ -11,6 +13,7 @@
 #include "interrupt.h"
 #include "os/clock.h"
 #include "saga_journals.h"
+#include "store_option.h"
 #include "tool/exit_status.h"
 #include "tool/progress.h"
 #include "tool/tool.h"
@@ -166,18 +169,13 @@ static int import_move_summary(struct importer *m, const struct json_doc *d, str
 /* Copies a string member that is a valid name, and so can be stored in a cursor. */
 static bool get_cursor_text(const struct json_doc *d, const char *key, char *to, size_t size)
 {
-	const struct json_value *v = json_find(d, key);
 	struct buf text = {0};
 	struct err ignored;
-	const bool is_valid = v != NULL && v->type == JSON_STRING &&
-	                      json_unescape(&text, v->p + 1, v->len - 2, &ignored) >= 0 &&
-	                      text.len < size &&
+	const bool is_valid = json_each_text(&d->value, key, &text) && text.len < size &&
 	                      evlog_check_name(key, text.data, text.len, &ignored) == 0;
 
-	if (is_valid) {
-		memcpy(to, text.data, text.len);
-		to[text.len] = '\0';
-	}
+	if (is_valid)
+		snprintf(to, size, "%.*s", (int)text.len, text.data);
 	buf_done(&text);
 	return is_valid;
 }
@@ -223,10 +221,9 @@ static int import_moved_cursor(struct importer *m, const struct json_doc *d, str
 
 static int import_moved_line(struct importer *m, struct span line, struct err *e)
 {
-	const size_t len = sizeof(SUMMARY_PREFIX) - 1;
 	struct json_doc d;
 
-	if (!m->has_summary && (line.len < len || memcmp(line.p, SUMMARY_PREFIX, len) != 0))
+	if (!m->has_summary && !span_has_prefix(line, span_str(SUMMARY_PREFIX)))
 		return import_moved_event(m, line, e);
 	if (json_scan(line.p, line.len, &d, e) < 0)
 		return -1;
@@ -240,10 +237,9 @@ static void find_end_of_store(struct importer *m)
 	struct err e;
 	int found;
 
-	if (evlog_sync_others(s, &e) < 0)
-		tool_fail(&e);
+	sync_other_writers(s);
 	m->end = evlog_durable(s);
-	found = m->end > 0 ? evlog_get(s, m->end, &f, &e) : 0;
+	found = evlog_get(s, m->end, &f, &e);
 	if (found < 0)
 		tool_fail(&e);
 	m->time_ns = found > 0 ? f.time_ns : 0;

@@ -1,96 +1,72 @@
 #include "worker.h"
 
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdlib.h>
 
 #include "os/thread.h"
+#include "tool/tool.h"
 
 struct worker_thread {
 	worker_thread_fn *fn;
 	void *arg;
 	pthread_t thread;
-	pthread_mutex_t lock;
-	pthread_cond_t changed;
-	bool busy; /* The function is scheduled to run or is running. */
-	bool stop;
+	sem_t requested, finished;
+	bool stops;
 	int result;
 	struct err e;
 };
 
+static void await_semaphore(sem_t *semaphore)
+{
+	while (sem_wait(semaphore) < 0) /* A signal has interrupted the wait. */
+		;
+}
+
 static void *worker_thread_main(void *arg)
 {
-	struct worker_thread *a = arg;
+	struct worker_thread *w = arg;
 
-	pthread_mutex_lock(&a->lock);
-	for (;;) {
-		struct err e;
-		int r;
-
-		while (!a->busy && !a->stop)
-			pthread_cond_wait(&a->changed, &a->lock);
-		if (!a->busy)
-			break;
-		pthread_mutex_unlock(&a->lock);
-		r = a->fn(a->arg, &e);
-		pthread_mutex_lock(&a->lock);
-		a->result = r;
-		if (r < 0)
-			a->e = e;
-		a->busy = false;
-		pthread_cond_broadcast(&a->changed);
+	for (await_semaphore(&w->requested); !w->stops; await_semaphore(&w->requested)) {
+		w->result = w->fn(w->arg, &w->e);
+		sem_post(&w->finished);
 	}
-	pthread_mutex_unlock(&a->lock);
 	return NULL;
 }
 
 struct worker_thread *worker_thread_start(worker_thread_fn *fn, void *arg)
 {
-	struct worker_thread *a = calloc(1, sizeof(*a));
+	struct worker_thread *w = tool_alloc(1, sizeof(*w));
 
-	if (a == NULL)
-		return NULL;
-	a->fn = fn;
-	a->arg = arg;
-	pthread_mutex_init(&a->lock, NULL);
-	pthread_cond_init(&a->changed, NULL);
-	if (thread_start(&a->thread, worker_thread_main, a) == 0)
-		return a;
-	free(a);
+	w->fn = fn;
+	w->arg = arg;
+	sem_init(&w->requested, 0, 0);
+	sem_init(&w->finished, 0, 0);
+	if (thread_start(&w->thread, worker_thread_main, w) == 0)
+		return w;
+	free(w);
 	return NULL;
 }
 
-void worker_begin(struct worker_thread *a)
+void worker_begin(struct worker_thread *w)
 {
-	pthread_mutex_lock(&a->lock);
-	a->busy = true;
-	pthread_cond_broadcast(&a->changed);
-	pthread_mutex_unlock(&a->lock);
+	sem_post(&w->requested);
 }
 
-int worker_wait(struct worker_thread *a, struct err *e)
+int worker_wait(struct worker_thread *w, struct err *e)
 {
-	int r;
-
-	pthread_mutex_lock(&a->lock);
-	while (a->busy)
-		pthread_cond_wait(&a->changed, &a->lock);
-	r = a->result;
-	if (r < 0)
-		*e = a->e;
-	pthread_mutex_unlock(&a->lock);
-	return r;
+	await_semaphore(&w->finished);
+	if (w->result < 0)
+		*e = w->e;
+	return w->result;
 }
 
-void worker_thread_stop(struct worker_thread *a)
+void worker_thread_stop(struct worker_thread *w)
 {
-	if (a == NULL)
+	if (w == NULL)
 		return;
-	pthread_mutex_lock(&a->lock);
-	a->stop = true;
-	pthread_cond_broadcast(&a->changed);
-	pthread_mutex_unlock(&a->lock);
-	pthread_join(a->thread, NULL);
-	pthread_cond_destroy(&a->changed);
-	pthread_mutex_destroy(&a->lock);
-	free(a);
+	w->stops = true;
+	sem_post(&w->requested);
+	pthread_join(w->thread, NULL);
+	free(w);
 }

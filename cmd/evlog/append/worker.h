@@ -17,10 +17,10 @@ typedef int worker_thread_fn(void *arg, struct err *e);
 
 /* Returns NULL if no thread can be started; the caller must then do the work itself. */
 struct worker_thread *worker_thread_start(worker_thread_fn *fn, void *arg);
-void worker_begin(struct worker_thread *a);
-/* Waits for the function and returns its result, or 0 if it was never started. */
-int worker_wait(struct worker_thread *a, struct err *e);
+void worker_begin(struct worker_thread *w);
+/* Waits for the function's result.  Call it once after each worker_begin(). */
+int worker_wait(struct worker_thread *w, struct err *e);
 /* Waits for the thread to exit and frees the worker.  Accepts NULL. */
-void worker_thread_stop(struct worker_thread *a);
+void worker_thread_stop(struct worker_thread *w);
 
 #endif

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "append.h"
+#include "append/worker.h"
 #include "base/id.h"
 #include "base/json/json_out.h"
 #include "interrupt.h"
@@ -28,7 +29,8 @@ void writer_init(struct writer *w)
 
 void writer_done(struct writer *w)
 {
-	syncer_stop(w->syncer);
+	worker_thread_stop(w->syncer);
+	evlog_close(w->sync_store);
 	commit_free(w->commit);
 	commit_free(w->written);
 	free(w->origins);
@@ -40,13 +42,6 @@ void writer_done(struct writer *w)
 size_t writer_pending(const struct writer *w)
 {
 	return commit_count(w->commit);
-}
-
-/* Records the input position of event number n of the commit, for error messages. */
-static void record_event_origin(struct writer *w, size_t n, const struct input *in)
-{
-	w->origins = reserve_element_or_die(w->origins, n, &w->origins_cap, sizeof(*w->origins));
-	w->origins[n] = input_origin(in);
 }
 
 void writer_add(struct writer *w, struct event *ev, const struct input *in)
@@ -65,7 +60,8 @@ void writer_add(struct writer *w, struct event *ev, const struct input *in)
 		id_uuid7(id, (uint64_t)(w->now_ns / CLOCK_NS_PER_MS), random);
 		ev->id = (struct span){id, sizeof(id)};
 	}
-	record_event_origin(w, n, in);
+	w->origins = reserve_element_or_die(w->origins, n, &w->origins_cap, sizeof(*w->origins));
+	w->origins[n] = input_origin(in);
 	w->pending_bytes += ev->attrs.len + ev->data.len;
 	if (commit_add(w->commit, w->store, ev, &e) == 0)
 		return;
@@ -92,11 +88,7 @@ static void put_append_receipt(struct buf *b, const struct receipt *r)
 	buf_add_str(b, ",\"durable\":true}\n");
 }
 
-/*
- * Returns the highest sequence that must be durable before the receipts are printed.  This includes
- * duplicates of existing events, whose original writer may not have synced them yet.
- */
-static uint64_t last_sequence_to_sync(const struct commit_result *r)
+uint64_t last_sequence_to_sync(const struct commit_result *r)
 {
 	uint64_t last = r->sequence;
 
@@ -148,9 +140,16 @@ static void await_sync(struct writer *w)
 	if (!w->in_flight)
 		return;
 	w->in_flight = false;
-	if (syncer_wait(w->syncer, &e) < 0)
+	if (worker_wait(w->syncer, &e) < 0)
 		tool_fail(&e);
 	print_receipts(w, &w->written_result);
+}
+
+static int sync_written_commit(void *writer, struct err *e)
+{
+	const struct writer *w = writer;
+
+	return evlog_sync(w->sync_store, last_sequence_to_sync(&w->written_result), e);
 }
 
 /*
@@ -160,22 +159,27 @@ static void await_sync(struct writer *w)
  */
 static bool start_async_sync(struct writer *w, const struct commit_result *r)
 {
+	const struct evlog_config cfg = {.lock_timeout_ms = -1};
 	struct commit *written = w->commit;
+	struct err ignored;
 
 	if (w->sync_immediately || w->consecutive_commits++ == 0 || r->receipt_count == 0 ||
 	    last_sequence_to_sync(r) <= evlog_durable(w->store))
 		return false;
-	if (w->syncer == NULL)
-		w->syncer = syncer_start(w->store);
+	if (w->sync_store == NULL)
+		w->sync_store = evlog_open(evlog_path(w->store), &cfg, NULL, &ignored);
+	if (w->sync_store != NULL && w->syncer == NULL)
+		w->syncer = worker_thread_start(sync_written_commit, w);
 	if (w->written == NULL)
 		w->written = commit_new();
 	if (w->syncer == NULL || w->written == NULL)
 		return false;
-	syncer_begin(w->syncer, w->store, last_sequence_to_sync(r));
+	evlog_copy_sync_epoch(w->sync_store, w->store);
 	w->commit = w->written;
 	w->written = written;
 	w->written_result = *r;
 	w->in_flight = true;
+	worker_begin(w->syncer);
 	return true;
 }
 

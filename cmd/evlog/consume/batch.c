@@ -69,12 +69,8 @@ static int run_batch_command(struct consumer *c, const struct feed_batch *b, str
 	job_listener_open(sagas);
 	environ_add(v, sagas->variable);
 	spec.env = v->v;
-	if (coproc_start(child, &spec, &e) < 0) {
-		if (claim_is_lost(c->s))
-			return CLAIM_LOST;
-		tool_warn("%s", e.msg);
-		return proc_start_error_status(&e);
-	}
+	if (coproc_start(child, &spec, &e) < 0)
+		return claim_start_error_status(c->s, &e);
 	coproc_send(child, b->text.data, b->text.len);
 	coproc_end_input(child);
 	status = wait_for_batch_command(c, child, sagas);

@@ -25,10 +25,8 @@
 
 const char *claim_parse_selector(const char *operand, struct query *q)
 {
-	if (operand == NULL) {
-		q->kind = SELECT_ALL;
+	if (operand == NULL)
 		return ALL_SELECTOR;
-	}
 	query_parse_selector(q, operand);
 	if (strlen(operand) > CURSOR_SELECTOR_MAX)
 		tool_usage("the selector is longer than %d bytes", CURSOR_SELECTOR_MAX);
@@ -91,19 +89,13 @@ void claim_save_attempt(struct cursor *c)
 
 /* ---- Groups. */
 
-struct group_search {
-	const char *name;
-	struct group *g;
-};
-
 static int collect_group_cursor(const struct cursor_id *id, const struct cursor_state *state,
                                 bool held, void *arg, struct err *)
 {
-	struct group_search *search = arg;
-	struct group *g = search->g;
+	struct group *g = arg;
 
 	(void)held;
-	if (strcmp(id->name, search->name) != 0)
+	if (strcmp(id->name, g->name) != 0)
 		return 0;
 	if (id->members == 0) {
 		g->has_plain = state != NULL;
@@ -126,11 +118,10 @@ static int collect_group_cursor(const struct cursor_id *id, const struct cursor_
 
 void cursor_group_load(struct evlog *s, const char *name, struct group *g)
 {
-	struct group_search search = {name, g};
 	struct err e;
 
-	*g = (struct group){0};
-	if (cursor_each(s, collect_group_cursor, &search, &e) < 0)
+	*g = (struct group){.name = name};
+	if (cursor_each(s, collect_group_cursor, g, &e) < 0)
 		tool_fail(&e);
 	for (uint32_t i = 0; i < g->members; i++)
 		if (!g->has[i])
@@ -195,14 +186,6 @@ void claim_check_no_events_lost(struct evlog *s, const struct cursor_id *id,
 	          id->name, (uintmax_t)state->sequence, id->name);
 }
 
-/* Exits if the cursor belongs to a projection.  Consumers and projections share one namespace. */
-static void reject_projection_cursor(const struct cursor_id *id, const struct cursor_state *state)
-{
-	if (strcmp(state->program, "-") != 0)
-		tool_dief(TOOL_CONFIG, "'%s' is the name of a projection; use another one",
-		          id->name);
-}
-
 bool claim_is_provisional(const struct cursor_id *id, const struct cursor_state *state)
 {
 	return id->members == 0 && state->sequence == 0 && state->tries == 0 &&
@@ -212,7 +195,10 @@ bool claim_is_provisional(const struct cursor_id *id, const struct cursor_state 
 static void check_cursor_selector(const struct cursor_id *id, const struct cursor_state *state,
                                   const char *selector)
 {
-	reject_projection_cursor(id, state);
+	/* Consumers and projections share one namespace. */
+	if (strcmp(state->program, "-") != 0)
+		tool_dief(TOOL_CONFIG, "'%s' is the name of a projection; use another name",
+		          id->name);
 	if (strcmp(state->selector, "-") == 0 || strcmp(state->selector, selector) == 0 ||
 	    claim_is_provisional(id, state))
 		return;
@@ -369,6 +355,14 @@ bool claim_is_lost(const struct evlog *s)
 int claim_error_status(const struct err *e)
 {
 	return e->code == EVLOG_LEASE_LOST ? CLAIM_LOST : report_error_status(e);
+}
+
+int claim_start_error_status(const struct evlog *s, const struct err *e)
+{
+	if (claim_is_lost(s))
+		return CLAIM_LOST;
+	tool_warn("%s", e->msg);
+	return proc_start_error_status(e);
 }
 
 int claim_report_loss(const char *name)

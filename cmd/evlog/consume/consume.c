@@ -24,7 +24,6 @@
 #include "os/clock.h"
 #include "os/wait.h"
 #include "park.h"
-#include "retry_delay.h"
 #include "tool/ci.h"
 #include "tool/progress.h"
 #include "util.h"
@@ -227,19 +226,13 @@ int consume_stop_command(struct consumer *c, struct coproc *child, enum coproc_r
 
 void batch_reply_from_status(struct batch_reply *a, int status)
 {
-	static const struct {
-		int status;
-		enum verdict verdict;
-	} known[] = {
-	    {0, VERDICT_OK},
-	    {TOOL_TEMPFAIL, VERDICT_RETRY},
-	    {TOOL_DATA, VERDICT_PARK},
-	};
-
 	*a = (struct batch_reply){.verdict = VERDICT_END, .status = status};
-	for (size_t i = 0; i < COUNT(known); i++)
-		if (known[i].status == status)
-			a->verdict = known[i].verdict;
+	if (status == TOOL_OK)
+		a->verdict = VERDICT_OK;
+	else if (status == TOOL_TEMPFAIL)
+		a->verdict = VERDICT_RETRY;
+	else if (status == TOOL_DATA)
+		a->verdict = VERDICT_PARK;
 	snprintf(a->text, sizeof(a->text), "exit %d", status);
 }
 
@@ -534,7 +527,7 @@ static int run_consumer(struct consumer *c)
 
 	signal(SIGPIPE, SIG_IGN); /* Keep working even if the reader of stderr exits. */
 	/* -w applies only to the cursor lock.  Parking waits for other writers without a limit. */
-	c->s = c->follow ? open_event_store_to_follow(&no_timeout) : open_event_store(&no_timeout);
+	c->s = open_event_store_in_mode(&no_timeout, c->follow ? OPEN_TO_FOLLOW : OPEN_NORMALLY);
 	snprintf(c->replay_lock, sizeof(c->replay_lock), "%s@parked", c->claim.id.name);
 	if (c->is_replay)
 		return replay_parked_events(c);

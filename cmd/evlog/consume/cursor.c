@@ -23,7 +23,6 @@
 
 const struct opt cursor_options[] = {
     {OPT_ALL, "all", NULL, NULL, "lag: print all cursors"},
-    {OPT_JSON, "json", NULL, NULL, "ls, lag: print lines of JSON"},
     {OPT_MAX_LAG, "max", "N", NULL, "lag: exit 1 if a lag is more than N events"},
     {'q', "quiet", NULL, NULL, "lag: print only cursors beyond --max"},
     {0},
@@ -320,61 +319,38 @@ static int list_cursors(struct evlog *s, bool json)
 	tool_fail(e);
 }
 
-static bool is_member_of(const struct cursor_id *id, const char *name)
+static bool is_member_of(const struct cursor_id *id, const struct cursor_id *plain)
 {
-	return id->members > 0 && strcmp(id->name, name) == 0;
-}
-
-static int reject_locked_member(const struct cursor_id *id, const struct cursor_state *, bool held,
-                                void *arg, struct err *e)
-{
-	const struct cursor_id *plain = arg;
-	char text[CURSOR_TEXT_MAX];
-
-	if (!held || !is_member_of(id, plain->name))
-		return 0;
-	cursor_id_text(text, id);
-	return err_set(e, EBUSY, "cursor '%s': held by another process", text);
-}
-
-struct removal {
-	struct evlog *s;
-	const char *name;
-	bool found;
-};
-
-static int remove_member(const struct cursor_id *id, const struct cursor_state *, bool held,
-                         void *arg, struct err *e)
-{
-	struct removal *r = arg;
-
-	(void)held;
-	if (!is_member_of(id, r->name))
-		return 0;
-	r->found = true;
-	return cursor_remove(r->s, id, e);
+	return plain->members == 0 && id->members > 0 && strcmp(id->name, plain->name) == 0;
 }
 
 /*
  * Exits if any member of the group is in use.  This is checked before the first member is removed,
  * so that either all members are removed or none.
  */
-static void check_no_member_in_use(struct evlog *s, struct cursor_id *id)
+static void check_no_member_in_use(const struct cursor_list *l, const struct cursor_id *id)
 {
-	struct err e;
-
-	if (id->members == 0 && cursor_each(s, reject_locked_member, id, &e) < 0)
-		fail_to_remove(&e);
+	for (size_t i = 0; i < l->count; i++)
+		if (l->v[i].held && is_member_of(&l->v[i].id, id))
+			tool_dief(
+			    TOOL_TEMPFAIL,
+			    "cursor '%s@%u-%u': held by another process; stop that process first",
+			    l->v[i].name, l->v[i].id.member, l->v[i].id.members);
 }
 
-static bool remove_members(struct evlog *s, const struct cursor_id *id)
+/* Returns true if the group had members. */
+static bool remove_members(struct evlog *s, const struct cursor_list *l, const struct cursor_id *id)
 {
-	struct removal r = {.s = s, .name = id->name};
+	bool found = false;
 	struct err e;
 
-	if (id->members == 0 && cursor_each(s, remove_member, &r, &e) < 0)
-		fail_to_remove(&e);
-	return r.found;
+	for (size_t i = 0; i < l->count; i++)
+		if (is_member_of(&l->v[i].id, id)) {
+			if (cursor_remove(s, &l->v[i].id, &e) < 0)
+				fail_to_remove(&e);
+			found = true;
+		}
+	return found;
 }
 
 /*
@@ -385,29 +361,35 @@ static int set_cursor_position(struct evlog *s, const struct store_option *p, st
                                uint64_t seq)
 {
 	struct cursor_state *state;
+	struct cursor_list all;
 	struct cursor *c;
 	bool is_new;
 
 	claim_check_within_log(s, seq);
 	c = claim_lock_cursor(s, p, id, &is_new);
-	check_no_member_in_use(s, id);
+	load_cursor_list(&all, s);
+	check_no_member_in_use(&all, id);
 	state = cursor_state(c);
 	state->sequence = seq;
 	state->tries = 0;
 	memcpy(state->selector, "-", 2);
 	claim_save_cursor(c);
-	remove_members(s, id);
+	remove_members(s, &all, id);
+	free(all.v);
 	cursor_close(c);
 	return TOOL_OK;
 }
 
 static int remove_cursor_and_members(struct evlog *s, struct cursor_id *id)
 {
+	struct cursor_list all;
 	bool found;
 	struct err e;
 
-	check_no_member_in_use(s, id);
-	found = remove_members(s, id);
+	load_cursor_list(&all, s);
+	check_no_member_in_use(&all, id);
+	found = remove_members(s, &all, id);
+	free(all.v);
 	if (cursor_remove(s, id, &e) == 0)
 		return TOOL_OK;
 	if (e.code != ENOENT)
@@ -516,122 +498,93 @@ static void print_one_lag(struct lag_report *l, const struct cursor_list *all,
 	print_lag(l, id, g.members > 0 ? cursor_group_min_sequence(&g) : c->state.sequence);
 }
 
-/* Prints the lag of one cursor, or of all cursors if id is NULL.  Returns the exit status. */
-static int report_cursor_lag(struct evlog *s, const struct cursor_id *id, uint64_t max, bool quiet,
-                             bool json)
+/* Prints the lag of one cursor, or of all cursors.  Returns the exit status. */
+static int report_cursor_lag(struct lag_report *l, struct evlog *s, const struct cursor_id *id)
 {
-	struct lag_report l = {.s = s,
-	                       .end = evlog_durable(s),
-	                       .max = max,
-	                       .all = id == NULL,
-	                       .quiet = quiet,
-	                       .json = json};
 	struct cursor_list all;
 
+	l->s = s;
+	l->end = evlog_durable(s);
 	load_cursor_list(&all, s);
-	if (id != NULL)
-		print_one_lag(&l, &all, id);
+	if (l->all)
+		print_all_lags(l, &all);
 	else
-		print_all_lags(&l, &all);
+		print_one_lag(l, &all, id);
 	free(all.v);
-	return l.damaged ? STATUS_DAMAGED : l.lost ? TOOL_CONFIG : l.over ? TOOL_NO : TOOL_OK;
+	return l->damaged ? STATUS_DAMAGED : l->lost ? TOOL_CONFIG : l->over ? TOOL_NO : TOOL_OK;
 }
 
 /* ---- The verb. */
 
-enum cursor_subverb { SUBVERB_LS, SUBVERB_SET, SUBVERB_RM, SUBVERB_LAG };
-
-/* The names of the sub-verbs, in the order of enum cursor_subverb. */
-static const char *const subverb_names[] = {"ls", "set", "rm", "lag"};
-
 struct cursor_request {
 	struct store_option store;
-	enum cursor_subverb subverb;
-	bool all, json, has_max, quiet;
-	uint64_t max;
+	bool is_ls, is_set, is_lag; /* The sub-verb, which is otherwise rm. */
+	bool has_max;
+	struct lag_report lag;
 	char name[CURSOR_NAME_MAX + 1];
 	struct cursor_id id;
 };
-
-/* Returns the sub-verb with the given name.  opts_next() has already rejected unknown names. */
-static enum cursor_subverb find_cursor_subverb(const char *name)
-{
-	enum cursor_subverb v = SUBVERB_LS;
-
-	while (v < SUBVERB_LAG && strcmp(name, subverb_names[v]) != 0)
-		v++;
-	return v;
-}
 
 static void parse_cursor_options(struct cursor_request *r, struct opts *o)
 {
 	for (int id; (id = opts_next(o)) != -1;)
 		switch (id) {
 		case OPT_ALL:
-			r->all = true;
-			break;
-		case OPT_JSON:
-			r->json = true;
+			r->lag.all = true;
 			break;
 		case OPT_MAX_LAG:
-			r->max = opts_u64(o, 0, UINT64_MAX);
+			r->lag.max = opts_u64(o, 0, UINT64_MAX);
 			r->has_max = true;
 			break;
 		case 'q':
-			r->quiet = true;
+			r->lag.quiet = true;
 			break;
 		default:
 			parse_store_option(&r->store, o, id);
 		}
 	opts_need(o, 1, 3, "ls, set, rm or lag");
-	r->subverb = find_cursor_subverb(o->operands[0]);
+	r->lag.json = o->json;
+	r->is_ls = strcmp(o->operands[0], "ls") == 0;
+	r->is_set = strcmp(o->operands[0], "set") == 0;
+	r->is_lag = strcmp(o->operands[0], "lag") == 0;
 }
 
 /* Checks that the options and operands fit the subcommand, and parses the cursor name. */
 static void check_cursor_request(struct cursor_request *r, const struct opts *o)
 {
-	bool is_ls = r->subverb == SUBVERB_LS;
-	bool is_lag = r->subverb == SUBVERB_LAG;
-	bool is_set = r->subverb == SUBVERB_SET;
-	int names = is_ls || r->all ? 0 : 1;
+	int names = r->is_ls || r->lag.all ? 0 : 1;
 	struct err e;
 
-	if (r->json && !is_ls && !is_lag)
+	if (o->json && !r->is_ls && !r->is_lag)
 		tool_usage("--json applies only to ls and lag");
-	if ((r->all || r->has_max || r->quiet) && !is_lag)
+	if ((r->lag.all || r->has_max || r->lag.quiet) && !r->is_lag)
 		tool_usage("--all, --max and -q apply only to lag");
-	opts_need(o, 1 + names + is_set, 1 + names + is_set,
-	          is_set && o->operand_count == 2 ? "SEQUENCE" : "NAME");
+	opts_need(o, 1 + names + r->is_set, 1 + names + r->is_set,
+	          r->is_set && o->operand_count == 2 ? "SEQUENCE" : "NAME");
 	if (names > 0 && cursor_parse_id(o->operands[1], r->name, &r->id, &e) < 0)
 		tool_usage("%s", e.msg);
 }
 
 int cursor_run(struct opts *o)
 {
-	struct cursor_request r = {.max = UINT64_MAX};
+	struct cursor_request r = {.lag.max = UINT64_MAX};
 	uint64_t seq = 0;
 	struct evlog *s;
 	int status;
 
 	parse_cursor_options(&r, o);
 	check_cursor_request(&r, o);
-	if (r.subverb == SUBVERB_SET)
+	if (r.is_set)
 		seq = claim_parse_sequence(o->operands[2]);
 	s = open_event_store(&r.store);
-	switch (r.subverb) {
-	case SUBVERB_LS:
-		status = list_cursors(s, r.json);
-		break;
-	case SUBVERB_SET:
+	if (r.is_ls)
+		status = list_cursors(s, o->json);
+	else if (r.is_set)
 		status = set_cursor_position(s, &r.store, &r.id, seq);
-		break;
-	case SUBVERB_RM:
+	else if (r.is_lag)
+		status = report_cursor_lag(&r.lag, s, &r.id);
+	else
 		status = remove_cursor_and_members(s, &r.id);
-		break;
-	case SUBVERB_LAG:
-	default:
-		status = report_cursor_lag(s, r.all ? NULL : &r.id, r.max, r.quiet, r.json);
-	}
 	evlog_close(s);
 	return status;
 }

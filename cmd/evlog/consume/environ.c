@@ -6,30 +6,22 @@
 
 #include "base/hash.h"
 #include "base/json/json.h"
+#include "base/json/json_each.h"
 
-/*
- * Appends a string attribute of an event as the value of a variable.  Returns false if the
- * attribute is missing, is not a string or contains a NUL.
- */
-static bool put_event_attribute(struct buf *b, const struct json_doc *d, const char *key)
+/* Sets a variable to an attribute of the event, or to its id if that attribute is not plain text. */
+static void put_attribute_variable(struct buf *text, const char *name, const struct json_doc *event,
+                                   const char *key)
 {
-	const struct json_value *v = json_find(d, key);
-	size_t begin = b->len;
-	struct err e;
+	struct buf value = {0};
 
-	if (v == NULL || v->type != JSON_STRING || json_unescape(b, v->p + 1, v->len - 2, &e) < 0 ||
-	    memchr(b->data + begin, '\0', b->len - begin) != NULL) {
-		b->len = begin;
-		return false;
+	if (!json_each_text(&event->value, key, &value) ||
+	    (value.len > 0 && memchr(value.data, '\0', value.len) != NULL)) {
+		buf_clear(&value);
+		json_each_text(&event->value, "id", &value);
 	}
-	return true;
-}
-
-static void begin_variable(struct environ *v, const char *name)
-{
-	assert(v->n < ENVIRON_MAX);
-	v->at[v->n++] = v->text.len;
-	buf_add_str(&v->text, name);
+	buf_printf(text, "%s=%.*s%c", name, (int)value.len, value.len > 0 ? value.data : "", '\0');
+	text->failed |= value.failed;
+	buf_done(&value);
 }
 
 /* Sets the variables that describe the only event of a batch. */
@@ -44,18 +36,10 @@ static void add_event_variables(struct environ *v, struct span stream, struct sp
 		return;
 	/* Users store ids that contain this hash, so its definition must never change. */
 	hash_blake2b_256(stream.p, stream.len, key);
-	begin_variable(v, "EVLOG_HASH=");
-	buf_printf(&v->text, "%016jx%c", (uintmax_t)hash_sip(key, id->p, id->len), '\0');
-	begin_variable(v, "EVLOG_TYPE=");
-	(void)put_event_attribute(&v->text, &d, "type");
-	buf_add_char(&v->text, '\0');
-	begin_variable(v, "EVLOG_CORRELATION=");
-	if (!put_event_attribute(&v->text, &d, "correlationid"))
-		(void)put_event_attribute(&v->text, &d, "id");
-	buf_add_char(&v->text, '\0');
-	begin_variable(v, "EVLOG_CAUSATION=");
-	(void)put_event_attribute(&v->text, &d, "id");
-	buf_add_char(&v->text, '\0');
+	buf_printf(&v->text, "EVLOG_HASH=%016jx%c", (uintmax_t)hash_sip(key, id->p, id->len), '\0');
+	put_attribute_variable(&v->text, "EVLOG_TYPE", &d, "type");
+	put_attribute_variable(&v->text, "EVLOG_CORRELATION", &d, "correlationid");
+	put_attribute_variable(&v->text, "EVLOG_CAUSATION", &d, "id");
 }
 
 int environ_make(struct environ *v, const struct evlog *s, const struct feed_batch *b,
@@ -63,28 +47,22 @@ int environ_make(struct environ *v, const struct evlog *s, const struct feed_bat
 {
 	buf_clear(&v->text);
 	v->n = 0;
-	begin_variable(v, "EVLOG_STORE=");
-	buf_printf(&v->text, "%s%c", evlog_path(s), '\0');
-	begin_variable(v, "EVLOG_FIRST=");
-	buf_printf(&v->text, "%020ju%c", (uintmax_t)b->events[0].seq, '\0');
-	begin_variable(v, "EVLOG_LAST=");
-	buf_printf(&v->text, "%020ju%c", (uintmax_t)b->events[b->count - 1].seq, '\0');
+	buf_printf(&v->text, "EVLOG_STORE=%s%c", evlog_path(s), '\0');
+	buf_printf(&v->text, "EVLOG_FIRST=%020ju%c", (uintmax_t)b->events[0].seq, '\0');
+	buf_printf(&v->text, "EVLOG_LAST=%020ju%c", (uintmax_t)b->events[b->count - 1].seq, '\0');
 	if (consumer != NULL) {
 		char cursor[CURSOR_TEXT_MAX];
 
 		cursor_id_text(cursor, consumer);
-		begin_variable(v, "EVLOG_CURSOR=");
-		buf_printf(&v->text, "%s%c", cursor, '\0');
-		begin_variable(v, "EVLOG_CONSUMER=");
-		buf_printf(&v->text, "%jd%c", (intmax_t)getpid(), '\0');
+		buf_printf(&v->text, "EVLOG_CURSOR=%s%c", cursor, '\0');
+		buf_printf(&v->text, "EVLOG_CONSUMER=%jd%c", (intmax_t)getpid(), '\0');
 	}
 	if (b->count == 1)
 		add_event_variables(v, feed_stream(b, 0), feed_line(b, 0));
 	if (buf_ok(&v->text, e) < 0)
 		return -1;
-	for (size_t i = 0; i < v->n; i++)
-		v->v[i] = v->text.data + v->at[i];
-	v->v[v->n] = NULL;
+	for (const char *entry = NULL; span_next_name(buf_span(&v->text), &entry);)
+		environ_add(v, entry);
 	return 0;
 }
 

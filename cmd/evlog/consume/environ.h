@@ -19,7 +19,6 @@ struct environ {
 	const char *v[ENVIRON_MAX + 1];
 	/* private: */
 	struct buf text;
-	size_t at[ENVIRON_MAX];
 	size_t n;
 };
 

@@ -4,9 +4,11 @@
 #include <poll.h>
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "evlog/read/erased.h"
 #include "evlog/store/remote.h"
 #include "os/clock.h"
+#include "os/rand.h"
 #include "util.h"
 
 #define SLICE_MS            100  /* While waiting for events, check for signals at this interval. */
@@ -62,6 +64,16 @@ static void add_event_to_batch(struct feed *f, struct feed_batch *b, const struc
 	buf_add(&b->names, fr->stream.p, fr->stream.len);
 	event_put_json(&b->text, &f->writer, fr);
 	buf_add_char(&b->text, '\n');
+}
+
+int64_t batch_retry_delay_ns(uint32_t tries, struct err *e)
+{
+	static const struct backoff pauses = {100 * CLOCK_NS_PER_MS, 30 * CLOCK_NS_PER_SEC};
+	uint64_t random;
+
+	if (rand_bytes(&random, sizeof(random), e) < 0)
+		return -1;
+	return backoff_delay_ns(&pauses, tries, random);
 }
 
 /* ---- The feed. */

@@ -70,6 +70,9 @@ uint32_t claim_select_members(struct evlog *s, struct cursor_id *id);
 bool claim_is_lost(const struct evlog *s);
 /* Returns CLAIM_LOST for the error of a lost lease.  Reports any other and returns its status. */
 int claim_error_status(const struct err *e);
+/* Like claim_error_status(), for a command that could not be started. */
+int claim_start_error_status(const struct evlog *s, const struct err *e);
+
 /* Reports the loss of a cursor's lease, and returns the exit status. */
 int claim_report_loss(const char *name);
 
@@ -112,6 +115,7 @@ void claim_parse_group_option(struct cursor_id *id, const struct opts *o);
 
 /* All cursors with one name: the plain (ungrouped) cursor and the members of its group. */
 struct group {
+	const char *name;
 	bool has_plain;
 	struct cursor_state plain;
 	uint32_t members;    /* Size of the group, or 0 if there are no members. */
@@ -157,6 +161,13 @@ struct feed_batch {
 struct span feed_line(const struct feed_batch *b, size_t i);
 struct span feed_stream(const struct feed_batch *b, size_t i);
 void feed_batch_done(struct feed_batch *b);
+
+/*
+ * Returns the delay before the retry of a batch that has failed `tries` times, at least once.  The
+ * first delay is short, in case the failure was momentary.  Delays grow to 30 s, which suits a
+ * command whose database is down.  Returns -1 if no random bytes are available for the jitter.
+ */
+int64_t batch_retry_delay_ns(uint32_t tries, struct err *e);
 
 struct feed_spec {
 	const struct query *query; /* Borrowed.  Its kind, name and types select the events. */

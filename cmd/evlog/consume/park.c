@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "base/json/json_out.h"
 #include "base/text.h"
@@ -92,27 +93,13 @@ static int64_t commit_parked_chunk(struct parking *k, const struct feed_batch *b
 	return evlog_sync(k->s, evlog_written(k->s), e) < 0 ? -1 : done;
 }
 
-static int park_in_chunks(struct parking *k, const struct feed_batch *b, size_t from, size_t to,
-                          struct err *e)
-{
-	while (from < to) {
-		int64_t n = commit_parked_chunk(
-		    k, b, from, to - from < PARK_COMMIT_EVENTS ? to : from + PARK_COMMIT_EVENTS, e);
-
-		if (n < 0)
-			return -1;
-		from += (size_t)n;
-	}
-	return 0;
-}
-
 int park_events(struct evlog *s, const struct park *p, const struct feed_batch *b, size_t from,
                 size_t count, struct err *e)
 {
 	struct parking k = {
 	    .s = s, .p = p, .err = utf8_tail(p->err, PARK_STDERR_MAX), .commit = commit_new()};
 	struct err ignored;
-	int r;
+	int64_t n = 0;
 
 	/* The record of one stream must not quote another stream, which may be erased later. */
 	for (size_t i = from + 1; i < from + count; i++)
@@ -121,11 +108,12 @@ int park_events(struct evlog *s, const struct park *p, const struct feed_batch *
 	snprintf(k.stream, sizeof(k.stream), PARK_PREFIX "%s", p->name);
 	if (k.commit == NULL)
 		return err_set(e, ENOMEM, "out of memory");
-	r = park_in_chunks(&k, b, from, from + count, e);
+	for (size_t at = from, end = from + count; n >= 0 && at < end; at += (size_t)n)
+		n = commit_parked_chunk(&k, b, at, MIN(end, at + PARK_COMMIT_EVENTS), e);
 	/* Errors are ignored: the events are durable, and the index can be rebuilt. */
-	if (r == 0)
+	if (n >= 0)
 		(void)evlog_maintain_index(s, &ignored);
 	commit_free(k.commit);
 	buf_done(&k.data);
-	return r < 0 ? err_wrap(e, "park in '%s'", k.stream) : 0;
+	return n < 0 ? err_wrap(e, "park in '%s'", k.stream) : 0;
 }

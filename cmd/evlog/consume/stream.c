@@ -66,12 +66,8 @@ static int start_stream_command(struct stream_command *st)
 
 	if (st->running)
 		return CONSUME_CONTINUE;
-	if (coproc_start(&st->child, &spec, &e) < 0) {
-		if (claim_is_lost(st->c->s))
-			return CLAIM_LOST;
-		tool_warn("%s", e.msg);
-		return proc_start_error_status(&e);
-	}
+	if (coproc_start(&st->child, &spec, &e) < 0)
+		return claim_start_error_status(st->c->s, &e);
 	st->running = true;
 	return CONSUME_CONTINUE;
 }
@@ -122,18 +118,12 @@ static bool parse_reply_word(struct batch_reply *a, struct span line)
 {
 	static const struct {
 		const char *word;
-		enum verdict verdict;
 		int status;
-	} words[] = {
-	    {"ok", VERDICT_OK, 0},
-	    {"retry", VERDICT_RETRY, TOOL_TEMPFAIL},
-	    {"park", VERDICT_PARK, TOOL_DATA},
-	};
+	} words[] = {{"ok", TOOL_OK}, {"retry", TOOL_TEMPFAIL}, {"park", TOOL_DATA}};
 
 	for (size_t i = 0; i < COUNT(words); i++)
 		if (span_is(line, span_str(words[i].word))) {
-			*a = (struct batch_reply){.verdict = words[i].verdict,
-			                          .status = words[i].status};
+			batch_reply_from_status(a, words[i].status);
 			snprintf(a->text, sizeof(a->text), "%s", words[i].word);
 			return true;
 		}

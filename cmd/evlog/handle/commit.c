@@ -242,13 +242,9 @@ static bool is_duplicate_commit(const struct commit_result *r)
 static void sync_command_commit(struct handle *h, const struct commit_result *r,
                                 struct command_outcome *o)
 {
-	uint64_t last = 0;
 	struct err e;
 
-	for (size_t i = 0; i < r->receipt_count; i++)
-		if (r->receipts[i].sequence > last)
-			last = r->receipts[i].sequence;
-	if (evlog_sync(h->s, last, &e) < 0)
+	if (evlog_sync(h->s, last_sequence_to_sync(r), &e) < 0)
 		tool_fail(&e);
 	retry_lock_release(&h->retry_lock);
 	if (is_duplicate_commit(r)) {

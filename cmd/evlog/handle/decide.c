@@ -40,10 +40,8 @@ void decide_put_input(struct buf *out, struct span stream, const struct expect *
 	buf_add_char(out, '{');
 	json_add_span(out, "stream", stream);
 	json_add_str(out, "version", version);
-	json_out_key(out, "state");
-	buf_add(out, state.p, state.len);
-	json_out_key(out, "command");
-	buf_add(out, command.p, command.len);
+	json_add_optional(out, "state", state);
+	json_add_optional(out, "command", command);
 	buf_add_char(out, '}');
 }
 

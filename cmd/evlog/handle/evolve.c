@@ -150,10 +150,8 @@ static enum coproc_result start_evolve_process(struct evolve *v, struct err *e)
 	struct jq_spec spec = {.dir = v->dir, .sig = v->spec.sig};
 	int r;
 
-	buf_add_str(&text, v->program.text.data);
-	buf_add(&text, main_program, (size_t)(hole - main_program));
-	buf_add_str(&text, init);
-	buf_add(&text, hole + 4, strlen(hole + 4) + 1);
+	buf_printf(&text, "%s%.*s%s%s%c", v->program.text.data, (int)(hole - main_program),
+	           main_program, init, hole + strlen("INIT"), '\0');
 	spec.program = text.data;
 	r = buf_ok(&text, e);
 	if (r == 0)
@@ -210,10 +208,8 @@ static void put_rounding_error(struct buf *out, struct span json)
 		for (size_t i = 0; i < 2; i++) {
 			const struct json_value *v = json_find(&doc, keys[i]);
 
-			if (v == NULL || v->type != JSON_STRING)
-				continue;
-			json_out_key(out, keys[i]);
-			buf_add(out, v->p, v->len);
+			if (v != NULL && v->type == JSON_STRING)
+				json_add_optional(out, keys[i], (struct span){v->p, v->len});
 		}
 	buf_add_char(out, '}');
 }
@@ -359,12 +355,8 @@ static enum coproc_result parse_evolve_failure(const struct evolve *v, struct sp
 
 	if (json_scan(line.p, line.len, &doc, e) < 0)
 		return wrap_jq_error(v, e);
-	for (int i = 0; i < 3; i++) {
-		const struct json_value *value = json_find(&doc, keys[i]);
-
-		if (value != NULL && value->type == JSON_STRING)
-			(void)json_unescape(&texts[i], value->p + 1, value->len - 2, e);
-	}
+	for (int i = 0; i < 3; i++)
+		json_each_text(&doc.value, keys[i], &texts[i]);
 	if (texts[1].len > 0)
 		err_set(e, EBADMSG, "sequence %.*s, type '%.*s': %.*s", (int)texts[1].len,
 		        texts[1].data, (int)texts[2].len, texts[2].data, (int)texts[0].len,
@@ -376,23 +368,9 @@ static enum coproc_result parse_evolve_failure(const struct evolve *v, struct sp
 	return wrap_jq_error(v, e);
 }
 
-/*
- * Checks that the state is valid JSON.  jq prints invalid JSON for values that are nested too
- * deeply, and our own depth limit is lower than that of jq.
- */
-static enum coproc_result check_evolved_state(const struct evolve *v, struct span state,
-                                              struct err *e)
-{
-	struct json_doc doc;
-
-	if (json_scan(state.p, state.len, &doc, e) == 0)
-		return COPROC_READY;
-	err_wrap(e, "the computed state is invalid");
-	return wrap_jq_error(v, e);
-}
-
 enum coproc_result evolve_state(struct evolve *v, struct span *ret, struct err *e)
 {
+	struct json_doc doc;
 	enum coproc_result r;
 
 	if (v->is_set && v->batch.len == 0) {
@@ -415,7 +393,11 @@ enum coproc_result evolve_state(struct evolve *v, struct span *ret, struct err *
 	if (ret->len == 0 || ret->p[0] != '[')
 		return parse_evolve_failure(v, *ret, e);
 	*ret = (struct span){ret->p + 1, ret->len - 2};
-	return check_evolved_state(v, *ret, e);
+	/* jq prints invalid JSON for very deep values, and our own depth limit is lower than jq's. */
+	if (json_scan(ret->p, ret->len, &doc, e) == 0)
+		return COPROC_READY;
+	err_wrap(e, "the computed state is invalid");
+	return wrap_jq_error(v, e);
 }
 
 static const struct error_status statuses[] = {

@@ -252,7 +252,7 @@ static void open_store_and_init_handle(struct handle *h)
 	static const char *env[2];
 	struct err e;
 
-	h->s = h->dry_run ? open_event_store(&h->store) : open_event_store_to_append(&h->store);
+	h->s = open_event_store_in_mode(&h->store, h->dry_run ? OPEN_NORMALLY : OPEN_TO_APPEND);
 	buf_printf(&h->env, "EVLOG_STORE=%s", evlog_path(h->s));
 	buf_add_char(&h->env, '\0');
 	h->commit = commit_new();

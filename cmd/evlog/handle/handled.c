@@ -1,6 +1,8 @@
 #include "handled.h"
+#include "evlog.h"
 
 #include "base/hash.h"
+#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "evlog/read/read.h"
 #include "tool/exit_status.h"
@@ -33,41 +35,23 @@ void handled_done(struct handled *h)
 	event_parser_done(&h->parser);
 }
 
-static bool get_bounded_u64_member(const struct json_doc *doc, const char *key, uint64_t max,
-                                   uint64_t *ret)
+static bool parse_handled_record(const struct frame *f, const struct json_value *data,
+                                 struct command_outcome *ret)
 {
-	const struct json_value *v = json_find(doc, key);
-	struct err ignored;
+	const struct json_value last = json_each_find(data, "version");
+	const uint64_t version = json_each_u64(data, "version", UINT64_MAX);
+	const uint64_t count = json_each_u64(data, "count", UINT64_MAX);
+	const uint64_t seq = count == 0 ? json_each_u64(data, "sequence", UINT64_MAX) : f->seq - 1;
 
-	return v != NULL && json_get_u64(v, ret, &ignored) == 0 && *ret <= max;
-}
-
-static bool parse_handled_record(const struct frame *f, struct command_outcome *ret)
-{
-	const struct json_value *v;
-	struct json_doc doc;
-	struct err ignored;
-	uint64_t version;
-	uint64_t count;
-	uint64_t seq;
-
-	if (!span_is(f->type, type) || json_scan(f->data.p, f->data.len, &doc, &ignored) < 0 ||
-	    !get_bounded_u64_member(&doc, "count", COMMIT_EVENTS_MAX, &count))
-		return false;
 	*ret = (struct command_outcome){.known = (uint32_t)count, .duplicate = true};
-	v = json_find(&doc, "version");
-	if (v != NULL && count == 0 && json_string_is(v, "none"))
+	if (count == 0 && json_string_is(&last, "none"))
 		return true;
-	seq = f->seq - 1;
-	if (!get_bounded_u64_member(&doc, "version", UINT32_MAX - 1, &version) ||
-	    count > version + 1 ||
-	    (count == 0 && !get_bounded_u64_member(&doc, "sequence", FRAME_SEQ_MAX, &seq)))
-		return false;
 	ret->exists = true;
 	ret->last = (uint32_t)version;
 	ret->first = (uint32_t)(version + 1 - count);
 	ret->seq = seq;
-	return true;
+	return count <= COMMIT_EVENTS_MAX && version < UINT32_MAX && count <= version + 1 &&
+	       seq <= FRAME_SEQ_MAX;
 }
 
 /*
@@ -94,25 +78,10 @@ static void correct_outcome_from_event(const struct handled *h, struct evlog *s,
 	}
 }
 
-static void require_same_command(const struct handled *h, const struct frame *f)
-{
-	const struct json_value *v;
-	struct json_doc doc;
-	struct err e;
-
-	if (json_scan(f->data.p, f->data.len, &doc, &e) < 0 ||
-	    (v = json_find(&doc, "command")) == NULL || json_string_is(v, h->command))
-		return;
-	err_set(
-	    &e, EVLOG_ID_REUSED,
-	    "the id '%.*s' was already used for another command; nothing was written; give this "
-	    "command a new id",
-	    (int)h->id.len, h->id.p);
-	tool_fail(&e);
-}
-
 bool handled_find(struct handled *h, struct evlog *s, struct command_outcome *ret)
 {
+	const struct json_value *command;
+	struct json_doc doc;
 	struct frame f;
 	struct err e;
 	int r = evlog_find_by_id(s, h->parser.stream, h->id, evlog_durable(s), &f, &e);
@@ -121,12 +90,19 @@ bool handled_find(struct handled *h, struct evlog *s, struct command_outcome *re
 		tool_fail(&e);
 	if (r == 0)
 		return false;
-	if (!parse_handled_record(&f, ret))
+	if (!span_is(f.type, type) || json_scan(f.data.p, f.data.len, &doc, &e) < 0 ||
+	    !parse_handled_record(&f, &doc.value, ret))
 		tool_dief(
 		    TOOL_DATA,
 		    "event '%.*s' of stream '%.*s' is not a valid record of a handled command",
 		    (int)h->id.len, h->id.p, (int)h->stream.len, h->stream.data);
-	require_same_command(h, &f);
+	command = json_find(&doc, "command");
+	if (command != NULL && !json_string_is(command, h->command))
+		tool_dief(
+		    STATUS_ID_REUSED,
+		    "the id '%.*s' was already used for another command; nothing was written; "
+		    "give this command a new id",
+		    (int)h->id.len, h->id.p);
 	correct_outcome_from_event(h, s, ret);
 	return true;
 }

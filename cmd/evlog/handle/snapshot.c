@@ -9,6 +9,7 @@
 #include "handle.h"
 #include "read/read.h"
 #include "store_option.h"
+#include "tool/out.h"
 #include "tool/report/json_row.h"
 #include "util.h"
 
@@ -17,28 +18,21 @@ const struct opt snapshot_options[] = {
     {0},
 };
 
-/* The position of one output line in the text buffer. */
-struct shown_line {
-	size_t at, len;
-};
-
 struct snapshot_selection {
 	struct evlog *s;
 	const struct query *q;
 	bool remove, json;
 	uint64_t count;
-	struct buf text;
-	struct shown_line *v;
-	size_t cap;
+	struct buf text; /* The lines to print, each followed by a NUL. */
 };
 
 static void add_snapshot_line(struct snapshot_selection *sel, const struct snapshot_info *i)
 {
 	char time[TEXT_TIME_LEN];
-	size_t at = sel->text.len;
 
 	text_put_time(time, i->time_ns);
 	if (sel->json) {
+		buf_add_char(&sel->text, '{');
 		json_row_text(&sel->text, "stream", i->stream);
 		json_row_position(&sel->text, "version", i->version);
 		json_row_number(&sel->text, "bytes", i->state_len);
@@ -50,8 +44,7 @@ static void add_snapshot_line(struct snapshot_selection *sel, const struct snaps
 		buf_printf(&sel->text, "\t%u\t%zu\t%s\t%.*s\n", i->version, i->state_len,
 		           i->program, TEXT_TIME_LEN, time);
 	}
-	sel->v = reserve_element_or_die(sel->v, sel->count, &sel->cap, sizeof(*sel->v));
-	sel->v[sel->count] = (struct shown_line){at, sel->text.len - at};
+	buf_add_char(&sel->text, '\0');
 }
 
 /*
@@ -75,24 +68,6 @@ static int visit_snapshot(const struct snapshot_info *info, void *arg, struct er
 	return buf_ok(&sel->text, e);
 }
 
-static int compare_snapshot_lines(const void *left, const void *right, void *text)
-{
-	const struct shown_line *a = left;
-	const struct shown_line *b = right;
-	const char *p = text;
-
-	return span_compare((struct span){p + a->at, a->len}, (struct span){p + b->at, b->len});
-}
-
-static void print_snapshot_lines(const struct snapshot_selection *sel)
-{
-	if (sel->count > 0)
-		qsort_r(sel->v, sel->count, sizeof(*sel->v), compare_snapshot_lines,
-		        sel->text.data);
-	for (size_t i = 0; i < sel->count; i++)
-		tool_show(sel->text.data + sel->v[i].at, sel->v[i].len);
-}
-
 /* Parses the subcommand (ls or rm) and the stream selector. */
 static void parse_snapshot_operands(struct snapshot_selection *sel, struct query *q,
                                     const struct opts *o)
@@ -114,7 +89,6 @@ int snapshot_run(struct opts *o)
 	struct err e;
 
 	query_init(&q);
-	q.kind = SELECT_ALL;
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == OPT_ALL)
 			q.all = true;
@@ -124,10 +98,11 @@ int snapshot_run(struct opts *o)
 	sel.s = open_event_store(&store);
 	if (snapshot_each(sel.s, visit_snapshot, &sel, &e) < 0)
 		tool_fail(&e);
-	if (!sel.remove)
-		print_snapshot_lines(&sel);
+	buf_sort_names(&sel.text);
+	out_check_memory(&sel.text);
+	for (const char *line = NULL; span_next_name(buf_span(&sel.text), &line);)
+		tool_show(line, strlen(line));
 	evlog_close(sel.s);
 	buf_done(&sel.text);
-	free(sel.v);
 	return sel.count > 0 ? TOOL_OK : TOOL_NO;
 }

@@ -14,6 +14,7 @@
 #include "os/proc/jq_round.h"
 #include "os/wait.h"
 #include "store_option.h"
+#include "tool/out.h"
 #include "tool/report/json_row.h"
 #include "util.h"
 
@@ -135,22 +136,16 @@ static char *get_spec_string(const struct spec *sp, const struct json_value *v, 
 {
 	struct buf b = {0};
 	struct err e;
-	char *text;
 
 	if (v->type != JSON_STRING)
 		fail_spec_member(sp, "must be a string", name);
 	if (json_unescape(&b, v->p + 1, v->len - 2, &e) < 0)
 		spec_fail_at_line(sp, &e);
-	if (b.len > 0 && memchr(b.data, '\0', b.len) != NULL)
+	buf_add_char(&b, '\0');
+	out_check_memory(&b);
+	if (strlen(b.data) + 1 != b.len)
 		fail_spec_member(sp, "contains a NUL byte", name);
-	text = copy_string_or_die(b.len > 0 ? b.data : "", b.len);
-	buf_done(&b);
-	return text;
-}
-
-static bool is_space_or_comma(char c)
-{
-	return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == ',';
+	return b.data;
 }
 
 void spec_begin_array(const struct spec *sp, const struct json_value *v, const char *name,
@@ -239,13 +234,8 @@ static void build_comparison_input(struct spec *sp, const struct json_doc *doc)
 	json_add_span(b, "stderr",
 	              (struct span){sp->decided.err.len > 0 ? sp->decided.err.data : "",
 	                            sp->decided.err.len});
-	json_out_key(b, "events");
-	buf_add(b, sp->got.data, sp->got.len);
-	json_out_key(b, "state");
-	if (sp->state.len > 0)
-		buf_add(b, sp->state.data, sp->state.len);
-	else
-		buf_add_str(b, "null");
+	json_add_optional(b, "events", buf_span(&sp->got));
+	json_add_optional(b, "state", sp->state.len > 0 ? buf_span(&sp->state) : span_str("null"));
 	buf_add_str(b, "}}");
 }
 
@@ -356,7 +346,7 @@ static void process_spec_line(struct spec *sp, struct span line)
 	size_t blank = 0;
 
 	sp->line++;
-	while (blank < line.len && is_space_or_comma(line.p[blank]))
+	while (blank < line.len && memchr(" \t\n\r,", line.p[blank], 5) != NULL)
 		blank++;
 	if (blank == line.len || line.p[blank] == '#')
 		return;
@@ -478,8 +468,7 @@ int test_run(struct opts *o)
 
 		process_spec_line(sp, (struct span){text.p, len});
 		sp->line += record.more;
-		len += lf != NULL;
-		text = (struct span){text.p + len, text.len - len};
+		span_take(&text, len + (lf != NULL));
 	}
 	if (sp->number == 0)
 		tool_dief(TOOL_DATA, "'%s' contains no examples", sp->file);

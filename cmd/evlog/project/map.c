@@ -47,6 +47,8 @@ static const char program_suffix[] =
 
 struct span mapped_outputs(const struct mapped *m, size_t i)
 {
+	if (m->events[i].why != NULL)
+		return span_str("[]");
 	return (struct span){m->text.data + m->events[i].at, m->events[i].len};
 }
 

@@ -16,7 +16,6 @@
 #include "base/id.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
-#include "consume/retry_delay.h"
 #include "evlog.h"
 #include "evlog/cursor/modelref.h"
 #include "evlog/projection/row.h"

@@ -165,8 +165,7 @@ bool pg_batch_encode(struct pg_batch *b, const struct target_change *c)
 	for (size_t i = 0; i < PG_BATCH_SLOTS; i++)
 		b->shapes[i].is_sent = false;
 	for (size_t i = 0; i < c->count; i++)
-		if (c->events->events[i].why == NULL &&
-		    encode_pg_event(b, mapped_outputs(c->events, i), i, &e) < 0) {
+		if (encode_pg_event(b, mapped_outputs(c->events, i), i, &e) < 0) {
 			mapped_mark_poison(c->events, i, e.msg);
 			is_good = false;
 		}

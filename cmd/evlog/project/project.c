@@ -330,7 +330,7 @@ static void reject_consumer_cursor(const struct project *p)
 	if (g.members > 0 ||
 	    (strcmp(state->program, "-") == 0 && strcmp(state->selector, "-") != 0 &&
 	     !claim_is_provisional(&(struct cursor_id){.name = p->name}, state)))
-		tool_dief(TOOL_CONFIG, "'%s' is the name of a consumer; use another one", p->name);
+		tool_dief(TOOL_CONFIG, "'%s' is the name of a consumer; use another name", p->name);
 }
 
 /* Exits if the model is in SQLite or files on another host, unless it is to be rebuilt here. */
@@ -609,7 +609,7 @@ static int run_projection(struct project *p)
 	int status;
 	int saved;
 
-	p->s = p->follow ? open_event_store_to_follow(&p->option) : open_event_store(&p->option);
+	p->s = open_event_store_in_mode(&p->option, p->follow ? OPEN_TO_FOLLOW : OPEN_NORMALLY);
 	if (p->follow)
 		evlog_set_outage_policy(p->s, -1, NULL);
 	id_put_hex(p->store, evlog_uuid(p->s));

@@ -43,6 +43,7 @@ struct mapped {
 	size_t count, cap;
 };
 
+/* Returns the outputs of an event as a JSON array, which is empty for a poison event. */
 struct span mapped_outputs(const struct mapped *m, size_t i);
 void mapped_mark_poison(struct mapped *m, size_t i, const char *why);
 /* Does the same for a reason that is a JSON string. */

@@ -64,8 +64,7 @@ static bool build_cmd_target_input(struct cmd_target *own, const struct target_c
 
 	buf_clear(&own->lines);
 	for (size_t i = 0; i < c->count; i++)
-		if (c->events->events[i].why == NULL &&
-		    put_output_lines(&own->lines, mapped_outputs(c->events, i), &e) < 0) {
+		if (put_output_lines(&own->lines, mapped_outputs(c->events, i), &e) < 0) {
 			mapped_mark_poison(c->events, i, e.msg);
 			good = false;
 		}
@@ -114,12 +113,8 @@ static int run_target_command(struct project *p, const struct target_change *c, 
 
 	if (environ_make(&own->env, p->s, c->batch, NULL, &e) < 0)
 		return report_error_status(&e);
-	if (coproc_start(&child, &spec, &e) < 0) {
-		if (claim_is_lost(p->s))
-			return CLAIM_LOST;
-		tool_warn("%s", e.msg);
-		return proc_start_error_status(&e);
-	}
+	if (coproc_start(&child, &spec, &e) < 0)
+		return claim_start_error_status(p->s, &e);
 	coproc_send(&child, own->lines.data, own->lines.len);
 	coproc_end_input(&child);
 	status = wait_for_target_command(p, &child);

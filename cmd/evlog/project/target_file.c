@@ -25,9 +25,6 @@
 
 struct file_target {
 	struct rowdir *d;
-	struct rowdir_event *events;
-	size_t *index; /* For each entry of events, its index in the target_change. */
-	size_t cap;
 	char *built; /* The path DIR.rebuild-PID of the model being rebuilt, or NULL. */
 };
 
@@ -62,14 +59,13 @@ static bool is_temporary_row_name(const char *name)
  */
 static bool is_row_file(struct model_search *s, int table, const char *name)
 {
-	const size_t len = strlen(name), suffix = strlen(ROW_SUFFIX);
 	struct json_doc doc;
 	struct err ignored;
 	uint64_t seq;
 
 	if (is_temporary_row_name(name))
 		return true;
-	if (len < suffix || strcmp(name + len - suffix, ROW_SUFFIX) != 0)
+	if (!span_has_suffix(span_str(name), span_str(ROW_SUFFIX)))
 		return false;
 	if (s->built < 0)
 		return !has_file_type(table, name, S_IFDIR);
@@ -184,16 +180,6 @@ static void remove_model(int dir, const char *name)
 	file_close(&io_os, model);
 	buf_done(&tables);
 	(void)unlinkat(dir, name, AT_REMOVEDIR);
-}
-
-static int open_model_parent(const char *path, const char **ret_base)
-{
-	char *dir = directory_of_path(path);
-	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-	free(dir);
-	*ret_base = strrchr(path, '/') + 1; /* The path is absolute, so it has a slash. */
-	return fd;
 }
 
 static void remove_stale_rebuild(int dir, const char *name)
@@ -319,39 +305,24 @@ static int accept_file_program(struct project *p)
 	return PROJECT_CONTINUE;
 }
 
-static size_t collect_non_poison_events(struct file_target *own, const struct target_change *c)
-{
-	size_t n = 0;
-
-	if (c->count > own->cap) {
-		own->cap = c->count;
-		own->events = resize_array_or_die(own->events, own->cap, sizeof(*own->events));
-		own->index = resize_array_or_die(own->index, own->cap, sizeof(*own->index));
-	}
-	for (size_t i = 0; i < c->count; i++)
-		if (c->events->events[i].why == NULL) {
-			own->events[n] =
-			    (struct rowdir_event){.seq = c->events->events[i].seq,
-			                          .outputs = mapped_outputs(c->events, i)};
-			own->index[n++] = i;
-		}
-	return n;
-}
-
 static int apply_file_change(struct project *p, const struct target_change *c, bool *ret_poison)
 {
 	struct file_target *own = p->target_state;
-	size_t n = collect_non_poison_events(own, c);
+	struct rowdir_event *events = tool_alloc(c->count + 1, sizeof(*events));
 	struct err e;
 	int r;
 
+	for (size_t i = 0; i < c->count; i++)
+		events[i] = (struct rowdir_event){.seq = c->events->events[i].seq,
+		                                  .outputs = mapped_outputs(c->events, i)};
 	rowdir_buffer_until(own->d, p->buffers_until);
-	r = rowdir_apply(own->d, own->events, n, p->park, &c->to, &e);
-	for (size_t i = 0; i < n; i++)
-		if (own->events[i].why != NULL) {
-			mapped_mark_poison(c->events, own->index[i], own->events[i].why);
-			free(own->events[i].why);
-		}
+	r = rowdir_apply(own->d, events, c->count, p->park, &c->to, &e);
+	for (size_t i = 0; i < c->count; i++) {
+		if (events[i].why != NULL)
+			mapped_mark_poison(c->events, i, events[i].why);
+		free(events[i].why);
+	}
+	free(events);
 	*ret_poison = r > 0;
 	return r < 0 ? report_error_status(&e) : PROJECT_CONTINUE;
 }
@@ -382,10 +353,11 @@ static int exchange_model_dirs(int dir, const char *built, const char *live)
 static int publish_file_model(struct project *p)
 {
 	struct file_target *own = p->target_state;
-	const char *live;
+	const char *live = strrchr(p->path.data, '/') + 1; /* The paths are absolute. */
 	const char *built = strrchr(own->built, '/') + 1;
 	struct err e;
 	int r = rowdir_finish(own->d, &p->checkpoint, &e);
+	char *parent;
 	int dir;
 
 	rowdir_close(own->d);
@@ -393,7 +365,9 @@ static int publish_file_model(struct project *p)
 	if (r < 0 || model_check_files(AT_FDCWD, p->path.data, own->built, &e) < 0 ||
 	    copy_model_permissions(p->path.data, own->built, &e) < 0)
 		return report_error_status(&e);
-	dir = open_model_parent(p->path.data, &live);
+	parent = directory_of_path(p->path.data);
+	dir = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	free(parent);
 	if (dir < 0 || syncfs(dir) < 0 || exchange_model_dirs(dir, built, live) < 0 ||
 	    fsync(dir) < 0)
 		r = err_sys(&e, "replace '%s' with the new model", p->path.data);
@@ -417,8 +391,6 @@ static void close_file_target(struct project *p)
 	if (own->built != NULL)
 		remove_model(AT_FDCWD, own->built);
 	free(own->built);
-	free(own->events);
-	free(own->index);
 	free(own);
 	p->target_state = NULL;
 }

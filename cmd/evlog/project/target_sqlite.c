@@ -211,9 +211,7 @@ static void begin_sqlite_change(struct project *p, const struct target_change *c
 	           (uintmax_t)c->to.event_ns, p->park ? "true" : "false",
 	           c->count > 0 && c->batch->has_erasure ? "true" : "false");
 	for (size_t i = 0; i < c->count; i++) {
-		const struct span outputs = c->events->events[i].why == NULL
-		                                ? mapped_outputs(c->events, i)
-		                                : span_str("[]");
+		const struct span outputs = mapped_outputs(c->events, i);
 
 		buf_add_char(b, '\n');
 		buf_add(b, outputs.p, outputs.len);

@@ -1,4 +1,5 @@
 /* list: the verbs that describe the contents of a store: version, head, streams and types. */
+#include <search.h>
 #include <stdlib.h>
 
 #include "base/hash.h"
@@ -61,212 +62,129 @@ int head_run(struct opts *o)
 
 /* ---- streams */
 
-struct listed_stream {
-	size_t at; /* Offset of the name in streams.names. */
-	uint32_t len;
-	uint32_t version;
-	uint64_t seq, time_ns;
+struct stream_list {
+	struct query q;
+	bool is_long, json;
+	struct buf
+	    rows; /* Each row begins with the stream's name, for sorting, and ends in a NUL. */
 };
 
-struct streams {
-	const struct query *q;
-	struct buf names;
-	struct listed_stream *v;
-	size_t len, cap;
-};
-
-static int collect_matching_stream(const struct frame *head, void *arg, struct err *e)
+static int add_stream_row(const struct frame *head, void *arg, struct err *e)
 {
-	struct streams *all = arg;
+	struct stream_list *l = arg;
+	char time[TEXT_TIME_LEN];
 
-	if (!query_matches_stream(all->q, head->stream))
+	if (!query_matches_stream(&l->q, head->stream))
 		return 0;
-	all->v = reserve_element_or_die(all->v, all->len, &all->cap, sizeof(*all->v));
-	all->v[all->len++] = (struct listed_stream){.at = all->names.len,
-	                                            .len = (uint32_t)head->stream.len,
-	                                            .version = head->version,
-	                                            .seq = head->seq,
-	                                            .time_ns = event_recorded_ns(head)};
-	buf_add(&all->names, head->stream.p, head->stream.len);
-	return buf_ok(&all->names, e);
-}
-
-static int compare_streams_by_name(const void *left, const void *right, void *names)
-{
-	const struct listed_stream *a = left;
-	const struct listed_stream *b = right;
-	const char *text = names;
-
-	return span_compare((struct span){text + a->at, a->len},
-	                    (struct span){text + b->at, b->len});
-}
-
-static void print_stream_names(const struct streams *all)
-{
-	for (size_t i = 0; i < all->len; i++) {
-		tool_show(all->names.data + all->v[i].at, all->v[i].len);
-		tool_print("\n");
-	}
-}
-
-static void print_streams_long(const struct streams *all)
-{
-	struct buf rows = {0};
-
-	for (size_t i = 0; i < all->len; i++) {
-		const struct listed_stream *s = &all->v[i];
-		char time[TEXT_TIME_LEN];
-
-		text_put_time(time, (int64_t)s->time_ns);
-		buf_add(&rows, all->names.data + s->at, s->len);
-		buf_printf(&rows, "\t%u\t%020ju\t%.*s\n", s->version, (uintmax_t)s->seq,
+	buf_add(&l->rows, head->stream.p, head->stream.len);
+	if (l->json) {
+		buf_add_str(&l->rows, "\t{");
+		json_row_text(&l->rows, "stream", head->stream);
+		json_row_position(&l->rows, "version", head->version);
+		json_row_sequence(&l->rows, "sequence", head->seq);
+		json_row_time(&l->rows, "time", (int64_t)event_recorded_ns(head));
+		buf_add_char(&l->rows, '}');
+	} else if (l->is_long) {
+		text_put_time(time, (int64_t)event_recorded_ns(head));
+		buf_printf(&l->rows, "\t%u\t%020ju\t%.*s", head->version, (uintmax_t)head->seq,
 		           TEXT_TIME_LEN, time);
 	}
-	out_check_memory(&rows);
-	show_rows("STREAM\tVERSION\tSEQUENCE\tTIME", &rows);
-	buf_done(&rows);
+	buf_add_char(&l->rows, '\0');
+	return buf_ok(&l->rows, e);
 }
 
-static void print_streams_json(const struct streams *all)
+static void print_stream_rows(struct stream_list *l)
 {
-	for (size_t i = 0; i < all->len; i++) {
-		const struct listed_stream *s = &all->v[i];
-		struct buf row = {0};
+	struct buf out = {0};
 
-		json_row_text(&row, "stream", (struct span){all->names.data + s->at, s->len});
-		json_row_position(&row, "version", s->version);
-		json_row_sequence(&row, "sequence", s->seq);
-		json_row_time(&row, "time", (int64_t)s->time_ns);
-		json_row_print(&row);
+	buf_sort_names(&l->rows);
+	out_check_memory(&l->rows);
+	for (const char *row = NULL; span_next_name(buf_span(&l->rows), &row);) {
+		buf_add_str(&out, l->json ? strchr(row, '\t') + 1 : row);
+		buf_add_char(&out, '\n');
 	}
+	out_check_memory(&out);
+	if (l->is_long && !l->json)
+		show_rows("STREAM\tVERSION\tSEQUENCE\tTIME", &out);
+	else
+		tool_show(out.data, out.len);
+	buf_done(&out);
 }
 
 int streams_run(struct opts *o)
 {
 	struct store_option store = {0};
-	struct query q;
-	struct streams all = {.q = &q};
-	bool is_long = false;
+	struct stream_list all = {0};
+	bool is_empty;
 	struct evlog *s;
 	struct err e;
 	int status;
 
-	query_init(&q);
-	q.kind = SELECT_ALL;
+	query_init(&all.q);
 	for (int id; (id = opts_next(o)) != -1;)
 		if (id == 'l')
-			is_long = true;
+			all.is_long = true;
 		else
 			parse_store_option(&store, o, id);
 	opts_need(o, 0, 1, NULL);
 	if (o->operand_count > 0)
-		query_parse_selector(&q, o->operands[0]);
+		query_parse_selector(&all.q, o->operands[0]);
 	s = open_event_store(&store);
-	status = evlog_each_stream(s, evlog_durable(s), collect_matching_stream, &all, &e);
+	all.json = o->json;
+	status = evlog_each_stream(s, evlog_durable(s), add_stream_row, &all, &e);
 	if (status < 0 && e.code != EVLOG_DAMAGED)
 		tool_fail(&e);
-	if (all.len > 0)
-		qsort_r(all.v, all.len, sizeof(*all.v), compare_streams_by_name, all.names.data);
-	if (o->json)
-		print_streams_json(&all);
-	else if (is_long)
-		print_streams_long(&all);
-	else
-		print_stream_names(&all);
+	is_empty = all.rows.len == 0;
+	print_stream_rows(&all);
 	evlog_close(s);
-	free(all.v);
-	buf_done(&all.names);
+	buf_done(&all.rows);
 	if (status < 0)
 		tool_fail(&e);
-	return all.len > 0 || q.kind == SELECT_ALL ? TOOL_OK : TOOL_NO;
+	return is_empty && all.q.kind != SELECT_ALL ? TOOL_NO : TOOL_OK;
 }
 
 /* ---- types */
 
 struct type {
-	size_t at; /* Offset of the name in types.names. */
-	size_t len;
+	struct span name; /* The text follows the struct in the same allocation. */
 	uint64_t count;
 };
 
-/*
- * Event counts by type name, in an open-addressing hash table over an array.  The hash has a random
- * key because the names are untrusted input.
- */
 struct types {
-	unsigned char key[HASH_SIP_KEY_LEN];
-	struct buf names;
-	struct type *v;
+	void *tree; /* A tree of tsearch(3), ordered by name, which owns the types. */
+	struct type **v;
 	size_t len, cap;
-	uint32_t *slots; /* Each slot holds an index into v plus 1, or 0 if it is empty. */
-	size_t slot_count;
-	size_t last; /* Index of the last type found; events of one type tend to be adjacent. */
 };
 
-static bool type_entry_has_name(const struct types *all, size_t i, struct span name)
+static int compare_types_by_name(const void *left, const void *right)
 {
-	return i < all->len &&
-	       span_is(name, (struct span){all->names.data + all->v[i].at, all->v[i].len});
+	const struct type *a = left, *b = right;
+
+	return span_compare(a->name, b->name);
 }
 
-/* Returns the hash slot that holds the type name, or the empty slot where it would be inserted. */
-static uint32_t *find_type_slot(const struct types *all, struct span name)
+static int compare_types_by_count(const void *left, const void *right)
 {
-	size_t at = hash_sip(all->key, name.p, name.len);
+	const struct type *a = *(struct type *const *)left, *b = *(struct type *const *)right;
 
-	for (;; at++) {
-		uint32_t *slot = &all->slots[at & (all->slot_count - 1)];
-
-		if (*slot == 0 || type_entry_has_name(all, *slot - 1, name))
-			return slot;
-	}
+	return a->count == b->count ? span_compare(a->name, b->name) : a->count < b->count ? 1 : -1;
 }
 
-static void grow_type_table(struct types *all)
+static struct type *find_or_add_type(struct types *all, struct span name)
 {
-	all->cap = all->cap == 0 ? 64 : 2 * all->cap;
-	all->v = resize_array_or_die(all->v, all->cap, sizeof(*all->v));
-	free(all->slots);
-	all->slot_count = 2 * all->cap;
-	all->slots = tool_alloc(all->slot_count, sizeof(*all->slots));
-	for (size_t i = 0; i < all->len; i++) {
-		struct span name = {all->names.data + all->v[i].at, all->v[i].len};
+	struct type *const *found =
+	    tfind(&(struct type){.name = name}, &all->tree, compare_types_by_name);
+	struct type *t;
 
-		*find_type_slot(all, name) = (uint32_t)i + 1;
-	}
-}
-
-static void count_type(struct types *all, struct span name)
-{
-	uint32_t *slot;
-
-	if (type_entry_has_name(all, all->last, name)) {
-		all->v[all->last].count++;
-		return;
-	}
-	if (all->len == all->cap)
-		grow_type_table(all);
-	slot = find_type_slot(all, name);
-	if (*slot == 0) {
-		all->v[all->len++] = (struct type){.at = all->names.len, .len = name.len};
-		buf_add(&all->names, name.p, name.len);
-		out_check_memory(&all->names);
-		*slot = (uint32_t)all->len;
-	}
-	all->last = *slot - 1;
-	all->v[all->last].count++;
-}
-
-static int compare_types_by_count(const void *left, const void *right, void *names)
-{
-	const struct type *a = left;
-	const struct type *b = right;
-	const char *text = names;
-
-	if (a->count != b->count)
-		return a->count < b->count ? 1 : -1;
-	return span_compare((struct span){text + a->at, a->len},
-	                    (struct span){text + b->at, b->len});
+	if (found != NULL)
+		return *found;
+	t = tool_alloc(1, sizeof(*t) + name.len);
+	t->name = (struct span){memcpy(t + 1, name.p, name.len), name.len};
+	if (tsearch(t, &all->tree, compare_types_by_name) == NULL)
+		tool_dief(TOOL_OSERR, "out of memory");
+	all->v = reserve_element_or_die(all->v, all->len, &all->cap, sizeof(struct type *));
+	all->v[all->len++] = t;
+	return t;
 }
 
 static int count_all_types(struct types *all, struct evlog *s)
@@ -274,11 +192,15 @@ static int count_all_types(struct types *all, struct evlog *s)
 	struct damage_report damages = {0};
 	struct scan *sc = scan_new_or_die(s, 1);
 	uint64_t end = evlog_durable(s);
+	struct type *type = NULL;
 	struct frame f;
 
 	progress_begin("types", "events", end);
 	while (scan_next_skipping_damage(&damages, sc, end, &f)) {
-		count_type(all, f.type);
+		/* Events of one type tend to be adjacent. */
+		if (type == NULL || !span_is(type->name, f.type))
+			type = find_or_add_type(all, f.type);
+		type->count++;
 		progress_at(f.seq);
 	}
 	progress_clear();
@@ -305,20 +227,14 @@ int types_run(struct opts *o)
 {
 	struct evlog *s = parse_args_and_open_store(o, 0, NULL);
 	struct types all = {0};
-	struct err e;
-	int status;
+	const int status = count_all_types(&all, s);
 
-	if (rand_bytes(all.key, sizeof(all.key), &e) < 0)
-		tool_fail(&e);
-	status = count_all_types(&all, s);
 	if (all.len > 0)
-		qsort_r(all.v, all.len, sizeof(*all.v), compare_types_by_count, all.names.data);
+		qsort(all.v, all.len, sizeof(struct type *), compare_types_by_count);
 	for (size_t i = 0; i < all.len; i++)
-		print_type((struct span){all.names.data + all.v[i].at, all.v[i].len},
-		           all.v[i].count, o->json);
+		print_type(all.v[i]->name, all.v[i]->count, o->json);
 	evlog_close(s);
 	free(all.v);
-	free(all.slots);
-	buf_done(&all.names);
+	tdestroy(all.tree, free);
 	return status;
 }

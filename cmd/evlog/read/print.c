@@ -1,4 +1,5 @@
 /* print: prints events on stdout in the requested output format. */
+#include <ctype.h>
 #include <string.h>
 
 #include "base/count.h"
@@ -29,12 +30,6 @@ bool printer_parse_option(struct printer *p, const struct opts *o, int id)
 	return true;
 }
 
-static bool is_uri_char(char c)
-{
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-	       c == '-' || c == '.' || c == '_' || c == '~';
-}
-
 /*
  * The store name is percent-encoded, because a source must be a URI-reference (CloudEvents 1.0) and
  * a directory name may contain any character.
@@ -49,7 +44,7 @@ struct span default_event_source(struct buf *b, const struct evlog *s)
 	buf_clear(b);
 	buf_add_str(b, "/evlog/");
 	for (const char *p = name.data; *p != '\0'; p++)
-		if (is_uri_char(*p))
+		if (isalnum((unsigned char)*p) || strchr("-._~", *p) != NULL)
 			buf_add_char(b, *p);
 		else
 			buf_printf(b, "%%%02X", (unsigned)(unsigned char)*p);

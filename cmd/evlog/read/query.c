@@ -8,7 +8,7 @@
 
 void query_init(struct query *q)
 {
-	*q = (struct query){.to = UINT32_MAX, .limit = UINT64_MAX};
+	*q = (struct query){.kind = SELECT_ALL, .to = UINT32_MAX, .limit = UINT64_MAX};
 }
 
 void query_done(struct query *q)
@@ -24,7 +24,7 @@ static void add_type_filter(struct query *q, const struct opts *o)
 
 	if (evlog_check_name("type", type.p, type.len, &e) < 0)
 		opts_bad(o, "%s", e.msg);
-	q->types = resize_array_or_die(q->types, q->type_count + 1, sizeof(*q->types));
+	q->types = tool_grow_array(q->types, q->type_count, q->type_count + 1, sizeof(*q->types));
 	q->types[q->type_count++] = type;
 }
 
@@ -62,10 +62,8 @@ void query_parse_selector(struct query *q, const char *operand)
 void query_parse_operand(struct query *q, const struct opts *o, bool allow_names)
 {
 	opts_need(o, 0, q->all ? 0 : 1, NULL);
-	if (o->operand_count == 0) {
-		q->kind = SELECT_ALL;
+	if (o->operand_count == 0)
 		return;
-	}
 	if (allow_names && strcmp(o->operands[0], "-") == 0)
 		q->kind = SELECT_NAMES;
 	else
@@ -82,8 +80,7 @@ bool query_matches_stream(const struct query *q, struct span stream)
 		 * A prefix never matches the store's own '$' streams, just as a shell's * skips
 		 * hidden files.
 		 */
-		return stream.len >= q->name.len && memcmp(stream.p, q->name.p, q->name.len) == 0 &&
-		       stream.p[0] != '$';
+		return span_has_prefix(stream, q->name) && stream.p[0] != '$';
 	default:
 		return true;
 	}

@@ -55,16 +55,6 @@ static void print_event_with_progress(const struct frame *f, void *arg)
 	progress_at(p->count);
 }
 
-/*
- * Starts the progress display, unless stdout is a terminal, where the printed events show the
- * progress.
- */
-static void begin_progress(void)
-{
-	if (!tool_is_terminal(STDOUT_FILENO))
-		progress_begin("read", "events", 0);
-}
-
 static struct scan_options make_print_options(const struct query *q, struct printer *p)
 {
 	return (struct scan_options){q->limit, q->reverse, print_event_with_progress, p};
@@ -157,7 +147,9 @@ int print_query_results(struct evlog *s, const struct query *q, struct printer *
 
 	event_search_open(&r, s, q, evlog_durable(s), &damages);
 	printer_begin(p, s);
-	begin_progress();
+	/* On a terminal, the printed events show the progress. */
+	if (!tool_is_terminal(STDOUT_FILENO))
+		progress_begin("read", "events", 0);
 	if (q->kind == SELECT_NAMES)
 		exists = print_streams_named_on_stdin(&r, p);
 	else if (q->kind == SELECT_STREAM)
@@ -243,9 +235,8 @@ static struct event_ref parse_event_ref(const char *operand)
 
 	if (text_u64(at != NULL ? at + 1 : operand, 0, FRAME_SEQ_MAX, &w.number, &e) < 0)
 		tool_usage("'%s' is neither a sequence nor STREAM@VERSION", operand);
-	if (at == NULL)
-		return w;
-	w.stream = require_stream_name((struct span){operand, (size_t)(at - operand)});
+	if (at != NULL)
+		w.stream = require_stream_name((struct span){operand, (size_t)(at - operand)});
 	return w;
 }
 

@@ -26,16 +26,12 @@ static void add_shortened_cell(struct table *t, const char *p, size_t len)
 }
 
 /* Adds a tab-separated line as a table row.  Any extra fields become part of the last column. */
-static void add_tab_separated_row(struct table *t, const char *p, size_t len)
+static void add_tab_separated_row(struct table *t, struct span line)
 {
-	const char *end = p + len;
-
 	for (unsigned i = 1; i <= t->columns; i++) {
-		const char *tab = i < t->columns ? memchr(p, '\t', (size_t)(end - p)) : NULL;
-		const char *to = tab == NULL ? end : tab;
+		const struct span cell = i < t->columns ? span_cut(&line, '\t') : line;
 
-		add_shortened_cell(t, p, (size_t)(to - p));
-		p = tab == NULL ? end : tab + 1;
+		add_shortened_cell(t, cell.len > 0 ? cell.p : "", cell.len);
 	}
 }
 
@@ -51,8 +47,8 @@ void show_rows(const char *headings, const struct buf *rows)
 	}
 	for (const char *c = headings; *c != '\0'; c++)
 		t.columns += *c == '\t';
-	add_tab_separated_row(&t, headings, strlen(headings));
+	add_tab_separated_row(&t, span_str(headings));
 	for (struct span rest = buf_span(rows), line; span_next_line(&rest, &line);)
-		add_tab_separated_row(&t, line.p, line.len);
+		add_tab_separated_row(&t, line);
 	table_print(&t);
 }

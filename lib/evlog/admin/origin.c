@@ -117,7 +117,7 @@ static struct span find_origin_value(const struct buf *text, const char *key)
 
 /*
  * Returns the last sequence of the backup that another user may have written.  If the `last` in
- * ORIGIN differs from the backup's, an older release has updated the backup without updating
+ * ORIGIN differs from the backup's, the backup was updated without
  * ORIGIN, and no event is trusted.
  */
 static uint64_t find_untrusted(const struct origin_restore *r, const struct buf *origin)

@@ -220,7 +220,7 @@ static int repair_segment(struct segment_repair *m, uint64_t base, uint64_t last
 	if (salvage_frames(m, old.data, old.len, last, e) < 0)
 		goto out;
 	/*
-	 * More events are missing than compaction removed, and we cannot tell which.  Start over
+	 * More events are missing than compaction removed, and it is unknown which.  Start over
 	 * and write a stub for every missing event.
 	 */
 	if (m->old.gaps && m->next - base - m->lines > m->old.gone) {

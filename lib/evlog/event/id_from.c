@@ -82,7 +82,7 @@ static struct json_value find_id_path_member(const struct json_value *v, struct 
 
 /*
  * Replaces a numeric id by its canonical form.  The original spelling is kept in old_id, because
- * older releases used it as the id and their events must still be recognized as duplicates.
+ * a store may have it as the id, and such events must still be recognized as duplicates.
  */
 static int normalize_number(struct event *ev, struct buf *text, struct err *e)
 {

@@ -30,7 +30,7 @@
 enum output_kind { OUTPUT_UPSERT, OUTPUT_DELETE, OUTPUT_SQL };
 
 /*
- * Tells outputs_begin() whether the target accepts "sql" outputs in addition to upsert and delete.
+ * Specifies whether the target accepts "sql" outputs in addition to upsert and delete.
  */
 enum output_accepts { OUTPUT_ACCEPTS_ROWS, OUTPUT_ACCEPTS_SQL };
 

@@ -107,7 +107,7 @@ static bool is_blank_token(struct span token)
 	       has_pair_at(token, 0, "/*");
 }
 
-/* Cuts *sql at its first semicolon, and tells whether it has a parameter "$N". */
+/* Cuts *sql at its first semicolon, and reports whether it has a parameter "$N". */
 static int check_single_statement(struct span *sql, bool *ret_has_dollars, struct err *e)
 {
 	bool has_ended = false, is_empty = true;

@@ -4,7 +4,7 @@
  * Snapshots are a cache.  A snapshot is used only if everything it records still agrees with the
  * log, and a snapshot with any problem is treated as absent.  It is therefore written without a
  * sync, and a checksum shows whether it survived a crash.  The files are in the store's directory
- * snap/, and are named by hashes of the stream and the program.  evlog-format(5) describes them.
+ * snap/, and are named by hashes of the stream and the program.  snapshot_text.h describes them.
  * A store in PostgreSQL has a row for each such file.
  */
 #ifndef SHOAL_EVLOG_READ_SNAPSHOT_H

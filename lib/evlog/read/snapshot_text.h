@@ -1,5 +1,5 @@
 /*
- * snapshot_text: encodes and parses the file of a snapshot (evlog-format(5)) for snapshot.c.
+ * snapshot_text: encodes and parses the file of a snapshot for snapshot.c.
  *
  * Pure.  The file has a header line with fixed columns and the stream's name, followed by the state
  * and an LF.  Numbers are hexadecimal.

@@ -1,5 +1,5 @@
 /*
- * walk_impl: the pass over the active segment that recover.c uses to tell a torn tail from damage,
+ * walk_impl: the pass over the active segment that recover.c uses to distinguish a torn tail from damage,
  * based on the log alone.
  */
 #ifndef SHOAL_EVLOG_SEGMENT_WALK_IMPL_H

@@ -2,7 +2,7 @@
  * compact_copies: removes the copies of removed events that a store holds outside its log.
  *
  * Everything here is decided from the log as it is now, and not from what this run has removed, so
- * a run also finishes the work of an interrupted one, or of an older release.
+ * a run also finishes the work of an interrupted run.
  */
 #include <errno.h>
 #include <signal.h>

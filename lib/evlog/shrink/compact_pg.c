@@ -24,7 +24,7 @@ static int begin_pg_compaction(struct evlog *s, bool dry_run, struct err *e)
 
 /* ---- Finding the hidden events */
 
-/* Only a later query for many streams can tell whether the hidden events are still in the log. */
+/* Only a later query for many streams shows whether the hidden events are still in the log. */
 static int locate_pg_cut(struct compact_plan *p, struct stream_cut *c, struct frame head,
                          struct err *e)
 {

@@ -26,7 +26,7 @@ struct attachment_backend {
 	             const struct attachment_piece *pieces, size_t count, struct err *e);
 	int (*read)(struct evlog *s, struct attachment a, uint64_t from, attachment_fn *fn,
 	            void *arg, struct err *e);
-	/* Removes the attachments that a retention rule, a crash or an old release has left. */
+	/* Removes the attachments that a retention rule or a crash has left. */
 	int (*sweep)(struct evlog *s, struct err *e);
 };
 

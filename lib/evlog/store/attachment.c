@@ -1,6 +1,9 @@
 /*
  * attachment: keeps each attachment of a directory in the file attached/STREAM/SEQUENCE.
- * evlog-format(5) describes that file, and pg/pg_attachment.c is the counterpart for PostgreSQL.
+ * pg/pg_attachment.c is the counterpart for PostgreSQL.
+ *
+ * After HEADER, each piece has its position in the output (8 bytes) and its length (4 bytes), both
+ * little-endian, and then its bytes.
  */
 #include "evlog/store/attachment.h"
 

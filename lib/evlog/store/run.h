@@ -7,6 +7,11 @@
  * block's number, so that a block that never reached the disk is detected.  A run that fails this
  * check is deleted and rebuilt from the log.
  *
+ * Block 0 has "evlidx1" and a NUL, the first and last sequence, and the numbers of entries and of
+ * slots.  Each other block has 255 slots with a key and a sequence, or zeros.  All these fields
+ * have 8 bytes.  A block ends in its number, 4 zero bytes and the CRC.  With s slots before the
+ * last block, the key k points to slot k * s / 2^64.
+ *
  * The file name is FAMILY.FIRST-LAST, with the covered sequences as 16 hex digits each.  The family
  * `heads` maps a stream to its newest event; of equal keys, the newer entry wins.  The family `ids`
  * maps an event id to its event; equal keys are all kept, and are told apart by reading the log.

@@ -10,7 +10,7 @@
  *	index/    active tables (active.h), runs (run.h) and offsets; can be rebuilt
  *	lost/     the bytes that recovery and repair cut away, and a record of lost events
  *
- * evlog-format(5) describes every file.  A struct evlog is one process's handle on a store.  It is
+ * evlog-format(5) lists every file.  A struct evlog is one process's handle on a store.  It is
  * not thread-safe and must not be used on both sides of a fork.  For a directory, no function reads
  * the wall clock or generates random bytes; the caller passes them in.
  *

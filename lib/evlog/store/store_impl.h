@@ -10,7 +10,7 @@
  *	wait.c     waits for locks that other processes hold
  *	format.c   reads and writes the FORMAT file
  *	recover.c  rebuilds ctl and the active tables from the log
- *	walk.c     tells valid commits, torn tails and damage apart
+ *	walk.c     distinguishes valid commits, torn tails and damage
  *	segment.c  lists segments and reads frames, with mapping.c and offsets.c
  *	index.c    loads and searches runs; maintain.c merges them
  *	lookup.c   finds streams and ids in the index and confirms them in the log

@@ -41,8 +41,8 @@ static int find_last_deletion(struct evlog *s, const struct commit *c, struct co
 }
 
 /*
- * Returns false if the entry is imported with a version other than `version`.  The version tells
- * apart events that share an id because their stream was deleted in between.
+ * Returns false if the entry is imported with a version other than `version`.  Events that share
+ * an id have different versions if their stream was deleted in between.
  */
 static bool is_same_version(const struct commit_entry *n, uint32_t version)
 {
