@@ -157,6 +157,16 @@ big_store() {
 	evlog -s back verify --deep
 }
 
+@test "backup does not replace intact events with damaged ones" {
+	fill a 1 30
+	evlog backup copy
+	cp -a copy before
+	flip_bit s/log/0000000000000001.evl 500
+	run -8 evlog backup copy
+	[[ $output == *"would replace its copy in the backup"* ]]
+	diff -r copy before
+}
+
 @test "backup makes hard links only inside the store, and replaces earlier ones elsewhere" {
 	local segment=log/0000000000000001.evl
 

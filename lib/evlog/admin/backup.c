@@ -49,6 +49,7 @@ struct backup {
 	 */
 	struct buf staged;
 	uint32_t salt;
+	uint64_t old_last; /* The last sequence of the existing backup, or 0. */
 };
 
 static void put_hash_hex(char to[HEX_LEN + 1], const unsigned char h[HASH_BLAKE2B_LEN])
@@ -377,8 +378,7 @@ int backup_parse_manifest(const struct buf *m, char uuid[33], uint64_t *last, st
 		return err_set(e, EVLOG_FOREIGN, "MANIFEST does not belong to an evlog backup");
 	memcpy(uuid, m->data + 15, 32);
 	uuid[32] = '\0';
-	if (last != NULL)
-		*last = v;
+	*last = v;
 	return 0;
 }
 
@@ -438,7 +438,7 @@ static int open_backup_target(struct backup *b, const char *to, const char *uuid
 	if (b->to < 0)
 		return -1;
 	if (untrusted_read(b->to, MANIFEST, MANIFEST_MAX, &b->old_manifest, e) == 0) {
-		if (backup_parse_manifest(&b->old_manifest, was, NULL, e) < 0)
+		if (backup_parse_manifest(&b->old_manifest, was, &b->old_last, e) < 0)
 			return -1;
 		if (strcmp(was, uuid) != 0)
 			return err_set(e, EVLOG_FOREIGN,
@@ -450,6 +450,37 @@ static int open_backup_target(struct backup *b, const char *to, const char *uuid
 		return err_sys(e, "make directory '%s/log'", to);
 	b->to_log = untrusted_open_linked_dir(b->io, b->to, "log", e);
 	return b->to_log < 0 ? -1 : 0;
+}
+
+/*
+ * An update replaces the backup's newest segment, which may be the only intact copy of events that
+ * have been damaged in the store since.
+ */
+static int check_replaced_events(const struct backup *b, struct evlog *s, uint64_t last,
+                                 struct err *e)
+{
+	const struct segment *g;
+	struct damage d;
+	struct frame f;
+	struct scan *sc;
+	int r;
+
+	last = b->old_last < last ? b->old_last : last;
+	if (segments_load(s, e) < 0)
+		return -1;
+	g = last < s->log_base ? store_find_segment(s, last) : NULL;
+	sc = scan_new(s, g != NULL ? g->base : s->log_base, e);
+	if (sc == NULL)
+		return -1;
+	while ((r = scan_next(sc, last, &f, &d, e)) == SCAN_EVENT)
+		;
+	scan_free(sc);
+	if (r != SCAN_DAMAGE)
+		return r;
+	return err_set(e, EVLOG_DAMAGED,
+	               "'%s' is damaged and would replace its copy in the backup; use another "
+	               "directory, and see evlog-recovery(7)",
+	               d.file);
 }
 
 static int write_backup(struct backup *b, struct evlog *s, const char *to, uint64_t *ret_last,
@@ -470,7 +501,8 @@ static int write_backup(struct backup *b, struct evlog *s, const char *to, uint6
 	id_put_hex(uuid, s->uuid);
 	buf_printf(&b->manifest, "evlog-backup 1 %s %ju\n", uuid, (uintmax_t)*ret_last);
 	buf_add(&b->manifest, b->cursors.data, b->cursors.len);
-	if (open_backup_target(b, to, uuid, e) < 0 || back_up_log(b, s, *ret_last, e) < 0 ||
+	if (open_backup_target(b, to, uuid, e) < 0 ||
+	    check_replaced_events(b, s, *ret_last, e) < 0 || back_up_log(b, s, *ret_last, e) < 0 ||
 	    back_up_format_file(b, s, e) < 0 || buf_ok(&b->manifest, e) < 0 ||
 	    buf_ok(&b->staged, e) < 0)
 		return -1;

@@ -26,8 +26,7 @@ int backup_copy_file(const struct io *io, int from, uint64_t n, int dir, const c
                      mode_t mode, char ret_hash[HEX_LEN + 1], struct err *e);
 
 /*
- * Parses the first line of a MANIFEST into the store's uuid and the last sequence.  `last` may be
- * NULL.
+ * Parses the first line of a MANIFEST into the store's uuid and the last sequence.
  */
 int backup_parse_manifest(const struct buf *m, char uuid[33], uint64_t *last, struct err *e);
 
