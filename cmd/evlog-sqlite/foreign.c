@@ -301,7 +301,8 @@ void tables_refuse_overwrite(struct db *live, struct db *built)
 }
 
 /*
- * Returns true if the schema has created the object in the current row of `s`, and it has not been altered since.
+ * Returns true if the schema has created the object in the current row of `s`, and it has not been
+ * altered since.
  */
 static bool is_defined_by_schema(struct db *d, sqlite3_stmt *s)
 {

@@ -33,7 +33,9 @@ static struct span read_request_line(char **text, size_t *size)
 	tool_dief(TOOL_INTERNAL, "evlog-sqlite: bad request: %s", what);
 }
 
-/* Returns a string member of the request as a malloc'ed C string, which is empty if it is absent. */
+/*
+ * Returns a string member of the request as a malloc'ed C string, which is empty if it is absent.
+ */
 static char *get_request_string(const struct json_doc *d, const char *key)
 {
 	struct buf b = {0};

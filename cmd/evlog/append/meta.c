@@ -22,7 +22,8 @@ void meta_parse_option(struct event_parser *p, const struct opts *o)
 }
 
 /*
- * Sets an attribute from an environment variable.  Returns false if the variable is unset, or if -m has already set the attribute.
+ * Sets an attribute from an environment variable.  Returns false if the variable is unset, or if -m
+ * has already set the attribute.
  */
 static bool add_attribute_from_env(struct event_parser *p, const char *attribute,
                                    const char *variable)

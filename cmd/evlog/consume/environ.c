@@ -8,7 +8,9 @@
 #include "base/json/json.h"
 #include "base/json/json_each.h"
 
-/* Sets a variable to an attribute of the event, or to its id if that attribute is not plain text. */
+/*
+ * Sets a variable to an attribute of the event, or to its id if that attribute is not plain text.
+ */
 static void put_attribute_variable(struct buf *text, const char *name, const struct json_doc *event,
                                    const char *key)
 {

@@ -393,7 +393,9 @@ enum coproc_result evolve_state(struct evolve *v, struct span *ret, struct err *
 	if (ret->len == 0 || ret->p[0] != '[')
 		return parse_evolve_failure(v, *ret, e);
 	*ret = (struct span){ret->p + 1, ret->len - 2};
-	/* jq prints invalid JSON for very deep values, and our own depth limit is lower than jq's. */
+	/*
+	 * jq prints invalid JSON for very deep values, and our own depth limit is lower than jq's.
+	 */
 	if (json_scan(ret->p, ret->len, &doc, e) == 0)
 		return COPROC_READY;
 	err_wrap(e, "the computed state is invalid");

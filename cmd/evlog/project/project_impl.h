@@ -97,7 +97,9 @@ struct target_change {
 
 struct project;
 
-/* The operations of a target.  begin() and flush() may be NULL, as may those that it never needs. */
+/*
+ * The operations of a target.  begin() and flush() may be NULL, as may those that it never needs.
+ */
 struct target {
 	/*
 	 * Opens the model and sets p->checkpoint.  A new model, or a model that is being rebuilt,

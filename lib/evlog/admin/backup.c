@@ -52,7 +52,7 @@ struct backup {
 	uint64_t old_last; /* The last sequence of the existing backup, or 0. */
 };
 
-static void put_hash_hex(char to[HEX_LEN + 1], const unsigned char h[HASH_BLAKE2B_LEN])
+void backup_put_hex(char to[HEX_LEN + 1], const unsigned char h[HASH_BLAKE2B_LEN])
 {
 	for (size_t i = 0; i < HASH_BLAKE2B_LEN; i++)
 		text_put_hex(to + 2 * i, h[i], 2);
@@ -87,7 +87,7 @@ static int copy_and_hash(const struct io *io, int from, int to, uint64_t n,
 	}
 	free(block);
 	hash_blake2b_final(&h, hash);
-	put_hash_hex(ret_hash, hash);
+	backup_put_hex(ret_hash, hash);
 	return r;
 }
 
@@ -352,7 +352,7 @@ static int back_up_format_file(struct backup *b, struct evlog *s, struct err *e)
 		r = file_replace(b->io, b->to, name, f.data, f.len, b->mode, e);
 	if (r == 0) {
 		hash_blake2b_256(f.data, f.len, hash);
-		put_hash_hex(hex, hash);
+		backup_put_hex(hex, hash);
 		buf_printf(&b->manifest, "%s %zu FORMAT\n", hex, f.len);
 	}
 	buf_done(&f);

@@ -18,6 +18,8 @@
 #define RESTORING     "FORMAT.restore" /* Name of the FORMAT file until the restore is complete. */
 #define HEX_LEN       ((size_t)2 * HASH_BLAKE2B_LEN)
 
+void backup_put_hex(char to[HEX_LEN + 1], const unsigned char h[HASH_BLAKE2B_LEN]);
+
 /*
  * Copies the first n bytes of the file `from` to `name` in `dir`, atomically and with a sync, and
  * computes their hash.  If dir is negative, only computes the hash.

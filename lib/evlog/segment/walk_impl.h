@@ -1,6 +1,6 @@
 /*
- * walk_impl: the pass over the active segment that recover.c uses to distinguish a torn tail from damage,
- * based on the log alone.
+ * walk_impl: the pass over the active segment that recover.c uses to distinguish a torn tail from
+ * damage, based on the log alone.
  */
 #ifndef SHOAL_EVLOG_SEGMENT_WALK_IMPL_H
 #define SHOAL_EVLOG_SEGMENT_WALK_IMPL_H

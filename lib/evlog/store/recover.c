@@ -12,14 +12,15 @@
  * 4. Fill in the control page and rebuild the active tables.  The page stays marked dirty until the
  *    end, so an interrupted recovery is repeated.
  *
- * The hard part is to distinguish a torn write, which was never acknowledged and can be truncated, from
- * damage to acknowledged events, which must stop writers.  The log alone decides.  At the first invalid frame or incomplete commit:
+ * The hard part is to distinguish a torn write, which was never acknowledged and can be truncated,
+ * from damage to acknowledged events, which must stop writers.  The log alone decides.  At the
+ * first invalid frame or incomplete commit:
  *
  * - If no valid frame follows, it is a torn tail.
  * - If the unsynced count (lag) of a later frame shows that the missing event was already durable,
  *   it is damage.
- * - Otherwise, if the gap contains zeros up to a 512-byte boundary (frames have no zero bytes), a write of several sectors reached the disk
- *   only in part.  This is also a torn tail.
+ * - Otherwise, if the gap contains zeros up to a 512-byte boundary (frames have no zero bytes), a
+ *   write of several sectors reached the disk only in part.  This is also a torn tail.
  * - Anything else is damage.
  *
  * The durable sequence in a control page from the same boot plays no part in this decision.  It is
