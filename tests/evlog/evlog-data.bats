@@ -83,7 +83,7 @@ END
 }
 
 @test "an append without events succeeds silently" {
-	CI=true run -0 evlog append a -t T -x 5 </dev/null
+	run -0 evlog append a -t T -x none </dev/null
 	[ -z "$output" ]
 }
 

@@ -237,7 +237,7 @@ teardown() { evlog_teardown; }
 		[[ $stderr == *"sequence 1 of stream 'a': bad.jq: output 1: "*"$part"* ]] ||
 		    { echo "$sql: $stderr" && false; }
 	done <<-'END'
-	INSERT INTO t(id) VALUES(?)|[]|1 parameters, but "args" has 0
+	INSERT INTO t(id) VALUES(?)|[]|1 parameter, but "args" has 0
 	INSERT INTO t(id) VALUES(1)|[1]|0 parameters, but "args" has 1
 	DELETE FROM t; DELETE FROM t|[]|more than one
 	-- nothing|[]|no SQL statement
