@@ -115,12 +115,12 @@ keeps_its_word() {
 	evlog -s whole cursor set c 5
 	for lost in cursors cursors/c; do
 		without "$lost"
-		evlog -s half consume c -- jq -c .data.n >next
+		evlog -s half consume c -n 300 -- jq -c .data.n >next
 		[ "$(head -n 1 next)" = 6 ]
 	done
 	without cursors
-	evlog -s half consume c -- jq -c .data.n >next
+	evlog -s half consume c -n 300 -- jq -c .data.n >next
 	evlog -s half cursor rm c
-	evlog -s half consume c -- jq -c .data.n >next
+	evlog -s half consume c -n 300 -- jq -c .data.n >next
 	[ "$(head -n 1 next)" = 1 ]
 }
