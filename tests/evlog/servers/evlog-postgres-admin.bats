@@ -108,7 +108,7 @@ without_times() { evlog "$@" read --all -o tsv | cut -f 1-4,6; }
 		evlog -s "$store" cursor set slow 12302
 	done
 	run -0 --separate-stderr evlog compact --dry-run
-	[[ $stderr == *"consumer 'slow'"*": 1 events"* ]]
+	[[ $stderr == *"consumer 'slow'"*": keeping 1 event ("* ]]
 	[ "$(jq .events <<<"$output")" = 10094 ]
 	[ "$(evlog compact)" = "$output" ]
 	[ "$(evlog -s dir compact | jq .events)" = 10094 ]
