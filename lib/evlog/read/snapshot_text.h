@@ -1,5 +1,5 @@
 /*
- * snapshot_text: encodes and parses the file of a snapshot (evlog-format(5)) for snapshot.c.
+ * snapshot_text: encodes and parses the file of a snapshot for snapshot.c.
  *
  * Pure.  The file has a header line with fixed columns and the stream's name, followed by the state
  * and an LF.  Numbers are hexadecimal.
@@ -36,8 +36,6 @@ struct snapshot_head {
 	char program[2 * SNAPSHOT_PROGRAM_LEN];
 	struct span stream; /* The stream's name (borrowed). */
 };
-
-void snapshot_put_hex(char *to, const unsigned char *p, size_t n);
 
 /* Appends a whole snapshot file to *b.  The length comes from `state`; h->state_len is ignored. */
 void snapshot_text_put(struct buf *b, const struct snapshot_head *h, struct span state,

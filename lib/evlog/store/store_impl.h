@@ -10,7 +10,7 @@
  *	wait.c     waits for locks that other processes hold
  *	format.c   reads and writes the FORMAT file
  *	recover.c  rebuilds ctl and the active tables from the log
- *	walk.c     tells valid commits, torn tails and damage apart
+ *	walk.c     distinguishes valid commits, torn tails and damage
  *	segment.c  lists segments and reads frames, with mapping.c and offsets.c
  *	index.c    loads and searches runs; maintain.c merges them
  *	lookup.c   finds streams and ids in the index and confirms them in the log
@@ -275,12 +275,6 @@ uint64_t index_key(const struct evlog *s, struct span a, struct span b, uint32_t
  * Fails with ETIMEDOUT, or with EINTR if the wait was cancelled (wait.c).
  */
 int store_wait_lock(struct evlog *s, enum store_lock lock, int64_t timeout_ms, struct err *e);
-
-/*
- * Appends the names in a directory to *names, each terminated by a NUL.  The entries for the
- * directory itself and its parent are omitted (list_dir.c).
- */
-int store_list_dir(int dir, struct buf *names, struct err *e);
 
 /*
  * Opens a subdirectory of the store.  If it is missing, fails with ENOENT unless `make` is set.  In
