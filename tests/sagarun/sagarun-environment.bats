@@ -267,3 +267,10 @@ wait_for_approval() {
 	fails_with 65 'cannot save the variables' env V{1..8001}= sagarun run site -- ./note x
 	did 120000
 }
+
+@test "status names the missing key if no worker can decrypt a command's variables" {
+	SAGARUN_SECRET=other-$secret submit a -- true
+	SAGARUN_SECRET=$secret start_worker --trust-store
+	wait_for 60 sh -c 'sagarun status a | grep -q "no worker has the key"'
+	sagarun list --json | jq -e .no_worker_since
+}

@@ -205,3 +205,23 @@ nested() {
 	[[ $stderr == *"need the files in"*"shoal backup"* && ! -e second ]]
 	evlog -s "$SAGARUN_STORE" backup --log-only second
 }
+
+@test "gc keeps a consumer's saga if it lacks the file that names the event" {
+	define "$(step a)"
+	echo 1 | evlog -s events append -q order -t Placed
+	printf '%s\n' 'sagarun run s.json -i one' 'sagarun run site -i two -- sh -c "echo b >>did"' >job
+	run -7 evlog -s events consume c order -- sh -c '. ./job; exit 7'
+	rm "$(local_dir)"/{one,two}.event
+	sagarun gc --older 0
+	evlog -s events consume c order -- sh job
+	did a b
+}
+
+@test "a consumer's saga does not start if its event cannot be recorded" {
+	define "$(step a)"
+	sagarun run site -- true
+	mkdir "$(local_dir)/one.event"
+	echo 1 | evlog -s events append -q order -t Placed
+	run -74 evlog -s events consume c order -- sagarun run s.json -i one
+	[[ $output == *'nothing was started'* && ! -e did ]]
+}

@@ -68,7 +68,7 @@ charge() {
 	answers 204 409 200
 	define "$(charge),"'{"id":"b","http":{"url":"${env.URL}/b"}}'
 	run -1 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"run b: failed, http 409"* ]]
+	[[ $stderr == *"step 'b' failed with HTTP status 409"* ]]
 	asked 'POST /charges one:charge {"n":7}' 'GET /b one:b ' 'DELETE /refunds one:charge:undo '
 }
 
@@ -110,7 +110,7 @@ charge() {
 	run -1 sagarun run s.json -i uncut
 	[ "$(cut -d' ' -f1 asked | paste -sd ' ')" = "POST DELETE" ]
 	URL=http://127.0.0.1:1 run -1 --separate-stderr sagarun run s.json -i nobody
-	[[ $stderr == *"run charge: failed, not-run: "* ]]
+	[[ $stderr == *"step 'charge' could not be run: "* ]]
 }
 
 @test "a request that gets 425, or 202 with Retry-After, is repeated regardless of retry.max" {
@@ -150,7 +150,7 @@ charge() {
 	no_request_was_cut_off() { ! grep timeout <<<"$stderr" | grep -qv 'still processing'; }
 	with_enough_time 300 scenario no_request_was_cut_off
 	[ "$status" -eq 1 ]
-	[[ $stderr == *"run charge: outcome unknown, timeout: the server is still processing "* ]]
+	[[ $stderr == *"step 'charge' timed out (outcome unknown)"*"is still processing "* ]]
 	[ "$(tail -n 1 asked)" = "DELETE /refunds never-$limit:charge:undo " ]
 	# If the definition lists 409 under "fail", that status is a failure even on a retry.
 	answers 500 409 200
@@ -188,7 +188,7 @@ charge() {
 @test "a request whose connection is refused counts as not run and is not undone" {
 	define "$(charge '"max":2')"
 	URL=http://127.0.0.1:1 run -1 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"run charge: temporary failure, not-run: "*"Connection refused"* ]]
+	[[ $stderr == *"step 'charge' could not be run"*"Connection refused"* ]]
 	[ "$(events one StepStarted | grep -c undo)" = 0 ]
 }
 
@@ -248,7 +248,7 @@ over_tls() {
 	over_tls
 	define "$(charge)"
 	run -1 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"run charge: failed, not-run: "*certificate* ]]
+	[[ $stderr == *"step 'charge' could not be run: "*certificate* ]]
 	[[ $stderr != *SHOAL_CA_FILE* ]]
 	[ ! -e asked ]
 	define "$(charge "" '"ca":"ca.pem"')"

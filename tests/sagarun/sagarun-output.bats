@@ -193,3 +193,14 @@ has_kept() { [ "$(kept)" = "$*" ]; }
 	shows a a
 	shows b b
 }
+
+@test "with --log-size 0 the store has no output of a job or of its inner saga" {
+	define_inner '{"id":"a","run":"echo $((6 * 7))-private; exit 1"}'
+	define '{"id":"a","run":"echo $((6 * 7))-private >&2"},{"id":"in","saga":"inner.json"}'
+	submit a s
+	run -1 drain --log-size 0 s.json
+	[[ $output == *42-private* ]]
+	[ "$(dump_store | grep -ac 42-private)" -eq 0 ]
+	fails_with 1 --log-size sagarun log a --output
+	[[ $output == *'11 bytes left out'* ]]
+}

@@ -326,13 +326,12 @@ crash_deployment() {
 	did a a b b
 }
 
-@test "only a terminal shows the arguments, and metrics have no generated names" {
+@test "no report shows the arguments, and metrics have no generated names" {
 	run -1 sagarun run site -i one --metrics-file metrics -- \
 	    sh -c 'sagarun on-rollback true "a secret"; false'
 	[[ $output$(sagarun status one)$(sagarun log one) != *secret* ]]
-	sagarun log one | grep 'register true-'
+	sagarun log one | grep "registration of 'true-"
 	grep 'step="on-rollback"' metrics
-	script -qec 'sagarun status one' /dev/null | grep "on rollback: true 'a secret'"
 }
 
 @test "in CI, --recover refuses the default store, which other runners cannot see" {

@@ -54,7 +54,7 @@ teardown() { jobs_teardown; }
 @test "a new run waits for a step that outlived its killed script" {
 	write_script "setsid -w $slow_step"
 	crash_run site -i one -- ./job
-	CI=true start_run site -i one -- ./job
+	start_run site -v -i one -- ./job
 	wait_for 60 grep -q 'waiting for a step' run.err
 	touch go
 	wait "$wrapper"

@@ -284,7 +284,14 @@ make_ended_jobs() {
 	[ "${#lines[1]}" -le 81 ]
 }
 
-@test "Ctrl-C on submit --lines --wait reports the unfinished jobs even if stdin is still open" {
+@test "log --output -f reports that the job it follows is stuck" {
+	make_ended_jobs
+	sagarun log stuck --output -f >/dev/null 2>errors 3>&- &
+	started $!
+	wait_for 60 grep -q "'stuck' is stuck" errors
+}
+
+@test "Ctrl-C on submit --lines --wait leaves the jobs in the queue" {
 	needs_terminal
 	mkfifo keys lines
 	exec 8<>lines
@@ -295,31 +302,7 @@ make_ended_jobs() {
 	wait_for 60 queue_has t '.queued == 2'
 	printf '\3' >keys
 	exits_with 130 wait $!
-	grep -q '2 of 2 jobs have not ended' seen
-}
-
-@test "log --output -f reports that the job it follows is stuck" {
-	make_ended_jobs
-	sagarun log stuck --output -f >/dev/null 2>errors 3>&- &
-	started $!
-	wait_for 60 grep -q "'stuck' is stuck" errors
-}
-
-@test "Ctrl-C on submit --wait says how to cancel the remaining jobs" {
-	local command
-	needs_terminal
-	mkfifo keys
-	seq 3 >lines
-	env --default-signal=INT script -qefc \
-	    'exec sagarun -s "$SAGARUN_STORE" submit t --lines --wait <lines' seen \
-	    <>keys >/dev/null 3>&- &
-	started $!
-	wait_for 60 grep -qs 'still waiting' seen
-	printf '\3' >keys
-	exits_with 130 wait $!
-	command=$(sed -n 's/.*to cancel them: \(.*\)\r/\1/p' seen)
-	SAGARUN_STORE=other eval "$command"
-	[ "$(sagarun list --state undone | wc -l)" -eq 3 ]
+	queue_has t '.queued == 2'
 }
 
 @test "abort --state due cancels the jobs that are due, but not delayed jobs" {
@@ -439,7 +422,6 @@ make_ended_jobs() {
 	run -4 sagarun run s.json -i x -w 0
 	run -0 on_terminal 'sagarun status x'
 	[[ $output == *'a: undo failed 1 of 8 times (status 7); next attempt in '* ]]
-	[[ $output == *'sagarun retry x a --why TEXT'* ]]
 }
 
 @test "on a terminal, wait reports a failed command in one line" {

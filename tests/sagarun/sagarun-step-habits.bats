@@ -13,7 +13,7 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 	mkdir -p data/Acme
 	write_plain "sagarun step a --undo 'rm -rf \"data/\$1\"' -- true"
 	sagarun run site -i one -- ./job bob
-	fails_with 4 'undo a: temporary failure' sagarun undo one -w 0 --why test
+	fails_with 4 "undo of 'a' failed with status" sagarun undo one -w 0 --why test
 	[ -d data/Acme ]
 }
 
@@ -62,7 +62,7 @@ run_in() { timeout 60 sagarun run site -- "$1" -ec "$2"$'\ntrue'; }
 @test "--again starts a rolled-back id with new keys, but no committed or dismissed id" {
 	write_plain "sagarun step a --undo true -- sh -c './note \$SAGA_KEY'" 'eval "$END"'
 	END=false run -1 sagarun run site -i one --again -- ./job
-	CI=true END=true fails_with 1 --again sagarun run site -i one -- ./job
+	END=true fails_with 1 --again sagarun run site -i one -- ./job
 	END=true run -5 sagarun run other -i one --again -- ./job
 	END=false run -1 sagarun run site -i one --again -- ./job
 	END=true sagarun run site -i one --again -- ./job

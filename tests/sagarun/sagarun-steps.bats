@@ -74,8 +74,8 @@ count() { grep -cF -- "$1" <<<"$stderr" || :; }
 	run -0 --separate-stderr run_job one
 	[ "$output" = $'7\n7\n1' ]
 	did a b b c
-	[[ $stderr == *"'a' is not retried: status 7 is a final failure unless --on lists it"* ]]
-	[[ $stderr != *"'b' is not retried"* ]]
+	[[ $stderr == *"step 'a' failed with status 7"$'\n'* ]]
+	[[ $stderr == *"step 'b' failed with status 7, and will be retried"* ]]
 }
 
 @test "a step's output is preserved byte for byte, also when the script is rerun and for its undo" {

@@ -363,7 +363,7 @@ teardown() { jobs_teardown; }
 	tags: ["gpu"]
 	not before: $year-01-01T00:00:00.000000Z
 	END
-	[[ $(sagarun log busy) == *'t is submitted by '*"t begins on $HOSTNAME:$worker"* ]]
+	[[ $(sagarun log busy) == *'t was submitted by '*"t begins on $HOSTNAME:$worker"* ]]
 }
 
 @test "status and list --json report a due job that no worker takes" {

@@ -54,7 +54,7 @@ undos=(-199999@eu -hello@eu -env@staging@eu -text@eu)
 }
 
 @test "an open script of 0.5.0 that used begin is listed, rolled back and removed" {
-	[[ " $(ids open) " == *' open '* && $(sagarun log open) == *'run long: ok'* ]]
+	[[ " $(ids open) " == *' open '* && $(sagarun log open) == *"'long' succeeded"* ]]
 	fails_with 4 'cannot be continued' sagarun resume open
 	[[ $stderr == *'to undo it: sagarun undo open '* ]]
 	run -64 begins open

@@ -273,7 +273,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	step_is one b "left out"
 	define "$(step a)"',{"id":"b","when":".a.b.c | error","run":"true"}'
 	run -1 --separate-stderr sagarun run s.json -i two
-	[[ $stderr == *"run b: failed, not-run: when: "* ]]
+	[[ $stderr == *"step 'b' could not be run: when: "* ]]
 	did c a -a
 }
 
@@ -488,8 +488,9 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	touch go
 	wait $!
 	exits_with 1 wait "$runner"
-	cut -c30- seen | cmp - <(printf '%s\n' "s begins" "run b" "run b: ok" "run c" \
-	    "run c: failed, status 7: no" "rolling back because of c" undone)
+	cut -c30- seen | cmp - <(printf '%s\n' "s begins" "step 'b' begins" \
+	    "step 'b' succeeded" "step 'c' begins" "step 'c' failed with status 7: no" \
+	    "rolling back because step 'c' failed" undone)
 	[ "$(sagarun log one)" = "$(<seen)" ]
 }
 

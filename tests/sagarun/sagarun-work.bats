@@ -107,7 +107,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	did a -a
 	submit two s
 	run -1 drain -v --metrics-file metrics s.json
-	[[ $output == *'two: s begins on '*'two: run a: ok'*'two: undo a: ok'* ]]
+	[[ $output == *'two: s begins on '*"two: step 'a' succ"*"two: undo of 'a' succ"* ]]
 	grep -qx 'sagarun_sagas_ended_total{saga="s",outcome="undone"} 1' metrics
 	lint_metrics metrics
 }

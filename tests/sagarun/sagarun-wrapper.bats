@@ -106,14 +106,14 @@ teardown() { jobs_teardown; }
 	done
 }
 
-@test "a terminal shows each step and undo, and Ctrl-C rolls back" {
+@test "-v shows each step and undo, and Ctrl-C rolls back" {
 	write_script "$slow_step"
-	SAGARUN_KEYS=$PWD/private terminal_start 'sagarun run site -- ./job'
+	SAGARUN_KEYS=$PWD/private terminal_start 'sagarun run site -v -- ./job'
 	await_line b
-	wait_for 60 grep -q 'run b' screen
+	wait_for 60 grep -q "step 'b'" screen
 	press_ctrl_c
 	script_ends_with 130
-	[ "$(grep -c 'run a: ok\|undo [ab]: ok' screen)" -eq 3 ]
+	[ "$(grep -c "\(step 'a'\|undo of '[ab]'\) succeeded" screen)" -eq 3 ]
 	terminal_close
 }
 
@@ -146,7 +146,7 @@ teardown() { jobs_teardown; }
 	sagarun run site-admin -- ./note other
 	for word in second third; do
 		rm run.err
-		CI=true start_run site -- ./note "$word"
+		start_run site -v -- ./note "$word"
 		wait_for 60 grep -qs 'waiting for another run' run.err
 	done
 	touch go

@@ -26,7 +26,7 @@ teardown() { sagarun_teardown; }
 @test "if a step fails, earlier steps are undone in reverse order and the status is 1" {
 	define "$(step a),$(step b),"'{"id":"c","run":"echo no luck; exit 9"}',"$(step d)"
 	run -1 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"run c: failed, status 9: no luck"*"'one' failed and was rolled back" ]]
+	[[ $stderr == *"step 'c' failed with status 9: no luck"*"'one' failed and was rolled back" ]]
 	did a b -b -a
 	is one undone
 	step_is one c failed
@@ -164,7 +164,7 @@ teardown() { sagarun_teardown; }
 	sed -i 's/>>did"/>>did; echo {/' s.json
 	define '{"id":"a","run":"echo a >>did; echo {","output":"json","undo":"echo -a >>did"}'
 	run -1 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"run a: failed, output: its output is not valid JSON: "* ]]
+	[[ $stderr == *"step 'a' has invalid output: its output is not valid JSON: "* ]]
 	did a -a
 	define '{"id":"a","run":"yes","output":"text"}'
 	run -1 --separate-stderr sagarun run s.json
@@ -175,7 +175,7 @@ teardown() { sagarun_teardown; }
 	[[ $stderr == *"step 'a': the output has no member 'x'"* ]]
 	define '{"id":"a","run":["no-such-command"]}'
 	run -1 --separate-stderr sagarun run s.json
-	[[ $stderr == *"run a: failed, not-run: run 'no-such-command': No such file"* ]]
+	[[ $stderr == *"step 'a' could not be run: run 'no-such-command': No such file"* ]]
 }
 
 # --- outcomes ---
@@ -209,14 +209,14 @@ teardown() { sagarun_teardown; }
 		run -1 --separate-stderr sagarun run s.json -i "two-$limit"
 	}
 	with_enough_time 50 scenario grep -qsx b did
-	[[ $stderr == *"run b: outcome unknown, timeout"* ]]
+	[[ $stderr == *"step 'b' timed out (outcome unknown)"* ]]
 	did b -b
 }
 
 @test "status 64 of an undo or a check is not retried, unless retry.on lists it" {
 	define '{"id":"a","run":"true","undo":"echo undo >>did; exit 64"},{"id":"b","run":"false"}'
 	run -3 sagarun run s.json
-	[[ $output == *'undo a: failed, status 64'* ]]
+	[[ $output == *"undo of 'a' failed with status 64"* ]]
 	define '{"id":"a","run":"kill -9 $$","check":"echo check >>did; exit 64"}'
 	run -3 sagarun run s.json
 	did undo check
@@ -368,14 +368,16 @@ teardown() { sagarun_teardown; }
 	run -64 sagarun run s.json --status-fd 77
 }
 
-@test "on a terminal, progress is printed for each step" {
+@test "only -v reports the steps of a successful run, also on a terminal and in CI" {
 	needs_terminal
 	define "$(step a)"
-	script -qec "sagarun run s.json" /dev/null </dev/null | tr -d '\r' >seen
+	[ -z "$(on_terminal 'sagarun run s.json; sagarun run site -- sagarun step a -- true')" ]
+	[ -z "$(CI=true sagarun run site -- sagarun step a -- true 2>&1)" ]
+	sagarun run -v s.json 2>seen
 	diff seen - <<-'END'
 	sagarun: s begins
-	sagarun: run a
-	sagarun: run a: ok
+	sagarun: step 'a' begins
+	sagarun: step 'a' succeeded
 	sagarun: committed
 	END
 }

@@ -71,6 +71,8 @@ struct worker_offer {
 	const char *name; /* The name of the jobs, or NULL for jobs that bring their own command. */
 	struct span worker, tags;
 	struct span definitions; /* An array of job_def_id(), or empty if any definition will do. */
+	struct span
+	    missing_keys; /* An array with the ids of keys that it has looked for in vain. */
 	bool accepts_env;
 };
 
@@ -176,11 +178,7 @@ struct wait_request {
 	int64_t deadline_ns;       /* A time of clock_mono_ns(). */
 	char job[SAGA_ID_MAX + 1]; /* The result of find_enclosing_job(). */
 	bool json, quiet;
-	bool has_hidden_ids; /* The user has not seen the ids, so Ctrl-C has to name them. */
 };
-
-/* Returns true if Ctrl-C was pressed since the first call.  wait_for_jobs() then exits. */
-bool check_wait_interrupt(const struct wait_request *request);
 
 /* Implements `wait` and `submit --wait`.  Returns the exit status. */
 int wait_for_jobs(struct saga_store *store, const struct wait_request *request);

@@ -165,7 +165,7 @@ static void print_piece(const struct attachment_piece *piece, void *arg)
 	p->current->position = end;
 }
 
-/* If a worker has not kept the output, or could not, the journal still has its last kilobyte. */
+/* If a worker has not kept the output, or could not, the journal may have its last kilobyte. */
 static void finish_attempt(struct output_printer *p, struct shown_attempt *a)
 {
 	const uint64_t missing = a->logged > a->position ? a->logged - a->position : 0;
@@ -233,11 +233,9 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 	}
 	tool_flush();
 	if (p.lacks_output)
-		tool_warn(
-		    "the output of '%s' was not kept, except for the end that its journal has; %s",
-		    id,
-		    journal_is_job(&p.journal) ? "see --log-size in 'sagarun work --help'"
-					       : "only workers keep output");
+		tool_warn("the output of '%s' was not kept, or only its end; %s", id,
+		          journal_is_job(&p.journal) ? "see --log-size in 'sagarun work --help'"
+		                                     : "only workers keep output");
 	for (size_t i = 0; i < count_attempts(&p); i++)
 		buf_done(&attempts_begin(&p)[i].message);
 	buf_done(&p.attempts);

@@ -18,6 +18,7 @@
 #include "job/job.h"
 #include "sagarun/job/job_def.h"
 #include "store/ops.h"
+#include "store/secret.h"
 #include "tool/out.h"
 
 #define SIGNATURE_TYPE "JobDefined"
@@ -47,6 +48,7 @@ struct presence *presence_publish(struct saga_store *store, const struct worker_
 	json_add_optional(&p->holder, "worker", offer->worker);
 	json_add_optional(&p->holder, "tags", offer->tags);
 	json_add_optional(&p->holder, "definitions", offer->definitions);
+	json_add_optional(&p->holder, "missing_keys", offer->missing_keys);
 	if (offer->accepts_env)
 		json_add_bool(&p->holder, "env", true);
 	/* Version 0.5.0 refuses to signal a queued job while a worker lacks this member. */
@@ -142,12 +144,13 @@ enum worker_fit {
 	FIT_LACKS_TAGS,
 	FIT_OTHER_HOST,
 	FIT_LACKS_DEFINITION,
+	FIT_LACKS_KEY,
 	FIT_TAKES_JOB
 };
 
 static enum worker_fit judge_worker(struct span line, const struct saga_journal *j)
 {
-	const struct json_value *tags, *definitions, *name;
+	const struct json_value *tags, *definitions, *name, *keys;
 	char worker[JOB_WORKER_MAX + 1];
 	struct err ignored;
 	struct json_doc d;
@@ -163,6 +166,10 @@ static enum worker_fit judge_worker(struct span line, const struct saga_journal 
 	if ((j->job.request.env.len > 0 && json_find(&d, "env") == NULL) ||
 	    !job_tags_are_met(j->job.request.tags, (struct span){tags->p, tags->len}))
 		return FIT_LACKS_TAGS;
+	keys = json_find(&d, "missing_keys");
+	if (keys != NULL && j->job.request.environment.len > 0 &&
+	    memmem(keys->p, keys->len, j->job.request.environment.p, CIPHER_KEY_ID_LEN) != NULL)
+		return FIT_LACKS_KEY;
 	if (j->definition.len == 0)
 		return FIT_TAKES_JOB;
 	snprintf(worker, sizeof(worker), "%.*s", (int)name->len - 2, name->p + 1);
@@ -230,6 +237,9 @@ static void put_unserved_advice(struct buf *to, const struct worker_list *worker
 		    "no worker has the version of '%s' with which the job began; give a worker "
 		    "that file again, or --trust-store",
 		    r->name);
+	else if (fit == FIT_LACKS_KEY)
+		buf_add_str(to, "no worker has the key of the job's variables; start a worker with "
+		                "the " SECRET_VARIABLE " of its submitter");
 	else if (fit == FIT_OTHER_HOST)
 		buf_printf(to,
 		           "no worker for '%s' runs on %.*s, where the job has to continue; a "

@@ -409,79 +409,6 @@ static void check_for_worker(struct waiter *w)
 	buf_done(&advice);
 }
 
-/* ---- Ctrl-C. */
-
-static volatile sig_atomic_t is_interrupted;
-
-static void note_interrupt(int signal)
-{
-	(void)signal;
-	is_interrupted = 1;
-}
-
-/* A second Ctrl-C ends the process at once, for example while it waits for a server. */
-bool check_wait_interrupt(const struct wait_request *request)
-{
-	const struct sigaction once = {.sa_handler = note_interrupt,
-	                               .sa_flags = (int)(SA_RESETHAND | SA_RESTART)};
-	struct sigaction before;
-	static bool has_begun;
-
-	if (!has_begun && request->has_hidden_ids && tool_is_terminal(STDERR_FILENO) &&
-	    sigaction(SIGINT, NULL, &before) == 0 && before.sa_handler == SIG_DFL)
-		(void)sigaction(SIGINT, &once, NULL);
-	has_begun = true;
-	return is_interrupted;
-}
-
-/* Replaces a long list of ids by a redirection from a file with those ids. */
-static void move_ids_to_file(struct buf *ids)
-{
-	const char *dir = tool_env("TMPDIR");
-	char path[PATH_MAX];
-	int fd;
-
-	snprintf(path, sizeof(path), "%s/sagarun-ids.XXXXXX", dir != NULL ? dir : "/tmp");
-	fd = mkostemp(path, O_CLOEXEC);
-	for (size_t i = 0; i < ids->len; i++)
-		ids->data[i] = ids->data[i] == ' ' ? '\n' : ids->data[i];
-	buf_add_char(ids, '\n');
-	if (fd < 0 || wait_write(fd, ids->data, ids->len) < 0) {
-		ids->len--;
-		for (size_t i = 0; i < ids->len; i++)
-			ids->data[i] = ids->data[i] == '\n' ? ' ' : ids->data[i];
-	} else {
-		buf_clear(ids);
-		buf_printf(ids, "- <'%s'", path);
-	}
-	file_close(&io_os, fd);
-}
-
-static void exit_after_interrupt(const struct waiter *w)
-{
-	const size_t pending = w->totals[WAIT_PENDING];
-	struct buf ids = {0};
-
-	for (const struct waited_job *job = w->jobs; job < w->jobs + w->count; job++)
-		if (job->state == WAIT_PENDING)
-			buf_printf(&ids, "%s%s", ids.len > 0 ? " " : "", job->id);
-	if (pending > 1)
-		move_ids_to_file(&ids);
-	if (saga_store_option() != NULL)
-		buf_printf(&ids, " -s '%s'", saga_store_option());
-	out_check_memory(&ids);
-	progress_clear();
-	if (pending > 0) {
-		tool_warn("%zu of %zu jobs have not ended; they stay in the queue", pending,
-		          w->count);
-		tool_warn("to wait for them: sagarun wait %.*s", (int)ids.len, ids.data);
-		tool_warn("to cancel them: sagarun abort --why TEXT %.*s", (int)ids.len, ids.data);
-	}
-	buf_done(&ids);
-	tool_flush();
-	(void)raise(SIGINT);
-}
-
 /* ---- The verb. */
 
 static void open_waiter(struct waiter *w)
@@ -518,8 +445,9 @@ static int close_waiter(struct waiter *w)
 
 	progress_clear();
 	if (w->totals[WAIT_PENDING] > 0 && !w->request->quiet)
-		tool_warn("%zu of %zu jobs have not ended in time; they stay in the queue",
-		          w->totals[WAIT_PENDING], w->count);
+		tool_warn(
+		    "the time limit has passed; unfinished jobs (%zu of %zu) stay in the queue",
+		    w->totals[WAIT_PENDING], w->count);
 	while (worst > WAIT_COMMITTED && w->totals[worst] == 0)
 		worst--;
 	job_feed_close(&w->feed);
@@ -545,7 +473,6 @@ int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 	struct waiter w = {.store = store, .request = request, .lend.fd = -1};
 	struct err ignored;
 
-	(void)check_wait_interrupt(request);
 	open_waiter(&w);
 	progress_begin("wait", "jobs", w.count);
 	for (;;) {
@@ -554,8 +481,6 @@ int wait_for_jobs(struct saga_store *store, const struct wait_request *request)
 
 		limit_outage_wait(&w);
 		print_ready_results(&w, left_ms <= 0);
-		if (is_interrupted)
-			exit_after_interrupt(&w);
 		if (w.printed == w.count)
 			return close_waiter(&w);
 		progress_step(w.count - w.totals[WAIT_PENDING]);

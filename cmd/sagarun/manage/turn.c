@@ -17,6 +17,7 @@
 #include "script/undo_files.h"
 #include "store/catalog.h"
 #include "tool/ci.h"
+#include "tool/out.h"
 
 #define STEP_POLL_MS 100
 
@@ -30,6 +31,8 @@ static void announce_wait(const struct wrapper_request *r, const char *subject)
 		          subject, r->name);
 	if (announced != subject && r->is_verbose)
 		tool_warn("waiting for %s of '%s'", subject, r->name);
+	else if (announced != subject && !r->is_quiet)
+		explain_no("waiting for %s of '%s'", subject, r->name);
 	announced = subject;
 }
 

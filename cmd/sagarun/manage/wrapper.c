@@ -67,6 +67,8 @@ static void check_recovery_setup(struct saga_store *p, const struct wrapper_requ
 static void begin_new_saga(struct saga_script *s, const struct wrapper_request *r,
                            struct span definition, struct span env, bool keeps_steps)
 {
+	const bool has_id = r->wrapping != SAGA_WRAPPED_WITHOUT_ID;
+	const bool has_event_note = has_id && consumer_save_event(&s->store, s->id);
 	struct buf dir = {0}, environment = {0};
 
 	put_current_dir_json(&dir);
@@ -74,9 +76,7 @@ static void begin_new_saga(struct saga_script *s, const struct wrapper_request *
 		environment_copy(&environment, &s->store, &s->journal);
 	else
 		environment_encrypt(&environment, &s->store);
-	if (r->wrapping != SAGA_WRAPPED_WITHOUT_ID)
-		consumer_save_event(&s->store, s->id);
-	if (r->wrapping != SAGA_WRAPPED_WITHOUT_ID && !keeps_steps)
+	if (has_id && !keeps_steps)
 		undo_files_remove(&s->store, s->id); /* An earlier saga may have had this id. */
 	begin_own_saga(&s->store, &s->journal,
 	               (struct saga_record){.definition = definition,
@@ -84,6 +84,7 @@ static void begin_new_saga(struct saga_script *s, const struct wrapper_request *
 	                                    .dir = buf_span(&dir),
 	                                    .environment = buf_span(&environment),
 	                                    .env = env,
+	                                    .has_event_note = has_event_note,
 	                                    .keeps_steps = keeps_steps});
 	buf_done(&environment);
 	buf_done(&dir);

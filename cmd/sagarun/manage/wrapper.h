@@ -27,7 +27,7 @@ struct run_turn {
 
 /*
  * Returns false if an ancestor of this process has the turn.  Exits at the deadline.  Only the
- * name, id, wrapping, deadline and is_verbose of the request are used.
+ * name, id, wrapping, deadline, is_verbose and is_quiet of the request are used.
  */
 bool turn_take(struct run_turn *t, struct saga_store *p, const struct wrapper_request *r);
 void turn_release(struct run_turn *t);

@@ -28,6 +28,12 @@
 #define NUMBERS_MAX  (TEXT_U64_LEN + UUID_SIZE)
 #define EVENT_MAX    (PATH_MAX + CURSOR_TEXT_MAX + NUMBERS_MAX + sizeof(NEW_CURSOR) + 1)
 
+/*
+ * The file is missing for another user or host, and after a restore or a power failure.  The saga
+ * cannot be kept for ever then, because the host that has the file may be gone.
+ */
+#define UNSEEN_KEEP_NS (INT64_C(30) * 86400 * CLOCK_NS_PER_SEC)
+
 /* Statuses by which shells and wrappers report a command that they could not run. */
 enum { NOT_EXECUTABLE = 126, NOT_FOUND = 127 };
 
@@ -150,8 +156,7 @@ static bool is_cursor_new(struct evlog *events, const char *cursor)
 	       cursor_read(events, &id, &state, &ignored) <= 0;
 }
 
-/* The saga can run without the file ID.event, so a failure to write it is only a warning. */
-void consumer_save_event(struct saga_store *p, const char *id)
+bool consumer_save_event(struct saga_store *p, const char *id)
 {
 	const char *last = tool_env("EVLOG_LAST");
 	const char *cursor = tool_env("EVLOG_CURSOR");
@@ -163,7 +168,7 @@ void consumer_save_event(struct saga_store *p, const char *id)
 	struct err e;
 
 	if (last == NULL || store == NULL)
-		return;
+		return false;
 	events = open_consumer_store(store, uuid, &e);
 	is_new = is_cursor_new(events, cursor);
 	if (events != NULL)
@@ -174,10 +179,11 @@ void consumer_save_event(struct saga_store *p, const char *id)
 	if (saga_store_open_private(p, true, &e) < 0 ||
 	    file_replace_unsynced(&io_os, p->private_dir, join_store_name(id, EVENT_SUFFIX).text,
 	                          note.data, note.len, 0600, &e) < 0)
-		tool_warn("cannot record which event started '%s', so gc may remove the saga too "
-		          "early: %s",
-		          id, e.msg);
+		tool_dief(TOOL_IOERR,
+		          "nothing was started: cannot record which event started '%s': %s", id,
+		          e.msg);
 	buf_done(&note);
+	return true;
 }
 
 struct event_note {
@@ -241,11 +247,15 @@ static int is_event_pending(const struct event_note *n, struct err *e)
 	return r == 0 ? n->was_new : state.sequence < n->sequence;
 }
 
-bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lost_store)
+bool consumer_may_redeliver(struct saga_store *p, const struct saga_journal *j,
+                            const char *lost_store)
 {
 	struct event_note note;
 	struct err e;
-	int r = read_event_note(p, id, &note) ? is_event_pending(&note, &e) : 0;
+	int r =
+	    read_event_note(p, j->id, &note)
+		? is_event_pending(&note, &e)
+		: j->has_event_note && evlog_clock_ns(p->log) - j->saga->last_ns < UNSEEN_KEEP_NS;
 
 	if (r < 0 && lost_store != NULL && strcmp(lost_store, note.store) == 0)
 		r = 0;
@@ -253,7 +263,7 @@ bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lo
 		tool_warn(
 		    "'%s' is kept, since its event may be delivered again: %s; if that store is "
 		    "gone for good, add --lost-store '%s'",
-		    id, e.msg, note.store);
+		    j->id, e.msg, note.store);
 	buf_done(&note.text);
 	return r != 0;
 }

@@ -32,14 +32,18 @@ void consumer_check_commands(const struct saga_def *def);
  */
 bool consumer_is_saga_broken(const struct saga *s);
 
-/* Under a consumer, records which event has started a new saga. */
-void consumer_save_event(struct saga_store *p, const char *id);
+/*
+ * Under a consumer, records which event has started a new saga, and returns true.  Exits if that
+ * fails, because gc could then remove the saga before the event is delivered again.
+ */
+bool consumer_save_event(struct saga_store *p, const char *id);
 
 /*
  * Returns true if the consumer has not yet passed the event that started the saga.  If the event's
  * store cannot be read, returns true unless its path is lost_store.
  */
-bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lost_store);
+bool consumer_may_redeliver(struct saga_store *p, const struct saga_journal *j,
+                            const char *lost_store);
 void consumer_remove_event(struct saga_store *p, const char *id);
 
 #endif

@@ -127,17 +127,11 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 
 void report_saga_records(struct saga_journal *j, bool all, struct status *st)
 {
-	reports_all = all || tool_is_terminal(STDERR_FILENO);
+	reports_all = all;
 	lines = st;
 	j->on_record = report_saga_record;
 	j->on_record_arg = j;
 	j->trace = tool_env("TRACEPARENT");
-}
-
-void report_job_records(struct saga_journal *j, bool all)
-{
-	report_saga_records(j, all, NULL);
-	reports_all = all;
 }
 
 void write_final_status_line(const char *outcome, int status)

@@ -148,8 +148,6 @@ struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why)
  * described on stderr, and each record is written as a status line to *st.
  */
 void report_saga_records(struct saga_journal *j, bool all, struct status *st);
-/* Like report_saga_records(), for a worker, whose messages have to name the job. */
-void report_job_records(struct saga_journal *j, bool all);
 /* Writes the final status line, with the outcome of the saga. */
 void write_final_status_line(const char *outcome, int status);
 

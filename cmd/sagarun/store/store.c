@@ -35,11 +35,6 @@ int next_verb_option(struct opts *o)
 	return id;
 }
 
-const char *saga_store_option(void)
-{
-	return store_option;
-}
-
 /* ---- The store. */
 
 /* Returns -1 only if a server has failed, and exits after other errors. */

@@ -134,7 +134,6 @@ void put_operator_name(struct buf *to);
  * without options of its own calls it once.
  */
 int next_verb_option(struct opts *o);
-const char *saga_store_option(void); /* Returns the argument of -s, or NULL. */
 
 /* ---- read.c */
 

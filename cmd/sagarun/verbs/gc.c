@@ -96,7 +96,7 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 	if (j->def->script && run_files_find_wrapper(r->store, j->id, &life) &&
 	    life != PROC_HAS_ENDED)
 		return true;
-	return consumer_may_redeliver(r->store, j->id, r->lost_store);
+	return consumer_may_redeliver(r->store, j, r->lost_store);
 }
 
 /* Ids such as mail addresses have a dot too, and must not cost a query for each job. */

@@ -22,7 +22,6 @@
 #include "sagarun/definition/params.h"
 #include "script/undo_files.h"
 #include "store/ops.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/trace/new_span.h"
 #include "verbs/verbs.h"
@@ -58,7 +57,7 @@ enum {
 	    {'v', "verbose", NULL, NULL, "report each step"},                                    \
 	    {'q', "quiet", NULL, NULL, "do not report that a saga waits"},                       \
 	    {OPT_FOR_WORKER, "for-worker", "NAME", NULL, NULL}, METRICS_OPTION(OPT_METRICS),     \
-	    {OPT_TRUST, "trust-store", NULL, NULL, "also run what other users have written"},    \
+	    {OPT_TRUST, "trust-store", NULL, NULL, "also run commands of other users"},          \
 	{                                                                                        \
 		OPT_STATUS_FD, "status-fd", "N", NULL,                                           \
 		    "write a JSON line for each step to descriptor N"                            \
@@ -67,7 +66,7 @@ enum {
 const struct opt run_options[] = {
     {'i', "id", "ID", NULL, "the id of this saga; the same id never starts twice"},
     {'p', "param", "NAME=VALUE", NULL, "a parameter"},
-    {OPT_ENV, "env", "NAME", NULL, "also record this variable in clear, for hosts without the key"},
+    {OPT_ENV, "env", "NAME", NULL, "also record this variable unencrypted"},
     {OPT_RECOVER, "recover", NULL, NULL, "first roll back an unfinished run of NAME"},
     {OPT_PARALLEL, "parallel", NULL, NULL, "run independently of other runs of the same name"},
     {OPT_AGAIN, "again", NULL, NULL, "with -i: try again after a failure"},
@@ -77,7 +76,7 @@ const struct opt run_options[] = {
 };
 
 const struct opt resume_options[] = {
-    {OPT_DUE, "due", NULL, NULL, "all sagas that have something to do now"},
+    {OPT_DUE, "due", NULL, NULL, "all sagas that can continue now"},
     {OPT_ALL, "all", NULL, NULL, "all sagas that have not ended"},
     {OPT_ONE_OF_MANY, "one-of-many", NULL, NULL, NULL},
     RUNNER_OPTIONS,
@@ -370,8 +369,7 @@ static void begin_defined_saga(struct run_job *job, const struct saga_lock *l, s
 		environment_copy(&environment, &job->store, j);
 	else if (job->worker == NULL)
 		environment_encrypt(&environment, &job->store);
-	if (job->id != job->new_id)
-		consumer_save_event(&job->store, job->id);
+	begun.has_event_note = job->id != job->new_id && consumer_save_event(&job->store, job->id);
 	put_current_dir_json(&dir);
 	add_inherited_keys(&keys, job->id);
 	begun.token = saga_store_lock_token(l);
@@ -459,7 +457,7 @@ static int run_command_as_saga(struct run_job *job, const struct opts *o)
 	                            .again = job->again,
 	                            .forces = job->forces,
 	                            .trusts = job->trusts,
-	                            .is_verbose = job->verbose || (!job->quiet && ci_has_log()),
+	                            .is_verbose = job->verbose,
 	                            .is_quiet = job->quiet};
 	char id[SAGA_NAME_MAX + 1 + sizeof(job->new_id)];
 
@@ -544,7 +542,8 @@ static void take_turn_of_saga(struct run_job *job)
 	                                  .id = job->id,
 	                                  .wrapping = job->journal.def->wrapping,
 	                                  .deadline_ns = find_turn_deadline(job, LOCK_WAIT_MS),
-	                                  .is_verbose = !job->quiet};
+	                                  .is_verbose = job->verbose,
+	                                  .is_quiet = job->quiet};
 
 	(void)turn_take(&job->turn, &job->store, &r);
 	await_surviving_steps(&job->store, &job->journal, &r);

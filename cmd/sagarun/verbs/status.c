@@ -36,16 +36,6 @@ static bool awaits_signal(const struct saga_journal *j, size_t i)
 	       j->def->steps[i].run.signal != NULL;
 }
 
-static void put_registered_undo(struct buf *to, char *const *words)
-{
-	buf_printf(to, "%son rollback:", to->len > 0 ? "; " : "");
-	if (words != NULL && strcmp(*words, "env") == 0)
-		words++;
-	for (; words != NULL && *words != NULL; words++)
-		if (!opts_put_word(to, *words))
-			buf_add_str(to, " ...");
-}
-
 /*
  * Returns the last message of a step, or else the command that sends the signal it is waiting for.
  * The caller frees the buffer.
@@ -58,9 +48,6 @@ static struct buf step_status_message(const struct saga_journal *j, size_t i)
 	if (j->message[i].len > 1)
 		(void)json_unescape(&message, j->message[i].p + 1, j->message[i].len - 2, &ignored);
 	message.len = printable_replace(message.data, message.len, ' ');
-	/* The arguments may be secrets, so they stay out of logs. */
-	if (saga_step_is_registration(&j->def->steps[i]) && tool_is_terminal(STDOUT_FILENO))
-		put_registered_undo(&message, j->def->steps[i].undo.argv);
 	if (message.len == 0 && awaits_signal(j, i))
 		buf_printf(&message, "sagarun signal %s %s", j->id, j->def->steps[i].run.signal);
 	return message;
@@ -116,9 +103,7 @@ static void put_step_failure(struct buf *to, const struct saga_journal *j, size_
 		buf_printf(to, " %d", st->status);
 	buf_add_char(to, ')');
 	if (is_retried && left_ns > 0)
-		buf_printf(
-		    to, "; next attempt in %s\nto skip the pause: sagarun retry %s %s --why TEXT",
-		    format_job_age(left_ns).text, j->id, d->name);
+		buf_printf(to, "; next attempt in %s", format_job_age(left_ns).text);
 	buf_add_char(to, '\n');
 }
 

@@ -123,20 +123,6 @@ static void load_step_output(const struct saga_script *s, uint16_t step, struct 
 		tool_fail(&e);
 }
 
-/* A user that has asked for retries may expect them after any exit status. */
-static void explain_no_retry(const struct saga_journal *j, uint16_t step)
-{
-	const struct saga_step_def *d = &j->def->steps[step];
-	const struct saga_step *st = &j->saga->steps[step];
-	const uint32_t max = d->run.retry.max;
-
-	if (st->state == SAGA_STEP_FAILED && st->why == SAGA_EXIT &&
-	    (max == 0 || st->tries[SAGA_RUN] < max))
-		tool_warn(
-		    "step '%s' is not retried: status %d is a final failure unless --on lists it",
-		    d->name, st->status);
-}
-
 static int step_exit_status(const struct saga_script *s, uint16_t step)
 {
 	const struct saga_step *st = &s->journal.saga->steps[step];
@@ -244,10 +230,7 @@ static uint16_t run_script_step(struct saga_script *s, struct step_spec *a, uint
 		return step;
 	s->input = &a->input.attempts;
 	(void)script_continue_saga(s);
-	step = saga_def_find_step(s->journal.def, span_str(s->step));
-	if (a->settings.has_retry || a->settings.on.has_list)
-		explain_no_retry(&s->journal, step);
-	return step;
+	return saga_def_find_step(s->journal.def, span_str(s->step));
 }
 
 /*

@@ -17,8 +17,7 @@
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
-#define LINE_HASH_LEN     16 /* Hex digits of a line's hash in the id of its job. */
-#define INTERRUPT_POLL_MS 200
+#define LINE_HASH_LEN 16 /* Hex digits of a line's hash in the id of its job. */
 
 enum { OPT_LINES = OPT_LONG, OPT_TAG, OPT_AGAIN, OPT_FAILED, OPT_WAIT, OPT_ENV };
 
@@ -121,7 +120,6 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 	case OPT_WAIT:
 		refuse_wait_duration(o);
 		s->batch.wait = &s->wait;
-		s->wait.has_hidden_ids = true;
 		break;
 	default:
 		s->wait.quiet = true;
@@ -247,9 +245,8 @@ static void submit_lines(struct submitter *s)
 	struct span line;
 	struct err e;
 
-	while ((result = stdin_lines_next(&reader, deadline_ns, &line)) != LINE_END &&
-	       !check_wait_interrupt(&s->wait)) {
-		deadline_ns = result == LINE_TIMEOUT ? wait_deadline_ms(INTERRUPT_POLL_MS) : 0;
+	while ((result = stdin_lines_next(&reader, deadline_ns, &line)) != LINE_END) {
+		deadline_ns = result == LINE_TIMEOUT ? WAIT_FOREVER : 0;
 		if (result == LINE_TIMEOUT) {
 			batch_flush(&s->batch);
 		} else if (submit_line(s, line, reader.number, &e) < 0) {
@@ -354,14 +351,12 @@ static void report_repeated_jobs(const struct submitter *s)
 		return;
 	if (s->reads_lines || s->only_failed)
 		tool_warn(
-		    "%zu of %zu jobs had been submitted before, and are not queued again (%s)",
-		    b->repeated, b->accepted, advice);
+		    "%zu of %zu job%s had been submitted before, and %s not queued again (%s)",
+		    b->repeated, b->accepted, b->accepted == 1 ? "" : "s",
+		    b->repeated == 1 ? "is" : "are", advice);
 	else
 		tool_warn("'%s' had been submitted before, and is not queued again (%s)", s->id,
 		          advice);
-	if (b->replaces && b->wait != NULL)
-		tool_warn("--wait reports the earlier run, which may not see later changes; to "
-		          "repeat the work, use 'sagarun wait ID' before --again, or a new id");
 }
 
 static void free_submitter(struct submitter *s)

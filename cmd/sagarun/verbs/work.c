@@ -38,7 +38,7 @@ const struct opt work_options[] = {
     STEP_SETTINGS_OPTIONS,
     {OPT_OUTPUT, "output", NULL, NULL, "keep the command's output for 'sagarun wait'"},
     {OPT_LOG_SIZE, "log-size", "SIZE", NULL,
-     "output to keep for 'log --output'; 1M if store is private"},
+     "output to keep for 'log --output'; 1M in a private store"},
     {OPT_TRUST, "trust-store", NULL, NULL, "also run commands that come from the store"},
     {'v', "verbose", NULL, NULL, "report each step"},
     METRICS_OPTION(OPT_METRICS),
@@ -153,6 +153,8 @@ static void choose_log_size(struct worker *w, const struct work_command_line *c)
 	if (!c->has_log_size)
 		w->log_size =
 		    saga_store_writers(&w->store)->scope == WRITERS_US ? ATTEMPT_LOG_DEFAULT : 0;
+	else if (w->log_size == 0)
+		set_own_variable(ATTEMPT_LOG_OFF, "1");
 	if (w->log_size > 0 && attachment_check_store(w->store.log, &e) < 0) {
 		err_wrap(&e, "--log-size cannot be used");
 		tool_fail(&e);
@@ -173,6 +175,7 @@ static void free_worker(struct worker *w)
 	buf_done(&w->command);
 	buf_done(&w->settings);
 	buf_done(&w->tags);
+	buf_done(&w->missing_keys);
 	buf_done(&w->name_json);
 	buf_done(&w->dir_json);
 	saga_store_done(&w->store);

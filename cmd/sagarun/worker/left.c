@@ -5,6 +5,8 @@
 #include "saga/environment.h"
 #include "worker/worker.h"
 
+#define MISSING_KEYS_BYTES 200u
+
 static const struct left_reason {
 	int status;
 	const char *message;
@@ -30,12 +32,27 @@ static bool is_job_for_worker(const struct worker *w, const struct job_request *
 	return w->kind == WORKER_OF_STORE || strcmp(r->name, w->job_name) == 0;
 }
 
+/* The description of a lock is limited, so the array has only the first keys. */
+static void note_missing_key(struct worker *w)
+{
+	char id[CIPHER_KEY_ID_LEN + 1] = "";
+
+	memcpy(id, w->checked_key, CIPHER_KEY_ID_LEN);
+	if (w->missing_keys.len > MISSING_KEYS_BYTES ||
+	    span_contains(buf_span(&w->missing_keys), id))
+		return;
+	add_to_string_array(&w->missing_keys, id);
+	w->is_offer_stale = true;
+}
+
 /* Most jobs have the key of the job before them, so the key file is not read for each. */
 static bool has_key_for(struct worker *w, struct span environment_id)
 {
 	if (memcmp(w->checked_key, environment_id.p, sizeof(w->checked_key)) != 0) {
 		memcpy(w->checked_key, environment_id.p, sizeof(w->checked_key));
 		w->has_checked_key = environment_can_open(&w->store, environment_id);
+		if (!w->has_checked_key)
+			note_missing_key(w);
 	}
 	return w->has_checked_key;
 }

@@ -231,12 +231,13 @@ static void pause_after_outage(struct work_loop *l)
 	l->paused_until_ns = clock_mono_ns() + CLOCK_NS_PER_SEC;
 }
 
-static void republish_after_lost_leases(struct work_loop *l)
+static void republish_if_stale(struct work_loop *l)
 {
 	struct worker *w = l->worker;
 
-	if (!saga_store_has_lost_leases(&w->store))
+	if (!w->is_offer_stale && !saga_store_has_lost_leases(&w->store))
 		return;
+	w->is_offer_stale = false;
 	worker_withdraw(w, false);
 	(void)evlog_drop_lost_leases(w->store.log);
 	worker_publish(w);
@@ -624,7 +625,7 @@ static void start_due_work(struct work_loop *l)
 	l->is_table_stale = false;
 	if (is_stop_signal_pending())
 		return;
-	republish_after_lost_leases(l);
+	republish_if_stale(l);
 	now_ns = evlog_clock_ns(w->store.log);
 	if (now_ns < l->wall_ns - CLOCK_JITTER_NS) /* The clock was set back. */
 		queue_recheck_held_jobs(&w->queue);

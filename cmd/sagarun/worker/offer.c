@@ -34,11 +34,12 @@ void worker_check_privacy(struct worker *w)
 /* Publishes that this worker takes the jobs of one name.  `def` is NULL for plain commands. */
 static struct presence *offer_to_run(struct worker *w, const char *name, const struct saga_def *def)
 {
-	struct worker_offer offer = {name,
-	                             buf_span(&w->name_json),
-	                             buf_span(&w->tags),
-	                             {"", 0},
-	                             w->trusts || w->private_after_seq != UINT64_MAX};
+	struct worker_offer offer = {.name = name,
+	                             .worker = buf_span(&w->name_json),
+	                             .tags = buf_span(&w->tags),
+	                             .missing_keys = buf_span(&w->missing_keys),
+	                             .accepts_env =
+	                                 w->trusts || w->private_after_seq != UINT64_MAX};
 	char id[JOB_DEF_ID_LEN + 1];
 	struct buf signature = {0};
 	struct buf ids = {0};

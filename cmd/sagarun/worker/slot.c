@@ -404,7 +404,7 @@ static struct queue_time run_claimed_job(struct slot_process *r)
 	if (!worker_takes_job(r->worker, &j->job.request, j->job.seq) || !open_job_environment(r))
 		return PARKED;
 	trace_begin_job(j);
-	report_job_records(j, r->worker->verbose);
+	report_saga_records(j, r->worker->verbose, NULL);
 	r->was_queued = is_queued && begin_queued_job(r);
 	if (is_queued && !r->was_queued)
 		next = LOOK_AGAIN;

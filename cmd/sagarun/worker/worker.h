@@ -88,7 +88,9 @@ struct worker {
 	bool has_left[JOB_FIT_COUNT], has_reported[JOB_FIT_COUNT];
 	char checked_key[CIPHER_KEY_ID_LEN]; /* The id of the key that was last looked for. */
 	bool has_checked_key;
-	bool is_incomplete; /* An event could not be read, so the table must not be saved. */
+	struct buf missing_keys; /* See struct worker_offer. */
+	bool is_offer_stale;     /* That array has grown since it was published. */
+	bool is_incomplete;      /* An event could not be read, so the table must not be saved. */
 };
 
 /* ---- offer.c */

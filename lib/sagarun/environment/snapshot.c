@@ -10,8 +10,8 @@
 #define PASSWORD "PGPASSWORD"
 
 /*
- * Shells, make, systemd and shoal's wrappers set these variables for one process, or they tell
- * sagarun where its store and keys are.  They are never saved.
+ * Shells, make, systemd and shoal's wrappers set these variables for one process, or they name
+ * the store and keys of sagarun.  They are never saved.
  */
 static const char process_variables[] =
     "_ OLDPWD SHLVL MAKEFLAGS MAKELEVEL MAKEOVERRIDES MFLAGS MAKE_TERM* "

@@ -137,6 +137,7 @@ static int load_begun_record(struct saga_journal *j, const struct saga_record *r
 	def->format = r->format;
 	def->is_parallel = r->is_parallel || def->wrapping == SAGA_WRAPPED_PARALLEL;
 	def->has_consumer = r->has_consumer;
+	j->has_event_note = r->has_event_note;
 	j->def = def;
 	j->saga = saga;
 	saga->is_job = journal_is_job(j);

@@ -86,6 +86,7 @@ struct saga_journal {        /* Callers may read the members. */
 	/* Since the partial read, a record has appeared that requires a full read. */
 	bool is_outdated;
 	bool has_rollback;     /* A rollback has begun, even if its record is not applied. */
+	bool has_event_note;   /* See struct saga_record. */
 	bool was_interrupted;  /* The rollback followed a signal or a crash, and no failure. */
 	bool keeps_transcript; /* Keep the newest events for journal_get_transcript(). */
 	/* The commit that ends the saga also releases the store's fence (evlog_use_fence()). */

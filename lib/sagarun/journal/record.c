@@ -164,6 +164,8 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 		json_add_bool(to, "failed", true);
 	if (r->has_consumer)
 		json_add_bool(to, "consumed", true);
+	if (r->has_event_note)
+		json_add_bool(to, "event_file", true);
 	if (r->is_parallel)
 		json_add_bool(to, "parallel", true);
 	if (r->is_interrupted)
@@ -346,6 +348,7 @@ int saga_record_decode(struct span type, struct span data, const struct saga_def
 		ret->environment = (struct span){ret->environment.p + 1, ret->environment.len - 2};
 	ret->is_parallel = json_find(&d, "parallel") != NULL;
 	ret->has_consumer = json_find(&d, "consumed") != NULL;
+	ret->has_event_note = json_find(&d, "event_file") != NULL;
 	ret->is_interrupted = json_find(&d, "interrupted") != NULL;
 	if (json_find(&d, "format") != NULL &&
 	    decode_number_member(&d, "format", SAGA_FORMAT, &format, e) < 0)

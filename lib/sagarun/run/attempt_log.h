@@ -17,6 +17,12 @@
 #define ATTEMPT_LOG_DEFAULT (1u << 20)
 #define ATTEMPT_LOG_MAX     (16u << 20)
 
+/*
+ * If this variable is set, records get no output of commands either.  A worker with --log-size 0
+ * sets it, so that it also applies to the sagas that its jobs start.
+ */
+#define ATTEMPT_LOG_OFF "SAGA_NO_OUTPUT"
+
 /* All functions accept NULL, which stands for a log that keeps nothing. */
 struct attempt_log;
 

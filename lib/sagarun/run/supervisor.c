@@ -52,6 +52,11 @@ static void hide_secrets(const struct supervisor *w, struct buf *text)
 		mask_secret(text, get_secret(w, i));
 }
 
+static bool keeps_no_output(const struct supervisor *w)
+{
+	return w->place->variable(ATTEMPT_LOG_OFF) != NULL;
+}
+
 /* Bytes that may be the beginning of a secret wait in w->unlogged until more output follows. */
 static void log_command_output(void *arg, struct span data)
 {
@@ -59,6 +64,10 @@ static void log_command_output(void *arg, struct span data)
 	struct buf *text = &w->unlogged;
 	size_t held = 0;
 
+	if (w->log == NULL) {
+		w->end.logged += data.len;
+		return;
+	}
 	buf_add(text, data.p, data.len);
 	hide_secrets(w, text);
 	for (size_t i = 0; i < w->place->journal->def->secret_count; i++) {
@@ -85,7 +94,8 @@ static void put_message_tail(struct buf *to, const char *p, size_t len)
 void supervisor_set_message(struct supervisor *w, struct buf *text)
 {
 	hide_secrets(w, text);
-	put_message_tail(&w->message, text->data, text->len);
+	if (!keeps_no_output(w))
+		put_message_tail(&w->message, text->data, text->len);
 }
 
 void supervisor_set_failure(struct supervisor *w, enum saga_end_reason why, const char *message)
@@ -495,7 +505,8 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	    .tee_stderr = true,
 	    .tee_stdout = !has_output,
 	    .tees_lines = shares_stderr(w),
-	    .on_output = w->log != NULL && !w->is_probe ? log_command_output : NULL,
+	    .on_output =
+		(w->log != NULL || keeps_no_output(w)) && !w->is_probe ? log_command_output : NULL,
 	    .fds = fds,
 	    .fd_count = 1,
 	    .kill_after_ms = (int)(cmd->kill_after_ns / CLOCK_NS_PER_MS),
@@ -691,7 +702,7 @@ bool supervisor_run_attempt(struct supervisor *w)
 	w->end.result = w->place->journal->worker != NULL
 	                    ? saga_classify_job_end(w->place->journal->def, &w->end)
 	                    : saga_classify_end(w->place->journal->def, &w->end);
-	w->end.logged = attempt_log_total(w->log);
+	w->end.logged += attempt_log_total(w->log);
 	w->end.output = buf_span(&w->output);
 	w->end.printed = buf_span(&w->printed);
 	file_close(&io_os, inherited_lock);

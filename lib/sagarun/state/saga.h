@@ -120,6 +120,7 @@ struct saga_record {
 	bool committed;
 	bool is_parallel;    /* SAGA_BEGUN: the saga is independent of others with its name. */
 	bool has_consumer;   /* SAGA_BEGUN: `evlog consume` has started it for an event. */
+	bool has_event_note; /* SAGA_BEGUN: a file of its user and host names that event. */
 	bool is_interrupted; /* SAGA_UNDOING: the cause is a signal or a crash, and no failure. */
 	/*
 	 * For journal_begin(): the completed steps of the old saga stay done.  Also marks their

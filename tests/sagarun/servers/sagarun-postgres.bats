@@ -65,7 +65,7 @@ columns() { psql -Atc 'SELECT * FROM people LIMIT 0' -P format=csv -P tuples_onl
 	    "$migrate" >saga.json
 	server stop
 	sagarun run saga.json -i one -p dump="$PWD/people.dump" 2>log 3>&- &
-	wait_for 60 grep -q "run dump: temporary failure" log
+	wait_for 60 grep -q "step 'dump' .* will be retried" log
 	server start
 	wait $!
 	[ "$(columns)" = name ]
