@@ -1,6 +1,5 @@
 /* sagarun: runs jobs of many steps that either complete or are rolled back. */
 #include <errno.h>
-#include <signal.h>
 
 #include "os/proc/proc.h"
 #include "os/proc/sig.h"
@@ -83,7 +82,7 @@ static const struct verb verbs[] = {
     {"undo", sagarun_undo, "ID --why TEXT [OPTION]...", "undo a saga, even a committed one",
      undo_options, VERB_RUNS_STEPS, "@saga, -", "sagarun undo v42 --why 'the release is broken'"},
     {"dismiss", sagarun_dismiss, "ID --why TEXT",
-     "end an unfinished run of a script without undoing it", dismiss_options, 0, "@saga, -",
+     "end an unfinished run of a script without undoing it", rule_options, 0, "@saga, -",
      "sagarun dismiss v45 --why 'repaired by hand'"},
     {"abort", sagarun_abort, "[OPTION]... [ID... | -] --why TEXT", "undo a saga that has not ended",
      abort_options, 0, "@saga, -", "sagarun abort v43 --why 'the release was cancelled'"},
@@ -148,25 +147,10 @@ static const struct error_status statuses[] = {
 };
 
 static const struct hint hints[] = {
-    {NULL, "add|enqueue", "use 'submit'"},
-    {NULL, "start", "use 'run' for a saga file, or 'work' for queued jobs"},
-    {NULL, "top|stats|overview", "use 'queues'"},
-    {NULL, "unpause", "use 'continue'"},
-    {NULL, "worker", "use 'work'"},
     {NULL, "kill|cancel|stop", "use 'abort'"},
-    {NULL, "restart|rerun", "use 'submit --failed', or 'submit --again -i ID'"},
     {NULL, "commit|leave", WRAPPER_ADVICE},
-    {NULL, "rollback", "use 'undo'"},
-    {NULL, "defer|trap|compensate|on-failure", "use 'on-rollback'"},
-    {NULL, "rm|del|remove|clean", "use 'abort' to cancel a job, or 'gc' to remove old ones"},
-    {NULL, "follow|tail", "use 'log -f', or 'log -f --output' for a job's output"},
-    {NULL, "output|cat", "use 'log --output'"},
-    {NULL, "show|info", "use 'status'"},
-    {NULL, "validate|lint", "use 'check'"},
     {"retry", "missing ID and STEP", "to repeat failed jobs, use --name or '--state failed'"},
     {"status", "missing ID", "'sagarun list' shows all sagas and jobs"},
-    {"list", "--failed", "use '--state failed'"},
-    {"run", "--dry-run|-n", "use 'sagarun plan' or 'sagarun test'"},
     {0},
 };
 

@@ -273,7 +273,7 @@ make_ended_jobs() {
 	run -4 sagarun wait -q -w 0 "${one:0:30}"
 	[ "${one:0:8}" != "${two:0:8}" ] || fails_with 66 '2 ids begin' sagarun status "${one:0:8}"
 	fails_with 66 'there is no saga' sagarun status "${one:0:7}"
-	fails_with 66 "needs the whole id, $one" sagarun abort "${one:0:30}" --why test
+	fails_with 66 'there is no saga' sagarun abort "${one:0:30}" --why test
 }
 
 @test "on a terminal, list fits 80 columns and shows when a job is due" {
@@ -411,17 +411,14 @@ make_ended_jobs() {
 	sagarun retry x --why test
 }
 
-@test "on a terminal, status shows why an attempt failed and when the next attempt starts" {
-	needs_terminal
+@test "log shows why an attempt failed, and whether it is retried" {
 	submit slow g x
 	exits_with 1 drain --timeout 100ms --retry 1 g -- ./gate
-	[[ $(on_terminal 'sagarun status slow') == *'command: run failed 1 time (timeout)'* ]]
-	[[ $(sagarun status slow 2>&1) != *timeout* ]]
+	sagarun log slow | grep "step 'command' timed out (outcome unknown)$"
 	define '{"id":"a","run":"true","undo":{"run":"exit 7","retry":{"max":8,"delay":"1h"}}},
 	    {"id":"b","run":"false"}'
 	run -4 sagarun run s.json -i x -w 0
-	run -0 on_terminal 'sagarun status x'
-	[[ $output == *'a: undo failed 1 of 8 times (status 7); next attempt in '* ]]
+	sagarun log x | grep "undo of 'a' failed with status 7, and will be retried"
 }
 
 @test "on a terminal, wait reports a failed command in one line" {

@@ -38,7 +38,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	-j 0 | 0
 	-j 257 | 257
 	-w 1s s.json | -w applies only to --drain
-	--ttl 29ms | the least value is 30ms
+	--ttl 29ms | the minimum is 30ms
 	--keep soon | soon
 	--tag a/b | not a valid tag
 	--on x t -- true | --on

@@ -371,7 +371,7 @@ teardown() { sagarun_teardown; }
 @test "only -v reports the steps of a successful run, also on a terminal and in CI" {
 	needs_terminal
 	define "$(step a)"
-	[ -z "$(on_terminal 'sagarun run s.json; sagarun run site -- sagarun step a -- true')" ]
+	[ -z "$(script -qec 'sagarun run s.json; sagarun run site -- true' /dev/null </dev/null)" ]
 	[ -z "$(CI=true sagarun run site -- sagarun step a -- true 2>&1)" ]
 	sagarun run -v s.json 2>seen
 	diff seen - <<-'END'

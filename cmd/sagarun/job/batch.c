@@ -15,21 +15,13 @@ enum id_use { ID_IS_FREE, ID_IS_REPEATED, ID_IS_OTHER_JOB, ID_IS_NOT_A_JOB, ID_N
 
 static int fail_taken_id(const char *id, enum id_use use, struct err *e)
 {
-	if (use == ID_IS_NOT_A_JOB)
-		return err_set(e, EEXIST,
-		               "the saga '%s' already exists and is not a job; use another id, or "
-		               "remove it with 'sagarun gc' after it has ended",
-		               id);
-	if (use == ID_NEEDS_ENV)
-		return err_set(e, EEXIST,
-		               "the job '%s' was submitted with --env; repeat those options, or "
-		               "use another id",
-		               id);
-	return err_set(
-	    e, EEXIST,
-	    "the saga '%s' already exists with a different name, parameters or tags; use "
-	    "another id, or --again after it has ended",
-	    id);
+	return err_set(e, EEXIST, "the saga '%s' already exists %s", id,
+	               use == ID_IS_NOT_A_JOB ? "and is not a job; use another id, or remove it "
+	                                        "with 'sagarun gc' after it has ended"
+	               : use == ID_NEEDS_ENV
+	                   ? "and was submitted with --env; repeat those options, or use another id"
+	                   : "with a different name, parameters or tags; use another id, or "
+	                     "--again after it has ended");
 }
 
 /*
@@ -65,7 +57,7 @@ static enum id_use examine_job_id(struct job_batch *b, const char *id, const str
 	struct saga_journal j;
 	struct err e;
 
-	open_saga_journal(&j, b->store->log, id);
+	journal_init(&j, b->store->log, id);
 	j.is_brief = !replaces && r->parent.len == 0;
 	read_saga_journal(&j);
 	if (j.def != NULL && !journal_is_job(&j)) {
@@ -151,9 +143,7 @@ int batch_add_job(struct job_batch *b, const char *id, const struct job_request 
 
 	if (b->jobs == NULL) {
 		b->jobs = tool_alloc(BATCH_JOBS_MAX, sizeof(*b->jobs));
-		b->commit = commit_new();
-		if (b->commit == NULL)
-			tool_dief(TOOL_OSERR, "out of memory");
+		b->commit = new_store_commit();
 	}
 	job = &b->jobs[b->count];
 	*job = (struct batch_job){.line = line};

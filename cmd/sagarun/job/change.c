@@ -8,9 +8,7 @@
  * The request also holds any signals that have arrived.  The worker that begins the job copies them
  * into the journal.
  */
-#include <errno.h>
 
-#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "evlog/admin/origin.h"
 #include "job/job.h"
@@ -19,10 +17,8 @@
 static void keep_queue_position(const struct saga_journal *j, struct job_request *r)
 {
 	const int64_t now_ns = evlog_clock_ns(j->store), due_ns = find_due_time(j);
-	const struct json_value old = {
-	    .p = j->job.text.data, .len = j->job.text.len, .type = JSON_OBJECT};
 	/* A journal that was read for a listing does not have j->keys. */
-	const struct json_value keys = json_each_find(&old, "keys");
+	const struct json_value keys = saga_find_member(buf_span(&j->job.text), "keys");
 
 	/* A job that stays due keeps its waiting time, so that an alert about it stays too. */
 	if (r->at_ns <= now_ns)
@@ -41,27 +37,19 @@ void add_job_replacement(struct commit *c, const struct saga_journal *j, struct 
 	job_request_encode(&data, &r);
 	out_check_memory(&data);
 	job.request = buf_span(&data);
+	if (job_request_decode(job.request, &(struct job_request){0}, &e) < 0)
+		tool_dief(TOOL_DATA, "'%s' is not changed: %s", j->id, e.msg);
 	if (journal_add_removal(j, c, &e) < 0 || journal_add_submission(j->store, &job, c, &e) < 0)
 		tool_fail(&e);
 	buf_done(&data);
 }
 
-/* Returns false, after reading the journal again, if another writer was faster. */
-static bool replace_queued_job(struct saga_store *store, struct saga_journal *j,
-                               struct job_request r)
+bool commit_job_changes(struct saga_store *store, struct commit *c)
 {
-	struct err e;
-	int n;
+	const bool is_done = saga_store_try_commit(store, c);
 
-	keep_queue_position(j, &r);
-	n = journal_replace_request(j, &r, &e);
-	if (n < 0)
-		tool_die(e.code == EINVAL ? TOOL_DATA : tool_status_of(&e), &e);
 	saga_store_sync(store);
-	reread_saga_journal(j);
-	if (n == 0 && j->def == NULL)
-		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", j->id);
-	return n > 0;
+	return is_done;
 }
 
 /* ---- Signals. */
@@ -83,10 +71,9 @@ bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
 {
 	struct job_signal earlier[JOB_SIGNALS_MAX];
 	struct buf signals = {0};
-	struct buf by = {0};
+	struct commit *c = new_store_commit();
 	bool is_kept = false;
 
-	put_operator_name(&by);
 	while (!is_kept && saga_is_queued(j->saga)) {
 		struct job_request r = j->job.request;
 
@@ -100,12 +87,18 @@ bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
 			          JOB_SIGNALS_MAX);
 		buf_clear(&signals);
 		buf_add(&signals, r.signals.p, r.signals.len);
-		add_to_signal_array(&signals, signal, buf_span(&by));
+		add_to_signal_array(&signals, signal, get_operator_name());
 		r.signals = buf_span(&signals);
-		is_kept = replace_queued_job(store, j, r);
+		commit_clear(c);
+		add_job_replacement(c, j, r);
+		is_kept = commit_job_changes(store, c);
+		if (!is_kept) {
+			journal_rewind(j);
+			read_existing_journal(j);
+		}
 	}
 	buf_done(&signals);
-	buf_done(&by);
+	commit_free(c);
 	return is_kept;
 }
 
@@ -149,7 +142,7 @@ void put_unused_signals(struct buf *to, const struct saga_journal *j)
 		has_signals |= j->saga->steps[i].signalled;
 	if (!has_signals)
 		return;
-	open_saga_journal(&replay, j->store, j->id);
+	journal_init(&replay, j->store, j->id);
 	replay.on_record = note_unused_signal;
 	replay.on_record_arg = &unused;
 	read_saga_journal(&replay);

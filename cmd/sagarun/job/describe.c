@@ -14,18 +14,16 @@
 #define SUMMARY_MAX 200u
 
 /* Appends the strings of an array or object, with the names of all parameters but the argument. */
-static void put_json_words(struct buf *to, struct span json, enum json_type type)
+static void put_json_words(struct buf *to, struct span json)
 {
 	struct json_each it;
 	struct json_member m;
 
-	if (json.len == 0)
-		return;
-	json_each_begin(&it, &(struct json_value){.p = json.p, .len = json.len, .type = type});
+	saga_json_begin(&it, json);
 	while (json_each_next(&it, &m)) {
 		if (to->len > 0)
 			buf_add_char(to, ' ');
-		if (type == JSON_OBJECT && !json_key_is(&m, JOB_ARGUMENT))
+		if (it.object && !json_key_is(&m, JOB_ARGUMENT))
 			buf_printf(to, "%.*s=", (int)m.key_len, m.key);
 		out_add_json_text(to, &m.value);
 	}
@@ -36,8 +34,8 @@ void put_job_summary(struct buf *to, const struct job_request *r)
 	struct buf text = {0};
 	struct span shown;
 
-	put_json_words(&text, r->command, JSON_ARRAY);
-	put_json_words(&text, r->params, JSON_OBJECT);
+	put_json_words(&text, r->command);
+	put_json_words(&text, r->params);
 	if (text.len > 0) {
 		shown = utf8_head(buf_span(&text), SUMMARY_MAX);
 		printable_add(to, shown.p, shown.len);
@@ -64,14 +62,11 @@ void put_job_members(struct buf *to, const struct saga_journal *j)
 struct job_age format_job_age(int64_t ns)
 {
 	const intmax_t s = ns / TEXT_NS_PER_S;
-	const intmax_t unit = s < 120 ? 1 : s < 7200 ? 60 : s < 172800 ? 3600 : 86400;
+	static const int seconds[] = {1, 60, 3600, 86400};
+	const int unit = s < 120 ? 0 : s < 7200 ? 1 : s < 172800 ? 2 : 3;
 	struct job_age age;
 
-	snprintf(age.text, sizeof(age.text), "%jd%c", s / unit,
-	         unit == 1      ? 's'
-	         : unit == 60   ? 'm'
-	         : unit == 3600 ? 'h'
-	                        : 'd');
+	snprintf(age.text, sizeof(age.text), "%jd%c", s / seconds[unit], "smhd"[unit]);
 	return age;
 }
 

@@ -6,20 +6,18 @@
  */
 #include "job/environments.h"
 
-#include <errno.h>
-#include <search.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/json/json_out.h"
-#include "os/clock.h"
 #include "sagarun/environment/cipher.h"
 #include "store/feed.h"
 #include "tool/out.h"
 
 #define STREAM_PREFIX "$env-"
 #define EVENT_TYPE    "EnvironmentSaved"
+#define ID_SIZE       (CIPHER_ID_LEN + 1)
 #define ID_IN_USE     "used"
 #define ID_UNUSED     "unused"
 
@@ -85,131 +83,117 @@ void environments_read(struct buf *to, struct evlog *log, struct span id)
 /* ---- Removal. */
 
 struct unused_environments {
-	struct evlog *log;
-	uint64_t end;  /* The sequence at which the environments were unused. */
-	void *streams; /* Their struct environment_stream, for tsearch(3). */
+	struct saga_store *store;
+	uint64_t end;   /* The sequence at which the environments were unused. */
+	struct buf ids; /* The ids of all environments, sorted, each followed by a NUL. */
+	bool *is_used;  /* For each of these ids. */
+	size_t count;
 };
-
-static int compare_streams(const void *a, const void *b)
-{
-	return strcmp(a, b);
-}
-
-static void forget_stream(struct unused_environments *u, const struct environment_stream *stream)
-{
-	void *const *found = tfind(stream, &u->streams, compare_streams);
-	void *entry = found != NULL ? *found : NULL;
-
-	(void)tdelete(stream, &u->streams, compare_streams);
-	free(entry);
-}
 
 static int note_environment(const struct frame *head, void *arg, struct err *e)
 {
 	struct unused_environments *u = arg;
-	struct environment_stream *stream;
+	struct span id = head->stream;
 
-	if (!span_has_prefix(head->stream, span_str(STREAM_PREFIX)) ||
-	    head->stream.len != sizeof(stream->name) - 1 ||
-	    !span_is(head->type, span_str(EVENT_TYPE)))
-		return 0;
-	stream = tool_alloc(1, sizeof(*stream));
-	memcpy(stream->name, head->stream.p, head->stream.len);
-	return tsearch(stream, &u->streams, compare_streams) != NULL
-	           ? 0
-	           : err_set(e, ENOMEM, "out of memory");
+	if (span_take_prefix(&id, STREAM_PREFIX) && id.len == CIPHER_ID_LEN &&
+	    span_is(head->type, span_str(EVENT_TYPE)))
+		buf_printf(&u->ids, "%.*s%c", (int)id.len, id.p, '\0');
+	return buf_ok(&u->ids, e);
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+	return memcmp(a, b, CIPHER_ID_LEN);
 }
 
 static bool is_job_removed(const struct unused_environments *u, const struct frame *submitted)
 {
 	uint32_t first;
 	struct err e;
-	const int n = evlog_first_version(u->log, submitted->stream, u->end, &first, &e);
+	const int n = evlog_first_version(u->store->log, submitted->stream, u->end, &first, &e);
 
 	return n == 0 || (n > 0 && first > submitted->version);
 }
 
 /* Returns false if a job could not be read, since it may need any environment. */
-static bool forget_used_streams(struct unused_environments *u)
+static bool find_used_environments(struct unused_environments *u)
 {
 	struct job_feed feed;
 	struct job_event ev;
-	bool is_complete;
 
-	job_feed_open(&feed, u->log, 0);
-	while (u->streams != NULL && job_feed_next(&feed, u->end, &ev)) {
-		struct environment_stream stream;
+	job_feed_open(&feed, u->store->log, 0);
+	for (size_t left = u->count; left > 0 && job_feed_next(&feed, u->end, &ev);) {
 		struct job_request r;
+		const char *id;
 
 		if (ev.is_removal || ev.kind != SAGA_SUBMITTED ||
-		    job_request_decode(ev.frame.data, &r, &(struct err){0}) < 0)
+		    job_request_decode(ev.frame.data, &r, &(struct err){0}) < 0 ||
+		    r.environment.len == 0)
 			continue;
-		stream = name_stream(r.environment);
-		if (tfind(&stream, &u->streams, compare_streams) != NULL &&
-		    !is_job_removed(u, &ev.frame))
-			forget_stream(u, &stream);
+		id = bsearch(r.environment.p, u->ids.data, u->count, ID_SIZE, compare_ids);
+		if (id == NULL || u->is_used[(id - u->ids.data) / ID_SIZE] ||
+		    is_job_removed(u, &ev.frame))
+			continue;
+		u->is_used[(id - u->ids.data) / ID_SIZE] = true;
+		left--;
 	}
-	is_complete = !feed.has_damage && !feed.has_lost_events;
 	job_feed_close(&feed);
-	return is_complete;
+	return !feed.has_damage && !feed.has_lost_events;
 }
 
 /* Returns true if the environment was only marked, and needs another pass. */
-static bool mark_or_delete(const struct unused_environments *u, struct commit *c,
-                           const struct environment_stream *stream)
+static bool mark_or_delete(const struct unused_environments *u, struct commit *c, const char *id)
 {
-	struct event ev = {.stream = span_str(stream->name), .id = span_str("removed")};
+	const struct environment_stream stream = name_stream(span_str(id));
+	struct event ev = {.stream = span_str(stream.name), .id = span_str("removed")};
+	struct evlog *log = u->store->log;
 	struct frame f;
-	struct err e;
 	bool marks;
 
-	if (!read_saved_environment(u->log, stream, u->end, &f))
+	if (!read_saved_environment(log, &stream, u->end, &f))
 		return false;
 	marks = !span_is(f.id, span_str(ID_UNUSED));
 	ev.expect = (struct expect){EXPECT_VERSION, f.version};
 	event_make_deletion(&ev, false);
 	commit_clear(c);
-	add_event(c, u->log, ev);
+	add_event(c, log, ev);
 	if (marks)
-		add_event(c, u->log,
+		add_event(c, log,
 		          (struct event){.stream = ev.stream,
 		                         .type = span_str(EVENT_TYPE),
 		                         .id = span_str(ID_UNUSED),
 		                         .data = f.data,
 		                         .expect = {EXPECT_NONE, 0}});
-	if (evlog_commit(u->log, c, COMMIT_ATOMIC, clock_wall_ns(), &(struct commit_result){0},
-	                 &e) < 0 &&
-	    !commit_error_is_rejection(&e))
-		tool_fail(&e);
+	(void)saga_store_try_commit(u->store, c);
 	return marks;
 }
 
 static bool run_removal_pass(struct saga_store *store, struct commit *c)
 {
-	struct unused_environments u = {.log = store->log};
-	bool has_marked = false;
+	struct unused_environments u = {.store = store};
+	bool has_marked = false, is_known;
 	struct err e;
 
 	saga_store_sync(store);
-	u.end = evlog_durable(u.log);
-	if (evlog_each_stream(u.log, u.end, note_environment, &u, &e) < 0)
+	u.end = evlog_durable(store->log);
+	if (evlog_each_stream(store->log, u.end, note_environment, &u, &e) < 0)
 		tool_fail(&e);
-	for (const bool is_known = forget_used_streams(&u); u.streams != NULL;) {
-		const struct environment_stream stream =
-		    **(const struct environment_stream *const *)u.streams;
-
-		has_marked |= is_known && mark_or_delete(&u, c, &stream);
-		forget_stream(&u, &stream);
-	}
+	buf_sort_names(&u.ids);
+	out_check_memory(&u.ids);
+	u.count = u.ids.len / ID_SIZE;
+	u.is_used = tool_alloc(u.count + 1, sizeof(*u.is_used));
+	is_known = find_used_environments(&u);
+	for (size_t i = 0; is_known && i < u.count; i++)
+		has_marked |= !u.is_used[i] && mark_or_delete(&u, c, u.ids.data + i * ID_SIZE);
+	buf_done(&u.ids);
+	free(u.is_used);
 	return has_marked;
 }
 
 void environments_remove_unused(struct saga_store *store)
 {
-	struct commit *c = commit_new();
+	struct commit *c = new_store_commit();
 
-	if (c == NULL)
-		tool_dief(TOOL_OSERR, "out of memory");
 	if (run_removal_pass(store, c))
 		(void)run_removal_pass(store, c);
 	saga_store_sync(store);

@@ -136,7 +136,13 @@ bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
 /* Fills an empty buffer with the signals that no step of an ended job has used, for a request. */
 void put_unused_signals(struct buf *to, const struct saga_journal *j);
 
-/* Adds the events that give a queued job this request to a commit, which must be atomic. */
+/* Commits atomically and syncs.  Returns false if another writer has changed one of the jobs. */
+bool commit_job_changes(struct saga_store *store, struct commit *c);
+
+/*
+ * Adds the events that give a queued job this request to a commit, which must be atomic.  Exits if
+ * the request could not be read again, as when a signal is nested too deeply.
+ */
 void add_job_replacement(struct commit *c, const struct saga_journal *j, struct job_request r);
 
 /*

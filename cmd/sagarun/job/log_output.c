@@ -1,11 +1,11 @@
 /* log_output: `sagarun log --output`, which prints the output that workers have kept. */
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "evlog/store/attachment.h"
 #include "job/job.h"
 #include "os/wait.h"
-#include "tool/out.h"
 #include "tool/report/json_row.h"
 
 #define POLL_INTERVAL_MS 250
@@ -24,21 +24,11 @@ struct shown_attempt {
 struct output_printer {
 	struct saga_store *store;
 	struct saga_journal journal;
-	struct buf attempts; /* An array of struct shown_attempt. */
-	struct shown_attempt *current;
+	struct shown_attempt *attempts, *current;
+	size_t count, capacity;
 	uint64_t last_seq; /* The attempt that has printed last, or 0. */
 	bool json, is_terminal, is_inside_line, lacks_output;
 };
-
-static struct shown_attempt *attempts_begin(const struct output_printer *p)
-{
-	return (void *)p->attempts.data;
-}
-
-static size_t count_attempts(const struct output_printer *p)
-{
-	return p->attempts.len / sizeof(struct shown_attempt);
-}
 
 /* Returns true if the record's message is the end of a command's output, and not sagarun's own. */
 static bool has_command_message(const struct saga_record *r)
@@ -50,8 +40,8 @@ static bool has_command_message(const struct saga_record *r)
 static void note_attempt_end(struct output_printer *p, const struct saga_record *r)
 {
 	const uint64_t seq = p->journal.saga->steps[r->step].seq;
-	struct shown_attempt *a = attempts_begin(p);
-	size_t i = count_attempts(p);
+	struct shown_attempt *a = p->attempts;
+	size_t i = p->count;
 	struct err ignored;
 
 	while (i > 0 && a[i - 1].seq != seq)
@@ -79,8 +69,12 @@ static void note_record(void *arg, const struct saga_record *r)
 		    .phase = r->phase,
 		    .number = r->attempt - p->journal.saga->steps[r->step].withheld[r->phase]};
 
-		buf_add(&p->attempts, &a, sizeof(a));
-		out_check_memory(&p->attempts);
+		if (p->count == p->capacity) {
+			p->capacity = 2 * p->capacity + 1;
+			p->attempts =
+			    tool_grow_array(p->attempts, p->count, p->capacity, sizeof(a));
+		}
+		p->attempts[p->count++] = a;
 	}
 }
 
@@ -99,7 +93,7 @@ static void print_heading(struct output_printer *p)
 	const struct shown_attempt *a = p->current;
 	const struct saga_def *def = p->journal.def;
 
-	if (p->last_seq != a->seq && (def->count > 1 || count_attempts(p) > 1)) {
+	if (p->last_seq != a->seq && (def->count > 1 || p->count > 1)) {
 		begin_line(p);
 		tool_printf("==> %s %s, attempt %u <==\n", saga_phase_words[a->phase],
 		            def->steps[a->step].name, a->number);
@@ -180,14 +174,13 @@ static void finish_attempt(struct output_printer *p, struct shown_attempt *a)
 
 static void print_new_output(struct output_printer *p)
 {
-	const struct store_name stream = join_store_name(SAGA_STREAM_PREFIX, p->journal.id);
 	struct err e;
 
-	for (size_t i = 0; i < count_attempts(p); i++) {
-		struct shown_attempt *a = p->current = attempts_begin(p) + i;
+	for (size_t i = 0; i < p->count; i++) {
+		struct shown_attempt *a = p->current = p->attempts + i;
 
 		if (!a->is_printed &&
-		    attachment_read(p->store->log, (struct attachment){stream.text, a->seq},
+		    attachment_read(p->store->log, (struct attachment){p->journal.stream, a->seq},
 		                    a->position, print_piece, p, &e) < 0)
 			tool_fail(&e);
 		if (a->has_ended && !a->is_printed)
@@ -213,15 +206,13 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 	    .store = store, .json = json, .is_terminal = tool_is_terminal(STDOUT_FILENO)};
 	struct err e;
 
-	open_saga_journal(&p.journal, store->log, id);
+	journal_init(&p.journal, store->log, id);
 	if (follows)
 		evlog_set_outage_policy(store->log, -1, warn_of_server_outage);
 	p.journal.on_record = note_record;
 	p.journal.on_record_arg = &p;
 	for (bool was_stuck = false;;) {
-		read_saga_journal(&p.journal);
-		if (p.journal.def == NULL)
-			tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
+		read_existing_journal(&p.journal);
 		print_new_output(&p);
 		if (!follows || saga_has_ended(p.journal.saga))
 			break;
@@ -236,9 +227,9 @@ int print_job_output(struct saga_store *store, const char *id, bool follows, boo
 		tool_warn("the output of '%s' was not kept, or only its end; %s", id,
 		          journal_is_job(&p.journal) ? "see --log-size in 'sagarun work --help'"
 		                                     : "only workers keep output");
-	for (size_t i = 0; i < count_attempts(&p); i++)
-		buf_done(&attempts_begin(&p)[i].message);
-	buf_done(&p.attempts);
+	for (size_t i = 0; i < p.count; i++)
+		buf_done(&p.attempts[i].message);
+	free(p.attempts);
 	journal_done(&p.journal);
 	return p.lacks_output ? TOOL_NO : TOOL_OK;
 }

@@ -80,18 +80,15 @@ static size_t add_worker_names(struct saga_store *store, const char *name, struc
 {
 	struct buf lines = {0};
 	struct err ignored;
-	struct json_doc d;
 	size_t count = 0;
 
 	(void)saga_store_list_holders(store, name_worker_lock(name).text, &lines, &ignored);
 	for (struct span rest = buf_span(&lines), line; span_next_line(&rest, &line);) {
-		const struct json_value *worker =
-		    json_scan(line.p, line.len, &d, &ignored) == 0 ? json_find(&d, "worker") : NULL;
+		const struct span worker = saga_find_text(line, "worker");
 
-		if (worker == NULL || worker->type != JSON_STRING)
-			continue;
-		buf_printf(ret, "%.*s%c", (int)worker->len - 2, worker->p + 1, '\0');
-		count++;
+		if (worker.len > 0)
+			buf_printf(ret, "%.*s%c", (int)worker.len, worker.p, '\0');
+		count += worker.len > 0;
 	}
 	buf_done(&lines);
 	out_check_memory(ret);
@@ -116,27 +113,21 @@ void list_job_workers(struct worker_list *ret, struct saga_store *store,
 	ret->is_unknown = saga_store_list_holders(store, ret->name.text, &ret->lines, &e) < 0;
 }
 
-static bool lists_definition_id(const struct json_value *ids, const char *id)
-{
-	return memmem(ids->p, ids->len, id, strlen(id)) != NULL;
-}
-
-static bool has_definition(const struct json_value *ids, const struct saga_journal *j)
+static bool has_definition(struct span ids, const struct saga_journal *j)
 {
 	char id[JOB_DEF_ID_LEN + 1];
 	struct buf essence = {0};
 
 	job_def_id(id, buf_span(&j->definition));
-	if (lists_definition_id(ids, id) || strcmp(id, JOB_DEF_COMMAND_ID) == 0)
-		return lists_definition_id(ids, id);
-	if (lists_definition_id(ids, JOB_DEF_ANY_ID) &&
-	    j->job.seq > evlog_untrusted_through(j->store))
+	if (span_contains(ids, id) || strcmp(id, JOB_DEF_COMMAND_ID) == 0)
+		return span_contains(ids, id);
+	if (span_contains(ids, JOB_DEF_ANY_ID) && j->job.seq > evlog_untrusted_through(j->store))
 		return true;
 	job_def_strip_comments(&essence, buf_span(&j->definition));
 	out_check_memory(&essence);
 	job_def_id(id, buf_span(&essence));
 	buf_done(&essence);
-	return lists_definition_id(ids, id);
+	return span_contains(ids, id);
 }
 
 enum worker_fit {
@@ -176,8 +167,10 @@ static enum worker_fit judge_worker(struct span line, const struct saga_journal 
 	if (j->def->sticky && definitions != NULL &&
 	    !span_is(job_worker_host(worker), job_worker_host(j->job.first_worker)))
 		return FIT_OTHER_HOST;
-	return definitions == NULL || has_definition(definitions, j) ? FIT_TAKES_JOB
-	                                                             : FIT_LACKS_DEFINITION;
+	return definitions == NULL ||
+	               has_definition((struct span){definitions->p, definitions->len}, j)
+	           ? FIT_TAKES_JOB
+	           : FIT_LACKS_DEFINITION;
 }
 
 static enum worker_fit find_best_fit(const struct worker_list *workers,

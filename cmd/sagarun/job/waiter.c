@@ -4,14 +4,10 @@
  * It reads each journal once, then follows the log, and reads a journal again only after a record
  * that may have ended the job or made it stuck.
  */
-#include <errno.h>
-#include <fcntl.h>
 #include <limits.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/deadline.h"
 #include "base/json/json_out.h"
@@ -19,6 +15,7 @@
 #include "job/job.h"
 #include "os/clock.h"
 #include "os/wait.h"
+#include "sagarun/definition/placeholder.h"
 #include "sagarun/journal/journal_damage.h"
 #include "tool/out.h"
 #include "tool/progress.h"
@@ -50,8 +47,7 @@ struct waited_job {
 	/* The job prints nothing if it commits, as far as its journal and the log have shown. */
 	bool is_silent;
 	bool has_just_committed; /* Its newest record is the end of a committed job. */
-	char *result;            /* The text to print for the job, or NULL. */
-	size_t result_len;
+	struct buf result;       /* The text to print for the job. */
 };
 
 struct waiter {
@@ -144,21 +140,12 @@ static struct span find_job_output(const struct saga_journal *j)
 	return span_str("");
 }
 
-/* Appends the output of a plain job that is not UTF-8 text, without its final newlines. */
-static void put_exact_output(struct buf *to, const struct saga_journal *j)
-{
-	struct err e;
-
-	if (output_load(&(struct output_ref){.journal = j}, to, &e) < 0)
-		tool_fail(&e);
-	while (to->len > 0 && to->data[to->len - 1] == '\n')
-		to->len--;
-}
-
 static void put_job_result(struct buf *to, const struct job_reading *r, bool json)
 {
 	const struct saga_journal *j = &r->journal;
 	const struct span output = find_job_output(j);
+	struct err e;
+	int n = 0;
 
 	if (json) {
 		buf_add_char(to, '{');
@@ -173,13 +160,13 @@ static void put_job_result(struct buf *to, const struct job_reading *r, bool jso
 		buf_add_str(to, "}\n");
 		return;
 	}
+	/* The output of a plain job may not be UTF-8 text. */
 	if (output.len > 0 && j->def->count == 1 && j->printed[0].len > 0)
-		put_exact_output(to, j);
-	else if (output.len > 0 && output.p[0] == '"')
-		out_add_json_text(
-		    to, &(struct json_value){output.p, output.len, JSON_STRING, false, true});
-	else
-		buf_add(to, output.p, output.len);
+		n = output_load_trimmed(&(struct output_ref){.journal = j}, to, &e);
+	else if (output.len > 0)
+		n = placeholder_put_member(to, output, span_str(""), &e);
+	if (n < 0)
+		tool_fail(&e);
 	if (to->len > 0)
 		buf_add_char(to, '\n');
 }
@@ -207,16 +194,6 @@ static void report_failed_job(const struct job_reading *r, enum wait_state state
 	buf_done(&text);
 }
 
-static void keep_job_result(struct waited_job *job, struct buf *result)
-{
-	out_check_memory(result);
-	if (result->len > 0) {
-		job->result = memcpy(tool_alloc(result->len, 1), result->data, result->len);
-		job->result_len = result->len;
-	}
-	buf_done(result);
-}
-
 /* Settles a job that has no readable journal.  *e is the error, or has the code 0. */
 static void settle_unread_job(struct waiter *w, struct waited_job *job, const struct err *e)
 {
@@ -225,7 +202,6 @@ static void settle_unread_job(struct waiter *w, struct waited_job *job, const st
 	                                               [WAIT_DAMAGED] = "damaged",
 	                                               [WAIT_MISSING] = "missing"};
 	const bool is_damaged = journal_error_is_damage(e);
-	struct buf row = {0};
 
 	if (!is_damaged && e->code != 0 && e->code != EVLOG_DELETED)
 		tool_fail(e);
@@ -240,8 +216,8 @@ static void settle_unread_job(struct waiter *w, struct waited_job *job, const st
 	if (job->state == WAIT_COMMITTED && job->has_output)
 		set_wait_state(w, job, WAIT_MISSING);
 	if (w->request->json)
-		buf_printf(&row, "{\"id\":\"%s\",\"state\":\"%s\"}\n", job->id, words[job->state]);
-	keep_job_result(job, &row);
+		buf_printf(&job->result, "{\"id\":\"%s\",\"state\":\"%s\"}\n", job->id,
+		           words[job->state]);
 }
 
 void warn_of_server_outage(const struct err *why)
@@ -264,25 +240,23 @@ static void limit_outage_wait(const struct waiter *w)
 static void read_waited_job(struct waiter *w, struct waited_job *job, bool is_last)
 {
 	struct job_reading r = {0};
-	struct buf result = {0};
 	struct err e = {0};
-	int n = journal_init(&r.journal, w->store->log, job->id, &e);
+	int n;
 
 	limit_outage_wait(w);
+	journal_init(&r.journal, w->store->log, job->id);
 	r.journal.on_record = note_job_error;
 	r.journal.on_record_arg = &r;
-	if (n == 0)
-		n = journal_read(&r.journal, &e);
+	n = journal_read(&r.journal, &e);
 	if (n < 0 || r.journal.def == NULL) {
 		settle_unread_job(w, job, n < 0 ? &e : &(struct err){0});
 	} else {
 		set_wait_state(w, job, find_wait_state(&r.journal));
 		job->is_silent = !w->request->json && r.journal.output_count == 0;
 		if (job->state != WAIT_PENDING || is_last)
-			put_job_result(&result, &r, w->request->json);
+			put_job_result(&job->result, &r, w->request->json);
 		if ((job->state == WAIT_UNDONE || job->state == WAIT_STUCK) && !w->request->quiet)
 			report_failed_job(&r, job->state);
-		keep_job_result(job, &result);
 	}
 	journal_done(&r.journal);
 	buf_done(&r.error);
@@ -298,11 +272,12 @@ static void print_ready_results(struct waiter *w, bool is_last)
 			break;
 		if (job->state == WAIT_PENDING)
 			read_waited_job(w, job, true);
-		if (job->result == NULL)
-			continue;
-		progress_clear();
-		tool_show(job->result, job->result_len);
-		free(job->result);
+		out_check_memory(&job->result);
+		if (job->result.len > 0) {
+			progress_clear();
+			tool_show(job->result.data, job->result.len);
+		}
+		buf_done(&job->result);
 	}
 	tool_flush();
 }
@@ -332,18 +307,16 @@ static size_t find_waited_job(const struct waiter *w, const char *id)
 
 static void note_job_event(struct waiter *w, struct waited_job *job, const struct job_event *ev)
 {
-	struct saga_record r;
-	struct err ignored;
-	struct json_doc d;
+	const bool is_end = !ev->is_removal && ev->kind == SAGA_FINISHED;
 
-	if (!ev->is_removal && ev->kind == SAGA_FINISHED &&
-	    saga_record_decode(ev->frame.type, ev->frame.data, NULL, &r, &ignored) == 0)
-		job->logged = r.committed ? WAIT_COMMITTED : WAIT_UNDONE;
-	if (!ev->is_removal && ev->kind == SAGA_ENDED &&
-	    json_scan(ev->frame.data.p, ev->frame.data.len, &d, &ignored) == 0)
-		job->has_output |= json_find(&d, "output") != NULL;
-	job->has_just_committed =
-	    !ev->is_removal && ev->kind == SAGA_FINISHED && job->logged == WAIT_COMMITTED;
+	if (is_end)
+		job->logged =
+		    span_is(saga_find_text(ev->frame.data, "outcome"), span_str("committed"))
+			? WAIT_COMMITTED
+			: WAIT_UNDONE;
+	if (!ev->is_removal && ev->kind == SAGA_ENDED)
+		job->has_output |= saga_find_member(ev->frame.data, "output").type != JSON_NONE;
+	job->has_just_committed = is_end && job->logged == WAIT_COMMITTED;
 	job->is_silent &= !job->has_output && !ev->is_removal && ev->kind != SAGA_SIGNALLED;
 	if (!ev->is_removal && (ev->kind == SAGA_BEGUN || ev->kind == SAGA_STARTED))
 		return;

@@ -1,21 +1,19 @@
 #include "manage/bulk.h"
 
-#include <errno.h>
 #include <string.h>
 
 #include "base/json/json_out.h"
 #include "job/batch.h"
-#include "os/clock.h"
 #include "store/catalog.h"
 #include "store/failures.h"
 #include "tool/out.h"
 
 struct bulk_state {
 	const struct bulk_command *command;
-	struct buf queued;          /* An array of struct queued_job. */
-	struct buf others;          /* The ids of the sagas that are handled one at a time. */
-	struct saga_record undoing; /* The reason and the operator, for abort. */
-	size_t count;               /* Number of jobs that were acted on. */
+	struct buf queued; /* An array of struct queued_job. */
+	struct buf others; /* The ids of the sagas that are handled one at a time. */
+	struct buf why;    /* The reason as a JSON string. */
+	size_t count;      /* Number of jobs that were acted on. */
 	int status;
 };
 
@@ -29,18 +27,6 @@ int report_bulk_result(size_t count, const char *action, int status)
 	          "but a saga that is not a job is selected only by its id",
 	          action);
 	return TOOL_NO;
-}
-
-bool try_bulk_commit(struct saga_store *store, struct commit *c)
-{
-	struct commit_result result;
-	struct err e;
-	const int r = evlog_commit(store->log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, &e);
-
-	if (r < 0 && !commit_error_is_rejection(&e))
-		tool_fail(&e);
-	saga_store_sync(store);
-	return r == 0;
 }
 
 static void add_other_saga(struct bulk_state *b, const char *id)
@@ -74,6 +60,7 @@ static int finish_bulk_command(struct bulk_state *b, const char *action, int lis
 {
 	buf_done(&b->queued);
 	buf_done(&b->others);
+	buf_done(&b->why);
 	return report_bulk_result(b->count, action, listed != TOOL_OK ? listed : b->status);
 }
 
@@ -101,17 +88,17 @@ static void note_job_to_abort(void *arg, struct saga_journal *j)
 /* Returns false, without cancelling any of the jobs, if one of them has a new record. */
 static bool cancel_queued_jobs(struct bulk_state *b, const struct queued_job *jobs, size_t count)
 {
+	const struct saga_record undoing = {.message = buf_span(&b->why),
+	                                    .by = get_operator_name()};
 	struct evlog *log = b->command->store->log;
-	struct commit *c = commit_new();
+	struct commit *c = new_store_commit();
 	bool is_done;
 	struct err e;
 
-	if (c == NULL)
-		tool_dief(TOOL_OSERR, "out of memory");
 	for (size_t i = 0; i < count; i++)
-		if (journal_add_cancellation(log, &jobs[i], &b->undoing, c, &e) < 0)
+		if (journal_add_cancellation(log, &jobs[i], &undoing, c, &e) < 0)
 			tool_fail(&e);
-	is_done = try_bulk_commit(b->command->store, c);
+	is_done = commit_job_changes(b->command->store, c);
 	commit_free(c);
 	b->count += is_done ? count : 0;
 	return is_done;
@@ -146,7 +133,7 @@ static bool abort_one_saga(struct bulk_state *b, struct saga_journal *j)
 	if (j->saga->state == SAGA_ROLLED_BACK) /* Only its last record has been read. */
 		reread_saga_journal(j);
 	if (j->def == NULL || j->job.is_cancelled ||
-	    try_to_abort_saga(j, b->command->why, &why) == 0)
+	    try_to_abort_saga(j, b->command->why, false, &why) == 0)
 		b->count++;
 	else
 		report_refused_job(b, j->id, why.msg);
@@ -157,21 +144,15 @@ int abort_selected_jobs(const struct bulk_command *c)
 {
 	struct bulk_state b = {.command = c};
 	const int listed = selection_each(c->selection, c->store, note_job_to_abort, &b);
-	struct buf message = {0};
-	struct buf by = {0};
 	struct saga_journal j;
 
-	json_out_string(&message, c->why, strlen(c->why));
-	put_operator_name(&by);
-	b.undoing = (struct saga_record){.message = buf_span(&message), .by = buf_span(&by)};
+	json_out_string(&b.why, c->why, strlen(c->why));
 	cancel_all_queued_jobs(&b);
 	for (const char *id = NULL; span_next_name(buf_span(&b.others), &id);)
 		for (bool is_done = false; !is_done && read_saga_to_change(&b, &j, id);) {
 			is_done = abort_one_saga(&b, &j);
 			journal_done(&j);
 		}
-	buf_done(&message);
-	buf_done(&by);
 	return finish_bulk_command(&b, "cancelled", listed);
 }
 
@@ -214,12 +195,9 @@ int retry_selected_jobs(const struct bulk_command *c)
 	struct bulk_state b = {.command = c};
 	const int listed = selection_each(c->selection, c->store, note_job_to_retry, &b);
 	struct job_batch batch = {.store = c->store, .replaces = true, .is_silent = true};
-	struct buf why = {0};
-	struct buf by = {0};
 	struct saga_journal j;
 
-	json_out_string(&why, c->why, strlen(c->why));
-	put_operator_name(&by);
+	json_out_string(&b.why, c->why, strlen(c->why));
 	for (const char *id = NULL; span_next_name(buf_span(&b.others), &id);) {
 		if (!read_saga_to_change(&b, &j, id))
 			continue;
@@ -229,8 +207,8 @@ int retry_selected_jobs(const struct bulk_command *c)
 			struct job_request r = j.job.request;
 
 			r.at_ns = r.at_ns > evlog_clock_ns(j.store) ? r.at_ns : 0;
-			r.by = buf_span(&by);
-			r.why = buf_span(&why);
+			r.by = get_operator_name();
+			r.why = buf_span(&b.why);
 			batch_add_job_again(&batch, &j, r);
 		} else if (retry_saga_steps(&j, c->why)) {
 			b.count++;
@@ -242,8 +220,6 @@ int retry_selected_jobs(const struct bulk_command *c)
 	batch_flush(&batch);
 	b.count += batch.accepted - batch.repeated;
 	batch_done(&batch);
-	buf_done(&why);
-	buf_done(&by);
 	return finish_bulk_command(&b, "retried", listed != TOOL_OK ? listed : batch.status);
 }
 
@@ -269,5 +245,6 @@ void clear_failed_jobs(struct saga_store *store, const char *name, const char *w
 		tool_dief(TOOL_NOINPUT,
 		          "no job with the name '%s' has failed; see 'sagarun list --state undone'",
 		          name);
-	failures_clear(store, name, why);
+	saga_store_put_decision(store, join_store_name(FAILURES_PREFIX, name).text,
+	                        FAILURES_CLEARED, why);
 }

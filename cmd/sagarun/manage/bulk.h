@@ -7,9 +7,6 @@
 /* If a worker begins any job of a commit, the commit fails, and its jobs are handled singly. */
 #define BULK_JOBS_MAX 256u
 
-/* Commits atomically and syncs.  Returns false if another writer has changed one of the jobs. */
-bool try_bulk_commit(struct saga_store *store, struct commit *c);
-
 struct bulk_command {
 	struct saga_store *store;
 	const struct saga_selection *selection;

@@ -1,8 +1,10 @@
 #include "manage/due.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
+#include "base/count.h"
 #include "manage/later_runs.h"
 #include "manage/report.h"
 #include "os/proc/proc.h"
@@ -53,10 +55,26 @@ static bool polls_stuck_inner_saga(const struct saga_journal *j, const struct sa
 	return is_stuck;
 }
 
-/* The ids of the sagas that are skipped, for each reason. */
+enum skip_cause { SKIP_UNTRUSTED, SKIP_VARIABLES, SKIP_LEFT_BY_JOB, SKIP_SUPERSEDED, SKIP_CAUSES };
+
+/* For each cause, the file that remembers the reported sagas, the exit status and the message. */
+static const struct {
+	const char *file;
+	int status;
+	const char *message;
+} skip_reports[SKIP_CAUSES] = {
+    {"told", TOOL_NOPERM,
+     "other users may have written to it, here or before a restore, so it needs "
+     "--trust-store" RESUME_ADVICE},
+    {"told-variables", TOOL_CONFIG, "its key or a variable that it needs is missing" RESUME_ADVICE},
+    {"told-jobs", STATUS_STUCK,
+     "an interrupted job has left it unfinished; use 'sagarun undo' or 'sagarun resume' after "
+     "'sagarun status"},
+    {"told-superseded", STATUS_STUCK, SUPERSEDED_ADVICE}};
+
 struct skipped_sagas {
 	bool trusts; /* No saga counts as untrusted. */
-	struct buf untrusted, lacking_variables, left_by_jobs, superseded;
+	struct buf ids[SKIP_CAUSES];
 };
 
 /*
@@ -72,10 +90,11 @@ static bool skip_saga_of_job(const struct saga_journal *j, struct skipped_sagas 
 	if (j->job.parent[0] == '\0' || j->saga->state != SAGA_FORWARD)
 		return false;
 	/* list_read_saga() would omit the attempts of a job that has ended. */
-	exists = journal_init(&job, j->store, j->job.parent, &e) == 0 && journal_read(&job, &e) > 0;
+	journal_init(&job, j->store, j->job.parent);
+	exists = journal_read(&job, &e) > 0;
 	is_left = is_saga_left_by_job(j, exists ? &job : NULL);
 	if (is_left && (!exists || saga_has_ended(job.saga)))
-		buf_add(&skipped->left_by_jobs, j->id, strlen(j->id) + 1);
+		buf_add(&skipped->ids[SKIP_LEFT_BY_JOB], j->id, strlen(j->id) + 1);
 	journal_done(&job);
 	return is_left;
 }
@@ -98,6 +117,7 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 	struct saga_journal j;
 	struct saga_todo todo;
 	struct saga_relations relations;
+	enum skip_cause cause = SKIP_CAUSES;
 	enum saga_owner owner;
 	bool due;
 
@@ -110,22 +130,18 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
 	due = owner == SAGA_OWNER_RUNNER && (!only_due || saga_is_due(&todo));
 	if (!j.def->script && skip_saga_of_job(&j, skipped))
 		due = false;
-	if (due && !skipped->trusts && !trust_is_own_saga(p, id)) {
-		buf_add(&skipped->untrusted, id, strlen(id) + 1);
-		due = false;
-	}
-	if (due && lacks_variables(p, &j)) {
-		buf_add(&skipped->lacking_variables, id, strlen(id) + 1);
-		due = false;
-	}
-	if (due && is_rollback_superseded(&j)) {
-		buf_add(&skipped->superseded, id, strlen(id) + 1);
-		due = false;
-	}
+	if (due && !skipped->trusts && !trust_is_own_saga(p, id))
+		cause = SKIP_UNTRUSTED;
+	else if (due && lacks_variables(p, &j))
+		cause = SKIP_VARIABLES;
+	else if (due && is_rollback_superseded(&j))
+		cause = SKIP_SUPERSEDED;
+	if (cause != SKIP_CAUSES)
+		buf_add(&skipped->ids[cause], id, strlen(id) + 1);
 	if (owner == SAGA_OWNER_SCRIPT)
 		report_killed_script(p, &j, status);
 	journal_done(&j);
-	return due;
+	return due && cause == SKIP_CAUSES;
 }
 
 /*
@@ -133,11 +149,11 @@ static bool should_resume_saga(struct saga_store *p, const char *id, bool only_d
  * stays pending so that no further saga is resumed.
  */
 static int resume_saga_in_child(const char *self, const char *store_url, const char *id,
-                                const struct resume_settings *with, const struct sig *sig)
+                                struct span options, const struct sig *sig)
 {
-	const char *metrics = metrics_path();
-	const char *words[16] = {self, "-s", store_url, "resume", "-q", "--one-of-many", id};
-	size_t n = 7;
+	const char *const first[] = {self, "-s", store_url, "resume", "-q", "--one-of-many", id};
+	const char **words = tool_alloc(COUNT(first) + options.len + 1, sizeof(*words));
+	size_t n = COUNT(first);
 	/*
 	 * The cast drops const because execvp(3) takes non-const strings, which it does not modify.
 	 */
@@ -146,22 +162,9 @@ static int resume_saga_in_child(const char *self, const char *store_url, const c
 	struct err e;
 	int status;
 
-	if (with->trusts)
-		words[n++] = "--trust-store";
-	if (with->is_verbose)
-		words[n++] = "-v";
-	if (with->jobs != NULL) {
-		words[n++] = "-j";
-		words[n++] = with->jobs;
-	}
-	if (with->wait != NULL) {
-		words[n++] = "-w";
-		words[n++] = with->wait;
-	}
-	if (metrics != NULL) {
-		words[n++] = "--metrics-file";
-		words[n] = metrics;
-	}
+	memcpy(words, first, sizeof(first));
+	for (const char *word = NULL; span_next_name(options, &word);)
+		words[n++] = word;
 	store_timeout_stop(); /* A saga may run for any length of time. */
 	if (proc_start(&p, &spec, &e) < 0 ||
 	    wait_ready((struct pollfd[]){{p.pidfd, POLLIN, 0}, {sig->fd, POLLIN, 0}}, 2,
@@ -174,6 +177,7 @@ static int resume_saga_in_child(const char *self, const char *store_url, const c
 	store_timeout_start(store_url);
 	status = p.code;
 	proc_done(&p);
+	free(words);
 	return status;
 }
 
@@ -199,34 +203,23 @@ static int report_skipped_sagas(struct saga_store *p, struct skipped_sagas *s,
 {
 	int result = TOOL_OK;
 
-	if (s->untrusted.len > 0 &&
-	    warn_skipped_sagas_once(p, "told", &s->untrusted, all,
-	                            "other users may have written to it, here or before a restore, "
-	                            "so it needs --trust-store" RESUME_ADVICE))
-		result = worse_saga_status(result, TOOL_NOPERM);
-	if (warn_skipped_sagas_once(p, "told-variables", &s->lacking_variables,
-	                            &s->lacking_variables,
-	                            "its key or a variable that it needs is missing" RESUME_ADVICE))
-		result = worse_saga_status(result, TOOL_CONFIG);
-	if (warn_skipped_sagas_once(p, "told-jobs", &s->left_by_jobs, &s->left_by_jobs,
-	                            "an interrupted job has left it unfinished; use 'sagarun undo' "
-	                            "or 'sagarun resume' after 'sagarun status"))
-		result = STATUS_STUCK;
-	if (warn_skipped_sagas_once(p, "told-superseded", &s->superseded, &s->superseded,
-	                            SUPERSEDED_ADVICE))
-		result = STATUS_STUCK;
-	buf_done(&s->superseded);
-	buf_done(&s->left_by_jobs);
-	buf_done(&s->untrusted);
-	buf_done(&s->lacking_variables);
+	for (enum skip_cause i = 0; i < SKIP_CAUSES; i++) {
+		/* An untrusted saga stays reported for as long as it is unfinished. */
+		if ((i != SKIP_UNTRUSTED || s->ids[i].len > 0) &&
+		    warn_skipped_sagas_once(p, skip_reports[i].file, &s->ids[i],
+		                            i == SKIP_UNTRUSTED ? all : &s->ids[i],
+		                            skip_reports[i].message))
+			result = worse_saga_status(result, skip_reports[i].status);
+		buf_done(&s->ids[i]);
+	}
 	return result;
 }
 
-int resume_many_sagas(bool only_due, const struct resume_settings *with)
+int resume_many_sagas(bool only_due, bool trusts, struct span options)
 {
 	static const int stops[] = {SIGTERM, SIGINT, SIGHUP, 0};
 	struct buf ids = {0};
-	struct skipped_sagas skipped = {.trusts = with->trusts};
+	struct skipped_sagas skipped = {.trusts = trusts};
 	struct buf self = {0};
 	struct saga_store store;
 	int result = TOOL_OK;
@@ -252,12 +245,11 @@ int resume_many_sagas(bool only_due, const struct resume_settings *with)
 		if (wait_readable(sig.fd, 0, &e) > 0)
 			break;
 		/* A saga without a local key belongs to another host, which resumes it itself. */
-		if (evlog_dir_path(store.log) == NULL && !with->trusts &&
-		    !trust_has_key(&store, id))
+		if (evlog_dir_path(store.log) == NULL && !trusts && !trust_has_key(&store, id))
 			continue;
 		if (should_resume_saga(&store, id, only_due, &skipped, &status))
-			status =
-			    resume_saga_in_child(self.data, evlog_path(store.log), id, with, &sig);
+			status = resume_saga_in_child(self.data, evlog_path(store.log), id, options,
+			                              &sig);
 		/* If the saga has just failed, it may have to be reported as superseded. */
 		if (status == STATUS_SUSPENDED) {
 			saga_store_sync(&store);

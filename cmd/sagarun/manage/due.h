@@ -7,12 +7,7 @@
 
 #include "sagarun.h"
 
-/* The options that apply to each saga.  The arguments of -j and -w are NULL if not given. */
-struct resume_settings {
-	bool trusts, is_verbose;
-	const char *jobs, *wait;
-};
-
-int resume_many_sagas(bool only_due, const struct resume_settings *with);
+/* `options` has the words that each saga's `resume` gets, each followed by a NUL. */
+int resume_many_sagas(bool only_due, bool trusts, struct span options);
 
 #endif

@@ -19,22 +19,6 @@ static void report_replay(const struct saga_journal *j)
 }
 
 /*
- * Reports the signal that the saga is waiting for.  Returns false if it is not waiting for a
- * signal.
- */
-static bool report_awaited_signal(const struct run_report *r)
-{
-	const struct saga *s = r->journal->saga;
-	uint16_t step = saga_find_signal_step(s);
-
-	if (step == SAGA_NO_STEP)
-		return false;
-	tool_warn("'%s' is waiting for the signal '%s': sagarun signal %s %s", r->journal->id,
-	          s->def->steps[step].run.signal, r->journal->id, s->def->steps[step].run.signal);
-	return true;
-}
-
-/*
  * Names the failed steps whose undos did not run.  Such a step may have done half of
  * its work, but its undo could remove something that existed before and made the step fail.
  */
@@ -130,6 +114,22 @@ void advise_on_unfinished_run(struct saga_store *p, const struct saga_journal *j
 	buf_done(&options);
 }
 
+static void report_unfinished(const struct saga_journal *j, bool waits)
+{
+	const uint16_t step = waits ? saga_find_signal_step(j->saga) : SAGA_NO_STEP;
+	const char *signal = step != SAGA_NO_STEP ? j->def->steps[step].run.signal : NULL;
+
+	if (signal != NULL)
+		tool_warn("'%s' is waiting for the signal '%s': sagarun signal %s %s", j->id,
+		          signal, j->id, signal);
+	else if (journal_is_job(j))
+		tool_warn("'%s' is a job, which only a worker continues; see 'sagarun status %s'",
+		          j->id, j->id);
+	else
+		tool_warn("'%s' is %s; continue it with 'sagarun resume %s'", j->id,
+		          waits ? "waiting" : "suspended", j->id);
+}
+
 int report_outcome(const struct run_report *r, enum saga_outcome outcome)
 {
 	if (!journal_is_job(r->journal) &&
@@ -162,13 +162,7 @@ int report_outcome(const struct run_report *r, enum saga_outcome outcome)
 	case SAGA_IS_OUTDATED:
 		break;
 	}
-	if (r->quiet || (outcome == SAGA_IS_WAITING && report_awaited_signal(r)))
-		return STATUS_SUSPENDED;
-	if (journal_is_job(r->journal))
-		tool_warn("'%s' is a job, which only a worker continues; see 'sagarun status %s'",
-		          r->journal->id, r->journal->id);
-	else
-		tool_warn("'%s' is %s; continue it with 'sagarun resume %s'", r->journal->id,
-		          outcome == SAGA_IS_WAITING ? "waiting" : "suspended", r->journal->id);
+	if (!r->quiet)
+		report_unfinished(r->journal, outcome == SAGA_IS_WAITING);
 	return STATUS_SUSPENDED;
 }

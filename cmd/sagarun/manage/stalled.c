@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/json/json.h"
 #include "base/stall.h"
 #include "manage/later_runs.h"
 #include "sagarun/definition/step_kind.h"
@@ -93,7 +92,7 @@ static int64_t find_progress_time(const struct saga_journal *j, int64_t now_ns)
 
 static void note_worker_progress(struct stall_view *v, const char *worker, int64_t time_ns)
 {
-	if (worker[0] == '\0' || id_list_contains(&v->moving, worker) ||
+	if (worker[0] == '\0' || buf_has_name(&v->moving, worker) ||
 	    stall_is_overdue(time_ns, STALL_DEFAULT_NS, evlog_clock_ns(v->store->log)))
 		return;
 	buf_add(&v->moving, worker, strlen(worker) + 1);
@@ -126,22 +125,16 @@ static bool is_backlog_moving(struct stall_view *v, const struct saga_journal *j
 	const struct served_queue *q = find_served_queue(v, j);
 	const struct worker_list *workers = &q->workers;
 	struct span rest = buf_span(&workers->lines);
-	struct err ignored;
-	struct json_doc d;
 
 	if (q->is_paused)
 		return false;
 	if (!v->knows_progress)
 		load_worker_progress(v);
 	for (struct span line; span_next_line(&rest, &line);) {
-		const struct json_value *name = NULL;
+		const struct span name = saga_find_text(line, "worker");
 
-		if (would_worker_take_job(line, j) &&
-		    json_scan(line.p, line.len, &d, &ignored) == 0)
-			name = json_find(&d, "worker");
-		for (const char *worker = NULL;
-		     name != NULL && span_next_name(buf_span(&v->moving), &worker);)
-			if (json_string_is(name, worker))
+		for (const char *worker = NULL; span_next_name(buf_span(&v->moving), &worker);)
+			if (span_is(name, span_str(worker)) && would_worker_take_job(line, j))
 				return true;
 	}
 	return workers->is_unknown;

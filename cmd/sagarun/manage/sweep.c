@@ -34,16 +34,13 @@ int delete_saga_files(struct saga_store *p, struct saga_lock *l, const char *id,
 static bool extract_saga_id(const char *name, const char *prefix, const char *suffix,
                             char ret[SAGA_ID_MAX + 1])
 {
-	size_t head = strlen(prefix);
-	size_t tail = strlen(suffix);
-	size_t len = strlen(name);
+	struct span id = span_str(name);
 
-	if (len <= head + tail || strncmp(name, prefix, head) != 0 ||
-	    strcmp(name + len - tail, suffix) != 0 ||
-	    !saga_id_is_valid(name + head, len - head - tail))
+	if (!span_take_prefix(&id, prefix) || !span_has_suffix(id, span_str(suffix)))
 		return false;
-	snprintf(ret, SAGA_ID_MAX + 1, "%.*s", (int)(len - head - tail), name + head);
-	return true;
+	id.len -= strlen(suffix);
+	snprintf(ret, SAGA_ID_MAX + 1, "%.*s", (int)id.len, id.p);
+	return saga_id_is_valid(id.p, id.len);
 }
 
 /*

@@ -98,7 +98,7 @@ void prepare_undo_environment(struct saga_store *p, struct saga_journal *j, uint
 			    "try again; 'sagarun run NAME --recover --force' runs the undos in "
 			    "the current directory instead",
 			    j->id, j->dir.data);
-		if (j->environments[i].len > 0)
+		if (j->steps[i].environment.len > 0)
 			continue;
 		environment_require_own(j);
 		if (saga_step_is_registration(d))

@@ -1,15 +1,14 @@
 #include "saga/consumer.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/id.h"
 #include "base/text.h"
 #include "evlog/cursor/cursor.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
-#include "saga/saga.h"
 #include "sagarun/definition/step_kind.h"
 #include "tool/out.h"
 #include "tool/wrap/job_notice.h"
@@ -23,8 +22,7 @@
 #define NEW_CURSOR   "new"
 #define EVENT_SUFFIX ".event"
 #define EVENT_FIELDS 5u
-#define UUID_BYTES   16u
-#define UUID_SIZE    (2 * UUID_BYTES + 1)
+#define UUID_SIZE    (ID_HEX_LEN + 1)
 #define NUMBERS_MAX  (TEXT_U64_LEN + UUID_SIZE)
 #define EVENT_MAX    (PATH_MAX + CURSOR_TEXT_MAX + NUMBERS_MAX + sizeof(NEW_CURSOR) + 1)
 
@@ -33,9 +31,6 @@
  * cannot be kept for ever then, because the host that has the file may be gone.
  */
 #define UNSEEN_KEEP_NS (INT64_C(30) * 86400 * CLOCK_NS_PER_SEC)
-
-/* Statuses by which shells and wrappers report a command that they could not run. */
-enum { NOT_EXECUTABLE = 126, NOT_FOUND = 127 };
 
 bool has_consumer(void)
 {
@@ -109,7 +104,7 @@ bool consumer_is_saga_broken(const struct saga *s)
 		return false;
 	if (s->def->steps[s->failed_step].run.kind == &step_saga)
 		return st->status == TOOL_CONFIG || st->status == TOOL_NOINPUT;
-	return st->status == NOT_FOUND || st->status == NOT_EXECUTABLE;
+	return st->status == TOOL_NOCOMMAND || st->status == TOOL_NOEXEC;
 }
 
 int outcome_for_consumer(const struct saga *s, enum saga_outcome outcome, int status)
@@ -139,8 +134,8 @@ static struct evlog *open_consumer_store(const char *path, char ret_uuid[UUID_SI
 
 	buf_done(&ignored);
 	memset(ret_uuid, 0, UUID_SIZE);
-	for (size_t i = 0; s != NULL && i < UUID_BYTES; i++)
-		text_put_hex(ret_uuid + 2 * i, evlog_uuid(s)[i], 2);
+	if (s != NULL)
+		id_put_hex(ret_uuid, evlog_uuid(s));
 	return s;
 }
 

@@ -32,15 +32,13 @@ static int try_record_unless_committed(struct saga_journal *j, struct saga_recor
                                        const char *why, bool may_be_committed, struct err *refusal)
 {
 	struct buf message = {0};
-	struct buf by = {0};
 	struct err e;
 	int n = 0;
 
 	if (why != NULL)
 		json_out_string(&message, why, strlen(why));
-	put_operator_name(&by);
 	r.message = buf_span(&message);
-	r.by = buf_span(&by);
+	r.by = get_operator_name();
 	while (n == 0 && check_operator_record(j, &r, refusal) == 0) {
 		if (j->saga->state == SAGA_COMMITTED && !may_be_committed) {
 			err_set(refusal, EINVAL, "it has already succeeded");
@@ -54,7 +52,6 @@ static int try_record_unless_committed(struct saga_journal *j, struct saga_recor
 	if (n < 0)
 		tool_fail(&e);
 	buf_done(&message);
-	buf_done(&by);
 	return n > 0 ? 0 : -1;
 }
 
@@ -93,18 +90,13 @@ static bool is_step_interrupted(const struct saga *s, size_t i)
 static bool is_begun_by_job(const struct job_event *ev, const char *job, uint64_t from)
 {
 	struct job_request request;
-	struct saga_record begun;
 	struct err ignored;
 
-	if (ev->kind == SAGA_BEGUN)
-		return saga_record_decode(ev->frame.type, ev->frame.data, NULL, &begun, &ignored) ==
-		           0 &&
-		       begun.parent.len > 0 &&
-		       span_is((struct span){begun.parent.p + 1, begun.parent.len - 2},
-		               span_str(job));
-	return job_request_decode(ev->frame.data, &request, &ignored) == 0 &&
-	       span_is(request.parent, span_str(job)) &&
-	       (request.order == 0 || request.order > from);
+	if (!span_is(saga_find_text(ev->frame.data, "parent"), span_str(job)))
+		return false;
+	return ev->kind == SAGA_BEGUN ||
+	       (job_request_decode(ev->frame.data, &request, &ignored) == 0 &&
+	        (request.order == 0 || request.order > from));
 }
 
 void list_job_parts(struct buf *ids, const struct saga_journal *j, enum saga_record_kind first)
@@ -157,27 +149,18 @@ struct job_parts cancel_job_parts(const struct saga_journal *j, const char *why)
 	return parts;
 }
 
-static void cancel_parts_and_warn(const struct saga_journal *j, const char *why)
+int try_to_abort_saga(struct saga_journal *j, const char *why, bool may_be_committed,
+                      struct err *refusal)
 {
-	const size_t left = cancel_job_parts(j, why).kept;
+	size_t left;
 
+	if (try_record_unless_committed(j, undoing, why, may_be_committed, refusal) < 0)
+		return -1;
+	left = cancel_job_parts(j, why).kept;
 	if (left > 0)
 		tool_warn("'%s' has submitted jobs that are committed or past their pivot (%zu); "
 		          "they are not rolled back",
 		          j->id, left);
-}
-
-void request_saga_rollback(struct saga_journal *j, const char *why)
-{
-	write_operator_record(j, undoing, why);
-	cancel_parts_and_warn(j, why);
-}
-
-int try_to_abort_saga(struct saga_journal *j, const char *why, struct err *refusal)
-{
-	if (try_operator_record(j, undoing, why, refusal) < 0)
-		return -1;
-	cancel_parts_and_warn(j, why);
 	return 0;
 }
 

@@ -7,57 +7,66 @@
 #include "base/text_file.h"
 #include "saga/saga.h"
 
-struct saga_def *read_definition(const char *path, struct buf *ret_text)
+static int read_definition_text(const char *path, struct buf *ret, struct err *e)
+{
+	if (file_read(AT_FDCWD, path, SAGA_DEF_MAX, ret, e) < 0)
+		return -1;
+	buf_consume(ret, ret->len - text_file_skip_bom(buf_span(ret)).len);
+	return 0;
+}
+
+static bool put_compact_json(struct buf *to, struct span text)
+{
+	struct json_doc d;
+
+	return json_scan(text.p, text.len, &d, &(struct err){0}) == 0 &&
+	       json_compact(to, &d.value) == 0;
+}
+
+struct saga_def *read_definition(const char *path, struct buf *ret_compact)
 {
 	const int wrong = status_for_consumer(TOOL_DATA);
-	bool is_stdin = strcmp(path, "-") == 0;
+	struct buf text = {0};
 	struct saga_def *def;
-	struct json_doc d;
-	struct span text;
 	struct err e;
-	bool is_json;
 
-	if (file_read(AT_FDCWD, is_stdin ? "/dev/stdin" : path, SAGA_DEF_MAX, ret_text, &e) < 0)
+	if (read_definition_text(strcmp(path, "-") == 0 ? "/dev/stdin" : path, &text, &e) < 0)
 		tool_die(e.code == EFBIG ? wrong : TOOL_NOINPUT, &e);
-	text = text_file_skip_bom(buf_span(ret_text));
-	buf_consume(ret_text, ret_text->len - text.len);
-	def = saga_def_parse(buf_span(ret_text), &e);
-	if (def != NULL)
-		return def;
-	is_json = json_scan(ret_text->data, ret_text->len, &d, &(struct err){0}) == 0;
-	text_file_explain(&e, buf_span(ret_text));
-	tool_dief(e.code == ENOMEM ? TOOL_OSERR : wrong, "'%s': %s%s", path, e.msg,
-	          is_json ? "" : "; a definition must be JSON, without comments");
+	def = saga_def_parse(buf_span(&text), &e);
+	if (def == NULL) {
+		text_file_explain(&e, buf_span(&text));
+		tool_dief(e.code == ENOMEM ? TOOL_OSERR : wrong, "'%s': %s%s", path, e.msg,
+		          json_scan(text.data, text.len, &(struct json_doc){0}, &(struct err){0}) ==
+		                  0
+		              ? ""
+		              : "; a definition must be JSON, without comments");
+	}
+	if (ret_compact != NULL && def->script)
+		tool_dief(wrong,
+		          "'%s': a script saga gets its steps from its script, and cannot be run "
+		          "from a definition file",
+		          path);
+	if (ret_compact != NULL && !put_compact_json(ret_compact, buf_span(&text)))
+		tool_dief(TOOL_OSERR, "out of memory");
+	buf_done(&text);
+	return def;
 }
 
 struct saga_def *read_definition_operand(struct opts *o)
 {
-	struct buf text = {0};
-	struct saga_def *def;
-
-	while (opts_next(o) != -1)
-		;
+	(void)next_verb_option(o);
 	opts_need(o, 1, 1, "FILE");
-	def = read_definition(o->operands[0], &text);
-	buf_done(&text);
-	return def;
+	return read_definition(o->operands[0], NULL);
 }
 
-struct saga_def *read_compact_definition(const char *path, struct buf *ret)
+bool is_definition_in_file(const struct saga_journal *j, const char *path)
 {
-	struct saga_def *def;
-	struct buf text = {0};
-	struct json_doc d;
-	struct err e;
+	struct buf text = {0}, compact = {0};
+	const bool is_equal = read_definition_text(path, &text, &(struct err){0}) == 0 &&
+	                      put_compact_json(&compact, buf_span(&text)) &&
+	                      has_same_definition(j, buf_span(&compact));
 
-	def = read_definition(path, &text);
-	if (def->script)
-		tool_dief(status_for_consumer(TOOL_DATA),
-		          "'%s': a script saga gets its steps from its script, and cannot be run "
-		          "from a definition file",
-		          path);
-	if (json_scan(text.data, text.len, &d, &e) < 0 || json_compact(ret, &d.value) < 0)
-		tool_dief(TOOL_OSERR, "out of memory");
 	buf_done(&text);
-	return def;
+	buf_done(&compact);
+	return is_equal;
 }

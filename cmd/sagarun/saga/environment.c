@@ -58,12 +58,6 @@ void environment_encrypt(struct buf *to, struct saga_store *p)
 
 /* ---- Restoring. */
 
-/* Inner sagas inherit the variable. */
-void environment_keep_own(const char *name)
-{
-	extend_own_variable(FRESH_VARIABLE, name);
-}
-
 bool environment_names_own(struct span name)
 {
 	const char *at = tool_env(FRESH_VARIABLE);
@@ -244,7 +238,7 @@ void environment_restore_steps(struct saga_store *p, struct saga_journal *j, uin
 	if (j->environment.len > 0 && decrypt_environment(&run, p, j->environment, &e) == 0)
 		o.run = buf_span(&run);
 	for (size_t i = 0; i < j->def->count; i++) {
-		const struct span encrypted = j->environments[i];
+		const struct span encrypted = j->steps[i].environment;
 
 		if (encrypted.len == 0 ||
 		    (saga_step_is_settled(j->saga, i) && !saga_has_to_undo(j->saga, i)))

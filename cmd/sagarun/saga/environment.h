@@ -25,9 +25,6 @@ void environment_copy(struct buf *to, struct saga_store *p, const struct saga_jo
 
 /* ---- Restoring. */
 
-/* Makes this process keep its own value of a variable, like FRESH_VARIABLE. */
-void environment_keep_own(const char *name);
-
 /* Returns true if the user has named this very variable as one to keep. */
 bool environment_names_own(struct span name);
 

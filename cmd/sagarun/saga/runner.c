@@ -54,11 +54,6 @@ static void metrics_count_record(const struct saga *s, const struct saga_record 
 	            (const char *[]){"saga", name, "step", step, "phase", phase, NULL});
 }
 
-static void metrics_count_stuck(const struct saga *s)
-{
-	metrics_add(&stuck, 1, (const char *[]){"saga", s->def->name, NULL});
-}
-
 /* ---- Reporting progress. */
 
 static bool reports_all;     /* Report every record, and not only failures. */
@@ -110,11 +105,8 @@ static void report_saga_record(void *arg, const struct saga_record *r)
 		                       INT64_MAX);
 	if (lines != NULL && lines->fd >= 0)
 		write_record_status_line(j->def, r);
-	/* After a cleanup with `--recover -- true`, "committed" would suggest a deployment. */
-	if (reports_all && r->committed && j->def->script && j->def->count == 0)
-		buf_add_str(&words, "no steps");
-	else if (reports_all || r->kind == SAGA_UNDOING ||
-	         (r->kind == SAGA_ENDED && r->result != SAGA_OK && !is_job_poll))
+	if (reports_all || r->kind == SAGA_UNDOING ||
+	    (r->kind == SAGA_ENDED && r->result != SAGA_OK && !is_job_poll))
 		describe_saga_record(&words, j->saga, r);
 	if (words.len > 0 && journal_is_job(j))
 		tool_warn("%s: %.*s", j->id, (int)words.len, words.data);
@@ -210,23 +202,6 @@ static bool has_new_signal_wait(const struct saga *s, uint64_t before)
 	return step != SAGA_NO_STEP && s->steps[step].seq > before;
 }
 
-/* In a worker, a hook is treated like a step: only the signal that interrupts steps reaches it. */
-static void run_hook_with_signals(const struct runner *r, const struct attempt_env *p,
-                                  enum saga_hook hook)
-{
-	struct sig only;
-	struct err e;
-
-	if (r->interrupt_signal == 0) {
-		run_hook(p, hook, &r->sig);
-		return;
-	}
-	if (sig_open(&only, (const int[]){r->interrupt_signal, 0}, &e) < 0)
-		tool_fail(&e);
-	run_hook(p, hook, &only);
-	sig_close(&only);
-}
-
 static void run_hook_for_outcome(const struct runner *r, const struct attempt_env *p,
                                  enum saga_outcome outcome, uint64_t before)
 {
@@ -234,11 +209,19 @@ static void run_hook_for_outcome(const struct runner *r, const struct attempt_en
 	                                       [SAGA_IS_UNDONE] = SAGA_ON_UNDONE,
 	                                       [SAGA_IS_STUCK] = SAGA_ON_STUCK,
 	                                       [SAGA_IS_WAITING] = SAGA_ON_WAITING};
+	struct sig sig = r->sig;
+	struct err e;
 
-	if (outcome == SAGA_IS_WAITING && !has_new_signal_wait(p->journal->saga, before))
+	if (outcome > SAGA_IS_WAITING || p->journal->def->hooks[hooks[outcome]].argv == NULL ||
+	    (outcome == SAGA_IS_WAITING && !has_new_signal_wait(p->journal->saga, before)))
 		return;
-	if (outcome <= SAGA_IS_WAITING && p->journal->def->hooks[hooks[outcome]].argv != NULL)
-		run_hook_with_signals(r, p, hooks[outcome]);
+	/* In a worker, a hook is like a step: only the signal that interrupts steps reaches it. */
+	if (r->interrupt_signal != 0 &&
+	    sig_open(&sig, (const int[]){r->interrupt_signal, 0}, &e) < 0)
+		tool_fail(&e);
+	run_hook(p, hooks[outcome], &sig);
+	if (r->interrupt_signal != 0)
+		sig_close(&sig);
 }
 
 /* ---- Refusals.  These functions run in a supervisor, which has one command at a time. */
@@ -420,7 +403,7 @@ enum saga_outcome runner_run(struct runner *r, struct saga_journal *j, struct ru
 	/* Metrics and hooks are only updated if this run has added records. */
 	is_stuck = outcome == SAGA_IS_STUCK || (run.is_undo_held && task.holds_undo != NULL);
 	if (r->has_written && is_stuck)
-		metrics_count_stuck(j->saga);
+		metrics_add(&stuck, 1, (const char *[]){"saga", j->def->name, NULL});
 	metrics_write();
 	if (r->has_written)
 		run_hook_for_outcome(r, &run.place, is_stuck ? SAGA_IS_STUCK : outcome, before_seq);

@@ -13,21 +13,17 @@
 /* ---- definition.c */
 
 /*
- * Parses the definition in a file, or on stdin for "-", and stores its text in *ret_text.  Exits
- * with status 65 if it is invalid, or 66 if it cannot be read.
+ * Parses the definition in a file, or on stdin for "-".  Exits with status 65 if it is invalid, or
+ * 66 if it cannot be read.  A caller that runs it gets its compact JSON in *ret_compact, and the
+ * saga of a script is then refused.  Other callers pass NULL.
  */
-struct saga_def *read_definition(const char *path, struct buf *ret_text);
+struct saga_def *read_definition(const char *path, struct buf *ret_compact);
 
-/* Like read_definition(), but stores compact JSON in *ret, and refuses the saga of a script. */
-struct saga_def *read_compact_definition(const char *path, struct buf *ret);
+/* Returns true if the saga has begun with the definition that this file has now. */
+bool is_definition_in_file(const struct saga_journal *j, const char *path);
 
 /* Parses the definition in the file that is the only operand of a verb. */
 struct saga_def *read_definition_operand(struct opts *o);
-
-/* ---- lint.c */
-
-/* Prints all warnings of `check`, and exits if the definition has an error. */
-void check_definition(const struct saga_def *d, bool json);
 
 /* ---- origin.c */
 
@@ -51,9 +47,8 @@ bool has_same_definition(const struct saga_journal *j, struct span definition);
 /* ---- variables.c */
 
 void set_own_variable(const char *name, const char *value); /* NULL unsets the variable. */
-/* These two functions extend and step through a list of words, each of which follows a space. */
+/* Extends a list of words, each of which follows a space; see patterns_next(). */
 void extend_own_variable(const char *name, const char *word);
-bool next_listed_word(const char **at, struct span *ret);
 
 void parse_env_option(const struct opts *o);
 /* Fills an empty buffer with the variables of --env for saga_env_add_json(), if there are any. */
@@ -105,14 +100,9 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 
 /* ---- control.c: the records of an operator. */
 
-/*
- * Records in the caller's name that the saga is to be rolled back.  Exits with status 1 if that is
- * not possible.
- */
-void request_saga_rollback(struct saga_journal *j, const char *why);
-
-/* Like request_saga_rollback(), but fails with the reason, and never undoes a committed saga. */
-int try_to_abort_saga(struct saga_journal *j, const char *why, struct err *refusal);
+/* Records in the caller's name that the saga is to be rolled back, or fails with the reason. */
+int try_to_abort_saga(struct saga_journal *j, const char *why, bool may_be_committed,
+                      struct err *refusal);
 
 /* Requests the rollback of a wrapped script, unless that has begun or is not possible. */
 void try_to_abort_run(struct saga_journal *j, const char *why, bool is_interrupted);

@@ -23,7 +23,7 @@ void step_settings_parse(struct step_settings *s, const struct opts *o, int id)
 		s->has_delay = true;
 		s->delay_ns = opts_duration_ns(o);
 		if (s->delay_ns > DELAY_MAX_NS)
-			opts_bad(o, "the greatest value is 1d");
+			opts_bad(o, "the maximum is 1d");
 		break;
 	case OPT_STEP_ON:
 		if (retry_add_list(&s->on, o->arg, &e) < 0)

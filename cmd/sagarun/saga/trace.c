@@ -84,25 +84,19 @@ static int attempt_span_status(const struct saga_record *r)
 static bool find_attempt_span_ids(const struct saga_journal *j, const struct saga_record *r,
                                   struct trace_context *ret)
 {
-	struct buf id = {0}, text = {0};
-	bool found = false;
+	const struct saga_attempt attempt = {j->def->steps[r->step].name, r->phase, r->attempt};
+	char text[TRACE_TEXT_LEN + 1];
 
-	saga_put_attempt_id(&id, span_str(j->id), j->def->steps[r->step].name, r->phase,
-	                    r->attempt);
-	saga_put_traceparent(&text, j->trace, buf_span(&id));
-	buf_add_char(&text, '\0');
-	if (!id.failed && !text.failed)
-		found = trace_context_parse(ret, text.data);
-	buf_done(&id);
-	buf_done(&text);
-	return found;
+	return saga_make_traceparent(text, j->trace, span_str(j->id), &attempt) &&
+	       trace_context_parse(ret, text);
 }
 
 void trace_attempt(const struct saga_journal *j, const struct saga_record *r)
 {
 	int dir = job_span_dir;
 	const struct new_span *runner = dir >= 0 ? &job_span : own_span(&dir);
-	struct buf name = {0}, line = {0};
+	char name[SAGA_NAME_MAX + sizeof(" check")];
+	struct buf line = {0};
 	struct trace_context place;
 	struct trace_span s;
 	struct err ignored;
@@ -112,13 +106,11 @@ void trace_attempt(const struct saga_journal *j, const struct saga_record *r)
 	    (r->kind != SAGA_STARTED && r->kind != SAGA_ENDED) ||
 	    !find_attempt_span_ids(j, r, &place))
 		return;
-	buf_add_str(&name, j->def->steps[r->step].name);
-	if (r->phase != SAGA_RUN)
-		buf_printf(&name, " %s", saga_phase_words[r->phase]);
-	buf_add_char(&name, '\0');
+	snprintf(name, sizeof(name), r->phase == SAGA_RUN ? "%s" : "%s %s",
+	         j->def->steps[r->step].name, saga_phase_words[r->phase]);
 	s = (struct trace_span){.id = place.span,
 	                        .parent = runner->place.span,
-	                        .name = name.failed ? "step" : name.data,
+	                        .name = name,
 	                        .process = runner->process,
 	                        .labels = span_str("{}"),
 	                        .resource = runner->begin.resource,
@@ -137,6 +129,5 @@ void trace_attempt(const struct saga_journal *j, const struct saga_record *r)
 		(void)trace_store(dir, place.trace, &line, TRACE_ADD_END, &ignored);
 	else if (trace_store(dir, place.trace, &line, TRACE_ADD_NEW, &ignored) < 0)
 		trace_report_lost(dir, 1);
-	buf_done(&name);
 	buf_done(&line);
 }

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "base/json/json_out.h"
+#include "base/patterns.h"
 #include "saga/saga.h"
 #include "tool/out.h"
 
@@ -14,12 +15,6 @@ static bool is_variable_name(struct span name)
 		if (!isalnum((unsigned char)name.p[i]) && name.p[i] != '_')
 			return false;
 	return name.len > 0 && !isdigit((unsigned char)name.p[0]);
-}
-
-/* Returns the entry NAME=VALUE of this process's environment, or NULL. */
-static const char *find_own_variable(struct span name)
-{
-	return saga_env_find((const char *const *)environ, name);
 }
 
 void set_own_variable(const char *name, const char *value)
@@ -39,15 +34,6 @@ void extend_own_variable(const char *name, const char *word)
 	buf_done(&words);
 }
 
-bool next_listed_word(const char **at, struct span *ret)
-{
-	if (*at == NULL || **at != ' ')
-		return false;
-	*ret = (struct span){*at + 1, strcspn(*at + 1, " ")};
-	*at = ret->p + ret->len;
-	return true;
-}
-
 /* ---- The option --env. */
 
 void parse_env_option(const struct opts *o)
@@ -59,7 +45,7 @@ void parse_env_option(const struct opts *o)
 
 void put_recorded_variables(struct buf *to)
 {
-	const char *list = find_own_variable(span_str(SAGA_ENV_NAMES));
+	const char *list = saga_env_find((const char *const *)environ, span_str(SAGA_ENV_NAMES));
 	const char *at = getenv(SAGA_ENV_NAMES);
 	struct span name;
 
@@ -67,8 +53,8 @@ void put_recorded_variables(struct buf *to)
 		return;
 	buf_add_char(to, '[');
 	json_out_string(to, list, strlen(list));
-	for (unsigned count = 1; next_listed_word(&at, &name); count++) {
-		const char *entry = find_own_variable(name);
+	for (unsigned count = 1; patterns_next(&at, &name); count++) {
+		const char *entry = saga_env_find((const char *const *)environ, name);
 		const struct span text = entry != NULL ? span_str(entry) : name;
 
 		if (count > JOB_ENV_MAX || to->len + text.len > JOB_VALUE_MAX ||

@@ -13,13 +13,7 @@
 #include "script/script.h"
 
 #define SUFFIX   ".shell"
-#define CONTEXT  ".context"
 #define NOTE_MAX 256
-
-void run_files_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX])
-{
-	snprintf(ret, CONTEXT_NAME_MAX, "%s" CONTEXT, id);
-}
 
 void run_files_note_wrapper(struct saga_store *p, const char *id)
 {
@@ -60,7 +54,7 @@ void run_files_remove(struct saga_store *p, const char *id)
 		const char *suffix, *contents;
 	} files[] = {
 	    {SUFFIX, "*:*:[0-9]*:[0-9]* *\n"},
-	    {CONTEXT, "{\"id\":\"*\",\"saga\":*"},
+	    {CONTEXT_SUFFIX, "{\"id\":\"*\",\"saga\":*"},
 	    /* Only the sagas of format 1 have the other files. */
 	    {".run", "[0-9]* <[0-9]*:[0-9]*:* \n*"},
 	    {".refused3", "\n"},

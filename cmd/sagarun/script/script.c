@@ -5,6 +5,7 @@
  * prints its recorded output instead, so that a restarted script reaches the point where it was
  * interrupted.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/count.h"
@@ -41,7 +42,7 @@ void script_lock(struct saga_script *s)
 {
 	s->context = CONTEXT_FILE_NONE;
 	s->lock = lock_script_saga(&s->store, s->id);
-	open_saga_journal(&s->journal, s->store.log, s->id);
+	journal_init(&s->journal, s->store.log, s->id);
 	trust_restrict_journal(&s->store, &s->journal, s->trusts);
 	read_script_journal(s);
 	if (s->journal.def != NULL && !s->journal.def->script)
@@ -124,7 +125,7 @@ void script_try_to_write(struct saga_script *s, struct saga_record r)
 static bool reuse_context_file(struct saga_script *s)
 {
 	s->context.dir = s->store.private_dir;
-	run_files_make_context_name(s->id, s->context.name);
+	snprintf(s->context.name, sizeof(s->context.name), "%s" CONTEXT_SUFFIX, s->id);
 	return context_file_reuse(&s->context, &s->journal);
 }
 

@@ -68,13 +68,12 @@ void script_require_room(const struct saga_script *s);
 
 /* ---- run_files.c */
 
+#define CONTEXT_SUFFIX ".context" /* The steps pass this file to each other (context_file.h). */
+
 /* Records that this process is the wrapper of the saga. */
 void run_files_note_wrapper(struct saga_store *p, const char *id);
 /* Returns false if no wrapper is recorded, as after a wrapper has reported the outcome. */
 bool run_files_find_wrapper(struct saga_store *p, const char *id, enum proc_life *ret);
 void run_files_remove(struct saga_store *p, const char *id);
-
-/* Builds the name of the file that the steps of a script pass to each other (context_file.h). */
-void run_files_make_context_name(const char *id, char ret[CONTEXT_NAME_MAX]);
 
 #endif

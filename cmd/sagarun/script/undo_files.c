@@ -8,6 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/patterns.h"
 #include "os/access/untrusted.h"
 #include "saga/environment.h"
 #include "tool/out.h"
@@ -80,7 +81,7 @@ void undo_files_sync(struct saga_store *store, const char *id)
 
 static void put_unset_variables(struct buf *to, const char *checksums)
 {
-	for (struct span word; next_listed_word(&checksums, &word);) {
+	for (struct span word; patterns_next(&checksums, &word);) {
 		const struct span name = span_cut(&word, '=');
 
 		if (span_is(word, span_str("0")))

@@ -39,8 +39,7 @@ static int compare_entry_names(const void *a, const void *b)
 
 	if (x->facts.kind != y->facts.kind)
 		return x->facts.kind - y->facts.kind;
-	return x->name.len != y->name.len ? (int)x->name.len - (int)y->name.len
-	                                  : memcmp(x->name.p, y->name.p, x->name.len);
+	return span_compare(x->name, y->name);
 }
 
 static uint64_t last_entry_seq(const struct catalog_entry *x)
@@ -163,7 +162,7 @@ static bool apply_entry_records(struct saga_catalog *c, const struct catalog_ent
 	struct err e;
 
 	journal_done(j);
-	open_saga_journal(j, c->log, x->name.p);
+	journal_init(j, c->log, x->name.p);
 	j->is_brief = true;
 	for (uint32_t i = 0; i < x->facts.count; i = next_needed_record(x, i)) {
 		const size_t at = seqs_position(&c->batch, x->seqs[i]);
@@ -271,14 +270,6 @@ static bool uncount_saga(struct saga_catalog *c, struct catalog_entry *x, uint64
 
 /* ---- Scanning the log. */
 
-static bool has_data_member(const struct frame *f, const char *name)
-{
-	struct err ignored;
-	struct json_doc d;
-
-	return json_scan(f->data.p, f->data.len, &d, &ignored) == 0 && json_find(&d, name) != NULL;
-}
-
 /* Returns the index of the name. */
 static uint32_t add_job_name(struct saga_catalog *c, struct span name, uint64_t seq)
 {
@@ -291,14 +282,12 @@ static uint32_t add_job_name(struct saga_catalog *c, struct span name, uint64_t 
 	return (uint32_t)x->facts.number;
 }
 
-static void note_job_name(struct saga_catalog *c, const struct frame *f, struct span prefix)
+static void note_job_name(struct saga_catalog *c, const struct frame *f)
 {
 	struct span name = f->stream;
 
-	if (!span_has_prefix(name, prefix))
-		return;
-	(void)span_take(&name, prefix.len);
-	if (saga_name_is_valid(name.p, name.len))
+	if ((span_take_prefix(&name, SIGNATURE_PREFIX) || span_take_prefix(&name, PAUSE_PREFIX)) &&
+	    saga_name_is_valid(name.p, name.len))
 		(void)add_job_name(c, name, f->seq);
 }
 
@@ -319,7 +308,7 @@ static void note_job_request(struct saga_catalog *c, struct catalog_entry *x, co
 static int note_event(const struct frame *f, void *arg, struct err *e)
 {
 	const struct span id = saga_id_of_stream(f->stream);
-	const struct span failed_name = failures_name_of_stream(f->stream);
+	struct span failed_name = f->stream;
 	const bool is_removal = f->kind == FRAME_DELETED;
 	struct saga_catalog *c = arg;
 	const size_t known = c->count;
@@ -328,7 +317,8 @@ static int note_event(const struct frame *f, void *arg, struct err *e)
 	bool is_failed, is_cancelled;
 
 	(void)e;
-	if (failed_name.len > 0) {
+	if (span_take_prefix(&failed_name, FAILURES_PREFIX) &&
+	    saga_name_is_valid(failed_name.p, failed_name.len)) {
 		x = find_or_add_entry(c, CATALOG_FAILURES, failed_name);
 		x->facts.count = 0;
 		if (!is_removal)
@@ -337,13 +327,12 @@ static int note_event(const struct frame *f, void *arg, struct err *e)
 		return is_removal && c->through > 0;
 	}
 	if (id.len == 0) {
-		note_job_name(c, f, span_str(SIGNATURE_PREFIX));
-		note_job_name(c, f, span_str(PAUSE_PREFIX));
+		note_job_name(c, f);
 		return 0;
 	}
 	(void)saga_record_find_kind(f->type, &kind);
-	is_failed = kind == SAGA_FINISHED && has_data_member(f, "failed");
-	is_cancelled = kind == SAGA_UNDOING && has_data_member(f, "by");
+	is_failed = kind == SAGA_FINISHED && saga_find_member(f->data, "failed").type != JSON_NONE;
+	is_cancelled = kind == SAGA_UNDOING && saga_find_member(f->data, "by").type != JSON_NONE;
 	x = find_or_add_entry(c, CATALOG_SAGA, id);
 	if (c->count > known && c->through > 0 && f->version > 0 &&
 	    !uncount_saga(c, x, f->seq, kind == SAGA_SUBMITTED || kind == SAGA_BEGUN))

@@ -4,28 +4,15 @@
 #include <string.h>
 
 #include "base/hash.h"
-#include "base/json/json_out.h"
 #include "evlog/read/read.h"
-#include "tool/out.h"
 
 #define REMOVED_TYPE "FailedJobRemoved"
-#define CLEARED_TYPE "FailuresCleared"
 #define CACHED_NAMES 256u
 
 struct failure_history {
 	uint64_t cleared_seq;
 	uint32_t removed;
 };
-
-struct span failures_name_of_stream(struct span stream)
-{
-	const struct span prefix = span_str(FAILURES_PREFIX);
-
-	return stream.len > prefix.len && stream.len <= prefix.len + SAGA_NAME_MAX &&
-	               span_is(span_take(&stream, prefix.len), prefix)
-	           ? stream
-	           : span_str("");
-}
 
 /* An unreadable stream counts as empty, so that damage in it does not prevent listing the jobs. */
 static struct failure_history read_failure_history(struct evlog *log, const char *name)
@@ -41,7 +28,7 @@ static struct failure_history read_failure_history(struct evlog *log, const char
 	    evlog_first_version(log, stream, end, &version, &ignored) <= 0 ||
 	    evlog_get_version(log, stream, version, end, &first, &ignored) <= 0)
 		return (struct failure_history){0};
-	if (span_is(first.type, span_str(CLEARED_TYPE)))
+	if (span_is(first.type, span_str(FAILURES_CLEARED)))
 		return (struct failure_history){first.seq, head.version - version};
 	return (struct failure_history){.removed = head.version - version + 1};
 }
@@ -67,13 +54,11 @@ bool failure_is_cleared(const struct saga_journal *j)
 bool failure_is_open(const struct saga_journal *j)
 {
 	struct err ignored;
-	struct json_doc d;
 	struct frame end;
 
 	return journal_is_job(j) && j->saga->state == SAGA_ROLLED_BACK &&
 	       evlog_get(j->store, j->last_seq, &end, &ignored) > 0 &&
-	       json_scan(end.data.p, end.data.len, &d, &ignored) == 0 &&
-	       json_find(&d, "failed") != NULL && !failure_is_cleared(j);
+	       saga_find_member(end.data, "failed").type != JSON_NONE && !failure_is_cleared(j);
 }
 
 int failure_record_removal(const struct saga_journal *j, struct commit *c, struct err *e)
@@ -100,20 +85,4 @@ bool failures_have_history(struct evlog *log, const char *name)
 	const struct failure_history history = read_failure_history(log, name);
 
 	return history.removed > 0 || history.cleared_seq > 0;
-}
-
-void failures_clear(struct saga_store *store, const char *name, const char *why)
-{
-	struct buf data = {0};
-	struct err e;
-
-	buf_add_str(&data, "{\"by\":");
-	put_operator_name(&data);
-	json_add_str(&data, "said", why);
-	buf_add_char(&data, '}');
-	out_check_memory(&data);
-	if (saga_store_replace_stream(store, join_store_name(FAILURES_PREFIX, name).text,
-	                              CLEARED_TYPE, buf_span(&data), &e) < 0)
-		tool_fail(&e);
-	buf_done(&data);
 }

@@ -13,10 +13,8 @@
 
 #include "store/store.h"
 
-#define FAILURES_PREFIX "$failed-"
-
-/* Returns the NAME of a stream $failed-NAME, or an empty span for any other stream. */
-struct span failures_name_of_stream(struct span stream);
+#define FAILURES_PREFIX  "$failed-"
+#define FAILURES_CLEARED "FailuresCleared" /* The type of that single event. */
 
 /* Returns true if the job ended before the last `abort --failed` for its name. */
 bool failure_is_cleared(const struct saga_journal *j);
@@ -29,6 +27,5 @@ uint32_t failures_count_removed(struct evlog *log, const char *name);
 
 /* Returns true if a failure of this name has been removed or cleared. */
 bool failures_have_history(struct evlog *log, const char *name);
-void failures_clear(struct saga_store *store, const char *name, const char *why);
 
 #endif

@@ -1,6 +1,5 @@
 #include "store/feed.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <sys/socket.h>

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "os/clock.h"
@@ -162,11 +161,6 @@ int saga_store_list_holders(struct saga_store *p, const char *name, struct buf *
 	return n;
 }
 
-uint64_t saga_store_lock_token(const struct saga_lock *l)
-{
-	return lock_token(l->lock);
-}
-
 int saga_store_remove_lock(struct saga_lock *l, struct err *e)
 {
 	return l->store->ops->remove_lock != NULL ? l->store->ops->remove_lock(l->lock, e) : 0;
@@ -179,12 +173,6 @@ void saga_store_close_lock(struct saga_lock *l)
 	free(l);
 }
 
-static void fence_commits(struct saga_lock *l)
-{
-	if (l->store->ops->fence != NULL)
-		l->store->ops->fence(l);
-}
-
 bool saga_store_has_lost_leases(const struct saga_store *p)
 {
 	return proc_is_lease_lost(evlog_lease_fd(p->log));
@@ -194,12 +182,6 @@ int saga_store_share_leases(struct saga_store *p, struct lock_keeper *ret, struc
 {
 	*ret = (struct lock_keeper){.fd = -1};
 	return p->ops->share_leases != NULL ? p->ops->share_leases(p->log, ret, e) : 0;
-}
-
-void saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keeper)
-{
-	if (keeper->fd >= 0)
-		evlog_set_keeper(p->log, keeper);
 }
 
 /* ---- Sagas. */
@@ -240,16 +222,14 @@ static struct saga_lock *acquire_saga_lock(struct saga_store *p, const char *id,
 
 	if (try_saga_lock(p, id, wait_ms, no_token, &l, &e) < 0)
 		tool_fail(&e);
+	if (l != NULL && p->ops->fence != NULL)
+		p->ops->fence(l);
 	return l;
 }
 
 struct saga_lock *lock_saga(struct saga_store *p, const char *id, int64_t wait_ms)
 {
-	struct saga_lock *l = acquire_saga_lock(p, id, wait_ms, false);
-
-	if (l != NULL)
-		fence_commits(l);
-	return l;
+	return acquire_saga_lock(p, id, wait_ms, false);
 }
 
 struct saga_lock *lock_script_saga(struct saga_store *p, const char *id)
@@ -258,7 +238,6 @@ struct saga_lock *lock_script_saga(struct saga_store *p, const char *id)
 
 	if (l == NULL)
 		tool_dief(TOOL_TEMPFAIL, "cannot wait for the lock of '%s'; try again", id);
-	fence_commits(l);
 	return l;
 }
 
@@ -321,21 +300,4 @@ bool is_lock_held_by_ancestor(struct saga_lock *l)
 int saga_store_lock_fd(const struct saga_lock *l)
 {
 	return l != NULL && lock_fd(l->lock) > 0 ? lock_fd(l->lock) : 0;
-}
-
-/* ---- Jobs. */
-
-int saga_store_claim_job(struct saga_store *p, uint64_t seq, enum claim_mode mode, struct err *e)
-{
-	return p->ops->claim_job(p, seq, mode, e);
-}
-
-void saga_store_release_job(struct saga_store *p, uint64_t seq)
-{
-	p->ops->release_job(p, seq);
-}
-
-bool saga_store_has_costly_claims(const struct saga_store *p)
-{
-	return p->ops->has_costly_claims;
 }

@@ -69,24 +69,6 @@ const char *expand_saga_id(struct evlog *log, const char *text)
 	return search.count == 1 ? search.id : text;
 }
 
-void exit_for_missing_saga(struct evlog *log, const char *id)
-{
-	const char *whole = expand_saga_id(log, id);
-
-	if (whole != id)
-		tool_dief(TOOL_NOINPUT, "there is no saga '%s'; this verb needs the whole id, %s",
-		          id, whole);
-	tool_dief(TOOL_NOINPUT, "there is no saga '%s'", id);
-}
-
-void open_saga_journal(struct saga_journal *j, struct evlog *s, const char *id)
-{
-	struct err e;
-
-	if (journal_init(j, s, id, &e) < 0)
-		tool_fail(&e);
-}
-
 void read_saga_journal(struct saga_journal *j)
 {
 	struct err e;
@@ -101,12 +83,17 @@ void reread_saga_journal(struct saga_journal *j)
 	read_saga_journal(j);
 }
 
-void read_saga(struct saga_journal *j, struct evlog *s, const char *id)
+void read_existing_journal(struct saga_journal *j)
 {
-	open_saga_journal(j, s, id);
 	read_saga_journal(j);
 	if (j->def == NULL)
-		exit_for_missing_saga(s, id);
+		tool_dief(TOOL_NOINPUT, "there is no saga '%s'", j->id);
+}
+
+void read_saga(struct saga_journal *j, struct evlog *s, const char *id)
+{
+	journal_init(j, s, id);
+	read_existing_journal(j);
 }
 
 enum saga_status saga_status_now(struct saga *s)
@@ -122,12 +109,12 @@ const char *saga_state_name(struct saga *s)
 bool list_read_saga(struct saga_journal *j, struct evlog *s, const char *id, int *status)
 {
 	struct err e;
-	int r = journal_init(j, s, id, &e);
 	bool is_read;
+	int r;
 
+	journal_init(j, s, id);
 	j->is_brief = true;
-	if (r == 0)
-		r = journal_read_end(j, &e);
+	r = journal_read_end(j, &e);
 	is_read = r > 0 || (r == 0 && journal_read(j, &e) >= 0);
 	if (is_read && j->def != NULL)
 		return true;
@@ -152,7 +139,7 @@ bool has_outer_saga(struct evlog *log, const char *id)
 	if (dot == NULL)
 		return false;
 	snprintf(outer, sizeof(outer), "%.*s", (int)(dot - id), id);
-	open_saga_journal(&j, log, outer);
+	journal_init(&j, log, outer);
 	j.is_brief = true;
 	if (journal_read(&j, &e) < 0)
 		has = e.code != EVLOG_DELETED;

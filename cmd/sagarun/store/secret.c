@@ -1,7 +1,6 @@
 #include "store/secret.h"
 
 #include <errno.h>
-#include <string.h>
 
 #include "os/access/owner.h"
 #include "os/access/untrusted.h"
@@ -10,7 +9,6 @@
 #define KEY_DIR    "secret"
 #define KEY_FILE   "key"
 #define SECRET_MIN 32u
-#define BLANKS     " \t\r\n"
 #define ADVICE     "make it with 'head -c 32 /dev/urandom | base64'"
 
 /* Returns false if the variable is unset.  A CI system may add a line break to a pasted secret. */
@@ -21,9 +19,7 @@ static bool read_key_variable(struct cipher_key *ret)
 
 	if (text == NULL)
 		return false;
-	secret = span_str(text + strspn(text, BLANKS));
-	while (secret.len > 0 && strchr(BLANKS, secret.p[secret.len - 1]) != NULL)
-		secret.len--;
+	secret = span_trim(span_str(text));
 	if (secret.len < SECRET_MIN)
 		tool_dief(TOOL_CONFIG,
 		          SECRET_VARIABLE " is too short: it needs %u random characters; " ADVICE,

@@ -16,6 +16,7 @@
 #include "os/rand.h"
 #include "os/wait.h"
 #include "store/ops.h"
+#include "tool/out.h"
 #include "tool/store/location.h"
 #include "tool/store/store_timeout.h"
 
@@ -274,12 +275,10 @@ int saga_store_replace_stream(struct saga_store *p, const char *stream, const ch
 	                             .attrs = span_str("-"),
 	                             .data = data};
 	struct event deletion = newest;
-	struct commit *c = commit_new();
+	struct commit *c = new_store_commit();
 	struct commit_result result;
 	int r = -1;
 
-	if (c == NULL)
-		return err_set(e, ENOMEM, "out of memory");
 	deletion.id = span_str("removed");
 	event_make_deletion(&deletion, false);
 	/* COMMIT_REST leaves out the deletion if the stream does not exist. */
@@ -288,6 +287,51 @@ int saga_store_replace_stream(struct saga_store *p, const char *stream, const ch
 		r = evlog_sync(p->log, result.sequence, e);
 	commit_free(c);
 	return r;
+}
+
+void saga_store_put_decision(struct saga_store *p, const char *stream, const char *type,
+                             const char *why)
+{
+	struct buf data = {0};
+	struct err e;
+
+	buf_add_char(&data, '{');
+	json_add_optional(&data, "by", get_operator_name());
+	if (why != NULL)
+		json_add_str(&data, "said", why);
+	buf_add_char(&data, '}');
+	out_check_memory(&data);
+	if (saga_store_replace_stream(p, stream, type, buf_span(&data), &e) < 0)
+		tool_fail(&e);
+	buf_done(&data);
+}
+
+bool is_job_name_paused(struct evlog *log, const char *name)
+{
+	struct frame f;
+
+	return read_newest_event(log, join_store_name(PAUSE_PREFIX, name).text, &f) &&
+	       span_is(f.type, span_str(PAUSED_TYPE));
+}
+
+struct commit *new_store_commit(void)
+{
+	struct commit *c = commit_new();
+
+	if (c == NULL)
+		tool_dief(TOOL_OSERR, "out of memory");
+	return c;
+}
+
+bool saga_store_try_commit(struct saga_store *p, struct commit *c)
+{
+	struct commit_result result;
+	struct err e;
+	const int r = evlog_commit(p->log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, &e);
+
+	if (r < 0 && !commit_error_is_rejection(&e))
+		tool_fail(&e);
+	return r == 0;
 }
 
 /* ---- Syncing and closing. */
@@ -313,19 +357,21 @@ void saga_store_done(struct saga_store *p)
 	buf_done(&p->others);
 }
 
-void put_operator_name(struct buf *to)
+struct span get_operator_name(void)
 {
-	const struct passwd *user = getpwuid(getuid());
-	char host[256] = "";
-	struct buf name = {0};
+	static struct buf json;
+	const struct passwd *user;
+	char name[LOGIN_NAME_MAX + HOST_NAME_MAX + 2];
+	char host[HOST_NAME_MAX + 1] = "";
 
+	if (json.len > 0)
+		return buf_span(&json);
+	user = getpwuid(getuid());
 	(void)gethostname(host, sizeof(host) - 1);
 	if (user != NULL)
-		buf_add_str(&name, user->pw_name);
+		snprintf(name, sizeof(name), "%s@%s", user->pw_name, host);
 	else
-		buf_printf(&name, "%ju", (uintmax_t)getuid());
-	buf_add_char(&name, '@');
-	buf_add_str(&name, host);
-	json_out_string(to, name.data, name.len);
-	buf_done(&name);
+		snprintf(name, sizeof(name), "%ju@%s", (uintmax_t)getuid(), host);
+	json_out_string(&json, name, strlen(name));
+	return buf_span(&json);
 }

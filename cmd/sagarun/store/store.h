@@ -20,7 +20,7 @@ struct saga_store {
 	/* C string with a path under /proc that always refers to that directory. */
 	struct buf locks;
 	struct url url; /* The same path as a URL, for lib/dlock. */
-	int claims;     /* The file for saga_store_claim_job(), or -1 until it is first needed. */
+	int claims;     /* The file for claim_job() of ops.h, or -1 until it is first needed. */
 	struct saga_lock *claim; /* On a server, the claim of the current job, or NULL. */
 	int64_t ttl_ns;          /* On a server, the duration of the leases. */
 	dev_t device;            /* The identity of the store's directory when it was opened. */
@@ -87,6 +87,9 @@ bool saga_store_is_in_place(const struct saga_store *p);
 /* Makes one durable event the only event of a stream, for data of which only the newest counts. */
 int saga_store_replace_stream(struct saga_store *p, const char *stream, const char *type,
                               struct span data, struct err *e);
+/* The same for an operator's decision, with an optional reason.  Exits after an error. */
+void saga_store_put_decision(struct saga_store *p, const char *stream, const char *type,
+                             const char *why);
 /* Returns false if the stream has no event, or if that event cannot be read. */
 bool read_newest_event(struct evlog *log, const char *stream, struct frame *ret);
 
@@ -126,8 +129,8 @@ struct store_name {
 };
 struct store_name join_store_name(const char *head, const char *tail);
 
-/* Appends "NAME@HOST" of the calling user as a JSON string. */
-void put_operator_name(struct buf *to);
+/* Returns "NAME@HOST" of the calling user as a JSON string. */
+struct span get_operator_name(void);
 
 /*
  * Like opts_next(), but handles -s, which chooses the store that this process opens.  A verb
@@ -135,20 +138,30 @@ void put_operator_name(struct buf *to);
  */
 int next_verb_option(struct opts *o);
 
+/* The streams that name jobs, for the parameters of their workers and for pauses. */
+#define SIGNATURE_PREFIX "$job-"
+#define PAUSE_PREFIX     "$pause-"
+/* Workers take no jobs of a name while the newest event of $pause-NAME has this type. */
+#define PAUSED_TYPE      "JobsPaused"
+
+bool is_job_name_paused(struct evlog *log, const char *name);
+
+struct commit *new_store_commit(void); /* Exits if memory runs out. */
+/* Commits atomically, without a sync.  Returns false if another writer has changed a stream. */
+bool saga_store_try_commit(struct saga_store *p, struct commit *c);
+
 /* ---- read.c */
 
 /* Exits with status 64 unless this is a valid id. */
 void check_saga_id(const char *id);
 
-/* These three call journal_init() or journal_read(), and exit after an error. */
-void open_saga_journal(struct saga_journal *j, struct evlog *s, const char *id);
+/* These two call journal_read(), and exit after an error. */
 void read_saga_journal(struct saga_journal *j);
 void reread_saga_journal(struct saga_journal *j); /* Starts again at the first record. */
 
-/* Reads the journal of a saga, and exits with status 66 if it does not exist. */
+/* These two also exit, with status 66, if the saga does not exist.  The second opens *j. */
+void read_existing_journal(struct saga_journal *j);
 void read_saga(struct saga_journal *j, struct evlog *s, const char *id);
-
-[[noreturn]] void exit_for_missing_saga(struct evlog *log, const char *id);
 
 /*
  * Reads a saga for a listing.  Returns true on success, and the caller must then call
@@ -173,15 +186,6 @@ bool has_outer_saga(struct evlog *log, const char *id);
  * valid until the next call.
  */
 const char *expand_saga_id(struct evlog *log, const char *text);
-
-/* ---- pause.c */
-
-/* The streams that name jobs, for the parameters of their workers and for pauses. */
-#define SIGNATURE_PREFIX "$job-"
-#define PAUSE_PREFIX     "$pause-"
-
-void store_job_name_pause(struct saga_store *store, const char *name, bool pauses);
-bool is_job_name_paused(struct evlog *log, const char *name);
 
 /* ---- lock.c.  Functions without a struct err exit after an error. */
 
@@ -218,8 +222,6 @@ struct saga_lock *saga_store_share_lock(struct saga_store *p, const char *name, 
 /* Lists the holders of a lock, like lock_holders(). */
 int saga_store_list_holders(struct saga_store *p, const char *name, struct buf *ret, struct err *e);
 
-/* Returns the fencing token of a lock, or 0 if it has no token. */
-uint64_t saga_store_lock_token(const struct saga_lock *l);
 /* Removes the file of a lock that is held.  A lease leaves nothing to remove. */
 int saga_store_remove_lock(struct saga_lock *l, struct err *e);
 /* Releases and frees a lock.  Accepts NULL. */
@@ -229,10 +231,9 @@ bool saga_store_has_lost_leases(const struct saga_store *p);
 
 /*
  * Prepares the leases of a child process, which keeps ret->fd and passes *ret to
- * saga_store_use_leases() after saga_store_reopen().  The descriptor is -1 if there are no leases.
+ * evlog_set_keeper() after saga_store_reopen().  The descriptor is -1 if there are no leases.
  */
 int saga_store_share_leases(struct saga_store *p, struct lock_keeper *ret, struct err *e);
-void saga_store_use_leases(struct saga_store *p, const struct lock_keeper *keeper);
 
 enum claim_mode {
 	CLAIM_NOW,
@@ -241,17 +242,6 @@ enum claim_mode {
 	/* The claim may be left to the next commit, which then can fail with EVLOG_LEASE_LOST. */
 	CLAIM_WITH_COMMIT
 };
-
-/*
- * Claims the job whose SagaSubmitted has this sequence.  Returns 1, or 0 if another runner has it,
- * or -1 on error.  The claim ends with saga_store_release_job(), or when this process dies.  It
- * takes the place of lock_saga(), which creates and syncs a file and would cost more than a short
- * job.
- */
-int saga_store_claim_job(struct saga_store *p, uint64_t seq, enum claim_mode mode, struct err *e);
-void saga_store_release_job(struct saga_store *p, uint64_t seq);
-/* Returns true if a failed claim costs so much that workers should avoid competing for a job. */
-bool saga_store_has_costly_claims(const struct saga_store *p);
 
 /*
  * ---- trust.c: whose records are accepted.  Any writer of a journal can make its runner execute
@@ -305,9 +295,6 @@ void trust_read_journal(struct saga_store *p, struct saga_journal *j, const char
 
 /* Returns true if all records of the saga are trusted as the caller's own. */
 bool trust_is_own_saga(struct saga_store *p, const char *id);
-
-/* Searches a list of ids or names, each of which ends in a NUL. */
-bool id_list_contains(const struct buf *ids, const char *id);
 
 /*
  * Warns that the sagas in `ids` are skipped for the reason `what`, but only once for each saga.

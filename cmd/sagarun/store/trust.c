@@ -20,6 +20,7 @@
 #include "os/access/untrusted.h"
 #include "os/rand.h"
 #include "store/store.h"
+#include "tool/out.h"
 
 /* A key file contains KEY_HEADER, the signing key, and saga_sign.next in 8 bytes. */
 #define KEY_HEADER "sagarun key 1\n"
@@ -153,18 +154,6 @@ void trust_remove_key(struct saga_store *p, const char *id)
 
 /* ---- Restricting journals to trusted records. */
 
-static void describe_other_writers(struct saga_store *p)
-{
-	struct err e;
-
-	buf_clear(&p->others);
-	saga_store_put_writers(&p->others, saga_store_writers(p));
-	buf_add_char(&p->others, '\0');
-	if (buf_ok(&p->others, &e) < 0)
-		tool_fail(&e);
-	p->sign.others = p->others.data;
-}
-
 /*
  * Returns true if the saga came from the backup of a shared store.  An id can be reused after gc,
  * so the first record of the current saga decides.
@@ -215,7 +204,7 @@ static enum saga_origin find_saga_origin(struct saga_store *p, const char *id)
 	struct saga_journal j;
 	struct err e;
 
-	open_saga_journal(&j, p->log, id);
+	journal_init(&j, p->log, id);
 	j.is_brief = true;
 	if (journal_read(&j, &e) >= 0 && journal_is_job(&j))
 		origin = ORIGIN_JOB;
@@ -242,7 +231,11 @@ void trust_restrict_journal(struct saga_store *p, struct saga_journal *j, bool t
 			err_wrap(&e, "'%s'", p->private_path.data);
 		tool_fail(&e);
 	}
-	describe_other_writers(p);
+	buf_clear(&p->others);
+	saga_store_put_writers(&p->others, saga_store_writers(p));
+	buf_add_char(&p->others, '\0');
+	out_check_memory(&p->others);
+	p->sign.others = p->others.data;
 	/* With --trust-store and no key, records are neither signed nor verified. */
 	if (p->sign.has_key || !trusts)
 		j->sign = &p->sign;
@@ -281,16 +274,14 @@ static bool is_unsigned_nested_saga(struct saga_store *p, const char *id)
 
 void trust_read_journal(struct saga_store *p, struct saga_journal *j, const char *id, bool trusts)
 {
-	open_saga_journal(j, p->log, id);
+	journal_init(j, p->log, id);
 	if (is_unsigned_nested_saga(p, id))
 		j->trusts = true;
 	else
 		trust_restrict_journal(p, j, trusts);
 	if (p->sign.has_key) /* The key file may count records that are not visible yet. */
 		saga_store_sync(p);
-	read_saga_journal(j);
-	if (j->def == NULL)
-		exit_for_missing_saga(p->log, id);
+	read_existing_journal(j);
 }
 
 bool trust_is_own_saga(struct saga_store *p, const char *id)
@@ -299,7 +290,7 @@ bool trust_is_own_saga(struct saga_store *p, const char *id)
 	struct err e;
 	bool holds;
 
-	open_saga_journal(&j, p->log, id);
+	journal_init(&j, p->log, id);
 	trust_restrict_journal(p, &j, false);
 	/* The key file counts the records that a running saga has added since the last sync. */
 	saga_store_sync(p);
@@ -311,14 +302,6 @@ bool trust_is_own_saga(struct saga_store *p, const char *id)
 }
 
 /* ---- Reporting skipped sagas. */
-
-bool id_list_contains(const struct buf *ids, const char *id)
-{
-	for (const char *listed = NULL; span_next_name(buf_span(ids), &listed);)
-		if (strcmp(listed, id) == 0)
-			return true;
-	return false;
-}
 
 bool warn_skipped_sagas_once(struct saga_store *p, const char *file, const struct buf *ids,
                              const struct buf *all, const char *what)
@@ -333,9 +316,9 @@ bool warn_skipped_sagas_once(struct saga_store *p, const char *file, const struc
 	if (reported.len > 0 && reported.data[reported.len - 1] != '\0')
 		buf_clear(&reported);
 	for (const char *id = NULL; span_next_name(buf_span(all), &id);) {
-		bool is_reported = id_list_contains(&reported, id);
+		bool is_reported = buf_has_name(&reported, id);
 
-		if (!is_reported && !id_list_contains(ids, id))
+		if (!is_reported && !buf_has_name(ids, id))
 			continue;
 		buf_add(&now, id, strlen(id) + 1);
 		if (is_reported)

@@ -25,7 +25,7 @@ struct job_change {
 static void flush_job_changes(struct job_change *c)
 {
 	out_check_memory(&c->batch);
-	if (c->batch_count == 0 || try_bulk_commit(&c->store, c->commit))
+	if (c->batch_count == 0 || commit_job_changes(&c->store, c->commit))
 		c->count += c->batch_count;
 	else
 		buf_add(&c->rejected, c->batch.data, c->batch.len);
@@ -93,9 +93,7 @@ int sagarun_change(struct opts *o)
 	saga_store_open(&c.store, false);
 	saga_store_sync(&c.store);
 	schedule_use_store_clock(&c.schedule, c.store.log);
-	c.commit = commit_new();
-	if (c.commit == NULL)
-		tool_dief(TOOL_OSERR, "out of memory");
+	c.commit = new_store_commit();
 	progress_begin("change", "jobs", 0);
 	change_selected_jobs(&c);
 	progress_clear();

@@ -31,10 +31,9 @@ const struct opt gc_options[] = {
  */
 #define REMOVALS_MAX 100u
 /*
- * Locks are held only for a limited part of the scan, so that a new run of a locked saga need not
- * wait until the rest of a large store is read.
+ * Maximum sagas that are read while the first lock of a batch is held, so that a new run of a
+ * locked saga need not wait until the rest of a large store is read.
  */
-/* Maximum sagas that are read while the first lock of a batch is held. */
 #define LOCKED_MAX   1000u
 
 struct removals {
@@ -91,7 +90,7 @@ static bool is_saga_still_needed(struct removals *r, const struct saga_journal *
 	 * undoing that run would destroy newer work.
 	 */
 	if (j->saga->state == SAGA_COMMITTED && j->last_seq > r->later_from &&
-	    id_list_contains(&r->unfinished, j->def->name))
+	    buf_has_name(&r->unfinished, j->def->name))
 		return true;
 	if (j->def->script && run_files_find_wrapper(r->store, j->id, &life) &&
 	    life != PROC_HAS_ENDED)
@@ -179,26 +178,22 @@ static void remove_old_sagas_once(struct removals *r, int64_t before_ns)
 /* Outer sagas are removed first, so an interrupted gc leaves no outer saga incomplete. */
 static int remove_all_old_sagas(struct saga_store *p, int64_t before_ns, const char *lost_store)
 {
-	struct removals *r = tool_alloc(1, sizeof(*r));
-	int status;
+	struct removals r = {.store = p,
+	                     .lost_store = lost_store,
+	                     .commit = new_store_commit(),
+	                     .later_from = UINT64_MAX};
 
-	*r = (struct removals){
-	    .store = p, .lost_store = lost_store, .commit = commit_new(), .later_from = UINT64_MAX};
-	if (r->commit == NULL)
-		tool_dief(TOOL_OSERR, "out of memory");
-	catalog_open(&r->sagas, p, CATALOG_COMPLETE);
-	list_unfinished_names(r);
+	catalog_open(&r.sagas, p, CATALOG_COMPLETE);
+	list_unfinished_names(&r);
 	progress_begin("gc", "sagas", 0);
 	do
-		remove_old_sagas_once(r, before_ns);
-	while (r->removed > 0);
+		remove_old_sagas_once(&r, before_ns);
+	while (r.removed > 0);
 	progress_clear();
-	status = r->sagas.status;
-	catalog_close(&r->sagas);
-	commit_free(r->commit);
-	buf_done(&r->unfinished);
-	free(r);
-	return status;
+	catalog_close(&r.sagas);
+	commit_free(r.commit);
+	buf_done(&r.unfinished);
+	return r.sagas.status;
 }
 
 int sagarun_gc(struct opts *o)

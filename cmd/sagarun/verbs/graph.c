@@ -121,7 +121,6 @@ int sagarun_graph(struct opts *o)
 {
 	const char *format = NULL;
 	struct saga_journal j;
-	struct buf text = {0};
 	struct saga_store store;
 
 	while (next_verb_option(o) != -1)
@@ -130,11 +129,10 @@ int sagarun_graph(struct opts *o)
 	if (format == NULL)
 		format = o->json ? "json" : "text";
 	if (strcmp(o->operands[0], "-") == 0 || access(o->operands[0], F_OK) == 0) {
-		struct saga_def *d = read_definition(o->operands[0], &text);
+		struct saga_def *d = read_definition(o->operands[0], NULL);
 
 		print_graph(format, d, NULL);
 		saga_def_free(d);
-		buf_done(&text);
 		return TOOL_OK;
 	}
 	saga_store_open(&store, false);

@@ -26,8 +26,6 @@ static void print_saga_record_json(struct saga_log_printer *p, const struct saga
 	struct buf row = {0};
 
 	shown.environment = span_str(""); /* Logs get copied to places that gc does not reach. */
-	buf_clear(&p->line);
-	describe_saga_record(&p->line, p->journal->saga, r);
 	json_row_time(&row, "time", r->time_ns);
 	json_row_sequence(&row, "sequence", r->seq);
 	json_row_str(&row, "type", saga_record_type(r->kind));
@@ -40,22 +38,18 @@ static void print_saga_record_json(struct saga_log_printer *p, const struct saga
 static void print_record(void *arg, const struct saga_record *r)
 {
 	struct saga_log_printer *p = arg;
-	char time[TEXT_TIME_LEN];
+	char time[TEXT_TIME_LEN + 1] = "";
 
 	/* The record that starts the step follows, and gets its own line. */
 	if (r->kind == SAGA_ADDED_STEP)
 		return;
-	if (p->json) {
-		print_saga_record_json(p, r);
-		return;
-	}
-	text_put_time(time, r->time_ns);
 	buf_clear(&p->line);
-	buf_add(&p->line, time, sizeof(time));
-	buf_add_str(&p->line, "  ");
 	describe_saga_record(&p->line, p->journal->saga, r);
-	buf_add_char(&p->line, '\n');
-	tool_write(p->line.data, p->line.len);
+	text_put_time(time, r->time_ns);
+	if (p->json)
+		print_saga_record_json(p, r);
+	else
+		tool_printf("%s  %.*s\n", time, (int)p->line.len, p->line.data);
 }
 
 int sagarun_log(struct opts *o)
@@ -81,15 +75,13 @@ int sagarun_log(struct opts *o)
 		saga_store_done(&store);
 		return status;
 	}
-	read_saga(&j, store.log, saga_id);
-	journal_done(&j);
-	open_saga_journal(&j, store.log, saga_id);
+	journal_init(&j, store.log, saga_id);
 	j.on_record = print_record;
 	j.on_record_arg = &p;
 	for (;;) {
 		uint64_t seen = evlog_durable(store.log);
 
-		read_saga_journal(&j);
+		read_existing_journal(&j);
 		if (!follow || saga_has_ended(j.saga))
 			break;
 		tool_flush();

@@ -11,7 +11,7 @@
 #include "os/wait.h"
 #include "verbs/verbs.h"
 
-enum { OPT_WHY = OPT_LONG, OPT_TRUST, OPT_FAILED };
+enum { OPT_FAILED = OPT_OWN };
 
 const struct opt rule_options[] = {
     {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
@@ -124,7 +124,7 @@ int sagarun_abort(struct opts *o)
 	/* A script's run is checked when it is undone, but cron rolls back any other saga. */
 	if (!r.journal.def->script && r.journal.job.first_worker[0] == '\0')
 		check_undo_over_later_runs(&r.journal);
-	if (try_to_abort_saga(&r.journal, r.why, &e) < 0)
+	if (try_to_abort_saga(&r.journal, r.why, false, &e) < 0)
 		exit_after_refusal(&r.journal, &e);
 	return close_operator_command(&r);
 }

@@ -27,7 +27,8 @@ int sagarun_pause(struct opts *o)
 	if (!pauses && !is_job_name_paused(store.log, name))
 		tool_warn("'%s' is not paused", name);
 	else
-		store_job_name_pause(&store, name, pauses);
+		saga_store_put_decision(&store, join_store_name(PAUSE_PREFIX, name).text,
+		                        pauses ? PAUSED_TYPE : "JobsContinued", NULL);
 	if (pauses && !has_had_worker(&store, name))
 		tool_warn("no worker for '%s' has been started yet; check the name with 'sagarun "
 		          "queues'",

@@ -3,24 +3,28 @@
 
 #include "base/printable.h"
 #include "saga/saga.h"
+#include "sagarun/call/missing.h"
+#include "sagarun/call/when.h"
 #include "sagarun/definition/step_kind.h"
 #include "tool/report/json_row.h"
 #include "verbs/verbs.h"
 
 /* ---- plan */
 
-static void print_plan_command(const char *what, const struct saga_command *c)
+/* Adds the command to a JSON row, or prints it if `row` is NULL. */
+static void show_plan_command(struct buf *row, const char *key, const struct saga_command *c)
 {
-	struct buf line = {0};
+	struct buf text = {0};
 
 	if (c->kind == NULL || c->kind->describe == NULL)
 		return;
-	buf_printf(&line, "    %-6s", what);
-	c->kind->describe(&line, c);
-	line.len = printable_replace(line.data, line.len, ' ');
-	buf_add_char(&line, '\n');
-	tool_write(line.data, line.len);
-	buf_done(&line);
+	c->kind->describe(&text, c);
+	if (row != NULL)
+		json_row_text(row, key, buf_span(&text));
+	else
+		tool_printf("    %-6s%.*s\n", key, (int)printable_replace(text.data, text.len, ' '),
+		            text.data);
+	buf_done(&text);
 }
 
 /*
@@ -54,17 +58,6 @@ static bool can_be_undone(const struct saga_def *d, size_t step)
 	       (d->pivot == SAGA_NO_STEP || !saga_def_precedes(d, d->pivot, step));
 }
 
-static void put_plan_command_json(struct buf *row, const char *key, const struct saga_command *c)
-{
-	struct buf text = {0};
-
-	if (c->kind == NULL || c->kind->describe == NULL)
-		return;
-	c->kind->describe(&text, c);
-	json_row_text(row, key, buf_span(&text));
-	buf_done(&text);
-}
-
 static void print_step_json(const struct saga_def *d, size_t step, unsigned level)
 {
 	const struct saga_step_def *s = &d->steps[step];
@@ -72,9 +65,9 @@ static void print_step_json(const struct saga_def *d, size_t step, unsigned leve
 
 	json_row_str(&row, "step", s->name);
 	json_row_number(&row, "level", level);
-	put_plan_command_json(&row, "run", &s->run);
-	put_plan_command_json(&row, "check", &s->check);
-	put_plan_command_json(&row, "undo", &s->undo);
+	show_plan_command(&row, "run", &s->run);
+	show_plan_command(&row, "check", &s->check);
+	show_plan_command(&row, "undo", &s->undo);
 	json_row_bool(&row, "pivot", s->pivot);
 	json_row_bool(&row, "undoable", can_be_undone(d, step));
 	json_row_print(&row);
@@ -113,9 +106,9 @@ int sagarun_plan(struct opts *o)
 				continue;
 			}
 			tool_printf("%3u %s\n", level, d->steps[i].name);
-			print_plan_command("run", &d->steps[i].run);
-			print_plan_command("check", &d->steps[i].check);
-			print_plan_command("undo", &d->steps[i].undo);
+			show_plan_command(NULL, "run", &d->steps[i].run);
+			show_plan_command(NULL, "check", &d->steps[i].check);
+			show_plan_command(NULL, "undo", &d->steps[i].undo);
 		}
 	if (!o->json)
 		print_undos(d, levels, last);
@@ -126,11 +119,44 @@ int sagarun_plan(struct opts *o)
 
 /* ---- check */
 
+static void report_check_warning(const struct err *e, bool json)
+{
+	struct buf row = {0};
+
+	if (!json) {
+		tool_warn("%s", e->msg);
+		return;
+	}
+	json_row_str(&row, "text", e->msg);
+	json_row_print(&row);
+}
+
+static void check_step(const struct saga_step_def *s, bool json)
+{
+	struct err e;
+
+	if (s->when != NULL && when_check_syntax(s->when, &e) < 0) {
+		if (e.code == EBADMSG)
+			tool_dief(TOOL_DATA, "step '%s': when: %s", s->name, e.msg);
+		err_wrap(&e, "step '%s': 'when' is not checked", s->name);
+		report_check_warning(&e, json);
+	}
+	if (s->undo_on != SAGA_UNDO_DONE && !saga_command_is_set(&s->check) &&
+	    missing_blocks_undo(s)) {
+		err_set(&e, EINVAL,
+		        "undo of '%s' has the step's output in a path, so the saga will be "
+		        "stuck if the step is interrupted; undo by the idempotency key",
+		        s->name);
+		report_check_warning(&e, json);
+	}
+}
+
 int sagarun_check(struct opts *o)
 {
 	struct saga_def *d = read_definition_operand(o);
 
-	check_definition(d, o->json);
+	for (size_t i = 0; i < d->count; i++)
+		check_step(&d->steps[i], o->json);
 	saga_def_free(d);
 	return TOOL_OK;
 }

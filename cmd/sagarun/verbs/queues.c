@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include "base/count.h"
-#include "base/json/json.h"
 #include "job/job.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -129,18 +128,13 @@ static int count_jobs(struct queue_overview *v)
 /* The record of a job's end lacks its name, so the rate counts the jobs that begin. */
 static void count_begun_job(struct queue_overview *v, const struct frame *f)
 {
-	const struct json_value *name;
+	const struct span name = saga_find_text(f->data, "saga");
 	struct queue_row key = {0};
 	struct queue_row **node;
-	struct err ignored;
-	struct json_doc d;
 
-	if (json_scan(f->data.p, f->data.len, &d, &ignored) < 0 || json_find(&d, "worker") == NULL)
+	if (name.len > SAGA_NAME_MAX || saga_find_text(f->data, "worker").len == 0)
 		return;
-	name = json_find(&d, "saga");
-	if (name == NULL || name->type != JSON_STRING || name->len - 2 > SAGA_NAME_MAX)
-		return;
-	memcpy(key.name, name->p + 1, name->len - 2);
+	memcpy(key.name, name.p, name.len);
 	/* A name without a row is that of a nested saga. */
 	node = tfind(&key, &v->rows, compare_queue_rows);
 	if (node != NULL)

@@ -1,13 +1,10 @@
 /* run: the verbs `run`, `resume`, `undo` and `dismiss`, which lock a saga and try to end it. */
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/id.h"
-#include "base/json/json.h"
-#include "base/text_file.h"
 #include "job/job.h"
 #include "manage/due.h"
 #include "manage/later_runs.h"
@@ -33,13 +30,11 @@
 #define LOCK_WAIT_MS 1000
 
 enum {
-	OPT_DUE = OPT_LONG,
+	OPT_DUE = OPT_OWN,
 	OPT_ALL,
 	OPT_ONE_OF_MANY,
-	OPT_WHY,
 	OPT_STATUS_FD,
 	OPT_METRICS,
-	OPT_TRUST,
 	OPT_FOR_WORKER,
 	OPT_FOR_JOB,
 	OPT_DEFINITION,
@@ -160,13 +155,6 @@ static void parse_runner_option(struct run_job *job, const struct opts *o, int i
 	}
 }
 
-static void parse_param_option(struct run_job *job, const struct opts *o)
-{
-	if (strchr(o->arg, '=') == NULL)
-		opts_bad(o, "'%s' is not of the form NAME=VALUE", o->arg);
-	job->params[job->param_count++] = o->arg;
-}
-
 static void build_params_json(const struct run_job *job, const struct saga_def *def,
                               struct buf *ret)
 {
@@ -210,7 +198,7 @@ static void check_variables(const struct run_job *job, const struct saga_def *de
  */
 static uint64_t choose_runner_token(const struct saga *s, const struct saga_lock *l)
 {
-	const uint64_t token = saga_store_lock_token(l);
+	const uint64_t token = lock_token(l->lock);
 
 	return token == 0 || token < s->token ? s->token + 1 : token;
 }
@@ -264,23 +252,6 @@ static int run_saga_and_report(struct run_job *job, const struct saga_lock *l)
 	return status;
 }
 
-static bool is_definition_in_file(const struct saga_journal *j, const char *path)
-{
-	struct buf compact = {0};
-	struct buf text = {0};
-	struct err ignored;
-	struct json_doc d;
-	const bool is_read = file_read(AT_FDCWD, path, SAGA_DEF_MAX, &text, &ignored) == 0;
-	const struct span json = text_file_skip_bom(buf_span(&text));
-	const bool is_equal = is_read && json_scan(json.p, json.len, &d, &ignored) == 0 &&
-	                      json_compact(&compact, &d.value) == 0 &&
-	                      has_same_definition(j, buf_span(&compact));
-
-	buf_done(&compact);
-	buf_done(&text);
-	return is_equal;
-}
-
 /*
  * The inner saga of a job may have records of another host or user, whose key we lack.  It is
  * then accepted like the job itself: its definition must equal our file, and it runs in our
@@ -309,7 +280,7 @@ static void read_inner_saga_of_any_host(struct run_job *job)
 
 static void open_job_journal(struct run_job *job)
 {
-	open_saga_journal(&job->journal, job->store.log, job->id);
+	journal_init(&job->journal, job->store.log, job->id);
 	trust_restrict_journal(&job->store, &job->journal, job->trusts);
 	if (job->worker != NULL && job->file != NULL &&
 	    (saga_store_writers(&job->store)->scope == WRITERS_DATABASE ||
@@ -372,7 +343,7 @@ static void begin_defined_saga(struct run_job *job, const struct saga_lock *l, s
 	begun.has_event_note = job->id != job->new_id && consumer_save_event(&job->store, job->id);
 	put_current_dir_json(&dir);
 	add_inherited_keys(&keys, job->id);
-	begun.token = saga_store_lock_token(l);
+	begun.token = lock_token(l->lock);
 	begun.is_parallel = job->is_parallel;
 	begun.has_consumer = has_consumer();
 	begun.dir = buf_span(&dir);
@@ -431,15 +402,6 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	buf_done(&env);
 }
 
-static void generate_saga_id(struct run_job *job)
-{
-	struct err e;
-
-	if (rand_uuid7(job->new_id, clock_wall_ns(), &e) < 0)
-		tool_fail(&e);
-	job->id = job->new_id;
-}
-
 static int64_t find_turn_deadline(const struct run_job *job, int64_t default_ms)
 {
 	return wait_deadline_ms(job->has_wait ? job->max_wait_ns / CLOCK_NS_PER_MS : default_ms);
@@ -493,13 +455,16 @@ int sagarun_run(struct opts *o)
 	struct buf definition = {0};
 	struct saga_def *def;
 	struct saga_lock *l;
+	struct err e;
 	int status;
 
 	for (int id; (id = next_verb_option(o)) != -1;)
-		if (id == 'p')
-			parse_param_option(&job, o);
-		else
+		if (id != 'p')
 			parse_runner_option(&job, o, id);
+		else if (strchr(o->arg, '=') != NULL)
+			job.params[job.param_count++] = o->arg;
+		else
+			opts_bad(o, "'%s' is not of the form NAME=VALUE", o->arg);
 	/* In `run -- FILE`, the dashes only end the options. */
 	if (o->operand_count == 0 && o->command_count == 1) {
 		o->operands[o->operand_count++] = o->command[0];
@@ -508,15 +473,16 @@ int sagarun_run(struct opts *o)
 	opts_need(o, 1, 1, o->command != NULL ? "NAME before '--'" : "FILE");
 	if (job.id == NULL && job.again)
 		tool_usage("--again needs -i ID");
-	if (job.id == NULL)
-		generate_saga_id(&job);
+	if (job.id == NULL && rand_uuid7(job.new_id, clock_wall_ns(), &e) < 0)
+		tool_fail(&e);
+	job.id = job.id != NULL ? job.id : job.new_id;
 	check_saga_id(job.id);
 	if (o->command != NULL)
 		return run_command_as_saga(&job, o);
 	if (job.recovers)
 		tool_usage("--recover needs NAME -- COMMAND");
 	job.file = o->operands[0];
-	def = read_compact_definition(job.file, &definition);
+	def = read_definition(job.file, &definition);
 	saga_store_open(&job.store, true);
 	l = lock_saga_or_exit(&job);
 	open_job_journal(&job);
@@ -585,7 +551,7 @@ static void restore_saved_environments(struct run_job *job, bool undoes)
 int sagarun_resume(struct opts *o)
 {
 	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = RUNNER_DEFAULT_WAIT_NS};
-	struct resume_settings with = {0};
+	struct buf options = {0};
 	bool many = false, due = false;
 	struct saga_lock *l;
 	int status;
@@ -596,14 +562,17 @@ int sagarun_resume(struct opts *o)
 			due |= id == OPT_DUE;
 		} else {
 			parse_runner_option(&job, o, id);
-			with.is_verbose |= id == 'v';
-			with.jobs = id == 'j' ? o->arg : with.jobs;
-			with.wait = id == 'w' ? o->arg : with.wait;
+			if (id != OPT_STATUS_FD)
+				buf_printf(&options, "--%s%s%s%c", o->now->name,
+				           o->arg != NULL ? "=" : "", o->arg != NULL ? o->arg : "",
+				           '\0');
 		}
 	opts_need(o, !many, !many, "ID");
-	with.trusts = job.trusts;
+	out_check_memory(&options);
+	status = many ? resume_many_sagas(due, job.trusts, buf_span(&options)) : TOOL_OK;
+	buf_done(&options);
 	if (many)
-		return resume_many_sagas(due, &with);
+		return status;
 	/* The span begins only here, so that the periodic runs of --due create no traces. */
 	own_span_begin(o->spec->name, o->verb->name, true);
 	job.id = o->operands[0];
@@ -631,12 +600,6 @@ const struct opt undo_options[] = {
     {0},
 };
 
-const struct opt dismiss_options[] = {
-    {OPT_WHY, "why", "TEXT", NULL, "the reason, for the journal"},
-    {OPT_TRUST, "trust-store", NULL, NULL, "also act on records of other users"},
-    {0},
-};
-
 static const char *parse_reason_and_id(struct run_job *job, struct opts *o)
 {
 	const char *why = NULL;
@@ -645,7 +608,7 @@ static const char *parse_reason_and_id(struct run_job *job, struct opts *o)
 		if (id == OPT_WHY)
 			why = o->arg;
 		else if (id == OPT_ENV)
-			environment_keep_own(o->arg);
+			extend_own_variable(FRESH_VARIABLE, o->arg); /* Inner sagas inherit it. */
 		else if (id == OPT_DEFINITION)
 			job->file = o->arg;
 		else
@@ -662,17 +625,19 @@ int sagarun_undo(struct opts *o)
 {
 	struct run_job job = {.status = STATUS_NONE, .max_wait_ns = RUNNER_DEFAULT_WAIT_NS};
 	const char *why = parse_reason_and_id(&job, o);
-	struct saga_lock *l;
+	struct saga_lock *l = open_existing_saga(&job);
+	struct err e;
 	int status;
 
-	l = open_existing_saga(&job);
 	/* Unlike the runs of a script, the sagas of different jobs run side by side by default. */
 	if (!job.forces && (!job.is_for_job || job.journal.def->script))
 		check_undo_over_later_runs(&job.journal);
 	if (job.journal.saga->state != SAGA_ROLLED_BACK)
 		restore_saved_environments(&job, true);
-	if (job.journal.saga->state == SAGA_FORWARD || job.journal.saga->state == SAGA_COMMITTED)
-		request_saga_rollback(&job.journal, why);
+	if ((job.journal.saga->state == SAGA_FORWARD ||
+	     job.journal.saga->state == SAGA_COMMITTED) &&
+	    try_to_abort_saga(&job.journal, why, true, &e) < 0)
+		exit_after_refusal(&job.journal, &e);
 	if (job.journal.def->script)
 		retry_stuck_steps(&job.journal, why);
 	job.undoes = true;

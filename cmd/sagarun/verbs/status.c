@@ -7,7 +7,6 @@
 #include "base/text.h"
 #include "manage/later_runs.h"
 #include "manage/report.h"
-#include "manage/selection.h"
 #include "manage/stalled.h"
 #include "tool/out.h"
 #include "tool/report/json_row.h"
@@ -45,8 +44,9 @@ static struct buf step_status_message(const struct saga_journal *j, size_t i)
 	struct buf message = {0};
 	struct err ignored;
 
-	if (j->message[i].len > 1)
-		(void)json_unescape(&message, j->message[i].p + 1, j->message[i].len - 2, &ignored);
+	if (j->steps[i].message.len > 1)
+		(void)json_unescape(&message, j->steps[i].message.p + 1,
+		                    j->steps[i].message.len - 2, &ignored);
 	message.len = printable_replace(message.data, message.len, ' ');
 	if (message.len == 0 && awaits_signal(j, i))
 		buf_printf(&message, "sagarun signal %s %s", j->id, j->def->steps[i].run.signal);
@@ -81,32 +81,6 @@ static void print_operator_hints(const struct saga_journal *j)
 	}
 }
 
-/* Appends how the last attempt of a step has failed, and when the next attempt is due. */
-static void put_step_failure(struct buf *to, const struct saga_journal *j, size_t i)
-{
-	const struct saga_step *st = &j->saga->steps[i];
-	const struct saga_step_def *d = &j->def->steps[i];
-	const uint32_t tries = st->tries[st->phase],
-		       max = saga_phase_command(d, st->phase)->retry.max;
-	const int64_t left_ns = st->due_ns - evlog_clock_ns(j->store);
-	const bool is_retried = st->state == SAGA_STEP_SCHEDULED && !saga_has_ended(j->saga);
-
-	if ((!is_retried && st->state != SAGA_STEP_FAILED && st->state != SAGA_STEP_STUCK) ||
-	    tries == 0 || saga_was_withheld(st->why) || st->why == SAGA_ONGOING)
-		return;
-	buf_printf(to, "%s: %s failed %u", d->name, saga_phase_words[st->phase], tries);
-	if (is_retried && max > 0)
-		buf_printf(to, " of %u", max);
-	buf_printf(to, " time%s (%s", tries > 1 || (is_retried && max > 0) ? "s" : "",
-	           st->why == SAGA_EXIT ? "status" : saga_why_words[st->why]);
-	if (st->why == SAGA_EXIT || st->why == SAGA_SIGNAL || st->why == SAGA_HTTP)
-		buf_printf(to, " %d", st->status);
-	buf_add_char(to, ')');
-	if (is_retried && left_ns > 0)
-		buf_printf(to, "; next attempt in %s", format_job_age(left_ns).text);
-	buf_add_char(to, '\n');
-}
-
 static void print_step_status_json(const struct saga_journal *j, size_t i)
 {
 	const struct saga_step *st = &j->saga->steps[i];
@@ -120,7 +94,7 @@ static void print_step_status_json(const struct saga_journal *j, size_t i)
 	if (awaits_signal(j, i))
 		json_row_str(&row, "signal", j->def->steps[i].run.signal);
 	json_add_optional(&row, "output", j->outputs[i]);
-	json_add_optional(&row, "said", j->message[i]);
+	json_add_optional(&row, "said", j->steps[i].message);
 	json_row_print(&row);
 }
 
@@ -166,29 +140,21 @@ static void print_job_status(struct saga_store *store, const struct saga_journal
 
 static void print_saga_status(struct saga_store *store, const struct saga_journal *j)
 {
-	const bool is_terminal = tool_is_terminal(STDOUT_FILENO);
-	struct buf failures = {0};
 
 	tool_printf("%s %s: %s\n", j->def->name, j->id,
 	            j->saga->is_dismissed ? "dismissed" : saga_status_words[find_listed_status(j)]);
 	if (journal_is_job(j))
 		print_job_status(store, j);
-	if (is_terminal && j->def->count > 0)
+	if (tool_is_terminal(STDOUT_FILENO) && j->def->count > 0)
 		tool_printf("%-20s %-17s %s  %s\n", "STEP", "STATE", "ATTEMPTS", "SINCE");
-	for (size_t i = 0; i < j->def->count; i++) {
+	for (size_t i = 0; i < j->def->count; i++)
 		print_step_status_line(j, i);
-		put_step_failure(&failures, j, i);
-	}
-	/* Scripts parse the lines of the steps, so a pipe does not get the failures. */
-	if (is_terminal)
-		tool_show(failures.data, failures.len);
 	print_operator_hints(j);
 	if (is_rollback_superseded(j))
 		tool_printf(SUPERSEDED_ADVICE " %s'\n", j->id);
 	tool_flush();
 	if (j->def->script && saga_status_now(j->saga) == SAGA_STATUS_STUCK)
 		advise_on_unfinished_run(store, j);
-	buf_done(&failures);
 }
 
 int sagarun_status(struct opts *o)

@@ -25,12 +25,6 @@ const struct opt step_options[] = {
     {0},
 };
 
-static void put_optional_step_member(struct buf *to, const char *key, const char *value)
-{
-	if (value != NULL)
-		json_add_str(to, key, value);
-}
-
 struct step_spec {
 	char name_room[SAGA_NAME_MAX + 1];
 	const char *name, *undo, *check;
@@ -46,13 +40,15 @@ struct step_spec {
 static void put_step_definition(struct buf *to, const struct opts *o, const struct step_spec *a)
 {
 	buf_add_char(to, '{');
-	put_optional_step_member(to, "id", a->name);
+	json_add_str(to, "id", a->name);
 	json_out_key(to, "run");
 	buf_add_char(to, '[');
 	step_json_put_words(to, o->command);
 	buf_add_str(to, "],\"output\":\"text\"");
-	put_optional_step_member(to, "undo", a->undo);
-	put_optional_step_member(to, "check", a->check);
+	if (a->undo != NULL)
+		json_add_str(to, "undo", a->undo);
+	if (a->check != NULL)
+		json_add_str(to, "check", a->check);
 	step_settings_put(to, &a->settings);
 	if (a->input.is_spooled)
 		buf_add_str(to, ",\"x-stdin\":true");
@@ -94,7 +90,7 @@ static uint16_t find_or_add_step(struct saga_script *s, const struct step_spec *
 		script_load_outputs(s);
 		try_to_add_step(s, a, text);
 	}
-	there = s->journal.texts[step];
+	there = s->journal.steps[step].text;
 	if (there.len <= text->len || memcmp(there.p, text->data, text->len) != 0 ||
 	    strncmp(there.p + text->len, ",\"dir\":", 7) != 0) {
 		tool_warn("the script has changed: step '%s' had a different command or different "

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/hash.h"
 #include "base/json/json_each.h"
@@ -45,7 +44,7 @@ struct submitter {
 	bool reads_lines, only_failed;
 	char separator;
 	struct job_request request; /* The members that all jobs share. */
-	struct buf tags, command, dir, env, by;
+	struct buf tags, command, dir, env;
 	struct saga_def *signature; /* The parameters that the workers accept, or NULL for any. */
 	struct saga_store store;
 	struct job_batch batch;
@@ -367,7 +366,6 @@ static void free_submitter(struct submitter *s)
 	buf_done(&s->command);
 	buf_done(&s->dir);
 	buf_done(&s->env);
-	buf_done(&s->by);
 	buf_done(&s->wait.ids);
 	free(s->pairs);
 	saga_store_done(&s->store);
@@ -390,9 +388,8 @@ int sagarun_submit(struct opts *o)
 		    "nothing was submitted, because a job gets no standard input; pass a file's "
 		    "name, add --lines for a job per line, or add </dev/null if the input is not "
 		    "meant for the job");
-	put_operator_name(&s.by);
 	s.request.had_pipe = !s.reads_lines && redirection_may_have_input();
-	s.request.by = buf_span(&s.by);
+	s.request.by = get_operator_name();
 	s.request.tags = buf_span(&s.tags);
 	s.request.env = buf_span(&s.env);
 	s.batch.store = &s.store;

@@ -4,9 +4,11 @@
 
 #include "sagarun.h"
 
+/* The ids of the options in rule_options, which the verbs of two files read. */
+enum { OPT_WHY = OPT_LONG, OPT_TRUST, OPT_OWN };
+
 extern const struct opt abort_options[];
 extern const struct opt change_options[];
-extern const struct opt dismiss_options[];
 extern const struct opt gc_options[];
 extern const struct opt graph_options[];
 extern const struct opt list_options[];

@@ -45,7 +45,6 @@ static void select_jobs(struct saga_catalog *c, struct job_selection *s, struct 
 /* Finds children that a summary only counts.  An earlier job with this id may have had some too. */
 static bool has_submitted_jobs(const struct saga_journal *j)
 {
-	struct job_request request;
 	struct job_event ev;
 	struct job_feed feed;
 	struct err ignored;
@@ -56,8 +55,7 @@ static bool has_submitted_jobs(const struct saga_journal *j)
 	job_feed_open(&feed, j->store, is_first ? j->job.seq : 0);
 	while (!has && job_feed_next(&feed, evlog_durable(j->store), &ev))
 		has = !ev.is_removal && ev.kind == SAGA_SUBMITTED &&
-		      job_request_decode(ev.frame.data, &request, &ignored) == 0 &&
-		      span_is(request.parent, span_str(j->id));
+		      span_is(saga_find_text(ev.frame.data, "parent"), span_str(j->id));
 	job_feed_close(&feed);
 	return has;
 }

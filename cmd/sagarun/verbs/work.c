@@ -17,16 +17,7 @@
 #define DRAIN_WAIT_NS  (60 * CLOCK_NS_PER_SEC)
 #define HOST_SIZE      65
 
-enum {
-	OPT_TAG = OPT_LONG,
-	OPT_DRAIN,
-	OPT_KEEP,
-	OPT_TTL,
-	OPT_OUTPUT,
-	OPT_LOG_SIZE,
-	OPT_TRUST,
-	OPT_METRICS
-};
+enum { OPT_TAG = OPT_OWN, OPT_DRAIN, OPT_KEEP, OPT_TTL, OPT_OUTPUT, OPT_LOG_SIZE, OPT_METRICS };
 
 const struct opt work_options[] = {
     {'j', "jobs", "N", NULL, "run at most N jobs at a time; default: 1"},
@@ -49,15 +40,6 @@ struct work_command_line {
 	struct step_settings settings;
 	bool keeps_output, has_wait, has_log_size;
 };
-
-static int64_t parse_recheck_interval(const struct opts *o)
-{
-	const int64_t third_ns = opts_duration_ns(o) / 3;
-
-	if (third_ns < RECHECK_MIN_NS)
-		opts_bad(o, "the least value is 30ms");
-	return third_ns < RECHECK_MAX_NS ? third_ns : RECHECK_MAX_NS;
-}
 
 static void parse_work_option(struct worker *w, struct work_command_line *c, const struct opts *o,
                               int id)
@@ -84,7 +66,9 @@ static void parse_work_option(struct worker *w, struct work_command_line *c, con
 		break;
 	case OPT_TTL:
 		w->ttl_ns = opts_duration_ns(o);
-		w->recheck_ns = parse_recheck_interval(o);
+		w->recheck_ns = lock_min_ns(w->ttl_ns / 3, RECHECK_MAX_NS);
+		if (w->recheck_ns < RECHECK_MIN_NS)
+			opts_bad(o, "the minimum is 30ms");
 		break;
 	case OPT_OUTPUT:
 		c->keeps_output = true;

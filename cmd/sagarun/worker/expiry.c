@@ -1,6 +1,5 @@
 #include "worker/expiry.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -103,12 +102,12 @@ static int add_job_removal(struct worker *w, const char *id, uint64_t seq, struc
                            struct err *e)
 {
 	struct saga_journal j;
-	int r = journal_init(&j, w->store.log, id, e);
 	bool is_dead;
+	int r;
 
+	journal_init(&j, w->store.log, id);
 	j.is_brief = true;
-	if (r == 0)
-		r = journal_read(&j, e);
+	r = journal_read(&j, e);
 	is_dead = r == 0 || (r > 0 && j.job.seq > seq);
 	if (r > 0 && j.last_seq == seq && journal_is_job(&j) && saga_has_ended(j.saga) &&
 	    may_remove_job(w, &j) && !has_outer_saga(w->store.log, id)) {
@@ -167,11 +166,10 @@ static int collect_job_removals(struct job_expiry *x, struct worker *w, struct c
  */
 static int remove_expired_jobs(struct job_expiry *x, struct worker *w, struct err *e)
 {
-	struct commit *c = commit_new();
+	struct commit *c = new_store_commit();
 	struct expiry_progress done = x->done;
 	struct commit_result result;
-	int r = c == NULL ? err_set(e, ENOMEM, "out of memory")
-	                  : collect_job_removals(x, w, c, &done, e);
+	int r = collect_job_removals(x, w, c, &done, e);
 
 	if (r >= 0 && commit_count(c) > 0 &&
 	    (evlog_commit(w->store.log, c, COMMIT_ATOMIC, clock_wall_ns(), &result, e) < 0 ||

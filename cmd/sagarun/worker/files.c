@@ -80,7 +80,7 @@ static void list_inner_files(struct buf *paths, const struct saga_def *def, cons
 			    "'%s': step '%s': with 'dir', a worker needs the absolute path of the "
 			    "inner saga",
 			    where, s->name);
-		if (!id_list_contains(paths, path))
+		if (!buf_has_name(paths, path))
 			buf_add(paths, path, strlen(path) + 1);
 	}
 	out_check_memory(paths);
@@ -96,7 +96,6 @@ static void check_definition_tree(const struct worker_file *file)
 	list_inner_files(&paths, file->def, file->path);
 	for (size_t at = 0; at < paths.len; at += strlen(paths.data + at) + 1) {
 		char *path = strdup(paths.data + at);
-		struct buf text = {0};
 		struct saga_def *inner;
 
 		if (path == NULL || ++count > INNER_FILES_MAX)
@@ -106,12 +105,11 @@ static void check_definition_tree(const struct worker_file *file)
 			    TOOL_NOINPUT,
 			    "'%s': the inner saga '%s', relative to the worker's directory: %s",
 			    file->path, path, strerror(errno));
-		inner = read_definition(path, &text);
+		inner = read_definition(path, NULL);
 		if (job_def_check(inner, &(struct err){0}) < 0)
 			check_runnable(inner, path);
 		list_inner_files(&paths, inner, path);
 		saga_def_free(inner);
-		buf_done(&text);
 		free(path);
 	}
 	buf_done(&paths);
@@ -156,18 +154,10 @@ static void load_worker_file(struct worker *w, const char *dir, const char *name
 	w->files = tool_grow_array(w->files, w->file_count, w->file_count + 1, sizeof(*w->files));
 	file = &w->files[w->file_count++];
 	file->path = path.data;
-	file->def = read_compact_definition(file->path, &file->text);
+	file->def = read_definition(file->path, &file->text);
 	job_def_strip_comments(&file->essence, buf_span(&file->text));
 	out_check_memory(&file->essence);
 	check_definition_tree(file);
-}
-
-static bool is_definition_name(const char *name)
-{
-	const size_t len = strlen(name);
-
-	return name[0] != '.' && len > strlen(FILE_SUFFIX) &&
-	       strcmp(name + len - strlen(FILE_SUFFIX), FILE_SUFFIX) == 0;
 }
 
 void worker_load_operand(struct worker *w, const char *path)
@@ -189,7 +179,7 @@ void worker_load_operand(struct worker *w, const char *path)
 	if (file_list(&io_os, dir, &names, &e) < 0)
 		tool_fail(&e);
 	for (const char *name = NULL; span_next_name(buf_span(&names), &name);)
-		if (is_definition_name(name))
+		if (name[0] != '.' && span_has_suffix(span_str(name), span_str(FILE_SUFFIX)))
 			load_worker_file(w, path, name);
 	if (w->file_count == before)
 		tool_dief(TOOL_NOINPUT, "the directory '%s' has no files named *" FILE_SUFFIX,

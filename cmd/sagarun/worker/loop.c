@@ -11,6 +11,7 @@
 #include "os/limit.h"
 #include "os/rand.h"
 #include "os/wait.h"
+#include "store/ops.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "worker/expiry.h"
@@ -391,8 +392,7 @@ static void handle_runner_message(struct work_loop *l, struct worker_slot *slot)
 	    !reply.has_lost_claim)
 		progress_count();
 	l->has_rechecked &= reply.next.reason == QUEUE_HELD;
-	slot->has_lost_claim =
-	    reply.has_lost_claim && saga_store_has_costly_claims(&l->worker->store);
+	slot->has_lost_claim = reply.has_lost_claim && l->worker->store.ops->has_costly_claims;
 	if (slot->order.released_by != 0 && slot->order.released_by != reply.refused.refusal.gate)
 		queue_pass_gate(&l->worker->queue, slot->order.released_by,
 		                evlog_clock_ns(l->worker->store.log));

@@ -83,15 +83,8 @@ static void add_reopened_job(struct worker *w, const struct job_event *ev)
 
 static bool is_own_failure(const struct worker *w, const struct frame *end)
 {
-	const struct json_value *worker;
-	struct err ignored;
-	struct json_doc d;
-
-	if (end->seq <= w->start_seq || json_scan(end->data.p, end->data.len, &d, &ignored) < 0)
-		return false;
-	worker = json_find(&d, "worker");
-	return worker != NULL && json_find(&d, "failed") != NULL &&
-	       span_is((struct span){worker->p, worker->len}, buf_span(&w->name_json));
+	return end->seq > w->start_seq && saga_find_member(end->data, "failed").type != JSON_NONE &&
+	       span_is(saga_find_text(end->data, "worker"), span_str(w->name));
 }
 
 /* `held` is the time at which to look at a job on which another runner has been working. */

@@ -11,6 +11,7 @@
 #include "saga/environment.h"
 #include "sagarun/definition/params.h"
 #include "sagarun/journal/journal_damage.h"
+#include "store/ops.h"
 #include "tool/out.h"
 #include "worker/worker.h"
 
@@ -449,11 +450,12 @@ static struct runner_reply run_ordered_job(struct slot_process *r, const struct 
 	 */
 	if (!saga_store_is_in_place(store))
 		tool_exit(TOOL_CONFIG);
-	claimed = saga_store_claim_job(store, order->seq, order->claim, &e);
+	claimed = store->ops->claim_job(store, order->seq, order->claim, &e);
 	if (claimed == 0)
 		return describe_lost_claim(r);
-	if (claimed < 0 || journal_init(j, store->log, order->id, &e) < 0)
+	if (claimed < 0)
 		runner_fail(&r->runner, &e);
+	journal_init(j, store->log, order->id);
 	if (order->claim == CLAIM_AFTER_ORPHANS && has_worker_exited(r))
 		exit_runner(r, TOOL_OK);
 	r->is_claim_pending = order->claim == CLAIM_WITH_COMMIT;
@@ -473,7 +475,7 @@ static struct runner_reply run_ordered_job(struct slot_process *r, const struct 
 	if (j->last_seq > reply.seen_seq)
 		reply.seen_seq = j->last_seq;
 	journal_done(j);
-	saga_store_release_job(store, order->seq);
+	store->ops->release_job(store, order->seq);
 	return r->has_lost_claim ? describe_lost_claim(r) : reply;
 }
 
@@ -576,7 +578,8 @@ static int run_runner_process(void *arg)
 	r->runner.pool = &r->pool;
 	r->runner.worker_fd = r->fd;
 	saga_store_set_outage_stop(&w->store, should_abandon_request, r);
-	saga_store_use_leases(&w->store, &r->keeper);
+	if (r->keeper.fd >= 0)
+		evlog_set_keeper(w->store.log, &r->keeper);
 	(void)check_runner_connection(r);
 	send_runner_reply(r, &ready);
 	while (!r->runner.was_stopped && receive_runner_order(r, &order)) {

@@ -16,19 +16,6 @@
 #include "sagarun/job/keys.h"
 #include "sagarun/journal/record.h"
 
-#define ENV_FIXED 15 /* Slots for the variables that sagarun sets, and for the terminating NULL. */
-
-struct call_builder {
-	struct saga_call *c;
-	const struct call_context *x;
-	size_t step;
-	enum saga_phase phase;
-	struct buf scratch;
-	const char **env;
-	size_t env_count;
-	struct err *e;
-};
-
 /* ---- Expanding placeholders. */
 
 static const char *const *get_own_variables(const struct call_context *x)
@@ -53,20 +40,16 @@ const char *call_get_variable(const struct call_context *x, const char *name)
 static int expand_env_placeholder(struct buf *to, const struct call_context *x, struct span name,
                                   struct err *e)
 {
-	struct buf room = {0};
-	const char *value;
-	int r;
+	const char *value = NULL;
 
-	buf_add(&room, name.p, name.len);
-	buf_add_char(&room, '\0');
-	r = buf_ok(&room, e);
-	value = r == 0 ? call_get_variable(x, room.data) : NULL;
-	if (value != NULL)
-		buf_add_str(to, value);
-	else if (r == 0)
-		r = err_set(e, ENOENT, "the variable '%s' is not set", room.data);
-	buf_done(&room);
-	return r;
+	/* The definition has a C string for each variable that a placeholder names. */
+	for (size_t i = 0; i < x->def->variable_count; i++)
+		if (span_is(span_str(x->def->variables[i]), name))
+			value = call_get_variable(x, x->def->variables[i]);
+	if (value == NULL)
+		return err_set(e, ENOENT, "the variable '%.*s' is not set", (int)name.len, name.p);
+	buf_add_str(to, value);
+	return 0;
 }
 
 static int expand_output_placeholder(struct buf *to, const struct call_context *x,
@@ -216,141 +199,111 @@ int call_expand_word(struct buf *to, const struct call_context *x, size_t step, 
 	return r < 0 ? -1 : buf_ok(to, e);
 }
 
-/* ---- Arguments. */
-
-static int build_call_argv(struct call_builder *m, const struct saga_command *cmd)
+int call_expand_string(struct buf *to, const struct call_context *x, size_t step, const char *word,
+                       struct err *e)
 {
-	struct call_args args = {
-	    .x = m->x, .step = m->step, .phase = m->phase, .memory = &m->c->memory, .e = m->e};
-
-	if (missing_check_command(m->x, m->step, cmd, m->e) < 0 ||
-	    lost_check_command(m->x, m->step, cmd, m->e) < 0)
+	if (call_expand_word(to, x, step, word, CALL_PLAIN, e) < 0)
 		return -1;
-	return call_args_build(&args, cmd, &m->c->argv);
+	buf_add_char(to, '\0');
+	return buf_ok(to, e);
 }
-
-/* ---- Environment. */
 
 /*
- * Moves the entry in the scratch buffer to the environment, which leaves the buffer empty for the
- * next entry.  A name without "=" unsets the variable.
+ * ---- Environment.  These functions append entries that each end in a NUL.  A name without "="
+ * unsets the variable.
  */
-static int add_call_env_entry(struct call_builder *m)
+
+static void put_variable(struct buf *to, const char *name, const char *value)
 {
-	if (buf_ok(&m->scratch, m->e) < 0)
-		return -1;
-	m->env[m->env_count] = arena_copy(&m->c->memory, m->scratch.data, m->scratch.len, m->e);
-	buf_clear(&m->scratch);
-	return m->env[m->env_count++] == NULL ? -1 : 0;
+	buf_printf(to, "%s=%s%c", name, value, '\0');
 }
 
-static int set_call_variable(struct call_builder *m, const char *name, const char *value)
-{
-	buf_printf(&m->scratch, "%s=%s", name, value);
-	return add_call_env_entry(m);
-}
-
-static int set_param_variables(struct call_builder *m)
-{
-	for (size_t i = 0; i < m->x->def->param_count; i++) {
-		struct span name = span_str(m->x->def->params[i].name);
-
-		buf_printf(&m->scratch, "SAGA_PARAM_%s=", name.p);
-		if (saga_params_put_value(&m->scratch, m->x->params, name, m->e) < 0 ||
-		    add_call_env_entry(m) < 0)
-			return -1;
-	}
-	return 0;
-}
-
-static int set_traceparent_variable(struct call_builder *m, uint32_t attempt)
-{
-	static const char name[] = "TRACEPARENT=";
-	struct buf id = {0};
-	int r;
-
-	saga_put_attempt_id(&id, m->x->id, m->x->def->steps[m->step].name, m->phase, attempt);
-	buf_add_str(&m->scratch, name);
-	saga_put_traceparent(&m->scratch, m->x->variable("TRACEPARENT"), buf_span(&id));
-	r = m->scratch.len > sizeof(name) - 1 ? add_call_env_entry(m) : buf_ok(&id, m->e);
-	buf_clear(&m->scratch);
-	buf_done(&id);
-	return r;
-}
-
-static int set_inner_keys_variable(struct call_builder *m)
+static void put_inner_keys_variable(struct buf *to, const struct call_context *x, const char *step)
 {
 	char id[SAGA_ID_MAX + 1 + SAGA_NAME_MAX + 1];
 	struct buf table = {0};
 
-	if (m->x->keys.len == 0)
-		return 0;
-	snprintf(id, sizeof(id), "%.*s.%s", (int)m->x->id.len, m->x->id.p,
-	         m->x->def->steps[m->step].name);
-	keys_select(&table, m->x->keys, span_str(id));
-	buf_add_str(&m->scratch, KEYS_VARIABLE "=");
-	buf_add(&m->scratch, table.data, table.len);
-	m->scratch.failed |= table.failed;
+	snprintf(id, sizeof(id), "%.*s.%s", (int)x->id.len, x->id.p, step);
+	keys_select(&table, x->keys, span_str(id));
+	buf_printf(to, KEYS_VARIABLE "=%.*s%c", (int)table.len, table.len > 0 ? table.data : "",
+	           '\0');
+	to->failed |= table.failed;
 	buf_done(&table);
-	return add_call_env_entry(m);
 }
 
-static int set_outer_variables_list(struct call_builder *m)
+/* Appends the variables that a step gets and a hook does not. */
+static void put_step_variables(struct buf *to, const struct call_args *a, uint32_t attempt)
 {
-	if (m->x->variables.len == 0 || m->x->def->steps[m->step].run.kind != &step_saga)
-		return 0;
-	buf_add_str(&m->scratch, LOST_OUTER_VARIABLE "=");
-	buf_add(&m->scratch, m->x->variables.p, m->x->variables.len);
-	return add_call_env_entry(m);
-}
+	const struct call_context *x = a->x;
+	const struct saga_step_def *d = &x->def->steps[a->step];
+	char trace[TRACE_TEXT_LEN + 1];
 
-/* Sets the variables that a step gets and a hook does not. */
-static int set_step_variables(struct call_builder *m, uint32_t attempt)
-{
-	const char *step = m->x->def->steps[m->step].name;
-
-	buf_add_str(&m->scratch, "SAGA_KEY=");
-	keys_put_current(&m->scratch, m->x->keys, m->x->id, step);
-	if (add_call_env_entry(m) < 0 || set_inner_keys_variable(m) < 0)
-		return -1;
-	if (set_traceparent_variable(m, attempt) < 0 || set_outer_variables_list(m) < 0)
-		return -1;
-	buf_printf(&m->scratch, "SAGA_TOKEN=%ju", (uintmax_t)m->x->token);
-	if (add_call_env_entry(m) < 0)
-		return -1;
-	buf_printf(&m->scratch, "SAGA_ATTEMPT=%u",
-	           attempt - m->x->saga->steps[m->step].withheld[m->phase]);
-	if (add_call_env_entry(m) < 0 || set_call_variable(m, "SAGA_STEP", step) < 0)
-		return -1;
-	buf_add_str(&m->scratch, m->phase == SAGA_UNDO ? "SAGA_OUT=/dev/fd/9" : "SAGA_OUT");
-	return add_call_env_entry(m);
+	buf_add_str(to, "SAGA_KEY=");
+	keys_put_current(to, x->keys, x->id, d->name);
+	buf_add_char(to, '\0');
+	if (x->keys.len > 0)
+		put_inner_keys_variable(to, x, d->name);
+	if (saga_make_traceparent(trace, x->variable("TRACEPARENT"), x->id,
+	                          &(struct saga_attempt){d->name, a->phase, attempt}))
+		put_variable(to, "TRACEPARENT", trace);
+	if (x->variables.len > 0 && d->run.kind == &step_saga)
+		buf_printf(to, LOST_OUTER_VARIABLE "=%.*s%c", (int)x->variables.len, x->variables.p,
+		           '\0');
+	buf_printf(to, "SAGA_TOKEN=%ju%c", (uintmax_t)x->token, '\0');
+	buf_printf(to, "SAGA_ATTEMPT=%u%c", attempt - x->saga->steps[a->step].withheld[a->phase],
+	           '\0');
+	put_variable(to, "SAGA_STEP", d->name);
+	buf_printf(to, "SAGA_OUT%s%c", a->phase == SAGA_UNDO ? "=/dev/fd/9" : "", '\0');
 }
 
 /* A variable without a value is empty, because `sh -u` would stop at an unset variable. */
-static int build_call_env(struct call_builder *m)
+static int put_saga_variables(struct buf *to, const struct call_context *x, struct err *e)
 {
-	const struct saga_def *def = m->x->def;
-	uint16_t failed_step = m->x->failed_step;
-	const char *const *env = get_own_variables(m->x);
-	const size_t own = saga_env_count(env);
+	const struct saga_def *def = x->def;
 
-	m->env =
-	    arena_alloc(&m->c->memory, ENV_FIXED + def->param_count + own, sizeof(*m->env), m->e);
-	if (m->env == NULL)
+	if (x->listener != NULL)
+		buf_add(to, x->listener, strlen(x->listener) + 1);
+	buf_printf(to, "SAGA_ID=%.*s%c", (int)x->id.len, x->id.p, '\0');
+	put_variable(to, "SAGA_NAME", def->name);
+	put_variable(to, "SAGA_CONTEXT", "/dev/fd/8");
+	put_variable(to, "SAGA_FAILED_STEP",
+	             x->failed_step != SAGA_NO_STEP ? def->steps[x->failed_step].name : "");
+	for (size_t i = 0; i < def->param_count; i++) {
+		const size_t from = to->len;
+
+		buf_printf(to, "SAGA_PARAM_%s=", def->params[i].name);
+		if (saga_params_put_value(to, x->params, span_str(def->params[i].name), e) < 0 ||
+		    buf_ok(to, e) < 0)
+			return -1;
+		/* A NUL in the value of a job must not begin the entry of another variable. */
+		to->len = from + strnlen(to->data + from, to->len - from);
+		buf_add_char(to, '\0');
+	}
+	return buf_ok(to, e);
+}
+
+/* Completes *c, whose `entries` have the variables of its step or hook. */
+static int build_call(struct saga_call *c, struct call_args *a, const struct saga_command *cmd)
+{
+	const char *const *own = get_own_variables(a->x);
+	size_t count = 0, room = saga_env_count(own) + 1;
+	const char **env;
+
+	if (missing_check_command(a->x, a->step, cmd, a->e) < 0 ||
+	    lost_check_command(a->x, a->step, cmd, a->e) < 0 ||
+	    call_args_build(a, cmd, &c->argv) < 0 ||
+	    put_saga_variables(&c->entries, a->x, a->e) < 0)
 		return -1;
-	m->c->env = m->env;
-	for (size_t i = 0; i < own; i++)
-		m->env[m->env_count++] = env[i];
-	if (m->x->listener != NULL)
-		m->env[m->env_count++] = m->x->listener;
-	buf_add_str(&m->scratch, "SAGA_ID=");
-	buf_add(&m->scratch, m->x->id.p, m->x->id.len);
-	if (add_call_env_entry(m) < 0 || set_call_variable(m, "SAGA_NAME", def->name) < 0 ||
-	    set_call_variable(m, "SAGA_CONTEXT", "/dev/fd/8") < 0 ||
-	    set_call_variable(m, "SAGA_FAILED_STEP",
-	                      failed_step != SAGA_NO_STEP ? def->steps[failed_step].name : "") < 0)
+	for (const char *entry = NULL; span_next_name(buf_span(&c->entries), &entry);)
+		room++;
+	c->env = env = arena_alloc(&c->memory, room, sizeof(*env), a->e);
+	if (env == NULL)
 		return -1;
-	return set_param_variables(m);
+	for (; own != NULL && *own != NULL; own++)
+		env[count++] = *own;
+	for (const char *entry = NULL; span_next_name(buf_span(&c->entries), &entry);)
+		env[count++] = entry;
+	return 0;
 }
 
 /* ---- Context. */
@@ -396,46 +349,30 @@ int call_build(struct saga_call *c, const struct call_context *x, size_t step,
                enum saga_phase phase, uint32_t attempt, struct err *e)
 {
 	struct call_context of_step = *x;
-	struct call_builder m = {.c = c, .x = &of_step, .step = step, .phase = phase, .e = e};
-	int r;
+	struct call_args a = {
+	    .x = &of_step, .step = step, .phase = phase, .memory = &c->memory, .e = e};
 
 	of_step.step_env = x->def->steps[step].env;
 	*c = (struct saga_call){0};
-	r = build_call_argv(&m, saga_phase_command(&x->def->steps[step], phase));
-	if (r == 0)
-		r = build_call_env(&m);
-	if (r == 0)
-		r = set_step_variables(&m, attempt);
-	if (r == 0 && phase == SAGA_UNDO && x->outputs[step].len > 0)
-		r = placeholder_put_member(&c->out, x->outputs[step], span_str(""), e);
-	if (r == 0)
-		r = buf_ok(&c->out, e);
-	buf_done(&m.scratch);
-	return r;
+	put_step_variables(&c->entries, &a, attempt);
+	return build_call(c, &a, saga_phase_command(&x->def->steps[step], phase));
 }
 
 int call_build_hook(struct saga_call *c, const struct call_context *x, enum saga_hook hook,
                     struct err *e)
 {
 	static const char *const outcomes[] = {"committed", "undone", "stuck", "waiting"};
-	struct call_builder m = {.c = c, .x = x, .step = SAGA_NO_STEP, .e = e};
-	int r;
+	struct call_args a = {.x = x, .step = SAGA_NO_STEP, .memory = &c->memory, .e = e};
 
 	*c = (struct saga_call){0};
-	r = build_call_argv(&m, &x->def->hooks[hook]);
-	if (r == 0)
-		r = build_call_env(&m);
-	if (r == 0)
-		r = set_call_variable(&m, "SAGA_OUTCOME", outcomes[hook]);
-	if (r == 0)
-		r = set_call_variable(&m, "SAGA_SIGNAL", x->signal != NULL ? x->signal : "");
-	buf_done(&m.scratch);
-	return r;
+	put_variable(&c->entries, "SAGA_OUTCOME", outcomes[hook]);
+	put_variable(&c->entries, "SAGA_SIGNAL", x->signal != NULL ? x->signal : "");
+	return build_call(c, &a, &x->def->hooks[hook]);
 }
 
 void call_done(struct saga_call *c)
 {
-	buf_done(&c->out);
+	buf_done(&c->entries);
 	arena_done(&c->memory);
 	*c = (struct saga_call){0};
 }

@@ -64,10 +64,14 @@ enum call_escaping {
 int call_expand_word(struct buf *to, const struct call_context *x, size_t step, const char *word,
                      enum call_escaping form, struct err *e);
 
+/* The same without escaping, and with a final NUL. */
+int call_expand_string(struct buf *to, const struct call_context *x, size_t step, const char *word,
+                       struct err *e);
+
 struct saga_call {
 	char *const *argv;
 	const char *const *env; /* Changes to the environment, as in struct proc_spec. */
-	struct buf out; /* For an undo: the step's own output, unescaped if it is a JSON string. */
+	struct buf entries;     /* The text of sagarun's own variables in `env`. */
 	struct arena memory;
 };
 

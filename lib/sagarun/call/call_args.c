@@ -5,35 +5,12 @@
 
 #include "sagarun/definition/step_kind.h"
 
-#define INITIAL_CAPACITY 16
-
 /* The longest argument that Linux accepts: MAX_ARG_STRLEN (32 pages) minus the NUL. */
 #define ARG_LEN_MAX 131071u
 
-/* Reserves space for one more argument and the terminating NULL.  Returns false after an error. */
-static bool reserve_call_arg(struct call_args *a)
-{
-	size_t room = a->room == 0 ? INITIAL_CAPACITY : 2 * a->room;
-	char **v;
-
-	if (a->failed || a->count + 1 < a->room)
-		return !a->failed;
-	v = arena_alloc(a->memory, room, sizeof(*v), a->e);
-	a->failed = v == NULL;
-	if (v == NULL)
-		return false;
-	if (a->count > 0)
-		memcpy(v, a->v, a->count * sizeof(*v));
-	a->v = v;
-	a->room = room;
-	return true;
-}
-
-/* The cast drops const because execvp(3) takes non-const strings, which it does not modify. */
 void call_args_add(struct call_args *a, const char *arg)
 {
-	if (reserve_call_arg(a))
-		a->v[a->count++] = (char *)(uintptr_t)arg;
+	buf_add(&a->pointers, &arg, sizeof(arg));
 }
 
 void call_args_add_buf(struct call_args *a, struct buf *text)
@@ -103,15 +80,18 @@ static void add_dlock_wrappers(struct call_args *a, const struct saga_step_def *
 
 int call_args_build(struct call_args *a, const struct saga_command *c, char *const **ret)
 {
+	void *v = NULL;
+
 	if (a->step < a->x->def->count)
 		add_dlock_wrappers(a, &a->x->def->steps[a->step]);
 	if (a->x->is_probe)
 		call_args_add(a, "true");
 	else if (c->kind != NULL && c->kind->put_args != NULL)
 		c->kind->put_args(a, c);
-	if (!reserve_call_arg(a))
-		return -1;
-	a->v[a->count] = NULL;
-	*ret = a->v;
-	return 0;
+	call_args_add(a, NULL);
+	if (!a->failed && buf_ok(&a->pointers, a->e) == 0)
+		v = arena_alloc(a->memory, 1, a->pointers.len, a->e);
+	*ret = v != NULL ? memcpy(v, a->pointers.data, a->pointers.len) : NULL;
+	buf_done(&a->pointers);
+	return v != NULL ? 0 : -1;
 }

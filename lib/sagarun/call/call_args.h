@@ -1,7 +1,7 @@
 /*
  * call_args: builds the argument list of the command that an attempt runs.
  *
- * Pure.  After an error nothing more is added, and call_args_build() reports the first error.
+ * Pure.  call_args_build() reports the first error.
  */
 #ifndef SHOAL_SAGARUN_CALL_CALL_ARGS_H
 #define SHOAL_SAGARUN_CALL_CALL_ARGS_H
@@ -17,8 +17,7 @@ struct call_args {
 	struct arena *memory; /* Arena in which the arguments are allocated. */
 	struct err *e;
 	/* private: */
-	char **v;
-	size_t count, room;
+	struct buf pointers; /* The array of the arguments. */
 	bool failed;
 };
 

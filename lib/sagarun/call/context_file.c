@@ -1,6 +1,5 @@
 #include "sagarun/call/context_file.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>

@@ -54,10 +54,7 @@ static int expand_socket_path(struct request_builder *a)
 	int r;
 
 	buf_add_str(&path, "unix:");
-	r = call_expand_word(&path, a->x, a->step, a->http->socket, CALL_PLAIN, a->e);
-	buf_add_char(&path, '\0');
-	if (r == 0)
-		r = buf_ok(&path, a->e);
+	r = call_expand_string(&path, a->x, a->step, a->http->socket, a->e);
 	if (r == 0)
 		r = url_parse(&a->r->server, path.data, a->e);
 	buf_done(&path);
@@ -92,8 +89,8 @@ static int add_step_header(struct request_builder *a, const char *name, struct b
 
 static int build_step_headers(struct request_builder *a, enum saga_phase phase)
 {
-	const char *trace = a->x->variable("TRACEPARENT");
-	struct buf id = {0};
+	const struct saga_attempt attempt = {a->x->def->steps[a->step].name, phase, a->attempt};
+	char trace[TRACE_TEXT_LEN + 1];
 	struct buf b = {0};
 
 	for (const char *const *f = a->http->fields; *f != NULL; f += 2) {
@@ -107,7 +104,7 @@ static int build_step_headers(struct request_builder *a, enum saga_phase phase)
 		}
 	}
 	if (!has_request_header(a->r, "Idempotency-Key")) {
-		keys_put_current(&b, a->x->keys, a->x->id, a->x->def->steps[a->step].name);
+		keys_put_current(&b, a->x->keys, a->x->id, attempt.step);
 		buf_add_str(&b, phase == SAGA_UNDO ? ":undo" : "");
 		if (add_step_header(a, "Idempotency-Key", &b) < 0)
 			return -1;
@@ -117,13 +114,10 @@ static int build_step_headers(struct request_builder *a, enum saga_phase phase)
 		if (add_step_header(a, "Content-Type", &b) < 0)
 			return -1;
 	}
-	if (trace == NULL || has_request_header(a->r, "traceparent"))
+	if (has_request_header(a->r, "traceparent") ||
+	    !saga_make_traceparent(trace, a->x->variable("TRACEPARENT"), a->x->id, &attempt))
 		return 0;
-	saga_put_attempt_id(&id, a->x->id, a->x->def->steps[a->step].name, phase, a->attempt);
-	saga_put_traceparent(&b, trace, buf_span(&id));
-	buf_done(&id);
-	if (b.len == 0)
-		return 0;
+	buf_add_str(&b, trace);
 	if (add_step_header(a, "traceparent", &b) < 0)
 		return -1;
 	return !has_request_header(a->r, "tracestate") &&

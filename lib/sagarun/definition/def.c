@@ -1,5 +1,6 @@
 #include "sagarun/definition/def.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,8 +14,7 @@
 bool saga_name_is_valid(const char *p, size_t len)
 {
 	for (size_t i = 0; i < len; i++)
-		if (!((p[i] >= 'a' && p[i] <= 'z') || (p[i] >= 'A' && p[i] <= 'Z') ||
-		      (p[i] >= '0' && p[i] <= '9') || p[i] == '_' || (p[i] == '-' && i > 0)))
+		if (!isalnum((unsigned char)p[i]) && p[i] != '_' && (p[i] != '-' || i == 0))
 			return false;
 	return len > 0 && len <= SAGA_NAME_MAX;
 }
@@ -27,18 +27,13 @@ void saga_name_make(char ret[SAGA_NAME_MAX + 1], const char *text, uint64_t hash
 			ret[i] = '_';
 }
 
-static uint64_t saga_name_hash(struct span text)
+const char *saga_name_for_step(char room[SAGA_NAME_MAX + 1], const char *text)
 {
 	static const unsigned char key[HASH_SIP_KEY_LEN];
 
-	return hash_sip(key, text.p, text.len);
-}
-
-const char *saga_name_for_step(char room[SAGA_NAME_MAX + 1], const char *text)
-{
 	if (saga_name_is_valid(text, strlen(text)))
 		return text;
-	saga_name_make(room, text, saga_name_hash(span_str(text)));
+	saga_name_make(room, text, hash_sip(key, text, strlen(text)));
 	return room;
 }
 
@@ -60,15 +55,8 @@ const struct saga_param *saga_def_find_param(const struct saga_def *d, struct sp
 
 /* ---- Top-level keys.  The steps depend on the other keys, so they are parsed last. */
 
-/* The key has no effect, because a parameter is required unless it has a default. */
-static int parse_param_required(struct def_reader *r, const struct json_value *v, void *into)
-{
-	(void)into;
-	return def_parse_bool(r, v, &(bool){false});
-}
-
 static const struct def_key param_keys[] = {
-    {"required", parse_param_required, 0},
+    {"required", def_skip_value, 0}, /* A parameter is required unless it has a default. */
     {"default", def_store_string, offsetof(struct saga_param, value)},
     {0},
 };
@@ -120,13 +108,6 @@ static int parse_undo_failure(struct def_reader *r, const struct json_value *v, 
 	return word < 0 ? -1 : 0;
 }
 
-static int save_steps_value(struct def_reader *r, const struct json_value *v, void *into)
-{
-	(void)into;
-	r->list = *v;
-	return 0;
-}
-
 static int parse_saga_env(struct def_reader *r, const struct json_value *v, void *into)
 {
 	struct saga_def *d = into;
@@ -168,14 +149,6 @@ static const struct def_key hook_keys[] = {
     {0},
 };
 
-/* Saves the value of `on`.  The hooks are parsed later, when the parameters and steps are known. */
-static int save_hooks_value(struct def_reader *r, const struct json_value *v, void *into)
-{
-	(void)into;
-	r->hooks = *v;
-	return 0;
-}
-
 const char *const saga_wrapping_words[] = {"begin", "without-id", "with-id", "parallel", NULL};
 
 static int parse_saga_wrapping(struct def_reader *r, const struct json_value *v, void *into)
@@ -189,7 +162,7 @@ static int parse_saga_wrapping(struct def_reader *r, const struct json_value *v,
 static const struct def_key saga_keys[] = {
     {"script", def_parse_bool, offsetof(struct saga_def, script)},
     {"x-run", parse_saga_wrapping, 0},
-    {"on", save_hooks_value, 0},
+    {"on", def_skip_value, 0},
     {"saga", def_store_name, offsetof(struct saga_def, name)},
     {"env", parse_saga_env, 0},
     {"secret", parse_saga_secrets, 0},
@@ -201,13 +174,13 @@ static const struct def_key saga_keys[] = {
     {"undo_failure", parse_undo_failure, 0},
     {"shell", def_parse_shell_words, offsetof(struct saga_def, inherit.shell_words)},
     {"sticky", def_parse_bool, offsetof(struct saga_def, sticky)},
-    {"steps", save_steps_value, 0},
+    {"steps", def_skip_value, 0},
     {0},
 };
 
 /* ---- The steps. */
 
-static int parse_steps(struct def_reader *r, const struct json_value *v)
+static int parse_steps(struct def_reader *r, const struct json_value *v, struct json_value hooks)
 {
 	size_t count = json_each_count(v);
 	struct json_each it;
@@ -223,7 +196,7 @@ static int parse_steps(struct def_reader *r, const struct json_value *v)
 		if (def_add_step(r, &m.value) < 0)
 			return -1;
 	/* A hook counts as coming after all steps, so it may use the output of any step. */
-	if (r->hooks.type != JSON_NONE && def_parse_object(r, &r->hooks, hook_keys, r->d) < 0)
+	if (hooks.type != JSON_NONE && def_parse_object(r, &hooks, hook_keys, r->d) < 0)
 		return -1;
 	return def_build_graph(r);
 }
@@ -249,6 +222,7 @@ static int locate_syntax_error(struct def_reader *r)
 
 static int parse_def_json(struct def_reader *r)
 {
+	struct json_value steps;
 	struct json_doc doc;
 
 	if (json_scan(r->text.p, r->text.len, &doc, r->e) < 0)
@@ -259,8 +233,9 @@ static int parse_def_json(struct def_reader *r)
 		return -1;
 	if (def_parse_object(r, &doc.value, saga_keys, r->d) < 0)
 		return -1;
-	if (r->d->name != NULL && r->list.type != JSON_NONE)
-		return parse_steps(r, &r->list);
+	steps = json_each_find(&doc.value, "steps");
+	if (r->d->name != NULL && steps.type != JSON_NONE)
+		return parse_steps(r, &steps, json_each_find(&doc.value, "on"));
 	return def_fail_at(r, doc.value.p, "the key '%s' is missing",
 	                   r->d->name == NULL ? "saga" : "steps");
 }

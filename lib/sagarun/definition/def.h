@@ -16,6 +16,7 @@
 #include "base/arena.h"
 #include "base/backoff.h"
 #include "base/err.h"
+#include "base/json/json_each.h"
 #include "base/span.h"
 #include "guard/rate.h"
 
@@ -280,6 +281,23 @@ static inline bool saga_step_has_lock(const struct saga_step_def *d)
 static inline bool saga_command_is_set(const struct saga_command *c)
 {
 	return c->kind != NULL;
+}
+
+/* Returns the value of a valid JSON object or array.  An empty span has no members. */
+static inline struct json_value saga_json_value(struct span json)
+{
+	return (struct json_value){.p = json.p,
+	                           .len = json.len,
+	                           .type = json.len == 0    ? JSON_NONE
+	                                   : *json.p == '{' ? JSON_OBJECT
+	                                                    : JSON_ARRAY};
+}
+
+static inline void saga_json_begin(struct json_each *it, struct span json)
+{
+	const struct json_value v = saga_json_value(json);
+
+	json_each_begin(it, &v);
 }
 
 /*

@@ -243,11 +243,7 @@ int def_parse_command(struct def_reader *r, const struct json_value *v, void *re
 		return def_parse_argv(r, v, c);
 	if (def_parse_object(r, v, command_keys, c) < 0)
 		return -1;
-	if (def_has_one_kind(c))
-		return 0;
-	buf_clear(&r->room);
-	step_kind_put_names(&r->room, true);
-	return def_fail_at(r, v->p, "expected either %.*s", (int)r->room.len, r->room.data);
+	return def_has_one_kind(c) ? 0 : def_fail_at(r, v->p, "expected either " UNDO_KIND_NAMES);
 }
 
 int def_parse_shell_words(struct def_reader *r, const struct json_value *v, void *ret_words)

@@ -58,10 +58,7 @@ int saga_env_add_json(struct saga_def *d, const char *const **env, struct span a
 	struct json_member m;
 	int r = 0;
 
-	if (array.len == 0)
-		return 0;
-	json_each_begin(&it,
-	                &(struct json_value){.p = array.p, .len = array.len, .type = JSON_ARRAY});
+	saga_json_begin(&it, array);
 	while (r == 0 && json_each_next(&it, &m)) {
 		r = m.value.type == JSON_STRING
 		        ? json_unescape(&entries, m.value.p + 1, m.value.len - 2, e)

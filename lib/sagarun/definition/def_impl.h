@@ -23,10 +23,7 @@ struct output_reference {
 struct def_reader {
 	struct span text;
 	struct saga_def *d;
-	struct json_value list; /* The array of steps, which is parsed after all other keys. */
-	struct json_value hooks;
 	struct json_value *needs; /* The unparsed `needs` of each step. */
-	struct json_value needed; /* The unparsed `needs` of the current step. */
 	size_t step_index;        /* Index of the step that is being parsed. */
 	/* The member that def_parse_object() is passing to a callback. */
 	struct json_member member;
@@ -71,6 +68,9 @@ struct def_key {
 };
 int def_parse_object(struct def_reader *r, const struct json_value *v, const struct def_key *keys,
                      void *into);
+
+/* Accepts a key that has no effect, or whose value depends on other keys and is parsed later. */
+int def_skip_value(struct def_reader *r, const struct json_value *v, void *into);
 
 /* These parsers suit such a table.  The last parameter names the type of the member. */
 int def_parse_bool(struct def_reader *r, const struct json_value *v, void *ret_bool);

@@ -5,6 +5,7 @@
 
 #include "base/array_grow.h"
 #include "base/hash.h"
+#include "base/json/json_each.h"
 #include "sagarun/definition/def_impl.h"
 
 #define INITIAL_CAPACITY 16
@@ -67,13 +68,12 @@ int def_add_step(struct def_reader *r, const struct json_value *v)
 {
 	struct saga_step_def *s = &r->d->steps[r->step_index];
 
-	r->needed = (struct json_value){.type = JSON_NONE};
 	if (def_parse_step(r, v, s) < 0)
 		return -1;
 	if (saga_def_find_step(r->d, span_str(s->name)) != SAGA_NO_STEP)
 		return def_fail_at(r, v->p, "there are two steps with the id '%s'", s->name);
 	if (r->needs != NULL)
-		r->needs[r->step_index] = r->needed;
+		r->needs[r->step_index] = json_each_find(v, "needs");
 	index_step_name(r->d, r->step_index);
 	r->d->count = ++r->step_index;
 	return 0;
@@ -85,7 +85,7 @@ static int parse_added_step(struct def_reader *r)
 
 	if (json_scan(r->text.p, r->text.len, &doc, r->e) < 0 || def_add_step(r, &doc.value) < 0)
 		return -1;
-	if (r->needed.type == JSON_NONE && r->d->before == NULL)
+	if (json_each_find(&doc.value, "needs").type == JSON_NONE && r->d->before == NULL)
 		return def_link_last_step(r);
 	return def_fail_at(
 	    r, doc.value.p,

@@ -20,14 +20,6 @@ static const struct saga_retry patient_retry = {
 
 /* ---- Steps. */
 
-/* Saves the value of `needs`.  Its names are resolved when all steps are known. */
-static int save_needs_value(struct def_reader *r, const struct json_value *v, void *into)
-{
-	(void)into;
-	r->needed = *v;
-	return 0;
-}
-
 int def_parse_step_kind(struct def_reader *r, const struct json_value *v, void *into)
 {
 	return def_parse_kind(r, v, false, &((struct saga_step_def *)into)->run);
@@ -202,7 +194,7 @@ static int parse_step_optional(struct def_reader *r, const struct json_value *v,
 static const struct def_key step_keys[] = {
     {"id", def_store_name, offsetof(struct saga_step_def, name)},
     {"when", def_store_string, offsetof(struct saga_step_def, when)},
-    {"needs", save_needs_value, 0},
+    {"needs", def_skip_value, 0},
     {"params", parse_step_params, 0},
     {"dir", def_store_template, offsetof(struct saga_step_def, dir)},
     {"shell", def_parse_shell_words, offsetof(struct saga_step_def, shell_words)},
@@ -239,14 +231,10 @@ static int check_step_keys(struct def_reader *r, const struct saga_step_def *s, 
 	const struct step_kind *kind = s->run.kind;
 	const char *why;
 
-	if (!def_has_one_kind(&s->run)) {
-		buf_clear(&r->room);
-		step_kind_put_names(&r->room, false);
-		return def_fail_at(r, at, "a step must have exactly one of %.*s", (int)r->room.len,
-		                   r->room.data);
-	}
+	if (!def_has_one_kind(&s->run))
+		return def_fail_at(r, at, "a step must have exactly one of " STEP_KIND_NAMES);
 	why = kind->check != NULL ? kind->check(s) : NULL;
-	if (why == NULL && s->run.params != NULL && !kind->has_params)
+	if (why == NULL && s->run.params != NULL && kind != &step_saga)
 		why = "'params' is allowed only together with 'saga'";
 	return why != NULL ? def_fail_at(r, at, "%s", why) : 0;
 }

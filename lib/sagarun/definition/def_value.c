@@ -128,6 +128,12 @@ const char **def_parse_assignments(struct def_reader *r, const struct json_value
 	return list;
 }
 
+int def_skip_value(struct def_reader *r, const struct json_value *v, void *into)
+{
+	(void)r, (void)v, (void)into;
+	return 0;
+}
+
 int def_parse_bool(struct def_reader *r, const struct json_value *v, void *ret_bool)
 {
 	if (v->type != JSON_BOOL)
@@ -201,10 +207,9 @@ static void set_unknown_key_error(struct def_reader *r, const struct def_key *ke
 		if (strncmp(keys->name, "x-", 2) != 0)
 			buf_printf(&valid, "%s'%s'", valid.len > 0 ? ", " : "", keys->name);
 	/* The parser of the last entry accepts the keys that select the kind of a command. */
-	if (keys->parse != NULL) {
-		buf_add_str(&valid, ", and one of ");
-		step_kind_put_names(&valid, keys->parse != def_parse_step_kind);
-	}
+	if (keys->parse != NULL)
+		buf_printf(&valid, ", and one of %s",
+		           keys->parse == def_parse_step_kind ? STEP_KIND_NAMES : UNDO_KIND_NAMES);
 	err_set(r->e, EBADMSG, "unknown key '%.*s' (valid keys: %.*s)", (int)r->member.key_len,
 	        r->member.key, (int)valid.len, valid.len > 0 ? valid.data : "");
 	buf_done(&valid);

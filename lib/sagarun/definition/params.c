@@ -54,7 +54,7 @@ void saga_params_encode(struct buf *to, const char *const *pairs, size_t count)
 
 struct span saga_params_find(struct span params, const char *name)
 {
-	const struct json_value object = {.p = params.p, .len = params.len, .type = JSON_OBJECT};
+	const struct json_value object = saga_json_value(params);
 	const struct json_value v = json_each_find(&object, name);
 
 	return v.type == JSON_STRING ? (struct span){v.p, v.len} : (struct span){"", 0};
@@ -78,18 +78,15 @@ int saga_params_put_value(struct buf *to, struct span params, struct span name, 
 
 bool saga_params_is_bytes_key(struct span key)
 {
-	const size_t len = strlen(BYTES_SUFFIX);
-
-	return key.len > len && memcmp(key.p + key.len - len, BYTES_SUFFIX, len) == 0;
+	return key.len > strlen(BYTES_SUFFIX) && span_has_suffix(key, span_str(BYTES_SUFFIX));
 }
 
 int saga_params_resolve(struct buf *to, const struct saga_def *d, struct span given, struct err *e)
 {
-	const struct json_value object = {.p = given.p, .len = given.len, .type = JSON_OBJECT};
 	struct json_each it;
 	struct json_member m;
 
-	json_each_begin(&it, &object);
+	saga_json_begin(&it, given);
 	while (json_each_next(&it, &m))
 		if (saga_def_find_param(d, (struct span){m.key, m.key_len}) == NULL &&
 		    !saga_params_is_bytes_key((struct span){m.key, m.key_len}))

@@ -95,26 +95,6 @@ unsigned placeholder_find_kinds(const char *word)
 	return kinds;
 }
 
-/* Returns the value of an object's member, or a value of type JSON_NONE if it is missing. */
-static struct json_value find_output_member(const struct json_value *v, struct span name,
-                                            struct buf *room)
-{
-	struct json_each it;
-	struct json_member m;
-	struct err ignored;
-
-	if (v->type != JSON_OBJECT)
-		return (struct json_value){.type = JSON_NONE};
-	json_each_begin(&it, v);
-	while (json_each_next(&it, &m)) {
-		buf_clear(room);
-		if (json_unescape(room, m.key, m.key_len, &ignored) == 0 && !room->failed &&
-		    span_is(buf_span(room), name))
-			return m.value;
-	}
-	return (struct json_value){.type = JSON_NONE};
-}
-
 int placeholder_put_member(struct buf *to, struct span json, struct span path, struct err *e)
 {
 	const struct span whole = path;
@@ -125,17 +105,20 @@ int placeholder_put_member(struct buf *to, struct span json, struct span path, s
 	if (json_scan(json.p, json.len, &d, e) < 0)
 		return -1;
 	v = d.value;
-	while (path.len > 0 && v.type != JSON_NONE)
-		v = find_output_member(&v, span_cut(&path, '.'), &room);
+	while (path.len > 0 && v.type != JSON_NONE) {
+		const struct span name = span_cut(&path, '.');
+
+		buf_clear(&room);
+		buf_printf(&room, "%.*s%c", (int)name.len, name.p, '\0');
+		v = room.failed ? (struct json_value){0} : json_each_find(&v, room.data);
+	}
 	buf_done(&room);
 	if (v.type == JSON_NONE)
 		return err_set(e, ENOENT, "the output has no member '%.*s'", (int)whole.len,
 		               whole.p);
 	if (v.type == JSON_STRING)
 		return json_unescape(to, v.p + 1, v.len - 2, e);
-	if (json_compact(to, &v) < 0)
-		return buf_ok(to, e);
-	return 0;
+	return json_compact(to, &v) < 0 ? buf_ok(to, e) : 0;
 }
 
 static bool is_file_name_char(char c)

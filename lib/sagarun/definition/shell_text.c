@@ -1,5 +1,6 @@
 #include "sagarun/definition/shell_text.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "base/count.h"
@@ -10,8 +11,7 @@
 
 static bool is_shell_name_char(char c)
 {
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-	       c == '_';
+	return isalnum((unsigned char)c) || c == '_';
 }
 
 /*

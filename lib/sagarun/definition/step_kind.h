@@ -61,7 +61,6 @@ struct step_kind {
 	bool for_undo;    /* `check` and `undo` may be of this kind too. */
 	/* The step has no `undo` key, because an attempt of the same kind undoes it. */
 	bool undoes_itself;
-	bool has_params; /* The key `params` is allowed. */
 	/* After SAGA_ONGOING, poll with the maximum retry delay instead of the first. */
 	bool has_long_pauses;
 
@@ -101,24 +100,16 @@ struct step_kind {
 	void (*read_exit)(struct supervisor *w);
 };
 
-/* All kinds, in the order in which messages list them. */
-#define STEP_KINDS(ROW)   \
-	ROW(step_command) \
-	ROW(step_http)    \
-	ROW(step_saga)    \
-	ROW(step_wait)
-
-#define STEP_KIND_DECLARE(kind) extern const struct step_kind kind;
-STEP_KINDS(STEP_KIND_DECLARE)
+/* A new kind needs an entry here, in these two texts for messages, and in step_kind.c. */
+extern const struct step_kind step_command, step_http, step_saga, step_wait;
+#define STEP_KIND_NAMES "'run', 'http', 'saga' or 'wait'"
+#define UNDO_KIND_NAMES "'run' or 'http'"
 
 /*
  * Returns the kind that a key selects, or NULL.  With for_undo, only the kinds that can serve as a
  * check or undo are considered.
  */
 const struct step_kind *step_kind_find(const struct json_member *key, bool for_undo);
-
-/* Appends the names of the kinds for a message, such as "'run', 'http' or 'wait'". */
-void step_kind_put_names(struct buf *to, bool for_undo);
 
 /* Returns true if the step ends at a time or on a signal, without running a process. */
 static inline bool step_needs_no_process(const struct saga_step_def *d)

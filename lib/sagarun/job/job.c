@@ -10,7 +10,6 @@
 
 void job_request_encode(struct buf *to, const struct job_request *r)
 {
-	char time[TEXT_TIME_LEN];
 
 	buf_add_char(to, '{');
 	json_add_str(to, "saga", r->name);
@@ -19,10 +18,8 @@ void job_request_encode(struct buf *to, const struct job_request *r)
 		buf_printf(to, ",\"priority\":%d", r->priority);
 	json_add_optional(to, "tags", r->tags);
 	json_add_optional(to, "keys", r->keys);
-	if (r->at_ns != 0) {
-		text_put_time(time, r->at_ns);
-		json_add_span(to, "at", (struct span){time, sizeof(time)});
-	}
+	if (r->at_ns != 0)
+		json_add_time(to, "at", r->at_ns);
 	json_add_optional(to, "command", r->command);
 	if (r->environment.len > 0)
 		json_add_span(to, "saved", r->environment);
@@ -151,18 +148,12 @@ static struct span find_signal_member(const struct json_value *signal, const cha
 
 size_t job_list_signals(const struct job_request *r, struct job_signal ret[JOB_SIGNALS_MAX])
 {
-	const struct json_value array = {
-	    .p = r->signals.p, .len = r->signals.len, .type = JSON_ARRAY};
 	struct json_each it;
 	struct json_member m;
 	size_t count = 0;
 
-	if (array.len == 0)
-		return 0;
-	json_each_begin(&it, &array);
+	saga_json_begin(&it, r->signals);
 	while (count < JOB_SIGNALS_MAX && json_each_next(&it, &m)) {
-		if (m.value.type != JSON_OBJECT)
-			continue;
 		ret[count] = (struct job_signal){find_signal_member(&m.value, "name", JSON_STRING),
 		                                 find_signal_member(&m.value, "output", JSON_NONE),
 		                                 find_signal_member(&m.value, "by", JSON_STRING)};
@@ -192,10 +183,7 @@ static bool has_tag(struct span tags, const struct json_value *tag)
 	struct json_each it;
 	struct json_member m;
 
-	if (tags.len == 0)
-		return false;
-	json_each_begin(&it,
-	                &(struct json_value){.p = tags.p, .len = tags.len, .type = JSON_ARRAY});
+	saga_json_begin(&it, tags);
 	while (json_each_next(&it, &m))
 		if (span_is(quoted_text(&m.value), quoted_text(tag)))
 			return true;
@@ -207,10 +195,7 @@ bool job_tags_are_met(struct span needed, struct span offered)
 	struct json_each it;
 	struct json_member m;
 
-	if (needed.len == 0)
-		return true;
-	json_each_begin(&it,
-	                &(struct json_value){.p = needed.p, .len = needed.len, .type = JSON_ARRAY});
+	saga_json_begin(&it, needed);
 	while (json_each_next(&it, &m))
 		if (!has_tag(offered, &m.value))
 			return false;

@@ -110,14 +110,12 @@ int job_def_check(const struct saga_def *d, struct err *e)
 
 void job_def_put_command(struct buf *to, const struct job_request *r, struct span settings)
 {
-	const struct json_value params = {
-	    .p = r->params.p, .len = r->params.len, .type = JSON_OBJECT};
 	const char *separator = "";
 	struct json_each it;
 	struct json_member m;
 
 	buf_printf(to, "{\"saga\":\"%s\",\"params\":{", r->name);
-	json_each_begin(&it, &params);
+	saga_json_begin(&it, r->params);
 	for (; json_each_next(&it, &m); separator = ",")
 		if (!saga_params_is_bytes_key((struct span){m.key, m.key_len}))
 			buf_printf(to, "%s\"%.*s\":{}", separator, (int)m.key_len, m.key);
@@ -140,21 +138,14 @@ bool job_def_is_command(struct span definition)
 	static const char *const saga_keys[] = {"saga", "params", "steps", NULL};
 	static const char *const step_keys[] = {"id",   "run",    "timeout", "retry",
 	                                        "once", "output", NULL};
-	const struct json_value saga = {
-	    .p = definition.p, .len = definition.len, .type = JSON_OBJECT};
-	const struct json_value steps = json_each_find(&saga, "steps");
-	struct json_value run;
-	struct json_each it;
-	struct json_member step;
+	const struct json_value saga = saga_json_value(definition);
+	const struct json_value steps = json_each_find(&saga, "steps"),
+				step = json_each_first(&steps);
+	const struct json_value run = json_each_find(&step, "run");
 
-	if (json_each_count(&steps) != 1 || !has_only_keys(&saga, saga_keys))
-		return false;
-	json_each_begin(&it, &steps);
-	if (!json_each_next(&it, &step))
-		return false;
-	run = json_each_find(&step.value, "run");
 	return span_is((struct span){run.p, run.len}, span_str(COMMAND_MARK)) &&
-	       has_only_keys(&step.value, step_keys);
+	       json_each_count(&steps) == 1 && has_only_keys(&saga, saga_keys) &&
+	       has_only_keys(&step, step_keys);
 }
 
 /* Returns a JSON string as a word of the definition that expands to the string's text. */
@@ -240,13 +231,11 @@ static void put_step_without_comment(struct buf *to, const struct json_value *st
 /* Deeper members named "comment" stay, because they may be data, as in the body of a request. */
 void job_def_strip_comments(struct buf *to, struct span definition)
 {
-	const struct json_value saga = {
-	    .p = definition.p, .len = definition.len, .type = JSON_OBJECT};
 	struct json_each members, steps;
 	struct json_member m, step;
 
 	buf_add_char(to, '{');
-	for (json_each_begin(&members, &saga); json_each_next(&members, &m);) {
+	for (saga_json_begin(&members, definition); json_each_next(&members, &m);) {
 		if (!json_key_is(&m, "steps") || m.value.type != JSON_ARRAY) {
 			put_unless_comment(to, &m);
 			continue;

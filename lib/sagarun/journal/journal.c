@@ -13,13 +13,11 @@
 #include "sagarun/environment/cipher.h"
 #include "sagarun/journal/journal_impl.h"
 
-int journal_init(struct saga_journal *j, struct evlog *store, const char *id, struct err *e)
+void journal_init(struct saga_journal *j, struct evlog *store, const char *id)
 {
 	*j = (struct saga_journal){.store = store};
-	memcpy(j->id, id, strlen(id) + 1);
-	j->commit = commit_new();
-	j->seqs = calloc(1, sizeof(*j->seqs));
-	return j->commit == NULL || j->seqs == NULL ? err_set(e, ENOMEM, "out of memory") : 0;
+	snprintf(j->id, sizeof(j->id), "%s", id);
+	snprintf(j->stream, sizeof(j->stream), SAGA_STREAM_PREFIX "%s", j->id);
 }
 
 void journal_rewind(struct saga_journal *j)
@@ -28,10 +26,7 @@ void journal_rewind(struct saga_journal *j)
 	saga_def_free(j->def);
 	free(j->outputs);
 	free(j->printed);
-	free(j->message);
-	free(j->dirs);
-	free(j->texts);
-	free(j->environments);
+	free(j->steps);
 	free(j->output_order);
 	arena_done(&j->memory);
 	buf_clear(&j->definition);
@@ -40,7 +35,8 @@ void journal_rewind(struct saga_journal *j)
 	buf_clear(&j->transcript);
 	j->saga = NULL;
 	j->def = NULL;
-	j->outputs = j->printed = j->message = j->dirs = j->texts = j->environments = NULL;
+	j->outputs = j->printed = NULL;
+	j->steps = NULL;
 	j->variables = j->env = j->keys = j->environment = j->last_environment = span_str("");
 	j->output_order = NULL;
 	j->capacity = j->output_count = 0;
@@ -55,9 +51,6 @@ void journal_done(struct saga_journal *j)
 {
 	journal_rewind(j);
 	commit_free(j->commit);
-	if (j->seqs != NULL)
-		seqs_done(j->seqs);
-	free(j->seqs);
 	buf_done(&j->definition);
 	buf_done(&j->params);
 	buf_done(&j->dir);
@@ -68,16 +61,6 @@ void journal_done(struct saga_journal *j)
 }
 
 /* ---- Reading. */
-
-void journal_stream_name(const struct saga_journal *j, struct saga_stream *ret)
-{
-	const size_t prefix = sizeof(SAGA_STREAM_PREFIX) - 1;
-	size_t len = strlen(j->id);
-
-	memcpy(ret->name, SAGA_STREAM_PREFIX, prefix);
-	memcpy(ret->name + prefix, j->id, len + 1);
-	ret->span = (struct span){ret->name, prefix + len};
-}
 
 /*
  * Grows the arrays that have an element per step.  At least one element is allocated, because a
@@ -93,11 +76,7 @@ static int reserve_journal_steps(struct saga_journal *j, struct err *e)
 		return 0;
 	j->outputs = array_grow(j->outputs, j->capacity, room, sizeof(*j->outputs), &failed);
 	j->printed = array_grow(j->printed, j->capacity, room, sizeof(*j->printed), &failed);
-	j->message = array_grow(j->message, j->capacity, room, sizeof(*j->message), &failed);
-	j->dirs = array_grow(j->dirs, j->capacity, room, sizeof(*j->dirs), &failed);
-	j->texts = array_grow(j->texts, j->capacity, room, sizeof(*j->texts), &failed);
-	j->environments =
-	    array_grow(j->environments, j->capacity, room, sizeof(*j->environments), &failed);
+	j->steps = array_grow(j->steps, j->capacity, room, sizeof(*j->steps), &failed);
 	j->output_order =
 	    array_grow(j->output_order, j->capacity, room, sizeof(*j->output_order), &failed);
 	if (failed)
@@ -179,9 +158,9 @@ static int store_record_environment(struct saga_journal *j, const struct saga_re
 	if (r->kind == SAGA_BEGUN)
 		j->environment = j->last_environment;
 	else if (r->kind == SAGA_ADDED_STEP)
-		j->environments[j->def->count - 1] = j->last_environment;
+		j->steps[j->def->count - 1].environment = j->last_environment;
 	else if (r->kind == SAGA_STARTED)
-		j->environments[r->step] = j->last_environment;
+		j->steps[r->step].environment = j->last_environment;
 	return 0;
 }
 
@@ -192,7 +171,7 @@ static int load_added_step(struct saga_journal *j, struct span step, struct err 
 		return -1;
 	if (saga_grow(j->saga) < 0)
 		return err_set(e, ENOMEM, "out of memory");
-	return store_journal_json(j, &j->texts[j->def->count - 1], step, e);
+	return store_journal_json(j, &j->steps[j->def->count - 1].text, step, e);
 }
 
 static int set_step_output(struct saga_journal *j, size_t step, struct span json, struct err *e)
@@ -229,23 +208,6 @@ static int store_record_output(struct saga_journal *j, const struct saga_record 
 }
 
 /*
- * Returns the existing step with the same name as the step that this record adds, or SAGA_NO_STEP.
- * Names of steps contain no escapes.
- */
-static uint16_t find_duplicate_step(const struct saga_journal *j, const struct saga_record *r)
-{
-	const struct json_value *id = NULL;
-	struct err ignored;
-	struct json_doc d;
-
-	if (json_scan(r->definition.p, r->definition.len, &d, &ignored) == 0)
-		id = json_find(&d, "id");
-	return id == NULL || id->type != JSON_STRING
-	           ? SAGA_NO_STEP
-	           : saga_def_find_step(j->def, (struct span){id->p + 1, id->len - 2});
-}
-
-/*
  * Returns true if a script's record is to be ignored, because its writer missed an earlier record
  * that was not durable yet.  Such a record had no effect.
  */
@@ -259,7 +221,8 @@ static bool is_ignored_record(const struct saga_journal *j, const struct saga_re
 	if (r->kind == SAGA_FINISHED)
 		return way == SAGA_COMMITTED || way == SAGA_ROLLED_BACK;
 	return r->kind == SAGA_ADDED_STEP &&
-	       (way != SAGA_FORWARD || find_duplicate_step(j, r) != SAGA_NO_STEP);
+	       (way != SAGA_FORWARD ||
+	        saga_def_find_step(j->def, saga_find_text(r->definition, "id")) != SAGA_NO_STEP);
 }
 
 /*
@@ -308,13 +271,11 @@ static int verify_record_signature(const struct saga_journal *j, const struct fr
                                    struct err *e)
 {
 	const struct sign_record r = {f->stream, f->id, f->type, f->data};
-	struct saga_stream stream;
 
 	if (j->sign == NULL || j->trusts || j->is_checked_by_caller || is_job_record(j, f))
 		return 0;
-	journal_stream_name(j, &stream);
-	if (j->sign->has_key && span_is(f->stream, stream.span) && has_expected_version(j, f) &&
-	    sign_verify(f->attrs, j->sign, &r))
+	if (j->sign->has_key && span_is(f->stream, span_str(j->stream)) &&
+	    has_expected_version(j, f) && sign_verify(f->attrs, j->sign, &r))
 		return 0;
 	return fail_untrusted_journal(j, "some records are not signed by you", e);
 }
@@ -366,7 +327,7 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 		return -1;
 	if (saga_record_decode(f->type, f->data, j->def, &r, e) < 0)
 		return -1;
-	/* journal_replace_request() has changed the job since it was read. */
+	/* `sagarun change` or a signal has replaced the job since it was read. */
 	if (r.kind == SAGA_SUBMITTED && j->def != NULL && saga_is_queued(j->saga) &&
 	    f->version > j->next)
 		journal_rewind(j);
@@ -395,7 +356,8 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 		return -1;
 	if (store_record_output(j, &r, e) < 0)
 		return -1;
-	if (r.kind == SAGA_ENDED && store_journal_json(j, &j->message[r.step], r.message, e) < 0)
+	if (r.kind == SAGA_ENDED &&
+	    store_journal_json(j, &j->steps[r.step].message, r.message, e) < 0)
 		return -1;
 	if (r.variables.len > 0 && store_journal_json(j, &j->variables, r.variables, e) < 0)
 		return -1;
@@ -404,7 +366,7 @@ int journal_apply_event(struct saga_journal *j, struct frame *f, struct err *e)
 	if (r.keys.len > 0 && store_journal_json(j, &j->keys, r.keys, e) < 0)
 		return -1;
 	if (r.kind == SAGA_STARTED && r.phase == SAGA_RUN && r.dir.len > 0 &&
-	    store_journal_json(j, &j->dirs[r.step], r.dir, e) < 0)
+	    store_journal_json(j, &j->steps[r.step].dir, r.dir, e) < 0)
 		return -1;
 	if (r.environment.len > 0 && store_record_environment(j, &r, e) < 0)
 		return -1;
@@ -435,38 +397,32 @@ int journal_check_length(const struct saga_journal *j, struct err *e)
 	return 0;
 }
 
-static int fail_deleted_journal(const struct saga_journal *j, struct err *e)
-{
-	return err_set(
-	    e, EVLOG_DELETED,
-	    "the journal of saga '%s' was deleted with 'evlog rm --hard', so it cannot be "
-	    "shown, continued or undone; use another id for a new saga",
-	    j->id);
-}
-
 int journal_read(struct saga_journal *j, struct err *e)
 {
-	uint64_t end = evlog_durable(j->store);
-	struct saga_stream stream;
+	const uint64_t end = evlog_durable(j->store);
+	struct seqs seqs = {0};
 	struct frame f;
+	int r;
 
 	if (end == j->read_through)
 		return 0;
-	journal_stream_name(j, &stream);
-	j->seqs->len = 0;
-	if (evlog_stream_seqs(j->store, stream.span, j->next, UINT32_MAX, end, j->seqs, e) < 0)
-		return e->code == EVLOG_DELETED ? fail_deleted_journal(j, e)
-		                                : err_wrap(e, "read '%s'", stream.name);
-	for (size_t i = 0; i < j->seqs->len && !j->is_outdated; i++) {
-		int r = evlog_get(j->store, j->seqs->v[i], &f, e);
-
-		if (r == 0)
-			r = err_set(e, EVLOG_DAMAGED, "an event is missing");
-		if (r < 0 || journal_apply_event(j, &f, e) < 0)
-			return err_wrap(e, "read '%s'", stream.name);
+	r = evlog_stream_seqs(j->store, span_str(j->stream), j->next, UINT32_MAX, end, &seqs, e);
+	for (size_t i = 0; r >= 0 && i < seqs.len && !j->is_outdated; i++) {
+		r = evlog_get(j->store, seqs.v[i], &f, e);
+		if (r >= 0)
+			r = r > 0 ? journal_apply_event(j, &f, e)
+			          : err_set(e, EVLOG_DAMAGED, "an event is missing");
 	}
-	if (journal_check_length(j, e) < 0)
-		return err_wrap(e, "read '%s'", stream.name);
+	r = r < 0 || journal_check_length(j, e) < 0 ? -1 : (int)seqs.len;
+	seqs_done(&seqs);
+	if (r < 0 && e->code == EVLOG_DELETED)
+		return err_set(
+		    e, EVLOG_DELETED,
+		    "the journal of saga '%s' was deleted with 'evlog rm --hard', so it cannot be "
+		    "shown, continued or undone; use another id for a new saga",
+		    j->id);
+	if (r < 0)
+		return err_wrap(e, "read '%s'", j->stream);
 	j->read_through = end;
-	return (int)j->seqs->len;
+	return r;
 }

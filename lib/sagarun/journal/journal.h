@@ -33,9 +33,17 @@ struct journal_job {
 	bool is_cancelled;            /* An operator has asked for the rollback. */
 };
 
+/* What the records say about a step.  The journal owns the memory, and a span may be empty. */
+struct journal_step {
+	struct span message; /* The message of its last attempt, as a JSON string. */
+	struct span dir; /* In a job, the JSON directory in which a step with an undo has run. */
+	struct span text, environment; /* In a script, its JSON and its encrypted environment. */
+};
+
 struct saga_journal {        /* Callers may read the members. */
 	struct evlog *store; /* The store is borrowed. */
 	char id[SAGA_ID_MAX + 1];
+	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX]; /* The name of its stream. */
 	struct saga_def *def; /* The definition, or NULL if the saga does not exist yet. */
 	struct saga *saga;    /* The state after the records that were read. */
 	/* The JSON definition from the first record.  For a script it has no steps. */
@@ -44,19 +52,15 @@ struct saga_journal {        /* Callers may read the members. */
 	struct buf dir; /* Working directory of the commands as a C string, or "" if any will do. */
 	struct span variables, env,
 	    keys; /* These members of the records, which the journal owns. */
-	/* The encrypted environments of the saga and of each step of a script, or empty spans. */
-	struct span environment, *environments;
+	/* The encrypted environment of the saga, or an empty span. */
+	struct span environment;
 	/* For writing: the environment of a script's call that repeats a step, or an empty span. */
 	struct span repeat_environment;
 	/* The output of each step as JSON, or an empty span.  The journal owns the memory. */
 	struct span *outputs;
 	/* For each step of a script, how its exact output differs; see output.h. */
 	struct span *printed;
-	/* For each step, the message of its last attempt, as a JSON string. */
-	struct span *message;
-	struct span
-	    *dirs; /* In a job, the JSON directory in which each step with an undo has run. */
-	struct span *texts; /* For each step of a script, the JSON text with which it was added. */
+	struct journal_step *steps;
 	/*
 	 * The steps that have an output, in the order in which the outputs were recorded.
 	 * outputs_replaced counts how often a step's output was replaced by a later record.
@@ -75,7 +79,7 @@ struct saga_journal {        /* Callers may read the members. */
 	 * if the records are only displayed.
 	 */
 	const struct saga_sign *sign;
-	bool trusts_dirs; /* No other user can have chosen `dirs`. */
+	bool trusts_dirs; /* No other user can have chosen the `dir` of a step. */
 	bool trusts;      /* Also accept records that are not signed. */
 	/* The caller has compared the definition with its own, so signatures are not verified. */
 	bool is_checked_by_caller;
@@ -96,7 +100,6 @@ struct saga_journal {        /* Callers may read the members. */
 	struct buf transcript;
 	size_t capacity; /* Number of steps for which the arrays are allocated. */
 	struct commit *commit;
-	struct seqs *seqs;
 	struct buf data;
 	/*
 	 * Copy of the current event, because other users could change the log while we verify it.
@@ -114,9 +117,9 @@ struct saga_journal {        /* Callers may read the members. */
 
 /*
  * Initializes a journal without reading it.  The id must satisfy saga_id_is_valid().  Call
- * journal_done() afterwards, even if this fails.
+ * journal_done() afterwards.
  */
-int journal_init(struct saga_journal *j, struct evlog *store, const char *id, struct err *e);
+void journal_init(struct saga_journal *j, struct evlog *store, const char *id);
 void journal_done(struct saga_journal *j);
 
 /*
@@ -222,6 +225,12 @@ static inline uint64_t journal_job_order(const struct saga_journal *j)
 	return j->job.request.order != 0 ? j->job.request.order : j->job.seq;
 }
 
+/*
+ * Returns a copy of the state, which the caller frees, or NULL if memory runs out.  If `def` is not
+ * the journal's definition, it is the state of a job that is about to begin with `def`.
+ */
+struct saga *journal_copy_state(const struct saga_journal *j, const struct saga_def *def);
+
 struct job_submission {
 	const char *id;
 	struct span request; /* The result of job_request_encode(). */
@@ -254,12 +263,5 @@ struct queued_job {
 /* Adds the records of journal_cancel_queued() to a commit, which must be atomic. */
 int journal_add_cancellation(struct evlog *store, const struct queued_job *job,
                              const struct saga_record *undoing, struct commit *c, struct err *e);
-
-/*
- * Replaces the journal of a queued job by a journal with this request, without a sync.  Returns the
- * same values as journal_append(), but does not apply the change to *j.  Fails with EINVAL if the
- * request could not be read again, as when a signal is nested too deeply.
- */
-int journal_replace_request(struct saga_journal *j, const struct job_request *r, struct err *e);
 
 #endif

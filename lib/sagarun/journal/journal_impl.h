@@ -5,14 +5,6 @@
 #include "evlog/event/event.h"
 #include "sagarun/journal/journal.h"
 
-struct saga_stream {
-	/* Name of the stream, as a C string. */
-	char name[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
-	struct span span;
-};
-
-void journal_stream_name(const struct saga_journal *j, struct saga_stream *ret);
-
 /*
  * Verifies and applies *f, the event with version j->next.  Afterwards the spans of *f may point
  * into j->copy.

@@ -9,28 +9,17 @@
 
 /* ---- Reading. */
 
-static void load_submitter_trace(struct journal_job *job, struct span attributes)
-{
-	const struct json_value *v;
-	struct err ignored;
-	struct json_doc d;
-
-	if (json_scan(attributes.p, attributes.len, &d, &ignored) < 0)
-		return;
-	v = json_find(&d, "traceparent");
-	if (v != NULL && v->type == JSON_STRING && v->len == TRACE_TEXT_LEN + 2)
-		memcpy(job->trace, v->p + 1, TRACE_TEXT_LEN);
-}
-
 int journal_load_submission(struct saga_journal *j, const struct frame *f, struct err *e)
 {
+	const struct span trace = saga_find_text(f->attrs, "traceparent");
 	char empty[SAGA_NAME_MAX + 64];
 
 	buf_add(&j->job.text, f->data.p, f->data.len);
 	if (buf_ok(&j->job.text, e) < 0 ||
 	    job_request_decode(buf_span(&j->job.text), &j->job.request, e) < 0)
 		return -1;
-	load_submitter_trace(&j->job, f->attrs);
+	if (trace.len == TRACE_TEXT_LEN)
+		memcpy(j->job.trace, trace.p, trace.len);
 	/* The parser accepts a definition without steps only for a script. */
 	snprintf(empty, sizeof(empty), "{\"saga\":\"%s\",\"script\":true,\"steps\":[]}",
 	         j->job.request.name);
@@ -121,11 +110,11 @@ int journal_add_removal_with_inner(const struct saga_journal *j, struct commit *
 	for (size_t at = 0; r == 0 && at < all.ids.len; at += strlen(all.ids.data + at) + 1) {
 		struct saga_journal inner;
 
-		r = journal_init(&inner, j->store, all.ids.data + at, e);
+		journal_init(&inner, j->store, all.ids.data + at);
 		inner.is_brief = ret_keys == NULL;
-		if (r == 0 && journal_read(&inner, e) < 0)
+		if (journal_read(&inner, e) < 0)
 			r = e->code == EVLOG_DELETED ? 0 : -1;
-		else if (r == 0 && is_ended_inner_saga(&inner, &all))
+		else if (is_ended_inner_saga(&inner, &all))
 			r = remove_and_list_inner(&inner, &all, e);
 		journal_done(&inner);
 	}

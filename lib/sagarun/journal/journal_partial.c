@@ -19,7 +19,6 @@
 
 struct partial_reader {
 	struct saga_journal *j;
-	struct saga_stream stream;
 	uint64_t end;         /* Events after this sequence are ignored. */
 	uint32_t first, last; /* First and last version of the stream. */
 	struct err *e;
@@ -28,7 +27,17 @@ struct partial_reader {
 /* Reads the event with this version.  Returns 1 if found, 0 if not, or -1 on error. */
 static int read_journal_event(struct partial_reader *l, uint32_t version, struct frame *f)
 {
-	return evlog_get_version(l->j->store, l->stream.span, version, l->end, f, l->e);
+	return evlog_get_version(l->j->store, span_str(l->j->stream), version, l->end, f, l->e);
+}
+
+/* Returns 1 on success, 0 if the event is missing, or -1 on error. */
+static int apply_journal_event(struct partial_reader *l, uint32_t version)
+{
+	struct frame f;
+	const int r = read_journal_event(l, version, &f);
+
+	l->j->next = version;
+	return r > 0 && journal_apply_event(l->j, &f, l->e) < 0 ? -1 : r;
 }
 
 static bool has_record_kind(const struct frame *f, enum saga_record_kind kind)
@@ -96,7 +105,8 @@ static int locate_step_records(struct partial_reader *l, struct span name, uint3
 	saga_put_attempt_id(&id, span_str(l->j->id), text, SAGA_RUN, 1);
 	r = buf_ok(&id, l->e);
 	if (r == 0)
-		r = evlog_find_by_id(l->j->store, l->stream.span, buf_span(&id), l->end, &f, l->e);
+		r = evlog_find_by_id(l->j->store, span_str(l->j->stream), buf_span(&id), l->end, &f,
+		                     l->e);
 	buf_done(&id);
 	if (r > 0)
 		*ret = find_step_start(l, f.version);
@@ -111,12 +121,10 @@ static bool load_needed_records(struct partial_reader *l, struct span name)
 {
 	uint32_t last = find_step_start(l, l->last);
 	uint32_t other;
-	struct frame f;
 	int found;
 
-	l->j->next = l->first;
-	if (last == 0 || read_journal_event(l, l->first, &f) <= 0 ||
-	    journal_apply_event(l->j, &f, l->e) < 0 || !l->j->def->script || l->j->def->count > 0)
+	if (last == 0 || apply_journal_event(l, l->first) <= 0 || !l->j->def->script ||
+	    l->j->def->count > 0)
 		return false;
 	found = locate_step_records(l, name, &other);
 	/* A new step could exceed SAGA_STEPS_MAX, and only a full read can count the steps. */
@@ -139,24 +147,18 @@ int journal_read_end(struct saga_journal *j, struct err *e)
 	struct frame f;
 	int r;
 
-	journal_stream_name(j, &l.stream);
-	r = evlog_stream_head(j->store, l.stream.span, l.end, &f, e);
+	r = evlog_stream_head(j->store, span_str(j->stream), l.end, &f, e);
 	if (r <= 0 || !has_record_kind(&f, SAGA_FINISHED))
 		return r < 0 ? -1 : 0;
 	l.last = f.version;
-	r = evlog_first_version(j->store, l.stream.span, l.end, &l.first, e);
+	r = evlog_first_version(j->store, span_str(j->stream), l.end, &l.first, e);
 	if (r > 0)
-		r = read_journal_event(&l, l.first, &f);
+		r = apply_journal_event(&l, l.first);
 	if (r > 0)
-		r = journal_apply_event(j, &f, e) < 0 ? -1 : 1;
-	j->next = l.last;
-	if (r > 0)
-		r = read_journal_event(&l, l.last, &f);
-	if (r > 0)
-		r = journal_apply_event(j, &f, e) < 0 ? -1 : 1;
+		r = apply_journal_event(&l, l.last);
 	if (r <= 0)
 		journal_rewind(j);
-	return r < 0 ? err_wrap(e, "read '%s'", l.stream.name) : r;
+	return r < 0 ? err_wrap(e, "read '%s'", j->stream) : r;
 }
 
 static bool are_all_steps_settled(struct saga *s, int64_t now_ns)
@@ -179,12 +181,11 @@ int journal_read_partial(struct saga_journal *j, struct span name, struct err *e
 	struct frame f;
 	bool is_read;
 
-	journal_stream_name(j, &l.stream);
-	if (evlog_stream_head(j->store, l.stream.span, l.end, &f, &why) <= 0)
+	if (evlog_stream_head(j->store, span_str(j->stream), l.end, &f, &why) <= 0)
 		return 0;
 	l.last = f.version;
 	if (l.last < PARTIAL_MIN_RECORDS ||
-	    evlog_first_version(j->store, l.stream.span, l.end, &l.first, &why) <= 0 ||
+	    evlog_first_version(j->store, span_str(j->stream), l.end, &l.first, &why) <= 0 ||
 	    l.last - l.first < PARTIAL_MIN_RECORDS)
 		return 0;
 	j->on_record = NULL;

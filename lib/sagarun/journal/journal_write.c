@@ -18,25 +18,19 @@ static void put_record_attributes(const struct saga_journal *j, const struct sag
                                   const struct saga_def *def, const struct event *ev,
                                   struct buf *to)
 {
-	static const char name[] = "{\"traceparent\":\"";
-	struct buf id = {0};
+	const bool has_attempt = r->kind == SAGA_STARTED || r->kind == SAGA_ENDED;
+	const struct saga_attempt attempt = {has_attempt ? def->steps[r->step].name : NULL,
+	                                     r->phase, r->attempt};
+	char trace[TRACE_TEXT_LEN + 1];
 
-	if (r->kind == SAGA_STARTED || r->kind == SAGA_ENDED)
-		saga_put_attempt_id(&id, span_str(j->id), def->steps[r->step].name, r->phase,
-		                    r->attempt);
-	buf_add_str(to, name);
-	saga_put_traceparent(to, j->trace, buf_span(&id));
-	if (to->len == sizeof(name) - 1)
-		buf_clear(to);
-	else
-		buf_add_char(to, '"');
+	if (saga_make_traceparent(trace, j->trace, span_str(j->id), has_attempt ? &attempt : NULL))
+		buf_printf(to, "{\"traceparent\":\"%s\"", trace);
 	if (j->sign != NULL && !journal_is_job(j)) {
 		buf_add_char(to, to->len == 0 ? '{' : ',');
 		sign_put_mac(to, j->sign,
 		             &(struct sign_record){ev->stream, ev->id, ev->type, ev->data});
 	}
 	buf_add_char(to, to->len == 0 ? '-' : '}');
-	buf_done(&id);
 }
 
 /* Returns true for the record of a supervisor, which has no token because it needs no lock. */
@@ -45,20 +39,27 @@ static bool is_known_outcome(const struct saga_record *r)
 	return r->kind == SAGA_ENDED && r->token == 0 && r->why != SAGA_LOST;
 }
 
+/* Most journals are only read, so the commit is allocated for the first write. */
+static int begin_commit(struct saga_journal *j, struct err *e)
+{
+	if (j->commit == NULL && (j->commit = commit_new()) == NULL)
+		return err_set(e, ENOMEM, "out of memory");
+	commit_clear(j->commit);
+	return 0;
+}
+
 static int add_record_to_commit(struct saga_journal *j, const struct saga_record *r,
                                 const struct saga_def *def, struct expect expect, uint32_t version,
                                 struct err *e)
 {
 	const char *type = saga_record_type(r->kind);
 	struct saga_record named = *r;
-	struct saga_stream stream;
-	struct event ev = {.type = span_str(type), .expect = expect};
+	struct event ev = {.stream = span_str(j->stream), .type = span_str(type), .expect = expect};
 	struct buf attributes = {0};
 	struct buf worker = {0};
 	struct buf id = {0};
 	int result;
 
-	journal_stream_name(j, &stream);
 	/* The id of an attempt would make the copy of its outcome a duplicate. */
 	ev.id_given = r->kind == SAGA_ENDED && !r->keeps_steps;
 	if (ev.id_given)
@@ -82,7 +83,6 @@ static int add_record_to_commit(struct saga_journal *j, const struct saga_record
 	saga_record_encode(&j->data, &named, def);
 	j->data.failed |= worker.failed;
 	buf_done(&worker);
-	ev.stream = stream.span;
 	ev.id = buf_span(&id);
 	ev.data = buf_span(&j->data);
 	put_record_attributes(j, r, def, &ev, &attributes);
@@ -107,15 +107,13 @@ int journal_sync_store(struct evlog *store, struct err *e)
  */
 static int check_records_still_exist(struct saga_journal *j, struct err *e)
 {
-	struct saga_stream stream;
 	struct frame last;
 	int n;
 
 	/* A worker does not try again with the same journal to begin a job. */
 	if (j->def == NULL || (j->worker != NULL && saga_is_queued(j->saga)))
 		return 0;
-	journal_stream_name(j, &stream);
-	n = evlog_get_version(j->store, stream.span, j->last_version, UINT64_MAX, &last, e);
+	n = evlog_get_version(j->store, span_str(j->stream), j->last_version, UINT64_MAX, &last, e);
 	if (n < 0 || (n > 0 && last.seq == j->last_seq))
 		return n < 0 ? -1 : 0;
 	return err_set(e, EVLOG_LEASE_LOST,
@@ -155,17 +153,16 @@ int journal_sync(const struct saga_journal *j, struct err *e)
  */
 static int apply_written_records(struct saga_journal *j, size_t count, struct err *e)
 {
-	struct saga_stream stream;
 	struct frame f;
 
-	journal_stream_name(j, &stream);
 	for (size_t i = 0; i < count && !j->is_outdated; i++) {
-		int r = evlog_get_version(j->store, stream.span, j->next, UINT64_MAX, &f, e);
+		int r =
+		    evlog_get_version(j->store, span_str(j->stream), j->next, UINT64_MAX, &f, e);
 
 		if (r == 0)
 			r = err_set(e, EVLOG_DAMAGED, "an event is missing");
 		if (r < 0 || journal_apply_event(j, &f, e) < 0)
-			return err_wrap(e, "read '%s'", stream.name);
+			return err_wrap(e, "read '%s'", j->stream);
 	}
 	return journal_check_length(j, e);
 }
@@ -179,6 +176,17 @@ static enum evlog_fence_use choose_fence_use(const struct saga_journal *j,
 			return EVLOG_FENCE_CHECK;
 	return j->releases_fence && records[count - 1].kind == SAGA_FINISHED ? EVLOG_FENCE_RELEASE
 	                                                                     : EVLOG_FENCE_IGNORE;
+}
+
+struct saga *journal_copy_state(const struct saga_journal *j, const struct saga_def *def)
+{
+	struct saga *copy = saga_new(def, span_str(j->id));
+
+	if (copy != NULL && def == j->def)
+		saga_copy(copy, j->saga);
+	else if (copy != NULL)
+		copy->is_job = true;
+	return copy;
 }
 
 /*
@@ -198,12 +206,9 @@ static const char *predict_job_state(const struct saga_journal *j, const struct 
 	if (!journal_is_job(j) || last->kind == SAGA_FINISHED ||
 	    (last->kind == SAGA_STARTED && !step_needs_no_process(&def->steps[last->step])))
 		return NULL;
-	copy = saga_new(def, span_str(j->id));
+	copy = journal_copy_state(j, def);
 	if (copy == NULL)
 		return NULL;
-	copy->is_job = true;
-	if (def == j->def)
-		saga_copy(copy, j->saga);
 	for (; applied < count; applied++) {
 		struct saga_record r = records[applied];
 
@@ -223,7 +228,8 @@ int journal_append_with(struct saga_journal *j, const struct saga_def *def,
 	uint32_t version = j->next;
 	int r;
 
-	commit_clear(j->commit);
+	if (begin_commit(j, e) < 0)
+		return -1;
 	for (size_t i = 0; i < count; i++, version++) {
 		struct saga_record record = records[i];
 
@@ -263,8 +269,8 @@ static int add_completed_step(struct saga_journal *j, uint16_t step, uint32_t *v
 	int r = 0;
 
 	if (j->def->script)
-		records[count++] =
-		    (struct saga_record){.kind = SAGA_ADDED_STEP, .definition = j->texts[step]};
+		records[count++] = (struct saga_record){.kind = SAGA_ADDED_STEP,
+		                                        .definition = j->steps[step].text};
 	records[count++] = (struct saga_record){.kind = SAGA_STARTED, .step = step, .attempt = 1};
 	if (!j->def->script && d->run.signal != NULL) {
 		json_out_string(&signal, d->run.signal, strlen(d->run.signal));
@@ -292,11 +298,9 @@ static int add_completed_step(struct saga_journal *j, uint16_t step, uint32_t *v
 static int add_beginning(struct saga_journal *j, struct saga_record begun,
                          const struct saga_def *def, uint32_t *first, uint32_t *last, struct err *e)
 {
-	struct saga_stream stream;
 	struct buf keys = {0};
 	int r;
 
-	journal_stream_name(j, &stream);
 	if (j->def != NULL) {
 		*first = j->next + 1; /* The removal of the earlier journal takes a version. */
 		r = journal_add_removal_with_inner(j, j->commit, &keys, e) < 0 ? -1
@@ -304,7 +308,7 @@ static int add_beginning(struct saga_journal *j, struct saga_record begun,
 		begun.keys = buf_span(&keys);
 	} else {
 		/* The version is greater than 0 if a saga with this id was removed earlier. */
-		r = evlog_next_version(j->store, stream.span, first, e);
+		r = evlog_next_version(j->store, span_str(j->stream), first, e);
 	}
 	begun.kind = SAGA_BEGUN;
 	*last = *first;
@@ -326,8 +330,7 @@ int journal_begin(struct saga_journal *j, const struct saga_record *begun, struc
 
 	if (def == NULL)
 		return -1;
-	commit_clear(j->commit);
-	r = add_beginning(j, *begun, def, &first, &last, e);
+	r = begin_commit(j, e) < 0 ? -1 : add_beginning(j, *begun, def, &first, &last, e);
 	saga_def_free(def);
 	if (j->def != NULL)
 		journal_rewind(j);
@@ -347,8 +350,7 @@ int journal_begin(struct saga_journal *j, const struct saga_record *begun, struc
 static int commit_attempt_end(struct saga_journal *j, const struct saga_record *r,
                               struct expect expect, struct err *e)
 {
-	commit_clear(j->commit);
-	if (add_record_to_commit(j, r, j->def, expect, 0, e) < 0)
+	if (begin_commit(j, e) < 0 || add_record_to_commit(j, r, j->def, expect, 0, e) < 0)
 		return -1;
 	evlog_use_fence(j->store, choose_fence_use(j, r, 1));
 	return commit_journal_events(j, e);
@@ -369,19 +371,15 @@ int journal_end_attempt(struct saga_journal *j, const struct saga_record *r, str
 
 int journal_add_removal(const struct saga_journal *j, struct commit *c, struct err *e)
 {
-	struct event ev = {.attrs = {"-", 1}, .expect = {EXPECT_VERSION, j->next - 1}};
-	struct saga_stream stream;
-	struct buf id = {0};
-	int r;
+	struct event ev = {.stream = span_str(j->stream),
+	                   .attrs = span_str("-"),
+	                   .expect = {EXPECT_VERSION, j->next - 1}};
+	char id[sizeof("removed-4294967295")];
 
-	journal_stream_name(j, &stream);
-	buf_printf(&id, "removed-%u", j->next);
-	ev.stream = stream.span;
-	ev.id = buf_span(&id);
+	snprintf(id, sizeof(id), "removed-%u", j->next);
+	ev.id = span_str(id);
 	event_make_deletion(&ev, false);
-	r = buf_ok(&id, e) < 0 ? -1 : commit_add(c, j->store, &ev, e);
-	buf_done(&id);
-	return r;
+	return commit_add(c, j->store, &ev, e);
 }
 
 int journal_add_cancellation(struct evlog *store, const struct queued_job *job,
@@ -392,10 +390,11 @@ int journal_add_cancellation(struct evlog *store, const struct queued_job *job,
 	                                  .message = undoing->message,
 	                                  .by = undoing->by};
 	const uint32_t version = job->next_version;
-	struct saga_journal j = {.store = store, .commit = c};
+	struct saga_journal j;
 	int r;
 
-	memcpy(j.id, job->id, sizeof(j.id));
+	journal_init(&j, store, job->id);
+	j.commit = c;
 	r = add_record_to_commit(&j, &first, NULL, (struct expect){EXPECT_VERSION, version - 1},
 	                         version, e);
 	if (r == 0)
@@ -403,27 +402,4 @@ int journal_add_cancellation(struct evlog *store, const struct queued_job *job,
 		                         (struct expect){EXPECT_VERSION, version}, version + 1, e);
 	buf_done(&j.data);
 	return r;
-}
-
-int journal_replace_request(struct saga_journal *j, const struct job_request *r, struct err *e)
-{
-	struct job_submission job = {.id = j->id, .trace = j->job.trace};
-	struct commit_result result;
-
-	commit_clear(j->commit);
-	buf_clear(&j->data);
-	job_request_encode(&j->data, r);
-	job.request = buf_span(&j->data);
-	if (buf_ok(&j->data, e) < 0)
-		return -1;
-	if (job_request_decode(job.request, &(struct job_request){0}, e) < 0) {
-		e->code = EINVAL;
-		return err_wrap(e, "'%s' is not changed", j->id);
-	}
-	if (journal_add_removal(j, j->commit, e) < 0 ||
-	    journal_add_submission(j->store, &job, j->commit, e) < 0)
-		return -1;
-	if (evlog_commit(j->store, j->commit, COMMIT_ATOMIC, clock_wall_ns(), &result, e) == 0)
-		return 1;
-	return commit_error_is_rejection(e) ? 0 : -1;
 }

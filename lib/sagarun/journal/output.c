@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/base64.h"
 #include "base/json/json_out.h"
@@ -113,23 +114,17 @@ int output_check(const struct output_ref *p, struct err *e)
 
 static int read_output_file(const struct output_ref *p, struct buf *to, struct err *e)
 {
-	int fd = open_output_file(p, e);
-	ssize_t n = fd < 0 ? -1 : 1;
+	const int fd = open_output_file(p, e);
+	int r = fd < 0 ? -1 : 0;
 
-	for (off_t at = 0; n > 0; at += n) {
-		char *room = buf_reserve(to, OUTPUT_RECORD_MAX);
-
-		if (at > OUTPUT_FILE_MAX)
-			n = err_set(e, EBADMSG, "the file with the output of a step is too long");
-		else if (room == NULL)
-			n = buf_ok(to, e);
-		else
-			n = file_read_at(&io_os, fd, room, OUTPUT_RECORD_MAX,
-			                 (off_t)HEADER_LEN + at, e);
-		to->len += n > 0 ? (size_t)n : 0;
-	}
+	if (r == 0 && lseek(fd, HEADER_LEN, SEEK_SET) < 0)
+		r = err_sys(e, "read the output of a step");
+	if (r == 0)
+		r = file_read_fd(fd, "the output of a step", OUTPUT_FILE_MAX, to, e);
+	if (r < 0 && e->code == EFBIG)
+		e->code = EBADMSG;
 	file_close(&io_os, fd);
-	return n < 0 ? -1 : 0;
+	return r;
 }
 
 int output_load(const struct output_ref *p, struct buf *to, struct err *e)
@@ -153,6 +148,19 @@ int output_load(const struct output_ref *p, struct buf *to, struct err *e)
 	for (; line_ends > 0; line_ends--)
 		buf_add_char(to, '\n');
 	return buf_ok(to, e);
+}
+
+int output_load_trimmed(const struct output_ref *p, struct buf *to, struct err *e)
+{
+	const struct span output = p->journal->outputs[p->step];
+
+	if (p->journal->printed[p->step].len == 0)
+		return output.len > 0 ? placeholder_put_member(to, output, span_str(""), e) : 0;
+	if (output_load(p, to, e) < 0)
+		return -1;
+	while (to->len > 0 && to->data[to->len - 1] == '\n')
+		to->len--;
+	return 0;
 }
 
 bool output_parse_file_name(const char *name, char ret[SAGA_ID_MAX + 1])

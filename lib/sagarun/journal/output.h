@@ -40,6 +40,8 @@ int output_check(const struct output_ref *p, struct err *e);
 
 /* Appends the exact bytes that the step printed.  Fails like output_check(). */
 int output_load(const struct output_ref *p, struct buf *to, struct err *e);
+/* The same, without the final newlines, as from $(...). */
+int output_load_trimmed(const struct output_ref *p, struct buf *to, struct err *e);
 
 /*
  * Returns true and extracts the saga id if `name` is the name of an output file or of its temporary

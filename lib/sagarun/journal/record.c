@@ -1,5 +1,6 @@
 #include "sagarun/journal/record.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <string.h>
 
@@ -24,15 +25,10 @@ static const char *const outcomes[] = {"undone", "committed", NULL};
 
 /* ---- Names. */
 
-static bool is_saga_id_alnum(char c)
-{
-	return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
-}
-
 bool saga_id_is_valid(const char *p, size_t len)
 {
 	for (size_t i = 0; i < len; i++)
-		if (!is_saga_id_alnum(p[i]) &&
+		if (!isalnum((unsigned char)p[i]) &&
 		    (i == 0 || p[i] == '\0' || strchr("._+~@=-", p[i]) == NULL))
 			return false;
 	return len > 0 && len <= SAGA_ID_MAX;
@@ -49,26 +45,26 @@ void saga_put_attempt_id(struct buf *to, struct span id, const char *step, enum 
 }
 
 /* A traceparent has the form 00-TRACE-SPAN-FLAGS, with 32, 16 and 2 hex digits. */
-#define TRACE_LEN  55
 #define TRACE_SPAN 36
 
-void saga_put_traceparent(struct buf *to, const char *parent, struct span attempt)
+bool saga_make_traceparent(char ret[TRACE_TEXT_LEN + 1], const char *parent, struct span id,
+                           const struct saga_attempt *a)
 {
 	unsigned char hash[HASH_BLAKE2B_LEN];
-	struct hash_blake2b h;
-	char text[TRACE_LEN];
+	struct buf text = {0};
 
-	if (parent == NULL || strlen(parent) != TRACE_LEN || parent[2] != '-' ||
-	    parent[TRACE_SPAN - 1] != '-' || strspn(parent, "0123456789abcdef-") != TRACE_LEN)
-		return;
-	hash_blake2b_init(&h);
-	hash_blake2b_update(&h, parent, TRACE_LEN);
-	hash_blake2b_update(&h, attempt.p, attempt.len);
-	hash_blake2b_final(&h, hash);
-	memcpy(text, parent, TRACE_LEN);
+	if (parent == NULL || strlen(parent) != TRACE_TEXT_LEN || parent[2] != '-' ||
+	    parent[TRACE_SPAN - 1] != '-' || strspn(parent, "0123456789abcdef-") != TRACE_TEXT_LEN)
+		return false;
+	buf_add_str(&text, parent);
+	if (a != NULL)
+		saga_put_attempt_id(&text, id, a->step, a->phase, a->number);
+	hash_blake2b_256(text.data, text.len, hash);
+	buf_done(&text);
+	memcpy(ret, parent, TRACE_TEXT_LEN + 1);
 	for (size_t i = 0; i < 8; i++)
-		text_put_hex(text + TRACE_SPAN + 2 * i, hash[i], 2);
-	buf_add(to, text, TRACE_LEN);
+		text_put_hex(ret + TRACE_SPAN + 2 * i, hash[i], 2);
+	return true;
 }
 
 const char *saga_record_type(enum saga_record_kind kind)
@@ -88,12 +84,10 @@ bool saga_record_find_kind(struct span type, enum saga_record_kind *ret)
 
 struct span saga_id_of_stream(struct span stream)
 {
-	const struct span prefix = span_str(SAGA_STREAM_PREFIX);
-
-	if (stream.len <= prefix.len || !span_is(span_take(&stream, prefix.len), prefix) ||
-	    !saga_id_is_valid(stream.p, stream.len))
-		return (struct span){"", 0};
-	return stream;
+	return span_take_prefix(&stream, SAGA_STREAM_PREFIX) &&
+	               saga_id_is_valid(stream.p, stream.len)
+	           ? stream
+	           : span_str("");
 }
 
 /* ---- Encoding. */
@@ -189,6 +183,23 @@ void saga_record_encode(struct buf *to, const struct saga_record *r, const struc
 }
 
 /* ---- Decoding. */
+
+struct json_value saga_find_member(struct span json, const char *key)
+{
+	struct json_doc d;
+	struct err ignored;
+	const struct json_value *v =
+	    json_scan(json.p, json.len, &d, &ignored) == 0 ? json_find(&d, key) : NULL;
+
+	return v != NULL ? *v : (struct json_value){.type = JSON_NONE};
+}
+
+struct span saga_find_text(struct span json, const char *key)
+{
+	const struct json_value v = saga_find_member(json, key);
+
+	return v.type == JSON_STRING ? (struct span){v.p + 1, v.len - 2} : span_str("");
+}
 
 static int fail_record_member(struct err *e, const char *key)
 {

@@ -31,6 +31,8 @@
 #include <stdio.h>
 
 #include "base/buf.h"
+#include "base/json/json_each.h"
+#include "base/trace.h"
 #include "sagarun/state/saga.h"
 
 #define SAGA_ID_MAX        128u
@@ -60,11 +62,19 @@ static inline bool saga_is_removal_id(struct span id, uint32_t version)
 void saga_put_attempt_id(struct buf *to, struct span id, const char *step, enum saga_phase phase,
                          uint32_t attempt);
 
+struct saga_attempt {
+	const char *step;
+	enum saga_phase phase;
+	uint32_t number;
+};
+
 /*
- * Appends the W3C traceparent of an attempt within the trace of `parent`.  The span id is a hash,
- * so every caller gets the same value.  Appends nothing if `parent` is NULL or invalid.
+ * Makes the W3C traceparent of an attempt within the trace of `parent`.  The span id is a hash, so
+ * every caller gets the same value.  `a` is NULL for the saga itself.  Returns false if `parent` is
+ * NULL or invalid.
  */
-void saga_put_traceparent(struct buf *to, const char *parent, struct span attempt);
+bool saga_make_traceparent(char ret[TRACE_TEXT_LEN + 1], const char *parent, struct span id,
+                           const struct saga_attempt *a);
 
 const char *saga_record_type(enum saga_record_kind kind);
 
@@ -73,6 +83,11 @@ bool saga_record_find_kind(struct span type, enum saga_record_kind *ret);
 
 /* Returns the id in the name of a saga's stream, or an empty span for any other stream. */
 struct span saga_id_of_stream(struct span stream);
+
+/* Returns a member of a JSON text, with the type JSON_NONE if it is missing or the text invalid. */
+struct json_value saga_find_member(struct span json, const char *key);
+/* Returns the text between the quotes of such a member, or an empty span if it is no string. */
+struct span saga_find_text(struct span json, const char *key);
 
 /* Appends the JSON data of a record.  The definition provides the names of the steps. */
 void saga_record_encode(struct buf *to, const struct saga_record *r, const struct saga_def *def);

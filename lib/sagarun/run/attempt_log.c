@@ -123,7 +123,6 @@ static struct attachment_piece copy_ring(struct attempt_log *l, uint64_t from, u
 static int write_log(struct attempt_log *l, const struct saga_journal *j, bool has_ended,
                      struct err *e)
 {
-	char stream[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
 	const uint64_t end = l->total, size = l->stored + (end - l->saved);
 	const bool replaces =
 	    l->stored == 0 || size > 3 * l->half || (has_ended && end > 2 * l->half);
@@ -140,10 +139,9 @@ static int write_log(struct attempt_log *l, const struct saga_journal *j, bool h
 		    (struct attachment_piece){from, {l->bytes + from, (size_t)(head_end - from)}};
 	pieces[count] = copy_ring(l, from, end, &copy);
 	count += pieces[count].bytes.len > 0;
-	snprintf(stream, sizeof(stream), SAGA_STREAM_PREFIX "%s", j->id);
 	r = buf_ok(&copy, e) < 0
 	        ? -1
-	        : attachment_write(j->store, (struct attachment){stream, l->seq},
+	        : attachment_write(j->store, (struct attachment){j->stream, l->seq},
 	                           replaces ? ATTACHMENT_REPLACE : ATTACHMENT_APPEND, pieces, count,
 	                           e);
 	buf_done(&copy);

@@ -303,9 +303,7 @@ int saga_begin_job(struct saga_journal *j, const struct saga_def *def,
 	records[0] = *begun;
 	if (signals > 0)
 		return journal_append_with(j, def, records, 1 + signals, e);
-	copy = saga_new(def, span_str(j->id));
-	if (copy != NULL)
-		copy->is_job = true;
+	copy = journal_copy_state(j, def);
 	plan_next_records(copy, *begun, evlog_clock_ns(j->store), &todo);
 	/* The stores of guards are opened later, which may fail. */
 	for (size_t i = 0; i < def->count; i++)
@@ -350,12 +348,10 @@ static int write_and_start_attempts(struct saga_loop *r, const struct saga_todo 
 static int append_outcome(struct saga_loop *r, struct saga_record *records, struct err *e)
 {
 	const struct saga_journal *j = r->journal;
-	struct saga *copy = saga_new(j->def, span_str(j->id));
+	struct saga *copy = journal_copy_state(j, j->def);
 	struct saga_todo todo;
 	int n;
 
-	if (copy != NULL)
-		saga_copy(copy, j->saga);
 	plan_next_records(copy, records[0], evlog_clock_ns(j->store), &todo);
 	if (!may_write_records(r, &todo) || (todo.records[todo.count - 1].kind != SAGA_FINISHED &&
 	                                     proc_is_lease_lost(evlog_lease_fd(j->store))))
@@ -657,11 +653,6 @@ int saga_run(struct saga_loop *r, enum saga_outcome *ret, struct err *e)
 {
 	int result;
 
-	r->count = 0;
-	r->stopping = false;
-	r->capacity = 0;
-	r->attempts = NULL;
-	r->fds = NULL;
 	evlog_set_tick(r->journal->store, guard_attempts, r);
 	result = reserve_attempt(r, e) < 0 ||
 	                 (r->starts_active_steps && start_active_steps(r, e) < 0) ||

@@ -23,7 +23,7 @@ enum saga_outcome {
 	SAGA_IS_OUTDATED   /* The journal was read in part, and must now be read completely. */
 };
 
-/* The arguments and the state of one call of saga_run(). */
+/* The arguments and the state of one call of saga_run().  The other members start as zero. */
 struct saga_loop {
 	struct saga_journal *journal; /* The journal, which the caller has already read. */
 	uint64_t token;

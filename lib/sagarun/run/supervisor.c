@@ -22,11 +22,6 @@
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/job/job_def.h"
 
-/* Exit statuses from sysexits.h, which all shoal tools use. */
-#define STATUS_UNAVAILABLE 69
-#define STATUS_LOST        70
-#define STATUS_TEMPFAIL    75
-
 /* At this interval, a waiting supervisor closes the store and checks that its runner exists. */
 #define CHECK_INTERVAL_MS 1000
 /* Notices are read this often, because their senders block when many are unread. */
@@ -227,8 +222,7 @@ static bool poll_orphaned_job(struct supervisor *w)
 	if (j->def == NULL) {
 		attempt_log_take_over(w->log);
 		journal_done(j);
-		if (journal_init(j, NULL, w->place->journal->id, &e) < 0)
-			return false;
+		journal_init(j, NULL, w->place->journal->id);
 	}
 	if (open_supervisor_store(w, &e) < 0)
 		return false;
@@ -296,10 +290,10 @@ static void translate_wrapper_status(struct supervisor *w)
 
 	if (kind->read_exit != NULL && w->end.why == SAGA_EXIT)
 		kind->read_exit(w);
-	if (saga_step_has_lock(supervisor_step_def(w)) && status == STATUS_LOST)
+	if (saga_step_has_lock(supervisor_step_def(w)) && status == DLOCK_STATUS_LOST)
 		w->end.why = SAGA_DISCONNECTED;
-	if (saga_step_has_lock(supervisor_step_def(w)) && status == STATUS_UNAVAILABLE)
-		w->end.status = STATUS_TEMPFAIL;
+	if (saga_step_has_lock(supervisor_step_def(w)) && status == EX_UNAVAILABLE)
+		w->end.status = EX_TEMPFAIL;
 }
 
 static bool shares_stderr(const struct supervisor *w)
@@ -415,20 +409,14 @@ static int sync_before_exec(void *arg, struct err *e)
 }
 
 /* Returns a descriptor for $SAGA_OUT: the output of the step without its final line ends. */
-static int open_output_for_undo(const struct supervisor *w, const struct saga_call *c,
-                                struct err *e)
+static int open_output_for_undo(const struct supervisor *w, struct err *e)
 {
 	const struct output_ref place = supervisor_output_ref(w);
 	struct buf bytes = {0};
-	int fd = -1;
+	const int fd = output_load_trimmed(&place, &bytes, e) < 0
+	                   ? -1
+	                   : file_from_bytes(bytes.data, bytes.len, e);
 
-	if (w->place->journal->printed[w->end.step].len == 0)
-		return file_from_bytes(c->out.data, c->out.len, e);
-	if (output_load(&place, &bytes, e) == 0) {
-		while (bytes.len > 0 && bytes.data[bytes.len - 1] == '\n')
-			bytes.len--;
-		fd = file_from_bytes(bytes.data, bytes.len, e);
-	}
 	buf_done(&bytes);
 	return fd;
 }
@@ -522,7 +510,7 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 		*e = w->setup_error;
 		return -1;
 	}
-	if (is_undo && (output = open_output_for_undo(w, c, e)) < 0) {
+	if (is_undo && (output = open_output_for_undo(w, e)) < 0) {
 		if (e->code != EBADMSG)
 			return -1;
 		supervisor_set_failure(w, SAGA_BAD_OUTPUT, e->msg);
@@ -598,11 +586,6 @@ void supervisor_run_command(struct supervisor *w)
 	supervisor_check_refusal(w, w->end.why == SAGA_EXIT ? w->end.status : 0);
 	supervisor_remove_created_dirs(w);
 	call_done(&call);
-}
-
-void supervisor_unblock_signals(const struct supervisor *w)
-{
-	sigprocmask(SIG_SETMASK, w->place->mask, NULL);
 }
 
 static void report_unrecorded_outcome(const struct supervisor *w, const char *why)

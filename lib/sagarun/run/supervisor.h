@@ -7,10 +7,14 @@
 #ifndef SHOAL_SAGARUN_RUN_SUPERVISOR_H
 #define SHOAL_SAGARUN_RUN_SUPERVISOR_H
 
+#include <sysexits.h>
+
 #include "guard/breaker_call.h"
 #include "os/proc/proc.h"
 #include "os/proc/sig.h"
 #include "sagarun/run/attempt.h"
+
+#define DLOCK_STATUS_LOST 70 /* dlock has lost its lock while the command ran. */
 
 struct supervisor {
 	const struct attempt_env *place;
@@ -98,12 +102,6 @@ void supervisor_check_refusal(struct supervisor *w, int status);
 int supervisor_sync_start_record(struct supervisor *w, struct err *e);
 
 const struct saga_step_def *supervisor_step_def(const struct supervisor *w);
-
-/*
- * Lets SIGTERM kill this process, for a start() that runs no command.  The runner then records the
- * end of the attempt as SAGA_STOPPED, with an unknown outcome.
- */
-void supervisor_unblock_signals(const struct supervisor *w);
 
 /*
  * Changes to the directory where the saga began, and from there to the step's directory.  For the

@@ -14,7 +14,7 @@
  */
 static bool enter_dir_of_run(const struct supervisor *w)
 {
-	const struct span json = w->place->journal->dirs[w->end.step];
+	const struct span json = w->place->journal->steps[w->end.step].dir;
 	struct buf dir = {0};
 	bool is_entered;
 
@@ -67,13 +67,11 @@ int supervisor_change_dir(struct supervisor *w, const struct call_context *x, st
 	            ? err_sys(e, "change directory to '%s'", begun)
 	            : 0;
 
-	if (r == 0 && own != NULL) {
-		r = call_expand_word(&dir, x, w->end.step, own, CALL_PLAIN, e);
-		buf_add_char(&dir, '\0');
-		if (r == 0)
-			r = buf_ok(&dir, e) < 0 ? -1 : enter_step_dir(w, dir.data, e);
-		buf_done(&dir);
-	}
+	if (r == 0 && own != NULL)
+		r = call_expand_string(&dir, x, w->end.step, own, e) < 0
+		        ? -1
+		        : enter_step_dir(w, dir.data, e);
+	buf_done(&dir);
 	if (r < 0 && e->code == ENOENT)
 		e->code = EIO; /* The directory may exist later, so allow a retry. */
 	return r;

@@ -20,15 +20,13 @@
 #include "sagarun/run/supervisor.h"
 
 /* A rate limit server that does not reply in this time counts as unavailable. */
-#define REPLY_TIMEOUT_MS   5000
-#define STATUS_UNAVAILABLE 69
-#define STATUS_TEMPFAIL    75
+#define REPLY_TIMEOUT_MS 5000
 /*
  * If the rate limit requires a longer wait, the attempt is refused instead of keeping a process
  * waiting.
  */
-#define MAX_WAIT_MS        60000
-#define JOB_MAX_WAIT_MS    100 /* A longer wait would keep other jobs from using the slot. */
+#define MAX_WAIT_MS      60000
+#define JOB_MAX_WAIT_MS  100 /* A longer wait would keep other jobs from using the slot. */
 
 static uint32_t hash_guard_names(const struct supervisor *w, enum saga_guard guard)
 {
@@ -88,10 +86,7 @@ static int expand_guard_name(const struct supervisor *w, const char *word,
 {
 	const struct call_context x = attempt_context(w->place);
 
-	if (call_expand_word(ret, &x, w->end.step, word, CALL_PLAIN, e) < 0)
-		return -1;
-	buf_add_char(ret, '\0');
-	return buf_ok(ret, e) < 0 ? -1 : check(ret->data, e);
+	return call_expand_string(ret, &x, w->end.step, word, e) < 0 ? -1 : check(ret->data, e);
 }
 
 /* ---- The breaker. */
@@ -139,7 +134,7 @@ static int classify_for_breaker(const struct supervisor *w)
 		if (end->phase == SAGA_CHECK && end->status == 1)
 			return 0;
 		/* With a lock, status 75 may come from dlock, which did not get the lock. */
-		return is_locked && end->status == STATUS_TEMPFAIL ? -1 : end->status != 0;
+		return is_locked && end->status == EX_TEMPFAIL ? -1 : end->status != 0;
 	case SAGA_HTTP:
 		if (saga_classify(supervisor_step_def(w), end->phase, SAGA_HTTP, end->status) ==
 		    SAGA_OK)
@@ -269,7 +264,7 @@ void supervisor_check_refusal(struct supervisor *w, int status)
 
 	w->is_listening = false;
 	if (reason != SKIP_NONE &&
-	    (status == STATUS_TEMPFAIL || (has_lock && status == STATUS_UNAVAILABLE)))
+	    (status == EX_TEMPFAIL || (has_lock && status == EX_UNAVAILABLE)))
 		defer_attempt(w, has_lock && is_held ? SAGA_GUARD_LOCK : SAGA_GUARD_COMMAND, 0,
 		              why.msg);
 }

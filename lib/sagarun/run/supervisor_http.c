@@ -111,16 +111,10 @@ static int build_step_ca_path(const struct supervisor *w, const struct call_cont
 		return 0;
 	if (name[0] != '/')
 		buf_printf(ca, "%s/", w->place->journal->dir.data);
-	if (call_expand_word(ca, x, w->end.step, name, CALL_PLAIN, e) < 0)
-		return -1;
-	buf_add_char(ca, '\0');
-	return buf_ok(ca, e);
+	return call_expand_string(ca, x, w->end.step, name, e);
 }
 
 /* ---- Locks for a request.  They are held by an idle command that runs under dlock. */
-
-#define STATUS_UNAVAILABLE 69 /* Exit statuses of dlock. */
-#define STATUS_LOST        70
 
 /*
  * Marks the request as not sent because its locks were not acquired, with dlock's message as the
@@ -128,10 +122,10 @@ static int build_step_ca_path(const struct supervisor *w, const struct call_cont
  */
 static void record_lock_failure(struct supervisor *w, struct coproc *holder, const char *why)
 {
-	int status = holder->command.proc.ended ? holder->command.proc.code : STATUS_UNAVAILABLE;
+	int status = holder->command.proc.ended ? holder->command.proc.code : EX_UNAVAILABLE;
 	struct err e;
 
-	err_set(&e, status == STATUS_UNAVAILABLE || status == STATUS_LOST ? EIO : EINVAL, "%s",
+	err_set(&e, status == EX_UNAVAILABLE || status == DLOCK_STATUS_LOST ? EIO : EINVAL, "%s",
 	        why);
 	supervisor_set_not_run(w, &e);
 	if (holder->err.len > 0) {
@@ -309,7 +303,8 @@ void supervisor_run_request(struct supervisor *w)
 	struct buf ca = {0};
 	struct err e = {0};
 
-	supervisor_unblock_signals(w);
+	/* TERM may kill this process.  The runner then records the attempt as SAGA_STOPPED. */
+	sigprocmask(SIG_SETMASK, w->place->mask, NULL);
 	supervisor_listen_for_refusal(w, &x);
 	if (supervisor_sync_start_record(w, &e) < 0 || attach_lease_watchdog(w, &self, &e) < 0 ||
 	    request_build(&r, &x, w->end.step, w->end.phase, w->end.attempt, &e) < 0 ||

@@ -1,6 +1,5 @@
 #include "sagarun/run/supervisor_pool.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -93,8 +92,7 @@ static int update_journal(struct pooled_supervisor *s, struct span transcript, s
 
 	if (j->job.seq != s->order.job_seq) {
 		journal_done(j);
-		if (journal_init(j, store, s->order.id, e) < 0)
-			return -1;
+		journal_init(j, store, s->order.id);
 	}
 	if (journal_apply_transcript(j, transcript, e) < 0)
 		return -1;

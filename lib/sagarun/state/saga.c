@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sysexits.h>
 
 #include "base/array_grow.h"
 #include "base/backoff.h"
@@ -15,14 +16,10 @@
 #include "base/text.h"
 #include "sagarun/definition/step_kind.h"
 
-#define STATUS_USAGE       64
-#define STATUS_NO_INPUT    66
-#define STATUS_UNAVAILABLE 69
-#define STATUS_TEMPFAIL    75
-#define STATUS_UNKNOWN     76
-#define STATUS_TIMEOUT     124
-#define STATUS_SIGNALS     128 /* A shell reports signal N as this status plus N. */
-#define SIGNAL_MAX         64
+#define STATUS_UNKNOWN 76
+#define STATUS_TIMEOUT 124
+#define STATUS_SIGNALS 128 /* A shell reports signal N as this status plus N. */
+#define SIGNAL_MAX     64
 
 #define NS_PER_MS      INT64_C(1000000)
 #define POLL_STEP_NS   (250 * NS_PER_MS)
@@ -151,8 +148,8 @@ enum saga_result saga_classify(const struct saga_step_def *d, enum saga_phase ph
 /* A wrong command line stays wrong, so it is retried only if retry.on lists its status. */
 static bool is_usage_error(const struct saga_command *c, enum saga_end_reason why, int status)
 {
-	return why == SAGA_EXIT && status == STATUS_USAGE &&
-	       !saga_codes_have(&c->retry.codes, STATUS_USAGE);
+	return why == SAGA_EXIT && status == EX_USAGE &&
+	       !saga_codes_have(&c->retry.codes, EX_USAGE);
 }
 
 enum saga_result saga_classify_command(const struct saga_step_def *d, enum saga_phase phase,
@@ -174,7 +171,7 @@ enum saga_result saga_classify_command(const struct saga_step_def *d, enum saga_
 	if (why != SAGA_EXIT)
 		return SAGA_UNKNOWN;
 	if (saga_codes_have(&retry->codes, (unsigned)status) ||
-	    (status == STATUS_TEMPFAIL && (retry->on & SAGA_ON_TEMP) != 0))
+	    (status == EX_TEMPFAIL && (retry->on & SAGA_ON_TEMP) != 0))
 		return SAGA_AGAIN;
 	return SAGA_FAIL;
 }
@@ -216,7 +213,7 @@ static bool is_run_cut_short(const struct saga_step_def *d, const struct saga_re
 	return end->phase == SAGA_RUN &&
 	       (saga_exit_means_killed(end) || is_reply_lost_by_curl(&d->run, end) ||
 	        (d->run.kind->undoes_itself && end->why == SAGA_EXIT &&
-	         end->status >= STATUS_UNAVAILABLE && end->status <= STATUS_UNKNOWN));
+	         end->status >= EX_UNAVAILABLE && end->status <= STATUS_UNKNOWN));
 }
 
 enum saga_result saga_classify_end(const struct saga_def *def, const struct saga_record *end)
@@ -237,9 +234,9 @@ enum saga_result saga_classify_job_end(const struct saga_def *def, const struct 
 	const struct saga_command *run = &def->steps[end->step].run;
 	struct saga_record seen = *end;
 
-	if (end->phase == SAGA_RUN && end->why == SAGA_EXIT && end->status == STATUS_UNAVAILABLE &&
+	if (end->phase == SAGA_RUN && end->why == SAGA_EXIT && end->status == EX_UNAVAILABLE &&
 	    (run->retry.on & SAGA_ON_TEMP) != 0 && !run->kind->undoes_itself)
-		seen.status = STATUS_TEMPFAIL;
+		seen.status = EX_TEMPFAIL;
 	return saga_classify_end(def, &seen);
 }
 
@@ -361,7 +358,7 @@ static void apply_run_result(struct saga *s, size_t i, const struct saga_record 
 	/* An inner saga that fails because its journal is missing has not undone its work. */
 	if (r->result == SAGA_OK || r->why == SAGA_ONGOING)
 		st->is_confirmed = true;
-	else if (r->result == SAGA_FAIL && r->status != STATUS_NO_INPUT)
+	else if (r->result == SAGA_FAIL && r->status != EX_NOINPUT)
 		st->is_confirmed = false;
 	if (r->result == SAGA_OK) {
 		set_step_state(s, i, SAGA_STEP_DONE, st->phase);

@@ -4,11 +4,7 @@
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/run/supervisor.h"
 
-/* Exit statuses of sagarun(1). */
-#define STATUS_WAITS         4
-#define STATUS_NO_INPUT      66
-#define STATUS_TEMPFAIL      75
-#define STATUS_NO_PERMISSION 77
+#define STATUS_WAITS 4 /* An exit status of sagarun(1). */
 
 /* Parses the path of the file with the inner saga's definition. */
 static int parse_inner_saga_step(struct def_reader *r, const struct json_value *v,
@@ -37,9 +33,7 @@ static void add_inner_saga_id(struct call_args *a)
 {
 	struct buf id = {0};
 
-	buf_add(&id, a->x->id.p, a->x->id.len);
-	buf_add_char(&id, '.');
-	buf_add_str(&id, a->x->def->steps[a->step].name);
+	buf_printf(&id, "%.*s.%s", (int)a->x->id.len, a->x->id.p, a->x->def->steps[a->step].name);
 	call_args_add_buf(a, &id);
 }
 
@@ -89,12 +83,12 @@ static void interpret_inner_saga_exit(struct supervisor *w)
 	struct saga_record *end = &w->end;
 
 	/* A worker of another user has begun the inner saga.  A rollback would fail too. */
-	if (end->status == STATUS_NO_PERMISSION && journal_is_job(w->place->journal))
+	if (end->status == EX_NOPERM && journal_is_job(w->place->journal))
 		end->status = SAGA_INNER_IS_STUCK;
 	if (end->status == SAGA_INNER_IS_STUCK || end->status == STATUS_WAITS ||
-	    end->status == STATUS_TEMPFAIL)
+	    end->status == EX_TEMPFAIL)
 		end->why = SAGA_ONGOING;
-	if (end->phase != SAGA_UNDO || end->status != STATUS_NO_INPUT)
+	if (end->phase != SAGA_UNDO || end->status != EX_NOINPUT)
 		return;
 	if (w->place->journal->saga->steps[end->step].is_confirmed)
 		supervisor_set_failure(
@@ -109,7 +103,7 @@ static void interpret_inner_saga_exit(struct supervisor *w)
 static enum saga_result classify_inner_saga(const struct saga_step_def *d, enum saga_phase phase,
                                             enum saga_end_reason why, int status)
 {
-	if (phase == SAGA_UNDO && why == SAGA_EXIT && status == STATUS_NO_INPUT)
+	if (phase == SAGA_UNDO && why == SAGA_EXIT && status == EX_NOINPUT)
 		return SAGA_FAIL;
 	return saga_classify_command(d, phase, why, status);
 }
@@ -117,7 +111,6 @@ static enum saga_result classify_inner_saga(const struct saga_step_def *d, enum 
 const struct step_kind step_saga = {
     .name = "saga",
     .undoes_itself = true,
-    .has_params = true,
     .has_long_pauses = true,
     .parse = parse_inner_saga_step,
     .check = check_inner_saga_step,

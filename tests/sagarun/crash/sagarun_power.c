@@ -189,9 +189,8 @@ static int check_image(const struct record_image *im, void *arg, struct err *e)
 	s = check_open(path, NULL, e);
 	if (s == NULL)
 		return -1;
-	r = journal_init(&j, s, "one", e);
-	if (r == 0)
-		r = journal_read(&j, e) < 0 ? -1 : 0;
+	journal_init(&j, s, "one");
+	r = journal_read(&j, e) < 0 ? -1 : 0;
 	if (r == 0)
 		r = check_marks(im, &j, &w, e);
 	if (r == 0 && j.def != NULL) {
@@ -238,7 +237,7 @@ static void lose_power(uint64_t *rand)
 	power_open(&p);
 	w.r = p.r;
 	record_io_mark(p.r, "fails %zu", fails);
-	power_must(&p, journal_init(&j, p.s, "one", &p.e));
+	journal_init(&j, p.s, "one");
 	power_must(&p, journal_read(&j, &p.e));
 	assert_int_equal(journal_begin(&j, &begun, &p.e), 1);
 	power_must(&p, carry_on(&j, &w, &p.e));

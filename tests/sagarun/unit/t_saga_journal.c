@@ -31,7 +31,8 @@ static struct saga_journal open_journal(struct evlog *s)
 	struct saga_journal j;
 	struct err e;
 
-	if (journal_init(&j, s, "one", &e) < 0 || journal_read(&j, &e) < 0)
+	journal_init(&j, s, "one");
+	if (journal_read(&j, &e) < 0)
 		fail_msg("%s", e.msg);
 	return j;
 }
@@ -173,7 +174,7 @@ static struct saga_journal read_last(struct evlog_place *p, const char *name, in
 {
 	struct saga_journal j;
 
-	assert_int_equal(journal_init(&j, p->s, "one", &p->e), 0);
+	journal_init(&j, p->s, "one");
 	assert_int_equal(journal_read_partial(&j, span_str(name), &p->e), expected);
 	assert_int_equal(j.is_partial, expected);
 	assert_int_equal(j.next > 0, expected);
@@ -296,7 +297,7 @@ static void the_final_record_is_enough_to_list_a_saga(void **state)
 
 	(void)state;
 	do_steps(&p, &j);
-	assert_int_equal(journal_init(&brief, p.s, "one", &p.e), 0);
+	journal_init(&brief, p.s, "one");
 	assert_int_equal(journal_read_end(&brief, &p.e), 0);
 	assert_null(brief.def);
 	assert_int_equal(journal_append_and_sync(&j, &end, 1, &p.e), 1);
@@ -358,7 +359,7 @@ static int read_with(struct evlog_place *p, const struct saga_sign *s)
 	struct saga_journal j;
 	int n;
 
-	assert_int_equal(journal_init(&j, p->s, "one", &p->e), 0);
+	journal_init(&j, p->s, "one");
 	j.sign = s;
 	n = journal_read(&j, &p->e);
 	journal_done(&j);
@@ -401,7 +402,7 @@ static void fill_segment(struct evlog_place *p)
 	for (; *id < 'e'; ++*id) {
 		struct saga_journal j;
 
-		assert_int_equal(journal_init(&j, p->s, id, &p->e), 0);
+		journal_init(&j, p->s, id);
 		assert_int_equal(begin(&j, params.data), 1);
 		journal_done(&j);
 	}
@@ -446,7 +447,7 @@ static void a_verified_record_is_unaffected_by_later_changes_to_the_log(void **s
 	(void)state;
 	begin_ours(&p);
 	fill_segment(&p);
-	assert_int_equal(journal_init(&j, p.s, "one", &p.e), 0);
+	journal_init(&j, p.s, "one");
 	j.sign = &signs;
 	j.on_record = change_the_log;
 	j.on_record_arg = &p;
