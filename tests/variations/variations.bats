@@ -17,24 +17,27 @@ page_has_quote() { # RECIPE
 	for_each_recipe page_has_quote
 }
 
-@test "each failing cell is in the table, and is listed once" {
-	run -0 comm -23 <(failing_cells | cut -d ' ' -f 1 | sort) <(all_cells)
-	[ -z "$output" ]
+@test "each limit is a cell of the table, and sagarun-script(1) names it in one sentence" {
+	local cell words
+	for_each_recipe print_cells >cells
+	while read -r cell words; do
+		grep -qxF "$cell" cells
+		[ "$(grep -cF "$words" "$variations/../../man/sagarun-script.1")" -eq 1 ]
+	done <<<"$limits"
 }
 
-@test "a sample of the variations has the expected results" {
+@test "a sample of the variations passes" {
 	needs make dash
 	needs_terminal
 	serverless_cells | sample 30 >cells
-	failing_cells >expected
-	check_cells cells expected
+	check_cells cells
 }
 
-@test "a listed cell that passes fails the test" {
+@test "a cell with a wrong effect fails the test" {
 	echo bulkhead/plain >cells
-	echo 'bulkhead/plain wrong' >expected
-	run -1 check_cells cells expected 3>/dev/null
-	[ "${lines[0]}" = 'bulkhead/plain: same; it is listed as wrong' ]
+	ln -s "$(type -P true)" bulkhead
+	PATH=$PWD:$PATH run -1 check_cells cells 3>/dev/null
+	[[ ${lines[0]} == 'bulkhead/plain: wrong'* ]]
 }
 
 # verdict_with CODE: runs a cell with the shell code in place of bulkhead.

@@ -1,8 +1,15 @@
-# Lists the cells of the table, runs them, and compares the results with ../failing.
+# Lists the cells of the table, and runs them.
 
 variations=$(realpath "${BASH_SOURCE[0]%/*}/..")
 # shellcheck source=tests/wrappers/lib/prefixes.bash
 source "$variations/../wrappers/lib/prefixes.bash"
+
+# These habits are bugs of the script itself, so no tool can make their cells pass.  Each line has
+# such a cell, and the words with which sagarun-script(1) names its limit.
+limits='saga-rollback/quoted-undo not the script'\''s arguments, so an undo that uses them fails
+saga-deploy/late-background must wait for its background jobs
+saga-deploy-postgres/late-background must wait for its background jobs
+saga-resume/late-background must wait for its background jobs'
 
 # for_each_recipe FUNCTION: calls the function with the name of each recipe, after loading it.
 for_each_recipe() {
@@ -56,8 +63,9 @@ print_cells() { # RECIPE
 }
 print_serverless_cells() { has server || print_cells "$1"; }
 
-all_cells() { for_each_recipe print_cells | sort; }
-serverless_cells() { for_each_recipe print_serverless_cells | sort; }
+without_limits() { grep -vxF "$(cut -d ' ' -f 1 <<<"$limits")"; }
+all_cells() { for_each_recipe print_cells | without_limits | sort; }
+serverless_cells() { for_each_recipe print_serverless_cells | without_limits | sort; }
 
 # sample COUNT: prints the lines of standard input that SEED chooses.
 sample() {
@@ -66,33 +74,24 @@ sample() {
 	    sed -n "1,$1s/^[^ ]* //p"
 }
 
-# Prints the lines "CELL wrong" and "CELL hang" of the cells that are known to fail.
-failing_cells() { awk '/^\t/ { print $1, $2 }' "$variations/failing"; }
-
-# run_cells EXPECTED: runs the cells on standard input, prints their results, and saves their
-# scripts and output in the directory "logs".  If the file EXPECTED says that a cell hangs, the cell
-# gets only a few seconds.
+# Runs the cells on standard input, prints their results, and saves their scripts and output in the
+# directory "logs".
 run_cells() {
 	mkdir -p logs
-	awk 'FILENAME != "-" { if ($2 == "hang") seconds[$1] = 3; next }
-	    { log_name = $1; sub("/", ".", log_name); print $1, log_name, seconds[$1] }' "$1" - |
-	    sed 's/ $//' | xargs -r -L 1 -P $(($(nproc) * 3)) \
-	    sh -c 'HANG_SECONDS=$3 "$0" "$1" 2>"logs/$2" || :' "$variations/cell" 3>&-
+	awk '{ log_name = $1; sub("/", ".", log_name); print $1, log_name }' |
+	    xargs -r -L 1 -P $(($(nproc) * 3)) \
+	    sh -c '"$0" "$1" 2>"logs/$2" || :' "$variations/cell" 3>&-
 }
 
-# check_cells CELLS EXPECTED: runs the cells in the first file.  It fails unless the cells in the
-# second file fail as listed there, and all others pass.
+# check_cells FILE: runs the cells in the file, and fails unless all of them pass.
 check_cells() {
-	local cell result why listed bad=0
-	local -A listed_as=()
+	local cell result why bad=0
 	[ -s "$1" ] || { echo 'no cell was chosen' && return 1; }
-	run_cells "$2" <"$1" | sort >results
+	run_cells <"$1" | sort >results
 	dlock doctor >/dev/null 2>&1 || : # It removes the empty cgroups of killed tools.
-	while read -r cell result; do listed_as[$cell]=$result; done <"$2"
 	while read -r cell result why; do
-		listed=${listed_as[$cell]-}
-		[[ $result != @(${listed:-same|refused}) ]] || continue
-		echo "$cell: ${result:-no result}${why:+: $why}${listed:+; it is listed as $listed}"
+		[[ $result != @(same|refused) ]] || continue
+		echo "$cell: ${result:-no result}${why:+: $why}"
 		[ $((++bad)) -gt 3 ] || sed 's/^/    /' "logs/${cell/\//.}"
 	done < <(sort "$1" | join -a 1 - results)
 	echo "# time: $(wc -l <"$1") variations in $SECONDS s;" \

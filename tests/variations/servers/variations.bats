@@ -29,8 +29,7 @@ chosen_cells() {
 	fi
 }
 
-@test "a habit does not change what a recipe does, except in the cells that are listed as failing" {
+@test "a habit does not change what a recipe does" {
 	chosen_cells >cells
-	failing_cells >expected
-	check_cells cells expected
+	check_cells cells
 }
