@@ -3,7 +3,9 @@
  *
  * A removal only appends a deletion to the journal.  A compaction erases the records before that
  * deletion.  The deletion itself stays for 7 days, because workers and waiting clients have to see
- * it, and each host needs it to recognize the saga's files (sweep.h).
+ * it, and each host needs it to recognize the saga's files (sweep.h).  Only sagarun's own
+ * streams are compacted, so other streams can share the store.  In PostgreSQL, autovacuum frees the
+ * erased rows.
  */
 #ifndef SHOAL_CMD_SAGARUN_RECLAIM_H
 #define SHOAL_CMD_SAGARUN_RECLAIM_H

@@ -19,6 +19,21 @@
  * The records that a worker writes also have its name, as in "worker":"web1:4711".
  * The last record of a commit may begin with the job's new "state", for the view `jobs` in SQL.
  *
+ * These members determine how later work runs:
+ *
+ *	format       2, in SagaBegun.  A journal without it has format 1, which has no saved
+ *	             environment and runs strings with `sh -c`; lost.h protects its variables.
+ *	environment  The encrypted variables and umask of a call: an id of 32 hex digits, whose
+ *	             first 8 identify the key, and then the ciphertext in base64.  An id alone
+ *	             refers to the previous environment in the journal.
+ *	parallel     In SagaBegun: a JSON saga was started with --parallel.
+ *	consumed     In SagaBegun: a consumer has started a JSON saga.
+ *	event_file   In SagaBegun: a local file names the event that has started the saga.
+ *	piped        In SagaSubmitted: the call had unread input.
+ *	saved        In SagaSubmitted: the id of a command's environment, which is the event
+ *	             EnvironmentSaved in the stream $env-ID.
+ *	interrupted  In SagaUndoing: a signal or a crash, and not a failure, has ended a script.
+ *
  * An attempt that was withheld has "why":"stopped", and its real reason in "cause".  It does not
  * count towards the limit of attempts.
  *

@@ -3,7 +3,8 @@
  *
  * The supervisor copies the output into memory that it shares with the runner, so the command never
  * waits for a disk or a server, and the output outlives a killed supervisor.  The runner saves the
- * new bytes whenever it wakes up, as an attachment of the attempt's start record.
+ * new bytes whenever it wakes up, as an attachment of the attempt's start record.  The
+ * output stays outside the event log, which every worker reads and only compaction frees.
  *
  * If the runner dies, the supervisor opens the store itself.  Each second it saves the output and
  * reads the journal, so `sagarun abort` still stops the command.  The rollback waits for the next
