@@ -225,3 +225,14 @@ nested() {
 	run -74 evlog -s events consume c order -- sagarun run s.json -i one
 	[[ $output == *'nothing was started'* && ! -e did ]]
 }
+
+@test "gc keeps a committed saga while its event is parked" {
+	define "$(step a)"
+	echo 1 | evlog -s events append -q order -t Placed
+	run evlog -s events consume c order -- sh -c 'sagarun run s.json -i one; exit 65'
+	sagarun gc --older 0
+	evlog -s events consume c order --parked -- sagarun run s.json -i one
+	did a
+	sagarun gc --older 0
+	[ -z "$(ids)" ]
+}

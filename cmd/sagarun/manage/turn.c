@@ -4,7 +4,6 @@
  * Only the wrapper and its watchdog hold the lock of the turn, so a daemon cannot keep it.  A step
  * that outlives them is found through the journal of its run.
  */
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -38,9 +37,9 @@ static void announce_wait(const struct wrapper_request *r, const char *subject)
 
 /* Returns NULL if an ancestor holds the lock. */
 static struct saga_lock *take_turn_lock(struct saga_store *p, const struct wrapper_request *r,
-                                        const char *name, bool is_shared)
+                                        struct store_name name, bool is_shared)
 {
-	struct saga_lock *l = open_turn_lock(p, name, is_shared);
+	struct saga_lock *l = open_turn_lock(p, name.text, is_shared);
 	bool is_held = await_turn_lock(l, 0);
 
 	if ((!is_held || is_shared) && is_lock_held_by_ancestor(l)) {
@@ -59,12 +58,10 @@ static struct saga_lock *take_turn_lock(struct saga_store *p, const struct wrapp
 bool turn_take(struct run_turn *t, struct saga_store *p, const struct wrapper_request *r)
 {
 	const bool is_parallel = r->wrapping == SAGA_WRAPPED_PARALLEL;
-	char name[LOCK_NAME_MAX + 1];
 
-	snprintf(name, sizeof(name), TURN_LOCK_PREFIX "%s", r->name);
-	t->name = take_turn_lock(p, r, name, is_parallel);
-	snprintf(name, sizeof(name), "parallel-%s", r->id);
-	t->id = is_parallel ? take_turn_lock(p, r, name, false) : NULL;
+	t->name = take_turn_lock(p, r, join_store_name(TURN_LOCK_PREFIX, r->name), is_parallel);
+	t->id =
+	    is_parallel ? take_turn_lock(p, r, join_store_name("parallel-", r->id), false) : NULL;
 	return t->name != NULL;
 }
 

@@ -7,6 +7,8 @@
 #include "base/id.h"
 #include "base/text.h"
 #include "evlog/cursor/cursor.h"
+#include "evlog/read/parked.h"
+#include "evlog/read/read.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
 #include "sagarun/definition/step_kind.h"
@@ -219,11 +221,21 @@ static bool read_event_note(struct saga_store *p, const char *id, struct event_n
 	       cursor_parse_id(cursor, ret->cursor_name, &ret->cursor, &ignored) == 0;
 }
 
+/* Returns 1 if the event is parked, 0 if not, or -1 on error.  Its record has its sequence as id. */
+static int is_event_parked(struct evlog *s, const struct event_note *n, struct err *e)
+{
+	char stream[sizeof(PARK_PREFIX) + CURSOR_NAME_MAX];
+
+	snprintf(stream, sizeof(stream), PARK_PREFIX "%s", n->cursor.name);
+	return evlog_find_by_id(s, span_str(stream), span_str(n->text.data), evlog_durable(s),
+	                        &(struct frame){0}, e);
+}
+
 /*
- * Returns 1 if the consumer's cursor is still before the event, 0 if it has passed the event or was
- * removed, or -1 on error.
+ * Returns 1 if the consumer's cursor is still before the event, or if a retry of parked events
+ * could repeat committed work.  Otherwise returns 0, or -1 on error.
  */
-static int is_event_pending(const struct event_note *n, struct err *e)
+static int is_event_pending(const struct event_note *n, bool is_committed, struct err *e)
 {
 	struct cursor_state state;
 	char uuid[UUID_SIZE];
@@ -236,10 +248,12 @@ static int is_event_pending(const struct event_note *n, struct err *e)
 		err_set(e, EVLOG_NO_STORE, "'%s' has been replaced by a different store", n->store);
 	else
 		r = cursor_read(s, &n->cursor, &state, e);
+	if (r >= 0)
+		r = r == 0 ? n->was_new : state.sequence < n->sequence;
+	if (r == 0 && is_committed)
+		r = is_event_parked(s, n, e);
 	evlog_close(s);
-	if (r < 0)
-		return -1;
-	return r == 0 ? n->was_new : state.sequence < n->sequence;
+	return r;
 }
 
 bool consumer_may_redeliver(struct saga_store *p, const struct saga_journal *j,
@@ -249,7 +263,7 @@ bool consumer_may_redeliver(struct saga_store *p, const struct saga_journal *j,
 	struct err e;
 	int r =
 	    read_event_note(p, j->id, &note)
-		? is_event_pending(&note, &e)
+		? is_event_pending(&note, j->saga->state == SAGA_COMMITTED, &e)
 		: j->has_event_note && evlog_clock_ns(p->log) - j->saga->last_ns < UNSEEN_KEEP_NS;
 
 	if (r < 0 && lost_store != NULL && strcmp(lost_store, note.store) == 0)

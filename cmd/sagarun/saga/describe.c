@@ -47,13 +47,9 @@ static void describe_attempt_end(struct buf *to, const struct saga *s, const str
 	    (s->state == SAGA_FORWARD || r->phase != SAGA_RUN))
 		buf_add_str(to, ", and will be retried");
 	put_printable_json_string(to, ": ", r->message);
-}
-
-/* Appends the duration of an attempt if it is at least a second. */
-static void put_attempt_duration(struct buf *to, int64_t ns)
-{
-	if (ns >= CLOCK_NS_PER_SEC)
-		buf_printf(to, " (%.1f s)", (double)ns / (double)CLOCK_NS_PER_SEC);
+	if (r->time_ns - st->started_ns >= CLOCK_NS_PER_SEC)
+		buf_printf(to, " (%.1f s)",
+		           (double)(r->time_ns - st->started_ns) / CLOCK_NS_PER_SEC);
 }
 
 /* A registration is not called a step, which would suggest that its command has run. */
@@ -95,7 +91,6 @@ void describe_saga_record(struct buf *to, const struct saga *s, const struct sag
 	case SAGA_ENDED:
 		put_attempt_subject(to, def, r);
 		describe_attempt_end(to, s, r);
-		put_attempt_duration(to, r->time_ns - s->steps[r->step].started_ns);
 		break;
 	case SAGA_UNDOING:
 		buf_printf(

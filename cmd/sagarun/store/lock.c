@@ -189,18 +189,17 @@ int saga_store_share_leases(struct saga_store *p, struct lock_keeper *ret, struc
 static int try_saga_lock(struct saga_store *p, const char *id, int64_t wait_ms, bool no_token,
                          struct saga_lock **ret, struct err *e)
 {
-	char name[sizeof(SAGA_STREAM_PREFIX) + SAGA_ID_MAX];
+	const struct store_name name = join_store_name(SAGA_STREAM_PREFIX, id);
 	struct saga_lock *l;
 	int n;
 
 	*ret = NULL;
-	snprintf(name, sizeof(name), SAGA_STREAM_PREFIX "%s", id);
 	/* A runner also needs this directory for the locks of its attempts. */
 	if (saga_store_open_locks(p, true, e) < 0)
 		return -1;
 	if (wait_ms >= 0 && wait_ms <= SHORT_WAIT_MS && saga_store_writers(p)->scope != WRITERS_US)
 		store_timeout_start(evlog_path(p->log));
-	l = open_store_lock(p, (struct lock_options){.name = name, .no_token = no_token}, e);
+	l = open_store_lock(p, (struct lock_options){.name = name.text, .no_token = no_token}, e);
 	n = l == NULL ? -1 : try_store_lock(l, e);
 	if (n == 0)
 		n = p->ops->await_lock(l, wait_ms, e);

@@ -43,11 +43,10 @@ static unsigned compute_step_levels(const struct saga_def *d, unsigned *levels)
 			for (size_t b = 0; b < d->count; b++)
 				if (saga_def_precedes(d, a, b) && levels[b] <= levels[a]) {
 					levels[b] = levels[a] + 1;
+					last = levels[b] > last ? levels[b] : last;
 					changed = true;
 				}
 	}
-	for (size_t i = 0; i < d->count; i++)
-		last = levels[i] > last ? levels[i] : last;
 	return last;
 }
 

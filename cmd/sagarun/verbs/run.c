@@ -376,7 +376,6 @@ static void begin_or_match_saga(struct run_job *job, const struct saga_lock *l,
 	if (job->worker == NULL)
 		put_recorded_variables(&env);
 	build_params_json(job, def, &params);
-	out_check_memory(&params);
 	if (saga_def_set_params(def, buf_span(&params), &e) < 0)
 		tool_usage("%s", e.msg);
 	if (is_new)

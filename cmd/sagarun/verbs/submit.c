@@ -98,11 +98,6 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 	case OPT_LINES:
 		s->reads_lines = true;
 		break;
-	case OPT_JOB_AT:
-	case OPT_JOB_IN:
-	case OPT_JOB_PRIORITY:
-		schedule_parse_option(&s->schedule, o, id);
-		break;
 	case OPT_TAG:
 		add_tag_option(&s->tags, o);
 		break;
@@ -120,8 +115,11 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 		refuse_wait_duration(o);
 		s->batch.wait = &s->wait;
 		break;
-	default:
+	case 'q':
 		s->wait.quiet = true;
+		break;
+	default:
+		schedule_parse_option(&s->schedule, o, id);
 	}
 }
 

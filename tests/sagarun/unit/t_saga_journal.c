@@ -223,7 +223,7 @@ static void a_partial_read_of_a_long_journal_finds_any_step_by_name(void **state
 			assert_true(part.def->count <= 2 && at != SAGA_NO_STEP);
 			assert_int_equal(part.saga->steps[at].state, j.saga->steps[i].state);
 			assert_int_equal(part.saga->state, j.saga->state);
-			assert_true(span_is(part.texts[at], j.texts[i]));
+			assert_true(span_is(part.steps[at].text, j.steps[i].text));
 			assert_true(span_is(part.outputs[at], j.outputs[i]));
 			journal_done(&part);
 		}
