@@ -209,7 +209,8 @@ nested() {
 @test "gc keeps a consumer's saga if it lacks the file that names the event" {
 	define "$(step a)"
 	echo 1 | evlog -s events append -q order -t Placed
-	printf '%s\n' 'sagarun run s.json -i one' 'sagarun run site -i two -- sh -c "echo b >>did"' >job
+	printf '%s\n' 'sagarun run s.json -i one' \
+		'sagarun run site -i two -- sh -c "echo b >>did"' >job
 	run -7 evlog -s events consume c order -- sh -c '. ./job; exit 7'
 	rm "$(local_dir)"/{one,two}.event
 	sagarun gc --older 0

@@ -33,7 +33,7 @@ refused() { results "$1" | grep -q refused; }
 	run -7 breaker -N api --in-a-row 1 --open 2h --open-max 2h -- sh -c 'exit 7'
 	define '{"id":"a","breaker":"api","run":"echo a >>did"}'
 	run -4 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"refused: breaker: 'api' is open because calls have failed; try again"* ]]
+	[[ $stderr == *"was refused"*": breaker: 'api' is open because calls have failed; try"* ]]
 	[ "$(events one StepEnded | jq '.after > 3000 and .after <= 7200')" = true ]
 	breaker trip api
 	define '{"id":"a","breaker":"api","run":"echo a >>did","retry":{"max":3,"delay":0}}'

@@ -60,7 +60,7 @@ charge() {
 	define '{"id":"a","once":true,"http":{"url":"https://shop.invalid/charges","method":"POST"},
 	    "retry":{"max":1}}'
 	https_proxy=$URL run -1 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"run a: "*"not-run: "*CONNECT* ]]
+	[[ $stderr == *"step 'a' could not be run"*CONNECT* ]]
 }
 
 # bats test_tags=quick
@@ -298,7 +298,7 @@ over_tls() {
 	answers 'keep 307 Location: /there' reset 200
 	define "$(charge '"max":1' '"redirects":1' | sed 's/"undo"/"x-undo"/')"
 	run -1 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"run charge: "*", cut: "* ]]
+	[[ $stderr == *"step 'charge' lost its connection"* ]]
 	asked 'POST /charges one:charge {"n":7}' 'POST /there one:charge {"n":7}'
 }
 

@@ -51,13 +51,13 @@ ship='{"id":"ship","run":"test -e ok"}'
 	did o.in:pay -o.in:pay o.in:pay:2 -o.in:pay:2
 }
 
-@test "submit --again --wait warns that it does not restart an unfinished job" {
+@test "submit --again --wait reports that it does not restart an unfinished job" {
 	local waiter
 	submit x m a
 	sagarun submit m a -i x --again --wait 2>err 3>&- &
 	waiter=$!
 	started "$waiter"
-	wait_for 60 grep -qs 'reports the earlier run' err
+	wait_for 60 grep -qs 'not queued again (not ended yet)' err
 	drain m -- ./note
 	wait "$waiter"
 	did a

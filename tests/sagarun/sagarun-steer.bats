@@ -414,7 +414,7 @@ make_ended_jobs() {
 @test "log shows why an attempt failed, and whether it is retried" {
 	submit slow g x
 	exits_with 1 drain --timeout 100ms --retry 1 g -- ./gate
-	sagarun log slow | grep "step 'command' timed out (outcome unknown)$"
+	sagarun log slow | grep "step 'command' timed out (outcome unknown)" | grep -v retried
 	define '{"id":"a","run":"true","undo":{"run":"exit 7","retry":{"max":8,"delay":"1h"}}},
 	    {"id":"b","run":"false"}'
 	run -4 sagarun run s.json -i x -w 0

@@ -484,7 +484,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	define "{\"id\":\"b\",$waiting},{\"id\":\"c\",\"run\":\"echo no; exit 7\"}"
 	begin one
 	sagarun log one -f >seen 3>&- &
-	wait_for 60 grep -q "run b" seen
+	wait_for 60 grep -q "step 'b'" seen
 	touch go
 	wait $!
 	exits_with 1 wait "$runner"

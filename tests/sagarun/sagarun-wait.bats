@@ -37,9 +37,9 @@ make_job_in_each_state() {
 	make_job_in_each_state
 	run -0 sagarun wait good
 	[ "$output" = 'out 0' ]
-	fails_with 1 "'bad' (t 7) failed: run command: " sagarun wait bad good
+	fails_with 1 "'bad' (t 7) failed: step 'command' failed" sagarun wait bad good
 	[ "$output" = 'out 0' ]
-	fails_with 3 "'stuck' (s) is stuck and needs an operator: run a" sagarun wait stuck bad
+	fails_with 3 "'stuck' (s) is stuck and needs an operator: step 'a'" sagarun wait stuck bad
 	fails_with 4 'unfinished jobs (1 of 3)' sagarun wait -w 0s queued stuck good
 	[ "$output" = 'out 0' ]
 	fails_with 66 "there is no saga 'nosuch'" sagarun wait -w 0s nosuch queued

@@ -103,7 +103,8 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	define "$(step a)"',{"id":"b","run":"false"}'
 	submit one s
 	run -1 drain s.json
-	[[ $output == *'one: run b: '*"'one' failed and was rolled back"* && $output != *'run a'* ]]
+	[[ $output == *"one: step 'b' "*"'one' failed and was rolled back"* ]]
+	[[ $output != *"step 'a'"* ]]
 	did a -a
 	submit two s
 	run -1 drain -v --metrics-file metrics s.json

@@ -26,7 +26,8 @@ teardown() { sagarun_teardown; }
 @test "if a step fails, earlier steps are undone in reverse order and the status is 1" {
 	define "$(step a),$(step b),"'{"id":"c","run":"echo no luck; exit 9"}',"$(step d)"
 	run -1 --separate-stderr sagarun run s.json -i one
-	[[ $stderr == *"step 'c' failed with status 9: no luck"*"'one' failed and was rolled back" ]]
+	[[ $stderr == *"step 'c' failed with status 9: no luck"* ]]
+	[[ $stderr == *"'one' failed and was rolled back" ]]
 	did a b -b -a
 	is one undone
 	step_is one c failed

@@ -221,7 +221,7 @@ static bool read_event_note(struct saga_store *p, const char *id, struct event_n
 	       cursor_parse_id(cursor, ret->cursor_name, &ret->cursor, &ignored) == 0;
 }
 
-/* Returns 1 if the event is parked, 0 if not, or -1 on error.  Its record has its sequence as id. */
+/* Returns 1 if the event is parked, 0 if not, or -1 on error.  Its sequence is the record id. */
 static int is_event_parked(struct evlog *s, const struct event_note *n, struct err *e)
 {
 	char stream[sizeof(PARK_PREFIX) + CURSOR_NAME_MAX];

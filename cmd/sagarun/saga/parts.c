@@ -132,8 +132,8 @@ bool is_saga_left_by_job(const struct saga_journal *part, const struct saga_jour
  * A separate process checks whose saga it is, and takes its locks.  On a server it may have to wait
  * until the lease of a killed wrapper has expired.
  *
- * The job ends even if this undo is stuck.  The saga is then reported as stuck, so the operator gets
- * one alert and makes one repair.
+ * The job ends even if this undo is stuck.  The saga is then reported as stuck, so the operator
+ * gets one alert and makes one repair.
  */
 static void undo_saga_of_job(const struct runner *r, const struct saga_journal *job, const char *id)
 {

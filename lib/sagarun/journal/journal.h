@@ -33,7 +33,7 @@ struct journal_job {
 	bool is_cancelled;            /* An operator has asked for the rollback. */
 };
 
-/* What the records say about a step.  The journal owns the memory, and a span may be empty. */
+/* The recorded details of a step.  The journal owns the memory, and a span may be empty. */
 struct journal_step {
 	struct span message; /* The message of its last attempt, as a JSON string. */
 	struct span dir; /* In a job, the JSON directory in which a step with an undo has run. */

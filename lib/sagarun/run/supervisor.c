@@ -478,9 +478,8 @@ static int start_step_command(const struct supervisor *w, struct coproc *child,
 static int run_step_command(struct supervisor *w, const struct saga_call *c, struct err *e)
 {
 	const struct saga_command *cmd = saga_phase_command(supervisor_step_def(w), w->end.phase);
-	bool has_output =
-	    supervisor_step_def(w)->output != SAGA_OUTPUT_NONE && w->end.phase != SAGA_UNDO;
 	bool is_undo = w->end.phase == SAGA_UNDO;
+	bool has_output = supervisor_step_def(w)->output != SAGA_OUTPUT_NONE && !is_undo;
 	struct proc_fd fds[3] = {{w->context_fd, CALL_CONTEXT_FD}};
 	int input = -1, output = -1;
 	struct coproc_spec spec = {

@@ -9,8 +9,8 @@ ATTEMPTS = 3
 
 
 def read_manual(timeout):
-    """Returns the example of the section EXAMPLES, with short timeouts and retries."""
-    example = re.search(r"^\.Sh EXAMPLES$.*?^\.Bd -literal$(.*?)^\.Ed$", MANUAL.read_text(),
+    """Returns the first example, with short timeouts and retries."""
+    example = re.search(r"^\.Bd -literal$(.*?)^\.Ed$", MANUAL.read_text(),
                         re.DOTALL | re.MULTILINE)
     saga = json.loads(example[1].replace(r"\-", "-"))
     saga["retry"] = {"max": ATTEMPTS, "delay": "10ms"}

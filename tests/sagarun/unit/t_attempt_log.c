@@ -69,7 +69,7 @@ static void run_random_attempt(const struct saga_journal *j, uint64_t seq, uint6
 
 static void an_attempt_log_keeps_the_beginning_and_the_end_of_the_output(void **state)
 {
-	struct saga_journal j = {.id = "a"};
+	struct saga_journal j = {.id = "a", .stream = "saga-a"};
 	uint64_t rand = seeded();
 	char *dir = tmp_dir_new_fast();
 	struct err e;
