@@ -273,7 +273,7 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	step_is one b "left out"
 	define "$(step a)"',{"id":"b","when":".a.b.c | error","run":"true"}'
 	run -1 --separate-stderr sagarun run s.json -i two
-	[[ $stderr == *"run b: failed, not-run: when: "* ]]
+	[[ $stderr == *"step 'b' could not be run: when: "* ]]
 	did c a -a
 }
 
@@ -484,12 +484,13 @@ more_than_one_b() { [ "$(grep -cx b did)" -gt 1 ]; }
 	define "{\"id\":\"b\",$waiting},{\"id\":\"c\",\"run\":\"echo no; exit 7\"}"
 	begin one
 	sagarun log one -f >seen 3>&- &
-	wait_for 60 grep -q "run b" seen
+	wait_for 60 grep -q "step 'b'" seen
 	touch go
 	wait $!
 	exits_with 1 wait "$runner"
-	cut -c30- seen | cmp - <(printf '%s\n' "s begins" "run b" "run b: ok" "run c" \
-	    "run c: failed, status 7: no" "rolling back because of c" undone)
+	cut -c30- seen | cmp - <(printf '%s\n' "s begins" "step 'b' begins" \
+	    "step 'b' succeeded" "step 'c' begins" "step 'c' failed with status 7: no" \
+	    "rolling back because step 'c' failed" undone)
 	[ "$(sagarun log one)" = "$(<seen)" ]
 }
 

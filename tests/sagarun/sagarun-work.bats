@@ -38,7 +38,7 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	-j 0 | 0
 	-j 257 | 257
 	-w 1s s.json | -w applies only to --drain
-	--ttl 29ms | the least value is 30ms
+	--ttl 29ms | the minimum is 30ms
 	--keep soon | soon
 	--tag a/b | not a valid tag
 	--on x t -- true | --on
@@ -103,11 +103,12 @@ one_trace=00-0123456789abcdef0123456789abcdef-0123456789abcdef-01
 	define "$(step a)"',{"id":"b","run":"false"}'
 	submit one s
 	run -1 drain s.json
-	[[ $output == *'one: run b: '*"'one' failed and was rolled back"* && $output != *'run a'* ]]
+	[[ $output == *"one: step 'b' "*"'one' failed and was rolled back"* ]]
+	[[ $output != *"step 'a'"* ]]
 	did a -a
 	submit two s
 	run -1 drain -v --metrics-file metrics s.json
-	[[ $output == *'two: s begins on '*'two: run a: ok'*'two: undo a: ok'* ]]
+	[[ $output == *'two: s begins on '*"two: step 'a' succ"*"two: undo of 'a' succ"* ]]
 	grep -qx 'sagarun_sagas_ended_total{saga="s",outcome="undone"} 1' metrics
 	lint_metrics metrics
 }

@@ -71,6 +71,8 @@ struct worker_offer {
 	const char *name; /* The name of the jobs, or NULL for jobs that bring their own command. */
 	struct span worker, tags;
 	struct span definitions; /* An array of job_def_id(), or empty if any definition will do. */
+	struct span
+	    missing_keys; /* An array with the ids of keys that it has looked for in vain. */
 	bool accepts_env;
 };
 
@@ -134,7 +136,13 @@ bool keep_signal_for_job(struct saga_store *store, struct saga_journal *j,
 /* Fills an empty buffer with the signals that no step of an ended job has used, for a request. */
 void put_unused_signals(struct buf *to, const struct saga_journal *j);
 
-/* Adds the events that give a queued job this request to a commit, which must be atomic. */
+/* Commits atomically and syncs.  Returns false if another writer has changed one of the jobs. */
+bool commit_job_changes(struct saga_store *store, struct commit *c);
+
+/*
+ * Adds the events that give a queued job this request to a commit, which must be atomic.  Exits if
+ * the request could not be read again, as when a signal is nested too deeply.
+ */
 void add_job_replacement(struct commit *c, const struct saga_journal *j, struct job_request r);
 
 /*
@@ -176,11 +184,7 @@ struct wait_request {
 	int64_t deadline_ns;       /* A time of clock_mono_ns(). */
 	char job[SAGA_ID_MAX + 1]; /* The result of find_enclosing_job(). */
 	bool json, quiet;
-	bool has_hidden_ids; /* The user has not seen the ids, so Ctrl-C has to name them. */
 };
-
-/* Returns true if Ctrl-C was pressed since the first call.  wait_for_jobs() then exits. */
-bool check_wait_interrupt(const struct wait_request *request);
 
 /* Implements `wait` and `submit --wait`.  Returns the exit status. */
 int wait_for_jobs(struct saga_store *store, const struct wait_request *request);

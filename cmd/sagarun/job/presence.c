@@ -18,6 +18,7 @@
 #include "job/job.h"
 #include "sagarun/job/job_def.h"
 #include "store/ops.h"
+#include "store/secret.h"
 #include "tool/out.h"
 
 #define SIGNATURE_TYPE "JobDefined"
@@ -47,6 +48,7 @@ struct presence *presence_publish(struct saga_store *store, const struct worker_
 	json_add_optional(&p->holder, "worker", offer->worker);
 	json_add_optional(&p->holder, "tags", offer->tags);
 	json_add_optional(&p->holder, "definitions", offer->definitions);
+	json_add_optional(&p->holder, "missing_keys", offer->missing_keys);
 	if (offer->accepts_env)
 		json_add_bool(&p->holder, "env", true);
 	/* Version 0.5.0 refuses to signal a queued job while a worker lacks this member. */
@@ -78,18 +80,15 @@ static size_t add_worker_names(struct saga_store *store, const char *name, struc
 {
 	struct buf lines = {0};
 	struct err ignored;
-	struct json_doc d;
 	size_t count = 0;
 
 	(void)saga_store_list_holders(store, name_worker_lock(name).text, &lines, &ignored);
 	for (struct span rest = buf_span(&lines), line; span_next_line(&rest, &line);) {
-		const struct json_value *worker =
-		    json_scan(line.p, line.len, &d, &ignored) == 0 ? json_find(&d, "worker") : NULL;
+		const struct span worker = saga_find_text(line, "worker");
 
-		if (worker == NULL || worker->type != JSON_STRING)
-			continue;
-		buf_printf(ret, "%.*s%c", (int)worker->len - 2, worker->p + 1, '\0');
-		count++;
+		if (worker.len > 0)
+			buf_printf(ret, "%.*s%c", (int)worker.len, worker.p, '\0');
+		count += worker.len > 0;
 	}
 	buf_done(&lines);
 	out_check_memory(ret);
@@ -114,27 +113,21 @@ void list_job_workers(struct worker_list *ret, struct saga_store *store,
 	ret->is_unknown = saga_store_list_holders(store, ret->name.text, &ret->lines, &e) < 0;
 }
 
-static bool lists_definition_id(const struct json_value *ids, const char *id)
-{
-	return memmem(ids->p, ids->len, id, strlen(id)) != NULL;
-}
-
-static bool has_definition(const struct json_value *ids, const struct saga_journal *j)
+static bool has_definition(struct span ids, const struct saga_journal *j)
 {
 	char id[JOB_DEF_ID_LEN + 1];
 	struct buf essence = {0};
 
 	job_def_id(id, buf_span(&j->definition));
-	if (lists_definition_id(ids, id) || strcmp(id, JOB_DEF_COMMAND_ID) == 0)
-		return lists_definition_id(ids, id);
-	if (lists_definition_id(ids, JOB_DEF_ANY_ID) &&
-	    j->job.seq > evlog_untrusted_through(j->store))
+	if (span_contains(ids, id) || strcmp(id, JOB_DEF_COMMAND_ID) == 0)
+		return span_contains(ids, id);
+	if (span_contains(ids, JOB_DEF_ANY_ID) && j->job.seq > evlog_untrusted_through(j->store))
 		return true;
 	job_def_strip_comments(&essence, buf_span(&j->definition));
 	out_check_memory(&essence);
 	job_def_id(id, buf_span(&essence));
 	buf_done(&essence);
-	return lists_definition_id(ids, id);
+	return span_contains(ids, id);
 }
 
 enum worker_fit {
@@ -142,12 +135,13 @@ enum worker_fit {
 	FIT_LACKS_TAGS,
 	FIT_OTHER_HOST,
 	FIT_LACKS_DEFINITION,
+	FIT_LACKS_KEY,
 	FIT_TAKES_JOB
 };
 
 static enum worker_fit judge_worker(struct span line, const struct saga_journal *j)
 {
-	const struct json_value *tags, *definitions, *name;
+	const struct json_value *tags, *definitions, *name, *keys;
 	char worker[JOB_WORKER_MAX + 1];
 	struct err ignored;
 	struct json_doc d;
@@ -163,14 +157,20 @@ static enum worker_fit judge_worker(struct span line, const struct saga_journal 
 	if ((j->job.request.env.len > 0 && json_find(&d, "env") == NULL) ||
 	    !job_tags_are_met(j->job.request.tags, (struct span){tags->p, tags->len}))
 		return FIT_LACKS_TAGS;
+	keys = json_find(&d, "missing_keys");
+	if (keys != NULL && j->job.request.environment.len > 0 &&
+	    memmem(keys->p, keys->len, j->job.request.environment.p, CIPHER_KEY_ID_LEN) != NULL)
+		return FIT_LACKS_KEY;
 	if (j->definition.len == 0)
 		return FIT_TAKES_JOB;
 	snprintf(worker, sizeof(worker), "%.*s", (int)name->len - 2, name->p + 1);
 	if (j->def->sticky && definitions != NULL &&
 	    !span_is(job_worker_host(worker), job_worker_host(j->job.first_worker)))
 		return FIT_OTHER_HOST;
-	return definitions == NULL || has_definition(definitions, j) ? FIT_TAKES_JOB
-	                                                             : FIT_LACKS_DEFINITION;
+	return definitions == NULL ||
+	               has_definition((struct span){definitions->p, definitions->len}, j)
+	           ? FIT_TAKES_JOB
+	           : FIT_LACKS_DEFINITION;
 }
 
 static enum worker_fit find_best_fit(const struct worker_list *workers,
@@ -230,6 +230,9 @@ static void put_unserved_advice(struct buf *to, const struct worker_list *worker
 		    "no worker has the version of '%s' with which the job began; give a worker "
 		    "that file again, or --trust-store",
 		    r->name);
+	else if (fit == FIT_LACKS_KEY)
+		buf_add_str(to, "no worker has the key of the job's variables; start a worker with "
+		                "the " SECRET_VARIABLE " of its submitter");
 	else if (fit == FIT_OTHER_HOST)
 		buf_printf(to,
 		           "no worker for '%s' runs on %.*s, where the job has to continue; a "

@@ -1,15 +1,16 @@
 #include "saga/consumer.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/id.h"
 #include "base/text.h"
 #include "evlog/cursor/cursor.h"
+#include "evlog/read/parked.h"
+#include "evlog/read/read.h"
 #include "os/access/untrusted.h"
 #include "os/clock.h"
-#include "saga/saga.h"
 #include "sagarun/definition/step_kind.h"
 #include "tool/out.h"
 #include "tool/wrap/job_notice.h"
@@ -23,13 +24,15 @@
 #define NEW_CURSOR   "new"
 #define EVENT_SUFFIX ".event"
 #define EVENT_FIELDS 5u
-#define UUID_BYTES   16u
-#define UUID_SIZE    (2 * UUID_BYTES + 1)
+#define UUID_SIZE    (ID_HEX_LEN + 1)
 #define NUMBERS_MAX  (TEXT_U64_LEN + UUID_SIZE)
 #define EVENT_MAX    (PATH_MAX + CURSOR_TEXT_MAX + NUMBERS_MAX + sizeof(NEW_CURSOR) + 1)
 
-/* Statuses by which shells and wrappers report a command that they could not run. */
-enum { NOT_EXECUTABLE = 126, NOT_FOUND = 127 };
+/*
+ * The file is missing for another user or host, and after a restore or a power failure.  The saga
+ * cannot be kept for ever then, because the host that has the file may be gone.
+ */
+#define UNSEEN_KEEP_NS (INT64_C(30) * 86400 * CLOCK_NS_PER_SEC)
 
 bool has_consumer(void)
 {
@@ -103,7 +106,7 @@ bool consumer_is_saga_broken(const struct saga *s)
 		return false;
 	if (s->def->steps[s->failed_step].run.kind == &step_saga)
 		return st->status == TOOL_CONFIG || st->status == TOOL_NOINPUT;
-	return st->status == NOT_FOUND || st->status == NOT_EXECUTABLE;
+	return st->status == TOOL_NOCOMMAND || st->status == TOOL_NOEXEC;
 }
 
 int outcome_for_consumer(const struct saga *s, enum saga_outcome outcome, int status)
@@ -133,8 +136,8 @@ static struct evlog *open_consumer_store(const char *path, char ret_uuid[UUID_SI
 
 	buf_done(&ignored);
 	memset(ret_uuid, 0, UUID_SIZE);
-	for (size_t i = 0; s != NULL && i < UUID_BYTES; i++)
-		text_put_hex(ret_uuid + 2 * i, evlog_uuid(s)[i], 2);
+	if (s != NULL)
+		id_put_hex(ret_uuid, evlog_uuid(s));
 	return s;
 }
 
@@ -150,8 +153,7 @@ static bool is_cursor_new(struct evlog *events, const char *cursor)
 	       cursor_read(events, &id, &state, &ignored) <= 0;
 }
 
-/* The saga can run without the file ID.event, so a failure to write it is only a warning. */
-void consumer_save_event(struct saga_store *p, const char *id)
+bool consumer_save_event(struct saga_store *p, const char *id)
 {
 	const char *last = tool_env("EVLOG_LAST");
 	const char *cursor = tool_env("EVLOG_CURSOR");
@@ -163,7 +165,7 @@ void consumer_save_event(struct saga_store *p, const char *id)
 	struct err e;
 
 	if (last == NULL || store == NULL)
-		return;
+		return false;
 	events = open_consumer_store(store, uuid, &e);
 	is_new = is_cursor_new(events, cursor);
 	if (events != NULL)
@@ -174,10 +176,11 @@ void consumer_save_event(struct saga_store *p, const char *id)
 	if (saga_store_open_private(p, true, &e) < 0 ||
 	    file_replace_unsynced(&io_os, p->private_dir, join_store_name(id, EVENT_SUFFIX).text,
 	                          note.data, note.len, 0600, &e) < 0)
-		tool_warn("cannot record which event started '%s', so gc may remove the saga too "
-		          "early: %s",
-		          id, e.msg);
+		tool_dief(TOOL_IOERR,
+		          "nothing was started: cannot record which event started '%s': %s", id,
+		          e.msg);
 	buf_done(&note);
+	return true;
 }
 
 struct event_note {
@@ -218,11 +221,21 @@ static bool read_event_note(struct saga_store *p, const char *id, struct event_n
 	       cursor_parse_id(cursor, ret->cursor_name, &ret->cursor, &ignored) == 0;
 }
 
+/* Returns 1 if the event is parked, 0 if not, or -1 on error.  Its sequence is the record id. */
+static int is_event_parked(struct evlog *s, const struct event_note *n, struct err *e)
+{
+	char stream[sizeof(PARK_PREFIX) + CURSOR_NAME_MAX];
+
+	snprintf(stream, sizeof(stream), PARK_PREFIX "%s", n->cursor.name);
+	return evlog_find_by_id(s, span_str(stream), span_str(n->text.data), evlog_durable(s),
+	                        &(struct frame){0}, e);
+}
+
 /*
- * Returns 1 if the consumer's cursor is still before the event, 0 if it has passed the event or was
- * removed, or -1 on error.
+ * Returns 1 if the consumer's cursor is still before the event, or if a retry of parked events
+ * could repeat committed work.  Otherwise returns 0, or -1 on error.
  */
-static int is_event_pending(const struct event_note *n, struct err *e)
+static int is_event_pending(const struct event_note *n, bool is_committed, struct err *e)
 {
 	struct cursor_state state;
 	char uuid[UUID_SIZE];
@@ -235,17 +248,23 @@ static int is_event_pending(const struct event_note *n, struct err *e)
 		err_set(e, EVLOG_NO_STORE, "'%s' has been replaced by a different store", n->store);
 	else
 		r = cursor_read(s, &n->cursor, &state, e);
+	if (r >= 0)
+		r = r == 0 ? n->was_new : state.sequence < n->sequence;
+	if (r == 0 && is_committed)
+		r = is_event_parked(s, n, e);
 	evlog_close(s);
-	if (r < 0)
-		return -1;
-	return r == 0 ? n->was_new : state.sequence < n->sequence;
+	return r;
 }
 
-bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lost_store)
+bool consumer_may_redeliver(struct saga_store *p, const struct saga_journal *j,
+                            const char *lost_store)
 {
 	struct event_note note;
 	struct err e;
-	int r = read_event_note(p, id, &note) ? is_event_pending(&note, &e) : 0;
+	int r =
+	    read_event_note(p, j->id, &note)
+		? is_event_pending(&note, j->saga->state == SAGA_COMMITTED, &e)
+		: j->has_event_note && evlog_clock_ns(p->log) - j->saga->last_ns < UNSEEN_KEEP_NS;
 
 	if (r < 0 && lost_store != NULL && strcmp(lost_store, note.store) == 0)
 		r = 0;
@@ -253,7 +272,7 @@ bool consumer_may_redeliver(struct saga_store *p, const char *id, const char *lo
 		tool_warn(
 		    "'%s' is kept, since its event may be delivered again: %s; if that store is "
 		    "gone for good, add --lost-store '%s'",
-		    id, e.msg, note.store);
+		    j->id, e.msg, note.store);
 	buf_done(&note.text);
 	return r != 0;
 }

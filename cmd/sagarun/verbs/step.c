@@ -25,12 +25,6 @@ const struct opt step_options[] = {
     {0},
 };
 
-static void put_optional_step_member(struct buf *to, const char *key, const char *value)
-{
-	if (value != NULL)
-		json_add_str(to, key, value);
-}
-
 struct step_spec {
 	char name_room[SAGA_NAME_MAX + 1];
 	const char *name, *undo, *check;
@@ -46,13 +40,15 @@ struct step_spec {
 static void put_step_definition(struct buf *to, const struct opts *o, const struct step_spec *a)
 {
 	buf_add_char(to, '{');
-	put_optional_step_member(to, "id", a->name);
+	json_add_str(to, "id", a->name);
 	json_out_key(to, "run");
 	buf_add_char(to, '[');
 	step_json_put_words(to, o->command);
 	buf_add_str(to, "],\"output\":\"text\"");
-	put_optional_step_member(to, "undo", a->undo);
-	put_optional_step_member(to, "check", a->check);
+	if (a->undo != NULL)
+		json_add_str(to, "undo", a->undo);
+	if (a->check != NULL)
+		json_add_str(to, "check", a->check);
 	step_settings_put(to, &a->settings);
 	if (a->input.is_spooled)
 		buf_add_str(to, ",\"x-stdin\":true");
@@ -94,7 +90,7 @@ static uint16_t find_or_add_step(struct saga_script *s, const struct step_spec *
 		script_load_outputs(s);
 		try_to_add_step(s, a, text);
 	}
-	there = s->journal.texts[step];
+	there = s->journal.steps[step].text;
 	if (there.len <= text->len || memcmp(there.p, text->data, text->len) != 0 ||
 	    strncmp(there.p + text->len, ",\"dir\":", 7) != 0) {
 		tool_warn("the script has changed: step '%s' had a different command or different "
@@ -121,20 +117,6 @@ static void load_step_output(const struct saga_script *s, uint16_t step, struct 
 	if (s->journal.saga->steps[step].state == SAGA_STEP_DONE &&
 	    output_load(&place, ret, &e) < 0)
 		tool_fail(&e);
-}
-
-/* A user that has asked for retries may expect them after any exit status. */
-static void explain_no_retry(const struct saga_journal *j, uint16_t step)
-{
-	const struct saga_step_def *d = &j->def->steps[step];
-	const struct saga_step *st = &j->saga->steps[step];
-	const uint32_t max = d->run.retry.max;
-
-	if (st->state == SAGA_STEP_FAILED && st->why == SAGA_EXIT &&
-	    (max == 0 || st->tries[SAGA_RUN] < max))
-		tool_warn(
-		    "step '%s' is not retried: status %d is a final failure unless --on lists it",
-		    d->name, st->status);
 }
 
 static int step_exit_status(const struct saga_script *s, uint16_t step)
@@ -244,10 +226,7 @@ static uint16_t run_script_step(struct saga_script *s, struct step_spec *a, uint
 		return step;
 	s->input = &a->input.attempts;
 	(void)script_continue_saga(s);
-	step = saga_def_find_step(s->journal.def, span_str(s->step));
-	if (a->settings.has_retry || a->settings.on.has_list)
-		explain_no_retry(&s->journal, step);
-	return step;
+	return saga_def_find_step(s->journal.def, span_str(s->step));
 }
 
 /*

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/hash.h"
 #include "base/json/json_each.h"
@@ -17,8 +16,7 @@
 #include "tool/out.h"
 #include "verbs/verbs.h"
 
-#define LINE_HASH_LEN     16 /* Hex digits of a line's hash in the id of its job. */
-#define INTERRUPT_POLL_MS 200
+#define LINE_HASH_LEN 16 /* Hex digits of a line's hash in the id of its job. */
 
 enum { OPT_LINES = OPT_LONG, OPT_TAG, OPT_AGAIN, OPT_FAILED, OPT_WAIT, OPT_ENV };
 
@@ -46,7 +44,7 @@ struct submitter {
 	bool reads_lines, only_failed;
 	char separator;
 	struct job_request request; /* The members that all jobs share. */
-	struct buf tags, command, dir, env, by;
+	struct buf tags, command, dir, env;
 	struct saga_def *signature; /* The parameters that the workers accept, or NULL for any. */
 	struct saga_store store;
 	struct job_batch batch;
@@ -100,11 +98,6 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 	case OPT_LINES:
 		s->reads_lines = true;
 		break;
-	case OPT_JOB_AT:
-	case OPT_JOB_IN:
-	case OPT_JOB_PRIORITY:
-		schedule_parse_option(&s->schedule, o, id);
-		break;
 	case OPT_TAG:
 		add_tag_option(&s->tags, o);
 		break;
@@ -121,10 +114,12 @@ static void parse_submit_option(struct submitter *s, const struct opts *o, int i
 	case OPT_WAIT:
 		refuse_wait_duration(o);
 		s->batch.wait = &s->wait;
-		s->wait.has_hidden_ids = true;
+		break;
+	case 'q':
+		s->wait.quiet = true;
 		break;
 	default:
-		s->wait.quiet = true;
+		schedule_parse_option(&s->schedule, o, id);
 	}
 }
 
@@ -247,9 +242,8 @@ static void submit_lines(struct submitter *s)
 	struct span line;
 	struct err e;
 
-	while ((result = stdin_lines_next(&reader, deadline_ns, &line)) != LINE_END &&
-	       !check_wait_interrupt(&s->wait)) {
-		deadline_ns = result == LINE_TIMEOUT ? wait_deadline_ms(INTERRUPT_POLL_MS) : 0;
+	while ((result = stdin_lines_next(&reader, deadline_ns, &line)) != LINE_END) {
+		deadline_ns = result == LINE_TIMEOUT ? WAIT_FOREVER : 0;
 		if (result == LINE_TIMEOUT) {
 			batch_flush(&s->batch);
 		} else if (submit_line(s, line, reader.number, &e) < 0) {
@@ -354,14 +348,12 @@ static void report_repeated_jobs(const struct submitter *s)
 		return;
 	if (s->reads_lines || s->only_failed)
 		tool_warn(
-		    "%zu of %zu jobs had been submitted before, and are not queued again (%s)",
-		    b->repeated, b->accepted, advice);
+		    "%zu of %zu job%s had been submitted before, and %s not queued again (%s)",
+		    b->repeated, b->accepted, b->accepted == 1 ? "" : "s",
+		    b->repeated == 1 ? "is" : "are", advice);
 	else
 		tool_warn("'%s' had been submitted before, and is not queued again (%s)", s->id,
 		          advice);
-	if (b->replaces && b->wait != NULL)
-		tool_warn("--wait reports the earlier run, which may not see later changes; to "
-		          "repeat the work, use 'sagarun wait ID' before --again, or a new id");
 }
 
 static void free_submitter(struct submitter *s)
@@ -372,7 +364,6 @@ static void free_submitter(struct submitter *s)
 	buf_done(&s->command);
 	buf_done(&s->dir);
 	buf_done(&s->env);
-	buf_done(&s->by);
 	buf_done(&s->wait.ids);
 	free(s->pairs);
 	saga_store_done(&s->store);
@@ -395,9 +386,8 @@ int sagarun_submit(struct opts *o)
 		    "nothing was submitted, because a job gets no standard input; pass a file's "
 		    "name, add --lines for a job per line, or add </dev/null if the input is not "
 		    "meant for the job");
-	put_operator_name(&s.by);
 	s.request.had_pipe = !s.reads_lines && redirection_may_have_input();
-	s.request.by = buf_span(&s.by);
+	s.request.by = get_operator_name();
 	s.request.tags = buf_span(&s.tags);
 	s.request.env = buf_span(&s.env);
 	s.batch.store = &s.store;

@@ -17,16 +17,7 @@
 #define DRAIN_WAIT_NS  (60 * CLOCK_NS_PER_SEC)
 #define HOST_SIZE      65
 
-enum {
-	OPT_TAG = OPT_LONG,
-	OPT_DRAIN,
-	OPT_KEEP,
-	OPT_TTL,
-	OPT_OUTPUT,
-	OPT_LOG_SIZE,
-	OPT_TRUST,
-	OPT_METRICS
-};
+enum { OPT_TAG = OPT_OWN, OPT_DRAIN, OPT_KEEP, OPT_TTL, OPT_OUTPUT, OPT_LOG_SIZE, OPT_METRICS };
 
 const struct opt work_options[] = {
     {'j', "jobs", "N", NULL, "run at most N jobs at a time; default: 1"},
@@ -38,7 +29,7 @@ const struct opt work_options[] = {
     STEP_SETTINGS_OPTIONS,
     {OPT_OUTPUT, "output", NULL, NULL, "keep the command's output for 'sagarun wait'"},
     {OPT_LOG_SIZE, "log-size", "SIZE", NULL,
-     "output to keep for 'log --output'; 1M if store is private"},
+     "output to keep for 'log --output'; 1M in a private store"},
     {OPT_TRUST, "trust-store", NULL, NULL, "also run commands that come from the store"},
     {'v', "verbose", NULL, NULL, "report each step"},
     METRICS_OPTION(OPT_METRICS),
@@ -49,15 +40,6 @@ struct work_command_line {
 	struct step_settings settings;
 	bool keeps_output, has_wait, has_log_size;
 };
-
-static int64_t parse_recheck_interval(const struct opts *o)
-{
-	const int64_t third_ns = opts_duration_ns(o) / 3;
-
-	if (third_ns < RECHECK_MIN_NS)
-		opts_bad(o, "the least value is 30ms");
-	return third_ns < RECHECK_MAX_NS ? third_ns : RECHECK_MAX_NS;
-}
 
 static void parse_work_option(struct worker *w, struct work_command_line *c, const struct opts *o,
                               int id)
@@ -84,7 +66,9 @@ static void parse_work_option(struct worker *w, struct work_command_line *c, con
 		break;
 	case OPT_TTL:
 		w->ttl_ns = opts_duration_ns(o);
-		w->recheck_ns = parse_recheck_interval(o);
+		w->recheck_ns = lock_min_ns(w->ttl_ns / 3, RECHECK_MAX_NS);
+		if (w->recheck_ns < RECHECK_MIN_NS)
+			opts_bad(o, "the minimum is 30ms");
 		break;
 	case OPT_OUTPUT:
 		c->keeps_output = true;
@@ -153,6 +137,8 @@ static void choose_log_size(struct worker *w, const struct work_command_line *c)
 	if (!c->has_log_size)
 		w->log_size =
 		    saga_store_writers(&w->store)->scope == WRITERS_US ? ATTEMPT_LOG_DEFAULT : 0;
+	else if (w->log_size == 0)
+		set_own_variable(ATTEMPT_LOG_OFF, "1");
 	if (w->log_size > 0 && attachment_check_store(w->store.log, &e) < 0) {
 		err_wrap(&e, "--log-size cannot be used");
 		tool_fail(&e);
@@ -173,6 +159,7 @@ static void free_worker(struct worker *w)
 	buf_done(&w->command);
 	buf_done(&w->settings);
 	buf_done(&w->tags);
+	buf_done(&w->missing_keys);
 	buf_done(&w->name_json);
 	buf_done(&w->dir_json);
 	saga_store_done(&w->store);

@@ -3,7 +3,8 @@
  *
  * The supervisor copies the output into memory that it shares with the runner, so the command never
  * waits for a disk or a server, and the output outlives a killed supervisor.  The runner saves the
- * new bytes whenever it wakes up, as an attachment of the attempt's start record.
+ * new bytes whenever it wakes up, as an attachment of the attempt's start record.  The
+ * output stays outside the event log, which every worker reads and only compaction frees.
  *
  * If the runner dies, the supervisor opens the store itself.  Each second it saves the output and
  * reads the journal, so `sagarun abort` still stops the command.  The rollback waits for the next
@@ -16,6 +17,12 @@
 
 #define ATTEMPT_LOG_DEFAULT (1u << 20)
 #define ATTEMPT_LOG_MAX     (16u << 20)
+
+/*
+ * If this variable is set, records get no output of commands either.  A worker with --log-size 0
+ * sets it, so that it also applies to the sagas that its jobs start.
+ */
+#define ATTEMPT_LOG_OFF "SAGA_NO_OUTPUT"
 
 /* All functions accept NULL, which stands for a log that keeps nothing. */
 struct attempt_log;

@@ -22,11 +22,6 @@
 #include "sagarun/definition/step_kind.h"
 #include "sagarun/job/job_def.h"
 
-/* Exit statuses from sysexits.h, which all shoal tools use. */
-#define STATUS_UNAVAILABLE 69
-#define STATUS_LOST        70
-#define STATUS_TEMPFAIL    75
-
 /* At this interval, a waiting supervisor closes the store and checks that its runner exists. */
 #define CHECK_INTERVAL_MS 1000
 /* Notices are read this often, because their senders block when many are unread. */
@@ -52,6 +47,11 @@ static void hide_secrets(const struct supervisor *w, struct buf *text)
 		mask_secret(text, get_secret(w, i));
 }
 
+static bool keeps_no_output(const struct supervisor *w)
+{
+	return w->place->variable(ATTEMPT_LOG_OFF) != NULL;
+}
+
 /* Bytes that may be the beginning of a secret wait in w->unlogged until more output follows. */
 static void log_command_output(void *arg, struct span data)
 {
@@ -59,6 +59,10 @@ static void log_command_output(void *arg, struct span data)
 	struct buf *text = &w->unlogged;
 	size_t held = 0;
 
+	if (w->log == NULL) {
+		w->end.logged += data.len;
+		return;
+	}
 	buf_add(text, data.p, data.len);
 	hide_secrets(w, text);
 	for (size_t i = 0; i < w->place->journal->def->secret_count; i++) {
@@ -85,7 +89,8 @@ static void put_message_tail(struct buf *to, const char *p, size_t len)
 void supervisor_set_message(struct supervisor *w, struct buf *text)
 {
 	hide_secrets(w, text);
-	put_message_tail(&w->message, text->data, text->len);
+	if (!keeps_no_output(w))
+		put_message_tail(&w->message, text->data, text->len);
 }
 
 void supervisor_set_failure(struct supervisor *w, enum saga_end_reason why, const char *message)
@@ -217,8 +222,7 @@ static bool poll_orphaned_job(struct supervisor *w)
 	if (j->def == NULL) {
 		attempt_log_take_over(w->log);
 		journal_done(j);
-		if (journal_init(j, NULL, w->place->journal->id, &e) < 0)
-			return false;
+		journal_init(j, NULL, w->place->journal->id);
 	}
 	if (open_supervisor_store(w, &e) < 0)
 		return false;
@@ -286,10 +290,10 @@ static void translate_wrapper_status(struct supervisor *w)
 
 	if (kind->read_exit != NULL && w->end.why == SAGA_EXIT)
 		kind->read_exit(w);
-	if (saga_step_has_lock(supervisor_step_def(w)) && status == STATUS_LOST)
+	if (saga_step_has_lock(supervisor_step_def(w)) && status == DLOCK_STATUS_LOST)
 		w->end.why = SAGA_DISCONNECTED;
-	if (saga_step_has_lock(supervisor_step_def(w)) && status == STATUS_UNAVAILABLE)
-		w->end.status = STATUS_TEMPFAIL;
+	if (saga_step_has_lock(supervisor_step_def(w)) && status == EX_UNAVAILABLE)
+		w->end.status = EX_TEMPFAIL;
 }
 
 static bool shares_stderr(const struct supervisor *w)
@@ -405,20 +409,14 @@ static int sync_before_exec(void *arg, struct err *e)
 }
 
 /* Returns a descriptor for $SAGA_OUT: the output of the step without its final line ends. */
-static int open_output_for_undo(const struct supervisor *w, const struct saga_call *c,
-                                struct err *e)
+static int open_output_for_undo(const struct supervisor *w, struct err *e)
 {
 	const struct output_ref place = supervisor_output_ref(w);
 	struct buf bytes = {0};
-	int fd = -1;
+	const int fd = output_load_trimmed(&place, &bytes, e) < 0
+	                   ? -1
+	                   : file_from_bytes(bytes.data, bytes.len, e);
 
-	if (w->place->journal->printed[w->end.step].len == 0)
-		return file_from_bytes(c->out.data, c->out.len, e);
-	if (output_load(&place, &bytes, e) == 0) {
-		while (bytes.len > 0 && bytes.data[bytes.len - 1] == '\n')
-			bytes.len--;
-		fd = file_from_bytes(bytes.data, bytes.len, e);
-	}
 	buf_done(&bytes);
 	return fd;
 }
@@ -480,9 +478,8 @@ static int start_step_command(const struct supervisor *w, struct coproc *child,
 static int run_step_command(struct supervisor *w, const struct saga_call *c, struct err *e)
 {
 	const struct saga_command *cmd = saga_phase_command(supervisor_step_def(w), w->end.phase);
-	bool has_output =
-	    supervisor_step_def(w)->output != SAGA_OUTPUT_NONE && w->end.phase != SAGA_UNDO;
 	bool is_undo = w->end.phase == SAGA_UNDO;
+	bool has_output = supervisor_step_def(w)->output != SAGA_OUTPUT_NONE && !is_undo;
 	struct proc_fd fds[3] = {{w->context_fd, CALL_CONTEXT_FD}};
 	int input = -1, output = -1;
 	struct coproc_spec spec = {
@@ -495,7 +492,8 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 	    .tee_stderr = true,
 	    .tee_stdout = !has_output,
 	    .tees_lines = shares_stderr(w),
-	    .on_output = w->log != NULL && !w->is_probe ? log_command_output : NULL,
+	    .on_output =
+		(w->log != NULL || keeps_no_output(w)) && !w->is_probe ? log_command_output : NULL,
 	    .fds = fds,
 	    .fd_count = 1,
 	    .kill_after_ms = (int)(cmd->kill_after_ns / CLOCK_NS_PER_MS),
@@ -511,7 +509,7 @@ static int run_step_command(struct supervisor *w, const struct saga_call *c, str
 		*e = w->setup_error;
 		return -1;
 	}
-	if (is_undo && (output = open_output_for_undo(w, c, e)) < 0) {
+	if (is_undo && (output = open_output_for_undo(w, e)) < 0) {
 		if (e->code != EBADMSG)
 			return -1;
 		supervisor_set_failure(w, SAGA_BAD_OUTPUT, e->msg);
@@ -587,11 +585,6 @@ void supervisor_run_command(struct supervisor *w)
 	supervisor_check_refusal(w, w->end.why == SAGA_EXIT ? w->end.status : 0);
 	supervisor_remove_created_dirs(w);
 	call_done(&call);
-}
-
-void supervisor_unblock_signals(const struct supervisor *w)
-{
-	sigprocmask(SIG_SETMASK, w->place->mask, NULL);
 }
 
 static void report_unrecorded_outcome(const struct supervisor *w, const char *why)
@@ -691,7 +684,7 @@ bool supervisor_run_attempt(struct supervisor *w)
 	w->end.result = w->place->journal->worker != NULL
 	                    ? saga_classify_job_end(w->place->journal->def, &w->end)
 	                    : saga_classify_end(w->place->journal->def, &w->end);
-	w->end.logged = attempt_log_total(w->log);
+	w->end.logged += attempt_log_total(w->log);
 	w->end.output = buf_span(&w->output);
 	w->end.printed = buf_span(&w->printed);
 	file_close(&io_os, inherited_lock);
