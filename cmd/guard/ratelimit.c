@@ -156,10 +156,9 @@ static void open_rate_store_or_exit(const struct state_store *store, struct rate
 		tool_fail(&e);
 }
 
-/* Reserves a turn and closes the store.  Returns the result of rate_store_reserve(). */
-static int reserve_turn_and_close(const struct ratelimit_link *l, struct state_store *store,
-                                  int64_t max_ns, int64_t deadline_ns, int64_t *ret_wait_ns,
-                                  struct err *e)
+/* Returns the result of rate_store_reserve(). */
+static int reserve_turn(const struct ratelimit_link *l, const struct state_store *store,
+                        int64_t max_ns, int64_t deadline_ns, int64_t *ret_wait_ns, struct err *e)
 {
 	struct rate_turn t = {.name = l->name, .rules = l->rules, .max_ns = max_ns};
 	struct rate_store rates;
@@ -168,7 +167,6 @@ static int reserve_turn_and_close(const struct ratelimit_link *l, struct state_s
 	open_rate_store_or_exit(store, &rates);
 	n = rate_store_reserve(&rates, &t, deadline_ns, e);
 	rate_store_close(&rates);
-	state_store_close(store);
 	if (t.was_damaged)
 		tool_warn("'%s' was reset because its stored state was damaged", l->name);
 	*ret_wait_ns = t.wait_ns;
@@ -209,20 +207,16 @@ static int request_rate_turn(const struct chain *c, const struct ratelimit_link 
                              int64_t *refused_ns, int64_t *ret_wait_ns, struct err *e)
 {
 	struct state_store store;
-	bool has_token;
-	int n;
+	int n = state_store_try_open(&store, ratelimit_spec.name, r->store, STORE_ANY, e);
 
-	if (state_store_try_open(&store, ratelimit_spec.name, r->store, STORE_ANY, e) < 0) {
-		state_store_close(&store);
-		return -1;
-	}
-	has_token = store.target.bearer.len > 0;
-	n = reserve_turn_and_close(r, &store, max_ns, chain_request_deadline_ns(c), ret_wait_ns, e);
+	if (n == 0)
+		n = reserve_turn(r, &store, max_ns, chain_request_deadline_ns(c), ret_wait_ns, e);
 	/* Each request has a new client, which cannot know how long the token has been refused. */
 	if (n >= 0)
 		*refused_ns = 0;
-	else if (has_token && e->code == EPERM)
+	else if (store.target.bearer.len > 0 && e->code == EPERM)
 		e->code = remote_refusal_code(refused_ns);
+	state_store_close(&store);
 	return n;
 }
 
@@ -243,6 +237,21 @@ static bool await_rate_turn(const struct chain *c, const struct ratelimit_link *
 	return signal == 0;
 }
 
+/* A store that refuses the login is not away, and the limit must not stay off. */
+static bool is_access_denied(const struct err *e)
+{
+	return e->code == EPERM || e->code == EKEYREVOKED;
+}
+
+/* Returns true, and warns, if --on-away run allows the call despite this error of the store. */
+static bool bypass_rate_limit(const struct ratelimit_link *r, const struct err *e)
+{
+	if (!r->runs_without_store || is_access_denied(e))
+		return false;
+	tool_warn("continuing without the rate limit '%s': %s", r->name, e->msg);
+	return true;
+}
+
 /*
  * Handles an error of the store.  Returns true if the command may run anyway.  If the store is only
  * unavailable, this counts as a refusal, so an enclosing backoff may retry.
@@ -250,26 +259,22 @@ static bool await_rate_turn(const struct chain *c, const struct ratelimit_link *
 static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link *r,
                                     const struct err *e, struct guard_result *ret)
 {
-	/* A store that refuses the login is not away, and the limit must not stay off. */
-	const bool is_denied = e->code == EPERM || e->code == EKEYREVOKED;
 
 	count_ratelimit_outcome(r, "away", 0);
 	if (chain_deadline_passed(c, ret))
 		return false;
-	if (r->runs_without_store && !is_denied) {
-		tool_warn("continuing without the rate limit '%s': %s", r->name, e->msg);
+	if (bypass_rate_limit(r, e))
 		return true;
-	}
 	write_refusal_status(c, r->name, -1, e->msg);
 	*ret =
 	    (struct guard_result){.status = tool_status_of(e),
 	                          .refused = e->code == RATE_UNAVAILABLE || e->code == RATE_BUSY};
-	guard_result_set_message(ret, r->link.name,
-	                         "'%s' was not run, because the rate limit '%s' cannot be checked: "
-	                         "%s%s",
-	                         c->command[0], r->name, e->msg,
-	                         is_denied ? ""
-	                                   : "; use '--on-away run' to run the command anyway");
+	guard_result_set_message(
+	    ret, r->link.name,
+	    "'%s' was not run, because the rate limit '%s' cannot be checked: "
+	    "%s%s",
+	    c->command[0], r->name, e->msg,
+	    is_access_denied(e) ? "" : "; use '--on-away run' to run the command anyway");
 	return false;
 }
 
@@ -393,7 +398,7 @@ static int run_ratelimit_check(struct opts *o)
 	struct state_store store;
 	char text[DEADLINE_TEXT_SIZE];
 	struct err e;
-	int n;
+	int n = 0;
 
 	for (int id; (id = opts_next(o)) != -1;)
 		if (!parse_common_rate_option(&r, o, id))
@@ -402,13 +407,15 @@ static int run_ratelimit_check(struct opts *o)
 	if (r.name == NULL)
 		tool_usage("missing -N NAME");
 	parse_rate_operand(&r, o->operands[0]);
-	state_store_open(&store, ratelimit_spec.name, r.store, STORE_ANY);
-	n = reserve_turn_and_close(&r, &store, early_ns, rate_check_verb_deadline_ns(), &wait_ns,
-	                           &e);
-	if (n < 0 && !r.runs_without_store)
+	if (!r.runs_without_store)
+		state_store_open(&store, ratelimit_spec.name, r.store, STORE_ANY);
+	else
+		n = state_store_try_open(&store, ratelimit_spec.name, r.store, STORE_ANY, &e);
+	if (n == 0)
+		n = reserve_turn(&r, &store, early_ns, rate_check_verb_deadline_ns(), &wait_ns, &e);
+	state_store_close(&store);
+	if (n < 0 && !bypass_rate_limit(&r, &e))
 		tool_fail(&e);
-	if (n < 0)
-		tool_warn("continuing without the rate limit '%s': %s", r.name, e.msg);
 	if (n == 0)
 		tool_dief(TOOL_TEMPFAIL, "the rate limit '%s' allows the next call in %s", r.name,
 		          deadline_format_wait(wait_ns, text));

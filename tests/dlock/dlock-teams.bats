@@ -322,6 +322,7 @@ clients_stop_after_removal() {
 
 @test "--on-away run does not apply to a refused token, and a token that is cut off is refused" {
 	run -77 as ci ratelimit --on-away run -N bank/rate 1/h -- touch ran
+	run -77 as ci ratelimit check --on-away run -N bank/rate 1/h
 	SHOAL_TOKEN=$(cut -c 1-40 ci.token) run -77 dlock bank/job touch ran
 	[ ! -e ran ]
 }

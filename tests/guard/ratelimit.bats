@@ -53,6 +53,8 @@ teardown() { guard_teardown; }
 		run ! ratelimit -s $store -N api 1/h -- touch ran
 		[[ $output == *"'touch' was not run"*'--on-away run'* && ! -e ran ]]
 		ratelimit -s $store -N api --on-away run 1/h -- true
+		run ! ratelimit check -s $store -N api 1/h
+		ratelimit check -s $store -N api --on-away run 1/h
 	done
 	run -74 sh -c 'ulimit -f 0; exec ratelimit -N sms 1/h -- touch ran'
 	[ ! -e ran ]
