@@ -6,7 +6,7 @@
 #include "audit.h"
 #include "holder.h"
 #include "os/clock.h"
-#include "tool/ci.h"
+#include "tool/out.h"
 
 void dlock_warn(const struct dlock_job *job, const char *fmt, ...)
 {
@@ -36,21 +36,29 @@ static void finish_dlock_status_line(struct status *st)
 	st->fd = -1;
 }
 
+/* Reports progress on a terminal, or anywhere with -v, so that cron mails no ordinary wait. */
+static void report_wait(const struct dlock_job *job, struct span message)
+{
+	if (job->verbose)
+		dlock_warn(job, "%.*s", (int)message.len, message.p);
+	else if (!job->json && job->wait_ns > 0)
+		explain_no("%.*s", (int)message.len, message.p);
+}
+
 void report_lock_holder(const struct lock_set *set, const char *name, const struct holder *holder)
 {
-	struct dlock_job *job = set->job;
-	struct status *st = &job->status;
-	const bool waits = job->wait_ns > 0 && !job->verbose;
+	struct status *st = &set->job->status;
 	struct buf text = {0};
 
-	holder_format_message(holder, &text);
 	if (set->refusal.kind == JOB_FAILED) {
-		if (job->wait_ns > 0 && (job->verbose || ci_has_log()))
-			dlock_warn(job, "waiting, because %s", set->refusal.detail);
-	} else if (job->verbose || (waits ? ci_has_log() : ci_is_job())) {
-		dlock_warn(job, "%s'%s'%s is held by %.*s", waits ? "waiting for " : "", name,
-		           waits ? ", which" : "", (int)text.len, text.data);
+		buf_printf(&text, "waiting, because %s", set->refusal.detail);
+	} else {
+		buf_printf(&text, "'%s' is held by ", name);
+		holder_format_message(holder, &text);
 	}
+	/* Without a wait, report_refusal() names the leftovers at once. */
+	if (set->refusal.kind != JOB_FAILED || set->job->wait_ns > 0)
+		report_wait(set->job, buf_span(&text));
 	status_begin(st, "held");
 	status_json(st, "holder", holder->line.p, holder->line.len);
 	finish_dlock_status_line(st);
@@ -146,8 +154,9 @@ void report_dlock_outcome(struct dlock_job *job, enum round_outcome outcome, int
 
 	if (why != NULL)
 		dlock_warn(job, "%s", why->msg);
-	if (outcome == ROUND_HELD && job->wait_ns > 0 && job->wait_ns != INT64_MAX && ci_has_log())
-		dlock_warn(job, "the time of -w has passed, so the command is not run");
+	if (outcome == ROUND_HELD && job->wait_ns > 0 && job->wait_ns != INT64_MAX)
+		report_wait(job,
+		            span_str("timed out waiting for the lock; the command was not run"));
 	status_begin(st, "ended");
 	status_text(st, "outcome", round_outcome_name(outcome));
 	status_u64(st, "status", (uint64_t)status);

@@ -29,7 +29,7 @@ enum slot_state {
  */
 enum slot_state slot_read_state(struct lock_set *set, struct job_verdict *ret_skip, struct err *e);
 
-/* Reports a skip to an enclosing wrapper, and on stderr if it fails, with -v or in a CI job. */
+/* Reports a skip to an enclosing wrapper, and on stderr if it fails or with -v. */
 void slot_report_skip(const struct lock_set *set, const struct job_verdict *skip);
 
 /*

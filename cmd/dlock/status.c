@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "base/count.h"
 #include "dlock/admin.h"
@@ -16,7 +15,6 @@
 #include "processes.h"
 #include "query.h"
 #include "target.h"
-#include "tool/ci.h"
 #include "tool/out.h"
 #include "tool/progress.h"
 #include "tool/report/table.h"
@@ -110,24 +108,6 @@ static void show_lock_processes(struct table *table, const char *state, const st
 			print_holder_with_state(holder.is_overdue ? "overdue" : state, holder.line);
 }
 
-static void explain_ci_jobs(struct span lines)
-{
-	struct json_doc doc;
-	struct holder holder;
-	struct err ignored;
-
-	tool_flush();
-	while (holder_parse_next(&lines, &holder)) {
-		struct buf url = {0};
-
-		if (json_scan(holder.line.p, holder.line.len, &doc, &ignored) == 0)
-			holder_member_text(&doc, "ci_job", &url);
-		if (url.len > 0)
-			tool_warn("the holder's CI job is %.*s", (int)url.len, url.data);
-		buf_done(&url);
-	}
-}
-
 /* Adds the member "kept_by" to the holders whose command has ended. */
 static void add_lock_keepers(const struct lock_query *query, struct buf *lines, bool explains)
 {
@@ -179,8 +159,6 @@ int run_who(struct opts *o)
 	show_lock_processes(json ? NULL : &table, "waits", &queue);
 	if (!json && (n > 0 || waiting > 0))
 		table_print(&table);
-	if (!json && ci_has_log())
-		explain_ci_jobs(buf_span(&holders));
 	for (struct span rest = buf_span(&holders); holder_parse_next(&rest, &holder);)
 		n -= holder.is_overdue;
 	buf_done(&table.cells);
@@ -289,11 +267,9 @@ int run_ls(struct opts *o)
 	opts_need(o, 0, 0, NULL);
 	lock_query_open(store, "", &query);
 	/*
-	 * Only a terminal shows holders that seem dead.  A script that waits for a name to leave
-	 * this list would otherwise wait forever after a crash.
+	 * Overdue holders are left out.  A script that waits for a name to leave this list would
+	 * otherwise wait forever after a crash.
 	 */
-	if (isatty(STDOUT_FILENO))
-		lock_include_overdue(query.lock);
 	n = lock_list(query.lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
 	if (n < 0)
 		tool_fail(&e);

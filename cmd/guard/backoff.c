@@ -361,16 +361,6 @@ static void write_retry_status(const struct retry_loop *t, const struct guard_re
 	chain_write_status(t->c);
 }
 
-/* A log that shows only the last attempt would hide a flaky command. */
-static void explain_retry(const struct retry_loop *t, const struct guard_result *end)
-{
-	if (!end->ran || t->c->status.fd == STDERR_FILENO || !ci_is_job())
-		return;
-	tool_set_name(t->b->link.name);
-	tool_warn("attempt %u of '%s' has failed with exit status %d; retrying", t->state.tries,
-	          innermost_command_name(t->c->command), end->status);
-}
-
 static void discard_attempt_output(struct relay *r)
 {
 	relay_discard(r);
@@ -432,7 +422,6 @@ static int retry_until_done(struct retry_loop *t, struct guard_result *ret, stru
 		if (ret->stopped || ret->is_output_late)
 			return 0;
 		write_retry_status(t, ret, pause_ns);
-		explain_retry(t, ret);
 		signal = chain_pause(t->c, pause_ns, e);
 		if (signal > 0)
 			guard_result_set_stopped(ret, signal);

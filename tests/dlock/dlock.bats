@@ -112,6 +112,16 @@ teardown() { dlock_teardown; }
 	[[ $stderr == *": sh -c "* ]]
 }
 
+@test "a wait is reported only with -v, in CI as under cron" {
+	hold job
+	run -75 env CI=true dlock -w 100ms job true
+	[ -z "$output" ]
+	run -75 env CI=true dlock -n job true
+	[ -z "$output" ]
+	run -75 dlock -v -w 100ms job true
+	[[ $output == "dlock: 'job' is held by "*'timed out waiting for the lock'* ]]
+}
+
 @test "status lines report the holder, the acquired lock and the outcome" {
 	hold job
 	jq -e '.event == "taken" and .name == "job" and .token == "1" and

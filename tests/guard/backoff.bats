@@ -415,3 +415,8 @@ again() { echo "[ \$BACKOFF_TRY -ge $1 ]"; }
 	exits_with 1 backoff -n 2 --delay 0 -- sh -c 'seq 400000; false' >got 2>&1
 	grep -v ^backoff: got | cmp - <(seq 400000)
 }
+
+@test "a retry that succeeds prints no message, in CI as under cron" {
+	run -0 env CI=true backoff --delay 1ms -- sh -c 'rm flaky 2>/dev/null || ! touch flaky'
+	[ -z "$output" ]
+}

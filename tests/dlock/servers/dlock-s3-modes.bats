@@ -201,7 +201,8 @@ start_https_proxy() {
 	run shoal status
 	[[ $output == *'0 held'* ]]
 	needs_terminal
-	script -qec 'dlock ls' /dev/null | grep '^job .* overdue '
+	script -qec 'dlock ls' /dev/null >seen
+	run ! grep '^job ' seen
 }
 
 @test "the CA file is read once, and not for each request" {
