@@ -5,8 +5,7 @@
 #include "dlock/lock.h"
 
 /* Appends the audit record of a forced release, as lock_force_release() expects it. */
-void audit_format_record(const char *name, const char *why, const struct buf *holders,
-                         struct buf *ret);
+void audit_format_record(const char *name, const char *why, struct span holders, struct buf *ret);
 
 /*
  * Returns true if the lock was taken from `owner` by a forced release.  It then appends the user,

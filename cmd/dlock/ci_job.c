@@ -22,7 +22,7 @@
 /* A runner starts the next step much sooner, so a job without a step for this long has ended. */
 #define STEP_WAIT_MS 10000
 
-void ci_job_export(const char *path, char *const *env)
+void ci_job_export(const char *path, const char *const *env)
 {
 	struct buf lines = {0};
 	struct err e;

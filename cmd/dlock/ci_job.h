@@ -8,7 +8,7 @@
 void ci_job_start(struct dlock_job *job);
 
 /* Appends the variables to the file GITHUB_ENV, from which the later steps get them. */
-void ci_job_export(const char *path, char *const *env);
+void ci_job_export(const char *path, const char *const *env);
 
 /* Returns true if the runner is known, and has ended together with all of its steps. */
 bool ci_job_has_ended(const struct lock_set *set);

@@ -15,11 +15,9 @@
 #include "tool/report/status.h"
 #include "tool/tool.h"
 
-#define CONFLICT_STATUS  TOOL_TEMPFAIL
+#define CONFLICT_STATUS TOOL_TEMPFAIL
 /* Maximum length of a host name in bytes.  A longer name is truncated. */
-#define HOST_MAX         64
-/* Timeout for a request to the store, unless a lease requires an earlier deadline. */
-#define REPLY_TIMEOUT_MS 5000
+#define HOST_MAX        64
 
 /*
  * The parsed command line.  A duration that was not given is 0, or INT64_MAX where that means

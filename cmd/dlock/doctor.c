@@ -1,6 +1,5 @@
 /* doctor: checks whether locks are reliable on this host and store, and suggests fixes. */
 #include <errno.h>
-#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +15,6 @@
 #include "os/proc/cgroup.h"
 #include "os/wait.h"
 #include "query.h"
-#include "target.h"
 #include "tool/out.h"
 #include "verbs.h"
 
@@ -128,9 +126,8 @@ __attribute__((format(printf, 4, 5))) static void print_dlock_finding(struct doc
 static bool move_probe_to_own_prefix(struct doctor *doctor, struct lock *lock, struct err *e)
 {
 	struct buf prefixes = {0};
-	const bool is_moved =
-	    strcmp(doctor->probe, PROBE) == 0 &&
-	    lock_own_prefixes(lock, &prefixes, wait_deadline_ms(REPLY_TIMEOUT_MS), e) == 0;
+	const bool is_moved = strcmp(doctor->probe, PROBE) == 0 &&
+	                      lock_own_prefixes(lock, &prefixes, lock_reply_deadline(), e) == 0;
 
 	if (is_moved)
 		snprintf(doctor->probe, sizeof(doctor->probe), "%s" PROBE, prefixes.data);
@@ -147,17 +144,17 @@ static int64_t time_probe_lock(struct doctor *doctor, struct err *e)
 {
 	int64_t from_ns = clock_mono_ns();
 	struct lock *lock = open_own_lock(&doctor->target, doctor->probe, e);
-	int n = lock == NULL ? -1 : lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	int n = lock == NULL ? -1 : lock_try_acquire(lock, lock_reply_deadline(), e);
 
 	if (n < 0 && lock != NULL && move_probe_to_own_prefix(doctor, lock, e)) {
 		lock_close(lock);
 		return time_probe_lock(doctor, e);
 	}
 	/* An earlier doctor was killed, and its lock would otherwise never expire. */
-	while (n == 0 && lock_takeover_ns(lock) != 0 && lock_wait(lock, WAIT_FOREVER, e) == 0)
-		n = lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	while (n == 0 && lock->takeover_ns != 0 && lock_wait(lock, WAIT_FOREVER, e) == 0)
+		n = lock_try_acquire(lock, lock_reply_deadline(), e);
 	if (n > 0)
-		n = lock_release(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+		n = lock_release(lock, lock_reply_deadline(), e);
 	lock_close(lock);
 	return n > 0 ? clock_mono_ns() - from_ns : n;
 }
@@ -252,32 +249,26 @@ static bool check_locks(struct doctor *doctor)
 	return true;
 }
 
-/* Checks the clock difference to a server whose leases expire by its wall clock. */
-static void check_lease_clock(struct doctor *doctor, int64_t skew_ns)
-{
-	if (skew_ns > LEASE_SKEW_MAX_NS || skew_ns < -LEASE_SKEW_MAX_NS)
-		print_dlock_finding(doctor, outcome_bad("clock", "clock"),
-		                    "synchronize both clocks with NTP: if the server's clock "
-		                    "jumps, its locks expire early or late",
-		                    "the server's clock and ours are %.1f s apart",
-		                    (double)llabs(skew_ns) / CLOCK_NS_PER_SEC);
-	else
-		print_dlock_finding(doctor, outcome_fine("clock"), NULL,
-		                    "the server's clock and ours are %.0f ms apart",
-		                    (double)llabs(skew_ns) / CLOCK_NS_PER_MS);
-}
-
 /*
  * Compares our clock with the server's.  Even if locks do not depend on the wall clock, --once
  * does.
  */
 static void check_clock(struct doctor *doctor, const struct lock_health *health, int64_t wall_ns)
 {
-	int64_t skew_ns = health->now_ns != 0 ? wall_ns - health->now_ns : 0;
+	const int64_t lease_skew_ns = llabs(health->lease_clock_ns - wall_ns);
+	const int64_t skew_ns = health->now_ns != 0 ? wall_ns - health->now_ns : 0;
 
-	if (health->lease_clock_ns != 0)
-		check_lease_clock(doctor, health->lease_clock_ns - wall_ns);
-	else if (skew_ns > ONCE_SKEW_MAX_NS || skew_ns < -ONCE_SKEW_MAX_NS)
+	if (health->lease_clock_ns != 0 && lease_skew_ns > LEASE_SKEW_MAX_NS)
+		print_dlock_finding(doctor, outcome_bad("clock", "clock"),
+		                    "synchronize both clocks with NTP: if the server's clock "
+		                    "jumps, its locks expire early or late",
+		                    "the server's clock and ours are %.1f s apart",
+		                    (double)lease_skew_ns / CLOCK_NS_PER_SEC);
+	else if (health->lease_clock_ns != 0)
+		print_dlock_finding(doctor, outcome_fine("clock"), NULL,
+		                    "the server's clock and ours are %.0f ms apart",
+		                    (double)lease_skew_ns / CLOCK_NS_PER_MS);
+	else if (llabs(skew_ns) > ONCE_SKEW_MAX_NS)
 		print_dlock_finding(doctor, outcome_bad("clock", "clock"),
 		                    "synchronize the clock with NTP: if it is set back, --once "
 		                    "runs a job again in the repeated minute",
@@ -295,9 +286,7 @@ static void check_server(struct doctor *doctor)
 	struct err e;
 	struct lock *lock = open_own_lock(&doctor->target, PROBE, &e);
 	const int64_t from_ns = clock_wall_ns();
-	int n = lock == NULL
-	            ? -1
-	            : lock_check_health(lock, &health, wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
+	int n = lock == NULL ? -1 : lock_check_health(lock, &health, lock_reply_deadline(), &e);
 
 	lock_close(lock);
 	if (n < 0) {
@@ -366,31 +355,6 @@ static void report_store_scope(struct doctor *doctor, const char *store)
 		    "stopped cannot be refused");
 }
 
-/* Returns true if a systemd instance is running that can start commands for this user. */
-static bool has_systemd(void)
-{
-	const char *runtime = tool_env("XDG_RUNTIME_DIR");
-	char path[PATH_MAX] = "/run/systemd/system";
-
-	if (geteuid() != 0)
-		snprintf(path, sizeof(path), "%s/systemd", runtime != NULL ? runtime : "/none");
-	return access(path, F_OK) == 0;
-}
-
-static const char *remedy_for_cgroup(void)
-{
-	bool is_root = geteuid() == 0;
-
-	if (has_systemd())
-		return is_root ? "if the command starts daemons, run dlock with systemd-run -p "
-		                 "Delegate=yes"
-		               : "if the command starts daemons, run dlock as root or with "
-		                 "systemd-run --user -p Delegate=yes";
-	return is_root ? "if the command starts daemons in a container, mount the container's "
-	                 "cgroup writable"
-	               : "if the command starts daemons, run dlock as root";
-}
-
 /*
  * Checks that dlock can create a cgroup.  Without one, it cannot stop a process that clears its
  * environment and leaves its session.
@@ -407,10 +371,13 @@ static void check_cgroup(struct doctor *doctor)
 		print_dlock_finding(doctor, outcome_fine("cgroup"), NULL,
 		                    "dlock can stop all processes that a command starts");
 	else
-		print_dlock_finding(doctor, outcome_note("cgroup"), remedy_for_cgroup(),
-		                    "without a cgroup, dlock can find a command's processes only "
-		                    "by their environment: %s",
-		                    e.msg);
+		print_dlock_finding(
+		    doctor, outcome_note("cgroup"),
+		    "if the command starts daemons, run dlock as root, with systemd-run [--user] "
+		    "-p Delegate=yes, or in a container with a writable cgroup",
+		    "without a cgroup, dlock can find a command's processes only "
+		    "by their environment: %s",
+		    e.msg);
 	cgroup_sweep(&cgroup);
 	cgroup_close(&cgroup);
 }
@@ -426,8 +393,8 @@ static void check_restarted_services(struct doctor *doctor)
 	char id[ERR_MSG_MAX];
 	struct err e;
 
-	if (geteuid() == 0 && has_systemd() && tool_env("STATE_DIRECTORY") == NULL &&
-	    crashes_list_units(&units, &e) < 0)
+	if (geteuid() == 0 && access("/run/systemd/system", F_OK) == 0 &&
+	    tool_env("STATE_DIRECTORY") == NULL && crashes_list_units(&units, &e) < 0)
 		print_dlock_finding(doctor, outcome_note("service"),
 		                    "run systemctl status 'dlock@*'",
 		                    "cannot check the units dlock@NAME: %s", e.msg);
@@ -457,21 +424,13 @@ static void check_restarted_services(struct doctor *doctor)
 
 int run_doctor(struct opts *o)
 {
-	const char *store = tool_env("DLOCK_STORE");
-	const char *given = NULL;
-	struct doctor doctor = {.probe = PROBE, .status = TOOL_OK};
+	const struct verb_options given = parse_verb_options(o);
+	struct doctor doctor = {.probe = PROBE, .json = given.json, .quiet = given.is_quiet};
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == VERB_STORE)
-			store = given = o->arg;
-		else if (id == VERB_JSON)
-			doctor.json = true;
-		else
-			doctor.quiet = true;
 	opts_need(o, 0, 0, NULL);
-	find_lock_store(given, &doctor.target);
+	find_lock_store(given.store, &doctor.target);
 	create_lock_store_parents(&doctor.target);
-	report_store_scope(&doctor, store);
+	report_store_scope(&doctor, given.store != NULL ? given.store : tool_env("DLOCK_STORE"));
 	if (check_locks(&doctor)) {
 		const struct url *url = &doctor.target.url;
 

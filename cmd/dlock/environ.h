@@ -5,10 +5,11 @@
 #include "lock_set.h"
 
 /*
- * Returns the changes to the command's environment, in the form that struct proc_spec takes.  Free
- * them with lock_environ_free().  end_ns is the time of --max-hold by clock_boot_ns(), or 0.
+ * Appends the changes to the command's environment, each followed by a NUL.  An entry without '='
+ * removes the variable.  end_ns is the time of --max-hold by clock_boot_ns(), or 0.
  */
-char **lock_environ_make(const struct lock_set *set, int64_t end_ns);
-void lock_environ_free(char **env);
+void lock_environ_put(struct buf *env, const struct lock_set *set, int64_t end_ns);
+
+#define LOCK_VARIABLES_MAX 12
 
 #endif

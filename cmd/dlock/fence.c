@@ -12,6 +12,7 @@
 #include "base/hash.h"
 #include "base/text.h"
 #include "os/proc/lock_holder.h"
+#include "query.h"
 #include "tool/control_chars.h"
 #include "tool/wrap/wrapped.h"
 #include "verbs.h"
@@ -149,14 +150,13 @@ static int run_command_in_fence(char **argv, int fd)
 
 int run_fence(struct opts *o)
 {
-	const char *text = tool_env("DLOCK_TOKEN");
+	const char *given = parse_verb_options(o).text;
+	const char *text = given != NULL ? given : tool_env("DLOCK_TOKEN");
 	uint64_t token;
 	struct err e;
 	int status = TOOL_OK;
 	int fd;
 
-	while (opts_next(o) != -1)
-		text = o->arg;
 	opts_need(o, 1, 1, "STATEFILE");
 	refuse_control_chars("the name of the STATEFILE", o->operands[0]);
 	if (text == NULL && tool_env("DLOCK_OWNER") != NULL)

@@ -3,7 +3,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json/json.h"
 #include "base/json/json_out.h"
 #include "base/text.h"
 #include "base/utf8_cut.h"
@@ -14,8 +13,18 @@
 #include "os/proc/proc_life.h"
 #include "tool/ci.h"
 
+/* Length of a timestamp such as 2026-12-18T05:31:18.123456Z up to its whole seconds. */
+#define SECONDS_LEN 19
 #define JOB_URL_MAX 200
 #define COMMAND_MAX 256 /* Maximum number of bytes of the command line in a description. */
+
+const char *own_host_name(void)
+{
+	static char host[HOST_MAX + 1];
+
+	(void)gethostname(host, HOST_MAX);
+	return host;
+}
 
 /* Appends the member "command": the arguments joined by spaces, in at most COMMAND_MAX bytes. */
 static void add_holder_command(struct buf *to, char *const *command)
@@ -68,13 +77,10 @@ void holder_describe(const struct dlock_job *job, const char *name,
                      const char owner[ID_HEX_LEN + 1], bool with_arguments, struct buf *ret)
 {
 	char *const name_only[] = {job->command[0], NULL};
-	char host[HOST_MAX + 1] = "";
-
-	(void)gethostname(host, HOST_MAX); /* A longer name is truncated. */
 	buf_add_char(ret, '{');
 	json_add_str(ret, "name", name);
 	json_add_span(ret, "owner", (struct span){owner, ID_HEX_LEN});
-	json_add_str(ret, "host", host);
+	json_add_str(ret, "host", own_host_name());
 	json_add_u64(ret, "pid", (uint64_t)getpid());
 	if (job->pid > 0)
 		json_add_u64(ret, "for", (uint64_t)job->pid);
@@ -102,22 +108,18 @@ void holder_update_time(const struct buf *holder)
 
 bool holder_is_listed(const char *owner, const char *held)
 {
-	while (held != NULL && *held != '\0') {
-		const size_t len = strcspn(held, " ");
-
-		if (len > 0 && span_is((struct span){held, len}, span_str(owner)))
+	for (struct span rest = span_str(held != NULL ? held : ""); rest.len > 0;)
+		if (span_is(span_cut(&rest, ' '), span_str(owner)) && *owner != '\0')
 			return true;
-		held += len + (held[len] == ' ');
-	}
 	return false;
 }
 
-static enum proc_life check_member_life(const struct json_doc *doc, const char *key)
+static enum proc_life check_member_life(const struct json_value *object, const char *key)
 {
 	struct buf name = {0};
 	enum proc_life life = PROC_IS_HIDDEN;
 
-	holder_member_text(doc, key, &name);
+	holder_member_text(object, key, &name);
 	buf_add_char(&name, '\0');
 	if (!name.failed && name.len > 1)
 		life = proc_life_check(name.data);
@@ -127,146 +129,138 @@ static enum proc_life check_member_life(const struct json_doc *doc, const char *
 
 bool holder_is_abandoned(const struct holder *holder, pid_t script)
 {
-	struct json_doc doc;
-	struct err ignored;
-
-	return json_scan(holder->line.p, holder->line.len, &doc, &ignored) == 0 &&
-	       holder_member_pid(&doc, "for") == script && holder->owner[0] != '\0' &&
-	       check_member_life(&doc, "script") == PROC_LIVES &&
-	       check_member_life(&doc, "subshell") == PROC_HAS_ENDED &&
+	return holder_member_pid(&holder->json, "for") == script && holder->owner[0] != '\0' &&
+	       check_member_life(&holder->json, "script") == PROC_LIVES &&
+	       check_member_life(&holder->json, "subshell") == PROC_HAS_ENDED &&
 	       !proc_descendants_alive(&(struct proc_descendants){.mark = holder->owner});
 }
 
 bool holder_script_has_ended(const struct holder *holder)
 {
-	struct json_doc doc;
+	const pid_t script = holder_member_pid(&holder->json, "for");
 
-	return holder_is_on_this_host(holder, &doc) && holder_member_pid(&doc, "for") > 0 &&
-	       !proc_is_alive(holder_member_pid(&doc, "for"));
+	return script > 0 && holder_is_on_this_host(holder) && !proc_is_alive(script);
+}
+
+struct json_value parse_store_line(struct span line)
+{
+	struct json_doc doc;
+	struct err ignored;
+
+	return line.len > 0 && json_scan(line.p, line.len, &doc, &ignored) == 0
+	           ? doc.value
+	           : (struct json_value){0};
 }
 
 bool holder_parse_next(struct span *lines, struct holder *ret)
 {
+	struct json_value json, owner, shared;
 	struct span line;
-	const struct json_value *value;
-	struct json_doc doc;
-	struct err ignored;
 
 	if (!next_complete_line(lines, &line))
 		return false;
-	*ret = (struct holder){.line = line};
-	if (json_scan(ret->line.p, ret->line.len, &doc, &ignored) == 0) {
-		if ((value = json_find(&doc, "token")) != NULL)
-			(void)json_get_u64(value, &ret->token, &ignored);
-		value = json_find(&doc, "owner");
-		if (value != NULL && value->type == JSON_STRING && value->len == ID_HEX_LEN + 2 &&
-		    strspn(value->p + 1, "0123456789abcdef") == ID_HEX_LEN)
-			memcpy(ret->owner, value->p + 1, ID_HEX_LEN);
-		value = json_find(&doc, "shared");
-		ret->shared = value != NULL && *value->p == 't';
-		if ((value = json_find(&doc, "holders")) != NULL)
-			(void)json_get_u64(value, &ret->holders, &ignored);
-		ret->restarts = json_find(&doc, "restart") != NULL;
-		ret->is_overdue = json_find(&doc, "overdue") != NULL;
-		ret->is_enclosing = holder_is_listed(ret->owner, tool_env("DLOCK_HELD"));
-	}
+	json = parse_store_line(line);
+	owner = json_each_find(&json, "owner");
+	shared = json_each_find(&json, "shared");
+	*ret = (struct holder){.line = line,
+	                       .json = json,
+	                       .token = json_each_u64(&json, "token", 0),
+	                       .shared = shared.type == JSON_BOOL && *shared.p == 't',
+	                       .holders = json_each_u64(&json, "holders", 0),
+	                       .is_overdue = json_each_find(&json, "overdue").type != JSON_NONE};
+	if (owner.type == JSON_STRING && owner.len == ID_HEX_LEN + 2 &&
+	    strspn(owner.p + 1, "0123456789abcdef") == ID_HEX_LEN)
+		memcpy(ret->owner, owner.p + 1, ID_HEX_LEN);
+	ret->is_enclosing = holder_is_listed(ret->owner, tool_env("DLOCK_HELD"));
 	return true;
 }
 
-void holder_member_text(const struct json_doc *doc, const char *key, struct buf *ret)
+void holder_member_text(const struct json_value *object, const char *key, struct buf *ret)
 {
-	const struct json_value *value = json_find(doc, key);
-	struct err ignored;
+	const struct json_value value = json_each_find(object, key);
 
-	if (value != NULL && value->type == JSON_STRING)
-		(void)json_unescape(ret, value->p + 1, value->len - 2, &ignored);
-	else if (value != NULL)
-		(void)json_compact(ret, value);
+	if (value.type != JSON_NONE && !json_each_text(object, key, ret))
+		(void)json_compact(ret, &value);
 }
 
-pid_t holder_member_pid(const struct json_doc *doc, const char *key)
+pid_t holder_member_pid(const struct json_value *object, const char *key)
 {
-	const struct json_value *value = json_find(doc, key);
-	struct err ignored;
-	uint64_t n;
+	const uint64_t pid = json_each_u64(object, key, 0);
 
-	return value != NULL && json_get_u64(value, &n, &ignored) == 0 && n <= INT32_MAX ? (pid_t)n
-	                                                                                 : 0;
+	return pid <= INT32_MAX ? (pid_t)pid : 0;
 }
 
-int64_t holder_member_time(const struct json_doc *doc, const char *key)
+int64_t holder_member_time(const struct json_value *object, const char *key)
 {
-	struct buf text = {0};
+	const struct json_value time = json_each_find(object, key);
 	struct err ignored;
 	int64_t ns = 0;
 
-	holder_member_text(doc, key, &text);
-	if (text.len == 0 || text_get_time(text.data, text.len, &ns, &ignored) < 0)
-		ns = 0;
-	buf_done(&text);
+	if (time.type == JSON_STRING)
+		(void)text_get_time(time.p + 1, time.len - 2, &ns, &ignored);
 	return ns;
 }
 
-void holder_add_cell(struct table *table, const struct json_doc *doc, const char *key)
+void holder_add_time_cell(struct table *table, const struct json_value *object, const char *key)
+{
+	const int64_t ns = holder_member_time(object, key);
+	char text[TEXT_TIME_LEN];
+
+	text_put_time(text, ns);
+	text[SECONDS_LEN] = 'Z';
+	table_add(table, text, ns != 0 ? SECONDS_LEN + 1 : 0);
+}
+
+void holder_add_cell(struct table *table, const struct json_value *object, const char *key)
 {
 	struct buf text = {0};
 
-	holder_member_text(doc, key, &text);
+	holder_member_text(object, key, &text);
 	table_add(table, text.data, text.len);
 	buf_done(&text);
 }
 
-static void append_labeled_member(struct buf *out, const struct json_doc *doc, const char *before,
+static void append_labeled_member(struct buf *out, const struct holder *holder, const char *before,
                                   const char *key)
 {
-	if (json_find(doc, key) == NULL)
+	if (json_each_find(&holder->json, key).type == JSON_NONE)
 		return;
 	buf_add_str(out, before);
-	holder_member_text(doc, key, out);
+	holder_member_text(&holder->json, key, out);
+}
+
+static void append_holder_process(struct buf *out, const struct holder *holder, const char *before)
+{
+	append_labeled_member(out, holder, before, "pid");
+	append_labeled_member(out, holder, " on ", "host");
+	append_labeled_member(out, holder, " since ", "since");
 }
 
 void holder_format_message(const struct holder *holder, struct buf *ret)
 {
-	struct json_doc doc;
-	struct err ignored;
-
-	if (json_scan(holder->line.p, holder->line.len, &doc, &ignored) == 0) {
-		append_labeled_member(ret, &doc, "process ", "pid");
-		append_labeled_member(ret, &doc, " on ", "host");
-		append_labeled_member(ret, &doc, " since ", "since");
-		append_labeled_member(ret, &doc, ": ", "command");
-		append_labeled_member(ret, &doc, "; see ", "ci_job");
-	}
+	append_holder_process(ret, holder, "process ");
+	append_labeled_member(ret, holder, ": ", "command");
+	append_labeled_member(ret, holder, "; see ", "ci_job");
 }
 
-bool holder_is_on_this_host(const struct holder *holder, struct json_doc *ret)
+bool holder_is_on_this_host(const struct holder *holder)
 {
-	char host[HOST_MAX + 1] = "";
-	const struct json_value *value;
-	struct err ignored;
+	const struct json_value value = json_each_find(&holder->json, "host");
 
-	(void)gethostname(host, HOST_MAX);
-	return json_scan(holder->line.p, holder->line.len, ret, &ignored) == 0 &&
-	       (value = json_find(ret, "host")) != NULL && json_string_is(value, host);
+	return json_string_is(&value, own_host_name());
 }
 
 void holder_explain_refusal(const char *name, struct span lines, struct job_verdict *ret)
 {
-	struct json_doc doc;
 	struct buf text = {0};
 	struct holder holder = {0};
-	struct err ignored;
 	bool is_here = false;
 
 	while (!is_here && holder_parse_next(&lines, &holder))
-		is_here = holder_is_on_this_host(&holder, &doc);
+		is_here = holder_is_on_this_host(&holder);
 	ret->reason = is_here ? SKIP_LOCKED_HERE : SKIP_LOCKED_ELSEWHERE;
 	/* The holder's command is left out, because its arguments may contain secrets. */
-	if (holder.line.len > 0 && json_scan(holder.line.p, holder.line.len, &doc, &ignored) == 0) {
-		append_labeled_member(&text, &doc, " by process ", "pid");
-		append_labeled_member(&text, &doc, " on ", "host");
-		append_labeled_member(&text, &doc, " since ", "since");
-	}
+	append_holder_process(&text, &holder, " by process ");
 	job_detail_printf(ret->detail, "'%s' is held%.*s", name, (int)text.len,
 	                  text.len > 0 ? text.data : "");
 	buf_done(&text);

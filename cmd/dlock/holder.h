@@ -5,10 +5,13 @@
 #define SHOAL_CMD_DLOCK_HOLDER_H
 
 #include "base/id.h"
-#include "base/json/json.h"
+#include "base/json/json_each.h"
 #include "dlock.h"
 #include "tool/report/table.h"
 #include "tool/wrap/job_verdict.h"
+
+/* Returns the name of this host, truncated to HOST_MAX bytes. */
+const char *own_host_name(void);
 
 /*
  * Appends the JSON object that describes this process as a lock holder.  A long command is
@@ -21,14 +24,17 @@ void holder_describe(const struct dlock_job *job, const char *name,
 /* Sets the member "since" in a description from holder_describe() to the current time. */
 void holder_update_time(const struct buf *holder);
 
+/* Parses a line of a store.  An invalid line has the type JSON_NONE, and so has no members. */
+struct json_value parse_store_line(struct span line);
+
 /* A parsed line of the output of lock_holders(). */
 struct holder {
-	bool is_overdue;  /* See lock_include_overdue(). */
-	struct span line; /* The line, without its newline. */
+	bool is_overdue;        /* See lock_options.lists_overdue. */
+	struct span line;       /* The line, without its newline. */
+	struct json_value json; /* The parsed line, whose type is JSON_NONE if it is invalid. */
 	uint64_t token;
 	char owner[ID_HEX_LEN + 1]; /* The holder's owner id, or "" if unknown. */
 	bool shared;
-	bool restarts;    /* The process runs with --restart, so it is a standby while it waits. */
 	uint64_t holders; /* The holder's --holders option, or 0. */
 	/* The holder is listed in DLOCK_HELD, so it is a dlock that encloses this process. */
 	bool is_enclosing;
@@ -66,18 +72,21 @@ void holder_format_message(const struct holder *holder, struct buf *ret);
 void holder_explain_refusal(const char *name, struct span lines, struct job_verdict *ret);
 
 /* Appends a member of a JSON object to *ret as plain text, or nothing if the member is missing. */
-void holder_member_text(const struct json_doc *doc, const char *key, struct buf *ret);
+void holder_member_text(const struct json_value *object, const char *key, struct buf *ret);
 
 /* Returns the pid in a member of a holder's description, or 0 if it is missing or invalid. */
-pid_t holder_member_pid(const struct json_doc *doc, const char *key);
+pid_t holder_member_pid(const struct json_value *object, const char *key);
 
 /* Returns the wall-clock time in a member of a JSON object, or 0 if it is missing. */
-int64_t holder_member_time(const struct json_doc *doc, const char *key);
+int64_t holder_member_time(const struct json_value *object, const char *key);
 
 /* Adds the text from holder_member_text() to a table as its next cell. */
-void holder_add_cell(struct table *table, const struct json_doc *doc, const char *key);
+void holder_add_cell(struct table *table, const struct json_value *object, const char *key);
 
-/* Parses the holder's line into *ret, and returns true if the holder runs on this host. */
-bool holder_is_on_this_host(const struct holder *holder, struct json_doc *ret);
+/* Returns true if the holder runs on this host. */
+bool holder_is_on_this_host(const struct holder *holder);
+
+/* Adds a cell with the time in a member, without the fraction of a second. */
+void holder_add_time_cell(struct table *table, const struct json_value *object, const char *key);
 
 #endif

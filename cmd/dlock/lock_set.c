@@ -23,6 +23,7 @@
 #include "dlock/admin.h"
 #include "dlock/blockers.h"
 #include "holder.h"
+#include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
@@ -120,13 +121,13 @@ void lock_set_close(struct lock_set *set)
 
 static bool holds_lease(const struct lock_entry *entry)
 {
-	return entry->state == LOCK_STATE_HELD && lock_ttl_ns(entry->lock) > 0;
+	return entry->state == LOCK_STATE_HELD && entry->lock->ttl_ns > 0;
 }
 
 static void start_entry_lease(const struct lock_set *set, struct lock_entry *entry, int64_t sent_ns)
 {
 	if (holds_lease(entry))
-		lease_begin(&entry->lease, lock_ttl_ns(entry->lock) - set->job->takeover_ns,
+		lease_begin(&entry->lease, entry->lock->ttl_ns - set->job->takeover_ns,
 		            set->job->kill_after_ns, sent_ns);
 }
 
@@ -206,7 +207,7 @@ static void update_lock_refusal(struct lock_set *set, const struct lock_entry *e
 
 	if (set->job->wait_ns == 0)
 		return;
-	n = lock_holders(entry->lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
+	n = lock_holders(entry->lock, &lines, lock_reply_deadline(), &ignored);
 	if (n != 0)
 		record_lock_refusal(set, entry, n, &lines);
 	buf_done(&lines);
@@ -225,7 +226,7 @@ static enum lock_set_result inspect_lock_holders(struct lock_set *set, struct lo
 	struct holder holder;
 	struct span rest;
 	enum lock_set_result r = LOCK_SET_BUSY;
-	int n = lock_holders(entry->lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	int n = lock_holders(entry->lock, &lines, lock_reply_deadline(), e);
 
 	entry->is_nested = false;
 	entry->extra_tries = is_first ? n == 0 : entry->extra_tries - (entry->extra_tries > 0);
@@ -260,7 +261,7 @@ static bool would_wait_for_own_script(const struct lock_set *set, const struct l
 
 	if (set->job->subshells.script == 0)
 		return false;
-	(void)lock_holders(entry->lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
+	(void)lock_holders(entry->lock, &lines, lock_reply_deadline(), &ignored);
 	for (struct span rest = buf_span(&lines); holder_parse_next(&rest, &holder);)
 		is_abandoned |= holder_is_abandoned(&holder, set->job->pid);
 	buf_done(&lines);
@@ -304,12 +305,8 @@ static enum lock_set_result wait_for_lock_and_renew(struct lock_set *set,
 /* Reports a new outage.  Returns the time of the next attempt, or 0 to give up. */
 static int64_t schedule_store_retry(struct lock_set *set, struct err *e)
 {
-	uint64_t random = 0;
-	struct err ignored;
-	int64_t next_ns;
+	const int64_t next_ns = store_retry_next(&set->retry, e, clock_mono_ns(), remote_random());
 
-	(void)rand_bytes(&random, sizeof(random), &ignored);
-	next_ns = store_retry_next(&set->retry, e, clock_mono_ns(), random);
 	if (next_ns != 0 && !set->has_reported_outage)
 		report_store_retry(set->job, e);
 	set->has_reported_outage |= next_ns != 0;
@@ -345,8 +342,7 @@ static enum lock_set_result try_acquire_entry(struct lock_set *set, struct lock_
 	int n;
 
 	holder_update_time(&entry->holder);
-	n = lock_try_acquire(entry->lock,
-	                     waits_forever ? WAIT_FOREVER : wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	n = lock_try_acquire(entry->lock, waits_forever ? WAIT_FOREVER : lock_reply_deadline(), e);
 	if (n >= 0)
 		store_retry_succeeded(&set->retry);
 	if (n >= 0 && index >= set->job->accepted_names)
@@ -355,10 +351,10 @@ static enum lock_set_result try_acquire_entry(struct lock_set *set, struct lock_
 		treat_refusal_as_outage(e);
 	if (n <= 0)
 		return n < 0 ? LOCK_SET_ERROR : LOCK_SET_BUSY;
-	if (lock_since_ns(entry->lock) != 0)
-		sent_ns = lock_since_ns(entry->lock);
+	if (entry->lock->since_ns != 0)
+		sent_ns = entry->lock->since_ns;
 	entry->state = LOCK_STATE_HELD;
-	entry->token = lock_token(entry->lock);
+	entry->token = entry->lock->token;
 	start_entry_lease(set, entry, sent_ns);
 	return LOCK_SET_HELD;
 }
@@ -370,14 +366,14 @@ static enum lock_set_result try_acquire_entry(struct lock_set *set, struct lock_
 static int64_t find_wait_limit(const struct lock_set *set, const struct lock_entry *entry,
                                int64_t *extended_ns)
 {
-	const int64_t takeover_ns = lock_takeover_ns(entry->lock);
+	const int64_t takeover_ns = entry->lock->takeover_ns;
 	const int64_t now_ns = clock_mono_ns();
 
 	if (takeover_ns == 0 ||
 	    (now_ns < set->retry.deadline_ns && takeover_ns - now_ns < CLOCK_NS_PER_SEC))
 		return set->retry.deadline_ns;
 	if (*extended_ns == 0) {
-		*extended_ns = takeover_ns + REPLY_TIMEOUT_MS * CLOCK_NS_PER_MS;
+		*extended_ns = takeover_ns + LOCK_REPLY_MS * CLOCK_NS_PER_MS;
 		dlock_warn(set->job,
 		           "the holder of '%s' has stopped renewing it; waiting %jd s to make sure",
 		           entry->name, (intmax_t)((takeover_ns - now_ns) / CLOCK_NS_PER_SEC + 1));
@@ -640,7 +636,7 @@ static int release_entry(struct lock_set *set, const struct lock_entry *entry, i
 		if (!holds_lease(entry) || clock_boot_ns() >= entry->lease.end_ns ||
 		    !lock_set_await_finish_retry(set, e))
 			break;
-		*deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
+		*deadline_ns = lock_reply_deadline();
 	}
 	/* The lock may have expired during the outage, but the command had ended before that. */
 	return n == 0 && set->has_delayed_finish ? 1 : n;
@@ -657,7 +653,7 @@ void lock_set_hand_over(struct lock_set *set)
 
 bool lock_set_release(struct lock_set *set, struct err *why)
 {
-	int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
+	int64_t deadline_ns = lock_reply_deadline();
 	bool all = true;
 
 	for (size_t i = set->count; i-- > 0;) {

@@ -47,9 +47,8 @@ struct lock_set {
 	unsigned late;
 	/* The time slot of --once, as numbered by once_slot(), or 0 without that option. */
 	int64_t slot;
-	struct once_call call;   /* Our call of --once. */
-	char host[HOST_MAX + 1]; /* Our host name, with --once. */
-	bool has_early_success;  /* slot_record_early_success() has recorded our run. */
+	struct once_call call;  /* Our call of --once. */
+	bool has_early_success; /* slot_record_early_success() has recorded our run. */
 	/* Why lock_set_acquire() did not get a lock.  It is a failure if only leftovers hold it. */
 	struct job_verdict refusal;
 	bool is_keeper; /* We were forked to keep the locks for the command's leftovers. */

@@ -15,14 +15,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "dlock/admin.h"
 #include "dlock/once.h"
-#include "holder.h"
-#include "os/wait.h"
 #include "query.h"
-#include "target.h"
 #include "verbs.h"
 
 #define EXPORT_SIZE_MAX ((size_t)256 << 20)
@@ -44,7 +40,7 @@ static void moved_job_done(struct moved_job *job)
 
 static int read_job_records(struct lock *lock, struct moved_job *ret, struct err *e)
 {
-	const int64_t deadline_ns = wait_deadline_ms(REPLY_TIMEOUT_MS);
+	const int64_t deadline_ns = lock_reply_deadline();
 
 	if (lock_read_text(lock, LOCK_NOTE, &ret->slots, deadline_ns, e) < 0)
 		return -1;
@@ -94,15 +90,12 @@ static int export_jobs(const struct store_target *target, struct buf *names, str
 static int add_names_from_histories(struct lock *lock, struct buf *names, struct err *e)
 {
 	struct buf lines = {0};
-	struct json_doc doc;
-	struct err ignored;
-	const int r =
-	    lock_read_text(lock, LOCK_RUNS, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	const int r = lock_read_text(lock, LOCK_RUNS, &lines, lock_reply_deadline(), e);
 
 	for (struct span rest = buf_span(&lines), line; next_complete_line(&rest, &line);) {
-		if (json_scan(line.p, line.len, &doc, &ignored) < 0)
-			continue;
-		holder_member_text(&doc, "name", names);
+		const struct json_value run = parse_store_line(line);
+
+		holder_member_text(&run, "name", names);
 		buf_add_char(names, '\0');
 	}
 	buf_done(&lines);
@@ -113,7 +106,7 @@ static int add_names_from_histories(struct lock *lock, struct buf *names, struct
 static int check_no_lock_is_held(struct lock *lock, struct err *e)
 {
 	struct buf lines = {0};
-	const int n = lock_list(lock, &lines, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	const int n = lock_list(lock, &lines, lock_reply_deadline(), e);
 
 	buf_done(&lines);
 	if (n <= 0)
@@ -127,15 +120,13 @@ int run_dlock_export(struct opts *o)
 {
 	struct buf names = {0};
 	struct lock_query query;
-	const char *store;
+	const char *store = parse_verb_options(o).store;
 	uint64_t token = 0;
 	struct err e;
 
-	(void)lock_query_parse_options(o, &store);
 	opts_need(o, 0, 0, NULL);
 	lock_query_open(store, "", &query);
-	if (lock_inventory(query.lock, &token, &names, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) <
-	        0 ||
+	if (lock_inventory(query.lock, &token, &names, lock_reply_deadline(), &e) < 0 ||
 	    check_no_lock_is_held(query.lock, &e) < 0 ||
 	    add_names_from_histories(query.lock, &names, &e) < 0 ||
 	    export_jobs(&query.target, &names, &e) < 0)
@@ -233,7 +224,8 @@ static int compare_dated_runs(const void *a, const void *b)
 /* Appends the newest distinct runs of two histories to *ret, oldest first. */
 static void merge_run_histories(struct span a, struct span b, struct buf *ret)
 {
-	struct dated_run *runs = tool_alloc(a.len + b.len + 1, sizeof(*runs));
+	struct dated_run *runs =
+	    tool_alloc(count_complete_lines(a) + count_complete_lines(b) + 1, sizeof(*runs));
 	size_t count = 0, kept = 0, bytes = 0, first;
 	struct once_run run;
 
@@ -268,11 +260,10 @@ static int merge_job_records(struct lock *lock, const struct moved_job *job, str
 		n = -1;
 	/* The history comes first, so that the durable write of the slots also flushes it. */
 	if (n > 0 && new.runs.len > 0 && once_is_run_history(buf_span(&old.runs)))
-		n = lock_write_text(lock, LOCK_RUNS, buf_span(&new.runs),
-		                    wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+		n = lock_write_text(lock, LOCK_RUNS, buf_span(&new.runs), lock_reply_deadline(), e);
 	if (n > 0 && new.slots.len > 0)
-		n = lock_write_text(lock, LOCK_NOTE, buf_span(&new.slots),
-		                    wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+		n = lock_write_text(lock, LOCK_NOTE, buf_span(&new.slots), lock_reply_deadline(),
+		                    e);
 	moved_job_done(&old);
 	moved_job_done(&new);
 	return n == 0 ? err_set(e, LOCK_BUSY, "the lock was lost; repeat the import") : n;
@@ -285,17 +276,15 @@ static int import_under_lock(const struct store_target *target, const struct mov
 	const char *name = job != NULL ? job->name.data : IMPORT_LOCK;
 	struct lock *lock = open_own_lock(target, name, e);
 	struct err ignored;
-	int n;
+	int n = lock == NULL ? -1 : lock_try_acquire(lock, lock_reply_deadline(), e);
 
-	n = lock == NULL ? -1 : lock_try_acquire(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
 	if (n == 0)
 		n = err_set(e, LOCK_BUSY,
 		            "the lock is held; stop its holder and repeat the import");
 	if (n > 0) {
-		n = job != NULL
-		        ? merge_job_records(lock, job, e)
-		        : lock_raise_tokens(lock, token, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
-		(void)lock_release(lock, wait_deadline_ms(REPLY_TIMEOUT_MS), &ignored);
+		n = job != NULL ? merge_job_records(lock, job, e)
+		                : lock_raise_tokens(lock, token, lock_reply_deadline(), e);
+		(void)lock_release(lock, lock_reply_deadline(), &ignored);
 	}
 	lock_close(lock);
 	return n < 0 ? err_wrap(e, "import '%s'", job != NULL ? name : "token") : 0;
@@ -319,11 +308,10 @@ int run_dlock_import(struct opts *o)
 	struct store_target target;
 	struct buf input = {0};
 	struct span lines;
-	const char *store;
+	const char *store = parse_verb_options(o).store;
 	uint64_t token = 0;
 	struct err e;
 
-	(void)lock_query_parse_options(o, &store);
 	opts_need(o, 0, 0, NULL);
 	find_lock_store(store, &target);
 	if (file_read_fd(STDIN_FILENO, "standard input", EXPORT_SIZE_MAX, &input, &e) < 0)

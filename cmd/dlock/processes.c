@@ -39,28 +39,23 @@ static bool argument_has_name(const char *argument, const char *name)
 }
 
 /* The search starts after the name of the program. */
-static bool command_line_has_name(pid_t pid, const char *name)
+bool is_dlock_for_name(const char *name, pid_t pid)
 {
 	struct buf text = {0};
 	bool found = false;
 
-	for (size_t at = strlen(proc_read_file(pid, "cmdline", &text)) + 1; !found && at < text.len;
-	     at += strlen(text.data + at) + 1)
-		found = argument_has_name(text.data + at, name);
+	(void)proc_read_file(pid, "cmdline", &text);
+	for (const char *word = NULL; !found && span_next_name(buf_span(&text), &word);)
+		found = word != text.data && argument_has_name(word, name);
 	buf_done(&text);
-	return found;
-}
-
-bool is_dlock_for_name(const char *name, pid_t pid)
-{
-	return proc_has_name(pid, "dlock") && command_line_has_name(pid, name);
+	return found && proc_has_name(pid, "dlock");
 }
 
 bool is_dlock_of(const struct lock_query *query, const char *name, pid_t pid)
 {
 	if (query->target.url.scheme != URL_FILE)
 		return is_dlock_for_name(name, pid);
-	return proc_has_name(pid, "dlock") && lock_is_held_by(pid, lock_fd(query->lock), LOCK_BYTE);
+	return proc_has_name(pid, "dlock") && lock_is_held_by(pid, query->lock->fd, LOCK_BYTE);
 }
 
 /* ---- Processes whose dlock has died */
@@ -117,7 +112,7 @@ static bool is_holding_keeper(pid_t pid, const void *arg)
 
 void terminate_orphans(const struct lock_query *query, const char *owner)
 {
-	struct orphans orphans = {.owner = owner, .lock_fd = lock_fd(query->lock)};
+	struct orphans orphans = {.owner = owner, .lock_fd = query->lock->fd};
 	struct proc_descendants processes = {
 	    .mark = owner, .accepts = is_holding_orphan, .arg = &orphans};
 	const struct proc_descendants keepers = {.accepts = is_holding_keeper, .arg = &orphans};
@@ -164,17 +159,16 @@ static bool is_holding_program(pid_t pid, const void *arg)
 pid_t find_lock_keeper(const struct lock_query *query, const struct holder *holder)
 {
 	struct orphans orphans = {.owner = holder->owner,
-	                          .lock_fd = lock_fd(query->lock),
+	                          .lock_fd = query->lock->fd,
 	                          .is_exclusive = !holder->shared && holder->holders <= 1};
-	struct json_doc doc;
 	struct leftover_list left;
 	pid_t pid;
 
 	if (leftover_query(holder->owner, &left))
 		return left.pid[0];
 	/* If dlock and its watchdog were killed, the inherited descriptor keeps the lock. */
-	if (query->target.url.scheme != URL_FILE || !holder_is_on_this_host(holder, &doc) ||
-	    lock_is_held_by(holder_member_pid(&doc, "pid"), orphans.lock_fd, LOCK_BYTE))
+	if (query->target.url.scheme != URL_FILE || !holder_is_on_this_host(holder) ||
+	    lock_is_held_by(holder_member_pid(&holder->json, "pid"), orphans.lock_fd, LOCK_BYTE))
 		return 0;
 	pid = proc_descendants_find(
 	    &(struct proc_descendants){.accepts = is_holding_program, .arg = &orphans});

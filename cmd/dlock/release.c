@@ -9,11 +9,11 @@
 #include "audit.h"
 #include "base/text.h"
 #include "dlock/admin.h"
-#include "holder.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "processes.h"
 #include "query.h"
+#include "tool/out.h"
 #include "tool/wrap/turn.h"
 #include "verbs.h"
 
@@ -34,8 +34,8 @@
 static void notify_local_holder(const struct lock_query *query, const char *name,
                                 const struct holder *holder)
 {
-	struct json_doc doc;
-	const pid_t pid = holder_is_on_this_host(holder, &doc) ? holder_member_pid(&doc, "pid") : 0;
+	const pid_t pid =
+	    holder_is_on_this_host(holder) ? holder_member_pid(&holder->json, "pid") : 0;
 
 	if (pid <= 1)
 		return;
@@ -94,35 +94,35 @@ static bool wait_for_holders_to_exit(struct lock_query *query, struct span revok
 
 static int force_release_lock(struct lock_query *query, const char *name, const char *why)
 {
-	struct buf holders = {0};
 	struct buf record = {0};
+	struct span revoked;
 	struct holder holder;
 	uint64_t last = 0;
 	struct err e;
 	int n;
 
-	lock_include_overdue(query->lock);
-	n = lock_query_holders(query, &holders);
-	audit_format_record(name, why, &holders, &record);
-	if (n > 0 && buf_ok(&record, &e) < 0)
-		tool_die(TOOL_OSERR, &e);
-	if (n > 0)
-		n = lock_force_release(query->lock, buf_span(&record),
-		                       wait_deadline_ms(REPLY_TIMEOUT_MS), &e);
+	query->lock->options.lists_overdue = true;
+	revoked = lock_query_holders(query);
+	if (revoked.len == 0)
+		return TOOL_NO;
+	audit_format_record(name, why, revoked, &record);
+	out_check_memory(&record);
+	n = lock_force_release(query->lock, buf_span(&record), lock_reply_deadline(), &e);
+	buf_done(&record);
 	if (n < 0)
 		tool_fail(&e);
-	for (struct span rest = buf_span(&holders); n > 0 && holder_parse_next(&rest, &holder);) {
+	if (n == 0)
+		return TOOL_NO;
+	for (struct span rest = revoked; holder_parse_next(&rest, &holder);) {
 		notify_local_holder(query, name, &holder);
 		last = holder.token > last ? holder.token : last;
 	}
-	buf_done(&record);
-	if (n > 0 && !wait_for_holders_to_exit(query, buf_span(&holders), last))
+	if (!wait_for_holders_to_exit(query, revoked, last))
 		tool_dief(TOOL_TEMPFAIL,
 		          "'%s' is still held: its processes were asked to end, and have not yet; "
 		          "'dlock who' as root shows them",
 		          name);
-	buf_done(&holders);
-	return n > 0 ? TOOL_OK : TOOL_NO;
+	return TOOL_OK;
 }
 
 /* ---- Releasing a lock of `dlock hold` */
@@ -134,15 +134,13 @@ static int force_release_lock(struct lock_query *query, const char *name, const 
 static void stop_hold_process(const struct lock_query *query, const char *name,
                               const struct holder *holder)
 {
-	struct json_doc doc;
 	pid_t pid = turn_find_hold(holder->owner, lock_absolute_name(query->lock));
 	const bool is_nested = pid >= 0;
 	struct err e;
 	int pidfd;
 
-	if (!is_nested && json_scan(holder->line.p, holder->line.len, &doc, &e) == 0 &&
-	    holder_member_pid(&doc, "for") > 0)
-		pid = holder_member_pid(&doc, "pid");
+	if (!is_nested && holder_member_pid(&holder->json, "for") > 0)
+		pid = holder_member_pid(&holder->json, "pid");
 	if (pid <= 0)
 		tool_dief(TOOL_NOPERM,
 		          "'%s' is held by an enclosing command, and is released only when that "
@@ -155,54 +153,43 @@ static void stop_hold_process(const struct lock_query *query, const char *name,
 		          "'%s' is held by process %d, which cannot be found on this machine", name,
 		          (int)pid);
 	kill(pid, SIGTERM);
-	if (wait_readable(pidfd, wait_deadline_ms(INT64_C(2) * REPLY_TIMEOUT_MS), &e) != 1)
+	if (wait_readable(pidfd, wait_deadline_ms(INT64_C(2) * LOCK_REPLY_MS), &e) != 1)
 		tool_dief(TOOL_TEMPFAIL, "process %d has not released '%s' yet", (int)pid, name);
 	close(pidfd);
 }
 
 static int release_own_lock(struct lock_query *query, const char *name)
 {
-	struct buf lines = {0};
 	struct holder holder;
-	const bool is_ours = lock_query_find_enclosing(query, &lines, &holder);
 
-	if (is_ours)
+	if (lock_query_find_enclosing(query, &holder)) {
 		stop_hold_process(query, name, &holder);
-	else
-		tool_warn("'%s' is not held by this script; to release another holder's lock, use "
-		          "--force --why TEXT",
-		          name);
-	buf_done(&lines);
-	return is_ours ? TOOL_OK : TOOL_NO;
+		return TOOL_OK;
+	}
+	tool_warn("'%s' is not held by this script; to release another holder's lock, use "
+	          "--force --why TEXT",
+	          name);
+	return TOOL_NO;
 }
 
 int run_release(struct opts *o)
 {
-	const char *store = NULL;
-	const char *why = NULL;
-	bool forced = false;
+	struct verb_options given = parse_verb_options(o);
+	const char *why = given.text != NULL ? given.text : "";
+	const char *name = need_lock_name(o);
 	struct lock_query query;
 	int status;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == VERB_STORE) {
-			store = o->arg;
-		} else if (id == VERB_FORCE) {
-			forced = true;
-		} else {
-			why = o->arg;
-			if (strlen(why) > WHY_MAX || !text_is_utf8(why, strlen(why)))
-				opts_bad(o, "the text is longer than %d bytes, or is not UTF-8",
-				         WHY_MAX);
-		}
-	opts_need(o, 1, 1, "NAME");
-	if (forced != (why != NULL && *why != '\0'))
+	if (strlen(why) > WHY_MAX || !text_is_utf8(why, strlen(why)))
+		tool_usage("option '--why': the text is longer than %d bytes, or is not UTF-8",
+		           WHY_MAX);
+	if (given.is_forced != (*why != '\0'))
 		tool_usage("'--force' and '--why TEXT' must be used together");
-	if (store == NULL && !forced)
-		store = find_held_store(o->operands[0]);
-	lock_query_open(store, o->operands[0], &query);
-	status = forced ? force_release_lock(&query, o->operands[0], why)
-	                : release_own_lock(&query, o->operands[0]);
+	if (given.store == NULL && !given.is_forced)
+		given.store = find_held_store(name);
+	lock_query_open(given.store, name, &query);
+	status = given.is_forced ? force_release_lock(&query, name, why)
+	                         : release_own_lock(&query, name);
 	lock_query_close(&query);
 	return status;
 }

@@ -15,10 +15,10 @@
 #include "crashes.h"
 #include "dlock/round.h"
 #include "lock_set.h"
+#include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
 #include "os/proc/proc.h"
-#include "os/rand.h"
 #include "os/wait.h"
 #include "report.h"
 #include "slot.h"
@@ -297,13 +297,9 @@ static void warn_about_failed_service(const struct dlock_job *job, const struct 
 static int wait_before_restart(struct dlock_job *job, const struct round_result *end,
                                uint32_t failures)
 {
-	uint64_t random = 0;
-	int64_t pause_ns;
+	const int64_t pause_ns = backoff_delay_ns(&pauses, failures, remote_random());
 	struct err e;
 
-	/* If this fails, the delay merely has no jitter. */
-	(void)rand_bytes(&random, sizeof(random), &e);
-	pause_ns = backoff_delay_ns(&pauses, failures, random);
 	if (end->has_error)
 		dlock_warn(job, "%s", end->error.msg);
 	else

@@ -8,7 +8,7 @@
 #include "tool/out.h"
 #include "tool/report/eval.h"
 
-void script_report_acquired(const struct dlock_job *job, char *const *env)
+void script_report_acquired(const struct dlock_job *job, const char *const *env)
 {
 	struct buf code = {0};
 	struct err e;

@@ -6,9 +6,9 @@
 
 /*
  * Tells the calling script that `dlock hold` has acquired its locks, by printing shell code that
- * sets the variables in `env` (from lock_environ_make()).  Then detaches this process from the
+ * sets the variables in `env` (from lock_environ_put()).  Then detaches this process from the
  * script.
  */
-void script_report_acquired(const struct dlock_job *job, char *const *env);
+void script_report_acquired(const struct dlock_job *job, const char *const *env);
 
 #endif

@@ -8,7 +8,6 @@
 #include "base/hash.h"
 #include "base/le.h"
 #include "holder.h"
-#include "lock_set.h"
 #include "os/clock.h"
 #include "os/wait.h"
 #include "report.h"
@@ -22,7 +21,7 @@
  * cannot test guesses of a secret argument.  For local users, who know the id, the checksum of the
  * command is too short to confirm a guess.
  */
-static void identify_call(const char *host, char *const *command, struct once_call *ret)
+static void identify_call(char *const *command, struct once_call *ret)
 {
 	unsigned char digest[HASH_BLAKE2B_LEN], boot_id[CLOCK_BOOT_ID_SIZE];
 	struct buf text = {0};
@@ -32,7 +31,7 @@ static void identify_call(const char *host, char *const *command, struct once_ca
 	     text.len == 0) &&
 	    clock_boot_id(boot_id, &ignored) == 0)
 		buf_add(&text, boot_id, sizeof(boot_id));
-	buf_printf(&text, "dlock --once %s %ju", host, (uintmax_t)geteuid());
+	buf_printf(&text, "dlock --once %s %ju", own_host_name(), (uintmax_t)geteuid());
 	hash_blake2b_256(text.data, text.len, digest);
 	ret->caller_id = le_get32(digest) | 1;
 	for (; *command != NULL; command++) {
@@ -77,8 +76,7 @@ void slot_begin_call(struct lock_set *set, int64_t length_ns, char *const *comma
 	call->slot = once_slot(call->began_ns, length_ns, call->east_s);
 	/* A slot that is longer than the time since 1970 would get 0, which means no --once. */
 	set->slot = call->slot = call->slot != 0 ? call->slot : 1;
-	(void)gethostname(set->host, HOST_MAX);
-	identify_call(set->host, command, call);
+	identify_call(command, call);
 }
 
 int64_t slot_start(const struct lock_set *set)
@@ -111,18 +109,17 @@ static int check_time_zone(const struct lock_set *set, struct span history, stru
 
 static void describe_run(const char *name, struct span line, char ret[JOB_DETAIL_MAX + 1])
 {
-	struct json_doc doc;
+	const struct json_value run = parse_store_line(line);
 	struct buf text = {0};
-	struct err ignored;
 
 	buf_printf(&text, "'%s' was run already", name);
-	if (line.len > 0 && json_scan(line.p, line.len, &doc, &ignored) == 0) {
+	if (line.len > 0) {
 		buf_add_str(&text, " on ");
-		holder_member_text(&doc, "host", &text);
+		holder_member_text(&run, "host", &text);
 		buf_add_str(&text, " at ");
-		holder_member_text(&doc, "began", &text);
+		holder_member_text(&run, "began", &text);
 		buf_add_str(&text, ", and ended with status ");
-		holder_member_text(&doc, "status", &text);
+		holder_member_text(&run, "status", &text);
 	}
 	job_detail_printf(ret, "%.*s", (int)text.len, text.data);
 	buf_done(&text);
@@ -164,14 +161,13 @@ static int read_slot_records(const struct lock_set *set, struct slot_records *re
 {
 	struct lock *lock = set->locks[0].lock;
 	struct buf note = {0};
-	int r = lock_read_text(lock, LOCK_NOTE, &note, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+	int r = lock_read_text(lock, LOCK_NOTE, &note, lock_reply_deadline(), e);
 
 	if (r == 0)
 		r = once_is_done(buf_span(&note), set->slot, &ret->outcome, e);
 	buf_done(&note);
 	buf_clear(&ret->history);
-	if (r < 0 || lock_read_text(lock, LOCK_RUNS, &ret->history,
-	                            wait_deadline_ms(REPLY_TIMEOUT_MS), e) == 0)
+	if (r < 0 || lock_read_text(lock, LOCK_RUNS, &ret->history, lock_reply_deadline(), e) == 0)
 		return r;
 	return lock_error_is_transient(e) || (r > 0 && ret->outcome == ONCE_UNKNOWN) ? -1 : r;
 }
@@ -278,7 +274,7 @@ static struct once_run make_ended_run(const struct lock_set *set, const struct j
 
 	return (struct once_run){.call = set->call,
 	                         .name = set->locks[0].name,
-	                         .host = set->host,
+	                         .host = own_host_name(),
 	                         .start = slot_start(set),
 	                         .ended_ns = clock_wall_ns(),
 	                         .status = verdict->status,
@@ -297,14 +293,14 @@ void slot_record_run(struct lock_set *set, const struct job_verdict *verdict, bo
 	int n;
 
 	if (!is_done) {
-		(void)write_run_history(set, &run, REPLY_TIMEOUT_MS, &e);
+		(void)write_run_history(set, &run, LOCK_REPLY_MS, &e);
 		return;
 	}
 	do {
-		n = write_slot_records(set, &run, outcome, REPLY_TIMEOUT_MS, &e);
+		n = write_slot_records(set, &run, outcome, LOCK_REPLY_MS, &e);
 		if (n == 0 && set->has_delayed_finish &&
 		    (n = lock_set_reacquire(set, &set->locks[0], &e)) > 0)
-			n = write_slot_records(set, &run, outcome, REPLY_TIMEOUT_MS, &e);
+			n = write_slot_records(set, &run, outcome, LOCK_REPLY_MS, &e);
 	} while (n < 0 && lock_set_await_finish_retry(set, &e));
 	if (n == 0)
 		err_set(&e, ESTALE, "the lock was lost");

@@ -4,7 +4,6 @@
 
 #include "ci_job.h"
 #include "environ.h"
-#include "lock_set.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
 #include "os/proc/leftover_query.h"
@@ -45,14 +44,13 @@ static size_t collect_lock_fds(struct lock_supervisor *supervisor)
 	size_t count = 0;
 
 	for (size_t i = 0; i < set->count; i++) {
-		int fd = set->locks[i].state == LOCK_STATE_HELD ? lock_fd(set->locks[i].lock) : -1;
+		const struct lock *lock = set->locks[i].lock;
 
-		if (fd < 0)
+		if (set->locks[i].state != LOCK_STATE_HELD || lock->fd < 0)
 			continue;
-		supervisor->keep[count++] = (struct proc_fd){fd, fd};
-		fd = lock_path_fd(set->locks[i].lock);
-		if (fd >= 0)
-			supervisor->keep[count++] = (struct proc_fd){fd, fd};
+		supervisor->keep[count++] = (struct proc_fd){lock->fd, lock->fd};
+		if (lock->path_fd >= 0)
+			supervisor->keep[count++] = (struct proc_fd){lock->path_fd, lock->path_fd};
 	}
 	return count;
 }
@@ -89,14 +87,20 @@ static int start_locked_command(struct lock_supervisor *supervisor, struct err *
 {
 	const struct dlock_job *job = supervisor->set->job;
 	size_t count = collect_lock_fds(supervisor);
-	char **env = lock_environ_make(supervisor->set, supervisor->command.end_ns);
+	const char *env[LOCK_VARIABLES_MAX + 1] = {0};
+	struct buf text = {0};
+	size_t variables = 0;
 	int r;
+
+	lock_environ_put(&text, supervisor->set, supervisor->command.end_ns);
+	for (const char *variable = NULL; span_next_name(buf_span(&text), &variable);)
+		env[variables++] = variable;
 
 	supervisor->command.spec =
 	    (struct proc_spec){.argv = job->command,
 	                       .fds = supervisor->keep,
 	                       .fd_count = job->close_fd ? 0 : count,
-	                       .env = (const char *const *)env,
+	                       .env = env,
 	                       .mark = supervisor->set->mark,
 	                       .subshells = &job->subshells,
 	                       .own_cgroup = true,
@@ -120,7 +124,7 @@ static int start_locked_command(struct lock_supervisor *supervisor, struct err *
 	r = command_start(&supervisor->command, e);
 	if (r == 0 && job->pid > 0)
 		script_report_acquired(job, env);
-	lock_environ_free(env);
+	buf_done(&text);
 	return r;
 }
 

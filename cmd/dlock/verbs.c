@@ -15,20 +15,6 @@ static const struct opt json_options[] = {
     {0},
 };
 
-static bool is_held_by_enclosing_dlock(const char *store, const char *name)
-{
-	struct buf lines = {0};
-	struct holder holder;
-	struct lock_query query;
-	bool ours;
-
-	lock_query_open(store, name, &query);
-	ours = lock_query_find_enclosing(&query, &lines, &holder);
-	buf_done(&lines);
-	lock_query_close(&query);
-	return ours;
-}
-
 /* `dlock hold` cannot pass the store's password on, so it is taken from the variable again. */
 const char *find_held_store(const char *name)
 {
@@ -46,12 +32,11 @@ const char *find_held_store(const char *name)
 static int run_assert(struct opts *o)
 {
 	const char *list = tool_env("DLOCK_NAME");
-	const char *store;
+	const char *store = parse_verb_options(o).store;
 	struct lock_names names;
 	bool ours = true;
 	struct err e;
 
-	(void)lock_query_parse_options(o, &store);
 	opts_need(o, 0, 1, "NAME");
 	if (store == NULL)
 		store = find_held_store(o->operands[0]);
@@ -61,26 +46,31 @@ static int run_assert(struct opts *o)
 		tool_usage("missing NAME: this command is not running under dlock");
 	if (lock_names_parse(&names, list, &e) < 0)
 		tool_usage("%s", e.msg);
-	for (size_t i = 0; i < names.count; i++)
-		ours = ours && is_held_by_enclosing_dlock(store, names.name[i]);
+	for (size_t i = 0; ours && i < names.count; i++) {
+		struct lock_query query;
+
+		lock_query_open(store, names.name[i], &query);
+		ours = lock_query_find_enclosing(&query, &(struct holder){0});
+		lock_query_close(&query);
+	}
 	lock_names_done(&names);
 	return ours ? TOOL_OK : TOOL_NO;
 }
 
 static const struct opt fence_options[] = {
-    {VERB_OWN, "token", "N", NULL, "the fencing token; default: $DLOCK_TOKEN"},
+    {VERB_TEXT, "token", "N", NULL, "the fencing token; default: $DLOCK_TOKEN"},
     {0},
 };
 
 static const struct opt release_options[] = {
     {VERB_FORCE, "force", NULL, NULL, "take the lock away from its current holders"},
-    {VERB_OWN, "why", "TEXT", NULL, "the reason, for the audit record"},
+    {VERB_TEXT, "why", "TEXT", NULL, "the reason, for the audit record"},
     {0},
 };
 
 static const struct opt jobs_options[] = {
     {VERB_JSON, "json", NULL, NULL, "print JSON objects instead of a table"},
-    {VERB_OWN, "name", "NAME", NULL, "list the last 32 runs of this job"},
+    {VERB_TEXT, "name", "NAME", NULL, "list the last 32 runs of this job"},
     {0},
 };
 

@@ -1,10 +1,7 @@
 /* watch: the verb `dlock watch`, which prints a line whenever a lock is acquired or released. */
-#include "base/json/json_each.h"
 #include "dlock/admin.h"
-#include "holder.h"
 #include "os/wait.h"
 #include "query.h"
-#include "target.h"
 #include "verbs.h"
 
 #define RETRY_MS 1000 /* Delay between retries while the store is unavailable. */
@@ -33,22 +30,17 @@ static bool has_token(const struct buf *lines, uint64_t token)
  */
 static void print_holder_event(const char *event, const struct holder *holder)
 {
-	struct json_doc doc;
 	struct json_member member;
 	struct json_each it;
-	struct err ignored;
 
 	tool_printf("{\"event\":\"%s\"", event);
-	if (json_scan(holder->line.p, holder->line.len, &doc, &ignored) == 0) {
-		json_each_begin(&it, &doc.value);
-		while (json_each_next(&it, &member)) {
-			if (json_key_is(&member, "left_ms"))
-				continue;
-			tool_print(",\"");
-			tool_show(member.key, member.key_len);
-			tool_print("\":");
-			tool_show(member.value.p, member.value.len);
-		}
+	for (json_each_begin(&it, &holder->json); json_each_next(&it, &member);) {
+		if (json_key_is(&member, "left_ms"))
+			continue;
+		tool_print(",\"");
+		tool_show(member.key, member.key_len);
+		tool_print("\":");
+		tool_show(member.value.p, member.value.len);
 	}
 	tool_print("}\n");
 }
@@ -115,7 +107,7 @@ static bool poll_lock_holders(struct lock_watch *watch)
 	struct buf now = {0};
 	struct err e;
 
-	if (lock_holders(watch->query.lock, &now, wait_deadline_ms(REPLY_TIMEOUT_MS), &e) < 0) {
+	if (lock_holders(watch->query.lock, &now, lock_reply_deadline(), &e) < 0) {
 		if (watch->has_read)
 			treat_refusal_as_outage(&e);
 		wait_for_store(watch, &e);
@@ -131,15 +123,11 @@ static bool poll_lock_holders(struct lock_watch *watch)
 
 int run_dlock_watch(struct opts *o)
 {
-	const char *store;
+	const char *store = parse_verb_options(o).store;
 	struct lock_watch watch = {.has_read = false};
 	struct err e;
 
-	(void)lock_query_parse_options(o, &store);
-	opts_need(o, 1, 1, "NAME");
-	if (o->operands[0][0] == '\0')
-		tool_usage("the name of a lock is empty");
-	lock_query_open(store, o->operands[0], &watch.query);
+	lock_query_open(store, need_lock_name(o), &watch.query);
 	/* The store may not exist yet, and the first change may be its creation. */
 	create_lock_store_parents(&watch.query.target);
 	for (;;) {

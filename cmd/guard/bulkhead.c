@@ -271,7 +271,7 @@ static void run_holding_place(struct chain *c, const struct bulkhead_place *p,
 		at++;
 	if (is_lent)
 		export_turn(&p->turn);
-	c->keep[at] = is_lent ? p->turn.fd : lock_fd(p->lock);
+	c->keep[at] = is_lent ? p->turn.fd : p->lock->fd;
 	c->is_hidden[at] = p->b->closes_fd || is_lent;
 	c->holds_place |= !p->b->closes_fd;
 	chain_run_inner(c, &p->b->link, ret);

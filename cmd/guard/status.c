@@ -261,12 +261,14 @@ static int query_bulkhead(const struct store_target *t, const char *name, lock_q
                           struct buf *ret, struct err *e)
 {
 	struct lock *l = open_bulkhead_lock(
-	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")}, e);
+	    t,
+	    &(struct lock_options){
+		.name = name, .owner = "", .lists_overdue = true, .holder = span_str("{}")},
+	    e);
 	int n;
 
 	if (l == NULL)
 		return -1;
-	lock_include_overdue(l);
 	n = query(l, ret, wait_deadline_ms(STORE_REPLY_MS), e);
 	lock_close(l);
 	return n;

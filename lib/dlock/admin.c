@@ -26,11 +26,6 @@ int lock_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 	return l->store->watch(l, deadline_ns, e);
 }
 
-void lock_include_overdue(struct lock *l)
-{
-	l->includes_overdue = true;
-}
-
 int lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)
 {
 	return l->store->force_release(l, record, deadline_ns, e);

@@ -40,12 +40,6 @@ int lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *
 int lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);
 
 /*
- * Makes lock_holders() also list the holders that seem dead, in a store where they still delay the
- * next holder (see lock_takeover_ns()).  They have the member "overdue", also in lock_list().
- */
-void lock_include_overdue(struct lock *l);
-
-/*
  * Stores an audit record and then revokes the lock from all its holders.  The record is a JSON
  * object of at most LOCK_RECORD_MAX bytes, without a newline.  Returns 1 on success, 0 if the lock
  * was not held, or -1 on error.

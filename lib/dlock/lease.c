@@ -1,6 +1,7 @@
 #include "dlock/lease.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 /*
  * Each period of a lease is its duration divided by one of these numbers.  The time between the
@@ -14,11 +15,6 @@
 #define DRIFT_DIVISOR   100 /* Margin for two clocks whose rates differ by 1%. */
 #define DRIFT_FIXED_NS  INT64_C(2000000)
 
-static int64_t lease_min_ns(int64_t a, int64_t b)
-{
-	return a < b ? a : b;
-}
-
 int64_t lease_kill_after_max(int64_t ttl_ns)
 {
 	return ttl_ns / 5 * 2;
@@ -28,7 +24,7 @@ void lease_begin(struct lease *l, int64_t ttl_ns, int64_t kill_after_ns, int64_t
 {
 	assert(ttl_ns > 0 && kill_after_ns >= 0);
 	l->ttl_ns = ttl_ns;
-	l->kill_after_ns = lease_min_ns(kill_after_ns, lease_kill_after_max(ttl_ns));
+	l->kill_after_ns = MIN(kill_after_ns, lease_kill_after_max(ttl_ns));
 	l->end_ns = sent_ns + ttl_ns - ttl_ns / DRIFT_DIVISOR - DRIFT_FIXED_NS;
 	l->kill_ns = l->end_ns - ttl_ns / EXIT_DIVISOR;
 	l->stop_ns = l->kill_ns - l->kill_after_ns;
@@ -42,7 +38,7 @@ void lease_schedule_retry(struct lease *l, int64_t now_ns)
 
 int64_t lease_request_deadline(const struct lease *l, int64_t now_ns)
 {
-	return lease_min_ns(now_ns + l->ttl_ns / REQUEST_DIVISOR, l->stop_ns);
+	return MIN(now_ns + l->ttl_ns / REQUEST_DIVISOR, l->stop_ns);
 }
 
 enum lease_action lease_due_action(const struct lease *l, int64_t now_ns)
@@ -54,5 +50,5 @@ enum lease_action lease_due_action(const struct lease *l, int64_t now_ns)
 
 int64_t lease_next_action_ns(const struct lease *l)
 {
-	return lease_min_ns(l->renew_ns, l->stop_ns);
+	return MIN(l->renew_ns, l->stop_ns);
 }

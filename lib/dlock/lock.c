@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "dlock/store.h"
 #include "os/clock.h"
+#include "os/wait.h"
 
 int lock_check_name(const char *name, struct err *e)
 {
@@ -85,6 +86,11 @@ struct lock *lock_new(const struct lock_store *store, const struct url *url,
 		return l;
 	lock_close(l);
 	return NULL;
+}
+
+int64_t lock_reply_deadline(void)
+{
+	return wait_deadline_ms(LOCK_REPLY_MS);
 }
 
 void lock_close(struct lock *l)
@@ -181,21 +187,6 @@ const char *lock_mode_letter(const struct lock *l)
 	return l->options.shared ? "s" : "x";
 }
 
-int64_t lock_ttl_ns(const struct lock *l)
-{
-	return l->ttl_ns;
-}
-
-int64_t lock_since_ns(const struct lock *l)
-{
-	return l->since_ns;
-}
-
-int64_t lock_takeover_ns(const struct lock *l)
-{
-	return l->takeover_ns;
-}
-
 uint64_t lock_token(const struct lock *l)
 {
 	return l->token;
@@ -204,11 +195,6 @@ uint64_t lock_token(const struct lock *l)
 int lock_fd(const struct lock *l)
 {
 	return l->fd;
-}
-
-int lock_path_fd(const struct lock *l)
-{
-	return l->real_path != NULL ? l->path_fd : -1;
 }
 
 const char *lock_absolute_name(const struct lock *l)

@@ -6,7 +6,7 @@
  *	lock_open()
  *	lock_try_acquire() until it succeeds, with lock_wait() between the attempts
  *	lock_sync_token()
- *	lock_renew() periodically, if lock_ttl_ns() is not 0
+ *	lock_renew() periodically, if lock.ttl_ns is not 0
  *	lock_release(), lock_close()
  *
  * Every grant has a fencing token, a number greater than those of all earlier grants of this name,
@@ -18,7 +18,7 @@
  *
  * Deadlines are times of clock_mono_ns(), and a call that reaches its deadline fails with
  * ETIMEDOUT.  A lease counts from the moment before the call (dlock/lease.h), or from
- * lock_since_ns().
+ * lock.since_ns.
  *
  * Error codes are errno values and the codes in dlock/error.h.
  */
@@ -42,9 +42,9 @@
 #define LOCK_NOTE_MAX   1024 /* Maximum size in bytes of a note; see lock_read_note(). */
 #define LOCK_RUNS_MAX   ((size_t)256 * 1024)
 #define LOCK_SEATS_MAX  1000
+#define LOCK_REPLY_MS   5000                 /* The usual timeout of a request to a store. */
 #define LOCK_TTL_NS     INT64_C(10000000000) /* The default duration of a lease in most stores. */
 
-struct lock;
 struct pg;
 
 /* The options of lock_open().  All pointers in them are borrowed until lock_close(). */
@@ -91,8 +91,37 @@ struct lock_options {
 	struct pg *pg;
 	/* File of trusted certificates for https://, or NULL to use those of the system. */
 	const char *ca;
-	void (*on_lock_read)(
-	    void); /* Called if a listing needs a request for each lock, or NULL. */
+	/* Called if a listing needs a request for each lock, or NULL. */
+	void (*on_lock_read)(void);
+	/*
+	 * Also list the holders that seem dead, in a store where they still delay the next holder
+	 * (see lock.takeover_ns).  They have the member "overdue".
+	 */
+	bool lists_overdue;
+};
+
+/* The handle of a lock.  Each store embeds it as the first member of its own struct. */
+struct lock {
+	const struct lock_store *store;
+	struct lock_options options;
+	/* The fencing token of our grant, or 0 before the grant or if the store issues no tokens. */
+	uint64_t token;
+	int64_t ttl_ns; /* Granted duration of the lease, or 0 if the lock does not expire. */
+	/*
+	 * The time of clock_boot_ns() at which the lease began.  After a wait, this can be earlier
+	 * than the successful lock_try_acquire().  It is 0 if the lease began with that call.
+	 */
+	int64_t since_ns;
+	/*
+	 * In some stores, only a process that keeps trying can find out that a lease has expired.  If
+	 * the last lock_try_acquire() failed only because of holders that seem dead, this is the time
+	 * of clock_mono_ns() at which it can succeed.  Otherwise it is 0.
+	 */
+	int64_t takeover_ns;
+	/* A descriptor that keeps the lock until its last copy is closed in any process, or -1. */
+	int fd;
+	char *real_path; /* The file that the name refers to, or NULL if the name is no path. */
+	int path_fd;     /* The descriptor of that file, or -1 if it is not open. */
 };
 
 /*
@@ -136,7 +165,7 @@ int lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e);
 int lock_sync_token(struct lock *l, struct err *e);
 
 /*
- * Renews the lease.  Returns 1 if we hold the lock for another lock_ttl_ns(), 0 if we have lost it,
+ * Renews the lease.  Returns 1 if we hold the lock for another lock.ttl_ns, 0 if we have lost it,
  * or -1 on an error that leaves the outcome unknown.
  */
 int lock_renew(struct lock *l, int64_t deadline_ns, struct err *e);
@@ -147,13 +176,6 @@ int lock_renew(struct lock *l, int64_t deadline_ns, struct err *e);
  * as lost (see lock_force_release()).
  */
 int lock_release(struct lock *l, int64_t deadline_ns, struct err *e);
-
-/*
- * In some stores, only a process that keeps trying can find out that a lease has expired.  If the
- * last lock_try_acquire() failed only because of holders that seem dead, returns the time of
- * clock_mono_ns() at which it can succeed.  Otherwise returns 0.
- */
-int64_t lock_takeover_ns(const struct lock *l);
 
 /* Waits until another lock_try_acquire() may succeed, or until deadline_ns. */
 int lock_wait(struct lock *l, int64_t deadline_ns, struct err *e);
@@ -197,15 +219,6 @@ int lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64
  */
 int lock_remove(struct lock *l, struct err *e);
 
-/* Returns the duration of the lease as granted by the store, or 0 if the lock does not expire. */
-int64_t lock_ttl_ns(const struct lock *l);
-
-/*
- * Returns the time of clock_boot_ns() at which the lease began.  After a wait, this can be earlier
- * than the successful lock_try_acquire().  Returns 0 if the lease began with that call.
- */
-int64_t lock_since_ns(const struct lock *l);
-
 /*
  * Returns the fencing token of our grant, or 0 if the lock is not yet acquired or the store issues
  * no tokens.
@@ -218,9 +231,6 @@ uint64_t lock_token(const struct lock *l);
  */
 int lock_fd(const struct lock *l);
 
-/* Like lock_fd(), for the second descriptor of a held lock whose name is a path. */
-int lock_path_fd(const struct lock *l);
-
 /* Returns a name that selects this lock from every working directory. */
 const char *lock_absolute_name(const struct lock *l);
 
@@ -229,5 +239,8 @@ static inline int64_t lock_min_ns(int64_t a, int64_t b)
 {
 	return a < b ? a : b;
 }
+
+/* Returns the deadline for a request that the store should handle immediately. */
+int64_t lock_reply_deadline(void);
 
 #endif

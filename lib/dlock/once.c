@@ -168,6 +168,15 @@ int once_merge(struct span kept, struct span other, struct buf *ret, struct err 
 
 /* ---- The run history */
 
+size_t count_complete_lines(struct span text)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < text.len; i++)
+		count += text.p[i] == '\n';
+	return count;
+}
+
 /* Appends the beginning of a run's line, which identifies the run. */
 static void add_run_identity(struct buf *ret, const struct once_run *run)
 {
@@ -194,13 +203,9 @@ static struct span drop_corrected_line(struct span lines, const struct once_run 
 
 void once_add_run(struct span lines, const struct once_run *run, struct buf *ret)
 {
-	int excess = 1 - ONCE_KEPT;
-
 	lines = drop_corrected_line(lines, run);
-	for (size_t i = 0; i < lines.len; i++)
-		excess += lines.p[i] == '\n';
-	for (struct span dropped; excess > 0; excess--)
-		(void)span_next_line(&lines, &dropped);
+	for (size_t count = count_complete_lines(lines); count >= ONCE_KEPT; count--)
+		(void)span_cut(&lines, '\n');
 	buf_add(ret, lines.p, lines.len);
 	if (lines.len > 0 && lines.p[lines.len - 1] != '\n')
 		buf_add_char(ret, '\n');

@@ -148,6 +148,9 @@ struct span once_find_run(struct span lines, int64_t slot, struct once_run *ret)
 /* Returns the outcome that corresponds to the exit status of a run. */
 enum once_outcome once_outcome_of_status(int status);
 
+/* Returns the number of lines that end in a newline. */
+size_t count_complete_lines(struct span text);
+
 /* Works like span_next_line(), but returns false for a last line that lacks its newline. */
 static inline bool next_complete_line(struct span *rest, struct span *ret)
 {

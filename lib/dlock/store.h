@@ -74,23 +74,6 @@ extern const struct lock_store file_store, raftd_store, etcd_store, redis_store,
 #define LOCK_STORE_NAMES(conjunction) \
 	"a directory, http:// (raftd), etcd://, redis://, postgresql:// " conjunction " s3://"
 
-/*
- * The state that all locks have in common.  Each store embeds it as the first member of its own
- * struct.
- */
-struct lock {
-	const struct lock_store *store;
-	struct lock_options options;
-	uint64_t token;
-	int64_t ttl_ns;   /* Granted duration of the lease, or 0 if the lock does not expire. */
-	int64_t since_ns; /* The value of lock_since_ns(). */
-	bool includes_overdue;
-	int64_t takeover_ns; /* The value of lock_takeover_ns(). */
-	int fd;              /* The value of lock_fd(), or -1 if there is no descriptor. */
-	char *real_path;     /* The file that the name refers to, or NULL if the name is no path. */
-	int path_fd;         /* The descriptor of that file, or -1 if it is not open. */
-};
-
 /* Works like lock_open() for a given store. */
 struct lock *lock_new(const struct lock_store *store, const struct url *url,
                       const struct lock_options *options, struct err *e);

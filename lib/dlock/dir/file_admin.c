@@ -14,6 +14,7 @@
 #include "base/count.h"
 #include "dlock/dir/file_identity.h"
 #include "dlock/dir/file_token.h"
+#include "dlock/once.h"
 #include "dlock/replaced.h"
 #include "os/access/untrusted.h"
 #include "os/proc/proc_fs.h"
@@ -211,8 +212,7 @@ int dir_lock_force_release(struct lock *l, struct span record, int64_t deadline_
 int dir_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
 	struct dir_lock *f = (struct dir_lock *)l;
-	size_t from = ret->len;
-	int count = 0;
+	const size_t from = ret->len;
 
 	(void)deadline_ns;
 	file_identity_follow_dir(f);
@@ -222,9 +222,8 @@ int dir_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_n
 		return e->code == ENOENT ? 0 : -1;
 	while (ret->len > from && ret->data[ret->len - 1] != '\n')
 		ret->len--; /* Drop an incomplete last line. */
-	for (size_t i = from; i < ret->len; i++)
-		count += ret->data[i] == '\n';
-	return count;
+	return (int)count_complete_lines(
+	    (struct span){span_offset(ret->data, from), ret->len - from});
 }
 
 int dir_lock_remove(struct lock *l, struct err *e)

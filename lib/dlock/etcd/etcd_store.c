@@ -32,15 +32,13 @@
 #include "os/clock.h"
 #include "os/wait.h"
 
-#define QUEUE_MAX        1000 /* Maximum number of keys that are read from a queue. */
-/* Timeout for a request that the server should handle immediately. */
-#define REPLY_TIMEOUT_MS 5000
-#define PAUSE_MS         250 /* Pause after a failed watch request. */
+#define QUEUE_MAX    1000 /* Maximum number of keys that are read from a queue. */
+#define PAUSE_MS     250  /* Pause after a failed watch request. */
 /*
  * A member that hangs or has lost its leader keeps a watch open without sending events.  After this
  * time the caller therefore reads the keys again, from the next member.
  */
-#define WATCH_MAX_MS     3000
+#define WATCH_MAX_MS 3000
 
 /* Internal error code: we have no key in the queue, or our lease has expired or is unconfirmed. */
 #define NOT_QUEUED 1490
@@ -255,7 +253,7 @@ static void etcd_leave_queue_on_death(void *arg)
 	struct etcd_lock *c = arg;
 
 	httpc_next_host(c->link.http);
-	etcd_link_revoke(&c->link, wait_deadline_ms(REPLY_TIMEOUT_MS));
+	etcd_link_revoke(&c->link, lock_reply_deadline());
 }
 
 /*
@@ -424,10 +422,10 @@ static int etcd_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 
 	if (!c->queued) {
 		on_death_cancel(&c->on_death);
-		if (etcd_ensure_lease_and_key_name(c, wait_deadline_ms(REPLY_TIMEOUT_MS), e) < 0 ||
+		if (etcd_ensure_lease_and_key_name(c, lock_reply_deadline(), e) < 0 ||
 		    on_death_start(&c->on_death, etcd_leave_queue_on_death, c, e) < 0)
 			return -1;
-		n = etcd_enqueue(c, true, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+		n = etcd_enqueue(c, true, lock_reply_deadline(), e);
 	}
 	if (n != 0)
 		return n < 0 && e->code != NOT_QUEUED ? -1 : 0;

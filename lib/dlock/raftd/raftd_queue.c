@@ -29,11 +29,10 @@
 #include "os/clock.h"
 #include "os/wait.h"
 
-#define QUEUES           "dlock,queue/"
-#define HASH_LEN         32 /* Hex digits of the hash of the lock's name. */
-#define INDEX_LEN        20
-#define PREFIX_MAX       (sizeof(QUEUES) - 1 + LOCK_NAME_MAX + HASH_LEN + 2)
-#define QUEUE_TIMEOUT_MS 5000
+#define QUEUES     "dlock,queue/"
+#define HASH_LEN   32 /* Hex digits of the hash of the lock's name. */
+#define INDEX_LEN  20
+#define PREFIX_MAX (sizeof(QUEUES) - 1 + LOCK_NAME_MAX + HASH_LEN + 2)
 
 static_assert(PREFIX_MAX + INDEX_LEN == RAFTD_QUEUE_KEY_MAX, "a place has room");
 
@@ -160,16 +159,14 @@ static int wait_for_previous_waiter(struct raftd_lock *h, int64_t until_ns, stru
 	struct raftd_entry entry;
 	struct json_doc d;
 
-	if (raftd_lock_get(h, h->previous_key, "", wait_deadline_ms(QUEUE_TIMEOUT_MS), &entry, &d,
-	                   e) < 0)
+	if (raftd_lock_get(h, h->previous_key, "", lock_reply_deadline(), &entry, &d, e) < 0)
 		return -1;
 	if (entry.session.p != NULL &&
 	    raftd_lock_await_change(h, h->previous_key, false, until_ns, &entry, &d, e) < 0)
 		return -1;
 	if (entry.session.p != NULL)
 		return 0;
-	if (entry.index > 0 &&
-	    remove_previous_waiter(h, entry.index, wait_deadline_ms(QUEUE_TIMEOUT_MS), e) < 0)
+	if (entry.index > 0 && remove_previous_waiter(h, entry.index, lock_reply_deadline(), e) < 0)
 		return -1;
 	return 1;
 }
@@ -193,16 +190,16 @@ int raftd_queue_wait(struct raftd_lock *h, int64_t until_ns, struct err *e)
 	int n = 1;
 
 	if (h->queue_key[0] == '\0')
-		n = raftd_queue_join(h, wait_deadline_ms(QUEUE_TIMEOUT_MS), e);
+		n = raftd_queue_join(h, lock_reply_deadline(), e);
 	else if (h->ahead == 0 && h->lock.options.in_order && !h->confirmed_first)
-		n = find_previous_waiter(h, wait_deadline_ms(QUEUE_TIMEOUT_MS), e);
+		n = find_previous_waiter(h, lock_reply_deadline(), e);
 	while (n > 0 && h->ahead > 0) {
 		n = wait_for_previous_waiter(
 		    h, lock_min_ns(next_out_of_turn_attempt_ns(h), until_ns), e);
 		if (n == 0)
 			return 0;
 		if (n > 0)
-			n = find_previous_waiter(h, wait_deadline_ms(QUEUE_TIMEOUT_MS), e);
+			n = find_previous_waiter(h, lock_reply_deadline(), e);
 	}
 	if (n == 0) /* Our session has expired, and another waiter has deleted our key. */
 		h->queue_key[0] = '\0';

@@ -20,8 +20,6 @@
 #include "os/clock.h"
 #include "os/wait.h"
 
-/* Timeout for a request that the server should handle immediately. */
-#define REQUEST_TIMEOUT_MS 5000
 #define CLEANUP_TIMEOUT_MS 1000
 /* Polling interval for a key that is free but cannot be acquired, as during Consul's lock-delay. */
 #define POLL_MS            250
@@ -118,7 +116,7 @@ static void raftd_leave_queue_on_death(void *arg)
 	struct err ignored;
 
 	httpc_next_host(h->remote.http);
-	(void)destroy_lock_session(h, wait_deadline_ms(REQUEST_TIMEOUT_MS), &ignored);
+	(void)destroy_lock_session(h, lock_reply_deadline(), &ignored);
 }
 
 /* ---- Acquiring, renewing, releasing and waiting */
@@ -212,7 +210,7 @@ static int wait_for_seats(struct raftd_lock *h, int64_t until_ns, struct err *e)
 	struct json_doc d;
 	uint64_t changed;
 	unsigned taken;
-	int n = raftd_seat_find(h, &changed, &taken, wait_deadline_ms(REQUEST_TIMEOUT_MS), e);
+	int n = raftd_seat_find(h, &changed, &taken, lock_reply_deadline(), e);
 
 	if (n < 0 || (is_exclusive ? taken == 0 : n > 0))
 		return n < 0 ? -1 : 0;
@@ -228,7 +226,7 @@ static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err 
 	 * Read the key again first.  The index from an earlier read, when the key was free, is of
 	 * no use for the blocking query.
 	 */
-	if (raftd_lock_get(h, h->key, "", wait_deadline_ms(REQUEST_TIMEOUT_MS), &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", lock_reply_deadline(), &entry, &d, e) < 0)
 		return -1;
 	if (entry.session.p == NULL) {
 		int64_t next_ns = wait_deadline_ms(h->free_polls++ > 0 ? POLL_MS : 0);
@@ -250,7 +248,7 @@ static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err 
  */
 static int confirm_first_waiter(struct raftd_lock *h, struct err *e)
 {
-	int n = raftd_lock_is_first_waiter(h, wait_deadline_ms(REQUEST_TIMEOUT_MS), e);
+	int n = raftd_lock_is_first_waiter(h, lock_reply_deadline(), e);
 
 	h->confirmed_first = n > 0;
 	return n != 0 ? n : wait_ready(NULL, 0, wait_deadline_ms(POLL_MS), e);
@@ -268,8 +266,7 @@ static int raftd_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 	struct err ignored;
 	int n;
 
-	if (raftd_lock_ensure_session(h, l->ttl_ns / 3, wait_deadline_ms(REQUEST_TIMEOUT_MS), e) <
-	    0)
+	if (raftd_lock_ensure_session(h, l->ttl_ns / 3, lock_reply_deadline(), e) < 0)
 		return -1;
 	/*
 	 * If we died, later waiters would wait for us until our session expires, so have it
@@ -278,8 +275,7 @@ static int raftd_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 	if (l->options.in_order && h->on_death.pid == 0)
 		(void)on_death_start(&h->on_death, raftd_leave_queue_on_death, h, &ignored);
 	n = raftd_queue_wait(h, session_age_deadline(h, l->ttl_ns / 2, deadline_ns), e);
-	if (n > 0 &&
-	    raftd_lock_ensure_session(h, fresh_ns, wait_deadline_ms(REQUEST_TIMEOUT_MS), e) < 0)
+	if (n > 0 && raftd_lock_ensure_session(h, fresh_ns, lock_reply_deadline(), e) < 0)
 		return -1;
 	if (n > 0 && l->options.in_order && !h->confirmed_first)
 		n = confirm_first_waiter(h, e);

@@ -16,8 +16,7 @@
  * Before a login, Redis rejects more than 10 arguments with a misleading error.  Only the second
  * key in a Cluster exceeds that, and a login is needed for finding the node.
  */
-#define ARGS_MAX     11
-#define SUBSCRIBE_MS 5000
+#define ARGS_MAX 11
 
 struct lock_request {
 	struct span args[ARGS_MAX];
@@ -255,7 +254,7 @@ int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, 
 		q.args[q.count++] = span_str(r->key);
 	snprintf(other, sizeof(other), "%s,%s", r->key, suffix);
 	q.args[q.count++] = span_str(other);
-	reply = redis_send_lock_request(r, &fresh, &q, wait_deadline_ms(SUBSCRIBE_MS), e);
+	reply = redis_send_lock_request(r, &fresh, &q, lock_reply_deadline(), e);
 	/* Closing the old connection first could cost a waiter its place in the queue. */
 	redis_close_subscriber(r);
 	r->subscriber = fresh;

@@ -5,7 +5,7 @@
  * Each server runs the scripts of redis_store.c on the same keys.  Any two majorities have a server
  * in common, and that server refuses the second client.  The lock is therefore exclusive as long as
  * no server forgets a grant.  The servers do not communicate, so there is no fencing token, and
- * lock_token() stays 0.
+ * lock.token stays 0.
  *
  * All clients send their request to the same server first, and to the other servers only after that
  * server has granted the lock.  Otherwise clients that arrive together could each get a minority.

@@ -8,6 +8,7 @@
 
 #include "base/json/json.h"
 #include "dlock/lease.h"
+#include "dlock/once.h"
 #include "dlock/s3/s3_lock_impl.h"
 #include "os/clock.h"
 
@@ -21,7 +22,7 @@ static int put_record_holders(const struct s3_lock *c, struct buf *ret, struct e
 		const struct lock_record_entry *entry = &c->record.entries[i];
 		const int64_t left_ms = record_left_ms(entry, s3_lock_server_ms(c));
 
-		if (entry->token == 0 || (left_ms < 0 && !c->lock.includes_overdue) ||
+		if (entry->token == 0 || (left_ms < 0 && !c->lock.options.lists_overdue) ||
 		    strcmp(entry->owner, c->own.owner) == 0)
 			continue;
 		lock_format_holder(ret, entry->token, lock_min_ns(left_ms, (int64_t)entry->ttl_ms),
@@ -130,15 +131,6 @@ int s3_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int6
 
 /* ---- Forced releases. */
 
-static int count_record_lines(struct span text)
-{
-	int count = 0;
-
-	for (struct span line; span_next_line(&text, &line);)
-		count++;
-	return count;
-}
-
 struct forced_log {
 	struct s3_copy object;
 	struct span record;
@@ -148,13 +140,13 @@ struct forced_log {
 static int append_forced_record(void *arg, struct buf *ret, struct err *e)
 {
 	const struct forced_log *log = arg;
-	struct span kept = buf_span(&log->object.text), dropped;
+	struct span kept = buf_span(&log->object.text);
 
 	(void)e;
 	if (kept.len > 0 && memmem(kept.p, kept.len, log->record.p, log->record.len) != NULL)
 		return 0;
-	for (int count = count_record_lines(kept); count >= LOCK_RECORDS_MAX; count--)
-		(void)span_next_line(&kept, &dropped);
+	for (int count = (int)count_complete_lines(kept); count >= LOCK_RECORDS_MAX; count--)
+		(void)span_cut(&kept, '\n');
 	buf_add(ret, kept.p, kept.len);
 	buf_add(ret, log->record.p, log->record.len);
 	buf_add_char(ret, '\n');
@@ -198,7 +190,7 @@ int s3_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns
 
 	if (n == 0) {
 		buf_add(ret, log.text.data, log.text.len);
-		n = buf_ok(ret, e) < 0 ? -1 : count_record_lines(buf_span(&log.text));
+		n = buf_ok(ret, e) < 0 ? -1 : (int)count_complete_lines(buf_span(&log.text));
 	}
 	buf_done(&log.text);
 	return n;

@@ -8,7 +8,6 @@
 #include "os/rand.h"
 #include "os/wait.h"
 
-#define REPLY_TIMEOUT_MS 5000
 #define LEAVE_TIMEOUT_MS 2000
 /* Every renewal of a waiter competes with those of the holders, so it is not more frequent. */
 #define WAITER_TTL_MS    30000
@@ -242,15 +241,13 @@ static int s3_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 		/* A new helper has the current credentials. */
 		on_death_cancel(&c->on_death);
 		if (on_death_start(&c->on_death, leave_lock_object_on_death, c, e) < 0 ||
-		    s3_lock_update(c, add_waiter, &is_available, wait_deadline_ms(REPLY_TIMEOUT_MS),
-		                   e) < 0)
+		    s3_lock_update(c, add_waiter, &is_available, lock_reply_deadline(), e) < 0)
 			return -1;
 		if (is_available)
 			return 0;
 		c->beat_due_ns = wait_deadline_ms(WAITER_BEAT_MS);
 	} else if (l->takeover_ns != 0 &&
-	           s3_lock_update(c, save_holders_silence, NULL, wait_deadline_ms(REPLY_TIMEOUT_MS),
-	                          e) < 0) {
+	           s3_lock_update(c, save_holders_silence, NULL, lock_reply_deadline(), e) < 0) {
 		return -1;
 	}
 	if (is_first_waiter(c))

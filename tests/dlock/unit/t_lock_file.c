@@ -68,7 +68,7 @@ static uint64_t take_once(const char *dir, const char *name)
 	uint64_t token;
 
 	assert_int_equal(take(l), 1);
-	token = lock_token(l);
+	token = l->token;
 	lock_close(l);
 	return token;
 }
@@ -86,12 +86,12 @@ static void lock_has_one_exclusive_or_several_shared_holders(void **state)
 	assert_int_equal(take(b), 1);
 	assert_int_equal(take(x), 0);
 	assert_int_equal(take(other), 1);
-	assert_true(lock_token(b) > lock_token(a));
+	assert_true(b->token > a->token);
 	lock_close(a);
 	assert_int_equal(take(x), 0);
 	lock_close(b);
 	assert_int_equal(take(x), 1);
-	assert_int_equal(lock_token(x), 3);
+	assert_int_equal(x->token, 3);
 	a = open_lock(dir, "a", true);
 	assert_int_equal(take(a), 0);
 	lock_close(a);
@@ -245,7 +245,7 @@ static void removed_lock_file_is_restored_with_its_holder(void **state)
 	assert_int_equal(take(b), 0);
 	lock_close(a);
 	assert_int_equal(take(b), 1);
-	assert_int_equal(lock_token(b), 2);
+	assert_int_equal(b->token, 2);
 	lock_close(b);
 	buf_done(&text);
 	/* Removing only the second hard link does not reset the tokens either. */
@@ -372,8 +372,8 @@ static int take_three(const struct io *io, const char *dir, uint64_t *acked, str
 			n = -1;
 		letter = letter == 'z' ? 'a' : (char)(letter + 1);
 		if (n == 1) {
-			assert_true(lock_token(l) > *acked);
-			*acked = lock_token(l);
+			assert_true(l->token > *acked);
+			*acked = l->token;
 			if (r != NULL)
 				record_io_mark(r, "%ju", (uintmax_t)*acked);
 		}
@@ -440,9 +440,9 @@ static int check_next(const struct record_image *im, void *arg, struct err *e)
 	l = lock_open(&store, &(struct lock_options){.name = "a", .holder = {"", 0}}, e);
 	r = l == NULL ? -1 : lock_try_acquire(l, WAIT_FOREVER, e);
 	(void)arg;
-	if (r == 1 && lock_token(l) <= acked)
+	if (r == 1 && l->token <= acked)
 		r = err_set(e, EIO, "%ju was given out, and then %ju", (uintmax_t)acked,
-		            (uintmax_t)lock_token(l));
+		            (uintmax_t)l->token);
 	lock_close(l);
 	return r < 0 ? -1 : 0;
 }

@@ -144,7 +144,7 @@ static void lock_is_acquired_renewed_and_released(void **state)
 	(void)state;
 	begin(&w, &script);
 	assert_int_equal(lock_try_acquire(w.lock, WAIT_FOREVER, &w.e), 1);
-	assert_int_equal(lock_token(w.lock), 200);
+	assert_int_equal(w.lock->token, 200);
 	assert_int_equal(lock_renew(w.lock, WAIT_FOREVER, &w.e), 1);
 	assert_int_equal(lock_release(w.lock, WAIT_FOREVER, &w.e), 1);
 	end(&w);
@@ -233,7 +233,7 @@ static void lease_of_a_waiter_starts_with_its_session(void **state)
 	assert_int_equal(lock_wait(w.lock, WAIT_FOREVER, &w.e), 0);
 	took_ns = clock_boot_ns();
 	assert_int_equal(lock_try_acquire(w.lock, WAIT_FOREVER, &w.e), 1);
-	assert_true(lock_since_ns(w.lock) > 0 && lock_since_ns(w.lock) < took_ns);
+	assert_true(w.lock->since_ns > 0 && w.lock->since_ns < took_ns);
 	end(&w);
 	script_server_done(&w.server);
 }

@@ -48,7 +48,7 @@ static uint64_t take_token(const struct io *io, const char *dir)
 	struct lock *l = open_lock(io, dir);
 	struct err e;
 	const uint64_t token =
-	    l != NULL && lock_try_acquire(l, WAIT_FOREVER, &e) == 1 ? lock_token(l) : 0;
+	    l != NULL && lock_try_acquire(l, WAIT_FOREVER, &e) == 1 ? l->token : 0;
 
 	lock_close(l);
 	return token;
