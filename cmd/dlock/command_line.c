@@ -5,17 +5,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "dlock/lease.h"
 #include "dlock/lock.h"
 #include "os/clock.h"
 #include "run.h"
-#include "tool/opt.h"
 #include "tool/opt_command.h"
 #include "tool/spelling.h"
 #include "verbs.h"
-
-#define SHELL_DEFAULT "/bin/sh"
 
 enum {
 	OPT_STORE = OPT_LONG,
@@ -96,36 +92,6 @@ const struct opt hold_options[] = {
     {'v', "verbose", NULL, NULL, "report the lock's holder and the waiting time on stderr"},
     {0},
 };
-
-static void parse_lock_duration_option(struct dlock_job *job, const struct opts *o, int id)
-{
-	int64_t value = opts_duration_ns(o);
-
-	switch (id) {
-	case 'w':
-	case OPT_TIMEOUT:
-		job->wait_ns = value;
-		break;
-	case 'k':
-		job->kill_after_ns = value;
-		break;
-	case OPT_MIN_HOLD:
-		job->min_hold_ns = value;
-		break;
-	case OPT_MAX_HOLD:
-		if (value == 0)
-			opts_bad(o, "the duration must be greater than zero");
-		job->max_hold_ns = value;
-		break;
-	case OPT_TAKEOVER_DELAY:
-		job->takeover_ns = value;
-		break;
-	default:
-		if (value < LEASE_TTL_MIN_NS || value > LEASE_TTL_MAX_NS)
-			opts_bad(o, "'%s' is not between 500ms and 1d", o->arg);
-		job->ttl_ns = value;
-	}
-}
 
 static void parse_once_option(struct dlock_job *job, const struct opts *o)
 {
@@ -268,7 +234,7 @@ void dlock_job_init(struct dlock_job *job)
 	                          .stop_signal = SIGTERM,
 	                          .conflict_status = CONFLICT_STATUS,
 	                          .status = STATUS_NONE};
-	job->shell[0] = (char *)(uintptr_t)(shell != NULL ? shell : SHELL_DEFAULT);
+	job->shell[0] = (char *)(uintptr_t)(shell != NULL ? shell : "/bin/sh");
 	job->shell[1] = (char *)(uintptr_t) "-c";
 }
 
@@ -299,35 +265,47 @@ bool dlock_job_parse_option(struct dlock_job *job, const struct opts *o, int id)
 		return true;
 	case 'w':
 	case OPT_TIMEOUT:
+		job->wait_ns = opts_duration_ns(o);
+		return true;
 	case 'k':
+		job->kill_after_ns = opts_duration_ns(o);
+		return true;
 	case OPT_TTL:
-		parse_lock_duration_option(job, o, id);
+		job->ttl_ns = opts_duration_ns(o);
+		if (job->ttl_ns < LEASE_TTL_MIN_NS || job->ttl_ns > LEASE_TTL_MAX_NS)
+			opts_bad(o, "'%s' is not between 500ms and 1d", o->arg);
 		return true;
 	default:
 		return false;
 	}
 }
 
-/* Turns on the member of *job for the option `id`.  Returns false if `id` is not such a flag. */
-static bool set_job_flag(struct dlock_job *job, int id)
+/* Parses an option that `dlock hold` lacks. */
+static void parse_command_option(struct dlock_job *job, const struct opts *o, int id)
 {
-	const struct {
-		int id;
-		bool *member;
-	} flags[] = {{'o', &job->close_fd},
-	             {OPT_JSON, &job->json},
-	             {OPT_SHOW_COMMAND, &job->show_command},
-	             {OPT_NO_REENTER, &job->no_reenter},
-	             {OPT_NO_EXPORT, &job->no_export},
-	             {OPT_KEEP_STORE, &job->keeps_store},
-	             {OPT_RERUN_FAILED, &job->rerun_failed}};
-
-	for (size_t i = 0; i < COUNT(flags); i++)
-		if (flags[i].id == id) {
-			*flags[i].member = true;
-			return true;
-		}
-	return false;
+	job->close_fd |= id == 'o';
+	job->json |= id == OPT_JSON;
+	job->show_command |= id == OPT_SHOW_COMMAND;
+	job->no_reenter |= id == OPT_NO_REENTER;
+	job->no_export |= id == OPT_NO_EXPORT;
+	job->keeps_store |= id == OPT_KEEP_STORE;
+	job->rerun_failed |= id == OPT_RERUN_FAILED;
+	if (id == OPT_HOLDERS)
+		job->holders = (unsigned)opts_u64(o, 1, LOCK_SEATS_MAX);
+	else if (id == OPT_ONCE)
+		parse_once_option(job, o);
+	else if (id == OPT_RESTART)
+		parse_restart_option(job, o);
+	else if (id == OPT_ON_LOST)
+		parse_on_lost_option(job, o);
+	else if (id == OPT_STATUS_FD)
+		status_option(&job->status, o);
+	else if (id == OPT_TAKEOVER_DELAY)
+		job->takeover_ns = opts_duration_ns(o);
+	else if (id == OPT_MIN_HOLD)
+		job->min_hold_ns = opts_duration_ns(o);
+	else if (id == OPT_MAX_HOLD && (job->max_hold_ns = opts_duration_ns(o)) == 0)
+		opts_bad(o, "the duration must be greater than zero");
 }
 
 /* In the other tools -s selects the store, so a URL after it is not meant as a lock's name. */
@@ -351,34 +329,14 @@ int dlock_run_command_line(struct opts *o)
 	dlock_job_init(&job);
 	for (int id; (id = opts_next(o)) != -1; given++) {
 		has_letter_s |= id == 's' && !o->now_long;
-		if (set_job_flag(&job, id) || dlock_job_parse_option(&job, o, id))
-			continue;
-		switch (id) {
-		case 'c':
-			string = o->arg;
-			break;
-		case OPT_LOCK:
-			names = o->arg;
-			break;
-		case OPT_HOLDERS:
-			job.holders = (unsigned)opts_u64(o, 1, LOCK_SEATS_MAX);
-			break;
-		case OPT_ONCE:
-			parse_once_option(&job, o);
+		if (id == OPT_ONCE)
 			slot_word = o->arg == NULL ? opts_peek_duration(o) : NULL;
-			break;
-		case OPT_RESTART:
-			parse_restart_option(&job, o);
-			break;
-		case OPT_ON_LOST:
-			parse_on_lost_option(&job, o);
-			break;
-		case OPT_STATUS_FD:
-			status_option(&job.status, o);
-			break;
-		default:
-			parse_lock_duration_option(&job, o, id);
-		}
+		if (id == 'c')
+			string = o->arg;
+		else if (id == OPT_LOCK)
+			names = o->arg;
+		else if (!dlock_job_parse_option(&job, o, id))
+			parse_command_option(&job, o, id);
 	}
 	if (operand_is_dlock_verb(names, string, o))
 		return run_dlock_verb(&job, o, given);

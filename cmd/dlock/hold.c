@@ -40,49 +40,37 @@
 /* ---- The foreground process */
 
 /*
- * State of relaying the background process's output, which is printed as it arrives.  That output
- * consists of an optional help text, a NUL when the wait for the lock begins, the shell code, and a
- * second NUL once the lock is held.
+ * Prints the background process's output as it arrives, without its NULs.  That output consists of
+ * an optional help text, a NUL when the wait for the lock begins, the shell code, and a second NUL
+ * once the lock is held.
  */
-struct output_relay {
-	unsigned nul_count;
-	bool has_printed;
-};
-
-static void relay_hold_chunk(struct output_relay *relay, const char *p, size_t len)
-{
-	for (const char *end = p + len, *mark; p < end; p = mark + 1) {
-		mark = memchr(p, '\0', (size_t)(end - p));
-		tool_write(p, (size_t)((mark != NULL ? mark : end) - p));
-		relay->has_printed = true;
-		if (mark == NULL)
-			break;
-		relay->nul_count++;
-	}
-	tool_flush();
-}
-
 static int relay_hold_output(pid_t pid, int fd, bool prints_code)
 {
 	char chunk[READ_SIZE];
-	struct output_relay relay = {0};
+	unsigned nul_count = 0;
+	bool has_printed = false;
 	int status = 0;
-	ssize_t n;
 
-	while ((n = read(fd, chunk, sizeof(chunk))) > 0 || (n < 0 && errno == EINTR))
-		if (n > 0)
-			relay_hold_chunk(&relay, chunk, (size_t)n);
+	for (ssize_t n; (n = wait_read(fd, chunk, sizeof(chunk))) > 0; has_printed = true) {
+		for (struct span rest = {chunk, (size_t)n}; rest.p != NULL;) {
+			const struct span text = span_cut(&rest, '\0');
+
+			tool_write(text.p, text.len);
+			nul_count += rest.p != NULL;
+		}
+		tool_flush();
+	}
 	close(fd);
-	if (relay.nul_count > 1)
+	if (nul_count > 1)
 		return TOOL_OK;
 	while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
 		;
 	status = WIFEXITED(status) ? WEXITSTATUS(status) : TOOL_SIGNAL + WTERMSIG(status);
 	if (!prints_code)
 		return status;
-	if (relay.nul_count > 0)
+	if (nul_count > 0)
 		tool_printf("%d\n", status);
-	else if (status != TOOL_OK || !relay.has_printed)
+	else if (status != TOOL_OK || !has_printed)
 		tool_printf("exit %d\n", status);
 	return status;
 }

@@ -12,12 +12,10 @@
 
 #include "backoff.h"
 #include "base/container_of.h"
-#include "base/count.h"
+#include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
 #include "os/proc/leftover_query.h"
-#include "os/rand.h"
-#include "streams.h"
 #include "tool/ci.h"
 #include "tool/out.h"
 
@@ -223,13 +221,11 @@ static enum retry_decision decide_on_retry(struct retry_loop *t, const struct re
                                            int64_t *ret_pause_ns)
 {
 	const bool has_budget = t->b->budget.name[0] != '\0';
-	struct retry_time at = {.now_ns = clock_boot_ns()};
+	struct retry_time at = {.now_ns = clock_boot_ns(),
+	                        .random = end->status != 0 ? remote_random() : 0};
 	enum retry_decision decision;
-	struct err ignored;
 
 	at.end_ns = chain_end_ns(t->c, at.now_ns);
-	if (end->status != 0) /* If this fails, the delay merely has no jitter. */
-		(void)rand_bytes(&at.random, sizeof(at.random), &ignored);
 	decision = retry_decide(&t->state, &t->b->rules, end, &at, ret_pause_ns);
 	if (decision == RETRY_AGAIN && retry_input_check(&t->in, &t->input_loss) < 0)
 		decision = RETRY_NO_INPUT;
@@ -290,37 +286,13 @@ static enum retry_decision prepare_retry(const struct retry_loop *t, int64_t pau
 }
 
 /*
- * Returns the name of the command for messages, skipping shoal's own wrappers.  In `backoff --
- * tally time X -- job`, it is the job that has failed, and not tally.
- */
-static const char *innermost_command_name(char *const *words)
-{
-	static const char *const wrappers[] = {"dcache", "jlog", "span", "tally", "vigil"};
-	const char *name = *words;
-
-	for (; words[0] != NULL && words[1] != NULL; words++) {
-		bool is_wrapper;
-
-		if (strcmp(*words, "--") != 0)
-			continue;
-		is_wrapper = find_guard_spec(name) != NULL;
-		for (size_t i = 0; i < COUNT(wrappers); i++)
-			is_wrapper |= strcmp(name, wrappers[i]) == 0;
-		if (!is_wrapper)
-			break;
-		name = words[1];
-	}
-	return name;
-}
-
-/*
  * Counts the final decision, and sets the message that explains why backoff gave up.  If only one
  * attempt was allowed, the exit status is explanation enough.
  */
 static void record_final_decision(const struct retry_loop *t, enum retry_decision decision,
                                   struct guard_result *ret)
 {
-	const char *command = innermost_command_name(t->c->command);
+	const char *command = t->c->command[0];
 	const char *name = t->b->link.name;
 	uint32_t tries = t->state.tries;
 	struct err why = {0};

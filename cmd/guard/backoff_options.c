@@ -8,7 +8,7 @@
 #define CAP_NS   (30 * CLOCK_NS_PER_SEC)
 
 enum {
-	OPT_FOR = OPT_LONG,
+	OPT_FOR = GUARD_OPTIONS,
 	OPT_DELAY,
 	OPT_CAP,
 	OPT_MIN_DELAY,
@@ -20,9 +20,7 @@ enum {
 	OPT_STDIN,
 	OPT_STREAM,
 	OPT_ALL_OUTPUT,
-	OPT_BUDGET,
-	OPT_METRICS,
-	OPT_STATUS_FD,
+	OPT_BUDGET
 };
 
 static const struct opt options[] = {
@@ -42,8 +40,7 @@ static const struct opt options[] = {
     {OPT_ALL_OUTPUT, "all-output", NULL, NULL, "show the output of all attempts"},
     {OPT_BUDGET, "budget", "NAME:SHARE", NULL, "limit retries to this share of all calls"},
     {'s', "store", "DIR", "dir", "where budgets are kept; default: $BACKOFF_STORE"},
-    METRICS_OPTION(OPT_METRICS),
-    {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
+    COMMON_GUARD_OPTIONS,
     {0},
 };
 
@@ -143,14 +140,9 @@ static bool parse_backoff_option(struct backoff_link *b, const struct opts *o, i
 	case OPT_BUDGET:
 		parse_budget_option(&b->budget, o);
 		break;
-	case 's':
+	default:
 		b->budget.store = o->arg;
 		break;
-	case OPT_METRICS:
-		metrics_option(o);
-		break;
-	default:
-		status_option(&current_chain()->status, o);
 	}
 	return id == 'n';
 }
@@ -170,16 +162,15 @@ static int backoff_main(struct opts *o)
 	struct backoff_link *b = chain_alloc(sizeof(*b));
 	struct pause_options pauses = {NOT_GIVEN, NOT_GIVEN, NOT_GIVEN, NOT_GIVEN};
 	bool has_count = false;
-	int given = 0;
 
 	b->link =
 	    (struct chain_link){.run = run_backoff, .name = backoff_spec.name, .has_relay = true};
 	b->rules = (struct retry_rules){.tries_max = TRIES, .for_ns = INT64_MAX};
-	for (int id; (id = opts_next(o)) != -1; given++)
+	for (int id; (id = next_guard_option(o)) != -1;)
 		if (!parse_pause_option(&pauses, o, id))
 			has_count |= parse_backoff_option(b, o, id);
-	if (is_guard_verb(o, &backoff_verbs))
-		return run_guard_verb(o, &backoff_verbs, NULL, given);
+	if (is_guard_verb(o))
+		return run_guard_verb(o, NULL);
 	if (!has_count && b->rules.for_ns != INT64_MAX)
 		b->rules.tries_max = 0;
 	b->input.is_stream |= b->rules.tries_max == 1; /* No retry needs a copy of the input. */

@@ -15,19 +15,11 @@
 #include "guard/retry.h"
 #include "os/clock.h"
 #include "streams.h"
+#include "tool/out.h"
 
 #define PROBES_VARIABLE "SHOAL_BREAKER_PROBES"
 
-enum {
-	OPT_ON = BREAKER_OPTIONS,
-	OPT_ON_OUTPUT,
-	OPT_OK,
-	OPT_SLOW,
-	OPT_ELSE,
-	OPT_ELSE_LAST,
-	OPT_METRICS,
-	OPT_STATUS_FD
-};
+enum { OPT_ON = BREAKER_OPTIONS, OPT_ON_OUTPUT, OPT_OK, OPT_SLOW, OPT_ELSE, OPT_ELSE_LAST };
 
 struct breaker_link {
 	struct chain_link link;
@@ -55,8 +47,7 @@ static const struct opt options[] = {
     {OPT_ELSE_LAST, "else-last", "FILE", "file",
      "if not run, print the last good output, saved here"},
     BREAKER_STORE_OPTION,
-    METRICS_OPTION(OPT_METRICS),
-    {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
+    COMMON_GUARD_OPTIONS,
     {0},
 };
 
@@ -311,12 +302,10 @@ static void record_outer_timeout(struct chain_alarm *a)
 static void export_probe_ids(const char *outer, const char *own)
 {
 	struct buf ids = {0};
-	struct err e;
 
-	buf_printf(&ids, "%s%s", outer != NULL ? outer : "", own);
-	buf_add_char(&ids, '\0');
-	if (buf_ok(&ids, &e) < 0 || setenv(PROBES_VARIABLE, ids.data, 1) < 0)
-		tool_dief(TOOL_OSERR, "out of memory");
+	buf_printf(&ids, "%s%s%c", outer != NULL ? outer : "", own, '\0');
+	out_check_memory(&ids);
+	set_own_variable(PROBES_VARIABLE, ids.data);
 	buf_done(&ids);
 }
 
@@ -452,12 +441,6 @@ static void parse_breaker_option(struct breaker_link *b, const struct opts *o, i
 		b->last_output_path = o->arg;
 		b->link.has_relay = true;
 		break;
-	case OPT_METRICS:
-		metrics_option(o);
-		break;
-	case OPT_STATUS_FD:
-		status_option(&current_chain()->status, o);
-		break;
 	default:
 		(void)parse_breaker_rule_option(&b->rules, o, id);
 	}
@@ -466,14 +449,13 @@ static void parse_breaker_option(struct breaker_link *b, const struct opts *o, i
 static int breaker_main(struct opts *o)
 {
 	struct breaker_link *b = chain_alloc(sizeof(*b));
-	int given = 0;
 
 	b->link = (struct chain_link){.run = run_breaker, .name = breaker_spec.name};
 	b->rules = breaker_defaults;
-	for (int id; (id = opts_next(o)) != -1; given++)
+	for (int id; (id = next_guard_option(o)) != -1;)
 		parse_breaker_option(b, o, id);
-	if (is_guard_verb(o, &breaker_verbs))
-		return run_guard_verb(o, &breaker_verbs, b->store, given);
+	if (is_guard_verb(o))
+		return run_guard_verb(o, b->store);
 	normalize_breaker_rules(&b->rules);
 	require_guard_name(o, b->name);
 	opts_need_command(o);

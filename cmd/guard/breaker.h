@@ -6,7 +6,7 @@
 #include "guard/breaker_call.h"
 
 enum {
-	OPT_RATE = OPT_LONG,
+	OPT_RATE = GUARD_OPTIONS,
 	OPT_MIN_CALLS,
 	OPT_IN_A_ROW,
 	OPT_LAST,

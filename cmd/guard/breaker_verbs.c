@@ -2,10 +2,8 @@
 #include <string.h>
 
 #include "breaker.h"
-#include "guard/breaker_call.h"
-#include "tool/report/metrics.h"
 
-enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL, OPT_METRICS, OPT_NO_SCAN };
+enum { OPT_JSON = BREAKER_OPTIONS, OPT_ALL, OPT_NO_SCAN };
 
 /*
  * Applies an update to the breaker that the first operand names, and leaves *ret open.  Exits on
@@ -124,10 +122,8 @@ static int run_breaker_record(struct opts *o)
 	const char *store = NULL;
 	struct breakers b;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == OPT_METRICS)
-			metrics_option(o);
-		else if (!parse_breaker_rule_option(&call.rules, o, id))
+	for (int id; (id = next_guard_option(o)) != -1;)
+		if (!parse_breaker_rule_option(&call.rules, o, id))
 			store = o->arg;
 	normalize_breaker_rules(&call.rules);
 	opts_need(o, 2, 2, o->operand_count == 0 ? "NAME" : "ok or failed");

@@ -23,18 +23,9 @@
 #include "tool/store/key.h"
 #include "tool/wrap/turn.h"
 
-#define TTL_NS   (10 * CLOCK_NS_PER_SEC) /* A directory store ignores the TTL. */
 #define HOST_MAX 64
 
-enum {
-	OPT_QUEUE = OPT_LONG,
-	OPT_CLOSE,
-	OPT_STRICT,
-	OPT_TTL,
-	OPT_ON_AWAY,
-	OPT_METRICS,
-	OPT_STATUS_FD
-};
+enum { OPT_QUEUE = GUARD_OPTIONS, OPT_CLOSE, OPT_STRICT, OPT_TTL, OPT_ON_AWAY };
 
 static const struct opt options[] = {
     {'N', "name", "NAME", NULL, "the name of the bulkhead"},
@@ -46,8 +37,7 @@ static const struct opt options[] = {
     {OPT_TTL, "ttl", "DURATION", NULL, "the lease of a place on a server (10s, S3: 1m)"},
     ON_AWAY_OPTION(OPT_ON_AWAY),
     {'s', "store", "URL", "dir", "where places are kept; default: $DLOCK_STORE"},
-    METRICS_OPTION(OPT_METRICS),
-    {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
+    COMMON_GUARD_OPTIONS,
     {0},
 };
 
@@ -87,7 +77,7 @@ struct lock *open_bulkhead_lock(const struct store_target *t, const struct lock_
 
 	all.credentials = store_target_credentials(t);
 	all.ca = location_env("SHOAL_CA_FILE");
-	all.ttl_ns = TTL_NS;
+	all.ttl_ns = LOCK_TTL_NS;
 	all.locks_path = true;
 	return lock_open(&t->url, &all, e);
 }
@@ -232,8 +222,7 @@ static void export_turn(const struct turn *turn)
 	buf_done(&own);
 	buf_add_char(&turns, '\0');
 	out_check_memory(&turns);
-	if (setenv(TURN_VARIABLE, turns.data, 1) < 0)
-		tool_dief(TOOL_OSERR, "out of memory");
+	set_own_variable(TURN_VARIABLE, turns.data);
 	buf_done(&turns);
 }
 
@@ -411,14 +400,9 @@ static void parse_bulkhead_option(struct bulkhead_link *b, const struct opts *o,
 	case OPT_ON_AWAY:
 		b->runs_without_store = parse_on_away_option(o);
 		break;
-	case 's':
+	default:
 		b->store_option = o->arg;
 		break;
-	case OPT_METRICS:
-		metrics_option(o);
-		break;
-	default:
-		status_option(&current_chain()->status, o);
 	}
 }
 
@@ -457,15 +441,14 @@ static const struct tool_spec bulkhead_verbs = {
 static int bulkhead_main(struct opts *o)
 {
 	struct bulkhead_link *b = chain_alloc(sizeof(*b));
-	int given = 0;
 
 	*b = (struct bulkhead_link){.link = {.run = run_bulkhead, .name = bulkhead_spec.name},
 	                            .wait_ns = INT64_MAX,
 	                            .queue_max = UINT32_MAX};
-	for (int id; (id = opts_next(o)) != -1; given++)
+	for (int id; (id = next_guard_option(o)) != -1;)
 		parse_bulkhead_option(b, o, id);
-	if (is_guard_verb(o, &bulkhead_verbs))
-		return run_guard_verb(o, &bulkhead_verbs, NULL, given);
+	if (is_guard_verb(o))
+		return run_guard_verb(o, NULL);
 	require_guard_name(o, b->name);
 	if (b->jobs == 0)
 		tool_usage("missing -j N");

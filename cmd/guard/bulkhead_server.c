@@ -6,24 +6,21 @@
  * and the command.  Its --status-fd lines go to a file, from which we learn whether the command was
  * run.
  */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "base/deadline.h"
-#include "base/json/json.h"
 #include "base/json/json_each.h"
 #include "bulkhead.h"
 #include "dlock/store_retry.h"
 #include "os/clock.h"
 #include "os/file.h"
 #include "tool/helper.h"
+#include "tool/out.h"
 
-/* Maximum number of arguments that are added to those of the command. */
-#define DLOCK_ARGS_MAX 18
-#define STATUS_MAX     (1u << 20)
+#define STATUS_MAX (1u << 20)
 
 /* The outcome that dlock has reported in its status lines. */
 struct dlock_report {
@@ -34,21 +31,18 @@ struct dlock_report {
 	bool has_failed; /* dlock has printed an error. */
 };
 
-static void parse_dlock_status_line(const struct json_doc *d, struct dlock_report *report)
+static void parse_dlock_status_line(const struct json_value *line, struct dlock_report *report)
 {
-	const struct json_value *event = json_find(d, "event");
+	const struct json_value event = json_each_find(line, "event");
 
-	if (event == NULL)
-		return;
-	if (json_string_is(event, "taken") || json_string_is(event, "inside")) {
+	if (json_string_is(&event, "taken") || json_string_is(&event, "inside")) {
 		report->had_place = true;
-		report->wait_ns =
-		    (int64_t)json_each_u64(&d->value, "waited_ms", 0) * CLOCK_NS_PER_MS;
-	} else if (json_string_is(event, "held")) {
+		report->wait_ns = (int64_t)json_each_u64(line, "waited_ms", 0) * CLOCK_NS_PER_MS;
+	} else if (json_string_is(&event, "held")) {
 		report->was_held = true;
-	} else if (json_string_is(event, "ended")) {
-		report->signal = (int)json_each_u64(&d->value, "signal", 0);
-		report->has_failed = json_find(d, "why") != NULL;
+	} else if (json_string_is(&event, "ended")) {
+		report->signal = (int)json_each_u64(line, "signal", 0);
+		report->has_failed = json_each_find(line, "why").type != JSON_NONE;
 	}
 }
 
@@ -58,81 +52,66 @@ static void read_dlock_report(int status_fd, struct dlock_report *ret)
 	struct json_doc d;
 	struct err ignored;
 
-	if (lseek(status_fd, 0, SEEK_SET) == 0 &&
-	    file_read_fd(status_fd, "status", STATUS_MAX, &lines, &ignored) == 0)
-		buf_add_char(&lines, '\0');
-	for (char *p = lines.data, *end; p != NULL && (end = strchr(p, '\n')) != NULL; p = end + 1)
-		if (json_scan(p, (size_t)(end - p), &d, &ignored) == 0)
-			parse_dlock_status_line(&d, ret);
+	if (lseek(status_fd, 0, SEEK_SET) == 0)
+		(void)file_read_fd(status_fd, "status", STATUS_MAX, &lines, &ignored);
+	for (struct span rest = buf_span(&lines), line; span_next_line(&rest, &line);)
+		if (json_scan(line.p, line.len, &d, &ignored) == 0)
+			parse_dlock_status_line(&d.value, ret);
 	buf_done(&lines);
 }
 
-/* The command line of a dlock that acquires a place and then runs the command. */
-struct dlock_command {
-	const char **argv;
-	struct buf dlock; /* Path of the dlock program. */
-	/* Storage for the options that contain a number. */
-	char holders[32], fd[32], wait[48], ttl[48];
-};
-
-/* Writes dlock and its options to p->argv, and returns the number of arguments. */
-static size_t add_dlock_arguments(struct dlock_command *p, const struct bulkhead_link *b,
-                                  int64_t wait_ns, int status_fd)
+static void add_word(struct buf *words, const char *word)
 {
-	size_t at = 0;
+	buf_add(words, word, strlen(word) + 1);
+}
 
-	snprintf(p->holders, sizeof(p->holders), "--holders=%u", b->jobs);
-	snprintf(p->fd, sizeof(p->fd), "--status-fd=%d", status_fd);
-	snprintf(p->wait, sizeof(p->wait), "--wait=%jdns", (intmax_t)wait_ns);
-	snprintf(p->ttl, sizeof(p->ttl), "--ttl=%jdns", (intmax_t)b->ttl_ns);
-	p->argv[at++] = p->dlock.data;
-	if (b->store_option != NULL) {
-		p->argv[at++] = "--store";
-		p->argv[at++] = b->store_option;
-	}
-	p->argv[at++] = "--lock";
-	p->argv[at++] = b->name;
-	p->argv[at++] = p->holders;
-	p->argv[at++] = "--fair";
+/* Stores the path of dlock and its options in *words, each followed by a NUL. */
+static void put_dlock_words(struct buf *words, const struct bulkhead_link *b, int64_t wait_ns,
+                            int status_fd)
+{
+	struct err e;
+
+	if (tool_sibling_path("dlock", words, &e) < 0)
+		tool_die(TOOL_CONFIG, &e);
+	if (b->store_option != NULL)
+		buf_printf(words, "--store=%s%c", b->store_option, '\0');
+	buf_printf(words, "--lock=%s%c", b->name, '\0');
+	buf_printf(words, "--holders=%u%c", b->jobs, '\0');
+	buf_printf(words, "--status-fd=%d%c", status_fd, '\0');
+	add_word(words, "--fair");
+	add_word(words, "--keep-store");
 	if (b->ttl_ns > 0)
-		p->argv[at++] = p->ttl;
+		buf_printf(words, "--ttl=%jdns%c", (intmax_t)b->ttl_ns, '\0');
 	if (b->closes_fd)
-		p->argv[at++] = "--close";
-	p->argv[at++] = "--keep-store";
+		add_word(words, "--close");
 	/*
 	 * Keep the variables of an enclosing lock, to which `dlock fence` and `dlock assert` in the
 	 * command must refer.
 	 */
 	if (tool_env("DLOCK_NAME") != NULL || tool_env("DLOCK_TOKEN") != NULL)
-		p->argv[at++] = "--no-export";
-	p->argv[at++] = p->fd;
+		add_word(words, "--no-export");
 	if (wait_ns <= OPT_DURATION_MAX_NS)
-		p->argv[at++] = p->wait;
-	p->argv[at++] = "--";
-	return at;
+		buf_printf(words, "--wait=%jdns%c", (intmax_t)wait_ns, '\0');
+	add_word(words, "--");
 }
 
-static void build_dlock_command(struct dlock_command *p, char **command,
-                                const struct bulkhead_link *b, int64_t wait_ns, int status_fd)
+/* Appends the command to *words, and returns an argv of all the words, which the caller frees. */
+static char **make_dlock_argv(struct buf *words, char **command)
 {
 	size_t count = 0;
-	size_t at;
-	struct err e;
+	char **argv;
 
-	*p = (struct dlock_command){.argv = NULL};
-	while (command[count] != NULL)
-		count++;
-	if (tool_sibling_path("dlock", &p->dlock, &e) < 0)
-		tool_die(TOOL_CONFIG, &e);
-	p->argv = tool_alloc(DLOCK_ARGS_MAX + count + 1, sizeof(*p->argv));
-	at = add_dlock_arguments(p, b, wait_ns, status_fd);
-	p->argv[at++] = command[0];
+	add_word(words, command[0]);
 	/* Make the later guards write their metrics to the same file. */
-	if (metrics_path() != NULL && inner_guard(command) != NULL) {
-		p->argv[at++] = "--metrics-file";
-		p->argv[at++] = metrics_path();
-	}
-	memcpy(p->argv + at, command + 1, count * sizeof(*p->argv));
+	if (metrics_path() != NULL && inner_guard(command) != NULL)
+		buf_printf(words, "--metrics-file=%s%c", metrics_path(), '\0');
+	while (*++command != NULL)
+		add_word(words, *command);
+	out_check_memory(words);
+	argv = tool_alloc(words->len + 1, sizeof(*argv));
+	for (size_t at = 0; at < words->len; at += strlen(words->data + at) + 1)
+		argv[count++] = words->data + at;
+	return argv;
 }
 
 static void run_dlock_command(struct chain *c, const struct bulkhead_link *b, int64_t wait_ns,
@@ -140,15 +119,15 @@ static void run_dlock_command(struct chain *c, const struct bulkhead_link *b, in
 {
 	struct chain_alarm *alarms = c->alarms;
 	char **command = c->command;
-	struct dlock_command p;
+	struct buf words = {0};
 	size_t at = 0;
 
 	while (c->keep[at] != 0)
 		at++;
 	c->keep[at] = status_fd;
 	c->keep[at + 1] = handoff > 0 ? handoff : 0;
-	build_dlock_command(&p, command, b, wait_ns, status_fd);
-	c->command = (char **)(uintptr_t)p.argv; /* execvp(3) does not modify the strings. */
+	put_dlock_words(&words, b, wait_ns, status_fd);
+	c->command = make_dlock_argv(&words, command);
 	/*
 	 * Disable the alarms, which would count the wait for a place as running time of the
 	 * command.  An enclosing breaker therefore records a slow call only when it has ended.
@@ -156,10 +135,10 @@ static void run_dlock_command(struct chain *c, const struct bulkhead_link *b, in
 	c->alarms = NULL;
 	chain_run_inner(c, &b->link, ret);
 	c->alarms = alarms;
+	free(c->command);
 	c->command = command;
 	c->keep[at] = c->keep[at + 1] = 0;
-	free(p.argv);
-	buf_done(&p.dlock);
+	buf_done(&words);
 }
 
 /*

@@ -20,6 +20,12 @@ struct chain *current_chain(void)
 	return &chain;
 }
 
+void set_own_variable(const char *name, const char *value)
+{
+	if ((value != NULL ? setenv(name, value, 1) : unsetenv(name)) < 0)
+		tool_dief(TOOL_OSERR, "out of memory");
+}
+
 /* ---- Parsing the chain */
 
 /* This runs at exit, because an error in an option or a store ends a guard before its verdict. */
@@ -33,6 +39,7 @@ void *chain_alloc(size_t size)
 {
 	if (current_chain()->parsing_link == NULL)
 		(void)atexit(report_if_nothing_started);
+	current_chain()->option_count = 0;
 	return current_chain()->parsing_link = tool_alloc(1, size);
 }
 

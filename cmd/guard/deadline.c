@@ -18,14 +18,7 @@
 #include "os/proc/leftover_query.h"
 #include "tool/wrap/due_env.h"
 
-enum {
-	OPT_KEEP_DAEMONS = OPT_LONG,
-	OPT_NO_EXPORT,
-	OPT_PRESERVE,
-	OPT_FOREGROUND,
-	OPT_METRICS,
-	OPT_STATUS_FD
-};
+enum { OPT_KEEP_DAEMONS = GUARD_OPTIONS, OPT_NO_EXPORT, OPT_PRESERVE, OPT_FOREGROUND };
 
 /* The longest grace period that os/proc/proc.h supports: 24 days. */
 #define KILL_AFTER_MAX_NS (INT_MAX * CLOCK_NS_PER_MS)
@@ -50,8 +43,7 @@ static const struct opt options[] = {
     {OPT_FOREGROUND, "foreground", NULL, NULL, "an option of timeout(1); has no effect"},
     {'v', "verbose", NULL, NULL, "an option of timeout(1); has no effect"},
     {'s', "store", "URL", NULL, NULL}, /* Only for an error message that names -S. */
-    METRICS_OPTION(OPT_METRICS),
-    {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
+    COMMON_GUARD_OPTIONS,
     {0},
 };
 
@@ -186,11 +178,10 @@ static int deadline_main(struct opts *o)
 {
 	struct deadline *d = chain_alloc(sizeof(*d));
 	struct chain *c = current_chain();
-	int given = 0;
 
 	*d = (struct deadline){.link = {.run = run_deadline, .name = deadline_spec.name},
 	                       .kill_after_ns = KILL_AFTER_NS};
-	for (int id; (id = opts_next(o)) != -1; given++)
+	for (int id; (id = next_guard_option(o)) != -1;)
 		if (id == 'k')
 			d->kill_after_ns =
 			    is_infinite_duration(o->arg) ? INT64_MAX : opts_duration_ns(o);
@@ -200,19 +191,15 @@ static int deadline_main(struct opts *o)
 			c->spares_daemons = true;
 		else if (id == OPT_NO_EXPORT)
 			c->hides_deadline = true;
-		else if (id == OPT_METRICS)
-			metrics_option(o);
 		else if (id == OPT_PRESERVE)
 			d->preserves_status = true;
 		else if (id == 's')
 			tool_usage(
 			    "deadline has no store; to choose the signal, use -S or --signal");
-		else if (id == OPT_STATUS_FD)
-			status_option(&c->status, o);
 	if (d->kill_after_ns > KILL_AFTER_MAX_NS)
 		d->kill_after_ns = KILL_AFTER_MAX_NS;
-	if (is_guard_verb(o, &deadline_verbs))
-		return run_guard_verb(o, &deadline_verbs, NULL, given);
+	if (is_guard_verb(o))
+		return run_guard_verb(o, NULL);
 	opts_need(o, 1, 1, "DURATION");
 	d->text = o->operands[0];
 	d->unit = d->text[strspn(d->text, "0123456789.")] == '\0' ? " s" : "";

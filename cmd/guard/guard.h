@@ -88,6 +88,7 @@ struct chain {
 	struct chain_link *first;
 	struct chain_link **end; /* Points to the pointer that receives the next link. */
 	void *parsing_link;      /* The guard whose options are being parsed. */
+	int option_count;        /* The number of options that this guard has been given. */
 	char **command;
 	struct status status;
 	struct sig sig;
@@ -141,6 +142,9 @@ struct chain_link {
 };
 
 /* ---- chain.c */
+
+/* Sets a variable in our own environment, or removes it if `value` is NULL. */
+void set_own_variable(const char *name, const char *value);
 
 void chain_make_id(char ret[ID_HEX_LEN + 1]);
 
@@ -275,6 +279,18 @@ void verdict_send(struct chain *c, const struct guard_result *end);
 
 /* ---- store.c */
 
+/* The options that all guards have.  A guard's own options begin at GUARD_OPTIONS. */
+enum { OPT_METRICS = OPT_LONG, OPT_STATUS_FD, GUARD_OPTIONS };
+
+#define COMMON_GUARD_OPTIONS                                                                \
+	METRICS_OPTION(OPT_METRICS),                                                        \
+	{                                                                                   \
+		OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step" \
+	}
+
+/* Works like opts_next(), but handles the common options itself. */
+int next_guard_option(struct opts *o);
+
 #define ON_AWAY_OPTION(id)                                        \
 	{                                                         \
 		id, "on-away", "ACTION", "refuse run",            \
@@ -294,13 +310,9 @@ const char *parse_store_and_name(struct opts *o);
  * Returns true if the first operand is a verb, and not a command or a rate.  Exits with status 64
  * for a mistyped verb.
  */
-bool is_guard_verb(const struct opts *o, const struct tool_spec *verbs);
-/*
- * Runs a verb.  `given` is the number of options before the verb, where only the store's option is
- * allowed.
- */
-int run_guard_verb(const struct opts *o, const struct tool_spec *verbs, const char *store,
-                   int given);
+bool is_guard_verb(const struct opts *o);
+/* Runs a verb.  Only the store's option may come before it, and `store` is its argument or NULL. */
+int run_guard_verb(const struct opts *o, const char *store);
 
 /* ---- status.c: the state of all named guards */
 
@@ -353,9 +365,6 @@ extern const struct tool_spec ratelimit_spec;
 
 /* Returns the guard with the given name, or NULL if there is none. */
 const struct tool_spec *find_guard_spec(const char *name);
-
-/* Appends the names of all guards, separated by commas. */
-void put_guard_names(struct buf *to);
 
 extern const struct error_status guard_statuses[];
 

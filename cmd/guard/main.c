@@ -8,12 +8,12 @@ int main(int argc, char **argv)
 	const char *slash = argc > 0 ? strrchr(argv[0], '/') : NULL;
 	const char *name = slash != NULL ? slash + 1 : argc > 0 ? argv[0] : "";
 	const struct tool_spec *spec = find_guard_spec(name);
-	struct buf names = {0};
 
 	if (spec != NULL)
 		return tool_main(spec, argc, argv);
 	tool_init("guard");
-	put_guard_names(&names);
-	tool_dief(TOOL_USAGE, "'%s' is not a name of this program; run it as one of %.*s", name,
-	          (int)names.len, names.data);
+	tool_dief(TOOL_USAGE,
+	          "'%s' is not a name of this program; run it as one of backoff, breaker, "
+	          "bulkhead, deadline, ratelimit",
+	          name);
 }

@@ -15,9 +15,7 @@
 
 #include "base/container_of.h"
 #include "base/deadline.h"
-#include "base/state_name.h"
 #include "guard.h"
-#include "guard/rate_store.h"
 #include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -27,7 +25,7 @@
 #define RESERVE_AHEAD_NS  CLOCK_NS_PER_SEC
 #define CHECK_WAIT_MIN_MS 500
 
-enum { OPT_BURST = OPT_LONG, OPT_NO_RESERVE, OPT_EARLY, OPT_ON_AWAY, OPT_METRICS, OPT_STATUS_FD };
+enum { OPT_BURST = GUARD_OPTIONS, OPT_NO_RESERVE, OPT_EARLY, OPT_ON_AWAY };
 
 struct ratelimit_link {
 	struct chain_link link;
@@ -52,8 +50,7 @@ static const struct opt options[] = {
     RATE_OPTIONS,
     {'w', "wait", "DURATION", NULL, "wait no longer than this"},
     {OPT_NO_RESERVE, "no-reserve", NULL, NULL, "take a turn only when it is due, not in advance"},
-    METRICS_OPTION(OPT_METRICS),
-    {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
+    COMMON_GUARD_OPTIONS,
     {0},
 };
 
@@ -342,39 +339,41 @@ static void run_ratelimit(struct chain *c, struct chain_link *l, struct guard_re
 
 /* ---- The verbs */
 
-/*
- * Parses an option that the guard and its verbs have in common.  Returns false for any other
- * option.
- */
-static bool parse_common_rate_option(struct ratelimit_link *r, const struct opts *o, int id)
+/* Parses the options of the guard or of a verb. */
+static void parse_rate_options(struct ratelimit_link *r, struct opts *o)
 {
 	struct err e;
 
-	switch (id) {
-	case 'N':
-		if (rate_name_check(o->arg, &e) < 0)
-			opts_bad(o, "%s", e.msg);
-		r->name = o->arg;
-		return true;
-	case 's':
-		r->store = o->arg;
-		return true;
-	case OPT_ON_AWAY:
-		r->runs_without_store = parse_on_away_option(o);
-		return true;
-	case OPT_BURST:
-		r->rules.burst = (uint32_t)opts_u64(o, 1, RATE_BURST_MAX);
-		return true;
-	default:
-		return false;
-	}
+	for (int id; (id = next_guard_option(o)) != -1;)
+		switch (id) {
+		case 'N':
+			if (rate_name_check(o->arg, &e) < 0)
+				opts_bad(o, "%s", e.msg);
+			r->name = o->arg;
+			break;
+		case 's':
+			r->store = o->arg;
+			break;
+		case OPT_ON_AWAY:
+			r->runs_without_store = parse_on_away_option(o);
+			break;
+		case OPT_BURST:
+			r->rules.burst = (uint32_t)opts_u64(o, 1, RATE_BURST_MAX);
+			break;
+		case OPT_NO_RESERVE:
+			r->takes_when_due = true;
+			break;
+		default: /* -w, or --early of `check`. */
+			r->wait_ns = opts_duration_ns(o);
+		}
 }
 
-static void parse_rate_operand(struct ratelimit_link *r, const char *text)
+static void parse_rate_operand(struct ratelimit_link *r, const struct opts *o)
 {
 	struct err e;
 
-	if (rate_parse(text, &r->rules.interval_ns, &e) < 0)
+	opts_need(o, 1, 1, "RATE");
+	if (rate_parse(o->operands[0], &r->rules.interval_ns, &e) < 0)
 		tool_usage("%s", e.msg);
 }
 
@@ -386,33 +385,29 @@ static int64_t rate_check_verb_deadline_ns(void)
 {
 	const int64_t left_ms = deadline_left_ns(tool_due_ns(), clock_wall_ns()) / CLOCK_NS_PER_MS;
 
-	if (left_ms < CHECK_WAIT_MIN_MS)
-		return wait_deadline_ms(CHECK_WAIT_MIN_MS);
-	return wait_deadline_ms(left_ms < STORE_REPLY_MS ? left_ms : STORE_REPLY_MS);
+	return wait_deadline_ms(MAX(MIN(left_ms, STORE_REPLY_MS), CHECK_WAIT_MIN_MS));
 }
 
 static int run_ratelimit_check(struct opts *o)
 {
 	struct ratelimit_link r = {.rules.burst = 1};
-	int64_t wait_ns = 0, early_ns = 0;
+	int64_t wait_ns = 0;
 	struct state_store store;
 	char text[DEADLINE_TEXT_SIZE];
 	struct err e;
 	int n = 0;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (!parse_common_rate_option(&r, o, id))
-			early_ns = opts_duration_ns(o);
-	opts_need(o, 1, 1, "RATE");
+	parse_rate_options(&r, o);
+	parse_rate_operand(&r, o);
 	if (r.name == NULL)
 		tool_usage("missing -N NAME");
-	parse_rate_operand(&r, o->operands[0]);
 	if (!r.runs_without_store)
 		state_store_open(&store, ratelimit_spec.name, r.store, STORE_ANY);
 	else
 		n = state_store_try_open(&store, ratelimit_spec.name, r.store, STORE_ANY, &e);
 	if (n == 0)
-		n = reserve_turn(&r, &store, early_ns, rate_check_verb_deadline_ns(), &wait_ns, &e);
+		n = reserve_turn(&r, &store, r.wait_ns, rate_check_verb_deadline_ns(), &wait_ns,
+		                 &e);
 	state_store_close(&store);
 	if (n < 0 && !bypass_rate_limit(&r, &e))
 		tool_fail(&e);
@@ -426,10 +421,8 @@ static int run_ratelimit_lines(struct opts *o)
 {
 	struct ratelimit_link r = {.rules.burst = 1};
 
-	for (int id; (id = opts_next(o)) != -1;)
-		(void)parse_common_rate_option(&r, o, id);
-	opts_need(o, 1, 1, "RATE");
-	parse_rate_operand(&r, o->operands[0]);
+	parse_rate_options(&r, o);
+	parse_rate_operand(&r, o);
 	copy_lines_at_rate(&r.rules);
 	return TOOL_OK;
 }
@@ -498,26 +491,14 @@ static const struct tool_spec verbs_spec = {
 static int ratelimit_main(struct opts *o)
 {
 	struct ratelimit_link *r = chain_alloc(sizeof(*r));
-	int given = 0;
 
 	*r = (struct ratelimit_link){.link = {.run = run_ratelimit, .name = ratelimit_spec.name},
 	                             .rules.burst = 1,
 	                             .wait_ns = INT64_MAX};
-	for (int id; (id = opts_next(o)) != -1; given++)
-		if (parse_common_rate_option(r, o, id))
-			continue;
-		else if (id == 'w')
-			r->wait_ns = opts_duration_ns(o);
-		else if (id == OPT_NO_RESERVE)
-			r->takes_when_due = true;
-		else if (id == OPT_METRICS)
-			metrics_option(o);
-		else
-			status_option(&current_chain()->status, o);
-	if (is_guard_verb(o, &verbs_spec))
-		return run_guard_verb(o, &verbs_spec, r->store, given);
-	opts_need(o, 1, 1, "RATE");
-	parse_rate_operand(r, o->operands[0]);
+	parse_rate_options(r, o);
+	if (is_guard_verb(o))
+		return run_guard_verb(o, r->store);
+	parse_rate_operand(r, o);
 	if (r->name == NULL)
 		tool_usage("missing -N NAME before RATE");
 	opts_need_command(o);

@@ -5,7 +5,6 @@
 #include "base/count.h"
 #include "dlock/lock.h"
 #include "guard.h"
-#include "guard/rate_store.h"
 #include "os/proc/proc.h"
 
 const struct error_status guard_statuses[] = {
@@ -30,10 +29,4 @@ const struct tool_spec *find_guard_spec(const char *name)
 		if (strcmp(guards[i]->name, name) == 0)
 			return guards[i];
 	return NULL;
-}
-
-void put_guard_names(struct buf *to)
-{
-	for (size_t i = 0; i < COUNT(guards); i++)
-		buf_printf(to, "%s%s", i > 0 ? ", " : "", guards[i]->name);
 }

@@ -9,7 +9,6 @@
 
 #include "base/count.h"
 #include "base/deadline.h"
-#include "base/json/json.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/url/percent.h"
@@ -255,9 +254,7 @@ static void count_bulkhead_holder(struct bulkhead_usage **list, size_t *count, c
 	(*list)[(*count)++] = usage;
 }
 
-typedef int lock_query_fn(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-
-static int query_bulkhead(const struct store_target *t, const char *name, lock_query_fn *query,
+static int query_bulkhead(const struct store_target *t, const char *name, typeof(lock_list) *query,
                           struct buf *ret, struct err *e)
 {
 	struct lock *l = open_bulkhead_lock(

@@ -2,7 +2,6 @@
  * store: handles the options about a guard's store, and dispatches verbs, which may be preceded by
  * --store.
  */
-#include <stdlib.h>
 #include <string.h>
 
 #include "guard.h"
@@ -10,8 +9,27 @@
 #include "tool/spelling.h"
 #include "tool/store/location.h"
 
-bool is_guard_verb(const struct opts *o, const struct tool_spec *verbs)
+int next_guard_option(struct opts *o)
 {
+	struct chain *c = current_chain();
+	int id;
+
+	while ((id = opts_next(o)) != -1) {
+		c->option_count++;
+		if (id == OPT_METRICS)
+			metrics_option(o);
+		else if (id == OPT_STATUS_FD)
+			status_option(&c->status, o);
+		else
+			break;
+	}
+	return id;
+}
+
+bool is_guard_verb(const struct opts *o)
+{
+	const struct tool_spec *verbs = o->spec->instead;
+
 	if (o->dashes || o->operand_count == 0)
 		return false;
 	if (spelling_find_verb(verbs->verbs, o->operands[0]) != NULL ||
@@ -32,18 +50,16 @@ static void pass_store_to_verb(const char *variable, const char *store)
 		store_target_find(&checked, &(struct store_rules){.kinds = STORE_ANY}, store);
 		store_target_done(&checked);
 	}
-	if (setenv(variable, store, 1) < 0)
-		tool_dief(TOOL_OSERR, "out of memory");
+	set_own_variable(variable, store);
 }
 
-int run_guard_verb(const struct opts *o, const struct tool_spec *verbs, const char *store,
-                   int given)
+int run_guard_verb(const struct opts *o, const char *store)
 {
-	if (given > (store != NULL))
+	if (current_chain()->option_count > (store != NULL))
 		tool_usage("'%s' is a verb: put its options after it", o->operands[0]);
 	if (store != NULL)
 		pass_store_to_verb(state_store_variable(o->spec->name), store);
-	return opts_run_verb(o, verbs);
+	return opts_run_verb(o, o->spec->instead);
 }
 
 bool parse_on_away_option(const struct opts *o)
@@ -59,11 +75,8 @@ const char *parse_store_and_name(struct opts *o)
 {
 	const char *store = NULL;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (id == 's')
-			store = o->arg;
-		else
-			metrics_option(o);
+	while (next_guard_option(o) != -1)
+		store = o->arg;
 	opts_need(o, 1, 1, "NAME");
 	return store;
 }

@@ -18,6 +18,9 @@
 
 enum lock_role { LOCK_HOLDERS, LOCK_WAITERS };
 
+typedef int lock_processes_fn(struct lock *l, enum lock_role role, struct buf *ret,
+                              int64_t deadline_ns, struct err *e);
+
 /*
  * The operations of a store.  Each function implements the corresponding lock_*() function of
  * dlock/lock.h or dlock/admin.h, and is NULL if the store does not support it.
@@ -32,39 +35,33 @@ struct lock_store {
 	int (*init)(struct lock *l, const struct url *url, struct err *e);
 	void (*close)(struct lock *l);
 
-	int (*try_acquire)(struct lock *l, int64_t deadline_ns, struct err *e);
+	typeof(lock_try_acquire) *try_acquire;
 	/* NULL if try_acquire() already makes the fencing token durable. */
-	int (*sync_token)(struct lock *l, struct err *e);
+	typeof(lock_sync_token) *sync_token;
 	/* NULL if the locks of this store do not expire. */
-	int (*renew)(struct lock *l, int64_t deadline_ns, struct err *e);
-	int (*release)(struct lock *l, int64_t deadline_ns, struct err *e);
-	int (*wait)(struct lock *l, int64_t deadline_ns, struct err *e);
+	typeof(lock_renew) *renew;
+	typeof(lock_release) *release;
+	typeof(lock_wait) *wait;
 	/* Implements lock_holders() and lock_waiters(). */
-	int (*processes)(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
-	                 struct err *e);
+	lock_processes_fn *processes;
 	/* NULL if the store cannot remove a lock. */
-	int (*remove)(struct lock *l, struct err *e);
+	typeof(lock_remove) *remove;
 
-	int (*read_text)(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
-	                 struct err *e);
-	int (*write_text)(struct lock *l, enum lock_text kind, struct span text,
-	                  int64_t deadline_ns, struct err *e);
+	typeof(lock_read_text) *read_text;
+	typeof(lock_write_text) *write_text;
 
-	const char *(*store_id)(const struct lock *l); /* NULL if the store has no id. */
-	bool (*may_have_waiters)(struct lock *l, uint32_t count);
-	int (*list)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-	int (*watch)(struct lock *l, int64_t deadline_ns, struct err *e);
-	int (*force_release)(struct lock *l, struct span record, int64_t deadline_ns,
-	                     struct err *e);
-	int (*forced_releases)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-	int (*inventory)(struct lock *l, uint64_t *ret_token, struct buf *ret_names,
-	                 int64_t deadline_ns, struct err *e);
-	int (*raise_tokens)(struct lock *l, uint64_t token, int64_t deadline_ns, struct err *e);
+	typeof(lock_store_id) *store_id; /* NULL if the store has no id. */
+	typeof(lock_may_have_waiters) *may_have_waiters;
+	typeof(lock_list) *list;
+	typeof(lock_watch) *watch;
+	typeof(lock_force_release) *force_release;
+	typeof(lock_forced_releases) *forced_releases;
+	typeof(lock_inventory) *inventory;
+	typeof(lock_raise_tokens) *raise_tokens;
 	/* NULL if the store has no server.  lock_check_health() then reports no problem. */
-	int (*check_health)(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
-	                    struct err *e);
+	typeof(lock_check_health) *check_health;
 	/* NULL if the store has no rights for prefixes of names. */
-	int (*own_prefixes)(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+	typeof(lock_own_prefixes) *own_prefixes;
 };
 
 extern const struct lock_store file_store, raftd_store, etcd_store, redis_store, quorum_store,

@@ -70,7 +70,6 @@ static int rate_dir_reserve(struct rate_store *s, struct rate_turn *t, int64_t d
 {
 	unsigned char boot_id[RATE_BOOT_ID];
 	struct rate rate = {0};
-	struct err other;
 	const struct rate_file f = rate_file_of(t->name);
 	int fd = state_file_open(s->options.dir, f.first_part, f.name + f.ending_at, true, e);
 	int taken = -1;
@@ -83,9 +82,7 @@ static int rate_dir_reserve(struct rate_store *s, struct rate_turn *t, int64_t d
 	        : state_file_lock(fd, &rate, sizeof(rate), deadline_ns, e);
 	if (n >= 0) {
 		taken = reserve_turn_in_state(&rate, n, t, boot_id, e);
-		n = state_file_unlock(fd, taken == 1 ? &rate : NULL, sizeof(rate), &other);
-		if (n < 0 && taken >= 0)
-			*e = other;
+		n = state_file_unlock(fd, taken == 1 ? &rate : NULL, sizeof(rate), e);
 	}
 	file_close(&io_os, fd);
 	return n < 0 ? -1 : taken;

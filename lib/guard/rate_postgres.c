@@ -41,7 +41,6 @@ static int rate_postgres_open(struct rate_store *s, struct err *e)
 static void rate_postgres_close(struct rate_store *s)
 {
 	pg_free(s->link);
-	s->link = NULL;
 }
 
 /* Converts an error of the client into a code of rate_store.h, and returns -1. */

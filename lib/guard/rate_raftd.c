@@ -330,7 +330,6 @@ static void rate_raftd_close(struct rate_store *s)
 	if (s->link != NULL)
 		raftd_client_close(s->link);
 	free(s->link);
-	s->link = NULL;
 }
 
 const struct rate_backend rate_raftd = {.schemes =

@@ -85,7 +85,6 @@ static void rate_redis_close(struct rate_store *s)
 	if (s->link != NULL)
 		redis_links_close(s->link);
 	free(s->link);
-	s->link = NULL;
 }
 
 /*

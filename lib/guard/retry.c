@@ -1,7 +1,5 @@
 #include "guard/retry.h"
 
-#include <string.h>
-
 #include "base/backoff.h"
 #include "base/span.h"
 #include "base/text.h"
@@ -36,15 +34,9 @@ int retry_add_list(struct retry_rules *rules, const char *text, struct err *e)
 	struct retry_rules read = *rules;
 
 	read.has_list = true;
-	for (const char *word = text;;) {
-		size_t len = strcspn(word, ",");
-
-		if (parse_retry_item(&read, (struct span){word, len}, e) < 0)
+	for (struct span rest = span_str(text); rest.p != NULL;)
+		if (parse_retry_item(&read, span_cut(&rest, ','), e) < 0)
 			return -1;
-		if (word[len] == '\0')
-			break;
-		word += len + 1;
-	}
 	*rules = read;
 	return 0;
 }

@@ -89,20 +89,16 @@ int dir_lock_open_existing(struct dir_lock *f, struct err *e);
 int dir_lock_open_or_create(struct dir_lock *f, struct err *e);
 
 /* These functions implement the operations of struct lock_store (dlock/store.h) for a directory. */
-int dir_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
-                       struct err *e);
-bool dir_lock_may_have_waiters(struct lock *l, uint32_t count);
-int dir_lock_list_all(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int dir_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);
-int dir_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
-int dir_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int dir_lock_inventory(struct lock *l, uint64_t *ret_token, struct buf *ret_names,
-                       int64_t deadline_ns, struct err *e);
-int dir_lock_raise_tokens(struct lock *l, uint64_t token, int64_t deadline_ns, struct err *e);
-int dir_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
-                       struct err *e);
-int dir_lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
-                        struct err *e);
-int dir_lock_remove(struct lock *l, struct err *e);
+lock_processes_fn dir_lock_processes;
+typeof(lock_may_have_waiters) dir_lock_may_have_waiters;
+typeof(lock_list) dir_lock_list_all;
+typeof(lock_watch) dir_lock_watch;
+typeof(lock_force_release) dir_lock_force_release;
+typeof(lock_forced_releases) dir_lock_forced_releases;
+typeof(lock_inventory) dir_lock_inventory;
+typeof(lock_raise_tokens) dir_lock_raise_tokens;
+typeof(lock_read_text) dir_lock_read_text;
+typeof(lock_write_text) dir_lock_write_text;
+typeof(lock_remove) dir_lock_remove;
 
 #endif

@@ -91,7 +91,7 @@ static int etcd_read_queue(struct etcd_lock *c, struct etcd_queue *q, int64_t de
 	struct json_doc d;
 
 	etcd_add_queue_range(&body, c, 0, false);
-	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, false, deadline_ns, &d, e) < 0)
+	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, deadline_ns, &d, e) < 0)
 		return -1;
 	header = json_each_find(&d.value, "header");
 	c->revision = json_each_u64(&header, "revision", 0);
@@ -256,7 +256,7 @@ static int etcd_revoke_grant(struct etcd_lock *c, const struct etcd_queue_entry 
 	           "\"success\":[{\"request_put\":"
 	           "{\"key\":\"%s\",\"ignore_value\":true,\"lease\":\"%" PRIu64 "\"}}]}",
 	           p->key, p->key, c->link.lease);
-	n = etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e);
+	n = etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, deadline_ns, &d, e);
 	if (n >= 0)
 		n = etcd_link_call_lease(&c->link, "/v3/lease/revoke", p->lease, deadline_ns, &d,
 		                         e);
@@ -278,7 +278,7 @@ static int etcd_store_record(struct etcd_lock *c, uint64_t token, struct span re
 	etcd_add_bytes(&body, "key", span_str(key));
 	etcd_add_bytes(&body, "value", record);
 	buf_add_char(&body, '}');
-	return etcd_link_call_ok(&c->link, "/v3/kv/put", &body, false, deadline_ns, &d, e);
+	return etcd_link_call_ok(&c->link, "/v3/kv/put", &body, deadline_ns, &d, e);
 }
 
 /* Each holder costs several requests, so each gets the time that the caller has allowed. */
@@ -343,8 +343,7 @@ int etcd_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_
 	 * Some versions of etcd show the status only to administrators.  Locks do not depend on it,
 	 * so a refusal is not an error.
 	 */
-	if (etcd_link_call_ok(&c->link, "/v3/maintenance/status", &body, false, deadline_ns, &d,
-	                      e) < 0)
+	if (etcd_link_call_ok(&c->link, "/v3/maintenance/status", &body, deadline_ns, &d, e) < 0)
 		return e->code == EPERM ? 0 : -1;
 	version = json_each_find(&d.value, "version");
 	if (version.type == JSON_STRING)

@@ -54,16 +54,13 @@ unsigned etcd_key_max_holders(const struct json_value *key);
 int etcd_watch_keys(struct etcd_lock *c, const char *keys, int64_t deadline_ns, struct err *e);
 
 /* These functions implement the operations of struct lock_store (dlock/store.h) for etcd. */
-int etcd_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
-                   struct err *e);
-int etcd_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int etcd_watch(struct lock *l, int64_t deadline_ns, struct err *e);
-int etcd_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
-int etcd_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int etcd_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns, struct err *e);
-int etcd_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
-                   struct err *e);
-int etcd_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
-                    struct err *e);
+lock_processes_fn etcd_processes;
+typeof(lock_list) etcd_list;
+typeof(lock_watch) etcd_watch;
+typeof(lock_force_release) etcd_force_release;
+typeof(lock_forced_releases) etcd_forced_releases;
+typeof(lock_check_health) etcd_check_health;
+typeof(lock_read_text) etcd_read_text;
+typeof(lock_write_text) etcd_write_text;
 
 #endif

@@ -214,13 +214,12 @@ static int etcd_parse_reply(const struct etcd_link *l, const struct http_in *in,
 }
 
 static int etcd_post(struct etcd_link *l, const char *path, const struct buf *body,
-                     bool at_most_once, int64_t deadline_ns, const struct http_in **ret,
-                     struct err *e)
+                     int64_t deadline_ns, const struct http_in **ret, struct err *e)
 {
 	struct httpc_request r = {.method = "POST",
 	                          .target = span_str(path),
 	                          .body = {body->data, body->len},
-	                          .idempotent = !at_most_once,
+	                          .idempotent = strcmp(path, "/v3/kv/deleterange") != 0,
 	                          .deadline_ns = deadline_ns};
 
 	return buf_ok(body, e) < 0 ? -1 : etcd_link_send(l, &r, ret, e);
@@ -246,7 +245,7 @@ static int etcd_log_in(struct etcd_link *l, int64_t deadline_ns, struct err *e)
 	buf_add_char(&body, '}');
 	secret_done(&password);
 	secret_done(&l->token);
-	n = etcd_post(l, "/v3/auth/authenticate", &body, false, deadline_ns, &in, e);
+	n = etcd_post(l, "/v3/auth/authenticate", &body, deadline_ns, &in, e);
 	secret_done(&body);
 	if (n < 0)
 		return -1;
@@ -273,8 +272,8 @@ static bool etcd_requires_user(const struct http_in *in)
 	return http_in_status(in) == 400 && span_contains(http_in_body(in), "user name is empty");
 }
 
-int etcd_link_call(struct etcd_link *l, const char *path, struct buf *body, bool at_most_once,
-                   int64_t deadline_ns, struct json_doc *d, struct err *e)
+int etcd_link_call(struct etcd_link *l, const char *path, struct buf *body, int64_t deadline_ns,
+                   struct json_doc *d, struct err *e)
 {
 	bool has_user = l->url.user != NULL;
 	bool has_token = has_user && l->token.len > 0;
@@ -285,11 +284,11 @@ int etcd_link_call(struct etcd_link *l, const char *path, struct buf *body, bool
 		buf_done(body);
 		return -1;
 	}
-	status = etcd_post(l, path, body, at_most_once, deadline_ns, &in, e);
+	status = etcd_post(l, path, body, deadline_ns, &in, e);
 	if (has_token && (status < 0 ? e->code == EPERM : etcd_token_is_outdated(in)))
 		status = etcd_log_in(l, deadline_ns, e) < 0
 		             ? -1
-		             : etcd_post(l, path, body, at_most_once, deadline_ns, &in, e);
+		             : etcd_post(l, path, body, deadline_ns, &in, e);
 	buf_done(body);
 	if (status < 0)
 		return -1;
@@ -302,10 +301,10 @@ int etcd_link_call(struct etcd_link *l, const char *path, struct buf *body, bool
 	return etcd_parse_reply(l, in, d, e) < 0 ? -1 : 1;
 }
 
-int etcd_link_call_ok(struct etcd_link *l, const char *path, struct buf *body, bool at_most_once,
-                      int64_t deadline_ns, struct json_doc *d, struct err *e)
+int etcd_link_call_ok(struct etcd_link *l, const char *path, struct buf *body, int64_t deadline_ns,
+                      struct json_doc *d, struct err *e)
 {
-	int n = etcd_link_call(l, path, body, at_most_once, deadline_ns, d, e);
+	int n = etcd_link_call(l, path, body, deadline_ns, d, e);
 
 	return n == 0 ? etcd_link_bad_reply(l, e) : n;
 }
@@ -316,7 +315,7 @@ int etcd_link_get_range(struct etcd_link *l, struct buf *body, int64_t deadline_
 	struct json_value keys;
 	struct json_doc d;
 
-	if (etcd_link_call_ok(l, "/v3/kv/range", body, false, deadline_ns, &d, e) < 0)
+	if (etcd_link_call_ok(l, "/v3/kv/range", body, deadline_ns, &d, e) < 0)
 		return -1;
 	keys = json_each_find(&d.value, "kvs");
 	json_each_begin(ret, &keys);
@@ -345,7 +344,7 @@ int etcd_link_call_lease(struct etcd_link *l, const char *path, uint64_t lease, 
 	struct buf body = {0};
 
 	buf_printf(&body, "{\"ID\":\"%ju\"}", (uintmax_t)lease);
-	return etcd_link_call(l, path, &body, false, deadline_ns, d, e);
+	return etcd_link_call(l, path, &body, deadline_ns, d, e);
 }
 
 static bool etcd_apply_lease_ttl(struct etcd_link *l, const struct json_value *reply,
@@ -372,7 +371,7 @@ static int etcd_grant_lease(struct etcd_link *l, int64_t deadline_ns, struct err
 	int n;
 
 	buf_printf(&body, "{\"TTL\":\"%jd\"}", (intmax_t)(l->ttl_ns / CLOCK_NS_PER_SEC));
-	n = etcd_link_call(l, "/v3/lease/grant", &body, false, deadline_ns, &d, e);
+	n = etcd_link_call(l, "/v3/lease/grant", &body, deadline_ns, &d, e);
 	if (n < 0)
 		return -1;
 	l->term = 0;

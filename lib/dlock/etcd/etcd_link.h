@@ -54,18 +54,17 @@ int etcd_link_send(struct etcd_link *l, struct httpc_request *r, const struct ht
 /*
  * Posts `body` to `path`, frees the body, and parses the reply into *d, which is borrowed until the
  * next request.  Returns 1 on success, 0 for status 404 (the lease does not exist), or -1 on error.
- * Set `at_most_once` if the request must not be repeated, because a second reply would not show
- * what the first request did.
+ * A deletion is never repeated, because a second reply would not show what the first request did.
  */
-int etcd_link_call(struct etcd_link *l, const char *path, struct buf *body, bool at_most_once,
-                   int64_t deadline_ns, struct json_doc *d, struct err *e);
+int etcd_link_call(struct etcd_link *l, const char *path, struct buf *body, int64_t deadline_ns,
+                   struct json_doc *d, struct err *e);
 
 /*
  * Works like etcd_link_call() for a request that involves no lease, so that status 404 is an error.
  * Returns 1 on success or -1 on error.
  */
-int etcd_link_call_ok(struct etcd_link *l, const char *path, struct buf *body, bool at_most_once,
-                      int64_t deadline_ns, struct json_doc *d, struct err *e);
+int etcd_link_call_ok(struct etcd_link *l, const char *path, struct buf *body, int64_t deadline_ns,
+                      struct json_doc *d, struct err *e);
 
 /*
  * Sends the range request in `body`.  Returns 1 and sets *ret to an iterator over the keys, 0 if

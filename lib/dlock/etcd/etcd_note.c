@@ -61,7 +61,7 @@ int etcd_write_text(struct lock *l, enum lock_text kind, struct span text, int64
 	add_note_key(&body, c, kind);
 	etcd_add_bytes(&body, "value", text);
 	buf_add_str(&body, "}}]}");
-	if (etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e) < 0)
+	if (etcd_link_call_ok(&c->link, "/v3/kv/txn", &body, deadline_ns, &d, e) < 0)
 		return -1;
 	return json_each_find(&d.value, "succeeded").type != JSON_NONE;
 }

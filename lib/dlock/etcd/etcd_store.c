@@ -171,7 +171,7 @@ static int etcd_check_position(struct etcd_lock *c, int64_t deadline_ns, struct 
 	struct json_doc d;
 
 	etcd_add_queue_range(&body, c, QUEUE_MAX, true);
-	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, false, deadline_ns, &d, e) < 0)
+	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, deadline_ns, &d, e) < 0)
 		return -1;
 	return etcd_parse_queue_reply(c, &d.value, &d.value, e);
 }
@@ -225,7 +225,7 @@ static int etcd_enqueue(struct etcd_lock *c, bool even_if_blocked, int64_t deadl
 	buf_add_str(&body, "}],\"failure\":[{\"request_range\":");
 	etcd_add_queue_range(&body, c, QUEUE_MAX, true);
 	buf_add_str(&body, "}]}");
-	n = etcd_link_call(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e);
+	n = etcd_link_call(&c->link, "/v3/kv/txn", &body, deadline_ns, &d, e);
 	if (n == 0)
 		c->link.lease = 0;
 	if (n <= 0)
@@ -318,7 +318,7 @@ static int etcd_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 		return n;
 	l->ttl_ns = c->link.ttl_ns;
 	buf_printf(&body, "{\"key\":\"%s\",\"keys_only\":true}", c->own_key);
-	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, false, deadline_ns, &d, e) < 0)
+	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, deadline_ns, &d, e) < 0)
 		return -1;
 	if (!etcd_link_confirms_renewal(&c->link, &d.value))
 		return err_set(e, LOCK_UNREACHABLE, "etcd has a new leader");
@@ -338,8 +338,8 @@ static int etcd_release(struct lock *l, int64_t deadline_ns, struct err *e)
 	int n;
 
 	buf_printf(&body, "{\"key\":\"%s\",\"prev_kv\":true}", c->own_key);
-	if (etcd_link_call_ok(&c->link, "/v3/kv/deleterange", &body, true, deadline_ns - reserve_ns,
-	                      &d, e) < 0)
+	if (etcd_link_call_ok(&c->link, "/v3/kv/deleterange", &body, deadline_ns - reserve_ns, &d,
+	                      e) < 0)
 		return reserve_ns > 0 && etcd_link_revoke(&c->link, deadline_ns) ? 1 : -1;
 	n = etcd_lists_valid_grant(&d.value, "prev_kvs");
 	etcd_link_revoke(&c->link, deadline_ns);

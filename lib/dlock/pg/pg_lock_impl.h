@@ -49,22 +49,17 @@ void pg_lock_set_expiry(struct pg_lock *p, int64_t left_ms);
 void pg_lock_leave_queue(struct pg_lock *p);
 
 /* ---- The operations of struct lock_store (dlock/store.h) */
-int pg_lock_wait(struct lock *l, int64_t deadline_ns, struct err *e);
-int pg_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);
-int pg_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
-                      struct err *e);
-int pg_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int pg_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
-int pg_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int pg_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
-                         struct err *e);
-int pg_lock_inventory(struct lock *l, uint64_t *ret_token, struct buf *ret_names,
-                      int64_t deadline_ns, struct err *e);
-int pg_lock_raise_tokens(struct lock *l, uint64_t token, int64_t deadline_ns, struct err *e);
-int pg_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
-                      struct err *e);
-int pg_lock_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
-                       struct err *e);
+typeof(lock_wait) pg_lock_wait;
+typeof(lock_watch) pg_lock_watch;
+lock_processes_fn pg_lock_processes;
+typeof(lock_list) pg_lock_list;
+typeof(lock_force_release) pg_lock_force_release;
+typeof(lock_forced_releases) pg_lock_forced_releases;
+typeof(lock_check_health) pg_lock_check_health;
+typeof(lock_inventory) pg_lock_inventory;
+typeof(lock_raise_tokens) pg_lock_raise_tokens;
+typeof(lock_read_text) pg_lock_read_text;
+typeof(lock_write_text) pg_lock_write_text;
 
 /* Converts an error of net/pg/pg.h into that of a lock store, and returns -1. */
 int pg_lock_map_error(struct err *e);

@@ -115,9 +115,8 @@ static enum lock_txn_result commit_lock_txn(struct raftd_lock *h, struct raftd_t
 static int is_lock_key_free(struct raftd_lock *h, int64_t deadline_ns, struct err *e)
 {
 	struct raftd_entry entry;
-	struct json_doc d;
 
-	if (raftd_lock_get(h, h->key, "?consistent", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "?consistent", deadline_ns, &entry, e) < 0)
 		return -1;
 	h->blocked_by_seats = false;
 	return entry.session.p == NULL || span_is(entry.session, raftd_lock_session(h));
@@ -165,12 +164,11 @@ static int raftd_acquire_seat(struct raftd_lock *h, int64_t deadline_ns, struct 
 	for (int i = 0; (r == LOCK_TXN_CHANGED || r == LOCK_TXN_REFUSED) && i < TRIES; i++) {
 		struct raftd_txn t = {0};
 		struct raftd_entry key;
-		struct json_doc d;
 		uint64_t changed;
 		unsigned taken;
 		int seat;
 
-		if (raftd_lock_get(h, h->key, "?consistent", deadline_ns, &key, &d, e) < 0)
+		if (raftd_lock_get(h, h->key, "?consistent", deadline_ns, &key, e) < 0)
 			return -1;
 		h->blocked_by_seats = key.session.p == NULL;
 		if (!h->blocked_by_seats)

@@ -137,7 +137,7 @@ static int list_raftd_holders(struct raftd_lock *h, struct buf *ret, int64_t dea
 	struct raftd_entry entry;
 	struct json_doc d;
 
-	if (raftd_lock_get(h, h->key, "", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", deadline_ns, &entry, e) < 0)
 		return -1;
 	if (entry.session.p == NULL) {
 		struct buf ignored = {0};
@@ -187,10 +187,9 @@ static int get_holder_session_ids(struct raftd_lock *h, struct buf *ret, int64_t
 {
 	struct buf ignored = {0};
 	struct raftd_entry entry;
-	struct json_doc d;
 	int n;
 
-	if (raftd_lock_get(h, h->key, "", deadline_ns, &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", deadline_ns, &entry, e) < 0)
 		return -1;
 	if (entry.session.p != NULL)
 		buf_add(ret, entry.session.p, entry.session.len);
@@ -256,7 +255,6 @@ int raftd_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct
 	struct raftd_lock *h = (struct raftd_lock *)l;
 	struct json_doc sessions;
 	struct json_doc keys;
-	struct buf holder = {0};
 	struct buf copy = {0};
 	struct json_member m;
 	struct json_each it;
@@ -273,14 +271,10 @@ int raftd_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct
 		r = raftd_lock_parse_entry(&m.value, &entry, e);
 		if (r < 0 || entry.session.p == NULL)
 			continue;
-		buf_clear(&holder);
-		raftd_lock_decode_value(&entry, &holder);
-		lock_format_holder(ret, entry.fence,
-		                   find_session_left_ms(&sessions.value, entry.session),
-		                   buf_span(&holder));
+		raftd_lock_format_holder(ret, &entry,
+		                         find_session_left_ms(&sessions.value, entry.session));
 		count++;
 	}
-	buf_done(&holder);
 	buf_done(&copy);
 	return r < 0 || buf_ok(ret, e) < 0 ? -1 : count;
 }
@@ -298,7 +292,6 @@ int raftd_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 	int64_t until_ns = lock_min_ns(deadline_ns, wait_deadline_ms(RAFTD_LOCK_WAIT_MS));
 	int64_t left_ms = (until_ns - clock_mono_ns()) / CLOCK_NS_PER_MS;
 	struct raftd_entry entry;
-	struct json_doc d;
 	char query[80];
 	int r;
 
@@ -307,7 +300,7 @@ int raftd_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 	snprintf(query, sizeof(query), "?recurse&index=%" PRIu64 "&wait=%" PRId64 "ms",
 	         h->watch_index, left_ms);
 	r = raftd_lock_get(h, h->key, query, until_ns + WATCH_SLACK_MS * CLOCK_NS_PER_MS, &entry,
-	                   &d, e);
+	                   e);
 	if (r == 0)
 		h->watch_index = h->index;
 	return r;

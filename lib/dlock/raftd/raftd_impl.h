@@ -103,9 +103,9 @@ int raftd_lock_directory_len(const struct raftd_lock *h);
 /* Parses one element of a list of entries.  *ret borrows from the element. */
 int raftd_lock_parse_entry(const struct json_value *v, struct raftd_entry *ret, struct err *e);
 
-/* Reads the entry of a key.  *ret is zeroed if there is no such key.  *d holds the reply. */
+/* Reads the entry of a key, which is borrowed until the next request, and zeroed if missing. */
 int raftd_lock_get(struct raftd_lock *h, const char *key, const char *query, int64_t deadline_ns,
-                   struct raftd_entry *ret, struct json_doc *d, struct err *e);
+                   struct raftd_entry *ret, struct err *e);
 
 /*
  * Works like raftd_lock_get(), but as a blocking query: the server replies when something has
@@ -114,10 +114,13 @@ int raftd_lock_get(struct raftd_lock *h, const char *key, const char *query, int
  * and the next call uses another host.
  */
 int raftd_lock_await_change(struct raftd_lock *h, const char *key, bool all, int64_t until_ns,
-                            struct raftd_entry *ret, struct json_doc *d, struct err *e);
+                            struct raftd_entry *ret, struct err *e);
 
 /* Appends the decoded value of an entry to *ret.  Invalid base64 is ignored. */
 void raftd_lock_decode_value(const struct raftd_entry *entry, struct buf *ret);
+
+/* Appends the line of the holder that an entry describes, like lock_format_holder(). */
+void raftd_lock_format_holder(struct buf *to, const struct raftd_entry *entry, int64_t left_ms);
 
 /* ---- raftd_admin.c */
 
@@ -177,19 +180,14 @@ int raftd_lock_is_first_waiter(struct raftd_lock *h, int64_t deadline_ns, struct
 int raftd_lock_acquire_key(struct raftd_lock *h, int64_t deadline_ns, struct err *e);
 
 /* These functions implement the operations of struct lock_store (dlock/store.h) for raftd. */
-int raftd_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
-                         struct err *e);
-int raftd_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int raftd_lock_watch(struct lock *l, int64_t deadline_ns, struct err *e);
-int raftd_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns,
-                             struct err *e);
-int raftd_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int raftd_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
-                            struct err *e);
-int raftd_lock_own_prefixes(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int raftd_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
-                         struct err *e);
-int raftd_lock_write_text(struct lock *l, enum lock_text kind, struct span text,
-                          int64_t deadline_ns, struct err *e);
+lock_processes_fn raftd_lock_processes;
+typeof(lock_list) raftd_lock_list;
+typeof(lock_watch) raftd_lock_watch;
+typeof(lock_force_release) raftd_lock_force_release;
+typeof(lock_forced_releases) raftd_lock_forced_releases;
+typeof(lock_check_health) raftd_lock_check_health;
+typeof(lock_own_prefixes) raftd_lock_own_prefixes;
+typeof(lock_read_text) raftd_lock_read_text;
+typeof(lock_write_text) raftd_lock_write_text;
 
 #endif

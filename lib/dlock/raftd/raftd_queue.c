@@ -157,12 +157,11 @@ static int remove_previous_waiter(struct raftd_lock *h, uint64_t index, int64_t 
 static int wait_for_previous_waiter(struct raftd_lock *h, int64_t until_ns, struct err *e)
 {
 	struct raftd_entry entry;
-	struct json_doc d;
 
-	if (raftd_lock_get(h, h->previous_key, "", lock_reply_deadline(), &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->previous_key, "", lock_reply_deadline(), &entry, e) < 0)
 		return -1;
 	if (entry.session.p != NULL &&
-	    raftd_lock_await_change(h, h->previous_key, false, until_ns, &entry, &d, e) < 0)
+	    raftd_lock_await_change(h, h->previous_key, false, until_ns, &entry, e) < 0)
 		return -1;
 	if (entry.session.p != NULL)
 		return 0;

@@ -218,19 +218,20 @@ int raftd_lock_parse_entry(const struct json_value *v, struct raftd_entry *ret, 
 }
 
 int raftd_lock_get(struct raftd_lock *h, const char *key, const char *query, int64_t deadline_ns,
-                   struct raftd_entry *ret, struct json_doc *d, struct err *e)
+                   struct raftd_entry *ret, struct err *e)
 {
 	struct json_value first;
+	struct json_doc d;
 
 	*ret = (struct raftd_entry){0};
-	if (raftd_lock_read(h, key, query, deadline_ns, d, e) < 0)
+	if (raftd_lock_read(h, key, query, deadline_ns, &d, e) < 0)
 		return -1;
-	first = json_each_first(&d->value);
+	first = json_each_first(&d.value);
 	return first.type != JSON_NONE ? raftd_lock_parse_entry(&first, ret, e) : 0;
 }
 
 int raftd_lock_await_change(struct raftd_lock *h, const char *key, bool all, int64_t until_ns,
-                            struct raftd_entry *ret, struct json_doc *d, struct err *e)
+                            struct raftd_entry *ret, struct err *e)
 {
 	int64_t left_ms = (until_ns - clock_mono_ns()) / CLOCK_NS_PER_MS;
 	int64_t slack_ns = lock_min_ns(h->lock.ttl_ns / 4, SLACK_MAX_MS * CLOCK_NS_PER_MS);
@@ -244,7 +245,7 @@ int raftd_lock_await_change(struct raftd_lock *h, const char *key, bool all, int
 	late_ns = clock_mono_ns() + left_ms * CLOCK_NS_PER_MS + slack_ns;
 	snprintf(query, sizeof(query), "?%sindex=%ju&wait=%jdms", all ? "recurse&" : "",
 	         (uintmax_t)h->index, (intmax_t)left_ms + 1);
-	if (raftd_lock_get(h, key, query, late_ns, ret, d, e) == 0)
+	if (raftd_lock_get(h, key, query, late_ns, ret, e) == 0)
 		return 0;
 	return e->code == LOCK_UNREACHABLE && clock_mono_ns() >= late_ns ? 0 : -1;
 }
@@ -254,4 +255,13 @@ void raftd_lock_decode_value(const struct raftd_entry *entry, struct buf *ret)
 	struct err ignored;
 
 	(void)raftd_entry_value(entry, ret, &ignored);
+}
+
+void raftd_lock_format_holder(struct buf *to, const struct raftd_entry *entry, int64_t left_ms)
+{
+	struct buf holder = {0};
+
+	raftd_lock_decode_value(entry, &holder);
+	lock_format_holder(to, entry->fence, left_ms, buf_span(&holder));
+	buf_done(&holder);
 }

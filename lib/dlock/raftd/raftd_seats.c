@@ -91,7 +91,6 @@ int raftd_seat_find(struct raftd_lock *h, uint64_t *ret_changed, unsigned *ret_t
 int raftd_seat_holders(struct raftd_lock *h, struct buf *lines, struct buf *sessions,
                        int64_t deadline_ns, struct err *e)
 {
-	struct buf holder = {0};
 	struct raftd_entry entry;
 	struct json_each it;
 	struct json_doc d;
@@ -102,13 +101,10 @@ int raftd_seat_holders(struct raftd_lock *h, struct buf *lines, struct buf *sess
 		return -1;
 	json_each_begin(&it, &d.value);
 	for (; next_occupied_seat(&it, &entry, &number); count++) {
-		buf_clear(&holder);
-		raftd_lock_decode_value(&entry, &holder);
-		lock_format_holder(lines, entry.fence, -1, buf_span(&holder));
+		raftd_lock_format_holder(lines, &entry, -1);
 		buf_add(sessions, entry.session.p, entry.session.len);
 		buf_add_char(sessions, ' ');
 	}
-	buf_done(&holder);
 	return buf_ok(lines, e) < 0 || buf_ok(sessions, e) < 0 ? -1 : count;
 }
 

@@ -154,9 +154,7 @@ static int raftd_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct er
 static int session_holds_lock(struct raftd_lock *h, struct raftd_entry *ret, int64_t deadline_ns,
                               struct err *e)
 {
-	struct json_doc d;
-
-	if (raftd_lock_get(h, h->own_key, "?consistent", deadline_ns, ret, &d, e) < 0)
+	if (raftd_lock_get(h, h->own_key, "?consistent", deadline_ns, ret, e) < 0)
 		return -1;
 	return ret->session.p != NULL && span_is(ret->session, raftd_lock_session(h));
 }
@@ -207,26 +205,24 @@ static int wait_for_seats(struct raftd_lock *h, int64_t until_ns, struct err *e)
 {
 	const bool is_exclusive = !h->lock.options.shared && h->lock.options.seats == 0;
 	struct raftd_entry first;
-	struct json_doc d;
 	uint64_t changed;
 	unsigned taken;
 	int n = raftd_seat_find(h, &changed, &taken, lock_reply_deadline(), e);
 
 	if (n < 0 || (is_exclusive ? taken == 0 : n > 0))
 		return n < 0 ? -1 : 0;
-	return raftd_lock_await_change(h, h->seats_key, true, until_ns, &first, &d, e);
+	return raftd_lock_await_change(h, h->seats_key, true, until_ns, &first, e);
 }
 
 static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err *e)
 {
 	struct raftd_entry entry;
-	struct json_doc d;
 
 	/*
 	 * Read the key again first.  The index from an earlier read, when the key was free, is of
 	 * no use for the blocking query.
 	 */
-	if (raftd_lock_get(h, h->key, "", lock_reply_deadline(), &entry, &d, e) < 0)
+	if (raftd_lock_get(h, h->key, "", lock_reply_deadline(), &entry, e) < 0)
 		return -1;
 	if (entry.session.p == NULL) {
 		int64_t next_ns = wait_deadline_ms(h->free_polls++ > 0 ? POLL_MS : 0);
@@ -235,7 +231,7 @@ static int wait_for_lock_key(struct raftd_lock *h, int64_t until_ns, struct err 
 		return wait_ready(NULL, 0, lock_min_ns(next_ns, until_ns), e);
 	}
 	h->free_polls = 0;
-	if (raftd_lock_await_change(h, h->key, false, until_ns, &entry, &d, e) < 0)
+	if (raftd_lock_await_change(h, h->key, false, until_ns, &entry, e) < 0)
 		return -1;
 	h->seen_free = entry.key.type != JSON_NONE && entry.session.p == NULL;
 	return 0;

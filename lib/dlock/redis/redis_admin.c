@@ -11,7 +11,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/count.h"
 #include "base/text.h"
 #include "dlock/redis/redis_impl.h"
 #include "os/clock.h"
@@ -75,16 +74,14 @@ const char redis_force_script[] =
 
 /* ---- Holders and waiters */
 
-static int redis_format_process_list(redisReply *reply, struct buf *ret, int64_t *ret_least_ms,
-                                     struct err *e)
+static int redis_format_process_list(const redisReply *reply, struct buf *ret,
+                                     int64_t *ret_least_ms, struct err *e)
 {
-	int count;
-
 	if (reply->type != REDIS_REPLY_ARRAY || reply->elements % 3 != 0)
-		return redis_bad_reply(reply, e);
+		return redis_bad_reply(e);
 	for (size_t i = 0; i < reply->elements; i++)
 		if (reply->element[i]->type != REDIS_REPLY_STRING)
-			return redis_bad_reply(reply, e);
+			return redis_bad_reply(e);
 	for (size_t i = 0; i < reply->elements; i += 3) {
 		redisReply **at = &reply->element[i];
 		uint64_t token;
@@ -93,16 +90,14 @@ static int redis_format_process_list(redisReply *reply, struct buf *ret, int64_t
 
 		if (text_u64(at[0]->str, 0, UINT64_MAX, &token, e) < 0 ||
 		    (size_t)at[2]->len > LOCK_HOLDER_MAX)
-			return redis_bad_reply(reply, e);
+			return redis_bad_reply(e);
 		if (text_u64(at[1]->str, 0, INT64_MAX, &left, &ignored) < 0)
 			left = INT64_MAX;
 		*ret_least_ms = (int64_t)left < *ret_least_ms ? (int64_t)left : *ret_least_ms;
 		lock_format_holder(ret, token, left == INT64_MAX ? -1 : (int64_t)left,
 		                   (struct span){at[2]->str, (size_t)at[2]->len});
 	}
-	count = (int)(reply->elements / 3);
-	freeReplyObject(reply);
-	return buf_ok(ret, e) < 0 ? -1 : count;
+	return buf_ok(ret, e) < 0 ? -1 : (int)(reply->elements / 3);
 }
 
 int redis_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
@@ -110,7 +105,8 @@ int redis_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_
 {
 	struct redis_lock *r = (struct redis_lock *)l;
 	const char *script = role == LOCK_HOLDERS ? redis_holders_script : redis_waiters_script;
-	redisReply *reply = redis_run_script(r, script, (const char *[]){NULL}, deadline_ns, e);
+	const redisReply *reply =
+	    redis_run_script(r, script, (const char *[]){NULL}, deadline_ns, e);
 	int64_t least_ms = INT64_MAX;
 	int n = reply == NULL ? -1 : redis_format_process_list(reply, ret, &least_ms, e);
 
@@ -162,18 +158,15 @@ static int force_release_in_cluster(struct redis_lock *r, const char *record, in
                                     struct err *e)
 {
 	const char *argv[] = {"EVAL", STORE_RECORD "return 1", "1", r->records_key,
-	                      record, r->records_key};
+	                      record, r->records_key,          NULL};
 	struct buf holders = {0};
 	const int n = redis_processes(&r->lock, LOCK_HOLDERS, &holders, deadline_ns, e);
-	redisReply *reply;
 
 	buf_done(&holders);
 	if (n <= 0)
 		return n;
-	reply = redis_command(r, COUNT(argv), argv, deadline_ns, e);
-	if (reply == NULL)
+	if (redis_command(r, argv, deadline_ns, e) == NULL)
 		return -1;
-	freeReplyObject(reply);
 	return redis_run_int_script(r, redis_force_script, (const char *[]){NULL}, deadline_ns, e);
 }
 
@@ -193,10 +186,10 @@ int redis_force_release(struct lock *l, struct span record, int64_t deadline_ns,
 int redis_format_records(const redisReply *reply, struct buf *ret, struct err *e)
 {
 	if (reply->type != REDIS_REPLY_ARRAY)
-		return redis_bad_reply(NULL, e);
+		return redis_bad_reply(e);
 	for (size_t i = 0; i < reply->elements; i++) {
 		if (reply->element[i]->type != REDIS_REPLY_STRING)
-			return redis_bad_reply(NULL, e);
+			return redis_bad_reply(e);
 		buf_add(ret, reply->element[i]->str, (size_t)reply->element[i]->len);
 		buf_add_char(ret, '\n');
 	}
@@ -206,12 +199,10 @@ int redis_format_records(const redisReply *reply, struct buf *ret, struct err *e
 int redis_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
 	struct redis_lock *r = (struct redis_lock *)l;
-	const char *argv[] = {"LRANGE", r->records_key, "0", "-1"};
-	redisReply *reply = redis_command(r, 4, argv, deadline_ns, e);
-	const int count = reply == NULL ? -1 : redis_format_records(reply, ret, e);
+	const char *argv[] = {"LRANGE", r->records_key, "0", "-1", NULL};
+	const redisReply *reply = redis_command(r, argv, deadline_ns, e);
 
-	freeReplyObject(reply);
-	return count;
+	return reply == NULL ? -1 : redis_format_records(reply, ret, e);
 }
 
 /* ---- Health check */
@@ -330,11 +321,10 @@ static void check_redis_info(struct redis_links *l, struct lock_health *ret, int
 static void check_redis_channel_access(struct redis_lock *r, struct lock_health *ret,
                                        int64_t deadline_ns)
 {
-	const char *argv[] = {"PUBLISH", r->key, "free"};
+	const char *argv[] = {"PUBLISH", r->key, "free", NULL};
 	struct err e;
-	redisReply *reply = redis_command(r, 3, argv, deadline_ns, &e);
 
-	if (reply == NULL && e.code == EPERM) {
+	if (redis_command(r, argv, deadline_ns, &e) == NULL && e.code == EPERM) {
 		ret->problem_id = "channels";
 		ret->problem = "the Redis user may not use channels, so waiters are slow to notice "
 			       "that a lock is free";
@@ -343,21 +333,19 @@ static void check_redis_channel_access(struct redis_lock *r, struct lock_health 
 			? "grant the channels of the key prefix, as in shoal-redis(7)"
 			: "grant the right with ACL SETUSER, the user's name and '&dlock:*'";
 	}
-	freeReplyObject(reply);
 }
 
 int redis_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns, struct err *e)
 {
 	struct redis_lock *r = (struct redis_lock *)l;
-	redisReply *reply =
+	const redisReply *reply =
 	    redis_run_script(r, redis_time_script, (const char *[]){NULL}, deadline_ns, e);
 
 	if (reply == NULL)
 		return -1;
 	if (reply->type != REDIS_REPLY_INTEGER ||
 	    ckd_mul(&ret->lease_clock_ns, reply->integer, CLOCK_NS_PER_MS))
-		return redis_bad_reply(reply, e);
-	freeReplyObject(reply);
+		return redis_bad_reply(e);
 	ret->has_async_failover = r->url->topology != URL_DIRECT;
 	check_redis_info(r->conn, ret, deadline_ns);
 	if (ret->problem == NULL)

@@ -16,6 +16,7 @@
 #ifndef SHOAL_DLOCK_REDIS_REDIS_IMPL_H
 #define SHOAL_DLOCK_REDIS_REDIS_IMPL_H
 
+#include "base/text.h"
 #include "dlock/store.h"
 #include "net/redis/redis_links.h"
 #include "net/redis/redis_scan.h"
@@ -57,6 +58,7 @@ struct redis_lock {
 	/* When to refresh our entry in the queue, or 0 if we are not in the queue. */
 	int64_t queue_refresh_ns;
 	const char *prefix; /* The URL's prefix, which precedes all keys and channels. */
+	char ttl[TEXT_U64_LEN + 1], seats[TEXT_U64_LEN + 1]; /* Arguments of the scripts. */
 	char key[REDIS_KEY_SIZE];
 	/* The keys of the run histories and of the forced releases, which all locks share. */
 	char runs_key[REDIS_KEY_SIZE], records_key[REDIS_KEY_SIZE];
@@ -139,10 +141,10 @@ extern const char redis_time_script[];
 
 /*
  * Runs a script with the lock's key and a NULL-terminated list of up to six arguments.  Returns the
- * reply, which the caller frees with freeReplyObject(), or NULL on failure.
+ * reply, which is borrowed until the next request, or NULL on failure.
  */
-redisReply *redis_run_script(struct redis_lock *r, const char *script, const char *const *args,
-                             int64_t deadline_ns, struct err *e);
+const redisReply *redis_run_script(struct redis_lock *r, const char *script,
+                                   const char *const *args, int64_t deadline_ns, struct err *e);
 
 /* Returns true if a script can use only keys in the slot of its lock. */
 bool redis_is_cluster(const struct redis_lock *r);
@@ -151,9 +153,9 @@ bool redis_is_cluster(const struct redis_lock *r);
 int redis_scan_locks(struct redis_lock *r, struct redis_keys *ret, int64_t deadline_ns,
                      struct err *e);
 
-/* Works like redis_run_script() for a plain command and its arguments. */
-redisReply *redis_command(struct redis_lock *r, int argc, const char **argv, int64_t deadline_ns,
-                          struct err *e);
+/* Works like redis_run_script() for a plain command, whose words end with NULL. */
+const redisReply *redis_command(struct redis_lock *r, const char *const *argv, int64_t deadline_ns,
+                                struct err *e);
 
 /* Runs a script that returns a non-negative integer.  Returns that integer, or -1 on error. */
 int redis_run_int_script(struct redis_lock *r, const char *script, const char *const *args,
@@ -162,11 +164,8 @@ int redis_run_int_script(struct redis_lock *r, const char *script, const char *c
 /* Appends the audit records in a reply to *ret as lines.  Returns their number, or -1 on error. */
 int redis_format_records(const redisReply *reply, struct buf *ret, struct err *e);
 
-/* Frees a reply that has an unexpected form, sets LOCK_DAMAGED, and returns -1. */
-int redis_bad_reply(redisReply *reply, struct err *e);
-
-/* Sets LOCK_UNREACHABLE with the message `what`, and returns -1. */
-int redis_unreachable(const struct redis_lock *r, const char *what, struct err *e);
+/* Sets LOCK_DAMAGED for a reply that has an unexpected form, and returns -1. */
+int redis_bad_reply(struct err *e);
 
 /*
  * Opens or replaces the subscriber connection, and subscribes to the channel dlock:NAME,SUFFIX.
@@ -194,17 +193,14 @@ void redis_disconnect(struct redis_lock *r);
 void redis_leave_queue(struct redis_lock *r);
 
 /* ---- The operations of struct lock_store (dlock/store.h) */
-int redis_wait(struct lock *l, int64_t deadline_ns, struct err *e);
-int redis_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
-                    struct err *e);
-int redis_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int redis_watch(struct lock *l, int64_t deadline_ns, struct err *e);
-int redis_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
-int redis_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int redis_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns, struct err *e);
-int redis_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
-                    struct err *e);
-int redis_write_text(struct lock *l, enum lock_text kind, struct span text, int64_t deadline_ns,
-                     struct err *e);
+typeof(lock_wait) redis_wait;
+lock_processes_fn redis_processes;
+typeof(lock_list) redis_list;
+typeof(lock_watch) redis_watch;
+typeof(lock_force_release) redis_force_release;
+typeof(lock_forced_releases) redis_forced_releases;
+typeof(lock_check_health) redis_check_health;
+typeof(lock_read_text) redis_read_text;
+typeof(lock_write_text) redis_write_text;
 
 #endif

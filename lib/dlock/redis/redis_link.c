@@ -25,20 +25,6 @@ struct lock_request {
 
 /* ---- Errors */
 
-static const char *redis_server_address(const struct redis_lock *r)
-{
-	const char *socket = url_param(r->url, "socket");
-
-	if (r->conn != NULL)
-		return redis_links_address(r->conn, 0);
-	return socket != NULL ? socket : r->url->host[0].name;
-}
-
-int redis_unreachable(const struct redis_lock *r, const char *what, struct err *e)
-{
-	return err_set(e, LOCK_UNREACHABLE, "redis at '%s': %s", redis_server_address(r), what);
-}
-
 static int lock_code_of_failure(enum redis_error kind, int code)
 {
 	if (code == ENXIO)
@@ -75,9 +61,8 @@ static int redis_map_failure(const struct redis_lock *r, const struct redis_link
 	               error);
 }
 
-int redis_bad_reply(redisReply *reply, struct err *e)
+int redis_bad_reply(struct err *e)
 {
-	freeReplyObject(reply);
 	return err_set(e, LOCK_DAMAGED, "redis: unexpected reply to a lock script");
 }
 
@@ -134,9 +119,9 @@ void redis_disconnect(struct redis_lock *r)
  * connection.  The next call then reads the password file and resolves the host name again, either
  * of which may have changed in a failover.
  */
-static redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_links **links,
-                                           const struct lock_request *q, int64_t deadline_ns,
-                                           struct err *e)
+static const redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_links **links,
+                                                 const struct lock_request *q, int64_t deadline_ns,
+                                                 struct err *e)
 {
 	if (*links == NULL && open_lock_connection(r, links, e) < 0)
 		return NULL;
@@ -148,7 +133,7 @@ static redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_li
 	redis_links_clear(*links);
 	redis_links_add(*links, 0, q->args, q->count);
 	if (redis_links_run(*links, deadline_ns, e) == 0)
-		return redis_links_detach_reply(*links, 0);
+		return redis_links_reply(*links, 0, 0);
 	redis_map_failure(r, *links, e);
 	r->must_resubscribe |= e->code == LOCK_UNREACHABLE;
 	/* A slow lookup gets more time in the next call. */
@@ -161,33 +146,33 @@ static redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_li
  * Sends a request, and retries once on a new connection if a reused connection fails.  The server
  * may have restarted or become a replica since we connected.
  */
-static redisReply *redis_send_with_retry(struct redis_lock *r, const struct lock_request *q,
-                                         int64_t deadline_ns, struct err *e)
+static const redisReply *redis_send_with_retry(struct redis_lock *r, const struct lock_request *q,
+                                               int64_t deadline_ns, struct err *e)
 {
 	bool kept = r->conn != NULL;
-	redisReply *reply = redis_send_lock_request(r, &r->conn, q, deadline_ns, e);
+	const redisReply *reply = redis_send_lock_request(r, &r->conn, q, deadline_ns, e);
 
 	r->repeated = reply == NULL && kept && clock_mono_ns() < deadline_ns;
 	return r->repeated ? redis_send_lock_request(r, &r->conn, q, deadline_ns, e) : reply;
 }
 
-redisReply *redis_command(struct redis_lock *r, int argc, const char **argv, int64_t deadline_ns,
-                          struct err *e)
+const redisReply *redis_command(struct redis_lock *r, const char *const *argv, int64_t deadline_ns,
+                                struct err *e)
 {
 	struct lock_request q = {.count = 0};
 
-	for (int i = 0; i < argc && q.count < ARGS_MAX; i++)
-		q.args[q.count++] = span_str(argv[i]);
+	for (; *argv != NULL && q.count < ARGS_MAX; argv++)
+		q.args[q.count++] = span_str(*argv);
 	return redis_send_with_retry(r, &q, deadline_ns, e);
 }
 
-redisReply *redis_run_script(struct redis_lock *r, const char *script, const char *const *args,
-                             int64_t deadline_ns, struct err *e)
+const redisReply *redis_run_script(struct redis_lock *r, const char *script,
+                                   const char *const *args, int64_t deadline_ns, struct err *e)
 {
 	struct lock_request q = {
 	    .args = {span_str("EVAL"), span_str(script), span_str("1"), span_str(r->key)},
 	    .count = 4};
-	redisReply *reply = NULL;
+	const redisReply *reply = NULL;
 	struct buf base = {0};
 
 	if (redis_is_cluster(r) && strstr(script, REDIS_BASE) != NULL) {
@@ -225,16 +210,13 @@ int redis_scan_locks(struct redis_lock *r, struct redis_keys *ret, int64_t deadl
 int redis_run_int_script(struct redis_lock *r, const char *script, const char *const *args,
                          int64_t deadline_ns, struct err *e)
 {
-	redisReply *reply = redis_run_script(r, script, args, deadline_ns, e);
-	int n;
+	const redisReply *reply = redis_run_script(r, script, args, deadline_ns, e);
 
 	if (reply == NULL)
 		return -1;
 	if (reply->type != REDIS_REPLY_INTEGER || reply->integer < 0)
-		return redis_bad_reply(reply, e);
-	n = reply->integer < INT32_MAX ? (int)reply->integer : INT32_MAX;
-	freeReplyObject(reply);
-	return n;
+		return redis_bad_reply(e);
+	return reply->integer < INT32_MAX ? (int)reply->integer : INT32_MAX;
 }
 
 /* ---- Channels */
@@ -248,7 +230,7 @@ int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, 
 	char other[REDIS_KEY_SIZE + 64];
 	struct lock_request q = {.args = {span_str("SUBSCRIBE")}, .count = 1};
 	struct redis_links *fresh = NULL;
-	redisReply *reply;
+	const redisReply *reply;
 
 	if (to_releases)
 		q.args[q.count++] = span_str(r->key);
@@ -259,10 +241,7 @@ int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, 
 	redis_close_subscriber(r);
 	r->subscriber = fresh;
 	r->must_resubscribe = false;
-	if (reply == NULL)
-		return -1;
-	freeReplyObject(reply);
-	return 0;
+	return reply != NULL ? 0 : -1;
 }
 
 int redis_await_message(struct redis_lock *r, int64_t until_ns, struct err *e)

@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/count.h"
 #include "dlock/redis/redis_impl.h"
 
 static const char read_script[] = REDIS_BASE "return redis.call('GET', base .. ',note') or ''";
@@ -40,18 +39,13 @@ static const char is_holder_script[] = "return redis.call('HEXISTS', KEYS[1], AR
 static int write_runs_in_cluster(struct redis_lock *r, const char *text, int64_t deadline_ns,
                                  struct err *e)
 {
-	const char *argv[] = {"HSET", r->runs_key, r->lock.options.name, text};
+	const char *argv[] = {"HSET", r->runs_key, r->lock.options.name, text, NULL};
 	const int n = redis_run_int_script(
 	    r, is_holder_script, (const char *[]){r->lock.options.owner, NULL}, deadline_ns, e);
-	redisReply *reply;
 
 	if (n <= 0)
 		return n;
-	reply = redis_command(r, COUNT(argv), argv, deadline_ns, e);
-	if (reply == NULL)
-		return -1;
-	freeReplyObject(reply);
-	return 1;
+	return redis_command(r, argv, deadline_ns, e) != NULL ? 1 : -1;
 }
 
 int redis_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
@@ -61,19 +55,18 @@ int redis_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_
 	/* A proxy routes by the declared key, so it must be the same as in write_runs_script. */
 	const char *argv[] = {
 	    "EVAL",          read_runs_script, "1", redis_is_cluster(r) ? r->runs_key : r->key,
-	    l->options.name, r->runs_key};
-	redisReply *reply =
+	    l->options.name, r->runs_key,      NULL};
+	const redisReply *reply =
 	    kind == LOCK_NOTE
 		? redis_run_script(r, read_script, (const char *[]){NULL}, deadline_ns, e)
-		: redis_command(r, COUNT(argv), argv, deadline_ns, e);
+		: redis_command(r, argv, deadline_ns, e);
 
 	if (reply == NULL)
 		return -1;
 	if (reply->type != REDIS_REPLY_STRING ||
 	    (kind == LOCK_NOTE && (size_t)reply->len > LOCK_NOTE_MAX))
-		return redis_bad_reply(reply, e);
+		return redis_bad_reply(e);
 	buf_add(ret, reply->str, (size_t)reply->len);
-	freeReplyObject(reply);
 	return buf_ok(ret, e);
 }
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
+#include "net/client/remote.h"
 #include "net/redis/redis_text.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -70,47 +70,46 @@ int quorum_unreachable(const struct quorum_lock *q, struct err *e)
 }
 
 /*
- * Waits until a majority of the servers has granted the request, or until that is no longer
- * possible.
+ * Returns 1 if a majority granted the request, 0 if so many refused it that a majority is
+ * impossible, or -1 if too few servers replied.
  */
-static struct redis_count quorum_await_majority(struct quorum_lock *q, int64_t deadline_ns)
+static int quorum_vote_result(const struct quorum_lock *q, struct redis_count n, struct err *e)
+{
+	if (n.yes >= q->majority)
+		return 1;
+	return n.no > q->links.all.count - q->majority ? 0 : quorum_unreachable(q, e);
+}
+
+/*
+ * Sends the request to all servers, and waits until a majority has granted it, or until that is no
+ * longer possible.  Returns the result of the vote.
+ */
+static int quorum_vote(struct quorum_lock *q, int64_t deadline_ns, struct err *e)
 {
 	struct redis_count n;
 
+	redis_links_send_all(&q->links);
 	do
 		n = redis_links_count(&q->links);
 	while (n.yes < q->majority && n.yes + n.pending >= q->majority &&
 	       redis_links_poll(&q->links, deadline_ns));
-	return n;
+	return quorum_vote_result(q, n, e);
 }
 
-/*
- * Returns 1 if a majority granted the request, 0 if so many refused it that a majority is
- * impossible, or -1 if too few servers replied.
- */
-static int quorum_vote_result(const struct quorum_lock *q, const struct redis_count *n,
-                              struct err *e)
+struct redis_count quorum_ask_all(struct quorum_lock *q, int64_t deadline_ns)
 {
-	if (n->yes >= q->majority)
-		return 1;
-	return n->no > q->links.all.count - q->majority ? 0 : quorum_unreachable(q, e);
-}
-
-struct redis_count quorum_await_replies(struct quorum_lock *q, int64_t deadline_ns)
-{
-	struct redis_count n = redis_links_count(&q->links);
+	struct redis_count n;
 	bool has_majority = false;
 
-	while (n.pending > 0) {
+	redis_links_send_all(&q->links);
+	while ((n = redis_links_count(&q->links)).pending > 0) {
 		if (!has_majority && n.yes + n.no >= q->majority) {
-			int64_t until_ns = clock_mono_ns() + q->lock.ttl_ns / SERVER_WAIT_DIVISOR;
-
 			has_majority = true;
-			deadline_ns = until_ns < deadline_ns ? until_ns : deadline_ns;
+			deadline_ns = lock_min_ns(
+			    deadline_ns, clock_mono_ns() + q->lock.ttl_ns / SERVER_WAIT_DIVISOR);
 		}
 		if (!redis_links_poll(&q->links, deadline_ns))
 			break;
-		n = redis_links_count(&q->links);
 	}
 	return n;
 }
@@ -125,13 +124,10 @@ struct redis_count quorum_await_replies(struct quorum_lock *q, int64_t deadline_
 static int quorum_release(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct quorum_lock *q = (struct quorum_lock *)l;
-	struct redis_count n;
 
 	redis_links_begin_script(&q->links, redis_release_script, q->key,
 	                         (const char *[]){q->lock.options.owner, NULL});
-	redis_links_send_all(&q->links);
-	n = quorum_await_replies(q, deadline_ns);
-	return quorum_vote_result(q, &n, e);
+	return quorum_vote_result(q, quorum_ask_all(q, deadline_ns), e);
 }
 
 /* Remembers the first server that refused the lock, so that we can wait there for the release. */
@@ -170,9 +166,8 @@ static bool quorum_try_first_server(struct quorum_lock *q, int64_t deadline_ns)
 			n = redis_links_count(&q->links);
 			if (n.yes + n.no > 0)
 				return n.no == 0;
-		} while (
-		    q->links.all.servers[i].state == LINK_PENDING &&
-		    redis_links_poll(&q->links, until_ns < deadline_ns ? until_ns : deadline_ns));
+		} while (q->links.all.servers[i].state == LINK_PENDING &&
+		         redis_links_poll(&q->links, lock_min_ns(until_ns, deadline_ns)));
 	}
 	return true;
 }
@@ -219,9 +214,7 @@ static int quorum_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e
 	memcpy(q->holder, l->options.holder.p, l->options.holder.len);
 	quorum_prepare_acquire(q);
 	if (quorum_try_first_server(q, deadline_ns)) {
-		redis_links_send_all(&q->links);
-		n = quorum_await_majority(q, deadline_ns);
-		r = quorum_vote_result(q, &n, e);
+		r = quorum_vote(q, deadline_ns, e);
 		q->failures++;
 	} else {
 		q->failures = 0;
@@ -248,14 +241,11 @@ static int quorum_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct quorum_lock *q = (struct quorum_lock *)l;
 	bool has[URL_HOSTS_MAX] = {false};
-	struct redis_count n;
 	int r;
 
 	redis_links_begin_script(&q->links, redis_renew_script, q->key,
 	                         (const char *[]){l->options.owner, q->ttl, NULL});
-	redis_links_send_all(&q->links);
-	n = quorum_await_majority(q, deadline_ns);
-	r = quorum_vote_result(q, &n, e);
+	r = quorum_vote(q, deadline_ns, e);
 	if (r < 1)
 		return r;
 	for (size_t i = 0; i < q->links.all.count; i++)
@@ -276,12 +266,9 @@ static int quorum_renew(struct lock *l, int64_t deadline_ns, struct err *e)
  */
 static int64_t quorum_retry_delay_ns(const struct quorum_lock *q)
 {
-	size_t n = q->failures < PAUSES ? q->failures : PAUSES;
-	uint64_t random = 0;
+	const unsigned least_ms = PAUSE_MS << (q->failures < PAUSES ? q->failures : PAUSES);
 
-	/* The owner id is random for each lock. */
-	(void)text_get_hex(q->lock.options.owner + 2 * n, 8, &random);
-	return (int64_t)((PAUSE_MS << n) + random % (PAUSE_MS << n)) * CLOCK_NS_PER_MS;
+	return (int64_t)(least_ms + remote_random() % least_ms) * CLOCK_NS_PER_MS;
 }
 
 static int quorum_wait(struct lock *l, int64_t deadline_ns, struct err *e)
@@ -291,7 +278,7 @@ static int quorum_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 	struct err ignored;
 
 	if (q->failures > 0 || q->refused.hosts == 0)
-		if (wait_ready(NULL, 0, until_ns < deadline_ns ? until_ns : deadline_ns, e) < 0)
+		if (wait_ready(NULL, 0, lock_min_ns(until_ns, deadline_ns), e) < 0)
 			return -1;
 	if (q->refused.hosts == 0)
 		return 0;

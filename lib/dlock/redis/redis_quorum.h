@@ -13,9 +13,7 @@
 #ifndef SHOAL_DLOCK_REDIS_REDIS_QUORUM_H
 #define SHOAL_DLOCK_REDIS_REDIS_QUORUM_H
 
-#include "base/text.h"
 #include "dlock/redis/redis_impl.h"
-#include "net/redis/redis_links.h"
 
 struct quorum_lock {
 	struct lock lock;
@@ -37,10 +35,10 @@ struct quorum_lock {
 };
 
 /*
- * Waits for the replies of all servers, but only briefly once a majority has replied.  Returns the
+ * Sends the request to all servers and waits for their replies, but only briefly once a majority has replied.  Returns the
  * counts of the replies.
  */
-struct redis_count quorum_await_replies(struct quorum_lock *q, int64_t deadline_ns);
+struct redis_count quorum_ask_all(struct quorum_lock *q, int64_t deadline_ns);
 
 /*
  * Sets an error because too few servers replied, quoting the failure of one of them, and returns
@@ -49,11 +47,9 @@ struct redis_count quorum_await_replies(struct quorum_lock *q, int64_t deadline_
 int quorum_unreachable(const struct quorum_lock *q, struct err *e);
 
 /* These functions implement the operations of struct lock_store (dlock/store.h) for a quorum. */
-int quorum_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
-                     struct err *e);
-int quorum_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
-int quorum_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int quorum_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
-                        struct err *e);
+lock_processes_fn quorum_processes;
+typeof(lock_force_release) quorum_force_release;
+typeof(lock_forced_releases) quorum_forced_releases;
+typeof(lock_check_health) quorum_check_health;
 
 #endif

@@ -78,7 +78,7 @@ static int format_seen_holders(const struct quorum_lock *q, unsigned min_servers
 
 		if (reply != NULL && !merge_seen_holders(reply, seen, &count)) {
 			free(seen);
-			return redis_bad_reply(NULL, e);
+			return redis_bad_reply(e);
 		}
 	}
 	for (size_t i = 0; i < count; i++) {
@@ -99,8 +99,7 @@ static int quorum_query(struct quorum_lock *q, const char *script, const char *c
 	struct redis_count n;
 
 	redis_links_begin_script(&q->links, script, q->key, args);
-	redis_links_send_all(&q->links);
-	n = quorum_await_replies(q, deadline_ns);
+	n = quorum_ask_all(q, deadline_ns);
 	return n.yes + n.no < q->majority ? quorum_unreachable(q, e) : (int)(n.yes + n.no);
 }
 

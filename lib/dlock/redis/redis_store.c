@@ -136,11 +136,6 @@ const char redis_release_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
 
 /* ---- Acquiring, renewing and releasing */
 
-static void format_lock_ttl_ms(char to[TEXT_U64_LEN + 1], const struct redis_lock *r)
-{
-	to[text_put_u64(to, (uint64_t)(r->lock.ttl_ns / CLOCK_NS_PER_MS))] = '\0';
-}
-
 /*
  * Writes an upper estimate of the server's current time in ms, based on its last reply and our own
  * clock.  Without a usable reply it writes FAR_AHEAD, which makes the script trust the server's
@@ -176,10 +171,10 @@ static void record_server_time(struct redis_lock *r, int64_t asked_ns, int64_t s
 }
 
 /*
- * Parses and frees the reply of redis_acquire_script.  Returns 1 if the lock was granted, 0 if not,
+ * Parses the reply of redis_acquire_script.  Returns 1 if the lock was granted, 0 if not,
  * or -1 for an invalid reply.
  */
-static int parse_acquire_reply(struct redis_lock *r, int64_t asked_ns, redisReply *reply,
+static int parse_acquire_reply(struct redis_lock *r, int64_t asked_ns, const redisReply *reply,
                                struct err *e)
 {
 	redisReply **at = reply->element;
@@ -188,12 +183,12 @@ static int parse_acquire_reply(struct redis_lock *r, int64_t asked_ns, redisRepl
 	int got;
 
 	if (!is_list || at[0]->type != REDIS_REPLY_INTEGER)
-		return redis_bad_reply(reply, e);
+		return redis_bad_reply(e);
 	got = at[0]->integer == 1;
 	if (got ? at[1]->type != REDIS_REPLY_STRING ||
 	              text_u64(at[1]->str, 1, UINT64_MAX, &r->lock.token, &ignored) < 0
 	        : reply->elements != 4)
-		return redis_bad_reply(reply, e);
+		return redis_bad_reply(e);
 	if (got) {
 		r->queue_refresh_ns = 0;
 		redis_close_subscriber(r);
@@ -202,7 +197,6 @@ static int parse_acquire_reply(struct redis_lock *r, int64_t asked_ns, redisRepl
 		r->blocker_expiry_ns = wait_deadline_ms(at[1]->integer + REDIS_EXPIRY_MARGIN_MS);
 		record_server_time(r, asked_ns, at[2]->integer, at[3]->integer);
 	}
-	freeReplyObject(reply);
 	return got;
 }
 
@@ -210,21 +204,16 @@ static int redis_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct redis_lock *r = (struct redis_lock *)l;
 	char holder[LOCK_HOLDER_MAX + 1];
-	char ttl[TEXT_U64_LEN + 1];
-	char seats[TEXT_U64_LEN + 1];
 	char estimate[TEXT_U64_LEN + 1];
 	char mode[3] = {*lock_mode_letter(l), l->options.in_order ? '+' : '\0'};
 	int64_t now_ns = clock_mono_ns();
-	redisReply *reply;
+	const redisReply *reply;
 
-	memcpy(holder, l->options.holder.p, l->options.holder.len);
-	holder[l->options.holder.len] = '\0';
-	format_lock_ttl_ms(ttl, r);
-	seats[text_put_u64(seats, l->options.seats)] = '\0';
+	snprintf(holder, sizeof(holder), "%.*s", (int)l->options.holder.len, l->options.holder.p);
 	estimate_server_time(estimate, r, now_ns);
 	reply = redis_run_script(
 	    r, redis_acquire_script,
-	    (const char *[]){l->options.owner, mode, ttl, holder, seats, estimate, NULL},
+	    (const char *[]){l->options.owner, mode, r->ttl, holder, r->seats, estimate, NULL},
 	    deadline_ns, e);
 	return reply == NULL ? -1 : parse_acquire_reply(r, now_ns, reply, e);
 }
@@ -232,11 +221,10 @@ static int redis_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
 static int redis_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct redis_lock *r = (struct redis_lock *)l;
-	char ttl[TEXT_U64_LEN + 1];
 
-	format_lock_ttl_ms(ttl, r);
 	return redis_run_int_script(r, redis_renew_script,
-	                            (const char *[]){l->options.owner, ttl, NULL}, deadline_ns, e);
+	                            (const char *[]){l->options.owner, r->ttl, NULL}, deadline_ns,
+	                            e);
 }
 
 static int redis_release(struct lock *l, int64_t deadline_ns, struct err *e)
@@ -245,7 +233,10 @@ static int redis_release(struct lock *l, int64_t deadline_ns, struct err *e)
 	int n = redis_run_int_script(r, redis_release_script,
 	                             (const char *[]){l->options.owner, NULL}, deadline_ns, e);
 
-	return n == 0 && r->repeated ? redis_unreachable(r, "the connection was lost", e) : n;
+	if (n == 0 && r->repeated)
+		return err_set(e, LOCK_UNREACHABLE, "redis at '%s': the connection was lost",
+		               redis_links_address(r->conn, 0));
+	return n;
 }
 
 static void redis_close(struct lock *l)
@@ -267,6 +258,8 @@ static int redis_open(struct lock *l, const struct url *url, struct err *e)
 		               "redis+sentinel://, redis+cluster:// or redis+quorum://",
 		               url->hosts);
 	r->url = url;
+	text_put_u64(r->ttl, (uint64_t)(l->ttl_ns / CLOCK_NS_PER_MS));
+	text_put_u64(r->seats, l->options.seats);
 	r->prefix = redis_key_prefix(url);
 	snprintf(r->key, sizeof(r->key), "%s" REDIS_PREFIX "%s", r->prefix, l->options.name);
 	snprintf(r->runs_key, sizeof(r->runs_key), "%sdlock:,runs", r->prefix);

@@ -154,14 +154,13 @@ static int append_forced_record(void *arg, struct buf *ret, struct err *e)
 }
 
 /* A holder that got the lock while we retried is not the one that the user meant. */
-static int revoke_holders_up_to(struct s3_lock *c, void *last_token, struct err *e)
+static bool revoke_holders_up_to(struct s3_lock *c, void *last_token)
 {
-	(void)e;
 	for (size_t i = 0; i < c->record.count; i++)
 		if (c->record.entries[i].token > 0 &&
 		    c->record.entries[i].token <= *(const uint64_t *)last_token)
 			c->record.entries[i].owner[0] = RECORD_REVOKED;
-	return 1;
+	return true;
 }
 
 int s3_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e)

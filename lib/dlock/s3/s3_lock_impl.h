@@ -68,8 +68,8 @@ int s3_copy_update(struct s3_lock *c, struct s3_copy *o, s3_edit_fn *edit, void 
 
 /* Reads the lock's object into c->record. */
 int s3_lock_read(struct s3_lock *c, int64_t deadline_ns, struct err *e);
-/* Modifies c->record.  The results are those of s3_edit_fn. */
-typedef int s3_change_fn(struct s3_lock *c, void *arg, struct err *e);
+/* Modifies c->record.  Returns true to write it. */
+typedef bool s3_change_fn(struct s3_lock *c, void *arg);
 /* Works like s3_copy_update() for the lock's record. */
 int s3_lock_update(struct s3_lock *c, s3_change_fn *change, void *arg, int64_t deadline_ns,
                    struct err *e);
@@ -84,14 +84,11 @@ int s3_lock_probe(struct s3_lock *c, int64_t deadline_ns, struct err *e);
 
 /* ---- Operations of struct lock_store. */
 
-int s3_lock_check_health(struct lock *l, struct lock_health *ret, int64_t deadline_ns,
-                         struct err *e);
-int s3_lock_processes(struct lock *l, enum lock_role role, struct buf *ret, int64_t deadline_ns,
-                      struct err *e);
-int s3_lock_list(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-int s3_lock_read_text(struct lock *l, enum lock_text kind, struct buf *ret, int64_t deadline_ns,
-                      struct err *e);
-int s3_lock_force_release(struct lock *l, struct span record, int64_t deadline_ns, struct err *e);
-int s3_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
+typeof(lock_check_health) s3_lock_check_health;
+lock_processes_fn s3_lock_processes;
+typeof(lock_list) s3_lock_list;
+typeof(lock_read_text) s3_lock_read_text;
+typeof(lock_force_release) s3_lock_force_release;
+typeof(lock_forced_releases) s3_lock_forced_releases;
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "dlock/s3/s3_lock_impl.h"
+#include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/rand.h"
 #include "os/wait.h"
@@ -58,12 +59,10 @@ uint64_t s3_lock_server_ms(const struct s3_lock *c)
 
 bool s3_lock_await_retry(uint32_t attempt, int64_t deadline_ns)
 {
+	const int64_t pause = backoff_delay_ns(&pauses, attempt, remote_random());
+	const int64_t now_ns = clock_mono_ns();
 	struct err ignored;
-	uint64_t random = 0;
-	int64_t now_ns = clock_mono_ns(), pause;
 
-	(void)rand_bytes(&random, sizeof(random), &ignored);
-	pause = backoff_delay_ns(&pauses, attempt, random);
 	/* A request just before the deadline would time out, as if a busy server were down. */
 	return now_ns + 2 * pause < deadline_ns && !wait_ready(NULL, 0, now_ns + pause, &ignored);
 }
@@ -184,7 +183,7 @@ static int edit_lock_record(void *arg, struct buf *ret, struct err *e)
 {
 	const struct record_edit *edit = arg;
 	uint64_t nonce;
-	const int n = decode_lock_object(edit->c, e) < 0 ? -1 : edit->change(edit->c, edit->arg, e);
+	const int n = decode_lock_object(edit->c, e) < 0 ? -1 : edit->change(edit->c, edit->arg);
 
 	if (n <= 0)
 		return n;

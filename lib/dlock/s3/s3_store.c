@@ -4,8 +4,8 @@
 #include "base/backoff.h"
 #include "base/json/json_out.h"
 #include "dlock/s3/s3_lock_impl.h"
+#include "net/client/remote.h"
 #include "os/clock.h"
-#include "os/rand.h"
 #include "os/wait.h"
 
 #define LEAVE_TIMEOUT_MS 2000
@@ -44,16 +44,15 @@ static int ensure_endpoint_checked(struct s3_lock *c, int64_t deadline_ns, struc
 	return 0;
 }
 
-static int add_holder(struct s3_lock *c, void *token, struct err *e)
+static bool add_holder(struct s3_lock *c, void *token)
 {
-	(void)e;
 	if (!is_lock_available(c))
-		return 0;
+		return false;
 	c->record.checked = buf_span(&c->endpoint);
 	c->record.has_bare_etag = c->has_bare_etag;
 	c->may_have_entry = true;
 	*(uint64_t *)token = record_grant(&c->record, &c->own, s3_lock_server_ms(c))->token;
-	return 1;
+	return true;
 }
 
 static int s3_lock_try_acquire(struct lock *l, int64_t deadline_ns, struct err *e)
@@ -91,10 +90,9 @@ static bool is_still_holder(const struct s3_lock *c)
 	return entry != NULL && entry->token == c->lock.token;
 }
 
-static int renew_holder(struct s3_lock *c, void *arg, struct err *e)
+static bool renew_holder(struct s3_lock *c, void *arg)
 {
 	(void)arg;
-	(void)e;
 	(void)record_expire(&c->record, clock_mono_ns(), s3_lock_server_ms(c));
 	return is_still_holder(c) && record_beat(&c->record, &c->own, s3_lock_server_ms(c)) != NULL;
 }
@@ -112,11 +110,10 @@ static struct lock_record_entry *find_revoked_entry(const struct s3_lock *c)
 	return record_find(&c->record, revoked.owner);
 }
 
-static int remove_own_entry(struct s3_lock *c, void *is_revoked, struct err *e)
+static bool remove_own_entry(struct s3_lock *c, void *is_revoked)
 {
 	struct lock_record_entry *entry = record_find(&c->record, c->own.owner);
 
-	(void)e;
 	if (entry == NULL && is_revoked != NULL && (entry = find_revoked_entry(c)) != NULL)
 		*(bool *)is_revoked = true;
 	if (entry != NULL)
@@ -142,12 +139,12 @@ struct text_change {
 	struct buf json;
 };
 
-static int replace_text_member(struct s3_lock *c, void *arg, struct err *e)
+static bool replace_text_member(struct s3_lock *c, void *arg)
 {
 	struct text_change *change = arg;
 
 	*change->member = buf_span(&change->json);
-	return buf_ok(&change->json, e) < 0 ? -1 : is_still_holder(c);
+	return is_still_holder(c);
 }
 
 static int s3_lock_write_text(struct lock *l, enum lock_text kind, struct span text,
@@ -159,7 +156,9 @@ static int s3_lock_write_text(struct lock *l, enum lock_text kind, struct span t
 	int n;
 
 	json_out_string(&change.json, text.p, text.len);
-	n = s3_lock_update(c, replace_text_member, &change, deadline_ns, e);
+	n = buf_ok(&change.json, e) < 0
+	        ? -1
+	        : s3_lock_update(c, replace_text_member, &change, deadline_ns, e);
 	buf_done(&change.json);
 	return n;
 }
@@ -184,11 +183,10 @@ static void leave_lock_object_on_death(void *arg)
 }
 
 /* After a 429, a waiter skips this beat, and leaves the server's quota to the holders. */
-static int add_waiter(struct s3_lock *c, void *is_available, struct err *e)
+static bool add_waiter(struct s3_lock *c, void *is_available)
 {
 	struct lock_record_entry waiter = c->own;
 
-	(void)e;
 	waiter.ttl_ms = WAITER_TTL_MS;
 	*(bool *)is_available = is_lock_available(c);
 	c->may_have_entry = true;
@@ -200,25 +198,18 @@ static int add_waiter(struct s3_lock *c, void *is_available, struct err *e)
  * Requests a write of "silent_ms" (record.h).  This waiter may be killed before the holder's TTL is
  * over, and the next waiter can then continue counting from the stored time.
  */
-static int save_holders_silence(struct s3_lock *c, void *arg, struct err *e)
+static bool save_holders_silence(struct s3_lock *c, void *arg)
 {
 	(void)arg;
-	(void)e;
 	return c->record.unsaved_ms >= SAVE_SILENCE_MS && !c->object.is_throttled;
 }
 
 static int pause_before_poll(struct lock *l, int64_t deadline_ns, struct err *e)
 {
 	struct s3_lock *c = (struct s3_lock *)l;
-	uint64_t random;
+	const int64_t pause_ns = backoff_delay_ns(&poll_pauses, ++c->polls, remote_random());
 
-	if (rand_bytes(&random, sizeof(random), e) < 0)
-		return -1;
-	return wait_ready(
-	    NULL, 0,
-	    lock_min_ns(deadline_ns,
-	                clock_mono_ns() + backoff_delay_ns(&poll_pauses, ++c->polls, random)),
-	    e);
+	return wait_ready(NULL, 0, lock_min_ns(deadline_ns, clock_mono_ns() + pause_ns), e);
 }
 
 /* The lock stays idle until the first waiter of a queue notices it, so that waiter polls often. */
