@@ -29,6 +29,7 @@ static void audit_add_current_user(struct buf *out)
 {
 	const struct passwd *user = getpwuid(getuid());
 	const char *sudo_user = tool_env("SUDO_USER");
+
 	json_out_key(out, "by");
 	buf_add_char(out, '{');
 	audit_add_string(out, "user", user != NULL ? user->pw_name : "unknown");

@@ -77,6 +77,7 @@ void holder_describe(const struct dlock_job *job, const char *name,
                      const char owner[ID_HEX_LEN + 1], bool with_arguments, struct buf *ret)
 {
 	char *const name_only[] = {job->command[0], NULL};
+
 	buf_add_char(ret, '{');
 	json_add_str(ret, "name", name);
 	json_add_span(ret, "owner", (struct span){owner, ID_HEX_LEN});

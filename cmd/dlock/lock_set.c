@@ -22,13 +22,10 @@
 #include "audit.h"
 #include "dlock/admin.h"
 #include "dlock/blockers.h"
-#include "holder.h"
 #include "net/client/remote.h"
 #include "os/clock.h"
-#include "os/rand.h"
 #include "os/wait.h"
 #include "report.h"
-#include "target.h"
 
 /*
  * After this many grants that arrive too late to start the command, the store counts as too slow.
@@ -73,14 +70,11 @@ static int open_entry(const struct lock_set *set, struct lock_entry *entry, stru
 int lock_set_open(struct lock_set *set, struct dlock_job *job, const struct store_target *target,
                   struct err *e)
 {
-	unsigned char id[ID_LEN];
-
 	set->job = job;
 	set->target = target;
 	set->listener.fd = -1;
-	if (rand_bytes(id, sizeof(id), e) < 0)
+	if (lock_make_owner(set->owner, e) < 0)
 		return -1;
-	id_put_hex(set->owner, id);
 	memcpy(set->mark, set->owner, sizeof(set->mark));
 	for (size_t i = 0; i < job->names.count; i++) {
 		struct lock_entry *entry = &set->locks[set->count++];

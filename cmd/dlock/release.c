@@ -119,8 +119,8 @@ static int force_release_lock(struct lock_query *query, const char *name, const 
 	}
 	if (!wait_for_holders_to_exit(query, revoked, last))
 		tool_dief(TOOL_TEMPFAIL,
-		          "'%s' is still held: its processes were asked to end, and have not yet; "
-		          "'dlock who' as root shows them",
+		          "'%s' is still held: its processes were signalled but have not exited; "
+		          "run 'dlock who' as root to see them",
 		          name);
 	return TOOL_OK;
 }

@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "audit.h"
-#include "holder.h"
 #include "os/clock.h"
 #include "tool/out.h"
 

@@ -5,7 +5,6 @@
 
 #include "base/json/json_out.h"
 #include "dlock/dir/file_floor.h"
-#include "os/rand.h"
 #include "tool/control_chars.h"
 #include "tool/service_dir.h"
 #include "tool/store/key.h"
@@ -53,15 +52,13 @@ struct lock *open_own_lock(const struct store_target *target, const char *name, 
 {
 	static char owner[ID_HEX_LEN + 1];
 	static struct buf holder;
-	unsigned char id[ID_LEN];
 
 	buf_clear(&holder);
 	buf_add_char(&holder, '{');
 	json_add_str(&holder, "name", name);
 	buf_add_char(&holder, '}');
-	if (buf_ok(&holder, e) < 0 || rand_bytes(id, sizeof(id), e) < 0)
+	if (buf_ok(&holder, e) < 0 || lock_make_owner(owner, e) < 0)
 		return NULL;
-	id_put_hex(owner, id);
 	return open_lock_at(
 	    target,
 	    &(struct lock_options){

@@ -12,6 +12,7 @@
 
 #include "backoff.h"
 #include "base/container_of.h"
+#include "base/count.h"
 #include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
@@ -286,13 +287,37 @@ static enum retry_decision prepare_retry(const struct retry_loop *t, int64_t pau
 }
 
 /*
+ * Returns the name of the command for messages, skipping shoal's own wrappers.  In `backoff --
+ * tally time X -- job`, it is the job that has failed, and not tally.
+ */
+static const char *innermost_command_name(char *const *words)
+{
+	static const char *const wrappers[] = {"dcache", "jlog", "span", "tally", "vigil"};
+	const char *name = *words;
+
+	for (; words[0] != NULL && words[1] != NULL; words++) {
+		bool is_wrapper;
+
+		if (strcmp(*words, "--") != 0)
+			continue;
+		is_wrapper = find_guard_spec(name) != NULL;
+		for (size_t i = 0; i < COUNT(wrappers); i++)
+			is_wrapper |= strcmp(name, wrappers[i]) == 0;
+		if (!is_wrapper)
+			break;
+		name = words[1];
+	}
+	return name;
+}
+
+/*
  * Counts the final decision, and sets the message that explains why backoff gave up.  If only one
  * attempt was allowed, the exit status is explanation enough.
  */
 static void record_final_decision(const struct retry_loop *t, enum retry_decision decision,
                                   struct guard_result *ret)
 {
-	const char *command = t->c->command[0];
+	const char *command = innermost_command_name(t->c->command);
 	const char *name = t->b->link.name;
 	uint32_t tries = t->state.tries;
 	struct err why = {0};

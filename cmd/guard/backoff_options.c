@@ -149,13 +149,8 @@ static bool parse_backoff_option(struct backoff_link *b, const struct opts *o, i
 
 static const struct verb verbs[] = {STATUS_VERB("backoff"), {0}};
 
-static const struct tool_spec backoff_verbs = {
-    .name = "backoff",
-    .synopsis = "VERB [ARGUMENT]...",
-    .summary = "retry a command until it succeeds",
-    .verbs = verbs,
-    .statuses = guard_statuses,
-};
+static const struct tool_spec backoff_verbs =
+    GUARD_VERBS("backoff", "retry a command until it succeeds", verbs);
 
 static int backoff_main(struct opts *o)
 {

@@ -63,9 +63,8 @@ void add_breaker_json_members(struct buf *line, const char *name, const struct b
 	json_add_u64_string(line, "calls", b->calls);
 	json_add_u64_string(line, "failures", b->failures);
 	json_add_u64_string(line, "refused", b->refused);
-	if (b->changed_wall_ns != 0) {
+	if (b->changed_wall_ns != 0)
 		json_add_time(line, "changed", b->changed_wall_ns);
-	}
 }
 
 static void print_breaker_json(const char *name, const struct breaker_store *s)
@@ -80,9 +79,8 @@ static void print_breaker_json(const char *name, const struct breaker_store *s)
 static void add_breaker_counter_cell(struct table *t, uint64_t value)
 {
 	char digits[TEXT_U64_LEN];
-	const size_t len = text_put_u64(digits, value);
 
-	table_add(t, digits, len);
+	table_add(t, digits, text_put_u64(digits, value));
 }
 
 static void add_breaker_row(struct table *t, const char *name, const struct breaker_store *s)

@@ -430,13 +430,8 @@ void find_bulkhead_store(const char *given, struct store_target *ret)
 
 static const struct verb verbs[] = {STATUS_VERB("bulkhead"), {0}};
 
-static const struct tool_spec bulkhead_verbs = {
-    .name = "bulkhead",
-    .synopsis = "VERB [ARGUMENT]...",
-    .summary = "limit how many commands run at once",
-    .verbs = verbs,
-    .statuses = guard_statuses,
-};
+static const struct tool_spec bulkhead_verbs =
+    GUARD_VERBS("bulkhead", "limit how many commands run at once", verbs);
 
 static int bulkhead_main(struct opts *o)
 {

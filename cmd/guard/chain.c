@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/deadline.h"
+#include "dlock/lock.h"
 #include "guard.h"
 #include "os/clock.h"
-#include "os/rand.h"
 #include "os/wait.h"
 #include "tool/trace/new_span.h"
 #include "tool/wrap/due_env.h"
@@ -204,13 +204,10 @@ void chain_run_inner(struct chain *c, const struct chain_link *l, struct guard_r
 
 void chain_make_id(char ret[ID_HEX_LEN + 1])
 {
-	unsigned char id[ID_LEN];
 	struct err e;
 
-	if (rand_bytes(id, sizeof(id), &e) < 0)
+	if (lock_make_owner(ret, &e) < 0)
 		tool_fail(&e);
-	id_put_hex(ret, id);
-	ret[ID_HEX_LEN] = '\0';
 }
 
 static void open_chain(struct chain *c)

@@ -166,13 +166,8 @@ static const struct verb verbs[] = {
     {0},
 };
 
-static const struct tool_spec deadline_verbs = {
-    .name = "deadline",
-    .synopsis = "VERB [ARGUMENT]...",
-    .summary = "end a command that takes too long",
-    .verbs = verbs,
-    .statuses = guard_statuses,
-};
+static const struct tool_spec deadline_verbs =
+    GUARD_VERBS("deadline", "end a command that takes too long", verbs);
 
 static int deadline_main(struct opts *o)
 {

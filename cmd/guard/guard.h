@@ -288,6 +288,13 @@ enum { OPT_METRICS = OPT_LONG, OPT_STATUS_FD, GUARD_OPTIONS };
 		OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step" \
 	}
 
+/* The initializer of the tool_spec for a guard's table of verbs. */
+#define GUARD_VERBS(tool, text, table)                                               \
+	{                                                                            \
+		.name = (tool), .synopsis = "VERB [ARGUMENT]...", .summary = (text), \
+		.verbs = (table), .statuses = guard_statuses                         \
+	}
+
 /* Works like opts_next(), but handles the common options itself. */
 int next_guard_option(struct opts *o);
 

@@ -256,7 +256,6 @@ static bool bypass_rate_limit(const struct ratelimit_link *r, const struct err *
 static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link *r,
                                     const struct err *e, struct guard_result *ret)
 {
-
 	count_ratelimit_outcome(r, "away", 0);
 	if (chain_deadline_passed(c, ret))
 		return false;
@@ -268,9 +267,8 @@ static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link
 	                          .refused = e->code == RATE_UNAVAILABLE || e->code == RATE_BUSY};
 	guard_result_set_message(
 	    ret, r->link.name,
-	    "'%s' was not run, because the rate limit '%s' cannot be checked: "
-	    "%s%s",
-	    c->command[0], r->name, e->msg,
+	    "'%s' was not run, because the rate limit '%s' cannot be checked: %s%s", c->command[0],
+	    r->name, e->msg,
 	    is_access_denied(e) ? "" : "; use '--on-away run' to run the command anyway");
 	return false;
 }
@@ -478,13 +476,8 @@ static const struct verb verbs[] = {
     {0},
 };
 
-static const struct tool_spec verbs_spec = {
-    .name = "ratelimit",
-    .synopsis = "VERB [ARGUMENT]...",
-    .summary = "limit how often a command runs",
-    .verbs = verbs,
-    .statuses = guard_statuses,
-};
+static const struct tool_spec verbs_spec =
+    GUARD_VERBS("ratelimit", "limit how often a command runs", verbs);
 
 /* ---- The command line */
 

@@ -116,8 +116,8 @@ static int show_breaker_status(struct status_view *v, struct breaker_store *s, c
 	if (found != READ_FOUND)
 		return found == READ_STORE_FAILED ? -1 : 0;
 	l.state = breaker_state_name(s, &l.wait_ns);
-	buf_printf(&l.details, "%ju of %ju calls failed, %ju refused", (uintmax_t)s->b.failures,
-	           (uintmax_t)s->b.calls, (uintmax_t)s->b.refused);
+	buf_printf(&l.details, "%ju of %ju call%s failed, %ju refused", (uintmax_t)s->b.failures,
+	           (uintmax_t)s->b.calls, s->b.calls == 1 ? "" : "s", (uintmax_t)s->b.refused);
 	buf_add_str(&l.members, "{\"guard\":\"breaker\"");
 	add_breaker_json_members(&l.members, name, s);
 	emit_guard_status_line(v, &l);
@@ -155,7 +155,8 @@ static void show_budget_status(struct status_view *v, int dir, const char *name)
 	if (!state_file_read(dir, name, BUDGET_SUFFIX, &b, sizeof(b)) || !budget_is_valid(&b))
 		return;
 	l.state = b.left < PERCENT_WHOLE ? "empty" : "free";
-	buf_printf(&l.details, "%u retries left", b.left / PERCENT_WHOLE);
+	buf_printf(&l.details, "%u %s left", b.left / PERCENT_WHOLE,
+	           b.left / PERCENT_WHOLE == 1 ? "retry" : "retries");
 	add_common_guard_json(&l);
 	json_add_u64(&l.members, "tries", b.left / PERCENT_WHOLE);
 	emit_guard_status_line(v, &l);

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "dlock/store.h"
 #include "os/clock.h"
+#include "os/rand.h"
 #include "os/wait.h"
 
 int lock_check_name(const char *name, struct err *e)
@@ -30,6 +31,17 @@ int lock_check_name(const char *name, struct err *e)
 	for (size_t i = 0; i < len; i++)
 		if ((unsigned char)name[i] < ' ' || name[i] == 0x7f)
 			return err_set(e, EINVAL, "the name of a lock has a control character");
+	return 0;
+}
+
+int lock_make_owner(char ret[ID_HEX_LEN + 1], struct err *e)
+{
+	unsigned char id[ID_LEN];
+
+	if (rand_bytes(id, sizeof(id), e) < 0)
+		return -1;
+	id_put_hex(ret, id);
+	ret[ID_HEX_LEN] = '\0';
 	return 0;
 }
 

@@ -31,6 +31,7 @@
 #include "base/buf.h"
 #include "base/crypt.h"
 #include "base/err.h"
+#include "base/id.h"
 #include "base/span.h"
 #include "base/url/url.h"
 #include "dlock/error.h"
@@ -130,6 +131,9 @@ struct lock {
  * reason.
  */
 int lock_check_name(const char *name, struct err *e);
+
+/* Writes a new random id for lock_options.owner, with its NUL. */
+int lock_make_owner(char ret[ID_HEX_LEN + 1], struct err *e);
 
 /* Returns true if a directory store takes the name as a path; see lock_options.locks_path. */
 bool lock_name_is_path(const char *name);

@@ -111,21 +111,16 @@ static int rate_redis_bad_reply(struct err *e)
 	return err_set(e, EBADMSG, "redis: unexpected reply to the rate limit script");
 }
 
-static void format_script_number(char to[NUMBER], int64_t v)
-{
-	to[text_put_u64(to, (uint64_t)v)] = '\0';
-}
-
 static int rate_redis_reserve(struct rate_store *s, struct rate_turn *t, int64_t deadline_ns,
                               struct err *e)
 {
-	char interval[NUMBER], burst[NUMBER], step[NUMBER], max[NUMBER];
+	char interval[NUMBER] = "", burst[NUMBER] = "", step[NUMBER] = "", max[NUMBER] = "";
 	const redisReply *r;
 
-	format_script_number(interval, t->rules.interval_ns);
-	format_script_number(burst, t->rules.burst);
-	format_script_number(step, (t->rules.interval_ns + NS_PER_US - 1) / NS_PER_US);
-	format_script_number(max, t->max_ns / NS_PER_US);
+	text_put_u64(interval, (uint64_t)t->rules.interval_ns);
+	text_put_u64(burst, t->rules.burst);
+	text_put_u64(step, (uint64_t)((t->rules.interval_ns + NS_PER_US - 1) / NS_PER_US));
+	text_put_u64(max, (uint64_t)(t->max_ns / NS_PER_US));
 	r = run_rate_script(s, reserve_script, t->name,
 	                    (const char *[]){interval, burst, step, max,
 	                                     redis_eviction_argument(s->options.url), NULL},
@@ -133,9 +128,8 @@ static int rate_redis_reserve(struct rate_store *s, struct rate_turn *t, int64_t
 	if (r == NULL)
 		return -1;
 	if (r->type != REDIS_REPLY_ARRAY || r->elements < 2 ||
-	    r->element[0]->type != REDIS_REPLY_INTEGER)
-		return rate_redis_bad_reply(e);
-	if (r->element[1]->type != REDIS_REPLY_INTEGER || r->element[1]->integer < 0)
+	    r->element[0]->type != REDIS_REPLY_INTEGER ||
+	    r->element[1]->type != REDIS_REPLY_INTEGER || r->element[1]->integer < 0)
 		return rate_redis_bad_reply(e);
 	if (ckd_mul(&t->wait_ns, (int64_t)r->element[1]->integer, NS_PER_US))
 		t->wait_ns = INT64_MAX;

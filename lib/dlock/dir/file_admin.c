@@ -11,7 +11,6 @@
 #include <sys/inotify.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "dlock/dir/file_identity.h"
 #include "dlock/dir/file_token.h"
 #include "dlock/once.h"
@@ -228,15 +227,11 @@ int dir_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_n
 
 int dir_lock_remove(struct lock *l, struct err *e)
 {
-	/* Most locks do not have these files, so errors are ignored. */
-	static const char *const suffixes[] = {".waits", ".shares"};
 	const struct dir_lock *f = (struct dir_lock *)l;
-	char name[SIDE_NAME_SIZE];
 
-	for (size_t i = 0; i < COUNT(suffixes); i++) {
-		dir_lock_side_name(name, f, suffixes[i]);
-		(void)f->io->unlinkat(f->dir, name);
-	}
+	/* Most locks do not have these files, so errors are ignored. */
+	(void)f->io->unlinkat(f->dir, dir_lock_side_name(f, "", ".waits").text);
+	(void)f->io->unlinkat(f->dir, dir_lock_side_name(f, "", ".shares").text);
 	file_identity_unlink_second(f);
 	return f->io->unlinkat(f->dir, f->name) < 0 ? err_sys(e, "remove '%s'", f->name) : 0;
 }

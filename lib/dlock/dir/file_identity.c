@@ -2,8 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "base/text.h"
@@ -13,56 +11,41 @@
 #include "os/mount/inode.h"
 #include "os/mount/tmpfiles.h"
 
-#define SUFFIX    ".last"
-#define NAME_SIZE (LOCK_STEM_SIZE + sizeof(SUFFIX))
-
-static void format_second_name(char to[NAME_SIZE], const struct dir_lock *f)
+static struct side_name second_name(const struct dir_lock *f)
 {
-	int stem = (int)(strlen(f->name) - strlen(FILE_SUFFIX));
-
-	snprintf(to, NAME_SIZE, ".%.*s" SUFFIX, stem, f->name);
+	return dir_lock_side_name(f, ".", ".last");
 }
 
 /* ---- The second name */
 
 int file_identity_restore_name(const struct dir_lock *f, struct err *e)
 {
-	char second_name[NAME_SIZE];
-
 	if (!f->lock.options.restores_file)
 		return 0;
-	format_second_name(second_name, f);
-	if (f->io->linkat(f->dir, second_name, f->dir, f->name) == 0 || errno == EEXIST)
+	if (f->io->linkat(f->dir, second_name(f).text, f->dir, f->name) == 0 || errno == EEXIST)
 		return 1;
-	return errno == ENOENT ? 0 : err_sys(e, "link '%s' to '%s'", second_name, f->name);
+	return errno == ENOENT ? 0 : err_sys(e, "link '%s' to '%s'", second_name(f).text, f->name);
 }
 
 void file_identity_link_second(const struct dir_lock *f)
 {
-	char second_name[NAME_SIZE];
-
-	if (!f->lock.options.restores_file)
-		return;
-	format_second_name(second_name, f);
-	(void)f->io->linkat(f->dir, f->name, f->dir, second_name);
+	if (f->lock.options.restores_file)
+		(void)f->io->linkat(f->dir, f->name, f->dir, second_name(f).text);
 }
 
 void file_identity_unlink_second(const struct dir_lock *f)
 {
-	char second_name[NAME_SIZE];
-
-	format_second_name(second_name, f);
-	(void)f->io->unlinkat(f->dir, second_name);
+	(void)f->io->unlinkat(f->dir, second_name(f).text);
 }
 
 /*
  * Raises f->last_token past the tokens of the file that has the second name, when that is a
  * different file.  This happens if only one of the two names was restored from a backup.
  */
-static int skip_tokens_of_second_file(struct dir_lock *f, const char *second_name, struct err *e)
+static int skip_tokens_of_second_file(struct dir_lock *f, struct err *e)
 {
 	char bytes[FILE_SIZE];
-	int fd = file_open(f->io, f->dir, second_name, O_RDONLY | O_NOFOLLOW, 0, e);
+	int fd = file_open(f->io, f->dir, second_name(f).text, O_RDONLY | O_NOFOLLOW, 0, e);
 	ssize_t n = fd < 0 ? -1 : file_read_at(f->io, fd, bytes, sizeof(bytes), 0, e);
 
 	file_close(f->io, fd);
@@ -138,7 +121,6 @@ static void skip_overwritten_tokens(struct dir_lock *f, uint64_t now)
 
 int file_identity_raise_token(struct dir_lock *f, struct err *e)
 {
-	char second_name[NAME_SIZE];
 	struct stat first, second;
 	uint64_t now = (uint64_t)(clock_wall_ns() / CLOCK_NS_PER_MS);
 	bool has_identity;
@@ -155,14 +137,13 @@ int file_identity_raise_token(struct dir_lock *f, struct err *e)
 		f->last_token = now;
 	if (!f->lock.options.restores_file)
 		return 0;
-	format_second_name(second_name, f);
-	if (fstatat(f->dir, second_name, &second, AT_SYMLINK_NOFOLLOW) < 0) {
+	if (fstatat(f->dir, second_name(f).text, &second, AT_SYMLINK_NOFOLLOW) < 0) {
 		f->needs_identity = true;
 		return 0;
 	}
 	if (fstat(f->lock.fd, &first) < 0)
 		return err_sys(e, "stat '%s'", f->name);
-	return first.st_ino == second.st_ino ? 0 : skip_tokens_of_second_file(f, second_name, e);
+	return first.st_ino == second.st_ino ? 0 : skip_tokens_of_second_file(f, e);
 }
 
 void file_identity_update(struct dir_lock *f)
@@ -183,17 +164,13 @@ void file_identity_update(struct dir_lock *f)
 
 /* ---- Replaced files */
 
-/*
- * Writes the lock file's second name to `second_name`, and returns the inode that has this name, or
- * 0 if there is none.
- */
-static ino_t inode_of_second_name(const struct dir_lock *f, char second_name[NAME_SIZE])
+/* Returns the inode that has the lock file's second name, or 0 if there is none. */
+static ino_t inode_of_second_name(const struct dir_lock *f)
 {
 	struct stat st;
 
-	format_second_name(second_name, f);
 	return f->lock.options.restores_file &&
-	               fstatat(f->dir, second_name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
+	               fstatat(f->dir, second_name(f).text, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
 	               S_ISREG(st.st_mode)
 	           ? st.st_ino
 	           : 0;
@@ -205,8 +182,7 @@ static ino_t inode_of_second_name(const struct dir_lock *f, char second_name[NAM
  */
 static bool is_unused_lock_file(const struct dir_lock *f, int fd)
 {
-	char second_name[NAME_SIZE];
-	const ino_t second = inode_of_second_name(f, second_name);
+	const ino_t second = inode_of_second_name(f);
 	struct err ignored;
 	struct stat st;
 	bool has_identity;
@@ -221,8 +197,7 @@ static bool is_unused_lock_file(const struct dir_lock *f, int fd)
  */
 static int open_held_predecessor(const struct dir_lock *f, int current)
 {
-	char second_name[NAME_SIZE];
-	const ino_t second = inode_of_second_name(f, second_name);
+	const ino_t second = inode_of_second_name(f);
 	struct err ignored;
 	struct stat own;
 
@@ -230,7 +205,7 @@ static int open_held_predecessor(const struct dir_lock *f, int current)
 		return -1;
 	if (second != 0 && second != own.st_ino) {
 		const int fd =
-		    file_open(f->io, f->dir, second_name, O_RDWR | O_NOFOLLOW, 0, &ignored);
+		    file_open(f->io, f->dir, second_name(f).text, O_RDWR | O_NOFOLLOW, 0, &ignored);
 
 		if (fd >= 0 && file_is_locked(fd, LOCK_BYTE))
 			return fd;
@@ -238,8 +213,10 @@ static int open_held_predecessor(const struct dir_lock *f, int current)
 	}
 	if (f->skips_search)
 		return -1;
-	return replaced_file_find_and_open(&(struct replaced_search){
-	    .current = current, .alias = second_name, .except = own.st_ino, .byte = LOCK_BYTE});
+	return replaced_file_find_and_open(&(struct replaced_search){.current = current,
+	                                                             .alias = second_name(f).text,
+	                                                             .except = own.st_ino,
+	                                                             .byte = LOCK_BYTE});
 }
 
 static bool has_held_predecessor(const struct dir_lock *f, int current)

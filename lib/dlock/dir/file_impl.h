@@ -27,6 +27,10 @@
 #define SIDE_NAME_SIZE (FILE_NAME_SIZE + 8)
 #define FILE_MODE      0600
 
+struct side_name {
+	char text[SIDE_NAME_SIZE];
+};
+
 struct dir_lock {
 	struct lock lock;
 	const struct io *io;
@@ -74,8 +78,9 @@ static inline bool dir_lock_is_shared(const struct dir_lock *f)
 
 void dir_lock_file_name(char to[FILE_NAME_SIZE], const char *name);
 
-/* Builds the name of a file that belongs to the lock, by replacing FILE_SUFFIX with `suffix`. */
-void dir_lock_side_name(char to[SIDE_NAME_SIZE], const struct dir_lock *f, const char *suffix);
+/* Returns the name of a file that belongs to the lock: its stem between a prefix and a suffix. */
+struct side_name dir_lock_side_name(const struct dir_lock *f, const char *prefix,
+                                    const char *suffix);
 
 /* Returns true if a file name consists of the stem of a lock and this suffix. */
 bool dir_lock_is_file_of(const char *file, const char *suffix);

@@ -1,4 +1,4 @@
-/* file_move: what a directory contributes to moving its locks to or from another store. */
+/* file_move: implements the export and import of locks for a directory. */
 #include <stdio.h>
 #include <string.h>
 

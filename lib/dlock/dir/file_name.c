@@ -11,11 +11,14 @@ void dir_lock_file_name(char to[FILE_NAME_SIZE], const char *name)
 	memcpy(to + strlen(to), FILE_SUFFIX, sizeof(FILE_SUFFIX));
 }
 
-void dir_lock_side_name(char to[SIDE_NAME_SIZE], const struct dir_lock *f, const char *suffix)
+struct side_name dir_lock_side_name(const struct dir_lock *f, const char *prefix,
+                                    const char *suffix)
 {
-	int stem = (int)(strlen(f->name) - strlen(FILE_SUFFIX));
+	const int stem = (int)(strlen(f->name) - strlen(FILE_SUFFIX));
+	struct side_name name;
 
-	snprintf(to, SIDE_NAME_SIZE, "%.*s%s", stem, f->name, suffix);
+	snprintf(name.text, sizeof(name.text), "%s%.*s%s", prefix, stem, f->name, suffix);
+	return name;
 }
 
 bool dir_lock_is_file_of(const char *file, const char *suffix)

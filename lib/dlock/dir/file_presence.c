@@ -27,14 +27,13 @@ static off_t presence_lock_byte(enum presence_kind kind, int page)
 static int open_presence_file(enum presence_kind kind, const struct dir_lock *f, int flags,
                               struct err *e)
 {
-	char name[SIDE_NAME_SIZE];
+	const struct side_name name = dir_lock_side_name(f, "", suffixes[kind]);
 
-	dir_lock_side_name(name, f, suffixes[kind]);
 	/* Without O_EXCL, the umask could keep the other users of a shared lock out. */
 	if ((flags & O_CREAT) != 0 && f->lock.options.mode != 0)
-		file_close(f->io, file_open(f->io, f->dir, name, O_RDWR | O_CREAT | O_EXCL,
+		file_close(f->io, file_open(f->io, f->dir, name.text, O_RDWR | O_CREAT | O_EXCL,
 		                            f->lock.options.mode, e));
-	return file_open(f->io, f->dir, name, flags | O_NOFOLLOW, FILE_MODE, e);
+	return file_open(f->io, f->dir, name.text, flags | O_NOFOLLOW, FILE_MODE, e);
 }
 
 /*

@@ -38,9 +38,9 @@ int dir_lock_read_slots(struct dir_lock *f, struct err *e)
 		return 0;
 	return err_set(e, LOCK_DAMAGED,
 	               "'%s' is damaged, so its last fencing token is not known; remove it and "
-	               "'.%.*s.last', and write the output of 'date +%%s000' to '" FILE_FLOOR_NAME
+	               "'%s', and write the output of 'date +%%s000' to '" FILE_FLOOR_NAME
 	               "' so that tokens keep increasing",
-	               f->name, (int)(strlen(f->name) - strlen(FILE_SUFFIX)), f->name);
+	               f->name, dir_lock_side_name(f, ".", ".last").text);
 }
 
 /*

@@ -14,7 +14,6 @@
 #include "os/fd_message.h"
 #include "os/proc/detached.h"
 #include "os/proc/proc.h"
-#include "os/rand.h"
 #include "os/wait.h"
 
 #define RELEASE_TIMEOUT_MS 5000
@@ -285,13 +284,8 @@ static int fork_keeper(struct keeper *k, struct err *e)
 
 static int choose_owner(struct lock_keeper *k, int64_t ttl_ns, struct err *e)
 {
-	unsigned char id[ID_LEN];
-
 	*k = (struct lock_keeper){.fd = -1, .ttl_ns = ttl_ns / CLOCK_NS_PER_MS * CLOCK_NS_PER_MS};
-	if (rand_bytes(id, sizeof(id), e) < 0)
-		return -1;
-	id_put_hex(k->owner, id);
-	return 0;
+	return lock_make_owner(k->owner, e);
 }
 
 int lock_keeper_start(struct lock_keeper *k, const struct url *url, int64_t ttl_ns, struct err *e)

@@ -34,7 +34,7 @@
 #define INDEX_LEN  20
 #define PREFIX_MAX (sizeof(QUEUES) - 1 + LOCK_NAME_MAX + HASH_LEN + 2)
 
-static_assert(PREFIX_MAX + INDEX_LEN == RAFTD_QUEUE_KEY_MAX, "a place has room");
+static_assert(PREFIX_MAX + INDEX_LEN == RAFTD_QUEUE_KEY_MAX, "a queue key fits");
 
 static void format_queue_prefix(char to[PREFIX_MAX + 1], const struct raftd_lock *h)
 {
@@ -46,9 +46,7 @@ static void format_queue_prefix(char to[PREFIX_MAX + 1], const struct raftd_lock
 	hash_blake2b_256(o->name, strlen(o->name), hash);
 	for (size_t i = 0; i < HASH_LEN / 2; i++, p += 2)
 		text_put_hex(p, hash[i], 2);
-	*p++ = '/';
-	*p++ = o->shared ? 's' : o->seats > 0 ? 'n' : 'x';
-	*p = '\0';
+	snprintf(p, sizeof("/x"), "/%s", lock_mode_letter(&h->lock));
 }
 
 /* ---- Finding the earlier waiters */

@@ -93,7 +93,7 @@ static int redis_format_process_list(const redisReply *reply, struct buf *ret,
 			return redis_bad_reply(e);
 		if (text_u64(at[1]->str, 0, INT64_MAX, &left, &ignored) < 0)
 			left = INT64_MAX;
-		*ret_least_ms = (int64_t)left < *ret_least_ms ? (int64_t)left : *ret_least_ms;
+		*ret_least_ms = lock_min_ns(*ret_least_ms, (int64_t)left);
 		lock_format_holder(ret, token, left == INT64_MAX ? -1 : (int64_t)left,
 		                   (struct span){at[2]->str, (size_t)at[2]->len});
 	}
@@ -145,7 +145,7 @@ int redis_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 
 	/* After a failed request, the same address may lead to another server. */
 	if (r->conn == NULL || r->repeated || redis_is_subscriber_outdated(r))
-		redis_close_subscriber(r);
+		redis_disconnect(&r->subscriber);
 	if (r->subscriber == NULL)
 		return redis_subscribe(r, true, "taken", e);
 	deadline_ns = lock_min_ns(deadline_ns, wait_deadline_ms(WATCH_CHECK_MS));
@@ -175,8 +175,7 @@ int redis_force_release(struct lock *l, struct span record, int64_t deadline_ns,
 	struct redis_lock *r = (struct redis_lock *)l;
 	char text[LOCK_RECORD_MAX + 1];
 
-	memcpy(text, record.p, record.len);
-	text[record.len] = '\0';
+	snprintf(text, sizeof(text), "%.*s", (int)record.len, record.p);
 	if (redis_is_cluster(r))
 		return force_release_in_cluster(r, text, deadline_ns, e);
 	return redis_run_int_script(r, redis_force_script,

@@ -182,10 +182,8 @@ int redis_await_message(struct redis_lock *r, int64_t until_ns, struct err *e);
 /* Returns true if the lock has moved to another server than the one on which we are subscribed. */
 bool redis_is_subscriber_outdated(const struct redis_lock *r);
 
-void redis_close_subscriber(struct redis_lock *r);
-
-/* Closes both connections. */
-void redis_disconnect(struct redis_lock *r);
+/* Closes a connection, if it is open, and sets *links to NULL. */
+void redis_disconnect(struct redis_links **links);
 
 /* ---- Waiting (redis_queue.c) */
 

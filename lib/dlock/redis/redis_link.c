@@ -68,7 +68,7 @@ int redis_bad_reply(struct err *e)
 
 /* ---- Connections */
 
-static void close_lock_connection(struct redis_links **links)
+void redis_disconnect(struct redis_links **links)
 {
 	if (*links != NULL)
 		redis_links_close(*links);
@@ -83,7 +83,7 @@ static int open_lock_connection(struct redis_lock *r, struct redis_links **links
 		return err_set(e, ENOMEM, "out of memory");
 	(*links)->seeds = &r->seeds;
 	if (redis_links_open(*links, r->url, e) < 0) {
-		close_lock_connection(links);
+		redis_disconnect(links);
 		return -1;
 	}
 	(*links)->all.never_reconnects = true; /* redis_send_with_retry() does the reconnecting. */
@@ -99,17 +99,6 @@ bool redis_is_subscriber_outdated(const struct redis_lock *r)
 {
 	return r->conn != NULL && r->subscriber != NULL &&
 	       strcmp(redis_links_address(r->conn, 0), redis_links_address(r->subscriber, 0)) != 0;
-}
-
-void redis_close_subscriber(struct redis_lock *r)
-{
-	close_lock_connection(&r->subscriber);
-}
-
-void redis_disconnect(struct redis_lock *r)
-{
-	close_lock_connection(&r->subscriber);
-	close_lock_connection(&r->conn);
 }
 
 /* ---- Commands */
@@ -138,7 +127,7 @@ static const redisReply *redis_send_lock_request(struct redis_lock *r, struct re
 	r->must_resubscribe |= e->code == LOCK_UNREACHABLE;
 	/* A slow lookup gets more time in the next call. */
 	if (e->code != LOCK_UNREACHABLE || !redis_links_is_resolving(*links))
-		close_lock_connection(links);
+		redis_disconnect(links);
 	return NULL;
 }
 
@@ -203,7 +192,7 @@ int redis_scan_locks(struct redis_lock *r, struct redis_keys *ret, int64_t deadl
 		redis_map_failure(r, r->conn, e);
 	else
 		redis_links_convert_error(e, LOCK_UNREACHABLE);
-	close_lock_connection(&r->conn);
+	redis_disconnect(&r->conn);
 	return -1;
 }
 
@@ -238,7 +227,7 @@ int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, 
 	q.args[q.count++] = span_str(other);
 	reply = redis_send_lock_request(r, &fresh, &q, lock_reply_deadline(), e);
 	/* Closing the old connection first could cost a waiter its place in the queue. */
-	redis_close_subscriber(r);
+	redis_disconnect(&r->subscriber);
 	r->subscriber = fresh;
 	r->must_resubscribe = false;
 	return reply != NULL ? 0 : -1;
@@ -250,6 +239,7 @@ int redis_await_message(struct redis_lock *r, int64_t until_ns, struct err *e)
 
 	if (n >= 0)
 		return n;
-	redis_close_subscriber(r); /* The next request shows whether the server is still there. */
+	redis_disconnect(
+	    &r->subscriber); /* The next request shows whether the server is still there. */
 	return 1;
 }

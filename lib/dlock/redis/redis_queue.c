@@ -132,7 +132,7 @@ static int wait_in_redis_queue(struct redis_lock *r, int64_t until_ns, struct er
 	int n;
 
 	if (redis_is_subscriber_outdated(r)) {
-		redis_close_subscriber(r);
+		redis_disconnect(&r->subscriber);
 		return 1;
 	}
 	if (r->must_resubscribe) /* The caller's next attempt reports an outage. */

@@ -43,9 +43,7 @@
  * request returns the same token.  With options.in_order, an earlier waiter also blocks the
  * request, but only briefly, because that waiter is about to acquire the lock or has died.
  *
- * Redis has only a wall clock.  If that is set forward, all locks appear expired until their
- * holders renew them.  A client that has sent an earlier request therefore passes its own estimate
- * of the server's time (estimate_server_time()), and a lease expires only if both times agree.
+ * The last argument is the result of estimate_server_time().
  */
 const char redis_acquire_script[] = REDIS_NOW REDIS_QUEUE_FUNCTIONS
     "local all, rest = redis.call('HGETALL', KEYS[1]), -1 "
@@ -191,7 +189,7 @@ static int parse_acquire_reply(struct redis_lock *r, int64_t asked_ns, const red
 		return redis_bad_reply(e);
 	if (got) {
 		r->queue_refresh_ns = 0;
-		redis_close_subscriber(r);
+		redis_disconnect(&r->subscriber);
 		on_death_cancel(&r->on_death);
 	} else {
 		r->blocker_expiry_ns = wait_deadline_ms(at[1]->integer + REDIS_EXPIRY_MARGIN_MS);
@@ -245,7 +243,8 @@ static void redis_close(struct lock *l)
 
 	redis_leave_queue(r);
 	on_death_cancel(&r->on_death);
-	redis_disconnect(r);
+	redis_disconnect(&r->subscriber);
+	redis_disconnect(&r->conn);
 }
 
 static int redis_open(struct lock *l, const struct url *url, struct err *e)

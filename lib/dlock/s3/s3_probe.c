@@ -12,7 +12,6 @@
 
 #include "dlock/s3/s3_lock_impl.h"
 #include "os/proc/detached.h"
-#include "os/rand.h"
 
 #define PROBE_NAME ".dlock-probe"
 #define WRONG_ETAG "\"00000000000000000000000000000000\""
@@ -35,20 +34,18 @@ static int read_probe(struct s3_probe *p, struct err *e)
 
 static int write_probe(const struct s3_probe *p, const char *if_version, struct err *e)
 {
-	unsigned char nonce[ID_LEN];
-	char text[ID_HEX_LEN];
+	char nonce[ID_HEX_LEN + 1];
 	const struct s3_request r = {.method = "PUT",
 	                             .name = PROBE_NAME,
-	                             .body = {text, sizeof(text)},
+	                             .body = {nonce, ID_HEX_LEN},
 	                             .if_version = if_version,
 	                             .has_bare_etag = p->has_bare_etag,
 	                             .deadline_ns = p->deadline_ns};
 	struct s3_reply reply;
 	int n;
 
-	if (rand_bytes(nonce, sizeof(nonce), e) < 0)
+	if (lock_make_owner(nonce, e) < 0)
 		return -1;
-	id_put_hex(text, nonce);
 	for (uint32_t attempt = 1; (n = s3_call(p->s3, &r, &reply, e)) < 0; attempt++) {
 		s3_lock_fail(e);
 		if (!lock_error_is_transient(e) || !s3_lock_await_retry(attempt, p->deadline_ns))
