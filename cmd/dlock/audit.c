@@ -35,7 +35,7 @@ static void audit_add_current_user(struct buf *out)
 	audit_add_string(out, "user", user != NULL ? user->pw_name : "unknown");
 	if (sudo_user != NULL)
 		audit_add_string(out, "sudo_user", sudo_user);
-	json_add_str(out, "host", own_host_name());
+	json_add_str(out, "host", holder_host_name());
 	json_add_u64(out, "pid", (uint64_t)getpid());
 	buf_add_char(out, '}');
 }

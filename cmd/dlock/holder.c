@@ -18,7 +18,7 @@
 #define JOB_URL_MAX 200
 #define COMMAND_MAX 256 /* Maximum number of bytes of the command line in a description. */
 
-const char *own_host_name(void)
+const char *holder_host_name(void)
 {
 	static char host[HOST_MAX + 1];
 
@@ -81,7 +81,7 @@ void holder_describe(const struct dlock_job *job, const char *name,
 	buf_add_char(ret, '{');
 	json_add_str(ret, "name", name);
 	json_add_span(ret, "owner", (struct span){owner, ID_HEX_LEN});
-	json_add_str(ret, "host", own_host_name());
+	json_add_str(ret, "host", holder_host_name());
 	json_add_u64(ret, "pid", (uint64_t)getpid());
 	if (job->pid > 0)
 		json_add_u64(ret, "for", (uint64_t)job->pid);
@@ -248,7 +248,7 @@ bool holder_is_on_this_host(const struct holder *holder)
 {
 	const struct json_value value = json_each_find(&holder->json, "host");
 
-	return json_string_is(&value, own_host_name());
+	return json_string_is(&value, holder_host_name());
 }
 
 void holder_explain_refusal(const char *name, struct span lines, struct job_verdict *ret)

@@ -11,7 +11,7 @@
 #include "tool/wrap/job_verdict.h"
 
 /* Returns the name of this host, truncated to HOST_MAX bytes. */
-const char *own_host_name(void);
+const char *holder_host_name(void);
 
 /*
  * Appends the JSON object that describes this process as a lock holder.  A long command is

@@ -20,7 +20,9 @@ struct verb_options parse_verb_options(struct opts *o);
 /* Returns the only operand of a verb, which is the name of a lock.  Exits if it is missing. */
 const char *need_lock_name(const struct opts *o);
 
-/* Prints the rows, if there are any, under headings that are separated by spaces, and frees them. */
+/*
+ * Prints the rows, if there are any, under headings that are separated by spaces, and frees them.
+ */
 void print_verb_table(struct table *rows, const char *headings);
 
 /*

@@ -31,7 +31,7 @@ static void identify_call(char *const *command, struct once_call *ret)
 	     text.len == 0) &&
 	    clock_boot_id(boot_id, &ignored) == 0)
 		buf_add(&text, boot_id, sizeof(boot_id));
-	buf_printf(&text, "dlock --once %s %ju", own_host_name(), (uintmax_t)geteuid());
+	buf_printf(&text, "dlock --once %s %ju", holder_host_name(), (uintmax_t)geteuid());
 	hash_blake2b_256(text.data, text.len, digest);
 	ret->caller_id = le_get32(digest) | 1;
 	for (; *command != NULL; command++) {
@@ -274,7 +274,7 @@ static struct once_run make_ended_run(const struct lock_set *set, const struct j
 
 	return (struct once_run){.call = set->call,
 	                         .name = set->locks[0].name,
-	                         .host = own_host_name(),
+	                         .host = holder_host_name(),
 	                         .start = slot_start(set),
 	                         .ended_ns = clock_wall_ns(),
 	                         .status = verdict->status,

@@ -36,7 +36,7 @@ static int create_retry_after_file(struct retry_after_file *f, struct err *e)
 		return -1;
 	file_close(&io_os, fd);
 	snprintf(path, sizeof(path), "%s/" FILE_NAME, dir);
-	set_own_variable(VARIABLE, path);
+	set_guard_variable(VARIABLE, path);
 	return 0;
 }
 
@@ -59,7 +59,7 @@ void retry_after_open(struct retry_after_file *f)
 	if (f->is_created)
 		return;
 	warn_retry_after_ignored(f, &e);
-	set_own_variable(VARIABLE, "/dev/null");
+	set_guard_variable(VARIABLE, "/dev/null");
 }
 
 /* Opens the file only if it is regular.  A command may have replaced it, for example by a pipe. */
@@ -95,7 +95,7 @@ int64_t retry_after_close(struct retry_after_file *f)
 	const int64_t delay_ns = f->is_created ? read_retry_after_file(f) : 0;
 
 	workdir_close(&f->dir);
-	set_own_variable(VARIABLE, f->outer);
+	set_guard_variable(VARIABLE, f->outer);
 	free(f->outer);
 	return delay_ns;
 }

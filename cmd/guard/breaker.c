@@ -305,7 +305,7 @@ static void export_probe_ids(const char *outer, const char *own)
 
 	buf_printf(&ids, "%s%s%c", outer != NULL ? outer : "", own, '\0');
 	out_check_memory(&ids);
-	set_own_variable(PROBES_VARIABLE, ids.data);
+	set_guard_variable(PROBES_VARIABLE, ids.data);
 	buf_done(&ids);
 }
 

@@ -222,7 +222,7 @@ static void export_turn(const struct turn *turn)
 	buf_done(&own);
 	buf_add_char(&turns, '\0');
 	out_check_memory(&turns);
-	set_own_variable(TURN_VARIABLE, turns.data);
+	set_guard_variable(TURN_VARIABLE, turns.data);
 	buf_done(&turns);
 }
 

@@ -20,7 +20,7 @@ struct chain *current_chain(void)
 	return &chain;
 }
 
-void set_own_variable(const char *name, const char *value)
+void set_guard_variable(const char *name, const char *value)
 {
 	if ((value != NULL ? setenv(name, value, 1) : unsetenv(name)) < 0)
 		tool_dief(TOOL_OSERR, "out of memory");

@@ -144,7 +144,7 @@ struct chain_link {
 /* ---- chain.c */
 
 /* Sets a variable in our own environment, or removes it if `value` is NULL. */
-void set_own_variable(const char *name, const char *value);
+void set_guard_variable(const char *name, const char *value);
 
 void chain_make_id(char ret[ID_HEX_LEN + 1]);
 

@@ -50,7 +50,7 @@ static void pass_store_to_verb(const char *variable, const char *store)
 		store_target_find(&checked, &(struct store_rules){.kinds = STORE_ANY}, store);
 		store_target_done(&checked);
 	}
-	set_own_variable(variable, store);
+	set_guard_variable(variable, store);
 }
 
 int run_guard_verb(const struct opts *o, const char *store)

@@ -105,7 +105,9 @@ struct lock_options {
 struct lock {
 	const struct lock_store *store;
 	struct lock_options options;
-	/* The fencing token of our grant, or 0 before the grant or if the store issues no tokens. */
+	/*
+	 * The fencing token of our grant, or 0 before the grant or if the store issues no tokens.
+	 */
 	uint64_t token;
 	int64_t ttl_ns; /* Granted duration of the lease, or 0 if the lock does not expire. */
 	/*
@@ -114,9 +116,9 @@ struct lock {
 	 */
 	int64_t since_ns;
 	/*
-	 * In some stores, only a process that keeps trying can find out that a lease has expired.  If
-	 * the last lock_try_acquire() failed only because of holders that seem dead, this is the time
-	 * of clock_mono_ns() at which it can succeed.  Otherwise it is 0.
+	 * In some stores, only a process that keeps trying can find out that a lease has expired.
+	 * If the last lock_try_acquire() failed only because of holders that seem dead, this is the
+	 * time of clock_mono_ns() at which it can succeed.  Otherwise it is 0.
 	 */
 	int64_t takeover_ns;
 	/* A descriptor that keeps the lock until its last copy is closed in any process, or -1. */

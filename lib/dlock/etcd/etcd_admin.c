@@ -234,9 +234,9 @@ int etcd_watch(struct lock *l, int64_t deadline_ns, struct err *e)
 }
 
 /*
- * Moves a holder's key to a new lease that is never renewed, which keeps the key's place in the queue,
- * and ends the holder's own lease.  The new lease is then restarted, because the holder may have
- * renewed in between.
+ * Moves a holder's key to a new lease that is never renewed, which keeps the key's place in the
+ * queue, and ends the holder's own lease.  The new lease is then restarted, because the holder may
+ * have renewed in between.
  */
 static int etcd_revoke_grant(struct etcd_lock *c, const struct etcd_queue_entry *p,
                              int64_t deadline_ns, struct err *e)

@@ -344,9 +344,9 @@ static int create_session_like(struct raftd_lock *h, struct span other, struct b
 }
 
 /*
- * Moves a holder's key to a new session that is never renewed, and ends the holder's own session.  The
- * key's flags keep the holder's token.  The new session is then restarted, because the holder may
- * have renewed in between.
+ * Moves a holder's key to a new session that is never renewed, and ends the holder's own session.
+ * The key's flags keep the holder's token.  The new session is then restarted, because the holder
+ * may have renewed in between.
  */
 static int revoke_grant(struct raftd_lock *h, const struct raftd_entry *entry, struct span key,
                         struct err *e)

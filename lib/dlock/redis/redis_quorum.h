@@ -35,8 +35,8 @@ struct quorum_lock {
 };
 
 /*
- * Sends the request to all servers and waits for their replies, but only briefly once a majority has replied.  Returns the
- * counts of the replies.
+ * Sends the request to all servers and waits for their replies, but only briefly once a majority
+ * has replied.  Returns the counts of the replies.
  */
 struct redis_count quorum_ask_all(struct quorum_lock *q, int64_t deadline_ns);
 
