@@ -13,11 +13,10 @@
 #include "backoff.h"
 #include "base/container_of.h"
 #include "base/count.h"
+#include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/proc/command.h"
 #include "os/proc/leftover_query.h"
-#include "os/rand.h"
-#include "streams.h"
 #include "tool/ci.h"
 #include "tool/out.h"
 
@@ -223,13 +222,11 @@ static enum retry_decision decide_on_retry(struct retry_loop *t, const struct re
                                            int64_t *ret_pause_ns)
 {
 	const bool has_budget = t->b->budget.name[0] != '\0';
-	struct retry_time at = {.now_ns = clock_boot_ns()};
+	struct retry_time at = {.now_ns = clock_boot_ns(),
+	                        .random = end->status != 0 ? remote_random() : 0};
 	enum retry_decision decision;
-	struct err ignored;
 
 	at.end_ns = chain_end_ns(t->c, at.now_ns);
-	if (end->status != 0) /* If this fails, the delay merely has no jitter. */
-		(void)rand_bytes(&at.random, sizeof(at.random), &ignored);
 	decision = retry_decide(&t->state, &t->b->rules, end, &at, ret_pause_ns);
 	if (decision == RETRY_AGAIN && retry_input_check(&t->in, &t->input_loss) < 0)
 		decision = RETRY_NO_INPUT;
@@ -361,16 +358,6 @@ static void write_retry_status(const struct retry_loop *t, const struct guard_re
 	chain_write_status(t->c);
 }
 
-/* A log that shows only the last attempt would hide a flaky command. */
-static void explain_retry(const struct retry_loop *t, const struct guard_result *end)
-{
-	if (!end->ran || t->c->status.fd == STDERR_FILENO || !ci_is_job())
-		return;
-	tool_set_name(t->b->link.name);
-	tool_warn("attempt %u of '%s' has failed with exit status %d; retrying", t->state.tries,
-	          innermost_command_name(t->c->command), end->status);
-}
-
 static void discard_attempt_output(struct relay *r)
 {
 	relay_discard(r);
@@ -432,7 +419,6 @@ static int retry_until_done(struct retry_loop *t, struct guard_result *ret, stru
 		if (ret->stopped || ret->is_output_late)
 			return 0;
 		write_retry_status(t, ret, pause_ns);
-		explain_retry(t, ret);
 		signal = chain_pause(t->c, pause_ns, e);
 		if (signal > 0)
 			guard_result_set_stopped(ret, signal);

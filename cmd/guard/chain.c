@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "base/deadline.h"
+#include "dlock/lock.h"
 #include "guard.h"
 #include "os/clock.h"
-#include "os/rand.h"
 #include "os/wait.h"
 #include "tool/trace/new_span.h"
 #include "tool/wrap/due_env.h"
@@ -18,6 +18,12 @@ struct chain *current_chain(void)
 	static struct chain chain = {.end = &chain.first, .status.fd = -1};
 
 	return &chain;
+}
+
+void set_guard_variable(const char *name, const char *value)
+{
+	if ((value != NULL ? setenv(name, value, 1) : unsetenv(name)) < 0)
+		tool_dief(TOOL_OSERR, "out of memory");
 }
 
 /* ---- Parsing the chain */
@@ -33,6 +39,7 @@ void *chain_alloc(size_t size)
 {
 	if (current_chain()->parsing_link == NULL)
 		(void)atexit(report_if_nothing_started);
+	current_chain()->option_count = 0;
 	return current_chain()->parsing_link = tool_alloc(1, size);
 }
 
@@ -197,13 +204,10 @@ void chain_run_inner(struct chain *c, const struct chain_link *l, struct guard_r
 
 void chain_make_id(char ret[ID_HEX_LEN + 1])
 {
-	unsigned char id[ID_LEN];
 	struct err e;
 
-	if (rand_bytes(id, sizeof(id), &e) < 0)
+	if (lock_make_owner(ret, &e) < 0)
 		tool_fail(&e);
-	id_put_hex(ret, id);
-	ret[ID_HEX_LEN] = '\0';
 }
 
 static void open_chain(struct chain *c)

@@ -15,9 +15,7 @@
 
 #include "base/container_of.h"
 #include "base/deadline.h"
-#include "base/state_name.h"
 #include "guard.h"
-#include "guard/rate_store.h"
 #include "net/client/remote.h"
 #include "os/clock.h"
 #include "os/wait.h"
@@ -27,7 +25,7 @@
 #define RESERVE_AHEAD_NS  CLOCK_NS_PER_SEC
 #define CHECK_WAIT_MIN_MS 500
 
-enum { OPT_BURST = OPT_LONG, OPT_NO_RESERVE, OPT_EARLY, OPT_ON_AWAY, OPT_METRICS, OPT_STATUS_FD };
+enum { OPT_BURST = GUARD_OPTIONS, OPT_NO_RESERVE, OPT_EARLY, OPT_ON_AWAY };
 
 struct ratelimit_link {
 	struct chain_link link;
@@ -52,8 +50,7 @@ static const struct opt options[] = {
     RATE_OPTIONS,
     {'w', "wait", "DURATION", NULL, "wait no longer than this"},
     {OPT_NO_RESERVE, "no-reserve", NULL, NULL, "take a turn only when it is due, not in advance"},
-    METRICS_OPTION(OPT_METRICS),
-    {OPT_STATUS_FD, "status-fd", "N", NULL, "write a line of JSON for each step"},
+    COMMON_GUARD_OPTIONS,
     {0},
 };
 
@@ -156,10 +153,9 @@ static void open_rate_store_or_exit(const struct state_store *store, struct rate
 		tool_fail(&e);
 }
 
-/* Reserves a turn and closes the store.  Returns the result of rate_store_reserve(). */
-static int reserve_turn_and_close(const struct ratelimit_link *l, struct state_store *store,
-                                  int64_t max_ns, int64_t deadline_ns, int64_t *ret_wait_ns,
-                                  struct err *e)
+/* Returns the result of rate_store_reserve(). */
+static int reserve_turn(const struct ratelimit_link *l, const struct state_store *store,
+                        int64_t max_ns, int64_t deadline_ns, int64_t *ret_wait_ns, struct err *e)
 {
 	struct rate_turn t = {.name = l->name, .rules = l->rules, .max_ns = max_ns};
 	struct rate_store rates;
@@ -168,7 +164,6 @@ static int reserve_turn_and_close(const struct ratelimit_link *l, struct state_s
 	open_rate_store_or_exit(store, &rates);
 	n = rate_store_reserve(&rates, &t, deadline_ns, e);
 	rate_store_close(&rates);
-	state_store_close(store);
 	if (t.was_damaged)
 		tool_warn("'%s' was reset because its stored state was damaged", l->name);
 	*ret_wait_ns = t.wait_ns;
@@ -209,20 +204,16 @@ static int request_rate_turn(const struct chain *c, const struct ratelimit_link 
                              int64_t *refused_ns, int64_t *ret_wait_ns, struct err *e)
 {
 	struct state_store store;
-	bool has_token;
-	int n;
+	int n = state_store_try_open(&store, ratelimit_spec.name, r->store, STORE_ANY, e);
 
-	if (state_store_try_open(&store, ratelimit_spec.name, r->store, STORE_ANY, e) < 0) {
-		state_store_close(&store);
-		return -1;
-	}
-	has_token = store.target.bearer.len > 0;
-	n = reserve_turn_and_close(r, &store, max_ns, chain_request_deadline_ns(c), ret_wait_ns, e);
+	if (n == 0)
+		n = reserve_turn(r, &store, max_ns, chain_request_deadline_ns(c), ret_wait_ns, e);
 	/* Each request has a new client, which cannot know how long the token has been refused. */
 	if (n >= 0)
 		*refused_ns = 0;
-	else if (has_token && e->code == EPERM)
+	else if (store.target.bearer.len > 0 && e->code == EPERM)
 		e->code = remote_refusal_code(refused_ns);
+	state_store_close(&store);
 	return n;
 }
 
@@ -243,6 +234,21 @@ static bool await_rate_turn(const struct chain *c, const struct ratelimit_link *
 	return signal == 0;
 }
 
+/* A store that refuses the login is not away, and the limit must not stay off. */
+static bool is_access_denied(const struct err *e)
+{
+	return e->code == EPERM || e->code == EKEYREVOKED;
+}
+
+/* Returns true, and warns, if --on-away run allows the call despite this error of the store. */
+static bool bypass_rate_limit(const struct ratelimit_link *r, const struct err *e)
+{
+	if (!r->runs_without_store || is_access_denied(e))
+		return false;
+	tool_warn("continuing without the rate limit '%s': %s", r->name, e->msg);
+	return true;
+}
+
 /*
  * Handles an error of the store.  Returns true if the command may run anyway.  If the store is only
  * unavailable, this counts as a refusal, so an enclosing backoff may retry.
@@ -250,26 +256,20 @@ static bool await_rate_turn(const struct chain *c, const struct ratelimit_link *
 static bool handle_rate_store_error(struct chain *c, const struct ratelimit_link *r,
                                     const struct err *e, struct guard_result *ret)
 {
-	/* A store that refuses the login is not away, and the limit must not stay off. */
-	const bool is_denied = e->code == EPERM || e->code == EKEYREVOKED;
-
 	count_ratelimit_outcome(r, "away", 0);
 	if (chain_deadline_passed(c, ret))
 		return false;
-	if (r->runs_without_store && !is_denied) {
-		tool_warn("continuing without the rate limit '%s': %s", r->name, e->msg);
+	if (bypass_rate_limit(r, e))
 		return true;
-	}
 	write_refusal_status(c, r->name, -1, e->msg);
 	*ret =
 	    (struct guard_result){.status = tool_status_of(e),
 	                          .refused = e->code == RATE_UNAVAILABLE || e->code == RATE_BUSY};
-	guard_result_set_message(ret, r->link.name,
-	                         "'%s' was not run, because the rate limit '%s' cannot be checked: "
-	                         "%s%s",
-	                         c->command[0], r->name, e->msg,
-	                         is_denied ? ""
-	                                   : "; use '--on-away run' to run the command anyway");
+	guard_result_set_message(
+	    ret, r->link.name,
+	    "'%s' was not run, because the rate limit '%s' cannot be checked: %s%s", c->command[0],
+	    r->name, e->msg,
+	    is_access_denied(e) ? "" : "; use '--on-away run' to run the command anyway");
 	return false;
 }
 
@@ -337,39 +337,41 @@ static void run_ratelimit(struct chain *c, struct chain_link *l, struct guard_re
 
 /* ---- The verbs */
 
-/*
- * Parses an option that the guard and its verbs have in common.  Returns false for any other
- * option.
- */
-static bool parse_common_rate_option(struct ratelimit_link *r, const struct opts *o, int id)
+/* Parses the options of the guard or of a verb. */
+static void parse_rate_options(struct ratelimit_link *r, struct opts *o)
 {
 	struct err e;
 
-	switch (id) {
-	case 'N':
-		if (rate_name_check(o->arg, &e) < 0)
-			opts_bad(o, "%s", e.msg);
-		r->name = o->arg;
-		return true;
-	case 's':
-		r->store = o->arg;
-		return true;
-	case OPT_ON_AWAY:
-		r->runs_without_store = parse_on_away_option(o);
-		return true;
-	case OPT_BURST:
-		r->rules.burst = (uint32_t)opts_u64(o, 1, RATE_BURST_MAX);
-		return true;
-	default:
-		return false;
-	}
+	for (int id; (id = next_guard_option(o)) != -1;)
+		switch (id) {
+		case 'N':
+			if (rate_name_check(o->arg, &e) < 0)
+				opts_bad(o, "%s", e.msg);
+			r->name = o->arg;
+			break;
+		case 's':
+			r->store = o->arg;
+			break;
+		case OPT_ON_AWAY:
+			r->runs_without_store = parse_on_away_option(o);
+			break;
+		case OPT_BURST:
+			r->rules.burst = (uint32_t)opts_u64(o, 1, RATE_BURST_MAX);
+			break;
+		case OPT_NO_RESERVE:
+			r->takes_when_due = true;
+			break;
+		default: /* -w, or --early of `check`. */
+			r->wait_ns = opts_duration_ns(o);
+		}
 }
 
-static void parse_rate_operand(struct ratelimit_link *r, const char *text)
+static void parse_rate_operand(struct ratelimit_link *r, const struct opts *o)
 {
 	struct err e;
 
-	if (rate_parse(text, &r->rules.interval_ns, &e) < 0)
+	opts_need(o, 1, 1, "RATE");
+	if (rate_parse(o->operands[0], &r->rules.interval_ns, &e) < 0)
 		tool_usage("%s", e.msg);
 }
 
@@ -381,34 +383,32 @@ static int64_t rate_check_verb_deadline_ns(void)
 {
 	const int64_t left_ms = deadline_left_ns(tool_due_ns(), clock_wall_ns()) / CLOCK_NS_PER_MS;
 
-	if (left_ms < CHECK_WAIT_MIN_MS)
-		return wait_deadline_ms(CHECK_WAIT_MIN_MS);
-	return wait_deadline_ms(left_ms < STORE_REPLY_MS ? left_ms : STORE_REPLY_MS);
+	return wait_deadline_ms(MAX(MIN(left_ms, STORE_REPLY_MS), CHECK_WAIT_MIN_MS));
 }
 
 static int run_ratelimit_check(struct opts *o)
 {
 	struct ratelimit_link r = {.rules.burst = 1};
-	int64_t wait_ns = 0, early_ns = 0;
+	int64_t wait_ns = 0;
 	struct state_store store;
 	char text[DEADLINE_TEXT_SIZE];
 	struct err e;
-	int n;
+	int n = 0;
 
-	for (int id; (id = opts_next(o)) != -1;)
-		if (!parse_common_rate_option(&r, o, id))
-			early_ns = opts_duration_ns(o);
-	opts_need(o, 1, 1, "RATE");
+	parse_rate_options(&r, o);
+	parse_rate_operand(&r, o);
 	if (r.name == NULL)
 		tool_usage("missing -N NAME");
-	parse_rate_operand(&r, o->operands[0]);
-	state_store_open(&store, ratelimit_spec.name, r.store, STORE_ANY);
-	n = reserve_turn_and_close(&r, &store, early_ns, rate_check_verb_deadline_ns(), &wait_ns,
-	                           &e);
-	if (n < 0 && !r.runs_without_store)
+	if (!r.runs_without_store)
+		state_store_open(&store, ratelimit_spec.name, r.store, STORE_ANY);
+	else
+		n = state_store_try_open(&store, ratelimit_spec.name, r.store, STORE_ANY, &e);
+	if (n == 0)
+		n = reserve_turn(&r, &store, r.wait_ns, rate_check_verb_deadline_ns(), &wait_ns,
+		                 &e);
+	state_store_close(&store);
+	if (n < 0 && !bypass_rate_limit(&r, &e))
 		tool_fail(&e);
-	if (n < 0)
-		tool_warn("continuing without the rate limit '%s': %s", r.name, e.msg);
 	if (n == 0)
 		tool_dief(TOOL_TEMPFAIL, "the rate limit '%s' allows the next call in %s", r.name,
 		          deadline_format_wait(wait_ns, text));
@@ -419,10 +419,8 @@ static int run_ratelimit_lines(struct opts *o)
 {
 	struct ratelimit_link r = {.rules.burst = 1};
 
-	for (int id; (id = opts_next(o)) != -1;)
-		(void)parse_common_rate_option(&r, o, id);
-	opts_need(o, 1, 1, "RATE");
-	parse_rate_operand(&r, o->operands[0]);
+	parse_rate_options(&r, o);
+	parse_rate_operand(&r, o);
 	copy_lines_at_rate(&r.rules);
 	return TOOL_OK;
 }
@@ -478,39 +476,22 @@ static const struct verb verbs[] = {
     {0},
 };
 
-static const struct tool_spec verbs_spec = {
-    .name = "ratelimit",
-    .synopsis = "VERB [ARGUMENT]...",
-    .summary = "limit how often a command runs",
-    .verbs = verbs,
-    .statuses = guard_statuses,
-};
+static const struct tool_spec verbs_spec =
+    GUARD_VERBS("ratelimit", "limit how often a command runs", verbs);
 
 /* ---- The command line */
 
 static int ratelimit_main(struct opts *o)
 {
 	struct ratelimit_link *r = chain_alloc(sizeof(*r));
-	int given = 0;
 
 	*r = (struct ratelimit_link){.link = {.run = run_ratelimit, .name = ratelimit_spec.name},
 	                             .rules.burst = 1,
 	                             .wait_ns = INT64_MAX};
-	for (int id; (id = opts_next(o)) != -1; given++)
-		if (parse_common_rate_option(r, o, id))
-			continue;
-		else if (id == 'w')
-			r->wait_ns = opts_duration_ns(o);
-		else if (id == OPT_NO_RESERVE)
-			r->takes_when_due = true;
-		else if (id == OPT_METRICS)
-			metrics_option(o);
-		else
-			status_option(&current_chain()->status, o);
-	if (is_guard_verb(o, &verbs_spec))
-		return run_guard_verb(o, &verbs_spec, r->store, given);
-	opts_need(o, 1, 1, "RATE");
-	parse_rate_operand(r, o->operands[0]);
+	parse_rate_options(r, o);
+	if (is_guard_verb(o))
+		return run_guard_verb(o, r->store);
+	parse_rate_operand(r, o);
 	if (r->name == NULL)
 		tool_usage("missing -N NAME before RATE");
 	opts_need_command(o);

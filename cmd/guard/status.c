@@ -9,7 +9,6 @@
 
 #include "base/count.h"
 #include "base/deadline.h"
-#include "base/json/json.h"
 #include "base/json/json_each.h"
 #include "base/json/json_out.h"
 #include "base/url/percent.h"
@@ -117,8 +116,8 @@ static int show_breaker_status(struct status_view *v, struct breaker_store *s, c
 	if (found != READ_FOUND)
 		return found == READ_STORE_FAILED ? -1 : 0;
 	l.state = breaker_state_name(s, &l.wait_ns);
-	buf_printf(&l.details, "%ju of %ju calls failed, %ju refused", (uintmax_t)s->b.failures,
-	           (uintmax_t)s->b.calls, (uintmax_t)s->b.refused);
+	buf_printf(&l.details, "%ju of %ju call%s failed, %ju refused", (uintmax_t)s->b.failures,
+	           (uintmax_t)s->b.calls, s->b.calls == 1 ? "" : "s", (uintmax_t)s->b.refused);
 	buf_add_str(&l.members, "{\"guard\":\"breaker\"");
 	add_breaker_json_members(&l.members, name, s);
 	emit_guard_status_line(v, &l);
@@ -156,7 +155,8 @@ static void show_budget_status(struct status_view *v, int dir, const char *name)
 	if (!state_file_read(dir, name, BUDGET_SUFFIX, &b, sizeof(b)) || !budget_is_valid(&b))
 		return;
 	l.state = b.left < PERCENT_WHOLE ? "empty" : "free";
-	buf_printf(&l.details, "%u retries left", b.left / PERCENT_WHOLE);
+	buf_printf(&l.details, "%u %s left", b.left / PERCENT_WHOLE,
+	           b.left / PERCENT_WHOLE == 1 ? "retry" : "retries");
 	add_common_guard_json(&l);
 	json_add_u64(&l.members, "tries", b.left / PERCENT_WHOLE);
 	emit_guard_status_line(v, &l);
@@ -255,18 +255,18 @@ static void count_bulkhead_holder(struct bulkhead_usage **list, size_t *count, c
 	(*list)[(*count)++] = usage;
 }
 
-typedef int lock_query_fn(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e);
-
-static int query_bulkhead(const struct store_target *t, const char *name, lock_query_fn *query,
+static int query_bulkhead(const struct store_target *t, const char *name, typeof(lock_list) *query,
                           struct buf *ret, struct err *e)
 {
 	struct lock *l = open_bulkhead_lock(
-	    t, &(struct lock_options){.name = name, .owner = "", .holder = span_str("{}")}, e);
+	    t,
+	    &(struct lock_options){
+		.name = name, .owner = "", .lists_overdue = true, .holder = span_str("{}")},
+	    e);
 	int n;
 
 	if (l == NULL)
 		return -1;
-	lock_include_overdue(l);
 	n = query(l, ret, wait_deadline_ms(STORE_REPLY_MS), e);
 	lock_close(l);
 	return n;

@@ -10,6 +10,8 @@
 #include "base/text.h"
 #include "dlock/store.h"
 #include "os/clock.h"
+#include "os/rand.h"
+#include "os/wait.h"
 
 int lock_check_name(const char *name, struct err *e)
 {
@@ -29,6 +31,17 @@ int lock_check_name(const char *name, struct err *e)
 	for (size_t i = 0; i < len; i++)
 		if ((unsigned char)name[i] < ' ' || name[i] == 0x7f)
 			return err_set(e, EINVAL, "the name of a lock has a control character");
+	return 0;
+}
+
+int lock_make_owner(char ret[ID_HEX_LEN + 1], struct err *e)
+{
+	unsigned char id[ID_LEN];
+
+	if (rand_bytes(id, sizeof(id), e) < 0)
+		return -1;
+	id_put_hex(ret, id);
+	ret[ID_HEX_LEN] = '\0';
 	return 0;
 }
 
@@ -85,6 +98,11 @@ struct lock *lock_new(const struct lock_store *store, const struct url *url,
 		return l;
 	lock_close(l);
 	return NULL;
+}
+
+int64_t lock_reply_deadline(void)
+{
+	return wait_deadline_ms(LOCK_REPLY_MS);
 }
 
 void lock_close(struct lock *l)
@@ -181,21 +199,6 @@ const char *lock_mode_letter(const struct lock *l)
 	return l->options.shared ? "s" : "x";
 }
 
-int64_t lock_ttl_ns(const struct lock *l)
-{
-	return l->ttl_ns;
-}
-
-int64_t lock_since_ns(const struct lock *l)
-{
-	return l->since_ns;
-}
-
-int64_t lock_takeover_ns(const struct lock *l)
-{
-	return l->takeover_ns;
-}
-
 uint64_t lock_token(const struct lock *l)
 {
 	return l->token;
@@ -204,11 +207,6 @@ uint64_t lock_token(const struct lock *l)
 int lock_fd(const struct lock *l)
 {
 	return l->fd;
-}
-
-int lock_path_fd(const struct lock *l)
-{
-	return l->real_path != NULL ? l->path_fd : -1;
 }
 
 const char *lock_absolute_name(const struct lock *l)

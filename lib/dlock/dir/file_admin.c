@@ -11,9 +11,9 @@
 #include <sys/inotify.h>
 #include <unistd.h>
 
-#include "base/count.h"
 #include "dlock/dir/file_identity.h"
 #include "dlock/dir/file_token.h"
+#include "dlock/once.h"
 #include "dlock/replaced.h"
 #include "os/access/untrusted.h"
 #include "os/proc/proc_fs.h"
@@ -211,8 +211,7 @@ int dir_lock_force_release(struct lock *l, struct span record, int64_t deadline_
 int dir_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_ns, struct err *e)
 {
 	struct dir_lock *f = (struct dir_lock *)l;
-	size_t from = ret->len;
-	int count = 0;
+	const size_t from = ret->len;
 
 	(void)deadline_ns;
 	file_identity_follow_dir(f);
@@ -222,22 +221,17 @@ int dir_lock_forced_releases(struct lock *l, struct buf *ret, int64_t deadline_n
 		return e->code == ENOENT ? 0 : -1;
 	while (ret->len > from && ret->data[ret->len - 1] != '\n')
 		ret->len--; /* Drop an incomplete last line. */
-	for (size_t i = from; i < ret->len; i++)
-		count += ret->data[i] == '\n';
-	return count;
+	return (int)count_complete_lines(
+	    (struct span){span_offset(ret->data, from), ret->len - from});
 }
 
 int dir_lock_remove(struct lock *l, struct err *e)
 {
-	/* Most locks do not have these files, so errors are ignored. */
-	static const char *const suffixes[] = {".waits", ".shares"};
 	const struct dir_lock *f = (struct dir_lock *)l;
-	char name[SIDE_NAME_SIZE];
 
-	for (size_t i = 0; i < COUNT(suffixes); i++) {
-		dir_lock_side_name(name, f, suffixes[i]);
-		(void)f->io->unlinkat(f->dir, name);
-	}
+	/* Most locks do not have these files, so errors are ignored. */
+	(void)f->io->unlinkat(f->dir, dir_lock_side_name(f, "", ".waits").text);
+	(void)f->io->unlinkat(f->dir, dir_lock_side_name(f, "", ".shares").text);
 	file_identity_unlink_second(f);
 	return f->io->unlinkat(f->dir, f->name) < 0 ? err_sys(e, "remove '%s'", f->name) : 0;
 }

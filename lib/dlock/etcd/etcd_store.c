@@ -32,15 +32,13 @@
 #include "os/clock.h"
 #include "os/wait.h"
 
-#define QUEUE_MAX        1000 /* Maximum number of keys that are read from a queue. */
-/* Timeout for a request that the server should handle immediately. */
-#define REPLY_TIMEOUT_MS 5000
-#define PAUSE_MS         250 /* Pause after a failed watch request. */
+#define QUEUE_MAX    1000 /* Maximum number of keys that are read from a queue. */
+#define PAUSE_MS     250  /* Pause after a failed watch request. */
 /*
  * A member that hangs or has lost its leader keeps a watch open without sending events.  After this
  * time the caller therefore reads the keys again, from the next member.
  */
-#define WATCH_MAX_MS     3000
+#define WATCH_MAX_MS 3000
 
 /* Internal error code: we have no key in the queue, or our lease has expired or is unconfirmed. */
 #define NOT_QUEUED 1490
@@ -173,7 +171,7 @@ static int etcd_check_position(struct etcd_lock *c, int64_t deadline_ns, struct 
 	struct json_doc d;
 
 	etcd_add_queue_range(&body, c, QUEUE_MAX, true);
-	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, false, deadline_ns, &d, e) < 0)
+	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, deadline_ns, &d, e) < 0)
 		return -1;
 	return etcd_parse_queue_reply(c, &d.value, &d.value, e);
 }
@@ -227,7 +225,7 @@ static int etcd_enqueue(struct etcd_lock *c, bool even_if_blocked, int64_t deadl
 	buf_add_str(&body, "}],\"failure\":[{\"request_range\":");
 	etcd_add_queue_range(&body, c, QUEUE_MAX, true);
 	buf_add_str(&body, "}]}");
-	n = etcd_link_call(&c->link, "/v3/kv/txn", &body, false, deadline_ns, &d, e);
+	n = etcd_link_call(&c->link, "/v3/kv/txn", &body, deadline_ns, &d, e);
 	if (n == 0)
 		c->link.lease = 0;
 	if (n <= 0)
@@ -255,7 +253,7 @@ static void etcd_leave_queue_on_death(void *arg)
 	struct etcd_lock *c = arg;
 
 	httpc_next_host(c->link.http);
-	etcd_link_revoke(&c->link, wait_deadline_ms(REPLY_TIMEOUT_MS));
+	etcd_link_revoke(&c->link, lock_reply_deadline());
 }
 
 /*
@@ -320,7 +318,7 @@ static int etcd_renew(struct lock *l, int64_t deadline_ns, struct err *e)
 		return n;
 	l->ttl_ns = c->link.ttl_ns;
 	buf_printf(&body, "{\"key\":\"%s\",\"keys_only\":true}", c->own_key);
-	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, false, deadline_ns, &d, e) < 0)
+	if (etcd_link_call_ok(&c->link, "/v3/kv/range", &body, deadline_ns, &d, e) < 0)
 		return -1;
 	if (!etcd_link_confirms_renewal(&c->link, &d.value))
 		return err_set(e, LOCK_UNREACHABLE, "etcd has a new leader");
@@ -340,8 +338,8 @@ static int etcd_release(struct lock *l, int64_t deadline_ns, struct err *e)
 	int n;
 
 	buf_printf(&body, "{\"key\":\"%s\",\"prev_kv\":true}", c->own_key);
-	if (etcd_link_call_ok(&c->link, "/v3/kv/deleterange", &body, true, deadline_ns - reserve_ns,
-	                      &d, e) < 0)
+	if (etcd_link_call_ok(&c->link, "/v3/kv/deleterange", &body, deadline_ns - reserve_ns, &d,
+	                      e) < 0)
 		return reserve_ns > 0 && etcd_link_revoke(&c->link, deadline_ns) ? 1 : -1;
 	n = etcd_lists_valid_grant(&d.value, "prev_kvs");
 	etcd_link_revoke(&c->link, deadline_ns);
@@ -424,10 +422,10 @@ static int etcd_wait(struct lock *l, int64_t deadline_ns, struct err *e)
 
 	if (!c->queued) {
 		on_death_cancel(&c->on_death);
-		if (etcd_ensure_lease_and_key_name(c, wait_deadline_ms(REPLY_TIMEOUT_MS), e) < 0 ||
+		if (etcd_ensure_lease_and_key_name(c, lock_reply_deadline(), e) < 0 ||
 		    on_death_start(&c->on_death, etcd_leave_queue_on_death, c, e) < 0)
 			return -1;
-		n = etcd_enqueue(c, true, wait_deadline_ms(REPLY_TIMEOUT_MS), e);
+		n = etcd_enqueue(c, true, lock_reply_deadline(), e);
 	}
 	if (n != 0)
 		return n < 0 && e->code != NOT_QUEUED ? -1 : 0;

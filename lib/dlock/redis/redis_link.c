@@ -16,8 +16,7 @@
  * Before a login, Redis rejects more than 10 arguments with a misleading error.  Only the second
  * key in a Cluster exceeds that, and a login is needed for finding the node.
  */
-#define ARGS_MAX     11
-#define SUBSCRIBE_MS 5000
+#define ARGS_MAX 11
 
 struct lock_request {
 	struct span args[ARGS_MAX];
@@ -25,20 +24,6 @@ struct lock_request {
 };
 
 /* ---- Errors */
-
-static const char *redis_server_address(const struct redis_lock *r)
-{
-	const char *socket = url_param(r->url, "socket");
-
-	if (r->conn != NULL)
-		return redis_links_address(r->conn, 0);
-	return socket != NULL ? socket : r->url->host[0].name;
-}
-
-int redis_unreachable(const struct redis_lock *r, const char *what, struct err *e)
-{
-	return err_set(e, LOCK_UNREACHABLE, "redis at '%s': %s", redis_server_address(r), what);
-}
 
 static int lock_code_of_failure(enum redis_error kind, int code)
 {
@@ -76,15 +61,14 @@ static int redis_map_failure(const struct redis_lock *r, const struct redis_link
 	               error);
 }
 
-int redis_bad_reply(redisReply *reply, struct err *e)
+int redis_bad_reply(struct err *e)
 {
-	freeReplyObject(reply);
 	return err_set(e, LOCK_DAMAGED, "redis: unexpected reply to a lock script");
 }
 
 /* ---- Connections */
 
-static void close_lock_connection(struct redis_links **links)
+void redis_disconnect(struct redis_links **links)
 {
 	if (*links != NULL)
 		redis_links_close(*links);
@@ -99,7 +83,7 @@ static int open_lock_connection(struct redis_lock *r, struct redis_links **links
 		return err_set(e, ENOMEM, "out of memory");
 	(*links)->seeds = &r->seeds;
 	if (redis_links_open(*links, r->url, e) < 0) {
-		close_lock_connection(links);
+		redis_disconnect(links);
 		return -1;
 	}
 	(*links)->all.never_reconnects = true; /* redis_send_with_retry() does the reconnecting. */
@@ -117,17 +101,6 @@ bool redis_is_subscriber_outdated(const struct redis_lock *r)
 	       strcmp(redis_links_address(r->conn, 0), redis_links_address(r->subscriber, 0)) != 0;
 }
 
-void redis_close_subscriber(struct redis_lock *r)
-{
-	close_lock_connection(&r->subscriber);
-}
-
-void redis_disconnect(struct redis_lock *r)
-{
-	close_lock_connection(&r->subscriber);
-	close_lock_connection(&r->conn);
-}
-
 /* ---- Commands */
 
 /*
@@ -135,9 +108,9 @@ void redis_disconnect(struct redis_lock *r)
  * connection.  The next call then reads the password file and resolves the host name again, either
  * of which may have changed in a failover.
  */
-static redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_links **links,
-                                           const struct lock_request *q, int64_t deadline_ns,
-                                           struct err *e)
+static const redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_links **links,
+                                                 const struct lock_request *q, int64_t deadline_ns,
+                                                 struct err *e)
 {
 	if (*links == NULL && open_lock_connection(r, links, e) < 0)
 		return NULL;
@@ -149,12 +122,12 @@ static redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_li
 	redis_links_clear(*links);
 	redis_links_add(*links, 0, q->args, q->count);
 	if (redis_links_run(*links, deadline_ns, e) == 0)
-		return redis_links_detach_reply(*links, 0);
+		return redis_links_reply(*links, 0, 0);
 	redis_map_failure(r, *links, e);
 	r->must_resubscribe |= e->code == LOCK_UNREACHABLE;
 	/* A slow lookup gets more time in the next call. */
 	if (e->code != LOCK_UNREACHABLE || !redis_links_is_resolving(*links))
-		close_lock_connection(links);
+		redis_disconnect(links);
 	return NULL;
 }
 
@@ -162,33 +135,33 @@ static redisReply *redis_send_lock_request(struct redis_lock *r, struct redis_li
  * Sends a request, and retries once on a new connection if a reused connection fails.  The server
  * may have restarted or become a replica since we connected.
  */
-static redisReply *redis_send_with_retry(struct redis_lock *r, const struct lock_request *q,
-                                         int64_t deadline_ns, struct err *e)
+static const redisReply *redis_send_with_retry(struct redis_lock *r, const struct lock_request *q,
+                                               int64_t deadline_ns, struct err *e)
 {
 	bool kept = r->conn != NULL;
-	redisReply *reply = redis_send_lock_request(r, &r->conn, q, deadline_ns, e);
+	const redisReply *reply = redis_send_lock_request(r, &r->conn, q, deadline_ns, e);
 
 	r->repeated = reply == NULL && kept && clock_mono_ns() < deadline_ns;
 	return r->repeated ? redis_send_lock_request(r, &r->conn, q, deadline_ns, e) : reply;
 }
 
-redisReply *redis_command(struct redis_lock *r, int argc, const char **argv, int64_t deadline_ns,
-                          struct err *e)
+const redisReply *redis_command(struct redis_lock *r, const char *const *argv, int64_t deadline_ns,
+                                struct err *e)
 {
 	struct lock_request q = {.count = 0};
 
-	for (int i = 0; i < argc && q.count < ARGS_MAX; i++)
-		q.args[q.count++] = span_str(argv[i]);
+	for (; *argv != NULL && q.count < ARGS_MAX; argv++)
+		q.args[q.count++] = span_str(*argv);
 	return redis_send_with_retry(r, &q, deadline_ns, e);
 }
 
-redisReply *redis_run_script(struct redis_lock *r, const char *script, const char *const *args,
-                             int64_t deadline_ns, struct err *e)
+const redisReply *redis_run_script(struct redis_lock *r, const char *script,
+                                   const char *const *args, int64_t deadline_ns, struct err *e)
 {
 	struct lock_request q = {
 	    .args = {span_str("EVAL"), span_str(script), span_str("1"), span_str(r->key)},
 	    .count = 4};
-	redisReply *reply = NULL;
+	const redisReply *reply = NULL;
 	struct buf base = {0};
 
 	if (redis_is_cluster(r) && strstr(script, REDIS_BASE) != NULL) {
@@ -219,23 +192,20 @@ int redis_scan_locks(struct redis_lock *r, struct redis_keys *ret, int64_t deadl
 		redis_map_failure(r, r->conn, e);
 	else
 		redis_links_convert_error(e, LOCK_UNREACHABLE);
-	close_lock_connection(&r->conn);
+	redis_disconnect(&r->conn);
 	return -1;
 }
 
 int redis_run_int_script(struct redis_lock *r, const char *script, const char *const *args,
                          int64_t deadline_ns, struct err *e)
 {
-	redisReply *reply = redis_run_script(r, script, args, deadline_ns, e);
-	int n;
+	const redisReply *reply = redis_run_script(r, script, args, deadline_ns, e);
 
 	if (reply == NULL)
 		return -1;
 	if (reply->type != REDIS_REPLY_INTEGER || reply->integer < 0)
-		return redis_bad_reply(reply, e);
-	n = reply->integer < INT32_MAX ? (int)reply->integer : INT32_MAX;
-	freeReplyObject(reply);
-	return n;
+		return redis_bad_reply(e);
+	return reply->integer < INT32_MAX ? (int)reply->integer : INT32_MAX;
 }
 
 /* ---- Channels */
@@ -249,21 +219,18 @@ int redis_subscribe(struct redis_lock *r, bool to_releases, const char *suffix, 
 	char other[REDIS_KEY_SIZE + 64];
 	struct lock_request q = {.args = {span_str("SUBSCRIBE")}, .count = 1};
 	struct redis_links *fresh = NULL;
-	redisReply *reply;
+	const redisReply *reply;
 
 	if (to_releases)
 		q.args[q.count++] = span_str(r->key);
 	snprintf(other, sizeof(other), "%s,%s", r->key, suffix);
 	q.args[q.count++] = span_str(other);
-	reply = redis_send_lock_request(r, &fresh, &q, wait_deadline_ms(SUBSCRIBE_MS), e);
+	reply = redis_send_lock_request(r, &fresh, &q, lock_reply_deadline(), e);
 	/* Closing the old connection first could cost a waiter its place in the queue. */
-	redis_close_subscriber(r);
+	redis_disconnect(&r->subscriber);
 	r->subscriber = fresh;
 	r->must_resubscribe = false;
-	if (reply == NULL)
-		return -1;
-	freeReplyObject(reply);
-	return 0;
+	return reply != NULL ? 0 : -1;
 }
 
 int redis_await_message(struct redis_lock *r, int64_t until_ns, struct err *e)
@@ -272,6 +239,7 @@ int redis_await_message(struct redis_lock *r, int64_t until_ns, struct err *e)
 
 	if (n >= 0)
 		return n;
-	redis_close_subscriber(r); /* The next request shows whether the server is still there. */
+	redis_disconnect(
+	    &r->subscriber); /* The next request shows whether the server is still there. */
 	return 1;
 }
