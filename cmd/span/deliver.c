@@ -128,14 +128,14 @@ static void on_spans_accepted(struct delivery *d, struct item_range r, uint64_t 
 	size_t lost = rejected < count ? (size_t)rejected : count;
 
 	if (lost > 0)
-		tool_warn("%zu of %zu spans are lost, because the collector rejected them: %s",
-		          lost, count, e->msg);
+		tool_warn(
+		    "the collector rejected %zu of %zu span%s, which will not be sent again: %s",
+		    lost, count, count == 1 ? "" : "s", e->msg);
 	else if (e->msg[0] != '\0')
 		tool_warn("the collector warns: %s", e->msg);
 	if (first->omits_events)
-		tool_warn(
-		    "%zu events of trace %s were dropped, because they made their span too large",
-		    first->events, first->trace);
+		tool_warn("a span of trace %s was too large, and was sent without its %zu event%s",
+		          first->trace, first->events, first->events == 1 ? "" : "s");
 	trace_count_lost(d->tally, lost);
 	d->sent += count - lost;
 	mark_spans_sent(d, r);
@@ -237,8 +237,8 @@ static size_t deliver_range(struct delivery *d, struct item_range r)
 		record_delivery_failure(d, reply, &e);
 		return skip_trace(d, r.from);
 	}
-	tool_warn("%zu spans of trace %s are lost: %s", r.to - r.from, d->batch.items[r.from].trace,
-	          e.msg);
+	tool_warn("trace %s has lost %zu span%s: %s", d->batch.items[r.from].trace, r.to - r.from,
+	          r.to - r.from == 1 ? "" : "s", e.msg);
 	trace_count_lost(d->tally, r.to - r.from);
 	if (++d->drops >= SINGLE_DROPS_MAX)
 		d->spans_max = SIZE_MAX;

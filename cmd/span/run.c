@@ -66,8 +66,12 @@ int new_span_record(struct new_span *s, const char *store, int process)
 	struct err e;
 	int dir = state_store_try_dir("span", store, &e);
 
-	if (dir >= 0 && new_span_begin(s, dir, process, &e) == 0)
+	if (dir >= 0 && new_span_begin(s, dir, process, &e) == 0) {
+		/* If this span is killed, the end of a later trace sends it. */
+		if (s->is_root)
+			mark_trace_for_collector(dir, s->place.trace);
 		return dir;
+	}
 	tool_warn("'%s' is not traced: %s", s->begin.name, e.msg);
 	trace_report_lost(dir, 1);
 	return -1;
@@ -147,7 +151,7 @@ int span_run(struct opts *o)
 		trace_report_lost(dir, trace_exists(dir, s.place.trace) ? 0 : 1);
 	}
 	if (dir >= 0)
-		send_trace_if_ci_job(store, dir, s.place.trace);
+		send_ended_trace(store, dir, &s.place);
 	buf_done(&s.labels);
 	if (r < 0)
 		tool_fail(&e);

@@ -232,7 +232,7 @@ static void end_current_span(const char *store, const struct trace_context *plac
 		s->end_labels = labels;
 		end_span_and_print_env(dir, place, s);
 		tool_flush();
-		send_trace_if_ci_job(store, dir, place->trace);
+		send_ended_trace(store, dir, place);
 	} else {
 		tool_warn("there is no span to end: this script has not started one");
 	}

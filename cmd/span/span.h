@@ -48,11 +48,14 @@ int span_tree(struct opts *o);
 extern const struct opt send_options[];
 int span_send(struct opts *o);
 
+/* Marks a trace for the collector that the environment names, if there is such a collector. */
+void mark_trace_for_collector(int dir, const char *trace);
+
 /*
- * Sends the stored spans if this trace has ended in a CI job or a pod, whose disk will be gone
- * before a later `span send`.  Does nothing unless a variable names the collector.
+ * Call this after the span at `place` has ended.  If it is the outermost or the last span of its
+ * trace, sends the traces that are marked for the environment's collector.
  */
-void send_trace_if_ci_job(const char *store, int dir, const char *trace);
+void send_ended_trace(const char *store, int dir, const struct trace_context *place);
 
 /* ---- deliver.c */
 
@@ -72,6 +75,7 @@ struct delivery {
 	size_t drops; /* The number of rejected requests whose spans were dropped. */
 
 	size_t sent, kept;
+	bool is_count_partial; /* Some traces were not read, so `kept` is too low. */
 	/*
 	 * The earliest end time of a span that is kept for a retry, or 0 if there is no such span.
 	 */

@@ -1,5 +1,6 @@
 # `span send` delivers each span, keeps it, or counts it as lost with a warning.
 # shellcheck disable=SC2030,SC2031 # bats runs each test in a subshell
+# shellcheck disable=SC2154 # lib/collector.bash sets at and collector_pid.
 
 load lib/collector
 load ../lib/released_stores
@@ -41,7 +42,7 @@ traces() {
 	traces a b
 	collector 400 400 '200 {}' 400
 	run -0 span send "$at"
-	[[ $output == 'span: 1 spans of trace '*' are lost: '*400* ]]
+	[[ $output == 'span: trace '*' has lost 1 span: '*400* ]]
 	span send "$at"
 	[ "$(requests)" = 'a b|a|b|a' ]
 	[ "$(metric spans_sent_total)/$(metric spans_lost_total)" = 1/1 ]
@@ -112,12 +113,12 @@ traces() {
 	span run a -- span event e
 	collector 413 '200 {}' 413 413 '200 {}' 413
 	run -0 span send "$at"
-	[[ $output == *'1 events of trace '*' were dropped'* ]]
+	[[ $output == *'was sent without its 1 event' ]]
 	bodies | tail -n 1 | jq -e '.resourceSpans[0].scopeSpans[0].spans[0] |
 	    .droppedEventsCount == 1 and .events == null'
 	traces b c
 	run -0 span send "$at"
-	[[ $output == *'1 spans of trace '*' are lost: '*413* ]]
+	[[ $output == *' has lost 1 span: '*413* ]]
 	[ "$(metric spans_sent_total)/$(metric spans_lost_total)" = 2/1 ]
 }
 
@@ -125,7 +126,7 @@ traces() {
 	traces a b c
 	collector '200 {"partialSuccess":{"rejectedSpans":"1","errorMessage":"too old"}}'
 	run -0 span send "$at"
-	[[ $output == 'span: 1 of 3 spans are lost'*'too old' ]]
+	[[ $output == 'span: the collector rejected 1 of 3 spans'*'too old' ]]
 	span send "$at"
 	[ "$(requests)" = 'a b c' ]
 	[ "$(metric spans_sent_total)/$(metric spans_lost_total)" = 2/1 ]
@@ -305,7 +306,7 @@ service.name=billing host.name=h env=a,b dc=1" ]
 	eval "$(span end)"
 	collector '200 {}'
 	run -0 span send "$at"
-	[[ $output == 'span: 1 spans were lost since the last send'* ]]
+	[[ $output == 'span: 1 span was lost since the last send'* ]]
 	[[ $(requests) == @(new nightly|nightly new) ]]
 }
 
@@ -345,20 +346,62 @@ service.name=billing host.name=h env=a,b dc=1" ]
 	[[ $output == *'the files for node_exporter were not updated'* ]]
 }
 
-@test "in a CI job, the spans are sent when their trace ends" {
+@test "with an endpoint in the environment, a trace is sent when its outermost span ends" {
 	collector '200 {}'
 	export OTEL_EXPORTER_OTLP_ENDPOINT=$at
-	CI=false span run local -- true
-	[ ! -e asked ]
-	CI=true run -3 span run outer -- sh -c 'span run inner -- true; [ -e asked ] || exit 3'
-	[ "$(grep -c '^POST' asked)" = 1 ]
-	grep -q '"inner"' asked
+	run -3 span run outer -- sh -c 'span run inner -- true; [ -e asked ] || exit 3'
 	CI=true sh -c 'eval "$(span start script)"; eval "$(span end)"'
-	grep -q '"script"' asked
+	TRACEPARENT=00-$(printf %032d 1)-$(printf %016d 1)-01 span run remote-parent -- true
+	OTEL_TRACES_EXPORTER=none span run held -- true
+	span run last -- true
+	[ "$(requests)" = 'inner outer|script|remote-parent|last' ]
+	run ! compgen -G 'traces/*.to-*'
 }
 
-@test "in a CI job, a collector that fails does not change the command's status" {
-	collector '503 {}'
-	CI=true OTEL_EXPORTER_OTLP_ENDPOINT=$at run -0 span run build -- true
+@test "the end of a trace does not send the spans of scripts with no or another collector" {
+	export CI=true
+	collector 503 503 '200 {}'
+	span run private -- true
+	span run outer -- env "OTEL_EXPORTER_OTLP_ENDPOINT=$at" span run inner -- true
+	export OTEL_EXPORTER_OTLP_ENDPOINT=$at
+	OTEL_EXPORTER_OTLP_ENDPOINT=$at/other span run other-url -- true
+	OTEL_EXPORTER_OTLP_HEADERS=X-Team=bank span run other-team -- true
+	span run own -- true
+	[ "$(requests)" = 'other-url|other-team|own' ]
+}
+
+@test "the end of a trace also sends the killed and unsent traces for the same collector" {
+	collector 503 '200 {}'
+	export OTEL_EXPORTER_OTLP_ENDPOINT=$at
+	run -0 span run first -- true
 	[[ $output == 'span: 1 span is kept for the next send: '* ]]
+	sh -c 'eval "$(span start killed)"; :'
+	span run last -- true
+	[ "$(requests | cut -d '|' -f 2 | xargs -n 1 | sort | xargs)" = 'first killed last' ]
+}
+
+@test "a span that outlives the outermost span is sent when it ends" {
+	collector '200 {}'
+	export OTEL_EXPORTER_OTLP_ENDPOINT=$at
+	mkfifo began may-end
+	span run outer -- sh -c 'span run late -- sh -c "echo >began; cat may-end" & cat began' 3>&-
+	echo >may-end
+	wait_for 60 grep -q '"late"' asked
+	[ "$(requests)" = 'outer|late' ]
+}
+
+@test "a collector that never replies does not change the status of a command, or block it" {
+	collector '200 {}'
+	kill -STOP "$collector_pid"
+	OTEL_EXPORTER_OTLP_ENDPOINT=$at run span run build -- sh -c 'exit 3'
+	kill -CONT "$collector_pid"
+	[[ $status == 3 && $output == 'span: 1 span is kept for the next send: '* ]]
+}
+
+@test "span(1) names exactly the metrics that the tools record for tally" {
+	traces a b
+	collector 400 '200 {}' 400
+	span send "$at"
+	diff <(tally show | awk '$2 == "TYPE" { print $3 }') \
+	    <(grep -oE 'spans_[a-z_]+' "$BATS_TEST_DIRNAME/../../man/span.1" | sort -u)
 }

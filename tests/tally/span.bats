@@ -193,7 +193,7 @@ span_attributes() { span tree --json | attributes '.resourceSpans[].scopeSpans[]
 	run -78 span send "$at/v1/traces"
 	span run c -- true
 	run -0 span send "$at/v1/traces"
-	[[ $output == *"1 spans of trace "*" are lost: "*400* ]]
+	[[ $output == *" has lost 1 span: "*400* ]]
 	[ "$(metric spans_sent_total) $(metric spans_lost_total)" = '2 1' ]
 	[ "$(metric spans_oldest_unsent_seconds)" = 0 ]
 	run -0 span send "$at"

@@ -96,7 +96,7 @@ encodings() {
 		run -69 span send "$at?status=503&message=queue+full"
 		[[ $output == *': the server replied 503 Service Unavailable: queue full' ]]
 		run -0 span send "$at?lost=1&message=too+old"
-		[[ $output == 'span: 1 of 2 spans are lost'*': too old' ]]
+		[[ $output == 'span: the collector rejected 1 of 2 spans'*': too old' ]]
 		run -65 tally push "$at?lost=3&message=$text"
 		[[ $output == 'tally: the collector rejected 3 data points: '*'is not shown'* ]]
 		run -0 tally push "$at?lost=0&message=old+client"
