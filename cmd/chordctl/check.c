@@ -37,6 +37,7 @@ static const char *const kind_names[] = {
     [RING_TOO_FEW] = "too-few-nodes",
     [RING_DISK] = "disk",
     [RING_INCOMPLETE] = "incomplete",
+    [RING_TOKENS] = "tokens",
 };
 
 struct ring_check {
@@ -273,6 +274,12 @@ static void inspect_ring(struct ring_check *c)
 			                      "%s is still fetching its records",
 			                      c->w.nodes[i].address);
 	check_large_values(c);
+	for (const struct walked_node *p = c->w.nodes; p < c->w.nodes + c->w.count; p++)
+		if (p->has_invalid_tokens)
+			ring_walk_add_problem(&c->w, RING_TOKENS, p->address,
+			                      "%s: the token file is invalid or unreadable, so the "
+			                      "node keeps its old tokens; see its log",
+			                      p->address);
 }
 
 /*
@@ -368,7 +375,8 @@ static void print_findings_json(const struct ring_check *c)
 		    all[i].kind == RING_INCONSISTENT && faulty != NULL ? faulty : &all[i];
 		const char *node = cause->kind == RING_TOO_FEW ? missing : "";
 
-		if (cause->kind == RING_NODE || cause->kind == RING_DISK)
+		if (cause->kind == RING_NODE || cause->kind == RING_DISK ||
+		    cause->kind == RING_TOKENS)
 			node = cause->name;
 		finding_print_json(
 		    &(struct tool_finding){.kind = kind_names[cause->kind],

@@ -132,7 +132,8 @@ void print_large_value(struct daemon_client *st, const char *name, const struct 
 	uint64_t done = 0;
 	struct err e;
 
-	if (!isatty(STDOUT_FILENO))
+	/* On a terminal, the progress line would be mixed with the value. */
+	if (!tool_is_terminal(STDOUT_FILENO))
 		progress_begin("get", "MiB", head->size / MIB);
 	if (chord_client_read(&client, span_str(name), head, print_bytes, &done, &e) == 0)
 		return;

@@ -136,12 +136,13 @@ static int record_reply_exit_status(const struct http_in *in, const char *what)
 	return TOOL_NO;
 }
 
+/* Text that was typed ahead at a terminal is meant for the shell, and is not input. */
 static bool has_waiting_input(void)
 {
 	struct err ignored;
 	int bytes;
 
-	return !isatty(STDIN_FILENO) &&
+	return !tool_is_terminal(STDIN_FILENO) &&
 	       wait_readable(STDIN_FILENO, wait_deadline_ms(INPUT_WAIT_MS), &ignored) > 0 &&
 	       ioctl(STDIN_FILENO, FIONREAD, &bytes) == 0 && bytes > 0;
 }

@@ -184,6 +184,7 @@ bool walked_node_parse(const struct http_in *in, struct walked_node *p)
 	p->merging = is_json_member_true(&d.value, "merging");
 	p->is_disk_full = is_json_member_true(&d.value, "disk_full");
 	p->has_large_values = is_json_member_true(&d.value, "large_values");
+	p->has_invalid_tokens = is_json_member_true(&d.value, "token_file_invalid");
 	waiting = json_each_find(&d.value, "waiting");
 	/* Escapes are not decoded, so that the text cannot contain control characters. */
 	if (waiting.type == JSON_STRING)

@@ -88,6 +88,20 @@ refused() {
 	SHOAL_TOKEN=other SHOAL_KEY_FILE='' run -77 chordctl get shopping
 }
 
+@test "chordctl check reports a node whose token file has become invalid" {
+	start_shared_ring 1
+	cp tokens valid
+	echo 'no such right' >>tokens
+	run -1 chordctl check --json
+	[ "$(jq -r '.id + " " + .node' <<<"$output")" = "tokens/${address[1]} ${address[1]}" ]
+	rm tokens
+	run -1 chordctl check
+	[[ $output == "${address[1]}: the token file is invalid or unreadable"* ]]
+	chordctl ls
+	mv valid tokens
+	chordctl check
+}
+
 @test "chordd: without a token file, another local user can read only the metrics and health" {
 	[ "$(id -u)" = 0 ] || skip 'by design: only root can become another user'
 	other() { setpriv --reuid 61500 curl -s -o /dev/null -w '%{http_code}' "$@"; }

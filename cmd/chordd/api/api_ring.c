@@ -1,5 +1,6 @@
 /* api_ring: the HTTP routes that show a node's view of the ring, trace lookups, and list names. */
 #include <stdlib.h>
+#include <sys/stat.h>
 
 #include "api/api.h"
 #include "base/container_of.h"
@@ -83,6 +84,22 @@ static void put_absent_nodes_json(struct buf *b, struct absent_nodes *a)
 	buf_add_char(b, ']');
 }
 
+/* After a failed reload the node keeps its old tokens, so a removed token would still work. */
+static bool is_token_file_invalid(const char *path)
+{
+	struct tokens tokens;
+	struct stat st;
+	struct err ignored;
+
+	/* A pipe can be read only once. */
+	if (path == NULL || (stat(path, &st) == 0 && S_ISFIFO(st.st_mode)))
+		return false;
+	if (tokens_load(&tokens, path, &ignored) < 0)
+		return true;
+	tokens_done(&tokens);
+	return false;
+}
+
 void api_node(const struct api_request *r)
 {
 	static const char *const states[] = {
@@ -109,6 +126,7 @@ void api_node(const struct api_request *r)
 	put_absent_nodes_json(&b, &n->absent);
 	json_add_bool(&b, "merging", n->merge.running);
 	json_add_bool(&b, "disk_full", n->disk.is_full);
+	json_add_bool(&b, "token_file_invalid", is_token_file_invalid(r->serve->cfg.token_file));
 	json_add_bool(&b, "large_values", chord_store_has_large_values(n->disk.store));
 	json_add_bool(&b, "restores_lost", true); /* chordctl 0.5.0 requires this member. */
 	if (n->duplicate_ns != 0 && alarms_now() - n->duplicate_ns < DUPLICATE_NS)
