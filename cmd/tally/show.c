@@ -74,14 +74,9 @@ static void put_buckets(struct buf *row, const struct series_head *head, const d
 static void put_labels(struct buf *row, struct span labels)
 {
 	json_row_raw(row, "labels", span_str("{"));
-	for (size_t at = 0; at < labels.len; at += strlen(labels.p + at) + 1) {
-		if (at > 0)
-			buf_add_char(row, ',');
-		json_out_string(row, labels.p + at, strlen(labels.p + at));
-		buf_add_char(row, ':');
-		at += strlen(labels.p + at) + 1;
-		json_out_string(row, labels.p + at, strlen(labels.p + at));
-	}
+	for (struct span name, value; series_next_label(&labels, &name, &value);)
+		/* The names of labels need no escapes. */
+		json_add_span(row, name.p, value);
 	buf_add_char(row, '}');
 }
 
@@ -124,7 +119,8 @@ static bool show_metric(struct show_command *s, const char *name)
 	exists = f.bytes.len > 0;
 	if (s->textfile == NULL && exists) {
 		(s->json ? put_series_json : series_put_text)(&f.bytes, name, &s->text);
-	} else if (s->textfile != NULL && textfile_write(s->textfile, name, &f.bytes, &e) < 0) {
+	} else if (s->textfile != NULL &&
+	           textfile_write(s->textfile, s->place.dir, name, &f.bytes, &e) < 0) {
 		tool_warn("%s", e.msg);
 		s->has_failed = true;
 	}

@@ -94,27 +94,24 @@ bool series_next(const struct buf *file, struct series_item *it)
 	return false;
 }
 
+/* The names and values of labels alternate, and each ends in a NUL. */
+bool series_next_label(struct span *rest, struct span *ret_name, struct span *ret_value)
+{
+	*ret_name = span_cut(rest, '\0');
+	*ret_value = span_cut(rest, '\0');
+	return ret_name->len > 0;
+}
+
 /*
  * Returns true if `all` contains every label of `wanted`.  Both are sorted by name, so a single
  * pass can match whole name-value pairs.
  */
 static bool contains_all_labels(struct span all, struct span wanted)
 {
-	while (wanted.len > 0) {
-		size_t len = strlen(wanted.p) + 1;
-
-		len += strlen(wanted.p + len) + 1;
-		while (all.len >= len && memcmp(all.p, wanted.p, len) != 0) {
-			size_t step = strlen(all.p) + 1;
-
-			step += strlen(all.p + step) + 1;
-			all = (struct span){all.p + step, all.len - step};
-		}
-		if (all.len < len)
-			return false;
-		wanted = (struct span){wanted.p + len, wanted.len - len};
-	}
-	return true;
+	for (struct span name, value; series_next_label(&all, &name, &value);)
+		if (span_has_prefix(wanted, (struct span){name.p, name.len + value.len + 2}))
+			span_take(&wanted, name.len + value.len + 2);
+	return wanted.len == 0;
 }
 
 struct series_sum series_sum_matching(const struct buf *file, struct span labels)
@@ -407,68 +404,69 @@ int64_t series_start_ns(struct span removals, const struct buf *file, struct spa
 
 /* ---- The Prometheus text format. */
 
-static void put_sample_name(struct buf *to, const char *name, const char *ending,
-                            struct span labels, const double *bound)
+/* The parts that all samples of a series have in common. */
+struct sample_name {
+	const char *name, *added_label;
+	struct span labels;
+};
+
+/* `bound` is the upper bound of a bucket, or NULL. */
+static void put_sample(struct buf *to, struct sample_name s, const char *ending,
+                       const double *bound, double value)
 {
-	const char *end = labels.p + labels.len;
-	char between = '{';
+	char between = *s.added_label != '\0' ? ',' : '{';
 
-	buf_printf(to, "%s%s", name, ending);
-	for (const char *p = labels.p; p < end; between = ',') {
-		const char *value = p + strlen(p) + 1;
-
+	buf_printf(to, "%s%s%s%s", s.name, ending, between == ',' ? "{" : "", s.added_label);
+	for (struct span name, text; series_next_label(&s.labels, &name, &text); between = ',') {
 		buf_add_char(to, between);
-		prometheus_put_label(to, p, value);
-		p = value + strlen(value) + 1;
+		prometheus_put_label(to, name.p, text.p);
 	}
 	if (bound != NULL) {
-		buf_add_char(to, between);
-		buf_add_str(to, "le=\"");
+		buf_printf(to, "%cle=\"", between);
 		prometheus_put_number(to, *bound);
 		buf_add_char(to, '"');
 		between = ',';
 	}
 	buf_add_str(to, between == ',' ? "} " : " ");
-}
-
-static void put_sample_value(struct buf *to, double v)
-{
-	prometheus_put_number(to, v);
+	prometheus_put_number(to, value);
 	buf_add_char(to, '\n');
 }
 
-static void put_histogram(struct buf *to, const char *name, const struct series_head *head,
-                          const struct series_item *it)
+static void put_histogram(struct buf *to, struct sample_name s, const struct series_head *head,
+                          const double *values)
 {
 	const double infinite = __builtin_inf();
 	double count = 0;
 
 	for (size_t i = 0; i <= head->bound_count; i++) {
-		count += it->values[i];
-		put_sample_name(to, name, "_bucket", it->labels,
-		                i < head->bound_count ? &head->bounds[i] : &infinite);
-		put_sample_value(to, count);
+		count += values[i];
+		put_sample(to, s, "_bucket", i < head->bound_count ? &head->bounds[i] : &infinite,
+		           count);
 	}
-	put_sample_name(to, name, "_sum", it->labels, NULL);
-	put_sample_value(to, it->values[head->bound_count + 1]);
-	put_sample_name(to, name, "_count", it->labels, NULL);
-	put_sample_value(to, count);
+	put_sample(to, s, "_sum", NULL, values[head->bound_count + 1]);
+	put_sample(to, s, "_count", NULL, count);
 }
 
-void series_put_text(const struct buf *file, const char *name, struct buf *to)
+void series_put_labelled_text(const struct buf *file, const char *name, const char *label,
+                              struct buf *to)
 {
 	const struct series_head *head = series_head_of(file);
 	bool has_head = false;
 
 	for (struct series_item it = {0}; series_next(file, &it); has_head = true) {
+		const struct sample_name s = {name, label, it.labels};
+
 		if (!has_head)
 			prometheus_put_head(
 			    to, name, metric_type_name((enum metric_type)head->type), head->about);
-		if (head->type == METRIC_HISTOGRAM) {
-			put_histogram(to, name, head, &it);
-			continue;
-		}
-		put_sample_name(to, name, "", it.labels, NULL);
-		put_sample_value(to, it.values[0]);
+		if (head->type == METRIC_HISTOGRAM)
+			put_histogram(to, s, head, it.values);
+		else
+			put_sample(to, s, "", NULL, it.values[0]);
 	}
+}
+
+void series_put_text(const struct buf *file, const char *name, struct buf *to)
+{
+	series_put_labelled_text(file, name, "", to);
 }

@@ -149,5 +149,11 @@ int64_t series_start_ns(struct span removals, const struct buf *file, struct spa
 
 /* Appends the metric in the Prometheus text format.  Appends nothing if it has no series. */
 void series_put_text(const struct buf *file, const char *name, struct buf *to);
+/* Also adds `label`, which is empty or has the form NAME="VALUE", to each sample. */
+void series_put_labelled_text(const struct buf *file, const char *name, const char *label,
+                              struct buf *to);
+
+/* Moves the first label from *rest to the results, which end in a NUL.  Returns false at the end. */
+bool series_next_label(struct span *rest, struct span *ret_name, struct span *ret_value);
 
 #endif

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "metrics/series_file.h"
 #include "os/access/untrusted.h"
@@ -14,6 +15,7 @@
 #include "os/lock/state_file.h"
 
 #define DIRECTORY_ENDING ".textfile"
+#define OWNER_COMMENT    "# Written by tally from a store of user "
 
 int textfile_replace(const char *dir, const char *file, const struct buf *text, struct err *e)
 {
@@ -36,16 +38,49 @@ out:
 	return r;
 }
 
-int textfile_write(const char *dir, const char *name, const struct buf *series, struct err *e)
+/* Returns true if the first line of a file names an owner other than that of `own_line`. */
+static bool has_other_owner(int dir, const char *file, struct span own_line)
 {
-	char file[METRIC_NAME_MAX + 16];
-	struct buf text = {0};
-	int r;
+	char start[sizeof(OWNER_COMMENT) + 16];
+	struct err ignored;
+	const int fd = untrusted_open(&io_os, dir, file, O_RDONLY, 0, &ignored);
+	const ssize_t n = fd < 0 ? 0 : file_read_at(&io_os, fd, start, sizeof(start), 0, &ignored);
+	const struct span text = {start, n > 0 ? (size_t)n : 0};
 
+	file_close(&io_os, fd);
+	return span_has_prefix(text, span_str(OWNER_COMMENT)) && !span_has_prefix(text, own_line);
+}
+
+/*
+ * The store's owner identifies the values, because several users can write to one store.  A user
+ * keeps a separate file even if the usual name becomes free, so that the labels do not change.
+ */
+int textfile_write(const char *dir, int store, const char *name, const struct buf *series,
+                   struct err *e)
+{
+	char file[METRIC_NAME_MAX + 32], own_file[sizeof(file)], label[32];
+	struct buf text = {0};
+	struct stat st;
+	bool is_separate;
+	int fd, r;
+
+	if (fstat(store, &st) < 0)
+		return err_sys(e, "examine the store");
+	fd = file_open_dir(&io_os, AT_FDCWD, dir, e);
+	if (fd < 0)
+		return -1;
 	snprintf(file, sizeof(file), "tally-%s.prom", name);
-	if (series->len > 0)
-		series_put_text(series, name, &text);
-	r = textfile_replace(dir, file, &text, e);
+	snprintf(own_file, sizeof(own_file), "tally-%s.%u.prom", name, st.st_uid);
+	snprintf(label, sizeof(label), "tally_uid=\"%u\"", st.st_uid);
+	buf_printf(&text, OWNER_COMMENT "%u\n", st.st_uid);
+	is_separate = fstatat(fd, own_file, &st, AT_SYMLINK_NOFOLLOW) == 0 ||
+	              has_other_owner(fd, file, buf_span(&text));
+	file_close(&io_os, fd);
+	if (series_sum_matching(series, span_str("")).count > 0)
+		series_put_labelled_text(series, name, is_separate ? label : "", &text);
+	else
+		text.len = 0;
+	r = textfile_replace(dir, is_separate ? own_file : file, &text, e);
 	buf_done(&text);
 	return r;
 }
@@ -64,7 +99,7 @@ int textfile_update(const char *dir, int store, const char *name, const struct b
 	else if (dir != NULL && realpath(dir, path) == NULL)
 		r = err_sys(e, "open '%s'", dir);
 	else if (*path != '\0')
-		r = textfile_write(path, name, series, e);
+		r = textfile_write(path, store, name, series, e);
 	/* A remembered directory that no longer exists has no old value. */
 	if (r < 0 && dir == NULL && e->code == ENOENT)
 		r = 0;
@@ -84,7 +119,7 @@ int textfile_export(const char *dir, int store, const char *name, struct err *e)
 
 	if (series_file_open(&f, store, name, false, e) < 0)
 		return e->code == ENOENT ? 0 : err_wrap(e, "'%s'", name);
-	r = textfile_write(dir, name, &f.bytes, e);
+	r = textfile_write(dir, store, name, &f.bytes, e);
 	/* Cannot fail, because the file was not changed. */
 	(void)series_file_close(&f, clock_boot_ns(), &ignored);
 	return r;

@@ -147,17 +147,11 @@ static void put_histogram_counts(struct buf *to, const struct series_head *head,
 static void put_point(struct buf *to, const struct otlp_metric *m, const struct series_item *it)
 {
 	const struct series_head *head = series_head_of(m->series);
-	const char *end = it->labels.p + it->labels.len;
 
 	otlp_put_comma(to);
 	buf_add_str(to, "{\"attributes\":[");
-	for (const char *p = it->labels.p; p < end;) {
-		struct span key = span_str(p);
-		struct span value = span_str(p + key.len + 1);
-
+	for (struct span rest = it->labels, key, value; series_next_label(&rest, &key, &value);)
 		otlp_put_text(to, key, value);
-		p = value.p + value.len + 1;
-	}
 	buf_add_char(to, ']');
 	if (head->type != METRIC_GAUGE)
 		otlp_put_time(to, "startTimeUnixNano",
@@ -188,8 +182,7 @@ bool otlp_put_metric(struct buf *to, struct otlp_metric *m)
 	otlp_put_comma(to);
 	buf_add_char(to, '{');
 	json_add_str(to, "name", m->name);
-	json_out_key(to, "description");
-	json_out_string(to, head->about, strlen(head->about));
+	json_add_str(to, "description", head->about);
 	buf_printf(to, ",\"%s\"dataPoints\":[", kinds[head->type]);
 	do {
 		put_point(to, m, &it);

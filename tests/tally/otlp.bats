@@ -304,3 +304,14 @@ send_both() {
 	run -0 ldd "$(command -v span)" "$(command -v tally)"
 	[[ $output != *libz.* ]]
 }
+
+@test "tally push fails if a collector's reply is too long to read" {
+	tally inc a_total
+	{
+		printf 'HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n'
+		printf '{"partialSuccess":{"errorMessage":"%01100000d","rejectedDataPoints":"1"}}' 0
+	} >long
+	collector 'file long'
+	run -69 tally push "$at"
+	[[ $output == *'1 MiB or more'* ]]
+}

@@ -10,6 +10,8 @@ setup() {
 	export TALLY_STORE=$PWD/counts
 }
 
+teardown() { [ -z "${open-}" ] || rm -r "$open"; }
+
 # value SERIES: prints the value of one sample.
 value() { tally show | grep -v '^#' | grep -F "$1 " | sed 's/.* //'; }
 
@@ -160,7 +162,8 @@ size_bytes_count{kind="a"} 4' ]
 	mkdir prom
 	tally inc a_total x=1 --textfile prom
 	TALLY_TEXTFILE=prom tally inc a_total x=2
-	lint_metrics prom/tally-a_total.prom
+	sed 1d prom/tally-a_total.prom >samples
+	lint_metrics samples
 	[ "$(grep -c '^a_total{' prom/tally-a_total.prom)" = 2 ]
 	[ "$(stat -c %a prom/tally-a_total.prom)" = 644 ]
 	tally set b 1
@@ -330,6 +333,28 @@ teardown() { [ -z "${server-}" ] || stop "$server"; }
 	[ "$(tally get queue_length)" = 5 ]
 	run -1 tally get queue_length --max-age 1h
 	[[ $output == *'its age is unknown'* ]]
+}
+
+@test "the stores of two users keep separate files in one textfile directory" {
+	[ "$(id -u)" = 0 ] || skip 'by design: only root can give a store to another user'
+	other() { setpriv --reuid 61500 --regid 61500 --clear-groups ./tally -s other "$@"; }
+	open=$(mktemp -d /tmp/shoal-tally.XXXXXX)
+	chmod 755 "$open"
+	cd "$open"
+	cp "$B/bin/tally" .
+	install -d -m 777 prom
+	install -d -o 61500 other
+	export TALLY_TEXTFILE=prom
+	tally inc rows_total 5
+	other inc rows_total 7
+	other inc rows_total table=a
+	tally inc rows_total
+	[ "$(grep -v '^#' prom/tally-rows_total.prom)" = 'rows_total 6' ]
+	[ "$(grep -v '^#' prom/tally-rows_total.61500.prom | paste -sd ' ')" = \
+	    'rows_total{tally_uid="61500"} 7 rows_total{tally_uid="61500",table="a"} 1' ]
+	other rm rows_total
+	other show --textfile prom
+	[ "$(ls prom)" = tally-rows_total.prom ]
 }
 
 @test "show --textfile removes the file of a removed metric" {
